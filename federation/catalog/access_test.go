@@ -14,6 +14,8 @@ func clusterMTLSRecord(cluster string, stored access.StoredMTLS) Record {
 	return jsonRecord(string(KindClusterMTLS), cluster+"/"+checkout.String(), traffic.FromCluster[access.StoredMTLS]{Spec: stored})
 }
 
+// The required ports of all policies add up. Deleting a cluster's object does not lift its requirement, and an unreadable object
+// requires mTLS on all ports.
 func TestMTLSRequiredByAnySource(t *testing.T) {
 	admin := jsonRecord("mtls", checkout.String(), MTLS{Ports: []uint16{81}})
 	required := clusterMTLSRecord("w1", access.StoredMTLS{Required: true, Ports: []uint16{80}})
@@ -21,13 +23,13 @@ func TestMTLSRequiredByAnySource(t *testing.T) {
 		records []Record
 		want    []uint16
 	}{
-		"a cluster":                {[]Record{required}, []uint16{80}},
-		"a cluster and an admin":   {[]Record{required, admin}, []uint16{80, 81}},
-		"all ports and one":        {[]Record{clusterMTLSRecord("w2", access.StoredMTLS{Required: true}), required}, []uint16{80, 81, 82}},
-		"a deleted object":         {[]Record{clusterMTLSRecord("w1", access.StoredMTLS{Required: true, Ports: []uint16{80}, Removed: true})}, []uint16{80}},
-		"an unreadable object":     {[]Record{jsonRecord("clustermtls", "w1/"+checkout.String(), 1)}, []uint16{80, 81, 82}},
-		"a pending object":         {[]Record{clusterMTLSRecord("w1", access.StoredMTLS{Pending: "later"})}, nil},
-		"a cluster without rights": {[]Record{required, ruleObject("r", 1, "west", []string{checkout.String()}, []string{"w2"})}, nil},
+		"a cluster":                        {[]Record{required}, []uint16{80}},
+		"a cluster and an admin":           {[]Record{required, admin}, []uint16{80, 81}},
+		"all ports and one":                {[]Record{clusterMTLSRecord("w2", access.StoredMTLS{Required: true}), required}, []uint16{80, 81, 82}},
+		"a deleted object":                 {[]Record{clusterMTLSRecord("w1", access.StoredMTLS{Required: true, Ports: []uint16{80}, Removed: true})}, []uint16{80}},
+		"an unreadable object":             {[]Record{jsonRecord("clustermtls", "w1/"+checkout.String(), 1)}, []uint16{80, 81, 82}},
+		"a pending object":                 {[]Record{clusterMTLSRecord("w1", access.StoredMTLS{Pending: "later"})}, nil},
+		"a cluster that may not export it": {[]Record{required, ruleObject("r", 1, "west", []string{checkout.String()}, []string{"w2"})}, nil},
 	} {
 		c := New("west", "west")
 		_ = resetWest(c, 1, tt.records...)
@@ -40,9 +42,10 @@ func TestMTLSRequiredByAnySource(t *testing.T) {
 	}
 }
 
+// The admin allows shop/* everywhere. Cluster w1 has its own list, so a caller of its servers must be on both.
 func TestAuthorizeLimitsClusterCallersToItsServers(t *testing.T) {
 	c := New("west", "west")
-	_ = resetWest(c, 1, namedSet("w1", checkout, false, "shop/checkout"), jsonRecord("mtls", checkout.String(), MTLS{Callers: []string{"shop/*"}}),
+	_ = resetWest(c, 1, namedSet("w1", checkout, asExported, "shop/checkout"), jsonRecord("mtls", checkout.String(), MTLS{Callers: []string{"shop/*"}}),
 		clusterMTLSRecord("w1", access.StoredMTLS{Required: true, Callers: []access.Caller{"shop/web", "other/web"}}))
 	s := c.Service(checkout)
 	for _, tt := range []struct {
@@ -51,25 +54,25 @@ func TestAuthorizeLimitsClusterCallersToItsServers(t *testing.T) {
 		want    bool
 	}{{"w1", "shop/web", true}, {"w1", "shop/batch", false}, {"w2", "shop/batch", true}, {"w1", "other/web", false}} {
 		if d := c.Conditions().Authorize(s, s.Ports[0], tt.cluster, access.Request{TrustDomain: accessDomain, Caller: tt.caller.ID(accessDomain)}); d.Allowed != tt.want {
-			t.Errorf("%s in %s: got %+v", tt.caller, tt.cluster, d)
+			t.Errorf("%s in %s: got %+v, want allowed = %t", tt.caller, tt.cluster, d, tt.want)
 		}
 	}
 }
 
 func TestPrepareMTLSWaitsForIdentitiesAndFailsClosed(t *testing.T) {
 	c := New("west", "west")
-	_ = resetWest(c, 1, namedSet("w1", checkout, false, "shop/checkout"), namedSet("w2", checkout, false))
+	_ = resetWest(c, 1, namedSet("w1", checkout, asExported, "shop/checkout"), namedSet("w2", checkout, asExported))
 	if got := c.PrepareMTLS(checkout, access.MTLS{}, access.StoredMTLS{}, accessDomain); got.Required || got.Pending == "" {
-		t.Errorf("cluster w2 would lose its traffic: %+v", got)
+		t.Errorf("got %+v, want a pending policy because cluster w2 declares no identity", got)
 	}
-	_ = resetWest(c, 2, namedSet("w1", checkout, false, "shop/checkout"))
+	_ = resetWest(c, 2, namedSet("w1", checkout, asExported, "shop/checkout"))
 	stored := c.PrepareMTLS(checkout, access.MTLS{}, access.StoredMTLS{}, accessDomain)
 	if !stored.Required || len(stored.ServerIdentities) != 1 || len(stored.ServerPorts) == 0 {
 		t.Fatalf("got %+v, want a requirement with its servers", stored)
 	}
 	for name, spec := range map[string]access.MTLS{"an unknown port": {Ports: []string{"typo"}}, "an invalid caller": {Callers: []access.Caller{"?"}}} {
 		if got := c.PrepareMTLS(checkout, spec, stored, accessDomain); !got.Required || got.Ports != nil || got.Pending+got.Invalid == "" {
-			t.Errorf("%s: got %+v", name, got)
+			t.Errorf("%s: got %+v, want the earlier requirement to stay and the problem to be reported", name, got)
 		}
 	}
 	_ = resetWest(c, 3)

@@ -41,11 +41,12 @@ func (c *Conditions) AccessStatus(o *access.Object, services []*Service, trustDo
 		var ports []access.ServicePort
 		for _, p := range s.Ports {
 			if p.Protocol == TCP {
-				identifies := c.MTLS[s.Name.String()].Covers(p) || s.onlyHasSidecars() || c.strictByDefault(s, p)
-				ports = append(ports, access.ServicePort{Port: s.AccessPort(p), MTLS: identifies})
+				knowsCallers := c.MTLS[s.Name.String()].Covers(p) || s.onlyHasSidecars() || c.strictByDefault(s, p)
+				ports = append(ports, access.ServicePort{Port: s.AccessPort(p), MTLS: knowsCallers})
 			}
 		}
-		status.Services, allPorts = append(status.Services, name), append(allPorts, ports...)
+		status.Services = append(status.Services, name)
+		allPorts = append(allPorts, ports...)
 		if o.MTLS == nil {
 			status.Warnings = append(status.Warnings, o.Warnings(name, ports)...)
 		}

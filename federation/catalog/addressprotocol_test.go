@@ -7,6 +7,7 @@ import (
 	"github.com/federator/federator/internal/kinds/kindindex"
 )
 
+// An edge policy requires protocol 13. More than 256 addresses, or a spec above MaxSpec, are possible only since protocol 16.
 func TestProtocolForLargeEdgePolicy(t *testing.T) {
 	list := func(entries int) string {
 		return `{"clientAddresses":{"deny":["::1"` + strings.Repeat(`,"::1"`, entries-1) + `]}}`

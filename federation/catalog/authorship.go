@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// Every region stores all objects and forwards them, so each copy has a writing region and a
-// holding region. This file decides which copies are accepted.
+// Every region stores all objects and forwards them, so each copy has a writer and a holder. If south forwards a policy that names
+// east as its writer, south could have forged it. The copy is therefore accepted only if east's [Signature] lists it. A CA is
+// "tainted" once an operator has declared its key stolen, and its signatures then prove nothing.
 
 // Signers holds the keys that verify the signatures of objects.
 type Signers struct {
@@ -55,7 +56,7 @@ func (c *Catalog) Verdict(holder string, o *Object) Verdict {
 
 func (a *acceptedObjects) verdict(holder string, o *Object) Verdict {
 	switch {
-	case a.signers.Verify == nil:
+	case a.signers.Verify == nil: // SetSigners has not been called yet
 	case !a.authentic(holder, o):
 		return Unsigned
 	case o.Kind.NeedsTrust() && !a.records.trusts(o.Version.Region):
@@ -74,7 +75,7 @@ func (a *acceptedObjects) authentic(holder string, o *Object) bool {
 	case a.needsNoSignature(holder, o), a.signatures[SignatureKey(writer, o.part())].lists(o):
 		return true
 	}
-	// Release 0.1 signs nothing, and a lost region may not have signed its last write.
+	// Release 0.1 signs nothing, and a lost region may not have signed its last write. Accept those from a trusted holder.
 	return a.records.registered(writer) != nil && !a.signs(writer) && !a.signers.Tainted[writer] && a.records.trusts(holder)
 }
 

@@ -71,6 +71,8 @@ func (c *Catalog) publishCopy(region string, objects ...*Object) {
 	}
 }
 
+// The local region west judges a copy that holder publishes. trust is west's RegionTrust, and tainted a region whose CA key was
+// stolen. A case without want expects the copy to be accepted.
 func TestVerdictOnObjectCopies(t *testing.T) {
 	policy, admin := objectBy("east", KindPolicy, "default", 2, `{}`), objectBy("east", KindOperator, "ada", 2, `{"role":"admin"}`)
 	changed := func(change func(*Object)) *Object { o := *policy; change(&o); return &o }
@@ -85,7 +87,7 @@ func TestVerdictOnObjectCopies(t *testing.T) {
 	}{
 		"from its writer":                                {holder: "east", o: policy, otherObjects: eastSigns},
 		"forwarded with its signature":                   {holder: "south", o: policy, otherObjects: signed},
-		"without":                                        {holder: "south", o: policy, otherObjects: eastSigns, want: Unsigned},
+		"forwarded without its signature":                {holder: "south", o: policy, otherObjects: eastSigns, want: Unsigned},
 		"signed by another region":                       {holder: "south", o: policy, otherObjects: append(signatures("east", "south", 2, policy), eastSigns...), want: Unsigned},
 		"with another spec":                              {holder: "south", o: changed(func(o *Object) { o.Spec = []byte(`{"ramp":"1s"}`) }), otherObjects: signed, want: Unsigned},
 		"with another actor":                             {holder: "south", o: changed(func(o *Object) { o.Actor = "eve" }), otherObjects: signed, want: Unsigned},
@@ -131,7 +133,7 @@ func TestSignaturesPreventReplayOfDeletedObject(t *testing.T) {
 		t.Fatal("expected it in force while east lists it")
 	}
 	other := objectBy("east", KindOperator, "bob", 1, `{}`)
-	for other.part() != admin.part() {
+	for other.part() != admin.part() { // the new signature must replace the one that lists admin
 		other.Name += "b"
 	}
 	view.publishCopy("east", signatures("east", "east", 2, other)...) // east has deleted the object and dropped its tombstone

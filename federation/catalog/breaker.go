@@ -87,8 +87,8 @@ func ReadBreakerDecision(o *Object) (clientRegion string, service ServiceName, d
 	if o == nil || o.Kind != KindBreaker || o.Deleted {
 		return "", ServiceName{}, nil
 	}
-	clientRegion, written, _ := strings.Cut(o.Name, "/")
-	service, err := ParseServiceName(written)
+	clientRegion, serviceName, _ := strings.Cut(o.Name, "/")
+	service, err := ParseServiceName(serviceName)
 	decision = new(BreakerDecision)
 	if err != nil || o.Version.Region != clientRegion || o.ObjectKey != BreakerKey(clientRegion, service) || json.Unmarshal(o.Spec, decision) != nil {
 		return "", ServiceName{}, nil
@@ -122,8 +122,8 @@ func (x breakerIndex) update(k ObjectKey, o *Object, now time.Time, affected map
 	if k.Kind != KindBreaker {
 		return
 	}
-	_, written, _ := strings.Cut(k.Name, "/")
-	name, _ := ParseServiceName(written)
+	_, serviceName, _ := strings.Cut(k.Name, "/")
+	name, _ := ParseServiceName(serviceName)
 	old := x[name][k]
 	if old != nil && o != nil && !o.Deleted && old.version == o.Version {
 		return
@@ -151,7 +151,8 @@ func (x breakerIndex) expire(now time.Time, affected map[ServiceName]struct{}) {
 	for name, decisions := range x {
 		for _, d := range decisions {
 			if !d.expired && (!now.Before(d.expires) || !now.Before(d.Until())) {
-				d.expired, affected[name] = true, struct{}{}
+				d.expired = true
+				affected[name] = struct{}{}
 			}
 		}
 	}

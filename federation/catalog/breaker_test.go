@@ -32,7 +32,7 @@ func TestBreakerDecisionExpiry(t *testing.T) {
 		"the duration is too long":    {t0, 24 * time.Hour, MaxBreakerDuration},
 	} {
 		c := New("west", "west")
-		_ = resetWest(c, 1, namedSet("w1", checkout, false), namedSet("w1", canaryName, false), errorFailoverRecord(), breakerRecord("west", tt.decidedAt, tt.duration))
+		_ = resetWest(c, 1, namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported), errorFailoverRecord(), breakerRecord("west", tt.decidedAt, tt.duration))
 		c.Advance(t0.Add(tt.lasts - time.Second))
 		c.SetSigners(Signers{}) // reads all objects again, which must not extend the decision
 		if c.Service(checkout).Breakers["west"] == nil {
@@ -54,20 +54,21 @@ func TestBreakerDecisionRequiresPolicyAndOwnRegion(t *testing.T) {
 		"another region wrote it": {errorFailoverRecord(), breakerRecord("east", t0, time.Minute)},
 	} {
 		c := New("west", "west")
-		_ = resetWest(c, 1, append(records, namedSet("w1", checkout, false))...)
+		_ = resetWest(c, 1, append(records, namedSet("w1", checkout, asExported))...)
 		if got := c.Service(checkout).Breakers; got != nil {
-			t.Errorf("%s: got decisions %v", name, got)
+			t.Errorf("%s: got decisions %v, want none", name, got)
 		}
 	}
 }
 
 func TestOfferingReducesTheVersions(t *testing.T) {
 	c := New("west", "west")
-	otherPort := namedSet("w3", canaryName, false, "shop/canary")
+	otherPort := namedSet("w3", canaryName, asExported, "shop/canary")
 	otherPort.Set.Ports = []Port{{Name: "other", Protocol: TCP, Number: 81}}
-	_ = resetWest(c, 1, namedSet("w1", checkout, false, "shop/checkout"), routeRecord("", checkout, canaryName),
-		namedSet("w1", canaryName, false, "shop/canary"), namedSet("w2", canaryName, false), otherPort)
+	_ = resetWest(c, 1, namedSet("w1", checkout, asExported, "shop/checkout"), routeRecord("", checkout, canaryName),
+		namedSet("w1", canaryName, asExported, "shop/canary"), namedSet("w2", canaryName, asExported), otherPort)
 	s := c.Service(checkout)
+	// Three clusters export the route's backend. w3 lacks port 80, which leaves two. mTLS also drops w2, which has no identity.
 	for policy, want := range map[*MTLS]int{nil: 2, {}: 1} {
 		if got := s.Offering(s.TCPPort(80), policy, "acme").Versions[traffic.Target{Service: traffic.Name(canaryName)}].Backends; len(got) != want {
 			t.Errorf("with the mTLS policy %v, got %d clusters, want %d", policy, len(got), want)

@@ -82,7 +82,7 @@ func New(region, authority string) *Catalog {
 	c := &Catalog{
 		region:   region,
 		records:  regionRecords{region: region, authority: authority, named: authority, regions: map[string]*regionState{}},
-		services: serviceTable{entries: map[ServiceName]*serviceEntry{}, places: places{}},
+		services: serviceTable{entries: map[ServiceName]*serviceEntry{}, places: servicesByCluster{}},
 		overlays: map[string]*overlay{},
 		probed:   map[SetKey]map[string]Health{},
 		refusals: newRefusals(),
@@ -116,7 +116,6 @@ func (c *Catalog) advanceTime(now time.Time) {
 	}
 }
 
-// record returns a record; nil if there is none.
 func (st *regionState) record(k RecordKey) *Record {
 	if st == nil {
 		return nil
@@ -129,14 +128,13 @@ func (st *regionState) setRecord(kind RecordKind, k SetKey) *Record {
 	if st == nil {
 		return nil
 	}
-	b := append(make([]byte, 0, 272), kind...)
+	b := append(make([]byte, 0, 272), kind...) // large enough for the longest key, so that it stays on the stack
 	for _, part := range [...]string{k.Cluster, k.Service.Namespace, k.Service.Name} {
 		b = append(append(b, '/'), part...)
 	}
 	return st.records[RecordKey(b)]
 }
 
-// take removes and returns a record; nil if there is none.
 func (st *regionState) take(k RecordKey) *Record {
 	if st == nil {
 		return nil
@@ -334,7 +332,6 @@ type keyedRecord struct {
 	record *Record
 }
 
-// ofKind returns the records of one kind, in no order.
 func (st *regionState) ofKind(kind RecordKind) []keyedRecord {
 	among := st.facts[kind]
 	records := make([]keyedRecord, 0, len(among))

@@ -48,6 +48,7 @@ func healthDelta(id string, h Health, seq uint64) HealthDelta {
 	return HealthDelta{Cluster: "w1", Changes: []HealthChange{{Service: checkout, Endpoint: id, Health: h, Version: HealthVersion{1, 256, seq}}}}
 }
 
+// The catalog is at sequence number 5, and receives delta 7 without delta 6.
 func TestApplyRejectsGap(t *testing.T) {
 	c := New("west", "west")
 	if err := resetWest(c, 5, Record{Set: set("w1", "a")}); err != nil {
@@ -127,7 +128,7 @@ func TestRemovedRegionIsNotServed(t *testing.T) {
 	_ = resetWest(c, 1, Record{Region: &Region{Name: "south", Epoch: 3, Clusters: []string{"s1"}}})
 	_ = c.Reset(Snapshot{Region: "south", Version: Version{3, 1}, Records: []Record{{Set: set("s1", "b")}}}, t0)
 	if c.Service(checkout) == nil {
-		t.Fatal("south is a member")
+		t.Fatal("the service of south must be served before the region is removed")
 	}
 	_ = c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{{Region: &Region{Name: "south", Epoch: 3, Clusters: []string{"s1"}, Removed: true}}}}, t0)
 	if c.Service(checkout) != nil {
@@ -173,13 +174,15 @@ func TestConflictOnAppProtocol(t *testing.T) {
 	}
 }
 
+// The writer's clock is an hour ahead: it started the evacuation at 01:00, and this replica learns of it at 00:00 (t0). By the
+// writer's timestamps it would last until 01:10, but the replica counts the ten minutes itself.
 func TestEvacuationEndsDespiteClockSkew(t *testing.T) {
 	c := New("east", "east")
 	o := &Object{ObjectKey: ObjectKey{KindEvacuation, "west"}, Version: ObjectVersion{1, 1, "west"},
 		Spec: []byte(`{"region":"west","started":"2026-01-01T01:00:00Z","duration":"10m"}`)}
 	_ = resetWest(c, 1, Record{Object: o})
 	if _, on := c.Conditions().Evacuations["west"]; !on {
-		t.Fatal("the evacuation is in force")
+		t.Fatal("the evacuation must be in force as soon as it is learned")
 	}
 	c.Advance(t0.Add(10 * time.Minute))
 	if _, on := c.Conditions().Evacuations["west"]; on {

@@ -12,9 +12,14 @@ func TestClusterOfAClient(t *testing.T) {
 		Networks: map[string][]ClientPrefix{"far": {{Prefix: wide}}, "near": {{Prefix: wide}}, "twin": {{Prefix: wide}}, "narrow": {{Prefix: narrow}}},
 		Prefixes: map[netip.Prefix]Locality{wide: {Region: "west"}, narrow: {Region: "east"}},
 	}
-	for _, tt := range [][3]string{{"10.1.0.1", "twin", "narrow"}, {"10.2.0.1", "twin", "twin"}, {"10.2.0.1", "d", ""}, {"192.0.2.1", "d", "d"}} {
-		if got := cond.ClusterOf(netip.MustParseAddr(tt[0]), tt[1]); got != tt[2] {
-			t.Errorf("%s at a replica of %s is in %q, want %q", tt[0], tt[1], got, tt[2])
+	for _, tt := range []struct{ client, replicaCluster, want string }{
+		{"10.1.0.1", "twin", "narrow"}, // the longest prefix wins
+		{"10.2.0.1", "twin", "twin"},   // the replica's own cluster wins a tie
+		{"10.2.0.1", "d", ""},          // ambiguous between near and twin
+		{"192.0.2.1", "d", "d"},        // in no known network
+	} {
+		if got := cond.ClusterOf(netip.MustParseAddr(tt.client), tt.replicaCluster); got != tt.want {
+			t.Errorf("%s at a replica of %s is in %q, want %q", tt.client, tt.replicaCluster, got, tt.want)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func (c *Conditions) requireMTLS(service string, from *access.StoredMTLS) {
 		merged = &MTLS{Ports: from.Ports}
 		c.MTLS[service] = merged
 	case len(merged.Ports) == 0 || len(from.Ports) == 0:
-		merged.Ports = nil
+		merged.Ports = nil // an empty list means all ports
 	default:
 		merged.Ports = sortedUnion(merged.Ports, from.Ports)
 	}
@@ -55,7 +55,7 @@ func (c *Catalog) PrepareMTLS(name ServiceName, spec access.MTLS, before access.
 		next.Invalid = errs[0].Error()
 		return next
 	}
-	next.Callers = spec.Callers // a caller can be removed even while the rest has to wait
+	next.Callers = spec.Callers // applied even if the policy stays pending below, so that revoking a caller never waits
 	s := c.Service(name)
 	if s == nil {
 		next.Pending = fmt.Sprintf("no cluster exports %s", name)
@@ -63,23 +63,28 @@ func (c *Catalog) PrepareMTLS(name ServiceName, spec access.MTLS, before access.
 	}
 	policy, err := resolveMTLS(spec, s)
 	if err == nil {
-		err = newlyLacking(policy, c.Conditions().MTLS[name.String()], s, trustDomain)
+		err = checkClustersHaveIdentities(policy, c.Conditions().MTLS[name.String()], s, trustDomain)
 	}
 	if err != nil {
 		next.Pending = err.Error()
 		return next
 	}
 	policy.Servers.Identities = before.ServerIdentities
-	if slices.Equal(policy.Ports, before.Ports) { // otherwise a port may be meant to accept plaintext again
+	// The recorded server ports keep requiring mTLS even after they leave the service. But if the user narrows the policy from the
+	// ports 80 and 81 to 80, then 81 must accept plaintext again. So they are kept only while the policy's ports stay the same.
+	if slices.Equal(policy.Ports, before.Ports) {
 		policy.Servers.Ports = before.ServerPorts
 	}
 	servers := policy.ServersOf(s, trustDomain)
-	next.Required, next.Ports, next.Redirect, next.ServerIdentities, next.ServerPorts = true, policy.Ports, policy.Redirect, servers.Identities, servers.Ports
+	next.Required = true
+	next.Ports, next.Redirect = policy.Ports, policy.Redirect
+	next.ServerIdentities, next.ServerPorts = servers.Identities, servers.Ports
 	return next
 }
 
-// newlyLacking returns an error if a policy would take a cluster out of service.
-func newlyLacking(policy, current *MTLS, s *Service, trustDomain string) error {
+// checkClustersHaveIdentities returns an error if the policy requires mTLS from a cluster that declares no identity, because clients
+// would stop using that cluster. Clusters that the current policy already excludes are ignored.
+func checkClustersHaveIdentities(policy, current *MTLS, s *Service, trustDomain string) error {
 	known := current.Lacking(s, trustDomain)
 	lacking := slices.DeleteFunc(policy.Lacking(s, trustDomain), func(cluster string) bool { return slices.Contains(known, cluster) })
 	if len(lacking) > 0 {
@@ -121,7 +126,6 @@ func resolveMTLS(spec access.MTLS, s *Service) (*MTLS, error) {
 	return policy, nil
 }
 
-// tcpPort finds a port by its name or number.
 func (s *Service) tcpPort(written string) (Port, bool) {
 	for _, p := range s.Ports {
 		if p.Protocol == TCP && (written == p.Name || written == strconv.Itoa(int(p.Number))) {

@@ -78,8 +78,8 @@ type PolicyClaim struct {
 // About returns the service to which the policy applies.
 func (c *PolicyClaim) About() ServiceName { return ServiceName{c.Namespace, c.Service} }
 
-// older orders claims by precedence.
-func (c *PolicyClaim) older(o *PolicyClaim) int {
+// compareAge orders claims by precedence.
+func (c *PolicyClaim) compareAge(o *PolicyClaim) int {
 	return cmp.Or(c.CreatedAt.Compare(o.CreatedAt), c.PolicyOrigin.Compare(o.PolicyOrigin))
 }
 
@@ -152,7 +152,7 @@ func JudgePolicies(claims []PolicyClaim, law PolicyLaw) []PolicyStanding {
 			p.Standing = StandsRefused
 			continue
 		}
-		if best := oldest[about]; best == nil || p.older(&best.PolicyClaim) < 0 {
+		if best := oldest[about]; best == nil || p.compareAge(&best.PolicyClaim) < 0 {
 			oldest[about] = p
 		}
 	}
@@ -173,7 +173,6 @@ func JudgePolicies(claims []PolicyClaim, law PolicyLaw) []PolicyStanding {
 	return out
 }
 
-// policyStore holds the policies of clusters.
 type policyStore struct {
 	standings []PolicyStanding
 	parsed    map[objectVersionKey]*PolicyClaim // nil for an object that cannot be decoded

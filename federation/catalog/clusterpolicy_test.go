@@ -196,36 +196,39 @@ func wantInForce(t *testing.T, c *Catalog, want effectivePolicy) {
 	}
 }
 
+// The policy in force is, in turn: east's, which is the only one; west's, which is older; east's again, once an export rule refuses
+// west; an operator's; and none, after the operator's and east's are deleted.
 func TestClusterPolicyAppliesToWholeFederation(t *testing.T) {
-	c, east := twoRegionCatalog(t)
+	c, publishInEast := twoRegionCatalog(t)
 	mine, theirs := newClaim("west", "w1/shop/old", "checkout", 1), newClaim("east", "e1/shop/young", "checkout", 2)
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
-	east(claimObject(theirs, 1, false))
+	publishInEast(claimObject(theirs, 1, false))
 	if !w.Take().Conditions {
 		t.Error("expected the watch to tell of it")
 	}
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"east"}, Origin: PolicyOrigin{"e1", "shop", "young"}})
-	east(claimObject(mine, 1, false)) // east forwards its adopted copy
+	publishInEast(claimObject(mine, 1, false)) // east forwards its adopted copy
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"west"}, Origin: PolicyOrigin{"w1", "shop", "old"}})
-	east(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:east"}))
+	publishInEast(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:east"}))
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"east"}, Origin: PolicyOrigin{"e1", "shop", "young"}})
 	want := []PolicyStanding{{PolicyClaim: theirs, Standing: StandsInForce}, {PolicyClaim: mine, Standing: StandsRefused, Rules: []string{"shop"}}}
 	if diff := cmp.Diff(want, c.ClusterPolicies()); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 	operators, _ := json.Marshal(Policy{RegionOrder: []string{"operators"}})
-	east(Record{Object: &Object{ObjectKey: ObjectKey{KindPolicy, "shop/checkout"}, Version: ObjectVersion{1, 1, "east"}, Spec: operators}})
+	publishInEast(Record{Object: &Object{ObjectKey: ObjectKey{KindPolicy, "shop/checkout"}, Version: ObjectVersion{1, 1, "east"}, Spec: operators}})
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"operators"}})
-	east(Record{Object: &Object{ObjectKey: ObjectKey{KindPolicy, "shop/checkout"}, Version: ObjectVersion{2, 2, "east"}, Deleted: true}}, claimObject(theirs, 2, true))
+	publishInEast(Record{Object: &Object{ObjectKey: ObjectKey{KindPolicy, "shop/checkout"}, Version: ObjectVersion{2, 2, "east"}, Deleted: true}}, claimObject(theirs, 2, true))
 	wantInForce(t, c, effectivePolicy{})
 }
 
 func TestClusterPolicyEndsWithClusterOwnership(t *testing.T) {
-	c, east := twoRegionCatalog(t)
-	east(claimObject(newClaim("east", "e1/shop/young", "checkout", 2), 1, false))
+	c, publishInEast := twoRegionCatalog(t)
+	publishInEast(claimObject(newClaim("east", "e1/shop/young", "checkout", 2), 1, false))
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"east"}, Origin: PolicyOrigin{"e1", "shop", "young"}})
+	// The new registry no longer gives the cluster e1 to east.
 	registry := []Record{{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"w1"}}}, {Region: &Region{Name: "east", Epoch: 1}}}
 	if err := resetWest(c, 2, registry...); err != nil {
 		t.Fatal(err)

@@ -70,7 +70,7 @@ func (m *composer) serve(d *dirty, rules *ExportRules, cond *Conditions, now tim
 	evacuationsChanged := m.updateEvacuations(d)
 	holdsChanged := m.updateFailback(d)
 	for name := range d.services {
-		m.services.setServed(name, m.withExclusions(m.withDemand(m.withRollout(name, m.withTraffic(name, m.answering(name))))))
+		m.services.setServed(name, m.withExclusions(m.withDemand(m.withRollout(name, m.withTraffic(name, m.stableService(name))))))
 	}
 	if evacuationsChanged || holdsChanged {
 		m.updateAllExclusions(d)
@@ -171,7 +171,8 @@ func (m *composer) withTraffic(name ServiceName, s *Service) *Service {
 	return &routed
 }
 
-// version returns the endpoints of a backend that may serve on behalf of a parent, or nil.
+// version returns the endpoints of a route's backend that may serve requests to parent, the service that clients call. It may be
+// nil.
 func (m *composer) version(parent *Service, t traffic.Target) *Service {
 	name := ServiceName(t.Service)
 	all := cmp.Or(m.activeBackend(name), m.inService(name))

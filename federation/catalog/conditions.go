@@ -67,20 +67,19 @@ func (c *Catalog) noteCluster(region string, r *Record, cond *Conditions) {
 		prefixes = nil
 	}
 	// Two regions can name one cluster until the registry is known.
-	if other, twice := cond.ClusterRegion[r.Cluster.Name]; !twice || c.nearer(Locality{Region: region}, Locality{Region: other}) {
+	if other, known := cond.ClusterRegion[r.Cluster.Name]; !known || c.takesPrecedence(Locality{Region: region}, Locality{Region: other}) {
 		cond.ClusterRegion[r.Cluster.Name], cond.Networks[r.Cluster.Name] = region, prefixes
 	}
 	for _, p := range prefixes {
 		at := Locality{Region: region, Zone: p.Zone}
-		if other, twice := cond.Prefixes[p.Prefix]; !twice || c.nearer(at, other) {
+		if other, known := cond.Prefixes[p.Prefix]; !known || c.takesPrecedence(at, other) {
 			cond.Prefixes[p.Prefix] = at
 		}
 	}
 }
 
-// nearer reports whether one locality takes precedence over another that announces the same
-// network.
-func (c *Catalog) nearer(a, b Locality) bool {
+// takesPrecedence decides between two localities that announce the same network: the local region wins, then the first by name.
+func (c *Catalog) takesPrecedence(a, b Locality) bool {
 	if own := a.Region == c.region; own != (b.Region == c.region) {
 		return own
 	}

@@ -71,7 +71,6 @@ func (s *Service) conflict(reason ConflictReason, loser *EndpointSet, format str
 	s.Conflicts = append(s.Conflicts, Conflict{Reason: reason, Cluster: loser.Cluster, Message: fmt.Sprintf(format, args...)})
 }
 
-// compareAffinity records a conflict if the session affinity of a set differs from that of the oldest export.
 func (s *Service) compareAffinity(set, oldest *EndpointSet) {
 	reason := SessionAffinityConfigConflict
 	switch {
@@ -98,7 +97,7 @@ func Disagreements(set, oldest *EndpointSet) (reasons []ConflictReason) {
 	if oldest.Properties != nil {
 		b = *oldest.Properties
 	}
-	for _, one := range []struct {
+	for _, property := range []struct {
 		differs bool
 		reason  ConflictReason
 	}{
@@ -107,14 +106,13 @@ func Disagreements(set, oldest *EndpointSet) (reasons []ConflictReason) {
 		{!oldest.Headless && a.NodeLocal != b.NodeLocal, InternalTrafficPolicyConflict},
 		{!oldest.Headless && a.distribution() != b.distribution(), TrafficDistributionConflict},
 	} {
-		if one.differs {
-			reasons = append(reasons, one.reason)
+		if property.differs {
+			reasons = append(reasons, property.reason)
 		}
 	}
 	return reasons
 }
 
-// propertyOf names the property that a reason is about.
 func propertyOf(reason ConflictReason) string {
 	switch reason {
 	case LabelsConflict:

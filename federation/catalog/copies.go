@@ -6,8 +6,8 @@ import "slices"
 // effect. Every region forwards every write, so a replica would otherwise rebuild its conditions, and
 // wake all watchers, once for each region. old is the copy that next replaces. Either may be nil.
 //
-// The local region's copy is never a repetition, because the leader's tasks wait for it. Neither is the
-// writer's own copy, which needs no signature.
+// Two copies never count as repetitions: the local region's, because the leader's tasks watch for its arrival, and the writer's own,
+// because it makes the version valid even without a signature.
 func (a *acceptedObjects) repeatsWinner(holder string, old, next *Record) bool {
 	if next == nil || holder == a.records.region || holder == next.Object.Version.Region {
 		return false

@@ -103,7 +103,8 @@ func TestResetReportsOnlyTheServicesThatChanged(t *testing.T) {
 	defer w.Close()
 	w.Take()
 	s := c.snapshot()
-	s.Records[1].Set.Endpoints[0].Address = netip.MustParseAddr("192.0.2.1")
+	firstSet := s.Records[1].Set // record 0 is its cluster
+	firstSet.Endpoints[0].Address = netip.MustParseAddr("192.0.2.1")
 	if err := c.Reset(s, t0); err != nil {
 		t.Fatal(err)
 	}
@@ -115,6 +116,7 @@ func TestResetReportsOnlyTheServicesThatChanged(t *testing.T) {
 	}
 }
 
+// A watch normally lists at most maxNoted services. This catalog has more than twice as many, so it lists maxNoted+1 too.
 func TestWatchListsUpToHalfOfALargeCatalog(t *testing.T) {
 	c := newSizedCatalog(t, 1, 2*maxNoted+100, 0)
 	w := c.Watch()

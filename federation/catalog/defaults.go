@@ -22,7 +22,7 @@ var serverPolicyKinds = func() []ObjectKind {
 type defaultsStore struct {
 	decoded map[objectVersionKey]*defaults.Object
 	set     *defaults.Set
-	// written has the mTLS policies of the services, before [Catalog.switchServers] adds to them.
+	// written has the mTLS policies of the services, before [Catalog.applyStrictDefaults] adds to them.
 	written map[string]*MTLS
 }
 
@@ -48,10 +48,10 @@ func (c *Catalog) noteDefaults(cond *Conditions) {
 	cond.Defaults = c.defaults.set
 }
 
-// switchServers gives an mTLS policy to each service whose servers without a sidecar a default makes strict. Such a server speaks
-// either TLS or plaintext, and its clients cannot choose for each endpoint. So the port switches in all regions at once, as it does
-// for "mtls require". Sidecars need no such policy, because they use mTLS to each other in any case.
-func (c *Catalog) switchServers(d *dirty) {
+// applyStrictDefaults turns a strict default into mTLS policies for the services that have servers without a sidecar. Such a server
+// speaks either TLS or plaintext, and its clients cannot choose for each endpoint. So even if the default applies to one region, the
+// port requires mTLS in all of them. Sidecars need no such policy, because they always use mTLS to each other.
+func (c *Catalog) applyStrictDefaults(d *dirty) {
 	names := maps.Keys(d.services)
 	if d.mtls {
 		c.defaults.written = c.cond.MTLS
@@ -63,7 +63,7 @@ func (c *Catalog) switchServers(d *dirty) {
 	var next map[string]*MTLS
 	for name := range names {
 		key := name.String()
-		policy := switched(c.services.published(name), c.defaults.written[key], c.cond.Defaults)
+		policy := withStrictPorts(c.services.published(name), c.defaults.written[key], c.cond.Defaults)
 		if reflect.DeepEqual(policy, c.cond.MTLS[key]) {
 			continue
 		}
@@ -84,8 +84,8 @@ func (c *Catalog) switchServers(d *dirty) {
 	}
 }
 
-// switched returns the written policy of a service, extended by the ports that a default switches. s and written may be nil.
-func switched(s *Service, written *MTLS, set *defaults.Set) *MTLS {
+// withStrictPorts returns the written policy of a service, extended by the ports that a default makes strict. s and written may be nil.
+func withStrictPorts(s *Service, written *MTLS, set *defaults.Set) *MTLS {
 	if s == nil {
 		return written
 	}

@@ -32,7 +32,6 @@ func (c *Catalog) SetDemand(demand map[ServiceName][]Demand) {
 	c.rebuildExisting(dirty)
 }
 
-// withDemand returns a service with its demand. s may be nil.
 func (m *composer) withDemand(s *Service) *Service {
 	if s == nil || len(m.demand[s.Name]) == 0 {
 		return s

@@ -50,18 +50,18 @@ func (all *objects) published() map[string]map[string]time.Duration {
 		}
 	}
 	all.decodedDistances = decoded
-	back := map[string]map[string]time.Duration{}
+	reversed := map[string]map[string]time.Duration{}
 	for from, roundTrips := range out {
 		for to, rtt := range roundTrips {
 			if _, known := out[to][from]; !known {
-				if back[to] == nil {
-					back[to] = map[string]time.Duration{}
+				if reversed[to] == nil {
+					reversed[to] = map[string]time.Duration{}
 				}
-				back[to][from] = rtt
+				reversed[to][from] = rtt
 			}
 		}
 	}
-	for from, roundTrips := range back {
+	for from, roundTrips := range reversed {
 		maps.Copy(roundTrips, out[from]) // out[from] is cached and must not be modified
 		out[from] = roundTrips
 	}

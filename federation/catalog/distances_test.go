@@ -18,6 +18,8 @@ func distancesRecord(region string, rtt map[string]int) Record {
 	return writtenRecord(KindDistances, region, region, 1, d)
 }
 
+// The catalog belongs to east, which has measured 50 ms to asia and 60 ms to west. Each case asks for the distances of a client
+// region, and expects them together with the region that measured them.
 func TestDistancesFromClientRegion(t *testing.T) {
 	type roundTrips = map[string]time.Duration
 	forged := distancesRecord("west", map[string]int{"asia": 1})
@@ -25,9 +27,9 @@ func TestDistancesFromClientRegion(t *testing.T) {
 	unreadable := distancesRecord("west", nil)
 	unreadable.Object.Spec = []byte(`{"rtt":{"asia":"near"}}`)
 	for name, tt := range map[string]struct {
-		records  []Record
-		from, by string
-		want     roundTrips
+		records                  []Record
+		clientRegion, measuredIn string
+		want                     roundTrips
 	}{
 		"published":                              {[]Record{distancesRecord("west", map[string]int{"asia": 90, "east": 60})}, "west", "west", roundTrips{"asia": 90 * ms, "east": 60 * ms}},
 		"unpublished uses the reverse direction": {[]Record{distancesRecord("west", map[string]int{"asia": 90}), distancesRecord("east", map[string]int{"asia": 70})}, "asia", "asia", roundTrips{"west": 90 * ms, "east": 70 * ms}},
@@ -43,9 +45,9 @@ func TestDistancesFromClientRegion(t *testing.T) {
 		c := New("east", "east")
 		c.SetReachability(Reachability{RTT: roundTrips{"asia": 50 * ms, "west": 60 * ms}}, time.Unix(1, 0))
 		publish(t, c, "west", 1, time.Unix(1, 0), tt.records...)
-		got, by := c.Conditions().DistancesFrom(tt.from)
-		if diff := cmp.Diff(tt.want, got); diff != "" || by != tt.by {
-			t.Errorf("%s: measured in %s, expected %s; (-want +got):\n%s", name, by, tt.by, diff)
+		got, measuredIn := c.Conditions().DistancesFrom(tt.clientRegion)
+		if diff := cmp.Diff(tt.want, got); diff != "" || measuredIn != tt.measuredIn {
+			t.Errorf("%s: measured in %s, expected %s; (-want +got):\n%s", name, measuredIn, tt.measuredIn, diff)
 		}
 	}
 }

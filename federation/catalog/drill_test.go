@@ -5,6 +5,7 @@ import (
 	"time"
 )
 
+// The share is in parts per million, rounded down to steps of 5 %. It is at least one step while the drill runs.
 func TestShapePhases(t *testing.T) {
 	shape := Shape{Ramp: Duration(2 * time.Minute), Hold: Duration(5 * time.Minute), Return: Duration(time.Minute)}
 	for _, tt := range []struct {
@@ -32,6 +33,8 @@ func TestShapePhases(t *testing.T) {
 	}
 }
 
+// Drills in different regions overlap too, because together they could leave a service without endpoints. Only drills of two
+// different services do not.
 func TestScopeOverlaps(t *testing.T) {
 	shop, bank := ServiceName{Namespace: "shop", Name: "checkout"}, ServiceName{Namespace: "bank", Name: "ledger"}
 	west, east := Scope{Region: "us-west"}, Scope{Region: "us-east"}

@@ -6,7 +6,6 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// faultErrors checks the fault of a drill, which only a drill of kind [DrillFault] has.
 func (d *Drill) faultErrors() (errs []error) {
 	switch {
 	case d.Kind != DrillFault && d.Fault == nil:

@@ -43,6 +43,7 @@ func TestFaultDrillValidation(t *testing.T) {
 	}
 }
 
+// The drill fails 40 % of west's requests. Its ramp of 10 s starts at a twentieth of that, and it ends after 70 s.
 func TestFaultFollowsTheShapeOfItsDrill(t *testing.T) {
 	d, begun := validFaultDrill(), time.Now()
 	var timer drillTimer

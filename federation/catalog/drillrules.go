@@ -230,7 +230,6 @@ func (s Schedule) Canonical() Schedule {
 	return s
 }
 
-// mapped applies f to each element. It returns nil for a nil list.
 func mapped[T any](list []T, f func(T) T) []T {
 	out := slices.Clone(list)
 	for i := range out {
@@ -300,19 +299,19 @@ func (w Window) Validate() error {
 	if err := validateDays(w.Days); err != nil {
 		return fmt.Errorf("window: %w", err)
 	}
-	from, err1 := time.Parse(time.RFC3339, w.From)
-	to, err2 := time.Parse(time.RFC3339, w.To)
+	from, fromErr := time.Parse(time.RFC3339, w.From)
+	to, toErr := time.Parse(time.RFC3339, w.To)
 	switch {
-	case err1 == nil && err2 == nil && len(w.Days) > 0:
+	case fromErr == nil && toErr == nil && len(w.Days) > 0:
 		return fmt.Errorf("window from %s to %s: days can be combined with times of day, but not with dates", w.From, w.To)
-	case err1 == nil && err2 == nil && !from.Before(to):
+	case fromErr == nil && toErr == nil && !from.Before(to):
 		return fmt.Errorf("window from %s to %s: expected it to end after it begins", w.From, w.To)
-	case err1 == nil && err2 == nil:
+	case fromErr == nil && toErr == nil:
 		return nil
 	}
-	_, err1 = ParseTimeOfDay(w.From)
-	_, err2 = ParseTimeOfDay(w.To)
-	if err1 != nil || err2 != nil {
+	_, fromErr = ParseTimeOfDay(w.From)
+	_, toErr = ParseTimeOfDay(w.To)
+	if fromErr != nil || toErr != nil {
 		return fmt.Errorf("window from %.40q to %.40q: expected two dates with a time (RFC 3339), or two times of day (HH:MM, UTC)", w.From, w.To)
 	}
 	return nil

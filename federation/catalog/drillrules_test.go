@@ -31,7 +31,7 @@ func TestValidateDrill(t *testing.T) {
 		d := oneMinuteDrill()
 		change(&d)
 		if err := ValidateDrill(d); (err == nil) != (name == "valid") {
-			t.Errorf("%q: %v", name, err)
+			t.Errorf("%q: got error %v, want one in every case except the valid one", name, err)
 		}
 	}
 }
@@ -56,7 +56,7 @@ func TestValidateAlarm(t *testing.T) {
 		"with credentials":      {Alarm{Name: "a", URL: "http://me:secret@x/"}, false},
 	} {
 		if err := ValidateAlarm(tt.a); (err == nil) != tt.ok {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got error %v, want valid = %t", name, err, tt.ok)
 		}
 	}
 }
@@ -68,28 +68,28 @@ func TestValidateSchedule(t *testing.T) {
 			Blocked: []Window{{From: "22:00", To: "06:00"}, {From: "2026-12-20T00:00:00Z", To: "2027-01-02T00:00:00Z"}}}
 	}
 	for name, change := range map[string]func(*Schedule){
-		"valid":                func(*Schedule) {},
-		"no region":            func(s *Schedule) { s.Region = "" },
-		"never":                func(s *Schedule) { s.At = nil },
-		"no time":              func(s *Schedule) { s.At = []string{"2:30"} },
-		"no day":               func(s *Schedule) { s.Days = []string{"someday"} },
-		"mixed window":         func(s *Schedule) { s.Blocked[0].To = "2027-01-02T00:00:00Z" },
-		"window that is over":  func(s *Schedule) { s.Blocked[1].To = "2025-01-02T00:00:00Z" },
-		"dates on weekdays":    func(s *Schedule) { s.Blocked[1].Days = []string{"mon"} },
-		"an invalid drill":     func(s *Schedule) { s.Shape = Shape{} },
-		"alarm without a name": func(s *Schedule) { s.Alarms = []Alarm{{URL: "http://x"}} },
+		"valid":                             func(*Schedule) {},
+		"no region":                         func(s *Schedule) { s.Region = "" },
+		"never":                             func(s *Schedule) { s.At = nil },
+		"time without a leading zero":       func(s *Schedule) { s.At = []string{"2:30"} },
+		"unknown day":                       func(s *Schedule) { s.Days = []string{"someday"} },
+		"mixed window":                      func(s *Schedule) { s.Blocked[0].To = "2027-01-02T00:00:00Z" },
+		"window that ends before it begins": func(s *Schedule) { s.Blocked[1].To = "2025-01-02T00:00:00Z" },
+		"dates on weekdays":                 func(s *Schedule) { s.Blocked[1].Days = []string{"mon"} },
+		"an invalid drill":                  func(s *Schedule) { s.Shape = Shape{} },
+		"alarm without a name":              func(s *Schedule) { s.Alarms = []Alarm{{URL: "http://x"}} },
 	} {
 		s := good()
 		change(&s)
 		if err := ValidateSchedule("nightly", s); (err == nil) != (name == "valid") {
-			t.Errorf("%q: %v", name, err)
+			t.Errorf("%q: got error %v, want one in every case except the valid one", name, err)
 		}
 	}
 	if ValidateSchedule("a-name-that-leaves-no-room-for-the-time-of-day-at-all", good()) == nil {
 		t.Error("a name that makes too long ids was taken")
 	}
 	if ValidateGate("g", Gate{}) == nil || ValidateGate("g", Gate{Operators: []string{"ann"}}) != nil {
-		t.Error("a gate is of 1 to 100 operators")
+		t.Error("want a gate without operators to be invalid, and one with an operator to be valid")
 	}
 }
 

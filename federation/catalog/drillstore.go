@@ -22,15 +22,15 @@ type drillStore struct {
 	ballots map[string][]Ballot // by drill, ordered by region
 	clocks  map[string]drillTimer
 	parsed  map[objectVersionKey]any // a Drill or a Ballot, or nil for an object that cannot be decoded
-	shown   []drillMark
+	shown   []drillMark              // the drills as the current conditions reflect them
 }
 
 // drillTimer is this replica's timer for one drill.
 type drillTimer struct {
-	waiting time.Time // when this replica first saw the drill
-	since   time.Time // when the elapsed time was last set; zero before the drill runs
-	from    time.Duration
-	over    bool // the drill's time has run out; never reset
+	firstSeen time.Time     // when this replica first saw the drill
+	since     time.Time     // when the elapsed time was last set; zero before the drill runs
+	from      time.Duration // the elapsed time at the moment since
+	over      bool          // the drill's time has run out; never reset
 }
 
 // drillMark holds the fields of a drill that affect resolutions.
@@ -104,28 +104,28 @@ func (b *drillStore) views(now time.Time) []DrillView {
 func viewDrill(d Drill, ballots []Ballot, clock *drillTimer, now time.Time) DrillView {
 	v := DrillView{Drill: d, Recorded: d.State, Ballots: ballots, End: firstEnd(ballots), Phase: PhaseOver}
 	v.Shape = extended(d, ballots)
-	if clock.waiting.IsZero() {
-		clock.waiting = now
+	if clock.firstSeen.IsZero() {
+		clock.firstSeen = now
 	}
 	switch d.State {
 	case DrillPending:
-		v.wait(clock, now)
+		v.updatePending(clock, now)
 	case DrillRunning:
-		v.count(clock, now)
+		v.updateRunning(clock, now)
 	default:
 		v.Elapsed = min(furthest(ballots), v.Shape.Length())
 	}
 	return v
 }
 
-// wait handles a pending drill. If no decision arrives within the longest time that the drill
+// updatePending handles a pending drill. If no decision arrives within the longest time that the drill
 // could take, it is treated as ended.
-func (v *DrillView) wait(clock *drillTimer, now time.Time) {
+func (v *DrillView) updatePending(clock *drillTimer, now time.Time) {
 	limit := VoteWindow + voteGrace + v.Shape.Length()
 	switch {
 	case v.End != nil:
 		v.finish(v.End.Outcome, v.End.Reason)
-	case clock.over || now.Sub(clock.waiting) >= limit || now.Sub(v.Created) >= limit+clockSkew:
+	case clock.over || now.Sub(clock.firstSeen) >= limit || now.Sub(v.Created) >= limit+clockSkew:
 		clock.over = true
 		v.finish(OutcomeRefused, "region "+v.Region+" never confirmed that a majority of the regions agreed to the drill")
 	default:
@@ -133,10 +133,10 @@ func (v *DrillView) wait(clock *drillTimer, now time.Time) {
 	}
 }
 
-// count times a running drill on this replica's clock. It continues from the furthest progress
+// updateRunning times a running drill on this replica's clock. It continues from the furthest progress
 // that any region has recorded, so a replica that restarted or was cut off does not start
 // over. If no progress was recorded, the wall-clock start time sets a lower bound.
-func (v *DrillView) count(clock *drillTimer, now time.Time) {
+func (v *DrillView) updateRunning(clock *drillTimer, now time.Time) {
 	elapsed := furthest(v.Ballots)
 	if !clock.since.IsZero() {
 		elapsed = max(elapsed, clock.from+max(0, now.Sub(clock.since)))
@@ -202,7 +202,6 @@ func (v *DrillView) mark() drillMark {
 	return drillMark{v.ID, v.State, v.Phase, max(v.Share(), v.faultShare())}
 }
 
-// noteDrills puts the drills that the objects describe into the conditions.
 func (c *Catalog) noteDrills(objects []*Object, cond *Conditions) {
 	c.drills.read(objects)
 	c.drills.shown = nil

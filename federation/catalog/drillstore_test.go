@@ -31,7 +31,7 @@ func TestViewDrill(t *testing.T) {
 	end := func(at int, region string, o DrillOutcome) Ballot {
 		return Ballot{Drill: "d", Region: region, End: &DrillEnd{Outcome: o, Reason: "said " + region, At: sec(at)}}
 	}
-	past := func(n int) Ballot {
+	progress := func(n int) Ballot {
 		return Ballot{Drill: "d", Region: "eu", Granted: true, Elapsed: Duration(n) * Duration(time.Second)}
 	}
 	for _, tt := range []struct {
@@ -59,7 +59,7 @@ func TestViewDrill(t *testing.T) {
 			name:    "pending and never heard of again",
 			drill:   state(DrillPending),
 			seen:    0,
-			at:      90,
+			at:      90, // VoteWindow, voteGrace and the drill's length
 			state:   DrillEnded,
 			phase:   PhaseOver,
 			elapsed: 0,
@@ -101,12 +101,12 @@ func TestViewDrill(t *testing.T) {
 		{
 			name:    "a late replica continues from recorded progress",
 			drill:   state(DrillRunning),
-			ballots: []Ballot{past(40)},
+			ballots: []Ballot{progress(40)},
 			seen:    50,
 			at:      55,
 			state:   DrillRunning,
 			phase:   PhaseHold,
-			elapsed: 45,
+			elapsed: 45, // 40 s recorded, and 5 s since it was seen
 			outcome: "",
 		},
 		{
@@ -116,7 +116,7 @@ func TestViewDrill(t *testing.T) {
 			at:      340,
 			state:   DrillRunning,
 			phase:   PhaseHold,
-			elapsed: 40,
+			elapsed: 40, // 340 s minus the tolerated clockSkew
 			outcome: "",
 		},
 		{
@@ -132,7 +132,7 @@ func TestViewDrill(t *testing.T) {
 		{
 			name:    "the furthest progress of any region applies",
 			drill:   state(DrillRunning),
-			ballots: []Ballot{past(57)},
+			ballots: []Ballot{progress(57)},
 			seen:    9,
 			at:      10,
 			state:   DrillRunning,
@@ -165,7 +165,7 @@ func TestViewDrill(t *testing.T) {
 		{
 			name:    "ended by its coordinator",
 			drill:   state(DrillEnded),
-			ballots: []Ballot{past(20)},
+			ballots: []Ballot{progress(20)},
 			seen:    0,
 			at:      10,
 			state:   DrillEnded,
@@ -198,6 +198,7 @@ func TestViewDrillIgnoresExtensionAfterEnd(t *testing.T) {
 	}
 }
 
+// Two regions each add 40 s to nine minutes, which together exceeds the ten minutes of MaxIsolate.
 func TestDrillExtensionsAreLimited(t *testing.T) {
 	d := oneMinuteDrill()
 	d.Kind, d.Shape = DrillIsolate, Shape{Hold: Duration(9 * time.Minute)}
@@ -270,10 +271,12 @@ func TestDrillEndsWhenAnyRegionAborts(t *testing.T) {
 	}
 	v, ok := c.Drill("d")
 	if !ok || v.State != DrillEnded || v.Recorded != DrillRunning || v.End == nil || v.Ballot("asia") == nil || v.Ballot("eu") != nil {
-		t.Fatalf("%+v", v)
+		t.Fatalf("got %+v, want the ballot of asia to end the drill although its coordinator still records it as running", v)
 	}
 }
 
+// Only the first record is valid. The others are a drill that its coordinator did not write, a drill that is too long, a ballot of
+// eu that asia wrote, and a ballot that is not JSON.
 func TestDrillObjectsRequireTheNamedWriter(t *testing.T) {
 	c := New("eu", "us-west")
 	other := oneMinuteDrill()
@@ -288,7 +291,7 @@ func TestDrillObjectsRequireTheNamedWriter(t *testing.T) {
 		Record{Object: &Object{ObjectKey: ObjectKey{KindBallot, "d@us-west"}, Spec: []byte(`{`), Version: ObjectVersion{Generation: 1, Region: "us-west"}}})
 	drills := c.Drills()
 	if len(drills) != 1 || drills[0].ID != "d" || len(drills[0].Ballots) != 0 || drills[0].State != DrillRunning {
-		t.Fatalf("%+v", drills)
+		t.Fatalf("got %+v, want only the drill d, running and without ballots", drills)
 	}
 }
 

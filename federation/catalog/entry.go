@@ -12,7 +12,7 @@ import (
 type serviceTable struct {
 	entries map[ServiceName]*serviceEntry
 	ordered atomic.Pointer[[]*serviceEntry] // see [serviceTable.orderedEntries]
-	places  places
+	places  servicesByCluster
 }
 
 // serviceEntry is everything that the catalog holds under one service name.
@@ -35,10 +35,10 @@ type acceptedSet struct {
 }
 
 func (a acceptedSet) compare(b acceptedSet) int {
-	return comparePlaces(a.region, a.Cluster, b.region, b.Cluster)
+	return compareClusters(a.region, a.Cluster, b.region, b.Cluster)
 }
 
-func comparePlaces(region, cluster, otherRegion, otherCluster string) int {
+func compareClusters(region, cluster, otherRegion, otherCluster string) int {
 	if n := strings.Compare(region, otherRegion); n != 0 {
 		return n
 	}
@@ -55,7 +55,6 @@ func (e *serviceEntry) find(cluster string) *acceptedSet {
 	return nil
 }
 
-// put adds a set, or replaces that of its cluster.
 func (e *serviceEntry) put(region string, set *EndpointSet) {
 	next := acceptedSet{region: region, EndpointSet: set, outdated: true}
 	i, found := slices.BinarySearchFunc(e.sets, next, acceptedSet.compare)
@@ -71,7 +70,6 @@ func (e *serviceEntry) remove(cluster string) {
 	e.sets = slices.DeleteFunc(e.sets, func(s acceptedSet) bool { return s.Cluster == cluster })
 }
 
-// entry returns the entry of a name, and creates it if there is none.
 func (table *serviceTable) entry(name ServiceName) *serviceEntry {
 	e := table.entries[name]
 	if e == nil {
@@ -162,11 +160,12 @@ func (c *Catalog) mergeBackends(e *serviceEntry, refused []Refusal, old []Backen
 	backends := make([]Backend, 0, len(e.sets)-len(refused))
 	for i := range e.sets {
 		s := &e.sets[i]
-		for len(old) > 0 && old[0].Set != s.EndpointSet && comparePlaces(old[0].Region, old[0].Set.Cluster, s.region, s.Cluster) < 0 {
+		// Both lists are ordered by region and cluster. Skip the old backends that come before this set.
+		for len(old) > 0 && old[0].Set != s.EndpointSet && compareClusters(old[0].Region, old[0].Set.Cluster, s.region, s.Cluster) < 0 {
 			old = old[1:]
 		}
 		switch {
-		case isAmong(refused, s.Cluster):
+		case isRefused(refused, s.Cluster):
 		case len(old) > 0 && old[0].Set == s.EndpointSet && !s.outdated:
 			backends = append(backends, old[0])
 			old = old[1:]

@@ -2,8 +2,8 @@ package catalog
 
 import "slices"
 
-// Scoped evacuations and holds are attached to the services that they concern, and are not among the conditions. So
-// a step of a ramp makes clients resolve only those services again.
+// An exclusion keeps traffic away from a locality: a [ScopedEvacuation], or a [Hold] after a failure. Exclusions are attached to the
+// services that they concern. In the global [Conditions], each step of a ramp would make clients resolve every service again.
 
 // withExclusions returns a service with its evacuations and holds. It returns s itself if that has them already, or is nil.
 func (m *composer) withExclusions(s *Service) *Service {

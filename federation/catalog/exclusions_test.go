@@ -19,6 +19,8 @@ func evacuatedShare(c *Catalog) (share uint32) {
 	return share
 }
 
+// The evacuation takes half of the traffic (500,000 parts per million). Its ramp, hold and return last a minute each, and the ramp
+// starts with the first of 20 steps.
 func TestScopedEvacuationFollowsItsShape(t *testing.T) {
 	const minute = Duration(time.Minute)
 	// sharesAt are the expected shares, by the time since the catalog has read the evacuation.
@@ -35,7 +37,7 @@ func TestScopedEvacuationFollowsItsShape(t *testing.T) {
 	} {
 		c := New("west", "west")
 		e := ScopedEvacuation{Scope: Scope{Region: "west"}, Target: 500_000, From: tt.from, Started: tt.started, Shape: Shape{minute, minute, minute}}
-		_ = resetWest(c, 1, namedSet("w1", checkout, false), evacuationRecord(e))
+		_ = resetWest(c, 1, namedSet("w1", checkout, asExported), evacuationRecord(e))
 		for elapsed := time.Duration(0); elapsed <= 3*time.Minute; elapsed += 30 * time.Second {
 			c.Advance(t0.Add(elapsed))
 			if want, listed := tt.sharesAt[elapsed]; listed && evacuatedShare(c) != want {
@@ -52,7 +54,7 @@ func TestScopedEvacuationFollowsItsShape(t *testing.T) {
 func TestScopedEvacuationChangesOnlyItsServices(t *testing.T) {
 	c := New("west", "west")
 	e := ScopedEvacuation{Scope: Scope{Region: "west", Service: checkout}, Target: 1_000_000, Started: t0, Shape: Shape{Ramp: Duration(time.Minute)}}
-	_ = resetWest(c, 1, namedSet("w1", checkout, false), namedSet("w1", canaryName, false), evacuationRecord(e))
+	_ = resetWest(c, 1, namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported), evacuationRecord(e))
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
@@ -85,13 +87,15 @@ func TestClusterEvacuationIsLimitedToItsNamespace(t *testing.T) {
 		tt.change(&e)
 		c := New("west", "west")
 		copied := jsonRecord(string(KindClusterEvacuation), "w1/shop/work", traffic.FromCluster[ScopedEvacuation]{Spec: e})
-		_ = resetWest(c, 1, append(tt.others, namedSet("w1", checkout, false), copied)...)
+		_ = resetWest(c, 1, append(tt.others, namedSet("w1", checkout, asExported), copied)...)
 		if got := len(c.ScopedEvacuations()) == 1; got != tt.applies {
 			t.Errorf("%s: it applies: got %t, want %t", tt.name, got, tt.applies)
 		}
 	}
 }
 
+// A hold keeps traffic from returning after a failure. heldNow is checked a second before the delay of ten minutes ends, and
+// heldLater when it ends.
 func TestHoldLastsAsThePolicySays(t *testing.T) {
 	failed := t0.Add(-time.Minute)
 	delayed, manual := &Failback{After: new(Duration(10 * time.Minute))}, &Failback{Manual: true}
@@ -122,7 +126,7 @@ func TestHoldLastsAsThePolicySays(t *testing.T) {
 	} {
 		c := New("west", "west")
 		record := FailureRecord{Failures: []Failure{{Locality: Locality{Region: "west"}, Failed: failed, Recovered: tt.recovered}}}
-		_ = resetWest(c, 1, append(tt.others, namedSet("w1", checkout, false), jsonRecord(string(KindFailures), "west", record),
+		_ = resetWest(c, 1, append(tt.others, namedSet("w1", checkout, asExported), jsonRecord(string(KindFailures), "west", record),
 			jsonRecord(string(KindPolicy), DefaultPolicy, Policy{Failback: tt.failback}))...)
 		c.Advance(t0.Add(10*time.Minute - time.Second))
 		now := len(c.Service(checkout).Holds) > 0
@@ -133,6 +137,7 @@ func TestHoldLastsAsThePolicySays(t *testing.T) {
 	}
 }
 
+// West is one of three regions, so both other regions must have seen its failure. Its own report does not count.
 func TestShareHoldsNeedsMostOfTheOtherRegions(t *testing.T) {
 	seenBy := func(regions ...string) (holds []Hold) {
 		for _, region := range regions {

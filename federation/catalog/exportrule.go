@@ -93,34 +93,32 @@ func ValidateExportRule(name string, r ExportRule) []error {
 // glob is a name with at most one '*' wildcard.
 type glob struct {
 	prefix, suffix string
-	any            bool
+	wildcard       bool
 }
 
 func (g glob) matches(s string) bool {
-	if !g.any {
+	if !g.wildcard {
 		return s == g.prefix
 	}
 	return len(s) >= len(g.prefix)+len(g.suffix) && strings.HasPrefix(s, g.prefix) && strings.HasSuffix(s, g.suffix)
 }
 
-// parseGlob parses a name with at most one '*' wildcard.
 func parseGlob(s string, valid func(string) bool) (glob, bool) {
-	prefix, suffix, any := strings.Cut(s, "*")
+	prefix, suffix, wildcard := strings.Cut(s, "*")
 	switch {
-	case !any:
+	case !wildcard:
 		return glob{prefix: s}, valid(s)
 	case prefix == "" && suffix == "":
-		return glob{any: true}, true
+		return glob{wildcard: true}, true
 	}
-	return glob{prefix, suffix, true}, valid(prefix+"a"+suffix) || valid(prefix+suffix)
+	return glob{prefix, suffix, true}, valid(prefix+"a"+suffix) || valid(prefix+suffix) // some valid name must match
 }
 
-// parseServicePattern reads "namespace/name".
 func parseServicePattern(s string) (namespace, name glob, err error) {
-	a, b, two := strings.Cut(s, "/")
+	a, b, hasSlash := strings.Cut(s, "/")
 	namespace, ok := parseGlob(a, isLabel)
-	name, also := parseGlob(b, isLabel)
-	if !two || !ok || !also {
+	name, nameOK := parseGlob(b, isLabel)
+	if !hasSlash || !ok || !nameOK {
 		err = fmt.Errorf("pattern %.100q: expected NAMESPACE/NAME, where each part is a DNS label with at most one '*' wildcard, for example payments/api, payments/* or */*", s)
 	}
 	return namespace, name, err
@@ -218,9 +216,9 @@ func NewExportRules(rules map[string]ExportRule) *ExportRules {
 
 func (e *ExportRules) add(p namePattern) {
 	switch {
-	case !p.namespace.any && !p.name.any:
+	case !p.namespace.wildcard && !p.name.wildcard:
 		e.exact[ServiceName{p.namespace.prefix, p.name.prefix}] = p.rules
-	case !p.namespace.any:
+	case !p.namespace.wildcard:
 		e.inNamespace[p.namespace.prefix] = append(e.inNamespace[p.namespace.prefix], p)
 	default:
 		e.others = append(e.others, p)

@@ -7,11 +7,12 @@ import (
 	"testing"
 )
 
+// The rule allows no cluster, so a service is refused exactly if the pattern matches it.
 func TestExportRuleServicePatterns(t *testing.T) {
 	for _, tt := range []struct {
-		pattern string
-		names   []string // namespace/name
-		not     []string
+		pattern      string
+		matches      []string // namespace/name
+		doesNotMatch []string
 	}{
 		{"payments/api", []string{"payments/api"}, []string{"payments/api2", "payments/ap", "payment/api", "xpayments/api"}},
 		{"payments/*", []string{"payments/api", "payments/a"}, []string{"payments2/api", "pay/ments"}},
@@ -23,12 +24,12 @@ func TestExportRuleServicePatterns(t *testing.T) {
 		{"payments/ab*ba", []string{"payments/abba", "payments/abxba"}, []string{"payments/aba"}},
 	} {
 		rules := NewExportRules(map[string]ExportRule{"r": {Services: []string{tt.pattern}}})
-		for _, name := range tt.names {
+		for _, name := range tt.matches {
 			if !verdictOf(t, rules, "west", "w1", name).Refused() {
 				t.Errorf("%s: expected it to name %s", tt.pattern, name)
 			}
 		}
-		for _, name := range tt.not {
+		for _, name := range tt.doesNotMatch {
 			if verdictOf(t, rules, "west", "w1", name).Refused() {
 				t.Errorf("%s: expected it not to name %s", tt.pattern, name)
 			}
@@ -132,6 +133,7 @@ func TestValidateExportRule(t *testing.T) {
 	}
 }
 
+// The rules r00 to r38 have 39*256 = 9,984 patterns, so r39 is the first that exceeds the limit of 10,000.
 func TestExportRulesBeyondLimitAreNotEnforced(t *testing.T) {
 	rules := map[string]ExportRule{}
 	for i := range MaxExportPatterns/MaxRulePatterns + 1 {

@@ -140,8 +140,9 @@ func (m *composer) holdsOf(s *Service) (holds []Hold) {
 	return holds
 }
 
-// shareHolds applies a hold to all clients if most of the other regions hold its locality. A fixed order asks for one
-// active region. But a region does not see its own outage, so its clients alone would return to it.
+// shareHolds applies a hold to all clients if most of the other regions hold the same locality. With Policy.FixedOrder, all clients
+// must use the same region. Suppose that west fails and recovers. The other regions saw the outage and stay away, but west did not
+// see it. Without a shared hold, west's clients alone would return to west.
 func shareHolds(holds []Hold, regions int) {
 	for i := range holds {
 		h := &holds[i]

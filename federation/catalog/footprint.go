@@ -11,7 +11,7 @@ const (
 // Footprint estimates how many bytes of memory a delta retains. Caches limit the sum of
 // footprints rather than the number of deltas, because one record can hold 10,000 endpoints.
 func (d *Delta) Footprint() int {
-	n := recordBytes + ofList(d.Deletes)
+	n := recordBytes + listFootprint(d.Deletes)
 	for _, r := range d.Upserts {
 		n += recordBytes + r.footprint()
 	}
@@ -24,13 +24,13 @@ func (r *Record) footprint() int {
 	case r.Set != nil:
 		return r.Set.footprint()
 	case r.Health != nil:
-		return ofKeys(r.Health.Health)
+		return keysFootprint(r.Health.Health)
 	case r.Cluster != nil:
 		return itemBytes*len(r.Cluster.Prefixes) + len(r.Cluster.SourceError)
 	case r.Object != nil:
-		return len(r.Object.Spec) + len(r.Object.Actor) + ofList(r.Object.Acks)
+		return len(r.Object.Spec) + len(r.Object.Actor) + listFootprint(r.Object.Acks)
 	case r.Region != nil:
-		return len(r.Region.Intermediate) + ofList(r.Region.Clusters)
+		return len(r.Region.Intermediate) + listFootprint(r.Region.Clusters)
 	case r.Trust != nil:
 		return len(r.Trust.List)
 	}
@@ -38,25 +38,25 @@ func (r *Record) footprint() int {
 }
 
 func (s *EndpointSet) footprint() int {
-	n := itemBytes*len(s.Ports) + ofList(s.Identities)
+	n := itemBytes*len(s.Ports) + listFootprint(s.Identities)
 	if p := s.Properties; p != nil {
-		n += ofTexts(p.Labels) + ofTexts(p.Annotations)
+		n += pairsFootprint(p.Labels) + pairsFootprint(p.Annotations)
 	}
 	for i := range s.Endpoints {
 		e := &s.Endpoints[i]
-		n += endpointBytes + len(e.ID) + len(e.Zone) + len(e.Hostname) + len(e.Sidecar) + len(e.Origin) + ofKeys(e.Ports)
+		n += endpointBytes + len(e.ID) + len(e.Zone) + len(e.Hostname) + len(e.Sidecar) + len(e.Origin) + keysFootprint(e.Ports)
 	}
 	return n
 }
 
-func ofList[T ~string](texts []T) (n int) {
+func listFootprint[T ~string](texts []T) (n int) {
 	for _, text := range texts {
 		n += itemBytes + len(text)
 	}
 	return n
 }
 
-func ofKeys[V any](m map[string]V) int {
+func keysFootprint[V any](m map[string]V) int {
 	if len(m) == 0 {
 		return 0
 	}
@@ -67,8 +67,8 @@ func ofKeys[V any](m map[string]V) int {
 	return n
 }
 
-func ofTexts(m map[string]string) int {
-	n := ofKeys(m)
+func pairsFootprint(m map[string]string) int {
+	n := keysFootprint(m)
 	for _, text := range m {
 		n += len(text)
 	}

@@ -14,7 +14,7 @@ const (
 	KindTunnelGeneration ObjectKind = "tunnelgeneration" // Spec is a [TunnelGeneration]; named after the region
 )
 
-// The ports of a gateway, besides those of its lanes.
+// The fixed ports of a gateway. It also listens on two ports for each [Lane], which lead to endpoints in another network.
 const (
 	// GatewayTunnelPort accepts tunnels from the gateways of other networks, over mTLS.
 	GatewayTunnelPort = 7445
@@ -137,7 +137,6 @@ func (h GatewayHealth) equal(other GatewayHealth) bool {
 	return h.State == other.State && maps.Equal(h.Reaches, other.Reaches)
 }
 
-// gatewayPools groups the gateways of the known regions.
 func (c *Catalog) gatewayPools(gateways []*Object, known map[string]string) map[string]*GatewayPool {
 	pools := map[string]*GatewayPool{}
 	for _, o := range gateways {

@@ -137,7 +137,6 @@ func (c *Catalog) confirm(region string, cl *Cluster, d *dirty) {
 	}
 }
 
-// dropOverlay forgets the changes of a deleted cluster.
 func (c *Catalog) dropOverlay(cluster string, d *dirty) {
 	if o := c.overlays[cluster]; o != nil {
 		for k := range o.changes {

@@ -60,9 +60,9 @@ func (s *EndpointSet) SPIFFEIDs(trustDomain string) (ids []string) {
 	return ids
 }
 
-// DeclaredSPIFFEIDs returns the set's Identities that belong to the trust domain, in their long form.
-// A policy recognises other servers by these only. The account of a sidecar says nothing about them,
-// because many unrelated pods run as the default account.
+// DeclaredSPIFFEIDs returns the set's Identities that belong to the trust domain, in their long form. An mTLS policy applies to
+// every server that has one of them. The accounts of sidecars are left out, because many unrelated pods run as the account
+// "default", and the policy would apply to all of those.
 func (s *EndpointSet) DeclaredSPIFFEIDs(trustDomain string) (ids []string) {
 	for _, written := range s.Identities {
 		if id, own := SPIFFEID(trustDomain, written); own {

@@ -162,7 +162,7 @@ func viewOf(c *Catalog) catalogView {
 func rebuildEverything(c *Catalog, now time.Time) {
 	d := newDirty()
 	d.conditions, d.everyObject, d.rules = true, true, true
-	c.services.places = places{}
+	c.services.places = servicesByCluster{}
 	c.services.ordered.Store(nil)
 	for name, e := range c.services.entries {
 		e.published, e.served, d.services[name] = nil, nil, struct{}{}

@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// Clients cannot dial an endpoint in another network. They dial a port of a local gateway instead, which tunnels the connection to
+// that endpoint. Such a forwarding is a lane. It names the endpoint by its slot, a small number that is stable within its set.
+
 // KindLanes is the kind of a [LanePage]. See [LanePageKey] for its name.
 const KindLanes ObjectKind = "lanes"
 
@@ -198,7 +201,8 @@ func readLaneTable(region string, all []*Object, old *LaneTable) *LaneTable {
 		if !ok {
 			lanes = ReadLanes(region, o)
 		}
-		table.pages[o], table.Lanes = lanes, append(table.Lanes, lanes...)
+		table.pages[o] = lanes
+		table.Lanes = append(table.Lanes, lanes...)
 	}
 	return table
 }

@@ -76,7 +76,6 @@ func (m *composer) updateMaintenance(d *dirty) {
 	m.touchSelected(maintenance.NewIndex(changed...), d)
 }
 
-// readMaintenance returns nil for an object that is deleted or cannot be read.
 func readMaintenance(o *Object) *maintenance.Entry {
 	e := &maintenance.Entry{Name: o.Name, Written: time.Unix(0, o.Version.HLC), Region: o.Version.Region, Actor: o.Actor}
 	if o.Deleted || json.Unmarshal(o.Spec, &e.Spec) != nil {

@@ -47,8 +47,8 @@ func TestMaintenanceWithholdsOnlyWhatItSelects(t *testing.T) {
 
 func TestMaintenanceOfABackendReachesItsRoutesAndEnds(t *testing.T) {
 	c, until := New("west", "west"), t0.Add(time.Hour)
-	records := []Record{namedSet("w1", checkout, false), namedSet("w1", canaryName, false), routeRecord("", checkout, canaryName)}
-	other := namedSet("w1", ServiceName{Namespace: "shop", Name: "other"}, false)
+	records := []Record{namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported), routeRecord("", checkout, canaryName)}
+	other := namedSet("w1", ServiceName{Namespace: "shop", Name: "other"}, asExported)
 	entry := jsonRecord(maintenance.StoredAs, "m", maintenance.Spec{Cluster: "w1", Endpoint: "a", Service: canaryName.String(), Until: until})
 	_ = resetWest(c, 1, append(records, other, entry)...)
 	version := func() []string {

@@ -23,7 +23,7 @@ type dirty struct {
 	// may have changed.
 	objects     map[ObjectKey]struct{}
 	everyObject bool
-	// tombstones is set when a copy of one changed. Its acknowledgements matter only to watchers.
+	// tombstones is set when a region's copy of a deleted object changed. That rebuilds nothing, but wakes the watchers.
 	tombstones bool
 }
 
@@ -66,10 +66,10 @@ func (c *Catalog) replace(region string, k RecordKey, old, next *Record, d *dirt
 		c.replaceCluster(region, old, next, d)
 	case RecordReplica:
 		if old != nil {
-			st.unplace(Locality{Region: region, Zone: old.Replica.Zone}, d)
+			st.removeLocality(Locality{Region: region, Zone: old.Replica.Zone}, d)
 		}
 		if next != nil {
-			st.place(Locality{Region: region, Zone: next.Replica.Zone}, d)
+			st.addLocality(Locality{Region: region, Zone: next.Replica.Zone}, d)
 		}
 		d.conditions = true
 	case RecordRegion:
@@ -106,13 +106,13 @@ func (st *regionState) put(k RecordKey, r *Record) {
 	st.facts[kind][k] = r
 }
 
-func (st *regionState) place(l Locality, d *dirty) {
+func (st *regionState) addLocality(l Locality, d *dirty) {
 	known := len(st.places)
 	st.places[l]++
 	d.conditions = d.conditions || len(st.places) > known
 }
 
-func (st *regionState) unplace(l Locality, d *dirty) {
+func (st *regionState) removeLocality(l Locality, d *dirty) {
 	if st.places[l]--; st.places[l] <= 0 {
 		delete(st.places, l)
 		d.conditions = true
@@ -124,12 +124,12 @@ func (c *Catalog) replaceSet(region string, st *regionState, old, next *Record, 
 	d.services[k.Service] = struct{}{}
 	if next != nil {
 		for i := range next.Set.Endpoints {
-			st.place(Locality{Region: region, Zone: next.Set.Endpoints[i].Zone}, d)
+			st.addLocality(Locality{Region: region, Zone: next.Set.Endpoints[i].Zone}, d)
 		}
 	}
 	if old != nil {
 		for i := range old.Set.Endpoints {
-			st.unplace(Locality{Region: region, Zone: old.Set.Endpoints[i].Zone}, d)
+			st.removeLocality(Locality{Region: region, Zone: old.Set.Endpoints[i].Zone}, d)
 		}
 	}
 	switch accepted := c.services.accepted(region, k) != nil; {
@@ -180,7 +180,7 @@ func (c *Catalog) settle(d *dirty) {
 	} else if d.roundTrips {
 		c.cond = c.withRoundTrips(c.cond)
 	}
-	c.switchServers(d)
+	c.applyStrictDefaults(d)
 	d.conditions = d.conditions || d.roundTrips || d.tombstones || len(d.objects) > 0 // watches report objects as conditions
 	c.composer.serve(d, c.rules, c.cond, c.now)
 	if d.conditions || len(d.services) > 0 {
@@ -190,7 +190,6 @@ func (c *Catalog) settle(d *dirty) {
 	}
 }
 
-// backend builds one cluster's part of a service.
 func (c *Catalog) backend(region string, set *EndpointSet) Backend {
 	b := Backend{Region: region, Set: set, Stale: c.isStale(region, set.Cluster), Lanes: c.lanes.bySet[set.SetKey]}
 	b.Health, b.reported = c.effectiveHealth(region, set)

@@ -19,7 +19,7 @@ type objects struct {
 	distances map[string]map[string]time.Duration
 	// decodedDistances caches each region's own object, which changes less often than any of them does.
 	decodedDistances map[*Object]map[string]time.Duration
-	// forwarded are the objects of which a forwarded copy wins if it is signed.
+	// forwarded holds the keys whose newest copy needs a signature. Their winners are recomputed when a signature changes.
 	forwarded map[ObjectKey]struct{}
 }
 
@@ -101,8 +101,8 @@ func (a *acceptedObjects) mergeObjects(d *dirty) {
 	a.objects.all = append(all, rest...)
 }
 
-// winner returns the newest accepted version of an object, or nil. That copy usually comes
-// directly from its writer, so no digest is needed.
+// winner returns the newest accepted version of an object, or nil. It first tries the copies that need no signature, and then checks
+// signatures, which is slower, only for forwarded copies that are newer still.
 func (a *acceptedObjects) winner(k ObjectKey) (best *Object) {
 	for holder, o := range a.records.copies(k) {
 		if o.newer(best) && a.needsNoSignature(holder, o) && a.verdict(holder, o) == Counts {

@@ -21,7 +21,7 @@ func (s *Service) TCPPort(number uint16) Port {
 // Those have the port and, if it uses TLS, an identity. A cluster that declares no identities is then
 // reduced to its endpoints with a sidecar. The policy may be nil.
 //
-// The versions are reduced likewise, by the ports that the routes of this port send to.
+// The backends of the service's routes ([Service.Versions]) are reduced likewise, by the ports that those routes send to.
 func (s *Service) Offering(p Port, policy *MTLS, trustDomain string) *Service {
 	offered := s.without(func(b Backend) bool {
 		_, has := b.Set.Exposes(p)
@@ -63,7 +63,6 @@ func (s *Service) dropAnonymous(trustDomain string) {
 	s.Backends = kept
 }
 
-// without returns a copy of the service that lacks some clusters.
 func (s *Service) without(drop func(Backend) bool) *Service {
 	reduced := *s
 	reduced.Backends = slices.DeleteFunc(slices.Clone(s.Backends), drop)

@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// places indexes the merged services by region and cluster, so that a cluster's services are
+// servicesByCluster indexes the merged services by region and cluster, so that a cluster's services are
 // found without a full scan.
-type places map[string]map[string]map[ServiceName]struct{}
+type servicesByCluster map[string]map[string]map[ServiceName]struct{}
 
-// move updates the index when the backends of a service change from old to next.
-func (p places) move(name ServiceName, old, next []Backend) {
+// move updates the index when the backends of a service change from old to next. Both are ordered by region and cluster.
+func (p servicesByCluster) move(name ServiceName, old, next []Backend) {
 	for len(old) > 0 || len(next) > 0 {
-		order := len(next) - len(old)
+		order := len(next) - len(old) // once one list is used up, the sign selects the other
 		if len(old) > 0 && len(next) > 0 {
-			order = comparePlaces(old[0].Region, old[0].Set.Cluster, next[0].Region, next[0].Set.Cluster)
+			order = compareClusters(old[0].Region, old[0].Set.Cluster, next[0].Region, next[0].Set.Cluster)
 		}
 		switch {
 		case order < 0:
@@ -29,7 +29,7 @@ func (p places) move(name ServiceName, old, next []Backend) {
 	}
 }
 
-func (p places) add(region, cluster string, name ServiceName) {
+func (p servicesByCluster) add(region, cluster string, name ServiceName) {
 	if p[region] == nil {
 		p[region] = map[string]map[ServiceName]struct{}{}
 	}
@@ -39,7 +39,7 @@ func (p places) add(region, cluster string, name ServiceName) {
 	p[region][cluster][name] = struct{}{}
 }
 
-func (p places) remove(region, cluster string, name ServiceName) {
+func (p servicesByCluster) remove(region, cluster string, name ServiceName) {
 	delete(p[region][cluster], name)
 	if len(p[region][cluster]) == 0 {
 		delete(p[region], cluster)

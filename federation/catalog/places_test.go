@@ -91,6 +91,7 @@ func healthDeltaOf(service, endpoint string, v HealthVersion) HealthDelta {
 	}}
 }
 
+// If a change from an impossible epoch were stored, it would outrank every genuine change of that endpoint.
 func TestApplyHealthIgnoresFutureEpoch(t *testing.T) {
 	c := New("home", "home")
 	write(t, c, "home", Record{Cluster: &Cluster{Name: "k"}}, setRecordOf("k", "a", "e"))

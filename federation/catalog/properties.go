@@ -133,7 +133,6 @@ func ValidateExportedAnnotation(key, value string) error {
 
 func isControl(r rune) bool { return r != '\n' && r != '\t' && !unicode.IsPrint(r) }
 
-// reservedDomains returns the domains whose keys are reserved for Kubernetes or for federator.
 func reservedDomains() []string {
 	return []string{"kubernetes.io", "k8s.io", "x-k8s.io", "federator.dev"}
 }

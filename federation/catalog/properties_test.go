@@ -104,7 +104,7 @@ func TestPropertiesOfOldestExportWin(t *testing.T) {
 	var reasons []ConflictReason
 	for _, one := range s.Conflicts {
 		if one.Cluster != young.Cluster || !strings.Contains(one.Message, "w1") || strings.Contains(one.Message, "checkout,") {
-			t.Errorf("found %+v", one)
+			t.Errorf("got %+v, want a conflict of w2 whose message names w1 and no label values", one)
 		}
 		reasons = append(reasons, one.Reason)
 	}

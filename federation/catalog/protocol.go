@@ -20,7 +20,8 @@ func (k ObjectKind) ProtocolFor(spec []byte) int {
 		if required := kindindex.Stored[string(KindPolicy)].Fields.Protocol(spec, "policy"); required >= kindindex.FailoverProtocol {
 			return required
 		}
-		return 0 // released replicas store a cluster's fixedOrder under any protocol, and must be able to replay that
+		// Earlier releases have logged a cluster's policy with fixedOrder without requiring a protocol, so it must stay valid.
+		return 0
 	}
 	entry := kindindex.Stored[string(k)]
 	required := max(k.Protocol(), entry.Fields.Protocol(spec, "spec"))

@@ -27,7 +27,6 @@ func newRefusals() refusals {
 	return refusals{map[ServiceName][]Refusal{}, map[string]map[ServiceName]struct{}{}}
 }
 
-// replace replaces the refusals of a service.
 func (r *refusals) replace(name ServiceName, next []Refusal) {
 	for _, old := range r.byName[name] {
 		delete(r.byCluster[old.Cluster], name)
@@ -52,19 +51,19 @@ func sameRefusal(a, b Refusal) bool {
 	return a.Region == b.Region && a.SetKey == b.SetKey && slices.Equal(a.Rules, b.Rules)
 }
 
-func isAmong(refused []Refusal, cluster string) bool {
+func isRefused(refused []Refusal, cluster string) bool {
 	return slices.ContainsFunc(refused, func(r Refusal) bool { return r.Cluster == cluster })
 }
 
 // refusedSets returns which of a service's sets the rules refuse, by cluster.
 func (c *Catalog) refusedSets(e *serviceEntry) []Refusal {
-	naming := c.rules.matching(e.name)
-	if len(naming) == 0 {
+	matchingRules := c.rules.matching(e.name)
+	if len(matchingRules) == 0 {
 		return nil
 	}
 	var out []Refusal
 	for _, s := range e.sets {
-		if rules := c.rules.refusing(naming, s.region, s.Cluster); rules != nil && !s.Unexported {
+		if rules := c.rules.refusing(matchingRules, s.region, s.Cluster); rules != nil && !s.Unexported {
 			out = append(out, Refusal{s.region, s.SetKey, rules})
 		}
 	}

@@ -34,7 +34,7 @@ func exporters(c *Catalog) []string {
 
 // twoRegionCatalog is a catalog of west, where the registry gives w1 to west and e1 to
 // east, and both export shop/checkout.
-func twoRegionCatalog(t *testing.T) (c *Catalog, east func(...Record)) {
+func twoRegionCatalog(t *testing.T) (c *Catalog, publishInEast func(...Record)) {
 	t.Helper()
 	c = New("west", "west")
 	registry := func(name string, clusters ...string) Record {
@@ -64,12 +64,12 @@ func wantExporters(t *testing.T, c *Catalog, want ...string) {
 }
 
 func TestRefusedSetReturnsWhenRuleIsDeleted(t *testing.T) {
-	c, east := twoRegionCatalog(t)
+	c, publishInEast := twoRegionCatalog(t)
 	wantExporters(t, c, "e1", "w1")
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
-	east(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:west"}))
+	publishInEast(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:west"}))
 	wantExporters(t, c, "w1")
 	if ch := w.Take(); !slices.Equal(ch.Services, []ServiceName{checkout}) {
 		t.Errorf("expected the watch to name the service, found %v", ch)
@@ -85,15 +85,15 @@ func TestRefusedSetReturnsWhenRuleIsDeleted(t *testing.T) {
 		t.Errorf("expected e1 to be told of the rule, and w1 of none, found %v and %v", got, c.Refused("w1"))
 	}
 
-	east(ruleObject("all", 1, "east", []string{"*/*"}, nil)) // refused by both now
+	publishInEast(ruleObject("all", 1, "east", []string{"*/*"}, nil)) // refused by both now
 	if ch := w.Take(); !slices.Equal(ch.Services, []ServiceName{checkout}) || c.Refused("e1")[checkout] != "all, shop" {
 		t.Errorf("expected both rules to be told, found %v and %v", ch, c.Refused("e1"))
 	}
-	east(ruleObject("other", 1, "east", []string{"bank/*"}, nil))
+	publishInEast(ruleObject("other", 1, "east", []string{"bank/*"}, nil))
 	if ch := w.Take(); len(ch.Services) > 0 {
 		t.Errorf("expected a rule of other services to touch none, found %v", ch)
 	}
-	east(ruleObject("shop", 2, "east", nil, nil), ruleObject("all", 2, "east", nil, nil))
+	publishInEast(ruleObject("shop", 2, "east", nil, nil), ruleObject("all", 2, "east", nil, nil))
 	wantExporters(t, c, "e1", "w1")
 	if len(c.Refusals())+len(c.Refused("e1")) > 0 {
 		t.Errorf("expected no refusals, found %v", c.Refusals())
@@ -101,8 +101,8 @@ func TestRefusedSetReturnsWhenRuleIsDeleted(t *testing.T) {
 }
 
 func TestRefusedServiceIsAbsent(t *testing.T) {
-	c, east := twoRegionCatalog(t)
-	east(ruleObject("deny", 1, "east", []string{"*/*"}, nil))
+	c, publishInEast := twoRegionCatalog(t)
+	publishInEast(ruleObject("deny", 1, "east", []string{"*/*"}, nil))
 	if s := c.Service(checkout); s != nil || len(c.Services()) > 0 || len(c.Backends("east", "e1")) > 0 || len(c.Exporting("east")) > 0 {
 		t.Errorf("expected nothing, found %v", s)
 	}
@@ -113,8 +113,8 @@ func TestRefusedServiceIsAbsent(t *testing.T) {
 
 // The health owner must keep maintaining a refused set, so that the set can be deleted, and is current when the rule is lifted.
 func TestRefusedSetStaysVisibleToItsOwner(t *testing.T) {
-	c, east := twoRegionCatalog(t)
-	east(Record{Cluster: &Cluster{Name: "e1"}}, ruleObject("deny", 1, "east", []string{"*/*"}, nil))
+	c, publishInEast := twoRegionCatalog(t)
+	publishInEast(Record{Cluster: &Cluster{Name: "e1"}}, ruleObject("deny", 1, "east", []string{"*/*"}, nil))
 	c.ApplyHealth(HealthDelta{Cluster: "e1", Changes: []HealthChange{{Service: checkout, Endpoint: "b", Health: Unhealthy, Version: HealthVersion{1, 1, 1}}}}, t0)
 	published := c.Published("east", "e1")
 	if len(published) != 1 || published[0].Health[0] != Unhealthy || c.Set("east", SetKey{"e1", checkout}) != published[0].Set {
@@ -128,22 +128,22 @@ func TestRefusedSetStaysVisibleToItsOwner(t *testing.T) {
 	if count != 2 {
 		t.Errorf("expected two sets, found %d", count)
 	}
-	east(ruleObject("deny", 2, "east", nil, nil))
+	publishInEast(ruleObject("deny", 2, "east", nil, nil))
 	if got := healthOf(c); !slices.Equal(got, []Health{Unhealthy, Healthy}) {
 		t.Errorf("expected it back with its health, found %v", got)
 	}
 }
 
 func TestExportRuleAppliesUntilReplacedOrRemoved(t *testing.T) {
-	c, east := twoRegionCatalog(t)
-	east(ruleObject("deny", 2, "east", []string{"*/*"}, []string{"w1"}))
+	c, publishInEast := twoRegionCatalog(t)
+	publishInEast(ruleObject("deny", 2, "east", []string{"*/*"}, []string{"w1"}))
 	// West lags behind and still holds the previous version, which has no effect.
 	if err := c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{ruleObject("deny", 1, "west", []string{"*/*"}, []string{"*"})}}, t0); err != nil {
 		t.Fatal(err)
 	}
 	wantExporters(t, c, "w1")
-	// The registry takes the cluster from the region that the selector names.
-	east(ruleObject("deny", 3, "east", []string{"*/*"}, []string{"region:west"}))
+	// A newer version allows the same cluster by its region. It has no effect once its writer, east, is removed.
+	publishInEast(ruleObject("deny", 3, "east", []string{"*/*"}, []string{"region:west"}))
 	wantExporters(t, c, "w1")
 	removed := Record{Region: &Region{Name: "east", Epoch: 1, Clusters: []string{"e1"}, Removed: true}}
 	if err := c.Apply(Delta{Region: "west", Version: Version{1, 3}, Upserts: []Record{removed}}, t0); err != nil {
@@ -155,9 +155,10 @@ func TestExportRuleAppliesUntilReplacedOrRemoved(t *testing.T) {
 }
 
 func TestRegionSelectorFollowsRegistry(t *testing.T) {
-	c, east := twoRegionCatalog(t)
-	east(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:east"}))
+	c, publishInEast := twoRegionCatalog(t)
+	publishInEast(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:east"}))
 	wantExporters(t, c, "e1")
+	// The regions swap their clusters, so region:east no longer selects e1.
 	moved := []Record{{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"e1"}}}, {Region: &Region{Name: "east", Epoch: 1, Clusters: []string{"w1"}}}, {Set: set("e1", "c")}}
 	if err := c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: moved}, t0); err != nil {
 		t.Fatal(err)
@@ -168,10 +169,10 @@ func TestRegionSelectorFollowsRegistry(t *testing.T) {
 }
 
 func TestExportRuleIsIgnoredIfUnreadable(t *testing.T) {
-	c, east := twoRegionCatalog(t)
+	c, publishInEast := twoRegionCatalog(t)
 	for i, spec := range []string{`{`, `{"services":["**"]}`, `{"services":[]}`, `{"services":["*/*"],"clusters":[1]}`} {
 		o := &Object{ObjectKey: ObjectKey{KindExportRule, "new"}, Version: ObjectVersion{Generation: uint64(i + 1), Region: "east"}, Spec: json.RawMessage(spec)}
-		east(Record{Object: o})
+		publishInEast(Record{Object: o})
 		wantExporters(t, c, "e1", "w1")
 	}
 }

@@ -20,7 +20,8 @@ func (c *Catalog) Reset(s Snapshot, now time.Time) error {
 		c.repairs.Add(1)
 	}
 	dirty := newDirty()
-	dirty.conditions, dirty.ownership = true, s.Region == c.records.authority
+	dirty.conditions = true
+	dirty.ownership = s.Region == c.records.authority
 	dirty.everyObject = dirty.ownership || c.changesAcceptance(&s, old)
 	next := newRegionState(s.Version, len(s.Records))
 	next.partial = s.Partial

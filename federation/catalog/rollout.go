@@ -8,18 +8,19 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// This file applies rollouts and active backends to the services that clients see.
+// A rollout moves the clients of a service, the parent, to the endpoints of another service, the backend: for example from
+// shop/checkout to shop/checkout-v2. When it finishes, checkout-v2 is the "active backend", and answers under the parent's name.
 
-// standIn returns the exported endpoints of a backend that may answer for a parent, or nil. Their
+// permittedBackend returns the exported endpoints of a backend that may answer for a parent, or nil. Their
 // clusters must pass the export rules of both names.
-func (m *composer) standIn(parent ServiceName, backend traffic.Name) *Service {
+func (m *composer) permittedBackend(parent ServiceName, backend traffic.Name) *Service {
 	s := m.exported(ServiceName(backend))
-	naming := m.rules.matching(parent)
-	if s == nil || len(naming) == 0 {
+	parentRules := m.rules.matching(parent)
+	if s == nil || len(parentRules) == 0 {
 		return s
 	}
 	return serviceOf(s.Name, slices.DeleteFunc(slices.Clone(s.Backends), func(b Backend) bool {
-		return m.rules.refusing(naming, b.Region, b.Set.Cluster) != nil
+		return m.rules.refusing(parentRules, b.Region, b.Set.Cluster) != nil
 	}))
 }
 
@@ -28,7 +29,7 @@ func (m *composer) standIn(parent ServiceName, backend traffic.Name) *Service {
 func (c *Catalog) RolloutBackend(parent, backend ServiceName) *Service {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.composer.standIn(parent, traffic.Name(backend))
+	return c.composer.permittedBackend(parent, traffic.Name(backend))
 }
 
 func renamed(s *Service, name ServiceName) *Service {
@@ -47,15 +48,15 @@ func (m *composer) activeBackend(name ServiceName) *Service {
 	if ServiceName(backend) == name {
 		return nil
 	}
-	return renamed(m.standIn(name, backend), name)
+	return renamed(m.permittedBackend(name, backend), name)
 }
 
-// answering returns a service with its stable endpoints, or nil. If those disappear during a
+// stableService returns a service with its stable endpoints, or nil. If those disappear during a
 // rollout, the new version keeps the name alive.
-func (m *composer) answering(name ServiceName) *Service {
+func (m *composer) stableService(name ServiceName) *Service {
 	s := cmp.Or(m.activeBackend(name), m.exported(name))
 	if s == nil && m.grantedRollout(name) != "" {
-		return renamed(m.standIn(name, m.rollouts.history(name).Open(m.records.region).To()), name)
+		return renamed(m.permittedBackend(name, m.rollouts.history(name).Open(m.records.region).To()), name)
 	}
 	return s
 }
@@ -75,7 +76,7 @@ func (m *composer) withRollout(name ServiceName, s *Service) *Service {
 	if s == nil || v == nil || s.Traffic != nil && len(s.Traffic.Rules) > 0 {
 		return s
 	}
-	next := m.standIn(name, v.To())
+	next := m.permittedBackend(name, v.To())
 	if next == nil {
 		return s
 	}

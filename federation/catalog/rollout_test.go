@@ -26,7 +26,7 @@ func activeRecord() Record {
 
 func TestRolloutSplitsByClientRegionAndRebuildsOnlyItsService(t *testing.T) {
 	c := New("west", "west")
-	_ = resetWest(c, 1, append(rolloutRecords(canary.Ballot{}), namedSet("w1", checkout, false), namedSet("w1", canaryName, false))...)
+	_ = resetWest(c, 1, append(rolloutRecords(canary.Ballot{}), namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported))...)
 	share := func(region string) uint32 {
 		return c.Service(checkout).Traffic.SplitFor(80, "", region).Backends[1].Weight
 	}
@@ -47,7 +47,7 @@ func TestRolloutSplitsByClientRegionAndRebuildsOnlyItsService(t *testing.T) {
 	}
 	b.Steps[0].Evidence.Canary.Requests = 10
 	if changed := update(b); len(changed) != 0 {
-		t.Errorf("evidence alone rebuilt %v", changed)
+		t.Errorf("a change of the request counts alone rebuilt %v", changed)
 	}
 	b.Abort = &canary.Abort{State: canary.RolledBack}
 	if update(b); c.Service(checkout).Traffic != nil {
@@ -55,9 +55,11 @@ func TestRolloutSplitsByClientRegionAndRebuildsOnlyItsService(t *testing.T) {
 	}
 }
 
+// Cluster w1 exports shop/checkout, and w2 its new version shop/canary. After a finished rollout, the new version is the active
+// backend, so clients of shop/checkout get w2.
 func TestActiveBackendAnswersForItsService(t *testing.T) {
 	other := ServiceName{"shop", "other"}
-	old, next := namedSet("w1", checkout, false), namedSet("w2", canaryName, false)
+	old, next := namedSet("w1", checkout, asExported), namedSet("w2", canaryName, asExported)
 	for name, tt := range map[string]struct {
 		records []Record
 		want    []string
@@ -70,7 +72,7 @@ func TestActiveBackendAnswersForItsService(t *testing.T) {
 		"unless another region wrote it":    {[]Record{jsonRecord(canary.KindActive, "shop/checkout@east", json.RawMessage(activeRecord().Object.Spec)), old, next}, []string{"w1"}},
 	} {
 		c := New("west", "west")
-		_ = resetWest(c, 1, append(tt.records, namedSet("w1", other, false), routeRecord("", other, checkout))...)
+		_ = resetWest(c, 1, append(tt.records, namedSet("w1", other, asExported), routeRecord("", other, checkout))...)
 		if got := exporters(c); !slices.Equal(got, tt.want) || c.Service(checkout).Name != checkout {
 			t.Errorf("%s: expected the endpoints of %v, found %v", name, tt.want, got)
 		}
@@ -86,10 +88,12 @@ func TestActiveBackendAnswersForItsService(t *testing.T) {
 	}
 }
 
+// A route wins over a rollout that the region has not granted yet, and is Conflicted once it has. Either the route's rules or the
+// rollout's splits are in effect, never both.
 func TestRouteAndARolloutNeverGovernOneService(t *testing.T) {
 	for want, b := range map[traffic.Reason]canary.Ballot{traffic.Accepted: {}, traffic.Conflicted: {Granted: t0}} {
 		c := New("west", "west")
-		_ = resetWest(c, 1, append(rolloutRecords(b), namedSet("w1", checkout, false), namedSet("w1", canaryName, false), routeRecord("", checkout, canaryName))...)
+		_ = resetWest(c, 1, append(rolloutRecords(b), namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported), routeRecord("", checkout, canaryName))...)
 		config := c.Service(checkout).Traffic
 		byRollout := slices.ContainsFunc(config.Splits, func(s traffic.Split) bool { return s.Origin.Kind == "Rollout" })
 		if got := c.TrafficStatuses()[0].Acceptance.Reason; got != want || byRollout == (len(config.Rules) > 0) {
@@ -103,7 +107,7 @@ func FuzzRolloutObjects(f *testing.F) {
 	f.Add([]byte(seed[0].Object.Spec), []byte(seed[1].Object.Spec), []byte(activeRecord().Object.Spec))
 	f.Add([]byte(seed[0].Object.Spec), []byte(seed[1].Object.Spec), []byte("{}"))
 	f.Fuzz(func(t *testing.T, rollout, ballot, active []byte) {
-		records := append(rolloutRecords(canary.Ballot{}), activeRecord(), namedSet("w1", checkout, false), namedSet("w1", canaryName, false))
+		records := append(rolloutRecords(canary.Ballot{}), activeRecord(), namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported))
 		records[0].Object.Spec, records[1].Object.Spec, records[2].Object.Spec = rollout, ballot, active
 		c := New("west", "west")
 		_ = resetWest(c, 1, records...)

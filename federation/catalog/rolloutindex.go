@@ -29,7 +29,7 @@ type serviceRollouts struct {
 	// objects are of the types *canary.Rollout, *canary.Ballot and *canary.Active.
 	objects map[ObjectKey]any
 	history canary.History
-	// effect changes whenever the history changes the service. backends are those that it uses.
+	// effect is a fingerprint of the parts of history that affect traffic. backends are the services whose endpoints it uses.
 	effect   string
 	backends []traffic.Name
 }
@@ -103,7 +103,9 @@ func (m *composer) updateRollouts(d *dirty) {
 			if x.byService[name] == nil {
 				x.byService[name] = &serviceRollouts{objects: map[ObjectKey]any{}}
 			}
-			x.byService[name].objects[k], x.owners[k], touched[name] = value, name, struct{}{}
+			x.byService[name].objects[k] = value
+			x.owners[k] = name
+			touched[name] = struct{}{}
 		}
 	}
 	if len(x.byBackend) > 0 {
@@ -145,7 +147,8 @@ func (x *rolloutIndex) merge(name ServiceName, region string) bool {
 	backends := []traffic.Name{s.history.Active.Backend}
 	effect := s.history.Active.Backend.String()
 	if v := s.history.Open(region); v != nil {
-		backends, effect = append(backends, v.To()), fmt.Sprintln(effect, v.ID, v.Ballot(region).Granted.IsZero())
+		backends = append(backends, v.To())
+		effect = fmt.Sprintln(effect, v.ID, v.Ballot(region).Granted.IsZero())
 		for _, member := range v.Members {
 			effect += fmt.Sprintln(v.Percent(member))
 		}

@@ -8,9 +8,9 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// This file takes the routes of other services through the steps of their backends' rollouts. Their
-// requests reach the new version when a rollout finishes, so they must try it first. Rules do not depend
-// on the client's region, so they have the step of the replica's own region.
+// Suppose that a route of shop/web has the backend shop/cart, which is being rolled out. The route's requests reach the new version
+// when the rollout finishes, so they must take part in its steps too. This file splits such a backend into its two versions. A
+// route's rules are the same for clients of all regions, so the split uses the step of the replica's own region.
 
 // routedRollout returns the rollout that the routes to a backend follow, or nil.
 func (m *composer) routedRollout(backend ServiceName) *canary.View {
@@ -35,7 +35,7 @@ func (m *composer) followRollouts(parent *Service, config *traffic.Config, versi
 		if v == nil || name == parent.Name {
 			continue
 		}
-		next := m.versionAmong(parent, t, m.standIn(name, v.To()))
+		next := m.versionAmong(parent, t, m.permittedBackend(name, v.To()))
 		if next == nil {
 			continue
 		}
@@ -51,7 +51,7 @@ func (m *composer) followRollouts(parent *Service, config *traffic.Config, versi
 		for _, b := range backends {
 			d, divided := divisions[b.Target()]
 			if !divided || b.Problem != "" {
-				b.Weight *= 100
+				b.Weight *= 100 // the same scale as the divided backends, whose weights are multiplied by percentages
 				out = append(out, b)
 				continue
 			}

@@ -22,7 +22,7 @@ const (
 )
 
 const (
-	wholeShare = 1_000_000
+	wholeShare = 1_000_000 // 100 % in parts per million
 	// maxClusterEvacuations is how many evacuations from Kubernetes take effect for one service.
 	maxClusterEvacuations = 8
 	// maxEvacuationPhase limits the ramp and the hold together, and the return.

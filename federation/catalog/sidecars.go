@@ -30,14 +30,14 @@ func (s *EndpointSet) sidecarAccounts() (accounts []string) {
 	last := ""
 	for i := range s.Endpoints {
 		if account := s.Endpoints[i].Sidecar; account != "" && account != last {
-			accounts, last = append(accounts, account), account
+			accounts = append(accounts, account)
+			last = account
 		}
 	}
 	slices.Sort(accounts)
 	return slices.Compact(accounts)
 }
 
-// onlySidecars returns the backend without the endpoints that have no sidecar.
 func (b Backend) onlySidecars() Backend {
 	if !slices.ContainsFunc(b.Set.Endpoints, lacksSidecar) {
 		return b
@@ -45,7 +45,6 @@ func (b Backend) onlySidecars() Backend {
 	return b.only(func(i int) bool { return !lacksSidecar(b.Set.Endpoints[i]) })
 }
 
-// hasSidecars reports whether any endpoint of the service has a sidecar.
 func (s *Service) hasSidecars() bool {
 	return slices.ContainsFunc(s.Backends, func(b Backend) bool { return b.Set.HasSidecars() })
 }
@@ -58,8 +57,9 @@ func (s *Service) onlyHasSidecars() bool {
 
 func lacksSidecar(e Endpoint) bool { return e.Sidecar == "" }
 
-// awaitsSidecars reports whether a version has no pods, and its parent requires mTLS without any declared
-// identity. The version gets its identities with its first pod, and must stay a valid backend until then.
+// awaitsSidecars reports whether a route's backend (version) has no pods yet, while its parent requires mTLS and declares no
+// identities. The backend's identities then come from its sidecars, so it must not be rejected for lacking them before its first
+// pod.
 func (m *composer) awaitsSidecars(parent ServiceName, version *Service) bool {
 	policy := m.cond.MTLS[parent.String()]
 	hasEndpoints := func(b Backend) bool { return len(b.Set.Endpoints) > 0 }

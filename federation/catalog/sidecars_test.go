@@ -33,6 +33,8 @@ func TestClientsAcceptSidecarsButPoliciesDoNotClaimTheirAccounts(t *testing.T) {
 	}
 }
 
+// Port 80 requires mTLS, and 81 does not. An endpoint has an identity if it has a sidecar (an account other than ""), or if its
+// cluster declares one. Endpoints are named by cluster and index.
 func TestStrictPortOffersOnlyEndpointsWithAnIdentity(t *testing.T) {
 	version := traffic.Target{Service: traffic.Name{Namespace: "shop", Name: "cart-v2"}}
 	s := &Service{Backends: []Backend{

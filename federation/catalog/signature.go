@@ -12,7 +12,7 @@ import (
 )
 
 // KindSignature is the kind of a [Signature]. A signature is a separate object rather than a
-// field, so that 0.1 can forward it and replay a log that contains it.
+// field, so that release 0.1 can forward it and replay a log that contains it.
 const KindSignature ObjectKind = "signature"
 
 const (

@@ -20,7 +20,8 @@ func (n namespacePolicies) link(o *traffic.Object, present bool) {
 	}
 }
 
-// noteCollector marks the namespaces whose policies are among the objects that use a changed service.
+// noteCollector takes the objects that refer to a changed service. A namespace's telemetry policy among them uses that service as
+// its trace collector, so its namespace becomes stale.
 func (n namespacePolicies) noteCollector(users map[*traffic.Object]struct{}) {
 	for o := range users {
 		if o.CoversNamespace() {

@@ -14,19 +14,20 @@ func TestNamespaceTelemetryFollowsServicesAndCollector(t *testing.T) {
 	policy := jsonRecord(traffic.TelemetryPolicy.StoredAs(), "shop/all", spec)
 	deleted := jsonRecord(traffic.TelemetryPolicy.StoredAs(), "shop/all", spec)
 	deleted.Object.Version.Generation, deleted.Object.Version.HLC, deleted.Object.Deleted = 2, 1, true
-	again := jsonRecord(traffic.TelemetryPolicy.StoredAs(), "shop/all", spec)
-	again.Object.Version.Generation, again.Object.Version.HLC = 3, 2
-	shop, otel := namedSet("w1", checkout, false), namedSet("w1", collector, false)
+	recreated := jsonRecord(traffic.TelemetryPolicy.StoredAs(), "shop/all", spec)
+	recreated.Object.Version.Generation, recreated.Object.Version.HLC = 3, 2
+	shop, otel := namedSet("w1", checkout, asExported), namedSet("w1", collector, asExported)
+	const noProblems = "[]" // how the empty list is printed
 	for i, step := range []struct {
-		records  []Record
-		governed bool
-		problem  string
+		records      []Record
+		hasTelemetry bool
+		problem      string
 	}{
 		{[]Record{policy}, false, "no cluster exports a service in namespace shop"},
-		{[]Record{policy, shop}, true, "spans are dropped"},
-		{[]Record{policy, shop, otel}, true, "[]"},
-		{[]Record{deleted, shop, otel}, false, "[]"},
-		{[]Record{again, shop, otel}, true, "[]"},
+		{[]Record{policy, shop}, true, "spans are dropped"}, // no cluster exports the collector yet
+		{[]Record{policy, shop, otel}, true, noProblems},
+		{[]Record{deleted, shop, otel}, false, noProblems},
+		{[]Record{recreated, shop, otel}, true, noProblems},
 	} {
 		if err := resetWest(c, uint64(i+1), step.records...); err != nil {
 			t.Fatal(err)
@@ -36,8 +37,8 @@ func TestNamespaceTelemetryFollowsServicesAndCollector(t *testing.T) {
 			problems = append(problems, status.Problems()...)
 		}
 		s := c.Service(checkout)
-		if governed := s != nil && s.Traffic.ServiceTelemetry() != nil; governed != step.governed || !strings.Contains(fmt.Sprint(problems), step.problem) {
-			t.Errorf("step %d: expected %t and %q, found %t and %q", i, step.governed, step.problem, governed, problems)
+		if hasTelemetry := s != nil && s.Traffic.ServiceTelemetry() != nil; hasTelemetry != step.hasTelemetry || !strings.Contains(fmt.Sprint(problems), step.problem) {
+			t.Errorf("step %d: expected %t and %q, found %t and %q", i, step.hasTelemetry, step.problem, hasTelemetry, problems)
 		}
 	}
 	if c.Service(collector).Traffic != nil {

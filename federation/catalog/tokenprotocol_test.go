@@ -2,6 +2,7 @@ package catalog
 
 import "testing"
 
+// The options requireExpiration and jwks.maxAge came with protocol 16. They must be found in any provider, here the second.
 func TestProtocolForJWTOptions(t *testing.T) {
 	for provider, want := range map[string]int{
 		`{"issuer": "a", "jwks": {"url": "https://a"}}`: ObjectKind("edgepolicy").Protocol(),

@@ -162,7 +162,6 @@ func (t *Topology) pathTo(region string) Path {
 	return p
 }
 
-// gatewayIndex is the catalog's state of networks and gateways.
 type gatewayIndex struct {
 	health   map[string]GatewayHealth // see [Catalog.SetGatewayHealth]
 	topology *Topology

@@ -35,7 +35,7 @@ func TestTopologyIsNilWithoutNetworks(t *testing.T) {
 	publishIn(t, c, "west", "")
 	publishIn(t, c, "east", "")
 	if topology := c.Conditions().Topology; topology != nil || topology.Remote("east") || topology.Separate() || topology.Network() != DefaultNetwork {
-		t.Errorf("got the topology %+v", topology)
+		t.Errorf("got the topology %+v, want nil, which stands for a single default network", topology)
 	}
 }
 
@@ -107,6 +107,7 @@ func TestPathFollowsFromTheGatewaysAndTheirProbes(t *testing.T) {
 	}
 }
 
+// East announces 10.0.0.0/8, but in the network gcp. The same address in west's network belongs to an unrelated machine.
 func TestClientsAreNotPlacedInAnotherNetwork(t *testing.T) {
 	c := New("west", "west")
 	publishIn(t, c, "east", "gcp")
@@ -119,11 +120,13 @@ func laneRecord(region string, lanes ...Lane) Record {
 	return objectOf(region, LanePageKey(region, 0), LanePage{lanes})
 }
 
+// A lane is a gateway port that leads to an endpoint in another network, here in east. West shares the default network with north,
+// and uses north's lanes until it has a gateway of its own.
 func TestRegionWithoutGatewaysUsesTheLanesOfItsNetwork(t *testing.T) {
 	c := New("west", "west")
 	lane := Lane{Number: FirstLanePort + 2, LaneTarget: LaneTarget{SetKey{"east", checkout}, 80, 1}, State: LaneOpen}
 	publishIn(t, c, "west", "")
-	publishIn(t, c, "east", "gcp", namedSet("east", checkout, false), namedSet("east", canaryName, false))
+	publishIn(t, c, "east", "gcp", namedSet("east", checkout, asExported), namedSet("east", canaryName, asExported))
 	publishIn(t, c, "north", "", gatewayOf("north", "a", "10.0.0.1"))
 	w := c.Watch()
 	defer w.Close()
@@ -142,6 +145,7 @@ func TestRegionWithoutGatewaysUsesTheLanesOfItsNetwork(t *testing.T) {
 	}
 }
 
+// A lane is a pair of gateway ports, and clients choose its gateway by hashing. The next generation uses the lane's second port.
 func TestLosingAGatewayMovesOnlyItsOwnLanes(t *testing.T) {
 	all := Path{Gateways: []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.0.0.3")}}
 	rest, next := Path{Gateways: all.Gateways[1:]}, Path{Gateways: all.Gateways, Generation: 1}
@@ -157,10 +161,11 @@ func TestLosingAGatewayMovesOnlyItsOwnLanes(t *testing.T) {
 		}
 	}
 	if counts := slices.Collect(maps.Values(lanes)); len(counts) != 3 || slices.Min(counts) < 70 {
-		t.Errorf("300 lanes are spread as %v", lanes)
+		t.Errorf("300 lanes are spread as %v, want about 100 on each of the three gateways", lanes)
 	}
 }
 
+// Every field of the lane has its longest JSON encoding. A full page of such lanes must not exceed MaxSpec.
 func TestLanePageFitsIntoObject(t *testing.T) {
 	label := strings.Repeat("a", 63)
 	lane := Lane{LastLanePort - 1, LaneTarget{SetKey{label + "." + label, ServiceName{label, label}}, 65535, MaxSlots}, LaneReleased, t0.Add(time.Second - 1).In(time.FixedZone("", 3600))}

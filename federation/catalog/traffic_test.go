@@ -16,6 +16,13 @@ import (
 
 var canaryName = ServiceName{"shop", "canary"}
 
+// The values for the unexported parameter of namedSet.
+const (
+	asExported   = false
+	asUnexported = true
+)
+
+// namedSet returns a cluster's set of a service, with the endpoint "a" and port 80.
 func namedSet(cluster string, name ServiceName, unexported bool, identities ...string) Record {
 	s := set(cluster, "a")
 	s.Service, s.Unexported, s.Identities = name, unexported, identities
@@ -41,7 +48,7 @@ func routeRecord(cluster string, parent, backend ServiceName) Record {
 
 func TestUnexportedBackendInheritsParentIdentities(t *testing.T) {
 	c := New("west", "west")
-	_ = resetWest(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, namedSet("w1", checkout, false, "shop/checkout"), namedSet("w1", canaryName, true, "shop/other"),
+	_ = resetWest(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, namedSet("w1", checkout, asExported, "shop/checkout"), namedSet("w1", canaryName, asUnexported, "shop/other"),
 		routeRecord("w1", checkout, canaryName), ruleObject("none", 1, "west", []string{"shop/canary"}, []string{}))
 	if c.Service(canaryName) != nil || len(c.Services()) != 1 || len(c.Refusals()) != 0 {
 		t.Errorf("an unexported set must be neither a service nor a refused export: %v, %v", c.Services(), c.Refusals())
@@ -63,7 +70,7 @@ func TestUnexportedBackendInheritsParentIdentities(t *testing.T) {
 
 func TestUnexportedBackendNeedsItsClusterToExportTheParent(t *testing.T) {
 	c := New("west", "west")
-	_ = resetWest(c, 1, namedSet("w1", checkout, false), namedSet("w2", canaryName, true), routeRecord("", checkout, canaryName))
+	_ = resetWest(c, 1, namedSet("w1", checkout, asExported), namedSet("w2", canaryName, asUnexported), routeRecord("", checkout, canaryName))
 	if got := c.TrafficStatuses()[0].Backends.Reason; got != traffic.BackendNotFound || len(c.Service(checkout).Versions) != 0 {
 		t.Errorf("cluster w2 took the traffic of a service that it does not export: %s", got)
 	}
@@ -71,10 +78,10 @@ func TestUnexportedBackendNeedsItsClusterToExportTheParent(t *testing.T) {
 
 func TestRouteChangeRebuildsOnlyItsParent(t *testing.T) {
 	c := New("west", "west")
-	records := []Record{namedSet("w1", checkout, false), namedSet("w1", canaryName, false)}
+	records := []Record{namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported)}
 	for i := range 50 {
 		name := ServiceName{"shop", fmt.Sprint("s", i)}
-		records = append(records, namedSet("w1", name, false), routeRecord("", name, canaryName))
+		records = append(records, namedSet("w1", name, asExported), routeRecord("", name, canaryName))
 	}
 	_ = resetWest(c, 1, records...)
 	w := c.Watch()
@@ -96,8 +103,8 @@ func TestRoutesDependOnlyOnTheCurrentRecords(t *testing.T) {
 		})
 	}
 	pool := []Record{
-		namedSet("w1", checkout, false), namedSet("w2", checkout, false, "shop/checkout"), namedSet("w1", remote, false),
-		namedSet("w1", canaryName, true), namedSet("w1", canaryName, false), namedSet("w2", canaryName, false, "shop/canary"),
+		namedSet("w1", checkout, asExported), namedSet("w2", checkout, asExported, "shop/checkout"), namedSet("w1", remote, asExported),
+		namedSet("w1", canaryName, asUnexported), namedSet("w1", canaryName, asExported), namedSet("w2", canaryName, asExported, "shop/canary"),
 		routeRecord("", checkout, canaryName), routeRecord("", checkout, remote), routeRecord("w1", checkout, canaryName), routeRecord("w2", checkout, checkout),
 		policyOn("p", "Service"), policyOn("p", "HTTPRoute"), jsonRecord("httproute", "shop/broken", 1),
 		jsonRecord("referencegrant", "other/g", traffic.Grant{From: []traffic.GrantFrom{{Kind: traffic.HTTPRoute, Namespace: "shop"}}, To: []traffic.GrantTo{{}}}),

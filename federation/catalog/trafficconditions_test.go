@@ -4,7 +4,7 @@ import "testing"
 
 func TestRouteChangeIsReportedWithoutRebuildingTheConditions(t *testing.T) {
 	c := New("west", "west")
-	_ = resetWest(c, 1, namedSet("w1", checkout, false), namedSet("w1", canaryName, false))
+	_ = resetWest(c, 1, namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported))
 	w, before := c.Watch(), c.Conditions()
 	defer w.Close()
 	w.Take()

@@ -8,7 +8,6 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// objectIndex finds objects by a key.
 type objectIndex[K comparable] map[K]map[*traffic.Object]struct{}
 
 func (x objectIndex[K]) set(k K, o *traffic.Object, present bool) {
@@ -151,21 +150,22 @@ func (c *Catalog) TrafficStatuses() (all []traffic.Status) {
 		traffic.Origin
 		ref int
 	}
-	judged := map[reference]bool{}
+	hasStatus := map[reference]bool{}
 	for _, statuses := range c.composer.traffic.statuses {
 		for _, s := range statuses {
-			all, judged[reference{s.Origin, s.Ref}] = append(all, s), true
+			all = append(all, s)
+			hasStatus[reference{s.Origin, s.Ref}] = true
 		}
 	}
 	for _, o := range c.composer.traffic.decoded {
 		if o.Invalid != "" && len(o.Subjects())+len(o.MissingTargets()) == 0 {
 			all = append(all, traffic.Status{Origin: o.Origin, Acceptance: traffic.Condition{Reason: traffic.UnsupportedValue, Message: o.Invalid}})
 		}
-		if o.CoversNamespace() && !judged[reference{o.Origin, 0}] {
+		if o.CoversNamespace() && !hasStatus[reference{o.Origin, 0}] {
 			all = append(all, o.EmptyNamespace())
 		}
 		for _, missing := range o.MissingTargets() {
-			if !judged[reference{o.Origin, missing.Ref}] {
+			if !hasStatus[reference{o.Origin, missing.Ref}] {
 				all = append(all, missing)
 			}
 		}

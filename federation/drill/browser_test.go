@@ -195,7 +195,7 @@ func TestReportHTMLInBrowser(t *testing.T) {
 			defer events.mu.Unlock()
 			requests := append(asked(), events.requests...)
 			if len(events.errors) > 0 || len(requests) != 2 || strings.Join(requests, " ") != "/ "+url {
-				t.Errorf("errors %q, requests %q", events.errors, requests)
+				t.Errorf("got the errors %q and the requests %q, want no error and only the request for the page", events.errors, requests)
 			}
 			got.check(t, MakeReport(tt.story), tt.verdict, tt.charts)
 			if got.Ground != tt.ground {

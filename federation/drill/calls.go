@@ -11,7 +11,10 @@ import (
 	"github.com/federator/federator/internal/drillrun/calljudge"
 )
 
-// worseCalls returns the findings that fail a region.
+// Each region compares its clients' calls during a drill with a baseline from before it. Calls are "worse" if more of them fail or
+// are slow. They are "stranded" if they still go into the drill's scope, and so would fail if the scope were really lost.
+
+// worseCalls returns the reasons why a region fails because of its calls.
 func (s *Story) worseCalls(r *RegionReport) (why []string) {
 	if r.Calls == nil || !calljudge.Enforced(&s.Drill.Drill) {
 		return nil
@@ -22,7 +25,6 @@ func (s *Story) worseCalls(r *RegionReport) (why []string) {
 	return brief.Most(why, 3)
 }
 
-// callTotals adds up the regions' results.
 type callTotals struct {
 	calls                     uint64
 	worse, stranded, unlisted int
@@ -57,8 +59,8 @@ func (r *Report) callTotals() (t callTotals) {
 	return t
 }
 
-// reservations returns what a drill that has passed does not prove.
-func (r *Report) reservations() (out []string) {
+// caveats returns what a drill that has passed does not prove.
+func (r *Report) caveats() (out []string) {
 	t := r.callTotals()
 	if t.judged == 0 {
 		return nil
@@ -103,7 +105,6 @@ func (r *Report) describeCalls() string {
 	return strings.Join(parts, "; ")
 }
 
-// callList is a list of calls in a report.
 type callList struct {
 	Title string
 	Rows  []callRow

@@ -32,7 +32,7 @@ type chart struct {
 	Shares           []polyline // filled and stacked
 	Lines            []polyline
 	Marks            []mark
-	Hits             []box
+	Hits             []box // transparent areas that show a tooltip
 }
 
 // box is a rectangle with a CSS class and a tooltip.
@@ -52,7 +52,6 @@ type rowLabel struct {
 	Text string
 }
 
-// polyline is one series.
 type polyline struct {
 	Class, Name string
 	Points      string
@@ -66,7 +65,7 @@ type mark struct {
 	Anchor       string
 }
 
-// axis maps time to the width of a chart. to is after from.
+// axis maps the times between from and to onto the width of a chart. Its labels count from zero, the start of the drill.
 type axis struct {
 	zero, from, to time.Time
 }
@@ -129,7 +128,6 @@ type scale struct {
 	top, bottom, most float64
 }
 
-// scaleTo returns a scale for values up to most.
 func scaleTo(most, top, bottom float64) scale {
 	nice := 1.0
 	if most > 0 {
@@ -161,7 +159,6 @@ func formatNumber(v float64) string {
 	return strconv.FormatFloat(v, 'g', 3, 64)
 }
 
-// formatMicros writes a value in microseconds as a duration.
 func formatMicros(v float64) string {
 	return time.Duration(v * float64(time.Microsecond)).Round(10 * time.Nanosecond).String()
 }
@@ -174,7 +171,7 @@ func newChart(id, title, label string, height float64, a axis) *chart {
 	}
 }
 
-// line adds a series; points without a value are left out.
+// line adds a series as a line through the points.
 func (c *chart) line(class, name string, xs, ys []float64) {
 	var b strings.Builder
 	for i := range xs {
@@ -205,13 +202,13 @@ func (c *chart) markTimes(r *Report, a axis) {
 			return
 		}
 		m := mark{a.x(t), label, class, "start"}
-		if m.X > c.Right-120 {
+		if m.X > c.Right-120 { // the label would not fit to the right of the line
 			m.Anchor = "end"
 		}
 		c.Marks = append(c.Marks, m)
 	}
 	add(r.Begun, "", "moment")
-	if r.timed() {
+	if r.hasObjective() {
 		add(r.Deadline, "objective", "deadline")
 	}
 	add(r.Ended, "end", "moment")
@@ -232,7 +229,7 @@ func (c *chart) shadeHold(r *Report, a axis) {
 		end = a.to
 	}
 	band(r.Begun, end, "acting")
-	if r.timed() {
+	if r.hasObjective() {
 		band(r.Deadline, r.Restored, "forbidden")
 	}
 }

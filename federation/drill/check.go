@@ -70,7 +70,7 @@ func Unsafe(findings []Finding) []string {
 // second. A forced drill is checked like any other.
 func Check(w World, d catalog.Drill) []Finding {
 	ev := newEvaluator(&w, d)
-	ev.clients = nil
+	ev.clients = nil // without client regions, no service is resolved
 	for _, s := range w.Services {
 		if ev.concerns(s) {
 			ev.add(s)
@@ -82,7 +82,6 @@ func Check(w World, d catalog.Drill) []Finding {
 // loadWarningFactor is the factor by which a region's load must grow for a plan to warn about it.
 const loadWarningFactor = 2.0
 
-// ruleResult is the result of checking the safety rules of one service.
 type ruleResult struct {
 	code  string // the code of the rule that would be broken, or ""
 	found string
@@ -94,29 +93,29 @@ func (ev *evaluator) rules(s *catalog.Service) ruleResult {
 	if ev.d.Kind == catalog.DrillIsolate || ev.d.Kind == catalog.DrillFault {
 		return ruleResult{}
 	}
-	of := locality.Safety(locality.Input{Service: s, Conditions: ev.forced})
-	if why, aside := of.SetAside(ev.d.ID); aside && of.Drill == nil {
+	safety := locality.Safety(locality.Input{Service: s, Conditions: ev.forced})
+	if why, skipped := safety.SetAside(ev.d.ID); skipped && safety.Drill == nil {
 		backends := locality.AllBackends(s)
-		if !isElsewhere(backends, ev.d.Scope) {
+		if !hasEndpointsOutside(backends, ev.d.Scope) {
 			return ruleResult{NowhereElse, "it has no endpoints outside the scope, so the drill would skip it"}
 		}
-		if !locality.CanTunnel(s) && !isElsewhere(locality.InOwnNetwork(backends, ev.forced.Topology), ev.d.Scope) {
+		if !locality.CanTunnel(s) && !hasEndpointsOutside(locality.InOwnNetwork(backends, ev.forced.Topology), ev.d.Scope) {
 			return ruleResult{NowhereElse, "its other endpoints are in other networks, and gateways cannot carry its traffic, so the drill would skip it"}
 		}
 		return ruleResult{NothingLeft, "it " + why + ", so the drill would skip it"}
 	}
 	switch {
-	case of.Broken == "" || of.Drill == nil:
+	case safety.Broken == "" || safety.Drill == nil:
 		return ruleResult{}
-	case uint64(of.Regions) < uint64(of.Rule.MinRegions):
-		return ruleResult{UnderMinRegions, "it would leave " + of.Broken}
+	case uint64(safety.Regions) < uint64(safety.Rule.MinRegions):
+		return ruleResult{UnderMinRegions, "it would leave " + safety.Broken}
 	}
-	return ruleResult{UnderMinEndpoints, "it would leave " + of.Broken}
+	return ruleResult{UnderMinEndpoints, "it would leave " + safety.Broken}
 }
 
-// isElsewhere reports whether the clusters have endpoints outside the scope, healthy or not. A service
+// hasEndpointsOutside reports whether the clusters have endpoints outside the scope, healthy or not. A service
 // without any cannot fail over at all. The plan mentions that, but it does not abort a drill.
-func isElsewhere(backends []catalog.Backend, scope catalog.Scope) bool {
+func hasEndpointsOutside(backends []catalog.Backend, scope catalog.Scope) bool {
 	for _, b := range backends {
 		if b.Set == nil {
 			continue
@@ -152,8 +151,8 @@ func (ev *evaluator) findings() []Finding {
 // scope reports a scope that does not exist or is empty.
 func (ev *evaluator) scope() []Finding {
 	s := ev.d.Scope
-	missing := func(what, do string) []Finding {
-		return []Finding{{NoSuchScope, Blocks, s.String(), 0, what, do}}
+	missing := func(what, advice string) []Finding {
+		return []Finding{{NoSuchScope, Blocks, s.String(), 0, what, advice}}
 	}
 	regions := ev.w.Conditions.Regions()
 	switch {
@@ -171,17 +170,16 @@ func (ev *evaluator) scope() []Finding {
 	return missing("it has no endpoints, so the drill would have no effect", "see where services run with: federator services, federator endpoints NAMESPACE/NAME")
 }
 
-// overlappingDrills reports overlapping drills.
 func (ev *evaluator) overlappingDrills() []Finding {
 	var out []Finding
-	giving := ev.w.GivingWay(ev.d)
+	preempted := ev.w.GivingWay(ev.d)
 	for _, o := range ev.w.overlapping(ev.d) {
 		f := Finding{Code: OtherDrill, Severity: Blocks, Subject: "drill " + o.ID,
 			Found: fmt.Sprintf("it is %s, and its scope %s overlaps with this drill", o.State, o.Scope), Do: "wait until it ends, or stop it: federator drill stop " + o.ID}
 		if o.Schedule != "" && ev.d.Schedule == "" {
 			f.Severity, f.Found, f.Do = Warns, f.Found+"; it is a scheduled drill and would be stopped", "nothing"
 		}
-		if slices.ContainsFunc(giving, func(g catalog.DrillView) bool { return g.ID == o.ID }) {
+		if slices.ContainsFunc(preempted, func(g catalog.DrillView) bool { return g.ID == o.ID }) {
 			f.Severity, f.Found, f.Do = Warns, f.Found+"; a Drill resource in Kubernetes started it ("+strings.TrimPrefix(o.Actor, catalog.FromKubernetes)+"), and it would be stopped", "nothing"
 		}
 		out = append(out, f)
@@ -203,7 +201,8 @@ func (ev *evaluator) regions() []Finding {
 			if name == scope { // drilling a region that has already failed does no harm
 				f.Severity = Warns
 			}
-			if !(name == scope && ev.d.Kind == catalog.DrillIsolate && ev.d.State == catalog.DrillRunning) {
+			causedByDrill := name == scope && ev.d.Kind == catalog.DrillIsolate && ev.d.State == catalog.DrillRunning
+			if !causedByDrill {
 				out = append(out, f)
 			}
 		}
@@ -251,18 +250,18 @@ func (ev *evaluator) closedGates() []Finding {
 
 // brokenRules finds services whose rules the drill would break.
 func (ev *evaluator) brokenRules() []Finding {
-	do := map[string]string{
+	advice := map[string]string{
 		NowhereElse:       "run it in another region too, or drill single services with --service",
 		NothingLeft:       "fix the unhealthy endpoints outside the scope, run it in another region too, or drill single services with --service",
 		UnderMinRegions:   "run it in another region too, or change the safety rules in its policy",
 		UnderMinEndpoints: "add endpoints in the other regions, or change the safety rules in its policy",
 	}
-	out := ev.gather(Blocks, do, func(v *effect) (string, string) { return v.ruleResult.code, v.ruleResult.found })
+	out := ev.gather(Blocks, advice, func(v *effect) (string, string) { return v.ruleResult.code, v.ruleResult.found })
 	// A drill skips services that run only in its scope. That does not block it if it affects other
 	// services too.
-	rest := slices.ContainsFunc(ev.order, func(v *effect) bool { return v.ruleResult.code != NowhereElse })
+	affectsOthers := slices.ContainsFunc(ev.order, func(v *effect) bool { return v.ruleResult.code != NowhereElse })
 	for i := range out {
-		if out[i].Code == NowhereElse && rest {
+		if out[i].Code == NowhereElse && affectsOthers {
 			out[i].Severity = Warns
 		}
 	}
@@ -274,11 +273,11 @@ func (ev *evaluator) effects() []Finding {
 	if len(ev.clients) == 0 {
 		return nil
 	}
-	do := map[string]string{
+	advice := map[string]string{
 		Panics: "check the remaining endpoints: federator check",
 		Loads:  "make sure that the region has enough capacity, or shorten the drill",
 	}
-	panics := ev.gather(Warns, do, func(v *effect) (string, string) {
+	panics := ev.gather(Warns, advice, func(v *effect) (string, string) {
 		for _, c := range v.group.Clients {
 			if c.Panic {
 				return Panics, "too few of the remaining endpoints are healthy, so clients would be sent to all of them (panic mode)"
@@ -293,7 +292,7 @@ func (ev *evaluator) effects() []Finding {
 			if l.Place == ev.d.Scope.Region {
 				found = "the rest of " + found
 			}
-			out = append(out, Finding{Loads, Warns, "region " + l.Place, 0, found, do[Loads]})
+			out = append(out, Finding{Loads, Warns, "region " + l.Place, 0, found, advice[Loads]})
 		}
 	}
 	return append(panics, out...)
@@ -304,8 +303,8 @@ func (ev *evaluator) isolation() []Finding {
 	if ev.inside == nil {
 		return nil
 	}
-	do := map[string]string{Unconfirmed: "ignore this if it is what you want to test; otherwise run the service in that region too"}
-	return ev.gather(Warns, do, func(v *effect) (string, string) {
+	advice := map[string]string{Unconfirmed: "ignore this if it is what you want to test; otherwise run the service in that region too"}
+	return ev.gather(Warns, advice, func(v *effect) (string, string) {
 		for _, c := range v.group.Clients {
 			if c.Region == ev.d.Scope.Region && c.Stale {
 				return Unconfirmed, "it has no endpoints in the region, so clients there would get the last known endpoints of other regions"
@@ -326,7 +325,7 @@ func (ev *evaluator) unreachedFault() []Finding {
 }
 
 // gather combines the services with the same result into one finding.
-func (ev *evaluator) gather(severity Severity, do map[string]string, of func(*effect) (code, found string)) []Finding {
+func (ev *evaluator) gather(severity Severity, advice map[string]string, of func(*effect) (code, found string)) []Finding {
 	type same struct{ code, found string }
 	var order []same
 	services := map[same][]string{}
@@ -349,12 +348,11 @@ func (ev *evaluator) gather(severity Severity, do map[string]string, of func(*ef
 		if len(names) > 1 {
 			subject = fmt.Sprintf("%d services (%s)", len(names), strings.Join(firstNames(names), ", "))
 		}
-		out = append(out, Finding{k.code, severity, subject, len(names), k.found, do[k.code]})
+		out = append(out, Finding{k.code, severity, subject, len(names), k.found, advice[k.code]})
 	}
 	return out
 }
 
-// firstNames returns the first few of the names.
 func firstNames(names []string) []string {
 	const few = 5
 	if len(names) <= few {

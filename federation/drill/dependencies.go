@@ -17,11 +17,11 @@ const (
 	externalDependency = "external-dependency" // an external service has been called only from the scope's region
 )
 
-// maxAlike limits the findings of one code that each name a single service.
-const maxAlike = 20
+// maxFindingsPerCode limits the findings of one code that each name a single service.
+const maxFindingsPerCode = 20
 
-// dependencies warns of the services that would break in a real loss because of what they call. The drill itself hides
-// that, because it skips a service that has nowhere else to go.
+// dependencies warns of the services that would break in a real outage because of what they call. Suppose that checkout calls
+// ledger, which runs only in the scope. The drill skips ledger, so those calls keep working and the drill alone would not show it.
 func (ev *evaluator) dependencies() []Finding {
 	scope := ev.d.Scope
 	if ev.d.Kind != catalog.DrillEvacuate || len(ev.w.Graph.Edges) == 0 {
@@ -30,7 +30,7 @@ func (ev *evaluator) dependencies() []Finding {
 	world := whatif.World{Services: ev.w.Services, Conditions: ev.before, Graph: ev.w.Graph}
 	moves := func(name catalog.ServiceName) bool {
 		s := world.Service(name)
-		return s != nil && touched(scope, s) && !whatif.OnlyIn(s, ev.before, scope)
+		return s != nil && hasEndpointsIn(scope, s) && !whatif.OnlyIn(s, ev.before, scope)
 	}
 	var broken []Finding
 	for _, b := range world.Breaks(scope) {
@@ -47,7 +47,7 @@ func (ev *evaluator) dependencies() []Finding {
 		}
 		broken = append(broken, f)
 	}
-	return append(firstFew(broken), firstFew(ev.untriedExternals(moves))...)
+	return append(limitFindings(broken), limitFindings(ev.untriedExternals(moves))...)
 }
 
 // untriedExternals warns of the external services that a moved service has called only from the drilled region. They
@@ -72,19 +72,18 @@ func (ev *evaluator) untriedExternals(moves func(catalog.ServiceName) bool) (out
 	return out
 }
 
-// firstFew replaces the findings beyond [maxAlike] with one that counts them.
-func firstFew(findings []Finding) []Finding {
-	if len(findings) <= maxAlike {
+// limitFindings replaces the findings beyond [maxFindingsPerCode] with one that counts them.
+func limitFindings(findings []Finding) []Finding {
+	if len(findings) <= maxFindingsPerCode {
 		return findings
 	}
-	rest := findings[maxAlike]
-	rest.Count = len(findings) - maxAlike
+	rest := findings[maxFindingsPerCode]
+	rest.Count = len(findings) - maxFindingsPerCode
 	rest.Found = "the first is " + rest.String()
 	rest.Subject = brief.Count(rest.Count, "more finding")
-	return append(findings[:maxAlike:maxAlike], rest)
+	return append(findings[:maxFindingsPerCode:maxFindingsPerCode], rest)
 }
 
-// graphAssumptions says what the plan knows about calls.
 func (w *World) graphAssumptions() []string {
 	if len(w.Graph.Edges) == 0 {
 		return w.Graph.Unknown

@@ -22,12 +22,14 @@ func (ev *evaluator) measured(service string) (rates []float64, total float64) {
 	}
 	for _, region := range ev.clients {
 		rate := byRegion[region]
-		rates, total = append(rates, rate), total+rate
+		rates = append(rates, rate)
+		total += rate
 	}
 	return rates, total
 }
 
-// noteDeclaredDemand keeps the whole demand of a service whose policy declares some that no client reports.
+// noteDeclaredDemand handles a service whose policy declares the demand of clients that send no load reports. It stores the declared
+// and the reported demand together, which then replace the measured traffic.
 func (ev *evaluator) noteDeclaredDemand(s *catalog.Service) {
 	if policy, _ := ev.before.Policy(s.Name); policy.Capacity == nil || len(policy.Capacity.UnreportedDemand) == 0 {
 		return
@@ -47,7 +49,8 @@ func (ev *evaluator) measuredServices(groups []Group) (count int, perSecond floa
 	for i := range groups {
 		for _, service := range groups[i].Services {
 			if _, total := ev.measured(service); total > 0 {
-				count, perSecond = count+1, perSecond+total
+				count++
+				perSecond += total
 			}
 		}
 	}
@@ -84,13 +87,13 @@ func (ev *evaluator) forecast(groups []Group) []Load {
 	return weightedLoad(clients, weights)
 }
 
-// weightedLoad returns the weighted mean of the clients' loads, without the places that get nothing.
+// weightedLoad returns the weighted mean of the clients' loads, without the regions that get nothing.
 func weightedLoad(clients []Client, weights []float64) []Load {
 	var total float64
 	for _, w := range weights {
 		total += w
 	}
-	const precision = 1 << 30
+	const precision = 1 << 30 // the weights become integers with this sum
 	all := newLoadTable()
 	for i, c := range clients {
 		weight := uint64(math.Round(weights[i] / total * precision))

@@ -18,7 +18,6 @@ import (
 //go:embed page.html
 var page string
 
-// pageView is what the page shows.
 type pageView struct {
 	*Report
 	Title, Headline string
@@ -102,10 +101,10 @@ func (r *Report) view() *pageView {
 func (r *Report) sanitized() *Report {
 	out := *r
 	out.Reason, out.Actor, out.Detail, out.Scope = stripControls(r.Reason), stripControls(r.Actor), stripControls(r.Detail), stripControls(r.Scope)
-	out.Why, out.Regions, out.Events = allFlat(r.Why), slices.Clone(r.Regions), slices.Clone(r.Events)
+	out.Why, out.Regions, out.Events = stripAllControls(r.Why), slices.Clone(r.Regions), slices.Clone(r.Events)
 	for i := range out.Regions {
 		g := &out.Regions[i]
-		g.Reason, g.Why = stripControls(g.Reason), allFlat(g.Why)
+		g.Reason, g.Why = stripControls(g.Reason), stripAllControls(g.Why)
 	}
 	for i := range out.Events {
 		out.Events[i].What = stripControls(out.Events[i].What)
@@ -113,7 +112,7 @@ func (r *Report) sanitized() *Report {
 	return &out
 }
 
-func allFlat(texts []string) []string {
+func stripAllControls(texts []string) []string {
 	var out []string
 	for _, s := range texts {
 		out = append(out, stripControls(s))
@@ -126,9 +125,8 @@ func (r *Report) ObjectiveWords() string {
 	return time.Duration(r.Objective).String() + " after the ramp, no answer points to " + r.Scope
 }
 
-// tiles are the figures at the top.
 func (r *Report) tiles() []tile {
-	good := func(n uint64) string {
+	classOf := func(n uint64) string {
 		switch {
 		case r.Totals.Lookups == 0:
 			return ""
@@ -137,9 +135,9 @@ func (r *Report) tiles() []tile {
 		}
 		return "bad"
 	}
-	out := []tile{{Value: formatNumber(float64(r.Totals.Failed)), Label: "failed lookups", Note: "of " + formatNumber(float64(r.Totals.Lookups)), Class: good(r.Totals.Failed)}}
-	if r.timed() {
-		out = append(out, tile{Value: formatNumber(float64(r.Totals.Late)), Label: "late answers", Note: "pointed to " + r.Scope + " after the objective", Class: good(r.Totals.Late)})
+	out := []tile{{Value: formatNumber(float64(r.Totals.Failed)), Label: "failed lookups", Note: "of " + formatNumber(float64(r.Totals.Lookups)), Class: classOf(r.Totals.Failed)}}
+	if r.hasObjective() {
+		out = append(out, tile{Value: formatNumber(float64(r.Totals.Late)), Label: "late answers", Note: "pointed to " + r.Scope + " after the objective", Class: classOf(r.Totals.Late)})
 	}
 	if r.Totals.Requests.Total > 0 {
 		out = append(out, r.requestTile())

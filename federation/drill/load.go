@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 	"strings"
@@ -12,31 +13,31 @@ import (
 // loadTable adds up traffic by region. It is a list, because there are few regions.
 type loadTable struct {
 	loads []Load
-	sums  []sums
+	sums  []sums // for each of loads, the totals from which list computes an average
 }
 
 type sums struct{ before, after uint64 }
 
 func newLoadTable() *loadTable { return &loadTable{} }
 
-// at returns the entry of a place.
-func (l *loadTable) at(place string, drilled bool) int {
+// at returns the index of a region's entry, and adds it if necessary. The drilled part of a region has its own entry.
+func (l *loadTable) at(region string, drilled bool) int {
 	for i := range l.loads {
-		if l.loads[i].Drilled == drilled && l.loads[i].Place == place {
+		if l.loads[i].Drilled == drilled && l.loads[i].Place == region {
 			return i
 		}
 	}
-	l.loads = append(l.loads, Load{Place: place, Drilled: drilled})
+	l.loads = append(l.loads, Load{Place: region, Drilled: drilled})
 	l.sums = append(l.sums, sums{})
 	return len(l.loads) - 1
 }
 
-// add adds a resolution's traffic to the field of each Load that the function of selects.
-func (l *loadTable) add(res locality.Resolution, s catalog.Scope, of func(*Load) *uint32) {
+// add adds a resolution's traffic to the table. field selects Load.Before or Load.After.
+func (l *loadTable) add(res locality.Resolution, s catalog.Scope, field func(*Load) *uint32) {
 	for i := range res.Priorities {
 		for j := range res.Priorities[i].Localities {
 			at := &res.Priorities[i].Localities[j]
-			inside := insideOf(at, s)
+			inside := weightInScope(at, s)
 			for _, part := range []struct {
 				drilled bool
 				weight  uint32
@@ -45,14 +46,14 @@ func (l *loadTable) add(res locality.Resolution, s catalog.Scope, of func(*Load)
 					continue
 				}
 				k := l.at(at.Region, part.drilled)
-				*of(&l.loads[k]) += part.weight
+				*field(&l.loads[k]) += part.weight
 			}
 		}
 	}
 }
 
-// insideOf is the part of a locality's traffic that goes to the scope.
-func insideOf(at *locality.Locality, s catalog.Scope) uint32 {
+// weightInScope is the part of a locality's traffic that goes to the scope.
+func weightInScope(at *locality.Locality, s catalog.Scope) uint32 {
 	switch {
 	case at.Region != s.Region || s.Zone != "" && at.Zone != s.Zone:
 		return 0
@@ -82,8 +83,7 @@ func (l *loadTable) merge(o *loadTable) {
 	}
 }
 
-// list returns the loads, the drilled place first, then by name; sums are divided
-// by n.
+// list returns the loads, the drilled one first and then by region. It divides the sums by n, rounded to the nearest.
 func (l *loadTable) list(n uint64) []Load {
 	out := slices.Clone(l.loads)
 	for i, s := range l.sums {
@@ -92,10 +92,7 @@ func (l *loadTable) list(n uint64) []Load {
 		}
 	}
 	slices.SortFunc(out, func(a, b Load) int {
-		if a.Drilled != b.Drilled {
-			return map[bool]int{true: -1, false: 1}[a.Drilled]
-		}
-		return strings.Compare(a.Place, b.Place)
+		return cmp.Or(cmp.Compare(bit(b.Drilled), bit(a.Drilled)), strings.Compare(a.Place, b.Place))
 	})
 	return out
 }
@@ -129,9 +126,9 @@ func effectKey(g *Group) string {
 	return string(b)
 }
 
-// signature returns a key that is equal for services that resolve to the same shares. It covers every
+// equivalenceKey returns a key that is equal for services that resolve to the same shares. It covers every
 // input of the resolution except names and addresses.
-func signature(b []byte, c *catalog.Conditions, scope catalog.Scope, s *catalog.Service) []byte {
+func equivalenceKey(b []byte, c *catalog.Conditions, scope catalog.Scope, s *catalog.Service) []byte {
 	spec, policy := c.Policy(s.Name)
 	b = append(append(b, policy...), 0)
 	if len(s.Versions)+len(s.Breakers)+len(s.Evacuations)+len(s.Holds) > 0 { // such a service is equivalent to no other
@@ -167,7 +164,7 @@ func signature(b []byte, c *catalog.Conditions, scope catalog.Scope, s *catalog.
 	return b
 }
 
-// appendLanes appends for each endpoint whether a lane to it is open.
+// appendLanes appends for each endpoint in another network whether a gateway port ([catalog.Lane]) leads to it.
 func appendLanes(b []byte, backend *catalog.Backend) []byte {
 	for _, e := range backend.Set.Endpoints {
 		b = append(b, bit(slices.ContainsFunc(backend.Set.Ports, func(p catalog.Port) bool { return backend.Lanes.Number(p.Number, e.Slot) != 0 })))

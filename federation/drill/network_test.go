@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// tunnelledService is a service in us-west and eu-central, with open lanes to the latter.
+// tunnelledService is a service in us-west and eu-central. A gateway port (a lane) leads to its endpoints in eu-central.
 func tunnelledService(name string) *catalog.Service {
 	s := serviceIn(name, "eu-central", "us-west")
 	s.Ports = []catalog.Port{{Protocol: catalog.TCP, Number: 80}}
@@ -23,6 +23,8 @@ func tunnelledService(name string) *catalog.Service {
 	return s
 }
 
+// Evacuating us-west moves its traffic to eu-central, which is in another network. That needs a working path and an open lane.
+// Gateways never carry a headless service, so the drill skips it with a warning.
 func TestDrillAcrossNetworksNeedsAPathAndSkipsHeadlessServices(t *testing.T) {
 	headless, withoutLanes := tunnelledService("db"), tunnelledService("new")
 	headless.Headless, withoutLanes.Backends[0].Lanes = true, nil

@@ -19,11 +19,11 @@ const (
 	FewEndpoints = "few-endpoints"
 )
 
-// fewEndpointsFactor is how many times a destination's own endpoints the moved ones must be for a warning.
+// A plan warns if a region takes over the traffic of more than fewEndpointsFactor times as many endpoints as it has.
 const fewEndpointsFactor = 2
 
-// overloads blocks a drill that would exceed a declared capacity. A running drill is judged by its calls instead, because
-// any workload can report a demand.
+// overloads blocks the start of a drill that would exceed a declared capacity. It does not check a running drill. Workloads report
+// the demand themselves, so any of them could abort the drill by exaggerating it.
 func (ev *evaluator) overloads() []Finding {
 	if ev.d.Kind == catalog.DrillFault || ev.d.State == catalog.DrillRunning {
 		return nil
@@ -45,7 +45,7 @@ func (ev *evaluator) overloads() []Finding {
 			Found: whatif.DescribeOverload(fills),
 			Do:    "add endpoints first; to see how many each cluster needs, run: federator what-if --service " + s.Name.String()})
 	}
-	return firstFew(out)
+	return limitFindings(out)
 }
 
 // crowding says that a service's traffic would move to far fewer endpoints, or returns "". loads are those of the service.
@@ -90,7 +90,7 @@ func (ev *evaluator) crowding(s *catalog.Service, loads []Load) string {
 // crowded warns of the services whose traffic would move to far fewer endpoints.
 func (ev *evaluator) crowded() []Finding {
 	do := map[string]string{FewEndpoints: "add endpoints there, or declare a capacity in the service's ResolutionPolicy, which the plan then checks"}
-	return firstFew(ev.gather(Warns, do, func(v *effect) (string, string) {
+	return limitFindings(ev.gather(Warns, do, func(v *effect) (string, string) {
 		if v.crowding == "" {
 			return "", ""
 		}

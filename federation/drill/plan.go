@@ -135,11 +135,11 @@ type evaluator struct {
 	before, during *catalog.Conditions
 	forced         *catalog.Conditions // with the safety rules overridden
 	inside         *catalog.Conditions // as an isolated region sees it
-	clients        []string
-	alike          map[string]*effect // by signature
+	clients        []string            // the regions for whose clients the services are resolved
+	alike          map[string]*effect  // by [equivalenceKey]
 	order          []*effect
 	declared       Traffic
-	count          int
+	count          int // the number of affected services
 	buf            []byte
 }
 
@@ -171,13 +171,13 @@ func (ev *evaluator) concerns(s *catalog.Service) bool {
 	if ev.d.Kind == catalog.DrillIsolate || ev.d.Kind == catalog.DrillFault {
 		return ev.d.Scope.Concerns(s.Name)
 	}
-	return touched(ev.d.Scope, s)
+	return hasEndpointsIn(ev.d.Scope, s)
 }
 
 func (ev *evaluator) add(s *catalog.Service) {
 	ev.count++
 	ev.noteDeclaredDemand(s)
-	ev.buf = signature(ev.buf[:0], ev.before, ev.d.Scope, s)
+	ev.buf = equivalenceKey(ev.buf[:0], ev.before, ev.d.Scope, s)
 	v := ev.alike[string(ev.buf)]
 	if v == nil {
 		v = ev.evaluate(s)

@@ -49,7 +49,8 @@ func outOfScope(region string, before, after uint32) Load {
 	return Load{Place: region, Before: before, After: after}
 }
 
-// movedToEurope is the expected group for services whose traffic moves from us-west to eu-central.
+// movedToEurope is the expected group for services whose traffic moves from us-west to eu-central. Before the drill, two of the
+// three client regions use us-west, which is 66 % of the load.
 func movedToEurope(services ...string) groupSummary {
 	return groupSummary{
 		Services: services,
@@ -379,12 +380,12 @@ func TestScheduledDrillDoesNotBlockOperator(t *testing.T) {
 	practice.ID, practice.Schedule, practice.State = "p", "weekly", catalog.DrillRunning
 	w.Drills = []catalog.DrillView{{Drill: practice, Phase: catalog.PhaseHold}}
 	if reasons := Unsafe(Check(w, evacuation("us-west"))); len(reasons) > 0 {
-		t.Errorf("held up by %v", reasons)
+		t.Errorf("expected a scheduled drill not to block an operator's, found %v", reasons)
 	}
 	other := evacuation("us-west")
 	other.Schedule = "daily"
 	if reasons := Unsafe(Check(w, other)); len(reasons) != 1 {
-		t.Errorf("expected practice to wait for other practice, found %v", reasons)
+		t.Errorf("expected one scheduled drill to block another, found %v", reasons)
 	}
 }
 
@@ -398,7 +399,8 @@ func TestPlanNamesABoundedNumberOfServices(t *testing.T) {
 			named += len(g.Services)
 		}
 		if named != MaxListed || p.Unlisted != 2*MaxListed || p.Concerned != 3*MaxListed {
-			t.Errorf("named %d, not listed %d, concerned %d, in %d groups after %v", named, p.Unlisted, p.Concerned, len(p.Groups), time.Since(start))
+			t.Errorf("named %d and left out %d of %d services, in %d groups after %v; want MaxListed named and the rest counted",
+				named, p.Unlisted, p.Concerned, len(p.Groups), time.Since(start))
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 // own; the others share one.
 const maxColours = 7
 
-func (r *Report) timed() bool { return r.Kind == catalog.DrillEvacuate && r.Objective > 0 }
+func (r *Report) hasObjective() bool { return r.Kind == catalog.DrillEvacuate && r.Objective > 0 }
 
 // palette assigns each region a CSS class, which is the same in all charts.
 func palette(r *Report) (classes map[string]string, order []string) {
@@ -121,7 +121,6 @@ func (r *Report) sampled() axis {
 	return a
 }
 
-// timeline draws when each region shifted.
 func (r *Report) timeline(a axis) *chart {
 	c := newChart("timeline", "When each region shifted", "One bar per region: when its traffic started to shift, had shifted, and returned", float64(max(1, len(r.Regions)))*rowHeight, a)
 	for i := range r.Regions {
@@ -211,9 +210,9 @@ const maxHits = 80
 // hits adds transparent boxes with tooltips, and marks the buckets with failed lookups.
 func (c *chart) hits(s *catalog.DrillSamples, a axis, tooltip func(from, to int) (string, bool)) {
 	n := len(s.Buckets)
-	each := max(1, (n+maxHits-1)/maxHits)
-	for from := 0; from < n; from += each {
-		to := min(n, from+each)
+	bucketsPerBox := max(1, (n+maxHits-1)/maxHits)
+	for from := 0; from < n; from += bucketsPerBox {
+		to := min(n, from+bucketsPerBox)
 		start := s.Start.Add(time.Duration(s.Step) * time.Duration(from))
 		x := a.x(start)
 		w := round(a.x(start.Add(time.Duration(s.Step)*time.Duration(to-from))) - x)
@@ -275,7 +274,6 @@ func (r *Report) metric(c *chart, a axis, classes map[string]string, label func(
 	return c
 }
 
-// metricOf is a value of a bucket.
 type metricOf struct {
 	class, name string
 	of          func(*catalog.SampleBucket, time.Duration) float64
@@ -289,11 +287,10 @@ func (r *Report) named(a axis, classes map[string]string) *chart {
 	}})
 }
 
-// latencies draws how long answers took.
 func (r *Report) latencies(a axis, classes map[string]string) *chart {
 	c := newChart("latency", "Time to answer, inside the replica", "The 50th and 99th percentile of the time to answer, by the region that served the lookup", 110, a)
-	in := func(d catalog.Duration) float64 { return float64(d) / float64(time.Microsecond) }
+	micros := func(d catalog.Duration) float64 { return float64(d) / float64(time.Microsecond) }
 	return r.metric(c, a, classes, formatMicros,
-		metricOf{"", " p99", func(b *catalog.SampleBucket, _ time.Duration) float64 { return in(b.P99) }},
-		metricOf{" dashed", " p50", func(b *catalog.SampleBucket, _ time.Duration) float64 { return in(b.P50) }})
+		metricOf{"", " p99", func(b *catalog.SampleBucket, _ time.Duration) float64 { return micros(b.P99) }},
+		metricOf{" dashed", " p50", func(b *catalog.SampleBucket, _ time.Duration) float64 { return micros(b.P50) }})
 }

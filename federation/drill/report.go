@@ -121,7 +121,7 @@ func MakeReport(s Story) Report {
 	}
 	r.Verdict, r.Why = s.verdict(&r)
 	if r.Verdict == Passed {
-		r.Why = slices.Concat(r.Why, r.reservations())
+		r.Why = slices.Concat(r.Why, r.caveats())
 	}
 	return r
 }
@@ -136,7 +136,6 @@ func (t *Tally) add(o Tally) {
 	t.LateRequests += o.LateRequests
 }
 
-// region reports one region's part.
 func (s *Story) region(name string, t times) RegionReport {
 	r := RegionReport{Region: name, Vote: "silent", Samples: s.samplesOf(name), Calls: s.Calls[name]}
 	if b := s.Drill.Ballot(name); b != nil {
@@ -148,22 +147,22 @@ func (s *Story) region(name string, t times) RegionReport {
 			r.Vote = "refused"
 		}
 	}
-	var latest time.Time
+	var lastLateAnswer time.Time
 	if r.Samples != nil && !t.begun.IsZero() {
-		latest = r.tally(t)
-		if !s.timed() {
+		lastLateAnswer = r.tally(t)
+		if !s.hasObjective() {
 			r.Tally.TimedRequests, r.Tally.LateRequests = 0, 0
 		}
 		if s.Drill.Kind == catalog.DrillFault {
 			r.Tally.Late = 0 // a fault changes no answer
 		}
 	}
-	r.Verdict, r.Why = s.evaluate(&r, t, latest)
+	r.Verdict, r.Why = s.evaluate(&r, t, lastLateAnswer)
 	return r
 }
 
 // tally counts the answers during the drill, and returns the time of the last late answer.
-func (r *RegionReport) tally(t times) (latest time.Time) {
+func (r *RegionReport) tally(t times) (lastLateAnswer time.Time) {
 	step := time.Duration(r.Samples.Step)
 	for i, b := range r.Samples.Buckets {
 		from := r.Samples.Start.Add(time.Duration(i) * step)
@@ -177,14 +176,14 @@ func (r *RegionReport) tally(t times) (latest time.Time) {
 		// A bucket that the deadline cuts through may hold earlier answers.
 		if b.Scope > 0 && !t.deadline.IsZero() && !from.Before(t.deadline) && !to.After(t.restored) {
 			r.Tally.Late += b.Scope
-			latest = to
+			lastLateAnswer = to
 		}
 	}
-	return latest
+	return lastLateAnswer
 }
 
 // evaluate passes or fails one region.
-func (s *Story) evaluate(r *RegionReport, t times, latest time.Time) (Verdict, []string) {
+func (s *Story) evaluate(r *RegionReport, t times, lastLateAnswer time.Time) (Verdict, []string) {
 	why := s.worseCalls(r)
 	switch {
 	case t.begun.IsZero():
@@ -197,11 +196,11 @@ func (s *Story) evaluate(r *RegionReport, t times, latest time.Time) (Verdict, [
 	if r.Tally.Failed > 0 {
 		why = append(why, brief.Count(int(r.Tally.Failed), "lookup")+" failed")
 	}
-	if s.timed() && r.Tally.Late > 0 {
+	if s.hasObjective() && r.Tally.Late > 0 {
 		why = append(why, fmt.Sprintf("%s still pointed to %s after the objective of %s; the last one came %s after the ramp",
-			brief.Count(int(r.Tally.Late), "answer"), s.Drill.Scope, time.Duration(s.Drill.Objective), brief.About(latest.Sub(t.shifted))))
+			brief.Count(int(r.Tally.Late), "answer"), s.Drill.Scope, time.Duration(s.Drill.Objective), brief.About(lastLateAnswer.Sub(t.shifted))))
 	}
-	if s.timed() && r.Tally.tooManyLateRequests() {
+	if s.hasObjective() && r.Tally.tooManyLateRequests() {
 		why = append(why, fmt.Sprintf("%d of %d xDS requests still went to %s after the objective of %s",
 			r.Tally.LateRequests, r.Tally.TimedRequests, s.Drill.Scope, time.Duration(s.Drill.Objective)))
 	}
@@ -212,30 +211,32 @@ func (s *Story) evaluate(r *RegionReport, t times, latest time.Time) (Verdict, [
 		return s.evaluateFault(r)
 	case r.Tally.Lookups == 0 && r.Tally.Requests.Total == 0:
 		return Unproven, []string{"there were no lookups during the drill"}
-	case s.timed() && (t.deadline.IsZero() || !t.deadline.Before(t.restored) || r.Tally.Lookups+r.Tally.TimedRequests == 0):
+	case s.hasObjective() && (t.deadline.IsZero() || !t.deadline.Before(t.restored) || r.Tally.Lookups+r.Tally.TimedRequests == 0):
 		return Open, []string{"the drill ended before the objective could be measured"}
-	case s.timed() && r.Tally.Lookups == 0:
+	case s.hasObjective() && r.Tally.Lookups == 0:
 		return Passed, []string{fmt.Sprintf("xDS requests had left %s within %s after the ramp", s.Drill.Scope, time.Duration(s.Drill.Objective))}
-	case s.timed():
+	case s.hasObjective():
 		return Passed, []string{fmt.Sprintf("no lookup failed, and no answer pointed to %s later than %s after the ramp", s.Drill.Scope, time.Duration(s.Drill.Objective))}
 	}
 	return Passed, []string{"no lookup failed"}
 }
 
-// timed reports whether the drill has a time objective.
-func (s *Story) timed() bool { return s.Drill.Kind == catalog.DrillEvacuate && s.Drill.Objective > 0 }
+// hasObjective reports whether the drill has a time objective.
+func (s *Story) hasObjective() bool {
+	return s.Drill.Kind == catalog.DrillEvacuate && s.Drill.Objective > 0
+}
 
 // verdict returns the result of the whole drill. It fails if any region fails, and passes only if all
 // regions pass and the drill was not aborted.
 func (s *Story) verdict(r *Report) (Verdict, []string) {
-	count := map[Verdict][]string{}
+	regionsByVerdict := map[Verdict][]string{}
 	for _, region := range r.Regions {
-		count[region.Verdict] = append(count[region.Verdict], region.Region)
+		regionsByVerdict[region.Verdict] = append(regionsByVerdict[region.Verdict], region.Region)
 	}
 	switch {
 	case r.Begun.IsZero() && r.Outcome != "":
 		return Open, []string{fmt.Sprintf("it did not run: %s", cmp.Or(r.Detail, string(r.Outcome)))}
-	case len(count[Failed]) > 0:
+	case len(regionsByVerdict[Failed]) > 0:
 		var why []string
 		for _, region := range r.Regions {
 			if region.Verdict == Failed {
@@ -247,9 +248,9 @@ func (s *Story) verdict(r *Report) (Verdict, []string) {
 		return Failed, why
 	case r.Outcome == catalog.OutcomeAborted || r.Outcome == catalog.OutcomeFailed:
 		return Failed, []string{fmt.Sprintf("it was %s: %s", r.Outcome, r.Detail)}
-	case len(count[Open]) > 0:
+	case len(regionsByVerdict[Open]) > 0:
 		return Open, []string{r.Regions[indexOf(r.Regions, Open)].Why[0]}
-	case len(count[Unproven]) > 0:
+	case len(regionsByVerdict[Unproven]) > 0:
 		i := indexOf(r.Regions, Unproven)
 		return Unproven, []string{fmt.Sprintf("%s: %s", r.Regions[i].Region, r.Regions[i].Why[0])}
 	case len(r.Regions) == 0:

@@ -149,6 +149,8 @@ func TestReportTextHasNoControlCharacters(t *testing.T) {
 	}
 }
 
+// Bucket i covers the second that begins i-20 s after the drill's start. So the ramp ends at bucket 30, the objective's deadline is
+// at bucket 35, and traffic returns from bucket 60. The samples are those of asia-east, eu-central and us-west, in that order.
 func TestReportVerdict(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -216,10 +218,10 @@ func TestReportWithSparseData(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if out.Len() > 100_000 {
-			t.Errorf("%s: %d bytes", name, out.Len())
+			t.Errorf("%s: got %d bytes, want at most 100,000", name, out.Len())
 		}
 		if strings.Contains(out.String(), "NaN") || strings.Contains(out.String(), "Inf") {
-			t.Errorf("%s: the page holds what is no number", name)
+			t.Errorf("%s: the report contains NaN or Inf", name)
 		}
 	}
 }
@@ -236,6 +238,7 @@ func TestChartsOfAShortDrillShowTheDrill(t *testing.T) {
 		if len(c.Shares) != 3 {
 			t.Errorf("%s: expected the shares of three regions, found %d", c.ID, len(c.Shares))
 		}
+		// The three stacked areas add up to 100 %: the lowest touches the bottom of the chart, and the highest its top.
 		ground, top := strings.Fields(c.Shares[0].Points), strings.Fields(c.Shares[2].Points)
 		if !strings.HasSuffix(ground[len(ground)-1], fmt.Sprintf(",%g", c.Bottom)) || !strings.HasSuffix(top[0], fmt.Sprintf(",%g", c.Top)) {
 			t.Errorf("%s: expected shares that fill it, found %s to %s of %g to %g", c.ID, ground[len(ground)-1], top[0], c.Bottom, c.Top)
@@ -260,6 +263,6 @@ func TestReportHTMLSizeIsLimited(t *testing.T) {
 	r := MakeReport(s)
 	var out bytes.Buffer
 	if err := r.HTML(&out); err != nil || out.Len() > 1<<20 {
-		t.Errorf("%v, %d bytes", err, out.Len())
+		t.Errorf("got the error %v and %d bytes, want a page of at most 1 MiB", err, out.Len())
 	}
 }

@@ -22,7 +22,8 @@ const (
 func (t *Tally) tallyRequests(counts catalog.RequestCounts, from, to time.Time, drill times) {
 	t.Requests = t.Requests.Plus(counts)
 	if !drill.deadline.IsZero() && !from.Before(drill.deadline.Add(requestGrace)) && !to.After(drill.restored) {
-		t.TimedRequests, t.LateRequests = t.TimedRequests+counts.Total, t.LateRequests+counts.Scope
+		t.TimedRequests += counts.Total
+		t.LateRequests += counts.Scope
 	}
 }
 
@@ -31,8 +32,8 @@ func (t *Tally) tooManyLateRequests() bool {
 	return t.LateRequests*100 > t.TimedRequests*lateRequestPercent
 }
 
-// evaluateFault judges a region in which no lookup failed during a drill that injected a fault.
-// Clients do not report the requests that they abort, so those before the drill are evidence too.
+// evaluateFault judges a region in which no lookup failed during a fault drill. The drill proves nothing unless clients call the
+// service. They do not report the requests that the fault aborts, so requests from before the drill count too.
 func (s *Story) evaluateFault(r *RegionReport) (Verdict, []string) {
 	if r.Region != s.Drill.Scope.Region {
 		return Passed, []string{"the fault did not apply to this region"}
@@ -49,7 +50,6 @@ func (s *Story) evaluateFault(r *RegionReport) (Verdict, []string) {
 	return Passed, []string{"the fault was injected, no alarm fired, and no lookup failed"}
 }
 
-// describeRequests summarizes the requests of all regions.
 func (r *Report) describeRequests() string {
 	t := r.Totals
 	text := fmt.Sprintf("%d from xDS clients, %d errors", t.Requests.Total, t.Requests.Errors)

@@ -26,10 +26,13 @@ type Story struct {
 // times holds the phase boundaries of a drill, by the coordinating region's clock. A boundary that was
 // not reached is zero.
 type times struct {
-	begun, shifted, deadline, restored, ended time.Time
+	begun    time.Time
+	shifted  time.Time // the end of the ramp
+	deadline time.Time // shifted plus the objective; no later answer may point to the scope
+	restored time.Time // when traffic began to return
+	ended    time.Time
 }
 
-// phaseTimes returns the actual phase boundaries of the drill.
 func (s *Story) phaseTimes() times {
 	d := &s.Drill
 	if d.Begun.IsZero() {
@@ -87,7 +90,6 @@ func (s *Story) outcome() (catalog.DrillOutcome, string) {
 	return "", ""
 }
 
-// samplesOf returns what a region answered, or nil.
 func (s *Story) samplesOf(region string) *catalog.DrillSamples {
 	for i := range s.Samples {
 		if s.Samples[i].Region == region && s.Samples[i].Step > 0 {
@@ -135,7 +137,6 @@ func describePhase(kind catalog.DrillKind, p catalog.DrillPhase) string {
 	return string(p)
 }
 
-// events lists what happened, in order.
 func (s *Story) events() []Event {
 	d := &s.Drill
 	by := "started by " + d.Actor

@@ -98,7 +98,6 @@ func reasonOf(g *RegionReport) []string {
 	return []string{g.Vote + ": " + g.Reason}
 }
 
-// describeAction describes what the drill did.
 func (r *Report) describeAction() string {
 	if r.Kind == catalog.DrillIsolate {
 		return "isolation of " + r.Scope
@@ -124,15 +123,14 @@ func describeShape(s catalog.Shape) string {
 	return fmt.Sprintf("ramp %s, hold %s, return %s", time.Duration(s.Ramp), time.Duration(s.Hold), time.Duration(s.Return))
 }
 
-// describeTimes formats the start and the end of the drill.
 func (r *Report) describeTimes() string {
 	switch {
 	case r.Begun.IsZero():
 		return "never"
 	case r.Ended.IsZero():
-		return fmt.Sprintf("since %s, now in phase %s", clock(r.Begun), r.Phase)
+		return fmt.Sprintf("since %s, now in phase %s", formatTime(r.Begun), r.Phase)
 	}
-	return fmt.Sprintf("%s to %s (%s)", clock(r.Begun), clock(r.Ended), brief.About(r.Ended.Sub(r.Begun)))
+	return fmt.Sprintf("%s to %s (%s)", formatTime(r.Begun), formatTime(r.Ended), brief.About(r.Ended.Sub(r.Begun)))
 }
 
 func (r *Report) outcome() string {
@@ -154,7 +152,7 @@ func (r *Report) shift(g *RegionReport) string {
 	return ""
 }
 
-func clock(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
+func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
 
 // formatLatency writes a short duration, "-" for none.
 func formatLatency(d catalog.Duration) string {

@@ -20,6 +20,7 @@ func hasFinding(p Plan, code string) bool {
 	return slices.ContainsFunc(p.Findings, func(f Finding) bool { return f.Code == code })
 }
 
+// Loads are parts per million of all requests. Clients use their own region, and those of us-west move to eu-central.
 func TestPlanWeightsLoadsByMeasuredTraffic(t *testing.T) {
 	everywhere := []string{"asia-east", "eu-central", "us-west"}
 	w := newWorld(serviceIn("cart", everywhere...), serviceIn("checkout", everywhere...))
@@ -41,6 +42,7 @@ func TestPlanWeightsLoadsByMeasuredTraffic(t *testing.T) {
 		{
 			name:    "a service without reports counts like the average",
 			traffic: Traffic{shopService("cart"): {"eu-central": 300}, shopService("unaffected"): {"us-west": 9000}},
+			// checkout is assumed to get 300 requests too, 100 from each region. Of all 600, eu-central then has 400.
 			want:    []Load{inScope("us-west", 166_667, 0), outOfScope("asia-east", 166_667, 166_667), outOfScope("eu-central", 666_667, 833_333)},
 			assumes: "each other service gets their average",
 		},
@@ -95,6 +97,8 @@ func withOnlyRequests(toScope uint64) Story {
 	return s
 }
 
+// Three regions report 200 requests a second for 50 s. The objective applies for 23 s, from 17 s (ramp, objective and requestGrace)
+// to 40 s. That is 4,600 requests in each region, of which 1 % may still go to the scope.
 func TestReportJudgesXDSRequests(t *testing.T) {
 	fault, unusedFault := withOnlyRequests(200), passedDrill()
 	asFaultDrill(&fault.Drill.Drill)
@@ -137,6 +141,7 @@ func TestFaultDrillHasNoLateAnswers(t *testing.T) {
 	}
 }
 
+// Loads are parts per million. us-west has 600 of the 800 declared requests a second.
 func TestPlanWeightsLoadsByDeclaredDemand(t *testing.T) {
 	capacity := &catalog.Capacity{RequestsPerEndpoint: 1000, UnreportedDemand: map[string]uint32{"us-west": 600, "eu-central": 200}}
 	w := newWorld(serviceIn("cart", "asia-east", "eu-central", "us-west")).

@@ -2,8 +2,8 @@ package drill
 
 import "github.com/federator/federator/federation/catalog"
 
-// splitPort returns the first port of a service that has a split, or 0. A plan shows the traffic of
-// that port, so that it includes the versions even if address records in DNS cannot follow the split.
+// splitPort returns the first port whose traffic a route or rollout splits among several backends, or 0. A plan resolves the service
+// for that port. Without a port, as for a DNS address query, the resolution could leave those backends out.
 func splitPort(s *catalog.Service) uint16 {
 	if s.Traffic == nil || len(s.Traffic.Splits) == 0 {
 		return 0

@@ -71,13 +71,12 @@ func (w *World) GivingWay(d catalog.Drill) []catalog.DrillView {
 	return slices.DeleteFunc(w.overlapping(d), func(o catalog.DrillView) bool { return !o.ByUser() })
 }
 
-// scopeContains reports whether an endpoint is in the scope.
 func scopeContains(s catalog.Scope, region, cluster, zone string) bool {
 	return region == s.Region && (s.Zone == "" || zone == s.Zone) && (s.Cluster == "" || cluster == s.Cluster)
 }
 
-// touched reports whether a service has endpoints in the scope.
-func touched(s catalog.Scope, service *catalog.Service) bool {
+// hasEndpointsIn reports whether a service has endpoints in the scope.
+func hasEndpointsIn(s catalog.Scope, service *catalog.Service) bool {
 	if !s.Concerns(service.Name) {
 		return false
 	}

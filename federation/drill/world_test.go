@@ -27,8 +27,8 @@ func newWorld(services ...*catalog.Service) World {
 	return w
 }
 
-// serviceIn returns a service with endpoints in each location, which is REGION or REGION/ZONE/CLUSTER. The suffix !N makes N of a
-// location's endpoints unhealthy.
+// serviceIn returns a service with four endpoints in each location, which is REGION[/ZONE[/CLUSTER]]. The suffix !N makes N of them
+// unhealthy.
 func serviceIn(name string, at ...string) *catalog.Service {
 	s := &catalog.Service{Name: catalog.ServiceName{Namespace: "shop", Name: name}}
 	slices.Sort(at)

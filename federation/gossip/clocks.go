@@ -8,8 +8,8 @@ const clockValidFor = time.Minute
 // EachClock calls fn for every other known replica with what its wall clock shows now, or with the
 // zero time if it has not answered recently. The result does not depend on this machine's wall clock,
 // so it is right even immediately after that has jumped.
-func (g *Gossip) EachClock(fn func(region string, shows time.Time)) {
-	now, _ := g.moment()
+func (g *Gossip) EachClock(fn func(region string, wallTime time.Time)) {
+	now, _ := g.readClocks()
 	g.observer.mu.Lock()
 	defer g.observer.mu.Unlock()
 	for _, p := range g.observer.peersLocked() {
@@ -19,13 +19,13 @@ func (g *Gossip) EachClock(fn func(region string, shows time.Time)) {
 
 // peerClock is the wall time in a replica's last answer, and when that arrived.
 type peerClock struct {
-	showed  time.Time
-	arrived time.Duration
+	wallTime time.Time
+	arrived  time.Duration
 }
 
 func (c peerClock) at(now time.Duration) time.Time {
-	if c.showed.IsZero() || now-c.arrived > clockValidFor {
+	if c.wallTime.IsZero() || now-c.arrived > clockValidFor {
 		return time.Time{}
 	}
-	return c.showed.Add(now - c.arrived)
+	return c.wallTime.Add(now - c.arrived)
 }

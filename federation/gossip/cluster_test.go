@@ -18,7 +18,7 @@ import (
 func TestGossipAcrossThreeRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	w := newWorld(t, "us eu asia", 2)
+	w := newWorld(t, "us eu asia", replicasEach(2))
 	w.until("all replicas to see each other", w.converged)
 	us := w.get("us", 0)
 	w.noDigests.Store(true)
@@ -84,14 +84,14 @@ func TestGossipAcrossThreeRegions(t *testing.T) {
 
 // emitTen emits ten health changes, and waits for the given number of deliveries. Gossip can miss a replica by chance, which then
 // catches up when digests are compared.
-func emitTen(w *world, name string, first uint64, pairs int) {
+func emitTen(w *world, name string, firstSeq uint64, minDeliveries int) {
 	w.t.Helper()
 	var names []string
 	for i := range uint64(10) {
 		names = append(names, fmt.Sprint(name, i))
-		w.get("us", 0).emit(healthDelta(names[i], first+i))
+		w.get("us", 0).emit(healthDelta(names[i], firstSeq+i))
 	}
-	took := w.until("nearly all health changes by gossip", func() bool { return w.deliveries(names...) >= pairs })
+	took := w.until("nearly all health changes by gossip", func() bool { return w.deliveries(names...) >= minDeliveries })
 	w.t.Logf("took %v", took)
 	w.noDigests.Store(false)
 	defer w.noDigests.Store(true)
@@ -116,7 +116,7 @@ func testDetour(t *testing.T, w *world) {
 func testPacketLoss(_ *testing.T, w *world) {
 	w.loss.Store(20)
 	defer w.loss.Store(0)
-	emitTen(w, "lossy", 70, 55)
+	emitTen(w, "lossy", 70, 55) // of 60 deliveries: ten changes to six replicas
 }
 
 // testKeyRotation changes the gossip key while health changes are being sent.
@@ -167,7 +167,7 @@ func testFlood(t *testing.T, w *world) {
 
 func TestDigestsCatchUpLateReplica(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "us eu", 1)
+	w := newWorld(t, "us eu", replicasEach(1))
 	w.get("us", 0).emit(healthDelta("before", 1))
 	w.until("all replicas to see each other", w.converged)
 	late := w.add(NodeName{"asia", "r0"})
@@ -177,7 +177,7 @@ func TestDigestsCatchUpLateReplica(t *testing.T) {
 
 func TestLeaveRemovesMemberImmediately(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "us eu", 1)
+	w := newWorld(t, "us eu", replicasEach(1))
 	w.until("all replicas to see each other", w.converged)
 	us, eu := w.get("us", 0), w.get("eu", 0)
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
@@ -196,7 +196,7 @@ func TestLeaveRemovesMemberImmediately(t *testing.T) {
 // has declared the old address dead.
 func TestRejoinAtNewAddressAfterLeave(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "us eu", 2)
+	w := newWorld(t, "us eu", replicasEach(2))
 	w.until("all replicas to see each other", w.converged)
 	before := w.get("eu", 0)
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
@@ -227,7 +227,7 @@ func TestGossipPrefersHostNameToAnnouncedAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unread.Close()
-	w := newWorld(t, "us eu", 1)
+	w := newWorld(t, "us eu", replicasEach(1))
 	asia := w.addAs(NodeName{"asia", "r0"}, func(c *Config, record *catalog.Replica) {
 		c.Advertise = unread.LocalAddr().(*net.UDPAddr).AddrPort()
 		record.GossipAddress = fmt.Sprintf("balancer.test:%d", c.Conn.LocalAddr().(*net.UDPAddr).Port)
@@ -236,11 +236,11 @@ func TestGossipPrefersHostNameToAnnouncedAddress(t *testing.T) {
 	w.until("all replicas to see each other", w.converged)
 	us := w.get("us", 0)
 	for _, ask := range []struct {
-		who, whom *node
-		at        net.Addr
+		from, to *node
+		at       net.Addr
 	}{{us, asia, unread.LocalAddr()}, {asia, us, us.cfg.Conn.LocalAddr()}} {
-		w.until(fmt.Sprintf("memberlist's probe of %s by %s is answered", ask.whom.name, ask.who.name), func() bool {
-			_, err := ask.who.list.Load().Ping(ask.whom.name.String(), ask.at)
+		w.until(fmt.Sprintf("memberlist's probe of %s by %s is answered", ask.to.name, ask.from.name), func() bool {
+			_, err := ask.from.list.Load().Ping(ask.to.name.String(), ask.at)
 			return err == nil
 		})
 	}
@@ -248,7 +248,7 @@ func TestGossipPrefersHostNameToAnnouncedAddress(t *testing.T) {
 
 func TestGossipRejectsOtherTrustDomainOrKey(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "us eu", 1)
+	w := newWorld(t, "us eu", replicasEach(1))
 	w.until("all replicas to see each other", w.converged)
 	us := w.get("us", 0)
 	conn, err := net.Dial("udp", us.record.GossipAddress)
@@ -261,7 +261,7 @@ func TestGossipRejectsOtherTrustDomainOrKey(t *testing.T) {
 		{keyring: ring, domain: []byte("acme.example")},
 		{keyring: us.cfg.Keyring, domain: []byte("other.example")},
 	} {
-		for kind := range byte(4) {
+		for kind := range byte(4) { // both kinds of packet, and the invalid kinds 0 and 3
 			packet := tr.keyring.seal([]byte{kind}, encodeRequest(heartbeatRequest{From: NodeName{"eu", "r0"}}), tr.additional(kind))
 			if _, err := conn.Write(packet); err != nil {
 				t.Fatal(err)
@@ -282,10 +282,10 @@ func TestNewRejectsUnreachableAddress(t *testing.T) {
 	defer udp.Close()
 	_, err = Config{Conn: udp}.withDefaults(rand.Uint64)
 	if err == nil || !strings.Contains(err.Error(), "set the advertised gossip address") {
-		t.Errorf("error is %v", err)
+		t.Errorf("got %v, want an error because peers cannot reach 0.0.0.0", err)
 	}
 	c, err := Config{Conn: udp, Advertise: netip.MustParseAddrPort("192.0.2.1:7946")}.withDefaults(rand.Uint64)
 	if err != nil || c.Advertise.Port() != 7946 {
-		t.Errorf("advertise is %v, %v", c.Advertise, err)
+		t.Errorf("got %v, %v, want the configured Advertise address", c.Advertise, err)
 	}
 }

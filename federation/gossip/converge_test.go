@@ -15,18 +15,18 @@ import (
 func TestDeltasConvergeDespiteReorderingLossAndDuplicates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		views := make([]overlay, rapid.IntRange(2, 6).Draw(t, "replicas"))
-		flips := rapid.SliceOfN(rapid.Custom(drawHealthDelta), 1, 40).Draw(t, "flips")
-		for seq, d := range flips {
+		deltas := rapid.SliceOfN(rapid.Custom(drawHealthDelta), 1, 40).Draw(t, "flips")
+		for seq, d := range deltas {
 			d.Changes[0].Version.Seq = uint64(seq + 1) // the owner never reuses a sequence number
 		}
 		var reference overlay
-		for _, d := range flips {
+		for _, d := range deltas {
 			reference.apply(d)
 			views[0].apply(d) // the first view is the owner's
 		}
 		for i := 1; i < len(views); i++ {
-			for _, k := range rapid.SliceOfN(rapid.IntRange(0, len(flips)-1), 0, 2*len(flips)).Draw(t, "received") {
-				receiveOverTheWire(t, &views[i], flips[k])
+			for _, k := range rapid.SliceOfN(rapid.IntRange(0, len(deltas)-1), 0, 2*len(deltas)).Draw(t, "received") {
+				receiveOverTheWire(t, &views[i], deltas[k])
 			}
 		}
 		antiEntropy(t, views)

@@ -112,7 +112,6 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 	}
 }
 
-// nodeTarget reads a replica out of a memberlist node.
 func nodeTarget(n *memberlist.Node) (target, error) {
 	name, err := parseNodeName(n.Name)
 	if err != nil {

@@ -32,18 +32,19 @@ func TestDelegateAcceptsOnlyReplicasOfFederation(t *testing.T) {
 		{"without a region", memberlist.Node{Name: "r1", Addr: ip, Port: 7946, Meta: meta}, false},
 		{"with a name that is no label", memberlist.Node{Name: "eu/R 1", Addr: ip, Port: 7946, Meta: meta}, false},
 		{"without meta", memberlist.Node{Name: "eu/r1", Addr: ip, Port: 7946}, false},
-		{"with more meta than ours", memberlist.Node{Name: "eu/r1", Addr: ip, Port: 7946, Meta: append(meta[:len(meta):len(meta)], 0)}, false},
+		{"with a trailing byte in its meta", memberlist.Node{Name: "eu/r1", Addr: ip, Port: 7946, Meta: append(meta[:len(meta):len(meta)], 0)}, false},
 		{"at no address", memberlist.Node{Name: "eu/r1", Addr: net.IPv4zero, Port: 7946, Meta: meta}, false},
 		{"at half an address", memberlist.Node{Name: "eu/r1", Addr: []byte{1, 2}, Port: 7946, Meta: meta}, false},
 		{"at no port", memberlist.Node{Name: "eu/r1", Addr: ip, Meta: meta}, false},
 	}
 	for _, tt := range tests {
 		if err := d.NotifyAlive(&tt.node); (err == nil) != tt.ok {
-			t.Errorf("a node %s: %v", tt.name, err)
+			t.Errorf("a node %s: got error %v, want accepted = %t", tt.name, err, tt.ok)
 		}
 	}
 }
 
+// The address in the region's record ("new") wins over the one that memberlist knows ("old"), however the replica is named.
 func TestDirectoryDial(t *testing.T) {
 	d := newDirectory(NodeName{"us", "r0"})
 	d.setMember(target{NodeName: NodeName{"eu", "r0"}, UDP: netip.MustParseAddrPort("192.0.2.1:7946"), TCP: "old:7443"})
@@ -58,6 +59,7 @@ func TestDirectoryDial(t *testing.T) {
 	}
 }
 
+// Every replica has announced 10.0.0.1 to memberlist. Only an address resolved from a host name (Named) overrides that.
 func TestDirectoryPrefersResolvedHostName(t *testing.T) {
 	at := netip.MustParseAddrPort
 	d := newDirectory(NodeName{"us", "r0"})
@@ -69,7 +71,7 @@ func TestDirectoryPrefersResolvedHostName(t *testing.T) {
 	for name, want := range map[string]string{
 		"eu/balanced": "192.0.2.2:7946", "eu/unknown": "10.0.0.1:7946", "eu/moved": "10.0.0.1:7946", "eu/new": "10.0.0.1:7946", "": "10.0.0.1:7946",
 	} {
-		if got := d.where(memberlist.Address{Name: name, Addr: "10.0.0.1:7946"}); got != want {
+		if got := d.udpAddress(memberlist.Address{Name: name, Addr: "10.0.0.1:7946"}); got != want {
 			t.Errorf("packets to %q: expected at %s, found at %s", name, want, got)
 		}
 	}
@@ -88,9 +90,10 @@ func TestDirectoryCachesLookups(t *testing.T) {
 			t.Fatalf("%v, %v", ap, err)
 		}
 	}
+	// An hour later the cache entry has expired. The second lookup fails, and the cached address is still used.
 	fail = errors.New("no answer")
 	if _, err := d.locate(t.Context(), now.Add(time.Hour), "pod-1.agents:7946"); err != nil || lookups != 2 {
-		t.Errorf("after %d lookups: %v", lookups, err)
+		t.Errorf("got %d lookups and error %v, want 2 and no error", lookups, err)
 	}
 	if _, err := d.locate(t.Context(), now, "pod-2.agents:7946"); err == nil {
 		t.Error("a name that never resolved has an address")
@@ -100,8 +103,9 @@ func TestDirectoryCachesLookups(t *testing.T) {
 func TestConfigReportsEverythingMissingAtOnce(t *testing.T) {
 	err := (&Config{Region: "US", Name: "r0"}).Validate()
 	var joined interface{ Unwrap() []error }
-	if !errors.As(err, &joined) || len(joined.Unwrap()) != 10 {
-		t.Errorf("error is %v", err)
+	const want = 1 + 1 + 8 // the upper-case region, the empty trust domain, and eight required dependencies
+	if !errors.As(err, &joined) || len(joined.Unwrap()) != want {
+		t.Errorf("got %v, want %d errors", err, want)
 	}
 }
 
@@ -109,7 +113,7 @@ func TestResyncIsAnnouncedOncePerVersion(t *testing.T) {
 	p := newPuller()
 	m := resync{Cluster: testCluster, Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: 5}}
 	if !p.announce(m) || p.announce(m) {
-		t.Error("the same version is news twice, or never")
+		t.Error("want a version to be reported as new the first time, and not the second")
 	}
 	m.Version.Term++
 	if !p.announce(m) {
@@ -124,10 +128,10 @@ func TestOutboxReplacesOlderChange(t *testing.T) {
 	}
 	messages := o.queue.GetBroadcasts(2, 10000)
 	if len(messages) != 1 || o.pending() != 1 || o.full(testCluster, maxQueued-1) {
-		t.Fatalf("%d messages, %v pending", len(messages), o.pending())
+		t.Fatalf("got %d messages and %v pending, want ten changes of one endpoint to take one place in the queue", len(messages), o.pending())
 	}
 	if d, err := decodeDelta(messages[0]); err != nil || d.Changes[0].Version.Seq != 9 {
-		t.Errorf("%v, %v", d, err)
+		t.Errorf("got %v, %v, want the last change, with sequence number 9", d, err)
 	}
 	if !o.full(testCluster, maxQueued) {
 		t.Error("the outbox has no limit")

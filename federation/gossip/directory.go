@@ -24,7 +24,6 @@ const (
 	resolveAtOnce = 16
 )
 
-// address returns the target's address in memberlist's form.
 func (t target) address() memberlist.Address {
 	return memberlist.Address{Addr: t.UDP.String(), Name: t.NodeName.String()}
 }
@@ -78,7 +77,6 @@ func (d *directory) record(targets []target) {
 	}
 }
 
-// setMember notes that memberlist sees a replica.
 func (d *directory) setMember(t target) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -87,7 +85,6 @@ func (d *directory) setMember(t target) {
 	}
 }
 
-// dropMember notes that memberlist no longer sees a replica.
 func (d *directory) dropMember(n NodeName) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -95,7 +92,6 @@ func (d *directory) dropMember(n NodeName) {
 	d.sorted = nil
 }
 
-// find returns where a replica is.
 func (d *directory) find(n NodeName) (target, bool) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -120,18 +116,18 @@ func (d *directory) member(n NodeName) bool {
 func (d *directory) isLocalReplica(a netip.AddrPort) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	near := false
+	onLocalMachine := false
 	for _, known := range []map[NodeName]target{d.members, d.recorded} {
 		for _, t := range known {
 			switch {
 			case t.Region != d.self.Region && t.UDP == a:
 				return false
 			case t.Region == d.self.Region && t.UDP.Addr() == a.Addr():
-				near = true
+				onLocalMachine = true
 			}
 		}
 	}
-	return near
+	return onLocalMachine
 }
 
 // size is how many replicas memberlist sees, this one included.
@@ -167,11 +163,9 @@ func (d *directory) dial(a memberlist.Address) (string, error) {
 	return "", fmt.Errorf("gossip stream to %s: no replica of that name has a known peer address", a.String())
 }
 
-// where returns the UDP address of a replica that memberlist addresses. It prefers the host
-// name in the replica's record, which is resolved periodically, to the address that the
-// replica announced at its start. A load balancer's addresses can change, and may not have
-// existed then.
-func (d *directory) where(a memberlist.Address) string {
+// udpAddress returns where to send memberlist's packets for a replica. a holds the IP address that the replica announced at its
+// start. Behind a load balancer that can be outdated, so a host name in the replica's record takes precedence.
+func (d *directory) udpAddress(a memberlist.Address) string {
 	name, err := parseNodeName(a.Name)
 	if err != nil {
 		return a.Addr
@@ -233,5 +227,6 @@ func lookupHost(ctx context.Context, host string) (netip.Addr, error) {
 		return netip.Addr{}, errors.New("no address for " + host)
 	}
 	// Prefer IPv4, as a replica does when it chooses its listen address.
-	return addrs[max(slices.IndexFunc(addrs, func(a netip.Addr) bool { return a.Unmap().Is4() }), 0)].Unmap(), nil
+	firstIPv4 := slices.IndexFunc(addrs, func(a netip.Addr) bool { return a.Unmap().Is4() })
+	return addrs[max(firstIPv4, 0)].Unmap(), nil
 }

@@ -67,7 +67,7 @@ func TestEncodeDeltaSplitsAndCountsRefusedChanges(t *testing.T) {
 		n += len(got.Changes)
 	}
 	if n != 100 || refused != 2 || len(messages) < 3 {
-		t.Errorf("%d changes in %d messages, %d refused", n, len(messages), refused)
+		t.Errorf("got %d changes in %d messages and %d refused, want 100 in at least 3, and the 2 invalid ids refused", n, len(messages), refused)
 	}
 }
 

@@ -64,9 +64,9 @@ func New(cfg Config) (*Gossip, error) {
 	}
 	g.transport = &transport{
 		conn: cfg.Conn, listener: cfg.Listener, dial: g.dialStream, resolve: g.directory.dial,
-		where: g.directory.where, passes: g.passes, tunnelPasses: g.tunnelPasses,
+		udpAddress: g.directory.udpAddress, passes: g.passes, tunnelPasses: g.tunnelPasses,
 		advertise: cfg.Advertise, keyring: cfg.Keyring, domain: []byte(cfg.TrustDomain),
-		tunnels: &g.tunnels, onHeartbeat: g.handleHeartbeat, reliable: g.answer, tunnelled: g.acceptTunnel,
+		tunnels: &g.tunnels, onHeartbeat: g.handleHeartbeat, servePull: g.answer, serveTunnel: g.acceptTunnel,
 		log: g.log, metrics: g.metrics,
 	}
 	return g, nil
@@ -140,14 +140,14 @@ func (g *Gossip) memberlistConfig() *memberlist.Config {
 	return c
 }
 
-// passes reports whether packets from or to the address may pass now.
+// passes reports whether packets from or to the address are allowed. An isolation drill allows only the local region.
 func (g *Gossip) passes(a netip.AddrPort) bool { return !g.cfg.Shut() || g.directory.isLocalReplica(a) }
 
 // since converts a time to the observer's monotonic clock.
 func (g *Gossip) since(t time.Time) time.Duration { return t.Sub(g.began) }
 
-// moment returns the current time on the observer's monotonic clock and on the wall clock.
-func (g *Gossip) moment() (now time.Duration, clock int64) {
+// readClocks returns the current time on the observer's monotonic clock and on the wall clock.
+func (g *Gossip) readClocks() (now time.Duration, clock int64) {
 	return g.since(g.cfg.Clock()), g.cfg.WallClock().UnixNano()
 }
 
@@ -164,7 +164,6 @@ func (g *Gossip) keepDirectory(ctx context.Context) {
 	}
 }
 
-// refresh reloads the replicas from the regions' records.
 func (g *Gossip) refresh(ctx context.Context) {
 	records := g.cfg.Peers()
 	targets := make([]target, len(records))
@@ -182,7 +181,7 @@ func (g *Gossip) refresh(ctx context.Context) {
 	}
 	_ = lookups.Wait() // a name that does not resolve is logged, and tried again
 	g.directory.record(targets)
-	now, _ := g.moment()
+	now, _ := g.readClocks()
 	peers := g.permitted()
 	g.observer.setPeers(now, peers)
 	g.noteTCPPeers(peers)
@@ -200,8 +199,8 @@ func (g *Gossip) locate(ctx context.Context, r catalog.Replica) target {
 		g.log.Debug("cannot resolve a replica's gossip address", "peer", n.String(), "address", r.GossipAddress, "error", err)
 		return target{NodeName: n, TCP: r.PeerAddress}
 	}
-	_, literal := netip.ParseAddrPort(r.GossipAddress)
-	return target{NodeName: n, UDP: netip.AddrPortFrom(udp.Addr().Unmap(), udp.Port()), TCP: r.PeerAddress, Named: literal != nil}
+	_, notAnIP := netip.ParseAddrPort(r.GossipAddress)
+	return target{NodeName: n, UDP: netip.AddrPortFrom(udp.Addr().Unmap(), udp.Port()), TCP: r.PeerAddress, Named: notAnIP != nil}
 }
 
 // permitted returns the replicas in the directory that Config.Allowed accepts.

@@ -115,29 +115,29 @@ func TestCheckPacketRejectsCompressionAndNesting(t *testing.T) {
 		}
 		return append(b, strings.Join(parts, "")...)
 	}
-	sealed := func(b []byte) []byte { return append([]byte{memberlistChecksum, 0, 0, 0, 0}, b...) }
+	withChecksum := func(b []byte) []byte { return append([]byte{memberlistChecksum, 0, 0, 0, 0}, b...) }
 	tests := []struct {
 		name   string
 		packet []byte
 		ok     bool
 	}{
 		{"a ping", []byte{0, 1}, true},
-		{"with a checksum", sealed([]byte{0, 1}), true},
+		{"with a checksum", withChecksum([]byte{0, 1}), true},
 		{"with parts", compound("\x00a", "\x04b"), true},
-		{"with parts and a checksum", sealed(compound("\x00a", "\x08\x09")), true},
+		{"with parts and a checksum", withChecksum(compound("\x00a", "\x08\x09")), true},
 		{"compressed", []byte{memberlistCompressed, 1}, false},
-		{"compressed, with a checksum", sealed([]byte{memberlistCompressed, 1}), false},
+		{"compressed, with a checksum", withChecksum([]byte{memberlistCompressed, 1}), false},
 		{"with a compressed part", compound("\x00a", "\x09b"), false},
 		{"with nested compound messages", compound("\x00a", string(compound("\x00a"))), false},
 		{"with an empty part", compound(""), false},
 		{"with a part cut off", compound("\x00abc")[:6], false},
 		{"with lengths cut off", []byte{memberlistCompound, 9, 0}, false},
-		{"with a checksum of nothing", sealed(nil), false},
+		{"with a checksum of nothing", withChecksum(nil), false},
 		{"empty", nil, false},
 	}
 	for _, tt := range tests {
 		if err := checkPacket(tt.packet); (err == nil) != tt.ok || err != nil && !errors.Is(err, errUnsafeMessage) {
-			t.Errorf("a packet %s: %v", tt.name, err)
+			t.Errorf("a packet %s: got error %v, want accepted = %t", tt.name, err, tt.ok)
 		}
 	}
 }
@@ -156,7 +156,7 @@ func TestGuardPreventsMemberlistPanicOnShortVersions(t *testing.T) {
 	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "index out of range") {
 		t.Errorf("expected memberlist to panic without the guard, found %v: if it no longer does, the guard may go\n%s", err, out)
 	}
-	w := newWorld(t, "us eu", 1)
+	w := newWorld(t, "us eu", replicasEach(1))
 	w.until("two replicas to know each other", w.converged)
 	attacked := w.get("us", 0)
 	for _, message := range [][]byte{shortVersions(), {memberlistCompressed}, pushPull("", []byte{0x91})} {
@@ -176,7 +176,7 @@ func TestGuardPreventsMemberlistPanicOnShortVersions(t *testing.T) {
 
 // sendUnguarded passes a stream to memberlist without validation.
 func sendUnguarded(t *testing.T) {
-	w := newWorld(t, "us", 1)
+	w := newWorld(t, "us", replicasEach(1))
 	n := w.get("us", 0)
 	w.until("memberlist to run", func() bool { return n.list.Load() != nil })
 	ours, theirs := net.Pipe()
@@ -219,7 +219,7 @@ func TestGuardValidatesResponses(t *testing.T) {
 		_, _ = conn.Write(shortVersions())
 		_, _ = io.Copy(io.Discard, conn)
 	}()
-	w := newWorld(t, "us", 1)
+	w := newWorld(t, "us", replicasEach(1))
 	n := w.get("us", 0)
 	w.until("memberlist to run", func() bool { return n.list.Load() != nil })
 	n.directory.setMember(target{NodeName: NodeName{"eu", "evil"}, TCP: l.Addr().String()})

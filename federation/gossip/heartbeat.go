@@ -25,12 +25,12 @@ const (
 func (g *Gossip) observe(ctx context.Context) {
 	var dials sync.WaitGroup
 	defer dials.Wait()
-	var judged time.Duration
+	var lastDetection time.Duration
 	for wait.Poll(ctx, g.observer.nextTick()) {
-		now, clock := g.moment()
+		now, clock := g.readClocks()
 		g.sendHeartbeats(now, clock)
-		if now-judged >= detectionPeriod {
-			judged = now
+		if now-lastDetection >= detectionPeriod {
+			lastDetection = now
 			g.detectFailures(now)
 			g.dialSuspects(ctx, now, &dials)
 		}
@@ -53,7 +53,6 @@ func (g *Gossip) sendHeartbeats(now time.Duration, clock int64) {
 	}
 }
 
-// detectFailures runs failure detection and reports changes to the callbacks.
 func (g *Gossip) detectFailures(now time.Duration) {
 	reach, changed := g.observer.detectFailures(now, g.streamEvidence)
 	if changed {
@@ -74,16 +73,16 @@ func (g *Gossip) streamEvidence(region string) (time.Duration, bool) {
 	return last, g.cfg.Synced(region)
 }
 
-// handleHeartbeat processes one heartbeat request or reply, received through a tunnel or over UDP.
-func (g *Gossip) handleHeartbeat(plain []byte, from netip.AddrPort, by *tunnel) {
-	now, clock := g.moment()
+// handleHeartbeat processes one decrypted request or reply. via is the tunnel through which it arrived, or nil for UDP.
+func (g *Gossip) handleHeartbeat(plain []byte, from netip.AddrPort, via *tunnel) {
+	now, clock := g.readClocks()
 	if len(plain) < 2 {
 		g.metrics.drop(dropUndecodable)
 		return
 	}
 	switch plain[1] {
 	case kindRequest:
-		g.answerHeartbeat(now, clock, plain, from, by)
+		g.answerHeartbeat(now, clock, plain, from, via)
 	case kindReply:
 		r, err := decodeReply(plain)
 		if err != nil {
@@ -91,11 +90,11 @@ func (g *Gossip) handleHeartbeat(plain []byte, from netip.AddrPort, by *tunnel) 
 			return
 		}
 		t := g.tunnels.to(r.From)
-		if t != nil && t.reply(now, r, by == nil) {
-			return
+		if t != nil && t.reply(now, r, via == nil) {
+			return // the reply to the tunnel's periodic test of UDP
 		}
-		if g.trials.answered(r, by == nil) {
-			return
+		if g.trials.answered(r, via == nil) {
+			return // the reply to a heartbeat of [Gossip.Try]
 		}
 		if _, ok := g.observer.reply(now, clock, r); !ok {
 			if t == nil { // with a tunnel, the reply is a duplicate from the other path
@@ -112,8 +111,8 @@ func (g *Gossip) handleHeartbeat(plain []byte, from netip.AddrPort, by *tunnel) 
 // answerHeartbeat replies on the path of the request, with at most as many bytes. A UDP request
 // from a peer that has a tunnel is a test of UDP, so the reply is also sent through the
 // tunnel.
-func (g *Gossip) answerHeartbeat(now time.Duration, clock int64, plain []byte, from netip.AddrPort, by *tunnel) {
-	if by == nil && !g.limiter.allow(now, from) { // only UDP needs the limit, because a tunnel's sender cannot be forged
+func (g *Gossip) answerHeartbeat(now time.Duration, clock int64, plain []byte, from netip.AddrPort, via *tunnel) {
+	if via == nil && !g.limiter.allow(now, from) { // only UDP needs the limit, because a tunnel's sender cannot be forged
 		g.metrics.drop(dropRate)
 		return
 	}
@@ -124,13 +123,13 @@ func (g *Gossip) answerHeartbeat(now time.Duration, clock int64, plain []byte, f
 	}
 	reply := g.observer.request(now, clock, q)
 	reply.Answered = g.cfg.WallClock().UnixNano()
-	paths := []*tunnel{by}
-	if t := g.tunnels.to(q.From); by == nil && t != nil {
+	paths := []*tunnel{via}
+	if t := g.tunnels.to(q.From); via == nil && t != nil {
 		t.hear(now)
 		paths = append(paths, t)
 	}
 	for _, path := range paths {
-		if err := g.transport.sendBy(path, kindHeartbeat, encodeReply(reply, len(plain)), from); err != nil {
+		if err := g.transport.sendVia(path, kindHeartbeat, encodeReply(reply, len(plain)), from); err != nil {
 			g.log.Debug("echo not answered", "peer", q.From.String(), "error", err)
 		}
 	}

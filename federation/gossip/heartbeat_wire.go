@@ -17,16 +17,15 @@ const (
 )
 
 const (
-	// replyBase is the largest reply without summaries, and so the least a
-	// request is padded to.
-	replyBase = 2 + 4 + 8 + 3*8 + 1 + 127 + 1
+	// replyBase is the size of the largest reply that carries no [summary]. Every request is padded to at least this size.
+	replyBase = 2 + 4 + 8 + 3*8 + 1 + 127 + 1 // header, Seq, Nonce, three clocks, length and text of From, number of summaries
 	// maxHeartbeat limits the plaintext of a sent heartbeat, and maxReceivedHeartbeat that of a received
 	// one.
 	maxHeartbeat         = maxPacket - 1 - sealOverhead
 	maxReceivedHeartbeat = 1300
 	// maxSummaries bounds the regions in one reply.
 	maxSummaries = 64
-	minSummary   = 2 + 4 + 2*2
+	minSummary   = 2 + 4 + 2*2 // a one-letter Region with its length, Age, Sent and Answered
 )
 
 type heartbeatRequest struct {
@@ -51,8 +50,7 @@ type heartbeatReply struct {
 // summary is what one replica has seen of another region.
 type summary struct {
 	Region string
-	// Age is the time since this replica itself last heard from the region, in milliseconds,
-	// or neverAge.
+	// Age is the time since this replica itself last heard from the region, or neverAge. It is encoded in milliseconds.
 	Age time.Duration
 	// Sent and Answered count its heartbeats within the verdict.Rules.Back window.
 	Sent, Answered uint16
@@ -105,14 +103,14 @@ func encodeReply(p heartbeatReply, limit int) []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(t))
 	}
 	b = appendText(b, p.From.String())
-	at := len(b)
+	countOffset := len(b)
 	b = append(b, 0)
 	for _, s := range p.Summaries {
-		if b[at] == maxSummaries || len(b)+summarySize(s) > limit {
+		if b[countOffset] == maxSummaries || len(b)+summarySize(s) > limit {
 			break
 		}
 		b = appendSummary(b, s)
-		b[at]++
+		b[countOffset]++
 	}
 	return b
 }

@@ -42,7 +42,7 @@ func (g *Gossip) join(ctx context.Context) {
 	}
 }
 
-// dueJoins returns the replicas to join now, and when to try them again.
+// dueJoins returns the replicas to join now, and records in attempts when to try each of them again.
 func (g *Gossip) dueJoins(attempts map[NodeName]attempt) []target {
 	now := g.cfg.Clock()
 	var due []target

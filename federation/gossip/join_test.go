@@ -40,7 +40,7 @@ func TestJoinSkipsBackoffWhenReplicaAnswers(t *testing.T) {
 		t.Fatalf("expected a replica that does not answer to be left alone after a try, found another")
 	}
 	for _, p := range g.observer.peersLocked() {
-		p.evidence = g.since(now)
+		p.lastHeard = g.since(now)
 	}
 	if found := g.dueJoins(attempts); len(found) != 1 {
 		t.Errorf("expected a replica that answers again to be joined at once, found %d tries", len(found))

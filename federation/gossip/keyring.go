@@ -24,10 +24,10 @@ const sealOverhead = 1 + 12 + 16
 
 // Errors that callers of a Keyring branch on.
 var (
-	ErrUnknownKey  = errors.New("no such key in the gossip keyring")
-	ErrPrimaryKey  = errors.New("the key is the primary key")
-	errUndecodable = errors.New("undecodable")
-	errUnopened    = errors.New("no installed gossip key decrypts the packet")
+	ErrUnknownKey    = errors.New("no such key in the gossip keyring")
+	ErrPrimaryKey    = errors.New("the key is the primary key")
+	errUndecodable   = errors.New("undecodable")
+	errNoMatchingKey = errors.New("no installed gossip key decrypts the packet")
 )
 
 // Keyring holds the keys that gossip is sealed with (AES-GCM). The primary key encrypts, and every installed key can decrypt. To
@@ -158,18 +158,17 @@ func (k *Keyring) seal(dst, plain, additional []byte) []byte {
 	return key.aead.Seal(dst, nonce, plain, additional)
 }
 
-// open returns the plain form of a sealed message.
 func (k *Keyring) open(sealed, additional []byte) ([]byte, error) {
 	if len(sealed) < sealOverhead || sealed[0] != sealVersion {
 		return nil, errUndecodable
 	}
-	nonce, text := sealed[1:13], sealed[13:]
+	nonce, text := sealed[1:13], sealed[13:] // the 12-byte nonce follows the version byte
 	for _, key := range *k.keys.Load() {
 		if plain, err := key.aead.Open(nil, nonce, text, additional); err == nil {
 			return plain, nil
 		}
 	}
-	return nil, errUnopened
+	return nil, errNoMatchingKey
 }
 
 func newRingKey(secret []byte) (ringKey, error) {

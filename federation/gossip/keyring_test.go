@@ -18,13 +18,13 @@ func TestKeyringRotates(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := ring.Remove(KeyID(old)); !errors.Is(err, ErrPrimaryKey) {
-		t.Errorf("removing the primary: %v", err)
+		t.Errorf("removing the primary key: got %v, want ErrPrimaryKey", err)
 	}
 	if err := ring.Use(id); err != nil {
 		t.Fatal(err)
 	}
 	if got := ring.List(); !slices.Equal(got, []string{id, KeyID(old)}) {
-		t.Errorf("list is %v", got)
+		t.Errorf("got the keys %v, want the new key and then the old one", got)
 	}
 	if plain, err := ring.open(sealed, []byte("td")); err != nil || string(plain) != "hello" {
 		t.Errorf("an old packet: %q, %v", plain, err)
@@ -32,7 +32,7 @@ func TestKeyringRotates(t *testing.T) {
 	if err := ring.Remove(KeyID(old)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ring.open(sealed, []byte("td")); !errors.Is(err, errUnopened) {
+	if _, err := ring.open(sealed, []byte("td")); !errors.Is(err, errNoMatchingKey) {
 		t.Errorf("a packet of a removed key: %v", err)
 	}
 	if err := ring.Use("nonsense"); !errors.Is(err, ErrUnknownKey) {

@@ -10,15 +10,15 @@ import (
 	"github.com/federator/federator/federation/gossip/verdict"
 )
 
-// largeFabric simulates the observers of the region "home". The replicas of the other regions only answer.
-type largeFabric struct {
-	*fabric
+// largeNetwork simulates the observers of the region "home". The replicas of the other regions only answer.
+type largeNetwork struct {
+	*simNetwork
 	home   []NodeName
 	others []string
 }
 
-func newLargeFabric(others, homeReplicas, otherReplicas int) largeFabric {
-	f := largeFabric{fabric: newFabric(1, nil, 0)}
+func newLargeNetwork(others, homeReplicas, otherReplicas int) largeNetwork {
+	f := largeNetwork{simNetwork: newSimNetwork(anySeed, nil, 0)}
 	var targets []target
 	add := func(region string, replicas int) (names []NodeName) {
 		for i := range replicas {
@@ -39,7 +39,7 @@ func newLargeFabric(others, homeReplicas, otherReplicas int) largeFabric {
 	return f
 }
 
-func (f largeFabric) setDown(region string, down bool) {
+func (f largeNetwork) setDown(region string, down bool) {
 	for name := range f.observers {
 		if name.Region == region {
 			f.down[name] = down
@@ -48,7 +48,7 @@ func (f largeFabric) setDown(region string, down bool) {
 }
 
 // rate returns the heartbeats per second that all replicas of home have recently sent to a region.
-func (f largeFabric) rate(region string) (perSecond float64) {
+func (f largeNetwork) rate(region string) (perSecond float64) {
 	for _, name := range f.home {
 		sent, _ := f.observers[name].regions[region].window.Sum(f.now, 3*time.Second)
 		perSecond += float64(sent) / 3
@@ -56,7 +56,7 @@ func (f largeFabric) rate(region string) (perSecond float64) {
 	return perSecond
 }
 
-func (f largeFabric) expectSilent(t *testing.T, region string, want bool) {
+func (f largeNetwork) expectSilent(t *testing.T, region string, want bool) {
 	t.Helper()
 	for _, name := range f.home {
 		if got := f.observers[name].verdicts().Silent[region]; got != want {
@@ -65,9 +65,10 @@ func (f largeFabric) expectSilent(t *testing.T, region string, want bool) {
 	}
 }
 
+// Up to seven other regions get 15 heartbeats per second each. More regions share those 105, but each gets at least 3.
 func TestHeartbeatRateFallsOnlyInLargeFederations(t *testing.T) {
 	for others, want := range map[int]float64{2: 15, 7: 15, 15: 7, 99: 3} {
-		f := newLargeFabric(others, 1, 1)
+		f := newLargeNetwork(others, 1, 1)
 		f.run(t, 4*time.Second)
 		if got := f.rate(f.others[0]); got < want-1 || got > want+1 {
 			t.Errorf("%d other regions get %.1f heartbeats per second each, want %.0f", others, got, want)
@@ -79,12 +80,12 @@ func TestHeartbeatRateFallsOnlyInLargeFederations(t *testing.T) {
 func TestLargeFederationDetectsFailureAndRecoveryInTheUsualTime(t *testing.T) {
 	for _, replicas := range []int{1, 3, 5} {
 		t.Run(fmt.Sprint(replicas, " replicas"), func(t *testing.T) {
-			f := newLargeFabric(60, replicas, 1)
+			f := newLargeNetwork(60, replicas, 1) // 60 other regions of one replica
 			f.loss = 0.2
 			last := f.others[len(f.others)-1]
 			f.run(t, 3*time.Second)
 			f.setDown(last, true)
-			f.run(t, 2400*time.Millisecond)
+			f.run(t, 2400*time.Millisecond) // detection takes two seconds, and recovery three
 			f.expectSilent(t, last, true)
 			if len(f.verdicts) != replicas {
 				t.Errorf("got the verdicts %v, want one of each replica", f.verdicts)
@@ -98,7 +99,7 @@ func TestLargeFederationDetectsFailureAndRecoveryInTheUsualTime(t *testing.T) {
 }
 
 func TestRepliesTogetherDescribeEveryRegion(t *testing.T) {
-	f := newLargeFabric(119, 2, 1)
+	f := newLargeNetwork(119, 2, 1) // 119 other regions, which need three replies between the two home replicas
 	f.run(t, 2*time.Second)
 	for _, region := range f.others {
 		if f.observers[f.home[0]].reportingReplicas(f.now, region) != 1 {
@@ -107,15 +108,17 @@ func TestRepliesTogetherDescribeEveryRegion(t *testing.T) {
 	}
 }
 
-// An older release always describes the same first regions.
+// Two home replicas normally share a region's 15 heartbeats per second. Here r1 reports its results for only one of 99 regions, like
+// an older release whose reply is full. r0 must send half of the heartbeats to that region, and all of those to another.
 func TestHeartbeatsAreNotSharedForUnreportedRegions(t *testing.T) {
-	f := newLargeFabric(99, 2, 1)
+	f := newLargeNetwork(99, 2, 1)
 	o, reported, unreported := f.observers[f.home[0]], f.others[0], f.others[98]
+	// Unreachable regions get the full rate even in a large federation.
 	o.regions[reported].state.Silent, o.regions[unreported].state.Silent = true, true
 	sent := map[string]int{}
 	for now := tickPeriod; now <= 2*time.Second; now += tickPeriod {
 		o.localReplicas["r1"].heard = now
-		o.localReplicas["r1"].summarise(now, []summary{{Region: reported}}, o.summariesFit())
+		o.localReplicas["r1"].storeSummaries(now, []summary{{Region: reported}}, o.summariesFit())
 		due, _ := o.due(now, 0)
 		for _, d := range due {
 			sent[d.to.Region]++
@@ -127,7 +130,7 @@ func TestHeartbeatsAreNotSharedForUnreportedRegions(t *testing.T) {
 }
 
 func TestReplicasOfLargeRegionsStayAlive(t *testing.T) {
-	f := newLargeFabric(1, 12, 30)
+	f := newLargeNetwork(1, 12, 30) // 12 home replicas observe one region of 30, so each pair exchanges few heartbeats
 	f.run(t, 20*time.Second)
 	for _, m := range f.observers[f.home[0]].members(f.now) {
 		if m.State != MemberAlive {

@@ -17,7 +17,7 @@ type logWriter struct {
 }
 
 func memberlistLogger(l *slog.Logger) *log.Logger {
-	return log.New(&logWriter{log: l, limit: rate.NewLimiter(2, 20)}, "", 0)
+	return log.New(&logWriter{log: l, limit: rate.NewLimiter(2, 20)}, "", 0) // 2 lines a second, in bursts of 20
 }
 
 // levels maps memberlist's log levels to ours. They are lowered, because its failure detection
@@ -31,7 +31,7 @@ var levels = []struct {
 	{"[WARN]", slog.LevelDebug},
 }
 
-// routineLine matches the errors that memberlist repeats while a replica is down, which the problem replica-dead reports once.
+// routineLine matches the errors that memberlist repeats while a replica is down. The status already reports that as "replica-dead".
 var routineLine = regexp.MustCompile(`memberlist: (Push/Pull with|Failed to send|Failed to forward|Failed fallback|Failed to push)`)
 
 // Write implements io.Writer for one line of a log.Logger.

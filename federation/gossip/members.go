@@ -33,7 +33,8 @@ type Member struct {
 	Gossiping bool
 	// LostThere is true if UDP packets to the member are blocked, and LostHere if those from the member are. A TCP tunnel carries
 	// the gossip meanwhile.
-	LostThere, LostHere bool
+	LostThere bool // outbound
+	LostHere  bool // inbound
 	// RTT is the shortest recent round-trip time, 0 before the first answer, and Skew how
 	// far its clock is ahead of ours.
 	RTT, Skew time.Duration
@@ -43,7 +44,7 @@ type Member struct {
 
 // Members returns all other known replicas in order of region and name.
 func (g *Gossip) Members() []Member {
-	now, _ := g.moment()
+	now, _ := g.readClocks()
 	list := g.observer.members(now)
 	for i := range list {
 		m := &list[i]
@@ -66,7 +67,7 @@ func (g *Gossip) Members() []Member {
 // Alive reports whether a replica of the local region was heard from within about a second.
 // This replica is always alive.
 func (g *Gossip) Alive(name string) bool {
-	now, _ := g.moment()
+	now, _ := g.readClocks()
 	return name == g.self.Name || g.observer.alive(name, now)
 }
 
@@ -107,8 +108,8 @@ func (o *observer) members(now time.Duration) []observed {
 			Region: p.Region, Name: p.Name, Address: p.UDP.String(),
 			State: MemberUnknown, RTT: p.rtt.estimate(), Skew: p.skew.estimate(),
 		}}
-		if p.evidence != verdict.Never {
-			m.age = now - p.evidence
+		if p.lastHeard != verdict.Never {
+			m.age = now - p.lastHeard
 			m.State = MemberSilent
 			if m.age < memberTimeout {
 				m.State = MemberAlive
@@ -149,7 +150,7 @@ func (o *observer) unanswered(now time.Duration) (list []target) {
 func (o *observer) answers(n NodeName, now time.Duration) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	answered := func(p *peer) bool { return p.NodeName == n && now-p.evidence < time.Second }
+	answered := func(p *peer) bool { return p.NodeName == n && now-p.lastHeard < time.Second }
 	if r := o.regions[n.Region]; r != nil {
 		return slices.ContainsFunc(r.peers, answered)
 	}

@@ -47,7 +47,7 @@ type NodeName struct {
 func (n NodeName) String() string { return n.Region + "/" + n.Name }
 
 func parseNodeName(s string) (NodeName, error) {
-	l, err := catalog.ParseLocality(s)
+	l, err := catalog.ParseLocality(s) // REGION/ZONE has the same syntax
 	if err != nil || l.Zone == "" {
 		return NodeName{}, fmt.Errorf("node %q: expected REGION/NAME", s)
 	}
@@ -75,7 +75,7 @@ func appendChange(b []byte, c catalog.HealthChange) []byte {
 	return appendHealthVersion(b, c.Version)
 }
 
-const minChange = 2 + 2 + 2 + 1 + 3
+const minChange = 2 + 2 + 2 + 1 + 3 // three one-letter strings with their lengths, the health, and a version of three varints
 
 func (r *reader) change() catalog.HealthChange {
 	c := catalog.HealthChange{
@@ -91,7 +91,6 @@ func (r *reader) change() catalog.HealthChange {
 	return c
 }
 
-// encodable reports whether the wire can carry the change.
 func encodable(c catalog.HealthChange) bool {
 	return c.Endpoint != "" && len(c.Endpoint) <= maxString && plainText(c.Endpoint) &&
 		c.Service.Validate() == nil && c.Health <= catalog.Draining
@@ -120,7 +119,8 @@ func encodeDelta(d catalog.HealthDelta, limit int) (messages [][]byte, refused i
 		if len(head)+binary.MaxVarintLen32+len(body)+len(one) > limit {
 			flush()
 		}
-		body, n = append(body, one...), n+1
+		body = append(body, one...)
+		n++
 	}
 	flush()
 	return messages, refused
@@ -160,7 +160,7 @@ func decodeResync(b []byte) (resync, error) {
 	return m, r.done()
 }
 
-const minDigest = 2 + 3 + 3 + 8
+const minDigest = 2 + 3 + 3 + 8 // a one-letter cluster with its length, two versions, and the hash
 
 // encodeDigests encodes the state that push/pull exchanges: the sender's name and its digests.
 func encodeDigests(from NodeName, digests []catalog.HealthDigest) []byte {

@@ -91,9 +91,9 @@ func (m *metrics) message(direction, kind string) {
 func (m *metrics) reach(r Reach) {
 	m.silent.Reset()
 	for region, silent := range r.Silent {
-		m.silent.WithLabelValues(region).Set(number(silent))
+		m.silent.WithLabelValues(region).Set(boolToFloat(silent))
 	}
-	m.isolated.Set(number(r.Isolated))
+	m.isolated.Set(boolToFloat(r.Isolated))
 }
 
 func (m *metrics) setRTT(region string, rtt time.Duration) {
@@ -104,7 +104,7 @@ func (m *metrics) setSkew(region string, skew time.Duration) {
 	m.skew.WithLabelValues(region).Set(skew.Seconds())
 }
 
-func number(b bool) float64 {
+func boolToFloat(b bool) float64 {
 	if b {
 		return 1
 	}

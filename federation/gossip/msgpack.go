@@ -38,7 +38,8 @@ const (
 	maxKey    = 64
 )
 
-// The format bytes, from the MessagePack specification.
+// The format bytes, from the MessagePack specification. Each pair is the first and last of a range. In ranges such as packUint8 to
+// packUint64, each format has twice as many bytes as the one before, so the size is computed by a shift.
 const (
 	packFixMap, packFixMapEnd   = 0x80, 0x8f
 	packFixText, packFixTextEnd = 0xa0, 0xbf
@@ -59,7 +60,7 @@ func (m *messageReader) take(n uint64) ([]byte, error) {
 	}
 	before := m.read.Len()
 	if _, err := io.CopyN(&m.read, m.from, int64(n)); err != nil {
-		return nil, unexpected(err)
+		return nil, asUnexpectedEOF(err)
 	}
 	return m.read.Bytes()[before:], nil
 }
@@ -72,8 +73,7 @@ func (m *messageReader) byte() (byte, error) {
 	return b[0], nil
 }
 
-// unexpected returns the error for a truncated message.
-func unexpected(err error) error {
+func asUnexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
@@ -133,11 +133,11 @@ func (m *messageReader) mapLength() (uint64, error) {
 }
 
 func (m *messageReader) key() (string, error) {
-	is, n, err := m.head()
+	valueKind, n, err := m.head()
 	if err != nil {
 		return "", err
 	}
-	if is != valueText || n > maxKey {
+	if valueKind != valueText || n > maxKey {
 		return "", unsafeMessagef("expected the name of a field")
 	}
 	name, err := m.take(n)
@@ -147,7 +147,7 @@ func (m *messageReader) key() (string, error) {
 // value reads a value, and checks it against the expected field if there is one. Nil stands
 // for the zero value.
 func (m *messageReader) value(want field, known bool) (uint64, error) {
-	is, n, err := m.head()
+	valueKind, n, err := m.head()
 	if err != nil {
 		return 0, err
 	}
@@ -156,11 +156,11 @@ func (m *messageReader) value(want field, known bool) (uint64, error) {
 		limit = maxText
 	}
 	switch {
-	case known && is != valueNil && is != want.kind:
+	case known && valueKind != valueNil && valueKind != want.kind:
 		return 0, unsafeMessagef("a value of the wrong kind")
-	case (known || is == valueText) && n > limit:
+	case (known || valueKind == valueText) && n > limit:
 		return 0, unsafeMessagef("expected at most %d, found %d", limit, n)
-	case is == valueText:
+	case valueKind == valueText:
 		_, err = m.take(n)
 	}
 	return n, err

@@ -16,9 +16,8 @@ const (
 	// other replica of its region. A large federation sends fewer; see rate.go.
 	regionRate         = 15.0
 	localHeartbeatRate = 5.0
-	// After doubtAfter without a sign of life, a region gets doubtRate times as many
-	// heartbeats until a decision is made. They go equally to all its replicas. Otherwise, if
-	// most of them have just failed, it would take too long to reach the rest.
+	// A region that has not been heard from for doubtAfter is "in doubt", and gets doubtRate times as many heartbeats. They go
+	// equally to all its replicas, so that a single surviving replica is found before the region is declared unreachable.
 	doubtAfter = time.Second
 	doubtRate  = 3.0
 	// localDeadAfter is how long a live replica of the local region can go without being heard
@@ -26,8 +25,8 @@ const (
 	localDeadAfter = 1200 * time.Millisecond
 	// A changed round-trip time is published at most every rttPeriod.
 	rttPeriod = time.Second
-	// maxBurst bounds what one tick sends to a region, after a pause for example. That is two heartbeats,
-	// and the fraction keeps a long tick from lowering the rate.
+	// maxBurst caps the heartbeats that are due to a region, so that a tick after a pause sends only two. It is above 2 because an
+	// idle tick adds 1.5 to a remainder below 1, and cutting that sum would lower the rate.
 	maxBurst = 2.5
 )
 
@@ -79,8 +78,8 @@ type region struct {
 	publishedAt time.Duration
 }
 
-// evidence is when this replica itself last heard from the region.
-func (r *region) evidence() time.Duration { return max(r.replied, r.streamed) }
+// lastHeard is when this replica itself last heard from the region.
+func (r *region) lastHeard() time.Duration { return max(r.replied, r.streamed) }
 
 type localReplica struct {
 	*peer
@@ -97,7 +96,6 @@ type dispatch struct {
 	lost    bool // an older heartbeat to this peer timed out
 }
 
-// rttChange is a round-trip time worth publishing.
 type rttChange struct {
 	Region string
 	RTT    time.Duration
@@ -130,7 +128,7 @@ func (o *observer) setPeers(now time.Duration, targets []target) {
 			p = newPeer(t)
 		}
 		p.target = t
-		o.place(now, p)
+		o.addPeer(now, p)
 	}
 	o.prune()
 }
@@ -151,7 +149,7 @@ func (o *observer) takePeers() map[NodeName]*peer {
 	return known
 }
 
-func (o *observer) place(now time.Duration, p *peer) {
+func (o *observer) addPeer(now time.Duration, p *peer) {
 	if p.Region == o.self.Region {
 		s := o.localReplicas[p.Name]
 		if s == nil {
@@ -190,7 +188,8 @@ func (o *observer) due(now time.Duration, clock int64) (list []dispatch, paused 
 	}
 	o.tick = now
 	o.period = o.periodAt(now)
-	others, fit := o.liveLocalReplicas(now), len(o.localReplicas) == 0 || o.summariesFit()
+	others := o.liveLocalReplicas(now)
+	fit := len(o.localReplicas) == 0 || o.summariesFit()
 	for _, r := range o.regions {
 		if !fit {
 			others = o.reportingReplicas(now, r.name)
@@ -229,8 +228,7 @@ func (o *observer) dispatch(now time.Duration, clock int64, p *peer, room int) d
 	return dispatch{to: p.target, request: q, lost: lost}
 }
 
-// liveLocalReplicas counts the other live replicas of the region, which share the sending of
-// heartbeats.
+// liveLocalReplicas counts the other live replicas of the region, which share the sending of heartbeats.
 func (o *observer) liveLocalReplicas(now time.Duration) int {
 	n := 0
 	for _, s := range o.localReplicas {
@@ -291,7 +289,7 @@ func (o *observer) handleLocalReply(now time.Duration, clock int64, r heartbeatR
 	}
 	if rtt, ok = s.answer(now, clock, r); ok {
 		s.heard = now
-		s.summarise(now, r.Summaries, o.summariesFit())
+		s.storeSummaries(now, r.Summaries, o.summariesFit())
 	}
 	return rtt, ok
 }
@@ -332,13 +330,13 @@ func (o *observer) view(now time.Duration) verdict.Observer {
 	return v
 }
 
-// evidence returns when any replica of the local region last heard from the region. If none
+// lastHeard returns when any replica of the local region last heard from the region. If none
 // ever did, it returns when this replica learned of the region.
-func (o *observer) evidence(r *region) time.Duration {
-	last := r.evidence()
+func (o *observer) lastHeard(r *region) time.Duration {
+	last := r.lastHeard()
 	for _, s := range o.localReplicas {
 		if seen, ok := s.summaries[r.name]; ok {
-			last = max(last, seen.evidence)
+			last = max(last, seen.lastHeard)
 		}
 	}
 	if last == verdict.Never {
@@ -350,15 +348,15 @@ func (o *observer) evidence(r *region) time.Duration {
 // link combines this replica's observations of the region with those of the other live local
 // replicas.
 func (o *observer) link(now time.Duration, r *region) verdict.Link {
-	l := verdict.Link{Evidence: o.evidence(r)}
+	l := verdict.Link{Evidence: o.lastHeard(r)}
 	l.Refuses = r.refused > l.Evidence
 	l.Sent = o.rules.SentSince(&r.window, now, l.Evidence)
 	l.BackSent, l.BackAnswered = r.window.Sum(now, o.rules.Back)
 	for _, s := range o.localReplicas {
 		if seen, ok := s.summaries[r.name]; ok && seen.fresh(now) {
-			l.Sent += o.rules.ShareSince(seen.backSent, now, l.Evidence)
-			l.BackSent += seen.backSent
-			l.BackAnswered += seen.backAnswered
+			l.Sent += o.rules.ShareSince(seen.recentSent, now, l.Evidence)
+			l.BackSent += seen.recentSent
+			l.BackAnswered += seen.recentAnswered
 		}
 	}
 	return l

@@ -10,8 +10,8 @@ import (
 	"github.com/federator/federator/federation/gossip/verdict"
 )
 
-// fabric connects observers in simulated time. Every packet is encoded and decoded.
-type fabric struct {
+// simNetwork connects observers in simulated time. Every packet is encoded and decoded.
+type simNetwork struct {
 	rng       *rand.Rand
 	loss      float64
 	observers map[NodeName]*observer
@@ -30,13 +30,20 @@ type packet struct {
 	plain    []byte
 }
 
+// anySeed is for tests whose result does not depend on the random numbers.
+const anySeed = 1
+
+// replicasEach is the number of replicas in each region. They are named r0, r1 and so on.
+type replicasEach int
+
+// oneWay is the delay of every packet.
 const oneWay = 40 * time.Millisecond
 
 // step divides both periods of the ticks.
 const step = 20 * time.Millisecond
 
-func newFabric(seed uint64, regions []string, replicas int) *fabric {
-	f := &fabric{
+func newSimNetwork(seed uint64, regions []string, replicas replicasEach) *simNetwork {
+	f := &simNetwork{
 		rng:       rand.New(rand.NewPCG(seed, 1)),
 		observers: map[NodeName]*observer{}, down: map[NodeName]bool{}, clocks: map[NodeName]time.Duration{},
 		stream: func(NodeName, string) time.Duration { return verdict.Never },
@@ -55,18 +62,18 @@ func newFabric(seed uint64, regions []string, replicas int) *fabric {
 	return f
 }
 
-func (f *fabric) clock(n NodeName) int64 {
+func (f *simNetwork) clock(n NodeName) int64 {
 	return int64(1e18) + int64(f.now+f.clocks[n])
 }
 
-func (f *fabric) send(from, to NodeName, plain []byte) {
+func (f *simNetwork) send(from, to NodeName, plain []byte) {
 	if f.rng.Float64() >= f.loss {
 		f.flight = append(f.flight, packet{f.now + oneWay, from, to, plain})
 	}
 }
 
 // run lets time pass in ticks.
-func (f *fabric) run(t *testing.T, d time.Duration) {
+func (f *simNetwork) run(t *testing.T, d time.Duration) {
 	t.Helper()
 	for end := f.now + d; f.now < end; f.now += step {
 		for len(f.flight) > 0 && f.flight[0].at <= f.now {
@@ -81,7 +88,7 @@ func (f *fabric) run(t *testing.T, d time.Duration) {
 	}
 }
 
-func (f *fabric) names() []NodeName {
+func (f *simNetwork) names() []NodeName {
 	var names []NodeName
 	for n := range f.observers {
 		if !f.down[n] {
@@ -92,7 +99,7 @@ func (f *fabric) names() []NodeName {
 	return names
 }
 
-func (f *fabric) tick(n NodeName) {
+func (f *simNetwork) tick(n NodeName) {
 	o := f.observers[n]
 	due, _ := o.due(f.now, f.clock(n))
 	slices.SortFunc(due, func(a, b dispatch) int { return compareNames(a.to.NodeName, b.to.NodeName) }) // for a deterministic order
@@ -108,7 +115,7 @@ func (f *fabric) tick(n NodeName) {
 	}
 }
 
-func (f *fabric) deliver(t *testing.T, p packet) {
+func (f *simNetwork) deliver(t *testing.T, p packet) {
 	t.Helper()
 	if f.down[p.to] {
 		return
@@ -131,7 +138,7 @@ func compareNames(a, b NodeName) int {
 
 func TestObserverToleratesPacketLoss(t *testing.T) {
 	const seed = 42
-	f := newFabric(seed, []string{"asia", "eu", "us"}, 3)
+	f := newSimNetwork(seed, []string{"asia", "eu", "us"}, replicasEach(3))
 	f.loss = 0.2
 	length := 10 * time.Minute
 	if testing.Short() {
@@ -166,7 +173,7 @@ func TestObserverToleratesPacketLoss(t *testing.T) {
 // Until the observer knows which replicas are down, most heartbeats go to them.
 func TestObserverToleratesLossOfMostReplicas(t *testing.T) {
 	for seed := range uint64(150) {
-		f := newFabric(seed, []string{"asia", "eu", "us"}, 3)
+		f := newSimNetwork(seed, []string{"asia", "eu", "us"}, replicasEach(3))
 		f.loss = 0.25
 		f.run(t, 5*time.Second)
 		f.down[NodeName{"eu", "r0"}], f.down[NodeName{"eu", "r2"}] = true, true
@@ -177,8 +184,9 @@ func TestObserverToleratesLossOfMostReplicas(t *testing.T) {
 	}
 }
 
+// Detection takes two seconds. A restarted replica is faster, because us/r0 tells it how long eu has been unreachable.
 func TestObserverLearnsFromLocalReplicasAfterRestart(t *testing.T) {
-	f := newFabric(6, []string{"asia", "eu", "us"}, 2)
+	f := newSimNetwork(6, []string{"asia", "eu", "us"}, replicasEach(2))
 	f.run(t, 10*time.Second)
 	f.down[NodeName{"eu", "r0"}], f.down[NodeName{"eu", "r1"}] = true, true
 	f.run(t, 10*time.Second)
@@ -189,7 +197,7 @@ func TestObserverLearnsFromLocalReplicasAfterRestart(t *testing.T) {
 	}
 	o := newObserver(recreated, verdict.Standard(), f.rng.Uint64)
 	o.setPeers(f.now, targets)
-	o.tick, o.paused = f.now, f.now // a real observer's clock would start at zero, but the fabric's keeps running
+	o.tick, o.paused = f.now, f.now // a real observer's clock would start at zero, but the simulation's keeps running
 	o.pauses[0] = verdict.Pause{From: f.now, To: f.now}
 	f.observers[recreated], f.verdicts = o, nil
 	f.run(t, time.Second)
@@ -198,8 +206,9 @@ func TestObserverLearnsFromLocalReplicasAfterRestart(t *testing.T) {
 	}
 }
 
+// Each replica in turn is paused for twice the detection time. It must not blame other regions for what it did not hear meanwhile.
 func TestObserverReportsNoFailureAfterPause(t *testing.T) {
-	f := newFabric(3, []string{"asia", "eu", "us"}, 2)
+	f := newSimNetwork(3, []string{"asia", "eu", "us"}, replicasEach(2))
 	f.loss = 0.2
 	for _, n := range f.names() {
 		f.run(t, 10*time.Second)
@@ -213,8 +222,9 @@ func TestObserverReportsNoFailureAfterPause(t *testing.T) {
 	}
 }
 
+// Region b stops answering heartbeats. Data on its replication stream to a still proves to a that b is alive.
 func TestObserverUsesStreamEvidence(t *testing.T) {
-	f := newFabric(1, []string{"a", "b", "c"}, 1)
+	f := newSimNetwork(anySeed, []string{"a", "b", "c"}, replicasEach(1))
 	f.run(t, 3*time.Second)
 	f.down[NodeName{"b", "r0"}] = true
 	f.stream = func(n NodeName, region string) time.Duration {
@@ -235,7 +245,7 @@ func TestObserverUsesStreamEvidence(t *testing.T) {
 }
 
 func TestHeartbeatsAreSharedByLiveReplicas(t *testing.T) {
-	f := newFabric(4, []string{"eu", "us"}, 3)
+	f := newSimNetwork(4, []string{"eu", "us"}, replicasEach(3))
 	us, eu := NodeName{"us", "r0"}, "eu"
 	rate := func() float64 {
 		const seconds = 3
@@ -256,7 +266,7 @@ func TestHeartbeatsAreSharedByLiveReplicas(t *testing.T) {
 }
 
 func TestSkewAndRoundTripTimeAreMeasured(t *testing.T) {
-	f := newFabric(5, []string{"eu", "us"}, 1)
+	f := newSimNetwork(5, []string{"eu", "us"}, replicasEach(1))
 	us, eu := NodeName{"us", "r0"}, NodeName{"eu", "r0"}
 	f.clocks[eu] = time.Hour
 	f.run(t, 5*time.Second)
@@ -265,7 +275,7 @@ func TestSkewAndRoundTripTimeAreMeasured(t *testing.T) {
 		t.Errorf("skew is %v, want an hour", m.Skew)
 	}
 	if m.RTT < 2*oneWay || m.RTT > 2*oneWay+3*tickPeriod || m.State != MemberAlive {
-		t.Errorf("member is %+v", m)
+		t.Errorf("got %+v, want a live member whose round-trip time is twice the packet delay", m)
 	}
 	changes := f.observers[us].rtts(f.now)
 	if len(changes) != 1 || len(f.observers[us].rtts(f.now)) != 0 {
@@ -275,15 +285,16 @@ func TestSkewAndRoundTripTimeAreMeasured(t *testing.T) {
 
 func TestPeerAcceptsOnlyMatchingReplyOnce(t *testing.T) {
 	p := newPeer(target{NodeName: someNode})
-	q, _ := p.send(time.Second, 100, 7)
-	good := heartbeatReply{Seq: q.Seq, Nonce: 7, Sent: 100, Received: 150, Answered: 160}
+	const wallClock, nonce = 100, 7
+	q, _ := p.send(time.Second, wallClock, nonce)
+	good := heartbeatReply{Seq: q.Seq, Nonce: nonce, Sent: wallClock, Received: 150, Answered: 160}
 	forged := good
-	forged.Nonce = 8
+	forged.Nonce = nonce + 1
 	if _, ok := p.answer(2*time.Second, 200, forged); ok {
 		t.Error("a forged answer counts")
 	}
-	if rtt, ok := p.answer(11*time.Second, 200, good); !ok || rtt != 10*time.Second || p.evidence != 11*time.Second {
-		t.Errorf("a late answer: %v, %v", rtt, ok)
+	if rtt, ok := p.answer(11*time.Second, 200, good); !ok || rtt != 10*time.Second || p.lastHeard != 11*time.Second {
+		t.Errorf("got %v, %v, want an answer after ten seconds to be accepted", rtt, ok)
 	}
 	if p.rtt.estimate() != 0 {
 		t.Error("a late answer changed the round-trip time")
@@ -299,11 +310,11 @@ func TestObserverIgnoresReplayedRequest(t *testing.T) {
 	q := heartbeatRequest{From: NodeName{"eu", "r1"}, Sent: 5}
 	o.request(time.Second, 0, q)
 	if !o.alive("r1", time.Second) {
-		t.Error("a request is no evidence")
+		t.Error("the sender of a request is not considered alive")
 	}
 	o.request(time.Minute, 0, q)
 	if o.alive("r1", time.Minute) {
-		t.Error("a replayed request is evidence")
+		t.Error("a replayed request keeps its sender alive")
 	}
 }
 
@@ -312,6 +323,6 @@ func TestObserverForgetsRemovedRegion(t *testing.T) {
 	o.setPeers(0, []target{{NodeName: NodeName{"eu", "r0"}}, {NodeName: NodeName{"us", "r1"}}})
 	o.setPeers(0, nil)
 	if reach, _ := o.detectFailures(time.Second, func(string) (time.Duration, bool) { return 0, true }); len(reach.Silent) != 0 || reach.Isolated {
-		t.Errorf("reach is %+v", reach)
+		t.Errorf("got %+v, want no regions and no isolation", reach)
 	}
 }

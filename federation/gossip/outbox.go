@@ -35,10 +35,8 @@ func (o *outbox) full(cluster string, n int) bool {
 	return o.queued[cluster]+n > maxQueued
 }
 
-// pending returns the number of queued messages.
 func (o *outbox) pending() float64 { return float64(o.queue.NumQueued()) }
 
-// change queues one change.
 func (o *outbox) change(cluster string, c catalog.HealthChange) {
 	one, _ := encodeDelta(catalog.HealthDelta{Cluster: cluster, Changes: []catalog.HealthChange{c}}, maxPacketMessage)
 	if len(one) != 1 {

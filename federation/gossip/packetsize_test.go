@@ -17,7 +17,7 @@ const maxSafePayload = 1280 - 40 - 8
 // Where ICMP is filtered, packets that exceed the path MTU are dropped without notice.
 func TestPacketsFitMinimumMTU(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "us eu", 2)
+	w := newWorld(t, "us eu", replicasEach(2))
 	w.until("all replicas to see each other", w.converged)
 	sink, err := net.ListenPacket("udp", "127.0.0.1:0") // discards what it receives
 	if err != nil {

@@ -16,8 +16,8 @@ const (
 	staleRTT = 3 * time.Second
 	// answeringWindow is how recently a peer must have replied to stay in the round-robin selection.
 	answeringWindow = 3 * time.Second
-	// In a region of more than crowdedRegion replicas, one round can take longer than that. A peer then
-	// counts as answering until it misses a heartbeat.
+	// With more than crowdedRegion replicas in a region, a healthy peer may not get a heartbeat within answeringWindow. It then
+	// counts as answering until it misses one.
 	crowdedRegion = 5
 	// One heartbeat in retryTurn goes to a peer that does not reply.
 	retryTurn = 8
@@ -35,13 +35,13 @@ type target struct {
 // peer holds the heartbeat state of another replica.
 type peer struct {
 	target
-	evidence time.Duration // the time of the last reply, or verdict.Never
-	rtt      rttFilter
-	skew     skewFilter
-	clock    peerClock
-	seq      uint32
-	sent     [maxOutstanding]sentHeartbeat
-	seen     int64 // the latest clock in a request of this peer
+	lastHeard time.Duration // the time of the last reply, or verdict.Never
+	rtt       rttFilter
+	skew      skewFilter
+	clock     peerClock
+	seq       uint32
+	sent      [maxOutstanding]sentHeartbeat
+	seen      int64 // the latest clock in a request of this peer
 	// missed counts the heartbeats sent since the last reply. The first of them was sent at
 	// missedAt.
 	missed   int
@@ -59,7 +59,7 @@ type sentHeartbeat struct {
 }
 
 func newPeer(t target) *peer {
-	return &peer{target: t, evidence: verdict.Never}
+	return &peer{target: t, lastHeard: verdict.Never}
 }
 
 // send records a heartbeat that is sent now. lost reports that it displaces an unanswered one.
@@ -85,11 +85,11 @@ func (p *peer) answer(now time.Duration, clock int64, r heartbeatReply) (rtt tim
 	slot.waiting = false
 	p.missed = 0
 	rtt = max(now-slot.at, 0)
-	p.evidence = now
+	p.lastHeard = now
 	if rtt < staleRTT {
 		p.rtt.add(rtt)
 		p.skew.add(r.Sent, r.Received, r.Answered, clock)
-		p.clock = peerClock{showed: time.Unix(0, r.Answered), arrived: now}
+		p.clock = peerClock{wallTime: time.Unix(0, r.Answered), arrived: now}
 	}
 	return rtt, true
 }
@@ -138,16 +138,16 @@ type peerSelector struct {
 
 func (r *peerSelector) pick(now time.Duration, peers []*peer, doubt bool) *peer {
 	crowded := len(peers) > crowdedRegion
-	answers := func(p *peer) bool { return now-p.evidence < answeringWindow || crowded && p.missed == 0 }
-	some := false
+	answers := func(p *peer) bool { return now-p.lastHeard < answeringWindow || crowded && p.missed == 0 }
+	anyAnswers := false
 	for _, p := range peers {
-		some = some || !doubt && answers(p)
+		anyAnswers = anyAnswers || !doubt && answers(p)
 	}
 	r.turn++
-	want := r.turn%retryTurn != 0
+	wantAnswering := r.turn%retryTurn != 0
 	for range peers {
 		r.next = (r.next + 1) % len(peers)
-		if p := peers[r.next]; !some || answers(p) == want {
+		if p := peers[r.next]; !anyAnswers || answers(p) == wantAnswering {
 			return p
 		}
 	}

@@ -47,7 +47,7 @@ func newPuller() *puller {
 	}
 }
 
-// announce reports whether a resync is newer than all seen of its cluster.
+// announce records a resync request, and reports whether it is newer than every earlier request for its cluster.
 func (p *puller) announce(m resync) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -85,7 +85,6 @@ func (p *puller) take() map[NodeName][]string {
 	return by
 }
 
-// pull fetches the wanted clusters until ctx is done.
 func (g *Gossip) pull(ctx context.Context) {
 	for {
 		select {

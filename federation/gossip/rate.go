@@ -5,19 +5,19 @@ import (
 	"time"
 )
 
-// Heartbeats between all pairs of regions grow with the square of their number. A large federation
-// therefore sends fewer while a region answers. That does not delay failure detection, which counts
-// only the heartbeats since the last sign of life: those of the second in doubt are enough.
+// The number of heartbeats grows with the square of the number of regions, so a large federation sends fewer to a region that
+// answers. Failure detection is not delayed: after one second without a reply the region is "in doubt" and gets 45 heartbeats per
+// second, so the 24 that detection requires are still sent within its two seconds.
 const (
 	// fullRateRegions is the largest number of other regions that all get regionRate.
 	fullRateRegions = 7
 	// minRegionRate is the lowest number of heartbeats per second from one region to another.
 	minRegionRate = 3.0
-	// minPeerRate is the lowest number from one replica to another, unless regionRate gives fewer. It
-	// keeps a replica that loses some packets well within memberTimeout.
+	// The reduction stops at minPeerRate heartbeats per second from one replica to another. That is six within memberTimeout, so a
+	// few lost packets do not make a replica look dead.
 	minPeerRate = 0.6
-	// crowdedPeerRate is the lowest number in any case. It matters between regions of about ten replicas
-	// or more, where regionRate would reach each replica less often than memberTimeout requires.
+	// crowdedPeerRate raises the full rate between large regions. With ten replicas on each side, 100 pairs share regionRate, so one
+	// lost heartbeat would exceed memberTimeout.
 	crowdedPeerRate = 0.2
 	// suspectAfter is the number of unanswered heartbeats to one replica that restores the full rate, so
 	// that a tunnel opens soon if UDP is blocked.
@@ -32,7 +32,7 @@ func (o *observer) heartbeatRate(now time.Duration, r *region, senders int) (rat
 	switch {
 	case r.state.Silent:
 		return full, false // recovery needs verdict.Rules.MinSent heartbeats within three seconds
-	case now-o.evidence(r) > doubtAfter:
+	case now-o.lastHeard(r) > doubtAfter:
 		return full * doubtRate, true
 	case len(o.regions) <= fullRateRegions || slices.ContainsFunc(r.peers, func(p *peer) bool { return p.missed >= suspectAfter }):
 		return full, false

@@ -7,27 +7,27 @@ import (
 	"time"
 )
 
-// Silence may be packet loss, so it takes two seconds to mean anything. A refused connection is an answer of the
-// replica's host. So a region that has been silent for a moment is dialed, once for each silence.
+// Missing replies may be packet loss, so failure detection waits two seconds. A refused TCP connection proves sooner that no process
+// listens. When a region has not been heard from for dialAfter, each of its replicas is therefore dialed once.
 const (
 	dialAfter   = 500 * time.Millisecond
 	dialTimeout = time.Second
 )
 
-// suspect is a region to dial.
 type suspect struct {
 	region    string
 	addresses []string
 }
 
-// suspects returns the reachable regions whose current silence has not been examined.
+// suspects returns the regions to dial now, and marks them as dialed until they are heard from again.
 func (o *observer) suspects(now time.Duration) (list []suspect) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, r := range o.regions {
-		evidence := o.evidence(r)
-		// A region that has never answered may be about to start.
-		if r.state.Silent || evidence == r.known || now-evidence < dialAfter || r.dialed > evidence {
+		lastHeard := o.lastHeard(r)
+		neverAnswered := lastHeard == r.known // such a region may be about to start
+		alreadyDialed := r.dialed > lastHeard
+		if r.state.Silent || neverAnswered || now-lastHeard < dialAfter || alreadyDialed {
 			continue
 		}
 		r.dialed = now
@@ -49,7 +49,6 @@ func (o *observer) noteRefusal(region string, begun time.Duration) {
 	}
 }
 
-// dialSuspects starts to dial the regions that are due.
 func (g *Gossip) dialSuspects(ctx context.Context, now time.Duration, dials *sync.WaitGroup) {
 	if g.cfg.Refuses == nil || g.cfg.Shut() {
 		return

@@ -10,6 +10,8 @@ import (
 	"github.com/federator/federator/federation/gossip/verdict"
 )
 
+// The region east, with the replicas a and b, last answers at 1.0 s and is dialed at 1.6 s. If both refuse the connection, it is
+// unreachable at 2.0 s: after one second instead of the usual two.
 func TestRefusedConnectionsSpeedUpDetection(t *testing.T) {
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {

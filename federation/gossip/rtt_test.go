@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
+// The estimate is the minimum of the last 32 samples, so 20 slow samples do not raise it, and 32 do.
 func TestRoundTripTimeIgnoresDelayedHeartbeats(t *testing.T) {
 	const ms = time.Millisecond
-	o := newObserver(NodeName{"london", "a"}, newFabric(1, []string{"eu"}, 1).observers[NodeName{"eu", "r0"}].rules, randomNonce)
+	o := newObserver(NodeName{"london", "a"}, newSimNetwork(anySeed, []string{"eu"}, replicasEach(1)).observers[NodeName{"eu", "r0"}].rules, randomNonce)
 	far := NodeName{"virginia", "a"}
 	o.setPeers(0, []target{{NodeName: far}})
 	now := time.Duration(0)

@@ -34,6 +34,6 @@ func TestIsolationDrillPassesOnlyLocalReplicas(t *testing.T) {
 	}
 	shut = true
 	if g.passes(at("10.1.0.3:7946")) || !g.passes(at("10.0.0.2:7946")) {
-		t.Error("expected the sibling only to pass")
+		t.Error("expected only packets of the local region to pass during the drill")
 	}
 }

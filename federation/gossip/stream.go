@@ -90,11 +90,11 @@ func (t *transport) serve(s *stream) {
 	switch kind {
 	case kindReliable:
 		defer s.Close()
-		t.reliable(s)
+		t.servePull(s)
 		return
 	case kindTunnel:
 		defer s.Close()
-		t.tunnelled(s)
+		t.serveTunnel(s)
 		return
 	}
 	select {
@@ -114,7 +114,7 @@ func (t *transport) preamble(s *stream) (kind byte, err error) {
 	if _, err := io.ReadFull(s, got[:2]); err != nil {
 		return 0, err
 	}
-	if got[1] != want[1] {
+	if got[1] != want[1] { // the length of the trust domain
 		return 0, errForeign
 	}
 	if _, err := io.ReadFull(s, got[2:]); err != nil {
@@ -134,7 +134,6 @@ func (t *transport) appendPreamble(b []byte, kind byte) []byte {
 	return append(b, t.domain...)
 }
 
-// connect opens a stream of a kind to a peer.
 func (t *transport) connect(ctx context.Context, kind byte, addr memberlist.Address) (net.Conn, error) {
 	if t.ctx.Err() != nil {
 		return nil, errShutdown

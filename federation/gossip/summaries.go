@@ -7,19 +7,19 @@ import (
 	"github.com/federator/federator/federation/gossip/verdict"
 )
 
-// The replicas of a region share their observations as summaries in heartbeat replies. One packet has
-// room for about fifty regions. With more, each reply continues where the previous one ended.
+// A [summary] says when a replica last heard from another region, and how many of its recent heartbeats that region answered. The
+// replicas of one region send each other their summaries in heartbeat replies. One packet has room for about fifty. With more
+// regions, each reply continues where the previous one ended.
 
 // maxSummariesSize is the room for summaries in the largest reply.
 const maxSummariesSize = maxHeartbeat - replyBase
 
-// seenRegion is a summary on this replica's clock.
+// seenRegion is a received summary, with its age converted to a time on this replica's monotonic clock.
 type seenRegion struct {
-	received, evidence     time.Duration
-	backSent, backAnswered int
+	received, lastHeard        time.Duration
+	recentSent, recentAnswered int
 }
 
-// fresh reports whether the counts of the summary are still current.
 func (s seenRegion) fresh(now time.Duration) bool { return now-s.received < localDeadAfter }
 
 // summariesSize is the expected size of the summaries from another local replica, which knows
@@ -48,7 +48,7 @@ func (o *observer) summaries(now time.Duration, to *localReplica) []summary {
 	for _, name := range names {
 		r := o.regions[name]
 		sent, answered := r.window.Sum(now, o.rules.Back)
-		list = append(list, summary{Region: name, Age: now - r.evidence(), Sent: uint16(sent), Answered: uint16(answered)})
+		list = append(list, summary{Region: name, Age: now - r.lastHeard(), Sent: uint16(sent), Answered: uint16(answered)})
 	}
 	return list
 }
@@ -66,17 +66,17 @@ func (s *localReplica) nextRegions(names []string) (next []string) {
 	return next
 }
 
-// summarise stores the observations of another local replica. If the list is not complete, the fresh
+// storeSummaries stores the observations of another local replica. If the list is not complete, the fresh
 // observations of other regions are kept.
-func (p *peer) summarise(now time.Duration, list []summary, complete bool) {
+func (p *peer) storeSummaries(now time.Duration, list []summary, complete bool) {
 	if p.summaries == nil {
 		p.summaries = make(map[string]seenRegion, len(list))
 	}
 	maps.DeleteFunc(p.summaries, func(_ string, s seenRegion) bool { return complete || !s.fresh(now) })
 	for _, s := range list {
-		seen := seenRegion{received: now, evidence: verdict.Never, backSent: int(s.Sent), backAnswered: int(s.Answered)}
+		seen := seenRegion{received: now, lastHeard: verdict.Never, recentSent: int(s.Sent), recentAnswered: int(s.Answered)}
 		if s.Age < neverAge {
-			seen.evidence = now - s.Age
+			seen.lastHeard = now - s.Age
 		}
 		p.summaries[s.Region] = seen
 	}

@@ -24,7 +24,7 @@ func (c countingConn) WriteTo(b []byte, to net.Addr) (int, error) {
 
 func TestTCPOnlyReplicasGossipWithoutUDP(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "us", 0)
+	w := newWorld(t, "us", replicasEach(0))
 	var sent, dialledByName atomic.Int64
 	var cutOff atomic.Bool
 	w.addAs(NodeName{"us", "r0"}, func(cfg *Config, _ *catalog.Replica) { cfg.Conn = countingConn{cfg.Conn, &sent} })

@@ -2,9 +2,9 @@ package gossip
 
 import "time"
 
-// Heartbeats are sent in ticks, and their rate does not depend on the period. While all peers are heard, there is nothing
-// to decide, so the ticks share the wake-ups of the replica's other loops. A silence gets the short period before any of
-// its deadlines, of which dialAfter is the first.
+// The observer wakes up once per tick, sends the heartbeats that have become due, and checks for failures. While all peers reply, it
+// ticks every idleTickPeriod to save CPU. When a peer has been quiet for alertAfter, it ticks every tickPeriod, so that timeouts are
+// noticed promptly. The earliest timeout is dialAfter (500 ms), and the switch comes one idle tick before it.
 const (
 	tickPeriod     = 40 * time.Millisecond
 	idleTickPeriod = 100 * time.Millisecond
@@ -20,7 +20,7 @@ func (o *observer) nextTick() time.Duration {
 
 func (o *observer) periodAt(now time.Duration) time.Duration {
 	for _, r := range o.regions {
-		if r.state.Silent || now-o.evidence(r) >= alertAfter {
+		if r.state.Silent || now-o.lastHeard(r) >= alertAfter {
 			return tickPeriod
 		}
 	}
@@ -32,7 +32,8 @@ func (o *observer) periodAt(now time.Duration) time.Duration {
 	return idleTickPeriod
 }
 
-// isPause reports whether the time between two ticks means that the process was paused. A tick may be equally late with either period.
+// isPause reports whether a tick came so late that the process must have been paused. passed is the time since the previous tick.
 func (o *observer) isPause(passed time.Duration) bool {
-	return passed-o.period > o.rules.MaxPause-tickPeriod
+	allowedDelay := o.rules.MaxPause - tickPeriod // MaxPause includes one regular tick
+	return passed-o.period > allowedDelay
 }

@@ -11,7 +11,7 @@ func TestTicksAreFrequentOnlyDuringASilence(t *testing.T) {
 		"a replica of the region": {{"west", "r1"}},
 		"another region":          {{"east", "r0"}, {"east", "r1"}},
 	} {
-		f := newFabric(1, []string{"west", "east"}, 2)
+		f := newSimNetwork(anySeed, []string{"west", "east"}, replicasEach(2))
 		o := f.observers[self]
 		f.run(t, time.Second)
 		for range 100 {
@@ -23,16 +23,17 @@ func TestTicksAreFrequentOnlyDuringASilence(t *testing.T) {
 		for _, n := range lost {
 			f.down[n] = true
 		}
-		f.run(t, dialAfter+2*oneWay+step) // the last reply is on its way, and then its summary
+		f.run(t, dialAfter+2*oneWay+step) // one delay for a last reply to west/r1, and one for r1 to report it to r0
 		if got := o.nextTick(); got != tickPeriod {
 			t.Errorf("%s is lost: expected a tick every %s, found %s", name, tickPeriod, got)
 		}
 	}
 }
 
+// A tick may be 210 ms late: MaxPause (250 ms) minus tickPeriod (40 ms).
 func TestPauseDetectionIsIndependentOfTickPeriod(t *testing.T) {
 	for _, period := range []time.Duration{tickPeriod, idleTickPeriod} {
-		o := newFabric(1, []string{"west"}, 1).observers[NodeName{"west", "r0"}]
+		o := newSimNetwork(anySeed, []string{"west"}, replicasEach(1)).observers[NodeName{"west", "r0"}]
 		o.period = period
 		if o.isPause(period+200*time.Millisecond) || !o.isPause(period+220*time.Millisecond) {
 			t.Errorf("with a tick every %s, expected a pause to begin between 200 and 220 ms after the tick was due", period)
@@ -40,8 +41,9 @@ func TestPauseDetectionIsIndependentOfTickPeriod(t *testing.T) {
 	}
 }
 
+// A hundred ticks of about 100 ms, each up to 2 ms late, must still produce regionRate (15) heartbeats per second.
 func TestHeartbeatRateWithUnevenTicks(t *testing.T) {
-	o := newFabric(1, []string{"west", "east"}, 1).observers[NodeName{"west", "r0"}]
+	o := newSimNetwork(anySeed, []string{"west", "east"}, replicasEach(1)).observers[NodeName{"west", "r0"}]
 	sent := 0
 	for i := range 100 {
 		now := time.Duration(i+1)*idleTickPeriod + time.Duration(i%3)*time.Millisecond

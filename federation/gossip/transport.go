@@ -52,15 +52,15 @@ type transport struct {
 	listener    Listener
 	dial        func(ctx context.Context, to memberlist.Address, address string) (net.Conn, error)
 	resolve     func(memberlist.Address) (string, error) // returns a replica's TCP address
-	where       func(memberlist.Address) string          // returns a replica's UDP address
+	udpAddress  func(memberlist.Address) string          // returns a replica's UDP address
 	passes      func(netip.AddrPort) bool                // reports whether packets from or to an address are allowed now
 	advertise   netip.AddrPort
 	keyring     *Keyring
 	domain      []byte
 	tunnels     *tunnels
-	onHeartbeat func(plain []byte, from netip.AddrPort, by *tunnel)
-	reliable    func(net.Conn) // must return soon after the conn is closed
-	tunnelled   func(net.Conn) // must return soon after the conn is closed
+	onHeartbeat func(plain []byte, from netip.AddrPort, via *tunnel)
+	servePull   func(net.Conn) // must return soon after the conn is closed
+	serveTunnel func(net.Conn) // must return soon after the conn is closed
 	log         *slog.Logger
 	metrics     *metrics
 
@@ -118,12 +118,12 @@ func (t *transport) receive() {
 
 // packet decrypts and dispatches one packet, received through a tunnel or over UDP. It does
 // not retain b.
-func (t *transport) packet(b []byte, from netip.AddrPort, by *tunnel) {
+func (t *transport) packet(b []byte, from netip.AddrPort, via *tunnel) {
 	if len(b) == 0 {
 		t.metrics.drop(dropUndecodable)
 		return
 	}
-	if !t.admits(by, from) {
+	if !t.admits(via, from) {
 		t.metrics.drop(dropShut)
 		return
 	}
@@ -134,12 +134,12 @@ func (t *transport) packet(b []byte, from netip.AddrPort, by *tunnel) {
 	}
 	plain, err := t.keyring.open(b[1:], t.additional(kind))
 	switch {
-	case errors.Is(err, errUnopened):
+	case errors.Is(err, errNoMatchingKey):
 		t.metrics.drop(dropUndecryptable)
 	case err != nil || len(plain) == 0:
 		t.metrics.drop(dropUndecodable)
 	case kind == kindHeartbeat:
-		t.onHeartbeat(plain, from, by)
+		t.onHeartbeat(plain, from, via)
 	case checkPacket(plain) != nil:
 		t.metrics.drop(dropUndecodable)
 	default:
@@ -148,9 +148,9 @@ func (t *transport) packet(b []byte, from netip.AddrPort, by *tunnel) {
 }
 
 // admits reports whether a packet may pass now: through a tunnel, or over UDP from or to an address.
-func (t *transport) admits(by *tunnel, address netip.AddrPort) bool {
-	if by != nil {
-		return t.tunnelPasses(by.peer.NodeName)
+func (t *transport) admits(via *tunnel, address netip.AddrPort) bool {
+	if via != nil {
+		return t.tunnelPasses(via.peer.NodeName)
 	}
 	return t.passes(address)
 }
@@ -173,19 +173,19 @@ func (t *transport) additional(kind byte) []byte {
 // there is one. On a lossy link the tunnel can be the slower path. Receivers ignore
 // duplicates.
 func (t *transport) send(kind byte, plain []byte, who NodeName, to netip.AddrPort) error {
-	err := t.sendBy(nil, kind, plain, to)
-	if by := t.tunnels.to(who); by != nil {
-		err = t.sendBy(by, kind, plain, to)
+	err := t.sendVia(nil, kind, plain, to)
+	if via := t.tunnels.to(who); via != nil {
+		err = t.sendVia(via, kind, plain, to)
 	}
 	return err
 }
 
-// sendBy seals one packet and sends it by a tunnel, or over UDP if that is nil.
-func (t *transport) sendBy(by *tunnel, kind byte, plain []byte, to netip.AddrPort) error {
-	if by == nil && t.tcpOnly(to) {
+// sendVia seals one packet and sends it by a tunnel, or over UDP if that is nil.
+func (t *transport) sendVia(via *tunnel, kind byte, plain []byte, to netip.AddrPort) error {
+	if via == nil && t.tcpOnly(to) {
 		return nil
 	}
-	if !t.admits(by, to) {
+	if !t.admits(via, to) {
 		t.metrics.drop(dropShut)
 		return nil // drop the packet silently, as a network would
 	}
@@ -196,8 +196,8 @@ func (t *transport) sendBy(by *tunnel, kind byte, plain []byte, to netip.AddrPor
 		t.metrics.drop(dropOversize)
 		return fmt.Errorf("gossip packet: expected at most %d bytes, found %d", maxPacket, len(b))
 	}
-	if by != nil {
-		if !by.send(b) {
+	if via != nil {
+		if !via.send(b) {
 			t.metrics.drop(dropOverflow)
 		}
 		return nil
@@ -218,7 +218,7 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 
 // WriteToAddress implements memberlist.NodeAwareTransport.
 func (t *transport) WriteToAddress(b []byte, addr memberlist.Address) (time.Time, error) {
-	at := t.where(addr)
+	at := t.udpAddress(addr)
 	to, err := netip.ParseAddrPort(at)
 	if err != nil {
 		return time.Time{}, fmt.Errorf("gossip packet to %q: %w", at, err)

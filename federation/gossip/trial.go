@@ -16,23 +16,23 @@ const tryEvery = 200 * time.Millisecond
 
 // Try tests whether a replica's gossip port is reachable at a new address. It sends heartbeats
 // until one is answered or ctx ends.
-func (g *Gossip) Try(ctx context.Context, who NodeName, at netip.AddrPort) error {
+func (g *Gossip) Try(ctx context.Context, replica NodeName, at netip.AddrPort) error {
 	nonce := g.observer.nonce()
-	answered := g.trials.begin(nonce, who)
+	answered := g.trials.begin(nonce, replica)
 	defer g.trials.end(nonce)
 	tick := time.NewTicker(tryEvery)
 	defer tick.Stop()
 	for seq := uint32(1); ; seq++ {
-		_, clock := g.moment()
+		_, clock := g.readClocks()
 		request := encodeRequest(heartbeatRequest{Seq: seq, Nonce: nonce, From: g.self, Sent: clock})
-		if err := g.transport.sendBy(nil, kindHeartbeat, request, at); err != nil {
+		if err := g.transport.sendVia(nil, kindHeartbeat, request, at); err != nil {
 			return fmt.Errorf("UDP to %s: %w", at, err)
 		}
 		select {
 		case <-answered:
 			return nil
 		case <-ctx.Done():
-			return fmt.Errorf("UDP to %s: no reply from %s after %d requests", at, who, seq)
+			return fmt.Errorf("UDP to %s: no reply from %s after %d requests", at, replica, seq)
 		case <-tick.C:
 		}
 	}
@@ -40,23 +40,24 @@ func (g *Gossip) Try(ctx context.Context, who NodeName, at netip.AddrPort) error
 
 // Ask is like [Gossip.Try] for a replica that has not started gossip yet, and uses the given
 // socket.
-func Ask(ctx context.Context, conn net.PacketConn, ring *Keyring, trustDomain string, self, who NodeName, at netip.AddrPort) error {
+func Ask(ctx context.Context, conn net.PacketConn, ring *Keyring, trustDomain string, self, replica NodeName, at netip.AddrPort) error {
 	m, err := newMetrics(nil, nil)
 	if err != nil {
 		return err
 	}
-	nonce, answered := randomNonce(), false
+	nonce := randomNonce()
+	answered := false
 	t := &transport{
 		conn: conn, keyring: ring, domain: []byte(trustDomain), metrics: m, passes: func(netip.AddrPort) bool { return true },
 		onHeartbeat: func(plain []byte, _ netip.AddrPort, _ *tunnel) {
 			r, err := decodeReply(plain)
-			answered = answered || err == nil && r.Nonce == nonce && r.From == who
+			answered = answered || err == nil && r.Nonce == nonce && r.From == replica
 		},
 	}
 	b := make([]byte, maxReceived)
 	for seq := uint32(1); ctx.Err() == nil; seq++ {
 		request := encodeRequest(heartbeatRequest{Seq: seq, Nonce: nonce, From: self, Sent: time.Now().UnixNano()})
-		if err := t.sendBy(nil, kindHeartbeat, request, at); err != nil {
+		if err := t.sendVia(nil, kindHeartbeat, request, at); err != nil {
 			return fmt.Errorf("UDP to %s: %w", at, err)
 		}
 		for end := time.Now().Add(tryEvery); time.Now().Before(end); {
@@ -74,7 +75,7 @@ func Ask(ctx context.Context, conn net.PacketConn, ring *Keyring, trustDomain st
 			}
 		}
 	}
-	return fmt.Errorf("UDP to %s: no reply from %s", at, who)
+	return fmt.Errorf("UDP to %s: no reply from %s", at, replica)
 }
 
 // trials are the heartbeats that [Gossip.Try] waits for, by nonce.
@@ -84,19 +85,19 @@ type trials struct {
 }
 
 type trial struct {
-	who      NodeName
+	replica  NodeName
 	answered chan struct{}
 }
 
-func (t *trials) begin(nonce uint64, who NodeName) <-chan struct{} {
+func (t *trials) begin(nonce uint64, replica NodeName) <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.waiting == nil {
 		t.waiting = map[uint64]trial{}
 	}
-	one := trial{who, make(chan struct{}, 1)}
-	t.waiting[nonce] = one
-	return one.answered
+	pending := trial{replica, make(chan struct{}, 1)}
+	t.waiting[nonce] = pending
+	return pending.answered
 }
 
 func (t *trials) end(nonce uint64) {
@@ -105,14 +106,14 @@ func (t *trials) end(nonce uint64) {
 	delete(t.waiting, nonce)
 }
 
-// answered reports whether a reply belongs to a running test. Replies from another replica or
-// through a tunnel do not count.
+// answered reports whether a reply has the nonce of a running [Gossip.Try]. That call succeeds only if the reply came over UDP from
+// the expected replica.
 func (t *trials) answered(r heartbeatReply, overUDP bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	one, ok := t.waiting[r.Nonce]
-	if ok && overUDP && one.who == r.From {
-		wait.Wake(one.answered)
+	pending, ok := t.waiting[r.Nonce]
+	if ok && overUDP && pending.replica == r.From {
+		wait.Wake(pending.answered)
 	}
 	return ok
 }

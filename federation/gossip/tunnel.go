@@ -62,13 +62,13 @@ type tunnel struct {
 	nonce    uint64
 	answered bool
 	inRow    int
-	// there is when a UDP request last reached the peer, and here is when one from the peer
-	// last arrived. Both start at the time when the tunnel was opened.
-	there, here time.Duration
+	// outbound is when a UDP request last reached the peer, and inbound is when one from the peer last arrived. Both start at the
+	// time when the tunnel was opened.
+	outbound, inbound time.Duration
 }
 
 func newTunnel(peer target, dialer NodeName, conn net.Conn, now time.Duration) *tunnel {
-	return &tunnel{peer: peer, dialer: dialer, conn: conn, there: now, here: now,
+	return &tunnel{peer: peer, dialer: dialer, conn: conn, outbound: now, inbound: now,
 		out: make(chan []byte, tunnelQueue), done: make(chan struct{})}
 }
 
@@ -111,7 +111,7 @@ func (t *tunnel) reply(now time.Duration, r heartbeatReply, overUDP bool) bool {
 	if r.Nonce != t.nonce {
 		return false
 	}
-	t.there = now
+	t.outbound = now
 	t.answered = t.answered || overUDP
 	return true
 }
@@ -120,24 +120,23 @@ func (t *tunnel) reply(now time.Duration, r heartbeatReply, overUDP bool) bool {
 func (t *tunnel) hear(now time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.here = now
+	t.inbound = now
 }
 
 // resetUDPWait restarts the wait for UDP packets, while none are expected.
 func (t *tunnel) resetUDPWait(now time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.there, t.here = now, now
+	t.outbound, t.inbound = now, now
 }
 
 // lost reports in which directions UDP is blocked: to the peer, and from the peer.
-func (t *tunnel) lost(now time.Duration) (there, here bool) {
+func (t *tunnel) lost(now time.Duration) (outbound, inbound bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return now-t.there > udpLost, now-t.here > udpLost
+	return now-t.outbound > udpLost, now-t.inbound > udpLost
 }
 
-// tunnels holds the open tunnels by peer.
 type tunnels struct {
 	mu   sync.RWMutex
 	open map[NodeName]*tunnel
@@ -187,7 +186,6 @@ func (t *tunnels) add(one *tunnel) bool {
 	return true
 }
 
-// drop forgets a tunnel that has ended.
 func (t *tunnels) drop(one *tunnel) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -202,7 +200,7 @@ func (g *Gossip) keepTunnels(ctx context.Context) {
 	defer open.Wait()
 	due := map[NodeName]time.Duration{} // when to try again
 	for wait.Poll(ctx, g.observer.nextTick()) {
-		now, _ := g.moment()
+		now, _ := g.readClocks()
 		for _, t := range g.dueTunnels(now, due) {
 			open.Go(func() {
 				if err := g.openTunnel(ctx, t); err != nil {
@@ -225,7 +223,8 @@ func (g *Gossip) dueTunnels(now time.Duration, due map[NodeName]time.Duration) (
 		for _, t := range candidates {
 			_, tried := due[t.NodeName]
 			if len(list) < tunnelsAtOnce && !tried && t.UDP.IsValid() && t.TCP != "" && g.tunnels.to(t.NodeName) == nil && g.tunnelPasses(t.NodeName) {
-				list, due[t.NodeName] = append(list, t), now+retryDelay
+				list = append(list, t)
+				due[t.NodeName] = now + retryDelay
 			}
 		}
 	}
@@ -236,9 +235,9 @@ func (g *Gossip) dueTunnels(now time.Duration, due map[NodeName]time.Duration) (
 
 // openTunnel opens a tunnel to a replica and serves it until it ends.
 func (g *Gossip) openTunnel(ctx context.Context, to target) error {
-	short, cancel := context.WithTimeout(ctx, tunnelTimeout)
+	dialCtx, cancel := context.WithTimeout(ctx, tunnelTimeout)
 	defer cancel()
-	conn, err := g.transport.connect(short, kindTunnel, to.address())
+	conn, err := g.transport.connect(dialCtx, kindTunnel, to.address())
 	if err != nil {
 		return err
 	}
@@ -252,7 +251,7 @@ func (g *Gossip) openTunnel(ctx context.Context, to target) error {
 	if name, err := readFrame(conn); err != nil || string(name) != to.NodeName.String() || !g.isFrom(conn, to.NodeName) {
 		return errors.Join(err, fmt.Errorf("expected %s to answer, found %.64q", to.NodeName, name))
 	}
-	now, _ := g.moment()
+	now, _ := g.readClocks()
 	g.readTunnel(newTunnel(to, g.self, conn, now))
 	return nil
 }
@@ -272,7 +271,7 @@ func (g *Gossip) acceptTunnel(conn net.Conn) {
 	if writeFrame(conn, []byte(g.self.String())) != nil {
 		return
 	}
-	now, _ := g.moment()
+	now, _ := g.readClocks()
 	g.readTunnel(newTunnel(peer, name, conn, now))
 }
 
@@ -293,9 +292,9 @@ func (g *Gossip) readTunnel(t *tunnel) {
 		return
 	}
 	defer g.tunnels.drop(t)
-	var feeding sync.WaitGroup
-	feeding.Go(func() { g.writeTunnel(t) })
-	defer feeding.Wait()
+	var writer sync.WaitGroup
+	writer.Go(func() { g.writeTunnel(t) })
+	defer writer.Wait()
 	defer t.close()
 	in := bufio.NewReader(t.conn)
 	for t.conn.SetReadDeadline(time.Now().Add(tunnelIdle)) == nil {
@@ -329,11 +328,11 @@ func (g *Gossip) writeTunnel(t *tunnel) {
 				g.log.Info("UDP passes again", "peer", t.peer.String())
 				return
 			}
-			now, _ := g.moment()
-			if there, here := t.lost(now); !logged && (there || here) {
+			now, _ := g.readClocks()
+			if outbound, inbound := t.lost(now); !logged && (outbound || inbound) {
 				logged = true
 				g.log.Warn("UDP is blocked, so gossip is tunnelled over TCP; open the gossip port in the firewalls, both ways",
-					"peer", t.peer.String(), "address", t.peer.UDP.String(), "lost_there", there, "lost_here", here)
+					"peer", t.peer.String(), "address", t.peer.UDP.String(), "lost_there", outbound, "lost_here", inbound)
 			}
 		}
 		if t.conn.SetWriteDeadline(time.Now().Add(tunnelIdle)) != nil || writeFrame(t.conn, frame) != nil {
@@ -345,7 +344,7 @@ func (g *Gossip) writeTunnel(t *tunnel) {
 // tryUDP sends the peer a heartbeat over UDP. It reports whether UDP works again.
 func (g *Gossip) tryUDP(t *tunnel) bool {
 	if g.tcpOnly(t.peer.NodeName) {
-		now, _ := g.moment()
+		now, _ := g.readClocks()
 		t.resetUDPWait(now)
 		return false
 	}
@@ -354,11 +353,11 @@ func (g *Gossip) tryUDP(t *tunnel) bool {
 		return true
 	}
 	at := t.peer.UDP
-	if now, ok := g.directory.find(t.peer.NodeName); ok && now.UDP.IsValid() {
-		at = now.UDP // the host name of a load balancer may have a new address
+	if current, ok := g.directory.find(t.peer.NodeName); ok && current.UDP.IsValid() {
+		at = current.UDP // the host name of a load balancer may have a new address
 	}
-	_, clock := g.moment()
-	if err := g.transport.sendBy(nil, kindHeartbeat, encodeRequest(heartbeatRequest{Nonce: nonce, From: g.self, Sent: clock}), at); err != nil {
+	_, clock := g.readClocks()
+	if err := g.transport.sendVia(nil, kindHeartbeat, encodeRequest(heartbeatRequest{Nonce: nonce, From: g.self, Sent: clock}), at); err != nil {
 		g.log.Debug("UDP not tried", "peer", t.peer.String(), "error", err)
 	}
 	return false

@@ -31,7 +31,7 @@ func TestTunnelCarriesGossipWhileUDPIsBlocked(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, "us eu", 2)
+			w := newWorld(t, "us eu", replicasEach(2))
 			w.until("all replicas to see each other", w.converged)
 			w.noDigests.Store(true)
 			behind := w.get("us", 0)
@@ -92,7 +92,7 @@ func TestTunnelStaysOpenBehindStatefulFirewall(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer nowhere.Close()
-	w := newWorld(t, "us", 1)
+	w := newWorld(t, "us", replicasEach(1))
 	outside := w.get("us", 0)
 	inside := w.addAs(NodeName{"eu", "r0"}, func(cfg *Config, record *catalog.Replica) {
 		record.GossipAddress = nowhere.LocalAddr().String()
@@ -109,7 +109,7 @@ func TestTunnelStaysOpenBehindStatefulFirewall(t *testing.T) {
 // The name that a caller claims must match its authenticated identity, so that one replica cannot impersonate another.
 func TestTunnelRequiresAuthenticatedName(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "us", 2)
+	w := newWorld(t, "us", replicasEach(2))
 	one := w.addAs(NodeName{"eu", "r0"}, func(cfg *Config, _ *catalog.Replica) {
 		cfg.Proven = func(net.Conn) (region, name string, ok bool) { return "us", "r1", true }
 	})
@@ -139,6 +139,7 @@ func TestTunnelRequiresAuthenticatedName(t *testing.T) {
 	}
 }
 
+// Replicas a and b dial each other. In either order, both keep the tunnel that a opened, because its name sorts first.
 func TestTunnelsOpenedConcurrentlyAreMerged(t *testing.T) {
 	a, b := target{NodeName: NodeName{"eu", "a"}}, target{NodeName: NodeName{"eu", "b"}}
 	open := func(peer target, dialer NodeName) *tunnel {
@@ -169,6 +170,7 @@ func TestTunnelsOpenedConcurrentlyAreMerged(t *testing.T) {
 	}
 }
 
+// Each step is one test of UDP, a second after the last. UDP passes once the three preceding tests were all answered over UDP.
 func TestTunnelDetectsUDPRecovery(t *testing.T) {
 	one := newTunnel(target{}, NodeName{}, nil, 0)
 	try := func(nonce uint64, answered, overUDP bool) bool {
@@ -179,14 +181,20 @@ func TestTunnelDetectsUDPRecovery(t *testing.T) {
 		return passes
 	}
 	for i, step := range []struct{ answered, overUDP, passes bool }{
-		{answered: true, overUDP: true, passes: false}, {answered: true, overUDP: true, passes: false}, {answered: true, passes: false}, // the last reply came through the tunnel
-		{answered: true, overUDP: true, passes: false}, {answered: true, overUDP: true, passes: false}, {answered: true, overUDP: true, passes: false}, {answered: true, overUDP: true, passes: true},
+		{answered: true, overUDP: true, passes: false},
+		{answered: true, overUDP: true, passes: false},
+		{answered: true, passes: false}, // the last reply came through the tunnel
+		{answered: true, overUDP: true, passes: false},
+		{answered: true, overUDP: true, passes: false},
+		{answered: true, overUDP: true, passes: false},
+		{answered: true, overUDP: true, passes: true},
 	} {
 		if got := try(uint64(i+1), step.answered, step.overUDP); got != step.passes {
 			t.Errorf("try %d: expected %v, found %v", i+1, step.passes, got)
 		}
 	}
-	if there, here := one.lost(8 * time.Second); there || !here {
-		t.Errorf("expected UDP to arrive there and not here, found it lost there: %v, here: %v", there, here)
+	// The peer has received our requests, but has never sent one of its own.
+	if outbound, inbound := one.lost(8 * time.Second); outbound || !inbound {
+		t.Errorf("expected only inbound UDP to be blocked, found outbound: %v, inbound: %v", outbound, inbound)
 	}
 }

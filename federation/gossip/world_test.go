@@ -118,7 +118,9 @@ type lossyConn struct {
 }
 
 func (c *lossyConn) WriteTo(b []byte, to net.Addr) (int, error) {
-	if c.node.world.measure(b); c.node.world.cut(c.node.name.Region, to.String()) || c.node.world.filtered(c.node.name, to.String()) || int64(rand.IntN(100)) < c.node.world.loss.Load() {
+	w := c.node.world
+	w.measure(b)
+	if w.cut(c.node.name.Region, to.String()) || w.filtered(c.node.name, to.String()) || int64(rand.IntN(100)) < w.loss.Load() {
 		return len(b), nil
 	}
 	return c.PacketConn.WriteTo(b, to)
@@ -191,7 +193,7 @@ func (w *world) all() []*node {
 
 var testKey = []byte("0123456789abcdef0123456789abcdef")
 
-func newWorld(t *testing.T, regions string, replicas int) *world {
+func newWorld(t *testing.T, regions string, replicas replicasEach) *world {
 	w := &world{t: t, nodes: map[NodeName]*node{}, cuts: map[[2]string]bool{}, noUDP: map[[2]NodeName]bool{}}
 	for r := range strings.SplitSeq(regions, " ") {
 		for i := range replicas {

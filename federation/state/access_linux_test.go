@@ -41,7 +41,7 @@ func TestOpenDoesNotReportPermissionErrorAsCorruption(t *testing.T) {
 	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755), os.Chmod(filepath.Join(dir, logFile), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	opts := r.options("a", false)
+	opts := r.options("a", noBootstrap)
 	defer opts.Stream.Close()
 	var err error
 	asNobody(t, func() { _, err = Open(opts) })
@@ -49,6 +49,6 @@ func TestOpenDoesNotReportPermissionErrorAsCorruption(t *testing.T) {
 		!strings.Contains(err.Error(), "chown -R 65534") {
 		t.Errorf("expected the owner and how to change it, found %v", err)
 	}
-	r.start("a", false) // nothing was changed
-	r.write(9)
+	r.start("a", noBootstrap) // the failed attempt has left the log usable for its owner
+	r.writeService(9)
 }

@@ -32,7 +32,7 @@ type change struct {
 	writes map[catalog.RecordKey]*catalog.Record // nil deletes
 	// after holds changes other than records. They run if the command is accepted.
 	after []func()
-	reset bool // a new epoch began: there is no delta
+	reset bool // the command begins a new epoch, so readers need a snapshot instead of a delta
 }
 
 // Apply runs one command. If the Result has a Code, the command was rejected and changed
@@ -82,7 +82,7 @@ func (c *change) run(cmd Command, version int) (any, error) {
 	if err == nil && version > c.about.Protocol {
 		// From here on, a release that does not know this command cannot replay the log. Such
 		// a replica must not join, and no replica may register a downgrade to it.
-		c.then(func() { c.about.Protocol = max(c.about.Protocol, version) })
+		c.onCommit(func() { c.about.Protocol = max(c.about.Protocol, version) })
 	}
 	return value, err
 }
@@ -108,7 +108,6 @@ func (c *change) put(r catalog.Record) {
 	c.writes[key] = &r
 }
 
-// drop deletes a record, if it is there.
 func (c *change) drop(key catalog.RecordKey) {
 	if _, ok := c.Record(key); ok {
 		c.writes[key] = nil
@@ -117,8 +116,8 @@ func (c *change) drop(key catalog.RecordKey) {
 	delete(c.writes, key)
 }
 
-// then schedules f to run if the command is accepted.
-func (c *change) then(f func()) { c.after = append(c.after, f) }
+// onCommit schedules f to run if the command is accepted.
+func (c *change) onCommit(f func()) { c.after = append(c.after, f) }
 
 // commit applies the writes and returns them as a delta.
 func (c *change) commit() *catalog.Delta {
@@ -143,7 +142,7 @@ func (c *change) commit() *catalog.Delta {
 	if c.reset {
 		return nil
 	}
-	c.remember(*delta)
+	c.retainDelta(*delta)
 	return delta
 }
 
@@ -162,7 +161,6 @@ func (s *State) store(r catalog.Record) {
 	}
 }
 
-// log writes the audit entry of an accepted command.
 func (c *change) log(cmd Command) {
 	target, detail := cmd.audit()
 	if target == "" {

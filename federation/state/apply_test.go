@@ -36,12 +36,12 @@ func TestApplyProducesOneDeltaPerChange(t *testing.T) {
 	before := f.s.Version()
 	_, delta := f.accept(putSet("west-1", "file", "checkout", "e1", "e2"))
 	if delta == nil || delta.Version.Seq != before.Seq+1 || len(delta.Upserts) != 1 {
-		t.Fatalf("delta %+v after %v", delta, before)
+		t.Fatalf("got the delta %+v, want one upsert in the version after %v", delta, before)
 	}
 	if _, delta := f.accept(putSet("west-1", "file", "checkout", "e1", "e2")); delta != nil {
 		t.Fatal("an identical write made a delta")
 	}
-	if _, delta := f.accept(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "replica", Expires: epoch0.Add(time.Hour)}); delta != nil {
+	if _, delta := f.accept(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "replica", Expires: testTime.Add(time.Hour)}); delta != nil {
 		t.Fatal("a token, which is not exported, made a delta")
 	}
 	if got := f.s.Version().Seq; got != before.Seq+1 {
@@ -59,8 +59,8 @@ func TestApplyDeduplicatesCommandIDs(t *testing.T) {
 	if diff := cmp.Diff(first, again); diff != "" || delta != nil {
 		t.Fatalf("a retry ran again: %s", diff)
 	}
-	if got := f.s.Cluster("west-1").HealthTerm; got != 256 {
-		t.Fatalf("term %d, expected 256", got)
+	if got := f.s.Cluster("west-1").HealthTerm; got != leaseStep {
+		t.Fatalf("got term %d, want %d, the term of the first lease", got, leaseStep)
 	}
 }
 
@@ -70,17 +70,17 @@ func TestDedupeIsBounded(t *testing.T) {
 		f.accept(&Audit{Action: "x", Target: "y"})
 	}
 	if len(f.s.seen.items) != dedupeLimit || len(f.s.seen.order) != dedupeLimit {
-		t.Fatalf("%d ids remembered", len(f.s.seen.items))
+		t.Fatalf("%d ids are remembered, want dedupeLimit", len(f.s.seen.items))
 	}
 }
 
 func TestAdmitsOnlyRegisteredServers(t *testing.T) {
 	if !NewState().Admits("leader.disk") {
-		t.Fatal("a new replica must hear its leader")
+		t.Fatal("a replica without state must admit any server, or its leader could not reach it")
 	}
 	s := newFoundedFixture(t).s
 	if !s.Admits("a.da") || s.Admits("a.other") || s.Admits("b.db") {
-		t.Fatal("a server that is not registered is admitted")
+		t.Fatal("want only the registered replica a with its disk da to be admitted")
 	}
 }
 
@@ -115,8 +115,8 @@ func TestUpdateReplicaKeepsImmutableFields(t *testing.T) {
 	next.PeerAddress, next.PublicKey, next.Recipient = "127.0.0.1:9", nil, ""
 	f.accept(&UpdateReplica{next})
 	got := f.s.Replica("a")
-	if got.Cluster != "west-1" || got.PeerAddress != "127.0.0.1:9" || string(got.PublicKey) != "key-a" || got.Recipient != "age1a" || !got.JoinedAt.Equal(epoch0) {
-		t.Fatalf("%+v", got)
+	if got.Cluster != "west-1" || got.PeerAddress != "127.0.0.1:9" || string(got.PublicKey) != "key-a" || got.Recipient != "age1a" || !got.JoinedAt.Equal(testTime) {
+		t.Fatalf("got %+v, want the new peer address, with the original cluster, key, recipient and join time", got)
 	}
 }
 
@@ -132,11 +132,12 @@ func TestPutSetsEnforcesSourceOwnership(t *testing.T) {
 	f.refuse(both, ErrSourceTaken)
 	_, delta := f.accept(&PutSets{Cluster: "west-1", Source: "file", Deletes: []catalog.ServiceName{service("checkout"), service("never-there")}})
 	if len(delta.Deletes) != 1 {
-		t.Fatalf("%+v", delta)
+		t.Fatalf("got %+v, want only the existing service to be deleted", delta)
 	}
 	f.accept(putSet("west-1", "api", "checkout", "e9"))
 }
 
+// The two leases have the terms 256 and 512 (see leaseStep). Writes with the first term are then refused.
 func TestLeaseFencesOldTerm(t *testing.T) {
 	f := newFoundedFixture(t)
 	f.accept(&GrantLease{Cluster: "west-1", Owner: "a"})
@@ -151,6 +152,7 @@ func TestLeaseFencesOldTerm(t *testing.T) {
 	f.refuse(&GrantLease{Cluster: "west-1", Owner: "a", Expect: ptr(uint64(256))}, ErrConflict)
 }
 
+// The first lease has term 256, and the next one 512. The terms between belong to replicas that took over without a Raft leader.
 func TestFoldedHealth(t *testing.T) {
 	f := newFoundedFixture(t)
 	f.accept(putSet("west-1", "file", "checkout", "e1", "e2"))
@@ -163,16 +165,16 @@ func TestFoldedHealth(t *testing.T) {
 	}
 	_, delta := f.accept(fold(256, 1, "e1"))
 	if len(delta.Upserts) != 2 || f.s.Health(key).Health["e1"] != catalog.Unhealthy {
-		t.Fatalf("%+v", delta)
+		t.Fatalf("got %+v, want the cluster and a health table in which e1 is unhealthy", delta)
 	}
 	f.accept(fold(256, 2, "unknown-endpoint"))
 	if len(f.s.Health(key).Health) != 1 {
 		t.Fatal("an unknown endpoint has health")
 	}
-	f.refuse(fold(256, 1, "e2"), ErrStale) // already committed up to sequence 2
-	f.refuse(fold(255, 9, "e2"), ErrStale) // an earlier lease
-	f.refuse(fold(600, 1, "e2"), ErrInvalid)
-	f.accept(fold(258, 1, "e2")) // a takeover of this lease
+	f.refuse(fold(256, 1, "e2"), ErrStale)   // already committed up to sequence 2
+	f.refuse(fold(255, 9, "e2"), ErrStale)   // an earlier lease
+	f.refuse(fold(600, 1, "e2"), ErrInvalid) // a lease that was never granted
+	f.accept(fold(258, 1, "e2"))             // a takeover of this lease
 	if c := f.s.Cluster("west-1"); c.HealthTerm != 258 || c.Confirmed.Seq != 1 {
 		t.Fatalf("%+v", c)
 	}
@@ -185,7 +187,7 @@ func TestFoldedHealth(t *testing.T) {
 	if got := f.s.Cluster("west-1").HealthTerm; got != 512 {
 		t.Fatalf("term %d", got)
 	}
-	// An endpoint that moves or goes starts over, one that stays keeps its health.
+	// Health is forgotten for an endpoint that changes its address (e1) or is removed (e2).
 	moved := putSet("west-1", "file", "checkout", "e2", "e1")
 	moved.Upserts[0].Endpoints = moved.Upserts[0].Endpoints[1:] // e1 alone, at e2's address
 	f.accept(moved)
@@ -199,19 +201,19 @@ func TestClusterStatusAndRemoval(t *testing.T) {
 	f.accept(&SetClusterStatus{Cluster: "west-1", SourceError: "API server unreachable"})
 	f.now = f.now.Add(time.Minute)
 	f.accept(&SetClusterStatus{Cluster: "west-1", SourceError: "still unreachable"})
-	if c := f.s.Cluster("west-1"); !c.StaleSince.Equal(epoch0) {
+	if c := f.s.Cluster("west-1"); !c.StaleSince.Equal(testTime) {
 		t.Fatalf("stale since %v, expected the first loss", c.StaleSince)
 	}
 	f.accept(&SetClusterStatus{Cluster: "west-1"})
 	if c := f.s.Cluster("west-1"); !c.StaleSince.IsZero() || c.SourceError != "" {
-		t.Fatalf("%+v", c)
+		t.Fatalf("got %+v, want the source error to be cleared", c)
 	}
 	f.refuse(&RemoveCluster{Cluster: "west-1"}, ErrConflict)
 	f.accept(&AddCluster{Cluster: "west-9"})
 	f.accept(putSet("west-9", "api", "checkout", "e1"))
 	_, delta := f.accept(&RemoveCluster{Cluster: "west-9"})
 	if len(delta.Deletes) != 2 {
-		t.Fatalf("%+v", delta)
+		t.Fatalf("got %+v, want the cluster and its set to be deleted", delta)
 	}
 }
 
@@ -227,13 +229,15 @@ func TestPutSecretsCompareAndSet(t *testing.T) {
 	f.refuse(two, ErrConflict)
 	f.accept(write(1))
 	if s, ok := f.s.Secret("keyring"); !ok || s.Generation != 2 {
-		t.Fatalf("%+v", s)
+		t.Fatalf("got %+v, want generation 2 after two accepted writes", s)
 	}
 	if snap, _ := f.s.Export(); bytes.Contains(encodeValue(snap), []byte("sealed")) {
 		t.Fatal("secrets are exported")
 	}
 }
 
+// A replica of these tests supports only protocol 1 by default. Once protocol 2 is in force, such a replica cannot join, and neither
+// a replica nor the region can go back.
 func TestProtocolNeverRisesAboveTheOldestReplica(t *testing.T) {
 	f := newFoundedFixture(t)
 	f.refuse(&RaiseProtocol{Protocol: 2}, ErrProtocol)
@@ -259,19 +263,27 @@ func TestApplyFailsOnUnknownCommand(t *testing.T) {
 		}
 	}
 	if !bytes.Equal(before, snapshotOf(t, f.s)) {
-		t.Fatal("it was not left alone")
+		t.Fatal("a command that halts the replica changed the state")
 	}
 }
 
 func TestAuditLogIsLimitedAndRecordsActor(t *testing.T) {
 	f := newFoundedFixture(t)
-	for i := range AuditLimit + 5 {
+	const written = AuditLimit + 5
+	for i := range written {
 		f.accept(&Audit{Action: "drill", Target: fmt.Sprint(i)})
 	}
 	log := f.s.Audit(0)
 	last := log[len(log)-1]
-	if len(log) != AuditLimit || last.Actor != "op" || last.From != "here" || last.Target != fmt.Sprint(AuditLimit+4) || last.Seq != AuditLimit+6 {
-		t.Fatalf("%d entries, last %+v", len(log), last)
+	if len(log) != AuditLimit {
+		t.Fatalf("got %d entries, want %d", len(log), AuditLimit)
+	}
+	if last.Actor != "op" || last.From != "here" {
+		t.Fatalf("got %+v, want the actor and origin that the fixture gives to every command", last)
+	}
+	// The targets count from 0. The sequence counts from 1, and begins with the founding of the region.
+	if last.Target != fmt.Sprint(written-1) || last.Seq != written+1 {
+		t.Fatalf("the last entry is %+v, want target %d and sequence number %d", last, written-1, written+1)
 	}
 }
 
@@ -282,7 +294,7 @@ func TestErrorsKeepTheirMeaningWhenForwarded(t *testing.T) {
 		t.Fatalf("%v", err)
 	}
 	if errors.Is(err, ErrTokenUsed) || FromCode("", "") != nil || CodeOf(nil) != "" || CodeOf(errors.New("x")) != "internal" {
-		t.Fatal("codes are confused")
+		t.Fatal("want different codes not to match, nil to have the empty code, and other errors the code internal")
 	}
 	if CodeOf(&NotLeaderError{Leader: "b"}) != ErrNotLeader.Code || !errors.Is(&NotLeaderError{}, ErrNotLeader) {
 		t.Fatal("NotLeaderError has no code")
@@ -306,7 +318,7 @@ func TestSetEpochRestartsSequence(t *testing.T) {
 	f.accept(&SetEpoch{Epoch: 2})
 	snap, ok := f.s.Export()
 	if !ok || snap.Version != (catalog.Version{Epoch: 2}) {
-		t.Fatalf("%v %v", snap.Version, ok)
+		t.Fatalf("got version %v and published = %v, want epoch 2 with sequence 0 to be published", snap.Version, ok)
 	}
 	if _, ok := f.s.DeltasSince(old); ok {
 		t.Fatal("a stream resumed across epochs")
@@ -336,7 +348,7 @@ func TestNewEnvelopeEnforcesLimits(t *testing.T) {
 		"no such version":                 &RaiseProtocol{},
 	} {
 		if _, err := NewEnvelope(Meta{ID: "x"}, cmd); !errors.Is(err, ErrInvalid) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrInvalid", name, err)
 		}
 	}
 }

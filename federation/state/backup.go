@@ -108,13 +108,12 @@ func Restore(dir string, archive io.Reader, opts OfflineOptions) (Manifest, erro
 		return m, err
 	}
 	s.applied = restoredIndex // the log starts over
-	if err := seed(dir, s, opts.RaftID); err != nil {
+	if err := writeFirstSnapshot(dir, s, opts.RaftID); err != nil {
 		return m, fmt.Errorf("restore region %s into %s: %w", m.Region, dir, err)
 	}
 	return m, nil
 }
 
-// requireNoState returns an error if the directory already contains Raft state.
 func requireNoState(dir string) error {
 	for _, name := range []string{logFile, snapshotDir} {
 		path := filepath.Join(dir, name)
@@ -187,8 +186,8 @@ func (s *State) noteOffline(note AuditEntry) {
 // restoredIndex is the first log index of a restored region. Any value above 0 works.
 const restoredIndex = 1
 
-// seed writes the state as the first snapshot of a new Raft.
-func seed(dir string, s *State, raftID string) (err error) {
+// writeFirstSnapshot writes the state as the first snapshot of a new Raft.
+func writeFirstSnapshot(dir string, s *State, raftID string) (err error) {
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, retainSnapshots, newRaftLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		return err

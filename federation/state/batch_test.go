@@ -12,12 +12,14 @@ func TestBatchIsAtomic(t *testing.T) {
 	}
 	set := catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "n", Name: "s"}}, Source: "api"}
 	sets := &PutSets{Cluster: "west-1", Source: "api", Upserts: []catalog.EndpointSet{set}}
-	newFoundedFixture(t).refuse(Batch(put("n/z"), put("n/a")), ErrProtocol)
+	newFoundedFixture(t).refuse(Batch(put("n/z"), put("n/a")), ErrProtocol) // its replica supports only protocol 1
 
 	f := newFixture(t)
 	found := foundUSWest()
 	found.Replica.MaxProtocol = Protocol
 	f.accept(found)
+	// One bad step refuses the whole batch, and refuse checks that n/z was not written. The bad steps are the deletion of a missing
+	// object, a command that batches do not support, two commands in one step, and an object that is too large.
 	f.refuse(Batch(put("n/z"), sets, &PutObject{ObjectKey: put("n/missing").ObjectKey, Deleted: true}), ErrNotFound)
 	f.refuse(Batch(put("n/z"), &RaiseProtocol{Protocol: 2}), ErrInvalid)
 	f.refuse(&batch{Steps: []step{{Object: put("n/z"), Sets: sets}}}, ErrInvalid)

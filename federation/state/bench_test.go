@@ -12,7 +12,7 @@ import (
 
 // largeState is 100,000 endpoint sets of ten endpoints.
 func largeState(b *testing.B) *State {
-	f := &fixture{t: b, s: NewState(), now: epoch0}
+	f := &fixture{t: b, s: NewState(), now: testTime}
 	f.accept(foundUSWest())
 	ends := make([]string, 10)
 	for i := range ends {

@@ -17,12 +17,13 @@ func putWithCheck(d catalog.CheckDetail) *PutSets {
 	return cmd
 }
 
+// The set also has session affinity, so without details it requires the older AffinityProtocol.
 func TestCheckDetailRequiresProtocol(t *testing.T) {
 	for _, c := range []struct {
 		detail catalog.CheckDetail
 		want   int
 	}{{catalog.CheckDetail{}, AffinityProtocol}, {catalog.CheckDetail{TLS: true}, ChecksProtocol}} {
-		env, err := NewEnvelope(Meta{ID: "x", Time: epoch0}, putWithCheck(c.detail))
+		env, err := NewEnvelope(Meta{ID: "x", Time: testTime}, putWithCheck(c.detail))
 		if err != nil || env.Version != c.want {
 			t.Errorf("%+v: expected protocol %d, found %d, %v", c.detail, c.want, env.Version, err)
 		}
@@ -34,16 +35,17 @@ func TestCheckDetailRequiresProtocol(t *testing.T) {
 
 func TestCheckDetailIsRefusedWithOlderReplica(t *testing.T) {
 	f := newFoundedFixture(t)
-	all := replica("a", "west-1")
-	all.MaxProtocol = PropertiesProtocol
-	f.accept(&UpdateReplica{all})
+	onlyReplica := replica("a", "west-1")
+	onlyReplica.MaxProtocol = PropertiesProtocol
+	f.accept(&UpdateReplica{onlyReplica})
 	detail := catalog.CheckDetail{TLS: true, ServerName: "shop.example", Headers: "A: b\n"}
 	f.refuse(putWithCheck(detail), ErrProtocol)
 	f.accept(putWithCheck(catalog.CheckDetail{}))
-	all.MaxProtocol = ChecksProtocol
-	f.accept(&UpdateReplica{all})
+	onlyReplica.MaxProtocol = ChecksProtocol
+	f.accept(&UpdateReplica{onlyReplica})
 	f.accept(putWithCheck(detail))
 	check := f.s.Set(putWithCheck(detail).Upserts[0].SetKey).Check
+	// A check with TLS is stored as a TCP check, which older releases can run. Its real kind is in the details.
 	detail.Kind = catalog.CheckHTTP
 	if check.Detail != detail || check.Kind != catalog.CheckTCP || f.s.About().Protocol != ChecksProtocol {
 		t.Fatalf("check %+v, protocol %d", check, f.s.About().Protocol)

@@ -14,20 +14,20 @@ func TestAcknowledgedWritesSurviveRestarts(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.startThreeVoters()
 	written := 0
-	for _, round := range [][]string{{"a"}, {"a", "b"}, {"c", "b"}, {"a", "b", "c"}} {
-		r.write(written)
+	for _, restarted := range [][]string{{"a"}, {"a", "b"}, {"c", "b"}, {"a", "b", "c"}} {
+		r.writeService(written)
 		written++
-		for _, name := range round {
+		for _, name := range restarted {
 			r.stop(name)
 		}
-		if len(round) == 1 { // a majority is left and takes writes
-			r.write(written)
+		if len(restarted) == 1 { // a majority is left and takes writes
+			r.writeService(written)
 			written++
 		}
-		for _, name := range round {
+		for _, name := range restarted {
 			r.start(name, name == "a") // Bootstrap is ignored where there is a state
 		}
-		r.write(written)
+		r.writeService(written)
 		written++
 		for _, name := range r.running() {
 			r.awaitServices(r.nodes[name], written)
@@ -38,13 +38,13 @@ func TestAcknowledgedWritesSurviveRestarts(t *testing.T) {
 func TestLaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 	r := newTestRegion(t, func(o *Options) { o.TrailingLogs = 4 })
 	r.startThreeVoters()
-	lag := "b"
-	if name, _ := r.awaitLeader(); name == lag {
-		lag = "c"
+	lagging := "b"
+	if name, _ := r.awaitLeader(); name == lagging {
+		lagging = "c"
 	}
-	r.stop(lag)
+	r.stop(lagging)
 	for i := range 30 {
-		r.write(i)
+		r.writeService(i)
 	}
 	for _, name := range r.running() {
 		if err := r.nodes[name].Snapshot(); err != nil {
@@ -56,10 +56,10 @@ func TestLaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 		t.Fatalf("no snapshot: %+v", st)
 	}
 	first, err := l.disk.log.FirstIndex()
-	if err != nil || first < 20 {
+	if err != nil || first < 20 { // 30 writes, of which only about TrailingLogs remain
 		t.Fatalf("the log was not truncated: it begins at %d, %v", first, err)
 	}
-	n := r.start(lag, false)
+	n := r.start(lagging, noBootstrap)
 	changed, cancel := n.Subscribe()
 	defer cancel()
 	if countServices(n) < 30 { // a change after the subscription must notify the subscriber
@@ -70,8 +70,8 @@ func TestLaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 		}
 	}
 	r.awaitServices(n, 30)
-	r.stop(lag)
-	n = r.start(lag, false) // restarts from its own snapshot
+	r.stop(lagging)
+	n = r.start(lagging, noBootstrap) // restarts from its own snapshot
 	var index uint64
 	await.True(r.t, waitTimeout, "a barrier", func() (ok bool) {
 		if l := r.leader(); l != nil {
@@ -94,11 +94,11 @@ func TestLaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 func TestLeaderLossIsShortAndLosesNothing(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.startThreeVoters()
-	r.write(0)
+	r.writeService(0)
 	name, _ := r.awaitLeader()
 	began := time.Now()
 	r.stop(name)
-	r.write(1) // times out if no new leader is elected
+	r.writeService(1) // times out if no new leader is elected
 	t.Logf("leader stopped, next write confirmed after %v", time.Since(began))
 	_, l := r.awaitLeader()
 	r.awaitServices(l, 2)
@@ -117,8 +117,8 @@ func TestFollowerNamesTheLeader(t *testing.T) {
 			}
 			_, err := n.Propose(ctx, Meta{}, &AddCluster{Cluster: "x"})
 			_, barrier := n.Barrier(ctx)
-			var no *NotLeaderError
-			if errors.As(err, &no) && errors.Is(barrier, ErrNotLeader) && no.Leader != "" && no.Leader != n.opts.RaftID {
+			var notLeader *NotLeaderError
+			if errors.As(err, &notLeader) && errors.Is(barrier, ErrNotLeader) && notLeader.Leader != "" && notLeader.Leader != n.opts.RaftID {
 				named++
 				return true
 			}
@@ -145,9 +145,9 @@ func TestFollowerNamesTheLeader(t *testing.T) {
 		index, err := l.Barrier(ctx)
 		return err == nil && index > 0
 	})
-	gone, cancel := context.WithCancel(ctx)
+	cancelled, cancel := context.WithCancel(ctx)
 	cancel()
-	if _, err := r.nodes["a"].Propose(gone, Meta{ID: "x"}, &AddCluster{Cluster: "gone"}); err != nil && !errors.Is(err, ErrUncertain) && !errors.Is(err, ErrNotLeader) {
+	if _, err := r.nodes["a"].Propose(cancelled, Meta{ID: "x"}, &AddCluster{Cluster: "gone"}); err != nil && !errors.Is(err, ErrUncertain) && !errors.Is(err, ErrNotLeader) {
 		t.Fatalf("%v", err)
 	}
 }
@@ -155,27 +155,27 @@ func TestFollowerNamesTheLeader(t *testing.T) {
 func TestRemovedReplicaLeavesTheVoters(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.startThreeVoters()
-	r.start("d", false)
+	r.start("d", noBootstrap)
 	r.do(&AdmitReplica{replica("d", "west-d")})
 	await.True(r.t, waitTimeout, "d is a standby", func() bool {
 		l := r.leader()
 		return l != nil && len(l.Servers()) == 4 && r.voters(l) == 3
 	})
-	lead, _ := r.awaitLeader()
-	r.do(&RemoveReplica{Name: lead}) // the leader must transfer the leadership before it leaves
+	oldLeader, _ := r.awaitLeader()
+	r.do(&RemoveReplica{Name: oldLeader}) // the leader must transfer the leadership before it leaves
 	await.True(r.t, waitTimeout, "the leader is gone and the standby votes", func() bool {
 		l := r.leader()
-		return l != nil && l.opts.RaftID != lead+".d"+lead && len(l.Servers()) == 3 && r.voters(l) == 3
+		return l != nil && l.opts.RaftID != raftIDOf(oldLeader) && len(l.Servers()) == 3 && r.voters(l) == 3
 	})
-	r.write(0)
+	r.writeService(0)
 }
 
 func TestMaintainVotersRequiresUnsealProof(t *testing.T) {
 	r := newTestRegion(t, nil)
-	r.start("a", true)
+	r.start("a", withBootstrap)
 	r.do(foundUSWest())
 	for _, name := range []string{"b", "c"} {
-		r.start(name, false)
+		r.start(name, noBootstrap)
 		r.do(&AdmitReplica{replica(name, "west-"+name)})
 	}
 	await.True(r.t, waitTimeout, "three voters", func() bool { return r.voters(r.nodes["a"]) == 3 })
@@ -184,17 +184,17 @@ func TestMaintainVotersRequiresUnsealProof(t *testing.T) {
 		t.Fatal("promoted without proof")
 	}
 	if c := a.candidate("b.db", map[string]catalog.Replica{"b.db": replica("b", "west-b")}); c.Ready {
-		t.Fatal("it is asked again at once")
+		t.Fatal("a replica whose proof has just failed is ready for promotion again")
 	}
 }
 
 func TestUnknownCommandHaltsAndLosesNothing(t *testing.T) {
 	halted := make(chan error, 1)
 	r := newTestRegion(t, func(o *Options) { o.OnHalt = func(err error) { halted <- err } })
-	n := r.start("a", true)
+	n := r.start("a", withBootstrap)
 	r.do(foundUSWest())
-	r.write(0)
-	newer := Envelope{Type: TypeAudit, Version: Protocol + 1, Meta: Meta{ID: "x", Time: epoch0}, Body: []byte(`{"action":"a","target":"b"}`)}
+	r.writeService(0)
+	newer := Envelope{Type: TypeAudit, Version: Protocol + 1, Meta: Meta{ID: "x", Time: testTime}, Body: []byte(`{"action":"a","target":"b"}`)}
 	if _, err := n.propose(context.Background(), newer); !errors.Is(err, ErrProtocol) {
 		t.Fatalf("a command above the region's protocol was proposed: %v", err)
 	}
@@ -212,37 +212,38 @@ func TestUnknownCommandHaltsAndLosesNothing(t *testing.T) {
 		t.Fatalf("%v", err)
 	}
 	if len(n.Health()) == 0 {
-		t.Fatal("its health says nothing")
+		t.Fatal("Health does not report the halt")
 	}
 	r.stop("a")
 	// The same build halts again at the same place; a newer one goes on.
-	r.start("a", false)
+	r.start("a", noBootstrap)
 	<-halted
 	r.awaitServices(r.nodes["a"], 1)
 	r.stop("a")
 	r.tweak = func(o *Options) { o.protocol = Protocol + 1 }
-	r.start("a", false)
-	r.write(1)
+	r.start("a", noBootstrap)
+	r.writeService(1)
 	r.awaitServices(r.nodes["a"], 2)
 }
 
 func TestMaintainVotersSkipsLaggingReplica(t *testing.T) {
 	r := newTestRegion(t, nil)
-	r.start("a", true)
+	r.start("a", withBootstrap)
 	r.do(foundUSWest())
 	behind := newVoterLoop(r.nodes["a"], VoterHooks{Applied: func(catalog.Replica) (uint64, bool) { return 0, true }})
 	b := replica("b", "west-b")
 	known := map[string]catalog.Replica{"b.db": b}
 	if behind.has(b, 1) {
-		t.Fatal("it is caught up")
+		t.Fatal("a replica that has applied nothing counts as having index 1")
 	}
 	voter := []Candidate{{ID: "b.db", Voter: true, Alive: true}}
-	behind.note(7)
-	if !behind.awaitsVoters(voter, known, 7) {
+	const configurationIndex = 7
+	behind.note(configurationIndex)
+	if !behind.awaitsVoters(voter, known, configurationIndex) {
 		t.Fatal("the next change does not wait for a voter that lags")
 	}
 	behind.since = behind.since.Add(-settleTime)
-	if behind.awaitsVoters(voter, known, 7) {
-		t.Fatal("it waits for ever")
+	if behind.awaitsVoters(voter, known, configurationIndex) {
+		t.Fatal("the next change still waits after settleTime")
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// MarkBallot updates the local region's ballot for a drill. If there is no ballot and End is
-// set, it creates one without a vote, so that any region can abort a drill.
+// MarkBallot updates the local region's ballot for a drill: the object with its vote, its progress and any request to end. If there
+// is no ballot and End is set, it creates one without a vote, so that any region can abort a drill.
 type MarkBallot struct {
 	Drill string `json:"drill"`
 	// Ack is a phase that took effect. Each phase is recorded once.
@@ -91,7 +91,6 @@ func (m *MarkBallot) apply(c *change) (any, error) {
 	return b, nil
 }
 
-// alreadyRecorded reports whether an identical ballot is already stored.
 func (c *change) alreadyRecorded(b catalog.Ballot) bool {
 	r, ok := c.get(objectKey(c.ballotKey(b.Drill)))
 	return ok && !r.Object.Deleted && string(r.Object.Spec) == string(encodeValue(b))
@@ -100,7 +99,7 @@ func (c *change) alreadyRecorded(b catalog.Ballot) bool {
 // extend lengthens the hold of a running drill, within the limit for its kind. If the drill
 // has not been adopted here yet, the catalog applies the limit instead.
 func (c *change) extend(b *catalog.Ballot, d catalog.Drill, by catalog.Duration) error {
-	whole := d.Shape.Length() + time.Duration(by)
+	totalLength := d.Shape.Length() + time.Duration(by)
 	for _, o := range c.Objects() {
 		var other catalog.Ballot
 		if o.Kind != catalog.KindBallot || !c.readSpec(o.ObjectKey, &other) || other.Drill != b.Drill {
@@ -109,10 +108,10 @@ func (c *change) extend(b *catalog.Ballot, d catalog.Drill, by catalog.Duration)
 		if other.End != nil {
 			return ErrConflict.withf("drill %s is ending: region %s wants it to (%s)", b.Drill, other.Region, other.End.Reason)
 		}
-		whole += time.Duration(other.Extended)
+		totalLength += time.Duration(other.Extended)
 	}
-	if whole > d.Kind.Longest() {
-		return ErrInvalid.withf("drill %s would take %s in all; the bound is %s", b.Drill, whole, d.Kind.Longest())
+	if totalLength > d.Kind.Longest() {
+		return ErrInvalid.withf("drill %s would take %s in all; the bound is %s", b.Drill, totalLength, d.Kind.Longest())
 	}
 	b.Extended += by
 	return nil

@@ -42,7 +42,7 @@ func Batch(commands ...Command) Command {
 	return b
 }
 
-// command returns nil unless the step has exactly one.
+// command returns the step's command, or nil unless exactly one field is set. Each case matches if all other fields are nil.
 func (s step) command() Command {
 	switch s {
 	case step{}:
@@ -64,7 +64,7 @@ func (*batch) kind() Type { return typeBatch }
 // audit returns nothing, because each step has its own entry.
 func (*batch) audit() (string, string) { return "", "" }
 
-func (b *batch) needs() int {
+func (b *batch) requiredProtocol() int {
 	need := batchProtocol
 	for _, s := range b.Steps {
 		if cmd := s.command(); cmd != nil {
@@ -90,12 +90,12 @@ func (b *batch) apply(c *change) (any, error) {
 	start := c.meta.Time
 	defer func() { c.meta.Time = start }()
 	for i, s := range b.Steps {
-		// The older of two routes or policies takes precedence, so each object is newer than those before it.
+		// Of two conflicting routes or policies, the older one wins. A nanosecond per step makes that follow the order of the batch.
 		c.meta.Time = start.Add(time.Duration(i))
 		if _, err := s.command().apply(c); err != nil {
 			return nil, err
 		}
-		c.then(func() { c.log(s.command()) })
+		c.onCommit(func() { c.log(s.command()) })
 	}
 	return nil, nil
 }

@@ -16,8 +16,8 @@ const (
 	maxPorts     = 128
 )
 
-// leaseStep is the distance between lease terms; the terms between are for
-// takeovers while the region has no Raft leader.
+// Raft grants the lease terms 256, 512 and so on. If the owner in term 256 fails while the region has no Raft leader, another
+// replica takes over with a term from 257 to 511. That outranks the old owner, and is outranked by the next granted lease.
 const leaseStep = 256
 
 // AddCluster makes a cluster known that has no replica yet.
@@ -29,7 +29,7 @@ func (*AddCluster) kind() Type { return TypeAddCluster }
 
 func (a *AddCluster) audit() (string, string) { return a.Cluster, "" }
 
-func (a *AddCluster) validate() error { return clusterName(a.Cluster) }
+func (a *AddCluster) validate() error { return checkClusterName(a.Cluster) }
 
 func (a *AddCluster) apply(c *change) (any, error) {
 	if c.Cluster(a.Cluster) == nil {
@@ -48,7 +48,7 @@ func (*RemoveCluster) kind() Type { return TypeRemoveCluster }
 
 func (r *RemoveCluster) audit() (string, string) { return r.Cluster, "" }
 
-func (r *RemoveCluster) validate() error { return clusterName(r.Cluster) }
+func (r *RemoveCluster) validate() error { return checkClusterName(r.Cluster) }
 
 func (r *RemoveCluster) apply(c *change) (any, error) {
 	for _, replica := range c.Replicas() {
@@ -89,7 +89,7 @@ func (a *AnnouncePrefixes) validate() error {
 			}
 		}
 	}
-	return clusterName(a.Cluster)
+	return checkClusterName(a.Cluster)
 }
 
 func (a *AnnouncePrefixes) apply(c *change) (any, error) {
@@ -115,11 +115,11 @@ func (*SetClusterStatus) kind() Type { return TypeSetClusterStatus }
 
 func (*SetClusterStatus) audit() (string, string) { return "", "" }
 
-func (s *SetClusterStatus) validate() error { return clusterName(s.Cluster) }
+func (s *SetClusterStatus) validate() error { return checkClusterName(s.Cluster) }
 
 func (s *SetClusterStatus) apply(c *change) (any, error) {
 	return nil, c.editCluster(s.Cluster, func(next *catalog.Cluster) error {
-		if err := fence(next, s.Term); err != nil {
+		if err := checkLeaseTerm(next, s.Term); err != nil {
 			return err
 		}
 		next.SourceError = brief.Prefix(s.SourceError, maxAuditDetail)
@@ -158,9 +158,9 @@ func (*GrantLease) audit() (string, string) { return "", "" }
 
 func (g *GrantLease) validate() error {
 	if g.Owner == "" {
-		return clusterName(g.Cluster)
+		return checkClusterName(g.Cluster)
 	}
-	return cmp.Or(clusterName(g.Cluster), checkLabel("replica", g.Owner))
+	return cmp.Or(checkClusterName(g.Cluster), checkLabel("replica", g.Owner))
 }
 
 func (g *GrantLease) apply(c *change) (any, error) {
@@ -180,7 +180,6 @@ func (g *GrantLease) apply(c *change) (any, error) {
 	return grant, err
 }
 
-// editCluster writes a changed copy of a cluster.
 func (c *change) editCluster(name string, edit func(*catalog.Cluster) error) error {
 	old := c.Cluster(name)
 	if old == nil {
@@ -194,15 +193,15 @@ func (c *change) editCluster(name string, edit func(*catalog.Cluster) error) err
 	return nil
 }
 
-// fence rejects commands from a replica that has lost the lease.
-func fence(cluster *catalog.Cluster, term uint64) error {
+// checkLeaseTerm rejects commands from a replica that has lost the lease.
+func checkLeaseTerm(cluster *catalog.Cluster, term uint64) error {
 	if term != 0 && term < cluster.HealthTerm {
 		return ErrStale.withf("cluster %s: term %d is over, replica %s holds it in term %d", cluster.Name, term, cmp.Or(cluster.HealthOwner, "(none)"), cluster.HealthTerm)
 	}
 	return nil
 }
 
-func clusterName(name string) error {
+func checkClusterName(name string) error {
 	if err := catalog.ValidateCluster(name); err != nil {
 		return ErrInvalid.withf("%v", err)
 	}

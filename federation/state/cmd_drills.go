@@ -33,8 +33,8 @@ type StartDrill struct {
 
 func (*StartDrill) kind() Type { return TypeStartDrill }
 
-// needs returns the protocol that the command requires. Earlier releases do not know the fields for a fault and a call budget.
-func (s *StartDrill) needs() int {
+// requiredProtocol returns the protocol that the command requires. Earlier releases do not know the fields for a fault and a call budget.
+func (s *StartDrill) requiredProtocol() int {
 	if s.Drill.Calls != (catalog.CallBudget{}) {
 		return kindindex.FailoverProtocol
 	}
@@ -48,10 +48,10 @@ func (s *StartDrill) audit() (string, string) {
 	d := s.Drill
 	detail := string(d.Kind) + " " + d.Scope.String() + " for " + d.Shape.Length().String()
 	for _, extra := range []struct {
-		is   bool
-		text string
+		applies bool
+		text    string
 	}{{d.Fault != nil, ", " + d.Fault.Describe()}, {d.Forced, ", forced"}, {d.Calls.RecordOnly, ", only recording calls"}, {d.Schedule != "", ", by schedule " + d.Schedule}, {d.Reason != "", ": " + d.Reason}, {s.Failed != "", "; failed: " + s.Failed}} {
-		if extra.is {
+		if extra.applies {
 			detail += extra.text
 		}
 	}
@@ -104,7 +104,7 @@ func (c *change) preemptScheduledDrills(d catalog.Drill) error {
 		var other catalog.Drill
 		known := c.readSpec(drillKey(b.Drill), &other)
 		if d.Schedule != "" || !known || other.Schedule == "" {
-			return c.heldBy(b)
+			return c.overlapError(b)
 		}
 		b.Released = true
 		if b.End == nil {
@@ -115,7 +115,7 @@ func (c *change) preemptScheduledDrills(d catalog.Drill) error {
 	return nil
 }
 
-func (c *change) heldBy(b catalog.Ballot) *Error {
+func (c *change) overlapError(b catalog.Ballot) *Error {
 	return ErrConflict.withf("region %s has granted drill %s of %s, which overlaps and is not over; wait for its end, or stop it", c.about.Region, b.Drill, b.Scope)
 }
 
@@ -223,7 +223,7 @@ func (b *CastBallot) apply(c *change) (any, error) {
 		return next, nil // the region has already voted, or has asked to end the drill
 	}
 	if held := c.overlappingVotes(b.Scope, b.Drill); b.Granted && len(held) > 0 {
-		return nil, c.heldBy(held[0])
+		return nil, c.overlapError(held[0])
 	}
 	next.Granted, next.Reason, next.Scope = b.Granted, b.Reason, b.Scope
 	c.writeOwn(c.ballotKey(b.Drill), next)
@@ -276,12 +276,12 @@ func (c *change) writeOwn(key catalog.ObjectKey, spec any) {
 	if old, ok := c.get(objectKey(key)); ok {
 		seen = old.Object.Version
 	}
-	if tombstoneDropped, ok := c.droppedTombstones.get(key); ok && tombstoneDropped.Compare(seen) > 0 {
-		seen = tombstoneDropped
+	if deletion, ok := c.droppedTombstones.get(key); ok && deletion.Compare(seen) > 0 {
+		seen = deletion
 	}
 	c.put(catalog.Record{Object: &catalog.Object{
 		ObjectKey: key, Spec: encodeValue(spec), Actor: c.meta.Actor,
 		Version: catalog.ObjectVersion{Generation: seen.Generation + 1, HLC: max(c.meta.Time.UnixNano(), seen.HLC+1), Region: c.about.Region},
 	}})
-	c.then(func() { delete(c.acked, key) })
+	c.onCommit(func() { delete(c.acked, key) })
 }

@@ -40,7 +40,7 @@ func (d *DropObjects) apply(c *change) (any, error) {
 	for _, o := range d.Objects {
 		if held := c.Object(o.ObjectKey); held != nil && held.Version == o.Version {
 			c.drop(objectKey(o.ObjectKey))
-			c.then(func() {
+			c.onCommit(func() {
 				delete(c.acked, o.ObjectKey)
 				delete(c.history, o.ObjectKey)
 			})
@@ -55,6 +55,6 @@ func (s *State) HasTombstone(o catalog.Object) bool {
 	if held := s.Object(o.ObjectKey); held != nil {
 		return o.Deleted && held.Deleted && held.Version == o.Version
 	}
-	grave, ok := s.droppedTombstones.get(o.ObjectKey)
-	return o.Deleted && ok && grave == o.Version
+	deletion, ok := s.droppedTombstones.get(o.ObjectKey)
+	return o.Deleted && ok && deletion == o.Version
 }

@@ -27,13 +27,13 @@ func (*SetHostAddresses) kind() Type { return typeSetHostAddresses }
 
 func (*SetHostAddresses) audit() (string, string) { return "", "" }
 
-func (*SetHostAddresses) needs() int { return MachineProtocol }
+func (*SetHostAddresses) requiredProtocol() int { return MachineProtocol }
 
 func (s *SetHostAddresses) validate() error {
 	if len(s.Addresses) > hostnames.MaxAddresses {
 		return ErrInvalid.withf("host %s: %d addresses exceed the bound of %d", brief.Prefix(s.Host, 64), len(s.Addresses), hostnames.MaxAddresses)
 	}
-	return cmp.Or(clusterName(s.Cluster), checkLabel("namespace", s.Service.Namespace))
+	return cmp.Or(checkClusterName(s.Cluster), checkLabel("namespace", s.Service.Namespace))
 }
 
 func (s *SetHostAddresses) apply(c *change) (any, error) {
@@ -41,7 +41,7 @@ func (s *SetHostAddresses) apply(c *change) (any, error) {
 	if cluster == nil || old == nil || !slices.Contains(hostnames.Names(old), s.Host) {
 		return nil, nil
 	}
-	if err := fence(cluster, s.Term); err != nil {
+	if err := checkLeaseTerm(cluster, s.Term); err != nil {
 		return nil, err
 	}
 	set := hostnames.WithAddresses(*old, s.Host, s.Addresses)

@@ -10,8 +10,8 @@ import (
 // NetworkProtocol is the protocol that came with named networks and the slots of endpoints.
 const NetworkProtocol = catalog.NetworkProtocol
 
-// EnableSlots gives slots to the endpoints of all sets, and to those of every later [PutSets]. The
-// leader proposes it when the federation gets a second network. Repeating it changes nothing.
+// EnableSlots gives slots (see [assignSlots]) to the endpoints of all sets, and to those of every later [PutSets]. The leader
+// proposes it when the federation gets a second network. Repeating it changes nothing.
 //
 // The state machine assigns the slots because only it knows the set that a write replaces. A
 // writer's copy may be out of date, and a set may have several writers.
@@ -19,7 +19,7 @@ type EnableSlots struct{}
 
 func (*EnableSlots) kind() Type { return TypeEnableSlots }
 
-func (*EnableSlots) needs() int { return NetworkProtocol }
+func (*EnableSlots) requiredProtocol() int { return NetworkProtocol }
 
 func (*EnableSlots) audit() (string, string) { return "", "" }
 
@@ -35,48 +35,47 @@ func (*EnableSlots) apply(c *change) (any, error) {
 		assignSlots(&set, old)
 		c.put(catalog.Record{Set: &set})
 	}
-	c.then(func() { c.about.Slots = true })
+	c.onCommit(func() { c.about.Slots = true })
 	return nil, nil
 }
 
-// protocolOf returns the protocol of a command that contains the record of a replica, which may be nil.
-func protocolOf(r *catalog.Replica) int {
+// protocolOfReplica returns the protocol of a command that contains the record of a replica, which may be nil.
+func protocolOfReplica(r *catalog.Replica) int {
 	if r != nil && r.Network != "" {
 		return NetworkProtocol
 	}
 	return MinProtocol
 }
 
-func (f *Found) needs() int { return protocolOf(&f.Replica) }
+func (f *Found) requiredProtocol() int { return protocolOfReplica(&f.Replica) }
 
-func (a *AdmitReplica) needs() int { return protocolOf(&a.Replica) }
+func (a *AdmitReplica) requiredProtocol() int { return protocolOfReplica(&a.Replica) }
 
-func (u *UpdateReplica) needs() int { return protocolOf(&u.Replica) }
+func (u *UpdateReplica) requiredProtocol() int { return protocolOfReplica(&u.Replica) }
 
-func (r *RegisterRegion) needs() int { return protocolOf(r.Seed) }
+func (r *RegisterRegion) requiredProtocol() int { return protocolOfReplica(r.Seed) }
 
-func (n *NextEpoch) needs() int { return protocolOf(n.Seed) }
+func (n *NextEpoch) requiredProtocol() int { return protocolOfReplica(n.Seed) }
 
-func (r *RedeemToken) needs() int {
+func (r *RedeemToken) requiredProtocol() int {
 	need := MinProtocol
 	if r.Admit != nil {
-		need = r.Admit.needs()
+		need = r.Admit.requiredProtocol()
 	}
 	if r.Register != nil {
-		need = max(need, r.Register.needs())
+		need = max(need, r.Register.requiredProtocol())
 	}
 	return need
 }
 
-func (m *MoveAuthority) needs() int {
+func (m *MoveAuthority) requiredProtocol() int {
 	need := RotationProtocol
 	for i := range m.Registry {
-		need = max(need, protocolOf(m.Registry[i].Seed))
+		need = max(need, protocolOfReplica(m.Registry[i].Seed))
 	}
 	return need
 }
 
-// checkNetworkName checks the stored form of a network's name.
 func checkNetworkName(name string) error {
 	switch name {
 	case "":

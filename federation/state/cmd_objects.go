@@ -78,8 +78,8 @@ func (p *PutObject) apply(c *change) (any, error) {
 	if p.Deleted && (old == nil || old.Deleted) {
 		return nil, ErrNotFound.withf("%s does not exist", p.ObjectKey)
 	}
-	if tombstoneDropped, ok := c.droppedTombstones.get(p.ObjectKey); ok && tombstoneDropped.Compare(seen) > 0 {
-		seen = tombstoneDropped
+	if deletion, ok := c.droppedTombstones.get(p.ObjectKey); ok && deletion.Compare(seen) > 0 {
+		seen = deletion
 	}
 	now := c.meta.Time.UnixNano()
 	if ahead := time.Duration(seen.HLC - now); ahead > MaxClockSkew {
@@ -145,24 +145,24 @@ func (m *MergeObjects) validate() error {
 
 // refusal returns the reason why an object cannot be adopted, or nil.
 func refusal(o *catalog.Object, now time.Time) *RefusedObject {
-	no := RefusedObject{ObjectKey: o.ObjectKey, Region: brief.Prefix(o.Version.Region, 64)}
+	rejected := RefusedObject{ObjectKey: o.ObjectKey, Region: brief.Prefix(o.Version.Region, 64)}
 	skew := time.Duration(o.Version.HLC - now.UnixNano())
 	err := checkObject(o.ObjectKey, o.Spec, o.Deleted)
 	switch {
 	case err != nil:
-		no.Reason = err.Error()
-		no.ObjectKey = catalog.ObjectKey{Kind: catalog.ObjectKind(brief.Prefix(string(o.Kind), 63)), Name: brief.Prefix(o.Name, 64)}
+		rejected.Reason = err.Error()
+		rejected.ObjectKey = catalog.ObjectKey{Kind: catalog.ObjectKind(brief.Prefix(string(o.Kind), 63)), Name: brief.Prefix(o.Name, 64)}
 	case len(o.Acks) > maxRegions || len(o.Actor) > maxActorBytes:
-		no.Reason = "acknowledgements or actor out of bounds"
+		rejected.Reason = "acknowledgements or actor out of bounds"
 	case o.Version.Generation == 0 || o.Version.Generation > maxGeneration || o.Version.HLC < 0 || checkLabel("region", o.Version.Region) != nil:
-		no.Reason = "impossible version"
+		rejected.Reason = "impossible version"
 	case skew > MaxClockSkew:
-		no.Skew = catalog.Duration(skew)
-		no.Reason = fmt.Sprintf("the clock of region %s is %s ahead (the bound is %s): set it right and write the object again", o.Version.Region, skew.Round(time.Second), MaxClockSkew)
+		rejected.Skew = catalog.Duration(skew)
+		rejected.Reason = fmt.Sprintf("the clock of region %s is %s ahead (the bound is %s): set it right and write the object again", o.Version.Region, skew.Round(time.Second), MaxClockSkew)
 	default:
 		return nil
 	}
-	return &no
+	return &rejected
 }
 
 func (m *MergeObjects) apply(c *change) (any, error) {
@@ -171,11 +171,11 @@ func (m *MergeObjects) apply(c *change) (any, error) {
 		c.keepOnly(m.Objects)
 	}
 	if m.Replace || m.Trusted {
-		c.then(func() { c.about.ObjectsSuspect = false })
+		c.onCommit(func() { c.about.ObjectsSuspect = false })
 	}
 	for _, o := range m.Objects {
-		if no := refusal(&o, c.meta.Time); no != nil {
-			report.Refused = append(report.Refused, *no)
+		if rejected := refusal(&o, c.meta.Time); rejected != nil {
+			report.Refused = append(report.Refused, *rejected)
 			continue
 		}
 		if c.adopt(o, m.Regions) {
@@ -186,7 +186,6 @@ func (m *MergeObjects) apply(c *change) (any, error) {
 	return report, nil
 }
 
-// keepOnly drops every object whose key is not listed.
 func (c *change) keepOnly(listed []catalog.Object) {
 	keys := make(map[catalog.ObjectKey]bool, len(listed))
 	for _, o := range listed {
@@ -195,13 +194,12 @@ func (c *change) keepOnly(listed []catalog.Object) {
 	for _, o := range c.Objects() {
 		if !keys[o.ObjectKey] {
 			c.drop(objectKey(o.ObjectKey))
-			c.then(func() { delete(c.acked, o.ObjectKey) })
+			c.onCommit(func() { delete(c.acked, o.ObjectKey) })
 		}
 	}
 }
 
-// adopt merges one object of another region and reports whether that changed
-// anything.
+// adopt merges one object of another region and reports whether that changed anything.
 func (c *change) adopt(o catalog.Object, regions []string) bool {
 	var old *catalog.Object
 	if r, ok := c.get(objectKey(o.ObjectKey)); ok {
@@ -212,7 +210,7 @@ func (c *change) adopt(o catalog.Object, regions []string) bool {
 	case changed:
 		c.replaceObject(old, next, old != nil && old.Version.Generation == o.Version.Generation)
 	case old != nil && c.isUnrecordedConflict(old, o):
-		c.then(func() { c.lose(o, true) })
+		c.onCommit(func() { c.addToHistory(o, true) })
 	}
 	return changed
 }
@@ -245,7 +243,7 @@ func adopted(old *catalog.Object, o catalog.Object, self string, regions []strin
 	case !o.Deleted:
 		o.Acks = nil
 		return o, old != nil || !tombstoneDropped
-	case old == nil && covers(o.Acks, regions):
+	case old == nil && allAcknowledged(o.Acks, regions):
 		return catalog.Object{}, false // all regions have acknowledged the tombstone, and it was dropped here
 	case old == nil && tombstoneDropped:
 		// The tombstone was dropped here after all regions acknowledged it. The sender does
@@ -271,14 +269,14 @@ func acknowledged(old catalog.Object, acks []string) (catalog.Object, bool) {
 // and those that it would reject. The leader uses it to avoid empty proposals.
 func (s *State) Adoptable(objects []catalog.Object, regions []string, now time.Time) (adopt []catalog.Object, refused []RefusedObject) {
 	for _, o := range objects {
-		if no := refusal(&o, now); no != nil {
-			refused = append(refused, *no)
+		if rejected := refusal(&o, now); rejected != nil {
+			refused = append(refused, *rejected)
 			continue
 		}
 		old := s.Object(o.ObjectKey)
 		_, changed := adopted(old, o, s.about.Region, regions, s.tombstoneDropped(o))
-		news := old != nil && len(s.history[o.ObjectKey]) < historyLimit && s.isUnrecordedConflict(old, o)
-		if changed || news {
+		newConflict := old != nil && len(s.history[o.ObjectKey]) < historyLimit && s.isUnrecordedConflict(old, o)
+		if changed || newConflict {
 			adopt = append(adopt, o)
 		}
 	}
@@ -290,7 +288,7 @@ func (s *State) Adoptable(objects []catalog.Object, regions []string, now time.T
 func (s *State) SweepDue(regions []string, now time.Time) bool {
 	for key := range s.tombstones {
 		o := s.facts[catalog.RecordObject][key].Object
-		if !covers(o.Acks, regions) {
+		if !allAcknowledged(o.Acks, regions) {
 			continue
 		}
 		if since, ok := s.acked[o.ObjectKey]; !ok || now.Sub(since) >= tombstoneGrace {
@@ -310,14 +308,14 @@ func (c *change) dropTombstones(regions []string) []catalog.ObjectKey {
 		}
 		o, key := r.Object, r.Object.ObjectKey
 		since, noted := c.acked[key]
-		if !covers(o.Acks, regions) {
+		if !allAcknowledged(o.Acks, regions) {
 			if noted && len(regions) > 0 { // a region has joined since all the others acknowledged
-				c.then(func() { delete(c.acked, key) })
+				c.onCommit(func() { delete(c.acked, key) })
 			}
 			continue
 		}
 		if !noted || c.writes[objectKey(key)] != nil {
-			c.then(func() { c.acked[key] = c.meta.Time })
+			c.onCommit(func() { c.acked[key] = c.meta.Time })
 			continue
 		}
 		if c.meta.Time.Sub(since) < tombstoneGrace {
@@ -325,7 +323,7 @@ func (c *change) dropTombstones(regions []string) []catalog.ObjectKey {
 		}
 		c.drop(objectKey(key))
 		dropped = append(dropped, key)
-		c.then(func() {
+		c.onCommit(func() {
 			delete(c.acked, key)
 			delete(c.history, key)
 			c.droppedTombstones.remove(key)
@@ -338,9 +336,9 @@ func (c *change) dropTombstones(regions []string) []catalog.ObjectKey {
 // replaceObject writes next; what it replaces goes into the history.
 func (c *change) replaceObject(old *catalog.Object, next catalog.Object, conflict bool) {
 	c.put(catalog.Record{Object: &next})
-	c.then(func() {
+	c.onCommit(func() {
 		if old != nil && old.Version != next.Version {
-			c.lose(*old, conflict)
+			c.addToHistory(*old, conflict)
 			delete(c.acked, next.ObjectKey)
 		}
 	})
@@ -352,17 +350,17 @@ func (s *State) isUnrecordedConflict(winner *catalog.Object, o catalog.Object) b
 	if o.Version == winner.Version {
 		return false
 	}
-	rival := o.Version.Generation == winner.Version.Generation
+	sameGeneration := o.Version.Generation == winner.Version.Generation
 	for _, h := range s.history[o.ObjectKey] {
 		if h.Object.Version == o.Version {
 			return false
 		}
-		rival = rival || h.Object.Version.Generation == o.Version.Generation
+		sameGeneration = sameGeneration || h.Object.Version.Generation == o.Version.Generation
 	}
-	return rival
+	return sameGeneration
 }
 
-func (c *change) lose(o catalog.Object, conflict bool) {
+func (c *change) addToHistory(o catalog.Object, conflict bool) {
 	lost := append(slices.Clone(c.history[o.ObjectKey]), Overwritten{Object: o, At: c.meta.Time, Conflict: conflict})
 	if over := len(lost) - historyLimit; over > 0 {
 		lost = lost[over:]
@@ -370,9 +368,9 @@ func (c *change) lose(o catalog.Object, conflict bool) {
 	c.history[o.ObjectKey] = lost
 }
 
-// covers reports whether every region has acknowledged. It is false for an empty list of
+// allAcknowledged reports whether every region has acknowledged. It is false for an empty list of
 // regions, which means that they are unknown.
-func covers(acks, regions []string) bool {
+func allAcknowledged(acks, regions []string) bool {
 	for _, r := range regions {
 		if !slices.Contains(acks, r) {
 			return false

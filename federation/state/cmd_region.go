@@ -92,7 +92,7 @@ func (e *SetEpoch) apply(c *change) (any, error) {
 		return nil, ErrStale.withf("epoch %d is not above the region's epoch %d; ask the authority region for the next one", e.Epoch, c.about.Epoch)
 	}
 	c.reset = true
-	c.then(func() {
+	c.onCommit(func() {
 		c.restart(e.Epoch)
 		c.about.NeedsEpoch = false
 	})
@@ -127,7 +127,7 @@ func (r *RaiseProtocol) apply(c *change) (any, error) {
 			return nil, ErrProtocol.withf("replica %s understands protocol %d only: upgrade it before raising the region to %d", replica.Name, replica.MaxProtocol, r.Protocol)
 		}
 	}
-	c.then(func() { c.about.Protocol = r.Protocol })
+	c.onCommit(func() { c.about.Protocol = r.Protocol })
 	return nil, nil
 }
 

@@ -53,7 +53,7 @@ func (r *RegisterRegion) validate() error {
 		return ErrInvalid.withf("region %s: %d clusters or epoch %d exceed the bounds of %d and %d", r.Region, len(r.Clusters), r.Epoch, maxClusters, uint64(MaxEpoch))
 	}
 	for _, name := range r.Clusters {
-		if err := clusterName(name); err != nil {
+		if err := checkClusterName(name); err != nil {
 			return err
 		}
 	}
@@ -112,10 +112,10 @@ func (r *RegisterRegion) restoreRegistryRecord(c *change) (Issued, error) {
 	}
 	old := c.Region(r.Region)
 	switch {
-	case old == nil:
+	case old == nil: // the region joined after the backup, so store the given record
 	case old.Authority || old.Epoch > r.Epoch || old.Epoch == r.Epoch && old.Removed:
 		return Issued{Region: old.Name, Epoch: old.Epoch}, nil
-	case old.Epoch < r.Epoch:
+	case old.Epoch < r.Epoch: // the given record is newer, and replaces the old one
 	default: // the epoch is the same, but the region may have been removed or gained clusters since the backup
 		next = *old
 		next.Removed = r.Removed
@@ -129,12 +129,11 @@ func (r *RegisterRegion) restoreRegistryRecord(c *change) (Issued, error) {
 	}
 	c.put(catalog.Record{Region: &next})
 	if next.Removed {
-		c.then(func() { c.noteRemoved(next.Name, next.Epoch) })
+		c.onCommit(func() { c.noteRemoved(next.Name, next.Epoch) })
 	}
 	return Issued{Region: next.Name, Epoch: next.Epoch}, nil
 }
 
-// noteRemoved remembers an epoch that was removed.
 func (s *State) noteRemoved(region string, epoch uint64) {
 	note := s.registry[region]
 	note.Removed = append(slices.Clone(note.Removed), epoch)
@@ -169,7 +168,7 @@ func (*ClaimCluster) kind() Type { return TypeClaimCluster }
 
 func (cl *ClaimCluster) audit() (string, string) { return cl.Cluster, "region " + cl.Region }
 
-func (cl *ClaimCluster) validate() error { return clusterName(cl.Cluster) }
+func (cl *ClaimCluster) validate() error { return checkClusterName(cl.Cluster) }
 
 func (cl *ClaimCluster) apply(c *change) (any, error) {
 	return nil, c.editRegion(cl.Region, func(next *catalog.Region) error { return c.claim(next, cl.Cluster) })
@@ -224,7 +223,7 @@ func (r *RemoveRegion) apply(c *change) (any, error) {
 	next := *old
 	next.Removed, next.Clusters, next.Since = true, nil, c.meta.Time
 	c.put(catalog.Record{Region: &next})
-	c.then(func() { c.noteRemoved(r.Region, old.Epoch) })
+	c.onCommit(func() { c.noteRemoved(r.Region, old.Epoch) })
 	return nil, nil
 }
 
@@ -272,7 +271,7 @@ func (n *NextEpoch) apply(c *change) (any, error) {
 				next.Seed = n.Seed
 			}
 			note.Attempt = n.Attempt
-			c.then(func() { c.registry[n.Region] = note })
+			c.onCommit(func() { c.registry[n.Region] = note })
 		}
 		issued = Issued{Region: n.Region, Epoch: next.Epoch}
 		return nil
@@ -283,7 +282,6 @@ func (n *NextEpoch) apply(c *change) (any, error) {
 	return issued, nil
 }
 
-// editRegion writes a changed copy of a registered region.
 func (c *change) editRegion(name string, edit func(*catalog.Region) error) error {
 	if err := c.requireAuthority(); err != nil {
 		return err

@@ -34,7 +34,6 @@ func (a *AdmitReplica) apply(c *change) (any, error) {
 	return c.admit(a.Replica), nil
 }
 
-// checkAdmissible returns an error if the replica cannot be admitted.
 func (c *change) checkAdmissible(r *catalog.Replica) error {
 	if r.Region != c.about.Region {
 		return ErrInvalid.withf("replica %s asks to join region %q, this is region %q", r.Name, r.Region, c.about.Region)
@@ -115,7 +114,7 @@ func (r *RemoveReplica) apply(c *change) (any, error) {
 		return nil, nil
 	}
 	c.drop(replicaKey(r.Name))
-	c.then(func() { delete(c.formerKeys, r.Name) })
+	c.onCommit(func() { delete(c.formerKeys, r.Name) })
 	for _, cluster := range c.Clusters() {
 		if cluster.HealthOwner == r.Name {
 			next := *cluster
@@ -159,7 +158,6 @@ func checkDER(der []byte) error {
 	return nil
 }
 
-// checkLabel checks a DNS label.
 func checkLabel(what, name string) error {
 	if err := catalog.ValidateLabel(what, name); err != nil {
 		return ErrInvalid.withf("%v", err)

@@ -11,7 +11,7 @@ const rollbackProtocol = 18
 // NoteRollback records that the region's data was put back from an older copy. The region then continues as after a restore:
 // it drops its join tokens, publishes nothing until [SetEpoch], and takes its objects from the other regions.
 type NoteRollback struct {
-	// Epoch is the one whose versions were used twice. In another epoch the command changes nothing.
+	// Epoch is the epoch of the copy, in which the region would reuse sequence numbers. In any other, the command gives [ErrStale].
 	Epoch uint64 `json:"epoch"`
 	// Started is when the replica started from the copy.
 	Started time.Time `json:"started"`
@@ -21,7 +21,7 @@ type NoteRollback struct {
 
 func (*NoteRollback) kind() Type { return typeNoteRollback }
 
-func (*NoteRollback) needs() int { return rollbackProtocol }
+func (*NoteRollback) requiredProtocol() int { return rollbackProtocol }
 
 func (n *NoteRollback) audit() (string, string) { return fmt.Sprint("epoch ", n.Epoch), n.Evidence }
 
@@ -36,8 +36,10 @@ func (n *NoteRollback) apply(c *change) (any, error) {
 	if n.Epoch != c.about.Epoch || c.about.NeedsEpoch {
 		return nil, ErrStale.withf("the region has left epoch %d, or is about to", n.Epoch)
 	}
-	c.then(func() {
-		c.about.NeedsEpoch, c.about.ObjectsSuspect, c.about.RolledBack = true, true, n.Started.UTC()
+	c.onCommit(func() {
+		c.about.NeedsEpoch = true
+		c.about.ObjectsSuspect = true
+		c.about.RolledBack = n.Started.UTC()
 		clear(c.tokens)
 	})
 	return nil, nil

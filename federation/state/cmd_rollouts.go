@@ -31,7 +31,7 @@ type RolloutWrite struct {
 
 func (*PutRollout) kind() Type { return TypePutRollout }
 
-func (*PutRollout) needs() int { return TrafficProtocol }
+func (*PutRollout) requiredProtocol() int { return TrafficProtocol }
 
 func (p *PutRollout) audit() (string, string) {
 	if p.Detail == "" {

@@ -53,12 +53,12 @@ func (r *ReplaceKey) apply(c *change) (any, error) {
 	next.PublicKey = r.PublicKey
 	c.put(catalog.Record{Replica: &next})
 	former := append(c.FormerKeys(r.Name), identity.SPKIKeyID(old.PublicKey))
-	c.then(func() { c.formerKeys[r.Name] = former[max(0, len(former)-MaxFormerKeys):] })
+	c.onCommit(func() { c.formerKeys[r.Name] = former[max(0, len(former)-MaxFormerKeys):] })
 	return nil, nil
 }
 
-// MoveAuthority records the new authority region that the spare root has named. If that is the
-// local region, it takes over the registry and the trust list. Any other region drops both.
+// MoveAuthority records a new authority region, which an operator has appointed with the spare root key. If that is the local
+// region, it takes over the registry and the trust list. Any other region drops both.
 type MoveAuthority struct {
 	To       string           `json:"to"`
 	Registry []catalog.Region `json:"registry,omitempty"`
@@ -88,9 +88,12 @@ func (m *MoveAuthority) apply(c *change) (any, error) {
 	if _, err := m.Secrets.apply(c); err != nil {
 		return nil, err
 	}
-	here := m.To == c.about.Region
-	c.then(func() { c.about.Authority, c.trustGen = here, c.trustGen+1 })
-	if !here {
+	becomesAuthority := m.To == c.about.Region
+	c.onCommit(func() {
+		c.about.Authority = becomesAuthority
+		c.trustGen++
+	})
+	if !becomesAuthority {
 		for _, r := range c.Regions() {
 			c.drop(regionKey(r.Name))
 		}
@@ -108,7 +111,7 @@ func (m *MoveAuthority) apply(c *change) (any, error) {
 		r.Authority = r.Name == m.To
 		c.put(catalog.Record{Region: &r})
 		if r.Removed {
-			c.then(func() { c.noteRemoved(r.Name, r.Epoch) })
+			c.onCommit(func() { c.noteRemoved(r.Name, r.Epoch) })
 		}
 	}
 	return nil, nil

@@ -96,7 +96,7 @@ func (p *PutSecrets) apply(c *change) (any, error) {
 			return nil, ErrConflict.withf("secret %s is at generation %d, not %d: it was re-sealed meanwhile; read it again and retry", w.Name, found, w.Expect)
 		}
 	}
-	c.then(func() {
+	c.onCommit(func() {
 		for _, w := range p.Secrets {
 			if w.Delete {
 				delete(c.secrets, w.Name)
@@ -138,11 +138,10 @@ func (p *PutTrust) apply(c *change) (any, error) {
 	}
 	c.put(catalog.Record{Trust: &catalog.Trust{List: p.List}})
 	generation := c.trustGen + 1
-	c.then(func() { c.trustGen = generation })
+	c.onCommit(func() { c.trustGen = generation })
 	return generation, nil
 }
 
-// requireAuthority returns an error unless this is the authority region.
 func (c *change) requireAuthority() error {
 	if !c.about.Authority {
 		return ErrNotAuthority.withf("region %s is not the authority region; ask that one", c.about.Region)

@@ -30,9 +30,9 @@ func (*PutSets) kind() Type { return TypePutSets }
 
 func (*PutSets) audit() (string, string) { return "", "" }
 
-// needs returns the protocol of the newest field that the command sets.
-func (p *PutSets) needs() int {
-	if p.isMerged() || slices.ContainsFunc(p.Upserts, func(set catalog.EndpointSet) bool { return len(set.Hosts) > 0 }) {
+// requiredProtocol returns the protocol of the newest field that the command sets.
+func (p *PutSets) requiredProtocol() int {
+	if p.usesMultipleSources() || slices.ContainsFunc(p.Upserts, func(set catalog.EndpointSet) bool { return len(set.Hosts) > 0 }) {
 		return MachineProtocol
 	}
 	need := MinProtocol
@@ -82,7 +82,7 @@ func (p *PutSets) validate() error {
 			return ErrInvalid.withf("service %s is both written and deleted", name)
 		}
 	}
-	return cmp.Or(checkLabel("source", p.Source), clusterName(p.Cluster))
+	return cmp.Or(checkLabel("source", p.Source), checkClusterName(p.Cluster))
 }
 
 func (p *PutSets) apply(c *change) (any, error) {
@@ -90,7 +90,7 @@ func (p *PutSets) apply(c *change) (any, error) {
 	if cluster == nil {
 		return nil, ErrNotFound.withf("cluster %s is not known in region %s; a replica must join with --cluster %s first", p.Cluster, c.about.Region, p.Cluster)
 	}
-	if err := fence(cluster, p.Term); err != nil {
+	if err := checkLeaseTerm(cluster, p.Term); err != nil {
 		return nil, err
 	}
 	for _, set := range p.Upserts { // a copy, so that one set does not retain all sets of its command
@@ -200,7 +200,7 @@ func (f *FoldHealth) validate() error {
 			return ErrInvalid.withf("cluster %s: the change of %s has version %s, above %s", f.Cluster, ch.Endpoint, ch.Version, f.UpTo)
 		}
 	}
-	return cmp.Or(clusterName(f.Cluster), checkLabel("replica", f.Owner))
+	return cmp.Or(checkClusterName(f.Cluster), checkLabel("replica", f.Owner))
 }
 
 func (f *FoldHealth) apply(c *change) (any, error) {
@@ -237,7 +237,7 @@ func (f *FoldHealth) checkVersion(c *change, cluster *catalog.Cluster) error {
 	if f.UpTo.Epoch != c.about.Epoch {
 		return ErrStale.withf("cluster %s: health of epoch %d, the region is in epoch %d", f.Cluster, f.UpTo.Epoch, c.about.Epoch)
 	}
-	if err := fence(cluster, max(f.UpTo.Term, 1)); err != nil {
+	if err := checkLeaseTerm(cluster, max(f.UpTo.Term, 1)); err != nil { // term 0 would disable the check
 		return err
 	}
 	if limit := (cluster.HealthTerm/leaseStep + 1) * leaseStep; f.UpTo.Term >= limit {

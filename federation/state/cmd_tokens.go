@@ -102,7 +102,7 @@ func (t *CreateToken) apply(c *change) (any, error) {
 	if len(c.tokens)-len(old) >= tokenLimit {
 		return nil, ErrInvalid.withf("%d tokens exist, which is the bound: revoke some with federator token revoke ID", tokenLimit)
 	}
-	c.then(func() {
+	c.onCommit(func() {
 		for _, id := range old {
 			delete(c.tokens, id)
 		}
@@ -188,11 +188,10 @@ func (r *RedeemToken) apply(c *change) (any, error) {
 		return nil, err
 	}
 	token.Redeemed = redemption
-	c.then(func() { c.tokens[r.ID] = token })
+	c.onCommit(func() { c.tokens[r.ID] = token })
 	return redemption, nil
 }
 
-// redeem admits the replica or registers the region.
 func (r *RedeemToken) redeem(c *change) (*Redemption, error) {
 	out := &Redemption{CSRKey: r.CSRKey, At: c.meta.Time, By: c.meta.Actor, From: c.meta.From, Result: r.Result}
 	if r.Admit != nil {
@@ -260,6 +259,6 @@ func (r *RevokeToken) apply(c *change) (any, error) {
 	if _, ok := c.tokens[r.ID]; !ok {
 		return nil, ErrTokenUnknown
 	}
-	c.then(func() { delete(c.tokens, r.ID) })
+	c.onCommit(func() { delete(c.tokens, r.ID) })
 	return nil, nil
 }

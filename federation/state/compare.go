@@ -11,12 +11,12 @@ import (
 // sameRecord compares records as they are published, so that a replica that
 // read its state from a snapshot agrees with one that replayed the log.
 func sameRecord(a, b catalog.Record) bool {
-	return !differ(a, b) && bytes.Equal(encodeValue(a), encodeValue(b))
+	return !obviouslyDiffer(a, b) && bytes.Equal(encodeValue(a), encodeValue(b))
 }
 
-// differ finds the usual differences between two records without encoding them. If it returns
+// obviouslyDiffer finds the usual differences between two records without encoding them. If it returns
 // false, they may still differ.
-func differ(a, b catalog.Record) bool {
+func obviouslyDiffer(a, b catalog.Record) bool {
 	switch {
 	case a.Set != nil && b.Set != nil:
 		return !slices.EqualFunc(a.Set.Endpoints, b.Set.Endpoints, sameEndpoint)

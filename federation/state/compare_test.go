@@ -41,7 +41,7 @@ func TestShareSetsOnlyIfEqual(t *testing.T) {
 // Replicas of earlier releases compare the encodings, and must produce the same deltas.
 func TestSameRecordMatchesEncoding(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		f := &fixture{t: t, s: NewState(), now: epoch0}
+		f := &fixture{t: t, s: NewState(), now: testTime}
 		f.accept(foundUSWest())
 		for range 30 {
 			before := f.s.clone()

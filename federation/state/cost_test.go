@@ -43,7 +43,7 @@ func newLog(t testing.TB) *testLog {
 
 func (l *testLog) entry(cmd Command) *raft.Log {
 	l.index++
-	return &raft.Log{Index: l.index, Data: encodeEnvelope(l.t, Meta{ID: fmt.Sprint(l.index), Time: epoch0}, cmd)}
+	return &raft.Log{Index: l.index, Data: encodeEnvelope(l.t, Meta{ID: fmt.Sprint(l.index), Time: testTime}, cmd)}
 }
 
 func (l *testLog) apply(entry *raft.Log) {
@@ -81,7 +81,7 @@ func TestApplyCostIsIndependentOfStateSize(t *testing.T) {
 		"service": func(run int) Command { return putSet("west-1", "file", "s1", fmt.Sprint("e", run)) },
 		"object":  func(run int) Command { return &PutObject{ObjectKey: policy("p1"), Spec: spec(fmt.Sprint(run))} },
 		"adoption": func(run int) Command {
-			return &MergeObjects{Objects: []catalog.Object{object("adopted", "eu-central", uint64(run+1), epoch0)}, Regions: three}
+			return &MergeObjects{Objects: []catalog.Object{object("adopted", "eu-central", uint64(run+1), testTime)}, Regions: allRegions}
 		},
 		"health": func(run int) Command {
 			v := catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(run + 1)}
@@ -129,6 +129,8 @@ type discardSink struct{ raft.SnapshotSink }
 func (discardSink) Write(b []byte) (int, error) { return len(b), nil }
 func (discardSink) Close() error                { return nil }
 
+// The test simulates 200 MiB of log. A snapshot is due once the log since the last one reaches half a snapshot's size, so the
+// snapshots add up to at most twice the log.
 func TestSnapshotsLimitTheReplayAndWriteAtMostTwiceTheLog(t *testing.T) {
 	for _, snapshotBytes := range []int64{0, 1 << 20, 100 << 20} {
 		for _, entryBytes := range []int{200, 500_000} {
@@ -177,7 +179,7 @@ func TestReplayCostCountsFromTheNewestSnapshot(t *testing.T) {
 
 func TestSnapshotAfterFewLargeEntries(t *testing.T) {
 	r := newTestRegion(t, nil)
-	n := r.start("a", true)
+	n := r.start("a", withBootstrap)
 	r.do(foundUSWest())
 	var last Result
 	for !n.machine.cost.isDue() && n.Stats().Snapshot == 0 {
@@ -187,7 +189,7 @@ func TestSnapshotAfterFewLargeEntries(t *testing.T) {
 	}
 	await.True(r.t, waitTimeout, "a snapshot", func() bool { return n.Stats().Snapshot > 0 })
 	r.stop("a")
-	if got := countServices(r.start("a", false)); got != 500 {
+	if got := countServices(r.start("a", noBootstrap)); got != 500 {
 		t.Errorf("the snapshot has %d services", got)
 	}
 }

@@ -51,7 +51,7 @@ func (m *sharedValues[T]) decode(s *scanner) T {
 	return v
 }
 
-// name reads the string after the prefix, which many records are expected to have.
+// name consumes the prefix and reads the string after it. The string is interned, because names repeat in many records.
 func (d *decoder) name(prefix string) string {
 	text := d.expect(prefix).text()
 	name, ok := d.names[string(text)]

@@ -15,7 +15,7 @@ import (
 func completeSet(t testing.TB) catalog.EndpointSet {
 	s := set("west-1", "kube", "checkout")
 	s.Headless, s.Unexported, s.AffinitySeconds, s.Identities = true, true, 60, []string{"shop/checkout"}
-	s.CreatedAt = epoch0.Add(time.Nanosecond)
+	s.CreatedAt = testTime.Add(time.Nanosecond)
 	s.Check.Path = `/ready?a=<b>&c="]}`
 	s.Properties = &catalog.Properties{Annotations: map[string]string{"team": "é"}}
 	s.Endpoints = []catalog.Endpoint{{
@@ -99,7 +99,7 @@ func compareDecoders(t *testing.T, b []byte) (accepted int) {
 // writtenValues returns JSON of every kind that has a fast path, as it is written to disk.
 func writtenValues(t testing.TB) (values [][]byte) {
 	for _, cmd := range frequentCommands(t) {
-		meta := Meta{ID: "x", Time: epoch0, Actor: "spiffe://acme.example/a", From: "127.0.0.1:1"}
+		meta := Meta{ID: "x", Time: testTime, Actor: "spiffe://acme.example/a", From: "127.0.0.1:1"}
 		values = append(values, encodeValue(cmd), encodeEnvelope(t, meta, cmd)[4:])
 	}
 	s := NewState()

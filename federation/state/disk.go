@@ -72,11 +72,11 @@ func openError(what, path string, err error) error {
 // again. That is not done if there are snapshots, which prove that the log once had entries.
 func checkLog(dir string) error {
 	path := filepath.Join(dir, logFile)
-	unbegun, err := files.Unbegun(path)
+	uninitialized, err := files.Unbegun(path)
 	if err != nil {
 		return openError("the Raft log", path, err)
 	}
-	if snapshots, _ := os.ReadDir(filepath.Join(dir, snapshotDir)); !unbegun || len(snapshots) > 0 {
+	if snapshots, _ := os.ReadDir(filepath.Join(dir, snapshotDir)); !uninitialized || len(snapshots) > 0 {
 		return checkBolt(path)
 	}
 	if err := files.BeginAnew(path); err != nil {
@@ -119,7 +119,7 @@ func walk(tx *bbolt.Tx, size int64) error {
 	}
 	return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error {
 		return b.ForEach(func(_, v []byte) error {
-			_ = checksum(v)
+			_ = checksum(v) // only to touch every byte of the memory-mapped value
 			return nil
 		})
 	})
@@ -259,7 +259,6 @@ func unreadable(dir string, listed []*raft.SnapshotMeta) ([]error, error) {
 	return out, nil
 }
 
-// exists reports whether the directory holds Raft state.
 func (d *disk) exists() (bool, error) { return raft.HasExistingState(d.log, d.log, d.snaps) }
 
 // discardTransport encodes addresses for snapshots made offline.

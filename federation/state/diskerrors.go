@@ -23,8 +23,8 @@ const diskErrorRetention = 30 * time.Second
 type diskErrors struct {
 	clock func() time.Time
 
-	mu  sync.Mutex
-	now map[string]diskFailure
+	mu     sync.Mutex
+	latest map[string]diskFailure
 }
 
 // diskFailure is the latest failure of one kind of write.
@@ -35,31 +35,30 @@ type diskFailure struct {
 }
 
 func newDiskErrors(clock func() time.Time) *diskErrors {
-	return &diskErrors{clock: clock, now: map[string]diskFailure{}}
+	return &diskErrors{clock: clock, latest: map[string]diskFailure{}}
 }
 
-func (t *diskErrors) note(doing string, err error) {
+func (t *diskErrors) note(operation string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err != nil {
-		t.now[doing] = diskFailure{err: fmt.Errorf("%s: %w", doing, err), at: t.clock()}
+		t.latest[operation] = diskFailure{err: fmt.Errorf("%s: %w", operation, err), at: t.clock()}
 		return
 	}
-	if last, ok := t.now[doing]; ok {
+	if last, ok := t.latest[operation]; ok {
 		last.succeeded = true
-		t.now[doing] = last
+		t.latest[operation] = last
 	}
 }
 
-// list returns the current disk errors, by operation.
 func (t *diskErrors) list() []error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var out []error
-	for _, doing := range slices.Sorted(maps.Keys(t.now)) {
-		last := t.now[doing]
+	for _, operation := range slices.Sorted(maps.Keys(t.latest)) {
+		last := t.latest[operation]
 		if last.succeeded && t.clock().Sub(last.at) >= diskErrorRetention {
-			delete(t.now, doing)
+			delete(t.latest, operation)
 			continue
 		}
 		out = append(out, last.err)

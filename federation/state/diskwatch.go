@@ -56,7 +56,6 @@ func newDiskWatch(observe func(time.Duration), changed func(hung bool)) *diskWat
 	return w
 }
 
-// measure runs one write.
 func (w *diskWatch) measure(write func() error) error {
 	began := time.Now()
 	w.begin()
@@ -120,7 +119,7 @@ func (w *diskWatch) secondLongest() time.Duration {
 	return sorted[len(sorted)-2]
 }
 
-// latency returns the usual duration of the recent slow writes.
+// latency returns the second longest of the recent writes, so that a single outlier is ignored.
 func (w *diskWatch) latency() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

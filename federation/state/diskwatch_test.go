@@ -118,8 +118,8 @@ func TestElectionTimeout(t *testing.T) {
 	}{
 		{"a fast disk", 5 * time.Millisecond, 0, base},
 		{"split votes", 5 * time.Millisecond, 2, base},
-		{"the voters do not answer in time", 5 * time.Millisecond, 5, 8 * base},
-		{"a slow disk", time.Second, 0, 8 * time.Second},
+		{"the voters do not answer in time", 5 * time.Millisecond, 5, 8 * base}, // doubled for each of three terms beyond usualElections
+		{"a slow disk", time.Second, 0, 8 * time.Second},                        // electionWrites of one second
 		{"the limit", time.Hour, 1000, maxElectionTimeout},
 	} {
 		if got := electionTimeout(base, tt.latency, tt.terms); got != tt.want {
@@ -128,6 +128,7 @@ func TestElectionTimeout(t *testing.T) {
 	}
 }
 
+// Only the first measurement returns. The later reads time out, and must repeat its result.
 func TestSpaceMeterAnswersWhileTheFileSystemHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answers := make(chan space, 1)

@@ -11,7 +11,8 @@ func TestCallBudgetRequiresTheFailoverProtocol(t *testing.T) {
 	drill := versionOf(&StartDrill{Drill: catalog.Drill{Calls: catalog.CallBudget{RecordOnly: true}}})
 	schedule := catalog.KindSchedule.ProtocolFor(encodeValue(catalog.Schedule{Calls: catalog.CallBudget{RecordOnly: true}}))
 	plain := catalog.KindSchedule.ProtocolFor(encodeValue(catalog.Schedule{}))
-	if drill != 19 || schedule != 19 || plain != 0 {
+	const failoverProtocol, noRequirement = 19, 0
+	if drill != failoverProtocol || schedule != failoverProtocol || plain != noRequirement {
 		t.Errorf("expected the protocols 19, 19 and 0, found %d, %d and %d", drill, schedule, plain)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// newDrillFixture returns a rig whose region understands drills.
+// newDrillFixture returns a fixture whose region understands drills.
 func newDrillFixture(t *testing.T) *fixture {
 	fx := newFixture(t)
 	f := foundUSWest()
@@ -21,6 +21,7 @@ func newDrillFixture(t *testing.T) *fixture {
 	return fx
 }
 
+// drillOf returns a one-minute evacuation of eu-central, or of one service there. region is the coordinator.
 func drillOf(id, region string, service ...string) catalog.Drill {
 	d := catalog.Drill{
 		ID: id, Kind: catalog.DrillEvacuate, Region: region, Actor: "op",
@@ -56,17 +57,17 @@ func grant(d catalog.Drill) *CastBallot {
 func TestStartDrillCastsLocalVote(t *testing.T) {
 	f := newDrillFixture(t)
 	d := drillOf("west", "us-west")
-	d.State, d.Outcome, d.Begun = catalog.DrillRunning, catalog.OutcomeSucceeded, epoch0 // StartDrill must ignore these fields
+	d.State, d.Outcome, d.Begun = catalog.DrillRunning, catalog.OutcomeSucceeded, testTime // StartDrill must ignore these fields
 	_, delta := f.accept(&StartDrill{Drill: d})
 	if len(delta.Upserts) != 2 {
 		t.Fatalf("expected the drill and the vote in one delta, found %d records", len(delta.Upserts))
 	}
 	got, vote := f.drill("west"), f.ballot("west")
-	if got.State != catalog.DrillPending || got.Outcome != "" || !got.Begun.IsZero() || !got.Created.Equal(epoch0) {
-		t.Fatalf("%+v", got)
+	if got.State != catalog.DrillPending || got.Outcome != "" || !got.Begun.IsZero() || !got.Created.Equal(testTime) {
+		t.Fatalf("got %+v, want a pending drill that was created now", got)
 	}
 	if !vote.Granted || vote.Region != "us-west" || vote.Scope != d.Scope {
-		t.Fatalf("%+v", vote)
+		t.Fatalf("got %+v, want a granted vote of us-west for the drill's scope", vote)
 	}
 	f.refuse(&StartDrill{Drill: d}, ErrConflict)
 	f.refuse(&StartDrill{Drill: drillOf("other", "us-west", "checkout")}, ErrConflict)
@@ -107,7 +108,7 @@ func TestStartDrillPreemptsScheduledDrill(t *testing.T) {
 	f.accept(&StartDrill{Drill: drillOf("mine", "us-west")})
 	old := f.ballot("practice-1")
 	if !old.Released || old.End == nil || old.End.Outcome != catalog.OutcomeInterrupted || !strings.Contains(old.End.Reason, "mine") {
-		t.Fatalf("%+v", old)
+		t.Fatalf("got %+v, want the scheduled drill to be released, and interrupted by the drill mine", old)
 	}
 	if !f.ballot("mine").Granted {
 		t.Fatal("no vote for the operator's drill")
@@ -119,8 +120,8 @@ func TestStartDrillRecordsFailure(t *testing.T) {
 	f.accept(&StartDrill{Drill: drillOf("running", "us-west")})
 	f.accept(&StartDrill{Drill: drillOf("nightly", "us-west"), Failed: "shop/checkout would have nothing left"})
 	d := f.drill("nightly")
-	if d.State != catalog.DrillEnded || d.Outcome != catalog.OutcomeFailed || d.Detail == "" || !d.Ended.Equal(epoch0) {
-		t.Fatalf("%+v", d)
+	if d.State != catalog.DrillEnded || d.Outcome != catalog.OutcomeFailed || d.Detail == "" || !d.Ended.Equal(testTime) {
+		t.Fatalf("got %+v, want a drill that has failed now, with the reason", d)
 	}
 	if f.s.Object((&change{State: f.s}).ballotKey("nightly")) != nil {
 		t.Fatal("it has a vote")
@@ -141,7 +142,7 @@ func TestAdvanceDrillOnlyMovesForward(t *testing.T) {
 	f.accept(&AdvanceDrill{ID: "d", State: catalog.DrillEnded, Outcome: catalog.OutcomeStopped, Detail: "by op", Ended: f.now})
 	f.accept(&AdvanceDrill{ID: "d", State: catalog.DrillRunning, Begun: f.now})
 	if d := f.drill("d"); d.State != catalog.DrillEnded || d.Outcome != catalog.OutcomeStopped || d.Begun.IsZero() {
-		t.Fatalf("%+v", d)
+		t.Fatalf("got %+v, want the drill to stay stopped and keep its start time", d)
 	}
 }
 
@@ -157,19 +158,19 @@ func TestMarkBallotIsMonotonic(t *testing.T) {
 	f := newDrillFixture(t)
 	f.refuse(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(time.Second)}, ErrNotFound)
 	f.accept(&StartDrill{Drill: drillOf("d", "us-west")})
-	ack := &catalog.PhaseAck{Phase: catalog.PhaseHold, At: epoch0}
+	ack := &catalog.PhaseAck{Phase: catalog.PhaseHold, At: testTime}
 	f.accept(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(20 * time.Second), Ack: ack})
-	f.accept(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(10 * time.Second), Ack: &catalog.PhaseAck{Phase: catalog.PhaseHold, At: epoch0.Add(time.Hour)}})
+	f.accept(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(10 * time.Second), Ack: &catalog.PhaseAck{Phase: catalog.PhaseHold, At: testTime.Add(time.Hour)}})
 	f.accept(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Minute)})
 	f.accept(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Minute)})
 	b := f.ballot("d")
-	if time.Duration(b.Elapsed) != 20*time.Second || len(b.Acks) != 1 || !b.Acks[0].At.Equal(epoch0) || time.Duration(b.Extended) != 2*time.Minute {
-		t.Fatalf("%+v", b)
+	if time.Duration(b.Elapsed) != 20*time.Second || len(b.Acks) != 1 || !b.Acks[0].At.Equal(testTime) || time.Duration(b.Extended) != 2*time.Minute {
+		t.Fatalf("got %+v, want the longest elapsed time, the first acknowledgement and the sum of the extensions", b)
 	}
-	f.refuse(&MarkBallot{Drill: "d", Extend: catalog.Duration(23*time.Hour + 58*time.Minute)}, ErrInvalid)
-	first := &catalog.DrillEnd{Outcome: catalog.OutcomeAborted, Reason: "first", At: epoch0}
+	f.refuse(&MarkBallot{Drill: "d", Extend: catalog.Duration(23*time.Hour + 58*time.Minute)}, ErrInvalid) // 24h1m in all, over the limit
+	first := &catalog.DrillEnd{Outcome: catalog.OutcomeAborted, Reason: "first", At: testTime}
 	f.accept(&MarkBallot{Drill: "d", End: first})
-	f.accept(&MarkBallot{Drill: "d", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "second", At: epoch0}})
+	f.accept(&MarkBallot{Drill: "d", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "second", At: testTime}})
 	if b = f.ballot("d"); b.End == nil || b.End.Reason != "first" {
 		t.Fatalf("%+v", b.End)
 	}
@@ -181,6 +182,7 @@ func TestMarkBallotIsMonotonic(t *testing.T) {
 	}
 }
 
+// An isolation drill may take at most ten minutes, including its extensions.
 func TestMarkBallotLimitsExtensionOfIsolation(t *testing.T) {
 	f := newDrillFixture(t)
 	d := drillOf("d", "us-west")
@@ -192,25 +194,26 @@ func TestMarkBallotLimitsExtensionOfIsolation(t *testing.T) {
 
 func TestMarkBallotEndsDrillWithoutVote(t *testing.T) {
 	f := newDrillFixture(t)
-	f.accept(&MarkBallot{Drill: "elsewhere", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", Actor: "op", At: epoch0}})
+	f.accept(&MarkBallot{Drill: "elsewhere", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", Actor: "op", At: testTime}})
 	if b := f.ballot("elsewhere"); b.Granted || b.End == nil {
-		t.Fatalf("%+v", b)
+		t.Fatalf("got %+v, want a request to end without a vote", b)
 	}
 	f.accept(grant(drillOf("elsewhere", "eu-central")))
 	if f.ballot("elsewhere").Granted {
 		t.Fatal("a region granted what it wants to end")
 	}
 	f.accept(&StartDrill{Drill: drillOf("d", "us-west")})
-	f.accept(&AdvanceDrill{ID: "d", State: catalog.DrillEnded, Outcome: catalog.OutcomeRefused, Ended: epoch0})
-	f.refuse(&MarkBallot{Drill: "d", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "late", At: epoch0}}, ErrConflict)
+	f.accept(&AdvanceDrill{ID: "d", State: catalog.DrillEnded, Outcome: catalog.OutcomeRefused, Ended: testTime})
+	f.refuse(&MarkBallot{Drill: "d", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "late", At: testTime}}, ErrConflict)
 }
 
+// A restored region may have forgotten its earlier votes, so it neither starts nor grants a drill. It can still end one.
 func TestRestoredRegionDoesNotVote(t *testing.T) {
 	f := newDrillFixture(t)
 	f.s.about.ObjectsSuspect = true
 	f.refuse(&StartDrill{Drill: drillOf("d", "us-west")}, ErrConflict)
 	f.refuse(grant(drillOf("e", "eu-central")), ErrConflict)
-	f.accept(&MarkBallot{Drill: "e", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", At: epoch0}})
+	f.accept(&MarkBallot{Drill: "e", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", At: testTime}})
 }
 
 func TestDrillsAreRefusedWithOlderReplica(t *testing.T) {
@@ -228,6 +231,7 @@ func TestDrillsAreRefusedWithOlderReplica(t *testing.T) {
 	f.accept(&StartDrill{Drill: drillOf("d", "us-west")})
 }
 
+// The clock steps back by far more than MaxClockSkew. The request to end is still accepted, and gets a newer version.
 func TestDrillEndsDespiteClockSkew(t *testing.T) {
 	f := newDrillFixture(t)
 	f.accept(&StartDrill{Drill: drillOf("d", "us-west")})
@@ -264,7 +268,7 @@ func TestDrillAuditOmitsProgress(t *testing.T) {
 }
 
 func samples(n int) *PutSamples {
-	return &PutSamples{Samples: catalog.DrillSamples{Drill: "d", Region: "us-west", Start: epoch0, Step: catalog.Duration(time.Second), Buckets: make([]catalog.SampleBucket, n)}}
+	return &PutSamples{Samples: catalog.DrillSamples{Drill: "d", Region: "us-west", Start: testTime, Step: catalog.Duration(time.Second), Buckets: make([]catalog.SampleBucket, n)}}
 }
 
 func TestSamplesAreBounded(t *testing.T) {
@@ -297,7 +301,7 @@ func TestDrillCommandValidation(t *testing.T) {
 		"no buckets":               samples(0), "too many buckets": samples(catalog.MaxSampleBuckets + 1), "fat buckets": fat,
 	} {
 		if _, err := NewEnvelope(Meta{ID: "x"}, cmd); !errors.Is(err, ErrInvalid) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrInvalid", name, err)
 		}
 	}
 }

@@ -16,12 +16,12 @@ const (
 	maxElectionTimeout = 2 * time.Minute
 )
 
-// electionTimeout returns how long an election may take. With a fixed timeout, voters with slow disks never
-// elect a leader, because each candidate gives up before the votes are stored. The candidate knows the latency
-// of its own disk. It learns of the other voters' disks only from the terms that have passed without a leader.
-// Those do not pass while the quorum is missing, because a term begins only after a successful pre-vote.
+// electionTimeout returns how long an election may take. With a fixed timeout, voters with slow disks never elect a leader, because
+// each candidate gives up before the votes are stored. So the timeout covers electionWrites on the candidate's own disk. The other
+// voters' disks are unknown, so it also doubles with each failed election after usualElections. A network outage does not raise it,
+// because Raft begins a new term only after a quorum has answered a pre-vote.
 func electionTimeout(base, writeLatency time.Duration, leaderlessTerms uint64) time.Duration {
-	doublings := min(max(leaderlessTerms, usualElections)-usualElections, 10)
+	doublings := min(max(leaderlessTerms, usualElections)-usualElections, 10) // the limit keeps the shift from overflowing
 	return max(base, min(max(base<<doublings, electionWrites*writeLatency), maxElectionTimeout))
 }
 
@@ -35,18 +35,18 @@ func (n *Node) adaptElections() {
 	})
 	n.raft.RegisterObserver(observer)
 	defer n.raft.DeregisterObserver(observer)
-	led := n.raft.CurrentTerm() // the last term that had a leader
+	lastLedTerm := n.raft.CurrentTerm() // the last term that had a leader
 	for {
-		// A candidate that starts another election causes no event.
-		var again <-chan time.Time
+		// Raft sends no event when a candidate starts another election, so poll while there is no leader.
+		var poll <-chan time.Time
 		term := n.raft.CurrentTerm()
 		if _, leader := n.raft.LeaderWithID(); leader != "" {
-			led = term
+			lastLedTerm = term
 		} else {
-			again = time.After(n.opts.Timing.Election / 3)
+			poll = time.After(n.opts.Timing.Election / 3)
 		}
 		config := n.raft.ReloadableConfig()
-		timeout := electionTimeout(n.opts.Timing.Election, n.watch.latency(), term-min(led, term))
+		timeout := electionTimeout(n.opts.Timing.Election, n.watch.latency(), term-min(lastLedTerm, term))
 		if timeout != config.ElectionTimeout {
 			n.stream.diskAllowance.Store(int64(timeout - n.opts.Timing.Election))
 			config.ElectionTimeout = timeout
@@ -58,7 +58,7 @@ func (n *Node) adaptElections() {
 		case <-n.closing:
 			return
 		case <-events:
-		case <-again:
+		case <-poll:
 		}
 	}
 }

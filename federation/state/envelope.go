@@ -67,7 +67,7 @@ func NewEnvelope(meta Meta, cmd Command) (Envelope, error) {
 	if err := cmd.validate(); err != nil {
 		return Envelope{}, err
 	}
-	if err := publishable(cmd); err != nil {
+	if err := checkPublishable(cmd); err != nil {
 		return Envelope{}, err
 	}
 	body, err := json.Marshal(cmd)

@@ -46,8 +46,8 @@ func (s *State) DeltasSince(v catalog.Version) ([]catalog.Delta, bool) {
 	return slices.Clone(s.ring[uint64(len(s.ring))-missing:]), true
 }
 
-// remember keeps a delta for streams to resume from.
-func (s *State) remember(d catalog.Delta) {
+// retainDelta keeps a delta for streams to resume from.
+func (s *State) retainDelta(d catalog.Delta) {
 	s.ring = append(s.ring, d)
 	s.ringSize += d.Footprint()
 	for len(s.ring) > ringDeltas || (s.ringSize > ringBytes && len(s.ring) > 1) {

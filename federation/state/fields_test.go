@@ -17,26 +17,26 @@ import (
 //
 // Newer fields have a list for each protocol. A command that sets such a field must require that protocol.
 func TestCommandFieldsMatchTheirProtocol(t *testing.T) {
-	then, since := listed(t, "testdata/protocol-1-fields.txt"), map[string]bool{}
+	released, addedLater := listed(t, "testdata/protocol-1-fields.txt"), map[string]bool{}
 	for _, protocol := range []int{AffinityProtocol, PropertiesProtocol, ChecksProtocol, IdentitiesProtocol, TrafficProtocol, NetworkProtocol, SidecarProtocol, MachineProtocol} {
-		maps.Copy(since, listed(t, fmt.Sprintf("testdata/protocol-%d-fields.txt", protocol)))
+		maps.Copy(addedLater, listed(t, fmt.Sprintf("testdata/protocol-%d-fields.txt", protocol)))
 	}
-	now, old := map[string]bool{}, map[string]bool{}
+	current, protocol1Commands := map[string]bool{}, map[string]bool{}
 	for _, cmd := range allCommands() {
 		if versionOf(cmd) == 1 {
-			old[string(cmd.kind())] = true
-			fieldsOf(reflect.TypeOf(cmd).Elem(), string(cmd.kind()), now)
+			protocol1Commands[string(cmd.kind())] = true
+			fieldsOf(reflect.TypeOf(cmd).Elem(), string(cmd.kind()), current)
 		}
 	}
-	for _, field := range slices.Sorted(maps.Keys(now)) {
-		if !then[field] && !since[field] {
+	for _, field := range slices.Sorted(maps.Keys(current)) {
+		if !released[field] && !addedLater[field] {
 			t.Errorf("%s: a command of protocol 1 has a field that builds of protocol 1 halt at: put it into a command of its own, or raise Protocol in envelope.go and let versionOf say that the command needs it", field)
 		}
 	}
-	maps.Copy(then, since)
-	for _, field := range slices.Sorted(maps.Keys(then)) {
+	maps.Copy(released, addedLater)
+	for _, field := range slices.Sorted(maps.Keys(released)) {
 		command, _, _ := strings.Cut(field, " ")
-		if old[command] && !now[field] {
+		if protocol1Commands[command] && !current[field] {
 			t.Errorf("%s: is gone, or of another type; logs that older builds wrote have it, and this build would halt at them", field)
 		}
 	}

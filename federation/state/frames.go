@@ -152,7 +152,7 @@ func (f *frameReader) next() (frame, error) {
 func (f *frameReader) payload() ([]byte, error) {
 	var head [8]byte
 	if _, err := io.ReadFull(f.r, head[:]); err != nil {
-		return nil, f.cut(err)
+		return nil, f.readError(err)
 	}
 	size := binary.BigEndian.Uint32(head[:4])
 	if size > maxFrame {
@@ -161,7 +161,7 @@ func (f *frameReader) payload() ([]byte, error) {
 	// Grow the buffer as data arrives, because the length field is untrusted.
 	f.buf.Reset()
 	if _, err := io.CopyN(&f.buf, f.r, int64(size)); err != nil {
-		return nil, f.cut(err)
+		return nil, f.readError(err)
 	}
 	if checksum(f.buf.Bytes()) != binary.BigEndian.Uint32(head[4:]) {
 		return nil, ErrCorrupt.withf("frame %d: the checksum does not match", f.count)
@@ -169,7 +169,7 @@ func (f *frameReader) payload() ([]byte, error) {
 	return f.buf.Bytes(), nil
 }
 
-func (f *frameReader) cut(err error) error {
+func (f *frameReader) readError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return ErrCorrupt.withf("cut off after %d frames", f.count)
 	}

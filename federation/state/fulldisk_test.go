@@ -24,13 +24,13 @@ func TestFullDiskAllowsRestart(t *testing.T) {
 	t.Cleanup(func() { r.stopAll(); _ = release() })
 	r.dirs["a"] = dir
 	startSingleReplica(t, r, 1)
-	r.write(7)
+	r.writeService(7)
 	n := countServices(r.nodes["a"])
 	r.stop("a")
 	if err := smalldisk.Fill(dir); err != nil {
 		t.Fatal(err)
 	}
-	a := r.start("a", false)
+	a := r.start("a", noBootstrap)
 	if err := smalldisk.Free(dir); err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func TestFullDiskAtFirstStartIsRetried(t *testing.T) {
 	if err := smalldisk.Fill(dir); err != nil {
 		t.Fatal(err)
 	}
-	opts := r.options("a", true)
+	opts := r.options("a", withBootstrap)
 	if n, err := Open(opts); err == nil || errors.Is(err, ErrCorrupt) {
 		if n != nil {
 			_ = n.Shutdown()
@@ -66,9 +66,9 @@ func TestFullDiskAtFirstStartIsRetried(t *testing.T) {
 	if err := smalldisk.Free(dir); err != nil {
 		t.Fatal(err)
 	}
-	r.start("a", true)
+	r.start("a", withBootstrap)
 	r.do(foundUSWest())
-	r.write(0)
+	r.writeService(0)
 	r.stop("a")
 	if !Used(dir) {
 		t.Error("a log that was used passes for one that was never begun")
@@ -98,13 +98,13 @@ func TestFollowerCatchesUpAfterRejectingEntries(t *testing.T) {
 	r.startThreeVoters()
 	const before, meanwhile = 3, 8
 	for i := range before {
-		r.write(i)
+		r.writeService(i)
 	}
 	c := r.nodes["c"]
 	r.awaitServices(c, before)
 	g.holdReads()
 	for i := range meanwhile { // one request for each entry
-		r.write(before + i)
+		r.writeService(before + i)
 	}
 	if err := smalldisk.Fill(dir); err != nil {
 		t.Fatal(err)

@@ -8,9 +8,9 @@ import (
 
 // await waits for a future, at most until the node shuts down.
 //
-// hashicorp/raft 1.7 never answers an entry that is queued for the state machine when it shuts
-// down. Its futures have a field for that, ShutdownCh, which it sets for snapshots only; their
-// types are not exported.
+// If hashicorp/raft 1.7 shuts down while an entry is queued for the state machine, that entry's future blocks forever. A future also
+// returns when its ShutdownCh is closed, but Raft sets that field only for snapshots. It is set here by reflection, because the
+// types of the futures are not exported.
 func (n *Node) await(future raft.Future) error {
 	if field := reflect.Indirect(reflect.ValueOf(future)).FieldByName("ShutdownCh"); field.CanSet() {
 		field.Set(reflect.ValueOf(n.closing))

@@ -19,7 +19,7 @@ func TestMain(m *testing.M) {
 	leaks.Main(m)
 }
 
-var epoch0 = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+var testTime = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 // fixture drives a State as Raft would, and counts its command ids.
 type fixture struct {
@@ -32,9 +32,10 @@ type fixture struct {
 	n   int
 }
 
-func newFixture(t *testing.T) *fixture { return &fixture{t: t, s: NewState(), now: epoch0} }
+func newFixture(t *testing.T) *fixture { return &fixture{t: t, s: NewState(), now: testTime} }
 
-// newFoundedFixture returns a rig whose region is us-west, the authority, with one replica.
+// newFoundedFixture returns the authority region us-west in epoch 1. Its only replica, "a" in cluster west-1, supports only protocol
+// 1.
 func newFoundedFixture(t *testing.T) *fixture {
 	f := newFixture(t)
 	f.accept(foundUSWest())
@@ -45,6 +46,10 @@ func foundUSWest() *Found {
 	return &Found{TrustDomain: "acme.example", Region: "us-west", Epoch: 1, Authority: true, Founder: "f0", Replica: replica("a", "west-1")}
 }
 
+// raftIDOf returns the Raft ID, NAME.DISKID, of a replica of these tests. Replica "a" has the disk "da".
+func raftIDOf(name string) string { return name + ".d" + name }
+
+// replica returns the record of a replica that supports only protocol 1.
 func replica(name, cluster string) catalog.Replica {
 	return catalog.Replica{
 		Name: name, Region: "us-west", Cluster: cluster, DiskID: "d" + name, PeerAddress: "127.0.0.1:7443",
@@ -132,7 +137,7 @@ func service(name string) catalog.ServiceName {
 func set(cluster, source, name string, endpoints ...string) catalog.EndpointSet {
 	s := catalog.EndpointSet{
 		SetKey: catalog.SetKey{Cluster: cluster, Service: service(name)}, Source: source,
-		Ports: []catalog.Port{{Name: "http", Protocol: catalog.TCP, Number: 80}}, CreatedAt: epoch0,
+		Ports: []catalog.Port{{Name: "http", Protocol: catalog.TCP, Number: 80}}, CreatedAt: testTime,
 		Check: &catalog.Check{Kind: catalog.CheckTCP},
 	}
 	for i, id := range endpoints {

@@ -105,7 +105,6 @@ func (t *idleTransport) hasEnded() bool {
 	return t.end == 0
 }
 
-// note records the outcome of a request.
 func (t *idleTransport) note(id raft.ServerID, r *raft.AppendEntriesRequest, accepted bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -149,7 +148,8 @@ func (t *idleTransport) setEnd(index uint64) {
 // endLeadership ends all waits, and lets no further request wait until the log grows.
 func (t *idleTransport) endLeadership() { t.setEnd(0) }
 
-// announcedLog reports new entries before it stores them, so that a request that has waited travels while the disk works.
+// announcedLog calls grows before it stores new entries. That releases the requests that [idleTransport] holds back, so their round
+// trip overlaps with the disk write.
 type announcedLog struct {
 	raft.LogStore
 	grows func(last uint64)

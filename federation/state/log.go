@@ -17,10 +17,9 @@ type logSink struct {
 	limit *rate.Limiter
 }
 
-// newRaftLogger adapts a slog logger to Raft's logger interface.
 func newRaftLogger(to *slog.Logger) hclog.Logger {
 	log := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Output: io.Discard, Level: hclog.Debug})
-	log.RegisterSink(&logSink{to: to, limit: rate.NewLimiter(20, 100)})
+	log.RegisterSink(&logSink{to: to, limit: rate.NewLimiter(20, 100)}) // 20 lines a second, in bursts of 100
 	return log
 }
 

@@ -117,7 +117,8 @@ func (m *machine) Restore(r io.ReadCloser) error {
 		return err
 	}
 	m.state = s
-	m.cost.mark()(math.MaxInt64 - source.N)
+	snapshotBytes := math.MaxInt64 - source.N
+	m.cost.mark()(snapshotBytes)
 	m.advance()
 	m.changes.signal()
 	return nil
@@ -176,7 +177,6 @@ func (m *machine) position() (<-chan struct{}, uint64) {
 	return m.applied, m.state.applied
 }
 
-// copy returns an immutable copy of the state.
 func (m *machine) copy() *State {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -21,8 +21,8 @@ func (p *PutObject) revokesMachines() bool {
 	return p.Kind == "machine" && json.Unmarshal(p.Spec, &token) == nil && len(token.Group.Revoked) > 0
 }
 
-// isMerged reports whether the command has a field that only sets with several sources, or with machines, need.
-func (p *PutSets) isMerged() bool {
+// usesMultipleSources reports whether the command has a field that only sets with several sources, or with machines, need.
+func (p *PutSets) usesMultipleSources() bool {
 	hasOrigin := func(e catalog.Endpoint) bool { return e.Origin != "" }
 	return p.Replaces || slices.ContainsFunc(p.Upserts, func(s catalog.EndpointSet) bool { return slices.ContainsFunc(s.Endpoints, hasOrigin) })
 }

@@ -22,7 +22,7 @@ func TestMachineFieldsRequireProtocol(t *testing.T) {
 		"a token with a scope":   {token(`{"workload":"a/b","scope":{"cluster":"c"}}`), MachineProtocol},
 		"a group":                {token(`{"workload":"a/b","group":{"machines":2}}`), MachineProtocol},
 		"a revoked machine":      {token(`{"workload":"a/b","group":{"revoked":["00"]}}`), revocationProtocol},
-		"a token without one":    {token(`{"workload":"a/b","description":"scope"}`), MinProtocol},
+		"a token with the word scope only in its description": {token(`{"workload":"a/b","description":"scope"}`), MinProtocol},
 	} {
 		if got := versionOf(c.cmd); got != c.want {
 			t.Errorf("%s requires protocol %d; want %d", name, got, c.want)

@@ -48,15 +48,15 @@ type VoterHooks struct {
 
 // voterLoop holds the state that the leader keeps between reconciliations of the voters.
 type voterLoop struct {
-	node   *Node
-	hooks  VoterHooks
-	dead   map[string]time.Time // since when each server has been dead, by Raft ID
-	unfit  map[string]time.Time // when a server whose proof failed may be tried again
-	warned []string
-	held   uint64    // the index of the newest configuration, which the voters must catch up with
-	since  time.Time // when this loop first saw that configuration
-	before uint64    // the index of the previous configuration, or 0 if this replica did not lead then
-	notice notice
+	node          *Node
+	hooks         VoterHooks
+	dead          map[string]time.Time // since when each server has been dead, by Raft ID
+	retryProofAt  map[string]time.Time // when a server whose proof failed may be tried again
+	warned        []string
+	newestIndex   uint64    // the index of the newest configuration, which the voters must catch up with
+	since         time.Time // when this loop first saw that configuration
+	previousIndex uint64    // the index of the previous configuration, or 0 if this replica did not lead then
+	notice        notice
 }
 
 // notice is the log position that a replica should reach before it is removed from the configuration.
@@ -110,14 +110,14 @@ func newVoterLoop(n *Node, hooks VoterHooks) *voterLoop {
 	}
 	hooks.ProveTimeout = cmp.Or(hooks.ProveTimeout, 10*time.Second)
 	hooks.ProveAgain = cmp.Or(hooks.ProveAgain, 30*time.Second)
-	return &voterLoop{node: n, hooks: hooks, dead: map[string]time.Time{}, unfit: map[string]time.Time{}}
+	return &voterLoop{node: n, hooks: hooks, dead: map[string]time.Time{}, retryProofAt: map[string]time.Time{}}
 }
 
 // forget clears the state that is valid only during one leadership.
 func (l *voterLoop) forget() {
 	clear(l.dead)
-	clear(l.unfit)
-	l.held, l.before = 0, 0
+	clear(l.retryProofAt)
+	l.newestIndex, l.previousIndex = 0, 0
 	l.reportWarnings(nil)
 }
 
@@ -207,7 +207,8 @@ func (l *voterLoop) candidates() ([]Candidate, map[string]catalog.Replica, uint6
 		members[id] = true
 		c := l.candidate(id, replicas)
 		c.Member, c.Voter = true, s.Suffrage == raft.Voter
-		c.Ready = c.Ready && l.follows(replicas[id], index)
+		c.Ready = c.Ready && l.keepsUp(replicas[id], index)
+		// A leaving replica that has been demoted stays a non-voter until its record is deleted.
 		if _, registered := replicas[id]; registered && c.Gone && !c.Voter {
 			c.Gone, c.Ready = false, false
 		}
@@ -236,7 +237,7 @@ func (l *voterLoop) candidate(id string, replicas map[string]catalog.Replica) Ca
 		l.dead[id] = now
 	}
 	c.Expired = l.hooks.CleanUpAfter > 0 && !c.Alive && now.Sub(l.dead[id]) >= l.hooks.CleanUpAfter
-	c.Ready = registered && !now.Before(l.unfit[id]) && (self || l.hooks.Ready(r))
+	c.Ready = registered && !now.Before(l.retryProofAt[id]) && (self || l.hooks.Ready(r))
 	return c
 }
 
@@ -245,19 +246,19 @@ const settleTime = 10 * time.Second
 
 // note records when a configuration was first seen.
 func (l *voterLoop) note(index uint64) {
-	if l.held != index {
-		l.before, l.held, l.since = l.held, index, l.node.opts.Clock()
+	if l.newestIndex != index {
+		l.previousIndex, l.newestIndex, l.since = l.newestIndex, index, l.node.opts.Clock()
 	}
 }
 
 // settling reports whether the last change was less than settleTime ago.
 func (l *voterLoop) settling() bool { return l.node.opts.Clock().Sub(l.since) < settleTime }
 
-// follows reports whether a replica has the newest configuration, or has the previous one and
+// keepsUp reports whether a replica has the newest configuration, or has the previous one and
 // is about to catch up. It must stay eligible meanwhile. Otherwise, promoting one replica
 // would disqualify the next, and the first would be demoted again.
-func (l *voterLoop) follows(r catalog.Replica, index uint64) bool {
-	return l.has(r, index) || l.settling() && (l.before == 0 || l.has(r, l.before))
+func (l *voterLoop) keepsUp(r catalog.Replica, index uint64) bool {
+	return l.has(r, index) || l.settling() && (l.previousIndex == 0 || l.has(r, l.previousIndex))
 }
 
 // awaitsVoters reports whether the next change should wait because a live voter lacks the last one.
@@ -303,7 +304,7 @@ func (l *voterLoop) prove(ctx context.Context, id string, replica catalog.Replic
 	ctx, cancel := context.WithTimeout(ctx, l.hooks.ProveTimeout)
 	defer cancel()
 	if err := l.hooks.Prove(ctx, replica); err != nil {
-		l.unfit[id] = l.node.opts.Clock().Add(l.hooks.ProveAgain)
+		l.retryProofAt[id] = l.node.opts.Clock().Add(l.hooks.ProveAgain)
 		return fmt.Errorf("replica %s cannot become a voter, because it did not prove that it can unseal the region's secrets: %w", replica.Name, err)
 	}
 	return nil

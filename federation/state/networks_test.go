@@ -79,6 +79,7 @@ func TestEnableSlotsCoversExistingAndLaterSets(t *testing.T) {
 	after := putSet("west-1", "api", "checkout", "e3", "e2")
 	after.Upserts[0].Endpoints[0].Slot = 9 // a writer cannot choose
 	f.accept(after)
+	// e2 keeps slot 2. e3 gets 3, because slot 1 was freed only by this write.
 	if got := slotsOf(f.s.Set(key)); got != "3 2" {
 		t.Errorf("found the slots %s, expected 3 2", got)
 	}

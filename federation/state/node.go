@@ -170,13 +170,11 @@ func (n *Node) Shutdown() error {
 	return n.closeErr
 }
 
-// abort releases the resources of a failed start.
 func (n *Node) abort() error {
 	close(n.closing)
 	return errors.Join(n.closeTransport(), n.disk.close())
 }
 
-// closeTransport ends the listener and every connection.
 func (n *Node) closeTransport() error {
 	if n.transport == nil {
 		return nil

@@ -10,23 +10,22 @@ import (
 
 // The bounds of objects.
 const (
-	// maxSpec is what logs and snapshots may hold; new objects are smaller, see
-	// [publishable].
+	// maxSpec limits the objects in logs and snapshots. New objects have a lower limit; see [checkPublishable].
 	maxSpec       = 256 << 10
 	maxObjectName = 256
 	maxRegions    = 1000
 	maxGeneration = 1 << 62
 )
 
-// publishable rejects an object that other regions would not accept, and that would break
+// checkPublishable rejects an object that other regions would not accept, and that would break
 // their streams. It is checked only when proposing, because old logs may contain such objects.
-func publishable(cmd Command) error {
+func checkPublishable(cmd Command) error {
 	if b, ok := cmd.(*batch); ok {
 		for _, step := range b.Steps {
 			if step.Object == nil {
 				continue
 			}
-			if err := publishable(step.Object); err != nil {
+			if err := checkPublishable(step.Object); err != nil {
 				return err
 			}
 		}

@@ -5,8 +5,8 @@ import "github.com/federator/federator/federation/catalog"
 // TrafficProtocol is the protocol that came with routes, traffic policies and access policies.
 const TrafficProtocol = catalog.TrafficProtocol
 
-// needs returns the protocol of the object's kind and fields. A deletion is possible in every protocol.
-func (p *PutObject) needs() int {
+// requiredProtocol returns the protocol of the object's kind and fields. A deletion is possible in every protocol.
+func (p *PutObject) requiredProtocol() int {
 	if p.Deleted {
 		return MinProtocol
 	}
@@ -16,7 +16,7 @@ func (p *PutObject) needs() int {
 	return max(MinProtocol, p.Kind.ProtocolFor(p.Spec))
 }
 
-func (m *MergeObjects) needs() int { return max(MinProtocol, m.Protocol) }
+func (m *MergeObjects) requiredProtocol() int { return max(MinProtocol, m.Protocol) }
 
 // ProtocolDue returns the value for [MergeObjects.Protocol]: the protocol that the given objects or
 // the stored ones require, if it is not in force yet and every replica supports it, or else zero.

@@ -17,15 +17,15 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
-// startSingleReplica starts a founded region of one replica with some state and a snapshot.
+// startSingleReplica starts the replica "a" with a token and a policy. For each of the snapshots, it first writes one more service.
 func startSingleReplica(t *testing.T, r *testRegion, snapshots int) {
 	t.Helper()
-	n := r.start("a", true)
+	n := r.start("a", withBootstrap)
 	r.do(foundUSWest())
 	r.do(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "join", Expires: time.Now().Add(time.Hour)})
 	r.do(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
 	for i := range snapshots {
-		r.write(i)
+		r.writeService(i)
 		if err := n.Snapshot(); err != nil {
 			t.Fatal(err)
 		}
@@ -36,7 +36,7 @@ func TestRecoverAfterQuorumLoss(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.startThreeVoters()
 	for i := range 5 {
-		r.write(i)
+		r.writeService(i)
 	}
 	r.do(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "join", Expires: time.Now().Add(time.Hour)})
 	r.awaitServices(r.nodes["b"], 5)
@@ -47,18 +47,18 @@ func TestRecoverAfterQuorumLoss(t *testing.T) {
 	if err != nil || !about.NeedsEpoch || about.Region != "us-west" {
 		t.Fatalf("%+v %v", about, err)
 	}
-	b := r.start("b", false)
+	b := r.start("b", noBootstrap)
 	await.True(r.t, waitTimeout, "b leads alone", b.IsLeader)
 	if _, ok := b.Export(); ok {
 		t.Fatal("it publishes without a new epoch")
 	}
 	if err := b.Health(); len(err) == 0 {
-		t.Fatal("its health does not say so")
+		t.Fatal("Health does not report the missing epoch")
 	}
-	r.write(5)
+	r.writeService(5)
 	b.Read(func(s *State) {
 		if len(s.Sets()) != 6 || len(s.Replicas()) != 1 || s.Replica("b") == nil || len(s.Tokens()) != 0 {
-			t.Errorf("%d sets, %d replicas, %d tokens", len(s.Sets()), len(s.Replicas()), len(s.Tokens()))
+			t.Errorf("got %d sets, %d replicas and %d tokens, want all 6 sets, only replica b and no token", len(s.Sets()), len(s.Replicas()), len(s.Tokens()))
 		}
 	})
 	issued, err := Value[Issued](r.do(&NextEpoch{Region: "us-west", Founder: "fb", Attempt: "1"}))
@@ -71,15 +71,16 @@ func TestRecoverAfterQuorumLoss(t *testing.T) {
 	}
 	// A replica joins again under its old name, with an empty disk.
 	delete(r.dirs, "c")
-	r.start("c", false)
+	r.start("c", noBootstrap)
 	r.do(&AdmitReplica{replica("c", "west-c")})
 	r.awaitServices(r.nodes["c"], 6)
 }
 
+// Replica b is recovered. Together with one more running voter of the three it would have a quorum, so recovery is then refused.
 func TestRecoverIfLostRefusesLiveQuorum(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.startThreeVoters()
-	r.write(0)
+	r.writeService(0)
 	r.awaitServices(r.nodes["b"], 1)
 	for _, name := range []string{"a", "b", "c"} {
 		r.stop(name)
@@ -112,8 +113,8 @@ func TestRecoveryNeedsAState(t *testing.T) {
 	if _, err := Recover(r.dirs["a"], OfflineOptions{RaftID: "stranger.x"}); err == nil {
 		t.Fatal("a replica that is not registered recovered the region")
 	}
-	r.start("a", false) // the failed recovery has changed nothing
-	r.write(0)
+	r.start("a", noBootstrap) // the failed recovery has changed nothing
+	r.writeService(0)
 }
 
 func TestBackupRestoresARegionOnANewMachine(t *testing.T) {
@@ -139,23 +140,23 @@ func TestBackupRestoresARegionOnANewMachine(t *testing.T) {
 	}
 	r.stop("a")
 	r.dirs["n"] = dir
-	n := r.start("n", false)
+	n := r.start("n", noBootstrap)
 	await.True(r.t, waitTimeout, "it leads", n.IsLeader)
 	n.Read(func(s *State) {
 		about := s.About()
 		if len(s.Sets()) != 2 || len(s.Replicas()) != 1 || len(s.Tokens()) != 0 || len(s.Objects()) != 0 || !about.ObjectsSuspect || !about.NeedsEpoch {
-			t.Errorf("%+v", about)
+			t.Errorf("got %+v, want 2 sets, 1 replica, no tokens or objects, and a region that waits for objects and an epoch", about)
 		}
 	})
-	r.write(2)
+	r.writeService(2)
 	r.do(&SetEpoch{Epoch: 2})
 	r.stop("n")
-	r.awaitServices(r.start("n", false), 3)
+	r.awaitServices(r.start("n", noBootstrap), 3)
 }
 
 func reopen(t *testing.T, r *testRegion) (*Node, error) {
 	t.Helper()
-	opts := r.options("a", false)
+	opts := r.options("a", noBootstrap)
 	n, err := Open(opts)
 	if err != nil {
 		_ = opts.Stream.Close()
@@ -228,7 +229,7 @@ func TestOpenReportsDamageAndDeletesNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newTestRegion(t, func(o *Options) { o.TrailingLogs = 1 })
 			startSingleReplica(t, r, 2)
-			r.write(7)
+			r.writeService(7)
 			r.stop("a")
 			tc.damage(t, r.dirs["a"])
 			before := listing(t, r.dirs["a"])
@@ -238,7 +239,7 @@ func TestOpenReportsDamageAndDeletesNothing(t *testing.T) {
 				t.Fatal("it opened")
 			}
 			if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), tc.names) || !strings.Contains(err.Error(), "join again") {
-				t.Fatalf("%v", err)
+				t.Fatalf("got %v, want ErrCorrupt with the damaged file and the remedy", err)
 			}
 			for path, size := range listing(t, r.dirs["a"]) {
 				if was, ok := before[path]; ok && was != size {
@@ -285,17 +286,18 @@ func TestOpenFallsBackToOlderSnapshot(t *testing.T) {
 	if err := os.Truncate(newest, 40); err != nil {
 		t.Fatal(err)
 	}
-	r.awaitServices(r.start("a", false), 3)
+	r.awaitServices(r.start("a", noBootstrap), 3)
 }
 
 func TestOpenRejectsDirectoryInUse(t *testing.T) {
 	r := newTestRegion(t, nil)
 	startSingleReplica(t, r, 0)
 	if _, err := reopen(t, r); err == nil || !strings.Contains(err.Error(), "in use") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got %v, want an error that says that the directory is in use", err)
 	}
 }
 
+// An error is reported until a write has succeeded and 30 seconds (diskErrorRetention) have passed since the last failure.
 func TestDiskErrorsClearAfterRetention(t *testing.T) {
 	now := time.Unix(1000, 0)
 	tr := newDiskErrors(func() time.Time { return now })
@@ -359,6 +361,7 @@ func TestWatchedStableRetriesOnFullDisk(t *testing.T) {
 	if len(tr.list()) != 0 {
 		t.Error("a disk error is still reported after it has cleared")
 	}
+	// At shutdown, a write that still fails must end its goroutine instead of returning the error.
 	closed := make(chan struct{})
 	close(closed)
 	ended := make(chan struct{})

@@ -11,7 +11,7 @@ import (
 
 func TestTranslateRaftErrors(t *testing.T) {
 	r := newTestRegion(t, nil)
-	n := r.start("a", true)
+	n := r.start("a", withBootstrap)
 	r.do(foundUSWest())
 	for _, c := range []struct {
 		from error
@@ -76,7 +76,7 @@ func TestProposeIsUncertainAfterShutdown(t *testing.T) {
 		t.Errorf("expected that the outcome is open, found %q: %v", CodeOf(err), err)
 	}
 	slow = false
-	r.start("c", false) // only c has the complete log, so it wins the election
-	r.start("b", false)
+	r.start("c", noBootstrap) // only c has the complete log, so it wins the election
+	r.start("b", noBootstrap)
 	r.awaitServices(r.nodes["b"], 1)
 }

@@ -150,7 +150,7 @@ func barrierOnPausedLeader(t *testing.T) (why string) {
 		}
 		return old.IsLeader()
 	})
-	r.write(0)
+	r.writeService(0)
 	if index, err := old.Barrier(t.Context()); err != nil || index == 0 {
 		return fmt.Sprintf("c does not lead any more: %d, %v", index, err)
 	}

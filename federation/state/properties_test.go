@@ -15,12 +15,13 @@ func putWithProperties(p *catalog.Properties) *PutSets {
 	return cmd
 }
 
+// The set also has session affinity, so without properties it requires the older AffinityProtocol.
 func TestPropertiesRequireProtocol(t *testing.T) {
 	for _, c := range []struct {
 		properties *catalog.Properties
 		want       int
 	}{{nil, AffinityProtocol}, {&catalog.Properties{NodeLocal: true}, PropertiesProtocol}} {
-		env, err := NewEnvelope(Meta{ID: "x", Time: epoch0}, putWithProperties(c.properties))
+		env, err := NewEnvelope(Meta{ID: "x", Time: testTime}, putWithProperties(c.properties))
 		if err != nil || env.Version != c.want {
 			t.Errorf("properties %v: expected protocol %d, found %d, %v", c.properties, c.want, env.Version, err)
 		}
@@ -30,13 +31,13 @@ func TestPropertiesRequireProtocol(t *testing.T) {
 func TestPropertiesAreRefusedWithOlderReplica(t *testing.T) {
 	properties := &catalog.Properties{Labels: map[string]string{"team": "checkout"}, Annotations: map[string]string{"a": "<b>"}, TrafficDistribution: "PreferClose"}
 	f := newFoundedFixture(t)
-	all := replica("a", "west-1")
-	all.MaxProtocol = AffinityProtocol
-	f.accept(&UpdateReplica{all})
+	onlyReplica := replica("a", "west-1")
+	onlyReplica.MaxProtocol = AffinityProtocol
+	f.accept(&UpdateReplica{onlyReplica})
 	f.refuse(putWithProperties(properties), ErrProtocol)
 	f.accept(putWithProperties(nil))
-	all.MaxProtocol = PropertiesProtocol
-	f.accept(&UpdateReplica{all})
+	onlyReplica.MaxProtocol = PropertiesProtocol
+	f.accept(&UpdateReplica{onlyReplica})
 	f.accept(putWithProperties(properties))
 	key := putWithProperties(nil).Upserts[0].SetKey
 	if got := f.s.Set(key).Properties; !got.Equal(properties) || !maps.Equal(got.Labels, properties.Labels) || f.s.About().Protocol != PropertiesProtocol {

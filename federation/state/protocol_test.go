@@ -19,15 +19,15 @@ func newerReplica(name string) catalog.Replica {
 	return r
 }
 
-// audit is a command that needs the next protocol.
-func audit(id string) Envelope {
-	return Envelope{Type: TypeAudit, Version: nextProtocol, Meta: Meta{ID: id, Time: epoch0}, Body: []byte(`{"action":"a","target":"b"}`)}
+// newerCommand is a command that needs the next protocol.
+func newerCommand(id string) Envelope {
+	return Envelope{Type: TypeAudit, Version: nextProtocol, Meta: Meta{ID: id, Time: testTime}, Body: []byte(`{"action":"a","target":"b"}`)}
 }
 
 func TestProtocolRisesWithAcceptedCommand(t *testing.T) {
 	f := newFoundedFixture(t)
 	before := f.s.About().Protocol
-	result, _, err := f.s.applyAs(audit("1"), nextProtocol)
+	result, _, err := f.s.applyAs(newerCommand("1"), nextProtocol)
 	if err != nil || !errors.Is(result.Err(), ErrProtocol) || f.s.About().Protocol != before {
 		t.Fatalf("expected it to be refused while an old replica is registered, and protocol %d: found %v, %v, protocol %d", before, result.Err(), err, f.s.About().Protocol)
 	}
@@ -35,7 +35,7 @@ func TestProtocolRisesWithAcceptedCommand(t *testing.T) {
 	if got := f.s.About().Protocol; got != before {
 		t.Fatalf("a replica that understands more raised the protocol to %d", got)
 	}
-	if result, _, err = f.s.applyAs(audit("2"), nextProtocol); err != nil || result.Err() != nil {
+	if result, _, err = f.s.applyAs(newerCommand("2"), nextProtocol); err != nil || result.Err() != nil {
 		t.Fatal(err, result.Err())
 	}
 	if got := f.s.About().Protocol; got != nextProtocol {
@@ -93,10 +93,10 @@ func TestNewerSnapshotHaltsReceiver(t *testing.T) {
 
 func TestNewerSnapshotPreventsDowngrade(t *testing.T) {
 	r := newTestRegion(t, func(o *Options) { o.protocol = nextProtocol })
-	n := r.start("a", true)
+	n := r.start("a", withBootstrap)
 	r.do(foundUSWest())
 	r.do(&UpdateReplica{newerReplica("a")})
-	if _, err := n.propose(context.Background(), audit("x")); err != nil {
+	if _, err := n.propose(context.Background(), newerCommand("x")); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.Snapshot(); err != nil {
@@ -104,7 +104,7 @@ func TestNewerSnapshotPreventsDowngrade(t *testing.T) {
 	}
 	r.stop("a")
 	r.tweak = nil
-	if n, err := Open(r.options("a", false)); !errors.Is(err, ErrHalted) {
+	if n, err := Open(r.options("a", noBootstrap)); !errors.Is(err, ErrHalted) {
 		if err == nil {
 			_ = n.Shutdown()
 		}

@@ -79,7 +79,7 @@ func (r *recovery) checkQuorumLost() error {
 	if r.halted != nil {
 		return nil
 	}
-	voters, own := 0, 0
+	voters, ownVotes := 0, 0
 	var running []string
 	for _, s := range r.members.Servers {
 		if s.Suffrage != raft.Voter {
@@ -88,12 +88,12 @@ func (r *recovery) checkQuorumLost() error {
 		voters++
 		name := catalog.ReplicaName(string(s.ID))
 		if string(s.ID) == r.opts.RaftID {
-			own = 1
+			ownVotes = 1
 		} else if other := r.state.Replica(name); other != nil && r.answers(other) {
 			running = append(running, name+" at "+other.PeerAddress)
 		}
 	}
-	if len(running) == 0 || len(running)+own < quorum(voters) {
+	if len(running) == 0 || len(running)+ownVotes < quorum(voters) {
 		return nil
 	}
 	return &Error{Code: "quorum-runs", Message: fmt.Sprintf("the region has not lost its quorum: of its %d voters, %s can be reached from here; start this replica as usual and run federator status. To discard those voters, stop them first",

@@ -45,6 +45,7 @@ func TestRedeemTokenRetryRequiresSameReplica(t *testing.T) {
 	f.accept(redeem("kb", &b))
 }
 
+// A redemption without a replica admits one to another region. It can be repeated only within crossRegionRetryWindow.
 func TestRedeemTokenRetryExpiresAcrossRegions(t *testing.T) {
 	f := withToken(t)
 	f.accept(redeem("kb", nil))
@@ -60,7 +61,7 @@ func TestUpdateReplicaKeepsKey(t *testing.T) {
 	next.PublicKey, next.PeerAddress = []byte("key of another"), "127.0.0.1:9"
 	f.accept(&UpdateReplica{next})
 	if got := f.s.Replica("a"); string(got.PublicKey) != "key-a" || got.PeerAddress != "127.0.0.1:9" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want the original key and the new address", got)
 	}
 }
 
@@ -71,6 +72,6 @@ func TestMergeObjectsTrustsOnlyRegionAfterRestore(t *testing.T) {
 	f.s.about.ObjectsSuspect = true
 	f.accept(&MergeObjects{Regions: []string{"us-west"}, Trusted: true})
 	if f.s.about.ObjectsSuspect || f.s.Object(key) == nil {
-		t.Errorf("suspect %v, object %v", f.s.about.ObjectsSuspect, f.s.Object(key))
+		t.Errorf("got suspect = %v and the object %v, want the object to be kept and no longer suspect", f.s.about.ObjectsSuspect, f.s.Object(key))
 	}
 }

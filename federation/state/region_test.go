@@ -78,7 +78,7 @@ func (r *testRegion) options(name string, bootstrap bool) Options {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	id := name + ".d" + name
+	id := raftIDOf(name)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.addr[id] = l.Addr().String() // another port after every restart
@@ -94,6 +94,12 @@ func (r *testRegion) options(name string, bootstrap bool) Options {
 	}
 	return opts
 }
+
+// The values for the bootstrap parameter of start and options.
+const (
+	withBootstrap = true
+	noBootstrap   = false
+)
 
 func (r *testRegion) start(name string, bootstrap bool) *Node {
 	r.t.Helper()
@@ -149,10 +155,10 @@ func (r *testRegion) stop(name string) {
 // startThreeVoters starts a founded region of a, b and c, all of which vote.
 func (r *testRegion) startThreeVoters() {
 	r.t.Helper()
-	r.start("a", true)
+	r.start("a", withBootstrap)
 	r.do(foundUSWest())
 	for _, name := range []string{"b", "c"} {
-		r.start(name, false)
+		r.start(name, noBootstrap)
 		r.do(&AdmitReplica{replica(name, "west-"+name)})
 	}
 	await.True(r.t, waitTimeout, "all replicas to know of three voters", func() bool {
@@ -231,9 +237,10 @@ func (r *testRegion) do(cmd Command) Result {
 	return result
 }
 
-func (r *testRegion) write(i int) { r.do(putSet("west-1", "file", fmt.Sprint("s", i), "e1")) }
+// writeService commits the service named "s" followed by i.
+func (r *testRegion) writeService(i int) { r.do(putSet("west-1", "file", fmt.Sprint("s", i), "e1")) }
 
-// awaitServices waits until the replica has exactly the services up to i.
+// awaitServices waits until the replica has exactly i services.
 func (r *testRegion) awaitServices(n *Node, i int) {
 	r.t.Helper()
 	await.True(r.t, waitTimeout, fmt.Sprintf("%d services", i), func() bool { return countServices(n) == i })

@@ -114,7 +114,7 @@ const IdentitiesProtocol = 6
 // RotationProtocol is the protocol that came with the rotation of keys.
 const RotationProtocol = 7
 
-// TrustProtocol is the protocol that came with the bounds between regions.
+// TrustProtocol is the protocol that came with the limits on what one region accepts from another.
 const TrustProtocol = 8
 
 // SidecarProtocol is the protocol that came with [catalog.Endpoint.Sidecar].
@@ -123,8 +123,8 @@ const SidecarProtocol = 12
 // versionOf returns the protocol that a command requires. Most require protocol 1. A newer
 // command requires more, as does an old command with a newer field set.
 func versionOf(cmd Command) int {
-	if f, ok := cmd.(interface{ needs() int }); ok {
-		return f.needs()
+	if f, ok := cmd.(interface{ requiredProtocol() int }); ok {
+		return f.requiredProtocol()
 	}
 	switch cmd.kind() {
 	case TypeStartDrill, TypeAdvanceDrill, TypeCastBallot, TypeMarkBallot, TypePutSamples:

@@ -47,7 +47,7 @@ func drawCommand(t *rapid.T, now time.Time) Command {
 	cluster := rapid.SampledFrom([]string{"west-1", "west-2"}).Draw(t, "cluster")
 	source := rapid.SampledFrom([]string{"file", "api"}).Draw(t, "source")
 	n := rapid.IntRange(0, 3).Draw(t, "n")
-	region := rapid.SampledFrom(three).Draw(t, "region")
+	region := rapid.SampledFrom(allRegions).Draw(t, "region")
 	b := replica(name, cluster)
 	if n > 0 {
 		b.MaxProtocol = Protocol
@@ -68,7 +68,7 @@ func drawCommand(t *rapid.T, now time.Time) Command {
 		&AnnouncePrefixes{Cluster: cluster, Prefixes: make([]catalog.ClientPrefix, 0)},
 		&FoldHealth{Cluster: cluster, Owner: name, UpTo: v, Changes: []catalog.HealthChange{{Service: service(name), Endpoint: "e1", Health: catalog.Health(n), Version: v}}},
 		&PutObject{ObjectKey: policy(name), Spec: spec(name + "<&>")}, &PutObject{ObjectKey: policy(name), Deleted: true},
-		&MergeObjects{Objects: []catalog.Object{object(name, region, uint64(n), now.Add(time.Duration(n)*2*time.Minute)), deleted}, Regions: three[:n]},
+		&MergeObjects{Objects: []catalog.Object{object(name, region, uint64(n), now.Add(time.Duration(n)*2*time.Minute)), deleted}, Regions: allRegions[:n]},
 		&DropObjects{Objects: []HeldObject{{policy(name), deleted.Version}}},
 		&MergeObjects{Regions: []string{"us-west"}, Replace: n == 3},
 		&CreateToken{ID: name, Hash: sha256Of(name), Purpose: "join", Expires: now.Add(time.Minute)}, &RevokeToken{ID: name},
@@ -92,7 +92,7 @@ func TestReplayRestoreAndStreamAgree(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		full, late := NewState(), (*State)(nil)
 		var follower *mirror
-		now := epoch0
+		now := testTime
 		run := func(s *State, env Envelope) *catalog.Delta {
 			_, delta, err := s.Apply(env)
 			if err != nil {
@@ -150,6 +150,7 @@ func follow(t *rapid.T, s *State, m *mirror, delta *catalog.Delta) {
 	}
 }
 
+// The test makes one change more than the state retains, so only the first delta is lost.
 func TestDeltasSince(t *testing.T) {
 	f := newFoundedFixture(t)
 	start := f.s.Version()
@@ -165,7 +166,7 @@ func TestDeltasSince(t *testing.T) {
 		t.Fatalf("%d deltas, %v", len(deltas), ok)
 	}
 	if d, ok := f.s.DeltasSince(f.s.Version()); !ok || len(d) != 0 {
-		t.Fatal("nothing is missing at the current version")
+		t.Fatal("want a reader at the current version to resume without deltas")
 	}
 	if _, ok := f.s.DeltasSince(catalog.Version{Epoch: start.Epoch, Seq: 1 << 40}); ok {
 		t.Fatal("a version from the future resumed")
@@ -179,7 +180,7 @@ func TestCloneIsIndependent(t *testing.T) {
 	before := snapshotOf(t, copied)
 	f.accept(putSet("west-1", "file", "checkout", "e1"))
 	f.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("2")})
-	f.accept(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "p", Expires: epoch0.Add(time.Hour)})
+	f.accept(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "p", Expires: testTime.Add(time.Hour)})
 	f.accept(&RemoveReplica{Name: "a"})
 	if !bytes.Equal(before, snapshotOf(t, copied)) {
 		t.Fatal("the copy changed")
@@ -195,7 +196,8 @@ func fullState(t *testing.T) *State {
 	f.accept(&PutObject{ObjectKey: policy("default"), Deleted: true})
 	f.merge([]string{"us-west"})
 	f.accept(&PutSecrets{Secrets: []SecretWrite{{Name: "ca", Blob: []byte{1}, Recipients: []string{"r"}}}})
-	f.accept(&RemoveRegion{Region: func() string { f.accept(register("eu", "f")); return "eu" }()})
+	f.accept(register("eu", "f"))
+	f.accept(&RemoveRegion{Region: "eu"})
 	return f.s
 }
 
@@ -252,7 +254,7 @@ func framed(lines []byte, magic string) []byte {
 }
 
 func FuzzReadSnapshot(f *testing.F) {
-	fx := &fixture{t: f, s: NewState(), now: epoch0}
+	fx := &fixture{t: f, s: NewState(), now: testTime}
 	fx.accept(foundUSWest())
 	fx.accept(putSet("west-1", "file", "checkout", "e1"))
 	good := snapshotOf(f, fx.s)
@@ -277,10 +279,10 @@ func FuzzReadSnapshot(f *testing.F) {
 }
 
 func FuzzReadBackup(f *testing.F) {
-	fx := &fixture{t: f, s: NewState(), now: epoch0}
+	fx := &fixture{t: f, s: NewState(), now: testTime}
 	fx.accept(foundUSWest())
 	var buf bytes.Buffer
-	if _, err := writeBackup(&buf, fx.s, epoch0); err != nil {
+	if _, err := writeBackup(&buf, fx.s, testTime); err != nil {
 		f.Fatal(err)
 	}
 	f.Add(true, buf.Bytes())
@@ -302,7 +304,7 @@ func FuzzReadBackup(f *testing.F) {
 
 func FuzzDecodeEnvelope(f *testing.F) {
 	for _, cmd := range []Command{foundUSWest(), putSet("west-1", "file", "checkout", "e1"), &RevokeToken{ID: "t"}} {
-		env, err := NewEnvelope(Meta{ID: "x", Time: epoch0}, cmd)
+		env, err := NewEnvelope(Meta{ID: "x", Time: testTime}, cmd)
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -322,7 +324,7 @@ func FuzzDecodeEnvelope(f *testing.F) {
 			return
 		}
 		s := NewState()
-		fx := &fixture{t: t, s: s, now: epoch0}
+		fx := &fixture{t: t, s: s, now: testTime}
 		fx.accept(foundUSWest())
 		_, _, _ = s.Apply(env)
 		if _, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, s))); err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 )
 
+// Each delta holds the whole set of about 10,000 endpoints. Forty of them exceed ringBytes long before ringDeltas is reached.
 func TestRingKeepsFewChangesOfALargeService(t *testing.T) {
 	f := newFoundedFixture(t)
 	ids := make([]string, 10_000)

@@ -17,6 +17,7 @@ func TestPutRolloutChecksWriterAndGeneration(t *testing.T) {
 	if f.s.About().Protocol != TrafficProtocol {
 		t.Errorf("expected protocol %d to be in force, found %d", TrafficProtocol, f.s.About().Protocol)
 	}
+	// The last argument is the generation that the writer has seen. The ballot is now at generation 1, so 0 is out of date.
 	f.refuse(put(write(catalog.KindRolloutRun, "r@us-west", 0), write(catalog.KindRolloutBallot, "r@us-west", 0)), ErrConflict)
 	f.refuse(put(write(catalog.KindRolloutBallot, "r@eu-central", 0)), ErrInvalid)
 	if put(write(catalog.KindOperator, "r@us-west", 0)).validate() == nil {

@@ -6,7 +6,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// assignSlots sets the slots of a set's endpoints. old is the set that it replaces, or nil.
+// assignSlots sets the slots of a set's endpoints. old is the set that it replaces, or nil. A slot is a number from 1 to
+// [catalog.MaxSlots] by which clients in another network address an endpoint through a gateway.
 //
 // An endpoint keeps its slot while its ID and address stay the same. Any other endpoint gets a low
 // slot that is free. A slot that this same write frees comes last, because clients would keep their
@@ -27,18 +28,19 @@ func assignSlots(set, old *catalog.EndpointSet) {
 	if len(waiting) > len(free) {
 		prioritize(waiting, len(free))
 	}
-	alone := waiting[:min(len(waiting), len(free))]
-	for i, w := range alone {
+	unshared := waiting[:min(len(waiting), len(free))]
+	for i, w := range unshared {
+		// An endpoint whose address has changed must not get its former slot back, so swap that with the next free one.
 		next := (i + 1) % len(free)
 		if free[i] == w.former {
 			free[i], free[next] = free[next], free[i]
 		}
 	}
-	for i, w := range alone {
-		t.place(w, free[i])
+	for i, w := range unshared {
+		t.assign(w, free[i])
 	}
-	for _, w := range waiting[len(alone):] {
-		t.place(w, t.slotToShare(w))
+	for _, w := range waiting[len(unshared):] {
+		t.assign(w, t.slotToShare(w))
 	}
 }
 
@@ -60,8 +62,8 @@ type slotGroupKey struct {
 type slotGroup struct {
 	endpoints int
 	// slots counts the slots that the group has, or that are reserved for it.
-	slots int
-	in    [catalog.MaxSlots + 1]bool
+	slots    int
+	usesSlot [catalog.MaxSlots + 1]bool
 }
 
 // slotRequest is an endpoint that needs a slot. former is its slot before its address changed, or 0.
@@ -93,16 +95,17 @@ func (t *slotTable) keep(set, old *catalog.EndpointSet) (waiting []slotRequest) 
 			waiting = append(waiting, request)
 			continue
 		}
-		if !request.group.in[was.Slot] {
+		if !request.group.usesSlot[was.Slot] {
 			request.group.slots++
 		}
-		t.place(request, was.Slot)
+		t.assign(request, was.Slot)
 	}
 	return waiting
 }
 
-func (t *slotTable) place(r slotRequest, slot uint8) {
-	r.Slot, r.group.in[slot] = slot, true
+func (t *slotTable) assign(r slotRequest, slot uint8) {
+	r.Slot = slot
+	r.group.usesSlot[slot] = true
 	t.load[slot]++
 }
 
@@ -140,7 +143,7 @@ func prioritize(waiting []slotRequest, n int) {
 // none. The endpoint's former slot is the last choice.
 func (t *slotTable) slotToShare(r slotRequest) (best uint8) {
 	for slot := uint8(1); slot <= catalog.MaxSlots; slot++ {
-		candidate := r.group.in[slot] || r.group.slots == 0
+		candidate := r.group.usesSlot[slot] || r.group.slots == 0
 		if candidate && (best == 0 || best == r.former || slot != r.former && t.load[slot] < t.load[best]) {
 			best = slot
 		}

@@ -44,13 +44,17 @@ func TestFollowerCatchesUpOverASlowLink(t *testing.T) {
 		{name: "a snapshot", count: 40, size: 80 << 10, snapshot: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			withMemRegion(t, 3, func(o *Options) { o.TrailingLogs = map[bool]uint64{true: 1}[tt.snapshot] }, func(r *memRegion) {
+			var trailingLogs uint64 // the default, which keeps all of these entries
+			if tt.snapshot {
+				trailingLogs = 1 // the leader discards its log, and has to send the snapshot
+			}
+			withMemRegion(t, 3, func(o *Options) { o.TrailingLogs = trailingLogs }, func(r *memRegion) {
 				leader, lagging := r.missEntries(tt.count, tt.size)
 				if err := leader.Snapshot(); err != nil {
 					r.Fatal(err)
 				}
 				r.start(lagging)
-				time.Sleep(time.Duration(tt.count*tt.size/slowLink+5) * time.Second)
+				time.Sleep(time.Duration(tt.count*tt.size/slowLink+5) * time.Second) // the transfer time, and five seconds to spare
 				if got, want := lagging.AppliedIndex(), leader.AppliedIndex(); got != want {
 					r.Errorf("the follower has applied %d of %d entries", got, want)
 				}
@@ -59,6 +63,7 @@ func TestFollowerCatchesUpOverASlowLink(t *testing.T) {
 	}
 }
 
+// The entry of 3 MiB takes about 17 seconds over the slow link. The leader shuts down after three.
 func TestShutdownDoesNotWaitForATransfer(t *testing.T) {
 	withMemRegion(t, 3, nil, func(r *memRegion) {
 		leader, lagging := r.missEntries(1, 3<<20)
@@ -71,6 +76,8 @@ func TestShutdownDoesNotWaitForATransfer(t *testing.T) {
 	})
 }
 
+// With at most 256 KiB in a batch, the entries 11 to 15 are sent as 11-12, 13 and 14-15. The third batch fails, so three entries
+// count as delivered.
 func TestSendInBatchesKeepsTheProgressBeforeAFailure(t *testing.T) {
 	request := &raft.AppendEntriesRequest{PrevLogEntry: 10, PrevLogTerm: 1, LeaderCommitIndex: 14}
 	for i, size := range []int{100 << 10, 100 << 10, 900 << 10, 1, 1} {

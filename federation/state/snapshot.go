@@ -29,7 +29,7 @@ type (
 		Key  catalog.ObjectKey `json:"key"`
 		Lost []Overwritten     `json:"lost"`
 	}
-	graveFrame struct {
+	droppedTombstoneFrame struct {
 		Key     catalog.ObjectKey     `json:"key"`
 		Version catalog.ObjectVersion `json:"version"`
 	}
@@ -70,7 +70,7 @@ func (s *State) write(f *frameWriter) {
 		f.put("history", historyFrame{key, s.history[key]})
 	}
 	for _, key := range s.droppedTombstones.order {
-		f.put("grave", graveFrame{key, s.droppedTombstones.items[key]})
+		f.put("grave", droppedTombstoneFrame{key, s.droppedTombstones.items[key]})
 	}
 	for _, key := range sortedKeys(s.acked) {
 		f.put("acked", ackedFrame{key, s.acked[key]})
@@ -107,10 +107,10 @@ func ReadSnapshot(r io.Reader) (*State, error) {
 
 func readState(f *frameReader) (*State, error) {
 	s := NewState()
-	headed := false
+	sawHead := false
 	for {
 		fr, err := f.next()
-		if errors.Is(err, io.EOF) && headed {
+		if errors.Is(err, io.EOF) && sawHead {
 			return s, nil
 		}
 		if errors.Is(err, io.EOF) {
@@ -119,10 +119,10 @@ func readState(f *frameReader) (*State, error) {
 		if err != nil {
 			return nil, err
 		}
-		if headed == (fr.Kind == "head") {
+		if wantHead := !sawHead; (fr.Kind == "head") != wantHead {
 			return nil, ErrCorrupt.withf("frame %d: expected one head, and first; found %q", f.count, brief.Prefix(fr.Kind, 64))
 		}
-		headed = true
+		sawHead = true
 		if err := s.read(fr); err != nil {
 			return nil, ErrCorrupt.withf("frame %d (%s): %v", f.count, brief.Prefix(fr.Kind, 64), err)
 		}
@@ -140,11 +140,10 @@ func (s *State) understoodBy(protocol int) error {
 	return nil
 }
 
-// read enters one frame into the state.
 func (s *State) read(fr frame) error {
 	switch fr.Kind {
 	case "head":
-		return into(fr.Value, func(h head) error {
+		return decodeThen(fr.Value, func(h head) error {
 			s.about, s.seq, s.applied = h.About, h.Seq, h.Applied
 			s.auditSeq, s.trustGen = h.AuditSeq, h.TrustGen
 			return nil
@@ -154,7 +153,7 @@ func (s *State) read(fr frame) error {
 			s.store(catalog.Record{Set: fr.set})
 			return nil
 		}
-		return into(fr.Value, func(r catalog.Record) error {
+		return decodeThen(fr.Value, func(r catalog.Record) error {
 			if r.Key() == "" {
 				return errors.New("a record without a value")
 			}
@@ -162,29 +161,29 @@ func (s *State) read(fr frame) error {
 			return nil
 		})
 	case "history":
-		return into(fr.Value, func(h historyFrame) error { s.history[h.Key] = h.Lost; return nil })
+		return decodeThen(fr.Value, func(h historyFrame) error { s.history[h.Key] = h.Lost; return nil })
 	case "grave":
-		return into(fr.Value, func(g graveFrame) error { s.droppedTombstones.put(g.Key, g.Version); return nil })
+		return decodeThen(fr.Value, func(g droppedTombstoneFrame) error { s.droppedTombstones.put(g.Key, g.Version); return nil })
 	case "acked":
-		return into(fr.Value, func(a ackedFrame) error { s.acked[a.Key] = a.Since; return nil })
+		return decodeThen(fr.Value, func(a ackedFrame) error { s.acked[a.Key] = a.Since; return nil })
 	case "secret":
-		return into(fr.Value, func(x Secret) error { s.secrets[x.Name] = x; return nil })
+		return decodeThen(fr.Value, func(x Secret) error { s.secrets[x.Name] = x; return nil })
 	case "token":
-		return into(fr.Value, func(t Token) error { s.tokens[t.ID] = t; return nil })
+		return decodeThen(fr.Value, func(t Token) error { s.tokens[t.ID] = t; return nil })
 	case "registry":
-		return into(fr.Value, func(n registryFrame) error { s.registry[n.Region] = n.Note; return nil })
+		return decodeThen(fr.Value, func(n registryFrame) error { s.registry[n.Region] = n.Note; return nil })
 	case "former-keys":
-		return into(fr.Value, func(k formerKeysFrame) error { s.formerKeys[k.Replica] = k.Keys; return nil })
+		return decodeThen(fr.Value, func(k formerKeysFrame) error { s.formerKeys[k.Replica] = k.Keys; return nil })
 	case "audit":
-		return into(fr.Value, func(e AuditEntry) error { s.audit = append(s.audit, e); return nil })
+		return decodeThen(fr.Value, func(e AuditEntry) error { s.audit = append(s.audit, e); return nil })
 	case "seen":
-		return into(fr.Value, func(x seenFrame) error { s.seen.put(x.ID, x.Result); return nil })
+		return decodeThen(fr.Value, func(x seenFrame) error { s.seen.put(x.ID, x.Result); return nil })
 	}
 	return errors.New("unknown kind of frame")
 }
 
-// into decodes a value strictly and hands it to f.
-func into[T any](raw json.RawMessage, f func(T) error) error {
+// decodeThen decodes a value strictly and hands it to f.
+func decodeThen[T any](raw json.RawMessage, f func(T) error) error {
 	var v T
 	if err := strictJSON(raw, &v); err != nil {
 		return err
@@ -192,7 +191,6 @@ func into[T any](raw json.RawMessage, f func(T) error) error {
 	return f(v)
 }
 
-// sortedKeys returns the keys of a map by object, ordered.
 func sortedKeys[V any](m map[catalog.ObjectKey]V) []catalog.ObjectKey {
 	return slices.SortedFunc(maps.Keys(m), func(a, b catalog.ObjectKey) int {
 		return strings.Compare(a.String(), b.String())

@@ -17,14 +17,13 @@ type space struct {
 	freeFiles, files uint64 // free and total inodes; 0 if the file system has no limit
 }
 
-// spaceOf measures the file system that holds a directory.
 func spaceOf(dir string) (space, error) {
-	var at unix.Statfs_t
-	if err := unix.Statfs(dir, &at); err != nil {
+	var usage unix.Statfs_t
+	if err := unix.Statfs(dir, &usage); err != nil {
 		return space{}, fmt.Errorf("measure the free space of %s: %w", dir, err)
 	}
-	block := uint64(at.Bsize) // the type of Bsize depends on the platform
-	return space{free: block * uint64(at.Bavail), size: block * at.Blocks, freeFiles: uint64(at.Ffree), files: uint64(at.Files)}, nil
+	block := uint64(usage.Bsize) // the type of Bsize depends on the platform
+	return space{free: block * uint64(usage.Bavail), size: block * usage.Blocks, freeFiles: uint64(usage.Ffree), files: uint64(usage.Files)}, nil
 }
 
 // spaceTimeout is how long a caller waits for the free space. On a network file system that hangs, statfs hangs too.
@@ -61,10 +60,10 @@ func (m *spaceMeter) read() (space, error) {
 }
 
 func (m *spaceMeter) update() {
-	at, err := m.measure(m.dir)
+	usage, err := m.measure(m.dir)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.last, m.err = at, err
+	m.last, m.err = usage, err
 	close(m.measured)
 	m.measured = nil
 }
@@ -82,7 +81,6 @@ func (s space) low() bool { return s.free < lowBytes && s.free < s.size/lowPart 
 // fewFiles reports whether the disk is running out of inodes.
 func (s space) fewFiles() bool { return s.freeFiles < lowFiles && s.freeFiles < s.files/lowPart }
 
-// lowSpaceError returns an error if the disk is low on space.
 func (s space) lowSpaceError(dir string) error {
 	switch {
 	case s.low():
@@ -96,9 +94,9 @@ func (s space) lowSpaceError(dir string) error {
 // diskFree is the free space of the data directory's disk in bytes, NaN if it
 // cannot be measured.
 func (n *Node) diskFree() float64 {
-	at, err := n.space.read()
-	if err != nil || at.size == 0 {
+	usage, err := n.space.read()
+	if err != nil || usage.size == 0 {
 		return math.NaN()
 	}
-	return float64(at.free)
+	return float64(usage.free)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// A disk is low if less than a tenth is free, and that is also less than 1 GiB or 1,000 inodes.
 func TestLowSpaceThresholds(t *testing.T) {
 	const mib, gib = 1 << 20, 1 << 30
 	for _, tt := range []struct {
@@ -18,8 +19,8 @@ func TestLowSpaceThresholds(t *testing.T) {
 		{"a large one with little left", space{free: gib - 1, size: 500 * gib}, true},
 		{"a full one", space{free: 0, size: 500 * gib}, true},
 		{"one that has no size", space{}, false},
-		{"one with room for hardly a file", space{free: 50 * gib, size: 100 * gib, freeFiles: 0, files: 6_000_000}, true},
-		{"one made for few files", space{free: 50 * gib, size: 100 * gib, freeFiles: 900, files: 1000}, false},
+		{"no free inodes", space{free: 50 * gib, size: 100 * gib, freeFiles: 0, files: 6_000_000}, true},
+		{"few inodes, of which most are free", space{free: 50 * gib, size: 100 * gib, freeFiles: 900, files: 1000}, false},
 	} {
 		err := tt.lowSpaceError("/data")
 		if (err != nil) != tt.low || err != nil && (CodeOf(err) != "disk-low" || !strings.Contains(err.Error(), "/data")) {

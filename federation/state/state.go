@@ -77,10 +77,10 @@ type State struct {
 
 	audit    []AuditEntry
 	auditSeq uint64
-	seen     fifo[string, Result]
+	seen     fifo[string, Result] // the results of recent commands by ID, for retries
 
-	ring     []catalog.Delta
-	ringSize int // the footprints of its deltas
+	ring     []catalog.Delta // the latest deltas, from which streams resume
+	ringSize int             // the footprints of its deltas
 }
 
 // registryNote is what the authority region remembers of a region beside its
@@ -293,7 +293,6 @@ func replicaKey(name string) catalog.RecordKey {
 
 func trustKey() catalog.RecordKey { return (&catalog.Record{Trust: &catalog.Trust{}}).Key() }
 
-// prefixOf returns the key prefix of a cluster's sets or health tables.
 func prefixOf(kind catalog.RecordKind, cluster string) string {
 	return string(kind) + "/" + cluster + "/"
 }
@@ -310,7 +309,6 @@ func (s *State) keysOf(kind catalog.RecordKind, cluster string) []catalog.Record
 	return out
 }
 
-// hash returns the SHA-256 of b.
 func hash(b []byte) []byte {
 	sum := sha256.Sum256(b)
 	return sum[:]

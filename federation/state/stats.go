@@ -47,9 +47,9 @@ func (n *Node) Stats() Stats {
 	if n.watch.hangs() {
 		st.State = raft.Follower.String() // Raft's own state cannot change while it waits for the disk
 	}
-	figures := n.raft.Stats()
-	st.Term = number(figures["term"])
-	st.Snapshot = number(figures["last_snapshot_index"])
+	raftStats := n.raft.Stats()
+	st.Term = parseOrZero(raftStats["term"])
+	st.Snapshot = parseOrZero(raftStats["last_snapshot_index"])
 	st.Applied = n.raft.AppliedIndex()
 	n.Read(func(s *State) { st.Version = s.Version() })
 	for _, err := range n.Health() {
@@ -74,9 +74,9 @@ func (n *Node) Health() []error {
 	if err := cmp.Or(n.DiskHung(), n.diskSlow()); err != nil {
 		out = append(out, err)
 	}
-	if at, err := n.space.read(); err != nil {
+	if usage, err := n.space.read(); err != nil {
 		out = append(out, &Error{Code: "disk", Message: err.Error()})
-	} else if low := at.lowSpaceError(n.opts.Dir); low != nil {
+	} else if low := usage.lowSpaceError(n.opts.Dir); low != nil {
 		out = append(out, low)
 	}
 	if _, ok := n.Leader(); !ok {
@@ -99,7 +99,7 @@ func (n *Node) Servers() []Server {
 	return out
 }
 
-func number(s string) uint64 {
+func parseOrZero(s string) uint64 {
 	v, err := strconv.ParseUint(s, 10, 64)
 	if err != nil {
 		return 0

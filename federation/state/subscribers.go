@@ -28,8 +28,8 @@ func (s *subscribers) subscribe() (<-chan struct{}, func()) {
 	}
 }
 
-// follow drains Raft's notifications of the leadership until done is closed. Raft blocks otherwise.
-// It calls ended at the end of each leadership, and when it returns. During a shutdown, Raft's state can still be Leader then.
+// follow signals the subscribers at each change of leadership, until done is closed. Raft blocks unless changes is drained. It calls
+// ended whenever this replica stops leading, and once more at shutdown, when Raft may not have stepped down yet.
 func (s *subscribers) follow(changes <-chan bool, ended func(), done <-chan struct{}) {
 	defer ended()
 	for {

@@ -30,9 +30,9 @@ const maxTail = 4096
 type keptTail struct {
 	raft.LogStore
 
-	mu     wait.Mutex
-	tail   []*raft.Log // the truncated entries in order, until the next successful write
-	missed bool        // a write has failed, so Raft believes that the tail is still stored
+	mu          wait.Mutex
+	tail        []*raft.Log // the truncated entries in order, until the next successful write
+	writeFailed bool        // a write has failed, so Raft believes that the tail is still stored
 }
 
 // DeleteRange deletes the entries from first to last, both included.
@@ -48,7 +48,7 @@ func (k *keptTail) DeleteRange(first, last uint64) error {
 		return k.LogStore.DeleteRange(first, last)
 	}
 	k.tail = k.read(first, last)
-	k.missed = k.missed && len(k.tail) > 0
+	k.writeFailed = k.writeFailed && len(k.tail) > 0
 	return k.LogStore.DeleteRange(first, last)
 }
 
@@ -74,7 +74,7 @@ func (k *keptTail) read(first, last uint64) []*raft.Log {
 
 // missing returns an entry that Raft believes is stored but that is not on disk, or nil.
 func (k *keptTail) missing(index uint64) *raft.Log {
-	if !k.missed || len(k.tail) == 0 || index < k.tail[0].Index || index > k.tail[len(k.tail)-1].Index {
+	if !k.writeFailed || len(k.tail) == 0 || index < k.tail[0].Index || index > k.tail[len(k.tail)-1].Index {
 		return nil
 	}
 	return k.tail[index-k.tail[0].Index]
@@ -87,14 +87,14 @@ func (k *keptTail) StoreLog(entry *raft.Log) error { return k.StoreLogs([]*raft.
 func (k *keptTail) StoreLogs(entries []*raft.Log) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.missed && len(entries) > 0 {
+	if k.writeFailed && len(entries) > 0 {
 		entries = append(k.before(entries[0].Index), entries...)
 	}
 	if err := k.LogStore.StoreLogs(entries); err != nil {
-		k.missed = len(k.tail) > 0
+		k.writeFailed = len(k.tail) > 0
 		return err
 	}
-	k.tail, k.missed = nil, false
+	k.tail, k.writeFailed = nil, false
 	return nil
 }
 
@@ -122,7 +122,7 @@ func (k *keptTail) GetLog(index uint64, entry *raft.Log) error {
 	if err := k.LogStore.StoreLogs(k.tail); err != nil {
 		return fmt.Errorf("put back the end of the log, which was cut off: %w", err)
 	}
-	k.tail, k.missed = nil, false
+	k.tail, k.writeFailed = nil, false
 	*entry = *e
 	return nil
 }
@@ -135,7 +135,7 @@ func (k *keptTail) LastIndex() (uint64, error) {
 }
 
 func (k *keptTail) lastIndex() (uint64, error) {
-	if k.missed && len(k.tail) > 0 {
+	if k.writeFailed && len(k.tail) > 0 {
 		return k.tail[len(k.tail)-1].Index, nil
 	}
 	return k.LogStore.LastIndex()

@@ -72,6 +72,8 @@ func send(t *testing.T, leader *raft.InmemTransport, term, previous, previousTer
 	return answer.Success
 }
 
+// The leader of term 2 sends the entries 2 to 4. The leader of term 3 replaces them from entry 3 on, while the disk is full. Without
+// keptTail, the follower rejects entries even after the disk has space again.
 func TestKeptTailLetsFollowerRecoverFromFullDisk(t *testing.T) {
 	for name, c := range map[string]struct {
 		wrap func(raft.LogStore) raft.LogStore
@@ -138,6 +140,7 @@ func truncatedLog(t *testing.T) (*keptTail, *failingLog) {
 	return log, disk
 }
 
+// Entries 3 and 4 are only in memory. Reading one writes both back to the disk, and fails if that is impossible.
 func TestKeptTailIsRestoredOnRead(t *testing.T) {
 	log, disk := truncatedLog(t)
 	expectLastEntries(t, disk, entry(2, 1))
@@ -166,6 +169,7 @@ func TestKeptTailGrowsWithSecondTruncation(t *testing.T) {
 	expectLastEntries(t, log, entry(2, 1), entry(3, 1), entry(4, 1))
 }
 
+// Entries 3 and 4 are only in memory. Appending entry 5 must store them too, or the log would have a gap.
 func TestKeptTailIsStoredBeforeNewEntries(t *testing.T) {
 	log, disk := truncatedLog(t)
 	if err := log.StoreLog(entry(5, 3)); err != nil {
@@ -196,6 +200,7 @@ func TestKeptTailLeavesNoGapBeforeSnapshot(t *testing.T) {
 	}
 }
 
+// Entries 3 and 4 are only in memory. Compacting the log up to entry 3 must keep entry 4.
 func TestKeptTailIgnoresCompaction(t *testing.T) {
 	log, disk := truncatedLog(t)
 	if err := log.DeleteRange(1, 3); err != nil {

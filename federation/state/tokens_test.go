@@ -10,7 +10,7 @@ import (
 
 func withToken(t *testing.T) *fixture {
 	f := newFoundedFixture(t)
-	f.accept(&CreateToken{ID: "t1", Hash: sha256Of("secret"), Purpose: "join", Expires: epoch0.Add(time.Hour)})
+	f.accept(&CreateToken{ID: "t1", Hash: sha256Of("secret"), Purpose: "join", Expires: testTime.Add(time.Hour)})
 	return f
 }
 
@@ -53,12 +53,12 @@ func TestBadTokensChangeNothing(t *testing.T) {
 	if token, _ := f.s.Token("t1"); token.Redeemed != nil {
 		t.Fatal("a refused join consumed the token")
 	}
-	f.now = epoch0.Add(time.Hour)
+	f.now = testTime.Add(time.Hour)
 	f.refuse(redeem("k", &free), ErrTokenExpired)
 	f.accept(&RevokeToken{ID: "t1"})
 	f.refuse(redeem("k", &free), ErrTokenUnknown)
 	f.refuse(&RevokeToken{ID: "t1"}, ErrTokenUnknown)
-	f.refuse(&CreateToken{ID: "t3", Hash: sha256Of("x"), Purpose: "join", Expires: epoch0}, ErrInvalid)
+	f.refuse(&CreateToken{ID: "t3", Hash: sha256Of("x"), Purpose: "join", Expires: testTime}, ErrInvalid)
 }
 
 func TestRedeemUnknownTokenWithEmptySecret(t *testing.T) {
@@ -68,10 +68,10 @@ func TestRedeemUnknownTokenWithEmptySecret(t *testing.T) {
 
 func TestCreateTokenEvictsExpiredTokens(t *testing.T) {
 	f := withToken(t)
-	f.now = epoch0.Add(time.Hour + tokenRetention + time.Second)
+	f.now = testTime.Add(time.Hour + tokenRetention + time.Second)
 	f.accept(&CreateToken{ID: "t2", Hash: sha256Of("x"), Purpose: "join", Expires: f.now.Add(time.Hour)})
 	if got := f.s.Tokens(); len(got) != 1 || got[0].ID != "t2" {
-		t.Fatalf("%+v", got)
+		t.Fatalf("got the tokens %+v, want only t2", got)
 	}
 }
 
@@ -79,12 +79,12 @@ func TestRedeemTokenRegistersRegion(t *testing.T) {
 	f := withToken(t)
 	cmd := redeem("k", nil)
 	cmd.Register = &RegisterRegion{Region: "eu-central", Founder: "f1", Clusters: []string{"west-1"}}
-	f.refuse(cmd, ErrClusterTaken)
+	f.refuse(cmd, ErrClusterTaken) // west-1 belongs to us-west
 	cmd.Register.Clusters = []string{"eu-1"}
 	result, _ := f.accept(cmd)
 	got, err := Value[Redemption](result)
 	if err != nil || got.Epoch != 1 || f.s.Region("eu-central") == nil {
-		t.Fatalf("%+v %v", got, err)
+		t.Fatalf("got %+v, %v, want eu-central to be registered with epoch 1", got, err)
 	}
 }
 
@@ -154,7 +154,7 @@ func TestPutTrustCompareAndSet(t *testing.T) {
 	f.refuse(&PutTrust{List: []byte("two"), Expect: ptr(uint64(0))}, ErrConflict)
 	f.accept(&PutTrust{List: []byte("two"), Expect: ptr(uint64(1))})
 	if list, gen := f.s.Trust(); string(list) != "two" || gen != 2 {
-		t.Fatalf("%q %d", list, gen)
+		t.Fatalf("got the list %q in generation %d, want the second list in generation 2", list, gen)
 	}
 	f.accept(&SetIntermediate{Region: "us-west", Intermediate: []byte("der")})
 	if string(f.s.Region("us-west").Intermediate) != "der" {

@@ -7,8 +7,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// tombstoneCandidates returns, in order, the keys of the stored objects that are tombstones or
-// that this command writes.
+// tombstoneCandidates returns the sorted keys of the objects that may be tombstones (markers of deleted objects) after this command:
+// the existing tombstones, and the stored objects that the command overwrites.
 func (c *change) tombstoneCandidates() []catalog.RecordKey {
 	keys := slices.Collect(maps.Keys(c.tombstones))
 	for key := range c.writes {

@@ -8,14 +8,14 @@ func TestUnexportedSetIsRefusedWithOlderReplica(t *testing.T) {
 	cmd.Upserts = append(cmd.Upserts, putSet("west-1", "kube", "canary", "e1").Upserts...)
 	cmd.Upserts[1].Unexported = true
 	f := newFoundedFixture(t)
-	only := replica("a", "west-1")
-	only.MaxProtocol = TrafficProtocol - 1
-	f.accept(&UpdateReplica{only})
+	onlyReplica := replica("a", "west-1")
+	onlyReplica.MaxProtocol = TrafficProtocol - 1
+	f.accept(&UpdateReplica{onlyReplica})
 	f.refuse(cmd, ErrProtocol)
-	only.MaxProtocol = TrafficProtocol
-	f.accept(&UpdateReplica{only})
+	onlyReplica.MaxProtocol = TrafficProtocol
+	f.accept(&UpdateReplica{onlyReplica})
 	f.accept(cmd)
 	if !f.s.Set(cmd.Upserts[1].SetKey).Unexported {
-		t.Error("the mark was lost")
+		t.Error("the stored set is not marked as Unexported")
 	}
 }

@@ -15,11 +15,11 @@ import (
 // left uninitialized. An unreadable log counts as used, so that [Open] reports the error.
 func Used(dir string) (used bool) {
 	path := filepath.Join(dir, logFile)
-	if unbegun, err := files.Unbegun(path); err != nil || unbegun {
+	if uninitialized, err := files.Unbegun(path); err != nil || uninitialized {
 		return err != nil
 	}
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // a truncated file faults
-	defer func() { used = recover() != nil || used }()
+	defer func() { used = recover() != nil || used }()       // a panic means that the log is unreadable
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
 		return true

@@ -148,7 +148,7 @@ func (b *voterPlan) limit(k int) int {
 	if b.clusters < 3 {
 		return k
 	}
-	return max(k/2, 1)
+	return max(k/2, 1) // fewer than half, so that the other clusters keep a quorum if this one fails
 }
 
 // target picks the voters one by one. Each is the best candidate from a cluster that is below
@@ -234,7 +234,7 @@ func (b *voterPlan) housekeepingStep() (Action, string) {
 func (b *voterPlan) removeSurplusVoter(wanted map[string]bool) (Action, string) {
 	surplus := slices.DeleteFunc(slices.Clone(b.voters), func(c Candidate) bool { return wanted[c.ID] })
 	slices.SortStableFunc(surplus, func(a, c Candidate) int {
-		return cmp.Compare(order(a), order(c))
+		return cmp.Compare(removalOrder(a), removalOrder(c))
 	})
 	if len(surplus) == 0 {
 		return ActNone, ""
@@ -260,8 +260,8 @@ func (b *voterPlan) dismiss(c Candidate, wanted map[string]bool) (Action, string
 	}
 }
 
-// order sorts surplus voters: dead, leaving, leaving and leading, alive, leading.
-func order(c Candidate) int {
+// removalOrder sorts surplus voters: dead, leaving, leaving and leading, alive, leading.
+func removalOrder(c Candidate) int {
 	switch {
 	case !c.Alive:
 		return 0
@@ -285,7 +285,6 @@ func (b *voterPlan) handOver(wanted map[string]bool) (Action, string) {
 	return ActNone, ""
 }
 
-// warnings say what the region cannot survive.
 func (b *voterPlan) warnings() []string {
 	var out []string
 	if b.live < quorum(len(b.voters)) && len(b.voters) > 0 {
@@ -318,12 +317,12 @@ func (b *voterPlan) registered() int {
 
 // spreadWarnings names the cluster whose loss would lose the quorum.
 func (b *voterPlan) spreadWarnings() []string {
-	per := map[string]int{}
+	votersByCluster := map[string]int{}
 	for _, c := range b.voters {
-		per[c.Cluster]++
+		votersByCluster[c.Cluster]++
 	}
 	var out []string
-	for cluster, n := range per {
+	for cluster, n := range votersByCluster {
 		if len(b.voters) >= 3 && len(b.voters)-n < quorum(len(b.voters)) && len(b.eligible) > 1 {
 			out = append(out, fmt.Sprintf("the region would lose its quorum if cluster %s failed: %d of %d voters run there; spread the replicas over three clusters", cluster, n, len(b.voters)))
 		}

@@ -316,7 +316,7 @@ func checkSettled(t interface{ Fatalf(string, ...any) }, cs []Candidate) {
 	}
 }
 
-// The test tries every mix of up to four replicas in three clusters, voters or not, alive or not, beside a live leader.
+// The test tries every mix of up to three replicas in three clusters, voters or not, alive or not, beside a live leader.
 func TestVotersSettleInEverySmallRegion(t *testing.T) {
 	kinds := []Candidate{liveVoter, deadVoter, readyStandby, laggingStandby, deadStandby, newReplica, leavingVoter, removedStandby}
 	var try func(replicas roster, left int)

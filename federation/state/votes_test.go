@@ -24,7 +24,7 @@ type plug struct {
 	conns []net.Conn
 }
 
-func (p *plug) pull() {
+func (p *plug) disconnect() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.out = true
@@ -34,7 +34,7 @@ func (p *plug) pull() {
 	p.conns = nil
 }
 
-func (p *plug) putBack() {
+func (p *plug) reconnect() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.out = false
@@ -76,25 +76,25 @@ func (s pluggedStream) Dial(address raft.ServerAddress, timeout time.Duration) (
 }
 
 // plugged returns a region in which the named replica can be disconnected. Replicas are promoted only when fit accepts them.
-func plugged(t *testing.T, name string, fit func(catalog.Replica) bool) (*testRegion, *plug) {
+func plugged(t *testing.T, name string, promotable func(catalog.Replica) bool) (*testRegion, *plug) {
 	p := &plug{}
 	r := newTestRegion(t, func(o *Options) {
 		o.Timing.Heartbeat = 1500 * time.Millisecond // avoids elections on a busy machine
-		if o.RaftID == name+".d"+name {
+		if o.RaftID == raftIDOf(name) {
 			o.Stream = pluggedStream{o.Stream, p}
 		}
 	})
-	r.hooks = func(h *VoterHooks) { h.Ready = fit }
+	r.hooks = func(h *VoterHooks) { h.Ready = promotable }
 	return r, p
 }
 
 // startWithStandbys starts a founded region of a, which votes, and b and c, which do not yet.
 func (r *testRegion) startWithStandbys() {
 	r.t.Helper()
-	r.start("a", true)
+	r.start("a", withBootstrap)
 	r.do(foundUSWest())
 	for _, name := range []string{"b", "c"} {
-		r.start(name, false)
+		r.start(name, noBootstrap)
 		r.do(&AdmitReplica{replica(name, "west-"+name)})
 	}
 	await.True(r.t, waitTimeout, "all know each other", func() bool {
@@ -107,67 +107,71 @@ func (r *testRegion) startWithStandbys() {
 	})
 }
 
+// c is disconnected while b is promoted. The leader must not promote c before c has received that change.
 func TestPromotionWaitsForPreviousConfiguration(t *testing.T) {
 	suite.Long.Require(t)
-	var fit atomic.Bool
+	var promotable atomic.Bool
 	var looks atomic.Int64 // how often the leader has examined c
 	r, c := plugged(t, "c", func(s catalog.Replica) bool {
 		if s.Name == "c" {
 			looks.Add(1)
 		}
-		return fit.Load()
+		return promotable.Load()
 	})
 	r.startWithStandbys()
-	c.pull()
-	fit.Store(true)
+	c.disconnect()
+	promotable.Store(true)
 	await.True(r.t, waitTimeout, "b votes and knows", func() bool { return r.voters(r.nodes["a"]) >= 2 && r.voters(r.nodes["b"]) >= 2 })
 	seen := looks.Load()
 	await.True(r.t, waitTimeout, "the leader to examine c three more times", func() bool { return looks.Load() >= seen+3 })
 	if r.voters(r.nodes["a"]) != 2 {
 		t.Fatalf("c was promoted before it knew that b votes: %+v", r.nodes["a"].Servers())
 	}
-	c.putBack()
+	c.reconnect()
 	await.True(r.t, waitTimeout, "c votes and knows", func() bool { return r.voters(r.nodes["c"]) == 3 })
 	r.stop("a")
-	r.write(0)
+	r.writeService(0)
 }
 
+// b misses the promotion of c, and then the leader a stops. b must vote for c although it knows c only as a non-voter.
 func TestElectionAfterMissedPromotion(t *testing.T) {
 	suite.Long.Require(t)
-	var fit atomic.Bool
-	r, b := plugged(t, "b", func(catalog.Replica) bool { return fit.Load() })
+	var promotable atomic.Bool
+	r, b := plugged(t, "b", func(catalog.Replica) bool { return promotable.Load() })
 	ready := r.hooks
 	r.hooks = func(h *VoterHooks) {
 		ready(h)
 		h.Prove = func(_ context.Context, s catalog.Replica) error {
 			if s.Name == "c" { // c is promoted second, as soon as this hook returns
-				b.pull()
+				b.disconnect()
 			}
 			return nil
 		}
 	}
 	r.startWithStandbys()
-	fit.Store(true)
+	promotable.Store(true)
 	await.True(r.t, waitTimeout, "c votes and knows", func() bool { return r.voters(r.nodes["c"]) == 3 })
 	if r.voters(r.nodes["b"]) != 2 {
 		t.Fatal("b knows that c votes: this proves nothing")
 	}
 	r.stop("a")
-	b.putBack()
-	r.write(0)
+	b.reconnect()
+	r.writeService(0)
 	r.awaitServices(r.nodes["b"], 1)
 }
 
+// c returns with an empty disk, and is disconnected just before it is promoted again. The region must still elect a leader when a
+// restarts.
 func TestElectionAfterLostLogAndMissedPromotion(t *testing.T) {
 	suite.Long.Require(t)
 	var lost, cut atomic.Bool
 	r, c := plugged(t, "c", nil)
-	again := replica("c", "west-c")
-	again.DiskID = "new"
+	withNewDisk := replica("c", "west-c")
+	withNewDisk.DiskID = "new"
 	r.hooks = func(h *VoterHooks) {
 		h.Prove = func(_ context.Context, s catalog.Replica) error {
-			if s.DiskID == again.DiskID && !cut.Swap(true) { // it is promoted when this returns
-				c.pull()
+			if s.DiskID == withNewDisk.DiskID && !cut.Swap(true) { // it is promoted when this returns
+				c.disconnect()
 			}
 			return nil
 		}
@@ -176,23 +180,23 @@ func TestElectionAfterLostLogAndMissedPromotion(t *testing.T) {
 	r.tweak = func(o *Options) {
 		plugs(o)
 		if o.RaftID == "c.dc" && lost.Load() {
-			r.addr[again.RaftID()] = r.addr[o.RaftID]
+			r.addr[withNewDisk.RaftID()] = r.addr[o.RaftID]
 			delete(r.addr, o.RaftID)
-			o.RaftID, o.Dir = again.RaftID(), t.TempDir()
+			o.RaftID, o.Dir = withNewDisk.RaftID(), t.TempDir()
 		}
 	}
 	r.startThreeVoters()
 	r.stop("c")
 	lost.Store(true)
-	r.start("c", false)
-	r.do(&AdmitReplica{again})
+	r.start("c", noBootstrap)
+	r.do(&AdmitReplica{withNewDisk})
 	await.True(r.t, waitTimeout, "c votes again, as far as a knows", func() bool {
-		return slices.ContainsFunc(r.nodes["a"].Servers(), func(s Server) bool { return s.ID == again.RaftID() && s.Voter })
+		return slices.ContainsFunc(r.nodes["a"].Servers(), func(s Server) bool { return s.ID == withNewDisk.RaftID() && s.Voter })
 	})
 	r.stop("a")
-	r.start("a", false)
-	c.putBack()
-	r.write(0)
+	r.start("a", noBootstrap)
+	c.reconnect()
+	r.writeService(0)
 }
 
 func TestEffectiveCandidateID(t *testing.T) {
@@ -246,7 +250,7 @@ func TestConfigurationIndex(t *testing.T) {
 	// prevents automatic changes of the configuration
 	r.hooks = func(h *VoterHooks) { h.Alive = func(catalog.Replica) bool { return true } }
 	r.startThreeVoters()
-	exact := func(when string) {
+	expectExactIndex := func(when string) {
 		t.Helper()
 		await.True(r.t, waitTimeout, "a change from the index that is known "+when, func() bool {
 			_, l := r.awaitLeader()
@@ -260,9 +264,9 @@ func TestConfigurationIndex(t *testing.T) {
 			return l.raft.AddVoter(self, raft.ServerAddress(self), index, waitTimeout).Error() == nil
 		})
 	}
-	exact("at first")
+	expectExactIndex("at first")
 	for i := range 8 {
-		r.write(i)
+		r.writeService(i)
 	}
 	for _, name := range r.running() {
 		if err := r.nodes[name].Snapshot(); err != nil {
@@ -273,7 +277,7 @@ func TestConfigurationIndex(t *testing.T) {
 		r.stop(name)
 	}
 	for _, name := range []string{"a", "b", "c"} {
-		r.start(name, false) // from a snapshot, without the entry of the configuration
+		r.start(name, noBootstrap) // from a snapshot, without the entry of the configuration
 	}
-	exact("after a restart from snapshots")
+	expectExactIndex("after a restart from snapshots")
 }

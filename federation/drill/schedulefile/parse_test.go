@@ -49,7 +49,8 @@ func TestSchedulesFileIsRead(t *testing.T) {
 			Kind:    catalog.DrillEvacuate, Scope: catalog.Scope{Region: "us-west", Zone: "a", Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}},
 			Shape:     catalog.Shape{Ramp: catalog.Duration(2 * time.Minute), Hold: catalog.Duration(10 * time.Minute), Return: catalog.Duration(90 * time.Second)},
 			Objective: catalog.Duration(5 * time.Second),
-			Calls:     catalog.CallBudget{MaxErrorIncreasePercent: 50, MaxLatencyIncreasePercent: 40, RecordOnly: true},
+			// The error increase is stored in hundredths of a percent.
+			Calls: catalog.CallBudget{MaxErrorIncreasePercent: 50, MaxLatencyIncreasePercent: 40, RecordOnly: true},
 			Alarms: []catalog.Alarm{{Name: "door", URL: "https://shop.example/healthz"},
 				{Name: "errors", Query: "rate(errors[1m])", Prometheus: "http://prometheus:9090", Min: &low, Max: &high}},
 		}},
@@ -167,7 +168,7 @@ func TestSchedulesFileIsBounded(t *testing.T) {
 	for name, tt := range map[string]struct{ file, want string }{
 		"size":      {strings.Repeat("#", strictyaml.MaxBytes+1), "expected at most 1048576 bytes"},
 		"documents": {many.String(), "expected at most 1000 documents"},
-		"mistakes":  {wrong.String(), "and 8 more mistakes"},
+		"mistakes":  {wrong.String(), "and 8 more mistakes"}, // five unknown fields, and the missing kind, name and spec
 	} {
 		if _, err := Parse([]byte(tt.file)); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: got %v, want %s", name, err, tt.want)

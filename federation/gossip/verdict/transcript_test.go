@@ -185,6 +185,8 @@ func (s *script) judge(out *bytes.Buffer) {
 	}
 }
 
+// The first region was last heard from at 3 s, so it is unreachable at 5 s. If a pause of unknown length ended at 4 s, the two
+// seconds count from then.
 func TestJudgeWithoutPauseListCountsFromLastPause(t *testing.T) {
 	const s = time.Second
 	lost := []verdict.Link{{Evidence: 3 * s, Sent: 30}, {Evidence: 9 * s, Sent: 30}}

@@ -118,8 +118,8 @@ func (r Rules) Judge(o Observer, links []Link, prev []State) (next []State, isol
 	return next, allSilent(next)
 }
 
-// exceededSilence reports whether a region has given no evidence despite enough heartbeats, or refuses connections. A refusal must
-// outlast the freshness of other regions, because a local firewall may cause it.
+// exceededSilence reports whether a region has not been heard from despite enough heartbeats, or refuses connections. A local
+// firewall can cause refusals too. They count only after r.Fresh, when it is known whether other peers still answer.
 func (r Rules) exceededSilence(o Observer, l Link) bool {
 	silence := o.observedTime(l.Evidence)
 	proven := silence >= r.Silence && l.Sent >= r.MinSent || l.Refuses && silence >= r.Fresh
@@ -136,12 +136,12 @@ func (r Rules) alone(o Observer, links []Link, prev []State) bool {
 	return true
 }
 
-func (r Rules) othersAnswer(o Observer, links []Link, not int) bool {
+func (r Rules) othersAnswer(o Observer, links []Link, except int) bool {
 	if r.fresh(o, o.Sibling) {
 		return true
 	}
 	for i, l := range links {
-		if i != not && r.fresh(o, l.Evidence) {
+		if i != except && r.fresh(o, l.Evidence) {
 			return true
 		}
 	}

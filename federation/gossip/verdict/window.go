@@ -54,8 +54,8 @@ func (w *Window) advance(now time.Duration) {
 
 func bucketOf(at time.Duration) int64 { return int64(max(at, 0) / bucketSpan) }
 
-// SentSince counts what was sent to a region since its last evidence, or within
-// the last [Rules.Back] if that is less.
+// SentSince counts the heartbeats sent to a region since evidence, the time when it was last heard from. It looks back at most
+// [Rules.Back].
 func (r Rules) SentSince(w *Window, now, evidence time.Duration) int {
 	sent, _ := w.Sum(now, min(now-evidence, r.Back))
 	return sent
