@@ -20,8 +20,8 @@ import (
 //   - The certificate, which contains the address, is renewed (Recertify). Nothing waits for that,
 //     because replicas authenticate each other by SPIFFE ID.
 
-// of returns the replica with the addresses that are set in this Advertise.
-func (a Advertise) of(moved catalog.Replica) catalog.Replica {
+// applyTo returns the replica with the addresses that are set in this Advertise.
+func (a Advertise) applyTo(moved catalog.Replica) catalog.Replica {
 	moved.PeerAddress = cmp.Or(a.Peer, moved.PeerAddress)
 	moved.GossipAddress = cmp.Or(a.Gossip, moved.GossipAddress)
 	moved.DNSAddress = cmp.Or(a.DNS, moved.DNSAddress)
@@ -31,7 +31,7 @@ func (a Advertise) of(moved catalog.Replica) catalog.Replica {
 
 // moveTo stores the replica's current addresses in replica.json.
 func (r *Replica) moveTo(a Advertise) error {
-	moved := a.of(r.info.Replica)
+	moved := a.applyTo(r.info.Replica)
 	if membership.SameRecord(moved, r.info.Replica) {
 		return nil
 	}

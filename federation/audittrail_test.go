@@ -36,7 +36,7 @@ const objectsWithCredentials = `
 
 func TestViewerCannotReadHeaderValues(t *testing.T) {
 	t.Parallel()
-	a := initialise(t, "us-west", "a", "")
+	a := startFirstReplica(t, "us-west", "a", "")
 	admin := newViewer(t, a)
 	admin.apply(objectsWithCredentials)
 	source := got(identity.NewSource())(t)
@@ -83,13 +83,14 @@ func TestViewerCannotReadHeaderValues(t *testing.T) {
 func TestAuditEntryOfARotationPrecedesItsChange(t *testing.T) {
 	t.Parallel()
 	a, _ := initAt(t, time.Now())
-	a.audited(t, "ca-activate") // the last step of a new region
+	a.awaitAuditEntry(t, "ca-activate") // the last step of a new region
 	await.Until(t, 2*patience, "a pause", func() error {
 		_, err := a.local(t).ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "pause"})
 		return err
 	})
 	var trail string
 	a.region.Read(func(s *state.State) { trail = fmt.Sprint(s.Audit(0)) })
+	// The pause is stored in the rotation plan, which is part of the lineage secret. The trail lists the oldest entry first.
 	if _, after, _ := strings.Cut(trail, "ca-pause"); !strings.Contains(after, keystore.SecretLineage+" (generation") {
 		t.Errorf("expected the plan to be written after its entry, found %s", trail)
 	}

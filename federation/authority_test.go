@@ -11,9 +11,10 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// A region's statements must affect only that region.
+// A replica of asia-east knows the public record of a replica of eu-central. The authority region must let it neither register a CA
+// for eu-central nor revoke that replica's key.
 func TestReplicaCannotObtainAuthorityOfOtherRegion(t *testing.T) {
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
 	asia := west.admit(t, "asia-east", "a", "")
 	await.True(t, patience, "asia knows eu", func() bool {

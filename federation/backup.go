@@ -25,9 +25,8 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-// backupHead returns the first line of a backup. The recovery key and the given recipients can open its keys. If
-// the keys or the recovery recipient are not available, a backup without recipients still has the region's state.
-// The command line warns of that.
+// backupHead returns the first line of a backup, which has the region's keys, encrypted to the recovery key and the recipients. If
+// the keys cannot be included, that is an error only if recipients were passed. Otherwise the header records the reason.
 func (r *Replica) backupHead(recipients []string) ([]byte, error) {
 	head := backupHeader{
 		Format: backupFormat, TrustDomain: r.info.TrustDomain, Authority: r.members.Authority(),

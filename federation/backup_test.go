@@ -13,7 +13,7 @@ import (
 
 func TestVerifyBackupRejectsABackupWithoutKeys(t *testing.T) {
 	t.Parallel()
-	a := initialise(t, "us-west", "a", "")
+	a := startFirstReplica(t, "us-west", "a", "")
 	await.True(t, patience, "the CA", func() bool { return a.keystore.HoldsCA() && a.recoveryRecipient() != "" })
 	backup, err := os.ReadFile(a.backup(t))
 	if err != nil {
@@ -42,7 +42,7 @@ func TestRestoreNeedsOnlyTheBackupAndTheKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example", RecoveryRecipient: recipient}); err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestRestoreNeedsOnlyTheBackupAndTheKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer backup.Close()
-	bare := place(t, "us-west", "b")
+	bare := newPlace(t, "us-west", "b")
 	bare.Region, bare.Cluster = "", ""
 	if got, err := Restore(RestoreOptions{Place: bare, Archive: backup, Key: key}); err != nil || got.Cluster != p.Cluster {
 		t.Errorf("expected a replica of cluster %s, found %q, %v", p.Cluster, got.Cluster, err)

@@ -31,7 +31,7 @@ func (a *agent) federation(t *testing.T, to *agent) pb.FederationClient {
 	return pb.NewFederationClient(c)
 }
 
-func deadline(t *testing.T, d time.Duration) context.Context {
+func timeoutContext(t *testing.T, d time.Duration) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	t.Cleanup(cancel)
@@ -41,13 +41,13 @@ func deadline(t *testing.T, d time.Duration) context.Context {
 func TestReplicaCannotActForOtherRegion(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
 	asia := west.admit(t, "asia-east", "a", "")
 	await.True(t, patience, "us-west and asia-east hear eu-central", func() bool {
 		return west.reach.answers("eu-central") && asia.reach.answers("eu-central")
 	})
-	ctx, c := deadline(t, patience), asia.federation(t, west)
+	ctx, c := timeoutContext(t, patience), asia.federation(t, west)
 	seedOf := func(a *agent) *pb.Replica {
 		seed := enroll.ReplicaToWire(&a.info.Replica)
 		seed.PublicKey = a.info.Replica.PublicKey
@@ -78,7 +78,11 @@ func TestReplicaCannotActForOtherRegion(t *testing.T) {
 	} {
 		err := try()
 		code := status.Code(err)
-		if strings.Contains(name, "token") && code != codes.PermissionDenied || code == codes.OK || code == codes.Internal || code == codes.Unavailable {
+		refused := code != codes.OK && code != codes.Internal && code != codes.Unavailable
+		if strings.Contains(name, "token") {
+			refused = code == codes.PermissionDenied
+		}
+		if !refused {
 			t.Errorf("%s: expected a refusal, found %v", name, err)
 		}
 	}
@@ -90,7 +94,7 @@ func TestReplicaCannotActForOtherRegion(t *testing.T) {
 // A refused registration of a region must leave no state behind.
 func TestRegisterRegionWithOtherKeyClaimsNoCluster(t *testing.T) {
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	key, err := identity.NewKey()
 	if err != nil {
 		t.Fatal(err)
@@ -101,7 +105,7 @@ func TestRegisterRegionWithOtherKeyClaimsNoCluster(t *testing.T) {
 	}
 	founder := west.info.Replica
 	founder.Cluster = "stolen"
-	if _, err := west.authority.Register(deadline(t, patience), west.region.Meta(), founder, csr); err == nil {
+	if _, err := west.authority.Register(timeoutContext(t, patience), west.region.Meta(), founder, csr); err == nil {
 		t.Error("us-west got another certificate authority")
 	}
 	if slices.Contains(west.region.Record("us-west").Clusters, "stolen") {
@@ -112,10 +116,10 @@ func TestRegisterRegionWithOtherKeyClaimsNoCluster(t *testing.T) {
 // A region can claim any key as its own, so its revocation must apply only to that region.
 func TestRevocationIsScopedToRegionAndIdempotent(t *testing.T) {
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	key := identity.KeyID{1}
 	for range 2 {
-		if err := west.authority.RevokeKey(deadline(t, patience), "us-west", key, "test", west.region.Meta()); err != nil {
+		if err := west.authority.RevokeKey(timeoutContext(t, patience), "us-west", key, "test", west.region.Meta()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -130,7 +134,7 @@ func TestRevocationIsScopedToRegionAndIdempotent(t *testing.T) {
 // A certificate is issued for the replica's record, not for what its request claims.
 func TestAdmissionCertifiesOnlyRecordedKey(t *testing.T) {
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	csr, err := west.keys.Source.Request(identity.ReplicaID("test.example", "us-west", "a"), nil, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -142,11 +146,11 @@ func TestAdmissionCertifiesOnlyRecordedKey(t *testing.T) {
 	} {
 		r := self
 		other(&r)
-		if _, err := west.admission.AdmitHere(deadline(t, patience), r, csr); err == nil {
+		if _, err := west.admission.AdmitHere(timeoutContext(t, patience), r, csr); err == nil {
 			t.Errorf("%s: a certificate was signed", name)
 		}
 	}
-	if _, err := west.admission.AdmitHere(deadline(t, patience), self, csr); err != nil {
+	if _, err := west.admission.AdmitHere(timeoutContext(t, patience), self, csr); err != nil {
 		t.Error(err)
 	}
 }
@@ -154,9 +158,9 @@ func TestAdmissionCertifiesOnlyRecordedKey(t *testing.T) {
 // A replica that was removed gets no certificate, proof or gossip key any more.
 func TestRemovedReplicaGetsNoSecrets(t *testing.T) {
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	b := west.admit(t, "us-west", "b", "")
-	ctx := deadline(t, patience)
+	ctx := timeoutContext(t, patience)
 	if _, err := west.region.Propose(ctx, west.region.Meta(), &state.RemoveReplica{Name: "b"}); err != nil {
 		t.Fatal(err)
 	}
@@ -164,10 +168,11 @@ func TestRemovedReplicaGetsNoSecrets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sign, prove := func() error {
+	sign := func() error {
 		_, err := pb.NewSiblingsClient(c).Sign(ctx, &pb.SignRequest{})
 		return err
-	}, func() error {
+	}
+	prove := func() error {
 		_, err := pb.NewSiblingsClient(c).Prove(ctx, &pb.ProveRequest{Nonce: make([]byte, 32)})
 		return err
 	}
@@ -185,7 +190,7 @@ func TestRemovedReplicaGetsNoSecrets(t *testing.T) {
 // Two replicas that each believe that the other leads must not forward a call in a loop.
 func TestForwardedCallIsNotForwardedAgain(t *testing.T) {
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	b := west.admit(t, "us-west", "b", "")
 	await.True(t, patience, "b follows", func() bool { leader, ok := b.region.Leader(); return ok && leader == west.info.Replica.RaftID() })
 	calls := 0

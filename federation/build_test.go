@@ -14,7 +14,7 @@ func TestReplicaReportsRunningBuild(t *testing.T) {
 	if operator.Build() == "" {
 		t.Fatal("the toolchain wrote no version into this test")
 	}
-	r := initialise(t, "west", "west-0", "") // the data directory records the build "test"
+	r := startFirstReplica(t, "west", "west-0", "") // the data directory records the build "test"
 	await.True(t, patience, "the record to name the build that runs", func() bool {
 		var record *catalog.Replica
 		r.region.Read(func(s *state.State) { record = s.Replica("west-0") })

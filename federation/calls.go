@@ -44,8 +44,8 @@ func (f *federationServer) caller(ctx context.Context) (identity.ID, error) {
 	return id, nil
 }
 
-// trusted returns the caller if the local region trusts the caller's region. The remedy goes into the error.
-func (f *federationServer) trusted(ctx context.Context, remedy string) (identity.ID, error) {
+// trustedCaller returns the caller if the local region trusts the caller's region. The remedy goes into the error.
+func (f *federationServer) trustedCaller(ctx context.Context, remedy string) (identity.ID, error) {
 	id, err := f.caller(ctx)
 	self := f.r.info.Replica.Region
 	switch trust, known := f.r.catalog.RegionTrust(self); {
@@ -58,12 +58,12 @@ func (f *federationServer) trusted(ctx context.Context, remedy string) (identity
 		fmt.Sprintf("region %s must approve this, and does not trust region %s; %s in %[1]s, or in a region that it trusts; list those with: federator region trust list", self, id.Region, remedy))
 }
 
-const createToken = "create a token"
+const createTokenRemedy = "create a token"
 
-// redeemer authorizes a request to admit a replica with a token of the issuing region. The caller must be a
+// authorizeAdmission authorizes a request to admit a replica with a token of the issuing region. The caller must be a
 // replica of that region, or a local replica that forwards the request.
-func (f *federationServer) redeemer(ctx context.Context, issuing string) (identity.ID, error) {
-	id, err := f.trusted(ctx, createToken)
+func (f *federationServer) authorizeAdmission(ctx context.Context, issuing string) (identity.ID, error) {
+	id, err := f.trustedCaller(ctx, createTokenRemedy)
 	if err == nil && id.Region != issuing && id.Region != f.r.info.Replica.Region {
 		err = status.Errorf(codes.PermissionDenied, "replica %s of region %s cannot redeem tokens of region %s", id.Name, id.Region, issuing)
 	}
@@ -72,7 +72,7 @@ func (f *federationServer) redeemer(ctx context.Context, issuing string) (identi
 
 // RegisterRegion adds a region to the registry and certifies its CA.
 func (f *federationServer) RegisterRegion(ctx context.Context, req *pb.RegisterRegionRequest) (*pb.RegisterRegionResponse, error) {
-	id, err := f.redeemer(ctx, req.GetIssuingRegion())
+	id, err := f.authorizeAdmission(ctx, req.GetIssuingRegion())
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,8 @@ func (f *federationServer) NextEpoch(ctx context.Context, req *pb.NextEpochReque
 // its leader.
 func (f *federationServer) authorizeRegion(ctx context.Context, region string) (identity.ID, error) {
 	id, err := f.caller(ctx)
-	if passedOn := id.Region == f.r.info.Replica.Region && consensus.Forwarded(ctx); err == nil && id.Region != region && !passedOn {
+	forwarded := id.Region == f.r.info.Replica.Region && consensus.Forwarded(ctx)
+	if err == nil && id.Region != region && !forwarded {
 		err = status.Errorf(codes.PermissionDenied, "replica %s of region %s cannot act for region %s", id.Name, id.Region, region)
 	}
 	return id, err
@@ -112,7 +113,7 @@ func (f *federationServer) ClaimCluster(ctx context.Context, req *pb.ClaimCluste
 
 // RemoveRegion starts the vote on a removal that an operator of the caller's region requested.
 func (f *federationServer) RemoveRegion(ctx context.Context, req *pb.RemoveRegionRequest) (*pb.RemoveRegionResponse, error) {
-	id, err := f.trusted(ctx, "a confirmation with --force is still recorded, but run the command")
+	id, err := f.trustedCaller(ctx, "a confirmation with --force is still recorded, but run the command")
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +159,7 @@ func (f *federationServer) GetDirectory(ctx context.Context, req *pb.GetDirector
 
 // AdmitReplica admits a replica whose token another region redeemed.
 func (f *federationServer) AdmitReplica(ctx context.Context, req *pb.AdmitReplicaRequest) (*pb.AdmitReplicaResponse, error) {
-	id, err := f.redeemer(ctx, req.GetIssuingRegion())
+	id, err := f.authorizeAdmission(ctx, req.GetIssuingRegion())
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +168,7 @@ func (f *federationServer) AdmitReplica(ctx context.Context, req *pb.AdmitReplic
 
 // CheckAdmission tells a region that redeems a token why this region would refuse the replica.
 func (f *federationServer) CheckAdmission(ctx context.Context, req *pb.CheckAdmissionRequest) (*pb.CheckAdmissionResponse, error) {
-	switch _, err := f.trusted(ctx, createToken); {
+	switch _, err := f.trustedCaller(ctx, createTokenRemedy); {
 	case rpc.Reason(err) == enroll.Code(enroll.ErrRestricted): // older builds would try again after an error
 		return &pb.CheckAdmissionResponse{Code: rpc.Reason(err), Message: status.Convert(err).Message()}, nil
 	case err != nil:
@@ -214,8 +215,8 @@ type siblingsServer struct {
 	r *Replica
 }
 
-// member returns the caller, and fails if it is not registered in the region's Raft state.
-func (s *siblingsServer) member(ctx context.Context) (identity.ID, error) {
+// registeredCaller returns the caller, and fails if it is not registered in the region's Raft state.
+func (s *siblingsServer) registeredCaller(ctx context.Context) (identity.ID, error) {
 	id, _ := rpc.PeerID(ctx)
 	if !s.r.region.Registered(id.Name) {
 		return id, s.r.region.NotRegistered(id.Name)
@@ -225,7 +226,7 @@ func (s *siblingsServer) member(ctx context.Context) (identity.ID, error) {
 
 // Propose applies a forwarded command, if this replica is the leader.
 func (s *siblingsServer) Propose(ctx context.Context, req *pb.ProposeRequest) (*pb.ProposeResponse, error) {
-	if _, err := s.member(ctx); err != nil && s.r.region.IsLeader() {
+	if _, err := s.registeredCaller(ctx); err != nil && s.r.region.IsLeader() {
 		return nil, err
 	}
 	return s.r.region.Take(ctx, req)
@@ -233,7 +234,7 @@ func (s *siblingsServer) Propose(ctx context.Context, req *pb.ProposeRequest) (*
 
 // ReadIndex returns a log index that covers all acknowledged writes, if this replica is the leader.
 func (s *siblingsServer) ReadIndex(ctx context.Context, _ *pb.ReadIndexRequest) (*pb.ReadIndexResponse, error) {
-	if _, err := s.member(ctx); err != nil && s.r.region.IsLeader() {
+	if _, err := s.registeredCaller(ctx); err != nil && s.r.region.IsLeader() {
 		return nil, err
 	}
 	return s.r.region.ReadIndex(ctx)
@@ -241,7 +242,7 @@ func (s *siblingsServer) ReadIndex(ctx context.Context, _ *pb.ReadIndexRequest) 
 
 // Prove shows that this replica holds the key of the region's CA.
 func (s *siblingsServer) Prove(ctx context.Context, req *pb.ProveRequest) (*pb.ProveResponse, error) {
-	if _, err := s.member(ctx); err != nil {
+	if _, err := s.registeredCaller(ctx); err != nil {
 		return nil, err
 	}
 	return s.r.rotator.Prove(req)
@@ -250,7 +251,7 @@ func (s *siblingsServer) Prove(ctx context.Context, req *pb.ProveRequest) (*pb.P
 // Sign issues a new certificate for the enrolled key of a replica. The caller may be forwarding the request
 // of another replica. The request itself proves possession of the key.
 func (s *siblingsServer) Sign(ctx context.Context, req *pb.SignRequest) (*pb.SignResponse, error) {
-	if _, err := s.member(ctx); err != nil {
+	if _, err := s.registeredCaller(ctx); err != nil {
 		return nil, err
 	}
 	chain, err := s.r.certs.SignEnrolled(req.GetCsr())
@@ -262,7 +263,7 @@ func (s *siblingsServer) Sign(ctx context.Context, req *pb.SignRequest) (*pb.Sig
 func (s *siblingsServer) Announce(ctx context.Context, req *pb.AnnounceRequest) (*pb.AnnounceResponse, error) {
 	id, _ := rpc.PeerID(ctx)
 	answer := s.r.region.Hear(ctx, id.Name, req.GetAppliedIndex())
-	// The record of a voter that has moved changes only with a quorum, which may need that voter.
+	// Storing the new address of a voter needs a quorum, which may need that voter. Without a leader, try the announced address too.
 	if answer.GetLeader() == "" && addresses.ValidateHostPort("peer address", req.GetPeerAddress()) == nil {
 		s.r.peers.AlsoTry(id.Region, id.Name, req.GetPeerAddress())
 	}
@@ -274,7 +275,7 @@ func (s *siblingsServer) Announce(ctx context.Context, req *pb.AnnounceRequest) 
 
 // Acknowledge records a replica's progress in key rotations.
 func (s *siblingsServer) Acknowledge(ctx context.Context, req *pb.AcknowledgeRequest) (*pb.AcknowledgeResponse, error) {
-	id, err := s.member(ctx)
+	id, err := s.registeredCaller(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -283,7 +284,7 @@ func (s *siblingsServer) Acknowledge(ctx context.Context, req *pb.AcknowledgeReq
 
 // Samples returns this replica's DNS statistics around a drill.
 func (s *siblingsServer) Samples(ctx context.Context, req *pb.SamplesRequest) (*pb.SamplesResponse, error) {
-	if _, err := s.member(ctx); err != nil {
+	if _, err := s.registeredCaller(ctx); err != nil {
 		return nil, err
 	}
 	return s.r.drills.OwnSamples(req.GetDrill())
@@ -291,7 +292,7 @@ func (s *siblingsServer) Samples(ctx context.Context, req *pb.SamplesRequest) (*
 
 // XDSStatus returns the state of this replica's xDS server.
 func (s *siblingsServer) XDSStatus(ctx context.Context, req *pb.XDSStatusRequest) (*pb.XDSServer, error) {
-	if _, err := s.member(ctx); err != nil {
+	if _, err := s.registeredCaller(ctx); err != nil {
 		return nil, err
 	}
 	return s.r.xds.Status(req), nil
@@ -299,7 +300,7 @@ func (s *siblingsServer) XDSStatus(ctx context.Context, req *pb.XDSStatusRequest
 
 // XDSConfig returns the resources that this replica's xDS clients receive.
 func (s *siblingsServer) XDSConfig(ctx context.Context, req *pb.XDSConfigRequest) (*pb.XDSConfigResponse, error) {
-	if _, err := s.member(ctx); err != nil {
+	if _, err := s.registeredCaller(ctx); err != nil {
 		return nil, err
 	}
 	return s.r.xds.OwnConfig(req)
@@ -307,7 +308,7 @@ func (s *siblingsServer) XDSConfig(ctx context.Context, req *pb.XDSConfigRequest
 
 // Check returns the problems that this replica finds locally.
 func (s *siblingsServer) Check(ctx context.Context, _ *pb.CheckRequest) (*pb.CheckResponse, error) {
-	if _, err := s.member(ctx); err != nil {
+	if _, err := s.registeredCaller(ctx); err != nil {
 		return nil, err
 	}
 	return s.r.operatorServer().CheckLocal(), nil
@@ -315,7 +316,7 @@ func (s *siblingsServer) Check(ctx context.Context, _ *pb.CheckRequest) (*pb.Che
 
 // SignWorkload signs the certificate of a pod that the caller has attested.
 func (s *siblingsServer) SignWorkload(ctx context.Context, req *pb.SignWorkloadRequest) (*pb.SignResponse, error) {
-	id, err := s.member(ctx)
+	id, err := s.registeredCaller(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -324,7 +325,7 @@ func (s *siblingsServer) SignWorkload(ctx context.Context, req *pb.SignWorkloadR
 
 // SignJWT signs a JWT SVID that a workload requested from the caller.
 func (s *siblingsServer) SignJWT(ctx context.Context, req *pb.IssueJWTRequest) (*pb.IssueJWTResponse, error) {
-	if _, err := s.member(ctx); err != nil {
+	if _, err := s.registeredCaller(ctx); err != nil {
 		return nil, err
 	}
 	return toWire(s.r.workloads.SignJWT(req))

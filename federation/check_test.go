@@ -16,8 +16,8 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-// reports waits until check on the agent lists a problem whose text contains all the words.
-func (a *agent) reports(t *testing.T, code string, substrings ...string) {
+// awaitProblem waits until check on the agent lists a problem whose text contains all the words.
+func (a *agent) awaitProblem(t *testing.T, code string, substrings ...string) {
 	t.Helper()
 	await.Until(t, 2*patience, "check on "+a.info.Replica.Name+" to report "+code, func() error {
 		found := got(a.operatorServer().Check(t.Context(), nil))(t).GetProblems()
@@ -31,9 +31,9 @@ func (a *agent) reports(t *testing.T, code string, substrings ...string) {
 	})
 }
 
-// listsTokens waits until a listing on the agent's socket is marked as stale with these words,
+// awaitStaleWarning waits until a listing on the agent's socket is marked as stale with these words,
 // or is not marked if there are none.
-func (a *agent) listsTokens(t *testing.T, text string) {
+func (a *agent) awaitStaleWarning(t *testing.T, text string) {
 	t.Helper()
 	conn := got(rpc.LocalClient(a.cfg.Listen.Socket))(t)
 	defer conn.Close()
@@ -47,6 +47,8 @@ func (a *agent) listsTokens(t *testing.T, text string) {
 	})
 }
 
+// Only the services file of a has shop/cart, and c has no file. Check must report both differences on every replica. When a stops, b
+// publishes its own file, which withdraws shop/cart.
 func TestCheckSharesLocalProblemsAcrossReplicas(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -58,19 +60,19 @@ func TestCheckSharesLocalProblemsAcrossReplicas(t *testing.T) {
 	files := []string{writeServices(t, "127.0.0.11"), writeServices(t, "127.0.0.11")}
 	common := string(got(os.ReadFile(files[0]))(t))
 	rewrite(files[0], common+"  - name: shop/cart\n    ports: [{name: http, port: 80}]\n    endpoints: [{address: 127.0.0.12}]\n")
-	a := initialise(t, "us-west", "a", files[0])
+	a := startFirstReplica(t, "us-west", "a", files[0])
 	await.True(t, patience, "shop/cart is published", func() bool { return len(backends(a, "shop/cart")) == 1 })
 	b, c := a.admit(t, "us-west", "b", files[1]), a.admit(t, "us-west", "c", "")
 	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
 	for _, asked := range []*agent{a, b, c} {
 		// On a busy machine b may have taken over already; then the file of a is the one that differs.
-		asked.reports(t, "services-file-differs", "shop/cart")
-		asked.reports(t, "services-file-differs", "replica c", "has none")
-		asked.listsTokens(t, "")
+		asked.awaitProblem(t, "services-file-differs", "shop/cart")
+		asked.awaitProblem(t, "services-file-differs", "replica c", "has none")
+		asked.awaitStaleWarning(t, "")
 	}
 
 	_ = a.stop()
-	c.reports(t, "replica-unchecked", "replica a", "not checked")
+	c.awaitProblem(t, "replica-unchecked", "replica a", "not checked")
 	await.Until(t, 2*patience, "the withdrawal to be audited", func() error {
 		entries := got(c.operatorServer().ListAudit(t.Context(), &pb.ListAuditRequest{}))(t).GetEntries()
 		if !slices.ContainsFunc(entries, func(e *pb.AuditEntry) bool {
@@ -85,5 +87,6 @@ func TestCheckSharesLocalProblemsAcrossReplicas(t *testing.T) {
 	}
 
 	_ = c.stop()
-	b.listsTokens(t, "replica b has no Raft leader")
+	// b is the last of three voters, so the region has no quorum.
+	b.awaitStaleWarning(t, "replica b has no Raft leader")
 }

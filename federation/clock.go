@@ -7,15 +7,15 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-// openClock compares the machine's clock with those that heartbeats report, once gossip is open.
+// openClock creates the clock that checks this machine's time against the times in other replicas' heartbeats.
 func (r *Replica) openClock() {
 	if r.wallClock == nil {
 		r.wallClock = time.Now
 	}
 	r.clock = clock.New(r.info.Replica.Region, r.wallClock, func() (peers []clock.Peer) {
-		if g := r.clocks.Load(); g != nil {
-			g.EachClock(func(region string, shows time.Time) {
-				peers = append(peers, clock.Peer{Region: region, Time: shows})
+		if g := r.gossipOnceOpen.Load(); g != nil {
+			g.EachClock(func(region string, peerTime time.Time) {
+				peers = append(peers, clock.Peer{Region: region, Time: peerTime})
 			})
 		}
 		return peers
@@ -24,7 +24,7 @@ func (r *Replica) openClock() {
 
 // clockSkew returns how far another replica's clock is ahead. It uses heartbeats, which need no certificate.
 func (r *Replica) clockSkew(id identity.ID) (skew time.Duration, measured bool) {
-	if g := r.clocks.Load(); g != nil {
+	if g := r.gossipOnceOpen.Load(); g != nil {
 		skew, measured = g.Skew()[id.Region+"/"+id.Name]
 	}
 	return skew, measured

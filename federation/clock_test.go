@@ -37,7 +37,8 @@ func (a *agent) issuesValidCertificates(t *testing.T) {
 func TestClockAheadCausesNoIrreversibleChange(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	p, clock := place(t, "west", "a"), &wrongClock{}
+	p := newPlace(t, "west", "a")
+	clock := &wrongClock{}
 	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
 	west := clock.start(t, p)
 	awaitSettled(t, west)
@@ -51,7 +52,7 @@ func TestClockAheadCausesNoIrreversibleChange(t *testing.T) {
 	west.invite(t) // creating a token also deletes long-expired ones
 	west.issuesValidCertificates(t)
 	west.rotate(t, "intermediate")
-	west.waitsFor(t, "do not confirm the clock")
+	west.awaitProblemText(t, "do not confirm the clock")
 	if line := west.certs.Plan().Region("west"); len(line.Keys) != 1 {
 		t.Errorf("expected no new CA while the clock is contradicted, found %v", line.Keys)
 	}
@@ -66,7 +67,7 @@ func TestClockAheadCausesNoIrreversibleChange(t *testing.T) {
 	clock.set(0)
 	await.True(t, patience, "the rotation continues", func() bool { return len(west.certs.Plan().Region("west").In(rotation.Old)) == 1 })
 	west.issuesValidCertificates(t)
-	joiner := place(t, "north", "a")
+	joiner := newPlace(t, "north", "a")
 	await.Until(t, 2*patience, "a join by the earlier token", func() error {
 		_, err := Join(t.Context(), JoinOptions{Place: joiner, Token: open})
 		return err
@@ -97,7 +98,8 @@ func TestCAsThatAreNotValidYetAreRepaired(t *testing.T) {
 	})
 	t.Run("after a rotation by a clock that no other replica could contradict", func(t *testing.T) {
 		t.Parallel()
-		p, clock := place(t, "west", "a"), &wrongClock{}
+		p := newPlace(t, "west", "a")
+		clock := &wrongClock{}
 		got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
 		clock.set(15 * brief.Day)
 		west := clock.start(t, p)

@@ -16,7 +16,7 @@ import (
 )
 
 func TestDataDirInUseIsNotModified(t *testing.T) {
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	lock, err := datadir.Dir(p.DataDir).Lock()
 	if err != nil {
 		t.Fatal(err)
@@ -56,13 +56,13 @@ func TestDataDirLockIsReleasedDespiteInheritedDescriptor(t *testing.T) {
 }
 
 func TestRestoreCanBeRepeatedAfterInterruption(t *testing.T) {
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	key, err := identity.NewSealKey()
 	if err != nil {
 		t.Fatal(err)
 	}
 	path := west.backup(t, key.Recipient())
-	p := place(t, "us-west", "z")
+	p := newPlace(t, "us-west", "z")
 	dir := datadir.Dir(p.DataDir)
 	restore := func() error {
 		f, err := os.Open(path)
@@ -77,8 +77,9 @@ func TestRestoreCanBeRepeatedAfterInterruption(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := restore(); err == nil {
-		t.Fatal("a state that is there must not be overwritten")
+		t.Fatal("a second restore overwrote a complete one")
 	}
+	// A restore that was killed leaves its mark file behind, with or without replica.json. The mark allows another restore.
 	for _, killed := range []string{"before replica.json", "after replica.json"} {
 		if err := datadir.WriteFile(dir.RestoreMark(), nil); err != nil {
 			t.Fatal(err)
@@ -88,7 +89,7 @@ func TestRestoreCanBeRepeatedAfterInterruption(t *testing.T) {
 				t.Fatal(err)
 			}
 		} else if err := dir.Restored(); err == nil {
-			t.Fatal("half a region must not be run")
+			t.Fatal("an interrupted restore was accepted as complete")
 		}
 		if err := restore(); err != nil {
 			t.Fatalf("killed %s: %v", killed, err)
@@ -98,9 +99,10 @@ func TestRestoreCanBeRepeatedAfterInterruption(t *testing.T) {
 	start(t, p, "")
 }
 
+// A replica that is stopped right after it has left must already have recorded that in its data directory.
 func TestLeaveMarksInterruptedReplica(t *testing.T) {
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	b := west.admit(t, "us-west", "b", "")
 	b.departure.left()
 	if err := b.stop(); err != nil && !errors.Is(err, ErrLeft) {
@@ -115,8 +117,8 @@ func TestLeaveMarksInterruptedReplica(t *testing.T) {
 // of its own.
 func TestJoinDiscardsInterruptedInit(t *testing.T) {
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
-	p := place(t, "us-west", "b")
+	west := startFirstReplica(t, "us-west", "a", "")
+	p := newPlace(t, "us-west", "b")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "other.example"}); err != nil {
 		t.Fatal(err)
 	}

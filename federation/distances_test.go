@@ -18,7 +18,7 @@ import (
 func TestResolveRanksByClientRegionDistances(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
+	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	eu := west.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
 	asia := west.admit(t, "asia-east", "a", writeServices(t, "127.0.0.31"))
 	all := []*agent{west, eu, asia}

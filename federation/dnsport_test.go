@@ -15,7 +15,7 @@ import (
 )
 
 // occupy listens at an address over UDP and TCP, like another DNS server, until the returned function is called.
-func occupy(t *testing.T, address string) (leave func()) {
+func occupy(t *testing.T, address string) (freePort func()) {
 	t.Helper()
 	tcp, err := net.Listen("tcp", address)
 	if err != nil {
@@ -25,17 +25,17 @@ func occupy(t *testing.T, address string) (leave func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	leave = func() { tcp.Close(); udp.Close() }
-	t.Cleanup(leave)
-	return leave
+	freePort = func() { tcp.Close(); udp.Close() }
+	t.Cleanup(freePort)
+	return freePort
 }
 
 func TestDNSPortInUseDoesNotStopHealthChecks(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	p.DNSAddress = freeAddress(t)
-	leave := occupy(t, p.DNSAddress)
+	freePort := occupy(t, p.DNSAddress)
 	checked, err := net.Listen("tcp", "127.0.0.11:0")
 	if err != nil {
 		t.Fatal(err)
@@ -66,9 +66,9 @@ func TestDNSPortInUseDoesNotStopHealthChecks(t *testing.T) {
 	checked.Close()
 	await.True(t, patience, "the endpoint is found dead", func() bool { return health() == catalog.Unhealthy })
 
-	leave()
+	freePort()
 	await.True(t, patience, "the replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
-	await.True(t, patience, "DNS answers", func() bool { return answers(t, p.DNSAddress, "127.0.0.11") })
+	await.True(t, patience, "DNS answers", func() bool { return dnsAnswersWith(t, p.DNSAddress, "127.0.0.11") })
 }
 
 // The machine does not have the advertised address, so DNS listens on all addresses. The machine's resolver already uses the port
@@ -77,7 +77,7 @@ func TestDNSListensBesideLocalResolver(t *testing.T) {
 	t.Parallel()
 	_, port, _ := net.SplitHostPort(freeAddress(t))
 	occupy(t, net.JoinHostPort("127.0.0.53", port))
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	p.DNSAddress = net.JoinHostPort("192.0.2.9", port) // reserved for documentation (RFC 5737)
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
@@ -88,13 +88,13 @@ func TestDNSListensBesideLocalResolver(t *testing.T) {
 	a.start(machineWith("127.0.0.33/32"))
 	await.True(t, patience, "the replica is ready", func() bool { ready, _ := a.readiness(); return ready })
 	await.True(t, patience, "DNS answers at the address of the machine", func() bool {
-		return answers(t, net.JoinHostPort("127.0.0.33", port), "127.0.0.11")
+		return dnsAnswersWith(t, net.JoinHostPort("127.0.0.33", port), "127.0.0.11")
 	})
 }
 
 func TestHTTPPortInUseDoesNotStopDNS(t *testing.T) {
 	t.Parallel()
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	p.DNSAddress = freeAddress(t)
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
@@ -102,26 +102,26 @@ func TestHTTPPortInUseDoesNotStopDNS(t *testing.T) {
 	a := &movingReplica{t: t, place: p, config: Config{DataDir: p.DataDir, Services: writeServices(t, "127.0.0.11")}}
 	a.config.Listen.HTTP, a.config.Listen.Socket = freeAddress(t), filepath.Join(t.TempDir(), "s")
 	a.config = a.config.WithDefaults()
-	leave := occupy(t, a.config.Listen.HTTP)
+	freePort := occupy(t, a.config.Listen.HTTP)
 	a.start(machineWith("127.0.0.1/8"))
-	await.True(t, patience, "DNS answers", func() bool { return answers(t, p.DNSAddress, "127.0.0.11") })
-	leave()
+	await.True(t, patience, "DNS answers", func() bool { return dnsAnswersWith(t, p.DNSAddress, "127.0.0.11") })
+	freePort()
 	await.True(t, patience, "HTTP says that it is ready", func() bool { ready, _ := a.readiness(); return ready })
 }
 
 // Docker Swarm, for example, uses the default gossip port.
 func TestPortInUseErrorNamesProcess(t *testing.T) {
 	t.Parallel()
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
 	}
 	c := Config{DataDir: p.DataDir}
 	c.Listen.HTTP, c.Listen.Socket = "off", filepath.Join(t.TempDir(), "s")
 	for flag, address := range map[string]string{"--peer-address": p.PeerAddress, "--gossip-address": p.GossipAddress} {
-		leave := occupy(t, address)
+		freePort := occupy(t, address)
 		err := Run(t.Context(), c, slog.New(slog.DiscardHandler), nil)
-		leave()
+		freePort()
 		for _, want := range []string{address, fmt.Sprintf("(process %d of user ", os.Getpid()), flag} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s is taken: expected to hear of %q, found %v", address, want, err)

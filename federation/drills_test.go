@@ -42,7 +42,7 @@ func checkedServices(t *testing.T, l net.Listener) string {
 
 func newThreeRegions(t *testing.T) threeRegions {
 	t.Helper()
-	p := threeRegions{west: initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))}
+	p := threeRegions{west: startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))}
 	var err error
 	if p.workload, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		t.Fatal(err)
@@ -312,7 +312,7 @@ func (p *threeRegions) outlive(t *testing.T, id string, hold time.Duration) (why
 func TestDrillSurvivesLeaderChange(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
+	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	b := west.admit(t, "us-west", "b", "")
 	c := west.admit(t, "us-west", "c", "")
 	eu := b.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))

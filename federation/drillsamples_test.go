@@ -14,7 +14,7 @@ func TestDrillSamplesAreCollectedFromAllReplicas(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	at := func(region, name string) Place {
-		p := place(t, region, name)
+		p := newPlace(t, region, name)
 		p.DNSAddress = freeAddress(t)
 		return p
 	}

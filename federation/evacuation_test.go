@@ -38,7 +38,7 @@ func (p threeRegions) awaitShares(t *testing.T, what string, want percentByRegio
 			for _, priority := range locality.Resolve(in).Priorities {
 				for _, l := range priority.Localities {
 					if l.Weight > 0 {
-						shares[l.Region] += l.Weight / 10_000
+						shares[l.Region] += l.Weight / 10_000 // from parts per million
 					}
 				}
 			}
@@ -95,6 +95,7 @@ func (p threeRegions) scopedEvacuation(t *testing.T) {
 	if err := json.Unmarshal(got(client.Plan(ctx, request(zone, 25)))(t).GetPlan(), &plan); err != nil {
 		t.Fatal(err)
 	}
+	// The zone has one of three endpoints. Three quarters of that third are 25 %, or 250,000 parts per million.
 	if l := plan.Load[0]; !l.Drilled || l.After/100 != 2500 || len(p.asia.catalog.ScopedEvacuations()) > 0 {
 		t.Errorf("got the plan %+v, want the zone to keep three quarters, and no evacuation", plan.Load)
 	}

@@ -14,7 +14,7 @@ import (
 
 // A voter whose certificate expired while it was stopped signs a new one, even if its disk has filled up meanwhile.
 func TestStartWithExpiredCertificateOnFullDisk(t *testing.T) {
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	p.DataDir = filepath.Join(t.TempDir(), "small")
 	release, err := smalldisk.Make(p.DataDir, 4)
 	if errors.Is(err, smalldisk.ErrUnavailable) {
@@ -48,7 +48,7 @@ func TestStartWithExpiredCertificateOnFullDisk(t *testing.T) {
 // This happens when the clock is not set yet. The replica must still start, because DNS needs no certificate.
 func TestStartWithoutRenewableCertificate(t *testing.T) {
 	t.Parallel()
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
 	}
@@ -57,6 +57,6 @@ func TestStartWithoutRenewableCertificate(t *testing.T) {
 	a := unset.start(t, p)
 	await.True(t, patience, "it is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 	if a.keys.Source.Valid(unset.now()) {
-		t.Error("the certificate is valid: this proves nothing")
+		t.Error("the test needs a certificate that is not valid yet by the replica's clock")
 	}
 }

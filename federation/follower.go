@@ -44,12 +44,12 @@ func (f *follower) run(ctx context.Context) error {
 	var known knownMembers
 	var conditions *catalog.Conditions
 	tick := wait.NextPoll(ctx, time.Second)
-	members := true // whether the members may have changed; most updates concern only health and sets
+	checkMembers := true // most updates concern only health and endpoints, and skip this work
 	for {
 		if err := f.pull(); err != nil {
 			f.log.Error("could not apply the region's state to the catalog", "error", err)
 		}
-		if members {
+		if checkMembers {
 			known = f.followMembers(known)
 			f.membersChanged()
 		}
@@ -57,22 +57,22 @@ func (f *follower) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-			members = false // the catalog reports any change of the members
+			checkMembers = false // if pull changes the members, the catalog's watch fires next
 		case <-watch.Changed():
 			watch.Take()
 			before := conditions
 			conditions = f.catalog.Conditions() // a change of a replica or region replaces them
-			members = conditions != before
+			checkMembers = conditions != before
 		case <-f.repair:
 			own := f.region.Own()
 			own.Repair = true
 			if err := f.tee.Reset(own); err != nil {
 				f.log.Error("could not apply the region's state to the catalog", "error", err)
 			}
-			members = true
+			checkMembers = true
 		case <-tick:
 			tick = wait.NextPoll(ctx, time.Second)
-			members = true
+			checkMembers = true
 		}
 	}
 }
@@ -86,7 +86,7 @@ type knownMembers struct {
 
 // followMembers handles changes of members and their addresses. known is the result of the previous call.
 func (f *follower) followMembers(known knownMembers) knownMembers {
-	f.forgetRemoved()
+	f.forgetRemovedRegions()
 	f.region.NoteAddresses()
 	now := knownMembers{regions: f.members.Others(), replicas: f.members.All()}
 	if !slices.Equal(now.regions, known.regions) || !slices.EqualFunc(now.replicas, known.replicas, membership.SameAddress) {
@@ -95,8 +95,7 @@ func (f *follower) followMembers(known knownMembers) knownMembers {
 	return now
 }
 
-// forgetRemoved drops the state of removed regions.
-func (f *follower) forgetRemoved() {
+func (f *follower) forgetRemovedRegions() {
 	for _, region := range f.members.Registry() {
 		held := f.catalog.Version(region.Name)
 		if region.Removed && region.Name != f.members.Self.Region && held != (catalog.Version{}) && held.Epoch <= region.Epoch {
@@ -129,8 +128,7 @@ func (f *follower) pull() error {
 	return nil
 }
 
-// tick advances the catalog's clock.
-func (f *follower) tick(ctx context.Context) error {
+func (f *follower) advanceClock(ctx context.Context) error {
 	for wait.Poll(ctx, 200*time.Millisecond) {
 		f.catalog.Advance(time.Now())
 	}

@@ -13,7 +13,7 @@ import (
 func TestRestoredAuthorityIsFoundUnderANewName(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
 	await.True(t, patience, "eu knows west", func() bool { return eu.members.AllImported() })
 	key, err := identity.NewSealKey()
@@ -27,7 +27,7 @@ func TestRestoredAuthorityIsFoundUnderANewName(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	p := place(t, "us-west", "z")
+	p := newPlace(t, "us-west", "z")
 	if _, err := Restore(RestoreOptions{Place: p, Archive: f, Key: key.Secret()}); err != nil {
 		t.Fatal(err)
 	}

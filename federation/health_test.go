@@ -118,7 +118,7 @@ func TestHealthAgreesAcrossViews(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	services := writeServices(t, "127.0.0.11")
-	a := initialise(t, "us-west", "a", services)
+	a := startFirstReplica(t, "us-west", "a", services)
 	b := a.admit(t, "us-west", "b", services)
 	a.admit(t, "us-west", "c", services)
 	v := newViewer(t, b)
@@ -228,7 +228,7 @@ spec: {endpoint: 127.0.0.11, reason: a new kernel}
 
 func TestViewsHideHeaderValues(t *testing.T) {
 	t.Parallel()
-	a := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
+	a := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	v := newViewer(t, a)
 	v.apply(objectsWithSecrets)
 	for range 5 {

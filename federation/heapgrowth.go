@@ -31,7 +31,7 @@ func gcPercent(live uint64) int {
 	if live <= largeHeap {
 		return defaultGCPercent
 	}
-	return max(minGCPercent, int(10*largeHeap/live)*10)
+	return max(minGCPercent, int(10*largeHeap/live)*10) // largeHeap in percent of live, rounded down to a multiple of 10
 }
 
 // bursts finds the end of a burst of work, such as a restart or a resync. The runtime would keep its garbage for minutes,

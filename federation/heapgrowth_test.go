@@ -5,6 +5,7 @@ import (
 	"time"
 )
 
+// A heap of up to 192 MiB may double. A larger one may grow by 192 MiB (80 % of 240, 50 % of 384), but by at least 25 %.
 func TestGCPercent(t *testing.T) {
 	for mebibytes, want := range map[uint64]int{0: 100, 192: 100, 240: 80, 384: 50, 8192: 25} {
 		if got := gcPercent(mebibytes << 20); got != want {
@@ -13,6 +14,8 @@ func TestGCPercent(t *testing.T) {
 	}
 }
 
+// Each step allocates and then polls. A release is due at the first quiet poll (under 1 MiB) after a burst (64 MiB or more), and at
+// most once in releasePause.
 func TestMemoryIsReleasedOnceAfterABurst(t *testing.T) {
 	var work bursts
 	var allocated uint64

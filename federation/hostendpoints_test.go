@@ -38,7 +38,7 @@ func TestHostNameEndpointsFailOverAndSurviveResolverOutage(t *testing.T) {
 		}
 		return path
 	}
-	westFile, westPlace := services("db.west.test", primary), place(t, "west", "a")
+	westFile, westPlace := services("db.west.test", primary), newPlace(t, "west", "a")
 	westPlace.DNSAddress = freeAddress(t)
 	got(Init(InitOptions{Place: westPlace, TrustDomain: "test.example"}))(t)
 	west := start(t, westPlace, westFile)
@@ -62,7 +62,7 @@ func TestHostNameEndpointsFailOverAndSurviveResolverOutage(t *testing.T) {
 		t.Errorf("got the warnings %q", warnings)
 	}
 	answer("cache", "127.0.0.31")
-	west.reports(t, "host-name-unresolved", "missing.test", "no client is sent to it")
+	west.awaitProblem(t, "host-name-unresolved", "missing.test", "no client is sent to it")
 	east := west.admit(t, "east", "a", services("db.east.test", standby))
 
 	_ = primary.Close()
@@ -75,7 +75,7 @@ func TestHostNameEndpointsFailOverAndSurviveResolverOutage(t *testing.T) {
 	promoted := got(net.Listen("tcp", primary.Addr().String()))(t)
 	defer promoted.Close()
 	west = start(t, westPlace, westFile)
-	west.reports(t, "host-name-unresolved", "db.west.test", "stay in use")
+	west.awaitProblem(t, "host-name-unresolved", "db.west.test", "stay in use")
 	answer("db", "127.0.0.1")
 	answer("cache", "127.0.0.31")
 	if action := apply().GetChanges()[0].GetAction(); action != "unchanged" {
@@ -83,7 +83,7 @@ func TestHostNameEndpointsFailOverAndSurviveResolverOutage(t *testing.T) {
 	}
 
 	names.Set("db.west.test. 1 A 127.0.0.12", "db.east.test. 1 A 127.0.0.21", "cache.test. 1 A 127.0.0.32")
-	names.Fail()
+	names.Fail() // no query type fails any more
 	answer("cache", "127.0.0.32")
 	answer("db", "127.0.0.21") // nothing listens at the new address
 	hasAddress := func(a *agent, service, address string) bool {

@@ -34,7 +34,7 @@ import (
 func TestHostileRequestsAreRefusedAndAudited(t *testing.T) {
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	sibling, used := place(t, "west", "b"), west.invite(t)
+	sibling, used := newPlace(t, "west", "b"), west.invite(t)
 	await.Until(t, 2*patience, "a join", func() error { _, err := Join(t.Context(), JoinOptions{Place: sibling, Token: used}); return err })
 	b := start(t, sibling, "")
 	connect := func(config *tls.Config) *grpc.ClientConn {
@@ -56,7 +56,7 @@ func TestHostileRequestsAreRefusedAndAudited(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), reason) {
 			t.Fatalf("expected a refusal that says %q, found %v", reason, err)
 		}
-		west.audited(t, reason)
+		west.awaitAuditEntry(t, reason)
 	}
 	own, plain := b.keys.Source.Signer(), x509.CertificateRequest{}
 	isCA := pkix.Extension{Id: asn1.ObjectIdentifier{2, 5, 29, 19}, Value: got(asn1.Marshal(struct{ CA bool }{true}))(t)}
@@ -67,14 +67,14 @@ func TestHostileRequestsAreRefusedAndAudited(t *testing.T) {
 		"*rsa.PublicKey":    request(got(rsa.GenerateKey(rand.Reader, 1024))(t), "west", "b", plain),
 		"*ecdsa.PublicKey":  request(got(ecdsa.GenerateKey(elliptic.P224(), rand.Reader))(t), "west", "b", plain),
 		"/federator/east/b": request(own, "east", "b", plain),
-		"20971":             make([]byte, 2<<20),
+		"20971":             make([]byte, 2<<20), // the error names the message's size, a little over 2097152 bytes
 	} {
 		_, err := outsider.Renew(t.Context(), &pb.RenewRequest{Region: "west", Name: "b", Csr: csr})
 		refused(reason, err)
 		_, err = siblings.Sign(t.Context(), &pb.SignRequest{Csr: csr})
 		refused(reason, err)
 	}
-	_, err := Join(t.Context(), JoinOptions{Place: place(t, "west", "c"), Token: used})
+	_, err := Join(t.Context(), JoinOptions{Place: newPlace(t, "west", "c"), Token: used})
 	refused("the token was used already", err)
 
 	// A replica's own key must not be accepted in place of its region's CA.

@@ -25,12 +25,12 @@ func TestStartWithUnresolvableHostName(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := place(t, "us-west", "a")
-			question := freeAddress(t)
-			p.DNSAddress = question
+			p := newPlace(t, "us-west", "a")
+			dnsAddress := freeAddress(t)
+			p.DNSAddress = dnsAddress
 			cfg := Config{Services: writeServices(t, "127.0.0.11"), Listen: listen(p)}
 			if cfg.Listen.DNS == nil {
-				p.DNSAddress = unresolvableAddress(t, question)
+				p.DNSAddress = unresolvableAddress(t, dnsAddress)
 			}
 			p.PeerAddress, p.GossipAddress = unresolvableAddress(t, p.PeerAddress), unresolvableAddress(t, p.GossipAddress)
 			if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
@@ -41,7 +41,7 @@ func TestStartWithUnresolvableHostName(t *testing.T) {
 			await.True(t, patience, "the service is known", func() bool {
 				return a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "checkout"}) != nil
 			})
-			await.True(t, patience, "DNS answers", func() bool { return answers(t, question, "127.0.0.11") })
+			await.True(t, patience, "DNS answers", func() bool { return dnsAnswersWith(t, dnsAddress, "127.0.0.11") })
 		})
 	}
 }
@@ -62,8 +62,8 @@ func unresolvableAddress(t *testing.T, address string) string {
 	return "nowhere.invalid" + wildcardAddress(t, address)
 }
 
-// answers asks the DNS server at an address for the service of [writeServices].
-func answers(t *testing.T, server, want string) bool {
+// dnsAnswersWith reports whether the DNS server resolves shop/checkout to exactly the address want.
+func dnsAnswersWith(t *testing.T, server, want string) bool {
 	t.Helper()
 	q := new(mdns.Msg).SetQuestion("checkout.shop.svc.clusterset.local.", mdns.TypeA)
 	reply, err := mdns.Exchange(q, server)

@@ -22,8 +22,7 @@ import (
 	"github.com/federator/federator/peering/port"
 )
 
-// openIdentity loads the keys, the trust list and the sealed secrets, and builds the components that use
-// them.
+// openIdentity loads the keys, the trust list and the sealed secrets, and builds the components that use them.
 func (r *Replica) openIdentity() (err error) {
 	r.names = namesOf(r.cfg, r.info.Replica, r.pod)
 	r.metrics = prometheus.NewRegistry()

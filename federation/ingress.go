@@ -22,7 +22,7 @@ import (
 
 // openIngress creates the store of the Gateways that this replica serves, and its part in public DNS.
 func (r *Replica) openIngress() error {
-	cluster := ""
+	cluster := "" // stays empty if this replica does not serve its Kubernetes cluster's Gateways
 	if r.cfg.Kubernetes.Ingress.Enabled {
 		cluster = r.info.Replica.Cluster
 	}

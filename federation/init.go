@@ -128,11 +128,12 @@ func newDomain(name string, first catalog.Replica, recovery string, now time.Tim
 	if d.secrets, err = keystore.First(root, d.ca, first.Recipient, recovery); err != nil {
 		return d, err
 	}
-	plan, more, err := rotator.First(root, d.ca, recovery, now)
+	plan, rotationSecrets, err := rotator.First(root, d.ca, recovery, now)
 	if err != nil {
 		return d, err
 	}
-	d.secrets.Secrets, d.lineage = append(d.secrets.Secrets, more...), more[0].Blob
+	d.secrets.Secrets = append(d.secrets.Secrets, rotationSecrets...)
+	d.lineage = rotationSecrets[0].Blob // rotator.First returns the lineage first
 	d.list, err = root.SignList(registry.DesiredList(name, identity.List{}, []*catalog.Region{{Name: first.Region, Intermediate: d.ca.Certificate.Raw}}, plan, now))
 	return d, err
 }
@@ -148,8 +149,7 @@ func (o *InitOptions) recovery() (key, recipient string, err error) {
 	return "", o.RecoveryRecipient, nil
 }
 
-// NewRecoveryKey creates a recovery key. Pass its recipient to [Init], so that the key can decrypt the trust
-// domain's root.
+// NewRecoveryKey creates a recovery key. Pass its recipient to [Init], so that the key can decrypt the trust domain's root.
 func NewRecoveryKey() (key, recipient string, err error) {
 	seal, err := identity.NewSealKey()
 	if err != nil {
@@ -160,15 +160,14 @@ func NewRecoveryKey() (key, recipient string, err error) {
 
 // claim validates the Place and locks its data directory, which must not hold a replica yet.
 func (p *Place) claim() (lock *datadir.Lock, err error) {
-	p.fill()
+	p.fillDefaults()
 	if err := p.validate(); err != nil {
 		return nil, err
 	}
 	return datadir.Dir(p.DataDir).Claim()
 }
 
-// prepare creates or loads the replica's keys in a locked directory, so that a repeated join uses the same
-// keys.
+// prepare creates or loads the replica's keys in a locked directory, so that a repeated join uses the same keys.
 func (p *Place) prepare() (datadir.Dir, catalog.Replica, datadir.Keys, error) {
 	dir := datadir.Dir(p.DataDir)
 	keys, err := dir.Keys()
@@ -199,7 +198,7 @@ func storedNetwork(name string) string {
 	return name
 }
 
-func (p *Place) fill() {
+func (p *Place) fillDefaults() {
 	if p.Name == "" {
 		host, _ := os.Hostname()
 		host, _, _ = strings.Cut(strings.ToLower(host), ".")

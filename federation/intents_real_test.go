@@ -47,10 +47,14 @@ func newKubeFederation(t *testing.T, replicas int, regions ...string) *kubeFeder
 			_, err := k.Clients.Core.CoreV1().Namespaces().Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}}, metav1.CreateOptions{})
 			c.must(err)
 		}
-		for n := range map[bool]int{true: replicas, false: 1}[i == 0] {
-			p := place(t, region, fmt.Sprintf("%s-%d", region, n))
+		count := 1
+		if i == 0 {
+			count = replicas
+		}
+		for n := range count {
+			p := newPlace(t, region, fmt.Sprintf("%s-%d", region, n))
 			p.Cluster = region + "-1"
-			if i+n == 0 {
+			if i == 0 && n == 0 {
 				_, err := Init(InitOptions{Place: p, TrustDomain: "test.example"})
 				c.must(err)
 			} else {

@@ -44,7 +44,7 @@ func awaitSigning(t *testing.T, all ...*agent) {
 	})
 }
 
-func (a *agent) holds(key catalog.ObjectKey) (o *catalog.Object) {
+func (a *agent) storedObject(key catalog.ObjectKey) (o *catalog.Object) {
 	a.region.Read(func(s *state.State) { o = s.Object(key) })
 	return o
 }
@@ -59,20 +59,20 @@ func operatorKey(name string) catalog.ObjectKey {
 
 const adminRole = `{"role":"admin"}`
 
-// writes writes an object in the agent's region, and waits until the other regions have adopted it.
-func (a *agent) writes(t *testing.T, key catalog.ObjectKey, spec string, others ...*agent) {
+// putObject writes an object in the agent's region, and waits until the others have adopted it. An empty spec deletes it.
+func (a *agent) putObject(t *testing.T, key catalog.ObjectKey, spec string, others ...*agent) {
 	t.Helper()
-	version := got(state.Value[catalog.ObjectVersion](got(a.region.Propose(deadline(t, patience), a.region.Meta(),
+	version := got(state.Value[catalog.ObjectVersion](got(a.region.Propose(timeoutContext(t, patience), a.region.Meta(),
 		&state.PutObject{ObjectKey: key, Spec: json.RawMessage(spec), Deleted: spec == ""}))(t)))(t)
 	for _, b := range others {
 		await.True(t, patience, b.info.Replica.Region+" adopts "+key.String(), func() bool {
-			o := b.holds(key)
+			o := b.storedObject(key)
 			return o != nil && o.Version == version
 		})
 	}
 }
 
-func inTheNameOf(region string, key catalog.ObjectKey, spec string) catalog.Object {
+func objectAttributedTo(region string, key catalog.ObjectKey, spec string) catalog.Object {
 	return catalog.Object{ObjectKey: key, Spec: json.RawMessage(spec), Deleted: spec == "", Version: catalog.ObjectVersion{Generation: 1 << 50, HLC: time.Now().UnixNano(), Region: region}}
 }
 
@@ -80,10 +80,10 @@ func inTheNameOf(region string, key catalog.ObjectKey, spec string) catalog.Obje
 // has processed them.
 func (a *agent) expectForgeryRejected(t *testing.T, victim *agent, objects ...catalog.Object) {
 	t.Helper()
-	got(a.region.Propose(deadline(t, patience), a.region.Meta(), &state.MergeObjects{Objects: objects}))(t)
-	a.writes(t, policyKey("behind"), `{}`, victim)
+	got(a.region.Propose(timeoutContext(t, patience), a.region.Meta(), &state.MergeObjects{Objects: objects}))(t)
+	a.putObject(t, policyKey("behind"), `{}`, victim)
 	for _, o := range objects {
-		for _, there := range []*catalog.Object{victim.catalog.Object(o.ObjectKey), victim.holds(o.ObjectKey)} {
+		for _, there := range []*catalog.Object{victim.catalog.Object(o.ObjectKey), victim.storedObject(o.ObjectKey)} {
 			if there != nil && there.Version == o.Version {
 				t.Errorf("%s in the name of %s counts in %s", o.ObjectKey, o.Version.Region, victim.info.Replica.Region)
 			}
@@ -102,7 +102,7 @@ func (a *agent) callsAs(t *testing.T, name string, at *agent) error {
 	config := identity.TLS{Source: source, Verifier: a.verifier, Now: time.Now}.Client(port.GRPC, identity.AllowReplica(a.info.TrustDomain))
 	c := got(grpc.NewClient(at.info.Replica.PeerAddress, grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithNoProxy()))(t)
 	defer c.Close()
-	_, err := pb.NewOperatorClient(c).CreateToken(deadline(t, patience), &pb.CreateTokenRequest{})
+	_, err := pb.NewOperatorClient(c).CreateToken(timeoutContext(t, patience), &pb.CreateTokenRequest{})
 	return err
 }
 
@@ -112,7 +112,7 @@ func (a *agent) admitsWithoutToken(t *testing.T, to *agent, name string) error {
 	region, source := to.info.Replica.Region, got(identity.NewSource())(t)
 	replica := to.info.Replica
 	replica.Name, replica.DiskID, replica.PeerAddress, replica.GossipAddress = name, "d"+replica.DiskID[1:], freeAddress(t), freeAddress(t)
-	_, err := a.federation(t, to).AdmitReplica(deadline(t, patience), &pb.AdmitReplicaRequest{
+	_, err := a.federation(t, to).AdmitReplica(timeoutContext(t, patience), &pb.AdmitReplicaRequest{
 		Csr: got(source.Request(identity.ReplicaID(a.info.TrustDomain, region, name), nil, nil))(t), Replica: enroll.ReplicaToWire(&replica), IssuingRegion: a.info.Replica.Region, TokenId: "none",
 	})
 	return err
@@ -120,14 +120,14 @@ func (a *agent) admitsWithoutToken(t *testing.T, to *agent, name string) error {
 
 func (a *agent) expectInvitationRefused(t *testing.T, region string) {
 	t.Helper()
-	if _, err := Join(deadline(t, patience), JoinOptions{Place: place(t, region, "y"), Token: a.invite(t)}); !errors.Is(err, enroll.ErrRestricted) {
+	if _, err := Join(timeoutContext(t, patience), JoinOptions{Place: newPlace(t, region, "y"), Token: a.invite(t)}); !errors.Is(err, enroll.ErrRestricted) {
 		t.Errorf("a token of %s for %s: expected a refusal, found %v", a.info.Replica.Region, region, err)
 	}
 }
 
-func (a *agent) trusts(t *testing.T, regions ...string) {
+func (a *agent) trustOnly(t *testing.T, regions ...string) {
 	t.Helper()
-	got(a.operatorServer().SetRegionTrust(deadline(t, patience), &pb.SetRegionTrustRequest{Regions: regions, Force: true}))(t)
+	got(a.operatorServer().SetRegionTrust(timeoutContext(t, patience), &pb.SetRegionTrustRequest{Regions: regions, Force: true}))(t)
 	await.True(t, patience, "the list is in force", func() bool {
 		trust, _ := a.catalog.RegionTrust(a.info.Replica.Region)
 		return !trust.All
@@ -147,10 +147,10 @@ func TestIntruder(t *testing.T) {
 	west, _ := initAt(t, time.Now())
 	east, south := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", "")
 	awaitSigning(t, west, east, south)
-	east.writes(t, operatorKey("ada"), adminRole, west, south)
+	east.putObject(t, operatorKey("ada"), adminRole, west, south)
 
 	t.Run("is-admin-where-trusted", func(t *testing.T) {
-		south.writes(t, operatorKey("eve"), adminRole, west)
+		south.putObject(t, operatorKey("eve"), adminRole, west)
 		await.Until(t, 2*patience, "its own operator, and another's", func() error {
 			return errors.Join(south.callsAs(t, "eve", west), south.callsAs(t, "ada", west))
 		})
@@ -159,64 +159,65 @@ func TestIntruder(t *testing.T) {
 		if err := south.admitsWithoutToken(t, west, "x"); err != nil {
 			t.Error(err)
 		}
-		west.audited(t, "token none of south")
+		west.awaitAuditEntry(t, "token none of south")
 	})
 	t.Run("writes-in-no-other-name", func(t *testing.T) {
 		ballot := catalog.ObjectKey{Kind: catalog.KindBallot, Name: catalog.BallotName("d", "east")}
 		for _, victim := range []*agent{west, east} {
-			south.expectForgeryRejected(t, victim, inTheNameOf("east", ballot, `{"drill":"d","region":"east","granted":true}`), inTheNameOf("east", token.MachineKey("m"), `{}`))
+			south.expectForgeryRejected(t, victim, objectAttributedTo("east", ballot, `{"drill":"d","region":"east","granted":true}`), objectAttributedTo("east", token.MachineKey("m"), `{}`))
 		}
-		west.waitsFor(t, "machine/m of east")
+		west.awaitProblemText(t, "machine/m of east")
 	})
 
-	west.trusts(t, "east")
-	west.waitsFor(t, "it trusts south")
-	east.trusts(t, "west")
+	west.trustOnly(t, "east")
+	west.awaitProblemText(t, "it trusts south")
+	east.trustOnly(t, "west")
 
 	t.Run("joins-nowhere-else", func(t *testing.T) {
 		refusedWith(t, south.admitsWithoutToken(t, west, "y"), "does not trust region south")
-		_, err := south.federation(t, west).RegisterRegion(deadline(t, patience), &pb.RegisterRegionRequest{Region: "mars", IssuingRegion: "south"})
+		_, err := south.federation(t, west).RegisterRegion(timeoutContext(t, patience), &pb.RegisterRegionRequest{Region: "mars", IssuingRegion: "south"})
 		refusedWith(t, err, "does not trust region south")
 		south.expectInvitationRefused(t, "east")
 		south.expectInvitationRefused(t, "mars")
-		east.join(t, place(t, "west", "z"))
+		east.join(t, newPlace(t, "west", "z"))
 	})
 	t.Run("is-admin-nowhere-else", func(t *testing.T) {
 		refusedWith(t, south.callsAs(t, "ada", west), "does not trust region south")
 		refusedWith(t, east.callsAs(t, "eve", west), "has no role")
-		await.True(t, patience, "what was adopted before is dropped", func() bool { return west.holds(operatorKey("eve")) == nil })
-		south.expectForgeryRejected(t, west, inTheNameOf("south", operatorKey("ada"), ""), inTheNameOf("east", operatorKey("mallory"), adminRole))
+		await.True(t, patience, "what was adopted before is dropped", func() bool { return west.storedObject(operatorKey("eve")) == nil })
+		south.expectForgeryRejected(t, west, objectAttributedTo("south", operatorKey("ada"), ""), objectAttributedTo("east", operatorKey("mallory"), adminRole))
 		if err := east.callsAs(t, "ada", west); err != nil {
 			t.Error(err)
 		}
-		south.writes(t, operatorKey("eve"), "", west) // acknowledged, so that its tombstone can go
+		south.putObject(t, operatorKey("eve"), "", west) // acknowledged, so that its tombstone can go
 	})
 	t.Run("hides-no-deletion", func(t *testing.T) {
-		west.writes(t, operatorKey("bob"), adminRole)
-		west.writes(t, operatorKey("bob"), "", south)
-		tombstone := *south.holds(operatorKey("bob"))
+		west.putObject(t, operatorKey("bob"), adminRole)
+		west.putObject(t, operatorKey("bob"), "", south)
+		tombstone := *south.storedObject(operatorKey("bob"))
 		tombstone.Acks = append(slices.Clone(tombstone.Acks), "away")
-		got(south.region.Propose(deadline(t, patience), south.region.Meta(), &state.MergeObjects{Objects: []catalog.Object{tombstone}}))(t)
-		south.writes(t, policyKey("behind"), `{}`, west)
-		if acks := west.holds(tombstone.ObjectKey).Acks; slices.Contains(acks, "away") || !slices.Contains(acks, "south") {
+		got(south.region.Propose(timeoutContext(t, patience), south.region.Meta(), &state.MergeObjects{Objects: []catalog.Object{tombstone}}))(t)
+		south.putObject(t, policyKey("behind"), `{}`, west)
+		if acks := west.storedObject(tombstone.ObjectKey).Acks; slices.Contains(acks, "away") || !slices.Contains(acks, "south") {
 			t.Errorf("expected south to acknowledge for itself only, found %v", acks)
 		}
 	})
 	t.Run("adds-no-trust-domain", func(t *testing.T) {
-		south.expectForgeryRejected(t, west, inTheNameOf("south", catalog.ObjectKey{Kind: bundle.KindTrustDomain, Name: "evil.example"}, `{}`),
-			inTheNameOf("south", bundle.FetchedKey("partner.example", "south"), `{}`))
+		south.expectForgeryRejected(t, west, objectAttributedTo("south", catalog.ObjectKey{Kind: bundle.KindTrustDomain, Name: "evil.example"}, `{}`),
+			objectAttributedTo("south", bundle.FetchedKey("partner.example", "south"), `{}`))
 	})
 	t.Run("widens-no-trust", func(t *testing.T) {
 		list := catalog.ObjectKey{Kind: catalog.KindRegionTrust, Name: "west"}
-		south.expectForgeryRejected(t, west, inTheNameOf("south", list, ""))
-		forged := inTheNameOf("west", list, `{"all":true}`)
+		south.expectForgeryRejected(t, west, objectAttributedTo("south", list, ""))
+		forged := objectAttributedTo("west", list, `{"all":true}`)
 		forged.Version.Generation++
-		if south.expectForgeryRejected(t, west, forged); west.catalog.Trusts("south") {
+		south.expectForgeryRejected(t, west, forged)
+		if west.catalog.Trusts("south") {
 			t.Error("west trusts south")
 		}
 	})
 	t.Run("steers-traffic", func(t *testing.T) {
-		south.writes(t, policyKey("checkout"), `{"regionOrder":["south"]}`, west)
+		south.putObject(t, policyKey("checkout"), `{"regionOrder":["south"]}`, west)
 		if order := west.catalog.Conditions().Policies["shop/checkout"].RegionOrder; len(order) != 1 {
 			t.Errorf("expected its policy in force, found %v", order)
 		}
@@ -228,6 +229,7 @@ func TestIntruder(t *testing.T) {
 	})
 }
 
+// Removing east needs the agreement of both other regions. The intruder in south can force only its own region's vote.
 func TestIntruderCannotRemoveRegion(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -235,7 +237,7 @@ func TestIntruderCannotRemoveRegion(t *testing.T) {
 	east, south := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", "")
 	awaitSigning(t, west, east, south)
 	remove := func(by *agent) error {
-		_, err := by.authority.Remove(deadline(t, patience), "east", "tester", "test", true)
+		_, err := by.authority.Remove(timeoutContext(t, patience), "east", "tester", "test", true)
 		return err
 	}
 	// A region that is slow to start counts as silent until its heartbeats arrive.
@@ -247,7 +249,7 @@ func TestIntruderCannotRemoveRegion(t *testing.T) {
 	if err := remove(south); !strings.HasPrefix(status.Convert(err).Message(), refusal) {
 		t.Errorf("expected a refusal that begins with %q, found %v", refusal, err)
 	}
-	west.trusts(t)
+	west.trustOnly(t)
 	refusedWith(t, remove(south), "does not trust region south")
 	if west.region.Record("east").Removed {
 		t.Fatal("east is removed")
@@ -255,6 +257,7 @@ func TestIntruderCannotRemoveRegion(t *testing.T) {
 	await.Until(t, 2*patience, "a removal that both have confirmed", func() error { return remove(west) })
 }
 
+// Removing a region needs a majority of the other regions. If too few of them are reachable to vote, it needs force.
 func TestRemoveRegionWithUnreachableRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -262,7 +265,7 @@ func TestRemoveRegionWithUnreachableRegions(t *testing.T) {
 	east, south, north := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", ""), west.admit(t, "north", "a", "")
 	awaitSigning(t, west, east, south, north)
 	remove := func(by *agent, region string, force bool) error {
-		_, err := by.authority.Remove(deadline(t, patience), region, "tester", "test", force)
+		_, err := by.authority.Remove(timeoutContext(t, patience), region, "tester", "test", force)
 		return err
 	}
 	_, _ = south.stop(), north.stop()
@@ -273,6 +276,8 @@ func TestRemoveRegionWithUnreachableRegions(t *testing.T) {
 	await.Until(t, 2*patience, "a removal without the silent one", func() error { return remove(west, "south", true) })
 }
 
+// A region signs its objects with its CA. The signatures stay valid after a routine rotation. After a taint, which declares the CA
+// stolen, only the objects that the region signs again remain.
 func TestSignatureOutlivesItsCAUntilATaint(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -280,7 +285,7 @@ func TestSignatureOutlivesItsCAUntilATaint(t *testing.T) {
 	east := west.admit(t, "east", "a", "")
 	awaitSettled(t, west, east)
 	awaitSigning(t, west, east)
-	east.writes(t, policyKey("genuine"), `{"regionOrder":["<east>"]}`, west)
+	east.putObject(t, policyKey("genuine"), `{"regionOrder":["<east>"]}`, west)
 	stolen, _ := east.keystore.Signer()
 	// reports whether west accepts the object when a third region forwards it
 	counts := func(o *catalog.Object) bool { return o != nil && west.catalog.Verdict("south", o) == catalog.Counts }
@@ -292,25 +297,25 @@ func TestSignatureOutlivesItsCAUntilATaint(t *testing.T) {
 	}
 
 	// A thief signs in the name of east, and another region passes that on.
-	forged := inTheNameOf("east", policyKey("forged"), `{}`)
+	forged := objectAttributedTo("east", policyKey("forged"), `{}`)
 	loot := []catalog.Object{forged}
 	for part, digests := range catalog.Digests("east", []*catalog.Object{&forged}) {
 		if len(digests) > 0 {
-			o, s := inTheNameOf("east", catalog.SignatureKey("east", part), "{}"), catalog.Signature{Epoch: 1, Digests: digests, Key: stolen.Certificate.RawSubjectPublicKeyInfo}
+			o, s := objectAttributedTo("east", catalog.SignatureKey("east", part), "{}"), catalog.Signature{Epoch: 1, Digests: digests, Key: stolen.Certificate.RawSubjectPublicKeyInfo}
 			s.Value = got(identity.RegionObjects.Sign(s.Message(&o), stolen.Signer()))(t)
 			o.Spec = got(json.Marshal(s))(t)
 			loot = append(loot, o)
 		}
 	}
-	got(west.region.Propose(deadline(t, patience), west.region.Meta(), &state.MergeObjects{Objects: loot}))(t)
-	west.writes(t, policyKey("behind"), `{}`, east)
+	got(west.region.Propose(timeoutContext(t, patience), west.region.Meta(), &state.MergeObjects{Objects: loot}))(t)
+	west.putObject(t, policyKey("behind"), `{}`, east)
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
 	awaitSettled(t, west, east)
 	await.True(t, patience, "the thief's policy is gone, and that of east is signed again", func() bool {
 		if west.catalog.Object(policyKey("genuine")) == nil {
 			t.Fatal("the policy of east was out of force meanwhile")
 		}
-		return !counts(first) && west.holds(forged.ObjectKey) == nil && east.holds(forged.ObjectKey) == nil && counts(west.holds(policyKey("genuine")))
+		return !counts(first) && west.storedObject(forged.ObjectKey) == nil && east.storedObject(forged.ObjectKey) == nil && counts(west.storedObject(policyKey("genuine")))
 	})
 
 	await.True(t, patience, "west holds all signatures of east", func() bool {
@@ -325,13 +330,14 @@ func TestSignatureOutlivesItsCAUntilATaint(t *testing.T) {
 		return err
 	})
 	south := west.admit(t, "south", "a", "")
-	await.True(t, patience, "a region that never met east has its policy", func() bool { return south.holds(policyKey("genuine")) != nil })
+	await.True(t, patience, "a region that never met east has its policy", func() bool { return south.storedObject(policyKey("genuine")) != nil })
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
 	await.True(t, patience, "the taint of a removed region drops it", func() bool {
-		return west.holds(policyKey("genuine")) == nil && south.holds(policyKey("genuine")) == nil && south.catalog.Object(policyKey("genuine")) == nil
+		return west.storedObject(policyKey("genuine")) == nil && south.storedObject(policyKey("genuine")) == nil && south.catalog.Object(policyKey("genuine")) == nil
 	})
 }
 
+// After its backup, east stops trusting other regions and writes a policy. Once restored, it must get both changes back from west.
 func TestRestoreRecoversObjectsAndRegionTrust(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -339,17 +345,17 @@ func TestRestoreRecoversObjectsAndRegionTrust(t *testing.T) {
 	east := west.admit(t, "east", "a", "")
 	awaitSigning(t, west, east)
 	backup := got(os.ReadFile(east.backup(t, recovery.Recipient())))(t)
-	east.trusts(t)
-	east.writes(t, policyKey("later"), `{}`, west)
+	east.trustOnly(t)
+	east.putObject(t, policyKey("later"), `{}`, west)
 	_ = east.stop()
 
-	p := place(t, "east", "z")
+	p := newPlace(t, "east", "z")
 	got(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
 	east = start(t, p, "")
 	await.True(t, patience, "it signs in its new epoch", func() bool {
 		return west.catalog.Version("east").Epoch == 2 && west.catalog.Signs("east")
 	})
-	if east.holds(policyKey("later")) == nil || east.catalog.Trusts("west") {
-		t.Errorf("expected the later policy, and that west is not trusted; found %v", east.holds(policyKey("later")))
+	if east.storedObject(policyKey("later")) == nil || east.catalog.Trusts("west") {
+		t.Errorf("expected the later policy, and that west is not trusted; found %v", east.storedObject(policyKey("later")))
 	}
 }

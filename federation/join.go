@@ -70,10 +70,10 @@ func Join(ctx context.Context, o JoinOptions) (JoinResult, error) {
 		return JoinResult{}, err
 	}
 	names, ips := identity.NamesAt(replica.PeerAddress)
-	addresses := addresses.JoinTrial{Self: replica, Dir: dir, Seal: keys.Seal, Log: o.Log}
+	connectivity := addresses.JoinTrial{Self: replica, Dir: dir, Seal: keys.Seal, Log: o.Log}
 	var trial *enroll.Trial
 	if o.Try {
-		trial = addresses.Listen(ctx)
+		trial = connectivity.Listen(ctx)
 	}
 	if trial != nil {
 		defer trial.Close()
@@ -98,9 +98,9 @@ func Join(ctx context.Context, o JoinOptions) (JoinResult, error) {
 	if err := dir.RemoveFoundingKey(); err != nil {
 		return JoinResult{}, err
 	}
-	warnings := append(admitted.Warnings, addresses.TryUDP(ctx, trial, admitted, o.Token.Region)...)
+	warnings := append(admitted.Warnings, connectivity.TryUDP(ctx, trial, admitted, o.Token.Region)...)
 	if o.Try {
-		warnings = append(warnings, addresses.TryNetwork(ctx, admitted)...)
+		warnings = append(warnings, connectivity.TryNetwork(ctx, admitted)...)
 	}
 	return JoinResult{Replica: replica, Addresses: o.addresses(), TrustDomain: admitted.TrustDomain, Epoch: admitted.Epoch,
 		Founding: admitted.Founding, Warnings: warnings}, nil
@@ -112,16 +112,16 @@ func (o *JoinOptions) joinedAlready() (JoinResult, bool) {
 	if err != nil {
 		return JoinResult{}, false
 	}
-	differs := o.PeerAddress != "" && o.PeerAddress != info.Replica.PeerAddress || o.GossipAddress != "" && o.GossipAddress != info.Replica.GossipAddress
-	differs = differs || o.Network != "" && o.Network != info.Replica.NetworkName()
-	o.fill()
+	conflicts := func(passed, stored string) bool { return passed != "" && passed != stored }
+	differs := conflicts(o.PeerAddress, info.Replica.PeerAddress) || conflicts(o.GossipAddress, info.Replica.GossipAddress) ||
+		conflicts(o.Network, info.Replica.NetworkName())
+	o.fillDefaults()
 	same := !differs && info.TrustDomain == o.Token.TrustDomain && info.Replica.Region == o.Region && info.Replica.Name == o.Name && info.Replica.Cluster == o.Cluster
 	return JoinResult{Replica: info.Replica, TrustDomain: info.TrustDomain,
 		Warnings: []string{"this data directory has joined already; nothing was changed"}}, same
 }
 
-// storeAdmission stores the replica's certificate. For the first replica of a region, it also prepares the
-// region's initial state.
+// storeAdmission stores the replica's certificate. For the first replica of a region, it also returns the region's initial state.
 func storeAdmission(a *enroll.Result, replica catalog.Replica, keys datadir.Keys, caKey crypto.Signer, now time.Time) (*datadir.Founding, error) {
 	if !a.Founding {
 		return nil, keys.Source.Replace(a.Chain)

@@ -7,9 +7,10 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// During a rotation the keyring has two keys, the old and the new one. The response must already show both.
 func TestRotateKeyringAnswersWithTheNewState(t *testing.T) {
 	t.Parallel()
-	a := initialise(t, "us-west", "a", "")
+	a := startFirstReplica(t, "us-west", "a", "")
 	await.True(t, patience, "the keyring", func() bool { return a.keystore.Keyring().Version > 0 })
 	before := a.keystore.Keyring().Version
 	got, err := a.operatorServer().RotateKeyring(t.Context(), &pb.RotateKeyringRequest{})

@@ -14,9 +14,10 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
+// Two writes are based on the same generation of the keyring, so the second one must fail.
 func TestGossipKeyRotationsDoNotOverwriteEachOther(t *testing.T) {
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	own, generation := west.keystore.KeyringOf()
@@ -36,7 +37,7 @@ func TestLaggingRegionsAreQueriedConcurrently(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer hole.Close()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	var want []string
 	for i := range 8 {
 		region := fmt.Sprintf("dead-%d", i)

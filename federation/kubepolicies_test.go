@@ -21,7 +21,7 @@ func intentsOf(a *agent) kubecluster.Intents {
 
 func TestPoliciesOfRemovedClusterAreDeleted(t *testing.T) {
 	t.Parallel()
-	a := initialise(t, "west", "west-0", "")
+	a := startFirstReplica(t, "west", "west-0", "")
 	ctx, cancel := context.WithTimeout(t.Context(), longTimeout)
 	defer cancel()
 	mine := catalog.PolicyOrigin{Cluster: a.info.Replica.Cluster, Namespace: "shop", Name: "mine"}
@@ -62,8 +62,9 @@ func TestPoliciesOfRemovedClusterAreDeleted(t *testing.T) {
 	})
 }
 
+// PutPolicy takes the version that its caller has seen. It refuses an outdated one, and otherwise writes the next generation.
 func TestPutPolicyReplacesObservedVersion(t *testing.T) {
-	a := initialise(t, "west", "west-0", "")
+	a := startFirstReplica(t, "west", "west-0", "")
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	origin := catalog.PolicyOrigin{Cluster: a.info.Replica.Cluster, Namespace: "shop", Name: "mine"}
@@ -91,6 +92,7 @@ func TestPutPolicyReplacesObservedVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Any generation above the local one would do.
 	last := catalog.Object{ObjectKey: origin.Key(), Spec: spec, Version: catalog.ObjectVersion{Generation: first.Generation + 6, HLC: first.HLC + 1, Region: "west"}, Actor: "test"}
 	err = a.catalog.Reset(catalog.Snapshot{Region: "east", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{{Object: &last}}}, time.Now())
 	if err != nil {

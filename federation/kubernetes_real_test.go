@@ -31,7 +31,7 @@ func TestRemovedWriterReleasesLeaseOnARealAPIServer(t *testing.T) {
 		}
 		return other != nil
 	})
-	if _, err := other.region.Propose(deadline(t, patience), other.region.Meta(), &state.RemoveReplica{Name: removed.info.Replica.Name}); err != nil {
+	if _, err := other.region.Propose(timeoutContext(t, patience), other.region.Meta(), &state.RemoveReplica{Name: removed.info.Replica.Name}); err != nil {
 		t.Fatal(err)
 	}
 	found := ""

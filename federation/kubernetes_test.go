@@ -16,7 +16,7 @@ import (
 
 func TestKubernetesSectionIsValidated(t *testing.T) {
 	for name, c := range map[string]struct {
-		yaml, wrong string
+		yaml, wantErr string
 	}{
 		"in a pod":                       {"{enabled: true}", ""},
 		"elsewhere":                      {"{enabled: true, kubeconfig: /k, context: eu-central}", ""},
@@ -38,8 +38,8 @@ func TestKubernetesSectionIsValidated(t *testing.T) {
 			if err == nil {
 				err = config.WithDefaults().Validate()
 			}
-			if (err == nil) != (c.wrong == "") || err != nil && !strings.Contains(err.Error(), c.wrong) {
-				t.Errorf("got %v, want %q", err, c.wrong)
+			if (err == nil) != (c.wantErr == "") || err != nil && !strings.Contains(err.Error(), c.wantErr) {
+				t.Errorf("got %v, want %q", err, c.wantErr)
 			}
 		})
 	}
@@ -75,24 +75,24 @@ func TestStartWithUnreachableAPIServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nobody := l.Addr().String()
+	closedAddress := l.Addr().String()
 	_ = l.Close()
 	services := filepath.Join(t.TempDir(), "services.yaml")
 	if err := os.WriteFile(services, []byte("services: [{name: shop/web, ports: [{port: 80}], endpoints: [{address: 10.0.0.1}]}]"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := place(t, "west", "west-0")
+	p := newPlace(t, "west", "west-0")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
 	}
-	a := startWith(t, p, Config{Services: services, Kubernetes: Kubernetes{Enabled: true, Kubeconfig: kubeconfigOf(t, nobody)}})
+	a := startWith(t, p, Config{Services: services, Kubernetes: Kubernetes{Enabled: true, Kubeconfig: kubeconfigOf(t, closedAddress)}})
 	await.True(t, patience, "the service of the file beside it is there", func() bool {
 		return a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "web"}) != nil
 	})
 	await.True(t, patience, "the cluster's record says what is missing, and since when", func() bool {
 		var reported bool
 		a.catalog.Records("west", catalog.RecordCluster, func(r *catalog.Record) bool {
-			reported = strings.Contains(r.Cluster.SourceError, nobody) && !r.Cluster.StaleSince.IsZero()
+			reported = strings.Contains(r.Cluster.SourceError, closedAddress) && !r.Cluster.StaleSince.IsZero()
 			return true
 		})
 		return reported
@@ -100,6 +100,7 @@ func TestStartWithUnreachableAPIServer(t *testing.T) {
 	if waiting := a.ready.WaitingFor(); len(waiting) != 0 {
 		t.Errorf("it waits for %q", waiting)
 	}
+	// The federation's ID is the trust domain, a slash and 16 characters.
 	if id := a.kube.Foundation(); !strings.HasPrefix(id, "test.example/") || len(id) != len("test.example/")+16 || strings.ContainsAny(id, " =!") {
 		t.Errorf("the federation is identified by %q", id)
 	}
@@ -115,7 +116,7 @@ func TestImportsDoNotWaitForALeader(t *testing.T) {
 	}
 	cfg := Config{Kubernetes: Kubernetes{Enabled: true, Kubeconfig: kubeconfigOf(t, l.Addr().String())}}
 	_ = l.Close()
-	p := place(t, "west", "west-0")
+	p := newPlace(t, "west", "west-0")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
 	}

@@ -33,12 +33,12 @@ type departure struct {
 
 // markLeft records in the data directory that the replica is no longer a member.
 func (d *departure) markLeft() {
-	if err := d.dir.MarkLeft(); err != nil { // leave tries again
+	if err := d.dir.MarkLeft(); err != nil { // stopAfterLeaving tries again
 		d.log.Error("could not record in the data directory that this replica has left; do not start it again", "error", err)
 	}
 }
 
-// left marks the data directory, and signals leave to end the run.
+// left marks the data directory, and signals stopAfterLeaving to end the run.
 func (d *departure) left() {
 	d.leftOnce.Do(func() {
 		d.markLeft()
@@ -46,8 +46,8 @@ func (d *departure) left() {
 	})
 }
 
-// leave stops a replica that has left, once its region no longer needs it.
-func (d *departure) leave(ctx context.Context) error {
+// stopAfterLeaving stops a replica that has left, once its region no longer needs it.
+func (d *departure) stopAfterLeaving(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return nil
@@ -63,18 +63,17 @@ func (d *departure) leave(ctx context.Context) error {
 
 // isRemoved reports whether this replica knows that it is no longer a member, and so gets no more changes.
 func (d *departure) isRemoved() bool {
-	unknown, _, _ := d.region.Standing()
-	return unknown || d.members.IsRemoved()
+	notMember, _, _ := d.region.Standing()
+	return notMember || d.members.IsRemoved()
 }
 
 // removalCommitted reports whether the region no longer needs this replica's vote, or has no other replicas.
 func (d *departure) removalCommitted() bool {
-	unknown, _, _ := d.region.Standing()
-	return unknown || len(d.members.Siblings()) == 0
+	notMember, _, _ := d.region.Standing()
+	return notMember || len(d.members.Siblings()) == 0
 }
 
-// How often an isolated replica checks whether it is still trusted, and how long its links must have been
-// down first.
+// How often an isolated replica checks whether it is still trusted, and how long its links must have been down first.
 const (
 	askTrustEvery = 5 * time.Second
 	askTrustAfter = 5 * time.Second
@@ -87,7 +86,7 @@ const (
 func (r *Replica) followRemoval(ctx context.Context) error {
 	removed := false
 	for wait.Poll(ctx, askTrustEvery) {
-		if _, led := r.region.Leader(); !led {
+		if _, hasLeader := r.region.Leader(); !hasLeader {
 			r.certs.AskTrust(ctx, r.info.Replica.Region)
 		}
 		for _, link := range r.importer.Status() {
@@ -96,7 +95,7 @@ func (r *Replica) followRemoval(ctx context.Context) error {
 				r.members.Locate(ctx, r.peers, link.Region, r.importer.Synced)
 			}
 		}
-		if is := r.certs.IsRevoked(); is && !removed {
+		if r.certs.IsRevoked() && !removed {
 			removed = true
 			r.log.Error("this region was removed from the federation and serves only its own clients; to rejoin, empty the data directories and join with a new token")
 			for _, region := range r.members.Others() {

@@ -21,16 +21,16 @@ func voterNames(a *agent) (names []string) {
 	return names
 }
 
-// acceptsWrites waits until a replica's region has a quorum.
-func acceptsWrites(t *testing.T, a *agent) {
+// awaitQuorum waits until a replica's region has a quorum.
+func awaitQuorum(t *testing.T, a *agent) {
 	t.Helper()
 	await.Until(t, patience, "a write", func() error { return a.region.Write(t.Context(), &state.Audit{Action: "test", Target: "quorum"}) })
 }
 
-// regionOf returns running replicas, the leader first, once all of them know their region's voters.
-func regionOf(t *testing.T, voters int, names ...string) []*agent {
+// startRegion returns running replicas, the leader first, once all of them know their region's voters.
+func startRegion(t *testing.T, voters int, names ...string) []*agent {
 	t.Helper()
-	all := []*agent{initialise(t, "west", names[0], "")}
+	all := []*agent{startFirstReplica(t, "west", names[0], "")}
 	for _, name := range names[1:] {
 		all = append(all, all[0].admit(t, "west", name, ""))
 	}
@@ -59,20 +59,20 @@ func TestLeaveOfLeaderHandsOver(t *testing.T) {
 		// asked is the index of the replica that runs the command.
 		asked int
 	}{
-		"the only voter":                   {[]string{"a", "b"}, 1, 0},
-		"the only voter, from its standby": {[]string{"a", "b"}, 1, 1},
-		"the leader of three":              {[]string{"a", "b", "c"}, 3, 0},
+		"the only voter":                   {replicas: []string{"a", "b"}, voters: 1, asked: 0},
+		"the only voter, from its standby": {replicas: []string{"a", "b"}, voters: 1, asked: 1},
+		"the leader of three":              {replicas: []string{"a", "b", "c"}, voters: 3, asked: 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			all := regionOf(t, test.voters, test.replicas...)
+			all := startRegion(t, test.voters, test.replicas...)
 			leader := all[0].info.Replica.Name
 			answer := got(all[test.asked].local(t).Leave(t.Context(), &pb.LeaveRequest{Name: leader}))(t)
 			if slices.Contains(answer.GetVoters(), leader) || len(answer.GetWarnings()) > 0 {
 				t.Fatalf("found %v", answer)
 			}
 			_ = all[0].stop() // it may have ended by itself
-			acceptsWrites(t, all[1])
+			awaitQuorum(t, all[1])
 		})
 	}
 }
@@ -81,17 +81,17 @@ func TestLeaveOfLeaderHandsOver(t *testing.T) {
 // that moves has the shorter log, so only the other one can be elected.
 func TestVoterNeededForQuorumIsFoundAtNewAddress(t *testing.T) {
 	t.Parallel()
-	all := regionOf(t, 3, "a", "b", "c")
+	all := startRegion(t, 3, "a", "b", "c")
 	leader, mover := all[0], all[1]
 	if err := errors.Join(all[2].stop(), mover.stop()); err != nil {
 		t.Fatal(err)
 	}
-	_ = leader.region.Write(deadline(t, 100*time.Millisecond), &state.Audit{Action: "test", Target: "uncommitted"})
+	_ = leader.region.Write(timeoutContext(t, 100*time.Millisecond), &state.Audit{Action: "test", Target: "uncommitted"})
 	await.True(t, patience, "the leader to step down", func() bool { return !leader.region.IsLeader() })
 
 	moved := Advertise{Peer: freeAddress(t), Gossip: freeAddress(t)}
 	startWith(t, Place{DataDir: mover.cfg.DataDir}, Config{Advertise: moved})
-	acceptsWrites(t, leader)
+	awaitQuorum(t, leader)
 	await.True(t, patience, "the new address to be on record", func() bool {
 		return slices.ContainsFunc(leader.members.Siblings(), func(r catalog.Replica) bool { return r.PeerAddress == moved.Peer })
 	})

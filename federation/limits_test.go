@@ -42,7 +42,7 @@ func reportsLimit(t *testing.T, a *agent, subject string) bool {
 // The regions and policies are stored as an earlier release would have stored them, without a limit.
 func TestLimitsRefuseOnlyGrowth(t *testing.T) {
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	for i := range limits.MaxRegions {
 		mustWrite(t, west, &state.RegisterRegion{Region: fmt.Sprint("region-", i), Founder: strings.Repeat("0", 64)})
 	}
@@ -64,11 +64,11 @@ func TestLimitsRefuseOnlyGrowth(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	invitation := west.invite(t)
-	_, err := Join(ctx, JoinOptions{Place: place(t, "eu-central", "a"), Token: invitation, Progress: func(string) {}})
+	_, err := Join(ctx, JoinOptions{Place: newPlace(t, "eu-central", "a"), Token: invitation, Progress: func(string) {}})
 	if !errors.Is(err, enroll.ErrLimit) || !strings.Contains(err.Error(), "at most 120 regions in a federation") {
 		t.Errorf("a new region got %v, want the limit of regions", err)
 	}
-	if _, err := Join(ctx, JoinOptions{Place: place(t, "us-west", "b"), Token: invitation, Progress: func(string) {}}); err != nil {
+	if _, err := Join(ctx, JoinOptions{Place: newPlace(t, "us-west", "b"), Token: invitation, Progress: func(string) {}}); err != nil {
 		t.Errorf("a replica of an existing cluster cannot join with the same token: %v", err)
 	}
 
@@ -82,7 +82,7 @@ func TestLimitsRefuseOnlyGrowth(t *testing.T) {
 
 func TestApplyingServicesStopsAtTheLimitOfEndpoints(t *testing.T) {
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	apply := func(endpoints int) error {
 		document := "services:\n  - name: shop/checkout\n    ports: [{name: http, port: 80}]\n    endpoints:\n"
 		for i := range endpoints {
@@ -104,7 +104,7 @@ func TestApplyingServicesStopsAtTheLimitOfEndpoints(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	imported(1, limits.MaxEndpoints-3)
+	imported(1, limits.MaxEndpoints-3) // leaves room for three endpoints
 	if err := apply(4); rpc.Reason(err) != "LIMIT_REACHED" || !strings.Contains(err.Error(), "at most 1,200,000 endpoints") {
 		t.Errorf("one endpoint too many got %v, want the limit", err)
 	}

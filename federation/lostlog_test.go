@@ -19,7 +19,7 @@ import (
 func TestLostLogRejoinsAsNewMember(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	a := initialise(t, "us-west", "a", "")
+	a := startFirstReplica(t, "us-west", "a", "")
 	b, c := a.admit(t, "us-west", "b", ""), a.admit(t, "us-west", "c", "")
 	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
 	for i, lose := range []func(log string) error{
@@ -54,25 +54,26 @@ func TestLostLogRejoinsAsNewMember(t *testing.T) {
 
 // No other replica has a copy of the log.
 func TestLostLogOfOnlyReplicaDoesNotRejoin(t *testing.T) {
-	a := initialise(t, "us-west", "a", "")
+	a := startFirstReplica(t, "us-west", "a", "")
 	if err := errors.Join(a.stop(), os.Truncate(a.dir.Path("raft", "raft.db"), 0)); err != nil {
 		t.Fatal(err)
 	}
 	a.founding = nil // as at its second start
 	err := a.renewMembership()
 	if err == nil || !strings.Contains(err.Error(), "mounted") || state.Used(a.dir.Raft()) {
-		t.Errorf("expected to hear what harmless cause there may be, found %v", err)
+		t.Errorf("expected no new log, and the advice to check that all disks are mounted, found %v", err)
 	}
 	if _, err := os.Stat(a.dir.RejoinMark()); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("expected that nothing was changed, found %v", err)
 	}
 }
 
+// A first start on a full disk leaves a raft.db that is empty or has one page of zeros. The next start must still create the region.
 func TestFirstStartOnAFullDiskIsTriedAgain(t *testing.T) {
 	t.Parallel()
 	for name, left := range map[string]int{"nothing": 0, "a page": 4096} {
 		t.Run(name, func(t *testing.T) {
-			p := place(t, "us-west", "a")
+			p := newPlace(t, "us-west", "a")
 			if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 				t.Fatal(err)
 			}

@@ -19,7 +19,8 @@ import (
 
 func TestGroupTokenAdmitsMachinesUntilExpiry(t *testing.T) {
 	t.Parallel()
-	p, clock := place(t, "west", "a"), &wrongClock{}
+	p := newPlace(t, "west", "a")
+	clock := &wrongClock{}
 	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
 	west := clock.start(t, p)
 	awaitSettled(t, west)
@@ -50,14 +51,14 @@ func TestGroupTokenAdmitsMachinesUntilExpiry(t *testing.T) {
 		}
 	}
 
-	clock.set(2 * time.Minute)
+	clock.set(2 * time.Minute) // past the token's TTL: new machines are refused, and admitted ones keep working
 	_, err := joiner.Redeem(t.Context(), group, got(identity.NewKey())(t))
 	refused(err, "it expired")
 	if grant := got(authenticate(first))(t); grant.Machines != 5 || grant.Cluster != "west-1" {
 		t.Errorf("expected 5 machines in the replica's cluster, found %+v", grant)
 	}
 	got(joiner.MachineSVID(t.Context(), &second, identity.WorkloadID("test.example", "shop", "db"), got(identity.NewKey())(t)))(t)
-	second.Ticket = first.Ticket
+	second.Ticket = first.Ticket // a ticket is bound to one machine's key
 	_, err = authenticate(second)
 	refused(err, "for this machine")
 	audit := fmt.Sprint(got(operator.ListAudit(t.Context(), &pb.ListAuditRequest{}))(t))
@@ -77,7 +78,7 @@ func TestGroupTokenAdmitsMachinesUntilExpiry(t *testing.T) {
 
 func TestGroupTokenRevokesSingleMachine(t *testing.T) {
 	t.Parallel()
-	p := place(t, "west", "a")
+	p := newPlace(t, "west", "a")
 	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
 	west := new(wrongClock).start(t, p)
 	awaitSettled(t, west)

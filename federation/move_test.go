@@ -82,12 +82,12 @@ func recordOf(a *agent, name string) (record *catalog.Replica) {
 func TestMovedReplicaIsFoundAtNewAddress(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	a := initialise(t, "us-west", "a", "")
+	a := startFirstReplica(t, "us-west", "a", "")
 	b := a.admit(t, "us-west", "b", "")
-	p := place(t, "us-west", "c")
-	elsewhere := func(host, address string) string { return strings.Replace(address, "127.0.0.1", host, 1) }
+	p := newPlace(t, "us-west", "c")
+	withHost := func(host, address string) string { return strings.Replace(address, "127.0.0.1", host, 1) }
 	peer, gossip := p.PeerAddress, p.GossipAddress
-	p.PeerAddress, p.GossipAddress = elsewhere("127.0.0.3", peer), elsewhere("127.0.0.3", gossip)
+	p.PeerAddress, p.GossipAddress = withHost("127.0.0.3", peer), withHost("127.0.0.3", gossip)
 	a.join(t, p)
 	c := &movingReplica{t: t, place: p, config: Config{DataDir: p.DataDir}}
 	c.config.Listen.HTTP, c.config.Listen.Socket = freeAddress(t), filepath.Join(t.TempDir(), "s")
@@ -104,7 +104,7 @@ func TestMovedReplicaIsFoundAtNewAddress(t *testing.T) {
 	c.stop()
 
 	// The replica restarts at .33, where it is not reachable yet.
-	c.config.Listen.Peer, c.config.Listen.Gossip = elsewhere("127.0.0.34", peer), elsewhere("127.0.0.34", gossip)
+	c.config.Listen.Peer, c.config.Listen.Gossip = withHost("127.0.0.34", peer), withHost("127.0.0.34", gossip)
 	c.start(machineWith("127.0.0.33/32", "127.0.0.34/32"))
 	await.True(t, patience, "c to report that its recorded address is outdated", func() bool {
 		ready, waits := c.readiness()
@@ -120,11 +120,11 @@ func TestMovedReplicaIsFoundAtNewAddress(t *testing.T) {
 	}
 	c.stop()
 
-	c.config.Listen.Peer, c.config.Listen.Gossip = elsewhere("127.0.0.33", peer), elsewhere("127.0.0.33", gossip)
+	c.config.Listen.Peer, c.config.Listen.Gossip = withHost("127.0.0.33", peer), withHost("127.0.0.33", gossip)
 	c.start(machineWith("127.0.0.33/32"))
 	await.True(t, longTimeout, "the region knows where c is now", func() bool {
 		record := recordOf(b, "c")
-		return record != nil && record.PeerAddress == elsewhere("127.0.0.33", peer) && record.GossipAddress == elsewhere("127.0.0.33", gossip)
+		return record != nil && record.PeerAddress == withHost("127.0.0.33", peer) && record.GossipAddress == withHost("127.0.0.33", gossip)
 	})
 	await.True(t, longTimeout, "c is ready again", ready)
 }
@@ -133,21 +133,21 @@ func TestMovedReplicaIsFoundAtNewAddress(t *testing.T) {
 func TestClonedReplicaDoesNotReplaceOriginal(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	a := initialise(t, "us-west", "a", "")
-	p := place(t, "us-west", "b")
-	elsewhere := func(host, address string) string { return strings.Replace(address, "127.0.0.1", host, 1) }
+	a := startFirstReplica(t, "us-west", "a", "")
+	p := newPlace(t, "us-west", "b")
+	withHost := func(host, address string) string { return strings.Replace(address, "127.0.0.1", host, 1) }
 	peer, gossip := p.PeerAddress, p.GossipAddress
-	p.PeerAddress, p.GossipAddress = elsewhere("127.0.0.5", peer), elsewhere("127.0.0.5", gossip)
+	p.PeerAddress, p.GossipAddress = withHost("127.0.0.5", peer), withHost("127.0.0.5", gossip)
 	a.join(t, p)
-	wander := func(dir, host string) *movingReplica {
+	startAt := func(dir, host string) *movingReplica {
 		w := &movingReplica{t: t, place: p, config: Config{DataDir: dir}}
-		w.config.Listen.Peer, w.config.Listen.Gossip = elsewhere(host, peer), elsewhere(host, gossip)
+		w.config.Listen.Peer, w.config.Listen.Gossip = withHost(host, peer), withHost(host, gossip)
 		w.config.Listen.HTTP, w.config.Listen.Socket = freeAddress(t), filepath.Join(t.TempDir(), "s")
 		w.config = w.config.WithDefaults()
 		w.start(machineWith(host + "/32"))
 		return w
 	}
-	b := wander(p.DataDir, "127.0.0.5")
+	b := startAt(p.DataDir, "127.0.0.5")
 	await.True(t, patience, "b is ready", func() bool { ready, _ := b.readiness(); return ready })
 	await.True(t, patience, "b has noted where it is", func() bool {
 		_, err := os.Stat(datadir.Dir(p.DataDir).HomesFile())
@@ -158,9 +158,9 @@ func TestClonedReplicaDoesNotReplaceOriginal(t *testing.T) {
 	if err := os.CopyFS(copied, os.DirFS(p.DataDir)); err != nil {
 		t.Fatal(err)
 	}
-	b = wander(p.DataDir, "127.0.0.5")
+	b = startAt(p.DataDir, "127.0.0.5")
 	await.True(t, patience, "b is back", func() bool { ready, _ := b.readiness(); return ready })
-	clone := wander(copied, "127.0.0.35")
+	clone := startAt(copied, "127.0.0.35")
 	await.True(t, patience, "the clone to report the duplicate", func() bool {
 		ready, waits := clone.readiness()
 		return !ready && strings.Contains(waits, "another machine runs the same replica at 127.0.0.5")
@@ -174,7 +174,7 @@ func TestClonedReplicaDoesNotReplaceOriginal(t *testing.T) {
 func TestNamedReplicaRebindsAfterMove(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	named := func(address string) string { return strings.Replace(address, "127.0.0.1", "localhost", 1) }
 	p.PeerAddress, p.GossipAddress = named(p.PeerAddress), named(p.GossipAddress)
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/internal/sidecar/inject"
 )
 
-// names say how clients and the cluster's API server reach any replica. They follow from the configuration.
+// names holds the DNS names and the port by which xDS clients and the Kubernetes API server reach the replicas.
 type names struct {
 	// namespace is federator's own, which is also in the SPIFFE ID of east-west gateways.
 	namespace string

@@ -16,15 +16,15 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-func placeIn(t *testing.T, network, region, name string) Place {
-	p := place(t, region, name)
+func newPlaceIn(t *testing.T, network, region, name string) Place {
+	p := newPlace(t, region, name)
 	p.Network = network
 	return p
 }
 
 // tryJoin repeats a join while the region cannot decide.
 func tryJoin(t *testing.T, tok token.Token, p Place) (JoinResult, error) {
-	ctx := deadline(t, patience)
+	ctx := timeoutContext(t, patience)
 	for {
 		result, err := Join(ctx, JoinOptions{Place: p, Token: tok})
 		if ctx.Err() != nil || !errors.Is(err, enroll.ErrUnavailable) {
@@ -42,16 +42,17 @@ func firstSlot(a *agent, region string) uint8 {
 	return set.Endpoints[0].Slot
 }
 
+// A slot is the number by which gateways address an endpoint. Endpoints get one, starting at 1, only once a second network exists.
 func TestSecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := initialise(t, "west", "a", writeServices(t, "127.0.0.11"))
+	west := startFirstReplica(t, "west", "a", writeServices(t, "127.0.0.11"))
 	await.True(t, patience, "west publishes its service", func() bool { return len(backends(west, "shop/checkout")) == 1 })
 	if slot, about := firstSlot(west, "west"), west.region.About(); slot != 0 || about.Protocol >= state.NetworkProtocol {
 		t.Fatalf("a federation with one network has the slot %d and protocol %d", slot, about.Protocol)
 	}
 
-	p := placeIn(t, "gcp", "east", "a")
+	p := newPlaceIn(t, "gcp", "east", "a")
 	joined := got(tryJoin(t, west.invite(t), p))(t)
 	if warnings := strings.Join(joined.Warnings, "\n"); !strings.Contains(warnings, "federator install --context CONTEXT --network default") {
 		t.Errorf("expected to be told how to add a gateway to the first network, found %q", warnings)
@@ -69,19 +70,19 @@ func TestSecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 	backup := got(os.ReadFile(east.backup(t, key.Recipient())))(t)
 	for name, issuer := range map[string]*agent{"b": east, "c": west} {
 		tok := issuer.invite(t)
-		if _, err := tryJoin(t, tok, placeIn(t, "default", "east", name)); !errors.Is(err, enroll.ErrInvalid) || !strings.Contains(err.Error(), "region east is in network gcp") {
+		if _, err := tryJoin(t, tok, newPlaceIn(t, "default", "east", name)); !errors.Is(err, enroll.ErrInvalid) || !strings.Contains(err.Error(), "region east is in network gcp") {
 			t.Errorf("replica %s: expected another network to be refused, found %v", name, err)
 		}
-		if r := got(tryJoin(t, tok, place(t, "east", name)))(t).Replica; r.Network != "gcp" {
+		if r := got(tryJoin(t, tok, newPlace(t, "east", name)))(t).Replica; r.Network != "gcp" {
 			t.Errorf("replica %s is in network %q, expected that of its region", name, r.Network)
 		}
 	}
 
 	_ = east.stop()
-	if _, err := Restore(RestoreOptions{Place: placeIn(t, "aws", "east", "z"), Archive: bytes.NewReader(backup), Key: key.Secret()}); err == nil || !strings.Contains(err.Error(), "in network gcp") {
+	if _, err := Restore(RestoreOptions{Place: newPlaceIn(t, "aws", "east", "z"), Archive: bytes.NewReader(backup), Key: key.Secret()}); err == nil || !strings.Contains(err.Error(), "in network gcp") {
 		t.Errorf("expected a restore into another network to be refused, found %v", err)
 	}
-	p = place(t, "east", "z")
+	p = newPlace(t, "east", "z")
 	got(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: key.Secret()}))(t)
 	start(t, p, writeServices(t, "127.0.0.11"))
 	await.True(t, patience, "west has the restored region", func() bool { return west.catalog.Version("east").Epoch == 2 })
@@ -92,15 +93,15 @@ func TestSecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 
 func TestNewRegionMustNameItsNetworkIfThereIsNoDefault(t *testing.T) {
 	t.Parallel()
-	p := placeIn(t, "aws", "west", "a")
+	p := newPlaceIn(t, "aws", "west", "a")
 	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
 	west := start(t, p, "")
 	await.True(t, patience, "the region is founded", func() bool { return west.keystore.Keyring().Version > 0 })
 	tok := west.invite(t)
-	if _, err := tryJoin(t, tok, place(t, "east", "a")); !errors.Is(err, enroll.ErrInvalid) || !strings.Contains(err.Error(), "--network with an existing network (aws)") {
+	if _, err := tryJoin(t, tok, newPlace(t, "east", "a")); !errors.Is(err, enroll.ErrInvalid) || !strings.Contains(err.Error(), "--network with an existing network (aws)") {
 		t.Errorf("expected the flag and the networks to be named, found %v", err)
 	}
-	p = placeIn(t, "aws", "east", "a")
+	p = newPlaceIn(t, "aws", "east", "a")
 	if joined := got(tryJoin(t, tok, p))(t); joined.Replica.Network != "aws" || len(joined.Warnings) > 0 {
 		t.Errorf("expected network aws and no warning, found %+v", joined)
 	}

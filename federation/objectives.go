@@ -6,8 +6,8 @@ import (
 	"github.com/federator/federator/internal/signals/health"
 )
 
-// objectives returns the objectives that policies set. The objective of an exported service takes precedence over that of the
-// cluster's Service.
+// objectives returns the service level objectives that policies set. If a name is both an exported service and a Service of the
+// local cluster, the exported one takes precedence.
 func (r *Replica) objectives() map[catalog.ServiceName]*traffic.Objective {
 	all := map[catalog.ServiceName]*traffic.Objective{}
 	if r.kube != nil && r.kube.Local != nil {

@@ -28,7 +28,7 @@ func RecoverRegion(path string) (catalog.Replica, error) { return recoverRegion(
 // RecoverRegionAnyway is like [RecoverRegion], but does not check whether other replicas are running.
 func RecoverRegionAnyway(path string) (catalog.Replica, error) { return recoverRegion(path, true) }
 
-func recoverRegion(path string, anyway bool) (catalog.Replica, error) {
+func recoverRegion(path string, skipRunningCheck bool) (catalog.Replica, error) {
 	dir := datadir.Dir(path)
 	info, err := dir.ReplicaInfo()
 	if err != nil {
@@ -47,13 +47,13 @@ func recoverRegion(path string, anyway bool) (catalog.Replica, error) {
 			info.Replica.Name, info.Replica.Region, dir.SealedCA())
 	}
 	options := state.OfflineOptions{RaftID: info.Replica.RaftID(), Note: offlineNote("recover", info.Replica)}
-	if anyway {
+	if skipRunningCheck {
 		_, err = state.Recover(dir.Raft(), options)
 		return info.Replica, err
 	}
-	answers, err := runningCheck(dir, info.TrustDomain)
+	isRunning, err := runningCheck(dir, info.TrustDomain)
 	if err == nil {
-		_, err = state.RecoverIfLost(dir.Raft(), options, answers)
+		_, err = state.RecoverIfLost(dir.Raft(), options, isRunning)
 	}
 	return info.Replica, err
 }
@@ -178,7 +178,7 @@ func restoreInPlace(dir datadir.Dir, replica catalog.Replica, head backupHeader,
 
 // reportRunning contacts all replicas in the backup concurrently, and reports those that are running.
 func reportRunning(dir datadir.Dir, head backupHeader, report func(catalog.Replica)) {
-	answers, err := runningCheck(dir, head.TrustDomain)
+	isRunning, err := runningCheck(dir, head.TrustDomain)
 	if err != nil {
 		return // the restore has succeeded, and the agent reports this error when it starts
 	}
@@ -186,7 +186,7 @@ func reportRunning(dir datadir.Dir, head backupHeader, report func(catalog.Repli
 	runs := make([]bool, len(siblings))
 	var asked sync.WaitGroup
 	for i := range siblings {
-		asked.Go(func() { runs[i] = answers(&siblings[i]) })
+		asked.Go(func() { runs[i] = isRunning(&siblings[i]) })
 	}
 	asked.Wait()
 	for i, r := range siblings {
@@ -238,8 +238,7 @@ func restoreState(dir datadir.Dir, replica catalog.Replica, head backupHeader, a
 	return err
 }
 
-// restoreToEmpty restores into an empty data directory. The CA in the backup signs the new replica's
-// certificate.
+// restoreToEmpty restores into an empty data directory. The CA in the backup signs the new replica's certificate.
 func (o *RestoreOptions) restoreToEmpty(head backupHeader, archive io.Reader) (catalog.Replica, error) {
 	if o.Region != "" && o.Region != head.Region {
 		return catalog.Replica{}, fmt.Errorf("the backup is of region %s, and --region says %s; omit --region, or use the backup of %s", head.Region, o.Region, o.Region)
@@ -270,7 +269,8 @@ func (o *RestoreOptions) restoreToEmpty(head backupHeader, archive io.Reader) (c
 		return catalog.Replica{}, err
 	}
 	// An expired CA issues an expired certificate. The authority region renews both.
-	if err := own.Certify(ca, replica, slices.MinFunc([]time.Time{o.Now(), ca.Certificate.NotAfter}, time.Time.Compare)); err != nil {
+	issuedAt := slices.MinFunc([]time.Time{o.Now(), ca.Certificate.NotAfter}, time.Time.Compare)
+	if err := own.Certify(ca, replica, issuedAt); err != nil {
 		return catalog.Replica{}, err
 	}
 	secrets, err := keys.Secrets(ca, replica.Recipient)

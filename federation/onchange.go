@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
-// objectRevision counts the changes of everything in the catalog besides services and their health:
+// objectRevision counts the changes of everything in the catalog except services and their health:
 // objects, signers, regions, replicas and reachability. It is safe for concurrent use.
 type objectRevision struct {
 	watch *catalog.Watch
@@ -40,26 +40,26 @@ type objectInputs struct {
 
 // objectTask is a task that visits all objects. It returns when it has to run again even if its
 // inputs stay the same, or the zero time for never.
-type objectTask func(context.Context) (again time.Time, err error)
+type objectTask func(context.Context) (deadline time.Time, err error)
 
 // withoutDeadline adapts a task that does not depend on time.
 func withoutDeadline(task func(context.Context) error) objectTask {
 	return func(ctx context.Context) (time.Time, error) { return time.Time{}, task(ctx) }
 }
 
-// onChange returns a function that runs a task only if its inputs have changed, its deadline has
-// passed, or its last run failed.
+// onChange returns a function that runs a task only if its inputs have changed, its deadline has passed, or its last run failed.
 func onChange(inputs func() objectInputs, task objectTask) func(context.Context) error {
 	var seen objectInputs
-	var again time.Time
+	var deadline time.Time
 	succeeded := false
 	return func(ctx context.Context) (err error) {
-		now := inputs()
-		if succeeded && now == seen && (again.IsZero() || time.Now().Before(again)) {
+		current := inputs()
+		if succeeded && current == seen && (deadline.IsZero() || time.Now().Before(deadline)) {
 			return nil
 		}
-		again, err = task(ctx)
-		seen, succeeded = now, err == nil
+		deadline, err = task(ctx)
+		seen = current
+		succeeded = err == nil
 		return err
 	}
 }

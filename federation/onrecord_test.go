@@ -16,7 +16,7 @@ import (
 func TestUnknownReplicaIsReportedOnlyByLeader(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	a := initialise(t, "us-west", "a", "")
+	a := startFirstReplica(t, "us-west", "a", "")
 	replicas := []*agent{a, a.admit(t, "us-west", "b", ""), a.admit(t, "us-west", "c", "")}
 	await.True(t, longTimeout, "three voters with the authority", func() bool {
 		for _, r := range replicas {
@@ -52,7 +52,7 @@ func TestUnknownReplicaIsReportedOnlyByLeader(t *testing.T) {
 // A standby is not the leader and does not hold the region's CA, so it asks other replicas to sign.
 func TestStandbyAdmitsReplica(t *testing.T) {
 	t.Parallel()
-	a := initialise(t, "us-west", "a", "")
+	a := startFirstReplica(t, "us-west", "a", "")
 	b := a.admit(t, "us-west", "b", "")
 	await.True(t, patience, "b has the gossip keys", func() bool { return b.keystore.Keyring().Version > 0 })
 	c := b.admit(t, "us-west", "c", "")

@@ -108,7 +108,7 @@ func (r *Replica) openGossip(ctx context.Context) error {
 	}
 	r.addrs.Gossip = r.gossip
 	r.reach = reach{members: r.members, gossip: r.gossip, importer: r.importer}
-	r.clocks.Store(r.gossip)
+	r.gossipOnceOpen.Store(r.gossip)
 	return err
 }
 
@@ -122,6 +122,7 @@ func peerReplica(c net.Conn) (region, name string, ok bool) {
 	return id.Region, id.Name, ok
 }
 
+// openHealth builds the health checks, the sources of the cluster's services, and the publisher that writes both to Raft.
 func (r *Replica) openHealth() error {
 	// Go loads the system's CAs once, and caches a failure. Load them now, because no file descriptor may be
 	// free at the first TLS health check.
@@ -131,8 +132,8 @@ func (r *Replica) openHealth() error {
 		checker.Dial = r.peers.Network.DialContext
 	}
 	checker.Dial = r.addrs.MarkOffline(checker.Dial)
-	once := r.probeFault.watch(ignoreInterrupted(checker.Once, r.addrs.AddressLost))
-	r.observer = reachability.New(r.catalog, &r.reach, r.drills.UnlessCutOff(once), r.log)
+	checkOnce := r.probeFault.watch(ignoreInterrupted(checker.Once, r.addrs.AddressLost))
+	r.observer = reachability.New(r.catalog, &r.reach, r.drills.UnlessCutOff(checkOnce), r.log)
 	r.observer.Tunnels = r.tunnelTo
 	c := publisher.Config{
 		Self: r.info.Replica, Catalog: r.catalog, Ledger: publisher.NewRaftLedger(r.info.Replica.Name, r.region.Write), Gossip: r.gossip,
@@ -166,10 +167,10 @@ func (r *Replica) openHealth() error {
 	if r.cfg.PublicDNS.Zone != "" {
 		c.Feeds = append(c.Feeds, &publisher.Feed{Origin: publiczone.Source, Source: &r.publicZone.Source})
 	}
-	if err := r.openLeases(&c, once); err != nil {
+	if err := r.openLeases(&c, checkOnce); err != nil {
 		return err
 	}
-	r.publisher = publisher.New(c, once, r.metrics)
+	r.publisher = publisher.New(c, checkOnce, r.metrics)
 	return nil
 }
 
@@ -191,9 +192,8 @@ func (r *Replica) openXDS() error {
 	return err
 }
 
-// callWorkers is the number of gRPC workers, which keep their stacks between calls. Growing a new stack is a
-// twentieth of the cost of issuing a certificate. When all workers are busy, gRPC starts a goroutine as
-// usual.
+// callWorkers is the number of gRPC workers, which keep their stacks between calls. Growing a new stack is a twentieth of the cost
+// of issuing a certificate. When all workers are busy, gRPC starts a goroutine as usual.
 const callWorkers = 24
 
 func (r *Replica) openServers() (err error) {
@@ -206,7 +206,7 @@ func (r *Replica) openServers() (err error) {
 	server, err := replication.NewServer(replication.ServerConfig{
 		Region: r.info.Replica.Region, Replica: r.info.Replica.Name,
 		Exports: exports{Feed: r.tee.Feed, name: r.info.Replica.Region, region: r.region, rollback: r.follower.rollback},
-		Caller:  callerOf, Removed: r.members.Removed, Heard: func(c replication.Caller, peerAddress, gossipAddress string) {
+		Caller:  replicationCaller, Removed: r.members.Removed, Heard: func(c replication.Caller, peerAddress, gossipAddress string) {
 			r.members.Heard(catalog.Replica{Name: c.Replica, Region: c.Region, PeerAddress: peerAddress, GossipAddress: gossipAddress})
 		},
 		Evidence: r.importer.Evidence, Unheard: r.observer.Silent, Leaderless: r.isLeaderless, Contradicted: r.follower.rollback.Contradicted,
@@ -257,7 +257,7 @@ func (r *Replica) openAdmission() error {
 	return err
 }
 
-func callerOf(ctx context.Context) (replication.Caller, error) {
+func replicationCaller(ctx context.Context) (replication.Caller, error) {
 	id, ok := rpc.PeerID(ctx)
 	if !ok || id.Kind != identity.Replica {
 		return replication.Caller{}, errors.New("the caller is not a replica")
@@ -325,7 +325,7 @@ func (r *Replica) protocols() map[string]identity.Authoriser {
 }
 
 // openLeases adds the machines that register themselves to the sources of a publisher.
-func (r *Replica) openLeases(c *publisher.Config, once func(context.Context, probe.Target) error) error {
+func (r *Replica) openLeases(c *publisher.Config, checkOnce func(context.Context, probe.Target) error) error {
 	r.leases = leases.New(leases.Config{
 		Self:      r.info.Replica,
 		Catalog:   r.catalog,
@@ -334,7 +334,7 @@ func (r *Replica) openLeases(c *publisher.Config, once func(context.Context, pro
 		Upgraded:  func() bool { return r.region.Understands(state.MachineProtocol) },
 		HasLeader: c.HaveLeader,
 		CatchUp:   r.follower.catchUp,
-		Probe:     once,
+		Probe:     checkOnce,
 		Raft:      r.region,
 		TTL:       time.Duration(*r.cfg.DNS.TTL),
 		Log:       r.log,

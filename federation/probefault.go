@@ -11,10 +11,10 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
-// probeFaultFor is how long check reports a health check that could not run.
+// probeFaultFor is how long "federator check" keeps reporting a health check that could not run.
 const probeFaultFor = 30 * time.Second
 
-// probeFault remembers for check that health checks fail for a reason on this machine.
+// probeFault records when health checks fail because of this machine, for example because it is offline.
 type probeFault struct {
 	mu          sync.Mutex
 	first, last time.Time
@@ -23,10 +23,10 @@ type probeFault struct {
 	checks diagnose.HealthChecks
 }
 
-// watch wraps the function that makes one health check.
-func (f *probeFault) watch(once func(context.Context, probe.Target) error) func(context.Context, probe.Target) error {
+// watch wraps the function that makes one health check, and records its errors.
+func (f *probeFault) watch(checkOnce func(context.Context, probe.Target) error) func(context.Context, probe.Target) error {
 	return func(ctx context.Context, t probe.Target) error {
-		err := once(ctx, t)
+		err := checkOnce(ctx, t)
 		if probe.IsInconclusive(err) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
@@ -43,10 +43,10 @@ func (f *probeFault) watch(once func(context.Context, probe.Target) error) func(
 
 // ignoreInterrupted makes a failed health check inconclusive if the machine lost its address while the
 // check was in flight. Its connection then times out, although the endpoint may be healthy.
-func ignoreInterrupted(once func(context.Context, probe.Target) error, addressLost func() bool) func(context.Context, probe.Target) error {
+func ignoreInterrupted(checkOnce func(context.Context, probe.Target) error, addressLost func() bool) func(context.Context, probe.Target) error {
 	return func(ctx context.Context, t probe.Target) error {
 		lostBefore := addressLost()
-		err := once(ctx, t)
+		err := checkOnce(ctx, t)
 		if err != nil && !lostBefore && addressLost() && !probe.IsInconclusive(err) {
 			return fmt.Errorf("%w: %w", interfaces.ErrOffline, err)
 		}

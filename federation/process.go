@@ -93,7 +93,7 @@ func (r *Replica) applyReloads(ctx context.Context) error {
 				r.services.Reread()
 			}
 		case a := <-r.process.Moved:
-			if !membership.SameRecord(a.of(r.info.Replica), r.info.Replica) {
+			if !membership.SameRecord(a.applyTo(r.info.Replica), r.info.Replica) {
 				r.moved = a
 				return addresses.ErrMoved
 			}

@@ -17,8 +17,8 @@ type reach struct {
 	importer *replication.Importer
 }
 
-// Reach implements the gossip of [reachability.New].
-func (r *reach) Reach() (map[string]bool, bool) { return r.gossip.Reach() }
+// Reach reports whether each other region is unreachable, and whether all of them are.
+func (r *reach) Reach() (silent map[string]bool, isolated bool) { return r.gossip.Reach() }
 
 // RTTs returns the round-trip times that have been measured.
 func (r *reach) RTTs() map[string]time.Duration {
@@ -35,8 +35,10 @@ func (r *reach) RTTs() map[string]time.Duration {
 // replication stream until the first heartbeat result.
 func (r *reach) answers(region string) bool {
 	silent, _ := r.gossip.Reach()
-	is, known := silent[region]
-	return known && !is || !known && r.importer.Synced(region)
+	if isSilent, known := silent[region]; known {
+		return !isSilent
+	}
+	return r.importer.Synced(region)
 }
 
 // silent reports whether failure detection has found a region unreachable. Unlike the negation of answers, it
@@ -51,10 +53,10 @@ const streamIdle = 5 * time.Second
 
 // heardWithoutTCP returns the replicas that answer heartbeats, while replication or Raft does not work with their region.
 func (r *Replica) heardWithoutTCP() []catalog.Replica {
-	_, lost, _ := r.region.Standing()
-	_, led := r.region.Leader()
+	_, getsNoChanges, _ := r.region.Standing()
+	_, hasLeader := r.region.Leader()
 	broken := map[string]bool{}
-	if (lost || !led) && r.region.DiskHung() == nil {
+	if (getsNoChanges || !hasLeader) && r.region.DiskHung() == nil {
 		broken[r.info.Replica.Region] = true
 	}
 	for _, link := range r.importer.Status() {
@@ -65,11 +67,11 @@ func (r *Replica) heardWithoutTCP() []catalog.Replica {
 	if len(broken) == 0 {
 		return nil
 	}
-	heard := map[gossip.NodeName]bool{}
+	onlyUDPWorks := map[gossip.NodeName]bool{}
 	for _, m := range r.gossip.Members() {
-		heard[gossip.NodeName{Region: m.Region, Name: m.Name}] = broken[m.Region] && m.State == gossip.MemberAlive
+		onlyUDPWorks[gossip.NodeName{Region: m.Region, Name: m.Name}] = broken[m.Region] && m.State == gossip.MemberAlive
 	}
 	return slices.DeleteFunc(slices.Clone(r.members.All()), func(s catalog.Replica) bool {
-		return !heard[gossip.NodeName{Region: s.Region, Name: s.Name}]
+		return !onlyUDPWorks[gossip.NodeName{Region: s.Region, Name: s.Name}]
 	})
 }

@@ -45,7 +45,7 @@ func (a *agent) readCounter() (n int64) {
 func TestCatchUpMakesReadsLinearizable(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	a := initialise(t, "us-west", "a", "")
+	a := startFirstReplica(t, "us-west", "a", "")
 	all := []*agent{a, a.admit(t, "us-west", "b", ""), a.admit(t, "us-west", "c", "")}
 	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)

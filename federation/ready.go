@@ -21,12 +21,12 @@ import (
 // clusterset IPs of the local cluster.
 const startupWait = 3 * time.Second
 
-// answer starts DNS and xDS once the first catalog is loaded. It waits for the local region, and for a
+// serveClients starts DNS and xDS once the first catalog is loaded. It waits for the local region, and for a
 // limited time for other regions, because a replica must start while those are down.
-func (r *Replica) answer(ctx context.Context) error {
+func (r *Replica) serveClients(ctx context.Context) error {
 	t := time.NewTicker(50 * time.Millisecond)
 	defer t.Stop()
-	var since time.Time
+	var loadedAt time.Time
 	for {
 		select {
 		case <-ctx.Done():
@@ -36,10 +36,12 @@ func (r *Replica) answer(ctx context.Context) error {
 		if !r.ready.Loaded() {
 			continue
 		}
-		if since.IsZero() {
-			since = time.Now()
+		if loadedAt.IsZero() {
+			loadedAt = time.Now()
 		}
-		if r.region.IsCurrent() && r.members.AllImported() && r.observer.Knows(r.members.Others()) && r.gateways.Settled() && r.vipsKnown() && r.sourceKnown() || time.Since(since) > startupWait {
+		complete := r.region.IsCurrent() && r.members.AllImported() && r.observer.Knows(r.members.Others()) &&
+			r.gateways.Settled() && r.vipsKnown() && r.sourceKnown()
+		if complete || time.Since(loadedAt) > startupWait {
 			break
 		}
 	}
@@ -65,11 +67,11 @@ func (r *Replica) serveXDS(ctx context.Context) error {
 	if r.xds.Number == 0 {
 		return nil
 	}
-	patience, cancel := context.WithTimeout(ctx, xdsStartupWait)
+	startupCtx, cancel := context.WithTimeout(ctx, xdsStartupWait)
 	defer cancel()
-	for r.follower.catchUp(patience) != nil && wait.For(patience, time.Second) {
+	for r.follower.catchUp(startupCtx) != nil && wait.For(startupCtx, time.Second) {
 	}
-	for !r.members.AllImported() && wait.For(patience, 20*time.Millisecond) {
+	for !r.members.AllImported() && wait.For(startupCtx, 20*time.Millisecond) {
 	}
 	for start := time.Now(); !r.gateways.Settled() && time.Since(start) < startupWait && wait.For(ctx, 20*time.Millisecond); {
 	}
@@ -86,8 +88,7 @@ func (r *Replica) sourceKnown() bool {
 	return r.publisher.IsEmpty() || set != nil && r.catalog.Set(self.Region, set.SetKey) != nil && !r.publisher.IsFilling()
 }
 
-// vipsKnown reports whether the clusterset IPs of the local Kubernetes cluster, and the clients that get them, are
-// loaded, if there is such a cluster.
+// vipsKnown reports whether the clusterset IPs and the pods of the local Kubernetes cluster are loaded, if there is one.
 func (r *Replica) vipsKnown() bool {
 	return r.kube == nil || r.kube.VIPs.Complete() && r.kube.Pods.Complete()
 }

@@ -15,7 +15,7 @@ import (
 
 // A federation of one region that is recovered keeps its policies and operators.
 func TestRecoveredOnlyRegionKeepsItsObjects(t *testing.T) {
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestRecoveredOnlyRegionKeepsItsObjects(t *testing.T) {
 func TestRestoredAuthorityPublishesNewerTrustList(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
 	await.True(t, patience, "eu trusts", func() bool { return eu.members.AllImported() })
 	key, err := identity.NewSealKey()
@@ -64,7 +64,7 @@ func TestRestoredAuthorityPublishesNewerTrustList(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	p.PeerAddress, p.GossipAddress = west.info.Replica.PeerAddress, west.info.Replica.GossipAddress
 	if _, err := Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(b), Key: key.Secret()}); err != nil {
 		t.Fatal(err)
@@ -84,7 +84,7 @@ func TestRestoredAuthorityPublishesNewerTrustList(t *testing.T) {
 	await.True(t, patience, "a trust list at least as new as that of the other regions", func() bool {
 		return published().Sequence >= before.Sequence
 	})
-	again.join(t, place(t, "mars", "a"))
+	again.join(t, newPlace(t, "mars", "a"))
 	await.True(t, patience, "eu takes the list with one more region", func() bool {
 		list := eu.verifier.List()
 		return len(list.Intermediates) == 4 && list.Sequence > before.Sequence

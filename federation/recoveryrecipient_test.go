@@ -18,7 +18,7 @@ func TestInitWithRecoveryRecipient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	result, err := Init(InitOptions{Place: p, TrustDomain: "test.example", RecoveryRecipient: recipient})
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +68,7 @@ func TestInitWithRecoveryRecipient(t *testing.T) {
 }
 
 func TestInitRejectsInvalidRecoveryRecipient(t *testing.T) {
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	_, err := Init(InitOptions{Place: p, TrustDomain: "test.example", RecoveryRecipient: "age1nonsense"})
 	if err == nil || !strings.Contains(err.Error(), "federator recovery-key") {
 		t.Errorf("expected to be told how to make one, found %v", err)

@@ -12,7 +12,7 @@ import (
 // A replica that was removed must not decide for its region any more.
 func TestRemovedReplicaProposesNothing(t *testing.T) {
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	b := west.admit(t, "us-west", "b", "")
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -33,7 +33,7 @@ func TestRemovedReplicaProposesNothing(t *testing.T) {
 	}
 	answer, err := proposeEncoded(ctx, c, encoded)
 	t.Log(answer, err)
-	if err == nil && answer == "" {
+	if err == nil && answer == "" { // the answer is an error code, which is empty on success
 		t.Error("a removed replica wrote an entry in an operator's name")
 	}
 }
@@ -41,10 +41,10 @@ func TestRemovedReplicaProposesNothing(t *testing.T) {
 // A removed or halted replica has outdated data. It must not write to its cluster, or keep current replicas from doing so.
 func TestRemovedOrHaltedReplicaMayNotWriteToCluster(t *testing.T) {
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	b := west.admit(t, "us-west", "b", "")
 	await.True(t, patience, "both may write", func() bool { return west.region.MayWrite() && b.region.MayWrite() })
-	if _, err := west.region.Propose(deadline(t, patience), west.region.Meta(), &state.RemoveReplica{Name: "b"}); err != nil {
+	if _, err := west.region.Propose(timeoutContext(t, patience), west.region.Meta(), &state.RemoveReplica{Name: "b"}); err != nil {
 		t.Fatal(err)
 	}
 	await.True(t, patience, "the removed replica may not write", func() bool { return !b.region.MayWrite() })

@@ -87,34 +87,34 @@ type Replica struct {
 	provenance *provenance.Tracker
 	endpoint   *federatedbundles.Endpoint // nil without a bundle endpoint
 
-	catalog   *catalog.Catalog
-	members   *membership.Members
-	cache     *replication.Cache
-	tee       *replication.Tee
-	guard     *identity.Guard
-	port      *port.Port
-	socket    localSocket
-	http      net.Listener
-	peers     *membership.Peers
-	region    *consensus.Region
-	departure *departure
-	follower  *follower
-	reach     reach
-	importer  *replication.Importer
-	gossip    *gossip.Gossip
-	clocks    atomic.Pointer[gossip.Gossip] // gossip, for TLS handshakes; atomic because Raft dials before gossip is open
-	observer  *reachability.Observer
-	publisher *publisher.Publisher
-	services  *file.Source          // nil without a services file
-	fileHosts *hostendpoints.Source // resolves the host names of services
-	kube      *kubecluster.Cluster  // nil without Kubernetes
-	pod       *Pod                  // nil outside a pod
-	process   Process
-	moved     Advertise // set by the process, for the next run
-	dns       *dns.Server
-	xds       *xdsserver.Server
-	servers   *rpc.Servers
-	founding  *datadir.Founding
+	catalog        *catalog.Catalog
+	members        *membership.Members
+	cache          *replication.Cache
+	tee            *replication.Tee
+	guard          *identity.Guard
+	port           *port.Port
+	socket         localSocket
+	http           net.Listener
+	peers          *membership.Peers
+	region         *consensus.Region
+	departure      *departure
+	follower       *follower
+	reach          reach
+	importer       *replication.Importer
+	gossip         *gossip.Gossip
+	gossipOnceOpen atomic.Pointer[gossip.Gossip] // gossip, for TLS handshakes; atomic because Raft dials before gossip is open
+	observer       *reachability.Observer
+	publisher      *publisher.Publisher
+	services       *file.Source          // nil without a services file
+	fileHosts      *hostendpoints.Source // resolves the host names of services
+	kube           *kubecluster.Cluster  // nil without Kubernetes
+	pod            *Pod                  // nil outside a pod
+	process        Process
+	moved          Advertise // set by the process, for the next run
+	dns            *dns.Server
+	xds            *xdsserver.Server
+	servers        *rpc.Servers
+	founding       *datadir.Founding
 
 	probeFault probeFault
 	health     *health.Monitor
@@ -175,14 +175,15 @@ func keepRunning(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, pr
 		if err == nil {
 			err = r.run(ctx)
 		}
-		closed := r.close()
-		cfg, previous = r.cfg, &r.addrs
+		closeErr := r.close()
+		cfg = r.cfg // includes reloaded fields
+		previous = &r.addrs
 		cfg.Advertise.Peer = cmp.Or(r.moved.Peer, cfg.Advertise.Peer)
 		cfg.Advertise.Gossip = cmp.Or(r.moved.Gossip, cfg.Advertise.Gossip)
 		if !errors.Is(err, addresses.ErrMoved) || ctx.Err() != nil {
-			return errors.Join(err, closed)
+			return errors.Join(err, closeErr)
 		}
-		log.Info("restarting, because the address of this replica has changed", "error", closed)
+		log.Info("restarting, because the address of this replica has changed", "error", closeErr)
 	}
 }
 
@@ -190,7 +191,7 @@ func keepRunning(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, pr
 //
 // The directory is locked before anything is written, so that two processes never share a Raft log. The peer port precedes
 // Raft and gossip, which take their listeners from it. Some components refer to later ones through closures, which must not
-// be called before [Replica.run]. Raft is the exception, because it dials as soon as it is open; see the field clocks.
+// be called before [Replica.run]. Raft is the exception, because it dials as soon as it is open; see the field gossipOnceOpen.
 // Any step may fail, so [Replica.close] must accept a replica that is only partly built.
 func (r *Replica) open(ctx context.Context, log *slog.Logger) error {
 	return inOrder(

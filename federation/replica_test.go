@@ -43,7 +43,8 @@ func (a *agent) logged(t *testing.T) string {
 	return string(output)
 }
 
-func place(t *testing.T, region, name string) Place {
+// newPlace returns the data directory and free loopback addresses of a new replica in the cluster REGION-1.
+func newPlace(t *testing.T, region, name string) Place {
 	t.Helper()
 	return Place{
 		DataDir: t.TempDir(), Region: region, Cluster: region + "-1", Zone: "a", Name: name,
@@ -168,7 +169,7 @@ func (a *agent) invite(t *testing.T) token.Token {
 // admit joins a new replica with a token of the agent and starts it.
 func (a *agent) admit(t *testing.T, region, name, services string) *agent {
 	t.Helper()
-	p := place(t, region, name)
+	p := newPlace(t, region, name)
 	a.join(t, p)
 	return start(t, p, services)
 }
@@ -193,9 +194,10 @@ func (a *agent) join(t *testing.T, p Place) {
 	}
 }
 
-func initialise(t *testing.T, region, name, services string) *agent {
+// startFirstReplica creates the trust domain test.example and runs its first replica. services is a services file, or "".
+func startFirstReplica(t *testing.T, region, name, services string) *agent {
 	t.Helper()
-	p := place(t, region, name)
+	p := newPlace(t, region, name)
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
 	}
@@ -206,6 +208,7 @@ func initialise(t *testing.T, region, name, services string) *agent {
 	return a
 }
 
+// writeServices writes a services file in which shop/checkout has one endpoint, and returns its path.
 func writeServices(t *testing.T, address string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "services.yaml")
@@ -220,7 +223,7 @@ func TestJoinReplicatesServicesBetweenRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	checkout := catalog.ServiceName{Namespace: "shop", Name: "checkout"}
-	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
+	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	westB := west.admit(t, "us-west", "b", writeServices(t, "127.0.0.11"))
 	westC := west.admit(t, "us-west", "c", writeServices(t, "127.0.0.11"))
 	await.True(t, longTimeout, "three voters", func() bool { return voters(west) == 3 })
@@ -273,7 +276,7 @@ func backends(a *agent, name string) (regions []string) {
 func TestRegionIsRestoredOnANewMachineUnderAHigherEpoch(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
+	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	eu := west.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
 	await.True(t, patience, "us-west knows eu-central's endpoints", func() bool { return len(backends(west, "shop/checkout")) == 2 })
 	key, err := identity.NewSealKey()
@@ -293,11 +296,11 @@ func TestRegionIsRestoredOnANewMachineUnderAHigherEpoch(t *testing.T) {
 		}
 		return running
 	}
-	if got := restore(place(t, "eu-central", "early")); !slices.Equal(got, []string{"eu-central/a"}) {
+	if got := restore(newPlace(t, "eu-central", "early")); !slices.Equal(got, []string{"eu-central/a"}) {
 		t.Errorf("told that %q run, expected eu-central/a, whose region goes on", got)
 	}
 	_ = eu.stop()
-	p := place(t, "eu-central", "z")
+	p := newPlace(t, "eu-central", "z")
 	if got := restore(p); len(got) != 0 {
 		t.Errorf("told that %q run after all of them were stopped", got)
 	}
@@ -319,8 +322,8 @@ func TestRegionIsRestoredOnANewMachineUnderAHigherEpoch(t *testing.T) {
 func TestRecoverRegionContinuesWithOneReplica(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
-	p := place(t, "eu-central", "a")
+	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
+	p := newPlace(t, "eu-central", "a")
 	west.join(t, p)
 	eu := start(t, p, writeServices(t, "127.0.0.21"))
 	await.True(t, patience, "us-west knows eu-central's endpoints", func() bool { return len(backends(west, "shop/checkout")) == 2 })
@@ -337,7 +340,7 @@ func TestRecoverRegionContinuesWithOneReplica(t *testing.T) {
 func TestRemovedRegionIsForgottenAndLearnsIt(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
+	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	eu := west.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
 	await.True(t, patience, "both regions to know each other", func() bool {
 		return len(backends(west, "shop/checkout")) == 2 && len(backends(eu, "shop/checkout")) == 2
@@ -365,7 +368,7 @@ func TestRemovedRegionIsForgottenAndLearnsIt(t *testing.T) {
 func TestGossipKeyIsRotatedEverywhere(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
 	await.True(t, patience, "they know each other", func() bool { return west.members.AllImported() && eu.members.AllImported() })
 	old := west.keystore.Ring.List()
@@ -387,7 +390,7 @@ func TestGossipKeyIsRotatedEverywhere(t *testing.T) {
 }
 
 func TestRecoverRegionIsAudited(t *testing.T) {
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
 	}

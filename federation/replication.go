@@ -23,6 +23,7 @@ type exports struct {
 	rollback *rollback.Detector
 }
 
+// publishes is false while the local region waits for an epoch, or after other replicas have continued it without this one.
 func (e exports) publishes() (ok bool) {
 	e.region.Read(func(s *state.State) { ok = s.Publishes() })
 	return ok && !e.rollback.IsSuperseded()
@@ -47,11 +48,12 @@ func (r *Replica) isLeaderless(region string) bool {
 	if region != r.info.Replica.Region {
 		return slices.ContainsFunc(r.importer.Status(), func(l replication.LinkStatus) bool { return l.Region == region && l.Leaderless })
 	}
-	_, lost, halted := r.region.Standing()
-	return lost || halted != nil || !r.region.IsCurrent()
+	_, getsNoChanges, halted := r.region.Standing()
+	return getsNoChanges || halted != nil || !r.region.IsCurrent()
 }
 
-// holdHealth keeps the gossiped health of the regions whose records cannot confirm it now.
+// holdHealth keeps gossiped health changes from expiring while a region's replicated records are out of date. Otherwise the older
+// records would bring a failed endpoint back.
 func (r *Replica) holdHealth(context.Context) error {
 	var outdated []string
 	if self := r.info.Replica.Region; r.isLeaderless(self) {

@@ -14,10 +14,10 @@ import (
 
 var restartedSet = catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}}
 
-// snapshotted returns a running replica whose Raft snapshot has one service.
-func snapshotted(t *testing.T) *agent {
+// startWithSnapshot returns a running replica whose Raft snapshot has one service.
+func startWithSnapshot(t *testing.T) *agent {
 	t.Helper()
-	a := initialise(t, "west", "a", writeServices(t, "10.0.0.1"))
+	a := startFirstReplica(t, "west", "a", writeServices(t, "10.0.0.1"))
 	await.True(t, patience, "the service is published", func() bool { return a.catalog.Set("west", restartedSet) != nil })
 	if err := a.region.Snapshot(); err != nil {
 		t.Fatal(err)
@@ -43,9 +43,10 @@ func reopen(t *testing.T, a *agent) *Replica {
 	return r
 }
 
+// To save memory, the catalog and the Raft state must point to the same endpoint set, although they are loaded from different files.
 func TestRestartSharesSetsWithRaftState(t *testing.T) {
 	t.Parallel()
-	r := reopen(t, snapshotted(t))
+	r := reopen(t, startWithSnapshot(t))
 	var stored *catalog.EndpointSet
 	r.region.Read(func(s *state.State) { stored = s.Set(restartedSet) })
 	if cached := r.catalog.Set("west", restartedSet); cached == nil || cached != stored {
@@ -55,7 +56,7 @@ func TestRestartSharesSetsWithRaftState(t *testing.T) {
 
 func TestRestartDoesNotWaitForServicesFile(t *testing.T) {
 	t.Parallel()
-	r := reopen(t, snapshotted(t))
+	r := reopen(t, startWithSnapshot(t))
 	r.publisher = publisher.New(publisher.Config{Feeds: []*publisher.Feed{{Origin: "file"}}}, nil, r.metrics) // not read yet
 	if !r.sourceKnown() {
 		t.Error("DNS waits although the cluster's services are stored")
@@ -66,10 +67,10 @@ func TestRestartDoesNotWaitForServicesFile(t *testing.T) {
 	}
 }
 
-// The catalog is ahead of the Raft state while the log is replayed, and every replayed entry
-// wakes it.
+// While the log is replayed, the cached catalog is ahead of the Raft state, and pull runs for every entry. It must not copy the
+// state each time, so it must allocate far less than a copy does.
 func TestCatalogThatIsAheadDoesNotCopyTheRaftState(t *testing.T) {
-	r := reopen(t, snapshotted(t))
+	r := reopen(t, startWithSnapshot(t))
 	ahead := r.region.Own()
 	ahead.Version.Seq += 1000
 	if err := r.tee.Reset(ahead); err != nil {

@@ -17,7 +17,7 @@ import (
 func TestRestoredAuthorityCatchesUpFromOtherRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
 	await.True(t, patience, "eu trusts", func() bool { return eu.members.AllImported() })
 	key, err := identity.NewSealKey()
@@ -30,7 +30,7 @@ func TestRestoredAuthorityCatchesUpFromOtherRegions(t *testing.T) {
 	}
 	west.admit(t, "asia-east", "a", "") // after the backup
 	stolen := identity.KeyID{1}
-	if err := west.authority.RevokeKey(deadline(t, patience), "eu-central", stolen, "test", west.region.Meta()); err != nil {
+	if err := west.authority.RevokeKey(timeoutContext(t, patience), "eu-central", stolen, "test", west.region.Meta()); err != nil {
 		t.Fatal(err)
 	}
 	await.True(t, patience, "eu knows both", func() bool {
@@ -38,7 +38,7 @@ func TestRestoredAuthorityCatchesUpFromOtherRegions(t *testing.T) {
 	})
 	for epoch := uint64(2); epoch <= 3; epoch++ { // twice from the same backup
 		_ = west.stop()
-		p := place(t, "us-west", "a")
+		p := newPlace(t, "us-west", "a")
 		p.PeerAddress, p.GossipAddress = west.info.Replica.PeerAddress, west.info.Replica.GossipAddress
 		if _, err := Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: key.Secret()}); err != nil {
 			t.Fatal(err)
@@ -61,7 +61,7 @@ func TestRestoredAuthorityCatchesUpFromOtherRegions(t *testing.T) {
 func TestRestoredAuthorityAdmitsRegionByCertificate(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	key, err := identity.NewSealKey()
 	if err != nil {
 		t.Fatal(err)
@@ -73,7 +73,7 @@ func TestRestoredAuthorityAdmitsRegionByCertificate(t *testing.T) {
 	eu := west.admit(t, "eu-central", "a", "")
 	await.True(t, patience, "eu knows west", func() bool { return eu.members.AllImported() })
 	_ = west.stop()
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	p.PeerAddress, p.GossipAddress = west.info.Replica.PeerAddress, west.info.Replica.GossipAddress
 	if _, err := Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: key.Secret()}); err != nil {
 		t.Fatal(err)
@@ -91,7 +91,7 @@ func TestRestoredAuthorityAdmitsRegionByCertificate(t *testing.T) {
 		region  *agent
 		command state.Command
 	}{{west, older}, {eu, &state.SetEpoch{Epoch: 3}}} {
-		if _, err := write.region.region.Propose(deadline(t, patience), write.region.region.Meta(), write.command); err != nil {
+		if _, err := write.region.region.Propose(timeoutContext(t, patience), write.region.region.Meta(), write.command); err != nil {
 			t.Fatal(err)
 		}
 	}

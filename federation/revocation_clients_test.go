@@ -75,18 +75,18 @@ func connectOperator(t *testing.T, source *identity.Source, to *agent) *operator
 }
 
 func (c *operatorClient) call(t *testing.T) error {
-	_, err := c.ListTokens(deadline(t, patience), &pb.ListTokensRequest{})
+	_, err := c.ListTokens(timeoutContext(t, patience), &pb.ListTokensRequest{})
 	return err
 }
 
-func (c *operatorClient) isDenied(t *testing.T, reason string) {
+func (c *operatorClient) awaitDenial(t *testing.T, reason string) {
 	t.Helper()
 	await.Until(t, 2*patience, "a denial", func() error {
 		return containsAll(fmt.Sprint(c.call(t)), codes.PermissionDenied.String(), reason)
 	})
 }
 
-func (c *operatorClient) isCutOff(t *testing.T) {
+func (c *operatorClient) awaitDisconnect(t *testing.T) {
 	t.Helper()
 	await.True(t, patience, "the operator's connection is closed", func() bool { return status.Code(c.call(t)) == codes.Unavailable })
 }
@@ -117,7 +117,7 @@ func connectReplica(t *testing.T, source *identity.Source, to *agent) *replicaCl
 }
 
 func (c *replicaClient) call(t *testing.T) error {
-	_, err := pb.NewFederationClient(c.conn).GetDirectory(deadline(t, patience), &pb.GetDirectoryRequest{})
+	_, err := pb.NewFederationClient(c.conn).GetDirectory(timeoutContext(t, patience), &pb.GetDirectoryRequest{})
 	return err
 }
 
@@ -132,7 +132,7 @@ func (c *replicaClient) streamEnds(t *testing.T) error {
 	}
 }
 
-func (c *replicaClient) isCutOff(t *testing.T) {
+func (c *replicaClient) awaitDisconnect(t *testing.T) {
 	t.Helper()
 	_ = c.streamEnds(t)
 	await.True(t, patience, "the replica's connection is closed", func() bool { return status.Code(c.call(t)) == codes.Unavailable })
@@ -152,7 +152,7 @@ func newJoinToken(t *testing.T, by pb.OperatorClient) (join token.Token) {
 
 func joinWith(t *testing.T, join token.Token, region, name string) Place {
 	t.Helper()
-	p := place(t, region, name)
+	p := newPlace(t, region, name)
 	await.Until(t, 2*patience, "the join of "+name, func() error {
 		_, err := Join(t.Context(), JoinOptions{Place: p, Token: join})
 		return err
@@ -173,7 +173,7 @@ func enrolAndStart(t *testing.T, join token.Token, region, name string) *agent {
 
 func joinFails(t *testing.T, join token.Token) {
 	t.Helper()
-	if _, err := Join(t.Context(), JoinOptions{Place: place(t, join.Region, "late"), Token: join}); !errors.Is(err, enroll.ErrUnknownToken) {
+	if _, err := Join(t.Context(), JoinOptions{Place: newPlace(t, join.Region, "late"), Token: join}); !errors.Is(err, enroll.ErrUnknownToken) {
 		t.Errorf("expected the join token to be revoked, found %v", err)
 	}
 }
@@ -200,8 +200,8 @@ func machineFails(t *testing.T, at *agent, attempt enroll.MachineAttempt) {
 	}
 }
 
-// suggests waits until check reports a problem whose remedy has some words.
-func (a *agent) suggests(t *testing.T, code, text string) {
+// awaitRemedy waits until check reports a problem whose remedy has some words.
+func (a *agent) awaitRemedy(t *testing.T, code, text string) {
 	t.Helper()
 	await.Until(t, 2*patience, "check to report "+code, func() error {
 		found := got(a.operatorServer().Check(t.Context(), &pb.CheckRequest{}))(t).GetProblems()

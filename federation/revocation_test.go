@@ -43,9 +43,9 @@ func TestRemovalEndsAccessOnOpenConnections(t *testing.T) {
 			_, err := east.local(t).DeleteOperator(t.Context(), &pb.DeleteOperatorRequest{Name: "ada"})
 			return err
 		})
-		ada.isDenied(t, "has no role")
+		ada.awaitDenial(t, "has no role")
 		connectOperator(t, createOperator(t, east.local(t), "ada"), east)
-		ada.isDenied(t, "was deleted and created again")
+		ada.awaitDenial(t, "was deleted and created again")
 	})
 	t.Run("tokens", func(t *testing.T) {
 		join, machine := newJoinToken(t, east.local(t)), redeemMachine(t, east.local(t), east)
@@ -65,12 +65,12 @@ func TestRemovalEndsAccessOnOpenConnections(t *testing.T) {
 			refusedWith(t, c.call(t), "was removed from region east")
 		}
 		successor := connectReplica(t, enrol(t, newJoinToken(t, east.local(t)), "east", "gone"), east)
-		_, err := pb.NewSiblingsClient(sibling.conn).ReadIndex(deadline(t, patience), &pb.ReadIndexRequest{})
+		_, err := pb.NewSiblingsClient(sibling.conn).ReadIndex(timeoutContext(t, patience), &pb.ReadIndexRequest{})
 		refusedWith(t, err, "was removed from region east") // although its name is registered again
 
 		join, machine := newJoinToken(t, east.local(t)), createMachineToken(t, east.local(t))
 		got(east.local(t).Leave(t.Context(), &pb.LeaveRequest{Name: "gone", Compromised: true}))(t)
-		successor.isCutOff(t)
+		successor.awaitDisconnect(t)
 		joinFails(t, join)
 		machineFails(t, east, machine)
 	})
@@ -80,11 +80,13 @@ func TestRemovalEndsAccessOnOpenConnections(t *testing.T) {
 			_, err := west.authority.Remove(t.Context(), "east", "tester", "test", true)
 			return err
 		})
-		replica.isCutOff(t)
-		bob.isCutOff(t)
+		replica.awaitDisconnect(t)
+		bob.awaitDisconnect(t)
 	})
 }
 
+// A taint declares a CA stolen. It must revoke the CA's operator ada and everything that descends from her: bob, his machine and his
+// replica. carol is unrelated, and asks to keep ci, so both stay.
 func TestTaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -122,7 +124,7 @@ func TestTaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 	await.True(t, patience, "east knows of the taint", func() bool { return len(east.certs.Plan().Thefts) > 0 })
 
 	t.Run("while it waits", func(t *testing.T) {
-		east.suggests(t, "taint-waits", "in the authority region west: federator ca rotate intermediate --region west --without south")
+		east.awaitRemedy(t, "taint-waits", "in the authority region west: federator ca rotate intermediate --region west --without south")
 		for name, err := range createCredentials(t, ada) {
 			if !strings.Contains(fmt.Sprint(err), "cannot create credentials") {
 				t.Errorf("%s: expected a refusal, found %v", name, err)
@@ -138,26 +140,26 @@ func TestTaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 			t.Errorf("expected bob to be denied, found %v", err)
 		}
 		machineFails(t, east, bobsMachine)
-		atStandby.isCutOff(t)
+		atStandby.awaitDisconnect(t)
 		await.True(t, patience, "the standby is removed", func() bool { return !west.region.Registered("x") })
-		east.audited(t, "operator/bob revoke-tainted")
+		east.awaitAuditEntry(t, "operator/bob revoke-tainted")
 		await.True(t, patience, "bob is deleted", func() bool { return !east.provenance.Exists(provenance.Operator("bob")) })
 		connectOperator(t, createOperator(t, east.local(t), "bob"), east)
-		bob.isDenied(t, "was deleted and created again")
-		east.suggests(t, "tainted-replica", "federator ca keep replica/south/a")
+		bob.awaitDenial(t, "was deleted and created again")
+		east.awaitRemedy(t, "tainted-replica", "federator ca keep replica/south/a")
 		got(west.local(t).ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"replica/south/a"}}))(t)
 		await.True(t, patience, "the kept replica is no problem", func() bool { return len(east.provenance.Findings().Replicas) == 0 })
 	})
 	t.Run("once it is revoked", func(t *testing.T) {
 		west.changeCA(t, &pb.ChangeCARequest{Action: "rotate", Level: "intermediate", Region: "west", Without: []string{"south"}})
-		atEast.isCutOff(t)
-		ada.isCutOff(t)
+		atEast.awaitDisconnect(t)
+		ada.awaitDisconnect(t)
 		await.True(t, patience, "the root is replaced too", func() bool { return verifyWithBundle(t, east, forged.Chain()) != nil })
 		_, err := east.workloads.MachineSVID(t.Context(), carolsMachine)
 		if err := errors.Join(err, carol.call(t), ci.call(t)); err != nil {
 			t.Errorf("expected untainted and kept credentials to work, found %v", err)
 		}
-		east.suggests(t, "tainted-changes", "federator audit --tainted")
+		east.awaitRemedy(t, "tainted-changes", "federator audit --tainted")
 		review := fmt.Sprint(got(carol.ListAudit(t.Context(), &pb.ListAuditRequest{Tainted: true}))(t).GetEntries())
 		if err := containsAll(review, "policy/shop/checkout", "create-token", "revoke-tainted"); err != nil || strings.Contains(review, "operator/carol") || strings.Contains(review, "; credentials") {
 			t.Errorf("expected the changes of ada and bob only, found %s", review)
@@ -175,7 +177,9 @@ func TestTokenCreatedAfterATaintDoesNotOutliveItsCreator(t *testing.T) {
 	plan.Taint(rotation.Order{Level: rotation.Intermediate, Region: "west"}, time.Now().Add(-time.Minute))
 	admission := *west.admission
 	tracker := *west.provenance
-	admission.Provenance, tracker.Plan = &tracker, func() *rotation.Plan { return plan }
+	// Only these copies know of the taint, which is dated before the token's creation.
+	tracker.Plan = func() *rotation.Plan { return plan }
+	admission.Provenance = &tracker
 	if err := admission.Redeem(t.Context(), enroll.Admission{TokenID: join.ID}); !errors.Is(err, enroll.ErrUnknownToken) {
 		t.Errorf("expected the token to be revoked, found %v", err)
 	}
@@ -215,6 +219,8 @@ func TestRevocationThatIsInterruptedIsInTheAuditTrail(t *testing.T) {
 	}
 }
 
+// An operator of east admits a voter to west. When the CA of east is declared stolen (tainted), that voter must be removed, and the
+// CA of west, which it has held, must be revoked too.
 func TestTaintedVoterIsRemovedAndTaintsItsOwnRegion(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -228,7 +234,7 @@ func TestTaintedVoterIsRemovedAndTaintsItsOwnRegion(t *testing.T) {
 	open := connectReplica(t, voter.keys.Source, east)
 
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
-	open.isCutOff(t)
+	open.awaitDisconnect(t)
 	for _, a := range []*agent{west, b, east} {
 		await.True(t, 2*patience, "the CA that the voter held is revoked", func() bool {
 			return slices.ContainsFunc(a.verifier.List().Revoked, func(r identity.Revocation) bool { return r.KeyID == ca.KeyID() })

@@ -25,13 +25,14 @@ import (
 // initAt creates a trust domain at the given time, and returns its running first replica and its recovery key.
 func initAt(t *testing.T, at time.Time) (*agent, *identity.SealKey) {
 	t.Helper()
-	p, recovery := place(t, "west", "a"), got(identity.NewSealKey())(t)
+	p, recovery := newPlace(t, "west", "a"), got(identity.NewSealKey())(t)
 	got(Init(InitOptions{Place: p, TrustDomain: "test.example", RecoveryRecipient: recovery.Recipient(), Now: func() time.Time { return at }}))(t)
 	a := start(t, p, "")
 	awaitSettled(t, a)
 	return a, recovery
 }
 
+// got(call())(t) returns the result of the call, and fails the test if the call returned an error.
 func got[T any](v T, err error) func(*testing.T) T {
 	return func(t *testing.T) T {
 		t.Helper()
@@ -72,7 +73,7 @@ func (a *agent) useSpare(t *testing.T, c *pb.ChangeCARequest, recovery *identity
 
 func (a *agent) root() identity.KeyID { return a.certs.Plan().Root.Active().ID }
 
-func (a *agent) waitsFor(t *testing.T, text string) {
+func (a *agent) awaitProblemText(t *testing.T, text string) {
 	t.Helper()
 	await.Until(t, 2*patience, "check to say "+text, func() error {
 		found := got(a.operatorServer().Check(t.Context(), nil))(t).GetProblems()
@@ -145,7 +146,7 @@ func verifyWithBundle(t *testing.T, a *agent, chain [][]byte) error {
 	return err
 }
 
-func (a *agent) audited(t *testing.T, text string) {
+func (a *agent) awaitAuditEntry(t *testing.T, text string) {
 	t.Helper()
 	err := await.Poll(t.Context(), patience, func() error {
 		var trail string
@@ -166,13 +167,15 @@ func TestRotationNamesLaggingReplicasWhichCatchUp(t *testing.T) {
 	west, _ := initAt(t, time.Now())
 	standby, east := west.admit(t, "west", "b", ""), west.admit(t, "east", "a", "")
 	awaitSettled(t, west, standby, east)
-	first, oldToken, oldKey := west.root(), west.invite(t), standby.keys.Source.Signer()
+	first := west.root()
+	oldToken := west.invite(t)
+	oldKey := standby.keys.Source.Signer()
 	oldToken.Pins = []identity.KeyID{first}
 	_, _ = standby.stop(), east.stop()
 
 	west.rotate(t, "root")
-	west.waitsFor(t, "root: region east has not acknowledged")
-	west.waitsFor(t, "root: replica b in west has not acknowledged")
+	west.awaitProblemText(t, "root: region east has not acknowledged")
+	west.awaitProblemText(t, "root: replica b in west has not acknowledged")
 	if west.root() != first {
 		t.Fatal("the new root signs although two have not acknowledged it")
 	}
@@ -190,7 +193,7 @@ func TestRotationNamesLaggingReplicasWhichCatchUp(t *testing.T) {
 		t.Error("the standby has kept its key")
 	}
 	awaitSettled(t, west.restarted(t), standby.restarted(t), east) // their keys now differ from those in replica.json
-	p := place(t, "south", "a")
+	p := newPlace(t, "south", "a")
 	await.Until(t, 2*patience, "a join by the pin of the first root", func() error {
 		_, err := Join(t.Context(), JoinOptions{Place: p, Token: oldToken})
 		return err
@@ -213,7 +216,9 @@ func TestCompromisedVoterTaintsCAAndRoot(t *testing.T) {
 	west.rotate(t, "root")
 	await.True(t, patience, "the next root", func() bool { return len(east.verifier.Roots()) == 3 })
 	untouched, hit := west.svid(t, "checkout").GetChain(), east.svid(t, "cart").GetChain()
-	first, ring, open := west.root(), west.keystore.Ring.List(), west.invite(t)
+	first := west.root()
+	ring := west.keystore.Ring.List()
+	open := west.invite(t) // a token that stays unused
 	ca, _ := stolen.keystore.Signer()
 	forged := got(ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: got(identity.NewKey())(t).Public()}, time.Now()))(t)
 	_ = stolen.stop()
@@ -235,13 +240,13 @@ func TestCompromisedVoterTaintsCAAndRoot(t *testing.T) {
 	if !slices.ContainsFunc(west.verifier.List().Revoked, func(r identity.Revocation) bool { return r.KeyID == former }) {
 		t.Error("the key that it had before is not revoked")
 	}
-	east.waitsFor(t, "workloads (shop/cart) in east")
-	west.audited(t, "ca-taint")
-	if _, err := Join(t.Context(), JoinOptions{Place: place(t, "west", "x"), Token: open}); !errors.Is(err, enroll.ErrUnknownToken) {
+	east.awaitProblemText(t, "workloads (shop/cart) in east")
+	west.awaitAuditEntry(t, "ca-taint")
+	if _, err := Join(t.Context(), JoinOptions{Place: newPlace(t, "west", "x"), Token: open}); !errors.Is(err, enroll.ErrUnknownToken) {
 		t.Errorf("expected the open token to be revoked, found %v", err)
 	}
 	open.Pins = []identity.KeyID{first}
-	if _, err := Join(t.Context(), JoinOptions{Place: place(t, "west", "x"), Token: open}); !errors.Is(err, enroll.ErrWrongPin) || !strings.Contains(err.Error(), "tainted") {
+	if _, err := Join(t.Context(), JoinOptions{Place: newPlace(t, "west", "x"), Token: open}); !errors.Is(err, enroll.ErrWrongPin) || !strings.Contains(err.Error(), "tainted") {
 		t.Errorf("expected the old pin to lead nowhere, found %v", err)
 	}
 }
@@ -250,17 +255,19 @@ func TestPodsThatCannotFollowTheRootAreNamed(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	first, pods, fetch := west.root(), (&apiServer{}).attachTo(west), attempt(t, podToken(true), identity.ID{})
+	first := west.root()
+	pods := (&apiServer{}).attachTo(west)
+	fetch := newSVIDRequest(t, validPodToken, identity.ID{})
 	got(pods.IssueSVID(t.Context(), fetch))(t) // without pins, as older builds ask
 	west = west.restarted(t)
 	west.rotate(t, "root")
-	west.waitsFor(t, "root: workloads with an older federator (shop/web) in west")
+	west.awaitProblemText(t, "root: workloads with an older federator (shop/web) in west")
 
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "west", WithoutWorkloads: true})
 	awaitSettled(t, west)
 	fetch.Pins = []identity.KeyID{first}
 	got((&apiServer{}).attachTo(west).IssueSVID(t.Context(), fetch))(t)
-	west.waitsFor(t, "workloads with an old pin (shop/web) in west")
+	west.awaitProblemText(t, "workloads with an old pin (shop/web) in west")
 }
 
 func TestStolenRootSignsNothingAfterItsTaint(t *testing.T) {
@@ -337,21 +344,23 @@ func TestRestoreFromBackupOlderThanCA(t *testing.T) {
 			west.rotate(t, "intermediate")
 			west.rotate(t, "gossip")
 			awaitSettled(t, all...)
+			// The keyring starts at version 1, and a rotation has three steps: add the new key, use it, and drop the old one.
 			await.True(t, patience, "another gossip key", func() bool { return other.keystore.Keyring().Version == 4 })
 			_ = all[lost].stop()
 
-			p := place(t, region, "z")
+			p := newPlace(t, region, "z")
 			got(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
 			all[lost] = start(t, p, "")
 			await.True(t, 2*patience, "it is heard again", func() bool {
 				return other.catalog.Version(region).Epoch == 2 && slices.Equal(all[0].keystore.Ring.List(), all[1].keystore.Ring.List())
 			})
 			awaitSettled(t, all...)
-			all[0].audited(t, "ca-revive")
+			all[0].awaitAuditEntry(t, "ca-revive")
 		})
 	}
 }
 
+// The backup lacks the current root's key, so the restored authority region must take over with the spare root.
 func TestTakeoverAfterRestoreFromBeforeRootRotation(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -364,15 +373,16 @@ func TestTakeoverAfterRestoreFromBeforeRootRotation(t *testing.T) {
 	awaitSettled(t, west, east, south)
 	_ = west.stop()
 
-	p := place(t, "west", "z")
+	p := newPlace(t, "west", "z")
 	got(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
 	west = start(t, p, "")
-	west.waitsFor(t, "an older one, or none")
+	west.awaitProblemText(t, "an older one, or none")
 	west.useSpare(t, &pb.ChangeCARequest{Action: "takeover"}, recovery)
 	await.True(t, 2*patience, "it knows the region that came after the backup", func() bool { return west.region.Record("south") != nil })
 	awaitSettled(t, west, east, south)
 }
 
+// Only the Raft log is lost. The data directory keeps keys that are newer than the backup, and the region must work with them.
 func TestOldBackupIsRestoredBesideNewerKeys(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -392,6 +402,7 @@ func TestOldBackupIsRestoredBesideNewerKeys(t *testing.T) {
 	awaitSettled(t, west, west.admit(t, "west", "b", ""))
 }
 
+// The trust domain was created so many days ago that the region's CA, or the root as well, has expired before the first start.
 func TestStartRecoversFromExpiredCAs(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -400,7 +411,7 @@ func TestStartRecoversFromExpiredCAs(t *testing.T) {
 			t.Parallel()
 			west, _ := initAt(t, time.Now().AddDate(0, 0, -days))
 			awaitSettled(t, west, west.admit(t, "east", "a", ""))
-			west.audited(t, "CA of west ca-activate")
+			west.awaitAuditEntry(t, "CA of west ca-activate")
 		})
 	}
 }

@@ -85,14 +85,14 @@ func (r *Replica) loops() []func(context.Context) error {
 	}
 	loops := []func(context.Context) error{
 		// Connections and membership.
-		r.port.Run, r.serve, r.runGossip, r.found, r.rejoin, r.departure.leave, r.followRemoval, r.region.KeepRecord,
+		r.port.Run, r.serve, r.runGossip, r.createRegion, r.rejoin, r.departure.stopAfterLeaving, r.followRemoval, r.region.KeepRecord,
 		r.addrs.TryAddresses, r.addrs.FollowAddress, r.addrs.Rebind,
 		func(ctx context.Context) error { return r.region.Announce(ctx, announce) },
 		func(ctx context.Context) error { return r.region.WhileLeader(ctx, r.lead) },
 		// Certificates.
 		r.certs.FollowTrust, r.certs.Renewer.Run, r.certs.ApplyLeafLifetime, r.certs.Recertify, r.rotator.FollowSecrets, r.refusals.Run,
 		// From the sources to the clients.
-		r.publisher.Run, r.follower.run, r.follower.tick, r.importer.Run, r.cache.Run, r.observer.Run, r.answer,
+		r.publisher.Run, r.follower.run, r.follower.advanceClock, r.importer.Run, r.cache.Run, r.observer.Run, r.serveClients,
 		func(ctx context.Context) error { return r.panics.Run(ctx, r.members.Self, r.catalog) },
 		// The process.
 		r.applyReloads, limitHeapGrowth,
@@ -123,16 +123,16 @@ const leaveTimeout = 500 * time.Millisecond
 // at another address, as a pod does. memberlist accepts a new address only after a leave, or after it has
 // declared the member dead, which takes half a minute.
 func (r *Replica) runGossip(ctx context.Context) error {
-	going, end := context.WithCancel(context.WithoutCancel(ctx))
+	gossipCtx, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	ended := make(chan error, 1)
-	go func() { ended <- r.gossip.Run(going) }()
+	go func() { ended <- r.gossip.Run(gossipCtx) }()
 	select {
 	case err := <-ended:
 		return err
 	case <-ctx.Done():
 	}
-	short, cancel := context.WithTimeout(going, leaveTimeout)
+	short, cancel := context.WithTimeout(gossipCtx, leaveTimeout)
 	defer cancel()
 	if err := r.gossip.Leave(short); err != nil {
 		r.log.Debug("could not tell all replicas that this replica stops", "error", err)
@@ -158,8 +158,8 @@ func (r *Replica) serve(ctx context.Context) error {
 	return g.Wait()
 }
 
-// found creates the region if this is the first start of its first replica.
-func (r *Replica) found(ctx context.Context) error {
+// createRegion creates the region if this is the first start of its first replica.
+func (r *Replica) createRegion(ctx context.Context) error {
 	if r.founding == nil {
 		close(r.founded)
 		return nil

@@ -16,7 +16,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// injection is the feature that adds sidecars to the cluster's pods, and gives them long certificates.
+// injection is the feature that adds sidecars to the cluster's pods, and gives them long-lived certificates.
 func (r *Replica) injection() feature.Feature {
 	if !r.cfg.Kubernetes.Sidecars.Enabled {
 		return feature.Feature{}
@@ -44,7 +44,7 @@ func (r *Replica) injection() feature.Feature {
 	return feature.Feature{Run: []func(context.Context) error{serve, server.Follow, server.KeepEarlierAddresses}, Snapshot: r.kube.Local.Kills}
 }
 
-// previewer judges this replica's calls for "federator apply" at another one.
+// previewer evaluates a proposed change against the calls that this replica has seen, for "federator apply" on another replica.
 func (r *Replica) previewer() *preview.Previewer {
 	clients := func(ctx context.Context) []*pb.XDSServer {
 		return r.xds.RegionStatus(ctx, &pb.XDSStatusRequest{Clients: true})

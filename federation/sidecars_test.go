@@ -16,10 +16,12 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
+// If all replicas fail just before a renewal, sidecars and gateways must keep a valid certificate for 12 hours. Other pods get short
+// ones.
 func TestSidecarsAndGatewaysOutlastTheReplicasByTwelveHours(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	standby := west.admitInto(t, "us-west-2", "b")
 	leafOf := func(chain [][]byte, err error) *x509.Certificate {
 		t.Helper()
@@ -34,8 +36,9 @@ func TestSidecarsAndGatewaysOutlastTheReplicasByTwelveHours(t *testing.T) {
 	}
 	expect := func(who string, leaf *x509.Certificate, long bool) {
 		t.Helper()
-		if left := leaf.NotAfter.Sub(identity.RenewAt(leaf, 0)); left >= 12*time.Hour != long {
-			t.Errorf("%s: %s are left when the certificate is renewed", who, left)
+		left := leaf.NotAfter.Sub(identity.RenewAt(leaf, 0))
+		if isLong := left >= 12*time.Hour; isLong != long {
+			t.Errorf("%s: %s are left when the certificate is renewed; want at least 12h: %t", who, left, long)
 		}
 	}
 	for name, replica := range map[string]*agent{"a voter": west, "a standby": standby} {
@@ -46,14 +49,14 @@ func TestSidecarsAndGatewaysOutlastTheReplicasByTwelveHours(t *testing.T) {
 			}
 			admission := (&apiServer{pods: []runtime.Object{pod}}).attachTo(replica)
 			admission.Sidecars.Enabled = true
-			answer, err := admission.IssueSVID(t.Context(), attempt(t, podToken(true), identity.ID{}))
+			answer, err := admission.IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{}))
 			expect(name, leafOf(answer.GetSvidChain(), err), injected)
 		}
 	}
 	ca, _ := west.certs.Signer()
 	for namespace, long := range map[string]bool{"federator-system": true, "shop": false} {
 		id := identity.WorkloadID("test.example", namespace, catalog.GatewayAccount)
-		expect("a gateway in "+namespace, leafOf(west.certs.SignWorkload(ca, id, attempt(t, "", identity.ID{}).Request, 0)), long)
+		expect("a gateway in "+namespace, leafOf(west.certs.SignWorkload(ca, id, newSVIDRequest(t, "", identity.ID{}).Request, 0)), long)
 	}
 
 	names := []string{"federator-peers.federator-system.svc", inject.ServerName("federator-system")}

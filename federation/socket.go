@@ -24,8 +24,7 @@ type localSocket struct {
 	listener net.Listener // nil while it cannot be opened
 }
 
-// open opens the socket. An obstacle that may pass, such as a
-// missing directory or a full disk, does not keep DNS and health checks from starting.
+// open opens the socket. It only logs system errors, such as a full disk, so that DNS still starts; keep tries again.
 func (s *localSocket) open() (err error) {
 	s.listener, err = port.ListenLocal(s.path)
 	if errno := syscall.Errno(0); errors.As(err, &errno) {

@@ -70,7 +70,7 @@ func (r *Replica) openDirectory(log *slog.Logger) (err error) {
 // openStorage starts Raft and loads the cached catalog. At a restart it loads the catalog while Raft waits for
 // its first election. Reading both at once would only delay that election, because the cache is read on all cores.
 func (r *Replica) openStorage() error {
-	if !state.Used(r.dir.Raft()) { // the catalog tells a first start from a lost log
+	if !state.Used(r.dir.Raft()) { // no log: a cached catalog would show that it was lost, so load the cache first
 		return inOrder(r.openCache, r.openCatalog, r.renewMembership, r.openRaft)
 	}
 	release := r.region.HoldConnections()
@@ -157,7 +157,6 @@ func refusedExports(c *catalog.Catalog) prometheus.Collector {
 // snapshotEvery is how often Raft checks whether a snapshot is due.
 const snapshotEvery = 10 * time.Second
 
-// openRaft starts the region's Raft node.
 func (r *Replica) openRaft() (err error) {
 	err = r.region.Open(state.Options{
 		Dir: r.dir.Raft(), Clock: r.clock.Now, Logger: r.log, Registerer: r.metrics,
@@ -170,8 +169,7 @@ func (r *Replica) openRaft() (err error) {
 	return r.dir.CheckRegion(r.info, r.region.About())
 }
 
-// renewMembership makes this replica a new member if its log was lost. It moves the remaining Raft files
-// aside.
+// renewMembership makes this replica a new member if its log was lost. It moves the remaining Raft files aside.
 func (r *Replica) renewMembership() error {
 	cached := r.catalog.Version(r.info.Replica.Region) != (catalog.Version{})
 	if r.founding != nil || !r.dir.LostLog(cached) {

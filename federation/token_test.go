@@ -11,8 +11,8 @@ import (
 
 // A token admits one replica. The same key may retry that join, but cannot use the token for another.
 func TestUsedTokenAllowsOnlyRetry(t *testing.T) {
-	west := initialise(t, "us-west", "a", "")
-	p := place(t, "us-west", "b")
+	west := startFirstReplica(t, "us-west", "a", "")
+	p := newPlace(t, "us-west", "b")
 	dir, replica, keys, err := p.prepare()
 	if err != nil {
 		t.Fatal(err)
@@ -49,5 +49,4 @@ func TestUsedTokenAllowsOnlyRetry(t *testing.T) {
 	} else {
 		t.Log(err)
 	}
-	_ = identity.KeyID{}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// behindFilter returns a configuration that simulates blocked UDP: nothing listens at the advertised gossip address.
-func behindFilter(t *testing.T) Config {
+// configWithBlockedUDP returns a configuration that simulates blocked UDP: nothing listens at the advertised gossip address.
+func configWithBlockedUDP(t *testing.T) Config {
 	t.Helper()
 	cfg := Config{}
 	cfg.Listen.Gossip = freeAddress(t)
@@ -21,17 +21,17 @@ func behindFilter(t *testing.T) Config {
 func TestBlockedUDPIsToleratedAndReported(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
 	}
-	a := startWith(t, p, behindFilter(t))
+	a := startWith(t, p, configWithBlockedUDP(t))
 	await.True(t, patience, "the first replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 
 	all := []*agent{a}
 	for _, name := range []string{"us-west b", "us-west c", "eu-central a"} {
 		region, name, _ := strings.Cut(name, " ")
-		p := place(t, region, name)
+		p := newPlace(t, region, name)
 		result, err := Join(t.Context(), JoinOptions{Place: p, Token: a.invite(t), Try: true})
 		if err != nil {
 			t.Fatal(err)
@@ -43,7 +43,7 @@ func TestBlockedUDPIsToleratedAndReported(t *testing.T) {
 		if slices.ContainsFunc(result.Warnings, func(w string) bool { return strings.Contains(w, "to this machine does not") }) {
 			t.Errorf("expected join to find that UDP arrives here, found %q", result.Warnings)
 		}
-		one := startWith(t, p, behindFilter(t))
+		one := startWith(t, p, configWithBlockedUDP(t))
 		await.True(t, longTimeout, region+"/"+name+" is ready", func() bool { return len(one.ready.WaitingFor()) == 0 })
 		all = append(all, one)
 	}
@@ -78,13 +78,13 @@ func TestBlockedUDPIsToleratedAndReported(t *testing.T) {
 // The join tests the connectivity of a replica that advertises a host name too.
 func TestJoinTestsHostNameAddress(t *testing.T) {
 	t.Parallel()
-	p := place(t, "us-west", "a")
+	p := newPlace(t, "us-west", "a")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
 	}
-	a := startWith(t, p, behindFilter(t))
+	a := startWith(t, p, configWithBlockedUDP(t))
 	await.True(t, patience, "the first replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
-	b := place(t, "us-west", "b")
+	b := newPlace(t, "us-west", "b")
 	b.PeerAddress, b.GossipAddress = "localhost"+wildcardAddress(t, b.PeerAddress), "localhost"+wildcardAddress(t, b.GossipAddress)
 	result, err := Join(t.Context(), JoinOptions{Place: b, Token: a.invite(t), Try: true})
 	if err != nil {

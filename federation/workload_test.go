@@ -26,6 +26,11 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+var (
+	validPodToken  = podToken(true)
+	forgedPodToken = podToken(false)
+)
+
 // podToken returns a token for the pod web-0 of shop/web. apiServer accepts it only if good is true.
 func podToken(good bool) string {
 	signature := "c2lnbmF0dXJl"
@@ -59,7 +64,7 @@ func (s *apiServer) attachTo(a *agent) attesting {
 			return true, nil, errors.New("connection refused")
 		}
 		review := action.(kubetesting.CreateAction).GetObject().(*authentication.TokenReview).DeepCopy()
-		if review.Spec.Token != podToken(true) {
+		if review.Spec.Token != validPodToken {
 			review.Status.Error = "invalid bearer token"
 			return true, review, nil
 		}
@@ -95,8 +100,8 @@ func (s attesting) counted(t *testing.T, result string) float64 {
 	return 0
 }
 
-// attempt is a pod's request with a key of its own.
-func attempt(t *testing.T, token string, id identity.ID) enroll.SVIDAttempt {
+// newSVIDRequest is a pod's request with a key of its own.
+func newSVIDRequest(t *testing.T, token string, id identity.ID) enroll.SVIDAttempt {
 	t.Helper()
 	key, err := identity.NewKey()
 	if err != nil {
@@ -116,7 +121,7 @@ func attempt(t *testing.T, token string, id identity.ID) enroll.SVIDAttempt {
 // admitInto is like admit, for the given cluster.
 func (a *agent) admitInto(t *testing.T, cluster, name string) *agent {
 	t.Helper()
-	p := place(t, a.info.Replica.Region, name)
+	p := newPlace(t, a.info.Replica.Region, name)
 	p.Cluster = cluster
 	a.join(t, p)
 	b := start(t, p, "")
@@ -128,12 +133,12 @@ func (a *agent) admitInto(t *testing.T, cluster, name string) *agent {
 
 func TestIssueSVIDCertifiesAndLogsPod(t *testing.T) {
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	api := &apiServer{}
 	s := api.attachTo(west)
 	web := identity.WorkloadID("test.example", "shop", "web")
 	for _, id := range []identity.ID{{}, web} {
-		answer, err := s.IssueSVID(t.Context(), attempt(t, podToken(true), id))
+		answer, err := s.IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, id))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -142,7 +147,7 @@ func TestIssueSVIDCertifiesAndLogsPod(t *testing.T) {
 		}
 	}
 	if n := s.counted(t, "issued"); n != 2 {
-		t.Errorf("%v are counted as issued", n)
+		t.Errorf("%v are counted as issued, want 2", n)
 	}
 	log := west.logged(t)
 	for _, want := range []string{"spiffe://test.example/ns/shop/sa/web", "pod=web-0", "uid=u1", "serial=", "peer=10.0.0.9:1"} {
@@ -150,13 +155,13 @@ func TestIssueSVIDCertifiesAndLogsPod(t *testing.T) {
 			t.Errorf("expected the log to say %s, found %s", want, log)
 		}
 	}
-	if strings.Contains(log, strings.Split(podToken(true), ".")[1]) {
+	if strings.Contains(log, strings.Split(validPodToken, ".")[1]) {
 		t.Error("the token is in the log")
 	}
 }
 
 func TestIssueSVIDRejectsUnattestedRequests(t *testing.T) {
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	api := &apiServer{}
 	s := api.attachTo(west)
 	for name, tt := range map[string]struct {
@@ -164,28 +169,28 @@ func TestIssueSVIDRejectsUnattestedRequests(t *testing.T) {
 		id    identity.ID
 		want  error
 	}{
-		"a forged token":    {podToken(false), identity.ID{}, enroll.ErrNotAttested},
+		"a forged token":    {forgedPodToken, identity.ID{}, enroll.ErrNotAttested},
 		"no token":          {"x", identity.ID{}, enroll.ErrNotAttested},
-		"another account":   {podToken(true), identity.WorkloadID("test.example", "shop", "api"), enroll.ErrInvalid},
-		"another namespace": {podToken(true), identity.WorkloadID("test.example", "bank", "web"), enroll.ErrInvalid},
-		"another domain":    {podToken(true), identity.WorkloadID("b.example", "shop", "web"), enroll.ErrInvalid},
-		"a replica":         {podToken(true), identity.ReplicaID("test.example", "us-west", "a"), enroll.ErrInvalid},
+		"another account":   {validPodToken, identity.WorkloadID("test.example", "shop", "api"), enroll.ErrInvalid},
+		"another namespace": {validPodToken, identity.WorkloadID("test.example", "bank", "web"), enroll.ErrInvalid},
+		"another domain":    {validPodToken, identity.WorkloadID("b.example", "shop", "web"), enroll.ErrInvalid},
+		"a replica":         {validPodToken, identity.ReplicaID("test.example", "us-west", "a"), enroll.ErrInvalid},
 	} {
-		if answer, err := s.IssueSVID(t.Context(), attempt(t, tt.token, tt.id)); !errors.Is(err, tt.want) || answer != nil {
+		if answer, err := s.IssueSVID(t.Context(), newSVIDRequest(t, tt.token, tt.id)); !errors.Is(err, tt.want) || answer != nil {
 			t.Errorf("%s: expected %q, found %v", name, tt.want, err)
 		}
 	}
 	if n := s.counted(t, "refused"); n != 6 {
-		t.Errorf("%v are counted as refused", n)
+		t.Errorf("%v are counted as refused, want 6, one for each case", n)
 	}
 	api.down = true
-	if _, err := s.IssueSVID(t.Context(), attempt(t, podToken(true), identity.ID{})); !errors.Is(err, enroll.ErrUnavailable) || !strings.Contains(err.Error(), "us-west-1") {
+	if _, err := s.IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{})); !errors.Is(err, enroll.ErrUnavailable) || !strings.Contains(err.Error(), "us-west-1") {
 		t.Errorf("an API server that is away: %v", err)
 	}
 	if n := s.counted(t, "unanswered"); n != 1 {
-		t.Errorf("%v are counted as unanswered", n)
+		t.Errorf("%v are counted as unanswered, want 1", n)
 	}
-	if _, err := west.admission.IssueSVID(t.Context(), attempt(t, podToken(true), identity.ID{})); !errors.Is(err, enroll.ErrNoCluster) {
+	if _, err := west.admission.IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{})); !errors.Is(err, enroll.ErrNoCluster) {
 		t.Errorf("a replica without Kubernetes: %v", err)
 	}
 }
@@ -195,16 +200,16 @@ func TestStandbyAttestsOnlyInClusterWithoutVoter(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	t.Run("in a cluster of its own", func(t *testing.T) {
-		west := initialise(t, "us-west", "a", "")
+		west := startFirstReplica(t, "us-west", "a", "")
 		far := west.admitInto(t, "us-west-2", "b")
-		answer, err := (&apiServer{}).attachTo(far).IssueSVID(t.Context(), attempt(t, podToken(true), identity.ID{}))
+		answer, err := (&apiServer{}).attachTo(far).IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{}))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if id, err := far.verifier.VerifyChain(answer.GetSvidChain(), time.Now()); err != nil || id != identity.WorkloadID("test.example", "shop", "web") {
 			t.Errorf("found %s, %v", id, err)
 		}
-		kubelet := attempt(t, "", identity.ID{}).Request
+		kubelet := newSVIDRequest(t, "", identity.ID{}).Request
 		chain, err := far.admission.SignPod(t.Context(), identity.WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: kubelet.PublicKey, TTL: identity.PodTTL}, "web-0", "u1")
 		if id, _ := far.verifier.VerifyChain(chain, time.Now().Add(7*time.Hour)); id.Name != "web" || !far.admission.SignsForPods() {
 			t.Errorf("expected a pod certificate of eight hours, found %s, %v", id, err)
@@ -212,40 +217,40 @@ func TestStandbyAttestsOnlyInClusterWithoutVoter(t *testing.T) {
 		for name, req := range map[string]*pb.SignWorkloadRequest{
 			"a day":       {KubeletKey: kubelet.SPKI, LifetimeSeconds: 86400, Namespace: "shop", ServiceAccount: "web"},
 			"no key":      {KubeletKey: []byte("x"), LifetimeSeconds: 3600, Namespace: "shop", ServiceAccount: "web"},
-			"no account":  {Csr: attempt(t, "", identity.ID{}).CSR, Namespace: "shop"},
-			"a path":      {Csr: attempt(t, "", identity.ID{}).CSR, Namespace: "shop", ServiceAccount: "web/../../../federator/us-west/a"},
+			"no account":  {Csr: newSVIDRequest(t, "", identity.ID{}).CSR, Namespace: "shop"},
+			"a path":      {Csr: newSVIDRequest(t, "", identity.ID{}).CSR, Namespace: "shop", ServiceAccount: "web/../../../federator/us-west/a"},
 			"no request":  {Namespace: "shop", ServiceAccount: "web"},
-			"a replica's": {Csr: attempt(t, "", identity.ReplicaID("test.example", "us-west", "a")).CSR, Namespace: "shop", ServiceAccount: "web"},
+			"a replica's": {Csr: newSVIDRequest(t, "", identity.ReplicaID("test.example", "us-west", "a")).CSR, Namespace: "shop", ServiceAccount: "web"},
 		} {
-			if _, err := far.signer(t, west).SignWorkload(t.Context(), req); !errors.Is(enroll.FromStatus(err), enroll.ErrInvalid) {
+			if _, err := far.siblingsClient(t, west).SignWorkload(t.Context(), req); !errors.Is(enroll.FromStatus(err), enroll.ErrInvalid) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		if _, err := west.region.Propose(deadline(t, patience), west.region.Meta(), &state.RemoveReplica{Name: "b"}); err != nil {
+		if _, err := west.region.Propose(timeoutContext(t, patience), west.region.Meta(), &state.RemoveReplica{Name: "b"}); err != nil {
 			t.Fatal(err)
 		}
-		_, err = far.signer(t, west).SignWorkload(t.Context(), &pb.SignWorkloadRequest{Csr: attempt(t, "", identity.ID{}).CSR, Namespace: "shop", ServiceAccount: "web"})
+		_, err = far.siblingsClient(t, west).SignWorkload(t.Context(), &pb.SignWorkloadRequest{Csr: newSVIDRequest(t, "", identity.ID{}).CSR, Namespace: "shop", ServiceAccount: "web"})
 		if status.Code(err) != codes.PermissionDenied {
 			t.Errorf("a replica that was removed: %v", err)
 		}
 	})
 	t.Run("beside a voter", func(t *testing.T) {
-		west := initialise(t, "us-west", "a", "")
+		west := startFirstReplica(t, "us-west", "a", "")
 		near := west.admitInto(t, "us-west-1", "b")
 		api := &apiServer{}
-		_, err := api.attachTo(near).IssueSVID(t.Context(), attempt(t, podToken(true), identity.ID{}))
+		_, err := api.attachTo(near).IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{}))
 		if !errors.Is(err, enroll.ErrUnavailable) || !strings.Contains(err.Error(), "in its cluster a does") || api.asked != 0 {
 			t.Errorf("expected to be sent to the voter without a look at the token, found %v after %d reviews", err, api.asked)
 		}
-		_, err = near.signer(t, west).SignWorkload(t.Context(), &pb.SignWorkloadRequest{Csr: attempt(t, "", identity.ID{}).CSR, Namespace: "shop", ServiceAccount: "web"})
+		_, err = near.siblingsClient(t, west).SignWorkload(t.Context(), &pb.SignWorkloadRequest{Csr: newSVIDRequest(t, "", identity.ID{}).CSR, Namespace: "shop", ServiceAccount: "web"})
 		if !errors.Is(enroll.FromStatus(err), enroll.ErrNotAttested) || near.admission.SignsForPods() {
 			t.Errorf("expected its attestation to be refused, found %v", err)
 		}
 	})
 }
 
-// signer calls another replica of the region.
-func (a *agent) signer(t *testing.T, to *agent) pb.SiblingsClient {
+// siblingsClient calls another replica of the region.
+func (a *agent) siblingsClient(t *testing.T, to *agent) pb.SiblingsClient {
 	t.Helper()
 	c, err := a.peers.Client(to.info.Replica)
 	if err != nil {
@@ -256,12 +261,12 @@ func (a *agent) signer(t *testing.T, to *agent) pb.SiblingsClient {
 
 func TestSignWorkloadRejectsOtherRegions(t *testing.T) {
 	t.Parallel()
-	west := initialise(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	_, err := eu.signer(t, west).SignWorkload(ctx, &pb.SignWorkloadRequest{Csr: attempt(t, "", identity.ID{}).CSR, Namespace: "shop", ServiceAccount: "web"})
+	_, err := eu.siblingsClient(t, west).SignWorkload(ctx, &pb.SignWorkloadRequest{Csr: newSVIDRequest(t, "", identity.ID{}).CSR, Namespace: "shop", ServiceAccount: "web"})
 	if status.Code(err) != codes.PermissionDenied {
-		t.Errorf("found %v", err)
+		t.Errorf("expected PermissionDenied, found %v", err)
 	}
 }

@@ -47,13 +47,13 @@ func (a *agent) Members(ctx context.Context) ([]pod.Member, error) {
 		return nil, err
 	}
 	all := answer.GetMembers()
-	own := slices.IndexFunc(all, (*pb.Member).GetSelf)
-	if own < 0 {
+	selfIndex := slices.IndexFunc(all, (*pb.Member).GetSelf)
+	if selfIndex < 0 {
 		return nil, nil // not a member yet
 	}
 	var out []pod.Member
 	for _, m := range all {
-		if r := m.GetReplica(); r.GetRegion() == all[own].GetReplica().GetRegion() && r.GetCluster() == a.cluster {
+		if r := m.GetReplica(); r.GetRegion() == all[selfIndex].GetReplica().GetRegion() && r.GetCluster() == a.cluster {
 			alive := m.GetSelf() || m.GetState() == "alive" || m.GetState() == "suspect"
 			out = append(out, pod.Member{Name: r.GetName(), Alive: alive})
 		}

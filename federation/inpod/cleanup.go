@@ -8,8 +8,8 @@ import (
 
 const cleanupFailed = "could not delete the credentials that this replica joined with; trying again while this replica runs"
 
-// clear records that the pod is a member, and deletes its join credentials.
-func (r *runner) clear(ctx context.Context) error {
+// cleanUpJoin records that the pod is a member, and deletes its join credentials.
+func (r *runner) cleanUpJoin(ctx context.Context) error {
 	var errs []error
 	for _, step := range []func(context.Context) error{r.Pod.Founded, r.Pod.Settled} {
 		short, cancel := context.WithTimeout(ctx, callTimeout)
@@ -28,7 +28,7 @@ func (r *runner) retryCleanup(ctx context.Context) {
 		return
 	}
 	lastError := r.cleanupErr.Error()
-	err := retryWithBackoff(ctx, func() error { return r.clear(ctx) }, func(err error, _ time.Duration) {
+	err := retryWithBackoff(ctx, func() error { return r.cleanUpJoin(ctx) }, func(err error, _ time.Duration) {
 		if err.Error() != lastError && ctx.Err() == nil {
 			lastError = err.Error()
 			r.Log.Warn(cleanupFailed, "error", err)

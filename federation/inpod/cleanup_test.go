@@ -18,15 +18,15 @@ import (
 
 // refusals makes the API server reject one verb on one resource.
 type refusals struct {
-	over  atomic.Bool
-	count atomic.Int64
+	lifted atomic.Bool
+	count  atomic.Int64
 }
 
 // refuse makes the API server answer with an error until the test lifts the refusal.
 func (c *cluster) refuse(verb, resource string, err error) *refusals {
 	r := &refusals{}
 	c.core.PrependReactor(verb, resource, func(k8stesting.Action) (bool, runtime.Object, error) {
-		if r.over.Load() {
+		if r.lifted.Load() {
 			return false, nil, nil
 		}
 		r.count.Add(1)
@@ -47,15 +47,15 @@ func TestCleanupIsRetriedWithoutRestart(t *testing.T) {
 	}
 	c := newCluster(t, 2)
 	refused := c.refuse("delete", "configmaps", forbidden("configmaps"))
-	c.allowCreation()
+	c.allowTrustDomainCreation()
 	pods := []*runningPod{c.start(0, "disk-0"), c.start(1, "disk-1")}
 	for _, p := range pods {
-		p.ready()
+		p.awaitReady()
 	}
 	if refused.count.Load() == 0 {
 		t.Fatal("expected the ConfigMap of the second pod to be left over")
 	}
-	refused.over.Store(true)
+	refused.lifted.Store(true)
 	c.awaitCleanup()
 }
 
@@ -67,29 +67,29 @@ func TestCleanupRecordsTrustDomainWithoutRestart(t *testing.T) {
 		t.Skip("runs real replicas; run without -short")
 	}
 	c := newCluster(t, 1)
-	c.allowCreation()
+	c.allowTrustDomainCreation()
 	first := c.start(0, "disk-0")
-	first.ready()
-	first.end()
-	maps := c.core.CoreV1().ConfigMaps(space)
-	note, err := maps.Get(t.Context(), pod.InitName, metav1.GetOptions{})
+	first.awaitReady()
+	first.stopAndWait()
+	maps := c.core.CoreV1().ConfigMaps(namespace)
+	initConfigMap, err := maps.Get(t.Context(), pod.InitName, metav1.GetOptions{})
 	if err == nil {
-		delete(note.Annotations, pod.FoundedAnnotation)
-		_, err = maps.Update(t.Context(), note, metav1.UpdateOptions{})
+		delete(initConfigMap.Annotations, pod.FoundedAnnotation)
+		_, err = maps.Update(t.Context(), initConfigMap, metav1.UpdateOptions{})
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	refused := c.refuse("update", "configmaps", forbidden("configmaps"))
-	c.start(0, "disk-0").ready() // the pod becomes ready even though it cannot write the record
+	c.start(0, "disk-0").awaitReady() // the pod becomes ready even though it cannot write the record
 	if refused.count.Load() == 0 {
-		t.Fatal("expected the pod to try to note it")
+		t.Fatal("expected the pod to try to record the creation")
 	}
-	refused.over.Store(true)
+	refused.lifted.Store(true)
 	await.Until(c, 60*time.Second, "the creation to be recorded", func() error {
-		note, err := maps.Get(t.Context(), pod.InitName, metav1.GetOptions{})
-		if err == nil && note.Annotations[pod.FoundedAnnotation] == "" {
-			err = fmt.Errorf("found the annotations %v", note.Annotations)
+		initConfigMap, err := maps.Get(t.Context(), pod.InitName, metav1.GetOptions{})
+		if err == nil && initConfigMap.Annotations[pod.FoundedAnnotation] == "" {
+			err = fmt.Errorf("found the annotations %v", initConfigMap.Annotations)
 		}
 		return err
 	})

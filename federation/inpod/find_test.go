@@ -37,12 +37,12 @@ func TestPodOnVacatedVolumeWaitsForLoadBalancer(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	c := newCluster(t, 2)
-	c.allowCreation()
+	c.allowTrustDomainCreation()
 	first, second := c.start(0, "disk-0"), c.start(1, "disk-1")
 	first.awaitMembers(first, second)
-	second.ready()
+	second.awaitReady()
 	c.scale(1)
-	second.end()
+	second.stopAndWait()
 	first.awaitMembers(first)
 
 	c.scale(2)
@@ -65,7 +65,7 @@ func TestPodOnVacatedVolumeWaitsForLoadBalancer(t *testing.T) {
 	c.assignAddress(service, balancer)
 	second.waitsFor("the load balancer of Service federator-1-gossip")
 	c.assignAddress(gossip, another)
-	second.ready()
+	second.awaitReady()
 	reached := *second
 	reached.ip = balancer
 	first.awaitMembers(first, &reached)
@@ -74,8 +74,8 @@ func TestPodOnVacatedVolumeWaitsForLoadBalancer(t *testing.T) {
 // balancer creates a load balancer's Service for a protocol, without an address.
 func (c *cluster) balancer(name string, protocol corev1.Protocol) *corev1.Service {
 	c.Helper()
-	s, err := c.core.CoreV1().Services(space).Create(c.Context(), &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: space}, Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Protocol: protocol}}},
+	s, err := c.core.CoreV1().Services(namespace).Create(c.Context(), &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: namespace}, Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Protocol: protocol}}},
 	}, metav1.CreateOptions{})
 	if err != nil {
 		c.Fatal(err)
@@ -87,7 +87,7 @@ func (c *cluster) balancer(name string, protocol corev1.Protocol) *corev1.Servic
 func (c *cluster) assignAddress(s *corev1.Service, address string) {
 	c.Helper()
 	s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: address}}
-	if _, err := c.core.CoreV1().Services(space).UpdateStatus(c.Context(), s, metav1.UpdateOptions{}); err != nil {
+	if _, err := c.core.CoreV1().Services(namespace).UpdateStatus(c.Context(), s, metav1.UpdateOptions{}); err != nil {
 		c.Fatal(err)
 	}
 }
@@ -97,15 +97,15 @@ func TestMemberFollowsLoadBalancerAddresses(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.allowCreation()
+	c.allowTrustDomainCreation()
 	first := c.start(0, "disk-0")
-	first.ready()
-	first.end()
+	first.awaitReady()
+	first.stopAndWait()
 
 	peer, gossip := c.balancer("federator-0", corev1.ProtocolTCP), c.balancer("federator-0-gossip", corev1.ProtocolUDP)
 	c.assignAddress(peer, c.block+"200")
 	again := c.start(0, "disk-0", func(o *inpod.Options) { o.Expose = pod.ByLoadBalancer })
-	again.ready() // a member does not wait for its load balancer
+	again.awaitReady() // a member does not wait for its load balancer
 	at := func(address string) {
 		t.Helper()
 		await.Until(c, 60*time.Second, "the region to know that gossip is at "+address, func() error {
@@ -121,7 +121,7 @@ func TestMemberFollowsLoadBalancerAddresses(t *testing.T) {
 	at(first.ip)
 	c.assignAddress(gossip, c.block+"201")
 	at(c.block + "201")
-	again.ready()
+	again.awaitReady()
 	c.assignAddress(gossip, c.block+"202") // the load balancer was recreated
 	at(c.block + "202")
 }
@@ -132,12 +132,12 @@ func TestNewPodDoesNotJoinBeforeItsZoneIsKnown(t *testing.T) {
 		t.Skip("runs real replicas; run without -short")
 	}
 	c := newCluster(t, 1)
-	c.allowCreation()
+	c.allowTrustDomainCreation()
 	away := c.refuse("get", "nodes", apierrors.NewTimeoutError("the API server is slow", 1))
 	first := c.start(0, "disk-0")
 	first.waitsFor("the zone of node node-1")
-	away.over.Store(true)
-	first.ready()
+	away.lifted.Store(true)
+	first.awaitReady()
 	first.awaitMembers(first) // also checks the zone
 }
 
@@ -147,10 +147,10 @@ func TestNewPodThatMayNotReadItsNodeJoinsWithoutAZone(t *testing.T) {
 		t.Skip("runs real replicas; run without -short")
 	}
 	c := newCluster(t, 1)
-	c.allowCreation()
+	c.allowTrustDomainCreation()
 	refused := c.refuse("get", "nodes", forbidden("nodes"))
 	first := c.start(0, "disk-0")
-	first.ready()
+	first.awaitReady()
 	if refused.count.Load() == 0 {
 		t.Error("expected the pod to look at its node")
 	}

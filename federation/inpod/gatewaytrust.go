@@ -19,7 +19,8 @@ const gatewayTrustEvery = 30 * time.Second
 // keepGatewayTrust publishes what the pods of the gateways need in order to get their first
 // certificate, until ctx ends. It does nothing in an installation without any kind of gateway.
 func (r *runner) keepGatewayTrust(ctx context.Context, agent *agent) error {
-	for r.Network != "" || r.Config.Kubernetes.Ingress.Enabled || r.EgressGateway {
+	hasGateways := r.Network != "" || r.Config.Kubernetes.Ingress.Enabled || r.EgressGateway
+	for hasGateways {
 		_ = retryWithBackoff(ctx, func() error { return r.publishGatewayTrust(ctx, agent) }, func(err error, pause time.Duration) {
 			r.Log.Warn("could not publish the root pins, which new gateways need; trying again", "error", err, "in", pause.Round(time.Millisecond))
 		}) // it fails only when ctx ends
@@ -37,7 +38,8 @@ func (r *runner) publishGatewayTrust(ctx context.Context, agent *agent) error {
 	if err != nil {
 		return err
 	}
-	replicas, xdsPort := "federator-peers."+r.Pod.Self.Namespace+".svc", 7444
+	replicas := "federator-peers." + r.Pod.Self.Namespace + ".svc"
+	xdsPort := 7444 // the default of listen.xdsPort
 	if p := r.Config.Listen.XDSPort; p != nil && *p != 0 {
 		xdsPort = *p
 	}

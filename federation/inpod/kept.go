@@ -8,15 +8,15 @@ import (
 	"github.com/federator/federator/kube/pod"
 )
 
-// mayResume returns an error if the installation is to create another trust domain than that of the replica on the
-// volume. Volumes outlive their StatefulSet, and the old federation would pass for the new one.
+// mayResume fails if the installation asks for a new trust domain, but the volume holds a replica of a different one. That happens
+// after a reinstallation, because volumes outlive their StatefulSet.
 func (r *runner) mayResume(ctx context.Context) error {
 	stored, err := datadir.Dir(r.Config.DataDir).ReplicaInfo()
 	if err != nil {
 		return nil // the replica reports the error when it starts
 	}
-	if is := stored.Replica; is.Region != r.Region || is.Cluster != r.Cluster {
-		r.Log.Warn("the configured region and cluster are ignored, because the volume holds a replica with others", "region", is.Region, "cluster", is.Cluster)
+	if replica := stored.Replica; replica.Region != r.Region || replica.Cluster != r.Cluster {
+		r.Log.Warn("the configured region and cluster are ignored, because the volume holds a replica with others", "region", replica.Region, "cluster", replica.Cluster)
 	}
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()

@@ -19,11 +19,11 @@ func TestKeptVolumeIsRejectedForNewTrustDomain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.allowCreation()
+	c.allowTrustDomainCreation()
 	first := c.start(0, "kept")
 	first.waitsFor("this volume holds a replica of old.example")
-	if err := c.core.CoreV1().ConfigMaps(space).Delete(t.Context(), pod.InitName, metav1.DeleteOptions{}); err != nil {
+	if err := c.core.CoreV1().ConfigMaps(namespace).Delete(t.Context(), pod.InitName, metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	first.ready()
+	first.awaitReady()
 }

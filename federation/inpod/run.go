@@ -56,7 +56,7 @@ type Ports struct{ Peer, Gossip, DNS string }
 // The pauses between attempts to join, and how long a replica may take to leave.
 const (
 	firstRetry  = time.Second
-	lastRetry   = 30 * time.Second
+	maxRetry    = 30 * time.Second
 	leaveWithin = 25 * time.Second
 )
 
@@ -70,16 +70,16 @@ func Run(ctx context.Context, o Options) error {
 		o.Ports = Ports{pod.PeerPort, pod.GossipPort, pod.DNSPort}
 	}
 	if k := &o.Config.Kubernetes; k.Enabled {
-		fill(&k.Namespace, o.Pod.Self.Namespace)
+		setIfEmpty(&k.Namespace, o.Pod.Self.Namespace)
 	}
-	fill(&o.Config.AlarmCredentials, alarmCredentials)
+	setIfEmpty(&o.Config.AlarmCredentials, alarmCredentials)
 	reviewing, done := context.WithCancel(ctx)
 	var reviews sync.WaitGroup
 	reviews.Go(func() { o.Rights.Run(reviewing) })
 	defer reviews.Wait()
 	defer done()
 	r := &runner{Options: o}
-	if err := r.settle(ctx); err != nil {
+	if err := r.becomeMember(ctx); err != nil {
 		if ctx.Err() != nil {
 			return nil // the pod was stopped while it waited
 		}
@@ -88,7 +88,6 @@ func Run(ctx context.Context, o Options) error {
 	return r.serve(ctx)
 }
 
-// runner holds the state of one call of [Run].
 type runner struct {
 	Options
 	cleanupErr error // why the join credentials could not be deleted
@@ -97,8 +96,8 @@ type runner struct {
 	waiting    string
 }
 
-// settle determines the addresses and joins the region. It serves the kubelet's probes meanwhile.
-func (r *runner) settle(ctx context.Context) error {
+// becomeMember determines the addresses and joins the region. It serves the kubelet's probes meanwhile.
+func (r *runner) becomeMember(ctx context.Context) error {
 	ctx, done := context.WithCancel(ctx)
 	defer done()
 	g, ctx := errgroup.WithContext(ctx)
@@ -110,7 +109,7 @@ func (r *runner) settle(ctx context.Context) error {
 		if err := r.vacate(); err != nil {
 			return err
 		}
-		if err := r.find(ctx); err != nil {
+		if err := r.findZoneAndAddresses(ctx); err != nil {
 			return err
 		}
 		return r.ensureMember(ctx)
@@ -149,15 +148,14 @@ func (r *runner) vacate() error {
 // runs with its stored settings.
 const memberTimeout = 5 * time.Second
 
-// find reads the replica's zone and addresses from the cluster.
-func (r *runner) find(ctx context.Context) error {
+func (r *runner) findZoneAndAddresses(ctx context.Context) error {
 	member := federation.HasReplica(r.Config.DataDir)
 	a := &r.Config.Advertise
 	r.follows = r.Expose.UsesLoadBalancer() && a.Peer == "" && a.Gossip == ""
-	if err := r.hosts(ctx, member); err != nil {
+	if err := r.findAddresses(ctx, member); err != nil {
 		return err
 	}
-	fill(&a.DNS, pod.HostPort(r.Pod.Self.IP.String(), r.Ports.DNS))
+	setIfEmpty(&a.DNS, pod.HostPort(r.Pod.Self.IP.String(), r.Ports.DNS))
 	if a.Zone == "" {
 		a.Zone = r.zone(ctx, member)
 	}
@@ -193,8 +191,8 @@ func (r *runner) zone(ctx context.Context, member bool) (zone string) {
 	return zone
 }
 
-// hosts determines the pod's addresses. An existing member does not wait for them.
-func (r *runner) hosts(ctx context.Context, member bool) error {
+// findAddresses determines the pod's addresses. An existing member does not wait for them.
+func (r *runner) findAddresses(ctx context.Context, member bool) error {
 	short, cancel := ctx, context.CancelFunc(func() {})
 	if member {
 		short, cancel = context.WithTimeout(ctx, memberTimeout)
@@ -224,7 +222,7 @@ func (r *runner) hosts(ctx context.Context, member bool) error {
 	return nil
 }
 
-func fill(field *string, value string) {
+func setIfEmpty(field *string, value string) {
 	*field = cmp.Or(*field, value)
 }
 
@@ -241,7 +239,7 @@ func (r *runner) ensureMember(ctx context.Context) error {
 	r.wait("")
 	short, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
-	if r.cleanupErr = r.clear(short); r.cleanupErr != nil && ctx.Err() == nil {
+	if r.cleanupErr = r.cleanUpJoin(short); r.cleanupErr != nil && ctx.Err() == nil {
 		r.Log.Warn(cleanupFailed, "error", r.cleanupErr)
 	}
 	return ctx.Err()
@@ -267,7 +265,6 @@ func (r *runner) createOrJoin(ctx context.Context) error {
 	return r.join(ctx, a)
 }
 
-// createTrustDomain creates the trust domain.
 func (r *runner) createTrustDomain(ctx context.Context, f pod.Founding) error {
 	result, err := federation.Init(federation.InitOptions{Place: r.place(), TrustDomain: f.TrustDomain, RecoveryRecipient: f.RecoveryRecipient})
 	if err != nil {
@@ -290,7 +287,7 @@ func (r *runner) join(ctx context.Context, a pod.Admission) error {
 		Progress: func(step string) { r.wait("the join: " + step) },
 	})
 	if err != nil {
-		return r.discard(ctx, a, err)
+		return r.discardRefusedToken(ctx, a, err)
 	}
 	r.Log.Info("joined", "trustDomain", result.TrustDomain, "epoch", result.Epoch, "founded", result.Founding)
 	for _, w := range result.Warnings {
@@ -299,9 +296,9 @@ func (r *runner) join(ctx context.Context, a pod.Admission) error {
 	return nil
 }
 
-// discard deletes a token that was permanently refused, so that a new one is created. A pod that was killed
+// discardRefusedToken deletes a token that was permanently refused, so that a new one is created. A pod that was killed
 // while joining restarts with a used token. It returns the reason why the join failed.
-func (r *runner) discard(ctx context.Context, a pod.Admission, refusal error) error {
+func (r *runner) discardRefusedToken(ctx context.Context, a pod.Admission, refusal error) error {
 	// An unknown token may become known when the other replica has replayed its log.
 	if !errors.Is(refusal, enroll.ErrReused) && !errors.Is(refusal, enroll.ErrExpired) {
 		return refusal
@@ -322,14 +319,13 @@ func (r *runner) retry(ctx context.Context, what string, try func() error) error
 // retryWithBackoff tries with backoff until it succeeds or ctx ends. It calls failed after each failure.
 func retryWithBackoff(ctx context.Context, try func() error, failed func(error, time.Duration)) error {
 	pauses := backoff.NewExponentialBackOff()
-	pauses.InitialInterval, pauses.MaxInterval = firstRetry, lastRetry
+	pauses.InitialInterval, pauses.MaxInterval = firstRetry, maxRetry
 	_, err := backoff.Retry(ctx, func() (struct{}, error) { return struct{}{}, try() },
 		backoff.WithBackOff(pauses), backoff.WithMaxElapsedTime(0), backoff.WithNotify(failed))
 	return err
 }
 
-// serve runs the replica and its inviter. After ctx ends, the replica may keep running briefly to leave its
-// region.
+// serve runs the replica and its inviter. After ctx ends, the replica may keep running briefly to leave its region.
 func (r *runner) serve(ctx context.Context) error {
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()

@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 	leaks.Main(m)
 }
 
-const space = "federator-system"
+const namespace = "federator-system"
 
 // patience is shorter than the default of one minute, but long enough for a newly admitted pod to answer on a slow machine.
 const patience = 5 * time.Second
@@ -70,7 +70,7 @@ func newCluster(t *testing.T, replicas int32) *cluster {
 	}
 	c := &cluster{T: t, dir: dir, core: fake.NewSimpleClientset(
 		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-1", Labels: map[string]string{corev1.LabelTopologyZone: "west-a"}}},
-		&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "federator", Namespace: space}, Spec: appsv1.StatefulSetSpec{Replicas: &replicas}},
+		&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "federator", Namespace: namespace}, Spec: appsv1.StatefulSetSpec{Replicas: &replicas}},
 	), log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))}
 	for c.lock == nil {
 		c.block = fmt.Sprintf("127.%d.%d.", 192+rand.IntN(60), rand.IntN(256))
@@ -86,10 +86,10 @@ func newCluster(t *testing.T, replicas int32) *cluster {
 // scale sets the replica count of the StatefulSet.
 func (c *cluster) scale(replicas int32) {
 	c.Helper()
-	s, err := c.core.AppsV1().StatefulSets(space).Get(c.Context(), "federator", metav1.GetOptions{})
+	s, err := c.core.AppsV1().StatefulSets(namespace).Get(c.Context(), "federator", metav1.GetOptions{})
 	if err == nil {
 		s.Spec.Replicas = &replicas
-		_, err = c.core.AppsV1().StatefulSets(space).Update(c.Context(), s, metav1.UpdateOptions{})
+		_, err = c.core.AppsV1().StatefulSets(namespace).Update(c.Context(), s, metav1.UpdateOptions{})
 	}
 	if err != nil {
 		c.Fatal(err)
@@ -115,7 +115,7 @@ func (c *cluster) start(ordinal int, disk string, with ...func(*inpod.Options)) 
 	}}.WithDefaults()
 	options := inpod.Options{
 		Pod: pod.Pod{Core: c.core, Every: 100 * time.Millisecond, Self: pod.Self{
-			Name: name, Namespace: space, UID: fmt.Sprintf("uid-%d", c.taken), Node: "node-1", IP: netip.MustParseAddr(r.ip), HostIP: netip.MustParseAddr(r.ip),
+			Name: name, Namespace: namespace, UID: fmt.Sprintf("uid-%d", c.taken), Node: "node-1", IP: netip.MustParseAddr(r.ip), HostIP: netip.MustParseAddr(r.ip),
 		}},
 		Region: "us-west", Cluster: "west-1", Expose: pod.ByPod, Config: config, Build: "test", Log: c.log, Patience: patience,
 	}
@@ -132,8 +132,8 @@ func (c *cluster) start(ordinal int, disk string, with ...func(*inpod.Options)) 
 	return r
 }
 
-// end stops the pod as the kubelet does, and waits for it to exit.
-func (r *runningPod) end() {
+// stopAndWait stops the pod as the kubelet does, and waits for it to exit.
+func (r *runningPod) stopAndWait() {
 	r.Helper()
 	r.stop()
 	select {
@@ -162,7 +162,7 @@ func (r *runningPod) probe(path string) (status int, waitingFor []string, err er
 	return answer.StatusCode, body.WaitingFor, err
 }
 
-func (r *runningPod) ready() {
+func (r *runningPod) awaitReady() {
 	r.Helper()
 	await.Until(r, 60*time.Second, r.name+" to be ready", func() error {
 		status, waiting, err := r.probe("/readyz")
@@ -260,8 +260,8 @@ func (r *runningPod) allVote() {
 func (c *cluster) awaitCleanup() {
 	c.Helper()
 	await.Until(c, 60*time.Second, "nothing to be left of the joins", func() error {
-		secrets, err := c.core.CoreV1().Secrets(space).List(c.Context(), metav1.ListOptions{})
-		maps, also := c.core.CoreV1().ConfigMaps(space).List(c.Context(), metav1.ListOptions{LabelSelector: pod.WaitingLabel})
+		secrets, err := c.core.CoreV1().Secrets(namespace).List(c.Context(), metav1.ListOptions{})
+		maps, also := c.core.CoreV1().ConfigMaps(namespace).List(c.Context(), metav1.ListOptions{LabelSelector: pod.WaitingLabel})
 		if err := errors.Join(err, also); err != nil {
 			return err
 		}
@@ -272,15 +272,15 @@ func (c *cluster) awaitCleanup() {
 	})
 }
 
-// allowCreation allows the first pod to create the trust domain.
-func (c *cluster) allowCreation() {
+// allowTrustDomainCreation allows the first pod to create the trust domain.
+func (c *cluster) allowTrustDomainCreation() {
 	c.Helper()
 	_, recipient, err := federation.NewRecoveryKey()
 	if err != nil {
 		c.Fatal(err)
 	}
-	_, err = c.core.CoreV1().ConfigMaps(space).Create(c.Context(), &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: pod.InitName, Namespace: space},
+	_, err = c.core.CoreV1().ConfigMaps(namespace).Create(c.Context(), &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Name: pod.InitName, Namespace: namespace},
 		Data:       map[string]string{pod.TrustDomainKey: "pods.example", pod.RecipientKey: recipient},
 	}, metav1.CreateOptions{})
 	if err != nil {
@@ -305,17 +305,17 @@ func TestMembershipFollowsStatefulSetScale(t *testing.T) {
 			t.Errorf("%s: a pod that waits must not be killed for it: %d, %v", p.name, status, err)
 		}
 	}
-	c.allowCreation()
+	c.allowTrustDomainCreation()
 	for _, p := range pods {
-		p.ready()
+		p.awaitReady()
 	}
 	pods[0].awaitMembers(pods...)
 	c.awaitCleanup()
 
 	for i := range pods { // restart each pod at a new address
-		pods[i].end()
+		pods[i].stopAndWait()
 		pods[i] = c.start(i, fmt.Sprintf("disk-%d", i))
-		pods[i].ready()
+		pods[i].awaitReady()
 		for _, p := range pods {
 			p.awaitMembers(pods...)
 		}
@@ -324,22 +324,22 @@ func TestMembershipFollowsStatefulSetScale(t *testing.T) {
 	for _, p := range pods {
 		p.allVote()
 	}
-	pods[1].end() // the pod loses its volume, and rejoins the trust domain under the same name
+	pods[1].stopAndWait() // the pod loses its volume, and rejoins the trust domain under the same name
 	pods[1] = c.start(1, "disk-1-new")
-	pods[1].ready()
+	pods[1].awaitReady()
 	pods[1].awaitMembers(pods...)
 	c.awaitCleanup()
 
 	c.scale(1) // two pods leave at once
 	pods[1].stop()
 	pods[2].stop()
-	pods[1].end()
-	pods[2].end()
+	pods[1].stopAndWait()
+	pods[2].stopAndWait()
 	pods[0].awaitMembers(pods[0])
 
 	c.scale(2) // the pod reuses the volume of a replica that has left
 	pods[1] = c.start(1, "disk-1-new")
-	pods[1].ready()
+	pods[1].awaitReady()
 	pods[0].awaitMembers(pods[0], pods[1])
 	c.awaitCleanup()
 }
@@ -350,13 +350,13 @@ func TestLostVolumeCreatesNoSecondTrustDomain(t *testing.T) {
 		t.Skip("runs real replicas; run without -short")
 	}
 	c := newCluster(t, 1)
-	c.allowCreation()
+	c.allowTrustDomainCreation()
 	first := c.start(0, "disk-0")
-	first.ready()
-	if remedy := first.remedy("few-replicas"); !strings.Contains(remedy, "kubectl -n "+space+" scale statefulset federator --replicas=3") {
+	first.awaitReady()
+	if remedy := first.remedy("few-replicas"); !strings.Contains(remedy, "kubectl -n "+namespace+" scale statefulset federator --replicas=3") {
 		t.Errorf("a region of one pod is told to %q", remedy)
 	}
-	first.end()
+	first.stopAndWait()
 	again := c.start(0, "disk-0-new")
 	await.Until(c, 20*time.Second, "the pod to wait for a token", func() error {
 		status, waiting, err := again.probe("/readyz")
@@ -365,7 +365,7 @@ func TestLostVolumeCreatesNoSecondTrustDomain(t *testing.T) {
 		}
 		return err
 	})
-	again.end()
+	again.stopAndWait()
 	if federation.HasReplica(again.disk) {
 		t.Error("there is a second replica, of a second trust domain")
 	}
@@ -379,7 +379,7 @@ func TestPodIsNotReadyBeforeItsReplicaRuns(t *testing.T) {
 		t.Skip("runs real replicas; run without -short")
 	}
 	c := newCluster(t, 1)
-	c.allowCreation()
+	c.allowTrustDomainCreation()
 	answer := make(chan struct{})
 	c.core.PrependReactor("get", "nodes", func(k8stesting.Action) (bool, runtime.Object, error) {
 		<-answer
@@ -394,7 +394,7 @@ func TestPodIsNotReadyBeforeItsReplicaRuns(t *testing.T) {
 		return err
 	})
 	close(answer)
-	first.ready()
+	first.awaitReady()
 	if _, err := first.members(); err != nil {
 		t.Errorf("a pod said that it is ready, and its replica does not run: %v", err)
 	}

@@ -37,8 +37,8 @@ func (r *runner) sharedHosts(ctx, lookup context.Context) error {
 		}
 	}
 	found := behindSharedBalancer(host, port)
-	fill(&a.Peer, found.Peer)
-	fill(&a.Gossip, found.Gossip)
+	setIfEmpty(&a.Peer, found.Peer)
+	setIfEmpty(&a.Gossip, found.Gossip)
 	return nil
 }
 
@@ -102,6 +102,7 @@ func withFirstAddress(text, address string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	t.Addresses = slices.Insert(t.Addresses, 0, address)[:min(len(t.Addresses)+1, token.MaxAddresses)]
+	t.Addresses = slices.Insert(t.Addresses, 0, address)
+	t.Addresses = t.Addresses[:min(len(t.Addresses), token.MaxAddresses)]
 	return t.Encode()
 }

@@ -23,15 +23,15 @@ func TestUsedTokenIsReplacedUnlessUserSupplied(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 3)
-			c.allowCreation()
+			c.allowTrustDomainCreation()
 			spent := c.tokens("federator-1")
 			first, second := c.start(0, "disk-0"), c.start(1, "disk-1")
-			first.ready()
-			second.ready()
+			first.awaitReady()
+			second.awaitReady()
 			c.awaitCleanup()
-			secrets := c.core.CoreV1().Secrets(space)
+			secrets := c.core.CoreV1().Secrets(namespace)
 			_, err := secrets.Create(t.Context(), &corev1.Secret{
-				ObjectMeta: metav1.ObjectMeta{Name: pod.JoinSecret("federator-2"), Namespace: space, UID: "uid-spent", Annotations: annotations},
+				ObjectMeta: metav1.ObjectMeta{Name: pod.JoinSecret("federator-2"), Namespace: namespace, UID: "uid-spent", Annotations: annotations},
 				Data:       map[string][]byte{pod.TokenKey: <-spent},
 			}, metav1.CreateOptions{})
 			if err != nil {
@@ -47,7 +47,7 @@ func TestUsedTokenIsReplacedUnlessUserSupplied(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			third.ready()
+			third.awaitReady()
 			c.awaitCleanup()
 		})
 	}

@@ -12,13 +12,13 @@ import (
 
 func TestApplyCostIsIndependentOfOtherServices(t *testing.T) {
 	f := newFixture(t)
-	f.apply(document)
+	f.apply(checkoutDocument)
 	allocated := func() uint64 {
 		least := ^uint64(0) // other goroutines can only add to a sample
 		for range 20 {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			_, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(document), DryRun: true})
+			_, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(checkoutDocument), DryRun: true})
 			runtime.ReadMemStats(&after)
 			must.OK(f.t, err)
 			least = min(least, after.TotalAlloc-before.TotalAlloc)
@@ -28,9 +28,9 @@ func TestApplyCostIsIndependentOfOtherServices(t *testing.T) {
 	alone := allocated()
 	others := &state.PutSets{Cluster: "west-1", Source: "api"}
 	for i := range 500 {
-		others.Upserts = append(others.Upserts, set("west-1", "api", fmt.Sprint("s", i), "10.1.0.1"))
+		others.Upserts = append(others.Upserts, endpointSet("west-1", "api", fmt.Sprint("s", i), "10.1.0.1"))
 	}
-	f.do(others)
+	f.commit(others)
 	if among := allocated(); among > 2*alone {
 		t.Errorf("applying one service allocates %d bytes among 500 others, and %d alone", among, alone)
 	}

@@ -36,27 +36,27 @@ func (s *Server) ListAudit(_ context.Context, r *pb.ListAuditRequest) (*pb.ListA
 	}
 	var entries []state.AuditEntry
 	s.Raft.Read(func(st *state.State) { entries = st.Audit(0) })
-	var asked []*state.AuditEntry
+	var matching []*state.AuditEntry
 	for i := range slices.Backward(entries) {
 		e := &entries[i]
-		if len(asked) >= limit {
+		if len(matching) >= limit {
 			break
 		}
 		if r.GetSince() != nil && e.Time.Before(r.GetSince().AsTime()) || !byActor(e.Actor, r.GetActor()) {
 			continue
 		}
 		if !r.GetTainted() || s.Provenance != nil && s.Provenance.NeedsReview(e) {
-			asked = append(asked, e)
+			matching = append(matching, e)
 		}
 	}
-	part, next, err := objectapi.Page(r.GetPage(), asked, func(e *state.AuditEntry) string { return strconv.FormatUint(e.Seq, 10) },
+	part, next, err := objectapi.Page(r.GetPage(), matching, func(e *state.AuditEntry) string { return strconv.FormatUint(e.Seq, 10) },
 		func(e *state.AuditEntry) *pb.AuditEntry { return auditEntry(*e, s.Self.Region) })
 	return &pb.ListAuditResponse{Entries: part, NextPage: next}, err
 }
 
 // byActor reports whether an actor matches the filter. "uid:0" matches that user on any replica.
-func byActor(actor, asked string) bool {
-	return asked == "" || actor == asked || strings.HasPrefix(asked, "uid:") && strings.HasPrefix(actor, asked+"@")
+func byActor(actor, filter string) bool {
+	return filter == "" || actor == filter || strings.HasPrefix(filter, "uid:") && strings.HasPrefix(actor, filter+"@")
 }
 
 // isAutomatic reports whether an actor is a replica, a workload or the holder of a token. A replica that forwards
@@ -81,7 +81,7 @@ func auditEntry(e state.AuditEntry, region string) *pb.AuditEntry {
 	}
 	origin, _ := provenance.Untag(e.From)
 	out.Origin, out.Replica, _ = strings.Cut(origin, provenance.Via)
-	if e.Action == string(state.TypeAudit) { // something that happened outside of the state
+	if e.Action == string(state.TypeAudit) { // an event that changed no state, such as a backup; its detail is "ACTION: DETAIL"
 		if action, detail, ok := strings.Cut(e.Detail, ": "); ok {
 			out.Action, out.Detail = action, detail
 		}

@@ -20,8 +20,8 @@ import (
 const (
 	// backupPart is the maximum size of one message of a backup, in bytes.
 	backupPart = 64 << 10
-	// backupNote is how long a backup waits for its audit entry to be committed.
-	backupNote = 3 * time.Second
+	// backupAuditTimeout is how long a backup waits for its audit entry to be committed.
+	backupAuditTimeout = 3 * time.Second
 )
 
 // Backup streams an archive of the region's state from any replica. It first commits an audit entry
@@ -33,7 +33,7 @@ func (s *Server) Backup(req *pb.BackupRequest, stream grpc.ServerStreamingServer
 	if err != nil {
 		return err
 	}
-	short, cancel := context.WithTimeout(ctx, backupNote)
+	short, cancel := context.WithTimeout(ctx, backupAuditTimeout)
 	defer cancel()
 	if _, err := s.store().Note(short, "backup", "region "+s.Self.Region, "taken on "+s.Self.Name); err != nil {
 		s.Log.Warn("taking a backup without confirmation from the region's leader; it may lack the latest changes", "error", err)
@@ -48,7 +48,6 @@ func (s *Server) Backup(req *pb.BackupRequest, stream grpc.ServerStreamingServer
 	return parts.finish()
 }
 
-// maxBackupRecipients limits the number of keys that a backup is encrypted to.
 const maxBackupRecipients = 16
 
 func (s *Server) backupHead(recipients []string) ([]byte, error) {
@@ -106,7 +105,8 @@ func (w *partWriter) Write(b []byte) (int, error) {
 }
 
 func (w *partWriter) send(part *pb.BackupResponse) error {
-	part.Region, w.region = w.region, nil
+	part.Region = w.region
+	w.region = nil
 	return w.stream.Send(part)
 }
 

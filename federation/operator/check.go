@@ -20,7 +20,7 @@ const watchedHandshakeInterval, idleHandshakeInterval = 30 * time.Second, 5 * ti
 func (s *Server) Check(ctx context.Context, _ *pb.CheckRequest) (*pb.CheckResponse, error) {
 	e := s.examine(ctx, 0)
 	out := proto.CloneOf(e.Check)
-	// The checks of a caller that has given up were cut short, and must not count for others.
+	// If the caller has canceled, the checks are incomplete, so do not store them as the health that status shows.
 	if s.Health != nil && ctx.Err() == nil {
 		h := s.Health.Record(e).Federation
 		out.Health, out.HealthReasons = h.Level.String(), h.Texts()

@@ -58,9 +58,10 @@ func (f *fixture) mtlsServer(ca *identity.Intermediate, account string, age time
 		Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}}})
 }
 
+// Each server has a certificate for one hour, and check runs when it has the given age. A case without a code expects no problem.
 func TestCheckJudgesTheCertificatesOfServers(t *testing.T) {
 	f := newFixture(t)
-	f.apply(cart("shop/cart"))
+	f.apply(cartWithIdentities("shop/cart"))
 	_, err := f.server.RequireMTLS(f.localContext(), &pb.RequireMTLSRequest{Service: "shop/cart", Ports: []string{"tls"}})
 	must.OK(f.t, err)
 	otherRoot, err := identity.NewRoot(domain, time.Now())
@@ -107,7 +108,7 @@ func TestCheckReportsAnMTLSPortThatDoesNotEnforceIt(t *testing.T) {
 	defer plainGRPC.Stop()
 
 	f := newFixture(t)
-	f.apply(cart("shop/cart"))
+	f.apply(cartWithIdentities("shop/cart"))
 	_, err = f.server.RequireMTLS(f.localContext(), &pb.RequireMTLSRequest{Service: "shop/cart", Ports: []string{"tls"}})
 	must.OK(f.t, err)
 	for _, tt := range []struct{ name, server, want string }{

@@ -18,7 +18,10 @@ func TestCheckDoesNotBlameAPIServerForExpiringCA(t *testing.T) {
 	if expiring == nil {
 		t.Fatal("expected a CA with half an hour left to refuse")
 	}
-	for cause, blamed := range map[error]bool{errors.New("voter b: " + expiring.Error()): false, errors.New("connection refused"): true} {
+	for cause, blamed := range map[error]bool{ // whether the advice names the API server instead of "federator ca status"
+		errors.New("voter b: " + expiring.Error()): false,
+		errors.New("connection refused"):           true,
+	} {
 		f.server.Signing = func() (time.Time, error) { return time.Now(), cause }
 		action := f.problems()["pods-unsigned"].GetAction()
 		if strings.Contains(action, "API server") != blamed || strings.Contains(action, "federator ca status") == blamed {

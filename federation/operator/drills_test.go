@@ -27,9 +27,9 @@ func newDrillFixture(t *testing.T) *fixture {
 	f := newFixture(t)
 	self := replicaOf("us-west", "a", "west-1")
 	self.MaxProtocol = state.Protocol
-	f.do(&state.UpdateReplica{Replica: self})
-	f.do(&state.RaiseProtocol{Protocol: state.Protocol})
-	f.apply(document)
+	f.commit(&state.UpdateReplica{Replica: self})
+	f.commit(&state.RaiseProtocol{Protocol: state.Protocol})
+	f.apply(checkoutDocument)
 	return f
 }
 

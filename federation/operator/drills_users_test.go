@@ -13,12 +13,14 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// A user's drill comes from a Drill object in Kubernetes. An operator's drill replaces it, and then blocks further drills of both
+// kinds.
 func TestStartDrillStopsOverlappingUserDrills(t *testing.T) {
 	f := newDrillFixture(t)
 	users := evacuating("us-west")
 	users.ID, users.Region, users.Actor = "kube-1", "us-west", "kubernetes:west-1/shop/practice"
 	users.Scope.Service = catalog.ServiceName{Namespace: "shop", Name: "checkout"}
-	f.do(&state.StartDrill{Drill: users})
+	f.commit(&state.StartDrill{Drill: users})
 	d, err := f.start(evacuating("us-west"))
 	must.OK(f.t, err)
 	old, err := f.server.GetDrill(f.localContext(), &pb.GetDrillRequest{Id: "kube-1"})

@@ -49,7 +49,7 @@ func (s *Server) Endpoints(_ context.Context, r *pb.EndpointsRequest) (*pb.Endpo
 	return &pb.EndpointsResponse{Service: service.Name.String(), Endpoints: part, NextPage: next}, err
 }
 
-// withMaintenance returns a backend whose set ends with its withheld endpoints, as draining ones.
+// withMaintenance returns a copy of a backend with its endpoints in maintenance (Withheld) appended as draining.
 func withMaintenance(b catalog.Backend) *catalog.Backend {
 	if len(b.Withheld) > 0 {
 		b.Set = new(*b.Set)
@@ -94,8 +94,7 @@ func (s *Server) regionHealth(region string, service catalog.ServiceName) *regio
 	return t
 }
 
-// healthSources holds the health of one cluster's endpoints of a service from everywhere except its
-// source.
+// healthSources holds what can override the health that Kubernetes or a services file reports for one cluster's endpoints.
 type healthSources struct {
 	table  map[string]catalog.Health // agreed on by the region
 	gossip map[string]catalog.Health // newer, not confirmed yet
@@ -121,9 +120,8 @@ func (s *Server) healthSources(t *regionHealth, b catalog.Backend) healthSources
 	return w
 }
 
-// sourceOf returns where the effective health of an endpoint comes from. The layers are those of
-// package catalog. This replica's probes are named only if they changed the result, because the
-// catalog does not record them separately.
+// sourceOf names the origin of an endpoint's effective health: "source", "region", "gossip" or "probe", each overriding the one
+// before. The catalog does not record this replica's probes, so they are named only if they changed the result.
 func (w *healthSources) sourceOf(e *catalog.Endpoint, effective catalog.Health) string {
 	by, health := "source", e.Health
 	if e.Health == catalog.Draining && effective == catalog.Draining {
@@ -154,7 +152,7 @@ func (w *healthSources) endpoint(b catalog.Backend, i int) *pb.EndpointInfo {
 		}
 		out.Ports[p.Name] = uint32(e.PortNumber(p))
 	}
-	switch withheld := i - (len(b.Health) - len(b.Withheld)); {
+	switch withheld := i - (len(b.Health) - len(b.Withheld)); { // withMaintenance has put them last
 	case withheld >= 0:
 		out.HealthFrom = "maintenance"
 		out.Since = feature.Timestamp(b.Withheld[withheld].Entries[0].Written)

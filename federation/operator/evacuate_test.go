@@ -11,9 +11,10 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// shop/checkout runs in two regions and its policy requires two, so an evacuation is ignored for it unless it is forced.
 func TestEvacuateReportsSafetyRulesUnlessForced(t *testing.T) {
 	f := newFixture(t)
-	f.apply(document)
+	f.apply(checkoutDocument)
 	applied, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "shop/checkout", Spec: []byte(`{"safety":{"minRegions":2,"minEndpointsPercent":40,"gates":["freeze"]}}`)})
 	must.OK(f.t, err)
 	if len(applied.GetWarnings()) != 2 || !strings.Contains(applied.GetWarnings()[0], "no region can be evacuated") || !strings.Contains(applied.GetWarnings()[1], "gate freeze does not exist") {

@@ -34,18 +34,18 @@ func TestExplainCallThroughEgressGateway(t *testing.T) {
 	f.applyDocuments("{apiVersion: federator.dev/v1alpha1, kind: EgressGateway, metadata: {name: exit}, spec: {namespaces: [shop], " +
 		"service: shop/exit, regions: [{name: " + f.server.Self.Region + ", exitAddresses: [203.0.113.7]}]}}")
 	expect("has no working Envoy")
-	envoys := set("west-1", "file", "exit", "10.1.7.1")
+	envoys := endpointSet("west-1", "file", "exit", "10.1.7.1")
 	envoys.Ports = []catalog.Port{{Name: "tunnel", Number: gateway.TunnelPort, Protocol: catalog.TCP}}
-	f.do(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: []catalog.EndpointSet{envoys}})
+	f.commit(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: []catalog.EndpointSet{envoys}})
 	expect("as 203.0.113.7")
 }
 
 func TestExplainCallsFromMachine(t *testing.T) {
 	f, _ := newMeshedFixture(t)
 	f.server.Sidecars = nil // there is no Kubernetes
-	sets := []catalog.EndpointSet{set("west-1", "file", "cart", "10.1.7.1"), set("west-1", "file", "plain", "10.1.7.2")}
+	sets := []catalog.EndpointSet{endpointSet("west-1", "file", "cart", "10.1.7.1"), endpointSet("west-1", "file", "plain", "10.1.7.2")}
 	sets[0].Endpoints[0].Sidecar = "cart"
-	f.do(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: sets})
+	f.commit(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: sets})
 	f.applyDocuments(shopObject("AccessPolicy", "readers",
 		"{targetRefs: [{kind: Service, name: cart}], allow: [{callers: [shop/web], methods: [GET]}]}"))
 	f.applyDocuments(shopObject("EgressPolicy", "partners", "{allow: [{networks: [192.0.2.0/24]}]}"))

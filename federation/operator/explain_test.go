@@ -218,7 +218,7 @@ func TestExplainAppliesAccessPoliciesToTheRewrittenPath(t *testing.T) {
 	f := newFixture(t)
 	for service, rules := range map[string]string{"cart": `"allow":[{"callers":["shop/web"],"paths":["/v2/*"]}]`, "cart-v2": `"deny":[{"methods":["DELETE"]}]`} {
 		spec := fmt.Appendf(nil, `{"targetRefs":[{"kind":"Service","name":%q}],%s}`, service, rules)
-		f.do(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindAccessPolicy, Name: "shop/" + service}, Spec: spec})
+		f.commit(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindAccessPolicy, Name: "shop/" + service}, Spec: spec})
 	}
 	f.applyDocuments(cartVersions + shopObject("MTLSPolicy", "cart", "{}") +
 		shopRoute("cart", `[{backendRefs: [{name: cart}]}, {matches: [{path: {value: /api}}], backendRefs: [{name: cart-v2}],
@@ -261,7 +261,7 @@ func TestApplyAndGetSayWhetherARouteTakesEffect(t *testing.T) {
 		}
 	}
 	spec := f.changeRequest(shopRoute("cart", "[{backendRefs: [{name: cart}]}]")).GetObjects()[0].GetSpec()
-	f.do(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: "clusterhttproute", Name: "west-1/shop/cart"}, Spec: fmt.Appendf(nil, `{"spec":%s}`, spec)})
+	f.commit(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: "clusterhttproute", Name: "west-1/shop/cart"}, Spec: fmt.Appendf(nil, `{"spec":%s}`, spec)})
 	want := []listedObject{
 		{Name: "shop/cart", Reason: "Accepted"},
 		{Name: "shop/nothing", Reason: "NoMatchingParent"},
@@ -279,10 +279,11 @@ func TestRoutesAreRefusedWhileAReplicaOfAnyRegionIsOld(t *testing.T) {
 	old := replicaOf("eu-central", "e1", "eu-1")
 	old.MaxProtocol = state.TrafficProtocol - 1
 	must.OK(f.t, f.server.Catalog.Apply(catalog.Delta{Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{{Replica: &old}}}, time.Now()))
-	f.do(&state.RegisterRegion{Region: "south", Founder: "s"})
+	f.commit(&state.RegisterRegion{Region: "south", Founder: "s"})
 
 	_, err := f.objectsService().Apply(f.localContext(), f.changeRequest(route))
-	if expectRefusal(t, err, codes.FailedPrecondition, "OLD_REPLICAS"); !strings.Contains(err.Error(), "upgrade eu-central/e1, region south") {
+	expectRefusal(t, err, codes.FailedPrecondition, "OLD_REPLICAS")
+	if !strings.Contains(err.Error(), "upgrade eu-central/e1, region south") {
 		t.Errorf("expected the old replica and the unknown region, found %v", err)
 	}
 	_, err = f.objectsService().Delete(f.localContext(), f.changeRequest(route))

@@ -29,7 +29,7 @@ func rule(name, services, clusters string) *pb.ExportRuleInfo {
 func newTwoExporterFixture(t *testing.T) *fixture {
 	t.Helper()
 	f := newFixture(t)
-	f.do(&state.PutSets{Cluster: "west-1", Source: "api", Upserts: []catalog.EndpointSet{set("west-1", "api", "checkout", "10.1.0.1")}})
+	f.commit(&state.PutSets{Cluster: "west-1", Source: "api", Upserts: []catalog.EndpointSet{endpointSet("west-1", "api", "checkout", "10.1.0.1")}})
 	return f
 }
 
@@ -146,6 +146,7 @@ func TestApplyExportRulesOrdersWrites(t *testing.T) {
 	}
 }
 
+// Together the two rules allow both clusters. But they are written one by one, and either rule alone refuses the other cluster.
 func TestApplyExportRulesRequiresForceWithoutSafeOrder(t *testing.T) {
 	f := newTwoExporterFixture(t)
 	split := []*pb.ExportRuleInfo{rule("a", "shop/*", "west-1"), rule("b", "shop/*", "eu-1")}
@@ -190,6 +191,7 @@ func TestApplyExportRulesValidation(t *testing.T) {
 	}
 }
 
+// Each rule is within its own limit, but together they have more than MaxExportPatterns.
 func TestApplyExportRulesLimitsPatterns(t *testing.T) {
 	f := newFixture(t)
 	var rules []*pb.ExportRuleInfo
@@ -303,8 +305,8 @@ func (f *fixture) problems() map[string]*pb.Problem {
 
 func TestCheckReportsIneffectiveExportRules(t *testing.T) {
 	f := newFixture(t)
-	f.do(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: "newer"}, Spec: []byte(`{"services":["a/b"],"clusters":["label:x"]}`)})
-	f.do(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: "mars"}, Spec: []byte(`{"services":["a/b"],"clusters":["mars-1","west-1"]}`)})
+	f.commit(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: "newer"}, Spec: []byte(`{"services":["a/b"],"clusters":["label:x"]}`)})
+	f.commit(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: "mars"}, Spec: []byte(`{"services":["a/b"],"clusters":["mars-1","west-1"]}`)})
 	problems := f.problems()
 	if got := problems["export-rule-unreadable"]; got == nil || got.GetSubject() != "export rule newer" || got.GetSeverity() != "error" {
 		t.Errorf("found %v", got)
@@ -317,8 +319,9 @@ func TestCheckReportsIneffectiveExportRules(t *testing.T) {
 		services[i] = fmt.Sprintf(`"x%d/y"`, i)
 	}
 	for i := range catalog.MaxExportPatterns / catalog.MaxRulePatterns {
-		f.do(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: fmt.Sprintf("r%d", i)}, Spec: fmt.Appendf(nil, `{"services":[%s],"clusters":["west-1"]}`, strings.Join(services, ","))})
+		f.commit(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: fmt.Sprintf("r%d", i)}, Spec: fmt.Appendf(nil, `{"services":[%s],"clusters":["west-1"]}`, strings.Join(services, ","))})
 	}
+	// The rules now exceed the limit of patterns, and r9 is the last by name.
 	if got := f.problems()["export-rule-beyond"]; got == nil || got.GetSubject() != "export rule r9" {
 		t.Errorf("found %v", got)
 	}
@@ -327,7 +330,7 @@ func TestCheckReportsIneffectiveExportRules(t *testing.T) {
 // A lagging replica must not evaluate a rule against outdated exports.
 func TestApplyExportRulesCatchesUpFirst(t *testing.T) {
 	f := newFixture(t)
-	f.arriving = &state.PutSets{Cluster: "west-1", Source: "api", Upserts: []catalog.EndpointSet{set("west-1", "api", "cart", "10.1.0.1")}}
+	f.appliedAtCatchUp = &state.PutSets{Cluster: "west-1", Source: "api", Upserts: []catalog.EndpointSet{endpointSet("west-1", "api", "cart", "10.1.0.1")}}
 	_, err := f.applyRules(false, rule("shop", "shop/cart", ""))
 	expectRefusal(t, err, codes.FailedPrecondition, "TAKES_AWAY")
 	f.cannotCatchUp = state.FromCode("no-quorum", "none leads")

@@ -27,8 +27,7 @@ func (s *Server) snapshotFeatures() []feature.Snapshot {
 	if source, ok := s.Diagnostics.(featureSource); ok {
 		return source.SnapshotFeatures()
 	}
-	// A server outside a replica covers the features that the released fields of Config describe.
-	// New features do not belong here.
+	// A program that calls New itself has no list of features, and gets those that Config describes. Add no new ones here.
 	return []feature.Snapshot{
 		eastwest.NewSnapshot(s.Catalog.Conditions().Topology, s.GatewayProbe, s.PathProbe),
 		lanes.NewSnapshot(s.Catalog.LaneTable()),
@@ -59,7 +58,7 @@ func (s *Server) snapshotCertificates() *issuer.Snapshot {
 	return out
 }
 
-// snapshotForCheck returns the state of the features that released fields of Config describe, and that status does not show.
+// snapshotForCheck returns the state of the features that check needs and status does not show.
 func (s *Server) snapshotForCheck(v *diagnose.View) []feature.Snapshot {
 	rotations := &rotator.Snapshot{CA: s.Rotations.Status(), Fault: s.Rotations.Fault()}
 	if s.Provenance != nil {

@@ -37,9 +37,9 @@ type fixture struct {
 	left   int
 	marked chan int // receives the value of left at each call of MarkLeft
 
-	caughtUp      int   // the number of calls of CatchUp
-	cannotCatchUp error // the error that CatchUp returns
-	arriving      state.Command
+	caughtUp         int   // the number of calls of CatchUp
+	cannotCatchUp    error // the error that CatchUp returns
+	appliedAtCatchUp state.Command
 }
 
 // fakeGossip reports the members that a test has set.
@@ -99,8 +99,8 @@ func newFixture(t *testing.T) *fixture {
 		BackupHead:    func([]string) ([]byte, error) { return []byte(backupHeadOfTest), nil },
 		RemoveRegion:  f.removeRegion, MarkLeft: func() { f.marked <- f.left }, Left: func() { f.left++ },
 	})
-	f.do(&state.Found{TrustDomain: domain, Region: "us-west", Epoch: 1, Authority: true, Founder: "f", Replica: self, Intermediate: f.ca.Certificate.Raw})
-	f.do(&state.RegisterRegion{Region: "eu-central", Founder: "e", Clusters: []string{"eu-1"}})
+	f.commit(&state.Found{TrustDomain: domain, Region: "us-west", Epoch: 1, Authority: true, Founder: "f", Replica: self, Intermediate: f.ca.Certificate.Raw})
+	f.commit(&state.RegisterRegion{Region: "eu-central", Founder: "e", Clusters: []string{"eu-1"}})
 	f.importEurope()
 	return f
 }
@@ -144,7 +144,7 @@ func (f *fixture) intermediate(root *identity.Root) *identity.Intermediate {
 func (f *fixture) importEurope() {
 	r := replicaOf("eu-central", "e0", "eu-1")
 	cluster := catalog.Cluster{Name: "eu-1", HealthOwner: "e0", Prefixes: []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.2.0.0/16"), Zone: "b"}}}
-	checkout := set("eu-1", "file", "checkout", "10.2.0.1", "10.2.0.2")
+	checkout := endpointSet("eu-1", "file", "checkout", "10.2.0.1", "10.2.0.2")
 	must.OK(f.t, f.server.Catalog.Reset(catalog.Snapshot{
 		Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: 1},
 		Records: []catalog.Record{{Replica: &r}, {Cluster: &cluster}, {Set: &checkout}},
@@ -152,8 +152,8 @@ func (f *fixture) importEurope() {
 	f.gossip.members = []gossip.Member{{Region: "eu-central", Name: "e0", State: gossip.MemberAlive, Gossiping: true, RTT: 80 * time.Millisecond, LastEvidence: time.Now()}}
 }
 
-// set is an endpoint set of the service shop/NAME.
-func set(cluster, source, name string, addresses ...string) catalog.EndpointSet {
+// endpointSet is an endpoint set of the service shop/NAME.
+func endpointSet(cluster, source, name string, addresses ...string) catalog.EndpointSet {
 	s := catalog.EndpointSet{
 		SetKey: catalog.SetKey{Cluster: cluster, Service: catalog.ServiceName{Namespace: "shop", Name: name}}, Source: source,
 		Ports: []catalog.Port{{Name: "http", Protocol: catalog.TCP, Number: 80}}, CreatedAt: time.Unix(1000, 0).UTC(),
@@ -181,9 +181,9 @@ func (f *fixture) Propose(ctx context.Context, meta state.Meta, cmd state.Comman
 // CatchUp applies the command that the test has held back.
 func (f *fixture) CatchUp(ctx context.Context) error {
 	f.caughtUp++
-	if f.arriving != nil {
-		f.do(f.arriving)
-		f.arriving = nil
+	if f.appliedAtCatchUp != nil {
+		f.commit(f.appliedAtCatchUp)
+		f.appliedAtCatchUp = nil
 	}
 	if f.cannotCatchUp != nil {
 		return f.cannotCatchUp
@@ -201,7 +201,7 @@ func (f *fixture) removeRegion(ctx context.Context, region, actor, origin string
 	return record, nil
 }
 
-func (f *fixture) do(cmd state.Command) {
+func (f *fixture) commit(cmd state.Command) {
 	f.t.Helper()
 	_, err := f.Propose(context.Background(), state.Meta{Actor: "test"}, cmd)
 	must.OK(f.t, err)

@@ -11,9 +11,10 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Only the client at 10.2.9.9 is inside the cluster. It gets the clusterset IP and an explanation; the others get an endpoint.
 func TestResolveTellsAClientInTheClusterItsClustersetIP(t *testing.T) {
 	f := newFixture(t)
-	f.apply(document)
+	f.apply(checkoutDocument)
 	f.server.Self.Region, f.server.Self.Cluster = "eu-central", "eu-1" // whose network is 10.2.0.0/16
 	f.server.VIPs = func(name catalog.ServiceName) []netip.Addr {
 		if name.Name != "checkout" {
@@ -34,7 +35,7 @@ func TestResolveTellsAClientInTheClusterItsClustersetIP(t *testing.T) {
 // Resolve must apply the same ramp as DNS. Otherwise the two would differ for minutes while capacity recovers.
 func TestResolveAppliesRampOfDNS(t *testing.T) {
 	f := newFixture(t)
-	f.apply(document)
+	f.apply(checkoutDocument)
 	home := catalog.Locality{Region: "eu-central", Zone: "a"}
 	shares := func() (home, away uint32, why string) {
 		r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout", From: "eu-central"})
@@ -45,7 +46,8 @@ func TestResolveAppliesRampOfDNS(t *testing.T) {
 					away += l.GetShareBp()
 					continue
 				}
-				home, why = home+l.GetShareBp(), l.GetReason()
+				home += l.GetShareBp() // basis points: 10,000 are all traffic
+				why = l.GetReason()
 			}
 		}
 		return home, away, why

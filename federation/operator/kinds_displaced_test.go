@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// Of two conflicting objects of a kind, the name that sorts first wins: "new" displaces "old", and "older" does not.
 func TestApplyWarnsOfDisplacedObjects(t *testing.T) {
 	route := func(kind, name, match string) string {
 		return shopObject(kind, name, "{parentRefs: [{group: '', kind: Service, name: cart}], rules: [{matches: ["+match+"], backendRefs: [{name: cart}]}]}")
@@ -13,7 +14,12 @@ func TestApplyWarnsOfDisplacedObjects(t *testing.T) {
 	policy := func(name, target, timeout string) string {
 		return shopObject("TrafficPolicy", name, "{targetRefs: [{"+target+"}], timeouts: {request: "+timeout+"}}")
 	}
-	const path, header, service, onRoute = "{path: {value: /a}}", "{headers: [{name: a, value: a}]}", "kind: Service, name: cart", "kind: HTTPRoute, name: r"
+	const (
+		path    = "{path: {value: /a}}"
+		header  = "{headers: [{name: a, value: a}]}"
+		service = "kind: Service, name: cart"
+		onRoute = "kind: HTTPRoute, name: r"
+	)
 	for name, tt := range map[string]struct{ older, newer, want string }{
 		"the same match":     {http("old", path), http("new", path), "it displaces httproute/shop/old: a match of rule 1 never applies"},
 		"overlapping":        {http("old", header), http("new", "{headers: [{name: b, value: b}]}"), "also match rule 1 of httproute/shop/old"},

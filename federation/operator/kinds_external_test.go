@@ -2,6 +2,7 @@ package operator
 
 import "testing"
 
+// The name that sorts first keeps the host. An empty expectation means no warning.
 func TestApplyWarnsWhenTwoExternalServicesClaimOneHost(t *testing.T) {
 	f := newFixture(t)
 	declared := func(name, host string) string {

@@ -29,6 +29,7 @@ func (f *fixture) deleteDocuments(documents string) (warnings string) {
 	return warnings
 }
 
+// expectText checks that found contains want. An empty want requires that found is empty.
 func expectText(t *testing.T, what, found, want string) {
 	t.Helper()
 	if !strings.Contains(found, want) || want == "" && found != "" {

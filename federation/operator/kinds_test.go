@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
+// Some kinds also have an RPC of their own. The generic Apply and Delete must deny exactly the roles that this RPC denies.
 func TestKindsRequireRolesOfTheirRPCs(t *testing.T) {
 	ownRPC := map[string]string{
 		kinds.KindDrillGate:        pb.Operator_CreateGate_FullMethodName,

@@ -18,8 +18,9 @@ import (
 
 func TestLeaveCompromisedReportsExposedSecrets(t *testing.T) {
 	f := newFixture(t)
-	f.do(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
-	rotations, held := 0, [][]byte{[]byte("one")}
+	f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
+	rotations := 0
+	held := [][]byte{[]byte("one")}
 	f.server.Config.Revoke = func(context.Context, catalog.Replica, string, string) error { return nil }
 	f.server.Config.RotateKeyring = func(context.Context, []string) error { rotations++; return nil }
 	f.server.Config.Keyring = func(context.Context) (uint64, [][]byte, []string) { return 1, held, nil }
@@ -31,7 +32,7 @@ func TestLeaveCompromisedReportsExposedSecrets(t *testing.T) {
 	if warnings := leave("b"); rotations != 1 || !strings.Contains(warnings, "a rotation has started") || strings.Contains(warnings, "certificate authority") {
 		t.Errorf("a standby knew the gossip key only: %d rotations, %s", rotations, warnings)
 	}
-	held = append(held, []byte("two"))
+	held = append(held, []byte("two")) // two keys mean that a rotation is under way, so no second one starts
 	if warnings := leave("a"); rotations != 1 || !strings.Contains(warnings, "rotate again") || !strings.Contains(warnings, "certificate authority of region us-west") || !strings.Contains(warnings, "root key") {
 		t.Errorf("a voter of the authority region knew everything: %d rotations, %s", rotations, warnings)
 	}
@@ -69,7 +70,7 @@ func (p *hookedProposer) Propose(ctx context.Context, meta state.Meta, cmd state
 func TestLeaveMarksReplicaBeforeRaftRemoval(t *testing.T) {
 	f := newFixture(t)
 	for _, name := range []string{"b", "c"} {
-		f.do(&state.AdmitReplica{Replica: replicaOf("us-west", name, "west-1")})
+		f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", name, "west-1")})
 	}
 	f.server.Raft = fixedVoters{f.node, []string{"b", "a", "c"}} // the replica never leaves this configuration
 	ctx, stop := context.WithCancel(f.localContext())
@@ -108,19 +109,19 @@ func TestLeaveDelaysMarkWhileVoteIsNeeded(t *testing.T) {
 		dead    string
 		leaving string
 	}{
-		"the only voter":                     {[]string{"a"}, "", ""},
-		"one of two voters":                  {[]string{"b", "a"}, "", ""},
-		"one of three, of which one is dead": {[]string{"b", "a", "c"}, "c", ""},
-		"one of three, of which one leaves":  {[]string{"b", "a", "c"}, "", "c"},
+		"the only voter":                     {voters: []string{"a"}},
+		"one of two voters":                  {voters: []string{"b", "a"}},
+		"one of three, of which one is dead": {voters: []string{"b", "a", "c"}, dead: "c"},
+		"one of three, of which one leaves":  {voters: []string{"b", "a", "c"}, leaving: "c"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			for _, name := range []string{"b", "c", "d"} {
-				f.do(&state.AdmitReplica{Replica: replicaOf("us-west", name, "west-1")})
+				f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", name, "west-1")})
 			}
 			f.gossip.dead[test.dead] = true
 			if test.leaving != "" {
-				f.do(&state.RemoveReplica{Name: test.leaving, DiskID: replicaOf("us-west", test.leaving, "west-1").DiskID, Reason: "left"})
+				f.commit(&state.RemoveReplica{Name: test.leaving, DiskID: replicaOf("us-west", test.leaving, "west-1").DiskID, Reason: "left"})
 			}
 			f.server.Raft = fixedVoters{f.node, test.voters}
 			ctx, stop := context.WithCancel(f.localContext())
@@ -128,7 +129,7 @@ func TestLeaveDelaysMarkWhileVoteIsNeeded(t *testing.T) {
 			f.server.Proposer = &hookedProposer{f, func() error { stop(); return nil }} // do not wait for the removal from Raft
 			_, err := f.server.Leave(ctx, &pb.LeaveRequest{Force: true})
 			if err != nil || f.left != 1 || len(f.marked) != 0 {
-				t.Errorf("found %v, left %d times, marked %d times", err, f.left, len(f.marked))
+				t.Errorf("expected one leave without a mark, found %v, left %d times, marked %d times", err, f.left, len(f.marked))
 			}
 		})
 	}
@@ -136,9 +137,10 @@ func TestLeaveDelaysMarkWhileVoteIsNeeded(t *testing.T) {
 
 func TestLeaveRetrySucceedsAfterLostResponse(t *testing.T) {
 	f := newFixture(t)
-	f.do(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
+	f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
 	f.server.Raft = fixedVoters{f.node, []string{"b"}}
 	lost := fmt.Errorf("the region did not take the command in time: %w", context.DeadlineExceeded)
+	// The first command is committed, but its caller gets a timeout.
 	f.server.Proposer = &hookedProposer{f, func() (err error) { err, lost = lost, nil; return err }}
 	if _, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: "a"}); err == nil || f.left != 0 {
 		t.Fatalf("expected the answer to be lost, found %v, left %d times", err, f.left)
@@ -152,8 +154,8 @@ func TestLeaveRetrySucceedsAfterLostResponse(t *testing.T) {
 // A newly admitted replica may not have received its own record yet. That must not be mistaken for having left.
 func TestLeaveDistinguishesMissingRecordFromRemoval(t *testing.T) {
 	f := newFixture(t)
-	f.do(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
-	f.do(&state.RemoveReplica{Name: "a"})
+	f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
+	f.commit(&state.RemoveReplica{Name: "a"})
 	for _, request := range []*pb.LeaveRequest{{}, {Name: "a", Force: true}} {
 		_, err := f.server.Leave(f.localContext(), request)
 		expectRefusal(t, err, codes.NotFound, "NOT_FOUND")

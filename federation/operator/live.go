@@ -26,7 +26,7 @@ func (s *Server) BriefStatus(services []*catalog.Service) *pb.StatusResponse {
 		v.CountServices()
 	}
 	if len(services) > drillrun.MaxJudgedServices {
-		v.Services = nil
+		v.Services = nil // too many to evaluate several times a second
 	}
 	out := v.Status()
 	out.Services = uint32(len(services))
@@ -37,7 +37,7 @@ func (s *Server) BriefStatus(services []*catalog.Service) *pb.StatusResponse {
 func (s *Server) RecentAudit(limit int) (byPeople, automatic []*pb.AuditEntry) {
 	var entries []state.AuditEntry
 	s.Raft.Read(func(st *state.State) { entries = st.Audit(0) })
-	lists := map[string]*[]*pb.AuditEntry{} // by actor, because there are few of them
+	lists := map[string]*[]*pb.AuditEntry{} // caches each actor's list, so that isAutomatic runs once for it
 	for _, e := range slices.Backward(entries) {
 		list := lists[e.Actor]
 		if list == nil {

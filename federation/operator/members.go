@@ -15,10 +15,10 @@ func (s *Server) Members(_ context.Context, r *pb.MembersRequest) (*pb.MembersRe
 	if r.GetRegion() != "" && !slices.Contains(s.Known.Regions(), r.GetRegion()) {
 		return nil, apierror.Missing("region", r.GetRegion(), s.Known.Regions())
 	}
-	asked := slices.DeleteFunc(s.observer().Members(s.Raft.Stats()), func(m diagnose.MemberView) bool {
+	matching := slices.DeleteFunc(s.observer().Members(s.Raft.Stats()), func(m diagnose.MemberView) bool {
 		return r.GetRegion() != "" && m.Replica.Region != r.GetRegion()
 	})
-	part, next, err := objectapi.Page(r.GetPage(), asked, func(m diagnose.MemberView) string { return m.Replica.Region + "/" + m.Replica.Name },
+	part, next, err := objectapi.Page(r.GetPage(), matching, func(m diagnose.MemberView) string { return m.Replica.Region + "/" + m.Replica.Name },
 		func(m diagnose.MemberView) *pb.Member { return m.Proto() })
 	return &pb.MembersResponse{Members: part, NextPage: next}, err
 }

@@ -28,6 +28,8 @@ func TestMTLSNeedsNoForceForACanaryWithTheParentsIdentity(t *testing.T) {
 }
 
 func TestMTLSIsRefusedIfItWouldBreakARoute(t *testing.T) {
+	// The canary has no identity, so it cannot serve the mTLS calls that are routed to it.
 	expectRefusal(t, fixtureWithCanary(t, "[]").requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}), codes.FailedPrecondition, "NOT_OFFERED")
+	// The canary would reject the plaintext calls that shop/cart routes to it.
 	expectRefusal(t, fixtureWithCanary(t, "[shop/v2]").requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart-v2"}), codes.FailedPrecondition, "SHARED_SERVERS")
 }

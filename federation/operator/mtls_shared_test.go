@@ -23,6 +23,8 @@ func (f *fixture) requireMTLS(r *pb.RequireMTLSRequest) error {
 	return err
 }
 
+// Servers enforce mTLS by port, not by service. If shop/cart shares a server port with shop/pay, its plaintext clients would fail.
+// names is what the refusal must mention, or empty if there is none.
 func TestMTLSIsRefusedIfItWouldBreakAnotherService(t *testing.T) {
 	for name, c := range map[string]struct{ cart, names string }{
 		"the same identity and port": {"identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]", "sa/app and port 9000"},
@@ -85,6 +87,7 @@ func TestCheckReportsAServiceThatSharesServersWithAnMTLSPolicy(t *testing.T) {
 	reports("warning")
 }
 
+// The first service needs force, because it breaks the plaintext clients of the second. The second then breaks nothing more.
 func TestServicesThatShareServersMoveToMTLSWithForce(t *testing.T) {
 	f := newFixture(t)
 	f.apply(payAnd("identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]"))
@@ -92,6 +95,8 @@ func TestServicesThatShareServersMoveToMTLSWithForce(t *testing.T) {
 	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}))
 }
 
+// shop/pay and shop/cart share servers, so a caller must be allowed by both. pay and cart are their allowed callers (empty: all),
+// and next is the new list of shop/pay.
 func TestMTLSUpdateIsRefusedIfOtherCallersLoseAccess(t *testing.T) {
 	for name, c := range map[string]struct {
 		pay, cart, next string
@@ -129,6 +134,7 @@ func TestMTLSUpdateIsRefusedIfOtherCallersLoseAccess(t *testing.T) {
 	}
 }
 
+// A caller is subsumed if an earlier policy listed it, and the current one allows it only by a wildcard or by allowing all (nil).
 func TestMTLSRemembersSubsumedCallers(t *testing.T) {
 	f := newFixture(t)
 	f.apply("services: [" + payService + "]")

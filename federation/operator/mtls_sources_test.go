@@ -16,7 +16,7 @@ import (
 
 func TestClustersMTLSRequirementIsLiftedOnlyAfterItsObjectIsDeleted(t *testing.T) {
 	f := newFixture(t)
-	f.apply(cart("shop/cart"))
+	f.apply(cartWithIdentities("shop/cart"))
 	_, err := f.server.store().Propose(f.localContext(), &state.RaiseProtocol{Protocol: catalog.TrafficProtocol})
 	must.OK(f.t, err)
 	fromCluster := func(removed bool) {
@@ -46,7 +46,8 @@ func TestClustersMTLSRequirementIsLiftedOnlyAfterItsObjectIsDeleted(t *testing.T
 		t.Errorf("got %v, want the requirement of the deleted object", got)
 	}
 	_, err = f.server.DeleteMTLS(f.localContext(), request)
-	if must.OK(f.t, err); len(listed()) > 0 || len(f.server.Catalog.Conditions().MTLS) > 0 {
+	must.OK(f.t, err)
+	if len(listed()) > 0 || len(f.server.Catalog.Conditions().MTLS) > 0 {
 		t.Errorf("mTLS is still required: %v", listed())
 	}
 }

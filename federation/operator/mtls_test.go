@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func cart(identities string) string {
+func cartWithIdentities(identities string) string {
 	return "services: [{name: shop/cart, identities: [" + identities + "], ports: [{name: old, port: 80}, {name: tls, port: 443}], endpoints: [{address: 10.1.0.1, ports: {tls: 8443}}]}]"
 }
 
@@ -25,10 +25,12 @@ func TestMTLSRequireAndDelete(t *testing.T) {
 		_, err := f.server.RequireMTLS(f.localContext(), r)
 		return err
 	}
-	tls, moved, few := []string{"tls"}, map[string]string{"old": "443"}, []string{"shop/*"}
-	f.apply(cart("spiffe://other.example/ns/shop/sa/cart"))
+	tls := []string{"tls"}
+	moved := map[string]string{"old": "443"} // redirects the plaintext port
+	few := []string{"shop/*"}                // restricts the callers
+	f.apply(cartWithIdentities("spiffe://other.example/ns/shop/sa/cart"))
 	expectRefusal(t, require(&pb.RequireMTLSRequest{}), codes.FailedPrecondition, "NOT_OFFERED")
-	f.apply(cart("shop/cart"))
+	f.apply(cartWithIdentities("shop/cart"))
 	for _, r := range []*pb.RequireMTLSRequest{
 		{Ports: []string{"8443"}}, {Redirect: moved}, {Ports: tls, Redirect: map[string]string{"tls": "old"}},
 		{Callers: []string{"*"}}, {Callers: []string{"shop/a*"}}, {Callers: []string{""}}, {Callers: []string{"spiffe://other.example/ns/a/sa/b"}},
@@ -36,12 +38,13 @@ func TestMTLSRequireAndDelete(t *testing.T) {
 		expectRefusal(t, require(r), codes.InvalidArgument, "INVALID")
 	}
 	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: tls, Redirect: moved, Callers: few}))
+	// Each request drops a restriction: the callers, the redirect, or the port.
 	for _, r := range []*pb.RequireMTLSRequest{{Ports: tls, Redirect: moved}, {Ports: tls, Callers: few}, {Ports: []string{"old"}, Callers: few}} {
 		expectRefusal(t, require(r), codes.FailedPrecondition, "LOOSENS")
 	}
 	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: tls, Loosen: true}))
 
-	f.apply(cart(""))
+	f.apply(cartWithIdentities(""))
 	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: tls, Callers: few}))
 	if s := f.server.Catalog.Conditions().MTLS["shop/cart"].Servers; len(s.Identities) != 1 || !slices.Equal(s.Ports, []uint16{8443}) {
 		t.Errorf("expected the policy to remember its servers, found %v", s)

@@ -22,11 +22,11 @@ func TestWriteSupersedesRemoteDeletion(t *testing.T) {
 		held  bool          // the local region holds the deleted object
 		ahead time.Duration // how far the deletion is ahead of the local clock
 	}{
-		{"adopted object", true, -time.Second},
-		{"object not adopted yet", false, -time.Second},
-		{"adopted object, clock a second behind", true, time.Second},
-		{"adopted object, clock near the skew limit", true, state.MaxClockSkew - time.Minute},
-		{"object not adopted yet, clock behind", false, time.Second},
+		{name: "adopted object", held: true, ahead: -time.Second},
+		{name: "object not adopted yet", held: false, ahead: -time.Second},
+		{name: "adopted object, clock a second behind", held: true, ahead: time.Second},
+		{name: "adopted object, clock near the skew limit", held: true, ahead: state.MaxClockSkew - time.Minute},
+		{name: "object not adopted yet, clock behind", held: false, ahead: time.Second},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -37,9 +37,9 @@ func TestWriteSupersedesRemoteDeletion(t *testing.T) {
 				must.OK(f.t, err)
 				europe.adopt(f.storedObject(europe.policy))
 			} else {
-				europe.do(time.Now().Add(-time.Minute), &state.PutObject{ObjectKey: europe.policy, Spec: []byte(`{}`)})
+				europe.commit(time.Now().Add(-time.Minute), &state.PutObject{ObjectKey: europe.policy, Spec: []byte(`{}`)})
 			}
-			europe.do(time.Now().Add(tt.ahead), &state.PutObject{ObjectKey: europe.policy, Deleted: true})
+			europe.commit(time.Now().Add(tt.ahead), &state.PutObject{ObjectKey: europe.policy, Deleted: true})
 			europe.publish()
 			if _, err := f.server.GetPolicy(f.localContext(), &pb.GetPolicyRequest{Name: "default"}); err == nil {
 				t.Fatal("the deletion is not seen")
@@ -48,6 +48,7 @@ func TestWriteSupersedesRemoteDeletion(t *testing.T) {
 			must.OK(f.t, err)
 			europe.adopt(f.storedObject(europe.policy))
 			for region, held := range map[string]*catalog.Object{"us-west": f.storedObject(europe.policy), "eu-central": europe.state.Object(europe.policy)} {
+				// The creation is generation 1, the deletion 2, and this write 3.
 				if held == nil || held.Deleted || held.Version.Generation != 3 || string(held.Spec) != string(r.GetPolicy().GetSpec()) {
 					t.Errorf("expected %s to hold the write, in generation 3, found %v", region, held)
 				}
@@ -59,10 +60,11 @@ func TestWriteSupersedesRemoteDeletion(t *testing.T) {
 	}
 }
 
+// A version that is dated more than MaxClockSkew (5 minutes) ahead cannot be adopted, so no local write can follow it.
 func TestWriteIsRefusedBehindUnadoptableVersion(t *testing.T) {
 	f := newFixture(t)
 	europe := newEurope(f)
-	europe.do(time.Now().Add(state.MaxClockSkew+time.Minute), &state.PutObject{ObjectKey: europe.policy, Spec: []byte(`{"regionOrder":["eu-central"]}`)})
+	europe.commit(time.Now().Add(state.MaxClockSkew+time.Minute), &state.PutObject{ObjectKey: europe.policy, Spec: []byte(`{"regionOrder":["eu-central"]}`)})
 	europe.publish()
 	_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "default", Spec: []byte(`{"regionOrder":["us-west"]}`)})
 	expectRefusal(t, err, codes.FailedPrecondition, "CLOCK")
@@ -81,11 +83,11 @@ type europe struct {
 
 func newEurope(f *fixture) *europe {
 	e := &europe{local: f, state: state.NewState(), seq: 1, policy: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy}}
-	e.do(time.Now(), &state.Found{TrustDomain: domain, Region: "eu-central", Epoch: 1, Founder: "e", Replica: replicaOf("eu-central", "e0", "eu-1")})
+	e.commit(time.Now(), &state.Found{TrustDomain: domain, Region: "eu-central", Epoch: 1, Founder: "e", Replica: replicaOf("eu-central", "e0", "eu-1")})
 	return e
 }
 
-func (e *europe) do(now time.Time, cmd state.Command) {
+func (e *europe) commit(now time.Time, cmd state.Command) {
 	e.local.t.Helper()
 	env, err := state.NewEnvelope(state.Meta{ID: state.NewID(), Time: now, Actor: "other"}, cmd)
 	must.OK(e.local.t, err)
@@ -97,7 +99,7 @@ func (e *europe) do(now time.Time, cmd state.Command) {
 // adopt merges an object of the other region.
 func (e *europe) adopt(o *catalog.Object) {
 	e.local.t.Helper()
-	e.do(time.Now(), &state.MergeObjects{Objects: []catalog.Object{*o}})
+	e.commit(time.Now(), &state.MergeObjects{Objects: []catalog.Object{*o}})
 }
 
 // publish sends the policy to us-west, whose leader has yet to adopt it.
@@ -115,10 +117,12 @@ func (f *fixture) storedObject(key catalog.ObjectKey) (o *catalog.Object) {
 	return o
 }
 
+// The policy of eu-central is in the catalog, but not yet in the local Raft state, which a consistent read uses. List and Get each
+// catch up once.
 func TestConsistentReadCatchesUp(t *testing.T) {
 	f := newFixture(t)
 	europe := newEurope(f)
-	europe.do(time.Now(), &state.PutObject{ObjectKey: europe.policy, Spec: []byte(`{}`)})
+	europe.commit(time.Now(), &state.PutObject{ObjectKey: europe.policy, Spec: []byte(`{}`)})
 	europe.publish()
 	read := func(consistent bool) (listed int, get error) {
 		t.Helper()
@@ -133,7 +137,7 @@ func TestConsistentReadCatchesUp(t *testing.T) {
 	if n, err := read(true); n != 0 || rpc.Reason(err) != "NOT_FOUND" || f.caughtUp != 2 {
 		t.Errorf("expected what the region has agreed on, found %d, %v, %d", n, err, f.caughtUp)
 	}
-	f.do(&state.MergeObjects{Objects: []catalog.Object{*europe.state.Object(europe.policy)}})
+	f.commit(&state.MergeObjects{Objects: []catalog.Object{*europe.state.Object(europe.policy)}})
 	if n, err := read(true); n != 1 || err != nil {
 		t.Errorf("expected what was adopted, found %d, %v", n, err)
 	}
@@ -166,12 +170,12 @@ func TestNoOpResponseCatchesUpFirst(t *testing.T) {
 	}
 	// The response must reflect changes that arrive while the replica catches up.
 	key := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy}
-	f.arriving = &state.PutObject{ObjectKey: key, Spec: []byte(`{"regionOrder":["eu-central"]}`)}
+	f.appliedAtCatchUp = &state.PutObject{ObjectKey: key, Spec: []byte(`{"regionOrder":["eu-central"]}`)}
 	if r, err := apply(false); err != nil || r.GetAction() != "changed" || r.GetPolicy().GetMeta().GetGeneration() != 3 {
 		t.Errorf("expected it to be written again, found %v, %v", r, err)
 	}
-	f.do(&state.PutObject{ObjectKey: key, Deleted: true})
-	f.arriving = &state.PutObject{ObjectKey: key, Spec: []byte(`{}`)}
+	f.commit(&state.PutObject{ObjectKey: key, Deleted: true})
+	f.appliedAtCatchUp = &state.PutObject{ObjectKey: key, Spec: []byte(`{}`)}
 	if _, err := f.server.DeletePolicy(f.localContext(), &pb.DeletePolicyRequest{Name: "default"}); err != nil {
 		t.Errorf("expected what arrived meanwhile to be deleted, found %v", err)
 	}

@@ -49,7 +49,7 @@ func (f *fixture) importMany(services, endpoints int) (names []string) {
 	f.t.Helper()
 	snapshot := catalog.Snapshot{Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: 2}}
 	for i := range services {
-		one := set("eu-1", "file", fmt.Sprintf("s%05d-%s", i, strings.Repeat("x", 50)))
+		one := endpointSet("eu-1", "file", fmt.Sprintf("s%05d-%s", i, strings.Repeat("x", 50)))
 		one.Service.Namespace = strings.Repeat("n", 50)
 		for e := range endpoints {
 			address := netip.AddrFrom4([4]byte{10, byte(e >> 16), byte(e >> 8), byte(e)})
@@ -131,7 +131,7 @@ func TestPagingOfEveryList(t *testing.T) {
 	comparePages(t, 0, &pb.ListSchedulesRequest{}, &pb.ListSchedulesRequest{Page: one()}, agent.ListSchedules)
 	comparePages(t, 0, &pb.ListOperatorsRequest{}, &pb.ListOperatorsRequest{Page: one()}, agent.ListOperators)
 	if _, err := agent.Services(t.Context(), &pb.ServicesRequest{Page: &pb.Page{After: "x"}}); status.Code(err) != codes.InvalidArgument {
-		t.Errorf("a place that is none: %v", err)
+		t.Errorf("expected InvalidArgument for a malformed page token, found %v", err)
 	}
 }
 
@@ -161,6 +161,7 @@ func comparePages[Q pages.Request, A interface {
 	}
 }
 
+// The first page is a, b, c. However the list changes before d, the second page must be d, e. Each letter is one entry.
 func TestPagingResumesAfterListChanges(t *testing.T) {
 	all := []string{"a", "b", "c", "d", "e"}
 	name := func(s string) string { return s }

@@ -14,6 +14,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// 2000 policies of 45 long region names (2.5 kB each) exceed the 4 MiB of a listing. The first, with 200, is too long to be shown
+// with its spec.
 func TestListPoliciesFitsMessageWithManyClusterPolicies(t *testing.T) {
 	f := newFixture(t)
 	const many = 2000

@@ -26,7 +26,7 @@ func behindGateways(t *testing.T) *Server {
 	}
 	c := catalog.New("us-west", "elsewhere")
 	for region, network := range map[string]string{"us-west": "aws", "eu-central": "gcp"} {
-		replica, checkout := replicaOf(region, region+"-0", region+"-1"), set(region+"-1", "file", "checkout", "10.1.0.1")
+		replica, checkout := replicaOf(region, region+"-0", region+"-1"), endpointSet(region+"-1", "file", "checkout", "10.1.0.1")
 		replica.Network, checkout.Endpoints[0].Slot = network, 1
 		checkout.Ports = append(checkout.Ports, catalog.Port{Name: "stats", Protocol: catalog.UDP, Number: 8125})
 		gateway := catalog.Gateway{Address: netip.MustParseAddr("10.1.0.9"), Advertise: []string{region + ".example:7445"}}

@@ -22,6 +22,7 @@ func (f *fixture) remarksOn(service string) string {
 	return strings.Join(r.GetRemarks(), "\n")
 }
 
+// expectText checks that found contains the wanted text.
 func (f *fixture) expectText(found string, wanted ...string) {
 	f.t.Helper()
 	for _, want := range wanted {
@@ -130,11 +131,12 @@ func TestExplainIncludesPoliciesOfSharedServers(t *testing.T) {
 	f.expectText(e.GetAccess()[0].GetReason(), "the call is in plaintext (the policies of shop/alias also apply to these servers)")
 }
 
+// shop/cart routes to shop/cart-v2, so its policy also denies direct calls to shop/cart-v2.
 func TestExplainIncludesPoliciesOfOtherParents(t *testing.T) {
 	f := newFixture(t)
-	sets := []catalog.EndpointSet{set("west-1", "file", "cart", "10.1.7.1"), set("west-1", "file", "cart-v2", "10.1.7.2")}
+	sets := []catalog.EndpointSet{endpointSet("west-1", "file", "cart", "10.1.7.1"), endpointSet("west-1", "file", "cart-v2", "10.1.7.2")}
 	sets[1].Endpoints[0].Sidecar = "cart"
-	f.do(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: sets})
+	f.commit(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: sets})
 	f.applyDocuments(cartSplit + shopObject("AccessPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], defaultDeny: true}"))
 	call := &routespb.ExplainCallRequest{Pod: routespb.MachinePrefix + "shop/web", Destination: "cart-v2.shop.svc.clusterset.local:80"}
 	r, err := f.server.RoutesServer().ExplainCall(f.localContext(), call)
@@ -142,6 +144,7 @@ func TestExplainIncludesPoliciesOfOtherParents(t *testing.T) {
 	f.expectText(r.GetAccess()[0].GetDecision(), routespb.Denied)
 }
 
+// shop/cart routes to shop/cart-v2, which has the same identity and port as shop/other.
 func TestMTLSIsRefusedIfTheServersOfABackendAreShared(t *testing.T) {
 	f := newFixture(t)
 	f.applyDocuments(cartVersions + cartSplit + staticService("other", "shop/cart-v2", "10.1.0.3"))

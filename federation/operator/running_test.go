@@ -21,7 +21,7 @@ import (
 
 func TestListAudit(t *testing.T) {
 	f := newFixture(t)
-	f.apply(document)
+	f.apply(checkoutDocument)
 	_, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{Region: "us-west", Duration: durationpb.New(time.Minute)})
 	must.OK(f.t, err)
 	r, err := f.server.ListAudit(f.localContext(), &pb.ListAuditRequest{Actor: "uid:0"})
@@ -65,7 +65,7 @@ func TestLeaveOfLastReplicaRequiresForce(t *testing.T) {
 
 func TestLeaveOfStandby(t *testing.T) {
 	f := newFixture(t)
-	f.do(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
+	f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
 	r, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: "b"})
 	must.OK(f.t, err)
 	if f.left != 0 || !slices.Equal(r.GetVoters(), []string{"a"}) || len(f.server.store().Replicas()) != 1 {
@@ -94,7 +94,7 @@ func TestKeyringShowsFingerprintsOnly(t *testing.T) {
 	f := newFixture(t)
 	r, err := f.server.RotateKeyring(f.localContext(), &pb.RotateKeyringRequest{Without: []string{"eu-central"}})
 	must.OK(f.t, err)
-	sum := sha256.Sum256([]byte{1})
+	sum := sha256.Sum256([]byte{1}) // the first of the fixture's two keys
 	if len(r.GetKeys()) != 2 || r.GetKeys()[0].GetFingerprint() != fmt.Sprintf("%x", sum[:4]) || !r.GetKeys()[0].GetPrimary() || r.GetKeys()[1].GetPrimary() {
 		t.Errorf("unexpected keyring: %v", r)
 	}
@@ -119,14 +119,15 @@ func (p *backupStream) Send(r *pb.BackupResponse) error {
 
 func TestBackupIsCompleteAndReadable(t *testing.T) {
 	f := newFixture(t)
-	f.apply(document)
+	f.apply(checkoutDocument)
 	for i := range 300 { // more than one part
-		f.do(&state.Audit{Action: "fill", Target: "space", Detail: strings.Repeat(fmt.Sprint(i), 300)})
+		f.commit(&state.Audit{Action: "fill", Target: "space", Detail: strings.Repeat(fmt.Sprint(i), 300)})
 	}
 	stream := &backupStream{ctx: f.localContext()}
 	must.OK(f.t, f.server.Backup(nil, stream))
 	var archive []byte
 	for i, p := range stream.list {
+		// Only the first part names the region, and only the last has the digest.
 		if len(p.GetData()) > backupPart || (p.GetRegion() != nil) != (i == 0) || (p.GetSha256() != nil) != (i == len(stream.list)-1) {
 			t.Errorf("part %d of %d: %d bytes, region %v, digest %x", i, len(stream.list), len(p.GetData()), p.GetRegion(), p.GetSha256())
 		}

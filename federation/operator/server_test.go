@@ -21,7 +21,8 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-const document = `
+// checkoutDocument gives shop/checkout two endpoints in us-west. The fixture has two more in eu-central.
+const checkoutDocument = `
 services:
   - name: shop/checkout
     ports: [{port: 80, name: http}]
@@ -39,7 +40,7 @@ func (f *fixture) apply(text string) *pb.ApplyServicesResponse {
 
 func TestStatusListsEveryRegion(t *testing.T) {
 	f := newFixture(t)
-	f.apply(document)
+	f.apply(checkoutDocument)
 	s, err := f.server.Status(f.localContext(), nil)
 	must.OK(f.t, err)
 	if !s.GetReady() || s.GetServices() != 1 || s.GetEndpoints() != 4 || s.GetRaft().GetState() != "leader" || s.GetRaft().GetLeader() != "a" {
@@ -63,8 +64,8 @@ func TestStatusListsEveryRegion(t *testing.T) {
 
 func TestCheckOfHealthySingleReplica(t *testing.T) {
 	f := newFixture(t)
-	f.apply(document)
-	f.do(&state.GrantLease{Cluster: "west-1", Owner: "a"})
+	f.apply(checkoutDocument)
+	f.commit(&state.GrantLease{Cluster: "west-1", Owner: "a"})
 	r, err := f.server.Check(f.localContext(), nil)
 	must.OK(f.t, err)
 	if len(r.GetProblems()) != 1 || r.GetProblems()[0].GetCode() != "few-replicas" || r.GetProblems()[0].GetCheck() != "replicas and voters of the region" {
@@ -77,7 +78,7 @@ func TestCheckOfHealthySingleReplica(t *testing.T) {
 
 func TestMembers(t *testing.T) {
 	f := newFixture(t)
-	f.do(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
+	f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
 	f.gossip.dead["b"] = true
 	f.gossip.members = append(f.gossip.members, gossip.Member{Region: "us-west", Name: "b", State: gossip.MemberSilent})
 	r, err := f.server.Members(f.localContext(), &pb.MembersRequest{})
@@ -137,12 +138,12 @@ func TestTokenLifecycle(t *testing.T) {
 func TestCreateTokenValidation(t *testing.T) {
 	f := newFixture(t)
 	for name, r := range map[string]*pb.CreateTokenRequest{
-		"too short":          {Ttl: durationpb.New(time.Second)},
-		"too long":           {Ttl: durationpb.New(25 * time.Hour)},
-		"no region":          {Region: "EU"},
-		"two regions' words": {Region: "us-west", Cluster: "eu-1"},
-		"overlong text":      {Description: strings.Repeat("x", 200)},
-		"two lines":          {Description: "a\nb"},
+		"too short":                   {Ttl: durationpb.New(time.Second)},
+		"too long":                    {Ttl: durationpb.New(25 * time.Hour)},
+		"an invalid region":           {Region: "EU"},
+		"a cluster of another region": {Region: "us-west", Cluster: "eu-1"},
+		"overlong text":               {Description: strings.Repeat("x", 200)},
+		"two lines":                   {Description: "a\nb"},
 	} {
 		_, err := f.server.CreateToken(f.localContext(), r)
 		if err == nil {
@@ -155,7 +156,7 @@ func TestCreateTokenValidation(t *testing.T) {
 
 func TestEvacuationLifecycle(t *testing.T) {
 	f := newFixture(t)
-	f.apply(document)
+	f.apply(checkoutDocument)
 	for _, length := range []time.Duration{time.Minute, time.Hour} {
 		e, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{Region: "eu-central", Duration: durationpb.New(length), Reason: "power"})
 		must.OK(f.t, err)
@@ -220,7 +221,7 @@ func TestServicesAreAppliedPrunedAndDeleted(t *testing.T) {
 		}
 		return out
 	}
-	dry, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(document), DryRun: true})
+	dry, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(checkoutDocument), DryRun: true})
 	must.OK(f.t, err)
 	if !slices.Equal(actions(dry), []change{{"shop/checkout", "created"}}) || len(f.sets("west-1")) != 0 {
 		t.Errorf("a dry run reported %q and left %d sets", actions(dry), len(f.sets("west-1")))
@@ -230,12 +231,12 @@ func TestServicesAreAppliedPrunedAndDeleted(t *testing.T) {
 		prune bool
 		want  []change
 	}{
-		{text: document, want: []change{{"shop/checkout", "created"}}},
-		{text: document, want: []change{{"shop/checkout", "unchanged"}}},
-		{text: strings.ReplaceAll(document, "10.1.0.2", "10.1.0.3"), want: []change{{"shop/checkout", "changed"}}},
-		{text: strings.ReplaceAll(document, "checkout", "catalog"), want: []change{{"shop/catalog", "created"}}},
+		{text: checkoutDocument, want: []change{{"shop/checkout", "created"}}},
+		{text: checkoutDocument, want: []change{{"shop/checkout", "unchanged"}}},
+		{text: strings.ReplaceAll(checkoutDocument, "10.1.0.2", "10.1.0.3"), want: []change{{"shop/checkout", "changed"}}},
+		{text: strings.ReplaceAll(checkoutDocument, "checkout", "catalog"), want: []change{{"shop/catalog", "created"}}},
 		{
-			text:  strings.ReplaceAll(document, "checkout", "catalog"),
+			text:  strings.ReplaceAll(checkoutDocument, "checkout", "catalog"),
 			prune: true,
 			want:  []change{{"shop/catalog", "unchanged"}, {"shop/checkout", "deleted"}},
 		},
@@ -255,7 +256,7 @@ func TestServicesAreAppliedPrunedAndDeleted(t *testing.T) {
 
 func TestPruneAllRequiresEmptyList(t *testing.T) {
 	f := newFixture(t)
-	f.apply(document)
+	f.apply(checkoutDocument)
 	prune := func(text string) (*pb.ApplyServicesResponse, error) {
 		return f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(text), Prune: true})
 	}
@@ -276,14 +277,14 @@ func TestPruneAllRequiresEmptyList(t *testing.T) {
 
 func TestApplyServicesValidation(t *testing.T) {
 	f := newFixture(t)
-	f.do(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: []catalog.EndpointSet{set("west-1", "file", "checkout", "10.1.0.9")}})
-	_, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(document)})
+	f.commit(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: []catalog.EndpointSet{endpointSet("west-1", "file", "checkout", "10.1.0.9")}})
+	_, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(checkoutDocument)})
 	expectRefusal(t, err, codes.FailedPrecondition, "SOURCE_TAKEN")
 	_, err = f.server.DeleteService(f.localContext(), &pb.DeleteServiceRequest{Service: "shop/checkout"})
 	expectRefusal(t, err, codes.FailedPrecondition, "SOURCE_TAKEN")
-	_, err = f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Cluster: "eu-1", Document: []byte(document)})
+	_, err = f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Cluster: "eu-1", Document: []byte(checkoutDocument)})
 	expectRefusal(t, err, codes.FailedPrecondition, "OTHER_REGION")
-	_, err = f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Cluster: "west-2", Document: []byte(document)})
+	_, err = f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Cluster: "west-2", Document: []byte(checkoutDocument)})
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 	_, err = f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte("services: [{}]")})
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
@@ -370,7 +371,7 @@ func TestCreateOperator(t *testing.T) {
 
 func TestResolveExplainsAndSuggests(t *testing.T) {
 	f := newFixture(t)
-	f.apply(document)
+	f.apply(checkoutDocument)
 	for _, c := range []struct {
 		request *pb.ResolveRequest
 		from    string
@@ -409,7 +410,7 @@ func TestResolveExplainsAndSuggests(t *testing.T) {
 
 func TestServicesAndEndpointsAreListed(t *testing.T) {
 	f := newFixture(t)
-	f.apply(document)
+	f.apply(checkoutDocument)
 	list, err := f.server.Services(f.localContext(), &pb.ServicesRequest{Namespace: "shop", Region: "eu-central"})
 	must.OK(f.t, err)
 	if len(list.GetServices()) != 1 || list.GetServices()[0].GetHealthy() != 4 || len(list.GetServices()[0].GetBackends()) != 2 {

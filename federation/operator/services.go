@@ -18,16 +18,16 @@ func (s *Server) Services(_ context.Context, r *pb.ServicesRequest) (*pb.Service
 		return nil, apierror.Missing("region", r.GetRegion(), known)
 	}
 	cond := s.Catalog.Conditions()
-	var asked []*catalog.Service
+	var matching []*catalog.Service
 	for _, service := range s.Catalog.Services() {
-		in := func(b catalog.Backend) bool { return b.Region == r.GetRegion() }
+		inRegion := func(b catalog.Backend) bool { return b.Region == r.GetRegion() }
 		if r.GetNamespace() != "" && service.Name.Namespace != r.GetNamespace() ||
-			r.GetRegion() != "" && !slices.ContainsFunc(service.Backends, in) {
+			r.GetRegion() != "" && !slices.ContainsFunc(service.Backends, inRegion) {
 			continue
 		}
-		asked = append(asked, service)
+		matching = append(matching, service)
 	}
-	part, next, err := objectapi.Page(r.GetPage(), asked, func(s *catalog.Service) string { return s.Name.String() },
+	part, next, err := objectapi.Page(r.GetPage(), matching, func(s *catalog.Service) string { return s.Name.String() },
 		func(one *catalog.Service) *pb.ServiceSummary {
 			out := summary(one, cond, s.Zone)
 			out.ActiveBackend = s.activeBackend(one)
@@ -36,8 +36,8 @@ func (s *Server) Services(_ context.Context, r *pb.ServicesRequest) (*pb.Service
 	return &pb.ServicesResponse{Services: part, NextPage: next}, err
 }
 
-// activeBackend names the other service that a finished rollout made answer for a service. It returns
-// "" if there is none, or if that service is not exported.
+// activeBackend returns the service to which a finished rollout sends this service's traffic, such as shop/cart-v2 for shop/cart. It
+// returns "" if there is none, or if that service is not exported.
 func (s *Server) activeBackend(service *catalog.Service) string {
 	if len(service.Backends) == 0 {
 		return ""

@@ -65,6 +65,8 @@ func (f *fixture) newMeshedCluster(self catalog.Replica) *meshedCluster {
 	}}
 }
 
+const withSidecar, withoutSidecar = true, false
+
 // deploy adds the Service shop/APP at 10.96.0.N with the ports 80 (HTTP) and 81, and its pods APP-0, APP-1, ... at 10.1.N.0, ...
 func (c *meshedCluster) deploy(app string, n byte, sidecars ...bool) {
 	labels := map[string]string{"app": app}
@@ -124,15 +126,15 @@ func TestRequireMTLSOnlyIfNoCallWouldFail(t *testing.T) {
 		return f.requireMTLS(r)
 	}
 	expectRefusal(t, require(&pb.RequireMTLSRequest{}), codes.NotFound, "NOT_FOUND")
-	cluster.deploy("cart", 1, false, false)
+	cluster.deploy("cart", 1, withoutSidecar, withoutSidecar)
 	expectRefusal(t, require(&pb.RequireMTLSRequest{Force: true}), codes.FailedPrecondition, "NOT_OFFERED")
-	cluster.deploy("cart", 1, true, false)
+	cluster.deploy("cart", 1, withSidecar, withoutSidecar)
 	expectContains(t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/catr"}), "shop/cart")
 	_, unexported := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/cart"})
 	expectContains(t, unexported, "is not exported", "federator explain")
 	expectContains(t, require(&pb.RequireMTLSRequest{}), "endpoint shop/cart-1 in cluster west-1 has no sidecar")
 
-	cluster.deploy("cart", 1, true, true)
+	cluster.deploy("cart", 1, withSidecar, withSidecar)
 	cluster.recordCall(sidecar.PodName{Namespace: "jobs", Name: "batch-1"}, 81, 10*time.Minute, true)
 	cluster.recordCall(sidecar.PodName{Namespace: "federator-system", Name: "a"}, 80, 0, false) // a replica's probe
 	hour := durationpb.New(time.Hour)
@@ -166,9 +168,9 @@ func TestRequireMTLSOnlyIfNoCallWouldFail(t *testing.T) {
 
 func TestPlaintextCallersOfAnotherRegionAreNamed(t *testing.T) {
 	f, cluster := newMeshedFixture(t)
-	cluster.deploy("cart", 1, true)
+	cluster.deploy("cart", 1, withSidecar)
 	europe := f.newMeshedCluster(replicaOf("eu-central", "e0", "eu-1"))
-	europe.deploy("cart", 1, true)
+	europe.deploy("cart", 1, withSidecar)
 	europe.recordCall(sidecar.PodName{Namespace: "shop", Name: "web-7"}, 80, 0, false)
 
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -187,12 +189,12 @@ func TestPlaintextCallersOfAnotherRegionAreNamed(t *testing.T) {
 
 func TestExportWithSidecarsNeedsNoIdentities(t *testing.T) {
 	f, _ := newMeshedFixture(t)
-	sets := []catalog.EndpointSet{set("west-1", "kube", "cart", "10.1.0.1"), set("west-1", "kube", "cart-headless", "10.1.0.1")}
+	sets := []catalog.EndpointSet{endpointSet("west-1", "kube", "cart", "10.1.0.1"), endpointSet("west-1", "kube", "cart-headless", "10.1.0.1")}
 	for i := range sets {
 		sets[i].Endpoints[0].Sidecar = "default"
 	}
-	canary := set("west-1", "kube", "cart-v2") // it has no pods yet
-	f.do(&state.PutSets{Cluster: "west-1", Source: "kube", Upserts: append(sets, canary)})
+	canary := endpointSet("west-1", "kube", "cart-v2") // it has no pods yet
+	f.commit(&state.PutSets{Cluster: "west-1", Source: "kube", Upserts: append(sets, canary)})
 	f.applyDocuments(shopRoute("cart", "[{backendRefs: [{name: cart}, {name: cart-v2}]}]"))
 	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}))
 	for _, b := range f.server.Catalog.Service(shopService("cart")).Traffic.Rules[0].Backends {
@@ -209,10 +211,10 @@ func TestExportWithSidecarsNeedsNoIdentities(t *testing.T) {
 
 func TestExplainCallsFromPod(t *testing.T) {
 	f, cluster := newMeshedFixture(t)
-	cluster.deploy("web", 1, true, false)
-	cluster.deploy("cart", 2, true)
-	cluster.deploy("vault", 3, true)
-	cluster.deploy("mixed", 4, true, false)
+	cluster.deploy("web", 1, withSidecar, withoutSidecar)
+	cluster.deploy("cart", 2, withSidecar)
+	cluster.deploy("vault", 3, withSidecar)
+	cluster.deploy("mixed", 4, withSidecar, withoutSidecar)
 	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/vault", Callers: []string{"shop/cart"}}))
 	policy := access.Decode(traffic.Origin{Kind: access.AccessPolicy, Cluster: "west-1", Namespace: "shop", Name: "readers"},
 		[]byte(`{"spec":{"targetRefs":[{"kind":"Service","name":"cart"}],"allow":[{"callers":["shop/web"],"methods":["GET"],"ports":[80]}]}}`))
@@ -336,7 +338,7 @@ func TestExplainCallsFromPod(t *testing.T) {
 
 func TestPodOfAGatewayIsNotExplainedAsAPlaintextCaller(t *testing.T) {
 	f, cluster := newMeshedFixture(t)
-	cluster.deploy("cart", 1, true)
+	cluster.deploy("cart", 1, withSidecar)
 	f.withGateways().applyDocuments(publicGateway)
 	_, err := f.server.RoutesServer().ExplainCall(f.localContext(), &routespb.ExplainCallRequest{Pod: "shop/public-gateway-0", Destination: "cart:80"})
 	expectRefusal(t, err, codes.FailedPrecondition, "GATEWAY_POD")
@@ -345,10 +347,10 @@ func TestPodOfAGatewayIsNotExplainedAsAPlaintextCaller(t *testing.T) {
 
 func TestCallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 	f, cluster := newMeshedFixture(t)
-	cluster.deploy("web", 1, true)
-	sets := []catalog.EndpointSet{set("west-1", "kube", "cart", "10.1.7.1"), set("west-1", "kube", "cart-v2", "10.1.7.2")}
+	cluster.deploy("web", 1, withSidecar)
+	sets := []catalog.EndpointSet{endpointSet("west-1", "kube", "cart", "10.1.7.1"), endpointSet("west-1", "kube", "cart-v2", "10.1.7.2")}
 	sets[1].Endpoints[0].Sidecar = "cart"
-	f.do(&state.PutSets{Cluster: "west-1", Source: "kube", Upserts: sets})
+	f.commit(&state.PutSets{Cluster: "west-1", Source: "kube", Upserts: sets})
 	f.applyDocuments(shopRoute("cart", "[{matches: [{path: {value: /new}}], backendRefs: [{name: cart-v2}]}, {backendRefs: [{name: cart}]}]"))
 	vips := []netip.Addr{netip.MustParseAddr("10.96.0.9")}
 	f.server.VIPs = func(catalog.ServiceName) []netip.Addr { return vips }
@@ -379,7 +381,7 @@ func TestCallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 	f.server.Sidecars = nil
 	cart := sets[0]
 	cart.Identities = []string{"shop/cart"}
-	f.do(&state.PutSets{Cluster: "west-1", Source: "kube", Upserts: []catalog.EndpointSet{cart}})
+	f.commit(&state.PutSets{Cluster: "west-1", Source: "kube", Upserts: []catalog.EndpointSet{cart}})
 	info, err := f.server.RequireMTLS(f.localContext(), &pb.RequireMTLSRequest{Service: "shop/cart", Force: true})
 	must.OK(f.t, err)
 	expectContains(t, info.GetWarnings(), "port 80 of shop/cart-v2 is strict too")
@@ -419,10 +421,12 @@ func (c connectedClients) RegionStatus(context.Context, *pb.XDSStatusRequest) []
 	return []*pb.XDSServer{{Clients: c.clients}}
 }
 
+// The server's sidecar (cart-0) enforces the access policy, and the caller's (web-0) the egress policy. If the enforcing sidecar is
+// not connected to xDS, it may lack the policy.
 func TestExplainClaimsNoDenialByASidecarThatIsNotConnected(t *testing.T) {
 	f, cluster := newMeshedFixture(t)
-	cluster.deploy("web", 1, true)
-	cluster.deploy("cart", 2, true)
+	cluster.deploy("web", 1, withSidecar)
+	cluster.deploy("cart", 2, withSidecar)
 	policy := access.Decode(traffic.Origin{Kind: access.AccessPolicy, Cluster: "west-1", Namespace: "shop", Name: "closed"},
 		[]byte(`{"spec":{"targetRefs":[{"kind":"Service","name":"cart"}],"defaultDeny":true}}`))
 	cluster.SetObjects(localcatalog.Objects{

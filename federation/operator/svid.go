@@ -21,8 +21,8 @@ func (s *Server) IssueJWT(ctx context.Context, r *pb.IssueJWTRequest) (*pb.Issue
 		return s.UnimplementedOperatorServer.IssueJWT(ctx, r)
 	}
 	answer, err := s.Workloads.IssueJWT(ctx, r)
-	if wired, ok := enroll.ToStatus(err); ok && !errors.Is(err, enroll.ErrUnavailable) {
-		return nil, wired
+	if statusErr, ok := enroll.ToStatus(err); ok && !errors.Is(err, enroll.ErrUnavailable) {
+		return nil, statusErr
 	} else if err != nil {
 		return nil, apierror.Unmet("NO_JWT", "%v", err)
 	}

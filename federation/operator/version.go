@@ -18,7 +18,7 @@ func (s *Server) Version(context.Context, *pb.VersionRequest) (*pb.VersionRespon
 // Build returns the string that identifies this program in its replica's record.
 func Build() string { return buildversion.Build() }
 
-// version describes this program and its protocols. The region can use the protocol common, and has used inUse.
+// version describes this program. common is the newest protocol that the region supports, and inUse the newest that it has used.
 func version(common, inUse int) *pb.VersionResponse {
 	v := buildversion.Info()
 	v.MinProtocol, v.MaxProtocol, v.Protocol = state.MinProtocol, state.Protocol, uint32(common)

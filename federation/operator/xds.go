@@ -46,7 +46,7 @@ func (s *Server) ListXDSClients(ctx context.Context, r *pb.ListXDSClientsRequest
 		}
 	}
 	if out.Clients, out.NextPage, err = objectapi.Page(r.GetPage(), out.Clients, (*pb.XDSClient).GetId, objectapi.Itself); out.NextPage != "" {
-		out.Gaps = nil
+		out.Gaps = nil // only the last page lists the gaps
 	}
 	return out, err
 }
