@@ -1,6 +1,7 @@
 package exports
 
 import (
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -32,6 +33,7 @@ func exportOf(set *catalog.EndpointSet) *mcs.ServiceExport {
 	x := &mcs.ServiceExport{ObjectMeta: metav1.ObjectMeta{
 		Namespace: set.Service.Namespace, Name: set.Service.Name, CreationTimestamp: metav1.NewTime(set.CreatedAt),
 	}}
+	x.Annotations = map[string]string{IdentitiesAnnotation: strings.Join(set.Identities, ",")}
 	if p := set.Properties; p != nil {
 		x.Spec.ExportedLabels, x.Spec.ExportedAnnotations = p.Labels, p.Annotations
 	}

@@ -75,6 +75,7 @@ func TestSourceFollowsPublishedServicesWhenExportsAreUnreadable(t *testing.T) {
 func TestExportIsReconstructedFromPublishedSet(t *testing.T) {
 	export, service := testExport("web"), testService("web")
 	export.Spec.ExportedLabels = map[string]string{"team": "checkout"}
+	export.Annotations = map[string]string{IdentitiesAnnotation: "web, shop/canary"}
 	service.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol}
 	in := serviceObjects{cluster: "west", export: export, service: service, zone: zones}
 	before, _ := derive(in)
