@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// The web page offers these commands to copy. The tests of package diagnose keep the file current.
+// The web page offers commands that fix a problem. The tests of package diagnose write them to commands.txt. Each line has a word for
+// the command's effect, such as "destructive", and then the command.
 func TestProblemCommandsParse(t *testing.T) {
 	listed, err := os.ReadFile("../../federation/internal/diagnose/testdata/commands.txt")
 	if err != nil {
@@ -22,7 +23,7 @@ func TestProblemCommandsParse(t *testing.T) {
 			}
 		}
 	}
-	if count < 50 {
+	if count < 50 { // guards against a file that is empty or has another format
 		t.Errorf("expected at least 50 commands, found %d", count)
 	}
 }

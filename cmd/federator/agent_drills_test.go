@@ -14,26 +14,26 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// drillAt returns the fake agent's drill as it is after a number of polls.
-func drillAt(looks int) *pb.DrillInfo {
+// drillAt returns the fake agent's drill after a number of polls: pending after none, running after one, and then ended.
+func drillAt(polls int) *pb.DrillInfo {
 	d := &pb.DrillInfo{
 		Id: "us-west-20260102-0100-k3f9", Kind: "evacuate", Scope: "us-west", State: "pending", Phase: "pending", Reason: "practice",
-		Actor: "uid:0@us-west-0", Region: "us-west", Created: at(1), Ramp: lasting(0), Hold: lasting(time.Minute), Return: lasting(0),
+		Actor: "uid:0@us-west-0", Region: "us-west", Created: atHour(1), Ramp: lasting(0), Hold: lasting(time.Minute), Return: lasting(0),
 		Objective: lasting(5 * time.Second), Elapsed: lasting(0), Remaining: lasting(time.Minute),
 		Ballots: []*pb.DrillBallot{{Region: "eu-central", Vote: "silent"}, {Region: "us-west", Vote: "granted"}},
 	}
-	if looks > 0 {
-		d.State, d.Phase, d.Begun, d.SharePercent, d.Elapsed, d.Remaining = "running", "hold", at(1), 100, lasting(20*time.Second), lasting(40*time.Second)
+	if polls > 0 {
+		d.State, d.Phase, d.Begun, d.SharePercent, d.Elapsed, d.Remaining = "running", "hold", atHour(1), 100, lasting(20*time.Second), lasting(40*time.Second)
 		d.Ballots[0] = &pb.DrillBallot{
 			Region:   "eu-central",
 			Vote:     "granted",
-			Acks:     []*pb.DrillAck{{Phase: "hold", At: at(2)}},
+			Acks:     []*pb.DrillAck{{Phase: "hold", At: atHour(2)}},
 			Extended: lasting(30 * time.Second),
 		}
 		d.Ignored = "for 1 service(s), of which it would leave nothing that may serve: shop/ledger"
 	}
-	if looks > 1 {
-		d.State, d.Phase, d.Outcome, d.Ended, d.Remaining, d.Ignored = "ended", "over", "succeeded", at(2), nil, ""
+	if polls > 1 {
+		d.State, d.Phase, d.Outcome, d.Ended, d.Remaining, d.Ignored = "ended", "over", "succeeded", atHour(2), nil, ""
 	}
 	return d
 }
@@ -106,7 +106,7 @@ func (f *fakeAgent) ListDrills(context.Context, *pb.ListDrillsRequest) (*pb.List
 
 func (f *fakeAgent) ReportDrill(_ context.Context, r *pb.ReportDrillRequest) (*pb.ReportDrillResponse, error) {
 	verdict := "passed"
-	if f.missed {
+	if f.missesObjective {
 		verdict = "failed"
 	}
 	report := []byte("the report as " + r.GetFormat() + "\n")
@@ -115,10 +115,12 @@ func (f *fakeAgent) ReportDrill(_ context.Context, r *pb.ReportDrillRequest) (*p
 			{Region: "eu-central", Samples: &catalog.DrillSamples{}},
 			{Region: "us-west", Samples: &catalog.DrillSamples{}},
 		}}
-		if f.reports++; f.reports < 3 && f.slow || f.unasked {
+		f.reports++
+		samplesMissing := f.lateSamples && f.reports < 3 // they arrive in time for the third report
+		if samplesMissing || f.noQueries {
 			verdict = "unproven"
 		}
-		if f.reports < 3 && f.slow {
+		if samplesMissing {
 			made.Regions[1].Samples = nil
 		}
 		var err error
@@ -134,7 +136,7 @@ func (f *fakeAgent) CreateGate(_ context.Context, r *pb.CreateGateRequest) (*pb.
 }
 
 func (f *fakeAgent) OpenGate(_ context.Context, r *pb.OpenGateRequest) (*pb.GateInfo, error) {
-	return &pb.GateInfo{Name: r.GetName(), Open: true, OpenUntil: at(9)}, nil
+	return &pb.GateInfo{Name: r.GetName(), Open: true, OpenUntil: atHour(9)}, nil
 }
 
 func (f *fakeAgent) CloseGate(_ context.Context, r *pb.CloseGateRequest) (*pb.GateInfo, error) {
@@ -151,7 +153,7 @@ func (f *fakeAgent) ListGates(context.Context, *pb.ListGatesRequest) (*pb.ListGa
 			Name:      "till",
 			Operators: []string{"ada", "bo"},
 			Open:      true,
-			OpenUntil: at(9),
+			OpenUntil: atHour(9),
 			OpenedBy:  "spiffe://acme.example/operator/ada",
 			Policies:  []string{"shop/checkout"},
 		},
@@ -175,7 +177,7 @@ func (f *fakeAgent) ListSchedules(context.Context, *pb.ListSchedulesRequest) (*p
 			Spec:        []byte(scheduleOfTest),
 			Scope:       "us-west",
 			Region:      "eu-central",
-			Next:        at(10),
+			Next:        atHour(10),
 			LastDrill:   "tuesdays-20260101T1000",
 			LastOutcome: "aborted",
 		},

@@ -20,17 +20,17 @@ import (
 // fakeAgent answers every call with one fixed answer.
 type fakeAgent struct {
 	pb.UnimplementedOperatorServer
-	healthy bool // check finds nothing
-	applied []*pb.ApplyPolicyRequest
-	cut     bool     // backups are cut short
-	started []string // specs of drills
-	polls   int      // how often the drill was polled
-	aborts  bool     // the drill is aborted
-	missed  bool     // the drill misses its objective
-	flaky   bool     // the agent is unavailable once
-	slow    bool     // the drill's samples from us-west arrive late
-	unasked bool     // no client sent a query during the drill
-	reports int      // how many reports were requested
+	healthy         bool // check finds nothing
+	applied         []*pb.ApplyPolicyRequest
+	truncatesBackup bool     // backups are cut short
+	started         []string // specs of drills
+	polls           int      // how often the drill was polled
+	aborts          bool     // the drill is aborted
+	missesObjective bool     // the drill misses its objective
+	flaky           bool     // the agent is unavailable once
+	lateSamples     bool     // the drill's samples from us-west arrive late
+	noQueries       bool     // no client sent a query during the drill
+	reports         int      // how many reports were requested
 }
 
 // serve runs a fake agent on a socket and returns its path.
@@ -55,7 +55,7 @@ func serve(t *testing.T, agent pb.OperatorServer) string {
 	return socket
 }
 
-func at(hour int) *timestamppb.Timestamp {
+func atHour(hour int) *timestamppb.Timestamp {
 	return timestamppb.New(time.Date(2026, 1, 2, hour, 0, 0, 0, time.UTC))
 }
 
@@ -73,7 +73,7 @@ func (f *fakeAgent) Status(context.Context, *pb.StatusRequest) (*pb.StatusRespon
 		TrustDomain: "acme.example", Zone: "clusterset.local", Self: west(), Uptime: lasting(90 * time.Second), Ready: true,
 		Raft:  &pb.RaftStatus{State: "leader", Leader: "us-west-0", Term: 2, CommitIndex: 10, AppliedIndex: 10},
 		Build: &pb.VersionResponse{Version: "v1", Protocol: 1}, Services: 2, Endpoints: 6,
-		Certificate: &pb.CertificateStatus{Id: "spiffe://acme.example/federator/us-west/us-west-0", NotAfter: at(12)},
+		Certificate: &pb.CertificateStatus{Id: "spiffe://acme.example/federator/us-west/us-west-0", NotAfter: atHour(12)},
 		Regions: []*pb.RegionStatus{
 			{Name: "us-west", Own: true, Authority: true, Epoch: 1, Seq: 7, Reach: "reachable", Freshness: "own", Replicas: 3, ReplicasAlive: 3, Leader: "us-west-0"},
 			{
@@ -95,7 +95,7 @@ func (f *fakeAgent) Status(context.Context, *pb.StatusRequest) (*pb.StatusRespon
 			Region:      "us-west",
 			HealthOwner: "us-west-1",
 			SourceError: "3 mistake(s) in the services file; it was not taken:\n  line 3: bad\n  line 5: worse\n  line 9: worst",
-			StaleSince:  at(1),
+			StaleSince:  atHour(1),
 			Services:    2,
 			Endpoints:   6,
 			Unhealthy:   1,
@@ -104,7 +104,7 @@ func (f *fakeAgent) Status(context.Context, *pb.StatusRequest) (*pb.StatusRespon
 		Evacuations: []*pb.EvacuationInfo{evacuated("eu-central")}, Drills: []*pb.DrillInfo{drillAt(1)},
 		Imports: &pb.ImportsStatus{
 			Holder:          "us-west-1",
-			UnansweredSince: at(2),
+			UnansweredSince: atHour(2),
 			Foreign:         []string{"Service shop/derived-x"},
 			Contested:       []string{"ServiceImport shop/checkout"},
 		},
@@ -114,8 +114,8 @@ func (f *fakeAgent) Status(context.Context, *pb.StatusRequest) (*pb.StatusRespon
 func evacuated(region string) *pb.EvacuationInfo {
 	return &pb.EvacuationInfo{
 		Region:    region,
-		Started:   at(1),
-		Until:     at(2),
+		Started:   atHour(1),
+		Until:     atHour(2),
 		Remaining: lasting(30 * time.Minute),
 		Reason:    "power",
 		Meta:      &pb.ObjectMeta{Actor: "uid:0@us-west-0"},
@@ -133,7 +133,7 @@ func (f *fakeAgent) Check(context.Context, *pb.CheckRequest) (*pb.CheckResponse,
 			Expected: "at most 5m",
 			Found:    "1h3m ahead",
 			Action:   "set its clock",
-			Since:    at(3),
+			Since:    atHour(3),
 		}}
 	}
 	return r, nil
@@ -161,7 +161,7 @@ func (f *fakeAgent) Endpoints(_ context.Context, r *pb.EndpointsRequest) (*pb.En
 	if r.GetService() != "shop/checkout" {
 		return nil, status.Errorf(codes.NotFound, "no service %s; see federator services", r.GetService())
 	}
-	return &pb.EndpointsResponse{Endpoints: []*pb.EndpointInfo{{Id: "one", Address: "10.1.0.1", Region: "us-west", Zone: "a", Cluster: "west-1", Weight: 1, Health: "unhealthy", HealthFrom: "gossip", Stale: true, Since: at(4)}}}, nil
+	return &pb.EndpointsResponse{Endpoints: []*pb.EndpointInfo{{Id: "one", Address: "10.1.0.1", Region: "us-west", Zone: "a", Cluster: "west-1", Weight: 1, Health: "unhealthy", HealthFrom: "gossip", Stale: true, Since: atHour(4)}}}, nil
 }
 
 func (f *fakeAgent) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveResponse, error) {
@@ -182,7 +182,7 @@ func (f *fakeAgent) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.Resolv
 
 func (f *fakeAgent) ListAudit(context.Context, *pb.ListAuditRequest) (*pb.ListAuditResponse, error) {
 	return &pb.ListAuditResponse{Entries: []*pb.AuditEntry{{
-		Time:    at(5),
+		Time:    atHour(5),
 		Actor:   "uid:0@us-west-0",
 		Origin:  "socket",
 		Replica: "us-west-0",
@@ -225,7 +225,7 @@ func (f *fakeAgent) StopEvacuation(context.Context, *pb.StopEvacuationRequest) (
 }
 
 func (f *fakeAgent) CreateToken(_ context.Context, r *pb.CreateTokenRequest) (*pb.CreateTokenResponse, error) {
-	return &pb.CreateTokenResponse{Token: "the-token", Info: &pb.TokenInfo{Id: "1", Expires: at(6)}}, nil
+	return &pb.CreateTokenResponse{Token: "the-token", Info: &pb.TokenInfo{Id: "1", Expires: atHour(6)}}, nil
 }
 
 func (f *fakeAgent) ListTokens(context.Context, *pb.ListTokensRequest) (*pb.ListTokensResponse, error) {
@@ -233,8 +233,8 @@ func (f *fakeAgent) ListTokens(context.Context, *pb.ListTokensRequest) (*pb.List
 		{
 			Id:        "1",
 			State:     "used",
-			Expires:   at(6),
-			Created:   at(5),
+			Expires:   atHour(6),
+			Created:   atHour(5),
 			CreatedBy: "uid:0",
 			Region:    "us-west",
 			Cluster:   "west-1",
@@ -251,7 +251,7 @@ func (f *fakeAgent) Leave(_ context.Context, r *pb.LeaveRequest) (*pb.LeaveRespo
 func (f *fakeAgent) KeyringStatus(context.Context, *pb.KeyringStatusRequest) (*pb.KeyringStatusResponse, error) {
 	return &pb.KeyringStatusResponse{
 		Version:    2,
-		Keys:       []*pb.KeyInfo{{Fingerprint: "0a1b2c3d", Primary: true, Created: at(7)}},
+		Keys:       []*pb.KeyInfo{{Fingerprint: "0a1b2c3d", Primary: true, Created: atHour(7)}},
 		WaitingFor: []string{"asia-east"},
 	}, nil
 }
@@ -259,7 +259,7 @@ func (f *fakeAgent) KeyringStatus(context.Context, *pb.KeyringStatusRequest) (*p
 func (f *fakeAgent) Backup(_ *pb.BackupRequest, out grpc.ServerStreamingServer[pb.BackupResponse]) error {
 	digest := sha256.Sum256([]byte("archive"))
 	parts := []*pb.BackupResponse{{Region: &pb.Region{Name: "us-west"}, Data: []byte("arch")}, {Data: []byte("ive")}, {Sha256: digest[:]}}
-	if f.cut {
+	if f.truncatesBackup {
 		parts = parts[:2]
 	}
 	for _, p := range parts {

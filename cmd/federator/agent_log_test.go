@@ -38,6 +38,7 @@ func TestAgentSurvivesClosedLogPipe(t *testing.T) {
 		t.Fatal(err)
 	}
 	lines := bufio.NewScanner(log)
+	// Read until the agent has started, and then take the reader of its log away.
 	for lines.Scan() && !strings.Contains(lines.Text(), "replica starts") {
 	}
 	_ = log.Close()

@@ -11,10 +11,11 @@ func addAliases(cmd *cobra.Command) {
 		addAliases(c)
 		if old := c.Flags().Lookup("remove"); old != nil {
 			renamed := *old
-			renamed.Name, old.Hidden = "delete", true
+			renamed.Name = "delete"
+			old.Hidden = true
 			c.Flags().AddFlag(&renamed)
 		}
-		if !cmd.HasParent() {
+		if !cmd.HasParent() { // top-level commands, such as "federator delete", get no aliases
 			continue
 		}
 		switch c.Name() {

@@ -37,7 +37,7 @@ func TestInterruptedCallReportsUnknownOutcome(t *testing.T) {
 	go func() { done <- server.Serve(l) }()
 	_, errOut, code := runCLI(t, "", "evacuate", "us-west", "--for", "10m", "--socket", socket)
 	if code != exitFailed || !strings.Contains(errOut, "see whether it did") {
-		t.Errorf("expected to hear that the outcome is open, found %d, %q", code, errOut)
+		t.Errorf("expected an error that says the call may have taken effect, found %d, %q", code, errOut)
 	}
 	server.Stop()
 	<-done

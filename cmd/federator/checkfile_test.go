@@ -47,6 +47,7 @@ func TestCheckFileNeedsNoAgent(t *testing.T) {
 		if out, errOut, code := runCLI(t, tt.file, args...); code != exitOK || !strings.Contains(out, tt.want) {
 			t.Errorf("%s of %q: exit code %d\n%s%s", tt.command, tt.file, code, out, errOut)
 		}
+		// The same command must report both unknown fields of an invalid file.
 		path := filepath.Join(t.TempDir(), "bad.yaml")
 		if err := os.WriteFile(path, []byte("\n\nbogus: 1\n\nother: 2\n"), 0o600); err != nil {
 			t.Fatal(err)
@@ -61,10 +62,12 @@ func TestCheckFileNeedsNoAgent(t *testing.T) {
 }
 
 func TestCheckFilePrintsEveryError(t *testing.T) {
-	n := 2 * strictyaml.MaxErrors
+	n := 2 * strictyaml.MaxErrors // more than the text of an error lists
 	out, _, code := runCLI(t, "services:\n"+strings.Repeat("- x\n", n), "services", "check", "-f", "-", "-o", "json")
 	var v cli.FileReport
-	if err := json.Unmarshal([]byte(out), &v); err != nil || code != exitUsage || v.Valid || len(v.Mistakes) != n || v.Mistakes[n-1].Line != n+1 {
+	err := json.Unmarshal([]byte(out), &v)
+	listsAll := len(v.Mistakes) == n && v.Mistakes[n-1].Line == n+1 // line 1 is "services:"
+	if err != nil || code != exitUsage || v.Valid || !listsAll {
 		t.Errorf("exit code %d, %d mistakes, %v; expected %d", code, len(v.Mistakes), err, n)
 	}
 	if _, errOut, _ := runCLI(t, "services:\n"+strings.Repeat("- x\n", n), "services", "check", "-f", "-"); strings.Count(errOut, "\n  line ") != n {
@@ -72,6 +75,7 @@ func TestCheckFilePrintsEveryError(t *testing.T) {
 	}
 }
 
+// "services check" recognizes a Consul file and suggests the conversion, whose output then passes the check.
 func TestConvertConsulFile(t *testing.T) {
 	const definition = "service {\n  name = \"web\"\n  port = 80\n  tags = [\"v1\"]\n}\n"
 	_, errOut, code := runCLI(t, definition, "services", "check", "-f", "-")
@@ -87,6 +91,8 @@ func TestConvertConsulFile(t *testing.T) {
 	}
 }
 
+// The service has one endpoint more than the limit of 10,000. Each loopback address also causes a warning: ten of those are printed,
+// and the other 9,991 are only counted.
 func TestServicesCheckWarnsOfAHugeServiceInAFewLines(t *testing.T) {
 	var endpoints []string
 	for i := range 10_001 {
@@ -97,6 +103,6 @@ func TestServicesCheckWarnsOfAHugeServiceInAFewLines(t *testing.T) {
 	out += errOut
 	if code != exitOK || !strings.Contains(out, "shop/big has 10001 endpoints and will not be published") ||
 		!strings.Contains(out, "9991 more") || strings.Count(out, "\n") > 15 {
-		t.Errorf("found the exit code %d and\n%.2000s", code, out)
+		t.Errorf("expected success and both warnings within 15 lines, found the exit code %d and\n%.2000s", code, out)
 	}
 }

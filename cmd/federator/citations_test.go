@@ -24,9 +24,10 @@ func TestDocumentedCommandsExist(t *testing.T) {
 			snippet = strings.ReplaceAll(snippet, "-u federator ", "") // this is the user name in a sudo command
 			for _, m := range citedCommand.FindAllStringSubmatch(snippet, -1) {
 				cmd, rest, _ := lookupTree().Find(strings.Fields(m[1]))
+				unknownSubcommand := len(rest) > 0 && cmd.HasSubCommands()
 				switch {
-				case strings.HasPrefix(m[1], "help"):
-				case !cmd.HasParent() || len(rest) > 0 && cmd.HasSubCommands():
+				case strings.HasPrefix(m[1], "help"): // cobra adds this command only when it runs
+				case !cmd.HasParent() || unknownSubcommand:
 					t.Errorf("%s names %q, which is no command", path, m[0])
 				case cmd.Annotations[supersededBy] != "" && path != changelog:
 					t.Errorf("%s names %q; show federator %s instead", path, m[0], cmd.Annotations[supersededBy])

@@ -74,7 +74,6 @@ func golden(t *testing.T, name, got string) {
 	t.Helper()
 	path := filepath.Join("testdata", name+".golden")
 	if strings.Contains(name, "json") {
-		// protojson varies its blanks on purpose, which indenting removes.
 		var v any
 		if err := json.Unmarshal([]byte(got), &v); err != nil {
 			t.Fatalf("not JSON: %v", err)
@@ -109,47 +108,47 @@ func TestCommandJSONOutput(t *testing.T) {
 }
 
 func TestExitCodes(t *testing.T) {
-	sick, well := serve(t, &fakeAgent{}), serve(t, &fakeAgent{healthy: true})
+	unhealthy, healthy := serve(t, &fakeAgent{}), serve(t, &fakeAgent{healthy: true})
 	missingSocket := filepath.Join(t.TempDir(), "s")
 	tests := []struct {
 		command, socket string
 		code            int
 		want            string
 	}{
-		{command: "check", socket: well, code: exitOK, want: ""},
-		{command: "endpoints a/b", socket: sick, code: exitFailed, want: "federator: no service a/b; see federator services\n"},
-		{command: "token revoke 1", socket: sick, code: exitFailed, want: "runs another version"},
-		{command: "bogus", socket: sick, code: exitUsage, want: `unknown command "bogus"`},
-		{command: "token bogus", socket: sick, code: exitUsage, want: `unknown command "bogus"`},
+		{command: "check", socket: healthy, code: exitOK, want: ""},
+		{command: "endpoints a/b", socket: unhealthy, code: exitFailed, want: "federator: no service a/b; see federator services\n"},
+		{command: "token revoke 1", socket: unhealthy, code: exitFailed, want: "runs another version"},
+		{command: "bogus", socket: unhealthy, code: exitUsage, want: `unknown command "bogus"`},
+		{command: "token bogus", socket: unhealthy, code: exitUsage, want: `unknown command "bogus"`},
 		{
 			command: "endpoints",
-			socket:  sick,
+			socket:  unhealthy,
 			code:    exitUsage,
 			want:    "accepts 1 arg(s), received 0; see federator endpoints --help",
 		},
-		{command: "status --bogus", socket: sick, code: exitUsage, want: "unknown flag: --bogus; see federator status --help"},
-		{command: "status -o xml", socket: sick, code: exitUsage, want: "expected text, json or yaml"},
-		{command: "evacuate", socket: well, code: exitOK, want: ""},
-		{command: "evacuate us-west", socket: well, code: exitUsage, want: "--for is missing"},
-		{command: "evacuate us-west --for 25h", socket: well, code: exitUsage, want: "an evacuation lasts 1s to 24h"},
-		{command: "evacuate --stop", socket: well, code: exitUsage, want: "REGION is missing"},
-		{command: "evacuate us-west --stop --for 1m", socket: well, code: exitUsage, want: "exclude each other"},
-		{command: "evacuate us-west --stop --force", socket: well, code: exitUsage, want: "exclude each other"},
-		{command: "evacuate --force", socket: well, code: exitUsage, want: "REGION is missing"},
-		{command: "policy apply", socket: sick, code: exitUsage, want: "--file is missing"},
-		{command: "status --address x:1", socket: sick, code: exitUsage, want: "--address needs --identity"},
-		{command: "status --identity x", socket: sick, code: exitUsage, want: "--identity needs --address"},
+		{command: "status --bogus", socket: unhealthy, code: exitUsage, want: "unknown flag: --bogus; see federator status --help"},
+		{command: "status -o xml", socket: unhealthy, code: exitUsage, want: "expected text, json or yaml"},
+		{command: "evacuate", socket: healthy, code: exitOK, want: ""},
+		{command: "evacuate us-west", socket: healthy, code: exitUsage, want: "--for is missing"},
+		{command: "evacuate us-west --for 25h", socket: healthy, code: exitUsage, want: "an evacuation lasts 1s to 24h"},
+		{command: "evacuate --stop", socket: healthy, code: exitUsage, want: "REGION is missing"},
+		{command: "evacuate us-west --stop --for 1m", socket: healthy, code: exitUsage, want: "exclude each other"},
+		{command: "evacuate us-west --stop --force", socket: healthy, code: exitUsage, want: "exclude each other"},
+		{command: "evacuate --force", socket: healthy, code: exitUsage, want: "REGION is missing"},
+		{command: "policy apply", socket: unhealthy, code: exitUsage, want: "--file is missing"},
+		{command: "status --address x:1", socket: unhealthy, code: exitUsage, want: "--address needs --identity"},
+		{command: "status --identity x", socket: unhealthy, code: exitUsage, want: "--identity needs --address"},
 		{
 			command: "status --address x:1 --identity /nowhere",
-			socket:  sick,
+			socket:  unhealthy,
 			code:    exitFailed,
 			want:    "holds no operator's certificate",
 		},
-		{command: "join", socket: well, code: exitUsage, want: "accepts 1 arg"},
-		{command: "join x", socket: well, code: exitUsage, want: "--region is missing"},
-		{command: "init", socket: well, code: exitUsage, want: "--trust-domain is missing"},
-		{command: "agent --data-dir x --zone-name A_B --log-level loud", socket: well, code: exitUsage, want: "log.level"},
-		{command: "check", socket: sick, code: exitProblems, want: ""},
+		{command: "join", socket: healthy, code: exitUsage, want: "accepts 1 arg"},
+		{command: "join x", socket: healthy, code: exitUsage, want: "--region is missing"},
+		{command: "init", socket: healthy, code: exitUsage, want: "--trust-domain is missing"},
+		{command: "agent --data-dir x --zone-name A_B --log-level loud", socket: healthy, code: exitUsage, want: "log.level"},
+		{command: "check", socket: unhealthy, code: exitProblems, want: ""},
 		{command: "status", socket: missingSocket, code: exitUnreachable, want: "no agent answers on socket"},
 	}
 	for _, tc := range tests {
@@ -162,6 +161,7 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
+// The fake agent accepts the first of these policies, and refuses the second.
 const policies = `kind: Policy
 name: shop/checkout
 spec: {regionOrder: [us-west]}
@@ -194,6 +194,7 @@ func TestPolicyApplyWithInvalidFileChangesNothing(t *testing.T) {
 	}
 }
 
+// The fake agent rejects shop/invalid with InvalidArgument. That code usually means a wrong command line, but here the file is wrong.
 func TestFileErrorFromAgentIsNotAUsageError(t *testing.T) {
 	document := "kind: Policy\nname: shop/invalid\nspec: {regionOrder: [us-west]}\n"
 	_, errOut, code := runCLI(t, document, "policy", "apply", "-f", "-", "--socket", serve(t, &fakeAgent{}))
@@ -204,7 +205,7 @@ func TestFileErrorFromAgentIsNotAUsageError(t *testing.T) {
 
 func TestBackupIsKeptOnlyIfItIsComplete(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "backup")
-	if _, errOut, code := runCLI(t, "", "backup", path, "--socket", serve(t, &fakeAgent{cut: true})); code != exitFailed ||
+	if _, errOut, code := runCLI(t, "", "backup", path, "--socket", serve(t, &fakeAgent{truncatesBackup: true})); code != exitFailed ||
 		!strings.Contains(errOut, "cut short") {
 		t.Errorf("exit code %d, stderr %q", code, errOut)
 	}

@@ -80,6 +80,7 @@ func TestClusterAndMachineFlagValidation(t *testing.T) {
 			t.Errorf("%s: the output contains a secret: %s%s", test.command, out, errOut)
 		}
 	}
+	// These cases run without --kubeconfig.
 	for want, args := range map[string][]string{
 		"--context is missing: the cluster to install in":    {"install"},
 		"--context is missing: the cluster that leaves":      {"unlink", "--from", "us-west"},
@@ -102,23 +103,24 @@ func TestDialStdioReportsMissingAgent(t *testing.T) {
 // emptyEnv is an environment without variables.
 func emptyEnv(string) string { return "" }
 
+// AddContext adds the context to a problem's subject and command, unless they already name it.
 func TestProblemNamesItsCluster(t *testing.T) {
-	inside := &pb.Problem{Subject: "region us-west", Action: "kubectl -n fed scale statefulset federator --replicas=3"}
-	around := &pb.Problem{Subject: "context west", Action: "kubectl --context west -n fed describe pod federator-0"}
+	withoutContext := &pb.Problem{Subject: "region us-west", Action: "kubectl -n fed scale statefulset federator --replicas=3"}
+	withContext := &pb.Problem{Subject: "context west", Action: "kubectl --context west -n fed describe pod federator-0"}
 	a := newApp(emptyEnv, cli.Stdio{})
 	root := a.root()
-	replica.AddContext(root, "west", a.Connection.Namespace, inside)
-	replica.AddContext(root, "west", a.Connection.Namespace, around)
-	if inside.GetSubject() != "context west: region us-west" ||
-		inside.GetAction() != "kubectl --context west -n fed scale statefulset federator --replicas=3" {
-		t.Errorf("found %v", inside)
+	replica.AddContext(root, "west", a.Connection.Namespace, withoutContext)
+	replica.AddContext(root, "west", a.Connection.Namespace, withContext)
+	if withoutContext.GetSubject() != "context west: region us-west" ||
+		withoutContext.GetAction() != "kubectl --context west -n fed scale statefulset federator --replicas=3" {
+		t.Errorf("expected the context to be added, found %v", withoutContext)
 	}
-	if around.GetSubject() != "context west" || around.GetAction() != "kubectl --context west -n fed describe pod federator-0" {
-		t.Errorf("found %v", around)
+	if withContext.GetSubject() != "context west" || withContext.GetAction() != "kubectl --context west -n fed describe pod federator-0" {
+		t.Errorf("expected no change, found %v", withContext)
 	}
 }
 
-// Without --context, a suggested command would run against the local agent.
+// Without --context, a suggested command would run against the local agent. In the expected texts, @ stands for the added flags.
 func TestSuggestedCommandsGetTheContextFlag(t *testing.T) {
 	for remedy, want := range map[string]string{
 		"if it is gone for good: federator region remove eu-central":                                                    "if it is gone for good: federator region remove @ eu-central",
@@ -143,7 +145,8 @@ func TestSuggestedCommandsGetTheContextFlag(t *testing.T) {
 			laptop.DefaultNamespace: "--context west",
 			"fed":                   "--context west --federator-namespace fed",
 		} {
-			a, p := newApp(emptyEnv, cli.Stdio{}), &pb.Problem{Action: remedy}
+			a := newApp(emptyEnv, cli.Stdio{})
+			p := &pb.Problem{Action: remedy}
 			root := a.root()
 			a.Connection.Namespace = namespace
 			replica.AddContext(root, "west", a.Connection.Namespace, p)

@@ -37,7 +37,8 @@ func TestDeleteVerbAndItsAliases(t *testing.T) {
 }
 
 func TestCommandsDoWhatTheirNamesSuggest(t *testing.T) {
-	socket, config := " --socket "+serve(t, &fakeAgent{}), " --kubeconfig "+kubeconfig(t)
+	socket := " --socket " + serve(t, &fakeAgent{})
+	config := " --kubeconfig " + kubeconfig(t)
 	evacuations, _, _ := runCLI(t, "", strings.Fields("evacuate"+socket)...)
 	for _, test := range []struct {
 		command string
@@ -45,7 +46,7 @@ func TestCommandsDoWhatTheirNamesSuggest(t *testing.T) {
 		want    string
 	}{
 		{"evacuate list" + socket, exitOK, evacuations},
-		{"evacuate list --for 10m" + socket, exitOK, "\nlist  "}, // a region of that name
+		{"evacuate list --for 10m" + socket, exitOK, "\nlist  "}, // with --for, "list" is the name of a region
 		{"region list" + socket, exitOK, "eu-central  control-plane-lost"},
 		{"region list -o yaml" + socket, exitOK, "regions:\n- authority: true"},
 		{"services get shop/checkout" + socket, exitOK, "5 of 6 endpoints"},

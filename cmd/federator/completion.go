@@ -9,7 +9,7 @@ import (
 // completionCmd replaces cobra's default command, which has a subcommand for each shell and
 // succeeds for an unknown one.
 func completionCmd() *cobra.Command {
-	var bare bool
+	var noDescriptions bool
 	cmd := &cobra.Command{
 		Use: "completion bash|zsh|fish|powershell", Short: "Print a shell completion script",
 		Long: "Print a script that completes commands and flags. Load it from your shell's startup file.",
@@ -22,19 +22,19 @@ func completionCmd() *cobra.Command {
 			root, out := cmd.Root(), cmd.OutOrStdout()
 			switch shell := args[0]; {
 			case shell == "bash":
-				return root.GenBashCompletionV2(out, !bare)
+				return root.GenBashCompletionV2(out, !noDescriptions)
 			case shell == "fish":
-				return root.GenFishCompletion(out, !bare)
-			case shell == "zsh" && bare:
+				return root.GenFishCompletion(out, !noDescriptions)
+			case shell == "zsh" && noDescriptions:
 				return root.GenZshCompletionNoDesc(out)
 			case shell == "zsh":
 				return root.GenZshCompletion(out)
-			case bare:
+			case noDescriptions:
 				return root.GenPowerShellCompletion(out)
 			}
 			return root.GenPowerShellCompletionWithDesc(out)
 		},
 	}
-	cmd.Flags().BoolVar(&bare, "no-descriptions", false, "complete names only, without descriptions")
+	cmd.Flags().BoolVar(&noDescriptions, "no-descriptions", false, "complete names only, without descriptions")
 	return usage.RunsLocally(cmd)
 }

@@ -246,7 +246,7 @@ var (
 	agentProgram = flag.String("agent", "", "the absolute `path` of another build to test with faults, such as a release")
 )
 
-// quickRows are the rows that always run. The suite full runs all, and each then waits for a renewal.
+// quickRows are the rows that always run. The suite "full" runs all rows, and also waits for a certificate renewal in each.
 var quickRows = []string{
 	"stderr_blocked_at_start", "stderr_blocked_while_running", "data_directory_blocked_while_running", "services_file_blocked_at_start",
 	"notification_socket_blocked_at_start", "command_socket_missing_at_start", "command_socket_missing_while_running",
@@ -256,7 +256,7 @@ var quickRows = []string{
 
 // Each row runs a real agent in namespaces of its own, which have no route to anything else.
 func TestAgentSurvivesFaultsOfItsDependencies(t *testing.T) {
-	if *faultRow != "" {
+	if *faultRow != "" { // this is the child process that runIsolated started
 		for _, f := range dependencyFaults() {
 			if f.name() == *faultRow {
 				f.run(newSandbox(t))
@@ -274,7 +274,7 @@ func TestAgentSurvivesFaultsOfItsDependencies(t *testing.T) {
 	var rows sync.WaitGroup
 	defer rows.Wait()
 	slots := make(chan struct{}, 16)                        // the rows mostly wait
-	for _, f := range slices.Backward(dependencyFaults()) { // the slowest are last
+	for _, f := range slices.Backward(dependencyFaults()) { // the slowest rows are at the end, and should start first
 		if !suite.Full.Selected() && !slices.Contains(quickRows, f.name()) {
 			continue
 		}

@@ -55,9 +55,9 @@ func TestDrillWaitFollowsToTheEnd(t *testing.T) {
 	}{
 		"success":                     {&fakeAgent{}, exitOK, "objective: passed"},
 		"aborted":                     {&fakeAgent{aborts: true}, exitFailed, "ended: aborted, alarm door: 503"},
-		"missed objective":            {&fakeAgent{missed: true}, exitProblems, "objective: failed"},
-		"late samples of a region":    {&fakeAgent{slow: true}, exitOK, "waiting for the samples of us-west\nobjective: passed"},
-		"no queries":                  {&fakeAgent{unasked: true}, exitOK, "ended: succeeded\nobjective: unproven"},
+		"missed objective":            {&fakeAgent{missesObjective: true}, exitProblems, "objective: failed"},
+		"late samples of a region":    {&fakeAgent{lateSamples: true}, exitOK, "waiting for the samples of us-west\nobjective: passed"},
+		"no queries":                  {&fakeAgent{noQueries: true}, exitOK, "ended: succeeded\nobjective: unproven"},
 		"an agent that restarts":      {&fakeAgent{flaky: true}, exitOK, "objective: passed"},
 		"the agent stays unreachable": {nil, exitUnreachable, ""},
 	} {
@@ -101,6 +101,7 @@ func TestDrillFlagsBuildTheSpec(t *testing.T) {
 			Hold:   catalog.Duration(30 * time.Second),
 			Return: catalog.Duration(5 * time.Second),
 		},
+		// The error increase is stored in hundredths of a percent.
 		Calls: catalog.CallBudget{MaxErrorIncreasePercent: 50, MaxLatencyIncreasePercent: 20, RecordOnly: true},
 		Alarms: []catalog.Alarm{{Name: "door", URL: "https://x/y?a=b"},
 			{Name: "errors", Query: "rate(e[1m]) == 1", Prometheus: "http://p:9090", Min: &low, Max: &high}},
@@ -168,6 +169,7 @@ func TestDrillReportIsWrittenToAFile(t *testing.T) {
 	}
 }
 
+// The fake agent accepts the first of these schedules, and refuses the second.
 const schedules = `kind: DrillSchedule
 name: tuesdays
 spec: {days: [tue], at: ["10:00"], kind: evacuate, scope: {region: us-west}, shape: {hold: 1m}}
@@ -184,6 +186,7 @@ func TestScheduleApplyReportsWhatWasWrittenBeforeAFailure(t *testing.T) {
 		!strings.Contains(errOut, "schedule refused: expected the role operator") {
 		t.Errorf("exit code %d, %q, stderr %q", code, out, errOut)
 	}
+	// An invalid time of day is reported with its line.
 	if _, errOut, code = runCLI(t, strings.Replace(schedules, "10:00", "25:00", 1), "drill", "schedule", "apply", "-f", "-", "--socket", socket); code != exitFailed || !strings.Contains(errOut, "line 3") {
 		t.Errorf("exit code %d, stderr %q", code, errOut)
 	}

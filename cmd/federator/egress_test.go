@@ -36,6 +36,8 @@ func TestEgressBootstrap(t *testing.T) {
 	}
 }
 
+// The namespace 123 must stay a string in YAML. The policy allows the cluster's pods and the two networks of --inside, where a single
+// address becomes a /128.
 func TestEgressFirewallPrintsANetworkPolicy(t *testing.T) {
 	out, errOut, _ := runCLI(t, "", strings.Fields("egress firewall --namespace 123 --inside 10.0.0.0/8,fd00::1")...)
 	var policy networkingv1.NetworkPolicy
@@ -43,6 +45,6 @@ func TestEgressFirewallPrintsANetworkPolicy(t *testing.T) {
 		t.Fatalf("%v:\n%s%s", err, out, errOut)
 	}
 	if to := policy.Spec.Egress[0].To; policy.Namespace != "123" || len(to) != 3 || to[2].IPBlock.CIDR != "fd00::1/128" {
-		t.Errorf("found:\n%s", out)
+		t.Errorf("expected the namespace 123 and three destinations, the last fd00::1/128, found:\n%s", out)
 	}
 }

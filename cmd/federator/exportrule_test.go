@@ -41,7 +41,7 @@ func (f *fakeAgent) ApplyExportRules(_ context.Context, r *pb.ApplyExportRulesRe
 func (f *fakeAgent) ListExportRules(context.Context, *pb.ListExportRulesRequest) (*pb.ListExportRulesResponse, error) {
 	return &pb.ListExportRulesResponse{Rules: []*pb.ExportRuleInfo{{Name: "payments",
 		Spec: []byte(`{"services":["payments/*"],"clusters":["us-1"]}`), Refuses: 1,
-		Meta: &pb.ObjectMeta{Generation: 2, Written: at(1), Region: "us-west", Actor: "uid:0@us-west-0"}}}}, nil
+		Meta: &pb.ObjectMeta{Generation: 2, Written: atHour(1), Region: "us-west", Actor: "uid:0@us-west-0"}}}}, nil
 }
 
 func (f *fakeAgent) GetExportRule(_ context.Context, r *pb.GetExportRuleRequest) (*pb.ExportRuleInfo, error) {
@@ -77,7 +77,11 @@ func TestExportRulesAreShownAndChanged(t *testing.T) {
 		{"export-rule-check-unknown", "export-rule check payments/api --cluster mars-1"},
 	} {
 		got, errOut, code := runCLI(t, rules, append(strings.Fields(tc.command), "--socket", socket)...)
-		if want := map[bool]int{true: exitProblems}[strings.HasSuffix(tc.golden, "refused")]; errOut != "" || code != want {
+		want := exitOK
+		if strings.HasSuffix(tc.golden, "refused") {
+			want = exitProblems
+		}
+		if errOut != "" || code != want {
 			t.Errorf("%s: exit code %d, %s", tc.command, code, errOut)
 		}
 		golden(t, tc.golden, got)

@@ -21,6 +21,7 @@ import (
 // injector starts a fault in a sandbox, and returns the function that ends it.
 type injector = func(*sandbox) (repair func())
 
+// hide renames a file or directory, so that the agent does not find it.
 func hide(name string) injector {
 	return func(s *sandbox) func() {
 		must.OK(s, os.Rename(name, name+".hidden"))
@@ -55,6 +56,7 @@ func blockOpen(name string) injector {
 	}
 }
 
+// reloading injects a fault, and then makes the agent reload its configuration.
 func reloading(inject injector) injector {
 	return func(s *sandbox) func() {
 		repair := inject(s)
@@ -193,7 +195,7 @@ func resolver(handler mdns.HandlerFunc) injector {
 		if err := unix.Mount("resolv.conf", "/etc/resolv.conf", "", unix.MS_BIND, ""); err != nil {
 			s.Skip("the sandbox cannot have its own resolv.conf:", err)
 		}
-		s.flags, s.record = []string{"--peer-address", ownName + ":7443", "--gossip-address", ownName + ":7946"}, ownName
+		s.flags, s.memberHost = []string{"--peer-address", ownName + ":7443", "--gossip-address", ownName + ":7946"}, ownName
 		stop := serveNames(s, handler)
 		return func() { stop(); s.Cleanup(serveNames(s, answerNow)) }
 	}

@@ -134,7 +134,7 @@ func TestScheduleGet(t *testing.T) {
 		t.Fatal(errOut)
 	}
 	if _, errOut, code := runCLI(t, out, "drill", "schedule", "check", "-"); code != exitOK {
-		t.Errorf("expected what apply takes, found %s%s", out, errOut)
+		t.Errorf("expected get to print a valid schedule file, found %s%s", out, errOut)
 	}
 	if _, errOut, code := runCLI(t, "", "drill", "schedule", "get", "mondays", "--socket", socket); code != exitFailed ||
 		!strings.Contains(errOut, "schedule mondays does not exist") {
@@ -151,7 +151,7 @@ func TestScheduleGet(t *testing.T) {
 		t.Fatalf("%v in %s", err, out)
 	}
 	if s := list.Schedules[0]; string(s.Spec) != scheduleOfTest || strings.Join(s.SpecJSON.At, "") != "10:00" {
-		t.Errorf("expected the spec as released, and as people read it, found %+v", s)
+		t.Errorf("expected the spec both in base64 (spec) and as an object (specJson), found %+v", s)
 	}
 }
 
@@ -167,37 +167,38 @@ func TestCommandWaitsForAnAgentThatIsStarting(t *testing.T) {
 		_ = agent.Wait()
 	}()
 	socket := serve(t, &fakeAgent{})
-	late := filepath.Join(t.TempDir(), "late.sock")
-	lock := filepath.Join(filepath.Dir(late), "lock")
+	lateSocket := filepath.Join(t.TempDir(), "late.sock")
+	lock := filepath.Join(filepath.Dir(lateSocket), "lock")
 	if err := os.WriteFile(lock, []byte(strconv.Itoa(agent.Process.Pid)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	asked := make(chan int)
+	exited := make(chan int)
 	go func() {
-		_, _, code := runCLI(t, "", "members", "--socket", late)
-		asked <- code
+		_, _, code := runCLI(t, "", "members", "--socket", lateSocket)
+		exited <- code
 	}()
 	select {
-	case code := <-asked:
+	case code := <-exited:
 		t.Fatalf("expected it to wait, found exit code %d", code)
 	case <-time.After(300 * time.Millisecond):
 	}
-	if err := os.Symlink(socket, late); err != nil {
+	if err := os.Symlink(socket, lateSocket); err != nil { // the agent begins to listen
 		t.Fatal(err)
 	}
-	if code := <-asked; code != exitOK {
+	if code := <-exited; code != exitOK {
 		t.Errorf("exit code %d", code)
 	}
-	for name, spoil := range map[string]func() error{
-		"it started long ago": func() error { return os.Chtimes(lock, time.Time{}, time.Now().Add(-time.Hour)) },
-		"it has ended":        func() error { return os.WriteFile(lock, []byte("999999999"), 0o600) },
+	// The command must not wait if the lock shows that no agent is starting.
+	for name, makeLockStale := range map[string]func() error{
+		"the agent started long ago":        func() error { return os.Chtimes(lock, time.Time{}, time.Now().Add(-time.Hour)) },
+		"the lock's process does not exist": func() error { return os.WriteFile(lock, []byte("999999999"), 0o600) },
 	} {
-		_ = os.Remove(late)
-		if err := spoil(); err != nil {
+		_ = os.Remove(lateSocket)
+		if err := makeLockStale(); err != nil {
 			t.Fatal(err)
 		}
 		start := time.Now()
-		if _, _, code := runCLI(t, "", "members", "--socket", late); code != exitUnreachable || time.Since(start) > connect.StartTime {
+		if _, _, code := runCLI(t, "", "members", "--socket", lateSocket); code != exitUnreachable || time.Since(start) > connect.StartTime {
 			t.Errorf("%s: exit code %d after %s", name, code, time.Since(start))
 		}
 	}

@@ -89,6 +89,7 @@ func twoValues(f *pflag.Flag) (first, second string) {
 	return "7", "8"
 }
 
+// A flag that is passed twice must keep both values or be refused. By default, pflag silently drops the first value.
 func TestRepeatedFlagCountsEachTimeOrIsRefused(t *testing.T) {
 	eachFlag(t, func(p *inertProgram, path []string, f *pflag.Flag) {
 		first, second := twoValues(f)
@@ -112,6 +113,8 @@ func TestEmptyValueIsRefusedOrDocumented(t *testing.T) {
 	}
 	_, exceptions, _ := strings.Cut(string(manual), "| an empty value means | flags |")
 	exceptions, _, _ = strings.Cut(exceptions, "\n\n")
+	// documented reports whether the manual's table allows the flag to be empty, and is right about whether that prints a warning. A row
+	// applies to all commands, unless it says "of `COMMAND`".
 	documented := func(path []string, flag, output string) bool {
 		for row := range strings.Lines(exceptions) {
 			forCommand := !strings.Contains(row, " of `") || strings.Contains(row, "`"+strings.Join(path, " ")+"`")
@@ -133,9 +136,10 @@ func TestEmptyValueIsRefusedOrDocumented(t *testing.T) {
 	})
 }
 
+// In "--reason $UNSET --timeout=1s", the shell drops the empty word, and pflag would use the next flag as the reason.
 func TestFlagDoesNotTakeTheNextFlagAsItsValue(t *testing.T) {
 	eachFlag(t, func(p *inertProgram, path []string, f *pflag.Flag) {
-		if f.NoOptDefVal != "" {
+		if f.NoOptDefVal != "" { // the flag needs no value
 			return
 		}
 		const next = "--timeout=1s"
@@ -156,6 +160,7 @@ func TestEmptyArgumentsAreRefused(t *testing.T) {
 	}
 }
 
+// Each case is a command line with "|" between its arguments, and the expected error, or "" if the line is accepted.
 func TestCommandLineIsRefusedOnlyIfInputWouldBeLost(t *testing.T) {
 	for line, refusal := range map[string]string{
 		"services|apply|-f|a|-f|b":                                "--file can be given only once",

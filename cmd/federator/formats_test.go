@@ -29,7 +29,8 @@ func TestYAMLHoldsTheSameDataAsJSON(t *testing.T) {
 			if err := json.Unmarshal([]byte(asJSON), &want); err != nil {
 				t.Fatalf("%s -o json: %v", command, err)
 			}
-			if err := yaml.UnmarshalStrict([]byte(asYAML), &got); err != nil || code != wantCode || json.Valid([]byte(asYAML)) {
+			printedJSON := json.Valid([]byte(asYAML)) // a YAML parser would accept that too
+			if err := yaml.UnmarshalStrict([]byte(asYAML), &got); err != nil || code != wantCode || printedJSON {
 				t.Errorf("%s -o yaml: exit code %d, %v\n%s%s", command, code, err, asYAML, errOut)
 			}
 			if diff := cmp.Diff(want, got); diff != "" {
@@ -43,7 +44,7 @@ func TestYAMLEscapesControlCharacters(t *testing.T) {
 	const reason = "Überlauf\x1b[2J\u009b\x7f\u0085\uffff"
 	text, err := output.Encode(map[string]string{"reason": reason}, output.YAML)
 	if err != nil || output.Sanitize(string(text)) != string(text) {
-		t.Fatalf("got %q, %v", text, err)
+		t.Fatalf("got %q, %v; want no raw control characters", text, err)
 	}
 	var got map[string]string
 	if err := yaml.Unmarshal(text, &got); err != nil || got["reason"] != reason {

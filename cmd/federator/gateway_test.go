@@ -36,8 +36,10 @@ func (r gatewayRegion) Members(context.Context, *pb.MembersRequest) (*pb.Members
 }
 
 func TestGatewayBootstrap(t *testing.T) {
-	current, old := serve(t, gatewayRegion{protocol: catalog.NetworkProtocol}), serve(t, gatewayRegion{protocol: catalog.NetworkProtocol - 1})
-	dir, workload := t.TempDir(), xdsserver.NewDomain(t, "acme.example").SVID("shop/frontend", time.Now())
+	current := serve(t, gatewayRegion{protocol: catalog.NetworkProtocol})
+	old := serve(t, gatewayRegion{protocol: catalog.NetworkProtocol - 1})
+	dir := t.TempDir()
+	workload := xdsserver.NewDomain(t, "acme.example").SVID("shop/frontend", time.Now())
 	for _, c := range []struct {
 		socket, flags string
 		code          int
@@ -78,8 +80,9 @@ func TestGatewayBootstrap(t *testing.T) {
 	} {
 		args := withDefaults(strings.Fields("gateway bootstrap "+c.flags), "--socket", c.socket, "--ip", "192.0.2.9", "--svid", dir)
 		out, errOut, code := runCLI(t, "", args...)
+		printsOnlyOnSuccess := (out != "") == (code == exitOK)
 		for _, want := range c.want {
-			if code != c.code || !strings.Contains(out+errOut, want) || (out == "") != (code != exitOK) {
+			if code != c.code || !strings.Contains(out+errOut, want) || !printsOnlyOnSuccess {
 				t.Errorf("%q: expected exit code %d and %q, found %d:\n%s%s", c.flags, c.code, want, code, out, errOut)
 			}
 		}
@@ -90,9 +93,9 @@ func TestGatewayBootstrap(t *testing.T) {
 }
 
 func TestGatewayDrain(t *testing.T) {
-	var accepts atomic.Bool
+	var actsAsEnvoy atomic.Bool
 	admin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !accepts.Load() {
+		if !actsAsEnvoy.Load() {
 			http.NotFound(w, r)
 		}
 	}))
@@ -101,7 +104,7 @@ func TestGatewayDrain(t *testing.T) {
 	if _, errOut, code := runCLI(t, "", args...); code != exitFailed || !strings.Contains(errOut, "is not the admin interface of a gateway") {
 		t.Errorf("expected the command to fail at another server, found %d: %s", code, errOut)
 	}
-	accepts.Store(true)
+	actsAsEnvoy.Store(true)
 	if out, errOut, code := runCLI(t, "", args...); code != exitOK || !strings.Contains(out, "You can stop Envoy") {
 		t.Errorf("expected the command to succeed, found %d: %s%s", code, out, errOut)
 	}

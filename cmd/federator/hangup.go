@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 )
 
-// cancelOnHangup ends a command when its terminal is closed, unless nohup started it.
+// cancelOnHangup ends a command when its terminal is closed, unless nohup started it or it is a service, which handles SIGHUP itself.
 func cancelOnHangup(cmd *cobra.Command) {
 	if signal.Ignored(syscall.SIGHUP) || cmd.Annotations[usage.Service] != "" {
 		return

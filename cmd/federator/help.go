@@ -77,7 +77,7 @@ func (a *app) setUpHelp(root *cobra.Command) {
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		a.helpErr = unknownSubcommand(cmd)
 		switch {
-		case a.helpErr != nil:
+		case a.helpErr != nil: // executeWith prints the error
 		case cmd == root && !all:
 			printShortHelp(root)
 		default:

@@ -20,6 +20,7 @@ func TestFileReadersRefuseHugeInputInLittleMemory(t *testing.T) {
 	fill := func(size int, before, item, after string) string {
 		return before + strings.Repeat(item, (size-len(before)-len(after))/len(item)) + after
 	}
+	// The "billion laughs": ten levels of YAML aliases, each of which repeats the level below ten times.
 	laughs := "x-0: &a0 [a, a, a, a, a, a, a, a, a, a]\n"
 	for i := 1; i < 10; i++ {
 		laughs += fmt.Sprintf("x-%d: &a%[1]d [%s]\n", i, strings.Repeat(fmt.Sprintf("*a%d, ", i-1), 10))
@@ -36,6 +37,7 @@ func TestFileReadersRefuseHugeInputInLittleMemory(t *testing.T) {
 		}
 	}
 	socket := " --socket " + serve(t, &fakeAgent{})
+	// Each command gets invalid files of the given size, and may allocate 16 times as much.
 	for command, size := range map[string]int{
 		"validate -":                           4 << 20,
 		"apply -" + socket:                     4 << 20,

@@ -27,8 +27,8 @@ func initArgs(dir, key string, more ...string) []string {
 		"--peer-address", "127.0.0.1:7443", "--gossip-address", "127.0.0.1:7946", "--data-dir", dir, "--recovery-key-file", key)...)
 }
 
-// opensRoot checks that the key in a file opens the root of the trust domain that was created in dir.
-func opensRoot(t *testing.T, dir, keyFile string) {
+// checkKeyUnsealsRoot checks that the key in a file opens the root of the trust domain that was created in dir.
+func checkKeyUnsealsRoot(t *testing.T, dir, keyFile string) {
 	t.Helper()
 	text, err := os.ReadFile(keyFile)
 	if err != nil {
@@ -67,19 +67,21 @@ func TestInitKeepsRecoveryKeyWhenOutputFails(t *testing.T) {
 				Err: &printed,
 			})
 			if code != exitFailed || !strings.Contains(printed.String(), "no space left") || strings.Contains(printed.String(), "AGE-SECRET-KEY") {
-				t.Errorf("expected to hear that nothing was printed, found %d, %q", code, printed.String())
+				t.Errorf("expected the write error without the key, found %d, %q", code, printed.String())
 			}
-			opensRoot(t, dir, key)
+			checkKeyUnsealsRoot(t, dir, key)
 		})
 	}
 }
 
+// Without --recovery-key-file, the key is only printed. If that fails, the error is the last chance to show the key.
 func TestInitErrorIncludesUnsavedRecoveryKey(t *testing.T) {
 	for _, output := range []string{"json", "text"} {
 		t.Run(output, func(t *testing.T) {
 			args := initArgs(filepath.Join(t.TempDir(), "data"), "")
+			args = args[:len(args)-2] // drop --recovery-key-file and its value
 			var printed strings.Builder
-			code := run(t.Context(), append(args[:len(args)-2], "-o", output), func(string) string { return "" }, cli.Stdio{
+			code := run(t.Context(), append(args, "-o", output), func(string) string { return "" }, cli.Stdio{
 				In:  strings.NewReader(""),
 				Out: fullDisk{},
 				Err: &printed,
@@ -101,11 +103,11 @@ func TestInitFailureLeavesNoRecoveryKey(t *testing.T) {
 	}
 	out, errOut, code := runCLI(t, "", initArgs(dir, first)...)
 	if code != exitOK || !strings.Contains(out, "the recovery key is in "+first) || strings.Contains(out, "AGE-SECRET-KEY") {
-		t.Fatalf("found %d, %q, %q", code, out, errOut)
+		t.Fatalf("expected success, and the key's path but not the key, found %d, %q, %q", code, out, errOut)
 	}
-	opensRoot(t, dir, first)
+	checkKeyUnsealsRoot(t, dir, first)
 	if _, errOut, code := runCLI(t, "", initArgs(dir, second)...); code != exitFailed || !strings.Contains(errOut, "already holds replica") {
-		t.Errorf("expected the directory to be taken, found %d, %q", code, errOut)
+		t.Errorf("expected a second init of the directory to fail, found %d, %q", code, errOut)
 	}
 	if _, err := os.Stat(second); !os.IsNotExist(err) {
 		t.Errorf("expected no second key, found %v", err)
@@ -115,18 +117,18 @@ func TestInitFailureLeavesNoRecoveryKey(t *testing.T) {
 // An interrupted init leaves a recovery key behind, and possibly a trust domain that uses it.
 func TestInitRetryReusesRecoveryKey(t *testing.T) {
 	dir, key := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "recovery.key")
-	made, err := replica.SaveRecoveryKey(key)
+	recipient, err := replica.SaveRecoveryKey(key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, errOut, code := runCLI(t, "", initArgs(dir, key)...); code != exitOK || !strings.Contains(out, made) {
-		t.Fatalf("before the trust domain was created: %d, %q, %q", code, out, errOut)
+	if out, errOut, code := runCLI(t, "", initArgs(dir, key)...); code != exitOK || !strings.Contains(out, recipient) {
+		t.Fatalf("expected init to use the existing key, found %d, %q, %q", code, out, errOut)
 	}
-	opensRoot(t, dir, key)
+	checkKeyUnsealsRoot(t, dir, key)
 	if _, errOut, code := runCLI(t, "", initArgs(dir, key)...); code != exitFailed || !strings.Contains(errOut, "already holds replica") {
-		t.Errorf("after it was: %d, %q", code, errOut)
+		t.Errorf("expected a second init to fail, found %d, %q", code, errOut)
 	}
-	opensRoot(t, dir, key)
+	checkKeyUnsealsRoot(t, dir, key)
 	if !federation.HasReplica(dir) {
 		t.Error("the trust domain is gone")
 	}

@@ -20,12 +20,12 @@ import (
 type pagingAgent struct{ fakeAgent }
 
 // entry returns the index of the requested entry, and the token of the next page.
-func entry(page *pb.Page, of int) (at int, next string, err error) {
+func entry(page *pb.Page, total int) (at int, next string, err error) {
 	if page == nil {
 		return 0, "", status.Error(codes.ResourceExhausted, "the list is longer than a message")
 	}
 	_, _ = fmt.Sscan(page.GetAfter(), &at)
-	if at < of-1 {
+	if at < total-1 {
 		next = fmt.Sprint(at + 1)
 	}
 	return at, next, nil
@@ -77,9 +77,11 @@ func (p *pager) Write(b []byte) (int, error) {
 }
 
 func TestListDoesNotTimeOutBehindSlowPager(t *testing.T) {
-	out, errOut := &pager{time: 2500 * time.Millisecond}, &bytes.Buffer{}
+	out := &pager{time: 2500 * time.Millisecond} // longer than --timeout
+	errOut := &bytes.Buffer{}
 	args := []string{"services", "--timeout", "2s", "--socket", serve(t, &pagingAgent{})}
-	if code := run(t.Context(), args, func(string) string { return "" }, cli.Stdio{In: strings.NewReader(""), Out: out, Err: errOut}); code != exitOK || !strings.Contains(out.String(), "shop/ledger") {
+	code := run(t.Context(), args, emptyEnv, cli.Stdio{In: strings.NewReader(""), Out: out, Err: errOut})
+	if code != exitOK || !strings.Contains(out.String(), "shop/ledger") { // the service on the second page
 		t.Errorf("exit code %d, %s\n%s", code, errOut, out)
 	}
 }
@@ -91,20 +93,22 @@ func column(text string, line int, word string) int {
 
 // Older agents do not support pages, and return the whole list at once.
 func TestPagedListMatchesUnpagedList(t *testing.T) {
-	atOnce, inParts := serve(t, &fakeAgent{}), serve(t, &pagingAgent{})
+	unpaged, paged := serve(t, &fakeAgent{}), serve(t, &pagingAgent{})
 	for _, args := range [][]string{{"services"}, {"services", "-o", "json"}, {"policy", "list"}, {"policy", "list", "-o", "json"}} {
-		want, errOut, code := runCLI(t, "", append(args, "--socket", atOnce)...)
+		want, errOut, code := runCLI(t, "", append(args, "--socket", unpaged)...)
 		if code != exitOK {
 			t.Fatalf("%v: exit code %d, %s", args, code, errOut)
 		}
-		got, errOut, code := runCLI(t, "", append(args, "--socket", inParts)...)
-		if args[0] == "services" && len(args) == 1 && column(got, 0, "KIND") != column(got, 2, "headless") {
+		got, errOut, code := runCLI(t, "", append(args, "--socket", paged)...)
+		// The header is printed with the first page, and the headless service with the second.
+		isServicesTable := args[0] == "services" && len(args) == 1
+		if isServicesTable && column(got, 0, "KIND") != column(got, 2, "headless") {
 			t.Errorf("the parts are not aligned:\n%s", got)
 		}
 		// A later page may need wider columns than the earlier ones.
-		wide := regexp.MustCompile(`(?m)  +(\S)`)
-		if len(args) < 3 {
-			got, want = wide.ReplaceAllString(got, "  $1"), wide.ReplaceAllString(want, "  $1")
+		padding := regexp.MustCompile(`(?m)  +(\S)`)
+		if isText := len(args) < 3; isText {
+			got, want = padding.ReplaceAllString(got, "  $1"), padding.ReplaceAllString(want, "  $1")
 		}
 		if code != exitOK || got != want {
 			t.Errorf("%v: exit code %d, %s\nin parts:\n%s\nat once:\n%s", args, code, errOut, got, want)

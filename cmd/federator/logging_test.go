@@ -15,6 +15,7 @@ func TestDroppedLogLinesAreCountedAndReportedInTheLogsFormat(t *testing.T) {
 	reader, writer := io.Pipe()
 	a := newApp(emptyEnv, cli.Stdio{Err: writer})
 	log := a.Logger(cli.Log{Level: "info", Format: "json"})
+	// Nothing reads the pipe yet. The queue holds 1 MiB, which is at most 16 of these 40 lines.
 	for range 40 {
 		log.Info(strings.Repeat("x", 64<<10))
 	}
@@ -23,6 +24,7 @@ func TestDroppedLogLinesAreCountedAndReportedInTheLogsFormat(t *testing.T) {
 	if metrics, err := registry.Gather(); err != nil || metrics[0].GetMetric()[0].GetCounter().GetValue() < 20 {
 		t.Errorf("got %v, %v, want at least 20 dropped lines", metrics, err)
 	}
+	// Once the pipe is read, the logger reports the loss in JSON. Otherwise this loop blocks until the test times out.
 	for lines := bufio.NewReader(reader); ; {
 		if line, _ := lines.ReadString('\n'); strings.Contains(line, `"msg":"log lines were dropped`) {
 			return

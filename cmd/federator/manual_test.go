@@ -24,14 +24,14 @@ func TestTheReferenceOfCommandsIsCurrent(t *testing.T) {
 	root := newApp(emptyEnv, cli.Stdio{}).root()
 	index := manual.Header("task", "commands")
 	var reference strings.Builder
-	flagsOf := map[string]string{}
+	firstCommandWith := map[string]string{}
 	for _, section := range helpSections {
 		fmt.Fprintf(&reference, "## %s\n\n", section.title)
 		var links []string
 		for name := range strings.FieldsSeq(section.commands) {
 			if cmd, _, err := root.Find([]string{name}); err == nil && cmd != root && !cmd.Hidden {
 				links = append(links, fmt.Sprintf("[`%s`](#federator-%[1]s)", name))
-				describeCommand(&reference, cmd, flagsOf)
+				describeCommand(&reference, cmd, firstCommandWith)
 			}
 		}
 		index += manual.Row(section.title, strings.Join(links, ", "))
@@ -46,8 +46,9 @@ func TestTheReferenceOfCommandsIsCurrent(t *testing.T) {
 	manual.Generated(t, commandsPage, "commands", reference.String(), *update)
 }
 
-// describeCommand writes the help of a command and of those below it. flagsOf has the command that first had each row of flags.
-func describeCommand(w *strings.Builder, cmd *cobra.Command, flagsOf map[string]string) {
+// describeCommand writes the help of a command and of those below it.
+// firstCommandWith maps each row of a flag table to the first command that printed it.
+func describeCommand(w *strings.Builder, cmd *cobra.Command, firstCommandWith map[string]string) {
 	fmt.Fprintf(w, "### `%s`\n\n", cmd.CommandPath())
 	if cmd.Use != cmd.Name() {
 		fmt.Fprintf(w, "`%s %s`\n\n", cmd.Parent().CommandPath(), cmd.Use)
@@ -63,25 +64,25 @@ func describeCommand(w *strings.Builder, cmd *cobra.Command, flagsOf map[string]
 			fmt.Fprintf(w, "%s\n\n", asMarkdown(paragraph))
 		}
 	}
-	describeFlags(w, cmd, flagsOf)
+	describeFlags(w, cmd, firstCommandWith)
 	for _, below := range cmd.Commands() {
 		if !below.Hidden {
-			describeCommand(w, below, flagsOf)
+			describeCommand(w, below, firstCommandWith)
 		}
 	}
 }
 
 // describeFlags writes the table of a command's flags. For three or more that an earlier command has too, it refers to that command.
-func describeFlags(w *strings.Builder, cmd *cobra.Command, flagsOf map[string]string) {
+func describeFlags(w *strings.Builder, cmd *cobra.Command, firstCommandWith map[string]string) {
 	rows := flagRows(cmd.NonInheritedFlags())
 	shared := map[string][]string{}
 	for _, row := range rows {
-		shared[flagsOf[row]] = append(shared[flagsOf[row]], strings.Trim(strings.Fields(row)[1], ","))
+		shared[firstCommandWith[row]] = append(shared[firstCommandWith[row]], strings.Trim(strings.Fields(row)[1], ","))
 	}
 	maps.DeleteFunc(shared, func(earlier string, names []string) bool { return earlier == "" || len(names) < 3 })
-	rows = slices.DeleteFunc(rows, func(row string) bool { return shared[flagsOf[row]] != nil })
+	rows = slices.DeleteFunc(rows, func(row string) bool { return shared[firstCommandWith[row]] != nil })
 	for _, row := range rows {
-		flagsOf[row] = cmp.Or(flagsOf[row], cmd.CommandPath())
+		firstCommandWith[row] = cmp.Or(firstCommandWith[row], cmd.CommandPath())
 	}
 	if len(rows) > 0 {
 		fmt.Fprintf(w, "%s%s\n", manual.Header("flag", "meaning"), strings.Join(rows, ""))

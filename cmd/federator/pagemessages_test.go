@@ -73,7 +73,7 @@ func scriptMessages(path, script string) (all []message, err error) {
 }
 
 func TestPageSuggestionCheckFindsInvalidCommands(t *testing.T) {
-	for script, wrong := range map[string]bool{
+	for script, wantInvalid := range map[string]bool{
 		"command('federator export NAMESPACE/NAME --context CLUSTER')":             true,
 		"command('federator export SERVICE -n NAMESPACE --context CLUSTER')":       false,
 		"cli`federator resolve ${id}\n  --from ${from} --prot ${port}`":            true,
@@ -85,11 +85,11 @@ func TestPageSuggestionCheckFindsInvalidCommands(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		found := slices.ContainsFunc(messages, func(m message) bool {
+		invalid := slices.ContainsFunc(messages, func(m message) bool {
 			return slices.ContainsFunc(suggestionsIn(m), func(s suggestion) bool { return s.parse() != nil })
 		})
-		if found != wrong {
-			t.Errorf("%s: found a mistake: %v, want %v", script, found, wrong)
+		if invalid != wantInvalid {
+			t.Errorf("%s: found an invalid command: %v, want %v", script, invalid, wantInvalid)
 		}
 	}
 }

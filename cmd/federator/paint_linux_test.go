@@ -11,8 +11,8 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 )
 
-// terminal opens a pseudo-terminal. Output that is written to end can be read from the master.
-func terminal(t *testing.T) (master, end *os.File) {
+// terminal opens a pseudo-terminal. Output that is written to tty can be read from the master.
+func terminal(t *testing.T) (master, tty *os.File) {
 	t.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
 	if err != nil {
@@ -26,30 +26,30 @@ func terminal(t *testing.T) (master, end *os.File) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if end, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0); err != nil {
+	if tty, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = end.Close() })
-	return master, end
+	t.Cleanup(func() { _ = tty.Close() })
+	return master, tty
 }
 
 func TestCheckIsInColourOnATerminalOnly(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
-	const cross, plainCross = "\x1b[31m✗\x1b[0m clocks", "✗ clocks"
+	const redCross, plainCross = "\x1b[31m✗\x1b[0m clocks", "✗ clocks"
 	if out, _, _ := runCLI(t, "", "check", "--verbose", "--socket", socket); !strings.Contains(out, plainCross) || strings.Contains(out, "\x1b") {
 		t.Errorf("expected plain text in a pipe, found %q", out)
 	}
 	for _, tt := range []struct{ variable, value, want string }{
-		{"", "", cross}, {"NO_COLOR", "1", plainCross}, {"TERM", "dumb", plainCross},
+		{"", "", redCross}, {"NO_COLOR", "1", plainCross}, {"TERM", "dumb", plainCross},
 	} {
-		master, end := terminal(t)
+		master, tty := terminal(t)
 		env := func(name string) string {
 			if name == tt.variable {
 				return tt.value
 			}
 			return ""
 		}
-		run(t.Context(), []string{"check", "--verbose", "--socket", socket}, env, cli.Stdio{In: strings.NewReader(""), Out: end, Err: end})
+		run(t.Context(), []string{"check", "--verbose", "--socket", socket}, env, cli.Stdio{In: strings.NewReader(""), Out: tty, Err: tty})
 		shown := make([]byte, 1<<16)
 		n, err := master.Read(shown)
 		if err != nil {

@@ -24,12 +24,13 @@ func TestRecoveryKeyIsWrittenToANewFile(t *testing.T) {
 	if _, errOut, code := runCLI(t, "", "recovery-key", path); code != exitFailed || !strings.Contains(errOut, "exists") {
 		t.Errorf("a key that is there must not be replaced: %d, %q", code, errOut)
 	}
+	// init accepts the printed recipient, and then creates no recovery key of its own.
 	dir := filepath.Join(t.TempDir(), "data")
-	founded, errOut, code := runCLI(t, "", "init", "--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1", "--name", "a",
+	initOutput, errOut, code := runCLI(t, "", "init", "--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1", "--name", "a",
 		"--data-dir", dir, "--recovery-recipient", strings.TrimSpace(out))
-	if code != exitOK || !strings.Contains(founded, strings.TrimSpace(out)) ||
-		!strings.Contains(founded, "stays on the machine that created it") || strings.Contains(founded, "RECOVERY KEY") {
-		t.Errorf("found %d, %q, %q", code, founded, errOut)
+	if code != exitOK || !strings.Contains(initOutput, strings.TrimSpace(out)) ||
+		!strings.Contains(initOutput, "stays on the machine that created it") || strings.Contains(initOutput, "RECOVERY KEY") {
+		t.Errorf("expected init to name the recipient and print no key, found %d, %q, %q", code, initOutput, errOut)
 	}
 }
 
@@ -58,6 +59,7 @@ func TestManifestsArePrintedForTheValues(t *testing.T) {
 			t.Errorf("expected %q in the manifests", line)
 		}
 	}
+	// Invalid values are usage errors.
 	if _, errOut, code := runCLI(t, "", "manifests", "--region", "r", "--cluster", "c", "--trust-domain", "acme.example", "--recovery-recipient", "age1..."); code != exitUsage || !strings.Contains(errOut, "--recovery-recipient: ") {
 		t.Errorf("found %d, %q", code, errOut)
 	}
@@ -74,7 +76,7 @@ func TestPodCommandReportsMissingSettings(t *testing.T) {
 		"hostport":         {"pod", "--region", "us-west", "--cluster", "west-1", "--expose", "somehow"},
 	} {
 		if _, errOut, code := runCLI(t, "", args...); code != exitUsage || !strings.Contains(errOut, want) {
-			t.Errorf("%v: expected to hear of %s, found %d, %q", args, want, code, errOut)
+			t.Errorf("%v: expected a usage error that mentions %s, found %d, %q", args, want, code, errOut)
 		}
 	}
 }

@@ -17,30 +17,30 @@ func TestReleasedCommandsAndFlagsStillExist(t *testing.T) {
 	promises.List{
 		Path:   "../../test/promises/released/commands.txt",
 		Remedy: "keep it beside the new one: a command as one of its Aliases, a flag with MarkDeprecated",
-	}.Keep(t, typed(newApp(emptyEnv, cli.Stdio{}).root(), "federator"))
+	}.Keep(t, commandsAndFlags(newApp(emptyEnv, cli.Stdio{}).root(), "federator"))
 }
 
-// typed lists a command, its subcommands and their flags, as users type them.
-func typed(c *cobra.Command, as string) []string {
-	lines := []string{as}
+// commandsAndFlags lists a command, its subcommands and their flags, as users type them.
+func commandsAndFlags(c *cobra.Command, path string) []string {
+	lines := []string{path}
 	c.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
-		lines = append(lines, as+" --"+f.Name+": "+f.Value.Type())
+		lines = append(lines, path+" --"+f.Name+": "+f.Value.Type())
 		for _, many := range []string{"Slice", "Array"} { // a repeatable flag also accepts a single value
 			if one, is := strings.CutSuffix(f.Value.Type(), many); is {
-				lines = append(lines, as+" --"+f.Name+": "+one)
+				lines = append(lines, path+" --"+f.Name+": "+one)
 			}
 		}
 		if f.Shorthand != "" {
-			lines = append(lines, as+" -"+f.Shorthand+": --"+f.Name)
+			lines = append(lines, path+" -"+f.Shorthand+": --"+f.Name)
 		}
 	})
-	for _, below := range c.Commands() {
+	for _, sub := range c.Commands() {
 		// A laptop with an older release runs the hidden dial-stdio in pods of a newer one.
-		if below.Hidden && below.Annotations[supersededBy] == "" && below.Name() != "dial-stdio" {
+		if sub.Hidden && sub.Annotations[supersededBy] == "" && sub.Name() != "dial-stdio" {
 			continue
 		}
-		for _, name := range slices.Concat([]string{below.Name()}, below.Aliases) {
-			lines = append(lines, typed(below, as+" "+name)...)
+		for _, name := range slices.Concat([]string{sub.Name()}, sub.Aliases) {
+			lines = append(lines, commandsAndFlags(sub, path+" "+name)...)
 		}
 	}
 	return lines

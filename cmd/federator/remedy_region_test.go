@@ -9,6 +9,8 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/replica"
 )
 
+// The user has checked the context eu. A command that must run in another region gets a placeholder, because the name of that region's
+// context is not known.
 func TestRemedyForAnotherRegionDoesNotGetTheCheckedContext(t *testing.T) {
 	for remedy, want := range map[string]string{
 		"see federator status. To stop waiting, run in the authority region us-west: federator ca rotate root --without asia": "see federator status --context eu. To stop waiting, run in the authority region us-west: federator ca rotate --context CONTEXT-IN-US-WEST root --without asia",
@@ -19,8 +21,10 @@ func TestRemedyForAnotherRegionDoesNotGetTheCheckedContext(t *testing.T) {
 		"Only to go on without it: federator ca rotate root --without asia, in region us-west": "Only to go on without it: federator ca rotate --context CONTEXT-IN-US-WEST root --without asia, in region us-west",
 		"it fails in region asia; look at it: federator endpoints shop/pay --region asia":      "it fails in region asia; look at it: federator endpoints --context eu shop/pay --region asia",
 	} {
-		a, p := newApp(emptyEnv, cli.Stdio{}), &pb.Problem{Action: remedy}
-		if replica.AddContext(a.root(), "eu", a.Connection.Namespace, p); p.GetAction() != want {
+		a := newApp(emptyEnv, cli.Stdio{})
+		p := &pb.Problem{Action: remedy}
+		replica.AddContext(a.root(), "eu", a.Connection.Namespace, p)
+		if p.GetAction() != want {
 			t.Errorf("expected %q, found %q", want, p.GetAction())
 		}
 	}

@@ -89,7 +89,10 @@ func (a *app) root() *cobra.Command {
 	flags.StringVarP(&a.Format, "output", "o", output.Text, "output format: text, json or yaml")
 	flags.DurationVar(&a.Timeout, "timeout", 30*time.Second, "how long to wait for an agent")
 	a.Connection.Register(flags, a.Env)
-	for _, commands := range []func(*cli.App) []*cobra.Command{replica.Commands, cluster.Commands, service.Commands, gateway.Commands, drill.Commands, rollout.Commands, identity.Commands, objects.Commands, podagent.Commands, machine.Commands} {
+	for _, commands := range []func(*cli.App) []*cobra.Command{
+		replica.Commands, cluster.Commands, service.Commands, gateway.Commands, drill.Commands,
+		rollout.Commands, identity.Commands, objects.Commands, podagent.Commands, machine.Commands,
+	} {
 		root.AddCommand(commands(a.App)...)
 	}
 	root.AddCommand(completionCmd())
@@ -103,7 +106,7 @@ func (a *app) root() *cobra.Command {
 func (a *app) prepare(cmd *cobra.Command) error {
 	cancelOnHangup(cmd)
 	// Disable core dumps, which would contain private keys. Lowering a limit cannot fail.
-	if cmd.Annotations[usage.StartsProgram] == "" { // such a command disables core dumps only for itself
+	if cmd.Annotations[usage.StartsProgram] == "" { // the user's program would inherit the limit
 		_ = syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{})
 	}
 	warnings, err := usage.CheckLine(cmd, a.args)
@@ -140,7 +143,6 @@ func rejectStandardInput(cmd *cobra.Command) error {
 	return nil
 }
 
-// The exit codes of federator.
 const (
 	exitOK = iota
 	exitFailed

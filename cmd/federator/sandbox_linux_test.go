@@ -76,13 +76,13 @@ type sandbox struct {
 	failing        atomic.Bool
 	client         *http.Client // keeps its connection, so it works without free descriptors or ports
 	flags          []string     // more flags for the agent
-	record         string       // the host that "federator members" must show
+	memberHost     string       // the host that "federator members" must show
 	agent          *exec.Cmd
 	exited         chan error
 }
 
 func newSandbox(t *testing.T) *sandbox {
-	s := &sandbox{T: t, record: ownAddress, client: &http.Client{Timeout: sandboxTimeout, Transport: &http.Transport{}}}
+	s := &sandbox{T: t, memberHost: ownAddress, client: &http.Client{Timeout: sandboxTimeout, Transport: &http.Transport{}}}
 	s.stdout, s.stderr = newOutputPipe(s), newOutputPipe(s)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -226,8 +226,8 @@ func answer(server string) (addresses []string) {
 	if err != nil {
 		return nil
 	}
-	for _, record := range reply.Answer {
-		if a, ok := record.(*mdns.A); ok {
+	for _, memberHost := range reply.Answer {
+		if a, ok := memberHost.(*mdns.A); ok {
 			addresses = append(addresses, a.A.String())
 		}
 	}
@@ -247,9 +247,9 @@ func (s *sandbox) checkRecovery() {
 	s.writeServices(endpointA, endpointB, endpointC)
 	s.awaitAnswer(endpointA, endpointB, endpointC)
 	s.awaitReady()
-	await.True(s, sandboxTimeout, "the region has "+s.record+" on record", func() bool {
+	await.True(s, sandboxTimeout, "the region has "+s.memberHost+" on record", func() bool {
 		out, _, _ := runCLI(s.T, "", "members", "--socket", "run/s")
-		return strings.Contains(out, s.record+":7443")
+		return strings.Contains(out, s.memberHost+":7443")
 	})
 	validFor := time.Duration(0)
 	if suite.Full.Selected() {

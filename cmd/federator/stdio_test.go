@@ -14,6 +14,7 @@ func TestDashMeansStandardInputOrOutput(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Chdir(t.TempDir())
+	// The key goes to stdout, and its recipient to stderr. The cases below read the key from stdin.
 	key, note, code := runCLI(t, "", "recovery-key", "-")
 	recipient := strings.TrimSpace(strings.TrimPrefix(note, "recovery recipient: "))
 	if code != exitOK || !strings.HasPrefix(key, "AGE-SECRET-KEY-") || !strings.HasPrefix(recipient, "age1") {

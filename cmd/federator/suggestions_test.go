@@ -46,6 +46,8 @@ func TestEverySuggestedCommandParses(t *testing.T) {
 	}
 }
 
+// This tests the checker that TestEverySuggestedCommandParses uses. Each case is a Go expression, and the error that its command must
+// cause, or "" for none.
 func TestSuggestionCheckFindsInvalidCommands(t *testing.T) {
 	for expression, want := range map[string]string{
 		`"run federator recover now"`:                                   "unknown command",

@@ -19,7 +19,7 @@ func TestSVIDTrustIsPrintedAsConfigMap(t *testing.T) {
 	golden(t, "svid-trust", out)
 	out, _, _ = runCLI(t, "", "svid", "trust", "--namespace", "shop", "--socket", socket)
 	if !strings.Contains(out, "  namespace: \"shop\"\n") {
-		t.Errorf("found %s", out)
+		t.Errorf("expected the namespace shop, found %s", out)
 	}
 }
 
@@ -36,7 +36,7 @@ func TestSVIDFetchSendsNothingWithoutTrustSettings(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "out")
 		_, errOut, code := runCLI(t, "", append([]string{"svid", "fetch", "--out", dir}, strings.Fields(args)...)...)
 		if code != exitUsage || !strings.Contains(errOut, "federator svid trust") {
-			t.Errorf("%s: %d, %s", name, code, errOut)
+			t.Errorf("%s: expected a usage error that suggests svid trust, found %d, %s", name, code, errOut)
 		}
 	}
 	if _, errOut, code := runCLI(t, "", "svid", "fetch"); code != exitUsage || !strings.Contains(errOut, "--out is missing") {
@@ -44,13 +44,14 @@ func TestSVIDFetchSendsNothingWithoutTrustSettings(t *testing.T) {
 	}
 }
 
+// Nothing listens at the agent's address, so "connection refused" shows that the command tried to send the token.
 func TestSVIDFetchDoesNotSendForeignToken(t *testing.T) {
-	hour := time.Now().Add(time.Hour)
+	inAnHour := time.Now().Add(time.Hour)
 	for name, tt := range map[string]struct{ token, wantError string }{
-		"for the API server": {podToken("https://kubernetes.default.svc", hour), "not sent to anybody"},
+		"for the API server": {podToken("https://kubernetes.default.svc", inAnHour), "not sent to anybody"},
 		"expired":            {podToken("federator.acme.example", time.Now().Add(-time.Hour)), "it expired"},
 		"nothing":            {"", "three parts"},
-		"good":               {podToken("federator.acme.example", hour), "connection refused"},
+		"good":               {podToken("federator.acme.example", inAnHour), "connection refused"},
 	} {
 		file := filepath.Join(t.TempDir(), "token")
 		if err := os.WriteFile(file, []byte(tt.token+"\n"), 0o600); err != nil {
@@ -58,8 +59,8 @@ func TestSVIDFetchDoesNotSendForeignToken(t *testing.T) {
 		}
 		_, errOut, code := runCLI(t, "", "svid", "fetch", "--out", t.TempDir(), "--token-file", file, "--agent", "127.0.0.1:1",
 			"--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1", "--pin", somePin)
-		if code != exitFailed || !strings.Contains(errOut, tt.wantError) ||
-			len(tt.token) > 8 && strings.Contains(errOut, strings.Split(tt.token, ".")[1]) {
+		leaksClaims := len(tt.token) > 8 && strings.Contains(errOut, strings.Split(tt.token, ".")[1])
+		if code != exitFailed || !strings.Contains(errOut, tt.wantError) || leaksClaims {
 			t.Errorf("%s: expected an error with %q, found %d, %s", name, tt.wantError, code, errOut)
 		}
 	}

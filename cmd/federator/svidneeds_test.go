@@ -17,8 +17,8 @@ import (
 // has to cope without one.
 type disturbance func(*svidCase) (repair func())
 
-// need is one thing that the long-running svid commands depend on, in one bad state.
-type need struct {
+// svidFault is one thing that the long-running svid commands depend on, in one bad state.
+type svidFault struct {
 	item, state string
 	// atStart and whileRunning are the commands that are disturbed before their start, and after
 	// their first success. The names are those of svidCase.command.
@@ -28,24 +28,24 @@ type need struct {
 	logs string
 }
 
-const again = "trying again"
+const retryMessage = "trying again"
 
-// needs lists everything that the commands depend on. Three more items are part of every case or
+// svidFaults lists the faults of everything that the commands depend on. Three more items are part of every case or
 // tested elsewhere: every command runs under umask 077, and package svid tests the clock and a
 // reload command that hangs.
-func needs() []need {
+func svidFaults() []svidFault {
 	agent := func(c *svidCase) *valve { return c.agent }
 	replica := func(c *svidCase) *valve { return c.replica }
 	resolver := func(c *svidCase) *valve { return c.resolver }
 	workloadAPI := func(c *svidCase) *valve { return c.workloadAPI }
-	return []need{
+	return []svidFault{
 		{
 			item:         "the agent's socket",
 			state:        "missing",
 			atStart:      "issue serve",
 			whileRunning: "issue serve",
 			disturb:      setValve(agent, valveMissing),
-			logs:         again,
+			logs:         retryMessage,
 		},
 		{item: "the agent's socket", state: "slow", atStart: "issue", disturb: setValve(agent, valveSlow)},
 		{
@@ -54,7 +54,7 @@ func needs() []need {
 			atStart:      "issue serve",
 			whileRunning: "issue",
 			disturb:      setValve(agent, valveBlocked),
-			logs:         again,
+			logs:         retryMessage,
 		},
 
 		{
@@ -62,15 +62,15 @@ func needs() []need {
 			state:   "missing",
 			atStart: "join rejoin serve-join pod",
 			disturb: setValve(replica, valveMissing),
-			logs:    again,
+			logs:    retryMessage,
 		},
 		{item: "the replicas", state: "slow", atStart: "join", disturb: setValve(replica, valveSlow)},
-		{item: "the replicas", state: "blocked", atStart: "join pod", disturb: setValve(replica, valveBlocked), logs: again},
+		{item: "the replicas", state: "blocked", atStart: "join pod", disturb: setValve(replica, valveBlocked), logs: retryMessage},
 		{item: "the first replica", state: "blocked for good", atStart: "join rejoin pod", disturb: blockFirstReplica},
 
-		{item: "the resolver", state: "missing", atStart: "pod", disturb: setValve(resolver, valveMissing), logs: again},
+		{item: "the resolver", state: "missing", atStart: "pod", disturb: setValve(resolver, valveMissing), logs: retryMessage},
 		{item: "the resolver", state: "slow", atStart: "pod", disturb: setValve(resolver, valveSlow)},
-		{item: "the resolver", state: "blocked", atStart: "pod", disturb: setValve(resolver, valveBlocked), logs: again},
+		{item: "the resolver", state: "blocked", atStart: "pod", disturb: setValve(resolver, valveBlocked), logs: retryMessage},
 		{
 			item:         "the resolver",
 			state:        "missing for good",
@@ -84,12 +84,12 @@ func needs() []need {
 			atStart:      "jwt",
 			whileRunning: "jwt",
 			disturb:      thenRemoveToken(setValve(workloadAPI, valveMissing)),
-			logs:         again,
+			logs:         retryMessage,
 		},
 		{item: "the Workload API", state: "slow", atStart: "jwt", disturb: setValve(workloadAPI, valveSlow)},
-		{item: "the Workload API", state: "blocked", atStart: "jwt", disturb: setValve(workloadAPI, valveBlocked), logs: again},
+		{item: "the Workload API", state: "blocked", atStart: "jwt", disturb: setValve(workloadAPI, valveBlocked), logs: retryMessage},
 
-		{item: "the pod's token", state: "missing", atStart: "pod", disturb: replaceFile("pod-token", nil), logs: again},
+		{item: "the pod's token", state: "missing", atStart: "pod", disturb: replaceFile("pod-token", nil), logs: retryMessage},
 		{
 			item:    "the pod's token",
 			state:   "expired",
@@ -97,22 +97,22 @@ func needs() []need {
 			disturb: replaceFile("pod-token", writeExpiredToken),
 			logs:    "it expired",
 		},
-		{item: "the pod's token", state: "blocked", atStart: "pod", disturb: replaceFile("pod-token", namedPipe), logs: again},
-		{item: "the machine's token", state: "missing", atStart: "join", disturb: replaceFile("token", nil), logs: again},
-		{item: "the machine's token", state: "empty", atStart: "join", disturb: replaceFile("token", emptyFile), logs: again},
+		{item: "the pod's token", state: "blocked", atStart: "pod", disturb: replaceFile("pod-token", namedPipe), logs: retryMessage},
+		{item: "the machine's token", state: "missing", atStart: "join", disturb: replaceFile("token", nil), logs: retryMessage},
+		{item: "the machine's token", state: "empty", atStart: "join", disturb: replaceFile("token", emptyFile), logs: retryMessage},
 		{
 			item:    "the machine's token",
 			state:   "deleted after use",
 			atStart: "rejoin",
 			disturb: permanently(replaceFile("token", nil)),
 		},
-		{item: "the machine's state", state: "missing", atStart: "state", disturb: replaceFile("run/state", nil), logs: again},
+		{item: "the machine's state", state: "missing", atStart: "state", disturb: replaceFile("run/state", nil), logs: retryMessage},
 		{
 			item:    "the machine's state",
 			state:   "blocked",
 			atStart: "state",
 			disturb: replaceFile("run/state/machine.json", namedPipe),
-			logs:    again,
+			logs:    retryMessage,
 		},
 
 		{
@@ -126,7 +126,7 @@ func needs() []need {
 			state:   "blocked",
 			atStart: "issue serve jwt",
 			disturb: replaceFile("run/out", emptyFile),
-			logs:    again,
+			logs:    retryMessage,
 		},
 		{
 			item:         "the bundle file",
@@ -139,14 +139,14 @@ func needs() []need {
 			state:   "blocked",
 			atStart: "issue",
 			disturb: replaceFile("run/out/bundle.pem", namedPipe),
-			logs:    again,
+			logs:    retryMessage,
 		},
 		{
 			item:    "the socket's path",
 			state:   "blocked",
 			atStart: "serve",
 			disturb: replaceFile("run/out/api.sock", emptyFile),
-			logs:    again,
+			logs:    retryMessage,
 		},
 
 		{
@@ -169,7 +169,7 @@ func TestSVIDCommandsRecoverFromEveryFault(t *testing.T) {
 	region := startSVIDRegion(t)
 	var cases sync.WaitGroup
 	defer cases.Wait()
-	for _, n := range needs() {
+	for _, n := range svidFaults() {
 		for when, commands := range map[string]string{"at start": n.atStart, "while running": n.whileRunning} {
 			for command := range strings.FieldsSeq(commands) {
 				cases.Go(func() {
@@ -184,7 +184,7 @@ func TestSVIDCommandsRecoverFromEveryFault(t *testing.T) {
 	cases.Go(func() { t.Run("a failed fetch of a foreign bundle is retried soon", region.foreignBundleIsRetried) })
 }
 
-func (n need) try(c *svidCase, command string, atStart bool) {
+func (n svidFault) try(c *svidCase, command string, atStart bool) {
 	args, result := c.command(command)
 	var repair func()
 	if atStart {

@@ -23,20 +23,27 @@ func (a *App) Call(ctx context.Context, use func(context.Context, pb.OperatorCli
 	return a.Dial(ctx, func(conn grpc.ClientConnInterface) error { return use(ctx, pb.NewOperatorClient(conn)) })
 }
 
+// WithConn is like [App.Call], for the agent's other gRPC services.
+func (a *App) WithConn(ctx context.Context, use func(context.Context, grpc.ClientConnInterface) error) error {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	return a.Dial(ctx, func(conn grpc.ClientConnInterface) error { return use(ctx, conn) })
+}
+
 // Dial opens a connection to the agent for one use of any of its services.
-func (a *App) Dial(opening context.Context, use func(grpc.ClientConnInterface) error) error {
+func (a *App) Dial(dialCtx context.Context, use func(grpc.ClientConnInterface) error) error {
 	if a.Timeout <= 0 {
 		return usage.Errorf("--timeout %s: expected a time such as 30s", a.Timeout)
 	}
-	a.Connection.AwaitStart(opening)
-	conn, err := a.Connection.Connect(opening)
+	a.Connection.AwaitStart(dialCtx)
+	conn, err := a.Connection.Connect(dialCtx)
 	if err != nil {
 		return err
 	}
 	err = use(staleWarner{conn, a})
-	cerr := conn.Close()
+	closeErr := conn.Close()
 	if err == nil {
-		err = cerr
+		err = closeErr
 	}
 	return a.Connection.Explain(err)
 }
@@ -45,12 +52,12 @@ func (a *App) Dial(opening context.Context, use func(grpc.ClientConnInterface) e
 type requestFunc func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error)
 
 // Ask returns a command that makes one request and prints the response in the output format.
-func (a *App) Ask(use, short string, args cobra.PositionalArgs, q requestFunc) *cobra.Command {
+func (a *App) Ask(use, short string, args cobra.PositionalArgs, request requestFunc) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Args: usage.Args(args),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) error {
-				message, text, err := q(ctx, agent, args)
+				message, text, err := request(ctx, agent, args)
 				if err != nil {
 					return err
 				}

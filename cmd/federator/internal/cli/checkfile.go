@@ -49,24 +49,25 @@ func (a *App) CheckFile(path string, validator validator) error {
 	if err != nil {
 		return err
 	}
-	v := FileReport{File: path}
-	v.Contents, v.Warnings, err = validator(path, data)
-	v.Valid, v.Mistakes = err == nil, errorsOf(err)
+	report := FileReport{File: path}
+	report.Contents, report.Warnings, err = validator(path, data)
+	report.Valid = err == nil
+	report.Mistakes = errorsOf(err)
 	if a.MachineReadable() {
-		if err := a.PrintData(v); err != nil || v.Valid {
+		if err := a.PrintData(report); err != nil || report.Valid {
 			return err
 		}
 		return usage.Wrap(errors.New("")) // the report already lists the errors
 	}
-	if !v.Valid {
+	if !report.Valid {
 		var b strings.Builder
-		for _, m := range v.Mistakes {
+		for _, m := range report.Mistakes {
 			fmt.Fprintf(&b, "\n  %s", strictyaml.Mistake{Line: m.Line, Reason: m.Reason})
 		}
 		return usage.Errorf("%s is invalid:%s", path, b.String())
 	}
-	fmt.Fprintf(a.Out, "%s is valid: %s\n", path, v.Contents)
-	for _, w := range v.Warnings {
+	fmt.Fprintf(a.Out, "%s is valid: %s\n", path, report.Contents)
+	for _, w := range report.Warnings {
 		fmt.Fprintf(a.Out, "warning: %s\n", w)
 	}
 	return nil
@@ -90,11 +91,11 @@ func errorsOf(err error) (out []problem) {
 	return out
 }
 
-// Documents returns a validator for multi-document YAML. many is the plural of the kind.
-func Documents[T any](parse func([]byte) ([]strictyaml.Named[T], error), many string) validator {
+// Documents returns a validator for multi-document YAML. plural names the kind, as in "policies".
+func Documents[T any](parse func([]byte) ([]strictyaml.Named[T], error), plural string) validator {
 	return func(path string, data []byte) (string, []string, error) {
 		found, err := parse(data)
-		contents := fmt.Sprintf("%d %s", len(found), many)
+		contents := fmt.Sprintf("%d %s", len(found), plural)
 		if err != nil {
 			return contents, nil, err
 		}

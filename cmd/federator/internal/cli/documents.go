@@ -19,10 +19,10 @@ type Applied struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// PrintApplied prints one line for each applied document, followed by its warnings. many is the plural of the kind.
-func (a *App) PrintApplied(kind, many string, done []Applied) error {
+// PrintApplied prints one line for each applied document, followed by its warnings. plural is the key of the JSON list.
+func (a *App) PrintApplied(kind, plural string, done []Applied) error {
 	if a.MachineReadable() {
-		return a.PrintData(map[string]any{many: done})
+		return a.PrintData(map[string]any{plural: done})
 	}
 	for _, one := range done {
 		fmt.Fprintf(a.Out, "%s %s %s\n", kind, one.Name, one.Action)

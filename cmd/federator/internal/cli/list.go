@@ -14,28 +14,28 @@ import (
 
 // List returns a command that prints a list page by page, so that neither the agent nor the
 // command holds all of it in memory. request builds the request for the first page.
-func List[Q pages.Request, A output.Listing](a *App, use, short string, args cobra.PositionalArgs,
-	call func(pb.OperatorClient, context.Context, Q, ...grpc.CallOption) (A, error), request func(args []string) Q, text func(*output.Printer, A),
+func List[Request pages.Request, Page output.Listing](a *App, use, short string, args cobra.PositionalArgs,
+	call func(pb.OperatorClient, context.Context, Request, ...grpc.CallOption) (Page, error), request func(args []string) Request, text func(*output.Printer, Page),
 ) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Args: usage.Args(args),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opening, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
+			dialCtx, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
 			defer cancel()
-			return a.Dial(opening, func(conn grpc.ClientConnInterface) error {
+			return a.Dial(dialCtx, func(conn grpc.ClientConnInterface) error {
 				agent := pb.NewOperatorClient(conn)
-				p, object := output.NewPrinter(a.Out), output.NewListEncoder(a.Out, a.Format)
+				p, encoder := output.NewPrinter(a.Out), output.NewListEncoder(a.Out, a.Format)
 				// Each page has its own timeout, because a pager can block the output for a long time.
-				ask := func(ctx context.Context, r Q, o ...grpc.CallOption) (A, error) {
+				fetchPage := func(ctx context.Context, r Request, o ...grpc.CallOption) (Page, error) {
 					ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 					defer cancel()
 					return call(agent, ctx, r, o...)
 				}
-				return pages.Each(cmd.Context(), request(args), ask, func(part A, last bool) error {
+				return pages.Each(cmd.Context(), request(args), fetchPage, func(page Page, last bool) error {
 					if a.MachineReadable() {
-						return object.Write(part, last)
+						return encoder.Write(page, last)
 					}
-					text(p, part)
+					text(p, page)
 					if last {
 						return p.End()
 					}

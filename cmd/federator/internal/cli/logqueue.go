@@ -32,7 +32,7 @@ type logQueue struct {
 	size       int           // the bytes in lines
 	drained    chan struct{} // closed when the goroutine ends; nil while none runs
 	dropped    uint64
-	unreported uint64
+	unreported uint64 // the dropped lines that onRecovery has not been told of
 	onRecovery func(dropped uint64)
 }
 

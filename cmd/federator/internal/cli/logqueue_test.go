@@ -52,6 +52,7 @@ func TestLogQueueDropsOldestLinesWhenBlocked(t *testing.T) {
 		w := reportingWriter(d)
 		fmt.Fprintln(w, "first")
 		synctest.Wait()
+		// The write of "first" is now blocked. Each of these lines fills half of the queue, so only the last two are kept.
 		for i := range 10 {
 			fmt.Fprintf(w, "%*d", maxQueuedBytes/2, i)
 		}

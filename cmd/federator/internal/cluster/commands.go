@@ -14,7 +14,6 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// app is the receiver of this package's commands.
 type app struct{ *cli.App }
 
 // Commands returns the top-level commands of this package.

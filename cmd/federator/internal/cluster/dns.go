@@ -16,7 +16,6 @@ import (
 	"github.com/federator/federator/kube/link"
 )
 
-// dnsFlags are the flags of "dns install" and "dns remove".
 type dnsFlags struct {
 	zone        string
 	yes, dryRun bool
@@ -94,33 +93,34 @@ func (a *app) changeDNS(ctx context.Context, d dnsFlags, plan func(context.Conte
 	for _, w := range change.Warnings {
 		fmt.Fprintln(a.Err, "warning: "+w)
 	}
-	answer := dnsChange{Context: cluster.Context, ConfigMap: change.ConfigMap, Key: change.Key, Warnings: append([]string{}, change.Warnings...)}
+	result := dnsChange{Context: cluster.Context, ConfigMap: change.ConfigMap, Key: change.Key, Warnings: append([]string{}, change.Warnings...)}
 	if change.None() {
-		return a.PrintResult(answer, "the DNS of "+cluster.Context+" needs no change")
+		return a.PrintResult(result, "the DNS of "+cluster.Context+" needs no change")
 	}
-	answer.Diff = change.Diff()
-	a.Say(strings.TrimRight(answer.Diff, "\n"))
+	result.Diff = change.Diff()
+	a.Say(strings.TrimRight(result.Diff, "\n"))
 	if d.dryRun {
-		return a.PrintResult(answer, "")
+		return a.PrintResult(result, "")
 	}
 	if err := a.Confirm(d.yes, "Apply this change to "+cluster.Context+"?"); err != nil {
 		return err
 	}
-	reading := link.ReadDNS(ctx, cluster, facts)
+	beforeChange := link.ReadDNS(ctx, cluster, facts)
 	if err := link.ChangeDNS(ctx, cluster, change); err != nil {
 		return fmt.Errorf("context %s: %w", cluster.Context, err)
 	}
-	answer.Changed = true
+	result.Changed = true
 	ctx, cancel := context.WithTimeout(ctx, d.within)
 	defer cancel()
-	err = link.AwaitDNS(ctx, cluster, reading, a.Progress)
-	switch answer.Read = err == nil; {
-	case errors.Is(err, link.ErrUnseen):
-		return a.PrintResult(answer, "changed; "+err.Error())
+	err = link.AwaitDNS(ctx, cluster, beforeChange, a.Progress)
+	result.Read = err == nil
+	switch {
+	case errors.Is(err, link.ErrUnseen): // the reload cannot be observed in this cluster
+		return a.PrintResult(result, "changed; "+err.Error())
 	case err != nil:
 		return err
 	}
-	return a.PrintResult(answer, "the change was applied, and has been read by the DNS of "+cluster.Context)
+	return a.PrintResult(result, "the change was applied, and has been read by the DNS of "+cluster.Context)
 }
 
 // dnsChange is the JSON output of the dns commands.

@@ -12,7 +12,6 @@ import (
 	"github.com/federator/federator/kube/link"
 )
 
-// egressFlags registers the flags that enable and configure the egress gateway.
 func egressFlags(f *pflag.FlagSet, s *gateway.Installation) {
 	f.BoolVar(&s.Enabled, "egress-gateway", false, "run the Envoys through which the calls to external services can leave")
 	f.IntVar(&s.Replicas, "egress-replicas", 0, "the number of those Envoys (default: 2)")

@@ -86,15 +86,15 @@ func (a *app) unexport(ctx context.Context, namespace, name string) error {
 	if err != nil {
 		return err
 	}
-	was, err := link.Unexport(ctx, cluster, namespace, name, a.Progress)
+	wasExported, err := link.Unexport(ctx, cluster, namespace, name, a.Progress)
 	if err != nil {
 		return err
 	}
 	service := namespace + "/" + name
 	if a.MachineReadable() {
-		return a.PrintData(map[string]any{"service": service, "context": cluster.Context, "removed": was})
+		return a.PrintData(map[string]any{"service": service, "context": cluster.Context, "removed": wasExported})
 	}
-	if !was {
+	if !wasExported {
 		_, err = fmt.Fprintf(a.Out, "%s was not exported from %s\n", service, cluster.Context)
 		return err
 	}

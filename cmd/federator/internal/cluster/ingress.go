@@ -12,7 +12,6 @@ import (
 	"github.com/federator/federator/kube/link"
 )
 
-// ingressFlags registers the flags that enable and configure ingress.
 func ingressFlags(f *pflag.FlagSet, s *ingress.Installation) {
 	f.BoolVar(&s.Enabled, "ingress", false, "run the Gateways of the class federator, with a controller that may read Secrets and create Deployments")
 	f.StringVar(&s.EnvoyImage, "ingress-envoy-image", "", "the image of those Gateways' Envoy, release 1.40 or later (default: Envoy's official image)")
@@ -33,7 +32,7 @@ func withInstalledIngress(s, installed ingress.Installation, given func(flag str
 func ingressPurposes(wanted, installed ingress.Installation) []link.Purpose {
 	switch {
 	case wanted.Enabled:
-		return []link.Purpose{link.ToInstallGateway} // the controller is a Deployment too
+		return []link.Purpose{link.ToInstallGateway} // the same permissions: both are Deployments
 	case installed.Enabled:
 		return []link.Purpose{link.ToRemoveIngress}
 	}

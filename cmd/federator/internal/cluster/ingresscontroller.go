@@ -97,16 +97,16 @@ func connectController(c *provisioner.Config) error {
 	if c.Dynamic, err = dynamic.NewForConfig(access); err != nil {
 		return err
 	}
-	unlimited := rest.CopyConfig(access)
-	unlimited.Timeout = 0
-	if c.Watches, err = kubernetes.NewForConfig(unlimited); err != nil {
+	noTimeout := rest.CopyConfig(access)
+	noTimeout.Timeout = 0
+	if c.Watches, err = kubernetes.NewForConfig(noTimeout); err != nil {
 		return err
 	}
-	c.Metadata, err = metadata.NewForConfig(unlimited)
+	c.Metadata, err = metadata.NewForConfig(noTimeout)
 	return err
 }
 
-// imageOf returns federator's image in a pod.
+// imageOf returns the image of a pod's container "federator", or of its first container if none has that name.
 func imageOf(ctx context.Context, client kubernetes.Interface, namespace, name string, log *slog.Logger) (string, error) {
 	var pod *corev1.Pod
 	err := wait.Retry(ctx, log, "read the controller's own pod", wait.AnyError, func() (err error) {
@@ -120,7 +120,7 @@ func imageOf(ctx context.Context, client kubernetes.Interface, namespace, name s
 	return pod.Spec.Containers[max(i, 0)].Image, nil
 }
 
-// serveReport opens the port when the report is complete, which makes the pod ready.
+// serveReport serves the Gateways' Secrets to the replicas. It listens only once all are loaded, because that makes the pod ready.
 func serveReport(ctx context.Context, server *secretreport.Server, log *slog.Logger) error {
 	if !server.Await(ctx) {
 		return nil

@@ -25,9 +25,10 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// The certificate's directory and Envoy's admin socket, in the volume that the pod's containers share.
 const (
-	// The certificate's directory and Envoy's admin socket, in the volume that the pod's containers share.
-	ingressSVID, ingressAdmin = provisioner.Directory + "/svid", provisioner.Directory + "/admin.sock"
+	ingressSVID  = provisioner.Directory + "/svid"
+	ingressAdmin = provisioner.Directory + "/admin.sock"
 )
 
 // ingressPodCmd runs next to Envoy in the pods that the ingress controller creates.

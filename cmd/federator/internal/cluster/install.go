@@ -20,14 +20,13 @@ import (
 	"github.com/federator/federator/kube/link"
 )
 
-// installFlags are the flags of the install command.
 type installFlags struct {
 	values  deploy.Values
 	keyFile string
 	dryRun  bool
 	within  time.Duration
-	// scaled reports whether --replicas was passed. It then overrides other field managers.
-	scaled bool
+	// replicasPassed reports whether --replicas was passed. It then overrides other field managers.
+	replicasPassed bool
 	// skipScheduling skips the check for node, storage and quota capacity.
 	skipScheduling bool
 	// skipWebhook skips the test of whether the API server can reach the sidecars' webhook.
@@ -96,18 +95,18 @@ given by --recovery-key-file. Only its public key is sent to the cluster.`,
 	})
 	usage.Exclusive(cmd, "recovery-recipient", "recovery-key-file")
 	usage.Before(cmd, func() error {
-		keyed := i.keyFile != "" || i.values.RecoveryRecipient != ""
-		i.scaled = cmd.Flags().Changed("replicas")
+		hasRecoveryKey := i.keyFile != "" || i.values.RecoveryRecipient != ""
+		i.replicasPassed = cmd.Flags().Changed("replicas")
 		i.withSidecars, _ = cmd.Flags().GetBool("sidecars") // the flags exist
 		i.withIngress, _ = cmd.Flags().GetBool("ingress")
 		switch {
 		case len(a.Connection.Contexts) == 0:
 			return errors.New("--context is missing: the cluster to install in; see federator install --help")
-		case i.scaled && i.values.Replicas == 0:
+		case i.replicasPassed && i.values.Replicas == 0:
 			return fmt.Errorf("--replicas: expected 1 to 9, found 0; to pause it: kubectl --context %s -n %s scale statefulset federator --replicas=0", a.Connection.Contexts[0], a.Connection.Namespace)
-		case i.values.TrustDomain != "" && !keyed:
+		case i.values.TrustDomain != "" && !hasRecoveryKey:
 			return errors.New("--trust-domain requires a recovery key: pass --recovery-key-file FILE and keep that file safe, or pass --recovery-recipient; see federator install --help")
-		case i.values.TrustDomain == "" && keyed:
+		case i.values.TrustDomain == "" && hasRecoveryKey:
 			return errors.New("--trust-domain is missing: a recovery key is used only when the cluster creates a new federation; see federator install --help")
 		}
 		return nil
@@ -115,7 +114,6 @@ given by --recovery-key-file. Only its public key is sent to the cluster.`,
 	return cmd
 }
 
-// install installs federator in a cluster.
 func (a *app) install(ctx context.Context, i installFlags, given func(flag string) bool) error {
 	cluster, err := kubecontext.Cluster(&a.Connection)
 	if err != nil {
@@ -125,7 +123,7 @@ func (a *app) install(ctx context.Context, i installFlags, given func(flag strin
 	if err := i.validate(); err != nil {
 		return usage.Wrap(err)
 	}
-	facts, err := lookBeforeInstalling(ctx, cluster, &i, given)
+	facts, err := inspectBeforeInstall(ctx, cluster, &i, given)
 	if err := cmp.Or(a.reportBlockers(link.Obstacles(&facts)), err); err != nil {
 		return err
 	}
@@ -188,9 +186,10 @@ const pendingRecipient = "to be made"
 // validate checks the flags before the cluster is contacted or a recovery key is created.
 func (i *installFlags) validate() error {
 	v := i.values
+	// The installed settings are not known yet. Assume those under which every flag is allowed.
 	v.Region, v.Cluster = cmp.Or(v.Region, "region"), cmp.Or(v.Cluster, "cluster")
-	v.Network = cmp.Or(v.Network, "installed") // the gateway's flags may rely on the installed network
-	v.Sidecars.Enabled = true                  // the sidecar flags may rely on the installed settings
+	v.Network = cmp.Or(v.Network, "installed")
+	v.Sidecars.Enabled = true
 	v.Ingress.Enabled = true
 	v.Egress.Enabled = true
 	v.Sidecars.Capture = cmp.Or(v.Sidecars.Capture, inject.CaptureCNI)
@@ -228,14 +227,14 @@ func withInstalledDefaults(v deploy.Values, f *link.Facts, given func(flag strin
 		return v
 	}
 	for flag, field := range map[string]struct {
-		value *string
-		is    string
+		value     *string
+		installed string
 	}{
 		"region": {&v.Region, f.Region}, "cluster": {&v.Cluster, f.Cluster}, "image": {&v.Image, f.Image},
 		"expose": {&v.Expose, f.Expose}, "storage-class": {&v.StorageClass, f.StorageClass},
 	} {
-		if !given(flag) && field.is != "" {
-			*field.value = field.is
+		if !given(flag) && field.installed != "" {
+			*field.value = field.installed
 		}
 	}
 	if !given("replicas") {
@@ -263,16 +262,16 @@ func (a *app) applyTo(ctx context.Context, cluster *laptop.Cluster, v deploy.Val
 	if v.Paused {
 		a.Progress(cluster.Context + " stays paused, because its StatefulSet is scaled to zero; to start it: " + link.Command(cluster, "install", "--replicas 3"))
 	}
-	var taken []string
-	if i.scaled {
-		taken = append(taken, link.Scale)
+	var forcedFields []string // applied even if another field manager owns them
+	if i.replicasPassed {
+		forcedFields = append(forcedFields, link.Scale)
 	}
 	if i.dryRun {
-		return a.printInstallPlan(ctx, cluster, manifests, taken)
+		return a.printInstallPlan(ctx, cluster, manifests, forcedFields)
 	}
 	ctx, cancel := context.WithTimeout(ctx, i.within)
 	defer cancel()
-	if err := link.Install(ctx, cluster, definitions, manifests, a.Progress, taken...); err != nil {
+	if err := link.Install(ctx, cluster, definitions, manifests, a.Progress, forcedFields...); err != nil {
 		return err
 	}
 	facts, err := link.AwaitInstalled(ctx, cluster, a.Progress)
@@ -296,8 +295,8 @@ func (a *app) applyTo(ctx context.Context, cluster *laptop.Cluster, v deploy.Val
 }
 
 // printInstallPlan prints what an installation would apply and delete.
-func (a *app) printInstallPlan(ctx context.Context, cluster *laptop.Cluster, manifests []byte, taken []string) error {
-	objects, err := link.Changes(ctx, cluster, manifests, taken...)
+func (a *app) printInstallPlan(ctx context.Context, cluster *laptop.Cluster, manifests []byte, forcedFields []string) error {
+	objects, err := link.Changes(ctx, cluster, manifests, forcedFields...)
 	if err != nil {
 		return err
 	}
@@ -305,25 +304,26 @@ func (a *app) printInstallPlan(ctx context.Context, cluster *laptop.Cluster, man
 	if err != nil {
 		return err
 	}
-	would := plan(cluster.Context, nil, false)
+	result := plannedSteps(cluster.Context, nil)
 	for _, o := range objects {
-		would.Steps = append(would.Steps, "apply "+o.GetKind()+" "+o.GetName())
+		result.Steps = append(result.Steps, "apply "+o.GetKind()+" "+o.GetName())
 	}
 	for _, l := range leftovers {
-		would.Steps = append(would.Steps, "delete "+l.String())
+		result.Steps = append(result.Steps, "delete "+l.String())
 	}
-	for _, step := range would.Steps {
+	for _, step := range result.Steps {
 		a.Say("would " + step)
 	}
-	end := ""
-	if len(would.Steps) == 0 {
-		end = "would do nothing: the installation is up to date"
+	lastLine := ""
+	if len(result.Steps) == 0 {
+		lastLine = "would do nothing: the installation is up to date"
 	}
-	return a.PrintResult(would, end)
+	return a.PrintResult(result, lastLine)
 }
 
 func (a *app) printInstalled(cluster *laptop.Cluster, v deploy.Values, i installFlags, facts link.Facts, state setupState) error {
-	trustDomain, paused := facts.Agent.GetTrustDomain(), facts.Installed && facts.Replicas == 0
+	trustDomain := facts.Agent.GetTrustDomain()
+	paused := facts.Installed && facts.Replicas == 0
 	switch {
 	case a.MachineReadable():
 		fields := map[string]any{"context": cluster.Context, "region": v.Region, "cluster": v.Cluster, "trustDomain": trustDomain, "recoveryKeyFile": i.keyFile, "paused": paused}

@@ -12,12 +12,12 @@ import (
 )
 
 func TestOmittedFlagsKeepTheirInstalledValues(t *testing.T) {
-	is := &link.Facts{
+	installed := &link.Facts{
 		Installed: true, Region: "us-west", Cluster: "west-1", Image: "registry.example/federator:1", Expose: "hostport",
 		StorageClass: "fast", Replicas: 5, Monitored: true,
 	}
 	defaults := deploy.Values{Image: "federator.invalid/federator:dev", Expose: "pod", Replicas: 3}
-	nothing := func(string) bool { return false }
+	noFlags := func(string) bool { return false }
 	want := deploy.Values{
 		Region:         "us-west",
 		Cluster:        "west-1",
@@ -27,27 +27,27 @@ func TestOmittedFlagsKeepTheirInstalledValues(t *testing.T) {
 		Replicas:       5,
 		ServiceMonitor: true,
 	}
-	if found := withInstalledDefaults(defaults, is, nothing); found != want {
+	if found := withInstalledDefaults(defaults, installed, noFlags); found != want {
 		t.Errorf("no flags: expected %+v, found %+v", want, found)
 	}
-	if found := withInstalledDefaults(defaults, &link.Facts{}, nothing); found != defaults {
-		t.Errorf("nothing is installed: found %+v", found)
+	if found := withInstalledDefaults(defaults, &link.Facts{}, noFlags); found != defaults {
+		t.Errorf("nothing is installed: expected the defaults, found %+v", found)
 	}
-	paused := &link.Facts{Installed: true, Ephemeral: true}
-	if found := withInstalledDefaults(defaults, paused, nothing); !found.Paused || !found.Ephemeral || found.Image != defaults.Image {
-		t.Errorf("it is paused: found %+v", found)
+	paused := &link.Facts{Installed: true, Ephemeral: true} // it has no replicas
+	if found := withInstalledDefaults(defaults, paused, noFlags); !found.Paused || !found.Ephemeral || found.Image != defaults.Image {
+		t.Errorf("expected a paused installation to stay paused and ephemeral, found %+v", found)
 	}
 	if found := withInstalledDefaults(defaults, paused, func(flag string) bool { return flag == "replicas" }); found.Paused || found.Replicas != 3 {
-		t.Errorf("it is paused, and to be started: found %+v", found)
+		t.Errorf("expected --replicas to start a paused installation, found %+v", found)
 	}
 	values := deploy.Values{Region: "a", Cluster: "b", Image: "c", Expose: "pod", StorageClass: "d", Replicas: 1, Ephemeral: true}
-	if found := withInstalledDefaults(values, is, func(string) bool { return true }); found != values {
-		t.Errorf("all flags: found %+v", found)
+	if found := withInstalledDefaults(values, installed, func(string) bool { return true }); found != values {
+		t.Errorf("expected passed flags to override the installed values, found %+v", found)
 	}
 }
 
 func TestProgressGoesToStandardErrorWithJSONOutput(t *testing.T) {
-	for output, want := range map[string][2]string{
+	for output, want := range map[string]struct{ stdout, stderr string }{
 		"text": {"would do it\nthe end\n", ""},
 		"json": {"{\n  \"context\": \"us-west\",\n  \"steps\": [\n    \"do it\"\n  ],\n  \"done\": true\n}\n", "would do it\n"},
 	} {
@@ -57,7 +57,7 @@ func TestProgressGoesToStandardErrorWithJSONOutput(t *testing.T) {
 		if err := a.PrintResult(planResult{"us-west", []string{"do it"}, true}, "the end"); err != nil {
 			t.Error(err)
 		}
-		if out.String() != want[0] || errOut.String() != want[1] {
+		if out.String() != want.stdout || errOut.String() != want.stderr {
 			t.Errorf("%s: expected %q, found %q and %q", output, want, out.String(), errOut.String())
 		}
 	}

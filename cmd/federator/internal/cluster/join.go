@@ -66,7 +66,7 @@ Without --network, a new installation is in the network of --to.`,
 
 // checkJoinArgs checks that the arguments select exactly one form of join: by token or by context.
 func (a *app) checkJoinArgs(cmd *cobra.Command, args, machineOnly, clusterOnly []string) error {
-	given := func(names []string) string {
+	firstPassed := func(names []string) string {
 		for _, name := range names {
 			if cmd.Flags().Changed(name) {
 				return name
@@ -74,29 +74,29 @@ func (a *app) checkJoinArgs(cmd *cobra.Command, args, machineOnly, clusterOnly [
 		}
 		return ""
 	}
-	bad := func(format string, args ...any) error {
+	usageError := func(format string, args ...any) error {
 		return usage.Errorf(format+"; see %s --help", append(args, cmd.CommandPath())...)
 	}
 	switch contexts := a.Connection.Contexts; {
 	case len(contexts) > 0 && len(args) > 0:
-		return bad("a TOKEN adds a replica on this machine, and --context adds a Kubernetes cluster: expected one of the two")
+		return usageError("a TOKEN adds a replica on this machine, and --context adds a Kubernetes cluster: expected one of the two")
 	case len(contexts) > 1:
-		return bad("expected one --context, found %d", len(contexts))
+		return usageError("expected one --context, found %d", len(contexts))
 	case len(contexts) == 1 && !cmd.Flags().Changed("to"):
-		return bad("--to is missing: the context of the cluster whose federation %s joins", contexts[0])
-	case len(contexts) == 1 && given(machineOnly) != "":
-		return bad("--%s is for a replica on this machine, and cannot be used with --context", given(machineOnly))
+		return usageError("--to is missing: the context of the cluster whose federation %s joins", contexts[0])
+	case len(contexts) == 1 && firstPassed(machineOnly) != "":
+		return usageError("--%s is for a replica on this machine, and cannot be used with --context", firstPassed(machineOnly))
 	case len(contexts) == 1:
 		return nil
-	case given(clusterOnly) != "":
-		return bad("--%s is for joining a Kubernetes cluster: --context is missing", given(clusterOnly))
+	case firstPassed(clusterOnly) != "":
+		return usageError("--%s is for joining a Kubernetes cluster: --context is missing", firstPassed(clusterOnly))
 	}
 	if err := usage.Args(cobra.ExactArgs(1))(cmd, args); err != nil {
 		return err
 	}
 	for _, name := range []string{"region", "cluster"} {
 		if !cmd.Flags().Changed(name) {
-			return bad("--%s is missing", name)
+			return usageError("--%s is missing", name)
 		}
 	}
 	return nil
@@ -113,13 +113,13 @@ func (a *app) printJoined(dataDir string, result federation.JoinResult) error {
 	for _, w := range result.Warnings {
 		fmt.Fprintf(a.Out, "warning: %s\n", w)
 	}
-	how := "joined"
+	verb := "joined"
 	if result.Founding {
-		how = "created"
+		verb = "created"
 	}
 	if result.Addresses != "" {
 		fmt.Fprintf(a.Out, "other replicas reach it at %s\n", result.Addresses)
 	}
-	fmt.Fprintf(a.Out, "replica %s %s the region %s of %s\nnext: federator agent --data-dir %s\n", r.Name, how, r.Region, result.TrustDomain, dataDir)
+	fmt.Fprintf(a.Out, "replica %s %s the region %s of %s\nnext: federator agent --data-dir %s\n", r.Name, verb, r.Region, result.TrustDomain, dataDir)
 	return nil
 }

@@ -68,7 +68,6 @@ func (j *joinFlags) flags(f *pflag.FlagSet) []string {
 	return names
 }
 
-// joinClusters joins a cluster to the federation of another.
 func (a *app) joinClusters(cmd *cobra.Command, j joinFlags) error {
 	ctx := cmd.Context()
 	joining, err := kubecontext.Cluster(&a.Connection)
@@ -105,11 +104,11 @@ func (a *app) joinClusters(cmd *cobra.Command, j joinFlags) error {
 		for _, s := range steps {
 			a.Say("would " + s)
 		}
-		end := ""
+		lastLine := ""
 		if len(steps) == 0 {
-			end = "would do nothing: the clusters are already linked"
+			lastLine = "would do nothing: the clusters are already linked"
 		}
-		return a.PrintResult(plan(joining.Context, steps, false), end)
+		return a.PrintResult(plannedSteps(joining.Context, steps), lastLine)
 	}
 	if task.Manifests != nil && !j.skipWebhook {
 		v, err := a.withReachableWebhook(ctx, joining, j.values, !cmd.Flags().Changed("sidecar-webhook-port"))
@@ -130,12 +129,13 @@ func (a *app) joinClusters(cmd *cobra.Command, j joinFlags) error {
 // prepareInstall adds the manifests to task, and keeps their values in j. An existing installation needs them only to change
 // its network, which is possible until it has joined.
 func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task *link.Join) (err error) {
-	is, like, given := link.Installed(ctx, task.Cluster), link.Installed(ctx, task.To), cmd.Flags().Changed
+	existing, member := link.Installed(ctx, task.Cluster), link.Installed(ctx, task.To)
+	given := cmd.Flags().Changed
 	v := j.values
 	if !given("openshift") {
 		v.OpenShift = installed.OpenShift(ctx, task.Cluster.Core, task.Cluster.Namespace)
 	}
-	if is.Installed {
+	if existing.Installed {
 		if v.Sidecars, err = unchangedSidecars(ctx, task.Cluster, v.Sidecars, given); err != nil {
 			return err
 		}
@@ -145,27 +145,27 @@ func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task
 		if v.Egress, err = unchangedEgress(ctx, task.Cluster, v.Egress, given); err != nil {
 			return err
 		}
-	} else if like.Installed {
-		member, err := components.Sidecars(ctx, task.To.Core, task.To.Namespace)
+	} else if member.Installed {
+		memberSidecars, err := components.Sidecars(ctx, task.To.Core, task.To.Namespace)
 		if err != nil {
 			return fmt.Errorf("%s: %w", task.To.Context, err)
 		}
 		// How the control plane reaches the webhook differs between clusters, so these are not copied.
-		member.WebhookPort = 0
-		member.HostNetwork = false
-		v.Sidecars = withInstalledSidecars(v.Sidecars, member, given)
+		memberSidecars.WebhookPort = 0
+		memberSidecars.HostNetwork = false
+		v.Sidecars = withInstalledSidecars(v.Sidecars, memberSidecars, given)
 	}
-	if !is.Installed || v.Network != "" && v.Network != is.Network {
-		v = withDefaultsOfMember(v, &like, given)
-	} else if err := j.checkMatchesInstalled(cmd, &is); err != nil || v.Network == "" {
-		return err
+	if changesNetwork := v.Network != "" && v.Network != existing.Network; !existing.Installed || changesNetwork {
+		v = withDefaultsOfMember(v, &member, given)
+	} else if err := j.checkMatchesInstalled(cmd, &existing); err != nil || v.Network == "" {
+		return err // nil if the installation can join as it is
 	}
-	if is.Installed {
+	if existing.Installed {
 		image := v.GatewayImage
-		if v = withInstalledDefaults(v, &is, given); !v.NoGateway {
+		if v = withInstalledDefaults(v, &existing, given); !v.NoGateway {
 			v.GatewayImage = cmp.Or(v.GatewayImage, image)
 		}
-		v.Region, v.Cluster = is.Region, is.Cluster // the preflight checks compare them with the flags
+		v.Region, v.Cluster = existing.Region, existing.Cluster // the preflight checks compare them with the flags
 	}
 	v.Namespace = task.Cluster.Namespace
 	if v.Region, err = regionOf(v.Region, task.Cluster); err != nil {
@@ -201,13 +201,14 @@ func withDefaultsOfMember(v deploy.Values, member *link.Facts, given func(flag s
 }
 
 // checkMatchesInstalled returns an error if a flag conflicts with the existing installation.
-func (j *joinFlags) checkMatchesInstalled(cmd *cobra.Command, is *link.Facts) error {
-	for flag, values := range map[string][2]string{
-		"image": {j.values.Image, is.Image}, "expose": {j.values.Expose, is.Expose}, "gateway-image": {j.values.GatewayImage, is.GatewayImage},
-		"gateway-replicas": {fmt.Sprint(j.values.GatewayReplicas), fmt.Sprint(is.GatewayReplicas)},
+func (j *joinFlags) checkMatchesInstalled(cmd *cobra.Command, existing *link.Facts) error {
+	for flag, values := range map[string]struct{ passed, installed string }{
+		"image": {j.values.Image, existing.Image}, "expose": {j.values.Expose, existing.Expose},
+		"gateway-image":    {j.values.GatewayImage, existing.GatewayImage},
+		"gateway-replicas": {fmt.Sprint(j.values.GatewayReplicas), fmt.Sprint(existing.GatewayReplicas)},
 	} {
-		if cmd.Flags().Changed(flag) && values[0] != values[1] {
-			return usage.Errorf("%s is installed with --%s %s, and join cannot change that; run federator install --context %[1]s --%[2]s %[4]s", is.Context, flag, cmp.Or(values[1], `""`), values[0])
+		if cmd.Flags().Changed(flag) && values.passed != values.installed {
+			return usage.Errorf("%s is installed with --%s %s, and join cannot change that; run federator install --context %[1]s --%[2]s %[4]s", existing.Context, flag, cmp.Or(values.installed, `""`), values.passed)
 		}
 	}
 	return nil
@@ -231,8 +232,8 @@ type planResult struct {
 	Done    bool     `json:"done"`
 }
 
-func plan(context string, steps []string, done bool) planResult {
-	return planResult{context, append([]string{}, steps...), done} // JSON must have [] instead of null
+func plannedSteps(context string, steps []string) planResult {
+	return planResult{Context: context, Steps: append([]string{}, steps...)} // JSON must have [] instead of null
 }
 
 func (a *app) printLinked(r link.Result, next string) error {

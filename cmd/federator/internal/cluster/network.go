@@ -14,7 +14,6 @@ import (
 
 const networkUsage = "the cluster's network, such as aws-east; adds the gateways that connect workloads in different networks"
 
-// gatewayFlags registers the flags that configure the gateways.
 func gatewayFlags(f *pflag.FlagSet, v *deploy.Values) {
 	f.Var(gatewayCount{v}, "gateway-replicas", "the number of gateways; with 0, the cluster uses those of another cluster in its network (default: 2)")
 	f.StringVar(&v.GatewayImage, "gateway-image", "", "the image of the gateways' Envoy, release 1.40 or later (default: Envoy's official image)")

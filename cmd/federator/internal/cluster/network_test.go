@@ -35,6 +35,8 @@ func networkValues(v deploy.Values) networkSettings {
 	return networkSettings{v.Network, v.Expose, v.GatewayReplicas, v.NoGateway, v.GatewayImage}
 }
 
+// Other networks cannot reach pod addresses. So a cluster that gets its first network moves from "pod" to a load balancer, unless
+// --expose is passed. All other installed settings stay.
 func TestInstallKeepsTheNetworkAndExposesTheReplicas(t *testing.T) {
 	networked := link.Facts{Installed: true, Expose: "pod", Network: "aws", GatewayReplicas: 3, GatewayImage: "envoy:1"}
 	for _, test := range []struct {
@@ -73,6 +75,7 @@ func TestInstallKeepsTheNetworkAndExposesTheReplicas(t *testing.T) {
 	}
 }
 
+// The member is the cluster of --to. Its number of gateways is not copied, and --network implies a load balancer.
 func TestJoinTakesItsDefaultsFromTheMember(t *testing.T) {
 	member := &link.Facts{Expose: "hostport", Network: "aws", GatewayReplicas: 3, GatewayImage: "envoy:1"}
 	for line, want := range map[string]networkSettings{

@@ -40,8 +40,9 @@ func nextStep(cluster *laptop.Cluster, s setupState) string {
 func firstWithoutDNS(ctx context.Context, clusters ...*laptop.Cluster) *laptop.Cluster {
 	for _, cluster := range clusters {
 		facts := link.LookDNS(ctx, cluster)
-		installed, _ := facts.Has(link.DefaultZone) // the markers are the same for every zone
-		if !installed && (!facts.Missing || facts.Other != "") && facts.Problem == "" {
+		installed, _ := facts.Has(link.DefaultZone)        // the markers are the same for every zone
+		hasKnownDNS := !facts.Missing || facts.Other != "" // CoreDNS, or another recognized server
+		if !installed && hasKnownDNS && facts.Problem == "" {
 			return cluster
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/federator/federator/kube/link"
 )
 
-// sidecarFlags registers the flags that enable and configure sidecars.
 func sidecarFlags(f *pflag.FlagSet, s *inject.Installation) {
 	f.BoolVar(&s.Enabled, "sidecars", false, "inject sidecars into the pods of namespaces with the label federator.dev/inject=enabled")
 	f.StringVar(&s.Capture, "sidecar-capture", "", "what redirects a pod's traffic to its sidecar: init (a container with NET_ADMIN) or cni (a DaemonSet) (default: init)")
@@ -65,8 +64,8 @@ func sidecarPurposes(wanted, installed inject.Installation) (purposes []link.Pur
 	return purposes
 }
 
-// lookBeforeInstalling returns the facts of a cluster, and completes the settings of the optional parts from the installed ones.
-func lookBeforeInstalling(ctx context.Context, c *laptop.Cluster, i *installFlags, given func(flag string) bool) (link.Facts, error) {
+// inspectBeforeInstall returns the facts of a cluster, and completes the settings of the optional parts from the installed ones.
+func inspectBeforeInstall(ctx context.Context, c *laptop.Cluster, i *installFlags, given func(flag string) bool) (link.Facts, error) {
 	if !given("openshift") {
 		i.values.OpenShift = installed.OpenShift(ctx, c.Core, c.Namespace)
 	}

@@ -30,14 +30,16 @@ func (a *app) testConnectionCmd() *cobra.Command {
 				}
 				pins.Roots = append(pins.Roots, pin)
 			}
+			hasWord, hasPins := word != "", len(pins.Roots) > 0
+			listens, dials := listen != "", len(addresses) > 0
 			switch {
 			case zone != "":
 				return a.printOutcome(connectiontest.Resolved, connectiontest.Lookup(cmd.Context(), zone))
-			case (word == "") == (len(pins.Roots) == 0) || (listen == "") == (len(addresses) == 0) || listen != "" && word == "":
+			case hasWord == hasPins, listens == dials, listens && !hasWord: // exactly one of each pair is required
 				return usage.Wrap(errors.New("expected --listen with --word, or addresses with either --word or --pin"))
-			case listen != "":
+			case listens:
 				return a.answerConnections(cmd.Context(), listen, word)
-			case word != "":
+			case hasWord:
 				return a.tryConnection(cmd.Context(), connectiontest.Word(word), addresses)
 			}
 			return a.tryConnection(cmd.Context(), connectiontest.Replica(region, pins), addresses)
@@ -59,7 +61,7 @@ func (a *app) tryConnection(ctx context.Context, dial connectiontest.Dial, addre
 	return a.printOutcome(connectiontest.Connected, connectiontest.Try(ctx, dial, addresses))
 }
 
-// printOutcome prints the line that the command line reads: result, or else the failure.
+// printOutcome prints the result, or else the failure. The command on the user's machine parses this line.
 func (a *app) printOutcome(result string, failure error) error {
 	if failure != nil {
 		result = connectiontest.Failed + failure.Error()
@@ -68,7 +70,7 @@ func (a *app) printOutcome(result string, failure error) error {
 	return err
 }
 
-// answerConnections also stops after a time limit, in case a proxy does not pass on the end of the input.
+// answerConnections serves word until standard input ends. It also has a time limit, in case a proxy does not pass on that end.
 func (a *app) answerConnections(ctx context.Context, address, word string) error {
 	ctx, cancel := context.WithTimeout(ctx, connectiontest.Timeout+15*time.Second)
 	defer cancel()

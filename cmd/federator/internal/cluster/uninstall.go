@@ -61,7 +61,7 @@ func (a *app) uninstall(ctx context.Context, u *link.Uninstall, yes, dryRun bool
 	}
 	name := u.Cluster.Context
 	if len(steps) == 0 {
-		return a.PrintResult(plan(name, steps, false), "federator is not installed in "+name)
+		return a.PrintResult(plannedSteps(name, steps), "federator is not installed in "+name)
 	}
 	verb := "will "
 	if dryRun {
@@ -71,7 +71,7 @@ func (a *app) uninstall(ctx context.Context, u *link.Uninstall, yes, dryRun bool
 		a.Say(verb + step)
 	}
 	if dryRun {
-		return a.PrintResult(plan(name, steps, false), "")
+		return a.PrintResult(plannedSteps(name, steps), "")
 	}
 	if err := a.Confirm(yes, "The data on those disks, including any CA keys, is lost permanently. Continue?"); err != nil {
 		return err
@@ -79,5 +79,5 @@ func (a *app) uninstall(ctx context.Context, u *link.Uninstall, yes, dryRun bool
 	if err := u.Run(ctx); err != nil {
 		return err
 	}
-	return a.PrintResult(plan(name, steps, true), "uninstalled from "+name)
+	return a.PrintResult(planResult{Context: name, Steps: steps, Done: true}, "uninstalled from "+name)
 }

@@ -76,22 +76,22 @@ func (a *app) unlink(ctx context.Context, u *link.Unlink, yes, dryRun bool) erro
 	if err := a.reportBlockers(problems); err != nil {
 		return err
 	}
-	what := u.Region
+	leaving := u.Region
 	if u.Cluster != nil {
-		what = u.Cluster.Context
+		leaving = u.Cluster.Context
 	}
 	if len(steps) == 0 {
-		return a.PrintResult(plan(what, steps, false), fmt.Sprintf("%s is not in the federation of %s; nothing to do", what, u.From.Context))
+		return a.PrintResult(plannedSteps(leaving, steps), fmt.Sprintf("%s is not in the federation of %s; nothing to do", leaving, u.From.Context))
 	}
-	will := "will "
+	verb := "will "
 	if dryRun {
-		will = "would "
+		verb = "would "
 	}
 	for _, s := range steps {
-		a.Say(will + s)
+		a.Say(verb + s)
 	}
 	if dryRun {
-		return a.PrintResult(plan(what, steps, false), "")
+		return a.PrintResult(plannedSteps(leaving, steps), "")
 	}
 	if err := a.Confirm(yes, "Continue?"); err != nil {
 		return err
@@ -99,5 +99,5 @@ func (a *app) unlink(ctx context.Context, u *link.Unlink, yes, dryRun bool) erro
 	if err := u.Run(ctx); err != nil {
 		return err
 	}
-	return a.PrintResult(plan(what, steps, true), what+" was removed from the federation")
+	return a.PrintResult(planResult{Context: leaving, Steps: steps, Done: true}, leaving+" was removed from the federation")
 }

@@ -141,11 +141,11 @@ func (r *Flags) Explain(err error) error {
 	}
 	switch s.Code() {
 	case codes.Unavailable:
-		rejected := r.rejection(s.Message())
-		switch broke := strings.Contains(s.Message(), connectionLost); {
-		case broke && rejected != nil:
+		rejected := r.certificateRejection(s.Message())
+		switch lost := strings.Contains(s.Message(), connectionLost); {
+		case lost && rejected != nil:
 			return fmt.Errorf("%w. The connection was lost before the response arrived. If the command changes something, see whether it did before you repeat it", rejected)
-		case broke:
+		case lost:
 			return fmt.Errorf("the connection to %s broke off before the response arrived (%s); the agent may have stopped. If the command changes something, see whether it did before you repeat it", r, s.Message())
 		case rejected != nil:
 			return rejected

@@ -17,10 +17,10 @@ import (
 // diagnoseWithin bounds the search for the cause of a failed connection.
 const diagnoseWithin = 5 * time.Second
 
-// rejection returns why a running agent does not accept the operator's certificate. It returns nil
+// certificateRejection returns why a running agent does not accept the operator's certificate. It returns nil
 // if no agent answers, or if the certificate is not the cause. A TLS alert carries no reason, so the
 // function asks the agent for its trust list and verifies the certificate as the agent does.
-func (r *Flags) rejection(failure string) error {
+func (r *Flags) certificateRejection(failure string) error {
 	if r.address == "" || len(r.Contexts) > 0 || strings.Contains(failure, "Error while dialing") {
 		return nil
 	}

@@ -92,7 +92,7 @@ func followRotations(ctx context.Context, verifier *identity.Verifier, address s
 	if len(cs.PeerCertificates) < 2 {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), AtOneReplica)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ReplicaTimeout)
 	defer cancel()
 	// If one of these calls fails, the caller reports the original handshake error.
 	region, _, _ := identity.RegionOf(cs.PeerCertificates[1])
@@ -101,5 +101,5 @@ func followRotations(ctx context.Context, verifier *identity.Verifier, address s
 	return changed
 }
 
-// AtOneReplica limits the attempt at one address, so that an unresponsive replica leaves time to try the others.
-const AtOneReplica = 8 * time.Second
+// ReplicaTimeout limits the attempt at one address, so that an unresponsive replica leaves time to try the others.
+const ReplicaTimeout = 8 * time.Second

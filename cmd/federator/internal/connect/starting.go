@@ -42,8 +42,8 @@ func listens(ctx context.Context, socket string) bool {
 // file there.
 func isStarting(dir string) bool {
 	path := filepath.Join(dir, "lock")
-	about, err := os.Stat(path)
-	if err != nil || time.Since(about.ModTime()) > StartTime {
+	info, err := os.Stat(path)
+	if err != nil || time.Since(info.ModTime()) > StartTime {
 		return false
 	}
 	text, err := os.ReadFile(path)
@@ -51,5 +51,5 @@ func isStarting(dir string) bool {
 		return false
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	return err == nil && pid > 0 && pid != os.Getpid() && syscall.Kill(pid, 0) != syscall.ESRCH
+	return err == nil && pid > 0 && pid != os.Getpid() && syscall.Kill(pid, 0) != syscall.ESRCH // signal 0 only tests that the process exists
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/federator/federator/peering/svid"
 )
 
-// accountsService requires mTLS from the start. Only an Envoy reports encryption, so it runs only with the gateway.
+// accountsService shows mTLS in the traffic statistics. Only Envoy reports whether calls are encrypted, so the demo starts this
+// service only together with the ingress gateways, which call it.
 const accountsService = "shop/accounts"
 
 func (l *Lab) accountsSVID(s site) string { return filepath.Join(l.dir, s.region, "svid-accounts") }
@@ -24,9 +25,9 @@ func (l *Lab) accountsSVID(s site) string { return filepath.Join(l.dir, s.region
 // startAccounts publishes [accountsService] in every region, and serves it until ctx ends.
 func (l *Lab) startAccounts(ctx context.Context) error {
 	for _, s := range sites() {
-		ip := fmt.Sprintf("127.10.%d.81", s.k)
-		_, port, _ := strings.Cut(l.at(s.region, "")[0].Address, ":")
-		socket := l.in(s.region)[0].Socket
+		ip := fmt.Sprintf("127.10.%d.81", s.number)
+		_, port, _ := strings.Cut(l.endpointsIn(s.region, "")[0].Address, ":") // all demo endpoints use the same port
+		socket := l.replicasIn(s.region)[0].Socket
 		path := filepath.Join(l.dir, s.region, "accounts.yaml")
 		if err := os.WriteFile(path, staticService("accounts", "http", port, ip), 0o600); err != nil {
 			return err
@@ -43,19 +44,19 @@ func (l *Lab) startAccounts(ctx context.Context) error {
 			}
 		}()
 	}
-	_, err := l.Federator(ctx, "mtls", "require", accountsService, "--socket", l.in("us-west")[0].Socket)
+	_, err := l.Federator(ctx, "mtls", "require", accountsService, "--socket", l.replicasIn("us-west")[0].Socket)
 	return err
 }
 
 func (l *Lab) serveAccounts(ctx context.Context, s site, listener net.Listener) error {
-	current := func(*tls.ClientHelloInfo) (*tls.Config, error) { return mutualTLS(l.accountsSVID(s)) }
+	currentTLSConfig := func(*tls.ClientHelloInfo) (*tls.Config, error) { return mutualTLS(l.accountsSVID(s)) }
 	answer := func(w http.ResponseWriter, r *http.Request) {
 		serveOrder(w, r)
 		fmt.Fprintf(w, "%s@%s/a, called with mTLS by %v\n", accountsService, s.region, r.TLS.PeerCertificates[0].URIs)
 	}
 	server := &http.Server{Handler: http.HandlerFunc(answer), ReadHeaderTimeout: extraWait, ErrorLog: log.New(io.Discard, "", 0)}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
-	return server.Serve(tls.NewListener(listener, &tls.Config{GetConfigForClient: current}))
+	return server.Serve(tls.NewListener(listener, &tls.Config{GetConfigForClient: currentTLSConfig}))
 }
 
 // mutualTLS returns the configuration of a server with the certificate files of a directory.

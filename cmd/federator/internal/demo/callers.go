@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,7 +41,7 @@ type caller struct {
 
 type tally struct {
 	calls, failed int
-	last          error
+	lastErr       error
 }
 
 // startCallers gives each region a client, by the commands of docs/xds.md.
@@ -49,7 +50,7 @@ func (l *Lab) startCallers(ctx context.Context) error {
 		var bootstrap []byte
 		err := l.await(ctx, "the identity and bootstrap of a gRPC client in "+s.region, func() (err error) {
 			if err = l.certify(ctx, s.region); err == nil {
-				bootstrap, err = l.Federator(ctx, "xds", "bootstrap", "--svid", l.svid(s.region), "--node", "demo", "--socket", l.in(s.region)[0].Socket)
+				bootstrap, err = l.Federator(ctx, "xds", "bootstrap", "--svid", l.svid(s.region), "--node", "demo", "--socket", l.replicasIn(s.region)[0].Socket)
 			}
 			return err
 		})
@@ -74,7 +75,7 @@ func (l *Lab) svid(region string) string { return filepath.Join(l.dir, region, "
 
 // certify gets the certificate of a region's client from any of the region's replicas.
 func (l *Lab) certify(ctx context.Context, region string) (err error) {
-	for _, r := range l.in(region) {
+	for _, r := range l.replicasIn(region) {
 		if _, err = l.Federator(ctx, "svid", "issue", "shop/frontend", "--out", l.svid(region), "--socket", r.Socket); err == nil {
 			break
 		}
@@ -109,21 +110,22 @@ func (c *caller) call(ctx context.Context, endpoints []*Endpoint) {
 	defer c.mu.Unlock()
 	c.tally.calls++
 	if err != nil {
-		c.tally.failed, c.tally.last = c.tally.failed+1, err
+		c.tally.failed++
+		c.tally.lastErr = err
 	}
-	if server.Addr == nil || err != nil && status.Code(err) != badVersionCode {
-		c.note(unanswered)
+	if server.Addr == nil || err != nil && status.Code(err) != badVersionCode { // badVersionCode comes from a server that was reached
+		c.noteDestination(unanswered)
 	} else if i := slices.IndexFunc(endpoints, func(e *Endpoint) bool { return e.Address == server.Addr.String() }); i >= 0 {
-		c.note(endpoints[i].Region)
+		c.noteDestination(endpoints[i].Region)
 	} else { // the user has added this endpoint to the services file
-		c.note(server.Addr.String())
+		c.noteDestination(server.Addr.String())
 	}
 }
 
 // unanswered stands for the region of a call that reached no server.
 const unanswered = "no server"
 
-func (c *caller) note(region string) {
+func (c *caller) noteDestination(region string) {
 	c.recent = append(c.recent[max(0, len(c.recent)-recentCalls+1):], region)
 }
 
@@ -151,15 +153,15 @@ func (l *Lab) showCalls(ctx context.Context) {
 }
 
 // awaitCallDestinations waits until the recent calls of every client reach the expected regions, and prints those.
-func (s *Story) awaitCallDestinations(ctx context.Context, what string, right func(from, to string) bool) error {
-	ctx, cancel := within(ctx, healWithin)
+func (s *Story) awaitCallDestinations(ctx context.Context, what string, isExpected func(from, to string) bool) error {
+	ctx, cancel := withTimeLimit(ctx, healWithin)
 	defer cancel()
 	for _, c := range s.callers {
 		var where string
 		err := s.await(ctx, "the gRPC calls from "+c.region+" to "+what, func() error {
 			var all tally
-			if where, all = c.snapshot(); !right(c.region, where) || strings.Contains(where, unanswered) {
-				return errors.Join(fmt.Errorf("they go to %q", where), all.last)
+			if where, all = c.snapshot(); !isExpected(c.region, where) || strings.Contains(where, unanswered) {
+				return errors.Join(fmt.Errorf("they go to %q", where), all.lastErr)
 			}
 			return nil
 		})
@@ -175,7 +177,7 @@ func (s *Story) awaitCallDestinations(ctx context.Context, what string, right fu
 func (s *Story) calls() (sum tally) {
 	for _, c := range s.callers {
 		_, all := c.snapshot()
-		sum = tally{sum.calls + all.calls, sum.failed + all.failed, firstError(sum.last, all.last)}
+		sum = tally{sum.calls + all.calls, sum.failed + all.failed, cmp.Or(sum.lastErr, all.lastErr)}
 	}
 	return sum
 }
@@ -183,9 +185,9 @@ func (s *Story) calls() (sum tally) {
 // since returns the measurement of the calls after an earlier tally. It tolerates a given number of failures.
 func (t tally) since(earlier tally, what string, inFlight int) measurement {
 	calls, failed := t.calls-earlier.calls, t.failed-earlier.failed
-	f := measurement{what: what, note: fmt.Sprintf("%d of %d failed", failed, calls)}
+	m := measurement{what: what, note: fmt.Sprintf("%d of %d failed", failed, calls)}
 	if failed > inFlight {
-		f.err = fmt.Errorf("%d of %d failed, where at most %d were in flight: %v", failed, calls, inFlight, t.last)
+		m.err = fmt.Errorf("%d of %d failed, where at most %d were in flight: %v", failed, calls, inFlight, t.lastErr)
 	}
-	return f
+	return m
 }

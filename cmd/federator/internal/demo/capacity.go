@@ -10,7 +10,7 @@ import (
 )
 
 // largestRegion has three endpoints of [inventoryService], and the others have two. Each serves 100 requests a second.
-// So the usual demand survives any loss, and the peak demand survives every loss but that of this region.
+// Without this region the capacity is 400, which is below the peak demand. Without any other it is 500, which is enough.
 const largestRegion = "eu-central"
 
 const inventoryPolicy = `apiVersion: federator.dev/v1alpha1
@@ -34,13 +34,13 @@ func (l *Lab) declareCapacity(ctx context.Context) error {
 	if _, err := os.Stat(l.peakDemandFile()); err == nil {
 		return nil
 	}
-	if err := os.WriteFile(l.usualDemandFile(), fmt.Appendf(nil, inventoryPolicy, 70, 60, 40), 0o600); err != nil {
+	if err := os.WriteFile(l.usualDemandFile(), fmt.Appendf(nil, inventoryPolicy, 70, 60, 40), 0o600); err != nil { // 170 in total
 		return err
 	}
-	if _, ok := l.inRegion(ctx, largestRegion, "apply", "-f", l.usualDemandFile()); !ok {
+	if _, ok := l.retryInRegion(ctx, largestRegion, "apply", "-f", l.usualDemandFile()); !ok {
 		return ctx.Err()
 	}
-	return os.WriteFile(l.peakDemandFile(), fmt.Appendf(nil, inventoryPolicy, 140, 200, 100), 0o600)
+	return os.WriteFile(l.peakDemandFile(), fmt.Appendf(nil, inventoryPolicy, 140, 200, 100), 0o600) // 440 in total
 }
 
 func (l *Lab) capacityGuide() string {
@@ -54,26 +54,26 @@ func (l *Lab) capacityGuide() string {
 
 // refuseDrill shows that a drill does not start if the other regions lack the capacity.
 func (s *Story) refuseDrill(ctx context.Context) error {
-	socket := s.in("asia-east")[0].Socket
+	socket := s.replicasIn("asia-east")[0].Socket
 	if _, err := s.Federator(ctx, "apply", "-f", s.peakDemandFile(), "--socket", socket); err != nil {
 		return err
 	}
-	f := measurement{what: "a drill that would overload " + inventoryService, note: "refused"}
+	m := measurement{what: "a drill that would overload " + inventoryService, note: "refused"}
 	_, err := s.Federator(ctx, "drill", "start", "--evacuate", largestRegion, "--hold", "1s", "--socket", socket)
 	var refused refusal
 	switch {
 	case err == nil:
-		f.err = errors.New("it has started")
-	case !errors.As(refusedAs(err), &refused):
+		m.err = errors.New("it has started")
+	case !errors.As(asRefusal(err), &refused):
 		return err
 	case !strings.Contains(string(refused), inventoryService):
-		f.err = refused
+		m.err = refused
 	default:
 		_, reason, _ := strings.Cut(string(refused), "unsafe: ")
 		reason, _, _ = strings.Cut(reason, "; the output of")
 		s.Say("   %s", reason)
 	}
-	s.record(f)
+	s.record(m)
 	_, err = s.Federator(ctx, "apply", "-f", s.usualDemandFile(), "--socket", socket)
 	return err
 }

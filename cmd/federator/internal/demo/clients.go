@@ -11,15 +11,15 @@ import (
 // clientPause is how long a demo client waits before it asks again.
 const clientPause = 100 * time.Millisecond
 
-// clients queries every replica for the demo services until ctx ends. A drill needs such queries for its report.
-func (l *Lab) clients(ctx context.Context) {
+// runDNSClients queries every replica for the demo services until ctx ends. A drill needs such queries for its report.
+func (l *Lab) runDNSClients(ctx context.Context) {
 	var asking sync.WaitGroup
 	for _, r := range l.Replicas {
 		for _, service := range []string{"checkout", "catalog"} {
 			asking.Go(func() {
 				for {
 					if l.serves(r.Name) {
-						_, _ = ask(ctx, r.DNS, name(service, l)) // the replica counts what it answers
+						_, _ = lookupA(ctx, r.DNS, dnsName(service, l)) // the result is not needed: the replica records it for the report
 					}
 					if !wait.For(ctx, clientPause) {
 						return

@@ -39,7 +39,8 @@ func TestDemoClientsAskForEveryServiceAllTheTime(t *testing.T) {
 		starter: child.NewStarter(),
 	}
 	defer l.starter.Close()
-	agent, err := l.begin("us-west-0", filepath.Join(t.TempDir(), "log"), exec.Command("sleep", "1000"))
+	// The clients query only replicas whose process runs, so any process must stand in for the agent.
+	agent, err := l.startProcess("us-west-0", filepath.Join(t.TempDir(), "log"), exec.Command("sleep", "1000"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +50,7 @@ func TestDemoClientsAskForEveryServiceAllTheTime(t *testing.T) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		l.clients(ctx)
+		l.runDNSClients(ctx)
 	}()
 	for count := map[string]int{}; count["checkout.shop.svc."+Zone+"."] < 3 || count["catalog.shop.svc."+Zone+"."] < 3; {
 		select {
@@ -64,10 +65,14 @@ func TestDemoClientsAskForEveryServiceAllTheTime(t *testing.T) {
 }
 
 func TestCommandsAreRecordedAndPrintedOnlyIfVerbose(t *testing.T) {
-	for verbose, want := range map[bool]string{false: "", true: "$ federator status\n"} {
+	for _, verbose := range []bool{false, true} {
+		want := ""
+		if verbose {
+			want = "$ federator status\n"
+		}
 		var out bytes.Buffer
 		l := &Lab{dir: t.TempDir(), out: &out, verbose: verbose}
-		if err := l.command("federator %s", "status"); err != nil {
+		if err := l.recordCommand("federator %s", "status"); err != nil {
 			t.Fatal(err)
 		}
 		if b, err := os.ReadFile(filepath.Join(l.dir, "commands.txt")); err != nil || string(b) != "federator status\n" || out.String() != want {

@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -8,39 +9,29 @@ import (
 	"github.com/federator/federator/internal/host/cpuwait"
 )
 
-// judge sets f.waited if CPU starvation can explain a missed deadline. A delay longer than the
-// longest wait for a CPU remains a failure.
-func (f *measurement) judge(waits cpuwait.Waits) {
-	if !f.slow() {
+// excuseCPUStarvation sets m.cpuWait if a busy machine can explain a missed deadline. For example, a step that was one second late is
+// excused if a process waited at least that long for a CPU in the meantime.
+func (m *measurement) excuseCPUStarvation(waits cpuwait.Waits) {
+	if !m.onlyLate() {
 		return
 	}
-	due := cpuwait.Due{Since: f.since, Took: f.took, Bound: f.bound}
-	if due.Bound == 0 { // a timeout expired
+	due := cpuwait.Due{Since: m.since, Took: m.took, Bound: m.limit}
+	if due.Bound == 0 { // there is no deadline, and a timeout expired: the wait must explain half of the time
 		due.Bound = due.Took / 2
 	}
-	_, f.waited = due.Late(waits)
+	_, m.cpuWait = due.Late(waits)
 }
 
 // runStep runs one step. After an excused delay, it waits for the federation to recover.
-func (s *Story) runStep(ctx context.Context, run func(context.Context) error, heal func(context.Context) bool) error {
+func (s *Story) runStep(ctx context.Context, run func(context.Context) error, awaitRecovery func(context.Context) bool) error {
 	first := len(s.measurements)
 	if err := run(ctx); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(s.measurements[first:], func(f measurement) bool { return f.waited > 0 }) {
-		heal(ctx) // heal records its own failure
+	if slices.ContainsFunc(s.measurements[first:], func(m measurement) bool { return m.cpuWait > 0 }) {
+		awaitRecovery(ctx) // it records its own failure
 	}
-	return firstError(ctx.Err(), failures(s.measurements[first:]))
-}
-
-// firstError returns the first error that is not nil.
-func firstError(errs ...error) error {
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(ctx.Err(), failures(s.measurements[first:]))
 }
 
 // runningProcesses returns the names of the running processes by PID, for [cpuwait.Keep].
@@ -56,8 +47,8 @@ func (l *Lab) runningProcesses() map[int]string {
 	return found
 }
 
-// until returns f with its duration measured up to now.
-func (f measurement) until(now time.Time) measurement {
-	f.took = now.Sub(f.since)
-	return f
+// until returns m with its duration measured up to now.
+func (m measurement) until(now time.Time) measurement {
+	m.took = now.Sub(m.since)
+	return m
 }

@@ -16,70 +16,71 @@ import (
 	"github.com/miekg/dns"
 )
 
-const late = tooLate("30s have passed")
+const errTooLate = tooLate("30s have passed")
 
 func TestMissedDeadlineFailsUnlessCPUStarvationExplainsIt(t *testing.T) {
 	const s = time.Second
 	for _, tt := range []struct {
-		name       string
-		f          measurement
-		waited     time.Duration
-		ok         bool
-		wantWaited time.Duration
+		name          string
+		f             measurement
+		cpuWait       time.Duration
+		ok            bool
+		wantExcusedBy time.Duration
 	}{
-		{name: "in time", f: measurement{took: s, bound: 2 * s}, waited: 9 * s, ok: true, wantWaited: 0},
-		{name: "late", f: measurement{took: 3 * s, bound: 2 * s}, waited: 0, wantWaited: 0},
-		{name: "late by more than was waited", f: measurement{took: 4 * s, bound: 2 * s}, waited: s, wantWaited: 0},
-		{name: "late by no more than was waited", f: measurement{took: 3 * s, bound: 2 * s}, waited: s, ok: true, wantWaited: s},
+		{name: "in time", f: measurement{took: s, limit: 2 * s}, cpuWait: 9 * s, ok: true, wantExcusedBy: 0},
+		{name: "late", f: measurement{took: 3 * s, limit: 2 * s}, cpuWait: 0, wantExcusedBy: 0},
+		{name: "late by more than the wait for a CPU", f: measurement{took: 4 * s, limit: 2 * s}, cpuWait: s, wantExcusedBy: 0},
+		{name: "late by as much as the wait for a CPU", f: measurement{took: 3 * s, limit: 2 * s}, cpuWait: s, ok: true, wantExcusedBy: s},
 		{
-			name:       "a lookup without an answer",
-			f:          measurement{took: s, err: fmt.Errorf("1 of 12000 failed: %w", &net.DNSError{IsTimeout: true})},
-			waited:     0,
-			wantWaited: 0,
+			name:          "a lookup without an answer",
+			f:             measurement{took: s, err: fmt.Errorf("1 of 12000 failed: %w", &net.DNSError{IsTimeout: true})},
+			cpuWait:       0,
+			wantExcusedBy: 0,
 		},
 		{
-			name:       "a lookup without an answer, and nobody had a CPU",
-			f:          measurement{took: s, err: late},
-			waited:     s,
-			ok:         true,
-			wantWaited: s,
+			name:          "a lookup without an answer, during CPU starvation",
+			f:             measurement{took: s, err: errTooLate},
+			cpuWait:       s,
+			ok:            true,
+			wantExcusedBy: s,
 		},
-		{name: "an answer that is none", f: measurement{took: s, err: badAnswer("SERVFAIL")}, waited: 9 * s, wantWaited: 0},
+		{name: "a wrong answer is never excused", f: measurement{took: s, err: badAnswer("SERVFAIL")}, cpuWait: 9 * s, wantExcusedBy: 0},
 		{
-			name:       "too late, and at last an answer that is none",
-			f:          measurement{took: 9 * s, bound: s, err: fmt.Errorf("%w; last: %w", late, badAnswer("SERVFAIL"))},
-			waited:     9 * s,
-			wantWaited: 0,
+			name:          "a timeout whose last answer was wrong",
+			f:             measurement{took: 9 * s, limit: s, err: fmt.Errorf("%w; last: %w", errTooLate, badAnswer("SERVFAIL"))},
+			cpuWait:       9 * s,
+			wantExcusedBy: 0,
 		},
-		{name: "a drill that was refused", f: measurement{took: 9 * s, err: refusal("no majority")}, waited: 9 * s, wantWaited: 0},
+		{name: "a drill that was refused", f: measurement{took: 9 * s, err: refusal("no majority")}, cpuWait: 9 * s, wantExcusedBy: 0},
 	} {
-		story := simulated(t)
-		story.waits = func(from, to time.Time, _ ...string) time.Duration { return min(tt.waited, to.Sub(from)) }
+		story := simulatedStory(t)
+		story.waits = func(from, to time.Time, _ ...string) time.Duration { return min(tt.cpuWait, to.Sub(from)) }
 		story.record(tt.f)
-		if f := story.measurements[0]; (failures(story.measurements) == nil) != tt.ok || f.waited != tt.wantWaited {
-			t.Errorf("%s: expected ok %t and %v, found %+v", tt.name, tt.ok, tt.wantWaited, f)
+		if f := story.measurements[0]; (failures(story.measurements) == nil) != tt.ok || f.cpuWait != tt.wantExcusedBy {
+			t.Errorf("%s: expected ok %t and %v, found %+v", tt.name, tt.ok, tt.wantExcusedBy, f)
 		}
 	}
 }
 
 func TestRunStepWaitsForRecoveryAfterExcusedDelay(t *testing.T) {
 	for _, tt := range []struct {
-		name          string
-		f             measurement
-		waited        time.Duration
-		awaitRecovery int
-		ok            bool
+		name       string
+		f          measurement
+		cpuWait    time.Duration
+		recoveries int
+		ok         bool
 	}{
-		{name: "in time", f: measurement{took: 1, bound: 2}, waited: 1, awaitRecovery: 0, ok: true},
-		{name: "not judged", f: measurement{took: 3, bound: 2}, waited: 1, awaitRecovery: 1, ok: true},
-		{name: "late", f: measurement{took: 3, bound: 2}, waited: 0, awaitRecovery: 0, ok: false},
+		{name: "in time", f: measurement{took: 1, limit: 2}, cpuWait: 1, recoveries: 0, ok: true},
+		{name: "late but excused", f: measurement{took: 3, limit: 2}, cpuWait: 1, recoveries: 1, ok: true},
+		{name: "late", f: measurement{took: 3, limit: 2}, cpuWait: 0, recoveries: 0, ok: false},
 	} {
-		s, awaitRecovery := simulated(t), 0
-		s.waits = func(time.Time, time.Time, ...string) time.Duration { return tt.waited }
+		s := simulatedStory(t)
+		recoveries := 0
+		s.waits = func(time.Time, time.Time, ...string) time.Duration { return tt.cpuWait }
 		err := s.runStep(t.Context(), func(context.Context) error { s.record(tt.f); return nil },
-			func(context.Context) bool { awaitRecovery++; return true })
-		if (err == nil) != tt.ok || awaitRecovery != tt.awaitRecovery {
-			t.Errorf("%s: healed %d times, found %v", tt.name, awaitRecovery, err)
+			func(context.Context) bool { recoveries++; return true })
+		if (err == nil) != tt.ok || recoveries != tt.recoveries {
+			t.Errorf("%s: healed %d times, found %v", tt.name, recoveries, err)
 		}
 	}
 }
@@ -109,7 +110,8 @@ func nameserver(t *testing.T, answer func(*dns.Msg) *dns.Msg) string {
 }
 
 func TestResolveRetriesTimeoutsButNotBadAnswers(t *testing.T) {
-	s, asked := simulated(t), atomic.Int64{}
+	s := simulatedStory(t)
+	var asked atomic.Int64
 	silentAtFirst := nameserver(t, func(question *dns.Msg) *dns.Msg {
 		if asked.Add(1) == 1 {
 			return nil
@@ -122,7 +124,7 @@ func TestResolveRetriesTimeoutsButNotBadAnswers(t *testing.T) {
 		answer.Answer = []dns.RR{rr}
 		return answer
 	})
-	if _, err := ask(t.Context(), silentAtFirst, name("checkout", s.Lab)); !slow(err) {
+	if _, err := lookupA(t.Context(), silentAtFirst, dnsName("checkout", s.Lab)); !onlyLate(err) {
 		t.Errorf("expected a lookup without an answer to be slow, found %v", err)
 	}
 	asked.Store(0)
@@ -136,39 +138,40 @@ func TestResolveRetriesTimeoutsButNotBadAnswers(t *testing.T) {
 		return new(dns.Msg).SetRcode(question, dns.RcodeServerFailure)
 	})
 	_, err = s.resolve(t.Context(), &Replica{Name: "b", DNS: failing}, "checkout")
-	if err == nil || slow(err) || !strings.Contains(err.Error(), "SERVFAIL") {
+	if err == nil || onlyLate(err) || !strings.Contains(err.Error(), "SERVFAIL") {
 		t.Errorf("expected SERVFAIL, which is not a matter of time, found %v", err)
 	}
 }
 
+// CPU starvation can excuse timeouts, but never a wrong answer. So a measurement with both must report the wrong answer.
 func TestWorstPrefersBadAnswerToTimeouts(t *testing.T) {
-	s := simulated(t)
+	s := simulatedStory(t)
 	start := time.Now()
-	s.answer("catalog", all, late)
+	s.answer("catalog", all, errTooLate)
 	s.recordNoFailedLookups(start, "only late")
-	recent := s.stillSeen(start, "only late")
+	recent := s.checkVictimStillServed(start, "only late")
 	s.answer("catalog", only("asia-east-1"), badAnswer("SERVFAIL"))
-	s.answer("catalog", all, late)
+	s.answer("catalog", all, errTooLate)
 	s.recordNoFailedLookups(start, "a bad one")
-	if f := &s.measurements[0]; f.ok() || !f.slow() {
+	if f := &s.measurements[0]; f.ok() || !f.onlyLate() {
 		t.Errorf("expected lookups that were late to be a matter of time, found %s", f.found())
 	}
-	if f := &s.measurements[1]; f.ok() || f.slow() || !strings.Contains(f.found(), "asia-east-1: SERVFAIL") {
+	if f := &s.measurements[1]; f.ok() || f.onlyLate() || !strings.Contains(f.found(), "asia-east-1: SERVFAIL") {
 		t.Errorf("expected the bad answer to count, found %s", f.found())
 	}
-	if recent.ok() || !recent.slow() {
+	if recent.ok() || !recent.onlyLate() {
 		t.Errorf("expected lookups that were late to be a matter of time, found %s", recent.found())
 	}
-	s.answer("catalog", only("eu-central-0"), nil, "127.10.2.11")
-	if f := s.stillSeen(start, "without"); f.ok() || f.slow() {
+	s.answer("catalog", only("eu-central-0"), nil, "127.10.2.11") // not an address of the victim
+	if f := s.checkVictimStillServed(start, "without"); f.ok() || f.onlyLate() {
 		t.Errorf("expected an answer without the victim to count, found %s", f.found())
 	}
 }
 
-// commandLine returns a lab that runs a script in place of federator.
-func commandLine(t *testing.T, script string) *Story {
+// storyWithScript returns a story that runs a script in place of federator.
+func storyWithScript(t *testing.T, script string) *Story {
 	t.Helper()
-	s := simulated(t)
+	s := simulatedStory(t)
 	s.starter = child.NewStarter()
 	t.Cleanup(s.starter.Close)
 	s.binary = filepath.Join(t.TempDir(), "federator")
@@ -178,53 +181,56 @@ func commandLine(t *testing.T, script string) *Story {
 	return s
 }
 
+// Each script replaces the program, so $2 is the subcommand of "federator drill". untilRecovered combines two scripts: the first runs
+// until the story has waited for recovery, which creates the file "healed", and the second after that.
 func TestRefusedDrillIsRetriedUnderAnotherName(t *testing.T) {
 	const (
-		passed  = `case "$2" in report) echo '{"verdict":"passed","outcome":"succeeded","begun":"2026-01-01T00:00:00Z"}';; esac`
-		refused = `case "$2" in report) echo '{"verdict":"open","outcome":"refused","detail":"no word from us-west"}';; esac`
-		unsafe  = `case "$2" in start) echo 'federator: the plan of this drill is unsafe: us-west: silent' >&2; exit 1;; esac`
-		noPlan  = `case "$2" in plan) echo 'UNSAFE'; exit 3;; esac`
-		broken  = `case "$2" in start) echo 'federator: no such thing' >&2; exit 1;; esac`
-		then    = "\n[ -e healed ] || { %s\nexit; }\n%s"
+		passed         = `case "$2" in report) echo '{"verdict":"passed","outcome":"succeeded","begun":"2026-01-01T00:00:00Z"}';; esac`
+		refused        = `case "$2" in report) echo '{"verdict":"open","outcome":"refused","detail":"no word from us-west"}';; esac`
+		unsafe         = `case "$2" in start) echo 'federator: the plan of this drill is unsafe: us-west: silent' >&2; exit 1;; esac`
+		noPlan         = `case "$2" in plan) echo 'UNSAFE'; exit 3;; esac`
+		broken         = `case "$2" in start) echo 'federator: no such thing' >&2; exit 1;; esac`
+		untilRecovered = "\n[ -e healed ] || { %s\nexit; }\n%s"
 	)
 	for _, tc := range []struct {
-		name, script  string
-		id, fails     string
-		awaitRecovery int
+		name, script string
+		id, wantErr  string
+		recoveries   int
 	}{
-		{name: "granted", script: passed, id: "story-1", awaitRecovery: 0},
-		{name: "refused once", script: fmt.Sprintf(then, refused, passed), id: "story-2", awaitRecovery: 1},
-		{name: "unsafe once", script: fmt.Sprintf(then, unsafe+"\n"+passed, passed), id: "story-2", awaitRecovery: 1},
-		{name: "unsafe by its plan once", script: fmt.Sprintf(then, noPlan+"\n"+passed, passed), id: "story-2", awaitRecovery: 1},
+		{name: "granted", script: passed, id: "story-1", recoveries: 0},
+		{name: "refused once", script: fmt.Sprintf(untilRecovered, refused, passed), id: "story-2", recoveries: 1},
+		{name: "unsafe once", script: fmt.Sprintf(untilRecovered, unsafe+"\n"+passed, passed), id: "story-2", recoveries: 1},
+		{name: "unsafe by its plan once", script: fmt.Sprintf(untilRecovered, noPlan+"\n"+passed, passed), id: "story-2", recoveries: 1},
 		{
-			name:          "always refused",
-			script:        refused,
-			fails:         "it did not begin: refused: no word from us-west",
-			awaitRecovery: maxRefusals,
+			name:       "always refused",
+			script:     refused,
+			wantErr:    "it did not begin: refused: no word from us-west",
+			recoveries: maxRefusals,
 		},
-		{name: "broken", script: broken, fails: "no such thing", awaitRecovery: 0},
+		{name: "broken", script: broken, wantErr: "no such thing", recoveries: 0},
 	} {
-		s := commandLine(t, tc.script)
-		awaitRecovery := 0
+		s := storyWithScript(t, tc.script)
+		recoveries := 0
 		report, err := s.drill(t.Context(), "/dir/socket", func(context.Context) bool {
-			awaitRecovery++
+			recoveries++
 			if err := os.WriteFile(filepath.Join(filepath.Dir(s.binary), "healed"), nil, 0o600); err != nil {
 				t.Error(err)
 			}
 			return true
 		})
 		switch {
-		case tc.fails == "" && (err != nil || report.id != tc.id || report.start.IsZero()):
+		case tc.wantErr == "" && (err != nil || report.id != tc.id || report.start.IsZero()):
 			t.Errorf("%s: expected %s to run, found %+v, %v", tc.name, tc.id, report, err)
-		case tc.fails != "" && (err == nil || !strings.Contains(err.Error(), tc.fails)):
-			t.Errorf("%s: expected %q, found %v", tc.name, tc.fails, err)
+		case tc.wantErr != "" && (err == nil || !strings.Contains(err.Error(), tc.wantErr)):
+			t.Errorf("%s: expected %q, found %v", tc.name, tc.wantErr, err)
 		}
-		if awaitRecovery != tc.awaitRecovery || s.drills != tc.awaitRecovery+1 {
-			t.Errorf("%s: healed %d times, begun %d", tc.name, awaitRecovery, s.drills)
+		if recoveries != tc.recoveries || s.drills != tc.recoveries+1 {
+			t.Errorf("%s: healed %d times, begun %d", tc.name, recoveries, s.drills)
 		}
 	}
 }
 
+// A report is final if the drill was refused, or has ended with a verdict. "unproven" means that samples are still missing.
 func TestDrillReportIsFinal(t *testing.T) {
 	begun := time.Now()
 	for _, tc := range []struct {
@@ -245,8 +251,8 @@ func TestDrillReportIsFinal(t *testing.T) {
 }
 
 func TestDrillReportIsOnlySlowIfNoLookupFailed(t *testing.T) {
-	report := func(failures, outcome string, lookups, failed, late uint64) *drillReport {
-		d := &drillReport{Verdict: failures, Outcome: outcome}
+	report := func(verdict, outcome string, lookups, failed, late uint64) *drillReport {
+		d := &drillReport{Verdict: verdict, Outcome: outcome}
 		d.Totals.Lookups, d.Totals.Failed, d.Totals.Late = lookups, failed, late
 		return d
 	}
@@ -254,15 +260,15 @@ func TestDrillReportIsOnlySlowIfNoLookupFailed(t *testing.T) {
 		d        *drillReport
 		ok, slow bool
 	}{
-		{report("passed", "succeeded", 9, 0, 0), true, false},
-		{report("failed", "succeeded", 9, 0, 1), false, true},
-		{report("failed", "aborted", 9, 0, 0), false, false},
-		{report("failed", "succeeded", 9, 1, 1), false, false},
-		{report("failed", "stopped", 9, 0, 0), false, false},
-		{report("passed", "succeeded", 0, 0, 0), false, false},
+		{d: report("passed", "succeeded", 9, 0, 0), ok: true},
+		{d: report("failed", "succeeded", 9, 0, 1), slow: true}, // one late lookup
+		{d: report("failed", "aborted", 9, 0, 0)},
+		{d: report("failed", "succeeded", 9, 1, 1)}, // one lookup has failed too
+		{d: report("failed", "stopped", 9, 0, 0)},
+		{d: report("passed", "succeeded", 0, 0, 0)}, // without lookups, the report proves nothing
 	} {
-		if f := tc.d.measurement(); f.ok() != tc.ok || f.slow() != tc.slow {
-			t.Errorf("%+v: ok %v, slow %v", tc.d, f.ok(), f.slow())
+		if f := tc.d.measurement(); f.ok() != tc.ok || f.onlyLate() != tc.slow {
+			t.Errorf("%+v: ok %v, slow %v", tc.d, f.ok(), f.onlyLate())
 		}
 	}
 }

@@ -30,7 +30,15 @@ func testPlan() *Plan {
 
 func TestPlanMatchesManifest(t *testing.T) {
 	p := testPlan()
-	if len(p.Replicas) != 9 || len(p.Endpoints) != 3*3+2*2+3*2+2*2+(3*2+1)+3*2*len(checkoutVersions()) {
+	const ( // regions times endpoints in each
+		checkout  = 3 * 3
+		catalog   = 2 * 2
+		ledger    = 3 * 2
+		payments  = 2 * 2
+		inventory = 3*2 + 1 // the largest region has one more
+	)
+	otherVersions := 3 * 2 * len(checkoutVersions())
+	if len(p.Replicas) != 9 || len(p.Endpoints) != checkout+catalog+ledger+payments+inventory+otherVersions {
 		t.Fatalf("%d replicas, %d endpoints", len(p.Replicas), len(p.Endpoints))
 	}
 	dns := map[string]string{"us-west-0": "127.0.0.1:8610", "eu-central-1": "127.0.0.1:8621", "asia-east-2": "127.0.0.1:8632"}
@@ -46,11 +54,11 @@ func TestPlanMatchesManifest(t *testing.T) {
 			taken[a] = true
 		}
 	}
-	for k, s := range sites() {
+	for i, s := range sites() {
 		zones := map[string]bool{}
-		for _, e := range p.at(s.region, "shop/checkout") {
+		for _, e := range p.endpointsIn(s.region, "shop/checkout") {
 			zones[e.Zone] = true
-			if !strings.HasPrefix(e.Address, "127.10."+strconv.Itoa(k+1)+".") {
+			if !strings.HasPrefix(e.Address, "127.10."+strconv.Itoa(i+1)+".") {
 				t.Errorf("an endpoint of %s is on %s", s.region, e.Address)
 			}
 		}
@@ -68,15 +76,15 @@ func TestServicesFilesAreValid(t *testing.T) {
 			t.Errorf("%s: %v\n%s", s.region, err, p.services(s))
 			continue
 		}
-		want := 3 + len(checkoutVersions())
-		if s.region != "eu-central" { // pay/payments
+		want := 3 + len(checkoutVersions()) // checkout, ledger and inventory run in every region
+		if s.region != "eu-central" {       // pay/payments
 			want++
 		}
 		if s.catalog {
 			want++
 		}
 		if len(got.Sets) != want || len(got.Prefixes) != 2 {
-			t.Errorf("%s: %d services, %d prefixes", s.region, len(got.Sets), len(got.Prefixes))
+			t.Errorf("%s: expected %d services and a client prefix for each zone, found %d and %d", s.region, want, len(got.Sets), len(got.Prefixes))
 		}
 	}
 }
@@ -140,37 +148,37 @@ func TestDemoEndpointTogglesItsHealth(t *testing.T) {
 		_ = r.Body.Close()
 		return r.StatusCode, string(b)
 	}
-	expect := func(path string, status int) {
+	expectStatus := func(path string, status int) {
 		t.Helper()
 		if got, _ := get(path); got != status {
 			t.Errorf("%s: status %d, want %d", path, got, status)
 		}
 	}
-	turn := func(path string) {
+	postTo := func(path string) {
 		t.Helper()
-		// Each request has 10 seconds.
+		// A request may time out on a busy machine.
 		await.Until(t, time.Minute, path, func() error { return post(t.Context(), "http://"+address+path) })
 	}
 	if _, body := get("/"); !strings.Contains(body, "shop/a@west/a") {
 		t.Errorf("/ says %q", body)
 	}
-	expect("/healthz", 200)
-	expect("/fail", 405)
-	turn("/fail")
-	expect("/healthz", 503)
-	turn("/recover")
-	expect("/healthz", 200)
+	expectStatus("/healthz", 200)
+	expectStatus("/fail", 405) // only POST changes the health
+	postTo("/fail")
+	expectStatus("/healthz", 503)
+	postTo("/recover")
+	expectStatus("/healthz", 200)
 }
 
 func TestStopKillsProcessThatIgnoresSIGTERM(t *testing.T) {
 	l := &Lab{starter: child.NewStarter()}
 	defer l.starter.Close()
 	log := filepath.Join(t.TempDir(), "log")
-	graceful, err := l.begin("graceful", log, exec.Command("sleep", "1000"))
+	graceful, err := l.startProcess("graceful", log, exec.Command("sleep", "1000"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	stubborn, err := l.begin("stubborn", log, exec.Command("sh", "-c", "trap '' TERM; echo stubborn; while :; do sleep 0.1; done"))
+	stubborn, err := l.startProcess("stubborn", log, exec.Command("sh", "-c", "trap '' TERM; echo stubborn; while :; do sleep 0.1; done"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -191,8 +199,8 @@ func TestMeasurementPassesOrFails(t *testing.T) {
 		f  measurement
 		ok bool
 	}{
-		{measurement{took: time.Second, bound: 2 * time.Second}, true},
-		{measurement{took: 2 * time.Second, bound: 2 * time.Second}, false},
+		{measurement{took: time.Second, limit: 2 * time.Second}, true},
+		{measurement{took: 2 * time.Second, limit: 2 * time.Second}, false},
 		{measurement{note: "all"}, true},
 		{measurement{err: io.EOF}, false},
 	} {

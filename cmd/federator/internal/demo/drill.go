@@ -55,76 +55,77 @@ func (s *Story) runDrillStep(ctx context.Context) error {
 	if !s.awaitRecovery(ctx) {
 		return ctx.Err()
 	}
-	socket, start := s.in("eu-central")[0].Socket, time.Now()
+	socket := s.replicasIn("eu-central")[0].Socket
+	start := time.Now()
 	report, err := s.drill(ctx, socket, s.awaitRecovery)
 	var refused refusal
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.As(err, &refused), slow(err):
+	case errors.As(err, &refused), onlyLate(err):
 		s.record(measurement{what: "a drill runs", since: start, took: time.Since(start), err: err})
 		return nil
 	case err != nil:
 		return err
 	}
 	s.recordNoFailedLookups(report.start, "DNS lookups during the drill")
-	s.record(measurement{what: "the regions agree on a drill", since: report.start, took: report.Begun.Sub(report.start), bound: drillStart})
+	s.record(measurement{what: "the regions agree on a drill", since: report.start, took: report.Begun.Sub(report.start), limit: drillStart})
 	s.record(s.checkObjective(report))
-	own := report.measurement()
-	if waited := s.waits(report.Begun, time.Now()); report.Outcome == "aborted" && waited >= seemsLost {
-		own.waited = waited
+	fromReport := report.measurement()
+	if cpuWait := s.waits(report.Begun, time.Now()); report.Outcome == "aborted" && cpuWait >= seemsLost {
+		fromReport.cpuWait = cpuWait // a region that got no CPU looked lost, which excuses the abort
 	}
-	s.record(own)
+	s.record(fromReport)
 	return s.keepReport(ctx, socket, report.id)
 }
 
 // drill runs a drill to its end, and retries if it is refused.
-func (s *Story) drill(ctx context.Context, socket string, heal func(context.Context) bool) (*drillReport, error) {
+func (s *Story) drill(ctx context.Context, socket string, awaitRecovery func(context.Context) bool) (*drillReport, error) {
 	for refusals := 0; ; {
-		report, err := s.attempt(ctx, socket)
+		report, err := s.attemptDrill(ctx, socket)
 		var refused refusal
 		if !errors.As(err, &refused) {
 			return report, err
 		}
-		if refusals++; refusals > maxRefusals || !heal(ctx) {
+		if refusals++; refusals > maxRefusals || !awaitRecovery(ctx) {
 			return nil, err
 		}
 		s.progress("   %v; retrying", err)
 	}
 }
 
-// attempt begins a drill and waits until it is over everywhere. It returns a
+// attemptDrill begins a drill and waits until it is over everywhere. It returns a
 // [refusal] if the drill did not begin.
-func (s *Story) attempt(ctx context.Context, socket string) (*drillReport, error) {
+func (s *Story) attemptDrill(ctx context.Context, socket string) (*drillReport, error) {
 	s.drills++
 	id := fmt.Sprintf("story-%d", s.drills)
 	if _, err := s.Federator(ctx, "drill", "plan", "--evacuate", victim, "--socket", socket); err != nil {
-		return nil, refusedAs(err)
+		return nil, asRefusal(err)
 	}
 	start := time.Now()
 	if _, err := s.Federator(ctx, "drill", "start", "--evacuate", victim, "--id", id, "--reason", "the story",
 		"--ramp", drillRamp.String(), "--hold", drillHold.String(), "--return", drillReturn.String(), "--objective", drillObjective.String(),
 		"--socket", socket); err != nil {
-		return nil, refusedAs(err)
+		return nil, asRefusal(err)
 	}
-	report, err := s.reported(ctx, socket, id, (*drillReport).isFinal)
+	report, err := s.awaitReport(ctx, socket, id, (*drillReport).isFinal)
 	if err != nil || !report.Begun.IsZero() {
 		report.id, report.start = id, start
 		return report, err
 	}
 	for _, r := range s.Replicas { // a replica that has not seen the end would refuse the next drill
-		if _, err := s.reported(ctx, r.Socket, id, func(d *drillReport) bool { return d.Outcome != "" }); err != nil {
+		if _, err := s.awaitReport(ctx, r.Socket, id, func(d *drillReport) bool { return d.Outcome != "" }); err != nil {
 			return nil, err
 		}
 	}
 	return nil, refusal(fmt.Sprintf("%s: %s", report.Outcome, report.Detail))
 }
 
-// refusedAs converts the command's error to a [refusal] if the plan was unsafe.
-func refusedAs(err error) error {
-	const unsafeToPlan, unsafeToStart = 3, "the plan of this drill is unsafe"
+// asRefusal converts the command's error to a [refusal] if the plan was unsafe.
+func asRefusal(err error) error {
+	const unsafeExitCode, unsafeMessage = 3, "the plan of this drill is unsafe"
 	exit, ok := errors.AsType[*exec.ExitError](err)
-	if ok && (exit.ExitCode() == unsafeToPlan || strings.Contains(err.Error(), unsafeToStart)) {
+	if ok && (exit.ExitCode() == unsafeExitCode || strings.Contains(err.Error(), unsafeMessage)) {
 		return refusal(err.Error())
 	}
 	return err
@@ -136,9 +137,9 @@ func (d *drillReport) isFinal() bool {
 	return d.Outcome != "" && (d.Begun.IsZero() || d.Verdict != "unproven" && d.Verdict != "open")
 }
 
-// reported waits until a replica's report of a drill satisfies a condition.
-func (s *Story) reported(ctx context.Context, socket, id string, enough func(*drillReport) bool) (*drillReport, error) {
-	ctx, cancel := within(ctx, reportWithin)
+// awaitReport waits until a replica's report of a drill satisfies a condition.
+func (s *Story) awaitReport(ctx context.Context, socket, id string, done func(*drillReport) bool) (*drillReport, error) {
+	ctx, cancel := withTimeLimit(ctx, reportWithin)
 	defer cancel()
 	report := &drillReport{}
 	return report, s.await(ctx, "the regions to report their DNS answers", func() error {
@@ -150,7 +151,7 @@ func (s *Story) reported(ctx context.Context, socket, id string, enough func(*dr
 		if err := json.Unmarshal(out, report); err != nil {
 			return fmt.Errorf("federator drill report -o json: %w", err)
 		}
-		if !enough(report) {
+		if !done(report) {
 			return fmt.Errorf("the report is %s: %v", report.Verdict, report.Why)
 		}
 		return nil
@@ -159,9 +160,9 @@ func (s *Story) reported(ctx context.Context, socket, id string, enough func(*dr
 
 // checkObjective checks in the scenario's own lookups that no answer contained the victim after the objective's deadline.
 func (s *Story) checkObjective(report *drillReport) measurement {
-	f := measurement{what: "answers that still named us-west after its traffic had to be gone", since: report.Deadline.Add(-drillObjective)}
+	m := measurement{what: "answers that still named us-west after its traffic had to be gone", since: report.Deadline.Add(-drillObjective)}
 	asked, late := 0, 0
-	network := networkOf(victimK)
+	network := networkOf(victimNumber)
 	for _, l := range s.watch.since(report.Deadline, func(l *lookup) bool { return l.err == nil }) {
 		if l.asked.Before(report.Deadline) || l.answered.After(report.Restored) {
 			continue
@@ -169,31 +170,31 @@ func (s *Story) checkObjective(report *drillReport) measurement {
 		asked++
 		if l.has(network) {
 			late++
-			f.took = max(f.took, l.asked.Sub(f.since))
+			m.took = max(m.took, l.asked.Sub(m.since))
 		}
 	}
-	f.note = fmt.Sprintf("0 of %d", asked)
+	m.note = fmt.Sprintf("0 of %d", asked)
 	switch {
 	case asked == 0:
-		f.err = errNoLookups
-		f = f.until(report.Restored)
+		m.err = errNoLookups
+		m = m.until(report.Restored)
 	case late > 0:
-		f.err, f.bound = tooLate(fmt.Sprintf("%d of %d, the last after %v", late, asked, f.took.Round(time.Millisecond))), drillObjective
+		m.err, m.limit = tooLate(fmt.Sprintf("%d of %d, the last after %v", late, asked, m.took.Round(time.Millisecond))), drillObjective
 	}
-	return f
+	return m
 }
 
 // measurement converts the report's own result to a measurement.
 func (d *drillReport) measurement() measurement {
-	f := measurement{what: "the drill's own report", note: fmt.Sprintf("%s; %d lookups, %d failed, %d late", d.Verdict, d.Totals.Lookups, d.Totals.Failed, d.Totals.Late)}
+	m := measurement{what: "the drill's own report", note: fmt.Sprintf("%s; %d lookups, %d failed, %d late", d.Verdict, d.Totals.Lookups, d.Totals.Failed, d.Totals.Late)}
 	if d.Verdict != "passed" || d.Outcome != "succeeded" || d.Totals.Lookups == 0 {
-		f.err = fmt.Errorf("%s, %s: %v", d.Outcome, f.note, d.Why)
-		if d.Totals.Failed == 0 && d.Totals.Late > 0 { // the report does not say how late they were
-			f.err = tooLate(f.err.Error())
-			f.since, f.took, f.bound = d.Deadline.Add(-drillObjective), 2*drillObjective, drillObjective
+		m.err = fmt.Errorf("%s, %s: %v", d.Outcome, m.note, d.Why)
+		if d.Totals.Failed == 0 && d.Totals.Late > 0 { // the report does not say how late, so assume twice the objective
+			m.err = tooLate(m.err.Error())
+			m.since, m.took, m.limit = d.Deadline.Add(-drillObjective), 2*drillObjective, drillObjective
 		}
 	}
-	return f
+	return m
 }
 
 // keepReport saves the report as an HTML page.

@@ -31,7 +31,7 @@ func ServeDemo(ctx context.Context, specs []string, out io.Writer) error {
 		if err != nil {
 			return fmt.Errorf("endpoint %s: %w", name, err)
 		}
-		server := &http.Server{Handler: demo(name, address), ReadHeaderTimeout: 5 * time.Second, Protocols: new(http.Protocols)}
+		server := &http.Server{Handler: endpointHandler(name, address), ReadHeaderTimeout: 5 * time.Second, Protocols: new(http.Protocols)}
 		server.Protocols.SetHTTP1(true)
 		server.Protocols.SetUnencryptedHTTP2(true)
 		group.Go(func() error {
@@ -49,17 +49,17 @@ func ServeDemo(ctx context.Context, specs []string, out io.Writer) error {
 	return group.Wait()
 }
 
-func demo(name, address string) http.Handler {
+func endpointHandler(name, address string) http.Handler {
 	var unhealthy atomic.Bool
 	mux := http.NewServeMux()
-	turn := func(to bool) http.HandlerFunc {
+	setUnhealthy := func(to bool) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {
 			unhealthy.Store(to)
 			fmt.Fprintf(w, "%s: healthy is now %v\n", name, !to)
 		}
 	}
-	mux.HandleFunc("POST /fail", turn(true))
-	mux.HandleFunc("POST /recover", turn(false))
+	mux.HandleFunc("POST /fail", setUnhealthy(true))
+	mux.HandleFunc("POST /recover", setUnhealthy(false))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
 		if unhealthy.Load() {
 			http.Error(w, "failing as asked", http.StatusServiceUnavailable)
@@ -67,8 +67,8 @@ func demo(name, address string) http.Handler {
 	})
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, "%s on %s\n", name, address) })
 	mux.HandleFunc("GET "+orderPath, serveOrder)
-	calls := grpc.NewServer(append(withLatency(), faultsOf(name)...)...)
-	healthpb.RegisterHealthServer(calls, health.NewServer())
-	mux.Handle("POST /grpc.health.v1.Health/", calls)
+	grpcServer := grpc.NewServer(append(withLatency(), faultsOf(name)...)...)
+	healthpb.RegisterHealthServer(grpcServer, health.NewServer())
+	mux.Handle("POST /grpc.health.v1.Health/", grpcServer)
 	return mux
 }

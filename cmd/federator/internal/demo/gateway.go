@@ -25,7 +25,7 @@ const gatewayPort = "8680"
 
 var gatewayIdentity = "shop/" + ingress.Account("edge")
 
-func (s site) gatewayIP() string { return fmt.Sprintf("127.10.%d.100", s.k) }
+func (s site) gatewayIP() string { return fmt.Sprintf("127.10.%d.100", s.number) }
 
 func (s site) gatewayProcess() string { return "the Envoy of " + s.region }
 
@@ -62,13 +62,13 @@ func (l *Lab) StartGateway(ctx context.Context) {
 	l.progress("an ingress gateway starts in every region")
 	if err := l.startGateway(ctx, envoy); err != nil {
 		for _, s := range sites() {
-			l.expect(s.gatewayProcess(), false)
+			l.expectServing(s.gatewayProcess(), false)
 		}
 		l.gatewayProblem = fmt.Sprintf("\nThe ingress gateway did not start; it requires Envoy 1.40 or later: %v\n", err)
 		return
 	}
 	var fail []string
-	for _, e := range l.at("us-west", "shop/checkout") {
+	for _, e := range l.endpointsIn("us-west", "shop/checkout") {
 		fail = append(fail, e.FailURL)
 	}
 	l.gatewayGuide = fmt.Sprintf(`
@@ -77,7 +77,7 @@ Send a request through the ingress gateway of us-west. Then fail that region's e
   curl -X POST %s
   federator get gateway shop/edge        # it is in %s
   federator top --gateway shop/edge --socket %s
-`, sites()[0].gatewayIP(), gatewayPort, strings.Join(fail, " "), l.gatewayFile("gateway.yaml"), l.in("us-west")[0].Socket)
+`, sites()[0].gatewayIP(), gatewayPort, strings.Join(fail, " "), l.gatewayFile("gateway.yaml"), l.replicasIn("us-west")[0].Socket)
 }
 
 // visitGateways sends requests through the Envoys that run, until ctx ends. They give "federator top" and the web page
@@ -122,14 +122,14 @@ func (l *Lab) startGateway(ctx context.Context, envoy string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	_, port, _ := strings.Cut(l.at("us-west", "shop/checkout")[0].Address, ":")
+	_, port, _ := strings.Cut(l.endpointsIn("us-west", "shop/checkout")[0].Address, ":")
 	if err := os.MkdirAll(l.gatewayFile(), 0o700); err != nil {
 		return err
 	}
 	if err := os.WriteFile(l.gatewayFile("gateway.yaml"), fmt.Appendf(nil, gatewayObjects, gatewayPort, port), 0o600); err != nil {
 		return err
 	}
-	if _, err := l.Federator(ctx, "apply", "-f", l.gatewayFile("gateway.yaml"), "--socket", l.in("us-west")[0].Socket); err != nil {
+	if _, err := l.Federator(ctx, "apply", "-f", l.gatewayFile("gateway.yaml"), "--socket", l.replicasIn("us-west")[0].Socket); err != nil {
 		return err
 	}
 	var starting errgroup.Group
@@ -141,7 +141,7 @@ func (l *Lab) startGateway(ctx context.Context, envoy string) error {
 
 func (l *Lab) startEnvoy(ctx context.Context, s site, envoy string) error {
 	dir := l.gatewayFile(s.region)
-	socket := l.in(s.region)[0].Socket
+	socket := l.replicasIn(s.region)[0].Socket
 	if _, err := l.Federator(ctx, "svid", "issue", gatewayIdentity, "--out", dir, "--socket", socket); err != nil {
 		return err
 	}
@@ -159,11 +159,11 @@ func (l *Lab) startEnvoy(ctx context.Context, s site, envoy string) error {
 
 // runEnvoy returns when Envoy is ready.
 func (l *Lab) runEnvoy(ctx context.Context, s site, cmd *exec.Cmd) error {
-	if err := l.command("%s &", strings.Join(cmd.Args, " ")); err != nil {
+	if err := l.recordCommand("%s &", strings.Join(cmd.Args, " ")); err != nil {
 		return err
 	}
 	log := l.gatewayFile(s.region, "envoy.log")
-	p, err := l.begin(s.gatewayProcess(), log, cmd)
+	p, err := l.startProcess(s.gatewayProcess(), log, cmd)
 	if err != nil {
 		return err
 	}

@@ -35,15 +35,17 @@ type dependency struct {
 // dependencies lists what each identity calls, besides the frontend's calls to shop/checkout.
 func dependencies() map[string][]dependency {
 	return map[string][]dependency{
-		"shop/frontend": {{"shop/catalog", 150 * time.Millisecond, 0}, {ordersService, 200 * time.Millisecond, 0}},
-		"shop/checkout": {{paymentsService, 300 * time.Millisecond, 30}, {inventoryService, 500 * time.Millisecond, 0}},
-		"shop/catalog":  {{inventoryService, 400 * time.Millisecond, 0}},
+		"shop/frontend": {{service: "shop/catalog", pause: 150 * time.Millisecond}, {service: ordersService, pause: 200 * time.Millisecond}},
+		"shop/checkout": {
+			{service: paymentsService, pause: 300 * time.Millisecond, failEvery: 30},
+			{service: inventoryService, pause: 500 * time.Millisecond},
+		},
+		"shop/catalog": {{service: inventoryService, pause: 400 * time.Millisecond}},
 	}
 }
 
-// callDependencies plays these callers in every region until ctx ends. They give "federator top"
-// and the web page's graph something to show. It calls started once for each region, when its server of
-// [ordersService] has heard from xDS or has failed.
+// callDependencies makes the calls of [dependencies] in every region until ctx ends, so that "federator top" and the web page have
+// traffic to show. It calls started once for each region, when its [ordersService] server is configured or has failed.
 func (l *Lab) callDependencies(ctx context.Context, started func()) {
 	var calling sync.WaitGroup
 	defer calling.Wait()
@@ -56,12 +58,12 @@ func (l *Lab) callDependencies(ctx context.Context, started func()) {
 			}
 		})
 		for identity, called := range dependencies() {
-			calling.Go(func() { l.playCaller(ctx, s.region, identity, called) })
+			calling.Go(func() { l.runCaller(ctx, s.region, identity, called) })
 		}
 	}
 }
 
-func (l *Lab) playCaller(ctx context.Context, region, identity string, called []dependency) {
+func (l *Lab) runCaller(ctx context.Context, region, identity string, called []dependency) {
 	err := l.asWorkload(ctx, region, identity, func(bootstrap []byte) error {
 		var calling errgroup.Group
 		for _, d := range called {
@@ -78,8 +80,8 @@ func (l *Lab) playCaller(ctx context.Context, region, identity string, called []
 func (l *Lab) asWorkload(ctx context.Context, region, identity string, work func(bootstrap []byte) error) error {
 	_, node, _ := strings.Cut(identity, "/")
 	svid := filepath.Join(l.dir, region, "svid-"+node)
-	l.inRegion(ctx, region, "svid", "issue", identity, "--out", svid)
-	bootstrap, ok := l.inRegion(ctx, region, "xds", "bootstrap", "--svid", svid, "--node", "demo-"+node)
+	l.retryInRegion(ctx, region, "svid", "issue", identity, "--out", svid)
+	bootstrap, ok := l.retryInRegion(ctx, region, "xds", "bootstrap", "--svid", svid, "--node", "demo-"+node)
 	if !ok {
 		return nil
 	}
@@ -94,14 +96,14 @@ func (l *Lab) asWorkload(ctx context.Context, region, identity string, work func
 // keepCertified renews the certificate in a directory until ctx ends.
 func (l *Lab) keepCertified(ctx context.Context, region, identity, dir string) {
 	for wait.For(ctx, time.Hour) {
-		l.inRegion(ctx, region, "svid", "issue", identity, "--out", dir)
+		l.retryInRegion(ctx, region, "svid", "issue", identity, "--out", dir)
 	}
 }
 
-// inRegion runs a command at any replica of a region. It tries until the command succeeds or ctx ends.
-func (l *Lab) inRegion(ctx context.Context, region string, args ...string) (out []byte, ok bool) {
+// retryInRegion runs a command at any replica of a region. It tries until the command succeeds or ctx ends.
+func (l *Lab) retryInRegion(ctx context.Context, region string, args ...string) (out []byte, ok bool) {
 	for {
-		for _, r := range l.in(region) {
+		for _, r := range l.replicasIn(region) {
 			if out, err := l.runUnrecorded(ctx, append(args, "--socket", r.Socket)...); err == nil {
 				return out, true
 			}
@@ -113,7 +115,7 @@ func (l *Lab) inRegion(ctx context.Context, region string, args ...string) (out 
 }
 
 func (d dependency) call(ctx context.Context, bootstrap []byte) error {
-	resolver, err := inprocess.Resolver(bootstrap) // see startCallers
+	resolver, err := inprocess.Resolver(bootstrap) // each client in this process has its own bootstrap
 	if err != nil {
 		return err
 	}

@@ -11,8 +11,8 @@ import (
 
 // Guide saves all commands to try in guide.txt, and returns the first five with the address of the web page.
 func (l *Lab) Guide(pageURL string) string {
-	socket := l.in("asia-east")[0].Socket
-	endpoint := l.at("us-west", "shop/checkout")[0]
+	socket := l.replicasIn("asia-east")[0].Socket
+	endpoint := l.endpointsIn("us-west", "shop/checkout")[0]
 	first := fmt.Sprintf(`%s
 Try these in another terminal:
   export FEDERATOR_SOCKET=%s
@@ -20,7 +20,7 @@ Try these in another terminal:
   curl -X POST %s  # fail one of its endpoints
   kill -KILL %s %d  # all of us-west
   federator check
-`, l.alias(), socket, dig(l.in("us-west")[0]), l.hostName("checkout"), endpoint.FailURL, l.replicaPIDs("us-west"), endpoint.PID)
+`, l.alias(), socket, dig(l.replicasIn("us-west")[0]), l.hostName("checkout"), endpoint.FailURL, l.replicaPIDs("us-west"), endpoint.PID)
 
 	path := filepath.Join(l.dir, "guide.txt")
 	more := "More commands to try are in " + path
@@ -63,22 +63,22 @@ A proxyless gRPC client in each region calls xds:///checkout.shop. The demo prin
 destination whenever that changes. To connect your own client or Envoy, see docs/xds.md:
   federator xds clients
 `,
-		l.dir, dig(l.in("us-west")[0]), dig(l.in("eu-central")[0]), dig(l.in("asia-east")[0]),
-		l.hostName("checkout"), l.hostName("catalog"), l.at("us-west", "shop/checkout")[0].RecoverURL, l.replicaPIDs("us-west"),
+		l.dir, dig(l.replicasIn("us-west")[0]), dig(l.replicasIn("eu-central")[0]), dig(l.replicasIn("asia-east")[0]),
+		l.hostName("checkout"), l.hostName("catalog"), l.endpointsIn("us-west", "shop/checkout")[0].RecoverURL, l.replicaPIDs("us-west"),
 		l.capacityGuide()+l.canaryGuide()+"\n"+rolloutGuide+ordersGuide+l.gatewayGuide)
 }
 
-func (l *Lab) hostName(service string) string { return strings.TrimSuffix(name(service, l), ".") }
+func (l *Lab) hostName(service string) string { return strings.TrimSuffix(dnsName(service, l), ".") }
 
 func (l *Lab) replicaPIDs(region string) string {
 	var pids []string
-	for _, r := range l.in(region) {
+	for _, r := range l.replicasIn(region) {
 		pids = append(pids, fmt.Sprint(r.PID))
 	}
 	return strings.Join(pids, " ")
 }
 
-// alias makes the commands below work in a shell that does not find this program.
+// alias returns advice to define a shell alias, or "" if "federator" in PATH is already this program.
 func (l *Lab) alias() string {
 	if found, err := exec.LookPath("federator"); err == nil {
 		a, err1 := os.Stat(found)

@@ -43,18 +43,18 @@ type Lab struct {
 	gatewayGuide   string
 	gatewayProblem string // why no ingress gateway runs
 
-	mu        sync.Mutex // guards out and everything below
-	out       io.Writer
-	verbose   bool                // commands are printed as well as recorded
-	processes map[string]*process // by replica name, and by region for its endpoints
-	closed    map[string]bool     // the replicas that are stopping or restarting
+	mu           sync.Mutex // guards out and everything below
+	out          io.Writer
+	verbose      bool                // commands are printed as well as recorded
+	processes    map[string]*process // by replica name, and by region for its endpoints
+	expectedDown map[string]bool     // the replicas that are stopping or restarting
 }
 
 // Open plans a federation, or loads the one in the directory, and checks that its addresses are free. The caller must close
 // the Lab.
 func Open(opt Options) (*Lab, error) {
 	l := &Lab{
-		binary: opt.Binary, out: opt.Out, verbose: opt.Verbose, starter: child.NewStarter(), began: time.Now(), processes: map[string]*process{}, closed: map[string]bool{},
+		binary: opt.Binary, out: opt.Out, verbose: opt.Verbose, starter: child.NewStarter(), began: time.Now(), processes: map[string]*process{}, expectedDown: map[string]bool{},
 	}
 	if err := l.open(opt.Dir); err != nil {
 		l.Close()
@@ -64,7 +64,8 @@ func Open(opt Options) (*Lab, error) {
 }
 
 func (l *Lab) open(dir string) (err error) {
-	if l.temporary = dir == ""; l.temporary {
+	l.temporary = dir == ""
+	if l.temporary {
 		dir, err = os.MkdirTemp("", "federator-dev-")
 	} else if dir, err = filepath.Abs(dir); err == nil {
 		err = os.MkdirAll(dir, 0o700)
@@ -141,8 +142,8 @@ func (l *Lab) Say(format string, args ...any) {
 	fmt.Fprintf(l.out, format+"\n", args...)
 }
 
-// command records a command as a user would type it, and prints it in verbose mode.
-func (l *Lab) command(format string, args ...any) error {
+// recordCommand records a command as a user would type it, and prints it in verbose mode.
+func (l *Lab) recordCommand(format string, args ...any) error {
 	line := fmt.Sprintf(format, args...)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -168,7 +169,7 @@ func (l *Lab) progress(format string, args ...any) {
 // nothing.
 func (l *Lab) run(ctx context.Context, shown string, args ...string) ([]byte, error) {
 	if shown != "" {
-		if err := l.command("%s", shown); err != nil {
+		if err := l.recordCommand("%s", shown); err != nil {
 			return nil, err
 		}
 	}
@@ -194,19 +195,13 @@ func (l *Lab) Federator(ctx context.Context, args ...string) ([]byte, error) {
 	return l.run(ctx, "federator "+strings.Join(args, " "), args...)
 }
 
-// runUnrecorded runs a federator command without recording it.
 func (l *Lab) runUnrecorded(ctx context.Context, args ...string) ([]byte, error) {
 	return l.run(ctx, "", args...)
 }
 
 // launch starts a long-running federator command under a name.
-func (l *Lab) launch(name, logPath string, show bool, args ...string) error {
-	if show {
-		if err := l.command("federator %s &", strings.Join(args, " ")); err != nil {
-			return err
-		}
-	}
-	p, err := l.begin(name, logPath, exec.Command(l.binary, args...))
+func (l *Lab) launch(name, logPath string, args ...string) error {
+	p, err := l.startProcess(name, logPath, exec.Command(l.binary, args...))
 	if err != nil {
 		return err
 	}
@@ -216,7 +211,6 @@ func (l *Lab) launch(name, logPath string, show bool, args ...string) error {
 	return nil
 }
 
-// process returns the process of that name, or nil.
 func (l *Lab) process(name string) *process {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -233,13 +227,13 @@ func (l *Lab) serves(name string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := l.processes[name]
-	return p != nil && p.Running() && !l.closed[name]
+	return p != nil && p.Running() && !l.expectedDown[name]
 }
 
-func (l *Lab) expect(name string, serving bool) {
+func (l *Lab) expectServing(name string, serving bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.closed[name] = !serving
+	l.expectedDown[name] = !serving
 }
 
 // writeManifest rewrites dev.json with the current processes.
@@ -270,19 +264,19 @@ func (l *Lab) manifest() string { return filepath.Join(l.dir, "dev.json") }
 // RunClients runs the demo clients until ctx ends. If a process exits, it prints how to restart it.
 // It calls ready when the servers that the guide names have started, or after [ordersStartLimit].
 func (l *Lab) RunClients(ctx context.Context, ready func()) {
-	var asking sync.WaitGroup
-	defer asking.Wait()
+	var clients sync.WaitGroup
+	defer clients.Wait()
 	started := make(chan struct{}, len(sites()))
-	asking.Go(func() { l.callDependencies(ctx, func() { started <- struct{}{} }) })
+	clients.Go(func() { l.callDependencies(ctx, func() { started <- struct{}{} }) })
 	l.awaitOrders(ctx, started)
 	if ctx.Err() != nil {
 		return
 	}
 	ready()
-	asking.Go(func() { l.clients(ctx) })
-	asking.Go(func() { l.keepCalling(ctx) })
-	asking.Go(func() { l.showCalls(ctx) })
-	asking.Go(func() { l.visitGateways(ctx) })
+	clients.Go(func() { l.runDNSClients(ctx) })
+	clients.Go(func() { l.keepCalling(ctx) })
+	clients.Go(func() { l.showCalls(ctx) })
+	clients.Go(func() { l.visitGateways(ctx) })
 	reported := map[*process]bool{}
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
@@ -294,7 +288,7 @@ func (l *Lab) RunClients(ctx context.Context, ready func()) {
 		}
 		l.mu.Lock()
 		for _, p := range l.processes {
-			if !p.Running() && !reported[p] && !l.closed[p.name] {
+			if !p.Running() && !reported[p] && !l.expectedDown[p.name] {
 				reported[p] = true
 				fmt.Fprintf(l.out, "%s exited (%s); start it again with:\n  %s %s\n", p.name, exitReason(p), p.Cmd.Path, strings.Join(p.Cmd.Args[1:], " "))
 			}

@@ -18,78 +18,78 @@ func (s *Story) outside(region string) func(*Replica) bool {
 	return func(r *Replica) bool { return r.Region != region }
 }
 
-// lookupsWithVictim are the lookups by replicas since t whose answer shows the victim.
-func (s *Story) lookupsWithVictim(t time.Time, by func(*Replica) bool) []lookup {
-	network := networkOf(victimK)
-	return s.watch.since(t, func(l *lookup) bool { return by(l.replica) && l.has(network) })
+// lookupsWithVictim returns the included replicas' answers since t that contain an address of the broken region, [victim].
+func (s *Story) lookupsWithVictim(t time.Time, include func(*Replica) bool) []lookup {
+	network := networkOf(victimNumber)
+	return s.watch.since(t, func(l *lookup) bool { return include(l.replica) && l.has(network) })
 }
 
-// measureRemoval records how long after start the last answer by replicas showed an
-// address of the victim.
-func (s *Story) measureRemoval(ctx context.Context, what string, start time.Time, bound time.Duration, by func(*Replica) bool) error {
+// measureRemoval waits until no answer has contained the victim for [goneAfter], and records the time from start to the last that did.
+func (s *Story) measureRemoval(ctx context.Context, what string, start time.Time, limit time.Duration, include func(*Replica) bool) error {
 	for {
 		if !wait.For(ctx, 50*time.Millisecond) {
 			return ctx.Err()
 		}
 		last := start
-		for _, l := range s.lookupsWithVictim(start, by) {
+		for _, l := range s.lookupsWithVictim(start, include) {
 			if l.answered.After(last) {
 				last = l.answered
 			}
 		}
-		f := measurement{what: what, since: start, took: last.Sub(start), bound: bound}
-		if time.Since(last) < quiet && time.Since(start) < bound+extraWait {
+		m := measurement{what: what, since: start, took: last.Sub(start), limit: limit}
+		if time.Since(last) < goneAfter && time.Since(start) < limit+extraWait {
 			continue
 		}
-		if time.Since(last) < quiet {
-			f.err = tooLate(fmt.Sprintf("still there after %v", time.Since(start).Round(time.Second)))
+		if time.Since(last) < goneAfter {
+			m.err = tooLate(fmt.Sprintf("still there after %v", time.Since(start).Round(time.Second)))
 		}
-		s.record(f)
+		s.record(m)
 		return nil
 	}
 }
 
-// measureReturn records how long after start every replica's answers for a service showed
-// the victim.
-func (s *Story) measureReturn(ctx context.Context, what string, start time.Time, bound time.Duration, service string, by func(*Replica) bool) error {
-	wanted := name(service, s.Lab)
+// measureReturn records the time from start until every included replica has answered a lookup of service with the victim.
+func (s *Story) measureReturn(ctx context.Context, what string, start time.Time, limit time.Duration, service string, include func(*Replica) bool) error {
+	wanted := dnsName(service, s.Lab)
 	for {
 		if !wait.For(ctx, 50*time.Millisecond) {
 			return ctx.Err()
 		}
 		first := map[string]time.Time{}
-		for _, l := range s.lookupsWithVictim(start, by) {
+		for _, l := range s.lookupsWithVictim(start, include) {
 			if l.name == wanted {
 				first[l.replica.Name] = l.answered // the lookups are ordered newest first, so the oldest one wins
 			}
 		}
-		f := measurement{what: what, since: start, bound: bound}
+		m := measurement{what: what, since: start, limit: limit}
 		var missing []string
 		for _, r := range s.Replicas {
 			at, ok := first[r.Name]
 			switch {
-			case !by(r):
+			case !include(r):
 			case !ok:
 				missing = append(missing, r.Name)
 			default:
-				f.took = max(f.took, at.Sub(start))
+				m.took = max(m.took, at.Sub(start))
 			}
 		}
-		if len(missing) > 0 && time.Since(start) < bound+extraWait {
+		if len(missing) > 0 && time.Since(start) < limit+extraWait {
 			continue
 		}
 		if len(missing) > 0 {
-			f = f.until(time.Now())
-			f.err = tooLate(fmt.Sprintf("not at %v after %v", missing, f.took.Round(time.Second)))
+			m = m.until(time.Now())
+			m.err = tooLate(fmt.Sprintf("not at %v after %v", missing, m.took.Round(time.Second)))
 		}
-		s.record(f)
+		s.record(m)
 		return nil
 	}
 }
 
-// stillSeen checks that, since t, all answers of the other replicas for shop/catalog contain the victim.
-func (s *Story) stillSeen(t time.Time, what string) measurement {
-	network, wanted, outside := networkOf(victimK), name("catalog", s.Lab), s.outside(victim)
+// checkVictimStillServed checks that, since t, all answers of the other replicas for shop/catalog contain the victim.
+func (s *Story) checkVictimStillServed(t time.Time, what string) measurement {
+	network := networkOf(victimNumber)
+	wanted := dnsName("catalog", s.Lab)
+	outside := s.outside(victim)
 	asked := s.watch.since(t, func(l *lookup) bool { return outside(l.replica) && l.name == wanted })
 	var without []lookup
 	for _, l := range asked {
@@ -97,52 +97,52 @@ func (s *Story) stillSeen(t time.Time, what string) measurement {
 			without = append(without, l)
 		}
 	}
-	f := measurement{what: what, note: fmt.Sprintf("in all of %d answers", len(asked))}
+	m := measurement{what: what, note: fmt.Sprintf("in all of %d answers", len(asked))}
 	switch {
 	case len(asked) == 0:
-		f.err, f.since = errNoLookups, t
-		f = f.until(time.Now())
+		m.err, m.since = errNoLookups, t
+		m = m.until(time.Now())
 	case len(without) > 0:
-		f.err = fmt.Errorf("%d of %d answers were without them", len(without), len(asked))
-		if l := worst(without); slow(l.err) {
-			f.err, f.since = fmt.Errorf("%w, the worst on %s: %w", f.err, l.replica.Name, l.err), l.asked
-			f = f.until(l.answered)
+		m.err = fmt.Errorf("%d of %d answers were without them", len(without), len(asked))
+		if l := worst(without); onlyLate(l.err) {
+			m.err, m.since = fmt.Errorf("%w, the worst on %s: %w", m.err, l.replica.Name, l.err), l.asked
+			m = m.until(l.answered)
 		}
 	}
-	return f
+	return m
 }
 
 // recordNoFailedLookups records that no lookup has failed since t.
 func (s *Story) recordNoFailedLookups(t time.Time, what string) {
 	all := s.watch.since(t, func(*lookup) bool { return true })
-	f := measurement{what: what, note: fmt.Sprintf("all %d were answered", len(all))}
+	m := measurement{what: what, note: fmt.Sprintf("all %d were answered", len(all))}
 	if failed := s.watch.failed(t); len(failed) > 0 {
 		l := worst(failed)
-		f.err, f.since = fmt.Errorf("%d of %d failed, the worst on %s: %w", len(failed), len(all), l.replica.Name, l.err), l.asked
-		f = f.until(l.answered)
+		m.err, m.since = fmt.Errorf("%d of %d failed, the worst on %s: %w", len(failed), len(all), l.replica.Name, l.err), l.asked
+		m = m.until(l.answered)
 	}
 	if len(all) == 0 {
-		f.err, f.since = errNoLookups, t
-		f = f.until(time.Now())
+		m.err, m.since = errNoLookups, t
+		m = m.until(time.Now())
 	}
-	s.record(f)
+	s.record(m)
 }
 
 // worst returns the newest lookup that failed for another reason than a timeout, or else the newest one. The lookups must be
 // ordered newest first.
 func worst(lookups []lookup) *lookup {
-	return &lookups[max(0, slices.IndexFunc(lookups, func(l lookup) bool { return !slow(l.err) }))]
+	return &lookups[max(0, slices.IndexFunc(lookups, func(l lookup) bool { return !onlyLate(l.err) }))]
 }
 
-// everywhere waits until every replica gives the expected answer for a name, and returns the time from start until the last
+// awaitAnswerEverywhere waits until every replica gives the expected answer for a name, and returns the time from start until the last
 // one did.
-func (s *Story) everywhere(ctx context.Context, start time.Time, name string, right func(*Replica, []string) bool) (time.Duration, error) {
-	ctx, cancel := within(ctx, extraWait)
+func (s *Story) awaitAnswerEverywhere(ctx context.Context, start time.Time, name string, isExpected func(*Replica, []string) bool) (time.Duration, error) {
+	ctx, cancel := withTimeLimit(ctx, extraWait)
 	defer cancel()
 	for _, r := range s.Replicas {
 		err := s.await(ctx, r.Name+" to answer "+name+" otherwise", func() error {
-			addresses, err := ask(ctx, r.DNS, name)
-			if err == nil && !right(r, addresses) {
+			addresses, err := lookupA(ctx, r.DNS, name)
+			if err == nil && !isExpected(r, addresses) {
 				err = fmt.Errorf("it answers %v", addresses)
 			}
 			return err
@@ -154,11 +154,14 @@ func (s *Story) everywhere(ctx context.Context, start time.Time, name string, ri
 	return time.Since(start), nil
 }
 
+// The values for the parameter endpoints of kill and restart.
+const withEndpoints, replicasOnly = true, false
+
 // kill sends SIGKILL to replicas, and to their region's endpoints if asked, all at once, and returns the time.
 func (s *Story) kill(replicas []*Replica, endpoints bool) time.Time {
 	var targets []*process
 	for _, r := range replicas {
-		s.expect(r.Name, false)
+		s.expectServing(r.Name, false)
 		targets = append(targets, s.process(r.Name))
 	}
 	if endpoints {
@@ -177,7 +180,7 @@ func (s *Story) kill(replicas []*Replica, endpoints bool) time.Time {
 	return start
 }
 
-// restart runs the same commands again.
+// restart starts the processes that kill has ended.
 func (s *Story) restart(replicas []*Replica, endpoints bool) error {
 	if endpoints {
 		if err := s.startEndpoints(replicas[0].Region); err != nil {
@@ -185,7 +188,7 @@ func (s *Story) restart(replicas []*Replica, endpoints bool) error {
 		}
 	}
 	for _, r := range replicas {
-		if err := s.startAgent(r, true); err != nil {
+		if err := s.startAgent(r); err != nil {
 			return err
 		}
 	}
@@ -199,18 +202,18 @@ const healWithin = 90 * time.Second
 // records a failure after a timeout.
 func (s *Story) awaitRecovery(ctx context.Context) bool {
 	start := time.Now()
-	waiting, cancel := within(ctx, healWithin)
+	waiting, cancel := withTimeLimit(ctx, healWithin)
 	defer cancel()
-	err := s.settled(waiting)
+	err := s.awaitAllAnswers(waiting)
 	if err == nil {
 		for _, r := range s.Replicas {
-			s.expect(r.Name, true)
+			s.expectServing(r.Name, true)
 		}
 		// An answer may come from the last known state, so check the reachability too.
 		err = s.awaitAllReachable(waiting)
 	}
 	if err != nil && ctx.Err() == nil {
-		s.record(measurement{what: "the federation has recovered", since: start, took: time.Since(start), bound: healWithin, err: s.explain(ctx, err)})
+		s.record(measurement{what: "the federation has recovered", since: start, took: time.Since(start), limit: healWithin, err: s.withExitLogs(ctx, err)})
 	}
 	return err == nil
 }

@@ -10,19 +10,19 @@ import (
 	"time"
 )
 
-// simulated returns a Story without processes, whose lookups the test provides.
-func simulated(t *testing.T) *Story {
-	l := &Lab{Plan: testPlan(), dir: t.TempDir(), out: io.Discard, began: time.Now(), processes: map[string]*process{}, closed: map[string]bool{}}
+// simulatedStory returns a Story without processes, whose lookups the test provides.
+func simulatedStory(t *testing.T) *Story {
+	l := &Lab{Plan: testPlan(), dir: t.TempDir(), out: io.Discard, began: time.Now(), processes: map[string]*process{}, expectedDown: map[string]bool{}}
 	return &Story{Lab: l, watch: newWatch(l, time.Second), waits: func(time.Time, time.Time, ...string) time.Duration { return 0 }}
 }
 
-// answer adds a lookup of a service at every replica outside the victim's region that match selects.
+// answer records a lookup of a service, with the given result, at every replica that match selects.
 func (s *Story) answer(service string, match func(*Replica) bool, err error, addresses ...string) {
 	s.watch.mu.Lock()
 	defer s.watch.mu.Unlock()
 	for _, r := range s.Replicas {
 		if match(r) {
-			s.watch.lookups = append(s.watch.lookups, lookup{time.Now(), time.Now(), r, name(service, s.Lab), addresses, err})
+			s.watch.lookups = append(s.watch.lookups, lookup{time.Now(), time.Now(), r, dnsName(service, s.Lab), addresses, err})
 		}
 	}
 }
@@ -33,15 +33,17 @@ func only(names ...string) func(*Replica) bool {
 
 func all(*Replica) bool { return true }
 
+// 127.10.1.x are the addresses of the victim, us-west. The last answer with one of them outside of that region comes after two
+// seconds. The later answer of us-west-0 does not count.
 func TestMeasureRemovalUsesLastAnswerWithVictim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := simulated(t)
+		s := simulatedStory(t)
 		start := time.Now()
 		s.answer("catalog", all, nil, "127.10.1.11")
 		time.AfterFunc(2*time.Second, func() { s.answer("catalog", only("asia-east-0"), nil, "127.10.1.11", "127.10.2.11") })
 		time.AfterFunc(3*time.Second, func() { s.answer("catalog", all, nil, "127.10.2.11") })
 		time.AfterFunc(4*time.Second, func() { s.answer("catalog", only("us-west-0"), nil, "127.10.1.11") })
-		// Regular answers keep the address from counting as gone.
+		// Without this answer, the gap before the one at two seconds would exceed goneAfter.
 		time.AfterFunc(time.Second, func() { s.answer("catalog", only("eu-central-1"), nil, "127.10.1.12") })
 		if err := s.measureRemoval(t.Context(), "x", start, 5*time.Second, s.outside(victim)); err != nil {
 			t.Fatal(err)
@@ -54,7 +56,8 @@ func TestMeasureRemovalUsesLastAnswerWithVictim(t *testing.T) {
 
 func TestMeasureRemovalTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := simulated(t)
+		s := simulatedStory(t)
+		// The victim's address stays in the answers for longer than the limit and extraWait together.
 		for i := range 100 {
 			time.AfterFunc(time.Duration(i)*time.Second, func() { s.answer("catalog", all, nil, "127.10.1.11") })
 		}
@@ -64,13 +67,15 @@ func TestMeasureRemovalTimesOut(t *testing.T) {
 		if err := failures(s.measurements); err == nil || !strings.Contains(err.Error(), "still there") {
 			t.Errorf("got %v", err)
 		}
-		time.Sleep(100 * time.Second)
+		time.Sleep(100 * time.Second) // let the remaining timers fire
 	})
 }
 
+// Only after one second do all replicas answer for catalog with the victim (127.10.1.x). The earlier answers are for another service,
+// or from a single replica.
 func TestMeasureReturnWaitsForLastReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := simulated(t)
+		s := simulatedStory(t)
 		start := time.Now()
 		time.AfterFunc(time.Second, func() { s.answer("catalog", all, nil, "127.10.1.11") })
 		time.AfterFunc(500*time.Millisecond, func() { s.answer("checkout", all, nil, "127.10.1.1") })
@@ -86,7 +91,7 @@ func TestMeasureReturnWaitsForLastReplica(t *testing.T) {
 
 func TestMeasureReturnNamesReplicaWithoutVictim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := simulated(t)
+		s := simulatedStory(t)
 		s.answer("catalog", func(r *Replica) bool { return r.Name != "asia-east-2" }, nil, "127.10.1.11")
 		if err := s.measureReturn(t.Context(), "x", time.Now(), 5*time.Second, "catalog", s.outside(victim)); err != nil {
 			t.Fatal(err)
@@ -100,17 +105,18 @@ func TestMeasureReturnNamesReplicaWithoutVictim(t *testing.T) {
 
 func TestStillSeenFailsOnOneAnswerWithoutVictim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := simulated(t)
+		s := simulatedStory(t)
 		start := time.Now()
-		if f := s.stillSeen(start, "x"); f.ok() {
+		if f := s.checkVictimStillServed(start, "x"); f.ok() {
 			t.Error("no answer at all counts as seen")
 		}
 		s.answer("catalog", all, nil, "127.10.1.11")
-		if f := s.stillSeen(start, "x"); !f.ok() {
+		if f := s.checkVictimStillServed(start, "x"); !f.ok() {
 			t.Errorf("got %+v", f)
 		}
+		// The six replicas outside us-west have answered with its address. This seventh answer has none.
 		s.answer("catalog", only("eu-central-0"), nil, "127.10.2.11")
-		if f := s.stillSeen(start, "x"); f.ok() || !strings.Contains(f.found(), "1 of 7") {
+		if f := s.checkVictimStillServed(start, "x"); f.ok() || !strings.Contains(f.found(), "1 of 7") {
 			t.Errorf("got %s", f.found())
 		}
 	})
@@ -118,17 +124,18 @@ func TestStillSeenFailsOnOneAnswerWithoutVictim(t *testing.T) {
 
 func TestFailedLookupFailsTheMeasurement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := simulated(t)
+		s := simulatedStory(t)
 		s.answer("catalog", only("us-west-0"), errors.New("before"))
 		time.Sleep(time.Second)
 		start := time.Now()
 		s.recordNoFailedLookups(start, "nothing asked")
 		s.answer("catalog", all, nil, "127.10.2.11")
-		s.recordNoFailedLookups(start, "well")
+		s.recordNoFailedLookups(start, "all answered")
 		s.answer("catalog", only("asia-east-0"), errors.New("timeout"))
-		s.recordNoFailedLookups(start, "harmed")
+		s.recordNoFailedLookups(start, "one failed")
 		for i, want := range []string{"nothing was looked up", "all 9 were answered", "1 of 10 failed, the worst on asia-east-0: timeout"} {
-			if got := s.measurements[i].found(); got != want || s.measurements[i].ok() != (i == 1) {
+			wantOK := i == 1 // the failure before start does not count, and all nine replicas have answered
+			if got := s.measurements[i].found(); got != want || s.measurements[i].ok() != wantOK {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}

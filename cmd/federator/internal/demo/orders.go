@@ -49,13 +49,13 @@ func (l *Lab) awaitOrders(ctx context.Context, started <-chan struct{}) {
 // serveOrders publishes and serves [ordersService] in one region until ctx ends. It calls configured after each answer of xDS
 // that starts or stops the server.
 func (l *Lab) serveOrders(ctx context.Context, s site, configured func()) error {
-	ip := fmt.Sprintf("127.10.%d.71", s.k)
-	_, port, _ := strings.Cut(l.at(s.region, "")[0].Address, ":")
+	ip := fmt.Sprintf("127.10.%d.71", s.number)
+	_, port, _ := strings.Cut(l.endpointsIn(s.region, "")[0].Address, ":")
 	path := filepath.Join(l.dir, s.region, "orders.yaml")
 	if err := os.WriteFile(path, staticService("orders", "grpc", port, ip), 0o600); err != nil {
 		return err
 	}
-	if _, ok := l.inRegion(ctx, s.region, "apply", "-f", path); !ok {
+	if _, ok := l.retryInRegion(ctx, s.region, "apply", "-f", path); !ok {
 		return nil
 	}
 	return l.asWorkload(ctx, s.region, ordersService, func(bootstrap []byte) error {
@@ -71,8 +71,8 @@ func runOrdersServer(ctx context.Context, listener net.Listener, bootstrap []byt
 		return err
 	}
 	onChange := grpcxds.ServingModeCallback(func(net.Addr, grpcxds.ServingModeChangeArgs) { configured() })
-	own := grpcxds.BootstrapContentsForTesting(inprocess.Bootstrap(bootstrap)) // see startCallers
-	server, err := grpcxds.NewGRPCServer(grpc.Creds(credentials), onChange, own)
+	withBootstrap := grpcxds.BootstrapContentsForTesting(inprocess.Bootstrap(bootstrap)) // each server in this process has its own
+	server, err := grpcxds.NewGRPCServer(grpc.Creds(credentials), onChange, withBootstrap)
 	if err != nil {
 		return err
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// serveWithEndpoints runs a server of the demo's own process as a part of a region. The server stops when the process of the
-// region's endpoints ends, and starts again with the next one. serve must return when its context ends.
+// serveWithEndpoints runs a server inside the demo's own process. Killing a region must take this server down too, so it runs only
+// while the process of the region's endpoints does. serve must return when its context ends.
 func (l *Lab) serveWithEndpoints(ctx context.Context, region, address string, serve func(context.Context, net.Listener) error) error {
 	for ctx.Err() == nil {
 		if p := l.process(region); p != nil && p.Running() {

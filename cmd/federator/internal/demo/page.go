@@ -48,7 +48,8 @@ func (l *Lab) ServePage(ctx context.Context) (*Page, error) {
 			l.Say("the web page has stopped: %v", err)
 		}
 	})
-	p.URL, p.stop = server.URL(), func() {
+	p.URL = server.URL()
+	p.stop = func() {
 		cancel()
 		serving.Wait()
 	}
@@ -74,7 +75,8 @@ func (p *Page) dial(context.Context) (ui.Conn, error) {
 	}
 	replicas := p.lab.Replicas
 	for range replicas {
-		r := replicas[(replicasPerRegion-1+int(p.dials.Add(1)))%len(replicas)]
+		earlierDials := int(p.dials.Add(1)) - 1
+		r := replicas[(replicasPerRegion+earlierDials)%len(replicas)]
 		if p.lab.running(r.Name) {
 			return grpc.NewClient("unix:"+r.Socket, grpc.WithTransportCredentials(insecure.NewCredentials()))
 		}
@@ -85,7 +87,7 @@ func (p *Page) dial(context.Context) (ui.Conn, error) {
 // processesOf names the processes of a region. That of its endpoints has the region's name.
 func (p *Page) processesOf(region string) []string {
 	names := []string{region}
-	for _, r := range p.lab.in(region) {
+	for _, r := range p.lab.replicasIn(region) {
 		names = append(names, r.Name)
 	}
 	return names
@@ -99,7 +101,7 @@ func (p *Page) Regions(ctx context.Context) (regions []ui.DemoRegion) {
 	for _, s := range sites() {
 		exited := func(name string) bool { return !p.lab.running(name) }
 		region := ui.DemoRegion{Name: s.region, Running: !slices.ContainsFunc(p.processesOf(s.region), exited)}
-		for _, e := range p.lab.at(s.region, pageService) {
+		for _, e := range p.lab.endpointsIn(s.region, pageService) {
 			healthy := p.request(ctx, http.MethodGet, e.HealthURL) == nil
 			region.Endpoints = append(region.Endpoints, ui.DemoEndpoint{Service: e.Service, Address: e.Address, Healthy: healthy})
 		}
@@ -113,7 +115,7 @@ func (p *Page) SetRegion(region string, running bool) error {
 	if !p.ready.Load() {
 		return errStarting
 	}
-	if len(p.lab.in(region)) == 0 {
+	if len(p.lab.replicasIn(region)) == 0 {
 		return fmt.Errorf("the demo has no region %.80q", region)
 	}
 	p.changing.Lock()
@@ -123,7 +125,7 @@ func (p *Page) SetRegion(region string, running bool) error {
 	}
 	p.lab.Say("the web page kills %s", region)
 	for _, name := range p.processesOf(region) {
-		p.lab.expect(name, false)
+		p.lab.expectServing(name, false)
 		p.lab.process(name).Kill()
 	}
 	return nil
@@ -135,13 +137,13 @@ func (p *Page) restore(region string) (err error) {
 	if !l.running(region) {
 		err = l.startEndpoints(region)
 	}
-	for _, r := range l.in(region) {
+	for _, r := range l.replicasIn(region) {
 		if !l.running(r.Name) {
-			err = errors.Join(err, l.startAgent(r, true))
+			err = errors.Join(err, l.startAgent(r))
 		}
 	}
 	for _, name := range p.processesOf(region) {
-		l.expect(name, true)
+		l.expectServing(name, true)
 	}
 	return errors.Join(err, l.writeManifest())
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 )
 
-// The demo federation.
 const (
 	TrustDomain = "dev.example"
 	Zone        = "clusterset.local"
@@ -17,9 +16,9 @@ const (
 	xdsBase           = 8700
 )
 
-// site is one region of the demo. Its number k counts from 1.
+// site is one region of the demo. Its number counts from 1, and its endpoints have the addresses 127.10.NUMBER.x.
 type site struct {
-	k       int
+	number  int
 	region  string
 	cluster string
 	// catalog is true if the region also runs shop/catalog.
@@ -34,6 +33,7 @@ func sites() []site {
 	}
 }
 
+// zoneOf alternates between the zones a and b.
 func zoneOf(n int) string { return string(rune('a' + n%2)) }
 
 // Replica is one agent, as dev.json describes it. Addresses are host:port.
@@ -93,7 +93,7 @@ func NewPlan(dir string, ports []int) *Plan {
 			name := fmt.Sprintf("%s-%d", s.region, r)
 			data := filepath.Join(dir, s.region, name)
 			p.Replicas = append(p.Replicas, &Replica{
-				Region: s.region, Name: name, DNS: local(dnsBase + 10*s.k + r), XDS: local(xdsBase + 10*s.k + r),
+				Region: s.region, Name: name, DNS: local(dnsBase + 10*s.number + r), XDS: local(xdsBase + 10*s.number + r),
 				RPC: local(ports[0]), Gossip: local(ports[1]), HTTP: local(ports[2]),
 				Socket: filepath.Join(data, "federator.sock"), site: s, zone: zoneOf(r), dir: data,
 			})
@@ -108,15 +108,15 @@ func NewPlan(dir string, ports []int) *Plan {
 func portsNeeded() int { return 3*replicasPerRegion*len(sites()) + 1 }
 
 func (p *Plan) addEndpoints(s site, port int) {
-	add := func(service string, n int, hostname string) {
-		address := fmt.Sprintf("127.10.%d.%d:%d", s.k, n, port)
+	add := func(service string, lastOctet int, hostname string) {
+		address := fmt.Sprintf("127.10.%d.%d:%d", s.number, lastOctet, port)
 		p.Endpoints = append(p.Endpoints, &Endpoint{
-			Service: service, Region: s.region, Zone: zoneOf(n + 1), Cluster: s.cluster, Address: address, hostname: hostname,
+			Service: service, Region: s.region, Zone: zoneOf(lastOctet + 1), Cluster: s.cluster, Address: address, hostname: hostname,
 			HealthURL: "http://" + address + "/healthz", FailURL: "http://" + address + "/fail", RecoverURL: "http://" + address + "/recover",
 		})
 	}
-	for n := 1; n <= 3; n++ {
-		add("shop/checkout", n, "")
+	for lastOctet := 1; lastOctet <= 3; lastOctet++ {
+		add("shop/checkout", lastOctet, "")
 	}
 	for _, v := range checkoutVersions() {
 		add(v.service, v.firstAddress, "")
@@ -139,8 +139,7 @@ func (p *Plan) addEndpoints(s site, port int) {
 	add("shop/ledger", 22, "ledger-1")
 }
 
-// in returns the replicas of a region.
-func (p *Plan) in(region string) []*Replica {
+func (p *Plan) replicasIn(region string) []*Replica {
 	var found []*Replica
 	for _, r := range p.Replicas {
 		if r.Region == region {
@@ -150,8 +149,8 @@ func (p *Plan) in(region string) []*Replica {
 	return found
 }
 
-// at returns the endpoints of a region, of one service unless service is "".
-func (p *Plan) at(region, service string) []*Endpoint {
+// endpointsIn returns the endpoints of a region, of one service unless service is "".
+func (p *Plan) endpointsIn(region, service string) []*Endpoint {
 	var found []*Endpoint
 	for _, e := range p.Endpoints {
 		if e.Region == region && (service == "" || e.Service == service) {
@@ -165,13 +164,13 @@ func (p *Plan) at(region, service string) []*Endpoint {
 func (p *Plan) services(s site) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Services of cluster %s. Edit this file: the agents watch it.\n", s.cluster)
-	fmt.Fprintf(&b, "clients:\n  - {prefix: 127.10.%d.0/25, zone: a}\n  - {prefix: 127.10.%d.128/25, zone: b}\nservices:\n", s.k, s.k)
+	fmt.Fprintf(&b, "clients:\n  - {prefix: 127.10.%d.0/25, zone: a}\n  - {prefix: 127.10.%d.128/25, zone: b}\nservices:\n", s.number, s.number)
 	var services []string
-	for _, e := range p.at(s.region, "") {
+	for _, e := range p.endpointsIn(s.region, "") {
 		services = append(services, e.Service)
 	}
 	for _, service := range slices.Compact(services) {
-		endpoints := p.at(s.region, service)
+		endpoints := p.endpointsIn(s.region, service)
 		_, port, _ := strings.Cut(endpoints[0].Address, ":")
 		fmt.Fprintf(&b, "  - name: %s\n    headless: %v\n", service, service == "shop/ledger")
 		fmt.Fprintf(&b, "    ports: [{name: http, port: %s, appProtocol: http}]\n", port)

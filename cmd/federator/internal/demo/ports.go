@@ -6,16 +6,15 @@ import (
 	"net"
 )
 
-// Ports are sought in a range that systems do not hand out for outgoing
-// connections. One of those could take the port of a replica that was killed,
-// or even connect to itself.
+// This range is below the ephemeral ports. Otherwise an outgoing connection could take the port of a killed replica as its source
+// port, and the replica could not restart.
 const firstPort, lastPort = 17_000, 30_000
 
 // freePorts returns n ports that are free for TCP and UDP on 127.0.0.1.
 func freePorts(n int) ([]int, error) {
 	var ports []int
 	for port := firstPort; port < lastPort && len(ports) < n; port++ {
-		if free(fmt.Sprintf("127.0.0.1:%d", port)) == nil {
+		if checkAddressFree(fmt.Sprintf("127.0.0.1:%d", port)) == nil {
 			ports = append(ports, port)
 		}
 	}
@@ -25,8 +24,8 @@ func freePorts(n int) ([]int, error) {
 	return ports, nil
 }
 
-// free returns an error if an address is taken for TCP or UDP.
-func free(address string) error {
+// checkAddressFree returns an error if an address is taken for TCP or UDP.
+func checkAddressFree(address string) error {
 	tcp, err := net.Listen("tcp", address)
 	if err != nil {
 		return err
@@ -42,7 +41,7 @@ func free(address string) error {
 func (p *Plan) checkFree() error {
 	var errs []error
 	try := func(what, address string) {
-		if err := free(address); err != nil {
+		if err := checkAddressFree(address); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", what, err))
 		}
 	}

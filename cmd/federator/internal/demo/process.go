@@ -14,7 +14,7 @@ type process struct {
 	*child.Process
 }
 
-func (l *Lab) begin(name, logPath string, cmd *exec.Cmd) (*process, error) {
+func (l *Lab) startProcess(name, logPath string, cmd *exec.Cmd) (*process, error) {
 	p, err := child.Launch(l.starter.Start, logPath, cmd)
 	return &process{name, p}, err
 }
@@ -22,11 +22,11 @@ func (l *Lab) begin(name, logPath string, cmd *exec.Cmd) (*process, error) {
 func (p *process) pid() int { return p.Cmd.Process.Pid }
 
 // stop asks processes to end, and kills those that do not in time.
-func stop(processes []*process, extraWait time.Duration) {
+func stop(processes []*process, gracePeriod time.Duration) {
 	for _, p := range processes {
 		_ = p.Cmd.Process.Signal(syscall.SIGTERM)
 	}
-	deadline := time.After(extraWait)
+	deadline := time.After(gracePeriod)
 	for _, p := range processes {
 		select {
 		case <-p.Gone:
@@ -39,7 +39,6 @@ func stop(processes []*process, extraWait time.Duration) {
 	}
 }
 
-// exitReason says how a process ended.
 func exitReason(p *process) string {
 	if status, ok := p.Cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		return "signal " + status.Signal().String()

@@ -47,24 +47,24 @@ func (l *Lab) Start(ctx context.Context) error {
 	}
 	first := l.Replicas[0]
 	if err := l.initFirst(ctx, first); err != nil {
-		return l.explain(ctx, err)
+		return l.withExitLogs(ctx, err)
 	}
 	group, joining := errgroup.WithContext(ctx)
 	for _, s := range sites() {
-		group.Go(func() error { return l.joinRegion(joining, first, l.in(s.region)) })
+		group.Go(func() error { return l.joinRegion(joining, first, l.replicasIn(s.region)) })
 	}
 	if err := group.Wait(); err != nil {
-		return l.explain(ctx, err)
+		return l.withExitLogs(ctx, err)
 	}
 	l.progress("waiting until every replica answers for every region")
-	if err := l.settled(ctx); err != nil {
-		return l.explain(ctx, err)
+	if err := l.awaitAllAnswers(ctx); err != nil {
+		return l.withExitLogs(ctx, err)
 	}
 	if err := l.declareCapacity(ctx); err != nil {
-		return l.explain(ctx, err)
+		return l.withExitLogs(ctx, err)
 	}
 	if err := l.startCallers(ctx); err != nil {
-		return l.explain(ctx, err)
+		return l.withExitLogs(ctx, err)
 	}
 	if err := l.writeManifest(); err != nil {
 		return err
@@ -91,10 +91,10 @@ func (l *Lab) servicesFile(s site) string { return filepath.Join(l.dir, s.region
 
 func (l *Lab) startEndpoints(region string) error {
 	args := []string{"dev-endpoints"}
-	for _, e := range l.at(region, "") {
+	for _, e := range l.endpointsIn(region, "") {
 		args = append(args, fmt.Sprintf("%s@%s/%s=%s", e.Service, e.Region, e.Zone, e.Address))
 	}
-	return l.launch(region, filepath.Join(l.dir, region, "endpoints.log"), false, args...)
+	return l.launch(region, filepath.Join(l.dir, region, "endpoints.log"), args...)
 }
 
 // resume starts the agents of an earlier run. All are started before any is
@@ -104,7 +104,7 @@ func (l *Lab) resume() error {
 		if !joined(r) {
 			continue
 		}
-		if err := l.startAgent(r, true); err != nil {
+		if err := l.startAgent(r); err != nil {
 			return err
 		}
 	}
@@ -120,7 +120,7 @@ func (l *Lab) initFirst(ctx context.Context, r *Replica) error {
 	if _, err := l.Federator(ctx, args...); err != nil {
 		return err
 	}
-	return l.startAgent(r, true)
+	return l.startAgent(r)
 }
 
 // joinRegion joins a region's replicas in turn. The first gets its token from the federation's first replica, and the others
@@ -141,17 +141,17 @@ func (l *Lab) joinRegion(ctx context.Context, founder *Replica, replicas []*Repl
 }
 
 func (l *Lab) join(ctx context.Context, issuer, r *Replica) error {
-	if err := l.ready(ctx, issuer); err != nil {
+	if err := l.awaitReady(ctx, issuer); err != nil {
 		return err
 	}
 	token, err := l.run(ctx, "TOKEN=$(federator token create --socket "+issuer.Socket+")", "token", "create", "--socket", issuer.Socket)
 	if err != nil {
 		return err
 	}
-	place := localityFlags(r)
-	args := append([]string{"join", strings.TrimSpace(string(token))}, place...)
+	flags := localityFlags(r)
+	args := append([]string{"join", strings.TrimSpace(string(token))}, flags...)
 	for tries := 1; ; tries++ {
-		_, err := l.run(ctx, "federator join $TOKEN "+strings.Join(place, " "), args...)
+		_, err := l.run(ctx, "federator join $TOKEN "+strings.Join(flags, " "), args...)
 		if err == nil {
 			break
 		}
@@ -164,7 +164,7 @@ func (l *Lab) join(ctx context.Context, issuer, r *Replica) error {
 	} else {
 		l.progress("%s joins", r.Name)
 	}
-	return l.startAgent(r, true)
+	return l.startAgent(r)
 }
 
 // joined reports whether the replica's directory holds a replica already.
@@ -181,14 +181,16 @@ func localityFlags(r *Replica) []string {
 	}
 }
 
-func (l *Lab) startAgent(r *Replica, show bool) error {
+func (l *Lab) startAgent(r *Replica) error {
 	_, xds, _ := strings.Cut(r.XDS, ":")
-	return l.launch(r.Name, filepath.Join(l.dir, r.Region, r.Name+".log"), show, "agent", "--data-dir", r.dir,
-		"--services", l.servicesFile(r.site), "--dns", r.DNS, "--http", r.HTTP, "--xds-port", xds)
+	args := []string{"agent", "--data-dir", r.dir, "--services", l.servicesFile(r.site), "--dns", r.DNS, "--http", r.HTTP, "--xds-port", xds}
+	if err := l.recordCommand("federator %s &", strings.Join(args, " ")); err != nil {
+		return err
+	}
+	return l.launch(r.Name, filepath.Join(l.dir, r.Region, r.Name+".log"), args...)
 }
 
-// ready waits until a replica reports that it is ready.
-func (l *Lab) ready(ctx context.Context, r *Replica) error {
+func (l *Lab) awaitReady(ctx context.Context, r *Replica) error {
 	client := &http.Client{Timeout: time.Second}
 	defer client.CloseIdleConnections()
 	return l.await(ctx, r.Name+" to be ready", func() error {
@@ -209,17 +211,17 @@ func (l *Lab) ready(ctx context.Context, r *Replica) error {
 
 var errEnded = errors.New("its process ended")
 
-// settled waits until every replica answers with every endpoint of every region.
-func (l *Lab) settled(ctx context.Context) error {
+// awaitAllAnswers waits until every replica answers with every endpoint of every region.
+func (l *Lab) awaitAllAnswers(ctx context.Context) error {
 	for _, r := range l.Replicas {
-		if err := l.ready(ctx, r); err != nil {
+		if err := l.awaitReady(ctx, r); err != nil {
 			return err
 		}
 		for _, s := range sites() {
 			name := "checkout.shop.svc." + s.region + ".region." + l.Zone + "."
 			want := len(l.nearest(r, s.region))
 			err := l.await(ctx, r.Name+" to answer "+name, func() error {
-				addresses, err := ask(ctx, r.DNS, name)
+				addresses, err := lookupA(ctx, r.DNS, name)
 				if err == nil && len(addresses) != want {
 					err = fmt.Errorf("expected %d addresses, found %d", want, len(addresses))
 				}
@@ -236,7 +238,7 @@ func (l *Lab) settled(ctx context.Context) error {
 // nearest returns the endpoints of shop/checkout in a region that a replica prefers while all are healthy. In its own
 // region, those are the ones in its zone.
 func (l *Lab) nearest(r *Replica, region string) []*Endpoint {
-	return slices.DeleteFunc(l.at(region, "shop/checkout"), func(e *Endpoint) bool {
+	return slices.DeleteFunc(l.endpointsIn(region, "shop/checkout"), func(e *Endpoint) bool {
 		return r.Region == region && e.Zone != r.zone
 	})
 }
@@ -245,8 +247,11 @@ func (l *Lab) nearest(r *Replica, region string) []*Endpoint {
 func (l *Lab) await(ctx context.Context, what string, try func() error) error {
 	for {
 		err := try()
-		if err == nil || errors.Is(err, errEnded) {
-			return wrap(what, err)
+		if err == nil {
+			return nil
+		}
+		if errors.Is(err, errEnded) {
+			return fmt.Errorf("waiting for %s: %w", what, err)
 		}
 		if !wait.For(ctx, 20*time.Millisecond) {
 			return fmt.Errorf("waiting for %s: %w; last: %w", what, context.Cause(ctx), err)
@@ -254,15 +259,8 @@ func (l *Lab) await(ctx context.Context, what string, try func() error) error {
 	}
 }
 
-func wrap(what string, err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("waiting for %s: %w", what, err)
-}
-
-// explain adds the last log lines of every replica that has exited.
-func (l *Lab) explain(ctx context.Context, err error) error {
+// withExitLogs adds the last log lines of every replica that has exited.
+func (l *Lab) withExitLogs(ctx context.Context, err error) error {
 	if ctx.Err() != nil && errors.Is(context.Cause(ctx), context.Canceled) {
 		return err
 	}

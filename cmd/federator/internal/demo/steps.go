@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,23 +17,23 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// victim is the region that the story breaks, and k its number.
+// victim is the region that the story breaks, and victimNumber is its number in [sites].
 const (
-	victim  = "us-west"
-	victimK = 1
+	victim       = "us-west"
+	victimNumber = 1
 )
 
 // lookUp checks that a region answers with its own endpoints if it has any, and otherwise with those of another region.
 func (s *Story) lookUp(ctx context.Context) error {
 	for _, site := range sites() {
-		r := s.in(site.region)[0]
+		r := s.replicasIn(site.region)[0]
 		local, err := s.resolve(ctx, r, "checkout")
 		if err != nil {
 			return err
 		}
 		s.Say("   in %s, shop/checkout resolves to %s", site.region, strings.Join(local, " "))
 		for _, a := range local {
-			if !strings.HasPrefix(a, fmt.Sprintf("127.10.%d.", site.k)) {
+			if !strings.HasPrefix(a, fmt.Sprintf("127.10.%d.", site.number)) {
 				return fmt.Errorf("expected %s to answer shop/checkout with its own endpoints, found %v", site.region, local)
 			}
 		}
@@ -47,37 +48,37 @@ func (s *Story) lookUp(ctx context.Context) error {
 
 // resolve queries a replica for a service until it responds. An error response is not retried.
 func (s *Story) resolve(ctx context.Context, r *Replica, service string) (addresses []string, err error) {
-	ctx, cancel := within(ctx, extraWait)
+	ctx, cancel := withTimeLimit(ctx, extraWait)
 	defer cancel()
 	var bad badAnswer
-	late := s.await(ctx, r.Name+" to answer "+name(service, s.Lab), func() error {
-		if addresses, err = ask(ctx, r.DNS, name(service, s.Lab)); errors.As(err, &bad) {
+	timeoutErr := s.await(ctx, r.Name+" to answer "+dnsName(service, s.Lab), func() error {
+		if addresses, err = lookupA(ctx, r.DNS, dnsName(service, s.Lab)); errors.As(err, &bad) {
 			return nil
 		}
 		return err
 	})
-	return addresses, firstError(late, err)
+	return addresses, cmp.Or(timeoutErr, err)
 }
 
 func (s *Story) failEndpoint(ctx context.Context) error {
-	// us-west answers with its own endpoints. The other regions see them through the pinned name.
-	unhealthy := s.at(victim, "shop/checkout")[0]
-	pinned := "checkout.shop.svc." + victim + ".region." + s.Zone + "."
+	// us-west answers with its own endpoints. The other regions see them through the name that selects that region.
+	unhealthy := s.endpointsIn(victim, "shop/checkout")[0]
+	regionalName := "checkout.shop.svc." + victim + ".region." + s.Zone + "."
 	start := time.Now()
 	if err := post(ctx, unhealthy.FailURL); err != nil {
 		return err
 	}
-	took, err := s.everywhere(ctx, start, pinned, func(_ *Replica, a []string) bool { return !slices.Contains(a, unhealthy.ip()) && len(a) > 0 })
-	s.record(measurement{what: "a failing endpoint leaves every region's answers", since: start, took: took, bound: healthChangeWithin, err: err})
+	took, err := s.awaitAnswerEverywhere(ctx, start, regionalName, func(_ *Replica, a []string) bool { return !slices.Contains(a, unhealthy.ip()) && len(a) > 0 })
+	s.record(measurement{what: "a failing endpoint leaves every region's answers", since: start, took: took, limit: healthChangeWithin, err: err})
 	start = time.Now()
 	if err := post(ctx, unhealthy.RecoverURL); err != nil {
 		return err
 	}
-	took, err = s.everywhere(ctx, start, pinned, func(r *Replica, a []string) bool {
+	took, err = s.awaitAnswerEverywhere(ctx, start, regionalName, func(r *Replica, a []string) bool {
 		elsewhere := r.Region == victim && r.zone != unhealthy.Zone // this replica prefers the endpoints in its own zone
 		return slices.Contains(a, unhealthy.ip()) || elsewhere && len(a) > 0
 	})
-	s.record(measurement{what: "a recovered endpoint is back in every region's answers", since: start, took: took, bound: regionBack, err: err})
+	s.record(measurement{what: "a recovered endpoint is back in every region's answers", since: start, took: took, limit: regionBackWithin, err: err})
 	return nil
 }
 
@@ -97,8 +98,8 @@ func post(ctx context.Context, url string) error {
 
 func (s *Story) killRegion(ctx context.Context) error {
 	before := s.calls()
-	start := s.kill(s.in(victim), true)
-	if err := s.measureRemoval(ctx, "a killed region leaves the other regions' DNS answers", start, regionOut, s.outside(victim)); err != nil {
+	start := s.kill(s.replicasIn(victim), withEndpoints)
+	if err := s.measureRemoval(ctx, "a killed region leaves the other regions' DNS answers", start, regionOutWithin, s.outside(victim)); err != nil {
 		return err
 	}
 	s.recordNoFailedLookups(start, "DNS lookups in the other regions during the outage")
@@ -106,12 +107,12 @@ func (s *Story) killRegion(ctx context.Context) error {
 		return err
 	}
 	// Each connection to a killed endpoint may have one call in flight.
-	s.record(s.calls().since(before, "gRPC calls during the outage (those in flight may fail)", len(s.at(victim, "shop/checkout"))))
+	s.record(s.calls().since(before, "gRPC calls during the outage (those in flight may fail)", len(s.endpointsIn(victim, "shop/checkout"))))
 	start = time.Now()
-	if err := s.restart(s.in(victim), true); err != nil {
+	if err := s.restart(s.replicasIn(victim), withEndpoints); err != nil {
 		return err
 	}
-	if err := s.measureReturn(ctx, "the region is back in the other regions' DNS answers", start, regionBack, "catalog", s.outside(victim)); err != nil {
+	if err := s.measureReturn(ctx, "the region is back in the other regions' DNS answers", start, regionBackWithin, "catalog", s.outside(victim)); err != nil {
 		return err
 	}
 	s.awaitRecovery(ctx)
@@ -119,30 +120,30 @@ func (s *Story) killRegion(ctx context.Context) error {
 }
 
 func (s *Story) killControlPlane(ctx context.Context) error {
-	start := s.kill(s.in(victim), false)
-	for _, r := range []*Replica{s.in("eu-central")[0], s.in("asia-east")[0]} {
-		took, err := s.staleAt(ctx, r, start)
-		s.record(measurement{what: "status in " + r.Region + " marks the data of us-west as stale", since: start, took: took, bound: staleWithin, err: err})
+	start := s.kill(s.replicasIn(victim), replicasOnly)
+	for _, r := range []*Replica{s.replicasIn("eu-central")[0], s.replicasIn("asia-east")[0]} {
+		took, err := s.awaitVictimStale(ctx, r, start)
+		s.record(measurement{what: "status in " + r.Region + " marks the data of us-west as stale", since: start, took: took, limit: staleWithin, err: err})
 	}
 	// The region must still be served after failure detection has had time to finish.
 	if !wait.For(ctx, 5*time.Second) {
 		return ctx.Err()
 	}
-	recent := time.Now().Add(-quiet)
-	s.record(s.stillSeen(recent, "the healthy endpoints of us-west stay in the other regions' DNS answers"))
+	recent := time.Now().Add(-goneAfter)
+	s.record(s.checkVictimStillServed(recent, "the healthy endpoints of us-west stay in the other regions' DNS answers"))
 	s.recordNoFailedLookups(start, "DNS lookups in the other regions during the outage")
 	start = time.Now()
-	if err := s.restart(s.in(victim), false); err != nil {
+	if err := s.restart(s.replicasIn(victim), replicasOnly); err != nil {
 		return err
 	}
-	took, err := s.freshAt(ctx, s.in("asia-east")[0], start)
-	s.record(measurement{what: "the replicas are back, and their data is fresh", since: start, took: took, bound: regionBack, err: err})
+	took, err := s.awaitVictimFresh(ctx, s.replicasIn("asia-east")[0], start)
+	s.record(measurement{what: "the replicas are back, and their data is fresh", since: start, took: took, limit: regionBackWithin, err: err})
 	s.awaitRecovery(ctx)
 	return ctx.Err()
 }
 
 func (s *Story) killReplicas(ctx context.Context) error {
-	replicas := s.in("eu-central")
+	replicas := s.replicasIn("eu-central")
 	i, err := s.leader(ctx, replicas)
 	if err != nil {
 		return err
@@ -151,12 +152,12 @@ func (s *Story) killReplicas(ctx context.Context) error {
 		what    string
 		replica *Replica
 	}{{"leader", replicas[i]}, {"follower", replicas[(i+1)%len(replicas)]}} {
-		start := s.kill([]*Replica{one.replica}, false)
+		start := s.kill([]*Replica{one.replica}, replicasOnly)
 		if !wait.For(ctx, 4*time.Second) {
 			return ctx.Err()
 		}
 		s.recordNoFailedLookups(start, fmt.Sprintf("DNS lookups at the other replicas while the %s %s is dead", one.what, one.replica.Name))
-		if err := s.restart([]*Replica{one.replica}, false); err != nil {
+		if err := s.restart([]*Replica{one.replica}, replicasOnly); err != nil {
 			return err
 		}
 		if !s.awaitRecovery(ctx) {
@@ -166,9 +167,9 @@ func (s *Story) killReplicas(ctx context.Context) error {
 	return nil
 }
 
-// leader returns the leader of a region. It waits if an election is in progress.
+// leader returns the index of a region's leader. It waits if an election is in progress.
 func (s *Story) leader(ctx context.Context, replicas []*Replica) (i int, err error) {
-	ctx, cancel := within(ctx, extraWait)
+	ctx, cancel := withTimeLimit(ctx, extraWait)
 	defer cancel()
 	err = s.await(ctx, "status to name a leader of "+replicas[0].Region, func() error {
 		status, err := s.status(ctx, replicas[0])
@@ -185,7 +186,7 @@ func (s *Story) leader(ctx context.Context, replicas []*Replica) (i int, err err
 }
 
 func (s *Story) evacuate(ctx context.Context) error {
-	socket := s.in("asia-east")[0].Socket
+	socket := s.replicasIn("asia-east")[0].Socket
 	out, err := s.Federator(ctx, "evacuate", victim, "--for", "10m", "--reason", "the story", "--socket", socket, "-o", "json")
 	if err != nil {
 		return err
@@ -204,7 +205,7 @@ func (s *Story) evacuate(ctx context.Context) error {
 	if _, err := s.Federator(ctx, "evacuate", victim, "--stop", "--socket", socket); err != nil {
 		return err
 	}
-	return s.measureReturn(ctx, "us-west is back in the answers after --stop", start, regionBack, "catalog", s.outside(victim))
+	return s.measureReturn(ctx, "us-west is back in the answers after --stop", start, regionBackWithin, "catalog", s.outside(victim))
 }
 
 func (s *Story) status(ctx context.Context, r *Replica) (*pb.StatusResponse, error) {
@@ -219,22 +220,20 @@ func (s *Story) status(ctx context.Context, r *Replica) (*pb.StatusResponse, err
 	return status, nil
 }
 
-// staleAt waits until a replica's status marks the victim stale.
-func (s *Story) staleAt(ctx context.Context, r *Replica, start time.Time) (time.Duration, error) {
-	return s.regionAt(ctx, r, start, "stale", func(reach, freshness string) bool {
+func (s *Story) awaitVictimStale(ctx context.Context, r *Replica, start time.Time) (time.Duration, error) {
+	return s.awaitVictimState(ctx, r, start, "stale", func(reach, freshness string) bool {
 		return reach != "reachable" && (freshness == "stale" || freshness == "lost")
 	})
 }
 
-// freshAt waits until a replica's status marks the victim fresh again.
-func (s *Story) freshAt(ctx context.Context, r *Replica, start time.Time) (time.Duration, error) {
-	return s.regionAt(ctx, r, start, "fresh", func(reach, freshness string) bool {
+func (s *Story) awaitVictimFresh(ctx context.Context, r *Replica, start time.Time) (time.Duration, error) {
+	return s.awaitVictimState(ctx, r, start, "fresh", func(reach, freshness string) bool {
 		return reach == "reachable" && freshness == "fresh"
 	})
 }
 
-func (s *Story) regionAt(ctx context.Context, r *Replica, start time.Time, state string, is func(reach, freshness string) bool) (time.Duration, error) {
-	ctx, cancel := within(ctx, 30*time.Second)
+func (s *Story) awaitVictimState(ctx context.Context, r *Replica, start time.Time, state string, matches func(reach, freshness string) bool) (time.Duration, error) {
+	ctx, cancel := withTimeLimit(ctx, 30*time.Second)
 	defer cancel()
 	err := s.await(ctx, fmt.Sprintf("%s to see %s %s", r.Name, victim, state), func() error {
 		status, err := s.status(ctx, r)
@@ -245,7 +244,7 @@ func (s *Story) regionAt(ctx context.Context, r *Replica, start time.Time, state
 			if region.GetName() != victim {
 				continue
 			}
-			if is(region.GetReach(), region.GetFreshness()) {
+			if matches(region.GetReach(), region.GetFreshness()) {
 				return nil
 			}
 			return fmt.Errorf("found reach %q and freshness %q", region.GetReach(), region.GetFreshness())

@@ -16,27 +16,27 @@ import (
 // The deadlines that the scenario enforces.
 const (
 	healthChangeWithin = 2 * time.Second
-	regionOut          = 5 * time.Second
-	regionBack         = 10 * time.Second
+	regionOutWithin    = 5 * time.Second
+	regionBackWithin   = 10 * time.Second
 	staleWithin        = 10 * time.Second
 	evacuateWithin     = 2 * time.Second
 	policyWithin       = 5 * time.Second
-	// quiet is how long an address must be absent to count as gone. It exceeds the DNS timeout.
-	quiet = 1500 * time.Millisecond
+	// goneAfter is how long an address must be absent to count as gone. It exceeds the DNS timeout.
+	goneAfter = 1500 * time.Millisecond
 )
 
 // measurement is one result of the scenario.
 type measurement struct {
-	what   string
-	since  time.Time
-	took   time.Duration
-	bound  time.Duration // 0 means that only err counts
-	note   string
-	err    error
-	waited time.Duration // CPU starvation that excuses a missed deadline
+	what    string
+	since   time.Time
+	took    time.Duration
+	limit   time.Duration // 0 means that only err counts
+	note    string
+	err     error
+	cpuWait time.Duration // CPU starvation that excuses a missed deadline
 }
 
-func (f *measurement) ok() bool { return f.err == nil && (f.bound == 0 || f.took < f.bound) }
+func (m *measurement) ok() bool { return m.err == nil && (m.limit == 0 || m.took < m.limit) }
 
 // Story runs the failure scenario on a started Lab, and measures how the DNS answers change.
 type Story struct {
@@ -57,7 +57,7 @@ func RunStory(ctx context.Context, l *Lab) error {
 	l.mu.Unlock()
 	record := cpuwait.Keep(l.runningProcesses)
 	defer record.End()
-	s := &Story{Lab: l, watch: newWatch(l, 50*time.Millisecond, name("checkout", l), name("catalog", l)), waits: record.Longest}
+	s := &Story{Lab: l, watch: newWatch(l, 50*time.Millisecond, dnsName("checkout", l), dnsName("catalog", l)), waits: record.Longest}
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() { s.watch.run(ctx) })
@@ -69,7 +69,7 @@ func RunStory(ctx context.Context, l *Lab) error {
 	return err
 }
 
-func name(service string, l *Lab) string { return service + ".shop.svc." + l.Zone + "." }
+func dnsName(service string, l *Lab) string { return service + ".shop.svc." + l.Zone + "." }
 
 // runSteps runs the steps of the scenario until one fails.
 func (s *Story) runSteps(ctx context.Context) error {
@@ -78,7 +78,7 @@ func (s *Story) runSteps(ctx context.Context) error {
 		run   func(context.Context) error
 	}{
 		{"look up from every region", s.lookUp},
-		{"share shop/catalog between us-west and eu-central", s.share},
+		{"share shop/catalog between us-west and eu-central", s.shareCatalog},
 		{"an endpoint of shop/checkout in us-west fails, and recovers", s.failEndpoint},
 		{"us-west dies: its replicas and its endpoints", s.killRegion},
 		{"us-west loses its replicas only", s.killControlPlane},
@@ -95,52 +95,52 @@ func (s *Story) runSteps(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (s *Story) record(f measurement) {
-	f.judge(s.waits)
-	s.measurements = append(s.measurements, f)
-	s.progress("   %s", f.describe())
+func (s *Story) record(m measurement) {
+	m.excuseCPUStarvation(s.waits)
+	s.measurements = append(s.measurements, m)
+	s.progress("   %s", m.describe())
 }
 
 // describe returns the result with its deadline, and marks one that has not passed.
-func (f *measurement) describe() string {
-	text := f.what + ": " + f.found()
-	if f.bound > 0 {
-		text += fmt.Sprintf(" (limit %v)", f.bound)
+func (m *measurement) describe() string {
+	text := m.what + ": " + m.found()
+	if m.limit > 0 {
+		text += fmt.Sprintf(" (limit %v)", m.limit)
 	}
 	switch {
-	case f.waited > 0:
-		return fmt.Sprintf("%s; not judged: a process waited %v for a CPU", text, f.waited.Round(time.Millisecond))
-	case !f.ok():
+	case m.cpuWait > 0:
+		return fmt.Sprintf("%s; not judged: a process waited %v for a CPU", text, m.cpuWait.Round(time.Millisecond))
+	case !m.ok():
 		return "FAILED: " + text
 	}
 	return text
 }
 
-func (f *measurement) found() string {
+func (m *measurement) found() string {
 	switch {
-	case f.err != nil:
-		return f.err.Error()
-	case f.bound == 0:
-		return f.note
-	case f.note == "":
-		return f.took.Round(time.Millisecond).String()
+	case m.err != nil:
+		return m.err.Error()
+	case m.limit == 0:
+		return m.note
+	case m.note == "":
+		return m.took.Round(time.Millisecond).String()
 	}
-	return fmt.Sprintf("%v, %s", f.took.Round(time.Millisecond), f.note)
+	return fmt.Sprintf("%v, %s", m.took.Round(time.Millisecond), m.note)
 }
 
-func (f *measurement) expected() string {
-	if f.bound == 0 {
+func (m *measurement) expected() string {
+	if m.limit == 0 {
 		return "no error"
 	}
-	return "under " + f.bound.String()
+	return "under " + m.limit.String()
 }
 
 // failures returns an error for every failed measurement that CPU starvation does not excuse.
 func failures(measurements []measurement) error {
 	var errs []error
 	for i := range measurements {
-		if f := &measurements[i]; !f.ok() && f.waited == 0 {
-			errs = append(errs, fmt.Errorf("%s: expected %s, found %s", f.what, f.expected(), f.found()))
+		if m := &measurements[i]; !m.ok() && m.cpuWait == 0 {
+			errs = append(errs, fmt.Errorf("%s: expected %s, found %s", m.what, m.expected(), m.found()))
 		}
 	}
 	return errors.Join(errs...)
@@ -148,10 +148,10 @@ func failures(measurements []measurement) error {
 
 // summarize counts the results, and repeats those that have not passed.
 func (s *Story) summarize() {
-	others := slices.DeleteFunc(slices.Clone(s.measurements), func(m measurement) bool { return m.ok() })
+	notPassed := slices.DeleteFunc(slices.Clone(s.measurements), func(m measurement) bool { return m.ok() })
 	s.Say("\n%d of %d checks passed, with %d DNS lookups in %v.",
-		len(s.measurements)-len(others), len(s.measurements), len(s.watch.lookups), time.Since(s.began).Round(time.Second))
-	for _, m := range others {
+		len(s.measurements)-len(notPassed), len(s.measurements), len(s.watch.lookups), time.Since(s.began).Round(time.Second))
+	for _, m := range notPassed {
 		s.Say("  %s", m.describe())
 	}
 }
@@ -168,13 +168,13 @@ spec:
     - {place: eu-central, weight: 1}
 `
 
-func (s *Story) share(ctx context.Context) error {
+func (s *Story) shareCatalog(ctx context.Context) error {
 	path := filepath.Join(s.dir, "catalog-policy.yaml")
 	if err := os.WriteFile(path, []byte(catalogPolicy), 0o600); err != nil {
 		return err
 	}
 	start := time.Now()
-	if _, err := s.Federator(ctx, "apply", "-f", path, "--socket", s.in("asia-east")[1].Socket); err != nil {
+	if _, err := s.Federator(ctx, "apply", "-f", path, "--socket", s.replicasIn("asia-east")[1].Socket); err != nil {
 		return err
 	}
 	// Every replica of the other regions now shows us-west among its answers.

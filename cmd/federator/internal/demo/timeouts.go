@@ -22,17 +22,18 @@ func (b badAnswer) Error() string { return string(b) }
 // errNoLookups means that the scenario made no lookup, because its own process was paused.
 var errNoLookups = errors.New("nothing was looked up")
 
-// slow reports whether an error is only a timeout.
-func slow(err error) bool {
+// onlyLate reports whether an error is a timeout, and not a wrong answer. A busy machine can cause such errors.
+func onlyLate(err error) bool {
 	var bad badAnswer
 	var timeout interface{ Timeout() bool }
-	return !errors.As(err, &bad) && (errors.Is(err, errNoLookups) || errors.As(err, &timeout) && timeout.Timeout())
+	timedOut := errors.As(err, &timeout) && timeout.Timeout()
+	return !errors.As(err, &bad) && (timedOut || errors.Is(err, errNoLookups))
 }
 
-// slow reports whether the measurement has failed only by missing its deadline.
-func (f *measurement) slow() bool { return !f.ok() && (f.err == nil || slow(f.err)) }
+// onlyLate reports whether the measurement has failed only by missing its deadline.
+func (m *measurement) onlyLate() bool { return !m.ok() && (m.err == nil || onlyLate(m.err)) }
 
-// within limits a wait. Its timeout error satisfies [slow].
-func within(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+// withTimeLimit limits a wait. Its timeout error satisfies [onlyLate].
+func withTimeLimit(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, d, tooLate(d.String()+" have passed"))
 }

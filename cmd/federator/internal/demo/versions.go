@@ -56,5 +56,5 @@ func (l *Lab) canaryGuide() string {
   for i in $(seq 100); do %s %s | head -1; done | sort | uniq -c
   federator resolve shop/checkout --header x-canary=yes
   federator delete httproute shop/checkout
-`, l.canaryFile(), dig(l.Replicas[0]), strings.TrimSuffix(name("checkout", l), "."))
+`, l.canaryFile(), dig(l.Replicas[0]), strings.TrimSuffix(dnsName("checkout", l), "."))
 }

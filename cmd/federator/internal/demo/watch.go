@@ -14,8 +14,8 @@ import (
 // lookupTimeout limits one lookup.
 const lookupTimeout = time.Second
 
-// ask looks up the IPv4 addresses of a name at one server, once.
-func ask(ctx context.Context, server, name string) ([]string, error) {
+// lookupA looks up the IPv4 addresses of a name at one server, once.
+func lookupA(ctx context.Context, server, name string) ([]string, error) {
 	question := new(dns.Msg)
 	question.SetQuestion(name, dns.TypeA)
 	client := &dns.Client{Timeout: lookupTimeout}
@@ -51,9 +51,9 @@ func (l *lookup) has(network *net.IPNet) bool {
 	return slices.ContainsFunc(l.addresses, func(a string) bool { return network.Contains(net.ParseIP(a)) })
 }
 
-// networkOf is the network of the endpoints of region k.
-func networkOf(k int) *net.IPNet {
-	return &net.IPNet{IP: net.IPv4(127, 10, byte(k), 0).To4(), Mask: net.CIDRMask(24, 32)}
+// networkOf is the network of the endpoints of the region with that number.
+func networkOf(number int) *net.IPNet {
+	return &net.IPNet{IP: net.IPv4(127, 10, byte(number), 0).To4(), Mask: net.CIDRMask(24, 32)}
 }
 
 // Watch continuously queries every running replica for the same names, and records every answer.
@@ -71,7 +71,6 @@ func newWatch(l *Lab, pause time.Duration, names ...string) *Watch {
 	return &Watch{lab: l, pause: pause, names: names}
 }
 
-// run asks until ctx ends.
 func (w *Watch) run(ctx context.Context) {
 	var group sync.WaitGroup
 	for _, r := range w.lab.Replicas {
@@ -95,7 +94,7 @@ func (w *Watch) follow(ctx context.Context, r *Replica, name string) {
 			continue
 		}
 		asked := time.Now()
-		addresses, err := ask(ctx, r.DNS, name)
+		addresses, err := lookupA(ctx, r.DNS, name)
 		if ctx.Err() != nil || !w.lab.serves(r.Name) {
 			continue // the replica was stopped during the query
 		}
@@ -108,7 +107,7 @@ func (w *Watch) follow(ctx context.Context, r *Replica, name string) {
 	}
 }
 
-// since returns the lookups asked at or after t for which match is true.
+// since returns the lookups asked at or after t for which match is true, newest first.
 func (w *Watch) since(t time.Time, match func(*lookup) bool) []lookup {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -29,7 +29,6 @@ func AddAlarmFlags(cmd *cobra.Command) func() ([]catalog.Alarm, error) {
 	return f.alarms
 }
 
-// alarms parses the --alarm flags.
 func (f *alarmFlags) alarms() ([]catalog.Alarm, error) {
 	var out []catalog.Alarm
 	for _, given := range f.alarmURLs {
@@ -46,18 +45,14 @@ func (f *alarmFlags) alarms() ([]catalog.Alarm, error) {
 		}
 		out = append(out, catalog.Alarm{Name: name, Query: query, Prometheus: f.prometheus})
 	}
-	for _, bound := range []struct {
-		flag  string
-		given []string
-		of    func(*catalog.Alarm) **float64
-	}{
-		{"--alarm-min", f.alarmMin, func(a *catalog.Alarm) **float64 { return &a.Min }},
-		{"--alarm-max", f.alarmMax, func(a *catalog.Alarm) **float64 { return &a.Max }},
-	} {
-		for _, given := range bound.given {
-			if err := setBound(out, bound.flag, given, bound.of); err != nil {
-				return nil, err
-			}
+	for _, given := range f.alarmMin {
+		if err := setBound(out, "--alarm-min", given, func(a *catalog.Alarm, v *float64) { a.Min = v }); err != nil {
+			return nil, err
+		}
+	}
+	for _, given := range f.alarmMax {
+		if err := setBound(out, "--alarm-max", given, func(a *catalog.Alarm, v *float64) { a.Max = v }); err != nil {
+			return nil, err
 		}
 	}
 	for _, alarm := range out {
@@ -68,7 +63,8 @@ func (f *alarmFlags) alarms() ([]catalog.Alarm, error) {
 	return out, nil
 }
 
-func setBound(alarms []catalog.Alarm, flag, given string, of func(*catalog.Alarm) **float64) error {
+// setBound parses NAME=NUMBER, and calls set for the query alarm of that name.
+func setBound(alarms []catalog.Alarm, flag, given string, set func(*catalog.Alarm, *float64)) error {
 	name, text, ok := strings.Cut(given, "=")
 	v, err := strconv.ParseFloat(text, 64)
 	if !ok || err != nil {
@@ -76,7 +72,7 @@ func setBound(alarms []catalog.Alarm, flag, given string, of func(*catalog.Alarm
 	}
 	for i := range alarms {
 		if alarms[i].Name == name && alarms[i].Query != "" {
-			*of(&alarms[i]) = &v
+			set(&alarms[i], &v)
 			return nil
 		}
 	}

@@ -73,14 +73,16 @@ func (f *scopeFlags) drill() (catalog.Drill, error) {
 	d := catalog.Drill{Kind: catalog.DrillEvacuate, Scope: catalog.Scope{Cluster: f.cluster}}
 	where := f.evacuate
 	if f.isolate != "" {
-		d.Kind, where = catalog.DrillIsolate, f.isolate
+		d.Kind = catalog.DrillIsolate
+		where = f.isolate
 	}
 	if f.fault != "" {
 		fault, err := f.effects.parse()
 		if err != nil {
 			return d, err
 		}
-		d.Kind, d.Fault, where = catalog.DrillFault, fault, f.fault
+		d.Kind, d.Fault = catalog.DrillFault, fault
+		where = f.fault
 	}
 	at, err := catalog.ParseLocality(where)
 	if err != nil {
@@ -220,14 +222,14 @@ func printFindings(p *output.Printer, plan *drill.Plan) {
 }
 
 func localityLabel(l drill.Load, scope catalog.Scope, verb string) string {
-	narrow := scope.Zone != "" || scope.Cluster != ""
+	partOfRegion := scope.Zone != "" || scope.Cluster != ""
 	switch {
-	case l.Drilled && narrow:
+	case l.Drilled && partOfRegion:
 		scope.Service = catalog.ServiceName{}
 		return scope.String() + " (" + verb + ")"
 	case l.Drilled:
 		return l.Place + " (" + verb + ")"
-	case narrow && l.Place == scope.Region:
+	case partOfRegion && l.Place == scope.Region:
 		return "rest of " + l.Place
 	}
 	return l.Place
@@ -249,7 +251,7 @@ func (a *app) drillStopCmd() *cobra.Command {
 	var reason string
 	cmd := a.Ask("stop [ID]", "End a drill immediately in all regions", cobra.MaximumNArgs(1),
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-			r, err := agent.StopDrill(ctx, &pb.StopDrillRequest{Id: first(args), Reason: reason})
+			r, err := agent.StopDrill(ctx, &pb.StopDrillRequest{Id: optionalArg(args), Reason: reason})
 			return r, output.Line("drill %s is stopping", r.GetId()), err
 		})
 	cmd.Flags().StringVar(&reason, "reason", "", "the reason, for the audit trail and the report")
@@ -260,7 +262,7 @@ func (a *app) drillExtendCmd() *cobra.Command {
 	var by time.Duration
 	cmd := a.Ask("extend [ID] --by DURATION", "Extend a drill's hold phase", cobra.MaximumNArgs(1),
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-			r, err := agent.ExtendDrill(ctx, &pb.ExtendDrillRequest{Id: first(args), By: durationpb.New(by)})
+			r, err := agent.ExtendDrill(ctx, &pb.ExtendDrillRequest{Id: optionalArg(args), By: durationpb.New(by)})
 			return r, func(p *output.Printer) {
 				p.Line("drill %s now holds %s for %s in total, and ends in %s", r.GetId(), r.GetScope(), output.Rounded(r.GetHold()), output.Rounded(r.GetRemaining()))
 			}, err
@@ -270,7 +272,7 @@ func (a *app) drillExtendCmd() *cobra.Command {
 	return cmd
 }
 
-func first(args []string) string {
+func optionalArg(args []string) string {
 	if len(args) == 0 {
 		return ""
 	}

@@ -29,10 +29,10 @@ import (
 const planTimeout = time.Second
 
 type evacuateFlags struct {
-	cluster, service, reason string
-	percent                  uint32
-	duration, ramp, back     time.Duration
-	stop, force, dryRun      bool
+	cluster, service, reason   string
+	percent                    uint32
+	duration, ramp, returnTime time.Duration
+	stop, force, dryRun        bool
 }
 
 func (a *app) evacuateCmd() *cobra.Command {
@@ -54,12 +54,12 @@ A service stays if the evacuation would violate a safety rule of its policy, unl
   federator evacuate us-west --cluster west-2 --percent 25 --ramp 5m --return 10m --for 1h
   federator evacuate us-west --stop`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			isBare := f == evacuateFlags{percent: 100}
+			noFlags := f == evacuateFlags{percent: 100}
 			switch {
-			case len(args) == 0 && !isBare:
+			case len(args) == 0 && !noFlags:
 				return usage.Errorf("REGION is missing: the region to evacuate or restore; see federator evacuate --help")
-			case len(args) == 0, args[0] == "list" && isBare: // with a flag, "list" is a region
-				return a.within(cmd.Context(), a.listEvacuations)
+			case len(args) == 0, args[0] == "list" && noFlags: // with a flag, "list" is a region
+				return a.WithConn(cmd.Context(), a.listEvacuations)
 			case !f.stop && f.duration == 0:
 				return usage.Errorf("--for is missing: pass a duration such as --for 10m, or pass --stop to end the evacuation")
 			}
@@ -67,9 +67,9 @@ A service stays if the evacuation would violate a safety rule of its policy, unl
 			if err != nil {
 				return err
 			}
-			return a.within(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
+			return a.WithConn(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
 				if f.stop {
-					return a.stopEvacuation(ctx, conn, scope, f.back)
+					return a.stopEvacuation(ctx, conn, scope, f.returnTime)
 				}
 				return a.startEvacuation(ctx, conn, scope, &f)
 			})
@@ -81,7 +81,7 @@ A service stays if the evacuation would violate a safety rule of its policy, unl
 	flags.StringVar(&f.service, "service", "", "evacuate only this service, as NAMESPACE/NAME")
 	flags.Uint32Var(&f.percent, "percent", 100, "the share of the traffic to move, 1 to 100")
 	flags.DurationVar(&f.ramp, "ramp", 0, "move the traffic away gradually, over this time")
-	flags.DurationVar(&f.back, "return", 0, "move the traffic back gradually, over this time; also with --stop")
+	flags.DurationVar(&f.returnTime, "return", 0, "move the traffic back gradually, over this time; also with --stop")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show where the traffic would go; the exit code is 3 if that is unsafe")
 	flags.StringVar(&f.reason, "reason", "", "the reason, for the audit trail")
 	flags.BoolVar(&f.stop, "stop", false, "end the evacuation now")
@@ -90,13 +90,6 @@ A service stays if the evacuation would violate a safety rule of its policy, unl
 		usage.Exclusive(cmd, name, "stop")
 	}
 	return cmd
-}
-
-// within connects to the agent and makes one call, limited by --timeout.
-func (a *app) within(ctx context.Context, use func(context.Context, grpc.ClientConnInterface) error) error {
-	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
-	defer cancel()
-	return a.Dial(ctx, func(conn grpc.ClientConnInterface) error { return use(ctx, conn) })
 }
 
 func parseScope(where, cluster, service string) (catalog.Scope, error) {
@@ -131,7 +124,7 @@ func (a *app) startEvacuation(ctx context.Context, conn grpc.ClientConnInterface
 		Percent:  f.percent,
 		Duration: durationpb.New(f.duration),
 		Ramp:     durationpb.New(f.ramp),
-		Return:   durationpb.New(f.back),
+		Return:   durationpb.New(f.returnTime),
 		Reason:   f.reason,
 		Force:    f.force,
 	}
@@ -146,7 +139,7 @@ func (a *app) startEvacuation(ctx context.Context, conn grpc.ClientConnInterface
 	}
 	var e *pb.EvacuationInfo
 	var err error
-	if isWholeRegion(scope) && f.percent == 100 && f.ramp == 0 && f.back == 0 { // agents of every release support this form
+	if isWholeRegion(scope) && f.percent == 100 && f.ramp == 0 && f.returnTime == 0 { // agents of every release support this form
 		whole := &pb.EvacuateRequest{Region: scope.Region, Duration: request.Duration, Reason: f.reason, Force: f.force}
 		e, err = pb.NewOperatorClient(conn).Evacuate(ctx, whole)
 	} else {
@@ -223,21 +216,21 @@ func printEvacuationPlan(p *output.Printer, plan *drill.Plan) {
 	}
 }
 
-func (a *app) stopEvacuation(ctx context.Context, conn grpc.ClientConnInterface, scope catalog.Scope, back time.Duration) error {
+func (a *app) stopEvacuation(ctx context.Context, conn grpc.ClientConnInterface, scope catalog.Scope, returnTime time.Duration) error {
 	done := output.Line("%s is no longer evacuated", scope)
-	if isWholeRegion(scope) && back == 0 {
+	if isWholeRegion(scope) && returnTime == 0 {
 		r, err := pb.NewOperatorClient(conn).StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: scope.Region})
 		if err != nil {
 			return err
 		}
 		return a.Print(r, done)
 	}
-	r, err := evacuationpb.NewEvacuationsClient(conn).Stop(ctx, &evacuationpb.StopRequest{Scope: scopeMessage(scope), Return: durationpb.New(back)})
+	r, err := evacuationpb.NewEvacuationsClient(conn).Stop(ctx, &evacuationpb.StopRequest{Scope: scopeMessage(scope), Return: durationpb.New(returnTime)})
 	if err != nil {
 		return err
 	}
-	if back > 0 {
-		done = output.Line("the traffic returns to %s within %s", scope, output.Duration(back))
+	if returnTime > 0 {
+		done = output.Line("the traffic returns to %s within %s", scope, output.Duration(returnTime))
 	}
 	return a.Print(r, done)
 }
@@ -275,7 +268,6 @@ func (a *app) listEvacuations(ctx context.Context, conn grpc.ClientConnInterface
 	})
 }
 
-// showStarted prints an evacuation that has just started.
 func showStarted(p *output.Printer, e *pb.EvacuationInfo) {
 	ShowEvacuations(p, []*pb.EvacuationInfo{e})
 	p.Gap()
@@ -322,7 +314,7 @@ func ShowEvacuations(p *output.Printer, evacuations []*pb.EvacuationInfo) {
 		if object := e.GetScope().GetKubernetesObject(); object != "" {
 			by = catalog.FromKubernetes + object
 		}
-		row(evacuation.ScopeOf(e).String(), movedLabel(e.GetScope()), remainder(e.GetRequestsPerSecond()), remainder(e.GetOpen()),
+		row(evacuation.ScopeOf(e).String(), movedLabel(e.GetScope()), formatTraffic(e.GetRequestsPerSecond()), formatTraffic(e.GetOpen()),
 			output.Time(e.GetStarted()), output.Time(e.GetUntil()), output.Rounded(e.GetRemaining()), by,
 			output.Remark(e.GetReason()), output.Yes(e.GetForced()), output.Remark(e.GetIgnored()))
 	}
@@ -340,8 +332,8 @@ func movedLabel(s *pb.EvacuationScope) string {
 	return fmt.Sprintf("%.0f%%", s.GetMovedPercent())
 }
 
-// remainder formats an amount of traffic without rounding a small amount down to 0.
-func remainder(amount float64) string {
+// formatTraffic formats an amount of traffic without rounding a small amount down to 0.
+func formatTraffic(amount float64) string {
 	if amount > 0 && amount < 10 {
 		return fmt.Sprintf("%.1f", max(amount, 0.1))
 	}

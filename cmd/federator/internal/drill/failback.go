@@ -29,14 +29,14 @@ Without REGION, the command lists the localities that are held.`,
 			switch {
 			case len(args) == 0 && service != "":
 				return usage.Errorf("REGION is missing: the region or zone to which the traffic should return")
-			case len(args) == 0, args[0] == "list" && service == "":
-				return a.within(cmd.Context(), a.listHolds)
+			case len(args) == 0, args[0] == "list" && service == "": // with a flag, "list" is a region
+				return a.WithConn(cmd.Context(), a.listHolds)
 			}
 			scope, err := parseScope(args[0], "", service)
 			if err != nil {
 				return err
 			}
-			return a.within(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
+			return a.WithConn(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
 				r, err := evacuationpb.NewFailbackClient(conn).Release(ctx, scopeMessage(scope))
 				if err != nil {
 					return err
@@ -73,10 +73,10 @@ func showReleased(p *output.Printer, holds []*evacuationpb.Hold) {
 }
 
 func heldServices(h *evacuationpb.Hold) string {
-	const few = 3
-	text := strings.Join(h.GetServices()[:min(few, len(h.GetServices()))], ", ")
-	if h.GetServiceCount() > few {
-		text += fmt.Sprintf(" and %d more", h.GetServiceCount()-few)
+	const maxNamed = 3
+	text := strings.Join(h.GetServices()[:min(maxNamed, len(h.GetServices()))], ", ")
+	if h.GetServiceCount() > maxNamed {
+		text += fmt.Sprintf(" and %d more", h.GetServiceCount()-maxNamed)
 	}
 	return text
 }

@@ -90,7 +90,6 @@ func (a *app) scheduleListCmd() *cobra.Command {
 		})
 }
 
-// scheduleGetCmd prints a schedule in the format that apply accepts.
 func (a *app) scheduleGetCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "get NAME", Short: "Print a schedule in the format that apply accepts", Args: usage.Args(cobra.ExactArgs(1)),

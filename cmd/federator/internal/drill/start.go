@@ -17,7 +17,6 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// Default durations of a drill.
 const (
 	defaultRamp      = 2 * time.Minute
 	defaultHold      = 5 * time.Minute
@@ -25,16 +24,15 @@ const (
 	defaultObjective = 5 * time.Second
 )
 
-// startFlags describe a drill.
 type startFlags struct {
 	scopeFlags
-	id, reason       string
-	ramp, hold, back time.Duration
-	objective        time.Duration
-	alarms           func() ([]catalog.Alarm, error)
-	errorIncrease    float64
-	calls            catalog.CallBudget
-	force            bool
+	id, reason             string
+	ramp, hold, returnTime time.Duration
+	objective              time.Duration
+	alarms                 func() ([]catalog.Alarm, error)
+	errorIncrease          float64
+	calls                  catalog.CallBudget
+	force                  bool
 }
 
 func (a *app) drillStartCmd() *cobra.Command {
@@ -81,7 +79,7 @@ func (f *startFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.id, "id", "", "the name of the drill (default REGION-DATE-TIME-xxxx)")
 	flags.DurationVar(&f.ramp, "ramp", defaultRamp, "the time over which traffic moves away, in steps of 5 %; not for --isolate")
 	flags.DurationVar(&f.hold, "hold", defaultHold, "how long traffic stays away")
-	flags.DurationVar(&f.back, "return", defaultReturn, "the time over which traffic moves back; not for --isolate")
+	flags.DurationVar(&f.returnTime, "return", defaultReturn, "the time over which traffic moves back; not for --isolate")
 	flags.DurationVar(&f.objective, "objective", defaultObjective, "how long after the ramp answers may still contain the evacuated endpoints; 0 means no limit")
 	flags.Float64Var(&f.errorIncrease, "max-error-increase-percent", 100*calljudge.DefaultErrorIncrease.Fraction(),
 		"by how many points the error rate of a service may rise before the drill is aborted")
@@ -105,7 +103,7 @@ func (f *startFlags) spec(cmd *cobra.Command) ([]byte, error) {
 				return nil, fmt.Errorf("an isolation starts and ends immediately; remove --%s", name)
 			}
 		}
-		f.ramp, f.back = 0, 0
+		f.ramp, f.returnTime = 0, 0
 		if !cmd.Flags().Changed("objective") {
 			f.objective = 0
 		}
@@ -113,8 +111,11 @@ func (f *startFlags) spec(cmd *cobra.Command) ([]byte, error) {
 	if d.Kind == catalog.DrillFault && !cmd.Flags().Changed("objective") {
 		f.objective = 0
 	}
-	d.ID, d.Reason, d.Forced, d.Objective = f.id, f.reason, f.force, catalog.Duration(f.objective)
-	d.Shape = catalog.Shape{Ramp: catalog.Duration(f.ramp), Hold: catalog.Duration(f.hold), Return: catalog.Duration(f.back)}
+	d.ID = f.id
+	d.Reason = f.reason
+	d.Forced = f.force
+	d.Objective = catalog.Duration(f.objective)
+	d.Shape = catalog.Shape{Ramp: catalog.Duration(f.ramp), Hold: catalog.Duration(f.hold), Return: catalog.Duration(f.returnTime)}
 	if d.Alarms, err = f.alarms(); err != nil {
 		return nil, err
 	}

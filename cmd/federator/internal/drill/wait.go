@@ -17,7 +17,6 @@ import (
 )
 
 const (
-	// pollInterval is the interval at which --wait polls a drill.
 	pollInterval = 500 * time.Millisecond
 	// unreachableTimeout is how long --wait tolerates an unreachable agent, which may be restarting.
 	unreachableTimeout = 30 * time.Second
@@ -33,15 +32,15 @@ func (a *app) follow(ctx context.Context, d *pb.DrillInfo) error {
 		t.printf = func(string, ...any) {}
 	}
 	t.printf("drill %s: %s of %s; Ctrl-C leaves it running, \"federator drill stop %s\" ends it", d.GetId(), kindNoun(d.GetKind()), d.GetScope(), d.GetId())
-	answered := time.Now()
+	lastAnswer := time.Now()
 	for t.update(d); d.GetOutcome() == ""; t.update(d) {
 		if !wait.For(ctx, pollInterval) {
 			return ctx.Err()
 		}
 		next, err := a.getDrill(ctx, d.GetId())
 		if err == nil {
-			d, answered = next, time.Now()
-		} else if time.Since(answered) > unreachableTimeout {
+			d, lastAnswer = next, time.Now()
+		} else if time.Since(lastAnswer) > unreachableTimeout {
 			return err
 		}
 	}
@@ -64,12 +63,13 @@ func (a *app) getDrill(ctx context.Context, id string) (d *pb.DrillInfo, err err
 	return d, err
 }
 
-// awaitObjective waits for the regions' samples, which takes about ten seconds, and prints
-// whether the objective was met.
+// awaitObjective prints whether the traffic moved in time. That is known only when each region has sent its samples, which record
+// where its clients were sent during the drill. This takes about ten seconds.
 func (a *app) awaitObjective(ctx context.Context, id string, t *progressPrinter) error {
 	for deadline := time.Now().Add(samplesTimeout); ; {
 		verdict, why, missing, err := a.getVerdict(ctx, id)
-		if err == nil && (verdict != string(drill.Unproven) || len(missing) == 0) || time.Now().After(deadline) {
+		mayChange := verdict == string(drill.Unproven) && len(missing) > 0
+		if err == nil && !mayChange || time.Now().After(deadline) {
 			if err != nil {
 				return err
 			}

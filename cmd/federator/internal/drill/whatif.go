@@ -31,10 +31,8 @@ the other regions would be, and which services would break. Nothing is changed.
 The exit code is 3 if a loss would overload or break a service.`,
 		Example: "  federator what-if\n  federator what-if us-west\n  federator what-if --service shop/checkout",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request.Scope = first(args)
-			ctx, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
-			defer cancel()
-			return a.Dial(ctx, func(conn grpc.ClientConnInterface) error {
+			request.Scope = optionalArg(args)
+			return a.WithConn(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
 				r, err := whatifpb.NewWhatIfClient(conn).Analyze(ctx, request)
 				if status.Code(err) == codes.Unimplemented {
 					return errors.New("the agent's release cannot analyze a loss; upgrade it, or run: federator drill plan --evacuate REGION")
@@ -56,16 +54,16 @@ The exit code is 3 if a loss would overload or break a service.`,
 
 func isHarmful(l *whatifpb.Loss) bool { return l.GetVerdict() != whatif.OK }
 
-func placeOf(l *whatifpb.Loss) string {
+func lostLocality(l *whatifpb.Loss) string {
 	return catalog.Locality{Region: l.GetRegion(), Zone: l.GetZone()}.String()
 }
 
 // printAnalysis prints a summary of each loss, or all its details if detailed is true.
 func printAnalysis(p *output.Printer, a *whatifpb.Analysis, detailed bool) {
-	const few = 5
+	const maxServices, maxNeeds = 5, 20
 	p.Row("LOSS OF", "RESULT", "SERVICES", "REQUESTS/S", "TRAFFIC MOVES TO", "FULLEST")
 	for _, l := range a.GetLosses() {
-		p.Row(placeOf(l), l.GetVerdict(), fmt.Sprint(l.GetServices()), fmt.Sprintf("%.0f", l.GetRequestsPerSecond()), describeMoves(l), describeFullest(l))
+		p.Row(lostLocality(l), l.GetVerdict(), fmt.Sprint(l.GetServices()), fmt.Sprintf("%.0f", l.GetRequestsPerSecond()), describeMoves(l), describeFullest(l))
 	}
 	for _, l := range a.GetLosses() {
 		if detailed && len(l.GetDestinations()) > 0 {
@@ -76,21 +74,21 @@ func printAnalysis(p *output.Printer, a *whatifpb.Analysis, detailed bool) {
 			continue
 		}
 		p.Gap()
-		p.Line("without %s:", placeOf(l))
+		p.Line("without %s:", lostLocality(l))
 		if detailed {
 			printHarm(p, l, len(l.GetBroken())+len(l.GetOverloaded()))
 		} else {
-			printHarm(p, l, few)
+			printHarm(p, l, maxServices)
 		}
 	}
-	lacking := slices.DeleteFunc(slices.Clone(a.GetNeeds()), func(n *whatifpb.Need) bool { return n.GetAvailable() >= n.GetNeeded() })
-	if len(lacking) > 0 && slices.ContainsFunc(a.GetLosses(), isHarmful) {
+	unmetNeeds := slices.DeleteFunc(slices.Clone(a.GetNeeds()), func(n *whatifpb.Need) bool { return n.GetAvailable() >= n.GetNeeded() })
+	if len(unmetNeeds) > 0 && slices.ContainsFunc(a.GetLosses(), isHarmful) {
 		p.Gap()
 		p.Row("TO SURVIVE ANY LOSS", "CLUSTER", "ENDPOINTS", "NEEDED")
-		for _, n := range lacking[:min(len(lacking), 4*few)] {
+		for _, n := range unmetNeeds[:min(len(unmetNeeds), maxNeeds)] {
 			p.Row(n.GetService(), n.GetCluster(), fmt.Sprint(n.GetAvailable()), fmt.Sprint(n.GetNeeded()))
 		}
-		if len(lacking) > 4*few {
+		if len(unmetNeeds) > maxNeeds {
 			p.Line("and more; pass --service, or -o json")
 		}
 	}

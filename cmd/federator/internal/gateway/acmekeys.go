@@ -40,9 +40,7 @@ func (a *app) keysCmd(use, short string, call keysFunc) *cobra.Command {
 				return usage.Errorf("expected NAMESPACE/NAME, for example shop/certbot, found %.80q", args[0])
 			}
 		}
-		ctx, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
-		defer cancel()
-		return a.Dial(ctx, func(conn grpc.ClientConnInterface) error {
+		return a.WithConn(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
 			answer, text, err := call(ctx, acmepb.NewKeysClient(conn), request)
 			if err != nil {
 				return err

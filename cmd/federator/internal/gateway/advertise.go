@@ -10,11 +10,11 @@ import (
 )
 
 // advertise gives a node the addresses of --advertise. IPv4 comes first, because older replicas publish only the first.
-func advertise(node *ingress.Node, written string) error {
-	if written == "" {
+func advertise(node *ingress.Node, flagValue string) error {
+	if flagValue == "" {
 		return nil
 	}
-	list := strings.Split(written, ",")
+	list := strings.Split(flagValue, ",")
 	if len(list) > 2 {
 		return usage.Errorf("--advertise: expected one address, or one of IPv4 and one of IPv6; found %d", len(list))
 	}
@@ -27,7 +27,7 @@ func advertise(node *ingress.Node, written string) error {
 		addresses[i] = address
 	}
 	slices.SortFunc(addresses, netip.Addr.Compare)
-	addresses = addresses[:2]
+	addresses = addresses[:2] // the second is the zero address if only one was passed
 	node.Advertise, node.AdvertiseSecond = addresses[0], addresses[1]
 	return nil
 }

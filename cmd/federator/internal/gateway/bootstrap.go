@@ -64,7 +64,7 @@ func (flags *bootstrapFlags) gateway() (eastwestxds.Gateway, error) {
 	}
 	g := eastwestxds.Gateway{Name: flags.name, Address: address, Advertise: flags.advertise}
 	switch {
-	case g.Name != "":
+	case g.Name != "": // --name was passed
 	case g.Address.Is4():
 		g.Name = "gateway-" + strings.ReplaceAll(g.Address.String(), ".", "-")
 	default:
@@ -110,7 +110,7 @@ func (a *app) printBootstrap(ctx context.Context, flags *bootstrapFlags) error {
 	a.Progress("Save the bootstrap as envoy.yaml, and start Envoy 1.40 or later with:\n  envoy -c envoy.yaml " + strings.Join(envoyprocess.GatewayFlags(), " "))
 	a.Progress(fmt.Sprintf("Allow TCP from the gateways of other networks to %s, and from this network to ports %d, %d and %d-%d of %s.",
 		strings.Join(g.Advertise, " and "), catalog.GatewayProbePort, catalog.GatewayStatusPort, catalog.FirstLanePort, catalog.LastLanePort, g.Address))
-	if slices.ContainsFunc(append(g.Advertise, netip.AddrPortFrom(g.Address, 1).String()), isLoopback) {
+	if g.Address.IsLoopback() || slices.ContainsFunc(g.Advertise, isLoopback) {
 		a.Progress("warning: other machines cannot reach a loopback address; check --ip and --advertise")
 	}
 	return a.printEnvoyConfig(b.Gateway(g, secrets, admin))
@@ -148,7 +148,7 @@ func (a *app) findReplicas(ctx context.Context, b *bootstrap.Config) (identity.I
 	if err != nil {
 		return identity.ID{}, err
 	}
-	if old := tooOld(members); len(old) > 0 {
+	if old := replicasWithoutGatewaySupport(members); len(old) > 0 {
 		return identity.ID{}, fmt.Errorf("gateways require Raft protocol %d, which these replicas of region %s do not support: %s; upgrade them first",
 			catalog.NetworkProtocol, servers.GetRegion(), output.Sanitize(strings.Join(old, ", ")))
 	}
@@ -186,7 +186,7 @@ func (a *app) addServers(b *bootstrap.Config, servers *pb.ListXDSServersResponse
 	return nil
 }
 
-func tooOld(members *pb.MembersResponse) (names []string) {
+func replicasWithoutGatewaySupport(members *pb.MembersResponse) (names []string) {
 	for _, m := range members.GetMembers() {
 		if m.GetReplica().GetMaxProtocol() < catalog.NetworkProtocol {
 			names = append(names, m.GetReplica().GetName())

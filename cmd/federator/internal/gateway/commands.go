@@ -13,7 +13,6 @@ import (
 	"github.com/federator/federator/internal/dataplane/tunnel"
 )
 
-// app is the receiver of this package's commands.
 type app struct{ *cli.App }
 
 // Commands returns the top-level commands of this package.
@@ -31,12 +30,15 @@ func parseAdmin(text string) (netip.AddrPort, error) {
 		full = "127.0.0.1:" + full
 	}
 	at, err := netip.ParseAddrPort(full)
-	switch port := at.Port(); {
+	port := at.Port()
+	isFixedPort := port >= catalog.GatewayTunnelPort && port <= catalog.GatewayStatusPort
+	isLanePort := port >= catalog.FirstLanePort && port <= catalog.LastLanePort // these forward to other networks
+	switch {
 	case err != nil || port == 0:
 		return at, usage.Errorf("--admin %q: expected PORT or IP:PORT, for example %s", text, tunnel.DefaultAdmin)
 	case !at.Addr().IsLoopback():
 		return at, usage.Errorf("--admin %s: expected a loopback address, because Envoy's admin interface has no authentication", at)
-	case port >= catalog.GatewayTunnelPort && port <= catalog.GatewayStatusPort || port >= catalog.FirstLanePort && port <= catalog.LastLanePort:
+	case isFixedPort || isLanePort:
 		return at, usage.Errorf("--admin %s: a gateway uses the ports %d to %d and %d to %d itself; choose another",
 			at, catalog.GatewayTunnelPort, catalog.GatewayStatusPort, catalog.FirstLanePort, catalog.LastLanePort)
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/federator/federator/internal/egress/gateway"
 )
 
-// exit is one exit address of a gateway.
+// exit is a source address that external servers see for calls through an egress gateway.
 type exit struct {
 	Gateway string `json:"gateway"`
 	Region  string `json:"region"`
@@ -92,7 +92,7 @@ func (a *app) listExits(ctx context.Context, name string) (exits []exit, err err
 
 func (a *app) egressFirewallCmd() *cobra.Command {
 	var namespace string
-	var written []string
+	var insideFlag []string
 	cmd := &cobra.Command{
 		Use:   "firewall",
 		Short: "Print the rules that leave the egress gateways as the only way out",
@@ -107,7 +107,7 @@ of the Kubernetes API server. Do not apply the rules to the gateways themselves.
   federator egress firewall --inside 10.0.0.0/8 --namespace shop | kubectl apply -f -`,
 		RunE: func(*cobra.Command, []string) error {
 			var inside []netip.Prefix
-			for _, text := range written {
+			for _, text := range insideFlag {
 				network, err := egress.ParseNetwork("--inside", text)
 				if err != nil {
 					return usage.Wrap(err)
@@ -130,7 +130,7 @@ of the Kubernetes API server. Do not apply the rules to the gateways themselves.
 			return nil
 		},
 	}
-	cmd.Flags().StringSliceVar(&written, "inside", nil, "the networks that stay reachable, separated by commas")
+	cmd.Flags().StringSliceVar(&insideFlag, "inside", nil, "the networks that stay reachable, separated by commas")
 	cmd.Flags().StringVar(&namespace, "namespace", "", "print a NetworkPolicy for the pods of this namespace")
 	usage.Required(cmd, "inside")
 	return usage.RunsLocally(cmd)

@@ -103,7 +103,8 @@ func (flags *ingressFlags) node(gateway string) (node ingress.Node, err error) {
 	if len(node.Listen) == 0 {
 		node.Listen = []netip.Addr{node.Address}
 	}
-	node.Secrets, node.Files = cmp.Or(flags.secrets, flags.svid), flags.certificates
+	node.Secrets = cmp.Or(flags.secrets, flags.svid)
+	node.Files = flags.certificates
 	node.SystemRoots = cmp.Or(flags.systemRoots, files.SystemRoots(files.DebianRoots))
 	for _, path := range []*string{&node.Secrets, &node.Files, &node.SystemRoots} {
 		if *path, err = filepath.Abs(*path); err != nil {
@@ -120,21 +121,21 @@ func (flags *ingressFlags) node(gateway string) (node ingress.Node, err error) {
 	return node, nil
 }
 
-func (a *app) printIngressBootstrap(ctx context.Context, written string, flags *ingressFlags) error {
-	namespace, name, _ := strings.Cut(written, "/")
+func (a *app) printIngressBootstrap(ctx context.Context, fullName string, flags *ingressFlags) error {
+	namespace, name, _ := strings.Cut(fullName, "/")
 	account := ingress.Account(name)
 	if !traffic.IsSubdomain(name) || catalog.ValidateIdentities(namespace+"/"+account) != nil {
-		return usage.Errorf("gateway %.80q: expected NAMESPACE/NAME of a Gateway, for example shop/edge", written)
+		return usage.Errorf("gateway %.80q: expected NAMESPACE/NAME of a Gateway, for example shop/edge", fullName)
 	}
 	node, err := flags.node(name)
 	if err != nil {
 		return err
 	}
-	b := &bootstrap.Config{Node: written + "@" + node.Address.String(), Locality: catalog.Locality{Zone: flags.zone}}
+	b := &bootstrap.Config{Node: fullName + "@" + node.Address.String(), Locality: catalog.Locality{Zone: flags.zone}}
 	if b.SVID, err = filepath.Abs(flags.svid); err != nil {
 		return err
 	}
-	if err := a.findIngressReplicas(ctx, written, b); err != nil {
+	if err := a.findIngressReplicas(ctx, fullName, b); err != nil {
 		return err
 	}
 	if err := a.checkCertificate(b.SVID, identity.WorkloadID(b.TrustDomain, namespace, account)); err != nil {

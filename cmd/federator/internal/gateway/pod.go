@@ -25,10 +25,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-const (
-	// The bootstrap and the certificate's directory, in the volume that the pod's containers share.
-	podBootstrap, podSVID = "envoy.json", "svid"
-)
+// The bootstrap and the certificate's directory, in the volume that the pod's containers share.
+const podBootstrap, podSVID = "envoy.json", "svid"
 
 // podCmd runs next to Envoy in the pods of deploy/clusters/components/gateway and egress.
 func (a *app) podCmd() *cobra.Command {
@@ -89,7 +87,6 @@ func writePodBootstrap(env func(string) string, trustDomain, dir string) error {
 	})
 }
 
-// writeEgressPodBootstrap is like writePodBootstrap, for an egress gateway.
 func writeEgressPodBootstrap(env func(string) string, trustDomain, dir string) error {
 	address, err := netip.ParseAddr(env("POD_IP"))
 	if err != nil {

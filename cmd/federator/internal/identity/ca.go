@@ -59,7 +59,7 @@ func (a *app) caChange(use, short string, levels ...string) *caChange {
 	return c
 }
 
-func (c *caChange) withoutFlags() {
+func (c *caChange) addSkipWaitFlags() {
 	c.Flags().StringSliceVar(&c.request.Without, "without", nil, "do not wait for unreachable or outdated replicas in these regions")
 	c.Flags().BoolVar(&c.request.WithoutWorkloads, "without-workloads", false, "do not wait for the certificates of workloads and operators to expire; for jwt, do not wait for cached bundles")
 }
@@ -71,10 +71,11 @@ func (a *app) changeCA(ctx context.Context, c *caChange) error {
 		return err
 	}
 	planOnly := c.request.GetDryRun()
-	c.request.DryRun = true
+	c.request.DryRun = true // the first call only gets the plan
 	if err := a.Call(ctx, ask); err != nil {
 		return err
 	}
+	// The agent sends the spare root's encrypted key if the change needs it. A dry run decrypts it only to test --key-file.
 	if sealed := answer.GetSealedSpare(); len(sealed) > 0 && (!planOnly || c.keyFile != "") {
 		key, err := a.openSpare(sealed, c.keyFile)
 		if err != nil {
@@ -137,7 +138,7 @@ ahead of schedule. Each step waits until every region has acknowledged it, so th
 connection fails. To unblock a rotation that waits for an unreachable region, pass --without.`
 	c.Example = "  federator ca rotate intermediate --region us-west\n  federator ca rotate root --without asia-east"
 	c.Flags().StringVar(&c.request.Region, "region", "", "rotate only this region's keys (default: all)")
-	c.withoutFlags()
+	c.addSkipWaitFlags()
 	return c.Command
 }
 
@@ -152,7 +153,7 @@ are revoked too. Run with --dry-run to see which.`
 	c.Flags().StringVar(&c.request.Region, "region", "", "the region whose CA was stolen")
 	c.Flags().StringVar(&c.keyFile, "key-file", "", "the file of the recovery key; required to taint the root")
 	c.Flags().Var(daysDuration{&c.request.Since}, "since", "revoke the credentials that the CA's operators created within this period, such as 36h (default: all that they created under a CA that is still trusted)")
-	c.withoutFlags()
+	c.addSkipWaitFlags()
 	c.PreRunE = func(_ *cobra.Command, args []string) error {
 		if (args[0] == "intermediate") != (c.request.GetRegion() != "") {
 			return usage.Errorf("tainting an intermediate requires --region REGION, and tainting the root does not accept it")
@@ -232,7 +233,7 @@ func (l daysDuration) Set(text string) error {
 	} else if rest == "" {
 		rest = "0"
 	}
-	n, daysErr := strconv.ParseUint(days, 10, 15)
+	n, daysErr := strconv.ParseUint(days, 10, 15) // 15 bits of days fit in a time.Duration
 	d, err := time.ParseDuration(rest)
 	if d += time.Duration(n) * brief.Day; daysErr != nil || err != nil || d < 0 {
 		return errors.New("expected a duration such as 365d, 36h or 1d12h")

@@ -27,9 +27,7 @@ that file instead, without an agent. If the two are equal, the file has the righ
 				}
 				return a.printRecipient(&regionpb.GetRecipientResponse{RecoveryRecipient: key.Recipient()})
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
-			defer cancel()
-			return a.Dial(ctx, func(conn grpc.ClientConnInterface) error {
+			return a.WithConn(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
 				answer, err := regionpb.NewRecoveryClient(conn).GetRecipient(ctx, &regionpb.GetRecipientRequest{})
 				if err != nil {
 					return err

@@ -38,8 +38,9 @@ func showCAs(p *output.Printer, r *pb.CAStatusResponse, now time.Time) {
 		}
 	}
 	p.Gap()
-	s, of := r.GetSettings(), func(d *durationpb.Duration) string { return brief.Span(d.AsDuration()) }
-	p.Line("lifetimes: root %s, CA %s (replaced every %s), replica %s, workload %s", of(s.GetRoot()), of(s.GetIntermediate()), of(s.GetEvery()), of(s.GetLeaf()), of(s.GetWorkload()))
+	s := r.GetSettings()
+	span := func(d *durationpb.Duration) string { return brief.Span(d.AsDuration()) }
+	p.Line("lifetimes: root %s, CA %s (replaced every %s), replica %s, workload %s", span(s.GetRoot()), span(s.GetIntermediate()), span(s.GetEvery()), span(s.GetLeaf()), span(s.GetWorkload()))
 	if s.GetWorkload().AsDuration() < time.Hour {
 		p.Line("pods with a certificate from the kubelet get at least 1h, the shortest lifetime that Kubernetes accepts")
 	}
@@ -66,22 +67,25 @@ func showCAs(p *output.Printer, r *pb.CAStatusResponse, now time.Time) {
 // issued reports whether issuer signed k. It also compares their levels, so that a malformed
 // response cannot form a cycle.
 func issued(issuer, k *pb.CAKey) bool {
-	return k.GetIssuer() == issuer.GetId() && issuer.GetLevel() == map[string]string{"leaf": "intermediate", "intermediate": "root"}[k.GetLevel()] && issuer.GetLevel() != ""
+	issuerLevel, hasIssuer := map[string]string{"leaf": "intermediate", "intermediate": "root"}[k.GetLevel()]
+	return hasIssuer && issuer.GetLevel() == issuerLevel && k.GetIssuer() == issuer.GetId()
 }
 
 func showTree(p *output.Printer, all []*pb.CAKey, k *pb.CAKey, branch, indent string, now time.Time) {
-	name, phase, next := cmp.Or(map[string]string{"spare": "spare root", "intermediate": "CA of ", "leaf": "replica ", "jwt": "JWT key of "}[k.GetLevel()], k.GetLevel())+k.GetOf(), k.GetPhase(), ""
+	labels := map[string]string{"spare": "spare root", "intermediate": "CA of ", "leaf": "replica ", "jwt": "JWT key of "}
+	name := cmp.Or(labels[k.GetLevel()], k.GetLevel()) + k.GetOf()
+	phase := k.GetPhase()
 	if k.GetLevel() == "spare" && phase == "active" {
 		phase = "ready"
 	}
+	var replacedIn, expiresIn string
 	if k.GetReplaceAt() != nil {
-		next = brief.Span(k.GetReplaceAt().AsTime().Sub(now))
+		replacedIn = brief.Span(k.GetReplaceAt().AsTime().Sub(now))
 	}
-	ends := ""
 	if k.GetNotAfter() != nil {
-		ends = brief.Span(k.GetNotAfter().AsTime().Sub(now))
+		expiresIn = brief.Span(k.GetNotAfter().AsTime().Sub(now))
 	}
-	p.Row(branch+name, fmt.Sprintf("%.12s", k.GetId()), phase, ends, next)
+	p.Row(branch+name, fmt.Sprintf("%.12s", k.GetId()), phase, expiresIn, replacedIn)
 	children := slices.DeleteFunc(slices.Clone(all), func(child *pb.CAKey) bool { return !issued(k, child) })
 	for i, child := range children {
 		if i == len(children)-1 {

@@ -19,7 +19,7 @@ import (
 	"github.com/federator/federator/peering/svid"
 )
 
-// maxPinsFile limits the size of the file with a gateway's pins, in bytes.
+// maxPinsFile limits the size of the file with a gateway's pins, in bytes. A pin is the hash of a trusted root's public key.
 const maxPinsFile = 16 << 10
 
 // GatewayPod gets the certificate of a gateway's pod by its service account token, as "svid fetch" does.
@@ -35,7 +35,8 @@ func (g *GatewayPod) Flags(f *pflag.FlagSet, env func(string) string) {
 	f.StringVar(&g.pinsFile, "pins-file", "/var/run/secrets/federator/pins", "a file with the current pins, which replace --pin; it is read again for each request")
 }
 
-// UseOrdinaryAudience is for a pod that was created when the trust domain was known. Call it after Flags.
+// UseOrdinaryAudience expects the pod's token to have the audience of the trust domain. The default is a fixed audience, because a
+// gateway's manifests may be applied before the trust domain is known. Call it after Flags.
 func (g *GatewayPod) UseOrdinaryAudience() { g.trust.audience = "" }
 
 // Place returns the region and the cluster of the pod.
@@ -65,7 +66,7 @@ func (f *fetcher) reloadPins(path string) {
 		return
 	}
 	var pins []identity.KeyID
-	for _, word := range listOf(strings.TrimSpace(string(text))) {
+	for _, word := range splitCommas(strings.TrimSpace(string(text))) {
 		pin, err := identity.ParseKeyID(word)
 		if err != nil {
 			return
@@ -78,8 +79,8 @@ func (f *fetcher) reloadPins(path string) {
 	}
 }
 
-// drainAttempts limits how long a terminating pod tries to reach its Envoy, which may never have started.
-const drainAttempts = 5 * time.Second
+// drainTimeout limits how long a terminating pod tries to reach its Envoy, which may never have started.
+const drainTimeout = 5 * time.Second
 
 // Run renews the certificate in dir until ctx ends, and then starts draining. It waits instead of
 // failing, because a container that exits takes a working Envoy out of its load balancer.
@@ -95,7 +96,7 @@ func (g *GatewayPod) Run(ctx context.Context, a *cli.App, log *slog.Logger, dir 
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainAttempts)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
 	err = wait.Retry(ctx, log, "start draining", wait.AnyError, func() error { return drain(ctx) })
 	if err == nil {

@@ -9,9 +9,12 @@ import (
 	"github.com/federator/federator/identity"
 )
 
+// The pod started with the configured root pins, and has since learned newer ones from a replica. The file replaces those only if it
+// is valid and differs from the configured pins.
 func TestGatewayFollowsChangedPins(t *testing.T) {
 	configured, learned, replaced := []identity.KeyID{{1}}, []identity.KeyID{{2}}, []identity.KeyID{{3}, {4}}
-	f, path := &fetcher{pins: configured}, filepath.Join(t.TempDir(), "pins")
+	f := &fetcher{pins: configured}
+	path := filepath.Join(t.TempDir(), "pins")
 	f.learned.Store(&learned)
 	f.reloadPins(path) // the file is missing
 	for _, test := range []struct {
@@ -24,7 +27,8 @@ func TestGatewayFollowsChangedPins(t *testing.T) {
 		if err := os.WriteFile(path, []byte(test.text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if f.reloadPins(path); !slices.Equal(*f.learned.Load(), test.want) {
+		f.reloadPins(path)
+		if !slices.Equal(*f.learned.Load(), test.want) {
 			t.Errorf("%q: got the pins %v, want %v", test.text, *f.learned.Load(), test.want)
 		}
 	}

@@ -29,13 +29,13 @@ func TestLastAnswersSurviveFailedLookups(t *testing.T) {
 			want:    []string{"192.0.2.1:1", "192.0.2.2:1"},
 		},
 		{
-			what:    "DNS fails between the two",
+			what:    "only the lookup of b fails",
 			answers: map[string][]string{"a.test": {"192.0.2.1"}},
 			want:    []string{"192.0.2.1:1", "192.0.2.2:1"},
 		},
-		{what: "DNS stays down", want: []string{"192.0.2.1:1", "192.0.2.2:1"}},
+		{what: "both lookups fail", want: []string{"192.0.2.1:1", "192.0.2.2:1"}},
 		{
-			what:    "one has moved",
+			what:    "b has a new address, and a still fails",
 			answers: map[string][]string{"b.test": {"192.0.2.3"}},
 			want:    []string{"192.0.2.1:1", "192.0.2.3:1"},
 		},

@@ -15,19 +15,16 @@ import (
 )
 
 const (
-	// shellCommand runs commands.
-	shellCommand = "/bin/sh"
-	// timeout limits a command.
-	timeout = time.Minute
-	// maxLine limits what is read of a PID file.
-	maxLine = 64
+	shellPath       = "/bin/sh"
+	reloadTimeout   = time.Minute
+	maxPIDFileBytes = 64
 )
 
-// runReloads runs a command line in the shell. If it takes too long, it is killed with its children.
-func runReloads(ctx context.Context, line string, output io.Writer) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("expected it to finish within %s", timeout))
+// runReloadCommand runs a command line in the shell. If it takes too long, it is killed with its children.
+func runReloadCommand(ctx context.Context, line string, output io.Writer) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, reloadTimeout, fmt.Errorf("expected it to finish within %s", reloadTimeout))
 	defer cancel()
-	cmd := exec.CommandContext(ctx, shellCommand, "-c", line)
+	cmd := exec.CommandContext(ctx, shellPath, "-c", line)
 	file, flush, err := asFile(output)
 	if err != nil {
 		return fmt.Errorf("command %q: %w", line, err)
@@ -76,7 +73,7 @@ func hangUp(path string) error {
 		return fmt.Errorf("%w; this is harmless if the server has not started yet; otherwise check where the server writes its process id", err)
 	}
 	defer f.Close()
-	start := make([]byte, maxLine)
+	start := make([]byte, maxPIDFileBytes)
 	n, err := f.ReadAt(start, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("%w; expected a file with a process id", err)

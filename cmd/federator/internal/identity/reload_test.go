@@ -14,6 +14,7 @@ import (
 	"testing"
 )
 
+// An expected 0 means an error. 5000000 is above the largest PID of Linux, so it is never that of this test.
 func TestProcessIDAcceptsOnlyAnotherProcess(t *testing.T) {
 	for text, want := range map[string]int{
 		"5000000": 5000000, "\ufeff 5000000 \r\n": 5000000, "5000000\n/var/lib/postgresql\n5432\n": 5000000,
@@ -47,9 +48,9 @@ func TestHangUpSignalsTheProcessInThePIDFile(t *testing.T) {
 
 func TestReloadCommandFailureIsReported(t *testing.T) {
 	var output strings.Builder
-	if err := runReloads(t.Context(), "echo no such unit >&2; exit 3", &output); !strings.Contains(fmt.Sprint(err), "exit status 3") ||
+	if err := runReloadCommand(t.Context(), "echo no such unit >&2; exit 3", &output); !strings.Contains(fmt.Sprint(err), "exit status 3") ||
 		output.String() != "no such unit\n" {
-		t.Errorf("expected its status and its words, found %v and %q", err, &output)
+		t.Errorf("expected the exit status and the output, found %v and %q", err, &output)
 	}
 }
 
@@ -62,27 +63,29 @@ func TestReloadCommandIsKilledWithItsChildren(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
 		defer w.Close()
-		fmt.Fprint(w, errors.Unwrap(runReloads(ctx, "(echo; sleep 60; echo survived) & wait", w)))
+		fmt.Fprint(w, errors.Unwrap(runReloadCommand(ctx, "(echo; sleep 60; echo survived) & wait", w)))
 	}()
 	_, _ = r.Read(make([]byte, 1)) // the child runs
 	cancel()
 	if rest, err := io.ReadAll(r); string(rest) != context.Canceled.Error() {
-		t.Errorf("expected nothing but its end, found %q, %v", rest, err)
+		t.Errorf("expected only the cancellation error, and no output of the child, found %q, %v", rest, err)
 	}
 }
 
+// The command leaves a background process, which waits at a named pipe until the command has returned. What it prints after that must
+// still arrive.
 func TestReloadCommandKeepsOutputOpenForItsDaemon(t *testing.T) {
 	fifo := filepath.Join(t.TempDir(), "fifo")
 	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	r, w := io.Pipe()
-	if err := errors.Join(runReloads(t.Context(), "(read line <"+fifo+"; echo $line) &", w), os.WriteFile(fifo, []byte("alive\n"), 0o600)); err != nil {
+	if err := errors.Join(runReloadCommand(t.Context(), "(read line <"+fifo+"; echo $line) &", w), os.WriteFile(fifo, []byte("alive\n"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	var output string
 	_, err := fmt.Fscanln(r, &output)
 	if output != "alive" {
-		t.Errorf("found %q, %v", output, err)
+		t.Errorf("expected \"alive\", found %q, %v", output, err)
 	}
 }

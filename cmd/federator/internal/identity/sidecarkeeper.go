@@ -25,8 +25,8 @@ func (s *SidecarPod) Place() (trustDomain, region string) { return s.trust.trust
 
 // Keeper returns the keeper of the certificate in dir. It does not contact a replica.
 //
-// A pod's environment never changes, so the keeper saves the pins of each response in pinsFile. A container
-// that restarts then continues from the newest roots.
+// A pod's environment never changes, so the keeper saves the pins (hashes of the root keys) of each response in pinsFile.
+// A container that restarts then continues from the newest roots.
 func (s *SidecarPod) Keeper(a *cli.App, log *slog.Logger, dir, pinsFile string) (*svid.Keeper, error) {
 	f, id, err := s.trust.fetcher()
 	if err != nil {

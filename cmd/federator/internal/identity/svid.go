@@ -51,12 +51,12 @@ func (p *podTrust) flags(f *pflag.FlagSet, env func(string) string) {
 	f.StringVar(&p.trustDomain, "trust-domain", env("FEDERATOR_TRUST_DOMAIN"), "the trust domain (env FEDERATOR_TRUST_DOMAIN)")
 	f.StringVar(&p.region, "region", env("FEDERATOR_REGION"), "the region of the pod's cluster (env FEDERATOR_REGION)")
 	f.StringVar(&p.cluster, "cluster", env("FEDERATOR_CLUSTER"), "the pod's cluster (env FEDERATOR_CLUSTER)")
-	f.StringSliceVar(&p.pins, "pin", listOf(env("FEDERATOR_PINS")), "the SHA-256 hash of a root's public key, in hex, repeatable (env FEDERATOR_PINS, comma-separated)")
-	f.StringSliceVar(&p.agents, "agent", listOf(cmp.Or(env("FEDERATOR_AGENTS"), "federator-peers.federator-system.svc:7443")), "HOST:PORT of replicas of the pod's cluster, repeatable (env FEDERATOR_AGENTS, comma-separated)")
+	f.StringSliceVar(&p.pins, "pin", splitCommas(env("FEDERATOR_PINS")), "the SHA-256 hash of a root's public key, in hex, repeatable (env FEDERATOR_PINS, comma-separated)")
+	f.StringSliceVar(&p.agents, "agent", splitCommas(cmp.Or(env("FEDERATOR_AGENTS"), "federator-peers.federator-system.svc:7443")), "HOST:PORT of replicas of the pod's cluster, repeatable (env FEDERATOR_AGENTS, comma-separated)")
 	f.StringVar(&p.token, "token-file", "/var/run/secrets/federator/token", "the pod's projected token; it is read again for each request")
 }
 
-func listOf(text string) []string {
+func splitCommas(text string) []string {
 	return slices.DeleteFunc(strings.Split(text, ","), func(s string) bool { return s == "" })
 }
 
@@ -65,7 +65,8 @@ func (p *podTrust) check() (pins []identity.KeyID, err error) {
 	errs := []error{identity.ValidateTrustDomain(p.trustDomain), catalog.ValidateLabel("--region", p.region), catalog.ValidateCluster(p.cluster)}
 	for _, text := range p.pins {
 		pin, err := identity.ParseKeyID(text)
-		pins, errs = append(pins, pin), append(errs, err)
+		pins = append(pins, pin)
+		errs = append(errs, err)
 	}
 	for _, agent := range p.agents {
 		if host, _, err := net.SplitHostPort(agent); err != nil || host == "" {
@@ -88,7 +89,7 @@ func (p *podTrust) check() (pins []identity.KeyID, err error) {
 // with the pod's identity.
 func (p *podTrust) readToken(now time.Time) (string, identity.ID, error) {
 	audience := cmp.Or(p.audience, podtoken.Audience(p.trustDomain))
-	b, err := files.Read(p.token, podtoken.MaxToken+2)
+	b, err := files.Read(p.token, podtoken.MaxToken+2) // allows for a final CR LF
 	if err != nil {
 		return "", identity.ID{}, fmt.Errorf("the pod's token: %w; mount a projected volume with a serviceAccountToken of audience %s, and pass its path with --token-file", err, audience)
 	}
@@ -130,14 +131,14 @@ On a machine, pass --state, and --join with a token from "federator svid token c
 			if err != nil {
 				return err
 			}
-			own, machine, err := a.authenticate(cmd.Context(), auth, startup{keeper.Log, output.renew})
+			client, machine, err := a.authenticate(cmd.Context(), auth, startup{keeper.Log, output.renew})
 			if err != nil {
 				return ignoreStop(cmd.Context(), output.renew, err)
 			}
 			if output.renew {
 				defer followReplicas(cmd.Context(), machine, keeper.Log)()
 			}
-			keeper.ID, keeper.Fetch = own.id, own.fetch
+			keeper.ID, keeper.Fetch = client.id, client.fetch
 			return a.keepSVID(cmd.Context(), keeper, output.renew)
 		},
 	}

@@ -65,23 +65,25 @@ func followReplicas(ctx context.Context, m *machinetoken.Machine, log *slog.Logg
 	}
 }
 
-func newJoiner() *enroll.Joiner { return &enroll.Joiner{Now: time.Now, Timeout: connect.AtOneReplica} }
+func newJoiner() *enroll.Joiner {
+	return &enroll.Joiner{Now: time.Now, Timeout: connect.ReplicaTimeout}
+}
 
 // authenticate identifies the workload from the pod's token or from the machine's state. m is nil in a pod.
-func (a *app) authenticate(ctx context.Context, p authFlags, start startup) (own workloadClient, m *machinetoken.Machine, err error) {
+func (a *app) authenticate(ctx context.Context, p authFlags, start startup) (client workloadClient, m *machinetoken.Machine, err error) {
 	if p.onMachine() {
 		if m, err = a.authenticateMachine(ctx, p, start); err != nil {
-			return own, nil, err
+			return client, nil, err
 		}
 		replicas := func(context.Context) (enroll.Replicas, error) { return m.Replicas(), nil }
 		return workloadClient{m.ID, m.Fetch, replicas, m.Rotate, a.Timeout}, m, nil
 	}
 	err = start.await(ctx, "read the pod's token", func() error {
 		f, id, err := p.fetcher()
-		own = workloadClient{id, f.certify, f.replicas, func() { f.failures.Add(1) }, a.Timeout}
+		client = workloadClient{id, f.certify, f.replicas, func() { f.failures.Add(1) }, a.Timeout}
 		return err
 	})
-	return own, nil, err
+	return client, nil, err
 }
 
 func (a *app) authenticateMachine(ctx context.Context, p authFlags, start startup) (*machinetoken.Machine, error) {
@@ -89,21 +91,21 @@ func (a *app) authenticateMachine(ctx context.Context, p authFlags, start startu
 		return nil, usage.Errorf("--join needs --state DIR: the directory that stores the machine's key")
 	}
 	var m *machinetoken.Machine
-	var given *token.Token
+	var joinToken *token.Token
 	err := start.await(ctx, "load or redeem the machine's token", func() (err error) {
-		var missing error
-		if given != nil {
-			given.Addresses = rotated(given.Addresses, 1)
+		var loadErr error
+		if joinToken != nil { // this is a retry, so begin with another replica
+			joinToken.Addresses = rotated(joinToken.Addresses, 1)
 		} else if p.join != "" {
-			if given, missing = a.loadMachineToken(p.join); missing != nil && !errors.As(missing, new(pendingFileError)) {
-				return missing
+			if joinToken, loadErr = a.loadMachineToken(p.join); loadErr != nil && !errors.As(loadErr, new(pendingFileError)) {
+				return loadErr
 			}
 		}
 		ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 		defer cancel()
 		// A token file that was deleted after its use is not an error.
-		if m, err = machinetoken.OpenMachine(ctx, p.state, given, newJoiner()); errors.Is(err, machinetoken.ErrNoToken) {
-			return cmp.Or(missing, error(pendingFileError{usage.Errorf("--state %w; check the directory's path, or pass --join with a token from \"federator svid token create\"", err)}))
+		if m, err = machinetoken.OpenMachine(ctx, p.state, joinToken, newJoiner()); errors.Is(err, machinetoken.ErrNoToken) {
+			return cmp.Or(loadErr, error(pendingFileError{usage.Errorf("--state %w; check the directory's path, or pass --join with a token from \"federator svid token create\"", err)}))
 		}
 		return err
 	})
@@ -119,7 +121,9 @@ func (a *app) loadMachineToken(arg string) (*token.Token, error) {
 	}
 	usageErr := usage.Errorf("--join: %w", err)
 	info, statErr := os.Stat(arg)
-	if arg != "-" && errors.Is(statErr, fs.ErrNotExist) && errors.Is(err, token.ErrGarbage) || statErr == nil && info.Mode().IsRegular() && info.Size() == 0 {
+	isMissing := arg != "-" && errors.Is(statErr, fs.ErrNotExist) && errors.Is(err, token.ErrGarbage) // neither a file nor a token
+	isEmpty := statErr == nil && info.Mode().IsRegular() && info.Size() == 0
+	if isMissing || isEmpty {
 		return nil, pendingFileError{usageErr}
 	}
 	return nil, usageErr
@@ -146,11 +150,11 @@ func (p workloadClient) fetch(ctx context.Context, key crypto.Signer) (svid.Fetc
 }
 
 func (p workloadClient) agent() workloadapi.Agent {
-	return workloadapi.Agent{IssueJWT: atReplicas(p, pb.EnrollmentClient.FetchJWT), GetBundles: atReplicas(p, pb.EnrollmentClient.FetchBundles)}
+	return workloadapi.Agent{IssueJWT: callReplicas(p, pb.EnrollmentClient.FetchJWT), GetBundles: callReplicas(p, pb.EnrollmentClient.FetchBundles)}
 }
 
-func atReplicas[Q, A any](p workloadClient, call method[pb.EnrollmentClient, Q, A]) func(context.Context, Q) (A, error) {
-	return func(ctx context.Context, request Q) (answer A, err error) {
+func callReplicas[Req, Resp any](p workloadClient, call method[pb.EnrollmentClient, Req, Resp]) func(context.Context, Req) (Resp, error) {
+	return func(ctx context.Context, request Req) (answer Resp, err error) {
 		ctx, cancel := context.WithTimeout(ctx, p.timeout)
 		defer cancel()
 		replicas, err := p.replicas(ctx)

@@ -60,14 +60,14 @@ func (a *app) svidKeeper(s svidFiles) (*svid.Keeper, error) {
 	case s.reload != "" && s.pidFile != "":
 		return nil, usage.Errorf("expected --reload or --reload-pid-file, found both")
 	case s.reload != "":
-		if _, err := os.Stat(shellCommand); err != nil {
+		if _, err := os.Stat(shellPath); err != nil {
 			return nil, usage.Errorf("--reload needs a shell: %w; in federator's own image use --reload-pid-file", err)
 		}
 		output := a.Err
 		if s.renew { // a blocked standard error must not block the command
 			output = a.Logs
 		}
-		k.Reload = func(ctx context.Context) error { return runReloads(ctx, s.reload, output) }
+		k.Reload = func(ctx context.Context) error { return runReloadCommand(ctx, s.reload, output) }
 	case s.pidFile != "":
 		k.Reload = func(context.Context) error { return hangUp(s.pidFile) }
 	}

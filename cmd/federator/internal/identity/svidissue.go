@@ -48,19 +48,19 @@ spiffe://TRUST-DOMAIN/ns/NAMESPACE/sa/ACCOUNT. The command writes the same files
 }
 
 // workloadID completes an identity with the agent's trust domain.
-func (a *app) workloadID(ctx context.Context, written string, start startup) (id identity.ID, err error) {
-	if err := catalog.ValidateIdentities(written); err != nil {
+func (a *app) workloadID(ctx context.Context, name string, start startup) (id identity.ID, err error) {
+	if err := catalog.ValidateIdentities(name); err != nil {
 		return id, usage.Wrap(err)
 	}
 	trust, err := a.awaitTrust(ctx, start)
 	if err != nil {
 		return id, err
 	}
-	long, own := catalog.SPIFFEID(trust.GetTrustDomain(), written)
-	if !own {
-		return id, usage.Errorf("identity %s does not belong to the trust domain %s", written, trust.GetTrustDomain())
+	spiffeID, inTrustDomain := catalog.SPIFFEID(trust.GetTrustDomain(), name)
+	if !inTrustDomain {
+		return id, usage.Errorf("identity %s does not belong to the trust domain %s", name, trust.GetTrustDomain())
 	}
-	return identity.ParseIDString(long)
+	return identity.ParseIDString(spiffeID)
 }
 
 func (a *app) awaitTrust(ctx context.Context, start startup) (trust *pb.GetTrustResponse, err error) {
@@ -89,7 +89,9 @@ func (a *app) signSVID(ctx context.Context, id identity.ID, key crypto.Signer, t
 		if err != nil {
 			return markPermanent(err)
 		}
-		if got.Chain, got.From = r.GetChain(), a.Connection.String(); len(got.Chain) == 0 {
+		got.Chain = r.GetChain()
+		got.From = a.Connection.String()
+		if len(got.Chain) == 0 {
 			return errors.New("the agent's response contains no certificate; this is a bug in the agent")
 		}
 		got.Upstream = r.GetUpstream()

@@ -15,8 +15,8 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// tokenPoll is the interval at which the token is fetched. It is much shorter than half a token's lifetime, which is the
-// least that a token from the socket has left.
+// tokenPoll is the interval at which the token is fetched. The Workload API returns tokens with at least half of their lifetime left.
+// This interval is much shorter than that, so the token in the file does not expire.
 const tokenPoll = 5 * time.Second
 
 func (a *app) svidJWTCmd() *cobra.Command {

@@ -73,12 +73,12 @@ socket's directory gets the pod's identity.`,
 				return usage.Errorf("--listen %s: expected a path of at most %d bytes, found %d; choose a shorter one", path, maxSocketPath, len(path))
 			}
 			log := a.svidLog()
-			from, err := a.svidSource(cmd.Context(), auth, file, startup{log, true})
+			source, err := a.svidSource(cmd.Context(), auth, file, startup{log: log, longRunning: true})
 			if err != nil {
 				return ignoreStop(cmd.Context(), true, err)
 			}
-			defer followReplicas(cmd.Context(), from.machine, log)()
-			return from.serve(cmd.Context(), path, log)
+			defer followReplicas(cmd.Context(), source.machine, log)()
+			return source.serve(cmd.Context(), path, log)
 		},
 	}
 	auth.flags(cmd, a.Env)
@@ -98,17 +98,17 @@ func (a *app) svidSource(ctx context.Context, auth authFlags, file string, start
 		}
 	}
 	switch {
-	case auth.onMachine():
+	case auth.onMachine(): // a machine token takes precedence over the admin role
 	case file != "":
 		return a.adminSource(ctx, s.entries, start)
 	case auth.trustDomain == "" && len(auth.pins) == 0:
 		return s, usage.Errorf("no identity to serve: expected --file or --state on a machine, or in a pod the environment that \"federator svid trust\" prints")
 	}
-	own, machine, err := a.authenticate(ctx, auth, start)
+	client, machine, err := a.authenticate(ctx, auth, start)
 	if err != nil {
 		return s, err
 	}
-	entry := workloadapi.Entry{Namespace: own.id.Namespace, Account: own.id.Name}
+	entry := workloadapi.Entry{Namespace: client.id.Namespace, Account: client.id.Name}
 	if auth.onMachine() { // any local user can connect to the socket
 		entry.UIDs = []int{os.Geteuid()}
 	}
@@ -117,20 +117,20 @@ func (a *app) svidSource(ctx context.Context, auth authFlags, file string, start
 	} else if len(s.entries) != 1 || s.entries[0].Namespace != entry.Namespace || s.entries[0].Account != entry.Account {
 		return s, usage.Errorf("%s: expected only %s/%s, for which the token was issued, but the file lists other workloads; give each workload its own token and socket", file, entry.Namespace, entry.Account)
 	}
-	s.trustDomain, s.agent = own.id.TrustDomain, own.agent()
+	s.trustDomain, s.agent = client.id.TrustDomain, client.agent()
 	s.machine = machine
 	s.fetch = func(ctx context.Context, _ identity.ID, key crypto.Signer) (svid.Fetched, error) {
-		return own.fetch(ctx, key)
+		return client.fetch(ctx, key)
 	}
 	return s, nil
 }
 
 // method is a method expression of a gRPC client.
-type method[Client, Q, A any] func(Client, context.Context, Q, ...grpc.CallOption) (A, error)
+type method[Client, Req, Resp any] func(Client, context.Context, Req, ...grpc.CallOption) (Resp, error)
 
-// atAgent wraps an operator RPC. Calls that share the mutex run one at a time.
-func atAgent[Q, A any](a *app, mu *sync.Mutex, call method[pb.OperatorClient, Q, A]) func(context.Context, Q) (A, error) {
-	return func(ctx context.Context, request Q) (answer A, err error) {
+// callAgent wraps an operator RPC. Calls that share the mutex run one at a time.
+func callAgent[Req, Resp any](a *app, mu *sync.Mutex, call method[pb.OperatorClient, Req, Resp]) func(context.Context, Req) (Resp, error) {
+	return func(ctx context.Context, request Req) (answer Resp, err error) {
 		mu.Lock()
 		defer mu.Unlock()
 		err = a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) (err error) {
@@ -146,18 +146,18 @@ func atAgent[Q, A any](a *app, mu *sync.Mutex, call method[pb.OperatorClient, Q,
 func (a *app) adminSource(ctx context.Context, entries []workloadapi.Entry, start startup) (s svidSource, err error) {
 	trust, err := a.awaitTrust(ctx, start)
 	s.trustDomain, s.entries = trust.GetTrustDomain(), entries
-	var oneCall sync.Mutex // a rotation makes all certificates due at once
-	s.agent = workloadapi.Agent{IssueJWT: atAgent(a, &oneCall, pb.OperatorClient.IssueJWT), GetBundles: atAgent(a, &oneCall, pb.OperatorClient.GetBundles), Poll: signingPoll}
+	var callMu sync.Mutex // a CA rotation renews all certificates at once, which must not flood the agent
+	s.agent = workloadapi.Agent{IssueJWT: callAgent(a, &callMu, pb.OperatorClient.IssueJWT), GetBundles: callAgent(a, &callMu, pb.OperatorClient.GetBundles), Poll: signingPoll}
 	s.fetch = func(ctx context.Context, id identity.ID, key crypto.Signer) (svid.Fetched, error) {
-		oneCall.Lock()
-		defer oneCall.Unlock()
+		callMu.Lock()
+		defer callMu.Unlock()
 		return a.signSVID(ctx, id, key, identity.WorkloadTTL)
 	}
 	s.watch = func(ctx context.Context, outdated func()) {
 		for known := trust.GetSigningVersion(); wait.For(ctx, signingPoll); {
-			oneCall.Lock()
+			callMu.Lock()
 			latest, _ := a.getTrust(ctx) // renewals already report an unreachable agent
-			oneCall.Unlock()
+			callMu.Unlock()
 			if version := latest.GetSigningVersion(); version != "" && version != known {
 				known = version
 				outdated()
@@ -171,19 +171,22 @@ func (a *app) adminSource(ctx context.Context, entries []workloadapi.Entry, star
 func (s svidSource) serve(ctx context.Context, path string, log *slog.Logger) error {
 	server := workloadapi.New(s.trustDomain, s.entries, s.agent, log)
 	group, ctx := errgroup.WithContext(ctx)
-	var keepers []chan struct{}
+	var renewSignals []chan struct{}
 	for _, e := range s.entries {
-		k, outdated := newKeeper(log), make(chan struct{}, 1)
-		k.ID, k.Dir, k.Outdated = identity.WorkloadID(s.trustDomain, e.Namespace, e.Account), filepath.Dir(path), outdated
+		outdated := make(chan struct{}, 1)
+		k := newKeeper(log)
+		k.ID = identity.WorkloadID(s.trustDomain, e.Namespace, e.Account)
+		k.Dir = filepath.Dir(path)
+		k.Outdated = outdated
 		k.Fetch = func(ctx context.Context, key crypto.Signer) (svid.Fetched, error) { return s.fetch(ctx, k.ID, key) }
 		k.Take = func(b svid.Bundle) error { return server.Put(k.ID, b) }
 		group.Go(func() error { return k.Run(ctx) })
-		keepers = append(keepers, outdated)
+		renewSignals = append(renewSignals, outdated)
 	}
 	group.Go(func() error { return server.Serve(ctx, path) })
 	if s.watch != nil {
 		s.watch(ctx, func() {
-			for _, outdated := range keepers {
+			for _, outdated := range renewSignals {
 				wait.Wake(outdated)
 			}
 		})

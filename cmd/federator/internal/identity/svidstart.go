@@ -21,7 +21,7 @@ type startup struct {
 	longRunning bool
 }
 
-// await runs one step of the start.
+// await calls try. A long-running command repeats it while its error is retryable.
 func (s startup) await(ctx context.Context, action string, try func() error) error {
 	return wait.Retry(ctx, s.log, action, func(err error) bool { return s.longRunning && retryable(err) }, try)
 }
@@ -42,7 +42,8 @@ func retryable(err error) bool {
 			return false
 		}
 	}
-	return errors.As(err, new(pendingFileError)) || !errors.As(err, new(usage.Error)) && !errors.As(err, new(permanentError))
+	isFinal := errors.As(err, new(usage.Error)) || errors.As(err, new(permanentError))
+	return !isFinal || errors.As(err, new(pendingFileError))
 }
 
 // markPermanent turns the agent's answer that the caller lacks a permission into a [permanentError].

@@ -27,7 +27,7 @@ func (a *app) svidTokenCmd() *cobra.Command {
 				p.Heading("ID", "WORKLOAD", "REGION", "STATE", "REDEEM BY", "USED FROM", "MAY REGISTER", "DESCRIPTION")
 				for _, t := range r.GetTokens() {
 					p.Row(t.GetId(), t.GetWorkload(), t.GetMeta().GetRegion(), t.GetState(), output.Time(t.GetExpires()),
-						t.GetUsedFrom(), registers(t), t.GetDescription())
+						t.GetUsedFrom(), describeRegistrationScope(t), t.GetDescription())
 				}
 			}),
 		a.svidTokenDeleteCmd())
@@ -38,14 +38,14 @@ func (a *app) svidTokenDeleteCmd() *cobra.Command {
 	const short = "Revoke a token, or one machine of a group, so that it can no longer register or renew certificates"
 	cmd := a.Ask("delete ID[/KEY]", short, cobra.ExactArgs(1),
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-			written := strings.TrimPrefix(args[0], "machine/") // as in the origin of an endpoint
-			r, err := agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: written})
-			if id, key, isMachine := strings.Cut(written, "/"); isMachine {
+			target := strings.TrimPrefix(args[0], "machine/") // as in the origin of an endpoint
+			r, err := agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: target})
+			if id, key, isMachine := strings.Cut(target, "/"); isMachine {
 				return r, output.Line("the key %s is revoked; its machine's current certificate stays valid until it expires. "+
 					"The other machines of token %s keep working, but new machines need a new token.\n"+
 					"Replicas keep no list of a group's machines, so a mistyped key is accepted too; compare it with the machine's", key, id), err
 			}
-			return r, output.Line("token %s is revoked; its machine's current certificate stays valid until it expires", written), err
+			return r, output.Line("token %s is revoked; its machine's current certificate stays valid until it expires", target), err
 		})
 	cmd.Long = `Revoke a token. Its machines can no longer renew certificates, and their endpoints are withdrawn.
 
@@ -63,7 +63,8 @@ func (a *app) svidTokenCreateCmd() *cobra.Command {
 			request.Workload, request.Ttl = args[0], durationpb.New(ttl)
 			r, err := agent.CreateMachineToken(ctx, request)
 			info := r.GetInfo()
-			if err == nil && (len(request.GetServices()) > 0 && len(info.GetServices()) == 0 || request.GetMachines() != info.GetMachines()) {
+			servicesIgnored := len(request.GetServices()) > 0 && len(info.GetServices()) == 0 // an older agent drops unknown fields
+			if err == nil && (servicesIgnored || request.GetMachines() != info.GetMachines()) {
 				_, _ = agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: info.GetId()}) // its secret is never shown
 				return nil, nil, errors.New("the agent runs an older release, in which machines cannot register; upgrade all replicas first")
 			}
@@ -86,26 +87,25 @@ func (a *app) svidTokenCreateCmd() *cobra.Command {
 }
 
 func checkTokenFlags(cmd *cobra.Command, r *pb.CreateMachineTokenRequest, ttl time.Duration) error {
-	longest := 24 * time.Hour
+	maxTTL := 24 * time.Hour
 	if r.GetMachines() > 0 {
-		longest = machinetoken.MaxGroupTTL
+		maxTTL = machinetoken.MaxGroupTTL
 	}
-	scoped := len(r.GetServices()) > 0
+	hasServices := len(r.GetServices()) > 0
 	switch {
-	case ttl < time.Minute || ttl > longest:
-		return fmt.Errorf("--ttl %s: expected 1m to %s; see %s --help", ttl, output.Duration(longest), cmd.CommandPath())
+	case ttl < time.Minute || ttl > maxTTL:
+		return fmt.Errorf("--ttl %s: expected 1m to %s; see %s --help", ttl, output.Duration(maxTTL), cmd.CommandPath())
 	case cmd.Flags().Changed("machines") && (r.GetMachines() == 0 || r.GetMachines() > machinetoken.MaxMachines):
 		return fmt.Errorf("--machines %d: expected 1 to %d", r.GetMachines(), machinetoken.MaxMachines)
-	case scoped && len(r.GetCidrs()) == 0:
+	case hasServices && len(r.GetCidrs()) == 0:
 		return errors.New("--service needs --cidr: the addresses that the machines may register, such as 10.1.0.0/16")
-	case !scoped && (len(r.GetCidrs()) > 0 || r.GetCluster() != ""):
+	case !hasServices && (len(r.GetCidrs()) > 0 || r.GetCluster() != ""):
 		return errors.New("--cidr and --cluster need --service: the services that the machines may register")
 	}
 	return nil
 }
 
-// registers describes what the machines of a token may register.
-func registers(t *pb.MachineTokenInfo) string {
+func describeRegistrationScope(t *pb.MachineTokenInfo) string {
 	if len(t.GetServices()) == 0 {
 		return ""
 	}

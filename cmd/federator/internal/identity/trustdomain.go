@@ -114,7 +114,7 @@ func bundleAs(r *pb.GetBundlesResponse, name, format string) ([]byte, error) {
 		return r.GetBundles()[i].GetBundle(), err
 	case format == "pem":
 		return identity.PEM(identity.DER(b.Roots)...), nil
-	case format == "keys" && i == 0:
+	case format == "keys" && i == 0: // the federation's own bundle is the first
 		return b.OpenIDKeys()
 	case format == "openid-configuration" && i == 0:
 		return bundle.Discovery(r.GetIssuer())

@@ -30,6 +30,7 @@ func (a *app) enrollment(f *sharedFlags, log *slog.Logger) (registrar.Enrollment
 	}
 	switch {
 	case source != cli.StandardStream && errors.Is(tokenErr, token.ErrGarbage) && errors.Is(statErr, fs.ErrNotExist):
+		// The source is neither a token nor an existing file.
 		e.State, err = a.stateWithoutToken(e.State, path, log)
 		return e, explainNoToken(err)
 	case tokenErr != nil:
@@ -46,19 +47,19 @@ func (a *app) enrollment(f *sharedFlags, log *slog.Logger) (registrar.Enrollment
 	return e, err
 }
 
-// stateWithoutToken returns the state directory for a token file that does not exist. given is the value of --state, or "".
-func (a *app) stateWithoutToken(given, path string, log *slog.Logger) (string, error) {
+// stateWithoutToken returns the state directory for a token file that does not exist. stateDir is the value of --state, or "".
+func (a *app) stateWithoutToken(stateDir, path string, log *slog.Logger) (string, error) {
 	const missing = "--join or $" + joinVariable + " is not a token, and no file has that name"
-	if given != "" {
-		switch recorded, known := registrar.TokenFileOf(given); {
-		case path == defaultToken:
+	if stateDir != "" {
+		switch recorded, known := registrar.TokenFileOf(stateDir); {
+		case path == defaultToken: // no token was named, so the key alone is enough
 		case !known:
-			log.Warn("the token's file does not exist; using the key in the state directory", "state", given)
+			log.Warn("the token's file does not exist; using the key in the state directory", "state", stateDir)
 		case recorded != path:
 			return "", usage.Errorf("%s. The key in %s belongs to a token from elsewhere; correct the name, or omit it to use that key",
-				missing, given)
+				missing, stateDir)
 		}
-		return given, nil
+		return stateDir, nil
 	}
 	states, err := registrar.StatesOfFile(a.stateBase(), path)
 	switch {

@@ -35,7 +35,7 @@ type sharedFlags struct {
 	file        string
 	join, state string
 	agents      []string
-	drain       time.Duration
+	drain       time.Duration // negative for the default
 	log         cli.Log
 }
 
@@ -72,7 +72,8 @@ func (f *sharedFlags) validate(cmd *cobra.Command) error {
 			return fmt.Errorf("--agent %q: expected HOST:PORT, for example replicas.example:7443", address)
 		}
 	}
-	given := slices.IndexFunc(serviceFlagNames, cmd.Flags().Changed)
+	hasService := cmd.Flags().Changed("service")
+	firstPassed := slices.IndexFunc(serviceFlagNames, cmd.Flags().Changed)
 	switch {
 	case !slices.Contains([]string{"", "debug", "info", "warn", "error"}, f.log.Level):
 		return fmt.Errorf("--log-level %q: expected debug, info, warn or error", f.log.Level)
@@ -84,15 +85,14 @@ func (f *sharedFlags) validate(cmd *cobra.Command) error {
 		return errors.New("--address selects an agent for operators; pass the endpoint's address with --ip, or a replica's with --agent")
 	case f.file == cli.StandardStream:
 		return errors.New("--file cannot be standard input; pass a file name")
-	case given > 0:
-		return fmt.Errorf("--%s needs --service; see %s --help", serviceFlagNames[given], cmd.CommandPath())
-	case given == 0 && len(f.service.Ports) == 0:
+	case !hasService && firstPassed >= 0:
+		return fmt.Errorf("--%s needs --service; see %s --help", serviceFlagNames[firstPassed], cmd.CommandPath())
+	case hasService && len(f.service.Ports) == 0:
 		return errors.New("--service needs --port, for example --port http=8080")
 	}
 	return nil
 }
 
-// definesService reports whether the flags name something to register.
 func (f *sharedFlags) definesService() bool { return f.file != "" || f.service.Service != "" }
 
 // services returns the services of --service or --file, if any.
@@ -114,6 +114,6 @@ func (f *sharedFlags) services(o definition.Options) ([]definition.Service, erro
 	return []definition.Service{service}, nil
 }
 
-func (a *app) logger(f *sharedFlags, byDefault string) *slog.Logger {
-	return a.Logger(cli.Log{Level: cmp.Or(f.log.Level, byDefault), Format: f.log.Format})
+func (a *app) logger(f *sharedFlags, defaultLevel string) *slog.Logger {
+	return a.Logger(cli.Log{Level: cmp.Or(f.log.Level, defaultLevel), Format: f.log.Format})
 }

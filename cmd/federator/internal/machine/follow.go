@@ -53,8 +53,9 @@ func (f *runFlags) follow(ctx context.Context, s *session, p *program.Program, s
 // afterExit cleans up after a program that has ended by itself.
 func (f *runFlags) afterExit(ctx context.Context, s *session, p *program.Program, signals <-chan os.Signal) {
 	hasOthers := p.SignalOthers(syscall.SIGTERM)
-	isEarly := len(s.services) > 0 && time.Since(s.config.Checks.Since) < daemonStart
-	if p.Exit().Code() == 0 && (hasOthers || isEarly && !f.mesh.wanted) { // without a cgroup, a daemon cannot be found
+	// Only with --mesh does a cgroup reveal a daemon that has detached. Otherwise an early exit is the only sign of one.
+	exitedEarly := len(s.services) > 0 && time.Since(s.config.Checks.Since) < daemonStart
+	if p.Exit().Code() == 0 && (hasOthers || exitedEarly && !f.mesh.wanted) {
 		s.log.Warn("the program has exited, which ends this command; if it starts a daemon, make that stay in the foreground")
 	}
 	withdrawing, cancel := context.WithTimeout(ctx, crashTimeout)
@@ -74,7 +75,7 @@ func (f *runFlags) stop(ctx context.Context, s *session, p *program.Program, sto
 	for timeout := ctx.Done(); ; {
 		select {
 		case <-p.Done():
-			if timeout != nil {
+			if timeout != nil { // otherwise all processes were already killed
 				p.SignalOthers(cmp.Or(f.stopSignal, syscall.SIGTERM))
 				awaitOthers(ctx, s, p, signals)
 			}

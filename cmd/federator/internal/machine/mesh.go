@@ -18,7 +18,6 @@ import (
 	"github.com/federator/federator/internal/sidecar/capture"
 )
 
-// meshFlags are the flags of "run --mesh".
 type meshFlags struct {
 	wanted  bool
 	options mesh.Options
@@ -109,7 +108,9 @@ func (f *meshFlags) start(ctx context.Context, s *session) (*mesh.Sidecar, error
 		return nil, err
 	}
 	options := f.options
-	options.Machine, options.Cluster, options.Log = s.machine, s.machine.Scope().Cluster, s.log
+	options.Machine = s.machine
+	options.Cluster = s.machine.Scope().Cluster
+	options.Log = s.log
 	if len(s.services) == 1 {
 		address, err := s.address(ctx, s.services[0])
 		if err != nil {

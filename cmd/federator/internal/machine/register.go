@@ -61,7 +61,7 @@ func (a *app) register(ctx context.Context, f *registerFlags) error {
 		return a.showServices(services, f.dir)
 	}
 	program.HideMemory()
-	if program.IsInit() {
+	if program.IsInit() { // as PID 1 of a container, run this command as a child and reap orphans
 		return exitWith(program.RunAsInit())
 	}
 	s, err := a.newSession(&f.sharedFlags, services, a.logger(&f.sharedFlags, "info"))

@@ -83,7 +83,7 @@ func programArgs(cmd *cobra.Command, args []string) error {
 
 func (a *app) run(ctx context.Context, f *runFlags, args []string) error {
 	program.HideMemory()
-	if program.IsInit() {
+	if program.IsInit() { // as PID 1 of a container, run this command as a child and reap orphans
 		return exitWith(program.RunAsInit())
 	}
 	exit, err := a.supervise(ctx, f, args)

@@ -38,11 +38,10 @@ type session struct {
 	config   registrar.Config
 	services []definition.Service
 	// directory replaces services if it is set. The command then does not depend on any one of its services.
-	directory *definition.Directory
-	log       *slog.Logger
-	manager   *systemd.Manager
-	// managed is set if there is a service manager.
-	managed bool
+	directory         *definition.Directory
+	log               *slog.Logger
+	manager           *systemd.Manager
+	hasServiceManager bool
 
 	// machine is nil until the token is redeemed.
 	machine *machinetoken.Machine
@@ -57,16 +56,16 @@ type session struct {
 	// crash is set before withdraw is called, if the program has failed.
 	crash string
 
-	mu               sync.Mutex
-	status           registrar.Status
-	ready, published bool
-	impatient, ended bool
+	mu                      sync.Mutex
+	status                  registrar.Status
+	ready, everPublished    bool
+	replicasTimedOut, ended bool
 }
 
 func (a *app) newSession(f *sharedFlags, services []definition.Service, log *slog.Logger) (*session, error) {
 	enrollment, err := a.enrollment(f, log)
 	s := &session{enrollment: enrollment, services: services, log: log, manager: systemd.Of(a.Env), refused: make(chan error, 1)}
-	s.managed = a.Env("NOTIFY_SOCKET") != ""
+	s.hasServiceManager = a.Env("NOTIFY_SOCKET") != ""
 	// Programs and check commands get neither the token, nor the service manager's socket, which accepts only this process.
 	s.config.Checks.Env = program.Without(os.Environ(), joinVariable, stateVariable, "NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC")
 	return s, err
@@ -85,9 +84,9 @@ func (s *session) enroll(ctx context.Context) error {
 
 // verify fails if the token is refused, or does not allow the services. It does not fail if no replica answers soon.
 func (s *session) verify(ctx context.Context) error {
-	patient, cancel := context.WithTimeout(ctx, replicaTimeout)
+	limited, cancel := context.WithTimeout(ctx, replicaTimeout)
 	defer cancel()
-	if err := s.enroll(patient); err != nil {
+	if err := s.enroll(limited); err != nil {
 		if registrar.IsTemporary(err) {
 			return nil
 		}
@@ -105,10 +104,10 @@ func (s *session) verify(ctx context.Context) error {
 // get one, because a unit can start before DHCP has finished.
 func (s *session) address(ctx context.Context, service definition.Service) (address netip.Addr, err error) {
 	scope := s.machine.Scope()
-	mayCome := s.managed && !service.Address.IsValid() && scope.AllowsService(service.Name) == nil
-	err = wait.Retry(ctx, s.log, "find the endpoint's address", func(error) bool { return mayCome }, func() error {
+	mayAppear := s.hasServiceManager && !service.Address.IsValid() && scope.AllowsService(service.Name) == nil
+	err = wait.Retry(ctx, s.log, "find the endpoint's address", func(error) bool { return mayAppear }, func() error {
 		address, err = registrar.Address(service, scope)
-		if err != nil && mayCome {
+		if err != nil && mayAppear {
 			_ = s.manager.Waiting([]string{"an address in " + strings.Join(scope.CIDRTexts(), ", ")}) // the status is only informational
 		}
 		return err
@@ -131,7 +130,7 @@ func (s *session) start(ctx context.Context) {
 	readyTimer := time.AfterFunc(replicaTimeout, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.impatient = true
+		s.replicasTimedOut = true
 		s.notifyManager()
 	})
 	stop := inBackground(ctx, func(checking context.Context) { s.register(ctx, checking) })
@@ -175,7 +174,10 @@ func (s *session) register(ctx, checking context.Context) {
 	s.stopLeases = inBackground(ctx, func(ctx context.Context) { _ = s.leases.Run(ctx) }) // it ends only with ctx
 	defer inBackground(checking, s.refreshPins)()
 	config := s.config
-	config.Leases, config.Scope, config.Log, config.Report = s.leases, s.machine.Scope(), s.log, s.report
+	config.Leases = s.leases
+	config.Scope = s.machine.Scope()
+	config.Log = s.log
+	config.Report = s.report
 	r := registrar.New(config)
 	r.Define(s.services)
 	if s.directory != nil {
@@ -204,8 +206,8 @@ func (s *session) report(status registrar.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status = status
-	s.published = s.published || len(status.Failing) == 0 && status.Unpublished == ""
-	if status.Refused != nil && !s.published && s.directory == nil {
+	s.everPublished = s.everPublished || len(status.Failing) == 0 && status.Unpublished == ""
+	if status.Refused != nil && !s.everPublished && s.directory == nil {
 		s.refuse(status.Refused)
 	}
 	s.notifyManager()
@@ -222,8 +224,10 @@ func (s *session) notifyManager() {
 		waiting = append(waiting, s.status.Unpublished)
 	}
 	var err error
-	if !s.ready && len(waiting) > 0 && (s.directory != nil || s.impatient && len(s.status.Failing) == 0) {
-		s.ready, err = true, s.manager.Waiting(nil)
+	readyAnyway := s.directory != nil || s.replicasTimedOut && len(s.status.Failing) == 0
+	if !s.ready && len(waiting) > 0 && readyAnyway {
+		s.ready = true
+		err = s.manager.Waiting(nil) // waiting for nothing means ready
 	}
 	s.ready = s.ready || len(waiting) == 0
 	if err = errors.Join(err, s.manager.Waiting(waiting)); err != nil {
@@ -249,9 +253,9 @@ func (s *session) withdraw(ctx context.Context, drain time.Duration) {
 		return
 	}
 	began := time.Now()
-	patient, cancel := context.WithTimeout(ctx, replicaTimeout)
+	limited, cancel := context.WithTimeout(ctx, replicaTimeout)
 	defer cancel()
-	err := errors.Join(s.leases.Set(nil), s.leases.Wait(patient))
+	err := errors.Join(s.leases.Set(nil), s.leases.Wait(limited))
 	if status, _ := s.leases.Status(); drain < 0 {
 		drain = min(status.TTL+drainMargin, maxDefaultDrain)
 	}

@@ -131,7 +131,7 @@ func (c commands) printChanges(response *kindspb.ChangeResponse, dryRun bool) er
 
 // diffOf returns the unified diff between the documents before and after a change.
 func diffOf(k *kinds.Kind, change *kindspb.Change) (string, error) {
-	var sides [2][]string
+	var beforeAfter [2][]string
 	for i, spec := range [][]byte{change.GetBefore(), change.GetAfter()} {
 		if len(spec) == 0 {
 			continue
@@ -140,7 +140,7 @@ func diffOf(k *kinds.Kind, change *kindspb.Change) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		sides[i] = slices.Collect(strings.Lines(string(text)))
+		beforeAfter[i] = slices.Collect(strings.Lines(string(text)))
 	}
-	return difflib.GetUnifiedDiffString(difflib.UnifiedDiff{A: sides[0], B: sides[1], FromFile: "current", ToFile: "new", Context: 3})
+	return difflib.GetUnifiedDiffString(difflib.UnifiedDiff{A: beforeAfter[0], B: beforeAfter[1], FromFile: "current", ToFile: "new", Context: 3})
 }

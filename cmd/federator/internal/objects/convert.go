@@ -62,7 +62,7 @@ func (c commands) readAll(f fileFlags, more []string) (files []istio.File, err e
 	size := 0
 	seen := map[string]bool{}
 	for _, path := range given {
-		names, err := expand(path, f.recursive)
+		names, err := expandPath(path, f.recursive)
 		if err != nil {
 			return nil, fmt.Errorf("%s", unreadable(path, err))
 		}

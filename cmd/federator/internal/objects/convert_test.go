@@ -19,28 +19,28 @@ func TestConvertExitCodeReportsDifferences(t *testing.T) {
 	isUsage := func(err error) bool { return errors.As(err, &usage.Error{}) }
 	isProblems := func(err error) bool { return errors.Is(err, cli.ErrProblems) }
 	for name, c := range map[string]struct {
-		second, format string
-		isWanted       func(error) bool
-		out, remarks   string
+		secondFile, format string
+		isWantedErr        func(error) bool
+		out, remarks       string
 	}{
-		"equal": {
-			format:   output.Text,
-			isWanted: func(err error) bool { return err == nil },
-			out:      "namespace: shop",
-			remarks:  "after the last caller has moved",
+		"everything is converted": {
+			format:      output.Text,
+			isWantedErr: func(err error) bool { return err == nil },
+			out:         "namespace: shop",
+			remarks:     "after the last caller has moved",
 		},
-		"different": {
-			second:   filter,
-			format:   output.YAML,
-			isWanted: isProblems,
-			out:      "kind: NamespacePolicy",
-			remarks:  "b.yaml:1: warning: EnvoyFilter shop/b: not converted",
+		"an EnvoyFilter cannot be converted": {
+			secondFile:  filter,
+			format:      output.YAML,
+			isWantedErr: isProblems,
+			out:         "kind: NamespacePolicy",
+			remarks:     "b.yaml:1: warning: EnvoyFilter shop/b: not converted",
 		},
-		"as JSON":    {second: filter, format: output.JSON, isWanted: isProblems, out: `"changesBehavior": true`},
-		"unreadable": {second: "a: [", format: output.Text, isWanted: isUsage},
+		"as JSON":    {secondFile: filter, format: output.JSON, isWantedErr: isProblems, out: `"changesBehavior": true`},
+		"unreadable": {secondFile: "a: [", format: output.Text, isWantedErr: isUsage},
 	} {
 		dir := t.TempDir()
-		for file, text := range map[string]string{"a.yaml": strict, "b.yaml": c.second} {
+		for file, text := range map[string]string{"a.yaml": strict, "b.yaml": c.secondFile} {
 			if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -51,7 +51,7 @@ func TestConvertExitCodeReportsDifferences(t *testing.T) {
 		cmd.SilenceUsage = true
 		cmd.SetArgs([]string{"-n", "shop", "-f", dir})
 		err := cmd.Execute()
-		if !c.isWanted(err) || !strings.Contains(out.String(), c.out) || !strings.Contains(remarks.String(), c.remarks) {
+		if !c.isWantedErr(err) || !strings.Contains(out.String(), c.out) || !strings.Contains(remarks.String(), c.remarks) {
 			t.Errorf("%s: got %v\n%s%s", name, err, &out, &remarks)
 		}
 		if isUsage(err) && out.Len() > 0 {

@@ -25,7 +25,7 @@ cluster is down, --kubernetes without --dry-run deletes the federation's copy of
 		RunE: func(cmd *cobra.Command, args []string) error {
 			objects, err := c.toDelete(files, args)
 			if err != nil {
-				return withOwnCommand(cmd, args, err)
+				return withCommandHint(cmd, args, err)
 			}
 			if len(request.GetClusters()) > 0 {
 				return c.change(cmd.Context(), kindspb.ObjectsClient.DeleteInClusters, request, objects)

@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/internal/wiring/builtin"
 )
 
-// store writes objects as the runner of rollouts does, which this agent lacks.
+// store writes the state of a rollout directly to Raft, because the test agent does not run rollouts.
 func (a *agent) store(kind catalog.ObjectKind, name string, value any) {
 	a.t.Helper()
 	spec, err := json.Marshal(value)
@@ -36,12 +36,14 @@ func (a *agent) activeBackend(service string) string {
 	return a.server.Catalog.RolloutsOf(catalog.ServiceName(inShop(service))).Active.Backend.Name
 }
 
+// Applying a Rollout usually starts it. When "get all" copies the objects to a new federation, an aborted rollout must not start
+// again, and a finished one must keep its new version as the active backend.
 func TestRolloutsThatHadEndedStayEndedInAnotherFederation(t *testing.T) {
 	old := newAgent(t, builtin.Kinds())
 	spec := func(service string) canary.Spec {
 		return canary.Spec{Strategy: canary.Strategy{Service: service, To: service + "-v2"}}
 	}
-	// The rollout of web was aborted, that of cart has finished, and so has one of pay without a document.
+	// The rollout of web was aborted, that of cart has finished, and so has that of pay, which has no Rollout object.
 	aborted := canary.Rollout{
 		ID: "web-1", Service: inShop("web"), From: inShop("web"), Sequence: 1, Spec: spec("web").WithDefaults(),
 		Members: []string{"us-west"}, Region: "us-west",
@@ -58,7 +60,8 @@ func TestRolloutsThatHadEndedStayEndedInAnotherFederation(t *testing.T) {
 		old.store(catalog.KindActiveBackend, "shop/"+service, active)
 	}
 	for _, format := range []string{"yaml", "json"} {
-		exported, next := old.succeeds("", "get all -o "+format), newAgent(t, builtin.Kinds())
+		exported := old.succeeds("", "get all -o "+format)
+		next := newAgent(t, builtin.Kinds())
 		next.succeeds(exported, "apply --dry-run -f -", "activebackend/shop/pay created (dry run)")
 		if found := next.activeBackend("pay"); found != "pay" {
 			t.Errorf("a dry run made %s the active backend", found)
@@ -73,13 +76,14 @@ func TestRolloutsThatHadEndedStayEndedInAnotherFederation(t *testing.T) {
 			}
 		}
 		next.succeeds(document("Rollout", "shop/web", "{service: web, to: web-v2}"), "apply -f -", "rollout/shop/web unchanged")
-		third := newAgent(t, builtin.Kinds())
+		third := newAgent(t, builtin.Kinds()) // a copy of the copy keeps the results too
 		third.succeeds(next.succeeds("", "get all -o "+format), "apply -f -", "no rollout starts", "activebackend/shop/cart created")
 	}
 	old.succeeds(document("ActiveBackend", "shop/pay", "{backend: pay-v1}"), "apply -f -", "unchanged", "shop/pay-v2 keeps answering")
 	old.fails("", "delete activebackend shop/pay", "cannot be deleted")
 }
 
+// The export replaces the fault's duration with its end time. Otherwise the hour would start again when the copy is applied.
 func TestExportedFaultEndsWhenItsOriginalDoes(t *testing.T) {
 	old, next := newAgent(t, builtin.Kinds()), newAgent(t, builtin.Kinds())
 	before := time.Now()

@@ -25,13 +25,12 @@ const maxReported = 100
 
 var errNoFile = errors.New("no file was given; pass -f FILE, -f DIRECTORY, or -f - for standard input")
 
-// fileFlags name the files that a command reads.
 type fileFlags struct {
-	paths     []string
-	recursive bool
-	cluster   string
-	namespace string
-	skip      bool
+	paths          []string
+	recursive      bool
+	cluster        string
+	namespace      string
+	skipOtherKinds bool
 }
 
 func (f *fileFlags) register(cmd *cobra.Command) {
@@ -40,7 +39,7 @@ func (f *fileFlags) register(cmd *cobra.Command) {
 	flags.BoolVarP(&f.recursive, "recursive", "R", false, "also read the subdirectories of a directory")
 	flags.StringVar(&f.cluster, "cluster", "", "the cluster of static services that name none (default: the agent's cluster)")
 	flags.StringVarP(&f.namespace, "namespace", "n", "", "the namespace of objects and names that have none")
-	flags.BoolVar(&f.skip, "skip-other-kinds", false, "skip the objects that only Kubernetes stores, such as the Deployments of a rendered chart")
+	flags.BoolVar(&f.skipOtherKinds, "skip-other-kinds", false, "skip the objects that only Kubernetes stores, such as the Deployments of a rendered chart")
 }
 
 // load reads and validates the files. more are paths that were given as arguments, for example
@@ -55,10 +54,10 @@ func (c commands) load(f fileFlags, more []string) (*kinds.Loader, error) {
 			return nil, usage.Wrap(err)
 		}
 	}
-	loader := &kinds.Loader{Kinds: c.kinds, Cluster: f.cluster, Namespace: f.namespace, SkipOthers: f.skip}
+	loader := &kinds.Loader{Kinds: c.kinds, Cluster: f.cluster, Namespace: f.namespace, SkipOthers: f.skipOtherKinds}
 	seen := map[string]bool{}
 	for _, path := range given {
-		files, err := expand(path, f.recursive)
+		files, err := expandPath(path, f.recursive)
 		if err != nil {
 			loader.Mistakes = append(loader.Mistakes, unreadable(path, err))
 		}
@@ -102,8 +101,8 @@ func unreadable(path string, err error) kinds.Problem {
 	return kinds.Problem{File: path, Reason: err.Error()}
 }
 
-// expand returns the YAML and JSON files of a directory, or else the path itself.
-func expand(path string, recursive bool) ([]string, error) {
+// expandPath returns the YAML and JSON files of a directory, or else the path itself.
+func expandPath(path string, recursive bool) ([]string, error) {
 	if info, err := os.Stat(path); path == "-" || err != nil || !info.IsDir() {
 		return []string{path}, nil // reading it reports the error
 	}
@@ -126,7 +125,8 @@ func filesIn(dir string, recursive bool) (files []string, err error) {
 		case strings.HasPrefix(entry.Name(), "."):
 		case entry.IsDir() && recursive:
 			below, belowErr := filesIn(path, true)
-			files, err = append(files, below...), cmp.Or(err, belowErr)
+			files = append(files, below...)
+			err = cmp.Or(err, belowErr)
 		case !entry.IsDir() && slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(path))):
 			files = append(files, path)
 		}
@@ -134,8 +134,7 @@ func filesIn(dir string, recursive bool) (files []string, err error) {
 	return files, err
 }
 
-// describe lists problems, one on each line.
-func describe(problems []kinds.Problem) string {
+func formatProblems(problems []kinds.Problem) string {
 	var b strings.Builder
 	for _, p := range problems[:min(len(problems), maxReported)] {
 		fmt.Fprintf(&b, "\n  %s", p)
@@ -153,7 +152,7 @@ func (c commands) loadValid(f fileFlags, more []string) ([]kinds.Object, error) 
 		return nil, err
 	}
 	if len(loader.Mistakes) > 0 {
-		return nil, fmt.Errorf("nothing was changed, because the input is not valid:%s", describe(loader.Mistakes))
+		return nil, fmt.Errorf("nothing was changed, because the input is not valid:%s", formatProblems(loader.Mistakes))
 	}
 	c.warn(loader.Warnings)
 	return loader.Objects, nil

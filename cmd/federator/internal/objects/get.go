@@ -42,7 +42,7 @@ only with --from-clusters.
 			}
 			wanted, err := c.toGet(s, args)
 			if err != nil {
-				return withOwnCommand(cmd, args, err)
+				return withCommandHint(cmd, args, err)
 			}
 			var found []fetched
 			if err := c.call(cmd.Context(), func(ctx context.Context, agent kindspb.ObjectsClient) (err error) {
@@ -110,11 +110,12 @@ func (c commands) fetch(ctx context.Context, agent kindspb.ObjectsClient, wanted
 		request := &kindspb.ListRequest{Kind: w.Kind.Name, Name: w.Name, Cluster: w.Cluster, Consistent: consistent, FromClusters: fromClusters}
 		for more := true; more; more = request.GetAfter() != "" {
 			page, err := agent.List(ctx, request)
-			if w.Kind.Name == rollout.KindActiveBackend && len(wanted) > 1 && rpc.Reason(err) == "UNKNOWN_KIND" {
+			maySkip := len(wanted) > 1 && rpc.Reason(err) == "UNKNOWN_KIND" // as for "get all" at an older agent
+			if maySkip && w.Kind.Name == rollout.KindActiveBackend {
 				fmt.Fprintln(c.Err, "warning: the agent is too old to list the results of rollouts; another federation would start them all again")
 				break
 			}
-			if w.Kind.Protocol == traffic.IngressProtocol && len(wanted) > 1 && rpc.Reason(err) == "UNKNOWN_KIND" {
+			if maySkip && w.Kind.Protocol == traffic.IngressProtocol {
 				break // no object of the kind can be written while such an agent runs
 			}
 			if err != nil {
@@ -165,7 +166,7 @@ func (c commands) printObjects(found []fetched, single bool) error {
 // printTables prints one table for each kind. With several kinds, the names include the kind.
 func (c commands) printTables(found []fetched) error {
 	p := output.NewPrinter(c.Out)
-	mixed := found[0].Kind != found[len(found)-1].Kind
+	severalKinds := found[0].Kind != found[len(found)-1].Kind
 	withCluster, withStatus := map[*kinds.Kind]bool{}, map[*kinds.Kind]bool{}
 	for _, o := range found {
 		withCluster[o.Kind] = withCluster[o.Kind] || o.Kind.PerCluster || o.Cluster != ""
@@ -177,7 +178,7 @@ func (c commands) printTables(found []fetched) error {
 			return errors.Join(fmt.Errorf("cannot decode %s: %w", o, err), p.End())
 		}
 		headings, cells := []any{"NAME"}, []any{o.Name}
-		if mixed {
+		if severalKinds {
 			cells[0] = o.String()
 		}
 		if withCluster[o.Kind] {

@@ -10,6 +10,8 @@ import (
 	"github.com/federator/federator/internal/wiring/builtin"
 )
 
+// A policy with a cluster was read from Kubernetes, and only kubectl may change it. So apply accepts the output of get only for a
+// policy without a cluster.
 func TestGetJSONIncludesStatusAndOnlyOperatorObjectsCanBeApplied(t *testing.T) {
 	for cluster, applies := range map[string]bool{"": true, "west-1": false} {
 		data, err := json.Marshal(fetched{
@@ -20,7 +22,8 @@ func TestGetJSONIncludesStatusAndOnlyOperatorObjectsCanBeApplied(t *testing.T) {
 			t.Fatalf("got %s (%v), want it to end in %s", data, err, want)
 		}
 		loader := &kinds.Loader{Kinds: builtin.Kinds()}
-		if loader.Load("f", data, nil); (len(loader.Mistakes) == 0) != applies {
+		loader.Load("f", data, nil)
+		if (len(loader.Mistakes) == 0) != applies {
 			t.Errorf("%s has the mistakes %v, want it to be accepted: %t", data, loader.Mistakes, applies)
 		}
 	}

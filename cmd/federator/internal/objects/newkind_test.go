@@ -12,6 +12,7 @@ func cachePolicy(service, seconds string) string {
 	return document("CachePolicy", "shop/"+service, "{targetRefs: [{kind: Service, name: "+service+"}], seconds: "+seconds+"}")
 }
 
+// kindtest declares CachePolicy, a kind that exists only in tests. The commands must handle it without any code of their own.
 func TestNewPolicyKindIsAppliedListedAndValidated(t *testing.T) {
 	kindtest.Declare(t, state.Protocol)
 	a := newAgent(t, builtin.Kinds())
@@ -21,6 +22,7 @@ func TestNewPolicyKindIsAppliedListedAndValidated(t *testing.T) {
 	a.succeeds("", "get cachepolicies shop/checkout", "SECONDS", "73", "Accepted")
 	a.succeeds("", "get cachepolicy shop/missing", "TargetNotFound")
 	a.succeeds("", "get cachepolicy shop/checkout -o yaml", "kind: CachePolicy\n", "seconds: 73\n")
+	// Storing the kind has raised the region to the Raft protocol that it requires.
 	a.node.Read(func(st *state.State) {
 		if st.About().Protocol != state.Protocol {
 			t.Errorf("expected the region at protocol %d, found %d", state.Protocol, st.About().Protocol)
@@ -33,7 +35,7 @@ func TestNewPolicyKindIsAppliedListedAndValidated(t *testing.T) {
 }
 
 func TestNewPolicyKindWaitsForItsProtocol(t *testing.T) {
-	kindtest.Declare(t, state.Protocol+1)
+	kindtest.Declare(t, state.Protocol+1) // the kind requires a newer Raft protocol than the replica supports
 	a := newAgent(t, builtin.Kinds())
 	a.fails(cachePolicy("checkout", "1"), "apply -f -", "upgrade us-west/a first")
 

@@ -20,7 +20,6 @@ import (
 	"github.com/federator/federator/internal/wiring/builtin"
 )
 
-// commands holds what the four commands share.
 type commands struct {
 	*cli.App
 	kinds kinds.Registry
@@ -41,9 +40,7 @@ var errOldAgent = errors.New(`the agent does not support "apply", "get" and "del
 
 // call connects to the agent, runs a function and closes the connection.
 func (c commands) call(ctx context.Context, use func(context.Context, kindspb.ObjectsClient) error) error {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	return c.Dial(ctx, func(conn grpc.ClientConnInterface) error {
+	return c.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		err := use(ctx, kindspb.NewObjectsClient(conn))
 		if status.Code(err) == codes.Unimplemented {
 			return errOldAgent
@@ -62,9 +59,9 @@ func (c commands) kindsHelp() string {
 	return b.String()
 }
 
-// withOwnCommand adds a hint to the error for a word that is not a kind but has a command of its own, such as "services" or
+// withCommandHint adds a hint to the error for a word that is not a kind but has a command of its own, such as "services" or
 // "tokens".
-func withOwnCommand(cmd *cobra.Command, args []string, err error) error {
+func withCommandHint(cmd *cobra.Command, args []string, err error) error {
 	for _, other := range cmd.Root().Commands() {
 		if errors.Is(err, kinds.ErrUnknown) && strings.TrimSuffix(args[0], "s") == strings.TrimSuffix(other.Name(), "s") {
 			return usage.Errorf("%w. For %s, see: %s --help", err, args[0], other.CommandPath())
@@ -98,14 +95,14 @@ func (s selection) parse(registry kinds.Registry, args []string) (objects []kind
 		kind, args = args[0], args[1:]
 	}
 	for _, name := range args {
-		of := kind
-		if of == "" {
-			of, name, _ = strings.Cut(name, "/")
+		itemKind := kind
+		if itemKind == "" {
+			itemKind, name, _ = strings.Cut(name, "/")
 		}
 		if name == "" { // an empty shell variable must not select every object
-			return nil, usage.Errorf("expected KIND NAME or KIND/NAME, found no name after %q", of)
+			return nil, usage.Errorf("expected KIND NAME or KIND/NAME, found no name after %q", itemKind)
 		}
-		if err := add(of, name); err != nil {
+		if err := add(itemKind, name); err != nil {
 			return nil, err
 		}
 	}

@@ -64,6 +64,7 @@ func TestNewKindNeedsOnlyItsDeclaration(t *testing.T) {
 	a.fails("", "delete greeting door", "did you mean shop/door?")
 	a.succeeds("", "delete greeting/shop/door", "greeting/shop/door deleted")
 	a.fails("", "get greeting shop/door", "greeting/shop/door does not exist")
+	// The object was created, changed and deleted. The dry run and the unchanged apply wrote nothing.
 	if writes := slices.DeleteFunc(a.audit(), func(e string) bool { return !strings.HasSuffix(e, " greeting/shop/door") }); len(writes) != 3 {
 		t.Errorf("expected three audit entries, found %q", writes)
 	}
@@ -142,7 +143,8 @@ func TestGetOutputRecreatesEveryKind(t *testing.T) {
 	a, b := newAgent(t, builtin.Kinds()), newAgent(t, builtin.Kinds())
 	input := everyKind(a)
 	a.succeeds(input, "apply -f -")
-	printed, written := a.succeeds("", "get all -o yaml", "name: checkout\n", "a: b", "BEGIN CERTIFICATE"), a.audit()
+	printed := a.succeeds("", "get all -o yaml", "name: checkout\n", "a: b", "BEGIN CERTIFICATE")
+	auditBefore := a.audit()
 	for _, k := range a.kinds {
 		if k.Name == rollout.KindRollout { // applying one starts it, which requires a whole replica
 			continue
@@ -158,7 +160,7 @@ func TestGetOutputRecreatesEveryKind(t *testing.T) {
 			t.Errorf("expected every object to be unchanged, found:\n%s", out)
 		}
 	}
-	if diff := cmp.Diff(written, a.audit()); diff != "" {
+	if diff := cmp.Diff(auditBefore, a.audit()); diff != "" {
 		t.Errorf("applying the same objects wrote something:\n%s", diff)
 	}
 	b.succeeds(printed, "apply -f -")
@@ -167,7 +169,7 @@ func TestGetOutputRecreatesEveryKind(t *testing.T) {
 	}
 
 	b.fails(printed, "delete -f -", "a RegionTrust cannot be deleted")
-	_, deletable, _ := strings.Cut(printed, "---\n")
+	_, deletable, _ := strings.Cut(printed, "---\n") // the RegionTrust is the first document
 	b.succeeds(deletable, "delete -f -")
 	if left := b.succeeds("", "get all -o yaml"); strings.Count(left, "apiVersion") != 1 {
 		t.Errorf("expected only the RegionTrust to be left, found:\n%s", left)
@@ -180,7 +182,8 @@ func TestApplyWritesNothingUnlessAllObjectsAreValid(t *testing.T) {
 	a := newAgent(t, append(builtin.Kinds(), greetingKind(state.Protocol+1)))
 	a.succeeds(checkout+document("MTLSPolicy", "shop/checkout", "{callers: [shop/web]}"), "apply -f -")
 	before := a.audit()
-	first, last := document("RegionTrust", "us-west", "{all: true}"), document("MTLSPolicy", "shop/checkout", "{}")
+	valid := document("RegionTrust", "us-west", "{all: true}") // precedes each bad document, and must not be written either
+	loosening := document("MTLSPolicy", "shop/checkout", "{}") // drops the list of callers
 	refusing := document("ExportRule", "shop", `{services: ["shop/*"], clusters: []}`)
 	for bad, want := range map[string]string{
 		document("DrillGate", "g", "{operator: [a]}"):      "standard input:10: spec.operator: unknown field",
@@ -188,10 +191,10 @@ func TestApplyWritesNothingUnlessAllObjectsAreValid(t *testing.T) {
 		document("RegionTrust", "eu", "{all: true}"):       "only region eu",
 		document("Greeting", "shop/door", "{text: hello}"): "upgrade us-west/a first",
 		strings.Replace(checkout, "}", ", cluster: x}", 1): "cluster x",
-		refusing: "--force",
-		last:     "--loosen",
+		refusing:  "--force",
+		loosening: "--loosen",
 	} {
-		a.fails(first+bad, "apply -f -", want)
+		a.fails(valid+bad, "apply -f -", want)
 	}
 	a.succeeds(everyKind(a), "apply --dry-run --loosen -f -", "drillgate/freeze created (dry run)")
 	a.succeeds(refusing, "apply --dry-run -f -", "west-1 may no longer export shop/checkout", "requires --force")
@@ -201,7 +204,7 @@ func TestApplyWritesNothingUnlessAllObjectsAreValid(t *testing.T) {
 		t.Errorf("something was written:\n%s", diff)
 	}
 
-	a.succeeds(last, "apply --loosen -f -", "mtlspolicy/shop/checkout changed")
+	a.succeeds(loosening, "apply --loosen -f -", "mtlspolicy/shop/checkout changed")
 	a.succeeds(refusing, "apply --force -f -", "exportrule/shop created")
 	if len(a.audit()) != len(before)+3 {
 		t.Errorf("expected audit entries for two writes and for the use of --force, found %q", a.audit())
@@ -216,14 +219,16 @@ func TestApplyingAnUnchangedGateLeavesItOpen(t *testing.T) {
 	must.OK(t, err)
 	for _, operators := range []string{"alice", "bob"} {
 		a.succeeds(document("DrillGate", "freeze", "{operators: ["+operators+"]}"), "apply -f -")
-		if spec := string(a.server.Catalog.Object(key).Spec); strings.Contains(spec, "openUntil") != (operators == "alice") {
+		wantOpen := operators == "alice" // a change of the operators closes the gate
+		if spec := string(a.server.Catalog.Object(key).Spec); strings.Contains(spec, "openUntil") != wantOpen {
 			t.Errorf("after applying the operator %s, the gate is %s", operators, spec)
 		}
 	}
 }
 
 func TestDirectoriesAndSeveralFilesAreRead(t *testing.T) {
-	a, dir := &agent{t: t, kinds: builtin.Kinds()}, t.TempDir()
+	a := &agent{t: t, kinds: builtin.Kinds()}
+	dir := t.TempDir()
 	for name, content := range map[string]string{
 		"a.yaml": checkout, "b.YML": document("DrillGate", "b", "{operators: [a]}"),
 		"sub/c.json": `{"kind": "Policy", "name": "default", "spec": {}}`,
@@ -251,7 +256,7 @@ func TestDirectoriesAndSeveralFilesAreRead(t *testing.T) {
 
 func TestListLongerThanOnePageIsComplete(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
-	const services = 300
+	const services = 300 // each & below becomes 1,000 bytes, so the list has about 1.2 MB
 	input := "services:\n"
 	for i := range services {
 		input += fmt.Sprintf("- {name: shop/s%d, ports: [{port: 80}], check: {http: {headers: {A: &, B: &, C: &, D: &}}}}\n", i)
@@ -264,12 +269,14 @@ func TestListLongerThanOnePageIsComplete(t *testing.T) {
 
 func TestAgentOfRelease02IsRecognised(t *testing.T) {
 	a := &agent{t: t, kinds: builtin.Kinds()}
-	a.serve(grpc.NewServer())
+	a.serve(grpc.NewServer()) // like release 0.2, this server lacks the Objects service
 	for _, line := range []string{"apply -f -", "get policies", "delete policy default"} {
 		a.fails(checkout, line, "release 0.2 or older", "Upgrade the agent")
 	}
 }
 
+// Other policies cannot make exceptions to a final FederationPolicy. A dry run names their rules that lose their effect, whether they
+// are already stored or in the same file.
 func TestApplyNamesThePoliciesThatADefaultOverrules(t *testing.T) {
 	exemption := document("FederationPolicy", "lenient", `{access: {allow: [{callers: [shop/web]}]}}`)
 	allowing := document("AccessPolicy", "shop/open", `{allow: [{callers: [shop/web]}]}`)

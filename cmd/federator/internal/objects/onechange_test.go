@@ -15,8 +15,11 @@ import (
 	"github.com/federator/federator/internal/wiring/builtin"
 )
 
-// deltas returns how many changes other regions have seen.
-func (a *agent) deltas() uint64 { return a.node.Own().Version.Seq }
+// batchProtocol is the first Raft protocol that writes several objects as one change.
+const batchProtocol = 16
+
+// changeCount returns how many changes other regions have seen.
+func (a *agent) changeCount() uint64 { return a.node.Own().Version.Seq }
 
 func TestApplyAndDeleteMakeOneChange(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
@@ -25,30 +28,32 @@ func TestApplyAndDeleteMakeOneChange(t *testing.T) {
 		{"apply -f -", everyKind(a)},
 		{"delete -f -", strings.Replace(everyKind(a), trust, "", 1)},
 	} {
-		before := a.deltas()
-		if out := a.succeeds(step.input, step.line); a.deltas() != before+1 || strings.Contains(out, "not one change") {
-			t.Errorf("%s: expected one change, found %d:\n%s", step.line, a.deltas()-before, out)
+		before := a.changeCount()
+		if out := a.succeeds(step.input, step.line); a.changeCount() != before+1 || strings.Contains(out, "not one change") {
+			t.Errorf("%s: expected one change, found %d:\n%s", step.line, a.changeCount()-before, out)
 		}
 	}
 }
 
 func TestObjectsAreCheckedAgainstTheOthersOfTheirCommand(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
-	before := a.deltas()
+	before := a.changeCount()
 	for _, line := range []string{"apply -f -", "apply --dry-run -f -"} {
 		a.fails(checkout+document("MTLSPolicy", "shop/checkout", "{ports: [nothing]}"), line, `port "nothing"`)
 	}
-	if a.deltas() != before {
+	if a.changeCount() != before {
 		t.Error("the service was written without its policy")
 	}
 
 	rule := func(name, clusters string) string {
 		return document("ExportRule", name, `{services: ["shop/*"], clusters: [`+clusters+`]}`)
 	}
+	// Rule c allows no cluster, so the export depends on a or b. Deleting either is harmless, but deleting both refuses it, unless c goes
+	// too.
 	a.succeeds(checkout+rule("a", "west-1")+rule("b", "west-1")+rule("c", ""), "apply -f -")
-	before = a.deltas()
+	before = a.changeCount()
 	a.fails("", "delete exportrules a b", "would refuse")
-	if a.deltas() != before {
+	if a.changeCount() != before {
 		t.Error("one of the rules was deleted")
 	}
 	a.succeeds("", "delete exportrules a b c")
@@ -69,10 +74,10 @@ func (p refusingProposer) Propose(ctx context.Context, meta state.Meta, cmd stat
 
 func TestWriteThatRaftRefusesChangesNothing(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
-	before := a.deltas()
+	before := a.changeCount()
 	a.server.Proposer = refusingProposer{a, catalog.KindPolicy}
 	a.fails(checkout+document("ResolutionPolicy", "default", "{}"), "apply -f -", "the disk is full", "none of them has changed")
-	if a.deltas() != before {
+	if a.changeCount() != before {
 		t.Error("the service was written without the policy")
 	}
 }
@@ -80,7 +85,7 @@ func TestWriteThatRaftRefusesChangesNothing(t *testing.T) {
 func TestOlderReplicasGetOneObjectAtATime(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
 	older := a.server.Self
-	older.MaxProtocol = 15
+	older.MaxProtocol = batchProtocol - 1
 	_, err := a.Propose(t.Context(), state.Meta{Actor: "test"}, &state.UpdateReplica{Replica: older})
 	must.OK(t, err)
 	const warning = "warning: this is not one change"
@@ -91,30 +96,34 @@ func TestOlderReplicasGetOneObjectAtATime(t *testing.T) {
 	}
 }
 
+// Each command changes only one object, because checkout is unchanged in the second. So the region must not move to batchProtocol,
+// which would prevent a downgrade.
 func TestApplyOfOneObjectAllowsDowngrade(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
 	a.succeeds(checkout, "apply -f -")
 	a.succeeds(checkout+document("ResolutionPolicy", "default", "{}"), "apply -f -")
 	a.node.Read(func(st *state.State) {
-		if st.About().Protocol >= 16 {
+		if st.About().Protocol >= batchProtocol {
 			t.Errorf("protocol %d is in force", st.About().Protocol)
 		}
 	})
 }
 
+// A change that is too large for one Raft entry is refused, except that static services are then written in parts.
 func TestChangeAboveSizeLimit(t *testing.T) {
 	a := newAgent(t, append(builtin.Kinds(), greetingKind(0)))
 	var greetings, services strings.Builder
-	for i := range 4200 { // their specs are within the limit of a command
+	for i := range 4200 { // about 4 MB: the request is accepted, but does not fit in one change
 		greetings.WriteString(document("Greeting", fmt.Sprint("shop/g", i), "{text: "+strings.Repeat("x", 950)+"}"))
 	}
+	// Split the documents between two files, because one would exceed the size limit of a file.
 	half := strings.Index(greetings.String()[greetings.Len()/2:], "---") + greetings.Len()/2
 	t.Chdir(t.TempDir()) // short names keep the request within its own limit
 	must.OK(t, os.WriteFile("a", []byte(greetings.String()[:half]), 0o600))
 	must.OK(t, os.WriteFile("b", []byte(greetings.String()[half:]), 0o600))
-	before := a.deltas()
+	before := a.changeCount()
 	a.fails("", "apply -f a -f b", "nothing was changed", "limit of one change")
-	if a.deltas() != before {
+	if a.changeCount() != before {
 		t.Error("something was written")
 	}
 

@@ -51,7 +51,7 @@ func (c commands) printValidation(loader *kinds.Loader) error {
 		return usage.Wrap(errors.New("")) // the output already lists the errors
 	}
 	if !v.Valid {
-		return usage.Errorf("the input is not valid:%s", describe(v.Mistakes))
+		return usage.Errorf("the input is not valid:%s", formatProblems(v.Mistakes))
 	}
 	c.warn(v.Warnings)
 	for _, name := range v.Objects {

@@ -4,10 +4,10 @@ import "bytes"
 
 // The status marks at the start of a line.
 const (
-	MarkGood  = "✓"
-	MarkWarn  = "!"
-	MarkBad   = "✗"
-	MarkNever = "-" // not checked
+	MarkGood    = "✓"
+	MarkWarn    = "!"
+	MarkBad     = "✗"
+	MarkSkipped = "-"
 )
 
 // Paint colors the status marks. It must run last: escape sequences would misalign tables, and
@@ -15,9 +15,9 @@ const (
 func Paint(text []byte) []byte {
 	var out bytes.Buffer
 	for line := range bytes.Lines(text) {
-		for mark, colour := range map[string]string{MarkGood: "32", MarkWarn: "33", MarkBad: "31"} {
+		for mark, ansiColor := range map[string]string{MarkGood: "32", MarkWarn: "33", MarkBad: "31"} {
 			if rest, ok := bytes.CutPrefix(line, []byte(mark+" ")); ok {
-				out.WriteString("\x1b[" + colour + "m" + mark + "\x1b[0m ")
+				out.WriteString("\x1b[" + ansiColor + "m" + mark + "\x1b[0m ")
 				line = rest
 				break
 			}

@@ -113,7 +113,7 @@ func (e *ListEncoder) closeList() {
 	switch {
 	case e.yaml && e.entries == 0:
 		e.print(" []\n")
-	case e.yaml:
+	case e.yaml: // a YAML list has no closing mark
 	case e.entries == 0:
 		e.print("]")
 	default:

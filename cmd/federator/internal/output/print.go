@@ -16,7 +16,7 @@ import (
 type Printer struct {
 	w *tabwriter.Writer
 	// Table is the heading of the current table. To align its pages, widths holds the column
-	// widths so far, and known the widths at the last flush.
+	// widths so far, and flushedWidths the widths at the last flush.
 	Table                 string
 	widths, flushedWidths []int
 	// remarks are the footnotes of the current table. printedRemarks counts those printed earlier.
@@ -44,7 +44,7 @@ func (p *Printer) abridged(r Remark) string {
 		return text
 	}
 	p.remarks = append(p.remarks, text)
-	beginning := string(letters[:remarkWidth-10])
+	beginning := string(letters[:remarkWidth-10]) // leave room for "... [N]"
 	if end := strings.LastIndexByte(beginning, ' '); end > 0 {
 		beginning = beginning[:end]
 	}
@@ -99,7 +99,8 @@ func (p *Printer) Heading(cells ...any) {
 	if p.Table != "" {
 		p.Gap()
 	}
-	p.Table, p.widths, p.flushedWidths = heading, nil, nil
+	p.Table = heading
+	p.widths, p.flushedWidths = nil, nil
 	p.Row(cells...)
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 )
 
-// app is the receiver of this package's commands.
 type app struct{ *cli.App }
 
 // Commands returns the top-level commands of this package.

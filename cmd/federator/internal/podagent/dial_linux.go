@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/internal/dataplane/sidecar"
 )
 
-// dialProgram connects to the pod's own address without being captured.
+// dialProgram connects to the pod's own program. The socket's priority tells the capture rules not to redirect it to Envoy.
 func dialProgram(ctx context.Context, network, address string) (net.Conn, error) {
 	dialer := net.Dialer{Control: func(_, _ string, conn syscall.RawConn) error {
 		var optionErr error

@@ -57,7 +57,7 @@ func (p *prober) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if p.failures.Allow() {
-		p.log.Warn("a probe or hook of the program failed", "name", nameOf(r.URL.Path), "port", action.Port, "error", err)
+		p.log.Warn("a probe or hook of the program failed", "name", probeName(r.URL.Path), "port", action.Port, "error", err)
 	}
 	if action.Hook {
 		panic(http.ErrAbortHandler) // the kubelet treats any response to a hook as success
@@ -65,15 +65,15 @@ func (p *prober) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusServiceUnavailable)
 }
 
-// nameOf returns the container and the kind at the end of a path, without the secret of a hook.
-func nameOf(path string) string {
+// probeName returns the container and the kind at the end of a path, without the secret of a hook.
+func probeName(path string) string {
 	parts := strings.Split(path, "/")
 	return strings.Join(parts[max(0, len(parts)-2):], "/")
 }
 
 // perform returns the HTTP status of an action's result.
 func (p *prober) perform(ctx context.Context, action inject.Action, userAgent string) (int, error) {
-	if !action.Hook { // the kubelet gives up first, and reports the timeout
+	if !action.Hook { // wait a second longer than the kubelet, so that it reports the timeout itself
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(max(action.TimeoutSeconds, 1)+1)*time.Second)
 		defer cancel()
@@ -125,7 +125,7 @@ func (p *prober) httpGet(ctx context.Context, address string, get corev1.HTTPGet
 	request.Host = request.Header.Get("Host")
 	transport := &http.Transport{
 		DialContext:        p.dial,
-		TLSClientConfig:    unverified(),
+		TLSClientConfig:    kubeletTLSConfig(),
 		Protocols:          protocolsOf(get),
 		DisableKeepAlives:  true,
 		DisableCompression: true,
@@ -145,8 +145,8 @@ func (p *prober) httpGet(ctx context.Context, address string, get corev1.HTTPGet
 	return response.StatusCode, nil
 }
 
-// unverified is the kubelet's TLS configuration. It does not verify the certificate of a pod.
-func unverified() *tls.Config { return &tls.Config{InsecureSkipVerify: true} }
+// kubeletTLSConfig is the kubelet's TLS configuration. It does not verify the certificate of a pod.
+func kubeletTLSConfig() *tls.Config { return &tls.Config{InsecureSkipVerify: true} }
 
 func headersOf(get corev1.HTTPGetAction, userAgent string) http.Header {
 	headers := http.Header{}
@@ -187,7 +187,7 @@ func followOnSameHost(next *http.Request, earlier []*http.Request) error {
 func (p *prober) checkHealth(ctx context.Context, address string, probe *corev1.GRPCAction, userAgent string) error {
 	security := insecure.NewCredentials()
 	if probe.Mode != nil && *probe.Mode == corev1.GRPCProbeModeTLS {
-		security = credentials.NewTLS(unverified())
+		security = credentials.NewTLS(kubeletTLSConfig())
 	}
 	dial := func(ctx context.Context, address string) (net.Conn, error) { return p.dial(ctx, "tcp", address) }
 	conn, err := grpc.NewClient("passthrough:///"+address,

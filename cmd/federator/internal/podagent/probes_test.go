@@ -26,7 +26,8 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-// program answers /is?WANT with 200 only if WANT describes the request.
+// program is the pod's HTTP server. It answers /is?PROTOCOL,HOST,USER-AGENT,ACCEPT,AUTHORIZATION with 200 only if the request has
+// these values. Unknown paths fail with 500.
 func program(w http.ResponseWriter, r *http.Request) {
 	host, _, _ := strings.Cut(r.Host, ":")
 	found := fmt.Sprintf("%s,%s,%s,%s,%s", r.Proto, host, r.UserAgent(), r.Header.Get("Accept"), r.Header.Get("Authorization"))
@@ -90,33 +91,33 @@ func TestProbesAndHooksArePerformedAsByTheKubelet(t *testing.T) {
 	rpcListener, rpcPort := listen(t)
 	go rpc.Serve(rpcListener)
 	defer rpc.Stop()
-	web, tls := portOf(plain.Listener), portOf(secure.Listener)
-	const closed = 0 // nothing can listen on it
+	httpPort, httpsPort := portOf(plain.Listener), portOf(secure.Listener)
+	const closedPort = 0 // nothing can listen on it
 
 	for _, test := range []struct {
 		action string
 		port   uint16
 		want   int
 	}{
-		{`httpGet: {path: "/is?HTTP/1.1,127.0.0.1,kube,*/*,"}`, web, 200},
-		{`httpGet: {path: "is?HTTP/1.1,127.0.0.1,kube,*/*,", scheme: HTTPS}`, tls, 200},
-		{`httpGet: {path: "/is?HTTP/2.0,127.0.0.1,kube,*/*,", protocol: HTTP2}`, web, 200},
+		{`httpGet: {path: "/is?HTTP/1.1,127.0.0.1,kube,*/*,"}`, httpPort, 200},
+		{`httpGet: {path: "is?HTTP/1.1,127.0.0.1,kube,*/*,", scheme: HTTPS}`, httpsPort, 200},
+		{`httpGet: {path: "/is?HTTP/2.0,127.0.0.1,kube,*/*,", protocol: HTTP2}`, httpPort, 200},
 		{`httpGet: {path: "/is?HTTP/1.1,shop,mine,,key", httpHeaders: [
-  {name: host, value: shop}, {name: User-Agent, value: mine}, {name: Accept, value: ""}, {name: Authorization, value: key}]}`, web, 200},
-		{`httpGet: {path: /moved}`, web, 500},
-		{`httpGet: {path: /away}`, web, 302},
-		{`httpGet: {path: /loop}`, web, 503},
-		{`httpGet: {scheme: HTTPS}`, web, 503},
-		{`httpGet: {}`, closed, 503},
-		{`tcpSocket: {}`, web, 200},
-		{`tcpSocket: {}`, closed, 503},
+  {name: host, value: shop}, {name: User-Agent, value: mine}, {name: Accept, value: ""}, {name: Authorization, value: key}]}`, httpPort, 200},
+		{`httpGet: {path: /moved}`, httpPort, 500}, // a redirect on the same host is followed
+		{`httpGet: {path: /away}`, httpPort, 302},  // a redirect to another host is not
+		{`httpGet: {path: /loop}`, httpPort, 503},
+		{`httpGet: {scheme: HTTPS}`, httpPort, 503},
+		{`httpGet: {}`, closedPort, 503},
+		{`tcpSocket: {}`, httpPort, 200},
+		{`tcpSocket: {}`, closedPort, 503},
 		{`grpc: {}`, rpcPort, 200},
 		{`grpc: {service: down}`, rpcPort, 503},
 		{`grpc: {service: unknown}`, rpcPort, 503},
 		{`grpc: {mode: TLS}`, rpcPort, 503},
-		{`hook: true, httpGet: {path: /broken}`, web, 200},
-		{`hook: true, httpGet: {scheme: HTTPS}`, web, 200},
-		{`hook: true, httpGet: {}`, closed, 0},
+		{`hook: true, httpGet: {path: /broken}`, httpPort, 200}, // for a hook, any response is a success
+		{`hook: true, httpGet: {scheme: HTTPS}`, httpPort, 200}, // a hook is repeated in plaintext
+		{`hook: true, httpGet: {}`, closedPort, 0},              // only a broken connection fails a hook
 	} {
 		action := inject.Action{Port: test.port, TimeoutSeconds: 60}
 		if err := yaml.UnmarshalStrict([]byte("{"+test.action+"}"), &action); err != nil {
@@ -139,10 +140,10 @@ func TestPodStartsOnlyWithCaptureACertificateAndAReadyEnvoy(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	s := newStart(dir, slog.New(slog.DiscardHandler))
-	waits := func(reason string) {
+	s := newStartGate(dir, slog.New(slog.DiscardHandler))
+	expectWaitingFor := func(reason string) {
 		t.Helper()
-		if err := s.missing(t.Context()); err == nil || !strings.Contains(err.Error(), reason) {
+		if err := s.waitReason(t.Context()); err == nil || !strings.Contains(err.Error(), reason) {
 			t.Fatalf("got %v, want %q", err, reason)
 		}
 		s.timeout = time.Millisecond
@@ -150,13 +151,13 @@ func TestPodStartsOnlyWithCaptureACertificateAndAReadyEnvoy(t *testing.T) {
 			t.Fatalf("the hook got the status %d, which the kubelet takes for success", got)
 		}
 	}
-	waits("not captured")
+	expectWaitingFor("not captured")
 	s.captured.Store(true)
-	waits("no certificate")
+	expectWaitingFor("no certificate")
 	if err := os.CopyFS(dir, fstest.MapFS{"svid/svid.pem": {}}); err != nil {
 		t.Fatal(err)
 	}
-	waits("no configuration")
+	expectWaitingFor("no configuration")
 	admin, err := net.Listen("unix", filepath.Join(dir, adminSocket))
 	if err != nil {
 		t.Fatal(err)
@@ -169,7 +170,7 @@ func TestPodStartsOnlyWithCaptureACertificateAndAReadyEnvoy(t *testing.T) {
 	})}}
 	envoy.Start()
 	defer envoy.Close()
-	waits("503")
+	expectWaitingFor("503")
 	s.timeout = time.Minute
 	for _, live := range []bool{true, false} { // a restart of Envoy does not block the kubelet
 		ready.Store(live)

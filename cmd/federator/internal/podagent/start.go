@@ -30,28 +30,29 @@ const (
 	pollEvery = 20 * time.Millisecond
 )
 
-// start tells the kubelet when the next container of the pod may start.
-type start struct {
+// startGate tells the kubelet when the next container of the pod may start.
+type startGate struct {
 	dir      string
 	log      *slog.Logger
 	timeout  time.Duration
 	captured atomic.Bool
-	// started is not a file, because the volume outlives the network namespace if the pod's sandbox is replaced.
+	// started is set once the pod's containers may start. It is not saved in the volume: if the kubelet replaces the pod's sandbox, the
+	// volume stays, but the capture rules are lost.
 	started atomic.Bool
 	// admin reaches Envoy's admin interface.
 	admin *http.Client
 }
 
-func newStart(dir string, log *slog.Logger) *start {
+func newStartGate(dir string, log *slog.Logger) *startGate {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(dir, adminSocket))
 	}
 	admin := &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
-	return &start{dir: dir, log: log, timeout: startWait, admin: admin}
+	return &startGate{dir: dir, log: log, timeout: startWait, admin: admin}
 }
 
 // awaitCapture waits without a limit, because a container that exits counts against the backoff limit of a Job.
-func (s *start) awaitCapture(ctx context.Context) error {
+func (s *startGate) awaitCapture(ctx context.Context) error {
 	slow := time.AfterFunc(5*time.Second, func() {
 		s.log.Warn("the pod's connections are not captured yet, so its containers cannot start; check the federator CNI pod on this node")
 	})
@@ -64,14 +65,14 @@ func (s *start) awaitCapture(ctx context.Context) error {
 		s.logGaps(ctx)
 	}
 	s.captured.Store(err == nil)
-	if s.missing(ctx) == nil { // only the agent has restarted
+	if s.waitReason(ctx) == nil { // only the agent has restarted
 		s.started.Store(true)
 	}
 	return err
 }
 
 // logGaps says which protections the capture rules lack on this node.
-func (s *start) logGaps(ctx context.Context) {
+func (s *startGate) logGaps(ctx context.Context) {
 	gaps, err := capture.Gaps(ctx)
 	if err != nil {
 		s.log.Warn("could not find out whether the capture rules are complete", "error", err)
@@ -81,12 +82,12 @@ func (s *start) logGaps(ctx context.Context) {
 	}
 }
 
-func (s *start) hasCertificate() bool {
+func (s *startGate) hasCertificate() bool {
 	_, err := os.Stat(filepath.Join(s.dir, svidDirectory, svid.CertificateFile))
 	return err == nil
 }
 
-func (s *start) servePrepared(_ http.ResponseWriter, r *http.Request) {
+func (s *startGate) servePrepared(_ http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), certificateWait)
 	defer cancel()
 	for !s.hasCertificate() && wait.For(ctx, pollEvery) {
@@ -95,27 +96,27 @@ func (s *start) servePrepared(_ http.ResponseWriter, r *http.Request) {
 
 // serveStarted answers when the pod's own containers may start. Once they have, it answers at once: the kubelet
 // asks again when Envoy restarts, and must keep managing the running containers meanwhile.
-func (s *start) serveStarted(_ http.ResponseWriter, r *http.Request) {
+func (s *startGate) serveStarted(_ http.ResponseWriter, r *http.Request) {
 	if s.started.Load() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.timeout)
 	defer cancel()
-	reason := s.missing(ctx)
+	reason := s.waitReason(ctx)
 	for pause := pollEvery; reason != nil; pause = min(pause+time.Millisecond, 10*pollEvery) {
 		if !wait.For(ctx, pause) {
 			s.log.Warn("the pod's containers cannot start yet", "reason", reason)
 			panic(http.ErrAbortHandler) // the kubelet treats any response to a hook as success
 		}
-		reason = s.missing(ctx)
+		reason = s.waitReason(ctx)
 	}
 	s.started.Store(true)
 	s.log.Info("connections are captured and Envoy is ready")
 	debug.FreeOSMemory() // the agent has nothing to do for hours
 }
 
-// missing returns what the pod's containers still wait for, or nil.
-func (s *start) missing(ctx context.Context) error {
+// waitReason returns what the pod's containers still wait for, or nil.
+func (s *startGate) waitReason(ctx context.Context) error {
 	switch {
 	case !s.captured.Load():
 		return errors.New("its connections are not captured")

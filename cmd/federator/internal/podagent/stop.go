@@ -20,28 +20,28 @@ const (
 	flushTimeout = 30 * time.Second
 )
 
-// stop tells the kubelet when Envoy may be stopped.
-type stop struct {
+// stopGate tells the kubelet when Envoy may be stopped.
+type stopGate struct {
 	log     *slog.Logger
 	admin   *http.Client
 	sockets func() ([]sockets.TCP, error)
 	// user runs this process and Envoy.
 	user uint32
-	// turn limits the work that other callers of the agent's port can cause.
-	turn chan struct{}
+	// oneAtATime limits the work that other callers of the agent's port can cause.
+	oneAtATime chan struct{}
 }
 
-func newStop(admin *http.Client, log *slog.Logger) *stop {
-	return &stop{log: log, admin: admin, sockets: sockets.List, user: uint32(os.Getuid()), turn: make(chan struct{}, 1)}
+func newStopGate(admin *http.Client, log *slog.Logger) *stopGate {
+	return &stopGate{log: log, admin: admin, sockets: sockets.List, user: uint32(os.Getuid()), oneAtATime: make(chan struct{}, 1)}
 }
 
 // serveFlushed answers when Envoy has delivered what the program has sent. The kubelet asks after the containers of a
 // Job have ended, but at once if a pod is deleted. So this first waits for the program to close its sockets.
-func (s *stop) serveFlushed(_ http.ResponseWriter, r *http.Request) {
+func (s *stopGate) serveFlushed(_ http.ResponseWriter, r *http.Request) {
 	ctx := r.Context()
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.oneAtATime <- struct{}{}:
+		defer func() { <-s.oneAtATime }()
 	case <-ctx.Done():
 		return
 	}
@@ -56,12 +56,12 @@ func (s *stop) serveFlushed(_ http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (s *stop) programHasSockets() bool {
+func (s *stopGate) programHasSockets() bool {
 	all, _ := s.sockets() // the flush reports a failure
 	return slices.ContainsFunc(all, func(c sockets.TCP) bool { return c.Open && c.User != s.user })
 }
 
-func (s *stop) stats(ctx context.Context) (string, error) {
+func (s *stopGate) stats(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://envoy"+sockets.StatsPath, nil)

@@ -13,11 +13,13 @@ import (
 	"github.com/federator/federator/internal/sidecar/sockets"
 )
 
+// The program has a socket for 10 seconds. Envoy then needs until second 50 to send the rest of its data. That takes longer than
+// flushTimeout, but the hook keeps waiting while the count of moved bytes grows.
 func TestEnvoyIsStoppedOnceTheProgramHasEndedAndItsDataIsDelivered(t *testing.T) {
 	const programEnds, delivered = 10 * time.Second, 50 * time.Second
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		s := newStop(&http.Client{Transport: http.NewFileTransport(http.Dir(t.TempDir()))}, slog.New(slog.DiscardHandler))
+		s := newStopGate(&http.Client{Transport: http.NewFileTransport(http.Dir(t.TempDir()))}, slog.New(slog.DiscardHandler))
 		s.user = sidecar.User
 		s.sockets = func() ([]sockets.TCP, error) {
 			switch passed := time.Since(began); {

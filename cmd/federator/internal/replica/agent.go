@@ -18,7 +18,7 @@ import (
 
 func (a *app) agentCmd() *cobra.Command {
 	var flags agentFlags
-	var show bool
+	var printOnly bool
 	cmd := &cobra.Command{
 		Use: "agent", Short: "Run a replica", Args: usage.Args(cobra.NoArgs),
 		Annotations: map[string]string{usage.Service: "yes"},
@@ -30,7 +30,7 @@ logs which changes require a restart.`,
 			if err != nil {
 				return err
 			}
-			if show {
+			if printOnly {
 				return a.printConfig(config)
 			}
 			log, level := a.LeveledLogger(cli.Log(config.Log))
@@ -45,7 +45,7 @@ logs which changes require a restart.`,
 		},
 	}
 	flags.register(cmd.Flags(), a.App)
-	cmd.Flags().BoolVar(&show, "print-config", false, "print the effective config and exit")
+	cmd.Flags().BoolVar(&printOnly, "print-config", false, "print the effective config and exit")
 	return cmd
 }
 
@@ -69,7 +69,7 @@ func effectiveConfig(config, flags federation.Config, given *pflag.FlagSet) (fed
 	override(given, "log-level", &config.Log.Level, flags.Log.Level)
 	override(given, "log-format", &config.Log.Format, flags.Log.Format)
 	overrideSidecars(&config.Kubernetes.Sidecars, flags.Kubernetes.Sidecars, given)
-	if flags.Kubernetes.Ingress.Enabled || given.Changed("ingress") {
+	if flags.Kubernetes.Ingress.Enabled || given.Changed("ingress") { // an environment variable can enable it without the flag
 		config.Kubernetes.Ingress = flags.Kubernetes.Ingress
 	}
 	config.DataDir = cmp.Or(config.DataDir, flags.DataDir)
@@ -80,7 +80,6 @@ func effectiveConfig(config, flags federation.Config, given *pflag.FlagSet) (fed
 	return config, nil
 }
 
-// override sets a field of the config if its flag was given.
 func override[T any](given *pflag.FlagSet, flag string, field *T, value T) {
 	if given.Changed(flag) {
 		*field = value

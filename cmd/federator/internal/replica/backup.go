@@ -123,16 +123,16 @@ func (a *app) verifyBackup(path, keyFile string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	keys := "the key in " + keyFile + " decrypts its secrets, so it can be restored on a new machine"
+	keyNote := "the key in " + keyFile + " decrypts its secrets, so it can be restored on a new machine"
 	if keyFile == "" {
-		keys = "its secrets are encrypted to " + cmp.Or(strings.Join(recipients, ", "), "recipients that it does not name") +
+		keyNote = "its secrets are encrypted to " + cmp.Or(strings.Join(recipients, ", "), "recipients that it does not name") +
 			"; to verify them too, pass --key-file"
 	}
 	result := map[string]any{
 		"trustDomain": m.TrustDomain, "region": m.Region, "taken": m.Taken, "recipients": recipients, "secretsVerified": keyFile != "",
 	}
 	return a.PrintResult(result, fmt.Sprintf("%s is a complete backup of region %s of %s, taken at %s\n%s",
-		path, m.Region, m.TrustDomain, m.Taken.Format(time.RFC3339), keys))
+		path, m.Region, m.TrustDomain, m.Taken.Format(time.RFC3339), keyNote))
 }
 
 // saveBackup writes the parts of a backup to a new file, which it removes again
@@ -146,9 +146,9 @@ func saveBackup(next func() (*pb.BackupResponse, error), path string) (*pb.Regio
 	if err == nil {
 		err = f.Sync()
 	}
-	closed := f.Close()
+	closeErr := f.Close()
 	if err == nil {
-		err = closed
+		err = closeErr
 	}
 	if err != nil {
 		_ = os.Remove(path) // the error that caused the failure is reported instead
@@ -174,12 +174,12 @@ func copyBackup(next func() (*pb.BackupResponse, error), w io.Writer) (*pb.Regio
 			return nil, err
 		}
 		if len(part.GetSha256()) > 0 {
-			return region, sameDigest(part.GetSha256(), digest)
+			return region, checkDigest(part.GetSha256(), digest)
 		}
 	}
 }
 
-func sameDigest(want []byte, digest hash.Hash) error {
+func checkDigest(want []byte, digest hash.Hash) error {
 	if got := digest.Sum(nil); string(got) != string(want) {
 		return fmt.Errorf("the backup is damaged: expected SHA-256 %x, found %x; try again", want, got)
 	}

@@ -108,22 +108,21 @@ func (a *app) checkCluster(ctx context.Context, cluster *laptop.Cluster) *pb.Che
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	facts := link.Look(ctx, cluster, link.ToAsk)
-	var inside *pb.CheckResponse
+	var fromReplica *pb.CheckResponse
 	if facts.Agent != nil {
 		var err error
-		if inside, err = checkInside(ctx, cluster); err != nil { // the replica stopped meanwhile
+		if fromReplica, err = checkAtReplica(ctx, cluster); err != nil { // the replica stopped meanwhile
 			facts.Agent, facts.Silent = nil, a.Connection.Explain(err).Error()
 		}
 	}
-	facts.AdaptAdvice(inside.GetProblems())
+	facts.AdaptAdvice(fromReplica.GetProblems())
 	return &pb.CheckResponse{
-		Problems: append(link.Examine(&facts), inside.GetProblems()...), Checked: inside.GetChecked(),
-		Health: inside.GetHealth(), HealthReasons: inside.GetHealthReasons(),
+		Problems: append(link.Examine(&facts), fromReplica.GetProblems()...), Checked: fromReplica.GetChecked(),
+		Health: fromReplica.GetHealth(), HealthReasons: fromReplica.GetHealthReasons(),
 	}
 }
 
-// checkInside asks a replica of the cluster.
-func checkInside(ctx context.Context, cluster *laptop.Cluster) (*pb.CheckResponse, error) {
+func checkAtReplica(ctx context.Context, cluster *laptop.Cluster) (*pb.CheckResponse, error) {
 	agent, err := cluster.Agent(ctx)
 	if err != nil {
 		return nil, err
@@ -149,18 +148,18 @@ func showProblems(p *output.Printer, found *pb.CheckResponse, verbose bool) {
 		}
 		p.Gap()
 	}
-	var sum []string
+	var counts []string
 	for _, severity := range severities() {
 		n := count[severity]
 		if n > 1 && severity != "info" {
 			severity += "s"
 		}
 		if n > 0 {
-			sum = append(sum, fmt.Sprintf("%d %s", n, severity))
+			counts = append(counts, fmt.Sprintf("%d %s", n, severity))
 		}
 	}
-	well := showHealth(p, found)
-	p.Line("%s", cmp.Or(strings.Join(sum, ", "), well))
+	noProblemsText := showHealth(p, found)
+	p.Line("%s", cmp.Or(strings.Join(counts, ", "), noProblemsText))
 }
 
 func showProblem(p *output.Printer, indent string, problem *pb.Problem) {
@@ -225,7 +224,7 @@ func addHealth(all, found *pb.CheckResponse) {
 	}
 }
 
-// seenBy lists the replicas that found a problem. It returns "" if all of them did.
+// seenBy lists the replicas that found a problem. The list is empty if all of them did.
 func seenBy(replicas []string) string {
 	switch len(replicas) {
 	case 0:
@@ -242,23 +241,24 @@ func severities() []string { return []string{"error", "warning", "info"} }
 // markOf returns the status mark of a check, from its most severe finding.
 func markOf(check string, problems []*pb.Problem) string {
 	marks := map[string]string{"error": output.MarkBad, "warning": output.MarkWarn}
-	unseen := false
+	maybeSkipped := false
 	bySeverity := func(x, y *pb.Problem) int {
 		return cmp.Compare(slices.Index(severities(), x.GetSeverity()), slices.Index(severities(), y.GetSeverity()))
 	}
 	for _, p := range slices.SortedStableFunc(slices.Values(problems), bySeverity) {
 		if p.GetCheck() == check {
 			if p.GetSeverity() == "info" && slices.Contains([]string{"replica-unchecked", "dns-off"}, p.GetCode()) {
-				return output.MarkNever // the finding reports a skipped check
+				return output.MarkSkipped // the finding reports a skipped check
 			}
 			return cmp.Or(marks[p.GetSeverity()], output.MarkGood)
 		}
 		// A 0.1 agent does not say which check a problem belongs to. The checks of a cluster are
 		// skipped if its API server is unreachable or federator is not installed.
-		unseen = unseen || p.GetCheck() == "" || slices.Contains(link.Checked(), check) && slices.Contains([]string{"api-unreachable", "not-installed", "other-namespace"}, p.GetCode())
+		clusterUnusable := slices.Contains([]string{"api-unreachable", "not-installed", "other-namespace"}, p.GetCode())
+		maybeSkipped = maybeSkipped || p.GetCheck() == "" || clusterUnusable && slices.Contains(link.Checked(), check)
 	}
-	if unseen {
-		return output.MarkNever
+	if maybeSkipped {
+		return output.MarkSkipped
 	}
 	return output.MarkGood
 }

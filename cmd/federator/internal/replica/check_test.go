@@ -21,8 +21,8 @@ func TestCheckStatusMarks(t *testing.T) {
 		{[]*pb.Problem{problem("error", "DNS"), problem("warning", "DNS")}, output.MarkBad},
 		{[]*pb.Problem{problem("warning", "DNS")}, output.MarkWarn},
 		{[]*pb.Problem{problem("info", "DNS")}, output.MarkGood},
-		{[]*pb.Problem{problem("error", "")}, output.MarkNever}, // an older agent
-		{[]*pb.Problem{{Severity: "info", Code: "dns-off", Check: "DNS"}}, output.MarkNever},
+		{[]*pb.Problem{problem("error", "")}, output.MarkSkipped}, // an older agent does not say which check failed
+		{[]*pb.Problem{{Severity: "info", Code: "dns-off", Check: "DNS"}}, output.MarkSkipped},
 	} {
 		if got := markOf("DNS", tt.problems); got != tt.want {
 			t.Errorf("%v: expected %s, found %s", tt.problems, tt.want, got)

@@ -17,7 +17,6 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// probeFlags are the flags of "check --probe".
 type probeFlags struct {
 	enabled bool
 	probe.Options
@@ -48,14 +47,14 @@ func (p *probeFlags) validate(f *pflag.FlagSet, contexts []string) error {
 
 // runProbe adds the findings of a probe of the clusters.
 func (a *app) runProbe(ctx context.Context, clusters []*laptop.Cluster, options probe.Options, all *pb.CheckResponse) error {
-	asking, cancel := context.WithTimeout(ctx, a.Timeout)
+	limited, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	if options.Namespace != "" {
-		if err := probe.CheckNamespace(asking, clusters, options.Namespace); err != nil {
+		if err := probe.CheckNamespace(limited, clusters, options.Namespace); err != nil {
 			return usage.Errorf("--probe-namespace: %v", err)
 		}
 	}
-	options.Zone = link.ZoneOf(asking, clusters[0])
+	options.Zone = link.ZoneOf(limited, clusters[0])
 	options.Progress = a.Progress
 	problems, err := probe.Run(ctx, clusters, options)
 	if err != nil {

@@ -89,15 +89,15 @@ func (a *app) collectBundle(ctx context.Context, to *bytes.Buffer, profile time.
 		_ = archive.WriteHeader(&tar.Header{Name: "federator-debug/" + name, Size: int64(len(content)), Mode: 0o600, ModTime: time.Now()})
 		_, _ = archive.Write(content)
 	}
-	opening, cancel := context.WithTimeout(ctx, a.Timeout)
+	dialCtx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
-	err = a.Dial(opening, func(conn grpc.ClientConnInterface) error {
-		if _, err := pb.NewOperatorClient(conn).Version(opening, &pb.VersionRequest{}); err != nil {
+	err = a.Dial(dialCtx, func(conn grpc.ClientConnInterface) error {
+		if _, err := pb.NewOperatorClient(conn).Version(dialCtx, &pb.VersionRequest{}); err != nil {
 			return err
 		}
 		for _, part := range bundleParts(conn, profile) {
-			if part.takes > 0 {
-				a.Progress(fmt.Sprintf("profiling the CPU for %s", part.takes))
+			if part.extraTime > 0 {
+				a.Progress(fmt.Sprintf("profiling the CPU for %s", part.extraTime))
 			}
 			if content, err := part.collect(ctx, a.Timeout); err != nil {
 				missing = append(missing, redactText(fmt.Sprintf("%s: %v", part.name, a.Connection.Explain(err))))

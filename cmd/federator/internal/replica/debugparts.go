@@ -23,12 +23,12 @@ type bundlePart struct {
 	name string
 	// read returns nil if there is nothing to include.
 	read func(context.Context) ([]byte, error)
-	// takes is the time that read needs in addition to --timeout.
-	takes time.Duration
+	// extraTime is the time that read needs in addition to --timeout.
+	extraTime time.Duration
 }
 
 func (p bundlePart) collect(ctx context.Context, timeout time.Duration) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout+p.takes)
+	ctx, cancel := context.WithTimeout(ctx, timeout+p.extraTime)
 	defer cancel()
 	content, err := p.read(ctx)
 	if err != nil || content == nil || !strings.HasSuffix(p.name, ".json") {
@@ -63,7 +63,7 @@ func bundleParts(conn grpc.ClientConnInterface, profile time.Duration) []bundleP
 	}
 	if profile > 0 {
 		cpu := contentPart("profiles/cpu.pprof", support.GetProfile, &supportpb.ProfileRequest{Name: "cpu", Duration: durationpb.New(profile)})
-		cpu.takes = profile
+		cpu.extraTime = profile
 		parts = append(parts, cpu)
 	}
 	return parts
@@ -80,7 +80,7 @@ func withoutDetails(operator pb.OperatorClient) func(context.Context, *pb.ListAu
 	}
 }
 
-func messagePart[Q any, A proto.Message](name string, call func(context.Context, Q, ...grpc.CallOption) (A, error), request Q) bundlePart {
+func messagePart[Req any, Resp proto.Message](name string, call func(context.Context, Req, ...grpc.CallOption) (Resp, error), request Req) bundlePart {
 	return bundlePart{name: name, read: func(ctx context.Context) ([]byte, error) {
 		response, err := call(ctx, request)
 		if err != nil {
@@ -90,7 +90,7 @@ func messagePart[Q any, A proto.Message](name string, call func(context.Context,
 	}}
 }
 
-func contentPart[Q any](name string, call func(context.Context, Q, ...grpc.CallOption) (*supportpb.Content, error), request Q) bundlePart {
+func contentPart[Req any](name string, call func(context.Context, Req, ...grpc.CallOption) (*supportpb.Content, error), request Req) bundlePart {
 	return bundlePart{name: name, read: func(ctx context.Context) ([]byte, error) {
 		response, err := call(ctx, request)
 		return response.GetContent(), err

@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
-// dialStdioCmd is the far end of --context: an operator's federator runs it in a pod.
+// dialStdioCmd lets a command with --context reach an agent. That command runs it in a replica's pod, as "kubectl exec" would.
 func (a *app) dialStdioCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "dial-stdio", Short: "Copy between the agent's socket and standard input and output", Hidden: true, Annotations: usage.WithLocal(nil), Args: usage.Args(cobra.NoArgs),

@@ -51,6 +51,6 @@ func TestShowProblemsNeverReportsNoneWhileDegraded(t *testing.T) {
 		HealthReasons: []string{"service shop/web: endpoints that are not healthy: 1 of 3"},
 	})
 	if strings.Contains(got, "no problems") || !strings.Contains(got, "shop/web") {
-		t.Errorf("found\n%s", got)
+		t.Errorf("expected the degraded service instead of \"no problems\", found\n%s", got)
 	}
 }

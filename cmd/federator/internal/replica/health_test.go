@@ -17,7 +17,8 @@ func TestAddHealthKeepsTheWorst(t *testing.T) {
 		{&pb.CheckResponse{Health: "unknown"}, "degraded"},
 		{&pb.CheckResponse{Health: "healthy", Problems: []*pb.Problem{{Severity: "error", Code: "dns-rule"}}}, "unhealthy"},
 	} {
-		if addHealth(all, step.found); all.GetHealth() != step.want {
+		addHealth(all, step.found)
+		if all.GetHealth() != step.want {
 			t.Errorf("after %v: expected %s, found %s", step.found, step.want, all.GetHealth())
 		}
 	}

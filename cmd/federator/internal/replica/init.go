@@ -63,12 +63,13 @@ func dataDirFlag(flags *pflag.FlagSet, dir *string, env func(string) string) {
 // createTrustDomain runs init. The recovery key cannot be recreated, so its file is written first
 // and is removed only if no trust domain was created. An existing key file is reused.
 func (a *app) createTrustDomain(options federation.InitOptions, keyFile string) error {
-	taken, made := federation.HasReplica(options.DataDir), false
+	hadReplica := federation.HasReplica(options.DataDir)
+	createdKey := false
 	if keyFile != "" {
 		recipient, err := RecipientIn(a.App, keyFile)
 		if err == nil && recipient == "" {
 			recipient, err = SaveRecoveryKey(keyFile)
-			made = err == nil
+			createdKey = err == nil
 		}
 		if err != nil {
 			return err
@@ -77,7 +78,7 @@ func (a *app) createTrustDomain(options federation.InitOptions, keyFile string) 
 	}
 	result, err := federation.Init(options)
 	if err != nil {
-		if made && (taken || !federation.HasReplica(options.DataDir)) {
+		if createdKey && (hadReplica || !federation.HasReplica(options.DataDir)) {
 			err = errors.Join(err, os.Remove(keyFile))
 		}
 		return err
@@ -98,16 +99,16 @@ func (a *app) printCreated(options federation.InitOptions, result federation.Ini
 		}
 		return a.PrintData(answer)
 	}
-	var key string
+	var keyNote string
 	switch {
 	case keyFile != "" && keyFile != cli.StandardStream:
-		key = fmt.Sprintf("the recovery key is in %s; keep it away from these machines\n", keyFile)
+		keyNote = fmt.Sprintf("the recovery key is in %s; keep it away from these machines\n", keyFile)
 	case result.RecoveryKey == "":
-		key = "the recovery key stays on the machine that created it\n"
+		keyNote = "the recovery key stays on the machine that created it\n"
 	default:
-		key = fmt.Sprintf("\nRECOVERY KEY, shown only now: %s\nKeep it away from these machines.\n\n", result.RecoveryKey)
+		keyNote = fmt.Sprintf("\nRECOVERY KEY, shown only now: %s\nKeep it away from these machines.\n\n", result.RecoveryKey)
 	}
 	_, err := fmt.Fprintf(a.Out, "created the trust domain %s and its first region %s with replica %s\nother replicas reach it at %s\nroot key pin: %s\nrecovery recipient, to which backups are encrypted: %s\n%snext: federator agent --data-dir %s\n",
-		options.TrustDomain, r.Region, r.Name, result.Addresses, result.RootPin, result.RecoveryRecipient, key, options.DataDir)
+		options.TrustDomain, r.Region, r.Name, result.Addresses, result.RootPin, result.RecoveryRecipient, keyNote, options.DataDir)
 	return err
 }

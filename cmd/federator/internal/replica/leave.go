@@ -28,8 +28,8 @@ func (a *app) leaveCmd() *cobra.Command {
 		})
 	cmd.Flags().BoolVar(&request.Force, "force", false, "remove it even if the region loses its quorum or its last replica")
 	cmd.Flags().BoolVar(&request.Compromised, "compromised", false, "also revoke the replica's key, and rotate every key that it could decrypt")
-	var agreed bool
-	cmd.Flags().BoolVar(&agreed, "yes", false, "with --compromised, do not ask for confirmation on a terminal")
+	var yes bool
+	cmd.Flags().BoolVar(&yes, "yes", false, "with --compromised, do not ask for confirmation on a terminal")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if !request.GetCompromised() || !cli.IsTerminal(a.In) {
 			return nil
@@ -37,7 +37,7 @@ func (a *app) leaveCmd() *cobra.Command {
 		a.Progress("This revokes the replica's key and rotates the gossip key. If the replica was ever a voter, its region's CA is tainted:\n" +
 			"the root is replaced, open tokens are revoked, and the region's workloads need new certificates.\n" +
 			"Credentials that the region's operators created are revoked too; list them with: federator ca taint intermediate --region REGION --dry-run")
-		return a.Confirm(agreed, "Continue?")
+		return a.Confirm(yes, "Continue?")
 	}
 	return cmd
 }

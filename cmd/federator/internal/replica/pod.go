@@ -45,7 +45,7 @@ NODE_NAME from the downward API. "federator manifests" prints a complete example
 			if options.Config, err = agent.config(cmd.Flags()); err != nil {
 				return err
 			}
-			if options.Expose, err = exposure(expose); err != nil {
+			if options.Expose, err = parseExposure(expose); err != nil {
 				return err
 			}
 			if options.Pod.Self, err = pod.FromEnvironment(a.Env); err != nil {
@@ -92,14 +92,12 @@ NODE_NAME from the downward API. "federator manifests" prints a complete example
 	return cmd
 }
 
-// kubeconfigFlags adds the flags that select the pod's API server.
 func kubeconfigFlags(f *pflag.FlagSet, access *kube.Access) {
 	f.StringVar(&access.Kubeconfig, "kubeconfig", "", "kubeconfig file for the pod's cluster (default: the pod's service account)")
 	f.StringVar(&access.Context, "context", "", "context of the kubeconfig file (default: its current one)")
 }
 
-// exposure reads --expose.
-func exposure(text string) (pod.Exposure, error) {
+func parseExposure(text string) (pod.Exposure, error) {
 	for _, e := range pod.Exposures() {
 		if text == string(e) {
 			return e, nil
@@ -137,7 +135,6 @@ func (a *agentFlags) register(f *pflag.FlagSet, shared *cli.App) {
 	f.StringVar(&c.Log.Format, "log-format", "text", "log format: text or json")
 }
 
-// config is the effective configuration.
 func (a *agentFlags) config(given *pflag.FlagSet) (federation.Config, error) {
 	fromFile, err := a.loadFile()
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 func TestRecoveryKeyFileIsReused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "recovery.key")
 	if none, err := RecipientIn(&cli.App{}, path); err != nil || none != "" {
-		t.Errorf("there is no key: %q, %v", none, err)
+		t.Errorf("expected no recipient and no error for a missing file, found %q, %v", none, err)
 	}
 	made, err := SaveRecoveryKey(path)
 	if err != nil {
@@ -26,6 +26,6 @@ func TestRecoveryKeyFileIsReused(t *testing.T) {
 	}
 	if _, err := RecipientIn(&cli.App{}, path); err == nil ||
 		!strings.Contains(err.Error(), "expected a key of federator recovery-key") || strings.Contains(err.Error(), "something else") {
-		t.Errorf("found %v", err)
+		t.Errorf("expected an error that does not quote the file, found %v", err)
 	}
 }

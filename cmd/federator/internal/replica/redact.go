@@ -7,7 +7,6 @@ import (
 	"strings"
 )
 
-// redactionMark replaces what was removed.
 const redactionMark = "REDACTED"
 
 const scheme = `[a-zA-Z][a-zA-Z0-9+.-]*://`
@@ -38,7 +37,9 @@ func walk(value any, key string) any {
 	switch v := value.(type) {
 	case map[string]any:
 		for name, field := range v {
-			if _, isText := field.(string); isText && (name == "value" || key == "headers" && name != "name" && name != "type") {
+			// Headers are either a list of {name, type, value}, or a map from a header's name to its value.
+			mayBeSecret := name == "value" || key == "headers" && name != "name" && name != "type"
+			if _, isText := field.(string); isText && mayBeSecret {
 				v[name] = redactionMark
 			} else {
 				v[name] = walk(field, name)
@@ -63,13 +64,15 @@ func redactText(text string) string { return urlInText.ReplaceAllStringFunc(text
 // cutURL redacts a single URL, which may follow an opening quote.
 func cutURL(url string) string {
 	parts := urlParts.FindStringSubmatch(url)
-	switch {
-	case parts == nil:
+	if parts == nil {
 		return redactText(url)
-	case strings.EqualFold(strings.TrimPrefix(parts[1], `"`), "spiffe://"):
-		return parts[1] + redactText(url[len(parts[1]):]) // another URL may follow the ID
-	case len(parts[3]) > 1:
-		return parts[1] + parts[2] + "/" + redactionMark
 	}
-	return parts[1] + parts[2] + parts[3]
+	prefix, host, rest := parts[1], parts[2], parts[3]
+	switch {
+	case strings.EqualFold(strings.TrimPrefix(prefix, `"`), "spiffe://"):
+		return prefix + redactText(url[len(prefix):]) // another URL may follow the ID
+	case len(rest) > 1: // more than a final slash or punctuation
+		return prefix + host + "/" + redactionMark
+	}
+	return prefix + host + rest
 }

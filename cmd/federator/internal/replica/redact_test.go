@@ -53,6 +53,7 @@ func FuzzNothingAfterTheHostOfAURLRemains(f *testing.F) {
 	})
 }
 
+// The cases are a URL that was truncated inside its password, a URL directly after a SPIFFE ID, and a text with nothing to redact.
 func TestRedactText(t *testing.T) {
 	for text, want := range map[string]string{
 		`Get "https://user:cut-off-passw`:                  `Get "https://user/REDACTED`,

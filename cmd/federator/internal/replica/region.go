@@ -17,9 +17,7 @@ import (
 
 func (a *app) regionCmd() *cobra.Command {
 	cmd := usage.Parent("region", "List, trust, delete and recover regions, and move their leadership")
-	here := a.regionRecoverCmd()
-	here.Annotations = usage.WithLocal(here.Annotations)
-	cmd.AddCommand(a.regionListCmd(), a.regionTrustCmd(), a.regionTransferCmd(), a.regionRemoveCmd(), here)
+	cmd.AddCommand(a.regionListCmd(), a.regionTrustCmd(), a.regionTransferCmd(), a.regionRemoveCmd(), usage.RunsLocally(a.regionRecoverCmd()))
 	return cmd
 }
 
@@ -64,13 +62,13 @@ func (a *app) regionRemoveCmd() *cobra.Command {
 A majority of the other regions must approve. A region approves automatically while it
 cannot reach REGION, or for one hour after an admin runs this command there with --force.`
 	cmd.Flags().BoolVar(&request.Force, "force", false, "approve even if REGION still answers; in the authority region, also proceed without unreachable regions")
-	var agreed bool
-	cmd.Flags().BoolVar(&agreed, "yes", false, "do not ask for confirmation on a terminal")
+	var yes bool
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation on a terminal")
 	cmd.PreRunE = func(_ *cobra.Command, args []string) error {
 		if !cli.IsTerminal(a.In) {
 			return nil
 		}
-		return a.Confirm(agreed, "Permanently remove region "+args[0]+"? To return, it must join again with empty data directories.")
+		return a.Confirm(yes, "Permanently remove region "+args[0]+"? To return, it must join again with empty data directories.")
 	}
 	return cmd
 }
@@ -88,9 +86,7 @@ Without REPLICA, it chooses a working voter, and avoids the connected replica.`,
 			if len(args) == 1 {
 				request.To = args[0]
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
-			defer cancel()
-			return a.Dial(ctx, func(conn grpc.ClientConnInterface) error {
+			return a.WithConn(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
 				r, err := regionpb.NewLeadershipClient(conn).Transfer(ctx, request)
 				if err != nil {
 					return err

@@ -23,13 +23,13 @@ func (a *app) regionTrustCmd() *cobra.Command {
 			func(p *output.Printer, r *pb.ListRegionTrustResponse) {
 				p.Heading("REGION", "TRUSTS", "SIGNS")
 				for _, t := range r.GetRegions() {
-					p.Row(t.GetRegion(), trusted(t), map[bool]string{true: "yes", false: "no"}[t.GetSigns()])
+					p.Row(t.GetRegion(), describeTrusted(t), cmp.Or(output.Yes(t.GetSigns()), "no"))
 				}
 			}))
 	return cmd
 }
 
-func trusted(t *pb.RegionTrustInfo) string {
+func describeTrusted(t *pb.RegionTrustInfo) string {
 	switch {
 	case !t.GetKnown():
 		return "not known here"
@@ -42,20 +42,21 @@ func trusted(t *pb.RegionTrustInfo) string {
 func (a *app) regionTrustSetCmd() *cobra.Command {
 	var none bool
 	request := &pb.SetRegionTrustRequest{}
-	oneWay := func(_ *cobra.Command, args []string) error {
-		if request.GetAll() && none || (len(args) > 0) == (request.GetAll() || none) {
+	exactlyOneChoice := func(_ *cobra.Command, args []string) error {
+		hasNames, hasFlag := len(args) > 0, request.GetAll() || none
+		if hasNames == hasFlag || request.GetAll() && none {
 			return errors.New("expected names of regions, --all or --none; pass exactly one of the three")
 		}
 		return nil
 	}
-	cmd := a.Ask("set [REGION...]", "Set the regions that this region trusts", oneWay,
+	cmd := a.Ask("set [REGION...]", "Set the regions that this region trusts", exactlyOneChoice,
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
 			request.Regions = strings.FieldsFunc(strings.Join(args, " "), func(r rune) bool { return r == ',' || r == ' ' })
 			if len(args) > 0 && len(request.GetRegions()) == 0 { // an empty variable must not mean --none
 				return nil, nil, usage.Errorf("expected names of regions, found empty text; to trust no other region, pass --none")
 			}
 			r, err := agent.SetRegionTrust(ctx, request)
-			return r, output.Line("region %s trusts %s", r.GetTrust().GetRegion(), trusted(r.GetTrust())), err
+			return r, output.Line("region %s trusts %s", r.GetTrust().GetRegion(), describeTrusted(r.GetTrust())), err
 		})
 	cmd.Long = `Replace the list of regions that the connected replica's region trusts. The region ignores
 the tokens, operators and federated trust domains of all other regions. By default, a

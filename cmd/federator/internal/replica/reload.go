@@ -27,7 +27,7 @@ type reloader struct {
 // new configurations through the returned value.
 func (r *reloader) follow(ctx context.Context, manager *systemd.Manager) federation.Process {
 	r.reloads = make(chan federation.Config, 1)
-	warnOnError := func(err error) {
+	logError := func(err error) {
 		if err != nil {
 			r.log.Debug("cannot notify the service manager", "error", err)
 		}
@@ -40,16 +40,16 @@ func (r *reloader) follow(ctx context.Context, manager *systemd.Manager) federat
 		for {
 			select {
 			case <-retry.C:
-				warnOnError(manager.Retry())
+				logError(manager.Retry())
 			case <-ctx.Done():
-				warnOnError(manager.Stopping())
+				logError(manager.Stopping())
 				return
 			case <-hangups:
-				warnOnError(manager.Reload(r.reload))
+				logError(manager.Reload(r.reload))
 			}
 		}
 	}()
-	return federation.Process{Reload: r.reloads, Waiting: func(reasons []string) { warnOnError(manager.Waiting(reasons)) }}
+	return federation.Process{Reload: r.reloads, Waiting: func(reasons []string) { logError(manager.Waiting(reasons)) }}
 }
 
 // reload reads the configuration and hands it to the replica. An invalid configuration changes nothing.
@@ -59,7 +59,7 @@ func (r *reloader) reload() {
 		r.log.Error("SIGHUP: the new configuration is invalid; keeping the current one", "error", err)
 		return
 	}
-	live, restart := federation.Changed(r.current, next)
+	applied, needsRestart := federation.Changed(r.current, next)
 	_ = r.level.UnmarshalText([]byte(next.Log.Level)) // the configuration was validated
 	select {
 	case <-r.reloads: // discard a configuration that was not picked up
@@ -67,10 +67,10 @@ func (r *reloader) reload() {
 	}
 	r.reloads <- next
 	level := slog.LevelInfo
-	if len(restart) > 0 {
+	if len(needsRestart) > 0 {
 		level = slog.LevelWarn
 	}
-	r.log.Log(context.Background(), level, "SIGHUP: read again", "config", r.file, "services", next.Services, "changed", fmt.Sprint(live), "needsRestart", fmt.Sprint(restart))
-	// Keep the other fields, so that each reload reports the changes that still need a restart.
+	r.log.Log(context.Background(), level, "SIGHUP: read again", "config", r.file, "services", next.Services, "changed", fmt.Sprint(applied), "needsRestart", fmt.Sprint(needsRestart))
+	// Record only the fields that take effect now, so that the next reload again reports the changes that need a restart.
 	r.current.Log.Level, r.current.DNS.TrustedECS, r.current.DNS.Resolvers = next.Log.Level, next.DNS.TrustedECS, next.DNS.Resolvers
 }

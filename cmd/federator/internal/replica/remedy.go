@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,9 +15,9 @@ import (
 
 // AddContext adds a kubeconfig context to a problem's subject and to the commands that it suggests.
 // The replica does not know the context, and the commands must not run against another cluster.
-func AddContext(root *cobra.Command, context, installedIn string, p *pb.Problem) {
-	if about := "context " + context; p.GetSubject() != about {
-		p.Subject = about + ": " + p.GetSubject()
+func AddContext(root *cobra.Command, context, installNamespace string, p *pb.Problem) {
+	if prefix := "context " + context; p.GetSubject() != prefix {
+		p.Subject = prefix + ": " + p.GetSubject()
 	}
 	if p.GetCausedBy() != "" { // CausedBy begins with a subject, which needs the same prefix
 		p.CausedBy = "context " + context + ": " + p.GetCausedBy()
@@ -24,8 +25,8 @@ func AddContext(root *cobra.Command, context, installedIn string, p *pb.Problem)
 	flags := " --context " + context
 	p.Action = regexp.MustCompile(`\bkubectl (-n|get) `).ReplaceAllString(p.GetAction(), "kubectl"+strings.ReplaceAll(flags, "$", "$$")+" $1 ")
 	namespace := ""
-	if installedIn != "" && installedIn != laptop.DefaultNamespace {
-		namespace = " --federator-namespace " + installedIn
+	if installNamespace != "" && installNamespace != laptop.DefaultNamespace {
+		namespace = " --federator-namespace " + installNamespace
 	}
 	var action strings.Builder
 	for _, clause := range clauses.FindAllString(p.GetAction(), -1) {
@@ -56,34 +57,30 @@ func contextFor(clause, checked string) string {
 // no context or the placeholder CLUSTER. Other text is unchanged.
 func insertFlags(root *cobra.Command, text, flags string) string {
 	var out strings.Builder
-	done := 0
+	copied := 0
 	for _, at := range regexp.MustCompile(`\bfederator((?: [a-z][a-z-]*)+)`).FindAllStringSubmatchIndex(text, -1) {
-		cmd, end := commandIn(root, text[at[2]:at[3]])
+		cmd, end := commandIn(root, text[at[2]:at[3]]) // the words after "federator"
 		end += at[2]
 		rest := regexp.MustCompile(`^ --context CLUSTER([ ),;]|$)`).ReplaceAllString(text[end:], "$1")
 		if cmd.HasSubCommands() || cmd.Annotations[usage.Local] != "" || strings.HasPrefix(rest, " --context ") {
 			continue
 		}
-		out.WriteString(text[done:end] + flags)
-		done = len(text) - len(rest)
+		out.WriteString(text[copied:end] + flags)
+		copied = len(text) - len(rest)
 	}
-	return out.String() + text[done:]
+	return out.String() + text[copied:]
 }
 
 // commandIn returns the command that words begin with, or root, and the offset after its name.
 func commandIn(root *cobra.Command, words string) (cmd *cobra.Command, end int) {
 	cmd = root
 	for _, word := range strings.Fields(words) {
-		found := false
-		for _, c := range cmd.Commands() {
-			if c.Name() == word || c.HasAlias(word) {
-				cmd, end, found = c, end+1+len(word), true
-				break
-			}
-		}
-		if !found {
+		i := slices.IndexFunc(cmd.Commands(), func(c *cobra.Command) bool { return c.Name() == word || c.HasAlias(word) })
+		if i < 0 {
 			break
 		}
+		cmd = cmd.Commands()[i]
+		end += len(" ") + len(word)
 	}
 	return cmd, end
 }

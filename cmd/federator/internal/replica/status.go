@@ -31,7 +31,7 @@ func showStatus(p *output.Printer, s *pb.StatusResponse) {
 	if s.GetHealth() != "" { // older agents do not report it
 		p.Line("health\t%s", s.GetHealth())
 		for _, reason := range s.GetHealthReasons() {
-			p.Line("\t%s", firstOf(reason))
+			p.Line("\t%s", shortenError(reason))
 		}
 	}
 	if s.GetReady() {
@@ -77,27 +77,27 @@ func showStatus(p *output.Printer, s *pb.StatusResponse) {
 
 // importsNote summarizes the state of the cluster's ServiceImports.
 func importsNote(i *pb.ImportsStatus) string {
-	writer := "written by " + cmp.Or(i.GetHolder(), "nobody")
+	note := "written by " + cmp.Or(i.GetHolder(), "nobody")
 	if i.GetWriter() {
-		writer = fmt.Sprintf("%d, written by this replica", i.GetImports())
+		note = fmt.Sprintf("%d, written by this replica", i.GetImports())
 	}
 	if i.GetUnansweredSince() != nil {
-		writer += ", STALE: the API server has not answered since " + output.Time(i.GetUnansweredSince())
+		note += ", STALE: the API server has not answered since " + output.Time(i.GetUnansweredSince())
 	}
 	if n := len(i.GetForeign()); n > 0 {
-		writer += fmt.Sprintf(", %d conflicting object(s)", n)
+		note += fmt.Sprintf(", %d conflicting object(s)", n)
 	}
 	if n := len(i.GetContested()); n > 0 {
-		writer += fmt.Sprintf(", %d object(s) that another controller keeps reverting", n)
+		note += fmt.Sprintf(", %d object(s) that another controller keeps reverting", n)
 	}
-	return writer
+	return note
 }
 
 func showRegions(p *output.Printer, regions []*pb.RegionStatus) {
-	networks := slices.ContainsFunc(regions, func(r *pb.RegionStatus) bool { return r.GetNetwork() != "" })
+	hasNetworks := slices.ContainsFunc(regions, func(r *pb.RegionStatus) bool { return r.GetNetwork() != "" })
 	row := func(cells ...any) {
-		if !networks {
-			cells = slices.Delete(cells, 1, 2)
+		if !hasNetworks {
+			cells = slices.Delete(cells, 1, 2) // the column NETWORK
 		}
 		p.Row(cells...)
 	}
@@ -127,9 +127,9 @@ func regionNote(r *pb.RegionStatus) string {
 	return strings.Join(notes, ", ")
 }
 
-// firstOf shortens a multi-line error for a table cell. It keeps the first line, and the second
+// shortenError shortens a multi-line error for a table cell. It keeps the first line, and the second
 // if the first ends in a colon, and says how many lines it omitted.
-func firstOf(text string) string {
+func shortenError(text string) string {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	n := 1
 	if strings.HasSuffix(lines[0], ":") {
@@ -147,7 +147,7 @@ func showClusters(p *output.Printer, clusters []*pb.ClusterStatus) {
 	for _, c := range clusters {
 		source := "ok"
 		if c.GetSourceError() != "" {
-			source = "STALE since " + output.Time(c.GetStaleSince()) + ": " + firstOf(c.GetSourceError())
+			source = "STALE since " + output.Time(c.GetStaleSince()) + ": " + shortenError(c.GetSourceError())
 		}
 		p.Row(c.GetName(), c.GetRegion(), c.GetHealthOwner(), c.GetServices(), c.GetEndpoints(), c.GetUnhealthy(), c.GetRefused(), output.Remark(source))
 	}

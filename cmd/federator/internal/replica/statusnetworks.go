@@ -9,7 +9,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// showOwnNetwork prints the replica's network and its lanes. t is nil in a federation without networks.
+// showOwnNetwork prints the replica's network and its lanes. A lane is a port on the local gateways that forwards to a service in
+// another network. t is nil in a federation without networks.
 func showOwnNetwork(p *output.Printer, t *pb.TopologyStatus) {
 	if t == nil {
 		return

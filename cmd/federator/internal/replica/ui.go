@@ -50,9 +50,7 @@ reach the port uses your role, so do not share it.`,
 // checkAgentServesUI reports wrong connection flags and an old agent in the terminal, before the
 // user opens a browser.
 func (a *app) checkAgentServesUI(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
-	defer cancel()
-	return a.Dial(ctx, func(conn grpc.ClientConnInterface) error {
+	return a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		stream, err := livepb.NewLiveClient(conn).WatchServices(ctx, &livepb.ServicesRequest{Limit: 1})
 		if err == nil {
 			_, err = stream.Recv()

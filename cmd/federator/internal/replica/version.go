@@ -14,11 +14,11 @@ import (
 )
 
 func (a *app) versionCmd() *cobra.Command {
-	var agentToo bool
+	var ofAgent bool
 	cmd := &cobra.Command{
 		Use: "version", Short: "Print the version of this program, or of the agent", Args: usage.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !agentToo {
+			if !ofAgent {
 				return ShowOwnVersion(a.App)
 			}
 			return a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) error {
@@ -30,7 +30,7 @@ func (a *app) versionCmd() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&agentToo, "agent", false, "print the agent's version and protocols instead")
+	cmd.Flags().BoolVar(&ofAgent, "agent", false, "print the agent's version and protocols instead")
 	return cmd
 }
 

@@ -19,7 +19,6 @@ import (
 	"github.com/federator/federator/internal/policy/canary"
 )
 
-// app is the receiver of this package's commands.
 type app struct{ *cli.App }
 
 // Commands returns the top-level commands of this package.
@@ -32,10 +31,10 @@ to the stable version.
 
 ROLLOUT is the ID of a rollout, or NAMESPACE/NAME for the latest one of a service.`
 	cmd.AddCommand(a.planCmd(), a.startCmd(), a.statusCmd(), a.listCmd(),
-		a.commandCmd("pause", "Hold a rollout at its current step; it still rolls back on errors", nil),
-		a.commandCmd("resume", "Continue a paused rollout", nil),
+		a.controlCmd("pause", "Hold a rollout at its current step; it still rolls back on errors", nil),
+		a.controlCmd("resume", "Continue a paused rollout", nil),
 		a.promoteCmd(),
-		a.commandCmd("abort", "Return all regions to the stable version", nil),
+		a.controlCmd("abort", "Return all regions to the stable version", nil),
 		a.reportCmd())
 	return []*cobra.Command{cmd}
 }
@@ -44,9 +43,7 @@ var errOldAgent = errors.New("the agent does not support rollouts, because it ru
 
 // call connects to the agent, runs a function and closes the connection.
 func (a *app) call(ctx context.Context, use func(context.Context, rolloutpb.RolloutsClient) error) error {
-	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
-	defer cancel()
-	return a.Dial(ctx, func(conn grpc.ClientConnInterface) error {
+	return a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		err := use(ctx, rolloutpb.NewRolloutsClient(conn))
 		if status.Code(err) == codes.Unimplemented {
 			return errOldAgent
@@ -76,14 +73,14 @@ func (a *app) show(data any, text output.Show) error {
 	return p.End()
 }
 
-func first(args []string) string { return append(args, "")[0] }
+func optionalArg(args []string) string { return append(args, "")[0] }
 
 func (a *app) statusCmd() *cobra.Command {
 	var wait bool
 	cmd := &cobra.Command{
 		Use: "status [ROLLOUT]", Short: "Show a rollout's step in each region, and what it waits for", Args: usage.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := a.get(cmd.Context(), first(args))
+			s, err := a.get(cmd.Context(), optionalArg(args))
 			if err != nil {
 				return err
 			}
@@ -102,7 +99,7 @@ func (a *app) listCmd() *cobra.Command {
 		Use: "list [NAMESPACE/NAME]", Short: "List the stored rollouts, newest first", Args: usage.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.call(cmd.Context(), func(ctx context.Context, agent rolloutpb.RolloutsClient) error {
-				r, err := agent.List(ctx, &rolloutpb.ListRequest{Service: first(args)})
+				r, err := agent.List(ctx, &rolloutpb.ListRequest{Service: optionalArg(args)})
 				if err != nil {
 					return err
 				}
@@ -118,13 +115,13 @@ func (a *app) listCmd() *cobra.Command {
 	}
 }
 
-// commandCmd returns a command that steers a rollout. addFlags may add flags that fill in the request.
-func (a *app) commandCmd(verb, short string, addFlags func(*cobra.Command, *rolloutpb.CommandRequest)) *cobra.Command {
+// controlCmd returns a command that steers a rollout. addFlags may add flags that fill in the request.
+func (a *app) controlCmd(verb, short string, addFlags func(*cobra.Command, *rolloutpb.CommandRequest)) *cobra.Command {
 	request := &rolloutpb.CommandRequest{Verb: verb}
 	cmd := &cobra.Command{
 		Use: verb + " [ROLLOUT]", Short: short, Args: usage.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request.Rollout = first(args)
+			request.Rollout = optionalArg(args)
 			return a.call(cmd.Context(), func(ctx context.Context, agent rolloutpb.RolloutsClient) error {
 				r, err := agent.Command(ctx, request)
 				if err != nil {
@@ -149,7 +146,7 @@ func (a *app) commandCmd(verb, short string, addFlags func(*cobra.Command, *roll
 }
 
 func (a *app) promoteCmd() *cobra.Command {
-	return a.commandCmd("promote", "Skip the current step, or go on without a region", func(cmd *cobra.Command, request *rolloutpb.CommandRequest) {
+	return a.controlCmd("promote", "Skip the current step, or go on without a region", func(cmd *cobra.Command, request *rolloutpb.CommandRequest) {
 		cmd.Long = `Skip the current step without waiting for its evidence.
 
 With --without, no step is skipped. The rollout stops waiting for the region's steps and for its

@@ -28,7 +28,7 @@ func (a *app) reportCmd() *cobra.Command {
 		Example:     "  federator rollout report shop/checkout -o html --file report.html",
 		Annotations: map[string]string{usage.Formats: "text json yaml html"},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := a.get(cmd.Context(), first(args))
+			s, err := a.get(cmd.Context(), optionalArg(args))
 			if err != nil {
 				return err
 			}
@@ -51,17 +51,20 @@ func (a *app) reportCmd() *cobra.Command {
 	return cmd
 }
 
-// stepRow is the evidence of one step in one region.
+// stepRow holds what one region measured during one step, for the new version and for the stable one.
 type stepRow struct {
 	canary.Step
 	Region, Began, Errors, StableErrors, Latency, StableLatency, Result string
 }
 
 func stepRows(s canary.Status) (rows []stepRow) {
-	for _, b := range s.Ballots {
+	for _, b := range s.Ballots { // each region records its progress in a ballot
 		for _, step := range b.Steps {
 			e := step.Evidence
-			row := stepRow{step, b.Region, offset(s, step.Started), errorRate(e.Canary), errorRate(e.Stable), latency(e.Canary), latency(e.Stable), cmp.Or(string(step.Verdict), "open")}
+			row := stepRow{
+				Step: step, Region: b.Region, Began: sinceStart(s, step.Started), Result: cmp.Or(string(step.Verdict), "open"),
+				Errors: errorRate(e.Canary), StableErrors: errorRate(e.Stable), Latency: latency(e.Canary), StableLatency: latency(e.Stable),
+			}
 			if e.FromBaseline {
 				row.StableErrors += " (earlier)"
 			}
@@ -77,7 +80,7 @@ func stepRows(s canary.Status) (rows []stepRow) {
 	return rows
 }
 
-// notes returns what the report says below its state.
+// notes returns the labels and texts that the report adds to those of [facts].
 func notes(s canary.Status, rows []stepRow) [][2]string {
 	all := [][2]string{{"cost", fmt.Sprintf("%s answered %d requests; %d failed, %d more than at the stable version's error rate", s.To(), s.Cost.Requests, s.Cost.Errors, s.Cost.ExtraErrors)}}
 	if !slices.ContainsFunc(rows, func(r stepRow) bool { return r.Evidence.Canary.Latency+r.Evidence.Canary.P99 > 0 }) {
@@ -113,16 +116,16 @@ func writeReport(w io.Writer, s canary.Status, format string) error {
 
 // writeHTML writes a self-contained page without scripts. The template escapes all text.
 func writeHTML(w io.Writer, s canary.Status, rows []stepRow) error {
-	class := func(result any) string {
+	cssClass := func(result any) string {
 		return cmp.Or(map[string]string{"finished": "passed", "passed": "passed", "failed": "failed", "rolled-back": "failed", "refused": "failed"}[fmt.Sprint(result)], "open")
 	}
-	t, err := template.New("report").Funcs(template.FuncMap{"class": class}).Parse(page + reportpage.Style)
+	t, err := template.New("report").Funcs(template.FuncMap{"class": cssClass}).Parse(page + reportpage.Style)
 	if err != nil {
 		return err
 	}
 	var log [][3]string
 	for _, e := range progress(s) {
-		log = append(log, [3]string{offset(s, e.at), e.region, e.text})
+		log = append(log, [3]string{sinceStart(s, e.at), e.region, e.text})
 	}
 	return t.Execute(w, map[string]any{
 		"Status": s, "Title": "Rollout of " + describe(&s.Rollout), "Outcome": outcome(s), "Facts": append(facts(s), notes(s, rows)...), "Rows": rows, "Log": log,

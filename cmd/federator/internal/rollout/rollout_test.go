@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/internal/policy/canary"
 )
 
+// Each case expects a part of the spec's JSON, or a part of the error.
 func TestFlagsBecomeASpec(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--to shop/v2 --blue-green":                     `"to":"v2","steps":[100],"interval":"2m0s"`,
@@ -32,9 +33,10 @@ func TestFlagsBecomeASpec(t *testing.T) {
 	}
 }
 
+// The failed step has no more errors than the stable version, so its line must add the latencies.
 func TestProgressShowsTheEvidenceThatExplainsAVerdict(t *testing.T) {
 	slow := canary.Evidence{
-		Canary: canary.Measurement{Requests: 100, Samples: 100, Latency: 30e6},
+		Canary: canary.Measurement{Requests: 100, Samples: 100, Latency: 30e6}, // nanoseconds
 		Stable: canary.Measurement{Samples: 100, Latency: 10e6},
 	}
 	for want, step := range map[string]canary.Step{
@@ -66,7 +68,7 @@ func TestReportsEscapeUserText(t *testing.T) {
 		err := writeReport(&out, v.Status(), format)
 		if got := out.String(); err != nil || strings.Contains(got, forbidden) ||
 			!strings.Contains(got, "answered 120 requests; 12 failed") || !strings.Contains(got, "10.0 %") {
-			t.Errorf("%s: found %v and\n%s", format, err, got)
+			t.Errorf("%s: expected the measurements without %q, found %v and\n%s", format, forbidden, err, got)
 		}
 	}
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/federator/federator/internal/policy/canary"
 )
 
-// specFlags describe a rollout.
 type specFlags struct {
 	spec                canary.Spec
 	blueGreen           bool
@@ -32,7 +31,9 @@ type specFlags struct {
 }
 
 func (f *specFlags) add(cmd *cobra.Command) {
-	flags, s, defaults := cmd.Flags(), &f.spec, canary.Spec{}.WithDefaults()
+	flags := cmd.Flags()
+	s := &f.spec
+	defaults := canary.Spec{}.WithDefaults() // its error rates are in hundredths of a percent
 	flags.StringVar(&s.To, "to", "", "the exported service that runs the new version, in the same namespace")
 	flags.Int32SliceVar(&s.Steps, "steps", defaults.Steps, "the new version's shares of the traffic, in percent")
 	flags.BoolVar(&f.blueGreen, "blue-green", false, "switch all traffic at once; the same as --steps 100")
@@ -57,14 +58,15 @@ func (f *specFlags) add(cmd *cobra.Command) {
 	usage.Within(cmd, "interval", (*time.Duration)(&s.Interval), canary.MinInterval, canary.MaxInterval)
 }
 
-// request returns the rollout of a service.
 func (f *specFlags) request(service string) (*rolloutpb.StartRequest, error) {
 	name, err := catalog.ParseServiceName(service)
 	if err != nil {
 		return nil, err
 	}
 	s := f.spec
-	if s.Service, s.To = name.Name, strings.TrimPrefix(s.To, name.Namespace+"/"); strings.Contains(s.To, "/") {
+	s.Service = name.Name
+	s.To = strings.TrimPrefix(s.To, name.Namespace+"/")
+	if strings.Contains(s.To, "/") {
 		return nil, fmt.Errorf("--to %s: the new version must be in the namespace %s", s.To, name.Namespace)
 	}
 	if f.blueGreen {
@@ -153,7 +155,7 @@ With --wait, the exit code is 0 if the rollout finished, 3 if it was rolled back
 			if plan.Unneeded != "" {
 				a.Say("nothing was started: " + plan.Unneeded)
 			}
-			switch v := plan.Existing; {
+			switch v := plan.Existing; { // the new rollout, or the earlier one that made it unnecessary
 			case v == nil:
 				return a.PrintResult(plan, "")
 			case wait && (plan.Unneeded == "" || !v.State.Ended()):

@@ -117,18 +117,15 @@ func facts(s canary.Status) [][2]string {
 	return slices.DeleteFunc(all, func(fact [2]string) bool { return fact[1] == "" })
 }
 
-func showFacts(p *output.Printer, s canary.Status) {
+func showStatus(p *output.Printer, s canary.Status) {
 	for _, fact := range facts(s) {
 		p.Line("%s\t%s", fact[0], fact[1])
 	}
-}
-
-func showStatus(p *output.Printer, s canary.Status) {
-	showFacts(p, s)
 	p.Gap()
 	p.Row("REGION", "STEP", "SHARE", "VERDICT", "REQUESTS", "ERRORS", "STABLE", "WAITING")
 	for _, b := range s.Ballots {
-		waiting, share := b.Hold.Message, fmt.Sprint(s.Percents[b.Region], " %")
+		waiting := b.Hold.Message
+		share := fmt.Sprint(s.Percents[b.Region], " %")
 		if s.State.Ended() {
 			waiting = ""
 		} else if b.Granted.IsZero() && waiting == "" {
@@ -164,7 +161,7 @@ func showList(p *output.Printer, all []canary.Summary) {
 func expectedDuration(s canary.Spec, perSecond float64) (total time.Duration) {
 	for _, percent := range s.Steps {
 		seconds := float64(s.Analysis.MinRequests) * 100 / float64(percent) / perSecond
-		total += max(time.Duration(s.Interval), time.Duration(min(seconds, 1e8)*float64(time.Second)))
+		total += max(time.Duration(s.Interval), time.Duration(min(seconds, 1e8)*float64(time.Second))) // 1e8 prevents an overflow
 	}
 	return total.Round(time.Second)
 }

@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	waitUsage = "show progress until the rollout ends"
-	// pollInterval is the interval at which --wait polls a rollout.
+	waitUsage    = "show progress until the rollout ends"
 	pollInterval = 500 * time.Millisecond
 	// unreachableTimeout is how long --wait tolerates an unreachable agent, which may be restarting.
 	unreachableTimeout = 30 * time.Second
@@ -23,12 +22,13 @@ const (
 // follow prints a rollout's progress until it ends. It returns an error unless the rollout finished.
 func (a *app) follow(ctx context.Context, s canary.Status) error {
 	a.Say(fmt.Sprintf("rollout %s: %s; Ctrl-C leaves it running", s.ID, describe(&s.Rollout)))
-	printed, answered := map[string]bool{}, time.Now()
+	printed := map[string]bool{}
+	lastAnswer := time.Now()
 	for {
 		for _, e := range progress(s) {
 			if !printed[e.key] {
 				printed[e.key] = true
-				a.Say(output.Sanitize(fmt.Sprintf("%6s  %s: %s", offset(s, e.at), e.region, e.text)))
+				a.Say(output.Sanitize(fmt.Sprintf("%6s  %s: %s", sinceStart(s, e.at), e.region, e.text)))
 			}
 		}
 		if s.State.Ended() {
@@ -38,8 +38,8 @@ func (a *app) follow(ctx context.Context, s canary.Status) error {
 			return ctx.Err()
 		}
 		if next, err := a.get(ctx, s.ID); err == nil {
-			s, answered = next, time.Now()
-		} else if time.Since(answered) > unreachableTimeout {
+			s, lastAnswer = next, time.Now()
+		} else if time.Since(lastAnswer) > unreachableTimeout {
 			return err
 		}
 	}
@@ -53,7 +53,6 @@ func (a *app) follow(ctx context.Context, s canary.Status) error {
 	return fmt.Errorf("rollout %s was %s", s.ID, s.State)
 }
 
-// event is something that happened in a region.
 type event struct {
 	// key is the same for two reports of one event.
 	key          string
@@ -61,7 +60,7 @@ type event struct {
 	region, text string
 }
 
-// progress returns what has happened so far, and the unusual reasons to wait, oldest first.
+// progress returns the events so far, oldest first. Routine waits, for the interval or for other regions, are left out.
 func progress(s canary.Status) (all []event) {
 	for _, b := range s.Ballots {
 		add := func(key any, at time.Time, text string) {
@@ -84,9 +83,10 @@ func progress(s canary.Status) (all []event) {
 	return all
 }
 
-// describeVerdict adds the latency if the errors do not explain a failure.
+// describeVerdict describes the result of a step. It adds the latency if the errors do not explain a failure.
 func describeVerdict(step canary.Step) string {
-	e, text := step.Evidence, fmt.Sprintf("step %d %s: ", step.Number, step.Verdict)
+	e := step.Evidence
+	text := fmt.Sprintf("step %d %s: ", step.Number, step.Verdict)
 	if e.Canary.Requests == 0 {
 		return text + "no requests"
 	}
@@ -97,6 +97,6 @@ func describeVerdict(step canary.Step) string {
 	return text
 }
 
-func offset(s canary.Status, at time.Time) string {
+func sinceStart(s canary.Status, at time.Time) string {
 	return output.Duration(max(0, at.Sub(s.Created)).Round(time.Second))
 }

@@ -37,20 +37,20 @@ func (a *app) servicesCheckCmd() *cobra.Command {
 
 // localEndpointWarnings names the first few endpoints that other machines cannot reach, and counts the rest.
 func localEndpointWarnings(sets []catalog.EndpointSet) (warnings []string) {
-	const named = 10
+	const maxListed = 10
 	found := 0
 	for _, set := range sets {
 		for _, e := range set.Endpoints {
 			if !e.Address.IsLoopback() && !e.Address.IsLinkLocalUnicast() {
 				continue
 			}
-			if found++; found <= named {
+			if found++; found <= maxListed {
 				warnings = append(warnings, fmt.Sprintf("service %s: endpoint %s is reachable only from its own machine or link", set.Service, e.Address))
 			}
 		}
 	}
-	if found > named {
-		warnings = append(warnings, fmt.Sprintf("the same holds for %d more of the endpoints", found-named))
+	if found > maxListed {
+		warnings = append(warnings, fmt.Sprintf("the same holds for %d more of the endpoints", found-maxListed))
 	}
 	return warnings
 }

@@ -86,8 +86,8 @@ func (a *app) applyExportRules(ctx context.Context, agent pb.OperatorClient, rul
 }
 
 // showExports prints the exports that a rule change refuses or allows again.
-func showExports(p *output.Printer, taken, given []*pb.RefusedExport) {
-	if len(taken)+len(given) == 0 {
+func showExports(p *output.Printer, taken, restored []*pb.RefusedExport) {
+	if len(taken)+len(restored) == 0 {
 		return
 	}
 	p.Gap()
@@ -98,7 +98,7 @@ func showExports(p *output.Printer, taken, given []*pb.RefusedExport) {
 		}
 	}
 	show("taken away", taken)
-	show("given back", given)
+	show("given back", restored)
 }
 
 func (a *app) exportRuleListCmd() *cobra.Command {
@@ -118,7 +118,6 @@ func (a *app) exportRuleListCmd() *cobra.Command {
 	return cmd
 }
 
-// exportRuleGetCmd prints an export rule as a file that apply takes.
 func (a *app) exportRuleGetCmd() *cobra.Command {
 	var consistent bool
 	cmd := &cobra.Command{
@@ -181,14 +180,15 @@ With a file: validate its export rules offline. The exit code is 2 if it is inva
 	cmd.Flags().StringVar(&cluster, "cluster", "", "cluster to test; it does not have to be a member yet")
 	cmd.Flags().StringVarP(&path, "file", "f", "", "file of export rules to validate, or - for standard input")
 	usage.Before(cmd, func() error {
-		given := cmd.Flags().NArg() > 0
-		if given && path == "" && cluster == "" && cli.IsFile(cmd.Flags().Arg(0)) {
-			path, given = cmd.Flags().Arg(0), false
+		hasService := cmd.Flags().NArg() > 0
+		if hasService && path == "" && cluster == "" && cli.IsFile(cmd.Flags().Arg(0)) {
+			path = cmd.Flags().Arg(0) // the argument is a file
+			hasService = false
 		}
 		switch {
-		case path != "" && (given || cluster != ""):
+		case path != "" && (hasService || cluster != ""):
 			return fmt.Errorf("--file is checked without an agent, and cannot be combined with a service or --cluster; see %s --help", cmd.CommandPath())
-		case path == "" && !given:
+		case path == "" && !hasService:
 			return fmt.Errorf("expected a service, or a file of export rules with --file; see %s --help", cmd.CommandPath())
 		case path == "" && cluster == "":
 			return fmt.Errorf("--cluster is missing; see %s --help", cmd.CommandPath())

@@ -104,7 +104,7 @@ func (f *meshFlags) register(cmd *cobra.Command) {
 	set.DurationVar(&f.within, "within", 10*time.Minute, "how long --apply may take, including the wait for the new pods with --serve")
 	f.envoy.metrics = "0.0.0.0:15090"
 	f.envoy.adminSocket = podpatch.AdminSocket
-	f.kindFlags(cmd)
+	f.addClientKindFlags(cmd)
 	usage.Required(cmd, "namespace")
 	usage.Exclusive(cmd, "envoy", "container")
 }

@@ -90,14 +90,13 @@ func (a *app) policyListCmd() *cobra.Command {
 	return cmd
 }
 
-// printClusterPolicies prints the policies that come from clusters, if there are any.
 func printClusterPolicies(p *output.Printer, policies []*pb.ClusterPolicyInfo) {
 	if len(policies) == 0 {
 		return
 	}
 	p.Heading("OF CLUSTER", "RESOLUTIONPOLICY", "SERVICE", "CREATED", "STANDING", "SPEC")
 	for _, c := range policies {
-		standing := c.GetStanding()
+		standing := c.GetStanding() // whether the policy is in effect
 		if because := c.GetWinner() + strings.Join(c.GetRules(), ", "); because != "" {
 			standing += ": " + because
 		}
@@ -105,12 +104,10 @@ func printClusterPolicies(p *output.Printer, policies []*pb.ClusterPolicyInfo) {
 	}
 }
 
-// addConsistentFlag adds the flag of reads that must not be stale.
 func addConsistentFlag(cmd *cobra.Command, consistent *bool) {
 	cmd.Flags().BoolVar(consistent, "consistent", false, "include every committed change, or fail (a linearizable read)")
 }
 
-// policyGetCmd prints a policy as a file that apply takes.
 func (a *app) policyGetCmd() *cobra.Command {
 	var consistent bool
 	cmd := &cobra.Command{

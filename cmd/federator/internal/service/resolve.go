@@ -55,10 +55,10 @@ func showResolution(p *output.Printer, r *pb.ResolveResponse) {
 	showLocalities(p, r.GetPriorities())
 	p.Gap()
 	showAddresses(p, r.GetPriorities())
-	if left := omitted(r); len(left) > 0 {
+	if leftOut := omitted(r); len(leftOut) > 0 {
 		p.Gap()
 		p.Row("LEFT OUT", "WHY")
-		for _, o := range left {
+		for _, o := range leftOut {
 			p.Row(o.GetSubject(), strings.TrimPrefix(o.GetReason(), o.GetSubject()+" omitted: "))
 		}
 	}
@@ -103,19 +103,19 @@ func showAddresses(p *output.Printer, priorities []*pb.ResolvedPriority) {
 	}
 }
 
-// reachedAt returns the address of an endpoint. For one in another network it adds the network, and the
-// first lanes.
+// reachedAt returns the address of an endpoint. For one in another network, it adds that network and the first lanes, which are the
+// ports on the local gateways that forward to the endpoint.
 func reachedAt(e *pb.ResolvedEndpoint, l *pb.ResolvedLocality) string {
-	const shown = 2
+	const maxLanes = 2
 	text, lanes := e.GetAddress(), e.GetLanes().GetAddresses()
 	if l.GetNetwork() != "" {
 		text += " in " + l.GetNetwork()
 	}
 	if len(lanes) > 0 {
-		text += ", via " + strings.Join(lanes[:min(len(lanes), shown)], " ")
+		text += ", via " + strings.Join(lanes[:min(len(lanes), maxLanes)], " ")
 	}
-	if len(lanes) > shown {
-		text += fmt.Sprintf(" and %d more", len(lanes)-shown)
+	if len(lanes) > maxLanes {
+		text += fmt.Sprintf(" and %d more", len(lanes)-maxLanes)
 	}
 	return text
 }
@@ -125,9 +125,9 @@ func localityName(l *pb.ResolvedLocality) string {
 }
 
 // percent formats a value that is given in hundredths of a percent.
-func percent(bp uint32) string {
-	if bp%100 == 0 {
-		return fmt.Sprintf("%d%%", bp/100)
+func percent(basisPoints uint32) string {
+	if basisPoints%100 == 0 {
+		return fmt.Sprintf("%d%%", basisPoints/100)
 	}
-	return fmt.Sprintf("%d.%02d%%", bp/100, bp%100)
+	return fmt.Sprintf("%d.%02d%%", basisPoints/100, basisPoints%100)
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// A lane is a port on a local gateway that forwards to another network. At most two are listed.
 func TestEndpointInAnotherNetworkIsShownWithItsLanes(t *testing.T) {
 	remote := &pb.ResolvedLocality{Network: new("gcp")}
 	for _, tt := range []struct {

@@ -52,7 +52,7 @@ tcp, and --from is where the gateway runs.`
   federator resolve shop/checkout --path /api --header x-canary=yes --as shop/frontend
   federator resolve shop/checkout --grpc-method shop.v1.Checkout/Pay
   federator resolve https://shop.example.com/cart --method POST`
-	plain := cmd.RunE
+	resolveService := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if strings.Contains(args[0], "://") {
 			if err := addHeadersAndQuery(request, headers, nil); err != nil {
@@ -66,7 +66,7 @@ tcp, and --from is where the gateway runs.`
 			return usage.Errorf("--gateway requires a URL, such as https://shop.example.com/, in place of the service")
 		}
 		if !slices.ContainsFunc(append(httpOnly, "header", "grpc-method", "as", "cluster"), flags.Changed) {
-			return plain(cmd, args)
+			return resolveService(cmd, args)
 		}
 		if err := addHeadersAndQuery(request, headers, query); err != nil {
 			return err
@@ -76,7 +76,7 @@ tcp, and --from is where the gateway runs.`
 	}
 }
 
-// addHeadersAndQuery also accepts a header as curl does, "NAME: VALUE".
+// addHeadersAndQuery adds the values of --header and --query to request. A header is NAME=VALUE, or "NAME: VALUE" as for curl.
 func addHeadersAndQuery(request *routespb.ExplainRequest, headers, query []string) error {
 	for _, header := range headers {
 		at := strings.IndexAny(header, "=:")
@@ -109,9 +109,7 @@ func askRoutes[Request any, Response proto.Message](
 	ctx context.Context, a *app, method func(routespb.RoutesClient, context.Context, Request, ...grpc.CallOption) (Response, error),
 	request Request, show func(*output.Printer, Response), tooOld string,
 ) error {
-	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
-	defer cancel()
-	return a.Dial(ctx, func(conn grpc.ClientConnInterface) error {
+	return a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		r, err := method(routespb.NewRoutesClient(conn), ctx, request)
 		if status.Code(err) == codes.Unimplemented {
 			return errors.New(tooOld)
@@ -169,8 +167,8 @@ func showRouting(p *output.Printer, r *routespb.ExplainResponse) {
 		p.Gap()
 		showVersions(p, versions)
 	}
-	standsBy := func(priority *pb.ResolvedPriority) bool { return priority.GetLoadPercent() == 0 }
-	if serving := slices.DeleteFunc(slices.Clone(res.GetPriorities()), standsBy); len(serving) > 0 {
+	getsNoTraffic := func(priority *pb.ResolvedPriority) bool { return priority.GetLoadPercent() == 0 }
+	if serving := slices.DeleteFunc(slices.Clone(res.GetPriorities()), getsNoTraffic); len(serving) > 0 {
 		p.Gap()
 		showLocalities(p, serving)
 	}
@@ -203,7 +201,7 @@ func describeOutcome(r *routespb.ExplainResponse) string {
 	case outcome == routespb.OutcomeNoBackend:
 		return rule + ", which has no usable backend, so " + failure(500)
 	case outcome == routespb.OutcomeRedirect && r.GetGrpc():
-		return rule + ", which redirects, so " + failure(0)
+		return rule + ", which redirects, so " + failure(0) // a gRPC failure has no HTTP status
 	}
 	return rule
 }
@@ -272,7 +270,7 @@ func showPolicy(p *output.Printer, sections []*routespb.PolicySection) {
 	}
 }
 
-// describeConnections says where the connections of clients that see no requests go.
+// describeConnections says how TCP or DNS clients, which cannot match on requests, are split between the versions of a service.
 func describeConnections(split *pb.ResolvedSplit, service string) string {
 	if split.GetUnsplit() != "" {
 		return "100% " + service + ", because " + split.GetUnsplit()

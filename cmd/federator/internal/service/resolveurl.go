@@ -3,15 +3,11 @@ package service
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
@@ -19,24 +15,15 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// explainURL explains a request from outside.
+// explainURL explains what the ingress gateways do with a request for a URL.
 func (a *app) explainURL(ctx context.Context, flags *pflag.FlagSet, request *routespb.ExplainURLRequest) error {
 	for _, name := range []string{"path", "query", "grpc-method", "port", "as", "cluster", "client-address"} {
 		if flags.Changed(name) {
 			return usage.Errorf("--%s does not apply to a URL, which has the port, the path and the query; remove the flag", name)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
-	defer cancel()
-	return a.Dial(ctx, func(conn grpc.ClientConnInterface) error {
-		r, err := routespb.NewRoutesClient(conn).ExplainURL(ctx, request)
-		if status.Code(err) == codes.Unimplemented {
-			return errors.New("the agent's release does not support ingress gateways; upgrade it")
-		} else if err != nil {
-			return err
-		}
-		return a.Print(r, func(p *output.Printer) { showURL(p, r) })
-	})
+	const tooOld = "the agent's release does not support ingress gateways; upgrade it"
+	return askRoutes(ctx, a, routespb.RoutesClient.ExplainURL, request, showURL, tooOld)
 }
 
 func showURL(p *output.Printer, r *routespb.ExplainURLResponse) {

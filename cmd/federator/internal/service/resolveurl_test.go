@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/internal/api/routespb"
 )
 
+// A request without a method is a TCP or TLS connection, which is closed instead of getting an HTTP status.
 func TestExplainURLReportsFailures(t *testing.T) {
 	tried := []*routespb.Match{{Route: &routespb.Source{Kind: "HTTPRoute", Namespace: "shop", Name: "cart"}, Rule: 2}}
 	routing := func(method, outcome string, matches []*routespb.Match) *routespb.ExplainResponse {

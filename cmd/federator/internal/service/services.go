@@ -87,15 +87,16 @@ func (a *app) servicesApplyCmd() *cobra.Command {
 // referencedFiles reads the files that a services file refers to. It ignores errors, which the
 // agent reports.
 func referencedFiles(document []byte, path string) map[string][]byte {
-	named, read := map[string][]byte{}, file.Beside(path)
+	contents := map[string][]byte{}
+	read := file.Beside(path)
 	_, _ = file.ParseWith(document, "", func(name string) ([]byte, error) {
 		content, err := read(name)
 		if err == nil {
-			named[name] = content
+			contents[name] = content
 		}
 		return content, err
 	})
-	return named
+	return contents
 }
 
 func (a *app) servicesDeleteCmd() *cobra.Command {

@@ -45,9 +45,9 @@ With --output json, each request is one line of JSON.`,
 			if err := tap.Validate(request); err != nil {
 				return usage.Errorf("%s", err)
 			}
-			opening, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
+			dialCtx, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
 			defer cancel()
-			return a.Dial(opening, func(conn grpc.ClientConnInterface) error {
+			return a.Dial(dialCtx, func(conn grpc.ClientConnInterface) error {
 				printer := &tapPrinter{app: a, request: request}
 				return printer.run(cmd.Context(), tappb.NewTapClient(conn))
 			})
@@ -101,7 +101,7 @@ func (p *tapPrinter) print(r *tappb.WatchResponse) error {
 	for _, gap := range r.GetGaps() {
 		p.Progress("warning: " + gap)
 	}
-	if percent := r.GetSamplePercent(); percent > 0 && percent <= cmp.Or(p.sampled, 100)/2 {
+	if percent := r.GetSamplePercent(); percent > 0 && percent <= cmp.Or(p.sampled, 100)/2 { // report it each time that it has halved
 		p.Progress(fmt.Sprintf("the traffic is heavy, so Envoys report only %.2g %% of the requests", percent))
 		p.sampled = percent
 	}
@@ -185,7 +185,9 @@ func tapLine(r *tappb.Request, withService bool) string {
 	if r.GetVersion() != r.GetService() {
 		notes = append(notes, "version "+r.GetVersion())
 	}
-	if c := signals.Cause(r.GetCause()); c.IsUnfinished() || c.IsError() && c != signals.ServerError && c != signals.GRPCError {
+	cause := signals.Cause(r.GetCause())
+	shownByStatus := cause == signals.ServerError || cause == signals.GRPCError
+	if cause.IsUnfinished() || cause.IsError() && !shownByStatus {
 		notes = append(notes, r.GetCause())
 	}
 	if failure := cmp.Or(r.GetTransportFailure(), r.GetFailure()); failure != "" {

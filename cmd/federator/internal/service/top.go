@@ -70,9 +70,9 @@ cover less than the window. DNS and kube-proxy clients report nothing.`,
 				request.By = saturationBy
 			}
 			view := topView{by: request.GetBy(), statuses: statuses, saturation: request.GetSaturation()}
-			opening, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
+			dialCtx, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
 			defer cancel()
-			return a.Dial(opening, func(conn grpc.ClientConnInterface) error {
+			return a.Dial(dialCtx, func(conn grpc.ClientConnInterface) error {
 				r, err := a.askTop(cmd.Context(), conn, request)
 				if err == nil && gateway != "" && len(r.GetRows()) == 0 {
 					a.WarnOfUnknownGateway(cmd.Context(), conn, gateway)

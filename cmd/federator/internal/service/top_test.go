@@ -75,6 +75,7 @@ Proxyless gRPC clients, and Envoys with an older bootstrap, report no percentile
 Not included: region south dropped 12.0 requests and connections a second at its limits, for any service
 Only load reports are included: region north is old
 `
+	// The key is the value of --statuses. 99.99 % of TLS must not be rounded to "all", and traffic of unknown encryption is ignored.
 	for statuses, want := range map[bool]string{
 		false: `SERVICE               CALLER          FROM        TO          REQUESTS/S  ERRORS/S  ERROR RATE  P50    P95    P99   TLS
 shop/checkout         shop/frontend   eu-central  eu-central  200.0       3.0       1.5%        4.1ms  207ms  1.3s  99%
@@ -111,6 +112,7 @@ func TestTopShowsRefusalsAndBrokenResponsesApart(t *testing.T) {
 		Causes: []*loadpb.TopRow{{Key: key, RequestsPerSecond: 7}},
 	}
 	const note = "\nRefused: 7.0/s from shop/web to shop/api: denied by an access policy (the rule)\n"
+	// Of ten requests a second, the two broken ones are errors and the seven refused ones are not. The key is the value of --statuses.
 	for statuses, want := range map[bool]string{
 		false: `SERVICE   REQUESTS/S  ERRORS/S  ERROR RATE  REFUSED/S  P50  P95  P99  TLS
 shop/api  10.0        2.0       20.0%       7.0        -    -    -    -

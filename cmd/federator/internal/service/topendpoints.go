@@ -23,7 +23,7 @@ import (
 // byEndpoint is the value of --by whose counts Envoys report only on demand.
 const byEndpoint = "endpoint"
 
-// firstCountsWithin is how long Envoys take to send the first counts: one report shows that they call the service, and the next has them.
+// firstCountsWithin covers two load reports. The first shows that an Envoy calls the service, and only the second counts by endpoint.
 const firstCountsWithin = 7 * time.Second
 
 // topEndpoints prints the requests to each endpoint of a service once.
@@ -40,13 +40,13 @@ func (a *app) topEndpoints(cmd *cobra.Command, request *loadpb.TopRequest) error
 			return usage.Errorf("--by endpoint cannot be combined with --%s", flag)
 		}
 	}
-	opening, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
+	dialCtx, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
 	defer cancel()
-	return a.Dial(opening, func(conn grpc.ClientConnInterface) error {
+	return a.Dial(dialCtx, func(conn grpc.ClientConnInterface) error {
 		r, err := a.askEndpoints(cmd.Context(), conn, service)
-		if missing := firstCountsWithin - r.GetCovered().AsDuration(); err == nil && missing > 0 {
-			a.Progress(fmt.Sprintf("Envoys count by endpoint only on demand; waiting %.0fs for their reports", missing.Seconds()))
-			wait.For(cmd.Context(), missing)
+		if remaining := firstCountsWithin - r.GetCovered().AsDuration(); err == nil && remaining > 0 {
+			a.Progress(fmt.Sprintf("Envoys count by endpoint only on demand; waiting %.0fs for their reports", remaining.Seconds()))
+			wait.For(cmd.Context(), remaining)
 			r, err = a.askEndpoints(cmd.Context(), conn, service)
 		}
 		if err != nil {

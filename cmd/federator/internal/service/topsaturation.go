@@ -11,10 +11,10 @@ import (
 	"github.com/federator/federator/internal/api/loadpb"
 )
 
-// saturationBy is the default grouping of --saturation. A circuit breaker belongs to no region of endpoints.
+// saturationBy is the default grouping of --saturation. It omits "region", because one circuit breaker covers all regions.
 var saturationBy = []string{"service", "caller", "client-region"}
 
-var saturationFigures = figures{
+var saturationFigures = columnGroup{
 	[]any{"OPEN", "WAITING", "LONGEST", "QUEUED", "CONNS", "BREAKER", "LIMIT", "OVERFLOWS/S", "RETRIES/S", "EJECTED"},
 	saturationCells,
 }
@@ -22,9 +22,9 @@ var saturationFigures = figures{
 func saturationCells(r *loadpb.TopRow) []any {
 	s := r.GetSaturation()
 	if s == nil {
-		return slices.Repeat([]any{""}, 10)
+		return slices.Repeat([]any{""}, 10) // one empty cell for each column
 	}
-	known := func(rate *float64) string {
+	optionalRate := func(rate *float64) string {
 		if rate == nil {
 			return ""
 		}
@@ -39,8 +39,8 @@ func saturationCells(r *loadpb.TopRow) []any {
 		ejected = fmt.Sprint(s.GetEjectedEndpoints())
 	}
 	return []any{
-		rateCell(s.GetOpenRequests()), rateCell(s.GetWaitingRequests()), waitCell(s), known(s.QueuedRequests), known(s.OpenConnections),
-		share, limit, rateCell(s.GetOverflowsPerSecond()), known(s.RetriesPerSecond), ejected,
+		rateCell(s.GetOpenRequests()), rateCell(s.GetWaitingRequests()), waitCell(s), optionalRate(s.QueuedRequests), optionalRate(s.OpenConnections),
+		share, limit, rateCell(s.GetOverflowsPerSecond()), optionalRate(s.RetriesPerSecond), ejected,
 	}
 }
 
@@ -66,14 +66,14 @@ func (v topView) showSaturation(p *output.Printer, r *loadpb.TopResponse) {
 	}
 }
 
-// laterNotes returns the notes that end the output, even if there is no table.
-func (v topView) laterNotes(r *loadpb.TopResponse) []string {
+// closingNotes returns the notes that end the output, even if there is no table.
+func (v topView) closingNotes(r *loadpb.TopResponse) []string {
 	return append(v.saturationNotes(r), periodNotes(r)...)
 }
 
-// saturationNotes say what the requests in progress add to the finished ones.
+// saturationNotes describe hanging requests, nearly full circuit breakers and ejections, which the request rates do not show.
 func (v topView) saturationNotes(r *loadpb.TopResponse) (notes []string) {
-	named := map[string]bool{}
+	hasNote := map[string]bool{}
 	for _, row := range r.GetSaturated() {
 		s := row.GetSaturation()
 		var facts []string
@@ -88,14 +88,14 @@ func (v topView) saturationNotes(r *loadpb.TopResponse) (notes []string) {
 		if n := s.GetEjectedEndpoints(); n > 0 {
 			facts = append(facts, fmt.Sprintf("a client has ejected %d of its endpoints", n))
 		}
-		named[row.GetKey().GetService()] = true
+		hasNote[row.GetKey().GetService()] = true
 		notes = append(notes, withKind(row.GetKey().GetService(), row.GetKey())+": "+strings.Join(facts, "; ")+".")
 	}
 	if v.saturation {
 		return notes
 	}
 	if slices.ContainsFunc(r.GetRows(), func(row *loadpb.TopRow) bool {
-		return row.GetRequestsPerSecond() == 0 && row.GetSaturation().GetWaitingRequests() > 0 && !named[row.GetKey().GetService()]
+		return row.GetRequestsPerSecond() == 0 && row.GetSaturation().GetWaitingRequests() > 0 && !hasNote[row.GetKey().GetService()]
 	}) {
 		notes = append(notes, "A row without finished requests has some that are still open, such as streams or long polls.")
 	}

@@ -28,6 +28,7 @@ func TestTopShowsSaturationAndShortPeriods(t *testing.T) {
 shop/api: a client has used 99% of circuitBreaker.maxConnections; a client has ejected 1 of its endpoints.
 `
 	const period = "Only the last 10s of region east are included: it is old.\n"
+	// The output without --saturation (false) ends in the notes. With it (true), it has a table of its own.
 	for saturation, want := range map[bool]string{
 		false: notes + "Pass --saturation to see open requests, circuit breakers and ejections.\n" + period,
 		true: `SERVICE   OPEN   WAITING  LONGEST  QUEUED  CONNS  BREAKER  LIMIT                OVERFLOWS/S  RETRIES/S  EJECTED

@@ -62,32 +62,32 @@ func shortIdentity(id string) string {
 	return strings.Replace(path, "/sa/", "/", 1)
 }
 
-// figures are columns that belong together.
-type figures struct {
+// columnGroup is a set of columns that are shown or hidden together.
+type columnGroup struct {
 	headings []any
 	cells    func(*loadpb.TopRow) []any
 }
 
 var (
-	requestFigures = figures{[]any{"REQUESTS/S", "ERRORS/S", "ERROR RATE"}, func(r *loadpb.TopRow) []any {
+	requestFigures = columnGroup{[]any{"REQUESTS/S", "ERRORS/S", "ERROR RATE"}, func(r *loadpb.TopRow) []any {
 		return []any{rateCell(r.GetRequestsPerSecond()), rateCell(r.GetErrorsPerSecond()), percentCell(r.GetErrorPercent())}
 	}}
-	meanFigures = figures{[]any{"LATENCY"}, func(r *loadpb.TopRow) []any {
+	meanFigures = columnGroup{[]any{"LATENCY"}, func(r *loadpb.TopRow) []any {
 		if r.LatencySeconds == nil {
 			return []any{""}
 		}
 		return []any{fmt.Sprintf("%.1fms", 1000*r.GetLatencySeconds())}
 	}}
-	percentileFigures = figures{[]any{"P50", "P95", "P99", "TLS"}, func(r *loadpb.TopRow) []any {
+	percentileFigures = columnGroup{[]any{"P50", "P95", "P99", "TLS"}, func(r *loadpb.TopRow) []any {
 		p := r.GetPercentiles()
 		return []any{latencyCell(p.GetP50Seconds()), latencyCell(p.GetP95Seconds()), latencyCell(p.GetP99Seconds()), tlsCell(r.GetEncryption())}
 	}}
-	statusFigures = figures{[]any{"REQUESTS/S", "2XX", "3XX", "4XX", "5XX", "NO RESP", "GRPC ERR"}, statusCells}
-	tcpFigures    = figures{[]any{"OPEN", "CONNECTS/S", "FAILURES/S"}, func(r *loadpb.TopRow) []any {
+	statusFigures = columnGroup{[]any{"REQUESTS/S", "2XX", "3XX", "4XX", "5XX", "NO RESP", "GRPC ERR"}, statusCells}
+	tcpFigures    = columnGroup{[]any{"OPEN", "CONNECTS/S", "FAILURES/S"}, func(r *loadpb.TopRow) []any {
 		t := r.GetTcp()
 		return []any{rateCell(t.GetOpenConnections()), rateCell(t.GetConnectionsPerSecond()), rateCell(t.GetFailuresPerSecond())}
 	}}
-	byteFigures = figures{[]any{"SENT/S", "RECEIVED/S", "TLS"}, func(r *loadpb.TopRow) []any {
+	byteFigures = columnGroup{[]any{"SENT/S", "RECEIVED/S", "TLS"}, func(r *loadpb.TopRow) []any {
 		t := r.GetTcp()
 		return []any{bytesCell(t.GetSentBytesPerSecond()), bytesCell(t.GetReceivedBytesPerSecond()), tlsCell(t.GetEncryption())}
 	}}
@@ -113,11 +113,11 @@ func shareCell(s *loadpb.StatusRates, rate float64) string {
 }
 
 // statusFiguresOf returns the columns of --statuses. The rare classes appear only if a row has them.
-func statusFiguresOf(rows []*loadpb.TopRow) []figures {
-	all := []figures{statusFigures}
+func statusFiguresOf(rows []*loadpb.TopRow) []columnGroup {
+	all := []columnGroup{statusFigures}
 	add := func(heading string, rate func(*loadpb.StatusRates) float64) {
 		if slices.ContainsFunc(rows, func(r *loadpb.TopRow) bool { return rate(r.GetStatuses()) > 0 }) {
-			all = append(all, figures{[]any{heading}, func(r *loadpb.TopRow) []any {
+			all = append(all, columnGroup{[]any{heading}, func(r *loadpb.TopRow) []any {
 				return []any{shareCell(r.GetStatuses(), rate(r.GetStatuses()))}
 			}})
 		}
@@ -129,19 +129,19 @@ func statusFiguresOf(rows []*loadpb.TopRow) []figures {
 }
 
 // refusedFigures returns the column of refusals, which is empty unless a row has some.
-func refusedFigures(rows []*loadpb.TopRow, rate func(*loadpb.TopRow) float64) figures {
+func refusedFigures(rows []*loadpb.TopRow, rate func(*loadpb.TopRow) float64) columnGroup {
 	if !slices.ContainsFunc(rows, func(r *loadpb.TopRow) bool { return rate(r) > 0 }) {
-		return figures{cells: func(*loadpb.TopRow) []any { return nil }}
+		return columnGroup{cells: func(*loadpb.TopRow) []any { return nil }}
 	}
-	return figures{[]any{"REFUSED/S"}, func(r *loadpb.TopRow) []any { return []any{rateCell(rate(r))} }}
+	return columnGroup{[]any{"REFUSED/S"}, func(r *loadpb.TopRow) []any { return []any{rateCell(rate(r))} }}
 }
 
 func refusedConnections(r *loadpb.TopRow) float64 { return r.GetTcp().GetRefusedPerSecond() }
 
 // causeNotes explain the most frequent errors and refusals.
 func causeNotes(causes []*loadpb.TopRow) (notes []string) {
-	const most = 3
-	for _, row := range causes[:min(len(causes), most)] {
+	const maxCauses = 3
+	for _, row := range causes[:min(len(causes), maxCauses)] {
 		k := row.GetKey()
 		cause := signals.Cause(k.GetCause())
 		note := "Failing: "
@@ -161,7 +161,7 @@ func causeNotes(causes []*loadpb.TopRow) (notes []string) {
 		}
 		notes = append(notes, note)
 	}
-	if len(causes) > most {
+	if len(causes) > maxCauses {
 		notes = append(notes, "Pass --by service,caller,cause,rule for the other causes.")
 	}
 	return notes
@@ -228,7 +228,7 @@ func (v topView) show(p *output.Printer, r *loadpb.TopResponse) {
 	default: // an earlier release
 		p.Line("No matching requests were reported. Only gRPC and Envoy clients report; see \"federator xds clients\".")
 	}
-	for _, note := range v.laterNotes(r) {
+	for _, note := range v.closingNotes(r) {
 		p.Line("%s", note)
 	}
 	for _, d := range r.GetDropped() {
@@ -250,25 +250,25 @@ func (v topView) show(p *output.Printer, r *loadpb.TopResponse) {
 
 func (v topView) showRows(p *output.Printer, r *loadpb.TopResponse) {
 	var requests, connections []*loadpb.TopRow
-	var anyMean, anySignals, unnamed, unmeasured, mixed bool
+	var anyMean, anyStatuses, anyUnnamedCaller, anyWithoutStatuses, anyPartialStatuses bool
 	for _, row := range r.GetRows() {
-		unnamed = unnamed || row.GetKey().GetCaller() == "" && row.GetTcp().GetRefusedPerSecond() == 0
+		anyUnnamedCaller = anyUnnamedCaller || row.GetKey().GetCaller() == "" && row.GetTcp().GetRefusedPerSecond() == 0
 		if row.GetTcp() != nil {
 			connections = append(connections, row)
 		}
 		if row.GetTcp() == nil || row.GetRequestsPerSecond() > 0 {
 			requests = append(requests, row)
 			anyMean = anyMean || row.LatencySeconds != nil
-			anySignals = anySignals || row.GetStatuses() != nil
-			unmeasured = unmeasured || row.GetStatuses() == nil
-			mixed = mixed || row.GetStatuses().GetUnknown() > 0
+			anyStatuses = anyStatuses || row.GetStatuses() != nil
+			anyWithoutStatuses = anyWithoutStatuses || row.GetStatuses() == nil
+			anyPartialStatuses = anyPartialStatuses || row.GetStatuses().GetUnknown() > 0
 		}
 	}
 	refused := refusedFigures(requests, (*loadpb.TopRow).GetRefusedPerSecond)
 	switch {
 	case v.statuses:
 		v.showTable(p, requests, statusFiguresOf(requests)...)
-	case !anySignals:
+	case !anyStatuses:
 		v.showTable(p, requests, requestFigures, meanFigures)
 	case anyMean:
 		v.showTable(p, requests, requestFigures, refused, meanFigures, percentileFigures)
@@ -281,17 +281,17 @@ func (v topView) showRows(p *output.Printer, r *loadpb.TopResponse) {
 	if r.GetOmitted() > 0 {
 		notes = append(notes, fmt.Sprintf("%d rows with fewer requests are not shown.", r.GetOmitted()))
 	}
-	if unnamed && slices.Contains(v.by, "caller") {
+	if anyUnnamedCaller && slices.Contains(v.by, "caller") {
 		notes = append(notes, fmt.Sprintf("Callers are named only for region %s. Connect to another region to see its callers.", r.GetRegion()))
 	}
 	if r.GetLoadReportsOnly() {
 		notes = append(notes, "Only load reports know zones. They count each retry, and have no percentiles, status classes or TLS.")
-	} else if mixed {
+	} else if anyPartialStatuses {
 		notes = append(notes, "Percentiles, status classes and TLS leave out proxyless gRPC clients, and Envoys with an older bootstrap.")
-	} else if unmeasured {
+	} else if anyWithoutStatuses {
 		notes = append(notes, "Proxyless gRPC clients, and Envoys with an older bootstrap, report no percentiles, status classes or TLS.")
 	}
-	if len(notes)+len(v.laterNotes(r))+len(r.GetGaps())+len(r.GetDropped()) > 0 {
+	if len(notes)+len(v.closingNotes(r))+len(r.GetGaps())+len(r.GetDropped()) > 0 {
 		p.Gap()
 	}
 	for _, note := range notes {
@@ -299,7 +299,7 @@ func (v topView) showRows(p *output.Printer, r *loadpb.TopResponse) {
 	}
 }
 
-func (v topView) showTable(p *output.Printer, rows []*loadpb.TopRow, all ...figures) {
+func (v topView) showTable(p *output.Printer, rows []*loadpb.TopRow, all ...columnGroup) {
 	if len(rows) == 0 {
 		return
 	}

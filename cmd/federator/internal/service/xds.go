@@ -36,10 +36,10 @@ func (a *app) xdsClientsCmd() *cobra.Command {
 		func(p *output.Printer, r *pb.ListXDSClientsResponse) {
 			p.Heading("ID", "IDENTITY", "NODE", "ADDRESS", "PLACE", "KIND", "ROLE", "TARGETS", "TLS", "REPORTS", "AGE", "HOLDS", "STATE")
 			for _, c := range r.GetClients() {
-				holds, state := subscriptions(c)
+				resourceCounts, state := describeSubscriptions(c)
 				age := output.Duration(max(0, time.Since(c.GetSince().AsTime())).Round(time.Second))
 				p.Row(c.GetId(), shortIdentity(c.GetIdentity()), c.GetNode(), c.GetAddress(), c.GetLocality(), c.GetUserAgent(),
-					c.GetRole(), xdsTargets(c), c.GetTls(), c.GetLoadReports(), age, holds, state)
+					c.GetRole(), xdsTargets(c), c.GetTls(), c.GetLoadReports(), age, resourceCounts, state)
 			}
 			for _, gap := range r.GetGaps() {
 				p.Line("Not listed: %s", gap)
@@ -59,7 +59,7 @@ func xdsTargets(c *pb.XDSClient) string {
 	return strings.Join(names, ",")
 }
 
-func subscriptions(c *pb.XDSClient) (holds, state string) {
+func describeSubscriptions(c *pb.XDSClient) (resourceCounts, state string) {
 	var counts, problems []string
 	for _, s := range c.GetSubscriptions() {
 		counts = append(counts, s.GetType()+":"+output.Count(s.GetResources()))
@@ -120,7 +120,8 @@ func (a *app) printXDSSummary(r *pb.XDSConfigResponse) error {
 			if err != nil {
 				return fmt.Errorf("%w; run the command without --summary, or use the replicas' version of federator", err)
 			}
-			summaries, rows = append(summaries, s), append(rows, []any{c.GetId(), s.Type, s.Name, s.TLS, s.Detail})
+			summaries = append(summaries, s)
+			rows = append(rows, []any{c.GetId(), s.Type, s.Name, s.TLS, s.Detail})
 		}
 		clients = append(clients, bootstrap.Document{"id": c.GetId(), "resources": summaries})
 	}

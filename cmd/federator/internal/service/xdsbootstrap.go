@@ -58,18 +58,18 @@ Pass --language for all of these.`,
 	f.StringVar(&flags.from, "from", "", "REGION[/ZONE] of the client, if its address is in no known client network (default: its replica's region)")
 	f.StringVar(&flags.relay, "relay", "", "connect through \"xds relay\" at this [IP:]PORT (default: "+defaultRelay+" for Java and Node)")
 	f.StringVar(&flags.envoy.secrets, "sds-dir", "", "directory for Envoy's two SDS files (default: that of the certificate)")
-	flags.kindFlags(cmd)
+	flags.addClientKindFlags(cmd)
 	usage.Exclusive(cmd, "envoy", "relay")
 	return cmd
 }
 
-// kindFlags are the flags that select the kind of client.
-func (flags *bootstrapFlags) kindFlags(cmd *cobra.Command) {
+func (flags *bootstrapFlags) addClientKindFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&flags.language, "language", "go", "language of the gRPC library: go, cpp, python, java or node")
 	flags.envoy.flags(cmd)
 	usage.Exclusive(cmd, "envoy", "language")
 	usage.Before(cmd, func() error {
-		if flags.language = strings.ToLower(flags.language); !slices.Contains([]string{"go", "cpp", "c++", "python", "java", "node"}, flags.language) {
+		flags.language = strings.ToLower(flags.language)
+		if !slices.Contains([]string{"go", "cpp", "c++", "python", "java", "node"}, flags.language) {
 			return fmt.Errorf("--language %q: expected go, cpp, python, java or node", flags.language)
 		}
 		return nil

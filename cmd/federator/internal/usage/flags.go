@@ -56,14 +56,14 @@ func Before(cmd *cobra.Command, check func() error) {
 }
 
 // DescribeDefaults replaces the default values that the help shows with descriptions.
-func DescribeDefaults(f *pflag.FlagSet, means map[string]string) {
-	for name, what := range means {
-		g := f.Lookup(name)
-		g.Usage, _, _ = strings.Cut(g.Usage, " (default: ")
-		g.Usage += " (default: " + what + ")"
-		g.DefValue = ""
-		if g.Value.Type() == "int" || g.Value.Type() == "duration" {
-			g.DefValue = "0" // pflag does not print a zero default
+func DescribeDefaults(f *pflag.FlagSet, descriptions map[string]string) {
+	for name, description := range descriptions {
+		flag := f.Lookup(name)
+		flag.Usage, _, _ = strings.Cut(flag.Usage, " (default: ")
+		flag.Usage += " (default: " + description + ")"
+		flag.DefValue = ""
+		if flag.Value.Type() == "int" || flag.Value.Type() == "duration" {
+			flag.DefValue = "0" // pflag does not print a zero default
 		}
 	}
 }
@@ -128,10 +128,10 @@ func NearestFlag(cmd *cobra.Command, err error) string {
 		flags.AddCommand(&cobra.Command{Use: "--" + f.Name, Hidden: f.Hidden, Run: func(*cobra.Command, []string) {}})
 	})
 	typed := "--" + unknown.GetSpecifiedName()
-	letters := func(s string) string { return string(slices.Sorted(slices.Values([]rune(s)))) }
+	sortedLetters := func(s string) string { return string(slices.Sorted(slices.Values([]rune(s)))) }
 	near := nearest(&flags, typed)
 	for name := range strings.FieldsSeq(near) {
-		if letters(name) == letters(typed) { // the letters are transposed
+		if sortedLetters(name) == sortedLetters(typed) { // the letters are transposed
 			return name
 		}
 	}

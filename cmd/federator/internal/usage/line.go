@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// isRemark reports whether a flag holds free text, which may be empty.
-func isRemark(flag string) bool { return flag == "reason" || flag == "description" }
+// isFreeText reports whether a flag holds free text, which may be empty.
+func isFreeText(flag string) bool { return flag == "reason" || flag == "description" }
 
 // emptyMeansNone reports whether an empty value turns an optional setting of a replica off. Service
 // units and provisioning scripts pass these flags from variables that may be unset on purpose.
@@ -45,9 +45,9 @@ func CheckLine(cmd *cobra.Command, args []string) (warnings []string, err error)
 		return nil, nil
 	}
 	l := line{cmd: cmd, args: args, values: map[string]string{}}
-	again := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
-	again.AddFlagSet(cmd.Flags())
-	if err := again.ParseAll(args, l.check); err != nil {
+	reparser := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
+	reparser.AddFlagSet(cmd.Flags())
+	if err := reparser.ParseAll(args, l.check); err != nil {
 		return nil, Errorf("%w; see %s --help", err, cmd.CommandPath())
 	}
 	if i := slices.IndexFunc(cmd.Flags().Args(), isBlank); i >= 0 && cmd.Annotations[StartsProgram] == "" {
@@ -76,13 +76,13 @@ func (l *line) check(f *pflag.Flag, value string) error {
 	switch {
 	case value == "" && emptyMeansNone(l.cmd, f.Name):
 		l.warnings = append(l.warnings, fmt.Sprintf("--%s is empty, which means none", f.Name))
-	case isBlank(value) && !isRemark(f.Name):
+	case isBlank(value) && !isFreeText(f.Name):
 		return fmt.Errorf("--%s is empty, perhaps because a shell variable is not set; pass a value, or remove the flag", f.Name)
 	case len(items) > 1 && slices.ContainsFunc(items, isBlank):
 		return fmt.Errorf("--%s %q has an empty entry, perhaps because a shell variable is not set", f.Name, value)
 	case commaSeparated && strings.Contains(strings.TrimSpace(value), "\n"): // the parser reads only the first line
 		return fmt.Errorf("--%s has several lines; separate its entries with commas, or repeat the flag", f.Name)
-	case l.isFlag(value) && slices.Contains(l.args, value):
+	case l.isFlag(value) && slices.Contains(l.args, value): // a word of its own, unlike in --reason=--stop
 		return fmt.Errorf("--%s is followed by the flag %s and has no value, perhaps because a shell variable is not set", f.Name, value)
 	}
 	switch {

@@ -28,7 +28,7 @@ func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 			return nil
 		case len(args) > 0 && cmd.HasAvailableSubCommands():
 			return Error{UnknownCommand(cmd, args[0])}
-		case len(args) > 0 && check(cmd, nil) == nil && check(cmd, args[:1]) != nil:
+		case len(args) > 0 && check(cmd, nil) == nil && check(cmd, args[:1]) != nil: // the command accepts no arguments
 			err = fmt.Errorf("expected no argument, found %q", args[0])
 			if strings.Contains(cmd.Use, " --") { // the command takes its input from a flag, so show the usage
 				err = fmt.Errorf("%w; usage: %s %s", err, cmd.Parent().CommandPath(), cmd.Use)
