@@ -257,7 +257,7 @@ func (p *Plan) bound() {
 	left := MaxListed
 	for i := range p.Groups {
 		g := &p.Groups[i]
-		reserve := min(left, len(p.Groups)-i-1)
+		reserve := min(max(left-1, 0), len(p.Groups)-i-1)
 		keep := min(len(g.Services), left-reserve)
 		p.Unlisted += len(g.Services) - keep
 		g.Services = g.Services[:keep]

@@ -420,3 +420,15 @@ func BenchmarkPlan(b *testing.B) {
 		})
 	}
 }
+
+// The groups are ordered by the traffic that they move, so the first ones matter most.
+func TestPlanKeepsTheFirstGroupsWhenThereAreTooMany(t *testing.T) {
+	var p Plan
+	for position := range MaxListed + 5 {
+		p.Groups = append(p.Groups, Group{Services: []string{"shop/a"}, Count: position})
+	}
+	p.bound()
+	if len(p.Groups) != MaxListed || p.Groups[0].Count != 0 {
+		t.Errorf("got %d groups from position %d, want %d from position 0", len(p.Groups), p.Groups[0].Count, MaxListed)
+	}
+}
