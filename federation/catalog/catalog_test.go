@@ -330,3 +330,25 @@ func TestHoldHealthRestartsTheLapse(t *testing.T) {
 		t.Fatalf("the endpoint is %s, although a current stream has not confirmed that", got)
 	}
 }
+
+// Both sides of a partition can admit a cluster with the same name. The registry gives that name to west.
+func TestGossipedHealthIgnoresAnotherRegionsClusterOfTheSameName(t *testing.T) {
+	c := New("east", "west")
+	_ = resetWest(c, 1,
+		Record{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"w1"}, Authority: true}},
+		Record{Cluster: &Cluster{Name: "w1"}},
+		Record{Set: set("w1", "a", "b")})
+	c.ApplyHealth(healthDelta("a", Unhealthy, 1), t0)
+	namesake := Record{Cluster: &Cluster{Name: "w1", Confirmed: HealthVersion{Epoch: 9}}}
+	for _, south := range []Snapshot{
+		{Region: "south", Version: Version{1, 1}, Records: []Record{namesake}},
+		{Region: "south", Version: Version{1, 2}}, // it deletes the cluster
+	} {
+		if err := c.Reset(south, t0); err != nil {
+			t.Fatal(err)
+		}
+		if got := healthOf(c)[0]; got != Unhealthy {
+			t.Fatalf("after version %s of south, the failed endpoint of west is %s", south.Version, got)
+		}
+	}
+}

@@ -141,13 +141,21 @@ func (c *Catalog) replaceSet(region string, st *regionState, old, next *Record, 
 }
 
 func (c *Catalog) replaceCluster(region string, old, next *Record, d *dirty) {
+	// A record under the name of another region's cluster must not confirm or drop the health that was gossiped for that one.
+	name := cmp.Or(next, old).Cluster.Name
+	o := c.overlays[name]
+	ownsHealth := o == nil || o.region == region || c.records.mayWrite(region, name)
 	if next == nil {
-		c.dropOverlay(old.Cluster.Name, d)
+		if ownsHealth {
+			c.dropOverlay(name, d)
+		}
 		c.services.touchCluster(region, old.Cluster.Name, d)
 		d.conditions = true
 		return
 	}
-	c.confirm(region, next.Cluster, d)
+	if ownsHealth {
+		c.confirm(region, next.Cluster, d)
+	}
 	if old == nil || old.Cluster.SourceError != next.Cluster.SourceError {
 		c.services.touchCluster(region, next.Cluster.Name, d)
 	}

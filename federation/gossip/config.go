@@ -62,7 +62,7 @@ type Config struct {
 	Digest      func() []catalog.HealthDigest
 
 	// OnReach is called when the reachability of a region changes, and OnRTT when a round-trip
-	// time changes by more than a fifth. Both are called from one goroutine. Optional.
+	// time changes noticeably. Both are called from one goroutine. Optional.
 	OnReach func(Reach)
 	OnRTT   func(region string, rtt time.Duration)
 
