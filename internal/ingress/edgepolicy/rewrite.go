@@ -61,8 +61,12 @@ func (r *Rewrite) Validate() []error {
 	_, groups := r.Parts()
 	used := map[int]bool{}
 	for _, group := range groups {
+		if group > expression.NumSubexp() {
+			c.add("rewrite.substitution", "the pattern has no group $%d", group)
+			break
+		}
 		// A repeated group would let a short request grow to many times its size.
-		if group > expression.NumSubexp() || used[group] {
+		if used[group] {
 			c.add("rewrite.substitution", "expected each of the pattern's %d groups at most once, found $%d", expression.NumSubexp(), group)
 			break
 		}

@@ -68,7 +68,7 @@ func mistakes() [][2]string {
 		{onRoute + "rewrite: {pattern: 'a)(b', substitution: /b}", "rewrite.pattern: expected a regular expression"},
 		{onRoute + "rewrite: {pattern: '/(.*)', substitution: $1}", "rewrite.substitution: expected a path"},
 		{onRoute + "rewrite: {pattern: '/(.*)', substitution: /a/../$1}", "rewrite.substitution: expected a path"},
-		{onRoute + "rewrite: {pattern: '/(.*)', substitution: /$2}", "groups at most once, found $2"},
+		{onRoute + "rewrite: {pattern: '/(.*)', substitution: /$2}", "the pattern has no group $2"},
 		{onRoute + "rewrite: {pattern: '/(.*)', substitution: /$1$1}", "groups at most once, found $1"},
 		{onGateway + "routesMay: {upgrades: [h2c]}", "routesMay.upgrades[0]: requests inside h2c"},
 		{onGateway + "routesMay: {upgrades: [websocket]}", "every route allows websocket already"},

@@ -18,8 +18,8 @@ import (
 )
 
 // ServeDemo serves demo endpoints until ctx ends. Each spec is SERVICE@REGION/ZONE=IP:PORT. An endpoint serves its location
-// at / and its health at /healthz. A POST to /fail or /recover changes the health. On the same port it answers gRPC's health
-// service.
+// at / and its health at /healthz. A POST to /fail or /recover changes the health, and one to /echo returns its body.
+// On the same port it answers gRPC's health service.
 func ServeDemo(ctx context.Context, specs []string, out io.Writer) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for _, spec := range specs {
@@ -66,6 +66,15 @@ func endpointHandler(name, address string) http.Handler {
 		}
 	})
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, "%s on %s\n", name, address) })
+	mux.HandleFunc("POST /echo", func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 1<<20))
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		w.Header().Set("Content-Type", "application/octet-stream") // so that no browser renders it
+		fmt.Fprintf(w, "%s\n", body)
+	})
 	mux.HandleFunc("GET "+orderPath, serveOrder)
 	grpcServer := grpc.NewServer(append(withLatency(), faultsOf(name)...)...)
 	healthpb.RegisterHealthServer(grpcServer, health.NewServer())
