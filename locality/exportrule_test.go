@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // For any order of updates, no client ever gets an endpoint of a set that the current export rules refuse.
@@ -25,8 +26,8 @@ func TestResolveNeverUsesRefusedExport(t *testing.T) {
 		for _, region := range regions {
 			registry = append(registry, catalog.Record{Region: &catalog.Region{Name: region, Epoch: 1, Clusters: clusters[region]}})
 		}
-		must(t, c.Reset(catalog.Snapshot{Region: "west", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: registry}, now))
-		must(t, c.Reset(catalog.Snapshot{Region: "east", Version: catalog.Version{Epoch: 1, Seq: 1}}, now))
+		must.OK(t, c.Reset(catalog.Snapshot{Region: "west", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: registry}, now))
+		must.OK(t, c.Reset(catalog.Snapshot{Region: "east", Version: catalog.Version{Epoch: 1, Seq: 1}}, now))
 		rules, seq := map[string]catalog.ExportRule{}, map[string]uint64{"west": 1, "east": 1}
 		for i := range rapid.IntRange(1, 25).Draw(t, "changes") {
 			region := rapid.SampledFrom(regions).Draw(t, "region")
@@ -51,16 +52,10 @@ func TestResolveNeverUsesRefusedExport(t *testing.T) {
 			}
 			seq[region]++
 			d.Version = catalog.Version{Epoch: 1, Seq: seq[region]}
-			must(t, c.Apply(d, now))
+			must.OK(t, c.Apply(d, now))
 			checkOnlyAllowedExportsResolve(t, c, catalog.NewExportRules(rules))
 		}
 	})
-}
-
-func must(t *rapid.T, err error) {
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // setChange adds or removes a cluster's export of shop/checkout.

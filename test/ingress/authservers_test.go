@@ -19,6 +19,8 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/status"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // authServer decides by the header Authorization, over HTTP and over gRPC.
@@ -36,7 +38,7 @@ type check struct {
 
 func listenOnLoopback(t testing.TB) (net.Listener, netip.AddrPort) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	ok(t, err)
+	must.OK(t, err)
 	return l, netip.MustParseAddrPort(l.Addr().String())
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // site is a running Gateway with the objects of testdata/behaviour.yaml.
@@ -49,7 +50,7 @@ func newSite(t *testing.T, moreRoutes string) *site {
 	r.CreateSecret("shop/gateway-client", ca.Issue("the gateway"))
 	r.Store.Cluster().SetConfigMap(ingresstest.Name("shop/ca"), &ca.PEM)
 	objects, err := os.ReadFile("testdata/behaviour.yaml")
-	ok(t, err)
+	must.OK(t, err)
 	r.Create(string(objects) + moreRoutes)
 	s.envoy = r.StartEnvoy("shop/edge")
 	s.http = newClient(t, s.envoy.At(8080), nil)
@@ -137,7 +138,7 @@ func (s *site) protocols(t *testing.T) {
 	equal(t, "the protocol of h2c", s.http.must(t, "http://app.test/h2c").received.Protocol, "HTTP/2.0")
 	equal(t, "the protocol of a GRPCRoute", secure.must(t, "POST https://calls.test/shop.Cart/Add").received.Protocol, "HTTP/2.0")
 	secure.expect(t, "404", "POST https://calls.test/shop.Till/Pay")
-	ok(t, openWebSocket(t, s.envoy.At(8080), "app.test", nil).ping())
+	must.OK(t, openWebSocket(t, s.envoy.At(8080), "app.test", nil).ping())
 }
 
 func (s *site) invalidBackends(t *testing.T) {
@@ -274,7 +275,7 @@ func (s *site) defaults(t *testing.T) {
 	}
 	equal(t, "the scheme", sent.Get("x-forwarded-proto"), "http")
 	_, err := netip.ParseAddr(sent.Get("x-forwarded-for"))
-	ok(t, err)
+	must.OK(t, err)
 	a := s.http.must(t, "http://app.test/x/%2e%2e//b/./c").received
 	equal(t, "a normalised path", a.Backend+" "+a.Target, "b /b/c")
 	equal(t, "an escaped slash", s.http.must(t, "http://app.test/b%2Fc").Header.Get("Location"), "/b/c")

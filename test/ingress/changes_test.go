@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // underLoad sends requests until the function that it returns is called. Each must be answered by a backend.
@@ -43,7 +44,7 @@ func underLoad(t *testing.T, clients map[string]client) (stop func()) {
 func metric(t *testing.T, e *ingresstest.Envoy, name string) (sum int) {
 	t.Helper()
 	page, err := e.Status("/stats/prometheus?filter=" + strings.ReplaceAll(name, "_", "."))
-	ok(t, err)
+	must.OK(t, err)
 	found := regexp.MustCompile(`(?m)^envoy_`+name+`\{.*\} (\d+)$`).FindAllStringSubmatch(page, -1)
 	if len(found) == 0 {
 		t.Fatalf("Envoy has no metric %s", name)
@@ -156,7 +157,7 @@ func TestAnotherTenantsListenerOrTLSRouteClosesNoConnection(t *testing.T) {
 		"spec: {parentRefs: [{name: edge}], hostnames: [c.end.test], rules: [{" + to("a") + "}]}}")
 	secure.await(t, "a", "https://b.test/")
 	secure.await(t, "a", "https://c.end.test/")
-	ok(t, socket.ping())
+	must.OK(t, socket.ping())
 	equal(t, "listeners that were replaced", metric(t, e, "listener_manager_total_listeners_draining"), 0)
 	conn := secure.must(t, "https://a.test/").TLS
 	if again := secure.must(t, "https://a.test/").TLS; again != conn {
@@ -187,7 +188,7 @@ func TestCertificateFilesTakeEffectWhenTheyAppearOrAreReplaced(t *testing.T) {
 	install("second")
 	install("third")
 	stop()
-	ok(t, socket.ping())
+	must.OK(t, socket.ping())
 }
 
 func TestOneTenantsBadInputDoesNotStopARestartedEnvoy(t *testing.T) {

@@ -29,6 +29,7 @@ import (
 
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/svid"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
@@ -148,7 +149,7 @@ func (r *edgeRegion) saturate(t *testing.T, seconds int) *tally {
 			return nil
 		})
 	}
-	ok(t, clients.Wait())
+	must.OK(t, clients.Wait())
 	return answers
 }
 
@@ -157,9 +158,9 @@ func (r *edgeRegion) askDirectly(t *testing.T, seconds int) *tally {
 	dir := t.TempDir()
 	r.run(t, "svid", "issue", "shop/public-gateway", "--out", dir)
 	own, err := x509svid.Load(filepath.Join(dir, svid.CertificateFile), filepath.Join(dir, svid.KeyFile))
-	ok(t, err)
+	must.OK(t, err)
 	bundle, err := x509bundle.Load(own.ID.TrustDomain(), filepath.Join(dir, svid.BundleFile))
-	ok(t, err)
+	must.OK(t, err)
 	secure := credentials.NewTLS(tlsconfig.MTLSClientConfig(own, bundle, tlsconfig.AuthorizeAny()))
 	var replicas []rlsv3.RateLimitServiceClient
 	for _, replica := range r.Replicas("west") {
@@ -167,7 +168,7 @@ func (r *edgeRegion) askDirectly(t *testing.T, seconds int) *tally {
 		// Like Envoy, it sends no pings to size its windows.
 		windows := grpc.WithStaticStreamWindowSize(1 << 20)
 		conn, err := grpc.NewClient(net.JoinHostPort(host, "7444"), grpc.WithTransportCredentials(secure), windows)
-		ok(t, err)
+		must.OK(t, err)
 		defer conn.Close()
 		replicas = append(replicas, rlsv3.NewRateLimitServiceClient(conn))
 	}
@@ -191,7 +192,7 @@ func (r *edgeRegion) askDirectly(t *testing.T, seconds int) *tally {
 			return nil
 		})
 	}
-	ok(t, clients.Wait())
+	must.OK(t, clients.Wait())
 	return answers
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/issuer"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // edgeRegion is a region of three agents, and two Envoys of the Gateway shop/public.
@@ -144,7 +145,7 @@ func (r *edgeRegion) awaitAdmitted(t *testing.T, limit int, url string, header f
 // manualExample returns the example of docs/ingress.md that has a policy.
 func manualExample(t *testing.T, policy string) string {
 	manual, err := os.ReadFile("../../docs/ingress.md")
-	ok(t, err)
+	must.OK(t, err)
 	for _, example := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(manual), -1) {
 		if strings.Contains(example[1], "metadata: {name: "+policy+",") {
 			return example[1]
@@ -214,7 +215,7 @@ func (r *edgeRegion) apiKeysGuide(t *testing.T) {
 	if strings.Contains(shown, secret) || !strings.Contains(shown, "edge_identity") {
 		t.Errorf("expected the policy without its keys, found %.2000s", shown)
 	}
-	ok(t, filepath.WalkDir(r.Dir, func(path string, entry fs.DirEntry, _ error) error {
+	must.OK(t, filepath.WalkDir(r.Dir, func(path string, entry fs.DirEntry, _ error) error {
 		if entry.Type().IsRegular() && filepath.Ext(path) != ".keys" {
 			if data, _ := os.ReadFile(path); bytes.Contains(data, []byte(secret)) {
 				t.Errorf("%s has a key", path)

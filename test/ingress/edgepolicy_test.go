@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/issuer"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wiring/xds"
 )
 
@@ -68,7 +69,7 @@ func (g *guarded) protect(t *testing.T, target, settings string) {
 	if target == "edge" {
 		spec.TargetRefs[0].Kind = "Gateway"
 	}
-	ok(t, yaml.UnmarshalStrict([]byte(settings), spec))
+	must.OK(t, yaml.UnmarshalStrict([]byte(settings), spec))
 	origin := traffic.Origin{Kind: edgepolicy.Kind, Cluster: "west-1", Namespace: "shop", Name: target}
 	g.replica.Store.Cluster().SetPolicy(&traffic.Object{Origin: origin, Spec: spec})
 }
@@ -101,9 +102,9 @@ func TestEdgePoliciesChangeARunningGateway(t *testing.T) {
 			t.Run("content", g.content)
 			t.Run("rate limit", g.rateLimit)
 			t.Run("Gateway", g.wholeGateway)
-			ok(t, socket.ping())
+			must.OK(t, socket.ping())
 			stats, err := g.envoy.Status("/stats/prometheus")
-			ok(t, err)
+			must.OK(t, err)
 			if !strings.Contains(stats, "\nenvoy_listener_manager_listener_modified{} 0\n") {
 				t.Errorf("a policy has changed a listener: %s", regexp.MustCompile(`\n.*listener_modified{.*`).FindString(stats))
 			}
@@ -171,8 +172,8 @@ func (g *guarded) content(t *testing.T) {
 		a := g.http.must(t, "http://"+host+"/"+strings.Repeat("x", 300), "Accept-Encoding: br")
 		equal(t, "the encoding of "+host, a.Header.Get("Content-Encoding"), want.encoding)
 		upload, err := (&http.Client{Transport: g.http.transport}).Post("http://"+host, "text/plain", strings.NewReader("eleven bytes"))
-		ok(t, err)
-		ok(t, upload.Body.Close())
+		must.OK(t, err)
+		must.OK(t, upload.Body.Close())
 		equal(t, "an upload to "+host, upload.StatusCode, want.upload)
 	}
 }
@@ -245,7 +246,7 @@ func TestRegionalLimitsWithoutReplicas(t *testing.T) {
 	g.http.await(t, "a", "http://open/")
 	g.http.expect(t, "a", "http://public/")
 	stats, err := g.envoy.Status("/stats/prometheus")
-	ok(t, err)
+	must.OK(t, err)
 	if !regexp.MustCompile(`\nenvoy_cluster_ratelimit_failure_mode_allowed{.*} [1-9]`).MatchString(stats) {
 		t.Errorf("Envoy counts no unchecked request: %s", regexp.MustCompile(`\n.*ratelimit.*`).FindAllString(stats, -1))
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wiring/xds"
 )
 
@@ -19,13 +20,13 @@ const nobody = "clientAddresses: {allow: [192.0.2.1]}"
 func statusOf(t *testing.T, address, host, target string) int {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
-	ok(t, err)
+	must.OK(t, err)
 	defer conn.Close()
-	ok(t, conn.SetDeadline(time.Now().Add(patience)))
+	must.OK(t, conn.SetDeadline(time.Now().Add(patience)))
 	_, err = fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: %s\r\n\r\n", target, host)
-	ok(t, err)
+	must.OK(t, err)
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
-	ok(t, err)
+	must.OK(t, err)
 	return response.StatusCode
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/issuer"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -81,7 +82,7 @@ func TestProcessorsRewritesAndUpgrades(t *testing.T) {
 	g.replica.Apply(gateway(httpListener) + padding() + route("public", "public", to("echo")) +
 		policy("edge", "routesMay: {upgrades: [derp, "+headscale+"]}"))
 	g.envoy = g.replica.StartEnvoy("shop/edge")
-	ok(t, closed.Close())
+	must.OK(t, closed.Close())
 	g.client = newClient(t, g.envoy.At(8080), nil)
 	socket := openWebSocket(t, g.envoy.At(8080), "public", nil)
 
@@ -98,7 +99,7 @@ func TestProcessorsRewritesAndUpgrades(t *testing.T) {
 	t.Run("optional tokens", g.optionalTokens)
 	t.Run("causes", g.causes)
 
-	ok(t, socket.ping())
+	must.OK(t, socket.ping())
 	equal(t, "rejected responses", g.replica.Metric("federator_xds_refusals_total"), 0)
 }
 
@@ -113,17 +114,17 @@ func (g *extended) serve(t *testing.T, name, rule, settings string) {
 func (g *extended) upgrade(t *testing.T, host, protocol string, headers ...string) int {
 	t.Helper()
 	conn, err := net.Dial("tcp", g.envoy.At(8080))
-	ok(t, err)
+	must.OK(t, err)
 	defer conn.Close()
-	ok(t, conn.SetDeadline(time.Now().Add(patience)))
+	must.OK(t, conn.SetDeadline(time.Now().Add(patience)))
 	headers = append(headers, "Host: "+host, "Connection: upgrade", "Upgrade: "+protocol, "Content-Length: 0")
 	_, err = io.WriteString(conn, "POST /ts2021 HTTP/1.1\r\n"+strings.Join(headers, "\r\n")+"\r\n\r\n")
-	ok(t, err)
+	must.OK(t, err)
 	socket := webSocket{conn, bufio.NewReader(conn)}
 	response, err := http.ReadResponse(socket.reader, nil)
-	ok(t, err)
+	must.OK(t, err)
 	if response.StatusCode == http.StatusSwitchingProtocols {
-		ok(t, socket.ping())
+		must.OK(t, socket.ping())
 	}
 	return response.StatusCode
 }
@@ -217,9 +218,9 @@ func (g *extended) streams(t *testing.T) {
 	}
 	for _, host := range []string{"headers", "requests"} {
 		response, err := (&http.Client{Transport: g.transport, Timeout: patience}).Get("http://" + host + "/endless")
-		ok(t, err)
+		must.OK(t, err)
 		event, _ := bufio.NewReader(response.Body).ReadString('\n')
-		ok(t, response.Body.Close())
+		must.OK(t, response.Body.Close())
 		equal(t, "an event at "+host, event, "data: 1\n")
 	}
 	g.expect(t, "403", "http://responses/endless", "Accept: text/event-stream")
@@ -230,7 +231,7 @@ func (g *extended) streams(t *testing.T) {
 func (g *extended) endlessResponse(t *testing.T) {
 	suite.Full.Require(t)
 	response, err := (&http.Client{Transport: g.transport, Timeout: time.Minute}).Get("http://responses/endless")
-	ok(t, err)
+	must.OK(t, err)
 	defer response.Body.Close()
 	equal(t, "the status", response.StatusCode, http.StatusGatewayTimeout)
 }
@@ -256,8 +257,8 @@ func (g *extended) example(t *testing.T) {
 		cmd := exec.Command(program, "--listen=127.0.0.1:0", "--quota=3", "--counts="+program+".db",
 			"one=http://"+g.backend.address.String(), "two=http://"+second.address.String())
 		output, err := cmd.StdoutPipe()
-		ok(t, err)
-		ok(t, cmd.Start())
+		must.OK(t, err)
+		must.OK(t, cmd.Start())
 		stop = func() {
 			_ = cmd.Process.Kill()
 			_ = cmd.Wait()
@@ -265,7 +266,7 @@ func (g *extended) example(t *testing.T) {
 		t.Cleanup(stop)
 		var address string
 		_, err = fmt.Fscanf(output, "listening on %s", &address)
-		ok(t, err)
+		must.OK(t, err)
 		g.replica.Export(ingresstest.HTTPSet("shop/processor", "west", netip.MustParseAddrPort(address)))
 		return stop
 	}
@@ -278,7 +279,7 @@ func (g *extended) example(t *testing.T) {
 	equal(t, "another body", g.post(t, "http://api/", "null", withKey).StatusCode, http.StatusBadRequest)
 	var parts struct{ One, Two received }
 	overview := g.must(t, "http://api/overview", withKey)
-	ok(t, json.Unmarshal([]byte(overview.body), &parts))
+	must.OK(t, json.Unmarshal([]byte(overview.body), &parts))
 	equal(t, "the combined answers", parts.One.Backend+parts.Two.Backend, "ab")
 	equal(t, "their type", overview.Header.Get("Content-Type"), "application/json")
 	g.expect(t, "429", "http://api/", withKey)

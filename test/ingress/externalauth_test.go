@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // authorizing is a Gateway whose routes have the names of their hosts, and ask an authServer.
@@ -39,16 +40,16 @@ const namesTheUser = "http: {allowedResponseHeaders: [X-User, X-Group]}"
 func (c client) post(t *testing.T, url, body string, headers ...string) answer {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(body))
-	ok(t, err)
+	must.OK(t, err)
 	for _, header := range headers {
 		name, value, _ := strings.Cut(header, ": ")
 		request.Header.Add(name, value)
 	}
 	response, err := c.transport.RoundTrip(request)
-	ok(t, err)
+	must.OK(t, err)
 	defer response.Body.Close()
 	data, err := io.ReadAll(response.Body)
-	ok(t, err)
+	must.OK(t, err)
 	a := answer{Response: response, body: string(data)}
 	_ = json.Unmarshal(data, &a.received) // Envoy's own answers are not JSON
 	return a
@@ -92,14 +93,14 @@ func TestExternalAuthorization(t *testing.T) {
 	t.Run("other policies", g.otherPolicies)
 	t.Run("causes", g.causes)
 
-	ok(t, socket.ping())
+	must.OK(t, socket.ping())
 	equal(t, "changed listeners", g.statistic(t, `envoy_listener_manager_listener_modified\{\}`), "0")
 	equal(t, "rejected responses", g.replica.Metric("federator_xds_refusals_total"), 0)
 }
 
 func (g *authorizing) statistic(t *testing.T, pattern string) string {
 	stats, err := g.envoy.Status("/stats/prometheus")
-	ok(t, err)
+	must.OK(t, err)
 	if m := regexp.MustCompile(`(?m)^` + pattern + ` (\d+)$`).FindStringSubmatch(stats); m != nil {
 		return m[1]
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wiring/xds"
 	"github.com/federator/federator/internal/xds/translate"
@@ -33,17 +34,17 @@ func askForKeyPair(t *testing.T, r *ingresstest.Replica, workload, gateway, secr
 	t.Helper()
 	secure := credentials.NewTLS(xdsserver.Showing(r.SVID(workload, time.Now())))
 	conn, err := grpc.NewClient(r.Address, grpc.WithTransportCredentials(secure), grpc.WithNoProxy())
-	ok(t, err)
+	must.OK(t, err)
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(ctx)
-	ok(t, err)
+	must.OK(t, err)
 	node := &corev3.Node{}
 	if gateway != "" {
 		claim := json.RawMessage(`{"gateway": "` + gateway + `", "listen": ["::"], "address": "127.0.0.1", "statusPort": 1, "secrets": "/s"}`)
 		text, _ := json.Marshal(map[string]any{"metadata": map[string]any{ingress.MetadataKey: claim}})
-		ok(t, protojson.Unmarshal(text, node))
+		must.OK(t, protojson.Unmarshal(text, node))
 	}
 	node.UserAgentName = "envoy"
 	_ = stream.Send(&discoveryv3.DeltaDiscoveryRequest{Node: node, TypeUrl: translate.SDS.URL(), ResourceNamesSubscribe: []string{secret, "*"}})
@@ -118,7 +119,7 @@ func TestEnvoyIsReadyAndListedOnlyWithItsWholeConfiguration(t *testing.T) {
 	newClient(t, e.At(8080), nil).await(t, "404", "http://any/")
 	notReady("without one of its ports")
 
-	ok(t, taken.server.Close())
+	must.OK(t, taken.server.Close())
 	e.AwaitReady()
 	<-r.IngressesChanged()
 	if listed := r.Ingresses(); len(listed) != 1 || listed[0].Gateway.String() != "shop/edge" || listed[0].Node.Address != e.Node.Address {
@@ -146,7 +147,7 @@ func TestAnEnvoyThatReconnectsStaysReadyAndFailsNoRequest(t *testing.T) {
 		link.cut(func() { r.Create(route("busy", "app.test", to(step.backend)) + step.routes) })
 		await.True(t, patience, "the new route", func() bool {
 			_, err := e.Status(ingress.ReadyPath)
-			ok(t, err)
+			must.OK(t, err)
 			return c.outcome("https://app.test/") == step.backend
 		})
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/internal/convert/istio"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/issuer"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // istioSite is behind a load balancer, admits an office, and has the usual login of oauth2-proxy with a JWT. Its first
@@ -62,7 +63,7 @@ func TestAConvertedGatewayAnswersAsIstioDoes(t *testing.T) {
 	}))
 	defer sso.Close()
 	result, err := istio.Convert([]istio.File{{Name: "site", Data: fmt.Appendf(nil, istioSite, login.JWKS())}}, istio.Options{Namespace: "shop"})
-	ok(t, err)
+	must.OK(t, err)
 
 	replica := ingresstest.NewReplica(t)
 	replica.Export(ingresstest.HTTPSet("shop/web", "west", newBackend(t, "web", nil).address))
@@ -114,7 +115,7 @@ func TestConvertedPoliciesCoverOnlyTheirHostsAndPaths(t *testing.T) {
 	t.Parallel()
 	login := issuer.New("login")
 	result, err := istio.Convert([]istio.File{{Name: "site", Data: fmt.Appendf(nil, istioByPlace, login.JWKS())}}, istio.Options{Namespace: "shop"})
-	ok(t, err)
+	must.OK(t, err)
 	replica := ingresstest.NewReplica(t)
 	replica.Export(ingresstest.HTTPSet("shop/web", "west", newBackend(t, "web", nil).address))
 	replica.Apply(string(result.YAML()))

@@ -37,6 +37,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/sandbox"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/svid"
@@ -76,7 +77,7 @@ func newKubeGateway(t *testing.T, routes int) *kubeGateway {
 	unlimited.QPS = -1
 	unlimited.RateLimiter = nil
 	api, err := dynamic.NewForConfig(unlimited)
-	ok(t, err)
+	must.OK(t, err)
 	g.routes = api.Resource(schema.GroupVersion(gatewayapi.GroupVersion).WithResource("httproutes")).Namespace("shop")
 	var writers errgroup.Group
 	writers.SetLimit(4)
@@ -84,7 +85,7 @@ func newKubeGateway(t *testing.T, routes int) *kubeGateway {
 		object := g.route(fmt.Sprint("app-", n), n)
 		writers.Go(func() error { return g.create(object) })
 	}
-	ok(t, writers.Wait())
+	must.OK(t, writers.Wait())
 
 	g.agent = &performance.Agent{Replica: g.startAgent(), Fleet: g.fleet}
 	g.client = newClient(t, ingresstest.StartPrinted(t, g.agent.Replica, "shop/edge").At(8080), nil)
@@ -94,16 +95,16 @@ func newKubeGateway(t *testing.T, routes int) *kubeGateway {
 
 func (g *kubeGateway) kubectl(args ...string) {
 	_, err := g.world.Kubectl(g.t.Context(), "west", args...)
-	ok(g.t, err)
+	must.OK(g.t, err)
 }
 
 func (g *kubeGateway) installCRDs() {
 	own, err := deploy.Definitions()
-	ok(g.t, err)
+	must.OK(g.t, err)
 	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "sigs.k8s.io/gateway-api").Output()
-	ok(g.t, err)
+	must.OK(g.t, err)
 	files, err := filepath.Glob(filepath.Join(strings.TrimSpace(string(module)), "config/crd/standard", gatewayapi.GroupName+"_*s.yaml"))
-	ok(g.t, err)
+	must.OK(g.t, err)
 	files = append(files, g.fleet.Write("crds.yaml", string(own)))
 	g.kubectl("apply", "--server-side", "--force-conflicts", "-f", strings.Join(files, ","))
 	g.kubectl("wait", "--for=condition=Established", "--timeout=2m", "customresourcedefinitions", "--all")
@@ -127,7 +128,7 @@ func (m *tokenMachine) Start(cmd *exec.Cmd) error {
 // startAgent also serves the empty report of an ingress controller, which reads no routes and so has no part in their changes.
 func (g *kubeGateway) startAgent() *fleet.Replica {
 	listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", ingress.ReportPort))
-	ok(g.t, err)
+	must.OK(g.t, err)
 	g.t.Cleanup(func() { _ = listener.Close() })
 
 	f := g.fleet
@@ -145,7 +146,7 @@ func (g *kubeGateway) startAgent() *fleet.Replica {
 	var serving errgroup.Group
 	ctx := g.t.Context()
 	serving.Go(func() error { return report.Serve(ctx, listener) })
-	g.t.Cleanup(func() { ok(g.t, serving.Wait()) })
+	g.t.Cleanup(func() { must.OK(g.t, serving.Wait()) })
 	return agent
 }
 
@@ -153,9 +154,9 @@ func (g *kubeGateway) issue(agent *fleet.Replica, workload string) svid.Bundle {
 	dir := g.t.TempDir()
 	agent.CLI("svid", "issue", workload, "--out", dir).OK(g.t)
 	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, svid.CertificateFile), filepath.Join(dir, svid.KeyFile))
-	ok(g.t, err)
+	must.OK(g.t, err)
 	roots, err := x509bundle.Load(spiffeid.RequireTrustDomainFromString(fleet.TrustDomain), filepath.Join(dir, svid.BundleFile))
-	ok(g.t, err)
+	must.OK(g.t, err)
 	return svid.Bundle{Chain: pair.Certificate, Key: pair.PrivateKey.(crypto.Signer), Roots: roots.X509Authorities()}
 }
 
@@ -164,7 +165,7 @@ func (g *kubeGateway) route(name string, service int) *unstructured.Unstructured
 	const rule = "backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: s%d, port: %d}]"
 	object := &unstructured.Unstructured{}
 	text := route(name, name+".example.com", fmt.Sprintf(rule, service%10, g.backend.address.Port()))
-	ok(g.t, yaml.Unmarshal([]byte(text), &object.Object))
+	must.OK(g.t, yaml.Unmarshal([]byte(text), &object.Object))
 	return object
 }
 
@@ -216,7 +217,7 @@ func TestPerformanceKubernetesRoute(t *testing.T) {
 		name := fmt.Sprintf("app-%d-new", round*routes/rounds)
 		object := g.route(name, round)
 		began := time.Now()
-		ok(t, g.create(object))
+		must.OK(t, g.create(object))
 		written = append(written, time.Since(began).Seconds())
 		served = append(served, g.awaitRoute(name).Sub(began).Seconds())
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/manual"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -67,7 +68,7 @@ func TestALoginSurvivesTheLossOfItsRegion(t *testing.T) {
 	install := exec.Command("make", "--silent", "--no-print-directory", "-C", "../..", "login-tools")
 	install.Stderr = os.Stderr
 	printed, err := install.Output()
-	ok(t, err)
+	must.OK(t, err)
 	tools := strings.TrimSpace(string(printed))
 
 	f := fleet.New(t, fleet.Program(t))
@@ -116,7 +117,7 @@ func TestALoginSurvivesTheLossOfItsRegion(t *testing.T) {
 	b := newBrowser(t, "api.example.com", relay(t, func() string { return nearest.Load().envoy.At(8443) }), provider)
 	b.open(site + "/cart?item=1")
 	firstLogin, err := chromedp.Run(b.ctx, chromedp.Evaluate[string]("location.href"))
-	ok(t, err)
+	must.OK(t, err)
 	b.open(site + "/second-tab") // which must not end the first login
 	b.open(firstLogin)
 	b.until(`(f => f.login && (f.login.value = 'ann', f.password.value = 'any', f.submit(), true))(document.forms[0])`)

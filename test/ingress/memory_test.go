@@ -13,12 +13,13 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // endlessBackend answers every request with data that never ends, and counts the bytes that it has sent.
 func endlessBackend(t *testing.T, sent *atomic.Int64) netip.AddrPort {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	ok(t, err)
+	must.OK(t, err)
 	chunk := make([]byte, 32<<10)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		for {
@@ -36,11 +37,11 @@ func endlessBackend(t *testing.T, sent *atomic.Int64) netip.AddrPort {
 
 func heapOf(t *testing.T, e *ingresstest.Envoy) int64 {
 	page, err := e.Admin("/memory")
-	ok(t, err)
+	must.OK(t, err)
 	var memory struct {
 		Allocated int64 `json:"allocated,string"`
 	}
-	ok(t, json.Unmarshal([]byte(page), &memory))
+	must.OK(t, json.Unmarshal([]byte(page), &memory))
 	return memory.Allocated
 }
 
@@ -65,7 +66,7 @@ func TestAThousandSlowDownloadsFitIntoTheDefaultMemoryOfAGateway(t *testing.T) {
 	before := heapOf(t, e)
 	e.Await("the first download", download)
 	for range sample - 1 {
-		ok(t, download())
+		must.OK(t, download())
 	}
 	last, since := sent.Load(), time.Now()
 	e.Await("the backend to be blocked", func() error {

@@ -22,6 +22,7 @@ import (
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/issuer"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -159,10 +160,10 @@ func (r *faultyRegion) survives(t *testing.T, what string, grace time.Duration, 
 
 func (r *faultyRegion) frozen(t *testing.T, replica *fleet.Replica, longer time.Duration) {
 	defer func() { _ = syscall.Kill(replica.PID(), syscall.SIGCONT) }()
-	r.survives(t, "frozen", recovery, func() { ok(t, syscall.Kill(replica.PID(), syscall.SIGSTOP)) })
+	r.survives(t, "frozen", recovery, func() { must.OK(t, syscall.Kill(replica.PID(), syscall.SIGSTOP)) })
 	if longer > 0 {
 		r.survives(t, "still frozen", 0, func() { time.Sleep(longer) })
-		r.survives(t, "resumed", recovery, func() { ok(t, syscall.Kill(replica.PID(), syscall.SIGCONT)) })
+		r.survives(t, "resumed", recovery, func() { must.OK(t, syscall.Kill(replica.PID(), syscall.SIGCONT)) })
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/internal/api/tappb"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
@@ -106,13 +107,13 @@ func checkTapOfGateway(t *testing.T, r *ingresstest.Replica, c client) {
 func keepSeries(t *testing.T, e *ingresstest.Envoy) {
 	t.Helper()
 	text, err := os.ReadFile(e.Config)
-	ok(t, err)
+	must.OK(t, err)
 	var bootstrap map[string]json.RawMessage
-	ok(t, json.Unmarshal(text, &bootstrap))
+	must.OK(t, json.Unmarshal(text, &bootstrap))
 	delete(bootstrap, "stats_eviction_interval")
 	text, err = json.Marshal(bootstrap)
-	ok(t, err)
-	ok(t, os.WriteFile(e.Config, text, 0o600))
+	must.OK(t, err)
+	must.OK(t, os.WriteFile(e.Config, text, 0o600))
 }
 
 func TestAGatewayWithMoreBusyRulesThanSeriesCountsEveryRequestOfItsService(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/internal/telemetry/lrs"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wiring/xds"
 )
@@ -42,7 +43,7 @@ func TestPoliciesAndFailoverOfAServiceApply(t *testing.T) {
 		routes += route(name, name, "name: other, "+at("/other")+to(name), to(name))
 	}
 	policies, err := os.ReadFile("testdata/policies.yaml")
-	ok(t, err)
+	must.OK(t, err)
 	r.Apply(routes + "---\n" + string(policies))
 	e := r.StartEnvoy("shop/edge")
 	c := newClient(t, e.At(8080), nil)
@@ -58,14 +59,14 @@ func TestPoliciesAndFailoverOfAServiceApply(t *testing.T) {
 
 	sent := c.must(t, "http://logged/once").received.Header
 	equal(t, "the headers of telemetry", sent.Get("x-federator-source-region")+sent.Get("x-federator-hop"), "west")
-	ok(t, openWebSocket(t, e.At(8080), "logged", nil).ping())
+	must.OK(t, openWebSocket(t, e.At(8080), "logged", nil).ping())
 	await.True(t, patience, "the access log", func() bool {
 		text, _ := os.ReadFile(e.Log)
 		return regexp.MustCompile(`"caller":"[^"]*edge-gateway".*"path":"/once".*"service":"shop/logged"`).Match(text)
 	})
 
 	c.expect(t, "west", "http://web/")
-	ok(t, west.server.Close())
+	must.OK(t, west.server.Close())
 	for range 10 { // no replica has noticed anything
 		c.expect(t, "east", "http://web/")
 	}

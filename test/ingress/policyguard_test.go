@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/issuer"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -93,7 +94,7 @@ func (e *exposed) jwt(more string) string {
 func TestNoRequestGetsAroundItsPolicy(t *testing.T) {
 	t.Parallel()
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("FEDERATOR_SEED"), "1"), 10, 64)
-	ok(t, err)
+	must.OK(t, err)
 	t.Logf("FEDERATOR_SEED=%d", seed)
 	e := &exposed{Fleet: fleet.New(t, fleet.Program(t)), login: issuer.New("login"), port: 10_000}
 	e.agent = e.Init("west")
@@ -101,7 +102,7 @@ func TestNoRequestGetsAroundItsPolicy(t *testing.T) {
 	serveAt(t, sessions+":8080", checkSession)
 	processor := e.Address()
 	listener, err := net.Listen("tcp", processor+":8080")
-	ok(t, err)
+	must.OK(t, err)
 	ingresstest.ServeProcessor(t, listener)
 	objects := e.Write("objects.yaml", service("processor", processor)+
 		service("readers", startReaders(t, e.Fleet))+service("sessions", sessions)+e.listeners())
@@ -142,7 +143,7 @@ func (e *exposed) warnedByCheck(t *testing.T, pairs []string) []string {
 	var report struct {
 		Problems []struct{ Code, Subject string }
 	}
-	ok(t, json.Unmarshal([]byte(e.agent.CLI("check", "-o", "json").Out), &report))
+	must.OK(t, json.Unmarshal([]byte(e.agent.CLI("check", "-o", "json").Out), &report))
 	return slices.DeleteFunc(pairs, func(pair string) bool {
 		taker, _, _ := strings.Cut(pair, " ")
 		return !slices.Contains(report.Problems, struct{ Code, Subject string }{"ingress-unprotected", "httproute/shop/" + taker})

@@ -21,6 +21,7 @@ import (
 
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
@@ -31,13 +32,6 @@ const patience = xdsserver.Patience
 func TestMain(m *testing.M) {
 	parallel.Limit(4)
 	fleet.Main(m)
-}
-
-func ok(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // backend is a server that answers with what it has received.
@@ -66,7 +60,7 @@ func newBackend(t testing.TB, name string, secure *tls.Config) *backend {
 
 func newBackendAt(t testing.TB, address, name string, secure *tls.Config) *backend {
 	l, err := net.Listen("tcp", address)
-	ok(t, err)
+	must.OK(t, err)
 	b := &backend{name: name, address: netip.MustParseAddrPort(l.Addr().String()), seen: map[string]int{}}
 	b.server = &http.Server{Handler: b, Protocols: new(http.Protocols), ErrorLog: log.New(io.Discard, "", 0)}
 	b.server.Protocols.SetHTTP1(true)
@@ -208,7 +202,7 @@ func expected(want, got string) error {
 func (c client) must(t testing.TB, line string, headers ...string) answer {
 	t.Helper()
 	a, err := c.send(line, headers...)
-	ok(t, err)
+	must.OK(t, err)
 	return a
 }
 
@@ -221,17 +215,17 @@ type webSocket struct {
 func openWebSocket(t testing.TB, address, host string, secure *tls.Config) webSocket {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
-	ok(t, err)
+	must.OK(t, err)
 	if secure != nil {
 		conn = tls.Client(conn, secure)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	ok(t, conn.SetDeadline(time.Now().Add(patience)))
+	must.OK(t, conn.SetDeadline(time.Now().Add(patience)))
 	_, err = fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: %s\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n", host)
-	ok(t, err)
+	must.OK(t, err)
 	w := webSocket{conn, bufio.NewReader(conn)}
 	response, err := http.ReadResponse(w.reader, nil)
-	ok(t, err)
+	must.OK(t, err)
 	if response.StatusCode != http.StatusSwitchingProtocols {
 		t.Fatalf("the upgrade got %s", response.Status)
 	}
@@ -287,7 +281,7 @@ type link struct {
 
 func newLink(t testing.TB, target string) *link {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	ok(t, err)
+	must.OK(t, err)
 	l := &link{address: listener.Addr().String()}
 	t.Cleanup(func() { l.cut(func() { _ = listener.Close() }) })
 	go func() {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // The readers are four real servers behind one address. Each gets the very bytes that the gateway has sent, and says
@@ -42,7 +43,7 @@ func launch(t *testing.T, f *fleet.Fleet, address string, command ...string) (st
 	t.Helper()
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Stderr = os.Stderr
-	ok(t, f.Start(cmd))
+	must.OK(t, f.Start(cmd))
 	stop = func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
@@ -63,7 +64,7 @@ func startReaders(t *testing.T, f *fleet.Fleet) string {
 	ip := f.Address()
 	servers := map[string]string{"nginx": ip + ":8081", "Go": ip + ":8082", "Python": ip + ":8083", "Node": ip + ":8084"}
 	config, err := os.ReadFile("testdata/readers/nginx.conf")
-	ok(t, err)
+	must.OK(t, err)
 	file := f.Write("nginx.conf", strings.ReplaceAll(string(config), "ADDRESS", servers["nginx"]))
 	launch(t, f, servers["nginx"], "nginx", "-e", "stderr", "-p", f.Dir, "-c", file)
 	launch(t, f, servers["Python"], "python3", "testdata/readers/reader.py", ip, "8083")
@@ -71,7 +72,7 @@ func startReaders(t *testing.T, f *fleet.Fleet) string {
 	serveAt(t, servers["Go"], readInGo)
 
 	front, err := net.Listen("tcp", ip+":8080")
-	ok(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = front.Close() })
 	go func() {
 		for {
@@ -87,7 +88,7 @@ func startReaders(t *testing.T, f *fleet.Fleet) string {
 
 func serveAt(t *testing.T, address string, handler http.HandlerFunc) {
 	l, err := net.Listen("tcp", address)
-	ok(t, err)
+	must.OK(t, err)
 	server := &http.Server{Handler: handler}
 	go func() { _ = server.Serve(l) }()
 	t.Cleanup(func() { _ = server.Close() })

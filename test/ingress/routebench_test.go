@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wiring/builtin"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
@@ -62,7 +63,7 @@ func newRoutedGateway(t *testing.T, f *fleet.Fleet, l layout, routes int, backen
 	f.Serve("west", tenServices(backend))
 	g := &routedGateway{t: t, layout: l, routes: routes, agent: f.Init("west")}
 	conn, err := grpc.NewClient("unix:"+g.agent.Sock, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	ok(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	g.objects = kindspb.NewObjectsClient(conn)
 	var documents strings.Builder
@@ -107,12 +108,12 @@ func (g *routedGateway) timeNewRoute(n int) float64 {
 	}
 	request := g.request(g.route(n))
 	_, err := g.objects.Delete(g.t.Context(), request)
-	ok(g.t, err)
+	must.OK(g.t, err)
 	awaitAnswer("404")
 	time.Sleep(200 * time.Millisecond) // for the work that follows the deletion
 	began := time.Now()
 	_, err = g.objects.Apply(g.t.Context(), request)
-	ok(g.t, err)
+	must.OK(g.t, err)
 	return awaitAnswer("backend").Sub(began).Seconds()
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestAGatewayReportsEachRequestAndConnectionOnce(t *testing.T) {
@@ -21,7 +22,7 @@ func TestAGatewayReportsEachRequestAndConnectionOnce(t *testing.T) {
 	}
 	r.Export(ingresstest.HTTPSet("shop/web", "west", netip.MustParseAddrPort("127.0.0.1:1")))
 	policies, err := os.ReadFile("testdata/policies.yaml")
-	ok(t, err)
+	must.OK(t, err)
 	r.Apply(routes + "---\n" + string(policies) + `---
 {apiVersion: gateway.networking.k8s.io/v1, kind: TCPRoute, metadata: {namespace: shop, name: db},
   spec: {parentRefs: [{kind: Gateway, name: edge}], rules: [{` + to("db") + `}]}}`)
@@ -29,7 +30,7 @@ func TestAGatewayReportsEachRequestAndConnectionOnce(t *testing.T) {
 	c := newClient(t, e.At(8080), nil)
 
 	c.expect(t, "b", "http://web/") // after an attempt in west
-	ok(t, openWebSocket(t, e.At(8080), "web", nil).Close())
+	must.OK(t, openWebSocket(t, e.At(8080), "web", nil).Close())
 	c.expect(t, "418", "http://slow/other")
 	c.expect(t, "b", "http://limited/")
 	c.expect(t, "429", "http://limited/")

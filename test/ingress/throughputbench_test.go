@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
 )
@@ -223,7 +224,7 @@ func readHead(r *bufio.Reader, text string) (found bool, err error) {
 
 func startLeanServer(t *testing.T) (address string) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	ok(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	serve := func(conn net.Conn) {
 		defer conn.Close()
@@ -279,7 +280,7 @@ func (c *contender) round(t *testing.T, requests int) {
 	for range benchConnections {
 		clients.Go(func() error { return sendRequests(c.address, each) })
 	}
-	ok(t, clients.Wait())
+	must.OK(t, clients.Wait())
 	c.elapsed = append(c.elapsed, time.Since(began).Seconds()/float64(each*benchConnections))
 	c.cpu = append(c.cpu, (performance.CPUTime(t, c.pid)-used).Seconds()/float64(each*benchConnections))
 }
@@ -301,7 +302,7 @@ func startContender(t *testing.T, name, backend, config, program string, args ..
 	}
 	cmd.Env = []string{"GOMAXPROCS=1"}
 	process, err := child.Launch(f.Start, filepath.Join(f.Dir, "log"), cmd)
-	ok(t, err)
+	must.OK(t, err)
 	t.Cleanup(process.Kill)
 	return &contender{name: name, address: ip + ":8080", pid: cmd.Process.Pid}
 }

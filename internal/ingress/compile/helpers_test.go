@@ -22,18 +22,12 @@ import (
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/test/must"
 )
 
 const testCluster = "west-1"
 
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 // nameOf reads NAMESPACE/NAME. The default namespace is "infra".
 func nameOf(written string) traffic.Name {
@@ -126,12 +120,12 @@ func newSecret(key crypto.Signer, change func(*x509.Certificate)) *Secret {
 		change(template)
 	}
 	return &Secret{Type: "kubernetes.io/tls", Data: map[string][]byte{
-		"tls.crt": encodeCertificate(must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))),
-		"tls.key": pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}),
+		"tls.crt": encodeCertificate(must.Get(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))),
+		"tls.key": pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must.Get(x509.MarshalPKCS8PrivateKey(key))}),
 	}}
 }
 
-func newKey() crypto.Signer { return must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)) }
+func newKey() crypto.Signer { return must.Get(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)) }
 
 var (
 	validSecret   = sync.OnceValue(func() *Secret { return newSecret(newKey(), nil) })
@@ -261,7 +255,7 @@ func listenerFor(g *ingress.Gateway, target string) (l *ingress.Listener, host, 
 	address, path, _ := strings.Cut(target, "/")
 	host, written, _ := strings.Cut(address, ":")
 	var number uint16
-	must(fmt.Sscan(written, &number))
+	must.Get(fmt.Sscan(written, &number))
 	if g != nil && g.Port(number) != nil {
 		l = g.Port(number).Listener(host)
 	}

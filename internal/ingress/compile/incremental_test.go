@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // generator draws objects from so few names that most of them refer to each other.
@@ -164,7 +165,7 @@ func resultsOf(s *Store) results {
 func (r results) printed() (all []string) {
 	for _, name := range slices.SortedFunc(maps.Keys(r.Gateways), traffic.Name.Compare) {
 		g := r.Gateways[name]
-		all = append(all, string(must(json.Marshal(g.Ports))), fmt.Sprint(g.BackendTLS))
+		all = append(all, string(must.Get(json.Marshal(g.Ports))), fmt.Sprint(g.BackendTLS))
 	}
 	return all
 }

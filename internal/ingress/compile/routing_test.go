@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestRequestsMeetTheRuleThatTheSpecificationPrescribes(t *testing.T) {
@@ -148,7 +149,7 @@ func TestOnlyKeyPairsThatEnvoyLoadsAreValid(t *testing.T) {
 		"its unencrypted private key": changed("tls.key", renewedSecret().Data["tls.key"]),
 		"certificate 2":               changed("tls.crt", slices.Concat(chain, encodeCertificate([]byte("broken")))),
 		"more than":                   changed("tls.crt", slices.Repeat(chain, 500)),
-		"at least 2048 bits":          newSecret(must(rsa.GenerateKey(rand.Reader, 1024)), nil),
+		"at least 2048 bits":          newSecret(must.Get(rsa.GenerateKey(rand.Reader, 1024)), nil),
 		"must be RSA":                 newSecret(edwards, nil),
 		"neither a common name":       newSecret(newKey(), func(c *x509.Certificate) { c.Subject = pkix.Name{} }),
 		"OCSP":                        newSecret(newKey(), func(c *x509.Certificate) { c.ExtraExtensions = []pkix.Extension{mustStaple} }),
