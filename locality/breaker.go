@@ -25,15 +25,16 @@ func breakersOf(in Input) []catalog.Breaker {
 }
 
 // movedShare returns the part of a locality's traffic that its breaker moves, in parts per million.
+// reporting is true if the client sends load reports. Only then can its calls show that the locality has recovered.
 func movedShare(b *catalog.Breaker, reporting bool) uint64 {
 	trial := uint64(min(b.TrialPercent, 100)) * (Unit / 100)
 	switch {
 	case b.State == catalog.BreakerProbing:
-		return trial
+		return trial // a trial share goes elsewhere, to see whether calls succeed there
 	case b.State == catalog.BreakerHalfOpen && reporting:
-		return Unit - trial
+		return Unit - trial // a trial share comes back
 	}
-	return Unit
+	return Unit // the breaker is open for this client
 }
 
 // failingAt returns the localities whose breakers move at least a given part of their traffic.
@@ -63,21 +64,25 @@ func resolveUnderBreakers(in Input, options setOptions) Resolution {
 			return slices.ContainsFunc(ignored, func(o Omission) bool { return o.Cause == Failing && o.Locality == b.Locality })
 		})
 	}
+	// The sorted parts cut the traffic into bands: 0-10 %, 10-90 % and 90-100 % in the example. A band avoids the localities
+	// whose breakers move at least as much as its upper end.
 	parts := []uint64{Unit}
 	for i := range breakers {
 		parts = appendNew(parts, movedShare(&breakers[i], in.Reporting))
 	}
 	slices.Sort(parts)
-	m, below := newMixer(in), uint64(0)
-	for _, part := range parts {
-		options.failing = failingAt(breakers, part, in.Reporting)
+	m := newMixer(in)
+	var bandStart uint64
+	for _, bandEnd := range parts {
+		options.failing = failingAt(breakers, bandEnd, in.Reporting)
 		res := resolveOnce(in, options)
 		if len(parts) == 1 {
-			return res
+			return res // one band, so there is nothing to mix
 		}
-		m.add(&res, origin{}, portion{share: part - below, standby: part - below}, nil)
+		width := bandEnd - bandStart
+		m.add(&res, origin{}, portion{share: width, standby: width}, nil)
 		m.addExclusions(&res, "")
-		below = part
+		bandStart = bandEnd
 		m.res.Omitted = res.Omitted // the last resolution omits only what all of them omit
 	}
 	return m.finish()

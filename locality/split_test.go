@@ -403,8 +403,14 @@ func TestBackendsWithTheSamePodsAreListedOnce(t *testing.T) {
 	}
 }
 
+// A standby priority gets no traffic now, but a client may fail over to it. It must therefore already have the weights of the
+// 90:10 split, and not those of its endpoints, which are 2:1 in eu-central. The client is in us-west/a.
 func TestStandbyPrioritiesKeepTheSplit(t *testing.T) {
-	res := Resolve(world("eu-central/a hh", "us-west/a h /b h").version("v2", "eu-central/a h", "us-west/a h").split("", "checkout", 90, "v2", 10))
+	const allClusters = ""
+	in := world("eu-central/a hh", "us-west/a h /b h") // the zones of checkout; each h is a healthy endpoint
+	in = in.version("v2", "eu-central/a h", "us-west/a h")
+	res := Resolve(in.split(allClusters, "checkout", 90, "v2", 10))
+	// A zone with both versions is listed twice: for checkout, and then for v2.
 	want := []prioritySummary{
 		{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 90}, {At: "us-west/a", Percent: 10}}},
 		{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
@@ -413,6 +419,7 @@ func TestStandbyPrioritiesKeepTheSplit(t *testing.T) {
 	if diff := cmp.Diff(want, prioritiesOf(res)); diff != "" {
 		t.Fatalf("priorities (-want +got):\n%s", diff)
 	}
+	// Configured is the share within the priority, in parts per million.
 	if far := res.Priorities[2].Localities; far[0].Configured != 900_000 || far[1].Configured != 100_000 || far[1].Version == nil {
 		t.Errorf("got weights %d and %d in eu-central, want 90 %% and 10 %%", far[0].Configured, far[1].Configured)
 	}

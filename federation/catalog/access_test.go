@@ -59,23 +59,29 @@ func TestAuthorizeLimitsClusterCallersToItsServers(t *testing.T) {
 	}
 }
 
+// PrepareMTLS takes the spec of a policy and what was stored for it before. mTLS becomes required only when every exporting
+// cluster declares an identity. From then on, neither a bad spec nor the loss of the service lifts the requirement.
 func TestPrepareMTLSWaitsForIdentitiesAndFailsClosed(t *testing.T) {
 	c := New("west", "west")
+	// Cluster w1 declares the identity shop/checkout, and w2 declares none.
 	_ = resetWest(c, 1, namedSet("w1", checkout, asExported, "shop/checkout"), namedSet("w2", checkout, asExported))
 	if got := c.PrepareMTLS(checkout, access.MTLS{}, access.StoredMTLS{}, accessDomain); got.Required || got.Pending == "" {
 		t.Errorf("got %+v, want a pending policy because cluster w2 declares no identity", got)
 	}
-	_ = resetWest(c, 2, namedSet("w1", checkout, asExported, "shop/checkout"))
+	_ = resetWest(c, 2, namedSet("w1", checkout, asExported, "shop/checkout")) // w2 stops exporting
 	stored := c.PrepareMTLS(checkout, access.MTLS{}, access.StoredMTLS{}, accessDomain)
 	if !stored.Required || len(stored.ServerIdentities) != 1 || len(stored.ServerPorts) == 0 {
 		t.Fatalf("got %+v, want a requirement with its servers", stored)
 	}
 	for name, spec := range map[string]access.MTLS{"an unknown port": {Ports: []string{"typo"}}, "an invalid caller": {Callers: []access.Caller{"?"}}} {
-		if got := c.PrepareMTLS(checkout, spec, stored, accessDomain); !got.Required || got.Ports != nil || got.Pending+got.Invalid == "" {
+		got := c.PrepareMTLS(checkout, spec, stored, accessDomain)
+		requiredOnAllPorts := got.Required && got.Ports == nil
+		reported := got.Pending != "" || got.Invalid != ""
+		if !requiredOnAllPorts || !reported {
 			t.Errorf("%s: got %+v, want the earlier requirement to stay and the problem to be reported", name, got)
 		}
 	}
-	_ = resetWest(c, 3)
+	_ = resetWest(c, 3) // no cluster exports the service any more
 	if got := c.PrepareMTLS(checkout, access.MTLS{}, stored, accessDomain); !got.Required || !slices.Equal(got.ServerIdentities, stored.ServerIdentities) {
 		t.Errorf("a withdrawn service lost its protection: %+v", got)
 	}

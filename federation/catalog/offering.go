@@ -17,11 +17,13 @@ func (s *Service) TCPPort(number uint16) Port {
 	return Port{Protocol: TCP, Number: number}
 }
 
-// Offering returns the service reduced to the clusters that xDS clients of a port can use.
-// Those have the port and, if it uses TLS, an identity. A cluster that declares no identities is then
-// reduced to its endpoints with a sidecar. The policy may be nil.
+// Offering returns a copy of the service with only the endpoints that xDS clients of port p can use. The policy may be nil.
 //
-// The backends of the service's routes ([Service.Versions]) are reduced likewise, by the ports that those routes send to.
+// Clusters that lack the port are dropped. If the policy requires mTLS on the port, servers also need an identity: a cluster
+// that declares identities keeps all its endpoints, and any other keeps only those with a sidecar.
+//
+// The same applies to the services that routes send to ([Service.Versions]), with the route's target port. If a route sends
+// port 80 to checkout-v2:8080, then checkout-v2 keeps the clusters that have port 8080.
 func (s *Service) Offering(p Port, policy *MTLS, trustDomain string) *Service {
 	offered := s.without(func(b Backend) bool {
 		_, has := b.Set.Exposes(p)
@@ -37,6 +39,7 @@ func (s *Service) Offering(p Port, policy *MTLS, trustDomain string) *Service {
 	offered.Versions = make(map[traffic.Target]*Service, len(s.Versions))
 	for target, version := range s.Versions {
 		offered.Versions[target] = version.without(func(b Backend) bool {
+			// If no route of p sends to this version, there is no port to require.
 			exposes := len(ports[target]) == 0 || slices.ContainsFunc(b.Set.Ports, func(have Port) bool {
 				return have.Protocol == TCP && slices.Contains(ports[target], have.Number)
 			})

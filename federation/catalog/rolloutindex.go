@@ -52,7 +52,12 @@ func decodeRollout(o *Object) (value any, service traffic.Name) {
 		}
 	case KindRolloutBallot:
 		var b canary.Ballot
-		if json.Unmarshal(o.Spec, &b) == nil && named(b.Rollout) && b.Region == o.Version.Region && (b.Abort == nil || b.Abort.State.Ended() && b.Abort.State != canary.Finished) {
+		if json.Unmarshal(o.Spec, &b) != nil {
+			return nil, service
+		}
+		// An abort must end the rollout without success: as rolled back, aborted or refused.
+		validAbort := b.Abort == nil || b.Abort.State.Ended() && b.Abort.State != canary.Finished
+		if named(b.Rollout) && b.Region == o.Version.Region && validAbort {
 			return &b, b.Service
 		}
 	case KindActiveBackend:
@@ -109,6 +114,8 @@ func (m *composer) updateRollouts(d *dirty) {
 		}
 	}
 	if len(x.byBackend) > 0 {
+		// If checkout-v2 has changed and is a backend of checkout, then checkout must be rebuilt too. The keys are
+		// collected first, because the loop adds to the map.
 		for _, name := range slices.Collect(maps.Keys(d.services)) {
 			maps.Copy(d.services, x.byBackend[name])
 		}
@@ -148,6 +155,8 @@ func (x *rolloutIndex) merge(name ServiceName, region string) bool {
 	effect := s.history.Active.Backend.String()
 	if v := s.history.Open(region); v != nil {
 		backends = append(backends, v.To())
+		// Traffic depends on which rollout is open, on whether this region has agreed to it, and on the percentage of each
+		// member region. Other changes of a ballot, such as new evidence, do not rebuild the service.
 		effect = fmt.Sprintln(effect, v.ID, v.Ballot(region).Granted.IsZero())
 		for _, member := range v.Members {
 			effect += fmt.Sprintln(v.Percent(member))
@@ -191,8 +200,8 @@ func (c *Catalog) RolloutsOf(name ServiceName) canary.History {
 	return c.composer.rollouts.history(name)
 }
 
-// Rollouts returns the histories of all services that have one, ordered by service. A watch reports
-// their changes as changes of the conditions.
+// Rollouts returns the histories of all services that have one, ordered by service. To follow them, call it again whenever
+// a watch reports that the conditions have changed, which it does for every changed object.
 func (c *Catalog) Rollouts() (all []canary.History) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -22,14 +22,19 @@ func backendWithSidecars(cluster string, declared []string, accounts ...string) 
 	return b
 }
 
+// Clients accept the identities that a cluster declares, and the service accounts of its sidecars. An mTLS policy records only the
+// declared ones, because it applies to every server with a recorded identity, and unrelated pods may share an account like "default".
 func TestClientsAcceptSidecarsButPoliciesDoNotClaimTheirAccounts(t *testing.T) {
-	b := backendWithSidecars("a", []string{"shop/cart"}, "web", "", "cart", "default", "web")
+	declared := []string{"shop/cart"}
+	sidecarAccounts := []string{"web", "", "cart", "default", "web"} // one for each endpoint; "" has no sidecar
+	b := backendWithSidecars("a", declared, sidecarAccounts...)
 	want := []string{"spiffe://td/ns/shop/sa/cart", "spiffe://td/ns/shop/sa/default", "spiffe://td/ns/shop/sa/web"}
 	if found := b.Set.SPIFFEIDs("td"); !slices.Equal(found, want) {
 		t.Errorf("clients accept %v, want %v", found, want)
 	}
-	if found := new(MTLS).ServersOf(&Service{Backends: []Backend{b}}, "td").Identities; !slices.Equal(found, want[:1]) {
-		t.Errorf("the policy applies to every server that runs as %v, want %v", found, want[:1])
+	wantDeclared := []string{"spiffe://td/ns/shop/sa/cart"}
+	if found := new(MTLS).ServersOf(&Service{Backends: []Backend{b}}, "td").Identities; !slices.Equal(found, wantDeclared) {
+		t.Errorf("the policy applies to every server that runs as %v, want %v", found, wantDeclared)
 	}
 }
 

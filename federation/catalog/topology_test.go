@@ -123,24 +123,29 @@ func laneRecord(region string, lanes ...Lane) Record {
 // A lane is a gateway port that leads to an endpoint in another network, here in east. West shares the default network with north,
 // and uses north's lanes until it has a gateway of its own.
 func TestRegionWithoutGatewaysUsesTheLanesOfItsNetwork(t *testing.T) {
+	const defaultNetwork = ""
+	const port, slot = 80, 1 // the lane leads to this port of the endpoints in this slot of east's checkout
 	c := New("west", "west")
-	lane := Lane{Number: FirstLanePort + 2, LaneTarget: LaneTarget{SetKey{"east", checkout}, 80, 1}, State: LaneOpen}
-	publishIn(t, c, "west", "")
+	lane := Lane{Number: FirstLanePort + 2, LaneTarget: LaneTarget{SetKey{"east", checkout}, port, slot}, State: LaneOpen}
+	publishIn(t, c, "west", defaultNetwork)
 	publishIn(t, c, "east", "gcp", namedSet("east", checkout, asExported), namedSet("east", canaryName, asExported))
-	publishIn(t, c, "north", "", gatewayOf("north", "a", "10.0.0.1"))
+	publishIn(t, c, "north", defaultNetwork, gatewayOf("north", "a", "10.0.0.1"))
 	w := c.Watch()
 	defer w.Close()
-	w.Take()
+	w.Take() // discard the changes so far
 
-	publishIn(t, c, "north", "", gatewayOf("north", "a", "10.0.0.1"), laneRecord("north", lane))
-	if got := c.Service(checkout).Backends[0].Lanes.Number(80, 1); got != lane.Number || c.LaneTable() != nil {
+	// North opens the lane. West uses it without a lane table of its own, and east's second service does not change.
+	publishIn(t, c, "north", defaultNetwork, gatewayOf("north", "a", "10.0.0.1"), laneRecord("north", lane))
+	if got := c.Service(checkout).Backends[0].Lanes.Number(port, slot); got != lane.Number || c.LaneTable() != nil {
 		t.Errorf("got lane %d and the own table %v, want lane %d of north", got, c.LaneTable(), lane.Number)
 	}
 	if changed := w.Take().Services; !slices.Equal(changed, []ServiceName{checkout}) {
 		t.Errorf("the lane changed %v, want only its own service", changed)
 	}
-	publishIn(t, c, "west", "", gatewayOf("west", "a", "10.0.0.2"))
-	if got := c.Service(checkout).Backends[0].Lanes.Number(80, 1); got != 0 {
+
+	// West gets a gateway, which has no lanes yet. The number 0 means no lane.
+	publishIn(t, c, "west", defaultNetwork, gatewayOf("west", "a", "10.0.0.2"))
+	if got := c.Service(checkout).Backends[0].Lanes.Number(port, slot); got != 0 {
 		t.Errorf("got lane %d of north, although the region's own gateway has none yet", got)
 	}
 }

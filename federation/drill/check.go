@@ -222,7 +222,7 @@ func (ev *evaluator) closedGates() []Finding {
 	wanted := map[string]int{}
 	var names []string
 	for _, v := range ev.order {
-		for _, g := range v.gates {
+		for _, g := range v.requiredGates {
 			if wanted[g] == 0 {
 				names = append(names, g)
 			}

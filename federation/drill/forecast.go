@@ -17,7 +17,7 @@ type Traffic map[catalog.ServiceName]map[string]float64
 func (ev *evaluator) measured(service string) (rates []float64, total float64) {
 	name, _ := catalog.ParseServiceName(service) // it is the name of a catalog.Service
 	byRegion := ev.w.Traffic[name]
-	if demand := ev.declared[name]; demand != nil {
+	if demand := ev.declaredDemand[name]; demand != nil {
 		byRegion = demand
 	}
 	for _, region := range ev.clients {
@@ -38,12 +38,12 @@ func (ev *evaluator) noteDeclaredDemand(s *catalog.Service) {
 	for _, d := range locality.DemandOf(s, ev.before) {
 		byRegion[d.Client.Region] += float64(d.RequestsPerSecond)
 	}
-	ev.declared[s.Name] = byRegion
+	ev.declaredDemand[s.Name] = byRegion
 }
 
 // measuredServices returns how many of the groups' services have measured traffic, and its rate.
 func (ev *evaluator) measuredServices(groups []Group) (count int, perSecond float64) {
-	if len(ev.w.Traffic)+len(ev.declared) == 0 {
+	if len(ev.w.Traffic)+len(ev.declaredDemand) == 0 {
 		return 0, 0
 	}
 	for i := range groups {

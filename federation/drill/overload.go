@@ -91,9 +91,9 @@ func (ev *evaluator) crowding(s *catalog.Service, loads []Load) string {
 func (ev *evaluator) crowded() []Finding {
 	do := map[string]string{FewEndpoints: "add endpoints there, or declare a capacity in the service's ResolutionPolicy, which the plan then checks"}
 	return limitFindings(ev.gather(Warns, do, func(v *effect) (string, string) {
-		if v.crowding == "" {
+		if v.crowdingWarning == "" {
 			return "", ""
 		}
-		return FewEndpoints, v.crowding
+		return FewEndpoints, v.crowdingWarning
 	}))
 }

@@ -96,7 +96,7 @@ func MakePlan(w World, d catalog.Drill) Plan {
 	p.Groups = ev.groups()
 	p.Load = ev.forecast(p.Groups)
 	p.Measured, p.RequestsPerSecond = ev.measuredServices(p.Groups)
-	p.Assumptions = p.assumptions(len(ev.declared) > 0)
+	p.Assumptions = p.assumptions(len(ev.declaredDemand) > 0)
 	if w.Conditions.Topology.Separate() && d.Kind != catalog.DrillFault {
 		p.Assumptions = append(p.Assumptions, "the gateways of other networks work, and clients can use gateways; a client that uses only DNS never leaves its network")
 	}
@@ -108,11 +108,11 @@ func MakePlan(w World, d catalog.Drill) Plan {
 	return p
 }
 
-func (p *Plan) assumptions(someDeclared bool) []string {
+func (p *Plan) assumptions(hasDeclaredDemand bool) []string {
 	if p.Kind == catalog.DrillFault {
 		return []string{"only proxyless gRPC clients and Envoy's HTTP port inject faults; DNS, kube-proxy and TCP clients are not affected"}
 	}
-	out := []string{p.trafficAssumption(someDeclared), "the health of all endpoints stays the same, and recovering capacity has ramped up"}
+	out := []string{p.trafficAssumption(hasDeclaredDemand), "the health of all endpoints stays the same, and recovering capacity has ramped up"}
 	if p.Kind == catalog.DrillIsolate {
 		return append(out, "the endpoints of the isolated region keep answering the probes of other regions")
 	}
@@ -121,11 +121,11 @@ func (p *Plan) assumptions(someDeclared bool) []string {
 
 // effect is the effect of a drill on a set of equivalent services.
 type effect struct {
-	group      Group
-	ruleResult ruleResult
-	gates      []string
-	crowding   string
-	key        string // see [effectKey]
+	group           Group
+	ruleResult      ruleResult
+	requiredGates   []string // the locks ([catalog.Gate]) that the services' policy requires to be open
+	crowdingWarning string   // set if the traffic would move to far fewer endpoints
+	key             string   // see [effectKey]
 }
 
 // evaluator evaluates a drill, one service at a time.
@@ -138,14 +138,14 @@ type evaluator struct {
 	clients        []string            // the regions for whose clients the services are resolved
 	alike          map[string]*effect  // by [equivalenceKey]
 	order          []*effect
-	declared       Traffic
-	count          int // the number of affected services
+	declaredDemand Traffic // replaces the measured traffic where a policy declares unreported demand
+	count          int     // the number of affected services
 	buf            []byte
 }
 
 func newEvaluator(w *World, d catalog.Drill) *evaluator {
 	ev := &evaluator{w: w, d: d, before: w.without(d.ID), during: w.during(d, d.Forced), forced: w.during(d, true), clients: w.Conditions.Regions(), alike: map[string]*effect{}}
-	ev.declared = Traffic{}
+	ev.declaredDemand = Traffic{}
 	if d.Kind == catalog.DrillIsolate {
 		ev.during, ev.inside = isolated(ev.before, d.Scope.Region)
 	}
@@ -190,7 +190,7 @@ func (ev *evaluator) add(s *catalog.Service) {
 
 // evaluate resolves a service for the clients of every region, before and during.
 func (ev *evaluator) evaluate(s *catalog.Service) *effect {
-	v := &effect{ruleResult: ev.rules(s), gates: gatesOf(ev.before, s.Name)}
+	v := &effect{ruleResult: ev.rules(s), requiredGates: gatesOf(ev.before, s.Name)}
 	loads := newLoadTable()
 	for _, region := range ev.clients {
 		during := ev.during
@@ -203,12 +203,17 @@ func (ev *evaluator) evaluate(s *catalog.Service) *effect {
 		own := newLoadTable()
 		own.add(before, ev.d.Scope, func(l *Load) *uint32 { return &l.Before })
 		own.add(after, ev.d.Scope, func(l *Load) *uint32 { return &l.After })
-		v.group.Clients = append(v.group.Clients, Client{Region: region, Load: own.list(1), Panic: after.Panic && !before.Panic, Stale: after.Stale && !before.Stale})
+		v.group.Clients = append(v.group.Clients, Client{
+			Region: region,
+			Load:   own.list(1), // list divides by the number of client regions, and own has only one
+			Panic:  after.Panic && !before.Panic,
+			Stale:  after.Stale && !before.Stale,
+		})
 		v.group.SetAside = v.group.SetAside || ev.ignoresDrill(after)
 		loads.merge(own)
 	}
-	v.group.Load = loads.list(uint64(max(1, len(ev.clients))))
-	v.crowding = ev.crowding(s, v.group.Load)
+	v.group.Load = loads.list(uint64(max(1, len(ev.clients)))) // the average over all client regions
+	v.crowdingWarning = ev.crowding(s, v.group.Load)
 	v.key = effectKey(&v.group)
 	return v
 }

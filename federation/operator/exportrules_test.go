@@ -206,14 +206,21 @@ func TestApplyExportRulesLimitsPatterns(t *testing.T) {
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 }
 
+// CheckExport tells whether a cluster may export a service, and which rules decide that. One rule that allows the cluster is enough.
+// In the fixture, west-1 and eu-1 both export shop/checkout.
 func TestCheckExport(t *testing.T) {
 	f := newTwoExporterFixture(t)
-	_, err := f.applyRules(true, rule("a-deny", "*/*", ""), rule("shop", "shop/*", "region:us-west mars-1"))
+	denyAll := rule("a-deny", "*/*", "") // matches every service, and allows no cluster
+	allowShop := rule("shop", "shop/*", "region:us-west mars-1")
+	const force = true // the rules refuse the existing export of eu-1
+	_, err := f.applyRules(force, denyAll, allowShop)
 	must.OK(f.t, err)
 	type verdict struct {
-		Region            string
-		Allowed, Exported bool
-		Naming, Allowing  []string
+		Region   string
+		Allowed  bool
+		Exported bool     // the cluster publishes the service, whether or not it may
+		Naming   []string // the rules that match the service
+		Allowing []string // those of them that allow the cluster
 	}
 	for _, tt := range []struct {
 		service, cluster string
@@ -241,7 +248,7 @@ func TestCheckExport(t *testing.T) {
 		},
 		{
 			service: "shop/checkout",
-			cluster: "mars-1",
+			cluster: "mars-1", // allowed by name, but unknown, so it has no region
 			want:    verdict{Allowed: true, Naming: []string{"a-deny", "shop"}, Allowing: []string{"shop"}},
 		},
 	} {
@@ -252,6 +259,7 @@ func TestCheckExport(t *testing.T) {
 			t.Errorf("%s of %s (-want +got):\n%s", tt.service, tt.cluster, diff)
 		}
 	}
+	// A service must be written as NAMESPACE/NAME.
 	_, err = f.server.CheckExport(f.localContext(), &pb.CheckExportRequest{Service: "shop", Cluster: "west-1"})
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 }

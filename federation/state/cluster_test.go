@@ -233,12 +233,12 @@ func TestMaintainVotersSkipsLaggingReplica(t *testing.T) {
 	behind := newVoterLoop(r.nodes["a"], VoterHooks{Applied: func(catalog.Replica) (uint64, bool) { return 0, true }})
 	b := replica("b", "west-b")
 	known := map[string]catalog.Replica{"b.db": b}
-	if behind.has(b, 1) {
+	if behind.hasApplied(b, 1) {
 		t.Fatal("a replica that has applied nothing counts as having index 1")
 	}
 	voter := []Candidate{{ID: "b.db", Voter: true, Alive: true}}
 	const configurationIndex = 7
-	behind.note(configurationIndex)
+	behind.recordConfiguration(configurationIndex)
 	if !behind.awaitsVoters(voter, known, configurationIndex) {
 		t.Fatal("the next change does not wait for a voter that lags")
 	}

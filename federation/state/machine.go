@@ -75,7 +75,7 @@ func (m *machine) noteConfiguration(index uint64) {
 	m.configured = max(m.configured, index)
 }
 
-func (m *machine) configuration() uint64 {
+func (m *machine) configurationIndex() uint64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.configured

@@ -56,11 +56,11 @@ type voterLoop struct {
 	newestIndex   uint64    // the index of the newest configuration, which the voters must catch up with
 	since         time.Time // when this loop first saw that configuration
 	previousIndex uint64    // the index of the previous configuration, or 0 if this replica did not lead then
-	notice        notice
+	removal       pendingRemoval
 }
 
-// notice is the log position that a replica should reach before it is removed from the configuration.
-type notice struct {
+// pendingRemoval holds the log position that a replica should reach before it is removed from the configuration.
+type pendingRemoval struct {
 	id    string
 	index uint64
 	since time.Time
@@ -148,10 +148,10 @@ func (l *voterLoop) reconcile(ctx context.Context) {
 		if _, registered := replicas[plan.ID]; registered && plan.Action == ActRemove && isVoter(candidates, plan.ID) {
 			plan.Action = ActDemote
 		}
-		if plan.Action == ActRemove && l.awaitsNotice(candidates, plan.ID) {
+		if plan.Action == ActRemove && l.mustDelayRemoval(candidates, plan.ID) {
 			return
 		}
-		if plan.Action == ActPromote && !l.has(replicas[plan.ID], index) {
+		if plan.Action == ActPromote && !l.hasApplied(replicas[plan.ID], index) {
 			return // the replica is still catching up
 		}
 		if err := l.act(ctx, plan, replicas[plan.ID], index); err != nil {
@@ -165,32 +165,33 @@ func (l *voterLoop) reconcile(ctx context.Context) {
 	}
 }
 
-// noticeTime is how long the removal of a live replica waits for it to apply the deletion of its record.
-const noticeTime = time.Second
+// maxRemovalDelay is how long the removal of a live replica waits for it to apply the deletion of its record.
+const maxRemovalDelay = time.Second
 
-// awaitsNotice reports whether a replica may not know yet that it has left. Raft's last message to a removed server
+// mustDelayRemoval reports whether a replica may not know yet that it has left. Raft's last message to a removed server
 // is often lost, and the replica would then keep its clients.
-func (l *voterLoop) awaitsNotice(candidates []Candidate, id string) bool {
+func (l *voterLoop) mustDelayRemoval(candidates []Candidate, id string) bool {
 	c := candidates[slices.IndexFunc(candidates, func(c Candidate) bool { return c.ID == id })]
 	now := l.node.opts.Clock()
-	if l.notice.id != id {
-		l.notice = notice{id: id, index: l.node.AppliedIndex(), since: now}
+	if l.removal.id != id {
+		l.removal = pendingRemoval{id: id, index: l.node.AppliedIndex(), since: now}
 	}
 	_, diskID, _ := strings.Cut(id, ".")
-	return c.Alive && now.Sub(l.notice.since) < noticeTime && !l.has(catalog.Replica{Name: c.Name, DiskID: diskID}, l.notice.index)
+	return c.Alive && now.Sub(l.removal.since) < maxRemovalDelay && !l.hasApplied(catalog.Replica{Name: c.Name, DiskID: diskID}, l.removal.index)
 }
 
 func isVoter(candidates []Candidate, id string) bool {
 	return slices.ContainsFunc(candidates, func(c Candidate) bool { return c.ID == id && c.Voter })
 }
 
-// candidates joins Raft's configuration with the registered replicas.
+// candidates joins Raft's configuration with the registered replicas. It also returns those replicas by Raft ID, and
+// the log index of the configuration.
 func (l *voterLoop) candidates() ([]Candidate, map[string]catalog.Replica, uint64, error) {
 	// Read the index first. If the configuration changes in between, Raft rejects a change
 	// that names the older index.
-	index := l.node.machine.configuration()
+	index := l.node.machine.configurationIndex()
 	servers := l.node.configuration().Servers
-	l.note(index)
+	l.recordConfiguration(index)
 	replicas := map[string]catalog.Replica{}
 	l.node.Read(func(s *State) {
 		for _, r := range s.Replicas() {
@@ -208,7 +209,8 @@ func (l *voterLoop) candidates() ([]Candidate, map[string]catalog.Replica, uint6
 		c := l.candidate(id, replicas)
 		c.Member, c.Voter = true, s.Suffrage == raft.Voter
 		c.Ready = c.Ready && l.keepsUp(replicas[id], index)
-		// A leaving replica that has been demoted stays a non-voter until its record is deleted.
+		// Gone (leaving or unregistered) makes [Voters] remove a non-voter. One that is still registered needs the log until
+		// its record is deleted, so clear Gone. Clear Ready too, or it could be promoted again.
 		if _, registered := replicas[id]; registered && c.Gone && !c.Voter {
 			c.Gone, c.Ready = false, false
 		}
@@ -244,8 +246,8 @@ func (l *voterLoop) candidate(id string, replicas map[string]catalog.Replica) Ca
 // settleTime is how long a change waits for a replica that lags.
 const settleTime = 10 * time.Second
 
-// note records when a configuration was first seen.
-func (l *voterLoop) note(index uint64) {
+// recordConfiguration notes when a configuration was first seen.
+func (l *voterLoop) recordConfiguration(index uint64) {
 	if l.newestIndex != index {
 		l.previousIndex, l.newestIndex, l.since = l.newestIndex, index, l.node.opts.Clock()
 	}
@@ -255,22 +257,24 @@ func (l *voterLoop) note(index uint64) {
 func (l *voterLoop) settling() bool { return l.node.opts.Clock().Sub(l.since) < settleTime }
 
 // keepsUp reports whether a replica has the newest configuration, or has the previous one and
-// is about to catch up. It must stay eligible meanwhile. Otherwise, promoting one replica
-// would disqualify the next, and the first would be demoted again.
+// the newest is younger than settleTime. A new leader knows no previous one, and accepts every replica for that time.
+//
+// Suppose a region grows from one voter to three. Promoting B writes a configuration that C lacks for a moment. If that made C
+// ineligible, three voters would be out of reach, and B would be demoted again.
 func (l *voterLoop) keepsUp(r catalog.Replica, index uint64) bool {
-	return l.has(r, index) || l.settling() && (l.previousIndex == 0 || l.has(r, l.previousIndex))
+	return l.hasApplied(r, index) || l.settling() && (l.previousIndex == 0 || l.hasApplied(r, l.previousIndex))
 }
 
 // awaitsVoters reports whether the next change should wait because a live voter lacks the last one.
 // The wait is limited.
 func (l *voterLoop) awaitsVoters(candidates []Candidate, replicas map[string]catalog.Replica, index uint64) bool {
-	lags := func(c Candidate) bool { return c.Voter && c.Alive && !c.Gone && !l.has(replicas[c.ID], index) }
+	lags := func(c Candidate) bool { return c.Voter && c.Alive && !c.Gone && !l.hasApplied(replicas[c.ID], index) }
 	return l.settling() && slices.ContainsFunc(candidates, lags)
 }
 
-// has reports whether the replica has the log up to index, and knows that a
+// hasApplied reports whether the replica has the log up to index, and knows that a
 // majority has it.
-func (l *voterLoop) has(r catalog.Replica, index uint64) bool {
+func (l *voterLoop) hasApplied(r catalog.Replica, index uint64) bool {
 	if l.hooks.Applied == nil || r.RaftID() == l.node.opts.RaftID {
 		return true
 	}

@@ -254,7 +254,7 @@ func TestConfigurationIndex(t *testing.T) {
 		t.Helper()
 		await.True(r.t, waitTimeout, "a change from the index that is known "+when, func() bool {
 			_, l := r.awaitLeader()
-			self, index := raft.ServerID(l.opts.RaftID), l.machine.configuration()
+			self, index := raft.ServerID(l.opts.RaftID), l.machine.configurationIndex()
 			if index < 2 {
 				return false
 			}

@@ -114,13 +114,16 @@ func TestSourceWaitsForInformerSync(t *testing.T) {
 	}
 }
 
+// The source reads the networks of the cluster's clients from its Nodes. While it may not list them, it still publishes the
+// services, and sets Unplaced to say that the networks are unknown. It recovers without a restart when the right is granted.
 func TestSourcePublishesDespiteUnreadableNodes(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	p, start := newSourceFixture(t)
 	var granted atomic.Bool
 	p.cluster.Core.(*corefake.Clientset).PrependReactor("list", "nodes", func(clienttesting.Action) (bool, runtime.Object, error) {
-		return !granted.Load(), nil, apierrors.NewForbidden(corev1.Resource("nodes"), "", errors.New("a right is missing"))
+		refuse := !granted.Load() // if false, the fake client ignores this error and lists the nodes
+		return refuse, nil, apierrors.NewForbidden(corev1.Resource("nodes"), "", errors.New("a right is missing"))
 	})
 	ctx := t.Context()
 	_, err := p.cluster.MCS.MulticlusterV1beta1().ServiceExports("shop").Create(ctx, testExport("web"), metav1.CreateOptions{})

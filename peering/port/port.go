@@ -83,20 +83,27 @@ type Port struct {
 	listeners map[string]*listener
 	metrics   *metrics
 
-	connections, handshakes, enrolling *limiter
-	machines                           *limiter
-	reserve                            *reserve
-	backlog                            *backlog
-	enrolls, workloads                 *throttle.Table
-	trustLag                           trustLag
-	warnings                           *rate.Limiter
-	work                               sync.WaitGroup
+	connections *limiter // open connections, except those to [Lease]
+	machines    *limiter // open connections to [Lease]
+	enrolling   *limiter // open connections to [Enroll]
+
+	handshakes *limiter // handshakes in progress
+	reserve    *reserve // extra handshake slots for addresses from which a replica or an operator has authenticated
+	backlog    *backlog // connections that wait for a handshake slot
+
+	enrollRate   *throttle.Table // how often an address may connect to [Enroll]
+	workloadRate *throttle.Table // how often an address may connect at all; nil unless [Options.Workloads] is set
+
+	trustLag trustLag      // recognizes the harmless handshake failures after a region has joined
+	warnings *rate.Limiter // limits the warnings about failed handshakes
+	work     sync.WaitGroup
 }
 
 // Listen opens the port. Connections are accepted by [Port.Run].
 func Listen(opt Options) (*Port, error) { return ListenContext(context.Background(), opt) }
 
-// ListenContext is like [Listen]. The context only selects the network.
+// ListenContext is like [Listen]. The context may carry a simulated network for [sockets.Listen].
+// Cancelling it does not close the port.
 func ListenContext(ctx context.Context, opt Options) (*Port, error) {
 	opt = opt.withDefaults()
 	tcp, err := sockets.Listen(ctx, "tcp", opt.Address)
@@ -114,11 +121,11 @@ func ListenContext(ctx context.Context, opt Options) (*Port, error) {
 		machines:    newLimiter(machineLimit(opt.MaxConnections+waiting), maxMachines/2),
 		reserve:     newReserve(opt.MaxHandshakes),
 		backlog:     newBacklog(waiting, max(opt.MaxHandshakes/2, 1)),
-		enrolls:     throttle.New(opt.EnrollRate, opt.EnrollBurst, trackedAddresses, time.Now),
+		enrollRate:  throttle.New(opt.EnrollRate, opt.EnrollBurst, trackedAddresses, time.Now),
 		warnings:    rate.NewLimiter(rate.Every(10*time.Second), 10),
 	}
 	if opt.Workloads {
-		p.workloads = throttle.New(100, 1000, trackedAddresses, time.Now)
+		p.workloadRate = throttle.New(100, 1000, trackedAddresses, time.Now)
 	} else {
 		p.listeners[Enroll] = newListener(tcp.Addr())
 		p.listeners[Lease] = newListener(tcp.Addr())
@@ -190,14 +197,19 @@ func (p *Port) Run(ctx context.Context) error {
 func (p *Port) take(ctx context.Context, raw net.Conn) {
 	from := remote(raw.RemoteAddr())
 	switch {
-	case p.opt.Workloads && !p.workloads.Allow(from):
+	case p.opt.Workloads && !p.workloadRate.Allow(from):
 		p.refuse(raw, "connections")
 	case p.handshakes.take(from):
 		p.start(ctx, raw, p.handshakes)
 	case p.reserve.take(from):
 		p.start(ctx, raw, p.reserve.slots)
-	case p.opt.Workloads || p.handshakes.isUsedUpBy(from) || !p.backlog.add(raw, from):
+	case p.opt.Workloads || p.handshakes.isUsedUpBy(from):
+		// No slot is free. Workloads may not wait for one, nor may an address that already holds its whole share.
 		p.refuse(raw, "handshakes")
+	default:
+		if queued := p.backlog.add(raw, from); !queued {
+			p.refuse(raw, "handshakes")
+		}
 	}
 }
 
@@ -337,7 +349,7 @@ func (p *Port) serverConfig() *tls.Config {
 		if len(hello.SupportedProtos) != 1 {
 			return nil, fmt.Errorf("%w: expected exactly one of %v, found %.100q", identity.ErrALPN, known, hello.SupportedProtos)
 		}
-		if hello.SupportedProtos[0] == Enroll && !p.enrolls.Allow(remote(hello.Conn.RemoteAddr())) {
+		if hello.SupportedProtos[0] == Enroll && !p.enrollRate.Allow(remote(hello.Conn.RemoteAddr())) {
 			return nil, errors.New("too many enrolments from one address in a short time")
 		}
 		return pick(hello)

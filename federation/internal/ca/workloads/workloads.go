@@ -40,7 +40,7 @@ func (w *Workloads) IssueJWT(ctx context.Context, req *pb.IssueJWTRequest) (*pb.
 	if w.Certs.Keystore.HoldsCA() {
 		return w.SignJWT(req)
 	}
-	if _, _, err := w.prove(req.GetProof(), req); err != nil {
+	if _, _, err := w.authenticateForJWT(req.GetProof(), req); err != nil {
 		return nil, err
 	}
 	answer, err := membership.Ask(ctx, w.Peers, w.Members.Siblings(), 3*time.Second, func(ctx context.Context, c *grpc.ClientConn) (*pb.IssueJWTResponse, error) {
@@ -59,16 +59,19 @@ func (w *Workloads) SignJWT(req *pb.IssueJWTRequest) (*pb.IssueJWTResponse, erro
 	if err := jwtsvid.ValidateAudience(req.GetAudience()); err != nil {
 		return nil, fmt.Errorf("%w: %w", enroll.ErrInvalid, err)
 	}
-	id, ends, err := w.prove(req.GetProof(), req)
+	id, certExpiry, err := w.authenticateForJWT(req.GetProof(), req)
 	if err != nil {
 		return nil, err
 	}
-	plan, now := w.Certs.Plan(), w.Certs.Clock.Now()
+	// During a rotation the keystore holds several JWT keys. The rotation plan says which of them signs.
+	plan := w.Certs.Plan()
+	now := w.Certs.Clock.Now()
 	active := plan.JWTOf(w.Members.Self.Region).Active()
 	signers, _, _ := w.Certs.Keystore.JWT()
 	for _, signer := range signers {
 		if active != nil && identity.SPKIKeyID(signer.Public) == active.ID {
-			token, err := signer.Sign(id, plan.Policy.Issuer, req.GetAudience(), now, now.Add(min(ttl, ends.Sub(now))))
+			lifetime := min(ttl, certExpiry.Sub(now)) // a token never outlives the certificate
+			token, err := signer.Sign(id, plan.Policy.Issuer, req.GetAudience(), now, now.Add(lifetime))
 			w.Log.Debug("signed a JWT SVID", "id", id.String(), "audience", req.GetAudience())
 			return &pb.IssueJWTResponse{Token: token}, err
 		}
@@ -76,20 +79,23 @@ func (w *Workloads) SignJWT(req *pb.IssueJWTRequest) (*pb.IssueJWTResponse, erro
 	return nil, fmt.Errorf("%w: replica %s has no active JWT key; the authority region must publish the first one; see federator ca status", enroll.ErrUnavailable, w.Members.Self.Name)
 }
 
-func (w *Workloads) prove(p *pb.WorkloadProof, token *pb.IssueJWTRequest) (identity.ID, time.Time, error) {
-	id, ends, err := jwtsvid.Prove(w.Certs.Verifier, p, token, w.Certs.Clock.Now())
+// authenticateForJWT checks that a workload has signed the request with the key of a trusted certificate, whose CA is not
+// tainted (marked as stolen). It returns the workload's ID and the expiry of that certificate.
+func (w *Workloads) authenticateForJWT(p *pb.WorkloadProof, token *pb.IssueJWTRequest) (identity.ID, time.Time, error) {
+	id, certExpiry, err := jwtsvid.Prove(w.Certs.Verifier, p, token, w.Certs.Clock.Now())
 	if err != nil {
-		return id, ends, fmt.Errorf("%w: %w", enroll.ErrUnproven, err)
+		return id, certExpiry, fmt.Errorf("%w: %w", enroll.ErrUnproven, err)
 	}
 	// A tainted CA stays in the trust list until the replicas have stopped using it. Its certificates must
-	// not get tokens signed with the next key.
+	// not get tokens signed with the next key. The chain has been verified, and its second certificate is the issuing CA.
 	if ca, err := identity.ParseCertificate(p.GetChain()[1]); err == nil && w.Certs.Plan().IsTainted(identity.CertKeyID(ca)) {
-		return id, ends, fmt.Errorf("%w: its CA was tainted; it needs a new certificate", enroll.ErrUnproven)
+		return id, certExpiry, fmt.Errorf("%w: its CA was tainted; it needs a new certificate", enroll.ErrUnproven)
 	}
-	return id, ends, nil
+	return id, certExpiry, nil
 }
 
 // GetBundles authenticates a workload, and then calls [Workloads.Bundles].
+// It accepts a certificate of a tainted CA that is still trusted. Unlike a token, a bundle is not a credential.
 func (w *Workloads) GetBundles(_ context.Context, req *pb.GetBundlesRequest) (*pb.GetBundlesResponse, error) {
 	if _, _, err := jwtsvid.Prove(w.Certs.Verifier, req.GetProof(), nil, w.Certs.Clock.Now()); err != nil {
 		return nil, fmt.Errorf("%w: %w", enroll.ErrUnproven, err)
@@ -100,6 +106,7 @@ func (w *Workloads) GetBundles(_ context.Context, req *pb.GetBundlesRequest) (*p
 // Bundles returns the local and the federated bundles, unless the caller already has that version.
 func (w *Workloads) Bundles(known string) (*pb.GetBundlesResponse, error) {
 	answer := &pb.GetBundlesResponse{Issuer: w.Certs.Plan().Policy.Issuer}
+	// The own trust domain comes first. It is wrapped like a foreign one, so that one loop encodes all.
 	own := bundle.Foreign{Name: w.Members.TrustDomain, Partner: bundle.Partner{Bundle: w.Certs.Bundle()}}
 	for _, d := range append([]bundle.Foreign{own}, bundle.ForeignOf(own.Name, w.Members.Catalog.Objects(), w.Members.Regions())...) {
 		text, err := d.Bundle.MarshalJSON()
