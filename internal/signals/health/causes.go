@@ -169,11 +169,34 @@ func (f *finder) write() {
 		}
 		roots[idOf(root)] = true
 	}
+	listed = append(listed, f.hiddenEffects(listed)...)
 	isHarmlessPause := func(p *pb.Problem) bool {
 		return p.GetCode() == pausedCode && p.GetSeverity() == feature.Info && !roots[idOf(p)]
 	}
 	f.Unabridged = slices.DeleteFunc(f.Unabridged, isHarmlessPause)
 	f.Check.Problems = CausesFirst(slices.DeleteFunc(listed, isHarmlessPause))
+}
+
+// hiddenEffects returns the effects that are missing beneath their cause, until that has [feature.MaxListed] of them. During
+// several outages at once, a summary stands for the effects of different causes, and so is listed beneath none.
+func (f *finder) hiddenEffects(listed []*pb.Problem) (hidden []*pb.Problem) {
+	isListed := map[problemID]bool{}
+	effects := map[string]int{}
+	hasSummary := map[string]bool{}
+	for _, p := range listed {
+		isListed[idOf(p)] = true
+		effects[p.GetCausedBy()]++
+		if isSummary(p) {
+			hasSummary[p.GetCausedBy()] = true
+		}
+	}
+	for _, p := range f.Unabridged {
+		if cause := p.GetCausedBy(); cause != "" && !isListed[idOf(p)] && !hasSummary[cause] && effects[cause] < feature.MaxListed {
+			hidden = append(hidden, p)
+			effects[cause]++
+		}
+	}
+	return hidden
 }
 
 // commonRoot returns the root of all problems that a summary stands for, or else the summary.
