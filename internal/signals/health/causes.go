@@ -169,7 +169,7 @@ func (f *finder) write() {
 		}
 		roots[idOf(root)] = true
 	}
-	listed = append(listed, f.hiddenEffects(listed)...)
+	listed = append(listed, f.hiddenBySummaries(listed)...)
 	isHarmlessPause := func(p *pb.Problem) bool {
 		return p.GetCode() == pausedCode && p.GetSeverity() == feature.Info && !roots[idOf(p)]
 	}
@@ -177,23 +177,32 @@ func (f *finder) write() {
 	f.Check.Problems = CausesFirst(slices.DeleteFunc(listed, isHarmlessPause))
 }
 
-// hiddenEffects returns the effects that are missing beneath their cause, until that has [feature.MaxListed] of them. During
-// several outages at once, a summary stands for the effects of different causes, and so is listed beneath none.
-func (f *finder) hiddenEffects(listed []*pb.Problem) (hidden []*pb.Problem) {
+// hiddenBySummaries returns the summarized problems that must be listed after all. The list was abridged before any cause was
+// known, which hides two things during several outages at once:
+//   - A summary of the effects of different causes is beneath none of them. So each cause gets up to [feature.MaxListed] effects.
+//   - The effects of one outage can take all places of a code. So each listed effect makes room for one unrelated problem.
+func (f *finder) hiddenBySummaries(listed []*pb.Problem) (hidden []*pb.Problem) {
 	isListed := map[problemID]bool{}
-	effects := map[string]int{}
-	hasSummary := map[string]bool{}
+	effectsOfCause := map[string]int{}
+	causeHasSummary := map[string]bool{}
+	roomForCode := map[string]int{}
 	for _, p := range listed {
 		isListed[idOf(p)] = true
-		effects[p.GetCausedBy()]++
-		if isSummary(p) {
-			hasSummary[p.GetCausedBy()] = true
+		if cause := p.GetCausedBy(); cause != "" {
+			effectsOfCause[cause]++
+			causeHasSummary[cause] = causeHasSummary[cause] || isSummary(p)
+			roomForCode[p.GetCode()]++
 		}
 	}
 	for _, p := range f.Unabridged {
-		if cause := p.GetCausedBy(); cause != "" && !isListed[idOf(p)] && !hasSummary[cause] && effects[cause] < feature.MaxListed {
+		switch cause := p.GetCausedBy(); {
+		case isListed[idOf(p)]:
+		case cause == "" && roomForCode[p.GetCode()] > 0:
 			hidden = append(hidden, p)
-			effects[cause]++
+			roomForCode[p.GetCode()]--
+		case cause != "" && !causeHasSummary[cause] && effectsOfCause[cause] < feature.MaxListed:
+			hidden = append(hidden, p)
+			effectsOfCause[cause]++
 		}
 	}
 	return hidden

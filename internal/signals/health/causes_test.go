@@ -131,6 +131,13 @@ func TestFindCauses(t *testing.T) {
 			more := &pb.Problem{Severity: "error", Code: "requests-failing", Subject: "2" + MoreSuffix, Services: []string{"shop/a", "shop/z"}}
 			o.Check.Problems = []*pb.Problem{o.Unabridged[0], more}
 		}, [][]string{{"2 more (requests-failing)"}, {"a (endpoint-failing)", "a (requests-failing)"}}},
+		"an effect has taken the place of an unrelated problem": {func(o *outage) {
+			o.ofService("warning", "endpoint-failing", "a")
+			o.fails("user", "a", signals.ServerError, 30)
+			o.fails("user", "z", signals.ServerError, 30)
+			o.Unabridged = slices.Clone(o.Check.Problems)
+			o.Check.Problems = o.Check.Problems[:2]
+		}, [][]string{{"a (endpoint-failing)", "a (requests-failing)"}, {"z (requests-failing)"}}},
 		"the cause is not among the listed problems": {func(o *outage) {
 			o.fails("user", "a", signals.ServerError, 30)
 			o.fails("a", "b", signals.ServerError, 30)
