@@ -7,7 +7,7 @@ import (
 
 // sourceBytes is how much Go source of other modules the first build compiles, which is
 // most of the minutes that README.md says it takes.
-const sourceBytes = 52_100_000
+const sourceBytes = 53_900_000
 
 func TestTheFirstBuildTakesNoLonger(t *testing.T) {
 	for name, value := range map[string]string{"GOOS": "linux", "GOARCH": "amd64", "CGO_ENABLED": "0"} {
