@@ -55,6 +55,7 @@ var settingsWithoutEffect = map[string]string{
 	"no_traffic_healthy_interval":                  "defaults to no_traffic_interval",
 	"per_connection_buffer_high_watermark_timeout": "off by default",
 	"per_try_idle_timeout":                         "off by default",
+	"poll_interval":                                "off by default; Envoy watches the files of secrets",
 	"session_timeout":                              "TLS sessions are not resumed",
 	"transport_socket_connect_timeout":             "for ports with TLS only",
 	"unhealthy_edge_interval":                      "defaults to unhealthy_interval",
