@@ -27,7 +27,7 @@ type SealKey struct{ identity *age.X25519Identity }
 
 // NewSealKey makes a key.
 func NewSealKey() (*SealKey, error) {
-	id, err := age.GenerateX25519Identity()
+	id, err := age.GenerateX25519Identity() //lint:ignore SA1019 replicas of earlier releases encrypt only to X25519 keys
 	if err != nil {
 		return nil, fmt.Errorf("make sealing key: %w", err)
 	}
@@ -64,7 +64,7 @@ func ValidateRecipient(s string) error {
 }
 
 func parseRecipient(s string) (age.Recipient, error) {
-	r, err := age.ParseX25519Recipient(s)
+	r, err := age.ParseX25519Recipient(s) //lint:ignore SA1019 the stored recipients are X25519 keys
 	if err != nil {
 		return nil, fmt.Errorf("recipient %.100q: %w", s, err)
 	}

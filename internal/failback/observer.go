@@ -107,7 +107,9 @@ type zoneHealth struct{ exists, available, unhealthy, breakerOpen bool }
 func (o *observer) observeService(s *catalog.Service, cond *catalog.Conditions, now time.Time) {
 	zones := healthByZone(s, cond.Region)
 	for _, f := range o.failures[s.Name] {
-		zones[f.Locality] = zones[f.Locality] // it may have no endpoints any more
+		if _, hasEndpoints := zones[f.Locality]; !hasEndpoints {
+			zones[f.Locality] = zoneHealth{}
+		}
 	}
 	served, known := o.serving[s.Name]
 	serving := map[catalog.Locality]bool{}

@@ -157,7 +157,7 @@ func (g *grants) ofPods(t *testing.T) {
 	here := &grants{stage: g.stage, region: "eu-central", named: g.named}
 	ctx, core := t.Context(), g.world.Cluster("eu-central").Clients.Core.CoreV1()
 	maps, secrets := core.ConfigMaps(namespace), core.Secrets(namespace)
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateX25519Identity() //lint:ignore SA1019 a recovery key is an X25519 key
 	must.OK(g, err)
 	_, err = maps.Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: pod.InitName}, Data: map[string]string{
 		pod.TrustDomainKey: "pods.example", pod.RecipientKey: key.Recipient().String(),

@@ -19,8 +19,8 @@ const Step = signals.ReportInterval
 
 // The defaults of a [catalog.CallBudget].
 const (
-	DefaultErrorIncrease   canary.Percent = 200
-	DefaultLatencyIncrease                = 100
+	DefaultErrorIncrease   = canary.Percent(200)
+	DefaultLatencyIncrease = 100
 )
 
 const (
