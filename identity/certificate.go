@@ -17,8 +17,8 @@ import (
 // Default lifetimes. A leaf can be requested with a lifetime as short as seconds, and never
 // outlives its signer.
 const (
-	// RootTTL and IntermediateTTL are for CAs that no rotation replaces: the spare root, and the
-	// CA of a region whose build cannot rotate.
+	// RootTTL and IntermediateTTL are for CAs that no rotation replaces: the spare root, which is kept for a takeover,
+	// and the CA of a region whose version of federator has no rotation.
 	RootTTL         = 10 * 365 * 24 * time.Hour
 	IntermediateTTL = 365 * 24 * time.Hour
 
@@ -116,7 +116,7 @@ func PEM(certificates ...[]byte) []byte {
 	return text
 }
 
-// commonName appends the key ID, because some TLS libraries try only the first CA with a given
+// commonName appends the key ID to a CA's name, because some TLS libraries try only the first CA with a given
 // subject. The result has at most 64 characters (RFC 5280).
 func commonName(name string, key crypto.PublicKey) string {
 	suffix := " " + PublicKeyID(key).Short()
@@ -132,7 +132,7 @@ func regionSubject(region string, epoch uint64, key crypto.PublicKey) pkix.Name 
 	}
 }
 
-// RegionOf reads the region and epoch that a root wrote into an intermediate.
+// RegionOf reads the region and epoch from the subject of an intermediate.
 func RegionOf(c *x509.Certificate) (string, uint64, error) {
 	ou := c.Subject.OrganizationalUnit
 	epoch, err := strconv.ParseUint(c.Subject.SerialNumber, 10, 64)

@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// chain is a presented certificate chain whose form has been checked.
+// chain is a peer's certificate chain whose form has been checked. A [Verifier] or [Pins] then decides whether it is trusted.
 type chain struct {
 	leaf, intermediate *x509.Certificate
 	// sentRoot is nil if the peer did not send one.
@@ -21,7 +21,6 @@ type chain struct {
 	leafKey, intermediateKey KeyID
 }
 
-// parseChain parses DER certificates, leaf first, and checks their form.
 func parseChain(raw [][]byte) (*chain, error) {
 	if err := checkChainLength(len(raw)); err != nil {
 		return nil, err
@@ -58,8 +57,7 @@ func newChain(certs []*x509.Certificate) (*chain, error) {
 	if c.id, err = checkLeaf(c.leaf); err != nil {
 		return nil, err
 	}
-	// Certificates after a workload's intermediate are for verifiers that trust an upstream CA, and
-	// are not read.
+	// Certificates after a workload's intermediate are for verifiers that trust an upstream CA, and are not read.
 	if len(certs) > 3 && c.id.Kind != Workload {
 		return nil, errChainLength(len(certs))
 	}
@@ -74,7 +72,8 @@ func newChain(certs []*x509.Certificate) (*chain, error) {
 		return nil, fmt.Errorf("certificate of %s is signed by trust domain %s", c.id, td)
 	}
 	if c.id.Kind == Replica && c.id.Region != c.region {
-		return nil, fmt.Errorf("certificate of %s is signed by the intermediate of region %s, which may sign its own replicas only", c.id, c.region)
+		return nil, fmt.Errorf("certificate of %s is signed by the intermediate of region %s, which may sign its own replicas only",
+			c.id, c.region)
 	}
 	if err := c.leaf.CheckSignatureFrom(c.intermediate); err != nil {
 		return nil, fmt.Errorf("certificate of %s is not signed by the intermediate sent with it: %w", c.id, err)
@@ -143,11 +142,11 @@ func (c *chain) verifyRoot(root *x509.Certificate) (window, error) {
 	if err != nil {
 		return w, err
 	}
-	anchors, middle := x509.NewCertPool(), x509.NewCertPool()
+	anchors, intermediates := x509.NewCertPool(), x509.NewCertPool()
 	anchors.AddCert(root)
-	middle.AddCert(c.intermediate)
+	intermediates.AddCert(c.intermediate)
 	chains, err := c.leaf.Verify(x509.VerifyOptions{
-		Roots: anchors, Intermediates: middle, CurrentTime: w.middle(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+		Roots: anchors, Intermediates: intermediates, CurrentTime: w.middle(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})
 	if err != nil {
 		return w, err

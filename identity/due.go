@@ -19,14 +19,14 @@ func (d *dueTime) of(leaf *x509.Certificate, jitter func() float64) time.Time {
 	return d.at
 }
 
-// RenewAt is half-way through the life that a certificate had when it was issued, or up to a tenth of that life earlier, so that
-// replicas that started together do not renew together. jitter is in [0, 1).
+// RenewAt returns when to renew a certificate: after half of its [Life]. jitter, in [0, 1), moves that up to a tenth of the
+// lifetime earlier, so that replicas that started together do not renew together.
 func RenewAt(leaf *x509.Certificate, jitter float64) time.Time {
 	life := Life(leaf)
 	return leaf.NotAfter.Add(-life/2 - time.Duration(float64(life)/10*jitter))
 }
 
-// Life is how long the certificate was meant to be used, without the backdating.
+// Life returns the lifetime of a certificate from its issuance. Its NotBefore is [Backdate] earlier, to tolerate clock skew.
 func Life(leaf *x509.Certificate) time.Duration {
 	if life := leaf.NotAfter.Sub(leaf.NotBefore) - Backdate; life > 0 {
 		return life

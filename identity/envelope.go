@@ -17,32 +17,32 @@ type envelope struct {
 	Signature []byte `json:"signature"`
 }
 
-func (r *Root) signEnvelope(what, domain string, content any) ([]byte, error) {
+func (r *Root) signEnvelope(kind, separator string, content any) ([]byte, error) {
 	payload, err := json.Marshal(content)
 	if err != nil {
-		return nil, fmt.Errorf("encode %s: %w", what, err)
+		return nil, fmt.Errorf("encode %s: %w", kind, err)
 	}
-	sig, err := signDomain(domain, payload, r.key)
+	sig, err := signDomain(separator, payload, r.key)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", what, err)
+		return nil, fmt.Errorf("%s: %w", kind, err)
 	}
 	signed, err := json.Marshal(envelope{Format: listFormat, List: payload, Signer: r.KeyID(), Signature: sig})
 	if err == nil && len(signed) > maxList {
-		err = fmt.Errorf("%s of %d bytes: expected at most %d", what, len(signed), maxList)
+		err = fmt.Errorf("%s of %d bytes: expected at most %d", kind, len(signed), maxList)
 	}
 	return signed, err
 }
 
 // openEnvelope parses an envelope. The caller must verify the signature, because the key is part of the content.
-func openEnvelope(what string, signed []byte) (e envelope, err error) {
+func openEnvelope(kind string, signed []byte) (e envelope, err error) {
 	if len(signed) > maxList {
-		return e, fmt.Errorf("%s of %d bytes: expected at most %d", what, len(signed), maxList)
+		return e, fmt.Errorf("%s of %d bytes: expected at most %d", kind, len(signed), maxList)
 	}
 	if err := strictJSON(signed, &e); err != nil {
-		return e, fmt.Errorf("%s: %w", what, err)
+		return e, fmt.Errorf("%s: %w", kind, err)
 	}
 	if e.Format != listFormat {
-		return e, fmt.Errorf("%s of format %d: this version of federator supports format %d; upgrade it", what, e.Format, listFormat)
+		return e, fmt.Errorf("%s of format %d: this version of federator supports format %d; upgrade it", kind, e.Format, listFormat)
 	}
 	return e, nil
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 )
 
+// An ID that parses must be valid, and print as the same text.
 func FuzzParseID(f *testing.F) {
 	for _, id := range []ID{ReplicaID(td, "us-west", "a"), OperatorID(td, "jo"), WorkloadID(td, "shop", "web"), AuthorityID(td)} {
 		f.Add(id.String())
@@ -24,6 +25,7 @@ func FuzzParseID(f *testing.F) {
 	})
 }
 
+// A request that parses must have a key, and no more names and addresses than the limit.
 func FuzzParseRequest(f *testing.F) {
 	key, err := NewKey()
 	if err != nil {
@@ -44,6 +46,7 @@ func FuzzParseRequest(f *testing.F) {
 	})
 }
 
+// Unseal must not panic on any input, and must reject a sealed secret in which any bit is flipped.
 func FuzzUnseal(f *testing.F) {
 	key, err := NewSealKey()
 	if err != nil {
@@ -59,19 +62,21 @@ func FuzzUnseal(f *testing.F) {
 	f.Add(blob[:len(blob)-1], len(blob)-1, byte(128))
 	// The test also corrupts a valid blob. Each fuzzing process has its own key, so arbitrary bytes would never get past the
 	// header.
-	f.Fuzz(func(t *testing.T, free []byte, at int, flip byte) {
-		_, _ = Unseal(free, key)
-		if at < 0 || at >= len(blob) {
+	f.Fuzz(func(t *testing.T, arbitrary []byte, offset int, flip byte) {
+		_, _ = Unseal(arbitrary, key)
+		if offset < 0 || offset >= len(blob) {
 			return
 		}
 		altered := bytes.Clone(blob)
-		altered[at] ^= flip
+		altered[offset] ^= flip
 		if got, err := Unseal(altered, key); (err == nil) != (flip == 0) || err == nil && !bytes.Equal(got, secret) {
-			t.Fatalf("byte %d altered by %#x: found %q, %v", at, flip, got, err)
+			t.Fatalf("byte %d altered by %#x: found %q, %v", offset, flip, got, err)
 		}
 	})
 }
 
+// A verifier must accept no list but the one that the root signed. Even with a valid signature, a list needs a sequence and a
+// root.
 func FuzzList(f *testing.F) {
 	root, err := NewRoot(td, start)
 	if err != nil {
@@ -129,7 +134,7 @@ func FuzzVerifyChain(f *testing.F) {
 	f.Add(cert.Raw, cert.Raw, root.Certificate.Raw)
 	f.Fuzz(func(t *testing.T, leaf, intermediate, anchor []byte) {
 		if p, err := pins.VerifyChain([][]byte{leaf, intermediate, anchor}); err == nil {
-			t.Fatalf("nothing was signed, yet %s is proven", p.ID)
+			t.Fatalf("nothing was signed, yet %s was verified", p.ID)
 		}
 	})
 }

@@ -50,7 +50,7 @@ func (g *Guard) admit(conn io.Closer, cs tls.ConnectionState) error {
 	return err
 }
 
-// guarded is the peer of a connection, with the result of [revocationsOf] at the time when the peer was last verified.
+// guarded is the peer of a connection. revocations is the result of [revocationsOf] when the peer was last verified.
 type guarded struct {
 	*chain
 	revocations int
@@ -87,7 +87,7 @@ func (g *Guard) distrusted() []io.Closer {
 	for conn, peer := range g.conns {
 		revocations := revocationsOf(list, peer.chain)
 		if revocations == peer.revocations && list.ListsRegion(peer.region, peer.epoch) {
-			continue
+			continue // nothing in the list has changed for this peer
 		}
 		g.conns[conn] = guarded{peer.chain, revocations}
 		if _, err := g.verifier.trust(peer.chain); err != nil {

@@ -54,8 +54,7 @@ func AuthorityID(trustDomain string) ID {
 	return ID{TrustDomain: trustDomain, Kind: Authority}
 }
 
-// ParseID parses the URI SAN of a certificate. It accepts only the four forms
-// listed at [Kind].
+// ParseID parses the URI SAN of a certificate. It accepts only the four forms listed at [Kind].
 func ParseID(u *url.URL) (ID, error) {
 	if u == nil {
 		return ID{}, errors.New("SPIFFE ID: none given")
@@ -87,16 +86,16 @@ func ParseIDString(s string) (ID, error) {
 	return ParseID(u)
 }
 
-func fromPath(td string, p []string) (ID, bool) {
+func fromPath(trustDomain string, segments []string) (ID, bool) {
 	switch {
-	case len(p) == 0:
-		return AuthorityID(td), true
-	case len(p) == 3 && p[0] == "federator":
-		return ReplicaID(td, p[1], p[2]), isLabel(p[1]) && isLabel(p[2])
-	case len(p) == 2 && p[0] == "operator":
-		return OperatorID(td, p[1]), true
-	case len(p) == 4 && p[0] == "ns" && p[2] == "sa":
-		return WorkloadID(td, p[1], p[3]), true
+	case len(segments) == 0:
+		return AuthorityID(trustDomain), true
+	case len(segments) == 3 && segments[0] == "federator":
+		return ReplicaID(trustDomain, segments[1], segments[2]), isLabel(segments[1]) && isLabel(segments[2])
+	case len(segments) == 2 && segments[0] == "operator":
+		return OperatorID(trustDomain, segments[1]), true
+	case len(segments) == 4 && segments[0] == "ns" && segments[2] == "sa":
+		return WorkloadID(trustDomain, segments[1], segments[3]), true
 	}
 	return ID{}, false
 }

@@ -15,7 +15,7 @@ func TestIDRoundTrip(t *testing.T) {
 	} {
 		got := must(ParseIDString(text))(t)
 		if got != want || got.String() != text || got.URL().String() != text {
-			t.Errorf("%s: found %+v", text, got)
+			t.Errorf("%s: expected %+v, found %+v", text, want, got)
 		}
 	}
 }
@@ -47,8 +47,8 @@ func TestAuthorisers(t *testing.T) {
 	west, east, jo := ReplicaID(td, "us-west", "a"), ReplicaID(td, "asia-east", "a"), OperatorID(td, "jo")
 	foreign, web := ReplicaID("b.example", "us-west", "a"), WorkloadID(td, "shop", "web")
 	for name, c := range map[string]struct {
-		allow Authoriser
-		yes   []ID
+		allow        Authoriser
+		wantAdmitted []ID
 	}{
 		"replicas":  {AllowReplica(td), []ID{west, east}},
 		"a region":  {AllowRegion(td, "us-west"), []ID{west}},
@@ -58,12 +58,12 @@ func TestAuthorisers(t *testing.T) {
 		"either":    {AllowAny(AllowOperator(td), AllowRegion(td, "us-west")), []ID{west, jo}},
 	} {
 		admitted := map[ID]bool{}
-		for _, id := range c.yes {
+		for _, id := range c.wantAdmitted {
 			admitted[id] = true
 		}
 		for _, id := range []ID{west, east, jo, foreign, web} {
 			if err := c.allow(id); admitted[id] != (err == nil) || err != nil && !errors.Is(err, ErrNotAuthorised) {
-				t.Errorf("%s: %s: %v", name, id, err)
+				t.Errorf("%s: %s: expected admitted=%v, and ErrNotAuthorised for a refusal; found %v", name, id, admitted[id], err)
 			}
 		}
 	}
@@ -72,7 +72,7 @@ func TestAuthorisers(t *testing.T) {
 func TestKeyIDRoundTrip(t *testing.T) {
 	id := SPKIKeyID([]byte("x"))
 	if got := must(ParseKeyID(id.String()))(t); got != id || got.IsZero() {
-		t.Fatalf("found %s", got)
+		t.Fatalf("expected %s, found %s", id, got)
 	}
 	for _, bad := range []string{"", "00", strings.Repeat("g", 64), strings.Repeat("0", 66)} {
 		if _, err := ParseKeyID(bad); err == nil {

@@ -28,8 +28,9 @@ func TestCertificateNeverOutlivesItsSigner(t *testing.T) {
 	}
 	cert := must(w.root.SignIntermediate("us-west", 2, key.Public(), w.root.Certificate.NotAfter.Add(-time.Hour)))(t)
 	if !cert.NotAfter.Equal(w.root.Certificate.NotAfter) {
-		t.Fatalf("the intermediate is valid to %s", cert.NotAfter)
+		t.Fatalf("expected the intermediate to expire with the root, found %s", cert.NotAfter)
 	}
+	// A CA signs nothing outside its own validity period.
 	for _, now := range []time.Time{w.west.Certificate.NotAfter.Add(time.Minute), w.west.Certificate.NotBefore.Add(-time.Minute)} {
 		if _, err := w.west.SignReplica(ReplicaRequest{Name: "a", PublicKey: key.Public()}, now); err == nil {
 			t.Fatalf("an intermediate that is not valid at %s signed", now)
@@ -50,10 +51,10 @@ func TestLeavesFollowTheSPIFFEProfile(t *testing.T) {
 		t.Fatalf("expected digitalSignature, two extended key usages, one DNS name and one address, found %+v", leaf)
 	}
 	if !leaf.NotBefore.Equal(start.Add(-Backdate)) || !leaf.NotAfter.Equal(start.Add(7*time.Second)) {
-		t.Fatalf("valid from %s to %s", leaf.NotBefore, leaf.NotAfter)
+		t.Fatalf("expected a backdated start and expiry after 7 s, found %s to %s", leaf.NotBefore, leaf.NotAfter)
 	}
 	if got := must(authorityOf(w.west.Certificate))(t); got != td || !w.west.Certificate.MaxPathLenZero {
-		t.Fatalf("intermediate of %q", got)
+		t.Fatalf("expected an intermediate of %s that may sign no further CA, found one of %q", td, got)
 	}
 }
 
@@ -77,7 +78,7 @@ func TestIssuerRefusesBadRequests(t *testing.T) {
 		}
 	}
 	for _, id := range []ID{{}, OperatorID(td, "jo"), ReplicaID(td, "asia-east", "a"), ReplicaID("b.example", "us-west", "a")} {
-		if _, err := w.west.SignRequest(&Request{ID: id, PublicKey: p256}, 0, start); err == nil {
+		if _, err := w.west.SignRequest(&Request{ID: id, PublicKey: p256}, defaultTTL, start); err == nil {
 			t.Errorf("request for %s: signed", id)
 		}
 	}
@@ -101,8 +102,10 @@ func TestParseRequest(t *testing.T) {
 	r := must(ParseRequest(der))(t)
 	spki := must(s.SPKI())(t)
 	if r.ID != id || !bytes.Equal(r.SPKI, spki) || r.KeyID() != SPKIKeyID(spki) || len(r.DNSNames) != 1 || len(r.IPs) != 1 {
-		t.Fatalf("found %+v", r)
+		t.Fatalf("expected the requested ID, key, DNS name and address, found %+v", r)
 	}
+
+	// Malformed requests, and those with unsupported keys or names, are rejected.
 	altered := bytes.Clone(der)
 	altered[len(altered)-1] ^= 1
 	uri := &url.URL{Scheme: "https", Host: "x"}
@@ -124,15 +127,17 @@ func TestParseRequest(t *testing.T) {
 	}
 }
 
+// OpenRoot and OpenIntermediate pair a stored certificate with its private key. They reject a key or an issuer that does not
+// match.
 func TestAuthoritiesOpenOnlyWithTheirOwnKey(t *testing.T) {
 	w := newWorld(t, start)
 	rootKey, westKey := must(w.root.MarshalKey())(t), must(w.west.MarshalKey())(t)
 	root := must(OpenRoot(w.root.Certificate.Raw, rootKey))(t)
 	if root.TrustDomain() != td || root.KeyID() != w.root.KeyID() {
-		t.Fatal("another root came back")
+		t.Fatal("the reopened root has another trust domain or key")
 	}
 	if w.west.TrustDomain() != td || w.west.Region != "us-west" || w.west.Epoch != 1 {
-		t.Fatalf("found %+v", w.west)
+		t.Fatalf("expected the intermediate of us-west in epoch 1, found %+v", w.west)
 	}
 	other := newWorld(t, start)
 	for name, open := range map[string]func() error{
@@ -154,27 +159,28 @@ func TestAuthoritiesOpenOnlyWithTheirOwnKey(t *testing.T) {
 	}
 }
 
+// A secret is sealed (encrypted) to the keys a and b. Both can unseal it, c cannot, and an altered blob is rejected.
 func TestUnsealRequiresARecipientKey(t *testing.T) {
 	a, b, c := must(NewSealKey())(t), must(NewSealKey())(t), must(NewSealKey())(t)
 	secret := []byte("the root key")
 	blob := must(Seal(secret, a.Recipient(), b.Recipient(), a.Recipient()))(t)
 	if bytes.Contains(blob, secret) {
-		t.Fatal("the secret is in the clear")
+		t.Fatal("the secret is in plaintext")
 	}
 	typedByHand := " " + strings.ToLower(b.Secret())[:20] + "\n" + b.Secret()[20:] + "\n" // case and white space do not matter
 	for _, k := range []*SealKey{a, must(ParseSealKey(typedByHand))(t)} {
 		if got := must(Unseal(blob, k))(t); !bytes.Equal(got, secret) {
-			t.Fatalf("found %q", got)
+			t.Fatalf("expected %q, found %q", secret, got)
 		}
 	}
 	_, err := Unseal(blob, c)
 	wantIs(t, err, ErrNotRecipient)
 	blob[len(blob)-1] ^= 1
 	if _, err := Unseal(blob, a); err == nil || !strings.Contains(err.Error(), "damaged") {
-		t.Fatalf("an altered blob: %v", err)
+		t.Fatalf("expected an altered blob to be reported as damaged, found %v", err)
 	}
 	if strings.Contains(a.String(), "SECRET") || ValidateRecipient(a.String()) != nil {
-		t.Fatal("printing a key gives it away")
+		t.Fatal("String must return the public recipient, and not the secret")
 	}
 }
 
@@ -201,6 +207,7 @@ func TestSealingIsBounded(t *testing.T) {
 
 func errorOf[T any](_ T, err error) error { return err }
 
+// A replica proves that it has its region's CA key by signing a nonce. The proof is valid only for that nonce, CA and purpose.
 func TestUnsealProofRequiresTheKey(t *testing.T) {
 	w := newWorld(t, start)
 	nonce := bytes.Repeat([]byte{7}, 32)

@@ -77,8 +77,7 @@ func NewKey() (*ecdsa.PrivateKey, error) {
 	return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 }
 
-// MarshalKey encodes a private key (PKCS #8) for sealing; never store the result
-// in plaintext.
+// MarshalKey encodes a private key (PKCS #8) for sealing; never store the result in plaintext.
 func MarshalKey(key crypto.Signer) ([]byte, error) {
 	b, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {

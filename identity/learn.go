@@ -9,9 +9,8 @@ import (
 	"slices"
 )
 
-// Learn applies a signed list and a signed lineage; either may be empty. The lineage lets the
-// verifier follow any number of root rotations that it has missed. If both fail, the error is that
-// of the list.
+// Learn applies a signed trust list and a signed lineage (the succession of roots); either may be empty. The lineage lets the
+// verifier follow any number of root rotations that it has missed. If both fail, the error is that of the list.
 //
 // The order matters in both directions. A lineage may retire the root that signed the list, so the list is tried first,
 // while that root is still trusted. But a replica that has missed a rotation does not know the list's signer until the
@@ -20,14 +19,14 @@ func (v *Verifier) Learn(list, lineage []byte) (changed bool, err error) {
 	if len(list) > 0 {
 		changed, err = v.Update(list)
 	}
-	followed, lineageErr := v.updateLineage(lineage)
-	if followed && errors.Is(err, ErrUntrustedList) {
+	lineageChanged, lineageErr := v.updateLineage(lineage)
+	if lineageChanged && errors.Is(err, ErrUntrustedList) {
 		changed, err = v.Update(list)
 	}
-	if followed {
+	if lineageChanged {
 		v.notify()
 	}
-	return changed || followed, cmp.Or(err, lineageErr)
+	return changed || lineageChanged, cmp.Or(err, lineageErr)
 }
 
 func (v *Verifier) updateLineage(signed []byte) (bool, error) {
@@ -56,7 +55,7 @@ func (v *Verifier) updateLineage(signed []byte) (bool, error) {
 // or a successor of one of those. A retired root may not, and its successions are ignored, so that an old key that leaks
 // cannot appoint a new root. The caller holds the lock.
 func (v *Verifier) maySign(root KeyID, successions []Succession) bool {
-	return follow(append(KeyIDs(v.roots), v.lineage.signer), successions, v.lineage.Retired)[root]
+	return reachableRoots(append(KeyIDs(v.roots), v.lineage.signer), successions, v.lineage.Retired)[root]
 }
 
 // Lineage returns the current lineage, which the caller must not modify. Its Version is 0 if there is none.
@@ -83,7 +82,7 @@ func (v *Verifier) Signer() KeyID {
 	return v.current.signer
 }
 
-// Roots returns the certificates of the roots that are trusted now, without the withdrawn ones.
+// Roots returns the certificates of the roots that are trusted now, without the compromised ones ([Lineage.Withdrawn]).
 func (v *Verifier) Roots() []*x509.Certificate {
 	v.mu.RLock()
 	defer v.mu.RUnlock()

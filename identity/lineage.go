@@ -30,7 +30,7 @@ type Lineage struct {
 	// Bridges are the uncompromised CAs of a withdrawn root, cross-signed by the active root. In a
 	// bundle they keep earlier leaf certificates valid.
 	Bridges [][]byte `json:"bridges,omitempty"`
-	// Upstreams are the second certificates of roots, from a company's CA or an offline root.
+	// Upstreams are certificates for the roots' keys that a company's CA or an offline root has issued.
 	Upstreams []Upstream `json:"upstreams,omitempty"`
 	// Plan has the rotation phases of all keys. Only replicas read it.
 	Plan json.RawMessage `json:"plan,omitempty"`
@@ -101,13 +101,13 @@ func (l *verifiedLineage) read(e envelope) error {
 	return err
 }
 
-// Leads reports whether a client with these pins can follow the successions to a root.
+// Leads reports whether a client that pins these root keys can follow the successions to root, and so trust it.
 func (l Lineage) Leads(pins []KeyID, root KeyID) bool {
-	return follow(pins, l.Successions, l.Withdrawn)[root]
+	return reachableRoots(pins, l.Successions, l.Withdrawn)[root]
 }
 
-// follow returns the known roots and all of their successors. Barred roots are excluded, and their successions are ignored.
-func follow(known []KeyID, successions []Succession, barred []KeyID) map[KeyID]bool {
+// reachableRoots returns the known roots and their successors. Barred roots are excluded, and their successions are ignored.
+func reachableRoots(known []KeyID, successions []Succession, barred []KeyID) map[KeyID]bool {
 	reached := map[KeyID]bool{}
 	for _, id := range known {
 		reached[id] = !slices.Contains(barred, id)

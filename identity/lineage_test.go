@@ -24,6 +24,8 @@ func successors(t *testing.T, first *Root, n int) (roots []*Root, chain []Succes
 	return roots, chain
 }
 
+// The root has been rotated three times, and each root has signed a succession that names the next. A client that pins the
+// first root trusts the last only through an unbroken chain of valid successions, without a withdrawn (compromised) root.
 func TestOldPinLeadsToTheNewestRoot(t *testing.T) {
 	roots, chain := successors(t, newWorld(t, start).root, 3)
 	forged := slices.Clone(chain[:1])
@@ -58,15 +60,16 @@ func TestVerifierFollowsTheRootsItMissed(t *testing.T) {
 	w.list.Roots = [][]byte{roots[2].Certificate.Raw, roots[3].Certificate.Raw}
 	list := must(roots[3].SignList(w.list))(t)
 	// Without the successions, nothing connects the signer with the known root.
-	_, err := w.trust.Learn(list, must(roots[3].SignLineage(Lineage{Version: 1}))(t))
+	_, err := w.verifier.Learn(list, must(roots[3].SignLineage(Lineage{Version: 1}))(t))
 	wantIs(t, err, ErrUntrustedList)
 	lineage := must(roots[3].SignLineage(Lineage{Version: 1, Successions: chain, Retired: []KeyID{roots[2].KeyID()}}))(t)
-	if _, err := w.trust.Learn(list, lineage); err != nil {
+	if _, err := w.verifier.Learn(list, lineage); err != nil {
 		t.Fatalf("expected the list to be accepted with the successions, found %v", err)
 	}
 
+	// After a restart, the verifier still knows that roots[2] is retired.
 	file := filepath.Join(t.TempDir(), "list")
-	check(t, w.trust.SaveList(file))
+	check(t, w.verifier.SaveList(file))
 	w.list.Sequence++
 	_, err = must(LoadVerifier(td, file))(t).Update(must(roots[2].SignList(w.list))(t))
 	wantIs(t, err, ErrUntrustedList) // the signer is still in the list, but is retired
@@ -103,27 +106,30 @@ func peerOf(t *testing.T, s *Source) tls.ConnectionState {
 // unrelated key, because that might be the peer's new key. A revocation in another region does not.
 func TestConnectionOutlivesItsCAUntilARevocation(t *testing.T) {
 	w := newWorld(t, start)
-	guard, conn := NewGuard(w.trust), &watchedConn{}
+	guard, conn := NewGuard(w.verifier), &watchedConn{}
 	defer guard.Close()
 	guard.Track(conn, peerOf(t, w.replica(w.west, "a", time.Hour)))
-	w.revise(func(l *List) { l.Intermediates[0] = listed(w.intermediate(w.root, "us-west", 1)) })
+	w.reviseList(func(l *List) { l.Intermediates[0] = listed(w.intermediate(w.root, "us-west", 1)) })
 	for _, region := range []string{"asia-east", "us-west"} {
-		w.revise(func(l *List) { l.Revoked = append(l.Revoked, Revocation{KeyID: KeyID{1}, Region: region}) })
+		w.reviseList(func(l *List) { l.Revoked = append(l.Revoked, Revocation{KeyID: KeyID{1}, Region: region}) })
 		if conn.closed != (region == "us-west") {
-			t.Errorf("after a revocation in %s: closed is %v", region, conn.closed)
+			t.Errorf("after a revocation in %s: closed is %v, expected true only for us-west", region, conn.closed)
 		}
 	}
 }
 
+// This clock is an hour behind, so the peer's new certificate is not valid yet. The error must state the measured clock skew.
 func TestHandshakeNamesTheMeasuredSkew(t *testing.T) {
 	w := newWorld(t, start)
 	behind := TLS{
-		Verifier: w.trust,
+		Verifier: w.verifier,
 		Now:      func() time.Time { return start.Add(-time.Hour) },
 		Skew:     func(id ID) (time.Duration, bool) { return time.Hour, id.Name == "a" },
 	}
-	if err := behind.verify(peerOf(t, w.replica(w.west, "a", time.Hour)), AllowReplica(td)); !strings.Contains(fmt.Sprint(err), "the peer's clock was measured to be 1h0m0s ahead") {
-		t.Errorf("found %v", err)
+	err := behind.verify(peerOf(t, w.replica(w.west, "a", time.Hour)), AllowReplica(td))
+	const want = "the peer's clock was measured to be 1h0m0s ahead"
+	if !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("expected %q, found %v", want, err)
 	}
 }
 
@@ -148,6 +154,7 @@ func TestKeyReplacementSurvivesCrashes(t *testing.T) {
 	wantIs(t, err, fs.ErrNotExist)
 }
 
+// A verifier that trusts no root must accept no lineage, even a correctly signed one.
 func FuzzLineage(f *testing.F) {
 	root, err := NewRoot(td, start)
 	if err != nil {

@@ -129,31 +129,31 @@ func openList(signed []byte) (*verifiedList, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &verifiedList{signer: e.Signer, payload: e.List, signed: bytes.Clone(signed)}
-	if err := strictJSON(e.List, &o.list); err != nil {
+	opened := &verifiedList{signer: e.Signer, payload: e.List, signed: bytes.Clone(signed)}
+	if err := strictJSON(e.List, &opened.list); err != nil {
 		return nil, fmt.Errorf("trust list: %w", err)
 	}
-	if o.roots, err = o.list.check(); err != nil {
+	if opened.roots, err = opened.list.check(); err != nil {
 		return nil, fmt.Errorf("trust list: %w", err)
 	}
-	root := findRoot(o.roots, e.Signer)
+	root := findRoot(opened.roots, e.Signer)
 	if root == nil {
 		return nil, errors.New("trust list: signed by a root that it does not contain")
 	}
 	if !verifyDomain(domainList, e.List, e.Signature, root.PublicKey) {
 		return nil, errors.New("trust list: the signature does not match: the data was altered or damaged")
 	}
-	return o, nil
+	return opened, nil
 }
 
 // ReadList parses a signed list and verifies it only against its own roots. Use it to display a
 // list or to build its successor, never to decide trust.
 func ReadList(signed []byte) (List, error) {
-	o, err := openList(signed)
+	opened, err := openList(signed)
 	if err != nil {
 		return List{}, err
 	}
-	return o.list, nil
+	return opened.list, nil
 }
 
 func findRoot(roots []*x509.Certificate, id KeyID) *x509.Certificate {

@@ -90,19 +90,19 @@ func TestAlteredListIsRefused(t *testing.T) {
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			var e envelope
-			check(t, json.Unmarshal(w.trust.Signed(), &e))
+			check(t, json.Unmarshal(w.verifier.Signed(), &e))
 			c.change(&e)
-			_, err := w.trust.Update(must(json.Marshal(e))(t))
+			_, err := w.verifier.Update(must(json.Marshal(e))(t))
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Fatalf("expected %q, found %v", c.want, err)
 			}
 		})
 	}
 	if _, err := ReadList(make([]byte, maxList+1)); err == nil {
-		t.Fatal("an endless list was read")
+		t.Fatal("an oversized list was read")
 	}
-	_, err := NewVerifier("b.example", w.root.Certificate).Update(w.trust.Signed())
+	_, err := NewVerifier("b.example", w.root.Certificate).Update(w.verifier.Signed())
 	if err == nil || !strings.Contains(err.Error(), "expected b.example") {
-		t.Fatal(err)
+		t.Fatalf("expected a verifier of another trust domain to refuse the list, found %v", err)
 	}
 }

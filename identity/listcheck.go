@@ -76,7 +76,7 @@ func (r *Revocation) check() error {
 	return nil
 }
 
-// matches reports whether the revocation covers a chain.
+// matches reports whether the revocation covers a chain: every field that the revocation sets must match.
 func (r *Revocation) matches(c *chain) bool {
 	if !r.KeyID.IsZero() && r.KeyID != c.leafKey && r.KeyID != c.intermediateKey {
 		return false

@@ -13,18 +13,22 @@ func TestMain(m *testing.M) { leaks.Main(m) }
 
 const td = "acme.example"
 
+// defaultTTL asks for a certificate with the default lifetime, [ReplicaTTL].
+const defaultTTL = 0
+
 // start is the initial time of each test.
 var start = time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// world is a small federation: a root, two regions and their trust list.
+// world is a small federation: a root, the CAs of us-west (epoch 1) and asia-east (epoch 2), their trust list, and a verifier
+// with it.
 type world struct {
-	t     *testing.T
-	now   time.Time
-	root  *Root
-	west  *Intermediate
-	east  *Intermediate
-	list  List
-	trust *Verifier
+	t        *testing.T
+	now      time.Time
+	root     *Root
+	west     *Intermediate
+	east     *Intermediate
+	list     List
+	verifier *Verifier
 }
 
 func newWorld(t *testing.T, now time.Time) *world {
@@ -35,7 +39,7 @@ func newWorld(t *testing.T, now time.Time) *world {
 	w.east = w.intermediate(w.root, "asia-east", 2)
 	w.list = List{TrustDomain: td, Sequence: 1, Roots: [][]byte{w.root.Certificate.Raw}, IssuedAt: now,
 		Intermediates: []ListedIntermediate{listed(w.west), listed(w.east)}}
-	w.trust = NewVerifier(td, w.root.Certificate)
+	w.verifier = NewVerifier(td, w.root.Certificate)
 	w.publish()
 	return w
 }
@@ -55,12 +59,12 @@ func (w *world) intermediate(root *Root, region string, epoch uint64) *Intermedi
 func (w *world) publish() []byte {
 	w.t.Helper()
 	signed := must(w.root.SignList(w.list))(w.t)
-	must(w.trust.Update(signed))(w.t)
+	must(w.verifier.Update(signed))(w.t)
 	return signed
 }
 
-// revise publishes a changed list of the next sequence.
-func (w *world) revise(change func(*List)) []byte {
+// reviseList publishes a changed list of the next sequence.
+func (w *world) reviseList(change func(*List)) []byte {
 	w.t.Helper()
 	w.list.Sequence++
 	change(&w.list)
@@ -82,7 +86,8 @@ func (w *world) certify(s *Source, by *Intermediate, name string, ttl time.Durat
 	check(w.t, s.Replace(raw))
 }
 
-// forge signs any certificate at all with an authority's key.
+// forge returns a chain for the replica "a" of a CA's region. change may alter the leaf in ways that the CA would refuse to
+// sign.
 func (w *world) forge(by *Intermediate, change func(*x509.Certificate)) [][]byte {
 	w.t.Helper()
 	template := leafTemplate(ReplicaID(td, by.Region, "a"), nil, nil, w.now, time.Hour)

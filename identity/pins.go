@@ -57,7 +57,8 @@ func (p Pins) verifyParsed(c *chain) (*Presented, error) {
 		return nil, fmt.Errorf("%s did not send its root certificate", c.id)
 	}
 	if found := CertKeyID(c.sentRoot); !slices.Contains(p.Roots, found) {
-		return nil, fmt.Errorf("%s does not belong to the pinned federation: expected a root key %s, found %s; check the address, or ask for a new token or pin", c.id, p.Roots[0], found)
+		return nil, fmt.Errorf("%s does not belong to the pinned federation: expected a root key %s, found %s; "+
+			"check the address, or ask for a new token or pin", c.id, p.Roots[0], found)
 	}
 	td, err := authorityOf(c.sentRoot)
 	if err != nil {

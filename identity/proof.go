@@ -18,7 +18,7 @@ const (
 	domainSuccession = "federator succession v1\x00"
 )
 
-// Statement is a kind of message that is signed with a key of the trust domain.
+// Statement is a kind of message that is signed with a key of the trust domain. Its value is its domain separator.
 type Statement string
 
 const (
@@ -51,7 +51,7 @@ const (
 	maxNonce = 256
 )
 
-// ProveUnseal shows that a candidate for voter could unseal the intermediate's
+// ProveUnseal shows that a replica that is to become a Raft voter could decrypt its region's CA
 // key, by signing the leader's nonce (16 to 256 random bytes) with it.
 func ProveUnseal(nonce []byte, key crypto.Signer) ([]byte, error) {
 	if err := checkNonce(nonce); err != nil {
@@ -66,7 +66,8 @@ func CheckProof(nonce, proof []byte, intermediate *x509.Certificate) error {
 		return err
 	}
 	if !verifyDomain(domainProof, nonce, proof, intermediate.PublicKey) {
-		return errors.New("proof of unsealing: not signed with the intermediate's key: the candidate cannot unseal it; seal it to the candidate's recipient again")
+		return errors.New("proof of unsealing: not signed with the intermediate's key: " +
+			"the candidate cannot unseal it; seal it to the candidate's recipient again")
 	}
 	return nil
 }

@@ -175,16 +175,15 @@ func (r *Renewer) accept(raw [][]byte) error {
 	if now.After(leaf.NotAfter) {
 		return checkTime("new certificate of "+id.String(), leaf, now)
 	}
-	if unsaved := r.Source.Replace(raw); unsaved != nil {
+	if replaceErr := r.Source.Replace(raw); replaceErr != nil {
 		if r.Source.installInMemory(raw) != nil {
-			return unsaved // the chain itself is unusable, for example because it is for another key
+			return replaceErr // the chain itself is unusable, for example because it is for another key
 		}
-		// The disk may be full. Use the certificate anyway, because peers would reject this replica
-		// without it.
-		r.Logger.Warn("the renewed certificate is in use but could not be stored; it will be renewed again after a restart", "replica", r.ID.Name, "err", unsaved)
+		// The disk may be full. Use the certificate anyway, because peers would reject this replica without it.
+		r.Logger.Warn("the renewed certificate is in use but could not be stored; it will be renewed again after a restart",
+			"replica", r.ID.Name, "err", replaceErr)
 	}
-	// The peers' clocks may be the correct ones, so a certificate that is not valid yet is used,
-	// with a warning.
+	// The peers' clocks may be the correct ones, so a certificate that is not valid yet is used, with a warning.
 	if err := checkTime("new certificate of "+id.String(), leaf, now); err != nil {
 		r.Logger.Warn("the renewed certificate is not valid yet by this machine's clock; check NTP", "replica", r.ID.Name, "err", err)
 	}
@@ -199,7 +198,8 @@ func (r *Renewer) record(err error) {
 		r.state.Failures++
 		r.state.LastError = err
 		r.Metrics.renewals.WithLabelValues("error").Inc()
-		r.Logger.Warn("certificate not renewed, will retry", "replica", r.ID.Name, "notAfter", r.Source.NotAfter(), "failures", r.state.Failures, "err", err)
+		r.Logger.Warn("certificate not renewed, will retry",
+			"replica", r.ID.Name, "notAfter", r.Source.NotAfter(), "failures", r.state.Failures, "err", err)
 		return
 	}
 	r.state.Failures, r.state.LastError = 0, nil
@@ -221,7 +221,6 @@ func (r *Renewer) State() RenewerState {
 	return s
 }
 
-// untilDue is how long until the next renewal by the wall clock.
 func (r *Renewer) untilDue() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -17,8 +17,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// issuer is a fake voter. It signs requests or fails on demand, and counts the calls.
-type issuer struct {
+// fakeIssuer is the CA that a renewer calls. It signs requests or fails on demand, and counts the calls.
+type fakeIssuer struct {
 	by  *Intermediate
 	ttl time.Duration
 
@@ -27,7 +27,7 @@ type issuer struct {
 	calls []time.Time
 }
 
-func (i *issuer) renew(_ context.Context, csr []byte) ([][]byte, error) {
+func (i *fakeIssuer) renew(_ context.Context, csr []byte) ([][]byte, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.calls = append(i.calls, time.Now())
@@ -41,20 +41,20 @@ func (i *issuer) renew(_ context.Context, csr []byte) ([][]byte, error) {
 	return i.by.SignRequest(r, i.ttl, time.Now())
 }
 
-func (i *issuer) set(err error) {
+func (i *fakeIssuer) setError(err error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.fail = err
 }
 
-func (i *issuer) count() int {
+func (i *fakeIssuer) attempts() int {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return len(i.calls)
 }
 
-func newRenewer(w *world, s *Source, renew RenewFunc) *Renewer {
-	return &Renewer{Source: s, Verifier: w.trust, ID: ReplicaID(td, "us-west", "a"), Renew: renew, Now: time.Now,
+func newRenewer(w *world, source *Source, renew RenewFunc) *Renewer {
+	return &Renewer{Source: source, Verifier: w.verifier, ID: ReplicaID(td, "us-west", "a"), Renew: renew, Now: time.Now,
 		Jitter: func() float64 { return 0 }, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), Metrics: NewRenewerMetrics(nil)}
 }
 
@@ -69,24 +69,24 @@ func run(t *testing.T, r *Renewer) {
 func TestRenewerRenewsAtHalfLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, time.Now())
-		i := &issuer{by: w.west, ttl: 24 * time.Hour}
-		s := w.replica(w.west, "a", 24*time.Hour)
-		r := newRenewer(w, s, i.renew)
+		issuer := &fakeIssuer{by: w.west, ttl: 24 * time.Hour}
+		source := w.replica(w.west, "a", 24*time.Hour)
+		r := newRenewer(w, source, issuer.renew)
 		run(t, r)
 		synctest.Wait()
 		if at := r.State().RenewAt; !at.Equal(w.now.Add(12 * time.Hour)) {
-			t.Fatalf("renewal is due at %s", at)
+			t.Fatalf("expected renewal to be due after 12 hours, found %s", at)
 		}
 		time.Sleep(12*time.Hour - time.Second)
-		if i.count() != 0 {
+		if issuer.attempts() != 0 {
 			t.Fatal("renewed too early")
 		}
 		time.Sleep(time.Minute)
-		if i.count() != 1 || !s.NotAfter().After(w.now.Add(35*time.Hour)) { // renewed after 12 hours, for another 24
-			t.Fatalf("%d renewals, valid to %s", i.count(), s.NotAfter())
+		if issuer.attempts() != 1 || !source.NotAfter().After(w.now.Add(35*time.Hour)) { // renewed after 12 hours, for another 24
+			t.Fatalf("expected one renewal for another 24 hours, found %d, valid to %s", issuer.attempts(), source.NotAfter())
 		}
 		time.Sleep(10 * 24 * time.Hour)
-		if n := i.count(); n != 21 {
+		if n := issuer.attempts(); n != 21 {
 			t.Fatalf("expected 21 renewals in 10.5 days, found %d", n)
 		}
 	})
@@ -95,45 +95,47 @@ func TestRenewerRenewsAtHalfLife(t *testing.T) {
 func TestRenewerReplacesMissingOrExpiredCertificateAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, time.Now())
-		for _, s := range []*Source{must(NewSource())(t), w.replica(w.west, "a", time.Hour)} {
-			time.Sleep(60 * time.Hour) // a weekend
-			i := &issuer{by: w.west, ttl: time.Hour}
-			run(t, newRenewer(w, s, i.renew))
+		for _, source := range []*Source{must(NewSource())(t), w.replica(w.west, "a", time.Hour)} {
+			time.Sleep(60 * time.Hour) // long enough for the one-hour certificate to expire
+			issuer := &fakeIssuer{by: w.west, ttl: time.Hour}
+			run(t, newRenewer(w, source, issuer.renew))
 			synctest.Wait()
-			if i.count() != 1 || !s.Valid(time.Now()) {
-				t.Fatalf("%d attempts, valid to %s", i.count(), s.NotAfter())
+			if issuer.attempts() != 1 || !source.Valid(time.Now()) {
+				t.Fatalf("expected one attempt and a valid certificate, found %d, valid to %s", issuer.attempts(), source.NotAfter())
 			}
 		}
 	})
 }
 
+// While the issuer fails, the renewer retries with growing pauses, and reports the failures in its state and metrics. Once the
+// issuer works again, the next attempt renews the certificate and clears the state.
 func TestRenewerBacksOffAfterFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, time.Now())
-		i := &issuer{by: w.west, ttl: time.Hour, fail: errors.New("no voter answers")}
-		s := w.replica(w.west, "a", time.Hour)
-		r := newRenewer(w, s, i.renew)
+		issuer := &fakeIssuer{by: w.west, ttl: time.Hour, fail: errors.New("no voter answers")}
+		source := w.replica(w.west, "a", time.Hour)
+		r := newRenewer(w, source, issuer.renew)
 		reg := prometheus.NewRegistry()
 		r.Metrics = NewRenewerMetrics(reg)
 		run(t, r)
 		time.Sleep(40 * time.Minute) // renewal is due after 30 minutes, and then fails for ten
-		n := i.count()
+		n := issuer.attempts()
 		if n < 10 || n > 40 {
 			t.Fatalf("expected 10 to 40 attempts in ten minutes, with pauses that grow to 30 s; found %d", n)
 		}
 		st := r.State()
 		if st.Failures != n || !strings.Contains(fmt.Sprint(st.LastError), "no voter answers") {
-			t.Fatalf("state %+v", st)
+			t.Fatalf("expected %d failures and the issuer's error, found %+v", n, st)
 		}
-		i.set(nil)
+		issuer.setError(nil)
 		time.Sleep(wakeEvery + maxRetryDelay)
-		if st := r.State(); st.Failures != 0 || st.LastError != nil || !s.Valid(time.Now().Add(50*time.Minute)) {
+		if st := r.State(); st.Failures != 0 || st.LastError != nil || !source.Valid(time.Now().Add(50*time.Minute)) {
 			t.Fatalf("not recovered: %+v", st)
 		}
 		families := must(reg.Gather())(t)
 		// The first family is renewals_total, with the results "error" and "ok" in that order.
 		if got := families[0].GetMetric(); len(got) != 2 || got[0].GetCounter().GetValue() < float64(n) || got[1].GetCounter().GetValue() != 1 {
-			t.Fatalf("found metrics %s", families)
+			t.Fatalf("expected at least %d failed renewals and one successful, found %s", n, families)
 		}
 	})
 }
@@ -141,16 +143,16 @@ func TestRenewerBacksOffAfterFailures(t *testing.T) {
 func TestRenewerRenewsShortCertificatesInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, time.Now())
-		i := &issuer{by: w.west, ttl: 10 * time.Second}
-		s := w.replica(w.west, "a", i.ttl)
-		run(t, newRenewer(w, s, i.renew))
+		issuer := &fakeIssuer{by: w.west, ttl: 10 * time.Second}
+		source := w.replica(w.west, "a", issuer.ttl)
+		run(t, newRenewer(w, source, issuer.renew))
 		for range 600 {
 			time.Sleep(time.Second)
-			if !s.Valid(time.Now()) {
-				t.Fatal("the certificate ran out")
+			if !source.Valid(time.Now()) {
+				t.Fatal("the certificate expired")
 			}
 		}
-		if n := i.count(); n < 100 || n > 150 {
+		if n := issuer.attempts(); n < 100 || n > 150 {
 			t.Fatalf("expected about 120 renewals in ten minutes, one every 5 s; found %d", n)
 		}
 	})
@@ -160,13 +162,13 @@ func TestRenewerRenewsShortCertificatesInTime(t *testing.T) {
 func TestRenewerRetriesShortCertificatesSooner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, time.Now())
-		i := &issuer{by: w.west, ttl: 10 * time.Second, fail: errors.New("no voter answers")}
-		s := w.replica(w.west, "a", i.ttl)
-		run(t, newRenewer(w, s, i.renew))
+		issuer := &fakeIssuer{by: w.west, ttl: 10 * time.Second, fail: errors.New("no voter answers")}
+		source := w.replica(w.west, "a", issuer.ttl)
+		run(t, newRenewer(w, source, issuer.renew))
 		time.Sleep(time.Hour)
-		i.set(nil)
+		issuer.setError(nil)
 		time.Sleep(2 * time.Second)
-		if !s.Valid(time.Now()) {
+		if !source.Valid(time.Now()) {
 			t.Fatal("not renewed two seconds after the voters came back")
 		}
 	})
@@ -177,22 +179,23 @@ func TestRenewerRetriesShortCertificatesSooner(t *testing.T) {
 func TestRenewerDoesNotLoopWhenClockIsAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, time.Now())
-		i := &issuer{by: w.west, ttl: 24 * time.Hour}
-		r := newRenewer(w, w.replica(w.west, "a", 24*time.Hour), i.renew)
+		issuer := &fakeIssuer{by: w.west, ttl: 24 * time.Hour}
+		r := newRenewer(w, w.replica(w.west, "a", 24*time.Hour), issuer.renew)
 		r.Now = func() time.Time { return time.Now().Add(20 * time.Hour) }
 		run(t, r)
 		time.Sleep(time.Hour)
-		if n := i.count(); n > 150 {
-			t.Fatalf("%d renewals in an hour", n)
+		if n := issuer.attempts(); n > 150 {
+			t.Fatalf("expected at most 150 renewals in an hour, found %d", n)
 		}
 	})
 }
 
+// The replica us-west/a asks for a renewal, and gets an unusable chain. It must report why, and keep its certificate.
 func TestRenewerRejectsInvalidResponse(t *testing.T) {
-	w := newWorld(t, start.Add(-24*time.Hour))
+	w := newWorld(t, start.Add(-24*time.Hour)) // the CAs are a day old, so that they can sign in the past
 	w.now = start
 	other := newWorld(t, start)
-	s := w.replica(w.west, "a", time.Hour)
+	source := w.replica(w.west, "a", time.Hour)
 	sign := func(by *Intermediate, name string, key *Source, now time.Time) [][]byte {
 		return must(by.SignReplica(ReplicaRequest{Name: name, PublicKey: key.Signer().Public(), TTL: time.Hour}, now))(t)
 	}
@@ -202,20 +205,20 @@ func TestRenewerRejectsInvalidResponse(t *testing.T) {
 	}{
 		"nothing":            {nil, "chain of 0"},
 		"another key":        {sign(w.west, "a", must(NewSource())(t), w.now), "does not belong"},
-		"another name":       {sign(w.west, "b", s, w.now), "expected spiffe://acme.example/federator/us-west/a"},
-		"another federation": {sign(other.west, "a", s, w.now), "not in the trust list"},
-		"without the root":   {sign(w.west, "a", s, w.now)[:2], "intermediate and root"},
-		"already expired":    {sign(w.west, "a", s, w.now.Add(-2*time.Hour)), "check NTP"},
+		"another name":       {sign(w.west, "b", source, w.now), "expected spiffe://acme.example/federator/us-west/a"},
+		"another federation": {sign(other.west, "a", source, w.now), "not in the trust list"},
+		"without the root":   {sign(w.west, "a", source, w.now)[:2], "intermediate and root"},
+		"already expired":    {sign(w.west, "a", source, w.now.Add(-2*time.Hour)), "check NTP"},
 	}
-	before := s.Leaf()
+	before := source.Leaf()
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			r := newRenewer(w, s, func(context.Context, []byte) ([][]byte, error) { return c.chain, nil })
+			r := newRenewer(w, source, func(context.Context, []byte) ([][]byte, error) { return c.chain, nil })
 			r.Now = func() time.Time { return w.now.Add(time.Minute) }
 			if err := r.RenewNow(t.Context()); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Fatalf("expected %q, found %v", c.want, err)
 			}
-			if s.Leaf() != before {
+			if source.Leaf() != before {
 				t.Fatal("the certificate was replaced")
 			}
 		})
@@ -236,26 +239,27 @@ func TestJitterOnlyRenewsEarlier(t *testing.T) {
 func TestRenewerStateExcludesBackdating(t *testing.T) {
 	w := newWorld(t, start)
 	r := newRenewer(w, w.replica(w.west, "a", 2*time.Minute), nil)
-	if s := r.State(); s.Life != 2*time.Minute || s.NotAfter.Sub(s.NotBefore) != 2*time.Minute+Backdate {
+	if state := r.State(); state.Life != 2*time.Minute || state.NotAfter.Sub(state.NotBefore) != 2*time.Minute+Backdate {
 		t.Errorf("expected a life of two minutes within a validity that is longer by %v, found %v of %v to %v",
-			Backdate, s.Life, s.NotBefore, s.NotAfter)
+			Backdate, state.Life, state.NotBefore, state.NotAfter)
 	}
 }
 
-// Otherwise, peers would reject a replica with a full disk once its old certificate expires.
+// A renewed certificate is used even if it cannot be written to disk. Otherwise, peers would reject a replica with a full disk
+// once its old certificate expires.
 func TestRenewerUsesCertificateThatCannotBeStored(t *testing.T) {
 	w := newWorld(t, start)
 	dir := filepath.Join(t.TempDir(), "identity")
-	s := must(OpenSource(dir))(t)
-	w.certify(s, w.west, "a", time.Hour, w.now)
+	source := must(OpenSource(dir))(t)
+	w.certify(source, w.west, "a", time.Hour, w.now)
 	check(t, os.RemoveAll(dir)) // nothing can be written there, not even by root
 	w.now = w.now.Add(2 * time.Hour)
-	r := newRenewer(w, s, func(_ context.Context, csr []byte) ([][]byte, error) {
+	r := newRenewer(w, source, func(_ context.Context, csr []byte) ([][]byte, error) {
 		return w.west.SignRequest(must(ParseRequest(csr))(t), time.Hour, w.now)
 	})
 	r.Now = func() time.Time { return w.now }
 	check(t, r.RenewNow(t.Context()))
-	if !s.Valid(w.now) {
-		t.Errorf("expected a certificate that is valid at %s, found one until %s", w.now, s.NotAfter())
+	if !source.Valid(w.now) {
+		t.Errorf("expected a certificate that is valid at %s, found one until %s", w.now, source.NotAfter())
 	}
 }

@@ -72,7 +72,8 @@ func (r *Root) SignIntermediate(region string, epoch uint64, pub crypto.PublicKe
 
 // SignIntermediateFor certifies the key of a region's intermediate for one epoch.
 // The caller must have checked that the region holds the key ([ParseRequest]).
-func (r *Root) SignIntermediateFor(region string, epoch uint64, pub crypto.PublicKey, ttl time.Duration, now time.Time) (*x509.Certificate, error) {
+func (r *Root) SignIntermediateFor(region string, epoch uint64, pub crypto.PublicKey, ttl time.Duration,
+	now time.Time) (*x509.Certificate, error) {
 	if !isLabel(region) {
 		return nil, fmt.Errorf("region %q: expected a DNS label", region)
 	}
@@ -105,8 +106,8 @@ func (r *Root) Prolong(ttl time.Duration, now time.Time) (*Root, error) {
 	return &Root{Certificate: cert, trustDomain: r.trustDomain, key: r.key}, nil
 }
 
-// sameAuthority returns a template with the same subject, by which Go finds an issuer, and the same key identifier, by which OpenSSL
-// does. NotBefore never moves forward: if this clock is far ahead, peers would reject the certificate as not yet valid.
+// sameAuthority returns a template for a new certificate of an existing CA. Go finds an issuer by its subject and OpenSSL by its
+// key identifier, so both are kept. NotBefore never moves forward, or peers would reject it if this clock is far ahead.
 func (r *Root) sameAuthority(old *x509.Certificate, ttl time.Duration, now time.Time) *x509.Certificate {
 	template := authorityTemplate(r.trustDomain, old.Subject, old.MaxPathLen, now, ttl)
 	template.RawSubject, template.SubjectKeyId = old.RawSubject, old.SubjectKeyId

@@ -47,8 +47,7 @@ func ParseSealKey(s string) (*SealKey, error) {
 	return &SealKey{identity: id}, nil
 }
 
-// Secret is the private text form, AGE-SECRET-KEY-1..., also understood by the
-// age command.
+// Secret is the private text form, AGE-SECRET-KEY-1..., also understood by the age command.
 func (k *SealKey) Secret() string { return k.identity.String() }
 
 // Recipient is the public text form, age1...
@@ -107,8 +106,7 @@ func encrypt(secret []byte, to []age.Recipient) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// Unseal opens a blob of up to 256 KiB; the error wraps [ErrNotRecipient] when
-// it was sealed to others.
+// Unseal opens a blob of up to 256 KiB; the error wraps [ErrNotRecipient] when it was sealed to others.
 func Unseal(blob []byte, key *SealKey) ([]byte, error) {
 	if len(blob) > maxSealed {
 		return nil, fmt.Errorf("unseal: %d bytes: expected at most %d", len(blob), maxSealed)

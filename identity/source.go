@@ -97,7 +97,8 @@ func loadOrMakeKey(path string) (*ecdsa.PrivateKey, error) {
 	}
 	block, _ := pem.Decode(b)
 	if block == nil || block.Type != "PRIVATE KEY" {
-		return nil, fmt.Errorf("%s: expected a PEM private key; put back a copy of it from a backup; only if there is none, leave and join again with a token", path)
+		return nil, fmt.Errorf("%s: expected a PEM private key; put back a copy of it from a backup; "+
+			"only if there is none, leave and join again with a token", path)
 	}
 	key, err := ParseKey(block.Bytes)
 	if err != nil {
@@ -174,8 +175,8 @@ func (s *Source) Replace(raw [][]byte) error { return s.install(raw, s.dir != ""
 
 func (s *Source) installInMemory(raw [][]byte) error { return s.install(raw, false) }
 
-// install installs a chain. It writes the certificate before it renames the next key, so that [OpenSource] can complete the
-// change after a crash between the two steps.
+// install makes a chain current, and the next key too if the chain is for it. It writes the certificate before it renames the key
+// file, so that [OpenSource] can complete the change after a crash between the two steps.
 func (s *Source) install(raw [][]byte, store bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

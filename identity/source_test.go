@@ -9,6 +9,7 @@ import (
 	"time"
 )
 
+// A new source has only a key. Once it has a certificate, opening its directory again restores both.
 func TestSourceSurvivesARestart(t *testing.T) {
 	w := newWorld(t, start)
 	dir := filepath.Join(t.TempDir(), "identity")
@@ -22,17 +23,17 @@ func TestSourceSurvivesARestart(t *testing.T) {
 
 	again := must(OpenSource(dir))(t)
 	if !again.key.Equal(s.key) || !bytes.Equal(again.Chain()[0], s.Chain()[0]) || len(again.Chain()) != 3 {
-		t.Fatal("another identity came back")
+		t.Fatal("the reopened source has another key or chain")
 	}
 	if id := must(again.ID())(t); id != ReplicaID(td, "us-west", "a") || !again.NotAfter().Equal(start.Add(time.Hour)) {
-		t.Fatalf("found %s", id)
+		t.Fatalf("expected us-west/a with an hour left, found %s until %s", id, again.NotAfter())
 	}
 	if !again.Valid(start) || again.Valid(start.Add(2*time.Hour)) {
 		t.Fatal("expected the certificate to be valid now, and expired in two hours")
 	}
 	info := must(os.Stat(filepath.Join(dir, keyFile)))(t)
 	if info.Mode().Perm() != 0o600 {
-		t.Fatalf("the key has mode %v", info.Mode())
+		t.Fatalf("expected the key to have mode 0600, found %v", info.Mode())
 	}
 	if left := must(os.ReadDir(dir))(t); len(left) != 2 {
 		t.Fatalf("expected only the key and the certificate, found %v", left)
@@ -45,7 +46,7 @@ func TestOpenSourceReportsAndKeepsDamagedFiles(t *testing.T) {
 		"a broken certificate": {svidFile, "garbage", "remove the file"},
 		"a broken key":         {keyFile, "garbage", "put back a copy of it"},
 		"an empty key":         {keyFile, "-----BEGIN PRIVATE KEY-----\n-----END PRIVATE KEY-----\n", "key.pem"},
-		"an endless file":      {keyFile, strings.Repeat("x", maxPEM+1), "expected at most"},
+		"an oversized file":    {keyFile, strings.Repeat("x", maxPEM+1), "expected at most"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -62,6 +63,7 @@ func TestOpenSourceReportsAndKeepsDamagedFiles(t *testing.T) {
 	}
 }
 
+// A failed WriteFile leaves the directory as it was, without a temporary file.
 func TestWriteFileKeepsOldFileOnFailure(t *testing.T) {
 	dir := t.TempDir()
 	if err := WriteFile(filepath.Join(dir, "missing", "file"), nil, 0o600); err == nil {

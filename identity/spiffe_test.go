@@ -13,10 +13,10 @@ import (
 func TestGoSPIFFEAcceptsOurCertificates(t *testing.T) {
 	w := newWorld(t, time.Now())
 	domain := spiffeid.RequireTrustDomainFromString(td)
-	bundle := x509bundle.FromX509Authorities(domain, w.trust.Roots())
+	bundle := x509bundle.FromX509Authorities(domain, w.verifier.Roots())
 	operator := must(w.east.SignOperator(OperatorRequest{Name: "jo", PublicKey: must(NewKey())(t).Public()}, w.now))(t)
 	for want, raw := range map[ID][][]byte{
-		ReplicaID(td, "us-west", "a"): w.replica(w.west, "a", 0).Chain(),
+		ReplicaID(td, "us-west", "a"): w.replica(w.west, "a", defaultTTL).Chain(),
 		OperatorID(td, "jo"):          operator,
 	} {
 		got, _, err := x509svid.ParseAndVerify(raw[:2], bundle, x509svid.WithTime(w.now))

@@ -31,20 +31,20 @@ var ErrALPN = errors.New("no common ALPN protocol")
 // A client of an anonymous one (enrolment) shows no certificate and is sent the
 // whole chain with the root, so that it can compare its pin.
 func (t TLS) Server(mutual map[string]Authoriser, anonymous ...string) *tls.Config {
-	protected := t.mutualServer(mutual)
-	open := t.anonymousServer(anonymous)
-	outer := protected.Clone()
-	outer.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	mutualConfig := t.mutualServer(mutual)
+	anonymousConfig := t.anonymousServer(anonymous)
+	dispatcher := mutualConfig.Clone()
+	dispatcher.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		offers := func(alpn string) bool { return slices.Contains(hello.SupportedProtos, alpn) }
 		switch {
-		case slices.ContainsFunc(protected.NextProtos, offers):
-			return protected, nil
+		case slices.ContainsFunc(mutualConfig.NextProtos, offers):
+			return mutualConfig, nil
 		case slices.ContainsFunc(anonymous, offers):
-			return open, nil
+			return anonymousConfig, nil
 		}
 		return nil, fmt.Errorf("%w: the client offers %.100q", ErrALPN, hello.SupportedProtos)
 	}
-	return outer
+	return dispatcher
 }
 
 func (t TLS) mutualServer(authorise map[string]Authoriser) *tls.Config {
@@ -86,9 +86,8 @@ func (t TLS) verify(cs tls.ConnectionState, authorise Authoriser) error {
 	return authorise(id)
 }
 
-// withSkew adds the peer's measured clock skew to a [TimeError].
 func (t TLS) withSkew(err error, cs tls.ConnectionState) error {
-	if _, clock := errors.AsType[*TimeError](err); !clock || t.Skew == nil {
+	if _, isTimeError := errors.AsType[*TimeError](err); !isTimeError || t.Skew == nil {
 		return err
 	}
 	id, _ := checkLeaf(cs.PeerCertificates[0]) // VerifyPeer has already accepted the leaf

@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-const mTLS, enrol = "h2", "fed-enroll"
+// The test servers require a client certificate for mutualALPN, and none for enrolALPN.
+const mutualALPN, enrolALPN = "h2", "fed-enroll"
 
 // echoServer echoes on loopback until the test ends; errs gets each handshake's outcome.
 type echoServer struct {
@@ -75,59 +76,68 @@ func ping(conn net.Conn) error {
 }
 
 func (w *world) tls(s *Source) TLS {
-	return TLS{Source: s, Verifier: w.trust, Now: func() time.Time { return w.now }}
+	return TLS{Source: s, Verifier: w.verifier, Now: func() time.Time { return w.now }}
 }
 
 func TestTLSAuthenticatesBothSides(t *testing.T) {
 	w := newWorld(t, time.Now())
-	server, client := w.replica(w.west, "a", 0), w.replica(w.east, "b", 0)
+	server, client := w.replica(w.west, "a", defaultTTL), w.replica(w.east, "b", defaultTTL)
 	var mu sync.Mutex
 	var seen ID
-	s := serveEcho(t, w.tls(server).Server(map[string]Authoriser{mTLS: AllowReplica(td)}, enrol), func(c *tls.Conn) func() {
+	s := serveEcho(t, w.tls(server).Server(map[string]Authoriser{mutualALPN: AllowReplica(td)}, enrolALPN), func(c *tls.Conn) func() {
 		mu.Lock()
 		defer mu.Unlock()
 		seen, _ = PeerID(c.ConnectionState())
 		return func() {}
 	})
-	conn, err := s.dial(t, w.tls(client).Client(mTLS, AllowRegion(td, "us-west")))
+	conn, err := s.dial(t, w.tls(client).Client(mutualALPN, AllowRegion(td, "us-west")))
 	check(t, err)
 	if id := must(PeerID(conn.ConnectionState()))(t); id != ReplicaID(td, "us-west", "a") {
-		t.Fatalf("the client met %s", id)
+		t.Fatalf("expected the client to see us-west/a, found %s", id)
 	}
 	mu.Lock()
 	defer mu.Unlock()
 	if seen != ReplicaID(td, "asia-east", "b") {
-		t.Fatalf("the server met %s", seen)
+		t.Fatalf("expected the server to see asia-east/b, found %s", seen)
 	}
 }
 
+// A server in us-west admits every replica for one protocol, and only its own region for "fed-raft". The usual client is in
+// asia-east. In each case, either the client or the server must fail the handshake with the given error.
 func TestTLSRejectsWrongPeer(t *testing.T) {
-	w := newWorld(t, start.Add(-24*time.Hour))
+	w := newWorld(t, start.Add(-24*time.Hour)) // the CAs are a day old, so that they can sign in the past
 	w.now = start
-	server, client := w.replica(w.west, "a", 0), w.replica(w.east, "b", 0)
+	server, client := w.replica(w.west, "a", defaultTTL), w.replica(w.east, "b", defaultTTL)
 	expired := must(NewSource())(t)
 	w.certify(expired, w.west, "late", time.Hour, w.now.Add(-100*time.Minute)) // so it expired 40 minutes ago
-	rogue := w.intermediate(w.root, "us-west", 8)
-	s := serveEcho(t, w.tls(server).Server(map[string]Authoriser{mTLS: AllowReplica(td), "fed-raft": AllowRegion(td, "us-west")}, enrol), nil)
-	withoutCertificate := w.tls(client).Client(mTLS, AllowReplica(td))
+	unlisted := w.intermediate(w.root, "us-west", 8)
+	authorisers := map[string]Authoriser{mutualALPN: AllowReplica(td), "fed-raft": AllowRegion(td, "us-west")}
+	s := serveEcho(t, w.tls(server).Server(authorisers, enrolALPN), nil)
+	withoutCertificate := w.tls(client).Client(mutualALPN, AllowReplica(td))
 	withoutCertificate.GetClientCertificate = nil
-	tls12 := w.tls(client).Client(mTLS, AllowReplica(td))
+	tls12 := w.tls(client).Client(mutualALPN, AllowReplica(td))
 	tls12.MinVersion, tls12.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
-	withoutALPN := w.tls(client).Client(mTLS, AllowReplica(td))
+	withoutALPN := w.tls(client).Client(mutualALPN, AllowReplica(td))
 	withoutALPN.NextProtos = nil
 	cases := map[string]struct {
 		conf *tls.Config
 		want string
 	}{
-		"a server of another region":    {w.tls(client).Client(mTLS, AllowRegion(td, "asia-east")), "expected a replica of region asia-east"},
-		"a client of another region":    {w.tls(client).Client("fed-raft", AllowReplica(td)), "expected a replica of region us-west"},
-		"an unknown protocol":           {w.tls(client).Client("http/1.1", AllowReplica(td)), "no common ALPN"},
-		"no protocol":                   {withoutALPN, "no common ALPN"},
-		"TLS 1.2":                       {tls12, "protocol version"},
-		"no client certificate":         {withoutCertificate, "didn't provide a certificate"},
-		"an expired client":             {w.tls(expired).Client(mTLS, AllowReplica(td)), "at least 40m"},
-		"an unlisted intermediate":      {w.tls(w.replica(rogue, "c", 0)).Client(mTLS, AllowReplica(td)), "not in the trust list"},
-		"enrolment by list, not by pin": {w.tls(client).Client(enrol, AllowOperator(td)), "expected an operator"},
+		"a server of another region": {
+			conf: w.tls(client).Client(mutualALPN, AllowRegion(td, "asia-east")),
+			want: "expected a replica of region asia-east",
+		},
+		"a client of another region": {w.tls(client).Client("fed-raft", AllowReplica(td)), "expected a replica of region us-west"},
+		"an unknown protocol":        {w.tls(client).Client("http/1.1", AllowReplica(td)), "no common ALPN"},
+		"no protocol":                {withoutALPN, "no common ALPN"},
+		"TLS 1.2":                    {tls12, "protocol version"},
+		"no client certificate":      {withoutCertificate, "didn't provide a certificate"},
+		"an expired client":          {w.tls(expired).Client(mutualALPN, AllowReplica(td)), "at least 40m"},
+		"an unlisted intermediate": {
+			conf: w.tls(w.replica(unlisted, "c", defaultTTL)).Client(mutualALPN, AllowReplica(td)),
+			want: "not in the trust list",
+		},
+		"a wrong server for enrolment": {w.tls(client).Client(enrolALPN, AllowOperator(td)), "expected an operator"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -139,43 +149,49 @@ func TestTLSRejectsWrongPeer(t *testing.T) {
 	}
 }
 
+// A joining replica has no certificate, and knows only the hash of the root's key (the pin). That suffices for the enrolment
+// protocol, but not with a wrong pin, and not for any other protocol.
 func TestEnrolmentNeedsAPinAndNoCertificate(t *testing.T) {
 	w := newWorld(t, time.Now())
-	s := serveEcho(t, w.tls(w.replica(w.west, "a", 0)).Server(map[string]Authoriser{mTLS: AllowReplica(td)}, enrol), nil)
+	server := w.replica(w.west, "a", defaultTTL)
+	s := serveEcho(t, w.tls(server).Server(map[string]Authoriser{mutualALPN: AllowReplica(td)}, enrolALPN), nil)
 	pins := Pins{TrustDomain: td, Roots: []KeyID{w.root.KeyID()}}
-	conn, err := s.dial(t, pins.ClientTLS(enrol))
+	conn, err := s.dial(t, pins.ClientTLS(enrolALPN))
 	check(t, err)
 	if p := must(pins.VerifyPeer(conn.ConnectionState()))(t); p.ID.Name != "a" {
-		t.Fatalf("found %+v", p)
+		t.Fatalf("expected the server to be replica a, found %+v", p)
 	}
 	if _, err := PeerID(tls.ConnectionState{}); err == nil {
 		t.Fatal("an anonymous peer has an ID")
 	}
 	wrong := Pins{TrustDomain: td, Roots: []KeyID{w.west.KeyID()}}
-	if _, err := s.dial(t, wrong.ClientTLS(enrol)); err == nil || !strings.Contains(err.Error(), "the pinned federation") {
-		t.Fatalf("a wrong pin: %v", err)
+	if _, err := s.dial(t, wrong.ClientTLS(enrolALPN)); err == nil || !strings.Contains(err.Error(), "the pinned federation") {
+		t.Fatalf("expected a wrong pin to be refused, found %v", err)
 	}
-	if _, err := s.dial(t, pins.ClientTLS(mTLS)); err == nil {
-		t.Fatal("a client without a certificate got past enrolment")
+	if _, err := s.dial(t, pins.ClientTLS(mutualALPN)); err == nil {
+		t.Fatal("a client without a certificate was accepted for a mutual protocol")
 	}
 }
 
+// A client with a session cache connects during a root rotation. After its root has left the trust list, TLS session resumption
+// must not let it in again.
 func TestClientOfADroppedRootCannotResume(t *testing.T) {
 	w := newWorld(t, time.Now())
 	next := must(NewRoot(td, w.now))(t)
 	nextWest := w.intermediate(next, "us-west", 1)
-	w.revise(func(l *List) {
+	w.reviseList(func(l *List) {
 		l.Roots = append(l.Roots, next.Certificate.Raw)
 		l.Intermediates = append(l.Intermediates, listed(nextWest))
 	})
-	client := w.replica(w.east, "b", 0)
-	s := serveEcho(t, w.tls(w.replica(nextWest, "a", 0)).Server(map[string]Authoriser{mTLS: AllowReplica(td)}), nil)
-	conf := w.tls(client).Client(mTLS, AllowReplica(td))
+	client := w.replica(w.east, "b", defaultTTL)
+	s := serveEcho(t, w.tls(w.replica(nextWest, "a", defaultTTL)).Server(map[string]Authoriser{mutualALPN: AllowReplica(td)}), nil)
+	conf := w.tls(client).Client(mutualALPN, AllowReplica(td))
 	conf.ClientSessionCache = tls.NewLRUClientSessionCache(8)
 	_, err := s.dial(t, conf)
 	check(t, err)
+	// Finish the rotation: drop the old root, and with it the client's CA.
 	w.root = next
-	w.revise(func(l *List) {
+	w.reviseList(func(l *List) {
 		l.Roots = [][]byte{next.Certificate.Raw}
 		l.Intermediates = []ListedIntermediate{listed(nextWest)}
 	})
@@ -186,31 +202,33 @@ func TestClientOfADroppedRootCannotResume(t *testing.T) {
 
 func TestRevocationClosesOnlyTheRevokedPeersConnections(t *testing.T) {
 	w := newWorld(t, time.Now())
-	guard := NewGuard(w.trust)
+	guard := NewGuard(w.verifier)
 	defer guard.Close()
-	s := serveEcho(t, w.tls(w.replica(w.west, "a", 0)).Server(map[string]Authoriser{mTLS: AllowReplica(td)}), func(c *tls.Conn) func() {
+	server := w.replica(w.west, "a", defaultTTL)
+	s := serveEcho(t, w.tls(server).Server(map[string]Authoriser{mutualALPN: AllowReplica(td)}), func(c *tls.Conn) func() {
 		return guard.Track(c.NetConn(), c.ConnectionState())
 	})
-	bad, good := w.replica(w.east, "bad", 0), w.replica(w.east, "good", 0)
-	badConn, err := s.dial(t, w.tls(bad).Client(mTLS, AllowReplica(td)))
+	bad, good := w.replica(w.east, "bad", defaultTTL), w.replica(w.east, "good", defaultTTL)
+	badConn, err := s.dial(t, w.tls(bad).Client(mutualALPN, AllowReplica(td)))
 	check(t, err)
-	goodConn, err := s.dial(t, w.tls(good).Client(mTLS, AllowReplica(td)))
+	goodConn, err := s.dial(t, w.tls(good).Client(mutualALPN, AllowReplica(td)))
 	check(t, err)
 	// The good peer's certificate expires meanwhile; its connection stays.
 	w.now = w.now.Add(48 * time.Hour)
-	w.revise(func(l *List) { l.Revoked = []Revocation{{KeyID: CertKeyID(bad.Leaf()), Reason: "stolen", At: w.now}} })
+	w.reviseList(func(l *List) { l.Revoked = []Revocation{{KeyID: CertKeyID(bad.Leaf()), Reason: "stolen", At: w.now}} })
 	if err := ping(badConn); err == nil {
 		t.Fatal("the revoked peer's connection is still open")
 	}
 	check(t, ping(goodConn))
 }
 
+// A peer can be revoked between its handshake and the call of Track. The guard must then close the connection at once.
 func TestConnectionTrackedAfterItsRevocationIsClosed(t *testing.T) {
 	w := newWorld(t, start)
-	guard := NewGuard(w.trust)
+	guard := NewGuard(w.verifier)
 	defer guard.Close()
-	s := w.replica(w.west, "a", 0)
-	w.revise(func(l *List) { l.Revoked = []Revocation{{KeyID: CertKeyID(s.Leaf()), At: start}} })
+	s := w.replica(w.west, "a", defaultTTL)
+	w.reviseList(func(l *List) { l.Revoked = []Revocation{{KeyID: CertKeyID(s.Leaf()), At: start}} })
 	near, far := net.Pipe()
 	defer far.Close()
 	cs := tls.ConnectionState{}
@@ -224,11 +242,13 @@ func TestConnectionTrackedAfterItsRevocationIsClosed(t *testing.T) {
 	}
 }
 
+// Both sides replace their certificates ten times. All earlier connections keep working, and a new one gets the latest
+// certificate.
 func TestRenewalDropsNoConnection(t *testing.T) {
 	w := newWorld(t, time.Now())
-	server, client := w.replica(w.west, "a", 0), w.replica(w.east, "b", 0)
-	s := serveEcho(t, w.tls(server).Server(map[string]Authoriser{mTLS: AllowReplica(td)}), nil)
-	conf := w.tls(client).Client(mTLS, AllowReplica(td))
+	server, client := w.replica(w.west, "a", defaultTTL), w.replica(w.east, "b", defaultTTL)
+	s := serveEcho(t, w.tls(server).Server(map[string]Authoriser{mutualALPN: AllowReplica(td)}), nil)
+	conf := w.tls(client).Client(mutualALPN, AllowReplica(td))
 	var conns []*tls.Conn
 	for range 10 {
 		for range 3 {
@@ -236,8 +256,8 @@ func TestRenewalDropsNoConnection(t *testing.T) {
 			check(t, err)
 			conns = append(conns, conn)
 		}
-		w.certify(server, w.west, "a", 0, w.now)
-		w.certify(client, w.east, "b", 0, w.now)
+		w.certify(server, w.west, "a", defaultTTL, w.now)
+		w.certify(client, w.east, "b", defaultTTL, w.now)
 		for _, conn := range conns {
 			check(t, ping(conn))
 		}

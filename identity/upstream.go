@@ -33,8 +33,12 @@ func (v *Verifier) Upstream(chain [][]byte) [][]byte {
 		return nil
 	}
 	certs, err := ParseCertificates(chain)
+	if err != nil {
+		return nil
+	}
+	leaf, root := certs[0], certs[2]
 	for _, u := range upstreams {
-		if err == nil && u.Root == CertKeyID(certs[2]) && !u.NotAfter.Before(certs[0].NotAfter) {
+		if u.Root == CertKeyID(root) && !u.NotAfter.Before(leaf.NotAfter) {
 			return u.Chain
 		}
 	}
@@ -59,12 +63,12 @@ func NewRootRequest(trustDomain string, key crypto.Signer) ([]byte, error) {
 
 // NewRootLike creates a root for a key that another CA has certified. It copies the subject and the key identifier from that
 // certificate, so that the root's intermediates verify against either certificate.
-func NewRootLike(trustDomain string, second *x509.Certificate, key crypto.Signer, ttl time.Duration, now time.Time) (*Root, error) {
-	if err := checkPair(second, key); err != nil {
+func NewRootLike(trustDomain string, upstreamCert *x509.Certificate, key crypto.Signer, ttl time.Duration, now time.Time) (*Root, error) {
+	if err := checkPair(upstreamCert, key); err != nil {
 		return nil, fmt.Errorf("root: %w", err)
 	}
 	template := rootTemplate(trustDomain, key.Public(), now, ttl)
-	template.RawSubject, template.SubjectKeyId = second.RawSubject, second.SubjectKeyId
+	template.RawSubject, template.SubjectKeyId = upstreamCert.RawSubject, upstreamCert.SubjectKeyId
 	cert, err := sign(template, nil, key.Public(), key)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,8 @@ import (
 	"github.com/federator/federator/identity"
 )
 
+// If a company's CA has also certified the root, workloads send that upstream chain after their intermediate. Verifier.Upstream
+// returns it only if it is for the workload's root, and does not expire before the leaf.
 func TestUpstreamChainIsOnlyForWorkloadsAndMustOutlastTheLeaf(t *testing.T) {
 	check := func(err error) {
 		t.Helper()
@@ -35,7 +37,7 @@ func TestUpstreamChainIsOnlyForWorkloadsAndMustOutlastTheLeaf(t *testing.T) {
 	upstreamChain := [][]byte{root.Certificate.Raw, root.Certificate.Raw}
 	for i, c := range []struct {
 		identity.Upstream
-		sent int
+		wantCertificates int
 	}{
 		{identity.Upstream{Root: root.KeyID(), Chain: upstreamChain, NotAfter: now.Add(time.Hour)}, 2},
 		{identity.Upstream{Root: root.KeyID(), Chain: upstreamChain, NotAfter: now.Add(time.Second)}, 0}, // expires before the leaf
@@ -45,8 +47,8 @@ func TestUpstreamChainIsOnlyForWorkloadsAndMustOutlastTheLeaf(t *testing.T) {
 		check(err)
 		_, err = v.Learn(list, lineage)
 		check(err)
-		if len(v.Upstream(workload)) != c.sent {
-			t.Errorf("case %d: expected %d certificates, found %d", i, c.sent, len(v.Upstream(workload)))
+		if len(v.Upstream(workload)) != c.wantCertificates {
+			t.Errorf("case %d: expected %d certificates, found %d", i, c.wantCertificates, len(v.Upstream(workload)))
 		}
 	}
 	// A workload may send upstream certificates, up to MaxUpstream. A replica may not.

@@ -28,8 +28,7 @@ var (
 	ErrRevoked = errors.New("revoked")
 )
 
-// Verifier verifies certificate chains by the trust list in effect. It is safe for
-// concurrent use.
+// Verifier verifies certificate chains by the trust list in effect. It is safe for concurrent use.
 type Verifier struct {
 	trustDomain string
 
@@ -49,18 +48,18 @@ func NewVerifier(trustDomain string, roots ...*x509.Certificate) *Verifier {
 	return &Verifier{trustDomain: trustDomain, roots: roots, watchers: map[int]func(){}}
 }
 
-// LoadVerifier restores a verifier from the file that SaveList wrote. The file is trusted,
-// including its roots.
+// LoadVerifier restores a verifier from the file that SaveList wrote. The file is trusted, including its roots.
 func LoadVerifier(trustDomain, path string) (*Verifier, error) {
 	signed, err := readBounded(path, maxList)
 	if err != nil {
 		return nil, fmt.Errorf("load trust list: %w", err)
 	}
-	o, err := openList(signed)
+	opened, err := openList(signed)
 	if err != nil {
-		return nil, fmt.Errorf("load trust list %s: %w; put back a copy of it, from a backup or from another replica; only if there is no copy, join again with a token", path, err)
+		return nil, fmt.Errorf("load trust list %s: %w; put back a copy of it, from a backup or from another replica; "+
+			"only if there is no copy, join again with a token", path, err)
 	}
-	v := NewVerifier(trustDomain, o.roots...)
+	v := NewVerifier(trustDomain, opened.roots...)
 	_, err = v.Update(signed)
 	// A lineage that is missing or damaged is fetched again.
 	if lineage, err := readBounded(path+lineageSuffix, maxList); err == nil {
@@ -100,40 +99,41 @@ func (v *Verifier) TrustDomain() string { return v.trustDomain }
 // conflict, because neither is known to be the newer one. An accepted list replaces the known roots, which is how a rotation
 // adds and removes them.
 func (v *Verifier) Update(signed []byte) (changed bool, err error) {
-	o, err := openList(signed)
+	opened, err := openList(signed)
 	if err != nil {
 		return false, err
 	}
-	changed, err = v.replace(o)
+	changed, err = v.replace(opened)
 	if changed {
 		v.notify()
 	}
 	return changed, err
 }
 
-func (v *Verifier) replace(o *verifiedList) (bool, error) {
+func (v *Verifier) replace(next *verifiedList) (bool, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if o.list.TrustDomain != v.trustDomain {
-		return false, fmt.Errorf("trust list of domain %s: expected %s", o.list.TrustDomain, v.trustDomain)
+	if next.list.TrustDomain != v.trustDomain {
+		return false, fmt.Errorf("trust list of domain %s: expected %s", next.list.TrustDomain, v.trustDomain)
 	}
-	if c := v.current; c != nil {
-		if bytes.Equal(o.payload, c.payload) {
+	if current := v.current; current != nil {
+		if bytes.Equal(next.payload, current.payload) {
 			return false, nil
 		}
-		if o.list.Sequence < c.list.Sequence {
-			return false, fmt.Errorf("%w: sequence %d, but the current list has %d", ErrStaleList, o.list.Sequence, c.list.Sequence)
+		if next.list.Sequence < current.list.Sequence {
+			return false, fmt.Errorf("%w: sequence %d, but the current list has %d", ErrStaleList, next.list.Sequence, current.list.Sequence)
 		}
-		if o.list.Sequence == c.list.Sequence {
-			return false, fmt.Errorf("%w: two lists of sequence %d differ; check whether two regions act as the authority", ErrListConflict, o.list.Sequence)
+		if next.list.Sequence == current.list.Sequence {
+			return false, fmt.Errorf("%w: two lists of sequence %d differ; check whether two regions act as the authority",
+				ErrListConflict, next.list.Sequence)
 		}
 	}
-	if !v.maySign(o.signer, v.lineage.Successions) {
-		return false, fmt.Errorf("%w: its signer is %s", ErrUntrustedList, o.signer)
+	if !v.maySign(next.signer, v.lineage.Successions) {
+		return false, fmt.Errorf("%w: its signer is %s", ErrUntrustedList, next.signer)
 	}
-	v.current, v.roots = o, o.roots
-	v.listed = make(map[KeyID]ListedIntermediate, len(o.list.Intermediates))
-	for _, in := range o.list.Intermediates {
+	v.current, v.roots = next, next.roots
+	v.listed = make(map[KeyID]ListedIntermediate, len(next.list.Intermediates))
+	for _, in := range next.list.Intermediates {
 		v.listed[in.KeyID] = in
 	}
 	return true, nil
@@ -151,8 +151,7 @@ func (v *Verifier) AlsoRevoke(revocations []Revocation) {
 	}
 }
 
-// OnChange calls fn after every change of the list or the lineage, until the returned
-// function is called. fn must not block.
+// OnChange calls fn after every change of the list or the lineage, until the returned function is called. fn must not block.
 func (v *Verifier) OnChange(fn func()) (cancel func()) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -266,7 +265,6 @@ func (v *Verifier) trust(c *chain) (window, error) {
 	return w, err
 }
 
-// readBounded reads a file that must not be larger than limit bytes.
 func readBounded(path string, limit int64) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {

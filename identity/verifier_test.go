@@ -19,15 +19,15 @@ func TestVerifierAcceptsWhatTheListAllows(t *testing.T) {
 		raw  [][]byte
 		want ID
 	}{
-		"a replica":              {w.replica(w.west, "a", 0).Chain(), ReplicaID(td, "us-west", "a")},
-		"a chain without root":   {w.replica(w.west, "b", 0).Chain()[:2], ReplicaID(td, "us-west", "b")},
+		"a replica":              {w.replica(w.west, "a", defaultTTL).Chain(), ReplicaID(td, "us-west", "a")},
+		"a chain without root":   {w.replica(w.west, "b", defaultTTL).Chain()[:2], ReplicaID(td, "us-west", "b")},
 		"an operator":            {operator, OperatorID(td, "jo.doe")},
 		"a workload":             {w.forge(w.west, withID("/ns/shop/sa/web")), WorkloadID(td, "shop", "web")},
 		"a leaf without any EKU": {w.forge(w.west, func(c *x509.Certificate) { c.ExtKeyUsage = nil }), ReplicaID(td, "us-west", "a")},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			got := must(w.trust.VerifyChain(c.raw, start))(t)
+			got := must(w.verifier.VerifyChain(c.raw, start))(t)
 			if got != c.want {
 				t.Fatalf("expected %s, found %s", c.want, got)
 			}
@@ -39,6 +39,7 @@ func withID(path string) func(*x509.Certificate) {
 	return func(c *x509.Certificate) { c.URIs = []*url.URL{{Scheme: "spiffe", Host: td, Path: path}} }
 }
 
+// The trusted CA of us-west signs a leaf with one defect. The verifier must refuse it, and name the defect.
 func TestVerifierRefusesEachBadLeaf(t *testing.T) {
 	cases := map[string]struct {
 		change func(*x509.Certificate)
@@ -62,7 +63,7 @@ func TestVerifierRefusesEachBadLeaf(t *testing.T) {
 		"KeyUsage not critical": {
 			change: func(c *x509.Certificate) {
 				c.KeyUsage = 0
-				c.ExtraExtensions = []pkix.Extension{{Id: oidKeyUsage, Value: []byte{3, 2, 7, 0x80}}}
+				c.ExtraExtensions = []pkix.Extension{{Id: oidKeyUsage, Value: []byte{3, 2, 7, 0x80}}} // DER for digitalSignature
 			},
 			want: "no critical KeyUsage",
 		},
@@ -96,7 +97,7 @@ func TestVerifierRefusesEachBadLeaf(t *testing.T) {
 	w := newWorld(t, start)
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			_, err := w.trust.VerifyChain(w.forge(w.west, c.change), start)
+			_, err := w.verifier.VerifyChain(w.forge(w.west, c.change), start)
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Fatalf("expected %q, found %v", c.want, err)
 			}
@@ -106,12 +107,12 @@ func TestVerifierRefusesEachBadLeaf(t *testing.T) {
 
 func TestVerifierRefusesEachBadChain(t *testing.T) {
 	w := newWorld(t, start)
-	good := w.replica(w.west, "a", 0).Chain()
+	good := w.replica(w.west, "a", defaultTTL).Chain()
 	foreign := newWorld(t, start)
 	unlisted := w.intermediate(w.root, "us-west", 7)
-	liar := w.intermediate(w.root, "us-west", 9)
-	w.revise(func(l *List) {
-		l.Intermediates = append(l.Intermediates, ListedIntermediate{Region: "asia-east", Epoch: 9, KeyID: liar.KeyID()})
+	mislisted := w.intermediate(w.root, "us-west", 9) // the list will name another region for its key
+	w.reviseList(func(l *List) {
+		l.Intermediates = append(l.Intermediates, ListedIntermediate{Region: "asia-east", Epoch: 9, KeyID: mislisted.KeyID()})
 	})
 	// The root signs this leaf directly, which would bypass the list of intermediates.
 	direct := must(sign(leafTemplate(ReplicaID(td, "us-west", "a"), nil, nil, start, time.Hour), w.root.Certificate,
@@ -129,13 +130,13 @@ func TestVerifierRefusesEachBadChain(t *testing.T) {
 		"a leaf as intermediate":          {[][]byte{good[0], good[0]}, "may not sign"},
 		"the root as intermediate":        {[][]byte{direct.Raw, good[2]}, "names no region"},
 		"a leaf signed by the root":       {[][]byte{direct.Raw, good[1]}, "not signed by the intermediate"},
-		"another federation, same names":  {foreign.replica(foreign.west, "a", 0).Chain(), "not in the trust list"},
-		"an intermediate not in the list": {w.replica(unlisted, "a", 0).Chain(), "not in the trust list"},
-		"a region other than the list's":  {w.replica(liar, "a", 0).Chain(), "the trust list says asia-east"},
+		"another federation, same names":  {foreign.replica(foreign.west, "a", defaultTTL).Chain(), "not in the trust list"},
+		"an intermediate not in the list": {w.replica(unlisted, "a", defaultTTL).Chain(), "not in the trust list"},
+		"a region other than the list's":  {w.replica(mislisted, "a", defaultTTL).Chain(), "the trust list says asia-east"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			_, err := w.trust.VerifyChain(c.raw, start)
+			_, err := w.verifier.VerifyChain(c.raw, start)
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Fatalf("expected %q, found %v", c.want, err)
 			}
@@ -149,30 +150,34 @@ func TestListedKeyUnderAnUnknownRootIsRefused(t *testing.T) {
 	other := must(NewRoot(td, start))(t)
 	cert := must(other.SignIntermediate("us-west", 1, w.west.key.Public(), start))(t)
 	twin := must(OpenIntermediate(cert.Raw, other.Certificate.Raw, must(w.west.MarshalKey())(t)))(t)
-	_, err := w.trust.VerifyChain(w.replica(twin, "a", 0).Chain(), start)
+	_, err := w.verifier.VerifyChain(w.replica(twin, "a", defaultTTL).Chain(), start)
 	if err == nil || !strings.Contains(err.Error(), "none of the trusted roots") {
-		t.Fatal(err)
+		t.Fatalf("expected a refusal because of the unknown root, found %v", err)
 	}
 }
 
+// A revocation rejects the chains that match all of the fields that it sets. There are two replicas under the CA of us-west,
+// which has epoch 1, and one under that of asia-east.
 func TestRevocationMatching(t *testing.T) {
 	base := newWorld(t, start)
-	a, b, c := base.replica(base.west, "a", 0), base.replica(base.west, "b", 0), base.replica(base.east, "a", 0)
+	westA := base.replica(base.west, "a", defaultTTL)
+	westB := base.replica(base.west, "b", defaultTTL)
+	eastA := base.replica(base.east, "a", defaultTTL)
 	aID := ReplicaID(td, "us-west", "a").String()
 	cases := map[string]struct {
-		revocation                   Revocation
-		rejectsA, rejectsB, rejectsC bool // whether each certificate is rejected
+		revocation                               Revocation
+		rejectsWestA, rejectsWestB, rejectsEastA bool // whether each certificate is rejected
 	}{
-		"a leaf's key":            {revocation: Revocation{KeyID: CertKeyID(a.Leaf())}, rejectsA: true},
-		"an intermediate's key":   {revocation: Revocation{KeyID: base.west.KeyID()}, rejectsA: true, rejectsB: true},
-		"a leaf's serial":         {revocation: Revocation{Serial: Serial(b.Leaf())}, rejectsB: true},
-		"an intermediate serial":  {revocation: Revocation{Serial: Serial(base.east.Certificate)}, rejectsC: true},
-		"an ID":                   {revocation: Revocation{ID: aID}, rejectsA: true},
-		"an ID and its serial":    {revocation: Revocation{ID: aID, Serial: Serial(a.Leaf())}, rejectsA: true},
-		"an ID and other serial":  {revocation: Revocation{ID: aID, Serial: Serial(b.Leaf())}},
-		"a region and its epoch":  {revocation: Revocation{Region: "us-west", Epoch: 1}, rejectsA: true, rejectsB: true},
+		"a leaf's key":            {revocation: Revocation{KeyID: CertKeyID(westA.Leaf())}, rejectsWestA: true},
+		"an intermediate's key":   {revocation: Revocation{KeyID: base.west.KeyID()}, rejectsWestA: true, rejectsWestB: true},
+		"a leaf's serial":         {revocation: Revocation{Serial: Serial(westB.Leaf())}, rejectsWestB: true},
+		"an intermediate serial":  {revocation: Revocation{Serial: Serial(base.east.Certificate)}, rejectsEastA: true},
+		"an ID":                   {revocation: Revocation{ID: aID}, rejectsWestA: true},
+		"an ID and its serial":    {revocation: Revocation{ID: aID, Serial: Serial(westA.Leaf())}, rejectsWestA: true},
+		"an ID and other serial":  {revocation: Revocation{ID: aID, Serial: Serial(westB.Leaf())}},
+		"a region and its epoch":  {revocation: Revocation{Region: "us-west", Epoch: 1}, rejectsWestA: true, rejectsWestB: true},
 		"a region, another epoch": {revocation: Revocation{Region: "us-west", Epoch: 5}},
-		"a region in every epoch": {revocation: Revocation{Region: "asia-east"}, rejectsC: true},
+		"a region in every epoch": {revocation: Revocation{Region: "asia-east"}, rejectsEastA: true},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -181,9 +186,10 @@ func TestRevocationMatching(t *testing.T) {
 			tc.revocation.Reason, tc.revocation.At = "stolen laptop", start
 			l.Revoked = []Revocation{tc.revocation}
 			must(v.Update(must(base.root.SignList(l))(t)))(t)
-			for i, s := range []*Source{a, b, c} {
+			for i, s := range []*Source{westA, westB, eastA} {
 				_, err := v.VerifyChain(s.Chain(), start)
-				if want := []bool{tc.rejectsA, tc.rejectsB, tc.rejectsC}[i]; want != errors.Is(err, ErrRevoked) || !want && err != nil {
+				want := []bool{tc.rejectsWestA, tc.rejectsWestB, tc.rejectsEastA}[i]
+				if want != errors.Is(err, ErrRevoked) || !want && err != nil {
 					t.Errorf("replica %d: expected refused=%v, found %v", i, want, err)
 				}
 			}
@@ -213,77 +219,82 @@ func TestTimeErrorNamesBothClocks(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			_, err := w.trust.VerifyChain(raw, c.now)
+			_, err := w.verifier.VerifyChain(raw, c.now)
 			var te *TimeError
 			if !errors.As(err, &te) || te.Apart() != c.apart || !strings.Contains(err.Error(), c.want) {
 				t.Fatalf("expected %q, found %v", c.want, err)
 			}
 			// Only the time is wrong, so the chain is still trusted.
-			must(w.trust.VerifyTrust(raw))(t)
+			must(w.verifier.VerifyTrust(raw))(t)
 		})
 	}
 }
 
 func TestVerifierRejectsAllPeersWithoutList(t *testing.T) {
 	w := newWorld(t, start)
-	_, err := NewVerifier(td, w.root.Certificate).VerifyChain(w.replica(w.west, "a", 0).Chain(), start)
+	_, err := NewVerifier(td, w.root.Certificate).VerifyChain(w.replica(w.west, "a", defaultTTL).Chain(), start)
 	wantIs(t, err, ErrNoList)
 }
 
+// After the verifier has taken a second trust list, the same list changes nothing. It rejects an older list, a different list
+// with the same sequence, and a newer list from an unknown root.
 func TestListIsReplacedOnlyByANewerOneFromAKnownRoot(t *testing.T) {
 	w := newWorld(t, start)
-	first := w.trust.Signed()
+	first := w.verifier.Signed()
 	changes := 0
-	cancel := w.trust.OnChange(func() { changes++ })
-	second := w.revise(func(l *List) { l.Revoked = []Revocation{{ID: OperatorID(td, "jo").String(), At: start}} })
-	if changed, err := w.trust.Update(second); changed || err != nil {
+	cancel := w.verifier.OnChange(func() { changes++ })
+	second := w.reviseList(func(l *List) { l.Revoked = []Revocation{{ID: OperatorID(td, "jo").String(), At: start}} })
+	if changed, err := w.verifier.Update(second); changed || err != nil {
 		t.Fatalf("the same list again: changed=%v, %v", changed, err)
 	}
-	if changed, err := w.trust.Update(must(w.root.SignList(w.list))(t)); changed || err != nil {
+	if changed, err := w.verifier.Update(must(w.root.SignList(w.list))(t)); changed || err != nil {
 		t.Fatalf("the same list signed again: changed=%v, %v", changed, err)
 	}
-	_, err := w.trust.Update(first)
+	_, err := w.verifier.Update(first)
 	wantIs(t, err, ErrStaleList)
 
-	rival := w.list
-	rival.Revoked = nil
-	_, err = w.trust.Update(must(w.root.SignList(rival))(t))
+	sameSequence := w.list
+	sameSequence.Revoked = nil
+	_, err = w.verifier.Update(must(w.root.SignList(sameSequence))(t))
 	wantIs(t, err, ErrListConflict)
 
 	foreign := newWorld(t, start)
-	_, err = w.trust.Update(foreign.revise(func(l *List) { l.Sequence = 99 }))
+	_, err = w.verifier.Update(foreign.reviseList(func(l *List) { l.Sequence = 99 }))
 	wantIs(t, err, ErrUntrustedList)
+
+	// Only the second list has notified the watcher. A change after cancel does not.
 	cancel()
-	w.revise(func(*List) {})
+	w.reviseList(func(*List) {})
 	if changes != 1 {
 		t.Fatalf("expected one change notification, found %d", changes)
 	}
 }
 
+// A rotation first lists the new root beside the old one, so that the chains of both are valid. Then it drops the old root.
 func TestRootRotationRejectsNoPeer(t *testing.T) {
 	w := newWorld(t, start)
-	old := w.replica(w.west, "a", 0).Chain()
+	old := w.replica(w.west, "a", defaultTTL).Chain()
 	next := must(NewRoot(td, start))(t)
 	nextWest := w.intermediate(next, "us-west", 1)
-	w.revise(func(l *List) {
+	w.reviseList(func(l *List) {
 		l.Roots = append(l.Roots, next.Certificate.Raw)
 		l.Intermediates = append(l.Intermediates, listed(nextWest))
 	})
-	renewed := w.replica(nextWest, "a", 0).Chain()
+	renewed := w.replica(nextWest, "a", defaultTTL).Chain()
 	for _, raw := range [][][]byte{old, renewed} {
-		if _, err := w.trust.VerifyChain(raw, start); err != nil {
+		if _, err := w.verifier.VerifyChain(raw, start); err != nil {
 			t.Fatalf("expected both chains to be valid while both roots are listed, found %v", err)
 		}
 	}
 	w.root = next
-	w.revise(func(l *List) {
+	w.reviseList(func(l *List) {
 		l.Roots = [][]byte{next.Certificate.Raw}
 		l.Intermediates = []ListedIntermediate{listed(nextWest)}
 	})
-	if _, err := w.trust.VerifyChain(renewed, start); err != nil {
+	if _, err := w.verifier.VerifyChain(renewed, start); err != nil {
 		t.Fatalf("expected the renewed chain to stay valid, found %v", err)
 	}
-	if _, err := w.trust.VerifyChain(old, start); err == nil {
+	if _, err := w.verifier.VerifyChain(old, start); err == nil {
 		t.Fatal("a chain to the dropped root was accepted")
 	}
 }
@@ -291,48 +302,50 @@ func TestRootRotationRejectsNoPeer(t *testing.T) {
 func TestListSurvivesARestart(t *testing.T) {
 	w := newWorld(t, start)
 	path := filepath.Join(t.TempDir(), "trust.json")
-	check(t, w.trust.SaveList(path))
+	check(t, w.verifier.SaveList(path))
 	v := must(LoadVerifier(td, path))(t)
-	if _, err := v.VerifyChain(w.replica(w.west, "a", 0).Chain(), start); err != nil {
+	if _, err := v.VerifyChain(w.replica(w.west, "a", defaultTTL).Chain(), start); err != nil {
 		t.Fatalf("expected the loaded verifier to accept a replica, found %v", err)
 	}
 	if _, err := LoadVerifier("other.example", path); err == nil {
 		t.Fatal("the list of another trust domain was loaded")
 	}
-	check(t, WriteFile(path, w.trust.Signed()[:100], 0o600))
+	check(t, WriteFile(path, w.verifier.Signed()[:100], 0o600))
 	if _, err := LoadVerifier(td, path); err == nil || !strings.Contains(err.Error(), "join again") {
-		t.Fatalf("a damaged list: %v", err)
+		t.Fatalf("expected advice for a truncated list, found %v", err)
 	}
 }
 
+// A joining replica knows only the root's key (the pin), and its clock may be wrong. VerifyChain therefore checks all but the
+// validity period, which it leaves to CheckTime.
 func TestPinsVerifyServerRegardlessOfClock(t *testing.T) {
 	w := newWorld(t, start)
 	raw := w.replica(w.west, "a", time.Hour).Chain()
 	pins := Pins{TrustDomain: td, Roots: []KeyID{w.root.KeyID()}}
 	p := must(pins.VerifyChain(raw))(t)
 	if p.ID != ReplicaID(td, "us-west", "a") || !p.Root.Equal(w.root.Certificate) || !p.NotAfter.Equal(start.Add(time.Hour)) {
-		t.Fatalf("found %+v", p)
+		t.Fatalf("expected us-west/a under the pinned root, valid for an hour; found %+v", p)
 	}
 	check(t, p.CheckTime(start))
 	var te *TimeError
 	if err := p.CheckTime(start.Add(3 * time.Hour)); !errors.As(err, &te) || te.Apart() != 2*time.Hour {
-		t.Fatal(err)
+		t.Fatalf("expected a TimeError two hours after the expiry, found %v", err)
 	}
 	impostor := newWorld(t, start)
-	fake := impostor.replica(impostor.west, "a", 0).Chain()
+	fake := impostor.replica(impostor.west, "a", defaultTTL).Chain()
 	operator := must(w.west.SignOperator(OperatorRequest{Name: "jo", PublicKey: must(NewKey())(t).Public()}, start))(t)
 	refused := map[string]struct {
 		pins Pins
 		raw  [][]byte
 		want string
 	}{
-		"no pin":              {Pins{TrustDomain: td}, raw, "without a pin"},
-		"no root sent":        {pins, raw[:2], "did not send its root"},
-		"another root":        {pins, fake, "does not belong to the pinned federation"},
-		"a borrowed root":     {pins, [][]byte{fake[0], fake[1], raw[2]}, "none of the trusted roots"},
-		"another domain":      {Pins{TrustDomain: "b.example", Roots: pins.Roots}, raw, "expected trust domain b.example"},
-		"not a replica":       {pins, operator, "expected a replica"},
-		"another region leaf": {pins, w.forge(w.west, withID("/federator/asia-east/a")), "its own replicas only"},
+		"no pin":                               {Pins{TrustDomain: td}, raw, "without a pin"},
+		"no root sent":                         {pins, raw[:2], "did not send its root"},
+		"another root":                         {pins, fake, "does not belong to the pinned federation"},
+		"a foreign chain with the pinned root": {pins, [][]byte{fake[0], fake[1], raw[2]}, "none of the trusted roots"},
+		"another domain":                       {Pins{TrustDomain: "b.example", Roots: pins.Roots}, raw, "expected trust domain b.example"},
+		"not a replica":                        {pins, operator, "expected a replica"},
+		"another region leaf":                  {pins, w.forge(w.west, withID("/federator/asia-east/a")), "its own replicas only"},
 	}
 	for name, c := range refused {
 		t.Run(name, func(t *testing.T) {

@@ -18,8 +18,7 @@ const (
 // maxAccount limits the name of a service account in bytes, as Kubernetes does.
 const maxAccount = 253
 
-// WorkloadRequest asks for the certificate of the pods that run as a Kubernetes
-// service account.
+// WorkloadRequest asks for the certificate of the pods that run as a Kubernetes service account.
 type WorkloadRequest struct {
 	Namespace, ServiceAccount string
 	PublicKey                 crypto.PublicKey
@@ -73,7 +72,8 @@ func (i *Intermediate) SignPod(r WorkloadRequest, now time.Time) ([][]byte, erro
 	template := leafTemplate(id, nil, nil, now, ttl-podBackdate)
 	template.NotBefore = now.Add(-podBackdate)
 	if i.Certificate.NotAfter.Sub(template.NotBefore) < minPodTTL {
-		return nil, fmt.Errorf("certificate of a pod: expected a CA with an hour left, found that the CA of %s expires at %s", i.Region, formatTime(i.Certificate.NotAfter))
+		return nil, fmt.Errorf("certificate of a pod: expected a CA with an hour left, found that the CA of %s expires at %s",
+			i.Region, formatTime(i.Certificate.NotAfter))
 	}
 	return i.signLeaf(template, id, r.PublicKey, now)
 }

@@ -22,31 +22,31 @@ func TestWorkloadCertificateNamesOnlyItsServiceAccount(t *testing.T) {
 	raw := must(w.west.SignWorkload(WorkloadRequest{Namespace: "shop", ServiceAccount: "web.front", PublicKey: key.Public()}, start))(t)
 	leaf := must(ParseCertificate(raw[0]))(t)
 	if got := must(checkLeaf(leaf))(t); got != WorkloadID(td, "shop", "web.front") {
-		t.Errorf("found %s", got)
+		t.Errorf("expected shop/web.front, found %s", got)
 	}
 	if len(leaf.DNSNames)+len(leaf.IPAddresses)+len(leaf.EmailAddresses) > 0 || len(leaf.URIs) != 1 || leaf.IsCA {
 		t.Errorf("expected one URI and nothing else, found %v %v %v", leaf.DNSNames, leaf.IPAddresses, leaf.URIs)
 	}
 	if leaf.KeyUsage != x509.KeyUsageDigitalSignature || len(leaf.ExtKeyUsage) != 2 || !key.PublicKey.Equal(leaf.PublicKey) {
-		t.Errorf("usage %v %v", leaf.KeyUsage, leaf.ExtKeyUsage)
+		t.Errorf("expected the requested key, digitalSignature and two extended usages, found %v and %v", leaf.KeyUsage, leaf.ExtKeyUsage)
 	}
 	if life := leaf.NotAfter.Sub(start); life != time.Hour {
-		t.Errorf("the lifetime is %s", life)
+		t.Errorf("expected the default lifetime of an hour, found %s", life)
 	}
 }
 
 func TestGoSPIFFEAcceptsAWorkloadOfAnyRegion(t *testing.T) {
 	w := newWorld(t, time.Now())
-	bundle := x509bundle.FromX509Authorities(spiffeid.RequireTrustDomainFromString(td), w.trust.Roots())
+	bundle := x509bundle.FromX509Authorities(spiffeid.RequireTrustDomainFromString(td), w.verifier.Roots())
 	for _, ca := range []*Intermediate{w.west, w.east} {
 		raw := must(ca.SignWorkload(WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: must(NewKey())(t).Public()}, w.now))(t)
 		got, _, err := x509svid.ParseAndVerify(raw[:2], bundle, x509svid.WithTime(w.now))
 		check(t, err)
 		if got.String() != "spiffe://acme.example/ns/shop/sa/web" {
-			t.Errorf("found %s", got)
+			t.Errorf("expected the ID of shop/web, found %s", got)
 		}
-		if id := must(w.trust.VerifyChain(raw, w.now))(t); id != WorkloadID(td, "shop", "web") {
-			t.Errorf("found %s", id)
+		if id := must(w.verifier.VerifyChain(raw, w.now))(t); id != WorkloadID(td, "shop", "web") {
+			t.Errorf("expected the ID of shop/web, found %s", id)
 		}
 	}
 }
@@ -69,23 +69,22 @@ func TestIssuerRefusesBadWorkloads(t *testing.T) {
 		key                crypto.PublicKey
 		ttl                time.Duration
 	}{
-		"no namespace":       {account: "web", key: p256, ttl: 0},
-		"no account":         {namespace: "shop", key: p256, ttl: 0},
-		"a path":             {namespace: "shop", account: "web/../../operator", key: p256, ttl: 0},
-		"another namespace":  {namespace: "shop/sa/web/ns/x", account: "web", key: p256, ttl: 0},
-		"a dotted namespace": {namespace: "shop.x", account: "web", key: p256, ttl: 0},
-		"upper case":         {namespace: "shop", account: "Web", key: p256, ttl: 0},
-		"an empty part":      {namespace: "shop", account: "web..x", key: p256, ttl: 0},
-		"a hyphen in front":  {namespace: "shop", account: "-web", key: p256, ttl: 0},
-		"a colon":            {namespace: "shop", account: "web:x", key: p256, ttl: 0},
-		"a long account":     {namespace: "shop", account: strings.Repeat("a", 254), key: p256, ttl: 0},
-		"a long namespace":   {namespace: strings.Repeat("a", 64), account: "web", key: p256, ttl: 0},
-		"no key":             {namespace: "shop", account: "web", ttl: 0},
+		"no namespace":       {account: "web", key: p256},
+		"no account":         {namespace: "shop", key: p256},
+		"a path":             {namespace: "shop", account: "web/../../operator", key: p256},
+		"another namespace":  {namespace: "shop/sa/web/ns/x", account: "web", key: p256},
+		"a dotted namespace": {namespace: "shop.x", account: "web", key: p256},
+		"upper case":         {namespace: "shop", account: "Web", key: p256},
+		"an empty part":      {namespace: "shop", account: "web..x", key: p256},
+		"a hyphen in front":  {namespace: "shop", account: "-web", key: p256},
+		"a colon":            {namespace: "shop", account: "web:x", key: p256},
+		"a long account":     {namespace: "shop", account: strings.Repeat("a", 254), key: p256},
+		"a long namespace":   {namespace: strings.Repeat("a", 64), account: "web", key: p256},
+		"no key":             {namespace: "shop", account: "web"},
 		"another curve": {
 			namespace: "shop",
 			account:   "web",
 			key:       must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))(t).Public(),
-			ttl:       0,
 		},
 		"a life too short": {namespace: "shop", account: "web", key: p256, ttl: time.Minute},
 		"a life too long":  {namespace: "shop", account: "web", key: p256, ttl: 25 * time.Hour},
@@ -98,29 +97,31 @@ func TestIssuerRefusesBadWorkloads(t *testing.T) {
 	must(w.west.SignWorkload(WorkloadRequest{"shop", strings.Repeat("a", 253), p256, MinWorkloadTTL}, start))(t)
 }
 
+// The caller is authenticated as shop/web. Its certificate request may name that identity or none, and no DNS name or address.
 func TestCheckWorkloadRejectsOtherIdentities(t *testing.T) {
 	web := WorkloadID(td, "shop", "web")
 	for name, tt := range map[string]struct {
-		of    ID
-		names []string
-		ips   []net.IP
-		good  bool
+		requestedID ID
+		names       []string
+		ips         []net.IP
+		accepted    bool
 	}{
-		"nothing":           {good: true},
-		"itself":            {of: web, good: true},
-		"another account":   {of: WorkloadID(td, "shop", "api")},
-		"another namespace": {of: WorkloadID(td, "bank", "web")},
-		"another domain":    {of: WorkloadID("b.example", "shop", "web")},
-		"a replica":         {of: ReplicaID(td, "us-west", "a")},
-		"an operator":       {of: OperatorID(td, "jo")},
+		"nothing":           {accepted: true},
+		"itself":            {requestedID: web, accepted: true},
+		"another account":   {requestedID: WorkloadID(td, "shop", "api")},
+		"another namespace": {requestedID: WorkloadID(td, "bank", "web")},
+		"another domain":    {requestedID: WorkloadID("b.example", "shop", "web")},
+		"a replica":         {requestedID: ReplicaID(td, "us-west", "a")},
+		"an operator":       {requestedID: OperatorID(td, "jo")},
 		"a DNS name":        {names: []string{"web.shop"}},
 		"an address":        {ips: []net.IP{net.IPv4(10, 0, 0, 1).To4()}},
 	} {
-		der := must(NewRequest(must(NewKey())(t), tt.of, tt.names, tt.ips))(t)
-		if err := must(ParseRequest(der))(t).CheckWorkload(web); (err == nil) != tt.good {
-			t.Errorf("%s: %v", name, err)
+		der := must(NewRequest(must(NewKey())(t), tt.requestedID, tt.names, tt.ips))(t)
+		if err := must(ParseRequest(der))(t).CheckWorkload(web); (err == nil) != tt.accepted {
+			t.Errorf("%s: expected accepted=%v, found %v", name, tt.accepted, err)
 		}
 	}
+	// The authenticated identity must itself be a valid workload.
 	for _, id := range []ID{{}, ReplicaID(td, "us-west", "a"), OperatorID(td, "jo"), WorkloadID(td, "shop", "")} {
 		if err := (&Request{}).CheckWorkload(id); err == nil {
 			t.Errorf("%s: accepted", id)
@@ -128,6 +129,8 @@ func TestCheckWorkloadRejectsOtherIdentities(t *testing.T) {
 	}
 }
 
+// A workload's common name is ACCOUNT.NAMESPACE. Dots in the account become underscores, so that it cannot imitate a longer
+// host name.
 func TestCommonNameTellsWorkloadsApart(t *testing.T) {
 	long := strings.Repeat("a", 59) // with ".shop" it has the limit of 64 characters; a longer name is replaced by its SHA-256
 	for account, want := range map[string]string{

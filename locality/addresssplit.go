@@ -32,7 +32,8 @@ func addressPort(s *catalog.Service, clientRegion string) (port uint16, reason s
 	for _, p := range s.Ports {
 		splits := splitsOf(p)
 		if !SameShares(splits, splitsOf(first)) {
-			return 0, fmt.Sprintf("an address serves all ports, but port %d/%s is not split like port %d/%s", p.Number, p.Protocol, first.Number, first.Protocol)
+			return 0, fmt.Sprintf("an address serves all ports, but port %d/%s is not split like port %d/%s",
+				p.Number, p.Protocol, first.Number, first.Protocol)
 		}
 		if reason := portMismatch(s, p, splits); reason != "" {
 			return 0, reason
@@ -53,8 +54,8 @@ func SameShares(a, b []*traffic.Split) bool {
 // portMismatch describes a backend that listens on another number than the parent's endpoints do.
 // The result is empty if there is none, or if the parent has no endpoints to fall back to.
 func portMismatch(s *catalog.Service, p catalog.Port, splits []*traffic.Split) string {
-	own := listeningOn(s, p)
-	if len(own) == 0 {
+	parentNumbers := listeningOn(s, p)
+	if len(parentNumbers) == 0 {
 		return ""
 	}
 	for _, split := range splits {
@@ -64,8 +65,9 @@ func portMismatch(s *catalog.Service, p catalog.Port, splits []*traffic.Split) s
 				continue
 			}
 			for _, number := range listeningOn(version, version.TCPPort(cmp.Or(b.Port, p.Number))) {
-				if _, found := slices.BinarySearch(own, number); !found {
-					return fmt.Sprintf("an address cannot name a port, and %s listens on port %d where %s listens on port %d", b.Service, number, s.Name, own[0])
+				if _, found := slices.BinarySearch(parentNumbers, number); !found {
+					return fmt.Sprintf("an address cannot name a port, and %s listens on port %d where %s listens on port %d",
+						b.Service, number, s.Name, parentNumbers[0])
 				}
 			}
 		}

@@ -14,6 +14,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// For random services, policies and conditions, Resolve must give the same priorities and shares as the simple implementation
+// with exact fractions in reference_test.go.
 func TestResolveAgreesWithReference(t *testing.T) {
 	checkAgainstReference(t, drawInput)
 }
@@ -28,7 +30,7 @@ func checkAgainstReference(t *testing.T, draw func(*rapid.T) Input) {
 			t.Fatalf("drill %v acts on %s, want %v", res.Drill, formatPriorities(res), drill)
 		}
 		if !ok {
-			return
+			return // the reference does not cover this input; see refLoad
 		}
 		if drill != nil {
 			want := want.scope
@@ -36,28 +38,30 @@ func checkAgainstReference(t *testing.T, draw func(*rapid.T) Input) {
 				t.Errorf("the scope gets %f in %s, want %f", got, formatPriorities(res), want)
 			}
 		}
-		agree(t, res, want, drill != nil && drill.Share < Unit)
+		checkSamePriorities(t, res, want, drill != nil && drill.Share < Unit)
 	})
 }
 
-// agree compares a resolution with the reference. Blended loads are whole
-// percents of what places get, so they may be off by one.
-func agree(t *rapid.T, res Resolution, ref refResult, blended bool) {
+// checkSamePriorities compares a resolution with the reference. blended is true under a partial drill, when the loads are
+// rounded from the shares of the zones, and may be off by one.
+func checkSamePriorities(t *rapid.T, res Resolution, ref refResult, blended bool) {
 	want := ref.levels
 	if len(res.Priorities) != len(want) {
 		t.Fatalf("got %s, want %d priorities", formatPriorities(res), len(want))
 	}
 	for i, p := range res.Priorities {
-		if w := want[i]; !blended && (int64(p.Load) != w.healthyLoad+w.degradedLoad || int64(p.DegradedLoad) != w.degradedLoad || p.Panic != w.panic) {
+		w := want[i]
+		sameLoads := int64(p.Load) == w.healthyLoad+w.degradedLoad && int64(p.DegradedLoad) == w.degradedLoad
+		if !blended && (!sameLoads || p.Panic != w.panic) {
 			t.Errorf("priority %d of %s: want load %d and %d, panic %v", i, formatPriorities(res), w.healthyLoad, w.degradedLoad, w.panic)
 		}
 		sum := 0.0
 		for _, l := range p.Localities {
-			k := slices.IndexFunc(want[i].places, func(p *refPlace) bool { return p.at == l.Locality })
+			k := slices.IndexFunc(want[i].zones, func(p *refZone) bool { return p.at == l.Locality })
 			if k < 0 {
 				t.Fatalf("%s is in priority %d of %s", l, i, formatPriorities(res))
 			}
-			share, _ := want[i].places[k].share.Float64()
+			share, _ := want[i].zones[k].share.Float64()
 			sum += share
 			if got := float64(l.Weight) / Unit; got-share > 5e-4 || share-got > 5e-4 {
 				t.Errorf("%s gets %f in %s, want %f", l, got, formatPriorities(res), share)
@@ -95,11 +99,12 @@ func checkInvariants(t *rapid.T, in Input, res Resolution) {
 		}
 	}
 	if len(res.Priorities) > 0 && load != 100 {
-		t.Errorf("loads sum to %d: %s", load, formatPriorities(res))
+		t.Errorf("loads sum to %d, want 100: %s", load, formatPriorities(res))
 	}
 	policy, _ := in.Conditions.Policy(in.Service.Name)
 	panicOff := policy.PanicThresholdPercent != nil && *policy.PanicThresholdPercent == 0
-	if share != Unit && (share != 0 || len(res.Priorities) > 0 && !panicOff) {
+	mayBeEmpty := len(res.Priorities) == 0 || panicOff
+	if share != Unit && !(share == 0 && mayBeEmpty) {
 		t.Errorf("shares sum to %d: %s", share, formatPriorities(res))
 	}
 	if refReachesAny(in) && len(policy.FailoverRegions) == 0 && !panicOff && res.Empty() {
@@ -112,6 +117,8 @@ func checkInvariants(t *rapid.T, in Input, res Resolution) {
 
 var testRegions = []string{"af-south", "asia-east", "eu-central", "us-west"}
 
+// drawInput draws a service in up to four regions with up to two clusters each, a client, a policy, and random outages,
+// evacuations, ramps, distances and drills. The health letters are those of [clusterOf].
 func drawInput(t *rapid.T) Input {
 	var clusters []string
 	for _, r := range testRegions {
@@ -177,6 +184,7 @@ func drawInput(t *rapid.T) Input {
 	return in
 }
 
+// drawScope draws the scope of a drill, in the notation of [Input.drill].
 func drawScope(t *rapid.T) string {
 	r := rapid.SampledFrom(testRegions).Draw(t, "drilled")
 	scope := r + rapid.SampledFrom([]string{

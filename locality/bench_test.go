@@ -66,7 +66,7 @@ func BenchmarkPick(b *testing.B) {
 	table := NewTable(Resolve(weightedGrid(3, 2, 3)))
 	r := uint32(0)
 	for b.Loop() {
-		r += 0x9e3779b9
+		r += 0x9e3779b9 // a large odd step, which scatters r over all 32-bit numbers
 		table.Pick(r)
 	}
 }

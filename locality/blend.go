@@ -19,53 +19,51 @@ import "slices"
 // The endpoints of the scope still exist, so they still count for panic mode. The second resolution
 // panics only if the first does, or if almost nothing is available outside the scope.
 
-// withoutDrilledScope returns a copy of the plan from which the drill's whole scope is removed.
 func (p *plan) withoutDrilledScope() *plan {
 	rest := *p
-	rest.places, rest.regions = slices.Clone(p.places), slices.Clone(p.regions)
+	rest.zones, rest.regions = slices.Clone(p.zones), slices.Clone(p.regions)
 	rest.omitted, rest.ignored = nil, nil
 	rest.removeDrilledScope()
 	return &rest
 }
 
-// blend mixes the shares of p, which ignore the drill, with those of rest, which lack the drill's whole scope. Each [place] is one
-// zone of a region.
+// blend mixes the shares of p, which ignore the drill, with those of rest, which lack the drill's whole scope.
 func (p *plan) blend(rest *plan, levels []level) {
-	after := rest.levels(rest.rank())
-	spread(after, p.overprovisioning(), p.thresholdAfter(levels, after))
-	rest.load(after)
-	places, placesAfter := p.places[p.ranked():], rest.places[rest.ranked():]
-	share := min(uint64(p.drill.Share), Unit)
-	var whole, kept uint64
-	// parts holds the shares of the endpoints outside the scope, in units of 1/Unit². Each place has two entries, for its
+	levelsAfter := rest.levels(rest.rank())
+	setLevelLoads(levelsAfter, p.overprovisioning(), p.thresholdAfter(levels, levelsAfter))
+	rest.load(levelsAfter)
+	zones, zonesAfter := p.zones[p.firstRanked():], rest.zones[rest.firstRanked():]
+	drillShare := min(uint64(p.drill.Share), Unit)
+	var total, keptInScope uint64
+	// parts holds the shares of the endpoints outside the scope, in units of 1/Unit². Each zone has two entries, for its
 	// healthy and its degraded endpoints.
-	parts := make([]uint64, 2*len(places))
-	for i := range places {
-		at := &places[i]
-		whole += at.share.sum()
-		inDrill, afterDrill := at.drilledShare(), shares{}
-		if j := find(placesAfter, 0, at.Region, at.Zone, at.own); j >= 0 {
-			afterDrill = placesAfter[j].share
-			at.panic = at.panic || placesAfter[j].panic && afterDrill.sum() > 0
+	parts := make([]uint64, 2*len(zones))
+	for i := range zones {
+		zone := &zones[i]
+		total += zone.share.sum()
+		inDrill, afterDrill := zone.drilledShare(), shares{}
+		if j := findZone(zonesAfter, 0, zone.Region, zone.Zone, zone.ownCluster); j >= 0 {
+			afterDrill = zonesAfter[j].share
+			zone.panic = zone.panic || zonesAfter[j].panic && afterDrill.sum() > 0
 		}
-		if at.panic { // in panic mode every endpoint serves, whatever its health
-			at.share, inDrill, afterDrill = at.share.allAsHealthy(), inDrill.allAsHealthy(), afterDrill.allAsHealthy()
+		if zone.panic { // in panic mode every endpoint serves, whatever its health
+			zone.share, inDrill, afterDrill = zone.share.allAsHealthy(), inDrill.allAsHealthy(), afterDrill.allAsHealthy()
 		}
-		parts[2*i] = (at.share.healthy-inDrill.healthy)*(Unit-share) + afterDrill.healthy*share
-		parts[2*i+1] = (at.share.degraded-inDrill.degraded)*(Unit-share) + afterDrill.degraded*share
-		at.kept = shares{inDrill.healthy * (Unit - share) / Unit, inDrill.degraded * (Unit - share) / Unit}
-		at.share = at.kept
-		kept += at.kept.sum()
+		parts[2*i] = (zone.share.healthy-inDrill.healthy)*(Unit-drillShare) + afterDrill.healthy*drillShare
+		parts[2*i+1] = (zone.share.degraded-inDrill.degraded)*(Unit-drillShare) + afterDrill.degraded*drillShare
+		zone.keptInDrill = shares{inDrill.healthy * (Unit - drillShare) / Unit, inDrill.degraded * (Unit - drillShare) / Unit}
+		zone.share = zone.keptInDrill
+		keptInScope += zone.keptInDrill.sum()
 	}
-	split(whole-kept, len(parts), func(i int) uint64 { return parts[i] }, func(i int, part uint64) {
-		at := &places[i/2]
+	prorate(total-keptInScope, len(parts), func(i int) uint64 { return parts[i] }, func(i int, part uint64) {
+		zone := &zones[i/2]
 		if i%2 == 0 {
-			at.share.healthy += part
+			zone.share.healthy += part
 		} else {
-			at.share.degraded += part
+			zone.share.degraded += part
 		}
 	})
-	recomputeLoads(levels, places)
+	recomputeLoads(levels, zones)
 }
 
 // thresholdAfter returns the panic threshold for the resolution without the drill's scope. 0 turns panic mode off.
@@ -83,33 +81,33 @@ func (p *plan) thresholdAfter(before, after []level) uint64 {
 // allAsHealthy merges the degraded share into the healthy one, as panic mode requires.
 func (s shares) allAsHealthy() shares { return shares{healthy: s.sum()} }
 
-// drilledShare returns the part of the place's share that goes to endpoints in the drill's scope.
-func (at *place) drilledShare() shares {
+// drilledShare returns the part of the zone's share that goes to endpoints in the drill's scope.
+func (zone *zonePlan) drilledShare() shares {
 	part := func(whole, weight, all uint64) uint64 {
 		if weight == 0 {
 			return 0
 		}
 		return mulDiv(whole, weight, all)
 	}
-	if at.panic {
-		return shares{healthy: part(at.share.healthy, at.drilled.weightAll, at.weightAll)}
+	if zone.panic {
+		return shares{healthy: part(zone.share.healthy, zone.drilled.weightAll, zone.weightAll)}
 	}
 	return shares{
-		part(at.share.healthy, at.drilled.weightHealthy, at.weightHealthy),
-		part(at.share.degraded, at.drilled.weightDegraded, at.weightDegraded),
+		part(zone.share.healthy, zone.drilled.weightHealthy, zone.weightHealthy),
+		part(zone.share.degraded, zone.drilled.weightDegraded, zone.weightDegraded),
 	}
 }
 
-// recomputeLoads sets the loads of the levels from the shares of their places, in percent.
-func recomputeLoads(levels []level, places []place) {
+// recomputeLoads sets the loads of the levels from the shares of their zones, in percent.
+func recomputeLoads(levels []level, zones []zonePlan) {
 	sums := make([]shares, len(levels))
-	for i := range places {
-		at := &places[i]
-		sums[at.level].healthy += at.share.healthy
-		sums[at.level].degraded += at.share.degraded
-		levels[at.level].panic = levels[at.level].panic || at.panic && at.share.sum() > 0
+	for i := range zones {
+		zone := &zones[i]
+		sums[zone.level].healthy += zone.share.healthy
+		sums[zone.level].degraded += zone.share.degraded
+		levels[zone.level].panic = levels[zone.level].panic || zone.panic && zone.share.sum() > 0
 	}
-	split(100, len(levels), func(i int) uint64 { return sums[i].sum() }, func(i int, load uint64) {
+	prorate(100, len(levels), func(i int) uint64 { return sums[i].sum() }, func(i int, load uint64) {
 		l := &levels[i]
 		l.load, l.degradedLoad = load, 0
 		if all := sums[i].sum(); all > 0 {

@@ -6,8 +6,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// Breakers returns the breakers of the client's region that are not closed. [Resolution.Ignored]
-// lists those that have no effect. The caller must not change the result.
+// Breakers returns the circuit breakers that move the traffic of the client's region away from localities where calls fail.
+// [Resolution.Ignored] lists those that have no effect. The caller must not change the result.
 func (r Resolution) Breakers() []catalog.Breaker { return breakersOf(r.in) }
 
 func breakersOf(in Input) []catalog.Breaker {
@@ -37,10 +37,10 @@ func movedShare(b *catalog.Breaker, reporting bool) uint64 {
 	return Unit // the breaker is open for this client
 }
 
-// failingAt returns the localities whose breakers move at least a given part of their traffic.
-func failingAt(breakers []catalog.Breaker, part uint64, reporting bool) (failing []catalog.Locality) {
+// failingAt returns the localities whose breakers move at least minShare of their traffic.
+func failingAt(breakers []catalog.Breaker, minShare uint64, reporting bool) (failing []catalog.Locality) {
 	for i := range breakers {
-		if movedShare(&breakers[i], reporting) >= part {
+		if movedShare(&breakers[i], reporting) >= minShare {
 			failing = append(failing, breakers[i].Locality)
 		}
 	}
@@ -50,10 +50,9 @@ func failingAt(breakers []catalog.Breaker, part uint64, reporting bool) (failing
 // resolveUnderBreakers resolves the endpoints in in.Service.Backends under the breakers of the client's
 // region. It applies no split.
 //
-// A breaker that moves only part of a locality's traffic works like a partial drill: the service
-// is resolved with and without the locality, and the results are mixed. With several breakers
-// there is one resolution for each distinct part. If A moves 10 % and B 90 %, then 10 % of the traffic avoids both localities,
-// 80 % avoids only B, and 10 % avoids neither.
+// A breaker that moves only part of a locality's traffic is applied by resolving the service with and without the locality,
+// and mixing the results. With several breakers there is one resolution for each distinct part. If A moves 10 % and B 90 %,
+// then 10 % of the traffic avoids both localities, 80 % avoids only B, and 10 % avoids neither.
 func resolveUnderBreakers(in Input, options setOptions) Resolution {
 	breakers := breakersOf(in)
 	if len(breakers) == 0 {
@@ -64,19 +63,19 @@ func resolveUnderBreakers(in Input, options setOptions) Resolution {
 			return slices.ContainsFunc(ignored, func(o Omission) bool { return o.Cause == Failing && o.Locality == b.Locality })
 		})
 	}
-	// The sorted parts cut the traffic into bands: 0-10 %, 10-90 % and 90-100 % in the example. A band avoids the localities
+	// The sorted shares cut the traffic into bands: 0-10 %, 10-90 % and 90-100 % in the example. A band avoids the localities
 	// whose breakers move at least as much as its upper end.
-	parts := []uint64{Unit}
+	bandEnds := []uint64{Unit}
 	for i := range breakers {
-		parts = appendNew(parts, movedShare(&breakers[i], in.Reporting))
+		bandEnds = appendNew(bandEnds, movedShare(&breakers[i], in.Reporting))
 	}
-	slices.Sort(parts)
+	slices.Sort(bandEnds)
 	m := newMixer(in)
 	var bandStart uint64
-	for _, bandEnd := range parts {
+	for _, bandEnd := range bandEnds {
 		options.failing = failingAt(breakers, bandEnd, in.Reporting)
 		res := resolveOnce(in, options)
-		if len(parts) == 1 {
+		if len(bandEnds) == 1 {
 			return res // one band, so there is nothing to mix
 		}
 		width := bandEnd - bandStart
@@ -92,32 +91,32 @@ func resolveUnderBreakers(in Input, options setOptions) Resolution {
 // leave no available endpoint, or break a safety rule.
 func (p *plan) excludeFailing() {
 	for _, scope := range p.failing {
-		covers := func(at *place) bool { return p.isIncluded(at) && isWithin(at.Locality, scope) }
+		covers := func(zone *zonePlan) bool { return p.isIncluded(zone) && isWithin(zone.Locality, scope) }
 		hasEndpoints, othersAvailable := false, false
-		for i := range p.places {
-			at := &p.places[i]
-			hasEndpoints = hasEndpoints || covers(at)
-			othersAvailable = othersAvailable || !covers(at) && p.isIncluded(at) && at.available() > 0
+		for i := range p.zones {
+			zone := &p.zones[i]
+			hasEndpoints = hasEndpoints || covers(zone)
+			othersAvailable = othersAvailable || !covers(zone) && p.isIncluded(zone) && zone.available() > 0
 		}
 		if !hasEndpoints {
 			continue
 		}
 		o := Omission{Locality: scope, Cause: Failing}
 		if othersAvailable {
-			o.Rule = p.brokenRule(o, func(at *place) endpointCounts {
-				if covers(at) {
+			o.Rule = p.brokenRule(o, func(zone *zonePlan) endpointCounts {
+				if covers(zone) {
 					return endpointCounts{}
 				}
-				return at.endpointCounts
+				return zone.endpointCounts
 			})
 		}
 		if !othersAvailable || o.Rule != "" {
 			p.ignored = append(p.ignored, o)
 			continue
 		}
-		for i := range p.places {
-			if at := &p.places[i]; covers(at) {
-				at.level = dropped
+		for i := range p.zones {
+			if zone := &p.zones[i]; covers(zone) {
+				zone.level = dropped
 			}
 		}
 		p.omitted = append(p.omitted, o)

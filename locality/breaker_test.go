@@ -28,29 +28,29 @@ func (in Input) reporting() Input {
 }
 
 // The client is in us-west/a. An open breaker moves all traffic, and a probing one its trial share of 10 %. A half-open one moves
-// all but the trial share. canaryIn gives 10 % of the traffic to v2.
+// all but the trial share. canaryIn gives 10 % of the traffic to v2. Each h is a healthy endpoint.
 func TestBreakerMovesTheShareOfALocalityToTheNext(t *testing.T) {
 	const open, probing, halfOpen = catalog.BreakerOpen, catalog.BreakerProbing, catalog.BreakerHalfOpen
-	three := func() Input { return world("asia-east/a h", "eu-central/a h", "us-west/a h /b h") }
+	threeRegions := func() Input { return world("asia-east/a h", "eu-central/a h", "us-west/a h /b h") }
 	checkDestinations(t, []destinationCase{
 		{
 			name: "a region",
-			in:   three().breaker("us-west", open),
+			in:   threeRegions().breaker("us-west", open),
 			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
 		},
 		{
 			name: "a zone",
-			in:   three().breaker("us-west/a", open),
+			in:   threeRegions().breaker("us-west/a", open),
 			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "b", Percent: 100}},
 		},
 		{
 			name: "not for the clients of other regions",
-			in:   three().breaker("eu-central", open).from("eu-central"),
+			in:   threeRegions().breaker("eu-central", open).from("eu-central"),
 			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
 		},
 		{
 			name: "probing",
-			in:   three().breaker("us-west", probing),
+			in:   threeRegions().breaker("us-west", probing),
 			want: []destination{
 				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 10},
 				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 90},
@@ -58,7 +58,7 @@ func TestBreakerMovesTheShareOfALocalityToTheNext(t *testing.T) {
 		},
 		{
 			name: "half-open for a reporting client",
-			in:   three().breaker("us-west", halfOpen).reporting(),
+			in:   threeRegions().breaker("us-west", halfOpen).reporting(),
 			want: []destination{
 				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 90},
 				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 10},
@@ -66,12 +66,12 @@ func TestBreakerMovesTheShareOfALocalityToTheNext(t *testing.T) {
 		},
 		{
 			name: "half-open for other clients",
-			in:   three().breaker("us-west", halfOpen),
+			in:   threeRegions().breaker("us-west", halfOpen),
 			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
 		},
 		{
 			name: "two breakers",
-			in:   three().breaker("us-west", halfOpen).breaker("eu-central", probing).reporting(),
+			in:   threeRegions().breaker("us-west", halfOpen).breaker("eu-central", probing).reporting(),
 			want: []destination{
 				{Version: "checkout", Cluster: "asia-east-1", Zone: "a", Percent: 10},
 				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 80},
@@ -87,7 +87,7 @@ func TestBreakerMovesTheShareOfALocalityToTheNext(t *testing.T) {
 			},
 		},
 		{
-			name: "a canary that is only there",
+			name: "a canary only in that region gives the moved part to the stable version",
 			in:   canaryIn("us-west/a h").breaker("us-west", probing),
 			want: []destination{
 				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 9},
@@ -96,13 +96,15 @@ func TestBreakerMovesTheShareOfALocalityToTheNext(t *testing.T) {
 			},
 		},
 		{
-			name: "before a drill",
+			name: "the breaker applies first, so a drill of the remaining region is ignored",
 			in:   twoRegions().breaker("us-west", open).drill("d", "eu-central", 100),
 			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
 		},
 	})
 }
 
+// The breaker of the client's region us-west is open, but eu-central cannot take over alone. The traffic stays in us-west, and
+// the breaker is listed as ignored. Each letter is an endpoint: h healthy, u unhealthy.
 func TestBreakerThatWouldLeaveTooLittleIsIgnored(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -164,7 +166,8 @@ func TestRemarksGiveTheNumbersBehindABreaker(t *testing.T) {
 	b.Observed = catalog.ErrorRate{Requests: 200, PerMillion: 980_000}
 	b.Elsewhere = catalog.ErrorRate{Requests: 400, PerMillion: 2500}
 	b.RetryAt = epoch.Add(time.Minute)
-	want := []string{"the breaker for us-west is open since 2026-03-01T12:00:00Z: 98 % of 200 requests failed there, and 0.25 % of 400 requests elsewhere; clients in us-west try it again at 2026-03-01T12:01:00Z"}
+	want := []string{"the breaker for us-west is open since 2026-03-01T12:00:00Z: 98 % of 200 requests failed there, " +
+		"and 0.25 % of 400 requests elsewhere; clients in us-west try it again at 2026-03-01T12:01:00Z"}
 	if got := Remarks(Resolve(in)); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -62,19 +62,21 @@ func percentages(res Resolution) rates {
 
 var nearly = cmpopts.EquateApprox(0, 0.05)
 
-// Each letter is one endpoint (h healthy, d degraded, u unhealthy), and an available one serves 100 requests per second.
+// Each available endpoint can serve 100 requests per second, and the excess goes to the nearest spare capacity. demand is what
+// the clients in a locality send, and want is what its endpoints get.
+// Each letter is an endpoint: h healthy, d degraded, u unhealthy.
 func TestCapacityDividesDemand(t *testing.T) {
-	three := func(west string) Input {
+	threeRegions := func(west string) Input {
 		return world("asia-east/a hhhh", "eu-central/a hhhh", west).
 			distances("us-west", "eu-central 84, asia-east 110").
 			distances("asia-east", "eu-central 100, us-west 110")
 	}
 	declared := catalog.Policy{Capacity: &catalog.Capacity{RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west": 400}}}
-	heavy := three("us-west/a hh")
+	heavy := threeRegions("us-west/a hh")
 	heavy.Service.Backends[2].Set.Endpoints[0].Weight = 3
-	ramping := three("us-west/a hhhh")
+	ramping := threeRegions("us-west/a hhhh")
 	ramping.Ramp = Factors{{Region: "us-west", Zone: "a"}: Unit * 3 / 4}
-	isolated := three("us-west/a hh /b hh")
+	isolated := threeRegions("us-west/a hh /b hh")
 	isolated.Conditions.Isolated = true
 
 	for _, c := range []struct {
@@ -85,37 +87,37 @@ func TestCapacityDividesDemand(t *testing.T) {
 	}{
 		{
 			name:   "demand that fits stays",
-			in:     three("us-west/a hh /b hh"),
+			in:     threeRegions("us-west/a hh /b hh"),
 			demand: rates{"us-west/a": 200},
 			want:   rates{"us-west/a": 200},
 		},
 		{
 			name:   "the own region comes first",
-			in:     three("us-west/a hh /b hh"),
+			in:     threeRegions("us-west/a hh /b hh"),
 			demand: rates{"us-west/a": 300},
 			want:   rates{"us-west/a": 200, "us-west/b": 100},
 		},
 		{
 			name:   "a locality serves its own clients first",
-			in:     three("us-west/a hh"),
+			in:     threeRegions("us-west/a hh"),
 			demand: rates{"us-west/a": 500, "eu-central/a": 300},
 			want:   rates{"us-west/a": 200, "eu-central/a": 400, "asia-east/a": 200},
 		},
 		{
 			name:   "a failure is divided at once",
-			in:     three("us-west/a uuuu"),
+			in:     threeRegions("us-west/a uuuu"),
 			demand: rates{"us-west/a": 300, "eu-central/a": 250, "asia-east/a": 100},
 			want:   rates{"eu-central/a": 400, "asia-east/a": 250},
 		},
 		{
 			name:   "the users of a lost region still count",
-			in:     three("us-west/a hhhh").reach("eu-central", catalog.Out),
+			in:     threeRegions("us-west/a hhhh").reach("eu-central", catalog.Out),
 			demand: rates{"us-west/a": 300, "eu-central/a": 300},
 			want:   rates{"us-west/a": 400, "asia-east/a": 200},
 		},
 		{
 			name:   "demand beyond all capacity is spread",
-			in:     three("us-west/a hh"),
+			in:     threeRegions("us-west/a hh"),
 			demand: rates{"us-west/a": 2000},
 			want:   rates{"us-west/a": 400, "eu-central/a": 800, "asia-east/a": 800},
 		},
@@ -127,7 +129,7 @@ func TestCapacityDividesDemand(t *testing.T) {
 		},
 		{
 			name:   "health still moves traffic, in case some demand is not reported",
-			in:     three("us-west/a hhuu"),
+			in:     threeRegions("us-west/a hhuu"),
 			demand: rates{"us-west/a": 100},
 			want:   rates{"us-west/a": 70, "eu-central/a": 30},
 		},
@@ -145,31 +147,31 @@ func TestCapacityDividesDemand(t *testing.T) {
 		},
 		{
 			name:   "declared demand is added",
-			in:     three("us-west/a hhh /b h").policy(declared),
+			in:     threeRegions("us-west/a hhh /b h").policy(declared),
 			demand: rates{"us-west/b": 100},
 			want:   rates{"us-west/a": 300, "us-west/b": 100, "eu-central/a": 100},
 		},
 		{
 			name:   "the weights of a policy hold up to the capacity",
-			in:     three("us-west/a hh").policy(catalog.Policy{Weights: weights("us-west", 90, "eu-central", 10)}),
+			in:     threeRegions("us-west/a hh").policy(catalog.Policy{Weights: weights("us-west", 90, "eu-central", 10)}),
 			demand: rates{"us-west/a": 300},
 			want:   rates{"us-west/a": 200, "eu-central/a": 100},
 		},
 		{
 			name:   "an evacuated region takes no overflow",
-			in:     three("us-west/a hh").evacuate("eu-central", 0),
+			in:     threeRegions("us-west/a hh").evacuate("eu-central", 0),
 			demand: rates{"us-west/a": 300},
 			want:   rates{"us-west/a": 200, "asia-east/a": 100},
 		},
 		{
 			name:   "a partial drill moves its share of the overflow",
-			in:     three("us-west/a hh").drill("d", "eu-central", 25),
+			in:     threeRegions("us-west/a hh").drill("d", "eu-central", 25),
 			demand: rates{"us-west/a": 600},
 			want:   rates{"us-west/a": 200, "eu-central/a": 300, "asia-east/a": 100},
 		},
 		{
 			name:   "failoverRegions is never crossed",
-			in:     three("us-west/a hh").policy(catalog.Policy{FailoverRegions: []string{"us-west"}}),
+			in:     threeRegions("us-west/a hh").policy(catalog.Policy{FailoverRegions: []string{"us-west"}}),
 			demand: rates{"us-west/a": 600},
 			want:   rates{"us-west/a": 600},
 		},
@@ -189,6 +191,7 @@ func TestCapacityDividesDemand(t *testing.T) {
 }
 
 // Two failed regions send 400 requests per second to eu-central, whose two endpoints serve 200. It accepts half from each.
+// Each letter is an endpoint: h healthy, u unhealthy.
 func TestCapacityIsSharedInProportionByCompetingRegions(t *testing.T) {
 	in := world("af-south/a hhhhhhhh", "asia-east/a u", "eu-central/a hh", "us-west/a u").
 		policy(catalog.Policy{RegionOrder: []string{"eu-central", "af-south"}}).
@@ -201,6 +204,7 @@ func TestCapacityIsSharedInProportionByCompetingRegions(t *testing.T) {
 }
 
 // Each zone of us-west has two endpoints, which serve 200 of its 250 requests per second. The other 20 % overflow.
+// Each h is a healthy endpoint.
 func TestCapacityAppliesToAClientOfUnknownZone(t *testing.T) {
 	in := world("eu-central/a hhhh", "us-west/a hh /b hh").withDemand(rates{"us-west/a": 250, "us-west/b": 250}).from("us-west")
 	if diff := cmp.Diff(rates{"us-west/a": 40, "us-west/b": 40, "eu-central/a": 20}, percentages(Resolve(in)), nearly); diff != "" {
@@ -209,7 +213,7 @@ func TestCapacityAppliesToAClientOfUnknownZone(t *testing.T) {
 }
 
 // Each version gets 300 requests per second, and an endpoint serves 100. In us-west, the service itself has four endpoints and
-// checkout-v2 has one, so only checkout-v2 overflows.
+// checkout-v2 has one, so only checkout-v2 overflows. Each h is a healthy endpoint.
 func TestCapacityIsSeparateForEachVersion(t *testing.T) {
 	v2 := catalog.ServiceName{Namespace: "shop", Name: "checkout-v2"}
 	split := func(canary ...string) Input {
@@ -220,7 +224,9 @@ func TestCapacityIsSeparateForEachVersion(t *testing.T) {
 		for _, b := range version.Backends {
 			for i := range b.Set.Endpoints {
 				// Skip the up to eight addresses that the service itself uses.
-				b.Set.Endpoints[i].Address = b.Set.Endpoints[i].Address.Next().Next().Next().Next().Next().Next().Next().Next()
+				for range 8 {
+					b.Set.Endpoints[i].Address = b.Set.Endpoints[i].Address.Next()
+				}
 			}
 		}
 		for _, b := range slices.Concat(in.Service.Backends, version.Backends) {
@@ -251,6 +257,8 @@ func TestCapacityIsSeparateForEachVersion(t *testing.T) {
 	}
 }
 
+// Each endpoint can serve 100 requests per second: 200 in the client's zone us-west/a, and 600 in all. The keys are the
+// expected remarks. Each h is a healthy endpoint.
 func TestRemarksExplainTheCapacity(t *testing.T) {
 	in := func() Input { return world("eu-central/a hhhh", "us-west/a hh") }
 	for want, in := range map[string]Input{
@@ -290,15 +298,16 @@ func drawSteadyInput(t *rapid.T) Input {
 	return in.policy(policy)
 }
 
+// Whatever the demand, a capacity only moves traffic: it excludes no locality, and never empties a resolution.
 func TestCapacityKeepsTheInvariantsOfAResolution(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawInput(t)
-		usual := Resolve(in)
+		baseline := Resolve(in)
 		in = in.withDemand(drawDemand(t, rapid.SampledFrom([]int{10, 1000, math.MaxUint32}).Draw(t, "most")))
 		res := Resolve(in)
 		checkInvariants(t, in, res)
-		if res.Empty() != usual.Empty() || !reflect.DeepEqual(res.Omitted, usual.Omitted) {
-			t.Errorf("the capacity turns %s into %s", formatPriorities(usual), formatPriorities(res))
+		if res.Empty() != baseline.Empty() || !reflect.DeepEqual(res.Omitted, baseline.Omitted) {
+			t.Errorf("the capacity turns %s into %s", formatPriorities(baseline), formatPriorities(res))
 		}
 		// Another replica has the same demand in another order.
 		slices.Reverse(in.Service.Demand)
@@ -308,13 +317,15 @@ func TestCapacityKeepsTheInvariantsOfAResolution(t *testing.T) {
 	})
 }
 
+// At most eight clients send one request per second each. That overloads nothing, so the result must equal that without a
+// capacity.
 func TestCapacityChangesNothingWithoutAnOverload(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawInput(t)
-		usual := Resolve(in)
-		// The smallest pool is a tenth of one endpoint, which serves 10 requests a second.
-		if res := Resolve(in.withDemand(drawDemand(t, 1))); !reflect.DeepEqual(res.Priorities, usual.Priorities) {
-			t.Errorf("the capacity turns %s into %s", formatPriorities(usual), formatPriorities(res))
+		baseline := Resolve(in)
+		// The smallest capacity is one endpoint at the start of a ramp, which serves 10 requests a second.
+		if res := Resolve(in.withDemand(drawDemand(t, 1))); !reflect.DeepEqual(res.Priorities, baseline.Priorities) {
+			t.Errorf("the capacity turns %s into %s", formatPriorities(baseline), formatPriorities(res))
 		}
 	})
 }
@@ -327,7 +338,8 @@ func sumLoads(loads []Load) (requests, capacity float64) {
 	return requests, capacity
 }
 
-// Each client resolves on its own, so this also shows that they all arrive at the same division.
+// No locality gets more than its capacity, unless the total demand exceeds the total capacity. Then none is overloaded by more
+// than that ratio. Each client resolves on its own, so this also shows that they all arrive at the same division.
 func TestCapacityIsExceededOnlyIfEveryLocalityIsFull(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		demand := drawDemand(t, 1500)
@@ -352,9 +364,9 @@ func TestCapacityIsExceededOnlyIfEveryLocalityIsFull(t *testing.T) {
 }
 
 // served returns what each locality gets if the clients follow the input, and really send at the given rates.
-func served(in Input, real rates) rates {
+func served(in Input, actual rates) rates {
 	out := rates{}
-	for client, rate := range real {
+	for client, rate := range actual {
 		for at, percent := range percentages(Resolve(in.from(client))) {
 			out[at] += rate * percent / 100
 		}
@@ -368,19 +380,19 @@ func TestCapacityOverloadsNothingWhenReportsAreTooHigh(t *testing.T) {
 		in := drawSteadyInput(t).withDemand(nil)
 		loads := Loads(in)
 		_, capacity := sumLoads(loads)
-		real, reported, sum := drawDemand(t, 1000), rates{}, 0.0
-		for _, rate := range real {
+		actual, reported, sum := drawDemand(t, 1000), rates{}, 0.0
+		for _, rate := range actual {
 			sum += rate
 		}
 		utilization := rapid.Float64Range(0.5, 0.9).Draw(t, "utilization")
 		for _, client := range testClients {
-			real[client] = math.Floor(real[client] * utilization * capacity / max(1, sum))
-			reported[client] = real[client] + math.Floor(capacity*rapid.SampledFrom([]float64{0, 0, 0, 0, 0.05, 0.2, 1, 1000}).Draw(t, "lie"))
+			actual[client] = math.Floor(actual[client] * utilization * capacity / max(1, sum))
+			reported[client] = actual[client] + math.Floor(capacity*rapid.SampledFrom([]float64{0, 0, 0, 0, 0.05, 0.2, 1, 1000}).Draw(t, "excess"))
 		}
-		got := served(in.withDemand(reported), real)
+		got := served(in.withDemand(reported), actual)
 		for _, l := range loads {
 			if got[l.String()] > l.Capacity+0.5 {
-				t.Errorf("%s gets %f of %f; the clients send %v and report %v", l, got[l.String()], l.Capacity, real, reported)
+				t.Errorf("%s gets %f of %f; the clients send %v and report %v", l, got[l.String()], l.Capacity, actual, reported)
 			}
 		}
 	})
@@ -397,10 +409,10 @@ func TestCapacityRefusesNoMoreRequestsWhenReportsAreMissing(t *testing.T) {
 				}
 			}
 		}
-		real, reported := drawDemand(t, 600), rates{}
+		actual, reported := drawDemand(t, 600), rates{}
 		for _, client := range testClients {
-			if real[client] > 0 && rapid.Bool().Draw(t, "reports") {
-				reported[client] = real[client]
+			if actual[client] > 0 && rapid.Bool().Draw(t, "reports") {
+				reported[client] = actual[client]
 			}
 		}
 		loads := Loads(in)
@@ -410,19 +422,22 @@ func TestCapacityRefusesNoMoreRequestsWhenReportsAreMissing(t *testing.T) {
 			}
 			return sum
 		}
-		usual := refused(served(in, real))
-		if got := refused(served(in.withDemand(reported), real)); got > usual+0.5 {
-			t.Errorf("%f requests are refused instead of %f; the clients send %v and report %v", got, usual, real, reported)
+		baseline := refused(served(in, actual))
+		if got := refused(served(in.withDemand(reported), actual)); got > baseline+0.5 {
+			t.Errorf("%f requests are refused instead of %f; the clients send %v and report %v", got, baseline, actual, reported)
 		}
 	})
 }
 
-// The regions of a group share traffic by their healthy endpoints: eu-central has 1, asia-east 3 and af-south 4.
+// When the client's region us-west fails, regions that are grouped by name or by round-trip time (in ms) share its traffic by
+// their healthy endpoints: eu-central has 1, asia-east 3 and af-south 4. want holds percentages.
+// Each letter is an endpoint: h healthy, u unhealthy.
 func TestGroupsShareAFailover(t *testing.T) {
 	within := func(d time.Duration) catalog.Policy { return catalog.Policy{SpreadWithin: new(catalog.Duration(d))} }
 	group := func(regions ...string) catalog.Policy { return catalog.Policy{RegionGroups: [][]string{regions}} }
-	four := func(west string) Input {
-		return world("af-south/a hhhh", "asia-east/a hhhu", "eu-central/a h", west).distances("us-west", "eu-central 80, asia-east 110, af-south 130")
+	fourRegions := func(west string) Input {
+		return world("af-south/a hhhh", "asia-east/a hhhu", "eu-central/a h", west).
+			distances("us-west", "eu-central 80, asia-east 110, af-south 130")
 	}
 	for _, c := range []struct {
 		name string
@@ -431,23 +446,23 @@ func TestGroupsShareAFailover(t *testing.T) {
 	}{
 		{
 			name: "by list",
-			in:   four("us-west/a u").policy(group("af-south", "eu-central")),
+			in:   fourRegions("us-west/a u").policy(group("af-south", "eu-central")),
 			want: rates{"eu-central/a": 20, "af-south/a": 80},
 		},
 		{
 			name: "the own region stays first",
-			in:   four("us-west/a h").policy(group("us-west", "eu-central")),
+			in:   fourRegions("us-west/a h").policy(group("us-west", "eu-central")),
 			want: rates{"us-west/a": 100},
 		},
 		{
 			name: "by distance from the nearest",
-			in:   four("us-west/a u").policy(within(30 * time.Millisecond)),
+			in:   fourRegions("us-west/a u").policy(within(30 * time.Millisecond)),
 			want: rates{"eu-central/a": 25, "asia-east/a": 75},
 		},
-		{name: "too far", in: four("us-west/a u").policy(within(29 * time.Millisecond)), want: rates{"eu-central/a": 100}},
+		{name: "too far", in: fourRegions("us-west/a u").policy(within(29 * time.Millisecond)), want: rates{"eu-central/a": 100}},
 		{
 			name: "an excluded region is not the nearest",
-			in:   four("us-west/a u").policy(within(20*time.Millisecond)).reach("eu-central", catalog.Out),
+			in:   fourRegions("us-west/a u").policy(within(20*time.Millisecond)).reach("eu-central", catalog.Out),
 			want: rates{"asia-east/a": 42.86, "af-south/a": 57.14},
 		},
 	} {
@@ -464,8 +479,11 @@ func TestEquivalentNoticesAChangeOfGroups(t *testing.T) {
 		c.Spreads = []time.Duration{30 * time.Millisecond}
 		return c
 	}
-	if !Equivalent(at("100"), at("110")) || Equivalent(at("110"), at("111")) {
-		t.Error("expected a difference only when asia-east leaves the group of eu-central")
+	if !Equivalent(at("100"), at("110")) {
+		t.Error("100 ms and 110 ms must be equivalent: asia-east stays in the group")
+	}
+	if Equivalent(at("110"), at("111")) {
+		t.Error("110 ms and 111 ms must differ: asia-east leaves the group")
 	}
 }
 
@@ -493,7 +511,8 @@ func TestValidatePolicyChecksGroupsCapacityAndFailback(t *testing.T) {
 	}
 }
 
-// Protocol 19 introduced these fields. In the last case, "capacity" is only the name of a region, and requires nothing.
+// A policy with a newer field requires the version of the replicas' protocol that introduced the field, here 19. In the last
+// case, "capacity" is only the name of a region, and requires no version.
 func TestLaterFieldsOfAPolicyRequireTheirProtocol(t *testing.T) {
 	for spec, want := range map[string]int{
 		`{"regionGroups":[["a","b"]]}`:           19,

@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// choose excludes the regions and places (zones of a region) that must not serve, and decides which drill applies. If the exclusions
+// choose excludes the regions and zones that must not serve, and decides which drill applies. If the exclusions
 // together would leave no endpoint, the later ones are ignored. Add any new cause to [excludesNothing] too.
 func (p *plan) choose() {
 	p.excludeForbidden()
@@ -33,12 +33,13 @@ func (p *plan) excludeForbidden() {
 	}
 }
 
-// excludeOutRegions leaves out the regions that are out or whose path is down, unless nothing else exists.
+// excludeOutRegions leaves out the regions that are out (neither replicas nor endpoints answer) or whose gateway path is
+// down, unless no other region is left.
 func (p *plan) excludeOutRegions() {
-	anyReachable := p.any(func(r *region) bool { return !p.isOut(r) && !p.pathDown(r) })
+	anyReachable := p.anyIncludedRegion(func(r *region) bool { return !p.isOut(r) && !p.pathDown(r) })
 	for i := range p.regions {
 		switch r := &p.regions[i]; {
-		case r.out:
+		case r.excluded:
 		case p.isOut(r):
 			p.omitIf(anyReachable, r, RegionOut)
 		case p.pathDown(r):
@@ -56,30 +57,30 @@ func (p *plan) dropOthersIfIsolated() {
 	if !p.in.Conditions.Isolated {
 		return
 	}
-	own := p.in.Conditions.Region
-	usableLocally := p.any(func(r *region) bool { return r.name == own && r.serving > 0 })
+	localRegion := p.in.Conditions.Region
+	usableLocally := p.anyIncludedRegion(func(r *region) bool { return r.name == localRegion && r.alive > 0 })
 	for i := range p.regions {
-		if r := &p.regions[i]; !r.out && r.name != own && !probesGateways(p.in.Service, r.name) {
+		if r := &p.regions[i]; !r.excluded && r.name != localRegion && !probesGateways(p.in.Service, r.name) {
 			p.omitIf(usableLocally, r, WeIsolated)
 		}
 	}
 }
 
-// dropZeroWeights excludes the places that have weight 0 in the policy. If that would leave no usable endpoint, it ignores
+// dropZeroWeights excludes the zones that have weight 0 in the policy. If that would leave no usable endpoint, it ignores
 // all of the policy's weights.
 func (p *plan) dropZeroWeights() {
 	if len(p.policy.Weights) == 0 {
 		return
 	}
-	applies := p.canApplyZeroWeights(func(at *place) endpointCounts { return at.endpointCounts })
-	for i := range p.places {
-		at := &p.places[i]
-		if !p.isIncluded(at) || at.weight > 0 {
+	applies := p.canApplyZeroWeights(func(zone *zonePlan) endpointCounts { return zone.endpointCounts })
+	for i := range p.zones {
+		zone := &p.zones[i]
+		if !p.isIncluded(zone) || zone.weight > 0 {
 			continue
 		}
-		o := (Omission{Locality: at.Locality, Cause: ZeroWeight})
+		o := Omission{Locality: zone.Locality, Cause: ZeroWeight}
 		if applies {
-			at.level = dropped
+			zone.level = dropped
 			p.omitted = append(p.omitted, o)
 		} else {
 			p.ignored = append(p.ignored, o)
@@ -91,29 +92,28 @@ func (p *plan) dropZeroWeights() {
 	}
 }
 
-// canApplyZeroWeights reports whether the places with weight 0 can be excluded. That requires a remaining place with a positive
-// weight, which must have a usable endpoint if any place has one.
-func (p *plan) canApplyZeroWeights(remains func(*place) endpointCounts) bool {
+// canApplyZeroWeights reports whether the zones with weight 0 can be excluded. That requires a remaining zone with a positive
+// weight, which must have a usable endpoint if any zone has one. remains counts the endpoints that a zone has left.
+func (p *plan) canApplyZeroWeights(remains func(*zonePlan) endpointCounts) bool {
 	weightedExist, weightedAlive, zeroWeightAlive := false, false, false
-	for i := range p.places {
-		at := &p.places[i]
-		t := remains(at)
+	for i := range p.zones {
+		zone := &p.zones[i]
+		counts := remains(zone)
 		switch {
-		case !p.isIncluded(at) || t.total == 0:
-		case at.weight > 0:
+		case !p.isIncluded(zone) || counts.total == 0:
+		case zone.weight > 0:
 			weightedExist = true
-			weightedAlive = weightedAlive || t.alive() > 0
+			weightedAlive = weightedAlive || counts.alive() > 0
 		default:
-			zeroWeightAlive = zeroWeightAlive || t.alive() > 0
+			zeroWeightAlive = zeroWeightAlive || counts.alive() > 0
 		}
 	}
 	return weightedExist && (weightedAlive || !zeroWeightAlive)
 }
 
-// any reports whether ok is true for a region that is not excluded.
-func (p *plan) any(ok func(*region) bool) bool {
+func (p *plan) anyIncludedRegion(ok func(*region) bool) bool {
 	for i := range p.regions {
-		if r := &p.regions[i]; !r.out && ok(r) {
+		if r := &p.regions[i]; !r.excluded && ok(r) {
 			return true
 		}
 	}
@@ -130,6 +130,6 @@ func (p *plan) omitIf(applies bool, r *region, why Cause) {
 }
 
 func (p *plan) omit(r *region, why Cause) {
-	r.out = true
+	r.excluded = true
 	p.omitted = append(p.omitted, Omission{Locality: catalog.Locality{Region: r.name}, Cause: why})
 }

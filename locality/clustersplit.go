@@ -7,8 +7,9 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// byCluster resolves splits that each divide the share of one cluster. The parent, which is the service that is split, is resolved
-// first, and that gives each cluster its share. The backends are then resolved within their cluster.
+// byCluster resolves traffic splits that each apply within one cluster. It first resolves the parent (the service that is
+// split), which gives each cluster its share of the traffic. It then divides each cluster's share among the backends of its
+// split.
 func (s *splitter) byCluster(splits []*traffic.Split) Resolution {
 	backends := s.backendsByCluster(splits)
 	options := setOptions{demandPart: demandPart{everyVersion: true}}
@@ -18,7 +19,8 @@ func (s *splitter) byCluster(splits []*traffic.Split) Resolution {
 	}
 	m := newMixer(s.in)
 	m.addExclusions(&outer, "")
-	m.add(&outer, origin{}, portion{share: Unit, standby: Unit}, func(e *Endpoint) bool { return backends[e.Cluster] != nil })
+	inSplitCluster := func(e *Endpoint) bool { return backends[e.Cluster] != nil }
+	m.add(&outer, origin{}, portion{share: Unit, standby: Unit}, inSplitCluster) // adds only the clusters without a split
 	for _, split := range splits {
 		whole, panics := outer.portionOf(split.Cluster)
 		s.divide(m, split, backends[split.Cluster], setOptions{outer: &outer, noPanic: !panics}, whole)
@@ -77,25 +79,25 @@ func hasAvailable(b catalog.Backend) bool {
 	return false
 }
 
-// portionOf returns the portion of a cluster's endpoints, and whether they serve in panic mode.
-func (r *Resolution) portionOf(cluster string) (whole portion, panics bool) {
+// portionOf returns the part of all traffic that a cluster's endpoints get, and whether they serve in panic mode.
+func (r *Resolution) portionOf(cluster string) (total portion, panics bool) {
 	for i := range r.Priorities {
 		var standby uint64
 		for j := range r.Priorities[i].Localities {
 			l := &r.Priorities[i].Localities[j]
-			all, inside := sumWeights(l.Endpoints), uint64(0)
+			localityWeight, clusterWeight := sumWeights(l.Endpoints), uint64(0)
 			for k := range l.Endpoints {
 				if e := &l.Endpoints[k]; e.Cluster == cluster {
-					inside += uint64(e.Weight)
+					clusterWeight += uint64(e.Weight)
 				}
 			}
-			if inside > 0 {
-				whole.share += mulDiv(uint64(l.Weight), inside, all)
-				standby += max(1, mulDiv(uint64(l.Configured), inside, all))
+			if clusterWeight > 0 {
+				total.share += mulDiv(uint64(l.Weight), clusterWeight, localityWeight)
+				standby += max(1, mulDiv(uint64(l.Configured), clusterWeight, localityWeight))
 				panics = panics || l.Serving&ServeAll != 0
 			}
 		}
-		whole.standby = max(whole.standby, standby)
+		total.standby = max(total.standby, standby)
 	}
-	return whole, panics
+	return total, panics
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// demandPart selects the demand that falls on the endpoints of one resolution. The zero value selects that of a
-// service without a split.
+// demandPart selects which of a service's demand (its clients' requests per second) counts against the capacity of the
+// endpoints that are being resolved. Each version of a split gets only a part. The zero value is for a service without a split.
 type demandPart struct {
 	// version is the backend whose measured demand counts, unless everyVersion is set.
 	version      catalog.ServiceName
@@ -21,7 +21,7 @@ type demandPart struct {
 	none bool
 }
 
-// demand returns the demand of the clients that compete for the plan's places, with one entry for each locality.
+// demand returns the demand of the clients that compete for the plan's zones, with one entry for each locality.
 func (p *plan) demand() []catalog.Demand {
 	if p.demandPart.none {
 		return nil
@@ -47,8 +47,8 @@ func (p *plan) isCutOff(region string) bool {
 	return p.view.remote(region) && (p.view.directOnly || p.view.path(region).State != catalog.PathUp)
 }
 
-// declaredDemand returns the unreported demand of a policy. That of a whole region is divided among its zones by the
-// weights of their endpoints, whatever their health.
+// declaredDemand returns the demand that a policy declares for clients that send no load reports. The demand of a whole region
+// is divided among its zones by the weights of their endpoints, whatever their health.
 func declaredDemand(c *catalog.Capacity, backends []catalog.Backend) (all []catalog.Demand) {
 	for written, rate := range c.UnreportedDemand {
 		from, err := catalog.ParseLocality(written)
@@ -68,7 +68,7 @@ func declaredDemand(c *catalog.Capacity, backends []catalog.Backend) (all []cata
 			weights[from.Zone] = 1
 		}
 		zones := slices.Sorted(maps.Keys(weights))
-		split(uint64(rate), len(zones), func(i int) uint64 { return weights[zones[i]] }, func(i int, part uint64) {
+		prorate(uint64(rate), len(zones), func(i int) uint64 { return weights[zones[i]] }, func(i int, part uint64) {
 			all = append(all, catalog.Demand{Client: catalog.Locality{Region: from.Region, Zone: zones[i]}, RequestsPerSecond: uint32(part)})
 		})
 	}
@@ -125,33 +125,33 @@ func Loads(in Input) []Load {
 	in = p.in
 	in.Cluster, in.Pin = "", ""
 	demand := DemandOf(in.Service, in.Conditions)
-	clients := []catalog.Locality{{Region: in.Conditions.Region}} // so that there are capacities without demand
+	clients := []catalog.Locality{{Region: in.Conditions.Region}} // lists the capacities even if there is no demand
 	for _, d := range demand {
 		clients = appendNew(clients, d.Client)
 	}
 	var loads []Load
-	own := map[catalog.Locality]float64{}
+	demandFrom := map[catalog.Locality]float64{}
 	for _, in.Client = range clients {
 		res := Resolve(in)
 		for _, d := range demand {
 			if d.Client == in.Client && res.divides(d.Version) {
-				own[d.Client] += float64(d.RequestsPerSecond)
+				demandFrom[d.Client] += float64(d.RequestsPerSecond)
 			}
 		}
 		for i := range res.Priorities {
 			for j := range res.Priorities[i].Localities {
 				l := &res.Priorities[i].Localities[j]
-				at := slices.IndexFunc(loads, l.matchesLoad)
-				if at < 0 {
-					at = len(loads)
+				index := slices.IndexFunc(loads, l.matchesLoad)
+				if index < 0 {
+					index = len(loads)
 					loads = append(loads, l.emptyLoad(p.policy.Capacity))
 				}
-				loads[at].Requests += own[in.Client] * float64(l.Weight) / Unit
+				loads[index].Requests += demandFrom[in.Client] * float64(l.Weight) / Unit
 			}
 		}
 	}
 	for i := range loads {
-		loads[i].Demand = own[loads[i].Locality]
+		loads[i].Demand = demandFrom[loads[i].Locality]
 	}
 	slices.SortStableFunc(loads, func(a, b Load) int { return a.Locality.Compare(b.Locality) })
 	return loads
@@ -163,13 +163,11 @@ func (r *Resolution) divides(version catalog.ServiceName) bool {
 	return version == catalog.ServiceName{} || slices.ContainsFunc(r.Versions, func(v Version) bool { return v.Service == version })
 }
 
-// matchesLoad reports whether a load is that of the locality.
 func (l *Locality) matchesLoad(load Load) bool {
 	sameVersion := l.Version == load.Version || l.Version != nil && load.Version != nil && *l.Version == *load.Version
 	return l.Locality == load.Locality && sameVersion
 }
 
-// emptyLoad returns the locality's capacity, without requests.
 func (l *Locality) emptyLoad(c *catalog.Capacity) Load {
 	load := Load{Locality: l.Locality, Version: l.Version}
 	for i := range l.Endpoints {

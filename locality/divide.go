@@ -28,7 +28,7 @@ type claim struct {
 	offer []uint64
 }
 
-// spreadSlope makes clients give up their localities entirely when demand exceeds all capacity by a tenth.
+// spreadSlope is the 10 in the formula for f at [divide]: at 110 % of all capacity, clients spread all of their traffic.
 const spreadSlope = 10
 
 // divide sets the shares of the claims. The capacities have the unit of the demand, and at least one is above 0.
@@ -42,41 +42,41 @@ const spreadSlope = 10
 // the remainder fits if demand is scaled down. If reports claim the utilization r > 1 and the real one is u, a pool gets
 // at most (1-f)*r + f*u of its capacity. With f = 10*(r-1), that is at most 1 for any u up to 90 %.
 func divide(capacity []uint64, claims []claim) {
-	var demand, total uint64
+	var demand, totalCapacity uint64
 	for _, c := range capacity {
-		total += c
+		totalCapacity += c
 	}
 	for i := range claims {
 		demand += claims[i].demand
 	}
-	var spread uint64
-	if demand > total {
-		spread = min(Unit, mulDiv(min(demand-total, total), spreadSlope*Unit, total))
+	var spreadShare uint64
+	if demand > totalCapacity {
+		spreadShare = min(Unit, mulDiv(min(demand-totalCapacity, totalCapacity), spreadSlope*Unit, totalCapacity))
 	}
 	for i := range claims {
 		c := &claims[i]
 		c.shares = make([]uint64, len(capacity))
 		c.offer = make([]uint64, len(capacity))
 		c.rest = Unit
-		if demand > total {
-			c.demand = mulDiv(c.demand, total, demand)
+		if demand > totalCapacity {
+			c.demand = mulDiv(c.demand, totalCapacity, demand)
 		}
 	}
-	if spread < Unit {
+	if spreadShare < Unit {
 		fill(append([]uint64(nil), capacity...), claims)
 	}
 	for i := range claims {
 		c := &claims[i]
 		left := uint64(Unit)
 		for j := range c.shares {
-			c.shares[j] = c.shares[j] * (Unit - spread) / Unit
+			c.shares[j] = c.shares[j] * (Unit - spreadShare) / Unit
 			left -= c.shares[j]
 		}
-		split(left, len(capacity), func(j int) uint64 { return capacity[j] }, func(j int, part uint64) { c.shares[j] += part })
+		prorate(left, len(capacity), func(j int) uint64 { return capacity[j] }, func(j int, part uint64) { c.shares[j] += part })
 	}
 }
 
-// fill places the claims while there is spare capacity: first in their own zones, then in their regions, and then anywhere.
+// fill assigns the claims to pools with spare capacity: first in their own zones, then in their regions, and then anywhere.
 func fill(spare []uint64, claims []claim) {
 	for reach := inOwnZone; reach <= inOtherRegion; reach++ {
 		for i := range claims {
@@ -109,28 +109,28 @@ func offerOverflow(spare []uint64, claims []claim, reach closeness) (offered boo
 		if refused == 0 {
 			continue
 		}
-		best, within := -1, false
+		bestLevel, withinReach := -1, false // -1 until a pool with spare capacity is found
 		for j, level := range c.level {
 			switch {
 			case spare[j] == 0:
-			case best < 0 || level < best:
-				best = level
-				within = c.closeness[j] <= reach
-			case level == best:
-				within = within && c.closeness[j] <= reach
+			case bestLevel < 0 || level < bestLevel:
+				bestLevel = level
+				withinReach = c.closeness[j] <= reach
+			case level == bestLevel:
+				withinReach = withinReach && c.closeness[j] <= reach
 			}
 		}
-		if !within {
+		if !withinReach {
 			continue
 		}
 		offered = true
-		room := func(j int) uint64 {
-			if c.level[j] != best {
+		spareAtBestLevel := func(j int) uint64 {
+			if c.level[j] != bestLevel {
 				return 0
 			}
 			return spare[j]
 		}
-		split(refused, len(spare), room, func(j int, part uint64) { c.offer[j] = part })
+		prorate(refused, len(spare), spareAtBestLevel, func(j int, part uint64) { c.offer[j] = part })
 	}
 	return offered
 }

@@ -41,7 +41,7 @@ func (t Table) Pick(r uint32) int {
 	if len(t.ends) == 0 {
 		return -1
 	}
-	at := uint32(uint64(r) * uint64(t.ends[len(t.ends)-1]) >> 32)
+	at := uint32(uint64(r) * uint64(t.ends[len(t.ends)-1]) >> 32) // scales r to [0, total weight)
 	return sort.Search(len(t.ends), func(i int) bool { return at < t.ends[i] })
 }
 
@@ -61,8 +61,8 @@ func (t Table) Equal(o Table) bool {
 // MaxApportion limits how many endpoints [Apportion] picks.
 const MaxApportion = 1024
 
-// Apportion picks up to n endpoints that together represent the effective weights, for shared
-// resolvers.
+// Apportion picks up to n endpoints that together represent the effective weights, for a DNS answer that a
+// caching resolver gives to many clients.
 //
 // The number of endpoints for each locality follows the largest remainder method. If a locality has
 // too few endpoints for its share, the result is made smaller to keep the proportions. Every
@@ -97,24 +97,24 @@ func ApportionFunc(res Resolution, n int, seed uint64, keep func(*catalog.Endpoi
 
 // bin is one locality in an apportionment.
 type bin struct {
-	of      *Locality
-	serving int
-	total   uint64 // sum of the weights of the serving endpoints
-	slots   int
+	locality *Locality
+	serving  int    // the number of endpoints that can be picked
+	total    uint64 // sum of the weights of the serving endpoints
+	slots    int    // the number of endpoints to pick
 }
 
 func binsOf(res Resolution, keep func(*catalog.Endpoint) bool) []bin {
 	var bins []bin
 	for i := range res.Priorities {
 		for j := range res.Priorities[i].Localities {
-			b := bin{of: &res.Priorities[i].Localities[j]}
-			if b.of.Weight == 0 {
+			b := bin{locality: &res.Priorities[i].Localities[j]}
+			if b.locality.Weight == 0 {
 				continue
 			}
-			for k := range b.of.Endpoints {
-				if b.of.Endpoints[k].eligible(keep) {
+			for k := range b.locality.Endpoints {
+				if b.locality.Endpoints[k].eligible(keep) {
 					b.serving++
-					b.total += uint64(b.of.Endpoints[k].Weight)
+					b.total += uint64(b.locality.Endpoints[k].Weight)
 				}
 			}
 			if b.serving > 0 {
@@ -133,10 +133,10 @@ func (e *Endpoint) eligible(keep func(*catalog.Endpoint) bool) bool {
 func slots(bins []bin, n int) {
 	var all uint64
 	for i := range bins {
-		all += uint64(bins[i].of.Weight)
+		all += uint64(bins[i].locality.Weight)
 	}
 	for size := n; size > 0; size-- {
-		split(uint64(size), len(bins), func(i int) uint64 { return uint64(bins[i].of.Weight) },
+		prorate(uint64(size), len(bins), func(i int) uint64 { return uint64(bins[i].locality.Weight) },
 			func(i int, part uint64) { bins[i].slots = int(part) })
 		if fits(bins, n, all) {
 			return
@@ -150,7 +150,7 @@ func fits(bins []bin, n int, totalWeight uint64) bool {
 	total, lacksEndpoints := 0, false
 	for i := range bins {
 		b := &bins[i]
-		if b.slots == 0 && uint64(b.of.Weight)*uint64(n) >= totalWeight {
+		if b.slots == 0 && uint64(b.locality.Weight)*uint64(n) >= totalWeight {
 			b.slots = 1
 		}
 		total += b.slots
@@ -162,20 +162,20 @@ func fits(bins []bin, n int, totalWeight uint64) bool {
 // draw appends the bin's endpoints to out, by weight without replacement.
 func (b *bin) draw(out []Endpoint, keep func(*catalog.Endpoint) bool, random *splitmix) []Endpoint {
 	first := len(out)
-	left := b.total
+	weightLeft := b.total
 	for range b.slots {
-		at := random.below(left)
-		for i := range b.of.Endpoints {
-			e := &b.of.Endpoints[i]
+		offset := random.below(weightLeft)
+		for i := range b.locality.Endpoints {
+			e := &b.locality.Endpoints[i]
 			if !e.eligible(keep) || contains(out[first:], e.Endpoint) {
 				continue
 			}
-			if at < uint64(e.Weight) {
+			if offset < uint64(e.Weight) {
 				out = append(out, *e)
-				left -= uint64(e.Weight)
+				weightLeft -= uint64(e.Weight)
 				break
 			}
-			at -= uint64(e.Weight)
+			offset -= uint64(e.Weight)
 		}
 	}
 	return out

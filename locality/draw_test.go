@@ -11,6 +11,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// The two half-healthy zones of the client's region us-west take 70 % and 30 % of the traffic. The table lists only them, and
+// picks them in that proportion. Each letter is an endpoint: h healthy, u unhealthy.
 func TestTablePicksByWeight(t *testing.T) {
 	table := NewTable(Resolve(world("eu-central/a hh", "us-west/a hu /b hu")))
 	if got := fmt.Sprint(table.Localities); got != "[us-west/a us-west/b]" {
@@ -37,6 +39,7 @@ func TestTableWithoutLocalitiesPicksNothing(t *testing.T) {
 	}
 }
 
+// Each h is a healthy endpoint.
 func TestTableEqual(t *testing.T) {
 	one := NewTable(Resolve(world("us-west/a hh")))
 	if !one.Equal(NewTable(Resolve(world("us-west/a h")))) || one.Equal(NewTable(Resolve(world("us-west/b h")))) {
@@ -44,6 +47,8 @@ func TestTableEqual(t *testing.T) {
 	}
 }
 
+// Apportion picks at most n endpoints, from each locality in proportion to its share. want counts the picks by locality.
+// Each letter is an endpoint: h healthy, u unhealthy, x draining.
 func TestApportionRepresentsTheWeights(t *testing.T) {
 	weighted := func(us, eu int, clusters ...string) Input {
 		return world(clusters...).policy(catalog.Policy{Weights: weights("us-west", us, "eu-central", eu)})
@@ -101,6 +106,8 @@ func countByLocality(res Resolution, picked []Endpoint) map[string]int {
 	return counts
 }
 
+// For any resolution, Apportion picks at most n distinct serving endpoints, and the same ones for the same seed. Every locality
+// with at least 1/n of the traffic is represented.
 func TestApportionInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		res := Resolve(drawInput(t))
@@ -133,6 +140,8 @@ func TestApportionInvariants(t *testing.T) {
 	})
 }
 
+// pod-0, pod-1 and pod-2 have the weights 2, 1 and 1. Over many seeds, a single pick follows those weights.
+// Each h is a healthy endpoint.
 func TestApportionSpreadsLoadByEndpointWeight(t *testing.T) {
 	in := world("us-west/a hhh")
 	in.Service.Backends[0].Set.Endpoints[0].Weight = 2
@@ -147,13 +156,15 @@ func TestApportionSpreadsLoadByEndpointWeight(t *testing.T) {
 }
 
 // A filter for odd addresses takes the role of one for an address family. Two of the four endpoints pass it.
+// Each h is a healthy endpoint.
 func TestApportionCanKeepToOneAddressFamily(t *testing.T) {
 	res := Resolve(world("us-west/a hhhh"))
+	const limit, seed = 8, 3
 	odd := func(e *catalog.Endpoint) bool { return e.Address.As4()[3]%2 == 1 }
-	if got := len(ApportionFunc(res, 8, 3, odd)); got != 2 {
+	if got := len(ApportionFunc(res, limit, seed, odd)); got != 2 {
 		t.Errorf("got %d endpoints, want the 2 that are kept", got)
 	}
-	if got := len(ApportionFunc(res, 8, 3, func(*catalog.Endpoint) bool { return false })); got != 0 {
+	if got := len(ApportionFunc(res, limit, seed, func(*catalog.Endpoint) bool { return false })); got != 0 {
 		t.Errorf("got %d endpoints, want none", got)
 	}
 }

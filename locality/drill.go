@@ -6,9 +6,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// actingDrill returns the drill that applies to a service, or nil. It is the first drill whose scope includes the service's name.
+// applicableDrill returns the first drill whose scope includes the service's name, or nil.
 // Endpoints are not considered, so that every replica chooses the same drill.
-func actingDrill(drills []catalog.DrillInForce, service catalog.ServiceName) *catalog.DrillInForce {
+func applicableDrill(drills []catalog.DrillInForce, service catalog.ServiceName) *catalog.DrillInForce {
 	var first *catalog.DrillInForce
 	for i := range drills {
 		d := &drills[i]
@@ -19,7 +19,6 @@ func actingDrill(drills []catalog.DrillInForce, service catalog.ServiceName) *ca
 	return first
 }
 
-// inScope reports whether an endpoint is in the region, zone and cluster of a scope.
 func inScope(s *catalog.Scope, b *catalog.Backend, ep *catalog.Endpoint) bool {
 	return s.Region == b.Region && (s.Zone == "" || s.Zone == ep.Zone) &&
 		(s.Cluster == "" || s.Cluster == b.Set.Cluster)
@@ -36,28 +35,28 @@ func (p *plan) admitDrill() {
 	if p.drill == nil {
 		return
 	}
-	var rest, scope endpointCounts
-	for i := range p.places {
-		if at := &p.places[i]; p.isIncluded(at) {
-			rest.add(p.undrilled(at))
-			scope.add(at.drilled)
+	var outside, inside endpointCounts
+	for i := range p.zones {
+		if zone := &p.zones[i]; p.isIncluded(zone) {
+			outside.add(p.undrilled(zone))
+			inside.add(zone.drilled)
 		}
 	}
-	takesLastAvailable := rest.available() == 0 && scope.available() > 0
-	takesLastAlive := rest.alive() == 0 && scope.alive() > 0
-	leavesEnough := rest.total > 0 && !takesLastAvailable && !takesLastAlive
-	rule := ""
+	takesLastAvailable := outside.available() == 0 && inside.available() > 0
+	takesLastAlive := outside.alive() == 0 && inside.alive() > 0
+	leavesEnough := outside.total > 0 && !takesLastAvailable && !takesLastAlive
+	rule := "" // the rule that forbids the drill, if any
 	switch {
-	case scope.total == 0:
+	case inside.total == 0:
 		p.ignoreDrill()
 		return
 	case p.in.Pin != "":
 		rule = "does not apply to a name that asks for region " + p.in.Pin
 	case leavesEnough && !p.drill.Forced:
-		rule = p.brokenRule(drilled(p.drill, ""), p.undrilled)
+		rule = p.brokenRule(drillOmission(p.drill, ""), p.undrilled)
 	}
 	if !leavesEnough || rule != "" {
-		p.ignored = append(p.ignored, drilled(p.drill, rule))
+		p.ignored = append(p.ignored, drillOmission(p.drill, rule))
 		p.ignoreDrill()
 	}
 }
@@ -77,7 +76,7 @@ func (p *plan) noteOtherDrills() {
 	}
 	slices.SortFunc(others, func(a, b *catalog.DrillInForce) int { return a.Compare(*b) })
 	for _, d := range others {
-		p.ignored = append(p.ignored, drilled(d, "would be the second drill on the service, beside "+p.drill.ID))
+		p.ignored = append(p.ignored, drillOmission(d, "would be the second drill on the service, beside "+p.drill.ID))
 	}
 }
 
@@ -90,8 +89,8 @@ func (p *plan) touches(s *catalog.Scope) bool {
 		}
 		for j := range b.Set.Endpoints {
 			ep := &b.Set.Endpoints[j]
-			if inScope(s, b, ep) && slices.ContainsFunc(p.places, func(at place) bool {
-				return at.Region == b.Region && at.Zone == ep.Zone && p.isIncluded(&at)
+			if inScope(s, b, ep) && slices.ContainsFunc(p.zones, func(zone zonePlan) bool {
+				return zone.Region == b.Region && zone.Zone == ep.Zone && p.isIncluded(&zone)
 			}) {
 				return true
 			}
@@ -100,44 +99,46 @@ func (p *plan) touches(s *catalog.Scope) bool {
 	return false
 }
 
-// isIncluded reports whether a place (one zone of a region) is still in the plan.
-func (p *plan) isIncluded(at *place) bool { return !p.regions[at.region].out && at.level != dropped }
+func (p *plan) isIncluded(zone *zonePlan) bool {
+	return !p.regions[zone.region].excluded && zone.level != dropped
+}
 
-// undrilled counts the endpoints of a place that are outside the drill's scope.
-func (p *plan) undrilled(at *place) endpointCounts { return at.endpointCounts.minus(at.drilled) }
+// undrilled counts the endpoints of a zone that are outside the drill's scope.
+func (p *plan) undrilled(zone *zonePlan) endpointCounts {
+	return zone.endpointCounts.minus(zone.drilled)
+}
 
 func (p *plan) ignoreDrill() {
 	p.drill = nil
-	for i := range p.places {
-		p.places[i].drilled = endpointCounts{}
+	for i := range p.zones {
+		p.zones[i].drilled = endpointCounts{}
 	}
 }
 
-// removeDrilledScope removes the drill's whole scope from the plan.
 func (p *plan) removeDrilledScope() {
-	for i := range p.places {
-		at := &p.places[i]
+	for i := range p.zones {
+		zone := &p.zones[i]
 		switch {
-		case at.drilled.total == 0 || !p.isIncluded(at):
-		case at.drilled.total == at.total:
-			at.level = dropped
+		case zone.drilled.total == 0 || !p.isIncluded(zone):
+		case zone.drilled.total == zone.total:
+			zone.level = dropped
 		default:
-			at.endpointCounts, at.gone = p.undrilled(at), at.drilled.total
+			zone.endpointCounts, zone.removedByDrill = p.undrilled(zone), zone.drilled.total
 		}
 	}
 	p.weigh()
-	p.omitted = append(p.omitted, drilled(p.drill, ""))
+	p.omitted = append(p.omitted, drillOmission(p.drill, ""))
 }
 
-// effect returns the drill that applies to the service, or nil.
-func (p *plan) effect() *Drill {
+func (p *plan) appliedDrill() *Drill {
 	if p.drill == nil {
 		return nil
 	}
 	return &Drill{ID: p.drill.ID, Scope: p.drill.Scope, Share: min(p.drill.Share, Unit)}
 }
 
-func drilled(d *catalog.DrillInForce, rule string) Omission {
+// drillOmission describes a drill as an exclusion. rule is empty unless a rule forbids the drill.
+func drillOmission(d *catalog.DrillInForce, rule string) Omission {
 	at := catalog.Locality{Region: d.Scope.Region, Zone: d.Scope.Zone}
 	return Omission{Locality: at, Cluster: d.Scope.Cluster, Cause: Drilled, Drill: d.ID, Rule: rule}
 }

@@ -15,8 +15,11 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// drill(id, scope, 100) takes all traffic away from a region, a zone or a cluster. The drill is listed in Omitted if it
+// applies, and in Ignored if it must not. By default the client is in us-west/a, and eu-central is nearer than asia-east.
+// Each letter is an endpoint: h healthy, u unhealthy, ? unknown.
 func TestDrillExcludesItsScope(t *testing.T) {
-	three := func() Input { return world("asia-east/a hh", "eu-central/a hh", "us-west/a hh /b h") }
+	threeRegions := func() Input { return world("asia-east/a hh", "eu-central/a hh", "us-west/a hh /b h") }
 	clusters := func() Input {
 		return world("eu-central/a hh", "us-west/a hh", "us-west/a h /b h").clusterNamed("us-west-2")
 	}
@@ -30,7 +33,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 	}{
 		{
 			name: "a region",
-			in:   three().drill("d", "us-west", 100),
+			in:   threeRegions().drill("d", "us-west", 100),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
@@ -39,7 +42,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 		},
 		{
 			name: "a zone",
-			in:   three().drill("d", "us-west/a", 100),
+			in:   threeRegions().drill("d", "us-west/a", 100),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/b", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
@@ -65,7 +68,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 		},
 		{
 			name: "a region, of one service",
-			in:   three().drill("d", "us-west service shop/checkout", 100),
+			in:   threeRegions().drill("d", "us-west service shop/checkout", 100),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
@@ -74,7 +77,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 		},
 		{
 			name: "a drill of another service has no effect",
-			in:   three().drill("d", "us-west service shop/other", 100),
+			in:   threeRegions().drill("d", "us-west service shop/other", 100),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
@@ -84,7 +87,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 		},
 		{
 			name: "a scope without endpoints has no effect",
-			in:   three().drill("d", "sa-east", 100),
+			in:   threeRegions().drill("d", "sa-east", 100),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
@@ -94,13 +97,13 @@ func TestDrillExcludesItsScope(t *testing.T) {
 		},
 		{
 			name:    "beside an evacuation",
-			in:      three().evacuate("eu-central", 0).drill("d", "us-west", 100),
+			in:      threeRegions().evacuate("eu-central", 0).drill("d", "us-west", 100),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}, {At: "us-west", Cause: Drilled}},
 		},
 		{
 			name: "after all evacuations, whenever they began",
-			in:   three().evacuate("eu-central", time.Hour).evacuate("asia-east", 2*time.Hour).drill("d", "us-west", 100),
+			in:   threeRegions().evacuate("eu-central", time.Hour).evacuate("asia-east", 2*time.Hour).drill("d", "us-west", 100),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
@@ -134,7 +137,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 		},
 		{
 			name: "only the earliest drill applies",
-			in:   three().drill("d2", "us-west", 100, later).drill("d1", "eu-central", 100),
+			in:   threeRegions().drill("d2", "us-west", 100, later).drill("d1", "eu-central", 100),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
@@ -145,7 +148,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 		},
 		{
 			name: "simultaneous drills are ordered by ID",
-			in:   three().drill("d2", "us-west", 100).drill("d1", "eu-central", 100, forced),
+			in:   threeRegions().drill("d2", "us-west", 100).drill("d1", "eu-central", 100, forced),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
@@ -156,7 +159,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 		},
 		{
 			name: "a drill with share 0 does not block another",
-			in:   three().drill("d1", "us-west", 0).drill("d2", "eu-central", 100),
+			in:   threeRegions().drill("d1", "us-west", 0).drill("d2", "eu-central", 100),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
@@ -166,7 +169,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 		},
 		{
 			name: "ignored for a name that is pinned to its region",
-			in:   pinned(three(), "us-west").drill("d", "us-west/a", 100),
+			in:   pinned(threeRegions(), "us-west").drill("d", "us-west/a", 100),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
@@ -176,7 +179,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 		},
 		{
 			name:    "no effect on a name that is pinned to another region",
-			in:      pinned(three(), "eu-central").drill("d", "us-west", 100),
+			in:      pinned(threeRegions(), "eu-central").drill("d", "us-west", 100),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "asia-east", Cause: NotPinned}, {At: "us-west", Cause: NotPinned}},
 		},
@@ -197,23 +200,31 @@ func TestDrillExcludesItsScope(t *testing.T) {
 }
 
 // The three endpoints of us-west-2 stay listed, but no longer count. One of the other two is healthy, so with an overprovisioning of
-// 140 % the zone keeps 70 % of the traffic.
+// 140 % the zone keeps 70 % of the traffic. Each letter is an endpoint: h healthy, u unhealthy.
 func TestDrillOfClusterKeepsOtherClustersInItsZone(t *testing.T) {
 	in := world("eu-central/a h", "us-west/a hu", "us-west/a hhh").clusterNamed("us-west-2").drill("d", "us-west cluster us-west-2", 100)
 	l := Resolve(in).Priorities[0].Localities[0]
-	if l.Total != 2 || l.Healthy != 1 || l.Drilled != 3 || len(l.Endpoints) != 5 || l.Serving != ServeHealthy|ServeUndrilled || l.Weight != 700_000 {
-		t.Errorf("%d of %d healthy, %d drilled, %d listed, serving %s, share %d",
-			l.Healthy, l.Total, l.Drilled, len(l.Endpoints), l.Serving, l.Weight)
+	if l.Total != 2 || l.Healthy != 1 {
+		t.Errorf("%d of %d endpoints are healthy, want 1 of 2", l.Healthy, l.Total)
+	}
+	if l.Drilled != 3 || len(l.Endpoints) != 5 {
+		t.Errorf("%d of %d listed endpoints are drilled, want 3 of 5", l.Drilled, len(l.Endpoints))
+	}
+	if want := ServeHealthy | ServeUndrilled; l.Serving != want {
+		t.Errorf("serving %s, want %s", l.Serving, want)
+	}
+	if l.Weight != 700_000 {
+		t.Errorf("the zone's share is %d ppm, want 70 %%", l.Weight)
 	}
 	for _, e := range l.Endpoints {
 		if e.Drilled != (e.Cluster == "us-west-2") || e.Drilled && e.Weight > 0 {
-			t.Errorf("%s of %s: drilled %v, weight %d", e.ID, e.Cluster, e.Drilled, e.Weight)
+			t.Errorf("%s of %s: drilled %v, weight %d; want only us-west-2 drilled, with weight 0", e.ID, e.Cluster, e.Drilled, e.Weight)
 		}
 	}
 }
 
 // A drill of 25 % leaves its scope 75 % of what it had. Removing 25 % of the capacity instead would move nothing, because of the
-// overprovisioning of 140 %.
+// overprovisioning of 140 %. Each letter is an endpoint: h healthy, u unhealthy.
 func TestDrillMovesExactlyItsShare(t *testing.T) {
 	for _, tt := range []struct {
 		name, scope string
@@ -255,7 +266,7 @@ func TestDrillMovesExactlyItsShare(t *testing.T) {
 			in:    world("eu-central/a h", "us-west/a h").policy(catalog.Policy{Weights: weights("us-west", 1, "eu-central", 1)}),
 		},
 		{
-			name:  "the rest may be hardly available: it does not panic as long as the scope is there",
+			name:  "a mostly unhealthy remainder does not cause panic mode",
 			scope: "us-west",
 			want: []prioritySummary{
 				{Load: 75, Localities: []localityShare{{At: "us-west/a", Percent: 75}}},
@@ -280,15 +291,17 @@ func TestDrillMovesExactlyItsShare(t *testing.T) {
 				t.Errorf("priorities (-want +got):\n%s", diff)
 			}
 			if got := scopeShare(res, scopeOf(tt.scope)); math.Abs(got-0.75*before) > 2 {
-				t.Errorf("the scope keeps %v of %v", got, before)
+				t.Errorf("the scope keeps %v, want 75 %% of %v", got, before)
 			}
 			if res.Drill == nil || res.Drill.ID != "d" || res.Drill.Share != 250_000 || len(res.Omitted) > 0 {
-				t.Errorf("drill %v, omitted %v", res.Drill, res.Omitted)
+				t.Errorf("drill %v, omitted %v; want drill d at 25 %% and nothing omitted", res.Drill, res.Omitted)
 			}
 		})
 	}
 }
 
+// As a drill's share goes down from 100 % to 0, the traffic of its scope must never fall. At 100 %, a drill that applies leaves
+// it none.
 func TestDrillTrafficIsMonotonicInShare(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawInput(t)
@@ -298,7 +311,7 @@ func TestDrillTrafficIsMonotonicInShare(t *testing.T) {
 		last := -1.0 // the scope's traffic under the previous, larger share
 		slack := 0.0
 		if scope.Cluster != "" {
-			slack = 20 // the weights of endpoints are whole, so a cluster's part of a place is not exact
+			slack = 20 // the weights of endpoints are whole, so a cluster's part of a zone is not exact
 		}
 		for share := 100; share >= 0; share -= 5 {
 			in.Conditions.Drills[0].Share = uint32(share * Unit / 100)
@@ -327,34 +340,36 @@ func TestConcurrentExclusionsNeverDrainAService(t *testing.T) {
 		in.Conditions.Drills, in.Conditions.Evacuations = nil, nil
 		plain := Resolve(in)
 		for _, region := range []string{"us-west", "eu-central"} {
-			heard := in
+			regionView := in
 			c := *in.Conditions
-			heard.Conditions = &c
-			c.Drills = rapid.SliceOfNDistinct(rapid.SampledFrom(drills), 0, len(drills), func(d catalog.DrillInForce) string { return d.ID }).Draw(t, "drills of "+region)
+			regionView.Conditions = &c
+			drillID := func(d catalog.DrillInForce) string { return d.ID }
+			c.Drills = rapid.SliceOfNDistinct(rapid.SampledFrom(drills), 0, len(drills), drillID).Draw(t, "drills of "+region)
 			c.Evacuations = maps.Clone(evacuations)
-			maps.DeleteFunc(c.Evacuations, func(string, catalog.Evacuation) bool { return rapid.Bool().Draw(t, "unheard") })
-			checkExclusionsAreSafe(t, heard, plain)
-			checkInvariants(t, heard, Resolve(heard))
+			maps.DeleteFunc(c.Evacuations, func(string, catalog.Evacuation) bool { return rapid.Bool().Draw(t, "not received") })
+			checkExclusionsAreSafe(t, regionView, plain)
+			checkInvariants(t, regionView, Resolve(regionView))
 		}
 	})
 }
 
+// checkExclusionsAreSafe compares the resolution of in with plain, which is that without any drill or evacuation.
 func checkExclusionsAreSafe(t *rapid.T, in Input, plain Resolution) {
 	res := Resolve(in)
 	if res.Empty() && !plain.Empty() && (res.Drill != nil || len(in.Conditions.Evacuations) == 0) {
-		t.Fatalf("%s became %s", formatPriorities(plain), formatPriorities(res))
+		t.Fatalf("the exclusions left no endpoint: %s became %s", formatPriorities(plain), formatPriorities(res))
 	}
 	j := Safety(in)
 	if !reflect.DeepEqual(j.Ignored, res.Ignored) || !reflect.DeepEqual(j.Drill, res.Drill) {
-		t.Fatalf("judged %+v, resolved %+v", j, res)
+		t.Fatalf("Safety and Resolve disagree: %+v and %+v", j, res)
 	}
-	force := slices.ContainsFunc(in.Conditions.Drills, func(d catalog.DrillInForce) bool { return d.Forced })
+	anyForced := slices.ContainsFunc(in.Conditions.Drills, func(d catalog.DrillInForce) bool { return d.Forced })
 	for _, e := range in.Conditions.Evacuations {
-		force = force || e.Forced
+		anyForced = anyForced || e.Forced
 	}
-	acts := res.Drill != nil || slices.ContainsFunc(res.Omitted, func(o Omission) bool { return o.Cause == Evacuated })
-	if acts && !force && j.Broken != "" {
-		t.Fatalf("%s, yet %+v", j.Broken, exclusionsOf(res.Omitted))
+	anyApplied := res.Drill != nil || slices.ContainsFunc(res.Omitted, func(o Omission) bool { return o.Cause == Evacuated })
+	if anyApplied && !anyForced && j.Broken != "" {
+		t.Fatalf("a safety rule is broken (%s) by the unforced exclusions %+v", j.Broken, exclusionsOf(res.Omitted))
 	}
 	// The order in which the exclusions arrived does not matter.
 	c := *in.Conditions
@@ -365,7 +380,7 @@ func checkExclusionsAreSafe(t *rapid.T, in Input, plain Resolution) {
 	other := Resolve(again)
 	res.in, other.in = Input{}, Input{}
 	if !reflect.DeepEqual(res, other) {
-		t.Fatalf("the other way round %s, %s", formatPriorities(other), formatPriorities(res))
+		t.Fatalf("with the drills in reverse order: got %s, want %s", formatPriorities(other), formatPriorities(res))
 	}
 }
 
@@ -381,8 +396,9 @@ func TestDrillPrecedenceAndIgnoredDrills(t *testing.T) {
 				first = &d
 			}
 		}
-		if res.Drill != nil && (res.Drill.ID != first.ID || slices.ContainsFunc(res.Omitted, func(o Omission) bool { return o.Cause == Drilled && o.Drill != first.ID })) {
-			t.Fatalf("%v acts and %+v; the first is %v", res.Drill, exclusionsOf(res.Omitted), first)
+		byOtherDrill := func(o Omission) bool { return o.Cause == Drilled && o.Drill != first.ID }
+		if res.Drill != nil && (res.Drill.ID != first.ID || slices.ContainsFunc(res.Omitted, byOtherDrill)) {
+			t.Fatalf("drill %v applies and %+v is omitted, want only the first drill %v", res.Drill, exclusionsOf(res.Omitted), first)
 		}
 		withoutIgnored := in
 		c := *in.Conditions
@@ -399,7 +415,9 @@ func TestDrillPrecedenceAndIgnoredDrills(t *testing.T) {
 			}
 		}
 		other := Resolve(withoutIgnored)
-		res.in, other.in, res.Ignored, other.Ignored = Input{}, Input{}, nil, nil
+		// Clear the fields that are expected to differ.
+		res.in, other.in = Input{}, Input{}
+		res.Ignored, other.Ignored = nil, nil
 		if !reflect.DeepEqual(res, other) {
 			t.Fatalf("got %s, but %s without the ignored drill", formatPriorities(res), formatPriorities(other))
 		}
@@ -407,17 +425,18 @@ func TestDrillPrecedenceAndIgnoredDrills(t *testing.T) {
 }
 
 // Ramps follow Availability. A drill must not change it, so that traffic returns at once when the drill is aborted.
+// Each h is a healthy endpoint.
 func TestDrillDoesNotRamp(t *testing.T) {
 	in := world("eu-central/a hh", "us-west/a hh")
 	before := Availability(in)
 	if got := Availability(in.drill("d", "us-west", 100)); !maps.Equal(got, before) {
-		t.Errorf("available %v, before %v", got, before)
+		t.Errorf("available %v, want %v as before", got, before)
 	}
 	// The same holds for two concurrent drills from namespaces, of one service or of two.
 	for name, second := range map[string]string{"of one service": "us-west", "of two services": "us-west service shop/other"} {
 		in := world("eu-central/a hh", "us-west/a hh").drill("d", "us-west service shop/checkout", 100).drill("e", second, 100)
 		if got := Availability(in); !maps.Equal(got, before) {
-			t.Errorf("two drills %s: available %v, before %v", name, got, before)
+			t.Errorf("two drills %s: available %v, want %v as before", name, got, before)
 		}
 	}
 }

@@ -29,8 +29,8 @@ func Equivalent(a, b *catalog.Conditions) bool {
 		samePaths(a.Topology, b.Topology)
 }
 
-// sameGroups reports whether both sets of round-trip times form the same groups for each spreadWithin value. It assumes that
-// they order the regions in the same way.
+// sameGroups reports whether both sets of round-trip times form the same groups of regions. spreads are the sorted spreadWithin
+// values of all policies: regions that close to each other share a priority. a and b must order the regions alike.
 func sameGroups(a, b map[string]time.Duration, spreads []time.Duration) bool {
 	if len(spreads) == 0 || maps.Equal(a, b) {
 		return true
@@ -39,12 +39,12 @@ func sameGroups(a, b map[string]time.Duration, spreads []time.Duration) bool {
 		i, _ := slices.BinarySearch(spreads, d)
 		return i
 	}
-	for r := range a {
-		if spreadsExceeded(a[r]) != spreadsExceeded(b[r]) { // the measuring region is at distance 0
+	for region := range a {
+		if spreadsExceeded(a[region]) != spreadsExceeded(b[region]) { // the measuring region is at distance 0
 			return false
 		}
-		for o := range a {
-			if spreadsExceeded(a[r]-a[o]) != spreadsExceeded(b[r]-b[o]) {
+		for other := range a {
+			if spreadsExceeded(a[region]-a[other]) != spreadsExceeded(b[region]-b[other]) {
 				return false
 			}
 		}
@@ -52,7 +52,6 @@ func sameGroups(a, b map[string]time.Duration, spreads []time.Duration) bool {
 	return true
 }
 
-// samePaths reports whether both topologies have the same networks, and the same paths to them.
 func samePaths(a, b *catalog.Topology) bool {
 	if !a.Separate() || !b.Separate() {
 		return a.Separate() == b.Separate()
@@ -67,7 +66,6 @@ func sameOrder(a, b map[string]time.Duration) bool {
 	return maps.Equal(a, b) || slices.Equal(byRTT(a), byRTT(b))
 }
 
-// byRTT lists the measured regions, the nearest first.
 func byRTT(rtt map[string]time.Duration) []string {
 	return slices.SortedFunc(maps.Keys(rtt), func(r, o string) int {
 		return cmp.Or(cmp.Compare(rtt[r], rtt[o]), strings.Compare(r, o))

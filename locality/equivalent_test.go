@@ -7,6 +7,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// Conditions are equivalent if every service resolves the same under them. A round-trip time may change, as long as the regions
+// keep their order.
 func TestEquivalentComparesOnlyOrderOfDistances(t *testing.T) {
 	base := func() *catalog.Conditions {
 		return &catalog.Conditions{Region: "us-west", Reach: map[string]catalog.Reach{"us-west": catalog.Reachable},

@@ -9,10 +9,10 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// This file applies the evacuations of whole regions, and the scoped ones of the service.
+// This file applies the evacuations of whole regions, and the scoped ones, which are limited to a zone, a cluster or a service.
 //
-// A plan treats every evacuation as whole. If some are partial, the service is first resolved that way, which decides
-// what the safety rules ignore. It is then resolved again without the evacuations of the smallest share, and so on,
+// A plan treats every evacuation as complete. If some are partial, the service is first resolved that way, which decides
+// which of them the safety rules forbid. It is then resolved again without the evacuations of the smallest share, and so on,
 // and the results are mixed. With shares of 20 % and 50 %, a fifth of the traffic avoids both scopes, three tenths
 // avoid only the second, and half avoids neither. So each scope loses its own share, and where two overlap, the greater.
 
@@ -21,42 +21,44 @@ func resolveSet(in Input, options setOptions) Resolution {
 	if in.Service == nil || len(in.Service.Evacuations) == 0 {
 		return resolveUnderBreakers(in, options)
 	}
-	whole := resolveUnderBreakers(in, options)
-	partial := whole.partialEvacuations()
+	fullyEvacuated := resolveUnderBreakers(in, options)
+	partial := fullyEvacuated.partialEvacuations()
 	if len(partial) == 0 {
-		return whole
+		return fullyEvacuated
 	}
-	parts := []uint64{Unit}
+	bandEnds := []uint64{Unit}
 	for _, e := range partial {
-		parts = appendNew(parts, uint64(e.Share))
+		bandEnds = appendNew(bandEnds, uint64(e.Share))
 	}
-	slices.Sort(parts)
-	options.whole = &whole
-	m, below := newMixer(in), uint64(0)
-	for i, part := range parts {
-		res := whole
+	slices.Sort(bandEnds)
+	options.whole = &fullyEvacuated
+	m := newMixer(in)
+	var bandStart uint64
+	for i, bandEnd := range bandEnds {
+		res := fullyEvacuated
 		if i > 0 {
-			layer := in
-			layer.Service = withEvacuationsFrom(in.Service, part)
-			res = resolveUnderBreakers(layer, options)
+			band := in
+			band.Service = withEvacuationsFrom(in.Service, bandEnd)
+			res = resolveUnderBreakers(band, options)
 		}
-		m.add(&res, origin{}, portion{share: part - below, standby: part - below}, nil)
-		below = part
+		m.add(&res, origin{}, portion{share: bandEnd - bandStart, standby: bandEnd - bandStart}, nil)
+		bandStart = bandEnd
 		m.res.Omitted = res.Omitted // the last resolution omits only what all of them omit
 	}
-	m.res.Ignored = whole.Ignored
+	m.res.Ignored = fullyEvacuated.Ignored
 	mixed := m.finish()
 	mixed.markEvacuating(partial)
 	return mixed
 }
 
-// withEvacuationsFrom returns the service with only the scoped evacuations that move at least a part of their traffic.
-func withEvacuationsFrom(s *catalog.Service, part uint64) *catalog.Service {
+// withEvacuationsFrom returns the service with only the scoped evacuations that move at least minShare of their traffic.
+func withEvacuationsFrom(s *catalog.Service, minShare uint64) *catalog.Service {
 	if s == nil || len(s.Evacuations) == 0 {
 		return s
 	}
 	next := *s
-	next.Evacuations = slices.DeleteFunc(slices.Clone(s.Evacuations), func(e *catalog.ActiveEvacuation) bool { return uint64(e.Share) < part })
+	movesLess := func(e *catalog.ActiveEvacuation) bool { return uint64(e.Share) < minShare }
+	next.Evacuations = slices.DeleteFunc(slices.Clone(s.Evacuations), movesLess)
 	return &next
 }
 
@@ -144,15 +146,15 @@ func (p *plan) evacuate() {
 		return
 	}
 	for _, e := range p.evacuations() {
-		remains := func(at *place) endpointCounts {
-			all, _ := p.countInScope(&e.scope, at)
-			return at.endpointCounts.minus(all)
+		remains := func(zone *zonePlan) endpointCounts {
+			all, _ := p.countInScope(&e.scope, zone)
+			return zone.endpointCounts.minus(all)
 		}
 		var before, after endpointCounts
-		for i := range p.places {
-			if at := &p.places[i]; p.isIncluded(at) {
-				before.add(at.endpointCounts)
-				after.add(remains(at))
+		for i := range p.zones {
+			if zone := &p.zones[i]; p.isIncluded(zone) {
+				before.add(zone.endpointCounts)
+				after.add(remains(zone))
 			}
 		}
 		o := e.omission()
@@ -181,22 +183,22 @@ func (p *plan) ignoreAsBefore(o Omission) bool {
 	return i >= 0
 }
 
-// countInScope counts the remaining endpoints of a place that are in a scope, and those of them that are drilled.
-func (p *plan) countInScope(s *catalog.Scope, at *place) (all, drilled endpointCounts) {
+// countInScope counts the remaining endpoints of a zone that are in a scope, and those of them that are drilled.
+func (p *plan) countInScope(s *catalog.Scope, zone *zonePlan) (all, drilled endpointCounts) {
 	switch {
-	case at.Region != s.Region || s.Zone != "" && at.Zone != s.Zone:
+	case zone.Region != s.Region || s.Zone != "" && zone.Zone != s.Zone:
 		return all, drilled
 	case s.Cluster == "":
-		return at.endpointCounts, at.drilled
+		return zone.endpointCounts, zone.drilled
 	}
 	for i := range p.in.Service.Backends {
 		b := &p.in.Service.Backends[i]
-		if b.Set == nil || b.Region != s.Region || b.Set.Cluster != s.Cluster || p.isEvacuated(b) || p.isPreferred(b) != at.own {
+		if b.Set == nil || b.Region != s.Region || b.Set.Cluster != s.Cluster || p.isEvacuated(b) || p.isPreferred(b) != zone.ownCluster {
 			continue
 		}
 		for j := range b.Set.Endpoints {
 			ep := &b.Set.Endpoints[j]
-			if ep.Zone != at.Zone || p.view.needsLanes(b.Region) && !p.hasLane(b, ep) {
+			if ep.Zone != zone.Zone || p.view.needsLanes(b.Region) && !p.hasLane(b, ep) {
 				continue
 			}
 			all.count(healthOf(b, j), weightOf(ep))
@@ -211,23 +213,23 @@ func (p *plan) countInScope(s *catalog.Scope, at *place) (all, drilled endpointC
 // removeScope takes the endpoints of a scope out of the plan, and with them a region that has no others.
 func (p *plan) removeScope(s *catalog.Scope) {
 	regionRemains := false
-	for i := range p.places {
-		at := &p.places[i]
-		if at.Region != s.Region || !p.isIncluded(at) {
+	for i := range p.zones {
+		zone := &p.zones[i]
+		if zone.Region != s.Region || !p.isIncluded(zone) {
 			continue
 		}
-		all, drilled := p.countInScope(s, at)
-		if all.total == at.total {
-			at.level = dropped
+		all, drilled := p.countInScope(s, zone)
+		if all.total == zone.total {
+			zone.level = dropped
 			continue
 		}
-		at.endpointCounts = at.endpointCounts.minus(all)
-		at.drilled = at.drilled.minus(drilled)
+		zone.endpointCounts = zone.endpointCounts.minus(all)
+		zone.drilled = zone.drilled.minus(drilled)
 		regionRemains = true
 	}
 	for i := range p.regions {
 		if r := &p.regions[i]; r.name == s.Region {
-			r.out = !regionRemains
+			r.excluded = !regionRemains
 		}
 	}
 	if s.Cluster != "" {
@@ -236,7 +238,6 @@ func (p *plan) removeScope(s *catalog.Scope) {
 	}
 }
 
-// isEvacuated reports whether the plan has removed the endpoints of a cluster.
 func (p *plan) isEvacuated(b *catalog.Backend) bool {
 	return slices.Contains(p.evacuatedClusters, b.Set.Cluster)
 }

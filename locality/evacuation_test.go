@@ -33,7 +33,9 @@ func twoClusters() Input {
 	return world("eu-central/a hh", "us-west/a hh", "us-west/a hh").clusterNamed("us-west-2")
 }
 
-// The client is in us-west/a. The scope loses the given percentage of the traffic that it would otherwise get.
+// The scope loses the given percentage of the traffic that it would otherwise get. The client is in us-west/a. Besides
+// eu-central, twoZones has us-west/a and us-west/b, and twoClusters has two equal clusters in us-west/a. canaryIn gives 10 % to
+// v2. Each h is a healthy endpoint.
 func TestScopedEvacuationMovesItsShare(t *testing.T) {
 	checkDestinations(t, []destinationCase{
 		{
@@ -138,7 +140,7 @@ func TestScopedEvacuationMovesItsShare(t *testing.T) {
 			},
 		},
 		{
-			name: "a canary that is only there",
+			name: "a canary only in that region gives the moved part to the stable version",
 			in:   canaryIn("us-west/a h").evacuateScope("us-west", 40),
 			want: []destination{
 				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 38},
@@ -150,6 +152,7 @@ func TestScopedEvacuationMovesItsShare(t *testing.T) {
 }
 
 // An evacuation of only 5 % is ignored if moving 100 % of its scope would break a safety rule or leave no endpoint.
+// Each letter is an endpoint: h healthy, u unhealthy.
 func TestScopedEvacuationIsCheckedAsIfComplete(t *testing.T) {
 	twoNeeded := catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}
 	const broken = "would leave 1 region serving, the policy asks for 2"
@@ -210,8 +213,11 @@ func TestScopedEvacuationIsCheckedAsIfComplete(t *testing.T) {
 	}
 }
 
+// Under any combination of partial and complete evacuations, all traffic still goes somewhere. An evacuation of x % that is not
+// ignored leaves its scope at most 100-x % of all traffic.
 func TestScopedEvacuationsNeverEmptyAService(t *testing.T) {
-	scopes := []string{"us-west", "us-west/a", "us-west/b", "us-west cluster us-west-1", "us-west cluster us-west-2", "eu-central", "eu-central/a"}
+	scopes := []string{"us-west", "us-west/a", "us-west/b",
+		"us-west cluster us-west-1", "us-west cluster us-west-2", "eu-central", "eu-central/a"}
 	rapid.Check(t, func(t *rapid.T) {
 		health := func() string { return rapid.StringMatching(`[hhdu]{1,3}`).Draw(t, "health") }
 		in := world("eu-central/a "+health(), "us-west/a "+health()+" /b "+health(), "us-west/a "+health()).clusterNamed("us-west-2")
@@ -220,7 +226,7 @@ func TestScopedEvacuationsNeverEmptyAService(t *testing.T) {
 		}
 		res := Resolve(in)
 		if total := scopeShare(res, scopeOf("us-west")) + scopeShare(res, scopeOf("eu-central")); math.Abs(total-Unit) > 1 {
-			t.Fatalf("the shares add up to %f", total)
+			t.Fatalf("the shares add up to %f, want one Unit", total)
 		}
 		for _, e := range in.Service.Evacuations {
 			ignored := slices.ContainsFunc(res.Ignored, scoped(e).omission().sameExclusion)
@@ -231,6 +237,7 @@ func TestScopedEvacuationsNeverEmptyAService(t *testing.T) {
 	})
 }
 
+// When the evacuation of a zone ends, the zone is at first admitted only at rampFloor, the starting level of a ramp.
 func TestScopedEvacuationEndsWithARamp(t *testing.T) {
 	var ramps SparseRamps
 	after := twoZones()
@@ -245,6 +252,6 @@ func TestScopedEvacuationEndsWithARamp(t *testing.T) {
 func TestExplainNamesAPartialEvacuation(t *testing.T) {
 	remarks := strings.Join(Remarks(Resolve(twoZones().evacuateScope("us-west/a", 25))), "\n")
 	if !strings.Contains(remarks, "us-west/a loses 25 % of its traffic") {
-		t.Errorf("got the remarks %q", remarks)
+		t.Errorf("got the remarks %q, want one about the 25 %% that us-west/a loses", remarks)
 	}
 }

@@ -128,12 +128,13 @@ func (e *explainer) pinAndIsolation() {
 		e.addStep(StepContext, e.res.in.Pin, "the name asks for region %s only", e.res.in.Pin)
 	}
 	if c := e.conditions(); c.Isolated {
-		e.addStep(StepContext, c.Region, "this region is isolated: no other region answers, so the fault is probably here. %s is preferred, and the state of the other regions may be out of date", c.Region)
+		e.addStep(StepContext, c.Region, "this region is isolated: no other region answers, so the fault is probably here. "+
+			"%s is preferred, and the state of the other regions may be out of date", c.Region)
 	}
 }
 
 func omissionOf(d *Drill) Omission {
-	return drilled(&catalog.DrillInForce{ID: d.ID, Scope: d.Scope}, "")
+	return drillOmission(&catalog.DrillInForce{ID: d.ID, Scope: d.Scope}, "")
 }
 
 // policyOrigin says which cluster the policy comes from, if it is not an operator's.
@@ -332,10 +333,11 @@ func (e *explainer) outcome() {
 
 // noEndpoints explains why no endpoint gets traffic, if that is the case.
 func (e *explainer) noEndpoints() {
+	unreachable := func(o Omission) bool { return o.Cause == NoPath || o.Cause == OtherNetwork }
 	switch {
 	case len(e.res.Priorities) == 0 && len(e.res.Omitted) == 0:
 		e.addStep(StepOutcome, "", "no endpoint gets traffic: no cluster exports endpoints of %s", e.res.Service)
-	case len(e.res.Priorities) == 0 && slices.ContainsFunc(e.res.Omitted, func(o Omission) bool { return o.Cause == NoPath || o.Cause == OtherNetwork }):
+	case len(e.res.Priorities) == 0 && slices.ContainsFunc(e.res.Omitted, unreachable):
 		e.addStep(StepOutcome, "", "no endpoint gets traffic: this client cannot reach any allowed region that has endpoints")
 	case len(e.res.Priorities) == 0:
 		e.addStep(StepOutcome, "", "no endpoint gets traffic: none of the allowed regions has endpoints")

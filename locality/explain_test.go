@@ -17,6 +17,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the golden files in testdata")
 
 // Each scenario is explained in testdata/explain/NAME.txt.
+// Each letter is an endpoint: h healthy, d degraded, u unhealthy, x draining, ? unknown.
 func TestExplain(t *testing.T) {
 	scenarios := map[string]Input{
 		"all-well": world("asia-east/a hhh", "eu-central/a hhh", "us-west/a hh /b h"),
@@ -91,6 +92,7 @@ func TestExplain(t *testing.T) {
 	}
 }
 
+// Each letter is an endpoint: h healthy, d degraded, u unhealthy.
 func TestResolutionJSON(t *testing.T) {
 	in := world("asia-east/a h", "eu-central/a dd", "us-west/a hu").evacuate("asia-east", 0)
 	got, err := json.MarshalIndent(Resolve(in), "", "  ")

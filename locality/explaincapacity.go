@@ -21,18 +21,18 @@ func (e *explainer) capacity() {
 			"their demand, and for other clients set capacity.unreportedDemand")
 		return
 	}
-	var requests, capacity, own float64
+	var requests, capacity, clientDemand float64
 	for _, l := range Loads(in) {
 		requests += l.Requests
 		capacity += l.Capacity
 	}
 	for _, d := range demand {
 		if d.Client == e.res.Client || e.res.Client.Zone == "" && d.Client.Region == e.res.Client.Region {
-			own += float64(d.RequestsPerSecond)
+			clientDemand += float64(d.RequestsPerSecond)
 		}
 	}
 	e.addStep(StepContext, "", "demand is %.0f requests/s, of which %.0f come from %s; the available capacity is %.0f requests/s",
-		requests, own, e.res.Client, capacity)
+		requests, clientDemand, e.res.Client, capacity)
 	if e.res.Panic {
 		e.addStep(StepContext, "", "the capacity has no effect in panic mode")
 		return
@@ -41,13 +41,13 @@ func (e *explainer) capacity() {
 		e.addStep(StepContext, "", "demand exceeds all capacity, so traffic is spread in proportion to capacity; add endpoints")
 		return
 	}
-	usual := Resolve(withoutCapacity(in, e.res.Policy))
-	for i := range usual.Priorities {
-		for j := range usual.Priorities[i].Localities {
-			l := &usual.Priorities[i].Localities[j]
-			if now := e.res.weightOf(l); now+Unit/10_000 <= l.Weight { // lower by at least 0.01 %, the smallest step that percent prints
+	unlimited := Resolve(withoutCapacity(in, e.res.Policy))
+	for i := range unlimited.Priorities {
+		for j := range unlimited.Priorities[i].Localities {
+			l := &unlimited.Priorities[i].Localities[j]
+			if limited := e.res.weightOf(l); limited+Unit/10_000 <= l.Weight { // lower by at least 0.01 %, the smallest step that percent prints
 				e.addStep(StepContext, l.String(), "%s%s is full, so it gets %s of this client's traffic instead of %s; "+
-					"the rest goes to the nearest spare capacity", l, l.qualifier(), percent(now), percent(l.Weight))
+					"the rest goes to the nearest spare capacity", l, l.qualifier(), percent(limited), percent(l.Weight))
 			}
 		}
 	}

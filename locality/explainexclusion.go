@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// ignored explains, for [Explain], why a locality gets traffic although it should have been excluded.
 func (e *explainer) ignored(o Omission) string {
 	const otherwise = "otherwise no usable endpoint would be left"
 	if version := o.Version; version != "" {

@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// otherNetwork explains the cause [OtherNetwork].
+// otherNetwork tells the user why the client cannot use gateways to reach a region in another network.
 func (e *explainer) otherNetwork(region string) string {
 	text := "it is in network " + e.conditions().Topology.NetworkOf(region)
 	switch s := e.res.in.Service; {
@@ -18,7 +18,7 @@ func (e *explainer) otherNetwork(region string) string {
 	return text + ", and this client cannot use a gateway: gateways carry only TCP, on ports that DNS address records cannot name"
 }
 
-// noPath explains the cause [NoPath].
+// noPath tells the user why the gateways do not lead to a region in another network.
 func (e *explainer) noPath(region string) string {
 	t := e.conditions().Topology
 	from, to := t.Network(), t.NetworkOf(region)
@@ -49,7 +49,8 @@ func (e *explainer) lanelessEndpoints() {
 		}
 		if count++; count <= maxNamed {
 			at := catalog.Locality{Region: ep.region, Zone: ep.Zone}
-			e.addStep(StepEndpoint, at.String(), "%s (%s, cluster %s) not used: it is in another network, and no lane to it is open", ep.ID, ep.Address, ep.cluster)
+			e.addStep(StepEndpoint, at.String(), "%s (%s, cluster %s) not used: it is in another network, and no lane to it is open",
+				ep.ID, ep.Address, ep.cluster)
 		}
 	}
 	if count > maxNamed {

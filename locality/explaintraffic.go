@@ -50,7 +50,7 @@ func (e *explainer) localCluster() {
 	switch p := newPlan(e.res.in); {
 	case !PrefersLocalCluster(p.in.Service):
 	case p.hasWeights(p.client.Region):
-		e.addStep(StepContext, "", prefers+"the weights for %s in policy %s take precedence", p.client.Region, p.name)
+		e.addStep(StepContext, "", prefers+"the weights for %s in policy %s take precedence", p.client.Region, p.policyName)
 	case p.in.Cluster == "":
 		e.addStep(StepContext, "", prefers+"this client's cluster is not known")
 	}

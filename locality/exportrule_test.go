@@ -2,7 +2,6 @@ package locality
 
 import (
 	"encoding/json"
-	"fmt"
 	"net/netip"
 	"testing"
 	"time"
@@ -13,7 +12,8 @@ import (
 	"github.com/federator/federator/internal/test/must"
 )
 
-// For any order of updates, no client ever gets an endpoint of a set that the current export rules refuse.
+// Export rules say which clusters may export which services. Two regions change their exports of shop/checkout and the rules in
+// random order. After each change, clients must get the endpoints of exactly the clusters that the rules allow.
 func TestResolveNeverUsesRefusedExport(t *testing.T) {
 	regions := []string{"west", "east"}
 	clusters := map[string][]string{"west": {"w1", "w2"}, "east": {"e1", "e2"}}
@@ -28,20 +28,23 @@ func TestResolveNeverUsesRefusedExport(t *testing.T) {
 		}
 		must.OK(t, c.Reset(catalog.Snapshot{Region: "west", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: registry}, now))
 		must.OK(t, c.Reset(catalog.Snapshot{Region: "east", Version: catalog.Version{Epoch: 1, Seq: 1}}, now))
-		rules, seq := map[string]catalog.ExportRule{}, map[string]uint64{"west": 1, "east": 1}
+		rules := map[string]catalog.ExportRule{}
+		seq := map[string]uint64{"west": 1, "east": 1}
 		for i := range rapid.IntRange(1, 25).Draw(t, "changes") {
 			region := rapid.SampledFrom(regions).Draw(t, "region")
 			d := catalog.Delta{Region: region}
 			if rapid.Bool().Draw(t, "set") {
 				d = setChange(t, region, rapid.SampledFrom(clusters[region]).Draw(t, "cluster"))
 			} else {
+				// Create, replace or delete a rule.
 				name := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "rule")
 				o := catalog.Object{
 					ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: name},
 					Version:   catalog.ObjectVersion{Generation: uint64(i + 1), Region: region},
 				}
 				delete(rules, name)
-				if o.Deleted = rapid.Bool().Draw(t, "deleted"); !o.Deleted {
+				o.Deleted = rapid.Bool().Draw(t, "deleted")
+				if !o.Deleted {
 					rules[name] = catalog.ExportRule{
 						Services: rapid.SliceOfNDistinct(rapid.SampledFrom(patterns), 1, 2, rapid.ID[string]).Draw(t, "services"),
 						Clusters: rapid.SliceOfNDistinct(rapid.SampledFrom(selectors), 0, 2, rapid.ID[string]).Draw(t, "clusters"),
@@ -98,7 +101,7 @@ func checkOnlyAllowedExportsResolve(t *rapid.T, c *catalog.Catalog, rules *catal
 				for _, e := range l.Endpoints {
 					found++
 					if !exported[e.Cluster] {
-						t.Fatal(fmt.Sprintf("a client of %s gets an endpoint of %s, which exports it against the rules", region, e.Cluster))
+						t.Fatalf("a client of %s gets an endpoint of %s, which exports it against the rules", region, e.Cluster)
 					}
 				}
 			}

@@ -6,9 +6,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// excludeHeld excludes the localities whose failback is delayed. They remain a last resort: all holds are ignored if the
-// other localities have no available endpoint, would be in panic mode, or lack the capacity.
-// A hold that would break a safety rule is ignored too.
+// excludeHeld excludes the held localities: they have failed, and the policy delays the return of their traffic (the failback).
+// They remain a last resort: all holds are ignored if the other localities have no available endpoint, would be in panic mode,
+// or lack the capacity. A hold that would break a safety rule is ignored too.
 func (p *plan) excludeHeld() {
 	held := p.heldLocalities()
 	if len(held) == 0 {
@@ -16,13 +16,13 @@ func (p *plan) excludeHeld() {
 	}
 	othersServe := p.servesWithout(held) && p.hasCapacityWithout(held)
 	for _, scope := range held {
-		remains := func(at *place) endpointCounts {
-			if isWithin(at.Locality, scope) {
+		remains := func(zone *zonePlan) endpointCounts {
+			if isWithin(zone.Locality, scope) {
 				return endpointCounts{}
 			}
-			return at.endpointCounts
+			return zone.endpointCounts
 		}
-		hasEndpoints := slices.ContainsFunc(p.places, func(at place) bool { return p.isIncluded(&at) && isWithin(at.Locality, scope) })
+		hasEndpoints := slices.ContainsFunc(p.zones, func(zone zonePlan) bool { return p.isIncluded(&zone) && isWithin(zone.Locality, scope) })
 		o := Omission{Locality: scope, Cause: Held}
 		if !hasEndpoints || p.ignoreAsBefore(o) {
 			continue
@@ -56,14 +56,14 @@ func (p *plan) heldLocalities() (held []catalog.Locality) {
 	return held
 }
 
-// servesWithout reports whether some region can serve without the localities, and without panic mode.
+// servesWithout reports whether some region can serve without the held localities, and without panic mode.
 func (p *plan) servesWithout(held []catalog.Locality) bool {
 	for region := range p.regions {
 		var rest endpointCounts
-		for i := range p.places {
-			at := &p.places[i]
-			if at.region == region && p.remainsWithout(at, held) {
-				rest.add(at.endpointCounts)
+		for i := range p.zones {
+			zone := &p.zones[i]
+			if zone.region == region && p.remainsWithout(zone, held) {
+				rest.add(zone.endpointCounts)
 			}
 		}
 		if rest.available() > 0 && 100*rest.available() >= p.panicThreshold()*rest.total {
@@ -79,9 +79,9 @@ func (p *plan) hasCapacityWithout(held []catalog.Locality) bool {
 		return true
 	}
 	var capacity, demand uint64
-	for i := range p.places {
-		if at := &p.places[i]; p.remainsWithout(at, held) {
-			capacity += capacityOf(p.policy.Capacity, at.weightHealthy+at.weightDegraded)
+	for i := range p.zones {
+		if zone := &p.zones[i]; p.remainsWithout(zone, held) {
+			capacity += capacityOf(p.policy.Capacity, zone.weightHealthy+zone.weightDegraded)
 		}
 	}
 	for _, d := range p.demand() {
@@ -90,8 +90,8 @@ func (p *plan) hasCapacityWithout(held []catalog.Locality) bool {
 	return demand <= capacity
 }
 
-func (p *plan) remainsWithout(at *place, held []catalog.Locality) bool {
-	return p.isIncluded(at) && !slices.ContainsFunc(held, func(h catalog.Locality) bool { return isWithin(at.Locality, h) })
+func (p *plan) remainsWithout(zone *zonePlan, held []catalog.Locality) bool {
+	return p.isIncluded(zone) && !slices.ContainsFunc(held, func(h catalog.Locality) bool { return isWithin(zone.Locality, h) })
 }
 
 // isWithin reports whether a zone is in a locality, which may be a whole region.

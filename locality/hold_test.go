@@ -14,6 +14,9 @@ func (in Input) hold(at string) Input {
 	return in
 }
 
+// A hold keeps the clients in us-west away from a locality that has recovered, unless the other localities cannot take its
+// traffic. The client is in us-west/a. twoRegions has three endpoints in each region, which with a capacity serve 300 requests
+// per second. Each letter is an endpoint: h healthy, u unhealthy.
 func TestHoldExcludesALocalityExceptAsALastResort(t *testing.T) {
 	demand := func(rate uint32) catalog.Policy {
 		return catalog.Policy{Capacity: &catalog.Capacity{RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west/a": rate}}}
@@ -35,27 +38,27 @@ func TestHoldExcludesALocalityExceptAsALastResort(t *testing.T) {
 			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
 		},
 		{
-			name: "the others have some failures",
+			name: "the other localities have some failures",
 			in:   world("eu-central/a hhu", "us-west/a h").hold("us-west"),
 			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
 		},
 		{
-			name: "the others are down",
+			name: "the other localities are down",
 			in:   world("eu-central/a u", "us-west/a h").hold("us-west"),
 			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 		{
-			name: "the others would panic",
+			name: "the other localities would panic",
 			in:   world("eu-central/a huuuu", "us-west/a h").hold("us-west"),
 			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 		{
-			name: "the others have room",
+			name: "the other localities have enough capacity",
 			in:   twoRegions().policy(demand(300)).hold("us-west"),
 			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
 		},
 		{
-			name: "the others are full",
+			name: "the other localities are full",
 			in:   twoRegions().policy(demand(400)).hold("us-west"),
 			want: []destination{
 				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 25},
@@ -63,7 +66,7 @@ func TestHoldExcludesALocalityExceptAsALastResort(t *testing.T) {
 			},
 		},
 		{
-			name: "the others are evacuated",
+			name: "the other localities are evacuated",
 			in:   twoRegions().hold("us-west").evacuate("eu-central", 0),
 			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},

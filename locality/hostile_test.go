@@ -26,8 +26,8 @@ func TestResolveToleratesInvalidPolicy(t *testing.T) {
 			MinEndpointsPercent: numbers.Draw(t, "endpoints"),
 			Gates:               []string{"", "../x"},
 		}
-		for place := range p.Weights {
-			p.Weights[place] = numbers.Draw(t, "weight "+place)
+		for locality := range p.Weights {
+			p.Weights[locality] = numbers.Draw(t, "weight "+locality)
 		}
 		p.RegionOrder = append(p.RegionOrder, "", "us-west", "us-west")
 		cond := *in.Conditions

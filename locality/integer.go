@@ -13,10 +13,10 @@ func mulDiv(a, b, c uint64) uint64 {
 	return q
 }
 
-// split divides whole into integer parts in proportion to the weights, and calls set for each part. The parts add up to
+// prorate divides whole into integer parts in proportion to the weights, and calls set for each part. The parts add up to
 // exactly whole. Each part is rounded down, and the remaining units go to the parts with the largest remainders, earlier
 // parts first (Hamilton's method). If all weights are zero, set is not called.
-func split(whole uint64, n int, weight func(int) uint64, set func(int, uint64)) {
+func prorate(whole uint64, n int, weight func(int) uint64, set func(int, uint64)) {
 	var sum uint64
 	for i := range n {
 		sum += weight(i)
@@ -28,27 +28,27 @@ func split(whole uint64, n int, weight func(int) uint64, set func(int, uint64)) 
 		set(0, whole)
 		return
 	}
-	var buffer [16]remainder
-	rest := buffer[:0]
-	left := whole
+	var buffer [16]roundedPart // avoids an allocation for up to 16 parts
+	parts := buffer[:0]
+	unassigned := whole
 	for i := range n {
 		hi, lo := bits.Mul64(whole, weight(i))
 		q, r := bits.Div64(hi, lo, sum)
-		rest = append(rest, remainder{index: i, part: q, left: r})
-		left -= q
+		parts = append(parts, roundedPart{index: i, part: q, fraction: r})
+		unassigned -= q
 	}
-	if left > 0 {
-		slices.SortStableFunc(rest, func(a, b remainder) int { return cmp.Compare(b.left, a.left) })
+	if unassigned > 0 {
+		slices.SortStableFunc(parts, func(a, b roundedPart) int { return cmp.Compare(b.fraction, a.fraction) })
 	}
-	for i, r := range rest {
-		if uint64(i) < left {
+	for i, r := range parts {
+		if uint64(i) < unassigned {
 			r.part++
 		}
 		set(r.index, r.part)
 	}
 }
 
-type remainder struct {
-	index      int
-	part, left uint64
+type roundedPart struct {
+	index          int
+	part, fraction uint64
 }

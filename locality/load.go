@@ -13,7 +13,7 @@ type level struct {
 	panic                           bool
 }
 
-// availability returns min(100, floor(overprovisioning * part / (total * unit))).
+// availability returns the percentage of all traffic that part of total endpoints can take. In part, one endpoint counts as unit.
 func availability(overprovisioning, part, total, unit uint64) uint64 {
 	if total == 0 {
 		return 0
@@ -21,7 +21,7 @@ func availability(overprovisioning, part, total, unit uint64) uint64 {
 	return min(100, overprovisioning*part/(total*unit))
 }
 
-// spread sets the loads of all levels, which always add up to 100.
+// setLevelLoads sets the loads of all levels, which always add up to 100.
 //
 // Normally each level takes as much as its health allows, and passes the rest to the next. If every level is in panic mode,
 // health is ignored, so that a broken health check cannot send all traffic to a few endpoints. If not, but every
@@ -29,27 +29,27 @@ func availability(overprovisioning, part, total, unit uint64) uint64 {
 //
 // During a ramp, loads follow the admitted capacity, but panic mode depends on the real health. Otherwise a healthy locality
 // that is ramping up could cause panic mode, which sends traffic to dead endpoints.
-func spread(levels []level, overprovisioning, panicThreshold uint64) {
+func setLevelLoads(levels []level, overprovisioning, panicThreshold uint64) {
 	if len(levels) == 0 {
 		return
 	}
-	var real, ramped uint64
+	var totalHealth, admittedHealth uint64
 	for i := range levels {
 		l := &levels[i]
 		l.health = availability(overprovisioning, l.healthy, l.total, 1)
 		l.degradedHealth = availability(overprovisioning, l.degraded, l.total, 1)
-		real += l.health + l.degradedHealth
-		ramped += availability(overprovisioning, l.admitted, l.total, Unit) + l.degradedHealth
+		totalHealth += l.health + l.degradedHealth
+		admittedHealth += availability(overprovisioning, l.admitted, l.total, Unit) + l.degradedHealth
 	}
-	if markPanic(levels, min(100, real), panicThreshold) {
+	if markPanic(levels, min(100, totalHealth), panicThreshold) {
 		loadByHosts(levels)
 		return
 	}
-	if real == 0 {
+	if totalHealth == 0 {
 		loadFirstServing(levels)
 		return
 	}
-	loadByHealth(levels, overprovisioning, ramped)
+	loadByHealth(levels, overprovisioning, admittedHealth)
 }
 
 // markPanic puts each level in panic mode that has less than threshold percent of its endpoints available, unless the levels
@@ -102,15 +102,15 @@ func loadFirstServing(levels []level) {
 
 // loadByHealth assigns load to the healthy endpoints of each level in order, and the rest to the degraded ones. If they
 // cannot take all traffic, their loads are scaled up to 100. The first available level gets the rounding remainder.
-func loadByHealth(levels []level, overprovisioning, ramped uint64) {
+func loadByHealth(levels []level, overprovisioning, admittedHealth uint64) {
 	health := func(l *level) uint64 { return availability(overprovisioning, l.admitted, l.total, Unit) }
-	if ramped == 0 { // the admitted capacity rounds down to 0, so ignore the ramp
+	if admittedHealth == 0 { // the admitted capacity rounds down to 0, so ignore the ramp
 		health = func(l *level) uint64 { return l.health }
 		for i := range levels {
-			ramped += levels[i].health
+			admittedHealth += levels[i].health
 		}
 	}
-	whole := min(100, ramped)
+	whole := min(100, admittedHealth)
 	left := uint64(100)
 	var first *uint64 // the load that gets the rounding remainder
 	fill := func(load *uint64, available uint64) {

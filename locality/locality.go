@@ -55,7 +55,7 @@ type Input struct {
 // ramps separately, and its localities have the name of the version appended to their zone.
 type Factors map[catalog.Locality]uint32
 
-// Resolution says where the clients of one service at one place are sent.
+// Resolution says where the clients of one service in one locality are sent.
 // Everything in it is ordered and depends on the [Input] alone.
 type Resolution struct {
 	Service catalog.ServiceName `json:"service"`
@@ -239,7 +239,6 @@ func (s Serving) String() string {
 // MarshalText writes the name of the set.
 func (s Serving) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// includes reports whether an endpoint of the given health serves.
 func (s Serving) includes(h catalog.Health) bool {
 	return s&ServeAll != 0 ||
 		s&ServeHealthy != 0 && h == catalog.Healthy ||
@@ -271,7 +270,7 @@ type Cause uint8
 
 // The causes. They are applied in this order: NotPinned, NotAllowed, OtherNetwork, RegionOut and
 // NoPath, WeIsolated, Evacuated, ZeroWeight, Failing, Held, Drilled. The first three always apply, and so does
-// NoPath if there is no lane to try. The others are ignored, the last first, if they would leave no endpoint.
+// NoPath if there is no gateway port to try. The others are ignored, the last first, if they would leave no endpoint.
 // Evacuations, breakers, holds and drills are also ignored if they would break a safety rule ([Safety]).
 const (
 	NotPinned    Cause = iota // the queried name is pinned to another region
@@ -282,12 +281,13 @@ const (
 	ZeroWeight                // the policy gives it weight 0
 	Drilled                   // a drill excludes it
 	Failing                   // its breaker is open, because too many requests fail there
-	NoPath                    // it is in another network, and the path to it is not up or has no open lane
+	NoPath                    // it is in another network, and the path to it is not up, or no gateway port forwards to it
 	OtherNetwork              // it is in another network, and the client cannot use gateways
 	Held                      // it has failed, and the policy delays the failback
 )
 
-var causeNames = [...]string{"not-pinned", "not-in-failover-regions", "out", "isolated", "evacuated", "zero-weight", "drilled", "failing", "no-path", "other-network", "held"}
+var causeNames = [...]string{"not-pinned", "not-in-failover-regions", "out", "isolated", "evacuated", "zero-weight",
+	"drilled", "failing", "no-path", "other-network", "held"}
 
 // String returns the name of the cause.
 func (c Cause) String() string { return nameOf(causeNames[:], int(c)) }

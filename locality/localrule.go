@@ -7,36 +7,38 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// rule resolves the backends of one rule of a route.
+// resolveRule resolves [Input.Backends], the backends of one rule of a route.
 //
 // Backends that are limited to one cluster have nowhere to fail over to. The other clusters of the
 // service therefore stand by for them, each with its own split. They take all traffic if no backend
 // is ready, and otherwise the part that an evacuation, a drill or another exclusion moves.
-func (s *splitter) rule() Resolution {
-	of := &traffic.Split{Backends: s.in.Backends}
-	local, cluster := s.federationWide(of), onlyCluster(of.Backends)
+func (s *splitter) resolveRule() Resolution {
+	ruleSplit := &traffic.Split{Backends: s.in.Backends}
+	ruleOnly := s.federationWide(ruleSplit)
+	cluster := onlyCluster(ruleSplit.Backends)
 	if cluster == "" || s.in.Mirror {
-		return local
+		return ruleOnly
 	}
 	in := s.in
 	in.Backends = nil
 	allClusters := Resolve(in)
 	in.Service = new(*in.Service)
-	in.Service.Backends = slices.DeleteFunc(slices.Clone(in.Service.Backends), func(b catalog.Backend) bool { return b.Set == nil || b.Set.Cluster == cluster })
+	emptyOrRuleCluster := func(b catalog.Backend) bool { return b.Set == nil || b.Set.Cluster == cluster }
+	in.Service.Backends = slices.DeleteFunc(slices.Clone(in.Service.Backends), emptyOrRuleCluster)
 	otherClusters := Resolve(in)
 	if !otherClusters.ready() {
-		return local
+		return ruleOnly
 	}
-	moved, cause := uint64(Unit), "no backend of the rule has a ready endpoint"
-	if local.ready() {
-		moved, cause = local.excluded(&allClusters)
+	failoverShare, cause := uint64(Unit), "no backend of the rule has a ready endpoint"
+	if ruleOnly.ready() {
+		failoverShare, cause = ruleOnly.excludedShare(&allClusters)
 	}
 	m := newMixer(s.in)
 	m.backends = slices.Clone(AllBackends(in.Service))
-	s.divide(m, of, s.backends(of), setOptions{}, portion{share: Unit - moved, standby: Unit - moved})
-	m.add(&otherClusters, origin{}, portion{share: moved, standby: max(1, moved)}, nil)
-	if moved == 0 {
-		m.res.Omitted, m.res.Ignored = local.Omitted, local.Ignored
+	s.divide(m, ruleSplit, s.backends(ruleSplit), setOptions{}, portion{share: Unit - failoverShare, standby: Unit - failoverShare})
+	m.add(&otherClusters, origin{}, portion{share: failoverShare, standby: max(1, failoverShare)}, nil) // always listed, for failover
+	if failoverShare == 0 {
+		m.res.Omitted, m.res.Ignored = ruleOnly.Omitted, ruleOnly.Ignored
 		return m.finish()
 	}
 	m.res.Omitted, m.res.Ignored = allClusters.Omitted, allClusters.Ignored

@@ -8,6 +8,8 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
+// A rule of a route sends its traffic to version v2 in cluster us-west-1 only. If v2 cannot serve there, the traffic goes to
+// the service (checkout) in its other cluster, eu-central-1. Each letter is an endpoint: h healthy, u unhealthy.
 func TestRuleOfOneClusterFailsOverToTheOtherClusters(t *testing.T) {
 	toCanary := func(in Input) Input {
 		in.Backends = []traffic.Backend{{Service: target("v2", "").Service, Cluster: "us-west-1", Port: 80, Weight: 1}}
@@ -56,6 +58,7 @@ func TestRuleOfOneClusterFailsOverToTheOtherClusters(t *testing.T) {
 			want: []destination{{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 	})
+	// While v2 is healthy, the other cluster is already listed as the next priority.
 	want := []prioritySummary{
 		{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 		{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},

@@ -11,9 +11,8 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// mixer merges several resolutions for one client into one, each scaled by its portion.
-//
-// Each version keeps localities of its own, so that a consumer that divides traffic by locality
+// mixer merges several resolutions for one client into one, each scaled by its portion. Splits, partial evacuations and
+// breakers use it. Each version keeps localities of its own, so that a consumer that divides traffic by locality
 // follows the split. An endpoint that occurs twice is listed once, with the sum of its shares.
 type mixer struct {
 	res      Resolution
@@ -22,7 +21,7 @@ type mixer struct {
 	members  map[endpointKey]*member
 }
 
-// portion is a part of all traffic in parts per million. standby takes the place of share for the
+// portion is a part of all traffic in parts per million. standby replaces share for the
 // localities that get no traffic now, and sets their weights within their priority.
 type portion struct{ share, standby uint64 }
 
@@ -59,7 +58,7 @@ type endpointKey struct {
 func newMixer(in Input) *mixer {
 	p := newPlan(in)
 	return &mixer{
-		res:     Resolution{Service: p.in.Service.Name, Client: p.client, Policy: p.name, in: p.in},
+		res:     Resolution{Service: p.in.Service.Name, Client: p.client, Policy: p.policyName, in: p.in},
 		members: map[endpointKey]*member{},
 	}
 }
@@ -137,7 +136,6 @@ func sumWeights(endpoints []Endpoint) (sum uint64) {
 	return sum
 }
 
-// group returns the group for a locality of a backend.
 func (m *mixer) group(l *Locality, from origin) *group {
 	for _, g := range m.groups {
 		if g.Locality.Locality == l.Locality && g.OwnCluster == l.OwnCluster && g.target == from.target {
@@ -173,7 +171,7 @@ func (m *mixer) finish() Resolution {
 	}
 	groups := slices.DeleteFunc(m.groups, func(g *group) bool { return len(g.Endpoints) == 0 })
 	order := m.rank(groups)
-	split(Unit, len(groups), func(i int) uint64 { return groups[i].share }, func(i int, part uint64) { groups[i].Weight = uint32(part) })
+	prorate(Unit, len(groups), func(i int) uint64 { return groups[i].share }, func(i int, part uint64) { groups[i].Weight = uint32(part) })
 	var levels []shares
 	for len(groups) > 0 {
 		n := 1
@@ -184,9 +182,9 @@ func (m *mixer) finish() Resolution {
 		groups = groups[n:]
 	}
 	if len(levels) > 0 {
-		m.res.Priorities[0].Load = 100 // split overwrites this, unless no endpoint can serve
+		m.res.Priorities[0].Load = 100 // prorate overwrites this, unless no endpoint can serve
 	}
-	split(100, len(levels), func(i int) uint64 { return levels[i].sum() }, func(i int, load uint64) {
+	prorate(100, len(levels), func(i int) uint64 { return levels[i].sum() }, func(i int, load uint64) {
 		p := &m.res.Priorities[i]
 		p.Load = uint32(load)
 		if all := levels[i].sum(); all > 0 {
@@ -240,12 +238,12 @@ func (m *mixer) rank(groups []*group) *plan {
 	p.gather()
 	for i := range p.regions {
 		r := &p.regions[i]
-		r.out = !slices.ContainsFunc(groups, func(g *group) bool { return g.Region == r.name })
+		r.excluded = !slices.ContainsFunc(groups, func(g *group) bool { return g.Region == r.name })
 	}
 	p.rank()
-	position := func(g *group) int { return find(p.places, 0, g.Region, g.Zone, g.OwnCluster) }
+	position := func(g *group) int { return findZone(p.zones, 0, g.Region, g.Zone, g.OwnCluster) }
 	for _, g := range groups {
-		g.level = p.places[position(g)].level
+		g.level = p.zones[position(g)].level
 	}
 	slices.SortStableFunc(groups, func(a, b *group) int {
 		return cmp.Or(cmp.Compare(position(a), position(b)), strings.Compare(a.target.Cluster, b.target.Cluster))
@@ -256,7 +254,8 @@ func (m *mixer) rank(groups []*group) *plan {
 // addPriority appends a priority with the groups of one level, and returns their shares.
 func (m *mixer) addPriority(groups []*group, order *plan) (sum shares) {
 	p := Priority{Weighted: order.hasWeights(groups[0].Region)}
-	split(Unit, len(groups), func(i int) uint64 { return max(1, groups[i].standby) }, func(i int, part uint64) { groups[i].Configured = uint32(max(1, part)) })
+	prorate(Unit, len(groups), func(i int) uint64 { return max(1, groups[i].standby) },
+		func(i int, part uint64) { groups[i].Configured = uint32(max(1, part)) })
 	var healthy, total uint64
 	for _, g := range groups {
 		healthy, total = healthy+uint64(g.Healthy), total+uint64(g.Total)

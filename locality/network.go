@@ -23,7 +23,7 @@ type Remote struct {
 	State catalog.PathState `json:"state"`
 
 	slot uint8
-	way  *remotePath
+	via  *remotePath
 }
 
 // remotePath is the path and the lanes to an endpoint set in another network. The set's endpoints share it.
@@ -37,10 +37,10 @@ type remotePath struct {
 // n gateways. Endpoints that share a slot have the same entrances. The result is empty if the port has
 // no open lane, or if the client is in another network than this replica.
 func (r *Remote) Entrances(servicePort uint16, n int) []netip.AddrPort {
-	if r.way == nil {
+	if r.via == nil {
 		return nil
 	}
-	return r.way.path.Entrances(r.way.lanes.Number(servicePort, r.slot), n)
+	return r.via.path.Entrances(r.via.lanes.Number(servicePort, r.slot), n)
 }
 
 // AppendTargets appends the addresses that a client of [Input.Port] connects to in order to reach the
@@ -105,7 +105,7 @@ func newNetworkView(in *Input, clientRegion string) networkView {
 	}
 	t := in.Conditions.Topology
 	v := networkView{topology: t, network: t.Network(), directOnly: in.DirectOnly || !CanTunnel(in.Service)}
-	if in.Pin == "" && t.Remote(clientRegion) { // with a pin, the client's region is only the pinned one
+	if in.Pin == "" && t.Remote(clientRegion) { // with a pin, clientRegion is the pinned region, not where the client is
 		v.network, v.assumePaths = t.NetworkOf(clientRegion), true
 	}
 	return v
@@ -118,7 +118,6 @@ func (v *networkView) remote(region string) bool {
 	return t != nil && (t.NetworkOf(region) != v.network || t.Networks[region] == "" && region != t.Region)
 }
 
-// path returns the client's path to a remote region.
 func (v *networkView) path(region string) catalog.Path {
 	if v.assumePaths {
 		return catalog.Path{State: catalog.PathUp}
@@ -134,7 +133,7 @@ func (v *networkView) needsLanes(region string) bool {
 // hasLane reports whether a lane to an endpoint is open: that of the client's port if the set has the
 // port, and otherwise that of any port.
 func (p *plan) hasLane(b *catalog.Backend, ep *catalog.Endpoint) bool {
-	found := false
+	anyOpen := false
 	for _, port := range b.Set.Ports {
 		if port.Protocol != catalog.TCP {
 			continue
@@ -143,9 +142,9 @@ func (p *plan) hasLane(b *catalog.Backend, ep *catalog.Endpoint) bool {
 		if port.Number == p.in.Port {
 			return open
 		}
-		found = found || open
+		anyOpen = anyOpen || open
 	}
-	return found
+	return anyOpen
 }
 
 // lanelessEndpoint is an endpoint in another network to which no lane is open.
@@ -159,12 +158,12 @@ func (p *plan) excludeUnreachable() {
 	if p.view.topology == nil {
 		return
 	}
-	if p.view.directOnly && p.policy.Safety != nil && p.any(func(r *region) bool { return r.remote }) {
+	if p.view.directOnly && p.policy.Safety != nil && p.anyIncludedRegion(func(r *region) bool { return r.remote }) {
 		p.flat = p.chooseOnFlatNetwork()
 	}
 	for i := range p.regions {
 		switch r := &p.regions[i]; {
-		case r.out || !r.remote:
+		case r.excluded || !r.remote:
 		case p.view.directOnly:
 			p.omit(r, OtherNetwork)
 		case !p.view.assumePaths && (r.laneless == r.total || len(p.view.path(r.name).Gateways) == 0):
@@ -176,7 +175,7 @@ func (p *plan) excludeUnreachable() {
 // chooseOnFlatNetwork returns a copy of the plan whose exclusions are applied as if all regions were in one network.
 func (p *plan) chooseOnFlatNetwork() *plan {
 	flat := *p
-	flat.regions, flat.places = slices.Clone(p.regions), slices.Clone(p.places)
+	flat.regions, flat.zones = slices.Clone(p.regions), slices.Clone(p.zones)
 	flat.view, flat.omitted, flat.ignored = networkView{}, nil, nil
 	for i := range flat.regions {
 		flat.regions[i].remote = false
@@ -185,7 +184,6 @@ func (p *plan) chooseOnFlatNetwork() *plan {
 	return &flat
 }
 
-// pathDown reports whether a region is in another network, and the path to it is not up.
 func (p *plan) pathDown(r *region) bool {
 	return r.remote && p.view.path(r.name).State != catalog.PathUp
 }
@@ -195,7 +193,8 @@ func (e *Endpoint) makeRemote(w *remotePath, servicePort uint16) {
 	parts := &struct { // one allocation for both; the catalog's endpoint is shared, so it is copied
 		endpoint catalog.Endpoint
 		remote   Remote
-	}{*e.Endpoint, Remote{Network: w.network, Address: e.Address, Port: e.Port, ServicePort: servicePort, State: w.path.State, slot: e.Slot, way: w}}
+	}{*e.Endpoint, Remote{Network: w.network, Address: e.Address, Port: e.Port, ServicePort: servicePort,
+		State: w.path.State, slot: e.Slot, via: w}}
 	parts.endpoint.Address = netip.Addr{}
 	e.Endpoint, e.Remote, e.Port = &parts.endpoint, &parts.remote, 0
 }

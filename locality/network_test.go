@@ -42,13 +42,14 @@ func withLanes(b catalog.Backend, first uint16, port catalog.Port) catalog.Backe
 	return b
 }
 
-// separate puts all regions into the network aws, and prepares the service for tunnels.
-func (in Input) separate() Input {
+// withTopology puts all regions into the network aws, and prepares the service for tunnels.
+func (in Input) withTopology() Input {
 	t := &catalog.Topology{Region: "us-west", Networks: map[string]string{}, Paths: map[string]catalog.Path{}}
 	for _, region := range testRegions {
 		t.Networks[region] = "aws"
 	}
-	in.Conditions.Topology, in.Service.Ports = t, []catalog.Port{webPort}
+	in.Conditions.Topology = t
+	in.Service.Ports = []catalog.Port{webPort}
 	for i, b := range in.Service.Backends {
 		in.Service.Backends[i] = withLanes(b, 20000+100*uint16(i), webPort)
 	}
@@ -67,16 +68,19 @@ func (in Input) with(change func(*Input)) Input {
 
 func directOnly(in *Input) { in.DirectOnly = true }
 
+// The client is in us-west, in the network aws. eu-central is in the network gcp, so the client needs a path between the
+// gateways, and a lane (a gateway port) for each endpoint. A directOnly client cannot use gateways. explains is a part of the
+// explanation. Each h is a healthy endpoint.
 func TestNetworksExcludeWhatAClientCannotReach(t *testing.T) {
 	both := func(path catalog.Path) Input {
-		return world("eu-central/a hh", "us-west/a hh").separate().inNetwork("eu-central", "gcp", path)
+		return world("eu-central/a hh", "us-west/a hh").withTopology().inNetwork("eu-central", "gcp", path)
 	}
 	onlyRemote := func(path catalog.Path) Input {
-		return world("eu-central/a hh").separate().inNetwork("eu-central", "gcp", path)
+		return world("eu-central/a hh").withTopology().inNetwork("eu-central", "gcp", path)
 	}
 	twoRegions := catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}
-	three := func(path catalog.Path) Input {
-		return world("asia-east/a h", "eu-central/a h", "us-west/a h").separate().inNetwork("eu-central", "gcp", path).policy(twoRegions)
+	threeRegions := func(path catalog.Path) Input {
+		return world("asia-east/a h", "eu-central/a h", "us-west/a h").withTopology().inNetwork("eu-central", "gcp", path).policy(twoRegions)
 	}
 	local := []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}}
 	remote := []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}}
@@ -171,12 +175,12 @@ func TestNetworksExcludeWhatAClientCannotReach(t *testing.T) {
 			explains: "in network aws, reached through gateways",
 		},
 		"safety rules count what other clients reach": {
-			in:      three(pathUp).evacuate("us-west", 0).with(directOnly),
+			in:      threeRegions(pathUp).evacuate("us-west", 0).with(directOnly),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "eu-central", Cause: OtherNetwork}, {At: "us-west", Cause: Evacuated}},
 		},
 		"safety rules do not count a region without a path": {
-			in: three(pathDown).evacuate("us-west", 0),
+			in: threeRegions(pathDown).evacuate("us-west", 0),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
@@ -216,10 +220,11 @@ func targetsOf(res Resolution) (targets []netip.AddrPort) {
 }
 
 // A route sends port 80 to port 8080 of a canary in another network. The canary's two endpoints are reached through lanes, which are
-// the ports 30002 and 30004 of the gateway 192.0.2.1. 10.7.0.0 is the service's own endpoint.
+// the ports 30002 and 30004 of the gateway 192.0.2.1. 10.7.0.0 is the service's own endpoint. Each h is a healthy endpoint.
 func TestRemoteVersionIsReachedByTheLaneOfItsOwnPort(t *testing.T) {
-	in := world("us-west/a h").separate().inNetwork("eu-central", "gcp", pathUp)
-	port, name := catalog.Port{Protocol: catalog.TCP, Number: 8080}, traffic.Name{Namespace: "shop", Name: "checkout-v2"}
+	in := world("us-west/a h").withTopology().inNetwork("eu-central", "gcp", pathUp)
+	port := catalog.Port{Protocol: catalog.TCP, Number: 8080}
+	name := traffic.Name{Namespace: "shop", Name: "checkout-v2"}
 	canary := &catalog.Service{
 		Name:     catalog.ServiceName(name),
 		Ports:    []catalog.Port{port},
@@ -229,19 +234,22 @@ func TestRemoteVersionIsReachedByTheLaneOfItsOwnPort(t *testing.T) {
 		{Service: name}:                   canary,
 		{Service: traffic.Name(checkout)}: withBackends(in.Service, in.Service.Backends),
 	}
-	in.Port, in.Backends = 80, []traffic.Backend{{Service: traffic.Name(checkout), Weight: 9}, {Service: name, Port: 8080, Weight: 1}}
+	in.Port = 80
+	in.Backends = []traffic.Backend{{Service: traffic.Name(checkout), Weight: 9}, {Service: name, Port: 8080, Weight: 1}}
 	if got, want := fmt.Sprint(targetsOf(Resolve(in))), "[10.7.0.0:80 192.0.2.1:30002 192.0.2.1:30004]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	in.inNetwork("eu-central", "gcp", pathDown)
 	if got, want := fmt.Sprint(targetsOf(Resolve(in))), "[10.7.0.0:80]"; got != want {
-		t.Errorf("a version without a path keeps its share: got %s, want %s", got, want)
+		t.Errorf("a version without a path must lose its share: got %s, want %s", got, want)
 	}
 }
 
+// When the gateway path to a region in another network comes up again, the region is admitted gradually, as after an outage.
+// Each h is a healthy endpoint.
 func TestReturningPathRampsUp(t *testing.T) {
 	at := func(path catalog.Path) Input {
-		return world("eu-central/a hh", "us-west/a hh").separate().inNetwork("eu-central", "gcp", path)
+		return world("eu-central/a hh", "us-west/a hh").withTopology().inNetwork("eu-central", "gcp", path)
 	}
 	var ramps SparseRamps
 	factors, next := ramps.Step(epoch, at(pathDown), at(pathUp))
@@ -253,9 +261,11 @@ func TestReturningPathRampsUp(t *testing.T) {
 	}
 }
 
+// Each case changes one thing in the topology. Only changes of the paths between networks affect resolutions; details of the
+// gateways behind them do not.
 func TestConditionsAreEquivalentIfThePathsAreTheSame(t *testing.T) {
 	base := func() *catalog.Conditions {
-		return world().separate().inNetwork("eu-central", "gcp", pathUp).Conditions
+		return world().withTopology().inNetwork("eu-central", "gcp", pathUp).Conditions
 	}
 	path := func(p catalog.Path) func(*catalog.Topology) {
 		return func(t *catalog.Topology) { t.Paths["eu-central"] = p }

@@ -7,17 +7,17 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// plan is the working state of one resolution.
+// plan is the working state of one resolution. [resolveOnce] takes it through the four steps in the package comment.
 type plan struct {
-	in      Input
-	client  catalog.Locality
-	policy  catalog.Policy
-	name    string
-	regions []region
-	places  []place
-	omitted []Omission
-	ignored []Omission
-	drill   *catalog.DrillInForce // the drill that applies to the service, or nil
+	in         Input
+	client     catalog.Locality
+	policy     catalog.Policy
+	policyName string
+	regions    []region
+	zones      []zonePlan
+	omitted    []Omission
+	ignored    []Omission
+	drill      *catalog.DrillInForce // the drill that applies to the service, or nil
 	// distances are the round-trip times that rank the regions, and measuredIn is the region that measured them.
 	distances  map[string]time.Duration
 	measuredIn string
@@ -35,7 +35,7 @@ type plan struct {
 	flat *plan
 	// demandPart selects the demand that falls on these endpoints.
 	demandPart demandPart
-	// evacuatedClusters are those whose endpoints no longer count in their places.
+	// evacuatedClusters are those whose endpoints no longer count in their zones.
 	evacuatedClusters []string
 	// ignoredBefore are the exclusions that an earlier resolution has ignored; see [setOptions.ignored].
 	ignoredBefore []Omission
@@ -78,50 +78,50 @@ func (p *plan) apply(o setOptions) {
 	p.policy.Safety = nil
 	p.demandPart.none = p.demandPart.none || o.outer != nil
 	p.ignoredBefore = o.ignored()
-	if p.drill != nil && slices.ContainsFunc(p.ignoredBefore, drilled(p.drill, "").sameExclusion) {
+	if p.drill != nil && slices.ContainsFunc(p.ignoredBefore, drillOmission(p.drill, "").sameExclusion) {
 		p.drill = nil
 	}
 }
 
 // region is one region that has endpoints of the service.
 type region struct {
-	name           string
-	firstPlace     int    // where its places begin in plan.places, until those are ranked
-	total, serving uint64 // the number of all endpoints, and of those not known to be dead
-	laneless       uint64 // endpoints that count only in total; see plan.laneless
-	remote         bool   // in another network than the client
-	out            bool   // left out of the priority order
-	stale          bool
-	why            Reason
-	position       int  // the index in the policy's region order, or -1
-	fixed          bool // the policy's order is fixed, so position also ranks it against the client's region
-	rtt            time.Duration
-	rank           int // the index in the final order of regions; set by plan.rank
-	level          int // the priority of the group whose best region this is, or [unranked]
+	name         string
+	firstZone    int    // where its zones begin in plan.zones, until those are ranked
+	total, alive uint64 // the number of all endpoints, and of those not known to be dead
+	laneless     uint64 // endpoints that count only in total; see plan.laneless
+	remote       bool   // in another network than the client
+	excluded     bool   // left out of the priority order
+	stale        bool
+	why          Reason
+	position     int  // the index in the policy's region order, or -1
+	fixed        bool // the policy's order is fixed, so position also ranks it against the client's region
+	rtt          time.Duration
+	rank         int // the index in the final order of regions; set by plan.rank
+	level        int // the priority of the group whose best region this is, or [unranked]
 	// weighted is true if the policy's weights list the region or one of its zones, and zoned if
 	// they list a zone. hasRegionWeight is true if they list the region itself, with weight.
 	weighted, zoned, hasRegionWeight bool
 	weight                           uint64
 }
 
-// place is one (region, zone) that has endpoints of the service.
-type place struct {
+// zonePlan is the working state of one zone of a region that has endpoints of the service.
+type zonePlan struct {
 	catalog.Locality
 	region         int            // index into plan.regions
 	level          int            // index into the priorities, below 0 if left out
 	endpointCounts                // the endpoints that have not been removed
 	drilled        endpointCounts // the endpoints in the drill's scope
-	gone           uint64         // the number of endpoints that the drill has removed from endpointCounts
+	removedByDrill uint64         // the number of endpoints that the drill has removed from endpointCounts
 	factor         uint64         // the ramp factor, in parts per million
-	weight         uint64         // the weight among the places of the region
+	weight         uint64         // the weight among the zones of the region
 	configured     uint64         // the configured share of the level, in parts per million
 	share          shares
-	kept           shares // the part of share that is left to the drilled endpoints
+	keptInDrill    shares // the part of share that is left to the drilled endpoints
 	panic          bool
 	stale          bool
-	own            bool // the place holds the endpoints of the preferred cluster
-	pool           int  // see [plan.pools]
-	first, next    int  // the place's first and next free index in the result's endpoints
+	ownCluster     bool // the zone holds the endpoints of the preferred cluster
+	pool           int  // the index of its first capacity pool; see [plan.pools]
+	first, next    int  // the zone's first and next free index in the result's endpoints
 }
 
 // endpointCounts holds the number of endpoints in each health state, and the sums of their weights.
@@ -147,12 +147,12 @@ func newPlan(in Input) plan {
 		p.client = catalog.Locality{Region: p.in.Conditions.Region}
 	}
 	if len(p.in.Conditions.Policies) > 0 {
-		p.policy, p.name = p.in.Conditions.Policy(p.in.Service.Name)
+		p.policy, p.policyName = p.in.Conditions.Policy(p.in.Service.Name)
 	}
 	if p.in.Conditions.Topology != nil {
 		p.view = newNetworkView(&p.in, p.client.Region)
 	}
-	p.drill = actingDrill(p.in.Conditions.Drills, p.in.Service.Name)
+	p.drill = applicableDrill(p.in.Conditions.Drills, p.in.Service.Name)
 	if in.Cluster != "" && PrefersLocalCluster(p.in.Service) && !p.hasWeights(p.client.Region) {
 		p.preferred = in.Cluster
 	}
@@ -190,15 +190,15 @@ func (p *plan) panicThreshold() uint64 {
 func (p *plan) gather() {
 	const usualZones = 3
 	n := countRegions(p.in.Service.Backends)
-	p.regions, p.places = slices.Grow(p.regions, n), slices.Grow(p.places, usualZones*n)
+	p.regions, p.zones = slices.Grow(p.regions, n), slices.Grow(p.zones, usualZones*n)
 	for i := range p.in.Service.Backends {
 		b := &p.in.Service.Backends[i]
 		if b.Set == nil || len(b.Set.Endpoints) == 0 {
 			continue
 		}
 		r := p.regionIndex(b.Region)
-		at := -1 // the place of the previous endpoint, which is usually in the same zone
-		own, needsLanes := p.isPreferred(b), p.view.needsLanes(b.Region)
+		current := -1 // the zone of the previous endpoint, which is usually in the same zone
+		ownCluster, needsLanes := p.isPreferred(b), p.view.needsLanes(b.Region)
 		for j := range b.Set.Endpoints {
 			ep := &b.Set.Endpoints[j]
 			if needsLanes && !p.hasLane(b, ep) {
@@ -207,20 +207,20 @@ func (p *plan) gather() {
 				p.regions[r].total++
 				continue
 			}
-			if at < 0 || p.places[at].Zone != ep.Zone {
-				at = p.placeIndex(r, ep.Zone, own)
+			if current < 0 || p.zones[current].Zone != ep.Zone {
+				current = p.zoneIndex(r, ep.Zone, ownCluster)
 			}
-			p.places[at].count(healthOf(b, j), weightOf(ep))
+			p.zones[current].count(healthOf(b, j), weightOf(ep))
 			if p.drill != nil && inScope(&p.drill.Scope, b, ep) {
-				p.places[at].drilled.count(healthOf(b, j), weightOf(ep))
+				p.zones[current].drilled.count(healthOf(b, j), weightOf(ep))
 			}
-			p.places[at].stale = p.places[at].stale || b.Stale || p.regions[r].stale
+			p.zones[current].stale = p.zones[current].stale || b.Stale || p.regions[r].stale
 		}
 	}
-	for i := range p.places {
-		at := &p.places[i]
-		p.regions[at.region].total += at.total
-		p.regions[at.region].serving += at.alive()
+	for i := range p.zones {
+		zone := &p.zones[i]
+		p.regions[zone.region].total += zone.total
+		p.regions[zone.region].alive += zone.alive()
 	}
 	p.weigh()
 }
@@ -241,7 +241,7 @@ func (p *plan) regionIndex(name string) int {
 			return i
 		}
 	}
-	p.regions = append(p.regions, region{name: name, stale: p.unconfirmed(name), remote: p.view.remote(name), firstPlace: len(p.places)})
+	p.regions = append(p.regions, region{name: name, stale: p.unconfirmed(name), remote: p.view.remote(name), firstZone: len(p.zones)})
 	return len(p.regions) - 1
 }
 
@@ -251,19 +251,19 @@ func (p *plan) unconfirmed(name string) bool {
 	return c.Reach[name] >= catalog.ControlPlaneLost || c.Isolated && name != c.Region
 }
 
-func (p *plan) placeIndex(r int, zone string, own bool) int {
-	for i := p.regions[r].firstPlace; i < len(p.places); i++ {
-		if p.places[i].region == r && p.places[i].Zone == zone && p.places[i].own == own {
+func (p *plan) zoneIndex(r int, zone string, ownCluster bool) int {
+	for i := p.regions[r].firstZone; i < len(p.zones); i++ {
+		if p.zones[i].region == r && p.zones[i].Zone == zone && p.zones[i].ownCluster == ownCluster {
 			return i
 		}
 	}
 	loc := catalog.Locality{Region: p.regions[r].name, Zone: zone}
-	p.places = append(p.places, place{Locality: loc, region: r, level: unranked, factor: Unit, own: own})
+	p.zones = append(p.zones, zonePlan{Locality: loc, region: r, level: unranked, factor: Unit, ownCluster: ownCluster})
 	loc.Zone += p.rampSuffix
 	if f, ok := p.in.Ramp[loc]; ok {
-		p.places[len(p.places)-1].factor = min(uint64(f), Unit)
+		p.zones[len(p.zones)-1].factor = min(uint64(f), Unit)
 	}
-	return len(p.places) - 1
+	return len(p.zones) - 1
 }
 
 func (t *endpointCounts) count(h catalog.Health, weight uint64) {
@@ -305,7 +305,6 @@ func (t endpointCounts) available() uint64 { return t.healthy + t.degraded }
 // alive counts the endpoints that are not known to be dead.
 func (t endpointCounts) alive() uint64 { return t.total - t.dead }
 
-// healthOf returns the effective health of an endpoint.
 func healthOf(b *catalog.Backend, i int) catalog.Health {
 	if i < len(b.Health) {
 		return b.Health[i]

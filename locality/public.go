@@ -19,8 +19,8 @@ func probesGateways(s *catalog.Service, region string) bool {
 
 // preferWorkingGateways gives no traffic to the degraded gateways of a public host name while one is healthy.
 //
-// A priority with one healthy and one failed gateway also keeps all its traffic, unless the policy sets overprovisioning.
-// The failed one may only have moved to another address, so it does not show that capacity was lost.
+// It also stops counting the other gateways of a priority that has a healthy one, so that no traffic spills over, unless the
+// policy sets overprovisioning. A failed gateway may only have moved to another address, in which case no capacity was lost.
 func (p *plan) preferWorkingGateways(levels []level) {
 	if !publiczone.IsPublic(p.in.Service) || !slices.ContainsFunc(levels, func(l level) bool { return l.healthy > 0 }) {
 		return
@@ -37,7 +37,7 @@ func (p *plan) preferWorkingGateways(levels []level) {
 // thresholdFor returns the panic threshold. A public host name panics only if no gateway is available.
 func (p *plan) thresholdFor(levels []level) uint64 {
 	if publiczone.IsPublic(p.in.Service) && slices.ContainsFunc(levels, func(l level) bool { return l.healthy+l.degraded > 0 }) {
-		return 0
+		return 0 // turns panic mode off
 	}
 	return p.panicThreshold()
 }

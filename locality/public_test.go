@@ -9,7 +9,8 @@ import (
 	"github.com/federator/federator/internal/policy/publiczone"
 )
 
-// public makes the service a public host name. Without a probe, an earlier release has published it.
+// public makes the service a public host name, whose endpoints are ingress gateways. An empty probe is what earlier releases
+// publish.
 func (in Input) public(probe publiczone.Probe) Input {
 	if policy, ok := in.Conditions.Policies[in.Service.Name.String()]; ok {
 		in.Conditions.Policies[catalog.DefaultPolicy] = policy
@@ -29,6 +30,9 @@ func (in Input) isolated() Input {
 	return in
 }
 
+// The endpoints of a public host name are ingress gateways. While one works, failed ones cause neither panic mode nor, by
+// default, spill-over. The replica in us-west probes gateways itself, so they keep serving when their region is unreachable.
+// Each letter is an endpoint: h healthy, u unhealthy.
 func TestPublicHostNameLeadsToWorkingGateways(t *testing.T) {
 	https := publiczone.Probe{Protocol: publiczone.HTTPS, Port: 443}
 	two := func() Input { return world("eu-central/a h", "us-west/a h").from("eu-central/a") }
@@ -91,6 +95,8 @@ func TestPublicHostNameLeadsToWorkingGateways(t *testing.T) {
 	}
 }
 
+// With fixedOrder, every client goes to the first region of regionOrder, even if its own region is healthy. The keys are the
+// clients' localities. Each h is a healthy endpoint.
 func TestFixedOrderComesBeforeTheClientsRegion(t *testing.T) {
 	policy := catalog.Policy{RegionOrder: []string{"eu-central", "us-west"}, FixedOrder: true}
 	for client, want := range map[string][]prioritySummary{

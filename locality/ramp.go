@@ -16,8 +16,8 @@ const (
 	minRampInterval = 100 * time.Millisecond
 )
 
-// maxRamp limits how many localities one ramp remembers. Further localities are admitted in full.
-const maxRamp = 1024
+// maxRampEntries limits how many localities one ramp remembers. Further localities are admitted in full.
+const maxRampEntries = 1024
 
 // Ramp returns traffic gradually to the recovered localities of one service, so that one recovered
 // endpoint does not attract all traffic at once. The zero value is ready to use. A Ramp has no
@@ -37,16 +37,16 @@ type Ramp struct {
 // rampState is the state of one locality, in parts per million of its endpoints.
 type rampState struct {
 	at       catalog.Locality
-	target   uint32
-	admitted uint32
+	target   uint32    // the current availability
+	admitted uint32    // the part of target that gets traffic so far
 	from     uint32    // the value of admitted when the ramp began
 	since    time.Time // zero when not ramping
 }
 
 // Step advances the ramp. target is the current availability of each locality in parts per million
-// (see [Availability]), and over is the duration of a ramp, or 0 for none. Step returns the factors
+// (see [Availability]), and duration is the length of a ramp, or 0 for none. Step returns the factors
 // for [Input] and the time of the next step. Both are zero if no locality is ramping.
-func (r *Ramp) Step(now time.Time, over time.Duration, target map[catalog.Locality]uint32) (Factors, time.Time) {
+func (r *Ramp) Step(now time.Time, duration time.Duration, target map[catalog.Locality]uint32) (Factors, time.Time) {
 	// A locality that is gone is forgotten, so that it starts from zero if it comes back.
 	r.entries = slices.DeleteFunc(r.entries, func(c rampState) bool {
 		_, present := target[c.at]
@@ -56,14 +56,13 @@ func (r *Ramp) Step(now time.Time, over time.Duration, target map[catalog.Locali
 		r.addNew(target)
 	}
 	for i := range r.entries {
-		r.entries[i].step(now, over, min(target[r.entries[i].at], Unit))
+		r.entries[i].step(now, duration, min(target[r.entries[i].at], Unit))
 	}
 	r.started = true
-	return r.factors(now, over)
+	return r.factors(now, duration)
 }
 
-// factors returns the factors of the localities that are ramping up, and the time of the next step.
-func (r *Ramp) factors(now time.Time, over time.Duration) (Factors, time.Time) {
+func (r *Ramp) factors(now time.Time, duration time.Duration) (Factors, time.Time) {
 	var factors Factors
 	var next time.Time
 	for i := range r.entries {
@@ -75,7 +74,7 @@ func (r *Ramp) factors(now time.Time, over time.Duration) (Factors, time.Time) {
 			factors = Factors{}
 		}
 		factors[c.at] = c.factor()
-		if at := c.next(now, over); next.IsZero() || at.Before(next) {
+		if at := c.next(now, duration); next.IsZero() || at.Before(next) {
 			next = at
 		}
 	}
@@ -84,9 +83,9 @@ func (r *Ramp) factors(now time.Time, over time.Duration) (Factors, time.Time) {
 
 func (r *Ramp) addNew(target map[catalog.Locality]uint32) {
 	known := len(r.entries)
-	r.entries = slices.Grow(r.entries, min(len(target), maxRamp)-known)
+	r.entries = slices.Grow(r.entries, min(len(target), maxRampEntries)-known)
 	for at, t := range target {
-		if len(r.entries) == maxRamp || slices.ContainsFunc(r.entries[:known], func(c rampState) bool { return c.at == at }) {
+		if len(r.entries) == maxRampEntries || slices.ContainsFunc(r.entries[:known], func(c rampState) bool { return c.at == at }) {
 			continue
 		}
 		c := rampState{at: at}
@@ -97,17 +96,17 @@ func (r *Ramp) addNew(target map[catalog.Locality]uint32) {
 	}
 }
 
-func (c *rampState) step(now time.Time, over time.Duration, target uint32) {
+func (c *rampState) step(now time.Time, duration time.Duration, target uint32) {
 	rise := target > c.target
 	c.target = target
 	switch {
-	case target <= c.admitted || over <= 0:
+	case target <= c.admitted || duration <= 0:
 		c.admitted, c.since = target, time.Time{}
 		return
 	case rise || c.since.IsZero():
 		c.from, c.since = c.admitted, now
 	}
-	c.admitted = max(c.admitted, c.reached(now, over))
+	c.admitted = max(c.admitted, c.reached(now, duration))
 	if c.admitted == target {
 		c.since = time.Time{}
 	}
@@ -117,15 +116,15 @@ func (c *rampState) step(now time.Time, over time.Duration, target uint32) {
 func (c *rampState) factor() uint32 { return uint32(uint64(c.admitted) * Unit / uint64(c.target)) }
 
 // reached returns the availability that the ramp admits now. It grows linearly, starting at a tenth of the increase.
-func (c *rampState) reached(now time.Time, over time.Duration) uint32 {
-	elapsed := min(max(now.Sub(c.since), 0), over)
-	part := rampFloor + mulDiv(Unit-rampFloor, uint64(elapsed), uint64(over))
+func (c *rampState) reached(now time.Time, duration time.Duration) uint32 {
+	elapsed := min(max(now.Sub(c.since), 0), duration)
+	part := rampFloor + mulDiv(Unit-rampFloor, uint64(elapsed), uint64(duration))
 	return c.from + uint32(uint64(c.target-c.from)*part/Unit)
 }
 
-func (c *rampState) next(now time.Time, over time.Duration) time.Time {
-	pause := max(over/rampSteps, minRampInterval)
-	left := c.since.Add(over).Sub(now)
+func (c *rampState) next(now time.Time, duration time.Duration) time.Time {
+	pause := max(duration/rampSteps, minRampInterval)
+	left := c.since.Add(duration).Sub(now)
 	return now.Add(max(time.Millisecond, min(pause, left)))
 }
 
@@ -142,12 +141,12 @@ func Availability(in Input) map[catalog.Locality]uint32 {
 	p.failing = failingAt(breakersOf(in), Unit, false) // as for a client that sends no load reports
 	p.gather()
 	p.choose()
-	out := make(map[catalog.Locality]uint32, len(p.places))
-	for i := range p.places {
-		at := &p.places[i]
-		out[at.Locality] = 0
-		if p.isIncluded(at) {
-			out[at.Locality] = uint32(at.healthy * Unit / at.total)
+	out := make(map[catalog.Locality]uint32, len(p.zones))
+	for i := range p.zones {
+		zone := &p.zones[i]
+		out[zone.Locality] = 0
+		if p.isIncluded(zone) {
+			out[zone.Locality] = uint32(zone.healthy * Unit / zone.total)
 		}
 	}
 	return out
@@ -160,8 +159,8 @@ type Ramps struct {
 }
 
 type serviceRamps struct {
-	own Ramp
-	// backend is the service whose endpoints the ramp in the field own tracks. A rollout replaces it.
+	parent Ramp
+	// backend is the service whose endpoints the parent ramp tracks. A rollout replaces it.
 	backend  catalog.ServiceName
 	versions map[traffic.Target]*Ramp
 }
@@ -176,12 +175,12 @@ func rampSuffix(parent catalog.ServiceName, version traffic.Target) string {
 
 // step steps the ramps of a service and of its versions. A version that is new is admitted in
 // full, so that a change of a route does not spill traffic into other regions.
-func (r *serviceRamps) step(now time.Time, over time.Duration, in Input) (Factors, time.Time) {
+func (r *serviceRamps) step(now time.Time, duration time.Duration, in Input) (Factors, time.Time) {
 	parent := in.Service
 	if len(parent.Backends) > 0 && parent.Backends[0].Set.Service != r.backend {
-		r.own, r.backend = Ramp{}, parent.Backends[0].Set.Service
+		r.parent, r.backend = Ramp{}, parent.Backends[0].Set.Service
 	}
-	factors, next := r.own.Step(now, over, Availability(in))
+	factors, next := r.parent.Step(now, duration, Availability(in))
 	maps.DeleteFunc(r.versions, func(t traffic.Target, _ *Ramp) bool { return parent.Versions[t] == nil })
 	for target, version := range parent.Versions {
 		suffix := rampSuffix(parent.Name, target)
@@ -195,16 +194,16 @@ func (r *serviceRamps) step(now time.Time, over time.Duration, in Input) (Factor
 			r.versions[target] = &Ramp{}
 		}
 		in.Service = withBackends(parent, version.Backends)
-		more, again := r.versions[target].Step(now, over, Availability(in))
-		for at, factor := range more {
+		versionFactors, versionNext := r.versions[target].Step(now, duration, Availability(in))
+		for at, factor := range versionFactors {
 			if factors == nil {
 				factors = Factors{}
 			}
 			at.Zone += suffix
 			factors[at] = factor
 		}
-		if next.IsZero() || !again.IsZero() && again.Before(next) {
-			next = again
+		if next.IsZero() || !versionNext.IsZero() && versionNext.Before(next) {
+			next = versionNext
 		}
 	}
 	return factors, next

@@ -16,74 +16,135 @@ var (
 	east = catalog.Locality{Region: "asia-east", Zone: "a"}
 )
 
-// moment is one step of a ramp: a locality's availability in percent, or -1 if it is gone, and the percentage that is
-// admitted.
+// moment is one step of a ramp. available and wantAdmitted are percentages of a locality's endpoints.
 type moment struct {
-	second       float64
-	target, want int
+	second                  float64
+	available, wantAdmitted int
 }
 
+// removed is the availability of a locality that no longer exists.
+const removed = -1
+
+// When the availability of a locality rises, a tenth of the rise is admitted at once, and the rest linearly. A rise from 0 to
+// 100 % is thus at 55 % after half of the duration.
 func TestReturningCapacityRamps(t *testing.T) {
 	for _, tt := range []struct {
-		name    string
-		over    time.Duration
-		moments []moment
+		name     string
+		duration time.Duration
+		moments  []moment
 	}{
-		{name: "no ramp at the first step", over: 10 * time.Second, moments: []moment{{0, 70, 70}, {1, 70, 70}}},
-		{name: "a fall takes effect at once", over: 10 * time.Second, moments: []moment{{0, 100, 100}, {1, 30, 30}, {2, 0, 0}}},
+		{name: "no ramp at the first step", duration: 10 * time.Second, moments: []moment{
+			{second: 0, available: 70, wantAdmitted: 70},
+			{second: 1, available: 70, wantAdmitted: 70},
+		}},
+		{name: "a fall takes effect at once", duration: 10 * time.Second, moments: []moment{
+			{second: 0, available: 100, wantAdmitted: 100},
+			{second: 1, available: 30, wantAdmitted: 30},
+			{second: 2, available: 0, wantAdmitted: 0},
+		}},
 		{
-			name: "a rise is linear from a tenth of it",
-			over: 10 * time.Second,
+			name:     "a rise is linear from a tenth of it",
+			duration: 10 * time.Second,
 			moments: []moment{
-				{0, 100, 100}, {1, 0, 0}, {5, 100, 10}, {10, 100, 55}, {14.9, 100, 99}, {15, 100, 100}, {99, 100, 100}},
+				{second: 0, available: 100, wantAdmitted: 100},
+				{second: 1, available: 0, wantAdmitted: 0},
+				{second: 5, available: 100, wantAdmitted: 10},
+				{second: 10, available: 100, wantAdmitted: 55},
+				{second: 14.9, available: 100, wantAdmitted: 99},
+				{second: 15, available: 100, wantAdmitted: 100},
+				{second: 99, available: 100, wantAdmitted: 100},
+			},
 		},
 		{
-			name:    "a rise starts at the previous availability",
-			over:    10 * time.Second,
-			moments: []moment{{0, 50, 50}, {1, 100, 55}, {6, 100, 77}, {11, 100, 100}},
-		},
-		{
-			name:    "a removed locality returns like a failed one",
-			over:    10 * time.Second,
-			moments: []moment{{0, 100, 100}, {1, -1, 0}, {2, 100, 10}, {7, 100, 55}, {12, 100, 100}},
-		},
-		{
-			name: "a flapping locality starts over",
-			over: 10 * time.Second,
+			name:     "a rise starts at the previous availability",
+			duration: 10 * time.Second,
 			moments: []moment{
-				{0, 100, 100}, {1, 0, 0}, {2, 100, 10}, {7, 100, 55}, {8, 0, 0}, {9, 100, 10}, {14, 100, 55}, {19, 100, 100}},
+				{second: 0, available: 50, wantAdmitted: 50},
+				{second: 1, available: 100, wantAdmitted: 55},
+				{second: 6, available: 100, wantAdmitted: 77},
+				{second: 11, available: 100, wantAdmitted: 100},
+			},
 		},
 		{
-			name:    "a further rise ramps from what is admitted",
-			over:    10 * time.Second,
-			moments: []moment{{0, 100, 100}, {1, 0, 0}, {2, 40, 4}, {7, 40, 22}, {7, 100, 29}, {17, 100, 100}},
+			name:     "a removed locality returns like a failed one",
+			duration: 10 * time.Second,
+			moments: []moment{
+				{second: 0, available: 100, wantAdmitted: 100},
+				{second: 1, available: removed, wantAdmitted: 0},
+				{second: 2, available: 100, wantAdmitted: 10},
+				{second: 7, available: 100, wantAdmitted: 55},
+				{second: 12, available: 100, wantAdmitted: 100},
+			},
 		},
 		{
-			name:    "a fall to what is more than admitted only lowers the goal",
-			over:    10 * time.Second,
-			moments: []moment{{0, 100, 100}, {1, 0, 0}, {2, 100, 10}, {7, 100, 55}, {7, 60, 55}, {12, 60, 60}},
+			name:     "a flapping locality starts over",
+			duration: 10 * time.Second,
+			moments: []moment{
+				{second: 0, available: 100, wantAdmitted: 100},
+				{second: 1, available: 0, wantAdmitted: 0},
+				{second: 2, available: 100, wantAdmitted: 10},
+				{second: 7, available: 100, wantAdmitted: 55},
+				{second: 8, available: 0, wantAdmitted: 0},
+				{second: 9, available: 100, wantAdmitted: 10},
+				{second: 14, available: 100, wantAdmitted: 55},
+				{second: 19, available: 100, wantAdmitted: 100},
+			},
 		},
 		{
-			name:    "a clock that goes back takes nothing away",
-			over:    10 * time.Second,
-			moments: []moment{{0, 100, 100}, {1, 0, 0}, {5, 100, 10}, {10, 100, 55}, {2, 100, 55}, {15, 100, 100}},
+			name:     "a further rise ramps from what is admitted",
+			duration: 10 * time.Second,
+			moments: []moment{
+				{second: 0, available: 100, wantAdmitted: 100},
+				{second: 1, available: 0, wantAdmitted: 0},
+				{second: 2, available: 40, wantAdmitted: 4},
+				{second: 7, available: 40, wantAdmitted: 22},
+				{second: 7, available: 100, wantAdmitted: 29},
+				{second: 17, available: 100, wantAdmitted: 100},
+			},
 		},
-		{name: "no ramp if the duration is 0", over: 0, moments: []moment{{0, 0, 0}, {1, 100, 100}}},
+		{
+			name:     "a fall to what is more than admitted only lowers the goal",
+			duration: 10 * time.Second,
+			moments: []moment{
+				{second: 0, available: 100, wantAdmitted: 100},
+				{second: 1, available: 0, wantAdmitted: 0},
+				{second: 2, available: 100, wantAdmitted: 10},
+				{second: 7, available: 100, wantAdmitted: 55},
+				{second: 7, available: 60, wantAdmitted: 55},
+				{second: 12, available: 60, wantAdmitted: 60},
+			},
+		},
+		{
+			name:     "a clock that goes back takes nothing away",
+			duration: 10 * time.Second,
+			moments: []moment{
+				{second: 0, available: 100, wantAdmitted: 100},
+				{second: 1, available: 0, wantAdmitted: 0},
+				{second: 5, available: 100, wantAdmitted: 10},
+				{second: 10, available: 100, wantAdmitted: 55},
+				{second: 2, available: 100, wantAdmitted: 55},
+				{second: 15, available: 100, wantAdmitted: 100},
+			},
+		},
+		{name: "no ramp if the duration is 0", duration: 0, moments: []moment{
+			{second: 0, available: 0, wantAdmitted: 0},
+			{second: 1, available: 100, wantAdmitted: 100},
+		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var r Ramp
 			for _, m := range tt.moments {
 				now := epoch.Add(time.Duration(m.second * float64(time.Second)))
 				target := map[catalog.Locality]uint32{east: Unit}
-				if m.target >= 0 {
-					target[west] = uint32(m.target) * Unit / 100
+				if m.available != removed {
+					target[west] = uint32(m.available) * Unit / 100
 				}
-				factors, next := r.Step(now, tt.over, target)
-				if got := admitted(factors, target) * 100 / Unit; got != uint64(m.want) {
-					t.Errorf("at %v s: admitted %d %%, want %d", m.second, got, m.want)
+				factors, next := r.Step(now, tt.duration, target)
+				if got := admitted(factors, target) * 100 / Unit; got != uint64(m.wantAdmitted) {
+					t.Errorf("at %v s: admitted %d %%, want %d", m.second, got, m.wantAdmitted)
 				}
 				if ramping := len(factors) > 0; ramping == next.IsZero() || ramping && !next.After(now) {
-					t.Errorf("at %v s: step again at %v", m.second, next)
+					t.Errorf("at %v s: the next step is at %v, want a future time exactly while a ramp runs", m.second, next)
 				}
 			}
 		})
@@ -100,30 +161,33 @@ func admitted(f Factors, target map[catalog.Locality]uint32) uint64 {
 	return (uint64(target[west])*uint64(factor) + Unit - 1) / Unit
 }
 
+// A locality's availability (the target) changes at random times. The admitted part never exceeds it, and falls only when it
+// falls. Once the changes stop, the ramp ends.
 func TestRampNeverExceedsItsTargetRisesSteadilyAndArrives(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var r Ramp
-		over := time.Duration(rapid.Int64Range(0, int64(MaxRamp)).Draw(t, "over"))
+		duration := time.Duration(rapid.Int64Range(0, int64(MaxRamp)).Draw(t, "over"))
 		now := epoch
 		target := map[catalog.Locality]uint32{west: Unit}
-		before, goal := uint64(0), uint32(0)
+		var lastAdmitted uint64
+		var lastTarget uint32
 		for range rapid.IntRange(1, 20).Draw(t, "steps") {
-			now = now.Add(time.Duration(rapid.Int64Range(0, int64(over)+1).Draw(t, "pause")))
+			now = now.Add(time.Duration(rapid.Int64Range(0, int64(duration)+1).Draw(t, "pause")))
 			if rapid.Bool().Draw(t, "turn") {
 				target[west] = rapid.Uint32Range(0, Unit).Draw(t, "target")
 			}
-			factors, _ := r.Step(now, over, target)
+			factors, _ := r.Step(now, duration, target)
 			got := admitted(factors, target)
 			if got > uint64(target[west]) {
-				t.Fatalf("admitted %d of %d", got, target[west])
+				t.Fatalf("admitted %d, want at most %d", got, target[west])
 			}
-			if target[west] >= goal && got < before {
-				t.Fatalf("fell from %d to %d without reason", before, got)
+			if target[west] >= lastTarget && got < lastAdmitted {
+				t.Fatalf("fell from %d to %d although the target did not fall", lastAdmitted, got)
 			}
-			before, goal = got, target[west]
+			lastAdmitted, lastTarget = got, target[west]
 		}
 		for range 1000 {
-			factors, next := r.Step(now, over, target)
+			factors, next := r.Step(now, duration, target)
 			if next.IsZero() {
 				if factors != nil {
 					t.Fatalf("the ramp has ended with the factors %v, want none", factors)
@@ -140,11 +204,11 @@ func TestRampLimitsTrackedLocalities(t *testing.T) {
 	var r Ramp
 	target := map[catalog.Locality]uint32{}
 	r.Step(epoch, time.Second, target)
-	for i := range 2 * maxRamp {
+	for i := range 2 * maxRampEntries {
 		target[catalog.Locality{Region: "us-west", Zone: fmt.Sprint(i)}] = Unit
 	}
-	if factors, _ := r.Step(epoch, time.Second, target); len(factors) != maxRamp || len(r.entries) != maxRamp {
-		t.Errorf("%d factors, %d entries, want %d", len(factors), len(r.entries), maxRamp)
+	if factors, _ := r.Step(epoch, time.Second, target); len(factors) != maxRampEntries || len(r.entries) != maxRampEntries {
+		t.Errorf("%d factors, %d entries, want %d", len(factors), len(r.entries), maxRampEntries)
 	}
 	r.Step(epoch, time.Second, nil)
 	if len(r.entries) != 0 {
@@ -153,7 +217,7 @@ func TestRampLimitsTrackedLocalities(t *testing.T) {
 }
 
 // The evacuation ends at 60 s. The default ramp admits 10 % at once, 55 % after 5 s and all after 10 s. The overprovisioning of 140
-// % turns the first two into loads of 14 % and 77 %.
+// % turns the first two into loads of 14 % and 77 %. Each h is a healthy endpoint.
 func TestRampsFollowAServiceThroughAnEvacuation(t *testing.T) {
 	var ramps Ramps
 	in := func() Input { return world("eu-central/a hh", "us-west/a hh") }

@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// Levels of places that are not in the priority order.
+// Levels of zones that are not in the priority order.
 const (
 	unranked = -1
-	dropped  = -2 // the place is excluded, although its region may not be
+	dropped  = -2 // the zone is excluded, although its region may not be
 )
 
-// rank assigns a priority level to every place (one zone of a region), without gaps, and returns the number of levels. It sorts the
-// places by level, region rank and zone. Each region normally gets the next level, with three exceptions: all regions with weights
+// rank assigns a priority level to every zone, without gaps, and returns the number of levels. It sorts the
+// zones by level, region rank and zone. Each region normally gets the next level, with three exceptions: all regions with weights
 // share the level of the best of them, the client's region gets several levels, and a group shares one.
 func (p *plan) rank() int {
 	p.distances, p.measuredIn = p.in.Conditions.DistancesFrom(p.client.Region)
 	for i := range p.regions {
-		p.classify(&p.regions[i])
+		p.setRankReason(&p.regions[i])
 	}
-	var buffer [8]*region
+	var buffer [8]*region // avoids an allocation for up to 8 regions
 	order := buffer[:0]
 	for i := range p.regions {
 		order = append(order, &p.regions[i])
@@ -33,7 +33,7 @@ func (p *plan) rank() int {
 		r.rank = rank
 		r.level = unranked
 		switch {
-		case r.out:
+		case r.excluded:
 		case r.weighted && weightedLevel != unranked:
 			p.assignLevel(r, weightedLevel)
 		case r.weighted:
@@ -52,7 +52,7 @@ func (p *plan) rank() int {
 			}
 		}
 	}
-	slices.SortFunc(p.places, func(a, b place) int {
+	slices.SortFunc(p.zones, func(a, b zonePlan) int {
 		return cmp.Or(cmp.Compare(a.level, b.level),
 			cmp.Compare(p.regions[a.region].rank, p.regions[b.region].rank), strings.Compare(a.Zone, b.Zone))
 	})
@@ -75,15 +75,15 @@ func (p *plan) groupLevel(r *region, better []*region) (level int, ok bool) {
 			continue
 		}
 		measured := r.why == ByMeasurement && best.why == ByMeasurement
-		if group >= 0 || measured && p.policy.SpreadWithin != nil && r.rtt-best.rtt <= time.Duration(*p.policy.SpreadWithin) {
+		near := measured && p.policy.SpreadWithin != nil && r.rtt-best.rtt <= time.Duration(*p.policy.SpreadWithin)
+		if group >= 0 || near {
 			return best.level, true
 		}
 	}
 	return 0, false
 }
 
-// classify determines the reason for a region's rank.
-func (p *plan) classify(r *region) {
+func (p *plan) setRankReason(r *region) {
 	order, ok := p.policy.RegionOrderFrom[p.client.Region]
 	if !ok {
 		order = p.policy.RegionOrder
@@ -124,19 +124,19 @@ func compareRegions(a, b *region) int {
 	return strings.Compare(a.name, b.name)
 }
 
-// assignLocalLevels gives the places of the client's region their levels, and returns the next free level. The order is: the
+// assignLocalLevels gives the zones of the client's region their levels, and returns the next free level. The order is: the
 // preferred cluster in the client's zone, that cluster in other zones, the client's zone, and the rest.
 func (p *plan) assignLocalLevels(r *region, level int) int {
-	for _, tier := range [...]struct{ own, zone bool }{{own: true, zone: true}, {own: true}, {zone: true}, {}} {
-		if tier.own && p.preferred == "" {
+	for _, tier := range [...]struct{ ownCluster, ownZone bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
+		if tier.ownCluster && p.preferred == "" {
 			continue
 		}
 		next := level
-		for i := range p.places {
-			at := &p.places[i]
-			inZone := at.Zone != "" && at.Zone == p.client.Zone
-			if &p.regions[at.region] == r && at.level != dropped && at.own == tier.own && inZone == tier.zone {
-				at.level = level
+		for i := range p.zones {
+			zone := &p.zones[i]
+			inZone := zone.Zone != "" && zone.Zone == p.client.Zone
+			if &p.regions[zone.region] == r && zone.level != dropped && zone.ownCluster == tier.ownCluster && inZone == tier.ownZone {
+				zone.level = level
 				next = level + 1
 			}
 		}
@@ -145,11 +145,11 @@ func (p *plan) assignLocalLevels(r *region, level int) int {
 	return level
 }
 
-// assignLevel assigns a level to the places of r that are not excluded, and reports whether there are any.
+// assignLevel assigns a level to the zones of r that are not excluded, and reports whether there are any.
 func (p *plan) assignLevel(r *region, level int) (assigned bool) {
-	for i := range p.places {
-		if at := &p.places[i]; &p.regions[at.region] == r && at.level != dropped {
-			at.level = level
+	for i := range p.zones {
+		if zone := &p.zones[i]; &p.regions[zone.region] == r && zone.level != dropped {
+			zone.level = level
 			assigned = true
 		}
 	}

@@ -16,17 +16,18 @@ type refResult struct {
 	scope  float64 // the share of the drill's scope
 }
 
-// refResolve resolves a service, and returns the drill that applies, or nil. It reports false if refLoad does.
+// refResolve resolves a service, and returns the drill that applies, or nil. It reports false for an input that the
+// reference does not cover: panic mode is off, and almost no endpoint is available.
 func refResolve(in Input) (refResult, bool, *catalog.DrillInForce) {
 	policy, _ := in.Conditions.Policy(in.Service.Name)
-	places, _ := refChoose(in, &policy, refGather(in, catalog.Scope{}))
+	zones, _ := refChoose(in, &policy, refGather(in, catalog.Scope{}))
 	threshold := int64(50)
 	if policy.PanicThresholdPercent != nil {
 		threshold = int64(*policy.PanicThresholdPercent)
 	}
-	drill, rest, _ := refDrill(in, policy, places)
+	drill, rest, _ := refDrill(in, policy, zones)
 	if drill == nil || drill.Share < Unit {
-		levels, ok := refLoad(in, policy, places, threshold)
+		levels, ok := refLoad(in, policy, zones, threshold)
 		if drill == nil || !ok {
 			return refResult{levels: levels}, ok, drill
 		}
@@ -36,25 +37,26 @@ func refResolve(in Input) (refResult, bool, *catalog.DrillInForce) {
 	return refResult{levels: levels}, ok, drill
 }
 
-// refBlend interpolates each place's share between the resolutions without the drill and with its whole scope removed.
-func refBlend(in Input, policy catalog.Policy, levels []*refLevel, rest []*refPlace, threshold int64, drill *catalog.DrillInForce) (refResult, bool, *catalog.DrillInForce) {
+// refBlend interpolates each zone's share between the resolutions without the drill and with its whole scope removed.
+func refBlend(in Input, policy catalog.Policy, levels []*refLevel, rest []*refZone, threshold int64,
+	drill *catalog.DrillInForce) (refResult, bool, *catalog.DrillInForce) {
 	panics := slices.ContainsFunc(levels, func(l *refLevel) bool { return l.panic })
-	if !panics {
-		if _, some := refLoad(in, policy, clonePlaces(rest), 0); some {
+	if !panics { // a partial drill causes panic mode only if almost nothing is available outside its scope
+		if _, anyAvailable := refLoad(in, policy, cloneZones(rest), 0); anyAvailable {
 			threshold = 0
 		}
 	}
 	if _, ok := refLoad(in, policy, rest, threshold); !ok {
 		return refResult{}, false, drill
 	}
-	gone := rat(int64(drill.Share), Unit)
-	left := new(big.Rat).Sub(rat(1, 1), gone)
+	drillShare := rat(int64(drill.Share), Unit)
+	keptShare := new(big.Rat).Sub(rat(1, 1), drillShare)
 	for _, l := range levels {
-		for _, p := range l.places {
-			p.share = mulRat(p.share, left)
+		for _, p := range l.zones {
+			p.share = mulRat(p.share, keptShare)
 			for _, q := range rest {
 				if q.at == p.at {
-					p.share.Add(p.share, mulRat(q.share, gone))
+					p.share.Add(p.share, mulRat(q.share, drillShare))
 				}
 			}
 		}
@@ -62,13 +64,13 @@ func refBlend(in Input, policy catalog.Policy, levels []*refLevel, rest []*refPl
 	undrilled, c := in, *in.Conditions
 	c.Drills = nil
 	undrilled.Conditions = &c
-	keep, _ := left.Float64()
+	keep, _ := keptShare.Float64()
 	return refResult{levels, keep * scopeShare(Resolve(undrilled), drill.Scope) / Unit}, true, drill
 }
 
-func clonePlaces(places []*refPlace) []*refPlace {
-	out := make([]*refPlace, len(places))
-	for i, p := range places {
+func cloneZones(zones []*refZone) []*refZone {
+	out := make([]*refZone, len(zones))
+	for i, p := range zones {
 		c := *p
 		c.share = new(big.Rat)
 		out[i] = &c
@@ -76,42 +78,42 @@ func clonePlaces(places []*refPlace) []*refPlace {
 	return out
 }
 
-// refDrill returns the drill that acts and what is left of the places, or nil. unsafe is true if
-// a safety rule keeps the drill from acting.
-func refDrill(in Input, policy catalog.Policy, places []*refPlace) (_ *catalog.DrillInForce, _ []*refPlace, unsafe bool) {
+// refDrill returns the drill that applies and what is left of the zones, or nil. unsafe is true if
+// a safety rule keeps the drill from applying.
+func refDrill(in Input, policy catalog.Policy, zones []*refZone) (_ *catalog.DrillInForce, _ []*refZone, unsafe bool) {
 	var first *catalog.DrillInForce
 	for _, d := range in.Conditions.Drills {
-		older := first != nil && (first.Begun.Before(d.Begun) || first.Begun.Equal(d.Begun) && strings.Compare(first.ID, d.ID) < 0)
-		if d.Share > 0 && (d.Scope.Service == catalog.ServiceName{} || d.Scope.Service == in.Service.Name) && !older {
+		firstPrecedes := first != nil && (first.Begun.Before(d.Begun) || first.Begun.Equal(d.Begun) && strings.Compare(first.ID, d.ID) < 0)
+		if d.Share > 0 && (d.Scope.Service == catalog.ServiceName{} || d.Scope.Service == in.Service.Name) && !firstPrecedes {
 			first = &d
 		}
 	}
 	if first == nil {
 		return nil, nil, false
 	}
-	var rest []*refPlace
+	var rest []*refZone
 	for _, p := range refGather(in, first.Scope) {
-		if slices.ContainsFunc(places, func(q *refPlace) bool { return q.at == p.at }) {
+		if slices.ContainsFunc(zones, func(q *refZone) bool { return q.at == p.at }) {
 			rest = append(rest, p)
 		}
 	}
-	sum := func(places []*refPlace, of func(*refPlace) int64) (n int64) {
-		for _, p := range places {
+	sum := func(zones []*refZone, of func(*refZone) int64) (n int64) {
+		for _, p := range zones {
 			n += of(p)
 		}
 		return n
 	}
-	total := func(p *refPlace) int64 { return p.total }
-	alive := func(p *refPlace) int64 { return p.alive }
-	available := func(p *refPlace) int64 { return p.healthy + p.degraded }
+	total := func(p *refZone) int64 { return p.total }
+	alive := func(p *refZone) int64 { return p.alive }
+	available := func(p *refZone) int64 { return p.healthy + p.degraded }
 	safe := refSafe(in, policy, rest)
 	if flat, ok := refFlat(in); ok {
 		safe = !flat.unsafeDrill
 	}
 	switch {
-	case sum(rest, total) == sum(places, total): // the scope has no endpoint
+	case sum(rest, total) == sum(zones, total): // the scope has no endpoint
 		return nil, nil, false
-	case len(rest) == 0, sum(rest, available) == 0 && sum(places, available) > 0, sum(rest, alive) == 0 && sum(places, alive) > 0:
+	case len(rest) == 0, sum(rest, available) == 0 && sum(zones, available) > 0, sum(rest, alive) == 0 && sum(zones, alive) > 0:
 		return nil, nil, false
 	case !first.Forced && !safe:
 		return nil, nil, true
@@ -120,7 +122,7 @@ func refDrill(in Input, policy catalog.Policy, places []*refPlace) (_ *catalog.D
 }
 
 // refSafe reports whether the policy's safety rules hold if rest is left of the service.
-func refSafe(in Input, policy catalog.Policy, rest []*refPlace) bool {
+func refSafe(in Input, policy catalog.Policy, rest []*refZone) bool {
 	if policy.Safety == nil {
 		return true
 	}

@@ -35,7 +35,7 @@ func refPathDown(in Input, region string) bool {
 }
 
 func refReachesAny(in Input) bool {
-	return slices.ContainsFunc(refGather(in, catalog.Scope{}), func(p *refPlace) bool { return !refUnreachable(in, p.at.Region) })
+	return slices.ContainsFunc(refGather(in, catalog.Scope{}), func(p *refZone) bool { return !refUnreachable(in, p.at.Region) })
 }
 
 // refSafety lists the exclusions that break a safety rule.
@@ -52,15 +52,15 @@ func refFlat(in Input) (result refSafety, ok bool) {
 	flat := *in.Conditions
 	flat.Topology, in.Conditions, in.DirectOnly = nil, &flat, false
 	policy, _ := flat.Policy(in.Service.Name)
-	places, unsafe := refChoose(in, &policy, refGather(in, catalog.Scope{}))
-	_, _, result.unsafeDrill = refDrill(in, policy, places)
+	zones, unsafe := refChoose(in, &policy, refGather(in, catalog.Scope{}))
+	_, _, result.unsafeDrill = refDrill(in, policy, zones)
 	result.unsafeEvacuations = unsafe
 	return result, true
 }
 
 // drawNetworks puts the regions into up to three networks, with random paths and lanes.
 func drawNetworks(t *rapid.T) Input {
-	in := drawInput(t).separate()
+	in := drawInput(t).withTopology()
 	for _, region := range testRegions[:3] {
 		if network := rapid.SampledFrom([]string{"aws", "gcp", "azure"}).Draw(t, "network"); network != "aws" {
 			in.inNetwork(region, network, rapid.SampledFrom([]catalog.Path{pathUp, pathUp, pathDown, noGateway}).Draw(t, "path"))
@@ -77,10 +77,14 @@ func drawNetworks(t *rapid.T) Input {
 	return in
 }
 
+// Resolve must match the simple implementation in reference_test.go when the regions are in random networks with random gateway
+// paths.
 func TestResolveAgreesWithTheReferenceAcrossNetworks(t *testing.T) {
 	checkAgainstReference(t, drawNetworks)
 }
 
+// An endpoint in the client's network has an address. An endpoint in another network has Remote instead, with at least one
+// gateway address (an entrance) if this replica knows the client's path.
 func TestResolveListsOnlyReachableEndpoints(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawNetworks(t)
@@ -100,11 +104,12 @@ func TestResolveListsOnlyReachableEndpoints(t *testing.T) {
 	})
 }
 
+// Moving regions into other networks changes no share and no exclusion, as long as all gateway paths are up.
 func TestWorkingPathsResolveLikeAFlatNetwork(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawInput(t)
 		want := Resolve(in)
-		got := Resolve(in.separate().inNetwork("eu-central", "gcp", pathUp).inNetwork("asia-east", "azure", pathUp))
+		got := Resolve(in.withTopology().inNetwork("eu-central", "gcp", pathUp).inNetwork("asia-east", "azure", pathUp))
 		if diff := cmp.Diff(prioritiesOf(want), prioritiesOf(got)); diff != "" {
 			t.Fatalf("priorities (-want +got):\n%s", diff)
 		}

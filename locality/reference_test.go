@@ -13,12 +13,12 @@ import (
 // This file is a reference implementation of Resolve. It follows the documentation literally and uses exact fractions.
 // agree_test.go compares the two.
 
-type refPlace struct {
+type refZone struct {
 	at                              catalog.Locality
 	total, healthy, degraded, alive int64
 	sum, healthySum, degradedSum    int64 // sums of endpoint weights
 	factor, share                   *big.Rat
-	taken                           bool // the place is in a weighted level
+	inWeightedLevel                 bool
 }
 
 func rat(a, b int64) *big.Rat { return big.NewRat(a, b) }
@@ -42,8 +42,8 @@ func minRat(a, b *big.Rat) *big.Rat {
 func floorRat(x *big.Rat) int64 { return new(big.Int).Quo(x.Num(), x.Denom()).Int64() }
 
 // refGather counts the endpoints that are not in the scope without.
-func refGather(in Input, without catalog.Scope) []*refPlace {
-	places := map[catalog.Locality]*refPlace{}
+func refGather(in Input, without catalog.Scope) []*refZone {
+	zones := map[catalog.Locality]*refZone{}
 	for _, b := range in.Service.Backends {
 		for i, e := range b.Set.Endpoints {
 			if without.Region == b.Region && (without.Zone == "" || without.Zone == e.Zone) &&
@@ -54,13 +54,13 @@ func refGather(in Input, without catalog.Scope) []*refPlace {
 				continue
 			}
 			at := catalog.Locality{Region: b.Region, Zone: e.Zone}
-			if places[at] == nil {
-				places[at] = &refPlace{at: at, factor: rat(1, 1), share: new(big.Rat)}
+			if zones[at] == nil {
+				zones[at] = &refZone{at: at, factor: rat(1, 1), share: new(big.Rat)}
 				if f, ok := in.Ramp[at]; ok {
-					places[at].factor = rat(int64(f), Unit)
+					zones[at].factor = rat(int64(f), Unit)
 				}
 			}
-			p := places[at]
+			p := zones[at]
 			p.total++
 			p.sum += int64(e.Weight)
 			switch b.Health[i] {
@@ -75,14 +75,14 @@ func refGather(in Input, without catalog.Scope) []*refPlace {
 			}
 		}
 	}
-	return slices.SortedFunc(maps.Values(places), func(a, b *refPlace) int { return a.at.Compare(b.at) })
+	return slices.SortedFunc(maps.Values(zones), func(a, b *refZone) int { return a.at.Compare(b.at) })
 }
 
-// without returns the places that do not match, and whether they suffice. They must include a live endpoint if the service
+// without returns the zones that do not match, and whether they suffice. They must include a live endpoint if the service
 // has one, and otherwise any endpoint.
-func without(places []*refPlace, match func(*refPlace) bool) (rest []*refPlace, enough bool) {
+func without(zones []*refZone, match func(*refZone) bool) (rest []*refZone, enough bool) {
 	lost, alive := false, false
-	for _, p := range places {
+	for _, p := range zones {
 		if match(p) {
 			lost = lost || p.alive > 0
 		} else {
@@ -93,20 +93,22 @@ func without(places []*refPlace, match func(*refPlace) bool) (rest []*refPlace, 
 	return rest, len(rest) > 0 && (alive || !lost)
 }
 
-// refChoose also returns the regions whose evacuation breaks a safety rule.
-func refChoose(in Input, policy *catalog.Policy, places []*refPlace) (_ []*refPlace, unsafe []string) {
+// refChoose applies all exclusions except drills. It returns the remaining zones, and the regions whose evacuation breaks a
+// safety rule.
+func refChoose(in Input, policy *catalog.Policy, zones []*refZone) (_ []*refZone, unsafe []string) {
 	c := in.Conditions
 	if len(policy.FailoverRegions) > 0 {
-		places, _ = without(places, func(p *refPlace) bool { return !slices.Contains(policy.FailoverRegions, p.at.Region) })
+		zones, _ = without(zones, func(p *refZone) bool { return !slices.Contains(policy.FailoverRegions, p.at.Region) })
 	}
-	places, _ = without(places, func(p *refPlace) bool { return refUnreachable(in, p.at.Region) })
-	if rest, _ := without(places, func(p *refPlace) bool { return c.Reach[p.at.Region] == catalog.Out || refPathDown(in, p.at.Region) }); len(rest) > 0 {
-		places = rest
+	zones, _ = without(zones, func(p *refZone) bool { return refUnreachable(in, p.at.Region) })
+	isDown := func(p *refZone) bool { return c.Reach[p.at.Region] == catalog.Out || refPathDown(in, p.at.Region) }
+	if rest, _ := without(zones, isDown); len(rest) > 0 {
+		zones = rest
 	}
 	if c.Isolated {
-		home, _ := without(places, func(p *refPlace) bool { return p.at.Region != c.Region })
-		if slices.ContainsFunc(home, func(p *refPlace) bool { return p.alive > 0 }) {
-			places = home
+		home, _ := without(zones, func(p *refZone) bool { return p.at.Region != c.Region })
+		if slices.ContainsFunc(home, func(p *refZone) bool { return p.alive > 0 }) {
+			zones = home
 		}
 	}
 	order := slices.SortedFunc(maps.Values(c.Evacuations), func(a, b catalog.Evacuation) int {
@@ -116,26 +118,26 @@ func refChoose(in Input, policy *catalog.Policy, places []*refPlace) (_ []*refPl
 		return strings.Compare(a.Region, b.Region)
 	})
 	for _, e := range order {
-		rest, enough := without(places, func(p *refPlace) bool { return p.at.Region == e.Region })
+		rest, enough := without(zones, func(p *refZone) bool { return p.at.Region == e.Region })
 		safe := refSafe(in, *policy, rest)
 		if flat, ok := refFlat(in); ok {
 			safe = !slices.Contains(flat.unsafeEvacuations, e.Region)
 		}
 		if enough && (e.Forced || safe) {
-			places = rest
+			zones = rest
 		} else if enough {
 			unsafe = append(unsafe, e.Region)
 		}
 	}
-	if rest, enough := without(places, weighsZero(*policy)); enough {
+	if rest, enough := without(zones, weighsZero(*policy)); enough {
 		return rest, unsafe
 	}
 	policy.Weights = nil
-	return places, unsafe
+	return zones, unsafe
 }
 
-func weighsZero(policy catalog.Policy) func(*refPlace) bool {
-	return func(p *refPlace) bool {
+func weighsZero(policy catalog.Policy) func(*refZone) bool {
+	return func(p *refZone) bool {
 		r, named := policy.Weights[p.at.Region]
 		z, zoned := policy.Weights[p.at.String()]
 		return named && r == 0 || zoned && z == 0
@@ -173,9 +175,10 @@ func refRank(in Input, policy catalog.Policy, regions []string) []string {
 	return ranked
 }
 
-func refPriorities(in Input, policy catalog.Policy, places []*refPlace) [][]*refPlace {
+// refPriorities groups the zones into priorities, the best first.
+func refPriorities(in Input, policy catalog.Policy, zones []*refZone) [][]*refZone {
 	var regions []string
-	for _, p := range places {
+	for _, p := range zones {
 		regions = append(regions, p.at.Region)
 	}
 	weighted := func(region string) bool {
@@ -186,24 +189,24 @@ func refPriorities(in Input, policy catalog.Policy, places []*refPlace) [][]*ref
 		}
 		return false
 	}
-	of := func(match func(*refPlace) bool) []*refPlace {
-		rest, _ := without(places, func(p *refPlace) bool { return !match(p) })
+	of := func(match func(*refZone) bool) []*refZone {
+		rest, _ := without(zones, func(p *refZone) bool { return !match(p) })
 		return rest
 	}
-	var out [][]*refPlace
+	var out [][]*refZone
 	shared := map[string]bool{}
 	for _, r := range refRank(in, policy, regions) {
 		switch {
 		case weighted(r):
-			out = append(out, of(func(p *refPlace) bool { return weighted(p.at.Region) && !p.taken }))
+			out = append(out, of(func(p *refZone) bool { return weighted(p.at.Region) && !p.inWeightedLevel }))
 			for _, p := range out[len(out)-1] {
-				p.taken = true
+				p.inWeightedLevel = true
 			}
 		case r == in.Client.Region && in.Client.Zone != "":
-			out = append(out, of(func(p *refPlace) bool { return p.at == in.Client }))
-			out = append(out, of(func(p *refPlace) bool { return p.at.Region == r && p.at != in.Client }))
+			out = append(out, of(func(p *refZone) bool { return p.at == in.Client }))
+			out = append(out, of(func(p *refZone) bool { return p.at.Region == r && p.at != in.Client }))
 		case !shared[r]:
-			members := of(func(p *refPlace) bool {
+			members := of(func(p *refZone) bool {
 				return !shared[p.at.Region] && !weighted(p.at.Region) && refJoins(in, policy, r, p.at.Region)
 			})
 			for _, p := range members {
@@ -212,7 +215,7 @@ func refPriorities(in Input, policy catalog.Policy, places []*refPlace) [][]*ref
 			out = append(out, members)
 		}
 	}
-	return slices.DeleteFunc(out, func(level []*refPlace) bool { return len(level) == 0 })
+	return slices.DeleteFunc(out, func(level []*refZone) bool { return len(level) == 0 })
 }
 
 // refJoins reports whether a region that has no priority yet joins that of the best such region.
@@ -238,11 +241,13 @@ func refJoins(in Input, policy catalog.Policy, best, region string) bool {
 		_, measured := rtt[r]
 		return measured && !slices.Contains(order, r)
 	}
-	return policy.SpreadWithin != nil && byDistance(best) && byDistance(region) && catalog.Duration(rtt[region]-rtt[best]) <= *policy.SpreadWithin
+	return policy.SpreadWithin != nil && byDistance(best) && byDistance(region) &&
+		catalog.Duration(rtt[region]-rtt[best]) <= *policy.SpreadWithin
 }
 
-func refConfigured(policy catalog.Policy, level []*refPlace, p *refPlace) *big.Rat {
-	zone := func(p *refPlace) int64 {
+// refConfigured returns the weight of zone p within its priority, regardless of health.
+func refConfigured(policy catalog.Policy, level []*refZone, p *refZone) *big.Rat {
+	zone := func(p *refZone) int64 {
 		if w, ok := policy.Weights[p.at.String()]; ok && p.at.Zone != "" {
 			return int64(w)
 		}
@@ -268,68 +273,68 @@ func refConfigured(policy catalog.Policy, level []*refPlace, p *refPlace) *big.R
 
 // refLevel holds the inputs for the load of one priority.
 type refLevel struct {
-	places                        []*refPlace
+	zones                         []*refZone
 	total, health, degradedHealth int64 // endpoints, and percent available
-	real                          int64 // percent available, without ramp
+	unramped                      int64 // percent available, without ramp
 	panic                         bool
 	healthyLoad, degradedLoad     int64
-	healthyHosts, sickHosts       int64
+	healthyHosts, degradedHosts   int64
 }
 
-// refLoad returns the priorities with their loads, and sets the share of every place. It reports false if panic mode is off
+// refLoad returns the priorities with their loads, and sets the share of every zone. It reports false if panic mode is off
 // and almost nothing is available, which has its own test.
-func refLoad(in Input, policy catalog.Policy, places []*refPlace, threshold int64) ([]*refLevel, bool) {
-	op := int64(140)
+func refLoad(in Input, policy catalog.Policy, zones []*refZone, threshold int64) ([]*refLevel, bool) {
+	overprovisioning := int64(140)
 	if policy.OverprovisioningPercent > 0 {
-		op = int64(policy.OverprovisioningPercent)
+		overprovisioning = int64(policy.OverprovisioningPercent)
 	}
 	var levels []*refLevel
-	for _, places := range refPriorities(in, policy, places) {
-		levels = append(levels, refHealth(places, op))
+	for _, zones := range refPriorities(in, policy, zones) {
+		levels = append(levels, refHealth(zones, overprovisioning))
 	}
 	if !refLoads(levels, threshold) {
 		return nil, false
 	}
 	for _, l := range levels {
 		if l.panic {
-			refShare(l.places, l.healthyLoad+l.degradedLoad, func(p *refPlace) *big.Rat { return rat(p.sum, 1) })
+			refShare(l.zones, l.healthyLoad+l.degradedLoad, func(p *refZone) *big.Rat { return rat(p.sum, 1) })
 			continue
 		}
-		if first := l.places[0]; !first.taken && first.at.Region != l.places[len(l.places)-1].at.Region {
-			refShare(l.places, l.healthyLoad, func(p *refPlace) *big.Rat { return mulRat(rat(p.healthySum, 1), p.factor) })
-			refShare(l.places, l.degradedLoad, func(p *refPlace) *big.Rat { return rat(p.degradedSum, 1) })
+		if first := l.zones[0]; !first.inWeightedLevel && first.at.Region != l.zones[len(l.zones)-1].at.Region {
+			refShare(l.zones, l.healthyLoad, func(p *refZone) *big.Rat { return mulRat(rat(p.healthySum, 1), p.factor) })
+			refShare(l.zones, l.degradedLoad, func(p *refZone) *big.Rat { return rat(p.degradedSum, 1) })
 			continue
 		}
-		scaled := func(p *refPlace, part *big.Rat) *big.Rat {
-			return mulRat(refConfigured(policy, l.places, p), minRat(rat(1, 1), mulRat(rat(op, 100*p.total), part)))
+		scaled := func(p *refZone, part *big.Rat) *big.Rat {
+			return mulRat(refConfigured(policy, l.zones, p), minRat(rat(1, 1), mulRat(rat(overprovisioning, 100*p.total), part)))
 		}
-		refShare(l.places, l.healthyLoad, func(p *refPlace) *big.Rat { return scaled(p, mulRat(rat(p.healthy, 1), p.factor)) })
-		refShare(l.places, l.degradedLoad, func(p *refPlace) *big.Rat { return scaled(p, rat(p.degraded, 1)) })
+		refShare(l.zones, l.healthyLoad, func(p *refZone) *big.Rat { return scaled(p, mulRat(rat(p.healthy, 1), p.factor)) })
+		refShare(l.zones, l.degradedLoad, func(p *refZone) *big.Rat { return scaled(p, rat(p.degraded, 1)) })
 	}
 	return levels, true
 }
 
-func refHealth(places []*refPlace, op int64) *refLevel {
-	l := &refLevel{places: places}
+func refHealth(zones []*refZone, overprovisioning int64) *refLevel {
+	l := &refLevel{zones: zones}
 	admitted := new(big.Rat)
-	for _, p := range places {
-		l.total, l.healthyHosts, l.sickHosts = l.total+p.total, l.healthyHosts+p.healthy, l.sickHosts+p.degraded
+	for _, p := range zones {
+		l.total, l.healthyHosts, l.degradedHosts = l.total+p.total, l.healthyHosts+p.healthy, l.degradedHosts+p.degraded
 		admitted.Add(admitted, mulRat(rat(p.healthy, 1), p.factor))
 	}
-	l.health = min(100, floorRat(mulRat(rat(op, l.total), admitted)))
-	l.degradedHealth = min(100, op*l.sickHosts/l.total)
-	l.real = min(100, op*l.healthyHosts/l.total) + l.degradedHealth
+	l.health = min(100, floorRat(mulRat(rat(overprovisioning, l.total), admitted)))
+	l.degradedHealth = min(100, overprovisioning*l.degradedHosts/l.total)
+	l.unramped = min(100, overprovisioning*l.healthyHosts/l.total) + l.degradedHealth
 	return l
 }
 
 func refLoads(levels []*refLevel, threshold int64) bool {
-	var real, ramped, hosts int64
+	var unramped, ramped, hosts int64
 	for _, l := range levels {
-		real, ramped, hosts = real+l.real, ramped+l.health+l.degradedHealth, hosts+l.total
+		unramped, ramped, hosts = unramped+l.unramped, ramped+l.health+l.degradedHealth, hosts+l.total
 	}
 	all := true
 	for _, l := range levels {
-		l.panic = real < 100 && rat(100*(l.healthyHosts+l.sickHosts), l.total).Cmp(rat(threshold, 1)) < 0
+		l.panic = unramped < 100 && rat(100*(l.healthyHosts+l.degradedHosts), l.total).Cmp(rat(threshold, 1)) < 0
 		all = all && l.panic
 	}
 	left := int64(100)
@@ -362,7 +367,8 @@ func refLoads(levels []*refLevel, threshold int64) bool {
 	return true
 }
 
-func refShare(level []*refPlace, load int64, weight func(*refPlace) *big.Rat) {
+// refShare divides a load, in percent, among the zones of a priority by weight.
+func refShare(level []*refZone, load int64, weight func(*refZone) *big.Rat) {
 	sum := new(big.Rat)
 	for _, p := range level {
 		sum.Add(sum, weight(p))

@@ -27,13 +27,13 @@ func resolveOnce(in Input, options setOptions) Resolution {
 		afterDrill = p.withoutDrilledScope()
 	}
 	levels := p.levels(p.rank())
-	spread(levels, p.overprovisioning(), p.thresholdFor(levels))
+	setLevelLoads(levels, p.overprovisioning(), p.thresholdFor(levels))
 	p.load(levels)
 	if afterDrill != nil {
 		p.blend(afterDrill, levels)
 	}
 	res := Resolution{
-		Service: p.in.Service.Name, Client: p.client, Policy: p.name, Drill: p.effect(),
+		Service: p.in.Service.Name, Client: p.client, Policy: p.policyName, Drill: p.appliedDrill(),
 		Omitted: p.omitted, Ignored: p.ignored, in: p.in, laneless: p.laneless,
 	}
 	p.describeLevels(&res, levels)
@@ -41,23 +41,23 @@ func resolveOnce(in Input, options setOptions) Resolution {
 	return res
 }
 
-// levels sums up the places (zones of a region) of each of the n levels that rank made.
+// levels sums up the zones of each of the n levels that rank made.
 func (p *plan) levels(n int) []level {
 	levels := make([]level, n)
-	places := p.places[p.ranked():]
-	for i := range places {
-		at := &places[i]
-		l := &levels[at.level]
-		l.total += at.total
-		l.healthy += at.healthy
-		l.degraded += at.degraded
-		l.admitted += at.healthy * at.factor
+	zones := p.zones[p.firstRanked():]
+	for i := range zones {
+		zone := &zones[i]
+		l := &levels[zone.level]
+		l.total += zone.total
+		l.healthy += zone.healthy
+		l.degraded += zone.degraded
+		l.admitted += zone.healthy * zone.factor
 	}
 	p.preferWorkingGateways(levels)
 	return levels
 }
 
-// load divides the loads of the levels among their places.
+// load divides the loads of the levels among their zones.
 func (p *plan) load(levels []level) {
 	p.loadByHealth(levels)
 	if p.policy.Capacity != nil {
@@ -67,14 +67,14 @@ func (p *plan) load(levels []level) {
 
 // loadByHealth is like [plan.load], and ignores the capacity.
 func (p *plan) loadByHealth(levels []level) {
-	places := p.places[p.ranked():]
+	zones := p.zones[p.firstRanked():]
 	for i := range levels {
 		end := 0
-		for end < len(places) && places[end].level == i {
+		for end < len(zones) && zones[end].level == i {
 			end++
 		}
-		p.share(&levels[i], places[:end])
-		places = places[end:]
+		p.divideLevel(&levels[i], zones[:end])
+		zones = zones[end:]
 	}
 }
 
@@ -84,129 +84,128 @@ func (p *plan) describeLevels(res *Resolution, levels []level) {
 		return
 	}
 	res.Priorities = make([]Priority, len(levels))
-	places := p.places[p.ranked():]
-	for i := range places {
-		at, l := &places[i], &levels[places[i].level]
-		res.Priorities[at.level] = Priority{
+	zones := p.zones[p.firstRanked():]
+	for i := range zones {
+		zone, l := &zones[i], &levels[zones[i].level]
+		res.Priorities[zone.level] = Priority{
 			Load: uint32(l.load), DegradedLoad: uint32(l.degradedLoad), Health: uint32(l.health),
-			Panic: l.panic, Weighted: p.regions[at.region].weighted,
+			Panic: l.panic, Weighted: p.regions[zone.region].weighted,
 		}
-		res.Panic = res.Panic || at.panic && at.share.sum() > 0
-		res.Degraded = res.Degraded || at.share.degraded > 0
+		res.Panic = res.Panic || zone.panic && zone.share.sum() > 0
+		res.Degraded = res.Degraded || zone.share.degraded > 0
 	}
 }
 
-// ranked returns the index of the first place that is in the priority order.
-func (p *plan) ranked() int {
+// firstRanked returns the index of the first zone that is in the priority order. rank sorts the excluded zones before it.
+func (p *plan) firstRanked() int {
 	i := 0
-	for i < len(p.places) && p.places[i].level < 0 {
+	for i < len(p.zones) && p.zones[i].level < 0 {
 		i++
 	}
 	return i
 }
 
-// share divides the load of one level among its places. A place normally counts with its configured weight times min(1,
+// divideLevel divides the load of one level among its zones. A zone normally counts with its configured weight times min(1,
 // overprovisioning * available fraction). In panic mode it counts with the weights of all its endpoints, and in a group of
 // regions with the weights of its available endpoints.
-func (p *plan) share(l *level, places []place) {
+func (p *plan) divideLevel(l *level, zones []zonePlan) {
 	const percent = Unit / 100
-	p.configure(places)
+	p.setConfigured(zones)
 	if l.panic {
-		for i := range places {
-			places[i].panic = true
+		for i := range zones {
+			zones[i].panic = true
 		}
-		split(l.load*percent, len(places), func(i int) uint64 { return places[i].weightAll },
-			func(i int, part uint64) { places[i].share.healthy = part })
+		prorate(l.load*percent, len(zones), func(i int) uint64 { return zones[i].weightAll },
+			func(i int, part uint64) { zones[i].share.healthy = part })
 		return
 	}
-	if first := places[0].region; first != places[len(places)-1].region && !p.regions[first].weighted { // a group of regions
-		split(l.healthyLoad*percent, len(places),
-			func(i int) uint64 { return places[i].weightHealthy * max(1, places[i].factor) },
-			func(i int, part uint64) { places[i].share.healthy = part })
-		split(l.degradedLoad*percent, len(places),
-			func(i int) uint64 { return places[i].weightDegraded },
-			func(i int, part uint64) { places[i].share.degraded = part })
+	if first := zones[0].region; first != zones[len(zones)-1].region && !p.regions[first].weighted { // a group of regions
+		prorate(l.healthyLoad*percent, len(zones),
+			func(i int) uint64 { return zones[i].weightHealthy * max(1, zones[i].factor) },
+			func(i int, part uint64) { zones[i].share.healthy = part })
+		prorate(l.degradedLoad*percent, len(zones),
+			func(i int) uint64 { return zones[i].weightDegraded },
+			func(i int, part uint64) { zones[i].share.degraded = part })
 		return
 	}
-	effective := func(at *place, part, unit uint64) uint64 {
+	effective := func(zone *zonePlan, part, unit uint64) uint64 {
 		if part == 0 {
 			return 0
 		}
-		return at.configured * max(1, min(Unit, mulDiv(p.overprovisioning()*Unit/100, part, at.total*unit)))
+		return zone.configured * max(1, min(Unit, mulDiv(p.overprovisioning()*Unit/100, part, zone.total*unit)))
 	}
-	split(l.healthyLoad*percent, len(places),
-		func(i int) uint64 { return effective(&places[i], places[i].healthy*places[i].factor, Unit) },
-		func(i int, part uint64) { places[i].share.healthy = part })
-	split(l.degradedLoad*percent, len(places),
-		func(i int) uint64 { return effective(&places[i], places[i].degraded, 1) },
-		func(i int, part uint64) { places[i].share.degraded = part })
+	prorate(l.healthyLoad*percent, len(zones),
+		func(i int) uint64 { return effective(&zones[i], zones[i].healthy*zones[i].factor, Unit) },
+		func(i int, part uint64) { zones[i].share.healthy = part })
+	prorate(l.degradedLoad*percent, len(zones),
+		func(i int) uint64 { return effective(&zones[i], zones[i].degraded, 1) },
+		func(i int, part uint64) { zones[i].share.degraded = part })
 }
 
 // fill makes the localities and puts the endpoints into them.
 func (p *plan) fill(res *Resolution) {
-	places := p.places[p.ranked():]
+	zones := p.zones[p.firstRanked():]
 	total := 0
-	for i := range places {
-		places[i].first, places[i].next = total, total
-		total += int(places[i].total + places[i].gone)
+	for i := range zones {
+		zones[i].first, zones[i].next = total, total
+		total += int(zones[i].total + zones[i].removedByDrill)
 	}
 	endpoints := make([]Endpoint, total)
-	localities := make([]Locality, len(places))
-	for i := range places {
-		at := &places[i]
-		p.describe(&localities[i], at)
-		res.Stale = res.Stale || at.stale && localities[i].Weight > 0
+	localities := make([]Locality, len(zones))
+	for i := range zones {
+		zone := &zones[i]
+		p.describe(&localities[i], zone)
+		res.Stale = res.Stale || zone.stale && localities[i].Weight > 0
 	}
-	p.assignEndpoints(places, localities, endpoints)
+	p.assignEndpoints(zones, localities, endpoints)
 	first := 0
-	for i := range places {
-		localities[i].Endpoints = endpoints[places[i].first:places[i].next:places[i].next]
-		if i+1 == len(places) || places[i+1].level != places[i].level {
-			res.Priorities[places[i].level].Localities = localities[first : i+1 : i+1]
+	for i := range zones {
+		localities[i].Endpoints = endpoints[zones[i].first:zones[i].next:zones[i].next]
+		if i+1 == len(zones) || zones[i+1].level != zones[i].level {
+			res.Priorities[zones[i].level].Localities = localities[first : i+1 : i+1]
 			first = i + 1
 		}
 	}
 }
 
 // describe fills in all fields of a locality except its endpoints.
-func (p *plan) describe(to *Locality, at *place) {
-	r := &p.regions[at.region]
+func (p *plan) describe(to *Locality, zone *zonePlan) {
+	r := &p.regions[zone.region]
 	*to = Locality{
-		Locality: at.Locality, OwnCluster: at.own, Why: r.why, RTT: r.rtt,
-		Configured: uint32(at.configured), Weight: uint32(at.share.sum()), Drilled: int(at.drilled.total),
-		Total: int(at.total), Healthy: int(at.healthy), Degraded: int(at.degraded),
-		Admitted: uint32(at.factor), Stale: at.stale,
+		Locality: zone.Locality, OwnCluster: zone.ownCluster, Why: r.why, RTT: r.rtt,
+		Configured: uint32(zone.configured), Weight: uint32(zone.share.sum()), Drilled: int(zone.drilled.total),
+		Total: int(zone.total), Healthy: int(zone.healthy), Degraded: int(zone.degraded),
+		Admitted: uint32(zone.factor), Stale: zone.stale,
 	}
-	if r.why == SameRegion && at.Zone != "" && at.Zone == p.client.Zone {
+	if r.why == SameRegion && zone.Zone != "" && zone.Zone == p.client.Zone {
 		to.Why = SameZone
 	}
 	switch {
-	case at.panic:
+	case zone.panic:
 		to.Serving = ServeAll
-	case at.share.healthy > 0 || at.share.degraded == 0 && at.healthy > 0:
+	case zone.share.healthy > 0 || zone.share.degraded == 0 && zone.healthy > 0:
 		to.Serving = ServeHealthy
 	}
-	if at.share.degraded > 0 {
+	if zone.share.degraded > 0 {
 		to.Serving |= ServeDegraded
 	}
-	if at.gone > 0 {
+	if zone.removedByDrill > 0 {
 		to.Serving |= ServeUndrilled
 	}
 }
 
-// assignEndpoints puts every endpoint into its place.
-func (p *plan) assignEndpoints(places []place, localities []Locality, endpoints []Endpoint) {
+func (p *plan) assignEndpoints(zones []zonePlan, localities []Locality, endpoints []Endpoint) {
 	for i := range p.in.Service.Backends {
 		b := &p.in.Service.Backends[i]
 		if b.Set == nil || p.isEvacuated(b) {
 			continue
 		}
 		first := 0
-		for first < len(places) && places[first].Region != b.Region {
+		for first < len(zones) && zones[first].Region != b.Region {
 			first++
 		}
-		at := -1 // the place of the previous endpoint, which is usually in the same zone
-		own := p.isPreferred(b)
+		current := -1 // the zone of the previous endpoint, which is usually in the same zone
+		ownCluster := p.isPreferred(b)
 		path, needsLanes := p.remotePathTo(b), p.view.needsLanes(b.Region)
 		var port catalog.Port
 		if p.in.Port != 0 {
@@ -217,13 +216,13 @@ func (p *plan) assignEndpoints(places []place, localities []Locality, endpoints 
 			if needsLanes && !p.hasLane(b, ep) {
 				continue
 			}
-			if at < 0 || places[at].Zone != ep.Zone || places[at].Region != b.Region {
-				if at = find(places, first, b.Region, ep.Zone, own); at < 0 {
+			if current < 0 || zones[current].Zone != ep.Zone || zones[current].Region != b.Region {
+				if current = findZone(zones, first, b.Region, ep.Zone, ownCluster); current < 0 {
 					continue
 				}
 			}
 			h, drilled := healthOf(b, j), p.drill != nil && inScope(&p.drill.Scope, b, ep)
-			to := &endpoints[places[at].next]
+			to := &endpoints[zones[current].next]
 			*to = Endpoint{Endpoint: ep, Cluster: b.Set.Cluster, Health: h, Drilled: drilled}
 			if port.Number != 0 {
 				to.Port = ep.PortNumber(port)
@@ -232,17 +231,17 @@ func (p *plan) assignEndpoints(places []place, localities []Locality, endpoints 
 				to.makeRemote(path, port.Number)
 			}
 			if !p.in.Service.Headless || !b.Closed(j) {
-				to.Weight = places[at].endpointWeight(ep, h, localities[at].Serving, drilled)
+				to.Weight = zones[current].endpointWeight(ep, h, localities[current].Serving, drilled)
 			}
-			places[at].next++
+			zones[current].next++
 		}
 	}
 }
 
-// find returns the index of a place, or -1. It begins to search at first.
-func find(places []place, first int, region, zone string, own bool) int {
-	for i := first; i < len(places); i++ {
-		if places[i].Zone == zone && places[i].Region == region && places[i].own == own {
+// findZone returns the index of a zone, or -1. It begins to search at first.
+func findZone(zones []zonePlan, first int, region, zone string, ownCluster bool) int {
+	for i := first; i < len(zones); i++ {
+		if zones[i].Zone == zone && zones[i].Region == region && zones[i].ownCluster == ownCluster {
 			return i
 		}
 	}
@@ -251,20 +250,21 @@ func find(places []place, first int, region, zone string, own bool) int {
 
 // endpointWeight returns the configured weight of an endpoint that serves, else 0. Where endpoints of several kinds share a locality
 // (healthy and degraded, drilled and not), the weights are scaled so that each kind gets its share of the traffic.
-func (at *place) endpointWeight(ep *catalog.Endpoint, h catalog.Health, s Serving, drilled bool) uint32 {
+func (zone *zonePlan) endpointWeight(ep *catalog.Endpoint, h catalog.Health, s Serving, drilled bool) uint32 {
 	const scale = 1 << 10 // Unit * scale fits 32 bits
-	partlyDrilled := at.gone == 0 && at.drilled.total > 0 && at.drilled.total < at.total && at.share.sum() > 0
+	partlyDrilled := zone.removedByDrill == 0 && zone.drilled.total > 0 && zone.drilled.total < zone.total && zone.share.sum() > 0
+	mixedHealth := s&ServeHealthy != 0 && s&ServeDegraded != 0
 	switch {
-	case !s.includes(h) || drilled && at.gone > 0:
+	case !s.includes(h) || drilled && zone.removedByDrill > 0:
 		return 0
-	case s&(ServeHealthy|ServeDegraded) != ServeHealthy|ServeDegraded && !partlyDrilled:
+	case !mixedHealth && !partlyDrilled:
 		return uint32(weightOf(ep))
 	}
-	part, sum := at.share.of(h, s), at.endpointCounts.weightOf(h, s)
+	part, sum := zone.share.of(h, s), zone.endpointCounts.weightOf(h, s)
 	if partlyDrilled {
-		part, sum = at.kept.of(h, s), at.drilled.weightOf(h, s)
+		part, sum = zone.keptInDrill.of(h, s), zone.drilled.weightOf(h, s)
 		if !drilled {
-			part, sum = at.share.of(h, s)-part, at.endpointCounts.weightOf(h, s)-sum
+			part, sum = zone.share.of(h, s)-part, zone.endpointCounts.weightOf(h, s)-sum
 		}
 	}
 	return uint32(max(1, mulDiv(weightOf(ep), part*scale, sum)))

@@ -9,8 +9,11 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// Resolve ranks localities by their nearness to the client. A priority takes 1.4 times its healthy fraction of the traffic (70
+// % if half is healthy), and the rest spills over. By default the client is in us-west/a, and eu-central is nearer than
+// asia-east. Each letter is an endpoint: h healthy, u unhealthy, x draining, ? unknown.
 func TestResolvePriorityOrder(t *testing.T) {
-	three := func() Input { return world("asia-east/a hhh", "eu-central/a hhh", "us-west/a hh /b h") }
+	threeRegions := func() Input { return world("asia-east/a hhh", "eu-central/a hhh", "us-west/a hh /b h") }
 	order := func(r ...string) catalog.Policy { return catalog.Policy{RegionOrder: r} }
 	for _, tt := range []struct {
 		name string
@@ -19,7 +22,7 @@ func TestResolvePriorityOrder(t *testing.T) {
 	}{
 		{
 			name: "own zone, own region, then by round-trip time",
-			in:   three(),
+			in:   threeRegions(),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
@@ -28,8 +31,8 @@ func TestResolvePriorityOrder(t *testing.T) {
 			},
 		},
 		{
-			name: "a client without a zone has one own priority",
-			in:   three().from("us-west"),
+			name: "a client without a zone has one priority for its whole region",
+			in:   threeRegions().from("us-west"),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 67}, {At: "us-west/b", Percent: 33}}},
 				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
@@ -37,8 +40,8 @@ func TestResolvePriorityOrder(t *testing.T) {
 			},
 		},
 		{
-			name: "a client in a zone without endpoints has one own priority",
-			in:   three().from("us-west/c"),
+			name: "a client in a zone without endpoints has one priority for its whole region",
+			in:   threeRegions().from("us-west/c"),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 67}, {At: "us-west/b", Percent: 33}}},
 				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
@@ -47,7 +50,7 @@ func TestResolvePriorityOrder(t *testing.T) {
 		},
 		{
 			name: "a client without a region is in the replica's region",
-			in:   three().from(""),
+			in:   threeRegions().from(""),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 67}, {At: "us-west/b", Percent: 33}}},
 				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
@@ -56,7 +59,7 @@ func TestResolvePriorityOrder(t *testing.T) {
 		},
 		{
 			name: "a client in another region prefers that region",
-			in:   three().from("asia-east"),
+			in:   threeRegions().from("asia-east"),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/a", Percent: 0}, {At: "us-west/b", Percent: 0}}},
@@ -65,7 +68,7 @@ func TestResolvePriorityOrder(t *testing.T) {
 		},
 		{
 			name: "a client in another region uses that region's measurements",
-			in:   three().distances("asia-east", "eu-central 90, us-west 110").from("asia-east"),
+			in:   threeRegions().distances("asia-east", "eu-central 90, us-west 110").from("asia-east"),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
@@ -74,7 +77,7 @@ func TestResolvePriorityOrder(t *testing.T) {
 		},
 		{
 			name: "what another region measured does not count",
-			in:   three().distances("us-west", "eu-central 90, asia-east 80").distances("eu-central", "asia-east 200"),
+			in:   threeRegions().distances("us-west", "eu-central 90, asia-east 80").distances("eu-central", "asia-east 200"),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
@@ -89,7 +92,7 @@ func TestResolvePriorityOrder(t *testing.T) {
 		},
 		{
 			name: "a policy's order beats round-trip time",
-			in:   three().policy(order("asia-east", "eu-central")),
+			in:   threeRegions().policy(order("asia-east", "eu-central")),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
@@ -99,7 +102,7 @@ func TestResolvePriorityOrder(t *testing.T) {
 		},
 		{
 			name: "the client's own region beats a policy's order",
-			in:   three().policy(order("asia-east", "us-west")),
+			in:   threeRegions().policy(order("asia-east", "us-west")),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
@@ -109,7 +112,7 @@ func TestResolvePriorityOrder(t *testing.T) {
 		},
 		{
 			name: "an order for the client's region beats the general one",
-			in: three().policy(catalog.Policy{
+			in: threeRegions().policy(catalog.Policy{
 				RegionOrder: []string{"eu-central"}, RegionOrderFrom: map[string][]string{"us-west": {"asia-east"}},
 			}),
 			want: []prioritySummary{
@@ -146,7 +149,7 @@ func TestResolvePriorityOrder(t *testing.T) {
 			},
 		},
 		{
-			name: "draining and undecided endpoints exist but do not serve",
+			name: "draining and unknown endpoints exist but do not serve",
 			in:   world("eu-central/a hh", "us-west/a hx?"),
 			want: []prioritySummary{
 				{Load: 46, Localities: []localityShare{{At: "us-west/a", Percent: 46}}},
@@ -175,8 +178,11 @@ func TestResolvePriorityOrder(t *testing.T) {
 	}
 }
 
+// Regions with weights in the policy share one priority, and the other regions remain for failover. By default the client is in
+// us-west/a. A region's weight is divided among its zones by their endpoints.
+// Each letter is an endpoint: h healthy, u unhealthy.
 func TestWeightsAndFailoverCompose(t *testing.T) {
-	three := func(w map[string]uint32) Input {
+	threeRegions := func(w map[string]uint32) Input {
 		return world("asia-east/a hh", "eu-central/a hh", "us-west/a hh /b h").policy(catalog.Policy{Weights: w})
 	}
 	for _, tt := range []struct {
@@ -186,7 +192,7 @@ func TestWeightsAndFailoverCompose(t *testing.T) {
 	}{
 		{
 			name: "weighted regions share one priority, the others follow",
-			in:   three(weights("us-west", 90, "eu-central", 10)),
+			in:   threeRegions(weights("us-west", 90, "eu-central", 10)),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{
 					{At: "us-west/a", Percent: 60},
@@ -198,7 +204,7 @@ func TestWeightsAndFailoverCompose(t *testing.T) {
 		},
 		{
 			name: "weighted regions have the rank of the best of them",
-			in:   three(weights("us-west", 90, "eu-central", 10)).from("asia-east/a"),
+			in:   threeRegions(weights("us-west", 90, "eu-central", 10)).from("asia-east/a"),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{
@@ -210,7 +216,7 @@ func TestWeightsAndFailoverCompose(t *testing.T) {
 		},
 		{
 			name: "zones of a weighted region can be weighted too",
-			in:   three(weights("us-west", 90, "us-west/a", 1, "us-west/b", 2, "eu-central", 10)),
+			in:   threeRegions(weights("us-west", 90, "us-west/a", 1, "us-west/b", 2, "eu-central", 10)),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{
 					{At: "us-west/a", Percent: 30},
@@ -221,8 +227,8 @@ func TestWeightsAndFailoverCompose(t *testing.T) {
 			},
 		},
 		{
-			name: "weights of zones alone stand for themselves, unnamed ones are 1",
-			in:   three(weights("us-west/a", 7, "eu-central", 2)),
+			name: "zone weights without a region weight are absolute, and unlisted zones have 1",
+			in:   threeRegions(weights("us-west/a", 7, "eu-central", 2)),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{
 					{At: "us-west/a", Percent: 70},
@@ -234,7 +240,7 @@ func TestWeightsAndFailoverCompose(t *testing.T) {
 		},
 		{
 			name: "weight 0 takes a locality out",
-			in:   three(weights("us-west", 100, "us-west/b", 0, "eu-central", 0)),
+			in:   threeRegions(weights("us-west", 100, "us-west/b", 0, "eu-central", 0)),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
@@ -266,7 +272,7 @@ func TestWeightsAndFailoverCompose(t *testing.T) {
 		},
 		{
 			name: "weights that leave nothing are ignored",
-			in:   three(weights("us-west", 0, "eu-central", 0, "asia-east", 0)),
+			in:   threeRegions(weights("us-west", 0, "eu-central", 0, "asia-east", 0)),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
@@ -275,7 +281,7 @@ func TestWeightsAndFailoverCompose(t *testing.T) {
 			},
 		},
 		{
-			name: "weights that leave only the dead are ignored",
+			name: "weights that leave only unhealthy endpoints are ignored",
 			in: world("eu-central/a hh", "us-west/a uu").policy(
 				catalog.Policy{Weights: weights("us-west", 1, "eu-central", 0)}),
 			want: []prioritySummary{
@@ -307,9 +313,12 @@ func TestLocalityWeightsMatchEnvoy(t *testing.T) {
 	}
 }
 
+// An exclusion either applies and is listed in Omitted, or would leave no usable endpoint and is listed in Ignored. The client
+// and the replica are in us-west. The second argument of evacuate orders the evacuations in time.
+// Each letter is an endpoint: h healthy, u unhealthy, ? unknown.
 func TestResolveExclusions(t *testing.T) {
-	three := func() Input { return world("asia-east/a hh", "eu-central/a hh", "us-west/a hh") }
-	two := func(eu, us string) Input { return world("eu-central/a "+eu, "us-west/a "+us) }
+	threeRegions := func() Input { return world("asia-east/a hh", "eu-central/a hh", "us-west/a hh") }
+	euAndUS := func(eu, us string) Input { return world("eu-central/a "+eu, "us-west/a "+us) }
 	only := func(r ...string) catalog.Policy { return catalog.Policy{FailoverRegions: r} }
 	pinned := func(in Input, r string) Input { in.Pin = r; return in }
 	isolated := func(in Input) Input { in.Conditions.Isolated = true; return in }
@@ -321,7 +330,7 @@ func TestResolveExclusions(t *testing.T) {
 	}{
 		{
 			name: "an evacuated region",
-			in:   three().evacuate("eu-central", 0),
+			in:   threeRegions().evacuate("eu-central", 0),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
@@ -330,7 +339,7 @@ func TestResolveExclusions(t *testing.T) {
 		},
 		{
 			name: "the client's own region when evacuated",
-			in:   three().evacuate("us-west", 0),
+			in:   threeRegions().evacuate("us-west", 0),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
@@ -339,21 +348,21 @@ func TestResolveExclusions(t *testing.T) {
 		},
 		{
 			name:    "if all regions are evacuated, the latest evacuation is ignored",
-			in:      three().evacuate("us-west", 2).evacuate("eu-central", 1).evacuate("asia-east", 3),
+			in:      threeRegions().evacuate("us-west", 2).evacuate("eu-central", 1).evacuate("asia-east", 3),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}, {At: "us-west", Cause: Evacuated}},
 			ignored: []exclusion{{At: "asia-east", Cause: Evacuated}},
 		},
 		{
 			name:    "simultaneous evacuations apply in order of name",
-			in:      two("h", "h").evacuate("us-west", 0).evacuate("eu-central", 0),
+			in:      euAndUS("h", "h").evacuate("us-west", 0).evacuate("eu-central", 0),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}},
 			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
 		},
 		{
 			name: "an evacuation of the last healthy endpoints is ignored",
-			in:   two("uu", "hh").evacuate("us-west", 0),
+			in:   euAndUS("uu", "hh").evacuate("us-west", 0),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
@@ -362,19 +371,19 @@ func TestResolveExclusions(t *testing.T) {
 		},
 		{
 			name:    "an evacuation may leave only endpoints of unknown health",
-			in:      two("??", "hh").evacuate("us-west", 0),
+			in:      euAndUS("??", "hh").evacuate("us-west", 0),
 			want:    []prioritySummary{{Load: 100, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "us-west", Cause: Evacuated}},
 		},
 		{
 			name:    "an evacuation applies if all endpoints are unhealthy",
-			in:      two("uu", "uu").evacuate("us-west", 0),
+			in:      euAndUS("uu", "uu").evacuate("us-west", 0),
 			want:    []prioritySummary{{Load: 100, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "us-west", Cause: Evacuated}},
 		},
 		{
 			name: "a region that is out",
-			in:   three().reach("us-west", catalog.Reachable).reach("eu-central", catalog.Out),
+			in:   threeRegions().reach("us-west", catalog.Reachable).reach("eu-central", catalog.Out),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
@@ -388,8 +397,8 @@ func TestResolveExclusions(t *testing.T) {
 			ignored: []exclusion{{At: "eu-central", Cause: RegionOut}},
 		},
 		{
-			name:    "a region that is out before an evacuation",
-			in:      two("h", "h").reach("eu-central", catalog.Out).evacuate("us-west", 0),
+			name:    "an evacuation is ignored if the only other region is out",
+			in:      euAndUS("h", "h").reach("eu-central", catalog.Out).evacuate("us-west", 0),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "eu-central", Cause: RegionOut}},
 			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
@@ -406,13 +415,13 @@ func TestResolveExclusions(t *testing.T) {
 		},
 		{
 			name:    "everything else while we are isolated",
-			in:      isolated(three()),
+			in:      isolated(threeRegions()),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "asia-east", Cause: WeIsolated}, {At: "eu-central", Cause: WeIsolated}},
 		},
 		{
 			name: "an isolated region without usable endpoints keeps the others",
-			in:   isolated(two("hh", "uu")),
+			in:   isolated(euAndUS("hh", "uu")),
 			want: []prioritySummary{
 				{Load: 0, Localities: []localityShare{{At: "us-west/a", Percent: 0}}},
 				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100, Stale: true}}},
@@ -420,15 +429,15 @@ func TestResolveExclusions(t *testing.T) {
 			ignored: []exclusion{{At: "eu-central", Cause: WeIsolated}},
 		},
 		{
-			name:    "an isolated region keeps itself",
-			in:      isolated(two("hh", "hh").evacuate("us-west", 0)),
+			name:    "an isolated region ignores its own evacuation",
+			in:      isolated(euAndUS("hh", "hh").evacuate("us-west", 0)),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "eu-central", Cause: WeIsolated}},
 			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
 		},
 		{
 			name:    "regions that failoverRegions do not list",
-			in:      three().policy(only("eu-central")),
+			in:      threeRegions().policy(only("eu-central")),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "asia-east", Cause: NotAllowed}, {At: "us-west", Cause: NotAllowed}},
 		},
@@ -440,20 +449,20 @@ func TestResolveExclusions(t *testing.T) {
 		},
 		{
 			name:    "an evacuation of the only allowed region is ignored",
-			in:      three().policy(only("eu-central")).evacuate("eu-central", 0),
+			in:      threeRegions().policy(only("eu-central")).evacuate("eu-central", 0),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "asia-east", Cause: NotAllowed}, {At: "us-west", Cause: NotAllowed}},
 			ignored: []exclusion{{At: "eu-central", Cause: Evacuated}},
 		},
 		{
 			name:    "regions other than the pinned one",
-			in:      pinned(three(), "asia-east"),
+			in:      pinned(threeRegions(), "asia-east"),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "eu-central", Cause: NotPinned}, {At: "us-west", Cause: NotPinned}},
 		},
 		{
 			name: "a pinned region without the service",
-			in:   pinned(three(), "af-south"),
+			in:   pinned(threeRegions(), "af-south"),
 			want: nil,
 			omitted: []exclusion{
 				{At: "asia-east", Cause: NotPinned},
@@ -477,32 +486,33 @@ func TestResolveExclusions(t *testing.T) {
 	}
 }
 
+// Stale, Degraded and Panic describe only the endpoints that get traffic. The client is in us-west.
+// Each letter is an endpoint: h healthy, d degraded, u unhealthy.
 func TestResolutionFlags(t *testing.T) {
 	for _, tt := range []struct {
 		name                   string
 		in                     Input
 		stale, degraded, panic bool
 	}{
-		{name: "all well", in: world("eu-central/a h", "us-west/a h"), panic: false},
+		{name: "all well", in: world("eu-central/a h", "us-west/a h")},
 		{
-			name:  "stale only where there is no traffic",
-			in:    world("eu-central/a h", "us-west/a h").reach("eu-central", catalog.ControlPlaneLost),
-			panic: false,
+			name: "stale only where there is no traffic",
+			in:   world("eu-central/a h", "us-west/a h").reach("eu-central", catalog.ControlPlaneLost),
 		},
 		{
 			name:  "stale where traffic spills to",
 			in:    world("eu-central/a h", "us-west/a u").reach("eu-central", catalog.ControlPlaneLost),
 			stale: true,
-			panic: false,
 		},
-		{name: "degraded", in: world("us-west/a dd"), degraded: true, panic: false},
+		{name: "degraded", in: world("us-west/a dd"), degraded: true},
 		{name: "panic", in: world("us-west/a uu"), panic: true},
-		{name: "panic where there is no traffic", in: world("eu-central/a u", "us-west/a hu").from("us-west"), panic: false},
+		{name: "panic where there is no traffic", in: world("eu-central/a u", "us-west/a hu").from("us-west")},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			res := Resolve(tt.in)
 			if res.Stale != tt.stale || res.Degraded != tt.degraded || res.Panic != tt.panic {
-				t.Errorf("stale %v degraded %v panic %v in %s", res.Stale, res.Degraded, res.Panic, formatPriorities(res))
+				t.Errorf("stale, degraded, panic = %v, %v, %v, want %v, %v, %v in %s",
+					res.Stale, res.Degraded, res.Panic, tt.stale, tt.degraded, tt.panic, formatPriorities(res))
 			}
 		})
 	}
@@ -514,6 +524,7 @@ func TestResolutionFlags(t *testing.T) {
 }
 
 // Two clusters share us-west/a. The healthy endpoints can take all traffic, so the others have weight 0.
+// Each letter is an endpoint: h healthy, d degraded, u unhealthy.
 func TestResolveMergesClustersByLocality(t *testing.T) {
 	in := world("us-west/a hu /b h", "us-west/a dh")
 	in.Service.Backends[1].Set.Cluster = "us-west-2"
@@ -544,6 +555,7 @@ func TestResolveMergesClustersByLocality(t *testing.T) {
 }
 
 // One endpoint of four is healthy. With an overprovisioning of 140 % it takes 35 %, and the degraded ones take the rest.
+// Each letter is an endpoint: h healthy, d degraded.
 func TestHealthyAndDegradedEndpointsShareALocalityByTheirLoads(t *testing.T) {
 	l := Resolve(world("us-west/a hddd")).Priorities[0].Localities[0]
 	var healthy, degraded float64
@@ -560,6 +572,7 @@ func TestHealthyAndDegradedEndpointsShareALocalityByTheirLoads(t *testing.T) {
 }
 
 // A quarter of us-west is admitted, which is 35 % with overprovisioning. In one priority with eu-central, it gets 35/135 = 26 %.
+// Each h is a healthy endpoint.
 func TestRampingLocalityGetsItsShareSlowly(t *testing.T) {
 	in := world("eu-central/a hh", "us-west/a hh")
 	in.Ramp = Factors{{Region: "us-west", Zone: "a"}: Unit / 4}
@@ -577,13 +590,14 @@ func TestRampingLocalityGetsItsShareSlowly(t *testing.T) {
 	}
 }
 
+// An input without endpoints gives an empty resolution, which Explain can still describe.
 func TestResolveEmptyInput(t *testing.T) {
 	for _, in := range []Input{
 		{}, {Service: &catalog.Service{}}, {Service: &catalog.Service{Backends: []catalog.Backend{{Region: "us-west"}}}}, world(),
 	} {
 		res := Resolve(in)
 		if !res.Empty() || len(res.Priorities) > 0 || len(Explain(res)) == 0 {
-			t.Errorf("got %s", formatPriorities(res))
+			t.Errorf("got %s, want no priorities and an explanation", formatPriorities(res))
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
-// Standing counts the regions and endpoints of a service that can serve.
+// Standing counts the regions and endpoints of a service that can serve. A policy's safety rules set minimums for them.
 type Standing struct {
 	// Regions counts the regions with a healthy or degraded endpoint.
 	Regions int `json:"regions"`
@@ -131,15 +131,15 @@ func evaluateSafety(in Input) Judgement {
 	p.failing = failingAt(breakersOf(in), Unit, false) // as for a client that sends no load reports
 	p.gather()
 	p.choose()
-	j := Judgement{Policy: p.name, Drill: p.effect(), Ignored: p.ignored}
+	j := Judgement{Policy: p.policyName, Drill: p.appliedDrill(), Ignored: p.ignored}
 	if p.policy.Safety != nil {
 		j.Rule = *p.policy.Safety
 	}
-	whole := &p
+	allNetworks := &p
 	if p.flat != nil {
-		whole = p.flat
+		allNetworks = p.flat
 	}
-	j.Standing = whole.standing(whole.undrilled)
+	j.Standing = allNetworks.countServing(allNetworks.undrilled)
 	j.Broken = j.Breaks(j.Rule)
 	return j
 }
@@ -162,17 +162,17 @@ func (o Omission) Reason() string {
 	return "would leave nothing that may serve"
 }
 
-// standing counts the remaining regions and endpoints that can serve. Localities with weight 0 are left out if the weights apply.
-func (p *plan) standing(remains func(*place) endpointCounts) Standing {
+// countServing counts the remaining regions and endpoints that can serve. Zones with weight 0 are left out if the weights apply.
+func (p *plan) countServing(remains func(*zonePlan) endpointCounts) Standing {
 	zeroWeightsApply := len(p.policy.Weights) > 0 && p.canApplyZeroWeights(remains)
 	var s Standing
 	for i := range p.regions {
 		s.Total += int(p.regions[i].total)
 		before := s.Serving
-		for j := range p.places {
-			at := &p.places[j]
-			if at.region == i && p.isIncluded(at) && !(zeroWeightsApply && at.weight == 0) {
-				s.Serving += int(remains(at).available())
+		for j := range p.zones {
+			zone := &p.zones[j]
+			if zone.region == i && p.isIncluded(zone) && !(zeroWeightsApply && zone.weight == 0) {
+				s.Serving += int(remains(zone).available())
 			}
 		}
 		if s.Serving > before {
@@ -183,14 +183,14 @@ func (p *plan) standing(remains func(*place) endpointCounts) Standing {
 }
 
 // brokenRule returns the safety rule that an exclusion would break, as an [Omission.Rule], or "". remains counts the endpoints
-// of a place that the exclusion would leave.
+// of a zone that the exclusion would leave.
 //
 // Regions start evacuations independently, so two that are each safe may together drain a service. Every replica therefore
 // checks each exclusion against what the earlier ones have left, in the same order, and ignores the same ones.
 //
 // The result must not depend on the kind of client either. A client that cannot use gateways sees fewer regions, and would
 // ignore an evacuation that other clients follow. Its plan copies the decision from p.flat, which counts all networks.
-func (p *plan) brokenRule(exclusion Omission, remains func(*place) endpointCounts) string {
+func (p *plan) brokenRule(exclusion Omission, remains func(*zonePlan) endpointCounts) string {
 	if p.policy.Safety == nil {
 		return ""
 	}
@@ -200,7 +200,7 @@ func (p *plan) brokenRule(exclusion Omission, remains func(*place) endpointCount
 		}
 		return ""
 	}
-	if rule := p.standing(remains).Breaks(*p.policy.Safety); rule != "" {
+	if rule := p.countServing(remains).Breaks(*p.policy.Safety); rule != "" {
 		return "would leave " + rule
 	}
 	return ""

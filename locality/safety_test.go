@@ -20,7 +20,7 @@ func safetyCases() []safetyCase {
 	rule := func(regions, percent uint32) catalog.Policy {
 		return catalog.Policy{Safety: &catalog.Safety{MinRegions: regions, MinEndpointsPercent: percent}}
 	}
-	three := func(p catalog.Policy) Input {
+	threeRegions := func(p catalog.Policy) Input {
 		return world("asia-east/a hh", "eu-central/a hh", "us-west/a hhhh").policy(p)
 	}
 	two := func(eu, us string, p catalog.Policy) Input {
@@ -37,23 +37,23 @@ func safetyCases() []safetyCase {
 	weighted.Weights = weights("us-west", 1, "eu-central", 1, "asia-east", 0)
 	return []safetyCase{
 		{
-			name:    "a drill that leaves enough acts",
-			in:      three(rule(2, 50)).drill("d", "us-west", 100),
+			name:    "a drill that leaves enough applies",
+			in:      threeRegions(rule(2, 50)).drill("d", "us-west", 100),
 			omitted: []exclusion{{At: "us-west", Cause: Drilled}},
 		},
 		{
 			name:    "a drill that leaves too few regions is ignored",
-			in:      three(rule(3, 0)).drill("d", "us-west", 100),
+			in:      threeRegions(rule(3, 0)).drill("d", "us-west", 100),
 			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 2 regions serving, the policy asks for 3"}},
 		},
 		{
 			name:    "a drill that leaves too few endpoints is ignored",
-			in:      three(rule(0, 51)).drill("d", "us-west", 100),
+			in:      threeRegions(rule(0, 51)).drill("d", "us-west", 100),
 			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 4 of 8 endpoints serving, the policy asks for 51 %"}},
 		},
 		{
 			name:    "a partial drill is checked as if it were complete",
-			in:      three(rule(0, 51)).drill("d", "us-west", 5),
+			in:      threeRegions(rule(0, 51)).drill("d", "us-west", 5),
 			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 4 of 8 endpoints serving, the policy asks for 51 %"}},
 		},
 		{
@@ -74,7 +74,7 @@ func safetyCases() []safetyCase {
 		},
 		{
 			name:    "a forced drill applies",
-			in:      three(rule(3, 0)).drill("d", "us-west", 100, forced),
+			in:      threeRegions(rule(3, 0)).drill("d", "us-west", 100, forced),
 			omitted: []exclusion{{At: "us-west", Cause: Drilled}},
 			broken:  "2 regions serving, the policy asks for 3",
 		},
@@ -85,12 +85,12 @@ func safetyCases() []safetyCase {
 		},
 		{
 			name:    "evacuations come before the drill",
-			in:      three(rule(2, 0)).evacuate("eu-central", 0).drill("d", "us-west", 100),
+			in:      threeRegions(rule(2, 0)).evacuate("eu-central", 0).drill("d", "us-west", 100),
 			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}},
 			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 1 region serving, the policy asks for 2"}},
 		},
 		{
-			name:    "a region with only the dead does not count",
+			name:    "a region with only unhealthy endpoints does not count",
 			in:      two("uu", "hh", rule(1, 0)).drill("d", "us-west", 100),
 			ignored: []exclusion{{At: "us-west", Cause: Drilled}},
 		},
@@ -112,25 +112,27 @@ func safetyCases() []safetyCase {
 		},
 		{
 			name:    "a region that is out does not count",
-			in:      three(rule(2, 0)).reach("asia-east", catalog.Out).drill("d", "us-west", 100),
+			in:      threeRegions(rule(2, 0)).reach("asia-east", catalog.Out).drill("d", "us-west", 100),
 			omitted: []exclusion{{At: "asia-east", Cause: RegionOut}},
 			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 1 region serving, the policy asks for 2"}},
 		},
 		{
 			name:    "a region with weight 0 does not count",
-			in:      three(weighted).evacuate("us-west", 0),
+			in:      threeRegions(weighted).evacuate("us-west", 0),
 			omitted: []exclusion{{At: "asia-east/a", Cause: ZeroWeight}},
 			ignored: []exclusion{{At: "us-west", Cause: Evacuated, Rule: "would leave 1 region serving, the policy asks for 2"}},
 		},
 		{
 			name:    "a failure during a drill suspends it",
-			in:      three(rule(2, 0)).reach("eu-central", catalog.Out).drill("d", "us-west", 100),
+			in:      threeRegions(rule(2, 0)).reach("eu-central", catalog.Out).drill("d", "us-west", 100),
 			omitted: []exclusion{{At: "eu-central", Cause: RegionOut}},
 			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 1 region serving, the policy asks for 2"}},
 		},
 	}
 }
 
+// A policy's safety rules set the minimum of regions and endpoints that must keep serving. Resolve and Safety both ignore an
+// evacuation or a drill that would break a rule, unless it is forced. Safety also names a rule that is broken all the same.
 func TestSafetyRulesOverrideExclusions(t *testing.T) {
 	for _, tt := range safetyCases() {
 		t.Run(tt.name, func(t *testing.T) {
@@ -147,23 +149,30 @@ func TestSafetyRulesOverrideExclusions(t *testing.T) {
 			if j.Broken != tt.broken {
 				t.Errorf("broken %q, want %q", j.Broken, tt.broken)
 			}
-			if why, aside := j.SetAside("d"); aside != (len(tt.in.Conditions.Drills) > 0 && len(tt.ignored) > 0) || aside && why == "" {
-				t.Errorf("set aside %v: %q", aside, why)
+			wantDrillIgnored := len(tt.in.Conditions.Drills) > 0 && len(tt.ignored) > 0
+			reason, drillIgnored := j.SetAside("d") // every drill of the cases has the ID d
+			if drillIgnored != wantDrillIgnored {
+				t.Errorf("the drill is ignored: %v, want %v", drillIgnored, wantDrillIgnored)
+			}
+			if drillIgnored && reason == "" {
+				t.Error("the drill is ignored without a reason")
 			}
 		})
 	}
 }
 
 // asia-east is out, and the drill counts as removing all of us-west. Of the nine endpoints, only the healthy and the degraded one in
-// eu-central still serve.
+// eu-central still serve. Each letter is an endpoint: h healthy, d degraded, u unhealthy, x draining, ? unknown.
 func TestSafetyCountsServingEndpoints(t *testing.T) {
 	in := world("asia-east/a hh", "eu-central/a hdu", "us-west/a hhx?").
 		policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 1, Gates: []string{"shop"}}})
 	in.reach("asia-east", catalog.Out).drill("d", "us-west/a", 5)
 	j := Safety(in)
-	if want := (Standing{Regions: 1, Serving: 2, Total: 9}); j.Standing != want || j.Policy != "shop/checkout" ||
-		j.Rule.MinRegions != 1 || j.Drill.ID != "d" || j.Broken != "" {
-		t.Errorf("got %+v, want %+v", j, want)
+	if want := (Standing{Regions: 1, Serving: 2, Total: 9}); j.Standing != want {
+		t.Errorf("got the counts %+v, want %+v", j.Standing, want)
+	}
+	if j.Policy != "shop/checkout" || j.Rule.MinRegions != 1 || j.Drill.ID != "d" || j.Broken != "" {
+		t.Errorf("got %+v, want the policy of shop/checkout with its rule unbroken, and drill d", j)
 	}
 	if (Safety(Input{}).Standing != Standing{}) {
 		t.Error("an empty input must have no regions and no endpoints")

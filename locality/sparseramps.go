@@ -36,14 +36,15 @@ func (r *SparseRamps) Step(now time.Time, before, after Input) (Factors, time.Ti
 		return nil, time.Time{}
 	}
 	policy, _ := after.Conditions.Policy(name)
-	over := RampOf(policy)
+	duration := RampOf(policy)
 	var sets []rampingSet
 	forEachExistingSet(before, after, func(suffix string, before, after Input) {
 		set := rampingSet{suffix: suffix}
 		if i := slices.IndexFunc(old, func(s rampingSet) bool { return s.suffix == suffix }); i >= 0 {
 			set = old[i]
 		}
-		if set.step(now, over, before, after); len(set.entries) > 0 {
+		set.step(now, duration, before, after)
+		if len(set.entries) > 0 {
 			sets = append(sets, set)
 		}
 	})
@@ -54,11 +55,11 @@ func (r *SparseRamps) Step(now time.Time, before, after Input) (Factors, time.Ti
 		r.services = map[catalog.ServiceName][]rampingSet{}
 	}
 	r.services[name] = sets
-	return factorsOf(sets, now, over)
+	return factorsOf(sets, now, duration)
 }
 
 // forEachExistingSet calls f for the service's own endpoints and for those of each version, unless
-// they are new. New ones are admitted in full.
+// they are new, and so admitted in full. The own endpoints are new if a rollout has replaced them with another service's.
 func forEachExistingSet(before, after Input, f func(suffix string, before, after Input)) {
 	old, next := before.Service, after.Service
 	if len(old.Backends) == 0 || len(next.Backends) == 0 || old.Backends[0].Set.Service == next.Backends[0].Set.Service {
@@ -72,34 +73,34 @@ func forEachExistingSet(before, after Input, f func(suffix string, before, after
 	}
 }
 
-func (s *rampingSet) step(now time.Time, over time.Duration, before, after Input) {
-	was, is := changedAvailability(before, after)
+func (s *rampingSet) step(now time.Time, duration time.Duration, before, after Input) {
+	previous, current := changedAvailability(before, after)
 	for i := range s.entries {
 		c := &s.entries[i]
-		target, listed := is[c.at]
-		if _, existed := was[c.at]; !listed && !existed { // left out by changedAvailability, so unchanged
+		target, listed := current[c.at]
+		if _, existed := previous[c.at]; !listed && !existed { // left out by changedAvailability, so unchanged
 			target = c.target
 		}
-		c.step(now, over, target) // a locality that is gone has the target 0, which ends its ramp
-		delete(is, c.at)
+		c.step(now, duration, target) // a locality that is gone has the target 0, which ends its ramp
+		delete(current, c.at)
 	}
-	for at, target := range is {
-		if from := was[at]; target > from && len(s.entries) < maxRamp {
+	for at, target := range current {
+		if from := previous[at]; target > from && len(s.entries) < maxRampEntries {
 			c := rampState{at: at, target: from, admitted: from}
-			c.step(now, over, target)
+			c.step(now, duration, target)
 			s.entries = append(s.entries, c)
 		}
 	}
 	s.entries = slices.DeleteFunc(s.entries, func(c rampState) bool { return c.since.IsZero() })
 }
 
-func factorsOf(sets []rampingSet, now time.Time, over time.Duration) (factors Factors, next time.Time) {
+func factorsOf(sets []rampingSet, now time.Time, duration time.Duration) (factors Factors, next time.Time) {
 	factors = make(Factors, len(sets[0].entries))
 	for _, set := range sets {
 		for i := range set.entries {
 			c := &set.entries[i]
 			factors[catalog.Locality{Region: c.at.Region, Zone: c.at.Zone + set.suffix}] = c.factor()
-			if at := c.next(now, over); next.IsZero() || at.Before(next) {
+			if at := c.next(now, duration); next.IsZero() || at.Before(next) {
 				next = at
 			}
 		}
@@ -109,15 +110,16 @@ func factorsOf(sets []rampingSet, now time.Time, over time.Duration) (factors Fa
 
 // changedAvailability returns the [Availability] of both inputs. To save time, it leaves out the regions whose endpoints are
 // unchanged, but only if nothing is excluded: otherwise a failure in one region can suspend the evacuation of another.
-func changedAvailability(before, after Input) (was, is map[catalog.Locality]uint32) {
+func changedAvailability(before, after Input) (previous, current map[catalog.Locality]uint32) {
 	old, next := withoutEqualRegions(before.Service.Backends, after.Service.Backends)
 	unchanged := len(old)+len(next) == 0
+	sameTunneling := CanTunnel(before.Service) == CanTunnel(after.Service)
 	switch {
-	case unchanged && before.Conditions == after.Conditions && CanTunnel(before.Service) == CanTunnel(after.Service) &&
+	case unchanged && before.Conditions == after.Conditions && sameTunneling &&
 		!hasOwnExclusions(before.Service) && !hasOwnExclusions(after.Service):
 		return nil, nil
 	case len(old) < len(before.Service.Backends) && before.Conditions.Topology == after.Conditions.Topology &&
-		CanTunnel(before.Service) == CanTunnel(after.Service) && excludesNothing(before) && excludesNothing(after):
+		sameTunneling && excludesNothing(before) && excludesNothing(after):
 		before.Service, after.Service = withBackends(before.Service, old), withBackends(after.Service, next)
 	}
 	return Availability(before), Availability(after)

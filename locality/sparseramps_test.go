@@ -68,6 +68,8 @@ func randomRampConditions(r *rand.Rand) *catalog.Conditions {
 	return c
 }
 
+// randomRampInput returns the input after at most one random change: to the conditions, to the endpoints, versions or breakers
+// of the service, or its creation or deletion.
 func randomRampInput(r *rand.Rand, in Input) Input {
 	if in.Service == nil {
 		in.Service = &catalog.Service{Name: rampedName, Ports: []catalog.Port{webPort}, Backends: randomBackends(r, nil, rampedName)}
@@ -110,6 +112,8 @@ func randomRampInput(r *rand.Rand, in Input) Input {
 	return in
 }
 
+// SparseRamps is an optimization of Ramps that keeps state only while a locality ramps up. Over a long sequence of random
+// changes to one service, both must return the same factors and the same time for the next step.
 func TestSparseRampsEqualRamps(t *testing.T) {
 	r, now := rand.New(rand.NewPCG(1, 2)), time.Unix(1, 0)
 	var plain Ramps

@@ -13,18 +13,18 @@ func resolveVersions(in Input) Resolution {
 	p := newPlan(in)
 	s := splitter{in: p.in, port: in.Port}
 	if len(in.Backends) > 0 {
-		return s.rule()
+		return s.resolveRule()
 	}
-	unsplit := ""
+	unsplitReason := ""
 	if in.Port == 0 {
-		s.port, unsplit = addressPort(in.Service, p.client.Region)
+		s.port, unsplitReason = addressPort(in.Service, p.client.Region)
 	}
 	splits := SplitsOf(in.Service, s.port, p.client.Region)
 	var res Resolution
 	switch {
 	case len(splits) == 0:
 		res = resolveSet(in, setOptions{})
-		res.Unsplit = unsplit
+		res.Unsplit = unsplitReason
 		return res
 	case splits[0].Cluster == "":
 		res = s.federationWide(splits[0])
@@ -35,16 +35,16 @@ func resolveVersions(in Input) Resolution {
 		return res
 	}
 	// No backend is ready. Fall back to the service's own endpoints if those are ready, or if only they can serve at all.
-	own := resolveSet(in, setOptions{})
-	if own.Empty() || !own.ready() && !res.Empty() {
+	parent := resolveSet(in, setOptions{})
+	if parent.Empty() || !parent.ready() && !res.Empty() {
 		return res
 	}
 	for _, v := range res.Versions {
 		v.Achieved, v.Share = 0, 0
-		own.Versions = append(own.Versions, v)
+		parent.Versions = append(parent.Versions, v)
 	}
-	own.Unsplit = "no backend of the split has a ready endpoint"
-	return own
+	parent.Unsplit = "no backend of the split has a ready endpoint"
+	return parent
 }
 
 // SplitsOf returns the splits of a TCP port for the clients in a region: either one for the whole
@@ -106,15 +106,15 @@ func withBackends(parent *catalog.Service, backends []catalog.Backend) *catalog.
 }
 
 // backends returns the usable backends of a split, with their configured shares.
-func (s *splitter) backends(of *traffic.Split) []*backend {
+func (s *splitter) backends(split *traffic.Split) []*backend {
 	var list []*backend
-	for _, b := range of.Backends {
+	for _, b := range split.Backends {
 		if b.Problem != "" {
 			continue
 		}
 		next := &backend{target: b.Target(), weight: uint64(b.Weight), in: s.in}
 		next.Service, next.Cluster = catalog.ServiceName(b.Service), b.Cluster
-		if len(of.Backends) == 1 {
+		if len(split.Backends) == 1 {
 			next.weight = 1
 		}
 		port := cmp.Or(b.Port, s.port)
@@ -128,7 +128,7 @@ func (s *splitter) backends(of *traffic.Split) []*backend {
 		}
 		list = append(list, next)
 	}
-	split(Unit, len(list), func(i int) uint64 { return list[i].weight }, func(i int, part uint64) { list[i].Configured = uint32(part) })
+	prorate(Unit, len(list), func(i int) uint64 { return list[i].weight }, func(i int, part uint64) { list[i].Configured = uint32(part) })
 	return list
 }
 
@@ -146,10 +146,10 @@ func exposing(s *catalog.Service, port uint16) (backends []catalog.Backend) {
 }
 
 // federationWide resolves a split that divides all traffic.
-func (s *splitter) federationWide(of *traffic.Split) Resolution {
-	backends := s.backends(of)
+func (s *splitter) federationWide(split *traffic.Split) Resolution {
+	backends := s.backends(split)
 	m := newMixer(s.in)
-	s.divide(m, of, backends, setOptions{}, portion{Unit, Unit})
+	s.divide(m, split, backends, setOptions{}, portion{share: Unit, standby: Unit})
 	for _, b := range backends {
 		if b.Achieved > 0 {
 			m.addExclusions(&b.res, s.versionName(b))
@@ -172,7 +172,7 @@ func (s *splitter) versionName(b *backend) string {
 }
 
 // divide resolves the backends of a split, and adds them to m with their parts of the whole.
-func (s *splitter) divide(m *mixer, of *traffic.Split, backends []*backend, options setOptions, whole portion) {
+func (s *splitter) divide(m *mixer, split *traffic.Split, backends []*backend, options setOptions, whole portion) {
 	resolve := func(b *backend, share uint32) {
 		options.rampSuffix = rampSuffix(s.in.Service.Name, b.target)
 		options.demandPart = demandPart{otherVersionsShare: uint64(Unit - share)}
@@ -186,7 +186,7 @@ func (s *splitter) divide(m *mixer, of *traffic.Split, backends []*backend, opti
 			resolve(b, b.Configured)
 		}
 	}
-	stable := s.stable(of, backends)
+	stable := s.stable(split, backends)
 	setAchievedShares(backends, stable)
 	for _, b := range backends {
 		// A backend that takes over another's share also takes over its declared demand.
@@ -219,9 +219,9 @@ func (s *splitter) divide(m *mixer, of *traffic.Split, backends []*backend, opti
 
 // stable returns the backend that keeps its share when an exclusion would leave it no endpoint. It is the first backend of a
 // rollout, or else the parent itself, or else the heaviest backend. The result is nil if no backend has weight.
-func (s *splitter) stable(of *traffic.Split, backends []*backend) *backend {
+func (s *splitter) stable(split *traffic.Split, backends []*backend) *backend {
 	for _, b := range backends {
-		if b.weight > 0 && (of.ClientRegion != "" || s.versionName(b) == "") { // only a rollout's split has a ClientRegion
+		if b.weight > 0 && (split.ClientRegion != "" || s.versionName(b) == "") { // only a rollout's split has a ClientRegion
 			return b
 		}
 	}
@@ -246,31 +246,31 @@ func heaviest(backends []*backend, ok func(*backend) bool) (best *backend) {
 // in panic mode keep their shares.
 func setAchievedShares(backends []*backend, stable *backend) {
 	anyReady := slices.ContainsFunc(backends, func(b *backend) bool { return b.res.ready() })
-	kept := make([]uint64, len(backends))
-	var given uint64 // the weight that moves to the stable backend
+	weights := make([]uint64, len(backends))
+	var movedToStable uint64
 	for i, b := range backends {
 		switch {
 		case b.weight == 0:
 		case !b.res.ready():
 			b.Reason = "it has no ready endpoint"
 			if !anyReady && !b.res.Empty() {
-				kept[i] = b.weight * Unit
+				weights[i] = b.weight * Unit
 			}
 		case b != stable && stable.res.ready():
-			lost, cause := b.res.excluded(&stable.res)
-			kept[i] = b.weight * (Unit - lost)
-			given += b.weight * lost
+			lost, cause := b.res.excludedShare(&stable.res)
+			weights[i] = b.weight * (Unit - lost)
+			movedToStable += b.weight * lost
 			if lost > 0 {
 				b.Reason = "its only ready endpoints are in an excluded locality (" + cause + ")"
 			}
 		default:
-			kept[i] = b.weight * Unit
+			weights[i] = b.weight * Unit
 		}
 	}
-	if given > 0 {
-		kept[slices.Index(backends, stable)] += given
+	if movedToStable > 0 {
+		weights[slices.Index(backends, stable)] += movedToStable
 	}
-	split(Unit, len(backends), func(i int) uint64 { return kept[i] }, func(i int, part uint64) { backends[i].Achieved = uint32(part) })
+	prorate(Unit, len(backends), func(i int) uint64 { return weights[i] }, func(i int, part uint64) { backends[i].Achieved = uint32(part) })
 }
 
 // ready reports whether some traffic goes to a healthy or degraded endpoint in a region that is not out, and whose path is up.
@@ -290,9 +290,9 @@ func (r *Resolution) ready() bool {
 
 func isAvailable(h catalog.Health) bool { return h == catalog.Healthy || h == catalog.Degraded }
 
-// excluded returns the part of a version's traffic that it keeps only because an exclusion would have left it no endpoint,
+// excludedShare returns the part of a version's traffic that it keeps only because an exclusion would have left it no endpoint,
 // and describes that exclusion. Exclusions that the stable version also ignores do not count.
-func (r *Resolution) excluded(stable *Resolution) (lost uint64, cause string) {
+func (r *Resolution) excludedShare(stable *Resolution) (lost uint64, cause string) {
 	for _, o := range r.Ignored {
 		if o.Rule != "" || slices.ContainsFunc(stable.Ignored, o.sameExclusion) {
 			continue
@@ -300,14 +300,15 @@ func (r *Resolution) excluded(stable *Resolution) (lost uint64, cause string) {
 		part := uint64(Unit)
 		switch o.Cause {
 		case Drilled:
-			part = uint64(min(actingDrill(r.in.Conditions.Drills, r.Service).Share, Unit))
+			part = uint64(min(applicableDrill(r.in.Conditions.Drills, r.Service).Share, Unit))
 		case Evacuated:
 			if e := r.scopedEvacuation(o); e != nil {
 				part = uint64(e.Share)
 			}
 		case Failing:
 			breakers := r.Breakers()
-			part = movedShare(&breakers[slices.IndexFunc(breakers, func(b catalog.Breaker) bool { return b.Locality == o.Locality })], r.in.Reporting)
+			i := slices.IndexFunc(breakers, func(b catalog.Breaker) bool { return b.Locality == o.Locality })
+			part = movedShare(&breakers[i], r.in.Reporting)
 		}
 		if part > lost {
 			lost, cause = part, o.String()+": "+o.Cause.String()

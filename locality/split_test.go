@@ -59,7 +59,10 @@ func (in Input) config() *traffic.Config {
 	return in.Service.Traffic
 }
 
-// split adds a split of port 80 from pairs of names and weights. cluster may be empty.
+// allClusters makes [Input.split] apply to the whole federation.
+const allClusters = ""
+
+// split adds a split of port 80 in a cluster, from pairs of names and weights.
 func (in Input) split(cluster string, pairs ...any) Input {
 	s := traffic.Split{Port: 80, Cluster: cluster}
 	for i := 0; i < len(pairs); i += 2 {
@@ -144,9 +147,12 @@ func twoRegions() Input { return world("eu-central/a hhh", "us-west/a hhh") }
 
 // canaryIn returns [twoRegions] with a split that sends 10 % of the traffic to a version v2 in the given clusters.
 func canaryIn(clusters ...string) Input {
-	return twoRegions().version("v2", clusters...).split("", "checkout", 90, "v2", 10)
+	return twoRegions().version("v2", clusters...).split(allClusters, "checkout", 90, "v2", 10)
 }
 
+// A split gives 90 % of the traffic to checkout (the parent), and 10 % to the canary v2. Each fails over on its own, under
+// checkout's policy. The client is in us-west. canaryIn lists the endpoints of v2; checkout is then healthy in us-west and
+// eu-central. Each letter is an endpoint: h healthy, u unhealthy.
 func TestVersionsFailOverByParentPolicy(t *testing.T) {
 	both := func() Input { return canaryIn("eu-central/a h", "us-west/a h") }
 	checkDestinations(t, []destinationCase{
@@ -168,7 +174,7 @@ func TestVersionsFailOverByParentPolicy(t *testing.T) {
 		},
 		{
 			name: "the stable version fails over alone",
-			in:   world("eu-central/a h", "us-west/a u").version("v2", "us-west/a h").split("", "checkout", 90, "v2", 10),
+			in:   world("eu-central/a h", "us-west/a u").version("v2", "us-west/a h").split(allClusters, "checkout", 90, "v2", 10),
 			want: []destination{
 				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 90},
 				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 10},
@@ -200,7 +206,7 @@ func TestVersionsFailOverByParentPolicy(t *testing.T) {
 		{
 			name: "a safety rule is evaluated for each version",
 			in: world("asia-east/a h", "eu-central/a h", "us-west/a h").version("v2", "eu-central/a h", "us-west/a h").
-				split("", "checkout", 90, "v2", 10).policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}).evacuate("us-west", 0),
+				split(allClusters, "checkout", 90, "v2", 10).policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}).evacuate("us-west", 0),
 			want: []destination{
 				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 90},
 				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 10},
@@ -210,6 +216,7 @@ func TestVersionsFailOverByParentPolicy(t *testing.T) {
 }
 
 // v2 has 10 % of the traffic by weight. Each case names the state of its endpoints.
+// Each letter is an endpoint: h healthy, u unhealthy, ? unknown.
 func TestVersionThatCannotServeGivesItsShareAway(t *testing.T) {
 	checkDestinations(t, []destinationCase{
 		{
@@ -248,17 +255,17 @@ func TestVersionThatCannotServeGivesItsShareAway(t *testing.T) {
 		},
 		{
 			name: "the stable version too",
-			in:   world("us-west/a uu").version("v2", "us-west/a h").split("", "checkout", 90, "v2", 10),
+			in:   world("us-west/a uu").version("v2", "us-west/a h").split(allClusters, "checkout", 90, "v2", 10),
 			want: []destination{{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 		{
 			name: "the parent serves if no backend can",
-			in:   twoRegions().version("v2", "us-west/a u").split("", "checkout", 0, "v2", 1),
+			in:   twoRegions().version("v2", "us-west/a u").split(allClusters, "checkout", 0, "v2", 1),
 			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 		{
 			name: "in panic mode all keep their shares",
-			in:   world("us-west/a uu").version("v2", "us-west/a u").split("", "checkout", 90, "v2", 10),
+			in:   world("us-west/a uu").version("v2", "us-west/a u").split(allClusters, "checkout", 90, "v2", 10),
 			want: []destination{
 				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 90},
 				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 10},
@@ -268,10 +275,11 @@ func TestVersionThatCannotServeGivesItsShareAway(t *testing.T) {
 }
 
 // A rollout step sends 75 % of the traffic of the clients in us-west to v2. All other clients use only the stable version v1x.
+// Each h is a healthy endpoint.
 func TestRolloutDependsOnlyOnTheRegionOfTheClient(t *testing.T) {
 	step := func(stable ...string) Input {
 		return world("us-west/a").version("v1x", stable...).version("v2", "eu-central/a h", "us-west/a h").
-			split("", "v1x", 1).split("", "v1x", 25, "v2", 75).rollout()
+			split(allClusters, "v1x", 1).split(allClusters, "v1x", 25, "v2", 75).rollout()
 	}
 	everywhere := func() Input { return step("eu-central/a h", "us-west/a h") }
 	checkDestinations(t, []destinationCase{
@@ -380,6 +388,7 @@ func TestSplitOfAClusterDividesOnlyItsShare(t *testing.T) {
 			want: []destination{{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 	})
+	// Only a quarter of the primary is healthy, which on its own would cause panic mode.
 	for _, l := range Resolve(alone("huuu", "huuu", "h", 10)).Priorities[0].Localities {
 		for _, e := range l.Endpoints {
 			if e.Weight > 0 && e.Health != catalog.Healthy {
@@ -389,9 +398,11 @@ func TestSplitOfAClusterDividesOnlyItsShare(t *testing.T) {
 	}
 }
 
+// Two backends can select the same pod, as the two Services of an Argo rollout do at rest. The pod is listed once, with both
+// shares. Each h is a healthy endpoint.
 func TestBackendsWithTheSamePodsAreListedOnce(t *testing.T) {
-	// Names of equal length have the same addresses, as Argo's two Services have at rest.
-	res := Resolve(twoRegions().version("v1", "us-west/a hh").version("v2", "us-west/a h").split("", "v1", 80, "v2", 20))
+	// The fixture derives addresses from the length of a version's name, so v1 and v2 both have 10.2.0.0.
+	res := Resolve(twoRegions().version("v1", "us-west/a hh").version("v2", "us-west/a h").split(allClusters, "v1", 80, "v2", 20))
 	shares := endpointShares(res, func(_ *Locality, e *Endpoint) string { return e.Address.String() })
 	want := []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}}
 	if diff := cmp.Diff(want, prioritiesOf(res)); diff != "" {
@@ -406,7 +417,6 @@ func TestBackendsWithTheSamePodsAreListedOnce(t *testing.T) {
 // A standby priority gets no traffic now, but a client may fail over to it. It must therefore already have the weights of the
 // 90:10 split, and not those of its endpoints, which are 2:1 in eu-central. The client is in us-west/a.
 func TestStandbyPrioritiesKeepTheSplit(t *testing.T) {
-	const allClusters = ""
 	in := world("eu-central/a hh", "us-west/a h /b h") // the zones of checkout; each h is a healthy endpoint
 	in = in.version("v2", "eu-central/a h", "us-west/a h")
 	res := Resolve(in.split(allClusters, "checkout", 90, "v2", 10))
@@ -425,6 +435,8 @@ func TestStandbyPrioritiesKeepTheSplit(t *testing.T) {
 	}
 }
 
+// The service has a split with a canary, but a rule of a route names the backend admin. admin gets all traffic, on its own
+// port. If it lacks the rule's port, no other backend takes over. Each h is a healthy endpoint.
 func TestBackendsOfARuleReplaceTheSplit(t *testing.T) {
 	in := canaryIn("us-west/a h").version("admin", "eu-central/a h")
 	admin := in.Service.Versions[target("admin", "")]
@@ -444,7 +456,9 @@ func TestBackendsOfARuleReplaceTheSplit(t *testing.T) {
 	}
 }
 
-// Each key is the expected reason for not following the split. With the empty key, the split is followed.
+// A DNS client (Port 0) gets only addresses, and may use them for any port. It follows the split between checkout and v2 only
+// if that is right for all ports. Each key is the expected reason for not following it; with the empty key, the split is
+// followed. Each h is a healthy endpoint.
 func TestAddressesFollowOnlyASplitThatIsRightForEveryPort(t *testing.T) {
 	for want, change := range map[string]func(*catalog.Service){
 		"":                    func(*catalog.Service) {},
@@ -467,6 +481,8 @@ func TestAddressesFollowOnlyASplitThatIsRightForEveryPort(t *testing.T) {
 	}
 }
 
+// The canary v2, with 10 % of the traffic, appears, fails in us-west and recovers. Only its recovery ramps, and checkout is
+// unaffected. Each letter is an endpoint: h healthy, u unhealthy.
 func TestVersionsRampSeparately(t *testing.T) {
 	var ramps Ramps
 	step := func(in Input, after time.Duration) []destination {
@@ -496,6 +512,7 @@ func TestVersionsRampSeparately(t *testing.T) {
 	}
 }
 
+// A split gives 10 % to v2, whose only endpoint is unhealthy. Each letter is an endpoint: u unhealthy.
 func TestRemarksNameTheConfiguredAndAchievedShares(t *testing.T) {
 	want := []string{
 		"shop/checkout gets 100 % of the traffic instead of 90 %",
@@ -506,32 +523,36 @@ func TestRemarksNameTheConfiguredAndAchievedShares(t *testing.T) {
 	}
 }
 
+// The safety rules apply to each version that has weight in a split. The policy requires two regions, and a drill removes
+// us-west. Each h is a healthy endpoint.
 func TestSafetySeesTheVersions(t *testing.T) {
 	rule := catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}
-	three := []string{"asia-east/a h", "eu-central/a h", "us-west/a h"}
-	retired := world("us-west/a").version("v2", three...).split("", "v2", 1).policy(rule).drill("d", "us-west", 100)
+	threeRegions := []string{"asia-east/a h", "eu-central/a h", "us-west/a h"}
+	retired := world("us-west/a").version("v2", threeRegions...).split(allClusters, "v2", 1).policy(rule).drill("d", "us-west", 100)
 	if j := Safety(retired); j.Drill == nil || j.Broken != "" || j.Regions != 2 {
 		t.Errorf("the active version of a parent without endpoints: got %+v, want the drill to leave 2 regions", j)
 	}
 	// The parent runs in three regions and v2 in two, so the drill breaks the rule only for v2.
 	withSmallCanary := func(change ...func(*catalog.DrillInForce)) Judgement {
-		return Safety(world(three...).version("v2", three[1:]...).split("", "checkout", 9, "v2", 1).policy(rule).
+		return Safety(world(threeRegions...).version("v2", threeRegions[1:]...).split(allClusters, "checkout", 9, "v2", 1).policy(rule).
 			drill("d", "us-west", 100, change...))
 	}
 	const broken = "1 region serving, the policy asks for 2 (backend shop/v2)"
 	if why, _ := withSmallCanary().SetAside("d"); why != "would leave "+broken {
-		t.Errorf("got the reason %q for ignoring the drill", why)
+		t.Errorf("got the reason %q for ignoring the drill, want %q", why, "would leave "+broken)
 	}
 	if got := withSmallCanary(forced).Broken; got != broken {
-		t.Errorf("got the broken rule %q for a forced drill", got)
+		t.Errorf("got the broken rule %q for a forced drill, want %q", got, broken)
 	}
 }
 
+// The clusters us-west-1 and us-west-2 share the client's zone. preferring sets preferLocalCluster, and names the client's
+// cluster. Each letter is an endpoint: h healthy, u unhealthy.
 func TestOwnClusterComesFirstIfThePolicyPrefersIt(t *testing.T) {
-	with := func(own string) Input {
-		return world("eu-central/a h", "us-west/a "+own, "us-west/a hh").clusterNamed("us-west-2")
+	west1Health := func(health string) Input {
+		return world("eu-central/a h", "us-west/a "+health, "us-west/a hh").clusterNamed("us-west-2")
 	}
-	withoutPolicy := with("hh")
+	withoutPolicy := west1Health("hh")
 	withoutPolicy.Cluster = "us-west-1"
 	checkDestinations(t, []destinationCase{
 		{
@@ -544,17 +565,17 @@ func TestOwnClusterComesFirstIfThePolicyPrefersIt(t *testing.T) {
 		},
 		{
 			name: "with it",
-			in:   with("hh").preferring("us-west-1"),
+			in:   west1Health("hh").preferring("us-west-1"),
 			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 		{
 			name: "the other cluster's clients",
-			in:   with("hh").preferring("us-west-2"),
+			in:   west1Health("hh").preferring("us-west-2"),
 			want: []destination{{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 100}},
 		},
 		{
 			name: "a client whose cluster is unknown",
-			in:   with("hh").preferring(""),
+			in:   west1Health("hh").preferring(""),
 			want: []destination{
 				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 50},
 				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 50},
@@ -562,7 +583,7 @@ func TestOwnClusterComesFirstIfThePolicyPrefersIt(t *testing.T) {
 		},
 		{
 			name: "traffic spills over by health",
-			in:   with("hu").preferring("us-west-1"),
+			in:   west1Health("hu").preferring("us-west-1"),
 			want: []destination{
 				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 70},
 				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 30},
@@ -570,12 +591,12 @@ func TestOwnClusterComesFirstIfThePolicyPrefersIt(t *testing.T) {
 		},
 		{
 			name: "first to the cluster's other zones",
-			in:   with("u /b h").preferring("us-west-1"),
+			in:   west1Health("u /b h").preferring("us-west-1"),
 			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "b", Percent: 100}},
 		},
 		{
 			name: "a drill of the cluster applies",
-			in:   with("hh").preferring("us-west-1").drill("d", "us-west cluster us-west-1", 25),
+			in:   west1Health("hh").preferring("us-west-1").drill("d", "us-west cluster us-west-1", 25),
 			want: []destination{
 				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 75},
 				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 25},
@@ -583,7 +604,7 @@ func TestOwnClusterComesFirstIfThePolicyPrefersIt(t *testing.T) {
 		},
 		{
 			name: "weights of the region take precedence",
-			in:   with("hh").preferring("us-west-1").policy(catalog.Policy{Weights: weights("us-west", 1)}),
+			in:   west1Health("hh").preferring("us-west-1").policy(catalog.Policy{Weights: weights("us-west", 1)}),
 			want: []destination{
 				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 50},
 				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 50},
@@ -591,7 +612,7 @@ func TestOwnClusterComesFirstIfThePolicyPrefersIt(t *testing.T) {
 		},
 		{
 			name: "it holds for each version",
-			in:   with("hh").preferring("us-west-2").version("v2", "us-west/a h").split("", "checkout", 90, "v2", 10),
+			in:   west1Health("hh").preferring("us-west-2").version("v2", "us-west/a h").split(allClusters, "checkout", 90, "v2", 10),
 			want: []destination{
 				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 90},
 				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 10},
@@ -608,7 +629,7 @@ func BenchmarkResolveWithASplit(b *testing.B) {
 	}
 	for name, in := range map[string]Input{
 		"without": world(clusters...),
-		"with":    world(clusters...).version("v2", clusters...).split("", "checkout", 90, "v2", 10),
+		"with":    world(clusters...).version("v2", clusters...).split(allClusters, "checkout", 90, "v2", 10),
 	} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()

@@ -19,7 +19,7 @@ func refShares(in Input, backends []catalog.Backend) (map[string]float64, bool) 
 	ref, ok, _ := refResolve(in)
 	shares := map[string]float64{}
 	for _, level := range ref.levels {
-		for _, at := range level.places {
+		for _, at := range level.zones {
 			if ok {
 				shares[at.at.String()], _ = at.share.Float64()
 			}
@@ -28,10 +28,13 @@ func refShares(in Input, backends []catalog.Backend) (map[string]float64, bool) 
 	return shares, ok
 }
 
+// Under a split between checkout and the canary v2, a version's locality gets the share that the reference implementation gives
+// it without a split, times the version's achieved share.
 func TestASplitIsTheWeightedSumOfTheReferenceResolutions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		weight := rapid.IntRange(1, 99).Draw(t, "weight")
-		in := drawInput(t).versionOf("v2", drawInput(t).Service.Backends).split("", "checkout", 100-weight, "v2", weight)
+		in := drawInput(t).versionOf("v2", drawInput(t).Service.Backends).split(allClusters, "checkout", 100-weight, "v2", weight)
+		// Give v2 the same ramp factors as checkout.
 		for at, factor := range maps.Clone(in.Ramp) {
 			at.Zone += rampSuffix(checkout, target("v2", ""))
 			in.Ramp[at] = factor
@@ -39,7 +42,7 @@ func TestASplitIsTheWeightedSumOfTheReferenceResolutions(t *testing.T) {
 		res := Resolve(in)
 		checkMerged(t, in, res)
 		got := endpointShares(res, func(l *Locality, e *Endpoint) string { return versionName(e) + " " + l.String() })
-		var alone [2]Resolution
+		var alone [2]Resolution // checkout and v2, each resolved without the split
 		for i, v := range res.Versions {
 			backends := in.Service.Versions[target(v.Service.Name, "")].Backends
 			one := in
@@ -47,7 +50,8 @@ func TestASplitIsTheWeightedSumOfTheReferenceResolutions(t *testing.T) {
 			alone[i] = Resolve(one)
 			want, ok := refShares(in, backends)
 			for at, share := range want {
-				key, share := v.Service.Name+" "+at, share*float64(v.Achieved)/Unit
+				key := v.Service.Name + " " + at
+				share := share * float64(v.Achieved) / Unit
 				if ok && res.Unsplit == "" && math.Abs(got[key]-share) > 5e-4 {
 					t.Errorf("%s gets %f, want %f", key, got[key], share)
 				}
@@ -63,6 +67,8 @@ func TestASplitIsTheWeightedSumOfTheReferenceResolutions(t *testing.T) {
 	})
 }
 
+// Each cluster with an available endpoint gets a split of its own, with random weights. Its share of all traffic must stay the
+// same.
 func TestSplitOfAClusterMovesNoTrafficBetweenClusters(t *testing.T) {
 	byCluster := func(_ *Locality, e *Endpoint) string { return e.Cluster }
 	rapid.Check(t, func(t *rapid.T) {
@@ -86,6 +92,8 @@ func TestSplitOfAClusterMovesNoTrafficBetweenClusters(t *testing.T) {
 	})
 }
 
+// If a service sends traffic to some endpoint, or to a ready one, it must still do so after random splits and breakers are
+// added.
 func TestSplitsAndBreakersNeverEmptyAService(t *testing.T) {
 	states := []catalog.BreakerState{catalog.BreakerOpen, catalog.BreakerProbing, catalog.BreakerHalfOpen}
 	rapid.Check(t, func(t *rapid.T) {
@@ -100,10 +108,11 @@ func TestSplitsAndBreakersNeverEmptyAService(t *testing.T) {
 				in = in.breaker(at, rapid.SampledFrom(states).Draw(t, "state"))
 			}
 		}
-		in.Reporting, in.Port = rapid.Bool().Draw(t, "reporting"), rapid.SampledFrom([]uint16{0, 80}).Draw(t, "port")
+		in.Reporting = rapid.Bool().Draw(t, "reporting")
+		in.Port = rapid.SampledFrom([]uint16{0, 80}).Draw(t, "port")
 		res := Resolve(in)
 		checkMerged(t, in, res)
-		Safety(in)
+		Safety(in) // must not panic
 		if res.Empty() && !before.Empty() || !res.ready() && before.ready() {
 			t.Errorf("got %s, and %s without splits and breakers", formatPriorities(res), formatPriorities(before))
 		}

@@ -129,7 +129,6 @@ func (v *validator) size(at field, n int) {
 
 func (v *validator) regions(at field, names []string) { v.labels(at, "region", names) }
 
-// labels checks a list of names of one kind.
 func (v *validator) labels(at field, kind string, names []string) {
 	v.size(at, len(names))
 	seen := make(map[string]bool, len(names))
@@ -155,13 +154,13 @@ func (v *validator) safety(at field, s catalog.Safety) {
 func (v *validator) weights(at field, weights map[string]uint32) {
 	v.size(at, len(weights))
 	usable := len(weights) == 0
-	for _, place := range slices.Sorted(maps.Keys(weights)) {
-		_, err := catalog.ParseLocality(place)
-		v.add(at.key(place), err)
-		if w := weights[place]; w > MaxWeight {
-			v.expect(at.key(place), "0 to %d; found %d", MaxWeight, w)
+	for _, locality := range slices.Sorted(maps.Keys(weights)) {
+		_, err := catalog.ParseLocality(locality)
+		v.add(at.key(locality), err)
+		if w := weights[locality]; w > MaxWeight {
+			v.expect(at.key(locality), "0 to %d; found %d", MaxWeight, w)
 		}
-		usable = usable || weights[place] > 0
+		usable = usable || weights[locality] > 0
 	}
 	if !usable {
 		v.expect(at, "at least one weight above 0; found only zeros")
@@ -171,8 +170,8 @@ func (v *validator) weights(at field, weights map[string]uint32) {
 func (v *validator) groups(at field, groups [][]string, weights map[string]uint32) {
 	v.size(at, len(groups))
 	grouped, weighted := map[string]int{}, map[string]bool{}
-	for place := range weights {
-		region, _, _ := strings.Cut(place, "/")
+	for locality := range weights {
+		region, _, _ := strings.Cut(locality, "/")
 		weighted[region] = true
 	}
 	for i, group := range groups {

@@ -5,7 +5,7 @@ import "strings"
 // MaxWeight is the largest weight that a policy can give a locality.
 const MaxWeight = 1_000_000
 
-// weigh sets the weights of the regions and places (zones of a region) from the policy.
+// weigh sets the weights of the regions and zones from the policy.
 func (p *plan) weigh() {
 	for i := range p.regions {
 		r := &p.regions[i]
@@ -14,8 +14,8 @@ func (p *plan) weigh() {
 		r.zoned = p.hasZoneWeights(r.name)
 		r.weighted = r.hasRegionWeight || r.zoned
 	}
-	for i := range p.places {
-		p.places[i].weight = p.zoneWeight(&p.places[i])
+	for i := range p.zones {
+		p.zones[i].weight = p.zoneWeight(&p.zones[i])
 	}
 }
 
@@ -25,48 +25,47 @@ func (p *plan) hasWeights(region string) bool {
 	return ok || p.hasZoneWeights(region)
 }
 
-// hasZoneWeights reports whether the policy's weights name a zone of the region.
 func (p *plan) hasZoneWeights(name string) bool {
 	for key := range p.policy.Weights {
-		if region, _, zone := strings.Cut(key, "/"); zone && region == name {
+		if region, _, hasZone := strings.Cut(key, "/"); hasZone && region == name {
 			return true
 		}
 	}
 	return false
 }
 
-// zoneWeight returns the weight of a place within its region. That is the policy's weight for the zone, or 1 if the policy
+// zoneWeight returns the weight of a zone within its region. That is the policy's weight for the zone, or 1 if the policy
 // lists only other zones of the region. If it lists none, the result is the sum of the endpoints' weights.
-func (p *plan) zoneWeight(at *place) uint64 {
-	r := &p.regions[at.region]
+func (p *plan) zoneWeight(zone *zonePlan) uint64 {
+	r := &p.regions[zone.region]
 	switch {
 	case r.hasRegionWeight && r.weight == 0:
 		return 0
 	case !r.zoned:
-		return at.weightAll
+		return zone.weightAll
 	}
-	if w, ok := p.policy.Weights[at.String()]; ok && at.Zone != "" {
+	if w, ok := p.policy.Weights[zone.String()]; ok && zone.Zone != "" {
 		return uint64(min(w, MaxWeight))
 	}
 	return 1
 }
 
-// configure sets the configured weight of the places of one level, in parts per million of the level. A region's weight is
+// setConfigured sets the configured weight of the zones of one level, in parts per million of the level. A region's weight is
 // divided among its zones. If the region has no weight, the weights of its zones are used directly.
-func (p *plan) configure(level []place) {
+func (p *plan) setConfigured(level []zonePlan) {
 	raw := func(i int) uint64 {
-		at := &level[i]
-		r := &p.regions[at.region]
+		zone := &level[i]
+		r := &p.regions[zone.region]
 		if !r.hasRegionWeight {
-			return at.weight * Unit
+			return zone.weight * Unit
 		}
 		var sum uint64
 		for j := range level {
-			if level[j].region == at.region {
+			if level[j].region == zone.region {
 				sum += level[j].weight
 			}
 		}
-		return mulDiv(r.weight*Unit, at.weight, sum)
+		return mulDiv(r.weight*Unit, zone.weight, sum)
 	}
-	split(Unit, len(level), raw, func(i int, part uint64) { level[i].configured = max(1, part) })
+	prorate(Unit, len(level), raw, func(i int, part uint64) { level[i].configured = max(1, part) })
 }

@@ -40,8 +40,8 @@ func healthLetter(letter rune) catalog.Health {
 	}[letter]
 }
 
-// world is a resolution's input for tests: us-west answers, the other regions
-// are eu-central at 84 ms and asia-east at 110 ms.
+// world returns an input for shop/checkout with one cluster for each argument, in the notation of [clusterOf]. The client is in
+// us-west/a, and the replica in us-west. eu-central is 84 ms away, and asia-east 110 ms. The methods below adjust the input.
 func world(clusters ...string) Input {
 	s := &catalog.Service{Name: checkout}
 	for _, spec := range clusters {
@@ -82,6 +82,7 @@ func (in Input) reach(region string, r catalog.Reach) Input {
 	return in
 }
 
+// evacuate adds an evacuation of a region that started at epoch + after.
 func (in Input) evacuate(region string, after time.Duration) Input {
 	if in.Conditions.Evacuations == nil {
 		in.Conditions.Evacuations = make(map[string]catalog.Evacuation)
@@ -158,6 +159,7 @@ func healthLetters(n, d, total int) string {
 	return strings.Repeat("h", n) + strings.Repeat("d", d) + strings.Repeat("u", total-n-d)
 }
 
+// weights makes the weights of a policy from pairs of a locality and a number.
 func weights(kv ...any) map[string]uint32 {
 	m := make(map[string]uint32)
 	for i := 0; i < len(kv); i += 2 {

@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/strictyaml"
 )
 
-const everything = `# policies of the shop
+const fileWithEveryField = `# policies of the shop
 kind: Policy
 name: default
 spec:
@@ -65,7 +65,7 @@ func TestParsePolicies(t *testing.T) {
 		}},
 		{Name: "shop/plain", Line: 33},
 	}
-	got, err := ParsePolicies([]byte(everything))
+	got, err := ParsePolicies([]byte(fileWithEveryField))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,22 +74,26 @@ func TestParsePolicies(t *testing.T) {
 	}
 }
 
+// This fails when a field is added to catalog.Policy or catalog.Safety, but not to the file that TestParsePolicies parses.
 func TestParsePoliciesCoversEveryField(t *testing.T) {
-	policies, err := ParsePolicies([]byte(everything))
+	policies, err := ParsePolicies([]byte(fileWithEveryField))
 	if err != nil {
 		t.Fatal(err)
 	}
-	policies[1].Spec.FixedOrder = policies[0].Spec.FixedOrder // it excludes other fields
+	policies[1].Spec.FixedOrder = policies[0].Spec.FixedOrder // fixedOrder is invalid beside capacity, so the first policy has it
 	full := reflect.ValueOf(policies[1].Spec)
 	for _, of := range []reflect.Value{full, reflect.ValueOf(*policies[1].Spec.Safety)} {
 		for i := range of.NumField() {
 			field := of.Type().Field(i)
 			if of.Field(i).IsZero() {
-				t.Errorf("field %s is not set: add it to the constant everything", field.Name)
+				t.Errorf("field %s is not set: add it to the constant fileWithEveryField", field.Name)
 			}
 		}
 	}
 }
+
+const specFields = "capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, " +
+	"ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights"
 
 const label = "expected a DNS label (1 to 63 of a-z, 0-9 and '-', beginning and ending with a letter or digit)"
 
@@ -126,7 +130,7 @@ func TestParsePoliciesReportsErrorLines(t *testing.T) {
 			file: "kind: Policy\nname: default\nextra: 1\nspec:\n  regionOrdr:\n    - us-west\n",
 			want: []string{
 				"line 3: extra: unknown field; expected one of kind, name, spec",
-				"line 5: spec.regionOrdr: unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights",
+				"line 5: spec.regionOrdr: unknown field; expected one of " + specFields,
 			},
 		},
 		{
@@ -190,7 +194,7 @@ spec:
 				`line 4: spec.weights: expected key: value pairs, found "-1"`,
 				`line 6: policy "shop/checkout": overprovisioningPercent: expected 100 to 1000, or nothing for the default 140; found 7`,
 				`line 7: policy "shop/checkout": panicThresholdPercent: expected 0 (no panic) to 100; found 300`,
-				"line 8: spec.extra: unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights",
+				"line 8: spec.extra: unknown field; expected one of " + specFields,
 				`line 12: policy "shop/checkout": regionOrder[2]: expected each region once; found "us-west" again`,
 				`line 13: spec.regionOrder[3]: expected text, found a list`,
 				`line 16: spec.regionOrderFrom.eu-central[0]: expected text, found a list`,
@@ -199,7 +203,7 @@ spec:
 			},
 		},
 		{
-			name: "values below a mistaken name and kind",
+			name: "values below an invalid name and kind",
 			file: "kind: Drill\nname: [a]\nspec:\n  weights:\n    us-west: 0\n    eu-central: x\n    US: 2000000\n  ramp: 1h\n",
 			want: []string{
 				`line 1: kind: expected "Policy", found "Drill"`,
@@ -211,8 +215,9 @@ spec:
 			},
 		},
 		{
-			name: "mistakes in the safety rules",
-			file: "kind: Policy\nname: default\nspec:\n  safety:\n    minRegions: two\n    minEndpointsPercent: 101\n    gates:\n      - a\n      - a\n      - B\n    maxRegions: 1\n",
+			name: "errors in the safety rules",
+			file: "kind: Policy\nname: default\nspec:\n  safety:\n    minRegions: two\n    minEndpointsPercent: 101\n" +
+				"    gates:\n      - a\n      - a\n      - B\n    maxRegions: 1\n",
 			want: []string{
 				`line 5: spec.safety.minRegions: expected a whole number, 0 or more, found "two"`,
 				`line 6: policy "default": safety.minEndpointsPercent: expected 0 to 100; found 101`,
@@ -239,10 +244,10 @@ spec:
 			},
 		},
 		{
-			name: "a name thrice, one of them with a mistake",
+			name: "a name three times, once with another error",
 			file: "kind: Policy\nname: default\nspec: {x: 1}\n---\nkind: Policy\nname: default\nspec: {}\n---\nkind: Policy\nname: default\nspec: {}\n",
 			want: []string{
-				"line 3: spec.x: unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights",
+				"line 3: spec.x: unknown field; expected one of " + specFields,
 				`line 6: name: expected each policy once, found "default" again (first at line 1)`,
 				`line 10: name: expected each policy once, found "default" again (first at line 1)`},
 		},
@@ -269,13 +274,13 @@ spec:
 			file: "kind: Policy\nname: default\nspec: {[a]: 1, \"\\e[31m\": 1}\n",
 			want: []string{
 				"line 3: spec: expected a name as key, found a list",
-				`line 3: spec."\x1b[31m": unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights`},
+				`line 3: spec."\x1b[31m": unknown field; expected one of ` + specFields},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := ParsePolicies([]byte(tt.file))
 			if err == nil || got != nil {
-				t.Fatalf("read %v", got)
+				t.Fatalf("got %v and the error %v, want only an error", got, err)
 			}
 			if diff := cmp.Diff(strings.Join(tt.want, "\n"), err.Error()); diff != "" {
 				t.Errorf("-want +got:\n%s", diff)
@@ -316,13 +321,13 @@ func numbers(n int) []string {
 }
 
 func FuzzParsePolicies(f *testing.F) {
-	f.Add([]byte(everything))
+	f.Add([]byte(fileWithEveryField))
 	f.Add([]byte("kind: Policy\nname: default\nspec: {weights: {a: 1}, ramp: 10s, <<: *x}\n---\n- &x [*x]\n"))
 	f.Add([]byte("kind: !!binary aGk=\nname: !!str 1\nspec: {overprovisioningPercent: 0x8c}\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		policies, err := ParsePolicies(data)
 		if (err == nil) != (len(policies) > 0) {
-			t.Fatalf("%d policies and %v", len(policies), err)
+			t.Fatalf("got %d policies and the error %v, want either policies or an error", len(policies), err)
 		}
 		seen := map[string]bool{}
 		for _, p := range policies {
