@@ -2,7 +2,7 @@ package gossip
 
 import "time"
 
-// clockValidFor is how long the clock of a replica is extrapolated from its last answer.
+// clockValidFor is how long another replica's wall clock is extrapolated from its last heartbeat reply.
 const clockValidFor = time.Minute
 
 // EachClock calls fn for every other known replica with what its wall clock shows now, or with the
@@ -17,7 +17,7 @@ func (g *Gossip) EachClock(fn func(region string, wallTime time.Time)) {
 	}
 }
 
-// peerClock is the wall time in a replica's last answer, and when that arrived.
+// peerClock is the wall time in a replica's last heartbeat reply, and when the reply arrived on the local monotonic clock.
 type peerClock struct {
 	wallTime time.Time
 	arrived  time.Duration

@@ -15,6 +15,8 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
+// Six replicas gossip over loopback. The subtests share them and run in order. Digest comparison is turned off, because it would
+// repair, and so hide, a health change that gossip failed to deliver.
 func TestGossipAcrossThreeRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -29,7 +31,7 @@ func TestGossipAcrossThreeRegions(t *testing.T) {
 	})
 	w.sub("round-trip times and clock skew are measured", func(*testing.T) {
 		w.until("rtt of eu and asia", func() bool { return us.RTT("eu") > 0 && us.RTT("asia") > 0 })
-		w.until("no skew to speak of, on one machine", func() bool {
+		w.until("the skew to be near zero, because all replicas share one clock", func() bool {
 			for _, skew := range us.Skew() {
 				if skew.Abs() > 500*time.Millisecond {
 					return false
@@ -37,7 +39,9 @@ func TestGossipAcrossThreeRegions(t *testing.T) {
 			}
 			return true
 		})
-		w.until("Alive to be right about siblings", func() bool { return us.Alive("r1") && us.Alive("r0") && !us.Alive("r9") })
+		w.until("r0 and r1 to be alive, and the nonexistent r9 not", func() bool {
+			return us.Alive("r1") && us.Alive("r0") && !us.Alive("r9")
+		})
 		w.until("nobody to be silent", func() bool {
 			silent, isolated := us.Reach()
 			return !silent["eu"] && !silent["asia"] && !isolated && len(silent) == 2
@@ -98,11 +102,13 @@ func emitTen(w *world, name string, firstSeq uint64, minDeliveries int) {
 	w.until("all health changes everywhere", func() bool { return w.deliveries(names...) == len(names)*len(w.all()) })
 }
 
-// testDetour cuts one of the two paths between regions.
+// testDetour cuts the direct path between us and asia. Health changes must still arrive, relayed by eu.
 func testDetour(t *testing.T, w *world) {
 	us := w.get("us", 0)
 	w.setCut("us", "asia", true)
-	emitTen(w, "detour", 50, 50) // the replicas of us and eu account for only 40 deliveries
+	const firstSeq = 50
+	const minDeliveries = 50 // the four replicas of us and eu account for only 40, so the rest must be in asia
+	emitTen(w, "detour", firstSeq, minDeliveries)
 	took := w.until("asia silent for us only", func() bool {
 		us, _ := w.get("us", 0).Reach()
 		eu, _ := w.get("eu", 0).Reach()
@@ -116,7 +122,9 @@ func testDetour(t *testing.T, w *world) {
 func testPacketLoss(_ *testing.T, w *world) {
 	w.loss.Store(20)
 	defer w.loss.Store(0)
-	emitTen(w, "lossy", 70, 55) // of 60 deliveries: ten changes to six replicas
+	const firstSeq = 70
+	const minDeliveries = 55 // of 60: ten changes to six replicas
+	emitTen(w, "lossy", firstSeq, minDeliveries)
 }
 
 // testKeyRotation changes the gossip key while health changes are being sent.
@@ -165,6 +173,7 @@ func testFlood(t *testing.T, w *world) {
 	t.Logf("2000 health changes took %v", took)
 }
 
+// A replica that starts after a health change was gossiped still gets the change, by comparing digests with its peers.
 func TestDigestsCatchUpLateReplica(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us eu", replicasEach(1))
@@ -218,8 +227,9 @@ func TestRejoinAtNewAddressAfterLeave(t *testing.T) {
 	w.until("all replicas to see each other again", w.converged)
 }
 
-// A replica announces its address to memberlist once, at startup. Its load balancer's host name may not resolve yet, or may get
-// other addresses later.
+// A replica announces its IP address to memberlist once, at startup, but its load balancer may get other addresses later. Here
+// asia announces a socket that is never read, and has its real port under a host name in its record. Probes in both directions
+// succeed only if the peer uses the host name, which the test resolves to loopback.
 func TestGossipPrefersHostNameToAnnouncedAddress(t *testing.T) {
 	t.Parallel()
 	unread, err := net.ListenPacket("udp", "127.0.0.1:0") // never read
@@ -235,17 +245,19 @@ func TestGossipPrefersHostNameToAnnouncedAddress(t *testing.T) {
 	asia.start()
 	w.until("all replicas to see each other", w.converged)
 	us := w.get("us", 0)
-	for _, ask := range []struct {
+	for _, probe := range []struct {
 		from, to *node
 		at       net.Addr
 	}{{us, asia, unread.LocalAddr()}, {asia, us, us.cfg.Conn.LocalAddr()}} {
-		w.until(fmt.Sprintf("memberlist's probe of %s by %s is answered", ask.to.name, ask.from.name), func() bool {
-			_, err := ask.from.list.Load().Ping(ask.to.name.String(), ask.at)
+		w.until(fmt.Sprintf("memberlist's probe of %s by %s is answered", probe.to.name, probe.from.name), func() bool {
+			_, err := probe.from.list.Load().Ping(probe.to.name.String(), probe.at)
 			return err == nil
 		})
 	}
 }
 
+// A heartbeat request gets no reply if it is encrypted with an unknown key, or for a trust domain other than the replicas'
+// acme.example.
 func TestGossipRejectsOtherTrustDomainOrKey(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us eu", replicasEach(1))

@@ -17,12 +17,12 @@ func TestDeltasConvergeDespiteReorderingLossAndDuplicates(t *testing.T) {
 		views := make([]overlay, rapid.IntRange(2, 6).Draw(t, "replicas"))
 		deltas := rapid.SliceOfN(rapid.Custom(drawHealthDelta), 1, 40).Draw(t, "flips")
 		for seq, d := range deltas {
-			d.Changes[0].Version.Seq = uint64(seq + 1) // the owner never reuses a sequence number
+			d.Changes[0].Version.Seq = uint64(seq + 1) // the replica that emits changes never reuses a sequence number
 		}
 		var reference overlay
 		for _, d := range deltas {
 			reference.apply(d)
-			views[0].apply(d) // the first view is the owner's
+			views[0].apply(d) // views[0] belongs to the emitting replica, which misses nothing
 		}
 		for i := 1; i < len(views); i++ {
 			for _, k := range rapid.SliceOfN(rapid.IntRange(0, len(deltas)-1), 0, 2*len(deltas)).Draw(t, "received") {
@@ -61,9 +61,9 @@ func antiEntropy(t *rapid.T, views []overlay) {
 		for i := range views {
 			peer := &views[(i+1)%len(views)]
 			for _, pair := range [][2]*overlay{{&views[i], peer}, {peer, &views[i]}} {
-				own, theirs := pair[0].digest()[0], pair[1].digest()[0]
-				if differs(own, theirs) {
-					receiveOverTheWire(t, pair[0], catalog.HealthDelta{Cluster: testCluster, Changes: pair[1].pending(testCluster)})
+				local, remote := pair[0], pair[1]
+				if differs(local.digest()[0], remote.digest()[0]) {
+					receiveOverTheWire(t, local, catalog.HealthDelta{Cluster: testCluster, Changes: remote.pending(testCluster)})
 				}
 			}
 		}

@@ -56,27 +56,27 @@ func (d delegate) LocalState(bool) []byte {
 // MergeRemoteState implements memberlist.Delegate. It schedules a fetch for each cluster whose
 // digest differs.
 func (d delegate) MergeRemoteState(b []byte, _ bool) {
-	from, theirs, err := decodeDigests(b)
+	from, remote, err := decodeDigests(b)
 	if err != nil {
 		d.g.metrics.drop(dropUndecodable)
 		return
 	}
 	d.g.metrics.message("in", "digests")
-	own := map[string]catalog.HealthDigest{}
+	local := map[string]catalog.HealthDigest{}
 	for _, digest := range d.g.cfg.Digest() {
-		own[digest.Cluster] = digest
+		local[digest.Cluster] = digest
 	}
-	for _, digest := range theirs {
-		if differs(own[digest.Cluster], digest) {
+	for _, digest := range remote {
+		if differs(local[digest.Cluster], digest) {
 			d.g.puller.want(from, digest.Cluster)
 		}
 	}
 }
 
-// differs reports whether a peer may have pending changes that this replica has neither seen
-// nor had confirmed.
-func differs(own, theirs catalog.HealthDigest) bool {
-	return own.Hash != theirs.Hash && theirs.Highest.Compare(own.Confirmed) > 0
+// differs reports whether to fetch a cluster's health changes from a peer: the peer's pending changes are not the local ones,
+// and at least one is newer than what the replication stream has already confirmed here.
+func differs(local, remote catalog.HealthDigest) bool {
+	return local.Hash != remote.Hash && remote.Highest.Compare(local.Confirmed) > 0
 }
 
 // NotifyAlive implements memberlist.AliveDelegate. It rejects nodes that are not replicas of

@@ -21,7 +21,9 @@ func TestDelegateAcceptsOnlyReplicasOfFederation(t *testing.T) {
 		}
 		return nil
 	}}}}
-	ip, meta := net.IPv4(192, 0, 2, 1).To4(), appendText([]byte{wireVersion}, "192.0.2.1:7443")
+	ip := net.IPv4(192, 0, 2, 1).To4()
+	meta := appendText([]byte{wireVersion}, "192.0.2.1:7443")
+	overlongMeta := append(meta[:len(meta):len(meta)], 0)
 	tests := []struct {
 		name string
 		node memberlist.Node
@@ -32,7 +34,7 @@ func TestDelegateAcceptsOnlyReplicasOfFederation(t *testing.T) {
 		{"without a region", memberlist.Node{Name: "r1", Addr: ip, Port: 7946, Meta: meta}, false},
 		{"with a name that is no label", memberlist.Node{Name: "eu/R 1", Addr: ip, Port: 7946, Meta: meta}, false},
 		{"without meta", memberlist.Node{Name: "eu/r1", Addr: ip, Port: 7946}, false},
-		{"with a trailing byte in its meta", memberlist.Node{Name: "eu/r1", Addr: ip, Port: 7946, Meta: append(meta[:len(meta):len(meta)], 0)}, false},
+		{"with a trailing byte in its meta", memberlist.Node{Name: "eu/r1", Addr: ip, Port: 7946, Meta: overlongMeta}, false},
 		{"at no address", memberlist.Node{Name: "eu/r1", Addr: net.IPv4zero, Port: 7946, Meta: meta}, false},
 		{"at half an address", memberlist.Node{Name: "eu/r1", Addr: []byte{1, 2}, Port: 7946, Meta: meta}, false},
 		{"at no port", memberlist.Node{Name: "eu/r1", Addr: ip, Meta: meta}, false},
@@ -51,7 +53,7 @@ func TestDirectoryDial(t *testing.T) {
 	d.record([]target{{NodeName: NodeName{"eu", "r0"}, UDP: netip.MustParseAddrPort("192.0.2.2:7946"), TCP: "new:7443"}})
 	for _, a := range []memberlist.Address{{Name: "eu/r0"}, {Name: "eu.r0", Addr: "192.0.2.2:7946"}, {Addr: "192.0.2.2:7946"}} {
 		if got, err := d.dial(a); err != nil || got != "new:7443" {
-			t.Errorf("%s: %q, %v", a.String(), got, err)
+			t.Errorf("%s: got %q, %v, want new:7443", a.String(), got, err)
 		}
 	}
 	if _, err := d.dial(memberlist.Address{Name: "eu/r9", Addr: "192.0.2.2:7946"}); err == nil {
@@ -69,7 +71,11 @@ func TestDirectoryPrefersResolvedHostName(t *testing.T) {
 		{NodeName: NodeName{"eu", "moved"}, UDP: at("192.0.2.3:7946")}, // its record still has the old address
 	})
 	for name, want := range map[string]string{
-		"eu/balanced": "192.0.2.2:7946", "eu/unknown": "10.0.0.1:7946", "eu/moved": "10.0.0.1:7946", "eu/new": "10.0.0.1:7946", "": "10.0.0.1:7946",
+		"eu/balanced": "192.0.2.2:7946",
+		"eu/unknown":  "10.0.0.1:7946",
+		"eu/moved":    "10.0.0.1:7946",
+		"eu/new":      "10.0.0.1:7946", // has no record
+		"":            "10.0.0.1:7946",
 	} {
 		if got := d.udpAddress(memberlist.Address{Name: name, Addr: "10.0.0.1:7946"}); got != want {
 			t.Errorf("packets to %q: expected at %s, found at %s", name, want, got)
@@ -79,19 +85,20 @@ func TestDirectoryPrefersResolvedHostName(t *testing.T) {
 
 func TestDirectoryCachesLookups(t *testing.T) {
 	d := newDirectory(NodeName{"us", "r0"})
-	lookups, fail := 0, error(nil)
+	lookups := 0
+	var lookupErr error
 	d.lookup = func(context.Context, string) (netip.Addr, error) {
 		lookups++
-		return netip.MustParseAddr("192.0.2.7"), fail
+		return netip.MustParseAddr("192.0.2.7"), lookupErr
 	}
 	now := time.Unix(0, 0)
 	for range 3 {
 		if ap, err := d.locate(t.Context(), now, "pod-1.agents:7946"); err != nil || ap.String() != "192.0.2.7:7946" {
-			t.Fatalf("%v, %v", ap, err)
+			t.Fatalf("got %v, %v, want 192.0.2.7:7946", ap, err)
 		}
 	}
 	// An hour later the cache entry has expired. The second lookup fails, and the cached address is still used.
-	fail = errors.New("no answer")
+	lookupErr = errors.New("no answer")
 	if _, err := d.locate(t.Context(), now.Add(time.Hour), "pod-1.agents:7946"); err != nil || lookups != 2 {
 		t.Errorf("got %d lookups and error %v, want 2 and no error", lookups, err)
 	}
@@ -121,14 +128,16 @@ func TestResyncIsAnnouncedOncePerVersion(t *testing.T) {
 	}
 }
 
+// Of ten queued changes of one endpoint, the outbox keeps only the newest. That leaves room for exactly maxQueued-1 more.
 func TestOutboxReplacesOlderChange(t *testing.T) {
-	o := newOutbox(func() int { return 3 })
+	const replicas, overheadBytes, limitBytes = 3, 2, 10000
+	o := newOutbox(func() int { return replicas })
 	for seq := range uint64(10) {
 		o.change(testCluster, healthDelta("e1", seq).Changes[0])
 	}
-	messages := o.queue.GetBroadcasts(2, 10000)
+	messages := o.queue.GetBroadcasts(overheadBytes, limitBytes)
 	if len(messages) != 1 || o.pending() != 1 || o.full(testCluster, maxQueued-1) {
-		t.Fatalf("got %d messages and %v pending, want ten changes of one endpoint to take one place in the queue", len(messages), o.pending())
+		t.Fatalf("got %d messages and %v pending, want the changes to occupy one queue entry", len(messages), o.pending())
 	}
 	if d, err := decodeDelta(messages[0]); err != nil || d.Changes[0].Version.Seq != 9 {
 		t.Errorf("got %v, %v, want the last change, with sequence number 9", d, err)

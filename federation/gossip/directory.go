@@ -110,9 +110,8 @@ func (d *directory) member(n NodeName) bool {
 	return ok
 }
 
-// isLocalReplica reports whether the address may belong to a replica of the local region. That
-// includes any address on such a replica's machine that is not known to belong to another
-// replica.
+// isLocalReplica reports whether the address may belong to a replica of the local region: it has such a replica's IP address,
+// with any port, and is not the exact address of another region's replica.
 func (d *directory) isLocalReplica(a netip.AddrPort) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -151,12 +150,12 @@ func (d *directory) all() []target {
 	return d.sorted
 }
 
-// dial returns the TCP address of a replica that memberlist addresses by name,
-// or only by its UDP address.
+// dial returns the TCP address to dial for a replica that memberlist addresses by name, or only by its UDP address.
 func (d *directory) dial(a memberlist.Address) (string, error) {
 	name, _ := parseNodeName(strings.Replace(a.Name, ".", "/", 1))
 	for _, t := range d.all() {
-		if t.TCP != "" && (t.NodeName == name || a.Name == "" && t.UDP.String() == a.Addr) {
+		matchesAddress := a.Name == "" && t.UDP.String() == a.Addr
+		if t.TCP != "" && (t.NodeName == name || matchesAddress) {
 			return t.TCP, nil
 		}
 	}
@@ -172,13 +171,14 @@ func (d *directory) udpAddress(a memberlist.Address) string {
 	}
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	if t := d.recorded[name]; t.Named && t.UDP.IsValid() || t.UDP == noUDP() {
+	t := d.recorded[name]
+	if resolvedFromHostName := t.Named && t.UDP.IsValid(); resolvedFromHostName || t.UDP == noUDP() {
 		return t.UDP.String()
 	}
 	return a.Addr
 }
 
-// locate resolves host:port to an address; names are looked up and remembered.
+// locate resolves host:port to an address. Lookups are cached, and an expired entry is still used if a new lookup fails.
 func (d *directory) locate(ctx context.Context, now time.Time, hostport string) (netip.AddrPort, error) {
 	if ap, err := netip.ParseAddrPort(hostport); err == nil {
 		return ap, nil

@@ -51,6 +51,8 @@ func TestMessageRoundTrip(t *testing.T) {
 	}
 }
 
+// A delta has 100 valid changes, too many for one packet, and two with invalid endpoint ids. The valid changes are split over
+// several messages, and the invalid ones are counted as refused.
 func TestEncodeDeltaSplitsAndCountsRefusedChanges(t *testing.T) {
 	d := catalog.HealthDelta{Cluster: testCluster}
 	for i := range uint64(100) {
@@ -66,8 +68,11 @@ func TestEncodeDeltaSplitsAndCountsRefusedChanges(t *testing.T) {
 		}
 		n += len(got.Changes)
 	}
-	if n != 100 || refused != 2 || len(messages) < 3 {
-		t.Errorf("got %d changes in %d messages and %d refused, want 100 in at least 3, and the 2 invalid ids refused", n, len(messages), refused)
+	if n != 100 || len(messages) < 3 {
+		t.Errorf("got %d changes in %d messages, want 100 in at least 3", n, len(messages))
+	}
+	if refused != 2 {
+		t.Errorf("got %d refused changes, want 2", refused)
 	}
 }
 
@@ -105,6 +110,7 @@ func FuzzUserMessagesNeverPanicAndReadBackAsWritten(f *testing.F) {
 // binaryMax is more than the length of any count on the wire.
 const binaryMax = 16
 
+// No bytes that arrive as a heartbeat make the observer panic, and a reply is never larger than its request.
 func FuzzEchoesNeverPanicAndAreNeverAmplified(f *testing.F) {
 	f.Add(encodeRequest(someRequest))
 	f.Add(encodeReply(someReply, maxHeartbeat))

@@ -19,7 +19,7 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// Gossip is this replica's part in the gossip of the federation.
+// Gossip exchanges health changes and heartbeats with all other replicas of the federation. Each replica runs one.
 type Gossip struct {
 	cfg       Config
 	self      NodeName
@@ -199,8 +199,8 @@ func (g *Gossip) locate(ctx context.Context, r catalog.Replica) target {
 		g.log.Debug("cannot resolve a replica's gossip address", "peer", n.String(), "address", r.GossipAddress, "error", err)
 		return target{NodeName: n, TCP: r.PeerAddress}
 	}
-	_, notAnIP := netip.ParseAddrPort(r.GossipAddress)
-	return target{NodeName: n, UDP: netip.AddrPortFrom(udp.Addr().Unmap(), udp.Port()), TCP: r.PeerAddress, Named: notAnIP != nil}
+	_, parseErr := netip.ParseAddrPort(r.GossipAddress)
+	return target{NodeName: n, UDP: netip.AddrPortFrom(udp.Addr().Unmap(), udp.Port()), TCP: r.PeerAddress, Named: parseErr != nil}
 }
 
 // permitted returns the replicas in the directory that Config.Allowed accepts.

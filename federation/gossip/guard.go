@@ -27,7 +27,7 @@ const (
 	// versionBytes is the number of protocol versions that memberlist writes per node. It
 	// reads that many without checking the length.
 	versionBytes = 6
-	// checksumBytes is the length of what precedes a packet with a checksum.
+	// checksumBytes is the length of memberlist's checksum header: a type byte and a CRC-32.
 	checksumBytes = 5
 )
 
@@ -120,8 +120,8 @@ func (m *messageReader) pushPull() error {
 	return err
 }
 
-// checkPacket rejects compressed packets and nested compound messages. Our configuration of
-// memberlist sends neither.
+// checkPacket rejects compressed packets and nested compound messages, which our configuration of memberlist never sends. A
+// compound message consists of its type, the number of parts, a 16-bit length for each part, and the parts.
 func checkPacket(b []byte) error {
 	if len(b) >= checksumBytes && b[0] == memberlistChecksum {
 		b = b[checksumBytes:]

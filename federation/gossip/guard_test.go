@@ -56,6 +56,8 @@ func pushPull(user string, nodes ...[]byte) []byte {
 	return append(append(b, bytes.Join(nodes, nil)...), user...)
 }
 
+// readMessage returns a valid memberlist message unchanged, and refuses a malformed or oversized one. The first byte of a
+// message is its type, and the rest is MessagePack, in which 0x9N begins an array of N elements.
 func TestReadMessageValidatesStream(t *testing.T) {
 	header := func(pairs ...any) []byte { return append([]byte{memberlistPushPull}, packed(pairs...)...) }
 	good := packedNode(goodVersions)
@@ -68,7 +70,11 @@ func TestReadMessageValidatesStream(t *testing.T) {
 		{"nothing", pushPull(""), ""},
 		{"an error", append([]byte{memberlistError}, packed("Error", "no")...), ""},
 		{"a field that is not known", pushPull("", packed("Vsn", goodVersions, "New", 1<<40)), ""},
-		{"small numbers and short texts", pushPull("", []byte{packFixMap | 2, packFixText | 3, 'V', 's', 'n', packFixText | 6, 1, 5, 2, 1, 1, 1, packFixText | 4, 'P', 'o', 'r', 't', 7}), ""},
+		{"small numbers and short texts", pushPull("", []byte{
+			packFixMap | 2,
+			packFixText | 3, 'V', 's', 'n', packFixText | 6, 1, 5, 2, 1, 1, 1,
+			packFixText | 4, 'P', 'o', 'r', 't', 7,
+		}), ""},
 		{"no versions", pushPull("", packedNode("")), "expected 6 versions, found 0"},
 		{"one version", pushPull("", packedNode("\x01")), "expected 6 versions, found 1"},
 		{"five versions", pushPull("", good, packedNode(goodVersions[:5])), "node 2 of 2"},
@@ -85,7 +91,7 @@ func TestReadMessageValidatesStream(t *testing.T) {
 		{"too many nodes", header("Nodes", maxNodes+1), "expected at most"},
 		{"a negative node count", header("Nodes", -1), "below zero"},
 		{"too much state", header("UserStateLen", maxStreamBytes+1), "expected at most"},
-		{"a state that takes the rest", header("UserStateLen", maxStreamBytes), "more than"},
+		{"a state that exceeds the limit together with the header", header("UserStateLen", maxStreamBytes), "more than"},
 		{"many fields", []byte{memberlistPushPull, packMap32, 0xff, 0xff, 0xff, 0xff}, "fields"},
 		{"fewer nodes than announced", header("Nodes", 2), "EOF"},
 		{"less state than announced", header("UserStateLen", 5), "EOF"},
@@ -107,6 +113,7 @@ func TestReadMessageValidatesStream(t *testing.T) {
 	}
 }
 
+// The first byte of a packet, and of each part of a compound packet, is memberlist's message type. Type 9 is compressed data.
 func TestCheckPacketRejectsCompressionAndNesting(t *testing.T) {
 	compound := func(parts ...string) []byte {
 		b := []byte{memberlistCompound, byte(len(parts))}
@@ -147,6 +154,8 @@ func shortVersions() []byte { return pushPull("", packedNode("\x01")) }
 
 var unguarded = flag.Bool("unguarded", false, "be the child process in which memberlist panics; the test sets it")
 
+// memberlist panics on a node whose list of protocol versions is too short. The test first proves that in a child process,
+// without validation. It then sends the same message to a normal replica, which must refuse it and keep running.
 func TestGuardPreventsMemberlistPanicOnShortVersions(t *testing.T) {
 	if *unguarded {
 		sendUnguarded(t)
@@ -179,10 +188,10 @@ func sendUnguarded(t *testing.T) {
 	w := newWorld(t, "us", replicasEach(1))
 	n := w.get("us", 0)
 	w.until("memberlist to run", func() bool { return n.list.Load() != nil })
-	ours, theirs := net.Pipe()
-	n.transport.streams <- theirs
-	_, _ = ours.Write(shortVersions())
-	_, _ = io.ReadAll(ours) // returns when memberlist has processed the message, unless it panics
+	testEnd, memberlistEnd := net.Pipe()
+	n.transport.streams <- memberlistEnd
+	_, _ = testEnd.Write(shortVersions())
+	_, _ = io.ReadAll(testEnd) // returns when memberlist has processed the message, unless it panics
 }
 
 // exchange sends a message to a replica as a peer does, and returns the answer.
@@ -203,7 +212,8 @@ func exchange(n *node, message []byte) ([]byte, error) {
 	return io.ReadAll(conn)
 }
 
-// A peer's response can be malformed too.
+// Streams that the replica dials are validated too. A fake peer responds with a malformed message, of which no byte may be
+// readable.
 func TestGuardValidatesResponses(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -274,13 +284,13 @@ func FuzzWhatPassesTheGuardDoesMemberlistNoHarm(f *testing.F) {
 		if !bytes.HasPrefix(b, message) {
 			t.Fatalf("%q became %q", b, message)
 		}
-		ours, theirs := net.Pipe()
-		tr.streams <- &validatingConn{Conn: theirs, refused: func(err error) { t.Error(err) }}
-		if _, err := ours.Write(message); err != nil {
+		testEnd, memberlistEnd := net.Pipe()
+		tr.streams <- &validatingConn{Conn: memberlistEnd, refused: func(err error) { t.Error(err) }}
+		if _, err := testEnd.Write(message); err != nil {
 			t.Fatal(err)
 		}
-		_ = ours.SetReadDeadline(time.Now().Add(5 * time.Second))
-		if _, err := io.Copy(io.Discard, ours); err != nil {
+		_ = testEnd.SetReadDeadline(time.Now().Add(5 * time.Second))
+		if _, err := io.Copy(io.Discard, testEnd); err != nil {
 			t.Fatal(err)
 		}
 	})

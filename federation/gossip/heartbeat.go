@@ -15,8 +15,7 @@ import (
 const (
 	// detectionPeriod is how often failure detection runs.
 	detectionPeriod = 120 * time.Millisecond
-	// maxSources limits the senders that are answered per second, and maxPerSource the replies
-	// to each.
+	// maxSources limits the senders that are answered per second, and maxPerSource the replies to each.
 	maxSources   = 4096
 	maxPerSource = 64
 )
@@ -27,8 +26,8 @@ func (g *Gossip) observe(ctx context.Context) {
 	defer dials.Wait()
 	var lastDetection time.Duration
 	for wait.Poll(ctx, g.observer.nextTick()) {
-		now, clock := g.readClocks()
-		g.sendHeartbeats(now, clock)
+		now, wallNanos := g.readClocks()
+		g.sendHeartbeats(now, wallNanos)
 		if now-lastDetection >= detectionPeriod {
 			lastDetection = now
 			g.detectFailures(now)
@@ -37,8 +36,8 @@ func (g *Gossip) observe(ctx context.Context) {
 	}
 }
 
-func (g *Gossip) sendHeartbeats(now time.Duration, clock int64) {
-	due, paused := g.observer.due(now, clock)
+func (g *Gossip) sendHeartbeats(now time.Duration, wallNanos int64) {
+	due, paused := g.observer.due(now, wallNanos)
 	if paused {
 		g.metrics.pauses.Inc()
 	}
@@ -75,28 +74,29 @@ func (g *Gossip) streamEvidence(region string) (time.Duration, bool) {
 
 // handleHeartbeat processes one decrypted request or reply. via is the tunnel through which it arrived, or nil for UDP.
 func (g *Gossip) handleHeartbeat(plain []byte, from netip.AddrPort, via *tunnel) {
-	now, clock := g.readClocks()
+	now, wallNanos := g.readClocks()
 	if len(plain) < 2 {
 		g.metrics.drop(dropUndecodable)
 		return
 	}
 	switch plain[1] {
 	case kindRequest:
-		g.answerHeartbeat(now, clock, plain, from, via)
+		g.answerHeartbeat(now, wallNanos, plain, from, via)
 	case kindReply:
 		r, err := decodeReply(plain)
 		if err != nil {
 			g.metrics.drop(dropUndecodable)
 			return
 		}
+		overUDP := via == nil
 		t := g.tunnels.to(r.From)
-		if t != nil && t.reply(now, r, via == nil) {
+		if t != nil && t.reply(now, r, overUDP) {
 			return // the reply to the tunnel's periodic test of UDP
 		}
-		if g.trials.answered(r, via == nil) {
+		if g.trials.answered(r, overUDP) {
 			return // the reply to a heartbeat of [Gossip.Try]
 		}
-		if _, ok := g.observer.reply(now, clock, r); !ok {
+		if _, ok := g.observer.reply(now, wallNanos, r); !ok {
 			if t == nil { // with a tunnel, the reply is a duplicate from the other path
 				g.metrics.drop(dropUnknown)
 			}
@@ -108,29 +108,28 @@ func (g *Gossip) handleHeartbeat(plain []byte, from netip.AddrPort, via *tunnel)
 	}
 }
 
-// answerHeartbeat replies on the path of the request, with at most as many bytes. A UDP request
-// from a peer that has a tunnel is a test of UDP, so the reply is also sent through the
-// tunnel.
-func (g *Gossip) answerHeartbeat(now time.Duration, clock int64, plain []byte, from netip.AddrPort, via *tunnel) {
+// answerHeartbeat replies on the path of the request, with at most as many bytes. A peer that has a tunnel sends a UDP request
+// only to test whether UDP works again, so that reply is also sent through the tunnel.
+func (g *Gossip) answerHeartbeat(now time.Duration, wallNanos int64, plain []byte, from netip.AddrPort, via *tunnel) {
 	if via == nil && !g.limiter.allow(now, from) { // only UDP needs the limit, because a tunnel's sender cannot be forged
 		g.metrics.drop(dropRate)
 		return
 	}
-	q, err := decodeRequest(plain)
+	request, err := decodeRequest(plain)
 	if err != nil {
 		g.metrics.drop(dropUndecodable)
 		return
 	}
-	reply := g.observer.request(now, clock, q)
+	reply := g.observer.request(now, wallNanos, request)
 	reply.Answered = g.cfg.WallClock().UnixNano()
 	paths := []*tunnel{via}
-	if t := g.tunnels.to(q.From); via == nil && t != nil {
-		t.hear(now)
+	if t := g.tunnels.to(request.From); via == nil && t != nil {
+		t.noteUDPRequest(now)
 		paths = append(paths, t)
 	}
 	for _, path := range paths {
 		if err := g.transport.sendVia(path, kindHeartbeat, encodeReply(reply, len(plain)), from); err != nil {
-			g.log.Debug("echo not answered", "peer", q.From.String(), "error", err)
+			g.log.Debug("echo not answered", "peer", request.From.String(), "error", err)
 		}
 	}
 }

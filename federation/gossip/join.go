@@ -25,12 +25,11 @@ type attempt struct {
 
 // isDue reports whether to try joining again now. After many failures the backoff is long, so
 // a reply to a heartbeat cuts it short.
-func (a attempt) isDue(now time.Time, answers bool) bool {
-	return !now.Before(a.due) || answers && now.Sub(a.tried) >= joinBackoff
+func (a attempt) isDue(now time.Time, answersHeartbeats bool) bool {
+	return !now.Before(a.due) || answersHeartbeats && now.Sub(a.tried) >= joinBackoff
 }
 
-// join keeps joining replicas that the directory knows and memberlist does not,
-// until ctx is done. One that has just answered a heartbeat is tried at once.
+// join keeps joining replicas that the directory knows and memberlist does not, until ctx is done.
 func (g *Gossip) join(ctx context.Context) {
 	attempts := map[NodeName]attempt{}
 	for wait.Poll(ctx, joinPeriod) {
@@ -48,16 +47,16 @@ func (g *Gossip) dueJoins(attempts map[NodeName]attempt) []target {
 	var due []target
 	for _, t := range g.replicasToJoin(attempts) {
 		a := attempts[t.NodeName]
-		answers := g.observer.answers(t.NodeName, g.since(now))
-		if len(due) == joinAtOnce || !a.isDue(now, answers) {
+		answersHeartbeats := g.observer.answers(t.NodeName, g.since(now))
+		if len(due) == joinAtOnce || !a.isDue(now, answersHeartbeats) {
 			continue
 		}
 		a.backoff = wait.Backoff(a.backoff, joinBackoff, maxBackoff)
-		if answers {
+		if answersHeartbeats {
 			a.backoff = joinBackoff
 		}
 		a.tried = now
-		a.due = now.Add(a.backoff/2 + time.Duration(g.cfg.Rand()%uint64(a.backoff)))
+		a.due = now.Add(a.backoff/2 + time.Duration(g.cfg.Rand()%uint64(a.backoff))) // the backoff with ±50% jitter
 		attempts[t.NodeName] = a
 		due = append(due, t)
 	}

@@ -8,8 +8,10 @@ import (
 	"github.com/federator/federator/federation/gossip/verdict"
 )
 
+// Attempts to join an unreachable replica back off up to maxBackoff. Once the replica answers a heartbeat, it is tried without
+// waiting for the backoff to end, but at most once per joinBackoff.
 func TestJoinSkipsBackoffWhenReplicaAnswers(t *testing.T) {
-	self, away := NodeName{"us-west", "r0"}, NodeName{"eu-central", "r0"}
+	self, remote := NodeName{"us-west", "r0"}, NodeName{"eu-central", "r0"}
 	began := time.Unix(1e9, 0)
 	now := began
 	g := &Gossip{
@@ -20,7 +22,7 @@ func TestJoinSkipsBackoffWhenReplicaAnswers(t *testing.T) {
 		},
 		observer: newObserver(self, verdict.Standard(), func() uint64 { return 1 }), directory: newDirectory(self),
 	}
-	targets := []target{{NodeName: away, UDP: netip.MustParseAddrPort("127.0.0.1:7946"), TCP: "127.0.0.1:7946"}}
+	targets := []target{{NodeName: remote, UDP: netip.MustParseAddrPort("127.0.0.1:7946"), TCP: "127.0.0.1:7946"}}
 	g.directory.record(targets)
 	g.observer.setPeers(0, targets)
 	attempts := map[NodeName]attempt{}
@@ -39,6 +41,7 @@ func TestJoinSkipsBackoffWhenReplicaAnswers(t *testing.T) {
 	if found := g.dueJoins(attempts); len(found) != 0 {
 		t.Fatalf("expected a replica that does not answer to be left alone after a try, found another")
 	}
+	// The replica answers a heartbeat.
 	for _, p := range g.observer.peersLocked() {
 		p.lastHeard = g.since(now)
 	}

@@ -6,13 +6,16 @@ import (
 	"testing"
 )
 
+// A packet that was encrypted before a rotation can be decrypted until the old key is removed. The primary key cannot be
+// removed.
 func TestKeyringRotates(t *testing.T) {
 	old, next := []byte("0123456789abcdef"), []byte("fedcba9876543210")
 	ring, err := NewKeyring(old)
 	if err != nil {
 		t.Fatal(err)
 	}
-	sealed := ring.seal(nil, []byte("hello"), []byte("td"))
+	trustDomain := []byte("td")
+	sealed := ring.seal(nil, []byte("hello"), trustDomain)
 	id, err := ring.Install(next)
 	if err != nil {
 		t.Fatal(err)
@@ -26,17 +29,17 @@ func TestKeyringRotates(t *testing.T) {
 	if got := ring.List(); !slices.Equal(got, []string{id, KeyID(old)}) {
 		t.Errorf("got the keys %v, want the new key and then the old one", got)
 	}
-	if plain, err := ring.open(sealed, []byte("td")); err != nil || string(plain) != "hello" {
-		t.Errorf("an old packet: %q, %v", plain, err)
+	if plain, err := ring.open(sealed, trustDomain); err != nil || string(plain) != "hello" {
+		t.Errorf("a packet of the old key: got %q, %v, want hello", plain, err)
 	}
 	if err := ring.Remove(KeyID(old)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ring.open(sealed, []byte("td")); !errors.Is(err, errNoMatchingKey) {
-		t.Errorf("a packet of a removed key: %v", err)
+	if _, err := ring.open(sealed, trustDomain); !errors.Is(err, errNoMatchingKey) {
+		t.Errorf("a packet of a removed key: got %v, want errNoMatchingKey", err)
 	}
 	if err := ring.Use("nonsense"); !errors.Is(err, ErrUnknownKey) {
-		t.Errorf("an unknown key: %v", err)
+		t.Errorf("an unknown key: got %v, want ErrUnknownKey", err)
 	}
 }
 
@@ -50,10 +53,10 @@ func TestKeyringRefusesBadAndTooManyKeys(t *testing.T) {
 		key[0] = i
 		if _, err := ring.Install(key); err != nil {
 			if i < maxKeys {
-				t.Errorf("key %d: %v", i, err)
+				t.Errorf("key %d: got %v, want room for %d keys", i, err, maxKeys)
 			}
 			return
 		}
 	}
-	t.Error("there is no limit")
+	t.Errorf("20 keys were installed, want a limit of %d", maxKeys)
 }

@@ -20,8 +20,7 @@ func memberlistLogger(l *slog.Logger) *log.Logger {
 	return log.New(&logWriter{log: l, limit: rate.NewLimiter(2, 20)}, "", 0) // 2 lines a second, in bursts of 20
 }
 
-// levels maps memberlist's log levels to ours. They are lowered, because its failure detection
-// is not used.
+// levels maps memberlist's log levels to lower ones, because we do not use the failure detection that it mostly logs about.
 var levels = []struct {
 	prefix string
 	level  slog.Level

@@ -46,20 +46,17 @@ type Member struct {
 func (g *Gossip) Members() []Member {
 	now, _ := g.readClocks()
 	list := g.observer.members(now)
-	for i := range list {
-		m := &list[i]
+	out := make([]Member, len(list))
+	for i, m := range list {
 		name := NodeName{m.Region, m.Name}
 		m.Gossiping = g.directory.member(name)
 		if t := g.tunnels.to(name); t != nil && !g.tcpOnly(name) {
 			m.LostThere, m.LostHere = t.lost(now)
 		}
-		if age := m.age; age < neverAge {
-			m.LastEvidence = g.began.Add(now - age)
+		if m.age < neverAge {
+			m.LastEvidence = g.began.Add(now - m.age)
 		}
-	}
-	out := make([]Member, len(list))
-	for i := range list {
-		out[i] = list[i].Member
+		out[i] = m.Member
 	}
 	return out
 }
@@ -93,7 +90,7 @@ func (g *Gossip) Skew() map[string]time.Duration {
 	return skew
 }
 
-// observed is a member together with the time since its last reply.
+// observed is a member together with the time since its last reply, which is neverAge if it has never replied.
 type observed struct {
 	Member
 	age time.Duration

@@ -15,7 +15,7 @@ const (
 	kindDelta   = 1 // health changes of one cluster
 	kindResync  = 2 // there are too many changes to gossip, so the receiver must fetch them
 	kindDigests = 3 // the state exchanged by push/pull
-	kindAsk     = 4 // the reliable request for pending changes
+	kindAsk     = 4 // requests pending changes over a stream
 
 )
 
@@ -24,7 +24,7 @@ const (
 	// bytes in a compound packet. maxReceivedMessage limits a received message.
 	maxPacketMessage   = maxMemberlistPacket - 5
 	maxReceivedMessage = 1200
-	// maxFrame bounds one frame of a reliable answer.
+	// maxFrame limits one frame of the response to a kindAsk request.
 	maxFrame = 64 << 10
 	// maxDigests bounds the clusters in one push/pull, maxDigestBytes its size.
 	maxDigests     = 4096
@@ -103,7 +103,8 @@ func encodeDelta(d catalog.HealthDelta, limit int) (messages [][]byte, refused i
 		return nil, len(d.Changes)
 	}
 	head := appendText([]byte{wireVersion, kindDelta}, d.Cluster)
-	body, n := []byte(nil), 0
+	var body []byte
+	n := 0 // the number of changes in body
 	flush := func() {
 		if n > 0 {
 			messages = append(messages, deltaMessage(head, body, n))
@@ -115,11 +116,11 @@ func encodeDelta(d catalog.HealthDelta, limit int) (messages [][]byte, refused i
 			refused++
 			continue
 		}
-		one := appendChange(nil, c)
-		if len(head)+binary.MaxVarintLen32+len(body)+len(one) > limit {
+		encoded := appendChange(nil, c)
+		if len(head)+binary.MaxVarintLen32+len(body)+len(encoded) > limit {
 			flush()
 		}
-		body = append(body, one...)
+		body = append(body, encoded...)
 		n++
 	}
 	flush()
@@ -164,9 +165,7 @@ const minDigest = 2 + 3 + 3 + 8 // a one-letter cluster with its length, two ver
 
 // encodeDigests encodes the state that push/pull exchanges: the sender's name and its digests.
 func encodeDigests(from NodeName, digests []catalog.HealthDigest) []byte {
-	if len(digests) > maxDigests {
-		digests = digests[:maxDigests]
-	}
+	digests = digests[:min(len(digests), maxDigests)]
 	b := appendText([]byte{wireVersion, kindDigests}, from.String())
 	b = binary.AppendUvarint(b, uint64(len(digests)))
 	for _, d := range digests {
@@ -197,9 +196,7 @@ func decodeDigests(b []byte) (NodeName, []catalog.HealthDigest, error) {
 
 // encodeAsk encodes the request for the pending changes of some clusters.
 func encodeAsk(clusters []string) []byte {
-	if len(clusters) > maxAsk {
-		clusters = clusters[:maxAsk]
-	}
+	clusters = clusters[:min(len(clusters), maxAsk)]
 	b := binary.AppendUvarint([]byte{wireVersion, kindAsk}, uint64(len(clusters)))
 	for _, c := range clusters {
 		b = appendText(b, c)
@@ -210,7 +207,7 @@ func encodeAsk(clusters []string) []byte {
 func decodeAsk(b []byte) ([]string, error) {
 	r := reader{rest: b}
 	r.header(kindAsk)
-	n := r.count(maxAsk, 2)
+	n := r.count(maxAsk, 2) // a cluster takes at least two bytes: a length and one letter
 	clusters := make([]string, 0, n)
 	for range n {
 		clusters = append(clusters, r.cluster())

@@ -41,9 +41,8 @@ type Reach struct {
 
 func (r Reach) equal(o Reach) bool { return r.Isolated == o.Isolated && maps.Equal(r.Silent, o.Silent) }
 
-// observer tracks the results of heartbeats. It does no I/O, and takes the time as an
-// argument. Monotonic times count from the observer's start. Wall-clock times are nanoseconds
-// since the Unix epoch.
+// observer decides which heartbeats are due, and tracks their results. It does no I/O, and takes the time as an argument: now is
+// monotonic and counts from the observer's start, and wallNanos is the wall clock in Unix nanoseconds.
 type observer struct {
 	self  NodeName
 	rules verdict.Rules
@@ -68,12 +67,12 @@ type region struct {
 	window       verdict.Window
 	known        time.Duration // when this replica learned of the region
 	replied      time.Duration // the last reply to one of our heartbeats
-	streamed     time.Duration // the last data on our stream; reset in a one-way partition
+	streamed     time.Duration // the last data on the replication stream; reset in a one-way partition
 	dialed       time.Duration // when its replicas were last dialed because of a silence
 	refused      time.Duration // when the last dial began that all its replicas refused
 	state        verdict.State
 	rtt          rttFilter
-	// published is the round-trip time that consumers know.
+	// published is the round-trip time that was last passed to Config.OnRTT, or 0.
 	published   time.Duration
 	publishedAt time.Duration
 }
@@ -142,21 +141,21 @@ func (o *observer) takePeers() map[NodeName]*peer {
 		}
 		r.peers = nil
 	}
-	for _, s := range o.localReplicas {
-		known[s.NodeName] = s.peer
-		s.peer = nil
+	for _, sibling := range o.localReplicas {
+		known[sibling.NodeName] = sibling.peer
+		sibling.peer = nil
 	}
 	return known
 }
 
 func (o *observer) addPeer(now time.Duration, p *peer) {
 	if p.Region == o.self.Region {
-		s := o.localReplicas[p.Name]
-		if s == nil {
-			s = &localReplica{heard: verdict.Never}
-			o.localReplicas[p.Name] = s
+		sibling := o.localReplicas[p.Name]
+		if sibling == nil {
+			sibling = &localReplica{heard: verdict.Never}
+			o.localReplicas[p.Name] = sibling
 		}
-		s.peer = p
+		sibling.peer = p
 		return
 	}
 	r := o.regions[p.Region]
@@ -169,7 +168,7 @@ func (o *observer) addPeer(now time.Duration, p *peer) {
 
 // prune drops the regions and local replicas that have no peer, and sorts the rest.
 func (o *observer) prune() {
-	maps.DeleteFunc(o.localReplicas, func(_ string, s *localReplica) bool { return s.peer == nil })
+	maps.DeleteFunc(o.localReplicas, func(_ string, sibling *localReplica) bool { return sibling.peer == nil })
 	maps.DeleteFunc(o.regions, func(_ string, r *region) bool { return len(r.peers) == 0 })
 	o.names = slices.Sorted(maps.Keys(o.regions))
 	for _, r := range o.regions {
@@ -179,33 +178,34 @@ func (o *observer) prune() {
 
 // due returns the heartbeats to send now. It must be called as often as [observer.nextTick] says. A
 // much longer gap is reported as a pause of the process.
-func (o *observer) due(now time.Duration, clock int64) (list []dispatch, paused bool) {
+func (o *observer) due(now time.Duration, wallNanos int64) (list []dispatch, paused bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	passed := now - o.tick
-	if paused = o.isPause(passed); paused {
+	elapsed := now - o.tick
+	paused = o.isPause(elapsed)
+	if paused {
 		o.pause(verdict.Pause{From: o.tick, To: now})
 	}
 	o.tick = now
 	o.period = o.periodAt(now)
-	others := o.liveLocalReplicas(now)
-	fit := len(o.localReplicas) == 0 || o.summariesFit()
+	otherSenders := o.liveLocalReplicas(now)
+	summariesFit := len(o.localReplicas) == 0 || o.summariesFit()
 	for _, r := range o.regions {
-		if !fit {
-			others = o.reportingReplicas(now, r.name)
+		if !summariesFit { // only the siblings whose results for r reach this replica share its heartbeats
+			otherSenders = o.reportingReplicas(now, r.name)
 		}
-		rate, doubt := o.heartbeatRate(now, r, 1+others)
-		r.credit = min(r.credit+rate*passed.Seconds(), maxBurst)
+		rate, doubt := o.heartbeatRate(now, r, 1+otherSenders)
+		r.credit = min(r.credit+rate*elapsed.Seconds(), maxBurst)
 		for ; r.credit >= 1; r.credit-- {
 			r.window.Send(now)
-			list = append(list, o.dispatch(now, clock, r.peerSelector.pick(now, r.peers, doubt), 0))
+			list = append(list, o.dispatch(now, wallNanos, r.peerSelector.pick(now, r.peers, doubt), 0))
 		}
 	}
-	room := o.summariesSize()
-	for _, s := range o.localReplicas {
-		s.credit = min(s.credit+localHeartbeatRate*passed.Seconds(), maxBurst)
-		for ; s.credit >= 1; s.credit-- {
-			list = append(list, o.dispatch(now, clock, s.peer, room))
+	summaryBytes := o.summariesSize()
+	for _, sibling := range o.localReplicas {
+		sibling.credit = min(sibling.credit+localHeartbeatRate*elapsed.Seconds(), maxBurst)
+		for ; sibling.credit >= 1; sibling.credit-- {
+			list = append(list, o.dispatch(now, wallNanos, sibling.peer, summaryBytes))
 		}
 	}
 	return list, paused
@@ -222,17 +222,17 @@ func (o *observer) pause(p verdict.Pause) {
 	o.paused = p.To
 }
 
-func (o *observer) dispatch(now time.Duration, clock int64, p *peer, room int) dispatch {
-	q, lost := p.send(now, clock, o.nonce())
-	q.From, q.Room = o.self, room
+func (o *observer) dispatch(now time.Duration, wallNanos int64, p *peer, summaryBytes int) dispatch {
+	q, lost := p.send(now, wallNanos, o.nonce())
+	q.From, q.Room = o.self, summaryBytes
 	return dispatch{to: p.target, request: q, lost: lost}
 }
 
 // liveLocalReplicas counts the other live replicas of the region, which share the sending of heartbeats.
 func (o *observer) liveLocalReplicas(now time.Duration) int {
 	n := 0
-	for _, s := range o.localReplicas {
-		if now-s.heard < localDeadAfter {
+	for _, sibling := range o.localReplicas {
+		if now-sibling.heard < localDeadAfter {
 			n++
 		}
 	}
@@ -240,64 +240,65 @@ func (o *observer) liveLocalReplicas(now time.Duration) int {
 }
 
 // request notes an authenticated request and prepares the answer to it.
-func (o *observer) request(now time.Duration, clock int64, q heartbeatRequest) heartbeatReply {
+func (o *observer) request(now time.Duration, wallNanos int64, q heartbeatRequest) heartbeatReply {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	r := heartbeatReply{Seq: q.Seq, Nonce: q.Nonce, From: o.self, Sent: q.Sent, Received: clock, Answered: clock}
+	r := heartbeatReply{Seq: q.Seq, Nonce: q.Nonce, From: o.self, Sent: q.Sent, Received: wallNanos, Answered: wallNanos}
 	if q.From.Region != o.self.Region {
 		return r
 	}
-	s := o.localReplicas[q.From.Name]
-	if s != nil && q.Sent > s.seen {
-		s.seen = q.Sent // a replayed request has an older clock
-		s.heard = now
+	sibling := o.localReplicas[q.From.Name]
+	if sibling != nil && q.Sent > sibling.seen {
+		sibling.seen = q.Sent // a replayed request has an older clock
+		sibling.heard = now
 	}
-	r.Summaries = o.summaries(now, s)
+	r.Summaries = o.summaries(now, sibling)
 	return r
 }
 
 // reply processes a reply and returns the round-trip time. It returns false for an unexpected
 // reply.
-func (o *observer) reply(now time.Duration, clock int64, r heartbeatReply) (rtt time.Duration, ok bool) {
+func (o *observer) reply(now time.Duration, wallNanos int64, r heartbeatReply) (rtt time.Duration, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if r.From.Region == o.self.Region {
-		return o.handleLocalReply(now, clock, r)
+		return o.handleLocalReply(now, wallNanos, r)
 	}
-	g := o.regions[r.From.Region]
-	if g == nil {
+	remote := o.regions[r.From.Region]
+	if remote == nil {
 		return 0, false
 	}
-	i := slices.IndexFunc(g.peers, func(p *peer) bool { return p.Name == r.From.Name })
+	i := slices.IndexFunc(remote.peers, func(p *peer) bool { return p.Name == r.From.Name })
 	if i < 0 {
 		return 0, false
 	}
-	if rtt, ok = g.peers[i].answer(now, clock, r); ok {
-		g.replied = now
-		g.window.Answer(now)
+	if rtt, ok = remote.peers[i].answer(now, wallNanos, r); ok {
+		remote.replied = now
+		remote.window.Answer(now)
 		if rtt < staleRTT {
-			g.rtt.add(rtt)
+			remote.rtt.add(rtt)
 		}
 	}
 	return rtt, ok
 }
 
-func (o *observer) handleLocalReply(now time.Duration, clock int64, r heartbeatReply) (rtt time.Duration, ok bool) {
-	s := o.localReplicas[r.From.Name]
-	if s == nil {
+func (o *observer) handleLocalReply(now time.Duration, wallNanos int64, r heartbeatReply) (rtt time.Duration, ok bool) {
+	sibling := o.localReplicas[r.From.Name]
+	if sibling == nil {
 		return 0, false
 	}
-	if rtt, ok = s.answer(now, clock, r); ok {
-		s.heard = now
-		s.storeSummaries(now, r.Summaries, o.summariesFit())
+	if rtt, ok = sibling.answer(now, wallNanos, r); ok {
+		sibling.heard = now
+		sibling.storeSummaries(now, r.Summaries, o.summariesFit())
 	}
 	return rtt, ok
 }
 
-// detectFailures applies the failure detection rules. stream returns when a region's replication stream
-// last delivered bytes, and whether it has caught up. changed reports whether the result
-// differs from the last one.
-func (o *observer) detectFailures(now time.Duration, stream func(region string) (last time.Duration, synced bool)) (reach Reach, changed bool) {
+// streamStatus returns when a region's replication stream last delivered bytes, and whether it has caught up.
+type streamStatus func(region string) (last time.Duration, synced bool)
+
+// detectFailures applies the failure detection rules. changed reports whether the result differs from the last one.
+func (o *observer) detectFailures(now time.Duration, stream streamStatus) (reach Reach, changed bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	names := o.names
@@ -324,8 +325,8 @@ func (o *observer) detectFailures(now time.Duration, stream func(region string) 
 
 func (o *observer) view(now time.Duration) verdict.Observer {
 	v := verdict.Observer{Now: now, Paused: o.paused, Pauses: o.pauses, Sibling: verdict.Never}
-	for _, s := range o.localReplicas {
-		v.Sibling = max(v.Sibling, s.heard)
+	for _, sibling := range o.localReplicas {
+		v.Sibling = max(v.Sibling, sibling.heard)
 	}
 	return v
 }
@@ -334,8 +335,8 @@ func (o *observer) view(now time.Duration) verdict.Observer {
 // ever did, it returns when this replica learned of the region.
 func (o *observer) lastHeard(r *region) time.Duration {
 	last := r.lastHeard()
-	for _, s := range o.localReplicas {
-		if seen, ok := s.summaries[r.name]; ok {
+	for _, sibling := range o.localReplicas {
+		if seen, ok := sibling.summaries[r.name]; ok {
 			last = max(last, seen.lastHeard)
 		}
 	}
@@ -352,8 +353,8 @@ func (o *observer) link(now time.Duration, r *region) verdict.Link {
 	l.Refuses = r.refused > l.Evidence
 	l.Sent = o.rules.SentSince(&r.window, now, l.Evidence)
 	l.BackSent, l.BackAnswered = r.window.Sum(now, o.rules.Back)
-	for _, s := range o.localReplicas {
-		if seen, ok := s.summaries[r.name]; ok && seen.fresh(now) {
+	for _, sibling := range o.localReplicas {
+		if seen, ok := sibling.summaries[r.name]; ok && seen.fresh(now) {
 			l.Sent += o.rules.ShareSince(seen.recentSent, now, l.Evidence)
 			l.BackSent += seen.recentSent
 			l.BackAnswered += seen.recentAnswered
@@ -369,7 +370,8 @@ func (o *observer) rtts(now time.Duration) []rttChange {
 	var list []rttChange
 	for _, r := range o.regions {
 		rtt := r.rtt.estimate()
-		if rtt != 0 && isWorthPublishing(rtt, r.published) && (r.published == 0 || now-r.publishedAt >= rttPeriod) {
+		tooSoon := r.published != 0 && now-r.publishedAt < rttPeriod
+		if rtt != 0 && isWorthPublishing(rtt, r.published) && !tooSoon {
 			r.published, r.publishedAt = rtt, now
 			list = append(list, rttChange{Region: r.name, RTT: rtt})
 		}

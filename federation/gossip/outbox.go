@@ -38,15 +38,15 @@ func (o *outbox) full(cluster string, n int) bool {
 func (o *outbox) pending() float64 { return float64(o.queue.NumQueued()) }
 
 func (o *outbox) change(cluster string, c catalog.HealthChange) {
-	one, _ := encodeDelta(catalog.HealthDelta{Cluster: cluster, Changes: []catalog.HealthChange{c}}, maxPacketMessage)
-	if len(one) != 1 {
-		return
+	messages, _ := encodeDelta(catalog.HealthDelta{Cluster: cluster, Changes: []catalog.HealthChange{c}}, maxPacketMessage)
+	if len(messages) != 1 {
+		return // the change cannot be encoded, which the caller has logged
 	}
-	o.add(cluster, 1)
+	o.adjustCount(cluster, 1)
 	o.queue.QueueBroadcast(&broadcast{
 		name:     "change/" + cluster + "/" + c.Service.String() + "/" + c.Endpoint,
-		message:  one[0],
-		finished: func() { o.add(cluster, -1) },
+		message:  messages[0],
+		finished: func() { o.adjustCount(cluster, -1) },
 	})
 }
 
@@ -55,7 +55,7 @@ func (o *outbox) resync(m resync) {
 	o.queue.QueueBroadcast(&broadcast{name: "resync/" + m.Cluster, message: encodeResync(m), finished: func() {}})
 }
 
-func (o *outbox) add(cluster string, n int) {
+func (o *outbox) adjustCount(cluster string, n int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.queued[cluster] += n

@@ -14,7 +14,8 @@ import (
 // maxSafePayload is the largest UDP payload that fits the minimum MTU of IPv6.
 const maxSafePayload = 1280 - 40 - 8
 
-// Where ICMP is filtered, packets that exceed the path MTU are dropped without notice.
+// Where ICMP is filtered, packets that exceed the path MTU are dropped without notice. The test fills heartbeats with many
+// regions, and memberlist's packets with many health changes. No packet may exceed maxSafePayload, or be dropped for its size.
 func TestPacketsFitMinimumMTU(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us eu", replicasEach(2))
@@ -26,7 +27,8 @@ func TestPacketsFitMinimumMTU(t *testing.T) {
 	defer sink.Close()
 	w.mu.Lock()
 	for i := range maxSummaries { // replies within a region carry a summary of every other region
-		w.others = append(w.others, catalog.Replica{Name: "r0", Region: fmt.Sprintf("a-region-with-a-long-name-%d", i), GossipAddress: sink.LocalAddr().String()})
+		region := fmt.Sprintf("a-region-with-a-long-name-%d", i)
+		w.others = append(w.others, catalog.Replica{Name: "r0", Region: region, GossipAddress: sink.LocalAddr().String()})
 	}
 	w.mu.Unlock()
 	w.noDigests.Store(true)
@@ -43,7 +45,7 @@ func TestPacketsFitMinimumMTU(t *testing.T) {
 	w.until("packets that are full", func() bool {
 		return largest(kindHeartbeat) > maxSafePayload-50 && largest(kindMemberlist) > maxSafePayload-50
 	})
-	w.until("nearly all health changes by gossip", func() bool { return w.deliveries(names...) > len(names)*3 })
+	w.until("the average change to reach more than 3 of the 4 replicas", func() bool { return w.deliveries(names...) > len(names)*3 })
 	for _, kind := range []byte{kindHeartbeat, kindMemberlist} {
 		if size := largest(kind); size > maxSafePayload {
 			t.Errorf("expected packets of at most %d bytes, found one of %d that begins with %d", maxSafePayload, size, kind)
@@ -74,6 +76,6 @@ func TestLargePacketsOfOlderReleasesAreAccepted(t *testing.T) {
 		t.Errorf("expected a request of 1300 bytes to be read, found %v, %v", q, err)
 	}
 	if reply := encodeReply(someReply, len(old)); len(reply)+1+sealOverhead > maxSafePayload {
-		t.Errorf("it is answered with %d bytes", len(reply))
+		t.Errorf("got a reply of %d bytes, want at most %d with its type byte and encryption", len(reply), maxSafePayload)
 	}
 }

@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/gossip/verdict"
@@ -41,7 +42,7 @@ type peer struct {
 	clock     peerClock
 	seq       uint32
 	sent      [maxOutstanding]sentHeartbeat
-	seen      int64 // the latest clock in a request of this peer
+	seen      int64 // the newest timestamp in a request from this peer, to detect replays
 	// missed counts the heartbeats sent since the last reply. The first of them was sent at
 	// missedAt.
 	missed   int
@@ -131,7 +132,7 @@ func (f *skewFilter) estimate() time.Duration {
 
 // peerSelector selects the next peer of a region for a heartbeat, in round-robin order. Peers that
 // do not reply are selected less often, so that a failed replica does not dilute the samples.
-// While the whole region is in doubt, all peers are selected equally.
+// While the whole region has stopped replying (doubt), all peers are selected equally.
 type peerSelector struct {
 	turn, next int
 }
@@ -139,15 +140,12 @@ type peerSelector struct {
 func (r *peerSelector) pick(now time.Duration, peers []*peer, doubt bool) *peer {
 	crowded := len(peers) > crowdedRegion
 	answers := func(p *peer) bool { return now-p.lastHeard < answeringWindow || crowded && p.missed == 0 }
-	anyAnswers := false
-	for _, p := range peers {
-		anyAnswers = anyAnswers || !doubt && answers(p)
-	}
+	selectEqually := doubt || !slices.ContainsFunc(peers, answers)
 	r.turn++
 	wantAnswering := r.turn%retryTurn != 0
 	for range peers {
 		r.next = (r.next + 1) % len(peers)
-		if p := peers[r.next]; !anyAnswers || answers(p) == wantAnswering {
+		if p := peers[r.next]; selectEqually || answers(p) == wantAnswering {
 			return p
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -77,14 +78,15 @@ func (p *puller) want(from NodeName, cluster string) {
 func (p *puller) take() map[NodeName][]string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	by := map[NodeName][]string{}
+	byPeer := map[NodeName][]string{}
 	for cluster, from := range p.wanted {
-		by[from] = append(by[from], cluster)
+		byPeer[from] = append(byPeer[from], cluster)
 	}
 	clear(p.wanted)
-	return by
+	return byPeer
 }
 
+// pull fetches, over streams, the health changes that gossip has failed to deliver. It runs until ctx is done.
 func (g *Gossip) pull(ctx context.Context) {
 	for {
 		select {
@@ -96,10 +98,8 @@ func (g *Gossip) pull(ctx context.Context) {
 			return
 		}
 		for from, clusters := range g.puller.take() {
-			for len(clusters) > 0 {
-				n := min(len(clusters), maxAsk)
-				g.askAnyone(ctx, from, clusters[:n])
-				clusters = clusters[n:]
+			for batch := range slices.Chunk(clusters, maxAsk) {
+				g.askAnyone(ctx, from, batch)
 			}
 		}
 	}
@@ -144,7 +144,7 @@ func (g *Gossip) ask(ctx context.Context, peer NodeName, clusters []string) erro
 		if err != nil {
 			return fmt.Errorf("read health changes from %s: %w", peer, err)
 		}
-		if len(frame) == 0 {
+		if len(frame) == 0 { // marks the end of the response
 			return nil
 		}
 		d, err := decodeDelta(frame)
@@ -201,7 +201,6 @@ func writeFrame(w io.Writer, b []byte) error {
 	return err
 }
 
-// readFrame reads a message of at most maxFrame bytes.
 func readFrame(r io.Reader) ([]byte, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {

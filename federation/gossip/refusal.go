@@ -40,7 +40,7 @@ func (o *observer) suspects(now time.Duration) (list []suspect) {
 	return list
 }
 
-// noteRefusal records that all replicas of a region have refused the connections that were begun at a moment.
+// noteRefusal records that every replica of a region has refused a connection. begun is when the dials started.
 func (o *observer) noteRefusal(region string, begun time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -50,7 +50,7 @@ func (o *observer) noteRefusal(region string, begun time.Duration) {
 }
 
 func (g *Gossip) dialSuspects(ctx context.Context, now time.Duration, dials *sync.WaitGroup) {
-	if g.cfg.Refuses == nil || g.cfg.Shut() {
+	if g.cfg.Refuses == nil || g.cfg.Shut() { // Shut is true during an isolation drill
 		return
 	}
 	for _, s := range g.observer.suspects(now) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// During an isolation drill, a replica of us-west exchanges packets only with addresses that belong to its own region.
 func TestIsolationDrillPassesOnlyLocalReplicas(t *testing.T) {
 	at := netip.MustParseAddrPort
 	self := NodeName{"us-west", "a"}
@@ -27,12 +28,12 @@ func TestIsolationDrillPassesOnlyLocalReplicas(t *testing.T) {
 			t.Errorf("%s: expected %v, found %v", address, want, got)
 		}
 	}
-	shut := false
-	g := &Gossip{directory: d, cfg: Config{Shut: func() bool { return shut }}}
+	drillRunning := false
+	g := &Gossip{directory: d, cfg: Config{Shut: func() bool { return drillRunning }}}
 	if !g.passes(at("10.1.0.3:7946")) {
-		t.Error("nothing cuts the region off, and a packet is dropped")
+		t.Error("a packet of another region is dropped although no drill is running")
 	}
-	shut = true
+	drillRunning = true
 	if g.passes(at("10.1.0.3:7946")) || !g.passes(at("10.0.0.2:7946")) {
 		t.Error("expected only packets of the local region to pass during the drill")
 	}

@@ -18,7 +18,7 @@ var (
 	errStream  = errors.New("unexpected message on a gossip stream")
 )
 
-// stream is an inbound connection that is closed with its transport.
+// stream is a TCP connection that another replica has opened for gossip. The transport tracks it, to close it at shutdown.
 type stream struct {
 	net.Conn
 	owner  *transport
@@ -36,7 +36,6 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
-// accept takes inbound streams until the listener is closed.
 func (t *transport) accept() {
 	for {
 		conn, err := t.listener.Accept()
@@ -49,7 +48,7 @@ func (t *transport) accept() {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil:
-			t.pause(err)
+			t.backOff(err)
 		default:
 			t.admit(conn)
 		}
@@ -104,12 +103,12 @@ func (t *transport) serve(s *stream) {
 	}
 }
 
-// preamble reads the kind and the trust domain.
+// preamble reads and checks the start of a stream: a byte for its kind, the length of the trust domain, and the trust domain.
 func (t *transport) preamble(s *stream) (kind byte, err error) {
 	if err := s.SetDeadline(time.Now().Add(preambleTimeout)); err != nil {
 		return 0, err
 	}
-	want := t.appendPreamble(nil, 0)
+	want := t.appendPreamble(nil, 0) // the kind is a placeholder, and is not compared
 	got := make([]byte, len(want))
 	if _, err := io.ReadFull(s, got[:2]); err != nil {
 		return 0, err

@@ -37,8 +37,8 @@ func (o *observer) summariesFit() bool {
 	return len(o.regions) <= maxSummaries && o.summariesSize() <= maxSummariesSize
 }
 
-// summaries returns this replica's own observations for a reply to another local replica, which is nil
-// if it is not known yet.
+// summaries returns this replica's observations for a reply to another local replica. to is nil if that replica is not known
+// yet.
 func (o *observer) summaries(now time.Duration, to *localReplica) []summary {
 	names := o.names
 	if to != nil && !o.summariesFit() {
@@ -58,7 +58,8 @@ func (s *localReplica) nextRegions(names []string) (next []string) {
 	for room := maxSummariesSize; len(next) < maxSummaries; s.nextSummary++ {
 		s.nextSummary %= len(names)
 		name := names[s.nextSummary]
-		if room -= summarySize(summary{Region: name}); room < 0 {
+		room -= summarySize(summary{Region: name})
+		if room < 0 {
 			break
 		}
 		next = append(next, name)
@@ -66,8 +67,8 @@ func (s *localReplica) nextRegions(names []string) (next []string) {
 	return next
 }
 
-// storeSummaries stores the observations of another local replica. If the list is not complete, the fresh
-// observations of other regions are kept.
+// storeSummaries stores the summaries that another local replica has sent. complete means that one reply has room for all
+// regions, so the list replaces all earlier summaries. Otherwise those that are still fresh are kept.
 func (p *peer) storeSummaries(now time.Duration, list []summary, complete bool) {
 	if p.summaries == nil {
 		p.summaries = make(map[string]seenRegion, len(list))
@@ -82,9 +83,9 @@ func (p *peer) storeSummaries(now time.Duration, list []summary, complete bool) 
 	}
 }
 
-// reportingReplicas counts the other local replicas whose heartbeats to a region this replica learns of.
-// An older release describes only the regions that fit into one reply. Sharing the heartbeats to the
-// remaining regions with it would leave too few for any decision.
+// reportingReplicas counts the other local replicas that have recently sent a summary of the region. Only they may share the
+// sending of heartbeats to it. An older release omits the regions that do not fit into one reply. If it were counted, this
+// replica would send fewer heartbeats, never learn the results of the rest, and have too few to detect a failure.
 func (o *observer) reportingReplicas(now time.Duration, region string) int {
 	n := 0
 	for _, s := range o.localReplicas {

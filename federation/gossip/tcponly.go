@@ -53,7 +53,8 @@ func (g *Gossip) noteTCPPeers(all []target) {
 	g.tcpPeers.Store(&peers)
 }
 
-// tunnelPasses reports whether packets from or to the replica may pass a tunnel now.
+// tunnelPasses reports whether tunnelled packets from or to the peer are allowed. An isolation drill allows only the local
+// region.
 func (g *Gossip) tunnelPasses(peer NodeName) bool {
 	return peer.Region == g.self.Region || !g.cfg.Shut()
 }

@@ -22,17 +22,21 @@ func (c countingConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	return c.PacketConn.WriteTo(b, to)
 }
 
+// Both replicas of eu are behind a TCP load balancer, and us/r0 is an ordinary replica. Health changes must travel both ways
+// through tunnels. No replica may send UDP, or report UDP as blocked.
 func TestTCPOnlyReplicasGossipWithoutUDP(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us", replicasEach(0))
 	var sent, dialledByName atomic.Int64
-	var cutOff atomic.Bool
+	var drillRunning atomic.Bool
 	w.addAs(NodeName{"us", "r0"}, func(cfg *Config, _ *catalog.Replica) { cfg.Conn = countingConn{cfg.Conn, &sent} })
 	for i := range 2 {
 		n := w.addAs(NodeName{"eu", fmt.Sprint("r", i)}, func(cfg *Config, record *catalog.Replica) {
 			// Both have the same address, and its name does not resolve.
-			record.GossipAddress, cfg.Advertise = "balancer.invalid:"+TCPOnlyPort, netip.MustParseAddrPort("127.0.0.2:"+TCPOnlyPort)
-			cfg.Conn, cfg.Shut = countingConn{cfg.Conn, &sent}, cutOff.Load
+			record.GossipAddress = "balancer.invalid:" + TCPOnlyPort
+			cfg.Advertise = netip.MustParseAddrPort("127.0.0.2:" + TCPOnlyPort)
+			cfg.Conn = countingConn{cfg.Conn, &sent}
+			cfg.Shut = drillRunning.Load
 			cfg.DialReplica = func(ctx context.Context, _ NodeName, address string) (net.Conn, error) {
 				dialledByName.Add(1)
 				return cfg.Dial(ctx, address)
@@ -65,25 +69,27 @@ func TestTCPOnlyReplicasGossipWithoutUDP(t *testing.T) {
 		t.Errorf("got %d UDP packets and %d calls of DialReplica, want none and some", sent.Load(), dialledByName.Load())
 	}
 
-	cutOff.Store(true)
+	drillRunning.Store(true)
 	from := w.get("eu", 0)
 	if !from.tunnelPasses(NodeName{"eu", "r1"}) || from.tunnelPasses(NodeName{"us", "r0"}) {
 		t.Error("during an isolation drill, only the tunnels within the region must pass")
 	}
 }
 
+// A tunnel to a TCP-only replica is permanent. Any number of them is accepted, and they do not use up the limit for temporary
+// tunnels.
 func TestPermanentTunnelsAreNotLimited(t *testing.T) {
 	var all tunnels
 	for i := range 2 * maxStreams {
 		peer := target{NodeName: NodeName{"eu", fmt.Sprint("r", i)}}
-		one := newTunnel(peer, peer.NodeName, nil, 0)
-		one.permanent = true
-		if !all.add(one) {
+		tun := newTunnel(peer, peer.NodeName, nil, 0)
+		tun.permanent = true
+		if !all.add(tun) {
 			t.Fatalf("tunnel %d was refused", i)
 		}
 	}
 	if got := all.countAcceptedPermanent(); got != 2*maxStreams {
-		t.Errorf("got %d streams beyond the limit, want %d", got, 2*maxStreams)
+		t.Errorf("got %d accepted permanent tunnels, want %d", got, 2*maxStreams)
 	}
 	if !all.add(newTunnel(target{NodeName: NodeName{"us", "r0"}}, NodeName{}, nil, 0)) {
 		t.Error("the permanent tunnels leave no room for one to a replica whose UDP is blocked")

@@ -5,25 +5,27 @@ import (
 	"time"
 )
 
+// The observer ticks slowly while all peers answer, and switches to the fast period once a sibling or a whole region stops
+// answering.
 func TestTicksAreFrequentOnlyDuringASilence(t *testing.T) {
 	self := NodeName{"west", "r0"}
 	for name, lost := range map[string][]NodeName{
 		"a replica of the region": {{"west", "r1"}},
 		"another region":          {{"east", "r0"}, {"east", "r1"}},
 	} {
-		f := newSimNetwork(anySeed, []string{"west", "east"}, replicasEach(2))
-		o := f.observers[self]
-		f.run(t, time.Second)
+		sim := newSimNetwork(anySeed, []string{"west", "east"}, replicasEach(2))
+		o := sim.observers[self]
+		sim.run(t, time.Second)
 		for range 100 {
-			f.run(t, step)
+			sim.run(t, step)
 			if got := o.nextTick(); got != idleTickPeriod {
 				t.Fatalf("expected a tick every %s at rest, found %s", idleTickPeriod, got)
 			}
 		}
 		for _, n := range lost {
-			f.down[n] = true
+			sim.down[n] = true
 		}
-		f.run(t, dialAfter+2*oneWay+step) // one delay for a last reply to west/r1, and one for r1 to report it to r0
+		sim.run(t, dialAfter+2*oneWay+step) // one delay for a last reply to west/r1, and one for r1 to report it to r0
 		if got := o.nextTick(); got != tickPeriod {
 			t.Errorf("%s is lost: expected a tick every %s, found %s", name, tickPeriod, got)
 		}

@@ -21,8 +21,8 @@ import (
 const (
 	kindMemberlist = 0x01
 	kindHeartbeat  = 0x02
-	kindReliable   = 0x03 // streams only
-	kindTunnel     = 0x04 // streams only
+	kindReliable   = 0x03 // streams only: fetches pending health changes
+	kindTunnel     = 0x04 // streams only: carries packets where UDP is blocked
 )
 
 const (
@@ -93,7 +93,6 @@ func (t *transport) start() {
 	t.work.Go(t.accept)
 }
 
-// receive reads packets until the socket is closed.
 func (t *transport) receive() {
 	buf := make([]byte, maxReceived+1)
 	for {
@@ -102,7 +101,7 @@ func (t *transport) receive() {
 		case t.ctx.Err() != nil:
 			return
 		case err != nil:
-			t.pause(err)
+			t.backOff(err)
 		case n > maxReceived:
 			t.metrics.drop(dropOversize)
 		default:
@@ -116,8 +115,7 @@ func (t *transport) receive() {
 	}
 }
 
-// packet decrypts and dispatches one packet, received through a tunnel or over UDP. It does
-// not retain b.
+// packet decrypts and dispatches one packet. via is the tunnel that carried it, or nil for UDP. It does not retain b.
 func (t *transport) packet(b []byte, from netip.AddrPort, via *tunnel) {
 	if len(b) == 0 {
 		t.metrics.drop(dropUndecodable)
@@ -172,9 +170,9 @@ func (t *transport) additional(kind byte) []byte {
 // send encrypts one packet and sends it to a replica over UDP, and also through the tunnel if
 // there is one. On a lossy link the tunnel can be the slower path. Receivers ignore
 // duplicates.
-func (t *transport) send(kind byte, plain []byte, who NodeName, to netip.AddrPort) error {
+func (t *transport) send(kind byte, plain []byte, replica NodeName, to netip.AddrPort) error {
 	err := t.sendVia(nil, kind, plain, to)
-	if via := t.tunnels.to(who); via != nil {
+	if via := t.tunnels.to(replica); via != nil {
 		err = t.sendVia(via, kind, plain, to)
 	}
 	return err
@@ -239,8 +237,7 @@ func (t *transport) Shutdown() error {
 	t.cancel()
 	err := errors.Join(ignoreClosed(t.conn.Close()), ignoreClosed(t.listener.Close()))
 	t.mu.Lock()
-	open := make([]*stream, 0, len(t.open))
-	open = slices.AppendSeq(open, maps.Keys(t.open))
+	open := slices.Collect(maps.Keys(t.open))
 	t.mu.Unlock()
 	for _, s := range open {
 		s.Close()
@@ -249,8 +246,8 @@ func (t *transport) Shutdown() error {
 	return err
 }
 
-// pause keeps a failing socket from spinning.
-func (t *transport) pause(err error) {
+// backOff logs a socket error and waits briefly, so that a failing socket does not cause a busy loop.
+func (t *transport) backOff(err error) {
 	t.log.Debug("gossip socket", "error", err)
 	wait.For(t.ctx, 10*time.Millisecond)
 }

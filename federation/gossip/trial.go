@@ -38,8 +38,7 @@ func (g *Gossip) Try(ctx context.Context, replica NodeName, at netip.AddrPort) e
 	}
 }
 
-// Ask is like [Gossip.Try] for a replica that has not started gossip yet, and uses the given
-// socket.
+// Ask is like [Gossip.Try] for a caller that has not started its own gossip yet. It sends and receives on conn.
 func Ask(ctx context.Context, conn net.PacketConn, ring *Keyring, trustDomain string, self, replica NodeName, at netip.AddrPort) error {
 	m, err := newMetrics(nil, nil)
 	if err != nil {
@@ -50,8 +49,9 @@ func Ask(ctx context.Context, conn net.PacketConn, ring *Keyring, trustDomain st
 	t := &transport{
 		conn: conn, keyring: ring, domain: []byte(trustDomain), metrics: m, passes: func(netip.AddrPort) bool { return true },
 		onHeartbeat: func(plain []byte, _ netip.AddrPort, _ *tunnel) {
-			r, err := decodeReply(plain)
-			answered = answered || err == nil && r.Nonce == nonce && r.From == replica
+			if r, err := decodeReply(plain); err == nil && r.Nonce == nonce && r.From == replica {
+				answered = true
+			}
 		},
 	}
 	b := make([]byte, maxReceived)
@@ -68,7 +68,7 @@ func Ask(ctx context.Context, conn net.PacketConn, ring *Keyring, trustDomain st
 				break
 			}
 			if from, err := addrPort(from); err == nil {
-				t.packet(b[:n], from, nil)
+				t.packet(b[:n], from, nil) // calls onHeartbeat, which sets answered
 			}
 			if answered {
 				return nil

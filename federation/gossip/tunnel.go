@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"sync"
 	"time"
@@ -90,8 +91,8 @@ func (t *tunnel) send(b []byte) bool {
 	}
 }
 
-// next starts another UDP test. It reports whether enough earlier tests were answered.
-func (t *tunnel) next(nonce uint64) (passes bool) {
+// startUDPTest starts another UDP test. It reports whether enough consecutive earlier tests were answered over UDP.
+func (t *tunnel) startUDPTest(nonce uint64) (recovered bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.answered {
@@ -116,8 +117,7 @@ func (t *tunnel) reply(now time.Duration, r heartbeatReply, overUDP bool) bool {
 	return true
 }
 
-// hear notes that a request of the peer arrived over UDP.
-func (t *tunnel) hear(now time.Duration) {
+func (t *tunnel) noteUDPRequest(now time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.inbound = now
@@ -153,12 +153,12 @@ func (t *tunnels) to(n NodeName) *tunnel {
 func (t *tunnels) countAcceptedPermanent() int {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.countLocked(func(one *tunnel) bool { return one.permanent && one.dialer == one.peer.NodeName })
+	return t.countLocked(func(tun *tunnel) bool { return tun.permanent && tun.dialer == tun.peer.NodeName })
 }
 
 func (t *tunnels) countLocked(matches func(*tunnel) bool) (n int) {
-	for _, one := range t.open {
-		if matches(one) {
+	for _, tun := range t.open {
+		if matches(tun) {
 			n++
 		}
 	}
@@ -167,14 +167,14 @@ func (t *tunnels) countLocked(matches func(*tunnel) bool) (n int) {
 
 // add registers a tunnel, or reports that it is redundant. If two replicas open tunnels to
 // each other at once, both keep the one opened by the replica whose name sorts first.
-func (t *tunnels) add(one *tunnel) bool {
+func (t *tunnels) add(tun *tunnel) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	old := t.open[one.peer.NodeName]
+	old := t.open[tun.peer.NodeName]
 	switch {
-	case old == nil && !one.permanent && t.countLocked(func(o *tunnel) bool { return !o.permanent }) >= maxTunnels:
+	case old == nil && !tun.permanent && t.countLocked(func(o *tunnel) bool { return !o.permanent }) >= maxTunnels:
 		return false
-	case old != nil && old.dialer.String() < one.dialer.String():
+	case old != nil && old.dialer.String() < tun.dialer.String():
 		return false
 	case old != nil:
 		old.close()
@@ -182,15 +182,15 @@ func (t *tunnels) add(one *tunnel) bool {
 	if t.open == nil {
 		t.open = map[NodeName]*tunnel{}
 	}
-	t.open[one.peer.NodeName] = one
+	t.open[tun.peer.NodeName] = tun
 	return true
 }
 
-func (t *tunnels) drop(one *tunnel) {
+func (t *tunnels) drop(tun *tunnel) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.open[one.peer.NodeName] == one {
-		delete(t.open, one.peer.NodeName)
+	if t.open[tun.peer.NodeName] == tun {
+		delete(t.open, tun.peer.NodeName)
 	}
 }
 
@@ -198,10 +198,10 @@ func (t *tunnels) drop(one *tunnel) {
 func (g *Gossip) keepTunnels(ctx context.Context) {
 	var open sync.WaitGroup
 	defer open.Wait()
-	due := map[NodeName]time.Duration{} // when to try again
+	retryAt := map[NodeName]time.Duration{}
 	for wait.Poll(ctx, g.observer.nextTick()) {
 		now, _ := g.readClocks()
-		for _, t := range g.dueTunnels(now, due) {
+		for _, t := range g.dueTunnels(now, retryAt) {
 			open.Go(func() {
 				if err := g.openTunnel(ctx, t); err != nil {
 					g.log.Debug("cannot open a TCP tunnel for gossip", "peer", t.NodeName.String(), "error", err)
@@ -213,18 +213,15 @@ func (g *Gossip) keepTunnels(ctx context.Context) {
 
 // dueTunnels returns the replicas that are to get a tunnel now, and notes when to try them again.
 // They are TCP-only or do not answer.
-func (g *Gossip) dueTunnels(now time.Duration, due map[NodeName]time.Duration) (list []target) {
-	for name, at := range due {
-		if now >= at {
-			delete(due, name)
-		}
-	}
+func (g *Gossip) dueTunnels(now time.Duration, retryAt map[NodeName]time.Duration) (list []target) {
+	maps.DeleteFunc(retryAt, func(_ NodeName, at time.Duration) bool { return now >= at })
 	add := func(candidates []target, retryDelay time.Duration) {
 		for _, t := range candidates {
-			_, tried := due[t.NodeName]
-			if len(list) < tunnelsAtOnce && !tried && t.UDP.IsValid() && t.TCP != "" && g.tunnels.to(t.NodeName) == nil && g.tunnelPasses(t.NodeName) {
+			_, tried := retryAt[t.NodeName]
+			hasAddresses := t.UDP.IsValid() && t.TCP != ""
+			if len(list) < tunnelsAtOnce && !tried && hasAddresses && g.tunnels.to(t.NodeName) == nil && g.tunnelPasses(t.NodeName) {
 				list = append(list, t)
-				due[t.NodeName] = now + retryDelay
+				retryAt[t.NodeName] = now + retryDelay
 			}
 		}
 	}
@@ -349,7 +346,7 @@ func (g *Gossip) tryUDP(t *tunnel) bool {
 		return false
 	}
 	nonce := g.observer.nonce()
-	if t.next(nonce) {
+	if t.startUDPTest(nonce) {
 		return true
 	}
 	at := t.peer.UDP
@@ -357,7 +354,8 @@ func (g *Gossip) tryUDP(t *tunnel) bool {
 		at = current.UDP // the host name of a load balancer may have a new address
 	}
 	_, clock := g.readClocks()
-	if err := g.transport.sendVia(nil, kindHeartbeat, encodeRequest(heartbeatRequest{Nonce: nonce, From: g.self, Sent: clock}), at); err != nil {
+	request := encodeRequest(heartbeatRequest{Nonce: nonce, From: g.self, Sent: clock})
+	if err := g.transport.sendVia(nil, kindHeartbeat, request, at); err != nil {
 		g.log.Debug("UDP not tried", "peer", t.peer.String(), "error", err)
 	}
 	return false

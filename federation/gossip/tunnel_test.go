@@ -21,7 +21,8 @@ func (n *node) member(other NodeName) Member {
 	return Member{}
 }
 
-// A firewall allows one replica's TCP traffic, but blocks its UDP.
+// A firewall allows one replica's TCP traffic, but blocks its UDP. All replicas must report the blocked direction (LostThere is
+// outbound, LostHere inbound) and keep gossiping through tunnels. The tunnels close when UDP works again.
 func TestTunnelCarriesGossipWhileUDPIsBlocked(t *testing.T) {
 	suite.Long.Require(t)
 	for name, blocked := range map[string]struct{ out, in bool }{ // directions as seen from the replica behind the firewall
@@ -34,21 +35,24 @@ func TestTunnelCarriesGossipWhileUDPIsBlocked(t *testing.T) {
 			w := newWorld(t, "us eu", replicasEach(2))
 			w.until("all replicas to see each other", w.converged)
 			w.noDigests.Store(true)
-			behind := w.get("us", 0)
-			set := func(drop bool) {
+			firewalled := w.get("us", 0)
+			blockUDP := func(drop bool) {
 				for _, n := range w.all() {
-					w.filter(behind.name, n.name, drop && blocked.out)
-					w.filter(n.name, behind.name, drop && blocked.in)
+					w.filter(firewalled.name, n.name, drop && blocked.out)
+					w.filter(n.name, firewalled.name, drop && blocked.in)
 				}
 			}
-			set(true)
+			blockUDP(true)
 			w.until("all replicas to detect the blocked direction and stay alive", func() bool {
 				for _, n := range w.all() {
-					if n == behind {
+					if n == firewalled {
 						continue
 					}
-					there, here := behind.member(n.name), n.member(behind.name)
-					if there.LostThere != blocked.out || there.LostHere != blocked.in || here.LostThere != blocked.in || here.LostHere != blocked.out {
+					if m := firewalled.member(n.name); m.LostThere != blocked.out || m.LostHere != blocked.in {
+						return false
+					}
+					// The peer sees the directions reversed.
+					if m := n.member(firewalled.name); m.LostThere != blocked.in || m.LostHere != blocked.out {
 						return false
 					}
 				}
@@ -60,24 +64,24 @@ func TestTunnelCarriesGossipWhileUDPIsBlocked(t *testing.T) {
 					t.Errorf("%s takes a region for silent that TCP reaches: %v", n.name, silent)
 				}
 			}
-			if !w.get("us", 1).Alive("r0") || !behind.Alive("r1") {
+			if !w.get("us", 1).Alive("r0") || !firewalled.Alive("r1") {
 				t.Error("siblings that TCP reaches take each other for dead")
 			}
-			behind.emit(healthDelta("from", 1))
+			firewalled.emit(healthDelta("from", 1))
 			w.awaitEverywhere("from")
 			w.get("eu", 1).emit(healthDelta("to", 2))
 			w.awaitEverywhere("to")
 
-			set(false)
+			blockUDP(false)
 			w.until("UDP to be used again", func() bool {
 				for _, n := range w.all() {
-					if n.tunnels.to(behind.name) != nil || behind.tunnels.to(n.name) != nil {
+					if n.tunnels.to(firewalled.name) != nil || firewalled.tunnels.to(n.name) != nil {
 						return false
 					}
 				}
 				return true
 			})
-			behind.emit(healthDelta("again", 3))
+			firewalled.emit(healthDelta("again", 3))
 			w.awaitEverywhere("again")
 		})
 	}
@@ -95,13 +99,14 @@ func TestTunnelStaysOpenBehindStatefulFirewall(t *testing.T) {
 	w := newWorld(t, "us", replicasEach(1))
 	outside := w.get("us", 0)
 	inside := w.addAs(NodeName{"eu", "r0"}, func(cfg *Config, record *catalog.Replica) {
-		record.GossipAddress = nowhere.LocalAddr().String()
+		record.GossipAddress = nowhere.LocalAddr().String() // requests go to a socket that is never read
 		cfg.Advertise = netip.MustParseAddrPort(record.GossipAddress)
 	})
 	inside.start()
 	w.until("both replicas to detect the blocked direction", func() bool {
-		there, here := outside.member(inside.name), inside.member(outside.name)
-		return there.LostThere && !there.LostHere && here.LostHere && !here.LostThere
+		// LostThere means that outbound UDP is blocked, and LostHere that inbound UDP is.
+		fromOutside, fromInside := outside.member(inside.name), inside.member(outside.name)
+		return fromOutside.LostThere && !fromOutside.LostHere && fromInside.LostHere && !fromInside.LostThere
 	})
 	w.until("all replicas to see each other", w.converged)
 }
@@ -110,31 +115,32 @@ func TestTunnelStaysOpenBehindStatefulFirewall(t *testing.T) {
 func TestTunnelRequiresAuthenticatedName(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us", replicasEach(2))
-	one := w.addAs(NodeName{"eu", "r0"}, func(cfg *Config, _ *catalog.Replica) {
+	server := w.addAs(NodeName{"eu", "r0"}, func(cfg *Config, _ *catalog.Replica) {
+		// Every caller is authenticated as us/r1.
 		cfg.Proven = func(net.Conn) (region, name string, ok bool) { return "us", "r1", true }
 	})
-	one.start()
+	server.start()
 	w.until("all replicas to see each other", w.converged)
-	call := func(as NodeName) bool {
-		conn, err := net.Dial("tcp", one.record.PeerAddress)
+	opensTunnel := func(as NodeName) bool {
+		conn, err := net.Dial("tcp", server.record.PeerAddress)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
 		_ = conn.SetDeadline(time.Now().Add(time.Minute))
-		if _, err := conn.Write(one.transport.appendPreamble(nil, kindTunnel)); err != nil {
+		if _, err := conn.Write(server.transport.appendPreamble(nil, kindTunnel)); err != nil {
 			t.Fatal(err)
 		}
 		if err := writeFrame(conn, []byte(as.String())); err != nil {
 			t.Fatal(err)
 		}
 		answer, err := readFrame(conn)
-		return err == nil && string(answer) == one.name.String()
+		return err == nil && string(answer) == server.name.String()
 	}
-	if !call(NodeName{"us", "r1"}) {
+	if !opensTunnel(NodeName{"us", "r1"}) {
 		t.Error("expected a tunnel for the replica that calls, found none")
 	}
-	if call(NodeName{"us", "r0"}) {
+	if opensTunnel(NodeName{"us", "r0"}) {
 		t.Error("us/r1 got a tunnel as us/r0")
 	}
 }
@@ -161,6 +167,7 @@ func TestTunnelsOpenedConcurrentlyAreMerged(t *testing.T) {
 			t.Errorf("expected both to keep the tunnel of %s, found those of %s and %s", a, atA.to(b.NodeName).dialer, atB.to(a.NodeName).dialer)
 		}
 	}
+	// Tunnels to different peers are accepted up to maxTunnels.
 	full := &tunnels{}
 	for i := range maxTunnels + 1 {
 		peer := target{NodeName: NodeName{"eu", fmt.Sprint("r", i)}}
@@ -172,11 +179,11 @@ func TestTunnelsOpenedConcurrentlyAreMerged(t *testing.T) {
 
 // Each step is one test of UDP, a second after the last. UDP passes once the three preceding tests were all answered over UDP.
 func TestTunnelDetectsUDPRecovery(t *testing.T) {
-	one := newTunnel(target{}, NodeName{}, nil, 0)
+	tun := newTunnel(target{}, NodeName{}, nil, 0)
 	try := func(nonce uint64, answered, overUDP bool) bool {
-		passes := one.next(nonce)
+		passes := tun.startUDPTest(nonce)
 		if answered {
-			one.reply(time.Duration(nonce)*time.Second, heartbeatReply{Nonce: nonce}, overUDP)
+			tun.reply(time.Duration(nonce)*time.Second, heartbeatReply{Nonce: nonce}, overUDP)
 		}
 		return passes
 	}
@@ -194,7 +201,7 @@ func TestTunnelDetectsUDPRecovery(t *testing.T) {
 		}
 	}
 	// The peer has received our requests, but has never sent one of its own.
-	if outbound, inbound := one.lost(8 * time.Second); outbound || !inbound {
+	if outbound, inbound := tun.lost(8 * time.Second); outbound || !inbound {
 		t.Errorf("expected only inbound UDP to be blocked, found outbound: %v, inbound: %v", outbound, inbound)
 	}
 }

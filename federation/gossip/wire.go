@@ -65,8 +65,7 @@ func (r *reader) uvarint() uint64 {
 	return v
 }
 
-// count reads a number of elements, each of at least size bytes, so that no
-// count can claim more than the message holds.
+// count reads the length of a list. It fails above limit, or if the message is too short for that many elements of size bytes.
 func (r *reader) count(limit, size int) int {
 	n := r.uvarint()
 	if n > uint64(limit) || n*uint64(size) > uint64(len(r.rest)) {

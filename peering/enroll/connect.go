@@ -20,7 +20,7 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// joinAt performs a join at one address; see the package documentation for the steps.
+// joinAt performs a join at one address. It verifies the server and compares clocks before it sends the token's secret.
 func (j *Joiner) joinAt(ctx context.Context, address string, t token.Token, req *pb.EnrollRequest, r Request) (*Result, error) {
 	j.reportProgress("connecting to " + address)
 	verifier := &serverVerifier{pins: identity.Pins{TrustDomain: t.TrustDomain, Roots: t.Pins}, region: t.Region, now: j.Now}
@@ -51,8 +51,8 @@ func (j *Joiner) joinAt(ctx context.Context, address string, t token.Token, req 
 	return result, nil
 }
 
-// explainLoopback adds a hint to the error for a loopback address in a token. A region that
-// was created with such an address works until a replica tries to join from another machine.
+// explainLoopback adds a hint to a connection error if the token's address is a loopback address, which only works on one
+// machine.
 func explainLoopback(address string, err error) error {
 	host, _, _ := net.SplitHostPort(address)
 	if ip, e := netip.ParseAddr(host); e != nil || !ip.Unmap().IsLoopback() {
@@ -63,7 +63,7 @@ func explainLoopback(address string, err error) error {
 
 // connect opens a connection and verifies the server.
 func (j *Joiner) connect(ctx context.Context, address string, verifier *serverVerifier) (pb.EnrollmentClient, func(), error) {
-	conn, err := port.DialTLS(ctx, address, verifier.config(), 0)
+	conn, err := port.DialTLS(ctx, address, verifier.config(), 0) // 0 selects the default timeout
 	if err != nil {
 		return nil, nil, dialError(err)
 	}
@@ -74,7 +74,7 @@ func (j *Joiner) connect(ctx context.Context, address string, verifier *serverVe
 	}
 	client := pb.NewEnrollmentClient(cc)
 	done := func() { _ = cc.Close(); _ = conn.Close() }
-	if err := verifier.follow(ctx, client); err != nil {
+	if err := verifier.verifyUnpinnedRoot(ctx, client); err != nil {
 		done()
 		return nil, nil, err
 	}
@@ -123,7 +123,7 @@ func (j *Joiner) greet(ctx context.Context, client pb.EnrollmentClient, verifier
 		return 0, nil, fmt.Errorf("make a nonce: %w", err)
 	}
 	before := j.Now()
-	resp, err := client.Hello(ctx, &pb.HelloRequest{Nonce: nonce, Follows: true})
+	resp, err := client.Hello(ctx, &pb.HelloRequest{Nonce: nonce, Follows: true}) // Follows requests the lineage of roots
 	if err != nil {
 		return 0, nil, FromStatus(err)
 	}
@@ -132,9 +132,11 @@ func (j *Joiner) greet(ctx context.Context, client pb.EnrollmentClient, verifier
 		return 0, nil, fmt.Errorf("%w: hello", ErrAnswer)
 	}
 	if resp.GetRegion() != verifier.region || resp.GetTrustDomain() != verifier.pins.TrustDomain {
-		return 0, nil, fmt.Errorf("%w: expected region %s of %s, found %.64q of %.64q", ErrAnswer, verifier.region, verifier.pins.TrustDomain, resp.GetRegion(), resp.GetTrustDomain())
+		return 0, nil, fmt.Errorf("%w: expected region %s of %s, found %.64q of %.64q", ErrAnswer,
+			verifier.region, verifier.pins.TrustDomain, resp.GetRegion(), resp.GetTrustDomain())
 	}
 	verifier.lineage = resp.GetLineage()
-	skew := resp.GetTime().AsTime().Sub(before.Add(after.Sub(before) / 2))
+	midpoint := before.Add(after.Sub(before) / 2)
+	skew := resp.GetTime().AsTime().Sub(midpoint)
 	return skew, resp, verifier.checkClock(after, skew)
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
+// The server is a replica of us-west. Replica b joins that region, and gets a certificate that verifies under the returned trust
+// list.
 func TestJoinExistingRegion(t *testing.T) {
 	w := newWorld(t)
 	tok := w.issue(w.address)
@@ -36,6 +38,8 @@ func TestJoinExistingRegion(t *testing.T) {
 	}
 }
 
+// The first replica of eu-central joins through a server in us-west. It gets a CA certificate for its new region that matches
+// its key.
 func TestJoinCreatesNewRegion(t *testing.T) {
 	w := newWorld(t)
 	r := request(t, "eu-central", "eu-1", "a")
@@ -53,6 +57,8 @@ func TestJoinCreatesNewRegion(t *testing.T) {
 	}
 }
 
+// The server admits a replica, but its first two responses are lost. Retries with the same key must succeed, even after the
+// single-use token has expired, and must not add a second replica.
 func TestJoinRetryGetsSameAdmission(t *testing.T) {
 	w := newWorld(t)
 	tok, r := w.issue(w.address), request(t, "us-west", "west-1", "b")
@@ -69,150 +75,162 @@ func TestJoinRetryGetsSameAdmission(t *testing.T) {
 	}
 }
 
+// Each case breaks one thing in a valid request of replica b to join cluster west-1 of us-west. The client must get the matching
+// sentinel error, no replica may be admitted, and the token must not be used up.
 func TestJoinRefusalsHaveDistinctErrorsAndChangeNothing(t *testing.T) {
 	tests := []struct {
-		name      string
-		want      error
-		wantError string
-		set       func(*world, *token.Token, *enroll.Request)
+		name     string
+		want     error
+		wantText string
+		set      func(*world, *token.Token, *enroll.Request)
 	}{
 		{
-			name:      "unknown token",
-			want:      enroll.ErrUnknownToken,
-			wantError: "does not know",
-			set:       func(_ *world, tok *token.Token, _ *enroll.Request) { tok.ID = "0123456789abcdef" },
+			name:     "unknown token",
+			want:     enroll.ErrUnknownToken,
+			wantText: "does not know",
+			set:      func(_ *world, tok *token.Token, _ *enroll.Request) { tok.ID = "0123456789abcdef" },
 		},
 		{
-			name:      "wrong secret",
-			want:      enroll.ErrUnknownToken,
-			wantError: "does not know",
-			set:       func(_ *world, tok *token.Token, _ *enroll.Request) { tok.Secret[0] ^= 1 },
+			name:     "wrong secret",
+			want:     enroll.ErrUnknownToken,
+			wantText: "does not know",
+			set:      func(_ *world, tok *token.Token, _ *enroll.Request) { tok.Secret[0] ^= 1 },
 		},
 		{
-			name:      "expired",
-			want:      enroll.ErrExpired,
-			wantError: "it expired at",
+			name:     "expired",
+			want:     enroll.ErrExpired,
+			wantText: "it expired at",
 			set: func(w *world, tok *token.Token, _ *enroll.Request) {
 				w.change(tok.ID, func(r *enroll.TokenRecord) { r.Expires = time.Now().Add(-time.Second) })
 			},
 		},
 		{
-			name:      "reused",
-			want:      enroll.ErrReused,
-			wantError: "used already",
+			name:     "reused",
+			want:     enroll.ErrReused,
+			wantText: "used already",
 			set: func(w *world, tok *token.Token, _ *enroll.Request) {
 				w.change(tok.ID, func(r *enroll.TokenRecord) { r.UsedBy = identity.KeyID{1} })
 			},
 		},
 		{
-			name:      "restricted",
-			want:      enroll.ErrRestricted,
-			wantError: `cluster "west-9"`,
+			name:     "restricted",
+			want:     enroll.ErrRestricted,
+			wantText: `cluster "west-9"`,
 			set: func(w *world, tok *token.Token, _ *enroll.Request) {
 				w.change(tok.ID, func(r *enroll.TokenRecord) { r.Cluster = "west-9" })
 			},
 		},
 		{
-			name:      "name taken",
-			want:      enroll.ErrNameTaken,
-			wantError: "since noon", // the test backend's detail must reach the client
+			name:     "name taken",
+			want:     enroll.ErrNameTaken,
+			wantText: "since noon", // the test backend's detail must reach the client
 			set: func(w *world, _ *token.Token, r *enroll.Request) {
 				w.replicas["us-west/b"] = catalog.Replica{Name: "b", PublicKey: []byte("another")}
 			},
 		},
 		{
-			name:      "cluster of another region",
-			want:      enroll.ErrClusterOwned,
-			wantError: "belongs to us-west",
-			set:       func(_ *world, _ *token.Token, r *enroll.Request) { r.Replica.Region = "eu-central" },
+			name:     "cluster of another region",
+			want:     enroll.ErrClusterOwned,
+			wantText: "belongs to us-west",
+			set:      func(_ *world, _ *token.Token, r *enroll.Request) { r.Replica.Region = "eu-central" },
 		},
 		{
-			name:      "region removed",
-			want:      enroll.ErrRegionRemoved,
-			wantError: "was removed",
-			set:       func(w *world, _ *token.Token, _ *enroll.Request) { w.fail = enroll.ErrRegionRemoved },
+			name:     "region removed",
+			want:     enroll.ErrRegionRemoved,
+			wantText: "was removed",
+			set:      func(w *world, _ *token.Token, _ *enroll.Request) { w.fail = enroll.ErrRegionRemoved },
 		},
 		{
-			name:      "wrong pin",
-			want:      enroll.ErrWrongPin,
-			wantError: "nothing secret was sent",
-			set:       func(_ *world, tok *token.Token, _ *enroll.Request) { tok.Pins = []identity.KeyID{{1}} },
+			name:     "wrong pin",
+			want:     enroll.ErrWrongPin,
+			wantText: "nothing secret was sent",
+			set:      func(_ *world, tok *token.Token, _ *enroll.Request) { tok.Pins = []identity.KeyID{{1}} },
 		},
 		{
-			name:      "wrong region in token",
-			want:      enroll.ErrWrongPin,
-			wantError: "asia-east",
-			set:       func(_ *world, tok *token.Token, _ *enroll.Request) { tok.Region = "asia-east" },
+			name:     "wrong region in token",
+			want:     enroll.ErrWrongPin,
+			wantText: "asia-east",
+			set:      func(_ *world, tok *token.Token, _ *enroll.Request) { tok.Region = "asia-east" },
 		},
 		{
-			name:      "wrong trust domain",
-			want:      enroll.ErrWrongPin,
-			wantError: "evil.example",
-			set:       func(_ *world, tok *token.Token, _ *enroll.Request) { tok.TrustDomain = "evil.example" },
+			name:     "wrong trust domain",
+			want:     enroll.ErrWrongPin,
+			wantText: "evil.example",
+			set:      func(_ *world, tok *token.Token, _ *enroll.Request) { tok.TrustDomain = "evil.example" },
 		},
 		{
-			name:      "bad name",
-			want:      enroll.ErrInvalid,
-			wantError: "DNS label",
-			set:       func(_ *world, _ *token.Token, r *enroll.Request) { r.Replica.Name = "Not A Label" },
+			name:     "bad name",
+			want:     enroll.ErrInvalid,
+			wantText: "DNS label",
+			set:      func(_ *world, _ *token.Token, r *enroll.Request) { r.Replica.Name = "Not A Label" },
 		},
 		{
-			name:      "unreachable address",
-			want:      enroll.ErrInvalid,
-			wantError: "use an address that they can reach",
-			set:       func(_ *world, _ *token.Token, r *enroll.Request) { r.Replica.PeerAddress = "0.0.0.0:7443" },
+			name:     "unreachable address",
+			want:     enroll.ErrInvalid,
+			wantText: "use an address that they can reach",
+			set:      func(_ *world, _ *token.Token, r *enroll.Request) { r.Replica.PeerAddress = "0.0.0.0:7443" },
 		},
 	}
 	w := newWorld(t)
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			w.fail, w.replicas = nil, map[string]catalog.Replica{}
+			w.fail = nil
+			w.replicas = map[string]catalog.Replica{}
 			tok, r := w.issue(w.address), request(t, "us-west", "west-1", "b")
 			tt.set(w, &tok, &r)
 			before := w.tokens[tok.ID].UsedBy
 			_, err := joiner().Join(t.Context(), tok, r)
-			if !errors.Is(err, tt.want) || !strings.Contains(err.Error(), tt.wantError) {
-				t.Fatalf("expected %q that says %q, found %v", tt.want, tt.wantError, err)
+			if !errors.Is(err, tt.want) || !strings.Contains(err.Error(), tt.wantText) {
+				t.Fatalf("expected %q that says %q, found %v", tt.want, tt.wantText, err)
 			}
 			if w.admits != 0 || w.tokens[tok.ID].UsedBy != before {
-				t.Error("the refusal changed something")
+				t.Error("the refused join admitted a replica or used up the token")
 			}
 		})
 	}
 }
 
+// A token's address leads to a server whose root the token does not pin. The client must give up before it sends the join
+// request.
 func TestJoinSendsNoSecretToUnverifiedServer(t *testing.T) {
-	evil := newWorld(t) // a federation with the same names and another root
+	impostor := newWorld(t) // a federation with the same names and another root
 	honest := newWorld(t)
-	tok := honest.issue(evil.address)
-	// The evil region knows the token's id, and would take any secret.
-	evil.tokens[tok.ID] = enroll.TokenRecord{}
+	tok := honest.issue(impostor.address)
+	// Knowing the token's id must not help the impostor.
+	impostor.tokens[tok.ID] = enroll.TokenRecord{}
 	_, err := joiner().Join(t.Context(), tok, request(t, "us-west", "west-1", "b"))
 	if !errors.Is(err, enroll.ErrWrongPin) {
 		t.Fatalf("expected ErrWrongPin, found %v", err)
 	}
-	if strings.Contains(evil.log.String(), tok.ID) || evil.admits != 0 {
+	if strings.Contains(impostor.log.String(), tok.ID) || impostor.admits != 0 {
 		t.Error("the evil server saw the request")
 	}
 }
 
+// The token lists a closed port, a server of another federation, an HTTP server, and finally the right server.
 func TestJoinTriesAddressesInTurn(t *testing.T) {
-	w, evil := newWorld(t), newWorld(t)
-	tok := w.issue(closedPort(t), evil.address, notFederator(t), w.address)
+	w, impostor := newWorld(t), newWorld(t)
+	tok := w.issue(closedPort(t), impostor.address, notFederator(t), w.address)
 	got, err := joiner().Join(t.Context(), tok, request(t, "us-west", "west-1", "b"))
 	if err != nil || got.Address != w.address {
 		t.Fatalf("expected to join at the last address, found %+v, %v", got, err)
 	}
 }
 
+// All three addresses of the token fail: a closed port, a server of another federation, and an HTTP server. The error must name
+// each address with its reason.
 func TestJoinReportsErrorOfEachAddress(t *testing.T) {
-	w, evil := newWorld(t), newWorld(t)
+	w, impostor := newWorld(t), newWorld(t)
 	closed, other := closedPort(t), notFederator(t)
-	_, err := joiner().Join(t.Context(), w.issue(closed, evil.address, other), request(t, "us-west", "west-1", "b"))
+	_, err := joiner().Join(t.Context(), w.issue(closed, impostor.address, other), request(t, "us-west", "west-1", "b"))
 	if !errors.Is(err, enroll.ErrUnreachable) || !errors.Is(err, enroll.ErrWrongPin) {
 		t.Errorf("expected both reasons, found %v", err)
 	}
-	for _, s := range []string{closed + ": ", "refused", evil.address + ": ", "nothing secret was sent", other + ": ", "does not enrol"} {
+	for _, s := range []string{
+		closed + ": ", "refused",
+		impostor.address + ": ", "nothing secret was sent",
+		other + ": ", "does not enrol",
+	} {
 		if !strings.Contains(err.Error(), s) {
 			t.Errorf("expected %q in %v", s, err)
 		}
@@ -277,6 +295,8 @@ func TestJoinReportsExpiredServerCertificate(t *testing.T) {
 	}
 }
 
+// The client verifies the response even of an authenticated server. Each case corrupts one part of a valid response. Founding
+// means that the replica creates its region, in which case the response must carry a CA certificate.
 func TestJoinRejectsInvalidResponse(t *testing.T) {
 	other := peertest.New(t)
 	other.Region("us-west")
@@ -307,6 +327,7 @@ func TestJoinRejectsInvalidResponse(t *testing.T) {
 	}
 }
 
+// Renew requires no valid certificate, only the key with which the replica joined. Any other key is refused.
 func TestRenewExpiredCertificateWithRecordedKey(t *testing.T) {
 	w := newWorld(t)
 	r := request(t, "us-west", "west-1", "b")
@@ -319,7 +340,7 @@ func TestRenewExpiredCertificateWithRecordedKey(t *testing.T) {
 	}
 	got, err := joiner().Renew(t.Context(), renew)
 	if err != nil || len(got.Chain) != 3 {
-		t.Fatalf("expected a chain, found %+v, %v", got, err)
+		t.Fatalf("expected a chain of leaf, intermediate and root, found %+v, %v", got, err)
 	}
 	renew.Key = key(t)
 	if _, err := joiner().Renew(t.Context(), renew); !errors.Is(err, enroll.ErrUnknownReplica) {
@@ -350,6 +371,8 @@ func TestLogsAndErrorsContainNoSecret(t *testing.T) {
 	}
 }
 
+// A server's error keeps its sentinel and its text on the way through a gRPC status, and its sentinel on the way through a
+// reason code.
 func TestErrorStatusRoundTrip(t *testing.T) {
 	for _, err := range []error{
 		enroll.ErrUnknownToken, enroll.ErrExpired, enroll.ErrReused, enroll.ErrRestricted, enroll.ErrNameTaken, enroll.ErrClusterOwned,
@@ -370,7 +393,7 @@ func TestErrorStatusRoundTrip(t *testing.T) {
 		t.Error("an unknown error must not be sent to the client")
 	}
 	if err := enroll.FromStatus(errors.New("strange")); !errors.Is(err, enroll.ErrUnavailable) {
-		t.Errorf("a strange error: found %v", err)
+		t.Errorf("an error without a reason code: expected ErrUnavailable, found %v", err)
 	}
 }
 
@@ -383,9 +406,9 @@ func TestErrorsDoNotSuggestDataLossFirst(t *testing.T) {
 		enroll.ErrReused, enroll.ErrRestricted, enroll.ErrNameTaken, enroll.ErrClusterOwned, enroll.ErrRegionFounded, enroll.ErrIncompatible,
 		enroll.ErrUnknownReplica, enroll.ErrInvalid, enroll.ErrTooMany, enroll.ErrUnavailable,
 	} { // ErrRegionRemoved and ErrRevoked are permanent
-		for _, loses := range []string{"federator leave", "empty data directory", "empty the data directory"} {
-			if before, _, advised := strings.Cut(err.Error(), loses); advised && !strings.Contains(before, "only if") {
-				t.Errorf("%q is advised before anything harmless: %v", loses, err)
+		for _, destructiveStep := range []string{"federator leave", "empty data directory", "empty the data directory"} {
+			if before, _, advised := strings.Cut(err.Error(), destructiveStep); advised && !strings.Contains(before, "only if") {
+				t.Errorf("%q is advised before anything harmless: %v", destructiveStep, err)
 			}
 		}
 	}

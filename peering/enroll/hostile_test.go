@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// A client sends join requests with one malformed part, then wrong secrets, then an oversized nonce. No replica may be admitted.
 func TestHostileRequestsAreRefusedBeforeTheBackendSeesThem(t *testing.T) {
 	w := newWorld(t)
 	client := w.client(t)
@@ -27,38 +28,38 @@ func TestHostileRequestsAreRefusedBeforeTheBackendSeesThem(t *testing.T) {
 		}
 		return b
 	}
-	base := func() *pb.EnrollRequest {
+	validRequest := func() *pb.EnrollRequest {
 		return &pb.EnrollRequest{TokenId: tok.ID, Secret: tok.Secret[:], Csr: csr("us-west", "b"), Replica: enroll.ReplicaToWire(&r.Replica)}
 	}
 	tests := map[string]func(*pb.EnrollRequest){
-		"nothing":                     func(q *pb.EnrollRequest) { proto.Reset(q) },
-		"no replica":                  func(q *pb.EnrollRequest) { q.Replica = nil },
-		"csr of another name":         func(q *pb.EnrollRequest) { q.Csr = csr("us-west", "first") },
-		"csr of another region":       func(q *pb.EnrollRequest) { q.Csr = csr("eu-central", "b") },
-		"garbage csr":                 func(q *pb.EnrollRequest) { q.Csr = []byte("garbage") },
-		"garbage CA csr":              func(q *pb.EnrollRequest) { q.IntermediateCsr = []byte("garbage") },
-		"CA key equal to replica key": func(q *pb.EnrollRequest) { q.IntermediateCsr = q.GetCsr() },
-		"control characters in build": func(q *pb.EnrollRequest) { q.Replica.Build = "\x1b[2J" },
-		"huge address":                func(q *pb.EnrollRequest) { q.Replica.PeerAddress = strings.Repeat("a", 9999) + ":1" },
-		"no recipient":                func(q *pb.EnrollRequest) { q.Replica.Recipient = "age1nonsense" },
-		"protocol range upside down":  func(q *pb.EnrollRequest) { q.Replica.MinProtocol = 7 },
+		"nothing":                        func(req *pb.EnrollRequest) { proto.Reset(req) },
+		"no replica":                     func(req *pb.EnrollRequest) { req.Replica = nil },
+		"csr of another name":            func(req *pb.EnrollRequest) { req.Csr = csr("us-west", "first") },
+		"csr of another region":          func(req *pb.EnrollRequest) { req.Csr = csr("eu-central", "b") },
+		"garbage csr":                    func(req *pb.EnrollRequest) { req.Csr = []byte("garbage") },
+		"garbage CA csr":                 func(req *pb.EnrollRequest) { req.IntermediateCsr = []byte("garbage") },
+		"CA key equal to replica key":    func(req *pb.EnrollRequest) { req.IntermediateCsr = req.GetCsr() },
+		"control characters in build":    func(req *pb.EnrollRequest) { req.Replica.Build = "\x1b[2J" },
+		"huge address":                   func(req *pb.EnrollRequest) { req.Replica.PeerAddress = strings.Repeat("a", 9999) + ":1" },
+		"no recipient":                   func(req *pb.EnrollRequest) { req.Replica.Recipient = "age1nonsense" },
+		"minimum protocol above maximum": func(req *pb.EnrollRequest) { req.Replica.MinProtocol = 7 },
 	}
 	for name, change := range tests {
-		q := base()
-		change(q)
-		if _, err := client.Enroll(t.Context(), q); !errors.Is(enroll.FromStatus(err), enroll.ErrInvalid) {
+		req := validRequest()
+		change(req)
+		if _, err := client.Enroll(t.Context(), req); !errors.Is(enroll.FromStatus(err), enroll.ErrInvalid) {
 			t.Errorf("%s: expected ErrInvalid, found %v", name, err)
 		}
 	}
 	for _, secret := range [][]byte{nil, make([]byte, 32), make([]byte, 31), bytes.Repeat([]byte{1}, 100_000)} {
-		q := base()
-		q.Secret = secret
-		if _, err := client.Enroll(t.Context(), q); !errors.Is(enroll.FromStatus(err), enroll.ErrUnknownToken) {
+		req := validRequest()
+		req.Secret = secret
+		if _, err := client.Enroll(t.Context(), req); !errors.Is(enroll.FromStatus(err), enroll.ErrUnknownToken) {
 			t.Errorf("secret of %d bytes: expected ErrUnknownToken, found %v", len(secret), err)
 		}
 	}
 	if _, err := client.Hello(t.Context(), &pb.HelloRequest{Nonce: make([]byte, 65)}); !errors.Is(enroll.FromStatus(err), enroll.ErrInvalid) {
-		t.Errorf("long nonce: found %v", err)
+		t.Errorf("a nonce above the limit of 64 bytes: expected ErrInvalid, found %v", err)
 	}
 	if w.admits != 0 {
 		t.Error("something was admitted")
@@ -80,7 +81,7 @@ func TestServerRateLimitsEachAddress(t *testing.T) {
 	t.Error("expected 200 calls at once to be too many")
 }
 
-// FuzzEnroll sends arbitrary messages without a valid token.
+// The backend knows no token, so every request must be refused, as invalid or for its unknown token.
 func FuzzEnroll(f *testing.F) {
 	d := peertest.New(f)
 	backend := &region{t: f, domain: d, tokens: map[string]enroll.TokenRecord{}}
@@ -102,12 +103,12 @@ func FuzzEnroll(f *testing.F) {
 	f.Add(whole)
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var q pb.EnrollRequest
-		if proto.Unmarshal(b, &q) != nil {
+		var req pb.EnrollRequest
+		if proto.Unmarshal(b, &req) != nil {
 			return
 		}
 		s := enroll.NewServer(backend, time.Now, slog.New(slog.DiscardHandler))
-		_, err := s.Enroll(t.Context(), &q)
+		_, err := s.Enroll(t.Context(), &req)
 		got := enroll.FromStatus(err)
 		if !errors.Is(got, enroll.ErrInvalid) && !errors.Is(got, enroll.ErrUnknownToken) {
 			t.Errorf("expected a refusal, found %v", err)

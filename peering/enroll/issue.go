@@ -18,17 +18,17 @@ const MaxPodToken = 16 << 10
 // SVIDAttempt is a certificate request from a client that claims to be a pod and has proven
 // possession of its key.
 type SVIDAttempt struct {
-	// Token must be sent only to the API server.
+	// Token is the pod's service account token. It is a credential, and must be passed only to the Kubernetes API server.
 	Token string
 	CSR   []byte
 	// Request is the parsed CSR. Its identity is the zero value or a workload's.
 	Request *identity.Request
-	Origin  string
-	// Pins are the pod's configured pins. They are empty if the pod cannot follow a root rotation.
+	Origin  string // the client's address
+	// Pins identify the root keys that the pod is configured to trust. They are empty if it cannot follow a root rotation.
 	Pins []identity.KeyID
 }
 
-// IssueSVID implements the service.
+// IssueSVID exchanges a pod's service account token for a workload certificate (an X.509 SVID).
 func (s *Server) IssueSVID(ctx context.Context, req *pb.IssueSVIDRequest) (*pb.IssueSVIDResponse, error) {
 	resp, err := s.issueSVID(ctx, req)
 	if err != nil {
@@ -39,7 +39,7 @@ func (s *Server) IssueSVID(ctx context.Context, req *pb.IssueSVIDRequest) (*pb.I
 }
 
 func (s *Server) issueSVID(ctx context.Context, req *pb.IssueSVIDRequest) (*pb.IssueSVIDResponse, error) {
-	if err := s.admitCall(ctx); err != nil {
+	if err := s.checkRateLimit(ctx); err != nil {
 		return nil, err
 	}
 	if n := len(req.GetToken()); n == 0 || n > MaxPodToken {

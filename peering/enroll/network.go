@@ -43,12 +43,13 @@ func checkNetwork(admitted string, r *catalog.Replica) error {
 		}
 	}
 	if found := cmp.Or(admitted, catalog.DefaultNetwork); r.Network != "" && r.Network != found {
-		return fmt.Errorf("expected region %s in network %s, found it in network %s; check that no replica runs an older release", r.Region, r.Network, found)
+		return fmt.Errorf("expected region %s in network %s, found it in network %s; check that no replica runs an older release",
+			r.Region, r.Network, found)
 	}
 	return nil
 }
 
-// neighbors keeps the valid entries. Dropping an invalid one only skips a test.
+// neighbors decodes the neighbors in a join response. It drops invalid entries, which only skips their connectivity test.
 func neighbors(in []*pb.NeighborCluster) (out []Neighbor) {
 	for _, p := range in[:min(len(in), maxNeighbors)] {
 		if catalog.ValidateLabel("region", p.GetRegion()) == nil && catalog.ValidateCluster(p.GetCluster()) == nil {

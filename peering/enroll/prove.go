@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/peering/port"
 )
 
-// serverVerifier verifies the server against the token.
+// serverVerifier is used by a [Joiner] to verify that the server is a replica of the expected region, under a pinned root.
 type serverVerifier struct {
 	pins   identity.Pins
 	region string
@@ -48,7 +48,7 @@ func (p *serverVerifier) config() *tls.Config {
 
 func (p *serverVerifier) verifyHandshake(s tls.ConnectionState) error {
 	server, err := p.pins.VerifyPeer(s)
-	if err != nil && len(s.PeerCertificates) == 3 { // accept the root that was sent, until follow has checked it
+	if err != nil && len(s.PeerCertificates) == 3 { // leaf, intermediate, root; verifyUnpinnedRoot checks that root later
 		p.pinErr = err
 		server, err = identity.Pins{TrustDomain: p.pins.TrustDomain, Roots: identity.KeyIDs(s.PeerCertificates[2:])}.VerifyPeer(s)
 	}
@@ -65,14 +65,13 @@ func (p *serverVerifier) verifyHandshake(s tls.ConnectionState) error {
 // successionTimeout limits how long an unverified server may take to respond.
 const successionTimeout = 5 * time.Second
 
-// follow verifies a server whose root is not pinned, by following the signed root successions
-// from a pinned root.
+// verifyUnpinnedRoot verifies a server whose root is not pinned, by following the signed successions from a pinned root.
 //
 // A token or a pod's pins may be older than the current root, so the handshake accepts an unknown root for the moment. No
-// secret may be sent until follow has succeeded. The lineage comes from the unverified server, which is safe because each
+// secret may be sent until this check has succeeded. The lineage comes from the unverified server, which is safe because each
 // succession is signed by the previous root. A rate limit is returned as such, so that a busy server is not reported as
 // belonging to another federation.
-func (p *serverVerifier) follow(ctx context.Context, client pb.EnrollmentClient) error {
+func (p *serverVerifier) verifyUnpinnedRoot(ctx context.Context, client pb.EnrollmentClient) error {
 	if p.pinErr == nil || p.acceptAnyRoot {
 		return nil
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// Replicas are the replicas of one region, as known to a client that is not a replica.
+// Replicas tells a client, such as a workload or a machine, where a region's replicas are and how to verify them.
 type Replicas struct {
 	TrustDomain string           `json:"trustDomain"`
 	Region      string           `json:"region"`
@@ -32,7 +32,9 @@ func (j *Joiner) Ask(ctx context.Context, to Replicas, call func(context.Context
 	})
 }
 
-func (j *Joiner) ask(ctx context.Context, to Replicas, call func(context.Context, pb.EnrollmentClient, *serverVerifier, string) error) error {
+type verifiedCall func(ctx context.Context, client pb.EnrollmentClient, verifier *serverVerifier, address string) error
+
+func (j *Joiner) ask(ctx context.Context, to Replicas, call verifiedCall) error {
 	return j.tryAddresses(ctx, to.Addresses, func(ctx context.Context, address string) error {
 		verifier := &serverVerifier{pins: identity.Pins{TrustDomain: to.TrustDomain, Roots: to.Pins}, region: to.Region, now: j.Now}
 		client, done, err := j.connect(ctx, address, verifier)
@@ -70,13 +72,13 @@ type Machine struct {
 // Redeem binds a token to the key of a machine. The same key may do so again.
 func (j *Joiner) Redeem(ctx context.Context, t token.Token, key crypto.Signer) (Machine, error) {
 	m := Machine{Replicas: Replicas{t.TrustDomain, t.Region, t.Pins, t.Addresses}, TokenID: t.ID, Key: key}
-	err := j.asMachine(ctx, &m, &pb.MachineSVIDRequest{Secret: t.Secret[:]}, func(*serverVerifier, *pb.MachineSVIDResponse, string) error { return nil })
+	err := j.asMachine(ctx, &m, &pb.MachineSVIDRequest{Secret: t.Secret[:]}, ignoreResponse)
 	return m, err
 }
 
 // Refresh updates the addresses and pins of a machine that has redeemed its token.
 func (j *Joiner) Refresh(ctx context.Context, m *Machine) error {
-	return j.asMachine(ctx, m, &pb.MachineSVIDRequest{}, func(*serverVerifier, *pb.MachineSVIDResponse, string) error { return nil })
+	return j.asMachine(ctx, m, &pb.MachineSVIDRequest{}, ignoreResponse)
 }
 
 // MachineSVID requests a certificate for the machine's workload.
@@ -85,14 +87,20 @@ func (j *Joiner) MachineSVID(ctx context.Context, m *Machine, id identity.ID, ke
 	if err != nil {
 		return nil, err
 	}
-	err = j.asMachine(ctx, m, &pb.MachineSVIDRequest{Csr: csr}, func(verifier *serverVerifier, r *pb.MachineSVIDResponse, address string) (err error) {
-		got, err = verifier.svid(&pb.IssueSVIDResponse{SvidChain: r.GetSvidChain(), TrustList: r.GetTrustList()}, SVIDRequest{ID: id, Key: key}, address)
+	req := &pb.MachineSVIDRequest{Csr: csr}
+	err = j.asMachine(ctx, m, req, func(verifier *serverVerifier, r *pb.MachineSVIDResponse, address string) (err error) {
+		issued := &pb.IssueSVIDResponse{SvidChain: r.GetSvidChain(), TrustList: r.GetTrustList()}
+		got, err = verifier.svid(issued, SVIDRequest{ID: id, Key: key}, address)
 		return err
 	})
 	return got, err
 }
 
-func (j *Joiner) asMachine(ctx context.Context, m *Machine, req *pb.MachineSVIDRequest, handleResponse func(*serverVerifier, *pb.MachineSVIDResponse, string) error) error {
+func ignoreResponse(*serverVerifier, *pb.MachineSVIDResponse, string) error { return nil }
+
+// asMachine signs req with the machine's key, sends it, and updates m from the verified response.
+func (j *Joiner) asMachine(ctx context.Context, m *Machine, req *pb.MachineSVIDRequest,
+	handleResponse func(verifier *serverVerifier, resp *pb.MachineSVIDResponse, address string) error) error {
 	var keyErr, signErr error
 	req.TokenId, req.Ticket = m.TokenID, m.Ticket
 	req.MachineKey, keyErr = identity.MarshalPublic(m.Key.Public())

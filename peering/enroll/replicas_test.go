@@ -8,6 +8,8 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
+// A machine stores the replica addresses that the region offers, in order and up to token.MaxAddresses. If the address at which
+// it reached the region is not among those, that address is put first.
 func TestMachineKeepsTheRegionsOrderAndTheAddressThatWorked(t *testing.T) {
 	var many []string
 	for i := range token.MaxAddresses + 1 {
@@ -19,10 +21,10 @@ func TestMachineKeepsTheRegionsOrderAndTheAddressThatWorked(t *testing.T) {
 		worked  string
 		want    []string
 	}{
-		{[]string{"keeper", "other"}, "other", []string{"keeper", "other"}},
-		{[]string{"keeper", "other"}, "balancer", []string{"balancer", "keeper", "other"}},
-		{nil, "balancer", []string{"balancer"}},
-		{many, last, slices.Concat([]string{last}, many[:token.MaxAddresses-1])},
+		{offered: []string{"keeper", "other"}, worked: "other", want: []string{"keeper", "other"}},
+		{offered: []string{"keeper", "other"}, worked: "balancer", want: []string{"balancer", "keeper", "other"}},
+		{worked: "balancer", want: []string{"balancer"}},
+		{offered: many, worked: last, want: slices.Concat([]string{last}, many[:token.MaxAddresses-1])},
 	} {
 		if got := addressesToStore(c.offered, c.worked); !slices.Equal(got, c.want) {
 			t.Errorf("offered %v, reached at %s: got %v, want %v", c.offered, c.worked, got, c.want)

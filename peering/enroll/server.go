@@ -121,9 +121,9 @@ func NewServer(b Backend, now func() time.Time, log *slog.Logger) *Server {
 
 const maxHelloNonce = 64
 
-// Hello implements the service.
+// Hello returns the server's time and public information, which a client checks before it sends a secret.
 func (s *Server) Hello(ctx context.Context, req *pb.HelloRequest) (*pb.HelloResponse, error) {
-	if err := s.admitCall(ctx); err != nil {
+	if err := s.checkRateLimit(ctx); err != nil {
 		return nil, s.fail(ctx, "hello", err)
 	}
 	if len(req.GetNonce()) > maxHelloNonce {
@@ -141,7 +141,7 @@ func (s *Server) Hello(ctx context.Context, req *pb.HelloRequest) (*pb.HelloResp
 	}, nil
 }
 
-// Enroll implements the service.
+// Enroll redeems a join token and admits a new replica.
 func (s *Server) Enroll(ctx context.Context, req *pb.EnrollRequest) (*pb.EnrollResponse, error) {
 	resp, err := s.enroll(ctx, req)
 	if err != nil {
@@ -154,7 +154,7 @@ func (s *Server) Enroll(ctx context.Context, req *pb.EnrollRequest) (*pb.EnrollR
 }
 
 func (s *Server) enroll(ctx context.Context, req *pb.EnrollRequest) (*pb.EnrollResponse, error) {
-	if err := s.admitCall(ctx); err != nil {
+	if err := s.checkRateLimit(ctx); err != nil {
 		return nil, err
 	}
 	a, err := s.admission(ctx, req)
@@ -171,16 +171,14 @@ func (s *Server) enroll(ctx context.Context, req *pb.EnrollRequest) (*pb.EnrollR
 		return nil, err
 	}
 	var warnings []string
-	var tried sync.WaitGroup
-	tried.Go(func() { warnings = testAddresses(ctx, a.Replica, req.GetTrial()) })
+	var addressTest sync.WaitGroup
+	addressTest.Go(func() { warnings = testAddresses(ctx, a.Replica, req.GetTrial()) })
 	resp, err := s.backend.Admit(ctx, a)
-	tried.Wait()
+	addressTest.Wait()
 	if err != nil {
 		return nil, err
 	}
-	if len(warnings) > 0 {
-		resp.Warnings = append(resp.Warnings, warnings...)
-	}
+	resp.Warnings = append(resp.Warnings, warnings...)
 	return resp, nil
 }
 
@@ -228,17 +226,17 @@ func (s *Server) checkToken(ctx context.Context, secret []byte, a *Admission) er
 
 func secretMatches(secret, hash []byte) bool {
 	var s token.Secret
-	sized := subtle.ConstantTimeEq(int32(len(secret)), int32(len(s)))
+	lengthMatches := subtle.ConstantTimeEq(int32(len(secret)), int32(len(s)))
 	copy(s[:], secret)
 	if len(hash) != sha256.Size {
-		hash = make([]byte, sha256.Size)
+		hash = make([]byte, sha256.Size) // an unknown token has no hash; compare anyway, to take the same time
 	}
-	return s.Matches(hash) && sized == 1
+	return s.Matches(hash) && lengthMatches == 1
 }
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// Renew implements the service.
+// Renew issues a certificate to a replica whose own has expired.
 func (s *Server) Renew(ctx context.Context, req *pb.RenewRequest) (*pb.RenewResponse, error) {
 	resp, err := s.renew(ctx, req)
 	if err != nil {
@@ -249,7 +247,7 @@ func (s *Server) Renew(ctx context.Context, req *pb.RenewRequest) (*pb.RenewResp
 }
 
 func (s *Server) renew(ctx context.Context, req *pb.RenewRequest) (*pb.RenewResponse, error) {
-	if err := s.admitCall(ctx); err != nil {
+	if err := s.checkRateLimit(ctx); err != nil {
 		return nil, err
 	}
 	csr, err := parseCSR(s.backend.Describe().TrustDomain, req.GetCsr(), req.GetRegion(), req.GetName())
@@ -264,7 +262,7 @@ func (s *Server) Report(ctx context.Context, req *pb.ReportRequest) (*pb.ReportR
 	if s.Reports == nil {
 		return s.UnimplementedEnrollmentServer.Report(ctx, req)
 	}
-	if err := s.admitCall(ctx); err != nil {
+	if err := s.checkRateLimit(ctx); err != nil {
 		return nil, s.fail(ctx, "report", err)
 	}
 	resp, err := s.Reports(ctx, req)
@@ -274,8 +272,7 @@ func (s *Server) Report(ctx context.Context, req *pb.ReportRequest) (*pb.ReportR
 	return &pb.ReportResponse{Trust: resp.GetTrust()}, nil
 }
 
-// admitCall applies the rate limit of the caller's address.
-func (s *Server) admitCall(ctx context.Context) error {
+func (s *Server) checkRateLimit(ctx context.Context) error {
 	if s.calls.Allow(callerAddr(ctx)) {
 		return nil
 	}

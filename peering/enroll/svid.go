@@ -66,7 +66,8 @@ func (j *Joiner) FetchSVID(ctx context.Context, r SVIDRequest) (*SVID, error) {
 
 func (j *Joiner) fetchAt(ctx context.Context, address string, r SVIDRequest, req *pb.IssueSVIDRequest) (*SVID, error) {
 	j.reportProgress("connecting to " + address)
-	verifier := &serverVerifier{pins: identity.Pins{TrustDomain: r.ID.TrustDomain, Roots: r.Pins}, region: r.Region, now: j.Now, mismatchErr: ErrNotOurs}
+	pins := identity.Pins{TrustDomain: r.ID.TrustDomain, Roots: r.Pins}
+	verifier := &serverVerifier{pins: pins, region: r.Region, now: j.Now, mismatchErr: ErrNotOurs}
 	client, done, err := j.connect(ctx, address, verifier)
 	if err != nil {
 		return nil, err
@@ -87,11 +88,11 @@ func (j *Joiner) fetchAt(ctx context.Context, address string, r SVIDRequest, req
 	return verifier.svid(resp, r, address)
 }
 
-// svid verifies a response completely, although the server has been verified too.
+// svid checks that the issued certificate has the requested identity and key, and chains to a trusted root.
 func (p *serverVerifier) svid(resp *pb.IssueSVIDResponse, r SVIDRequest, address string) (*SVID, error) {
-	v, err := p.trustFrom(resp.GetTrustList())
+	trust, err := p.trustFrom(resp.GetTrustList())
 	if err == nil {
-		err = p.checkLeaf(v, resp.GetSvidChain(), r.ID, r.Key.Public())
+		err = p.checkLeaf(trust, resp.GetSvidChain(), r.ID, r.Key.Public())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAnswer, err)
@@ -100,5 +101,8 @@ func (p *serverVerifier) svid(resp *pb.IssueSVIDResponse, r SVIDRequest, address
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAnswer, err)
 	}
-	return &SVID{Chain: resp.GetSvidChain(), Leaf: leaf, Roots: v.Bundle(), Pins: identity.KeyIDs(v.Roots()), Address: address, Upstream: v.Upstream(resp.GetSvidChain())}, nil
+	return &SVID{
+		Chain: resp.GetSvidChain(), Leaf: leaf, Upstream: trust.Upstream(resp.GetSvidChain()),
+		Roots: trust.Bundle(), Pins: identity.KeyIDs(trust.Roots()), Address: address,
+	}, nil
 }

@@ -94,8 +94,8 @@ func (t *Trial) Close() {
 	t.work.Wait()
 }
 
-// Arrived reports whether a UDP packet from the admitting replica arrived. known is false if
-// UDP was not tested, or if TCP failed too.
+// Arrived reports whether a UDP packet from the admitting replica arrived. known is false if that replica did not connect over
+// TCP. It may then not have run the test at all.
 func (t *Trial) Arrived() (udp, known bool) { return t.overUDP.Load(), t.overTCP.Load() }
 
 // testAddresses returns a warning for each address of a joiner that this replica cannot reach.
@@ -105,18 +105,20 @@ func testAddresses(ctx context.Context, r catalog.Replica, nonce []byte) (warnin
 	}
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
-	var tcp, udp error
+	var tcpErr, udpErr error
 	var joinerReportsUDP bool
 	var both sync.WaitGroup
-	both.Go(func() { joinerReportsUDP, tcp = tryTCP(ctx, r.PeerAddress, nonce) })
-	both.Go(func() { udp = tryUDP(ctx, r.GossipAddress, nonce) })
+	both.Go(func() { joinerReportsUDP, tcpErr = tryTCP(ctx, r.PeerAddress, nonce) })
+	both.Go(func() { udpErr = tryUDP(ctx, r.GossipAddress, nonce) })
 	both.Wait()
 	const advice = "allow the port in the firewalls, or start the agent with an address at which other replicas can reach this machine"
-	if tcp != nil {
-		warnings = append(warnings, fmt.Sprintf("the replica that admitted this one cannot reach it over TCP at %s (%v): %s (--peer-address)", r.PeerAddress, tcp, advice))
+	if tcpErr != nil {
+		warnings = append(warnings, fmt.Sprintf("the replica that admitted this one cannot reach it over TCP at %s (%v): %s (--peer-address)",
+			r.PeerAddress, tcpErr, advice))
 	}
-	if udp != nil && !joinerReportsUDP {
-		warnings = append(warnings, fmt.Sprintf("the replica that admitted this one cannot reach it over UDP at %s (%v): %s (--gossip-address)", r.GossipAddress, udp, advice))
+	if udpErr != nil && !joinerReportsUDP {
+		warnings = append(warnings, fmt.Sprintf("the replica that admitted this one cannot reach it over UDP at %s (%v): %s (--gossip-address)",
+			r.GossipAddress, udpErr, advice))
 	}
 	return warnings
 }

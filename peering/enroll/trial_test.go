@@ -28,18 +28,20 @@ func freeAddress(t *testing.T) string {
 	return ""
 }
 
-// A port counts as blocked if the joiner listens on another one than it advertises. If only UDP is blocked, the server gives no
-// warning, because the joiner sees that itself.
+// During a join, the server connects back to the joiner's TCP and UDP addresses, and warns about those that it cannot reach. If
+// only UDP is blocked there is no warning, because the joiner sees that itself. The test simulates a blocked port by listening
+// on a port other than the advertised one.
 func TestTrialTestsTheJoinersAddresses(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		peer, gossip, listens bool // whether each advertised address is correct, and whether the joiner listens
-		want                  []string
-		arrived, known        bool // what the joiner sees of UDP
+		listens          bool // whether the joiner starts a Trial
+		tcpOpen, udpOpen bool
+		want             []string
+		arrived, known   bool // the expected results of Trial.Arrived
 	}{
-		"both are reached":           {peer: true, gossip: true, listens: true, want: nil, arrived: true, known: true},
-		"UDP is blocked":             {peer: true, listens: true, want: nil, known: true},
-		"TCP is blocked":             {gossip: true, listens: true, want: []string{"over TCP"}, arrived: true, known: false},
+		"both are reached":           {tcpOpen: true, udpOpen: true, listens: true, want: nil, arrived: true, known: true},
+		"UDP is blocked":             {tcpOpen: true, listens: true, want: nil, known: true},
+		"TCP is blocked":             {udpOpen: true, listens: true, want: []string{"over TCP"}, arrived: true, known: false},
 		"both are blocked":           {listens: true, want: []string{"over TCP", "over UDP"}, known: false},
 		"it does not ask for trials": {want: nil, known: false},
 	} {
@@ -50,10 +52,10 @@ func TestTrialTestsTheJoinersAddresses(t *testing.T) {
 			r.Replica.PeerAddress, r.Replica.GossipAddress = freeAddress(t), freeAddress(t)
 			if tt.listens {
 				peer, gossip := r.Replica.PeerAddress, r.Replica.GossipAddress
-				if !tt.peer {
+				if !tt.tcpOpen {
 					peer = "127.0.0.1:0"
 				}
-				if !tt.gossip {
+				if !tt.udpOpen {
 					gossip = "127.0.0.1:0"
 				}
 				trial, err := enroll.ListenForTrial(peer, gossip)
@@ -77,7 +79,7 @@ func TestTrialTestsTheJoinersAddresses(t *testing.T) {
 			}
 			for i, want := range tt.want {
 				if !strings.Contains(result.Warnings[i], want) {
-					t.Errorf("expected a warning of what is not reached %s, found %q", want, result.Warnings[i])
+					t.Errorf("expected a warning that contains %q, found %q", want, result.Warnings[i])
 				}
 			}
 		})

@@ -48,6 +48,7 @@ func (j *Joiner) Report(ctx context.Context, address, trustDomain, region string
 	return resp.GetTrust(), FromStatus(err)
 }
 
+// anyRoot returns a verifier that accepts a server under any root. No secret may be sent to such a server.
 func (j *Joiner) anyRoot(trustDomain, region string) *serverVerifier {
 	return &serverVerifier{pins: identity.Pins{TrustDomain: trustDomain}, region: region, now: j.Now, acceptAnyRoot: true}
 }

@@ -18,18 +18,18 @@ const (
 	maxWarning   = 1024
 )
 
-// verify verifies the response to r completely, although the server has been verified too.
+// verify checks the server's response to the join request r: its region, trust list, certificates and network.
 func (p *serverVerifier) verify(resp *pb.EnrollResponse, r Request) (*Result, error) {
-	td := p.pins.TrustDomain
-	if resp.GetTrustDomain() != td || resp.GetRegion() != r.Replica.Region || resp.GetEpoch() == 0 {
+	trustDomain := p.pins.TrustDomain
+	if resp.GetTrustDomain() != trustDomain || resp.GetRegion() != r.Replica.Region || resp.GetEpoch() == 0 {
 		return nil, fmt.Errorf("expected an admission to region %s of %s, found %.64q of %.64q, epoch %d",
-			r.Replica.Region, td, resp.GetRegion(), resp.GetTrustDomain(), resp.GetEpoch())
+			r.Replica.Region, trustDomain, resp.GetRegion(), resp.GetTrustDomain(), resp.GetEpoch())
 	}
-	v, err := p.trustFrom(resp.GetTrustList())
+	trust, err := p.trustFrom(resp.GetTrustList())
 	if err != nil {
 		return nil, err
 	}
-	if err := p.checkCertificates(v, resp, r); err != nil {
+	if err := p.checkCertificates(trust, resp, r); err != nil {
 		return nil, err
 	}
 	if err := checkNetwork(resp.GetNetwork(), &r.Replica); err != nil {
@@ -37,24 +37,23 @@ func (p *serverVerifier) verify(resp *pb.EnrollResponse, r Request) (*Result, er
 	}
 	return &Result{
 		Network: resp.GetNetwork(), Neighbors: neighbors(resp.GetNeighbors()),
-		TrustDomain: td, Region: resp.GetRegion(), AuthorityRegion: resp.GetAuthorityRegion(),
+		TrustDomain: trustDomain, Region: resp.GetRegion(), AuthorityRegion: resp.GetAuthorityRegion(),
 		Epoch: resp.GetEpoch(), Founding: resp.GetFounding(), Intermediate: resp.GetIntermediate(),
-		Chain: resp.GetSvidChain(), Roots: identity.DER(v.Roots()), TrustList: resp.GetTrustList(), Lineage: v.SignedLineage(),
+		Chain: resp.GetSvidChain(), Roots: identity.DER(trust.Roots()), TrustList: resp.GetTrustList(), Lineage: trust.SignedLineage(),
 		Directory: directory(resp.GetDirectory()), SealedKeyring: resp.GetSealedKeyring(),
 		Protocol: int(min(resp.GetProtocol(), maxProtocol)), Warnings: warnings(resp.GetWarnings()),
 	}, nil
 }
 
-// checkCertificates verifies the joiner's new certificates.
-func (p *serverVerifier) checkCertificates(v *identity.Verifier, resp *pb.EnrollResponse, r Request) error {
+func (p *serverVerifier) checkCertificates(trust *identity.Verifier, resp *pb.EnrollResponse, r Request) error {
 	if !resp.GetFounding() {
 		id := identity.ReplicaID(p.pins.TrustDomain, r.Replica.Region, r.Replica.Name)
-		return p.checkLeaf(v, resp.GetSvidChain(), id, r.Key.Public())
+		return p.checkLeaf(trust, resp.GetSvidChain(), id, r.Key.Public())
 	}
 	if r.IntermediateKey == nil {
 		return errors.New("the server asked this replica to create the region, but the request had no key for the region's CA")
 	}
-	ca, err := checkCA(v, resp.GetIntermediate(), r.Replica.Region, resp.GetEpoch())
+	ca, err := checkCA(trust, resp.GetIntermediate(), r.Replica.Region, resp.GetEpoch())
 	if err != nil {
 		return err
 	}
@@ -62,8 +61,8 @@ func (p *serverVerifier) checkCertificates(v *identity.Verifier, resp *pb.Enroll
 }
 
 // checkLeaf checks that a chain is trusted, is valid now, and has the expected identity and key.
-func (p *serverVerifier) checkLeaf(v *identity.Verifier, chain [][]byte, id identity.ID, key crypto.PublicKey) error {
-	got, err := v.VerifyChain(chain, p.now())
+func (p *serverVerifier) checkLeaf(trust *identity.Verifier, chain [][]byte, id identity.ID, key crypto.PublicKey) error {
+	got, err := trust.VerifyChain(chain, p.now())
 	if err != nil {
 		return err
 	}
@@ -79,13 +78,13 @@ func (p *serverVerifier) checkLeaf(v *identity.Verifier, chain [][]byte, id iden
 
 func sameKey(c *x509.Certificate, key crypto.PublicKey) error {
 	type equaler interface{ Equal(crypto.PublicKey) bool }
-	if own, ok := c.PublicKey.(equaler); !ok || !own.Equal(key) {
+	if certKey, ok := c.PublicKey.(equaler); !ok || !certKey.Equal(key) {
 		return errors.New("the certificate is for another key than the requested one")
 	}
 	return nil
 }
 
-// directory keeps the valid entries. Dropping an invalid one only loses a seed address.
+// directory decodes the known replicas in a join response. It drops invalid entries, which only loses a seed address.
 func directory(in []*pb.Replica) []catalog.Replica {
 	var out []catalog.Replica
 	for _, p := range in[:min(len(in), maxDirectory)] {

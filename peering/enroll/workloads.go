@@ -32,17 +32,17 @@ type MachineAttempt struct {
 	Ticket string
 }
 
-// FetchJWT implements the service.
+// FetchJWT issues a JWT-SVID to a workload.
 func (s *Server) FetchJWT(ctx context.Context, req *pb.IssueJWTRequest) (*pb.IssueJWTResponse, error) {
 	return forWorkload(ctx, s, "issue JWT", func() (*pb.IssueJWTResponse, error) { return s.Workloads.IssueJWT(ctx, req) })
 }
 
-// FetchBundles implements the service.
+// FetchBundles returns the trust bundles that a workload requests.
 func (s *Server) FetchBundles(ctx context.Context, req *pb.GetBundlesRequest) (*pb.GetBundlesResponse, error) {
 	return forWorkload(ctx, s, "get bundles", func() (*pb.GetBundlesResponse, error) { return s.Workloads.GetBundles(ctx, req) })
 }
 
-// MachineSVID implements the service.
+// MachineSVID checks that a request is signed with the machine's key, and passes it to [Workloads].
 func (s *Server) MachineSVID(ctx context.Context, req *pb.MachineSVIDRequest) (*pb.MachineSVIDResponse, error) {
 	return forWorkload(ctx, s, "machine SVID", func() (_ *pb.MachineSVIDResponse, err error) {
 		a := MachineAttempt{TokenID: req.GetTokenId(), Key: identity.SPKIKeyID(req.GetMachineKey()), Origin: rpc.Origin(ctx)}
@@ -60,16 +60,17 @@ func (s *Server) MachineSVID(ctx context.Context, req *pb.MachineSVIDRequest) (*
 	})
 }
 
+// machineStatement returns the bytes that a machine signs to prove possession of its key.
 func machineStatement(req *pb.MachineSVIDRequest) []byte {
 	return append([]byte(req.GetTokenId()), req.GetCsr()...)
 }
 
-func forWorkload[A any](ctx context.Context, s *Server, what string, decide func() (*A, error)) (answer *A, err error) {
+func forWorkload[A any](ctx context.Context, s *Server, what string, handle func() (*A, error)) (answer *A, err error) {
 	if s.Workloads == nil {
 		return nil, status.Error(codes.Unimplemented, "this server does not serve workloads")
 	}
-	if err = s.admitCall(ctx); err == nil {
-		answer, err = decide()
+	if err = s.checkRateLimit(ctx); err == nil {
+		answer, err = handle()
 	}
 	if err != nil {
 		return nil, s.fail(ctx, what, err)

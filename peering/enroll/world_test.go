@@ -229,7 +229,10 @@ func (s *syncBuffer) String() string {
 // newWorld starts a region; its server has a clock of its own, if one is given.
 func newWorld(t *testing.T, clock ...func() time.Time) *world {
 	t.Helper()
-	now := append(clock, time.Now)[0]
+	now := time.Now
+	if len(clock) > 0 {
+		now = clock[0]
+	}
 	d := peertest.New(t)
 	w := &world{log: &syncBuffer{}, region: &region{
 		t: t, domain: d, tokens: map[string]enroll.TokenRecord{},

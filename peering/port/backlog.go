@@ -10,7 +10,8 @@ import (
 const (
 	// backlogPerHandshake is how many connections may wait for each of [Options.MaxHandshakes].
 	backlogPerHandshake = 8
-	// backlogTimeout limits the wait in the backlog. It is longer than the shortest retry delay of a dropped machine.
+	// backlogTimeout limits the wait in the backlog. It exceeds the shortest time that a refused machine waits before it
+	// retries.
 	backlogTimeout = 3 * time.Second
 )
 
@@ -26,9 +27,9 @@ type backlog struct {
 }
 
 type waiting struct {
-	conn  net.Conn
-	from  netip.Addr
-	until time.Time
+	conn     net.Conn
+	from     netip.Addr
+	deadline time.Time
 }
 
 func newBacklog(size, perAddress int) *backlog {
@@ -44,7 +45,6 @@ func (b *backlog) add(conn net.Conn, from netip.Addr) bool {
 	return true
 }
 
-// collect moves the arrivals to the stack.
 func (b *backlog) collect() {
 	for len(b.arrivals) > 0 {
 		b.stack = append(b.stack, <-b.arrivals)
@@ -68,7 +68,7 @@ func (p *Port) serveBacklog(ctx context.Context) {
 		var expired <-chan time.Time
 		if len(b.stack) > 0 {
 			freed = p.handshakes.freed
-			expired = time.After(time.Until(b.stack[0].until))
+			expired = time.After(time.Until(b.stack[0].deadline))
 		}
 		select {
 		case <-ctx.Done():
@@ -86,7 +86,7 @@ func (p *Port) serveBacklog(ctx context.Context) {
 
 func (p *Port) dropExpired() {
 	b := p.backlog
-	for len(b.stack) > 0 && !time.Now().Before(b.stack[0].until) {
+	for len(b.stack) > 0 && !time.Now().Before(b.stack[0].deadline) {
 		b.slots.release(b.stack[0].from)
 		p.refuse(b.stack[0].conn, "handshakes")
 		b.stack = b.stack[1:]
@@ -101,7 +101,7 @@ func (p *Port) startNewest(ctx context.Context) {
 		switch {
 		case p.handshakes.take(w.from):
 			p.start(ctx, w.conn, p.handshakes)
-		case p.handshakes.isUsedUpBy(w.from):
+		case p.handshakes.isAtAddressLimit(w.from):
 			p.refuse(w.conn, "handshakes")
 		default:
 			return

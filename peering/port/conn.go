@@ -17,7 +17,7 @@ const (
 	Lease  = "fed-lease"
 )
 
-// Conn is a connection after its handshake.
+// Conn is a connection to or from a replica's peer port after the TLS handshake, with its protocol and the peer's identity.
 type Conn struct {
 	net.Conn
 	protocol string
@@ -40,14 +40,14 @@ func newConn(c *tls.Conn, guard *identity.Guard, gate *Gate, onClose func()) (*C
 		}
 		conn.peer = id
 		conn.issuer, _, _ = identity.RegionOf(state.PeerCertificates[1]) // the handshake has checked it
-		leave, err := gate.enter(conn, func() { _ = c.NetConn().Close() })
+		leaveGate, err := gate.enter(conn, func() { _ = c.NetConn().Close() })
 		if err != nil {
 			return nil, err
 		}
 		// The guard closes the underlying connection, which never blocks. The owner of the Conn then gets an error and
 		// closes it.
 		untrack := guard.Track(c.NetConn(), state)
-		release = func() { untrack(); leave() }
+		release = func() { untrack(); leaveGate() }
 	}
 	conn.close = sync.OnceValue(func() error {
 		release()

@@ -23,21 +23,21 @@ type Gate struct {
 func (g *Gate) Shut(refuses func(identity.ID) bool) int {
 	g.mu.Lock()
 	g.refuses = refuses
-	var cut []func()
-	for c, end := range g.open {
+	var toClose []func()
+	for c, closeConn := range g.open {
 		if refuses != nil && refuses(c.peer) {
-			cut = append(cut, end)
+			toClose = append(toClose, closeConn)
 		}
 	}
 	g.mu.Unlock()
-	for _, end := range cut { // the lock is released, because closing a Conn takes it
-		end()
+	for _, closeConn := range toClose { // the lock is released, because closing a Conn takes it
+		closeConn()
 	}
-	return len(cut)
+	return len(toClose)
 }
 
 // enter registers a connection with the gate until leave is called. A nil Gate is open.
-func (g *Gate) enter(c *Conn, end func()) (leave func(), err error) {
+func (g *Gate) enter(c *Conn, closeConn func()) (leave func(), err error) {
 	if g == nil {
 		return func() {}, nil
 	}
@@ -49,7 +49,7 @@ func (g *Gate) enter(c *Conn, end func()) (leave func(), err error) {
 	if g.open == nil {
 		g.open = map[*Conn]func(){}
 	}
-	g.open[c] = end
+	g.open[c] = closeConn
 	return func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()

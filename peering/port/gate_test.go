@@ -12,9 +12,11 @@ import (
 
 func TestShutGateRefusesAndClosesTheConnectionsOfAnotherRegion(t *testing.T) {
 	d := peertest.New(t)
-	a, sibling, foreign := d.Replica("us-west", "a", time.Now()), d.Replica("us-west", "b", time.Now()), d.Replica("eu-central", "c", time.Now())
+	server := d.Replica("us-west", "a", time.Now())
+	sibling := d.Replica("us-west", "b", time.Now())
+	foreign := d.Replica("eu-central", "c", time.Now())
 	gate := &port.Gate{}
-	p := a.Port(func(o *port.Options) { o.Gate = gate })
+	p := server.Port(func(o *port.Options) { o.Gate = gate })
 	echo(t, p.Listener(port.GRPC))
 	dial := func(r *peertest.Party) (*port.Conn, error) {
 		c, err := r.Dialer().Dial(t.Context(), port.GRPC, p.Addr().String(), anyReplica)
@@ -24,19 +26,19 @@ func TestShutGateRefusesAndClosesTheConnectionsOfAnotherRegion(t *testing.T) {
 		}
 		return c, err
 	}
-	near, err1 := dial(sibling)
-	far, err2 := dial(foreign)
+	siblingConn, err1 := dial(sibling)
+	foreignConn, err2 := dial(foreign)
 	if err1 != nil || err2 != nil {
 		t.Fatal(err1, err2)
 	}
-	abroad := func(id identity.ID) bool { return id.Region != "us-west" }
-	if n := gate.Shut(abroad); n != 1 {
+	inOtherRegion := func(id identity.ID) bool { return id.Region != "us-west" }
+	if n := gate.Shut(inOtherRegion); n != 1 {
 		t.Errorf("expected one connection to be closed, found %d", n)
 	}
-	if roundTrip(far) == nil {
+	if roundTrip(foreignConn) == nil {
 		t.Error("the connection of another region is still open")
 	}
-	if err := roundTrip(near); err != nil {
+	if err := roundTrip(siblingConn); err != nil {
 		t.Errorf("the connection of a sibling was cut: %v", err)
 	}
 	if _, err := dial(foreign); err == nil {
@@ -45,12 +47,12 @@ func TestShutGateRefusesAndClosesTheConnectionsOfAnotherRegion(t *testing.T) {
 	if _, err := dial(sibling); err != nil {
 		t.Errorf("a sibling was refused: %v", err)
 	}
-	gate.Shut(nil)
+	gate.Shut(nil) // opens the gate
 	if _, err := dial(foreign); err != nil {
 		t.Errorf("the gate is open again, and still refuses: %v", err)
 	}
 	if n := gate.Shut(func(identity.ID) bool { return false }); n != 0 {
-		t.Errorf("closed %d that it does not refuse", n)
+		t.Errorf("a gate that blocks no peer closed %d connections", n)
 	}
 }
 
@@ -67,7 +69,7 @@ func TestShutGateBlocksOutgoingConnections(t *testing.T) {
 		}
 		t.Fatalf("expected %v, found %v", port.ErrShut, err)
 	}
-	dialer.Gate.Shut(nil)
+	dialer.Gate.Shut(nil) // opens the gate
 	c, err := dialer.Dial(t.Context(), port.GRPC, p.Addr().String(), anyReplica)
 	if err != nil {
 		t.Fatal(err)

@@ -39,21 +39,21 @@ func (l *limiter) release(a netip.Addr) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.total--
-	if l.byAddress[a]--; l.byAddress[a] <= 0 {
+	l.byAddress[a]--
+	if l.byAddress[a] <= 0 {
 		delete(l.byAddress, a)
 	}
 	wait.Wake(l.freed)
 }
 
-// isUsedUpBy reports whether an address has reached its own limit.
-func (l *limiter) isUsedUpBy(a netip.Addr) bool {
+func (l *limiter) isAtAddressLimit(a netip.Addr) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.byAddress[a] >= l.perAddress
 }
 
-// remote returns the address by which limits are counted.
-func remote(a net.Addr) netip.Addr {
+// limitKey returns the IP address under which a client is counted in the per-address limits.
+func limitKey(a net.Addr) netip.Addr {
 	ap, err := netip.ParseAddrPort(a.String())
 	if err != nil {
 		return netip.Addr{}

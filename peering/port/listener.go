@@ -12,7 +12,7 @@ const (
 	queueTimeout = 5 * time.Second
 )
 
-// listener is the net.Listener of one protocol.
+// listener is the net.Listener of one ALPN protocol. The [Port] queues connections for it after their TLS handshake.
 type listener struct {
 	addr  net.Addr
 	queue chan *Conn

@@ -46,7 +46,7 @@ func TestSocketInUseIsKeptAndAStaleOneReplaced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stale.SetUnlinkOnClose(false)
+	stale.SetUnlinkOnClose(false) // leaves the file behind, as a killed process does
 	_ = stale.Close()
 	l, err = port.ListenLocal(path)
 	if err != nil {

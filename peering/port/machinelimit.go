@@ -2,11 +2,11 @@ package port
 
 import "syscall"
 
-// maxMachines limits the connections of [Lease], which machines keep open. One address can use half of them.
+// maxMachines limits the connections to the [Lease] protocol, which machines outside Kubernetes keep open.
 const maxMachines = 40_000
 
-// machineLimit lowers maxMachines if the process may open too few files. It reserves otherConnections descriptors, but at most half
-// of all.
+// machineLimit returns how many such connections the process's limit of open files allows, up to maxMachines. It keeps
+// otherConnections descriptors free for the other protocols, but always leaves at least half of the descriptors to machines.
 func machineLimit(otherConnections int) int {
 	var files syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {

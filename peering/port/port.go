@@ -75,7 +75,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Port is a listening TCP port.
+// Port is a replica's TLS port. It performs the handshakes, and passes each connection to the listener of its ALPN protocol.
 type Port struct {
 	opt       Options
 	tcp       net.Listener
@@ -195,7 +195,7 @@ func (p *Port) Run(ctx context.Context) error {
 
 // take starts the handshake of a new connection. At the limits, it queues or drops the connection.
 func (p *Port) take(ctx context.Context, raw net.Conn) {
-	from := remote(raw.RemoteAddr())
+	from := limitKey(raw.RemoteAddr())
 	switch {
 	case p.opt.Workloads && !p.workloadRate.Allow(from):
 		p.refuse(raw, "connections")
@@ -203,7 +203,7 @@ func (p *Port) take(ctx context.Context, raw net.Conn) {
 		p.start(ctx, raw, p.handshakes)
 	case p.reserve.take(from):
 		p.start(ctx, raw, p.reserve.slots)
-	case p.opt.Workloads || p.handshakes.isUsedUpBy(from):
+	case p.opt.Workloads || p.handshakes.isAtAddressLimit(from):
 		// No slot is free. Workloads may not wait for one, nor may an address that already holds its whole share.
 		p.refuse(raw, "handshakes")
 	default:
@@ -215,7 +215,7 @@ func (p *Port) take(ctx context.Context, raw net.Conn) {
 
 // start begins the handshake of a connection that has a slot. It drops the connection if too many are open.
 func (p *Port) start(ctx context.Context, raw net.Conn, slots *limiter) {
-	from := remote(raw.RemoteAddr())
+	from := limitKey(raw.RemoteAddr())
 	if !p.connections.take(from) {
 		slots.release(from)
 		p.refuse(raw, "connections")
@@ -234,7 +234,7 @@ func (p *Port) refuse(raw net.Conn, reason string) {
 // calls release when it is closed.
 func (p *Port) serve(ctx context.Context, raw net.Conn, slots *limiter, release func()) {
 	c, err := p.handshake(ctx, raw, release)
-	from := remote(raw.RemoteAddr())
+	from := limitKey(raw.RemoteAddr())
 	slots.release(from)
 	if err != nil {
 		p.logHandshakeFailure(raw.RemoteAddr(), err)
@@ -261,15 +261,15 @@ func (p *Port) logHandshakeFailure(from net.Addr, err error) {
 		level = slog.LevelInfo
 	}
 	attributes := []any{"peer", from, "error", err}
-	if p.opt.Workloads && ignoresCertificateFiles(err) {
+	if p.opt.Workloads && lacksTLSSetup(err) {
 		attributes = append(attributes, "hint", `if the client is gRPC for Java, it cannot use the default bootstrap; use "federator xds bootstrap --language java" and run the relay`)
 	}
 	p.opt.Log.Log(context.Background(), level, "a peer failed to authenticate", attributes...)
 }
 
-// ignoresCertificateFiles reports whether a client aborted the handshake with an alert, as it does
+// lacksTLSSetup reports whether a client aborted the handshake with an alert, as it does
 // without the trust bundle, or sent no certificate. crypto/tls has no error values for these.
-func ignoresCertificateFiles(err error) bool {
+func lacksTLSSetup(err error) bool {
 	op, isOp := errors.AsType[*net.OpError](err)
 	return isOp && op.Op == "remote error" || strings.Contains(err.Error(), "didn't provide a certificate")
 }
@@ -310,7 +310,7 @@ func isAlertAboutIssuer(err error) bool {
 // admit wraps and counts the connection. Closing it afterwards releases all its limits.
 func (p *Port) admit(t *tls.Conn, release func()) (*Conn, error) {
 	protocol := t.ConnectionState().NegotiatedProtocol
-	from := remote(t.RemoteAddr())
+	from := limitKey(t.RemoteAddr())
 	if protocol == Enroll && !p.enrolling.take(from) {
 		return nil, errors.New("too many enrolments from one address")
 	}
@@ -349,7 +349,7 @@ func (p *Port) serverConfig() *tls.Config {
 		if len(hello.SupportedProtos) != 1 {
 			return nil, fmt.Errorf("%w: expected exactly one of %v, found %.100q", identity.ErrALPN, known, hello.SupportedProtos)
 		}
-		if hello.SupportedProtos[0] == Enroll && !p.enrollRate.Allow(remote(hello.Conn.RemoteAddr())) {
+		if hello.SupportedProtos[0] == Enroll && !p.enrollRate.Allow(limitKey(hello.Conn.RemoteAddr())) {
 			return nil, errors.New("too many enrolments from one address in a short time")
 		}
 		return pick(hello)

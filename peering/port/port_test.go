@@ -23,6 +23,9 @@ func TestMain(m *testing.M) { leaks.Main(m) }
 // waitTimeout limits the wait for an expected event.
 const waitTimeout = 30 * time.Second
 
+// defaultTimeout makes DialTLS use its default.
+const defaultTimeout = 0
+
 var anyReplica = identity.AllowReplica(peertest.TrustDomain)
 
 func pins(d *peertest.Domain) identity.Pins {
@@ -102,7 +105,8 @@ func TestClientWithoutACertificateReachesEnrolmentOnly(t *testing.T) {
 	p := d.Replica("us-west", "a", time.Now()).Port(nil)
 	for _, protocol := range []string{port.Raft, port.Gossip, port.GRPC, port.Enroll} {
 		peers := echo(t, p.Listener(protocol))
-		c, err := port.DialTLS(t.Context(), p.Addr().String(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{protocol}}, 0)
+		noCertificate := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{protocol}}
+		c, err := port.DialTLS(t.Context(), p.Addr().String(), noCertificate, defaultTimeout)
 		if err == nil {
 			defer c.Close()
 			err = roundTrip(c)
@@ -148,6 +152,8 @@ func TestTLS12IsRefused(t *testing.T) {
 	}
 }
 
+// Each peertest.New has its own root. The client must refuse the server. If the client skips that check, the server must refuse
+// it.
 func TestReplicaOfAnotherTrustDomainIsRefusedBothWays(t *testing.T) {
 	p := peertest.New(t).Replica("us-west", "a", time.Now()).Port(nil)
 	echo(t, p.Listener(port.GRPC))
@@ -158,7 +164,7 @@ func TestReplicaOfAnotherTrustDomainIsRefusedBothWays(t *testing.T) {
 	}
 	config := foreign.TLS().Client(port.GRPC, anyReplica)
 	config.VerifyConnection = nil
-	c, err := port.DialTLS(t.Context(), p.Addr().String(), config, 0)
+	c, err := port.DialTLS(t.Context(), p.Addr().String(), config, defaultTimeout)
 	if err == nil {
 		defer c.Close()
 		err = roundTrip(c)
@@ -170,7 +176,9 @@ func TestReplicaOfAnotherTrustDomainIsRefusedBothWays(t *testing.T) {
 
 func TestOpenConnectionIsClosedWhenItsPeerIsRevoked(t *testing.T) {
 	d := peertest.New(t)
-	server, client, other := d.Replica("us-west", "a", time.Now()), d.Replica("us-west", "b", time.Now()), d.Replica("us-west", "c", time.Now())
+	server := d.Replica("us-west", "a", time.Now())
+	client := d.Replica("us-west", "b", time.Now())
+	other := d.Replica("us-west", "c", time.Now())
 	p := server.Port(nil)
 	echo(t, p.Listener(port.Raft))
 	dial := func(r *peertest.Party) *port.Conn {
@@ -221,7 +229,8 @@ func TestDialledConnectionIsClosedWhenTheServerIsRevoked(t *testing.T) {
 func TestIdleHandshakeTimesOutAndFreesItsSlot(t *testing.T) {
 	d := peertest.New(t)
 	p := d.Replica("us-west", "a", time.Now()).Port(func(o *port.Options) {
-		o.HandshakeTimeout, o.MaxHandshakes = 500*time.Millisecond, 2
+		o.HandshakeTimeout = 500 * time.Millisecond
+		o.MaxHandshakes = 2 // one address may use half of them, so both clients of this test need the same slot
 	})
 	peers := echo(t, p.Listener(port.GRPC))
 	silent, err := net.Dial("tcp", p.Addr().String())
@@ -246,14 +255,16 @@ func TestIdleHandshakeTimesOutAndFreesItsSlot(t *testing.T) {
 	<-peers
 }
 
-// The first call makes the replica's address known. Silent clients then fill all slots, and the second call must still succeed.
+// The port reserves handshake slots for addresses from which a replica has authenticated. After a replica's first call, idle
+// clients fill all ordinary slots and the backlog. The replica's second call must still succeed.
 func TestReserveAdmitsKnownReplicaWhenHandshakeSlotsAreFull(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("needs more loopback addresses than 127.0.0.1")
 	}
 	d := peertest.New(t)
 	p := d.Replica("us-west", "a", time.Now()).Port(func(o *port.Options) {
-		o.HandshakeTimeout, o.MaxHandshakes = time.Hour, 2
+		o.HandshakeTimeout = time.Hour
+		o.MaxHandshakes = 2
 	})
 	peers := echo(t, p.Listener(port.GRPC))
 	other := d.Replica("us-west", "b", time.Now()).Dialer()
@@ -272,7 +283,7 @@ func TestReserveAdmitsKnownReplicaWhenHandshakeSlotsAreFull(t *testing.T) {
 	call()
 
 	var foreign net.Conn
-	for host := range byte(2 + 16 + 1) { // the handshakes, the backlog, and one more
+	for host := range byte(2 + 16 + 1) { // 2 handshake slots, a backlog of 8 per slot, and one client too many
 		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2+host)}}
 		c, err := dialer.Dial("tcp", p.Addr().String())
 		if err != nil {
@@ -296,7 +307,8 @@ func TestNewestWaitingClientGetsTheNextHandshake(t *testing.T) {
 	}
 	d := peertest.New(t)
 	p := d.Replica("us-west", "a", time.Now()).Port(func(o *port.Options) {
-		o.HandshakeTimeout, o.MaxHandshakes = time.Hour, 2
+		o.HandshakeTimeout = time.Hour
+		o.MaxHandshakes = 2
 	})
 	dial := func(host byte) net.Conn {
 		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}}
@@ -345,10 +357,13 @@ func TestGarbageNeverReachesAListener(t *testing.T) {
 
 func TestEnrollConnectionsAreLimitedPerAddress(t *testing.T) {
 	d := peertest.New(t)
-	p := d.Replica("us-west", "a", time.Now()).Port(func(o *port.Options) { o.MaxEnroll, o.EnrollBurst = 2, 100_000 })
+	p := d.Replica("us-west", "a", time.Now()).Port(func(o *port.Options) {
+		o.MaxEnroll = 2
+		o.EnrollBurst = 100_000 // keeps the rate limit out of this test
+	})
 	echo(t, p.Listener(port.Enroll))
 	dial := func() (net.Conn, error) {
-		c, err := port.DialTLS(t.Context(), p.Addr().String(), pins(d).ClientTLS(port.Enroll), 0)
+		c, err := port.DialTLS(t.Context(), p.Addr().String(), pins(d).ClientTLS(port.Enroll), defaultTimeout)
 		if err != nil {
 			return nil, err
 		}
@@ -372,13 +387,14 @@ func TestEnrollConnectionsAreLimitedPerAddress(t *testing.T) {
 	})
 }
 
+// With a burst of 3 and practically no refill, only the first three of six connections are accepted.
 func TestEnrollRateIsLimitedPerAddress(t *testing.T) {
 	d := peertest.New(t)
 	p := d.Replica("us-west", "a", time.Now()).Port(func(o *port.Options) { o.EnrollRate, o.EnrollBurst = 0.001, 3 })
 	echo(t, p.Listener(port.Enroll))
 	refused := 0
 	for range 6 {
-		c, err := port.DialTLS(t.Context(), p.Addr().String(), pins(d).ClientTLS(port.Enroll), 0)
+		c, err := port.DialTLS(t.Context(), p.Addr().String(), pins(d).ClientTLS(port.Enroll), defaultTimeout)
 		if err != nil {
 			refused++
 			continue
@@ -415,6 +431,7 @@ func TestListenerEndsWithItsPort(t *testing.T) {
 	}
 }
 
+// Both ends renew their certificates, and the trust list changes. An existing connection and a new one must both work.
 func TestRenewalCutsNoConnection(t *testing.T) {
 	d := peertest.New(t)
 	server, client := d.Replica("us-west", "a", time.Now()), d.Replica("us-west", "b", time.Now())
@@ -432,7 +449,7 @@ func TestRenewalCutsNoConnection(t *testing.T) {
 	for _, r := range []*peertest.Party{server, client} {
 		d.Renew(r)
 	}
-	d.Region("eu-central") // a change of the trust list
+	d.Region("eu-central") // adds a region, which changes the trust list
 	for _, c := range []*port.Conn{before, dial()} {
 		if err := roundTrip(c); err != nil {
 			t.Error(err)

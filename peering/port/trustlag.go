@@ -16,7 +16,7 @@ type trustLag struct {
 	first, last time.Time // the current series of failures
 }
 
-// explains reports whether an error is of that kind, and such errors have not gone on for too long.
+// explains reports whether an outdated trust list can have caused err, and the series of such errors is within trustLagLimit.
 func (l *trustLag) explains(err error, now time.Time) bool {
 	if text := err.Error(); !strings.Contains(text, "is not in the trust list") && !strings.Contains(text, "tls: bad certificate") {
 		return false

@@ -27,12 +27,12 @@ func BenchmarkResyncOf100000Names(b *testing.B) {
 	o := newOrigin("eu", 1)
 	records := make([]catalog.Record, 100_000)
 	for i := range records {
-		records[i] = set(fmt.Sprint("s", i), 0)
-		one := records[i].Set.Endpoints[0]
+		records[i] = endpointSet(fmt.Sprint("s", i), 0)
+		endpoint := records[i].Set.Endpoints[0]
 		for e := range 9 {
-			one.ID = fmt.Sprint("e", e+1)
-			one.Address = netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), byte(e + 1)})
-			records[i].Set.Endpoints = append(records[i].Set.Endpoints, one)
+			endpoint.ID = fmt.Sprint("e", e+1)
+			endpoint.Address = netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), byte(e + 1)})
+			records[i].Set.Endpoints = append(records[i].Set.Endpoints, endpoint)
 		}
 	}
 	must(o.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 2, Seq: 1}, Records: records}))
@@ -40,12 +40,12 @@ func BenchmarkResyncOf100000Names(b *testing.B) {
 	for b.Loop() {
 		to := newFollower()
 		to.connect("eu")
-		w, _ := newWatch(b, o, catalog.Version{}, false)
+		w, _ := newWatch(b, o, catalog.Version{}, allowDeltas)
 		w.stream = &receiverStream{b: b, to: to}
 		must(w.hello())
 		must(w.catchUp(context.Background()))
 		if to.Version("eu") != o.Version("eu") {
-			b.Fatal("not taken over")
+			b.Fatal("the follower has not reached the origin's version")
 		}
 	}
 }
@@ -54,7 +54,7 @@ func BenchmarkResyncOf100000Names(b *testing.B) {
 func BenchmarkCacheOf100000Names(b *testing.B) {
 	records := make([]catalog.Record, 100_000)
 	for i := range records {
-		records[i] = set(fmt.Sprint("s", i), 0)
+		records[i] = endpointSet(fmt.Sprint("s", i), 0)
 	}
 	for b.Loop() {
 		c, err := OpenCache(b.TempDir()+"/imports.db", CacheConfig{Now: time.Now})

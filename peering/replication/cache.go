@@ -16,8 +16,9 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// Cache stores the imported regions on disk. It writes changes in batches. A region's version and records change in one
-// transaction, so after a crash the stream resumes from a consistent state. It is safe for concurrent use.
+// Cache keeps the records of other regions on disk, so that a restarted replica can serve them before it reaches those regions.
+// It writes in batches. A region's version and records change in one transaction, so after a crash the replication stream
+// resumes from a consistent state. It is safe for concurrent use.
 type Cache struct {
 	path     string
 	log      *slog.Logger
@@ -44,12 +45,11 @@ type CacheConfig struct {
 	Interval time.Duration
 }
 
-// change holds the unwritten changes of one region. It holds at most one entry for each record of the region, however many
-// changes it gathers.
+// change holds the unwritten changes of one region, merged into at most one entry for each record.
 type change struct {
 	version catalog.Version
 	replace bool                                  // records is the region's complete state
-	partial bool                                  // that complete state may lack fields
+	partial bool                                  // an older release imported that state, and may have dropped fields
 	forget  bool                                  // the region must be deleted
 	records map[catalog.RecordKey]*catalog.Record // a nil value deletes the record
 }

@@ -45,6 +45,8 @@ func sorted(all []catalog.Snapshot) []catalog.Snapshot {
 	return all
 }
 
+// Two regions publish random changes, both to the cache and to an in-memory model, while the cache is flushed and reopened at
+// random. At the end, a reopened cache must hold the same snapshots as the model.
 func TestCacheKeepsFlushedStateAcrossRestarts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		dir, err := os.MkdirTemp("", "cache")
@@ -66,13 +68,13 @@ func TestCacheKeepsFlushedStateAcrossRestarts(t *testing.T) {
 		for range rapid.IntRange(0, 20).Draw(t, "steps") {
 			o := origins[rapid.SampledFrom([]string{"eu", "us"}).Draw(t, "region")]
 			switch rapid.IntRange(0, 5).Draw(t, "step") {
-			case 0:
+			case 0: // restart
 				must(c.Close())
 				c = openTestCache(t, path, nil)
 				origins["eu"].Cache, origins["us"].Cache = c, c
 			case 1:
 				must(c.Flush())
-			case 2:
+			case 2: // the region is removed, and joins again
 				epoch := o.Version(o.region).Epoch
 				o.Forget(o.region)
 				o.startEpoch(epoch + 1)
@@ -102,18 +104,18 @@ func TestCacheStaysConsistentAfterCrash(t *testing.T) {
 	c := openTestCache(t, path, nil)
 	o := newOrigin("eu", 1)
 	o.Cache = c
-	o.publish([]catalog.Record{set("web", 1)})
-	c.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 2}, Records: []catalog.Record{set("web", 1)}})
+	o.publish([]catalog.Record{endpointSet("web", 1)})
+	c.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 2}, Records: []catalog.Record{endpointSet("web", 1)}})
 	must(c.Flush())
-	o.publish([]catalog.Record{set("web", 2), set("api", 2)})
+	o.publish([]catalog.Record{endpointSet("web", 2), endpointSet("api", 2)})
 	crashed := filepath.Join(t.TempDir(), "imports.db")
 	copyFile(t, path, crashed)
 	must(c.Close())
 	got := openTestCache(t, crashed, nil)
 	defer got.Close()
 	all := got.Load()
-	if len(all) != 1 || all[0].Version.Seq != 2 || !reflect.DeepEqual(all[0].Records, []catalog.Record{set("web", 1)}) {
-		t.Fatalf("got %+v", all)
+	if len(all) != 1 || all[0].Version.Seq != 2 || !reflect.DeepEqual(all[0].Records, []catalog.Record{endpointSet("web", 1)}) {
+		t.Fatalf("got %+v, want version 1.2 with only the first record of web", all)
 	}
 }
 
@@ -135,7 +137,7 @@ func populatedCache(t *testing.T) string {
 	for _, region := range []string{"eu", "us"} {
 		var records []catalog.Record
 		for i := range 50 {
-			records = append(records, set(region+string(rune('a'+i%26))+string(rune('a'+i/26)), i))
+			records = append(records, endpointSet(region+string(rune('a'+i%26))+string(rune('a'+i/26)), i))
 		}
 		c.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 7}, Records: records})
 	}
@@ -153,9 +155,9 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 			damage:        func(t *testing.T, p string) { must(os.WriteFile(p, bytes.Repeat([]byte("no"), 9000), 0o600)) },
 			intactRegions: 0,
 		},
-		"a stub":    {damage: func(t *testing.T, p string) { must(os.Truncate(p, 100)) }, intactRegions: 0},
-		"truncated": {damage: func(t *testing.T, p string) { must(os.Truncate(p, 3*int64(os.Getpagesize()))) }, intactRegions: 0},
-		"a rotten record": {
+		"100 bytes left": {damage: func(t *testing.T, p string) { must(os.Truncate(p, 100)) }, intactRegions: 0},
+		"truncated":      {damage: func(t *testing.T, p string) { must(os.Truncate(p, 3*int64(os.Getpagesize()))) }, intactRegions: 0},
+		"a record with a wrong checksum": {
 			damage: func(t *testing.T, p string) {
 				b, err := os.ReadFile(p)
 				must(err)
@@ -167,7 +169,7 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 		"a lost record": {
 			damage: func(t *testing.T, p string) {
 				edit(t, p, func(regions *bolt.Bucket) error {
-					r := set("usaa", 0)
+					r := endpointSet("usaa", 0)
 					return regions.Bucket([]byte("us")).Bucket(recordsBucket()).Delete([]byte(r.Key()))
 				})
 			},
@@ -176,7 +178,7 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 		"a record that breaks the rules": {
 			damage: func(t *testing.T, p string) {
 				edit(t, p, func(regions *bolt.Bucket) error {
-					r := set("usaa", 0)
+					r := endpointSet("usaa", 0)
 					r.Set.Endpoints[0].Weight = 0
 					b, err := proto.Marshal(RecordToPB(&r))
 					must(err)
@@ -193,7 +195,7 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 			},
 			intactRegions: 0,
 		},
-		"it crashed three times": {
+		"three earlier attempts to open it crashed": {
 			damage:        func(t *testing.T, p string) { must(os.WriteFile(p+".opening", []byte("3"), 0o600)) },
 			intactRegions: 0,
 		},
@@ -209,15 +211,15 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 			if !strings.Contains(log.String(), "damaged") {
 				t.Fatalf("no warning: %s", log.String())
 			}
-			if aside, _ := filepath.Glob(path + ".damaged-*"); len(aside) != 1 {
-				t.Fatalf("%d files were renamed", len(aside))
+			if leftovers, _ := filepath.Glob(path + ".damaged-*"); len(leftovers) != 1 {
+				t.Fatalf("%d files were renamed, want 1", len(leftovers))
 			}
 			must(cache.Close())
 			log.Reset()
 			cache = openTestCache(t, path, &log)
 			defer cache.Close()
 			if log.Len() > 0 || len(cache.Load()) != c.intactRegions {
-				t.Fatalf("the new file is not whole: %s", log.String())
+				t.Fatalf("want the new file to load the intact regions without a warning, got the log: %s", log.String())
 			}
 		})
 	}
@@ -236,10 +238,10 @@ func TestCacheInUseIsAnErrorAndIsLeftAlone(t *testing.T) {
 	c := openTestCache(t, path, nil)
 	defer c.Close()
 	if _, err := OpenCache(path, CacheConfig{}); err == nil {
-		t.Fatal("opened twice")
+		t.Fatal("the cache was opened twice, want an error because the file is locked")
 	}
-	if aside, _ := filepath.Glob(path + ".*"); len(aside) != 0 {
-		t.Fatalf("left behind %v", aside)
+	if leftovers, _ := filepath.Glob(path + ".*"); len(leftovers) != 0 {
+		t.Fatalf("left behind %v", leftovers)
 	}
 }
 
@@ -253,20 +255,21 @@ func TestCacheKeepsOnlyLatestDamagedFiles(t *testing.T) {
 		must(err)
 		must(c.Close())
 	}
-	if aside, _ := filepath.Glob(path + ".damaged-*"); len(aside) != maxDamagedFiles {
-		t.Fatalf("%d files kept, want %d", len(aside), maxDamagedFiles)
+	if leftovers, _ := filepath.Glob(path + ".damaged-*"); len(leftovers) != maxDamagedFiles {
+		t.Fatalf("%d files kept, want %d", len(leftovers), maxDamagedFiles)
 	}
 }
 
+// A change whose write has failed is kept, and is written together with a later change once the file works again.
 func TestCacheRetriesFailedWrites(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "imports.db")
 	c := openTestCache(t, path, nil)
-	c.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{set("web", 1)}})
-	must(c.db.Close())
+	c.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{endpointSet("web", 1)}})
+	must(c.db.Close()) // makes the next write fail
 	if c.Flush() == nil || c.Err() == nil {
 		t.Fatal("wrote to a closed file")
 	}
-	must(c.Apply(catalog.Delta{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{set("api", 2)}}))
+	must(c.Apply(catalog.Delta{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{endpointSet("api", 2)}}))
 	var err error
 	c.db, err = openFile(path)
 	must(err)
@@ -278,6 +281,7 @@ func TestCacheRetriesFailedWrites(t *testing.T) {
 	}
 }
 
+// Run writes a change without a call of Flush. A removal just before Run stops must reach the disk too.
 func TestCacheFlushesWhileRunning(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "imports.db")
 	c := openTestCache(t, path, nil)
@@ -300,8 +304,9 @@ func TestCacheFlushesWhileRunning(t *testing.T) {
 	}
 }
 
+// No stored bytes make the parsers panic, and a record is accepted only under its own key.
 func FuzzCacheEntries(f *testing.F) {
-	r := set("web", 1)
+	r := endpointSet("web", 1)
 	b, _ := proto.Marshal(RecordToPB(&r))
 	f.Add(string(r.Key()), addChecksum("eu", string(r.Key()), b))
 	f.Add("head", addChecksum("eu", "head", head{catalog.Version{Epoch: 1, Seq: 2}, 3}.bytes()))
@@ -316,6 +321,7 @@ func FuzzCacheEntries(f *testing.F) {
 	})
 }
 
+// Whatever the file contains, the cache must open and accept a write.
 func FuzzCacheFile(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte("not a database"))

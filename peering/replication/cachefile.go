@@ -24,10 +24,9 @@ import (
 // that it applies to. Older releases ignore that entry.
 const (
 	cacheSchema = "1"
-	// knownFields increases whenever records gain fields: so far session affinity, properties,
-	// check details, identities, the mark of unexported sets, slots, networks, sidecars and origins. Records
-	// that an older release imported lack those fields until a new snapshot is requested, because a
-	// region does not resend unchanged records.
+	// knownFields is a revision number that must increase whenever records gain fields. An older release drops the fields that
+	// it does not know, and a region does not resend unchanged records. So after an upgrade, a lower stored number makes the
+	// replica request a new snapshot.
 	knownFields    = 8
 	fieldsBytes    = 24 // knownFields, epoch and sequence
 	maxCacheRegion = 1024
@@ -49,7 +48,6 @@ func addChecksum(region, key string, content []byte) []byte {
 	return append(out, content...)
 }
 
-// verifyChecksum returns the content if its checksum is correct.
 func verifyChecksum(region, key string, b []byte) ([]byte, error) {
 	if len(b) < 4 || binary.BigEndian.Uint32(b) != checksum(region, key, b[4:]) {
 		return nil, fmt.Errorf("region %q, entry %q: checksum differs", printable(region, maxName), printable(key, maxKey))
@@ -93,7 +91,6 @@ func parseHead(region string, b []byte) (head, error) {
 	return h, nil
 }
 
-// encodeKnownFields encodes the entry that records knownFields.
 func encodeKnownFields(v catalog.Version) []byte {
 	b := binary.BigEndian.AppendUint64(nil, knownFields)
 	b = binary.BigEndian.AppendUint64(b, v.Epoch)
@@ -140,7 +137,8 @@ func readAll(db *bolt.DB) (all []catalog.Snapshot, err error) {
 			}
 			var names []string
 			if err := regions.ForEachBucket(func(k []byte) error {
-				if names = append(names, string(k)); len(names) > maxCacheRegion {
+				names = append(names, string(k))
+				if len(names) > maxCacheRegion {
 					return fmt.Errorf("more than %d regions", maxCacheRegion)
 				}
 				return nil
@@ -171,16 +169,15 @@ func readRegion(b *bolt.Bucket, name string) (s catalog.Snapshot, err error) {
 			return err
 		}
 		s = catalog.Snapshot{Region: name, Version: h.version}
-		if !hasAllFields(name, h.version, b.Get(fieldsKey())) {
-			s.Partial = true // the data is used until the region has sent a new snapshot
-		}
+		s.Partial = !hasAllFields(name, h.version, b.Get(fieldsKey())) // partial data is used until a new snapshot arrives
 		records := b.Bucket(recordsBucket())
 		if records == nil {
 			return fmt.Errorf("region %q has no records", name)
 		}
 		var entries []storedRecord
 		if err := records.ForEach(func(k, v []byte) error {
-			if entries = append(entries, storedRecord{k, v}); uint64(len(entries)) > h.count {
+			entries = append(entries, storedRecord{k, v})
+			if uint64(len(entries)) > h.count {
 				return fmt.Errorf("region %q has more than its %d records", name, h.count)
 			}
 			return nil

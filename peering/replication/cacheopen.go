@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	maxOpenings     = 3       // after this many crashes while opening, the file is renamed without being read
+	maxOpenAttempts = 3       // after this many crashes while opening, the file is renamed without being read
 	maxDamagedFiles = 3       // damaged files that are kept
 	maxFile         = 8 << 30 // bytes
 )
@@ -32,15 +32,16 @@ const (
 // therefore counted in a separate file. After three unfinished attempts, the cache is renamed
 // without being read.
 func (c *Cache) open() error {
-	if c.countOpening() > maxOpenings {
-		return c.replaceDamagedFile(nil, fmt.Errorf("the last %d attempts to read it crashed", maxOpenings))
+	if c.countAttempt() > maxOpenAttempts {
+		return c.replaceDamagedFile(nil, fmt.Errorf("the last %d attempts to read it crashed", maxOpenAttempts))
 	}
 	db, err := openFile(c.path)
 	if files.NoRoom(err) {
 		return c.continueWithoutFile(err)
 	}
 	if isEnvironmentError(err) {
-		return errors.Join(cmp.Or(files.Explain(filepath.Dir(c.path), c.path, err), err), c.clearAttempts())
+		explained := files.Explain(filepath.Dir(c.path), c.path, err) // may be nil
+		return errors.Join(cmp.Or(explained, err), c.clearAttempts())
 	}
 	if err != nil {
 		return c.replaceDamagedFile(nil, err)
@@ -57,7 +58,8 @@ func (c *Cache) open() error {
 // continueWithoutFile leaves it to a later write to create the file. A replica with a full disk must still answer queries.
 func (c *Cache) continueWithoutFile(reason error) error {
 	c.err = reason
-	c.log.Warn("no disk space for the cache of imported regions; after a restart, this replica must fetch them again", "path", c.path, "error", reason)
+	c.log.Warn("no disk space for the cache of imported regions; after a restart, this replica must fetch them again",
+		"path", c.path, "error", reason)
 	return c.clearAttempts()
 }
 
@@ -97,30 +99,30 @@ func (c *Cache) dropOldest() {
 	}
 }
 
-// countOpening increments and returns the count of attempts. If the count cannot be stored,
+// countAttempt increments and returns the count of attempts. If the count cannot be stored,
 // the cache is read anyway, without protection against crashes.
-func (c *Cache) countOpening() int {
-	b, err := os.ReadFile(c.marker())
+func (c *Cache) countAttempt() int {
+	b, err := os.ReadFile(c.attemptsPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
 	n, _ := strconv.Atoi(strings.TrimSpace(string(b)))
 	n = max(0, n) + 1
-	if err := errors.Join(err, os.WriteFile(c.marker(), []byte(strconv.Itoa(n)), 0o600)); err != nil {
-		c.log.Warn("cannot record the attempt to read the cache of imported regions", "path", c.marker(), "error", err)
+	if err := errors.Join(err, os.WriteFile(c.attemptsPath(), []byte(strconv.Itoa(n)), 0o600)); err != nil {
+		c.log.Warn("cannot record the attempt to read the cache of imported regions", "path", c.attemptsPath(), "error", err)
 	}
 	return n
 }
 
 // clearAttempts records that the attempt has finished.
 func (c *Cache) clearAttempts() error {
-	if err := os.Remove(c.marker()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(c.attemptsPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
 }
 
-func (c *Cache) marker() string { return c.path + ".opening" }
+func (c *Cache) attemptsPath() string { return c.path + ".opening" }
 
 func openFile(path string) (db *bolt.DB, err error) {
 	var file *os.File
@@ -147,8 +149,7 @@ func openFile(path string) (db *bolt.DB, err error) {
 	return db, err
 }
 
-// isEnvironmentError reports whether an error comes from the environment rather than from the
-// file's content.
+// isEnvironmentError reports whether an error is a lock timeout or a failed system call, and so does not indicate damage.
 func isEnvironmentError(err error) bool {
 	var errno syscall.Errno
 	return errors.Is(err, berrors.ErrTimeout) || errors.As(err, &errno)

@@ -2,22 +2,25 @@ package replication
 
 import (
 	"testing"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Older releases drop unknown fields, but an unknown kind of check would break their stream permanently.
+// An older release rejects an unknown kind of health check, which would break its replication stream. So an HTTPS check is sent
+// as a TCP check, with the real kind in Detail. A receiver that drops Detail, or does not know the kind in it, must get that TCP
+// check.
 func TestHealthChecksAreCompatibleAcrossReleases(t *testing.T) {
-	r := set("web", 1)
-	r.Set.Check = &catalog.Check{Interval: 1e9, Timeout: 1e9, HealthyThreshold: 1, UnhealthyThreshold: 1}
+	r := endpointSet("web", 1)
+	r.Set.Check = &catalog.Check{Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
 	r.Set.Check.Ask(catalog.CheckHTTP, catalog.CheckDetail{TLS: true, Status: "401"})
-	for name, read := range map[string]func(*pb.Check){
+	for name, asReceived := range map[string]func(*pb.Check){
 		"an older build":                     func(c *pb.Check) { c.Detail = nil },
 		"a kind that only newer builds know": func(c *pb.Check) { c.Detail.Kind = 99 },
 	} {
 		sent := overWire(t, RecordToPB(&r))
-		read(sent.GetSet().GetCheck())
+		asReceived(sent.GetSet().GetCheck())
 		got, err := RecordFromPB(sent)
 		if err != nil || *got.Set.Check != *r.Set.Check.Plain() || got.Set.Check.Kind != catalog.CheckTCP {
 			t.Errorf("%s: expected a check by a TCP connection, found %+v, %v", name, got.Set.Check, err)

@@ -214,51 +214,52 @@ func TestHealthDeltaRoundTrip(t *testing.T) {
 	})
 }
 
+// Each case makes one field of a record invalid. RecordFromPB must return a FieldError with the path of that field.
 func TestFieldErrorNamesItsField(t *testing.T) {
-	validSet := func(change func(*pb.EndpointSet)) *pb.Record {
-		r := set("web", 1)
+	setWith := func(change func(*pb.EndpointSet)) *pb.Record {
+		r := endpointSet("web", 1)
 		r.Set.Check = &catalog.Check{Kind: catalog.CheckTCP, Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
 		p := SetToPB(r.Set)
 		change(p)
 		return &pb.Record{Fact: &pb.Record_Set{Set: p}}
 	}
 	properties := func(change func(*pb.Properties)) *pb.Record {
-		return validSet(func(s *pb.EndpointSet) { s.Properties = &pb.Properties{}; change(s.Properties) })
+		return setWith(func(s *pb.EndpointSet) { s.Properties = &pb.Properties{}; change(s.Properties) })
 	}
 	endpoint := func(change func(*pb.Endpoint)) *pb.Record {
-		return validSet(func(s *pb.EndpointSet) { change(s.Endpoints[0]) })
+		return setWith(func(s *pb.EndpointSet) { change(s.Endpoints[0]) })
 	}
-	validReplica := func(change func(*pb.Replica)) *pb.Record {
+	replicaWith := func(change func(*pb.Replica)) *pb.Record {
 		p := &pb.Replica{Name: "r1", Region: "eu", Cluster: "c1", PeerAddress: "h:1", GossipAddress: "h:1"}
 		change(p)
 		return &pb.Record{Fact: &pb.Record_Replica{Replica: p}}
 	}
-	validObject := func(change func(*pb.Object)) *pb.Record {
+	objectWith := func(change func(*pb.Object)) *pb.Record {
 		p := &pb.Object{Kind: "policy", Name: "default", Version: &pb.ObjectVersion{Region: "eu"}, Spec: []byte("{}")}
 		change(p)
 		return &pb.Record{Fact: &pb.Record_Object{Object: p}}
 	}
-	validCluster := func(p *pb.Cluster) *pb.Record { return &pb.Record{Fact: &pb.Record_Cluster{Cluster: p}} }
+	clusterRecord := func(p *pb.Cluster) *pb.Record { return &pb.Record{Fact: &pb.Record_Cluster{Cluster: p}} }
 	for name, c := range map[string]struct {
 		record *pb.Record
 		field  string
 	}{
 		"empty record":       {&pb.Record{}, "record"},
 		"nil fact":           {&pb.Record{Fact: &pb.Record_Set{}}, "set.cluster"},
-		"cluster":            {validSet(func(s *pb.EndpointSet) { s.Cluster = "a.b.c" }), "set.cluster"},
-		"no service":         {validSet(func(s *pb.EndpointSet) { s.Service = nil }), "set.service.namespace"},
-		"source":             {validSet(func(s *pb.EndpointSet) { s.Source = "" }), "set.source"},
-		"time":               {validSet(func(s *pb.EndpointSet) { s.CreatedAt = &timestamppb.Timestamp{Seconds: 1 << 60} }), "set.created_at"},
-		"port number":        {validSet(func(s *pb.EndpointSet) { s.Ports[0].Number = 65536 }), "set.ports[0].number"},
-		"protocol":           {validSet(func(s *pb.EndpointSet) { s.Ports[0].Protocol = 9 }), "set.ports[0].protocol"},
-		"too many ports":     {validSet(func(s *pb.EndpointSet) { s.Ports = make([]*pb.Port, maxPorts+1) }), "set.ports"},
-		"check kind":         {validSet(func(s *pb.EndpointSet) { s.Check.Kind = 0 }), "set.check.kind"},
-		"check interval":     {validSet(func(s *pb.EndpointSet) { s.Check.Interval = durationpb.New(0) }), "set.check.interval"},
-		"check timeout":      {validSet(func(s *pb.EndpointSet) { s.Check.Timeout = nil }), "set.check.timeout"},
-		"check threshold":    {validSet(func(s *pb.EndpointSet) { s.Check.HealthyThreshold = 11 }), "set.check.healthy_threshold"},
-		"too many endpoints": {validSet(func(s *pb.EndpointSet) { s.Endpoints = make([]*pb.Endpoint, maxEndpoints+1) }), "set.endpoints"},
-		"identities":         {validSet(func(s *pb.EndpointSet) { s.Identities = []string{"shop/*"} }), "set.identities"},
-		"affinity":           {validSet(func(s *pb.EndpointSet) { s.AffinitySeconds = 86401 }), "set.affinity_seconds"},
+		"cluster":            {setWith(func(s *pb.EndpointSet) { s.Cluster = "a.b.c" }), "set.cluster"},
+		"no service":         {setWith(func(s *pb.EndpointSet) { s.Service = nil }), "set.service.namespace"},
+		"source":             {setWith(func(s *pb.EndpointSet) { s.Source = "" }), "set.source"},
+		"time":               {setWith(func(s *pb.EndpointSet) { s.CreatedAt = &timestamppb.Timestamp{Seconds: 1 << 60} }), "set.created_at"},
+		"port number":        {setWith(func(s *pb.EndpointSet) { s.Ports[0].Number = 65536 }), "set.ports[0].number"},
+		"protocol":           {setWith(func(s *pb.EndpointSet) { s.Ports[0].Protocol = 9 }), "set.ports[0].protocol"},
+		"too many ports":     {setWith(func(s *pb.EndpointSet) { s.Ports = make([]*pb.Port, maxPorts+1) }), "set.ports"},
+		"check kind":         {setWith(func(s *pb.EndpointSet) { s.Check.Kind = 0 }), "set.check.kind"},
+		"check interval":     {setWith(func(s *pb.EndpointSet) { s.Check.Interval = durationpb.New(0) }), "set.check.interval"},
+		"check timeout":      {setWith(func(s *pb.EndpointSet) { s.Check.Timeout = nil }), "set.check.timeout"},
+		"check threshold":    {setWith(func(s *pb.EndpointSet) { s.Check.HealthyThreshold = 11 }), "set.check.healthy_threshold"},
+		"too many endpoints": {setWith(func(s *pb.EndpointSet) { s.Endpoints = make([]*pb.Endpoint, maxEndpoints+1) }), "set.endpoints"},
+		"identities":         {setWith(func(s *pb.EndpointSet) { s.Identities = []string{"shop/*"} }), "set.identities"},
+		"affinity":           {setWith(func(s *pb.EndpointSet) { s.AffinitySeconds = 86401 }), "set.affinity_seconds"},
 		"label key":          {properties(func(p *pb.Properties) { p.Labels = map[string]string{"a b": "c"} }), "set.properties"},
 		"label value":        {properties(func(p *pb.Properties) { p.Labels = map[string]string{"a": "b c"} }), "set.properties"},
 		"escape in text":     {properties(func(p *pb.Properties) { p.Annotations = map[string]string{"a": "\x1b[2J"} }), "set.properties"},
@@ -267,7 +268,7 @@ func TestFieldErrorNamesItsField(t *testing.T) {
 			"set.properties",
 		},
 		"distribution":   {properties(func(p *pb.Properties) { p.TrafficDistribution = "\n" }), "set.properties"},
-		"id twice":       {validSet(func(s *pb.EndpointSet) { s.Endpoints = append(s.Endpoints, s.Endpoints[0]) }), "set.endpoints[1].id"},
+		"id twice":       {setWith(func(s *pb.EndpointSet) { s.Endpoints = append(s.Endpoints, s.Endpoints[0]) }), "set.endpoints[1].id"},
 		"no id":          {endpoint(func(e *pb.Endpoint) { e.Id = "" }), "set.endpoints[0].id"},
 		"escape in id":   {endpoint(func(e *pb.Endpoint) { e.Id = "\x1b[2J" }), "set.endpoints[0].id"},
 		"long id":        {endpoint(func(e *pb.Endpoint) { e.Id = strings.Repeat("x", maxName+1) }), "set.endpoints[0].id"},
@@ -290,22 +291,22 @@ func TestFieldErrorNamesItsField(t *testing.T) {
 		"health table": {&pb.Record{Fact: &pb.Record_Health{Health: &pb.HealthTable{Cluster: "c",
 			Service: &pb.ServiceName{Namespace: "a", Name: "b"}, Health: map[string]pb.Health{"e": 77}}}}, "health.health"},
 		"prefix bits": {
-			validCluster(&pb.Cluster{Name: "c", Prefixes: []*pb.ClientPrefix{{Address: []byte{10, 0, 0, 1}, Length: 8}}}),
+			clusterRecord(&pb.Cluster{Name: "c", Prefixes: []*pb.ClientPrefix{{Address: []byte{10, 0, 0, 1}, Length: 8}}}),
 			"cluster.prefixes[0].address",
 		},
 		"prefix length": {
-			validCluster(&pb.Cluster{Name: "c", Prefixes: []*pb.ClientPrefix{{Address: []byte{10, 0, 0, 0}, Length: 33}}}),
+			clusterRecord(&pb.Cluster{Name: "c", Prefixes: []*pb.ClientPrefix{{Address: []byte{10, 0, 0, 0}, Length: 33}}}),
 			"cluster.prefixes[0].length",
 		},
-		"peer address":    {validReplica(func(r *pb.Replica) { r.PeerAddress = "nowhere" }), "replica.peer_address"},
-		"gossip port":     {validReplica(func(r *pb.Replica) { r.GossipAddress = "h:0" }), "replica.gossip_address"},
-		"protocols":       {validReplica(func(r *pb.Replica) { r.MinProtocol = 3 }), "replica.max_protocol"},
-		"public key":      {validReplica(func(r *pb.Replica) { r.PublicKey = make([]byte, maxDERBytes+1) }), "replica.public_key"},
-		"spec not JSON":   {validObject(func(o *pb.Object) { o.Spec = []byte("{") }), "object.spec"},
-		"spec too large":  {validObject(func(o *pb.Object) { o.Spec = make([]byte, catalog.MaxSpec+1) }), "object.spec"},
-		"object kind":     {validObject(func(o *pb.Object) { o.Kind = "Policy/x" }), "object.kind"},
-		"object region":   {validObject(func(o *pb.Object) { o.Version = nil }), "object.version.region"},
-		"acks":            {validObject(func(o *pb.Object) { o.Acks = []string{""} }), "object.acks"},
+		"peer address":    {replicaWith(func(r *pb.Replica) { r.PeerAddress = "nowhere" }), "replica.peer_address"},
+		"gossip port":     {replicaWith(func(r *pb.Replica) { r.GossipAddress = "h:0" }), "replica.gossip_address"},
+		"protocols":       {replicaWith(func(r *pb.Replica) { r.MinProtocol = 3 }), "replica.max_protocol"},
+		"public key":      {replicaWith(func(r *pb.Replica) { r.PublicKey = make([]byte, maxDERBytes+1) }), "replica.public_key"},
+		"spec not JSON":   {objectWith(func(o *pb.Object) { o.Spec = []byte("{") }), "object.spec"},
+		"spec too large":  {objectWith(func(o *pb.Object) { o.Spec = make([]byte, catalog.MaxSpec+1) }), "object.spec"},
+		"object kind":     {objectWith(func(o *pb.Object) { o.Kind = "Policy/x" }), "object.kind"},
+		"object region":   {objectWith(func(o *pb.Object) { o.Version = nil }), "object.version.region"},
+		"acks":            {objectWith(func(o *pb.Object) { o.Acks = []string{""} }), "object.acks"},
 		"region epoch":    {&pb.Record{Fact: &pb.Record_Region{Region: &pb.Region{Name: "eu"}}}, "region.epoch"},
 		"region founder":  {&pb.Record{Fact: &pb.Record_Region{Region: &pb.Region{Name: "eu", Epoch: 1, Founder: "zz"}}}, "region.founder"},
 		"trust too large": {&pb.Record{Fact: &pb.Record_Trust{Trust: &pb.Trust{List: make([]byte, maxListBytes+1)}}}, "trust.list"},
@@ -320,10 +321,11 @@ func TestFieldErrorNamesItsField(t *testing.T) {
 	}
 }
 
+// Each case breaks a valid delta from the region eu in one way, for which DeltaFromPB must reject it.
 func TestDeltaRegionAndKeysAreValidated(t *testing.T) {
-	web := set("web", 1)
-	ok := catalog.Delta{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{web}}
-	if _, err := DeltaFromPB("eu", DeltaToPB(ok)); err != nil {
+	web := endpointSet("web", 1)
+	valid := catalog.Delta{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{web}}
+	if _, err := DeltaFromPB("eu", DeltaToPB(valid)); err != nil {
 		t.Fatal(err)
 	}
 	for name, change := range map[string]func(*catalog.Delta){
@@ -336,7 +338,7 @@ func TestDeltaRegionAndKeysAreValidated(t *testing.T) {
 			d.Upserts = []catalog.Record{{Replica: &catalog.Replica{Name: "r", Region: "us", Cluster: "c", PeerAddress: "h:1", GossipAddress: "h:1"}}}
 		},
 	} {
-		d := ok
+		d := valid
 		change(&d)
 		if _, err := DeltaFromPB("eu", DeltaToPB(d)); err == nil {
 			t.Errorf("%s: accepted", name)
@@ -353,8 +355,9 @@ func TestEncodingSanitizesFreeText(t *testing.T) {
 	}
 }
 
+// Any record that passes validation must survive another round trip unchanged.
 func FuzzRecordFromPB(f *testing.F) {
-	for _, r := range []catalog.Record{set("web", 1), {Trust: &catalog.Trust{List: []byte("x")}}} {
+	for _, r := range []catalog.Record{endpointSet("web", 1), {Trust: &catalog.Trust{List: []byte("x")}}} {
 		b, _ := proto.Marshal(RecordToPB(&r))
 		f.Add(b)
 	}
@@ -369,12 +372,13 @@ func FuzzRecordFromPB(f *testing.F) {
 		}
 		again, err := RecordFromPB(overWire(t, RecordToPB(&r)))
 		if err != nil || !reflect.DeepEqual(r, again) {
-			t.Fatalf("accepted %+v, but as it travels on %+v, %v", r, again, err)
+			t.Fatalf("accepted %+v, but another round trip gave %+v, %v", r, again, err)
 		}
 	})
 }
 
-// The actor is sanitized when it is sent, which is after its region has signed the object.
+// A region signs the digests of its objects. Encoding later sanitizes the free text in Actor. That must not change the digest
+// for any text, or the receiver would reject the signature.
 func TestObjectArrivesWithTheDigestThatWasSigned(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		sent := &catalog.Object{

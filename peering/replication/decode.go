@@ -90,7 +90,7 @@ func DeltaFromPB(region string, p *pb.Delta) (catalog.Delta, error) {
 
 // publishedFromPB converts a record that a region publishes.
 func publishedFromPB(region string, p *pb.Record) (catalog.Record, error) {
-	return publishedFromMessage(math.MaxInt, region, p)
+	return publishedFromMessage(math.MaxInt, region, p) // the size of the message is unknown, so the record is measured
 }
 
 // publishedFromMessage is like publishedFromPB, for a record that came in a message of a known size. Measuring a record
@@ -129,14 +129,14 @@ func HealthDeltaFromPB(p *pb.HealthDelta) (catalog.HealthDelta, error) {
 	d := catalog.HealthDelta{Cluster: f.cluster("cluster", p.GetCluster())}
 	if f.count("changes", len(p.GetChanges()), maxHealthChanges) {
 		for i, c := range p.GetChanges() {
-			var g fields
+			var changeFields fields
 			d.Changes = append(d.Changes, catalog.HealthChange{
-				Service:  g.service(c.GetService()),
-				Endpoint: g.required("endpoint", c.GetEndpoint(), maxName),
-				Health:   g.health("health", c.GetHealth()),
+				Service:  changeFields.service(c.GetService()),
+				Endpoint: changeFields.required("endpoint", c.GetEndpoint(), maxName),
+				Health:   changeFields.health("health", c.GetHealth()),
 				Version:  healthVersionFromPB(c.GetVersion()),
 			})
-			f.item("changes", i, g)
+			f.item("changes", i, changeFields)
 		}
 	}
 	if f.err != nil {
@@ -177,7 +177,8 @@ func ObjectFromPB(p *pb.Object) (*catalog.Object, error) {
 		Deleted: p.GetDeleted(),
 		Actor:   f.text("actor", p.GetActor(), maxText),
 	}
-	if f.err == nil && !json.Valid(o.Spec) && (len(o.Spec) > 0 || !o.Deleted) { // only a deleted object may have no spec
+	deletedWithoutSpec := o.Deleted && len(o.Spec) == 0
+	if f.err == nil && !json.Valid(o.Spec) && !deletedWithoutSpec {
 		f.failf("spec", "expected JSON")
 	}
 	o.Acks = f.labels("acks", p.GetAcks(), maxAcks)

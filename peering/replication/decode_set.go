@@ -32,7 +32,7 @@ func inverse[A, B comparable](m map[A]B) map[B]A {
 
 // SetFromPB validates and converts a received endpoint set.
 func SetFromPB(p *pb.EndpointSet) (*catalog.EndpointSet, error) {
-	var f fields
+	var f fields // each of its methods validates one field, and f.err keeps the first error
 	s := &catalog.EndpointSet{
 		SetKey: catalog.SetKey{
 			Cluster: f.cluster("cluster", p.GetCluster()),
@@ -50,9 +50,9 @@ func SetFromPB(p *pb.EndpointSet) (*catalog.EndpointSet, error) {
 	f.fail("identities", catalog.ValidateIdentities(s.Identities...))
 	if f.count("ports", len(p.GetPorts()), maxPorts) {
 		for i, port := range p.GetPorts() {
-			var g fields
-			s.Ports = append(s.Ports, g.servicePort(port))
-			f.item("ports", i, g)
+			var inner fields
+			s.Ports = append(s.Ports, inner.servicePort(port))
+			f.item("ports", i, inner)
 		}
 	}
 	if f.count("endpoints", len(p.GetEndpoints()), maxEndpoints) {
@@ -95,18 +95,18 @@ func (f *fields) endpoints(list []*pb.Endpoint) []catalog.Endpoint {
 	out := make([]catalog.Endpoint, len(list))
 	seen := make(map[string]bool, len(list))
 	for i, p := range list {
-		var g fields
-		out[i] = g.endpoint(p)
+		var inner fields
+		out[i] = inner.endpoint(p)
 		if i > 0 && samePorts(out[i-1].Ports, p.GetPorts()) {
 			out[i].Ports = out[i-1].Ports // the pods of a service usually have the same ports
 		} else {
-			out[i].Ports = g.portOverrides(p.GetPorts())
+			out[i].Ports = inner.portOverrides(p.GetPorts())
 		}
 		if seen[out[i].ID] {
-			g.failf("id", "%q twice", printable(out[i].ID, maxName))
+			inner.failf("id", "%q twice", printable(out[i].ID, maxName))
 		}
 		seen[out[i].ID] = true
-		f.item("endpoints", i, g)
+		f.item("endpoints", i, inner)
 	}
 	return out
 }
@@ -145,24 +145,24 @@ func (f *fields) check(field string, p *pb.Check) *catalog.Check {
 	if p == nil {
 		return nil
 	}
-	var g fields
+	var inner fields
 	kind, ok := checkKindFromPB[p.GetKind()]
 	if !ok {
-		g.failf("kind", "%d: expected HTTP, TCP or gRPC", p.GetKind())
+		inner.failf("kind", "%d: expected HTTP, TCP or gRPC", p.GetKind())
 	}
 	c := &catalog.Check{
 		Kind:               kind,
-		Port:               g.optionalLabel("port", p.GetPort()),
-		Path:               g.text("path", p.GetPath(), maxText),
-		Host:               g.text("host", p.GetHost(), maxName),
-		Service:            g.text("service", p.GetService(), maxName),
-		Interval:           g.duration("interval", p.GetInterval(), minCheckInterval, maxCheckInterval),
-		Timeout:            g.duration("timeout", p.GetTimeout(), minCheckInterval, maxCheckInterval),
-		HealthyThreshold:   int(g.between("healthy_threshold", p.GetHealthyThreshold(), 1, maxThreshold)),
-		UnhealthyThreshold: int(g.between("unhealthy_threshold", p.GetUnhealthyThreshold(), 1, maxThreshold)),
-		Detail:             g.checkDetail("detail", p.GetDetail()),
+		Port:               inner.optionalLabel("port", p.GetPort()),
+		Path:               inner.text("path", p.GetPath(), maxText),
+		Host:               inner.text("host", p.GetHost(), maxName),
+		Service:            inner.text("service", p.GetService(), maxName),
+		Interval:           inner.duration("interval", p.GetInterval(), minCheckInterval, maxCheckInterval),
+		Timeout:            inner.duration("timeout", p.GetTimeout(), minCheckInterval, maxCheckInterval),
+		HealthyThreshold:   int(inner.between("healthy_threshold", p.GetHealthyThreshold(), 1, maxThreshold)),
+		UnhealthyThreshold: int(inner.between("unhealthy_threshold", p.GetUnhealthyThreshold(), 1, maxThreshold)),
+		Detail:             inner.checkDetail("detail", p.GetDetail()),
 	}
-	f.nested(field, g)
+	f.nested(field, inner)
 	return c
 }
 
@@ -207,12 +207,12 @@ func clusterFromPB(p *pb.Cluster) (*catalog.Cluster, error) {
 	}
 	if f.count("prefixes", len(p.GetPrefixes()), maxPrefixes) {
 		for i, cp := range p.GetPrefixes() {
-			var g fields
+			var inner fields
 			c.Prefixes = append(c.Prefixes, catalog.ClientPrefix{
-				Prefix: g.prefix(cp.GetAddress(), cp.GetLength()),
-				Zone:   g.zone(cp.GetZone()),
+				Prefix: inner.prefix(cp.GetAddress(), cp.GetLength()),
+				Zone:   inner.zone(cp.GetZone()),
 			})
-			f.item("prefixes", i, g)
+			f.item("prefixes", i, inner)
 		}
 	}
 	return c, f.err

@@ -25,16 +25,16 @@ const digestFormat = knownFields
 // hashes of the records as other regions receive them, so a change costs only the hashes of its own records.
 type digests struct {
 	mu      sync.Mutex
-	hashes  map[catalog.RecordKey]uint64 // nil until the state has been read, and while it lacks fields
+	hashes  map[catalog.RecordKey]uint64 // nil until the region has been hashed, and while its copy is partial
 	version catalog.Version
 	// sums has the digests of the latest versions, up to version.
 	sums []uint64
-	// first is the first version that this process had. It never changes.
+	// first is the earliest version of the region that this process has held; see [Feed.forkedAt].
 	first catalog.Version
 }
 
-// hashRecord returns 0 for a record that is not published. A record of the local region is first converted as its
-// receivers would convert it.
+// hashRecord hashes a record as other regions receive it. A record of the local region is therefore first decoded as they would
+// decode it. An invalid record is never sent, and has the hash 0.
 func hashRecord(region string, r *catalog.Record, local bool) uint64 {
 	encoded := RecordToPB(r)
 	if local {
@@ -71,7 +71,8 @@ func (d *digests) apply(delta catalog.Delta, local bool) {
 		delete(d.hashes, key)
 	}
 	for i := range delta.Upserts {
-		key, hash := delta.Upserts[i].Key(), hashRecord(delta.Region, &delta.Upserts[i], local)
+		key := delta.Upserts[i].Key()
+		hash := hashRecord(delta.Region, &delta.Upserts[i], local)
 		sum += hash - d.hashes[key]
 		d.hashes[key] = hash
 	}
@@ -96,7 +97,7 @@ func differ(a, b *pb.Digest) bool {
 // digester is implemented by a [Feed], and by the [Exports] that embed one.
 type digester interface {
 	digest(region string, v catalog.Version) *pb.Digest
-	forkedAt(region string, v catalog.Version, theirs *pb.Digest) bool
+	forkedAt(region string, v catalog.Version, other *pb.Digest) bool
 }
 
 func (f *Feed) digestsOf(region string) *digests {
@@ -135,24 +136,22 @@ func (f *Feed) digest(region string, v catalog.Version) *pb.Digest {
 
 // forkedAt reports whether another replica has other content at a version that was created after this process started. That happens
 // when this region was restored from an old copy, and has used the same sequence numbers for different changes.
-func (f *Feed) forkedAt(region string, v catalog.Version, theirs *pb.Digest) bool {
-	if theirs == nil {
+func (f *Feed) forkedAt(region string, v catalog.Version, other *pb.Digest) bool {
+	if other == nil {
 		return false
 	}
 	d := f.updateDigests(region)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return v.Compare(d.first) > 0 && differ(d.at(v), theirs)
+	return v.Compare(d.first) > 0 && differ(d.at(v), other)
 }
 
-// Differs reports whether the feed has other content than a snapshot at the snapshot's version. It is false if that is not known.
+// Differs reports whether the feed's records at the snapshot's version differ from the snapshot's. It is false if that is
+// unknown.
 func (f *Feed) Differs(s catalog.Snapshot) bool {
-	var theirs digests
-	theirs.read(s, s.Region == f.Local)
-	d := f.updateDigests(s.Region)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return differ(d.at(s.Version), theirs.at(s.Version))
+	var other digests
+	other.read(s, s.Region == f.Local)
+	return differ(f.awaitDigest(s.Region, s.Version), other.at(s.Version))
 }
 
 // awaitDigest is like digest, but hashes the region if that is necessary.

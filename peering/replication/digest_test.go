@@ -31,7 +31,8 @@ func TestDigestEqualsThatOfAReceiver(t *testing.T) {
 			}
 		}
 		var receiver digests
-		receiver.read(received, false)
+		const isLocalRegion = false
+		receiver.read(received, isLocalRegion)
 		if got, want := sender.Feed.digest("eu", sent.Version), receiver.at(sent.Version); got == nil || got.GetSum() != want.GetSum() {
 			t.Fatalf("the sender has the digest %v, and the receiver %v", got, want)
 		}
@@ -40,9 +41,10 @@ func TestDigestEqualsThatOfAReceiver(t *testing.T) {
 
 // Releases with the same digestFormat must agree, also after an update of the protobuf library.
 func TestDigestIsStable(t *testing.T) {
-	record := set("web", 1)
+	record := endpointSet("web", 1)
 	record.Set.Endpoints[0].Ports = map[string]uint16{"http": 8080, "admin": 9090, "metrics": 9100}
-	if got, want := hashRecord("eu", &record, false), uint64(0x350577ee4c04ee86); got != want {
+	const isLocalRegion = false
+	if got, want := hashRecord("eu", &record, isLocalRegion), uint64(0x350577ee4c04ee86); got != want {
 		t.Errorf("hash %#x, want %#x; if the encoding has changed, raise digestFormat", got, want)
 	}
 }
@@ -58,11 +60,12 @@ func (r *replica) corrupt(region string, records ...catalog.Record) {
 	must(r.Reset(catalog.Snapshot{Region: region, Version: r.Version(region), Records: records, Repair: true}))
 }
 
-// set("web", N) has the endpoint eN, and e1 is correct. The first corruption is repaired at once, the second only after repairPause.
+// eu exports the endpoint e1. The test twice corrupts the copy in us, to e2 and then to e3, without changing its version. The
+// digests in eu's heartbeats reveal both. The first is repaired at once, and the second only after repairPause.
 func TestDigestMismatchIsRepairedAtMostOnceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
-		eu, us := n.region("eu", 1, set("web", 1))[0], n.region("us", 1)[0]
+		eu, us := n.region("eu", replicaCount(1), endpointSet("web", 1))[0], n.region("us", replicaCount(1))[0]
 		eu.keepDigests()
 		us.keepDigests()
 		type state struct {
@@ -80,9 +83,9 @@ func TestDigestMismatchIsRepairedAtMostOnceAMinute(t *testing.T) {
 			}
 		}
 		expectAfter(3*time.Second, state{endpoint: "e1"})
-		us.corrupt("eu", set("web", 2))
+		us.corrupt("eu", endpointSet("web", 2))
 		expectAfter(3*time.Second, state{endpoint: "e1", mismatches: 1})
-		us.corrupt("eu", set("web", 3))
+		us.corrupt("eu", endpointSet("web", 3))
 		expectAfter(3*time.Second, state{endpoint: "e3", diverged: true, mismatches: 2})
 		expectAfter(repairPause, state{endpoint: "e1", mismatches: 2})
 	})

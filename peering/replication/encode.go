@@ -10,8 +10,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// RecordToPB converts a record. Free texts are made printable and cut to the
-// length that others accept.
+// RecordToPB converts a record to its protobuf form. Free text is made printable, and cut to the length that receivers accept.
 func RecordToPB(r *catalog.Record) *pb.Record {
 	switch {
 	case r.Set != nil:
@@ -115,7 +114,10 @@ func propertiesToPB(p *catalog.Properties) *pb.Properties {
 	if p.Empty() {
 		return nil
 	}
-	return &pb.Properties{Labels: p.Labels, Annotations: p.Annotations, NodeLocal: p.NodeLocal, TrafficDistribution: p.TrafficDistribution, Ipv4: p.IPv4, Ipv6: p.IPv6}
+	return &pb.Properties{
+		Labels: p.Labels, Annotations: p.Annotations,
+		NodeLocal: p.NodeLocal, TrafficDistribution: p.TrafficDistribution, Ipv4: p.IPv4, Ipv6: p.IPv6,
+	}
 }
 
 // endpointToPB converts an endpoint without its ports.

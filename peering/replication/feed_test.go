@@ -8,48 +8,52 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// The region is in epoch 3, and has published more deltas than the feed keeps (feedDeltas). Each case is the version that a
+// receiver holds. The feed returns up to feedBatch following deltas, or false if the receiver needs a snapshot.
 func TestFeedResumesWithinHistoryAndOtherwiseRequiresSnapshot(t *testing.T) {
 	o := newOrigin("eu", 3)
 	for i := range feedDeltas + 10 {
-		o.publish([]catalog.Record{set("web", i)})
+		o.publish([]catalog.Record{endpointSet("web", i)})
 	}
 	last := o.Version("eu")
 	at := func(epoch, seq uint64) catalog.Version { return catalog.Version{Epoch: epoch, Seq: seq} }
 	for name, c := range map[string]struct {
-		from catalog.Version
-		n    int
-		ok   bool
+		from       catalog.Version
+		wantDeltas int
+		wantOK     bool
 	}{
-		"nothing held":      {at(0, 0), 0, false},
-		"an older epoch":    {at(2, last.Seq), 0, false},
-		"just forgotten":    {at(3, last.Seq-feedDeltas-1), 0, false},
-		"the oldest":        {at(3, last.Seq-feedDeltas), feedBatch, true},
-		"the last but two":  {at(3, last.Seq-2), 2, true},
-		"everything":        {last, 0, true},
-		"more than is here": {at(3, last.Seq+5), 0, true},
-		"a newer epoch":     {at(4, 1), 0, true},
+		"nothing held":             {from: at(0, 0), wantDeltas: 0, wantOK: false},
+		"an older epoch":           {from: at(2, last.Seq), wantDeltas: 0, wantOK: false},
+		"next delta was dropped":   {from: at(3, last.Seq-feedDeltas-1), wantDeltas: 0, wantOK: false},
+		"next delta is the oldest": {from: at(3, last.Seq-feedDeltas), wantDeltas: feedBatch, wantOK: true},
+		"two behind":               {from: at(3, last.Seq-2), wantDeltas: 2, wantOK: true},
+		"up to date":               {from: last, wantDeltas: 0, wantOK: true},
+		"ahead of the feed":        {from: at(3, last.Seq+5), wantDeltas: 0, wantOK: true},
+		"a newer epoch":            {from: at(4, 1), wantDeltas: 0, wantOK: true},
 	} {
 		deltas, ok := o.Feed.DeltasSince("eu", c.from)
-		if len(deltas) != c.n || ok != c.ok {
-			t.Errorf("%s: %d deltas, %t; want %d, %t", name, len(deltas), ok, c.n, c.ok)
+		if len(deltas) != c.wantDeltas || ok != c.wantOK {
+			t.Errorf("%s: %d deltas, %t; want %d, %t", name, len(deltas), ok, c.wantDeltas, c.wantOK)
 		}
-		if c.n > 0 && !follows(deltas[0].Version, c.from) {
+		if c.wantDeltas > 0 && !follows(deltas[0].Version, c.from) {
 			t.Errorf("%s: begins at %s", name, deltas[0].Version)
 		}
 	}
 	if n := len(o.Feed.regions["eu"].deltas); n > feedDeltas {
-		t.Errorf("%d deltas remembered", n)
+		t.Errorf("%d deltas are kept, want at most %d", n, feedDeltas)
 	}
 }
 
+// A hundred large deltas exceed a region's memory limit, feedBytes. The feed must keep exactly as many as fit.
 func TestFeedLimitsMemory(t *testing.T) {
-	large := set("web", 0)
+	large := endpointSet("web", 0)
 	large.Set.Endpoints = slices.Repeat(large.Set.Endpoints, 10_000)
 	for name, upserts := range map[string][]catalog.Record{
-		"many records": slices.Repeat([]catalog.Record{set("web", 0)}, 10_000),
+		"many records": slices.Repeat([]catalog.Record{endpointSet("web", 0)}, 10_000),
 		"a large one":  {large},
 	} {
-		feed, d := newOrigin("eu", 1).Feed, catalog.Delta{Region: "eu", Upserts: upserts}
+		feed := newOrigin("eu", 1).Feed
+		d := catalog.Delta{Region: "eu", Upserts: upserts}
 		d.Version = feed.Version("eu")
 		for range 100 {
 			d.Version.Seq++
@@ -76,14 +80,15 @@ func TestFeedNotifiesSubscribers(t *testing.T) {
 			t.Errorf("%s: the subscriber was not notified", name)
 		}
 		if name == "forget" {
-			o.startEpoch(1)
+			o.startEpoch(1) // recreates the region, because the cases run in random order
 		}
 		o.Feed.Changed("eu")
 	}
 }
 
+// Ten busy regions together exceed feedTotalBytes. The feed must drop their deltas, and keep all those of a quiet region.
 func TestFeedSharesMemoryLimitAmongRegions(t *testing.T) {
-	large := set("web", 0)
+	large := endpointSet("web", 0)
 	large.Set.Endpoints = slices.Repeat(large.Set.Endpoints, 10_000)
 	feed := NewFeed(newModel())
 	publish := func(region string, record catalog.Record, deltas uint64) {
@@ -92,7 +97,7 @@ func TestFeedSharesMemoryLimitAmongRegions(t *testing.T) {
 			feed.Publish(catalog.Delta{Region: region, Version: catalog.Version{Epoch: 1, Seq: 2 + i}, Upserts: []catalog.Record{record}})
 		}
 	}
-	publish("quiet", set("web", 0), 10)
+	publish("quiet", endpointSet("web", 0), 10)
 	for i := range 10 {
 		publish(fmt.Sprint("busy-", i), large, 25)
 	}
@@ -108,6 +113,7 @@ func TestFeedSharesMemoryLimitAmongRegions(t *testing.T) {
 	if deltas, _ := feed.DeltasSince("quiet", catalog.Version{Epoch: 1, Seq: 1}); len(deltas) != 10 {
 		t.Errorf("the quiet region has %d deltas left, want all 10", len(deltas))
 	}
+	// Once all histories are dropped, the count of bytes must be back at zero.
 	feed.Replaced("quiet", catalog.Version{Epoch: 2, Seq: 1})
 	for i := range 10 {
 		feed.Forget(fmt.Sprint("busy-", i))

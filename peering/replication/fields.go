@@ -56,15 +56,15 @@ func within(field string, err error) error {
 }
 
 // nested records the violation of a nested message.
-func (f *fields) nested(field string, g fields) {
-	if f.err == nil && g.err != nil {
-		f.err = within(field, g.err)
+func (f *fields) nested(field string, inner fields) {
+	if f.err == nil && inner.err != nil {
+		f.err = within(field, inner.err)
 	}
 }
 
-func (f *fields) item(field string, i int, g fields) {
-	if g.err != nil {
-		f.nested(field+"["+strconv.Itoa(i)+"]", g)
+func (f *fields) item(field string, i int, inner fields) {
+	if inner.err != nil {
+		f.nested(field+"["+strconv.Itoa(i)+"]", inner)
 	}
 }
 
@@ -147,7 +147,6 @@ func (f *fields) hash(field, s string) string {
 	return s
 }
 
-// count checks that n is within the limit.
 func (f *fields) count(field string, n, limit int) bool {
 	if n > limit {
 		f.failf(field, "%d entries, expected at most %d", n, limit)

@@ -20,7 +20,7 @@ func rewriteAsOlderRelease(t *testing.T, path string, v catalog.Version, editFie
 		h, err := parseHead("eu", b.Get(headKey()))
 		must(err)
 		h.version = v
-		r := set("web", 1)
+		r := endpointSet("web", 1)
 		record, err := proto.Marshal(RecordToPB(&r))
 		must(err)
 		must(b.Bucket(recordsBucket()).Put([]byte(r.Key()), addChecksum("eu", string(r.Key()), record)))
@@ -29,15 +29,14 @@ func rewriteAsOlderRelease(t *testing.T, path string, v catalog.Version, editFie
 	})
 }
 
-// setWithProperties returns a set with properties.
 func setWithProperties() catalog.Record {
-	r := set("web", 1)
+	r := endpointSet("web", 1)
 	r.Set.Properties = &catalog.Properties{Labels: map[string]string{"team": "checkout"}}
 	return r
 }
 
 func (r *replica) properties(region string) *catalog.Properties {
-	record := set("web", 1)
+	record := endpointSet("web", 1)
 	if s := r.catalog.Set(region, record.Set.SetKey); s != nil {
 		return s.Properties
 	}
@@ -57,8 +56,8 @@ func TestPartialCacheOfOlderReleaseIsFetchedAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNetwork(t)
-			eu := n.region("eu", 1, setWithProperties())[0]
-			eu.publish(set("api", 1))
+			eu := n.region("eu", replicaCount(1), setWithProperties())[0]
+			eu.publish(endpointSet("api", 1))
 			path := cachePath(t)
 			us := n.start("us", "us-0", options{epoch: 1, cache: path})
 			us.startEpoch(1)
@@ -66,18 +65,22 @@ func TestPartialCacheOfOlderReleaseIsFetchedAgain(t *testing.T) {
 			us.stop()
 			rewriteAsOlderRelease(t, path, eu.Version("eu"), editFieldsEntry)
 
+			// The upgraded replica starts while eu is unreachable.
 			n.disconnect("us-0", "eu-0")
 			us = n.start("us", "us-0", options{epoch: 1, cache: path})
 			us.startEpoch(1)
-			if us.catalog.Service(set("web", 1).Set.Service) == nil || us.Version("eu") != eu.Version("eu") || us.properties("eu") != nil {
-				t.Fatalf("expected what is there to serve meanwhile, without properties, found version %v", us.Version("eu"))
+			web := us.catalog.Service(endpointSet("web", 1).Set.Service)
+			if web == nil || us.Version("eu") != eu.Version("eu") || us.properties("eu") != nil {
+				t.Fatalf("expected the cached records to be served, without properties, found version %v", us.Version("eu"))
 			}
+			// A new replica can get eu's records only through us-0.
 			n.disconnect("us-1", "eu-0")
 			late := n.start("us", "us-1", options{epoch: 1})
 			late.startEpoch(1)
 			await.True(t, time.Minute, "us-1 gets the partial copy from us-0", func() bool {
 				return late.Version("eu") == eu.Version("eu") && late.Partial("eu")
 			})
+			// Each replica replaces its partial copy once it reaches eu.
 			n.reconnect("us-0", "eu-0")
 			await.True(t, time.Minute, "us-0 has the properties", func() bool {
 				return us.isSyncedWith(eu) && us.properties("eu").Equal(setWithProperties().Set.Properties)
@@ -87,13 +90,13 @@ func TestPartialCacheOfOlderReleaseIsFetchedAgain(t *testing.T) {
 				return late.isSyncedWith(eu) && late.properties("eu").Equal(setWithProperties().Set.Properties)
 			})
 			late.stop()
-			eu.publish(set("api", 2))
+			eu.publish(endpointSet("api", 2))
 			await.True(t, time.Minute, "a change", func() bool { return us.isSyncedWith(eu) })
 			us.stop()
 
 			us = n.start("us", "us-0", options{epoch: 1, cache: path})
 			if us.Version("eu") != eu.Version("eu") || us.properties("eu") == nil {
-				t.Fatalf("expected it to be there after the next start, found version %v and %v", us.Version("eu"), us.properties("eu"))
+				t.Fatalf("expected a complete cache after the next start, found version %v and %v", us.Version("eu"), us.properties("eu"))
 			}
 			await.True(t, time.Minute, "synced again", func() bool { return us.isSyncedWith(eu) })
 			if got := us.metric("received_snapshots_total", "eu"); got != 0 {
@@ -106,14 +109,14 @@ func TestPartialCacheOfOlderReleaseIsFetchedAgain(t *testing.T) {
 // A replica with an older protocol drops the fields that it does not know, so it must not relay to a newer one.
 func TestRelayOfOlderReleaseIsNotUsed(t *testing.T) {
 	n := newNetwork(t)
-	eu := n.region("eu", 1, setWithProperties())[0]
+	eu := n.region("eu", replicaCount(1), setWithProperties())[0]
 	old := n.start("us", "us-old", options{epoch: 1, protocol: 3})
 	old.startEpoch(1)
 	await.True(t, time.Minute, "the older one is synced", func() bool { return old.isSyncedWith(eu) })
 	n.disconnect("us-new", "eu-0")
 	current := n.start("us", "us-new", options{epoch: 1, protocol: 4})
 	current.startEpoch(1)
-	for range 3 {
+	for range 3 { // several failed dials give the new replica the chance to fall back to the relay
 		before := current.dials.Load()
 		await.True(t, time.Minute, "the new replica dials again", func() bool { return current.dials.Load() > before })
 	}
@@ -131,24 +134,38 @@ func TestRelayOfOlderReleaseIsNotUsed(t *testing.T) {
 func TestRegionInTheCacheIsPartialUntilAllOfItIsReplaced(t *testing.T) {
 	path := cachePath(t)
 	v := func(seq uint64) catalog.Version { return catalog.Version{Epoch: 1, Seq: seq} }
+	const partial, complete = true, false
 	snapshot := func(seq uint64, partial bool) catalog.Snapshot {
-		return catalog.Snapshot{Region: "eu", Version: v(seq), Partial: partial, Records: []catalog.Record{setWithProperties(), set("api", 1)}}
+		records := []catalog.Record{setWithProperties(), endpointSet("api", 1)}
+		return catalog.Snapshot{Region: "eu", Version: v(seq), Partial: partial, Records: records}
 	}
 	for _, step := range []struct {
 		name        string
 		do          func(*Cache)
 		wantPartial bool
 	}{
-		{"a complete snapshot", func(c *Cache) { c.Reset(snapshot(1, false)) }, false},
-		{"a change", func(c *Cache) { must(c.Apply(catalog.Delta{Region: "eu", Version: v(2)})) }, false},
-		{"a partial snapshot of the same version is ignored", func(c *Cache) { c.Reset(snapshot(2, true)) }, false},
-		{"a newer partial snapshot", func(c *Cache) { c.Reset(snapshot(3, true)) }, true},
-		{"a delta to a partial copy", func(c *Cache) { must(c.Apply(catalog.Delta{Region: "eu", Version: v(4)})) }, true},
-		{"a partial snapshot and a delta in one batch", func(c *Cache) {
-			c.Reset(snapshot(5, true))
-			must(c.Apply(catalog.Delta{Region: "eu", Version: v(6)}))
-		}, true},
-		{"a complete snapshot of the same version", func(c *Cache) { c.Reset(snapshot(6, false)) }, false},
+		{name: "a complete snapshot", do: func(c *Cache) { c.Reset(snapshot(1, complete)) }, wantPartial: false},
+		{name: "a change", do: func(c *Cache) { must(c.Apply(catalog.Delta{Region: "eu", Version: v(2)})) }, wantPartial: false},
+		{
+			name:        "a partial snapshot of the same version is ignored",
+			do:          func(c *Cache) { c.Reset(snapshot(2, partial)) },
+			wantPartial: false,
+		},
+		{name: "a newer partial snapshot", do: func(c *Cache) { c.Reset(snapshot(3, partial)) }, wantPartial: true},
+		{
+			name:        "a delta to a partial copy",
+			do:          func(c *Cache) { must(c.Apply(catalog.Delta{Region: "eu", Version: v(4)})) },
+			wantPartial: true,
+		},
+		{
+			name: "a partial snapshot and a delta in one batch",
+			do: func(c *Cache) {
+				c.Reset(snapshot(5, partial))
+				must(c.Apply(catalog.Delta{Region: "eu", Version: v(6)}))
+			},
+			wantPartial: true,
+		},
+		{name: "a complete snapshot of the same version", do: func(c *Cache) { c.Reset(snapshot(6, complete)) }, wantPartial: false},
 	} {
 		c := openTestCache(t, path, nil)
 		c.Load()

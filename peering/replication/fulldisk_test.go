@@ -16,12 +16,13 @@ import (
 func largeSnapshot(region string, n int) catalog.Snapshot {
 	s := catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}}
 	for i := range n {
-		s.Records = append(s.Records, set(fmt.Sprint("web-", i), 1))
+		s.Records = append(s.Records, endpointSet(fmt.Sprint("web-", i), 1))
 	}
 	return s
 }
 
-// A replica whose disk is full has to start and answer with what it knows.
+// A replica whose disk is full must still start. The cache opens and returns what it holds. A write fails, and succeeds once
+// there is space again.
 func TestCacheOpensOnAFullDisk(t *testing.T) {
 	for name, exists := range map[string]bool{"an existing cache": true, "a new cache": false} {
 		t.Run(name, func(t *testing.T) {
@@ -35,14 +36,14 @@ func TestCacheOpensOnAFullDisk(t *testing.T) {
 			}
 			defer func() { _ = release() }()
 			path := filepath.Join(dir, "imports.db")
-			want := 0
+			regionsBefore := 0
 			if exists {
 				c := openTestCache(t, path, nil)
 				c.Reset(largeSnapshot("us", 3))
 				if err := c.Close(); err != nil {
 					t.Fatal(err)
 				}
-				want = 1
+				regionsBefore = 1
 			}
 			if err := smalldisk.Fill(dir); err != nil {
 				t.Fatal(err)
@@ -51,8 +52,8 @@ func TestCacheOpensOnAFullDisk(t *testing.T) {
 			if err != nil {
 				t.Fatalf("expected the cache to open anyway, found %v", err)
 			}
-			if got := len(c.Load()); got != want {
-				t.Errorf("expected %d regions, found %d", want, got)
+			if got := len(c.Load()); got != regionsBefore {
+				t.Errorf("expected %d regions, found %d", regionsBefore, got)
 			}
 			c.Reset(largeSnapshot("eu", 500))
 			if err := c.Flush(); !files.NoRoom(err) {
@@ -62,8 +63,8 @@ func TestCacheOpensOnAFullDisk(t *testing.T) {
 				t.Fatalf("expected it to be written once there is room, found %v", err)
 			}
 			again := openTestCache(t, path, nil)
-			if got := len(again.Load()); got != want+1 {
-				t.Errorf("expected %d regions on disk, found %d", want+1, got)
+			if got := len(again.Load()); got != regionsBefore+1 {
+				t.Errorf("expected %d regions on disk, found %d", regionsBefore+1, got)
 			}
 			must(again.Close())
 			if _, err := os.Stat(path + ".opening"); !errors.Is(err, os.ErrNotExist) {

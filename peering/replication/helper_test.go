@@ -116,8 +116,8 @@ func must(err error) {
 	}
 }
 
-// set is a small endpoint set whose content shows n.
-func set(name string, n int) catalog.Record {
+// endpointSet returns the record of the service shop/NAME with one endpoint, whose ID is "e" followed by n.
+func endpointSet(name string, n int) catalog.Record {
 	return catalog.Record{Set: &catalog.EndpointSet{
 		SetKey:    catalog.SetKey{Cluster: "c1", Service: catalog.ServiceName{Namespace: "shop", Name: name}},
 		Source:    "file",

@@ -26,7 +26,7 @@ type link struct {
 
 	mu               sync.Mutex
 	upstreamSelector *upstreamSelector
-	filling          bool // the first session uses a local relay, if one has the data
+	initialSync      bool // the first session uses a local relay, if one has the data
 	full             bool // the next session must request a snapshot
 	stalls           int  // sessions that stalled since the link was last caught up
 	current          *session
@@ -34,7 +34,7 @@ type link struct {
 	workingUpstream  string          // the upstream with which it last caught up, until that one fails
 	newErrors        rate.Sometimes  // limits the log lines about a link that stays broken
 	heard            time.Time       // see LinkStatus.LastEvent
-	unheard          bool            // the region last reported that it cannot hear us
+	cannotHearUs     bool            // the region last reported that it cannot hear us
 	target           catalog.Version // see LinkStatus.Announced
 	err              error
 	removed          uint64 // see LinkStatus.RemovedEpoch
@@ -50,7 +50,7 @@ func newLink(im *Importer, region string) *link {
 		log:              im.cfg.Logger.With("region", region),
 		wake:             make(chan struct{}, 1),
 		upstreamSelector: newUpstreamSelector(im.cfg.RetryBase, im.cfg.RetryLimit),
-		filling:          true,
+		initialSync:      true,
 		err:              errors.New("no replica has answered yet"),
 	}
 }
@@ -76,8 +76,8 @@ func (l *link) run(ctx context.Context) {
 // preference returns which upstreams to try first. Local relays are preferred for the initial
 // catch-up, and the region's own replicas after that.
 func (l *link) preference(candidates []upstream) preference {
-	l.filling = l.filling && l.upstreamSelector.hasUnfailedRelay(candidates)
-	if l.filling {
+	l.initialSync = l.initialSync && l.upstreamSelector.hasUnfailedRelay(candidates)
+	if l.initialSync {
 		return relaysFirst
 	}
 	return directFirst
@@ -127,8 +127,8 @@ func (l *link) sleep(ctx context.Context, wait time.Duration) {
 	}
 }
 
-// follow applies a session's events until it ends. If the session is relayed, follow looks for
-// a direct upstream, and returns the session with that one.
+// follow applies a session's events until it ends. Meanwhile it looks for a better upstream, if this one is a relay or has lost
+// its Raft leader. It returns the session with the better upstream, or nil.
 func (l *link) follow(ctx context.Context, s *session) *session {
 	l.begin(s)
 	next := make(chan *session, 1)
@@ -225,7 +225,6 @@ func (l *link) hasSeveralRelays() bool {
 	return n > 1
 }
 
-// apply applies an event's effect to the sink.
 func (l *link) apply(s *session, e effect) error {
 	sink, m := l.im.cfg.Sink, l.im.metrics
 	switch {
@@ -266,11 +265,10 @@ func (l *link) begin(s *session) {
 	l.removed = 0
 	l.caughtUp = l.caughtUp && s.receiver.caughtUp()
 	if !s.up.relays {
-		l.heard, l.unheard = l.im.cfg.Now(), false
+		l.heard, l.cannotHearUs = l.im.cfg.Now(), false
 	}
 }
 
-// updateStatus updates the link's status after an event was applied.
 func (l *link) updateStatus(s *session, ev *pb.WatchEvent) {
 	now := l.im.cfg.Now()
 	l.im.metrics.bytes.WithLabelValues(l.region).Add(float64(s.receiver.eventBytes))
@@ -278,8 +276,9 @@ func (l *link) updateStatus(s *session, ev *pb.WatchEvent) {
 	defer l.mu.Unlock()
 	l.target = s.receiver.target
 	l.leaderless = s.leaderlessBeats > 0
-	relayHasHeard := ev.GetHeartbeat() != nil && s.receiver.age < ageNeverHeard // only its heartbeats carry the age
-	if heard := now.Add(-s.receiver.age); (!s.up.relays || relayHasHeard) && heard.After(l.heard) {
+	relayHasHeard := ev.GetHeartbeat() != nil && s.receiver.age < ageNeverHeard // a relay reports its data's age in heartbeats
+	heard := now.Add(-s.receiver.age)
+	if (!s.up.relays || relayHasHeard) && heard.After(l.heard) {
 		l.heard = heard
 	}
 	// The server sends a heartbeat only after its backlog, so the first heartbeat proves that the session works.
@@ -290,7 +289,7 @@ func (l *link) updateStatus(s *session, ev *pb.WatchEvent) {
 		l.log.Info("link synced", "peer", s.up.Name, "direct", !s.up.relays, "version", s.receiver.held.String())
 	}
 	l.caughtUp = true
-	l.filling, l.full = false, false
+	l.initialSync, l.full = false, false
 	l.stalls, l.err = 0, nil
 	l.workingUpstream = s.up.Name
 	l.upstreamSelector.worked(s.up)
@@ -318,7 +317,7 @@ func (l *link) failed(up upstream, err error) {
 	if errors.Is(err, errStalled) {
 		l.stalls++
 	}
-	l.unheard = l.unheard || errors.Is(err, errUnheard)
+	l.cannotHearUs = l.cannotHearUs || errors.Is(err, errUnheard)
 	if removed, ok := errors.AsType[*RemovedError](err); ok {
 		l.removed = removed.Epoch
 	}
@@ -348,7 +347,7 @@ func (l *link) stallTimeout() time.Duration {
 func (l *link) lastHeard() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.unheard {
+	if l.cannotHearUs {
 		return time.Time{}
 	}
 	return l.heard

@@ -17,12 +17,13 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// us imports the records of eu with one snapshot, and a later change as a delta. Its copy must then equal the original.
 func TestRegionIsImportedAndFollowed(t *testing.T) {
 	n := newNetwork(t)
-	eu := n.region("eu", 1, set("web", 1))[0]
-	us := n.region("us", 1)[0]
+	eu := n.region("eu", replicaCount(1), endpointSet("web", 1))[0]
+	us := n.region("us", replicaCount(1))[0]
 	await.True(t, time.Minute, "the snapshot is here", func() bool { return us.isSyncedWith(eu) })
-	eu.publish(set("web", 2), set("api", 2))
+	eu.publish(endpointSet("web", 2), endpointSet("api", 2))
 	await.True(t, time.Minute, "the change is here", func() bool { return us.isSyncedWith(eu) })
 	want, _ := eu.catalog.Snapshot("eu")
 	got, _ := us.catalog.Snapshot("eu")
@@ -53,10 +54,12 @@ func byKey(s catalog.Snapshot) map[catalog.RecordKey]catalog.Record {
 	return out
 }
 
+// eu publishes changes while us is disconnected. us then catches up with deltas if eu's feed still has them all, and otherwise
+// with a snapshot. want is the total number of snapshots so far.
 func TestLinkResumesWithDeltasOrSnapshot(t *testing.T) {
 	n := newNetwork(t)
-	eu := n.region("eu", 1, set("web", 1))[0]
-	us := n.region("us", 1)[0]
+	eu := n.region("eu", replicaCount(1), endpointSet("web", 1))[0]
+	us := n.region("us", replicaCount(1))[0]
 	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu) })
 	// A snapshot is counted just after it has been applied or sent, so tests wait for the counter.
 	snapshots := func() float64 { return us.metric("received_snapshots_total", "eu") }
@@ -70,7 +73,7 @@ func TestLinkResumesWithDeltasOrSnapshot(t *testing.T) {
 		n.disconnect("us-0", "eu-0")
 		await.True(t, time.Minute, "not synced", func() bool { return !us.importer.Synced("eu") && us.link("eu").Error != "" })
 		for i := range c.changes {
-			eu.publish(set("web", i))
+			eu.publish(endpointSet("web", i))
 		}
 		n.reconnect("us-0", "eu-0")
 		await.True(t, time.Minute, "synced again", func() bool { return us.isSyncedWith(eu) })
@@ -82,8 +85,8 @@ func TestLinkResumesWithDeltasOrSnapshot(t *testing.T) {
 
 func TestLinkFailsOverToAnotherUpstream(t *testing.T) {
 	n := newNetwork(t)
-	eu := n.region("eu", 3, set("web", 1))
-	us := n.region("us", 1)[0]
+	eu := n.region("eu", replicaCount(3), endpointSet("web", 1))
+	us := n.region("us", replicaCount(1))[0]
 	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu[0]) })
 	for range 3 {
 		lost := us.link("eu").Upstream
@@ -96,27 +99,31 @@ func TestLinkFailsOverToAnotherUpstream(t *testing.T) {
 	}
 }
 
+// The connection to one replica of eu stops carrying data, without an error. After the stall timeout, us must switch to the
+// other.
 func TestLinkLeavesStalledUpstream(t *testing.T) {
 	t.Parallel() // it waits out a stall
 	n := newNetwork(t)
-	eu := n.region("eu", 2, set("web", 1))
-	us := n.region("us", 1)[0]
+	eu := n.region("eu", replicaCount(2), endpointSet("web", 1))
+	us := n.region("us", replicaCount(1))[0]
 	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu[0]) })
 	silent := us.link("eu").Upstream
 	n.freeze("us-0", silent)
 	await.True(t, time.Minute, "another upstream", func() bool { s := us.link("eu"); return s.Synced && s.Upstream != silent })
 }
 
+// While us-0 cannot reach eu, its sibling us-1 relays eu's changes. If us-1 loses eu too, neither is synced. Once eu is
+// reachable again, us-0 returns to a direct link.
 func TestLinkUsesRelayOnlyWhileRegionIsUnreachable(t *testing.T) {
 	t.Parallel() // it waits out a stall
 	n := newNetwork(t)
-	eu := n.region("eu", 1, set("web", 1))[0]
-	us := n.region("us", 2)
+	eu := n.region("eu", replicaCount(1), endpointSet("web", 1))[0]
+	us := n.region("us", replicaCount(2))
 	await.True(t, time.Minute, "synced", func() bool { return us[0].isSyncedWith(eu) && us[1].isSyncedWith(eu) })
 	n.disconnect("us-0", "eu-0")
 	relayed := func() bool { s := us[0].link("eu"); return s.Synced && !s.Direct && s.Upstream == "us-1" }
 	await.True(t, time.Minute, "the other replica relays", relayed)
-	eu.publish(set("web", 2))
+	eu.publish(endpointSet("web", 2))
 	await.True(t, time.Minute, "a change came through the other replica", func() bool { return us[0].isSyncedWith(eu) && relayed() })
 	if time.Since(us[0].importer.Evidence("eu")) > 5*time.Second {
 		t.Fatal("expected the relay to report that the region was heard from just now")
@@ -133,10 +140,12 @@ func TestLinkUsesRelayOnlyWhileRegionIsUnreachable(t *testing.T) {
 	})
 }
 
+// A new replica of us gets its first snapshot of eu from a sibling, which saves traffic between regions. It then follows eu
+// directly.
 func TestLinkFillsFromRelayAndThenGoesDirect(t *testing.T) {
 	n := newNetwork(t)
-	eu := n.region("eu", 1, set("web", 1))[0]
-	us := n.region("us", 1)[0]
+	eu := n.region("eu", replicaCount(1), endpointSet("web", 1))[0]
+	us := n.region("us", replicaCount(1))[0]
 	await.True(t, time.Minute, "the first is synced", func() bool { return us.isSyncedWith(eu) })
 	served := func(r *replica) float64 { return r.metric("served_snapshots_total", "eu") }
 	await.True(t, time.Minute, "the region has served one snapshot", func() bool { return served(eu) == 1 })
@@ -149,20 +158,22 @@ func TestLinkFillsFromRelayAndThenGoesDirect(t *testing.T) {
 	}
 }
 
+// A restore from a backup starts a new epoch. Only one of eu's two replicas is restored. us must accept the new epoch despite
+// its lower sequence number, and from then on refuse the replica that is still in the old epoch.
 func TestLinkFollowsNewEpochAfterRestore(t *testing.T) {
 	n := newNetwork(t)
-	eu := n.region("eu", 2, set("web", 1))
-	us := n.region("us", 1)[0]
+	eu := n.region("eu", replicaCount(2), endpointSet("web", 1))
+	us := n.region("us", replicaCount(1))[0]
 	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu[0]) })
 	for range 5 {
-		eu[0].publish(set("web", 2))
-		eu[1].publish(set("web", 2))
+		eu[0].publish(endpointSet("web", 2))
+		eu[1].publish(endpointSet("web", 2))
 	}
 	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu[0]) })
 	upstream := us.link("eu").Upstream
 	for _, r := range eu {
 		if r.self.Name == upstream {
-			r.startEpoch(2, set("api", 1)) // the other replica is not restored yet
+			r.startEpoch(2, endpointSet("api", 1)) // the other replica is not restored yet
 		}
 	}
 	await.True(t, time.Minute, "the new epoch", func() bool { return us.Version("eu") == catalog.Version{Epoch: 2, Seq: 1} })
@@ -175,14 +186,16 @@ func TestLinkFollowsNewEpochAfterRestore(t *testing.T) {
 	}
 }
 
+// eu learns that us was removed from the federation. It must tell us so on the stream, and must refuse to import from us when it
+// next connects.
 func TestLinkReportsRemovalOfOwnRegion(t *testing.T) {
 	n := newNetwork(t)
 	var removed atomic.Bool
 	eu := n.start("eu", "eu-0", options{epoch: 1, removed: func(region string, epoch uint64) bool {
 		return removed.Load() && region == "us" && epoch == 1
 	}})
-	eu.startEpoch(1, set("web", 1))
-	us := n.region("us", 1)[0]
+	eu.startEpoch(1, endpointSet("web", 1))
+	us := n.region("us", replicaCount(1))[0]
 	await.True(t, time.Minute, "both synced", func() bool { return us.isSyncedWith(eu) && eu.isSyncedWith(us) })
 	removed.Store(true)
 	await.True(t, time.Minute, "the removed region knows", func() bool {
@@ -196,14 +209,16 @@ func TestLinkReportsRemovalOfOwnRegion(t *testing.T) {
 	})
 }
 
+// us-0 restarts while eu is unreachable. It must load eu's records from its disk cache and relay them to a new sibling, without
+// claiming to be synced. After the partition, it resumes with deltas and needs no snapshot.
 func TestCacheServesAfterRestartDuringPartition(t *testing.T) {
 	n := newNetwork(t)
-	eu := n.region("eu", 1, set("web", 1), set("api", 1))[0]
+	eu := n.region("eu", replicaCount(1), endpointSet("web", 1), endpointSet("api", 1))[0]
 	path := cachePath(t)
 	us := n.start("us", "us-0", options{epoch: 1, cache: path})
 	us.startEpoch(1)
 	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu) })
-	eu.publish(set("web", 2))
+	eu.publish(endpointSet("web", 2))
 	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu) })
 	before, _ := us.catalog.Snapshot("eu")
 	us.stop()
@@ -222,7 +237,7 @@ func TestCacheServesAfterRestartDuringPartition(t *testing.T) {
 		t.Fatal("the link counts as synced although the region was not heard from")
 	}
 	n.reconnect("us-0", "eu-0")
-	eu.publish(set("web", 3))
+	eu.publish(endpointSet("web", 3))
 	await.True(t, time.Minute, "synced again", func() bool { return us.isSyncedWith(eu) && empty.Version("eu") == eu.Version("eu") })
 	if got := us.metric("received_snapshots_total", "eu"); got != 0 {
 		t.Fatalf("%v snapshots, although the cache was recent", got)
@@ -240,9 +255,11 @@ func (s *slowSink) Apply(d catalog.Delta) error {
 	return s.Sink.Apply(d)
 }
 
+// The receiver is blocked while eu publishes more deltas than its feed keeps. The server must not buffer them without limit, so
+// the receiver catches up with a snapshot once it is released.
 func TestSlowConsumerGetsASnapshotInsteadOfABacklog(t *testing.T) {
 	n := newNetwork(t)
-	eu := n.region("eu", 1, set("web", 1))[0]
+	eu := n.region("eu", replicaCount(1), endpointSet("web", 1))[0]
 	slow := &slowSink{held: make(chan struct{})}
 	us := n.start("us", "us-0", options{epoch: 1, sink: func(t *Tee) Sink { slow.Sink = t; return slow }})
 	us.startEpoch(1)
@@ -252,12 +269,13 @@ func TestSlowConsumerGetsASnapshotInsteadOfABacklog(t *testing.T) {
 	published := 0
 	unsent := func() int { return published - int(eu.metric("served_deltas_total", "eu")) }
 	for published < feedDeltas || published%100 != 0 || unsent() < feedDeltas+2*feedBatch {
-		if published++; published > 100*feedDeltas {
+		published++
+		if published > 100*feedDeltas {
 			t.Fatal("the stream buffers without a limit")
 		}
 		var big []catalog.Record
 		for j := range 12 {
-			big = append(big, set(fmt.Sprint("s", j), published))
+			big = append(big, endpointSet(fmt.Sprint("s", j), published))
 		}
 		eu.publish(big...)
 	}
@@ -285,28 +303,29 @@ func (s *forgetfulSink) Apply(d catalog.Delta) error {
 // The sink loses the last delta. The version in the next heartbeat reveals the gap.
 func TestGapIsHealedByACompleteSnapshot(t *testing.T) {
 	n := newNetwork(t)
-	eu := n.region("eu", 1, set("web", 1))[0]
+	eu := n.region("eu", replicaCount(1), endpointSet("web", 1))[0]
 	sink := &forgetfulSink{}
 	us := n.start("us", "us-0", options{epoch: 1, sink: func(t *Tee) Sink { sink.Sink = t; return sink }})
 	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu) })
 	sink.lose.Store(true)
-	eu.publish(set("web", 2))
+	eu.publish(endpointSet("web", 2))
 	await.True(t, time.Minute, "synced without another change", func() bool { return us.isSyncedWith(eu) })
 	if got := us.metric("resyncs_total", "eu"); got != 1 {
 		t.Fatalf("%v resyncs, want 1", got)
 	}
 }
 
+// The importer opens a link when a region appears in the directory of replicas, and closes it when the region disappears.
 func TestImporterFollowsDirectory(t *testing.T) {
 	n := newNetwork(t)
-	us := n.region("us", 1)[0]
+	us := n.region("us", replicaCount(1))[0]
 	if len(us.importer.Status()) != 0 {
 		t.Fatal("expected no link while there is no other region")
 	}
-	eu := n.region("eu", 1, set("web", 1))[0]
+	eu := n.region("eu", replicaCount(1), endpointSet("web", 1))[0]
 	await.True(t, time.Minute, "a new region is imported", func() bool { return us.isSyncedWith(eu) })
 	eu.stop()
-	n.signal()
+	n.signal() // announces that the directory has changed
 	await.True(t, time.Minute, "its link is gone", func() bool { return len(us.importer.Status()) == 0 })
 	if us.importer.Synced("eu") || !us.importer.Evidence("eu").IsZero() {
 		t.Fatal("still synced")
@@ -316,11 +335,12 @@ func TestImporterFollowsDirectory(t *testing.T) {
 	}
 }
 
+// A replica streams its own region to any replica, but relays an imported region only to replicas of its own region.
 func TestServerAuthorization(t *testing.T) {
 	n := newNetwork(t)
-	eu := n.region("eu", 1, set("web", 1))[0]
-	us := n.region("us", 2)
-	asia := n.region("asia", 1)[0]
+	eu := n.region("eu", replicaCount(1), endpointSet("web", 1))[0]
+	us := n.region("us", replicaCount(2))
+	asia := n.region("asia", replicaCount(1))[0]
 	await.True(t, time.Minute, "synced", func() bool { return us[0].isSyncedWith(eu) && asia.isSyncedWith(eu) })
 	for name, c := range map[string]struct {
 		from, to *replica
@@ -347,6 +367,6 @@ func TestServerAuthorization(t *testing.T) {
 		})
 	}
 	if _, err := callerOf(context.Background()); err == nil {
-		t.Fatal("the test's own check lets anybody in")
+		t.Fatal("the test's authentication, callerOf, accepts a caller without credentials")
 	}
 }

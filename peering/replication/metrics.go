@@ -6,7 +6,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// serverMetrics are the metrics of a [Server].
 type serverMetrics struct {
 	snapshots, deltas, refused *prometheus.CounterVec
 }
@@ -23,7 +22,6 @@ func newServerMetrics(reg prometheus.Registerer, streams func() float64) (*serve
 	return m, register(reg, m.snapshots, m.deltas, m.refused, gauge)
 }
 
-// importMetrics are the metrics of an [Importer].
 type importMetrics struct {
 	snapshots, deltas, resyncs, bytes, mismatches *prometheus.CounterVec
 }
@@ -35,7 +33,8 @@ func newImportMetrics(reg prometheus.Registerer, links prometheus.Collector) (*i
 		resyncs:   counters("resyncs_total", "Full snapshots requested after a gap in the stream."),
 		bytes:     counters("received_bytes_total", "Bytes of replication events received."),
 
-		mismatches: counters("digest_mismatches_total", "Times that this replica had other records than the region at the same version. A full snapshot repairs that."),
+		mismatches: counters("digest_mismatches_total",
+			"Times that this replica had other records than the region at the same version. A full snapshot repairs that."),
 	}
 	return m, register(reg, m.snapshots, m.deltas, m.resyncs, m.bytes, m.mismatches, links)
 }

@@ -275,12 +275,13 @@ func (r *replica) directory() Directory {
 
 func (r *replica) dial(_ context.Context, to catalog.Replica) (grpc.ClientConnInterface, io.Closer, error) {
 	r.dials.Add(1)
-	as := func(ctx context.Context, d *grpc.StreamDesc, cc *grpc.ClientConn, m string, s grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
+	addIdentity := func(ctx context.Context, d *grpc.StreamDesc, cc *grpc.ClientConn, m string,
+		s grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
 		return s(metadata.AppendToOutgoingContext(ctx, "region", r.self.Region, "replica", r.self.Name), d, cc, m, o...)
 	}
 	cc, err := grpc.NewClient("passthrough:///"+to.Name,
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithStreamInterceptor(as),
+		grpc.WithStreamInterceptor(addIdentity),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			return r.net.connect(ctx, r.self.Name, to.Name)
 		}))
@@ -314,8 +315,11 @@ func (r *replica) isSyncedWith(o *replica) bool {
 	return r.importer.Synced(o.self.Region) && r.Version(o.self.Region) == o.Version(o.self.Region)
 }
 
+// replicaCount is the number of replicas in a region. They are named REGION-0, REGION-1 and so on.
+type replicaCount int
+
 // region starts the replicas of a region, which all publish the same.
-func (n *network) region(name string, count int, records ...catalog.Record) []*replica {
+func (n *network) region(name string, count replicaCount, records ...catalog.Record) []*replica {
 	var out []*replica
 	for i := range count {
 		r := n.start(name, fmt.Sprintf("%s-%d", name, i), options{epoch: 1})

@@ -11,8 +11,8 @@ import (
 // maxPooledPorts limits the ports that a [portPool] remembers. It starts over when it has more.
 const maxPooledPorts = 4096
 
-// portPool lets the endpoint sets of a region share equal ports. Many services have the same ones, and the smallest
-// map takes as much memory as two endpoints. The zero value is ready to use.
+// portPool interns the ports of imported services, to save memory: each service's list of ports, and each endpoint's map of port
+// overrides. Many are equal, and even the smallest map is as large as two endpoints. The zero value is ready to use.
 type portPool struct {
 	seed maphash.Seed
 	// The keys are hashes. Of two values with the same hash, only the later one is kept.
@@ -21,29 +21,29 @@ type portPool struct {
 	ports     int // the total number of ports in the pool
 }
 
-// share replaces the ports of records that have just been decoded with equal ones that it has seen before.
+// share replaces the ports in newly decoded records with equal values from the pool, and adds the new values to the pool.
 func (p *portPool) share(records []catalog.Record) {
 	for _, r := range records {
 		if r.Set == nil {
 			continue
 		}
-		r.Set.Ports = p.list(r.Set.Ports)
+		r.Set.Ports = p.internList(r.Set.Ports)
 		var last map[string]uint16
 		for i := range r.Set.Endpoints {
 			e := &r.Set.Endpoints[i]
 			if !maps.Equal(last, e.Ports) {
-				last = p.override(e.Ports)
+				last = p.internOverrides(e.Ports)
 			}
 			e.Ports = last
 		}
 	}
 }
 
-func (p *portPool) list(ports []catalog.Port) []catalog.Port {
+func (p *portPool) internList(ports []catalog.Port) []catalog.Port {
 	if len(ports) == 0 {
 		return ports
 	}
-	p.makeRoom()
+	p.resetIfFull()
 	var hash uint64
 	for _, port := range ports {
 		hash += maphash.Comparable(p.seed, port)
@@ -55,11 +55,11 @@ func (p *portPool) list(ports []catalog.Port) []catalog.Port {
 	return p.lists[hash]
 }
 
-func (p *portPool) override(ports map[string]uint16) map[string]uint16 {
+func (p *portPool) internOverrides(ports map[string]uint16) map[string]uint16 {
 	if len(ports) == 0 {
 		return ports
 	}
-	p.makeRoom()
+	p.resetIfFull()
 	var hash uint64
 	for name, number := range ports {
 		hash += maphash.Comparable(p.seed, catalog.Port{Name: name, Number: number})
@@ -71,7 +71,7 @@ func (p *portPool) override(ports map[string]uint16) map[string]uint16 {
 	return p.overrides[hash]
 }
 
-func (p *portPool) makeRoom() {
+func (p *portPool) resetIfFull() {
 	if p.lists == nil || p.ports > maxPooledPorts {
 		*p = portPool{seed: maphash.MakeSeed(), lists: map[uint64][]catalog.Port{}, overrides: map[uint64]map[string]uint16{}}
 	}

@@ -13,10 +13,10 @@ import (
 
 // setWithPorts returns a set with one endpoint for each number of its port. The endpoint does not override the port if that is 0.
 func setWithPorts(name string, numbers ...uint16) catalog.Record {
-	r := set(name, 0)
+	r := endpointSet(name, 0)
 	r.Set.Endpoints = nil
 	for i, number := range numbers {
-		e := set(name, i+1).Set.Endpoints[0]
+		e := endpointSet(name, i+1).Set.Endpoints[0]
 		if number != 0 {
 			e.Ports = map[string]uint16{"http": number}
 		}
@@ -43,7 +43,7 @@ func copiesOfPorts(records []catalog.Record) int {
 func TestImportedSetsShareEqualPorts(t *testing.T) {
 	o := newOrigin("eu", 1)
 	o.publish([]catalog.Record{setWithPorts("a", 8080, 8080, 0, 8081), setWithPorts("b", 8081, 8080)})
-	w, sent := newWatch(t, o, catalog.Version{}, true)
+	w, sent := newWatch(t, o, catalog.Version{}, forceSnapshot)
 	must(w.hello())
 	must(w.catchUp(t.Context()))
 	o.publish([]catalog.Record{setWithPorts("c", 0, 8080)})
@@ -75,6 +75,7 @@ func TestImportedSetsShareEqualPorts(t *testing.T) {
 	check("the cache", opened.Load()[0])
 }
 
+// The pool sees three times as many different ports as it may keep. It must stay within its limit, and never change a port.
 func TestPoolOfPortsIsBounded(t *testing.T) {
 	var pool portPool
 	for number := range uint16(3 * maxPooledPorts) {
@@ -89,6 +90,7 @@ func TestPoolOfPortsIsBounded(t *testing.T) {
 	}
 }
 
+// The most endpoints with the longest IDs are valid field by field, but together exceed maxRecordBytes.
 func TestRecordThatIsTooLargeIsRefusedInASnapshot(t *testing.T) {
 	large := setWithPorts("web", make([]uint16, maxEndpoints)...)
 	for i := range large.Set.Endpoints {

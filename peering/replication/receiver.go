@@ -162,9 +162,8 @@ type assembly struct {
 	sum      hash.Hash
 }
 
-// is reports whether this is the snapshot of the given version. A nil version matches, because
-// older servers do not send one.
-func (a *assembly) is(v *pb.Version) bool {
+// hasVersion reports whether the snapshot has the version v. Nil matches, because older servers send no version.
+func (a *assembly) hasVersion(v *pb.Version) bool {
 	return v == nil || VersionFromPB(v) == a.snapshot.Version
 }
 
@@ -192,10 +191,11 @@ func (r *receiver) chunk(c *pb.SnapshotChunk) error {
 	if a == nil {
 		return errors.New("a snapshot chunk came outside a snapshot")
 	}
-	if v := c.GetVersion(); !a.is(v) {
+	if v := c.GetVersion(); !a.hasVersion(v) {
 		return fmt.Errorf("a chunk of the snapshot at %s came within the one at %s", VersionFromPB(v), a.snapshot.Version)
 	}
-	if a.bytes += r.eventBytes; a.bytes > maxSnapshotBytes {
+	a.bytes += r.eventBytes
+	if a.bytes > maxSnapshotBytes {
 		return fmt.Errorf("snapshot of more than %d bytes", maxSnapshotBytes)
 	}
 	first := len(a.snapshot.Records)
@@ -225,7 +225,7 @@ func (r *receiver) end(e *pb.SnapshotEnd) (effect, error) {
 	switch {
 	case a == nil:
 		return effect{}, errors.New("a snapshot ended that had not begun")
-	case !a.is(e.GetVersion()):
+	case !a.hasVersion(e.GetVersion()):
 		return effect{}, fmt.Errorf("the snapshot at %s ended within the one at %s", VersionFromPB(e.GetVersion()), a.snapshot.Version)
 	case e.GetRecords() != uint64(len(a.snapshot.Records)):
 		return effect{}, fmt.Errorf("snapshot of %d records, %d arrived", e.GetRecords(), len(a.snapshot.Records))

@@ -31,6 +31,9 @@ func (t *recordingStream) Send(e *pb.WatchEvent) error {
 
 func (t *recordingStream) Context() context.Context { return context.Background() }
 
+// The values for newWatch's parameter full.
+const forceSnapshot, allowDeltas = true, false
+
 // newWatch starts a watch on a recording stream.
 func newWatch(t interface{ Fatal(...any) }, o *origin, from catalog.Version, full bool) (*watch, *recordingStream) {
 	s, err := NewServer(ServerConfig{Region: o.region, Replica: "r1", Exports: o.Feed})
@@ -92,16 +95,18 @@ func mutate(t *rapid.T, o *origin) {
 	n := rapid.IntRange(1, 999).Draw(t, "n")
 	switch rapid.IntRange(0, 9).Draw(t, "change") {
 	case 0:
-		must(o.Reset(catalog.Snapshot{Region: o.region, Records: []catalog.Record{set(name, n)},
+		must(o.Reset(catalog.Snapshot{Region: o.region, Records: []catalog.Record{endpointSet(name, n)},
 			Version: catalog.Version{Epoch: o.Version(o.region).Epoch + 1, Seq: uint64(n)}}))
 	case 1, 2:
-		r := set(name, n)
+		r := endpointSet(name, n)
 		o.publish(nil, r.Key())
 	default:
-		o.publish([]catalog.Record{set(name, n)})
+		o.publish([]catalog.Record{endpointSet(name, n)})
 	}
 }
 
+// A follower reads several streams whose events are lost, repeated and reordered at random. Its version must never go back, and
+// encoded intact stream at the end must leave it with exactly the origin's state.
 func TestReceiverConvergesDespiteLossRepetitionAndReordering(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := newOrigin("eu", 1)
@@ -157,13 +162,15 @@ func checkConsistent(t *rapid.T, o *origin, f *follower, before catalog.Version)
 	}
 }
 
+// The origin starts a new epoch. The follower must keep its old state until all four events of the snapshot have arrived, and
+// must reject a delta of the new epoch before that.
 func TestHigherEpochTakesEffectOnlyWithItsCompleteSnapshot(t *testing.T) {
 	o, f := newOrigin("eu", 1), newFollower()
-	o.publish([]catalog.Record{set("web", 1)})
+	o.publish([]catalog.Record{endpointSet("web", 1)})
 	// replay opens a new stream, and delivers only its first n events.
 	replay := func(n int) {
 		f.connect("eu")
-		w, recorded := newWatch(t, o, f.Version("eu"), false)
+		w, recorded := newWatch(t, o, f.Version("eu"), allowDeltas)
 		must(w.hello())
 		must(w.catchUp(context.Background()))
 		for _, e := range recorded.events[:min(n, len(recorded.events))] {
@@ -175,7 +182,7 @@ func TestHigherEpochTakesEffectOnlyWithItsCompleteSnapshot(t *testing.T) {
 	replay(99) // all events
 	held := f.Version("eu")
 	o.startEpoch(2)
-	o.publish([]catalog.Record{set("api", 1)})
+	o.publish([]catalog.Record{endpointSet("api", 1)})
 	for n := range 4 { // hello, begin, chunk, end
 		replay(n)
 		if f.Version("eu") != held {
@@ -193,27 +200,31 @@ func TestHigherEpochTakesEffectOnlyWithItsCompleteSnapshot(t *testing.T) {
 	}
 }
 
+// The receiver expects a direct stream of eu, holds version 2.1 (epoch.sequence), and knows that epoch 9 was removed. The server
+// is at 3.4. In each case, only the last event must fail. The argument of begin and end is the announced number of records.
 func TestReceiverRejectsProtocolViolations(t *testing.T) {
 	v := &pb.Version{Epoch: 3, Seq: 4}
 	hello := &pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: v, Replica: "r"}}}
 	begin := func(n uint64) *pb.WatchEvent {
 		return &pb.WatchEvent{Event: &pb.WatchEvent_SnapshotBegin{SnapshotBegin: &pb.SnapshotBegin{Version: v, Records: n}}}
 	}
-	r := set("web", 1)
+	r := endpointSet("web", 1)
 	chunk := &pb.WatchEvent{Event: &pb.WatchEvent_SnapshotChunk{SnapshotChunk: &pb.SnapshotChunk{Records: []*pb.Record{RecordToPB(&r)}}}}
 	end := func(n uint64) *pb.WatchEvent {
 		return &pb.WatchEvent{Event: &pb.WatchEvent_SnapshotEnd{SnapshotEnd: &pb.SnapshotEnd{Records: n, Checksum: make([]byte, 32)}}}
 	}
-	u := &pb.Version{Epoch: 3, Seq: 3}
-	foreign := &pb.WatchEvent{Event: &pb.WatchEvent_SnapshotChunk{SnapshotChunk: &pb.SnapshotChunk{Records: []*pb.Record{RecordToPB(&r)}, Version: u}}}
-	foreignEnd := &pb.WatchEvent{Event: &pb.WatchEvent_SnapshotEnd{SnapshotEnd: &pb.SnapshotEnd{Version: u}}}
+	earlierVersion := &pb.Version{Epoch: 3, Seq: 3}
+	earlierChunk := &pb.WatchEvent{Event: &pb.WatchEvent_SnapshotChunk{SnapshotChunk: &pb.SnapshotChunk{
+		Records: []*pb.Record{RecordToPB(&r)}, Version: earlierVersion,
+	}}}
+	earlierEnd := &pb.WatchEvent{Event: &pb.WatchEvent_SnapshotEnd{SnapshotEnd: &pb.SnapshotEnd{Version: earlierVersion}}}
 	delta := &pb.WatchEvent{Event: &pb.WatchEvent_Delta{Delta: &pb.Delta{Region: "eu", Version: v}}}
 	beat := &pb.WatchEvent{Event: &pb.WatchEvent_Heartbeat{Heartbeat: &pb.Heartbeat{Version: v}}}
-	gone := &pb.WatchEvent{Event: &pb.WatchEvent_Heartbeat{Heartbeat: &pb.Heartbeat{Version: &pb.Version{Epoch: 9}}}}
+	beatOfRemovedEpoch := &pb.WatchEvent{Event: &pb.WatchEvent_Heartbeat{Heartbeat: &pb.Heartbeat{Version: &pb.Version{Epoch: 9}}}}
 	removed := &pb.WatchEvent{Event: &pb.WatchEvent_Removed{Removed: &pb.Removed{Epoch: 7, Message: "join again"}}}
-	other := &pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "us", Version: v}}}
-	relay := &pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: v, Relayed: true}}}
-	old := &pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: &pb.Version{Epoch: 1, Seq: 9}}}}
+	helloOfOtherRegion := &pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "us", Version: v}}}
+	helloOfRelay := &pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: v, Relayed: true}}}
+	helloOfOldEpoch := &pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: &pb.Version{Epoch: 1, Seq: 9}}}}
 	for name, c := range map[string]struct {
 		events []*pb.WatchEvent
 		want   string
@@ -221,9 +232,9 @@ func TestReceiverRejectsProtocolViolations(t *testing.T) {
 		"no hello":           {[]*pb.WatchEvent{beat}, "hello as the first"},
 		"empty event":        {[]*pb.WatchEvent{{}}, "hello as the first"},
 		"hello twice":        {[]*pb.WatchEvent{hello, hello}, "twice"},
-		"another region":     {[]*pb.WatchEvent{other}, `region "us", expected "eu"`},
-		"a relay":            {[]*pb.WatchEvent{relay}, "relays: true"},
-		"an older epoch":     {[]*pb.WatchEvent{old}, "epoch 1, but its region is at epoch 2"},
+		"another region":     {[]*pb.WatchEvent{helloOfOtherRegion}, `region "us", expected "eu"`},
+		"a relay":            {[]*pb.WatchEvent{helloOfRelay}, "relays: true"},
+		"an older epoch":     {[]*pb.WatchEvent{helloOfOldEpoch}, "epoch 1, but its region is at epoch 2"},
 		"delta in snapshot":  {[]*pb.WatchEvent{hello, begin(1), delta}, "within a snapshot"},
 		"begin in snapshot":  {[]*pb.WatchEvent{hello, begin(1), begin(1)}, "within a snapshot"},
 		"chunk outside":      {[]*pb.WatchEvent{hello, chunk}, "outside a snapshot"},
@@ -233,19 +244,19 @@ func TestReceiverRejectsProtocolViolations(t *testing.T) {
 		"key twice":          {[]*pb.WatchEvent{hello, begin(2), chunk, chunk}, "twice"},
 		"count":              {[]*pb.WatchEvent{hello, begin(2), chunk, end(2)}, "of 2 records, 1 arrived"},
 		"checksum":           {[]*pb.WatchEvent{hello, begin(1), chunk, end(1)}, "checksum differs"},
-		"another's chunk":    {[]*pb.WatchEvent{hello, begin(1), foreign}, "chunk of the snapshot at 3.3 came within the one at 3.4"},
-		"another's end":      {[]*pb.WatchEvent{hello, begin(0), foreignEnd}, "snapshot at 3.3 ended within the one at 3.4"},
+		"another's chunk":    {[]*pb.WatchEvent{hello, begin(1), earlierChunk}, "chunk of the snapshot at 3.3 came within the one at 3.4"},
+		"another's end":      {[]*pb.WatchEvent{hello, begin(0), earlierEnd}, "snapshot at 3.3 ended within the one at 3.4"},
 		"gap":                {[]*pb.WatchEvent{hello, delta}, "does not follow"},
 		"silent loss":        {[]*pb.WatchEvent{hello, beat}, "does not follow"},
 		"removed":            {[]*pb.WatchEvent{removed}, "epoch 7 was removed"},
-		"removed epoch":      {[]*pb.WatchEvent{hello, gone}, "does not follow"},
+		"removed epoch":      {[]*pb.WatchEvent{hello, beatOfRemovedEpoch}, "does not follow"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			recv := &receiver{region: "eu", held: catalog.Version{Epoch: 2, Seq: 1}, removed: func(e uint64) bool { return e == 9 }}
 			var err error
 			for _, e := range c.events {
 				if err != nil {
-					t.Fatalf("too early: %v", err)
+					t.Fatalf("an event before the last one failed: %v", err)
 				}
 				_, err = recv.handle(e)
 			}
@@ -260,15 +271,17 @@ func TestReceiverRejectsRemovedEpoch(t *testing.T) {
 	recv := &receiver{region: "eu", removed: func(e uint64) bool { return e == 3 }}
 	_, err := recv.handle(&pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: &pb.Version{Epoch: 3, Seq: 1}}}})
 	if err == nil || !strings.Contains(err.Error(), "must join again") {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want an error that the removed region must join again", err)
 	}
 }
 
+// A receiver would reject the whole stream for one invalid record, here one with weight 0. So the server omits it and sends the
+// rest.
 func TestWatchOmitsOnlyInvalidRecords(t *testing.T) {
 	o, f := newOrigin("eu", 1), newFollower()
-	bad := set("bad", 1)
+	bad := endpointSet("bad", 1)
 	bad.Set.Endpoints[0].Weight = 0
-	o.publish([]catalog.Record{set("web", 1), bad})
+	o.publish([]catalog.Record{endpointSet("web", 1), bad})
 	for _, full := range []bool{true, false} { // first in a snapshot, and then in a delta
 		f.connect("eu")
 		w, recorded := newWatch(t, o, f.Version("eu"), full)
@@ -284,11 +297,13 @@ func TestWatchOmitsOnlyInvalidRecords(t *testing.T) {
 	}
 }
 
+// The follower is only one change behind, but that change is too large for a delta. The server must send a chunked snapshot
+// instead.
 func TestWatchSendsOversizedDeltaAsSnapshot(t *testing.T) {
 	o, f := newOrigin("eu", 1), newFollower()
 	var sets []catalog.Record
 	for i := range 40 { // 80,000 endpoints with IDs of 30 bytes exceed maxDeltaBytes
-		s := set(fmt.Sprint("s", i), i)
+		s := endpointSet(fmt.Sprint("s", i), i)
 		for n := range 2000 {
 			e := s.Set.Endpoints[0]
 			e.ID = fmt.Sprintf("%030d", n)
@@ -297,7 +312,7 @@ func TestWatchSendsOversizedDeltaAsSnapshot(t *testing.T) {
 		sets = append(sets, s)
 	}
 	f.connect("eu")
-	w, recorded := newWatch(t, o, o.Version("eu"), false)
+	w, recorded := newWatch(t, o, o.Version("eu"), allowDeltas)
 	must(w.hello())
 	o.publish(sets)
 	must(f.model.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 1}}, time.Time{}))
@@ -314,13 +329,14 @@ func TestWatchSendsOversizedDeltaAsSnapshot(t *testing.T) {
 	}
 }
 
+// The input is a sequence of length-prefixed stream events. None may make the receiver panic or go back to an earlier version.
 func FuzzReceiver(f *testing.F) {
 	o := newOrigin("eu", 1)
-	o.publish([]catalog.Record{set("web", 1)})
-	w, recorded := newWatch(f, o, catalog.Version{}, false)
+	o.publish([]catalog.Record{endpointSet("web", 1)})
+	w, recorded := newWatch(f, o, catalog.Version{}, allowDeltas)
 	must(w.hello())
 	must(w.catchUp(context.Background()))
-	o.publish([]catalog.Record{set("web", 2)})
+	o.publish([]catalog.Record{endpointSet("web", 2)})
 	must(w.catchUp(context.Background()))
 	must(w.heartbeat())
 	var seed []byte
@@ -334,14 +350,14 @@ func FuzzReceiver(f *testing.F) {
 		to := newFollower()
 		to.connect("eu")
 		for len(b) > 0 {
-			one, n := protowire.ConsumeBytes(b)
+			encoded, n := protowire.ConsumeBytes(b)
 			if n < 0 {
 				return
 			}
 			b = b[n:]
 			var ev pb.WatchEvent
 			before := to.Version("eu")
-			if proto.Unmarshal(one, &ev) != nil || to.handle(&ev) != nil {
+			if proto.Unmarshal(encoded, &ev) != nil || to.handle(&ev) != nil {
 				return
 			}
 			if to.Version("eu").Compare(before) < 0 {

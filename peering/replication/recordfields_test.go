@@ -26,8 +26,9 @@ func fieldsBelow(m protoreflect.MessageDescriptor, into map[string]bool) {
 	}
 }
 
-// A new field requires a higher knownFields, or cached records would lack it permanently. The test compares the fields with
-// the list for the current number.
+// knownFields is a revision number in the disk cache. Raising it makes an upgraded replica fetch the records again, from which
+// the older release has dropped the new fields. This test fails if the fields of pb.Record change while the number stays the
+// same.
 func TestKnownFieldsCoversAllRecordFields(t *testing.T) {
 	path := fmt.Sprintf("testdata/record-fields-%d.txt", knownFields)
 	b, err := os.ReadFile(path)

@@ -10,18 +10,18 @@ import (
 
 var errDiverged = errors.New("this replica has other records than the region at the same version")
 
-// repairPause is the least time between two repairs of one region, so that a lasting mismatch does not send snapshots without end.
+// repairPause is the minimum time between two repairs of one region. A repair replaces the local copy with a full snapshot.
 const repairPause = time.Minute
 
-// divergence tracks a mismatch between the sink's digest and the region's.
+// divergence tracks whether the digest of the local copy of a region differs from the digest in the region's heartbeats.
 type divergence struct {
 	// found is when a digest last began to differ, and zero if none has.
 	found time.Time
 	// open is set until the digests agree again.
 	open bool
-	// requested is when a repair was last requested, and due is set until its snapshot has arrived.
-	requested time.Time
-	due       bool
+	// requested is when a repair was last requested, and repairPending is set until its snapshot has arrived.
+	requested     time.Time
+	repairPending bool
 }
 
 // digest returns the digest of what the sink holds at a version, or nil.
@@ -39,31 +39,32 @@ func (l *link) digest(v catalog.Version) *pb.Digest {
 // own copy may be the wrong one, and the region cannot repair it. A mismatch that survives a repair waits for repairPause,
 // but a repair whose snapshot never arrived is requested again at once.
 func (l *link) compareDigests(s *session, beat *pb.Heartbeat) error {
-	theirs := beat.GetDigest()
-	if theirs.GetFormat() != digestFormat || VersionFromPB(beat.GetVersion()) != s.receiver.held || s.receiver.age > l.im.cfg.Stall {
+	remote := beat.GetDigest()
+	staleRelay := s.receiver.age > l.im.cfg.Stall
+	if remote.GetFormat() != digestFormat || VersionFromPB(beat.GetVersion()) != s.receiver.held || staleRelay {
 		return nil
 	}
-	ours := l.digest(s.receiver.held)
-	if ours == nil {
+	local := l.digest(s.receiver.held)
+	if local == nil {
 		return nil
 	}
 	now := l.im.cfg.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	d := &l.divergence
-	if !differ(ours, theirs) {
-		d.open, d.due = false, false
+	if !differ(local, remote) {
+		d.open, d.repairPending = false, false
 		return nil
 	}
 	if !d.open {
 		d.open, d.found = true, now
 		l.im.metrics.mismatches.WithLabelValues(l.region).Inc()
 	}
-	if !d.due && now.Sub(d.requested) < repairPause {
+	if !d.repairPending && now.Sub(d.requested) < repairPause {
 		return nil
 	}
-	d.requested, d.due = now, true
-	l.full = true
+	d.requested, d.repairPending = now, true
+	l.full = true // the next stream requests a snapshot
 	return errDiverged
 }
 
@@ -74,10 +75,9 @@ func (l *link) claimedDigest(held catalog.Version) (digest *pb.Digest, repair bo
 	d := l.divergence
 	l.mu.Unlock()
 	if d.open {
-		return nil, d.due
+		return nil, d.repairPending
 	}
-	// Wait for the digest, because a region that was restored from a copy needs it to detect that it has published other
-	// data before.
+	// Wait for the digest: a region that was restored from a copy needs it to notice that it has reused a version.
 	if tee, ok := l.im.cfg.Sink.(*Tee); ok && tee.Feed != nil {
 		digest = tee.Feed.awaitDigest(l.region, held)
 	}
@@ -87,5 +87,5 @@ func (l *link) claimedDigest(held catalog.Version) (digest *pb.Digest, repair bo
 func (l *link) repaired() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.divergence.due = false
+	l.divergence.repairPending = false
 }

@@ -6,11 +6,11 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// resync is a faster [Tee.Reset] for a snapshot that was just received. Most of its records are usually unchanged, so it replaces
-// those in s.Records by the ones already held, before the view is locked. The cache then writes only the others.
+// resync is a faster [Tee.Reset] for a newly received snapshot, most of whose records are usually unchanged. It reuses the
+// objects already in memory for those, and writes only the changed records to the disk cache.
 func (t *Tee) resync(s catalog.Snapshot) error {
 	held, ok := t.View.Snapshot(s.Region)
-	if !ok || held.Partial || s.Partial || s.Repair || !s.Replaces(held.Version, false) {
+	if !ok || held.Partial || s.Partial || s.Repair || !s.Replaces(held.Version, held.Partial) {
 		return t.Reset(s)
 	}
 	changed := reuseRecords(held.Records, s.Records)

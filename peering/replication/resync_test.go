@@ -24,17 +24,19 @@ func cachedTee(path string) *Tee {
 	return &Tee{View: newModel(), Cache: cache, Now: time.Now}
 }
 
-// snapshotOf returns a snapshot with a service for each positive content.
+// snapshotOf returns a snapshot of eu. contents[i] selects the endpoint of service i, and 0 omits that service.
 func snapshotOf(seq int, contents ...int) catalog.Snapshot {
 	s := catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: uint64(seq)}}
 	for i, content := range contents {
 		if content > 0 {
-			s.Records = append(s.Records, set(fmt.Sprintf("s%05d", i), content))
+			s.Records = append(s.Records, endpointSet(fmt.Sprintf("s%05d", i), content))
 		}
 	}
 	return s
 }
 
+// resync is an optimized Reset that writes only changed records. For any series of snapshots, both must leave the same state in
+// memory (the view) and on disk (the cache).
 func TestResyncLeavesTheSameStateAsAReset(t *testing.T) {
 	fast, plain := cachedTee(cachePath(t)), cachedTee(cachePath(t))
 	defer fast.Cache.Close()
@@ -72,10 +74,12 @@ func TestResyncLeavesTheSameStateAsAReset(t *testing.T) {
 func TestResyncKeepsAndDoesNotRewriteUnchangedRecords(t *testing.T) {
 	tee := cachedTee(cachePath(t))
 	defer tee.Cache.Close()
-	first := snapshotOf(1, 1, 1, 1, 1) // sequence 1, with four services
+	const firstSeq, laterSeq = 1, 9
+	const deleted, original, changed = 0, 1, 2 // the content of each of four services
+	first := snapshotOf(firstSeq, original, original, original, original)
 	must(tee.resync(first))
 	must(tee.Cache.Flush())
-	must(tee.resync(snapshotOf(9, 1, 1, 2, 0))) // sequence 9: the third has changed, and the fourth is deleted
+	must(tee.resync(snapshotOf(laterSeq, original, original, changed, deleted)))
 	if pending := tee.Cache.pending["eu"]; pending.replace || len(pending.records) != 2 {
 		t.Errorf("the cache is to write %+v, want one changed and one deleted record", pending)
 	}
@@ -84,36 +88,40 @@ func TestResyncKeepsAndDoesNotRewriteUnchangedRecords(t *testing.T) {
 	}
 }
 
+// To limit memory, a transaction takes no further region once it has transactionRecords records. Two regions of that size need
+// two.
 func TestLargeRegionsAreWrittenInTransactionsOfTheirOwn(t *testing.T) {
 	tee := cachedTee(cachePath(t))
 	defer tee.Cache.Close()
 	records := make([]catalog.Record, transactionRecords)
 	for i := range records {
-		records[i] = set(fmt.Sprint("s", i), 1)
+		records[i] = endpointSet(fmt.Sprint("s", i), 1)
 	}
-	transaction := func() int {
+	lastTransactionID := func() int {
 		tx, err := tee.Cache.db.Begin(false)
 		must(err)
 		defer func() { must(tx.Rollback()) }()
 		return tx.ID()
 	}
-	before := transaction()
+	before := lastTransactionID()
 	for _, region := range []string{"eu", "us"} {
 		tee.Cache.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records})
 	}
 	must(tee.Cache.Flush())
 	stored, err := readAll(tee.Cache.db)
-	if err != nil || len(stored) != 2 || transaction() != before+2 {
-		t.Fatalf("got %d regions in %d transactions and error %v, want 2 in 2", len(stored), transaction()-before, err)
+	if err != nil || len(stored) != 2 || lastTransactionID() != before+2 {
+		t.Fatalf("got %d regions in %d transactions and error %v, want 2 in 2", len(stored), lastTransactionID()-before, err)
 	}
 	if !reflect.DeepEqual(byKey(stored[0]), byKey(catalog.Snapshot{Records: records})) {
 		t.Error("the records that were read differ from those that were written")
 	}
 }
 
+// Endpoints with equal ports share one decoded map. A map for each would add at least 200 allocations, and the test tolerates
+// 50.
 func TestEndpointsWithEqualPortsCostNoMoreToDecode(t *testing.T) {
 	allocations := func(ports map[string]uint32) float64 {
-		p := SetToPB(set("web", 1).Set)
+		p := SetToPB(endpointSet("web", 1).Set)
 		p.Endpoints = nil
 		for i := range 200 {
 			p.Endpoints = append(p.Endpoints, &pb.Endpoint{
@@ -150,9 +158,11 @@ func (s queuedStream) Recv() (*pb.WatchEvent, error) {
 	}
 }
 
+// A session's stall timeout counts only the time in recv, and not the time that the caller spends on the previous event.
 func TestTimeToApplyASnapshotIsNotAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, events := &session{stallTimeout: stall}, make(chan *pb.WatchEvent, 1)
+		s := &session{stallTimeout: stall}
+		events := make(chan *pb.WatchEvent, 1)
 		s.ctx, s.cancel = context.WithCancelCause(t.Context())
 		s.stream = queuedStream{ctx: s.ctx, events: events}
 		s.timer = time.AfterFunc(stall, func() { s.cancel(errStalled) })

@@ -44,9 +44,10 @@ func newUpstreamSelector(base, limit time.Duration) *upstreamSelector {
 
 // pick chooses a candidate that is not in backoff. If all are, wait is the time until the first becomes ready. It is 0 if
 // there are no candidates.
-func (l *upstreamSelector) pick(now time.Time, candidates []upstream, p preference, random func() float64) (best upstream, wait time.Duration, ok bool) {
-	l.syncEntries(candidates, random)
-	if p == directFirst && l.relaysAreDue(candidates) {
+func (s *upstreamSelector) pick(now time.Time, candidates []upstream, p preference,
+	random func() float64) (best upstream, wait time.Duration, ok bool) {
+	s.syncEntries(candidates, random)
+	if p == directFirst && s.relaysAreDue(candidates) {
 		p = relaysFirst
 	}
 	wait = math.MaxInt64
@@ -54,11 +55,11 @@ func (l *upstreamSelector) pick(now time.Time, candidates []upstream, p preferen
 		if p == directOnly && c.relays {
 			continue
 		}
-		if d := l.entries[c.id()].retryAt.Sub(now); d > 0 {
+		if d := s.entries[c.id()].retryAt.Sub(now); d > 0 {
 			wait = min(wait, d)
 			continue
 		}
-		if !ok || l.better(c, best, p) {
+		if !ok || s.better(c, best, p) {
 			best, ok = c, true
 		}
 	}
@@ -71,41 +72,41 @@ func (l *upstreamSelector) pick(now time.Time, candidates []upstream, p preferen
 // relaysAreDue reports whether every replica of the region has been tried and has failed since a relay was last tried.
 // The backoff alone does not give relays a turn: attempts that time out take so long that one of those replicas is
 // always ready again.
-func (l *upstreamSelector) relaysAreDue(candidates []upstream) bool {
+func (s *upstreamSelector) relaysAreDue(candidates []upstream) bool {
 	var lastRelay time.Time
 	for _, c := range candidates {
-		if tried := l.entries[c.id()].tried; c.relays && tried.After(lastRelay) {
+		if tried := s.entries[c.id()].tried; c.relays && tried.After(lastRelay) {
 			lastRelay = tried
 		}
 	}
 	for _, c := range candidates {
-		if a := l.entries[c.id()]; !c.relays && (a.failures == 0 || !a.tried.After(lastRelay)) {
+		if a := s.entries[c.id()]; !c.relays && (a.failures == 0 || !a.tried.After(lastRelay)) {
 			return false
 		}
 	}
 	return true
 }
 
-// syncEntries drops the entries of upstreams that are no longer candidates.
-func (l *upstreamSelector) syncEntries(candidates []upstream, random func() float64) {
+// syncEntries adds an entry for each new candidate, and drops those of upstreams that are no longer candidates.
+func (s *upstreamSelector) syncEntries(candidates []upstream, random func() float64) {
 	next := make(map[string]*upstreamStats, len(candidates))
 	for _, c := range candidates {
-		a := l.entries[c.id()]
+		a := s.entries[c.id()]
 		if a == nil {
 			a = &upstreamStats{rank: random()}
 		}
 		next[c.id()] = a
 	}
-	l.entries = next
+	s.entries = next
 }
 
-// better orders candidates: by kind, then the fewest failures, then the one not
-// tried for longest, then at random.
-func (l *upstreamSelector) better(a, b upstream, p preference) bool {
+// better reports whether a ranks before b: by the preferred kind, then fewest failures, then least recently tried, then at
+// random.
+func (s *upstreamSelector) better(a, b upstream, p preference) bool {
 	if a.relays != b.relays {
 		return a.relays == (p == relaysFirst)
 	}
-	x, y := l.entries[a.id()], l.entries[b.id()]
+	x, y := s.entries[a.id()], s.entries[b.id()]
 	switch {
 	case x.failures != y.failures:
 		return x.failures < y.failures
@@ -115,36 +116,35 @@ func (l *upstreamSelector) better(a, b upstream, p preference) bool {
 	return x.rank < y.rank
 }
 
-// hasUnfailedRelay reports whether a local relay remains that has not failed.
-func (l *upstreamSelector) hasUnfailedRelay(candidates []upstream) bool {
+func (s *upstreamSelector) hasUnfailedRelay(candidates []upstream) bool {
 	for _, c := range candidates {
-		if a := l.entries[c.id()]; c.relays && (a == nil || a.failures == 0) {
+		if a := s.entries[c.id()]; c.relays && (a == nil || a.failures == 0) {
 			return true
 		}
 	}
 	return false
 }
 
-func (l *upstreamSelector) tried(u upstream, now time.Time) {
-	if a := l.entries[u.id()]; a != nil {
+func (s *upstreamSelector) tried(u upstream, now time.Time) {
+	if a := s.entries[u.id()]; a != nil {
 		a.tried = now
 	}
 }
 
 // worked resets the backoff of an upstream with which the link has caught up.
-func (l *upstreamSelector) worked(u upstream) {
-	if a := l.entries[u.id()]; a != nil {
+func (s *upstreamSelector) worked(u upstream) {
+	if a := s.entries[u.id()]; a != nil {
 		a.failures, a.retryAt = 0, time.Time{}
 	}
 }
 
 // failed records a failure. The upstream's backoff doubles each time, with a jitter of 50 %.
-func (l *upstreamSelector) failed(u upstream, now time.Time, random float64) {
-	a := l.entries[u.id()]
+func (s *upstreamSelector) failed(u upstream, now time.Time, random float64) {
+	a := s.entries[u.id()]
 	if a == nil {
 		return
 	}
-	delay := min(l.limit, l.base<<min(a.failures, 16))
+	delay := min(s.limit, s.base<<min(a.failures, 16))
 	a.failures++
 	a.retryAt = now.Add(delay/2 + time.Duration(random*float64(delay)))
 }

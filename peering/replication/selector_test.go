@@ -8,6 +8,11 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// Random values for upstreamSelector.failed, which scales the backoff by 0.5 plus the value.
+const minJitter, noJitter, maxJitter = 0, 0.5, 0.99
+
+// d1 and d2 are replicas of the imported region, and s1 is a local relay. Each case records a history, and then picks an
+// upstream. An empty want means that none is available. The first backoff is 100 ms.
 func TestSelectorPicksBestAvailableUpstream(t *testing.T) {
 	direct := func(name string) upstream { return upstream{Replica: catalog.Replica{Name: name, Region: "eu"}} }
 	relay := func(name string) upstream {
@@ -18,67 +23,74 @@ func TestSelectorPicksBestAvailableUpstream(t *testing.T) {
 	start := time.Unix(1000, 0)
 	zero := func() float64 { return 0 }
 	for name, c := range map[string]struct {
-		among  []upstream
-		prefer preference
-		past   func(*upstreamSelector)
-		want   string
-		wait   time.Duration
+		among   []upstream
+		prefer  preference
+		history func(*upstreamSelector)
+		want    string
+		wait    time.Duration
 	}{
-		"a replica of the region first": {among: all, prefer: directFirst, past: func(*upstreamSelector) {}, want: "d1", wait: 0},
-		"a relay first if preferred":    {among: all, prefer: relaysFirst, past: func(*upstreamSelector) {}, want: "s1", wait: 0},
+		"a replica of the region first": {among: all, prefer: directFirst, history: func(*upstreamSelector) {}, want: "d1", wait: 0},
+		"a relay first if preferred":    {among: all, prefer: relaysFirst, history: func(*upstreamSelector) {}, want: "s1", wait: 0},
 		"never a relay with directOnly": {
-			among:  []upstream{s1},
-			prefer: directOnly,
-			past:   func(*upstreamSelector) {},
-			want:   "",
-			wait:   0,
+			among:   []upstream{s1},
+			prefer:  directOnly,
+			history: func(*upstreamSelector) {},
+			want:    "",
+			wait:    0,
 		},
-		"no candidates": {prefer: directFirst, past: func(*upstreamSelector) {}, want: "", wait: 0},
+		"no candidates": {prefer: directFirst, history: func(*upstreamSelector) {}, want: "", wait: 0},
 		"the one that did not fail": {
-			among:  all,
-			prefer: directFirst,
-			past:   func(l *upstreamSelector) { l.failed(d1, start.Add(-time.Hour), 0) },
-			want:   "d2",
-			wait:   0,
+			among:   all,
+			prefer:  directFirst,
+			history: func(selector *upstreamSelector) { selector.failed(d1, start.Add(-time.Hour), minJitter) },
+			want:    "d2",
+			wait:    0,
 		},
 		"the one not tried for longest": {
-			among:  all,
-			prefer: directFirst,
-			past:   func(l *upstreamSelector) { l.tried(d1, start) },
-			want:   "d2",
-			wait:   0,
+			among:   all,
+			prefer:  directFirst,
+			history: func(selector *upstreamSelector) { selector.tried(d1, start) },
+			want:    "d2",
+			wait:    0,
 		},
 		"a failed one again once it worked": {
 			among:  all,
 			prefer: directFirst,
-			past:   func(l *upstreamSelector) { l.failed(d1, start, 0); l.worked(d1); l.failed(d2, start, 0) },
-			want:   "d1",
-			wait:   0,
+			history: func(selector *upstreamSelector) {
+				selector.failed(d1, start, minJitter)
+				selector.worked(d1)
+				selector.failed(d2, start, minJitter)
+			},
+			want: "d1",
+			wait: 0,
 		},
 		"a relay while all others are in backoff": {
 			among:  all,
 			prefer: directFirst,
-			past:   func(l *upstreamSelector) { l.failed(d1, start, 0.5); l.failed(d2, start, 0.5) },
-			want:   "s1",
-			wait:   0,
+			history: func(selector *upstreamSelector) {
+				selector.failed(d1, start, noJitter)
+				selector.failed(d2, start, noJitter)
+			},
+			want: "s1",
+			wait: 0,
 		},
 		"the wait until the first may be tried": {
 			among:  []upstream{d1, d2},
 			prefer: directFirst,
-			past: func(l *upstreamSelector) {
-				l.failed(d1, start, 0.5)
-				l.failed(d1, start, 0.5)
-				l.failed(d2, start, 0.5)
+			history: func(selector *upstreamSelector) {
+				selector.failed(d1, start, noJitter)
+				selector.failed(d1, start, noJitter)
+				selector.failed(d2, start, noJitter)
 			},
 			want: "",
 			wait: 100 * time.Millisecond,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newUpstreamSelector(100*time.Millisecond, time.Second)
-			l.syncEntries(c.among, zero)
-			c.past(l)
-			got, wait, ok := l.pick(start, c.among, c.prefer, zero)
+			selector := newUpstreamSelector(100*time.Millisecond, time.Second)
+			selector.syncEntries(c.among, zero)
+			c.history(selector)
+			got, wait, ok := selector.pick(start, c.among, c.prefer, zero)
 			if got.Name != c.want || ok != (c.want != "") || !ok && wait != c.wait {
 				t.Fatalf("got %q after %s, want %q after %s", got.Name, wait, c.want, c.wait)
 			}
@@ -88,24 +100,25 @@ func TestSelectorPicksBestAvailableUpstream(t *testing.T) {
 
 func TestSelectorBackoffDoublesUpToLimit(t *testing.T) {
 	u := upstream{Replica: catalog.Replica{Name: "d1", Region: "eu"}}
-	l := newUpstreamSelector(100*time.Millisecond, time.Second)
-	l.syncEntries([]upstream{u}, func() float64 { return 0 })
+	selector := newUpstreamSelector(100*time.Millisecond, time.Second)
+	selector.syncEntries([]upstream{u}, func() float64 { return 0 })
 	now := time.Unix(1000, 0)
 	for i, want := range []time.Duration{100, 200, 400, 800, 1000, 1000} {
-		l.failed(u, now, 0.5) // 0.5 means no jitter
-		if _, wait, ok := l.pick(now, []upstream{u}, directFirst, nil); ok || wait != want*time.Millisecond {
+		selector.failed(u, now, noJitter)
+		if _, wait, ok := selector.pick(now, []upstream{u}, directFirst, nil); ok || wait != want*time.Millisecond {
 			t.Fatalf("failure %d: wait %s, want %dms", i+1, wait, want)
 		}
 	}
 	for range 100 {
-		l.failed(u, now, 0.99)
+		selector.failed(u, now, maxJitter)
 	}
-	if _, wait, _ := l.pick(now, []upstream{u}, directFirst, nil); wait > 1500*time.Millisecond || wait <= 0 {
+	if _, wait, _ := selector.pick(now, []upstream{u}, directFirst, nil); wait > 1500*time.Millisecond || wait <= 0 {
 		t.Fatalf("after many failures: wait %s, want at most the limit plus half of it as jitter", wait)
 	}
 }
 
-// An attempt that times out outlasts the backoff of the earlier ones, so some replica of the region may always be tried.
+// Every attempt to reach the region times out. That takes longer than a backoff, so one of its replicas is always ready again,
+// and relays could starve. Every candidate must still be tried at least once in three rounds.
 func TestRelaysGetTheirTurnWhileEveryDirectAttemptTimesOut(t *testing.T) {
 	const timeout = 3 * time.Second
 	for replicas := 1; replicas <= 7; replicas++ {
@@ -116,21 +129,21 @@ func TestRelaysGetTheirTurnWhileEveryDirectAttemptTimesOut(t *testing.T) {
 		for _, name := range []string{"s1", "s2"} {
 			candidates = append(candidates, upstream{Replica: catalog.Replica{Name: name, Region: "us"}, relays: true})
 		}
-		l := newUpstreamSelector(250*time.Millisecond, 4*time.Second)
+		selector := newUpstreamSelector(250*time.Millisecond, 4*time.Second)
 		now := time.Unix(1000, 0)
 		lastTried := map[string]int{}
 		for attempt := 1; attempt <= 100; attempt++ {
-			up, wait, ok := l.pick(now, candidates, directFirst, func() float64 { return 0 })
+			up, wait, ok := selector.pick(now, candidates, directFirst, func() float64 { return 0 })
 			if !ok {
 				now = now.Add(wait)
 				continue
 			}
 			lastTried[up.Name] = attempt
-			l.tried(up, now)
+			selector.tried(up, now)
 			if !up.relays {
 				now = now.Add(timeout)
 			}
-			l.failed(up, now, 0)
+			selector.failed(up, now, minJitter)
 			for _, c := range candidates {
 				if attempt-lastTried[c.Name] > 3*len(candidates) {
 					t.Fatalf("with %d replicas, %s was not tried between the attempts %d and %d", replicas, c.Name, lastTried[c.Name], attempt)

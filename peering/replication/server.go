@@ -157,7 +157,6 @@ func (s *Server) admit(ctx context.Context, req *pb.WatchRequest) (Caller, error
 	return caller, nil
 }
 
-// isAddress reports whether an address that a caller advertises is usable.
 func isAddress(s string) bool {
 	host, port, err := net.SplitHostPort(s)
 	return err == nil && len(s) <= maxText && host != "" && port != ""
@@ -186,7 +185,7 @@ func (s *Server) guard(ctx context.Context, w *watch) error {
 	defer ticker.Stop()
 	nextCheck := wait.NextPoll(ctx, reachabilityCheckInterval)
 	// Only a change to unreachable ends the stream. A region that opens one while it counts as unreachable is recovering.
-	unheard := s.unheard(w.caller)
+	unreachable := s.unreachable(w.caller)
 	for sentAtLastTick := int64(-1); ; {
 		select {
 		case err := <-done:
@@ -195,19 +194,22 @@ func (s *Server) guard(ctx context.Context, w *watch) error {
 			return status.FromContextError(ctx.Err()).Err()
 		case <-nextCheck:
 			nextCheck = wait.NextPoll(ctx, reachabilityCheckInterval)
-			wasUnheard := unheard
-			if unheard = s.unheard(w.caller); unheard && !wasUnheard {
+			wasUnreachable := unreachable
+			unreachable = s.unreachable(w.caller)
+			if unreachable && !wasUnreachable {
 				return status.Error(codeUnheard, errUnheard.Error())
 			}
 		case <-ticker.C:
-			if sent := w.sent.Load(); sent == sentAtLastTick {
+			sent := w.sent.Load()
+			if sent == sentAtLastTick {
 				s.cfg.Logger.Warn("replication stream ended", "region", w.region, "error", errSlowConsumer)
 				return status.Error(codes.DeadlineExceeded, errSlowConsumer.Error())
-			} else {
-				sentAtLastTick = sent
 			}
+			sentAtLastTick = sent
 		}
 	}
 }
 
-func (s *Server) unheard(c Caller) bool { return c.Region != s.cfg.Region && s.cfg.Unheard(c.Region) }
+func (s *Server) unreachable(c Caller) bool {
+	return c.Region != s.cfg.Region && s.cfg.Unheard(c.Region)
+}

@@ -47,21 +47,22 @@ func TestServerClosesStreamOfBlockedConsumer(t *testing.T) {
 	defer cancel()
 	err := s.Watch(&pb.WatchRequest{Region: "eu"}, &blockedStream{ctx: ctx, started: make(chan struct{})})
 	if status.Code(err) != codes.DeadlineExceeded {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want DeadlineExceeded", err)
 	}
 }
 
-// The consumer never reads. So if the reachability check does not end the stream, the send timeout does, with DeadlineExceeded.
+// A server in eu ends a stream with codeUnheard when the caller's region changes from reachable to unreachable. The consumer
+// never reads, so in the other cases the send timeout ends the stream, with DeadlineExceeded.
 func TestServerClosesStreamWhenRegionBecomesUnreachable(t *testing.T) {
 	for name, c := range map[string]struct {
-		caller string
-		heard  []bool // the result of each reachability check; the last one repeats
-		want   codes.Code
+		caller    string
+		reachable []bool // the result of each reachability check; the last one repeats
+		want      codes.Code
 	}{
-		"falls silent":                  {"us", []bool{true, true, false}, codeUnheard},
-		"was silent when it asked":      {"us", []bool{false}, codes.DeadlineExceeded},
-		"comes back and falls silent":   {"us", []bool{false, true, false}, codeUnheard},
-		"the own region is not checked": {"eu", []bool{true, false}, codes.DeadlineExceeded},
+		"falls silent":                  {caller: "us", reachable: []bool{true, true, false}, want: codeUnheard},
+		"was silent when it asked":      {caller: "us", reachable: []bool{false}, want: codes.DeadlineExceeded},
+		"comes back and falls silent":   {caller: "us", reachable: []bool{false, true, false}, want: codeUnheard},
+		"the own region is not checked": {caller: "eu", reachable: []bool{true, false}, want: codes.DeadlineExceeded},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -77,7 +78,7 @@ func TestServerClosesStreamWhenRegionBecomesUnreachable(t *testing.T) {
 						t.Errorf("asked of %s, want %s", region, c.caller)
 					}
 					checks++
-					return !c.heard[min(checks, len(c.heard))-1]
+					return !c.reachable[min(checks, len(c.reachable))-1]
 				}
 			})
 			ctx, cancel := context.WithCancel(context.Background())
@@ -104,19 +105,19 @@ func TestEvidenceIsDiscardedInOneWayPartition(t *testing.T) {
 	s := direct()
 	l.begin(s)
 	if l.lastHeard().IsZero() {
-		t.Fatal("expected a stream to be evidence")
+		t.Fatal("expected an open stream to set lastHeard")
 	}
 	l.failed(s.up, s.cause(status.Error(codes.Unavailable, "gone")))
 	if l.lastHeard().IsZero() {
-		t.Fatal("expected a stream that broke to have been evidence")
+		t.Fatal("expected lastHeard to survive an ordinary failure")
 	}
 	l.failed(s.up, s.cause(status.Error(codeUnheard, "")))
 	if at := l.lastHeard(); !at.IsZero() {
-		t.Fatalf("expected none, found %v", at)
+		t.Fatalf("expected a zero lastHeard after codeUnheard, found %v", at)
 	}
 	l.begin(direct())
 	if l.lastHeard().IsZero() {
-		t.Fatal("expected a new stream to be evidence again")
+		t.Fatal("expected a new stream to set lastHeard again")
 	}
 }
 
@@ -128,7 +129,7 @@ func TestStreamsBeyondTheLimitAreRefused(t *testing.T) {
 	go func() { done <- s.Watch(&pb.WatchRequest{Region: "eu"}, first) }()
 	<-first.started
 	if err := s.Watch(&pb.WatchRequest{Region: "eu"}, &blockedStream{ctx: ctx}); status.Code(err) != codes.ResourceExhausted {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want ResourceExhausted", err)
 	}
 	cancel()
 	<-done
@@ -143,7 +144,7 @@ func TestCallerWithoutAnIdentityIsRefused(t *testing.T) {
 	})
 	err := s.Watch(&pb.WatchRequest{Region: "eu"}, &blockedStream{ctx: context.Background()})
 	if status.Code(err) != codes.Unauthenticated {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want Unauthenticated", err)
 	}
 }
 

@@ -23,7 +23,7 @@ var (
 	errLeaderless     = errors.New("the replica has no Raft leader")
 )
 
-// session is one open stream from an upstream, whose hello has been received.
+// session is one open replication stream on the importing side. Its upstream is a replica of the region, or a local relay.
 type session struct {
 	up           upstream
 	receiver     *receiver
@@ -44,7 +44,7 @@ type session struct {
 }
 
 // open connects to an upstream and reads the hello. The session ends with sessionCtx, and ctx limits only the opening.
-func (l *link) open(ctx, sessionCtx context.Context, up upstream, full bool) (_ *session, err error) {
+func (l *link) open(ctx, sessionCtx context.Context, up upstream, forceSnapshot bool) (_ *session, err error) {
 	s := &session{up: up, caughtUp: make(chan struct{}), outdated: make(chan struct{}, 1), receiver: &receiver{
 		region:  l.region,
 		relayed: up.relays,
@@ -55,7 +55,8 @@ func (l *link) open(ctx, sessionCtx context.Context, up upstream, full bool) (_ 
 	var digest *pb.Digest
 	digest, s.receiver.repair = l.claimedDigest(s.receiver.held)
 	s.ctx, s.cancel = context.WithCancelCause(sessionCtx)
-	defer context.AfterFunc(ctx, func() { s.cancel(context.Cause(ctx)) })()
+	detachFromCtx := context.AfterFunc(ctx, func() { s.cancel(context.Cause(ctx)) })
+	defer detachFromCtx()
 	s.timer = time.AfterFunc(l.im.cfg.Stall, func() { s.cancel(errNoAnswer) })
 	defer func() {
 		if err != nil {
@@ -71,7 +72,7 @@ func (l *link) open(ctx, sessionCtx context.Context, up upstream, full bool) (_ 
 	s.stream, err = pb.NewReplicationClient(conn).Watch(s.ctx, &pb.WatchRequest{
 		Region:      l.region,
 		From:        VersionToPB(s.receiver.held),
-		Full:        full || s.receiver.partial,
+		Full:        forceSnapshot || s.receiver.partial,
 		CallerEpoch: l.im.cfg.Epoch(),
 		Digest:      digest,
 
@@ -95,8 +96,7 @@ func (l *link) open(ctx, sessionCtx context.Context, up upstream, full bool) (_ 
 	return s, nil
 }
 
-// recv waits for the next event. Only this wait counts as a stall, not the time that the replica needs to apply a large
-// snapshot.
+// recv waits for the next event. Only this wait counts toward the stall timeout, not the time to apply a large snapshot.
 func (s *session) recv() (*pb.WatchEvent, error) {
 	s.timer.Reset(s.stallTimeout)
 	ev, err := s.stream.Recv()

@@ -16,8 +16,8 @@ type View interface {
 	Partial(region string) bool
 }
 
-// Tee is the [Sink] of a replica. It updates the view first, because clients read it, then the
-// feed for relaying, and then the cache.
+// Tee is the [Sink] that passes the records of other regions to three stores, in this order: the catalog that clients read
+// (View), the recent changes that are relayed to other local replicas (Feed), and the copy on disk (Cache).
 type Tee struct {
 	View  View
 	Feed  *Feed  // may be nil

@@ -40,15 +40,15 @@ func (w *watch) run(ctx context.Context) error {
 		return err
 	}
 	tick := wait.NextPoll(ctx, w.server.cfg.Heartbeat)
-	for beat := true; ; {
+	for heartbeatDue := true; ; {
 		changed := w.server.cfg.Exports.Changed(w.region)
 		if err := w.catchUp(ctx); err != nil {
 			return err
 		}
-		if beat && w.server.cfg.Removed(w.caller.Region, w.epoch) {
-			return w.sendRemoved()
-		}
-		if beat {
+		if heartbeatDue {
+			if w.server.cfg.Removed(w.caller.Region, w.epoch) {
+				return w.sendRemoved()
+			}
 			if err := w.heartbeat(); err != nil {
 				return err
 			}
@@ -57,10 +57,10 @@ func (w *watch) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-changed:
-			beat = false
+			heartbeatDue = false
 		case <-tick:
 			tick = wait.NextPoll(ctx, w.server.cfg.Heartbeat)
-			beat = true
+			heartbeatDue = true
 		}
 	}
 }
@@ -133,7 +133,6 @@ func (w *watch) heartbeat() error {
 // ageNeverHeard is the age reported for a region that was never heard from.
 const ageNeverHeard = 100 * 365 * 24 * time.Hour
 
-// age returns the time since a region was last heard from.
 func age(now, heard time.Time) time.Duration {
 	if heard.IsZero() {
 		return ageNeverHeard
@@ -165,8 +164,7 @@ func (w *watch) delta(d catalog.Delta) error {
 	return nil
 }
 
-// record encodes a record. A record that consumers would reject is omitted, so that it does
-// not block all others.
+// record encodes a record. It returns false for an invalid one, which would make consumers reject the whole stream.
 func (w *watch) record(r *catalog.Record) (*pb.Record, bool) {
 	p := RecordToPB(r)
 	if _, err := publishedFromPB(w.region, p); err != nil {

@@ -18,7 +18,7 @@ import (
 // ReasonNotAllowed is the [Reason] of every refusal by [Access].
 const ReasonNotAllowed = "NOT_ALLOWED"
 
-// Access authorizes calls.
+// Access authorizes the gRPC calls to a replica, by comparing the caller with what the table in methods.go requires.
 type Access struct {
 	TrustDomain string
 	// Region is the local region.
@@ -90,7 +90,7 @@ func (a *Access) operator(p Peer, need catalog.Role) error {
 	if err := identity.AllowOperator(a.TrustDomain)(p.ID); err != nil {
 		return denied(err.Error())
 	}
-	// The CA of every region can sign any operator's name.
+	// Any region's CA can sign any operator's name, so the name is accepted only if this region trusts the issuer.
 	if a.Trusts != nil && !a.Trusts(p.Issuer) {
 		return denied(fmt.Sprintf("region %s does not trust region %s, which certified operator %q; ask an admin of this region to run `federator operator create NAME --role ROLE`", a.Region, p.Issuer, p.ID.Name))
 	}
@@ -106,8 +106,8 @@ func (a *Access) operator(p Peer, need catalog.Role) error {
 
 // localAdmin admits root and the user that the agent runs as.
 func localAdmin(uid int) error {
-	if own := os.Geteuid(); uid != 0 && uid != own {
-		return denied(fmt.Sprintf("the socket accepts only root and the agent's user (uid %d), but the caller has uid %d; run the command as one of them, or use an operator certificate", own, uid))
+	if agentUID := os.Geteuid(); uid != 0 && uid != agentUID {
+		return denied(fmt.Sprintf("the socket accepts only root and the agent's user (uid %d), but the caller has uid %d; run the command as one of them, or use an operator certificate", agentUID, uid))
 	}
 	return nil
 }

@@ -17,7 +17,6 @@ import (
 // maxUnary limits the duration of a unary call, whatever the caller's deadline.
 const maxUnary = 2 * time.Minute
 
-// unary intercepts every unary call.
 func (s *interceptors) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (resp any, err error) {
 	ctx, cancel := context.WithTimeout(ctx, maxUnary)
 	defer cancel()
@@ -63,7 +62,7 @@ func (s *authorisedStream) SendMsg(m any) error {
 	return s.ServerStream.SendMsg(m)
 }
 
-// interceptors wrap every call.
+// interceptors add authorization, panic recovery, metrics and rate-limited logging of failures to every gRPC call.
 type interceptors struct {
 	access  *Access
 	log     *slog.Logger
@@ -84,8 +83,7 @@ func (s *interceptors) recover(ctx context.Context, method string, err *error) {
 	}
 }
 
-// isOrdinary reports whether a code only tells the caller to ask later or elsewhere, such as the leader. Replicas get such
-// answers all the time, and the caller reports it if it gets no better one.
+// isOrdinary reports whether a code only tells the caller to retry later or at another replica. Such failures need no warning.
 func isOrdinary(code codes.Code) bool {
 	return code == codes.NotFound || code == codes.FailedPrecondition || code == codes.Unavailable
 }

@@ -25,22 +25,25 @@ const (
 	detectionTime = 15 * time.Second
 )
 
+// An idle gRPC connection carries no data for just under ten seconds. Wherever in the ping cycle that begins, both ends keep it
+// open.
 func TestKeepaliveToleratesShortPause(t *testing.T) {
 	atEveryPhase(t, func(t *testing.T, l *idleLink) {
 		l.pause()
 		time.Sleep(toleratedPause)
 		l.resume()
 		time.Sleep(time.Minute)
-		l.expectClosed(t, false)
+		l.expectBothEnds(t, stillOpen)
 	})
 }
 
+// An idle gRPC connection stops carrying data. Wherever in the ping cycle that happens, both ends close it within detectionTime.
 func TestKeepaliveDetectsLostPeerAtBothEnds(t *testing.T) {
 	atEveryPhase(t, func(t *testing.T, l *idleLink) {
 		l.pause()
 		defer l.resume()
 		time.Sleep(detectionTime)
-		l.expectClosed(t, true)
+		l.expectBothEnds(t, closed)
 	})
 }
 
@@ -136,7 +139,9 @@ func (l *idleLink) pause() { l.resumed.Store(new(make(chan struct{}))) }
 
 func (l *idleLink) resume() { close(*l.resumed.Swap(nil)) }
 
-func (l *idleLink) expectClosed(t *testing.T, want bool) {
+const stillOpen, closed = false, true
+
+func (l *idleLink) expectBothEnds(t *testing.T, want bool) {
 	t.Helper()
 	synctest.Wait()
 	client, server := l.client.closed.Load(), l.server.closed.Load()

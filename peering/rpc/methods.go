@@ -38,8 +38,8 @@ const (
 // IsOperatorRead reports whether a method is one of the Operator service that only reads.
 func IsOperatorRead(method string) bool { return methods[method] == viewer }
 
-// StaleHeader is the response header of such a method that says why the replica's answer may
-// be incomplete or out of date. It is absent if the replica is up to date, and from older builds.
+// StaleHeader is a response header of read-only methods. It says why the replica's answer may be incomplete or out of date. It
+// is absent if the replica is up to date, or runs an older release.
 const StaleHeader = "federator-stale-bin"
 
 // methods lists every method of every service. Unlisted methods cannot be called, and a test

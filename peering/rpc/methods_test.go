@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
+// The authorization table in methods.go must list exactly the methods of all registered federator gRPC services.
 func TestMethodTableIsComplete(t *testing.T) {
 	found := map[string]bool{}
 	protoregistry.GlobalFiles.RangeFiles(func(f protoreflect.FileDescriptor) bool {

@@ -14,17 +14,18 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// signing are the methods that ask for a certificate.
-var signing = []string{
-	pb.Enrollment_Enroll_FullMethodName, pb.Enrollment_Renew_FullMethodName, pb.Enrollment_IssueSVID_FullMethodName, pb.Enrollment_Report_FullMethodName,
+// signingMethods are the methods that ask for a certificate.
+var signingMethods = []string{
+	pb.Enrollment_Enroll_FullMethodName, pb.Enrollment_Renew_FullMethodName,
+	pb.Enrollment_IssueSVID_FullMethodName, pb.Enrollment_Report_FullMethodName,
 	pb.Enrollment_MachineSVID_FullMethodName, pb.Enrollment_FetchJWT_FullMethodName, pb.Operator_IssueJWT_FullMethodName,
 	pb.Siblings_Sign_FullMethodName, pb.Siblings_SignWorkload_FullMethodName,
 	pb.Federation_RegisterRegion_FullMethodName, pb.Federation_AdmitReplica_FullMethodName, pb.Federation_Report_FullMethodName,
 	pb.Operator_SignSVID_FullMethodName, pb.Operator_CreateOperator_FullMethodName,
 }
 
-// refusals calls [Access.Refused]. It cannot be an interceptor, because gRPC rejects an oversized message before
-// interceptors run.
+// refusals is a gRPC stats.Handler that reports refused requests for certificates to [Access.Refused]. An interceptor would miss
+// oversized messages, which gRPC rejects before interceptors run.
 type refusals struct{ access *Access }
 
 func (r refusals) HandleRPC(ctx context.Context, s stats.RPCStats) {
@@ -32,7 +33,7 @@ func (r refusals) HandleRPC(ctx context.Context, s stats.RPCStats) {
 	if !ok || end.Error == nil || r.access.Refused == nil {
 		return
 	}
-	if method, _ := grpc.Method(ctx); slices.Contains(signing, method) && isRefusal(end.Error) {
+	if method, _ := grpc.Method(ctx); slices.Contains(signingMethods, method) && isRefusal(end.Error) {
 		r.access.Refused(Actor(ctx), Origin(ctx), path.Base(method), status.Convert(end.Error).Message())
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -176,18 +177,20 @@ func (w *world) local() *grpc.ClientConn {
 	return cc
 }
 
+// Every kind of caller calls one method of each access level on a server in us-west. Only the callers listed in allowed may
+// succeed. The server gives vera, otto and ada their roles, odd an unknown role, and mallory none. "local" uses the Unix socket.
 func TestAuthorization(t *testing.T) {
 	w := newWorld(t)
 	callers := map[string]*grpc.ClientConn{
-		"sibling":  w.as(w.domain.Replica("us-west", "b", time.Now())),
-		"replica":  w.as(w.domain.Replica("eu-central", "c", time.Now())),
-		"viewer":   w.as(w.domain.Operator("us-west", "vera")),
-		"operator": w.as(w.domain.Operator("eu-central", "otto")),
-		"admin":    w.as(w.domain.Operator("us-west", "ada")),
-		"no role":  w.as(w.domain.Operator("us-west", "mallory")),
-		"odd role": w.as(w.domain.Operator("us-west", "odd")),
-		"stranger": w.anonymous(),
-		"local":    w.local(),
+		"sibling":   w.as(w.domain.Replica("us-west", "b", time.Now())),
+		"replica":   w.as(w.domain.Replica("eu-central", "c", time.Now())),
+		"viewer":    w.as(w.domain.Operator("us-west", "vera")),
+		"operator":  w.as(w.domain.Operator("eu-central", "otto")),
+		"admin":     w.as(w.domain.Operator("us-west", "ada")),
+		"no role":   w.as(w.domain.Operator("us-west", "mallory")),
+		"odd role":  w.as(w.domain.Operator("us-west", "odd")),
+		"anonymous": w.anonymous(),
+		"local":     w.local(),
 	}
 	methods := map[string]func(context.Context, *grpc.ClientConn) error{
 		"Hello": func(ctx context.Context, c *grpc.ClientConn) error {
@@ -215,18 +218,18 @@ func TestAuthorization(t *testing.T) {
 			return err
 		},
 	}
-	allowed := map[string]string{
-		"Hello":        "stranger",
-		"Propose":      "sibling",
-		"GetDirectory": "sibling replica",
-		"Version":      "viewer operator admin local",
-		"Evacuate":     "operator admin local",
-		"CreateToken":  "admin local",
+	allowed := map[string][]string{
+		"Hello":        {"anonymous"},
+		"Propose":      {"sibling"},
+		"GetDirectory": {"sibling", "replica"},
+		"Version":      {"viewer", "operator", "admin", "local"},
+		"Evacuate":     {"operator", "admin", "local"},
+		"CreateToken":  {"admin", "local"},
 	}
 	for method, call := range methods {
 		for caller, conn := range callers {
 			err := call(t.Context(), conn)
-			if strings.Contains(" "+allowed[method]+" ", " "+caller+" ") {
+			if slices.Contains(allowed[method], caller) {
 				if err != nil {
 					t.Errorf("%s by %s: %v", method, caller, err)
 				}
@@ -295,6 +298,7 @@ func TestFailureLogIsRateLimited(t *testing.T) {
 	}
 }
 
+// A client without a certificate sends 1 MiB, which exceeds MaxEnrollMessage.
 func TestOversizedMessageIsRefused(t *testing.T) {
 	w := newWorld(t)
 	_, err := pb.NewEnrollmentClient(w.anonymous()).Hello(t.Context(), &pb.HelloRequest{Nonce: make([]byte, 1<<20)})
@@ -318,7 +322,7 @@ func TestLocalClientReportsMissingAgent(t *testing.T) {
 func TestReasonRoundTrip(t *testing.T) {
 	err := rpc.Error(codes.AlreadyExists, "NAME_TAKEN", "taken")
 	if rpc.Reason(err) != "NAME_TAKEN" || status.Convert(err).Message() != "taken" {
-		t.Errorf("found %v", err)
+		t.Errorf("expected the reason NAME_TAKEN and the original message, found %v", err)
 	}
 	for _, other := range []error{nil, os.ErrNotExist, status.Error(codes.NotFound, "x")} {
 		if got := rpc.Reason(other); got != "" {

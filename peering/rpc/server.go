@@ -28,10 +28,10 @@ func NewServersWith(a *Access, r prometheus.Registerer, more ...grpc.ServerOptio
 	if err != nil {
 		return nil, fmt.Errorf("register gRPC metrics: %w", err)
 	}
-	around := newInterceptors(a, m)
+	intercept := newInterceptors(a, m)
 	return &Servers{
-		Main:   newServer(around, mainLimits, more...),
-		Enroll: newServer(around, enrollLimits, more...),
+		Main:   newServer(intercept, mainLimits, more...),
+		Enroll: newServer(intercept, enrollLimits, more...),
 	}, nil
 }
 
@@ -69,12 +69,12 @@ var (
 	}}
 )
 
-func newServer(around *interceptors, l limits, more ...grpc.ServerOption) *grpc.Server {
+func newServer(intercept *interceptors, l limits, more ...grpc.ServerOption) *grpc.Server {
 	return grpc.NewServer(append([]grpc.ServerOption{
 		grpc.Creds(transport{}),
-		grpc.UnaryInterceptor(around.unary),
-		grpc.StreamInterceptor(around.stream),
-		grpc.StatsHandler(refusals{around.access}),
+		grpc.UnaryInterceptor(intercept.unary),
+		grpc.StreamInterceptor(intercept.stream),
+		grpc.StatsHandler(refusals{intercept.access}),
 		grpc.MaxRecvMsgSize(l.message),
 		grpc.MaxSendMsgSize(MaxMessage),
 		grpc.MaxConcurrentStreams(l.streams),
@@ -95,24 +95,24 @@ func Serve(ctx context.Context, s *grpc.Server, grace time.Duration, listeners .
 	for _, l := range listeners {
 		go func() { failed <- s.Serve(l) }()
 	}
-	left := len(listeners)
-	var first error
+	running := len(listeners)
+	var firstErr error
 	select {
 	case <-ctx.Done():
-	case first = <-failed:
-		left--
+	case firstErr = <-failed:
+		running--
 	}
 	timer := time.AfterFunc(grace, s.Stop)
 	s.GracefulStop()
 	timer.Stop()
-	for range left {
+	for range running {
 		err := <-failed
-		if first == nil {
-			first = err
+		if firstErr == nil {
+			firstErr = err
 		}
 	}
-	if ctx.Err() != nil || errors.Is(first, grpc.ErrServerStopped) || errors.Is(first, net.ErrClosed) {
+	if ctx.Err() != nil || errors.Is(firstErr, grpc.ErrServerStopped) || errors.Is(firstErr, net.ErrClosed) {
 		return nil
 	}
-	return first
+	return firstErr
 }

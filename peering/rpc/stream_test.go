@@ -26,6 +26,8 @@ type discardingStream struct {
 func (s discardingStream) Context() context.Context { return s.ctx }
 func (discardingStream) SendMsg(any) error          { return nil }
 
+// An operator loses its role one minute into a streaming call. The handler keeps sending until a second after that. The
+// interceptor authorizes the caller again as it sends, so it must fail the stream within that second, and not before.
 func TestBackupEndsWithinASecondOfItsOperatorsDeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		deletedAt := time.Now().Add(time.Minute)

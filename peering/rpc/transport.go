@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// transport lets gRPC use connections that are already authenticated.
+// transport implements gRPC's TransportCredentials without a handshake, for connections that package port has authenticated.
 type transport struct{}
 
 // ServerHandshake passes the peer that package port has authenticated to gRPC.

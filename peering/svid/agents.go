@@ -14,10 +14,10 @@ const maxAgents = 64
 // lookupTimeout bounds the DNS lookup of one name, so that the other addresses are still tried.
 const lookupTimeout = 12 * time.Second
 
-// Agents resolves HOST:PORT pairs to addresses. A host can be a headless Service that stands
-// for all replicas of the cluster. Each address is tried separately, in the order that shuffle
-// produces.
-func Agents(ctx context.Context, lookup func(ctx context.Context, host string) ([]string, error), shuffle func(n int, swap func(i, j int)), pairs []string) ([]string, error) {
+// Agents resolves the HOST:PORT pairs of replicas to the addresses at which a pod requests its certificate. A host can be a
+// headless Service, whose addresses are shuffled. Failed lookups are an error only if no address is left.
+func Agents(ctx context.Context, lookup func(ctx context.Context, host string) ([]string, error),
+	shuffle func(n int, swap func(i, j int)), pairs []string) ([]string, error) {
 	var out []string
 	var errs []error
 	for _, pair := range pairs {

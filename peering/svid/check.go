@@ -12,7 +12,7 @@ import (
 	"github.com/federator/federator/internal/host/files"
 )
 
-// slowReload is how long a reload may be pending before [Check] fails.
+// slowReload is how long after new files the workload's reload ([Keeper.Reload]) may still be pending before [Check] fails.
 const slowReload = time.Minute
 
 // CheckOptions adjust [Check].
@@ -30,7 +30,7 @@ func Check(dir string, now time.Time) (*x509.Certificate, error) {
 
 // Check is like the function [Check], with these options.
 func (o CheckOptions) Check(dir string, now time.Time) (*x509.Certificate, error) {
-	pair, version, err := load(dir)
+	pair, versionDir, err := load(dir)
 	if err != nil {
 		return nil, fmt.Errorf("%w; pass the --out directory of \"federator svid\", and run as the user who owns its key", err)
 	}
@@ -47,23 +47,25 @@ func (o CheckOptions) Check(dir string, now time.Time) (*x509.Certificate, error
 	case left < 0:
 		return nil, fmt.Errorf("the certificate in %s expired at %s; %s", dir, leaf.NotAfter.Format(time.RFC3339), advice)
 	case left < required:
-		return nil, fmt.Errorf("the renewal of the certificate in %s is overdue: it expires in %s, expected at least %s; %s", dir, left.Round(time.Second), required.Round(time.Second), advice)
+		return nil, fmt.Errorf("the renewal of the certificate in %s is overdue: it expires in %s, expected at least %s; %s",
+			dir, left.Round(time.Second), required.Round(time.Second), advice)
 	}
 	if !hasFiles(dir, formatIn(dir, Format{})) {
 		return nil, fmt.Errorf("a file in %s is missing or empty; %s", dir, advice)
 	}
-	if err := verify(pair, version, now); err != nil {
+	if err := verify(pair, versionDir, now); err != nil {
 		return nil, fmt.Errorf("the certificate in %s does not verify against %s: %w; %s", dir, BundleFile, err, advice)
 	}
-	if mark, err := os.Stat(filepath.Join(version, reloadMarker)); err == nil && now.Sub(mark.ModTime()) > slowReload {
-		return nil, fmt.Errorf("no reload has succeeded since a certificate was written to %s at %s; %s", dir, mark.ModTime().UTC().Format(time.RFC3339), advice)
+	if marker, err := os.Stat(filepath.Join(versionDir, reloadMarker)); err == nil && now.Sub(marker.ModTime()) > slowReload {
+		return nil, fmt.Errorf("no reload has succeeded since a certificate was written to %s at %s; %s",
+			dir, marker.ModTime().UTC().Format(time.RFC3339), advice)
 	}
 	return leaf, nil
 }
 
 // verify checks a chain as a peer with the same bundle would.
-func verify(pair tls.Certificate, version string, now time.Time) error {
-	roots, err := files.Read(filepath.Join(version, BundleFile), maxFile)
+func verify(pair tls.Certificate, versionDir string, now time.Time) error {
+	roots, err := files.Read(filepath.Join(versionDir, BundleFile), maxFile)
 	if err != nil {
 		return err
 	}

@@ -69,26 +69,25 @@ func write(dir string, b Bundle, format Format, more ...file) error {
 	if err := prepare(dir, format); err != nil {
 		return err
 	}
-	first := !hasFiles(dir, Format{})
+	firstCertificate := !hasFiles(dir, Format{})
 	version, err := writeVersion(dir, append(contents, more...), format.Owner)
 	if err != nil {
 		return err
 	}
-	before, _ := os.Readlink(filepath.Join(dir, currentLink)) // the link does not exist before the first write
+	previousVersion, _ := os.Readlink(filepath.Join(dir, currentLink)) // the link does not exist before the first write
 	if err := link(dir, filepath.Base(version), format.names()); err != nil {
 		return errors.Join(err, os.RemoveAll(version))
 	}
-	if first {
+	if firstCertificate {
 		notifyEnvoy(dir)
 	}
-	if err := clean(dir, filepath.Base(version), before); err != nil {
+	if err := clean(dir, filepath.Base(version), previousVersion); err != nil {
 		return fmt.Errorf("%w: %w", errCleanup, err)
 	}
 	return nil
 }
 
-// formatIn adds the PKCS #12 files to a format if dir already has them. A run without the flag must
-// not take the stores from a JVM that reads them.
+// formatIn returns format, with PKCS12 set if dir already has those files. A JVM may be reading them, so they must stay current.
 func formatIn(dir string, format Format) Format {
 	if target, _ := os.Readlink(filepath.Join(dir, KeyStoreFile)); target == filepath.Join(currentLink, KeyStoreFile) {
 		format.PKCS12 = true

@@ -35,6 +35,7 @@ func names(t *testing.T, dir string) []string {
 	return out
 }
 
+// go-spiffe must load and verify the written files, and only the key may be private to its owner.
 func TestFilesAreReadableByOtherSoftware(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "b")
 	a := newAuthority(t)
@@ -46,7 +47,7 @@ func TestFilesAreReadableByOtherSoftware(t *testing.T) {
 	svid, err := x509svid.Load(filepath.Join(dir, CertificateFile), filepath.Join(dir, KeyFile))
 	must.OK(t, err)
 	if id, _, err := x509svid.Verify(svid.Certificates, bundle); err != nil || id.String() != web().String() || len(svid.Certificates) != 2 {
-		t.Errorf("found %s of %d, %v", id, len(svid.Certificates), err)
+		t.Errorf("expected %s with a chain of 2, found %s with %d, %v", web(), id, len(svid.Certificates), err)
 	}
 	for name, want := range map[string]os.FileMode{CertificateFile: 0o644, KeyFile: 0o600, BundleFile: 0o644, currentLink: 0o755} {
 		info, err := os.Stat(filepath.Join(dir, name))
@@ -57,6 +58,8 @@ func TestFilesAreReadableByOtherSoftware(t *testing.T) {
 	}
 }
 
+// Each write creates a version directory, and removes all older ones but the last. In the listing, each appears as
+// versionPrefix.
 func TestWriteKeepsCurrentAndPreviousVersion(t *testing.T) {
 	dir := t.TempDir()
 	k := newAuthority(t).keeper(dir)
@@ -128,10 +131,10 @@ func TestWriteLeavesForeignFilesAlone(t *testing.T) {
 		dir := t.TempDir()
 		must.OK(t, os.WriteFile(filepath.Join(dir, name), []byte("mine"), 0o600))
 		if _, err := newAuthority(t).keeper(dir).Once(t.Context()); err == nil || !strings.Contains(err.Error(), name) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: expected an error that names the file, found %v", name, err)
 		}
 		if b, err := os.ReadFile(filepath.Join(dir, name)); err != nil || string(b) != "mine" {
-			t.Errorf("%s: found %q, %v", name, b, err)
+			t.Errorf("%s: expected the file to be unchanged, found %q, %v", name, b, err)
 		}
 	}
 }
@@ -144,13 +147,13 @@ func TestLoadRequiresMatchingCertificate(t *testing.T) {
 	_, err := newAuthority(t).keeper(dir).Once(t.Context())
 	must.OK(t, err)
 	if leaf, err := Load(dir, web()); err != nil || leaf == nil || leaf.NotAfter.Before(time.Now()) {
-		t.Errorf("found %v, %v", leaf, err)
+		t.Errorf("expected a valid certificate, found %v, %v", leaf, err)
 	}
 	if leaf, err := Load(dir, identity.WorkloadID("acme.example", "shop", "api")); err == nil || leaf != nil {
-		t.Error("another account's certificate was taken")
+		t.Error("another account's certificate was accepted")
 	}
 	must.OK(t, os.WriteFile(filepath.Join(dir, KeyFile), []byte("damaged"), 0o600))
 	if leaf, err := Load(dir, web()); err == nil || leaf != nil {
-		t.Error("a damaged key was taken")
+		t.Error("a damaged key was accepted")
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // StorePassword is the password of the PKCS #12 files, which the JVM requires. It is not
-// secretMode: the file mode protects the key, as it does for the PEM file.
+// secret: the file mode protects the key, as it does for the PEM file.
 const StorePassword = "changeit"
 
 // Format selects the files to write, and their owner. The zero value writes PEM files for the current user.

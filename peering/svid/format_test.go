@@ -25,7 +25,8 @@ func TestNewFormatIsWrittenAtOnceAndOnlyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAuthority(t)
 		k := a.keeper(dir)
-		for _, k.Format = range formats {
+		for _, format := range formats {
+			k.Format = format
 			runFor(t, k, time.Minute)
 			runFor(t, k, time.Minute)
 			if a.issued.Swap(0) != 1 {
@@ -35,6 +36,7 @@ func TestNewFormatIsWrittenAtOnceAndOnlyOnce(t *testing.T) {
 		k.Format.PKCS12 = false // the stores stay, and are renewed
 		runFor(t, k, time.Hour)
 	})
+	// Both files with the key are private to the owner, and the key store has the latest certificate.
 	for _, name := range []string{KeyFile, KeyStoreFile} {
 		info, err := os.Stat(filepath.Join(dir, name))
 		must.OK(t, err)
@@ -47,6 +49,7 @@ func TestNewFormatIsWrittenAtOnceAndOnlyOnce(t *testing.T) {
 	_, stored, intermediates, err := pkcs12.DecodeChain(store, StorePassword)
 	must.OK(t, err)
 	if leaf, err := Load(dir, web()); !stored.Equal(leaf) || len(intermediates) != 1 {
-		t.Errorf("expected the chain of %s in the key store, found %s below %d; %v", CertificateFile, stored.Subject, len(intermediates), err)
+		t.Errorf("expected the chain of %s in the key store, found %s with %d CAs; %v",
+			CertificateFile, stored.Subject, len(intermediates), err)
 	}
 }

@@ -105,8 +105,7 @@ func (k *Keeper) attempt(ctx context.Context) (Fetched, error) {
 	return k.replace(ctx)
 }
 
-// first gets the first certificate.
-func (k *Keeper) first(ctx context.Context) (got Fetched, err error) {
+func (k *Keeper) fetchFirst(ctx context.Context) (got Fetched, err error) {
 	retryable := func(err error) bool { return k.Retryable != nil && k.Retryable(err) }
 	err = wait.Retry(ctx, k.Log.With("id", k.ID.String()), "get the first certificate", retryable, func() (err error) {
 		got, err = k.attempt(ctx)
@@ -121,7 +120,7 @@ func (k *Keeper) first(ctx context.Context) (got Fetched, err error) {
 func (k *Keeper) Run(ctx context.Context) error {
 	leaf, kept := k.usable()
 	if !kept {
-		got, err := k.first(ctx)
+		got, err := k.fetchFirst(ctx)
 		if err != nil {
 			return unlessCanceled(ctx, err)
 		}
@@ -130,7 +129,8 @@ func (k *Keeper) Run(ctx context.Context) error {
 	}
 	due := k.renewAt(leaf)
 	if kept {
-		k.Log.Info("keeping the existing certificate", "id", k.ID.String(), "dir", k.Dir, "until", leaf.NotAfter.Format(time.RFC3339), "due", due.Format(time.RFC3339))
+		k.Log.Info("keeping the existing certificate", "id", k.ID.String(), "dir", k.Dir,
+			"until", leaf.NotAfter.Format(time.RFC3339), "due", due.Format(time.RFC3339))
 	}
 	for gracePeriod := pollInterval; ; {
 		stopReloading := k.keepReloading(ctx)
@@ -150,7 +150,8 @@ func (k *Keeper) Run(ctx context.Context) error {
 		}
 		// If this machine's clock is ahead, a new certificate may be due at once. Do not renew in a tight loop.
 		earliest := k.Now().Add(min(minRenewalInterval, max(firstPause, identity.Life(leaf)/4)))
-		if due = k.renewAt(leaf); due.Before(earliest) {
+		due = k.renewAt(leaf)
+		if due.Before(earliest) {
 			due = earliest
 		}
 	}
@@ -197,14 +198,16 @@ func (k *Keeper) renew(ctx context.Context, old *x509.Certificate, due time.Time
 		if left <= 0 {
 			level = slog.LevelError
 		}
-		k.Log.Log(ctx, level, "could not renew; trying again", "id", k.ID.String(), "until", old.NotAfter.Format(time.RFC3339), "left", left.Round(time.Second), "pause", pause, "error", err)
+		k.Log.Log(ctx, level, "could not renew; trying again", "id", k.ID.String(), "until", old.NotAfter.Format(time.RFC3339),
+			"left", left.Round(time.Second), "pause", pause, "error", err)
 		if k.Take == nil {
 			recordFailure(k.Dir, since, err)
 		}
 		if !wait.For(ctx, pause+time.Duration(k.Jitter()*float64(pause))) {
 			return Fetched{}, false
 		}
-		pause = wait.Backoff(pause, firstPause, min(maxPause, max(firstPause, identity.Life(old)/32))) // many attempts before it expires
+		longestPause := min(maxPause, max(firstPause, identity.Life(old)/32)) // leaves many attempts before the expiry
+		pause = wait.Backoff(pause, firstPause, longestPause)
 	}
 }
 

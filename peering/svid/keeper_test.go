@@ -26,22 +26,22 @@ func TestKeeperRenewsAtHalfLifeWithNewKey(t *testing.T) {
 		go func() { done <- a.keeper(dir).Run(ctx) }()
 		synctest.Wait()
 		if a.issued.Load() != 1 {
-			t.Fatalf("%d certificates at once", a.issued.Load())
+			t.Fatalf("%d certificates at the start, want 1", a.issued.Load())
 		}
 		time.Sleep(29 * time.Minute)
 		synctest.Wait()
 		if a.issued.Load() != 1 {
-			t.Errorf("%d certificates before half of the life", a.issued.Load())
+			t.Errorf("%d certificates before half of the lifetime, want 1", a.issued.Load())
 		}
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
 		if a.issued.Load() != 2 {
-			t.Errorf("%d certificates after half of the life", a.issued.Load())
+			t.Errorf("%d certificates after half of the lifetime, want 2", a.issued.Load())
 		}
 		time.Sleep(5 * time.Hour)
 		synctest.Wait()
 		if a.issued.Load() != 12 {
-			t.Errorf("%d certificates in five and a half hours", a.issued.Load())
+			t.Errorf("%d certificates in five and a half hours, want 12", a.issued.Load())
 		}
 		if n := len(slices.Compact(keyIDs(t, a))); n != 12 {
 			t.Errorf("%d keys for 12 certificates", n)
@@ -77,13 +77,16 @@ func TestKeeperRetriesAndKeepsOldFiles(t *testing.T) {
 		a.failuresLeft.Store(20) // the retries take about twelve minutes
 		time.Sleep(35 * time.Minute)
 		synctest.Wait()
-		if leaf, err := Load(dir, web()); err != nil || leaf == nil || a.issued.Load() != 1 || a.failuresLeft.Load() == 20 || a.failuresLeft.Load() < 10 {
-			t.Errorf("expected the old certificate and few attempts, found %v, %v, %d left to fail", leaf, err, a.failuresLeft.Load())
+		if leaf, err := Load(dir, web()); err != nil || leaf == nil || a.issued.Load() != 1 {
+			t.Errorf("expected the old certificate, found %v, %v", leaf, err)
+		}
+		if attempts := 20 - a.failuresLeft.Load(); attempts == 0 || attempts > 10 {
+			t.Errorf("expected 1 to 10 attempts, found %d", attempts)
 		}
 		time.Sleep(20 * time.Minute)
 		synctest.Wait()
 		if a.issued.Load() != 2 {
-			t.Errorf("%d certificates once it is back", a.issued.Load())
+			t.Errorf("%d certificates after the issuer has recovered, want 2", a.issued.Load())
 		}
 		cancel()
 		if err := <-done; err != nil {
@@ -96,7 +99,7 @@ func TestKeeperExitsIfFirstFetchFails(t *testing.T) {
 	a := newAuthority(t)
 	a.failuresLeft.Store(1)
 	if err := a.keeper(t.TempDir()).Run(t.Context()); !errors.Is(err, errUnavailable) {
-		t.Errorf("found %v", err)
+		t.Errorf("expected the error of the fetch, found %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -122,13 +125,13 @@ func TestKeeperReusesExistingCertificateUntilDue(t *testing.T) {
 		go func() { done <- keeper.Run(ctx) }()
 		synctest.Wait()
 		if a.issued.Load() != 1 {
-			t.Errorf("%d certificates", a.issued.Load())
+			t.Errorf("%d certificates, want only the existing one", a.issued.Load())
 		}
 		due := time.Now().Add(20 * time.Minute).UTC().Format(time.RFC3339)
 		time.Sleep(21 * time.Minute)
 		synctest.Wait()
 		if a.issued.Load() != 2 {
-			t.Errorf("%d certificates once it is due", a.issued.Load())
+			t.Errorf("%d certificates after the renewal is due, want 2", a.issued.Load())
 		}
 		cancel()
 		must.OK(t, <-done)
@@ -161,19 +164,21 @@ func TestKeeperNoticesClockJump(t *testing.T) {
 		time.Sleep(pollInterval)
 		synctest.Wait()
 		if a.issued.Load() != 2 {
-			t.Errorf("%d certificates", a.issued.Load())
+			t.Errorf("%d certificates after the jump, want 2", a.issued.Load())
 		}
 		// The authority's clock has not jumped: whatever it signs looks due. The keeper renews at most once a minute.
 		time.Sleep(10 * time.Minute)
 		synctest.Wait()
 		if a.issued.Load() < 3 || a.issued.Load() > 12 {
-			t.Errorf("%d certificates in ten minutes of clocks that are apart", a.issued.Load())
+			t.Errorf("%d certificates in ten minutes of clock skew, want 3 to 12", a.issued.Load())
 		}
 		cancel()
 		must.OK(t, <-done)
 	})
 }
 
+// The local clock is set back by ten hours, so every certificate seems not valid yet. The keeper replaces them with a growing
+// backoff, and must then settle at the usual rate: twice an hour, for certificates that last an hour.
 func TestKeeperRenewsOnTimeWhenClockIsSetBack(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -197,6 +202,8 @@ func TestKeeperRenewsOnTimeWhenClockIsSetBack(t *testing.T) {
 	})
 }
 
+// A name expands to all its addresses in shuffled (here reversed) order. One that does not resolve is skipped, unless it is
+// alone.
 func TestAgentsResolvesHeadlessService(t *testing.T) {
 	lookup := func(_ context.Context, host string) ([]string, error) {
 		if host != "peers.svc" {

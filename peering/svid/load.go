@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/internal/host/files"
 )
 
-// Load returns the certificate in dir if it has the given identity and matches the stored key. Otherwise it returns nil.
+// Load returns the certificate in dir, or nil if there is none. It fails if the identity is not id or the key does not match.
 func Load(dir string, id identity.ID) (*x509.Certificate, error) {
 	pair, _, err := load(dir)
 	switch {

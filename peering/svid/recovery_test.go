@@ -41,7 +41,8 @@ func TestCheckFailsWhenRenewalIsOverdue(t *testing.T) {
 			t.Errorf("expected only a warning during a short outage, found %v and %q", err, RenewalFailure(dir))
 		}
 		advance(6 * time.Minute)
-		if _, err := Check(dir, time.Now()); !strings.Contains(fmt.Sprint(err), "overdue") || !strings.Contains(fmt.Sprint(err), errUnavailable.Error()) {
+		_, err := Check(dir, time.Now())
+		if !strings.Contains(fmt.Sprint(err), "overdue") || !strings.Contains(fmt.Sprint(err), errUnavailable.Error()) {
 			t.Errorf("expected a failure that names the cause, found %v", err)
 		}
 		if _, err := (CheckOptions{MinRemaining: new(time.Duration)}).Check(dir, time.Now()); err != nil {
@@ -55,6 +56,7 @@ func TestCheckFailsWhenRenewalIsOverdue(t *testing.T) {
 	})
 }
 
+// Each case writes a certificate that lasts an hour, and then damages a file or shifts the time of the check by after.
 func TestCheckFailsWhenTheFilesCannotWork(t *testing.T) {
 	otherRoot := identity.PEM(newAuthority(t).ca.Root.Raw)
 	for name, tt := range map[string]struct {
@@ -84,6 +86,8 @@ func TestCheckFailsWhenTheFilesCannotWork(t *testing.T) {
 	}
 }
 
+// A renewal under the same root must keep the content, inode and modification time of the bundle files. A new authority has
+// another root, which must change them.
 func TestBundleFilesChangeOnlyWithTheRoots(t *testing.T) {
 	dir := t.TempDir()
 	type snapshot struct {
@@ -131,7 +135,8 @@ func TestModesDoNotDependOnTheUmask(t *testing.T) {
 	must.OK(t, err)
 	for name, want := range map[string]os.FileMode{
 		".": 0o710, "a": 0o755, "a/b": 0o755, "a/b/..data": 0o755,
-		"a/b/svid.pem": publicMode, "a/b/bundle.pem": publicMode, "a/b/bundle.p12": publicMode, "a/b/key.pem": secretMode, "a/b/svid.p12": secretMode,
+		"a/b/svid.pem": publicMode, "a/b/bundle.pem": publicMode, "a/b/bundle.p12": publicMode,
+		"a/b/key.pem": secretMode, "a/b/svid.p12": secretMode,
 	} {
 		info, err := os.Stat(filepath.Join(top, name))
 		must.OK(t, err)
@@ -173,12 +178,14 @@ func TestKeeperRequestsNothingThatItCannotStore(t *testing.T) {
 	})
 }
 
+// The issuer's clock is 15 days ahead, so it signs a certificate that is not valid yet. Within seconds after the clock is
+// corrected, the keeper must have replaced it, without waiting for the regular renewal.
 func TestCertificateThatIsNotValidYetIsReplacedSoon(t *testing.T) {
-	for name, tt := range map[string]struct{ sharedClock, foundAtStart, socket bool }{
+	for name, tt := range map[string]struct{ sharedClock, foundAtStart, workloadAPI bool }{
 		"the signer's clock was ahead":          {},
 		"the clock of both was ahead":           {sharedClock: true},
 		"it is in the directory at start":       {foundAtStart: true},
-		"the Workload API holds it, not a file": {sharedClock: true, socket: true},
+		"the Workload API holds it, not a file": {sharedClock: true, workloadAPI: true},
 	} {
 		dir := t.TempDir()
 		synctest.Test(t, func(t *testing.T) {
@@ -188,7 +195,7 @@ func TestCertificateThatIsNotValidYetIsReplacedSoon(t *testing.T) {
 			if tt.sharedClock {
 				k.Now = a.now
 			}
-			if tt.socket {
+			if tt.workloadAPI {
 				k.Take = func(b Bundle) error { return Write(dir, b) }
 			}
 			if tt.foundAtStart {
@@ -201,7 +208,7 @@ func TestCertificateThatIsNotValidYetIsReplacedSoon(t *testing.T) {
 			a.ahead.Store(0)
 			advance(20 * time.Second)
 			if _, err := Check(dir, time.Now()); err != nil {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: expected a valid certificate, found %v", name, err)
 			}
 		})
 	}
@@ -212,9 +219,10 @@ func TestLookupThatHangsLeavesTimeForOtherAddresses(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
 		hang := func(ctx context.Context, _ string) ([]string, error) { <-ctx.Done(); return nil, ctx.Err() }
-		got, err := Agents(ctx, hang, func(int, func(int, int)) {}, []string{"peers.svc:7443", "192.0.2.1:7443"})
+		noShuffle := func(int, func(int, int)) {}
+		got, err := Agents(ctx, hang, noShuffle, []string{"peers.svc:7443", "192.0.2.1:7443"})
 		if err != nil || len(got) != 1 || ctx.Err() != nil {
-			t.Errorf("found %v, %v, and for the context %v", got, err, ctx.Err())
+			t.Errorf("expected the literal address before the deadline, found %v, %v, and for the context %v", got, err, ctx.Err())
 		}
 	})
 }

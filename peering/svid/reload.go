@@ -11,28 +11,28 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// reload notifies the workload once of the files in the directory version; see [versionIn]. A marker file there records the pending
-// reload, so a restart neither loses nor repeats it.
-func (k *Keeper) reload(ctx context.Context, version string) error {
-	mark := filepath.Join(version, reloadMarker)
-	if _, err := os.Stat(mark); k.Reload == nil || errors.Is(err, fs.ErrNotExist) {
+// reload calls [Keeper.Reload] to tell the workload about the new certificate in versionDir, unless that was done already. A
+// marker file in that directory exists until the call succeeds, so a restart neither loses nor repeats the reload.
+func (k *Keeper) reload(ctx context.Context, versionDir string) error {
+	marker := filepath.Join(versionDir, reloadMarker)
+	if _, err := os.Stat(marker); k.Reload == nil || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err := k.Reload(ctx); err != nil {
 		return err
 	}
-	return os.Remove(mark)
+	return os.Remove(marker)
 }
 
 // keepReloading tries to reload until that succeeds. It runs beside the renewals, which must not
 // wait for a workload that hangs.
 func (k *Keeper) keepReloading(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	version := versionIn(k.Dir)
+	versionDir := versionIn(k.Dir)
 	var running sync.WaitGroup
 	running.Go(func() {
 		for pause := firstPause; ; pause = wait.Backoff(pause, firstPause, maxPause) {
-			err := k.reload(ctx, version)
+			err := k.reload(ctx, versionDir)
 			if err == nil || ctx.Err() != nil {
 				return
 			}

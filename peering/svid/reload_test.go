@@ -29,26 +29,27 @@ func TestReloadRunsOncePerCertificate(t *testing.T) {
 		k := newAuthority(t).keeper(dir)
 		var failures, reloads int
 		k.Reload = func(context.Context) error {
-			if failures--; failures >= 0 {
+			failures--
+			if failures >= 0 {
 				return errUnavailable
 			}
 			reloads++
 			return nil
 		}
-		for _, start := range []struct {
+		for _, run := range []struct {
 			what           string
 			failures, want int
 			duration       time.Duration
 		}{
-			{what: "while the workload is away", failures: 1000, want: 0, duration: time.Minute},
-			{what: "with a reload that is owed, and fails at first", failures: 3, want: 1, duration: time.Minute},
+			{what: "in which every reload fails", failures: 1000, want: 0, duration: time.Minute},
+			{what: "with a pending reload that fails at first", failures: 3, want: 1, duration: time.Minute},
 			{what: "with nothing new", failures: 0, want: 0, duration: time.Minute},
 			{what: "through three renewals", failures: 0, want: 3, duration: 100 * time.Minute},
 		} {
-			failures, reloads = start.failures, 0
-			runFor(t, k, start.duration)
-			if reloads != start.want {
-				t.Errorf("a run %s: expected %d reloads, found %d", start.what, start.want, reloads)
+			failures, reloads = run.failures, 0
+			runFor(t, k, run.duration)
+			if reloads != run.want {
+				t.Errorf("a run %s: expected %d reloads, found %d", run.what, run.want, reloads)
 			}
 		}
 	})
@@ -67,8 +68,10 @@ func TestReloadThatHangsDelaysNoRenewal(t *testing.T) {
 	})
 }
 
+// Check names the reason: missing files, a workload reload that has been failing for over a minute, or an expired certificate.
 func TestCheckExplainsUnusableCertificate(t *testing.T) {
 	k := newAuthority(t).keeper(t.TempDir())
+	const noError = "<nil>" // how a nil error prints
 	expectCheck := func(after time.Duration, want string) {
 		t.Helper()
 		if _, err := Check(k.Dir, time.Now().Add(after)); !strings.Contains(fmt.Sprint(err), want) {
@@ -80,15 +83,17 @@ func TestCheckExplainsUnusableCertificate(t *testing.T) {
 	if _, err := k.Once(t.Context()); !errors.Is(err, errUnavailable) {
 		t.Fatalf("expected the error of the reload, found %v", err)
 	}
-	expectCheck(0, "<nil>") // no error: a reload may be pending for slowReload
+	expectCheck(0, noError) // no error: a reload may be pending for slowReload
 	expectCheck(2*time.Minute, "no reload has succeeded")
 	k.Reload = func(context.Context) error { return nil }
 	_, err := k.Once(t.Context())
 	must.OK(t, err)
-	expectCheck(2*time.Minute, "<nil>")
+	expectCheck(2*time.Minute, noError)
 	expectCheck(2*time.Hour, "expired at")
 }
 
+// Check fails once the workload's reload has been pending for slowReload, measured by the age of a marker file. A renewal must
+// not reset that age. Only a successful reload does.
 func TestRenewalDoesNotHideThatReloadsFail(t *testing.T) {
 	k := newAuthority(t).keeper(t.TempDir())
 	renew := func(reloadErr error) {

@@ -15,8 +15,9 @@ func addr(n uint32) netip.Addr {
 
 func TestTableAllowsBurstAndThenRate(t *testing.T) {
 	now := time.Unix(0, 0)
-	table := throttle.New(1, 3, 100, func() time.Time { return now })
-	for i := range 3 {
+	const perSecond, burst, size = 1, 3, 100
+	table := throttle.New(perSecond, burst, size, func() time.Time { return now })
+	for i := range burst {
 		if !table.Allow(addr(1)) {
 			t.Fatalf("call %d of the burst: refused", i)
 		}
@@ -37,7 +38,8 @@ func TestTableAllowsBurstAndThenRate(t *testing.T) {
 // get a full bucket and be allowed again.
 func TestTableKeepsActiveAddressDuringFlood(t *testing.T) {
 	now := time.Unix(0, 0)
-	table := throttle.New(0.001, 1, 100, func() time.Time { return now })
+	const perSecond, burst, size = 0.001, 1, 100
+	table := throttle.New(perSecond, burst, size, func() time.Time { return now })
 	table.Allow(addr(0))
 	for n := range uint32(10_000) {
 		table.Allow(addr(n + 1))

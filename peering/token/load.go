@@ -22,7 +22,7 @@ func Load(arg string, stdin io.Reader) (Token, error) {
 	}
 	f, err := os.Open(arg)
 	if err != nil {
-		if len(arg) > 0 && strings.HasPrefix(Prefix, arg) {
+		if len(arg) > 0 && strings.HasPrefix(Prefix, arg) { // a token that was cut off within its prefix
 			return Token{}, ErrTruncated
 		}
 		return Token{}, notAFile(err)

@@ -78,7 +78,8 @@ func TestParseDetectsEveryChangedCharacter(t *testing.T) {
 	s := text(t, sample(t))
 	for i := range len(s) {
 		b := []byte(s)
-		if b[i]++; b[i] == '{' { // the character after 'z'
+		b[i]++
+		if b[i] == '{' { // the character after 'z'
 			b[i] = 'a'
 		}
 		if _, err := token.Parse(string(b)); err == nil {
@@ -126,12 +127,14 @@ func reframe(t *testing.T, body []byte) string {
 	return token.Prefix + base64.RawURLEncoding.EncodeToString(append(framed, sum[:6]...))
 }
 
+// Each case replaces one field of a valid JSON payload. The token's length and checksum are correct, so only its content is
+// wrong.
 func TestParseRejectsInvalidContent(t *testing.T) {
 	good := map[string]any{
 		"id": "0011223344556677", "secret": make([]byte, 32), "td": "acme.example", "pins": [][]byte{make([]byte, 32)},
 		"region": "us-west", "addrs": []string{"10.0.0.1:7443"}, "exp": 1,
 	}
-	good["secret"].([]byte)[0] = 1
+	good["secret"].([]byte)[0] = 1 // a secret of only zeros counts as missing
 	tests := map[string]struct {
 		field     string
 		value     any
@@ -186,7 +189,8 @@ func TestSecretIsRedactedInEveryFormat(t *testing.T) {
 		t.Fatal(err)
 	}
 	printed := []string{
-		fmt.Sprint(tok), fmt.Sprintf("%v %+v %#v %s", tok, tok, tok, tok), fmt.Sprintf("%v %x %d %s", tok.Secret, tok.Secret, tok.Secret, tok.Secret),
+		fmt.Sprint(tok), fmt.Sprintf("%v %+v %#v %s", tok, tok, tok, tok),
+		fmt.Sprintf("%v %x %d %s", tok.Secret, tok.Secret, tok.Secret, tok.Secret),
 		fmt.Sprintf("%+v", struct{ T *token.Token }{&tok}), fmt.Sprintf("%#v", struct{ S token.Secret }{tok.Secret}),
 		log.String(), string(asJSON),
 	}

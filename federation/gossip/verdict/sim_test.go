@@ -19,6 +19,9 @@ const (
 	rtt      = 120 * time.Millisecond
 )
 
+// allPaths counts the paths from A's replicas to those of B and C, and the paths within A.
+const allPaths = replicas*observed*replicas + replicas
+
 // losses decides whether a round trip over a path succeeds. There is a path per
 // pair of replicas.
 type losses interface {
@@ -27,11 +30,11 @@ type losses interface {
 
 // independent drops each packet independently of the others.
 type independent struct {
-	rng *rand.Rand
-	rtt float64 // share of round trips that succeed
+	rng         *rand.Rand
+	successRate float64 // share of round trips that succeed
 }
 
-func (l *independent) arrives(int, time.Duration) bool { return l.rng.Float64() < l.rtt }
+func (l *independent) arrives(int, time.Duration) bool { return l.rng.Float64() < l.successRate }
 
 // bursts is the Gilbert-Elliott model in continuous time: each direction of each
 // path changes between a good state that loses nothing and a bad one that loses
@@ -115,9 +118,9 @@ type simulation struct {
 }
 
 type result struct {
-	falseVerdicts, isolations int
-	losses, neverSaw          int
-	slowest, slowestBack      time.Duration
+	falseVerdicts, isolations         int
+	detectedOutages, missedOutages    int
+	slowestDetection, slowestRecovery time.Duration
 }
 
 func newSimulation(loss losses) *simulation {
@@ -140,7 +143,8 @@ func (s *simulation) run(end time.Duration) result {
 		for _, at := range []time.Duration{now + period/2, now + period} {
 			var isolated bool
 			if s.suspicious(at) {
-				s.states, isolated = s.rules.Judge(verdict.Observer{Now: at, Paused: s.paused[len(s.paused)-1].To, Pauses: s.paused, Sibling: s.heard()}, s.links(at), s.states)
+				observer := verdict.Observer{Now: at, Paused: s.paused[len(s.paused)-1].To, Pauses: s.paused, Sibling: s.lastSiblingReport()}
+				s.states, isolated = s.rules.Judge(observer, s.links(at), s.states)
 			}
 			if isolated {
 				res.isolations++
@@ -160,16 +164,16 @@ func (s *simulation) run(end time.Duration) result {
 			}
 			if s.states[o.region].Silent && !seen {
 				seen = true
-				res.losses++
-				res.slowest = max(res.slowest, at-o.start)
+				res.detectedOutages++
+				res.slowestDetection = max(res.slowestDetection, at-o.start)
 			}
 			if seen && !back && at > o.end && !s.states[o.region].Silent {
 				back = true
-				res.slowestBack = max(res.slowestBack, at-o.end)
+				res.slowestRecovery = max(res.slowestRecovery, at-o.end)
 			}
 			if at > o.end+30*time.Second {
 				if !seen {
-					res.neverSaw++
+					res.missedOutages++
 				}
 				next, seen, back = next+1, false, false
 			}
@@ -256,7 +260,7 @@ func (s *simulation) listen(i int, now time.Duration) {
 	}
 }
 
-func (s *simulation) heard() time.Duration {
+func (s *simulation) lastSiblingReport() time.Duration {
 	last := verdict.Never
 	for i := 1; i < replicas; i++ {
 		last = max(last, s.reports[i][0].at)
@@ -315,9 +319,9 @@ func (s *simulation) links(now time.Duration) []verdict.Link {
 	return links
 }
 
-// length is how long to simulate: 30 days, or six hours under the race detector
+// simulatedTime is how long to simulate: 30 days, or six hours under the race detector
 // or -short.
-func length() time.Duration {
+func simulatedTime() time.Duration {
 	if raceEnabled || testing.Short() {
 		return 6 * time.Hour
 	}
@@ -333,6 +337,8 @@ func everyTwoHours(rng *rand.Rand, end time.Duration) []outage {
 	return list
 }
 
+// Under constant 20% packet loss, a region really fails about every two hours. Each outage must be detected within three
+// seconds, and the loss alone must never make a region look unreachable.
 func TestJudgeOverThirtyDaysOfPacketLoss(t *testing.T) {
 	suite.Simulations.Require(t)
 	const seed = 20261122
@@ -341,33 +347,35 @@ func TestJudgeOverThirtyDaysOfPacketLoss(t *testing.T) {
 		loss func(*rand.Rand) losses
 	}{
 		{"each packet lost alone with 20 %", func(rng *rand.Rand) losses {
-			return &independent{rng: rng, rtt: 0.8 * 0.8}
+			return &independent{rng: rng, successRate: 0.8 * 0.8} // both the request and the reply must arrive
 		}},
 		{"bursts of 300 ms on each path, 20 % on average", func(rng *rand.Rand) losses {
-			return newBursts(rng, 0.2, 300*time.Millisecond, replicas*observed*replicas+replicas)
+			return newBursts(rng, 0.2, 300*time.Millisecond, allPaths)
 		}},
 	}
 	for _, m := range models {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
 			rng := rand.New(rand.NewPCG(seed, 1))
-			end := length()
+			end := simulatedTime()
 			s := newSimulation(m.loss(rng))
 			s.outages = everyTwoHours(rng, end)
 			want := len(s.outages)
 			res := s.run(end)
 			t.Logf("seed %d: %v, %d heartbeats, %d real losses, slowest seen after %v, slowest back after %v",
-				seed, end, s.heartbeats, want, res.slowest, res.slowestBack)
+				seed, end, s.heartbeats, want, res.slowestDetection, res.slowestRecovery)
 			if res.falseVerdicts != 0 || res.isolations != 0 {
 				t.Errorf("%d false verdicts, %d false isolations, want none", res.falseVerdicts, res.isolations)
 			}
-			if res.losses != want || res.slowest > 3*time.Second {
-				t.Errorf("saw %d of %d losses, the slowest after %v; want all within 3s", res.losses, want, res.slowest)
+			if res.detectedOutages != want || res.slowestDetection > 3*time.Second {
+				t.Errorf("saw %d of %d losses, the slowest after %v; want all within 3s", res.detectedOutages, want, res.slowestDetection)
 			}
 		})
 	}
 }
 
+// The observer's process is paused again and again, under 20% packet loss in bursts. No region fails, so the observer must never
+// report a region as unreachable, or itself as isolated.
 func TestObserverPausesCauseNoVerdict(t *testing.T) {
 	const seed = 7
 	for _, tt := range []struct {
@@ -381,9 +389,9 @@ func TestObserverPausesCauseNoVerdict(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			rng := rand.New(rand.NewPCG(seed, 2))
-			end := length() / 6
-			s := newSimulation(newBursts(rng, 0.2, 300*time.Millisecond, replicas*observed*replicas+replicas))
-			const shortest = 260 * time.Millisecond
+			end := simulatedTime() / 6
+			s := newSimulation(newBursts(rng, 0.2, 300*time.Millisecond, allPaths))
+			const shortest = 260 * time.Millisecond // just above Rules.MaxPause
 			for at := 10 * time.Second; at+time.Minute < end; {
 				p := outage{start: at, end: at + shortest + time.Duration(rng.Int64N(int64(tt.longest-shortest)))}
 				s.pauses = append(s.pauses, p)

@@ -24,10 +24,10 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the transcripts in testdata")
 //	regions NAME...          begin to observe these regions at 0s
 //	sibling on|off           whether a sibling gives evidence all the time
 //	answers REGION on|off    whether a region answers
-//	sends N                  echoes a second to each region (15)
+//	sends N                  heartbeats a second to each region (15)
 //	synced REGION on|off     whether its replication stream has caught up
 //	refuses REGION on|off    whether its hosts refuse connections
-//	pause D                  the observer stands still
+//	pause D                  the observer's process is paused
 //	run D                    time passes; verdicts are reached every 100 ms
 //
 // run prints every change of a verdict with its moment.
@@ -50,6 +50,8 @@ type scripted struct {
 	evidence        time.Duration
 }
 
+// Each file in testdata is a failure scenario with its expected output; see [script]. Replaying its commands must reproduce the
+// file.
 func TestTranscripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -176,12 +178,20 @@ func (s *script) judge(out *bytes.Buffer) {
 	s.states, isolated = rules.Judge(o, links, s.states)
 	for i, name := range s.names {
 		if s.states[i].Silent != before[i].Silent {
-			fmt.Fprintf(out, "  %v %s %s\n", s.now, name, map[bool]string{true: "silent", false: "back"}[s.states[i].Silent])
+			change := "back"
+			if s.states[i].Silent {
+				change = "silent"
+			}
+			fmt.Fprintf(out, "  %v %s %s\n", s.now, name, change)
 		}
 	}
 	if isolated != s.isolated {
 		s.isolated = isolated
-		fmt.Fprintf(out, "  %v %s\n", s.now, map[bool]string{true: "isolated", false: "no longer isolated"}[isolated])
+		change := "no longer isolated"
+		if isolated {
+			change = "isolated"
+		}
+		fmt.Fprintf(out, "  %v %s\n", s.now, change)
 	}
 }
 
@@ -193,7 +203,11 @@ func TestJudgeWithoutPauseListCountsFromLastPause(t *testing.T) {
 	for _, tt := range []struct {
 		now, paused time.Duration
 		silent      bool
-	}{{5 * s, 0, true}, {5 * s, 4 * s, false}, {6 * s, 4 * s, true}} {
+	}{
+		{now: 5 * s, silent: true},
+		{now: 5 * s, paused: 4 * s, silent: false},
+		{now: 6 * s, paused: 4 * s, silent: true},
+	} {
 		next, _ := verdict.Standard().Judge(verdict.Observer{Now: tt.now, Paused: tt.paused, Sibling: tt.now}, lost, make([]verdict.State, 2))
 		if next[0].Silent != tt.silent {
 			t.Errorf("at %v, the last pause over at %v: expected silent %t, found %t", tt.now, tt.paused, tt.silent, next[0].Silent)

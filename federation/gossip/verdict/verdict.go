@@ -78,10 +78,9 @@ type Link struct {
 	// Evidence is when the region was last heard from. If it never was, it is when the
 	// observer learned of the region.
 	Evidence time.Duration
-	// Sent counts the heartbeats sent to it since then, or within the last
-	// [Rules.Back] if that is less.
+	// Sent counts the heartbeats sent to the region since Evidence, looking back at most [Rules.Back].
 	Sent int
-	// BackSent and BackAnswered count within the last [Rules.Back].
+	// BackSent and BackAnswered count the heartbeats of the last [Rules.Back], which decide whether the region has recovered.
 	BackSent, BackAnswered int
 	// Synced is true if the replication stream of the region has caught up.
 	Synced bool
@@ -122,14 +121,16 @@ func (r Rules) Judge(o Observer, links []Link, prev []State) (next []State, isol
 // firewall can cause refusals too. They count only after r.Fresh, when it is known whether other peers still answer.
 func (r Rules) exceededSilence(o Observer, l Link) bool {
 	silence := o.observedTime(l.Evidence)
-	proven := silence >= r.Silence && l.Sent >= r.MinSent || l.Refuses && silence >= r.Fresh
-	return proven && o.Now-o.Paused >= r.Settle
+	timedOut := silence >= r.Silence && l.Sent >= r.MinSent
+	refused := l.Refuses && silence >= r.Fresh
+	return (timedOut || refused) && o.Now-o.Paused >= r.Settle
 }
 
 // alone reports whether every other region has either exceeded its silence, or is silent and not answering.
 func (r Rules) alone(o Observer, links []Link, prev []State) bool {
 	for i, l := range links {
-		if !r.exceededSilence(o, l) && (!prev[i].Silent || r.fresh(o, l.Evidence)) {
+		stillSilent := prev[i].Silent && !r.fresh(o, l.Evidence)
+		if !r.exceededSilence(o, l) && !stillSilent {
 			return false
 		}
 	}
