@@ -16,14 +16,14 @@ type peer struct {
 	tcp   bool
 }
 
-// worker answers queries one at a time. It holds all the memory that an answer needs.
+// worker turns query packets into responses for a socket, one at a time. It reuses its fields, so that answers do not allocate.
 type worker struct {
 	s     *Server
 	stats *stats
 	rand  mathrand.PCG
-	// The current second, and how many packets and unusual messages have arrived in it.
-	turn           uint32
-	count, unusual uint64
+	// The current second, how many packets have arrived in it, and how many of them the fast parser ([query.scan]) declined.
+	second           uint32
+	packets, unusual uint64
 
 	q       query
 	picks   picks
@@ -81,7 +81,7 @@ func (w *worker) begin(p peer, out []byte) {
 
 func (w *worker) resolve(p peer) {
 	q, s := &w.q, w.s
-	below := q.labels - s.zoneLabels
+	below := q.labels - s.zoneLabels // the number of labels in front of the zone
 	switch {
 	case q.qtype == typeOPT:
 		w.rcode = rcodeFormat
@@ -96,15 +96,15 @@ func (w *worker) resolve(p peer) {
 			return
 		}
 		if s.public != nil {
-			w.resolvePublic(snapshot, p, names{q: q, n: below})
+			w.resolvePublic(snapshot, p, relativeName{q: q, count: below})
 			return
 		}
-		w.resolveNode(snapshot, p, s.find(snapshot, names{q: q, n: below}))
+		w.resolveNode(snapshot, p, s.find(snapshot, relativeName{q: q, count: below}))
 	}
 }
 
 // resolveNode answers a query about a name of the zone.
-func (w *worker) resolveNode(snapshot *snapshot, p peer, d node) {
+func (w *worker) resolveNode(snapshot *snapshot, p peer, name node) {
 	var ecs netip.Prefix
 	sets := w.s.resolverSets.Load()
 	resolver := sets.resolvers.has(p.from)
@@ -118,25 +118,25 @@ func (w *worker) resolveNode(snapshot *snapshot, p peer, d node) {
 	}
 	w.flags |= flagAA
 	zoneAt := headerLen + int(w.q.starts[w.q.labels-w.s.zoneLabels])
-	switch d.kind {
+	switch name.kind {
 	case nodeApex:
 		w.apex(zoneAt, p.local)
 	case nodeVersion:
 		w.version()
 	case nodeXDS:
 		w.xds()
-	case nodeHost:
-		w.an = w.host(headerLen, p.local, w.q.qtype)
+	case nodeNameServer:
+		w.an = w.nameServerAddresses(headerLen, p.local, w.q.qtype)
 	case nodeService, nodePort, nodeEndpoint:
 		w.scope = client.scope
-		w.service(snapshot, d, client)
+		w.service(snapshot, name, client)
 	case nodeNone:
 		w.rcode = rcodeName
 		if snapshot.conditions.Isolated {
 			w.ede = edeStaleNX
 		}
 	}
-	if w.q.qtype == typeANY && d.kind > nodeEmpty && w.rcode == rcodeOK {
+	if w.q.qtype == typeANY && name.kind > nodeEmpty && w.rcode == rcodeOK {
 		w.answerANY()
 	}
 	if w.an == 0 && w.flags&flagTC == 0 {
@@ -149,7 +149,7 @@ func (w *worker) resolveNode(snapshot *snapshot, p peer, d node) {
 // cookie or the TC bit, so that it can retry.
 func (w *worker) admit(p peer) bool {
 	s := w.s
-	if s.limit.allow(p.from, s.second.Load(), s.seed) {
+	if s.limit.allow(p.from, s.second.Load(), s.limitSeed) {
 		return true
 	}
 	if w.q.cookie != nil && s.cookies.valid(w.q.cookie, p.from, s.clock()) {
@@ -165,36 +165,37 @@ func (w *worker) admit(p peer) bool {
 }
 
 // service answers for a service, one of its ports or one of its endpoints.
-func (w *worker) service(snapshot *snapshot, d node, client clientInfo) {
-	if client.inside && w.answerWithVIP(d) {
+func (w *worker) service(snapshot *snapshot, name node, client clientInfo) {
+	if client.inside && w.answerWithVIP(name) {
 		return
 	}
-	// Use the table of the client's locality. A name that is pinned to another region uses that region's table instead.
-	key := d.pin
-	if key == 0 || snapshot.localities[client.at].Region == snapshot.localities[d.pin&^pinned].Region {
-		key = d.pin&pinned | tableKey(client.at)
-		if d.service.byCluster {
+	// Use the table of the client's locality. A name that is pinned to another region (REGION.region.ZONE)
+	// uses that region's table instead. name.pin is the key of that table, or 0 if the name is not pinned.
+	key := name.pin
+	if key == 0 || snapshot.localities[client.at].Region == snapshot.localities[name.pin&^pinned].Region {
+		key = name.pin&pinned | tableKey(client.at)
+		if name.service.byCluster {
 			key |= tableKey(client.cluster) << clusterShift
 		}
 	}
-	t := d.service.peek(key)
+	t := name.service.peek(key)
 	if t == nil || t.generation != snapshot.generation {
-		t = d.service.build(snapshot, key, w.s.tables)
+		t = name.service.build(snapshot, key, w.s.tableBudget)
 	}
-	if !t.used.Load() {
+	if !t.used.Load() { // a read is cheaper than a write that all workers contend for
 		t.used.Store(true)
 	}
 	qtype := w.q.qtype
 	isAddress := qtype == typeA || qtype == typeAAAA
 	switch {
-	case d.kind == nodeEndpoint:
-		w.endpoint(d, t)
-	case qtype == typeSRV || d.active && d.kind == nodeService && isAddress:
-		w.list(w.listingFor(snapshot, &d, t))
-	case d.kind == nodeService && isAddress && t.all != nil:
+	case name.kind == nodeEndpoint:
+		w.endpoint(name, t)
+	case qtype == typeSRV || name.active && name.kind == nodeService && isAddress:
+		w.list(w.listingFor(snapshot, &name, t))
+	case name.kind == nodeService && isAddress && t.all != nil:
 		w.headless(t)
-	case d.kind == nodeService && isAddress:
-		stable := mix64(w.s.salt.Load()^client.key, d.service.hash)
+	case name.kind == nodeService && isAddress:
+		stable := mix64(w.s.salt.Load()^client.key, name.service.hash)
 		w.picks.choose(t.outcome, qtype, client.shared, randomness{stable, w.rand.Uint64()})
 		for _, r := range w.picks.records[:w.picks.n] {
 			if !w.fits(len(r)) {
@@ -205,12 +206,11 @@ func (w *worker) service(snapshot *snapshot, d node, client clientInfo) {
 		}
 	}
 	w.ede = w.staleness(snapshot, t)
-	w.tally(d, t)
+	w.tally(name, t)
 }
 
-// staleness returns the extended error for an answer that cannot be confirmed now. An answer with
-// addresses is stale if their localities are. An empty answer is stale if any region that could
-// have endpoints is.
+// staleness returns the extended error that marks an answer as possibly outdated, or edeNone. An answer with addresses is stale
+// if their localities are. An empty answer is stale if any region that could have endpoints is.
 func (w *worker) staleness(snapshot *snapshot, t *table) int {
 	negative := w.an == 0 && w.flags&flagTC == 0 && w.q.qtype != typeANY
 	switch {
@@ -227,21 +227,21 @@ func (w *worker) staleness(snapshot *snapshot, t *table) int {
 // TCP (musl before 1.2.4).
 func (w *worker) headless(t *table) {
 	f := t.all.family(w.q.qtype)
-	first := t.first[familyIndex(w.q.qtype)] // the number of records that get traffic
+	serving := t.serving[familyIndex(w.q.qtype)] // the number of records that get traffic
 	n := w.recordLimit(f.len())
 	if !w.fits(n * f.stride) {
 		n = max(0, w.limit-len(w.out)) / f.stride
 	}
 	w.an = n
-	at := 0
-	if first > 1 {
-		at = int(w.rand.Uint64()%uint64(first)) * f.stride
+	start := 0
+	if serving > 1 {
+		start = int(w.rand.Uint64()%uint64(serving)) * f.stride
 	}
-	left := n * f.stride
-	for _, part := range [...][]byte{f.records[at : first*f.stride], f.records[:at], f.records[first*f.stride:]} {
-		part = part[:min(len(part), left)]
+	bytesLeft := n * f.stride
+	for _, part := range [...][]byte{f.records[start : serving*f.stride], f.records[:start], f.records[serving*f.stride:]} {
+		part = part[:min(len(part), bytesLeft)]
 		w.out = append(w.out, part...)
-		left -= len(part)
+		bytesLeft -= len(part)
 	}
 }
 
@@ -256,22 +256,23 @@ func (w *worker) fits(n int) bool {
 
 // endpoint answers with the addresses of one endpoint. An endpoint of a headless service that cannot serve does not exist,
 // unless it gets traffic in panic mode.
-func (w *worker) endpoint(d node, t *table) {
+func (w *worker) endpoint(name node, t *table) {
 	ready := false
 	var answered []netip.Addr // two endpoints may listen on one address
-	d.any(func(b *catalog.Backend, i int) bool {
+	name.anyEndpoint(func(b *catalog.Backend, i int) bool {
 		a := b.Set.Endpoints[i].Address.Unmap().WithZone("")
-		if d.service.service.Headless && !usable(b, i) && !t.all.family(familyOf(a)).has(a) {
+		if name.service.service.Headless && !usable(b, i) && !t.all.family(familyOf(a)).has(a) {
 			return false
 		}
 		ready = true
-		isNew := w.an == 0 || d.service.service.Headless && !slices.Contains(answered, a)
-		if a.IsValid() && familyOf(a) == w.q.qtype && w.an < maxAddresses && isNew && w.fits(recordOverhead+a.BitLen()/8) {
+		isNew := w.an == 0 || name.service.service.Headless && !slices.Contains(answered, a)
+		isQueriedFamily := a.IsValid() && familyOf(a) == w.q.qtype
+		if isQueriedFamily && isNew && w.an < maxAddresses && w.fits(recordOverhead+a.BitLen()/8) {
 			answered = append(answered, a)
 			w.out = appendAddress(put16(w.out, pointerToQuestion), a, w.s.ttl)
 			w.an++
 		}
-		return false
+		return false // visit every endpoint with this name
 	})
 	if !ready {
 		w.rcode = rcodeName
@@ -285,7 +286,7 @@ func familyOf(a netip.Addr) uint16 {
 	return typeAAAA
 }
 
-// usable reports whether an endpoint may serve as far as is known.
+// usable reports whether endpoint i of a backend is neither unhealthy nor draining.
 func usable(b *catalog.Backend, i int) bool {
 	h := b.Set.Endpoints[i].Health
 	if i < len(b.Health) {

@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	// rampTick is how often ramps that are due are stepped, while there are any.
+	// rampTick is how often ramps advance. A ramp raises the share of a new or recovered locality gradually.
 	rampTick = 100 * time.Millisecond
-	// sweepPeriods is the number of draw periods after which unused tables are dropped.
+	// sweepPeriods is the number of draw periods after which unused prepared answers ([table]) are dropped.
 	sweepPeriods = 600
 )
 
-// follow keeps the answers current until the context ends.
-func (s *Server) follow(ctx context.Context, w *catalog.Watch) error {
-	turn := wait.NextPoll(ctx, drawPeriod)
+// follow applies changes of the catalog to the server's prepared answers until ctx ends. Queries never read the catalog.
+func (s *Server) follow(ctx context.Context, watch *catalog.Watch) error {
+	periodEnd := wait.NextPoll(ctx, drawPeriod)
 	var rampStep <-chan time.Time
 	for {
 		if rampStep == nil && len(s.rampDue) > 0 {
@@ -30,15 +30,15 @@ func (s *Server) follow(ctx context.Context, w *catalog.Watch) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-w.Changed():
-			s.apply(w.Take(), s.clock())
+		case <-watch.Changed():
+			s.apply(watch.Take(), s.clock())
 		case <-s.vipsChanged():
 			s.applyVIPs(s.clock())
 		case <-rampStep:
 			rampStep = nil
 			s.stepRamps(s.clock())
-		case <-turn:
-			turn = wait.NextPoll(ctx, drawPeriod)
+		case <-periodEnd:
+			periodEnd = wait.NextPoll(ctx, drawPeriod)
 			s.nextDrawPeriod()
 			if s.second.Load()%sweepPeriods == 0 {
 				s.sweep()
@@ -58,13 +58,13 @@ type transition struct {
 
 // unchangedConditions returns a transition in which only services change.
 func (s *Server) unchangedConditions(now time.Time) *transition {
-	w := s.snapshot.Load()
-	c := w.latest.Load()
-	return &transition{now: now, before: c, after: c, rebuildWith: w}
+	current := s.snapshot.Load()
+	c := current.latest.Load()
+	return &transition{now: now, before: c, after: c, rebuildWith: current}
 }
 
 // apply updates the answers after a change of the catalog.
-func (s *Server) apply(ch catalog.Changes, now time.Time) {
+func (s *Server) apply(changes catalog.Changes, now time.Time) {
 	if s.snapshot.Load() == nil {
 		s.load(now)
 		return
@@ -72,22 +72,22 @@ func (s *Server) apply(ch catalog.Changes, now time.Time) {
 	t := s.unchangedConditions(now)
 	next := s.snapshot.Load()
 	var diff conditionsDiff
-	if ch.All || ch.Conditions {
+	if changes.All || changes.Conditions {
 		t.after = s.catalog.Conditions()
 		diff = diffConditions(t.before, t.after)
 	}
 	if diff.everyTable {
 		next = s.newSnapshot(t.after)
 	}
-	if ch.All || diff.everyTable {
+	if changes.All || diff.everyTable {
 		t.rebuildWith = nil // there may be too many to build at once
 	}
 	next.latest.Store(t.after)
 	changed := false
-	if ch.All || diff.defaultPolicy || diff.exclusions || diff.networks {
+	if changes.All || diff.defaultPolicy || diff.exclusions || diff.networks {
 		changed = s.updateAll(t, &diff)
 	} else {
-		for _, name := range diff.withPolicies(ch.Services) {
+		for _, name := range diff.withPolicies(changes.Services) {
 			changed = s.update(name, s.catalog.Service(name), t, diff.policies[name]) || changed
 		}
 	}
@@ -113,7 +113,7 @@ func (s *Server) updateAll(t *transition, diff *conditionsDiff) (changed bool) {
 		old := s.index.named(svc.Name)
 		outdated := diff.policies[svc.Name] || diff.networks
 		replaced := old == nil || old.service != svc
-		if replaced || outdated || diff.defaultPolicy || diff.exclusions && follow.CanLoseRegion(svc) {
+		if replaced || outdated || diff.defaultPolicy || (diff.exclusions && follow.CanLoseRegion(svc)) {
 			changed = s.update(svc.Name, svc, t, outdated) || changed
 		}
 	}
@@ -137,23 +137,24 @@ func (s *Server) update(name catalog.ServiceName, svc *catalog.Service, t *trans
 		before.Service = old.service
 	}
 	before.DirectOnly = true
-	factors, again := s.ramps.Step(t.now, before, locality.Input{Service: svc, Conditions: t.after, DirectOnly: true})
-	if again.IsZero() {
+	factors, nextStep := s.ramps.Step(t.now, before, locality.Input{Service: svc, Conditions: t.after, DirectOnly: true})
+	if nextStep.IsZero() {
 		delete(s.rampDue, name)
 	} else {
-		s.rampDue[name] = again
+		s.rampDue[name] = nextStep
 	}
 	var next *prepared
 	if svc != nil {
 		ips := s.lookupVIP(svc)
-		if old != nil && old.service == svc && !outdated && maps.Equal(old.ramp, factors) && slices.Equal(old.clustersetIPs, ips) {
+		sameService := old != nil && old.service == svc
+		if sameService && !outdated && maps.Equal(old.ramp, factors) && slices.Equal(old.clustersetIPs, ips) {
 			return false
 		}
 		next = newPrepared(svc, s.topologyFor(svc, t.after), factors, s.ttl, &s.tallyIndex)
 		next.clustersetIPs = ips
 		next.vipDue = s.vipDue(old, next, t.now)
 		if old != nil && t.rebuildWith != nil {
-			next.buildTablesInUse(old, t.rebuildWith, s.tables)
+			next.buildTablesInUse(old, t.rebuildWith, s.tableBudget)
 		}
 	}
 	s.index.set(name, next)
@@ -161,12 +162,12 @@ func (s *Server) update(name catalog.ServiceName, svc *catalog.Service, t *trans
 		s.public.set(name, next)
 	}
 	if old != nil {
-		old.retire(s.tables)
+		old.retire(s.tableBudget)
 	}
 	return old != next
 }
 
-// topologyFor returns a topology that has the networks of all regions of a service.
+// topologyFor returns a topology that has the networks of all regions of a service, or nil if there is only one network.
 func (s *Server) topologyFor(svc *catalog.Service, c *catalog.Conditions) *catalog.Topology {
 	if !follow.KnowsRegions(c, svc) {
 		c = s.catalog.Conditions()
@@ -188,6 +189,6 @@ func (s *Server) stepRamps(now time.Time) {
 
 func (s *Server) sweep() {
 	for p := range s.index.all {
-		p.sweep(s.tables)
+		p.sweep(s.tableBudget)
 	}
 }

@@ -28,7 +28,7 @@ func benchServer(b *testing.B) (*Server, []byte) {
 func BenchmarkAnswer(b *testing.B) {
 	s, p := benchServer(b)
 	w, out := s.newWorker(&stats{}), make([]byte, 0, maxUDP)
-	from := peer{from: netip.MustParseAddr("10.1.0.9")}
+	from := peer{from: netip.MustParseAddr(westClient)}
 	if r := unpack(b, w.answer(p, from, nil)); len(r.Answer) == 0 {
 		b.Fatal(r)
 	}
@@ -41,7 +41,7 @@ func BenchmarkAnswer(b *testing.B) {
 func BenchmarkAnswerMiekg(b *testing.B) {
 	s, p := benchServer(b)
 	records := map[string][]mdns.RR{}
-	r := unpack(b, askRaw(s, p, "10.1.0.9", false))
+	r := unpack(b, askRaw(s, p, westClient, overUDP))
 	records[r.Question[0].Name] = r.Answer
 	b.ReportAllocs()
 	for b.Loop() {
@@ -67,7 +67,7 @@ func BenchmarkAnswerSRV(b *testing.B) {
 	w, out := s.newWorker(&stats{}), make([]byte, 0, maxUDP)
 	b.ReportAllocs()
 	for b.Loop() {
-		out = w.answer(p, peer{from: netip.MustParseAddr("10.1.0.9")}, out[:0])
+		out = w.answer(p, peer{from: netip.MustParseAddr(westClient)}, out[:0])
 	}
 }
 
@@ -104,6 +104,8 @@ func BenchmarkPrepare(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/10_000, "ns/service")
 }
 
+// The names are a service, a headless service, an unknown name, a name outside the zone, and a service pinned to a region. The
+// sender is trusted to pass a client subnet, so both EDNS options are processed.
 func TestHotPathDoesNotAllocate(t *testing.T) {
 	s := newFixture(t).server()
 	w, out := s.newWorker(&stats{}), make([]byte, 0, maxUDP)

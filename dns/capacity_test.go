@@ -20,6 +20,8 @@ func shareOfAnswers(t *testing.T, s *Server, name, client, prefix string) (share
 	return share
 }
 
+// When the clients of asia-east (10.3.0.0/16) send more requests than its endpoints can take, only the share capacity/demand of
+// their answers stays in the region.
 func TestAnswersFollowMeasuredDemand(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
@@ -29,9 +31,14 @@ func TestAnswersFollowMeasuredDemand(t *testing.T) {
 	for _, tt := range []struct {
 		demand    uint32
 		wantLocal float64
-	}{{80, 1}, {400, 0.25}, {200, 0.5}, {100, 1}} {
+	}{
+		{demand: 80, wantLocal: 1},
+		{demand: 400, wantLocal: 0.25},
+		{demand: 200, wantLocal: 0.5},
+		{demand: 100, wantLocal: 1},
+	} {
 		f.cat.SetDemand(map[catalog.ServiceName][]catalog.Demand{
-			shop: {{Client: catalog.Locality{Region: "asia-east"}, RequestsPerSecond: tt.demand}},
+			checkoutService: {{Client: catalog.Locality{Region: "asia-east"}, RequestsPerSecond: tt.demand}},
 		})
 		apply(0)
 		if got := shareOfAnswers(t, s, svc, "10.3.0.9", "10.3."); math.Abs(got-tt.wantLocal) > 0.05 {
@@ -40,6 +47,7 @@ func TestAnswersFollowMeasuredDemand(t *testing.T) {
 	}
 }
 
+// Capacity also limits the answers of the public zone. The client 198.18.0.9 and the gateway 203.0.113.101 are in eu-central.
 func TestPublicAnswersFollowACapacity(t *testing.T) {
 	f, s := newPublicFixture(t)
 	// The one gateway in eu-central can take half of that region's demand.

@@ -24,7 +24,7 @@ func addresses(t testing.TB, s *Server, name, client string) []string {
 	return out
 }
 
-// follow applies what changed in the fixture since the last call.
+// follow returns a function that passes the latest changes of the catalog to s. Its argument is the time since epoch.
 func (f *fixture) follow(s *Server) func(at time.Duration) {
 	w := f.cat.Watch()
 	f.t.Cleanup(w.Close)
@@ -36,30 +36,37 @@ func TestUnhealthyEndpointLeavesTheAnswersAtOnce(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	apply := f.follow(s)
-	addresses(t, s, svc, "10.1.0.9")
+	addresses(t, s, svc, westClient) // prepares an answer that has 10.1.0.1
 	f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{
-		{Service: shop, Endpoint: "10.1.0.1", Health: catalog.Unhealthy, Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: 1}}}}, epoch)
+		{
+			Service:  checkoutService,
+			Endpoint: "10.1.0.1",
+			Health:   catalog.Unhealthy,
+			Version:  catalog.HealthVersion{Epoch: 1, Term: 1, Seq: 1},
+		}}}, epoch)
 	apply(0)
-	if got := addresses(t, s, svc, "10.1.0.9"); slices.Contains(got, "10.1.0.1") || len(got) == 0 {
+	if got := addresses(t, s, svc, westClient); slices.Contains(got, "10.1.0.1") || len(got) == 0 {
 		t.Errorf("got %s, want an answer without the unhealthy 10.1.0.1", got)
 	}
 }
 
+// While us-west is evacuated, even its own clients get other regions. The names of its single endpoints keep resolving.
 func TestEvacuatedRegionLeavesTheAnswersOfEveryService(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	apply := f.follow(s)
-	f.upsert("us-west", object(catalog.KindEvacuation, "us-west", fmt.Sprintf(`{"region":"us-west","started":%q,"duration":"10m"}`, epoch.Format(time.RFC3339))))
+	f.evacuateUSWest()
 	apply(0)
-	if got := addresses(t, s, svc, "10.1.0.9"); len(got) == 0 || strings.HasPrefix(got[0], "10.1.") {
+	if got := addresses(t, s, svc, westClient); len(got) == 0 || strings.HasPrefix(got[0], "10.1.") {
 		t.Errorf("got %v, want addresses outside us-west (10.1.0.0/16)", got)
 	}
-	if got := addresses(t, s, "db-0.us-west-1.db.shop.svc.clusterset.local.", "10.1.0.9"); len(got) != 1 {
+	if got := addresses(t, s, "db-0.us-west-1.db.shop.svc.clusterset.local.", westClient); len(got) != 1 {
 		t.Errorf("an endpoint's own name must still resolve during an evacuation, got %v", got)
 	}
 }
 
-// The client 10.3.0.9 and the endpoint 10.3.0.1 are in asia-east, which goes out and recovers.
+// A region that was unreachable gets its traffic back gradually. The client and the endpoint 10.3.0.1 are in that region,
+// asia-east.
 func TestReturningCapacityRamps(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
@@ -84,24 +91,27 @@ func TestReturningCapacityRamps(t *testing.T) {
 	if n := localAnswers(); n == 0 || n > 200 {
 		t.Errorf("at the start of the ramp %d of 400 answers are local, want some but at most half", n)
 	}
-	if r := s.Ramp(shop); len(r) != 1 {
+	if r := s.Ramp(checkoutService); len(r) != 1 {
 		t.Errorf("expected one locality to ramp up, found %v", r)
 	}
 	s.stepRamps(epoch.Add(time.Minute))
-	if n := localAnswers(); n != 400 || len(s.rampDue) != 0 || len(s.Ramp(shop)) != 0 {
-		t.Errorf("after the ramp %d of 400 answers are local, want all; %d ramps are left, want none: %v", n, len(s.rampDue), s.Ramp(shop))
+	if n := localAnswers(); n != 400 || len(s.rampDue) != 0 || len(s.Ramp(checkoutService)) != 0 {
+		t.Errorf("after the ramp %d of 400 answers are local, want all; %d ramps are left, want none: %v",
+			n, len(s.rampDue), s.Ramp(checkoutService))
 	}
 }
 
+// A new service resolves at once. After its deletion, its name and its empty namespace get NXDOMAIN, and its prepared answers
+// (tables) no longer count against the limit.
 func TestAnswersFollowAddedAndRemovedServices(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	apply := f.follow(s)
 	name := catalog.ServiceName{Namespace: "new", Name: "one"}
-	f.upsert("us-west", set("us-west-1", name, false, ep("10.1.5.1", "a")))
+	f.upsert("us-west", set("us-west-1", name, ep("10.1.5.1", "a")))
 	apply(0)
-	if got := addresses(t, s, "one.new.svc.clusterset.local.", "10.1.0.9"); len(got) != 1 {
-		t.Errorf("a new service: %v", got)
+	if got := addresses(t, s, "one.new.svc.clusterset.local.", westClient); len(got) != 1 {
+		t.Errorf("a new service: got %v, want its one endpoint", got)
 	}
 	f.apply(catalog.Delta{Region: "us-west", Deletes: []catalog.RecordKey{catalog.RecordKey("set/us-west-1/new/one")}})
 	apply(0)
@@ -109,13 +119,15 @@ func TestAnswersFollowAddedAndRemovedServices(t *testing.T) {
 	Case{Qname: "new.svc.clusterset.local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: []string{soa}}.run(t, s)
 	// Once the other services have returned their tables, the budget must be full, or the deleted service has leaked one.
 	for p := range s.index.all {
-		p.retire(s.tables)
+		p.retire(s.tableBudget)
 	}
-	if left := s.tables.left.Load(); left != maxTables {
+	if left := s.tableBudget.left.Load(); left != maxTables {
 		t.Errorf("%d tables are not accounted for", maxTables-left)
 	}
 }
 
+// Replacing the server's snapshot discards all prepared answers. New round-trip times may cause that only if they change which
+// region is nearer.
 func TestRoundTripTimesMatterByTheirOrderOnly(t *testing.T) {
 	f := newFixture(t)
 	rtt := func(asia, europe time.Duration) catalog.Reachability {
@@ -141,6 +153,8 @@ func setCheckoutPolicy(f *fixture, spec string) {
 	f.upsert("us-west", object(catalog.KindPolicy, "shop/checkout", spec))
 }
 
+// Each of 4000 clients in an announced network gets addresses of a single region. With weights of 1 and 3, a quarter of the
+// clients get us-west (10.1.0.0/16).
 func TestKnownClientGetsOneLocalityByWeight(t *testing.T) {
 	f := newFixture(t)
 	setCheckoutPolicy(f, `{"weights":{"us-west":1,"eu-central":3}}`)
@@ -163,6 +177,8 @@ func TestKnownClientGetsOneLocalityByWeight(t *testing.T) {
 	}
 }
 
+// A resolver serves many clients from one answer, so its answers mix regions. With weights of 1 and 2, a third of the addresses
+// are in us-west (10.1.0.0/16).
 func TestSharedResolverGetsAddressesApportionedByWeight(t *testing.T) {
 	f := newFixture(t)
 	setCheckoutPolicy(f, `{"weights":{"us-west":1,"eu-central":2}}`)
@@ -170,7 +186,7 @@ func TestSharedResolverGetsAddressesApportionedByWeight(t *testing.T) {
 	share, total := 0.0, 0
 	for range 3000 {
 		s.nextDrawPeriod()
-		got := addresses(t, s, svc, "10.2.9.1")
+		got := addresses(t, s, svc, sharedResolver)
 		west := 0
 		for _, a := range got {
 			if strings.HasPrefix(a, "10.1.") {
@@ -185,14 +201,15 @@ func TestSharedResolverGetsAddressesApportionedByWeight(t *testing.T) {
 	}
 }
 
-// A known client gets its A and AAAA records from the same region. 10.2.9.1 is a shared resolver, whose answers mix regions.
+// Two regions have equal weights. A single client gets its A and AAAA records from the same region. A shared resolver's answers
+// mix regions, so they are not compared.
 func TestAddressFamiliesShareOneSubset(t *testing.T) {
 	f := newFixture(t)
 	setCheckoutPolicy(f, `{"weights":{"us-west/a":1,"eu-central/a":1}}`)
 	s := f.server()
 	for range 200 {
 		s.nextDrawPeriod()
-		for _, client := range []string{"10.2.0.9", "10.2.9.1"} {
+		for _, client := range []string{"10.2.0.9", sharedResolver} {
 			a := addresses(t, s, svc, client)
 			six := ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeAAAA), client)
 			if len(a) == 0 || len(six.Answer) == 0 {
@@ -200,12 +217,13 @@ func TestAddressFamiliesShareOneSubset(t *testing.T) {
 			}
 			v6 := six.Answer[0].(*mdns.AAAA).AAAA.String()
 			if client == "10.2.0.9" && a[0][3:4] != v6[3:4] { // the region's digit N in 10.N.x.x and fd0N::x
-				t.Fatalf("%s got %v and %v", client, a, v6)
+				t.Fatalf("%s got %v and %v, want addresses of one region", client, a, v6)
 			}
 		}
 	}
 }
 
+// Many clients use only the first address of an answer, so each endpoint must come first in proportion to its weight.
 func TestFirstAddressIsChosenByWeight(t *testing.T) {
 	f := newFixture(t)
 	name := catalog.ServiceName{Namespace: "new", Name: "one"}
@@ -215,7 +233,7 @@ func TestFirstAddressIsChosenByWeight(t *testing.T) {
 		e.Weight = uint32(1 + i%2*3)
 		eps = append(eps, e)
 	}
-	f.upsert("us-west", set("us-west-1", name, false, eps...))
+	f.upsert("us-west", set("us-west-1", name, eps...))
 	s := f.server()
 	w := s.newWorker(&stats{})
 	first := map[string]int{}
@@ -224,9 +242,9 @@ func TestFirstAddressIsChosenByWeight(t *testing.T) {
 	packet, _ := m.Pack()
 	for range n {
 		s.nextDrawPeriod()
-		r := unpack(t, w.answer(packet, peer{from: netip.MustParseAddr("10.1.0.9")}, nil))
+		r := unpack(t, w.answer(packet, peer{from: netip.MustParseAddr(westClient)}, nil))
 		if len(r.Answer) > maxAddresses || len(r.Answer) < 6 {
-			t.Fatalf("%d addresses", len(r.Answer))
+			t.Fatalf("got %d addresses, want 6 to %d", len(r.Answer), maxAddresses)
 		}
 		first[r.Answer[0].(*mdns.A).A.String()]++
 	}
@@ -238,18 +256,20 @@ func TestFirstAddressIsChosenByWeight(t *testing.T) {
 	}
 }
 
+// A query builds a table of prepared answers, out of a limited budget. A table that is not used between two sweeps returns to the
+// budget, and the next query builds it again.
 func TestSweepDropsUnusedTables(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeA), "10.3.0.9")
-	before := s.tables.left.Load()
+	before := s.tableBudget.left.Load()
 	s.sweep() // clears the mark that the table was used
 	s.sweep() // drops it
-	if got := s.tables.left.Load(); got <= before {
+	if got := s.tableBudget.left.Load(); got <= before {
 		t.Errorf("the budget is %d after the sweep, want more than %d", got, before)
 	}
 	if got := addresses(t, s, svc, "10.3.0.9"); len(got) != 1 {
-		t.Errorf("after the sweep: %v", got)
+		t.Errorf("after the sweep: got %v, want the one endpoint of asia-east", got)
 	}
 }
 
@@ -276,7 +296,11 @@ func TestECSScopeCoversOnlyOneLocality(t *testing.T) {
 	if at, _ := c.table.Lookup(netip.MustParseAddr("10.1.128.1")); !at.inside {
 		t.Error("a client in the own cluster's network is not inside")
 	}
-	for _, a := range []string{"10.1.2.3", "10.1.128.1", "10.200.0.1", "192.168.0.7", "192.168.1.7", "172.16.0.1", "255.255.255.255", "255.255.255.254", "0.0.0.0", "128.0.0.0", "2001:db8:1::1", "2001:db8:2::", "::1", "ffff::"} {
+	for _, a := range []string{
+		"10.1.2.3", "10.1.128.1", "10.200.0.1", "192.168.0.7", "192.168.1.7", "172.16.0.1",
+		"255.255.255.255", "255.255.255.254", "0.0.0.0", "128.0.0.0",
+		"2001:db8:1::1", "2001:db8:2::", "::1", "ffff::",
+	} {
 		addr := netip.MustParseAddr(a)
 		bits := c.scope(addr)
 		covered, _ := addr.Prefix(bits)
@@ -284,7 +308,7 @@ func TestECSScopeCoversOnlyOneLocality(t *testing.T) {
 		for p := range prefixes {
 			for _, probe := range []netip.Addr{p.Addr(), lastOf(p), p.Addr().Prev(), lastOf(p).Next()} {
 				if other, _ := c.table.Lookup(probe); probe.IsValid() && covered.Contains(probe) && other != at {
-					t.Errorf("scope %v of %s covers %v, which is placed elsewhere", covered, a, probe)
+					t.Errorf("scope %v of %s covers %v, which has another locality", covered, a, probe)
 				}
 			}
 		}
@@ -301,13 +325,15 @@ func TestServersWithEqualCatalogsGiveEqualAnswers(t *testing.T) {
 		if i%3 > 0 {
 			health = catalog.Unhealthy
 		}
-		f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{{Service: shop,
+		f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{{Service: checkoutService,
 			Endpoint: fmt.Sprintf("10.1.0.%d", 1+i%3), Health: health,
 			Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(i + 1)}}}}, epoch)
 		apply(time.Duration(i) * time.Hour)
 		s.stepRamps(epoch.Add(time.Duration(i)*time.Hour + 30*time.Minute))
 		m := new(mdns.Msg).SetQuestion("_http._tcp."+svc, mdns.TypeSRV)
 		m.SetEdns0(1232, false)
-		checkRecords(t, fmt.Sprint("after change ", i, ", answer"), ask(t, s, m, "10.1.0.9").Answer, formatRecords(ask(t, f.server(), m, "10.1.0.9").Answer))
+		got := ask(t, s, m, westClient).Answer
+		want := ask(t, f.server(), m, westClient).Answer
+		checkRecords(t, fmt.Sprint("after change ", i, ", answer"), got, formatRecords(want))
 	}
 }

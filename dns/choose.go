@@ -2,7 +2,7 @@ package dns
 
 import "bytes"
 
-// picks are the records chosen for one answer. They point into prepared record sets.
+// picks are the address records that a worker has chosen for one A or AAAA answer. They point into prepared record sets.
 type picks struct {
 	records      [maxAddresses][]byte
 	n            int
@@ -17,30 +17,30 @@ type randomness struct{ stable, fresh uint64 }
 // choose picks the addresses of one family for a client. DNS cannot express weights, so the answers together must add up to the
 // shares of the localities. A single client gets one locality, chosen at random by share. A shared resolver gives its cached answer
 // to all of its clients, so one locality would attract their whole traffic for a TTL. Its answer therefore mixes the localities in
-// proportion. The choice of localities uses only d.stable, so that a dual-stack client gets A and AAAA records of the same ones,
-// unless one lacks a family. d.fresh varies the order, because many clients use only the first address.
-func (p *picks) choose(o *outcome, qtype uint16, shared bool, d randomness) {
+// proportion. The choice of localities uses only random.stable, so that A and AAAA records come from the same localities,
+// unless one lacks a family. random.fresh varies the order, because many clients use only the first address.
+func (p *picks) choose(o *outcome, qtype uint16, sharedResolver bool, random randomness) {
 	p.n, p.counterCount = 0, 0
-	if own := o.byFamily[familyIndex(qtype)]; own != nil {
-		o = own
+	if ofFamily := o.byFamily[familyIndex(qtype)]; ofFamily != nil {
+		o = ofFamily
 	}
 	switch {
 	case len(o.shares) == 0:
 	case len(o.shares) == 1:
-		p.takeFrom(o.shares[0].records, qtype, maxAddresses, d)
-	case shared:
-		p.apportion(o, qtype, d)
+		p.takeFrom(o.shares[0].records, qtype, maxAddresses, random)
+	case sharedResolver:
+		p.apportion(o, qtype, random)
 	default:
-		p.takeFrom(o.pick(d.stable&(1<<32-1)), qtype, maxAddresses, d)
+		p.takeFrom(o.pick(random.stable&(1<<32-1)), qtype, maxAddresses, random)
 	}
 }
 
-// takeFrom adds up to n records of one locality, and records that locality for the tally.
-func (p *picks) takeFrom(at *localityRecords, qtype uint16, n int, d randomness) {
+// takeFrom adds up to n records of one locality, and notes its counters, which [Server.Tally] reports.
+func (p *picks) takeFrom(source *localityRecords, qtype uint16, n int, random randomness) {
 	before := p.n
-	p.take(at.family(qtype), n, d)
+	p.take(source.family(qtype), n, random)
 	if p.n > before {
-		p.counters[p.counterCount] = at.counterIDs
+		p.counters[p.counterCount] = source.counterIDs
 		p.counterCount++
 	}
 }
@@ -57,9 +57,9 @@ func (o *outcome) pick(point uint64) *localityRecords {
 // apportion spreads the answer over the localities by systematic sampling: it takes sharedAnswerSize evenly
 // spaced points of the cumulative shares, from a random offset. Each locality gets its exact share
 // on average, and never less than that share rounded down.
-func (p *picks) apportion(o *outcome, qtype uint16, d randomness) {
+func (p *picks) apportion(o *outcome, qtype uint16, random randomness) {
 	step := uint64(1<<32) / uint64(o.sharedAnswerSize)
-	point := (d.stable & (1<<32 - 1)) % step
+	point := (random.stable & (1<<32 - 1)) % step
 	left := o.sharedAnswerSize
 	for i := range o.shares {
 		n := 0
@@ -69,21 +69,21 @@ func (p *picks) apportion(o *outcome, qtype uint16, d randomness) {
 			n++
 		}
 		if n > 0 {
-			p.takeFrom(o.shares[i].records, qtype, n, randomness{mix64(d.stable, uint64(i)), mix64(d.fresh, uint64(i))})
+			p.takeFrom(o.shares[i].records, qtype, n, randomness{mix64(random.stable, uint64(i)), mix64(random.fresh, uint64(i))})
 		}
 	}
-	p.rotate(int(d.fresh>>32) % max(1, p.n))
+	p.rotate(int(random.fresh>>32) % max(1, p.n))
 }
 
 // take adds up to n records of one address family. If all fit, it starts with one that is chosen by
 // weight. Otherwise it takes those at n evenly spaced points of the cumulative weights.
-func (p *picks) take(f *family, n int, d randomness) {
+func (p *picks) take(f *family, n int, random randomness) {
 	size := f.len()
 	n = min(n, maxAddresses-p.n)
 	if size <= n {
 		start := 0
 		if size > 1 {
-			start = f.at(d.fresh & (1<<32 - 1))
+			start = f.at(random.fresh & (1<<32 - 1))
 		}
 		for i := range size {
 			p.add(f.record((start + i) % size))
@@ -91,9 +91,10 @@ func (p *picks) take(f *family, n int, d randomness) {
 		return
 	}
 	step := uint64(1<<32) / uint64(max(1, n))
-	first := d.stable >> 32 % step // the lower 32 bits have chosen the locality
+	first := random.stable >> 32 % step // the lower 32 bits have chosen the locality
 	for i := range n {
-		p.add(f.record(f.at(first + (uint64(i)+d.fresh)%uint64(n)*step)))
+		position := (uint64(i) + random.fresh) % uint64(n) // the same n points in every answer, in rotated order
+		p.add(f.record(f.at(first + position*step)))
 	}
 }
 

@@ -16,7 +16,7 @@ type localityID uint32
 // clusterID numbers a cluster for as long as the server lives. It is 0 for an unknown cluster.
 type clusterID uint32
 
-// localities numbers client localities and clusters. Only the goroutine that applies changes uses it.
+// localities numbers client localities and clusters, for the keys of prepared answers. Only the catalog's watcher uses it.
 type localities struct {
 	ids      map[catalog.Locality]localityID
 	names    []catalog.Locality
@@ -83,23 +83,23 @@ func newClients(own localityID, cond *catalog.Conditions, cfg *Config, ids *loca
 		c.zones[p.Zone] = inZone(p.Zone)
 		locations[p.Prefix.Masked()] = c.zones[p.Zone]
 	}
-	for p, s := range locations {
+	for p, loc := range locations {
 		if !p.IsValid() {
 			continue
 		}
-		c.table.Insert(p, s)
-		e := &c.v6
+		c.table.Insert(p, loc)
+		familyEdges := &c.v6
 		if p.Addr().Is4() {
-			e = &c.v4
+			familyEdges = &c.v4
 		}
-		*e = append(*e, p.Addr())
+		*familyEdges = append(*familyEdges, p.Addr())
 		if after := lastOf(p).Next(); after.IsValid() {
-			*e = append(*e, after)
+			*familyEdges = append(*familyEdges, after)
 		}
 	}
-	for _, e := range []*edges{&c.v4, &c.v6} {
-		slices.SortFunc(*e, netip.Addr.Compare)
-		*e = slices.Compact(*e)
+	for _, familyEdges := range []*edges{&c.v4, &c.v6} {
+		slices.SortFunc(*familyEdges, netip.Addr.Compare)
+		*familyEdges = slices.Compact(*familyEdges)
 	}
 	return c
 }
@@ -128,24 +128,25 @@ type clientInfo struct {
 func (c *clients) locate(ecs netip.Prefix, from netip.Addr, resolver bool) clientInfo {
 	if ecs.IsValid() && ecs.Bits() > 0 {
 		if ecs.IsSingleIP() {
-			if s, ok := c.locatePod(ecs.Addr()); ok {
-				return clientInfo{at: s.at, cluster: s.cluster, inside: true, scope: ecs.Bits(), key: hashAddr(ecs.Addr())}
+			if loc, ok := c.locatePod(ecs.Addr()); ok {
+				return clientInfo{at: loc.at, cluster: loc.cluster, inside: true, scope: ecs.Bits(), key: hashAddr(ecs.Addr())}
 			}
 		}
-		s, ok := c.table.LookupPrefix(ecs)
+		loc, ok := c.table.LookupPrefix(ecs)
 		if !ok {
-			s = c.own
+			loc = c.own
 		}
-		return clientInfo{at: s.at, cluster: s.cluster, shared: !ok, inside: s.inside, scope: c.scope(ecs.Addr()), key: hashAddr(ecs.Addr())}
+		scope := c.scope(ecs.Addr())
+		return clientInfo{at: loc.at, cluster: loc.cluster, shared: !ok, inside: loc.inside, scope: scope, key: hashAddr(ecs.Addr())}
 	}
-	s, ok := c.locatePod(from)
+	loc, ok := c.locatePod(from)
 	if !ok {
-		s, ok = c.table.Lookup(from)
+		loc, ok = c.table.Lookup(from)
 	}
 	if !ok {
-		s = c.own
+		loc = c.own
 	}
-	return clientInfo{at: s.at, cluster: s.cluster, shared: !ok || resolver, inside: s.inside, key: hashAddr(from)}
+	return clientInfo{at: loc.at, cluster: loc.cluster, shared: !ok || resolver, inside: loc.inside, key: hashAddr(from)}
 }
 
 // locatePod looks up a pod or node of the replica's own cluster.
@@ -157,8 +158,8 @@ func (c *clients) locatePod(a netip.Addr) (clientLocation, bool) {
 	if !inside {
 		return clientLocation{}, false
 	}
-	if s, announced := c.zones[zone]; announced {
-		return s, true
+	if loc, announced := c.zones[zone]; announced {
+		return loc, true
 	}
 	return c.zones[""], true
 }
@@ -168,22 +169,22 @@ func (c *clients) scope(a netip.Addr) int {
 	if _, announced := c.table.Lookup(a); !announced && c.podZone != nil {
 		return a.BitLen() // the next address may be a pod
 	}
-	e := c.v6
+	familyEdges := c.v6
 	if a.Is4() {
-		e = c.v4
+		familyEdges = c.v4
 	}
-	i, found := slices.BinarySearchFunc(e, a, netip.Addr.Compare)
+	i, found := slices.BinarySearchFunc(familyEdges, a, netip.Addr.Compare)
 	if found {
 		i++
 	}
 	// The prefix must exclude the nearest address on each side that may have another locality, so it needs one bit more than it has in
 	// common with either.
 	scope := 0
-	if i > 0 && e[i-1].Prev().IsValid() {
-		scope = commonBits(a, e[i-1].Prev()) + 1
+	if i > 0 && familyEdges[i-1].Prev().IsValid() {
+		scope = commonBits(a, familyEdges[i-1].Prev()) + 1
 	}
-	if i < len(e) {
-		scope = max(scope, commonBits(a, e[i])+1)
+	if i < len(familyEdges) {
+		scope = max(scope, commonBits(a, familyEdges[i])+1)
 	}
 	return scope
 }
@@ -196,7 +197,7 @@ func commonBits(a, b netip.Addr) int {
 		n++
 	}
 	if a.Is4() {
-		n -= 96
+		n -= 96 // As16 puts the same 96 bits in front of every IPv4 address
 	}
 	return n
 }

@@ -25,31 +25,31 @@ type snapshot struct {
 	regions    map[string]localityID // the known regions, as client localities
 }
 
-// newSnapshot prepares the conditions for queries.
 func (s *Server) newSnapshot(c *catalog.Conditions) *snapshot {
-	w := &snapshot{conditions: c, regions: map[string]localityID{}, generation: 1}
-	w.latest.Store(c)
+	next := &snapshot{conditions: c, regions: map[string]localityID{}, generation: 1}
+	next.latest.Store(c)
 	if old := s.snapshot.Load(); old != nil {
-		w.generation = old.generation + 1
+		next.generation = old.generation + 1
 	}
 	own := s.ids.id(s.cfg.Own)
 	for _, r := range append(c.Regions(), c.Region, s.cfg.Own.Region) {
-		w.regions[r] = s.ids.id(catalog.Locality{Region: r})
+		next.regions[r] = s.ids.id(catalog.Locality{Region: r})
 	}
 	networks := c
 	if s.public != nil {
 		networks = s.public.clients
 	}
-	w.clients = newClients(own, networks, &s.cfg, &s.ids)
-	w.localities, w.clusters = slices.Clone(s.ids.names), append([]string{""}, s.ids.clusters...)
-	return w
+	next.clients = newClients(own, networks, &s.cfg, &s.ids)
+	next.localities = slices.Clone(s.ids.names)
+	next.clusters = append([]string{""}, s.ids.clusters...)
+	return next
 }
 
 // conditionsDiff says which answers a change of the conditions affects.
 type conditionsDiff struct {
 	// everyTable is true if the answers of any service may have changed.
 	everyTable bool
-	// defaultPolicy and exclusions are changes that can start the ramps of many services.
+	// defaultPolicy and exclusions are true if the default policy or the excluded regions changed. Both can start many ramps.
 	defaultPolicy, exclusions bool
 	// networks is true if a region has entered or left this replica's network. DNS never uses
 	// gateways, so nothing else of the topology affects its answers.
@@ -62,10 +62,10 @@ func diffConditions(a, b *catalog.Conditions) (diff conditionsDiff) {
 	if a == b {
 		return diff
 	}
-	for _, written := range changedPolicies(a.Policies, b.Policies) {
-		if written == catalog.DefaultPolicy {
+	for _, policyName := range changedPolicies(a.Policies, b.Policies) {
+		if policyName == catalog.DefaultPolicy {
 			diff.defaultPolicy = true
-		} else if name, err := catalog.ParseServiceName(written); err == nil {
+		} else if name, err := catalog.ParseServiceName(policyName); err == nil {
 			if diff.policies == nil {
 				diff.policies = map[catalog.ServiceName]bool{}
 			}
@@ -100,7 +100,7 @@ func changedPolicies(a, b map[string]catalog.Policy) (names []string) {
 	if reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer() {
 		return nil // the catalog keeps the map until a policy changes
 	}
-	var before, after catalog.Policy // declared once, because they escape
+	var before, after catalog.Policy // declared once, because DeepEqual moves them to the heap
 	var known bool
 	for name := range a {
 		before = a[name]

@@ -11,6 +11,8 @@ import (
 	"github.com/federator/federator/locality"
 )
 
+// This file describes the server's names and answers to users, without sending a query.
+
 // maxHosts limits how many names of single endpoints are listed per service.
 const maxHosts = 32
 
@@ -19,6 +21,7 @@ const maxHosts = 32
 // with all usable endpoints, the nearest first. res must have been resolved with [locality.Input.DirectOnly].
 func Answers(res locality.Resolution, headless, knownClient bool) []string {
 	out := servedAddresses(res, headless, knownClient)
+	// Add the addresses that are answered in place of a locality that lacks the queried family.
 	for _, qtype := range []uint16{typeA, typeAAAA} {
 		moved, changed := forFamily(res, qtype)
 		if !changed {
@@ -48,7 +51,7 @@ func servedAddresses(res locality.Resolution, headless, knownClient bool) []stri
 			from := len(all)
 			for k := range l.Endpoints {
 				if e := &l.Endpoints[k]; e.Weight > 0 && (headless || l.Weight > 0) {
-					all = append(all, answer{e.Address.String(), i, l.Weight, e.Weight})
+					all = append(all, answer{address: e.Address.String(), priority: i, share: l.Weight, weight: e.Weight})
 				}
 			}
 			if knownClient && !headless { // one answer has at most maxAddresses of a locality
@@ -65,9 +68,7 @@ func servedAddresses(res locality.Resolution, headless, knownClient bool) []stri
 	})
 	var out []string
 	for _, a := range all {
-		if !slices.Contains(out, a.address) {
-			out = append(out, a.address)
-		}
+		out = appendNew(out, a.address)
 	}
 	if !knownClient && !headless {
 		return sharedResolverAnswer(res, out)
@@ -88,14 +89,14 @@ func sharedResolverAnswer(res locality.Resolution, order []string) []string {
 func Names(s *catalog.Service, zone string) []string {
 	base := s.Name.Name + "." + s.Name.Namespace + ".svc."
 	out := []string{base + zone}
-	srv := func(suffix string) {
+	addSRVNames := func(suffix string) {
 		for _, p := range s.Ports {
 			if p.Name != "" {
 				out = append(out, "_"+p.Name+"._"+strings.ToLower(string(p.Protocol))+"."+suffix)
 			}
 		}
 	}
-	srv(base + zone)
+	addSRVNames(base + zone)
 	if s.Headless {
 		out = append(out, hostNames(s, base+zone)...)
 	}
@@ -106,7 +107,7 @@ func Names(s *catalog.Service, zone string) []string {
 	for _, region := range slices.Sorted(maps.Keys(regions)) {
 		pinned := base + region + ".region." + zone
 		out = append(out, pinned)
-		srv(pinned)
+		addSRVNames(pinned)
 	}
 	return out
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/federator/federator/locality"
 )
 
+// In the zone "z", a service has its own name and an SRV name for each named port, and both again pinned to each of its regions.
+// A headless service also has a name for each healthy endpoint.
 func TestNamesListsAServicesDNSNames(t *testing.T) {
 	s := &catalog.Service{Name: catalog.ServiceName{Namespace: "shop", Name: "db"}, Backends: []catalog.Backend{
 		exportOf("us-west", "db", "10.0.0.1", "10.0.0.2", "fd00::"),
@@ -20,22 +22,25 @@ func TestNamesListsAServicesDNSNames(t *testing.T) {
 	s.Ports = []catalog.Port{{Name: "sql", Protocol: catalog.TCP, Number: 5432}, {Protocol: catalog.UDP, Number: 53}}
 	base := []string{"db.shop.svc.z", "_sql._tcp.db.shop.svc.z"}
 	pinned := []string{"db.shop.svc.us-west.region.z", "_sql._tcp.db.shop.svc.us-west.region.z"}
-	if got := Names(s, "z"); !slices.Equal(got, slices.Concat(base, pinned)) {
-		t.Errorf("found %v", got)
+	if got, want := Names(s, "z"), slices.Concat(base, pinned); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 	s.Headless = true
 	hosts := []string{"db-0.us-west-0.db.shop.svc.z", "fd00--0.us-west-0.db.shop.svc.z"}
-	if got := Names(s, "z"); !slices.Equal(got, slices.Concat(base, hosts, pinned)) {
-		t.Errorf("found %v", got)
+	if got, want := Names(s, "z"), slices.Concat(base, hosts, pinned); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
+// Two regions have 12 endpoints each. Answers lists the client's region first, and at most maxAddresses unless the service is
+// headless.
 func TestAnswersListsServedAddresses(t *testing.T) {
 	s := &catalog.Service{Name: catalog.ServiceName{Namespace: "shop", Name: "checkout"}}
+	network := map[string]string{"eu-central": "10.10.", "us-west": "10.7."}
 	for _, region := range []string{"eu-central", "us-west"} {
 		var addresses []string
 		for i := range 12 {
-			addresses = append(addresses, fmt.Sprintf("10.%d.0.%d", len(region), i+1))
+			addresses = append(addresses, fmt.Sprintf("%s0.%d", network[region], i+1))
 		}
 		s.Backends = append(s.Backends, exportOf(region, "checkout", addresses...))
 	}
@@ -50,7 +55,7 @@ func TestAnswersListsServedAddresses(t *testing.T) {
 		{headless: true, known: true, want: 2 * 12}, // all endpoints of both regions
 	} {
 		got := Answers(res, c.headless, c.known)
-		if len(got) != c.want || !strings.HasPrefix(got[0], "10.7.") { // 7 is len("us-west")
+		if len(got) != c.want || !strings.HasPrefix(got[0], network["us-west"]) {
 			t.Errorf("%+v: expected %d answers, us-west first, found %v", c, c.want, got)
 		}
 	}

@@ -10,11 +10,10 @@ import (
 // from res. A serving locality without such an address passes its share on to localities that have
 // one, because a client that lacks the other family would get an empty answer.
 //
-// The share stays in the same region and version if it can. Only IPv4 goes further. Dual-stack
+// The share stays in the same region and version if it can. Only for A queries may it go elsewhere. Dual-stack
 // clients prefer IPv6, so an AAAA record of a distant region or of a canary would attract all of them.
 func forFamily(res locality.Resolution, qtype uint16) (moved locality.Resolution, changed bool) {
-	var lacking []position
-	var withFamily []position
+	var lacking, withFamily []position
 	for i := range res.Priorities {
 		for j := range res.Priorities[i].Localities {
 			at := position{&res.Priorities[i].Localities[j], i, j}
@@ -62,8 +61,8 @@ func (p position) sameRegionAndVersion(other position) bool {
 	return sameVersion && p.Region == other.Region
 }
 
-// size is the weight of a locality among the serving ones, or else within its priority.
-func (p position) size() uint64 {
+// weight returns a locality's share of the traffic, or for a standby locality its configured weight within its priority.
+func (p position) weight() uint64 {
 	if p.Weight > 0 {
 		return uint64(p.Weight)
 	}
@@ -92,13 +91,13 @@ func nearest(list []position) []position {
 func passOn(res *locality.Resolution, from position, substitutes []position) {
 	var total uint64
 	for _, to := range substitutes {
-		total += to.size()
+		total += to.weight()
 	}
 	left := uint64(from.Weight)
 	for _, to := range substitutes {
-		part := left * to.size() / total
+		part := left * to.weight() / total
 		left -= part
-		total -= to.size()
+		total -= to.weight()
 		to.in(res).Weight += uint32(part)
 		res.Stale = res.Stale || to.Stale
 	}

@@ -15,10 +15,14 @@ import (
 	"github.com/federator/federator/locality"
 )
 
+// If the client's locality has no address of the queried family, another zone of the region provides it. Only A queries fall back
+// to another region.
 func TestLocalityWithoutAnAddressFamilyPassesItsShareOn(t *testing.T) {
 	const (
-		inZoneA, withoutZone, resolver = "10.1.0.9", "10.4.0.9", "10.2.9.1"
-		inZoneB                        = "fd01::9"
+		inZoneA     = westClient     // us-west/a
+		inZoneB     = "fd01::9"      // us-west/b
+		withoutZone = "10.4.0.9"     // us-west
+		resolver    = sharedResolver // eu-central
 	)
 	unhealthy := ep("10.1.0.2", "b")
 	unhealthy.Health = catalog.Unhealthy
@@ -62,9 +66,9 @@ func TestLocalityWithoutAnAddressFamilyPassesItsShareOn(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			mixed := catalog.ServiceName{Namespace: "shop", Name: "mixed"}
-			f.upsert("us-west", f.cluster("us-west-3", "10.4.0.0/16", ""), set("us-west-1", mixed, false, test.west...))
-			f.upsert("eu-central", set("eu-central-1", mixed, false, test.europe...))
-			s := f.server(func(c *Config) { c.Rate = -1 })
+			f.upsert("us-west", f.cluster("us-west-3", "10.4.0.0/16", ""), set("us-west-1", mixed, test.west...))
+			f.upsert("eu-central", set("eu-central-1", mixed, test.europe...))
+			s := f.server(noRateLimit)
 			ref := &reference{cat: f.cat, cond: f.cat.Conditions()}
 			for _, client := range test.clients {
 				for qtype, want := range map[uint16]string{mdns.TypeA: test.a, mdns.TypeAAAA: test.aaaa} {
@@ -73,6 +77,7 @@ func TestLocalityWithoutAnAddressFamilyPassesItsShareOn(t *testing.T) {
 							t.Errorf("%s %s from %s: expected %s, found %s", mdns.TypeToString[qtype], qname, client, want, got)
 						}
 					}
+					// The pinned name is only compared with the reference implementation.
 					everyAnswer(t, s, ref, "mixed.shop.svc.us-west.region.clusterset.local.", qtype, client)
 				}
 			}
@@ -134,7 +139,7 @@ func TestAddressFamilyKeepsTheSharesOfVersions(t *testing.T) {
 				at(canary, "10.0.0.3", 10),
 			},
 			qtype: typeA,
-			want:  []uint32{0, 60, 30, 10},
+			want:  []uint32{0, 60, 30, 10}, // the first 60% are divided 2:1 within the stable version
 		},
 	} {
 		res := locality.Resolution{Priorities: []locality.Priority{{Localities: test.localities}}}
@@ -151,11 +156,13 @@ func TestAddressFamilyKeepsTheSharesOfVersions(t *testing.T) {
 
 // us-west has only an IPv6 endpoint, so A queries get the IPv4 endpoint of eu-central.
 func TestAnswersListsSubstituteLocalities(t *testing.T) {
-	s := &catalog.Service{Name: shop, Backends: []catalog.Backend{
+	s := &catalog.Service{Name: checkoutService, Backends: []catalog.Backend{
 		exportOf("eu-central", "checkout", "10.2.0.1", "fd02::1"), exportOf("us-west", "checkout", "fd01::1"),
 	}}
 	res := locality.Resolve(locality.Input{Service: s, Conditions: &catalog.Conditions{Region: "us-west"}, Client: ownLocality})
-	if got := Answers(res, false, true); !slices.Equal(got, []string{"fd01::1", "10.2.0.1"}) {
-		t.Errorf("found %v", got)
+	const headless, knownClient = false, true
+	want := []string{"fd01::1", "10.2.0.1"}
+	if got := Answers(res, headless, knownClient); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

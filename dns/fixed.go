@@ -1,15 +1,12 @@
 package dns
 
-import (
-	"net/netip"
-)
+import "net/netip"
 
 // This file writes the records that do not depend on the catalog. Their names are compressed against the zone in the
 // question.
 
-// appendSOA appends the SOA record. owner and at are the offsets of the record's owner and of the zone's name in the
-// message.
-func (s *Server) appendSOA(b []byte, owner, at int) []byte {
+// appendSOA appends the SOA record. owner and zoneAt are the offsets of its owner name and of the zone's name in the message.
+func (s *Server) appendSOA(b []byte, owner, zoneAt int) []byte {
 	const mailboxAndNumbers = len("\x0ahostmaster") + 2 + 20 // a pointer to the zone, and five 32-bit numbers
 	b = put16(b, pointerMark|owner)
 	if s.public != nil && len(s.public.nameServers) > 0 {
@@ -17,9 +14,9 @@ func (s *Server) appendSOA(b []byte, owner, at int) []byte {
 		b = append(appendRecordHeader(b, typeSOA, s.ttl, len(primary)+mailboxAndNumbers), primary...)
 	} else {
 		b = appendRecordHeader(b, typeSOA, s.ttl, len("\x02ns\x03dns")+2+mailboxAndNumbers)
-		b = put16(append(b, "\x02ns\x03dns"...), pointerMark|at)
+		b = put16(append(b, "\x02ns\x03dns"...), pointerMark|zoneAt)
 	}
-	b = put16(append(b, "\x0ahostmaster"...), pointerMark|at)
+	b = put16(append(b, "\x0ahostmaster"...), pointerMark|zoneAt)
 	b = put32(b, s.serial.Load())
 	b = put32(b, 7200)     // refresh
 	b = put32(b, 1800)     // retry
@@ -28,24 +25,24 @@ func (s *Server) appendSOA(b []byte, owner, at int) []byte {
 }
 
 // apex answers for the zone itself.
-func (w *worker) apex(at int, local netip.Addr) {
+func (w *worker) apex(zoneAt int, local netip.Addr) {
 	switch w.q.qtype {
 	case typeSOA:
-		w.out = w.s.appendSOA(w.out, at, at)
+		w.out = w.s.appendSOA(w.out, zoneAt, zoneAt)
 		w.an++
 	case typeNS:
 		w.out = appendRecordHeader(put16(w.out, pointerToQuestion), typeNS, w.s.ttl, len("\x02ns\x03dns")+2)
 		target := len(w.out) - w.base
-		w.out = put16(append(w.out, "\x02ns\x03dns"...), pointerMark|at)
+		w.out = put16(append(w.out, "\x02ns\x03dns"...), pointerMark|zoneAt)
 		w.an++
-		w.ar = w.host(target, local, typeA) + w.host(target, local, typeAAAA)
+		w.ar = w.nameServerAddresses(target, local, typeA) + w.nameServerAddresses(target, local, typeAAAA)
 	}
 }
 
-// host appends the name server's own addresses of one family, and returns their number. It prefers
+// nameServerAddresses appends the server's own addresses of one family, and returns their number. It prefers
 // the announced addresses, because in a container the local address may not be the one that clients
 // can reach.
-func (w *worker) host(owner int, local netip.Addr, qtype uint16) (n int) {
+func (w *worker) nameServerAddresses(owner int, local netip.Addr, qtype uint16) (n int) {
 	add := func(a netip.Addr) {
 		if a.IsValid() && familyOf(a) == qtype {
 			w.out = appendAddress(put16(w.out, pointerMark|owner), a, w.s.ttl)
@@ -111,15 +108,15 @@ func (w *worker) optSize() int {
 // appendOPT appends the OPT record (RFC 6891) with the server's buffer size and the client's DO bit. It adds the client
 // subnet, a cookie and an extended error where they apply.
 func (w *worker) appendOPT(p peer) {
-	b := append(w.out, 0)
+	b := append(w.out, 0) // the owner is the root
 	b = put16(b, typeOPT)
 	b = put16(b, maxUDP)
-	b = append(b, byte(w.rcode>>4), 0)
+	b = append(b, byte(w.rcode>>4), 0) // the upper bits of the response code, and the EDNS version
 	var do uint16
 	if w.q.do {
 		do = 1 << 15
 	}
-	b = put16(put16(b, int(do)), 0)
+	b = put16(put16(b, int(do)), 0) // the flags, and room for RDLENGTH
 	start := len(b)
 	if raw := w.q.ecs.raw; raw != nil {
 		b = put16(put16(b, optECS), len(raw))

@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { leaks.Main(m) }
 
 var (
 	epoch             = time.Unix(1_700_000_000, 0)
-	shop              = catalog.ServiceName{Namespace: "shop", Name: "checkout"}
+	checkoutService   = catalog.ServiceName{Namespace: "shop", Name: "checkout"}
 	dbService         = catalog.ServiceName{Namespace: "shop", Name: "db"}
 	europeOnlyService = catalog.ServiceName{Namespace: "shop", Name: "catalog"}
 	ownLocality       = catalog.Locality{Region: "us-west", Zone: "a"}
@@ -43,15 +43,15 @@ type fixture struct {
 func newFixture(t testing.TB) *fixture {
 	f := &fixture{t: t, cat: catalog.New("us-west", "elsewhere"), seq: map[string]uint64{}}
 	f.region("us-west", f.cluster("us-west-1", "10.1.0.0/16", "a"), f.cluster("us-west.two", "fd01::/32", "b"),
-		set("us-west-1", shop, false, ep("10.1.0.1", "a"), ep("10.1.0.2", "a"), ep("10.1.0.3", "b"), ep("fd01::1", "a"), ep("fd01::2", "b")),
-		set("us-west-1", dbService, true, host("db-0", "10.1.1.1", "a"), host("db-0", "fd01::11", "a"), host("", "10.1.1.2", "b")),
-		set("us-west.two", dbService, true, host("db-0", "10.1.2.1", "b")),
+		set("us-west-1", checkoutService, ep("10.1.0.1", "a"), ep("10.1.0.2", "a"), ep("10.1.0.3", "b"), ep("fd01::1", "a"), ep("fd01::2", "b")),
+		headlessSet("us-west-1", dbService, host("db-0", "10.1.1.1", "a"), host("db-0", "fd01::11", "a"), host("", "10.1.1.2", "b")),
+		headlessSet("us-west.two", dbService, host("db-0", "10.1.2.1", "b")),
 	)
 	f.region("eu-central", f.cluster("eu-central-1", "10.2.0.0/16", ""),
-		set("eu-central-1", shop, false, ep("10.2.0.1", "a"), ep("10.2.0.2", "b"), ep("fd02::1", "a")),
-		set("eu-central-1", europeOnlyService, false, ep("10.2.1.1", "a")),
+		set("eu-central-1", checkoutService, ep("10.2.0.1", "a"), ep("10.2.0.2", "b"), ep("fd02::1", "a")),
+		set("eu-central-1", europeOnlyService, ep("10.2.1.1", "a")),
 	)
-	f.region("asia-east", f.cluster("asia-east-1", "10.3.0.0/16", ""), set("asia-east-1", shop, false, ep("10.3.0.1", "a")))
+	f.region("asia-east", f.cluster("asia-east-1", "10.3.0.0/16", ""), set("asia-east-1", checkoutService, ep("10.3.0.1", "a")))
 	return f
 }
 
@@ -65,9 +65,17 @@ func host(name, addr, zone string) catalog.Endpoint {
 	return e
 }
 
-func set(cluster string, name catalog.ServiceName, headless bool, eps ...catalog.Endpoint) catalog.Record {
+// headlessSet is like set, for a headless service.
+func headlessSet(cluster string, name catalog.ServiceName, eps ...catalog.Endpoint) catalog.Record {
+	r := set(cluster, name, eps...)
+	r.Set.Headless = true
+	return r
+}
+
+// set returns a cluster's export of a service, with the fixture's ports.
+func set(cluster string, name catalog.ServiceName, eps ...catalog.Endpoint) catalog.Record {
 	return catalog.Record{Set: &catalog.EndpointSet{
-		SetKey: catalog.SetKey{Cluster: cluster, Service: name}, Source: "file", Headless: headless,
+		SetKey: catalog.SetKey{Cluster: cluster, Service: name}, Source: "file",
 		Ports: ports, CreatedAt: epoch, Endpoints: eps,
 	}}
 }
@@ -104,6 +112,17 @@ func object(kind catalog.ObjectKind, name, spec string) catalog.Record {
 		Version:   catalog.ObjectVersion{Generation: 1, HLC: epoch.UnixNano(), Region: "us-west"}, Spec: []byte(spec), Actor: "test",
 	}}
 }
+
+func noRateLimit(c *Config) { c.Rate = -1 }
+
+// The values for the parameter tcp of askRaw.
+const overUDP, overTCP = false, true
+
+// westClient is a client in us-west/a, the server's own locality.
+const westClient = "10.1.0.9"
+
+// sharedResolver is an address in eu-central that config lists among the resolvers.
+const sharedResolver = "10.2.9.1"
 
 func config() Config {
 	return Config{
@@ -243,7 +262,7 @@ func ask(t testing.TB, s *Server, m *mdns.Msg, client string) *mdns.Msg {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return unpack(t, askRaw(s, packet, client, false))
+	return unpack(t, askRaw(s, packet, client, overUDP))
 }
 
 func askRaw(s *Server, packet []byte, client string, tcp bool) []byte {
@@ -286,7 +305,12 @@ func (f *fixture) services(n int) {
 		for k := range 3 {
 			eps = append(eps, ep(netip.AddrFrom4([4]byte{10, 64 + byte(k), b, byte(i)}).String(), []string{"a", "b"}[k%2]))
 		}
-		records = append(records, set("us-west-1", name, false, eps...))
+		records = append(records, set("us-west-1", name, eps...))
 	}
 	f.upsert("us-west", records...)
+}
+
+func (f *fixture) evacuateUSWest() {
+	spec := fmt.Sprintf(`{"region":"us-west","started":%q,"duration":"10m"}`, epoch.Format(time.RFC3339))
+	f.upsert("us-west", object(catalog.KindEvacuation, "us-west", spec))
 }

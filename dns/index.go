@@ -9,7 +9,7 @@ import (
 )
 
 // index finds the services and namespaces of the zone. It has every service of the catalog, so that
-// a query never waits for the catalog's lock, and a query for an unknown name leaves nothing behind.
+// a query never waits for the catalog's lock, and a query for an unknown name adds no entry.
 // One goroutine writes, and readers take no lock.
 type index struct {
 	services   nameTable[prepared]
@@ -35,7 +35,7 @@ func appendIndexKey(b []byte, n catalog.ServiceName) []byte {
 // find returns the service with a name in lower-case wire form, or nil.
 func (x *index) find(key []byte) *prepared { return x.services.get(key) }
 
-// named returns the service with a name, or nil.
+// named is like find, for a name that is not in wire form.
 func (x *index) named(n catalog.ServiceName) *prepared {
 	var key [maxIndexKey]byte
 	return x.services.get(appendIndexKey(key[:0], n))
@@ -103,7 +103,7 @@ func (t *nameTable[T]) init() {
 	t.slots.Store(new(make([]nameSlot[T], 2)))
 }
 
-// hash is never 0.
+// hash sets the top bit, because 0 marks a free slot.
 func (t *nameTable[T]) hash(key []byte) uint64 { return maphash.Bytes(t.seed, key) | 1<<63 }
 
 // slot returns the slot of a key, or nil.
@@ -149,7 +149,8 @@ func (t *nameTable[T]) swap(key []byte, value *T) (old *T) {
 
 // rehash moves the values to new slots, of which they take at most a third.
 func (t *nameTable[T]) rehash() {
-	old, next := *t.slots.Load(), make([]nameSlot[T], 1<<bits.Len(uint(3*(t.live+1))))
+	old := *t.slots.Load()
+	next := make([]nameSlot[T], 1<<bits.Len(uint(3*(t.live+1))))
 	for i := range old {
 		if value := old[i].value.Load(); value != nil {
 			insertSlot(next, old[i].hash.Load(), old[i].key, value)

@@ -2,7 +2,8 @@ package dns
 
 import "github.com/federator/federator/federation/catalog"
 
-// endpointLabel is the first label of an endpoint's own name.
+// endpointLabel returns the first label of an endpoint's DNS name: its hostname if the service is headless and the hostname is
+// valid, and otherwise its address, such as "10-1-2-3".
 func endpointLabel(s *catalog.Service, e *catalog.Endpoint) string {
 	if s.Headless && catalog.ValidateLabel("hostname", e.Hostname) == nil {
 		return e.Hostname
@@ -10,7 +11,7 @@ func endpointLabel(s *catalog.Service, e *catalog.Endpoint) string {
 	return addressLabel(e.Address.Unmap().WithZone(""))
 }
 
-// matchesPort reports whether the labels "_PORT" and "_PROTO", without their length bytes, name the port.
+// matchesPort reports whether the labels "_PORT" and "_PROTO" of an SRV query, without their length bytes, name the port.
 func matchesPort(p catalog.Port, port, proto []byte) bool {
 	return p.Name != "" && len(port) > 1 && port[0] == '_' && foldEqual(port[1:], p.Name) && matchesProto(p, proto)
 }

@@ -22,14 +22,15 @@ func (f *fixture) changeAtRandom(r *rand.Rand, step uint64) {
 	pick := func(values ...string) string { return values[r.IntN(len(values))] }
 	write := func(kind catalog.ObjectKind, name, spec string) {
 		o := object(kind, name, spec)
-		o.Object.Version.Generation, o.Object.Deleted = step+1, r.IntN(3) == 0
+		o.Object.Version.Generation = step + 1
+		o.Object.Deleted = r.IntN(3) == 0
 		f.upsert("us-west", o)
 	}
 	region := pick("us-west", "eu-central", "asia-east")
 	switch r.IntN(8) {
 	case 0, 1:
 		f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{{
-			Service: shop, Endpoint: pick("10.1.0.1", "10.1.0.2", "10.1.0.3"),
+			Service: checkoutService, Endpoint: pick("10.1.0.1", "10.1.0.2", "10.1.0.3"),
 			Health:  []catalog.Health{catalog.Healthy, catalog.Unhealthy}[r.IntN(2)],
 			Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: step + 1},
 		}}}, epoch)
@@ -41,21 +42,24 @@ func (f *fixture) changeAtRandom(r *rand.Rand, step uint64) {
 	case 3:
 		write(catalog.KindEvacuation, region, fmt.Sprintf(`{"region":%q,"started":%q,"duration":"1h"}`, region, epoch.Format(time.RFC3339)))
 	case 4, 5:
-		write(catalog.KindPolicy, pick(catalog.DefaultPolicy, shop.String(), europeOnlyService.String(), dbService.String()),
+		write(catalog.KindPolicy, pick(catalog.DefaultPolicy, checkoutService.String(), europeOnlyService.String(), dbService.String()),
 			pick(`{"failoverRegions":["us-west"]}`, `{"weights":{"us-west/a":0,"eu-central":1}}`, `{"ramp":"0s"}`,
 				`{"regionOrder":["asia-east"],"ramp":"5s"}`))
 	case 6:
-		f.upsert(region, set(region+"-1", europeOnlyService, false, ep("10.9.0.1", pick("a", "b"))))
+		f.upsert(region, set(region+"-1", europeOnlyService, ep("10.9.0.1", pick("a", "b"))))
 	case 7:
 		f.apply(catalog.Delta{Region: region, Deletes: []catalog.RecordKey{catalog.RecordKey("set/" + region + "-1/shop/catalog")}})
 	}
 }
 
-// The reference steps the ramp of every service after every change, and prepares its answers again.
+// The server updates only what a change affects. After each random change, its answers and ramps (gradual increases of traffic)
+// must equal those of a new reference server, for which the test advances the ramp of every service itself.
 func TestLazyAnswersEqualThoseOfAFullRebuild(t *testing.T) {
 	for seed := range uint64(8) {
-		r, f := rand.New(rand.NewPCG(seed, 0)), newFixture(t)
-		s, watch := f.server(), f.cat.Watch()
+		r := rand.New(rand.NewPCG(seed, 0))
+		f := newFixture(t)
+		s := f.server()
+		watch := f.cat.Watch()
 		var ramps locality.Ramps
 		for step := range uint64(80) {
 			now := epoch.Add(time.Duration(step) * time.Second) // every ramp has a step due
@@ -64,7 +68,7 @@ func TestLazyAnswersEqualThoseOfAFullRebuild(t *testing.T) {
 			s.apply(changes, now)
 			s.stepRamps(now)
 			reference := f.server()
-			for _, name := range []catalog.ServiceName{shop, europeOnlyService, dbService} {
+			for _, name := range []catalog.ServiceName{checkoutService, europeOnlyService, dbService} {
 				service := f.cat.Service(name)
 				factors, _ := ramps.Step(now, locality.Input{Service: service, Conditions: f.cat.Conditions()})
 				if service == nil {
@@ -92,26 +96,30 @@ func TestLazyAnswersEqualThoseOfAFullRebuild(t *testing.T) {
 func TestSlowQueryDoesNotKeepAnOldPolicy(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
-	apply, before := f.follow(s), s.snapshot.Load()
+	apply := f.follow(s)
+	before := s.snapshot.Load()
 	setCheckoutPolicy(f, `{"failoverRegions":["asia-east"]}`)
 	apply(0)
-	s.index.named(shop).build(before, tableKey(before.clients.own.at), s.tables) // as the slow query does, with its old snapshot
-	if got := addresses(t, s, svc, "10.1.0.9"); !slices.Equal(got, []string{"10.3.0.1"}) {
+	s.index.named(checkoutService).build(before, tableKey(before.clients.own.at), s.tableBudget) // the slow query
+	if got := addresses(t, s, svc, westClient); !slices.Equal(got, []string{"10.3.0.1"}) {
 		t.Errorf("answer %v, want the endpoint in asia-east", got)
 	}
 }
 
+// A service gains a zone, whose traffic then ramps up gradually. The server must end the ramp on its own timer, without another
+// change of the catalog.
 func TestRunningServerFinishesARamp(t *testing.T) {
 	f := newFixture(t)
-	f.upsert("us-west", set("us-west-1", europeOnlyService, false, ep("10.1.7.1", "a")))
+	f.upsert("us-west", set("us-west-1", europeOnlyService, ep("10.1.7.1", "a")))
 	var elapsed atomic.Int64
 	s := f.run(func(c *Config) { c.Clock = func() time.Time { return epoch.Add(time.Duration(elapsed.Load())) } })
-	f.upsert("us-west", set("us-west-1", europeOnlyService, false, ep("10.1.7.1", "a"), ep("10.1.7.2", "b")))
+	f.upsert("us-west", set("us-west-1", europeOnlyService, ep("10.1.7.1", "a"), ep("10.1.7.2", "b")))
 	await.True(t, 30*time.Second, "the ramp begins", func() bool { return len(s.Ramp(europeOnlyService)) > 0 })
 	elapsed.Store(int64(time.Minute))
 	await.True(t, 30*time.Second, "the ramp ends", func() bool { return len(s.Ramp(europeOnlyService)) == 0 })
 }
 
+// Random writes to a nameTable have the same results as writes to a map, and a concurrent reader never misses an unchanged key.
 func TestNameTableEqualsAMapWhileItIsRead(t *testing.T) {
 	var table nameTable[int]
 	table.init()
@@ -140,6 +148,8 @@ func TestNameTableEqualsAMapWhileItIsRead(t *testing.T) {
 		}
 		want[key] = value
 	}
+
+	// The slots of removed keys are reclaimed, so short-lived keys do not make the table grow without limit.
 	size := len(*table.slots.Load())
 	for i := range 20_000 {
 		table.swap(fmt.Append(nil, "brief", i), new(i))

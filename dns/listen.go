@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	maxReaders  = 16
-	bindRetries = 16
+	maxReaders  = 16      // UDP sockets for one address
+	bindRetries = 16      // attempts to find a port that is free for both TCP and UDP
 	readBuffer  = 1 << 20 // large enough to queue a burst of queries
 	// reopenEvery is the pause between two attempts to open an address.
 	reopenEvery = 2 * time.Second
@@ -49,9 +49,9 @@ type listener struct {
 	stop func() bool // cancels the closing of the listener at shutdown
 }
 
-func (o *listener) close() {
-	o.tcp.Close()
-	for _, u := range o.udp {
+func (ln *listener) close() {
+	ln.tcp.Close()
+	for _, u := range ln.udp {
 		u.conn.Close()
 	}
 }
@@ -63,18 +63,19 @@ func (s *Server) listen(ctx context.Context, g *errgroup.Group) error {
 	for i, a := range s.cfg.Listen {
 		addresses[i] = &listenAddress{at: netip.MustParseAddrPort(a)}
 	}
-	again := time.NewTicker(reopenEvery)
-	defer again.Stop()
+	retry := time.NewTicker(reopenEvery)
+	defer retry.Stop()
 	for refused := false; ; {
 		var refusals []Refusal
-		for _, d := range addresses {
-			refusal := s.reopen(ctx, g, d)
+		for _, address := range addresses {
+			refusal := s.reopen(ctx, g, address)
 			switch {
 			case refusal == nil:
 			case ctx.Err() != nil:
 				return nil
 			case s.cfg.Refused == nil:
-				return fmt.Errorf("opening DNS at %s: %w (is another server there? choose another address with the DNS listen setting)", refusal.Address, refusal.Err)
+				return fmt.Errorf("opening DNS at %s: %w (is another server there? choose another address with the DNS listen setting)",
+					refusal.Address, refusal.Err)
 			default:
 				refusals = append(refusals, *refusal)
 			}
@@ -89,14 +90,14 @@ func (s *Server) listen(ctx context.Context, g *errgroup.Group) error {
 				close(s.ready)
 				s.log.Info("serving DNS", "zone", s.cfg.Zone, "addresses", fmt.Sprint(s.Addr()), "services", s.index.count.Load())
 			})
-			if !slices.ContainsFunc(addresses, func(d *listenAddress) bool { return d.perAddress }) {
+			if !slices.ContainsFunc(addresses, func(address *listenAddress) bool { return address.perAddress }) {
 				return nil // all addresses are open, and none depends on the machine's interfaces
 			}
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-again.C:
+		case <-retry.C:
 		}
 	}
 }
@@ -104,80 +105,83 @@ func (s *Server) listen(ctx context.Context, g *errgroup.Group) error {
 // recordAddresses records the open addresses, in the order of Config.Listen.
 func (s *Server) recordAddresses(addresses []*listenAddress) {
 	var open []netip.AddrPort
-	for _, d := range addresses {
-		for _, o := range d.open {
-			open = append(open, o.at)
+	for _, address := range addresses {
+		for _, ln := range address.open {
+			open = append(open, ln.at)
 		}
 	}
 	s.addrs.Store(&open)
 }
 
 // reopen opens the listeners of an address that are not open yet.
-func (s *Server) reopen(ctx context.Context, g *errgroup.Group, d *listenAddress) *Refusal {
-	if d.perAddress && len(d.open) > 0 {
-		return s.openPerAddress(ctx, g, d)
+func (s *Server) reopen(ctx context.Context, g *errgroup.Group, address *listenAddress) *Refusal {
+	if address.perAddress && len(address.open) > 0 {
+		return s.openPerAddress(ctx, g, address)
 	}
-	if len(d.open) > 0 {
+	if len(address.open) > 0 {
 		return nil
 	}
-	o, err := openAt(ctx, d.at, maxReaders)
+	ln, err := openAt(ctx, address.at, maxReaders)
 	if err == nil {
-		d.perAddress = false
-		d.open = []*listener{o}
-		s.serve(ctx, g, o)
+		address.perAddress = false
+		address.open = []*listener{ln}
+		s.serve(ctx, g, ln)
 		return nil
 	}
-	if s.cfg.Machine == nil || !d.at.Addr().Unmap().IsUnspecified() || !errors.Is(err, syscall.EADDRINUSE) {
-		return &Refusal{d.at, err}
+	wildcardInUse := address.at.Addr().Unmap().IsUnspecified() && errors.Is(err, syscall.EADDRINUSE)
+	if !wildcardInUse || s.cfg.Machine == nil {
+		return &Refusal{address.at, err}
 	}
-	d.perAddress = true
-	return s.openPerAddress(ctx, g, d)
+	address.perAddress = true
+	return s.openPerAddress(ctx, g, address)
 }
 
 // openPerAddress listens on each address of the machine separately, and closes the listeners of
 // addresses that are gone. Another server, such as a local resolver, may keep any address except
 // the primary one.
-func (s *Server) openPerAddress(ctx context.Context, g *errgroup.Group, d *listenAddress) (refusal *Refusal) {
-	own := s.machineAddresses(d.at.Addr().Unmap())
-	if len(own) == 0 {
-		return &Refusal{d.at, errors.New("another server uses the port, and this machine has no other address to listen on")}
+func (s *Server) openPerAddress(ctx context.Context, g *errgroup.Group, address *listenAddress) (refusal *Refusal) {
+	machineIPs := s.machineAddresses(address.at.Addr().Unmap())
+	if len(machineIPs) == 0 {
+		return &Refusal{address.at, errors.New("another server uses the port, and this machine has no other address to listen on")}
 	}
-	d.open = slices.DeleteFunc(d.open, func(o *listener) bool {
-		if slices.Contains(own, o.at.Addr()) {
+	address.open = slices.DeleteFunc(address.open, func(ln *listener) bool {
+		if slices.Contains(machineIPs, ln.at.Addr()) {
 			return false
 		}
-		o.stop()
-		o.close()
+		ln.stop()
+		ln.close()
 		return true
 	})
 	var taken []string
-	for i, a := range own {
-		if slices.ContainsFunc(d.open, func(o *listener) bool { return o.at.Addr() == a }) {
+	for i, a := range machineIPs {
+		if slices.ContainsFunc(address.open, func(ln *listener) bool { return ln.at.Addr() == a }) {
 			continue
 		}
+		isPrimary := i == 0
 		readers := 1
-		if i == 0 {
+		if isPrimary {
 			readers = maxReaders
 		}
-		at := netip.AddrPortFrom(a, d.at.Port())
-		o, err := openAt(ctx, at, readers)
+		at := netip.AddrPortFrom(a, address.at.Port())
+		ln, err := openAt(ctx, at, readers)
 		if err != nil {
 			taken = append(taken, a.String())
-			if i == 0 {
+			if isPrimary {
 				refusal = &Refusal{at, err}
 			}
 			continue
 		}
-		d.open = append(d.open, o)
-		s.serve(ctx, g, o)
+		address.open = append(address.open, ln)
+		s.serve(ctx, g, ln)
 	}
-	open := make([]string, len(d.open))
-	for i, o := range d.open {
-		open[i] = o.at.String()
+	open := make([]string, len(address.open))
+	for i, ln := range address.open {
+		open[i] = ln.at.String()
 	}
-	if summary := fmt.Sprint(open, taken); summary != d.lastWarning && len(open) > 0 {
-		d.lastWarning = summary
-		s.log.Warn("another server uses the DNS port on an address of this machine; listening on each of the other addresses instead", "addresses", strings.Join(open, ", "), "taken", strings.Join(taken, ", "))
+	if summary := fmt.Sprint(open, taken); summary != address.lastWarning && len(open) > 0 {
+		address.lastWarning = summary
+		s.log.Warn("another server uses the DNS port on an address of this machine; listening on each of the other addresses instead",
+			"addresses", strings.Join(open, ", "), "taken", strings.Join(taken, ", "))
 	}
 	return refusal
 }
@@ -194,17 +198,17 @@ func (s *Server) machineAddresses(wildcard netip.Addr) (out []netip.Addr) {
 }
 
 // serve answers the queries of a listener until it is closed.
-func (s *Server) serve(ctx context.Context, g *errgroup.Group, o *listener) {
-	o.stop = context.AfterFunc(ctx, o.close)
-	for _, u := range o.udp {
-		count := s.shared
-		if len(o.udp) > 1 { // concurrent readers would contend for shared counters
-			count = s.newStats()
+func (s *Server) serve(ctx context.Context, g *errgroup.Group, ln *listener) {
+	ln.stop = context.AfterFunc(ctx, ln.close)
+	for _, u := range ln.udp {
+		counters := s.sharedStats
+		if len(ln.udp) > 1 { // concurrent readers would contend for shared counters
+			counters = s.newStats()
 		}
-		worker := s.newWorker(count)
+		worker := s.newWorker(counters)
 		g.Go(func() error { return unlessClosed(u.serve(ctx, worker)) })
 	}
-	g.Go(func() error { return unlessClosed(s.serveTCP(ctx, o.tcp)) })
+	g.Go(func() error { return unlessClosed(s.serveTCP(ctx, ln.tcp)) })
 }
 
 // unlessClosed ignores the error of a closed socket, because only the server closes its sockets.
@@ -217,11 +221,11 @@ func unlessClosed(err error) error {
 
 // openAt opens one address. Port 0 means any port that is free for both protocols. An IPv4-mapped address (RFC 4291 2.5.5.2)
 // is unmapped, so that the name server's own address is served as an A record.
-func openAt(ctx context.Context, a netip.AddrPort, readers int) (o *listener, err error) {
+func openAt(ctx context.Context, a netip.AddrPort, readers int) (ln *listener, err error) {
 	a = netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
 	for range bindRetries {
-		if o, err = openListener(ctx, a, readers); err == nil || a.Port() != 0 {
-			return o, err
+		if ln, err = openListener(ctx, a, readers); err == nil || a.Port() != 0 {
+			return ln, err
 		}
 	}
 	return nil, err

@@ -58,11 +58,14 @@ func answers(to netip.AddrPort, network string) bool {
 	return err == nil && len(r.Answer) > 0
 }
 
-// Another server holds the port on one address, as systemd-resolved does on 127.0.0.53.
+// Another server holds the port on one address, as systemd-resolved does on 127.0.0.53, so the wildcard cannot be opened. The
+// server then listens on each other address of the machine, and follows changes of those addresses.
 func TestListenFallsBackToSeparateAddresses(t *testing.T) {
 	for _, wildcard := range []string{"0.0.0.0", "::"} {
-		held, _ := occupyPort(t, "127.0.0.53")
-		at := func(host string) netip.AddrPort { return netip.AddrPortFrom(netip.MustParseAddr(host), held.Port()) }
+		occupied, _ := occupyPort(t, "127.0.0.53")
+		at := func(host string) netip.AddrPort {
+			return netip.AddrPortFrom(netip.MustParseAddr(host), occupied.Port())
+		}
 		var machine atomic.Pointer[[]netip.Addr]
 		setMachineAddresses := func(hosts ...string) {
 			var all []netip.Addr
@@ -73,7 +76,7 @@ func TestListenFallsBackToSeparateAddresses(t *testing.T) {
 		}
 		setMachineAddresses("127.0.0.2", "127.0.0.53", "127.0.0.3")
 		s := newFixture(t).start(func(c *Config) {
-			c.Listen = []string{netip.AddrPortFrom(netip.MustParseAddr(wildcard), held.Port()).String()}
+			c.Listen = []string{netip.AddrPortFrom(netip.MustParseAddr(wildcard), occupied.Port()).String()}
 			c.Machine = func() []netip.Addr { return *machine.Load() }
 			c.Refused = func(r []Refusal) { t.Errorf("refused: %v", r) }
 		})
@@ -88,7 +91,7 @@ func TestListenFallsBackToSeparateAddresses(t *testing.T) {
 		for _, a := range s.Addr() {
 			for _, network := range []string{"udp", "tcp"} {
 				if r := exchange(t, network, svc, mdns.TypeA, a); len(r.Answer) != 2 {
-					t.Errorf("%s %v: %v", network, a, r)
+					t.Errorf("%s %v: want the 2 endpoints of us-west/a, got %v", network, a, r)
 				}
 			}
 		}
@@ -103,59 +106,62 @@ func TestListenFallsBackToSeparateAddresses(t *testing.T) {
 	}
 }
 
+// One of two addresses is in use. The server reports it, serves the other meanwhile, and becomes ready once it can open both.
 func TestListenRetriesAddressInUse(t *testing.T) {
-	held, release := occupyPort(t, "127.0.0.5")
+	occupied, release := occupyPort(t, "127.0.0.5")
 	free, releaseFree := occupyPort(t, "127.0.0.6")
 	releaseFree()
-	var last atomic.Pointer[[]Refusal]
+	var lastRefusals atomic.Pointer[[]Refusal]
 	s := newFixture(t).start(func(c *Config) {
-		c.Listen = []string{held.String(), free.String()}
-		c.Refused = func(r []Refusal) { last.Store(&r) }
+		c.Listen = []string{occupied.String(), free.String()}
+		c.Refused = func(r []Refusal) { lastRefusals.Store(&r) }
 	})
-	await.True(t, 30*time.Second, "it says which address is taken", func() bool {
-		r := last.Load()
-		return r != nil && len(*r) == 1 && (*r)[0].Address == held && errors.Is((*r)[0].Err, syscall.EADDRINUSE)
+	await.True(t, 30*time.Second, "the occupied address is reported", func() bool {
+		r := lastRefusals.Load()
+		return r != nil && len(*r) == 1 && (*r)[0].Address == occupied && errors.Is((*r)[0].Err, syscall.EADDRINUSE)
 	})
 	if !answers(free, "udp") {
 		t.Error("the address that is free is not served meanwhile")
 	}
 	if s.Addr() != nil {
-		t.Errorf("the server is ready without %v", held)
+		t.Errorf("the server is ready without %v", occupied)
 	}
 	release()
-	await.True(t, 30*time.Second, "no refusal is reported", func() bool { return len(*last.Load()) == 0 })
+	await.True(t, 30*time.Second, "no refusal is reported", func() bool { return len(*lastRefusals.Load()) == 0 })
 	<-s.Ready()
-	if !answers(held, "udp") || !answers(held, "tcp") {
+	if !answers(occupied, "udp") || !answers(occupied, "tcp") {
 		t.Error("the address that became free is not served")
 	}
 }
 
 // Other machines use the primary address, so the server must report it if that one is taken.
 func TestListenRequiresPrimaryAddress(t *testing.T) {
-	held, release := occupyPort(t, "127.0.0.7")
-	at := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.8"), held.Port())
-	var last atomic.Pointer[[]Refusal]
+	occupied, release := occupyPort(t, "127.0.0.7")
+	at := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.8"), occupied.Port())
+	var lastRefusals atomic.Pointer[[]Refusal]
 	s := newFixture(t).start(func(c *Config) {
-		c.Listen = []string{fmt.Sprintf(":%d", held.Port())}
-		c.Machine = func() []netip.Addr { return []netip.Addr{held.Addr(), at.Addr()} }
-		c.Refused = func(r []Refusal) { last.Store(&r) }
+		c.Listen = []string{fmt.Sprintf(":%d", occupied.Port())}
+		c.Machine = func() []netip.Addr { return []netip.Addr{occupied.Addr(), at.Addr()} }
+		c.Refused = func(r []Refusal) { lastRefusals.Store(&r) }
 	})
-	await.True(t, 30*time.Second, "it names the main address", func() bool {
-		r := last.Load()
-		return r != nil && len(*r) == 1 && (*r)[0].Address == held
+	await.True(t, 30*time.Second, "the primary address is reported", func() bool {
+		r := lastRefusals.Load()
+		return r != nil && len(*r) == 1 && (*r)[0].Address == occupied
 	})
 	if !answers(at, "udp") {
 		t.Error("the other address is not served meanwhile")
 	}
 	release()
 	<-s.Ready()
-	await.True(t, 30*time.Second, "the main address is served", func() bool { return answers(held, "udp") })
+	await.True(t, 30*time.Second, "the primary address is served", func() bool { return answers(occupied, "udp") })
 }
 
+// SetResolvers makes an existing server trust a sender's EDNS client subnet. A scope above 0 in the answer shows that the subnet
+// was used.
 func TestSetResolversWhileServing(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
-	query := func() int {
+	answerScope := func() int {
 		m := new(mdns.Msg).SetQuestion(svc, mdns.TypeA)
 		m.SetEdns0(1232, false)
 		m.IsEdns0().Option = append(m.IsEdns0().Option, &mdns.EDNS0_SUBNET{
@@ -172,11 +178,11 @@ func TestSetResolversWhileServing(t *testing.T) {
 		}
 		return 0
 	}
-	if got := query(); got != 0 {
+	if got := answerScope(); got != 0 {
 		t.Errorf("a sender that is not trusted: expected its subnet to be ignored, found scope %d", got)
 	}
 	s.SetResolvers([]netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")}, nil)
-	if got := query(); got == 0 {
-		t.Error("expected the subnet of a trusted sender to count")
+	if got := answerScope(); got == 0 {
+		t.Error("expected the subnet of a trusted sender to be used, found scope 0")
 	}
 }

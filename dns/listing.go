@@ -25,7 +25,7 @@ type listing struct {
 // listingKey tells the listings of one table apart.
 type listingKey struct {
 	qtype  uint16
-	active bool
+	active bool         // the name is below active.ZONE, which lists only endpoints that get traffic
 	port   catalog.Port // the zero value stands for all ports
 }
 
@@ -48,7 +48,7 @@ const srvWeightOffset = 2 + 10 + 2
 // appendSRV adds one SRV record, and those addresses of its target that are not in seen.
 // One target may have several ports.
 func (l *listing) appendSRV(r *listedRecord, weight uint16, ttl uint32, seen map[srvAddress]bool) {
-	l.records = appendRecordHeader(put16(l.records, pointerToQuestion), typeSRV, ttl, 6+len(r.name))
+	l.records = appendRecordHeader(put16(l.records, pointerToQuestion), typeSRV, ttl, 6+len(r.name)) // 6: priority, weight, port
 	l.records = put16(put16(put16(l.records, int(r.priority)), int(weight)), int(r.number))
 	for _, a := range r.addresses {
 		if one := (srvAddress{string(r.name), a}); !seen[one] {
@@ -61,21 +61,21 @@ func (l *listing) appendSRV(r *listedRecord, weight uint16, ttl uint32, seen map
 }
 
 // listingFor returns the listing that a query asks for. It is built at the first query.
-func (w *worker) listingFor(snapshot *snapshot, d *node, t *table) *listing {
-	key := listingKey{qtype: w.q.qtype, active: d.active, port: d.port}
-	var known []*listing
+func (w *worker) listingFor(snapshot *snapshot, name *node, t *table) *listing {
+	key := listingKey{qtype: w.q.qtype, active: name.active, port: name.port}
+	var cached []*listing
 	old := t.listings.Load()
 	if old != nil {
-		known = *old
+		cached = *old
 	}
-	for _, l := range known {
+	for _, l := range cached {
 		if l.key == key {
 			return l
 		}
 	}
-	b := listingBuilder{key: key, service: d.service.service, tallyIndex: d.service.tallyIndex, zone: w.s.zone, ttl: w.s.ttl}
-	l := b.build(func(port uint16) locality.Resolution { return d.service.resolve(snapshot, t.key, port) })
-	next := append(slices.Clip(known), l)
+	b := listingBuilder{key: key, service: name.service.service, tallyIndex: name.service.tallyIndex, zone: w.s.zone, ttl: w.s.ttl}
+	l := b.build(func(port uint16) locality.Resolution { return name.service.resolve(snapshot, t.key, port) })
+	next := append(slices.Clip(cached), l)
 	t.listings.CompareAndSwap(old, &next) // if another worker was faster, a later query builds it again
 	return l
 }
@@ -86,7 +86,7 @@ func (w *worker) list(l *listing) {
 	n := w.recordLimit(len(l.ends))
 	truncated := n > 0 && len(w.out)+l.ends[n-1] > w.limit
 	if truncated {
-		n, _ = slices.BinarySearch(l.ends, w.limit-len(w.out)+1)
+		n, _ = slices.BinarySearch(l.ends, w.limit-len(w.out)+1) // the number of records that end within the limit
 		w.truncate()
 	}
 	w.an = n
@@ -96,7 +96,7 @@ func (w *worker) list(l *listing) {
 	}
 	at := len(w.out)
 	w.out = append(w.out, l.records[:l.ends[n-1]]...)
-	if n < len(l.weights.records) {
+	if n < len(l.weights.records) { // some SRV records are left out
 		w.reweigh(l, w.out[at:], n)
 	}
 	if truncated {

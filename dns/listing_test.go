@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	mdns "github.com/miekg/dns"
 
@@ -58,7 +57,7 @@ func (tr transport) ask(t *testing.T, s *Server, name string, qtype uint16) *mdn
 	if err != nil {
 		t.Fatal(err)
 	}
-	return unpack(t, askRaw(s, packet, "10.1.0.9", tr.tcp))
+	return unpack(t, askRaw(s, packet, westClient, tr.tcp))
 }
 
 // members returns the SRV targets or the addresses of an answer.
@@ -73,12 +72,26 @@ func without(all, some []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(some, s) })
 }
 
-func webServer(t *testing.T, headless bool, seed uint64, endpoints []catalog.Endpoint) *Server {
-	f := newFixture(t)
-	f.upsert("us-west", set("us-west-1", web, headless, endpoints...))
-	return f.server(func(c *Config) { c.Rand = mathrand.NewPCG(seed, seed) })
+// webServer returns a server in whose catalog shop/web has these endpoints in us-west.
+func webServer(t *testing.T, endpoints []catalog.Endpoint) *Server {
+	return webServerWith(t, webOptions{seed: 1}, endpoints)
 }
 
+type webOptions struct {
+	headless bool
+	seed     uint64 // seeds the server's random choices
+}
+
+func webServerWith(t *testing.T, options webOptions, endpoints []catalog.Endpoint) *Server {
+	f := newFixture(t)
+	export := set("us-west-1", web, endpoints...)
+	export.Set.Headless = options.headless
+	f.upsert("us-west", export)
+	return f.server(func(c *Config) { c.Rand = mathrand.NewPCG(options.seed, options.seed) })
+}
+
+// SRV answers, names below active.ZONE and headless services list every endpoint, up to the limit of the transport. want is the
+// number of records.
 func TestListingIsCompleteIfItFits(t *testing.T) {
 	for _, c := range []struct {
 		endpoints int
@@ -89,22 +102,21 @@ func TestListingIsCompleteIfItFits(t *testing.T) {
 		want      int
 		truncated bool
 	}{
-		{endpoints: 12, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainTCP, want: 12, truncated: false},
-		{endpoints: 12, name: portPrefix + webName, qtype: mdns.TypeSRV, via: ednsUDP, want: 12, truncated: false},
+		{endpoints: 12, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainTCP, want: 12},
+		{endpoints: 12, name: portPrefix + webName, qtype: mdns.TypeSRV, via: ednsUDP, want: 12},
 		{endpoints: 12, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainUDP, want: 7, truncated: true}, // 512 bytes
-		{endpoints: 12, name: webName, qtype: mdns.TypeSRV, via: plainTCP, want: 12 * len(ports), truncated: false},
+		{endpoints: 12, name: webName, qtype: mdns.TypeSRV, via: plainTCP, want: 12 * len(ports)},
 		{
 			endpoints: 12,
 			name:      portPrefix + "web.shop.svc.us-west.region.clusterset.local.",
 			qtype:     mdns.TypeSRV,
 			via:       plainTCP,
 			want:      12,
-			truncated: false,
 		},
-		{endpoints: 12, name: webActive, qtype: mdns.TypeA, via: plainUDP, want: 12, truncated: false},
-		{endpoints: 600, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainTCP, want: 600, truncated: false},
-		{endpoints: 600, name: portPrefix + webActive, qtype: mdns.TypeSRV, via: plainTCP, want: 600, truncated: false},
-		{endpoints: 600, name: webActive, qtype: mdns.TypeA, via: plainTCP, want: 600, truncated: false},
+		{endpoints: 12, name: webActive, qtype: mdns.TypeA, via: plainUDP, want: 12},
+		{endpoints: 600, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainTCP, want: 600},
+		{endpoints: 600, name: portPrefix + webActive, qtype: mdns.TypeSRV, via: plainTCP, want: 600},
+		{endpoints: 600, name: webActive, qtype: mdns.TypeA, via: plainTCP, want: 600},
 		{
 			endpoints: 600,
 			headless:  true,
@@ -112,15 +124,14 @@ func TestListingIsCompleteIfItFits(t *testing.T) {
 			qtype:     mdns.TypeSRV,
 			via:       plainTCP,
 			want:      600,
-			truncated: false,
 		},
-		{endpoints: 600, headless: true, name: webName, qtype: mdns.TypeA, via: plainTCP, want: 600, truncated: false},
+		{endpoints: 600, headless: true, name: webName, qtype: mdns.TypeA, via: plainTCP, want: 600},
 		// Recursive resolvers set the DO bit, and BIND refuses more than 100 records.
-		{endpoints: 600, name: portPrefix + webName, qtype: mdns.TypeSRV, via: resolverTCP, want: 100, truncated: false},
-		{endpoints: 600, name: webActive, qtype: mdns.TypeA, via: resolverTCP, want: 100, truncated: false},
-		{endpoints: 600, headless: true, name: webName, qtype: mdns.TypeA, via: resolverTCP, want: 100, truncated: false},
+		{endpoints: 600, name: portPrefix + webName, qtype: mdns.TypeSRV, via: resolverTCP, want: 100},
+		{endpoints: 600, name: webActive, qtype: mdns.TypeA, via: resolverTCP, want: 100},
+		{endpoints: 600, headless: true, name: webName, qtype: mdns.TypeA, via: resolverTCP, want: 100},
 		// There is no larger transport than TCP, so a full message is not marked truncated.
-		{endpoints: 1500, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainTCP, want: 1000, truncated: false},
+		{endpoints: 1500, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainTCP, want: 1000},
 		{
 			endpoints: 1500,
 			headless:  true,
@@ -128,10 +139,9 @@ func TestListingIsCompleteIfItFits(t *testing.T) {
 			qtype:     mdns.TypeSRV,
 			via:       plainTCP,
 			want:      909, // headless targets include the cluster, so fewer fit into 65,535 bytes
-			truncated: false,
 		},
 	} {
-		r := c.via.ask(t, webServer(t, c.headless, 1, endpointsIn(1, c.endpoints, "a")), c.name, c.qtype)
+		r := c.via.ask(t, webServerWith(t, webOptions{headless: c.headless, seed: 1}, endpointsIn(1, c.endpoints, "a")), c.name, c.qtype)
 		if len(r.Answer) != c.want || r.Truncated != c.truncated {
 			t.Errorf("%+v: found %d records, truncated %v", c, len(r.Answer), r.Truncated)
 		}
@@ -141,7 +151,11 @@ func TestListingIsCompleteIfItFits(t *testing.T) {
 // forEachSubset runs a test for each way to get a part of 150 endpoints in two zones.
 func forEachSubset(t *testing.T, test func(t *testing.T, endpoints []catalog.Endpoint, ask func(*Server) *mdns.Msg)) {
 	endpoints := slices.Concat(endpointsIn(1, 110, "b"), endpointsIn(4, 40, "c"))
-	for name, qtype := range map[string]uint16{portPrefix + webName: mdns.TypeSRV, portPrefix + webActive: mdns.TypeSRV, webActive: mdns.TypeA} {
+	for name, qtype := range map[string]uint16{
+		portPrefix + webName:   mdns.TypeSRV,
+		portPrefix + webActive: mdns.TypeSRV,
+		webActive:              mdns.TypeA,
+	} {
 		for _, via := range []transport{plainUDP, ednsUDP, resolverTCP} {
 			t.Run(name+" over "+via.name, func(t *testing.T) {
 				test(t, endpoints, func(s *Server) *mdns.Msg { return via.ask(t, s, name, qtype) })
@@ -150,9 +164,11 @@ func forEachSubset(t *testing.T, test func(t *testing.T, endpoints []catalog.End
 	}
 }
 
+// Load balancers treat an answer as the membership of a service. If not all endpoints fit, the subset must not depend on the
+// time, the random seed or the order of the endpoints.
 func TestSubsetIsTheSameOverTimeAndOnEveryReplica(t *testing.T) {
 	forEachSubset(t, func(t *testing.T, endpoints []catalog.Endpoint, ask func(*Server) *mdns.Msg) {
-		s := webServer(t, false, 1, endpoints)
+		s := webServer(t, endpoints)
 		first := formatRecords(ask(s).Answer)
 		if len(first) == 0 || len(first) == len(endpoints) {
 			t.Fatalf("expected a subset, found %d records", len(first))
@@ -163,23 +179,23 @@ func TestSubsetIsTheSameOverTimeAndOnEveryReplica(t *testing.T) {
 		}
 		reversed := slices.Clone(endpoints)
 		slices.Reverse(reversed)
-		checkRecords(t, "another replica's answer", ask(webServer(t, false, 2, reversed)).Answer, first)
+		checkRecords(t, "another replica's answer", ask(webServerWith(t, webOptions{seed: 2}, reversed)).Answer, first)
 	})
 }
 
 // Removing an endpoint either leaves the subset as it is, or replaces exactly that endpoint with another.
 func TestSubsetChangesByAtMostOneEndpoint(t *testing.T) {
 	forEachSubset(t, func(t *testing.T, endpoints []catalog.Endpoint, ask func(*Server) *mdns.Msg) {
-		all := members(ask(webServer(t, false, 1, endpoints)))
+		all := members(ask(webServer(t, endpoints)))
 		if len(all) == 0 {
 			t.Fatal("the answer is empty")
 		}
 		for i := 0; i < len(endpoints); i += 7 {
-			fewer := members(ask(webServer(t, false, 1, slices.Delete(slices.Clone(endpoints), i, i+1))))
+			fewer := members(ask(webServer(t, slices.Delete(slices.Clone(endpoints), i, i+1))))
 			gone, added := without(all, fewer), without(fewer, all)
 			address := endpoints[i].Address
-			if len(added) != len(gone) || len(gone) > 1 ||
-				len(gone) == 1 && gone[0] != address.String() && gone[0] != addressLabel(address)+"."+webName {
+			lostAnother := len(gone) == 1 && gone[0] != address.String() && gone[0] != addressLabel(address)+"."+webName
+			if len(added) != len(gone) || len(gone) > 1 || lostAnother {
 				t.Fatalf("without %s the answer lost %v and gained %v", address, gone, added)
 			}
 		}
@@ -190,7 +206,7 @@ func TestSubsetChangesByAtMostOneEndpoint(t *testing.T) {
 // largest SRV weight, which is 255 * 256 = 65280.
 func TestActiveNameListsOnlyEndpointsThatGetTraffic(t *testing.T) {
 	f := newFixture(t)
-	s := f.server(inCluster(newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7"})))
+	s := f.server(inCluster(newVIPs(map[catalog.ServiceName]string{checkoutService: "10.96.0.7"})))
 	const name, pinned = "checkout.shop.svc.active.clusterset.local.", "checkout.shop.svc.asia-east.region.active.clusterset.local."
 	const q = portPrefix + name
 	for _, c := range []Case{
@@ -202,10 +218,16 @@ func TestActiveNameListsOnlyEndpointsThatGetTraffic(t *testing.T) {
 		{Name: "a client of another region", Qname: name, Qtype: mdns.TypeA, Client: "10.3.0.9", Answer: []string{name + " A 10.3.0.1"}},
 		{Name: "pinned to a region", Qname: pinned, Qtype: mdns.TypeA, Answer: []string{pinned + " A 10.3.0.1"}},
 		{Name: "a port has no address", Qname: q, Qtype: mdns.TypeA, Ns: []string{soa}},
-		{Name: "the label alone exists", Qname: "active.clusterset.local.", Qtype: mdns.TypeA, Ns: []string{soa}},
-		{Name: "endpoints have no second name", Qname: "10-1-0-1." + name, Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: []string{soa}},
+		{Name: "active.ZONE exists without records", Qname: "active.clusterset.local.", Qtype: mdns.TypeA, Ns: []string{soa}},
 		{
-			Name:  "fixed names have no second name",
+			Name:  "endpoints do not exist below active",
+			Qname: "10-1-0-1." + name,
+			Qtype: mdns.TypeA,
+			Rcode: mdns.RcodeNameError,
+			Ns:    []string{soa},
+		},
+		{
+			Name:  "fixed names do not exist below active",
 			Qname: "dns-version.active.clusterset.local.",
 			Qtype: mdns.TypeTXT,
 			Rcode: mdns.RcodeNameError,
@@ -215,21 +237,28 @@ func TestActiveNameListsOnlyEndpointsThatGetTraffic(t *testing.T) {
 		t.Run(c.Name, func(t *testing.T) { c.run(t, s) })
 	}
 	apply := f.follow(s)
-	f.upsert("us-west", object(catalog.KindEvacuation, "us-west", fmt.Sprintf(`{"region":"us-west","started":%q,"duration":"10m"}`, epoch.Format(time.RFC3339))))
+	f.evacuateUSWest()
 	apply(0)
 	if got := members(plainTCP.ask(t, s, q, mdns.TypeSRV)); !slices.Equal(got, []string{"10-3-0-1." + svc}) {
 		t.Errorf("after an evacuation: expected the next region alone, found %v", got)
 	}
 }
 
-// TestWeightsKeepTheSharesOfRegions reads the active name as HAProxy does, which divides
-// weights by 256 and rounds up, and the plain name as RFC 2782 says.
+// The SRV weights of a region add up to its share in the policy, however many endpoints it has and however many fit into the
+// answer. The test reads the active name as HAProxy does, which divides weights by 256 and rounds up, and the plain name as RFC
+// 2782 says.
 func TestWeightsKeepTheSharesOfRegions(t *testing.T) {
-	for _, c := range []struct{ west, central, percent int }{{3, 3, 90}, {12, 12, 99}, {2, 200, 99}, {200, 1, 50}, {40, 7, 25}} {
+	for _, c := range []struct{ westEndpoints, centralEndpoints, westPercent int }{
+		{westEndpoints: 3, centralEndpoints: 3, westPercent: 90},
+		{westEndpoints: 12, centralEndpoints: 12, westPercent: 99},
+		{westEndpoints: 2, centralEndpoints: 200, westPercent: 99},
+		{westEndpoints: 200, centralEndpoints: 1, westPercent: 50},
+		{westEndpoints: 40, centralEndpoints: 7, westPercent: 25},
+	} {
 		f := newFixture(t)
-		f.upsert("us-west", set("us-west-1", web, false, endpointsIn(1, c.west, "a")...),
-			object(catalog.KindPolicy, "shop/web", fmt.Sprintf(`{"weights":{"us-west":%d,"eu-central":%d}}`, c.percent, 100-c.percent)))
-		f.upsert("eu-central", set("eu-central-1", web, false, endpointsIn(2, c.central, "a")...))
+		f.upsert("us-west", set("us-west-1", web, endpointsIn(1, c.westEndpoints, "a")...),
+			object(catalog.KindPolicy, "shop/web", fmt.Sprintf(`{"weights":{"us-west":%d,"eu-central":%d}}`, c.westPercent, 100-c.westPercent)))
+		f.upsert("eu-central", set("eu-central-1", web, endpointsIn(2, c.centralEndpoints, "a")...))
 		s := f.server()
 		for name, divisor := range map[string]float64{webActive: 256, webName: 1} {
 			for _, via := range []transport{plainUDP, ednsUDP, plainTCP, resolverTCP} {
@@ -241,7 +270,7 @@ func TestWeightsKeepTheSharesOfRegions(t *testing.T) {
 						west += weight
 					}
 				}
-				if got := 100 * west / all; !(math.Abs(got-float64(c.percent)) < 1.1) {
+				if got := 100 * west / all; !(math.Abs(got-float64(c.westPercent)) < 1.1) {
 					t.Errorf("%+v, %s over %s: us-west gets %.1f%%", c, name, via.name, got)
 				}
 			}
@@ -249,12 +278,13 @@ func TestWeightsKeepTheSharesOfRegions(t *testing.T) {
 	}
 }
 
+// 50 SRV records do not fit into a UDP answer, so each answer computes new weights for those that do. That must not allocate.
 func TestSubsetIsAnsweredWithoutAllocating(t *testing.T) {
-	s := webServer(t, false, 1, endpointsIn(1, 50, "a"))
+	s := webServer(t, endpointsIn(1, 50, "a"))
 	w, out := s.newWorker(&stats{}), make([]byte, 0, maxUDP)
 	for _, name := range []string{webName, webActive} {
 		packet, _ := new(mdns.Msg).SetQuestion(portPrefix+name, mdns.TypeSRV).Pack()
-		from := peer{from: netip.MustParseAddr("10.1.0.9")}
+		from := peer{from: netip.MustParseAddr(westClient)}
 		if n := testing.AllocsPerRun(100, func() { out = w.answer(packet, from, out[:0]) }); n > 0 {
 			t.Errorf("%s: %v allocations", name, n)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// listingBuilder builds one listing of a service for one client locality.
+// listingBuilder builds a [listing], the prepared answer that lists a service's endpoints for clients in one locality.
 type listingBuilder struct {
 	key        listingKey
 	service    *catalog.Service
@@ -51,7 +51,7 @@ type candidate struct {
 	hash uint64
 }
 
-// build builds the listing. resolve resolves the service for a TCP port, or for 0.
+// build builds the listing. resolve resolves the service with the traffic split of a TCP port; 0 selects no particular port.
 func (b *listingBuilder) build(resolve func(port uint16) locality.Resolution) *listing {
 	b.byID = map[recordID]*listedRecord{}
 	b.addPorts(resolve)
@@ -62,7 +62,7 @@ func (b *listingBuilder) build(resolve func(port uint16) locality.Resolution) *l
 			l.counters = appendNew(l.counters, n)
 		}
 	}
-	l.counters = b.tallyIndex.together(l.counters)
+	l.counters = b.tallyIndex.combine(l.counters)
 	if b.key.qtype == typeSRV {
 		b.writeSRV(l)
 		return l
@@ -138,7 +138,7 @@ func (b *listingBuilder) exposedPorts(ports []catalog.Port) map[string][]catalog
 }
 
 // addLocalities adds the localities that get traffic now at priority 0. Unless the name
-// is an active one, each standby tier follows with a priority of its own.
+// is below active.ZONE, each standby tier follows with a priority of its own.
 func (b *listingBuilder) addLocalities(res *locality.Resolution) {
 	for i := range res.Priorities {
 		for j := range res.Priorities[i].Localities {
@@ -168,11 +168,11 @@ func (b *listingBuilder) addLocality(priority uint16, l *locality.Locality, weig
 		return total > 0
 	}
 	counters := b.tallyIndex.counterIDs(b.service.Name, l)
-	group, first := len(b.groups), len(b.records)
+	group, first := len(b.groups), len(b.records) // the indexes of this locality's group and first record
 	b.groups = append(b.groups, groupShare{priority: priority})
 	for _, c := range candidates {
 		share := float64(weight) * float64(c.Weight) / float64(total)
-		if len(b.records)-first >= maxRecords { // no answer has room for it, but its share counts
+		if len(b.records)-first >= maxRecords { // no answer has room for the endpoint, but its locality keeps the share
 			b.groups[group].share += share * float64(b.portCount(c))
 			continue
 		}
@@ -196,8 +196,8 @@ func (b *listingBuilder) addLocality(priority uint16, l *locality.Locality, weig
 }
 
 // candidates returns the endpoints of a locality that belong in the listing, ordered by a
-// hash of their names, and the total weight of all its endpoints that serve. The position
-// of an endpoint relative to another depends on nothing but these two.
+// hash of their names, and the total weight of all its endpoints that serve. The order
+// of two endpoints therefore stays the same when others are added or removed.
 func (b *listingBuilder) candidates(l *locality.Locality) (list []candidate, total uint64) {
 	for i := range l.Endpoints {
 		c := candidate{Endpoint: &l.Endpoints[i]}

@@ -9,7 +9,7 @@ import (
 )
 
 // This file is the general path: miekg/dns parses the messages that arrive over TCP, and those that
-// [query.scan] declines. Both paths copy their answers from the same prepared records.
+// the fast parser, [query.scan], declines ("unusual" messages). Both paths answer from the same prepared records.
 
 // Compression pointers can make a message far more expensive to unpack than an ordinary query is
 // to answer. These limits keep such messages from taking all the time of a UDP reader.
@@ -33,7 +33,7 @@ func decode(packet []byte) (*mdns.Msg, bool) {
 		return m, false
 	}
 	for i, n := range []int{len(m.Question), len(m.Answer), len(m.Ns), len(m.Extra)} {
-		if n != int(binary.BigEndian.Uint16(packet[4+2*i:])) {
+		if n != int(binary.BigEndian.Uint16(packet[4+2*i:])) { // the header's count for the section
 			return m, false
 		}
 	}
@@ -47,7 +47,8 @@ func decode(packet []byte) (*mdns.Msg, bool) {
 
 // answerUnusual appends the response to a packet that [query.scan] has just declined.
 func (w *worker) answerUnusual(packet []byte, p peer, out []byte) []byte {
-	if w.unusual++; w.unusual > maxUnusualPerSecond {
+	w.unusual++
+	if w.unusual > maxUnusualPerSecond {
 		w.stats.dropped.Add(1)
 		return out
 	}
@@ -68,7 +69,8 @@ func (w *worker) answerUnusual(packet []byte, p peer, out []byte) []byte {
 
 // answerMessage appends the response to a well-formed message.
 func (w *worker) answerMessage(m *mdns.Msg, p peer, out []byte) []byte {
-	if rcode := w.q.rcode(m, w.q.read(m)); rcode != rcodeOK {
+	valid := w.q.read(m)
+	if rcode := w.q.rcode(m, valid); rcode != rcodeOK {
 		return w.reject(m, rcode, p, out)
 	}
 	return w.respond(p, out)
@@ -102,11 +104,11 @@ func (q *query) read(m *mdns.Msg) bool {
 	}
 	for _, rr := range slices.Concat(m.Answer, m.Ns, m.Extra) {
 		if opt, ok := rr.(*mdns.OPT); ok && (opt != m.IsEdns0() || opt.Hdr.Name != ".") {
-			return false // RFC 6891 6.1.1
+			return false // there may be one OPT record, owned by the root (RFC 6891 6.1.1)
 		}
 	}
 	if len(m.Question) != 1 {
-		return len(m.Question) == 0 && q.cookie != nil // RFC 9619 and RFC 7873 5.4
+		return len(m.Question) == 0 && q.cookie != nil // a query may ask only for a cookie (RFC 9619, RFC 7873 5.4)
 	}
 	packed, err := (&mdns.Msg{Question: m.Question}).Pack()
 	return err == nil && q.scanQuestion(packed[headerLen:])
@@ -124,7 +126,7 @@ func (q *query) readOPT(opt *mdns.OPT) bool {
 			data, _ = hex.DecodeString(o.Cookie) // miekg/dns has encoded it
 		case *mdns.EDNS0_SUBNET:
 			address := o.Address
-			if o.Family == 1 {
+			if o.Family == 1 { // IPv4
 				address = address.To4()
 			}
 			data = append(put16(nil, int(o.Family)), o.SourceNetmask, o.SourceScope)

@@ -34,7 +34,7 @@ func rawOption(code uint16, data ...byte) mdns.EDNS0 {
 	return &mdns.EDNS0_LOCAL{Code: code, Data: data}
 }
 
-// FuzzFastPathAgreesWithMiekg checks that both paths accept the same ordinary queries, and answer
+// FuzzFastPathAgreesWithMiekg checks that the hand-written parser and miekg/dns accept the same ordinary queries, and answer
 // them with the same bytes.
 func FuzzFastPathAgreesWithMiekg(f *testing.F) {
 	cookie := rawOption(optCookie, 1, 2, 3, 4, 5, 6, 7, 8)
@@ -47,7 +47,7 @@ func FuzzFastPathAgreesWithMiekg(f *testing.F) {
 			f.Add(packQuery(f, name, qtype, func(m *mdns.Msg) { m.SetEdns0(4096, true).CheckingDisabled = true }), true)
 		}
 	}
-	s := newFixture(f).server(func(c *Config) { c.Rate = -1 })
+	s := newFixture(f).server(noRateLimit)
 	f.Fuzz(func(t *testing.T, packet []byte, tcp bool) {
 		if !isQuery(packet) || len(packet) > maxUnusualBytes {
 			return
@@ -76,7 +76,7 @@ func FuzzFastPathAgreesWithMiekg(f *testing.F) {
 	})
 }
 
-// hasIgnoredOption reports whether a valid OPT record has more than one subnet and one cookie.
+// hasIgnoredOption reports whether a valid OPT record has any option besides one subnet and one cookie.
 func hasIgnoredOption(opt []byte) bool {
 	var q query
 	q.scanOPT(opt)
@@ -100,6 +100,8 @@ func dialDNS(t *testing.T, network string, s *Server) *mdns.Conn {
 	return &mdns.Conn{Conn: c, UDPSize: maxUDP}
 }
 
+// Malformed and uncommon queries get the same response code over both transports. opt says whether the response has an OPT
+// record. The bytes of a client subnet option are the family (two bytes), the prefix length, the scope and the address.
 func TestUnusualMessagesGetTheSameResponseOverUDPAndTCP(t *testing.T) {
 	s := newFixture(t).run()
 	query := func(changes ...func(*mdns.Msg)) []byte { return packQuery(t, svc, typeA, changes...) }
@@ -176,6 +178,7 @@ func TestUnusualMessagesGetTheSameResponseOverUDPAndTCP(t *testing.T) {
 	}
 }
 
+// A client that sends a message with the QR bit, or one above maxQueryBytes, loses its connection: its next query gets no answer.
 func TestTCPClosesAfterAResponseOrAnOversizedQuery(t *testing.T) {
 	s := newFixture(t).run()
 	for _, packet := range [][]byte{
@@ -192,13 +195,16 @@ func TestTCPClosesAfterAResponseOrAnOversizedQuery(t *testing.T) {
 	await.True(t, 30*time.Second, "the connections are no longer counted", func() bool { return s.conns.open.Load() == 0 })
 }
 
+// Messages that need the slow parser, here a header without a question, are limited per second. Ordinary queries are not.
 func TestFloodOfUnusualMessagesIsDroppedAndOrdinaryQueriesAreNot(t *testing.T) {
 	s := newFixture(t).server()
-	w, p := s.newWorker(&stats{}), peer{from: netip.MustParseAddr("10.1.0.9")}
+	w, p := s.newWorker(&stats{}), peer{from: netip.MustParseAddr(westClient)}
 	ordinary := packQuery(t, svc, typeA)
 	answered := func(packet []byte) (n int) {
 		for range maxUnusualPerSecond + 5 {
-			n += min(1, len(w.timed(packet, p, nil)))
+			if response := w.answerTimed(packet, p, nil); len(response) > 0 {
+				n++
+			}
 		}
 		return n
 	}
@@ -209,10 +215,12 @@ func TestFloodOfUnusualMessagesIsDroppedAndOrdinaryQueriesAreNot(t *testing.T) {
 		if got, want := answered(ordinary), maxUnusualPerSecond+5; got != want {
 			t.Errorf("answered %d ordinary queries in one second, want %d", got, want)
 		}
-		s.nextDrawPeriod()
+		s.nextDrawPeriod() // starts the next second
 	}
 }
 
+// The server is stopped after the first answer, while the client keeps sending queries. The connection must close before it
+// reaches maxPipelined queries, at which it would close anyway.
 func TestStoppingTheServerClosesItsTCPConnections(t *testing.T) {
 	s := newFixture(t).server()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -238,6 +246,6 @@ func TestStoppingTheServerClosesItsTCPConnections(t *testing.T) {
 		l.Close()
 	}
 	if err := <-done; !errors.Is(err, net.ErrClosed) || s.conns.open.Load() != 0 {
-		t.Errorf("the server returned %v with %d open connections", err, s.conns.open.Load())
+		t.Errorf("the server returned %v with %d open connections, want net.ErrClosed and none", err, s.conns.open.Load())
 	}
 }

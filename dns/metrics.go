@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -19,7 +20,7 @@ var (
 // server thus still has samples.
 const sampleEvery = 64
 
-// stats are the counters of one reader. Each reader has its own to avoid cache contention, and a scrape adds them up.
+// stats are the counters of a goroutine that reads queries. Separate counters avoid cache contention, and a scrape adds them up.
 type stats struct {
 	queries   [len(typeNames)][len(rcodeNames)]atomic.Uint64
 	truncated atomic.Uint64
@@ -51,42 +52,15 @@ func (s *stats) time(d time.Duration) {
 	s.durations[bucketOf(d)].Add(1)
 }
 
-func typeIndex(t uint16) int {
-	switch t {
-	case typeA:
-		return 1
-	case typeAAAA:
-		return 2
-	case typeSRV:
-		return 3
-	case typeTXT:
-		return 4
-	case typeSOA:
-		return 5
-	case typeNS:
-		return 6
-	case typeANY:
-		return 7
-	}
-	return 0
+// typeIndex returns the index of a query type in typeNames. Types that are not listed get 0, which is "other".
+func typeIndex(qtype uint16) int {
+	return 1 + slices.Index([]uint16{typeA, typeAAAA, typeSRV, typeTXT, typeSOA, typeNS, typeANY}, qtype)
 }
 
-func rcodeIndex(r int) int {
-	switch r {
-	case rcodeFormat:
-		return 1
-	case rcodeName:
-		return 2
-	case rcodeNotImp:
-		return 3
-	case rcodeRefused:
-		return 4
-	case rcodeBadVers:
-		return 5
-	case rcodeBadCookie:
-		return 6
-	}
-	return 0
+// rcodeIndex returns the index of a response code in rcodeNames.
+func rcodeIndex(rcode int) int {
+	codes := []int{rcodeOK, rcodeFormat, rcodeName, rcodeNotImp, rcodeRefused, rcodeBadVers, rcodeBadCookie}
+	return max(0, slices.Index(codes, rcode))
 }
 
 // collector exports a server's counters to Prometheus.
@@ -141,7 +115,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(n))
 	}
 	gauge(c.services, c.s.index.count.Load())
-	gauge(c.tables, maxTables-c.s.tables.left.Load())
+	gauge(c.tables, maxTables-c.s.tableBudget.left.Load())
 	gauge(c.conns, c.s.conns.open.Load())
 	ch <- prometheus.MustNewConstMetric(c.tcpRefused, prometheus.CounterValue, float64(c.s.conns.refused.Load()))
 }

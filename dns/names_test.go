@@ -13,6 +13,9 @@ import (
 
 const svc = "checkout.shop.svc.clusterset.local."
 
+// One case for each form of name. Unless a case says otherwise, the client is in us-west/a. Addresses in 10.1.0.0/16 are in
+// us-west, 10.2.0.0/16 in eu-central, and 10.3.0.0/16 in asia-east. shop/db is headless, and shop/catalog runs only in
+// eu-central.
 func TestNamesOfServices(t *testing.T) {
 	s := newFixture(t).server()
 	dbAll := []string{
@@ -63,13 +66,15 @@ func TestNamesOfServices(t *testing.T) {
 		{Name: "the apex has NS", Qname: "clusterset.local.", Qtype: mdns.TypeNS,
 			Answer: []string{"clusterset.local. NS ns.dns.clusterset.local."}, Extra: []string{"ns.dns.clusterset.local. A 127.0.0.1"}},
 		{Name: "the apex has SOA", Qname: "clusterset.local.", Qtype: mdns.TypeSOA, Answer: []string{soa}},
-		{Name: "the name server is where the question came to", Qname: "ns.dns.clusterset.local.", Qtype: mdns.TypeA,
+		{Name: "the name server has the address that received the query", Qname: "ns.dns.clusterset.local.", Qtype: mdns.TypeA,
 			Answer: []string{"ns.dns.clusterset.local. A 127.0.0.1"}},
 	} {
 		t.Run(c.Name, func(t *testing.T) { c.run(t, s) })
 	}
 }
 
+// Resolvers take NXDOMAIN to mean that nothing exists below a name, so each parent of an existing name must get an empty NOERROR.
+// The headless shop/db runs in the clusters "us-west-1" and "us-west.two".
 func TestRFC8020EmptyNonTerminalsExist(t *testing.T) {
 	s := newFixture(t).server()
 	for name, rcode := range map[string]int{
@@ -128,11 +133,13 @@ func TestRFC2782SRVListsServingEndpointsFirst(t *testing.T) {
 		}}.run(t, s)
 }
 
+// The SRV answer of the headless shop/db has one target for each hostname and cluster, and each target resolves. An endpoint
+// without a hostname is named by its address.
 func TestMCSHeadlessSRVNamesEveryEndpoint(t *testing.T) {
 	s := newFixture(t).server()
 	m := new(mdns.Msg).SetQuestion("_dns._udp.db.shop.svc.clusterset.local.", mdns.TypeSRV)
 	m.SetEdns0(1232, false)
-	r := ask(t, s, m, "10.1.0.9")
+	r := ask(t, s, m, westClient)
 	want := map[string]bool{
 		"db-0.us-west-1.db.shop.svc.clusterset.local.":     true,
 		"10-1-1-2.us-west-1.db.shop.svc.clusterset.local.": true,
@@ -143,7 +150,7 @@ func TestMCSHeadlessSRVNamesEveryEndpoint(t *testing.T) {
 		if !want[srv.Target] || srv.Port != 53 {
 			t.Errorf("unexpected %v", srv)
 		}
-		a := ask(t, s, new(mdns.Msg).SetQuestion(srv.Target, mdns.TypeA), "10.1.0.9")
+		a := ask(t, s, new(mdns.Msg).SetQuestion(srv.Target, mdns.TypeA), westClient)
 		if len(a.Answer) == 0 {
 			t.Errorf("target %s does not resolve", srv.Target)
 		}
@@ -162,7 +169,7 @@ func TestKEP1645SRVNamesEndpointsOfExportersThatExposeThePort(t *testing.T) {
 	export := func(cluster, addr string, age time.Duration, ports ...catalog.Port) catalog.Record {
 		e := ep(addr, "a")
 		e.Ports = map[string]uint16{"web": 8080}
-		r := set(cluster, odd, false, e)
+		r := set(cluster, odd, e)
 		r.Set.Ports, r.Set.CreatedAt = ports, epoch.Add(-age)
 		return r
 	}
@@ -171,7 +178,7 @@ func TestKEP1645SRVNamesEndpointsOfExportersThatExposeThePort(t *testing.T) {
 	f.upsert("eu-central", export("eu-central-1", "10.2.4.1", 2*time.Hour, catalog.Port{Name: "web", Protocol: catalog.TCP, Number: 80}))
 	f.upsert("asia-east", export("asia-east-1", "10.3.4.1", time.Hour, catalog.Port{Name: "http", Protocol: catalog.TCP, Number: 81}))
 	const q = "_http._tcp.odd.shop.svc.clusterset.local."
-	r := ask(t, f.server(), new(mdns.Msg).SetQuestion(q, mdns.TypeSRV), "10.1.0.9")
+	r := ask(t, f.server(), new(mdns.Msg).SetQuestion(q, mdns.TypeSRV), westClient)
 	found := map[string]uint16{}
 	for _, rr := range r.Answer {
 		found[rr.(*mdns.SRV).Target] = rr.(*mdns.SRV).Port
@@ -182,75 +189,73 @@ func TestKEP1645SRVNamesEndpointsOfExportersThatExposeThePort(t *testing.T) {
 	}
 }
 
-// CoreDNS answers this way for Services, and the conformance tests of the Multi-Cluster Services API expect it.
+// An SRV query without _PORT._PROTO lists every port number of the service. CoreDNS answers this way for Services, and the
+// conformance tests of the Multi-Cluster Services API expect it. The records of an answer divide a weight of 10000.
 func TestSRVAtAServicesOwnNameListsEveryPort(t *testing.T) {
 	f := newFixture(t)
-	both, quiet := catalog.ServiceName{Namespace: "shop", Name: "both"}, catalog.ServiceName{Namespace: "shop", Name: "quiet"}
-	bare := set("us-west-1", quiet, true, host("a", "10.1.8.1", "a"))
-	bare.Set.Ports = nil
-	f.upsert("us-west", set("us-west-1", both, false, ep("10.1.8.1", "a")), bare)
-	for i := range 2 {
-		two := set([]string{"us-west-1", "us-west.two"}[i], both, true, host("a", fmt.Sprint("10.1.8.", i+1), "a"))
-		two.Set.Service.Name = "hosts"
-		two.Set.Ports = []catalog.Port{
+	inShop := func(name string) catalog.ServiceName { return catalog.ServiceName{Namespace: "shop", Name: name} }
+	// shop/api has the fixture's ports 80, 53 and 9. shop/portless has none. shop/hosts has one endpoint in each of two clusters.
+	portless := headlessSet("us-west-1", inShop("portless"), host("a", "10.1.8.1", "a"))
+	portless.Set.Ports = nil
+	f.upsert("us-west", set("us-west-1", inShop("api"), ep("10.1.8.1", "a")), portless)
+	for i, cluster := range []string{"us-west-1", "us-west.two"} {
+		export := headlessSet(cluster, inShop("hosts"), host("a", fmt.Sprint("10.1.8.", i+1), "a"))
+		export.Set.Ports = []catalog.Port{
 			{Name: "tcp", Protocol: catalog.TCP, Number: 42},
 			{Name: "udp", Protocol: catalog.UDP, Number: 42},
 			{Protocol: catalog.TCP, Number: 9},
 		}
-		f.upsert("us-west", two)
+		f.upsert("us-west", export)
 	}
-	const one, pinned, hosts = "both.shop.svc.clusterset.local.", "both.shop.svc.us-west.region.clusterset.local.", "hosts.shop.svc.clusterset.local."
-	const at, target1, target2 = "10-1-8-1." + one, "a.us-west-1." + hosts, "a.us-west.two." + hosts
-	s := f.server()
-	inside := f.server(inCluster(newVIPs(map[catalog.ServiceName]string{both: "10.96.0.7"})))
-	for _, c := range []struct {
-		Case
-		inside bool
-	}{
-		{
-			Case{
-				Name:   "a ClusterIP service in the cluster: one for a number",
-				Qname:  one,
-				Answer: []string{one + " SRV 0 3333 80 " + one, one + " SRV 0 3333 53 " + one, one + " SRV 0 3333 9 " + one},
-				Extra:  []string{one + " A 10.96.0.7"},
-			},
-			true,
-		},
-		{
-			Case{
-				Name:   "elsewhere: one for an endpoint and number",
-				Qname:  one,
-				Answer: []string{one + " SRV 0 3333 80 " + at, one + " SRV 0 3333 53 " + at, one + " SRV 0 3333 9 " + at},
-				Extra:  []string{at + " A 10.1.8.1"},
-			},
-			false,
-		},
-		{
-			Case{
-				Name:   "of one region",
-				Qname:  pinned,
-				Answer: []string{pinned + " SRV 0 3333 80 " + at, pinned + " SRV 0 3333 53 " + at, pinned + " SRV 0 3333 9 " + at},
-				Extra:  []string{at + " A 10.1.8.1"},
-			},
-			true,
-		},
-		{Case{Name: "headless: one for an endpoint and number; tcp/42 and udp/42 are one", Qname: hosts, Answer: []string{
-			hosts + " SRV 0 2500 42 " + target1, hosts + " SRV 0 2500 9 " + target1, hosts + " SRV 0 2500 42 " + target2,
-			hosts + " SRV 0 2500 9 " + target2,
-		}, Extra: []string{target1 + " A 10.1.8.1", target2 + " A 10.1.8.2"}}, true},
-		{Case{Name: "without ports there is none", Qname: "quiet.shop.svc.clusterset.local.", Ns: []string{soa}}, true},
-	} {
-		c.Qtype, c.Change = mdns.TypeSRV, edns(1232)
-		t.Run(c.Name, func(t *testing.T) {
-			if c.inside {
-				c.run(t, inside)
-				return
-			}
-			c.run(t, s)
-		})
+	const (
+		api      = "api.shop.svc.clusterset.local."
+		pinned   = "api.shop.svc.us-west.region.clusterset.local."
+		endpoint = "10-1-8-1." + api
+		hosts    = "hosts.shop.svc.clusterset.local."
+		host1    = "a.us-west-1." + hosts
+		host2    = "a.us-west.two." + hosts
+	)
+	withoutVIP := f.server()
+	withVIP := f.server(inCluster(newVIPs(map[catalog.ServiceName]string{inShop("api"): "10.96.0.7"})))
+	check := func(s *Server, c Case) {
+		c.Qtype = mdns.TypeSRV
+		c.Change = edns(1232)
+		t.Run(c.Name, func(t *testing.T) { c.run(t, s) })
 	}
+	threePorts := func(name, target string) []string {
+		return []string{name + " SRV 0 3333 80 " + target, name + " SRV 0 3333 53 " + target, name + " SRV 0 3333 9 " + target}
+	}
+	check(withVIP, Case{
+		Name:   "with a clusterset IP the target is the service",
+		Qname:  api,
+		Answer: threePorts(api, api),
+		Extra:  []string{api + " A 10.96.0.7"},
+	})
+	check(withoutVIP, Case{
+		Name:   "without a clusterset IP the target is the endpoint",
+		Qname:  api,
+		Answer: threePorts(api, endpoint),
+		Extra:  []string{endpoint + " A 10.1.8.1"},
+	})
+	check(withVIP, Case{
+		Name:   "a name that is pinned to a region ignores the clusterset IP",
+		Qname:  pinned,
+		Answer: threePorts(pinned, endpoint),
+		Extra:  []string{endpoint + " A 10.1.8.1"},
+	})
+	check(withVIP, Case{
+		Name:  "TCP and UDP port 42 of a headless endpoint share one record",
+		Qname: hosts,
+		Answer: []string{
+			hosts + " SRV 0 2500 42 " + host1, hosts + " SRV 0 2500 9 " + host1,
+			hosts + " SRV 0 2500 42 " + host2, hosts + " SRV 0 2500 9 " + host2,
+		},
+		Extra: []string{host1 + " A 10.1.8.1", host2 + " A 10.1.8.2"},
+	})
+	check(withVIP, Case{Name: "a service without ports has no records", Qname: "portless.shop.svc.clusterset.local.", Ns: []string{soa}})
 }
 
+// shop/checkout has an unnamed TCP port, which the empty port label "_" must not match.
 func TestUnnamedPortsHaveNoSRV(t *testing.T) {
 	s := newFixture(t).server()
 	Case{Qname: "_._tcp." + svc, Qtype: mdns.TypeSRV, Rcode: mdns.RcodeNameError, Ns: []string{soa}}.run(t, s)

@@ -15,30 +15,33 @@ func replicaIn(region, network string) catalog.Record {
 
 func (f *fixture) setNetwork(region, network string) { f.upsert(region, replicaIn(region, network)) }
 
+// Once eu-central (10.2.0.0/16) is in another network, clients cannot reach its addresses, so no form of name may return them.
+// shop/catalog and shop/queue run only there. A clusterset IP is local, and is still answered.
 func TestAnswersOmitOtherNetworks(t *testing.T) {
 	f := newFixture(t)
 	queue := catalog.ServiceName{Namespace: "shop", Name: "queue"}
-	f.upsert("eu-central", set("eu-central-1", dbService, true, host("db-9", "10.2.2.1", "a")),
-		set("eu-central-1", queue, true, host("q", "10.2.3.1", "a")))
+	f.upsert("eu-central", headlessSet("eu-central-1", dbService, host("db-9", "10.2.2.1", "a")),
+		headlessSet("eu-central-1", queue, host("q", "10.2.3.1", "a")))
 	s := f.server(func(c *Config) {
-		c.Cluster, c.VIPs = "us-west-1", newVIPs(map[catalog.ServiceName]string{europeOnlyService: "10.96.0.7"})
+		c.Cluster = "us-west-1"
+		c.VIPs = newVIPs(map[catalog.ServiceName]string{europeOnlyService: "10.96.0.7"})
 	})
-	const farName, outside = "catalog.shop.svc.clusterset.local.", "10.3.0.9"
-	Case{Qname: farName, Qtype: mdns.TypeA, Client: outside, Answer: []string{farName + " A 10.2.1.1"}}.run(t, s)
+	const europeOnly, asiaClient = "catalog.shop.svc.clusterset.local.", "10.3.0.9"
+	Case{Qname: europeOnly, Qtype: mdns.TypeA, Client: asiaClient, Answer: []string{europeOnly + " A 10.2.1.1"}}.run(t, s)
 
 	f.setNetwork("eu-central", "gcp")
 	s.apply(catalog.Changes{Conditions: true}, epoch)
 	none := []string{soa}
 	for _, c := range []Case{
-		{Name: "address", Qname: farName, Qtype: mdns.TypeA, Client: outside, Ns: none},
-		{Name: "SRV", Qname: farName, Qtype: mdns.TypeSRV, Client: outside, Ns: none},
+		{Name: "address", Qname: europeOnly, Qtype: mdns.TypeA, Client: asiaClient, Ns: none},
+		{Name: "SRV", Qname: europeOnly, Qtype: mdns.TypeSRV, Client: asiaClient, Ns: none},
 		{Name: "active", Qname: "catalog.shop.svc.active.clusterset.local.", Qtype: mdns.TypeA, Ns: none},
 		{Name: "pinned", Qname: "checkout.shop.svc.eu-central.region.clusterset.local.", Qtype: mdns.TypeA, Ns: none},
 		{Name: "endpoint", Qname: "10-2-0-1." + svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: none},
 		{Name: "host", Qname: "db-9.eu-central-1.db.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: none},
 		{Name: "cluster", Qname: "eu-central-1.db.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: none},
 		{Name: "headless", Qname: "queue.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: none},
-		{Name: "clusterset IP", Qname: farName, Qtype: mdns.TypeA, Answer: []string{farName + " A 10.96.0.7"}},
+		{Name: "clusterset IP", Qname: europeOnly, Qtype: mdns.TypeA, Answer: []string{europeOnly + " A 10.96.0.7"}},
 		{
 			Name:   "a client in the other network's prefix",
 			Qname:  svc,
@@ -51,13 +54,14 @@ func TestAnswersOmitOtherNetworks(t *testing.T) {
 	}
 }
 
-// The server reads the conditions first and the services afterwards, so a region can join in between.
+// A region in another network joins, and the server learns of its service before it learns of the new topology. Even then the
+// answer must not have the unreachable address.
 func TestServiceThatIsNewerThanTheConditionsHasNoRemoteAddress(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	name := catalog.ServiceName{Namespace: "shop", Name: "new"}
 	f.region("af-south", replicaIn("af-south", "gcp"), f.cluster("af-south-1", "10.1.0.0/16", ""),
-		set("af-south-1", name, false, ep("10.1.0.7", "a")))
+		set("af-south-1", name, ep("10.1.0.7", "a")))
 	s.apply(catalog.Changes{Services: []catalog.ServiceName{name}}, epoch)
 	Case{Qname: "new.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Ns: []string{soa}}.run(t, s)
 }

@@ -13,8 +13,11 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// tableKey identifies a table: a client locality, and whether the queried name is pinned to that
-// locality's region. For a service that prefers the local cluster it also has the client's cluster.
+// This file caches answers. Each service has a [prepared], with a [table] for each client locality that has queried it.
+// Arrays of two elements are indexed by address family: A, then AAAA.
+
+// tableKey identifies a table. Bits 0 to 31 are the client's locality. Bit 32 is set if the queried name is pinned to that
+// locality's region. The higher bits are the client's cluster, for a service that prefers the local cluster.
 type tableKey uint64
 
 const (
@@ -42,7 +45,7 @@ type outcome struct {
 	shares           []share          // localities that serve now
 	sharedAnswerSize int              // the number of addresses in an answer to a shared resolver
 	all              *localityRecords // the endpoints that serve or stand by, nearest tier first; headless only
-	first            [2]int           // how many of the A and AAAA records in all get traffic now
+	serving          [2]int           // how many of the A and AAAA records in all get traffic now
 	counters         [2][]counterIDs  // the counters for A and AAAA answers that are taken from all
 	byFamily         [2]*outcome      // replaces shares for A or AAAA if a serving locality lacks that family
 }
@@ -78,7 +81,7 @@ type prepared struct {
 
 	tables               atomic.Pointer[[]*table] // ordered by key, replaced as a whole; nil if there are none
 	mu                   sync.Mutex               // serialises building
-	gone                 bool                     // the service was replaced or removed, so new tables are not stored
+	retired              bool                     // the service was replaced or removed, so new tables are not stored
 	recordSets           []*localityRecords       // shared record sets, pruned when all tables are outdated
 	recordSetsGeneration uint64                   // the generation that recordSets belongs to; 0 before the first build
 }
@@ -89,7 +92,7 @@ func newPrepared(s *catalog.Service, topology *catalog.Topology, ramp locality.F
 		p.backends = locality.AllBackends(s)
 	}
 	p.backends = locality.InOwnNetwork(p.backends, topology)
-	p.absent = s.Headless && !slices.ContainsFunc(p.backends, func(b catalog.Backend) bool { return b.Set != nil && anyOpen(&b) })
+	p.absent = s.Headless && !slices.ContainsFunc(p.backends, func(b catalog.Backend) bool { return b.Set != nil && hasListableEndpoint(&b) })
 	p.byCluster = locality.PrefersLocalCluster(s)
 	for _, c := range []byte(s.Name.String()) {
 		p.hash = mix64(p.hash, uint64(c))
@@ -128,43 +131,47 @@ func (p *prepared) peek(key tableKey) *table {
 func compareKey(t *table, key tableKey) int { return cmp.Compare(t.key, key) }
 
 // build makes the table for a key and keeps it if the budget allows.
-func (p *prepared) build(w *snapshot, key tableKey, b *budget) *table {
+func (p *prepared) build(snap *snapshot, key tableKey, b *budget) *table {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if t := p.peek(key); t != nil && t.generation == w.generation {
+	if t := p.peek(key); t != nil && t.generation == snap.generation {
 		return t
 	}
-	if p.recordSetsGeneration == 0 {
+	if p.recordSetsGeneration == 0 { // the first build
 		p.families = familiesOf(p.backends)
 	}
-	res := p.resolve(w, key, 0)
-	if p.recordSetsGeneration != w.generation || p.tables.Load() == nil {
+	res := p.resolve(snap, key, 0)
+	if p.recordSetsGeneration != snap.generation || p.tables.Load() == nil {
 		p.recordSets = nil
-		p.recordSetsGeneration = w.generation
+		p.recordSetsGeneration = snap.generation
 	}
-	made := p.outcome(&res)
-	p.addFamilies(made, res)
-	made.unconfirmed = p.unconfirmed(w, key)
-	t := &table{key: key, generation: w.generation, outcome: p.reuseOutcome(made, w.generation)}
+	result := p.outcome(&res)
+	p.addFamilies(result, res)
+	result.unconfirmed = p.unconfirmed(snap, key)
+	t := &table{key: key, generation: snap.generation, outcome: p.reuseOutcome(result, snap.generation)}
 	p.keep(t, b)
 	return t
 }
 
 // buildTablesInUse builds the tables that queries have used in the previous version of the service,
 // so that the queries for a popular name do not wait for that after every change.
-func (p *prepared) buildTablesInUse(old *prepared, w *snapshot, b *budget) {
+func (p *prepared) buildTablesInUse(old *prepared, snap *snapshot, b *budget) {
 	for _, t := range old.allTables() {
 		if t.used.Load() {
-			p.build(w, t.key, b)
+			p.build(snap, t.key, b)
 		}
 	}
 }
 
 // resolve resolves the service for the clients of a TCP port, or of its addresses if port is 0.
-func (p *prepared) resolve(w *snapshot, key tableKey, port uint16) locality.Resolution {
-	at := w.localities[key.locality()]
-	in := locality.Input{Service: p.service, Conditions: w.latest.Load(), Client: at, Ramp: p.ramp, Port: port, Cluster: w.clusters[key.cluster()], DirectOnly: true}
-	if p.topology != nil && !follow.KnowsRegions(in.Conditions, p.service) { // the service is newer than the conditions, which lack one of its regions
+func (p *prepared) resolve(snap *snapshot, key tableKey, port uint16) locality.Resolution {
+	at := snap.localities[key.locality()]
+	in := locality.Input{
+		Service: p.service, Conditions: snap.latest.Load(), Ramp: p.ramp, Port: port,
+		Client: at, Cluster: snap.clusters[key.cluster()], DirectOnly: true,
+	}
+	if p.topology != nil && !follow.KnowsRegions(in.Conditions, p.service) {
+		// The service is newer than the conditions, which lack one of its regions.
 		in.Conditions = new(*in.Conditions)
 		in.Conditions.Topology = p.topology
 	}
@@ -176,9 +183,9 @@ func (p *prepared) resolve(w *snapshot, key tableKey, port uint16) locality.Reso
 
 // unconfirmed reports whether endpoints may exist that this replica does not know: the queried region,
 // or a region with the service, cannot confirm its state.
-func (p *prepared) unconfirmed(w *snapshot, key tableKey) bool {
-	region := w.localities[key.locality()].Region
-	if w.conditions.Isolated || w.conditions.Reach[region] >= catalog.ControlPlaneLost {
+func (p *prepared) unconfirmed(snap *snapshot, key tableKey) bool {
+	region := snap.localities[key.locality()].Region
+	if snap.conditions.Isolated || snap.conditions.Reach[region] >= catalog.ControlPlaneLost {
 		return true
 	}
 	return slices.ContainsFunc(p.backends, func(b catalog.Backend) bool {
@@ -190,16 +197,14 @@ func (p *prepared) unconfirmed(w *snapshot, key tableKey) bool {
 func (p *prepared) keep(t *table, b *budget) {
 	old := p.allTables()
 	i, found := slices.BinarySearchFunc(old, t.key, compareKey)
-	if p.gone || !found && !b.take() {
+	if p.retired || !found && !b.take() {
 		return
 	}
-	next := make([]*table, 0, len(old)+1)
-	next = append(next, old[:i]...)
-	next = append(next, t)
+	before, after := old[:i], old[i:]
 	if found {
-		i++
+		after = after[1:]
 	}
-	next = append(next, old[i:]...)
+	next := slices.Concat(before, []*table{t}, after)
 	p.tables.Store(&next)
 	p.newest.Store(t)
 }
@@ -231,7 +236,7 @@ func (p *prepared) sweep(b *budget) {
 func (p *prepared) retire(b *budget) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.gone = true
+	p.retired = true
 	b.give(len(p.allTables()))
 }
 
@@ -286,7 +291,7 @@ func (p *prepared) outcome(res *locality.Resolution) *outcome {
 			}
 			o.addShare(p.recordsFor(l), l.Weight, &sum)
 			if p.service.Headless {
-				o.first = all.count()
+				o.serving = all.count()
 			}
 		}
 	}
@@ -294,7 +299,7 @@ func (p *prepared) outcome(res *locality.Resolution) *outcome {
 	if p.service.Headless {
 		o.all = all.build(catalog.Locality{})
 		for i := range o.counters {
-			o.counters[i] = p.tallyIndex.together(o.counters[i])
+			o.counters[i] = p.tallyIndex.combine(o.counters[i])
 		}
 	}
 	return o
@@ -307,10 +312,10 @@ func (p *prepared) fitsMoreRecords(n [2]int) bool {
 
 // addCounters records that answers with all endpoints include a locality, for each address family that has
 // gained records.
-func (o *outcome) addCounters(n counterIDs, before, now [2]int) {
-	for i := range now {
-		if now[i] > before[i] {
-			o.counters[i] = append(o.counters[i], n)
+func (o *outcome) addCounters(ids counterIDs, before, after [2]int) {
+	for i := range after {
+		if after[i] > before[i] {
+			o.counters[i] = append(o.counters[i], ids)
 		}
 	}
 }
@@ -339,15 +344,15 @@ func (o *outcome) finish() {
 func (p *prepared) recordsFor(l *locality.Locality) *localityRecords {
 	builder := rrsetBuilder{ttl: p.ttl}
 	builder.addAll(l.Endpoints)
-	made := builder.build(l.Locality)
-	for _, at := range p.recordSets {
-		if at.at == made.at && at.a.equal(&made.a) && at.aaaa.equal(&made.aaaa) {
-			return at
+	built := builder.build(l.Locality)
+	for _, existing := range p.recordSets {
+		if existing.at == built.at && existing.a.equal(&built.a) && existing.aaaa.equal(&built.aaaa) {
+			return existing
 		}
 	}
-	made.counterIDs = p.tallyIndex.counterIDs(p.service.Name, l)
-	p.recordSets = append(p.recordSets, made)
-	return made
+	built.counterIDs = p.tallyIndex.counterIDs(p.service.Name, l)
+	p.recordSets = append(p.recordSets, built)
+	return built
 }
 
 // count returns how many A and AAAA records were gathered.
@@ -362,7 +367,7 @@ func (builder *rrsetBuilder) count() (n [2]int) {
 	return n
 }
 
-// budget limits the tables of all services together.
+// budget limits the number of tables of all services together.
 type budget struct {
 	left atomic.Int64
 }

@@ -13,13 +13,21 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// Each case checks one rule of the DNS RFCs. The bytes of a client subnet option (RFC 7871) are the family (two bytes), the
+// prefix length, the scope and the address.
 func TestProtocolRules(t *testing.T) {
 	s := newFixture(t).server()
 	zoneA := []string{svc + " A 10.1.0.1", svc + " A 10.1.0.2"}
 	for _, c := range []Case{
 		{Name: "RFC 2308 no data carries the SOA", Qname: svc, Qtype: mdns.TypeMX, Ns: []string{soa}},
 		{Name: "RFC 2308 a missing name carries the SOA", Qname: "x." + svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: []string{soa}},
-		{Name: "names outside the zone are refused", Qname: "example.com.", Qtype: mdns.TypeA, Rcode: mdns.RcodeRefused, NotAuthoritative: true},
+		{
+			Name:             "names outside the zone are refused",
+			Qname:            "example.com.",
+			Qtype:            mdns.TypeA,
+			Rcode:            mdns.RcodeRefused,
+			NotAuthoritative: true,
+		},
 		{Name: "RFC 8914 a refusal says why", Qname: "local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeRefused, NotAuthoritative: true,
 			Change: edns(1232), EDE: int(mdns.ExtendedErrorCodeNotAuthoritative)},
 		{Name: "the root is refused", Qname: ".", Qtype: mdns.TypeNS, Rcode: mdns.RcodeRefused, NotAuthoritative: true},
@@ -37,9 +45,11 @@ func TestProtocolRules(t *testing.T) {
 			}},
 		{Name: "class CH is refused", Qname: "clusterset.local.", Qtype: mdns.TypeTXT, Rcode: mdns.RcodeRefused, NotAuthoritative: true,
 			Change: func(m *mdns.Msg) { m.Question[0].Qclass = mdns.ClassCHAOS }},
-		{Name: "NOTIFY is not implemented", Qname: "clusterset.local.", Qtype: mdns.TypeSOA, Rcode: mdns.RcodeNotImplemented, NotAuthoritative: true,
+		{Name: "NOTIFY is not implemented",
+			Qname: "clusterset.local.", Qtype: mdns.TypeSOA, Rcode: mdns.RcodeNotImplemented, NotAuthoritative: true,
 			Change: func(m *mdns.Msg) { m.Opcode = mdns.OpcodeNotify }},
-		{Name: "UPDATE is not implemented", Qname: "clusterset.local.", Qtype: mdns.TypeSOA, Rcode: mdns.RcodeNotImplemented, NotAuthoritative: true,
+		{Name: "UPDATE is not implemented",
+			Qname: "clusterset.local.", Qtype: mdns.TypeSOA, Rcode: mdns.RcodeNotImplemented, NotAuthoritative: true,
 			Change: func(m *mdns.Msg) { m.Opcode = mdns.OpcodeUpdate }},
 		{Name: "RFC 9619 two questions are malformed", Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
 			Change: func(m *mdns.Msg) { m.Question = append(m.Question, m.Question[0]) }},
@@ -60,7 +70,8 @@ func TestProtocolRules(t *testing.T) {
 		{Name: "RFC 7871 an address with bits past the prefix is malformed", Qname: svc, Qtype: mdns.TypeA,
 			Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
 			Change: edns(1232, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 1, 20, 0, 10, 1, 0xff}})},
-		{Name: "RFC 7871 a scope in a question is malformed", Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
+		{Name: "RFC 7871 a scope in a question is malformed",
+			Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
 			Change: edns(1232, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 1, 8, 8, 10}})},
 		{Name: "RFC 7871 an unknown family is malformed", Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
 			Change: edns(1232, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 9, 8, 0, 10}})},
@@ -72,18 +83,33 @@ func TestProtocolRules(t *testing.T) {
 	}
 }
 
+// If a query has an OPT record, so must its error response. Each case changes an SOA query for the zone so that it is rejected.
 func TestRFC6891ErrorsEchoOPT(t *testing.T) {
 	s := newFixture(t).server()
 	for _, c := range []Case{
 		{Name: "NOTIFY", Rcode: mdns.RcodeNotImplemented, Change: func(m *mdns.Msg) { m.Opcode = mdns.OpcodeNotify }},
 		{Name: "UPDATE", Rcode: mdns.RcodeNotImplemented, Change: func(m *mdns.Msg) { m.Opcode = mdns.OpcodeUpdate }},
-		{Name: "another opcode without a question", Rcode: mdns.RcodeNotImplemented, Change: func(m *mdns.Msg) { m.Opcode, m.Question = 6, nil }},
+		{
+			Name:   "another opcode without a question",
+			Rcode:  mdns.RcodeNotImplemented,
+			Change: func(m *mdns.Msg) { m.Opcode, m.Question = 6, nil },
+		},
 		{Name: "another opcode with a bad option", Rcode: mdns.RcodeNotImplemented, Change: func(m *mdns.Msg) {
 			m.Opcode = mdns.OpcodeStatus
 			edns(1232, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 9, 8, 0, 10}})(m)
 		}},
-		{Name: "another class", Rcode: mdns.RcodeRefused, EDE: edeNotAuthoritative, Change: func(m *mdns.Msg) { m.Question[0].Qclass = mdns.ClassCHAOS }},
-		{Name: "a zone transfer", Rcode: mdns.RcodeRefused, EDE: edeNotSupported, Change: func(m *mdns.Msg) { m.Question[0].Qtype = mdns.TypeAXFR }},
+		{
+			Name:   "another class",
+			Rcode:  mdns.RcodeRefused,
+			EDE:    edeNotAuthoritative,
+			Change: func(m *mdns.Msg) { m.Question[0].Qclass = mdns.ClassCHAOS },
+		},
+		{
+			Name:   "a zone transfer",
+			Rcode:  mdns.RcodeRefused,
+			EDE:    edeNotSupported,
+			Change: func(m *mdns.Msg) { m.Question[0].Qtype = mdns.TypeAXFR },
+		},
 		{Name: "two questions", Rcode: mdns.RcodeFormatError, Change: func(m *mdns.Msg) { m.Question = append(m.Question, m.Question[0]) }},
 		{Name: "no question", Rcode: mdns.RcodeFormatError, Change: func(m *mdns.Msg) { m.Question = nil }},
 		{Name: "a question for OPT", Rcode: mdns.RcodeFormatError, Change: func(m *mdns.Msg) { m.Question[0].Qtype = mdns.TypeOPT }},
@@ -98,18 +124,21 @@ func TestRFC6891ErrorsEchoOPT(t *testing.T) {
 	}
 }
 
+// Packets that are shorter than a header, and responses, get no reply.
 func TestNonQueriesAreDropped(t *testing.T) {
 	s := newFixture(t).server()
 	m := new(mdns.Msg).SetQuestion(svc, mdns.TypeA)
 	m.Response = true
 	response, _ := m.Pack()
-	for _, p := range [][]byte{nil, {1}, make([]byte, 11), response} {
-		if got := askRaw(s, p, "10.1.0.9", false); len(got) != 0 {
+	for _, p := range [][]byte{nil, {1}, make([]byte, headerLen-1), response} {
+		if got := askRaw(s, p, westClient, overUDP); len(got) != 0 {
 			t.Errorf("%x was answered with %x", p, got)
 		}
 	}
 }
 
+// The EDNS client subnet selects the answer only if the sender is trusted, here 192.0.2.0/24. The response echoes it, with the
+// length of the matching network as its scope: 10.3.0.0/16 is asia-east, and fd01::/32 is us-west/b. The replica is in us-west/a.
 func TestRFC7871SubnetCountsFromTrustedSendersOnly(t *testing.T) {
 	s := newFixture(t).server()
 	const asia, west = svc + " A 10.3.0.1", svc + " A 10.1.0.1"
@@ -117,7 +146,7 @@ func TestRFC7871SubnetCountsFromTrustedSendersOnly(t *testing.T) {
 		name, client, subnet, answer string
 		scope                        uint8
 	}{
-		{name: "a trusted sender's subnet places the client", client: "192.0.2.1", subnet: "10.3.7.0/24", answer: asia, scope: 16},
+		{name: "a trusted sender's subnet locates the client", client: "192.0.2.1", subnet: "10.3.7.0/24", answer: asia, scope: 16},
 		{name: "an untrusted sender's subnet is ignored", client: "198.51.100.1", subnet: "10.3.7.0/24", answer: west, scope: 0},
 		{
 			name:   "an untrusted sender is located by its own address",
@@ -161,6 +190,8 @@ func TestRFC7871SubnetCountsFromTrustedSendersOnly(t *testing.T) {
 	}
 }
 
+// The cookie equals the RFC's test vector. It is valid only for the same address, from five minutes before its timestamp to an
+// hour after.
 func TestRFC9018ServerCookieOfTheSpecification(t *testing.T) {
 	secret, _ := hex.DecodeString("e5e973e5a6b2a43f48e7dc849e37bfcf")
 	client, _ := hex.DecodeString("2464c4abcf10c957")
@@ -171,32 +202,36 @@ func TestRFC9018ServerCookieOfTheSpecification(t *testing.T) {
 		t.Errorf("cookie %s, want %s", got, want)
 	}
 	cookie := c.append(nil, client, from, at)
-	for _, x := range []struct {
+	for _, tt := range []struct {
 		from string
-		at   time.Duration
+		age  time.Duration
 		want bool
 	}{
-		{"198.51.100.100", 0, true}, {"198.51.100.101", 0, false},
-		{"198.51.100.100", 61 * time.Minute, false}, {"198.51.100.100", -4 * time.Minute, true}, {"198.51.100.100", -6 * time.Minute, false},
+		{from: "198.51.100.100", want: true},
+		{from: "198.51.100.101", want: false},
+		{from: "198.51.100.100", age: 61 * time.Minute, want: false},
+		{from: "198.51.100.100", age: -4 * time.Minute, want: true},
+		{from: "198.51.100.100", age: -6 * time.Minute, want: false},
 	} {
-		if got := c.valid(cookie, netip.MustParseAddr(x.from), at.Add(x.at)); got != x.want {
-			t.Errorf("valid from %s after %v: %v", x.from, x.at, got)
+		if got := c.valid(cookie, netip.MustParseAddr(tt.from), at.Add(tt.age)); got != tt.want {
+			t.Errorf("valid from %s after %v: got %v, want %v", tt.from, tt.age, got, tt.want)
 		}
 	}
 }
 
+// The response has the client's cookie followed by a server cookie, even if the query has no question.
 func TestRFC7873CookiesAreAnswered(t *testing.T) {
 	s := newFixture(t).server()
 	m := new(mdns.Msg).SetQuestion(svc, mdns.TypeA)
 	edns(1232, &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"})(m)
-	r := ask(t, s, m, "10.1.0.9")
+	r := ask(t, s, m, westClient)
 	c, ok := r.IsEdns0().Option[0].(*mdns.EDNS0_COOKIE)
 	if !ok || len(c.Cookie) != 2*cookieLen || !strings.HasPrefix(c.Cookie, "0011223344556677") {
-		t.Fatalf("cookie %v", r.IsEdns0())
+		t.Fatalf("got %v, want the client cookie and a server cookie", r.IsEdns0())
 	}
 	m.Question = nil // RFC 7873 5.4
-	if r := ask(t, s, m, "10.1.0.9"); r.Rcode != mdns.RcodeSuccess || len(r.IsEdns0().Option) != 1 {
-		t.Errorf("a question for a cookie alone: %v", r)
+	if r := ask(t, s, m, westClient); r.Rcode != mdns.RcodeSuccess || len(r.IsEdns0().Option) != 1 {
+		t.Errorf("a question for a cookie alone: want NOERROR with the cookie, got %v", r)
 	}
 }
 
@@ -210,7 +245,7 @@ func TestRateLimitWithholdsRecordsFromUnverifiedClients(t *testing.T) {
 	edns(1232, &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"})(m)
 	r := ask(t, s, m, "203.0.113.1")
 	if r.Rcode != mdns.RcodeBadCookie || len(r.Answer) != 0 {
-		t.Fatalf("got %v", r)
+		t.Fatalf("want BADCOOKIE without records, got %v", r)
 	}
 	m.IsEdns0().Option = r.IsEdns0().Option
 	if r := ask(t, s, m, "203.0.113.1"); len(r.Answer) == 0 {
@@ -218,10 +253,10 @@ func TestRateLimitWithholdsRecordsFromUnverifiedClients(t *testing.T) {
 	}
 	s.nextDrawPeriod()
 	if r := ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeA), "203.0.113.1"); len(r.Answer) == 0 {
-		t.Errorf("the next second: %v", r)
+		t.Errorf("want an answer in the next second, got %v", r)
 	}
 	for range 10 {
-		if r := ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeA), "10.1.0.9"); len(r.Answer) == 0 {
+		if r := ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeA), westClient); len(r.Answer) == 0 {
 			t.Fatalf("a client in a known network must not be limited, got %v", r)
 		}
 	}
@@ -233,14 +268,14 @@ func TestRFC7766AnswersThatDoNotFitAreTruncated(t *testing.T) {
 	const q = "_http._tcp." + svc
 	m := new(mdns.Msg).SetQuestion(q, mdns.TypeSRV)
 	packet, _ := m.Pack()
-	if r := unpack(t, askRaw(s, packet, "10.1.0.9", true)); r.Truncated || len(r.Answer) != 9 {
-		t.Errorf("over TCP: %v", r)
+	if r := unpack(t, askRaw(s, packet, westClient, overTCP)); r.Truncated || len(r.Answer) != 9 {
+		t.Errorf("over TCP: want all 9 records, got %v", r)
 	}
 	edns(600)(m)
 	packet, _ = m.Pack()
-	got := askRaw(s, packet, "10.1.0.9", false)
+	got := askRaw(s, packet, westClient, overUDP)
 	if r := unpack(t, got); !r.Truncated || len(r.Answer) == 0 || len(r.Answer) == 9 || len(got) > 600 {
-		t.Errorf("%d bytes: expected some of the records, and that there are more: %v", len(got), r)
+		t.Errorf("%d bytes: expected some of the records, and the TC bit: %v", len(got), r)
 	}
 }
 
@@ -252,28 +287,33 @@ func TestTruncatedAnswerKeepsRecordsThatFit(t *testing.T) {
 	for i := range 250 {
 		all = append(all, ep(netip.AddrFrom4([4]byte{10, 1, 7, byte(i)}).String(), "a"), ep(fmt.Sprintf("fd01::7:%x", i+1), "a"))
 	}
-	f.upsert("us-west", set("us-west-1", many, true, all...))
+	f.upsert("us-west", headlessSet("us-west-1", many, all...))
 	s := f.server()
 	const name = "many.shop.svc.clusterset.local."
 	for _, c := range []struct {
-		qname                string
-		qtype                uint16
-		size                 uint16 // the EDNS buffer size; 0 for no EDNS
-		tcp                  bool
-		atLeast, atMost      int
-		truncated, coversAll bool
+		qname           string
+		qtype           uint16
+		size            uint16 // the EDNS buffer size; 0 for no EDNS
+		tcp             bool
+		atLeast, atMost int // the number of records in each answer
+		truncated       bool
+		coversAll       bool // the answers together contain all 250 addresses of the family
 	}{
-		{qname: name, qtype: mdns.TypeA, size: 0, atLeast: 28, atMost: 29, truncated: true, coversAll: true},
-		{qname: name, qtype: mdns.TypeAAAA, size: 0, atLeast: 15, atMost: 16, truncated: true, coversAll: true},
+		{qname: name, qtype: mdns.TypeA, atLeast: 28, atMost: 29, truncated: true, coversAll: true},
+		{qname: name, qtype: mdns.TypeAAAA, atLeast: 15, atMost: 16, truncated: true, coversAll: true},
 		{qname: name, qtype: mdns.TypeA, size: 1232, atLeast: 70, atMost: 75, truncated: true, coversAll: true},
-		{qname: name, qtype: mdns.TypeA, size: 0, tcp: true, atLeast: 250, atMost: 250, coversAll: true},
-		{qname: name, qtype: mdns.TypeAAAA, size: 0, tcp: true, atLeast: 250, atMost: 250, coversAll: true},
-		{qname: "_http._tcp." + name, qtype: mdns.TypeSRV, size: 0, atLeast: 5, atMost: 20, truncated: true, coversAll: false},
-		{qname: "_http._tcp." + name, qtype: mdns.TypeSRV, size: 0, tcp: true, atLeast: 500, atMost: 500, coversAll: false},
-		{qname: name, qtype: mdns.TypeSRV, size: 0, tcp: true, atLeast: 800, atMost: 1000, coversAll: false},
+		{qname: name, qtype: mdns.TypeA, tcp: true, atLeast: 250, atMost: 250, coversAll: true},
+		{qname: name, qtype: mdns.TypeAAAA, tcp: true, atLeast: 250, atMost: 250, coversAll: true},
+		{qname: "_http._tcp." + name, qtype: mdns.TypeSRV, atLeast: 5, atMost: 20, truncated: true},
+		{qname: "_http._tcp." + name, qtype: mdns.TypeSRV, tcp: true, atLeast: 500, atMost: 500},
+		{qname: name, qtype: mdns.TypeSRV, tcp: true, atLeast: 800, atMost: 1000},
 	} {
 		seen := map[string]bool{}
-		for i := 0; i == 0 || !c.tcp && i < 400; i++ {
+		queries := 400 // each UDP answer starts at a random address
+		if c.tcp {
+			queries = 1
+		}
+		for range queries {
 			m := new(mdns.Msg).SetQuestion(c.qname, c.qtype)
 			if c.size > 0 {
 				edns(c.size)(m)
@@ -282,9 +322,10 @@ func TestTruncatedAnswerKeepsRecordsThatFit(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			raw := askRaw(s, packet, "10.1.0.9", c.tcp)
+			raw := askRaw(s, packet, westClient, c.tcp)
 			r := unpack(t, raw)
-			if n := len(r.Answer); n < c.atLeast || n > c.atMost || r.Truncated != c.truncated || !c.tcp && len(raw) > max(512, int(c.size)) {
+			exceedsBuffer := !c.tcp && len(raw) > max(512, int(c.size))
+			if n := len(r.Answer); n < c.atLeast || n > c.atMost || r.Truncated != c.truncated || exceedsBuffer {
 				t.Fatalf("%s %d, %d bytes over TCP %v: expected %d to %d records and truncated %v, found %d, %v, in %d bytes",
 					c.qname, c.qtype, c.size, c.tcp, c.atLeast, c.atMost, c.truncated, n, r.Truncated, len(raw))
 			}
@@ -298,6 +339,8 @@ func TestTruncatedAnswerKeepsRecordsThatFit(t *testing.T) {
 	}
 }
 
+// A headless service with 5000 endpoints gets the maximum number of records. The TC bit stays clear, because no transport is
+// larger.
 func TestLargeServiceInOneZoneIsAnsweredOverTCP(t *testing.T) {
 	f := newFixture(t)
 	huge := catalog.ServiceName{Namespace: "shop", Name: "huge"}
@@ -305,9 +348,9 @@ func TestLargeServiceInOneZoneIsAnsweredOverTCP(t *testing.T) {
 	for i := range 5000 {
 		all = append(all, ep(netip.AddrFrom4([4]byte{10, 1, byte(64 + i>>8), byte(i)}).String(), "a"))
 	}
-	f.upsert("us-west", set("us-west-1", huge, true, all...))
+	f.upsert("us-west", headlessSet("us-west-1", huge, all...))
 	packet, _ := new(mdns.Msg).SetQuestion("huge.shop.svc.clusterset.local.", mdns.TypeA).Pack()
-	if r := unpack(t, askRaw(f.server(), packet, "10.1.0.9", true)); r.Truncated || len(r.Answer) != 1000 { // maxRecords
+	if r := unpack(t, askRaw(f.server(), packet, westClient, overTCP)); r.Truncated || len(r.Answer) != 1000 { // maxRecords
 		t.Errorf("expected 1000 records, found %d, truncated %v", len(r.Answer), r.Truncated)
 	}
 }
@@ -318,13 +361,14 @@ func TestAdditionalSectionHasNoDuplicates(t *testing.T) {
 	one := catalog.ServiceName{Namespace: "shop", Name: "one"}
 	moved := ep("10.1.6.1", "a")
 	moved.Ports = map[string]uint16{"http": 8080}
-	f.upsert("us-west", set("us-west-1", one, false, ep("10.1.6.1", "a")), set("us-west.two", one, false, moved))
+	f.upsert("us-west", set("us-west-1", one, ep("10.1.6.1", "a")), set("us-west.two", one, moved))
 	const name, target = "_http._tcp.one.shop.svc.clusterset.local.", "10-1-6-1.one.shop.svc.clusterset.local."
 	Case{Qname: name, Qtype: mdns.TypeSRV, Change: edns(1232),
 		Answer: []string{name + " SRV 0 5000 80 " + target, name + " SRV 0 5000 8080 " + target},
 		Extra:  []string{target + " A 10.1.6.1"}}.run(t, f.server())
 }
 
+// The name server's records and glue have the addresses of Config.Announced. A family without one has no record.
 func TestNameServerUsesAnnouncedAddresses(t *testing.T) {
 	const ns = "ns.dns.clusterset.local."
 	s := newFixture(t).server(func(c *Config) {
@@ -342,6 +386,7 @@ func TestNameServerUsesAnnouncedAddresses(t *testing.T) {
 	Case{Qname: ns, Qtype: mdns.TypeAAAA, Ns: []string{soa}}.run(t, s)
 }
 
+// xds.ZONE has the addresses that Config.XDS returns, and does not exist if that is nil.
 func TestXDSNameListsAllReplicas(t *testing.T) {
 	const xds = "xds.clusterset.local."
 	s := newFixture(t).server(func(c *Config) {
@@ -355,11 +400,22 @@ func TestXDSNameListsAllReplicas(t *testing.T) {
 	Case{Qname: xds, Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: []string{soa}}.run(t, newFixture(t).server())
 }
 
+// The server keeps answering with data that it cannot confirm, and adds the extended error "Stale Answer" or "Stale NXDOMAIN
+// Answer".
 func TestRFC8914StaleAnswersAreMarked(t *testing.T) {
 	f := newFixture(t)
 	f.cat.SetReachability(catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": catalog.ControlPlaneLost}}, epoch)
 	s := f.server()
-	Case{Qname: svc, Qtype: mdns.TypeA, Client: "10.3.0.9", Change: edns(1232), Answer: []string{svc + " A 10.3.0.1"}, EDE: edeStale}.run(t, s)
+	Case{
+		Qname:  svc,
+		Qtype:  mdns.TypeA,
+		Client: "10.3.0.9",
+		Change: edns(1232),
+		Answer: []string{svc + " A 10.3.0.1"},
+		EDE:    edeStale,
+	}.run(t, s)
+
+	// The replica reaches no other region, so it cannot confirm remote endpoints, or that a name does not exist.
 	f.cat.SetReachability(catalog.Reachability{
 		Isolated: true,
 		Regions:  map[string]catalog.Reach{"asia-east": catalog.Silent, "eu-central": catalog.Silent},
@@ -382,12 +438,17 @@ func TestRFC8914StaleAnswersAreMarked(t *testing.T) {
 	}.run(t, s)
 }
 
+// An empty answer gets the extended error "Stale Answer" if an unreachable region might have matching endpoints by now. Every
+// query in the table has an empty answer: shop/catalog has one IPv4 endpoint in eu-central, and asia-east has no IPv6 endpoints.
 func TestRFC8914StaleEmptyAnswersAreMarked(t *testing.T) {
 	const pinned = "checkout.shop.svc.asia-east.region.clusterset.local."
-	lost := func(reach catalog.Reach) catalog.Reachability {
+	asiaIs := func(reach catalog.Reach) catalog.Reachability {
 		return catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": reach}}
 	}
-	isolated := catalog.Reachability{Isolated: true, Regions: map[string]catalog.Reach{"asia-east": catalog.Silent, "eu-central": catalog.Silent}}
+	isolated := catalog.Reachability{
+		Isolated: true,
+		Regions:  map[string]catalog.Reach{"asia-east": catalog.Silent, "eu-central": catalog.Silent},
+	}
 	for _, c := range []struct {
 		name  string
 		reach catalog.Reachability
@@ -424,43 +485,43 @@ func TestRFC8914StaleEmptyAnswersAreMarked(t *testing.T) {
 			ede:   edeStale,
 		},
 		{name: "a TXT query while isolated", reach: isolated, asked: svc, qtype: mdns.TypeTXT, ede: edeStale},
-		{name: "a pinned region that is out", reach: lost(catalog.Out), asked: pinned, qtype: mdns.TypeAAAA, ede: edeStale},
+		{name: "a pinned region that is out", reach: asiaIs(catalog.Out), asked: pinned, qtype: mdns.TypeAAAA, ede: edeStale},
 		{
 			name:  "a port in a pinned region that is out",
-			reach: lost(catalog.Out),
+			reach: asiaIs(catalog.Out),
 			asked: "_http._tcp.catalog.shop.svc.asia-east.region.clusterset.local.",
 			qtype: mdns.TypeSRV,
 			ede:   edeStale,
 		},
 		{
 			name:  "a pinned region without its control plane",
-			reach: lost(catalog.ControlPlaneLost),
+			reach: asiaIs(catalog.ControlPlaneLost),
 			asked: pinned,
 			qtype: mdns.TypeAAAA,
 			ede:   edeStale,
 		},
 		{
 			name:  "a pinned region without its control plane and without the service",
-			reach: lost(catalog.ControlPlaneLost),
+			reach: asiaIs(catalog.ControlPlaneLost),
 			asked: "catalog.shop.svc.asia-east.region.clusterset.local.",
 			qtype: mdns.TypeA,
 			ede:   edeStale,
 		},
 		{
 			name:  "another pinned region",
-			reach: lost(catalog.Out),
+			reach: asiaIs(catalog.Out),
 			asked: "catalog.shop.svc.us-west.region.clusterset.local.",
 			qtype: mdns.TypeA,
 			ede:   0,
 		},
 		{
 			name:  "a service that is elsewhere",
-			reach: lost(catalog.Out),
+			reach: asiaIs(catalog.Out),
 			asked: "catalog.shop.svc.clusterset.local.",
 			qtype: mdns.TypeAAAA,
 			ede:   0,
 		},
-		{name: "confirmed by all regions", reach: lost(catalog.Reachable), asked: pinned, qtype: mdns.TypeAAAA, ede: 0},
+		{name: "confirmed by all regions", reach: asiaIs(catalog.Reachable), asked: pinned, qtype: mdns.TypeAAAA, ede: 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f := newFixture(t)
@@ -468,8 +529,10 @@ func TestRFC8914StaleEmptyAnswersAreMarked(t *testing.T) {
 			Case{Qname: c.asked, Qtype: c.qtype, Change: edns(1232), Ns: []string{soa}, EDE: c.ede}.run(t, f.server())
 		})
 	}
+
+	// An answer with confirmed local endpoints is not stale, although the service also runs in the unreachable region.
 	f := newFixture(t)
-	f.cat.SetReachability(lost(catalog.Out), epoch)
+	f.cat.SetReachability(asiaIs(catalog.Out), epoch)
 	Case{Qname: svc, Qtype: mdns.TypeA, Change: edns(1232), Answer: []string{svc + " A 10.1.0.1", svc + " A 10.1.0.2"}}.run(t, f.server())
 }
 

@@ -9,8 +9,7 @@ import (
 )
 
 // NewPublic returns a server for the public zone, which has the host names of ingress gateways, and the records
-// that zone.Records returns.
-// Of base it uses only the region, Refused, and the fields from Rand on.
+// that zone.Records returns. Of base it uses only the region, Refused, Rand, Clock, Logger and Registerer.
 func NewPublic(zone publiczone.Config, base Config, cat Catalog) (*Server, error) {
 	zone = zone.WithDefaults()
 	if err := zone.Validate(); err != nil {
@@ -49,7 +48,7 @@ type publicZone struct {
 	nameServers [][]byte // in wire form, with the root label
 	// clients has only the configured networks. Those that clusters announce are private.
 	clients *catalog.Conditions
-	// records may be nil.
+	// records returns the zone's TXT, CAA and CNAME records. It may be nil.
 	records func() publiczone.Records
 
 	hosts     nameTable[prepared]
@@ -100,21 +99,21 @@ func (z *publicZone) set(name catalog.ServiceName, p *prepared) {
 
 // find returns the service of a name, or nil. As in the Gateway API, and unlike in RFC 4592, a wildcard matches
 // every name below it that has no closer match. exists is also true for a name that only has others below it.
-func (z *publicZone) find(n names) (p *prepared, exists bool) {
-	from := func(label int) []byte { return n.q.name[n.q.starts[label]:n.q.starts[n.n]] }
-	p = z.hosts.get(from(0))
-	for label := 1; p == nil && label <= n.n; label++ {
-		p = z.wildcards.get(from(label))
+func (z *publicZone) find(n relativeName) (p *prepared, exists bool) {
+	suffixFrom := func(label int) []byte { return n.q.name[n.q.starts[label]:n.q.starts[n.count]] }
+	p = z.hosts.get(suffixFrom(0))
+	for label := 1; p == nil && label <= n.count; label++ {
+		p = z.wildcards.get(suffixFrom(label))
 	}
-	return p, p != nil || n.n == 0 || z.parents.get(from(0)) != nil
+	return p, p != nil || n.count == 0 || z.parents.get(suffixFrom(0)) != nil
 }
 
 // recordsAt returns the records of a name besides its addresses. The host name of a gateway is never an alias.
-func (z *publicZone) recordsAt(n names) (records []publiczone.Record, exists bool) {
+func (z *publicZone) recordsAt(n relativeName) (records []publiczone.Record, exists bool) {
 	if z.records == nil {
 		return nil, false
 	}
-	key := n.q.name[:n.q.starts[n.n]]
+	key := n.q.name[:n.q.starts[n.count]]
 	records, exists = z.records()[string(key)]
 	if publiczone.IsAlias(records) && z.hosts.get(key) != nil {
 		return nil, true
@@ -122,21 +121,22 @@ func (z *publicZone) recordsAt(n names) (records []publiczone.Record, exists boo
 	return records, exists
 }
 
-// resolvePublic answers a query about a name of the public zone. Every sender counts as a shared resolver, and none
-// is exempt from the rate limit for being known. A client subnet only selects among public addresses, so it needs no trust.
-func (w *worker) resolvePublic(snapshot *snapshot, p peer, n names) {
+// resolvePublic answers a query for the public zone. Every sender is treated as a shared resolver, and the rate limit applies to
+// configured networks too. Any sender's client subnet is used, because it only selects among public addresses.
+func (w *worker) resolvePublic(snapshot *snapshot, p peer, n relativeName) {
 	if !p.tcp && !w.admit(p) {
 		return
 	}
 	w.flags |= flagAA
-	zoneAt := headerLen + int(w.q.starts[n.n])
+	zoneAt := headerLen + int(w.q.starts[n.count])
 	service, exists := w.s.public.find(n)
-	qtype, isApex := w.q.qtype, n.n == 0
+	qtype := w.q.qtype
+	isApex := n.count == 0
 	records, hasRecords := w.s.public.recordsAt(n)
 	switch {
 	case !exists && !hasRecords:
 		w.rcode = rcodeName
-	case publiczone.IsAlias(records): // resolvers follow it themselves
+	case publiczone.IsAlias(records): // resolvers follow the CNAME themselves
 		w.publicRecords(records, publiczone.TypeCNAME)
 	case qtype == publiczone.TypeTXT || qtype == publiczone.TypeCAA:
 		w.publicRecords(records, qtype)

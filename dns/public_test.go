@@ -25,11 +25,13 @@ func publicName(label string) catalog.ServiceName {
 }
 
 func publicSet(cluster, label string, endpoints ...catalog.Endpoint) catalog.Record {
-	r := set(cluster, publicName(label), false, endpoints...)
+	r := set(cluster, publicName(label), endpoints...)
 	r.Set.Source, r.Set.Ports = publiczone.Source, nil
 	return r
 }
 
+// newPublicFixture serves app.example.com from us-west. The names of the services encode host names: "zone-apex" is the zone
+// itself, "-dot-" is a dot, and "any-host" is "*". Only www also has a gateway in eu-central, 203.0.113.101.
 func newPublicFixture(t *testing.T) (*fixture, *Server) {
 	f := newFixture(t)
 	f.upsert("us-west",
@@ -39,8 +41,8 @@ func newPublicFixture(t *testing.T) (*fixture, *Server) {
 		publicSet("us-west-1", "any-host-dot-pr", ep("203.0.113.4", "")),
 		publicSet("us-west-1", "any-host-dot-b-dot-pr", ep("203.0.113.5", "")),
 		publicSet("us-west-1", "main-dot-pr", ep("203.0.113.6", "")),
-		set("us-west.two", publicName("www"), false, ep("10.1.9.9", "")),
-		set("us-west.two", publicName("exported"), false, ep("10.1.9.9", "")),
+		set("us-west.two", publicName("www"), ep("10.1.9.9", "")),
+		set("us-west.two", publicName("exported"), ep("10.1.9.9", "")),
 	)
 	f.upsert("eu-central", publicSet("eu-central-1", "www", ep("203.0.113.101", "")))
 	s, err := NewPublic(publiczone.Config{
@@ -72,6 +74,8 @@ func noPublicName(host string) Case {
 	return c
 }
 
+// The gateways publish www, the apex, api.v1.eu, *.pr (203.0.113.4), *.b.pr (.5) and main.pr (.6). The closest match answers, and
+// parents exist without records. Internal names, and ordinary services in the public namespace, must not be visible.
 func TestPublicZoneHasOnlyHostNamesOfGateways(t *testing.T) {
 	_, s := newPublicFixture(t)
 	const www, apex = "www.app.example.com.", "app.example.com."
@@ -119,6 +123,8 @@ func TestPublicZoneHasOnlyHostNamesOfGateways(t *testing.T) {
 	}
 }
 
+// The public zone uses the client subnet of untrusted senders too. 198.18.0.0/15 is configured as eu-central, whose gateway is
+// 203.0.113.101.
 func TestPublicAnswersFollowTheClientSubnetOfAnyResolver(t *testing.T) {
 	_, s := newPublicFixture(t)
 	m := new(mdns.Msg).SetQuestion("www.app.example.com.", mdns.TypeA)
@@ -130,6 +136,8 @@ func TestPublicAnswersFollowTheClientSubnetOfAnyResolver(t *testing.T) {
 	}
 }
 
+// www fails over from us-west's gateway to eu-central's (203.0.113.101), and still resolves if both are unhealthy. A removed host
+// name, api.v1.eu, disappears together with its parents.
 func TestPublicAnswersFollowHealthAndRemovals(t *testing.T) {
 	f, s := newPublicFixture(t)
 	down := func(address string) catalog.Endpoint {
@@ -137,7 +145,7 @@ func TestPublicAnswersFollowHealthAndRemovals(t *testing.T) {
 		e.Health = catalog.Unhealthy
 		return e
 	}
-	changed := catalog.Changes{Services: []catalog.ServiceName{publicName("www"), publicName("api-dot-v1-dot-eu"), shop}}
+	changed := catalog.Changes{Services: []catalog.ServiceName{publicName("www"), publicName("api-dot-v1-dot-eu"), checkoutService}}
 	f.upsert("us-west", publicSet("us-west-1", "www", down("203.0.113.1")))
 	s.apply(changed, epoch)
 	publicCase("www.", unknownClient, "203.0.113.101").run(t, s)
@@ -155,6 +163,7 @@ func TestPublicAnswersFollowHealthAndRemovals(t *testing.T) {
 	noPublicName("eu.").run(t, s)
 }
 
+// The limit of 50 UDP answers a second also applies to a client in a configured network. TCP is not limited.
 func TestPublicZoneLimitsTheRateOfListedClientsToo(t *testing.T) {
 	_, s := newPublicFixture(t)
 	m := new(mdns.Msg).SetQuestion("www.app.example.com.", mdns.TypeA)
@@ -166,11 +175,13 @@ func TestPublicZoneLimitsTheRateOfListedClientsToo(t *testing.T) {
 		t.Errorf("expected 50 answers and then truncated ones, found %d", answered)
 	}
 	packet, _ := m.Pack()
-	if r := unpack(t, askRaw(s, packet, european, true)); len(r.Answer) != 1 {
+	if r := unpack(t, askRaw(s, packet, european, overTCP)); len(r.Answer) != 1 {
 		t.Errorf("expected an answer over TCP, found %v", r)
 	}
 }
 
+// TXT, CAA and CNAME records are served beside the gateways' host names, here www and *.pr. A CNAME wins over a wildcard, but not
+// over an exact host name. A case without data expects an empty NOERROR.
 func TestPublicZoneHasOtherRecords(t *testing.T) {
 	_, s := newPublicFixture(t)
 	records := publiczone.Records{}
@@ -211,17 +222,18 @@ func TestPublicZoneHasOtherRecords(t *testing.T) {
 	}
 }
 
+// While the cluster us-west-1 is evacuated, www moves to the gateway in eu-central (203.0.113.101).
 func TestPublicAnswersFollowAScopedEvacuation(t *testing.T) {
 	f, s := newPublicFixture(t)
 	scope := catalog.Scope{Region: "us-west", Cluster: "us-west-1"}
 	spec, _ := json.Marshal(catalog.ScopedEvacuation{
 		Scope:   scope,
-		Target:  1_000_000,
+		Target:  1_000_000, // all traffic, in parts per million
 		Started: epoch,
 		Shape:   catalog.Shape{Hold: catalog.Duration(time.Hour)},
 	})
 	f.upsert("us-west", object(catalog.KindScopedEvacuation, scope.Key(catalog.KindScopedEvacuation).Name, string(spec)))
 	s.apply(catalog.Changes{All: true}, epoch)
 	publicCase("www.", unknownClient, "203.0.113.101").run(t, s)
-	publicCase("main.pr.", unknownClient, "203.0.113.6").run(t, s) // it has no other gateway
+	publicCase("main.pr.", unknownClient, "203.0.113.6").run(t, s) // this host has no other gateway, so it stays
 }

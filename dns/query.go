@@ -68,14 +68,16 @@ func (q *query) scanQuestion(b []byte) bool {
 	for q.labels = 0; n < len(b) && b[n] != 0; q.labels++ {
 		q.starts[q.labels] = uint8(n)
 		length := int(b[n])
-		if n += 1 + length; length > 63 || n >= maxName {
+		n += 1 + length
+		if length > 63 || n >= maxName {
 			return false
 		}
 	}
 	if n+5 > len(b) { // the root label, the type and the class
 		return false
 	}
-	q.starts[q.labels], q.nameLen = uint8(n), n+1
+	q.starts[q.labels] = uint8(n)
+	q.nameLen = n + 1
 	for i, c := range b[:n+1] { // a length is at most 63, so it is never a capital letter
 		if 'A' <= c && c <= 'Z' {
 			c += 'a' - 'A'
@@ -93,12 +95,13 @@ func (q *query) scanOPT(b []byte) bool {
 	if len(b) < fixed || b[0] != 0 || binary.BigEndian.Uint16(b[1:]) != typeOPT {
 		return false
 	}
-	q.edns, q.version, q.do = true, b[6], b[7]&0x80 != 0
+	q.edns = true
+	q.version, q.do = b[6], b[7]&0x80 != 0
 	q.size = max(minUDP, int(binary.BigEndian.Uint16(b[3:])))
 	if q.version != 0 || int(binary.BigEndian.Uint16(b[9:])) != len(b)-fixed {
 		return false
 	}
-	for b = b[fixed:]; len(b) >= 4; {
+	for b = b[fixed:]; len(b) >= 4; { // each option has a code (2), a length (2) and its data
 		end := 4 + int(binary.BigEndian.Uint16(b[2:]))
 		if end > len(b) || !q.setOption(binary.BigEndian.Uint16(b), b[4:end]) {
 			return false
@@ -116,7 +119,7 @@ func (q *query) setOption(code uint16, data []byte) bool {
 		return q.ecs.parse(data)
 	case code == optCookie && q.cookie == nil:
 		if len(data) != 8 && (len(data) < 16 || len(data) > 40) {
-			return false // RFC 7873 5.2.2
+			return false // a client cookie has 8 bytes, and the optional server cookie 8 to 32 (RFC 7873 5.2.2)
 		}
 		q.cookie = data
 	}
@@ -132,12 +135,13 @@ func (s *subnet) parse(data []byte) bool {
 	var address [16]byte
 	copy(address[:], data[4:])
 	s.raw = data
-	switch bits := int(data[2]); binary.BigEndian.Uint16(data) {
+	bits := int(data[2])
+	switch binary.BigEndian.Uint16(data) {
 	case 0:
 		return bits == 0 // the client asks the server not to use its address
-	case 1:
+	case 1: // IPv4
 		s.prefix = netip.PrefixFrom(netip.AddrFrom4([4]byte(address[:4])), bits)
-	case 2:
+	case 2: // IPv6
 		s.prefix = netip.PrefixFrom(netip.AddrFrom16(address), bits)
 	}
 	return s.prefix.IsValid() && s.prefix.Masked() == s.prefix

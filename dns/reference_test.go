@@ -35,44 +35,46 @@ func (r *reference) answer(name string, qtype uint16, client netip.Addr) expecte
 	if name != "clusterset.local." && !strings.HasSuffix(name, ".clusterset.local.") {
 		return expected{rcode: mdns.RcodeRefused}
 	}
-	l := strings.Split(strings.TrimSuffix(strings.TrimSuffix(name, "clusterset.local."), "."), ".")
-	active := l[len(l)-1] == "active"
+	labels := strings.Split(strings.TrimSuffix(strings.TrimSuffix(name, "clusterset.local."), "."), ".")
+	active := labels[len(labels)-1] == "active"
 	if active {
-		l = l[:len(l)-1]
+		labels = labels[:len(labels)-1]
 	}
-	k := len(l)
+	k := len(labels)
 	switch {
 	case k == 0:
 		return expected{}
-	case l[0] == "" && k == 1, name == "dns-version.clusterset.local.", name == "dns.clusterset.local.", name == "ns.dns.clusterset.local.":
+	case labels[0] == "" && k == 1,
+		name == "dns-version.clusterset.local.", name == "dns.clusterset.local.", name == "ns.dns.clusterset.local.":
 		return expected{}
-	case l[k-1] == "svc":
-		return r.below(l[:k-1], "", active, name, qtype, client)
-	case l[k-1] == "region" && (k == 1 || r.known(l[k-2]) && k == 2):
+	case labels[k-1] == "svc":
+		return r.below(labels[:k-1], "", active, name, qtype, client)
+	case labels[k-1] == "region" && (k == 1 || r.known(labels[k-2]) && k == 2):
 		return expected{}
-	case l[k-1] == "region" && k > 2 && r.known(l[k-2]) && l[k-3] == "svc":
-		return r.below(l[:k-3], l[k-2], active, name, qtype, client)
+	case labels[k-1] == "region" && k > 2 && r.known(labels[k-2]) && labels[k-3] == "svc":
+		return r.below(labels[:k-3], labels[k-2], active, name, qtype, client)
 	}
 	return expected{rcode: mdns.RcodeNameError}
 }
 
 func (r *reference) known(region string) bool { return slices.Contains(r.cond.Regions(), region) }
 
-func (r *reference) below(l []string, pin string, active bool, name string, qtype uint16, client netip.Addr) expected {
+// below answers for the labels in front of "svc". pin is the region that the name is pinned to, if any.
+func (r *reference) below(labels []string, pin string, active bool, name string, qtype uint16, client netip.Addr) expected {
 	none, empty := expected{rcode: mdns.RcodeNameError}, expected{}
-	m := len(l)
+	m := len(labels)
 	if m == 0 {
 		return empty
 	}
 	if m == 1 {
 		for _, s := range r.cat.Services() {
-			if s.Name.Namespace == l[0] {
+			if s.Name.Namespace == labels[0] {
 				return empty
 			}
 		}
 		return none
 	}
-	s := r.cat.Service(catalog.ServiceName{Namespace: l[m-1], Name: l[m-2]})
+	s := r.cat.Service(catalog.ServiceName{Namespace: labels[m-1], Name: labels[m-2]})
 	if s != nil { // DNS behaves as if the clusters of other networks exported no endpoints
 		s = new(*s)
 		s.Backends = slices.DeleteFunc(slices.Clone(s.Backends), func(b catalog.Backend) bool { return r.cond.Topology.Remote(b.Region) })
@@ -87,7 +89,7 @@ func (r *reference) below(l []string, pin string, active bool, name string, qtyp
 	if active {
 		res = withoutStandbys(res)
 	}
-	rest := strings.Join(l[:m-2], ".")
+	rest := strings.Join(labels[:m-2], ".")
 	vip := r.vips[s.Name]
 	if pin != "" || active || s.Headless || !r.inside(client) {
 		vip = nil
@@ -119,7 +121,7 @@ func (r *reference) below(l []string, pin string, active bool, name string, qtyp
 		e := r.addresses(s, res, name, qtype)
 		e.must = e.must || active
 		return e
-	case strings.HasPrefix(l[m-3], "_"):
+	case strings.HasPrefix(labels[m-3], "_"):
 		return r.port(s, res, rest, name, qtype)
 	case pin != "" || active:
 		return none
@@ -366,6 +368,8 @@ func (e expected) check(t *testing.T, r *mdns.Msg) {
 	}
 }
 
+// Any query must get an answer that the simple reference implementation allows. Three servers are checked: a plain one, one with
+// clusterset IPs, and one for which eu-central is in another network.
 func FuzzAnswersAreThoseOfTheReference(f *testing.F) {
 	for _, n := range []string{svc, "_http._tcp." + svc, "db.shop.svc.clusterset.local.", "db-0.us-west-1.db.shop.svc.clusterset.local.",
 		"two.db.shop.svc.clusterset.local.", "checkout.shop.svc.asia-east.region.clusterset.local.", "10-1-0-1." + svc, "region.clusterset.local.",
@@ -378,30 +382,30 @@ func FuzzAnswersAreThoseOfTheReference(f *testing.F) {
 		"mute.shop.svc.clusterset.local.", "_dns._udp.mute.shop.svc.clusterset.local.", "a.us-west-1.mute.shop.svc.clusterset.local.",
 		"part.shop.svc.clusterset.local.", "b.us-west-1.part.shop.svc.clusterset.local.", "eu-central-1.part.shop.svc.clusterset.local.",
 		"sick.shop.svc.clusterset.local.", "_dns._udp.sick.shop.svc.clusterset.local.", "a.us-west-1.sick.shop.svc.clusterset.local."} {
-		for _, qtype := range []uint16{1, 28, 33, 255, 6} {
+		for _, qtype := range []uint16{typeA, typeAAAA, typeSRV, typeANY, typeSOA} {
 			f.Add(n, qtype, byte(len(n)), qtype%2 == 0)
 		}
 	}
 	fx := newFixture(f)
-	fx.unready()
-	s := fx.server(func(c *Config) { c.Rate = -1 })
+	fx.addUnreadyServices()
+	s := fx.server(noRateLimit)
 	ref := &reference{cat: fx.cat, cond: fx.cat.Conditions()}
-	answerWithVIP := newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7 fd96::7", dbService: "10.96.0.8"})
-	inside := fx.server(func(c *Config) { c.Rate, c.Cluster, c.VIPs = -1, "us-west-1", answerWithVIP })
-	refInside := &reference{cat: fx.cat, cond: fx.cat.Conditions(), cluster: "us-west-1", vips: answerWithVIP.ips}
+	clustersetIPs := newVIPs(map[catalog.ServiceName]string{checkoutService: "10.96.0.7 fd96::7", dbService: "10.96.0.8"})
+	inside := fx.server(func(c *Config) { c.Rate, c.Cluster, c.VIPs = -1, "us-west-1", clustersetIPs })
+	refInside := &reference{cat: fx.cat, cond: fx.cat.Conditions(), cluster: "us-west-1", vips: clustersetIPs.ips}
 	split := newFixture(f)
-	split.unready()
+	split.addUnreadyServices()
 	split.setNetwork("eu-central", "gcp")
-	separate := split.server(func(c *Config) { c.Rate = -1 })
+	separate := split.server(noRateLimit)
 	refSeparate := &reference{cat: split.cat, cond: split.cat.Conditions()}
-	clients := []string{"10.1.0.9", "10.2.0.9", "10.3.0.9", "fd01::9", "203.0.113.7"}
-	f.Fuzz(func(t *testing.T, name string, qtype uint16, client byte, big bool) {
+	clients := []string{westClient, "10.2.0.9", "10.3.0.9", "fd01::9", "203.0.113.7"}
+	f.Fuzz(func(t *testing.T, name string, qtype uint16, client byte, withEDNS bool) {
 		if _, ok := mdns.IsDomainName(name); !ok || !mdns.IsFqdn(name) || strings.ContainsAny(name, "\\") || qtype == typeOPT ||
 			qtype == typeAXFR || qtype == typeIXFR {
 			return
 		}
 		m := new(mdns.Msg).SetQuestion(name, qtype)
-		if big {
+		if withEDNS {
 			m.SetEdns0(1232, false)
 		}
 		if _, err := m.Pack(); err != nil {
@@ -414,6 +418,8 @@ func FuzzAnswersAreThoseOfTheReference(f *testing.F) {
 	})
 }
 
+// Whatever bytes arrive, the server ignores them if they are not a query. Otherwise it sends a well-formed response within the
+// size limit, with the query's ID and question.
 func FuzzPacket(f *testing.F) {
 	for _, n := range []string{svc, "_http._tcp." + svc, ".", "clusterset.local."} {
 		for _, o := range []mdns.EDNS0{subnetOf("10.3.0.0/24"), &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"}} {
@@ -421,23 +427,23 @@ func FuzzPacket(f *testing.F) {
 			edns(1232, o)(m)
 			p, _ := m.Pack()
 			f.Add(p, false)
-			m.Compress, m.Ns = true, []mdns.RR{&mdns.NS{Hdr: mdns.RR_Header{Name: n, Rrtype: 2, Class: 1}, Ns: n}}
+			m.Compress, m.Ns = true, []mdns.RR{&mdns.NS{Hdr: mdns.RR_Header{Name: n, Rrtype: typeNS, Class: classIN}, Ns: n}}
 			p, _ = m.Pack()
 			f.Add(p, true)
 		}
 	}
-	f.Add([]byte("\x00\x01\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\xc0\x0c\x00\x01\x00\x01"), false)
+	f.Add([]byte("\x00\x01\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\xc0\x0c\x00\x01\x00\x01"), false) // a compression loop
 	s := newFixture(f).server()
 	f.Fuzz(func(t *testing.T, p []byte, tcp bool) {
 		out := askRaw(s, p, "192.0.2.1", tcp)
-		if len(p) < headerLen || p[2]&0x80 != 0 {
+		if len(p) < headerLen || p[2]&0x80 != 0 { // the QR bit
 			if len(out) != 0 {
 				t.Fatalf("answered %x to a packet that is not a query", out)
 			}
 			return
 		}
 		if len(out) > maxUDP && !tcp || len(out) > maxMessage {
-			t.Fatalf("%d bytes", len(out))
+			t.Fatalf("the response has %d bytes, too many for its transport", len(out))
 		}
 		r := unpack(t, out)
 		if !r.Response || out[0] != p[0] || out[1] != p[1] {
@@ -449,13 +455,15 @@ func FuzzPacket(f *testing.F) {
 	})
 }
 
+// A large SRV response with EDNS options never exceeds the client's buffer size, which is clamped to the range from minUDP to
+// maxUDP.
 func TestFuzzSeedsStayBelowTheClientsBuffer(t *testing.T) {
 	s := newFixture(t).server()
 	for size := uint16(0); size < 1400; size += 13 {
 		m := new(mdns.Msg).SetQuestion("_http._tcp."+svc, mdns.TypeSRV)
 		edns(size, subnetOf("10.3.0.0/24"), &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"})(m)
 		p, _ := m.Pack()
-		if got := len(askRaw(s, p, "192.0.2.1", false)); got > max(minUDP, min(maxUDP, int(size))) {
+		if got := len(askRaw(s, p, "192.0.2.1", overUDP)); got > max(minUDP, min(maxUDP, int(size))) {
 			t.Errorf("%d bytes for a buffer of %d", got, size)
 		}
 	}

@@ -17,7 +17,7 @@ const (
 	strideA        = recordOverhead + 4  // the length of an A record
 	strideAAAA     = recordOverhead + 16 // the length of an AAAA record
 
-	// maxAddresses limits an answer that is drawn from the endpoints.
+	// maxAddresses limits an answer whose addresses are chosen at random.
 	maxAddresses = 8
 	// maxRecords limits an answer that lists all endpoints. About as many SRV records fit
 	// into a message over TCP.
@@ -30,7 +30,7 @@ const (
 
 // family is an A or AAAA record set in wire format. The owner of each record is a pointer to the name in the query.
 type family struct {
-	stride  int
+	stride  int // the length of one record
 	records []byte
 	sums    []uint64 // running sums of the weights; nil where all are equal
 }
@@ -51,7 +51,7 @@ func (f *family) at(point uint64) int {
 		return int(uint64(n) * point >> 32)
 	}
 	hi, lo := bits.Mul64(f.sums[n-1], point)
-	i, found := slices.BinarySearch(f.sums, hi<<32|lo>>32)
+	i, found := slices.BinarySearch(f.sums, hi<<32|lo>>32) // total weight * point / 2^32
 	if found {
 		i++ // sums[i] is the first point after record i
 	}
@@ -93,10 +93,10 @@ func (p *localityRecords) size() int { return max(p.a.len(), p.aaaa.len()) }
 // rrsetBuilder gathers addresses for a locality. An address that comes twice is one
 // record with the sum of the weights (an RRset has no duplicates, RFC 2181 5).
 type rrsetBuilder struct {
-	ttl   uint32
-	addrs []netip.Addr
-	sums  []uint64
-	seen  map[netip.Addr]int // the positions in addrs, if that is too long to search
+	ttl     uint32
+	addrs   []netip.Addr
+	weights []uint64           // one for each of addrs
+	seen    map[netip.Addr]int // the positions in addrs, if that is too long to search
 }
 
 func (builder *rrsetBuilder) add(a netip.Addr, weight uint32) {
@@ -105,11 +105,11 @@ func (builder *rrsetBuilder) add(a netip.Addr, weight uint32) {
 		return
 	}
 	if i := builder.find(a); i >= 0 {
-		builder.sums[i] += uint64(weight)
+		builder.weights[i] += uint64(weight)
 		return
 	}
 	builder.addrs = append(builder.addrs, a)
-	builder.sums = append(builder.sums, uint64(weight))
+	builder.weights = append(builder.weights, uint64(weight))
 }
 
 // find returns the position of an address, or -1.
@@ -131,7 +131,8 @@ func (builder *rrsetBuilder) find(a netip.Addr) int {
 }
 
 func (builder *rrsetBuilder) addAll(endpoints []locality.Endpoint) {
-	builder.addrs, builder.sums = slices.Grow(builder.addrs, len(endpoints)), slices.Grow(builder.sums, len(endpoints))
+	builder.addrs = slices.Grow(builder.addrs, len(endpoints))
+	builder.weights = slices.Grow(builder.weights, len(endpoints))
 	for i := range endpoints {
 		builder.add(endpoints[i].Address, endpoints[i].Weight)
 	}
@@ -156,9 +157,9 @@ func (builder *rrsetBuilder) family(qtype uint16) family {
 			continue
 		}
 		f.records = appendAddress(put16(f.records, pointerToQuestion), a, builder.ttl)
-		sum += builder.sums[i]
+		sum += builder.weights[i]
 		sums = append(sums, sum)
-		equalWeights = equalWeights && builder.sums[i] == sums[0]
+		equalWeights = equalWeights && builder.weights[i] == sums[0]
 	}
 	f.records = slices.Clip(f.records)
 	if !equalWeights {

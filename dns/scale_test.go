@@ -43,18 +43,22 @@ func scaledRecords(cluster, services int) (region string, records []catalog.Reco
 				Zone: "abc"[j%3 : j%3+1], Weight: 1, Health: catalog.Healthy,
 			}
 		}
-		records = append(records, set(name, scaledName(i), false, endpoints...))
+		records = append(records, set(name, scaledName(i), endpoints...))
 	}
 	return region, records
 }
 
-func newScaleFixture(tb testing.TB, clusters, services int) *scaleFixture {
+type catalogSize struct{ clusters, services int }
+
+func newScaleFixture(tb testing.TB, size catalogSize) *scaleFixture {
+	clusters, services := size.clusters, size.services
 	z := &scaleFixture{fixture: &fixture{t: tb, cat: catalog.New(ownLocality.Region, "elsewhere"), seq: map[string]uint64{}}}
 	for cluster := range clusters {
 		region, records := scaledRecords(cluster, services)
 		z.region(region, records...)
 	}
-	z.s, z.watch = z.server(func(c *Config) { c.Rate = -1 }), z.cat.Watch()
+	z.s = z.server(noRateLimit)
+	z.watch = z.cat.Watch()
 	z.watch.Take()
 	z.worker = z.s.newWorker(&stats{})
 	for i := range services {
@@ -81,7 +85,7 @@ func (z *scaleFixture) queryAll() {
 	}
 }
 
-func (z *scaleFixture) tables() int { return maxTables - int(z.s.tables.left.Load()) }
+func (z *scaleFixture) tables() int { return maxTables - int(z.s.tableBudget.left.Load()) }
 
 // changeHealth lets an endpoint fail, or recover if it has just failed. Each failure is in another
 // service. The change is gossiped, answered and confirmed. A recovery includes the last step of its ramp.
@@ -109,8 +113,9 @@ func (z *scaleFixture) changeHealth() {
 	z.query(service)
 }
 
+// Only a queried service gets a table of prepared answers, and it loses the table when queries stop. Unknown names use no memory.
 func TestAnswersArePreparedOnlyForQueriedNames(t *testing.T) {
-	z := newScaleFixture(t, 1, 50)
+	z := newScaleFixture(t, catalogSize{clusters: 1, services: 50})
 	if n := z.tables(); n != 0 {
 		t.Errorf("%d tables before the first query", n)
 	}
@@ -119,7 +124,7 @@ func TestAnswersArePreparedOnlyForQueriedNames(t *testing.T) {
 		addresses(t, z.s, fmt.Sprintf("unknown%d.ns%d.svc.clusterset.local.", i, i), "10.0.0.1")
 	}
 	if n, names := z.tables(), z.s.index.services.taken; n != 1 || names != 50 {
-		t.Errorf("%d tables and %d names after queries for one of 50 services and for unknown names", n, names)
+		t.Errorf("%d tables and %d names after queries for one of 50 services and for unknown names, want 1 and 50", n, names)
 	}
 	z.s.sweep() // clears the mark that the table was used
 	z.s.sweep() // drops it
@@ -130,18 +135,20 @@ func TestAnswersArePreparedOnlyForQueriedNames(t *testing.T) {
 
 // The budget allows two tables of prepared answers, and five services are queried.
 func TestQueriesAreAnsweredWhenNoMoreTablesFit(t *testing.T) {
-	z := newScaleFixture(t, 1, 5)
-	z.s.tables.left.Store(2)
+	z := newScaleFixture(t, catalogSize{clusters: 1, services: 5})
+	z.s.tableBudget.left.Store(2)
 	for i := range z.queries {
 		if r := unpack(t, z.query(i)); len(r.Answer) != 4 { // four of the ten endpoints are in the client's zone
-			t.Errorf("service %d: %v", i, r)
+			t.Errorf("service %d: want 4 addresses, got %v", i, r)
 		}
 	}
-	if left := z.s.tables.left.Load(); left != 0 {
+	if left := z.s.tableBudget.left.Load(); left != 0 {
 		t.Errorf("room for %d more tables, want 0", left)
 	}
 }
 
+// Service 1 keeps its prepared answers when a policy of service 0 changes, and when the catalog only reports that anything may
+// have changed.
 func TestChangeDiscardsOnlyTheAnswersThatItAffects(t *testing.T) {
 	for name, change := range map[string]func(*scaleFixture){
 		"a policy": func(z *scaleFixture) {
@@ -154,7 +161,7 @@ func TestChangeDiscardsOnlyTheAnswersThatItAffects(t *testing.T) {
 		},
 		"too many services to list": func(z *scaleFixture) { z.s.apply(catalog.Changes{All: true}, epoch) },
 	} {
-		z := newScaleFixture(t, 2, 20)
+		z := newScaleFixture(t, catalogSize{clusters: 2, services: 20})
 		z.queryAll()
 		before := z.s.index.named(scaledName(1)).newest.Load()
 		change(z)
@@ -165,14 +172,16 @@ func TestChangeDiscardsOnlyTheAnswersThatItAffects(t *testing.T) {
 	}
 }
 
+// A change allocates about as often among 1,000 services as among 20: at most 20% and 10 allocations more.
 func TestAllocationsOfAChangeDoNotGrowWithTheZone(t *testing.T) {
-	small, large := newScaleFixture(t, 1, 20), newScaleFixture(t, 1, 1000)
+	small := newScaleFixture(t, catalogSize{clusters: 1, services: 20})
+	large := newScaleFixture(t, catalogSize{clusters: 1, services: 1000})
 	small.queryAll()
 	large.queryAll()
 	for name, change := range map[string]func(*scaleFixture){
 		"a health change": (*scaleFixture).changeHealth,
 		"a new order of the regions": func(z *scaleFixture) {
-			z.changes++
+			z.changes++ // b is nearer and farther than a in turn
 			z.cat.SetReachability(catalog.Reachability{RTT: map[string]time.Duration{"a": 1, "b": time.Duration(z.changes % 2 * 2)}}, epoch)
 			z.update()
 		},
@@ -185,12 +194,12 @@ func TestAllocationsOfAChangeDoNotGrowWithTheZone(t *testing.T) {
 }
 
 func BenchmarkHealthChange(b *testing.B) {
-	for _, size := range [][2]int{{1, 1000}, {1, 100_000}, {100, 100}} {
-		b.Run(fmt.Sprintf("clusters=%d/services=%d", size[0], size[1]), func(b *testing.B) {
+	for _, size := range []catalogSize{{clusters: 1, services: 1000}, {clusters: 1, services: 100_000}, {clusters: 100, services: 100}} {
+		b.Run(fmt.Sprintf("clusters=%d/services=%d", size.clusters, size.services), func(b *testing.B) {
 			if testing.Short() {
-				size[1] = 10
+				size.services = 10
 			}
-			z := newScaleFixture(b, size[0], size[1])
+			z := newScaleFixture(b, size)
 			z.queryAll()
 			b.ReportAllocs()
 			for b.Loop() {
@@ -202,14 +211,14 @@ func BenchmarkHealthChange(b *testing.B) {
 
 // BenchmarkLoad loads a catalog and indexes it for DNS, as a replica does when it starts.
 func BenchmarkLoad(b *testing.B) {
-	for _, size := range [][2]int{{1, 20_000}, {100, 1000}} {
-		b.Run(fmt.Sprintf("clusters=%d/services=%d", size[0], size[1]), func(b *testing.B) {
+	for _, size := range []catalogSize{{clusters: 1, services: 20_000}, {clusters: 100, services: 1000}} {
+		b.Run(fmt.Sprintf("clusters=%d/services=%d", size.clusters, size.services), func(b *testing.B) {
 			if testing.Short() {
-				size[1] = 10
+				size.services = 10
 			}
 			regions := map[string][]catalog.Record{}
-			for cluster := range size[0] {
-				region, records := scaledRecords(cluster, size[1])
+			for cluster := range size.clusters {
+				region, records := scaledRecords(cluster, size.services)
 				regions[region] = records
 			}
 			b.ReportAllocs()

@@ -22,7 +22,7 @@ func measureHealthChanges(t *testing.T, services, changes int) changeCost {
 		}
 		return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 	}
-	z := newScaleFixture(t, 1, services)
+	z := newScaleFixture(t, catalogSize{clusters: 1, services: services})
 	z.queryAll()
 	runtime.GC()
 	var before, after runtime.MemStats
@@ -36,6 +36,7 @@ func measureHealthChanges(t *testing.T, services, changes int) changeCost {
 	return changeCost{spent.Seconds() / n, float64(after.Mallocs-before.Mallocs) / n, float64(after.TotalAlloc-before.TotalAlloc) / n}
 }
 
+// One health change may cost at most 1.2 times as much among 100,000 services as among 1,000.
 func TestPerformanceHealthChange(t *testing.T) {
 	result.Require(t)
 	changes := result.Size(200_000, 1000) // enough for several garbage collections of the large heap

@@ -41,29 +41,29 @@ type Server struct {
 	resolverSets atomic.Pointer[resolverSets]
 	cookies      cookies
 	limit        *limiter
-	seed         uint64 // the limiter's hash seed
+	limitSeed    uint64
 
-	index      *index
-	tables     *budget
-	tallyIndex tallyIndex
-	snapshot   atomic.Pointer[snapshot]
-	serial     atomic.Uint32 // the serial number of the SOA record
-	salt       atomic.Uint64 // a random number that changes every [drawPeriod]
-	second     atomic.Uint32 // the number of the current draw period
+	index       *index     // the services by name, with their prepared answers
+	tableBudget *budget    // limits the prepared answers
+	tallyIndex  tallyIndex // the counters for drill reports
+	snapshot    atomic.Pointer[snapshot]
+	serial      atomic.Uint32 // the serial number of the SOA record
+	salt        atomic.Uint64 // seeds each client's choice of addresses; changes every second ([drawPeriod])
+	second      atomic.Uint32 // counts those periods, for the rate limits
 
 	// Only the goroutine that applies changes uses these fields.
 	ids     localities
-	rampDue map[catalog.ServiceName]time.Time // when to step a ramp next
+	rampDue map[catalog.ServiceName]time.Time // when to raise the share of a recovering locality next
 	ramps   locality.SparseRamps
 
-	randMu sync.Mutex
-	rand   mathrand.Source
-	stats  atomic.Pointer[[]*stats]
-	shared *stats // the counters of all TCP connections, and of addresses with a single UDP reader
-	conns  conns
-	opened sync.Once
-	ready  chan struct{}
-	addrs  atomic.Pointer[[]netip.AddrPort] // set before ready is closed
+	randMu      sync.Mutex // guards rand, and additions to stats
+	rand        mathrand.Source
+	stats       atomic.Pointer[[]*stats]
+	sharedStats *stats // the counters of all TCP connections, and of addresses with a single UDP reader
+	conns       conns
+	opened      sync.Once
+	ready       chan struct{}
+	addrs       atomic.Pointer[[]netip.AddrPort] // set before ready is closed
 }
 
 // New returns a server that is ready to [Server.Run]. It opens nothing. The
@@ -77,21 +77,21 @@ func newServer(cfg Config, cat Catalog, public *publicZone) (*Server, error) {
 	}
 	s := &Server{
 		cfg: cfg, catalog: cat, log: cfg.Logger, clock: cfg.Clock, rand: cfg.Rand,
-		public:     public,
-		zone:       append(packName(nil, cfg.Zone), 0),
-		zoneLabels: strings.Count(cfg.Zone, ".") + 1,
-		ttl:        uint32(cfg.TTL / time.Second),
-		cookies:    cookies{secret: cfg.CookieSecret},
-		limit:      newLimiter(cfg.Rate),
-		index:      newIndex(),
-		tables:     newBudget(),
-		rampDue:    map[catalog.ServiceName]time.Time{},
-		ready:      make(chan struct{}),
+		public:      public,
+		zone:        append(packName(nil, cfg.Zone), 0),
+		zoneLabels:  strings.Count(cfg.Zone, ".") + 1,
+		ttl:         uint32(cfg.TTL / time.Second),
+		cookies:     cookies{secret: cfg.CookieSecret},
+		limit:       newLimiter(cfg.Rate),
+		index:       newIndex(),
+		tableBudget: newBudget(),
+		rampDue:     map[catalog.ServiceName]time.Time{},
+		ready:       make(chan struct{}),
 	}
 	s.SetResolvers(cfg.TrustedECS, cfg.Resolvers)
-	s.seed = s.random()
+	s.limitSeed = s.random()
 	s.stats.Store(new([]*stats))
-	s.shared = s.newStats()
+	s.sharedStats = s.newStats()
 	s.serial.Store(uint32(s.clock().Unix()))
 	s.nextDrawPeriod()
 	if cfg.Registerer != nil {

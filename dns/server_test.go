@@ -43,17 +43,18 @@ func TestAnswersOverRealSockets(t *testing.T) {
 		for _, network := range []string{"udp", "tcp"} {
 			r := exchange(t, network, svc, mdns.TypeA, to)
 			if len(r.Answer) != 2 {
-				t.Errorf("%s %v: %v", network, to, r)
+				t.Errorf("%s %v: want 2 addresses, got %v", network, to, r)
 			}
 			// The client's socket is connected, so the response came from the queried address.
 			ns := exchange(t, network, "ns.dns.clusterset.local.", mdns.TypeA, to)
 			if got := formatRecords(ns.Answer); len(got) != 1 || !strings.HasSuffix(got[0], " "+to.Addr().String()) {
-				t.Errorf("%s %v: name server at %v", network, to, got)
+				t.Errorf("%s %v: name server at %v, want the queried address", network, to, got)
 			}
 		}
 	}
 }
 
+// A listen address such as ::ffff:127.0.0.1 is treated as IPv4, so the name server's own address is an A record, not AAAA.
 func TestListenAcceptsIPv4MappedAddress(t *testing.T) {
 	s := newFixture(t).run(func(c *Config) { c.Listen = []string{"[::ffff:127.0.0.1]:0", "[::ffff:0.0.0.0]:0"} })
 	const ns = "ns.dns.clusterset.local."
@@ -73,12 +74,13 @@ func TestListenAcceptsIPv4MappedAddress(t *testing.T) {
 func TestAnswersFollowTheCatalog(t *testing.T) {
 	f := newFixture(t)
 	s := f.run()
-	f.upsert("us-west", set("us-west-1", catalog.ServiceName{Namespace: "new", Name: "one"}, false, ep("10.1.5.1", "a")))
+	f.upsert("us-west", set("us-west-1", catalog.ServiceName{Namespace: "new", Name: "one"}, ep("10.1.5.1", "a")))
 	await.True(t, 30*time.Second, "an answer for the new service", func() bool {
 		return len(exchange(t, "udp", "one.new.svc.clusterset.local.", mdns.TypeA, s.Addr()[0]).Answer) > 0
 	})
 }
 
+// A client writes 300 queries without waiting for answers. The responses arrive in the order of their IDs.
 func TestTCPAnswersPipelinedQueriesInOrder(t *testing.T) {
 	s := newFixture(t).run()
 	c, err := net.Dial("tcp", s.Addr()[0].String())
@@ -106,7 +108,7 @@ func TestTCPAnswersPipelinedQueriesInOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r := unpack(t, b); int(r.Id) != i || len(r.Answer) != 2 {
-			t.Fatalf("answer %d: %v", i, r)
+			t.Fatalf("answer %d: want that ID and the 2 endpoints of us-west/a, got %v", i, r)
 		}
 	}
 }
@@ -125,7 +127,7 @@ func TestTCPConnectionsOfOneClientAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.SetReadDeadline(time.Now().Add(tcpIdle - time.Second)) // so that it is not closed for being idle
+	c.SetReadDeadline(time.Now().Add(tcpIdleTimeout - time.Second)) // so that it is not closed for being idle
 	if _, err := c.Read(make([]byte, 1)); err != io.EOF && !strings.Contains(fmt.Sprint(err), "reset") {
 		t.Errorf("one connection too many was not closed: %v", err)
 	}
@@ -141,10 +143,11 @@ func TestListenReportsAddressInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := other.Run(context.Background()); err == nil || !strings.Contains(err.Error(), "is another server there?") {
-		t.Errorf("got %v", err)
+		t.Errorf("a second server on the same port returned %v, want a hint about the other server", err)
 	}
 }
 
+// Creating a server and loading the catalog opens no socket. Only Run does.
 func TestListenWaitsForPreparedAnswers(t *testing.T) {
 	s := newFixture(t).server(func(c *Config) { c.Listen = []string{"127.0.0.1:0"} })
 	if got := s.Addr(); got != nil {
@@ -175,7 +178,9 @@ func TestMetricsCountQueries(t *testing.T) {
 		}
 	}
 	for key, want := range map[string]float64{
-		"federator_dns_queries_total NOERROR A": 3, "federator_dns_queries_total REFUSED other": 1, "federator_dns_prepared_services": 3,
+		"federator_dns_queries_total NOERROR A":     3,
+		"federator_dns_queries_total REFUSED other": 1,
+		"federator_dns_prepared_services":           3, // the fixture's checkout, db and catalog
 	} {
 		if got[key] != want {
 			t.Errorf("%s is %v, want %v", key, got[key], want)
@@ -187,33 +192,34 @@ func TestMetricsCountQueries(t *testing.T) {
 func TestAnswersStayCompleteDuringConcurrentChanges(t *testing.T) {
 	f := newFixture(t)
 	s := f.run(func(c *Config) { c.Clock = time.Now })
-	done, enough := make(chan struct{}), make(chan struct{})
+	changesDone, enoughQueries := make(chan struct{}), make(chan struct{})
 	go func() {
-		defer close(done)
-		asked := false
-		for i := 0; i < 150 || !asked; i++ {
+		defer close(changesDone)
+		mayStop := false
+		for i := 0; i < 150 || !mayStop; i++ {
 			select {
-			case <-enough:
-				asked = true
+			case <-enoughQueries:
+				mayStop = true
 			default:
 			}
 			state := []catalog.Reach{catalog.Reachable, catalog.Out}[i%2]
 			f.cat.SetReachability(catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": state}}, epoch)
-			f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{{Service: shop, Endpoint: "10.1.0.1",
-				Health:  []catalog.Health{catalog.Healthy, catalog.Unhealthy}[i%2],
-				Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(i + 1)}}}}, epoch)
-			f.upsert("us-west", set("us-west-1", catalog.ServiceName{Namespace: "new", Name: fmt.Sprint("s", i%150)}, false, ep("10.1.5.1", "a")))
+			f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{{Service: checkoutService,
+				Endpoint: "10.1.0.1",
+				Health:   []catalog.Health{catalog.Healthy, catalog.Unhealthy}[i%2],
+				Version:  catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(i + 1)}}}}, epoch)
+			f.upsert("us-west", set("us-west-1", catalog.ServiceName{Namespace: "new", Name: fmt.Sprint("s", i%150)}, ep("10.1.5.1", "a")))
 			time.Sleep(time.Millisecond)
 		}
 	}()
-	stop := sync.OnceFunc(func() { close(enough) })
-	defer func() { stop(); <-done }()
-	for asked := 0; ; asked++ {
-		if asked == 10 { // at least this many queries overlap with the changes
+	stop := sync.OnceFunc(func() { close(enoughQueries) })
+	defer func() { stop(); <-changesDone }()
+	for round := 0; ; round++ {
+		if round == 10 { // at least this many queries overlap with the changes
 			stop()
 		}
 		select {
-		case <-done:
+		case <-changesDone:
 			return
 		default:
 		}

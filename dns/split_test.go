@@ -21,7 +21,7 @@ var webV2 = catalog.ServiceName{Namespace: "shop", Name: "web-v2"}
 
 // webSet exports port 80 of a service, whose endpoints in zone a listen on another number.
 func webSet(cluster string, name catalog.ServiceName, listensOn uint16, addresses ...string) catalog.Record {
-	r := set(cluster, name, false)
+	r := set(cluster, name)
 	r.Set.Ports = ports[:1]
 	for _, a := range addresses {
 		e := ep(a, "a")
@@ -65,6 +65,8 @@ func addressesIn(m *mdns.Msg) (addresses []string) {
 	return addresses
 }
 
+// A route sends 20% of the traffic to a canary (10.1.6.x) that listens on the same port, 8080. Over many client subnets, the
+// canary must have 20% of the addresses in A answers.
 func TestAddressRecordsFollowASplit(t *testing.T) {
 	s := splitFixture(t, 8080).run(func(c *Config) { c.TrustedECS = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} })
 	conn, err := net.Dial("tcp", s.Addr()[0].String())
@@ -92,7 +94,8 @@ func TestAddressRecordsFollowASplit(t *testing.T) {
 	}
 }
 
-// The service listens on port 8080 and its canary on 9090. An A record cannot tell the client which port to use.
+// The service listens on port 8080, and a canary with 20% of its traffic on 9090. An A record cannot tell the client which port
+// to use, so only SRV answers include the canary.
 func TestSplitToAnotherPortAppliesOnlyToSRV(t *testing.T) {
 	s := splitFixture(t, 9090).server()
 	for i := range 100 {
@@ -116,6 +119,8 @@ func TestSplitToAnotherPortAppliesOnlyToSRV(t *testing.T) {
 	}
 }
 
+// Two clusters in one zone have an endpoint each. With PreferLocalCluster, a client in either cluster gets only that cluster's
+// endpoint.
 func TestAnswersPreferTheClusterOfTheClient(t *testing.T) {
 	f := newFixture(t)
 	f.upsert("us-west", f.cluster("us-west-3", "10.4.0.0/16", "a"), webSet("us-west-1", web, 80, "10.1.5.1"),
@@ -123,7 +128,7 @@ func TestAnswersPreferTheClusterOfTheClient(t *testing.T) {
 		webPolicy(traffic.Settings{LoadBalancer: &traffic.LoadBalancer{PreferLocalCluster: true}}))
 	s := f.server(func(c *Config) { c.LocalCluster = "us-west-3" })
 	for client, want := range map[string]string{
-		"10.1.0.9":   "10.1.5.1",          // in us-west-1
+		westClient:   "10.1.5.1",          // in us-west-1
 		"10.4.0.9":   "10.4.5.1",          // in us-west-3
 		"172.16.0.9": "10.4.5.1",          // in no known network, so in LocalCluster
 		"10.2.0.9":   "10.1.5.1 10.4.5.1", // in another region
@@ -134,6 +139,8 @@ func TestAnswersPreferTheClusterOfTheClient(t *testing.T) {
 	}
 }
 
+// Failover on errors has opened a circuit breaker for us-west for one minute. A client there gets eu-central (10.2.5.1), and its
+// own region again after the breaker has expired and traffic has ramped up.
 func TestAnswersFollowABreakerUntilItExpires(t *testing.T) {
 	f := newFixture(t)
 	f.upsert("eu-central", webSet("eu-central-1", web, 80, "10.2.5.1"))

@@ -14,7 +14,7 @@ const (
 	maxWeightSteps = 255
 )
 
-// srvWeights holds the shares from which the weights of a listing are computed.
+// srvWeights holds the traffic shares from which the weights of an SRV answer are computed. A group is one locality.
 type srvWeights struct {
 	records []recordShare
 	groups  []groupShare
@@ -22,7 +22,7 @@ type srvWeights struct {
 
 // recordShare is the share of one record, in the unit of its group's share.
 type recordShare struct {
-	group int
+	group int // an index of srvWeights.groups
 	share float64
 }
 
@@ -42,16 +42,17 @@ type weigher struct {
 
 // groupSum is what a weigher has added up for one group.
 type groupSum struct {
-	listed float64 // the shares of its records in the answer
-	exact  float64 // the steps that those records deserve so far
-	given  float64 // the whole steps that they got
+	listed   float64 // the shares of its records in the answer
+	exact    float64 // the unrounded weight of its records so far, in units of weightStep
+	assigned float64 // that weight in the whole steps that the records have received
 }
 
 // weigh returns the weights of an answer with the first n records. The records of a
 // locality divide its whole share among them. The result is valid until the next call.
 func (w *weigher) weigh(all *srvWeights, n int, active bool) []uint16 {
 	records := all.records[:n]
-	w.groups, w.shares, w.weights = zeroed(w.groups, len(all.groups)), zeroed(w.shares, n), zeroed(w.weights, n)
+	w.groups = zeroed(w.groups, len(all.groups))
+	w.shares, w.weights = zeroed(w.shares, n), zeroed(w.weights, n)
 	for _, r := range records {
 		w.groups[r.group].listed += r.share
 	}
@@ -89,8 +90,8 @@ func (w *weigher) inSteps(records []recordShare) {
 	for i, r := range records {
 		g := &w.groups[r.group]
 		g.exact += w.shares[i] / largest * maxWeightSteps
-		steps := min(max(1, math.Round(g.exact))-g.given, maxWeightSteps)
-		g.given += steps
+		steps := min(max(1, math.Round(g.exact))-g.assigned, maxWeightSteps)
+		g.assigned += steps
 		w.weights[i] = uint16(steps) * weightStep
 	}
 }

@@ -42,7 +42,11 @@ func (t Tally) Since(older Tally) Tally {
 	for i := range t.Latency {
 		t.Latency[i] = subtractOrZero(t.Latency[i], older.Latency[i])
 	}
-	return Tally{subtractOrZero(t.Lookups, older.Lookups), subtractOrZero(t.Failed, older.Failed), subtractOrZero(t.Explicit, older.Explicit), named, t.Latency}
+	t.Lookups = subtractOrZero(t.Lookups, older.Lookups)
+	t.Failed = subtractOrZero(t.Failed, older.Failed)
+	t.Explicit = subtractOrZero(t.Explicit, older.Explicit)
+	t.Named = named
+	return t
 }
 
 func subtractOrZero(n, by uint64) uint64 { return n - min(n, by) }
@@ -57,7 +61,8 @@ func (h *Histogram) Quantile(q float64) time.Duration {
 		all += n
 	}
 	for i, n := range h {
-		if sum += n; n > 0 && float64(sum) >= q*float64(all) {
+		sum += n
+		if n > 0 && float64(sum) >= q*float64(all) {
 			return time.Duration(1) << i
 		}
 	}
@@ -102,7 +107,7 @@ func (s *Server) Named(scope catalog.Scope) uint64 {
 	for id, c := range s.tallyIndex.list() {
 		switch {
 		case !c.within(&scope):
-		case c.whole:
+		case c.wholeRegion:
 			duplicates += sum(all, id)
 		default:
 			n += sum(all, id)
@@ -125,9 +130,9 @@ const maxCounters = chunks * chunkSize
 // An answer also increments the counter of its set of regions. All services share those counters,
 // so that [Server.Tally], which runs every second, has few to read.
 type tallyIndex struct {
-	mu    sync.Mutex
-	ids   map[tallyEntry]uint32
-	known []tallyEntry // by id; only appended to
+	mu      sync.Mutex
+	ids     map[tallyEntry]uint32
+	entries []tallyEntry // by id; only appended to
 
 	// The entries share their parts, because a service has several, and most services are in the same localities.
 	services map[catalog.ServiceName]*catalog.ServiceName
@@ -144,15 +149,15 @@ type tallyEntry struct {
 }
 
 type areaKey struct {
-	localities string
-	whole      bool
+	localities  string
+	wholeRegion bool
 }
 
-// tallyArea is a region if whole is set, and otherwise the localities of an answer.
+// tallyArea is a region if wholeRegion is set, and otherwise the localities of an answer.
 type tallyArea struct {
-	localities []tallyLocality // has exactly one element if whole is set
-	whole      bool
-	regionSet  uint32
+	localities  []tallyLocality // has exactly one element if wholeRegion is set
+	wholeRegion bool
+	regionSet   uint32
 }
 
 // tallyLocality is a locality, and the clusters that have endpoints in its answers.
@@ -163,7 +168,8 @@ type tallyLocality struct {
 
 // within reports whether a counter belongs to the scope. A region's counter does only if the scope names no zone or cluster.
 func (c tallyEntry) within(s *catalog.Scope) bool {
-	if c.whole && (s.Zone != "" || s.Cluster != "") || s.Service != (catalog.ServiceName{}) && s.Service != *c.service {
+	widerThanScope := c.wholeRegion && (s.Zone != "" || s.Cluster != "")
+	if widerThanScope || (s.Service != catalog.ServiceName{} && s.Service != *c.service) {
 		return false
 	}
 	return slices.ContainsFunc(c.localities, func(at tallyLocality) bool {
@@ -181,7 +187,7 @@ func (c *tallyArea) key() areaKey {
 		}
 		b = append(b, ';')
 	}
-	return areaKey{string(b), c.whole}
+	return areaKey{string(b), c.wholeRegion}
 }
 
 // counterIDs holds the counter IDs of a locality and of its region, and the ID of its set of regions.
@@ -199,32 +205,32 @@ func (c *tallyIndex) counterIDs(service catalog.ServiceName, l *locality.Localit
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	region := catalog.Locality{Region: l.Region}
-	whole := c.id(service, tallyArea{localities: []tallyLocality{{region, nil}}, whole: true})
+	wholeRegion := c.id(service, tallyArea{localities: []tallyLocality{{region, nil}}, wholeRegion: true})
 	area := c.id(service, tallyArea{localities: []tallyLocality{{l.Locality, clusters}}})
-	return counterIDs{area: area, region: whole, regionSet: c.known[area].regionSet}
+	return counterIDs{area: area, region: wholeRegion, regionSet: c.entries[area].regionSet}
 }
 
-// together returns the counters for answers that always contain all localities of a list. That is a
+// combine returns the counters for answers that always contain all localities of a list. That is a
 // single counter, unless too many exist already.
-func (c *tallyIndex) together(list []counterIDs) []counterIDs {
+func (c *tallyIndex) combine(list []counterIDs) []counterIDs {
 	if len(list) < 2 {
 		return list
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	service := c.known[list[0].area].service
-	var made tallyArea
+	service := c.entries[list[0].area].service
+	var combined tallyArea
 	for _, n := range list {
-		made.localities = append(made.localities, c.known[n.area].localities...)
+		combined.localities = append(combined.localities, c.entries[n.area].localities...)
 	}
-	slices.SortFunc(made.localities, func(a, b tallyLocality) int {
+	slices.SortFunc(combined.localities, func(a, b tallyLocality) int {
 		return cmp.Or(a.Locality.Compare(b.Locality), slices.Compare(a.clusters, b.clusters))
 	})
-	if _, known := c.ids[tallyEntry{service, c.areas[made.key()]}]; !known && len(c.known) >= maxCounters-maxShared {
+	if _, known := c.ids[tallyEntry{service, c.areas[combined.key()]}]; !known && len(c.entries) >= maxCounters-maxShared {
 		return list
 	}
-	area := c.id(*service, made)
-	return []counterIDs{{area: area, regionSet: c.known[area].regionSet}}
+	area := c.id(*service, combined)
+	return []counterIDs{{area: area, regionSet: c.entries[area].regionSet}}
 }
 
 // id returns the ID of a counter. If too many exist, it returns one that all services share.
@@ -235,9 +241,9 @@ func (c *tallyIndex) id(service catalog.ServiceName, area tallyArea) uint32 {
 		return id
 	}
 	switch {
-	case len(c.known) >= maxCounters:
+	case len(c.entries) >= maxCounters:
 		return maxCounters - 1
-	case len(c.known) >= maxCounters-maxShared && service != catalog.ServiceName{}:
+	case len(c.entries) >= maxCounters-maxShared && service != catalog.ServiceName{}:
 		return c.id(catalog.ServiceName{}, area)
 	}
 	if c.ids == nil {
@@ -255,8 +261,8 @@ func (c *tallyIndex) id(service catalog.ServiceName, area tallyArea) uint32 {
 		entry.tallyArea = new(area)
 		c.areas[key] = entry.tallyArea
 	}
-	c.ids[entry] = uint32(len(c.known))
-	c.known = append(c.known, entry)
+	c.ids[entry] = uint32(len(c.entries))
+	c.entries = append(c.entries, entry)
 	return c.ids[entry]
 }
 
@@ -290,7 +296,7 @@ const maxShared = 8 * chunkSize
 func (c *tallyIndex) list() []tallyEntry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.known
+	return c.entries
 }
 
 const (
@@ -325,25 +331,25 @@ func sum(all []*stats, id int) (n uint64) {
 }
 
 // tally counts an answer for a service.
-func (w *worker) tally(d node, t *table) {
+func (w *worker) tally(name node, t *table) {
 	st := w.stats
-	if d.kind == nodeEndpoint || d.pin != 0 {
+	if name.kind == nodeEndpoint || name.pin != 0 {
 		st.explicit.Add(1)
 		return
 	}
 	expectsRecords := true
 	switch qtype := w.q.qtype; {
 	case qtype == typeSRV:
-		expectsRecords = len(d.service.service.Ports) > 0
-	case d.kind != nodeService || qtype != typeA && qtype != typeAAAA:
+		expectsRecords = len(name.service.service.Ports) > 0
+	case name.kind != nodeService || qtype != typeA && qtype != typeAAAA:
 		return
 	default:
-		expectsRecords = w.an > 0 || d.service.expects(qtype)
+		expectsRecords = w.an > 0 || name.service.expects(qtype)
 	}
 	switch {
-	case w.an > 0 && (w.q.qtype == typeSRV || d.active):
+	case w.an > 0 && (w.q.qtype == typeSRV || name.active):
 		st.countAnswer(w.listed)
-	case w.an > 0 && t.all != nil:
+	case w.an > 0 && t.all != nil: // a headless service
 		st.countAnswer(t.counters[familyIndex(w.q.qtype)])
 	case w.an > 0:
 		st.countAnswer(w.picks.counters[:w.picks.counterCount])
@@ -363,7 +369,7 @@ func (st *stats) countAnswer(list []counterIDs) {
 	for i, ids := range list {
 		st.named.add(ids.area)
 		if slices.ContainsFunc(list[:i], func(earlier counterIDs) bool { return earlier.region == ids.region }) {
-			st.named.add(ids.region)
+			st.named.add(ids.region) // a second locality of one region, which [Server.Named] subtracts
 		} else {
 			st.byRegionSet.add(ids.regionSet)
 		}

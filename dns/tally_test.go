@@ -22,7 +22,7 @@ type tallyFixture struct {
 	w *worker
 }
 
-func (f *fixture) counted(change ...func(*Config)) tallyFixture {
+func (f *fixture) talliedServer(change ...func(*Config)) tallyFixture {
 	s := f.server(change...)
 	return tallyFixture{s, s.newWorker(s.newStats())}
 }
@@ -35,15 +35,17 @@ func (c tallyFixture) ask(t testing.TB, name string, qtype uint16, client string
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.w.timed(p, peer{from: netip.MustParseAddr(client)}, nil)
+	c.w.answerTimed(p, peer{from: netip.MustParseAddr(client)}, nil)
 }
 
+// Each case sends one query, and checks how Tally counts it. shop/checkout runs in all three regions. shop/dead has one unhealthy
+// endpoint and no panic mode, and shop/none has no endpoints.
 func TestTallyCountsAnsweredRegions(t *testing.T) {
 	f := newFixture(t)
 	f.upsert("us-west", object(catalog.KindPolicy, "shop/dead", `{"panicThresholdPercent":0}`),
-		set("us-west-1", catalog.ServiceName{Namespace: "shop", Name: "dead"}, false, dead("10.1.4.1", "a")),
-		set("us-west-1", catalog.ServiceName{Namespace: "shop", Name: "none"}, false))
-	const db, west = "db.shop.svc.clusterset.local.", "10.1.0.9"
+		set("us-west-1", catalog.ServiceName{Namespace: "shop", Name: "dead"}, dead("10.1.4.1", "a")),
+		set("us-west-1", catalog.ServiceName{Namespace: "shop", Name: "none"}))
+	const db = "db.shop.svc.clusterset.local."
 	named := func(regions ...string) map[string]uint64 {
 		out := map[string]uint64{}
 		for _, r := range regions {
@@ -57,7 +59,7 @@ func TestTallyCountsAnsweredRegions(t *testing.T) {
 		qtype              uint16
 		want               Tally
 	}{
-		{what: "a known client", name: svc, client: west, qtype: mdns.TypeA, want: Tally{Lookups: 1, Named: named("us-west")}},
+		{what: "a known client", name: svc, client: westClient, qtype: mdns.TypeA, want: Tally{Lookups: 1, Named: named("us-west")}},
 		{
 			what:   "a client in another region",
 			name:   svc,
@@ -65,108 +67,108 @@ func TestTallyCountsAnsweredRegions(t *testing.T) {
 			qtype:  mdns.TypeA,
 			want:   Tally{Lookups: 1, Named: named("eu-central")},
 		},
-		{what: "AAAA", name: svc, client: west, qtype: mdns.TypeAAAA, want: Tally{Lookups: 1, Named: named("us-west")}},
+		{what: "AAAA", name: svc, client: westClient, qtype: mdns.TypeAAAA, want: Tally{Lookups: 1, Named: named("us-west")}},
 		{
 			what:   "an empty AAAA answer for an IPv4 service is no failure",
 			name:   "catalog.shop.svc.clusterset.local.",
-			client: west,
+			client: westClient,
 			qtype:  mdns.TypeAAAA,
 			want:   Tally{Lookups: 1},
 		},
 		{
 			what:   "an empty answer for an unhealthy service is a failure",
 			name:   "dead.shop.svc.clusterset.local.",
-			client: west,
+			client: westClient,
 			qtype:  mdns.TypeA,
 			want:   Tally{Lookups: 1, Failed: 1},
 		},
 		{
 			what:   "an empty AAAA answer for an unhealthy IPv4 service is no failure",
 			name:   "dead.shop.svc.clusterset.local.",
-			client: west,
+			client: westClient,
 			qtype:  mdns.TypeAAAA,
 			want:   Tally{Lookups: 1},
 		},
 		{
 			what:   "a service without any endpoint fails",
 			name:   "none.shop.svc.clusterset.local.",
-			client: west,
+			client: westClient,
 			qtype:  mdns.TypeAAAA,
 			want:   Tally{Lookups: 1, Failed: 1},
 		},
 		{
 			what:   "SRV names all tiers",
 			name:   "_http._tcp." + svc,
-			client: west,
+			client: westClient,
 			qtype:  mdns.TypeSRV,
 			want:   Tally{Lookups: 1, Named: all},
 		},
 		{
 			what:   "SRV at the service's own name names all tiers",
 			name:   svc,
-			client: west,
+			client: westClient,
 			qtype:  mdns.TypeSRV,
 			want:   Tally{Lookups: 1, Named: all},
 		},
 		{
 			what:   "an empty SRV answer is a failure",
 			name:   "_http._tcp.dead.shop.svc.clusterset.local.",
-			client: west,
+			client: westClient,
 			qtype:  mdns.TypeSRV,
 			want:   Tally{Lookups: 1, Failed: 1},
 		},
 		{
 			what:   "a headless service names all",
 			name:   db,
-			client: west,
+			client: westClient,
 			qtype:  mdns.TypeA,
 			want:   Tally{Lookups: 1, Named: named("us-west")},
 		},
 		{
 			what:   "a pinned name is explicit",
 			name:   "checkout.shop.svc.asia-east.region.clusterset.local.",
-			client: west,
+			client: westClient,
 			qtype:  mdns.TypeA,
 			want:   Tally{Explicit: 1},
 		},
 		{
 			what:   "a pinned port is explicit",
 			name:   "_http._tcp.checkout.shop.svc.asia-east.region.clusterset.local.",
-			client: west,
+			client: westClient,
 			qtype:  mdns.TypeSRV,
 			want:   Tally{Explicit: 1},
 		},
 		{
 			what:   "an endpoint's name is explicit",
 			name:   "10-1-0-1." + svc,
-			client: west,
+			client: westClient,
 			qtype:  mdns.TypeA,
 			want:   Tally{Explicit: 1},
 		},
 		{
 			what:   "a headless endpoint's name is explicit",
 			name:   "db-0.us-west-1." + db,
-			client: west,
+			client: westClient,
 			qtype:  mdns.TypeA,
 			want:   Tally{Explicit: 1},
 		},
-		{what: "a TXT query is not counted", name: svc, client: west, qtype: mdns.TypeTXT, want: Tally{}},
+		{what: "a TXT query is not counted", name: svc, client: westClient, qtype: mdns.TypeTXT, want: Tally{}},
 		{
 			what:   "an unknown name is not counted",
 			name:   "x.shop.svc.clusterset.local.",
-			client: west,
+			client: westClient,
 			qtype:  mdns.TypeA,
 			want:   Tally{},
 		},
-		{what: "the apex is not counted", name: "clusterset.local.", client: west, qtype: mdns.TypeSOA, want: Tally{}},
+		{what: "the apex is not counted", name: "clusterset.local.", client: westClient, qtype: mdns.TypeSOA, want: Tally{}},
 	} {
 		t.Run(tt.what, func(t *testing.T) {
-			c := f.counted(func(c *Config) { c.Rate = -1 })
+			c := f.talliedServer(noRateLimit)
 			before := c.Tally()
 			c.ask(t, tt.name, tt.qtype, tt.client)
 			got := c.Tally().Since(before)
 			if n := got.Latency.total(); n != 1 {
-				t.Errorf("%d answers were timed", n)
+				t.Errorf("%d answers were timed, want 1", n)
 			}
 			if got.Lookups != tt.want.Lookups || got.Failed != tt.want.Failed || got.Explicit != tt.want.Explicit ||
 				!maps.Equal(got.Named, tt.want.Named) {
@@ -189,17 +191,18 @@ func dead(addr, zone string) catalog.Endpoint {
 	return e
 }
 
+// Named counts the answers that contained an endpoint of a region, zone, cluster or service.
 func TestTallyCountsByScope(t *testing.T) {
 	f := newFixture(t)
 	shared := catalog.ServiceName{Namespace: "shop", Name: "shared"}
-	f.upsert("us-west", set("us-west-1", shared, false, ep("10.1.6.1", "a"), ep("10.1.6.2", "b")),
-		set("us-west.two", shared, false, ep("10.1.6.3", "a")))
-	c := f.counted()
+	f.upsert("us-west", set("us-west-1", shared, ep("10.1.6.1", "a"), ep("10.1.6.2", "b")),
+		set("us-west.two", shared, ep("10.1.6.3", "a")))
+	c := f.talliedServer()
 	for range 3 {
-		c.ask(t, svc, mdns.TypeA, "10.1.0.9") // us-west/a, cluster us-west-1
+		c.ask(t, svc, mdns.TypeA, westClient) // us-west/a, cluster us-west-1
 	}
 	for range 2 {
-		c.ask(t, "shared.shop.svc.clusterset.local.", mdns.TypeA, "10.1.0.9") // us-west/a, of both clusters
+		c.ask(t, "shared.shop.svc.clusterset.local.", mdns.TypeA, westClient) // us-west/a, of both clusters
 	}
 	c.ask(t, svc, mdns.TypeA, "10.2.0.9") // both zones of eu-central in one answer, or one of them
 	for _, tt := range []struct {
@@ -207,7 +210,7 @@ func TestTallyCountsByScope(t *testing.T) {
 		want  uint64
 	}{
 		{catalog.Scope{Region: "us-west"}, 5},
-		{catalog.Scope{Region: "us-west", Service: shop}, 3},
+		{catalog.Scope{Region: "us-west", Service: checkoutService}, 3},
 		{catalog.Scope{Region: "us-west", Zone: "a"}, 5},
 		{catalog.Scope{Region: "us-west", Zone: "b"}, 0},
 		{catalog.Scope{Region: "us-west", Cluster: "us-west-1"}, 5},
@@ -227,30 +230,31 @@ func TestTallyCountsByScope(t *testing.T) {
 func TestTallyCountsEachRegionOncePerAnswer(t *testing.T) {
 	f := newFixture(t)
 	setCheckoutPolicy(f, `{"weights":{"us-west/a":1,"us-west/b":1,"eu-central":1}}`)
-	c := f.counted()
+	c := f.talliedServer()
 	for range 10 {
-		c.ask(t, svc, mdns.TypeA, "10.2.9.1") // a shared resolver
+		c.ask(t, svc, mdns.TypeA, sharedResolver)
 	}
 	got := c.Tally()
 	if got.Named["us-west"] != 10 || got.Named["eu-central"] != 10 || len(got.Named) != 2 {
-		t.Errorf("named %v", got.Named)
+		t.Errorf("got %v, want 10 answers each for us-west and eu-central", got.Named)
 	}
 	for _, zone := range []string{"a", "b"} {
 		if n := c.Named(catalog.Scope{Region: "us-west", Zone: zone}); n != 10 {
-			t.Errorf("%d answers name zone %s", n, zone)
+			t.Errorf("%d answers name zone %s, want 10", n, zone)
 		}
 	}
 }
 
+// The count of the answers for a service is kept when its endpoints are replaced, and when it is deleted.
 func TestTallySurvivesServiceChanges(t *testing.T) {
 	f := newFixture(t)
-	c := f.counted()
+	c := f.talliedServer()
 	apply := f.follow(c.Server)
 	name := catalog.ServiceName{Namespace: "new", Name: "one"}
 	for i := range 3 {
-		f.upsert("us-west", set("us-west-1", name, false, ep(fmt.Sprintf("10.1.5.%d", i), "a")))
+		f.upsert("us-west", set("us-west-1", name, ep(fmt.Sprintf("10.1.5.%d", i), "a")))
 		apply(0)
-		c.ask(t, "one.new.svc.clusterset.local.", mdns.TypeA, "10.1.0.9")
+		c.ask(t, "one.new.svc.clusterset.local.", mdns.TypeA, westClient)
 	}
 	f.apply(catalog.Delta{Region: "us-west", Deletes: []catalog.RecordKey{catalog.RecordKey("set/us-west-1/new/one")}})
 	apply(0)
@@ -259,6 +263,7 @@ func TestTallySurvivesServiceChanges(t *testing.T) {
 	}
 }
 
+// Four workers count their answers separately while tallies are taken. The final tally has every answer once.
 func TestTallySumsConcurrentReaders(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
@@ -282,21 +287,21 @@ func TestTallySumsConcurrentReaders(t *testing.T) {
 		named += n
 	}
 	if got.Lookups != readers*each || named != readers*each {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want %d lookups with one region each", got, readers*each)
 	}
 }
 
 func TestLatencyIsSampledUnderLoad(t *testing.T) {
-	c := newFixture(t).counted()
+	c := newFixture(t).talliedServer()
 	for range 10 * sampleEvery {
-		c.ask(t, svc, mdns.TypeA, "10.1.0.9")
+		c.ask(t, svc, mdns.TypeA, westClient)
 	}
 	c.nextDrawPeriod()
-	c.ask(t, svc, mdns.TypeA, "10.1.0.9")
+	c.ask(t, svc, mdns.TypeA, westClient)
 	got := c.Tally()
 	// The first sampleEvery queries are timed, then one in each of the other nine groups, and the first of the next second.
 	if n := got.Latency.total(); n != sampleEvery+9+1 {
-		t.Errorf("%d of %d were timed", n, got.Lookups)
+		t.Errorf("%d of %d were timed, want %d", n, got.Lookups, sampleEvery+9+1)
 	}
 }
 
@@ -316,27 +321,34 @@ func TestQuantilesAreUpperBounds(t *testing.T) {
 	}
 }
 
+// When only the reserve of maxShared counters is left, further services share one counter for each locality. Even shared counters
+// stop at maxCounters. Incrementing the returned IDs would panic if they were out of range.
 func TestTallyCountersAreBounded(t *testing.T) {
-	var c tallyIndex
-	var one counters
+	var index tallyIndex
+	var counts counters
 	for i := range maxCounters + 10 {
 		at := catalog.Locality{Region: "us-west", Zone: []string{"a", "b"}[i%2]}
-		id := c.id(catalog.ServiceName{Namespace: "ns", Name: fmt.Sprint(i)}, tallyArea{localities: []tallyLocality{{at, nil}}})
+		id := index.id(catalog.ServiceName{Namespace: "ns", Name: fmt.Sprint(i)}, tallyArea{localities: []tallyLocality{{at, nil}}})
 		if i%1000 == 0 || i > maxCounters {
-			one.add(id)
+			counts.add(id)
 		}
 	}
-	if n := len(c.list()); n != maxCounters-maxShared+2 {
+	if n := len(index.list()); n != maxCounters-maxShared+2 {
 		t.Errorf("got %d counters, want all unreserved ones, and a shared one for each of the two zones", n)
 	}
 	for i := range 2 * maxShared {
-		one.add(c.id(catalog.ServiceName{}, tallyArea{localities: []tallyLocality{{catalog.Locality{Region: fmt.Sprint(i)}, nil}}, whole: true}))
+		counts.add(index.id(catalog.ServiceName{}, tallyArea{
+			localities:  []tallyLocality{{catalog.Locality{Region: fmt.Sprint(i)}, nil}},
+			wholeRegion: true,
+		}))
 	}
-	if n := len(c.list()); n != maxCounters {
+	if n := len(index.list()); n != maxCounters {
 		t.Errorf("got %d counters after filling the reserve, want %d", n, maxCounters)
 	}
 }
 
+// 100 services each get three counters: for the region and its two zones. To save memory, they share the descriptions of those
+// areas.
 func TestTallySharesAreasBetweenServices(t *testing.T) {
 	var c tallyIndex
 	for i := range 100 {
@@ -366,6 +378,8 @@ func (d *drilledCatalog) Conditions() *catalog.Conditions {
 	return &c
 }
 
+// A drill moves a percentage of the traffic out of us-west. That region's clients get it in the remaining share of their answers,
+// and no lookup fails. A name that is pinned to the region ignores the drill.
 func TestAnswersFollowADrill(t *testing.T) {
 	f := newFixture(t)
 	cat := &drilledCatalog{Catalog: f.cat}
@@ -376,7 +390,7 @@ func TestAnswersFollowADrill(t *testing.T) {
 	s.apply(catalog.Changes{All: true}, epoch)
 	c := tallyFixture{s, s.newWorker(s.newStats())}
 	scope := catalog.Scope{Region: "us-west"}
-	ask := func(percent uint32) float64 {
+	localShareAt := func(percent uint32) float64 {
 		cat.drills = nil
 		if percent > 0 {
 			cat.drills = []catalog.DrillInForce{{ID: "d", Scope: scope, Share: percent * 10_000, Begun: epoch}}
@@ -393,14 +407,18 @@ func TestAnswersFollowADrill(t *testing.T) {
 		return float64(c.Named(scope)-before) / n
 	}
 	for _, percent := range []uint32{0, 30, 75, 100, 50, 0} {
-		if got, want := ask(percent), 1-float64(percent)/100; math.Abs(got-want) > 0.04 || want == 0 && got != 0 || want == 1 && got != 1 {
+		tolerance := 0.04
+		if percent == 0 || percent == 100 {
+			tolerance = 0
+		}
+		if got, want := localShareAt(percent), 1-float64(percent)/100; math.Abs(got-want) > tolerance {
 			t.Errorf("at %d %% a part of %.3f of the answers names the region, want %.2f", percent, got, want)
 		}
 	}
-	ask(100)
-	if got := addresses(t, s, "checkout.shop.svc.us-west.region.clusterset.local.", "10.1.0.9"); len(got) == 0 ||
+	localShareAt(100)
+	if got := addresses(t, s, "checkout.shop.svc.us-west.region.clusterset.local.", westClient); len(got) == 0 ||
 		!strings.HasPrefix(got[0], "10.1.") {
-		t.Errorf("a name that asks for the region gets %v", got)
+		t.Errorf("a name that asks for the region gets %v, want addresses in us-west", got)
 	}
 }
 
@@ -411,7 +429,7 @@ func BenchmarkTally(b *testing.B) {
 	for range 4 {
 		c := tallyFixture{s, s.newWorker(s.newStats())}
 		for i := range 10_000 {
-			c.ask(b, fmt.Sprintf("svc%d.ns%d.svc.clusterset.local.", i, i%100), mdns.TypeA, "10.1.0.9")
+			c.ask(b, fmt.Sprintf("svc%d.ns%d.svc.clusterset.local.", i, i%100), mdns.TypeA, westClient)
 		}
 	}
 	b.ReportAllocs()
@@ -429,9 +447,9 @@ func TestTallyCostIsIndependentOfServiceCount(t *testing.T) {
 	s := f.server()
 	c := tallyFixture{s, s.newWorker(s.newStats())}
 	for i := range services {
-		c.ask(t, fmt.Sprintf("svc%d.ns%d.svc.clusterset.local.", i, i%100), mdns.TypeSRV, "10.1.0.9")
+		c.ask(t, fmt.Sprintf("svc%d.ns%d.svc.clusterset.local.", i, i%100), mdns.TypeSRV, westClient)
 	}
-	s.tallyIndex.known = nil // the counters of single services
+	s.tallyIndex.entries = nil // the counters of single services
 	if got, sets := s.Tally(), s.tallyIndex.listRegionSets(); got.Lookups != services || got.Named["us-west"] != services || len(sets) != 1 {
 		t.Errorf("got %d lookups and %v from the sets %v, want %d in one set", got.Lookups, got.Named, sets, services)
 	}

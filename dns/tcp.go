@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	tcpIdle      = 10 * time.Second // how long a connection may wait for its next query (RFC 7766 6.2.3)
-	tcpWrite     = 5 * time.Second
-	maxConns     = 1024
-	maxPerClient = 64
-	maxPipelined = 10_000 // queries on one connection
+	tcpIdleTimeout  = 10 * time.Second // how long a connection may wait for its next query (RFC 7766 6.2.3)
+	tcpWriteTimeout = 5 * time.Second
+	maxConns        = 1024
+	maxPerClient    = 64
+	maxPipelined    = 10_000 // queries on one connection
 )
 
 // conns counts TCP connections, in total and for each client.
@@ -51,7 +51,8 @@ func (c *conns) remove(a netip.Addr) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.open.Add(-1)
-	if c.clients[a]--; c.clients[a] == 0 {
+	c.clients[a]--
+	if c.clients[a] == 0 {
 		delete(c.clients, a)
 	}
 }
@@ -61,14 +62,14 @@ func (c *conns) remove(a netip.Addr) {
 func (s *Server) serveTCP(ctx context.Context, l net.Listener) error {
 	server := &mdns.Server{
 		Listener:      &tcpListener{Listener: l, ctx: ctx, s: s},
-		ReadTimeout:   tcpIdle,
-		IdleTimeout:   func() time.Duration { return tcpIdle },
+		ReadTimeout:   tcpIdleTimeout,
+		IdleTimeout:   func() time.Duration { return tcpIdleTimeout },
 		MaxTCPQueries: maxPipelined,
 		// The default function sends errors that have no OPT record and are not counted.
 		MsgAcceptFunc:  func(mdns.Header) mdns.MsgAcceptAction { return mdns.MsgAccept },
 		DecorateReader: func(r mdns.Reader) mdns.Reader { return tcpReader{r, s} },
 		Handler: mdns.HandlerFunc(func(w mdns.ResponseWriter, m *mdns.Msg) {
-			response := s.newWorker(s.shared).answerMessage(m, tcpPeer(w.RemoteAddr(), w.LocalAddr()), make([]byte, 0, minUDP))
+			response := s.newWorker(s.sharedStats).answerMessage(m, tcpPeer(w.RemoteAddr(), w.LocalAddr()), make([]byte, 0, minUDP))
 			if _, err := w.Write(response); err != nil {
 				w.Close()
 			}
@@ -108,7 +109,7 @@ func (l *tcpListener) Accept() (net.Conn, error) {
 	}
 }
 
-// tcpConn is an accepted connection.
+// tcpConn is an accepted connection. It is buffered, so that [tcpReader] can check a query's length before reading it.
 type tcpConn struct {
 	net.Conn
 	in      *bufio.Reader
@@ -119,7 +120,7 @@ func (c *tcpConn) Read(b []byte) (int, error) { return c.in.Read(b) }
 
 // Write sets a deadline, because miekg/dns does not apply its WriteTimeout.
 func (c *tcpConn) Write(b []byte) (int, error) {
-	c.SetWriteDeadline(time.Now().Add(tcpWrite))
+	c.SetWriteDeadline(time.Now().Add(tcpWriteTimeout))
 	return c.Conn.Write(b)
 }
 
@@ -153,13 +154,13 @@ func (r tcpReader) ReadTCP(c net.Conn, timeout time.Duration) ([]byte, error) {
 			return nil, err
 		}
 		if !isQuery(packet) {
-			r.s.shared.dropped.Add(1)
+			r.s.sharedStats.dropped.Add(1)
 			return nil, errors.New("the message is not a query")
 		}
 		if _, ok := decode(packet); ok {
 			return packet, nil
 		}
-		response := r.s.newWorker(r.s.shared).answer(packet, tcpPeer(c.RemoteAddr(), c.LocalAddr()), nil)
+		response := r.s.newWorker(r.s.sharedStats).answer(packet, tcpPeer(c.RemoteAddr(), c.LocalAddr()), nil)
 		if _, err := (&mdns.Conn{Conn: c}).Write(response); err != nil {
 			return nil, err
 		}

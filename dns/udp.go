@@ -19,7 +19,7 @@ func openUDP(ctx context.Context, a netip.AddrPort, n int) ([]*udpSocket, error)
 		return nil, err
 	}
 	probe.Close()
-	if !canShare {
+	if !canSharePort {
 		n = 1
 	}
 	lc := net.ListenConfig{Control: controlUDP(a.Addr().IsUnspecified())}
@@ -63,13 +63,14 @@ func (u *udpSocket) serve(ctx context.Context, w *worker) error {
 	}
 }
 
-// timed calls [worker.answer], and measures the duration of some of the calls; see [sampleEvery].
-func (w *worker) timed(packet []byte, p peer, out []byte) []byte {
-	if turn := w.s.second.Load(); w.turn != turn {
-		w.turn = turn
-		w.count, w.unusual = 0, 0
+// answerTimed calls [worker.answer], and measures the duration of some of the calls; see [sampleEvery].
+func (w *worker) answerTimed(packet []byte, p peer, out []byte) []byte {
+	if second := w.s.second.Load(); w.second != second {
+		w.second = second
+		w.packets, w.unusual = 0, 0
 	}
-	if w.count++; w.count > sampleEvery && w.count%sampleEvery != 0 {
+	w.packets++
+	if w.packets > sampleEvery && w.packets%sampleEvery != 0 {
 		return w.answer(packet, p, out)
 	}
 	start := w.s.clock()

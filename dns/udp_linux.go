@@ -8,28 +8,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// canShare is true if several sockets can be bound to one port.
-const canShare = true
+// canSharePort is true if several sockets can be bound to one port.
+const canSharePort = true
 
 // controlUDP sets SO_REUSEPORT. For a wildcard address, it also asks the kernel for the destination address of each packet.
 func controlUDP(wildcard bool) func(network, address string, c syscall.RawConn) error {
 	return func(network, _ string, c syscall.RawConn) error {
-		var failed error
+		var optionErr error
 		err := c.Control(func(fd uintptr) {
-			failed = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEPORT, 1)
-			if failed != nil || !wildcard {
+			optionErr = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEPORT, 1)
+			if optionErr != nil || !wildcard {
 				return
 			}
 			if network == "udp4" {
-				failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_PKTINFO, 1)
+				optionErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_PKTINFO, 1)
 				return
 			}
-			failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO, 1)
+			optionErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO, 1)
 		})
 		if err != nil {
 			return err
 		}
-		return failed
+		return optionErr
 	}
 }
 

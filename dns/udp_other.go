@@ -4,7 +4,7 @@ package dns
 
 import "syscall"
 
-const canShare = false
+const canSharePort = false // SO_REUSEPORT is used only on Linux
 
 func controlUDP(bool) func(string, string, syscall.RawConn) error { return nil }
 
@@ -29,7 +29,8 @@ func (r *udpReader) exchange() error {
 	if !r.socket.local.IsUnspecified() {
 		p.local = r.socket.local
 	}
-	if r.out = r.worker.timed(r.in[:n], p, r.out[:0]); len(r.out) > 0 {
+	r.out = r.worker.answerTimed(r.in[:n], p, r.out[:0])
+	if len(r.out) > 0 {
 		r.socket.conn.WriteToUDPAddrPort(r.out, from) // if this fails, the client retries
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 const (
 	// batchSize is the largest number of packets in one system call.
 	batchSize = 32
-	// After so many full batches in a row, which take a few milliseconds, a reader yields.
+	// After this many full batches in a row, which take a few milliseconds, a reader yields.
 	// Otherwise a flood of queries could keep the scheduler from polling other sockets.
 	yieldAfter = 16
 )
@@ -100,7 +100,8 @@ func (r *udpReader) exchange() error {
 	if r.errno != 0 {
 		return os.NewSyscallError("recvmmsg", r.errno)
 	}
-	if r.fullBatches++; r.fullBatches%yieldAfter == 0 {
+	r.fullBatches++
+	if r.fullBatches%yieldAfter == 0 {
 		runtime.Gosched()
 	}
 	return nil
@@ -137,7 +138,7 @@ func (r *udpReader) answer(i int) {
 	if m.Control != nil {
 		p.local = replyFrom(s.control[:m.Controllen])
 	}
-	out := r.worker.timed(s.in[:m.length], p, s.out[:0])
+	out := r.worker.answerTimed(s.in[:m.length], p, s.out[:0])
 	if len(out) == 0 {
 		return
 	}

@@ -56,9 +56,9 @@ func (f *batchFixture) sendQueries(n int) {
 // answerUntil runs the reader until it has answered n queries in total.
 func (f *batchFixture) answerUntil(n uint64) {
 	err := f.conn.Read(func(fd uintptr) bool {
-		for f.answerBatch(fd) && f.worker.count < n {
+		for f.answerBatch(fd) && f.worker.packets < n {
 		}
-		return f.worker.count >= n
+		return f.worker.packets >= n
 	})
 	if err != nil {
 		f.t.Fatal(err)
@@ -72,6 +72,7 @@ func (f *batchFixture) expectResponse(id int) {
 	}
 }
 
+// Queries that wait in the socket are received and answered in batches, each with one recvmmsg and one sendmmsg.
 func TestWaitingQueriesShareTheirSystemCalls(t *testing.T) {
 	f := newBatchFixture(t)
 	const queries = 2*batchSize + 1
@@ -86,6 +87,8 @@ func TestWaitingQueriesShareTheirSystemCalls(t *testing.T) {
 	}
 }
 
+// Batching must not slow an idle server down: a single query costs one recvmmsg and one sendmmsg, and does not wait for a full
+// batch.
 func TestLoneQueryIsAnsweredAtOnceWithTwoSystemCallsAndNoAllocation(t *testing.T) {
 	f := newBatchFixture(t)
 	query, response := packQuery(t, svc, typeA, edns(1232)), make([]byte, maxUDP)
@@ -95,7 +98,7 @@ func TestLoneQueryIsAnsweredAtOnceWithTwoSystemCallsAndNoAllocation(t *testing.T
 		readable := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
 		allocations = testing.AllocsPerRun(runs-1, func() { // it adds one run to warm up
 			f.client.Conn.Write(query)
-			for n := 0; n < 1; {
+			for n := 0; n < 1; { // waits for the query, also if a signal interrupts Poll
 				n, _ = unix.Poll(readable, -1)
 			}
 			if f.answerBatch(fd) {

@@ -58,7 +58,7 @@ func (s *Server) lookupVIP(service *catalog.Service) []netip.Addr {
 	return s.cfg.VIPs.Lookup(service.Name)
 }
 
-// vipGracePeriod is how long the import of a new service may take. Until then, clients in the cluster get no records.
+// vipGracePeriod is how long clients in the cluster get no records for a new service that has no clusterset IP yet.
 // Programs that resolve a name only once would otherwise keep the address of an endpoint.
 const vipGracePeriod = 3 * time.Second
 
@@ -75,15 +75,12 @@ func (s *Server) vipDue(old, next *prepared, now time.Time) time.Time {
 	return now.Add(vipGracePeriod)
 }
 
-// newVIP prepares the answers for addresses.
 func (s *Server) newVIP(service *catalog.Service, ips []netip.Addr) *vip {
-	v := &vip{}
 	builder := rrsetBuilder{ttl: s.ttl}
 	for _, ip := range ips {
 		builder.add(ip, 1)
 	}
-	a, aaaa := builder.family(typeA), builder.family(typeAAAA)
-	v.a, v.aaaa, v.n = a.records, aaaa.records, builder.count()
+	v := &vip{a: builder.family(typeA).records, aaaa: builder.family(typeAAAA).records, n: builder.count()}
 	name := packLabel(packLabel(nil, service.Name.Name), service.Name.Namespace)
 	name = append(packLabel(name, "svc"), s.zone...)
 	record := func(number uint16) *listedRecord {
@@ -92,9 +89,9 @@ func (s *Server) newVIP(service *catalog.Service, ips []netip.Addr) *vip {
 	var numbers []uint16
 	for _, port := range service.Ports {
 		if port.Name != "" {
-			one := &listing{key: listingKey{port: port}}
-			one.appendSRV(record(port.Number), priorityWeight, s.ttl, map[srvAddress]bool{})
-			v.srv = append(v.srv, one)
+			ofPort := &listing{key: listingKey{port: port}}
+			ofPort.appendSRV(record(port.Number), priorityWeight, s.ttl, map[srvAddress]bool{})
+			v.srv = append(v.srv, ofPort)
 		}
 		numbers = appendNew(numbers, port.Number)
 	}
@@ -108,38 +105,35 @@ func (s *Server) newVIP(service *catalog.Service, ips []netip.Addr) *vip {
 
 // answerWithVIP answers with the clusterset IPs of a service, or with no records while a new service waits for
 // them, and reports whether it did. Pinned names, active names and endpoint names always get endpoints.
-func (w *worker) answerWithVIP(d node) bool {
-	if d.pin != 0 || d.active || d.kind == nodeEndpoint {
+func (w *worker) answerWithVIP(name node) bool {
+	if name.pin != 0 || name.active || name.kind == nodeEndpoint {
 		return false
 	}
-	if len(d.service.clustersetIPs) == 0 {
-		return !d.service.vipDue.IsZero() && w.s.clock().Before(d.service.vipDue) // the answer stays empty
+	if len(name.service.clustersetIPs) == 0 {
+		return !name.service.vipDue.IsZero() && w.s.clock().Before(name.service.vipDue) // the answer stays empty
 	}
-	v := d.service.vip.Load()
+	v := name.service.vip.Load()
 	if v == nil {
-		v = w.s.newVIP(d.service.service, d.service.clustersetIPs)
-		d.service.vip.Store(v)
+		v = w.s.newVIP(name.service.service, name.service.clustersetIPs)
+		name.service.vip.Store(v)
 	}
-	isLookup := false
 	switch qtype := w.q.qtype; {
 	case qtype == typeSRV:
 		for _, l := range v.srv {
-			if l.key.port == d.port {
+			if l.key.port == name.port {
 				w.list(l)
 			}
 		}
-		isLookup = true
-	case d.kind == nodeService && (qtype == typeA || qtype == typeAAAA):
+	case name.kind == nodeService && (qtype == typeA || qtype == typeAAAA):
 		records := v.a
 		if qtype == typeAAAA {
 			records = v.aaaa
 		}
 		w.out = append(w.out, records...)
 		w.an = v.n[familyIndex(qtype)]
-		isLookup = true
+	default:
+		return true // other types have no records, and are not counted
 	}
-	if isLookup {
-		w.stats.withoutEndpoints.Add(1) // DNS does not know which endpoints a clusterset IP leads to
-	}
+	w.stats.withoutEndpoints.Add(1) // DNS does not know which endpoints a clusterset IP leads to
 	return true
 }

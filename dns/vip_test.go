@@ -64,6 +64,8 @@ func inCluster(v *vips) func(*Config) {
 	return func(c *Config) { c.Cluster, c.VIPs = "us-west-1", v }
 }
 
+// A client whose longest prefix match belongs to the server's cluster, us-west-1, gets the service's clusterset IP. Other clients
+// get endpoints. The default client is in that cluster, and 192.0.2.1 is trusted to pass a client subnet.
 func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
 	f := newFixture(t)
 	f.upsert("us-west", catalog.Record{Cluster: &catalog.Cluster{Name: "us-west-1", Prefixes: []catalog.ClientPrefix{
@@ -74,7 +76,7 @@ func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
 		Name:     "asia-east-1",
 		Prefixes: []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.3.0.0/16")}, {Prefix: netip.MustParsePrefix("10.1.0.0/16")}},
 	}})
-	v := newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7", dbService: "10.96.0.8"})
+	v := newVIPs(map[catalog.ServiceName]string{checkoutService: "10.96.0.7", dbService: "10.96.0.8"})
 	s := f.server(inCluster(v))
 	vip := []string{svc + " A 10.96.0.7"}
 	const srv, pinned = "_http._tcp." + svc, "checkout.shop.svc.asia-east.region.clusterset.local."
@@ -82,7 +84,7 @@ func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
 	for _, c := range []Case{
 		{Name: "MCS 2.3.1 a pod gets the clusterset IP", Qname: svc, Qtype: mdns.TypeA, Answer: vip},
 		{Name: "a node gets it", Qname: svc, Qtype: mdns.TypeA, Client: "172.18.0.5", Answer: vip},
-		{Name: "a resolver in the cluster gets the IP too", Qname: svc, Qtype: mdns.TypeA, Client: "10.2.9.1", Answer: vip},
+		{Name: "a resolver in the cluster gets the IP too", Qname: svc, Qtype: mdns.TypeA, Client: sharedResolver, Answer: vip},
 		{
 			Name:   "a network that both this cluster and another announce counts as inside",
 			Qname:  svc,
@@ -129,10 +131,21 @@ func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
 		},
 		{Name: "there is no AAAA record where the IP is of IPv4", Qname: svc, Qtype: mdns.TypeAAAA, Ns: []string{soa}},
 		{Name: "MCS 2.3.2 SRV names the service", Qname: srv, Qtype: mdns.TypeSRV, Change: edns(1232), Answer: one, Extra: vip},
-		{Name: "SRV of a port that is not exported", Qname: "_nope._tcp." + svc, Qtype: mdns.TypeSRV, Rcode: mdns.RcodeNameError, Ns: []string{soa}},
+		{
+			Name:  "SRV of a port that is not exported",
+			Qname: "_nope._tcp." + svc,
+			Qtype: mdns.TypeSRV,
+			Rcode: mdns.RcodeNameError,
+			Ns:    []string{soa},
+		},
 		{Name: "SRV without a port is empty", Qname: "_tcp." + svc, Qtype: mdns.TypeSRV, Ns: []string{soa}},
 		{Name: "a pinned name gets endpoints", Qname: pinned, Qtype: mdns.TypeA, Answer: []string{pinned + " A 10.3.0.1"}},
-		{Name: "an endpoint's name gets its own address", Qname: "10-3-0-1." + svc, Qtype: mdns.TypeA, Answer: []string{"10-3-0-1." + svc + " A 10.3.0.1"}},
+		{
+			Name:   "an endpoint's name gets its own address",
+			Qname:  "10-3-0-1." + svc,
+			Qtype:  mdns.TypeA,
+			Answer: []string{"10-3-0-1." + svc + " A 10.3.0.1"},
+		},
 		{
 			Name:   "a headless service has no IP, whatever an import says",
 			Qname:  "db.shop.svc.clusterset.local.",
@@ -152,12 +165,13 @@ func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
 	}
 }
 
+// A running server follows a clusterset IP that is added, replaced and removed.
 func TestClustersetIPChangesApplyAtOnce(t *testing.T) {
 	f := newFixture(t)
 	v := newVIPs(nil)
 	s := f.run(inCluster(v))
 	// An empty want stands for no clusterset IP, so that the answer has the endpoints in 10.1.0.0/24.
-	until := func(client, want string) {
+	awaitAnswer := func(client, want string) {
 		t.Helper()
 		await.Until(t, 10*time.Second, "the answer", func() error {
 			got := strings.Join(addresses(t, s, svc, client), " ")
@@ -167,71 +181,74 @@ func TestClustersetIPChangesApplyAtOnce(t *testing.T) {
 			return fmt.Errorf("answered %q, expected %q", got, want)
 		})
 	}
-	answers := func(want string) { t.Helper(); until("10.1.0.9", want) }
-	answers("")
+	awaitInCluster := func(want string) { t.Helper(); awaitAnswer(westClient, want) }
+	awaitInCluster("")
 	serial := s.serial.Load()
 	for _, ip := range []string{"10.96.0.7", "10.96.0.9", ""} {
-		v.set(shop, ip)
-		answers(ip)
+		v.set(checkoutService, ip)
+		awaitInCluster(ip)
 	}
 	if s.serial.Load() == serial {
 		t.Error("the serial of the zone stayed as it was")
 	}
-	v.set(shop, "10.96.0.7")
-	answers("10.96.0.7")
-	// The clusterset IP survives changes of the service and of the conditions.
-	f.upsert("us-west", set("us-west-1", shop, false, ep("10.1.0.8", "a")))
-	until("203.0.113.9", "10.1.0.8")
-	answers("10.96.0.7")
+	v.set(checkoutService, "10.96.0.7")
+	awaitInCluster("10.96.0.7")
+	// The clusterset IP survives changes of the service and of reachability. An outside client shows when each has been applied.
+	f.upsert("us-west", set("us-west-1", checkoutService, ep("10.1.0.8", "a")))
+	awaitAnswer("203.0.113.9", "10.1.0.8")
+	awaitInCluster("10.96.0.7")
 	f.cat.SetReachability(catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": catalog.Out}}, epoch)
-	until("10.3.0.9", "10.1.0.8")
-	answers("10.96.0.7")
+	awaitAnswer("10.3.0.9", "10.1.0.8")
+	awaitInCluster("10.96.0.7")
 }
 
 // Clients in the cluster get empty answers for a new service until its clusterset IP arrives or vipGracePeriod ends. A change of the
 // service does not restart that period, and nor does the removal of the IP.
 func TestClientsInTheClusterWaitForTheClustersetIPOfANewService(t *testing.T) {
 	const (
-		name              = "fresh.shop.svc.clusterset.local."
-		inside, outside   = "10.1.0.9", "203.0.113.9"
-		endpoint, address = "10.1.7.1", "10.96.0.7"
+		name                   = "fresh.shop.svc.clusterset.local."
+		inside, outside        = westClient, "203.0.113.9"
+		endpoint, clustersetIP = "10.1.7.1", "10.96.0.7"
 	)
 	fresh := catalog.ServiceName{Namespace: "shop", Name: "fresh"}
 	for _, imported := range []bool{true, false} {
-		f, v, now := newFixture(t), newVIPs(nil), epoch
+		f := newFixture(t)
+		v := newVIPs(nil)
+		now := epoch
 		s := f.server(inCluster(v), func(c *Config) { c.Clock = func() time.Time { return now } })
 		apply := f.follow(s)
-		answers := func(client, want string) {
+		expectAnswer := func(client, want string) {
 			t.Helper()
 			if got := strings.Join(addresses(t, s, name, client), " "); got != want {
 				t.Errorf("imported %t, after %s, for %s: expected %q, found %q", imported, now.Sub(epoch), client, want, got)
 			}
 		}
-		f.upsert("us-west", set("us-west-1", fresh, false, ep("10.1.7.2", "a")))
+		f.upsert("us-west", set("us-west-1", fresh, ep("10.1.7.2", "a")))
 		apply(0)
 		now = epoch.Add(time.Second)
-		f.upsert("us-west", set("us-west-1", fresh, false, ep(endpoint, "a")))
+		f.upsert("us-west", set("us-west-1", fresh, ep(endpoint, "a")))
 		apply(time.Second)
-		answers(inside, "")
-		answers(outside, endpoint)
+		expectAnswer(inside, "")
+		expectAnswer(outside, endpoint)
 		srv := Case{Qname: name, Qtype: mdns.TypeSRV, Client: inside, Ns: []string{soa}}
 		srv.run(t, s)
 		if imported {
-			v.set(fresh, address)
+			v.set(fresh, clustersetIP)
 			s.applyVIPs(now)
-			answers(inside, address)
+			expectAnswer(inside, clustersetIP)
 			v.set(fresh, "")
 			s.applyVIPs(now)
 		} else {
 			now = epoch.Add(vipGracePeriod)
 		}
-		answers(inside, endpoint)
+		expectAnswer(inside, endpoint)
 	}
 }
 
+// DNS does not know which endpoints a clusterset IP leads to, so Tally counts such answers as lookups but for no region.
 func TestClustersetIPAnswersCountWithoutRegion(t *testing.T) {
 	f := newFixture(t)
-	s := f.server(inCluster(newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7"})))
+	s := f.server(inCluster(newVIPs(map[catalog.ServiceName]string{checkoutService: "10.96.0.7"})))
 	w := s.newWorker(s.newStats())
 	for _, q := range []struct {
 		name  string
@@ -241,7 +258,7 @@ func TestClustersetIPAnswersCountWithoutRegion(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.answer(packet, peer{from: netip.MustParseAddr("10.1.0.9")}, nil)
+		w.answer(packet, peer{from: netip.MustParseAddr(westClient)}, nil)
 	}
 	if got := s.Tally(); got.Lookups != 3 || got.Failed != 0 || got.Explicit != 1 || len(got.Named) != 0 {
 		t.Errorf("got %+v, want 3 lookups (A, AAAA and SRV), 1 explicit query (the endpoint's name), no failure and no region", got)
@@ -249,20 +266,22 @@ func TestClustersetIPAnswersCountWithoutRegion(t *testing.T) {
 }
 
 func TestAnswerWithAClustersetIPDoesNotAllocate(t *testing.T) {
-	s := newFixture(t).server(inCluster(newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7"})))
+	s := newFixture(t).server(inCluster(newVIPs(map[catalog.ServiceName]string{checkoutService: "10.96.0.7"})))
 	w, out := s.newWorker(&stats{}), make([]byte, 0, maxUDP)
 	for name, qtype := range map[string]uint16{svc: mdns.TypeA, "_http._tcp." + svc: mdns.TypeSRV} {
 		packet, err := new(mdns.Msg).SetQuestion(name, qtype).Pack()
 		if err != nil {
 			t.Fatal(err)
 		}
-		from := peer{from: netip.MustParseAddr("10.1.0.9")}
+		from := peer{from: netip.MustParseAddr(westClient)}
 		if n := testing.AllocsPerRun(100, func() { out = w.answer(packet, from, out[:0]) }); n > 0 {
 			t.Errorf("%s: %v allocations", name, n)
 		}
 	}
 }
 
+// The cluster announces only a node's address. Config.PodZone still identifies its pods, and takes precedence over the networks
+// of other clusters.
 func TestPodsOutsideTheAnnouncedNetworksGetClustersetIPs(t *testing.T) {
 	f := newFixture(t)
 	f.upsert("us-west", catalog.Record{Cluster: &catalog.Cluster{Name: "us-west-1", Prefixes: []catalog.ClientPrefix{
@@ -272,7 +291,7 @@ func TestPodsOutsideTheAnnouncedNetworksGetClustersetIPs(t *testing.T) {
 		{Prefix: netip.MustParsePrefix("10.3.0.0/16")},
 	}}})
 	pods := map[string]string{"172.18.0.6": "b", "172.18.0.7": "not-announced-yet", "10.3.0.8": "b"}
-	s := f.server(inCluster(newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7"})), func(c *Config) {
+	s := f.server(inCluster(newVIPs(map[catalog.ServiceName]string{checkoutService: "10.96.0.7"})), func(c *Config) {
 		c.PodZone = func(a netip.Addr) (string, bool) {
 			zone, inside := pods[a.String()]
 			return zone, inside

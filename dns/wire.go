@@ -25,7 +25,7 @@ const (
 
 	rcodeOK        = 0
 	rcodeFormat    = 1
-	rcodeName      = 3
+	rcodeName      = 3 // NXDOMAIN
 	rcodeNotImp    = 4
 	rcodeRefused   = 5
 	rcodeBadVers   = 16 // RFC 6891
@@ -48,7 +48,7 @@ const (
 	maxMessage        = 65535
 	maxQueryBytes     = 4096
 	maxName           = 255
-	pointerMark       = 0xc000
+	pointerMark       = 0xc000                  // the top bits of a compression pointer
 	pointerToQuestion = pointerMark | headerLen // the name of the question
 )
 
@@ -62,10 +62,8 @@ const (
 	edeNotSupported     = 21
 )
 
-func put16(b []byte, v int) []byte { return binary.BigEndian.AppendUint16(b, uint16(v)) }
-func put32(b []byte, v uint32) []byte {
-	return binary.BigEndian.AppendUint32(b, v)
-}
+func put16(b []byte, v int) []byte    { return binary.BigEndian.AppendUint16(b, uint16(v)) }
+func put32(b []byte, v uint32) []byte { return binary.BigEndian.AppendUint32(b, v) }
 
 // packName appends a dotted lower-case name in wire form without the root label.
 func packName(b []byte, dotted string) []byte {
@@ -90,10 +88,7 @@ func appendRecordHeader(b []byte, rrtype int, ttl uint32, length int) []byte {
 // appendAddress appends an A or AAAA record without its owner name.
 func appendAddress(b []byte, a netip.Addr, ttl uint32) []byte {
 	raw := a.AsSlice()
-	if len(raw) == 4 {
-		return append(appendRecordHeader(b, typeA, ttl, 4), raw...)
-	}
-	return append(appendRecordHeader(b, typeAAAA, ttl, 16), raw...)
+	return append(appendRecordHeader(b, int(familyOf(a)), ttl, len(raw)), raw...)
 }
 
 // addressLabel is the label of an endpoint without a hostname, such as 10-1-2-3 or fd00--12.

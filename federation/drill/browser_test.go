@@ -49,8 +49,8 @@ func browser(t *testing.T) context.Context {
 	ctx, cancel := chromedp.NewContext(ctx)
 	t.Cleanup(cancel)
 	must.OK(t, chromedp.Do(ctx)) // the first call starts the browser, which runs until ctx ends
-	ctx, late := context.WithTimeout(ctx, 2*time.Minute)
-	t.Cleanup(late)
+	ctx, cancelTimeout := context.WithTimeout(ctx, 2*time.Minute)
+	t.Cleanup(cancelTimeout)
 	return ctx
 }
 
@@ -82,16 +82,16 @@ func (o *browserEvents) listen(ctx context.Context) error {
 
 // renderedPage describes the rendered page.
 type renderedPage struct {
-	Title     string
-	Verdict   string
-	Headings  []string
-	Charts    map[string]plot
-	Overflow  []string
-	Clipped   []string
-	Ground    string
-	Contrasts float64
-	Scripts   int
-	Alerts    int
+	Title       string
+	Verdict     string
+	Headings    []string
+	Charts      map[string]plot
+	Overflow    []string
+	Clipped     []string
+	Background  string
+	MinContrast float64
+	Scripts     int
+	Alerts      int
 }
 
 type plot struct {
@@ -104,85 +104,102 @@ type plot struct {
 // inspectScript is a script that lists the page's elements, their sizes and any overflow.
 const inspectScript = `(() => {
   const rgb = s => s.match(/[\d.]+/g).slice(0, 3).map(Number);
-  const light = s => { const [r, g, b] = rgb(s).map(v => (v /= 255) <= .03928 ? v / 12.92 : ((v + .055) / 1.055) ** 2.4); return .2126 * r + .7152 * g + .0722 * b; };
-  const ground = el => { for (; el; el = el.parentElement) { const c = getComputedStyle(el).backgroundColor; if (c !== 'rgba(0, 0, 0, 0)') return c; } return 'rgb(255, 255, 255)'; };
+  const luminance = s => {
+    const [r, g, b] = rgb(s).map(v => (v /= 255) <= .03928 ? v / 12.92 : ((v + .055) / 1.055) ** 2.4);
+    return .2126 * r + .7152 * g + .0722 * b;
+  };
+  const background = el => {
+    for (; el; el = el.parentElement) {
+      const c = getComputedStyle(el).backgroundColor;
+      if (c !== 'rgba(0, 0, 0, 0)') return c;
+    }
+    return 'rgb(255, 255, 255)';
+  };
   let contrast = 21;
   for (const el of document.querySelectorAll('h1, h2, h3, p, li, dt, dd, td, th, small, span, b, svg text')) {
     if (!el.textContent.trim()) continue;
     const style = getComputedStyle(el);
-    const a = light(el instanceof SVGElement ? style.fill : style.color), b = light(ground(el));
+    const a = luminance(el instanceof SVGElement ? style.fill : style.color), b = luminance(background(el));
     contrast = Math.min(contrast, (Math.max(a, b) + .05) / (Math.min(a, b) + .05));
   }
   const charts = {};
   for (const svg of document.querySelectorAll('svg')) {
     const box = svg.getBoundingClientRect();
-    charts[svg.id] = {Width: box.width, Height: box.height, Label: svg.getAttribute('aria-label'), Bars: svg.querySelectorAll('rect[class^=phase], rect.failure').length,
-      Series: [...svg.querySelectorAll('polyline, polygon')].map(l => l.points.numberOfItems === Number(l.dataset.points) && l.getBoundingClientRect().width > 0 ? l.points.numberOfItems : -1)};
+    charts[svg.id] = {Width: box.width, Height: box.height, Label: svg.getAttribute('aria-label'),
+      Bars: svg.querySelectorAll('rect[class^=phase], rect.failure').length,
+      Series: [...svg.querySelectorAll('polyline, polygon')]
+        .map(l => l.points.numberOfItems === Number(l.dataset.points) && l.getBoundingClientRect().width > 0 ? l.points.numberOfItems : -1)};
   }
   const clipped = [];
   for (const svg of document.querySelectorAll('svg')) {
     const out = svg.getBoundingClientRect();
     for (const el of svg.querySelectorAll('text')) {
       const box = el.getBoundingClientRect();
-      if (box.left < out.left - 1 || box.right > out.right + 1 || box.top < out.top - 1 || box.bottom > out.bottom + 1) clipped.push(svg.id + ': ' + el.textContent);
+      if (box.left < out.left - 1 || box.right > out.right + 1 || box.top < out.top - 1 || box.bottom > out.bottom + 1)
+        clipped.push(svg.id + ': ' + el.textContent);
     }
   }
-  const overflow = [...document.querySelectorAll('body, main, section, .tiles li, dd, .verdict')].filter(el => el.scrollWidth > el.clientWidth + 1).map(el => el.tagName + ' ' + el.className);
-  return {Title: document.title, Verdict: document.querySelector('#verdict strong').textContent, Headings: [...document.querySelectorAll('h1, h2')].map(h => h.textContent),
-    Charts: charts, Overflow: overflow, Clipped: clipped, Ground: getComputedStyle(document.body).backgroundColor, Contrasts: contrast, Scripts: document.scripts.length};
+  const overflow = [...document.querySelectorAll('body, main, section, .tiles li, dd, .verdict')]
+    .filter(el => el.scrollWidth > el.clientWidth + 1).map(el => el.tagName + ' ' + el.className);
+  return {Title: document.title, Verdict: document.querySelector('#verdict strong').textContent,
+    Headings: [...document.querySelectorAll('h1, h2')].map(h => h.textContent),
+    Charts: charts, Overflow: overflow, Clipped: clipped, Background: getComputedStyle(document.body).backgroundColor,
+    MinContrast: contrast, Scripts: document.scripts.length};
 })()`
 
+// Chromium renders a passed and a failed report, in both colour schemes and on a narrow screen. The page must load nothing else,
+// draw all charts, and keep its text unclipped and readable. The failed drill has no samples of eu-central.
 func TestReportHTMLInBrowser(t *testing.T) {
 	ctx := browser(t)
 	for _, tt := range []struct {
-		name           string
-		story          Story
-		verdict        Verdict
-		charts         []string
-		scheme, ground string
-		width          int64
+		name               string
+		story              Story
+		verdict            Verdict
+		charts             []string
+		scheme, background string
+		width              int64
 	}{
 		{
-			name:    "passed",
-			story:   passedDrill(),
-			verdict: Passed,
-			charts:  []string{"answers-asia-east", "answers-eu-central", "answers-us-west"},
-			scheme:  "light",
-			ground:  "rgb(246, 246, 243)",
-			width:   1280,
+			name:       "passed",
+			story:      passedDrill(),
+			verdict:    Passed,
+			charts:     []string{"answers-asia-east", "answers-eu-central", "answers-us-west"},
+			scheme:     "light",
+			background: "rgb(246, 246, 243)",
+			width:      1280,
 		},
 		{
-			name:    "passed",
-			story:   passedDrill(),
-			verdict: Passed,
-			charts:  []string{"answers-asia-east", "answers-eu-central", "answers-us-west"},
-			scheme:  "dark",
-			ground:  "rgb(17, 19, 23)",
-			width:   1280,
+			name:       "passed",
+			story:      passedDrill(),
+			verdict:    Passed,
+			charts:     []string{"answers-asia-east", "answers-eu-central", "answers-us-west"},
+			scheme:     "dark",
+			background: "rgb(17, 19, 23)",
+			width:      1280,
 		},
 		{
-			name:    "failed",
-			story:   failedDrill(),
-			verdict: Failed,
-			charts:  []string{"answers-asia-east", "answers-us-west"},
-			scheme:  "light",
-			ground:  "rgb(246, 246, 243)",
-			width:   1280,
+			name:       "failed",
+			story:      failedDrill(),
+			verdict:    Failed,
+			charts:     []string{"answers-asia-east", "answers-us-west"},
+			scheme:     "light",
+			background: "rgb(246, 246, 243)",
+			width:      1280,
 		},
 		{
-			name:    "failed",
-			story:   failedDrill(),
-			verdict: Failed,
-			charts:  []string{"answers-asia-east", "answers-us-west"},
-			scheme:  "dark",
-			ground:  "rgb(17, 19, 23)",
-			width:   420,
+			name:       "failed",
+			story:      failedDrill(),
+			verdict:    Failed,
+			charts:     []string{"answers-asia-east", "answers-us-west"},
+			scheme:     "dark",
+			background: "rgb(17, 19, 23)",
+			width:      420,
 		},
 	} {
 		t.Run(fmt.Sprint(tt.name, " ", tt.scheme, " ", tt.width), func(t *testing.T) {
 			tab, cancel := chromedp.NewContext(ctx)
 			defer cancel()
-			url, asked := serve(t, MakeReport(tt.story))
+			url, requestedPaths := serve(t, MakeReport(tt.story))
 			var events browserEvents
 			must.OK(t, events.listen(tab))
 			must.OK(t, prepare(tab, tt.scheme))
@@ -193,13 +210,13 @@ func TestReportHTMLInBrowser(t *testing.T) {
 			must.OK(t, err)
 			events.mu.Lock()
 			defer events.mu.Unlock()
-			requests := append(asked(), events.requests...)
+			requests := append(requestedPaths(), events.requests...)
 			if len(events.errors) > 0 || len(requests) != 2 || strings.Join(requests, " ") != "/ "+url {
 				t.Errorf("got the errors %q and the requests %q, want no error and only the request for the page", events.errors, requests)
 			}
 			got.check(t, MakeReport(tt.story), tt.verdict, tt.charts)
-			if got.Ground != tt.ground {
-				t.Errorf("expected the ground %s in %s, found %s", tt.ground, tt.scheme, got.Ground)
+			if got.Background != tt.background {
+				t.Errorf("expected the background %s in %s, found %s", tt.background, tt.scheme, got.Background)
 			}
 			saveScreenshot(t, fmt.Sprintf("drill-report-%s-%s-%d.png", tt.name, tt.scheme, tt.width), shot)
 		})
@@ -222,7 +239,7 @@ func prepare(tab context.Context, scheme string) error {
 
 // serve serves the report, and returns its URL and a function that lists the requested paths. The page has an inline icon, so the
 // browser requests no favicon.
-func serve(t *testing.T, r Report) (url string, asked func() []string) {
+func serve(t *testing.T, r Report) (url string, requestedPaths func() []string) {
 	t.Helper()
 	var page bytes.Buffer
 	if err := r.HTML(&page); err != nil {
@@ -250,13 +267,22 @@ func (s *renderedPage) check(t *testing.T, r Report, verdict Verdict, answers []
 	if s.Verdict != string(verdict) || s.Title != "Evacuation of us-west: "+string(verdict) {
 		t.Errorf("expected the verdict %s, found %q under the title %q", verdict, s.Verdict, s.Title)
 	}
-	want := []string{"Evacuation of us-west", "Drill settings", "When each region shifted", "Where the answers pointed", "Answers that pointed to us-west", "Time to answer, inside the replica", "Region by region", "What happened"}
+	want := []string{
+		"Evacuation of us-west",
+		"Drill settings",
+		"When each region shifted",
+		"Where the answers pointed",
+		"Answers that pointed to us-west",
+		"Time to answer, inside the replica",
+		"Region by region",
+		"What happened",
+	}
 	if !slices.Equal(s.Headings, want) {
 		t.Errorf("expected the headings %q, found %q", want, s.Headings)
 	}
 	series := map[string]int{"timeline": 0, "named": len(answers), "latency": 2 * len(answers)}
 	for _, id := range answers {
-		series[id] = 3
+		series[id] = 3 // one area for each region
 	}
 	if len(s.Charts) != len(series) {
 		t.Errorf("expected %d charts, found %d", len(series), len(s.Charts))
@@ -286,8 +312,8 @@ func (s *renderedPage) check(t *testing.T, r Report, verdict Verdict, answers []
 	if len(s.Overflow) > 0 || len(s.Clipped) > 0 {
 		t.Errorf("does not fit: %q, %q", s.Overflow, s.Clipped)
 	}
-	if s.Contrasts < 4.5 {
-		t.Errorf("expected all text to stand out by 4.5 or more (WCAG AA), found %.2f", s.Contrasts)
+	if s.MinContrast < 4.5 {
+		t.Errorf("expected all text to stand out by 4.5 or more (WCAG AA), found %.2f", s.MinContrast)
 	}
 	if s.Scripts > 0 {
 		t.Errorf("found %d scripts", s.Scripts)

@@ -28,32 +28,30 @@ func (s *Story) worseCalls(r *RegionReport) (why []string) {
 type callTotals struct {
 	calls                     uint64
 	worse, stranded, unlisted int
-	// judged counts the regions with a result. unjudged are those that have reported only their answers, and partial those
-	// that have judged a part of the drill.
-	judged            int
-	unjudged, partial []string
-	// baseline is the shortest of any region with calls.
-	baseline time.Duration
+	judged                    int           // the number of regions that have compared their calls with the baseline
+	unjudged                  []string      // the regions that have reported only their DNS answers
+	partial                   []string      // the regions that have compared only a part of the drill
+	baseline                  time.Duration // the shortest baseline of any region with calls
 }
 
 func (r *Report) callTotals() (t callTotals) {
-	for _, g := range r.Regions {
-		if g.Calls == nil {
-			if g.Samples != nil {
-				t.unjudged = append(t.unjudged, g.Region)
+	for _, region := range r.Regions {
+		if region.Calls == nil {
+			if region.Samples != nil {
+				t.unjudged = append(t.unjudged, region.Region)
 			}
 			continue
 		}
-		if baseline := time.Duration(g.Calls.Baseline); g.Calls.Calls > 0 && (t.calls == 0 || baseline < t.baseline) {
+		if baseline := time.Duration(region.Calls.Baseline); region.Calls.Calls > 0 && (t.calls == 0 || baseline < t.baseline) {
 			t.baseline = baseline
 		}
 		t.judged++
-		t.calls += g.Calls.Calls
-		t.worse += len(g.Calls.Worse)
-		t.stranded += len(g.Calls.Stranded)
-		t.unlisted += g.Calls.Unlisted
-		if g.Calls.Partial {
-			t.partial = append(t.partial, g.Region)
+		t.calls += region.Calls.Calls
+		t.worse += len(region.Calls.Worse)
+		t.stranded += len(region.Calls.Stranded)
+		t.unlisted += region.Calls.Unlisted
+		if region.Calls.Partial {
+			t.partial = append(t.partial, region.Region)
 		}
 	}
 	return t
@@ -85,7 +83,7 @@ func (r *Report) describeCalls() string {
 	t := r.callTotals()
 	var parts []string
 	switch {
-	case t.judged == 0:
+	case t.judged == 0: // only the notes below apply
 	case t.calls == 0:
 		parts = append(parts, "none were seen; only sidecars, gateways and gRPC clients report their calls")
 	case t.worse == 0:
@@ -117,15 +115,15 @@ type callRow struct{ Region, What string }
 func (r *Report) callLists() []callList {
 	worse := callList{Title: "Calls that got worse"}
 	stranded := callList{Title: "Calls that would fail in a real loss"}
-	for _, g := range r.Regions {
-		if g.Calls == nil {
+	for _, region := range r.Regions {
+		if region.Calls == nil {
 			continue
 		}
-		for _, f := range g.Calls.Worse {
-			worse.Rows = append(worse.Rows, callRow{g.Region, stripControls(f.String())})
+		for _, f := range region.Calls.Worse {
+			worse.Rows = append(worse.Rows, callRow{region.Region, stripControls(f.String())})
 		}
-		for _, s := range g.Calls.Stranded {
-			stranded.Rows = append(stranded.Rows, callRow{g.Region, stripControls(s.String())})
+		for _, s := range region.Calls.Stranded {
+			stranded.Rows = append(stranded.Rows, callRow{region.Region, stripControls(s.String())})
 		}
 	}
 	return slices.DeleteFunc([]callList{worse, stranded}, func(l callList) bool { return len(l.Rows) == 0 })

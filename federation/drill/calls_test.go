@@ -27,9 +27,16 @@ var (
 		Service: "shop/checkout", Kind: signals.Federated, Region: "eu-central", Cluster: "eu-1", Cause: signals.ServerError,
 		Calls: 80, Percent: 100, PercentBefore: new(0.1), Support: calljudge.Several,
 	}
-	strandedLedger = calljudge.Stranded{Caller: "shop/checkout", Service: "shop/ledger", Calls: 70, Why: "has no usable endpoint outside us-west"}
+	strandedLedger = calljudge.Stranded{
+		Caller:  "shop/checkout",
+		Service: "shop/ledger",
+		Calls:   70,
+		Why:     "has no usable endpoint outside us-west",
+	}
 )
 
+// A drill whose DNS lookups passed still fails if clients' calls got worse than before it, unless it only records them. Missing
+// data, and calls that still went into the drilled region, add a caveat to a pass.
 func TestVerdictFollowsFromTheCalls(t *testing.T) {
 	worse := calljudge.Result{Calls: 900, Worse: []calljudge.Finding{failingCheckout}}
 	recorded := drillWithCalls(worse)
@@ -39,28 +46,47 @@ func TestVerdictFollowsFromTheCalls(t *testing.T) {
 	olderRegion := drillWithCalls(calljudge.Result{Calls: 900})
 	delete(olderRegion.Calls, "asia-east")
 	for _, c := range []struct {
-		name    string
-		story   Story
-		verdict Verdict
-		last    string
+		name       string
+		story      Story
+		verdict    Verdict
+		lastReason string // a part of the last entry of Report.Why
 	}{
-		{"no worse", drillWithCalls(calljudge.Result{Calls: 900}), Passed, "in 3 regions"},
-		{"worse", drillWithCalls(worse), Failed, "us-west: 100 % of 80 calls to shop/checkout failed in eu-central"},
-		{"worse, before the samples arrive", withoutSamples, Failed, "to shop/checkout failed"},
-		{"only recorded", recorded, Passed, "calls got worse"},
-		{"no calls", drillWithCalls(calljudge.Result{}), Passed, "no calls were seen"},
-		{"calls into the scope", drillWithCalls(calljudge.Result{Calls: 900, Stranded: []calljudge.Stranded{strandedLedger}}), Passed, "would fail in a real loss"},
-		{"a region of an earlier release", olderRegion, Passed, "the calls of asia-east were not judged"},
+		{name: "no worse", story: drillWithCalls(calljudge.Result{Calls: 900}), verdict: Passed, lastReason: "in 3 regions"},
+		{
+			name:       "worse",
+			story:      drillWithCalls(worse),
+			verdict:    Failed,
+			lastReason: "us-west: 100 % of 80 calls to shop/checkout failed in eu-central",
+		},
+		{name: "worse, before the samples arrive", story: withoutSamples, verdict: Failed, lastReason: "to shop/checkout failed"},
+		{name: "only recorded", story: recorded, verdict: Passed, lastReason: "calls got worse"},
+		{name: "no calls", story: drillWithCalls(calljudge.Result{}), verdict: Passed, lastReason: "no calls were seen"},
+		{
+			name:       "calls into the scope",
+			story:      drillWithCalls(calljudge.Result{Calls: 900, Stranded: []calljudge.Stranded{strandedLedger}}),
+			verdict:    Passed,
+			lastReason: "would fail in a real loss",
+		},
+		{
+			name:       "a region of an earlier release",
+			story:      olderRegion,
+			verdict:    Passed,
+			lastReason: "the calls of asia-east were not judged",
+		},
 	} {
 		r := MakeReport(c.story)
-		if r.Verdict != c.verdict || !strings.Contains(r.Why[len(r.Why)-1], c.last) {
-			t.Errorf("%s: expected %s and %q, found %s and %q", c.name, c.verdict, c.last, r.Verdict, r.Why)
+		if r.Verdict != c.verdict || !strings.Contains(r.Why[len(r.Why)-1], c.lastReason) {
+			t.Errorf("%s: expected %s and %q, found %s and %q", c.name, c.verdict, c.lastReason, r.Verdict, r.Why)
 		}
 	}
 }
 
 func TestReportListsCalls(t *testing.T) {
-	r := MakeReport(drillWithCalls(calljudge.Result{Calls: 900, Worse: []calljudge.Finding{failingCheckout}, Stranded: []calljudge.Stranded{strandedLedger}}))
+	r := MakeReport(drillWithCalls(calljudge.Result{
+		Calls:    900,
+		Worse:    []calljudge.Finding{failingCheckout},
+		Stranded: []calljudge.Stranded{strandedLedger},
+	}))
 	var text, page bytes.Buffer
 	if err := r.Text(&text); err != nil {
 		t.Fatal(err)
@@ -71,10 +97,17 @@ func TestReportListsCalls(t *testing.T) {
 	}
 }
 
+// front calls checkout, which calls ledger (only in us-west) and the external bank. A plan to evacuate us-west warns of these
+// dependencies for the drilled services, but is not blocked by them.
 func TestPlanFollowsTheCallGraph(t *testing.T) {
 	w := newWorld(serviceIn("checkout", "us-west", "eu-central"), serviceIn("front", "us-west", "eu-central"), serviceIn("ledger", "us-west"))
 	call := func(from, to string, kind signals.Kind) callgraph.Call {
-		return callgraph.Call{Caller: "spiffe://td/ns/shop/sa/" + from, Region: "us-west", Service: catalog.ServiceName{Namespace: "shop", Name: to}, Kind: kind}
+		return callgraph.Call{
+			Caller:  "spiffe://td/ns/shop/sa/" + from,
+			Region:  "us-west",
+			Service: catalog.ServiceName{Namespace: "shop", Name: to},
+			Kind:    kind,
+		}
 	}
 	w.Graph = callgraph.New("td", w.Services, []callgraph.Call{
 		call("front", "checkout", signals.Federated), call("checkout", "ledger", signals.Federated), call("checkout", "bank", signals.External),
@@ -84,7 +117,10 @@ func TestPlanFollowsTheCallGraph(t *testing.T) {
 		"service shop/checkout: it would move, but it calls the external service shop/bank, which only us-west has called recently",
 	}
 	ofFront := "service shop/front: it would move, but it calls shop/checkout, which calls shop/ledger, which runs only in us-west"
-	for service, want := range map[catalog.ServiceName][]string{{}: {ofCheckout[0], ofFront, ofCheckout[1]}, w.Services[0].Name: ofCheckout} {
+	for service, want := range map[catalog.ServiceName][]string{
+		{}:                 {ofCheckout[0], ofFront, ofCheckout[1]}, // a drill of all services
+		w.Services[0].Name: ofCheckout,                              // a drill of checkout alone
+	} {
 		d := evacuation("us-west")
 		d.Scope.Service = service
 		plan := MakePlan(w, d)

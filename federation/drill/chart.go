@@ -15,10 +15,11 @@ const (
 	marginRight = 12.0
 	marginTop   = 20.0
 	axisHeight  = 24.0
+	plotHeight  = 110.0
 	rowHeight   = 30.0
 )
 
-// chart is one plot, ready to be written as SVG. Everything in it is a number or
+// chart is one plot of the HTML report, ready to be written as SVG. Everything in it is a number or
 // text that the template escapes.
 type chart struct {
 	ID, Title, Label string
@@ -39,7 +40,7 @@ type chart struct {
 type box struct {
 	X, Y, W, H float64
 	Class      string
-	Words      string
+	Tooltip    string
 }
 
 type tick struct {
@@ -95,7 +96,8 @@ func (a axis) ticks() []tick {
 func (a axis) step() time.Duration {
 	span := a.to.Sub(a.from)
 	for _, step := range []time.Duration{
-		100 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, 15 * time.Second, 30 * time.Second,
+		100 * time.Millisecond, 500 * time.Millisecond,
+		time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, 15 * time.Second, 30 * time.Second,
 		time.Minute, 2 * time.Minute, 5 * time.Minute, 10 * time.Minute, 15 * time.Minute, 30 * time.Minute, time.Hour, 2 * time.Hour,
 	} {
 		if span/step <= 8 {
@@ -125,15 +127,16 @@ func formatOffset(d time.Duration) string {
 
 // scale maps values from 0 to a round maximum to the height of a chart.
 type scale struct {
-	top, bottom, most float64
+	top, bottom, maximum float64
 }
 
-func scaleTo(most, top, bottom float64) scale {
+func scaleTo(maximum, top, bottom float64) scale {
 	nice := 1.0
-	if most > 0 {
-		power := math.Pow(10, math.Floor(math.Log10(most)))
+	if maximum > 0 {
+		power := math.Pow(10, math.Floor(math.Log10(maximum)))
 		for _, m := range []float64{1, 1.2, 1.6, 2, 2.4, 3, 4, 5, 6, 8, 10} {
-			if nice = m * power; nice >= most {
+			nice = m * power
+			if nice >= maximum {
 				break
 			}
 		}
@@ -141,12 +144,12 @@ func scaleTo(most, top, bottom float64) scale {
 	return scale{top, bottom, nice}
 }
 
-func (s scale) y(v float64) float64 { return round(s.bottom - v/s.most*(s.bottom-s.top)) }
+func (s scale) y(v float64) float64 { return round(s.bottom - v/s.maximum*(s.bottom-s.top)) }
 
 func (s scale) ticks(label func(float64) string) []tick {
 	var out []tick
 	for _, part := range []float64{0, 0.5, 1} {
-		out = append(out, tick{s.y(part * s.most), label(part * s.most)})
+		out = append(out, tick{s.y(part * s.maximum), label(part * s.maximum)})
 	}
 	return out
 }
@@ -171,20 +174,16 @@ func newChart(id, title, label string, height float64, a axis) *chart {
 	}
 }
 
-// line adds a series as a line through the points.
-func (c *chart) line(class, name string, xs, ys []float64) {
+func (c *chart) addLine(class, name string, xs, ys []float64) {
 	var b strings.Builder
 	for i := range xs {
-		if i > 0 {
-			b.WriteByte(' ')
-		}
-		fmt.Fprintf(&b, "%g,%g", xs[i], ys[i])
+		fmt.Fprintf(&b, "%g,%g ", xs[i], ys[i])
 	}
-	c.Lines = append(c.Lines, polyline{class, name, b.String(), len(xs)})
+	c.Lines = append(c.Lines, polyline{Class: class, Name: name, Points: strings.TrimSpace(b.String()), Count: len(xs)})
 }
 
-// share adds a filled area between two lines.
-func (c *chart) share(class, name string, xs, below, above []float64) {
+// addArea adds a filled area between two lines.
+func (c *chart) addArea(class, name string, xs, below, above []float64) {
 	var b strings.Builder
 	for i := range xs {
 		fmt.Fprintf(&b, "%g,%g ", xs[i], above[i])
@@ -192,7 +191,7 @@ func (c *chart) share(class, name string, xs, below, above []float64) {
 	for i := len(xs) - 1; i >= 0; i-- {
 		fmt.Fprintf(&b, "%g,%g ", xs[i], below[i])
 	}
-	c.Shares = append(c.Shares, polyline{class, name, strings.TrimSpace(b.String()), 2 * len(xs)})
+	c.Shares = append(c.Shares, polyline{Class: class, Name: name, Points: strings.TrimSpace(b.String()), Count: 2 * len(xs)})
 }
 
 // markTimes draws the start, the objective and the end.
@@ -201,7 +200,7 @@ func (c *chart) markTimes(r *Report, a axis) {
 		if t.IsZero() {
 			return
 		}
-		m := mark{a.x(t), label, class, "start"}
+		m := mark{X: a.x(t), Label: label, Class: class, Anchor: "start"}
 		if m.X > c.Right-120 { // the label would not fit to the right of the line
 			m.Anchor = "end"
 		}

@@ -2,6 +2,7 @@ package drill
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -70,7 +71,7 @@ func Unsafe(findings []Finding) []string {
 // second. A forced drill is checked like any other.
 func Check(w World, d catalog.Drill) []Finding {
 	ev := newEvaluator(&w, d)
-	ev.clients = nil // without client regions, no service is resolved
+	ev.clientRegions = nil // without client regions, no service is resolved
 	for _, s := range w.Services {
 		if ev.concerns(s) {
 			ev.add(s)
@@ -90,16 +91,16 @@ type ruleResult struct {
 // rules checks a service's safety rules. It evaluates the drill as if it were forced, so that it can
 // report what would be left.
 func (ev *evaluator) rules(s *catalog.Service) ruleResult {
-	if ev.d.Kind == catalog.DrillIsolate || ev.d.Kind == catalog.DrillFault {
+	if ev.drill.Kind == catalog.DrillIsolate || ev.drill.Kind == catalog.DrillFault {
 		return ruleResult{}
 	}
 	safety := locality.Safety(locality.Input{Service: s, Conditions: ev.forced})
-	if why, skipped := safety.SetAside(ev.d.ID); skipped && safety.Drill == nil {
+	if why, skipped := safety.SetAside(ev.drill.ID); skipped && safety.Drill == nil {
 		backends := locality.AllBackends(s)
-		if !hasEndpointsOutside(backends, ev.d.Scope) {
+		if !hasEndpointsOutside(backends, ev.drill.Scope) {
 			return ruleResult{NowhereElse, "it has no endpoints outside the scope, so the drill would skip it"}
 		}
-		if !locality.CanTunnel(s) && !hasEndpointsOutside(locality.InOwnNetwork(backends, ev.forced.Topology), ev.d.Scope) {
+		if !locality.CanTunnel(s) && !hasEndpointsOutside(locality.InOwnNetwork(backends, ev.forced.Topology), ev.drill.Scope) {
 			return ruleResult{NowhereElse, "its other endpoints are in other networks, and gateways cannot carry its traffic, so the drill would skip it"}
 		}
 		return ruleResult{NothingLeft, "it " + why + ", so the drill would skip it"}
@@ -130,7 +131,7 @@ func hasEndpointsOutside(backends []catalog.Backend, scope catalog.Scope) bool {
 	return false
 }
 
-// gatesOf returns the gates that a service's policy requires to be open.
+// gatesOf returns the gates (locks that operators open for drills) that a service's policy requires to be open.
 func gatesOf(c *catalog.Conditions, name catalog.ServiceName) []string {
 	if p, _ := c.Policy(name); p.Safety != nil {
 		return p.Safety.Gates
@@ -140,47 +141,53 @@ func gatesOf(c *catalog.Conditions, name catalog.ServiceName) []string {
 
 // findings returns all findings, blocking ones first.
 func (ev *evaluator) findings() []Finding {
-	out := slices.Concat(ev.scope(), ev.overlappingDrills(), ev.regions(), ev.closedGates(), ev.brokenRules(), ev.isolation(), ev.effects(), ev.unreachedFault(),
-		ev.overloads(), ev.crowded(), ev.dependencies())
+	out := slices.Concat(ev.scope(), ev.overlappingDrills(), ev.regions(), ev.closedGates(), ev.brokenRules(),
+		ev.isolation(), ev.panicsAndLoads(), ev.unreachedFault(), ev.overloads(), ev.crowded(), ev.dependencies())
 	slices.SortStableFunc(out, func(a, b Finding) int {
-		return strings.Compare(string(a.Severity), string(b.Severity))
+		return strings.Compare(string(a.Severity), string(b.Severity)) // "blocks" sorts before "warns"
 	})
 	return out
 }
 
 // scope reports a scope that does not exist or is empty.
 func (ev *evaluator) scope() []Finding {
-	s := ev.d.Scope
+	s := ev.drill.Scope
 	missing := func(what, advice string) []Finding {
-		return []Finding{{NoSuchScope, Blocks, s.String(), 0, what, advice}}
+		return []Finding{{Code: NoSuchScope, Severity: Blocks, Subject: s.String(), Found: what, Do: advice}}
 	}
-	regions := ev.w.Conditions.Regions()
+	isDrilled := func(service *catalog.Service) bool { return service.Name == s.Service }
+	regions := ev.world.Conditions.Regions()
 	switch {
 	case !slices.Contains(regions, s.Region):
 		return missing("there is no such region", "choose one of "+strings.Join(firstNames(regions), ", "))
-	case s.Cluster != "" && ev.w.Conditions.ClusterRegion[s.Cluster] != s.Region:
+	case s.Cluster != "" && ev.world.Conditions.ClusterRegion[s.Cluster] != s.Region:
 		return missing("the region has no such cluster", "list the clusters with: federator status")
-	case ev.count > 0:
+	case ev.affected > 0:
 		return nil
-	case s.Service != (catalog.ServiceName{}) && !slices.ContainsFunc(ev.w.Services, func(o *catalog.Service) bool { return o.Name == s.Service }):
+	case s.Service != (catalog.ServiceName{}) && !slices.ContainsFunc(ev.world.Services, isDrilled):
 		return missing("there is no such service", "list the services with: federator services")
-	case ev.d.Kind == catalog.DrillIsolate:
+	case ev.drill.Kind == catalog.DrillIsolate:
 		return nil
 	}
-	return missing("it has no endpoints, so the drill would have no effect", "see where services run with: federator services, federator endpoints NAMESPACE/NAME")
+	return missing("it has no endpoints, so the drill would have no effect",
+		"see where services run with: federator services, federator endpoints NAMESPACE/NAME")
 }
 
 func (ev *evaluator) overlappingDrills() []Finding {
 	var out []Finding
-	preempted := ev.w.GivingWay(ev.d)
-	for _, o := range ev.w.overlapping(ev.d) {
+	preempted := ev.world.GivingWay(ev.drill)
+	for _, o := range ev.world.overlapping(ev.drill) {
 		f := Finding{Code: OtherDrill, Severity: Blocks, Subject: "drill " + o.ID,
-			Found: fmt.Sprintf("it is %s, and its scope %s overlaps with this drill", o.State, o.Scope), Do: "wait until it ends, or stop it: federator drill stop " + o.ID}
-		if o.Schedule != "" && ev.d.Schedule == "" {
-			f.Severity, f.Found, f.Do = Warns, f.Found+"; it is a scheduled drill and would be stopped", "nothing"
+			Found: fmt.Sprintf("it is %s, and its scope %s overlaps with this drill", o.State, o.Scope),
+			Do:    "wait until it ends, or stop it: federator drill stop " + o.ID}
+		if o.Schedule != "" && ev.drill.Schedule == "" {
+			f.Severity, f.Do = Warns, "nothing"
+			f.Found += "; it is a scheduled drill and would be stopped"
 		}
 		if slices.ContainsFunc(preempted, func(g catalog.DrillView) bool { return g.ID == o.ID }) {
-			f.Severity, f.Found, f.Do = Warns, f.Found+"; a Drill resource in Kubernetes started it ("+strings.TrimPrefix(o.Actor, catalog.FromKubernetes)+"), and it would be stopped", "nothing"
+			resource := strings.TrimPrefix(o.Actor, catalog.FromKubernetes)
+			f.Severity, f.Do = Warns, "nothing"
+			f.Found += "; a Drill resource in Kubernetes started it (" + resource + "), and it would be stopped"
 		}
 		out = append(out, f)
 	}
@@ -189,19 +196,21 @@ func (ev *evaluator) overlappingDrills() []Finding {
 
 // regions finds real failures, and evacuations.
 func (ev *evaluator) regions() []Finding {
-	c, scope := ev.before, ev.d.Scope.Region
+	c, scope := ev.before, ev.drill.Scope.Region
 	var out []Finding
 	if c.Isolated {
-		out = append(out, Finding{RegionUnreachable, Blocks, "region " + c.Region, 0, "it is cut off from every other region", "find the cause before you run a drill: federator status"})
+		out = append(out, Finding{Code: RegionUnreachable, Severity: Blocks, Subject: "region " + c.Region,
+			Found: "it is cut off from every other region", Do: "find the cause before you run a drill: federator status"})
 	}
 	for _, name := range c.Regions() {
 		if reach := c.Reach[name]; reach != catalog.Reachable && !c.Isolated {
-			f := Finding{RegionUnreachable, Blocks, "region " + name, 0, "it is " + reach.String() + ", seen from " + c.Region,
-				"fix that first; only if the region is permanently lost, run federator region remove " + name}
+			f := Finding{Code: RegionUnreachable, Severity: Blocks, Subject: "region " + name,
+				Found: "it is " + reach.String() + ", seen from " + c.Region,
+				Do:    "fix that first; only if the region is permanently lost, run federator region remove " + name}
 			if name == scope { // drilling a region that has already failed does no harm
 				f.Severity = Warns
 			}
-			causedByDrill := name == scope && ev.d.Kind == catalog.DrillIsolate && ev.d.State == catalog.DrillRunning
+			causedByDrill := name == scope && ev.drill.Kind == catalog.DrillIsolate && ev.drill.State == catalog.DrillRunning
 			if !causedByDrill {
 				out = append(out, f)
 			}
@@ -211,7 +220,8 @@ func (ev *evaluator) regions() []Finding {
 			if name == scope {
 				found = "it is already evacuated, so the drill would move little or no traffic"
 			}
-			out = append(out, Finding{RegionEvacuated, Warns, "region " + name, 0, found, "stop the evacuation first: federator evacuate " + name + " --stop"})
+			out = append(out, Finding{Code: RegionEvacuated, Severity: Warns, Subject: "region " + name, Found: found,
+				Do: "stop the evacuation first: federator evacuate " + name + " --stop"})
 		}
 	}
 	return out
@@ -219,29 +229,26 @@ func (ev *evaluator) regions() []Finding {
 
 // closedGates reports required gates that are closed or missing.
 func (ev *evaluator) closedGates() []Finding {
-	wanted := map[string]int{}
-	var names []string
-	for _, v := range ev.order {
+	servicesByGate := map[string]int{}
+	for _, v := range ev.effects {
 		for _, g := range v.requiredGates {
-			if wanted[g] == 0 {
-				names = append(names, g)
-			}
-			wanted[g] += v.group.Count
+			servicesByGate[g] += v.group.Count
 		}
 	}
-	slices.Sort(names)
 	var out []Finding
-	for _, name := range names {
-		gate, exists := ev.w.Gates[name]
-		f := Finding{GateClosed, Blocks, "gate " + name, 0, "", ""}
-		of := fmt.Sprintf("; it must be open for %s", brief.Count(wanted[name], "service"))
+	for _, name := range slices.Sorted(maps.Keys(servicesByGate)) {
+		gate, exists := ev.world.Gates[name]
+		f := Finding{Code: GateClosed, Severity: Blocks, Subject: "gate " + name}
+		requirement := fmt.Sprintf("; it must be open for %s", brief.Count(servicesByGate[name], "service"))
 		switch {
 		case !exists:
-			f.Found, f.Do = "it does not exist, so it is closed"+of, "ask an admin to write a DrillGate named "+name+", and to run: federator apply -f FILE"
-		case gate.OpenUntil.After(ev.w.Now):
+			f.Found = "it does not exist, so it is closed" + requirement
+			f.Do = "ask an admin to write a DrillGate named " + name + ", and to run: federator apply -f FILE"
+		case gate.OpenUntil.After(ev.world.Now):
 			continue
 		default:
-			f.Found, f.Do = "it is closed"+of, fmt.Sprintf("ask %s to open it: federator drill gate open %s --for 1h", strings.Join(firstNames(gate.Operators), " or "), name)
+			f.Found = "it is closed" + requirement
+			f.Do = fmt.Sprintf("ask %s to open it: federator drill gate open %s --for 1h", strings.Join(firstNames(gate.Operators), " or "), name)
 		}
 		out = append(out, f)
 	}
@@ -259,7 +266,7 @@ func (ev *evaluator) brokenRules() []Finding {
 	out := ev.gather(Blocks, advice, func(v *effect) (string, string) { return v.ruleResult.code, v.ruleResult.found })
 	// A drill skips services that run only in its scope. That does not block it if it affects other
 	// services too.
-	affectsOthers := slices.ContainsFunc(ev.order, func(v *effect) bool { return v.ruleResult.code != NowhereElse })
+	affectsOthers := slices.ContainsFunc(ev.effects, func(v *effect) bool { return v.ruleResult.code != NowhereElse })
 	for i := range out {
 		if out[i].Code == NowhereElse && affectsOthers {
 			out[i].Severity = Warns
@@ -268,9 +275,9 @@ func (ev *evaluator) brokenRules() []Finding {
 	return out
 }
 
-// effects reports panic mode and load increases, which require resolving the services.
-func (ev *evaluator) effects() []Finding {
-	if len(ev.clients) == 0 {
+// panicsAndLoads reports panic mode and load increases, which require resolving the services.
+func (ev *evaluator) panicsAndLoads() []Finding {
+	if len(ev.clientRegions) == 0 { // called by Check
 		return nil
 	}
 	advice := map[string]string{
@@ -289,10 +296,10 @@ func (ev *evaluator) effects() []Finding {
 	for _, l := range ev.forecast(ev.groups()) {
 		if f := l.Factor(); f >= loadWarningFactor && !l.Drilled {
 			found := fmt.Sprintf("it would get %.1f times its current load of the affected services", f)
-			if l.Place == ev.d.Scope.Region {
+			if l.Place == ev.drill.Scope.Region {
 				found = "the rest of " + found
 			}
-			out = append(out, Finding{Loads, Warns, "region " + l.Place, 0, found, advice[Loads]})
+			out = append(out, Finding{Code: Loads, Severity: Warns, Subject: "region " + l.Place, Found: found, Do: advice[Loads]})
 		}
 	}
 	return append(panics, out...)
@@ -300,13 +307,13 @@ func (ev *evaluator) effects() []Finding {
 
 // isolation reports the services for which an isolated region would serve stale endpoints.
 func (ev *evaluator) isolation() []Finding {
-	if ev.inside == nil {
+	if ev.insideIsolation == nil {
 		return nil
 	}
 	advice := map[string]string{Unconfirmed: "ignore this if it is what you want to test; otherwise run the service in that region too"}
 	return ev.gather(Warns, advice, func(v *effect) (string, string) {
 		for _, c := range v.group.Clients {
-			if c.Region == ev.d.Scope.Region && c.Stale {
+			if c.Region == ev.drill.Scope.Region && c.Stale {
 				return Unconfirmed, "it has no endpoints in the region, so clients there would get the last known endpoints of other regions"
 			}
 		}
@@ -316,21 +323,22 @@ func (ev *evaluator) isolation() []Finding {
 
 // unreachedFault warns of a fault that no measured request would meet.
 func (ev *evaluator) unreachedFault() []Finding {
-	s := ev.d.Scope
-	if ev.d.Kind != catalog.DrillFault || len(ev.clients) == 0 || ev.count == 0 || ev.w.Traffic[s.Service][s.Region] > 0 {
+	s := ev.drill.Scope
+	if ev.drill.Kind != catalog.DrillFault || len(ev.clientRegions) == 0 || ev.affected == 0 || ev.world.Traffic[s.Service][s.Region] > 0 {
 		return nil
 	}
-	return []Finding{{NoXDSTraffic, Warns, "service " + s.Service.String(), 0,
-		"no xDS client in " + s.Region + " reports requests to it, so the fault may have no effect", "list the clients with: federator xds clients"}}
+	return []Finding{{Code: NoXDSTraffic, Severity: Warns, Subject: "service " + s.Service.String(),
+		Found: "no xDS client in " + s.Region + " reports requests to it, so the fault may have no effect",
+		Do:    "list the clients with: federator xds clients"}}
 }
 
-// gather combines the services with the same result into one finding.
-func (ev *evaluator) gather(severity Severity, advice map[string]string, of func(*effect) (code, found string)) []Finding {
+// gather makes one finding of all services for which classify returns the same result. An empty code means none.
+func (ev *evaluator) gather(severity Severity, advice map[string]string, classify func(*effect) (code, found string)) []Finding {
 	type same struct{ code, found string }
 	var order []same
 	services := map[same][]string{}
-	for _, v := range ev.order {
-		code, found := of(v)
+	for _, v := range ev.effects {
+		code, found := classify(v)
 		if code == "" {
 			continue
 		}
@@ -348,7 +356,7 @@ func (ev *evaluator) gather(severity Severity, advice map[string]string, of func
 		if len(names) > 1 {
 			subject = fmt.Sprintf("%d services (%s)", len(names), strings.Join(firstNames(names), ", "))
 		}
-		out = append(out, Finding{k.code, severity, subject, len(names), k.found, advice[k.code]})
+		out = append(out, Finding{Code: k.code, Severity: severity, Subject: subject, Count: len(names), Found: k.found, Do: advice[k.code]})
 	}
 	return out
 }

@@ -23,12 +23,12 @@ const maxFindingsPerCode = 20
 // dependencies warns of the services that would break in a real outage because of what they call. Suppose that checkout calls
 // ledger, which runs only in the scope. The drill skips ledger, so those calls keep working and the drill alone would not show it.
 func (ev *evaluator) dependencies() []Finding {
-	scope := ev.d.Scope
-	if ev.d.Kind != catalog.DrillEvacuate || len(ev.w.Graph.Edges) == 0 {
+	scope := ev.drill.Scope
+	if ev.drill.Kind != catalog.DrillEvacuate || len(ev.world.Graph.Edges) == 0 {
 		return nil
 	}
-	world := whatif.World{Services: ev.w.Services, Conditions: ev.before, Graph: ev.w.Graph}
-	moves := func(name catalog.ServiceName) bool {
+	world := whatif.World{Services: ev.world.Services, Conditions: ev.before, Graph: ev.world.Graph}
+	moves := func(name catalog.ServiceName) bool { // whether the drill shifts the service's traffic out of the scope
 		s := world.Service(name)
 		return s != nil && hasEndpointsIn(scope, s) && !whatif.OnlyIn(s, ev.before, scope)
 	}
@@ -53,17 +53,19 @@ func (ev *evaluator) dependencies() []Finding {
 // untriedExternals warns of the external services that a moved service has called only from the drilled region. They
 // may accept calls only from there, or may run there.
 func (ev *evaluator) untriedExternals(moves func(catalog.ServiceName) bool) (out []Finding) {
-	scope := ev.d.Scope
+	scope := ev.drill.Scope
 	if scope.Zone != "" || scope.Cluster != "" {
 		return nil
 	}
-	direct := slices.DeleteFunc(slices.Clone(ev.w.Graph.Edges), func(e callgraph.Edge) bool { return e.Kind != signals.External || e.Gateway != "" })
-	elsewhere := map[catalog.ServiceName]bool{}
-	for _, e := range direct {
-		elsewhere[e.To] = elsewhere[e.To] || e.Region != scope.Region
+	directExternalCalls := slices.DeleteFunc(slices.Clone(ev.world.Graph.Edges), func(e callgraph.Edge) bool {
+		return e.Kind != signals.External || e.Gateway != ""
+	})
+	calledElsewhere := map[catalog.ServiceName]bool{}
+	for _, e := range directExternalCalls {
+		calledElsewhere[e.To] = calledElsewhere[e.To] || e.Region != scope.Region
 	}
-	for _, e := range direct {
-		if !elsewhere[e.To] && moves(e.From) {
+	for _, e := range directExternalCalls {
+		if !calledElsewhere[e.To] && moves(e.From) {
 			out = append(out, Finding{Code: externalDependency, Severity: Warns, Subject: "service " + e.From.String(), Count: 1,
 				Found: fmt.Sprintf("it would move, but it calls the external service %s, which only %s has called recently", e.To, scope.Region),
 				Do:    "make sure that the external service accepts calls from the other regions, and does not run in " + scope.Region})

@@ -10,17 +10,17 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// Traffic holds measured requests per second, by service and by the region of the clients.
+// Traffic holds measured requests per second, by service and by the region of the clients. A plan weights its loads by it.
 type Traffic map[catalog.ServiceName]map[string]float64
 
-// measured returns the request rate of a service in each region of [evaluator.clients], and their sum.
+// measured returns the request rate of a service in each region of [evaluator.clientRegions], and their sum.
 func (ev *evaluator) measured(service string) (rates []float64, total float64) {
-	name, _ := catalog.ParseServiceName(service) // it is the name of a catalog.Service
-	byRegion := ev.w.Traffic[name]
+	name, _ := catalog.ParseServiceName(service) // cannot fail, because the name comes from the catalog
+	byRegion := ev.world.Traffic[name]
 	if demand := ev.declaredDemand[name]; demand != nil {
 		byRegion = demand
 	}
-	for _, region := range ev.clients {
+	for _, region := range ev.clientRegions {
 		rate := byRegion[region]
 		rates = append(rates, rate)
 		total += rate
@@ -43,7 +43,7 @@ func (ev *evaluator) noteDeclaredDemand(s *catalog.Service) {
 
 // measuredServices returns how many of the groups' services have measured traffic, and its rate.
 func (ev *evaluator) measuredServices(groups []Group) (count int, perSecond float64) {
-	if len(ev.w.Traffic)+len(ev.declaredDemand) == 0 {
+	if len(ev.world.Traffic)+len(ev.declaredDemand) == 0 {
 		return 0, 0
 	}
 	for i := range groups {
@@ -64,14 +64,14 @@ func (ev *evaluator) measuredServices(groups []Group) (count int, perSecond floa
 func (ev *evaluator) forecast(groups []Group) []Load {
 	count, perSecond := ev.measuredServices(groups)
 	if count == 0 {
-		return sum(groups)
+		return meanLoad(groups)
 	}
-	assumed := perSecond / float64(count*len(ev.clients))
+	assumed := perSecond / float64(count*len(ev.clientRegions))
 	var clients []Client
 	var weights []float64
 	for i := range groups {
 		g := &groups[i]
-		byRegion := make([]float64, len(ev.clients))
+		byRegion := make([]float64, len(ev.clientRegions))
 		for _, service := range g.Services {
 			rates, total := ev.measured(service)
 			for k, rate := range rates {
@@ -82,7 +82,8 @@ func (ev *evaluator) forecast(groups []Group) []Load {
 			}
 		}
 		g.Load = weightedLoad(g.Clients, byRegion)
-		clients, weights = append(clients, g.Clients...), append(weights, byRegion...)
+		clients = append(clients, g.Clients...)
+		weights = append(weights, byRegion...)
 	}
 	return weightedLoad(clients, weights)
 }
@@ -94,14 +95,9 @@ func weightedLoad(clients []Client, weights []float64) []Load {
 		total += w
 	}
 	const precision = 1 << 30 // the weights become integers with this sum
-	all := newLoadTable()
+	all := new(loadTable)
 	for i, c := range clients {
-		weight := uint64(math.Round(weights[i] / total * precision))
-		for _, l := range c.Load {
-			k := all.at(l.Place, l.Drilled)
-			all.sums[k].before += uint64(l.Before) * weight
-			all.sums[k].after += uint64(l.After) * weight
-		}
+		all.addWeighted(c.Load, uint64(math.Round(weights[i]/total*precision)))
 	}
 	return slices.DeleteFunc(all.list(precision), func(l Load) bool { return l.Before == 0 && l.After == 0 })
 }

@@ -13,11 +13,10 @@ import (
 	"github.com/federator/federator/internal/ui/reportpage"
 )
 
-// page is the template of the HTML report.
-//
 //go:embed page.html
 var page string
 
+// pageView is the data that page.html renders: a report, with its texts and charts prepared.
 type pageView struct {
 	*Report
 	Title, Headline string
@@ -58,15 +57,16 @@ func (r *Report) HTML(w io.Writer) error {
 
 func (r *Report) view() *pageView {
 	r = r.sanitized()
-	a := r.span()
+	timeAxis := r.span()
 	for i := range r.Regions {
-		r.Regions[i].Samples = a.within(r.Regions[i].Samples)
+		r.Regions[i].Samples = timeAxis.within(r.Regions[i].Samples)
 	}
 	classes, order := palette(r)
-	what := r.describeAction()
+	action := r.describeAction()
 	v := &pageView{
-		Report: r, Title: strings.ToUpper(what[:1]) + what[1:], Headline: strings.Join(r.Why, "; "), By: r.by(), Ran: r.describeTimes(),
-		Result: r.outcome(), Shaped: describeShape(r.Shape), Tiles: r.tiles(), Timeline: r.timeline(a),
+		Report: r, Title: strings.ToUpper(action[:1]) + action[1:], Headline: strings.Join(r.Why, "; "),
+		By: r.describeActor(), Ran: r.describeTimes(),
+		Result: r.outcome(), Shaped: describeShape(r.Shape), Tiles: r.tiles(), Timeline: r.timelineChart(timeAxis),
 		Calls: r.describeCalls(), CallLists: r.callLists(),
 	}
 	for _, name := range order {
@@ -76,23 +76,22 @@ func (r *Report) view() *pageView {
 		}
 		v.Legend = append(v.Legend, l)
 	}
-	sampled := false
 	for i := range r.Regions {
-		g := &r.Regions[i]
-		v.Rows = append(v.Rows, regionRow{g, cmp.Or(r.shift(g), "–"), formatLatency(g.P50), formatLatency(g.P99), strings.Join(g.Why, "; "), g.Reason})
-		if g.Samples != nil && len(g.Samples.Buckets) > 0 {
-			sampled = true
-			v.Answers = append(v.Answers, r.answers(g, a, classes))
+		region := &r.Regions[i]
+		v.Rows = append(v.Rows, regionRow{RegionReport: region, Shift: cmp.Or(r.shiftedAfter(region), "–"),
+			P50: formatLatency(region.P50), P99: formatLatency(region.P99), Because: strings.Join(region.Why, "; "), VoteReason: region.Reason})
+		if region.Samples != nil && len(region.Samples.Buckets) > 0 {
+			v.Answers = append(v.Answers, r.answersChart(region, timeAxis, classes))
 		}
 	}
-	if sampled {
-		v.Others = []*chart{r.named(a, classes), r.latencies(a, classes)}
+	if len(v.Answers) > 0 {
+		v.Others = []*chart{r.namedChart(timeAxis, classes), r.latenciesChart(timeAxis, classes)}
 	}
 	if r.Totals.Requests.Total > 0 {
-		v.Others = append(v.Others, r.requests(a, classes))
+		v.Others = append(v.Others, r.requestsChart(timeAxis, classes))
 	}
 	for _, e := range r.Events {
-		v.Log = append(v.Log, eventRow{e.At.UTC().Format("15:04:05.000"), formatOffset(brief.About(e.At.Sub(a.zero))), e.Region, e.What})
+		v.Log = append(v.Log, eventRow{e.At.UTC().Format("15:04:05.000"), formatOffset(brief.About(e.At.Sub(timeAxis.zero))), e.Region, e.What})
 	}
 	return v
 }
@@ -100,11 +99,13 @@ func (r *Report) view() *pageView {
 // sanitized returns a copy of the report without control characters.
 func (r *Report) sanitized() *Report {
 	out := *r
-	out.Reason, out.Actor, out.Detail, out.Scope = stripControls(r.Reason), stripControls(r.Actor), stripControls(r.Detail), stripControls(r.Scope)
-	out.Why, out.Regions, out.Events = stripAllControls(r.Why), slices.Clone(r.Regions), slices.Clone(r.Events)
+	out.Reason, out.Actor = stripControls(r.Reason), stripControls(r.Actor)
+	out.Detail, out.Scope = stripControls(r.Detail), stripControls(r.Scope)
+	out.Why = stripAllControls(r.Why)
+	out.Regions, out.Events = slices.Clone(r.Regions), slices.Clone(r.Events)
 	for i := range out.Regions {
-		g := &out.Regions[i]
-		g.Reason, g.Why = stripControls(g.Reason), stripAllControls(g.Why)
+		region := &out.Regions[i]
+		region.Reason, region.Why = stripControls(region.Reason), stripAllControls(region.Why)
 	}
 	for i := range out.Events {
 		out.Events[i].What = stripControls(out.Events[i].What)
@@ -135,9 +136,11 @@ func (r *Report) tiles() []tile {
 		}
 		return "bad"
 	}
-	out := []tile{{Value: formatNumber(float64(r.Totals.Failed)), Label: "failed lookups", Note: "of " + formatNumber(float64(r.Totals.Lookups)), Class: classOf(r.Totals.Failed)}}
+	out := []tile{{Value: formatNumber(float64(r.Totals.Failed)), Label: "failed lookups",
+		Note: "of " + formatNumber(float64(r.Totals.Lookups)), Class: classOf(r.Totals.Failed)}}
 	if r.hasObjective() {
-		out = append(out, tile{Value: formatNumber(float64(r.Totals.Late)), Label: "late answers", Note: "pointed to " + r.Scope + " after the objective", Class: classOf(r.Totals.Late)})
+		out = append(out, tile{Value: formatNumber(float64(r.Totals.Late)), Label: "late answers",
+			Note: "pointed to " + r.Scope + " after the objective", Class: classOf(r.Totals.Late)})
 	}
 	if r.Totals.Requests.Total > 0 {
 		out = append(out, r.requestTile())
@@ -157,9 +160,11 @@ func (r *Report) tiles() []tile {
 			granted++
 		}
 	}
-	out = append(out, tile{Value: formatNumber(float64(granted)) + "/" + formatNumber(float64(len(r.Regions))), Label: "regions granted it", Note: "coordinated by " + r.Coordinator})
+	out = append(out, tile{Value: formatNumber(float64(granted)) + "/" + formatNumber(float64(len(r.Regions))), Label: "regions granted it",
+		Note: "coordinated by " + r.Coordinator})
 	if !r.Begun.IsZero() && !r.Ended.IsZero() {
-		out = append(out, tile{Value: brief.About(r.Ended.Sub(r.Begun)).String(), Label: "from start to end", Note: r.Begun.UTC().Format("2 Jan 2006, 15:04 UTC")})
+		out = append(out, tile{Value: brief.About(r.Ended.Sub(r.Begun)).String(), Label: "from start to end",
+			Note: r.Begun.UTC().Format("2 Jan 2006, 15:04 UTC")})
 	}
 	return out
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// loadTable adds up traffic by region. It is a list, because there are few regions.
+// loadTable adds up the traffic of a drill's plan by region. It is a list, because there are few regions.
 type loadTable struct {
 	loads []Load
 	sums  []sums // for each of loads, the totals from which list computes an average
@@ -18,16 +18,14 @@ type loadTable struct {
 
 type sums struct{ before, after uint64 }
 
-func newLoadTable() *loadTable { return &loadTable{} }
-
 // at returns the index of a region's entry, and adds it if necessary. The drilled part of a region has its own entry.
-func (l *loadTable) at(region string, drilled bool) int {
+func (l *loadTable) at(key Load) int {
 	for i := range l.loads {
-		if l.loads[i].Drilled == drilled && l.loads[i].Place == region {
+		if l.loads[i].Drilled == key.Drilled && l.loads[i].Place == key.Place {
 			return i
 		}
 	}
-	l.loads = append(l.loads, Load{Place: region, Drilled: drilled})
+	l.loads = append(l.loads, Load{Place: key.Place, Drilled: key.Drilled})
 	l.sums = append(l.sums, sums{})
 	return len(l.loads) - 1
 }
@@ -38,15 +36,13 @@ func (l *loadTable) add(res locality.Resolution, s catalog.Scope, field func(*Lo
 		for j := range res.Priorities[i].Localities {
 			at := &res.Priorities[i].Localities[j]
 			inside := weightInScope(at, s)
-			for _, part := range []struct {
-				drilled bool
-				weight  uint32
-			}{{true, inside}, {false, at.Weight - inside}} {
-				if part.weight == 0 {
-					continue
-				}
-				k := l.at(at.Region, part.drilled)
-				*field(&l.loads[k]) += part.weight
+			if inside > 0 {
+				k := l.at(Load{Place: at.Region, Drilled: true})
+				*field(&l.loads[k]) += inside
+			}
+			if outside := at.Weight - inside; outside > 0 {
+				k := l.at(Load{Place: at.Region})
+				*field(&l.loads[k]) += outside
 			}
 		}
 	}
@@ -74,12 +70,12 @@ func weightInScope(at *locality.Locality, s catalog.Scope) uint32 {
 	return uint32(uint64(at.Weight) * in / all)
 }
 
-// merge adds the loads of another table.
-func (l *loadTable) merge(o *loadTable) {
-	for _, load := range o.loads {
-		k := l.at(load.Place, load.Drilled)
-		l.sums[k].before += uint64(load.Before)
-		l.sums[k].after += uint64(load.After)
+// addWeighted adds loads to the sums, each multiplied by weight.
+func (l *loadTable) addWeighted(loads []Load, weight uint64) {
+	for _, load := range loads {
+		k := l.at(load)
+		l.sums[k].before += uint64(load.Before) * weight
+		l.sums[k].after += uint64(load.After) * weight
 	}
 }
 
@@ -87,7 +83,7 @@ func (l *loadTable) merge(o *loadTable) {
 func (l *loadTable) list(n uint64) []Load {
 	out := slices.Clone(l.loads)
 	for i, s := range l.sums {
-		if s != (sums{}) {
+		if s != (sums{}) { // entries that add has filled have no sums, and keep their values
 			out[i].Before, out[i].After = uint32((s.before+n/2)/n), uint32((s.after+n/2)/n)
 		}
 	}
@@ -97,16 +93,12 @@ func (l *loadTable) list(n uint64) []Load {
 	return out
 }
 
-// sum returns the total traffic of all groups, with the same weight for every service.
-func sum(groups []Group) []Load {
-	all, n := newLoadTable(), uint64(0)
+// meanLoad returns the mean load of all groups, with the same weight for every service.
+func meanLoad(groups []Group) []Load {
+	all, n := new(loadTable), uint64(0)
 	for i := range groups {
 		n += uint64(groups[i].Count)
-		for _, l := range groups[i].Load {
-			k := all.at(l.Place, l.Drilled)
-			all.sums[k].before += uint64(l.Before) * uint64(groups[i].Count)
-			all.sums[k].after += uint64(l.After) * uint64(groups[i].Count)
-		}
+		all.addWeighted(groups[i].Load, uint64(groups[i].Count))
 	}
 	return all.list(max(1, n))
 }
@@ -127,7 +119,7 @@ func effectKey(g *Group) string {
 }
 
 // equivalenceKey returns a key that is equal for services that resolve to the same shares. It covers every
-// input of the resolution except names and addresses.
+// input of the resolution except names and addresses. The key is appended to b. The bytes 0, 0xfe and 0xff are separators.
 func equivalenceKey(b []byte, c *catalog.Conditions, scope catalog.Scope, s *catalog.Service) []byte {
 	spec, policy := c.Policy(s.Name)
 	b = append(append(b, policy...), 0)
@@ -167,7 +159,8 @@ func equivalenceKey(b []byte, c *catalog.Conditions, scope catalog.Scope, s *cat
 // appendLanes appends for each endpoint in another network whether a gateway port ([catalog.Lane]) leads to it.
 func appendLanes(b []byte, backend *catalog.Backend) []byte {
 	for _, e := range backend.Set.Endpoints {
-		b = append(b, bit(slices.ContainsFunc(backend.Set.Ports, func(p catalog.Port) bool { return backend.Lanes.Number(p.Number, e.Slot) != 0 })))
+		hasLane := func(p catalog.Port) bool { return backend.Lanes.Number(p.Number, e.Slot) != 0 }
+		b = append(b, bit(slices.ContainsFunc(backend.Set.Ports, hasLane)))
 	}
 	return b
 }

@@ -18,7 +18,11 @@ func tunnelledService(name string) *catalog.Service {
 	for i := range remote.Set.Endpoints {
 		remote.Set.Endpoints[i].Slot = 1
 	}
-	lane := catalog.Lane{Number: catalog.FirstLanePort, LaneTarget: catalog.LaneTarget{SetKey: remote.Set.SetKey, Port: 80, Slot: 1}, State: catalog.LaneOpen}
+	lane := catalog.Lane{
+		Number:     catalog.FirstLanePort,
+		LaneTarget: catalog.LaneTarget{SetKey: remote.Set.SetKey, Port: 80, Slot: 1},
+		State:      catalog.LaneOpen,
+	}
 	remote.Lanes = catalog.IndexLanes([]catalog.Lane{lane})[remote.Set.SetKey]
 	return s
 }
@@ -27,16 +31,17 @@ func tunnelledService(name string) *catalog.Service {
 // Gateways never carry a headless service, so the drill skips it with a warning.
 func TestDrillAcrossNetworksNeedsAPathAndSkipsHeadlessServices(t *testing.T) {
 	headless, withoutLanes := tunnelledService("db"), tunnelledService("new")
-	headless.Headless, withoutLanes.Backends[0].Lanes = true, nil
+	headless.Headless = true
+	withoutLanes.Backends[0].Lanes = nil
 	for name, tt := range map[string]struct {
-		other *catalog.Service
+		other *catalog.Service // a second service besides checkout
 		path  catalog.PathState
 		want  []Finding
 	}{
-		"all is well":        {tunnelledService("cart"), catalog.PathUp, nil},
-		"the path is down":   {tunnelledService("cart"), catalog.PathDown, []Finding{{Severity: Blocks, Code: NothingLeft}}},
-		"a headless service": {headless, catalog.PathUp, []Finding{{Severity: Warns, Code: NowhereElse}}},
-		"no lanes":           {withoutLanes, catalog.PathUp, []Finding{{Severity: Blocks, Code: NothingLeft}}},
+		"all is well":        {other: tunnelledService("cart"), path: catalog.PathUp, want: nil},
+		"the path is down":   {other: tunnelledService("cart"), path: catalog.PathDown, want: []Finding{{Severity: Blocks, Code: NothingLeft}}},
+		"a headless service": {other: headless, path: catalog.PathUp, want: []Finding{{Severity: Warns, Code: NowhereElse}}},
+		"no lanes":           {other: withoutLanes, path: catalog.PathUp, want: []Finding{{Severity: Blocks, Code: NothingLeft}}},
 	} {
 		w := newWorld(tunnelledService("checkout"), tt.other)
 		w.Conditions.Topology = &catalog.Topology{

@@ -25,15 +25,15 @@ const fewEndpointsFactor = 2
 // overloads blocks the start of a drill that would exceed a declared capacity. It does not check a running drill. Workloads report
 // the demand themselves, so any of them could abort the drill by exaggerating it.
 func (ev *evaluator) overloads() []Finding {
-	if ev.d.Kind == catalog.DrillFault || ev.d.State == catalog.DrillRunning {
+	if ev.drill.Kind == catalog.DrillFault || ev.drill.State == catalog.DrillRunning {
 		return nil
 	}
 	during := ev.during
-	if ev.inside != nil {
-		during = ev.inside
+	if ev.insideIsolation != nil {
+		during = ev.insideIsolation
 	}
 	var out []Finding
-	for _, s := range ev.w.Services {
+	for _, s := range ev.world.Services {
 		if !ev.concerns(s) {
 			continue
 		}
@@ -48,9 +48,9 @@ func (ev *evaluator) overloads() []Finding {
 	return limitFindings(out)
 }
 
-// crowding says that a service's traffic would move to far fewer endpoints, or returns "". loads are those of the service.
+// crowding returns a warning if a service's traffic would move to far fewer endpoints, or "". loads are those of the service.
 func (ev *evaluator) crowding(s *catalog.Service, loads []Load) string {
-	if ev.d.Kind != catalog.DrillEvacuate || len(loads) == 0 || whatif.HasDemand(s, ev.before) {
+	if ev.drill.Kind != catalog.DrillEvacuate || len(loads) == 0 || whatif.HasDemand(s, ev.before) {
 		return ""
 	}
 	type size struct{ count, weight float64 }
@@ -63,7 +63,7 @@ func (ev *evaluator) crowding(s *catalog.Service, loads []Load) string {
 			e := &b.Set.Endpoints[k]
 			switch weight := float64(max(1, e.Weight)); {
 			case !feature.IsAvailable(healthOf(b, k)):
-			case scopeContains(ev.d.Scope, b.Region, b.Set.Cluster, e.Zone):
+			case scopeContains(ev.drill.Scope, b.Region, b.Set.Cluster, e.Zone):
 				inside = size{inside.count + 1, inside.weight + weight}
 			default:
 				outside[b.Region] = size{outside[b.Region].count + 1, outside[b.Region].weight + weight}
@@ -73,15 +73,15 @@ func (ev *evaluator) crowding(s *catalog.Service, loads []Load) string {
 	moved := float64((&Group{Load: loads}).moved())
 	worst, text := 0.0, ""
 	for _, l := range loads {
-		own := outside[l.Place]
-		if l.Drilled || l.After <= l.Before || own.count == 0 || moved == 0 {
+		receiver := outside[l.Place]
+		if l.Drilled || l.After <= l.Before || receiver.count == 0 || moved == 0 {
 			continue
 		}
-		share := float64(l.After-l.Before) / moved
-		if factor := share * inside.weight / own.weight; factor > fewEndpointsFactor && factor > worst {
+		share := float64(l.After-l.Before) / moved // the part of the moved traffic that this region receives
+		if factor := share * inside.weight / receiver.weight; factor > fewEndpointsFactor && factor > worst {
 			worst = factor
 			text = fmt.Sprintf("the traffic of %s would move onto %.0f in %s; without a capacity and a demand, it is unknown whether that is enough",
-				brief.Count(int(max(1, math.Round(share*inside.count))), "endpoint"), own.count, l.Place)
+				brief.Count(int(max(1, math.Round(share*inside.count))), "endpoint"), receiver.count, l.Place)
 		}
 	}
 	return text

@@ -27,7 +27,7 @@ func TestPlanBlocksAnOverload(t *testing.T) {
 	for _, c := range []struct {
 		name         string
 		drill        catalog.Drill
-		west, europe uint32
+		west, europe uint32 // the requests per second of each region's clients
 		want         []string
 	}{
 		{name: "the rest has room", drill: evacuation("us-west"), west: 300, europe: 100, want: nil},
@@ -65,8 +65,10 @@ func TestPlanBlocksAnOverload(t *testing.T) {
 	}
 }
 
+// Without a declared capacity, a plan compares numbers of endpoints. checkout would move from 30 to 1, and gets a warning. search
+// has equally many in both regions, and gets none.
 func TestPlanWarnsOfMovingManyEndpointsOntoFew(t *testing.T) {
-	s := serviceIn("checkout", "eu-central!3", "us-west") // three of the four endpoints in eu-central are unhealthy
+	s := withUnhealthy(serviceIn("checkout", "eu-central", "us-west"), "eu-central", 3) // one of its four endpoints is left
 	west := &s.Backends[1]
 	west.Set.Endpoints = slices.Repeat(west.Set.Endpoints[:1], 30)
 	west.Health = slices.Repeat(west.Health[:1], 30)

@@ -61,8 +61,7 @@ type Client struct {
 	Stale bool `json:"stale,omitempty"`
 }
 
-// Load is the traffic of one place before and during the drill, in parts per
-// million of all.
+// Load is the traffic of one region before and during the drill (After), in parts per million of all traffic.
 type Load struct {
 	// Place is a region. Drilled is true for the part of the region that is inside the scope.
 	Place   string `json:"place"`
@@ -71,7 +70,7 @@ type Load struct {
 	After   uint32 `json:"after"`
 }
 
-// Factor is how many times its load the place would carry; 0 if it had none.
+// Factor is how many times its load the region would carry; 0 if it had none.
 func (l Load) Factor() float64 {
 	if l.Before == 0 {
 		return 0
@@ -92,18 +91,19 @@ func MakePlan(w World, d catalog.Drill) Plan {
 			ev.add(s)
 		}
 	}
-	p.Concerned = ev.count
+	p.Concerned = ev.affected
 	p.Groups = ev.groups()
 	p.Load = ev.forecast(p.Groups)
 	p.Measured, p.RequestsPerSecond = ev.measuredServices(p.Groups)
 	p.Assumptions = p.assumptions(len(ev.declaredDemand) > 0)
 	if w.Conditions.Topology.Separate() && d.Kind != catalog.DrillFault {
-		p.Assumptions = append(p.Assumptions, "the gateways of other networks work, and clients can use gateways; a client that uses only DNS never leaves its network")
+		p.Assumptions = append(p.Assumptions,
+			"the gateways of other networks work, and clients can use gateways; a client that uses only DNS never leaves its network")
 	}
 	if d.Kind == catalog.DrillEvacuate {
 		p.Assumptions = append(p.Assumptions, w.graphAssumptions()...)
 	}
-	p.bound()
+	p.limitServiceNames()
 	p.Findings = ev.findings()
 	return p
 }
@@ -128,26 +128,28 @@ type effect struct {
 	key             string   // see [effectKey]
 }
 
-// evaluator evaluates a drill, one service at a time.
+// evaluator collects the effects of a drill on each service, for [MakePlan] and [Check].
 type evaluator struct {
-	w              *World
-	d              catalog.Drill
-	before, during *catalog.Conditions
-	forced         *catalog.Conditions // with the safety rules overridden
-	inside         *catalog.Conditions // as an isolated region sees it
-	clients        []string            // the regions for whose clients the services are resolved
-	alike          map[string]*effect  // by [equivalenceKey]
-	order          []*effect
-	declaredDemand Traffic // replaces the measured traffic where a policy declares unreported demand
-	count          int     // the number of affected services
-	buf            []byte
+	world           *World
+	drill           catalog.Drill
+	before, during  *catalog.Conditions
+	forced          *catalog.Conditions // with the safety rules overridden
+	insideIsolation *catalog.Conditions // as the isolated region sees them; nil for other kinds of drill
+	clientRegions   []string            // the regions for whose clients the services are resolved
+	effectByKey     map[string]*effect  // by [equivalenceKey]
+	effects         []*effect           // in the order of their first service
+	declaredDemand  Traffic             // replaces the measured traffic where a policy declares unreported demand
+	affected        int                 // the number of affected services
+	buf             []byte              // reused for each key
 }
 
 func newEvaluator(w *World, d catalog.Drill) *evaluator {
-	ev := &evaluator{w: w, d: d, before: w.without(d.ID), during: w.during(d, d.Forced), forced: w.during(d, true), clients: w.Conditions.Regions(), alike: map[string]*effect{}}
-	ev.declaredDemand = Traffic{}
+	ev := &evaluator{
+		world: w, drill: d, before: w.without(d.ID), during: w.during(d, d.Forced), forced: w.during(d, true),
+		clientRegions: w.Conditions.Regions(), effectByKey: map[string]*effect{}, declaredDemand: Traffic{},
+	}
 	if d.Kind == catalog.DrillIsolate {
-		ev.during, ev.inside = isolated(ev.before, d.Scope.Region)
+		ev.during, ev.insideIsolation = isolated(ev.before, d.Scope.Region)
 	}
 	if d.Kind == catalog.DrillFault {
 		ev.during = ev.before // this kind of drill moves no traffic
@@ -168,21 +170,21 @@ func isolated(c *catalog.Conditions, region string) (outside, inside *catalog.Co
 
 // concerns reports whether the drill changes anything for a service.
 func (ev *evaluator) concerns(s *catalog.Service) bool {
-	if ev.d.Kind == catalog.DrillIsolate || ev.d.Kind == catalog.DrillFault {
-		return ev.d.Scope.Concerns(s.Name)
+	if ev.drill.Kind == catalog.DrillIsolate || ev.drill.Kind == catalog.DrillFault {
+		return ev.drill.Scope.Concerns(s.Name)
 	}
-	return hasEndpointsIn(ev.d.Scope, s)
+	return hasEndpointsIn(ev.drill.Scope, s)
 }
 
 func (ev *evaluator) add(s *catalog.Service) {
-	ev.count++
+	ev.affected++
 	ev.noteDeclaredDemand(s)
-	ev.buf = equivalenceKey(ev.buf[:0], ev.before, ev.d.Scope, s)
-	v := ev.alike[string(ev.buf)]
+	ev.buf = equivalenceKey(ev.buf[:0], ev.before, ev.drill.Scope, s)
+	v := ev.effectByKey[string(ev.buf)]
 	if v == nil {
 		v = ev.evaluate(s)
-		ev.alike[string(ev.buf)] = v
-		ev.order = append(ev.order, v)
+		ev.effectByKey[string(ev.buf)] = v
+		ev.effects = append(ev.effects, v)
 	}
 	v.group.Count++
 	v.group.Services = append(v.group.Services, s.Name.String())
@@ -190,38 +192,37 @@ func (ev *evaluator) add(s *catalog.Service) {
 
 // evaluate resolves a service for the clients of every region, before and during.
 func (ev *evaluator) evaluate(s *catalog.Service) *effect {
-	v := &effect{ruleResult: ev.rules(s), requiredGates: gatesOf(ev.before, s.Name)}
-	loads := newLoadTable()
-	for _, region := range ev.clients {
+	result := &effect{ruleResult: ev.rules(s), requiredGates: gatesOf(ev.before, s.Name)}
+	loads := new(loadTable)
+	for _, region := range ev.clientRegions {
 		during := ev.during
-		if ev.inside != nil && region == ev.d.Scope.Region {
-			during = ev.inside
+		if ev.insideIsolation != nil && region == ev.drill.Scope.Region {
+			during = ev.insideIsolation
 		}
 		client := catalog.Locality{Region: region}
 		before := locality.Resolve(locality.Input{Service: s, Conditions: ev.before, Client: client, Port: splitPort(s)})
 		after := locality.Resolve(locality.Input{Service: s, Conditions: during, Client: client, Port: splitPort(s)})
-		own := newLoadTable()
-		own.add(before, ev.d.Scope, func(l *Load) *uint32 { return &l.Before })
-		own.add(after, ev.d.Scope, func(l *Load) *uint32 { return &l.After })
-		v.group.Clients = append(v.group.Clients, Client{
+		clientLoads := new(loadTable)
+		clientLoads.add(before, ev.drill.Scope, func(l *Load) *uint32 { return &l.Before })
+		clientLoads.add(after, ev.drill.Scope, func(l *Load) *uint32 { return &l.After })
+		result.group.Clients = append(result.group.Clients, Client{
 			Region: region,
-			Load:   own.list(1), // list divides by the number of client regions, and own has only one
+			Load:   clientLoads.list(1), // list divides by the number of client regions, and clientLoads has only one
 			Panic:  after.Panic && !before.Panic,
 			Stale:  after.Stale && !before.Stale,
 		})
-		v.group.SetAside = v.group.SetAside || ev.ignoresDrill(after)
-		loads.merge(own)
+		result.group.SetAside = result.group.SetAside || ev.ignoresDrill(after)
+		loads.addWeighted(clientLoads.loads, 1)
 	}
-	v.group.Load = loads.list(uint64(max(1, len(ev.clients)))) // the average over all client regions
-	v.crowdingWarning = ev.crowding(s, v.group.Load)
-	v.key = effectKey(&v.group)
-	return v
+	result.group.Load = loads.list(uint64(max(1, len(ev.clientRegions)))) // the average over all client regions
+	result.crowdingWarning = ev.crowding(s, result.group.Load)
+	result.key = effectKey(&result.group)
+	return result
 }
 
-// ignoresDrill reports whether a resolution ignores the drill.
 func (ev *evaluator) ignoresDrill(res locality.Resolution) bool {
 	return slices.ContainsFunc(res.Ignored, func(o locality.Omission) bool {
-		return o.Cause == locality.Drilled && o.Drill == ev.d.ID
+		return o.Cause == locality.Drilled && o.Drill == ev.drill.ID
 	})
 }
 
@@ -229,7 +230,7 @@ func (ev *evaluator) ignoresDrill(res locality.Resolution) bool {
 func (ev *evaluator) groups() []Group {
 	byKey := map[string]int{}
 	var out []Group
-	for _, v := range ev.order {
+	for _, v := range ev.effects {
 		i, ok := byKey[v.key]
 		if !ok {
 			i = len(out)
@@ -256,13 +257,12 @@ func (g *Group) moved() (n uint64) {
 	return n
 }
 
-// bound limits the plan to [MaxListed] service names, with at least one for each group if possible. It
-// drops groups that have no name left.
-func (p *Plan) bound() {
+// limitServiceNames keeps [MaxListed] names, at least one for each group if possible. It drops groups that have none left.
+func (p *Plan) limitServiceNames() {
 	left := MaxListed
 	for i := range p.Groups {
 		g := &p.Groups[i]
-		reserve := min(max(left-1, 0), len(p.Groups)-i-1)
+		reserve := min(max(left-1, 0), len(p.Groups)-i-1) // one name for each later group, but never this group's only one
 		keep := min(len(g.Services), left-reserve)
 		p.Unlisted += len(g.Services) - keep
 		g.Services = g.Services[:keep]

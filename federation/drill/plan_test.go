@@ -108,24 +108,29 @@ func keptInBoth(services ...string) groupSummary {
 	}
 }
 
+// Each case checks where a drill would move traffic, in percent, and what would block it. Clients in three regions send equal
+// traffic, and a service has four endpoints in each of its locations. The cheaper Check must block the same drills.
 func TestMakePlan(t *testing.T) {
-	both := func(name string) *catalog.Service { return serviceIn(name, "us-west", "eu-central") }
+	inWestAndEurope := func(name string) *catalog.Service { return serviceIn(name, "us-west", "eu-central") }
 	isolate := evacuation("us-west")
 	isolate.Kind = catalog.DrillIsolate
-	cluster := evacuation("us-west")
-	cluster.Scope.Cluster = "us-west-2"
-	one := evacuation("us-west")
-	one.Scope.Service = catalog.ServiceName{Namespace: "shop", Name: "b"}
+	oneCluster := evacuation("us-west")
+	oneCluster.Scope.Cluster = "us-west-2"
+	onlyServiceB := evacuation("us-west")
+	onlyServiceB.Scope.Service = catalog.ServiceName{Namespace: "shop", Name: "b"}
 	forced := evacuation("us-west")
 	forced.Forced = true
-	silent := newWorld(both("a"))
+	silent := newWorld(inWestAndEurope("a"))
 	silent.Conditions.Reach["asia-east"] = catalog.Silent
-	evacuated := newWorld(both("a"))
+	evacuated := newWorld(inWestAndEurope("a"))
 	evacuated.Conditions.Evacuations["eu-central"] = catalog.Evacuation{Region: "eu-central"}
-	gated := newWorld(both("a")).safety("default", catalog.Safety{Gates: []string{"shop", "till", "vault"}})
-	gated.Gates["till"] = catalog.Gate{Operators: []string{"bo", "cy"}, OpenUntil: noon}
-	busy := newWorld(both("a"))
-	busy.Drills = []catalog.DrillView{{Drill: catalog.Drill{ID: "d0", State: catalog.DrillRunning, Scope: catalog.Scope{Region: "eu-central"}}, Phase: catalog.PhaseHold}}
+	gated := newWorld(inWestAndEurope("a")).safety("default", catalog.Safety{Gates: []string{"shop", "till", "vault"}})
+	gated.Gates["till"] = catalog.Gate{Operators: []string{"bo", "cy"}, OpenUntil: noon} // just closed; "shop" is open, "vault" is missing
+	withRunningDrill := newWorld(inWestAndEurope("a"))
+	withRunningDrill.Drills = []catalog.DrillView{{
+		Drill: catalog.Drill{ID: "d0", State: catalog.DrillRunning, Scope: catalog.Scope{Region: "eu-central"}},
+		Phase: catalog.PhaseHold,
+	}}
 	europeTriples := Finding{
 		Severity: Warns, Code: Loads, Subject: "region eu-central",
 		Found: "it would get 3.0 times its current load of the affected services",
@@ -139,7 +144,7 @@ func TestMakePlan(t *testing.T) {
 	}{
 		{
 			name:         "another region has all services",
-			world:        newWorld(both("a"), both("b")),
+			world:        newWorld(inWestAndEurope("a"), inWestAndEurope("b")),
 			drill:        evacuation("us-west"),
 			wantGroups:   []groupSummary{movedToEurope("shop/a", "shop/b")},
 			wantFindings: []Finding{europeTriples},
@@ -156,7 +161,7 @@ func TestMakePlan(t *testing.T) {
 		},
 		{
 			name:       "one of two services only in the scope",
-			world:      newWorld(both("a"), serviceIn("c", "us-west")),
+			world:      newWorld(inWestAndEurope("a"), serviceIn("c", "us-west")),
 			drill:      evacuation("us-west"),
 			wantGroups: []groupSummary{movedToEurope("shop/a"), keptInWest("shop/c")},
 			wantFindings: []Finding{{
@@ -166,7 +171,7 @@ func TestMakePlan(t *testing.T) {
 		},
 		{
 			name:       "all endpoints outside the scope are unhealthy",
-			world:      newWorld(serviceIn("a", "us-west", "eu-central!4")),
+			world:      newWorld(withUnhealthy(inWestAndEurope("a"), "eu-central", 4)),
 			drill:      evacuation("us-west"),
 			wantGroups: []groupSummary{keptInWest("shop/a")},
 			wantFindings: []Finding{{
@@ -187,7 +192,7 @@ func TestMakePlan(t *testing.T) {
 		{
 			name:       "a cluster",
 			world:      newWorld(serviceIn("a", "us-west/a/us-west-1", "us-west/a/us-west-2")),
-			drill:      cluster,
+			drill:      oneCluster,
 			wantGroups: []groupSummary{movedWithinWest("shop/a")},
 			wantFindings: []Finding{{
 				Severity: Warns, Code: Loads, Subject: "region us-west",
@@ -196,7 +201,7 @@ func TestMakePlan(t *testing.T) {
 		},
 		{
 			name:       "too few regions left",
-			world:      newWorld(both("a")).safety("default", catalog.Safety{MinRegions: 2}),
+			world:      newWorld(inWestAndEurope("a")).safety("default", catalog.Safety{MinRegions: 2}),
 			drill:      evacuation("us-west"),
 			wantGroups: []groupSummary{keptInBoth("shop/a")},
 			wantFindings: []Finding{{
@@ -206,7 +211,7 @@ func TestMakePlan(t *testing.T) {
 		},
 		{
 			name:       "too few regions left, forced",
-			world:      newWorld(both("a")).safety("default", catalog.Safety{MinRegions: 2}),
+			world:      newWorld(inWestAndEurope("a")).safety("default", catalog.Safety{MinRegions: 2}),
 			drill:      forced,
 			wantGroups: []groupSummary{movedToEurope("shop/a")},
 			wantFindings: []Finding{{
@@ -216,7 +221,7 @@ func TestMakePlan(t *testing.T) {
 		},
 		{
 			name:       "too few endpoints left",
-			world:      newWorld(both("a")).safety("shop/a", catalog.Safety{MinEndpointsPercent: 60}),
+			world:      newWorld(inWestAndEurope("a")).safety("shop/a", catalog.Safety{MinEndpointsPercent: 60}),
 			drill:      evacuation("us-west"),
 			wantGroups: []groupSummary{keptInBoth("shop/a")},
 			wantFindings: []Finding{{
@@ -227,7 +232,7 @@ func TestMakePlan(t *testing.T) {
 		{
 			name:         "one service of two",
 			world:        newWorld(serviceIn("a", "us-west"), serviceIn("b", "us-west", "eu-central")),
-			drill:        one,
+			drill:        onlyServiceB,
 			wantGroups:   []groupSummary{movedToEurope("shop/b")},
 			wantFindings: []Finding{europeTriples},
 		},
@@ -306,7 +311,7 @@ func TestMakePlan(t *testing.T) {
 		},
 		{
 			name:       "another drill",
-			world:      busy,
+			world:      withRunningDrill,
 			drill:      evacuation("us-west"),
 			wantGroups: []groupSummary{movedToEurope("shop/a")},
 			wantFindings: []Finding{{
@@ -316,7 +321,7 @@ func TestMakePlan(t *testing.T) {
 		},
 		{
 			name:  "no such region",
-			world: newWorld(both("a")),
+			world: newWorld(inWestAndEurope("a")),
 			drill: evacuation("mars"),
 			wantFindings: []Finding{{
 				Severity: Blocks, Code: NoSuchScope, Subject: "mars",
@@ -325,7 +330,7 @@ func TestMakePlan(t *testing.T) {
 		},
 		{
 			name:  "no such zone",
-			world: newWorld(both("a")),
+			world: newWorld(inWestAndEurope("a")),
 			drill: evacuation("us-west/z"),
 			wantFindings: []Finding{{
 				Severity: Blocks, Code: NoSuchScope, Subject: "us-west/z",
@@ -335,7 +340,7 @@ func TestMakePlan(t *testing.T) {
 		{
 			name:  "no such service",
 			world: newWorld(serviceIn("a", "us-west")),
-			drill: one,
+			drill: onlyServiceB,
 			wantFindings: []Finding{{
 				Severity: Blocks, Code: NoSuchScope, Subject: "us-west, service shop/b",
 				Found: "there is no such service",
@@ -362,6 +367,8 @@ func TestMakePlan(t *testing.T) {
 	}
 }
 
+// A running drill is checked repeatedly. Its plan must stay the same once it has moved all traffic, and it must not conflict with
+// itself.
 func TestCheckIgnoresTheDrillsOwnEffect(t *testing.T) {
 	w := newWorld(serviceIn("a", "us-west", "eu-central"))
 	d := evacuation("us-west")
@@ -374,6 +381,7 @@ func TestCheckIgnoresTheDrillsOwnEffect(t *testing.T) {
 	}
 }
 
+// While a scheduled drill runs, an operator may start another drill, which replaces it. A second scheduled drill is blocked.
 func TestScheduledDrillDoesNotBlockOperator(t *testing.T) {
 	w := newWorld(serviceIn("a", "us-west", "eu-central"))
 	practice := evacuation("eu-central")
@@ -389,6 +397,7 @@ func TestScheduledDrillDoesNotBlockOperator(t *testing.T) {
 	}
 }
 
+// A plan names MaxListed services and only counts the rest, whether or not the services differ from each other.
 func TestPlanNamesABoundedNumberOfServices(t *testing.T) {
 	for _, unlike := range []bool{false, true} {
 		w := largeWorld(3*MaxListed, 3, unlike)
@@ -425,9 +434,9 @@ func BenchmarkPlan(b *testing.B) {
 func TestPlanKeepsTheFirstGroupsWhenThereAreTooMany(t *testing.T) {
 	var p Plan
 	for position := range MaxListed + 5 {
-		p.Groups = append(p.Groups, Group{Services: []string{"shop/a"}, Count: position})
+		p.Groups = append(p.Groups, Group{Services: []string{"shop/a"}, Count: position}) // Count identifies the group
 	}
-	p.bound()
+	p.limitServiceNames()
 	if len(p.Groups) != MaxListed || p.Groups[0].Count != 0 {
 		t.Errorf("got %d groups from position %d, want %d from position 0", len(p.Groups), p.Groups[0].Count, MaxListed)
 	}

@@ -1,8 +1,6 @@
 package drill
 
 import (
-	"github.com/federator/federator/internal/brief"
-
 	"cmp"
 	"fmt"
 	"maps"
@@ -11,7 +9,10 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 )
+
+// This file turns the samples of a [Report] into the charts of its HTML page.
 
 // maxColours is how many regions beside the drilled one have a colour of their
 // own; the others share one.
@@ -23,12 +24,12 @@ func (r *Report) hasObjective() bool { return r.Kind == catalog.DrillEvacuate &&
 func palette(r *Report) (classes map[string]string, order []string) {
 	names := map[string]bool{}
 	for i := range r.Regions {
-		g := &r.Regions[i]
-		names[g.Region] = true
-		if g.Samples == nil {
+		region := &r.Regions[i]
+		names[region.Region] = true
+		if region.Samples == nil {
 			continue
 		}
-		for _, b := range g.Samples.Buckets {
+		for _, b := range region.Samples.Buckets {
 			for name := range b.Named {
 				names[name] = true
 			}
@@ -121,16 +122,17 @@ func (r *Report) sampled() axis {
 	return a
 }
 
-func (r *Report) timeline(a axis) *chart {
-	c := newChart("timeline", "When each region shifted", "One bar per region: when its traffic started to shift, had shifted, and returned", float64(max(1, len(r.Regions)))*rowHeight, a)
+func (r *Report) timelineChart(a axis) *chart {
+	c := newChart("timeline", "When each region shifted",
+		"One bar per region: when its traffic started to shift, had shifted, and returned", float64(max(1, len(r.Regions)))*rowHeight, a)
 	for i := range r.Regions {
-		g := &r.Regions[i]
+		region := &r.Regions[i]
 		y := c.Top + float64(i)*rowHeight
-		c.Rows = append(c.Rows, rowLabel{y + rowHeight/2 + 4, g.Region})
-		for j, ack := range g.Acks {
+		c.Rows = append(c.Rows, rowLabel{y + rowHeight/2 + 4, region.Region})
+		for j, ack := range region.Acks { // an ack records when the region entered a phase
 			to := a.to
-			if j+1 < len(g.Acks) {
-				to = g.Acks[j+1].At
+			if j+1 < len(region.Acks) {
+				to = region.Acks[j+1].At
 			} else if ack.Phase == catalog.PhaseOver {
 				continue
 			} else if !r.Ended.IsZero() {
@@ -139,7 +141,7 @@ func (r *Report) timeline(a axis) *chart {
 			x := a.x(ack.At)
 			c.Bars = append(c.Bars, box{
 				X: x, Y: y + 6, W: max(1, round(a.x(to)-x)), H: rowHeight - 12, Class: "phase-" + string(ack.Phase),
-				Words: fmt.Sprintf("%s: %s, %s", g.Region, ack.Phase, formatOffset(brief.About(ack.At.Sub(a.zero)))),
+				Tooltip: fmt.Sprintf("%s: %s, %s", region.Region, ack.Phase, formatOffset(brief.About(ack.At.Sub(a.zero)))),
 			})
 		}
 	}
@@ -147,10 +149,11 @@ func (r *Report) timeline(a axis) *chart {
 	return c
 }
 
-// answers draws a stacked chart of the regions that one region's answers pointed to.
-func (r *Report) answers(g *RegionReport, a axis, classes map[string]string) *chart {
-	c := newChart("answers-"+g.Region, "Lookups in "+g.Region, "Shares of the answers in "+g.Region+", by the region that they pointed to", 110, a)
-	xs, shares := r.shares(g.Samples, a)
+// answersChart draws a stacked chart of the regions that one region's answers pointed to.
+func (r *Report) answersChart(region *RegionReport, a axis, classes map[string]string) *chart {
+	c := newChart("answers-"+region.Region, "Lookups in "+region.Region,
+		"Shares of the answers in "+region.Region+", by the region that they pointed to", plotHeight, a)
+	xs, shares := r.shares(region.Samples, a)
 	s := scale{c.Top, c.Bottom, 100}
 	c.YTicks = s.ticks(func(v float64) string { return formatNumber(v) + " %" })
 	names := slices.Sorted(maps.Keys(shares))
@@ -163,10 +166,10 @@ func (r *Report) answers(g *RegionReport, a axis, classes map[string]string) *ch
 		for i := range xs {
 			above[i] = below[i] + shares[name][i]
 		}
-		c.share(classes[name], name, xs, mapped(below, s.y), mapped(above, s.y))
+		c.addArea(classes[name], name, xs, mapped(below, s.y), mapped(above, s.y))
 		below = above
 	}
-	c.hits(g.Samples, a, func(from, to int) (string, bool) { return nameCounts(g.Samples, from, to, names) })
+	c.addTooltips(region.Samples, a, func(from, to int) (string, bool) { return describeBuckets(region.Samples, from, to, names) })
 	c.markTimes(r, a)
 	return c
 }
@@ -204,13 +207,12 @@ func middle(s *catalog.DrillSamples, i int) time.Time {
 	return s.Start.Add(time.Duration(s.Step)*time.Duration(i) + time.Duration(s.Step)/2)
 }
 
-// maxHits limits the number of tooltips in a chart.
-const maxHits = 80
+const maxTooltipsPerChart = 80
 
-// hits adds transparent boxes with tooltips, and marks the buckets with failed lookups.
-func (c *chart) hits(s *catalog.DrillSamples, a axis, tooltip func(from, to int) (string, bool)) {
+// addTooltips adds transparent boxes with tooltips, and marks the buckets with failed lookups.
+func (c *chart) addTooltips(s *catalog.DrillSamples, a axis, tooltip func(from, to int) (string, bool)) {
 	n := len(s.Buckets)
-	bucketsPerBox := max(1, (n+maxHits-1)/maxHits)
+	bucketsPerBox := max(1, (n+maxTooltipsPerChart-1)/maxTooltipsPerChart)
 	for from := 0; from < n; from += bucketsPerBox {
 		to := min(n, from+bucketsPerBox)
 		start := s.Start.Add(time.Duration(s.Step) * time.Duration(from))
@@ -218,14 +220,14 @@ func (c *chart) hits(s *catalog.DrillSamples, a axis, tooltip func(from, to int)
 		w := round(a.x(start.Add(time.Duration(s.Step)*time.Duration(to-from))) - x)
 		text, failed := tooltip(from, to)
 		text = formatOffset(brief.About(start.Sub(a.zero))) + ": " + text
-		c.Hits = append(c.Hits, box{X: x, Y: c.Top, W: w, H: c.Bottom - c.Top, Class: "hit", Words: text})
+		c.Hits = append(c.Hits, box{X: x, Y: c.Top, W: w, H: c.Bottom - c.Top, Class: "hit", Tooltip: text})
 		if failed {
-			c.Bars = append(c.Bars, box{X: x, Y: c.Top, W: max(2, w), H: 6, Class: "failure", Words: text})
+			c.Bars = append(c.Bars, box{X: x, Y: c.Top, W: max(2, w), H: 6, Class: "failure", Tooltip: text})
 		}
 	}
 }
 
-func nameCounts(s *catalog.DrillSamples, from, to int, names []string) (string, bool) {
+func describeBuckets(s *catalog.DrillSamples, from, to int, names []string) (tooltip string, anyFailed bool) {
 	var lookups, failed uint64
 	named := map[string]uint64{}
 	for _, b := range s.Buckets[from:to] {
@@ -241,8 +243,8 @@ func nameCounts(s *catalog.DrillSamples, from, to int, names []string) (string, 
 	return strings.Join(parts, ", "), failed > 0
 }
 
-// metric draws one value of every region's buckets in one chart.
-func (r *Report) metric(c *chart, a axis, classes map[string]string, label func(float64) string, values ...metricOf) *chart {
+// drawSeries draws one line for each series and region.
+func (r *Report) drawSeries(c *chart, a axis, classes map[string]string, label func(float64) string, values ...series) *chart {
 	most := 0.0
 	for i := range r.Regions {
 		if s := r.Regions[i].Samples; s != nil {
@@ -258,39 +260,41 @@ func (r *Report) metric(c *chart, a axis, classes map[string]string, label func(
 	c.shadeHold(r, a)
 	for _, v := range values {
 		for i := range r.Regions {
-			g := &r.Regions[i]
-			if g.Samples == nil {
+			region := &r.Regions[i]
+			if region.Samples == nil {
 				continue
 			}
 			var xs, ys []float64
-			for j := range g.Samples.Buckets {
-				xs = append(xs, a.x(middle(g.Samples, j)))
-				ys = append(ys, scale.y(v.of(&g.Samples.Buckets[j], time.Duration(g.Samples.Step))))
+			for j := range region.Samples.Buckets {
+				xs = append(xs, a.x(middle(region.Samples, j)))
+				ys = append(ys, scale.y(v.of(&region.Samples.Buckets[j], time.Duration(region.Samples.Step))))
 			}
-			c.line(classes[g.Region]+v.class, g.Region+v.name, xs, ys)
+			c.addLine(classes[region.Region]+v.class, region.Region+v.name, xs, ys)
 		}
 	}
 	c.markTimes(r, a)
 	return c
 }
 
-type metricOf struct {
-	class, name string
+type series struct {
+	class, name string // appended to the region's CSS class and name
 	of          func(*catalog.SampleBucket, time.Duration) float64
 }
 
-// named draws the answers that named the scope.
-func (r *Report) named(a axis, classes map[string]string) *chart {
-	c := newChart("named", "Answers that pointed to "+r.Scope, "Answers per second that pointed to the drill's scope, by the region that served the lookup", 110, a)
-	return r.metric(c, a, classes, formatNumber, metricOf{"", "", func(b *catalog.SampleBucket, step time.Duration) float64 {
+// namedChart draws the answers that pointed to the drill's scope.
+func (r *Report) namedChart(a axis, classes map[string]string) *chart {
+	c := newChart("named", "Answers that pointed to "+r.Scope,
+		"Answers per second that pointed to the drill's scope, by the region that served the lookup", plotHeight, a)
+	return r.drawSeries(c, a, classes, formatNumber, series{of: func(b *catalog.SampleBucket, step time.Duration) float64 {
 		return float64(b.Scope) / step.Seconds()
 	}})
 }
 
-func (r *Report) latencies(a axis, classes map[string]string) *chart {
-	c := newChart("latency", "Time to answer, inside the replica", "The 50th and 99th percentile of the time to answer, by the region that served the lookup", 110, a)
+func (r *Report) latenciesChart(a axis, classes map[string]string) *chart {
+	c := newChart("latency", "Time to answer, inside the replica",
+		"The 50th and 99th percentile of the time to answer, by the region that served the lookup", plotHeight, a)
 	micros := func(d catalog.Duration) float64 { return float64(d) / float64(time.Microsecond) }
-	return r.metric(c, a, classes, formatMicros,
-		metricOf{"", " p99", func(b *catalog.SampleBucket, _ time.Duration) float64 { return micros(b.P99) }},
-		metricOf{" dashed", " p50", func(b *catalog.SampleBucket, _ time.Duration) float64 { return micros(b.P50) }})
+	return r.drawSeries(c, a, classes, formatMicros,
+		series{name: " p99", of: func(b *catalog.SampleBucket, _ time.Duration) float64 { return micros(b.P99) }},
+		series{class: " dashed", name: " p50", of: func(b *catalog.SampleBucket, _ time.Duration) float64 { return micros(b.P50) }})
 }

@@ -105,7 +105,8 @@ type RegionReport struct {
 func MakeReport(s Story) Report {
 	d, t := &s.Drill, s.phaseTimes()
 	r := Report{
-		ID: d.ID, Kind: d.Kind, Scope: d.Scope.String(), Region: d.Scope.Region, Fault: d.Fault.Describe(), Reason: d.Reason, Actor: d.Actor, Schedule: d.Schedule, Forced: d.Forced,
+		ID: d.ID, Kind: d.Kind, Scope: d.Scope.String(), Region: d.Scope.Region, Fault: d.Fault.Describe(),
+		Reason: d.Reason, Actor: d.Actor, Schedule: d.Schedule, Forced: d.Forced,
 		Coordinator: d.Region, Shape: d.Shape, Objective: d.Objective, State: d.State, Phase: d.Phase,
 		Created: d.Created, Begun: d.Begun, Shifted: t.shifted, Deadline: t.deadline, Restored: t.restored,
 		Events: s.events(), Made: s.Now,
@@ -173,7 +174,7 @@ func (r *RegionReport) tally(t times) (lastLateAnswer time.Time) {
 		r.Tally.add(Tally{Lookups: b.Lookups, Failed: b.Failed, Scope: b.Scope})
 		r.Tally.tallyRequests(b.Requests, from, to, t)
 		r.P50, r.P99 = max(r.P50, b.P50), max(r.P99, b.P99)
-		// A bucket that the deadline cuts through may hold earlier answers.
+		// Only whole buckets count as late, because the bucket that contains the deadline may hold earlier answers.
 		if b.Scope > 0 && !t.deadline.IsZero() && !from.Before(t.deadline) && !to.After(t.restored) {
 			r.Tally.Late += b.Scope
 			lastLateAnswer = to
@@ -204,6 +205,7 @@ func (s *Story) evaluate(r *RegionReport, t times, lastLateAnswer time.Time) (Ve
 		why = append(why, fmt.Sprintf("%d of %d xDS requests still went to %s after the objective of %s",
 			r.Tally.LateRequests, r.Tally.TimedRequests, s.Drill.Scope, time.Duration(s.Drill.Objective)))
 	}
+	deadlineInHold := !t.deadline.IsZero() && t.deadline.Before(t.restored)
 	switch {
 	case len(why) > 0:
 		return Failed, why
@@ -211,17 +213,19 @@ func (s *Story) evaluate(r *RegionReport, t times, lastLateAnswer time.Time) (Ve
 		return s.evaluateFault(r)
 	case r.Tally.Lookups == 0 && r.Tally.Requests.Total == 0:
 		return Unproven, []string{"there were no lookups during the drill"}
-	case s.hasObjective() && (t.deadline.IsZero() || !t.deadline.Before(t.restored) || r.Tally.Lookups+r.Tally.TimedRequests == 0):
+	case s.hasObjective() && (!deadlineInHold || r.Tally.Lookups+r.Tally.TimedRequests == 0):
 		return Open, []string{"the drill ended before the objective could be measured"}
 	case s.hasObjective() && r.Tally.Lookups == 0:
-		return Passed, []string{fmt.Sprintf("xDS requests had left %s within %s after the ramp", s.Drill.Scope, time.Duration(s.Drill.Objective))}
+		return Passed, []string{fmt.Sprintf("xDS requests had left %s within %s after the ramp",
+			s.Drill.Scope, time.Duration(s.Drill.Objective))}
 	case s.hasObjective():
-		return Passed, []string{fmt.Sprintf("no lookup failed, and no answer pointed to %s later than %s after the ramp", s.Drill.Scope, time.Duration(s.Drill.Objective))}
+		return Passed, []string{fmt.Sprintf("no lookup failed, and no answer pointed to %s later than %s after the ramp",
+			s.Drill.Scope, time.Duration(s.Drill.Objective))}
 	}
 	return Passed, []string{"no lookup failed"}
 }
 
-// hasObjective reports whether the drill has a time objective.
+// hasObjective reports whether the drill limits the time after its ramp in which answers may still point to the scope.
 func (s *Story) hasObjective() bool {
 	return s.Drill.Kind == catalog.DrillEvacuate && s.Drill.Objective > 0
 }
@@ -229,44 +233,33 @@ func (s *Story) hasObjective() bool {
 // verdict returns the result of the whole drill. It fails if any region fails, and passes only if all
 // regions pass and the drill was not aborted.
 func (s *Story) verdict(r *Report) (Verdict, []string) {
-	regionsByVerdict := map[Verdict][]string{}
+	regionsByVerdict := map[Verdict][]RegionReport{}
 	for _, region := range r.Regions {
-		regionsByVerdict[region.Verdict] = append(regionsByVerdict[region.Verdict], region.Region)
+		regionsByVerdict[region.Verdict] = append(regionsByVerdict[region.Verdict], region)
 	}
 	switch {
 	case r.Begun.IsZero() && r.Outcome != "":
 		return Open, []string{fmt.Sprintf("it did not run: %s", cmp.Or(r.Detail, string(r.Outcome)))}
 	case len(regionsByVerdict[Failed]) > 0:
 		var why []string
-		for _, region := range r.Regions {
-			if region.Verdict == Failed {
-				for _, w := range region.Why {
-					why = append(why, region.Region+": "+w)
-				}
+		for _, region := range regionsByVerdict[Failed] {
+			for _, w := range region.Why {
+				why = append(why, region.Region+": "+w)
 			}
 		}
 		return Failed, why
 	case r.Outcome == catalog.OutcomeAborted || r.Outcome == catalog.OutcomeFailed:
 		return Failed, []string{fmt.Sprintf("it was %s: %s", r.Outcome, r.Detail)}
 	case len(regionsByVerdict[Open]) > 0:
-		return Open, []string{r.Regions[indexOf(r.Regions, Open)].Why[0]}
+		return Open, []string{regionsByVerdict[Open][0].Why[0]}
 	case len(regionsByVerdict[Unproven]) > 0:
-		i := indexOf(r.Regions, Unproven)
-		return Unproven, []string{fmt.Sprintf("%s: %s", r.Regions[i].Region, r.Regions[i].Why[0])}
+		first := regionsByVerdict[Unproven][0]
+		return Unproven, []string{fmt.Sprintf("%s: %s", first.Region, first.Why[0])}
 	case len(r.Regions) == 0:
 		return Unproven, []string{"no region has reported its answers"}
 	}
 	if i := slices.IndexFunc(r.Regions, func(g RegionReport) bool { return g.Region == r.Region }); i >= 0 && r.Kind == catalog.DrillFault {
-		return Passed, r.Regions[i].Why
+		return Passed, r.Regions[i].Why // a fault affects only the region of the scope
 	}
 	return Passed, []string{r.Regions[0].Why[0] + ", in " + brief.Count(len(r.Regions), "region")}
-}
-
-func indexOf(regions []RegionReport, v Verdict) int {
-	for i := range regions {
-		if regions[i].Verdict == v {
-			return i
-		}
-	}
-	return 0
 }

@@ -32,12 +32,21 @@ func passedDrill() Story {
 		Objective: seconds(5), Actor: "spiffe://acme.example/operator/ada", Region: "eu-central",
 		Created: noon, State: catalog.DrillEnded, Begun: begun, Ended: at(50), Outcome: catalog.OutcomeSucceeded,
 	}
-	s := Story{Drill: catalog.DrillView{Drill: d, Elapsed: d.Shape.Length(), Phase: catalog.PhaseOver}, Regions: []string{"asia-east", "eu-central", "us-west"}, Now: at(120)}
+	s := Story{
+		Drill:   catalog.DrillView{Drill: d, Elapsed: d.Shape.Length(), Phase: catalog.PhaseOver},
+		Regions: []string{"asia-east", "eu-central", "us-west"},
+		Now:     at(120),
+	}
 	for i, region := range s.Regions {
 		late := 0.12 + 0.1*float64(i)
 		s.Drill.Ballots = append(s.Drill.Ballots, catalog.Ballot{
 			Drill: d.ID, Region: region, Granted: true, Released: true, Scope: d.Scope, Elapsed: catalog.Duration(d.Shape.Length()),
-			Acks: []catalog.PhaseAck{{Phase: catalog.PhaseRamp, At: at(late)}, {Phase: catalog.PhaseHold, At: at(10 + late)}, {Phase: catalog.PhaseReturn, At: at(40 + late)}, {Phase: catalog.PhaseOver, At: at(50 + late)}},
+			Acks: []catalog.PhaseAck{
+				{Phase: catalog.PhaseRamp, At: at(late)},
+				{Phase: catalog.PhaseHold, At: at(10 + late)},
+				{Phase: catalog.PhaseReturn, At: at(40 + late)},
+				{Phase: catalog.PhaseOver, At: at(50 + late)},
+			},
 		})
 		s.Samples = append(s.Samples, regionSamples(d, region, i))
 	}
@@ -56,8 +65,10 @@ func regionSamples(d catalog.Drill, region string, i int) catalog.DrillSamples {
 		}
 		lookups := uint64(90 + 10*i + (s*7+i*5)%9)
 		west := uint64(float64(lookups) * (1 - share) * []float64{0.6, 0.15, 0.92}[i])
-		b := catalog.SampleBucket{Lookups: lookups, Scope: west, Named: map[string]uint64{"us-west": west, "eu-central": lookups - west - lookups/20, "asia-east": lookups / 20},
-			P50: catalog.Duration((60 + 5*i + (s*3)%7) * int(time.Microsecond)), P99: catalog.Duration((240 + 30*i + (s*37+i*11)%90) * int(time.Microsecond))}
+		b := catalog.SampleBucket{Lookups: lookups,
+			Scope: west, Named: map[string]uint64{"us-west": west, "eu-central": lookups - west - lookups/20, "asia-east": lookups / 20},
+			P50: catalog.Duration((60 + 5*i + (s*3)%7) * int(time.Microsecond)),
+			P99: catalog.Duration((240 + 30*i + (s*37+i*11)%90) * int(time.Microsecond))}
 		out.Buckets = append(out.Buckets, b)
 	}
 	return out
@@ -69,7 +80,9 @@ func failedDrill() Story {
 	s := passedDrill()
 	d := &s.Drill
 	d.Reason, d.Forced = hostile, true
-	d.Ended, d.Outcome, d.Detail = d.Begun.Add(31*time.Second), catalog.OutcomeAborted, "service shop/checkout: it would leave 1 region serving, the policy asks for 2"
+	d.Ended = d.Begun.Add(31 * time.Second)
+	d.Outcome = catalog.OutcomeAborted
+	d.Detail = "service shop/checkout: it would leave 1 region serving, the policy asks for 2"
 	d.End = &catalog.DrillEnd{Outcome: d.Outcome, Reason: d.Detail, At: d.Ended}
 	for i := range d.Ballots {
 		d.Ballots[i].Acks = append(d.Ballots[i].Acks[:2], catalog.PhaseAck{Phase: catalog.PhaseOver, At: d.Ended.Add(80 * time.Millisecond)})
@@ -138,6 +151,8 @@ func TestReportJSONRoundTrip(t *testing.T) {
 	}
 }
 
+// The reason of the failed drill has a terminal escape, a right-to-left override, and a newline before "power". None may reach
+// the terminal.
 func TestReportTextHasNoControlCharacters(t *testing.T) {
 	r := MakeReport(failedDrill())
 	var text bytes.Buffer
@@ -151,49 +166,121 @@ func TestReportTextHasNoControlCharacters(t *testing.T) {
 
 // Bucket i covers the second that begins i-20 s after the drill's start. So the ramp ends at bucket 30, the objective's deadline is
 // at bucket 35, and traffic returns from bucket 60. The samples are those of asia-east, eu-central and us-west, in that order.
+// A bucket's Scope counts the answers that pointed to us-west. Each case changes a drill that has passed.
 func TestReportVerdict(t *testing.T) {
 	for _, tt := range []struct {
-		name string
-		make func(*Story)
-		want Verdict
-		why  string
+		name   string
+		change func(*Story)
+		want   Verdict
+		why    string // not checked if empty
 	}{
-		{"a successful drill", func(*Story) {}, Passed, "no lookup failed, and no answer pointed to us-west later than 5s after the ramp, in 3 regions"},
-		{"answers within the objective", func(s *Story) { s.Samples[0].Buckets[34].Scope = 9 }, Passed, ""},
-		{"an answer in the second of the deadline", func(s *Story) {
-			s.Samples[0].Start = s.Samples[0].Start.Add(-time.Millisecond)
-			s.Samples[0].Buckets[35].Scope = 9
-		}, Passed, ""},
-		{"an answer after it", func(s *Story) { s.Samples[0].Buckets[36].Scope = 1 }, Failed, "asia-east: 1 answer still pointed to us-west after the objective of 5s; the last one came 7s after the ramp"},
-		{"answers while traffic returns", func(s *Story) { s.Samples[0].Buckets[61].Scope = 9 }, Passed, ""},
-		{"an answer after it, without an objective", func(s *Story) { s.Drill.Objective, s.Samples[0].Buckets[36].Scope = 0, 1 }, Passed, "no lookup failed, in 3 regions"},
-		{"a failed lookup", func(s *Story) { s.Samples[1].Buckets[25].Failed = 2 }, Failed, "eu-central: 2 lookups failed"},
-		{"a failed lookup before", func(s *Story) { s.Samples[1].Buckets[3].Failed = 2 }, Passed, ""},
-		{"a region without samples", func(s *Story) { s.Samples = s.Samples[:2] }, Unproven, "us-west: the region has not reported its answers"},
-		{"a region without lookups", func(s *Story) { clear(s.Samples[1].Buckets) }, Unproven, "eu-central: there were no lookups during the drill"},
-		{"an abort", func(s *Story) { s.Drill.Outcome, s.Drill.Detail = catalog.OutcomeAborted, "alarm errors: 7" }, Failed, "it was aborted: alarm errors: 7"},
-		{"a stop before the objective", func(s *Story) {
-			s.Drill.Outcome, s.Drill.Ended = catalog.OutcomeStopped, s.Drill.Begun.Add(12*time.Second)
-		}, Open, "the drill ended before the objective could be measured"},
-		{"a stop after the objective", func(s *Story) {
-			s.Drill.Outcome, s.Drill.Ended = catalog.OutcomeStopped, s.Drill.Begun.Add(25*time.Second)
-		}, Passed, ""},
-		{"a drill that goes on", func(s *Story) {
-			s.Drill.State, s.Drill.Phase, s.Drill.Outcome, s.Drill.Ended = catalog.DrillRunning, catalog.PhaseHold, "", time.Time{}
-		}, Open, "the drill has not ended yet"},
-		{"a drill whose coordinator is gone", func(s *Story) {
-			s.Drill.State, s.Drill.Outcome, s.Drill.Ended = catalog.DrillRunning, "", time.Time{}
-		}, Passed, ""},
-		{"a drill that was refused", func(s *Story) {
-			s.Drill.Begun, s.Drill.Outcome, s.Drill.Detail = time.Time{}, catalog.OutcomeRefused, "us-west: gate till is closed"
-		}, Open, "it did not run: us-west: gate till is closed"},
-		{"an isolation", func(s *Story) {
-			s.Drill.Kind, s.Samples[0].Buckets[36].Scope = catalog.DrillIsolate, 1
-		}, Passed, "no lookup failed, in 3 regions"},
+		{
+			name:   "a successful drill",
+			change: func(*Story) {},
+			want:   Passed,
+			why:    "no lookup failed, and no answer pointed to us-west later than 5s after the ramp, in 3 regions",
+		},
+		{name: "answers within the objective", change: func(s *Story) { s.Samples[0].Buckets[34].Scope = 9 }, want: Passed},
+		{
+			name: "an answer in the second of the deadline",
+			change: func(s *Story) {
+				s.Samples[0].Start = s.Samples[0].Start.Add(-time.Millisecond)
+				s.Samples[0].Buckets[35].Scope = 9
+			},
+			want: Passed,
+		},
+		{
+			name:   "an answer after the deadline",
+			change: func(s *Story) { s.Samples[0].Buckets[36].Scope = 1 },
+			want:   Failed,
+			why:    "asia-east: 1 answer still pointed to us-west after the objective of 5s; the last one came 7s after the ramp",
+		},
+		{name: "answers while traffic returns", change: func(s *Story) { s.Samples[0].Buckets[61].Scope = 9 }, want: Passed},
+		{
+			name: "an answer after the deadline, without an objective",
+			change: func(s *Story) {
+				s.Drill.Objective = 0
+				s.Samples[0].Buckets[36].Scope = 1
+			},
+			want: Passed,
+			why:  "no lookup failed, in 3 regions",
+		},
+		{
+			name:   "a failed lookup",
+			change: func(s *Story) { s.Samples[1].Buckets[25].Failed = 2 },
+			want:   Failed,
+			why:    "eu-central: 2 lookups failed",
+		},
+		{name: "a failed lookup before the drill", change: func(s *Story) { s.Samples[1].Buckets[3].Failed = 2 }, want: Passed},
+		{
+			name:   "a region without samples",
+			change: func(s *Story) { s.Samples = s.Samples[:2] },
+			want:   Unproven,
+			why:    "us-west: the region has not reported its answers",
+		},
+		{
+			name:   "a region without lookups",
+			change: func(s *Story) { clear(s.Samples[1].Buckets) },
+			want:   Unproven,
+			why:    "eu-central: there were no lookups during the drill",
+		},
+		{
+			name:   "an abort",
+			change: func(s *Story) { s.Drill.Outcome, s.Drill.Detail = catalog.OutcomeAborted, "alarm errors: 7" },
+			want:   Failed,
+			why:    "it was aborted: alarm errors: 7",
+		},
+		{
+			name: "a stop before the objective",
+			change: func(s *Story) {
+				s.Drill.Outcome, s.Drill.Ended = catalog.OutcomeStopped, s.Drill.Begun.Add(12*time.Second)
+			},
+			want: Open,
+			why:  "the drill ended before the objective could be measured",
+		},
+		{
+			name: "a stop after the objective",
+			change: func(s *Story) {
+				s.Drill.Outcome, s.Drill.Ended = catalog.OutcomeStopped, s.Drill.Begun.Add(25*time.Second)
+			},
+			want: Passed,
+		},
+		{
+			name: "a drill that goes on",
+			change: func(s *Story) {
+				s.Drill.State, s.Drill.Phase, s.Drill.Outcome, s.Drill.Ended = catalog.DrillRunning, catalog.PhaseHold, "", time.Time{}
+			},
+			want: Open,
+			why:  "the drill has not ended yet",
+		},
+		{
+			name: "a drill whose coordinator is gone",
+			change: func(s *Story) {
+				s.Drill.State, s.Drill.Outcome, s.Drill.Ended = catalog.DrillRunning, "", time.Time{}
+			},
+			want: Passed,
+		},
+		{
+			name: "a drill that was refused",
+			change: func(s *Story) {
+				s.Drill.Begun, s.Drill.Outcome, s.Drill.Detail = time.Time{}, catalog.OutcomeRefused, "us-west: gate till is closed"
+			},
+			want: Open,
+			why:  "it did not run: us-west: gate till is closed",
+		},
+		{
+			name: "an isolation",
+			change: func(s *Story) {
+				s.Drill.Kind = catalog.DrillIsolate
+				s.Samples[0].Buckets[36].Scope = 1
+			},
+			want: Passed,
+			why:  "no lookup failed, in 3 regions",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := passedDrill()
-			tt.make(&s)
+			tt.change(&s)
 			r := MakeReport(s)
 			if r.Verdict != tt.want || tt.why != "" && strings.Join(r.Why, "; ") != tt.why {
 				t.Errorf("got %s %q, want %s %q", r.Verdict, r.Why, tt.want, tt.why)
@@ -202,12 +289,20 @@ func TestReportVerdict(t *testing.T) {
 	}
 }
 
+// Missing or implausible data must not make a report fail, divide by zero, or grow very large.
 func TestReportWithSparseData(t *testing.T) {
 	for name, s := range map[string]Story{
-		"nothing":                {},
-		"pending":                {Drill: catalog.DrillView{Drill: catalog.Drill{ID: "d", Created: noon, State: catalog.DrillPending}}, Now: noon},
-		"samples of no length":   {Drill: passedDrill().Drill, Samples: []catalog.DrillSamples{{Region: "us-west"}}, Now: noon},
-		"samples from elsewhere": {Drill: passedDrill().Drill, Samples: []catalog.DrillSamples{{Region: "mars", Step: 1, Buckets: make([]catalog.SampleBucket, 3)}}, Now: noon},
+		"nothing": {},
+		"pending": {
+			Drill: catalog.DrillView{Drill: catalog.Drill{ID: "d", Created: noon, State: catalog.DrillPending}},
+			Now:   noon,
+		},
+		"samples of no length": {Drill: passedDrill().Drill, Samples: []catalog.DrillSamples{{Region: "us-west"}}, Now: noon},
+		"samples from elsewhere": {
+			Drill:   passedDrill().Drill,
+			Samples: []catalog.DrillSamples{{Region: "mars", Step: 1, Buckets: make([]catalog.SampleBucket, 3)}},
+			Now:     noon,
+		},
 	} {
 		r := MakeReport(s)
 		var out bytes.Buffer
@@ -226,6 +321,7 @@ func TestReportWithSparseData(t *testing.T) {
 	}
 }
 
+// The time axis covers the drill and a small margin, even if the samples cover much more.
 func TestChartsOfAShortDrillShowTheDrill(t *testing.T) {
 	s := passedDrill() // the drill covers 50 s of the 90 s with samples
 	r := MakeReport(s)
@@ -246,6 +342,7 @@ func TestChartsOfAShortDrillShowTheDrill(t *testing.T) {
 	}
 }
 
+// Ten regions each report the maximum number of sample buckets, with answers that point to all ten. The page stays within 1 MiB.
 func TestReportHTMLSizeIsLimited(t *testing.T) {
 	s := passedDrill()
 	s.Regions, s.Samples = nil, nil

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// requestGrace is added to the objective for xDS requests, which clients report up to a second
-	// after they end. Their bucket may begin almost another second later.
+	// requestGrace extends the drill's objective, the time in which traffic must leave its scope. xDS clients report a
+	// request up to a second after it ends, and its sample bucket may begin almost another second later.
 	requestGrace = 2 * time.Second
 	// lateRequestPercent is the share of the requests after the objective that may still be served
 	// by the scope. A request is reported when it ends, so a long one may have begun in time.
@@ -59,21 +59,21 @@ func (r *Report) describeRequests() string {
 	return fmt.Sprintf("%s, %d went to %s, %d of them late", text, t.Requests.Scope, r.Scope, t.LateRequests)
 }
 
-// requestTile is the headline figure for xDS requests.
 func (r *Report) requestTile() tile {
 	t := r.Totals
-	return tile{Value: formatNumber(float64(t.Requests.Total)), Label: "xDS requests", Note: formatNumber(float64(t.Requests.Errors)) + " errors, " + formatNumber(float64(t.LateRequests)) + " late"}
+	return tile{Value: formatNumber(float64(t.Requests.Total)), Label: "xDS requests",
+		Note: formatNumber(float64(t.Requests.Errors)) + " errors, " + formatNumber(float64(t.LateRequests)) + " late"}
 }
 
-// requests draws the requests of each region's xDS clients.
-func (r *Report) requests(a axis, classes map[string]string) *chart {
-	c := newChart("requests", "Requests of xDS clients", "Requests per second, by the region of the clients", 110, a)
+// requestsChart draws the requests of each region's xDS clients.
+func (r *Report) requestsChart(a axis, classes map[string]string) *chart {
+	c := newChart("requests", "Requests of xDS clients", "Requests per second, by the region of the clients", plotHeight, a)
 	rate := func(of func(catalog.RequestCounts) uint64) func(*catalog.SampleBucket, time.Duration) float64 {
 		return func(b *catalog.SampleBucket, step time.Duration) float64 {
 			return float64(of(b.Requests)) / step.Seconds()
 		}
 	}
-	return r.metric(c, a, classes, formatNumber,
-		metricOf{"", " all", rate(func(c catalog.RequestCounts) uint64 { return c.Total })},
-		metricOf{" dashed", " to the scope", rate(func(c catalog.RequestCounts) uint64 { return c.Scope })})
+	return r.drawSeries(c, a, classes, formatNumber,
+		series{name: " all", of: rate(func(c catalog.RequestCounts) uint64 { return c.Total })},
+		series{class: " dashed", name: " to the scope", of: rate(func(c catalog.RequestCounts) uint64 { return c.Scope })})
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/federator/federator/internal/drillrun/calljudge"
 )
 
-// Story is the recorded data of one drill.
+// Story is the recorded data of one drill, from which [MakeReport] makes its report.
 type Story struct {
 	Drill catalog.DrillView
-	// Samples is what the regions answered, at most one entry per region.
+	// Samples counts the regions' DNS answers and xDS requests over time, with at most one entry per region.
 	Samples []catalog.DrillSamples
-	// Calls is what the regions have found out about their clients' calls, by region.
+	// Calls has each region's comparison of its clients' calls before and during the drill.
 	Calls map[string]*calljudge.Result
 	// Regions are those that had a vote, in order.
 	Regions []string
@@ -40,20 +40,20 @@ func (s *Story) phaseTimes() times {
 	}
 	t := times{begun: d.Begun}
 	t.ended = d.Begun.Add(d.Shape.Length())
-	for _, early := range []time.Time{d.Ended, s.endWanted()} {
+	for _, early := range []time.Time{d.Ended, s.endRequestedAt()} {
 		if !early.IsZero() && early.Before(t.ended) {
 			t.ended = early
 		}
 	}
-	within := func(at time.Time) time.Time {
+	ifReached := func(at time.Time) time.Time {
 		if at.After(t.ended) {
 			return time.Time{}
 		}
 		return at
 	}
-	t.shifted = within(d.Begun.Add(time.Duration(d.Shape.Ramp)))
+	t.shifted = ifReached(d.Begun.Add(time.Duration(d.Shape.Ramp)))
 	if !t.shifted.IsZero() {
-		t.deadline = within(t.shifted.Add(time.Duration(d.Objective)))
+		t.deadline = ifReached(t.shifted.Add(time.Duration(d.Objective)))
 	}
 	t.restored = t.ended
 	if at := d.Begun.Add(time.Duration(d.Shape.Ramp) + time.Duration(d.Shape.Hold)); at.Before(t.ended) {
@@ -62,8 +62,8 @@ func (s *Story) phaseTimes() times {
 	return t
 }
 
-// endWanted returns when a region first asked to end the drill, or zero.
-func (s *Story) endWanted() time.Time {
+// endRequestedAt returns when a region first asked to end the drill, or zero.
+func (s *Story) endRequestedAt() time.Time {
 	if s.Drill.End == nil {
 		return time.Time{}
 	}

@@ -28,7 +28,7 @@ func (r *Report) Text(to io.Writer) error {
 	line("%s: %s", strings.ToUpper(string(r.Verdict)), strings.Join(r.Why, "; "))
 	line("")
 	line("drill\t%s, %s", r.ID, r.describeAction())
-	line("by\t%s", r.by())
+	line("by\t%s", r.describeActor())
 	if r.Reason != "" {
 		line("reason\t%s", r.Reason)
 	}
@@ -38,7 +38,8 @@ func (r *Report) Text(to io.Writer) error {
 	}
 	line("ran\t%s", r.describeTimes())
 	line("outcome\t%s", r.outcome())
-	line("answers\t%d lookups, %d failed, %d pointed to %s, %d of them late", r.Totals.Lookups, r.Totals.Failed, r.Totals.Scope, r.Scope, r.Totals.Late)
+	line("answers\t%d lookups, %d failed, %d pointed to %s, %d of them late",
+		r.Totals.Lookups, r.Totals.Failed, r.Totals.Scope, r.Scope, r.Totals.Late)
 	if r.Totals.Requests.Total > 0 {
 		line("requests\t%s", r.describeRequests())
 	}
@@ -58,7 +59,7 @@ func (r *Report) Text(to io.Writer) error {
 	line("REGION\tVOTE\tSHIFTED AFTER\tLOOKUPS\tFAILED\tTO SCOPE\tLATE\tP50\tP99\tVERDICT\tWHY")
 	for i := range r.Regions {
 		g := &r.Regions[i]
-		line("%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%s", g.Region, g.Vote, cmp.Or(r.shift(g), "-"), g.Tally.Lookups, g.Tally.Failed,
+		line("%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%s", g.Region, g.Vote, cmp.Or(r.shiftedAfter(g), "-"), g.Tally.Lookups, g.Tally.Failed,
 			g.Tally.Scope, g.Tally.Late, formatLatency(g.P50), formatLatency(g.P99), g.Verdict, strings.Join(append(reasonOf(g), g.Why...), "; "))
 	}
 	line("")
@@ -108,7 +109,7 @@ func (r *Report) describeAction() string {
 	return "evacuation of " + r.Scope
 }
 
-func (r *Report) by() string {
+func (r *Report) describeActor() string {
 	out := r.Actor
 	if r.Schedule != "" {
 		out = "schedule " + r.Schedule
@@ -141,9 +142,9 @@ func (r *Report) outcome() string {
 	return out
 }
 
-// shift returns how long after the start the region's traffic had shifted, or "" if the region did not
+// shiftedAfter returns how long after the start the region's traffic had shifted, or "" if the region did not
 // report it.
-func (r *Report) shift(g *RegionReport) string {
+func (r *Report) shiftedAfter(g *RegionReport) string {
 	for _, a := range g.Acks {
 		if a.Phase == catalog.PhaseHold && !r.Begun.IsZero() {
 			return brief.About(a.At.Sub(r.Begun)).String()

@@ -33,9 +33,16 @@ func TestPlanWeightsLoadsByMeasuredTraffic(t *testing.T) {
 		assumes string
 	}{
 		{
-			name:    "a busy region overloads a quiet one",
-			traffic: Traffic{shopService("cart"): {"us-west": 300, "eu-central": 100}, shopService("checkout"): {"us-west": 500, "asia-east": 100}},
-			want:    []Load{inScope("us-west", 800_000, 0), outOfScope("asia-east", 100_000, 100_000), outOfScope("eu-central", 100_000, 900_000)},
+			name: "a busy region overloads a quiet one",
+			traffic: Traffic{
+				shopService("cart"):     {"us-west": 300, "eu-central": 100},
+				shopService("checkout"): {"us-west": 500, "asia-east": 100},
+			},
+			want: []Load{
+				inScope("us-west", 800_000, 0),
+				outOfScope("asia-east", 100_000, 100_000),
+				outOfScope("eu-central", 100_000, 900_000),
+			},
 			warns:   true,
 			assumes: "1000.0 requests per second that xDS clients report for 2 services",
 		},
@@ -43,7 +50,11 @@ func TestPlanWeightsLoadsByMeasuredTraffic(t *testing.T) {
 			name:    "a service without reports counts like the average",
 			traffic: Traffic{shopService("cart"): {"eu-central": 300}, shopService("unaffected"): {"us-west": 9000}},
 			// checkout is assumed to get 300 requests too, 100 from each region. Of all 600, eu-central then has 400.
-			want:    []Load{inScope("us-west", 166_667, 0), outOfScope("asia-east", 166_667, 166_667), outOfScope("eu-central", 666_667, 833_333)},
+			want: []Load{
+				inScope("us-west", 166_667, 0),
+				outOfScope("asia-east", 166_667, 166_667),
+				outOfScope("eu-central", 666_667, 833_333),
+			},
 			assumes: "each other service gets their average",
 		},
 	} {
@@ -54,7 +65,8 @@ func TestPlanWeightsLoadsByMeasuredTraffic(t *testing.T) {
 				t.Errorf("the load differs (-want +got):\n%s", diff)
 			}
 			if hasFinding(p, Loads) != tc.warns || !strings.Contains(p.Assumptions[0], tc.assumes) {
-				t.Errorf("found the findings %v and the assumptions %q", p.Findings, p.Assumptions)
+				t.Errorf("found the findings %v and the assumptions %q; want a load warning: %t, and the assumption %q",
+					p.Findings, p.Assumptions, tc.warns, tc.assumes)
 			}
 		})
 	}
@@ -65,6 +77,8 @@ func asFaultDrill(d *catalog.Drill) {
 	d.Fault = &traffic.Fault{Abort: &traffic.FaultAbort{HTTPStatus: 503, Percentage: 20}}
 }
 
+// A fault drill moves no traffic, so a service in a single region can have one. The gate "shop", a lock that the service requires
+// to be open for drills, still applies. It is open at first.
 func TestFaultDrillNeedsOpenGatesButNoOtherRegion(t *testing.T) {
 	d := evacuation("us-west")
 	asFaultDrill(&d)
@@ -109,11 +123,31 @@ func TestReportJudgesXDSRequests(t *testing.T) {
 		verdict Verdict
 		text    string
 	}{
-		{"requests are evidence without lookups", withOnlyRequests(0), Passed, "30000 from xDS clients, 600 errors, 0 went to us-west"},
-		{"a few long requests may end late", withOnlyRequests(2), Passed, "300 went to us-west, 138 of them late"},
-		{"more late requests miss the objective", withOnlyRequests(3), Failed, "69 of 4600 xDS requests still went to us-west"},
-		{"a fault moves nothing", fault, Passed, "the fault was injected"},
-		{"lookups do not prove a fault", unusedFault, Unproven, "us-west: no xDS client reported a request to shop/checkout"},
+		{
+			name:    "requests alone can pass a drill",
+			story:   withOnlyRequests(0),
+			verdict: Passed,
+			text:    "30000 from xDS clients, 600 errors, 0 went to us-west",
+		},
+		{
+			name:    "a few long requests may end late",
+			story:   withOnlyRequests(2),
+			verdict: Passed,
+			text:    "300 went to us-west, 138 of them late",
+		},
+		{
+			name:    "more late requests miss the objective",
+			story:   withOnlyRequests(3),
+			verdict: Failed,
+			text:    "69 of 4600 xDS requests still went to us-west",
+		},
+		{name: "a fault moves nothing", story: fault, verdict: Passed, text: "the fault was injected"},
+		{
+			name:    "lookups do not prove a fault",
+			story:   unusedFault,
+			verdict: Unproven,
+			text:    "us-west: no xDS client reported a request to shop/checkout",
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := MakeReport(tc.story)
@@ -128,6 +162,7 @@ func TestReportJudgesXDSRequests(t *testing.T) {
 	}
 }
 
+// A fault drill moves no traffic, so DNS answers keep pointing to its scope. The report counts them, but not as late.
 func TestFaultDrillHasNoLateAnswers(t *testing.T) {
 	s := passedDrill()
 	asFaultDrill(&s.Drill.Drill)

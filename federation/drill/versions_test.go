@@ -10,6 +10,8 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
+// A route sends all traffic of checkout to another service, its version v2. The plan and the safety rules must use v2's regions:
+// evacuating us-west leaves only eu-central, which satisfies a minimum of one region but not of two.
 func TestPlanIncludesTheVersionsOfAService(t *testing.T) {
 	// The parent is only in asia-east. All of its traffic goes to a version with another port.
 	parent, version := serviceIn("checkout", "asia-east"), serviceIn("v2", "eu-central", "us-west")

@@ -15,7 +15,7 @@ type World struct {
 	Services []*catalog.Service
 	// Conditions are the current ones. The effect of the drill being checked is ignored.
 	Conditions *catalog.Conditions
-	// Gates holds the gates by name. Drills holds all known drills, including those that have ended.
+	// Gates holds by name the locks that services can require to be open. Drills includes those that have ended.
 	Gates  map[string]catalog.Gate
 	Drills []catalog.DrillView
 	Now    time.Time
@@ -25,7 +25,7 @@ type World struct {
 	Graph callgraph.Graph
 }
 
-// without returns the conditions as if the drill did not act.
+// without returns the conditions without the effect of the drill with this ID.
 func (w *World) without(id string) *catalog.Conditions {
 	if !slices.ContainsFunc(w.Conditions.Drills, func(d catalog.DrillInForce) bool { return d.ID == id }) {
 		return w.Conditions
@@ -43,7 +43,7 @@ func (w *World) during(d catalog.Drill, forced bool) *catalog.Conditions {
 		begun = w.Now
 	}
 	c.Drills = append(slices.Clone(c.Drills), catalog.DrillInForce{
-		ID: d.ID, Scope: d.Scope, Share: 1_000_000, Begun: begun, Forced: forced,
+		ID: d.ID, Scope: d.Scope, Share: locality.Unit, Begun: begun, Forced: forced,
 	})
 	slices.SortFunc(c.Drills, catalog.DrillInForce.Compare)
 	return &c
@@ -62,8 +62,8 @@ func (w *World) overlapping(d catalog.Drill) []catalog.DrillView {
 }
 
 // GivingWay returns the drills that an operator's drill stops. These are the drills of Kubernetes
-// users, which cover one service each and must not block an operator. It returns nil for any other
-// drill.
+// users, which cover one service each and must not block an operator. It returns nil if d
+// was itself started by a schedule or by a Kubernetes user.
 func (w *World) GivingWay(d catalog.Drill) []catalog.DrillView {
 	if d.Schedule != "" || d.ByUser() {
 		return nil
@@ -75,7 +75,6 @@ func scopeContains(s catalog.Scope, region, cluster, zone string) bool {
 	return region == s.Region && (s.Zone == "" || zone == s.Zone) && (s.Cluster == "" || cluster == s.Cluster)
 }
 
-// hasEndpointsIn reports whether a service has endpoints in the scope.
 func hasEndpointsIn(s catalog.Scope, service *catalog.Service) bool {
 	if !s.Concerns(service.Name) {
 		return false

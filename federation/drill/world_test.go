@@ -14,9 +14,16 @@ var noon = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 
 // newWorld returns a world with three reachable regions and one open gate.
 func newWorld(services ...*catalog.Service) World {
-	w := World{Services: services, Now: noon, Gates: map[string]catalog.Gate{"shop": {Operators: []string{"ada"}, OpenUntil: noon.Add(time.Hour)}}}
+	w := World{
+		Services: services,
+		Now:      noon,
+		Gates:    map[string]catalog.Gate{"shop": {Operators: []string{"ada"}, OpenUntil: noon.Add(time.Hour)}},
+	}
 	w.Conditions = &catalog.Conditions{
-		Region: "us-west", Reach: map[string]catalog.Reach{}, Policies: map[string]catalog.Policy{}, Evacuations: map[string]catalog.Evacuation{},
+		Region:        "us-west",
+		Reach:         map[string]catalog.Reach{},
+		Policies:      map[string]catalog.Policy{},
+		Evacuations:   map[string]catalog.Evacuation{},
 		RTT:           map[string]time.Duration{"eu-central": 80 * time.Millisecond, "asia-east": 120 * time.Millisecond},
 		ClusterRegion: map[string]string{},
 	}
@@ -27,30 +34,39 @@ func newWorld(services ...*catalog.Service) World {
 	return w
 }
 
-// serviceIn returns a service with four endpoints in each location, which is REGION[/ZONE[/CLUSTER]]. The suffix !N makes N of them
-// unhealthy.
+// serviceIn returns a service with four endpoints in each location, which is REGION[/ZONE[/CLUSTER]].
 func serviceIn(name string, at ...string) *catalog.Service {
 	s := &catalog.Service{Name: catalog.ServiceName{Namespace: "shop", Name: name}}
 	slices.Sort(at)
-	for i, place := range at {
-		place, dead, _ := strings.Cut(place, "!")
-		parts := append(strings.Split(place, "/"), "", "")
-		cluster := parts[2]
+	for i, location := range at {
+		parts := append(strings.Split(location, "/"), "", "")
+		region, zone, cluster := parts[0], parts[1], parts[2]
 		if cluster == "" {
-			cluster = parts[0] + "-1"
+			cluster = region + "-1"
 		}
-		b := catalog.Backend{Region: parts[0], Set: &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: cluster, Service: s.Name}}}
+		b := catalog.Backend{Region: region, Set: &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: cluster, Service: s.Name}}}
 		for j := range 4 {
 			health := catalog.Healthy
-			if fmt.Sprint(4-j) <= dead {
-				health = catalog.Unhealthy
-			}
 			b.Set.Endpoints = append(b.Set.Endpoints, catalog.Endpoint{
-				ID: fmt.Sprint(i, "-", j), Zone: parts[1], Weight: 1, Health: health, Address: netip.AddrFrom4([4]byte{10, 0, byte(i), byte(j)}),
+				ID: fmt.Sprint(i, "-", j), Zone: zone, Weight: 1, Health: health, Address: netip.AddrFrom4([4]byte{10, 0, byte(i), byte(j)}),
 			})
 			b.Health = append(b.Health, health)
 		}
 		s.Backends = append(s.Backends, b)
+	}
+	return s
+}
+
+// withUnhealthy makes the last n endpoints of each of the service's locations in a region unhealthy.
+func withUnhealthy(s *catalog.Service, region string, n int) *catalog.Service {
+	for _, b := range s.Backends {
+		if b.Region != region {
+			continue
+		}
+		for i := len(b.Health) - n; i < len(b.Health); i++ {
+			b.Health[i] = catalog.Unhealthy
+			b.Set.Endpoints[i].Health = catalog.Unhealthy
+		}
 	}
 	return s
 }
@@ -93,7 +109,12 @@ func largeWorld(services, regions int, unlike bool) World {
 				if unlike {
 					weight += uint32(i)
 				}
-				set.Endpoints = append(set.Endpoints, catalog.Endpoint{ID: fmt.Sprint(e), Zone: "a", Weight: weight, Address: netip.AddrFrom4([4]byte{10, 0, byte(r), byte(e)})})
+				set.Endpoints = append(set.Endpoints, catalog.Endpoint{
+					ID:      fmt.Sprint(e),
+					Zone:    "a",
+					Weight:  weight,
+					Address: netip.AddrFrom4([4]byte{10, 0, byte(r), byte(e)}),
+				})
 				b.Health = append(b.Health, catalog.Healthy)
 			}
 			s.Backends = append(s.Backends, b)

@@ -15,17 +15,16 @@ import (
 )
 
 // agent calls the replica of this process over its Unix socket, so that the calls are authorized and audited
-// like an operator's.
+// like an operator's. [pod.Inviter] uses it to create join tokens for new pods, and to remove members.
 type agent struct {
 	*grpc.ClientConn
-	cluster string
-	inner   string // where invited pods reach this replica first; "" for its advertised address
+	cluster          string
+	inClusterAddress string // where invited pods reach this replica first; "" for its advertised address
 }
 
-// The timeout of a call, and the lifetime of a token.
 const (
-	callTimeout = 20 * time.Second
-	tokenLife   = time.Hour
+	callTimeout  = 20 * time.Second
+	joinTokenTTL = time.Hour
 )
 
 // dial creates the client. It does not connect yet.
@@ -71,12 +70,12 @@ func (a *agent) Invite(ctx context.Context, name string) (string, time.Time, err
 		return "", time.Time{}, err
 	}
 	answer, err := client.CreateToken(ctx, &pb.CreateTokenRequest{
-		Ttl: durationpb.New(tokenLife), Region: status.GetSelf().GetRegion(), Cluster: a.cluster, Description: "for pod " + name,
+		Ttl: durationpb.New(joinTokenTTL), Region: status.GetSelf().GetRegion(), Cluster: a.cluster, Description: "for pod " + name,
 	})
 	if err != nil {
 		return "", time.Time{}, err
 	}
-	text, err := withFirstAddress(answer.GetToken(), a.inner)
+	text, err := withFirstAddress(answer.GetToken(), a.inClusterAddress)
 	return text, answer.GetInfo().GetExpires().AsTime(), err
 }
 

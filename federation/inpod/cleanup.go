@@ -8,7 +8,7 @@ import (
 
 const cleanupFailed = "could not delete the credentials that this replica joined with; trying again while this replica runs"
 
-// cleanUpJoin records that the pod is a member, and deletes its join credentials.
+// cleanUpJoin records that the trust domain was created (Founded), and deletes the pod's join credentials (Settled).
 func (r *runner) cleanUpJoin(ctx context.Context) error {
 	var errs []error
 	for _, step := range []func(context.Context) error{r.Pod.Founded, r.Pod.Settled} {

@@ -39,7 +39,8 @@ func forbidden(resource string) error {
 	return apierrors.NewForbidden(schema.GroupResource{Resource: resource}, "", nil)
 }
 
-// Leftover join credentials mark a member as having lost its volume. It would be removed after any later outage.
+// A joining pod marks itself as waiting with a ConfigMap. If that stayed, other replicas would take a later outage for a lost
+// volume and remove the member. The API server first refuses the deletion, and the running pod must retry it.
 func TestCleanupIsRetriedWithoutRestart(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -71,11 +72,11 @@ func TestCleanupRecordsTrustDomainWithoutRestart(t *testing.T) {
 	first := c.start(0, "disk-0")
 	first.awaitReady()
 	first.stopAndWait()
-	maps := c.core.CoreV1().ConfigMaps(namespace)
-	initConfigMap, err := maps.Get(t.Context(), pod.InitName, metav1.GetOptions{})
+	configMaps := c.core.CoreV1().ConfigMaps(namespace)
+	initConfigMap, err := configMaps.Get(t.Context(), pod.InitName, metav1.GetOptions{})
 	if err == nil {
 		delete(initConfigMap.Annotations, pod.FoundedAnnotation)
-		_, err = maps.Update(t.Context(), initConfigMap, metav1.UpdateOptions{})
+		_, err = configMaps.Update(t.Context(), initConfigMap, metav1.UpdateOptions{})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -87,7 +88,7 @@ func TestCleanupRecordsTrustDomainWithoutRestart(t *testing.T) {
 	}
 	refused.lifted.Store(true)
 	await.Until(c, 60*time.Second, "the creation to be recorded", func() error {
-		initConfigMap, err := maps.Get(t.Context(), pod.InitName, metav1.GetOptions{})
+		initConfigMap, err := configMaps.Get(t.Context(), pod.InitName, metav1.GetOptions{})
 		if err == nil && initConfigMap.Annotations[pod.FoundedAnnotation] == "" {
 			err = fmt.Errorf("found the annotations %v", initConfigMap.Annotations)
 		}

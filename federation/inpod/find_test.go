@@ -21,8 +21,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// waitsFor waits until the pod reports that it is not ready for the given reason.
-func (r *runningPod) waitsFor(what string) {
+// awaitNotReady waits until the pod reports that it is not ready for the given reason.
+func (r *runningPod) awaitNotReady(what string) {
 	r.Helper()
 	await.Until(r, 60*time.Second, r.name+" to say that it waits for "+what, func() error {
 		status, waiting, err := r.probe("/readyz")
@@ -33,6 +33,8 @@ func (r *runningPod) waitsFor(what string) {
 	})
 }
 
+// A replica leaves in a scale-down, and its pod later returns on the same volume. The pod must empty the volume and behave like a
+// new one: it joins only after both of its load balancers have an address.
 func TestPodOnVacatedVolumeWaitsForLoadBalancer(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -46,13 +48,13 @@ func TestPodOnVacatedVolumeWaitsForLoadBalancer(t *testing.T) {
 	first.awaitMembers(first)
 
 	c.scale(2)
-	service := c.balancer("federator-1", corev1.ProtocolTCP)
-	gossip := c.balancer("federator-1-gossip", corev1.ProtocolUDP)
-	balancer, another := c.block+"200", c.block+"201"
+	service := c.createBalancer("federator-1", corev1.ProtocolTCP)
+	gossip := c.createBalancer("federator-1-gossip", corev1.ProtocolUDP)
+	peerIP, gossipIP := c.ipPrefix+"200", c.ipPrefix+"201"
 	second = c.start(1, "disk-1", func(o *inpod.Options) {
 		o.Expose = pod.ByLoadBalancer
 		// the addresses to which the load balancers forward
-		o.Config.Listen.Peer, o.Config.Listen.Gossip = balancer+":7443", another+":7946"
+		o.Config.Listen.Peer, o.Config.Listen.Gossip = peerIP+":7443", gossipIP+":7946"
 	})
 	await.Until(c, 60*time.Second, "the disk to be emptied", func() error {
 		_, err := os.Stat(filepath.Join(second.disk, "left"))
@@ -61,21 +63,22 @@ func TestPodOnVacatedVolumeWaitsForLoadBalancer(t *testing.T) {
 		}
 		return nil
 	})
-	second.waitsFor("the load balancer of Service federator-1")
-	c.assignAddress(service, balancer)
-	second.waitsFor("the load balancer of Service federator-1-gossip")
-	c.assignAddress(gossip, another)
+	second.awaitNotReady("the load balancer of Service federator-1")
+	c.assignAddress(service, peerIP)
+	second.awaitNotReady("the load balancer of Service federator-1-gossip")
+	c.assignAddress(gossip, gossipIP)
 	second.awaitReady()
-	reached := *second
-	reached.ip = balancer
-	first.awaitMembers(first, &reached)
+	secondAtBalancer := *second
+	secondAtBalancer.ip = peerIP
+	first.awaitMembers(first, &secondAtBalancer)
 }
 
-// balancer creates a load balancer's Service for a protocol, without an address.
-func (c *cluster) balancer(name string, protocol corev1.Protocol) *corev1.Service {
+// createBalancer creates a load balancer's Service for a protocol, without an address.
+func (c *cluster) createBalancer(name string, protocol corev1.Protocol) *corev1.Service {
 	c.Helper()
 	s, err := c.core.CoreV1().Services(namespace).Create(c.Context(), &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: namespace}, Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Protocol: protocol}}},
+		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: namespace},
+		Spec:       corev1.ServiceSpec{Ports: []corev1.ServicePort{{Protocol: protocol}}},
 	}, metav1.CreateOptions{})
 	if err != nil {
 		c.Fatal(err)
@@ -92,7 +95,8 @@ func (c *cluster) assignAddress(s *corev1.Service, address string) {
 	}
 }
 
-// After an upgrade of the manifests, the Service for gossip is new and its load balancer has no address yet.
+// A member restarts behind load balancers, and the one for gossip has no address yet. The member keeps its previous gossip
+// address, and then advertises each address that the load balancer gets.
 func TestMemberFollowsLoadBalancerAddresses(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -102,30 +106,39 @@ func TestMemberFollowsLoadBalancerAddresses(t *testing.T) {
 	first.awaitReady()
 	first.stopAndWait()
 
-	peer, gossip := c.balancer("federator-0", corev1.ProtocolTCP), c.balancer("federator-0-gossip", corev1.ProtocolUDP)
-	c.assignAddress(peer, c.block+"200")
-	again := c.start(0, "disk-0", func(o *inpod.Options) { o.Expose = pod.ByLoadBalancer })
-	again.awaitReady() // a member does not wait for its load balancer
-	at := func(address string) {
+	peer, gossip := c.createBalancer("federator-0", corev1.ProtocolTCP), c.createBalancer("federator-0-gossip", corev1.ProtocolUDP)
+	c.assignAddress(peer, c.ipPrefix+"200")
+	restarted := c.start(0, "disk-0", func(o *inpod.Options) { o.Expose = pod.ByLoadBalancer })
+	restarted.awaitReady() // a member does not wait for its load balancer
+	awaitGossipAddress := func(address string) {
 		t.Helper()
 		await.Until(c, 60*time.Second, "the region to know that gossip is at "+address, func() error {
-			return again.ask(func(ctx context.Context, client pb.OperatorClient) error {
+			return restarted.ask(func(ctx context.Context, client pb.OperatorClient) error {
 				answer, err := client.Members(ctx, &pb.MembersRequest{})
-				if err == nil && (len(answer.GetMembers()) != 1 || answer.GetMembers()[0].GetReplica().GetGossipAddress() != address+":7946" || answer.GetMembers()[0].GetReplica().GetPeerAddress() != c.block+"200:7443") {
-					err = fmt.Errorf("found %v", answer)
+				if err != nil {
+					return err
 				}
-				return err
+				if len(answer.GetMembers()) != 1 {
+					return fmt.Errorf("want one member, found %v", answer)
+				}
+				replica := answer.GetMembers()[0].GetReplica()
+				if replica.GetGossipAddress() != address+":7946" || replica.GetPeerAddress() != c.ipPrefix+"200:7443" {
+					return fmt.Errorf("found %v", replica)
+				}
+				return nil
 			})
 		})
 	}
-	at(first.ip)
-	c.assignAddress(gossip, c.block+"201")
-	at(c.block + "201")
-	again.awaitReady()
-	c.assignAddress(gossip, c.block+"202") // the load balancer was recreated
-	at(c.block + "202")
+	awaitGossipAddress(first.ip)
+	c.assignAddress(gossip, c.ipPrefix+"201")
+	awaitGossipAddress(c.ipPrefix + "201")
+	restarted.awaitReady()
+	c.assignAddress(gossip, c.ipPrefix+"202") // the load balancer was recreated
+	awaitGossipAddress(c.ipPrefix + "202")
 }
 
+// The zone comes from a label of the pod's node. While reading the node times out, a new pod waits instead of joining without a
+// zone.
 func TestNewPodDoesNotJoinBeforeItsZoneIsKnown(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -133,14 +146,15 @@ func TestNewPodDoesNotJoinBeforeItsZoneIsKnown(t *testing.T) {
 	}
 	c := newCluster(t, 1)
 	c.allowTrustDomainCreation()
-	away := c.refuse("get", "nodes", apierrors.NewTimeoutError("the API server is slow", 1))
+	timeouts := c.refuse("get", "nodes", apierrors.NewTimeoutError("the API server is slow", 1))
 	first := c.start(0, "disk-0")
-	first.waitsFor("the zone of node node-1")
-	away.lifted.Store(true)
+	first.awaitNotReady("the zone of node node-1")
+	timeouts.lifted.Store(true)
 	first.awaitReady()
 	first.awaitMembers(first) // also checks the zone
 }
 
+// The zone comes from a label of the pod's node. Retrying cannot fix a Forbidden error, so the pod becomes ready without a zone.
 func TestNewPodThatMayNotReadItsNodeJoinsWithoutAZone(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

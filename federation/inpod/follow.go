@@ -17,7 +17,7 @@ func (r *runner) follow(ctx context.Context, moved chan<- federation.Advertise) 
 	var previous federation.Advertise
 	for wait.For(ctx, 10*r.pollInterval()) {
 		changed := r.changedAddresses(ctx, advertised)
-		if changed == (federation.Advertise{}) || changed != previous { // act only on a change that two consecutive polls have seen
+		if changed == (federation.Advertise{}) || changed != previous { // two polls in a row must see the same change
 			previous = changed
 			continue
 		}
@@ -26,7 +26,8 @@ func (r *runner) follow(ctx context.Context, moved chan<- federation.Advertise) 
 		}
 		select {
 		case moved <- changed:
-			advertised.Peer, advertised.Gossip = cmp.Or(changed.Peer, advertised.Peer), cmp.Or(changed.Gossip, advertised.Gossip)
+			advertised.Peer = cmp.Or(changed.Peer, advertised.Peer)
+			advertised.Gossip = cmp.Or(changed.Gossip, advertised.Gossip)
 		case <-ctx.Done():
 		}
 	}
@@ -38,11 +39,11 @@ func (r *runner) changedAddresses(ctx context.Context, advertised federation.Adv
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if r.Expose == pod.BySharedLoadBalancer {
-		return r.lookShared(ctx, advertised)
+		return r.changedSharedAddresses(ctx, advertised)
 	}
 	peer, _, _ := net.SplitHostPort(advertised.Peer)
 	gossip, _, _ := net.SplitHostPort(advertised.Gossip)
-	peer, gossip = r.Pod.Moved(ctx, peer, gossip)
+	peer, gossip = r.Pod.Moved(ctx, peer, gossip) // "" for an address that has not changed
 	if peer != "" {
 		changed.Peer = pod.HostPort(peer, r.Ports.Peer)
 	}

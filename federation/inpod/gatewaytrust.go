@@ -16,19 +16,21 @@ import (
 // gatewayTrustEvery is how often the gateways' ConfigMap is compared with the current roots.
 const gatewayTrustEvery = 30 * time.Second
 
-// keepGatewayTrust publishes what the pods of the gateways need in order to get their first
-// certificate, until ctx ends. It does nothing in an installation without any kind of gateway.
+// keepGatewayTrust maintains a ConfigMap with the replicas' address and the pins (hashes) of the root CAs, until ctx ends.
+// The pods of east-west, ingress and egress gateways need those to get their first certificate.
 func (r *runner) keepGatewayTrust(ctx context.Context, agent *agent) error {
 	hasGateways := r.Network != "" || r.Config.Kubernetes.Ingress.Enabled || r.EgressGateway
-	for hasGateways {
+	if !hasGateways {
+		return nil
+	}
+	for {
 		_ = retryWithBackoff(ctx, func() error { return r.publishGatewayTrust(ctx, agent) }, func(err error, pause time.Duration) {
 			r.Log.Warn("could not publish the root pins, which new gateways need; trying again", "error", err, "in", pause.Round(time.Millisecond))
 		}) // it fails only when ctx ends
 		if !wait.For(ctx, gatewayTrustEvery) {
-			break
+			return nil
 		}
 	}
-	return nil
 }
 
 func (r *runner) publishGatewayTrust(ctx context.Context, agent *agent) error {

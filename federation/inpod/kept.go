@@ -16,18 +16,21 @@ func (r *runner) mayResume(ctx context.Context) error {
 		return nil // the replica reports the error when it starts
 	}
 	if replica := stored.Replica; replica.Region != r.Region || replica.Cluster != r.Cluster {
-		r.Log.Warn("the configured region and cluster are ignored, because the volume holds a replica with others", "region", replica.Region, "cluster", replica.Cluster)
+		r.Log.Warn("the configured region and cluster are ignored, because the volume holds a replica with others",
+			"region", replica.Region, "cluster", replica.Cluster)
 	}
-	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+	ctx, cancel := context.WithTimeout(ctx, memberAPITimeout)
 	defer cancel()
-	wanted, err := r.Pod.Founding(ctx)
-	if err != nil || wanted == nil { // a member starts without the API server
+	wanted, err := r.Pod.Founding(ctx) // nil unless the installation asks for a new trust domain
+	if err != nil || wanted == nil {   // an existing member must start even if the API server is down
 		return nil
 	}
 	if wanted.TrustDomain != stored.TrustDomain {
-		return fmt.Errorf("ConfigMap %s asks for the new trust domain %s, but this volume holds a replica of %s; to resume that, remove the trust domain "+
-			"and the recovery key from the installation; to start again, uninstall federator with its volumes", pod.InitName, wanted.TrustDomain, stored.TrustDomain)
+		return fmt.Errorf("ConfigMap %s asks for the new trust domain %s, but this volume holds a replica of %s; "+
+			"to resume that, remove the trust domain and the recovery key from the installation; "+
+			"to start again, uninstall federator with its volumes", pod.InitName, wanted.TrustDomain, stored.TrustDomain)
 	}
-	r.Log.Warn("the volume already holds this trust domain; it is resumed, and keeps the recovery key that it was created with", "trustDomain", stored.TrustDomain)
+	r.Log.Warn("the volume already holds this trust domain; it is resumed, and keeps the recovery key that it was created with",
+		"trustDomain", stored.TrustDomain)
 	return nil
 }

@@ -73,11 +73,11 @@ func Run(ctx context.Context, o Options) error {
 		setIfEmpty(&k.Namespace, o.Pod.Self.Namespace)
 	}
 	setIfEmpty(&o.Config.AlarmCredentials, alarmCredentials)
-	reviewing, done := context.WithCancel(ctx)
+	rightsCtx, stopRights := context.WithCancel(ctx)
 	var reviews sync.WaitGroup
-	reviews.Go(func() { o.Rights.Run(reviewing) })
+	reviews.Go(func() { o.Rights.Run(rightsCtx) })
 	defer reviews.Wait()
-	defer done()
+	defer stopRights()
 	r := &runner{Options: o}
 	if err := r.becomeMember(ctx); err != nil {
 		if ctx.Err() != nil {
@@ -88,12 +88,13 @@ func Run(ctx context.Context, o Options) error {
 	return r.serve(ctx)
 }
 
+// runner holds the state of one call of [Run].
 type runner struct {
 	Options
-	cleanupErr error // why the join credentials could not be deleted
-	follows    bool  // the advertised addresses come from the pod's load balancers
-	mu         sync.Mutex
-	waiting    string
+	cleanupErr       error // why the join credentials could not be deleted
+	followsBalancers bool  // the advertised addresses come from the pod's load balancers
+	mu               sync.Mutex
+	waiting          string // why the pod is not ready, for /readyz; guarded by mu
 }
 
 // becomeMember determines the addresses and joins the region. It serves the kubelet's probes meanwhile.
@@ -124,8 +125,8 @@ func (r *runner) waitingFor() string {
 	return r.waiting
 }
 
-// wait notes what the pod waits for, and logs it when that changes.
-func (r *runner) wait(what string) {
+// setWaitingFor notes what the pod waits for, and logs it when that changes.
+func (r *runner) setWaitingFor(what string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if what != r.waiting && what != "" {
@@ -134,8 +135,8 @@ func (r *runner) wait(what string) {
 	r.waiting = what
 }
 
-// vacate empties the volume of a replica that has left its region. It must run first, so that the pod is not
-// mistaken for a member and skips no wait.
+// vacate empties the volume of a replica that has left its region. It must run first. Otherwise the pod would
+// be mistaken for a member, which starts without waiting for its addresses and its zone.
 func (r *runner) vacate() error {
 	emptied, err := federation.Vacate(r.Config.DataDir)
 	if emptied {
@@ -144,14 +145,14 @@ func (r *runner) vacate() error {
 	return err
 }
 
-// memberTimeout limits the API requests of an existing member at startup. Without a response, the replica
+// memberAPITimeout limits the API requests of an existing member at startup. Without a response, the replica
 // runs with its stored settings.
-const memberTimeout = 5 * time.Second
+const memberAPITimeout = 5 * time.Second
 
 func (r *runner) findZoneAndAddresses(ctx context.Context) error {
 	member := federation.HasReplica(r.Config.DataDir)
 	a := &r.Config.Advertise
-	r.follows = r.Expose.UsesLoadBalancer() && a.Peer == "" && a.Gossip == ""
+	r.followsBalancers = r.Expose.UsesLoadBalancer() && a.Peer == "" && a.Gossip == ""
 	if err := r.findAddresses(ctx, member); err != nil {
 		return err
 	}
@@ -159,7 +160,7 @@ func (r *runner) findZoneAndAddresses(ctx context.Context) error {
 	if a.Zone == "" {
 		a.Zone = r.zone(ctx, member)
 	}
-	r.wait("")
+	r.setWaitingFor("")
 	return ctx.Err()
 }
 
@@ -167,7 +168,7 @@ func (r *runner) findZoneAndAddresses(ctx context.Context) error {
 // the API server, because it would otherwise join without a zone.
 func (r *runner) zone(ctx context.Context, member bool) (zone string) {
 	lookUp := func() (err error) {
-		short, cancel := context.WithTimeout(ctx, memberTimeout)
+		short, cancel := context.WithTimeout(ctx, memberAPITimeout)
 		defer cancel()
 		zone, err = r.Pod.Zone(short)
 		return err
@@ -193,38 +194,37 @@ func (r *runner) zone(ctx context.Context, member bool) (zone string) {
 
 // findAddresses determines the pod's addresses. An existing member does not wait for them.
 func (r *runner) findAddresses(ctx context.Context, member bool) error {
-	short, cancel := ctx, context.CancelFunc(func() {})
+	lookupCtx, cancel := ctx, context.CancelFunc(func() {})
 	if member {
-		short, cancel = context.WithTimeout(ctx, memberTimeout)
+		lookupCtx, cancel = context.WithTimeout(ctx, memberAPITimeout)
 	}
 	defer cancel()
 	if r.Expose == pod.BySharedLoadBalancer {
-		return r.sharedHosts(ctx, short)
+		return r.findSharedAddresses(ctx, lookupCtx)
 	}
-	for _, one := range []struct {
+	for _, target := range []struct {
 		address *string
 		find    func(context.Context, pod.Exposure, func(string)) (string, error)
 		port    string
 	}{{&r.Config.Advertise.Peer, r.Pod.Address, r.Ports.Peer}, {&r.Config.Advertise.Gossip, r.Pod.GossipAddress, r.Ports.Gossip}} {
-		if *one.address != "" {
+		if *target.address != "" {
 			continue
 		}
-		host, err := one.find(short, r.Expose, r.wait)
+		host, err := target.find(lookupCtx, r.Expose, r.setWaitingFor)
 		switch {
 		case err == nil:
-			*one.address = pod.HostPort(host, one.port)
+			*target.address = pod.HostPort(host, target.port)
 		case ctx.Err() != nil || !member:
 			return err
 		default:
-			r.Log.Warn("could not determine the address of this pod; other replicas keep using its previous address", "port", one.port, "error", err)
+			r.Log.Warn("could not determine the address of this pod; other replicas keep using its previous address",
+				"port", target.port, "error", err)
 		}
 	}
 	return nil
 }
 
-func setIfEmpty(field *string, value string) {
-	*field = cmp.Or(*field, value)
-}
+func setIfEmpty(field *string, value string) { *field = cmp.Or(*field, value) }
 
 // ensureMember joins the replica if it is not a member. It then deletes the join credentials, even if an earlier
 // start joined and was interrupted.
@@ -236,10 +236,11 @@ func (r *runner) ensureMember(ctx context.Context) error {
 	} else if err := r.retry(ctx, "resume the replica on this volume", func() error { return r.mayResume(ctx) }); err != nil {
 		return err
 	}
-	r.wait("")
-	short, cancel := context.WithTimeout(ctx, memberTimeout)
+	r.setWaitingFor("")
+	short, cancel := context.WithTimeout(ctx, memberAPITimeout)
 	defer cancel()
-	if r.cleanupErr = r.cleanUpJoin(short); r.cleanupErr != nil && ctx.Err() == nil {
+	r.cleanupErr = r.cleanUpJoin(short)
+	if r.cleanupErr != nil && ctx.Err() == nil {
 		r.Log.Warn(cleanupFailed, "error", r.cleanupErr)
 	}
 	return ctx.Err()
@@ -255,14 +256,14 @@ func (r *runner) place() federation.Place {
 
 // createOrJoin creates the trust domain or joins it, depending on the objects in the cluster.
 func (r *runner) createOrJoin(ctx context.Context) error {
-	a, err := r.Pod.Admit(ctx, r.wait)
+	admission, err := r.Pod.Admit(ctx, r.setWaitingFor)
 	if err != nil {
 		return err
 	}
-	if a.Founding != nil {
-		return r.createTrustDomain(ctx, *a.Founding)
+	if admission.Founding != nil {
+		return r.createTrustDomain(ctx, *admission.Founding)
 	}
-	return r.join(ctx, a)
+	return r.join(ctx, admission)
 }
 
 func (r *runner) createTrustDomain(ctx context.Context, f pod.Founding) error {
@@ -276,18 +277,17 @@ func (r *runner) createTrustDomain(ctx context.Context, f pod.Founding) error {
 	return r.retry(ctx, "record that the trust domain was created", func() error { return r.Pod.Founded(ctx) })
 }
 
-// join redeems a token.
-func (r *runner) join(ctx context.Context, a pod.Admission) error {
-	tok, err := token.Parse(a.Token)
+func (r *runner) join(ctx context.Context, admission pod.Admission) error {
+	tok, err := token.Parse(admission.Token)
 	if err != nil {
-		return fmt.Errorf("the token in Secret %s: %w", a.SecretName(), err)
+		return fmt.Errorf("the token in Secret %s: %w", admission.SecretName(), err)
 	}
 	result, err := federation.Join(ctx, federation.JoinOptions{
 		Place: r.place(), Token: tok, Log: r.Log,
-		Progress: func(step string) { r.wait("the join: " + step) },
+		Progress: func(step string) { r.setWaitingFor("the join: " + step) },
 	})
 	if err != nil {
-		return r.discardRefusedToken(ctx, a, err)
+		return r.discardRefusedToken(ctx, admission, err)
 	}
 	r.Log.Info("joined", "trustDomain", result.TrustDomain, "epoch", result.Epoch, "founded", result.Founding)
 	for _, w := range result.Warnings {
@@ -298,20 +298,20 @@ func (r *runner) join(ctx context.Context, a pod.Admission) error {
 
 // discardRefusedToken deletes a token that was permanently refused, so that a new one is created. A pod that was killed
 // while joining restarts with a used token. It returns the reason why the join failed.
-func (r *runner) discardRefusedToken(ctx context.Context, a pod.Admission, refusal error) error {
-	// An unknown token may become known when the other replica has replayed its log.
+func (r *runner) discardRefusedToken(ctx context.Context, admission pod.Admission, refusal error) error {
+	// A token that was refused as unknown is kept: the refusing replica may not have replayed its Raft log yet.
 	if !errors.Is(refusal, enroll.ErrReused) && !errors.Is(refusal, enroll.ErrExpired) {
 		return refusal
 	}
 	short, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return errors.Join(refusal, r.Pod.Discard(short, a))
+	return errors.Join(refusal, r.Pod.Discard(short, admission))
 }
 
 // retry tries until it succeeds or ctx ends, and reports what the pod waits for.
 func (r *runner) retry(ctx context.Context, what string, try func() error) error {
 	return retryWithBackoff(ctx, try, func(err error, pause time.Duration) {
-		r.wait(fmt.Sprintf("another attempt to %s: %v", what, err))
+		r.setWaitingFor(fmt.Sprintf("another attempt to %s: %v", what, err))
 		r.Log.Warn("could not "+what+"; trying again", "error", err, "in", pause.Round(time.Millisecond))
 	})
 }
@@ -334,26 +334,27 @@ func (r *runner) serve(ctx context.Context) error {
 		return err
 	}
 	defer agent.Close()
-	agent.inner = r.innerAddress()
-	set, _, err := r.Pod.Self.Ordinal()
+	agent.inClusterAddress = r.inClusterAddress()
+	statefulSet, _, err := r.Pod.Self.Ordinal()
 	if err != nil {
 		return err
 	}
-	own := &federation.Pod{Namespace: r.Pod.Self.Namespace, StatefulSet: set, Rights: r.Rights}
+	thisPod := &federation.Pod{Namespace: r.Pod.Self.Namespace, StatefulSet: statefulSet, Rights: r.Rights}
 	g, running := errgroup.WithContext(running)
 	if r.Expose == pod.BySharedLoadBalancer {
 		g.Go(func() error { return r.keepEndpoint(running) })
 	}
-	if r.follows {
+	if r.followsBalancers {
 		moved := make(chan federation.Advertise)
 		r.Process.Moved = moved
 		g.Go(func() error { return r.follow(running, moved) })
 	}
 	g.Go(func() error {
 		defer stop()
-		return federation.RunIn(running, r.Config, r.Log, own, r.Process)
+		return federation.RunIn(running, r.Config, r.Log, thisPod, r.Process)
 	})
-	inviter := &pod.Inviter{Core: r.Pod.Core, Self: r.Pod.Self, Membership: agent, Log: r.Log, Now: time.Now, Every: r.Pod.Every, Patience: r.Patience}
+	inviter := &pod.Inviter{Core: r.Pod.Core, Self: r.Pod.Self, Membership: agent, Log: r.Log,
+		Now: time.Now, Every: r.Pod.Every, Patience: r.Patience}
 	g.Go(func() error { return inviter.Run(running) })
 	g.Go(func() error { return r.keepGatewayTrust(running, agent) })
 	g.Go(func() error {
@@ -383,8 +384,8 @@ func (r *runner) leave(ctx context.Context, agent *agent) bool {
 	ctx, cancel := context.WithTimeout(ctx, leaveWithin)
 	defer cancel()
 	for {
-		down, err := r.Pod.ScaledDown(ctx)
-		if err == nil && !down {
+		scaledDown, err := r.Pod.ScaledDown(ctx)
+		if err == nil && !scaledDown {
 			return false
 		}
 		if err == nil {

@@ -50,12 +50,12 @@ const patience = 5 * time.Second
 // real replicas, each on a loopback address of its own.
 type cluster struct {
 	*testing.T
-	core  *fake.Clientset
-	dir   string
-	block string
-	taken int
-	lock  net.Listener
-	log   *slog.Logger
+	core        *fake.Clientset
+	dir         string
+	ipPrefix    string // "127.X.Y.", the loopback addresses of this test
+	podsStarted int
+	lock        net.Listener
+	log         *slog.Logger
 }
 
 func newCluster(t *testing.T, replicas int32) *cluster {
@@ -70,11 +70,14 @@ func newCluster(t *testing.T, replicas int32) *cluster {
 	}
 	c := &cluster{T: t, dir: dir, core: fake.NewSimpleClientset(
 		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-1", Labels: map[string]string{corev1.LabelTopologyZone: "west-a"}}},
-		&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "federator", Namespace: namespace}, Spec: appsv1.StatefulSetSpec{Replicas: &replicas}},
+		&appsv1.StatefulSet{
+			ObjectMeta: metav1.ObjectMeta{Name: "federator", Namespace: namespace},
+			Spec:       appsv1.StatefulSetSpec{Replicas: &replicas},
+		},
 	), log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))}
 	for c.lock == nil {
-		c.block = fmt.Sprintf("127.%d.%d.", 192+rand.IntN(60), rand.IntN(256))
-		c.lock, _ = net.Listen("tcp", c.block+"254:7400") // reserves the address block for this test
+		c.ipPrefix = fmt.Sprintf("127.%d.%d.", 192+rand.IntN(60), rand.IntN(256))
+		c.lock, _ = net.Listen("tcp", c.ipPrefix+"254:7400") // reserves the address block for this test
 	}
 	t.Cleanup(func() {
 		_ = c.lock.Close()
@@ -107,15 +110,30 @@ type runningPod struct {
 // start starts the pod with the given ordinal on a volume, at a new address. The functions in with change its options.
 func (c *cluster) start(ordinal int, disk string, with ...func(*inpod.Options)) *runningPod {
 	c.Helper()
-	c.taken++
+	c.podsStarted++
 	name := fmt.Sprintf("federator-%d", ordinal)
-	r := &runningPod{cluster: c, name: name, ip: fmt.Sprint(c.block, c.taken), disk: filepath.Join(c.dir, disk), done: make(chan error, 1)}
+	r := &runningPod{
+		cluster: c,
+		name:    name,
+		ip:      fmt.Sprint(c.ipPrefix, c.podsStarted),
+		disk:    filepath.Join(c.dir, disk),
+		done:    make(chan error, 1),
+	}
 	config := federation.Config{DataDir: r.disk, Listen: federation.Listen{
-		Peer: r.ip + ":7443", Gossip: r.ip + ":7946", DNS: []string{r.ip + ":8053"}, HTTP: r.ip + ":7480", Socket: filepath.Join(c.dir, name+".sock"),
+		Peer:   r.ip + ":7443",
+		Gossip: r.ip + ":7946",
+		DNS:    []string{r.ip + ":8053"},
+		HTTP:   r.ip + ":7480",
+		Socket: filepath.Join(c.dir, name+".sock"),
 	}}.WithDefaults()
 	options := inpod.Options{
 		Pod: pod.Pod{Core: c.core, Every: 100 * time.Millisecond, Self: pod.Self{
-			Name: name, Namespace: namespace, UID: fmt.Sprintf("uid-%d", c.taken), Node: "node-1", IP: netip.MustParseAddr(r.ip), HostIP: netip.MustParseAddr(r.ip),
+			Name:      name,
+			Namespace: namespace,
+			UID:       fmt.Sprintf("uid-%d", c.podsStarted),
+			Node:      "node-1",
+			IP:        netip.MustParseAddr(r.ip),
+			HostIP:    netip.MustParseAddr(r.ip),
 		}},
 		Region: "us-west", Cluster: "west-1", Expose: pod.ByPod, Config: config, Build: "test", Log: c.log, Patience: patience,
 	}
@@ -225,7 +243,7 @@ func (r *runningPod) members() (map[string]string, error) {
 // awaitMembers waits until a pod sees exactly these members, at their addresses.
 func (r *runningPod) awaitMembers(pods ...*runningPod) {
 	r.Helper()
-	await.Until(r, 90*time.Second, r.name+" to see them", func() error {
+	await.Until(r, 90*time.Second, r.name+" to see the expected members", func() error {
 		found, err := r.members()
 		if err == nil && len(found) != len(pods) {
 			err = fmt.Errorf("found %v", found)
@@ -239,9 +257,9 @@ func (r *runningPod) awaitMembers(pods ...*runningPod) {
 	})
 }
 
-// allVote waits until every member votes. A region grows from one voter to three by way of
+// awaitAllVoters waits until every member votes. A region grows from one voter to three by way of
 // two, and cannot lose either of those.
-func (r *runningPod) allVote() {
+func (r *runningPod) awaitAllVoters() {
 	r.Helper()
 	await.Until(r, 90*time.Second, r.name+" to see all members vote", func() error {
 		return r.ask(func(ctx context.Context, client pb.OperatorClient) error {
@@ -288,6 +306,8 @@ func (c *cluster) allowTrustDomainCreation() {
 	}
 }
 
+// Three pods wait, alive but not ready, until one may create the trust domain. The region's members then follow the pods through
+// restarts, a lost volume, and scaling down and up.
 func TestMembershipFollowsStatefulSetScale(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -296,7 +316,8 @@ func TestMembershipFollowsStatefulSetScale(t *testing.T) {
 	for _, p := range pods {
 		await.Until(c, 10*time.Second, p.name+" to say what it waits for", func() error {
 			status, waiting, err := p.probe("/readyz")
-			if err == nil && (status != http.StatusServiceUnavailable || len(waiting) != 1 || !strings.Contains(waiting[0], "Secret federator-join-"+p.name)) {
+			waitsForToken := len(waiting) == 1 && strings.Contains(waiting[0], "Secret federator-join-"+p.name)
+			if err == nil && (status != http.StatusServiceUnavailable || !waitsForToken) {
 				err = fmt.Errorf("status %d, waiting for %q", status, waiting)
 			}
 			return err
@@ -322,7 +343,7 @@ func TestMembershipFollowsStatefulSetScale(t *testing.T) {
 	}
 
 	for _, p := range pods {
-		p.allVote()
+		p.awaitAllVoters()
 	}
 	pods[1].stopAndWait() // the pod loses its volume, and rejoins the trust domain under the same name
 	pods[1] = c.start(1, "disk-1-new")
@@ -344,6 +365,8 @@ func TestMembershipFollowsStatefulSetScale(t *testing.T) {
 	c.awaitCleanup()
 }
 
+// The only pod creates the trust domain, and restarts on an empty volume. It must wait for a join token, although the ConfigMap
+// that asked for the trust domain still exists.
 func TestLostVolumeCreatesNoSecondTrustDomain(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -354,13 +377,14 @@ func TestLostVolumeCreatesNoSecondTrustDomain(t *testing.T) {
 	first := c.start(0, "disk-0")
 	first.awaitReady()
 	if remedy := first.remedy("few-replicas"); !strings.Contains(remedy, "kubectl -n "+namespace+" scale statefulset federator --replicas=3") {
-		t.Errorf("a region of one pod is told to %q", remedy)
+		t.Errorf("a region of one pod is told to %q, want the kubectl command that scales it to 3", remedy)
 	}
 	first.stopAndWait()
 	again := c.start(0, "disk-0-new")
 	await.Until(c, 20*time.Second, "the pod to wait for a token", func() error {
 		status, waiting, err := again.probe("/readyz")
-		if err == nil && (status == http.StatusOK || !slices.ContainsFunc(waiting, func(s string) bool { return strings.Contains(s, "federator-join-federator-0") })) {
+		waitsForToken := slices.ContainsFunc(waiting, func(s string) bool { return strings.Contains(s, "federator-join-federator-0") })
+		if err == nil && (status == http.StatusOK || !waitsForToken) {
 			err = fmt.Errorf("status %d, waiting for %q", status, waiting)
 		}
 		return err
@@ -371,8 +395,8 @@ func TestLostVolumeCreatesNoSecondTrustDomain(t *testing.T) {
 	}
 }
 
-// The first pod waits for nothing external while it creates the trust domain. It must still not be ready, or Kubernetes would send
-// it queries.
+// The test stalls a pod's startup by blocking its read of the node. Although the pod has recorded nothing that it waits for, it
+// must not be ready, or Kubernetes would send it queries.
 func TestPodIsNotReadyBeforeItsReplicaRuns(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -380,9 +404,9 @@ func TestPodIsNotReadyBeforeItsReplicaRuns(t *testing.T) {
 	}
 	c := newCluster(t, 1)
 	c.allowTrustDomainCreation()
-	answer := make(chan struct{})
+	unblock := make(chan struct{})
 	c.core.PrependReactor("get", "nodes", func(k8stesting.Action) (bool, runtime.Object, error) {
-		<-answer
+		<-unblock
 		return false, nil, nil
 	})
 	first := c.start(0, "disk-0")
@@ -393,7 +417,7 @@ func TestPodIsNotReadyBeforeItsReplicaRuns(t *testing.T) {
 		}
 		return err
 	})
-	close(answer)
+	close(unblock)
 	first.awaitReady()
 	if _, err := first.members(); err != nil {
 		t.Errorf("a pod said that it is ready, and its replica does not run: %v", err)

@@ -17,19 +17,21 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
+// With [pod.BySharedLoadBalancer], one load balancer serves all replicas of a cluster, each at its own TCP port.
+
 // behindSharedBalancer returns the addresses of a replica at a port of the shared load balancer.
 func behindSharedBalancer(host, port string) federation.Advertise {
 	return federation.Advertise{Peer: pod.HostPort(host, port), Gossip: pod.HostPort(host, gossip.TCPOnlyPort)}
 }
 
-// sharedHosts determines the addresses that are not configured. lookup may end before ctx: an
+// findSharedAddresses determines the addresses that are not configured. lookup may end before ctx: an
 // existing member then keeps its previous addresses.
-func (r *runner) sharedHosts(ctx, lookup context.Context) error {
+func (r *runner) findSharedAddresses(ctx, lookup context.Context) error {
 	a := &r.Config.Advertise
 	host, port, _ := net.SplitHostPort(a.Peer)
 	if a.Peer == "" {
 		var err error
-		if host, port, err = r.Pod.SharedAddress(lookup, r.wait); err != nil {
+		if host, port, err = r.Pod.SharedAddress(lookup, r.setWaitingFor); err != nil {
 			if ctx.Err() == nil {
 				r.Log.Warn("could not determine the address of this pod; other clusters keep using its previous address", "waitingFor", r.waitingFor())
 			}
@@ -42,17 +44,17 @@ func (r *runner) sharedHosts(ctx, lookup context.Context) error {
 	return nil
 }
 
-// lookShared returns the pod's addresses at the shared load balancer, or none if they are unchanged or unknown.
-func (r *runner) lookShared(ctx context.Context, at federation.Advertise) federation.Advertise {
-	current, _, _ := net.SplitHostPort(at.Peer)
+// changedSharedAddresses returns the pod's addresses at the shared load balancer, or none if they are unchanged or unknown.
+func (r *runner) changedSharedAddresses(ctx context.Context, advertised federation.Advertise) federation.Advertise {
+	current, _, _ := net.SplitHostPort(advertised.Peer)
 	host, port, missing := r.Pod.LookUpSharedAddress(ctx, current)
-	if now := behindSharedBalancer(host, port); missing == "" && now.Peer != at.Peer {
-		return now
+	if found := behindSharedBalancer(host, port); missing == "" && found.Peer != advertised.Peer {
+		return found
 	}
 	return federation.Advertise{}
 }
 
-// awaitTurn delays a move by the pod's ordinal. All replicas see the new address of the shared load
+// awaitTurn delays a change of address in proportion to the pod's ordinal. All replicas see the new address of the shared load
 // balancer at once, and the region would lose its quorum if they restarted together.
 func (r *runner) awaitTurn(ctx context.Context) bool {
 	_, ordinal, _ := r.Pod.Self.Ordinal() // serve has checked the name
@@ -83,9 +85,9 @@ func (r *runner) keepEndpoint(ctx context.Context) error {
 	}
 }
 
-// innerAddress returns where the other pods of the cluster reach this one, if they must not depend on its
+// inClusterAddress returns where the other pods of the cluster reach this one, if they must not depend on its
 // advertised address. Otherwise it returns "".
-func (r *runner) innerAddress() string {
+func (r *runner) inClusterAddress() string {
 	if r.Expose != pod.BySharedLoadBalancer {
 		return ""
 	}

@@ -13,7 +13,9 @@ import (
 	"github.com/federator/federator/kube/pod"
 )
 
-// A pod that is killed after redeeming its token, but before finishing its join, restarts with a used token.
+// A pod that is killed in the middle of its join restarts with a used token. The test gives the third pod the second pod's used
+// token. The pod deletes a Secret that a replica created, and so gets a new token. A user's Secret stays until the user deletes
+// it.
 func TestUsedTokenIsReplacedUnlessUserSupplied(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -24,24 +26,29 @@ func TestUsedTokenIsReplacedUnlessUserSupplied(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 3)
 			c.allowTrustDomainCreation()
-			spent := c.tokens("federator-1")
+			usedToken := c.tokens("federator-1")
 			first, second := c.start(0, "disk-0"), c.start(1, "disk-1")
 			first.awaitReady()
 			second.awaitReady()
 			c.awaitCleanup()
 			secrets := c.core.CoreV1().Secrets(namespace)
 			_, err := secrets.Create(t.Context(), &corev1.Secret{
-				ObjectMeta: metav1.ObjectMeta{Name: pod.JoinSecret("federator-2"), Namespace: namespace, UID: "uid-spent", Annotations: annotations},
-				Data:       map[string][]byte{pod.TokenKey: <-spent},
+				ObjectMeta: metav1.ObjectMeta{
+					Name:        pod.JoinSecret("federator-2"),
+					Namespace:   namespace,
+					UID:         "uid-spent",
+					Annotations: annotations,
+				},
+				Data: map[string][]byte{pod.TokenKey: <-usedToken},
 			}, metav1.CreateOptions{})
 			if err != nil {
 				t.Fatal(err)
 			}
 			third := c.start(2, "disk-2")
 			if annotations == nil {
-				third.waitsFor("the token was used already")
-				if still, err := secrets.Get(t.Context(), pod.JoinSecret("federator-2"), metav1.GetOptions{}); err != nil || still.UID != "uid-spent" {
-					t.Errorf("expected the Secret to be left to who put it there, found %v, %v", still, err)
+				third.awaitNotReady("the token was used already")
+				if kept, err := secrets.Get(t.Context(), pod.JoinSecret("federator-2"), metav1.GetOptions{}); err != nil || kept.UID != "uid-spent" {
+					t.Errorf("expected the user's Secret to be kept, found %v, %v", kept, err)
 				}
 				if err := secrets.Delete(t.Context(), pod.JoinSecret("federator-2"), metav1.DeleteOptions{}); err != nil {
 					t.Fatal(err)
@@ -55,13 +62,13 @@ func TestUsedTokenIsReplacedUnlessUserSupplied(t *testing.T) {
 
 // tokens returns a channel with the tokens that are issued to a pod.
 func (c *cluster) tokens(name string) <-chan []byte {
-	given := make(chan []byte, 16)
+	issued := make(chan []byte, 16)
 	c.core.PrependReactor("create", "secrets", func(a k8stesting.Action) (bool, runtime.Object, error) {
-		made, is := a.(k8stesting.CreateAction).GetObject().(*corev1.Secret)
-		if is && made.Name == pod.JoinSecret(name) {
-			given <- made.Data[pod.TokenKey]
+		secret, ok := a.(k8stesting.CreateAction).GetObject().(*corev1.Secret)
+		if ok && secret.Name == pod.JoinSecret(name) {
+			issued <- secret.Data[pod.TokenKey]
 		}
 		return false, nil, nil
 	})
-	return given
+	return issued
 }

@@ -40,14 +40,23 @@ name: plain
 spec: {at: ["03:00"], kind: isolate, scope: {region: us-west}, shape: {hold: 1m}}
 `
 
+// The file has a schedule that sets every field, an empty document, and a minimal schedule.
 func TestSchedulesFileIsRead(t *testing.T) {
 	low, high := -1.0, 0.5
 	want := []Named{
 		{Name: "tuesdays", Line: 2, Spec: catalog.Schedule{
 			Region: "eu-central", Days: []string{"tue", "thu"}, At: []string{"10:00", "15:30"}, Suspend: true,
-			Blocked: []catalog.Window{{From: "2026-12-20T00:00:00Z", To: "2027-01-04T00:00:00Z"}, {From: "22:00", To: "06:00", Days: []string{"fri"}}},
-			Kind:    catalog.DrillEvacuate, Scope: catalog.Scope{Region: "us-west", Zone: "a", Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}},
-			Shape:     catalog.Shape{Ramp: catalog.Duration(2 * time.Minute), Hold: catalog.Duration(10 * time.Minute), Return: catalog.Duration(90 * time.Second)},
+			Blocked: []catalog.Window{
+				{From: "2026-12-20T00:00:00Z", To: "2027-01-04T00:00:00Z"},
+				{From: "22:00", To: "06:00", Days: []string{"fri"}},
+			},
+			Kind:  catalog.DrillEvacuate,
+			Scope: catalog.Scope{Region: "us-west", Zone: "a", Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}},
+			Shape: catalog.Shape{
+				Ramp:   catalog.Duration(2 * time.Minute),
+				Hold:   catalog.Duration(10 * time.Minute),
+				Return: catalog.Duration(90 * time.Second),
+			},
 			Objective: catalog.Duration(5 * time.Second),
 			// The error increase is stored in hundredths of a percent.
 			Calls: catalog.CallBudget{MaxErrorIncreasePercent: 50, MaxLatencyIncreasePercent: 40, RecordOnly: true},
@@ -55,7 +64,10 @@ func TestSchedulesFileIsRead(t *testing.T) {
 				{Name: "errors", Query: "rate(errors[1m])", Prometheus: "http://prometheus:9090", Min: &low, Max: &high}},
 		}},
 		{Name: "plain", Line: 23, Spec: catalog.Schedule{
-			At: []string{"03:00"}, Kind: catalog.DrillIsolate, Scope: catalog.Scope{Region: "us-west"}, Shape: catalog.Shape{Hold: catalog.Duration(time.Minute)},
+			At:    []string{"03:00"},
+			Kind:  catalog.DrillIsolate,
+			Scope: catalog.Scope{Region: "us-west"},
+			Shape: catalog.Shape{Hold: catalog.Duration(time.Minute)},
 		}},
 	}
 	got, err := Parse([]byte(everything))
@@ -73,13 +85,16 @@ func TestSchedulesFileIsRead(t *testing.T) {
 	}
 }
 
-// Regions of older builds read tue and 09:30 only.
+// Parse accepts spellings such as THURSDAY and 9:30. It normalizes them to thu and 09:30, the only forms that older releases
+// read.
 func TestDaysAndTimesAreTakenAsPeopleWriteThem(t *testing.T) {
-	got, err := Parse([]byte("kind: DrillSchedule\nname: a\nspec: {days: [Tue, THURSDAY], at: [9:30, \"9:05\"], blocked: [{from: 8:00, to: \"9:00\", days: [Fri]}], kind: isolate, scope: {region: us-west}, shape: {hold: 1m}}\n"))
+	got, err := Parse([]byte("kind: DrillSchedule\nname: a\nspec: {days: [Tue, THURSDAY], at: [9:30, \"9:05\"], " +
+		"blocked: [{from: 8:00, to: \"9:00\", days: [Fri]}], kind: isolate, scope: {region: us-west}, shape: {hold: 1m}}\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := catalog.Schedule{Days: []string{"tue", "thu"}, At: []string{"09:30", "09:05"}, Blocked: []catalog.Window{{From: "08:00", To: "09:00", Days: []string{"fri"}}},
+	want := catalog.Schedule{Days: []string{"tue", "thu"},
+		At: []string{"09:30", "09:05"}, Blocked: []catalog.Window{{From: "08:00", To: "09:00", Days: []string{"fri"}}},
 		Kind: catalog.DrillIsolate, Scope: catalog.Scope{Region: "us-west"}, Shape: catalog.Shape{Hold: catalog.Duration(time.Minute)}}
 	if diff := cmp.Diff(want, got[0].Spec); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
@@ -91,11 +106,21 @@ func TestMistakesAreReportedWithTheirLines(t *testing.T) {
 		name, file string
 		want       []string
 	}{
-		{"nothing", "", []string{"schedules: expected at least one document with kind, name and spec, found none"}},
-		{"no YAML", "kind: [", []string{"schedules: expected YAML: yaml: line 1: did not find expected node content"}},
-		{"no mapping", "- kind", []string{"line 1: document: expected fields, found a list"}},
-		{"another kind", "kind: Policy\nname: a\nspec: {}", []string{`line 1: kind: expected "DrillSchedule", found "Policy"`}},
-		{"wrong types and unknown fields", `kind: DrillSchedule
+		{name: "nothing", want: []string{"schedules: expected at least one document with kind, name and spec, found none"}},
+		{
+			name: "no YAML",
+			file: "kind: [",
+			want: []string{"schedules: expected YAML: yaml: line 1: did not find expected node content"},
+		},
+		{name: "no mapping", file: "- kind", want: []string{"line 1: document: expected fields, found a list"}},
+		{
+			name: "another kind",
+			file: "kind: Policy\nname: a\nspec: {}",
+			want: []string{`line 1: kind: expected "DrillSchedule", found "Policy"`},
+		},
+		{
+			name: "wrong types and unknown fields",
+			file: `kind: DrillSchedule
 name: 7
 spec:
   day: mon
@@ -106,20 +131,32 @@ spec:
     region: [a]
   shape: {hold: 10, hold: 5m}
   alarms: [{max: much}]
-`, []string{
-			`line 4: spec.day: unknown field; expected one of alarms, at, blocked, calls, days, kind, objective, region, scope, shape, suspend`,
-			`line 5: spec.at: expected a list, found "10:00"`,
-			`line 6: spec.suspend: expected true or false, found "maybe"`,
-			`line 8: spec.scope.service: expected NAMESPACE/NAME of a service, found "checkout"`,
-			`line 9: spec.scope.region: expected text, found a list`,
-			`line 10: spec.shape.hold: expected a duration such as 10s or 1m30s, found "10"`,
-			`line 10: spec.shape.hold: expected each key once, found it again`,
-			`line 11: spec.alarms[0].max: expected a number, found "much"`,
-		}},
-		{"an alias", "kind: DrillSchedule\nname: a\nspec:\n  kind: &x evacuate\n  at: *x\n", []string{`line 5: spec.at: expected a list, found "evacuate"`}},
-		{"wrong values", "---\nkind: DrillSchedule\nname: a\nspec: {at: [25:00], kind: evacuate, scope: {region: us-west}, shape: {hold: 1m}}\n", []string{
-			`line 4: schedule "a": at: time of day "25:00": expected HH:MM in UTC, for example 14:30`}},
-		{"several wrong values, each at its line", `kind: DrillSchedule
+`,
+			want: []string{
+				`line 4: spec.day: unknown field; expected one of alarms, at, blocked, calls, days, kind, objective, region, scope, shape, suspend`,
+				`line 5: spec.at: expected a list, found "10:00"`,
+				`line 6: spec.suspend: expected true or false, found "maybe"`,
+				`line 8: spec.scope.service: expected NAMESPACE/NAME of a service, found "checkout"`,
+				`line 9: spec.scope.region: expected text, found a list`,
+				`line 10: spec.shape.hold: expected a duration such as 10s or 1m30s, found "10"`,
+				`line 10: spec.shape.hold: expected each key once, found it again`,
+				`line 11: spec.alarms[0].max: expected a number, found "much"`,
+			},
+		},
+		{
+			name: "an alias",
+			file: "kind: DrillSchedule\nname: a\nspec:\n  kind: &x evacuate\n  at: *x\n",
+			want: []string{`line 5: spec.at: expected a list, found "evacuate"`},
+		},
+		{
+			name: "wrong values",
+			file: "---\nkind: DrillSchedule\nname: a\nspec: {at: [25:00], kind: evacuate, scope: {region: us-west}, shape: {hold: 1m}}\n",
+			want: []string{
+				`line 4: schedule "a": at: time of day "25:00": expected HH:MM in UTC, for example 14:30`},
+		},
+		{
+			name: "several wrong values, each at its line",
+			file: `kind: DrillSchedule
 name: a
 spec:
   days:
@@ -132,23 +169,29 @@ spec:
   kind: evacute
   scope: {region: us-west, zone: 1, cluster: A}
   shape: {hold: ten}
-`, []string{
-			`line 6: schedule "a": day "weekdays": expected one of sun, mon, tue, wed, thu, fri, sat`,
-			`line 7: schedule "a": day "thurs": expected one of sun, mon, tue, wed, thu, fri, sat`,
-			`line 8: schedule "a": at: time of day "930": expected HH:MM in UTC, for example 14:30`,
-			`line 10: schedule "a": window from "2026-12-20" to "2027-01-04": expected two dates with a time (RFC 3339), or two times of day (HH:MM, UTC)`,
-			`line 11: schedule "a": kind "evacute": expected evacuate or isolate`,
-			`line 12: schedule "a": scope us-west/1, cluster A: expected a zone or a cluster, found both`,
-			`line 12: schedule "a": cluster "A": expected one DNS label, or two joined by a dot`,
-			`line 13: spec.shape.hold: expected a duration such as 10s or 1m30s, found "ten"`,
-		}},
-		{"a name twice", strings.Repeat("---\nkind: DrillSchedule\nname: a\nspec: {at: [\"03:00\"], kind: evacuate, scope: {region: us-west}, shape: {hold: 1m}}\n", 2), []string{
-			`line 7: name: expected each schedule once, found "a" again (first at line 2)`}},
+`,
+			want: []string{
+				`line 6: schedule "a": day "weekdays": expected one of sun, mon, tue, wed, thu, fri, sat`,
+				`line 7: schedule "a": day "thurs": expected one of sun, mon, tue, wed, thu, fri, sat`,
+				`line 8: schedule "a": at: time of day "930": expected HH:MM in UTC, for example 14:30`,
+				`line 10: schedule "a": window from "2026-12-20" to "2027-01-04": expected two dates with a time (RFC 3339), or two times of day (HH:MM, UTC)`,
+				`line 11: schedule "a": kind "evacute": expected evacuate or isolate`,
+				`line 12: schedule "a": scope us-west/1, cluster A: expected a zone or a cluster, found both`,
+				`line 12: schedule "a": cluster "A": expected one DNS label, or two joined by a dot`,
+				`line 13: spec.shape.hold: expected a duration such as 10s or 1m30s, found "ten"`,
+			},
+		},
+		{
+			name: "a name twice",
+			file: strings.Repeat("---\nkind: DrillSchedule\nname: a\nspec: {at: [\"03:00\"], kind: evacuate, scope: {region: us-west}, shape: {hold: 1m}}\n", 2),
+			want: []string{
+				`line 7: name: expected each schedule once, found "a" again (first at line 2)`},
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := Parse([]byte(tt.file))
 			if err == nil || got != nil {
-				t.Fatalf("read %v", got)
+				t.Fatalf("got %v and the error %v, want only an error", got, err)
 			}
 			if diff := cmp.Diff(strings.Join(tt.want, "\n"), err.Error()); diff != "" {
 				t.Errorf("-want +got:\n%s", diff)
@@ -176,6 +219,7 @@ func TestSchedulesFileIsBounded(t *testing.T) {
 	}
 }
 
+// Parse returns either an error, or at least one schedule with a valid name and line number.
 func FuzzParse(f *testing.F) {
 	f.Add([]byte(everything))
 	f.Add([]byte("kind: DrillSchedule\nname: a\nspec: {at: [1], scope: {service: a/b, <<: *x}, alarms: [{min: .inf}]}\n---\n- &x [*x]\n"))
