@@ -23,7 +23,7 @@ const (
 	KindClusterMTLS ObjectKind = "clustermtls"
 )
 
-// accessStore holds the decoded access policies.
+// accessStore keeps the decoded access policies between rebuilds of the [Conditions], so that each version is decoded once.
 type accessStore struct {
 	decoded map[objectVersionKey]*access.Object
 	set     *access.Set
@@ -41,7 +41,8 @@ func accessOrigin(k ObjectKey) (o traffic.Origin, ok bool) {
 		o.Kind = access.MTLSPolicy
 		fallthrough
 	case KindClusterAccessPolicy:
-		if o.Cluster, o.Name, _ = strings.Cut(k.Name, "/"); o.Cluster == "" {
+		o.Cluster, o.Name, _ = strings.Cut(k.Name, "/")
+		if o.Cluster == "" {
 			return o, false
 		}
 	default:
@@ -51,8 +52,8 @@ func accessOrigin(k ObjectKey) (o traffic.Origin, ok bool) {
 	return o, ok
 }
 
-// noteAccess adds the access policies and the clusters' mTLS policies to the conditions, which must
-// have the admins' mTLS policies and the defaults already.
+// noteAccess adds the access policies and the clusters' mTLS policies to cond. cond must already have the defaults, and the mTLS
+// policies that admins wrote with the command line.
 func (c *Catalog) noteAccess(objects []*Object, cond *Conditions) {
 	next := accessStore{decoded: map[objectVersionKey]*access.Object{}, set: c.access.set}
 	for _, o := range objects {
@@ -67,7 +68,8 @@ func (c *Catalog) noteAccess(objects []*Object, cond *Conditions) {
 		}
 		next.decoded[id] = decoded
 		if refusal := c.accessRefusal(origin, o.Version.Region); refusal != "" {
-			next.ignored = append(next.ignored, access.Status{Origin: origin, Acceptance: traffic.Condition{Reason: traffic.NotAllowed, Message: refusal}})
+			notAllowed := traffic.Condition{Reason: traffic.NotAllowed, Message: refusal}
+			next.ignored = append(next.ignored, access.Status{Origin: origin, Acceptance: notAllowed})
 			continue
 		}
 		next.inEffect = append(next.inEffect, decoded)
@@ -98,8 +100,8 @@ func (c *Catalog) accessRefusal(o traffic.Origin, region string) string {
 	return ""
 }
 
-// AccessPort returns a port as access policies see it. Its protocol counts as declared only if all
-// clusters agree, so that one cluster cannot exempt the others' servers from rules about HTTP.
+// AccessPort returns a port as access policies see it. Its protocol is undeclared unless all clusters agree on it.
+// Otherwise one cluster could declare plain TCP, and so exempt the servers of other clusters from rules about HTTP.
 func (s *Service) AccessPort(p Port) access.Port {
 	port := access.Port{Number: p.Number, Protocol: access.ProtocolOf(p.Name, p.AppProtocol)}
 	for _, b := range s.Backends {
@@ -110,9 +112,8 @@ func (s *Service) AccessPort(p Port) access.Port {
 	return port
 }
 
-// Authorize returns what the servers of a service in a cluster do with a request to a port. It
-// applies the service's mTLS and access policies. With an empty cluster, only those of admins apply.
-// r.Caller is ignored on a plaintext port.
+// Authorize applies a service's mTLS and access policies to a request, as the servers in cluster would. If cluster is "", the
+// policies that were read from Kubernetes clusters are left out. r.Caller is ignored on a plaintext port.
 func (c *Conditions) Authorize(s *Service, p Port, cluster string, r access.Request) access.Decision {
 	policy := c.MTLS[s.Name.String()]
 	if !policy.Covers(p) {
@@ -131,7 +132,7 @@ func (c *Conditions) Authorize(s *Service, p Port, cluster string, r access.Requ
 type PortUse struct {
 	// Port is the port of the service, whose mTLS and access policies govern the endpoints.
 	Port Port
-	// Version is the service itself or one of its versions, and VersionPort is its port.
+	// Version is the service that receives the requests, on VersionPort: the service itself, or a backend of its routes.
 	Version     *Service
 	VersionPort Port
 }

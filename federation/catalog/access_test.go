@@ -52,8 +52,14 @@ func TestAuthorizeLimitsClusterCallersToItsServers(t *testing.T) {
 		cluster string
 		caller  access.Caller
 		want    bool
-	}{{"w1", "shop/web", true}, {"w1", "shop/batch", false}, {"w2", "shop/batch", true}, {"w1", "other/web", false}} {
-		if d := c.Conditions().Authorize(s, s.Ports[0], tt.cluster, access.Request{TrustDomain: accessDomain, Caller: tt.caller.ID(accessDomain)}); d.Allowed != tt.want {
+	}{
+		{"w1", "shop/web", true},    // on both lists
+		{"w1", "shop/batch", false}, // not on the list of w1
+		{"w2", "shop/batch", true},  // w2 has no list
+		{"w1", "other/web", false},  // not on the admin's list
+	} {
+		request := access.Request{TrustDomain: accessDomain, Caller: tt.caller.ID(accessDomain)}
+		if d := c.Conditions().Authorize(s, s.Ports[0], tt.cluster, request); d.Allowed != tt.want {
 			t.Errorf("%s in %s: got %+v, want allowed = %t", tt.caller, tt.cluster, d, tt.want)
 		}
 	}

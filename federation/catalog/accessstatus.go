@@ -29,7 +29,7 @@ func (c *Catalog) AccessStatuses(trustDomain string) []access.Status {
 	return all
 }
 
-// AccessStatus returns the status of one object among the given services.
+// AccessStatus returns the status of one policy: which of the services it targets, its warnings, and whether it is accepted.
 func (c *Conditions) AccessStatus(o *access.Object, services []*Service, trustDomain string) access.Status {
 	status := access.Status{Origin: o.Origin, DryRun: o.Policy.DryRun}
 	var allPorts []access.ServicePort
@@ -52,8 +52,10 @@ func (c *Conditions) AccessStatus(o *access.Object, services []*Service, trustDo
 		}
 	}
 	for _, t := range o.Policy.TargetRefs {
-		if name := (traffic.Name{Namespace: o.Namespace, Name: t.Name}); len(status.Services) > 0 && !slices.Contains(status.Services, name) {
-			status.Warnings = append(status.Warnings, traffic.Condition{Reason: traffic.TargetNotFound, Message: fmt.Sprintf("no cluster exports %s", name)})
+		name := traffic.Name{Namespace: o.Namespace, Name: t.Name}
+		if len(status.Services) > 0 && !slices.Contains(status.Services, name) { // acceptance reports that all targets are missing
+			message := fmt.Sprintf("no cluster exports %s", name)
+			status.Warnings = append(status.Warnings, traffic.Condition{Reason: traffic.TargetNotFound, Message: message})
 		}
 	}
 	status.Warnings = append(status.Warnings, o.UnusedEntries(allPorts, trustDomain)...)

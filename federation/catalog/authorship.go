@@ -40,7 +40,7 @@ func (c *Catalog) SetSigners(s Signers) {
 type Verdict uint8
 
 const (
-	Counts Verdict = iota
+	Counts Verdict = iota // the copy is accepted
 	// Unsigned means that there is no proof that the named region wrote the copy and still lists it.
 	Unsigned
 	// Untrusted means that the named region wrote the copy, but is not trusted for this kind of object.
@@ -71,7 +71,7 @@ func (a *acceptedObjects) authentic(holder string, o *Object) bool {
 	case o.Kind == KindSignature:
 		return a.verified(o) != nil
 	case (o.Kind == KindRegionTrust || o.Kind == KindRemoval) && o.Name != writer:
-		return false
+		return false // these objects are named after a region, and only that region may write them
 	case a.needsNoSignature(holder, o), a.signatures[SignatureKey(writer, o.part())].lists(o):
 		return true
 	}
@@ -79,9 +79,8 @@ func (a *acceptedObjects) authentic(holder string, o *Object) bool {
 	return a.records.registered(writer) != nil && !a.signs(writer) && !a.signers.Tainted[writer] && a.records.trusts(holder)
 }
 
-// needsNoSignature reports whether a copy needs no signature. That is so if it came on the writer's
-// own stream, or if the local region verified it when adopting it. After a taint, that
-// verification may have relied on a stolen key.
+// needsNoSignature is true for a copy that came directly from its writer, and for the local region's copy, which was verified
+// before it was stored. If the writer's CA has been tainted, that verification may have relied on a stolen key.
 func (a *acceptedObjects) needsNoSignature(holder string, o *Object) bool {
 	return holder == o.Version.Region || holder == a.records.region && !a.signers.Tainted[o.Version.Region]
 }
@@ -116,7 +115,8 @@ func (c *Catalog) Void() (void []*Object) {
 		return nil
 	}
 	for _, r := range c.records.regions[c.region].facts[RecordObject] {
-		// A signature is dropped only after a taint. Otherwise its key may simply not have reached this replica yet.
+		// o is newer than the effective object only if o was not accepted. A signature is dropped only after a taint, because
+		// otherwise its key may simply not have reached this replica yet.
 		if o := r.Object; c.objects.wouldChangeWinner(o) && (o.Kind != KindSignature || c.objects.signers.Tainted[o.Version.Region]) {
 			void = append(void, o)
 		}

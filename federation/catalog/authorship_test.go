@@ -74,10 +74,12 @@ func (c *Catalog) publishCopy(region string, objects ...*Object) {
 // The local region west judges a copy that holder publishes. trust is west's RegionTrust, and tainted a region whose CA key was
 // stolen. A case without want expects the copy to be accepted.
 func TestVerdictOnObjectCopies(t *testing.T) {
-	policy, admin := objectBy("east", KindPolicy, "default", 2, `{}`), objectBy("east", KindOperator, "ada", 2, `{"role":"admin"}`)
+	policy := objectBy("east", KindPolicy, "default", 2, `{}`)
+	admin := objectBy("east", KindOperator, "ada", 2, `{"role":"admin"}`)
+	ofGone := objectBy("gone", KindPolicy, "default", 2, `{}`) // the region "gone" has been removed from the federation
 	changed := func(change func(*Object)) *Object { o := *policy; change(&o); return &o }
-	signed, ofGone := signatures("east", "east", 1, policy, admin), objectBy("gone", KindPolicy, "default", 2, `{}`)
-	eastSigns := signatures("east", "east", 1)
+	signed := signatures("east", "east", 1, policy, admin)
+	emptySignature := signatures("east", "east", 1) // shows that east signs its objects, but lists none
 	for name, c := range map[string]struct {
 		holder         string
 		o              *Object
@@ -85,10 +87,10 @@ func TestVerdictOnObjectCopies(t *testing.T) {
 		trust, tainted string
 		want           Verdict
 	}{
-		"from its writer":                                {holder: "east", o: policy, otherObjects: eastSigns},
+		"from its writer":                                {holder: "east", o: policy, otherObjects: emptySignature},
 		"forwarded with its signature":                   {holder: "south", o: policy, otherObjects: signed},
-		"forwarded without its signature":                {holder: "south", o: policy, otherObjects: eastSigns, want: Unsigned},
-		"signed by another region":                       {holder: "south", o: policy, otherObjects: append(signatures("east", "south", 2, policy), eastSigns...), want: Unsigned},
+		"forwarded without its signature":                {holder: "south", o: policy, otherObjects: emptySignature, want: Unsigned},
+		"signed by another region":                       {holder: "south", o: policy, otherObjects: append(signatures("east", "south", 2, policy), emptySignature...), want: Unsigned},
 		"with another spec":                              {holder: "south", o: changed(func(o *Object) { o.Spec = []byte(`{"ramp":"1s"}`) }), otherObjects: signed, want: Unsigned},
 		"with another actor":                             {holder: "south", o: changed(func(o *Object) { o.Actor = "eve" }), otherObjects: signed, want: Unsigned},
 		"with a later version":                           {holder: "south", o: changed(func(o *Object) { o.Version.Generation++ }), otherObjects: signed, want: Unsigned},
@@ -100,7 +102,7 @@ func TestVerdictOnObjectCopies(t *testing.T) {
 		"the last write of a removed region":             {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1)},
 		"what a removed region signed":                   {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1, ofGone), trust: `{}`},
 		"signed by a removed region that is tainted":     {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1, ofGone), tainted: "gone", want: Unsigned},
-		"adopted":                            {holder: "west", o: policy, otherObjects: eastSigns},
+		"adopted":                            {holder: "west", o: policy, otherObjects: emptySignature},
 		"adopted before a taint":             {holder: "west", o: policy, otherObjects: signed, tainted: "east", want: Unsigned},
 		"from its writer after a taint":      {holder: "east", o: policy, otherObjects: signed, tainted: "east"},
 		"an operator of a trusted region":    {holder: "south", o: admin, otherObjects: signed, trust: `{"regions":["east"]}`},
@@ -119,18 +121,21 @@ func TestVerdictOnObjectCopies(t *testing.T) {
 		if got, inForce := view.Verdict(c.holder, c.o), view.Object(c.o.ObjectKey) == c.o; got != c.want || inForce != (c.want == Counts) {
 			t.Errorf("%s: expected verdict %d, found %d, and in force: %t", name, c.want, got, inForce)
 		}
-		if void := slices.Contains(view.Void(), c.o); void != (c.holder == "west" && c.want != Counts) {
-			t.Errorf("%s: to be dropped: %t", name, void)
+		wantDropped := c.holder == "west" && c.want != Counts
+		if dropped := slices.Contains(view.Void(), c.o); dropped != wantDropped {
+			t.Errorf("%s: west drops the copy: %t, want %t", name, dropped, wantDropped)
 		}
 	}
 }
 
+// East created an operator, and later deleted it. South still forwards the old object with east's old signature.
+// East's newer signature does not list the object, so south cannot bring the operator back.
 func TestSignaturesPreventReplayOfDeletedObject(t *testing.T) {
 	admin := objectBy("east", KindOperator, "ada", 1, `{"role":"admin"}`)
 	view := threeRegions(signers())
 	view.publishCopy("south", append(signatures("east", "east", 1, admin), admin)...)
 	if view.Object(admin.ObjectKey) != admin || len(view.UnsignedCopies()) > 0 {
-		t.Fatal("expected it in force while east lists it")
+		t.Fatal("the operator must be accepted while east's signature lists it")
 	}
 	other := objectBy("east", KindOperator, "bob", 1, `{}`)
 	for other.part() != admin.part() { // the new signature must replace the one that lists admin
@@ -142,16 +147,18 @@ func TestSignaturesPreventReplayOfDeletedObject(t *testing.T) {
 	}
 }
 
+// The list of trusted regions is part of the local region's state. Until west has loaded that, it must accept no operator from east.
 func TestTrustsNoRegionBeforeLocalStateIsKnown(t *testing.T) {
 	view := New("west", "east")
 	view.SetSigners(signers())
 	admin := objectBy("east", KindOperator, "ada", 1, `{"role":"admin"}`)
 	view.publishCopy("east", admin)
 	if view.Trusts("east") || view.Object(admin.ObjectKey) != nil {
-		t.Error("expected that east does not count yet")
+		t.Error("east is trusted before west's state is known")
 	}
-	if view.publishCopy("west"); !view.Trusts("east") || view.Object(admin.ObjectKey) != admin {
-		t.Error("expected that a region without a list trusts all")
+	view.publishCopy("west") // an empty state, without a list of trusted regions
+	if !view.Trusts("east") || view.Object(admin.ObjectKey) != admin {
+		t.Error("east is not trusted, although a region without a list trusts all regions")
 	}
 }
 
@@ -164,16 +171,17 @@ func TestObjectAcceptanceIsOrderIndependent(t *testing.T) {
 		for step := range uint64(rapid.IntRange(1, 25).Draw(t, "steps")) {
 			holder, writer := rapid.SampledFrom(regions).Draw(t, "holder"), rapid.SampledFrom(regions).Draw(t, "writer")
 			switch rapid.IntRange(0, 7).Draw(t, "what") {
-			case 0:
+			case 0: // the writer's CA is tainted
 				view.SetSigners(signers(writer))
-			case 1:
+			case 1: // west trusts the writer alone
 				view.publishCopy("west", objectBy("west", KindRegionTrust, "west", step+1, `{"regions":["`+writer+`"]}`))
-			case 2, 3:
+			case 2, 3: // the writer signs its objects among the newer half
 				view.publishCopy(holder, signatures(writer, writer, step+1, written[len(written)/2:]...)...)
 			default:
 				written = append(written, objectBy(writer, rapid.SampledFrom([]ObjectKind{KindPolicy, KindOperator}).Draw(t, "kind"), "x", step+1, `{}`))
 				view.publishCopy(holder, written[len(written)-1])
 			}
+			// The effective version of each object must be the newest of its accepted copies.
 			for _, o := range written {
 				var want ObjectVersion
 				for holder, held := range view.records.copies(o.ObjectKey) {
@@ -189,6 +197,7 @@ func TestObjectAcceptanceIsOrderIndependent(t *testing.T) {
 	})
 }
 
+// South alters the name or spec of east's signature, which lists no objects in epoch 1. No other content may pass verification.
 func FuzzSignature(f *testing.F) {
 	genuine := signatures("east", "east", 1)[0]
 	f.Add(genuine.Name, []byte(genuine.Spec))

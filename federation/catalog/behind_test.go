@@ -2,6 +2,7 @@ package catalog
 
 import "testing"
 
+// While a replica in west lags behind its own region, west's backends are stale. East's backend is not affected.
 func TestSetBehindMarksLocalServicesStale(t *testing.T) {
 	c := New("west", "west")
 	write(t, c, "west", setRecordOf("west-1", "checkout", "e1"))

@@ -104,8 +104,8 @@ func ReadBreakerDecision(o *Object) (clientRegion string, service ServiceName, d
 	return clientRegion, service, decision
 }
 
-// breakerIndex holds the decisions by service and object. It keeps the expired ones, so that a
-// version does not start again when all objects are read again.
+// breakerIndex holds the decisions by service and object. It keeps expired decisions, because their local timers would
+// otherwise restart whenever the catalog rereads all objects.
 type breakerIndex map[ServiceName]map[ObjectKey]*storedDecision
 
 type storedDecision struct {
@@ -130,7 +130,8 @@ func (x breakerIndex) update(k ObjectKey, o *Object, now time.Time, affected map
 	}
 	if old != nil {
 		affected[name] = struct{}{}
-		if delete(x[name], k); len(x[name]) == 0 {
+		delete(x[name], k)
+		if len(x[name]) == 0 {
 			delete(x, name)
 		}
 	}

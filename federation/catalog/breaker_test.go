@@ -22,6 +22,8 @@ func breakerRecord(clientRegion string, decidedAt time.Time, duration time.Durat
 	})
 }
 
+// The replica learns of a decision at t0. The decision expires at decidedAt+duration or at t0+duration, whichever is earlier,
+// and lasts at most MaxBreakerDuration.
 func TestBreakerDecisionExpiry(t *testing.T) {
 	for name, tt := range map[string]struct {
 		decidedAt       time.Time
@@ -48,6 +50,7 @@ func TestBreakerDecisionExpiry(t *testing.T) {
 	}
 }
 
+// A decision takes effect only if a policy enables errorFailover, and the clients' region wrote it. Here west writes both decisions.
 func TestBreakerDecisionRequiresPolicyAndOwnRegion(t *testing.T) {
 	for name, records := range map[string][]Record{
 		"no policy enables it":    {breakerRecord("west", t0, time.Minute)},
@@ -61,6 +64,7 @@ func TestBreakerDecisionRequiresPolicyAndOwnRegion(t *testing.T) {
 	}
 }
 
+// Offering keeps only the clusters that can serve a port. It must also filter the services that a route leads to (Versions).
 func TestOfferingReducesTheVersions(t *testing.T) {
 	c := New("west", "west")
 	otherPort := namedSet("w3", canaryName, asExported, "shop/canary")
@@ -69,7 +73,8 @@ func TestOfferingReducesTheVersions(t *testing.T) {
 		namedSet("w1", canaryName, asExported, "shop/canary"), namedSet("w2", canaryName, asExported), otherPort)
 	s := c.Service(checkout)
 	// Three clusters export the route's backend. w3 lacks port 80, which leaves two. mTLS also drops w2, which has no identity.
-	for policy, want := range map[*MTLS]int{nil: 2, {}: 1} {
+	requireMTLS := &MTLS{}
+	for policy, want := range map[*MTLS]int{nil: 2, requireMTLS: 1} {
 		if got := s.Offering(s.TCPPort(80), policy, "acme").Versions[traffic.Target{Service: traffic.Name(canaryName)}].Backends; len(got) != want {
 			t.Errorf("with the mTLS policy %v, got %d clusters, want %d", policy, len(got), want)
 		}

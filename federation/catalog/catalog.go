@@ -10,12 +10,11 @@ import (
 	"time"
 )
 
-// ErrGap means that a delta does not follow the state it was applied to; the
-// remedy is a complete snapshot of the region.
+// ErrGap means that a delta does not follow the state it was applied to. The caller needs a snapshot of the region.
 var ErrGap = errors.New("delta does not follow the known state of its region")
 
-// Catalog is the merged view of one replica. All methods are safe for
-// concurrent use; times are the caller's clock.
+// Catalog is one replica's merged view of all regions. Raft, replication and gossip write to it, and DNS and xDS read it.
+// All methods are safe for concurrent use. The catalog has no clock: callers pass the time.
 type Catalog struct {
 	region string
 
@@ -26,8 +25,8 @@ type Catalog struct {
 	services serviceTable
 	composer composer
 
-	overlays map[string]*overlay // by cluster
-	probed   map[SetKey]map[string]Health
+	overlays map[string]*overlay          // gossiped health changes that the region's log has not confirmed yet, by cluster
+	probed   map[SetKey]map[string]Health // see [Catalog.SetProbed]
 	reach    Reachability
 	behind   bool // see [Catalog.SetBehind]
 
@@ -48,15 +47,13 @@ type Catalog struct {
 	watches map[*Watch]struct{}
 }
 
-// regionState is the latest state that one region published. facts holds the records by kind,
-// except endpoint sets and health tables. places counts the endpoints and replicas in each
-// locality. Both avoid a scan of all records.
+// regionState is the latest state that one region published.
 type regionState struct {
 	version Version
 	partial bool // see [Snapshot.Partial]
 	records map[RecordKey]*Record
-	facts   map[RecordKind]map[RecordKey]*Record
-	places  map[Locality]int
+	facts   map[RecordKind]map[RecordKey]*Record // an index of records by kind, without endpoint sets and health tables
+	places  map[Locality]int                     // the number of endpoints and replicas in each locality
 	size    size
 }
 
@@ -81,7 +78,7 @@ func (r *Reachability) cannotConfirm(region string) bool {
 func New(region, authority string) *Catalog {
 	c := &Catalog{
 		region:   region,
-		records:  regionRecords{region: region, authority: authority, named: authority, regions: map[string]*regionState{}},
+		records:  regionRecords{region: region, authority: authority, nextAuthority: authority, regions: map[string]*regionState{}},
 		services: serviceTable{entries: map[ServiceName]*serviceEntry{}, places: servicesByCluster{}},
 		overlays: map[string]*overlay{},
 		probed:   map[SetKey]map[string]Health{},
@@ -216,8 +213,7 @@ func (c *Catalog) SetReachability(r Reachability, now time.Time) {
 	c.settle(dirty)
 }
 
-// SetBehind records whether this replica lags behind its region, in which case its view of the
-// region may be out of date.
+// SetBehind records whether this replica lags behind its region's log. While it does, the region's backends are stale.
 func (c *Catalog) SetBehind(behind bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -273,8 +269,7 @@ func (c *Catalog) Snapshot(region string) (Snapshot, bool) {
 	return s, true
 }
 
-// Partial reports whether what is known of a region lacks fields; see
-// [Snapshot.Partial].
+// Partial reports whether the known state of a region lacks fields; see [Snapshot.Partial].
 func (c *Catalog) Partial(region string) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -309,8 +304,7 @@ func (c *Catalog) Conditions() *Conditions {
 	return c.cond
 }
 
-// Records calls yield with every record of one kind that the region published,
-// in key order, until it returns false.
+// Records calls yield with every record of one kind that the region published, in key order, until yield returns false.
 func (c *Catalog) Records(region string, kind RecordKind, yield func(*Record) bool) {
 	c.mu.RLock()
 	st := c.records.regions[region]
@@ -333,12 +327,12 @@ type keyedRecord struct {
 }
 
 func (st *regionState) ofKind(kind RecordKind) []keyedRecord {
-	among := st.facts[kind]
-	records := make([]keyedRecord, 0, len(among))
+	candidates := st.facts[kind]
+	records := make([]keyedRecord, 0, len(candidates))
 	if kind == RecordSet || kind == RecordHealth {
-		among = st.records
+		candidates = st.records
 	}
-	for k, r := range among {
+	for k, r := range candidates {
 		if k.Kind() == kind {
 			records = append(records, keyedRecord{k, r})
 		}

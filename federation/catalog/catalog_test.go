@@ -16,6 +16,7 @@ var (
 	checkout = ServiceName{"shop", "checkout"}
 )
 
+// set returns a cluster's export of shop/checkout on port 80, with a healthy endpoint for each ID.
 func set(cluster string, ids ...string) *EndpointSet {
 	s := &EndpointSet{
 		SetKey:    SetKey{cluster, checkout},
@@ -28,6 +29,7 @@ func set(cluster string, ids ...string) *EndpointSet {
 	return s
 }
 
+// resetWest replaces the state of the region west by a snapshot with the sequence number seq, in epoch 1.
 func resetWest(c *Catalog, seq uint64, records ...Record) error {
 	return c.Reset(Snapshot{Region: "west", Version: Version{1, seq}, Records: records}, t0)
 }
@@ -63,6 +65,7 @@ func TestApplyRejectsGap(t *testing.T) {
 	}
 }
 
+// West moves from epoch 1 to epoch 2. A delta cannot cross epochs, even with the next sequence number. Only a snapshot can.
 func TestNewEpochRequiresSnapshot(t *testing.T) {
 	c := New("west", "west")
 	_ = resetWest(c, 5, Record{Set: set("w1", "a")})
@@ -81,6 +84,8 @@ func TestNewEpochRequiresSnapshot(t *testing.T) {
 	}
 }
 
+// Gossip reports endpoint a as unhealthy. The change applies at once, but expires ("lapses") after HealthLapse unless west's
+// replicated state confirms it.
 func TestGossipedHealthLapsesUnlessConfirmed(t *testing.T) {
 	c := New("east", "east")
 	_ = resetWest(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, Record{Set: set("w1", "a", "b")})
@@ -101,6 +106,7 @@ func TestGossipedHealthLapsesUnlessConfirmed(t *testing.T) {
 	if n := len(c.ApplyHealth(healthDelta("a", Unhealthy, 1), t0.Add(HealthLapse))); n != 0 {
 		t.Fatal("a late copy of a lapsed change must not count again")
 	}
+	// West's stream finally confirms the change.
 	_ = c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{
 		{Cluster: &Cluster{Name: "w1", Confirmed: HealthVersion{1, 256, 1}}},
 		{Health: &HealthTable{SetKey: SetKey{"w1", checkout}, Health: map[string]Health{"a": Unhealthy}}},
@@ -110,6 +116,7 @@ func TestGossipedHealthLapsesUnlessConfirmed(t *testing.T) {
 	}
 }
 
+// The registry assigns cluster w1 to west. South publishes endpoints for both w1 and its own cluster s1. Only those of s1 are used.
 func TestOwnershipIgnoresForeignCluster(t *testing.T) {
 	c := New("east", "west")
 	_ = resetWest(c, 1,
@@ -136,6 +143,8 @@ func TestRemovedRegionIsNotServed(t *testing.T) {
 	}
 }
 
+// Two clusters disagree on a service's type, affinity and http port. The older export wins each conflict, and the younger cluster
+// is reported. The metrics port conflicts with nothing, so it is added.
 func TestConflictOldestExportWins(t *testing.T) {
 	old, young := set("w1", "a"), set("w2", "b")
 	young.CreatedAt = t0.Add(time.Hour)
@@ -156,8 +165,11 @@ func TestConflictOldestExportWins(t *testing.T) {
 		}
 		reasons = append(reasons, c.Reason)
 	}
-	if diff := cmp.Diff([]ConflictReason{TypeConflict, SessionAffinityConflict, PortConflict}, reasons); s.Headless || s.AffinitySeconds != 60 || diff != "" {
-		t.Fatalf("expected a ClusterSetIP service with affinity of 60 s, found headless=%v and %d; conflicts: %s", s.Headless, s.AffinitySeconds, diff)
+	if diff := cmp.Diff([]ConflictReason{TypeConflict, SessionAffinityConflict, PortConflict}, reasons); diff != "" {
+		t.Errorf("conflicts (-want +got):\n%s", diff)
+	}
+	if s.Headless || s.AffinitySeconds != 60 {
+		t.Fatalf("expected a ClusterSetIP service with affinity of 60 s, found headless=%v and %d", s.Headless, s.AffinitySeconds)
 	}
 }
 
@@ -212,8 +224,7 @@ type history struct {
 	health    []HealthDelta
 }
 
-// drawHistory generates a region's history: sets are added and removed, health changes are gossiped and committed, and the epoch
-// may change.
+// drawHistory generates a region's history: sets are added and removed, and health changes are gossiped and committed.
 func drawHistory(t *rapid.T) history {
 	var h history
 	source := New("west", "west")
@@ -260,6 +271,8 @@ func drawHistory(t *rapid.T) history {
 	return h
 }
 
+// A catalog receives a region's snapshots, deltas and gossip in any order, with losses and duplicates. Once it has caught up, it must
+// equal a reference catalog that received only the final snapshot and the gossip in order.
 func TestCatalogConvergesDespiteReorderingLossAndDuplicates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := drawHistory(t)
@@ -312,6 +325,8 @@ func indexes(n int) []int {
 	return out
 }
 
+// A gossiped health change expires after HealthLapse unless the region's stream confirms it. While that stream is down, HoldHealth
+// keeps the change, and the period starts again when the stream returns.
 func TestHoldHealthRestartsTheLapse(t *testing.T) {
 	c := New("east", "east")
 	_ = resetWest(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, Record{Set: set("w1", "a", "b")})
@@ -331,7 +346,8 @@ func TestHoldHealthRestartsTheLapse(t *testing.T) {
 	}
 }
 
-// Both sides of a partition can admit a cluster with the same name. The registry gives that name to west.
+// Both sides of a partition can admit a cluster named w1, and the registry gives that name to west. Neither the newer health version
+// of south's w1 nor its deletion may discard the gossiped failure in west's w1.
 func TestGossipedHealthIgnoresAnotherRegionsClusterOfTheSameName(t *testing.T) {
 	c := New("east", "west")
 	_ = resetWest(c, 1,

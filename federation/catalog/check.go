@@ -23,8 +23,7 @@ const (
 // endpoint set, because other regions use it to probe a sample of the endpoints when the
 // region's replicas are unreachable. Checks can be compared with ==.
 type Check struct {
-	// Kind is the protocol as seen by releases that do not know [CheckDetail]; see
-	// [Check.Asks].
+	// Kind is the kind that older releases see, which is TCP whenever Detail is set. [Check.Asks] returns the real kind.
 	Kind CheckKind `json:"kind"`
 	// Port is the name of the service port to probe; empty means the first port.
 	Port string `json:"port,omitempty"`
@@ -44,11 +43,10 @@ type Check struct {
 	Detail CheckDetail `json:"detail,omitzero"`
 }
 
-// CheckDetail holds the check options that require protocol 5. Older replicas read only Kind,
-// which is then [CheckTCP], because a request without these options could report a healthy
-// endpoint as failed.
+// CheckDetail holds the options that were added in version 5 of the peer protocol. Older replicas ignore them, and a request
+// without them could fail on a healthy endpoint. So [Check.Kind] tells those replicas to make a plain TCP check.
 type CheckDetail struct {
-	// Kind is how the check talks over the connection.
+	// Kind is the real kind of the check.
 	Kind CheckKind `json:"kind,omitempty"`
 	// TLS makes the check use TLS, and require a CA-signed certificate for ServerName.
 	TLS bool `json:"tls,omitempty"`
@@ -71,7 +69,7 @@ const (
 	maxCheckText    = 253
 )
 
-// Ask sets the protocol and the options of the check. d may be the zero value.
+// Ask sets the kind and the options of the check. If d has any option, the kind is stored in Detail; see [CheckDetail].
 func (c *Check) Ask(kind CheckKind, d CheckDetail) {
 	c.Kind, c.Detail = kind, CheckDetail{}
 	d.Kind = ""
@@ -81,7 +79,7 @@ func (c *Check) Ask(kind CheckKind, d CheckDetail) {
 	}
 }
 
-// Asks returns the protocol that the check uses.
+// Asks returns the real kind of the check, as set by [Check.Ask].
 func (c *Check) Asks() CheckKind { return cmp.Or(c.Detail.Kind, c.Kind) }
 
 // Plain returns the check without the options that require protocol 5, for older releases.

@@ -2,19 +2,19 @@ package catalog
 
 import "net/netip"
 
-// ClusterOf returns the cluster to which a client's address belongs, or "" if several clusters announce that network. own is the
-// cluster of the replica that asks. It wins such a tie, and is also the result for an address in no known network.
-func (c *Conditions) ClusterOf(client netip.Addr, own string) string {
-	_, network, inside := c.Place(client, own)
-	if inside || !network.IsValid() {
-		return own
+// ClusterOf returns the cluster whose network contains a client's address, or "" if that is ambiguous (see NetworkClusters).
+// localCluster is the cluster of this replica. It is also the result for an address in no known network.
+func (c *Conditions) ClusterOf(client netip.Addr, localCluster string) string {
+	_, network, inLocalCluster := c.Place(client, localCluster)
+	if inLocalCluster || !network.IsValid() {
+		return localCluster
 	}
-	return c.NetworkClusters(own)[network.Masked()]
+	return c.NetworkClusters(localCluster)[network.Masked()]
 }
 
-// NetworkClusters returns the cluster of each client network. If two clusters both announce 10.0.0.0/8, it belongs to own if that is
-// one of them, and otherwise to the one in the region that c.Prefixes names. If both are in that region, its cluster is "".
-func (c *Conditions) NetworkClusters(own string) map[netip.Prefix]string {
+// NetworkClusters returns the cluster of each client network. If two clusters announce the same network, localCluster is
+// preferred, and then the cluster in the region that c.Prefixes names. If both are in that region, the network maps to "".
+func (c *Conditions) NetworkClusters(localCluster string) map[netip.Prefix]string {
 	clusters := make(map[netip.Prefix]string, len(c.Prefixes))
 	for cluster, networks := range c.Networks {
 		for _, n := range networks {
@@ -28,8 +28,8 @@ func (c *Conditions) NetworkClusters(own string) map[netip.Prefix]string {
 			}
 		}
 	}
-	for _, n := range c.Networks[own] {
-		clusters[n.Prefix.Masked()] = own
+	for _, n := range c.Networks[localCluster] {
+		clusters[n.Prefix.Masked()] = localCluster
 	}
 	return clusters
 }

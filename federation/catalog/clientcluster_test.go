@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// The clusters far, near and twin all announce 10.0.0.0/8, and narrow announces a part of it. Cluster d announces nothing.
 func TestClusterOfAClient(t *testing.T) {
 	wide, narrow := netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("10.1.0.0/16")
 	cond := &Conditions{

@@ -10,8 +10,8 @@ import (
 	"github.com/federator/federator/internal/policy/access"
 )
 
-// requireMTLS adds a cluster's requirement to a service's policy. A port requires mTLS if any
-// source says so. A cluster's callers are not merged, because they restrict only its own servers.
+// requireMTLS merges the MTLSPolicy of one cluster into a service's policy. A port requires mTLS if any cluster or admin
+// requires it. The cluster's list of allowed callers is not merged, because it restricts only that cluster's servers.
 func (c *Conditions) requireMTLS(service string, from *access.StoredMTLS) {
 	if c.MTLS == nil {
 		c.MTLS = map[string]*MTLS{}
@@ -28,7 +28,8 @@ func (c *Conditions) requireMTLS(service string, from *access.StoredMTLS) {
 	}
 	merged.Servers = Servers{sortedUnion(merged.Servers.Identities, from.ServerIdentities), sortedUnion(merged.Servers.Ports, from.ServerPorts)}
 	for plain, secure := range from.Redirect {
-		if merged.Redirect[plain] != 0 || merged.Covers(Port{Protocol: TCP, Number: plain}) || !merged.Covers(Port{Protocol: TCP, Number: secure}) {
+		leadsToMTLS := !merged.Covers(Port{Protocol: TCP, Number: plain}) && merged.Covers(Port{Protocol: TCP, Number: secure})
+		if merged.Redirect[plain] != 0 || !leadsToMTLS {
 			continue
 		}
 		if merged.Redirect == nil {
@@ -96,10 +97,10 @@ func checkClustersHaveIdentities(policy, current *MTLS, s *Service, trustDomain 
 // resolveMTLS replaces the names of ports by their numbers.
 func resolveMTLS(spec access.MTLS, s *Service) (*MTLS, error) {
 	policy := &MTLS{}
-	for _, written := range spec.Ports {
-		p, ok := s.tcpPort(written)
+	for _, nameOrNumber := range spec.Ports {
+		p, ok := s.tcpPort(nameOrNumber)
 		if !ok {
-			return nil, fmt.Errorf("%s has no TCP port %s", s.Name, written)
+			return nil, fmt.Errorf("%s has no TCP port %s", s.Name, nameOrNumber)
 		}
 		policy.Ports = sortedUnion(policy.Ports, []uint16{p.Number})
 	}
@@ -126,9 +127,9 @@ func resolveMTLS(spec access.MTLS, s *Service) (*MTLS, error) {
 	return policy, nil
 }
 
-func (s *Service) tcpPort(written string) (Port, bool) {
+func (s *Service) tcpPort(nameOrNumber string) (Port, bool) {
 	for _, p := range s.Ports {
-		if p.Protocol == TCP && (written == p.Name || written == strconv.Itoa(int(p.Number))) {
+		if p.Protocol == TCP && (nameOrNumber == p.Name || nameOrNumber == strconv.Itoa(int(p.Number))) {
 			return p, true
 		}
 	}

@@ -9,18 +9,15 @@ import (
 	"time"
 )
 
-// KindClusterPolicy is the kind of policies that users of a Kubernetes cluster
-// write for services of their namespace. Spec is a [ClusterPolicy], named by its
-// [PolicyOrigin].
+// KindClusterPolicy is the kind of the failover policies that users of a Kubernetes cluster write for their services.
+// Spec is a [ClusterPolicy], named by its [PolicyOrigin].
 const KindClusterPolicy ObjectKind = "clusterpolicy"
 
 const (
-	// MaxOriginName limits the last part of a [PolicyOrigin], and MaxOrigin the whole of it,
-	// in bytes. Regions reject objects with longer names.
+	// MaxOriginName limits the name in a [PolicyOrigin], and MaxOrigin its whole string, in bytes. Regions reject longer ones.
 	MaxOriginName = 63
 	MaxOrigin     = 253
-	// MaxClusterPolicy limits the JSON of a [ClusterPolicy], in bytes. It is half of the limit
-	// for an object.
+	// MaxClusterPolicy limits the JSON of a [ClusterPolicy], in bytes.
 	MaxClusterPolicy = MaxSpec / 2
 )
 
@@ -67,7 +64,8 @@ type ClusterPolicy struct {
 	Policy    Policy    `json:"policy"`
 }
 
-// PolicyClaim is a cluster's policy as stored in one object of the federation.
+// PolicyClaim is one cluster's candidate for the policy of a service. Several clusters can write a policy for the same
+// service, and [JudgePolicies] chooses among them.
 type PolicyClaim struct {
 	PolicyOrigin
 	ClusterPolicy
@@ -118,12 +116,12 @@ const (
 type PolicyStanding struct {
 	PolicyClaim
 	Standing Standing
-	Winner   PolicyOrigin
+	Winner   PolicyOrigin // the policy that takes effect instead; set only with StandsBehindOlder
 	// Rules are the export rules that match the service. They are set only if the claim is refused.
 	Rules []string
 }
 
-// PolicyLaw holds the inputs that decide between claims.
+// PolicyLaw holds the lookups with which [JudgePolicies] decides whether a claim is permitted or overridden.
 type PolicyLaw struct {
 	// Owns reports whether a cluster is the region's.
 	Owns func(region, cluster string) bool
@@ -160,7 +158,7 @@ func JudgePolicies(claims []PolicyClaim, law PolicyLaw) []PolicyStanding {
 		p := &out[i]
 		best := oldest[p.About()]
 		switch {
-		case p.Standing != "":
+		case p.Standing != "": // found foreign or refused above
 		case law.Operator(p.About()):
 			p.Standing = StandsBehindOperator
 		case p == best:
@@ -202,8 +200,7 @@ func (b *policyStore) read(objects []*Object) []PolicyClaim {
 	return claims
 }
 
-// noteClusterPolicies adds the policies of clusters to those of operators, which must be
-// present already.
+// noteClusterPolicies adds the winning policies of clusters to cond.Policies, which must already have those of operators.
 func (c *Catalog) noteClusterPolicies(objects []*Object, cond *Conditions) {
 	claims := c.policies.read(objects)
 	c.policies.standings = nil

@@ -43,6 +43,8 @@ func permissiveLaw() PolicyLaw {
 	}
 }
 
+// Of the policies that clusters write for a service, the oldest permitted one takes effect, unless an operator has set a policy.
+// West owns the clusters w1 and w2, and east owns e1. The last argument of newClaim is the creation time in minutes.
 func TestJudgePolicies(t *testing.T) {
 	old, young := newClaim("west", "w1/shop/old", "checkout", 1), newClaim("east", "e1/shop/young", "checkout", 2)
 	other := newClaim("east", "e1/shop/other", "cart", 3)
@@ -137,6 +139,7 @@ func TestJudgePolicies(t *testing.T) {
 	}
 }
 
+// Shuffling random cluster policies must not change their statuses, and at most one policy of each service is in force.
 func TestJudgePoliciesIsOrderIndependent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var claims []PolicyClaim
@@ -200,30 +203,31 @@ func wantInForce(t *testing.T, c *Catalog, want effectivePolicy) {
 // west; an operator's; and none, after the operator's and east's are deleted.
 func TestClusterPolicyAppliesToWholeFederation(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
-	mine, theirs := newClaim("west", "w1/shop/old", "checkout", 1), newClaim("east", "e1/shop/young", "checkout", 2)
+	ofWest, ofEast := newClaim("west", "w1/shop/old", "checkout", 1), newClaim("east", "e1/shop/young", "checkout", 2)
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
-	publishInEast(claimObject(theirs, 1, false))
+	publishInEast(claimObject(ofEast, 1, false))
 	if !w.Take().Conditions {
-		t.Error("expected the watch to tell of it")
+		t.Error("the watch does not report that the conditions changed")
 	}
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"east"}, Origin: PolicyOrigin{"e1", "shop", "young"}})
-	publishInEast(claimObject(mine, 1, false)) // east forwards its adopted copy
+	publishInEast(claimObject(ofWest, 1, false)) // east forwards its adopted copy
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"west"}, Origin: PolicyOrigin{"w1", "shop", "old"}})
 	publishInEast(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:east"}))
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"east"}, Origin: PolicyOrigin{"e1", "shop", "young"}})
-	want := []PolicyStanding{{PolicyClaim: theirs, Standing: StandsInForce}, {PolicyClaim: mine, Standing: StandsRefused, Rules: []string{"shop"}}}
+	want := []PolicyStanding{{PolicyClaim: ofEast, Standing: StandsInForce}, {PolicyClaim: ofWest, Standing: StandsRefused, Rules: []string{"shop"}}}
 	if diff := cmp.Diff(want, c.ClusterPolicies()); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 	operators, _ := json.Marshal(Policy{RegionOrder: []string{"operators"}})
 	publishInEast(Record{Object: &Object{ObjectKey: ObjectKey{KindPolicy, "shop/checkout"}, Version: ObjectVersion{1, 1, "east"}, Spec: operators}})
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"operators"}})
-	publishInEast(Record{Object: &Object{ObjectKey: ObjectKey{KindPolicy, "shop/checkout"}, Version: ObjectVersion{2, 2, "east"}, Deleted: true}}, claimObject(theirs, 2, true))
+	publishInEast(Record{Object: &Object{ObjectKey: ObjectKey{KindPolicy, "shop/checkout"}, Version: ObjectVersion{2, 2, "east"}, Deleted: true}}, claimObject(ofEast, 2, true))
 	wantInForce(t, c, effectivePolicy{})
 }
 
+// A cluster's policy stops applying when the region that wrote it no longer owns the cluster.
 func TestClusterPolicyEndsWithClusterOwnership(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
 	publishInEast(claimObject(newClaim("east", "e1/shop/young", "checkout", 2), 1, false))
@@ -235,14 +239,22 @@ func TestClusterPolicyEndsWithClusterOwnership(t *testing.T) {
 	}
 	wantInForce(t, c, effectivePolicy{})
 	if s := c.ClusterPolicies(); len(s) != 1 || s[0].Standing != StandsForeign {
-		t.Errorf("expected it to be foreign, found %v", s)
+		t.Errorf("got statuses %v, want one policy with the status %q", s, StandsForeign)
 	}
 }
 
 func TestParsePolicyOrigin(t *testing.T) {
 	for text, ok := range map[string]bool{
-		"us-1/shop/checkout": true, "us-1.acme/shop/checkout.v2": true, "us-1/shop": false, "us-1/shop/a/b": false, "": false,
-		"us-1/Shop/a": false, "us-1/shop/.a": false, "us-1/shop/" + strings.Repeat("a", 64): false, "-/shop/a": false,
+		"us-1/shop/checkout":         true,
+		"us-1.acme/shop/checkout.v2": true,
+		"us-1/shop":                  false,
+		"us-1/shop/a/b":              false,
+		"":                           false,
+		"us-1/Shop/a":                false,
+		"us-1/shop/.a":               false,
+		"-/shop/a":                   false,
+
+		"us-1/shop/" + strings.Repeat("a", MaxOriginName+1): false,
 	} {
 		o, err := ParsePolicyOrigin(text)
 		if (err == nil) != ok || ok && o.String() != text {

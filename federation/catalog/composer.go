@@ -30,7 +30,8 @@ type composer struct {
 	failback    failbackIndex
 }
 
-// serve rebuilds the services that a change affects, and adds them to d.services.
+// serve first adds to d.services every service that a change affects indirectly, such as one whose route leads to a changed
+// backend. It then rebuilds what clients see of all those services.
 func (m *composer) serve(d *dirty, rules *ExportRules, cond *Conditions, now time.Time) {
 	before := m.cond
 	m.rules = rules
@@ -70,7 +71,8 @@ func (m *composer) serve(d *dirty, rules *ExportRules, cond *Conditions, now tim
 	evacuationsChanged := m.updateEvacuations(d)
 	holdsChanged := m.updateFailback(d)
 	for name := range d.services {
-		m.services.setServed(name, m.withExclusions(m.withDemand(m.withRollout(name, m.withTraffic(name, m.stableService(name))))))
+		routed := m.withTraffic(name, m.stableService(name))
+		m.services.setServed(name, m.withExclusions(m.withDemand(m.withRollout(name, routed))))
 	}
 	if evacuationsChanged || holdsChanged {
 		m.updateAllExclusions(d)
@@ -87,12 +89,13 @@ func (m *composer) changedBackends(d *dirty, before *Conditions) []ServiceName {
 	if before == m.cond || !d.mtls {
 		return names
 	}
+	// Compare in both directions, to find removed policies as well as added ones.
 	for _, pair := range [][2]map[string]*MTLS{{before.MTLS, m.cond.MTLS}, {m.cond.MTLS, before.MTLS}} {
-		for written, policy := range pair[0] {
-			if other := pair[1][written]; other != nil && slices.Equal(policy.Ports, other.Ports) {
+		for service, policy := range pair[0] {
+			if other := pair[1][service]; other != nil && slices.Equal(policy.Ports, other.Ports) {
 				continue
 			}
-			if name, err := ParseServiceName(written); err == nil {
+			if name, err := ParseServiceName(service); err == nil {
 				names = append(names, name)
 				addSubjects(m.traffic.bySubject[traffic.Name(name)], d.services)
 			}
@@ -121,8 +124,7 @@ func serviceOf(name ServiceName, backends []Backend) *Service {
 	return s
 }
 
-// withTraffic returns a service with its routes and policies, and records their statuses. s is nil
-// if the service is not exported.
+// withTraffic returns a service with its routes and policies, and records their statuses. s is nil if it is not exported.
 func (m *composer) withTraffic(name ServiceName, s *Service) *Service {
 	objects := m.traffic.concerning(name)
 	defaults := m.cond.Defaults.Traffic(m.cond.Region, name.Namespace)
@@ -171,37 +173,36 @@ func (m *composer) withTraffic(name ServiceName, s *Service) *Service {
 	return &routed
 }
 
-// version returns the endpoints of a route's backend that may serve requests to parent, the service that clients call. It may be
-// nil.
+// version returns the endpoints of the route backend t that may serve requests to parent, the service that clients call, or nil.
 func (m *composer) version(parent *Service, t traffic.Target) *Service {
 	name := ServiceName(t.Service)
-	all := cmp.Or(m.activeBackend(name), m.inService(name))
+	backend := cmp.Or(m.activeBackend(name), m.inService(name))
 	if name == parent.Name {
-		all = parent
+		backend = parent
 	}
-	return m.versionAmong(parent, t, all)
+	return m.versionAmong(parent, t, backend)
 }
 
-// versionAmong is like [composer.version], for a backend that has the endpoints of all, which may be nil.
-func (m *composer) versionAmong(parent *Service, t traffic.Target, all *Service) *Service {
-	if all == nil {
+// versionAmong is like [composer.version], but the caller supplies the backend's service, which may be nil.
+func (m *composer) versionAmong(parent *Service, t traffic.Target, backend *Service) *Service {
+	if backend == nil {
 		return nil
 	}
 	name := ServiceName(t.Service)
 	var backends []Backend
-	for _, b := range all.Backends {
+	for _, b := range backend.Backends {
 		if t.Cluster != "" && t.Cluster != b.Set.Cluster {
 			continue
 		}
 		if b.Set.Unexported {
-			// An unexported set falls under the parent's export rule. To serve more than its own cluster's share of the parent, it
-			// must also pass the rules for its own name.
-			own := slices.IndexFunc(parent.Backends, func(p Backend) bool { return p.Set.Cluster == b.Set.Cluster })
-			if own < 0 || t.Cluster == "" && m.rules.refusing(m.rules.matching(name), b.Region, b.Set.Cluster) != nil {
+			// An unexported set may serve only if its cluster exports the parent. If the route is not limited to that cluster, the
+			// export rules must also allow the backend's own name.
+			sameCluster := slices.IndexFunc(parent.Backends, func(p Backend) bool { return p.Set.Cluster == b.Set.Cluster })
+			if sameCluster < 0 || t.Cluster == "" && m.rules.refusing(m.rules.matching(name), b.Region, b.Set.Cluster) != nil {
 				continue
 			}
 			inheriting := *b.Set
-			inheriting.Identities = parent.Backends[own].Set.Identities
+			inheriting.Identities = parent.Backends[sameCluster].Set.Identities
 			b.Set = &inheriting
 		}
 		backends = append(backends, b)

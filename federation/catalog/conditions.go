@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// buildConditions returns new conditions. They share the policies with the current ones, unless the
-// change affects those.
+// buildConditions derives new [Conditions], the inputs of a resolution other than the service, after the change d. Each note
+// method fills in one part. Policies are reused from the current conditions unless d affects their kinds.
 func (c *Catalog) buildConditions(d *dirty) *Conditions {
 	cond := &Conditions{
 		Region:        c.region,
@@ -66,7 +66,7 @@ func (c *Catalog) noteCluster(region string, r *Record, cond *Conditions) {
 	if c.gateways.topology.Remote(region) {
 		prefixes = nil
 	}
-	// Two regions can name one cluster until the registry is known.
+	// Until the registry is known, mayWrite accepts every region, so two regions can claim the same cluster.
 	if other, known := cond.ClusterRegion[r.Cluster.Name]; !known || c.takesPrecedence(Locality{Region: region}, Locality{Region: other}) {
 		cond.ClusterRegion[r.Cluster.Name], cond.Networks[r.Cluster.Name] = region, prefixes
 	}
@@ -80,8 +80,9 @@ func (c *Catalog) noteCluster(region string, r *Record, cond *Conditions) {
 
 // takesPrecedence decides between two localities that announce the same network: the local region wins, then the first by name.
 func (c *Catalog) takesPrecedence(a, b Locality) bool {
-	if own := a.Region == c.region; own != (b.Region == c.region) {
-		return own
+	aIsLocal, bIsLocal := a.Region == c.region, b.Region == c.region
+	if aIsLocal != bIsLocal {
+		return aIsLocal
 	}
 	return a.Compare(b) < 0
 }
@@ -128,7 +129,7 @@ func (c *Catalog) noteEvacuations(cond *Conditions) {
 	}
 }
 
-// objectVersionKey identifies one version of an object, to remember when it was learned.
+// objectVersionKey identifies one version of an object, as the key of a cache.
 type objectVersionKey struct {
 	ObjectKey
 	ObjectVersion

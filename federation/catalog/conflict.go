@@ -24,8 +24,7 @@ const (
 	TrafficDistributionConflict   ConflictReason = "TrafficDistributionConflict"
 )
 
-// Conflict is one property of a service on which the export of a cluster lost
-// against an older one.
+// Conflict is a property of a service on which a cluster's export disagrees with an older export, which takes precedence.
 type Conflict struct {
 	Reason ConflictReason
 	// Cluster is the cluster whose export lost.
@@ -37,9 +36,8 @@ type Conflict struct {
 // String returns the message.
 func (c Conflict) String() string { return c.Message }
 
-// mergeProperties applies KEP-1645's conflict rule: the oldest export decides
-// properties that cannot be united; ports are united by name, then by protocol
-// and number.
+// mergeProperties sets a service's ports and properties from its backends, by the rules of KEP-1645. The service gets the
+// union of the ports. The oldest export decides every other property, and between ports that share a name or a number.
 func mergeProperties(s *Service) {
 	byAge := make([]*EndpointSet, len(s.Backends))
 	for i := range s.Backends {
@@ -133,22 +131,22 @@ func affinity(seconds uint32) string {
 }
 
 func (s *Service) mergePort(p Port, set *EndpointSet) {
-	for _, have := range s.Ports {
-		same := have.Protocol == p.Protocol && have.Number == p.Number
+	for _, older := range s.Ports {
+		sameNumber := older.Protocol == p.Protocol && older.Number == p.Number
 		switch {
-		case have.Name == p.Name && same && have.AppProtocol == p.AppProtocol:
+		case older.Name == p.Name && sameNumber && older.AppProtocol == p.AppProtocol:
 			return
-		case have.Name == p.Name && same:
+		case older.Name == p.Name && sameNumber:
 			s.conflict(PortConflict, set, "cluster %s exports port %q with application protocol %q, but an older export sets %q and takes precedence",
-				set.Cluster, p.Name, p.AppProtocol, have.AppProtocol)
+				set.Cluster, p.Name, p.AppProtocol, older.AppProtocol)
 			return
-		case have.Name == p.Name:
+		case older.Name == p.Name:
 			s.conflict(PortConflict, set, "cluster %s exports port %q as %d/%s, but an older export sets %d/%s and takes precedence",
-				set.Cluster, p.Name, p.Number, p.Protocol, have.Number, have.Protocol)
+				set.Cluster, p.Name, p.Number, p.Protocol, older.Number, older.Protocol)
 			return
-		case same:
+		case sameNumber:
 			s.conflict(PortConflict, set, "cluster %s names port %d/%s %q, but an older export names it %q and takes precedence",
-				set.Cluster, p.Number, p.Protocol, p.Name, have.Name)
+				set.Cluster, p.Number, p.Protocol, p.Name, older.Name)
 			return
 		}
 	}

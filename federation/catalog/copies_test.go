@@ -37,6 +37,8 @@ func (f copyFeeder) publishCopy(holder string, generation uint64) {
 	}
 }
 
+// Region a writes a policy, and b and c forward the same version. Conditions returns a new pointer after each rebuild, so the
+// pointer must stay the same.
 func TestForwardedCopiesOfAWriteRebuildNothing(t *testing.T) {
 	f := newCopyFeeder(t.Fatal, "a", "b", "c")
 	for generation := uint64(1); generation <= 2; generation++ {
@@ -50,6 +52,8 @@ func TestForwardedCopiesOfAWriteRebuildNothing(t *testing.T) {
 	}
 }
 
+// The catalog skips copies that repeat the effective version of an object. After any sequence of copies, its result must still equal
+// that of objects.winner, which evaluates all copies again.
 func TestSkippingRepeatedCopiesLeavesTheSameWinner(t *testing.T) {
 	holders := []string{"own", "a", "b", "c"}
 	rapid.Check(t, func(t *rapid.T) {
@@ -61,8 +65,11 @@ func TestSkippingRepeatedCopiesLeavesTheSameWinner(t *testing.T) {
 			f.publishCopy(rapid.SampledFrom(holders).Draw(t, "holder"), rapid.Uint64Range(0, 3).Draw(t, "generation"))
 			got, unsigned := f.Object(copiedPolicy), len(f.UnsignedCopies())
 			want := f.objects.winner(copiedPolicy)
-			if (got == nil) != (want == nil) || got != nil && got.Version != want.Version || unsigned != len(f.UnsignedCopies()) {
+			if (got == nil) != (want == nil) || got != nil && got.Version != want.Version {
 				t.Fatalf("got %v, want %v", got, want)
+			}
+			if after := len(f.UnsignedCopies()); after != unsigned {
+				t.Fatalf("got %d unsigned copies, but %d after the full evaluation", unsigned, after)
 			}
 		}
 	})
@@ -79,13 +86,21 @@ func TestSizeFollowsSnapshotsDeltasAndRemovals(t *testing.T) {
 			t.Fatalf("got %d sets and %d endpoints, want %+v: %v", sets, endpoints, want, err)
 		}
 	}
-	expect(c.Reset(Snapshot{Region: "eu", Version: Version{Epoch: 1, Seq: 1}, Records: []Record{set("a", 2), set("b", 3)}}, time.Time{}), size{sets: 2, endpoints: 5})
-	expect(c.Apply(Delta{Region: "eu", Version: Version{Epoch: 1, Seq: 2}, Upserts: []Record{set("a", 4)}, Deletes: []RecordKey{gone.Key()}}, time.Time{}), size{sets: 1, endpoints: 4})
-	expect(c.Reset(Snapshot{Region: "eu", Version: Version{Epoch: 1, Seq: 9}, Records: []Record{set("a", 4), set("c", 1)}}, time.Time{}), size{sets: 2, endpoints: 5})
+	first := Snapshot{Region: "eu", Version: Version{Epoch: 1, Seq: 1}, Records: []Record{set("a", 2), set("b", 3)}}
+	expect(c.Reset(first, time.Time{}), size{sets: 2, endpoints: 2 + 3})
+
+	delta := Delta{Region: "eu", Version: Version{Epoch: 1, Seq: 2}, Upserts: []Record{set("a", 4)}, Deletes: []RecordKey{gone.Key()}}
+	expect(c.Apply(delta, time.Time{}), size{sets: 1, endpoints: 4})
+
+	second := Snapshot{Region: "eu", Version: Version{Epoch: 1, Seq: 9}, Records: []Record{set("a", 4), set("c", 1)}}
+	expect(c.Reset(second, time.Time{}), size{sets: 2, endpoints: 4 + 1})
+
 	c.Forget("eu")
 	expect(nil, size{sets: 0, endpoints: 0})
 }
 
+// Region a holds generation 2 of a policy. UnadoptedObjects lists the policy unless the local region, "own", is known to store
+// exactly that generation.
 func TestUnadoptedObjects(t *testing.T) {
 	f := newCopyFeeder(t.Fatal, "own", "a")
 	expect := func(when string, local Version, want int) {

@@ -10,14 +10,18 @@ import (
 // sizedCatalog has the same services and policies in every cluster of region east.
 type sizedCatalog struct {
 	*Catalog
+	size     catalogSize
+	sequence uint64
+}
+
+type catalogSize struct {
 	clusters, services, policies int
-	sequence                     uint64
 }
 
 func sizedName(i int) ServiceName { return ServiceName{"shop", fmt.Sprint("service-", i)} }
 
-func newSizedCatalog(tb testing.TB, clusters, services, policies int) *sizedCatalog {
-	c := &sizedCatalog{Catalog: New("west", "west"), clusters: clusters, services: services, policies: policies}
+func newSizedCatalog(tb testing.TB, size catalogSize) *sizedCatalog {
+	c := &sizedCatalog{Catalog: New("west", "west"), size: size}
 	if err := c.Reset(c.snapshot(), t0); err != nil {
 		tb.Fatal(err)
 	}
@@ -28,16 +32,16 @@ func newSizedCatalog(tb testing.TB, clusters, services, policies int) *sizedCata
 func (c *sizedCatalog) snapshot() Snapshot {
 	c.sequence++
 	s := Snapshot{Region: "east", Version: Version{1, c.sequence}}
-	for i := range c.clusters {
+	for i := range c.size.clusters {
 		cluster := fmt.Sprint("e", i)
 		s.Records = append(s.Records, Record{Cluster: &Cluster{Name: cluster}})
-		for j := range c.services {
+		for j := range c.size.services {
 			one := set(cluster, "a", "b")
 			one.Service = sizedName(j)
 			s.Records = append(s.Records, Record{Set: one})
 		}
 	}
-	for i := range c.policies {
+	for i := range c.size.policies {
 		s.Records = append(s.Records, jsonRecord(string(KindPolicy), sizedName(i).String(), Policy{}), jsonRecord(string(KindMTLS), sizedName(i).String(), MTLS{}))
 	}
 	return s
@@ -77,8 +81,10 @@ var sizedOperations = map[string]func(*sizedCatalog){
 	"advance":          func(c *sizedCatalog) { c.Advance(t0) },
 }
 
+// A small change must allocate about as much in a catalog that is 50 times as large. The margin allows for noise.
 func TestAllocationsDoNotGrowWithTheCatalog(t *testing.T) {
-	small, large := newSizedCatalog(t, 1, 10, 10), newSizedCatalog(t, 1, 500, 500)
+	small := newSizedCatalog(t, catalogSize{clusters: 1, services: 10, policies: 10})
+	large := newSizedCatalog(t, catalogSize{clusters: 1, services: 500, policies: 500})
 	for name, operation := range sizedOperations {
 		base := testing.AllocsPerRun(20, func() { operation(small) })
 		if got := testing.AllocsPerRun(20, func() { operation(large) }); got > 1.2*base+5 {
@@ -87,8 +93,10 @@ func TestAllocationsDoNotGrowWithTheCatalog(t *testing.T) {
 	}
 }
 
+// A change in one of a service's 100 clusters must not rebuild the other 99 backends, which would take far more than 10 allocations.
 func TestChangeInOneClusterReusesTheOtherBackends(t *testing.T) {
-	single, shared := newSizedCatalog(t, 1, 1, 0), newSizedCatalog(t, 100, 1, 0)
+	single := newSizedCatalog(t, catalogSize{clusters: 1, services: 1})
+	shared := newSizedCatalog(t, catalogSize{clusters: 100, services: 1})
 	for _, name := range []string{"health change", "set change"} {
 		base := testing.AllocsPerRun(20, func() { sizedOperations[name](single) })
 		if got := testing.AllocsPerRun(20, func() { sizedOperations[name](shared) }); got > base+10 {
@@ -97,8 +105,9 @@ func TestChangeInOneClusterReusesTheOtherBackends(t *testing.T) {
 	}
 }
 
+// A new snapshot differs from the previous one in a single address of service 0. No other service may be rebuilt or reported.
 func TestResetReportsOnlyTheServicesThatChanged(t *testing.T) {
-	c := newSizedCatalog(t, 2, 20, 5)
+	c := newSizedCatalog(t, catalogSize{clusters: 2, services: 20, policies: 5})
 	w, before := c.Watch(), c.Service(sizedName(1))
 	defer w.Close()
 	w.Take()
@@ -116,9 +125,9 @@ func TestResetReportsOnlyTheServicesThatChanged(t *testing.T) {
 	}
 }
 
-// A watch normally lists at most maxNoted services. This catalog has more than twice as many, so it lists maxNoted+1 too.
+// A watch lists changed services by name, up to maxNoted or half of the catalog, whichever is more. Beyond that it reports All.
 func TestWatchListsUpToHalfOfALargeCatalog(t *testing.T) {
-	c := newSizedCatalog(t, 1, 2*maxNoted+100, 0)
+	c := newSizedCatalog(t, catalogSize{clusters: 1, services: 2*maxNoted + 100})
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
@@ -134,17 +143,21 @@ func TestWatchListsUpToHalfOfALargeCatalog(t *testing.T) {
 
 func (c *sizedCatalog) snapshotOfSets() []Record {
 	s, _ := c.Snapshot("east")
-	return s.Records[c.clusters:]
+	return s.Records[c.size.clusters:]
 }
 
 func BenchmarkOperations(b *testing.B) {
-	for _, size := range [][3]int{{1, 1000, 0}, {1, 100_000, 2000}, {100, 10, 0}} {
-		if testing.Short() && size[1] > 1000 {
+	for _, size := range []catalogSize{
+		{clusters: 1, services: 1000},
+		{clusters: 1, services: 100_000, policies: 2000},
+		{clusters: 100, services: 10},
+	} {
+		if testing.Short() && size.services > 1000 {
 			continue
 		}
-		c := newSizedCatalog(b, size[0], size[1], size[2])
+		c := newSizedCatalog(b, size)
 		for name, operation := range sizedOperations {
-			b.Run(fmt.Sprintf("%s/clusters=%d/services=%d", name, size[0], size[1]), func(b *testing.B) {
+			b.Run(fmt.Sprintf("%s/clusters=%d/services=%d", name, size.clusters, size.services), func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
 					operation(c)

@@ -18,7 +18,7 @@ var serverPolicyKinds = func() []ObjectKind {
 	return kinds
 }()
 
-// defaultsStore holds the decoded policies for namespaces and for the federation.
+// defaultsStore caches the decoded defaults, which are the policies for a whole namespace or for the federation.
 type defaultsStore struct {
 	decoded map[objectVersionKey]*defaults.Object
 	set     *defaults.Set
@@ -53,14 +53,14 @@ func (c *Catalog) noteDefaults(cond *Conditions) {
 // port requires mTLS in all of them. Sidecars need no such policy, because they always use mTLS to each other.
 func (c *Catalog) applyStrictDefaults(d *dirty) {
 	names := maps.Keys(d.services)
-	if d.mtls {
+	if d.mtls { // the policies were rebuilt, so every service must be checked again
 		c.defaults.written = c.cond.MTLS
 		names = maps.Keys(c.services.entries)
 	}
 	if !c.cond.Defaults.AnyStrict() {
 		return
 	}
-	var next map[string]*MTLS
+	var next map[string]*MTLS // a copy of c.cond.MTLS, made at the first change because readers share the original
 	for name := range names {
 		key := name.String()
 		policy := withStrictPorts(c.services.published(name), c.defaults.written[key], c.cond.Defaults)
@@ -95,7 +95,11 @@ func withStrictPorts(s *Service, written *MTLS, set *defaults.Set) *MTLS {
 	}
 	var added []uint16
 	for _, b := range s.Backends {
-		if len(b.Set.Identities) == 0 || b.Set.HasSidecars() && !slices.ContainsFunc(b.Set.Endpoints, lacksSidecar) {
+		if len(b.Set.Identities) == 0 {
+			continue
+		}
+		onlySidecars := b.Set.HasSidecars() && !slices.ContainsFunc(b.Set.Endpoints, lacksSidecar)
+		if onlySidecars {
 			continue
 		}
 		for _, p := range b.Set.Ports {

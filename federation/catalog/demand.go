@@ -5,8 +5,7 @@ import "slices"
 // Demand is the rate at which the clients in one locality call a service, wherever their requests go.
 type Demand struct {
 	Client Locality
-	// Version is the backend that a route or a rollout sends the requests to. It is the zero value for
-	// the service itself.
+	// Version is the backend to which a route or a rollout sends the requests, or zero for the service itself.
 	Version           ServiceName
 	RequestsPerSecond uint32
 }

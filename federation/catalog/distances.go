@@ -10,9 +10,8 @@ import (
 // Its Spec is a [Distances], and it is named after the region that measured them.
 const KindDistances ObjectKind = "distances"
 
-// Distances are the round-trip times from one region to the others. Each region publishes its
-// own. All replicas can then rank regions by their distance from the client, and reach the
-// same result.
+// Distances are the round-trip times from one region to the other regions. Each region publishes its measurements, so that all
+// replicas rank the regions in the same order for a given client.
 type Distances struct {
 	RTT map[string]Duration `json:"rtt"`
 }
@@ -30,17 +29,16 @@ func (c *Conditions) DistancesFrom(region string) (rtt map[string]time.Duration,
 	return c.RTT, c.Region
 }
 
-// published reads the distances that the regions have published. Distances are taken to be
-// symmetric. If a region has published none to another, because it is new or runs an older
-// release, the reverse measurement is used.
-func (all *objects) published() map[string]map[string]time.Duration {
-	if all.distances != nil {
-		return all.distances
+// published returns the published round-trip times by source and destination region, and caches them. If A has published
+// no time to B, because A is new or runs an older release, the time from B to A is used.
+func (cache *objects) published() map[string]map[string]time.Duration {
+	if cache.distances != nil {
+		return cache.distances
 	}
 	out := map[string]map[string]time.Duration{}
 	decoded := map[*Object]map[string]time.Duration{}
-	for _, o := range all.ofKind(KindDistances) {
-		d, known := all.decodedDistances[o]
+	for _, o := range cache.ofKind(KindDistances) {
+		d, known := cache.decodedDistances[o]
 		if !known {
 			d = o.Distances()
 		}
@@ -49,7 +47,7 @@ func (all *objects) published() map[string]map[string]time.Duration {
 			out[o.Name] = d
 		}
 	}
-	all.decodedDistances = decoded
+	cache.decodedDistances = decoded
 	reversed := map[string]map[string]time.Duration{}
 	for from, roundTrips := range out {
 		for to, rtt := range roundTrips {
@@ -65,12 +63,11 @@ func (all *objects) published() map[string]map[string]time.Duration {
 		maps.Copy(roundTrips, out[from]) // out[from] is cached and must not be modified
 		out[from] = roundTrips
 	}
-	all.distances = out
+	cache.distances = out
 	return out
 }
 
-// Distances decodes an object of [KindDistances]. It returns nil unless the object holds a
-// region's own measurements.
+// Distances decodes an object of [KindDistances]. It returns nil unless the region in the object's name wrote it.
 func (o *Object) Distances() map[string]time.Duration {
 	if o.Kind != KindDistances || o.Deleted || o.Version.Region != o.Name {
 		return nil

@@ -26,21 +26,42 @@ func TestDistancesFromClientRegion(t *testing.T) {
 	forged.Object.Version = ObjectVersion{Generation: 9, Region: "asia"}
 	unreadable := distancesRecord("west", nil)
 	unreadable.Object.Spec = []byte(`{"rtt":{"asia":"near"}}`)
+	type millis = map[string]int
+	westToAsia := distancesRecord("west", millis{"asia": 90})
+	local := roundTrips{"asia": 50 * ms, "west": 60 * ms}
 	for name, tt := range map[string]struct {
 		records                  []Record
 		clientRegion, measuredIn string
 		want                     roundTrips
 	}{
-		"published":                              {[]Record{distancesRecord("west", map[string]int{"asia": 90, "east": 60})}, "west", "west", roundTrips{"asia": 90 * ms, "east": 60 * ms}},
-		"unpublished uses the reverse direction": {[]Record{distancesRecord("west", map[string]int{"asia": 90}), distancesRecord("east", map[string]int{"asia": 70})}, "asia", "asia", roundTrips{"west": 90 * ms, "east": 70 * ms}},
-		"the region's own measurement wins":      {[]Record{distancesRecord("west", map[string]int{"asia": 90}), distancesRecord("asia", map[string]int{"west": 95, "east": 70})}, "west", "west", roundTrips{"asia": 90 * ms}},
-		"one that is new to the region":          {[]Record{distancesRecord("west", map[string]int{"asia": 90}), distancesRecord("new", map[string]int{"west": 30})}, "west", "west", roundTrips{"asia": 90 * ms, "new": 30 * ms}},
-		"no data uses the local measurements":    {nil, "west", "east", roundTrips{"asia": 50 * ms, "west": 60 * ms}},
-		"the own region, not published":          {nil, "east", "east", roundTrips{"asia": 50 * ms, "west": 60 * ms}},
-		"the own region, in part":                {[]Record{distancesRecord("east", map[string]int{"asia": 55})}, "east", "east", roundTrips{"asia": 55 * ms, "west": 60 * ms}},
-		"written by another region":              {[]Record{forged}, "west", "east", roundTrips{"asia": 50 * ms, "west": 60 * ms}},
-		"unreadable":                             {[]Record{unreadable}, "west", "east", roundTrips{"asia": 50 * ms, "west": 60 * ms}},
-		"out of bounds, and to itself":           {[]Record{distancesRecord("west", map[string]int{"asia": -1, "far": 61_000, "west": 5, "east": 60})}, "west", "west", roundTrips{"east": 60 * ms}},
+		"published": {
+			records:      []Record{distancesRecord("west", millis{"asia": 90, "east": 60})},
+			clientRegion: "west", measuredIn: "west", want: roundTrips{"asia": 90 * ms, "east": 60 * ms},
+		},
+		"unpublished uses the reverse direction": {
+			records:      []Record{westToAsia, distancesRecord("east", millis{"asia": 70})},
+			clientRegion: "asia", measuredIn: "asia", want: roundTrips{"west": 90 * ms, "east": 70 * ms},
+		},
+		"the region's own measurement wins": {
+			records:      []Record{westToAsia, distancesRecord("asia", millis{"west": 95, "east": 70})},
+			clientRegion: "west", measuredIn: "west", want: roundTrips{"asia": 90 * ms},
+		},
+		"the reverse direction fills a gap": {
+			records:      []Record{westToAsia, distancesRecord("new", millis{"west": 30})},
+			clientRegion: "west", measuredIn: "west", want: roundTrips{"asia": 90 * ms, "new": 30 * ms},
+		},
+		"local measurements fill a gap of the local region": {
+			records:      []Record{distancesRecord("east", millis{"asia": 55})},
+			clientRegion: "east", measuredIn: "east", want: roundTrips{"asia": 55 * ms, "west": 60 * ms},
+		},
+		"times out of bounds and to the region itself are dropped": {
+			records:      []Record{distancesRecord("west", millis{"asia": -1, "far": 61_000, "west": 5, "east": 60})},
+			clientRegion: "west", measuredIn: "west", want: roundTrips{"east": 60 * ms},
+		},
+		"no data for another region":   {clientRegion: "west", measuredIn: "east", want: local},
+		"no data for the local region": {clientRegion: "east", measuredIn: "east", want: local},
+		"written by another region":    {records: []Record{forged}, clientRegion: "west", measuredIn: "east", want: local},
+		"unreadable":                   {records: []Record{unreadable}, clientRegion: "west", measuredIn: "east", want: local},
 	} {
 		c := New("east", "east")
 		c.SetReachability(Reachability{RTT: roundTrips{"asia": 50 * ms, "west": 60 * ms}}, time.Unix(1, 0))
@@ -52,6 +73,7 @@ func TestDistancesFromClientRegion(t *testing.T) {
 	}
 }
 
+// West publishes 90 ms to asia, then 40 ms, and then no distances. The cached distances must follow each change.
 func TestDistancesFollowWhatIsPublished(t *testing.T) {
 	c := New("east", "east")
 	for seq, n := range []int{90, 40} {

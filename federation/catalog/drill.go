@@ -101,8 +101,7 @@ const (
 	PhaseOver    DrillPhase = "over"    // nothing is taken away any more
 )
 
-// Phase returns the phase that a running drill is in after it has run for a
-// while.
+// Phase returns the phase of a drill that has been running for elapsed.
 func (s Shape) Phase(elapsed time.Duration) DrillPhase {
 	switch ramp, hold := time.Duration(s.Ramp), time.Duration(s.Hold); {
 	case elapsed < ramp:
@@ -115,26 +114,25 @@ func (s Shape) Phase(elapsed time.Duration) DrillPhase {
 	return PhaseOver
 }
 
-// drillStep is the step by which shares change, in parts per million. Every step recomputes
-// all resolutions.
+// drillStep is 5 %, in parts per million. A drill moves traffic in steps of this size, because each recomputes all resolutions.
 const drillStep = 50_000
 
 // Share returns the fraction of traffic that has left the scope after the given time, in parts
 // per million and in steps of 5 %. It reaches 100 % only at the end of the ramp, and returns
 // to 0 only at the end of the drill.
 func (s Shape) Share(elapsed time.Duration) uint32 {
-	part := func(gone, whole time.Duration) uint32 {
-		steps := int64(1_000_000/drillStep) * int64(gone) / max(1, int64(whole))
+	fraction := func(part, whole time.Duration) uint32 {
+		steps := int64(1_000_000/drillStep) * int64(part) / max(1, int64(whole))
 		return max(drillStep, uint32(steps)*drillStep)
 	}
 	ramp, hold := time.Duration(s.Ramp), time.Duration(s.Hold)
 	switch s.Phase(elapsed) {
 	case PhaseRamp:
-		return part(max(0, elapsed), ramp)
+		return fraction(max(0, elapsed), ramp)
 	case PhaseHold:
 		return 1_000_000
 	case PhaseReturn:
-		return part(s.Length()-elapsed, s.Length()-ramp-hold)
+		return fraction(s.Length()-elapsed, s.Length()-ramp-hold)
 	}
 	return 0
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
+// faultErrors validates Drill.Fault, the delays or errors to inject. A drill must have one if and only if it is a [DrillFault].
 func (d *Drill) faultErrors() (errs []error) {
 	switch {
 	case d.Kind != DrillFault && d.Fault == nil:

@@ -18,6 +18,7 @@ func validFaultDrill() Drill {
 	}
 }
 
+// Each change makes a valid fault drill invalid. The key is a part of the expected error.
 func TestFaultDrillValidation(t *testing.T) {
 	if err := ValidateDrill(validFaultDrill()); err != nil {
 		t.Fatal(err)

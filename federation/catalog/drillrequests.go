@@ -22,17 +22,16 @@ func (c RequestCounts) Plus(o RequestCounts) RequestCounts {
 	return RequestCounts{c.Total + o.Total, c.Errors + o.Errors, c.Scope + o.Scope}
 }
 
-// DrillRequests holds the request counts of a region's [DrillSamples]. They are stored apart, in an
-// object that earlier releases pass on unread. Otherwise any drill with xDS traffic would put a new
-// Raft protocol in force, and prevent a downgrade.
+// DrillRequests holds the request counts of a region's [DrillSamples], in a separate object that older releases forward without
+// reading it. As a new field of the samples, the counts would raise the protocol version that the Raft log requires, so any
+// drill with xDS traffic would prevent a downgrade.
 type DrillRequests struct {
 	Start   time.Time       `json:"start"`
 	Step    Duration        `json:"step"`
 	Buckets []RequestCounts `json:"buckets"`
 }
 
-// SplitRequests returns the samples without their request counts, and those counts. The counts are
-// nil if there was no request.
+// SplitRequests returns the samples without their request counts, and the counts, which are nil if there was no request.
 func (s DrillSamples) SplitRequests() (DrillSamples, *DrillRequests) {
 	if !slices.ContainsFunc(s.Buckets, func(b SampleBucket) bool { return b.Requests != RequestCounts{} }) {
 		return s, nil

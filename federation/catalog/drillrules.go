@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// The bounds of drills.
+// The limits that the validation of drills and their schedules enforces.
 const (
 	// MinDrill and MaxDrill bound how long a drill takes, with all its extensions.
 	MinDrill = time.Second
@@ -25,9 +25,9 @@ const (
 	// MaxSampleBuckets bounds the buckets of [DrillSamples].
 	MaxSampleBuckets = 240
 
-	maxReason  = 1024
-	maxTimes   = 48
-	maxWindows = 64
+	maxDrillText = 1024 // bytes of a reason, or of an alarm's query or URL
+	maxTimes     = 48
+	maxWindows   = 64
 	// maxScheduleName leaves room for "-20060102T1504" in the ids of its drills.
 	maxScheduleName = 63 - len("-20060102T1504")
 )
@@ -49,12 +49,11 @@ func ValidateDrillID(id string) error {
 	return fmt.Errorf("drill id %q: expected 1 to 63 letters, digits and '-', beginning and ending with a letter or digit", id)
 }
 
-// ValidateDrill reports all errors in a requested drill. It ignores the fields that regions
-// set later.
+// ValidateDrill reports all errors in a requested drill. It ignores the fields that regions set later.
 func ValidateDrill(d Drill) error {
 	errs := []error{ValidateDrillID(d.ID), ValidateLabel("coordinating region", d.Region)}
-	if len(d.Reason) > maxReason {
-		errs = append(errs, fmt.Errorf("reason: expected at most %d bytes, found %d", maxReason, len(d.Reason)))
+	if len(d.Reason) > maxDrillText {
+		errs = append(errs, fmt.Errorf("reason: expected at most %d bytes, found %d", maxDrillText, len(d.Reason)))
 	}
 	if d.Schedule != "" {
 		errs = append(errs, ValidateScheduleName(d.Schedule))
@@ -96,7 +95,7 @@ type fieldError struct {
 
 func (e *fieldError) Unwrap() error { return e.error }
 
-// FieldPath leads to the field: its name, then an index.
+// FieldPath returns the path of the field, such as ["alarms", "2"].
 func (e *fieldError) FieldPath() []string { return e.path }
 
 func inField(err error, path ...string) error {
@@ -160,8 +159,8 @@ func ValidateAlarm(a Alarm) error {
 		return bad("prometheus, min and max belong to a query, not to a url")
 	case a.URL != "":
 		return validateURL(bad, "url", a.URL)
-	case len(a.Query) > maxReason:
-		return bad("expected a query of at most %d bytes, found %d", maxReason, len(a.Query))
+	case len(a.Query) > maxDrillText:
+		return bad("expected a query of at most %d bytes, found %d", maxDrillText, len(a.Query))
 	case a.Min == nil && a.Max == nil:
 		return bad("expected min, max or both for the query")
 	case a.Min != nil && a.Max != nil && *a.Min > *a.Max:
@@ -172,12 +171,13 @@ func ValidateAlarm(a Alarm) error {
 
 func validateURL(bad func(string, ...any) error, field, s string) error {
 	u, err := url.Parse(s)
-	if err != nil || len(s) > maxReason || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.User != nil {
+	isHTTP := err == nil && u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || len(s) > maxDrillText || u.User != nil {
 		if strings.Contains(s, "@") { // do not repeat a password
 			return bad("%s: expected an http or https URL without credentials; put them into the file of the replicas' setting alarmCredentials", field)
 		}
 		s, _, _ = strings.Cut(s, "?")
-		return bad("%s: expected an http or https URL of at most %d bytes without credentials, found %.100q", field, maxReason, s)
+		return bad("%s: expected an http or https URL of at most %d bytes without credentials, found %.100q", field, maxDrillText, s)
 	}
 	return nil
 }
@@ -279,8 +279,7 @@ func validateDays(days []string) error {
 	return nil
 }
 
-// OnDay reports whether the days, as schedules write them, name the day of t in
-// UTC; no days means every day.
+// OnDay reports whether the weekday of t in UTC is among days, such as "tue". An empty list means every day.
 func OnDay(days []string, t time.Time) bool {
 	return len(days) == 0 || slices.Contains(days, weekdays()[t.UTC().Weekday()])
 }
@@ -301,12 +300,13 @@ func (w Window) Validate() error {
 	}
 	from, fromErr := time.Parse(time.RFC3339, w.From)
 	to, toErr := time.Parse(time.RFC3339, w.To)
+	hasDates := fromErr == nil && toErr == nil
 	switch {
-	case fromErr == nil && toErr == nil && len(w.Days) > 0:
+	case hasDates && len(w.Days) > 0:
 		return fmt.Errorf("window from %s to %s: days can be combined with times of day, but not with dates", w.From, w.To)
-	case fromErr == nil && toErr == nil && !from.Before(to):
+	case hasDates && !from.Before(to):
 		return fmt.Errorf("window from %s to %s: expected it to end after it begins", w.From, w.To)
-	case fromErr == nil && toErr == nil:
+	case hasDates:
 		return nil
 	}
 	_, fromErr = ParseTimeOfDay(w.From)

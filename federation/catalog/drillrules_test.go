@@ -85,8 +85,9 @@ func TestValidateSchedule(t *testing.T) {
 			t.Errorf("%q: got error %v, want one in every case except the valid one", name, err)
 		}
 	}
+	// A scheduled drill's ID is the schedule's name plus a timestamp, and must fit into 63 bytes.
 	if ValidateSchedule("a-name-that-leaves-no-room-for-the-time-of-day-at-all", good()) == nil {
-		t.Error("a name that makes too long ids was taken")
+		t.Error("a name longer than maxScheduleName was accepted")
 	}
 	if ValidateGate("g", Gate{}) == nil || ValidateGate("g", Gate{Operators: []string{"ann"}}) != nil {
 		t.Error("want a gate without operators to be invalid, and one with an operator to be valid")

@@ -15,8 +15,7 @@ const (
 	voteGrace = 15 * time.Second
 )
 
-// drillStore holds all known drills: the objects that the regions wrote, and this replica's
-// timer for each.
+// drillStore holds all known drills: the objects that the regions wrote, and this replica's timer for each drill.
 type drillStore struct {
 	drills  []Drill             // oldest first
 	ballots map[string][]Ballot // by drill, ordered by region
@@ -28,12 +27,12 @@ type drillStore struct {
 // drillTimer is this replica's timer for one drill.
 type drillTimer struct {
 	firstSeen time.Time     // when this replica first saw the drill
-	since     time.Time     // when the elapsed time was last set; zero before the drill runs
-	from      time.Duration // the elapsed time at the moment since
+	updatedAt time.Time     // when elapsed was last set; zero before the drill runs
+	elapsed   time.Duration // how long the drill had run at updatedAt
 	over      bool          // the drill's time has run out; never reset
 }
 
-// drillMark holds the fields of a drill that affect resolutions.
+// drillMark holds the fields of a drill that affect resolutions. [Catalog.Tick] rebuilds the conditions when a mark changes.
 type drillMark struct {
 	id    string
 	state DrillState
@@ -69,8 +68,7 @@ func (b *drillStore) read(objects []*Object) {
 	}
 }
 
-// parseDrillObject returns the Drill or the Ballot that the object holds, nil if
-// it is out of bounds or not from the only region that may write it.
+// parseDrillObject returns the object's Drill or Ballot, or nil if that is invalid or its own region did not write it.
 func parseDrillObject(o *Object) any {
 	if o.Kind == KindDrill {
 		var d Drill
@@ -91,27 +89,26 @@ func (b *drillStore) views(now time.Time) []DrillView {
 	clocks := make(map[string]drillTimer, len(b.drills))
 	out := make([]DrillView, len(b.drills))
 	for i, d := range b.drills {
-		clock := b.clocks[d.ID]
-		out[i] = viewDrill(d, b.ballots[d.ID], &clock, now)
-		clocks[d.ID] = clock
+		timer := b.clocks[d.ID]
+		out[i] = viewDrill(d, b.ballots[d.ID], &timer, now)
+		clocks[d.ID] = timer
 	}
 	b.clocks = clocks
 	return out
 }
 
-// viewDrill computes a drill's state at a given time from the regions' objects and this
-// replica's timer, which it updates.
-func viewDrill(d Drill, ballots []Ballot, clock *drillTimer, now time.Time) DrillView {
+// viewDrill computes a drill's state at now from the regions' objects and this replica's timer, which it updates.
+func viewDrill(d Drill, ballots []Ballot, timer *drillTimer, now time.Time) DrillView {
 	v := DrillView{Drill: d, Recorded: d.State, Ballots: ballots, End: firstEnd(ballots), Phase: PhaseOver}
 	v.Shape = extended(d, ballots)
-	if clock.firstSeen.IsZero() {
-		clock.firstSeen = now
+	if timer.firstSeen.IsZero() {
+		timer.firstSeen = now
 	}
 	switch d.State {
 	case DrillPending:
-		v.updatePending(clock, now)
+		v.updatePending(timer, now)
 	case DrillRunning:
-		v.updateRunning(clock, now)
+		v.updateRunning(timer, now)
 	default:
 		v.Elapsed = min(furthest(ballots), v.Shape.Length())
 	}
@@ -120,13 +117,13 @@ func viewDrill(d Drill, ballots []Ballot, clock *drillTimer, now time.Time) Dril
 
 // updatePending handles a pending drill. If no decision arrives within the longest time that the drill
 // could take, it is treated as ended.
-func (v *DrillView) updatePending(clock *drillTimer, now time.Time) {
+func (v *DrillView) updatePending(timer *drillTimer, now time.Time) {
 	limit := VoteWindow + voteGrace + v.Shape.Length()
 	switch {
 	case v.End != nil:
 		v.finish(v.End.Outcome, v.End.Reason)
-	case clock.over || now.Sub(clock.firstSeen) >= limit || now.Sub(v.Created) >= limit+clockSkew:
-		clock.over = true
+	case timer.over || now.Sub(timer.firstSeen) >= limit || now.Sub(v.Created) >= limit+clockSkew:
+		timer.over = true
 		v.finish(OutcomeRefused, "region "+v.Region+" never confirmed that a majority of the regions agreed to the drill")
 	default:
 		v.Phase = PhasePending
@@ -135,22 +132,22 @@ func (v *DrillView) updatePending(clock *drillTimer, now time.Time) {
 
 // updateRunning times a running drill on this replica's clock. It continues from the furthest progress
 // that any region has recorded, so a replica that restarted or was cut off does not start
-// over. If no progress was recorded, the wall-clock start time sets a lower bound.
-func (v *DrillView) updateRunning(clock *drillTimer, now time.Time) {
+// over. The wall-clock time since the drill began, less clockSkew, is a further lower bound.
+func (v *DrillView) updateRunning(timer *drillTimer, now time.Time) {
 	elapsed := furthest(v.Ballots)
-	if !clock.since.IsZero() {
-		elapsed = max(elapsed, clock.from+max(0, now.Sub(clock.since)))
+	if !timer.updatedAt.IsZero() {
+		elapsed = max(elapsed, timer.elapsed+max(0, now.Sub(timer.updatedAt)))
 	}
 	if !v.Begun.IsZero() {
 		elapsed = max(elapsed, now.Sub(v.Begun)-clockSkew)
 	}
-	clock.since, clock.from = now, elapsed
-	clock.over = clock.over || v.Shape.Phase(elapsed) == PhaseOver
+	timer.updatedAt, timer.elapsed = now, elapsed
+	timer.over = timer.over || v.Shape.Phase(elapsed) == PhaseOver
 	v.Elapsed = min(elapsed, v.Shape.Length())
 	switch {
 	case v.End != nil:
 		v.finish(v.End.Outcome, v.End.Reason)
-	case clock.over:
+	case timer.over:
 		v.finish(OutcomeSucceeded, "this replica counted down the drill's duration; region "+v.Region+" has not recorded its end yet")
 	default:
 		v.Phase = v.Shape.Phase(elapsed)
@@ -284,8 +281,7 @@ func (c *Catalog) Schedules() map[string]Schedule {
 	return out
 }
 
-// specsOf decodes the objects of a kind that are not deleted, and returns those that keep
-// accepts, ordered by name.
+// specsOf decodes the objects of a kind that are not deleted, and returns the specs that keep accepts, ordered by name.
 func specsOf[T any](c *Catalog, kind ObjectKind, keep func(*Object, *T) bool) (out []T) {
 	c.mu.RLock()
 	objects := c.objects.ofKind(kind)

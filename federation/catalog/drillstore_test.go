@@ -18,6 +18,8 @@ func oneMinuteDrill() Drill {
 	}
 }
 
+// A replica derives a drill's state from the coordinator's record, the regions' ballots and its own timer. The drill was created at
+// noon, ramps for 10 s and holds for 50 s. Each case views it twice: at seen, which starts the timer, and at the time of the check.
 func TestViewDrill(t *testing.T) {
 	sec := func(n int) time.Time { return noon.Add(time.Duration(n) * time.Second) }
 	state := func(s DrillState) Drill {
@@ -40,6 +42,8 @@ func TestViewDrill(t *testing.T) {
 		ballots []Ballot
 		seen    int // when the replica first saw the drill, in seconds after noon
 		at      int // the current time, in seconds after noon
+
+		// The expected view, with elapsed in seconds.
 		state   DrillState
 		phase   DrillPhase
 		elapsed int
@@ -56,7 +60,7 @@ func TestViewDrill(t *testing.T) {
 			outcome: "",
 		},
 		{
-			name:    "pending and never heard of again",
+			name:    "pending, and no decision arrives",
 			drill:   state(DrillPending),
 			seen:    0,
 			at:      90, // VoteWindow, voteGrace and the drill's length
@@ -137,7 +141,7 @@ func TestViewDrill(t *testing.T) {
 			at:      10,
 			state:   DrillRunning,
 			phase:   PhaseHold,
-			elapsed: 58,
+			elapsed: 58, // 57 s recorded, and 1 s since it was seen
 			outcome: "",
 		},
 		{
@@ -187,6 +191,7 @@ func TestViewDrill(t *testing.T) {
 	}
 }
 
+// The replica's timer ends the drill after its minute. An extension that arrives a second later must not restart the drill.
 func TestViewDrillIgnoresExtensionAfterEnd(t *testing.T) {
 	var clock drillTimer
 	d := oneMinuteDrill()
@@ -194,7 +199,7 @@ func TestViewDrillIgnoresExtensionAfterEnd(t *testing.T) {
 	viewDrill(d, nil, &clock, noon.Add(time.Minute))
 	late := []Ballot{{Drill: "d", Region: "eu", Extended: Duration(time.Hour)}}
 	if v := viewDrill(d, late, &clock, noon.Add(61*time.Second)); v.Phase != PhaseOver || v.Share() != 0 {
-		t.Fatalf("the traffic left again: %+v", v)
+		t.Fatalf("got %+v, want the drill to stay over and move no traffic", v)
 	}
 }
 
@@ -225,6 +230,8 @@ func publish(t *testing.T, c *Catalog, region string, seq uint64, now time.Time,
 	}
 }
 
+// The drill ramps for 10 s and ends after a minute. Tick must update the share of moved traffic (in parts per million), and rebuild
+// the conditions only when the drill's effect changes.
 func TestConditionsFollowTheShapeOfARunningDrill(t *testing.T) {
 	c := New("eu", "us-west")
 	watch := c.Watch()
@@ -241,7 +248,14 @@ func TestConditionsFollowTheShapeOfARunningDrill(t *testing.T) {
 	for _, step := range []struct {
 		at   time.Duration
 		want uint32
-	}{{0, 50_000}, {time.Second, 100_000}, {5 * time.Second, 500_000}, {10 * time.Second, 1_000_000}, {59 * time.Second, 1_000_000}, {time.Minute, 0}} {
+	}{
+		{0, 50_000}, // unchanged: a drill starts with one step of 5 %
+		{time.Second, 100_000},
+		{5 * time.Second, 500_000},
+		{10 * time.Second, 1_000_000},
+		{59 * time.Second, 1_000_000}, // unchanged
+		{time.Minute, 0},
+	} {
 		c.Tick(noon.Add(step.at))
 		if share() != step.want {
 			t.Errorf("after %s: expected a share of %d, found %d", step.at, step.want, share())
@@ -260,6 +274,7 @@ func TestConditionsFollowTheShapeOfARunningDrill(t *testing.T) {
 	}
 }
 
+// us-west coordinates a drill, and asia stops it in its ballot. A replica in eu must end the drill without waiting for us-west.
 func TestDrillEndsWhenAnyRegionAborts(t *testing.T) {
 	c := New("eu", "us-west")
 	publish(t, c, "us-west", 1, noon, writtenRecord(KindDrill, "d", "us-west", 1, oneMinuteDrill()))
@@ -270,7 +285,10 @@ func TestDrillEndsWhenAnyRegionAborts(t *testing.T) {
 		t.Fatalf("still in force: %+v", got)
 	}
 	v, ok := c.Drill("d")
-	if !ok || v.State != DrillEnded || v.Recorded != DrillRunning || v.End == nil || v.Ballot("asia") == nil || v.Ballot("eu") != nil {
+	if !ok || v.Ballot("asia") == nil || v.Ballot("eu") != nil {
+		t.Fatalf("got %+v, want the drill with a ballot of asia and none of eu", v)
+	}
+	if v.State != DrillEnded || v.Recorded != DrillRunning || v.End == nil {
 		t.Fatalf("got %+v, want the ballot of asia to end the drill although its coordinator still records it as running", v)
 	}
 }
@@ -295,6 +313,7 @@ func TestDrillObjectsRequireTheNamedWriter(t *testing.T) {
 	}
 }
 
+// The drill "d" isolates us-west for 30 s. Only that region's replicas get its ID in Conditions.CutOff, and no replica moves traffic.
 func TestIsolationDrillCutsOffOnlyItsRegion(t *testing.T) {
 	d := oneMinuteDrill()
 	d.Kind, d.Shape = DrillIsolate, Shape{Hold: Duration(30 * time.Second)}
@@ -311,6 +330,7 @@ func TestIsolationDrillCutsOffOnlyItsRegion(t *testing.T) {
 	}
 }
 
+// The catalog returns the published samples, gates and schedules, except samples that us-west wrote in the name of eu.
 func TestSamplesGatesAndSchedulesAreRead(t *testing.T) {
 	c := New("eu", "us-west")
 	sample := DrillSamples{Drill: "d", Region: "us-west", Start: noon, Step: Duration(time.Second), Buckets: []SampleBucket{{Lookups: 3}}}
@@ -332,6 +352,7 @@ func TestSamplesGatesAndSchedulesAreRead(t *testing.T) {
 }
 
 // Times can arrive out of order: callers read the clock before they get the lock, and a ticker reports when it was due.
+// The catalog receives the times 30 s, 10 s and 31 s. The step back must not make the drill count 20 s twice.
 func TestDrillTimerIgnoresOutOfOrderTimes(t *testing.T) {
 	for name, setTime := range map[string]func(*Catalog, time.Time){
 		"Tick":            (*Catalog).Tick,
@@ -349,10 +370,10 @@ func TestDrillTimerIgnoresOutOfOrderTimes(t *testing.T) {
 		publish(t, c, "us-west", 1, noon, writtenRecord(KindDrill, "d", "us-west", 1, oneMinuteDrill()))
 		c.Tick(noon.Add(30 * time.Second))
 		setTime(c, noon.Add(10*time.Second))
-		c.Drills()
+		c.Drills() // updates the drill's timer
 		c.Tick(noon.Add(31 * time.Second))
 		if v, _ := c.Drill("d"); v.Elapsed != 31*time.Second {
-			t.Errorf("%s: expected 31s of the drill to be gone, found %s", name, v.Elapsed)
+			t.Errorf("%s: expected 31s of the drill to have elapsed, found %s", name, v.Elapsed)
 		}
 	}
 }

@@ -18,12 +18,10 @@ type serviceTable struct {
 // serviceEntry is everything that the catalog holds under one service name.
 type serviceEntry struct {
 	name ServiceName
-	// sets are those whose regions own their clusters, ordered like [Service.Backends]. A cluster
-	// has at most one.
-	sets []acceptedSet
-	// published has the sets that the export rules allow, also unexported ones. served is what
-	// clients see. Either may be nil.
-	published, served *Service
+	// sets has at most one endpoint set for each cluster, from the region that owns it. It is ordered like [Service.Backends].
+	sets      []acceptedSet
+	published *Service // merged from the sets that the export rules allow, including unexported ones; may be nil
+	served    *Service // what clients see, which the [composer] derives from published; may be nil
 }
 
 // acceptedSet is an endpoint set with the region that published it.
@@ -55,6 +53,7 @@ func (e *serviceEntry) find(cluster string) *acceptedSet {
 	return nil
 }
 
+// put adds or replaces a cluster's set. If the cluster belonged to another region before, that region's set is dropped.
 func (e *serviceEntry) put(region string, set *EndpointSet) {
 	next := acceptedSet{region: region, EndpointSet: set, outdated: true}
 	i, found := slices.BinarySearchFunc(e.sets, next, acceptedSet.compare)
@@ -108,7 +107,7 @@ func (table *serviceTable) setServed(name ServiceName, s *Service) {
 	switch {
 	case s != nil && e == nil:
 		table.entry(name).served = s
-	case e == nil:
+	case e == nil: // nothing to store or to remove
 	case s != nil || len(e.sets) > 0:
 		e.served = s
 	default:
@@ -154,8 +153,7 @@ func (c *Catalog) publish(e *serviceEntry) {
 	}
 }
 
-// mergeBackends returns the backends of the sets that are not refused. It reuses those of old
-// whose sets are not outdated.
+// mergeBackends returns a backend for each set that is not refused. It reuses the old backend unless the set is outdated.
 func (c *Catalog) mergeBackends(e *serviceEntry, refused []Refusal, old []Backend) []Backend {
 	backends := make([]Backend, 0, len(e.sets)-len(refused))
 	for i := range e.sets {

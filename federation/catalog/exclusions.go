@@ -2,10 +2,10 @@ package catalog
 
 import "slices"
 
-// An exclusion keeps traffic away from a locality: a [ScopedEvacuation], or a [Hold] after a failure. Exclusions are attached to the
-// services that they concern. In the global [Conditions], each step of a ramp would make clients resolve every service again.
+// An exclusion keeps traffic away from a locality: a [ScopedEvacuation], or a [Hold] after a failure. Each service has its own.
+// If they were part of the global [Conditions], each step of an evacuation's ramp would make clients resolve every service again.
 
-// withExclusions returns a service with its evacuations and holds. It returns s itself if that has them already, or is nil.
+// withExclusions returns a copy of s with its current evacuations and holds, or s itself if they have not changed.
 func (m *composer) withExclusions(s *Service) *Service {
 	if s == nil {
 		return nil

@@ -26,7 +26,7 @@ func TestScopedEvacuationFollowsItsShape(t *testing.T) {
 	// sharesAt are the expected shares, by the time since the catalog has read the evacuation.
 	for name, tt := range map[string]struct {
 		started  time.Time
-		from     uint32
+		from     uint32 // the share at which the ramp starts
 		sharesAt map[time.Duration]uint32
 	}{
 		"from the start": {t0, 0, map[time.Duration]uint32{
@@ -51,6 +51,7 @@ func TestScopedEvacuationFollowsItsShape(t *testing.T) {
 	}
 }
 
+// An evacuation of one service advances along its ramp. Watchers must see a change of that service alone, and none of the conditions.
 func TestScopedEvacuationChangesOnlyItsServices(t *testing.T) {
 	c := New("west", "west")
 	e := ScopedEvacuation{Scope: Scope{Region: "west", Service: checkout}, Target: 1_000_000, Started: t0, Shape: Shape{Ramp: Duration(time.Minute)}}
@@ -64,6 +65,8 @@ func TestScopedEvacuationChangesOnlyItsServices(t *testing.T) {
 	}
 }
 
+// A user creates an evacuation in the namespace shop of cluster w1. It applies only if it names a service of that namespace which
+// w1 may export, is not forced, and lasts at most a day.
 func TestClusterEvacuationIsLimitedToItsNamespace(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -137,7 +140,8 @@ func TestHoldLastsAsThePolicySays(t *testing.T) {
 	}
 }
 
-// West is one of three regions, so both other regions must have seen its failure. Its own report does not count.
+// A hold keeps traffic from returning to a locality that failed. It applies to the clients of all regions only if most other regions
+// saw the failure. West is one of three regions, so both east and north must have seen it. West's own report is ignored.
 func TestShareHoldsNeedsMostOfTheOtherRegions(t *testing.T) {
 	seenBy := func(regions ...string) (holds []Hold) {
 		for _, region := range regions {
@@ -145,9 +149,17 @@ func TestShareHoldsNeedsMostOfTheOtherRegions(t *testing.T) {
 		}
 		return holds
 	}
-	for want, holds := range map[bool][]Hold{true: seenBy("east", "north"), false: seenBy("east", "west")} {
-		if shareHolds(holds, 3); holds[0].Everywhere != want {
-			t.Errorf("got %+v, want it everywhere: %t", holds, want)
+	const regions = 3
+	for _, tt := range []struct {
+		holds      []Hold
+		everywhere bool
+	}{
+		{seenBy("east", "north"), true},
+		{seenBy("east", "west"), false},
+	} {
+		shareHolds(tt.holds, regions)
+		if tt.holds[0].Everywhere != tt.everywhere {
+			t.Errorf("got %+v, want Everywhere = %t", tt.holds, tt.everywhere)
 		}
 	}
 }

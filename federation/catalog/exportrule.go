@@ -54,8 +54,7 @@ func (e *ExportRuleError) Unwrap() error { return e.err }
 // FieldPath returns Path.
 func (e *ExportRuleError) FieldPath() []string { return e.Path }
 
-// ValidateExportRule returns everything that is wrong with a rule, each an
-// [ExportRuleError].
+// ValidateExportRule returns everything that is wrong with a rule, each an [ExportRuleError].
 func ValidateExportRule(name string, r ExportRule) []error {
 	var errs []error
 	bad := func(err error, path ...string) {
@@ -151,8 +150,7 @@ func parseClusterPattern(s string) (clusterPattern, error) {
 	return clusterPattern{name: name}, nil
 }
 
-// ReadExportRule reads the spec of an object; a rule that this build cannot read
-// in full is an error, and is not enforced.
+// ReadExportRule decodes and validates the spec of an object. A rule for which it returns an error is not enforced.
 func ReadExportRule(o *Object) (ExportRule, error) {
 	var r ExportRule
 	if err := json.Unmarshal(o.Spec, &r); err != nil {
@@ -164,14 +162,12 @@ func ReadExportRule(o *Object) (ExportRule, error) {
 // ExportRules are the federation's rules, indexed for fast lookups. The zero value allows
 // everything. Values are immutable.
 type ExportRules struct {
-	names []string // in order
-	// exact and inNamespace index the patterns without a '*' and those with a
-	// literal namespace.
-	exact       map[ServiceName][]int
-	inNamespace map[string][]namePattern
-	others      []namePattern
-	clusters    [][]clusterPattern // by index of names
-	beyond      []string
+	names       []string                 // the enforced rules, sorted; the fields below refer to a rule by its index here
+	exact       map[ServiceName][]int    // the service patterns without a '*'
+	inNamespace map[string][]namePattern // the patterns with a '*' only in the name, by namespace
+	others      []namePattern            // the patterns with a '*' in the namespace
+	clusters    [][]clusterPattern       // the clusters that each rule allows
+	beyond      []string                 // see [ExportRules.Beyond]
 }
 
 // namePattern is a pattern of services, with the indexes of the rules that have it.
@@ -184,11 +180,12 @@ type namePattern struct {
 // Rules beyond [MaxExportPatterns], in order of name, are ignored.
 func NewExportRules(rules map[string]ExportRule) *ExportRules {
 	e := &ExportRules{exact: map[ServiceName][]int{}, inNamespace: map[string][]namePattern{}}
-	same := map[[2]glob][]int{} // rules often share a pattern such as */*
+	rulesByPattern := map[[2]glob][]int{} // rules often share a pattern such as */*
 	patterns := 0
 	for _, name := range slices.Sorted(maps.Keys(rules)) {
 		r := rules[name]
-		if patterns += len(r.Services) + len(r.Clusters); patterns > MaxExportPatterns {
+		patterns += len(r.Services) + len(r.Clusters)
+		if patterns > MaxExportPatterns {
 			e.beyond = append(e.beyond, name)
 			continue
 		}
@@ -197,7 +194,7 @@ func NewExportRules(rules map[string]ExportRule) *ExportRules {
 		for _, s := range r.Services {
 			if namespace, service, err := parseServicePattern(s); err == nil {
 				key := [2]glob{namespace, service}
-				same[key] = append(same[key], i)
+				rulesByPattern[key] = append(rulesByPattern[key], i)
 			}
 		}
 		var clusters []clusterPattern
@@ -208,7 +205,7 @@ func NewExportRules(rules map[string]ExportRule) *ExportRules {
 		}
 		e.clusters = append(e.clusters, clusters)
 	}
-	for p, rules := range same {
+	for p, rules := range rulesByPattern {
 		e.add(namePattern{p[0], p[1], rules})
 	}
 	return e
@@ -249,13 +246,12 @@ func (e *ExportRules) allows(rule int, region, cluster string) bool {
 	return slices.ContainsFunc(e.clusters[rule], func(p clusterPattern) bool { return p.matches(region, cluster) })
 }
 
-// refusing returns the rules that match a service if none of them allows the cluster, and nil
-// otherwise. naming holds the matching rules.
-func (e *ExportRules) refusing(naming []int, region, cluster string) []string {
-	if slices.ContainsFunc(naming, func(i int) bool { return e.allows(i, region, cluster) }) {
+// refusing takes the rules that match a service. It returns their names if none of them allows the cluster, and otherwise nil.
+func (e *ExportRules) refusing(matching []int, region, cluster string) []string {
+	if slices.ContainsFunc(matching, func(i int) bool { return e.allows(i, region, cluster) }) {
 		return nil
 	}
-	return e.named(naming)
+	return e.named(matching)
 }
 
 func (e *ExportRules) named(rules []int) []string {
@@ -266,8 +262,7 @@ func (e *ExportRules) named(rules []int) []string {
 	return out
 }
 
-// Beyond returns the names of the rules that are not enforced, because with them
-// there would be more than [MaxExportPatterns].
+// Beyond returns the names of the rules that are not enforced, because they exceed [MaxExportPatterns].
 func (e *ExportRules) Beyond() []string { return slices.Clone(e.beyond) }
 
 // ExportVerdict is the rules' decision on one service of one cluster.
@@ -280,12 +275,11 @@ type ExportVerdict struct {
 // Refused reports whether the cluster may not export the service.
 func (v ExportVerdict) Refused() bool { return len(v.Naming) > 0 && len(v.Allowing) == 0 }
 
-// Verdict decides whether a cluster may export a service. region is the cluster's owner in the
-// registry.
+// Verdict decides whether a cluster may export a service. region is the cluster's owner in the registry.
 func (e *ExportRules) Verdict(region, cluster string, service ServiceName) ExportVerdict {
-	naming := e.matching(service)
-	v := ExportVerdict{Naming: e.named(naming)}
-	for _, i := range naming {
+	matching := e.matching(service)
+	v := ExportVerdict{Naming: e.named(matching)}
+	for _, i := range matching {
 		if e.allows(i, region, cluster) {
 			v.Allowing = append(v.Allowing, e.names[i])
 		}

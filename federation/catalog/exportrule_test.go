@@ -26,12 +26,12 @@ func TestExportRuleServicePatterns(t *testing.T) {
 		rules := NewExportRules(map[string]ExportRule{"r": {Services: []string{tt.pattern}}})
 		for _, name := range tt.matches {
 			if !verdictOf(t, rules, "west", "w1", name).Refused() {
-				t.Errorf("%s: expected it to name %s", tt.pattern, name)
+				t.Errorf("%s: expected it to match %s", tt.pattern, name)
 			}
 		}
 		for _, name := range tt.doesNotMatch {
 			if verdictOf(t, rules, "west", "w1", name).Refused() {
-				t.Errorf("%s: expected it not to name %s", tt.pattern, name)
+				t.Errorf("%s: expected it not to match %s", tt.pattern, name)
 			}
 		}
 	}
@@ -70,6 +70,8 @@ func TestExportRuleClusterSelectors(t *testing.T) {
 	}
 }
 
+// A verdict lists the rules that match a service (naming), and those among them that allow the cluster (allowing). One allowing rule
+// is enough. The rule a-deny matches every service and allows no cluster.
 func TestExportRulesVerdict(t *testing.T) {
 	rules := NewExportRules(map[string]ExportRule{
 		"a-deny":   {Services: []string{"*/*"}},
@@ -105,19 +107,48 @@ func TestValidateExportRule(t *testing.T) {
 		many[i] = fmt.Sprintf("c%d", i)
 	}
 	for _, tt := range []struct {
-		name string
+		name string // of the rule
 		rule ExportRule
-		want []string
+		want []string // the beginning of each error
 	}{
-		{"ok", ExportRule{Services: []string{"*/*", "a/b", "a-*/*-b"}, Clusters: []string{"a", "a.b", "a*", "*", "region:west"}}, nil},
-		{"No", ExportRule{}, []string{`name: export rule "No": expected a DNS label`, "services: expected 1 to 256 patterns such as payments/* or */*, found 0"}},
-		{"r", ExportRule{Services: []string{"api", "a/b/c", "**/a", "a/", "A/b", "-*/b", "a/b", "a/b"}}, []string{
-			`services[0]: pattern "api": expected NAMESPACE/NAME`, `services[1]: pattern "a/b/c"`, `services[2]: pattern "**/a"`, `services[3]: pattern "a/"`,
-			`services[4]: pattern "A/b"`, `services[5]: pattern "-*/b"`, `services[7]: "a/b" is listed twice; remove the duplicate`}},
-		{"r", ExportRule{Services: []string{"*/*"}, Clusters: []string{"", "a.b.c", "region:", "region:*", "a*b*", "West"}}, []string{
-			`clusters[0]: cluster ""`, `clusters[1]: cluster "a.b.c": expected the name of a cluster`, `clusters[2]: cluster "region:": expected the name of a region`,
-			`clusters[3]: cluster "region:*"`, `clusters[4]: cluster "a*b*"`, `clusters[5]: cluster "West"`}},
-		{"r", ExportRule{Services: []string{"a/b"}, Clusters: many}, []string{"clusters: expected at most 256 clusters, found 257"}},
+		{name: "ok", rule: ExportRule{Services: []string{"*/*", "a/b", "a-*/*-b"}, Clusters: []string{"a", "a.b", "a*", "*", "region:west"}}},
+		{
+			name: "No",
+			want: []string{
+				`name: export rule "No": expected a DNS label`,
+				"services: expected 1 to 256 patterns such as payments/* or */*, found 0",
+			},
+		},
+		{
+			name: "bad-services",
+			rule: ExportRule{Services: []string{"api", "a/b/c", "**/a", "a/", "A/b", "-*/b", "a/b", "a/b"}},
+			want: []string{
+				`services[0]: pattern "api": expected NAMESPACE/NAME`,
+				`services[1]: pattern "a/b/c"`,
+				`services[2]: pattern "**/a"`,
+				`services[3]: pattern "a/"`,
+				`services[4]: pattern "A/b"`,
+				`services[5]: pattern "-*/b"`,
+				`services[7]: "a/b" is listed twice; remove the duplicate`,
+			},
+		},
+		{
+			name: "bad-clusters",
+			rule: ExportRule{Services: []string{"*/*"}, Clusters: []string{"", "a.b.c", "region:", "region:*", "a*b*", "West"}},
+			want: []string{
+				`clusters[0]: cluster ""`,
+				`clusters[1]: cluster "a.b.c": expected the name of a cluster`,
+				`clusters[2]: cluster "region:": expected the name of a region`,
+				`clusters[3]: cluster "region:*"`,
+				`clusters[4]: cluster "a*b*"`,
+				`clusters[5]: cluster "West"`,
+			},
+		},
+		{
+			name: "too-many-clusters",
+			rule: ExportRule{Services: []string{"a/b"}, Clusters: many},
+			want: []string{"clusters: expected at most 256 clusters, found 257"},
+		},
 	} {
 		errs := ValidateExportRule(tt.name, tt.rule)
 		if len(errs) != len(tt.want) {

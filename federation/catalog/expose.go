@@ -1,10 +1,8 @@
 package catalog
 
-// Exposes returns the set's port that corresponds to a port of the merged service, or false if
-// the cluster does not expose it. Traffic to a port goes only to clusters that expose it
-// (KEP-1645). A cluster exposes a port if it has one with the same protocol and number, under
-// any name. A cluster that uses the port's name for another protocol or number has lost the
-// conflict, and does not expose it.
+// Exposes returns this cluster's port for the port p of the merged service, or false if it has none. Traffic to a port goes only
+// to clusters that expose it (KEP-1645). Ports match by protocol and number; an equal name alone is not enough. Among several
+// matches, the port with p's name is preferred, and then the first.
 func (s *EndpointSet) Exposes(p Port) (Port, bool) {
 	var found Port
 	ok := false

@@ -2,6 +2,7 @@ package catalog
 
 import "testing"
 
+// The merged service has the port http, 80/TCP. A cluster exposes it if it has a port 80/TCP, under any name.
 func TestEndpointSetExposes(t *testing.T) {
 	http, web := Port{Name: "http", Protocol: TCP, Number: 80}, Port{Name: "web", Protocol: TCP, Number: 80}
 	const notExposed = "-"

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// The kinds of object behind [Policy.Failback]. Release 0.5 and older ignore them.
+// Failback is the return of traffic to a locality that has recovered. [Policy.Failback] can delay it, or leave it to an operator.
+// These kinds store the failures, and the operators' releases. Version 0.5 and older ignore them.
 const (
 	// KindFailures holds a [FailureRecord]. It has the name of the region whose leader writes it.
 	KindFailures ObjectKind = "failures"
@@ -34,18 +35,18 @@ type Failure struct {
 	Recovered time.Time `json:"recovered,omitzero"`
 }
 
-// FailbackRelease ends the holds within a scope, which has no cluster.
+// FailbackRelease is an operator's decision to end each [Hold] within a scope. The scope has no cluster.
 type FailbackRelease struct {
 	Scope Scope `json:"scope"`
-	// Through has, for each region, when the latest failure began that is released there. Later failures are held
-	// again. These are copies of [Failure.Failed], so no two clocks are compared.
+	// Through maps each observing region to the start of the latest failure that is released. Later failures are held again.
+	// The times are copies of that region's [Failure.Failed], so no two clocks are compared.
 	Through map[string]time.Time `json:"through"`
 }
 
 // Covers reports whether the release applies to a service's hold for a failure that a region has seen.
 func (r *FailbackRelease) Covers(service ServiceName, seenBy string, f Failure) bool {
-	return r.Scope.Region == f.Region && (r.Scope.Zone == "" || r.Scope.Zone == f.Zone) && r.Scope.Concerns(service) &&
-		!f.Failed.After(r.Through[seenBy])
+	inScope := r.Scope.Region == f.Region && (r.Scope.Zone == "" || r.Scope.Zone == f.Zone) && r.Scope.Concerns(service)
+	return inScope && !f.Failed.After(r.Through[seenBy])
 }
 
 // Hold keeps a service's traffic from returning to a locality that has failed, because of [Policy.Failback].
@@ -82,55 +83,56 @@ type failbackIndex struct {
 
 // updateFailback reports whether the holds of any service may have changed.
 func (m *composer) updateFailback(d *dirty) bool {
-	x := &m.failback
-	hadFailures := len(x.failures) > 0
+	index := &m.failback
+	hadFailures := len(index.failures) > 0
 	if d.affectsKinds(KindFailures, KindFailbackRelease) {
 		m.readFailback()
-	} else if !d.affectsKinds(KindPolicy, KindClusterPolicy) && (x.due.IsZero() || m.now.Before(x.due)) {
+	} else if !d.affectsKinds(KindPolicy, KindClusterPolicy) && (index.due.IsZero() || m.now.Before(index.due)) {
 		return false
 	}
-	x.due = time.Time{} // holdsOf sets it again
-	return hadFailures || len(x.failures) > 0
+	index.due = time.Time{} // holdsOf sets it again
+	return hadFailures || len(index.failures) > 0
 }
 
 func (m *composer) readFailback() {
-	x := &m.failback
-	x.failures, x.releases = map[ServiceName][]Hold{}, nil
+	index := &m.failback
+	index.failures, index.releases = map[ServiceName][]Hold{}, nil
 	for _, o := range m.objects.ofKind(KindFailures) {
 		if _, isMember := m.cond.Reach[o.Name]; isMember {
 			for _, f := range ReadFailures(o).Failures {
-				x.failures[f.Service] = append(x.failures[f.Service], Hold{Failure: f, SeenBy: o.Name})
+				index.failures[f.Service] = append(index.failures[f.Service], Hold{Failure: f, SeenBy: o.Name})
 			}
 		}
 	}
 	for _, o := range m.objects.ofKind(KindFailbackRelease) {
 		var r FailbackRelease
 		if !o.Deleted && json.Unmarshal(o.Spec, &r) == nil {
-			x.releases = append(x.releases, r)
+			index.releases = append(index.releases, r)
 		}
 	}
 }
 
 // holdsOf returns the holds of a service, and notes when the first of them ends.
 func (m *composer) holdsOf(s *Service) (holds []Hold) {
-	x := &m.failback
-	if len(x.failures[ServiceName{}])+len(x.failures[s.Name]) == 0 {
+	index := &m.failback
+	if len(index.failures[ServiceName{}])+len(index.failures[s.Name]) == 0 {
 		return nil
 	}
 	policy, _ := m.cond.Policy(s.Name)
 	if policy.Failback == nil || policy.Failback.After == nil && !policy.Failback.Manual {
 		return nil
 	}
-	for _, h := range slices.Concat(x.failures[ServiceName{}], x.failures[s.Name]) {
+	for _, h := range slices.Concat(index.failures[ServiceName{}], index.failures[s.Name]) {
 		released := func(r FailbackRelease) bool { return r.Covers(s.Name, h.SeenBy, h.Failure) }
-		if !s.runsIn(h.Region) || slices.ContainsFunc(x.releases, released) {
+		if !s.runsIn(h.Region) || slices.ContainsFunc(index.releases, released) {
 			continue
 		}
 		if !h.Recovered.IsZero() && policy.Failback.After != nil {
-			if h.Until = h.Recovered.Add(time.Duration(*policy.Failback.After)); !m.now.Before(h.Until) {
+			h.Until = h.Recovered.Add(time.Duration(*policy.Failback.After))
+			if !m.now.Before(h.Until) {
 				continue
 			}
-			x.due = earliest(x.due, h.Until)
+			index.due = earliest(index.due, h.Until)
 		}
 		holds = append(holds, h)
 	}

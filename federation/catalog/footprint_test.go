@@ -17,6 +17,8 @@ func heapInUse() int {
 	return int(m.HeapAlloc)
 }
 
+// For each kind of record, the test decodes many copies of a delta and measures the heap per copy. Footprint's estimate must be
+// within a factor of two of that.
 func TestFootprintApproximatesHeapUse(t *testing.T) {
 	set := func(endpoints int, ports map[string]uint16, p *Properties) Record {
 		s := &EndpointSet{Properties: p}
@@ -48,8 +50,8 @@ func TestFootprintApproximatesHeapUse(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		const about = 4 << 20 // so that nothing else on the heap matters
-		copies := make([]Delta, 1+about/max(len(text), delta.Footprint()))
+		const totalBytes = 4 << 20 // so that nothing else on the heap matters
+		copies := make([]Delta, 1+totalBytes/max(len(text), delta.Footprint()))
 		before := heapInUse()
 		for i := range copies {
 			if err := json.Unmarshal(text, &copies[i]); err != nil {

@@ -67,13 +67,12 @@ func ReadGateway(o *Object) (region string, g *Gateway) {
 	return region, g
 }
 
-// TunnelGeneration moves the callers in other networks off a gateway that is draining. They cannot
-// know which remote gateway carries a connection, and a tunnel cannot ask its client to reconnect.
-// So every lane has two ports, and clients change to the other one.
+// TunnelGeneration moves the clients in other networks off a gateway that is draining. A client cannot know which remote gateway
+// carries its connection, and a tunnel cannot ask it to reconnect. So every [Lane] has two ports, and a change of port makes
+// all clients reconnect.
 //
-// The region's leader first raises Gateways, which makes the gateways of other networks use new
-// connections for new tunnels. It then sets Clients to the same value. The lowest bit of Clients
-// selects the port of a lane.
+// The region's leader first raises Gateways, which makes the gateways of other networks use new connections for new tunnels.
+// It then sets Clients to the same value. The lowest bit of Clients selects the port of a lane.
 type TunnelGeneration struct {
 	Gateways uint64 `json:"gateways"`
 	Clients  uint64 `json:"clients"`
@@ -137,11 +136,11 @@ func (h GatewayHealth) equal(other GatewayHealth) bool {
 	return h.State == other.State && maps.Equal(h.Reaches, other.Reaches)
 }
 
-func (c *Catalog) gatewayPools(gateways []*Object, known map[string]string) map[string]*GatewayPool {
+func (c *Catalog) gatewayPools(gateways []*Object, networkOfRegion map[string]string) map[string]*GatewayPool {
 	pools := map[string]*GatewayPool{}
 	for _, o := range gateways {
 		region, g := ReadGateway(o)
-		if g == nil || known[region] == "" {
+		if g == nil || networkOfRegion[region] == "" {
 			continue
 		}
 		if pools[region] == nil {

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// HealthLapse is how long a gossiped health change stays in effect unless the region's
-	// records confirm it. Time in which those records cannot arrive does not count; see [Catalog.HoldHealth].
+	// HealthLapse is the time after which a gossiped health change expires ("lapses") unless the region's replicated records
+	// confirm it. Time in which those records cannot arrive is not counted; see [Catalog.HoldHealth].
 	HealthLapse = 30 * time.Second
 	// maxEvacuation bounds how long an evacuation can be remembered.
 	maxEvacuation = 8 * 24 * time.Hour
@@ -23,11 +23,10 @@ const (
 	healthRetention = 10 * HealthLapse
 )
 
-// overlay holds the gossiped health changes of one cluster that its region has
-// not confirmed yet.
+// overlay holds the gossiped health changes of one cluster that its region has not confirmed yet.
 type overlay struct {
-	region    string // the region that owns the cluster
-	confirmed HealthVersion
+	region    string        // the region that owns the cluster
+	confirmed HealthVersion // the region's records include all changes up to this version
 	newest    HealthVersion // the highest version that was ever gossiped or confirmed
 	changes   map[overlayKey]overlayEntry
 	// due is a time before which no change lapses or is dropped. It is zero if none will.
@@ -104,8 +103,7 @@ func (o *overlay) note(v HealthVersion) {
 	}
 }
 
-// rebuildExisting rebuilds only existing services. Gossip can change endpoints, but never create
-// them.
+// rebuildExisting rebuilds the dirty services that exist. Gossip can change endpoints, but never create them.
 func (c *Catalog) rebuildExisting(d *dirty) {
 	for name := range d.services {
 		if c.services.served(name) == nil && c.services.published(name) == nil {
@@ -146,10 +144,8 @@ func (c *Catalog) dropOverlay(cluster string, d *dirty) {
 	delete(c.overlays, cluster)
 }
 
-// HoldHealth restarts the expiry of the gossiped health changes of regions whose records are out of date now.
-//
-// A change expires so that one which its region never made, or has lost, does not stay forever. But only current records show
-// that. While a stream is stalled, gossip has the newer health, and its expiry would bring a failed endpoint back.
+// HoldHealth restarts the expiry timers of the gossiped health changes of regions whose replication streams are stalled.
+// Such a stream cannot confirm a change. If the change expired for that reason, a failed endpoint would get traffic again.
 func (c *Catalog) HoldHealth(regions []string, now time.Time) {
 	if len(regions) == 0 {
 		return
@@ -165,7 +161,7 @@ func (c *Catalog) HoldHealth(regions []string, now time.Time) {
 
 // lapse expires the changes that were not confirmed in time.
 //
-// Gossip is only a shortcut, and the region's records have the last word. A change that the records never confirm, for example
+// Gossip is only a shortcut, and the region's records are authoritative. A change that the records never confirm, for example
 // because its owner crashed before committing it, must therefore stop taking effect. Its age is counted from heldAt if that is
 // later, because records that cannot arrive prove nothing. An expired change is marked as lapsed and kept until healthRetention.
 // If it were deleted at once, a copy that another replica still gossips would look new and take effect again.
@@ -229,8 +225,7 @@ func (c *Catalog) Advance(now time.Time) {
 	c.rebuildExisting(dirty)
 }
 
-// PendingHealth returns the unconfirmed, unlapsed changes of a cluster, oldest
-// version first.
+// PendingHealth returns the changes of a cluster that are neither confirmed nor expired, oldest version first.
 func (c *Catalog) PendingHealth(cluster string) []HealthChange {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -252,8 +247,7 @@ func (c *Catalog) pending(cluster string) []HealthChange {
 	return out
 }
 
-// PendingCount returns how many changes of a cluster are unconfirmed, lapsed ones
-// included.
+// PendingCount returns how many changes of a cluster are unconfirmed, including expired ones.
 func (c *Catalog) PendingCount(cluster string) int {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -263,8 +257,7 @@ func (c *Catalog) PendingCount(cluster string) int {
 	return 0
 }
 
-// NewestHealth returns the highest version of a cluster's health that was ever
-// seen or confirmed here.
+// NewestHealth returns the highest version of a cluster's health that this replica has seen.
 func (c *Catalog) NewestHealth(cluster string) HealthVersion {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -12,6 +12,7 @@ const MaxIdentities = 16
 
 const accountPattern = `(?:\*|[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?)`
 
+// workloadForm matches NAMESPACE/ACCOUNT and spiffe://DOMAIN/ns/NAMESPACE/sa/ACCOUNT. The service account may be *.
 var workloadForm = regexp.MustCompile(`^(?:spiffe://[a-z0-9._-]{1,255}/ns/[a-z0-9-]{1,63}/sa|[a-z0-9-]{1,63})/` + accountPattern + `$`)
 
 // ValidateIdentities checks that each identity names one workload: by its SPIFFE ID, or as NAMESPACE/ACCOUNT in the local trust
@@ -28,7 +29,7 @@ func ValidateIdentities(identities ...string) error {
 	return nil
 }
 
-// ValidateCaller accepts an identity, also with * for every account of its namespace.
+// ValidateCaller checks an allowed caller of an mTLS policy: an identity, or NAMESPACE/* for all accounts of a namespace.
 func ValidateCaller(caller string) error {
 	if !workloadForm.MatchString(caller) {
 		return fmt.Errorf("caller %.100q: expected NAMESPACE/ACCOUNT, NAMESPACE/* or the SPIFFE ID of a workload, for example shop/frontend", caller)
@@ -36,14 +37,13 @@ func ValidateCaller(caller string) error {
 	return nil
 }
 
-// SPIFFEID returns the long form of an identity or a caller, and whether it belongs to the
-// trust domain.
-func SPIFFEID(trustDomain, written string) (id string, own bool) {
+// SPIFFEID expands NAMESPACE/ACCOUNT to a SPIFFE ID, and returns a SPIFFE ID unchanged. local is true if it is in trustDomain.
+func SPIFFEID(trustDomain, identity string) (id string, local bool) {
 	prefix := "spiffe://" + trustDomain + "/ns/"
-	if strings.HasPrefix(written, "spiffe://") {
-		return written, strings.HasPrefix(written, prefix)
+	if strings.HasPrefix(identity, "spiffe://") {
+		return identity, strings.HasPrefix(identity, prefix)
 	}
-	return prefix + strings.Replace(written, "/", "/sa/", 1), true
+	return prefix + strings.Replace(identity, "/", "/sa/", 1), true
 }
 
 // SPIFFEIDs returns the identities that clients accept from the set's servers, in their long form:
@@ -64,8 +64,8 @@ func (s *EndpointSet) SPIFFEIDs(trustDomain string) (ids []string) {
 // every server that has one of them. The accounts of sidecars are left out, because many unrelated pods run as the account
 // "default", and the policy would apply to all of those.
 func (s *EndpointSet) DeclaredSPIFFEIDs(trustDomain string) (ids []string) {
-	for _, written := range s.Identities {
-		if id, own := SPIFFEID(trustDomain, written); own {
+	for _, identity := range s.Identities {
+		if id, local := SPIFFEID(trustDomain, identity); local {
 			ids = append(ids, id)
 		}
 	}

@@ -177,6 +177,8 @@ func rebuildEverything(c *Catalog, now time.Time) {
 	c.settle(d)
 }
 
+// The catalog rebuilds only what a change affects. After each random change, the watch must report everything that differs, and
+// the result must equal a rebuild from scratch.
 func TestIncrementalUpdatesEqualAFullRebuild(t *testing.T) {
 	for seed := range uint64(20) {
 		w := &randomWriter{Rand: rand.New(rand.NewPCG(seed, 0)), c: New("west", "west"), now: t0, versions: map[string]Version{}}
@@ -197,9 +199,11 @@ func TestIncrementalUpdatesEqualAFullRebuild(t *testing.T) {
 				t.Fatalf("seed %d, step %d: the watch did not report the change of the conditions", seed, step)
 			}
 			rebuildEverything(w.c, w.now)
-			if before = viewOf(w.c); !reflect.DeepEqual(got, before) {
-				t.Fatalf("seed %d, step %d:\nincremental %+v\n%+v\nrebuilt     %+v\n%+v", seed, step, got, got.Conditions, before, before.Conditions)
+			rebuilt := viewOf(w.c)
+			if !reflect.DeepEqual(got, rebuilt) {
+				t.Fatalf("seed %d, step %d:\nincremental %+v\n%+v\nrebuilt     %+v\n%+v", seed, step, got, got.Conditions, rebuilt, rebuilt.Conditions)
 			}
+			before = rebuilt
 		}
 	}
 }

@@ -90,8 +90,9 @@ func ReadLanes(region string, o *Object) []Lane {
 }
 
 func (l *Lane) valid() bool {
-	return l.Number >= FirstLanePort && l.Number < LastLanePort && l.Number%2 == 0 && l.Port != 0 && l.Slot >= 1 && l.Slot <= MaxSlots &&
-		l.Service.Validate() == nil && ValidateCluster(l.Cluster) == nil
+	validNumber := l.Number >= FirstLanePort && l.Number < LastLanePort && l.Number%2 == 0
+	validSlot := l.Slot >= 1 && l.Slot <= MaxSlots
+	return validNumber && validSlot && l.Port != 0 && l.Service.Validate() == nil && ValidateCluster(l.Cluster) == nil
 }
 
 // SetLanes holds the open lanes to one set. Values are immutable.
@@ -104,8 +105,7 @@ type portSlot struct {
 	slot uint8
 }
 
-// Number returns the lane for a TCP port of the set and the slot of an endpoint, or 0 if there is
-// none. l may be nil.
+// Number returns the lane for a TCP port of the set and the slot of an endpoint, or 0 if there is none. l may be nil.
 func (l *SetLanes) Number(port uint16, slot uint8) uint16 {
 	if l == nil {
 		return 0
@@ -144,42 +144,42 @@ func (c *Catalog) LaneTable() *LaneTable {
 	return c.lanes.own
 }
 
-// laneIndex caches the decoded pages. used differs from own if the region uses the gateways of
-// another region.
+// laneIndex caches the decoded pages.
 type laneIndex struct {
-	own, used *LaneTable
-	bySet     map[SetKey]*SetLanes // an index of the table in used
+	own   *LaneTable           // the lanes of the local region
+	used  *LaneTable           // the lanes that local clients dial: own, unless the region uses another region's gateways
+	bySet map[SetKey]*SetLanes // an index of the table in used
 }
 
 // updateLanes reads the pages that have changed, and marks the sets whose lanes did.
 func (c *Catalog) updateLanes(d *dirty) {
-	x, pages := &c.lanes, c.objects.ofKind(KindLanes)
-	x.own = readLaneTable(c.region, pages, x.own)
-	used := x.own
+	index, pages := &c.lanes, c.objects.ofKind(KindLanes)
+	index.own = readLaneTable(c.region, pages, index.own)
+	used := index.own
 	if pool := c.gateways.topology.PoolOf(c.region); pool != nil && pool.Region != c.region {
-		used = readLaneTable(pool.Region, pages, x.used)
+		used = readLaneTable(pool.Region, pages, index.used)
 	}
-	if used == x.used {
+	if used == index.used {
 		return
 	}
 	var next map[SetKey]*SetLanes
-	x.used = used
+	index.used = used
 	if used != nil {
 		next = IndexLanes(used.Lanes)
 	}
 	for k, lanes := range next {
-		if old := x.bySet[k]; old != nil && maps.Equal(old.numbers, lanes.numbers) {
+		if old := index.bySet[k]; old != nil && maps.Equal(old.numbers, lanes.numbers) {
 			next[k] = old
 		} else {
 			c.services.touchSet(k, d)
 		}
 	}
-	for k := range x.bySet {
+	for k := range index.bySet {
 		if next[k] == nil {
 			c.services.touchSet(k, d)
 		}
 	}
-	x.bySet = next
+	index.bySet = next
 }
 
 // readLaneTable returns the table of a region. It returns old if the pages are the same.

@@ -84,7 +84,7 @@ func readMaintenance(o *Object) *maintenance.Entry {
 	return e
 }
 
-// touchSelected marks the services that have an endpoint which an entry selects.
+// touchSelected marks a service for rebuilding if an entry of the index selects one of its endpoints.
 func (m *composer) touchSelected(index maintenance.Index, d *dirty) {
 	for cluster, entries := range index {
 		for region, clusters := range m.services.places {
@@ -106,8 +106,8 @@ func selectsAny(entries *maintenance.Cluster, set *EndpointSet) bool {
 	return slices.ContainsFunc(set.Endpoints, func(e Endpoint) bool { return len(entries.Select(service, e.Address, e.ID, e.Hostname)) > 0 })
 }
 
-// inService returns a published service without its endpoints in maintenance, or nil. They are removed, and not
-// marked as unhealthy, so that no rule of last resort can choose them.
+// inService returns a published service without its endpoints in maintenance, or nil. The endpoints are removed rather than
+// marked unhealthy, because clients can fall back to unhealthy endpoints when no healthy one is left.
 func (m *composer) inService(name ServiceName) *Service {
 	s := m.services.published(name)
 	if s == nil || len(m.maintenance.index) == 0 {

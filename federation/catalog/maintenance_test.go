@@ -18,15 +18,17 @@ func endpointIDs(s *Service) (ids []string) {
 	return ids
 }
 
+// Cluster w1 has the endpoints a (10.0.0.1) and b (host name "second"), and w2 has another a. A maintenance entry hides the endpoint
+// that it selects from clients. Published, which feeds the health checks, still lists that endpoint.
 func TestMaintenanceWithholdsOnlyWhatItSelects(t *testing.T) {
 	all := []string{"w1/a", "w1/b", "w2/a"}
 	for name, tt := range map[string]struct {
 		spec maintenance.Spec
 		want []string
 	}{
-		"a machine":            {maintenance.Spec{Cluster: "w1", Endpoint: "10.0.0.1"}, all[1:]},
-		"a mapped address":     {maintenance.Spec{Cluster: "w1", Endpoint: "::ffff:10.0.0.1"}, all[1:]},
-		"an ID":                {maintenance.Spec{Cluster: "w2", Endpoint: "a", Service: checkout.String()}, all[:2]},
+		"an address":           {maintenance.Spec{Cluster: "w1", Endpoint: "10.0.0.1"}, []string{"w1/b", "w2/a"}},
+		"a mapped address":     {maintenance.Spec{Cluster: "w1", Endpoint: "::ffff:10.0.0.1"}, []string{"w1/b", "w2/a"}},
+		"an ID":                {maintenance.Spec{Cluster: "w2", Endpoint: "a", Service: checkout.String()}, []string{"w1/a", "w1/b"}},
 		"a host name":          {maintenance.Spec{Cluster: "w1", Endpoint: "second"}, []string{"w1/a", "w2/a"}},
 		"another service":      {maintenance.Spec{Cluster: "w1", Endpoint: "a", Service: "shop/other"}, all},
 		"no endpoint":          {maintenance.Spec{Cluster: "w1"}, all},
@@ -45,25 +47,27 @@ func TestMaintenanceWithholdsOnlyWhatItSelects(t *testing.T) {
 	}
 }
 
+// checkout routes to a canary service, whose only endpoint is in maintenance for an hour. Until then the route has no endpoint.
+// The expiry brings it back, and changes those two services but not shop/other.
 func TestMaintenanceOfABackendReachesItsRoutesAndEnds(t *testing.T) {
 	c, until := New("west", "west"), t0.Add(time.Hour)
 	records := []Record{namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported), routeRecord("", checkout, canaryName)}
 	other := namedSet("w1", ServiceName{Namespace: "shop", Name: "other"}, asExported)
 	entry := jsonRecord(maintenance.StoredAs, "m", maintenance.Spec{Cluster: "w1", Endpoint: "a", Service: canaryName.String(), Until: until})
 	_ = resetWest(c, 1, append(records, other, entry)...)
-	version := func() []string {
+	routedEndpoints := func() []string {
 		return endpointIDs(c.Service(checkout).Versions[traffic.Target{Service: traffic.Name(canaryName)}])
 	}
 	c.Advance(until.Add(-time.Second))
 	c.SetSigners(Signers{}) // reads all objects again
-	if got := version(); got != nil {
+	if got := routedEndpoints(); got != nil {
 		t.Errorf("the route leads to %v, want no endpoint", got)
 	}
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
 	c.Advance(until)
-	if changed := w.Take().Services; len(version()) != 1 || len(changed) != 2 {
-		t.Errorf("the route leads to %v after changes of %v, want the expiry to change the backend and its parent", version(), changed)
+	if changed := w.Take().Services; len(routedEndpoints()) != 1 || len(changed) != 2 {
+		t.Errorf("the route leads to %v after changes of %v, want the expiry to change the backend and its parent", routedEndpoints(), changed)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// dirty collects what a write touched, so that each is rebuilt once.
+// dirty collects what one write to the [Catalog] affected, so that [Catalog.settle] rebuilds each derived value once.
 type dirty struct {
 	services   map[ServiceName]struct{}
 	conditions bool
@@ -19,8 +19,7 @@ type dirty struct {
 	mtls bool
 	// rules is set when the export rules may have changed.
 	rules bool
-	// objects are those that some region wrote. everyObject is set when the trust in a region
-	// may have changed.
+	// objects are the keys of the changed objects. everyObject is set when the trust in a region may have changed.
 	objects     map[ObjectKey]struct{}
 	everyObject bool
 	// tombstones is set when a region's copy of a deleted object changed. That rebuilds nothing, but wakes the watchers.
@@ -31,8 +30,8 @@ func newDirty() *dirty {
 	return &dirty{services: map[ServiceName]struct{}{}, objects: map[ObjectKey]struct{}{}}
 }
 
-// affectsConditions reports whether the conditions must be rebuilt. Routes,
-// grants and traffic policies affect only services. A signature marks the objects that depend on it.
+// affectsConditions reports whether the conditions must be rebuilt. Routes, grants and traffic policies affect only services.
+// A changed signature matters only through the objects that it lists, which are marked separately.
 func (d *dirty) affectsConditions() bool {
 	for k := range d.objects {
 		if _, isTraffic := traffic.KindOf(string(k.Kind)); !isTraffic && k.Kind != KindSignature {
@@ -52,8 +51,7 @@ func (d *dirty) affectsKinds(kinds ...ObjectKind) bool {
 	return d.everyObject || d.ownership || d.rules
 }
 
-// replace replaces a region's record and marks what it affects as dirty. A nil old is an
-// addition, and a nil next a removal.
+// replace replaces a region's record, and marks what that affects. A nil old is an addition, and a nil next a removal.
 func (c *Catalog) replace(region string, k RecordKey, old, next *Record, d *dirty) {
 	st := c.records.regions[region]
 	st.put(k, next)
@@ -77,7 +75,8 @@ func (c *Catalog) replace(region string, k RecordKey, old, next *Record, d *dirt
 		d.conditions, d.everyObject = true, true
 	case RecordObject:
 		o := cmp.Or(next, old).Object
-		d.everyObject = d.everyObject || region == c.region && o.ObjectKey == ObjectKey{KindRegionTrust, region}
+		isLocalRegionTrust := region == c.region && o.ObjectKey == ObjectKey{KindRegionTrust, region}
+		d.everyObject = d.everyObject || isLocalRegionTrust
 		if !c.objects.repeatsWinner(region, old, next) {
 			d.objects[o.ObjectKey] = struct{}{}
 		}
@@ -113,7 +112,8 @@ func (st *regionState) addLocality(l Locality, d *dirty) {
 }
 
 func (st *regionState) removeLocality(l Locality, d *dirty) {
-	if st.places[l]--; st.places[l] <= 0 {
+	st.places[l]--
+	if st.places[l] <= 0 {
 		delete(st.places, l)
 		d.conditions = true
 	}
@@ -141,7 +141,7 @@ func (c *Catalog) replaceSet(region string, st *regionState, old, next *Record, 
 }
 
 func (c *Catalog) replaceCluster(region string, old, next *Record, d *dirty) {
-	// A record under the name of another region's cluster must not confirm or drop the health that was gossiped for that one.
+	// Two regions can publish a cluster of the same name. Only the owner's record may confirm or drop its gossiped health.
 	name := cmp.Or(next, old).Cluster.Name
 	o := c.overlays[name]
 	ownsHealth := o == nil || o.region == region || c.records.mayWrite(region, name)
@@ -204,16 +204,15 @@ func (c *Catalog) backend(region string, set *EndpointSet) Backend {
 	return b
 }
 
-// effectiveHealth computes an endpoint's health. In rising precedence, the inputs are the source, the committed health, newer
-// gossip and this replica's own probes. If the source marks an endpoint as draining, no probe overrides that, whether local or by
-// the health owner. In a set without a check, committed and gossiped health also come from the source. reported holds that value
-// when a local probe overrides it.
+// effectiveHealth computes the health of a set's endpoints. In rising precedence, the inputs are the source, the committed
+// health, newer gossip and this replica's own probes. No health check or probe overrides a source that says "draining".
+// reported is the health without this replica's probes. It is nil unless the set has such probes and no health check.
 func (c *Catalog) effectiveHealth(region string, set *EndpointSet) (out, reported []Health) {
-	var table map[string]Health
+	var committed map[string]Health
 	if r := c.records.regions[region].setRecord(RecordHealth, set.SetKey); r != nil {
-		table = r.Health.Health
+		committed = r.Health.Health
 	}
-	over := c.overlays[set.Cluster]
+	gossiped := c.overlays[set.Cluster]
 	probed := c.probed[set.SetKey]
 	out = make([]Health, len(set.Endpoints))
 	if set.Check == nil && len(probed) > 0 {
@@ -226,10 +225,10 @@ func (c *Catalog) effectiveHealth(region string, set *EndpointSet) (out, reporte
 			out[i] = h
 			continue
 		}
-		if v, ok := table[e.ID]; ok {
+		if v, ok := committed[e.ID]; ok {
 			h = v
 		}
-		if v, ok := over.lookup(set.Service, e.ID); ok {
+		if v, ok := gossiped.lookup(set.Service, e.ID); ok {
 			h = v
 		}
 		if reported != nil {

@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// objects caches the winning versions of all objects, because a write changes only one of
-// possibly thousands.
+// objects caches the winning version of each [Object]: the newest accepted copy that any region holds. A write then has to
+// recompute only one of possibly thousands of winners.
 type objects struct {
 	all      []*Object // ordered by key, with tombstones; the slice is replaced, never modified
 	policies map[*Object]*Policy
 	// distances caches the distances of all regions. It is nil until first used.
 	distances map[string]map[string]time.Duration
-	// decodedDistances caches each region's own object, which changes less often than any of them does.
+	// decodedDistances caches each region's decoded distances, so that a change in one region does not decode them all again.
 	decodedDistances map[*Object]map[string]time.Duration
 	// forwarded holds the keys whose newest copy needs a signature. Their winners are recomputed when a signature changes.
 	forwarded map[ObjectKey]struct{}
@@ -42,30 +42,29 @@ func (c *Catalog) Object(k ObjectKey) *Object {
 	return c.objects.find(k)
 }
 
-func (all *objects) find(k ObjectKey) *Object {
-	if n, found := slices.BinarySearchFunc(all.all, k, (*Object).compare); found {
-		return all.all[n]
+func (cache *objects) find(k ObjectKey) *Object {
+	if n, found := slices.BinarySearchFunc(cache.all, k, (*Object).compare); found {
+		return cache.all[n]
 	}
 	return nil
 }
 
 // ofKind returns the objects of a kind, ordered by name. The caller must not change the result.
-func (all *objects) ofKind(kind ObjectKind) []*Object {
-	first, _ := slices.BinarySearchFunc(all.all, ObjectKey{Kind: kind}, (*Object).compare)
-	rest := all.all[first:]
+func (cache *objects) ofKind(kind ObjectKind) []*Object {
+	first, _ := slices.BinarySearchFunc(cache.all, ObjectKey{Kind: kind}, (*Object).compare)
+	rest := cache.all[first:]
 	n := sort.Search(len(rest), func(i int) bool { return rest[i].Kind != kind })
 	return rest[:n:n]
 }
 
-// Objects returns the winning version of every object, deleted ones included,
-// ordered by key.
+// Objects returns the winning version of every object, deleted ones included, ordered by key.
 func (c *Catalog) Objects() []*Object {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return slices.Clone(c.objects.all)
 }
 
-// mergeObjects recomputes the winning version of each changed object.
+// mergeObjects recomputes the winner of each changed object, and merges those into a new sorted list with the unchanged ones.
 func (a *acceptedObjects) mergeObjects(d *dirty) {
 	if d.everyObject {
 		a.objects = newObjects()
@@ -141,19 +140,19 @@ func (o *Object) newer(other *Object) bool {
 }
 
 // policy decodes a policy and caches the result. It returns nil if the spec cannot be decoded.
-func (all *objects) policy(o *Object) *Policy {
-	p, known := all.policies[o]
+func (cache *objects) policy(o *Object) *Policy {
+	p, known := cache.policies[o]
 	if !known {
 		p = new(Policy)
 		if json.Unmarshal(o.Spec, p) != nil {
 			p = nil
 		}
-		all.policies[o] = p
+		cache.policies[o] = p
 	}
 	return p
 }
 
-// compare orders keys like their string forms.
+// compare orders keys like their "kind/name" strings. It builds the strings only if one kind is a prefix of the other.
 func (k ObjectKey) compare(other ObjectKey) int {
 	if k.Kind == other.Kind {
 		return strings.Compare(k.Name, other.Name)

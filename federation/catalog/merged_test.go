@@ -31,10 +31,10 @@ func TestObjectWinnersMatchFullScan(t *testing.T) {
 		v := versions[region]
 		v.Epoch = max(1, v.Epoch)
 		switch n := random.IntN(40); {
-		case n == 0:
+		case n == 0: // the catalog forgets the region
 			c.Forget(region)
 			v = Version{}
-		case n == 1 || c.Version(region) == (Version{}):
+		case n == 1 || c.Version(region) == (Version{}): // a snapshot, possibly of a new epoch
 			v = Version{Epoch: v.Epoch + uint64(random.IntN(2)), Seq: v.Seq + 1}
 			seen := map[RecordKey]Record{}
 			for range random.IntN(10) {
@@ -44,7 +44,7 @@ func TestObjectWinnersMatchFullScan(t *testing.T) {
 			if err := c.Reset(Snapshot{Region: region, Version: v, Records: slices.Collect(maps.Values(seen))}, time.Time{}); err != nil {
 				t.Fatal(err)
 			}
-		default:
+		default: // a delta, in which the authority sometimes removes or restores another region
 			v.Seq++
 			d := Delta{Region: region, Version: v}
 			r := object(region)
@@ -65,9 +65,14 @@ func TestObjectWinnersMatchFullScan(t *testing.T) {
 		if found, want := c.Objects(), scanWinners(c); !slices.Equal(found, want) {
 			t.Fatalf("seed %d, step %d: expected %v, found %v", seed, step, want, found)
 		}
+		// The conditions must have exactly the winning policies that are not deleted. The ramp tells their versions apart.
 		for _, o := range c.Objects() {
+			if o.Kind != KindPolicy {
+				continue
+			}
 			p, known := c.Conditions().Policies[o.Name]
-			if o.Kind == KindPolicy && (known == o.Deleted || known && !strings.Contains(string(o.Spec), fmt.Sprintf("%q", time.Duration(*p.Ramp).String()))) {
+			wrongRamp := known && !strings.Contains(string(o.Spec), fmt.Sprintf("%q", time.Duration(*p.Ramp).String()))
+			if known == o.Deleted || wrongRamp {
 				t.Fatalf("seed %d, step %d: expected the policy of %s, found %+v", seed, step, o.Spec, p)
 			}
 		}

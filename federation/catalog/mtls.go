@@ -50,8 +50,8 @@ func (m *MTLS) Covers(p Port) bool {
 	return m != nil && p.Protocol == TCP && (len(m.Ports) == 0 || slices.Contains(m.Ports, p.Number))
 }
 
-// ServersOf returns the recorded servers together with those that the service has now. Sidecars
-// are not among them: each knows the services that lead to its pod.
+// ServersOf returns m.Servers, extended by the identities and TLS ports that the service has now. The identities of sidecars
+// are left out: a sidecar finds its policies through the services that select its pod.
 func (m *MTLS) ServersOf(s *Service, trustDomain string) Servers {
 	ids, ports := slices.Clone(m.Servers.Identities), slices.Clone(m.Servers.Ports)
 	for _, b := range s.Backends {
@@ -73,9 +73,8 @@ func (m *MTLS) ServersOf(s *Service, trustDomain string) Servers {
 	return Servers{slices.Compact(ids), slices.Clone(slices.Compact(ports))}
 }
 
-// Lacking returns the clusters that export a TLS port without an identity. xDS clients are not
-// sent to them. A cluster without endpoints is not among them if another has sidecars, whose
-// identities come and go with their pods.
+// Lacking returns the clusters that export a TLS port but have no server identity, so that xDS clients cannot use them.
+// A sidecar's identity exists only while its pod does. So if the service uses sidecars, clusters without endpoints are skipped.
 func (m *MTLS) Lacking(s *Service, trustDomain string) (clusters []string) {
 	for _, b := range s.Backends {
 		if len(b.Set.Endpoints) == 0 && s.hasSidecars() {

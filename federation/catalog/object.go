@@ -24,8 +24,7 @@ const (
 	KindDeparture ObjectKind = "departure"
 )
 
-// MaxSpec limits the spec of an object, in bytes of JSON. Regions neither write nor accept
-// larger ones.
+// MaxSpec limits the spec of an object, in bytes of JSON. Regions neither write nor accept larger ones.
 const MaxSpec = 64 << 10
 
 // ObjectKey identifies an object across the federation.

@@ -2,12 +2,13 @@ package catalog
 
 import "slices"
 
-// regionRecords holds what each region has published, and what the registry of regions lets it publish.
+// regionRecords holds what each region has published. The authority region also publishes the registry, which lists the member
+// regions and the clusters that each of them owns.
 type regionRecords struct {
-	region  string // the local region
-	regions map[string]*regionState
-	// authority is the region whose registry is in effect. named is the region that is to take over.
-	authority, named string
+	region        string // the local region
+	regions       map[string]*regionState
+	authority     string // the region whose registry is in effect
+	nextAuthority string // replaces authority once its registry has arrived
 }
 
 // Authority returns the region whose registry is in effect.
@@ -22,15 +23,15 @@ func (c *Catalog) Authority() string {
 func (c *Catalog) SetAuthority(region string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.records.named != region {
-		c.records.named = region
+	if c.records.nextAuthority != region {
+		c.records.nextAuthority = region
 		c.settle(newDirty())
 	}
 }
 
 func (rs *regionRecords) moveAuthority(d *dirty) {
-	if rs.named != rs.authority && (rs.hasRegistry(rs.named) || !rs.hasRegistry(rs.authority)) {
-		rs.authority = rs.named
+	if rs.nextAuthority != rs.authority && (rs.hasRegistry(rs.nextAuthority) || !rs.hasRegistry(rs.authority)) {
+		rs.authority = rs.nextAuthority
 		d.conditions = true
 		d.ownership = true
 		d.everyObject = true
@@ -42,8 +43,7 @@ func (rs *regionRecords) hasRegistry(region string) bool {
 	return st != nil && len(st.facts[RecordRegion]) > 0
 }
 
-// mayWrite reports whether the registry lets the region write the cluster's
-// sets. Before the registry is known every region may.
+// mayWrite reports whether the registry assigns the cluster to the region. Until the registry is known, it is always true.
 func (rs *regionRecords) mayWrite(region, cluster string) bool {
 	if !rs.hasRegistry(rs.authority) {
 		return true
@@ -52,15 +52,13 @@ func (rs *regionRecords) mayWrite(region, cluster string) bool {
 	if rec == nil {
 		return region == rs.region || region == rs.authority
 	}
-	st := rs.regions[region]
-	if rec.Region.Removed && st != nil && st.version.Epoch <= rec.Region.Epoch && region != rs.region {
+	if st := rs.regions[region]; rec.Region.Removed && st != nil && rs.removed(region, st) {
 		return false
 	}
 	return slices.Contains(rec.Region.Clusters, cluster)
 }
 
-// sameOwnership reports whether two values of a registry record give a region the same
-// permissions.
+// sameOwnership reports whether two values of a registry record give a region the same permissions.
 func sameOwnership(a, b *Record) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -88,6 +86,8 @@ func (c *Catalog) reindex(d *dirty) {
 	}
 }
 
+// removed reports whether st is the state of a removed region. A higher epoch means that the region has joined again.
+// A replica never treats its own region as removed.
 func (rs *regionRecords) removed(region string, st *regionState) bool {
 	auth := rs.regions[rs.authority]
 	if auth == nil || region == rs.region {

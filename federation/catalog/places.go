@@ -5,23 +5,22 @@ import (
 	"slices"
 )
 
-// servicesByCluster indexes the merged services by region and cluster, so that a cluster's services are
-// found without a full scan.
+// servicesByCluster holds the names of the services that each cluster publishes, by region and then by cluster.
 type servicesByCluster map[string]map[string]map[ServiceName]struct{}
 
 // move updates the index when the backends of a service change from old to next. Both are ordered by region and cluster.
-func (p servicesByCluster) move(name ServiceName, old, next []Backend) {
+func (index servicesByCluster) move(name ServiceName, old, next []Backend) {
 	for len(old) > 0 || len(next) > 0 {
-		order := len(next) - len(old) // once one list is used up, the sign selects the other
+		order := len(next) - len(old) // if a list is empty: negative removes the rest of old, and positive adds the rest of next
 		if len(old) > 0 && len(next) > 0 {
 			order = compareClusters(old[0].Region, old[0].Set.Cluster, next[0].Region, next[0].Set.Cluster)
 		}
 		switch {
 		case order < 0:
-			p.remove(old[0].Region, old[0].Set.Cluster, name)
+			index.remove(old[0].Region, old[0].Set.Cluster, name)
 			old = old[1:]
 		case order > 0:
-			p.add(next[0].Region, next[0].Set.Cluster, name)
+			index.add(next[0].Region, next[0].Set.Cluster, name)
 			next = next[1:]
 		default:
 			old, next = old[1:], next[1:]
@@ -29,23 +28,23 @@ func (p servicesByCluster) move(name ServiceName, old, next []Backend) {
 	}
 }
 
-func (p servicesByCluster) add(region, cluster string, name ServiceName) {
-	if p[region] == nil {
-		p[region] = map[string]map[ServiceName]struct{}{}
+func (index servicesByCluster) add(region, cluster string, name ServiceName) {
+	if index[region] == nil {
+		index[region] = map[string]map[ServiceName]struct{}{}
 	}
-	if p[region][cluster] == nil {
-		p[region][cluster] = map[ServiceName]struct{}{}
+	if index[region][cluster] == nil {
+		index[region][cluster] = map[ServiceName]struct{}{}
 	}
-	p[region][cluster][name] = struct{}{}
+	index[region][cluster][name] = struct{}{}
 }
 
-func (p servicesByCluster) remove(region, cluster string, name ServiceName) {
-	delete(p[region][cluster], name)
-	if len(p[region][cluster]) == 0 {
-		delete(p[region], cluster)
+func (index servicesByCluster) remove(region, cluster string, name ServiceName) {
+	delete(index[region][cluster], name)
+	if len(index[region][cluster]) == 0 {
+		delete(index[region], cluster)
 	}
-	if len(p[region]) == 0 {
-		delete(p, region)
+	if len(index[region]) == 0 {
+		delete(index, region)
 	}
 }
 
@@ -69,8 +68,7 @@ func (table *serviceTable) backends(region, cluster string) []Backend {
 	return out
 }
 
-// Exporting returns the clusters through which a region exports services, in no
-// order.
+// Exporting returns the clusters through which a region exports services, in no order.
 func (c *Catalog) Exporting(region string) []string {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -79,12 +77,13 @@ func (c *Catalog) Exporting(region string) []string {
 	return out
 }
 
-// exports reports whether an endpoint is known.
+// exports reports whether a region has published the endpoint with that ID for a cluster's service.
 func (rs *regionRecords) exports(region, cluster string, service ServiceName, endpoint string) bool {
 	r := rs.regions[region].setRecord(RecordSet, SetKey{Cluster: cluster, Service: service})
 	return r != nil && slices.ContainsFunc(r.Set.Endpoints, func(e Endpoint) bool { return e.ID == endpoint })
 }
 
+// touchCluster marks all services of a cluster for rebuilding, because their health or staleness may have changed.
 func (table *serviceTable) touchCluster(region, cluster string, d *dirty) {
 	for name := range table.places[region][cluster] {
 		table.touchSet(SetKey{cluster, name}, d)

@@ -51,6 +51,8 @@ func indexedAndScanned(c *Catalog, region, cluster string) (index, walk []string
 	return index, walk
 }
 
+// Backends answers from an index, which must agree with a full scan after every change. In the region "away", cluster x exports the
+// services a and b, and cluster y exports a. The authority "home" publishes the registry, which says which clusters away owns.
 func TestBackendsIndexFollowsChanges(t *testing.T) {
 	c := New("home", "home")
 	registry := func(region string, clusters ...string) Record {
@@ -66,10 +68,10 @@ func TestBackendsIndexFollowsChanges(t *testing.T) {
 	write(t, c, "away", setRecordOf("x", "a", "1"), setRecordOf("x", "b", "1"), setRecordOf("y", "a", "1"))
 	expect("before the registry", "away", "x", "a", "b")
 	write(t, c, "home", registry("home", "h"), registry("away", "x"))
-	expect("the registry gives away x only", "away", "x", "a", "b")
-	expect("the registry gives away x only", "away", "y")
+	expect("the region owns only x", "away", "x", "a", "b")
+	expect("the region owns only x", "away", "y")
 	write(t, c, "home", registry("away", "x", "y"))
-	expect("the registry gives away y too", "away", "y", "a")
+	expect("the region also owns y", "away", "y", "a")
 	gone := setRecordOf("x", "a")
 	if err := c.Apply(Delta{Region: "away", Version: Version{Epoch: 1, Seq: 2}, Deletes: []RecordKey{gone.Key()}}, t1); err != nil {
 		t.Fatal(err)
@@ -101,6 +103,8 @@ func TestApplyHealthIgnoresFutureEpoch(t *testing.T) {
 	}
 }
 
+// Gossip about endpoints that do not exist is kept only up to maxOverlay changes. Even then, a change of the existing endpoint e
+// must be accepted. All unconfirmed changes are dropped after healthRetention.
 func TestApplyHealthLimitsUnknownEndpoints(t *testing.T) {
 	c := New("home", "home")
 	write(t, c, "home", Record{Cluster: &Cluster{Name: "k"}}, setRecordOf("k", "a", "e"))
@@ -122,11 +126,12 @@ func TestApplyHealthLimitsUnknownEndpoints(t *testing.T) {
 	c.Advance(t1.Add(HealthLapse))
 	c.Advance(t1.Add(healthRetention))
 	if n := c.PendingCount("k"); n != 0 {
-		t.Errorf("%d changes stay for ever", n)
+		t.Errorf("%d changes remain after healthRetention, want none", n)
 	}
 }
 
-// Clusters in separate networks often use the same pod CIDR.
+// Clusters in separate networks often use the same pod CIDR. A replica in region m attributes such a CIDR to its own region if it can.
+// Otherwise, and among zones, the first name in alphabetical order wins.
 func TestSharedPrefixBelongsToLocalRegion(t *testing.T) {
 	shared := netip.MustParsePrefix("10.244.0.0/24")
 	cluster := func(name, zone string) Record {
@@ -145,7 +150,7 @@ func TestSharedPrefixBelongsToLocalRegion(t *testing.T) {
 			t.Fatalf("placed in %v, expected the own region, and its first zone", at)
 		}
 		if len(cond.Networks) != 4 || cond.Networks["z-1"][0].Prefix != shared || cond.Networks["m-1"][0].Zone != "b" {
-			t.Fatalf("networks by cluster: %v", cond.Networks)
+			t.Fatalf("got the networks %v, want each of the four clusters to keep its own entry", cond.Networks)
 		}
 	}
 }

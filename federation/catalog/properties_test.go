@@ -12,9 +12,20 @@ import (
 
 func TestReservedKey(t *testing.T) {
 	for key, want := range map[string]bool{
-		"team": false, "acme.example/team": false, "kubernetes.io": false, "notkubernetes.io/x": false, "kubernetes.io.acme.example/x": false,
-		"kubernetes.io/x": true, "kubectl.kubernetes.io/last-applied-configuration": true, "multicluster.kubernetes.io/derived-service": true,
-		"app.kubernetes.io/name": true, "a.b.k8s.io/x": true, "multicluster.x-k8s.io/x": true, "federator.dev/import": true, "x.federator.dev/y": true,
+		"team":                         false,
+		"acme.example/team":            false,
+		"kubernetes.io":                false, // a name without a domain
+		"notkubernetes.io/x":           false,
+		"kubernetes.io.acme.example/x": false,
+
+		"kubernetes.io/x":         true,
+		"app.kubernetes.io/name":  true,
+		"a.b.k8s.io/x":            true,
+		"multicluster.x-k8s.io/x": true,
+		"federator.dev/import":    true,
+		"x.federator.dev/y":       true,
+		"kubectl.kubernetes.io/last-applied-configuration": true,
+		"multicluster.kubernetes.io/derived-service":       true,
 	} {
 		if got := ReservedKey(key); got != want {
 			t.Errorf("%s: expected %v, found %v", key, want, got)
@@ -32,9 +43,10 @@ func pairsOfSize(n, bytes int) map[string]string {
 	return out
 }
 
+// Exported labels and annotations must be valid in Kubernetes. The limits are 32 of each, 2 KiB for an annotation, and 8 KiB in total.
 func TestPropertiesAreBounded(t *testing.T) {
 	label := func(k, v string) *Properties { return &Properties{Labels: map[string]string{k: v}} }
-	note := func(k, v string) *Properties { return &Properties{Annotations: map[string]string{k: v}} }
+	annotation := func(k, v string) *Properties { return &Properties{Annotations: map[string]string{k: v}} }
 	for name, c := range map[string]struct {
 		p       *Properties
 		wantErr string // a part of the error, or "" if the properties are valid
@@ -53,16 +65,16 @@ func TestPropertiesAreBounded(t *testing.T) {
 		"a key of two slashes":   {label("a/b/c", "v"), "invalid key"},
 		"a key without domain":   {label("/b", "v"), "invalid key"},
 		"a key without name":     {label("acme.example/", "v"), "invalid key"},
-		"a domain in capitals":   {note("Kubernetes.IO/x", "v"), "invalid key"},
-		"a long name":            {note(strings.Repeat("n", 64), "v"), "invalid key"},
-		"a long domain":          {note(strings.Repeat("d.", 126)+"dd/n", "v"), "invalid key"},
+		"a domain in capitals":   {annotation("Kubernetes.IO/x", "v"), "invalid key"},
+		"a long name":            {annotation(strings.Repeat("n", 64), "v"), "invalid key"},
+		"a long domain":          {annotation(strings.Repeat("d.", 126)+"dd/n", "v"), "invalid key"},
 		"a label of a sentence":  {label("team", "the checkout team"), "not a valid label value"},
 		"a long label":           {label("team", strings.Repeat("v", 64)), "not a valid label value"},
-		"an annotation's lines":  {note("team", "{\n\t\"é\": \"<b>\"\n}"), ""},
-		"a long annotation":      {note("team", strings.Repeat("v", 2049)), "2049 bytes, expected at most 2048"},
-		"an escape sequence":     {note("team", "\x1b[2J"), "control characters"},
-		"invalid UTF-8":          {note("team", "\xff"), "control characters"},
-		"right-to-left override": {note("team", "a\u202eb"), "control characters"},
+		"an annotation's lines":  {annotation("team", "{\n\t\"é\": \"<b>\"\n}"), ""},
+		"a long annotation":      {annotation("team", strings.Repeat("v", 2049)), "2049 bytes, expected at most 2048"},
+		"an escape sequence":     {annotation("team", "\x1b[2J"), "control characters"},
+		"invalid UTF-8":          {annotation("team", "\xff"), "control characters"},
+		"right-to-left override": {annotation("team", "a\u202eb"), "control characters"},
 	} {
 		err := c.p.Validate()
 		if c.wantErr == "" && err != nil || c.wantErr != "" && (err == nil || !strings.Contains(err.Error(), c.wantErr)) {
@@ -74,14 +86,25 @@ func TestPropertiesAreBounded(t *testing.T) {
 func TestEmptyPropertiesEqualNil(t *testing.T) {
 	var none *Properties
 	empty, nonEmpty := &Properties{Labels: map[string]string{}}, &Properties{NodeLocal: true}
-	if !none.Empty() || !empty.Empty() || nonEmpty.Empty() || !none.Equal(empty) || !empty.Equal(none) || none.Equal(nonEmpty) || nonEmpty.Equal(empty) || none.Bytes() != 0 {
-		t.Error("expected nil and empty to be alike")
-	}
-	if !nonEmpty.Equal(&Properties{NodeLocal: true, Annotations: map[string]string{}}) || nonEmpty.Equal(&Properties{NodeLocal: true, Annotations: map[string]string{"a": "b"}}) {
-		t.Error("expected them to be compared by value")
+	for rule, holds := range map[string]bool{
+		"nil is empty":                  none.Empty(),
+		"nil has no bytes":              none.Bytes() == 0,
+		"an empty map is empty":         empty.Empty(),
+		"a set field is not empty":      !nonEmpty.Empty(),
+		"nil equals empty":              none.Equal(empty) && empty.Equal(none),
+		"nil differs from non-empty":    !none.Equal(nonEmpty),
+		"non-empty differs from empty":  !nonEmpty.Equal(empty),
+		"an empty map equals a nil map": nonEmpty.Equal(&Properties{NodeLocal: true, Annotations: map[string]string{}}),
+		"annotations are compared":      !nonEmpty.Equal(&Properties{NodeLocal: true, Annotations: map[string]string{"a": "b"}}),
+	} {
+		if !holds {
+			t.Errorf("expected that %s", rule)
+		}
 	}
 }
 
+// Two clusters export a service with different properties. The merged service gets those of the older export, without the keys in
+// reserved domains such as kubernetes.io. Each difference is reported as a conflict of the younger cluster.
 func TestPropertiesOfOldestExportWin(t *testing.T) {
 	old, young := set("w1", "a"), set("w2", "b")
 	young.CreatedAt = t0.Add(time.Hour)
@@ -113,6 +136,7 @@ func TestPropertiesOfOldestExportWin(t *testing.T) {
 	}
 }
 
+// The clients of a headless service choose endpoints themselves, so different traffic settings are no conflict. Different labels are.
 func TestHeadlessServiceHasNoTrafficConflicts(t *testing.T) {
 	old, young := set("w1", "a"), set("w2", "b")
 	old.Headless = true
@@ -122,6 +146,7 @@ func TestHeadlessServiceHasNoTrafficConflicts(t *testing.T) {
 	}
 }
 
+// PreferClose is the former name of PreferSameZone in Kubernetes.
 func TestTrafficDistributionAliasIsNoConflict(t *testing.T) {
 	for _, tt := range []struct {
 		old, young string

@@ -5,13 +5,15 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// TrafficProtocol is the Raft protocol that came with routes, traffic policies and access policies.
+// A Raft protocol is a version of what federator stores in its Raft log. It keeps older replicas from misreading newer data.
+
+// TrafficProtocol is the Raft protocol that added routes, traffic policies and access policies.
 const TrafficProtocol = traffic.Protocol
 
-// NetworkProtocol is the Raft protocol that came with named networks and their gateways.
+// NetworkProtocol is the Raft protocol that added named networks and their gateways.
 const NetworkProtocol = 10
 
-// ProtocolFor is like [ObjectKind.Protocol], and also considers the fields of a spec.
+// ProtocolFor is like [ObjectKind.Protocol], but returns a higher protocol if the spec uses a newer field or value.
 func (k ObjectKind) ProtocolFor(spec []byte) int {
 	if k == "machine" && hasMachineScope(spec) {
 		return machineProtocol
@@ -20,7 +22,7 @@ func (k ObjectKind) ProtocolFor(spec []byte) int {
 		if required := kindindex.Stored[string(KindPolicy)].Fields.Protocol(spec, "policy"); required >= kindindex.FailoverProtocol {
 			return required
 		}
-		// Earlier releases have logged a cluster's policy with fixedOrder without requiring a protocol, so it must stay valid.
+		// The older field fixedOrder requires no protocol here, because existing Raft logs have such cluster policies without one.
 		return 0
 	}
 	entry := kindindex.Stored[string(k)]
@@ -31,11 +33,10 @@ func (k ObjectKind) ProtocolFor(spec []byte) int {
 	return required
 }
 
-// Protocol returns the Raft protocol that every replica of the federation must support before an
-// object of the kind is written. It is zero if older releases may safely pass the kind on unread.
-// A region that holds such an object puts the protocol in force, and can no longer be downgraded.
+// Protocol returns the Raft protocol that every replica must support before an object of the kind is written. It is zero if older
+// releases can safely forward the kind unread. A region that stores such an object cannot be downgraded below that protocol.
 func (k ObjectKind) Protocol() int {
-	switch k { // the records that replicas write for themselves, which are not declared kinds
+	switch k { // replicas write these kinds themselves, so kindindex does not list them
 	case KindBreaker, KindRolloutRun, KindRolloutBallot:
 		return TrafficProtocol
 	case KindGateway, KindTunnelGeneration, KindLanes:

@@ -32,8 +32,7 @@ type Record struct {
 	Trust   *Trust       `json:"trust,omitempty"`
 }
 
-// RecordKey identifies a record within its region: the kind, a slash, and the key of the
-// value.
+// RecordKey identifies a record within its region: the kind, a slash, and the key of the value.
 type RecordKey string
 
 // Kind returns the part of the key before the first slash.
@@ -81,11 +80,11 @@ type Snapshot struct {
 	Repair bool `json:"-"`
 }
 
-// Replaces reports whether the snapshot should replace a stored state of the given version,
-// which may be partial.
+// Replaces reports whether the snapshot should replace a stored state, which has the version held and may be partial.
 func (s *Snapshot) Replaces(held Version, partial bool) bool {
-	n := s.Version.Compare(held)
-	return n > 0 || n == 0 && (partial || s.Repair) && !s.Partial
+	order := s.Version.Compare(held)
+	improves := (partial || s.Repair) && !s.Partial
+	return order > 0 || order == 0 && improves
 }
 
 // Delta is one change of one region. It applies only to the state at

@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// Refusal is a set that is ignored, because export rules match its service and none of them
-// allows its cluster.
+// Refusal is a cluster's export of a service that is ignored, because export rules match the service and none allows the cluster.
 type Refusal struct {
 	Region string
 	SetKey
@@ -16,8 +15,7 @@ type Refusal struct {
 	Rules []string
 }
 
-// refusals are the sets that the rules refuse, by service, and an index by
-// cluster.
+// refusals indexes the current [Refusal] values by service and by cluster.
 type refusals struct {
 	byName    map[ServiceName][]Refusal // ordered by cluster
 	byCluster map[string]map[ServiceName]struct{}
@@ -100,8 +98,7 @@ func (c *Catalog) ExportRules() *ExportRules {
 	return c.rules
 }
 
-// Refusals returns the sets of all clusters that the rules refuse now, ordered by
-// service and cluster.
+// Refusals returns the sets of all clusters that the rules refuse now, ordered by service and cluster.
 func (c *Catalog) Refusals() []Refusal {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -112,8 +109,7 @@ func (c *Catalog) Refusals() []Refusal {
 	return out
 }
 
-// RefusalsOf returns the sets of a service that the rules refuse now, ordered by
-// cluster.
+// RefusalsOf returns the sets of a service that the rules refuse now, ordered by cluster.
 func (c *Catalog) RefusalsOf(name ServiceName) []Refusal {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -137,7 +133,7 @@ func (c *Catalog) Refused(cluster string) map[ServiceName]string {
 }
 
 // Published returns one cluster's part of every service as its region published it, including
-// rejected exports, in no order. The cluster's health owner checks all of them.
+// refused exports, in no order. The replica that runs the cluster's health checks needs all of them.
 func (c *Catalog) Published(region, cluster string) []Backend {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -20,6 +20,10 @@ func ruleObject(name string, generation uint64, region string, services, cluster
 	return Record{Object: o}
 }
 
+func deletedRule(name string, generation uint64, region string) Record {
+	return ruleObject(name, generation, region, nil, nil)
+}
+
 // exporters returns the clusters that export shop/checkout, in order.
 func exporters(c *Catalog) []string {
 	var out []string
@@ -63,6 +67,8 @@ func wantExporters(t *testing.T, c *Catalog, want ...string) {
 	}
 }
 
+// The clusters w1 (west) and e1 (east) export shop/checkout. A rule that allows only west removes e1's endpoints, and the catalog
+// reports which rules refuse e1. Deleting the rules brings the endpoints back.
 func TestRefusedSetReturnsWhenRuleIsDeleted(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
 	wantExporters(t, c, "e1", "w1")
@@ -82,24 +88,25 @@ func TestRefusedSetReturnsWhenRuleIsDeleted(t *testing.T) {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 	if got := c.Refused("e1"); len(got) != 1 || got[checkout] != "shop" || len(c.Refused("w1")) > 0 {
-		t.Errorf("expected e1 to be told of the rule, and w1 of none, found %v and %v", got, c.Refused("w1"))
+		t.Errorf("expected the rule to refuse e1 and not w1, found %v and %v", got, c.Refused("w1"))
 	}
 
-	publishInEast(ruleObject("all", 1, "east", []string{"*/*"}, nil)) // refused by both now
+	publishInEast(ruleObject("all", 1, "east", []string{"*/*"}, nil)) // a second matching rule, which allows no cluster
 	if ch := w.Take(); !slices.Equal(ch.Services, []ServiceName{checkout}) || c.Refused("e1")[checkout] != "all, shop" {
-		t.Errorf("expected both rules to be told, found %v and %v", ch, c.Refused("e1"))
+		t.Errorf("expected a change of the service and both rules to refuse e1, found %v and %v", ch, c.Refused("e1"))
 	}
 	publishInEast(ruleObject("other", 1, "east", []string{"bank/*"}, nil))
 	if ch := w.Take(); len(ch.Services) > 0 {
 		t.Errorf("expected a rule of other services to touch none, found %v", ch)
 	}
-	publishInEast(ruleObject("shop", 2, "east", nil, nil), ruleObject("all", 2, "east", nil, nil))
+	publishInEast(deletedRule("shop", 2, "east"), deletedRule("all", 2, "east"))
 	wantExporters(t, c, "e1", "w1")
 	if len(c.Refusals())+len(c.Refused("e1")) > 0 {
 		t.Errorf("expected no refusals, found %v", c.Refusals())
 	}
 }
 
+// A rule that allows no cluster refuses both exports of shop/checkout, so the service disappears from every listing.
 func TestRefusedServiceIsAbsent(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
 	publishInEast(ruleObject("deny", 1, "east", []string{"*/*"}, nil))
@@ -111,7 +118,8 @@ func TestRefusedServiceIsAbsent(t *testing.T) {
 	}
 }
 
-// The health owner must keep maintaining a refused set, so that the set can be deleted, and is current when the rule is lifted.
+// Export rules hide a refused set from clients, but Published, Set and Exports still return it. The cluster's replica needs that to
+// keep the set's health current, so that the health is right when the rule is deleted.
 func TestRefusedSetStaysVisibleToItsOwner(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
 	publishInEast(Record{Cluster: &Cluster{Name: "e1"}}, ruleObject("deny", 1, "east", []string{"*/*"}, nil))
@@ -128,12 +136,14 @@ func TestRefusedSetStaysVisibleToItsOwner(t *testing.T) {
 	if count != 2 {
 		t.Errorf("expected two sets, found %d", count)
 	}
-	publishInEast(ruleObject("deny", 2, "east", nil, nil))
+	publishInEast(deletedRule("deny", 2, "east"))
 	if got := healthOf(c); !slices.Equal(got, []Health{Unhealthy, Healthy}) {
-		t.Errorf("expected it back with its health, found %v", got)
+		t.Errorf("expected the unhealthy endpoint of e1 and the healthy one of w1, found %v", got)
 	}
 }
 
+// The clusters w1 (west) and e1 (east) export a service. Of the regions' copies of a rule, the highest generation applies.
+// The copy of a removed region is ignored.
 func TestExportRuleAppliesUntilReplacedOrRemoved(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
 	publishInEast(ruleObject("deny", 2, "east", []string{"*/*"}, []string{"w1"}))
@@ -154,12 +164,17 @@ func TestExportRuleAppliesUntilReplacedOrRemoved(t *testing.T) {
 	}
 }
 
+// The selector region:east means the clusters that the registry assigns to east now. At first east owns e1, and west owns w1.
 func TestRegionSelectorFollowsRegistry(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
 	publishInEast(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:east"}))
 	wantExporters(t, c, "e1")
 	// The regions swap their clusters, so region:east no longer selects e1.
-	moved := []Record{{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"e1"}}}, {Region: &Region{Name: "east", Epoch: 1, Clusters: []string{"w1"}}}, {Set: set("e1", "c")}}
+	moved := []Record{
+		{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"e1"}}},
+		{Region: &Region{Name: "east", Epoch: 1, Clusters: []string{"w1"}}},
+		{Set: set("e1", "c")},
+	}
 	if err := c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: moved}, t0); err != nil {
 		t.Fatal(err)
 	}
@@ -168,6 +183,7 @@ func TestRegionSelectorFollowsRegistry(t *testing.T) {
 	}
 }
 
+// A rule that is malformed or invalid is not enforced, so both clusters keep exporting.
 func TestExportRuleIsIgnoredIfUnreadable(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
 	for i, spec := range []string{`{`, `{"services":["**"]}`, `{"services":[]}`, `{"services":["*/*"],"clusters":[1]}`} {
@@ -203,12 +219,13 @@ func TestRefusalsDoNotDependOnTheOrderOfArrival(t *testing.T) {
 			var want []string
 			for _, cluster := range clusters {
 				key := RecordKey("set/" + cluster + "/shop/" + name)
-				exported, may := c.records.regions[regions[cluster]].records[key] != nil, referenceAllows(rules, regions[cluster], cluster, name)
-				if exported && may {
+				exported := c.records.regions[regions[cluster]].records[key] != nil
+				allowed := referenceAllows(rules, regions[cluster], cluster, name)
+				if exported && allowed {
 					want = append(want, cluster)
 				}
-				if _, refused := c.Refused(cluster)[ServiceName{"shop", name}]; refused != (exported && !may) {
-					t.Fatalf("%s of %s with %v: expected refused %v, found %v", name, cluster, rules, exported && !may, refused)
+				if _, refused := c.Refused(cluster)[ServiceName{"shop", name}]; refused != (exported && !allowed) {
+					t.Fatalf("%s of %s with %v: expected refused %v, found %v", name, cluster, rules, exported && !allowed, refused)
 				}
 			}
 			var got []string
@@ -241,7 +258,7 @@ func drawRules(t *rapid.T, records map[string][]Record) map[string]ExportRule {
 		var last Record
 		writer := in.Draw(t, "writer")
 		if rapid.Bool().Draw(t, "deleted") {
-			last = ruleObject(name, 2, writer, nil, nil)
+			last = deletedRule(name, 2, writer)
 		} else {
 			last = ruleObject(name, 2, writer, rule.Services, rule.Clusters)
 			rules[name] = rule

@@ -23,15 +23,13 @@ type RegionTrust struct {
 // Has reports whether another region is trusted.
 func (t RegionTrust) Has(region string) bool { return t.All || slices.Contains(t.Regions, region) }
 
-// NeedsTrust reports whether objects of the kind are accepted only from trusted regions. All
-// other kinds steer traffic, and must be the same everywhere. The last two kinds in the list
-// belong to package bundle.
+// NeedsTrust reports whether objects of the kind are accepted only from trusted regions. Those kinds grant access: to operators,
+// or to foreign trust domains ("trustdomain" and "bundle"). All other kinds must be the same in every region.
 func (k ObjectKind) NeedsTrust() bool {
 	return k == KindOperator || k == KindProvenance || k == "trustdomain" || k == "bundle"
 }
 
-// Removal is an operator's confirmation that another region may be removed although it is
-// reachable.
+// Removal is an operator's confirmation that another region may be removed from the federation although it is reachable.
 type Removal struct {
 	Region string    `json:"region"`
 	Epoch  uint64    `json:"epoch"`
@@ -48,7 +46,7 @@ func (c *Catalog) RegionTrust(region string) (t RegionTrust, known bool) {
 
 func (rs *regionRecords) regionTrust(region string) (t RegionTrust) {
 	if rs.regions[region] != nil && !rs.readSetting(region, KindRegionTrust, &t) {
-		t.All = true
+		t.All = true // the region is known, and has no list
 	}
 	return t
 }
@@ -64,8 +62,7 @@ func (rs *regionRecords) trusts(region string) bool {
 	return region == rs.region || rs.regionTrust(rs.region).Has(region)
 }
 
-// Removal returns the latest removal that an operator of the local region has confirmed, or
-// the zero value.
+// Removal returns the latest removal that an operator of the local region has confirmed, or the zero value.
 func (c *Catalog) Removal() (r Removal) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// One record of the registry changes (an epoch, a claimed cluster) while 10,000
-// services x 10 endpoints are known.
+// The catalog holds 10,000 services of 10 endpoints each. The benchmark measures changes that could make it revisit them all: a
+// snapshot with a registry of 100 regions, a change of one registry entry, and a change of the cluster's health lease and source error.
 func BenchmarkRegistryChange(b *testing.B) {
 	c := New("r", "r")
 	check := &Check{Kind: CheckTCP, Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}

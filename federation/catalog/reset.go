@@ -31,14 +31,15 @@ func (c *Catalog) Reset(s Snapshot, now time.Time) error {
 	c.records.regions[s.Region] = next
 	for i := range s.Records {
 		r, k := &s.Records[i], s.Records[i].Key()
-		if before := old.take(k); before != nil && old.version.Epoch == s.Version.Epoch && c.unchanged(s.Region, before, r) {
+		before := old.take(k) // removes the record from old
+		if before != nil && old.version.Epoch == s.Version.Epoch && c.unchanged(s.Region, before, r) {
 			next.put(k, before)
 		} else {
 			c.replace(s.Region, k, before, new(*r), dirty) // a copy, so that the snapshot can be freed
 		}
 	}
 	if old != nil {
-		for k, r := range old.records {
+		for k, r := range old.records { // what is left in old is missing from the snapshot
 			c.replace(s.Region, k, r, nil, dirty)
 		}
 	}
@@ -60,8 +61,8 @@ func (c *Catalog) changesAcceptance(s *Snapshot, old *regionState) bool {
 	return s.Region == c.region || entry != nil && (entry.Removed || entry.Epoch != s.Version.Epoch)
 }
 
-// unchanged reports whether a record of a snapshot can be skipped in favor of the known one. The
-// records of the local region must be the very same, so that they stay shared with its Raft state.
+// unchanged reports whether the known record can be kept in place of the snapshot's. For the local region, the pointers must be
+// equal and not just the values, so that the catalog keeps sharing their memory with the Raft state.
 func (c *Catalog) unchanged(region string, known, next *Record) bool {
 	if known.Cluster != nil || known.Set != nil && c.services.accepted(region, known.Set.SetKey) == nil {
 		return false // another region may have claimed the cluster in the meantime

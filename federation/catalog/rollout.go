@@ -51,8 +51,8 @@ func (m *composer) activeBackend(name ServiceName) *Service {
 	return renamed(m.permittedBackend(name, backend), name)
 }
 
-// stableService returns a service with its stable endpoints, or nil. If those disappear during a
-// rollout, the new version keeps the name alive.
+// stableService returns a service with the endpoints of its current version, or nil. If no cluster exports that version any more
+// during a rollout, it uses the new version's endpoints, so that the name still resolves.
 func (m *composer) stableService(name ServiceName) *Service {
 	s := cmp.Or(m.activeBackend(name), m.exported(name))
 	if s == nil && m.grantedRollout(name) != "" {
@@ -69,29 +69,29 @@ func (m *composer) grantedRollout(name ServiceName) string {
 	return ""
 }
 
-// withRollout adds the splits of the open rollout to a service, which may be nil. The new version
-// is present at weight zero from the start, so that clients know its identities before they use it.
+// withRollout adds the traffic splits of the rollout in progress to a service, which may be nil. A service with routes gets none.
+// The new version is present at weight zero from the start, so that clients know its identities before they use it.
 func (m *composer) withRollout(name ServiceName, s *Service) *Service {
-	v := m.rollouts.history(name).Open(m.records.region)
-	if s == nil || v == nil || s.Traffic != nil && len(s.Traffic.Rules) > 0 {
+	rollout := m.rollouts.history(name).Open(m.records.region)
+	if s == nil || rollout == nil || s.Traffic != nil && len(s.Traffic.Rules) > 0 {
 		return s
 	}
-	next := m.permittedBackend(name, v.To())
+	next := m.permittedBackend(name, rollout.To())
 	if next == nil {
 		return s
 	}
 	stable, out := *s, *s
-	stable.Name = ServiceName(v.From)
+	stable.Name = ServiceName(rollout.From)
 	stable.Traffic = nil
 	stable.Versions = nil
-	out.Versions = map[traffic.Target]*Service{{Service: v.From}: &stable, {Service: v.To()}: next}
+	out.Versions = map[traffic.Target]*Service{{Service: rollout.From}: &stable, {Service: rollout.To()}: next}
 	out.Traffic = &traffic.Config{Policy: s.Traffic.ServicePolicy(), Telemetry: s.Traffic.ServiceTelemetry()}
 	out.Traffic.Objective = s.Traffic.ServiceObjective()
 	var numbers []uint16
 	for _, p := range s.Ports {
 		if !slices.Contains(numbers, p.Number) {
 			numbers = append(numbers, p.Number)
-			out.Traffic.Splits = append(out.Traffic.Splits, rolloutSplits(v, p.Number)...)
+			out.Traffic.Splits = append(out.Traffic.Splits, rolloutSplits(rollout, p.Number)...)
 		}
 	}
 	if old := m.services.served(name); old != nil && old.Traffic.Equal(out.Traffic) {
@@ -102,16 +102,19 @@ func (m *composer) withRollout(name ServiceName, s *Service) *Service {
 
 // rolloutSplits returns the splits of a port: one for the clients of each region that has begun its
 // steps, and one for all other clients.
-func rolloutSplits(v *canary.View, port uint16) []traffic.Split {
+func rolloutSplits(rollout *canary.View, port uint16) []traffic.Split {
 	split := func(region string, percent uint32) traffic.Split {
 		return traffic.Split{
-			Origin: traffic.Origin{Kind: "Rollout", Namespace: v.Service.Namespace, Name: v.ID}, Port: port, ClientRegion: region,
-			Backends: []traffic.Backend{{Service: v.From, Import: true, Port: port, Weight: 100 - percent}, {Service: v.To(), Import: true, Port: port, Weight: percent}},
+			Origin: traffic.Origin{Kind: "Rollout", Namespace: rollout.Service.Namespace, Name: rollout.ID}, Port: port, ClientRegion: region,
+			Backends: []traffic.Backend{
+				{Service: rollout.From, Import: true, Port: port, Weight: 100 - percent},
+				{Service: rollout.To(), Import: true, Port: port, Weight: percent},
+			},
 		}
 	}
 	splits := []traffic.Split{split("", 0)}
-	for _, region := range v.Members {
-		if percent := v.Percent(region); percent > 0 {
+	for _, region := range rollout.Members {
+		if percent := rollout.Percent(region); percent > 0 {
 			splits = append(splits, split(region, uint32(percent)))
 		}
 	}

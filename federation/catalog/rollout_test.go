@@ -24,13 +24,15 @@ func activeRecord() Record {
 	return jsonRecord(canary.KindActive, "shop/checkout@west", canary.Active{Service: traffic.Name(checkout), Backend: traffic.Name(canaryName), Rollout: "r", Sequence: 1})
 }
 
+// shop/checkout is rolled out to shop/canary. West's ballot records its progress. A step to 5 % affects only west's clients, new
+// request counts rebuild nothing, and a rollback removes the splits.
 func TestRolloutSplitsByClientRegionAndRebuildsOnlyItsService(t *testing.T) {
 	c := New("west", "west")
 	_ = resetWest(c, 1, append(rolloutRecords(canary.Ballot{}), namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported))...)
-	share := func(region string) uint32 {
+	canaryPercent := func(region string) uint32 {
 		return c.Service(checkout).Traffic.SplitFor(80, "", region).Backends[1].Weight
 	}
-	if c.Service(checkout).Versions[traffic.Target{Service: traffic.Name(canaryName)}] == nil || share("west") != 0 {
+	if c.Service(checkout).Versions[traffic.Target{Service: traffic.Name(canaryName)}] == nil || canaryPercent("west") != 0 {
 		t.Fatal("the new version must be present at weight zero before the first step")
 	}
 	w := c.Watch()
@@ -42,15 +44,16 @@ func TestRolloutSplitsByClientRegionAndRebuildsOnlyItsService(t *testing.T) {
 		return w.Take().Services
 	}
 	b := canary.Ballot{Granted: t0, Steps: []canary.Step{{Number: 1, Percent: 5}}}
-	if changed := update(b); !slices.Equal(changed, []ServiceName{checkout}) || share("west") != 5 || share("east") != 0 {
-		t.Errorf("expected 5 %% for west alone, found %d and %d, and changes of %v", share("west"), share("east"), changed)
+	if changed := update(b); !slices.Equal(changed, []ServiceName{checkout}) || canaryPercent("west") != 5 || canaryPercent("east") != 0 {
+		t.Errorf("expected 5 %% for west alone, found %d and %d, and changes of %v", canaryPercent("west"), canaryPercent("east"), changed)
 	}
 	b.Steps[0].Evidence.Canary.Requests = 10
 	if changed := update(b); len(changed) != 0 {
 		t.Errorf("a change of the request counts alone rebuilt %v", changed)
 	}
 	b.Abort = &canary.Abort{State: canary.RolledBack}
-	if update(b); c.Service(checkout).Traffic != nil {
+	update(b)
+	if c.Service(checkout).Traffic != nil {
 		t.Error("the splits outlived the rollout")
 	}
 }
@@ -80,6 +83,8 @@ func TestActiveBackendAnswersForItsService(t *testing.T) {
 			t.Errorf("%s: a route to the service leads to %s", name, got)
 		}
 	}
+
+	// A health change of the active backend must show under the name shop/checkout too.
 	c := New("west", "west")
 	_ = resetWest(c, 1, Record{Cluster: &Cluster{Name: "w2"}}, activeRecord(), next)
 	c.ApplyHealth(HealthDelta{Cluster: "w2", Changes: []HealthChange{{Service: canaryName, Endpoint: "a", Health: Unhealthy, Version: HealthVersion{1, 256, 1}}}}, t0)
@@ -102,6 +107,7 @@ func TestRouteAndARolloutNeverGovernOneService(t *testing.T) {
 	}
 }
 
+// Whatever the objects of a rollout contain, the catalog must not panic, and the two weights of a split must add up to 100.
 func FuzzRolloutObjects(f *testing.F) {
 	seed := rolloutRecords(canary.Ballot{Granted: t0, Steps: []canary.Step{{Number: 1, Percent: 5}}})
 	f.Add([]byte(seed[0].Object.Spec), []byte(seed[1].Object.Spec), []byte(activeRecord().Object.Spec))
@@ -112,7 +118,7 @@ func FuzzRolloutObjects(f *testing.F) {
 		c := New("west", "west")
 		_ = resetWest(c, 1, records...)
 		if s := c.Service(checkout).Traffic.SplitFor(80, "", "west"); s != nil && (s.Backends[0].Weight > 100 || s.Backends[0].Weight+s.Backends[1].Weight != 100) {
-			t.Errorf("found the split %+v", s)
+			t.Errorf("got the split %+v, want weights that add up to 100", s)
 		}
 		for _, h := range c.Rollouts() {
 			h.Summaries()

@@ -17,9 +17,10 @@ const (
 	KindActiveBackend ObjectKind = canary.KindActive
 )
 
-// rolloutIndex holds the decoded objects of rollouts, by service.
+// rolloutIndex holds the decoded rollouts, the regions' ballots (their votes and progress) and the active backends, by service.
+// A service's active backend is the version that its last finished rollout moved its clients to.
 type rolloutIndex struct {
-	owners    map[ObjectKey]ServiceName
+	owners    map[ObjectKey]ServiceName // the service to which each object belongs
 	byService map[ServiceName]*serviceRollouts
 	// byBackend has the services that depend on a backend's endpoints.
 	byBackend map[ServiceName]map[ServiceName]struct{}
@@ -43,11 +44,12 @@ func decodeRollout(o *Object) (value any, service traffic.Name) {
 	if o == nil || o.Deleted {
 		return nil, service
 	}
-	named := func(name string) bool { return o.Name == canary.ObjectName(name, o.Version.Region) }
+	hasWritersName := func(name string) bool { return o.Name == canary.ObjectName(name, o.Version.Region) }
 	switch o.Kind {
 	case KindRolloutRun:
 		var r canary.Rollout
-		if json.Unmarshal(o.Spec, &r) == nil && named(r.ID) && r.Region == o.Version.Region && r.Valid() && len(ValidateRolloutSpec(r.Spec)) == 0 {
+		authentic := json.Unmarshal(o.Spec, &r) == nil && hasWritersName(r.ID) && r.Region == o.Version.Region
+		if authentic && r.Valid() && len(ValidateRolloutSpec(r.Spec)) == 0 {
 			return &r, r.Service
 		}
 	case KindRolloutBallot:
@@ -57,12 +59,13 @@ func decodeRollout(o *Object) (value any, service traffic.Name) {
 		}
 		// An abort must end the rollout without success: as rolled back, aborted or refused.
 		validAbort := b.Abort == nil || b.Abort.State.Ended() && b.Abort.State != canary.Finished
-		if named(b.Rollout) && b.Region == o.Version.Region && validAbort {
+		if hasWritersName(b.Rollout) && b.Region == o.Version.Region && validAbort {
 			return &b, b.Service
 		}
 	case KindActiveBackend:
 		var a canary.Active
-		if json.Unmarshal(o.Spec, &a) == nil && named(a.Service.String()) && a.Backend.Namespace == a.Service.Namespace && ServiceName(a.Backend).Validate() == nil {
+		authentic := json.Unmarshal(o.Spec, &a) == nil && hasWritersName(a.Service.String())
+		if authentic && a.Backend.Namespace == a.Service.Namespace && ServiceName(a.Backend).Validate() == nil {
 			return &a, a.Service
 		}
 	}
@@ -90,51 +93,51 @@ func ValidateRolloutSpec(s canary.Spec) []error {
 
 // updateRollouts reads the changed objects, and marks the services that they or a changed backend affect.
 func (m *composer) updateRollouts(d *dirty) {
-	x := &m.rollouts
+	index := &m.rollouts
 	touched := map[ServiceName]struct{}{}
 	if d.everyObject {
-		for k := range x.owners {
+		for k := range index.owners {
 			d.objects[k] = struct{}{}
 		}
 	}
 	for k := range d.objects {
-		if name, known := x.owners[k]; known {
-			delete(x.byService[name].objects, k)
-			delete(x.owners, k)
+		if name, known := index.owners[k]; known {
+			delete(index.byService[name].objects, k)
+			delete(index.owners, k)
 			touched[name] = struct{}{}
 		}
 		if value, service := decodeRollout(m.objects.find(k)); value != nil {
 			name := ServiceName(service)
-			if x.byService[name] == nil {
-				x.byService[name] = &serviceRollouts{objects: map[ObjectKey]any{}}
+			if index.byService[name] == nil {
+				index.byService[name] = &serviceRollouts{objects: map[ObjectKey]any{}}
 			}
-			x.byService[name].objects[k] = value
-			x.owners[k] = name
+			index.byService[name].objects[k] = value
+			index.owners[k] = name
 			touched[name] = struct{}{}
 		}
 	}
-	if len(x.byBackend) > 0 {
+	if len(index.byBackend) > 0 {
 		// If checkout-v2 has changed and is a backend of checkout, then checkout must be rebuilt too. The keys are
 		// collected first, because the loop adds to the map.
 		for _, name := range slices.Collect(maps.Keys(d.services)) {
-			maps.Copy(d.services, x.byBackend[name])
+			maps.Copy(d.services, index.byBackend[name])
 		}
 	}
 	for name := range touched {
-		if x.merge(name, m.records.region) {
+		if index.merge(name, m.records.region) {
 			d.services[name] = struct{}{}
 		}
 	}
 	if d.ownership || d.rules {
-		for name := range x.byService {
+		for name := range index.byService {
 			d.services[name] = struct{}{}
 		}
 	}
 }
 
 // merge recomputes the history of a service, and reports whether that changes the service.
-func (x *rolloutIndex) merge(name ServiceName, region string) bool {
-	s := x.byService[name]
+func (index *rolloutIndex) merge(name ServiceName, region string) bool {
+	s := index.byService[name]
 	active := canary.Active{Service: traffic.Name(name), Backend: traffic.Name(name)}
 	var rollouts []*canary.Rollout
 	var ballots []*canary.Ballot
@@ -163,31 +166,32 @@ func (x *rolloutIndex) merge(name ServiceName, region string) bool {
 		}
 	}
 	if len(s.objects) == 0 {
-		delete(x.byService, name)
+		delete(index.byService, name)
 		backends = nil
 	}
-	x.relink(name, s.backends, backends)
+	index.relink(name, s.backends, backends)
 	changed := effect != s.effect
 	s.effect, s.backends = effect, backends
 	return changed
 }
 
-func (x *rolloutIndex) relink(name ServiceName, before, after []traffic.Name) {
+func (index *rolloutIndex) relink(name ServiceName, before, after []traffic.Name) {
 	for _, b := range before {
-		if delete(x.byBackend[ServiceName(b)], name); len(x.byBackend[ServiceName(b)]) == 0 {
-			delete(x.byBackend, ServiceName(b))
+		delete(index.byBackend[ServiceName(b)], name)
+		if len(index.byBackend[ServiceName(b)]) == 0 {
+			delete(index.byBackend, ServiceName(b))
 		}
 	}
 	for _, b := range after {
-		if x.byBackend[ServiceName(b)] == nil {
-			x.byBackend[ServiceName(b)] = map[ServiceName]struct{}{}
+		if index.byBackend[ServiceName(b)] == nil {
+			index.byBackend[ServiceName(b)] = map[ServiceName]struct{}{}
 		}
-		x.byBackend[ServiceName(b)][name] = struct{}{}
+		index.byBackend[ServiceName(b)][name] = struct{}{}
 	}
 }
 
-func (x *rolloutIndex) history(name ServiceName) canary.History {
-	if s := x.byService[name]; s != nil {
+func (index *rolloutIndex) history(name ServiceName) canary.History {
+	if s := index.byService[name]; s != nil {
 		return s.history
 	}
 	return canary.History{Active: canary.Active{Service: traffic.Name(name), Backend: traffic.Name(name)}}

@@ -87,8 +87,7 @@ func (c *Catalog) RoutedTo(backend ServiceName) (parents []ServiceName) {
 	return slices.Compact(parents)
 }
 
-// RollingOut reports whether a rollout that has not ended moves requests to a service. That is its own
-// rollout, or one of a backend of its routes.
+// RollingOut reports whether the service, or a backend of one of its routes, has a rollout in progress.
 func (c *Catalog) RollingOut(name ServiceName) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

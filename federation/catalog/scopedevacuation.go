@@ -31,7 +31,8 @@ const (
 	rampCheck = 100 * time.Millisecond
 )
 
-// ScopedEvacuation takes some or all traffic away from a [Scope]. Like an [Evacuation], it needs no vote and always ends.
+// ScopedEvacuation takes some or all traffic away from a [Scope]. It has a drill's phases (ramp, hold and return), but unlike
+// a drill it needs no vote of the regions.
 type ScopedEvacuation struct {
 	Scope Scope `json:"scope"`
 	// Target is the part of its traffic that the scope loses during the hold, and From the part at the start of the
@@ -126,15 +127,15 @@ type storedEvacuation struct {
 
 // updateEvacuations reports whether the active evacuations have changed.
 func (m *composer) updateEvacuations(d *dirty) bool {
-	x := &m.evacuations
+	index := &m.evacuations
 	if d.affectsKinds(KindScopedEvacuation, KindClusterEvacuation) {
 		m.readEvacuations()
-	} else if x.due.IsZero() || m.now.Before(x.due) {
+	} else if index.due.IsZero() || m.now.Before(index.due) {
 		return false
 	}
 	var active []*ActiveEvacuation
-	x.due = time.Time{}
-	for _, e := range x.stored {
+	index.due = time.Time{}
+	for _, e := range index.stored {
 		elapsed := max(0, m.now.Sub(e.began))
 		next := *e.state
 		next.Phase, next.Share = next.Shape.Phase(elapsed), next.share(elapsed)
@@ -149,22 +150,23 @@ func (m *composer) updateEvacuations(d *dirty) bool {
 		if next.Phase == PhaseHold {
 			due = e.began.Add(time.Duration(next.Shape.Ramp + next.Shape.Hold))
 		}
-		x.due = earliest(x.due, due)
+		index.due = earliest(index.due, due)
 	}
 	slices.SortFunc(active, compareEvacuations)
-	before := x.active
-	x.active, x.byService = nil, map[ServiceName][]*ActiveEvacuation{}
+	before := index.active
+	index.active, index.byService = nil, map[ServiceName][]*ActiveEvacuation{}
 	fromClusters := map[ServiceName]int{}
 	for _, e := range active {
 		if e.FromCluster() {
-			if fromClusters[e.Scope.Service]++; fromClusters[e.Scope.Service] > maxClusterEvacuations {
+			fromClusters[e.Scope.Service]++
+			if fromClusters[e.Scope.Service] > maxClusterEvacuations {
 				continue
 			}
 		}
-		x.active = append(x.active, e)
-		x.byService[e.Scope.Service] = append(x.byService[e.Scope.Service], e)
+		index.active = append(index.active, e)
+		index.byService[e.Scope.Service] = append(index.byService[e.Scope.Service], e)
 	}
-	return !slices.Equal(before, x.active)
+	return !slices.Equal(before, index.active)
 }
 
 func compareEvacuations(a, b *ActiveEvacuation) int {
@@ -193,8 +195,9 @@ func (m *composer) readEvacuations() {
 			continue
 		}
 		id := objectVersionKey{o.ObjectKey, o.Version}
-		if stored[id] = m.evacuations.stored[id]; stored[id] == nil {
-			began := m.now.Add(-max(0, m.now.Sub(e.Started))) // keeps the monotonic clock of now
+		stored[id] = m.evacuations.stored[id]
+		if stored[id] == nil {
+			began := m.now.Add(-max(0, m.now.Sub(e.Started))) // the earlier of now and Started, with now's monotonic clock
 			stored[id] = &storedEvacuation{state: &ActiveEvacuation{ScopedEvacuation: e, Object: o}, began: began}
 		}
 	}
@@ -216,24 +219,25 @@ func (m *composer) readEvacuation(o *Object) (e ScopedEvacuation, valid bool) {
 	cluster, path, _ := strings.Cut(o.Name, "/")
 	namespace, _, _ := strings.Cut(path, "/")
 	service, region := e.Scope.Service, o.Version.Region
-	return e, err == nil && e.Validate() == nil && !e.Forced && service != (ServiceName{}) && service.Namespace == namespace &&
-		m.records.mayWrite(region, cluster) && len(m.rules.refusing(m.rules.matching(service), region, cluster)) == 0
+	inOwnNamespace := service != (ServiceName{}) && service.Namespace == namespace
+	mayExport := m.records.mayWrite(region, cluster) && len(m.rules.refusing(m.rules.matching(service), region, cluster)) == 0
+	return e, err == nil && e.Validate() == nil && !e.Forced && inOwnNamespace && mayExport
 }
 
 // of returns the evacuations of the regions in which a service has endpoints, in their order.
-func (x *evacuationIndex) of(s *Service) (own []*ActiveEvacuation) {
-	if len(x.active) == 0 {
+func (index *evacuationIndex) of(s *Service) (evacuations []*ActiveEvacuation) {
+	if len(index.active) == 0 {
 		return nil
 	}
 	for _, name := range []ServiceName{{}, s.Name} {
-		for _, e := range x.byService[name] {
+		for _, e := range index.byService[name] {
 			if e.Share > 0 && s.runsIn(e.Scope.Region) {
-				own = append(own, e)
+				evacuations = append(evacuations, e)
 			}
 		}
 	}
-	slices.SortFunc(own, compareEvacuations)
-	return own
+	slices.SortFunc(evacuations, compareEvacuations)
+	return evacuations
 }
 
 // runsIn reports whether a cluster of the region has the service, or one of its versions.

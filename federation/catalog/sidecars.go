@@ -25,7 +25,7 @@ func (s *EndpointSet) ValidateSidecars() error {
 	return nil
 }
 
-// sidecarAccounts returns the accounts of the set's sidecars, in order. Usually all have the same.
+// sidecarAccounts returns the distinct service accounts of the set's sidecars, sorted.
 func (s *EndpointSet) sidecarAccounts() (accounts []string) {
 	last := ""
 	for i := range s.Endpoints {
@@ -57,9 +57,8 @@ func (s *Service) onlyHasSidecars() bool {
 
 func lacksSidecar(e Endpoint) bool { return e.Sidecar == "" }
 
-// awaitsSidecars reports whether a route's backend (version) has no pods yet, while its parent requires mTLS and declares no
-// identities. The backend's identities then come from its sidecars, so it must not be rejected for lacking them before its first
-// pod.
+// awaitsSidecars reports whether version, a backend of a route of parent, has no pods yet, while parent requires mTLS and uses
+// sidecars for its identities. The backend gets an identity only with its first pod, so it must not be rejected for having none.
 func (m *composer) awaitsSidecars(parent ServiceName, version *Service) bool {
 	policy := m.cond.MTLS[parent.String()]
 	hasEndpoints := func(b Backend) bool { return len(b.Set.Endpoints) > 0 }

@@ -24,8 +24,8 @@ const (
 	digestSize = 16
 )
 
-// Signature lists some of the objects whose newest version a region wrote. A replaced or
-// deleted version leaves the list, so it cannot be replayed.
+// Signature proves that a region wrote an object, even if another region forwards it. It signs the digests of one part of the
+// region's current objects (see [SignatureParts]). A replaced or deleted version leaves the list, so it cannot be replayed.
 type Signature struct {
 	// Epoch is that of the region when it signed.
 	Epoch   uint64 `json:"epoch"`
@@ -45,8 +45,7 @@ func (s *Signature) Message(o *Object) []byte {
 	return append(fmt.Appendf(o.header(), "%d\n", s.Epoch), s.Digests...)
 }
 
-// Digests returns the list for each of a region's signatures. The objects must be ordered by
-// key.
+// Digests returns the concatenated digests for each of a region's signatures. The objects must be ordered by key.
 func Digests(region string, objects []*Object) (parts [SignatureParts][]byte) {
 	for _, o := range objects {
 		if o.Version.Region == region && o.Kind != KindSignature {
@@ -90,8 +89,9 @@ func (a *acceptedObjects) verified(o *Object) *signed {
 	}
 	var s Signature
 	part, _ := strconv.Atoi(strings.TrimPrefix(o.Name, o.Version.Region+"."))
-	if part < 0 || part >= SignatureParts || o.ObjectKey != SignatureKey(o.Version.Region, part) || json.Unmarshal(o.Spec, &s) != nil ||
-		len(s.Digests)%digestSize != 0 || a.signers.CAs[sha256.Sum256(s.Key)] != o.Version.Region || !a.signers.Verify(s.Message(o), s.Value, s.Key) {
+	validName := part >= 0 && part < SignatureParts && o.ObjectKey == SignatureKey(o.Version.Region, part)
+	wellFormed := validName && json.Unmarshal(o.Spec, &s) == nil && len(s.Digests)%digestSize == 0
+	if !wellFormed || a.signers.CAs[sha256.Sum256(s.Key)] != o.Version.Region || !a.signers.Verify(s.Message(o), s.Value, s.Key) {
 		return nil
 	}
 	out := &signed{Object: o, epoch: s.Epoch, digests: map[[digestSize]byte]bool{}}

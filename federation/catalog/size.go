@@ -12,7 +12,7 @@ func (s *size) add(r *Record, sign int) {
 }
 
 // Size returns how many endpoint sets and endpoints all regions have published, including those that
-// export rules refuse. Its cost does not depend on them.
+// export rules refuse. It adds up one counter for each region, and scans no records.
 func (c *Catalog) Size() (sets, endpoints int) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

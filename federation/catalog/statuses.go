@@ -7,11 +7,10 @@ import (
 	"strings"
 )
 
-// Statuses are ranges of HTTP statuses, both ends included.
+// Statuses are the ranges of HTTP statuses that a health check accepts, both ends included.
 type Statuses [][2]int
 
-// ParseStatuses parses HTTP statuses and ranges, such as "200-299,401". An empty string means
-// 200 to 399.
+// ParseStatuses parses HTTP statuses and ranges, such as "200-299,401". An empty string means 200 to 399.
 func ParseStatuses(s string) (Statuses, error) {
 	if s == "" {
 		return Statuses{{200, 399}}, nil

@@ -2,7 +2,8 @@ package catalog
 
 import "github.com/federator/federator/internal/policy/traffic"
 
-// namespacePolicies indexes the telemetry policies that apply to whole namespaces.
+// namespacePolicies indexes the telemetry policies that apply to whole namespaces. Such a policy names no service, so when it
+// changes, the [composer] must rebuild every service of the namespace.
 type namespacePolicies struct {
 	byNamespace objectIndex[string]
 	// stale holds the namespaces whose services must be rebuilt.
@@ -13,6 +14,7 @@ func newNamespacePolicies() namespacePolicies {
 	return namespacePolicies{byNamespace: objectIndex[string]{}, stale: map[string]bool{}}
 }
 
+// link adds a policy to the index, or removes it if present is false. It ignores objects that do not cover a namespace.
 func (n namespacePolicies) link(o *traffic.Object, present bool) {
 	if o.CoversNamespace() {
 		n.byNamespace.set(o.Namespace, o, present)
@@ -20,8 +22,8 @@ func (n namespacePolicies) link(o *traffic.Object, present bool) {
 	}
 }
 
-// noteCollector takes the objects that refer to a changed service. A namespace's telemetry policy among them uses that service as
-// its trace collector, so its namespace becomes stale.
+// noteCollector is called with the routes and policies that send to a service which has changed. If one is a namespace's
+// telemetry policy, the service is its trace collector, and the namespace's services must be rebuilt.
 func (n namespacePolicies) noteCollector(users map[*traffic.Object]struct{}) {
 	for o := range users {
 		if o.CoversNamespace() {

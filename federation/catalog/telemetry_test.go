@@ -8,6 +8,8 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
+// A telemetry policy for the whole namespace shop sends traces to monitoring/otel. Each step replaces the region's records, and checks
+// whether shop/checkout has the telemetry settings, and which problem the policy's status reports.
 func TestNamespaceTelemetryFollowsServicesAndCollector(t *testing.T) {
 	c, collector := New("west", "west"), ServiceName{"monitoring", "otel"}
 	spec := traffic.Telemetry{TelemetrySettings: traffic.TelemetrySettings{Tracing: &traffic.Tracing{Collector: traffic.Collector{Service: "otel.monitoring:80"}}}}
@@ -37,8 +39,12 @@ func TestNamespaceTelemetryFollowsServicesAndCollector(t *testing.T) {
 			problems = append(problems, status.Problems()...)
 		}
 		s := c.Service(checkout)
-		if hasTelemetry := s != nil && s.Traffic.ServiceTelemetry() != nil; hasTelemetry != step.hasTelemetry || !strings.Contains(fmt.Sprint(problems), step.problem) {
-			t.Errorf("step %d: expected %t and %q, found %t and %q", i, step.hasTelemetry, step.problem, hasTelemetry, problems)
+		hasTelemetry := s != nil && s.Traffic.ServiceTelemetry() != nil
+		if hasTelemetry != step.hasTelemetry {
+			t.Errorf("step %d: the service has telemetry: %t, want %t", i, hasTelemetry, step.hasTelemetry)
+		}
+		if !strings.Contains(fmt.Sprint(problems), step.problem) {
+			t.Errorf("step %d: got the problems %q, want %q", i, problems, step.problem)
 		}
 	}
 	if c.Service(collector).Traffic != nil {

@@ -94,8 +94,8 @@ type Path struct {
 	Generation uint64
 }
 
-// Entrances returns the addresses at which clients enter a lane, on at most n gateways. Losing a
-// gateway changes the result only for the lanes that used it. The result is empty if the lane is 0.
+// Entrances returns up to n gateway addresses that clients dial for the [Lane] with that number, or none if lane is 0 (no lane).
+// It uses rendezvous hashing, so losing a gateway changes the result only for the lanes that used it.
 func (p Path) Entrances(lane uint16, n int) []netip.AddrPort {
 	if lane == 0 {
 		return nil
@@ -184,11 +184,11 @@ func (c *Catalog) SetGatewayHealth(health map[string]GatewayHealth) {
 // buildTopology returns the current topology, or nil if there is only the default network and no gateway.
 func (c *Catalog) buildTopology() *Topology {
 	gateways := c.objects.ofKind(KindGateway)
-	named := false
+	hasNamedNetwork := false
 	for region, st := range c.records.regions {
-		named = named || c.records.networkOf(region, st) != DefaultNetwork && !c.records.removed(region, st)
+		hasNamedNetwork = hasNamedNetwork || c.records.networkOf(region, st) != DefaultNetwork && !c.records.removed(region, st)
 	}
-	if !named && !slices.ContainsFunc(gateways, func(o *Object) bool { return !o.Deleted }) {
+	if !hasNamedNetwork && !slices.ContainsFunc(gateways, func(o *Object) bool { return !o.Deleted }) {
 		return nil
 	}
 	t := Topology{Region: c.region, Networks: map[string]string{}, Health: c.gateways.health}

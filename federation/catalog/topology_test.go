@@ -39,6 +39,8 @@ func TestTopologyIsNilWithoutNetworks(t *testing.T) {
 	}
 }
 
+// West has the gateways a and b, and east lies in another network. The path to east uses the local gateways that are ready and reach
+// east. If there is none, the state says why, and the path falls back to the ready gateways, or else to all.
 func TestPathFollowsFromTheGatewaysAndTheirProbes(t *testing.T) {
 	local := []Record{gatewayOf("west", "a", "10.0.0.1"), gatewayOf("west", "b", "10.0.0.2")}
 	remote := []Record{gatewayOf("east", "a", "10.0.0.1", "lb.example:7445")}
@@ -47,8 +49,8 @@ func TestPathFollowsFromTheGatewaysAndTheirProbes(t *testing.T) {
 	for name, tt := range map[string]struct {
 		local, remote []Record
 		health        map[string]GatewayHealth
-		state         PathState
-		gateways      string
+		state         PathState // expected
+		gateways      string    // the expected addresses, separated by spaces
 	}{
 		"both connect": {
 			local:    local,
@@ -150,18 +152,19 @@ func TestRegionWithoutGatewaysUsesTheLanesOfItsNetwork(t *testing.T) {
 	}
 }
 
-// A lane is a pair of gateway ports, and clients choose its gateway by hashing. The next generation uses the lane's second port.
+// A lane is a pair of gateway ports, and clients choose its gateway by hashing. If the first of three gateways is lost, the lanes on
+// the other two must stay. A new generation keeps the gateway, and uses the lane's second port.
 func TestLosingAGatewayMovesOnlyItsOwnLanes(t *testing.T) {
 	all := Path{Gateways: []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.0.0.3")}}
-	rest, next := Path{Gateways: all.Gateways[1:]}, Path{Gateways: all.Gateways, Generation: 1}
+	withoutFirst, nextGeneration := Path{Gateways: all.Gateways[1:]}, Path{Gateways: all.Gateways, Generation: 1}
 	lanes := map[netip.Addr]int{}
 	for lane := uint16(FirstLanePort); lane < FirstLanePort+600; lane += 2 {
 		at := all.Entrances(lane, 1)[0]
 		lanes[at.Addr()]++
-		if at.Addr() != all.Gateways[0] && rest.Entrances(lane, 1)[0] != at {
+		if at.Addr() != all.Gateways[0] && withoutFirst.Entrances(lane, 1)[0] != at {
 			t.Fatalf("lane %d moved from %s", lane, at)
 		}
-		if got := next.Entrances(lane, 1)[0]; at.Port() != lane || got != netip.AddrPortFrom(at.Addr(), lane+1) {
+		if got := nextGeneration.Entrances(lane, 1)[0]; at.Port() != lane || got != netip.AddrPortFrom(at.Addr(), lane+1) {
 			t.Fatalf("lane %d is entered at %s, and in the next generation at %s", lane, at, got)
 		}
 	}
@@ -173,12 +176,19 @@ func TestLosingAGatewayMovesOnlyItsOwnLanes(t *testing.T) {
 // Every field of the lane has its longest JSON encoding. A full page of such lanes must not exceed MaxSpec.
 func TestLanePageFitsIntoObject(t *testing.T) {
 	label := strings.Repeat("a", 63)
-	lane := Lane{LastLanePort - 1, LaneTarget{SetKey{label + "." + label, ServiceName{label, label}}, 65535, MaxSlots}, LaneReleased, t0.Add(time.Second - 1).In(time.FixedZone("", 3600))}
+	lane := Lane{
+		Number:     LastLanePort - 1,
+		LaneTarget: LaneTarget{SetKey: SetKey{label + "." + label, ServiceName{label, label}}, Port: 65535, Slot: MaxSlots},
+		State:      LaneReleased,
+		Since:      t0.Add(time.Second - 1).In(time.FixedZone("", 3600)), // with nanoseconds and a zone offset
+	}
 	if spec, err := json.Marshal(LanePage{slices.Repeat([]Lane{lane}, LanesPerPage)}); err != nil || len(spec) > MaxSpec {
 		t.Errorf("got %d bytes and the error %v", len(spec), err)
 	}
 }
 
+// Whatever the first page contains, ReadLanes returns only lanes that have a slot, lie in that page's range of ports, and ascend
+// without overlap. Each lane takes two ports.
 func FuzzReadLanes(f *testing.F) {
 	f.Add([]byte(laneRecord("west", Lane{Number: FirstLanePort, LaneTarget: LaneTarget{SetKey{"east", checkout}, 80, 1}}, Lane{Number: GatewayTunnelPort}).Object.Spec))
 	f.Fuzz(func(t *testing.T, spec []byte) {

@@ -29,6 +29,7 @@ func namedSet(cluster string, name ServiceName, unexported bool, identities ...s
 	return Record{Set: s}
 }
 
+// jsonRecord returns the first generation of an object that the region west wrote.
 func jsonRecord(kind, name string, spec any) Record {
 	data, _ := json.Marshal(spec)
 	return Record{Object: &Object{ObjectKey: ObjectKey{ObjectKind(kind), name}, Version: ObjectVersion{Generation: 1, Region: "west"}, Spec: data}}
@@ -46,10 +47,16 @@ func routeRecord(cluster string, parent, backend ServiceName) Record {
 	return jsonRecord(traffic.HTTPRoute.StoredFromClusterAs(), cluster+"/"+parent.String(), traffic.FromCluster[traffic.Route]{Spec: route})
 }
 
+// Cluster w1 publishes shop/canary only as the backend of its route for shop/checkout. Clients cannot look the backend up, so the export
+// rule against shop/canary does not apply. It serves with checkout's identity instead of its own, and its health still reaches clients.
 func TestUnexportedBackendInheritsParentIdentities(t *testing.T) {
 	c := New("west", "west")
-	_ = resetWest(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, namedSet("w1", checkout, asExported, "shop/checkout"), namedSet("w1", canaryName, asUnexported, "shop/other"),
-		routeRecord("w1", checkout, canaryName), ruleObject("none", 1, "west", []string{"shop/canary"}, []string{}))
+	_ = resetWest(c, 1,
+		Record{Cluster: &Cluster{Name: "w1"}},
+		namedSet("w1", checkout, asExported, "shop/checkout"),
+		namedSet("w1", canaryName, asUnexported, "shop/other"),
+		routeRecord("w1", checkout, canaryName),
+		ruleObject("none", 1, "west", []string{"shop/canary"}, []string{}))
 	if c.Service(canaryName) != nil || len(c.Services()) != 1 || len(c.Refusals()) != 0 {
 		t.Errorf("an unexported set must be neither a service nor a refused export: %v, %v", c.Services(), c.Refusals())
 	}
@@ -68,6 +75,7 @@ func TestUnexportedBackendInheritsParentIdentities(t *testing.T) {
 	}
 }
 
+// A route sends shop/checkout to shop/canary, which only w2 has, unexported. w2 does not export checkout, so it must not get its traffic.
 func TestUnexportedBackendNeedsItsClusterToExportTheParent(t *testing.T) {
 	c := New("west", "west")
 	_ = resetWest(c, 1, namedSet("w1", checkout, asExported), namedSet("w2", canaryName, asUnexported), routeRecord("", checkout, canaryName))
@@ -76,6 +84,7 @@ func TestUnexportedBackendNeedsItsClusterToExportTheParent(t *testing.T) {
 	}
 }
 
+// Fifty services already route to shop/canary. A new route from shop/checkout to the same backend must not rebuild them.
 func TestRouteChangeRebuildsOnlyItsParent(t *testing.T) {
 	c := New("west", "west")
 	records := []Record{namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported)}
@@ -93,7 +102,8 @@ func TestRouteChangeRebuildsOnlyItsParent(t *testing.T) {
 	}
 }
 
-// The indexes must notice every change: any sequence of deltas gives what one snapshot gives.
+// Random deltas add and delete services, routes and policies from a pool. After each delta, the incrementally updated catalog must have
+// the same services and statuses as a new catalog that loads the current records in one snapshot.
 func TestRoutesDependOnlyOnTheCurrentRecords(t *testing.T) {
 	remote := ServiceName{"other", "api"}
 	policyOn := func(name, kind string) Record {

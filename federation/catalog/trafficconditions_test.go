@@ -2,6 +2,8 @@ package catalog
 
 import "testing"
 
+// Routes are not part of Conditions, so a new route must leave that pointer unchanged. The watch still sets Changes.Conditions,
+// because that flag stands for any change other than a service's.
 func TestRouteChangeIsReportedWithoutRebuildingTheConditions(t *testing.T) {
 	c := New("west", "west")
 	_ = resetWest(c, 1, namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported))

@@ -8,12 +8,14 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
+// objectIndex maps a key to a set of routes, grants or policies.
 type objectIndex[K comparable] map[K]map[*traffic.Object]struct{}
 
 func (x objectIndex[K]) set(k K, o *traffic.Object, present bool) {
 	switch {
 	case !present:
-		if delete(x[k], o); len(x[k]) == 0 {
+		delete(x[k], o)
+		if len(x[k]) == 0 {
 			delete(x, k)
 		}
 	case x[k] == nil:
@@ -27,7 +29,7 @@ func (x objectIndex[K]) set(k K, o *traffic.Object, present bool) {
 // change affects, so that the cost of a change does not depend on the number of routes.
 type trafficIndex struct {
 	decoded map[ObjectKey]decodedTraffic
-	// bySubject has routes by their parents, and policies by the services that they target.
+	// bySubject has objects by the services that they govern (their subjects): a route's parents, or a policy's targets.
 	bySubject objectIndex[traffic.Name]
 	byBackend objectIndex[traffic.Name]
 	// routes has routes by their names, and routePolicies the policies that target those names.
@@ -157,6 +159,7 @@ func (c *Catalog) TrafficStatuses() (all []traffic.Status) {
 			hasStatus[reference{s.Origin, s.Ref}] = true
 		}
 	}
+	// The statuses above are stored by service. Add those of objects and references that lead to no service.
 	for _, o := range c.composer.traffic.decoded {
 		if o.Invalid != "" && len(o.Subjects())+len(o.MissingTargets()) == 0 {
 			all = append(all, traffic.Status{Origin: o.Origin, Acceptance: traffic.Condition{Reason: traffic.UnsupportedValue, Message: o.Invalid}})

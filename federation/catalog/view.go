@@ -40,8 +40,7 @@ func (r Reach) String() string {
 // MarshalText writes the name of the state.
 func (r Reach) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
-// Service is everything known of one service, merged over all clusters. Values
-// are immutable; a change makes a new one.
+// Service is everything known of one service, merged over all clusters. Values are immutable; a change makes a new one.
 type Service struct {
 	Name     ServiceName
 	Headless bool
@@ -95,18 +94,18 @@ type Backend struct {
 // ready or is terminating. In contrast, an endpoint that only fails health checks may still
 // work, and serves as a last resort.
 func (b *Backend) Closed(i int) bool {
-	now := b.Set.Endpoints[i].Health
+	effective := b.Set.Endpoints[i].Health
 	if i < len(b.Health) {
-		now = b.Health[i]
+		effective = b.Health[i]
 	}
-	reported := now
+	fromSource := effective
 	switch {
-	case b.Set.Check != nil:
-		reported = b.Set.Endpoints[i].Health
-	case i < len(b.reported):
-		reported = b.reported[i]
+	case b.Set.Check != nil: // b.Health includes the results of health checks
+		fromSource = b.Set.Endpoints[i].Health
+	case i < len(b.reported): // b.Health includes this replica's probes
+		fromSource = b.reported[i]
 	}
-	return now.closed() && reported.closed()
+	return effective.closed() && fromSource.closed()
 }
 
 // only returns the backend with the endpoints whose index keep accepts.
@@ -131,8 +130,7 @@ func (b Backend) only(keep func(i int) bool) Backend {
 
 func (h Health) closed() bool { return h == Unhealthy || h == Draining }
 
-// Conditions are the inputs of a resolution other than the service itself. Values are
-// immutable.
+// Conditions are the inputs of a resolution other than the service itself. Values are immutable.
 type Conditions struct {
 	// Region is the replica's own region.
 	Region string
@@ -192,9 +190,8 @@ func (c *Conditions) Policy(name ServiceName) (Policy, string) {
 	return Policy{}, ""
 }
 
-// Place returns a client's locality by the longest prefix that contains its address, and that
-// prefix. The prefix is invalid if none matches. inside reports that the given local cluster
-// announces the prefix, which takes precedence over other clusters that announce the same one.
+// Place returns a client's locality by the longest prefix that contains its address, and that prefix, which is invalid if none
+// matches. cluster is the replica's own cluster, which wins among equal prefixes. inside is true if the prefix is that cluster's.
 func (c *Conditions) Place(client netip.Addr, cluster string) (at Locality, network netip.Prefix, inside bool) {
 	client = client.Unmap().WithZone("")
 	for prefix, there := range c.Prefixes {

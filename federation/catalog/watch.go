@@ -25,8 +25,7 @@ type Changes struct {
 	Services   []ServiceName
 }
 
-// Watch accumulates changes until its reader takes them. A slow reader misses nothing and
-// blocks no writer.
+// Watch accumulates the changes of a [Catalog] until its reader takes them. A slow reader misses nothing and blocks no writer.
 type Watch struct {
 	c       *Catalog
 	ready   chan struct{}
@@ -76,6 +75,7 @@ func (w *Watch) Close() {
 	w.c.mu.Unlock()
 }
 
+// note adds a change and wakes the reader. With more than limit pending services, it drops their names and reports All.
 func (w *Watch) note(d *dirty, limit int) {
 	w.mu.Lock()
 	w.cond = w.cond || d.conditions

@@ -8,8 +8,7 @@
 //	  services: [payments/*]               # NAMESPACE/NAME, with one '*' in each
 //	  clusters: [us-1, "eu-*", region:us-west]
 //
-// The fields of spec are those of [catalog.ExportRule]; both have to be given, an
-// empty list of clusters refuses all of them. The package does no I/O.
+// The fields of spec are those of [catalog.ExportRule], and both are required. An empty list of clusters allows no cluster.
 package rulefile
 
 import (
@@ -20,8 +19,8 @@ import (
 // Named is one document of a file of export rules.
 type Named = strictyaml.Named[catalog.ExportRule]
 
-// Parse reads a file of export rules. The rules are valid (see [catalog.ValidateExportRule]), at least one, in the order of the
-// file, each name once. The error lists every problem, one per line.
+// Parse returns the rules of a file in order. It fails if there is none, if two have the same name, or if one is invalid
+// (see [catalog.ValidateExportRule]). The error lists every problem, one per line.
 func Parse(data []byte) ([]Named, error) {
 	return strictyaml.Documents(data, strictyaml.Form[catalog.ExportRule]{
 		Kind: "ExportRule", One: "export rule", Many: "export rules",

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-const everything = `# who may export what
+const validFile = `# who may export what
 kind: ExportRule
 name: payments
 spec:
@@ -22,7 +22,7 @@ spec: {services: ["*/*"], clusters: []}
 `
 
 func TestParse(t *testing.T) {
-	got, err := Parse([]byte(everything))
+	got, err := Parse([]byte(validFile))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ spec:
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := Parse([]byte(tt.file))
 			if err == nil || got != nil {
-				t.Fatalf("read %v", got)
+				t.Fatalf("got the rules %v and the error %v, want only an error", got, err)
 			}
 			if diff := cmp.Diff(strings.Join(tt.want, "\n"), err.Error()); diff != "" {
 				t.Errorf("-want +got:\n%s", diff)
@@ -82,8 +82,9 @@ spec:
 	}
 }
 
+// For any input, Parse returns either an error, or at least one rule. Each rule is valid and has a line number.
 func FuzzParse(f *testing.F) {
-	f.Add([]byte(everything))
+	f.Add([]byte(validFile))
 	f.Add([]byte("kind: ExportRule\nname: a\nspec: {services: [a/*, <<: *x], clusters: [7, region:x]}\n---\n- &x [*x]\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		got, err := Parse(data)

@@ -62,19 +62,19 @@ type Tracker struct {
 	mu         sync.Mutex
 	lastSeen   interfaces.Machine // the last list of addresses that could be read
 	lastSeenAt time.Time
-	At         catalog.Replica // the replica's record, with the machine's current addresses
-	gone       string          // the address that the machine has lost, or ""
-	since      time.Time       // when the loss was noticed
-	duplicate  bool            // another machine answers as this replica at the recorded address
-	found      map[string]trialResult
-	untried    map[string]untried
+	At         catalog.Replica        // the replica's record, with the machine's current addresses
+	gone       string                 // the address that the machine has lost, or ""
+	since      time.Time              // when the loss was noticed
+	duplicate  bool                   // another machine answers as this replica at the recorded address
+	found      map[string]trialResult // the latest test of this replica's addresses, by the replica that made it
+	untried    map[string]untried     // by the name of the other replica
 }
 
-// untried is a replica that answers, but has no result for this replica's address. It is about to test it, or
-// its release does not test addresses.
+// untried records that another replica of the region answers this replica's announcements without a test result. Either it is
+// about to test the address, or its release is too old to test addresses.
 type untried struct {
-	address     string
-	from, heard time.Time // its first and its latest answer without a result
+	address                 string // the announced address
+	firstAnswer, lastAnswer time.Time
 }
 
 // untriedFor is well above the time that a replica of this release takes to test an address.
@@ -83,7 +83,7 @@ const untriedFor = 3 * trialTimeout
 // trialResult is another replica's result of testing this replica's addresses.
 type trialResult struct {
 	*pb.AddressTrial
-	heard time.Time
+	received time.Time
 }
 
 // hasDuplicate reports whether another machine answers as this replica at the recorded address. A cloned virtual
@@ -122,7 +122,7 @@ func (w *Tracker) Now() (at catalog.Replica, gone string) {
 	return w.At, w.gone
 }
 
-// Away reports whether the recorded address has not been this machine's for a while.
+// Away reports whether the machine has lacked the recorded address for at least duration.
 func (w *Tracker) Away(duration time.Duration, now time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -152,18 +152,19 @@ func (w *Tracker) Note(sibling string, found *pb.AddressTrial, now time.Time) {
 		delete(w.untried, sibling)
 		return
 	}
-	m := w.untried[sibling]
-	if m.address != w.At.PeerAddress {
-		m = untried{address: w.At.PeerAddress, from: now}
+	entry := w.untried[sibling]
+	if entry.address != w.At.PeerAddress {
+		entry = untried{address: w.At.PeerAddress, firstAnswer: now}
 	}
-	m.heard = now
-	w.untried[sibling] = m
+	entry.lastAnswer = now
+	w.untried[sibling] = entry
 }
 
 // olderReplicas returns the other replicas in the region whose release does not try addresses.
 func (w *Tracker) olderReplicas(now time.Time) (names []string) {
-	for sibling, m := range w.untried {
-		if m.address == w.At.PeerAddress && m.heard.Sub(m.from) > untriedFor && now.Sub(m.heard) < trialValid {
+	for sibling, entry := range w.untried {
+		overdue := entry.lastAnswer.Sub(entry.firstAnswer) > untriedFor
+		if entry.address == w.At.PeerAddress && overdue && now.Sub(entry.lastAnswer) < trialValid {
 			names = append(names, sibling)
 		}
 	}
@@ -171,14 +172,13 @@ func (w *Tracker) olderReplicas(now time.Time) (names []string) {
 	return names
 }
 
-// Findings returns the recent test results for the replica's current addresses, by the name of the testing
-// replica.
+// Findings returns the recent test results for the replica's current addresses, by the name of the testing replica.
 func (w *Tracker) Findings(now time.Time) map[string]trialResult {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	out := map[string]trialResult{}
 	for sibling, f := range w.found {
-		if f.GetPeerAddress() == w.At.PeerAddress && f.GetGossipAddress() == w.At.GossipAddress && now.Sub(f.heard) < trialValid {
+		if f.GetPeerAddress() == w.At.PeerAddress && f.GetGossipAddress() == w.At.GossipAddress && now.Sub(f.received) < trialValid {
 			out[sibling] = f
 		}
 	}
@@ -211,7 +211,8 @@ func (w *Tracker) WithoutUDP(now time.Time) string {
 	return fmt.Sprintf("UDP between %s and this replica (%s) does not pass, while TCP does: open it in the firewalls, both ways", strings.Join(names, ", "), at)
 }
 
-// Displaced describes a mismatch between the replica's current and recorded addresses, or returns "".
+// Displaced says what the replica is waiting for after its machine has lost the recorded address, as a phrase that follows
+// "waiting for". It returns "" if no address is lost.
 func (w *Tracker) Displaced(now time.Time) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -23,6 +23,8 @@ func machineWith(addresses ...string) interfaces.Machine {
 	return m
 }
 
+// A replica starts twice, and the machine's addresses may change in between. Its recorded address is lost only if the machine had it
+// before and lacks it now. The replica then takes another address of the interface, if there is a usable one.
 func TestTrackerDetectsAddressChange(t *testing.T) {
 	record := func(host string) catalog.Replica {
 		return catalog.Replica{PeerAddress: net.JoinHostPort(host, "7443"), GossipAddress: net.JoinHostPort(host, "7946")}
@@ -99,44 +101,47 @@ func TestTrackerDetectsAddressChange(t *testing.T) {
 	}
 }
 
-// Replica c announces its addresses again and again. A trial is a connection test of the announced addresses.
+// Replica c announces its addresses repeatedly, and each announcement returns the result of the last trial (connection test).
+// A failed trial is repeated after trialRetry. A successful one is repeated only for a new address.
 func TestTrialsRetryOnlyFailedAddresses(t *testing.T) {
-	var all Trials
+	var trials Trials
 	now := time.Unix(1000, 0)
-	announce := func(peer string) *pb.AddressTrial { return all.Hear("c", peer, "10.0.0.3:7946", now) }
-	if announce("") != nil || len(all.due(now)) != 0 {
+	announce := func(peer string) *pb.AddressTrial { return trials.Hear("c", peer, "10.0.0.3:7946", now) }
+	if announce("") != nil || len(trials.due(now)) != 0 {
 		t.Error("expected no trial for a replica that announces no address")
 	}
 	if announce("10.0.0.3:7443") != nil {
 		t.Error("expected nothing to be known before it was tried")
 	}
-	due := all.due(now)
-	if len(due) != 1 || len(all.due(now)) != 0 {
-		t.Fatalf("expected one trial, and no second beside it; found %d", len(due))
+	due := trials.due(now)
+	if len(due) != 1 || len(trials.due(now)) != 0 {
+		t.Fatalf("expected one trial to be due, and none while it runs; found %d", len(due))
 	}
-	all.end(due[0], errors.New("TCP: refused"), nil, now)
+	trials.end(due[0], errors.New("TCP: refused"), nil, now)
 	if got := announce("10.0.0.3:7443"); got.GetPeerError() != "TCP: refused" || got.GetGossipError() != "" {
 		t.Errorf("expected only the TCP error, found %v", got)
 	}
 	now = now.Add(trialRetry + time.Second)
 	announce("10.0.0.3:7443")
-	if due = all.due(now); len(due) != 1 {
-		t.Fatalf("expected that a failed one is made again, found %d", len(due))
+	if due = trials.due(now); len(due) != 1 {
+		t.Fatalf("expected the failed trial to be due again, found %d trials", len(due))
 	}
-	all.end(due[0], nil, nil, now)
+	trials.end(due[0], nil, nil, now) // both TCP and UDP work
 	now = now.Add(trialRetry + time.Second)
-	if got := announce("10.0.0.3:7443"); got == nil || got.GetPeerError() != "" || len(all.due(now)) != 0 {
+	if got := announce("10.0.0.3:7443"); got == nil || got.GetPeerError() != "" || len(trials.due(now)) != 0 {
 		t.Errorf("expected that a good address is left alone, found %v", got)
 	}
-	if announce("10.0.0.33:7443") != nil || len(all.due(now)) != 1 {
+	if announce("10.0.0.33:7443") != nil || len(trials.due(now)) != 1 {
 		t.Error("expected that a new address is tried")
 	}
-	if all.due(now.Add(trialValid + time.Second)); len(all.all) != 0 {
+	trials.due(now.Add(trialValid + time.Second)) // also drops expired entries
+	if len(trials.all) != 0 {
 		t.Error("expected that a replica is forgotten after its announcements stop")
 	}
 }
 
-// A replica with an older release answers, but does not test announced addresses.
+// The machine moves from 10.0.0.3 to 10.0.0.33. Replica b answers the announcements, but without a test result (nil). Only after that
+// has lasted longer than untriedFor does Displaced conclude that b's release is too old, and advise an upgrade.
 func TestDisplacedAdviceWithOlderReplicas(t *testing.T) {
 	now := time.Unix(1000, 0)
 	w := Tracker{}

@@ -33,8 +33,7 @@ func (w *Tracker) machine() (interfaces.Machine, error) {
 // Resume carries over how long the address has been gone from the previous run in this process.
 func (w *Tracker) Resume(previous *Tracker) { w.gone, w.since = previous.gone, previous.since }
 
-// LocateSelf checks whether the machine has the addresses in the replica's record. After an error
-// the last result stays.
+// LocateSelf compares the replica's recorded addresses with the machine's, and updates the result of [Tracker.Now].
 func (w *Tracker) LocateSelf() (interfaces.Machine, error) {
 	m, err := w.machine()
 	if err != nil {
@@ -48,18 +47,18 @@ func (w *Tracker) LocateSelf() (interfaces.Machine, error) {
 	return m, nil
 }
 
-// move records where the replica is now that its machine has these addresses.
+// move sets w.At and w.gone from the machine's current addresses. The loss of a different address restarts the timer w.since.
 func (w *Tracker) move(recorded catalog.Replica, known addressHistories, m interfaces.Machine, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if _, gone := relocated(recorded, known, m, false); gone != w.gone {
 		w.since, w.duplicate = now, false
 	}
-	w.At, w.gone = relocated(recorded, known, m, now.Sub(w.since) >= otherInterfaceAfter)
+	anyInterface := now.Sub(w.since) >= otherInterfaceAfter
+	w.At, w.gone = relocated(recorded, known, m, anyInterface)
 }
 
-// FollowAddress keeps the replica at an address that its machine has. It returns [ErrMoved] when
-// the replica must restart for that.
+// FollowAddress keeps the replica at an address that its machine has. It returns [ErrMoved] when that requires a restart.
 func (w *Tracker) FollowAddress(ctx context.Context) error {
 	f := follower{Tracker: w}
 	for !w.Configured && wait.Poll(ctx, addressPollInterval) {
@@ -70,6 +69,7 @@ func (w *Tracker) FollowAddress(ctx context.Context) error {
 	return nil
 }
 
+// follower is the state that [Tracker.FollowAddress] keeps between polls.
 type follower struct {
 	*Tracker
 	logged           string    // the last reason that was logged
@@ -86,6 +86,7 @@ func (f *follower) step(ctx context.Context, now time.Time) (restart bool) {
 	}
 	f.logDisplacement(now)
 	recorded := f.Info.Replica
+	// Return to a former address once the machine has had it again for awayFor.
 	back := withRegainedAddresses(recorded, f.histories, m)
 	if membership.SameRecord(back, recorded) || f.formerAbsent.IsZero() {
 		f.formerAbsent = now
@@ -93,6 +94,7 @@ func (f *follower) step(ctx context.Context, now time.Time) (restart bool) {
 	if now.Sub(f.formerAbsent) >= awayFor && f.commit(back, m) {
 		return true
 	}
+	// Otherwise move to a new address, once the old one has been gone for awayFor and no clone of this replica answers there.
 	at, gone := f.Now()
 	dnsMisplaced := f.dnsOpenedAt != "" && f.dnsOpenedAt != at.DNSAddress
 	switch {
@@ -108,7 +110,8 @@ func (f *follower) step(ctx context.Context, now time.Time) (restart bool) {
 	if f.isDuplicate() {
 		return false
 	}
-	if (len(f.Members.Siblings()) == 0 || f.reached(now)) && f.commit(at, m) {
+	confirmed := len(f.Members.Siblings()) == 0 || f.reached(now) // a lone replica has no peer that could test the address
+	if confirmed && f.commit(at, m) {
 		return true
 	}
 	_, listenerLost := f.lostAddress(m) // other replicas cannot reach a socket that is bound to the lost address

@@ -38,31 +38,42 @@ func (p phase) look() (m interfaces.Machine, err error) {
 	return m, nil
 }
 
-// The replica starts at home, on eth0 of a machine with two interfaces. Each case says where it moves, or does not move.
+// The replica starts at the address home, on eth0 of a machine with two interfaces. Each phase then gives the machine other addresses
+// ("eth0=" is an interface without any). The replica soon follows a new address of its interface, moves to another interface only
+// after otherInterfaceAfter, and returns when its old address does.
 func TestFollowAddress(t *testing.T) {
 	const home = "10.1.0.5"
 	const eth0, eth1 = "eth0=10.1.0.5/24 ", "eth1=10.2.0.5/24 "
-	const rebooted, running = true, false
 	const short, long = 20 * time.Second, otherInterfaceAfter + 20*time.Second
 	for name, phases := range map[string][]phase{
-		"not to another interface":            {{"eth0= " + eth1, short, running, home}, {eth0 + eth1, short, running, home}},
-		"not at boot":                         {{"eth0= " + eth1, short, rebooted, home}, {eth0 + eth1, short, running, home}},
-		"not before its interface is created": {{eth1, short, rebooted, home}},
-		"not to the same network elsewhere":   {{"eth0= eth1=10.1.0.6/24", short, running, home}},
-		"not to another address family":       {{"eth0=2001:db8::5/64", short, running, home}},
-		"not when the list cannot be read":    {{"", long, running, home}},
-		"to a new lease":                      {{"eth0=10.7.0.9/24 " + eth1, short, running, "10.7.0.9"}},
-		"to a renamed interface":              {{eth1 + "ens3=10.1.0.9/24", short, rebooted, "10.1.0.9"}},
-		"to another interface in the end, and back": {
-			{"eth0= " + eth1, long, running, "10.2.0.5"}, {eth0 + eth1, short, rebooted, home}, {eth0 + eth1, long, running, home},
+		"stays although another interface has an address": {
+			{addresses: "eth0= " + eth1, lasts: short, want: home},
+			{addresses: eth0 + eth1, lasts: short, want: home},
 		},
-		"back from a second address of its interface": {
-			{"eth0=10.1.0.100/24", short, running, "10.1.0.100"}, {"eth0=10.1.0.101/24", short, running, "10.1.0.101"},
-			{"eth0=10.1.0.101/24 " + eth0, short, running, home},
+		"stays if its address comes late at boot": {
+			{addresses: "eth0= " + eth1, lasts: short, reboot: true, want: home},
+			{addresses: eth0 + eth1, lasts: short, want: home},
+		},
+		"waits for its interface to be created":    {{addresses: eth1, lasts: short, reboot: true, want: home}},
+		"ignores its network on another interface": {{addresses: "eth0= eth1=10.1.0.6/24", lasts: short, want: home}},
+		"ignores another address family":           {{addresses: "eth0=2001:db8::5/64", lasts: short, want: home}},
+		"stays if the addresses cannot be listed":  {{addresses: "", lasts: long, want: home}},
+		"moves to a new DHCP lease":                {{addresses: "eth0=10.7.0.9/24 " + eth1, lasts: short, want: "10.7.0.9"}},
+		"moves to a renamed interface":             {{addresses: eth1 + "ens3=10.1.0.9/24", lasts: short, reboot: true, want: "10.1.0.9"}},
+		"moves to another interface eventually, and back": {
+			{addresses: "eth0= " + eth1, lasts: long, want: "10.2.0.5"},
+			{addresses: eth0 + eth1, lasts: short, reboot: true, want: home},
+			{addresses: eth0 + eth1, lasts: long, want: home},
+		},
+		"returns after two moves": {
+			{addresses: "eth0=10.1.0.100/24", lasts: short, want: "10.1.0.100"},
+			{addresses: "eth0=10.1.0.101/24", lasts: short, want: "10.1.0.101"},
+			{addresses: "eth0=10.1.0.101/24 " + eth0, lasts: short, want: home},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { runPhases(t, slices.Insert(phases, 0, phase{eth0 + eth1, short, rebooted, home})) })
+			firstBoot := phase{addresses: eth0 + eth1, lasts: short, reboot: true, want: home}
+			synctest.Test(t, func(t *testing.T) { runPhases(t, slices.Insert(phases, 0, firstBoot)) })
 		})
 	}
 }
@@ -98,7 +109,8 @@ func runPhases(t *testing.T, phases []phase) {
 			start(&Tracker{})
 		}
 		for range current.lasts / addressPollInterval {
-			if time.Sleep(addressPollInterval); f.step(t.Context(), time.Now()) {
+			time.Sleep(addressPollInterval)
+			if restart := f.step(t.Context(), time.Now()); restart {
 				start(f.Tracker)
 			}
 		}
@@ -108,6 +120,7 @@ func runPhases(t *testing.T, phases []phase) {
 	}
 }
 
+// If the interfaces cannot be listed, OwnAddresses returns the last known addresses, so that DNS keeps its sockets.
 func TestOwnAddressesSurviveListingError(t *testing.T) {
 	current := phase{addresses: "eth0=10.1.0.5/24"}
 	w := &Tracker{Log: slog.New(slog.DiscardHandler), Look: func() (interfaces.Machine, error) { return current.look() }}

@@ -29,7 +29,8 @@ const (
 	historiesFile = "interfaces.json"
 )
 
-// addressHistory is what is known of an address that the machine has, or had.
+// addressHistory is stored for each address that the machine has, or had. The [Tracker] uses it to choose a replacement when the
+// address disappears, and to move back when an earlier address returns.
 type addressHistory struct {
 	// Interface is where the address was seen last; "" if that is unknown.
 	Interface string `json:"interface,omitempty"`
@@ -46,37 +47,38 @@ func addressesOf(r *catalog.Replica) []*string {
 }
 
 // relocated returns the replica's record with its current addresses, and the host that the machine has lost, or "" if it has lost
-// none. If anywhere is true, a replacement may be on any interface.
-func relocated(self catalog.Replica, known addressHistories, m interfaces.Machine, anywhere bool) (now catalog.Replica, gone string) {
+// none. If anyInterface is true, a replacement may be on any interface.
+func relocated(self catalog.Replica, known addressHistories, m interfaces.Machine, anyInterface bool) (now catalog.Replica, gone string) {
 	for _, address := range addressesOf(&self) {
 		host, port, err := net.SplitHostPort(*address)
-		old, notIP := netip.ParseAddr(host)
-		was, wasLocal := known[host]
-		if err != nil || notIP != nil || m.Has(old) || !wasLocal {
+		old, parseErr := netip.ParseAddr(host)
+		history, wasLocal := known[host]
+		if err != nil || parseErr != nil || m.Has(old) || !wasLocal {
 			continue
 		}
 		gone = host
-		if next, ok := successor(old, was, m, anywhere); ok {
+		if next, ok := successor(old, history, m, anyInterface); ok {
 			*address = net.JoinHostPort(next.String(), port)
 		}
 	}
 	return self, gone
 }
 
-// successor returns the address that replaces a lost one. It prefers the same interface, then
-// the same network.
-func successor(old netip.Addr, was addressHistory, m interfaces.Machine, anywhere bool) (netip.Addr, bool) {
+// successor returns the address that replaces a lost one. It prefers the same interface, then the same network.
+func successor(old netip.Addr, history addressHistory, m interfaces.Machine, anyInterface bool) (netip.Addr, bool) {
 	for _, fits := range []func(interfaces.Address) bool{
-		func(a interfaces.Address) bool { return a.Link == was.Interface && a.Addr().Is4() == old.Unmap().Is4() },
-		// An interface that is still there has only lost its address. Otherwise it may have been renamed.
 		func(a interfaces.Address) bool {
-			return a.Contains(old.Unmap()) && !slices.Contains(m.Links, was.Interface)
+			return a.Link == history.Interface && a.Addr().Is4() == old.Unmap().Is4()
 		},
-		func(interfaces.Address) bool { return anywhere },
+		// The same network on another interface fits only if the old interface no longer exists, as after a rename.
+		func(a interfaces.Address) bool {
+			return a.Contains(old.Unmap()) && !slices.Contains(m.Links, history.Interface)
+		},
+		func(interfaces.Address) bool { return anyInterface },
 	} {
-		part := m
-		part.Addresses = slices.DeleteFunc(slices.Clone(m.Addresses), func(a interfaces.Address) bool { return !fits(a) })
-		if next := part.Choose(old).Addr; part.Has(next) && (!next.IsLoopback() || old.IsLoopback()) {
+		candidates := m
+		candidates.Addresses = slices.DeleteFunc(slices.Clone(m.Addresses), func(a interfaces.Address) bool { return !fits(a) })
+		if next := candidates.Choose(old).Addr; candidates.Has(next) && (!next.IsLoopback() || old.IsLoopback()) {
 			return next, true
 		}
 	}
@@ -100,17 +102,17 @@ func (h addressHistories) afterMove(from, to catalog.Replica, m interfaces.Machi
 	maps.Copy(next, h)
 	targets := addressesOf(&to)
 	for i, address := range addressesOf(&from) {
-		left, errLeft := netip.ParseAddrPort(*address)
-		taken, errTaken := netip.ParseAddrPort(*targets[i])
-		if errLeft != nil || errTaken != nil || left == taken {
+		oldAddr, oldErr := netip.ParseAddrPort(*address)
+		newAddr, newErr := netip.ParseAddrPort(*targets[i])
+		if oldErr != nil || newErr != nil || oldAddr == newAddr {
 			continue
 		}
 		host, _, _ := net.SplitHostPort(*address)
-		former := append(slices.Clone(h[host].Former), left.Addr())
-		if at := slices.Index(former, taken.Addr()); at >= 0 {
-			former = former[:at]
+		former := append(slices.Clone(h[host].Former), oldAddr.Addr())
+		if at := slices.Index(former, newAddr.Addr()); at >= 0 {
+			former = former[:at] // the replica returns to a former address, so forget that one and all later ones
 		}
-		next[taken.Addr().String()] = addressHistory{Interface: m.LinkOf(taken.Addr()), Former: former[max(0, len(former)-maxFormer):]}
+		next[newAddr.Addr().String()] = addressHistory{Interface: m.LinkOf(newAddr.Addr()), Former: former[max(0, len(former)-maxFormer):]}
 	}
 	return next
 }
@@ -133,7 +135,7 @@ func (w *Tracker) updateHistories(m interfaces.Machine) (addressHistories, error
 		if ip, err := netip.ParseAddr(host); err == nil && m.Has(ip) {
 			h.Interface, known = m.LinkOf(ip), true
 		}
-		if known || slices.Contains(listed, host) {
+		if known || slices.Contains(listed, host) { // homes.json also lists hosts that an older release saw on this machine
 			next[host] = h
 		}
 	}

@@ -70,33 +70,33 @@ func localListenAddress(ctx context.Context, m interfaces.Machine, address strin
 	return net.JoinHostPort("", port)
 }
 
-// TryUDP reports the directions in which UDP does not pass between this machine and the admitting replica. It
+// TryUDP returns a warning for each direction in which UDP does not pass between this machine and the admitting replica. It
 // closes the listeners and sends from the gossip port, because firewalls may match on that port.
-func (j JoinTrial) TryUDP(ctx context.Context, trial *enroll.Trial, a *enroll.Result, tokenRegion string) []string {
+func (j JoinTrial) TryUDP(ctx context.Context, trial *enroll.Trial, admission *enroll.Result, tokenRegion string) []string {
 	if trial == nil {
 		return nil
 	}
-	found := udpTrial{port: portOf(j.Self.GossipAddress)}
-	found.arrived, found.inboundTested = trial.Arrived()
-	here := trial.GossipAddr().String()
+	result := udpTrial{port: portOf(j.Self.GossipAddress)}
+	result.arrived, result.inboundTested = trial.Arrived()
+	localAddress := trial.GossipAddr().String()
 	trial.Close()
-	by, ok := admittedBy(a, tokenRegion)
-	if gossip.TCPOnly(by.GossipAddress) {
+	admitter, ok := admittedBy(admission, tokenRegion)
+	if gossip.TCPOnly(admitter.GossipAddress) {
 		return nil
 	}
 	if !ok {
-		found.other = "the replica that admitted this one (" + a.Address + ")"
-		return found.warnings()
+		result.other = "the replica that admitted this one (" + admission.Address + ")"
+		return result.warnings()
 	}
-	found.other = fmt.Sprintf("replica %s of %s (%s)", by.Name, by.Region, by.GossipAddress)
+	result.other = fmt.Sprintf("replica %s of %s (%s)", admitter.Name, admitter.Region, admitter.GossipAddress)
 	ctx, cancel := context.WithTimeout(ctx, udpTimeout)
 	defer cancel()
 	var err error
-	if found.asked, err = j.askGossip(ctx, here, a.TrustDomain, by); err != nil {
-		j.Log.Debug("no UDP reply from the replica that admitted this one", "peer", by.Name, "error", err)
+	if result.asked, err = j.askGossip(ctx, localAddress, admission.TrustDomain, admitter); err != nil {
+		j.Log.Debug("no UDP reply from the replica that admitted this one", "peer", admitter.Name, "error", err)
 	}
-	found.answered = err == nil
-	return found.warnings()
+	result.answered = err == nil
+	return result.warnings()
 }
 
 // admittedBy returns the record of the admitting replica, if it can be identified.
@@ -110,7 +110,7 @@ func admittedBy(a *enroll.Result, region string) (catalog.Replica, bool) {
 
 // askGossip sends a heartbeat to a replica from this replica's gossip address, before gossip runs. asked is
 // false if it could not be sent.
-func (j JoinTrial) askGossip(ctx context.Context, here, trustDomain string, other catalog.Replica) (asked bool, err error) {
+func (j JoinTrial) askGossip(ctx context.Context, localAddress, trustDomain string, other catalog.Replica) (asked bool, err error) {
 	ring, err := j.Dir.Ring(j.Seal)
 	if err != nil {
 		return false, err
@@ -119,7 +119,7 @@ func (j JoinTrial) askGossip(ctx context.Context, here, trustDomain string, othe
 	if err != nil {
 		return false, err
 	}
-	conn, err := net.ListenPacket("udp", here)
+	conn, err := net.ListenPacket("udp", localAddress)
 	if err != nil {
 		return false, err
 	}
@@ -130,9 +130,9 @@ func (j JoinTrial) askGossip(ctx context.Context, here, trustDomain string, othe
 
 // udpTrial is the result of a UDP test between this machine and another replica.
 type udpTrial struct {
-	port, other            string
-	inboundTested, arrived bool // whether the inbound direction was tested, and whether a packet arrived
-	asked, answered        bool // whether a heartbeat was sent to the other replica, and whether it replied
+	port, other            string // the local gossip port, and a description of the other replica
+	inboundTested, arrived bool   // whether the inbound direction was tested, and whether a packet arrived
+	asked, answered        bool   // whether a heartbeat was sent to the other replica, and whether it replied
 }
 
 // warnings describes each direction in which UDP does not pass.
@@ -142,7 +142,7 @@ func (u udpTrial) warnings() (list []string) {
 		list = append(list, fmt.Sprintf("UDP %s from %s to this machine does not arrive%s", u.port, u.other, advice))
 	}
 	switch {
-	case !u.asked || u.answered:
+	case !u.asked || u.answered: // the outbound direction was not tested, or works
 	case u.arrived:
 		list = append(list, fmt.Sprintf("UDP from this machine to %s does not arrive%s", u.other, advice))
 	default: // either the request or the reply may have been lost

@@ -33,15 +33,14 @@ func ValidateHostPort(name, addr string) error {
 	return nil
 }
 
-// A replica may advertise a host name, for example behind a load balancer. That name may not resolve at
-// startup, because the machines have just booted or the region is cut off. The replica then starts without
-// it.
+// A replica may advertise a host name, for example behind a load balancer. That name may not resolve at startup, because the
+// machines have just booted or the region is cut off. A failed lookup must not prevent the start.
 
 // LookupTimeout limits each lookup of the replica's own names at startup.
 const LookupTimeout = 3 * time.Second
 
-// startLookup returns the context for a lookup of HOST:PORT during the start. The replica needs
-// its own name several times, and waits only once for a resolver that does not answer.
+// startLookup returns the context for a lookup of HOST:PORT during startup. The replica resolves its own name several times.
+// If one lookup times out, done records that, and later lookups of the name fail at once.
 func (w *Tracker) startLookup(ctx context.Context, address string) (_ context.Context, done func()) {
 	host, _, _ := net.SplitHostPort(address)
 	timeout := LookupTimeout
@@ -76,6 +75,7 @@ func (w *Tracker) ListenAddress(ctx context.Context, configured, advertised stri
 	}
 	ctx, done := w.startLookup(ctx, advertised)
 	defer done()
+	// Binding a temporary socket resolves the host, and shows whether its address belongs to this machine.
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, "0"))
 	if err != nil {
 		if unknown := (*net.DNSError)(nil); errors.As(err, &unknown) {
@@ -167,10 +167,9 @@ func hostAddresses(ctx context.Context, lookup func(ctx context.Context, network
 	return out, nil
 }
 
-// Advertised returns the gossip address to pass to memberlist. local is the listen address. Only peers
-// without a record of this replica, or with an IP address in that record, use it. If the record has a host
-// name, peers resolve it repeatedly, and so follow a load balancer's addresses. If the name does not resolve
-// now, a local address is therefore a safe substitute.
+// Advertised returns the gossip address to pass to memberlist, which requires an IP address. If the replica's host name does not
+// resolve now, it substitutes the address of the listening socket, local. That is safe, because peers that have the replica's
+// record ignore memberlist's address, and resolve the host name themselves.
 func (w *Tracker) Advertised(ctx context.Context, local net.Addr) netip.AddrPort {
 	address := w.Info.Replica.GossipAddress
 	if gossip.TCPOnly(address) { // only the port matters
@@ -186,8 +185,7 @@ func (w *Tracker) Advertised(ctx context.Context, local net.Addr) netip.AddrPort
 	return found
 }
 
-// LookUp resolves HOST:PORT with a timeout, using lookup for host names. It returns the zero address for an
-// empty host.
+// LookUp resolves HOST:PORT with a timeout, using lookup for host names. It returns the zero address for an empty host.
 func LookUp(ctx context.Context, lookup func(ctx context.Context, network, host string) ([]netip.Addr, error), address string) (netip.AddrPort, error) {
 	host, service, err := net.SplitHostPort(address)
 	if err != nil || host == "" {

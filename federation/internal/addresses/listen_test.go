@@ -59,9 +59,19 @@ func TestLookUp(t *testing.T) {
 		return nil, errors.New("no such host")
 	}
 	for address, want := range map[string]string{
-		"192.0.2.1:7946": "192.0.2.1:7946", "[2001:db8::1]:7946": "[2001:db8::1]:7946", "[::ffff:192.0.2.1]:7946": "192.0.2.1:7946",
-		"both.test:7946": "192.0.2.7:7946", "six.test:7946": "[2001:db8::7]:7946", "mapped.test:7946": "192.0.2.8:7946",
-		"refused.test:7946": "", "debian.test:7946": "", "localhost:7946": "127.0.0.1:7946", "empty.test:7946": "", "unknown.test:7946": "", "both.test:nothing": "", "both.test": "",
+		"192.0.2.1:7946":          "192.0.2.1:7946",
+		"[2001:db8::1]:7946":      "[2001:db8::1]:7946",
+		"[::ffff:192.0.2.1]:7946": "192.0.2.1:7946",
+		"both.test:7946":          "192.0.2.7:7946",
+		"six.test:7946":           "[2001:db8::7]:7946",
+		"mapped.test:7946":        "192.0.2.8:7946",
+		"localhost:7946":          "127.0.0.1:7946",
+		"refused.test:7946":       "",
+		"debian.test:7946":        "",
+		"empty.test:7946":         "",
+		"unknown.test:7946":       "",
+		"both.test:nothing":       "", // an unknown port name
+		"both.test":               "", // no port
 	} {
 		got, err := LookUp(t.Context(), lookup, address)
 		if want == "" && err == nil || want != "" && (err != nil || got.String() != want) {
@@ -81,11 +91,12 @@ func TestLookUp(t *testing.T) {
 		cancel()
 		begin = time.Now()
 		if _, err := LookUp(ended, stuck, "slow.test:7946"); err == nil || time.Since(begin) != 0 {
-			t.Errorf("a start that is called off: expected an error at once, found %v after %s", err, time.Since(begin))
+			t.Errorf("a cancelled context: expected an error at once, found %v after %s", err, time.Since(begin))
 		}
 	})
 }
 
+// ownEndpoint turns a socket's listen address into one that can be advertised. A wildcard becomes an address of the machine.
 func TestOwnEndpoint(t *testing.T) {
 	udp := func(address string) net.Addr { return net.UDPAddrFromAddrPort(netip.MustParseAddrPort(address)) }
 	for local, want := range map[string]string{"127.0.0.1:7946": "127.0.0.1:7946", "[::ffff:192.0.2.1]:7946": "192.0.2.1:7946"} {

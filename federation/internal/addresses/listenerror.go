@@ -23,7 +23,7 @@ func Obstacle(server, address, alternative string, err error, holder portOwner) 
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		by := "another server"
-		if h, ok := holder(heldAt(address, err)); ok {
+		if h, ok := holder(failedAddress(address, err)); ok {
 			by = h.String()
 		}
 		return prefix + "the port is taken by " + by + "; stop that server, or " + alternative
@@ -46,15 +46,15 @@ func Occupied(err error, holder portOwner) error {
 		port = "gossip"
 	}
 	by := "another process"
-	if h, ok := holder(heldAt("", err)); ok {
+	if h, ok := holder(failedAddress("", err)); ok {
 		by = h.String()
 	}
 	return fmt.Errorf("%w: the port is taken by %s; stop that, or give this replica another port with --%s-address, and --listen-%s if that is set", err, by, port, port)
 }
 
-// heldAt returns the address that could not be opened. The errors of package net contain the resolved
+// failedAddress returns the address that could not be opened. The errors of package net contain the resolved
 // address, and omit a wildcard host.
-func heldAt(address string, err error) netip.AddrPort {
+func failedAddress(address string, err error) netip.AddrPort {
 	if op := (*net.OpError)(nil); errors.As(err, &op) && op.Addr != nil {
 		address = op.Addr.String()
 	}

@@ -22,17 +22,16 @@ const (
 	maxNeighborsNamed = 3
 )
 
-// TryNetwork returns warnings about the network of a region that this replica has just created. A new
-// network needs a gateway. In an existing one, this machine must reach the workloads of the other
-// regions.
+// TryNetwork returns warnings about the network of a region that this replica has just created by joining. A new network needs
+// a gateway. In an existing network, this machine must reach sample endpoints of the other regions' clusters, its "neighbors".
 func (j JoinTrial) TryNetwork(ctx context.Context, a *enroll.Result) []string {
 	self := j.Self
 	self.Network = a.Network
-	shares := func(r catalog.Replica) bool { return r.Region != self.Region && r.Network == self.Network }
+	inSameNetwork := func(r catalog.Replica) bool { return r.Region != self.Region && r.Network == self.Network }
 	switch {
 	case !a.Founding:
 		return nil
-	case !slices.ContainsFunc(a.Directory, shares):
+	case !slices.ContainsFunc(a.Directory, inSameNetwork):
 		return []string{fmt.Sprintf("network %s is new, and needs a gateway before its workloads and those of other networks can call each other; start the agent, and then see `federator gateway bootstrap --help`", self.NetworkName())}
 	}
 	ctx, cancel := context.WithTimeout(ctx, neighborTimeout)

@@ -10,6 +10,8 @@ import (
 	"github.com/federator/federator/peering/enroll"
 )
 
+// The first replica of east joins, and tries sample endpoints of west, which is in the default network. It warns if none answers,
+// or if west reports client prefixes that contain the replica's address. In a new network it warns that a gateway is needed.
 func TestJoinWarnsOfUnreachableNeighbors(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -9,9 +9,8 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// Rebind restarts a replica that is known by a host name when its machine loses the
-// address that it listens at. Others follow the name to the machine's new address, where
-// nothing listens yet.
+// Rebind returns [ErrMoved], which restarts the replica, if the replica advertises a host name and its machine loses the IP
+// address that it listens at. Peers would otherwise resolve the name to the machine's new address, where nothing listens.
 func (w *Tracker) Rebind(ctx context.Context) error {
 	self := w.Info.Replica
 	if !isNamed(self.PeerAddress) && !isNamed(self.GossipAddress) || w.Fixed {
@@ -24,8 +23,9 @@ func (w *Tracker) Rebind(ctx context.Context) error {
 			continue
 		}
 		old, missing := w.lostAddress(m)
-		// Restart only when the machine has another usable address.
-		if lost := bound.lost(missing, time.Now()); lost && (old.IsLoopback() || !m.Choose(old).IsLoopback()) {
+		lost := bound.lost(missing, time.Now())
+		// Choose falls back to loopback if the machine has no usable address. A restart would not help then.
+		if lost && (old.IsLoopback() || !m.Choose(old).IsLoopback()) {
 			return ErrMoved
 		}
 	}
@@ -39,8 +39,8 @@ func isNamed(address string) bool {
 	return err != nil
 }
 
-// binding detects that the machine has lost the replica's listen address for a while. An address that the
-// machine never had may be a floating address that arrives later.
+// binding reports a listen address as lost once the machine has had it, and then lacked it for awayFor. An address that the
+// machine never had is not lost: it may be a floating IP that arrives later.
 type binding struct {
 	had   bool
 	since time.Time // when the address disappeared

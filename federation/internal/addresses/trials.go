@@ -37,13 +37,12 @@ type Trials struct {
 
 // trial is the connection test of one replica.
 type trial struct {
-	Replica, Peer, Gossip string
-	PeerErr, GossipErr    string
-	begun, ended, heard   time.Time
+	Replica, Peer, Gossip   string    // the replica's name, and the two addresses that it announced
+	PeerErr, GossipErr      string    // "" if the address was reached
+	begun, ended, announced time.Time // of the latest test, and of the latest announcement
 }
 
-// Hear records the addresses that a replica announces. It returns the test result for them, or nil if there
-// is none yet.
+// Hear records the addresses that a replica announces. It returns the test result for them, or nil if there is none yet.
 func (t *Trials) Hear(replica, peer, gossip string, now time.Time) *pb.AddressTrial {
 	if ValidateHostPort("peer address", peer) != nil || ValidateHostPort("gossip address", gossip) != nil {
 		return nil // older releases announce no addresses
@@ -53,47 +52,47 @@ func (t *Trials) Hear(replica, peer, gossip string, now time.Time) *pb.AddressTr
 	if t.all == nil {
 		t.all = map[string]*trial{}
 	}
-	one := t.all[replica]
-	if one == nil || one.Peer != peer || one.Gossip != gossip {
-		one = &trial{Replica: replica, Peer: peer, Gossip: gossip}
-		t.all[replica] = one
+	test := t.all[replica]
+	if test == nil || test.Peer != peer || test.Gossip != gossip {
+		test = &trial{Replica: replica, Peer: peer, Gossip: gossip}
+		t.all[replica] = test
 	}
-	one.heard = now
-	if one.ended.IsZero() {
+	test.announced = now
+	if test.ended.IsZero() {
 		return nil
 	}
-	return &pb.AddressTrial{PeerAddress: peer, GossipAddress: gossip, PeerError: one.PeerErr, GossipError: one.GossipErr}
+	return &pb.AddressTrial{PeerAddress: peer, GossipAddress: gossip, PeerError: test.PeerErr, GossipError: test.GossipErr}
 }
 
 // due returns the tests to run now, and marks them as started.
 func (t *Trials) due(now time.Time) (list []*trial) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.all, func(_ string, one *trial) bool { return now.Sub(one.heard) > trialValid })
-	for _, one := range t.all {
-		failed := one.PeerErr != "" || one.GossipErr != ""
-		finished := !one.ended.Before(one.begun)
-		if one.begun.IsZero() || failed && finished && now.Sub(one.ended) > trialRetry {
-			one.begun = now
-			list = append(list, one)
+	maps.DeleteFunc(t.all, func(_ string, test *trial) bool { return now.Sub(test.announced) > trialValid })
+	for _, test := range t.all {
+		failed := test.PeerErr != "" || test.GossipErr != ""
+		finished := !test.ended.Before(test.begun)
+		if test.begun.IsZero() || failed && finished && now.Sub(test.ended) > trialRetry {
+			test.begun = now
+			list = append(list, test)
 		}
 	}
 	return list
 }
 
-func (t *Trials) end(one *trial, peerErr, gossipErr error, now time.Time) {
+func (t *Trials) end(test *trial, peerErr, gossipErr error, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	one.PeerErr, one.GossipErr, one.ended = textOf(peerErr), textOf(gossipErr), now
+	test.PeerErr, test.GossipErr, test.ended = textOf(peerErr), textOf(gossipErr), now
 }
 
 // List returns the results so far.
 func (t *Trials) List() (out []trial) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, one := range t.all {
-		if !one.ended.IsZero() {
-			out = append(out, *one)
+	for _, test := range t.all {
+		if !test.ended.IsZero() {
+			out = append(out, *test)
 		}
 	}
 	return out
@@ -114,14 +113,14 @@ func (w *Tracker) TryAddresses(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	for wait.Poll(ctx, trialEvery) {
-		for _, one := range w.Trials.due(time.Now()) {
+		for _, test := range w.Trials.due(time.Now()) {
 			running.Go(func() {
-				short, cancel := context.WithTimeout(ctx, trialTimeout)
+				testCtx, cancel := context.WithTimeout(ctx, trialTimeout)
 				defer cancel()
-				peerErr, gossipErr := w.tryBoth(short, one.Replica, one.Peer, one.Gossip)
-				w.Trials.end(one, peerErr, gossipErr, time.Now())
+				peerErr, gossipErr := w.tryBoth(testCtx, test.Replica, test.Peer, test.Gossip)
+				w.Trials.end(test, peerErr, gossipErr, time.Now())
 				if peerErr != nil || gossipErr != nil {
-					w.Log.Warn("a replica of this region is not reachable at the address that it advertises", "peer", one.Replica, "tcp", textOf(peerErr), "udp", textOf(gossipErr))
+					w.Log.Warn("a replica of this region is not reachable at the address that it advertises", "peer", test.Replica, "tcp", textOf(peerErr), "udp", textOf(gossipErr))
 				}
 			})
 		}
@@ -139,7 +138,7 @@ func (w *Tracker) DialGossip(ctx context.Context, peer gossip.NodeName, address 
 func (w *Tracker) tryBoth(ctx context.Context, name, peer, gossipAt string) (peerErr, gossipErr error) {
 	region := w.Info.Replica.Region
 	if gossip.TCPOnly(gossipAt) || gossip.TCPOnly(w.Info.Replica.GossipAddress) {
-		// The replicas of a cluster do not use their load balancer, and often cannot reach it.
+		// There is no UDP to test. Reach prefers the address inside a cluster, whose pods often cannot reach their load balancer.
 		conn, err := w.Peers.Reach(ctx, port.GRPC, region, name, peer)
 		if err != nil {
 			return fmt.Errorf("TCP: %w", err), nil

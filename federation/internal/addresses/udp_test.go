@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// An older release cannot gossip over TCP, so blocked UDP can keep this replica waiting.
+// WithoutUDP warns only if another replica reaches this one over TCP but not over UDP. If TCP fails too, the problem is not UDP.
 func TestWithoutUDP(t *testing.T) {
 	now := time.Unix(1000, 0)
 	var w Tracker
@@ -23,14 +23,19 @@ func TestWithoutUDP(t *testing.T) {
 		wantWarning bool
 	}{{"", "no UDP reply", true}, {"refused", "no UDP reply", false}, {"", "", false}} {
 		if got := note(tt.tcp, tt.udp); strings.Contains(got, "UDP between b and this replica (10.0.0.9:7946) does not pass") != tt.wantWarning {
-			t.Errorf("TCP %q, UDP %q: found %q", tt.tcp, tt.udp, got)
+			t.Errorf("TCP error %q, UDP error %q: got %q, want a warning: %t", tt.tcp, tt.udp, got, tt.wantWarning)
 		}
 	}
 }
 
+// A joining replica tests UDP with replica b in both directions: whether b's packet arrived, and whether b answered when asked.
+// A missing answer proves that the outbound direction is blocked only if inbound packets are known to arrive.
 func TestUDPTrialWarnings(t *testing.T) {
-	const inboundBlocked, outboundBlocked, noReply = "UDP 7946 from b (10.0.0.4) to this machine does not arrive",
-		"UDP from this machine to b (10.0.0.4) does not arrive", "UDP from this machine to b (10.0.0.4) gets no answer"
+	const (
+		inboundBlocked  = "UDP 7946 from b (10.0.0.4) to this machine does not arrive"
+		outboundBlocked = "UDP from this machine to b (10.0.0.4) does not arrive"
+		noReply         = "UDP from this machine to b (10.0.0.4) gets no answer"
+	)
 	for name, tt := range map[string]struct {
 		trial udpTrial
 		want  []string

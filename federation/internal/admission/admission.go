@@ -35,8 +35,8 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// Admission decides who may join and which pods get certificates: it is the enroll.Backend
-// of this replica.
+// Admission decides which replicas may join and which pods get certificates. The enrollment server calls it as its
+// [enroll.Backend]. A token of this region can admit a replica to this region, to another one, or to a new one.
 type Admission struct {
 	Members    *membership.Members
 	Region     *consensus.Region
@@ -69,8 +69,7 @@ func (a *Admission) Describe() enroll.Description {
 // tokenReplicationWait is how long a token that another replica created may take to arrive here.
 const tokenReplicationWait = 2 * time.Second
 
-// Token looks up a token; one that was made a moment ago on another replica may
-// still be on its way here.
+// Token looks up a join token. A follower waits briefly for an unknown token, because Raft may still be replicating it.
 func (a *Admission) Token(ctx context.Context, id string) (enroll.TokenRecord, bool, error) {
 	deadline := time.Now().Add(tokenReplicationWait)
 	for {
@@ -129,8 +128,7 @@ func (a *Admission) Redeem(ctx context.Context, j enroll.Admission) error {
 	return consensus.EnrollError(err)
 }
 
-// redeemedElsewhere is stored with a token that a replica of another region used. A retry must send the same
-// request.
+// redeemedElsewhere is stored with a token that a replica of another region used. A retry must send the same request.
 type redeemedElsewhere struct {
 	token.Redeemer
 	Cluster string `json:"cluster"`
@@ -153,8 +151,7 @@ func (a *Admission) Admit(ctx context.Context, j enroll.Admission) (*pb.EnrollRe
 	return a.admitElsewhere(ctx, j)
 }
 
-// admitElsewhere asks the replica's region to admit it. That region trusts this one to
-// have checked the token.
+// admitElsewhere asks the joining replica's region to admit it. That region trusts this one to have checked the token.
 func (a *Admission) admitElsewhere(ctx context.Context, j enroll.Admission) (*pb.EnrollResponse, error) {
 	answer, err := membership.Ask(ctx, a.Peers, a.Members.Of(j.Replica.Region), 10*time.Second, func(ctx context.Context, c *grpc.ClientConn) (*pb.AdmitReplicaResponse, error) {
 		return pb.NewFederationClient(c).AdmitReplica(ctx, &pb.AdmitReplicaRequest{
@@ -197,8 +194,7 @@ func (a *Admission) AdmitHere(ctx context.Context, replica catalog.Replica, csr 
 	return out, nil
 }
 
-// admitted returns the record of a replica that requests its certificate. The record takes precedence over
-// the content of the request.
+// admitted returns the Raft record of a joining replica, after checking that the record has the same public key.
 func (a *Admission) admitted(replica catalog.Replica) (record *catalog.Replica, err error) {
 	a.Region.Read(func(s *state.State) { record = s.Replica(replica.Name) })
 	switch {

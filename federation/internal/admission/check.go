@@ -20,7 +20,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// Check returns the error with which Admit would refuse a join, or nil.
+// Check is a dry run of a join: it returns the error with which Admit would refuse the replica, or nil. A join to another region
+// needs that region's approval, and a join that creates ("founds") a region needs the authority region's.
 func (a *Admission) Check(ctx context.Context, j enroll.Admission) error {
 	if err := issuer.CheckNames(j.Request); err != nil {
 		return err
@@ -40,7 +41,8 @@ func (a *Admission) Check(ctx context.Context, j enroll.Admission) error {
 	founding := a.createsRegion(j.Replica)
 	approver := j.Replica.Region
 	if founding {
-		if approver = a.Members.Authority(); approver == a.Members.Self.Region {
+		approver = a.Members.Authority()
+		if approver == a.Members.Self.Region {
 			return cmp.Or(a.regionFree(j.Replica.Region, j.Replica.PublicKey), a.withinLimits(j.Replica.Region, j.Replica.Cluster, j.Replica.Name))
 		}
 	}
@@ -105,8 +107,7 @@ func (a *Admission) regionFree(region string, key []byte) error {
 	return nil
 }
 
-// createsRegion reports whether a join creates its region: the region is not a member yet, or this replica created
-// it and is retrying.
+// createsRegion reports whether r's join creates its region: the region is not a member yet, or r created it and is retrying.
 func (a *Admission) createsRegion(r catalog.Replica) bool {
 	for _, rec := range a.Members.Registry() {
 		if rec.Name == r.Region && !rec.Removed {
@@ -116,7 +117,7 @@ func (a *Admission) createsRegion(r catalog.Replica) bool {
 	return !slices.Contains(a.Members.Others(), r.Region)
 }
 
-// CheckFor runs Check for another region that redeems a token.
+// CheckFor answers another region's request to approve a join; see [Admission.Check].
 func (a *Admission) CheckFor(req *pb.CheckAdmissionRequest) *pb.CheckAdmissionResponse {
 	err := a.clusterFree(req.GetRegion(), req.GetCluster())
 	switch {

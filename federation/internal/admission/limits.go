@@ -7,12 +7,12 @@ import (
 	"github.com/federator/federator/internal/region/limits"
 )
 
-// withinLimits refuses a join that would grow the federation beyond a supported limit. The replica's region
-// must be the local one, or a new one.
+// withinLimits refuses a join that would exceed a supported limit of the federation. region is the local one, or a new one.
 func (a *Admission) withinLimits(region, cluster, name string) error {
 	regions := a.Members.Regions()
 	join := limits.Join{NewRegion: !slices.Contains(regions, region), NewCluster: true}
-	join.NewReplica = join.NewRegion || region == a.Members.Self.Region // false if a region's first replica retries its join
+	// An existing remote region occurs only when its first replica retries the join, which adds no replica.
+	join.NewReplica = join.NewRegion || region == a.Members.Self.Region
 	for _, r := range a.Members.Registry() {
 		if r.Name == region && slices.Contains(r.Clusters, cluster) {
 			join.NewCluster = false

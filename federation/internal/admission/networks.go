@@ -16,8 +16,8 @@ const (
 	maxSamples   = 3 // endpoints, and also prefixes, of one cluster
 )
 
-// describeNetwork adds to the response what the first replica of a region must know about its network:
-// the clusters that share it or, if it is new, the other networks that still need a gateway.
+// describeNetwork helps the first replica of a new region to check its network. If other regions share that network, it adds
+// their clusters ("neighbors") with sample endpoints to connect to. Otherwise it warns of the networks that lack a gateway.
 func (a *Admission) describeNetwork(founder catalog.Replica, out *pb.EnrollResponse) {
 	networks := a.Authority.Networks()
 	delete(networks, founder.Region)
@@ -46,8 +46,7 @@ func (a *Admission) describeNetwork(founder catalog.Replica, out *pb.EnrollRespo
 	}
 }
 
-// gatewayWarnings explains how to add a gateway to each network that has none. networks holds the
-// network of each region.
+// gatewayWarnings explains how to add a gateway to each network that has none. networks holds the network of each region.
 func gatewayWarnings(networks map[string]string, topology *catalog.Topology) (warnings []string) {
 	seen := map[string]bool{"": true} // a region whose network is not known yet
 	for _, region := range slices.Sorted(maps.Keys(networks)) {
@@ -80,7 +79,8 @@ func sampleEndpoints(backends []catalog.Backend) (out []string) {
 		port := slices.IndexFunc(b.Set.Ports, func(p catalog.Port) bool {
 			return p.Protocol == catalog.TCP && (b.Set.Check == nil || b.Set.Check.Port == "" || b.Set.Check.Port == p.Name)
 		})
-		if port < 0 || b.Stale || b.Set.Check == nil && b.Set.Source != "kube" {
+		healthIsChecked := b.Set.Check != nil || b.Set.Source == "kube"
+		if port < 0 || b.Stale || !healthIsChecked {
 			continue
 		}
 		for i := range b.Set.Endpoints {
@@ -89,7 +89,8 @@ func sampleEndpoints(backends []catalog.Backend) (out []string) {
 				continue
 			}
 			seen[e.Address] = true
-			if out = append(out, netip.AddrPortFrom(e.Address, e.PortNumber(b.Set.Ports[port])).String()); len(out) == maxSamples {
+			out = append(out, netip.AddrPortFrom(e.Address, e.PortNumber(b.Set.Ports[port])).String())
+			if len(out) == maxSamples {
 				return out
 			}
 		}

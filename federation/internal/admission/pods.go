@@ -26,7 +26,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// Attest enables certificates for pods whose tokens their cluster's API server confirms.
+// Attest enables [Admission.IssueSVID]: a pod gets a certificate if the API server confirms its service account token.
+// Only Raft voters hold the region's CA, so a replica in a cluster without a voter asks a voter elsewhere to sign.
 func (a *Admission) Attest(cluster kubernetes.Interface, metrics prometheus.Registerer) error {
 	a.cluster = cluster
 	a.pods = attest.New(cluster, a.Members.Self.Cluster, a.Members.TrustDomain)
@@ -76,7 +77,8 @@ func (a *Admission) IssueSVID(ctx context.Context, attempt enroll.SVIDAttempt) (
 	return nil, err
 }
 
-// noteFetched records a certificate for key rotation, and whether the pod can follow a new root.
+// noteFetched records an issued certificate, so that a key rotation knows which pods it must wait for. pins are the root keys
+// that the pod's client has pinned. Older clients send none.
 func (a *Admission) noteFetched(name string, chain [][]byte, pins []identity.KeyID) {
 	if len(pins) == 0 {
 		a.Certs.RecordIssued(rotation.OldWorkloads, name, chain)
@@ -91,7 +93,7 @@ func (a *Admission) noteFetched(name string, chain [][]byte, pins []identity.Key
 func (a *Admission) issue(ctx context.Context, attempt enroll.SVIDAttempt) (attest.Pod, [][]byte, error) {
 	ca, voter := a.Certs.Signer()
 	if !voter {
-		// No voter would sign for this replica, so it need not see the token.
+		// Voters do not sign for a standby whose cluster has a voter (see SignFor), so fail before reviewing the token.
 		if voters := a.VotersIn(a.Members.Self.Cluster); len(voters) > 0 {
 			return attest.Pod{}, nil, fmt.Errorf("%w: this replica does not hold the certificate authority of region %s; in its cluster %s", enroll.ErrUnavailable, a.Members.Self.Region, describeHolders(voters))
 		}
@@ -129,7 +131,8 @@ func (a *Admission) sidecarLifetime(ctx context.Context, pod attest.Pod) (time.D
 	if err != nil {
 		return 0, fmt.Errorf("%w: read the pod %s/%s: %w", enroll.ErrUnavailable, pod.Namespace, pod.Name, err)
 	}
-	if !inject.Has(found) && !(mayBeGateway && found.Labels[ingress.ManagedByLabel] == ingress.ComponentName) {
+	isGateway := mayBeGateway && found.Labels[ingress.ManagedByLabel] == ingress.ComponentName
+	if !inject.Has(found) && !isGateway {
 		return 0, nil
 	}
 	return a.Sidecars.Lifetime(), nil
@@ -147,8 +150,7 @@ func (a *Admission) askVoter(ctx context.Context, req *pb.SignWorkloadRequest) (
 	return chain, nil
 }
 
-// SignsForPods is false for a standby in a cluster that has a voter, because voters do not accept its
-// attestations.
+// SignsForPods is false for a standby in a cluster that has a voter, because voters do not accept its attestations.
 func (a *Admission) SignsForPods() bool {
 	return a.Keystore.HoldsCA() || len(a.VotersIn(a.Members.Self.Cluster)) == 0
 }
@@ -209,9 +211,8 @@ func describeHolders(names []string) string {
 	return strings.Join(names, ", ") + " do"
 }
 
-// SignFor signs for a pod that another replica has attested. It trusts that replica only if its cluster has
-// no voter. Otherwise pods get their certificates from that voter, which sees the API server's response
-// itself.
+// SignFor signs for a pod that another replica has attested. It trusts that replica only if its cluster has no voter.
+// Otherwise pods must get their certificates from that voter, which sees the API server's response itself.
 func (a *Admission) SignFor(caller identity.ID, req *pb.SignWorkloadRequest) (*pb.SignResponse, error) {
 	var record *catalog.Replica
 	a.Region.Read(func(st *state.State) { record = st.Replica(caller.Name) })

@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
+// votersOf returns the sorted names of a cluster's replicas that are Raft voters. A Raft ID consists of the name and the disk ID.
 func TestVotersAreNamedByTheirCluster(t *testing.T) {
 	replicas := []*catalog.Replica{
 		{Name: "c", DiskID: "3", Cluster: "one"}, {Name: "a", DiskID: "1", Cluster: "one"},

@@ -21,7 +21,7 @@ type Refusals struct {
 	region  *consensus.Region
 	limit   *rate.Limiter
 	queue   chan refusal
-	leftOut atomic.Uint64
+	leftOut atomic.Uint64 // the refusals that were not written since the last entry
 }
 
 type refusal struct{ actor, origin, call, reason string }
@@ -49,12 +49,13 @@ func (r *Refusals) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case one := <-r.queue:
-			detail, skipped := fmt.Sprintf("%.512s", one.reason), r.leftOut.Swap(0)
+		case refused := <-r.queue:
+			detail, skipped := fmt.Sprintf("%.512s", refused.reason), r.leftOut.Swap(0)
 			if skipped > 0 {
 				detail = fmt.Sprintf("(after %d more) %s", skipped, detail)
 			}
-			if _, err := r.region.Propose(ctx, state.Meta{Actor: one.actor, From: one.origin}, &state.Audit{Action: "refuse-certificate", Target: one.call, Detail: detail}); err != nil {
+			entry := &state.Audit{Action: "refuse-certificate", Target: refused.call, Detail: detail}
+			if _, err := r.region.Propose(ctx, state.Meta{Actor: refused.actor, From: refused.origin}, entry); err != nil {
 				r.leftOut.Add(skipped + 1)
 			}
 		}

@@ -26,6 +26,7 @@ const (
 	jumpGrace = 30 * time.Second
 	// reuseFor is how long a comparison is reused, so that signing does not walk all replicas each time.
 	reuseFor = 100 * time.Millisecond
+	noJump   = -1
 )
 
 // earliest is a date before the first release. A clock that shows less has not been set.
@@ -46,11 +47,11 @@ type Clock struct {
 	start  time.Time // read from the monotonic clock
 
 	mu sync.Mutex
-	// accepted is the wall time at start, as derived from the last trusted reading.
-	accepted time.Time
-	// jumped is the uptime at which an unconfirmed forward jump was first seen; negative if there is none.
-	jumped time.Duration
-	last   reading
+	// wallAtStart is the wall time at start, derived from the last trusted reading. Adding the uptime gives the expected time.
+	wallAtStart time.Time
+	// jumpSeenAt is the uptime at which an unconfirmed forward jump was first seen, or noJump.
+	jumpSeenAt time.Duration
+	last       reading
 }
 
 // reading is the result of one comparison.
@@ -63,7 +64,7 @@ type reading struct {
 
 // New returns the clock of a replica of a region. wall reads the machine's clock.
 func New(region string, wall func() time.Time, peers func() []Peer) *Clock {
-	return &Clock{region: region, wall: wall, peers: peers, start: time.Now(), accepted: wall().Round(0), jumped: -1}
+	return &Clock{region: region, wall: wall, peers: peers, start: time.Now(), wallAtStart: wall().Round(0), jumpSeenAt: noJump}
 }
 
 // Now returns the machine's time, or the time of the majority if that contradicts it.
@@ -95,35 +96,38 @@ func (c *Clock) read() (time.Time, reading) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now, uptime := c.wall(), time.Since(c.start)
-	if age := uptime - c.last.uptime; age > reuseFor || (now.Round(0).Sub(c.last.wall)-age).Abs() > time.Second {
+	age := uptime - c.last.uptime
+	stepped := (now.Round(0).Sub(c.last.wall) - age).Abs() > time.Second // Round(0) drops the monotonic reading
+	if age > reuseFor || stepped {
 		c.last = reading{uptime: uptime, wall: now.Round(0)}
 		c.last.correction, c.last.err = c.compare(c.last.wall, uptime)
 	}
 	return now, c.last
 }
 
-// compare returns what has to be added to the wall clock, and why that clock is in doubt.
+// compare returns what must be added to the wall clock, and why that clock is in doubt. If peers answer, their majority decides.
+// Otherwise it can only detect a clock that was never set, or that has jumped ahead of the monotonic clock.
 func (c *Clock) compare(wall time.Time, uptime time.Duration) (time.Duration, error) {
 	peers := c.peers()
 	if offsets := offsetsByRegion(peers, wall); len(offsets) > 0 {
 		correction, err := vote(c.region, offsets)
 		if err == nil {
-			c.accepted, c.jumped = wall.Add(-uptime), -1
+			c.wallAtStart, c.jumpSeenAt = wall.Add(-uptime), noJump
 		}
 		return correction, err
 	}
 	if wall.Before(earliest) {
 		return 0, fmt.Errorf("the clock is not set: it shows %s", wall.UTC().Format(time.RFC3339))
 	}
-	if jump := wall.Sub(c.accepted.Add(uptime)); jump > tolerance && !c.accepted.Before(earliest) {
-		if c.jumped < 0 {
-			c.jumped = uptime
+	if jump := wall.Sub(c.wallAtStart.Add(uptime)); jump > tolerance && !c.wallAtStart.Before(earliest) {
+		if c.jumpSeenAt == noJump {
+			c.jumpSeenAt = uptime
 		}
-		if uptime-c.jumped < jumpGrace {
+		if uptime-c.jumpSeenAt < jumpGrace {
 			return -jump, fmt.Errorf("the clock has just jumped %s ahead", brief.About(jump))
 		}
 	}
-	c.accepted, c.jumped = wall.Add(-uptime), -1
+	c.wallAtStart, c.jumpSeenAt = wall.Add(-uptime), noJump
 	if len(peers) > 0 && uptime < startGrace {
 		return 0, errUnconfirmed
 	}
@@ -133,15 +137,18 @@ func (c *Clock) compare(wall time.Time, uptime time.Duration) (time.Duration, er
 // Report logs when the clock has been in doubt for a while, and when it is trusted again.
 func (c *Clock) Report(ctx context.Context, log *slog.Logger) error {
 	const warnAfter = 8 // seconds; longer than a starting replica waits for the others
-	doubted := 0
+	secondsInDoubt := 0
 	for wait.Poll(ctx, time.Second) {
 		err := c.Err()
 		if err == nil {
-			if doubted >= warnAfter {
+			if secondsInDoubt >= warnAfter {
 				log.Info("the clock is trusted again")
 			}
-			doubted = 0
-		} else if doubted++; doubted == warnAfter {
+			secondsInDoubt = 0
+			continue
+		}
+		secondsInDoubt++
+		if secondsInDoubt == warnAfter {
 			log.Warn("the clock of this machine may be wrong; while this replica is the leader, key rotations and scheduled drills wait; check NTP on all replicas", "reason", err)
 		}
 	}

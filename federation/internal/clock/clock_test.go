@@ -46,6 +46,8 @@ func expect(t *testing.T, c *Clock, offset time.Duration, trusted bool) {
 	}
 }
 
+// Each region has one vote on the time, that of most of its replicas. The local clock is trusted if most regions agree with it, and is
+// corrected if they agree on another time. In a tie it is not trusted. An error of 0 is a correct clock, and wrong is 15 days.
 func TestClockFollowsMajorityOfRegions(t *testing.T) {
 	type regions = map[string][]time.Duration
 	for name, c := range map[string]struct {
@@ -65,7 +67,7 @@ func TestClockFollowsMajorityOfRegions(t *testing.T) {
 		"behind the own region":       {own: -wrong, peers: regions{"west": {0, 0}}, offset: 0, trusted: false},
 		"another replica is wrong":    {own: 0, peers: regions{"west": {wrong, 0}}, offset: 0, trusted: true},
 		"two replicas disagree":       {own: 0, peers: regions{"west": {wrong}}, offset: 0, trusted: false},
-		"another region settles that": {own: 0, peers: regions{"west": {wrong}, "east": {0}}, offset: 0, trusted: true},
+		"another region breaks a tie": {own: 0, peers: regions{"west": {wrong}, "east": {0}}, offset: 0, trusted: true},
 		"the whole region is wrong": {
 			own:     wrong,
 			peers:   regions{"west": {wrong, wrong}, "east": {0}, "south": {0}},
@@ -100,6 +102,8 @@ func TestClockFollowsMajorityOfRegions(t *testing.T) {
 	}
 }
 
+// The machine's clock jumps 15 days ahead while two peers stay correct. Now keeps returning the true time (an offset of 0), and
+// a guarded task is skipped until the machine's clock is right again.
 func TestClockDetectsJump(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{peers: map[string][]time.Duration{"west": {0, 0}}}
@@ -138,6 +142,7 @@ func TestClockOfSingleReplicaAcceptsJumpAfterGrace(t *testing.T) {
 	})
 }
 
+// A machine without peers boots with its clock at 1970. Setting the clock makes it trusted at once, and is not taken for a jump.
 func TestClockIsUntrustedUntilSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{offset: time.Unix(0, 0).Sub(trueTime())}
@@ -148,6 +153,7 @@ func TestClockIsUntrustedUntilSet(t *testing.T) {
 	})
 }
 
+// A starting replica has two peers that do not answer. It trusts its own clock only after waiting startGrace for them.
 func TestClockWaitsForPeersAtStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := (&machine{silent: 2}).clock()

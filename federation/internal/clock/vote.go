@@ -33,23 +33,23 @@ func offsetsByRegion(peers []Peer, wall time.Time) map[string][]time.Duration {
 // Each region has one vote, which is that of most of its replicas. So a single region cannot move the time of another one, however
 // many replicas it has.
 func vote(ownRegion string, offsets map[string][]time.Duration) (time.Duration, error) {
-	own, ownRegionAgrees := majority(append(offsets[ownRegion], 0)) // 0 is this replica's own offset
-	votes := []time.Duration{own}
+	ownRegionOffset, ownRegionAgrees := majority(append(offsets[ownRegion], 0)) // 0 is this replica's own offset
+	votes := []time.Duration{ownRegionOffset}
 	for region, replicas := range offsets {
 		if offset, ok := majority(replicas); ok && region != ownRegion {
 			votes = append(votes, offset)
 		}
 	}
-	agreed, ok := majority(votes)
-	if !ok {
-		agreed = own
+	agreed, regionsAgree := majority(votes)
+	if !regionsAgree {
+		agreed = ownRegionOffset
 	}
 	switch {
 	case agreed > tolerance:
 		return agreed, fmt.Errorf("the clock is %s behind those of the other replicas", brief.About(agreed))
 	case agreed < -tolerance:
 		return agreed, fmt.Errorf("the clock is %s ahead of those of the other replicas", brief.About(-agreed))
-	case !ok, !ownRegionAgrees && len(votes) == 1:
+	case !regionsAgree, !ownRegionAgrees && len(votes) == 1: // the regions are split, or the only voting region is
 		return 0, errNoMajority
 	}
 	return 0, nil

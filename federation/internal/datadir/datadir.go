@@ -39,8 +39,7 @@ const Format = 1
 // Dir is the path of a data directory.
 type Dir string
 
-// Path returns the path of a file or directory in the data directory. The methods below
-// name them all.
+// Path returns the path of a file or directory in the data directory.
 func (d Dir) Path(elem ...string) string {
 	return filepath.Join(append([]string{string(d)}, elem...)...)
 }
@@ -54,10 +53,10 @@ func (d Dir) TrustList() string    { return d.Path("identity", "trust.list") }
 func (d Dir) SealedCA() string     { return d.Path("identity", "intermediate.sealed") }
 func (d Dir) SealedRing() string   { return d.Path("identity", "keyring.sealed") }
 
-// SupersededLists exists only after the trust list has forked; see package superseded.
+// SupersededLists keeps trust lists that lost against a conflicting one; see package superseded.
 func (d Dir) SupersededLists() string { return d.Path("identity", "trust.superseded") }
 
-// SealedFiles names the copy of each secret that has one.
+// SealedFiles returns the paths of the encrypted local copies of the region's secrets, by the secret's name.
 func (d Dir) SealedFiles() map[string]string {
 	return map[string]string{keystore.SecretIntermediate: d.SealedCA(), keystore.SecretKeyring: d.SealedRing(), keystore.SecretRoot: d.Path("identity", "root.sealed")}
 }
@@ -66,26 +65,25 @@ func (d Dir) SealedFiles() map[string]string {
 // an upgrade from a release that did not record them.
 func (d Dir) HoldersFile() string { return d.Path("identity", "holders.json") }
 
-// FoundationFile records which federation the replica belongs to, for a start without a
-// leader.
+// FoundationFile records which federation the replica belongs to, for a start without a leader.
 func (d Dir) FoundationFile() string { return d.Path("foundation") }
 
-// LeftMark exists once the replica has left its region, RestoreMark while a restore is
-// under way.
+// LeftMark is a marker file that exists once the replica has left its region.
 func (d Dir) LeftMark() string { return d.Path("left") }
 
+// RestoreMark is a marker file that exists while a restore is under way.
 func (d Dir) RestoreMark() string { return d.Path("restoring") }
 
 // Restoring runs a restore with a marker file. If the restore is interrupted, the marker tells the next
 // attempt that the Raft log is incomplete. A restore that returns an error leaves no marker.
 func (d Dir) Restoring(restore func() error) error {
-	held, err := os.ReadDir(d.Raft())
+	raftFiles, err := os.ReadDir(d.Raft())
 	switch {
-	case d.Restored() != nil:
+	case d.Restored() != nil: // an earlier restore was interrupted
 		if err := d.undoRestore(); err != nil {
 			return err
 		}
-	case err == nil && len(held) > 0:
+	case err == nil && len(raftFiles) > 0:
 		return fmt.Errorf("%s is not empty, and restore does not overwrite a Raft log; to restore this replica, move only that directory away "+
 			"and keep the rest of %s, or use an empty data directory and --key-file", d.Raft(), d)
 	}
@@ -106,7 +104,7 @@ func (d Dir) undoRestore() error {
 	return os.Remove(d.RestoreMark())
 }
 
-// Restored rejects a directory with an incomplete restore.
+// Restored returns an error if a restore into the directory was interrupted, and otherwise nil.
 func (d Dir) Restored() error {
 	if _, err := os.Stat(d.RestoreMark()); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -125,8 +123,8 @@ func (d Dir) Claim() (*Lock, error) {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
-	lock, inUse := d.Lock()
-	if err := errors.Join(d.vacant(), inUse); err != nil {
+	lock, lockErr := d.Lock()
+	if err := errors.Join(d.vacant(), lockErr); err != nil {
 		if lock != nil {
 			_ = lock.Close()
 		}
@@ -263,8 +261,8 @@ type Lock struct {
 	dir Dir
 }
 
-// Close releases the lock explicitly. A child process that is being started shares the open file until its
-// exec, and would keep the lock. Files that root has written first go to the directory's owner.
+// Close gives the files that root has written to the directory's owner, and releases the lock. It unlocks explicitly, because a
+// child process that is just being started shares the open file until its exec, and would otherwise keep the lock.
 func (l *Lock) Close() error {
 	return errors.Join(l.dir.returnToOwner(), unix.Flock(int(l.Fd()), unix.LOCK_UN), l.File.Close())
 }
@@ -281,6 +279,5 @@ func WriteJSON(path string, v any) error {
 // WriteFile replaces a file, and makes it readable only by its owner.
 func WriteFile(path string, b []byte) error { return identity.WriteFile(path, b, 0o600) }
 
-// RejoinMark holds the new disk id while a replica that lost its Raft log comes back as a
-// new member.
+// RejoinMark holds the new disk ID while a replica that lost its Raft log rejoins as a new member.
 func (d Dir) RejoinMark() string { return d.Path("returning") }

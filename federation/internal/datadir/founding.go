@@ -33,8 +33,8 @@ func (d Dir) Founding() (*Founding, error) {
 	return f, nil
 }
 
-// Founding is what the first start of a region's first replica writes into its
-// Raft.
+// Founding is the initial state of a new region. init and join run before Raft does, so they store it in founding.json.
+// The region's first replica commits it to Raft when it first starts.
 type Founding struct {
 	Found state.Found `json:"found"`
 	// Restored is true if the region already exists. Only its secrets, if any, are written again.
@@ -43,8 +43,8 @@ type Founding struct {
 	Trust    *state.PutTrust   `json:"trust,omitempty"`
 }
 
-// Settle writes the files of a new replica. It writes replica.json last, because that file marks the
-// directory as complete.
+// Settle writes the files of a new replica. f is nil unless the replica creates or restores its region. sealedRing holds the
+// encrypted gossip keys, unless f has them. replica.json is written last, because it marks the directory as complete.
 func (d Dir) Settle(info ReplicaInfo, f *Founding, trustList, lineage, sealedRing []byte) error {
 	verifier := identity.NewVerifier(info.TrustDomain)
 	if list, err := identity.ReadList(trustList); err == nil {
@@ -64,7 +64,7 @@ func (d Dir) Settle(info ReplicaInfo, f *Founding, trustList, lineage, sealedRin
 	if err := d.removeStaleFounding(); err != nil {
 		return err
 	}
-	if f == nil || !f.Restored {
+	if f == nil || !f.Restored { // a restored region cannot know which certificates it has issued, so it gets no list
 		if err := WriteFile(d.HoldersFile(), []byte("[]\n")); err != nil {
 			return err
 		}

@@ -10,10 +10,11 @@ import (
 	"github.com/federator/federator/internal/host/interfaces"
 )
 
-// HomesFile lists the hosts in the replica's addresses that belong or belonged to its machine.
+// HomesFile lists the IPs that the replica advertises and that its machine has or once had. If such an IP is missing, the machine
+// has lost it. Any other advertised IP may be that of a NAT or a load balancer, which the machine never has.
 func (d Dir) HomesFile() string { return d.Path("homes.json") }
 
-// Homes records which hosts in the replica's addresses belong to this machine, and returns all that ever did.
+// Homes updates [Dir.HomesFile] from the machine's current addresses, and returns the new list.
 func (d Dir) Homes(self catalog.Replica, m interfaces.Machine) ([]string, error) {
 	var stored []string
 	if b, err := os.ReadFile(d.HomesFile()); err == nil {

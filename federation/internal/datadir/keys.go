@@ -18,8 +18,8 @@ import (
 
 // Keys are the private keys of a replica.
 type Keys struct {
-	Source *identity.Source
-	Seal   *identity.SealKey
+	Source *identity.Source  // the TLS key, with its certificate
+	Seal   *identity.SealKey // decrypts the region's secrets
 }
 
 // Keys loads the replica's keys, or creates them.
@@ -49,11 +49,11 @@ func (d Dir) Keys() (Keys, error) {
 	return Keys{source, seal}, nil
 }
 
-// Rekeyed is what a replica records when it replaces its key. replica.json may still have a former key.
+// Rekeyed records a replacement of the replica's TLS key. replica.json may still have the old public key; see [Dir.FollowKey].
 type Rekeyed struct {
-	// Round is the last request to replace the key that the replica has followed.
+	// Round is the number of the last rotation request that the replica has carried out.
 	Round uint64 `json:"round"`
-	// Keys are the old and the new key, and Recipient identifies their owner.
+	// Keys are the old and the new key. Recipient is the public half of the replica's seal key, which ties the file to it.
 	Keys      []identity.KeyID `json:"keys,omitempty"`
 	Recipient string           `json:"recipient"`
 }
@@ -68,7 +68,7 @@ func (d Dir) Rekeyed() (r Rekeyed, ok bool) {
 	return r, ok
 }
 
-// FollowKey updates a replica's record with its current key, if it has replaced the key in replica.json.
+// FollowKey sets r.PublicKey to the key in identity/, but only if [Rekeyed] shows that this replica itself rotated to that key.
 func (d Dir) FollowKey(r *catalog.Replica) error {
 	noted, ok := d.Rekeyed()
 	if !ok || noted.Recipient != r.Recipient || len(noted.Keys) == 0 {

@@ -16,8 +16,8 @@ import (
 // returns as a new member, with a new disk ID but its old name and key. The region removes the old Raft
 // server, lets the new one catch up, and may then make it a voter.
 
-// LostLog reports whether the Raft log is empty although the replica has run before. The evidence is the region's CA,
-// which only a voter holds, or a cached copy of its region. An empty log at the first start is normal.
+// LostLog reports whether the Raft log is empty although the replica has run before. It has run if it stores the region's CA,
+// which only a voter gets, or if it has a cached copy of its region's state (cached). An empty log at the first start is normal.
 func (d Dir) LostLog(cached bool) bool {
 	if _, err := os.Stat(d.RejoinMark()); err == nil || state.Used(d.Raft()) {
 		return false

@@ -11,8 +11,8 @@ import (
 // returnToOwner gives the files that root has written to the user who owns the directory. A command that runs with
 // sudo would otherwise leave files that the service cannot read.
 //
-// That user can change the directory meanwhile. So no path may leave it, no symbolic link is followed, and a file
-// with another hard link, which may be any file of root's, is left alone.
+// That user could add links during the walk, to gain ownership of root's files elsewhere. So the walk cannot leave the directory,
+// skips symbolic links, and skips files that have another hard link.
 func (d Dir) returnToOwner() error {
 	if os.Geteuid() != 0 {
 		return nil

@@ -31,10 +31,11 @@ func TestReplicaInfoExplainsEditingErrors(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := d.ReplicaInfo()
-		if err == nil || tt.want == "" {
-			if err != nil || tt.want != "" {
-				t.Errorf("%s: expected %q, found %v", tt.edited, tt.want, err)
-			}
+		if wantErr := tt.want != ""; (err != nil) != wantErr {
+			t.Errorf("%s: expected %q, found %v", tt.edited, tt.want, err)
+			continue
+		}
+		if err == nil {
 			continue
 		}
 		// The advice to join again loses data, so it may appear only after "only if".
