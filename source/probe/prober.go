@@ -60,6 +60,8 @@ type probed struct {
 	due   time.Time // zero while a probe is in flight
 	index int       // in the queue
 	dead  bool
+	// hasResult is false while State is only the health that the target was started with.
+	hasResult bool
 }
 
 type result struct {
@@ -178,13 +180,28 @@ func (p *Prober) Health(key Key) (catalog.Health, bool) {
 	return t.Health, true
 }
 
-// IsChanging reports whether the latest probe of an endpoint contradicts its health, which has not reached its threshold yet.
-func (p *Prober) IsChanging(key Key) bool {
+// IsSettled reports whether the latest probe of an endpoint agrees with its health. That is not so before the first probe,
+// or while a change has not reached its threshold.
+func (p *Prober) IsSettled(key Key) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.targets[key]
-	return t != nil && t.Against > 0
+	return t != nil && t.isSettled()
 }
+
+// AllSettled reports whether [Prober.IsSettled] holds for every target.
+func (p *Prober) AllSettled() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, t := range p.targets {
+		if !t.isSettled() {
+			return false
+		}
+	}
+	return true
+}
+
+func (t *probed) isSettled() bool { return t.hasResult && t.Against == 0 }
 
 // Run probes until ctx ends, and then waits for the probes in flight, which ctx
 // cuts short. It returns nil.
@@ -273,6 +290,7 @@ func (p *Prober) advance(r result) (Flip, bool) {
 	}
 	state, flipped := Fold(t.State, r.err == nil, &t.Check)
 	t.State = state
+	t.hasResult = true
 	flip := Flip{Key: t.Key, Health: t.Health}
 	if r.err != nil {
 		flip.Reason = r.err.Error()

@@ -2,6 +2,7 @@ package publisher
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -14,6 +15,8 @@ const (
 	foldEvery = 2 * time.Second
 	// foldTimeout limits one fold.
 	foldTimeout = 5 * time.Second
+	// maxFirstFoldDelay is how long a new owner delays its first fold at most. It is below [catalog.HealthLapse].
+	maxFirstFoldDelay = 15 * time.Second
 	// reemitEvery is how often pending changes are gossiped again while they cannot be folded, so that they
 	// do not expire at the receivers.
 	reemitEvery = 10 * time.Second
@@ -121,9 +124,9 @@ func (p *Publisher) emitKnownHealth(in scope) {
 			key := probe.Key{Set: b.Set.SetKey, Endpoint: id}
 			switch h, probed := p.prober.Health(key); {
 			case !probed || h == catalog.Unknown || h == b.Health[i] || b.Health[i] == catalog.Draining:
-			case p.prober.IsChanging(key):
-				// A former owner has reached its threshold first, and this replica's latest probe agrees with it. To assert the
-				// older health would bring a failed endpoint back. If the probes turn again, verify corrects the catalog.
+			case !p.prober.IsSettled(key):
+				// The catalog has a result of a former owner that this replica's probes have not contradicted. To assert the
+				// prober's older health could bring a failed endpoint back. If later probes do contradict it, verify corrects it.
 				p.mu.Lock()
 				p.unverified.include(b.Set.Service)
 				p.mu.Unlock()
@@ -168,6 +171,7 @@ func (p *Publisher) supersededServices() (in scope) {
 
 // fold writes the pending changes to Raft. While that fails, they are gossiped again.
 func (p *Publisher) fold(ctx context.Context) {
+	tooEarly := p.isRelearningHealth()
 	p.emitKnownHealth(p.supersededServices())
 	p.mu.Lock()
 	pending, upTo := p.Catalog.PendingHealth(p.Self.Cluster), p.upTo()
@@ -177,6 +181,10 @@ func (p *Publisher) fold(ctx context.Context) {
 	}
 	p.mu.Unlock()
 	if idle {
+		return
+	}
+	if tooEarly {
+		p.reemit()
 		return
 	}
 	short, cancel := context.WithTimeout(ctx, foldTimeout)
@@ -193,6 +201,25 @@ func (p *Publisher) fold(ctx context.Context) {
 	p.mu.Lock()
 	p.gossiped.sentAt = time.Now()
 	p.mu.Unlock()
+}
+
+// isRelearningHealth reports whether a new owner is still finding out the health of its endpoints.
+//
+// A fold makes all replicas drop the gossip of earlier owners. But the previous owner, or this replica before a crash, may have
+// gossiped a failure that this replica never received. If it folded before it has seen that failure itself, the other replicas
+// would return to the stored health, and serve the failed endpoint again. Changes still travel by gossip during the wait.
+func (p *Publisher) isRelearningHealth() bool {
+	if !time.Now().Before(p.relearnUntil) {
+		return false
+	}
+	p.mu.Lock()
+	hasUnreadSource := slices.ContainsFunc(p.Feeds, func(f *Feed) bool { return f.latest == nil })
+	p.mu.Unlock()
+	if hasUnreadSource || !p.prober.AllSettled() {
+		return true
+	}
+	p.relearnUntil = time.Time{}
+	return false
 }
 
 // reemit gossips the pending changes again when that is due. It reads them and assigns versions in one step,

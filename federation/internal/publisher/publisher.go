@@ -72,6 +72,8 @@ type Publisher struct {
 	cached bool
 	// endMachines stops the source of the machines, and is nil unless that runs. Only run uses it.
 	endMachines func()
+	// relearnUntil is the deadline of [Publisher.isRelearningHealth]. Only run uses it.
+	relearnUntil time.Time
 
 	filling atomic.Bool // see [Publisher.IsFilling]
 
@@ -295,6 +297,7 @@ func (p *Publisher) claim() bool {
 	p.owned, p.epoch, p.seq = now, epoch, firstSeq()
 	p.owns = now.owner == p.Self.Name
 	if p.owns {
+		p.relearnUntil = time.Now().Add(maxFirstFoldDelay)
 		p.Log.Info("this replica now reports the health of its cluster", "cluster", p.Self.Cluster, "term", now.term)
 	}
 	return true
