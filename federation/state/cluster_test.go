@@ -3,6 +3,7 @@ package state
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -245,5 +246,24 @@ func TestMaintainVotersSkipsLaggingReplica(t *testing.T) {
 	behind.since = behind.since.Add(-settleTime)
 	if behind.awaitsVoters(voter, known, configurationIndex) {
 		t.Fatal("the next change still waits after settleTime")
+	}
+}
+
+// Voter b seems dead and c is leaving, so the plan is to demote b first. But c only answers heartbeats, as it does after its key
+// was revoked. With a and c as its voters, the region would never have a quorum again.
+func TestMaintainVotersKeepsAQuorumThatFollowsTheLog(t *testing.T) {
+	r := newTestRegion(t, nil)
+	r.startThreeVoters()
+	name, leader := r.awaitLeader()
+	r.loops[name]() // stops the leader's own loop
+	followers := slices.DeleteFunc(r.running(), func(n string) bool { return n == name })
+	b, c := followers[0], followers[1]
+	newVoterLoop(leader, VoterHooks{
+		Alive:   func(other catalog.Replica) bool { return other.Name != b },
+		Leaving: func(other catalog.Replica) bool { return other.Name == c },
+		Applied: func(catalog.Replica) (uint64, bool) { return 0, false },
+	}).reconcile(t.Context())
+	if got := r.voters(leader); got != 3 {
+		t.Errorf("the region has %d voters, want all 3 until a follower reports its progress", got)
 	}
 }

@@ -151,6 +151,10 @@ func (l *voterLoop) reconcile(ctx context.Context) {
 		if plan.Action == ActRemove && l.mustDelayRemoval(candidates, plan.ID) {
 			return
 		}
+		takesVote := (plan.Action == ActRemove || plan.Action == ActDemote) && isVoter(candidates, plan.ID)
+		if takesVote && !l.hasQuorumWithout(candidates, plan.ID, index) {
+			return
+		}
 		if plan.Action == ActPromote && !l.hasApplied(replicas[plan.ID], index) {
 			return // the replica is still catching up
 		}
@@ -165,6 +169,30 @@ func (l *voterLoop) reconcile(ctx context.Context) {
 	}
 }
 
+// hasQuorumWithout reports whether a majority of the other voters has recently reported the configuration at index.
+//
+// Raft uses a new configuration at once, and cannot undo it without that configuration's majority. Heartbeats do not prove that
+// such a majority exists: a replica whose key was revoked, whose disk hangs or whose TCP is blocked still answers them.
+func (l *voterLoop) hasQuorumWithout(candidates []Candidate, id string, index uint64) bool {
+	remaining, following := 0, 0
+	for _, c := range candidates {
+		if !c.Voter || c.ID == id {
+			continue
+		}
+		remaining++
+		if l.hasApplied(replicaOfServer(c.ID), index) {
+			following++
+		}
+	}
+	return following >= quorum(remaining)
+}
+
+// replicaOfServer returns what a Raft ID says about its replica, which need not be registered.
+func replicaOfServer(id string) catalog.Replica {
+	name, diskID, _ := strings.Cut(id, ".")
+	return catalog.Replica{Name: name, DiskID: diskID}
+}
+
 // maxRemovalDelay is how long the removal of a live replica waits for it to apply the deletion of its record.
 const maxRemovalDelay = time.Second
 
@@ -176,8 +204,7 @@ func (l *voterLoop) mustDelayRemoval(candidates []Candidate, id string) bool {
 	if l.removal.id != id {
 		l.removal = pendingRemoval{id: id, index: l.node.AppliedIndex(), since: now}
 	}
-	_, diskID, _ := strings.Cut(id, ".")
-	return c.Alive && now.Sub(l.removal.since) < maxRemovalDelay && !l.hasApplied(catalog.Replica{Name: c.Name, DiskID: diskID}, l.removal.index)
+	return c.Alive && now.Sub(l.removal.since) < maxRemovalDelay && !l.hasApplied(replicaOfServer(id), l.removal.index)
 }
 
 func isVoter(candidates []Candidate, id string) bool {
@@ -228,7 +255,7 @@ func (l *voterLoop) candidate(id string, replicas map[string]catalog.Replica) Ca
 	r, registered := replicas[id]
 	self := id == l.node.opts.RaftID
 	if !registered {
-		r.Name, r.DiskID, _ = strings.Cut(id, ".")
+		r = replicaOfServer(id)
 	}
 	c := Candidate{ID: id, Name: r.Name, Cluster: r.Cluster, AddedAt: r.JoinedAt, Leader: self, Gone: !registered || l.hooks.Leaving(r)}
 	c.Alive = self || l.hooks.Alive(r)
