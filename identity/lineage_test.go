@@ -75,6 +75,29 @@ func TestVerifierFollowsTheRootsItMissed(t *testing.T) {
 	wantIs(t, err, ErrUntrustedList) // the signer is still in the list, but is retired
 }
 
+// The old root has signed sequence 9, and its successor only 8. The successor's list wins as soon as the old root is retired.
+func TestListOfTheActiveRootReplacesThatOfARetiredOne(t *testing.T) {
+	w := newWorld(t, start)
+	roots, chain := successors(t, w.root, 1)
+	old, active := roots[0], roots[1]
+	w.list.Roots = [][]byte{old.Certificate.Raw, active.Certificate.Raw}
+	offer := func(signer *Root, sequence uint64) error {
+		w.list.Sequence = sequence
+		_, err := w.verifier.Update(must(signer.SignList(w.list))(t))
+		return err
+	}
+	check(t, offer(old, 9))
+	wantIs(t, offer(active, 8), ErrStaleList)
+
+	lineage := must(active.SignLineage(Lineage{Version: 1, Successions: chain, Retired: []KeyID{old.KeyID()}}))(t)
+	must(w.verifier.Learn(nil, lineage))(t)
+	check(t, offer(active, 8))
+
+	// From now on, neither root can replay an earlier list.
+	wantIs(t, offer(active, 7), ErrStaleList)
+	wantIs(t, offer(old, 9), ErrUntrustedList)
+}
+
 // A new root that lives for one hour certifies an existing CA for two. A leaf that the CA issued earlier must verify under it.
 func TestLeavesStayValidUnderARecertifiedCA(t *testing.T) {
 	w := newWorld(t, start)

@@ -90,8 +90,8 @@ func (v *Verifier) SaveList(path string) error {
 func (v *Verifier) TrustDomain() string { return v.trustDomain }
 
 // Update applies a signed list. The list must be signed by a known root, and have a higher sequence
-// than the current one. Applying the current list again changes nothing. The watchers run before
-// Update returns.
+// than the current one, unless the signer of that one was retired. Applying the current list again changes nothing.
+// The watchers run before Update returns.
 //
 // The list may come from any peer, so only its signature and its sequence decide. Every valid list verifies against a root
 // that it contains, which proves nothing: the signer must have been trusted before the list arrived. A lower sequence is
@@ -116,7 +116,7 @@ func (v *Verifier) replace(next *verifiedList) (bool, error) {
 	if next.list.TrustDomain != v.trustDomain {
 		return false, fmt.Errorf("trust list of domain %s: expected %s", next.list.TrustDomain, v.trustDomain)
 	}
-	if current := v.current; current != nil {
+	if current := v.current; current != nil && !v.overrulesRetiredRoot(next) {
 		if bytes.Equal(next.payload, current.payload) {
 			return false, nil
 		}
@@ -137,6 +137,15 @@ func (v *Verifier) replace(next *verifiedList) (bool, error) {
 		v.listed[in.KeyID] = in
 	}
 	return true, nil
+}
+
+// overrulesRetiredRoot reports whether the active root has signed next, and a root that has since been retired the current list.
+//
+// A former authority that has not heard of a takeover can sign a higher sequence than its successor. The replicas that knew
+// of the takeover reject that list, so the successor never gets above it. A replica that has accepted it must therefore give it
+// up, or it would miss the successor's revocations. The caller holds the lock.
+func (v *Verifier) overrulesRetiredRoot(next *verifiedList) bool {
+	return next.signer == v.lineage.signer && slices.Contains(v.lineage.Retired, v.current.signer)
 }
 
 // AlsoRevoke enforces revocations that the list in effect lacks, in place of those of the previous call. If they differ, the
