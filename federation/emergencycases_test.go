@@ -67,6 +67,39 @@ func TestEmergencyCases(t *testing.T) {
 				}
 			}
 		}},
+		{"the only replica restarts with failures that it has gossiped but not stored", []int{1, 1}, func(f *simFederation) {
+			owner := f.node(1, 1)
+			f.wait(5 * time.Second) // until all endpoints are stored as healthy
+			f.hangDisk(owner)
+			for range 3 {
+				f.failEndpoint(owner.home)
+			}
+			f.wait(10 * time.Second)
+			f.restart(owner)
+			for range 150 {
+				f.wait(100 * time.Millisecond)
+			}
+		}},
+		{"the former authority gets the trust list of a takeover before its lineage", []int{1, 1}, func(f *simFederation) {
+			former, successor := f.node(1, 1), f.node(2, 1)
+			f.split(allPackets, 2)
+			f.wait(5 * time.Second)
+			f.must(f.takeOver(successor))
+			f.wait(10 * time.Second) // until the successor has published its last list
+			former.certs.LearnTrust(successor.verifier.Signed())
+			f.wait(5 * time.Second) // it signs that list again, with a higher sequence
+		}},
+		{"a revoked voter still gossips while another voter seems dead", []int{3}, func(f *simFederation) {
+			leader := f.regions[0].leader()
+			followers := slices.DeleteFunc(f.running(), func(n *simNode) bool { return n == leader })
+			f.crash(followers[0])
+			if f.leaveCompromised(leader, followers[1]) != nil {
+				f.ledger.suspects = append(f.ledger.suspects, followers[1])
+			}
+			f.isolate(onlyUDP, followers[0], false) // so that it joins Raft before its heartbeats arrive
+			f.start(followers[0])
+			f.wait(10 * time.Second)
+		}},
 		{"a region is removed while another takes over", []int{1, 1, 1}, func(f *simFederation) {
 			f.split(allPackets, 2)
 			f.wait(5 * time.Second)

@@ -271,6 +271,10 @@ func (f *simFederation) lostWrite(authority *simNode, members []*simRegion, repo
 			return later.object.ObjectKey == key && later.replaced == w.object.Version
 		})
 		deleted := current == nil || current.Deleted
+		// A removed region cannot be asked which writes it has edited, so their loss is assumed, even if it returns by a takeover.
+		if slices.ContainsFunc(f.ledger.removals, func(r regionRemoval) bool { return r.removed == w.region }) {
+			lost[key] = true
+		}
 		switch {
 		case !w.stands() || !slices.Contains(members, w.region) || unknown[key]:
 			lost[key] = true
