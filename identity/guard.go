@@ -3,6 +3,7 @@ package identity
 import (
 	"crypto/tls"
 	"io"
+	"slices"
 	"sync"
 )
 
@@ -43,7 +44,7 @@ func (g *Guard) admit(conn io.Closer, cs tls.ConnectionState) error {
 		return err
 	}
 	g.mu.Lock()
-	g.conns[conn] = guarded{c, revocationsOf(g.verifier.List(), c)}
+	g.conns[conn] = guarded{c, revocationsOf(g.verifier, c)}
 	g.mu.Unlock()
 	// The list may have changed between the handshake and now.
 	_, err = g.verifier.trust(c)
@@ -53,17 +54,21 @@ func (g *Guard) admit(conn io.Closer, cs tls.ConnectionState) error {
 // guarded is the peer of a connection. revocations is the result of [revocationsOf] when the peer was last verified.
 type guarded struct {
 	*chain
-	revocations int
+	revocations []Revocation
 }
 
-// revocationsOf counts the revocations that match a chain or name its region.
-func revocationsOf(l List, c *chain) (n int) {
-	for i := range l.Revoked {
-		if r := &l.Revoked[i]; r.Region == c.region || r.matches(c) {
-			n++
+// revocationsOf returns the revocations in effect that match a chain or name its region.
+func revocationsOf(v *Verifier, c *chain) []Revocation {
+	listed := v.List().Revoked
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	var found []Revocation
+	for _, r := range slices.Concat(listed, v.extraRevocations) {
+		if r.Region == c.region || r.matches(c) {
+			found = append(found, r)
 		}
 	}
-	return n
+	return found
 }
 
 // Close stops watching; the connections stay as they are.
@@ -85,8 +90,8 @@ func (g *Guard) distrusted() []io.Closer {
 	var out []io.Closer
 	list := g.verifier.List()
 	for conn, peer := range g.conns {
-		revocations := revocationsOf(list, peer.chain)
-		if revocations == peer.revocations && list.ListsRegion(peer.region, peer.epoch) {
+		revocations := revocationsOf(g.verifier, peer.chain)
+		if slices.Equal(revocations, peer.revocations) && list.ListsRegion(peer.region, peer.epoch) {
 			continue // nothing in the list has changed for this peer
 		}
 		g.conns[conn] = guarded{peer.chain, revocations}

@@ -141,6 +141,25 @@ func TestConnectionOutlivesItsCAUntilARevocation(t *testing.T) {
 	}
 }
 
+// After a takeover, a revocation can arrive outside the trust list, or in a list that lacks an earlier one.
+func TestGuardClosesAConnectionAfterAnyNewRevocation(t *testing.T) {
+	for name, revoke := range map[string]func(*world, Revocation){
+		"outside the list":    func(w *world, r Revocation) { w.verifier.AlsoRevoke([]Revocation{r}) },
+		"in place of another": func(w *world, r Revocation) { w.reviseList(func(l *List) { l.Revoked = []Revocation{r} }) },
+	} {
+		w := newWorld(t, start)
+		w.reviseList(func(l *List) { l.Revoked = []Revocation{{KeyID: KeyID{1}, Region: "us-west"}} })
+		guard, conn := NewGuard(w.verifier), &watchedConn{}
+		peer := peerOf(t, w.replica(w.west, "a", time.Hour))
+		guard.Track(conn, peer)
+		revoke(w, Revocation{KeyID: CertKeyID(peer.PeerCertificates[0]), Region: "us-west"})
+		if !conn.closed {
+			t.Errorf("%s: the connection of the revoked peer is still open", name)
+		}
+		guard.Close()
+	}
+}
+
 // This clock is an hour behind, so the peer's new certificate is not valid yet. The error must state the measured clock skew.
 func TestHandshakeNamesTheMeasuredSkew(t *testing.T) {
 	w := newWorld(t, start)
