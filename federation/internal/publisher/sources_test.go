@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -293,16 +294,24 @@ func TestLateChangeOfFormerOwnerIsCorrectedBySource(t *testing.T) {
 }
 
 func TestLateChangeOfFormerOwnerIsCorrectedByProbes(t *testing.T) {
-	p, c := publisherOf(t, 1, 2, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
-	p.owned.term = 2 * termStep
-	p.retarget(everything()) // the probes start from the catalog's health
-	late := healthChange("e1", catalog.Unhealthy)
-	late[0].Version = catalog.HealthVersion{Epoch: 1, Term: interimTerm, Seq: 7}
-	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: late}, time.Now())
-	p.fold(t.Context())
-	if h := c.Service(serviceA).Backends[0].Health[1]; h != catalog.Healthy {
-		t.Errorf("the owner's check found the endpoint healthy, and it counts as %s", h)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		p, c := publisherOf(t, 1, 2, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
+		p.owned.term = 2 * termStep
+		p.retarget(everything()) // the probes start from the catalog's health
+		late := healthChange("e1", catalog.Unhealthy)
+		late[0].Version = catalog.HealthVersion{Epoch: 1, Term: interimTerm, Seq: 7}
+		c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: late}, time.Now())
+		p.fold(t.Context())
+		if h := c.Service(serviceA).Backends[0].Health[1]; h != catalog.Unhealthy {
+			t.Fatalf("before its first probe, the owner changed the endpoint to %s", h)
+		}
+		go func() { _ = p.prober.Run(t.Context()) }() // every probe succeeds
+		time.Sleep(time.Minute)
+		p.fold(t.Context())
+		if h := c.Service(serviceA).Backends[0].Health[1]; h != catalog.Healthy {
+			t.Errorf("the owner's check found the endpoint healthy, and it counts as %s", h)
+		}
+	})
 }
 
 // Kubernetes reports two failures that must not count: the prober decides for "checked", and the file owns "mine".
