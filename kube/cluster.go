@@ -37,8 +37,7 @@ type Cluster struct {
 	listWatcher dynamic.Interface
 }
 
-// New makes the clients and informers of a cluster. It does not contact the API
-// server.
+// New creates the clients and informers of a cluster. It does not contact the API server.
 func New(config *rest.Config) (*Cluster, error) {
 	// Built-in kinds use protobuf. The other clients keep JSON, the only encoding of custom resources.
 	core := rest.CopyConfig(config)
@@ -52,11 +51,11 @@ func New(config *rest.Config) (*Cluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kubernetes: client of %s: %w", config.Host, err)
 	}
-	own, err := NewFederator(config)
+	federatorClient, err := NewFederator(config)
 	if err != nil {
 		return nil, fmt.Errorf("kubernetes: client of %s: %w", config.Host, err)
 	}
-	c := &Cluster{Core: coreClient, MCS: mcsClient, Federator: own, monitor: newAPIMonitor(coreClient)}
+	c := &Cluster{Core: coreClient, MCS: mcsClient, Federator: federatorClient, monitor: newAPIMonitor(coreClient)}
 	if err := c.openInformers(core, config); err != nil {
 		return nil, fmt.Errorf("kubernetes: informers of %s: %w", config.Host, err)
 	}
@@ -74,7 +73,7 @@ func (c *Cluster) openInformers(core, custom *rest.Config) error {
 	if err != nil {
 		return err
 	}
-	own, err := NewFederator(c.monitor.listWatch.wrap(custom))
+	federatorClient, err := NewFederator(c.monitor.listWatch.wrap(custom))
 	if err != nil {
 		return err
 	}
@@ -82,7 +81,7 @@ func (c *Cluster) openInformers(core, custom *rest.Config) error {
 		return err
 	}
 	c.CoreInformers, c.MCSInformers = Informers(coreClient, mcsClient)
-	c.FederatorInformers = NewFederatorInformers(own)
+	c.FederatorInformers = NewFederatorInformers(federatorClient)
 	return nil
 }
 
@@ -114,8 +113,7 @@ func (c *Cluster) Run(done <-chan struct{}) {
 // API server responds and every informer has relisted since the last outage.
 func (c *Cluster) State() (since time.Time, err error) { return c.monitor.state() }
 
-// Changed returns a channel that is closed when [Cluster.State] next changes. Call it before
-// State.
+// Changed returns a channel that is closed when [Cluster.State] next changes. Call it before State.
 func (c *Cluster) Changed() <-chan struct{} { return c.monitor.next() }
 
 // Lacking returns since when and why a watched resource, such as "serviceexports", cannot be

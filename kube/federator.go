@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
-// Federator is a client of federator's own API group.
+// Federator is a typed client of federator's own CRDs, in the API group federator.dev.
 type Federator struct{ v1alpha1 *FederatorV1alpha1 }
 
 // FederatorV1alpha1 is a client of version v1alpha1 of that group.
@@ -64,19 +64,18 @@ func (c *FederatorV1alpha1) Drills(namespace string) *Drills {
 		func() *v1alpha1.DrillList { return &v1alpha1.DrillList{} })
 }
 
-// FederatorInformers are the informers of federator's own kinds. Only those that
-// were asked for run.
+// FederatorInformers are the informers of federator's own kinds. Only those that are requested before Start run.
 type FederatorInformers struct {
 	client *Federator
 
-	mu      sync.Mutex
-	asked   map[string]cache.SharedIndexInformer
-	running sync.WaitGroup
+	mu        sync.Mutex
+	requested map[string]cache.SharedIndexInformer
+	running   sync.WaitGroup
 }
 
 // NewFederatorInformers returns informers over a client.
 func NewFederatorInformers(client *Federator) *FederatorInformers {
-	return &FederatorInformers{client: client, asked: map[string]cache.SharedIndexInformer{}}
+	return &FederatorInformers{client: client, requested: map[string]cache.SharedIndexInformer{}}
 }
 
 // ResolutionPolicies returns the informer of all ResolutionPolicies.
@@ -101,15 +100,16 @@ func (f *FederatorInformers) Drills() cache.SharedIndexInformer {
 		})
 }
 
-func (f *FederatorInformers) informer(resource string, of runtime.Object, list cache.ListWithContextFunc, watches cache.WatchFuncWithContext) cache.SharedIndexInformer {
+func (f *FederatorInformers) informer(resource string, example runtime.Object,
+	list cache.ListWithContextFunc, watches cache.WatchFuncWithContext) cache.SharedIndexInformer {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.asked[resource] == nil {
-		i := informer(of, 0, list, watches)
+	if f.requested[resource] == nil {
+		i := informer(example, 0, list, watches)
 		_ = i.SetTransform(strip) // fails only if the informer is already running
-		f.asked[resource] = i
+		f.requested[resource] = i
 	}
-	return f.asked[resource]
+	return f.requested[resource]
 }
 
 // Start runs the informers that were asked for until done is closed.
@@ -119,7 +119,7 @@ func (f *FederatorInformers) Start(done <-chan struct{}) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, i := range f.asked {
+	for _, i := range f.requested {
 		f.running.Go(func() { i.Run(done) })
 	}
 }

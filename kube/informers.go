@@ -15,15 +15,15 @@ import (
 	mcsinformers "sigs.k8s.io/mcs-api/pkg/client/informers/externalversions"
 )
 
-// Informers returns informer factories for the clients, which may be fakes. The informers use a
-// list followed by a watch instead of a streaming list, so that the end of a list is
-// observable. The ServiceExport and ServiceImport informers are registered immediately.
-func Informers(core kubernetes.Interface, custom mcs.Interface) (informers.SharedInformerFactory, mcsinformers.SharedInformerFactory) {
-	c := informers.NewSharedInformerFactoryWithOptions(noWatchList{core}, 0, informers.WithTransform(strip))
-	m := mcsinformers.NewSharedInformerFactoryWithOptions(custom, 0, mcsinformers.WithTransform(strip))
+// Informers returns informer factories for the clients, which may be fakes. The informers list and then watch, and use no
+// streaming lists: after an outage, the start of its watch shows that an informer has listed again. The ServiceExport and
+// ServiceImport informers are registered immediately.
+func Informers(core kubernetes.Interface, mcsClient mcs.Interface) (informers.SharedInformerFactory, mcsinformers.SharedInformerFactory) {
+	coreFactory := informers.NewSharedInformerFactoryWithOptions(noWatchList{core}, 0, informers.WithTransform(strip))
+	mcsFactory := mcsinformers.NewSharedInformerFactoryWithOptions(mcsClient, 0, mcsinformers.WithTransform(strip))
 	// The generated informers of this API cannot be cancelled during a request, and cannot opt
 	// out of streaming lists. Registering replacements first makes the factory use those.
-	m.InformerFor(&v1beta1.ServiceExport{}, func(client mcs.Interface, resync time.Duration) cache.SharedIndexInformer {
+	mcsFactory.InformerFor(&v1beta1.ServiceExport{}, func(client mcs.Interface, resync time.Duration) cache.SharedIndexInformer {
 		return informer(&v1beta1.ServiceExport{}, resync,
 			func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 				return client.MulticlusterV1beta1().ServiceExports(metav1.NamespaceAll).List(ctx, o)
@@ -32,7 +32,7 @@ func Informers(core kubernetes.Interface, custom mcs.Interface) (informers.Share
 				return client.MulticlusterV1beta1().ServiceExports(metav1.NamespaceAll).Watch(ctx, o)
 			})
 	})
-	m.InformerFor(&v1beta1.ServiceImport{}, func(client mcs.Interface, resync time.Duration) cache.SharedIndexInformer {
+	mcsFactory.InformerFor(&v1beta1.ServiceImport{}, func(client mcs.Interface, resync time.Duration) cache.SharedIndexInformer {
 		return informer(&v1beta1.ServiceImport{}, resync,
 			func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 				return client.MulticlusterV1beta1().ServiceImports(metav1.NamespaceAll).List(ctx, o)
@@ -41,12 +41,13 @@ func Informers(core kubernetes.Interface, custom mcs.Interface) (informers.Share
 				return client.MulticlusterV1beta1().ServiceImports(metav1.NamespaceAll).Watch(ctx, o)
 			})
 	})
-	return c, m
+	return coreFactory, mcsFactory
 }
 
-func informer(of runtime.Object, resync time.Duration, list cache.ListWithContextFunc, watches cache.WatchFuncWithContext) cache.SharedIndexInformer {
+func informer(example runtime.Object, resync time.Duration,
+	list cache.ListWithContextFunc, watches cache.WatchFuncWithContext) cache.SharedIndexInformer {
 	lw := &cache.ListWatch{ListWithContextFunc: list, WatchFuncWithContext: watches}
-	return cache.NewSharedIndexInformer(cache.ToListWatcherWithWatchListSemantics(lw, noWatchList{}), of, resync,
+	return cache.NewSharedIndexInformer(cache.ToListWatcherWithWatchListSemantics(lw, noWatchList{}), example, resync,
 		cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
 }
 

@@ -69,7 +69,7 @@ type resourceKey struct {
 	informer *trackedInformer
 }
 
-// trackedInformer marks its requests through their context.
+// trackedInformer puts itself into the context of its requests, so that they can be told from those of other informers.
 type trackedInformer struct {
 	cache.SharedIndexInformer
 	requests *retryingListWatch
@@ -103,55 +103,60 @@ type resourceState struct {
 type fault struct {
 	since time.Time
 	err   error
-	// serverDown is true if the server is down, and false if only the kind or a permission is
-	// missing.
+	// serverDown is true if the server is down, and false if only the kind or a permission is missing.
 	serverDown bool
 	// forbidden is true if a permission is missing. [Rights] also reports that.
 	forbidden bool
 }
 
-func newRetryingListWatch() *retryingListWatch {
-	return &retryingListWatch{round: 1, pause: retryDelay, clock: time.Now, resources: map[resourceKey]*resourceState{}, changed: make(chan struct{}, 1), installed: make(chan struct{})}
+func (f *fault) worseThan(other *fault) bool {
+	if f.serverDown != other.serverDown {
+		return f.serverDown
+	}
+	return f.since.Before(other.since)
 }
 
-// wrap returns a copy of config whose requests are intercepted by p.
-func (p *retryingListWatch) wrap(config *rest.Config) *rest.Config {
+func newRetryingListWatch() *retryingListWatch {
+	return &retryingListWatch{round: 1, pause: retryDelay, clock: time.Now, resources: map[resourceKey]*resourceState{},
+		changed: make(chan struct{}, 1), installed: make(chan struct{})}
+}
+
+// wrap returns a copy of config whose requests are intercepted by lw.
+func (lw *retryingListWatch) wrap(config *rest.Config) *rest.Config {
 	c := rest.CopyConfig(config)
 	c.Timeout = 0 // a timeout would end watches; keep-alives detect dead connections
-	c.Wrap(func(next http.RoundTripper) http.RoundTripper { return &retryingTransport{p, next} })
+	c.Wrap(func(next http.RoundTripper) http.RoundTripper { return &retryingTransport{lw, next} })
 	return c
 }
 
 // relist forces every informer to relist. It closes their watches, and then answers every
 // request except a full list with 410 Gone.
-func (p *retryingListWatch) relist() {
-	p.mu.Lock()
-	p.round++
+func (lw *retryingListWatch) relist() {
+	lw.mu.Lock()
+	lw.round++
 	var open []*watchBody
-	for _, l := range p.resources {
-		open = slices.AppendSeq(open, maps.Keys(l.watches))
+	for _, state := range lw.resources {
+		open = slices.AppendSeq(open, maps.Keys(state.watches))
 	}
-	p.mu.Unlock()
+	lw.mu.Unlock()
 	for _, w := range open {
 		_ = w.Close()
 	}
 }
 
-// relisted reports whether every kind that can be read was listed in this round,
-// and is held by its informer.
-func (p *retryingListWatch) relisted() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, l := range p.resources {
-		if l.fault == nil && l.heldRound != p.round {
+// relisted reports whether every informer of a readable kind has received a full list since the last call of relist.
+func (lw *retryingListWatch) relisted() bool {
+	lw.mu.Lock()
+	defer lw.mu.Unlock()
+	for _, state := range lw.resources {
+		if state.fault == nil && state.heldRound != lw.round {
 			return false
 		}
 	}
 	return true
 }
 
-// optional reports whether a path belongs to a kind whose CRD is optional: one of federator's
-// own, or one of the Gateway API.
+// optional reports whether a path belongs to a kind whose CRD is optional: one of federator, or of the Gateway API.
 func optional(path string) bool {
 	return strings.HasPrefix(path, "/apis/"+v1alpha1.Group+"/") || ofGatewayAPI(path)
 }
@@ -160,14 +165,13 @@ func ofGatewayAPI(path string) bool {
 	return strings.HasPrefix(path, "/apis/gateway.networking.k8s.io/")
 }
 
-// lacking returns since when and why a resource cannot be read although the server responds.
-// The error is nil if it is readable.
-func (p *retryingListWatch) lacking(resource string) (since time.Time, err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for at, l := range p.resources {
-		if path.Base(at.path) == resource && l.fault != nil && !l.fault.serverDown {
-			return l.fault.since, l.fault.err
+// lacking implements [Cluster.Lacking].
+func (lw *retryingListWatch) lacking(resource string) (since time.Time, err error) {
+	lw.mu.Lock()
+	defer lw.mu.Unlock()
+	for key, state := range lw.resources {
+		if path.Base(key.path) == resource && state.fault != nil && !state.fault.serverDown {
+			return state.fault.since, state.fault.err
 		}
 	}
 	return time.Time{}, nil
@@ -176,59 +180,58 @@ func (p *retryingListWatch) lacking(resource string) (since time.Time, err error
 // tolerable reports whether Services and their endpoints can still be read despite this
 // resource's fault. Exports and health changes must not stop because of a kind that they do not
 // need. Components that need the kind call lacking.
-func (l *resourceState) tolerable(at string) bool {
-	kind := path.Base(at)
-	return !l.fault.serverDown && kind != "services" && kind != "endpointslices"
+func (state *resourceState) tolerable(urlPath string) bool {
+	kind := path.Base(urlPath)
+	return !state.fault.serverDown && kind != "services" && kind != "endpointslices"
 }
 
-// worstFault returns the most serious fault, or nil. An outage of the server comes first, then the
-// oldest fault.
-func (p *retryingListWatch) worstFault() *fault {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+// worstFault returns the most serious fault that is not tolerable, or nil.
+func (lw *retryingListWatch) worstFault() *fault {
+	lw.mu.Lock()
+	defer lw.mu.Unlock()
 	var worst *fault
-	for at, l := range p.resources {
-		f := l.fault
-		if f == nil || l.tolerable(at.path) {
+	for key, state := range lw.resources {
+		f := state.fault
+		if f == nil || state.tolerable(key.path) {
 			continue
 		}
-		if worst == nil || f.serverDown && !worst.serverDown || f.serverDown == worst.serverDown && f.since.Before(worst.since) {
+		if worst == nil || f.worseThan(worst) {
 			worst = f
 		}
 	}
 	return worst
 }
 
-func (p *retryingListWatch) watchActiveSince(t time.Time) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return !p.lastWatchEvent.Before(t)
+func (lw *retryingListWatch) watchActiveSince(t time.Time) bool {
+	lw.mu.Lock()
+	defer lw.mu.Unlock()
+	return !lw.lastWatchEvent.Before(t)
 }
 
 // resource returns the state of an informer. The caller must hold the lock.
-func (p *retryingListWatch) resource(key resourceKey) *resourceState {
-	if p.resources[key] == nil {
-		p.resources[key] = &resourceState{watches: map[*watchBody]struct{}{}}
+func (lw *retryingListWatch) resource(key resourceKey) *resourceState {
+	if lw.resources[key] == nil {
+		lw.resources[key] = &resourceState{watches: map[*watchBody]struct{}{}}
 	}
-	return p.resources[key]
+	return lw.resources[key]
 }
 
 // setFault records why a resource cannot be read. A nil fault means that it can.
-func (p *retryingListWatch) setFault(key resourceKey, f *fault) {
-	p.mu.Lock()
-	l := p.resource(key)
-	readabilityChanged := (f == nil) != (l.fault == nil)
-	if f != nil && l.fault != nil && f.serverDown == l.fault.serverDown {
-		f.since = l.fault.since
+func (lw *retryingListWatch) setFault(key resourceKey, f *fault) {
+	lw.mu.Lock()
+	state := lw.resource(key)
+	readabilityChanged := (f == nil) != (state.fault == nil)
+	if f != nil && state.fault != nil && f.serverDown == state.fault.serverDown {
+		f.since = state.fault.since
 	}
-	l.fault = f
+	state.fault = f
 	if readabilityChanged && f == nil && optional(key.path) {
-		close(p.installed)
-		p.installed, p.lastInstall = make(chan struct{}), p.clock()
+		close(lw.installed)
+		lw.installed, lw.lastInstall = make(chan struct{}), lw.clock()
 	}
-	p.mu.Unlock()
+	lw.mu.Unlock()
 	if readabilityChanged {
-		wait.Wake(p.changed)
+		wait.Wake(lw.changed)
 	}
 }
 
@@ -250,24 +253,23 @@ func parseRequest(req *http.Request) informerRequest {
 	}
 }
 
-func (a informerRequest) isFullList() bool {
-	return !a.watch && !a.nextPage && (a.version == "" || a.version == "0")
+func (request informerRequest) isFullList() bool {
+	return !request.watch && !request.nextPage && (request.version == "" || request.version == "0")
 }
 
-// admit returns the current round. It returns false if the request continues from data of an
-// earlier round.
-func (p *retryingListWatch) admit(a informerRequest) (round uint64, ok bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	l := p.resource(a.resourceKey)
-	if l.listedRound != p.round && !a.isFullList() && !a.nextPage {
+// admit returns the current round. It returns false if the request continues from data of an earlier round.
+func (lw *retryingListWatch) admit(request informerRequest) (round uint64, ok bool) {
+	lw.mu.Lock()
+	defer lw.mu.Unlock()
+	state := lw.resource(request.resourceKey)
+	if state.listedRound != lw.round && !request.isFullList() && !request.nextPage {
 		return 0, false
 	}
-	if a.watch && l.heldRound != p.round { // a watch shows that the informer has received the list
-		l.heldRound = p.round
-		wait.Wake(p.changed)
+	if request.watch && state.heldRound != lw.round { // a watch shows that the informer has received the list
+		state.heldRound = lw.round
+		wait.Wake(lw.changed)
 	}
-	return p.round, true
+	return lw.round, true
 }
 
 type retryingTransport struct {
@@ -277,9 +279,9 @@ type retryingTransport struct {
 
 // RoundTrip implements [http.RoundTripper].
 func (t *retryingTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	a := parseRequest(req)
+	request := parseRequest(req)
 	for {
-		round, ok := t.admit(a)
+		round, ok := t.admit(request)
 		if !ok {
 			return expiredResponse(req), nil
 		}
@@ -287,10 +289,10 @@ func (t *retryingTransport) RoundTrip(req *http.Request) (*http.Response, error)
 		if req.Context().Err() != nil {
 			return resp, err
 		}
-		f, retry := t.classify(a, resp, err)
-		t.setFault(a.resourceKey, f)
+		f, retry := t.classify(request, resp, err)
+		t.setFault(request.resourceKey, f)
 		if f == nil {
-			return t.recordResponse(a, round, resp), err
+			return t.recordResponse(request, round, resp), err
 		}
 		if !retry {
 			return resp, err
@@ -298,7 +300,7 @@ func (t *retryingTransport) RoundTrip(req *http.Request) (*http.Response, error)
 		if resp != nil {
 			_ = resp.Body.Close()
 		}
-		pause, sooner := t.nextRetry(a, f)
+		pause, sooner := t.nextRetry(request, f)
 		select {
 		case <-req.Context().Done():
 			return nil, req.Context().Err()
@@ -309,66 +311,70 @@ func (t *retryingTransport) RoundTrip(req *http.Request) (*http.Response, error)
 }
 
 // nextRetry returns the delay before a request is retried, and a channel that ends the delay early.
-func (p *retryingListWatch) nextRetry(a informerRequest, f *fault) (pause time.Duration, sooner <-chan struct{}) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now := p.clock()
-	if optional(a.path) && errors.Is(f.err, ErrNotInstalled) && now.Sub(f.since) >= fastRetryPeriod && now.Sub(p.lastInstall) >= fastRetryPeriod {
-		return slowRetryDelay, p.installed
+func (lw *retryingListWatch) nextRetry(request informerRequest, f *fault) (pause time.Duration, sooner <-chan struct{}) {
+	lw.mu.Lock()
+	defer lw.mu.Unlock()
+	now := lw.clock()
+	noRecentChange := now.Sub(f.since) >= fastRetryPeriod && now.Sub(lw.lastInstall) >= fastRetryPeriod
+	if optional(request.path) && errors.Is(f.err, ErrNotInstalled) && noRecentChange {
+		return slowRetryDelay, lw.installed
 	}
-	return p.pause, nil
+	return lw.pause, nil
 }
 
 // recordResponse records a successful response, and wraps the body of a watch.
-func (t *retryingTransport) recordResponse(a informerRequest, round uint64, resp *http.Response) *http.Response {
+func (t *retryingTransport) recordResponse(request informerRequest, round uint64, resp *http.Response) *http.Response {
 	if resp == nil || resp.StatusCode != http.StatusOK {
 		return resp
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	l := t.resource(a.resourceKey)
+	state := t.resource(request.resourceKey)
 	switch {
-	case a.isFullList():
-		l.listedRound = round
-	case a.watch:
-		w := &watchBody{ReadCloser: resp.Body, of: t.retryingListWatch, resource: l}
-		l.watches[w] = struct{}{}
+	case request.isFullList():
+		state.listedRound = round
+	case request.watch:
+		w := &watchBody{ReadCloser: resp.Body, owner: t.retryingListWatch, resource: state}
+		state.watches[w] = struct{}{}
 		resp.Body = w
 		if round != t.round { // a relist started after this request was sent
-			_ = resp.Body.(*watchBody).ReadCloser.Close()
+			_ = w.ReadCloser.Close()
 		}
 	}
 	return resp
 }
 
 // classify returns the fault that a response indicates, and whether to retry.
-func (t *retryingTransport) classify(a informerRequest, resp *http.Response, err error) (f *fault, retry bool) {
+func (t *retryingTransport) classify(request informerRequest, resp *http.Response, err error) (f *fault, retry bool) {
 	now := t.clock()
 	if err != nil {
 		return &fault{since: now, err: unreachableError(err), serverDown: true}, true
 	}
-	what := path.Base(a.path)
+	resource := path.Base(request.path)
 	verb := "list"
-	if a.watch {
+	if request.watch {
 		verb = "watch"
 	}
 	switch resp.StatusCode {
 	case http.StatusNotFound:
 		crds := "of the Multi-Cluster Services API (multicluster.x-k8s.io/v1beta1)"
 		switch {
-		case ofGatewayAPI(a.path):
+		case ofGatewayAPI(request.path):
 			crds = "of the Gateway API"
-		case optional(a.path):
+		case optional(request.path):
 			crds = "of " + v1alpha1.GroupVersion().String()
 		}
-		return &fault{since: now, err: fmt.Errorf("kubernetes: %w %s; install the CRDs %s; no restart is needed", ErrNotInstalled, what, crds)}, true
+		return &fault{since: now, err: fmt.Errorf("kubernetes: %w %s; install the CRDs %s; no restart is needed", ErrNotInstalled, resource, crds)}, true
 	case http.StatusForbidden:
-		return &fault{since: now, err: fmt.Errorf("kubernetes: not allowed to %s %s; grant this permission to the replica's service account (ClusterRole federator)", verb, what), forbidden: true}, true
+		return &fault{since: now, err: fmt.Errorf("kubernetes: not allowed to %s %s; "+
+			"grant this permission to the replica's service account (ClusterRole federator)", verb, resource), forbidden: true}, true
 	case http.StatusUnauthorized:
-		return &fault{since: now, err: fmt.Errorf("kubernetes: the API server does not accept the credentials of this replica (401 at %s %s)", verb, what)}, false
+		return &fault{since: now,
+			err: fmt.Errorf("kubernetes: the API server does not accept the credentials of this replica (401 at %s %s)", verb, resource)}, false
 	case http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable:
 		// Another product installs the Gateway API. A broken installation must not stop the exports.
-		return &fault{since: now, err: fmt.Errorf("kubernetes: the API server answers %s to %s %s", resp.Status, verb, what), serverDown: !ofGatewayAPI(a.path)}, true
+		return &fault{since: now, err: fmt.Errorf("kubernetes: the API server answers %s to %s %s", resp.Status, verb, resource),
+			serverDown: !ofGatewayAPI(request.path)}, true
 	}
 	return nil, false
 }
@@ -376,8 +382,8 @@ func (t *retryingTransport) classify(a informerRequest, resp *http.Response, err
 // unreachableError describes a connection error without the parts that change between attempts, such
 // as the local port.
 func unreachableError(err error) error {
-	if wire, ok := errors.AsType[*net.OpError](err); ok && wire.Addr != nil {
-		return fmt.Errorf("kubernetes: the API server at %s does not answer (%s): %w", wire.Addr, wire.Op, wire.Err)
+	if opErr, ok := errors.AsType[*net.OpError](err); ok && opErr.Addr != nil {
+		return fmt.Errorf("kubernetes: the API server at %s does not answer (%s): %w", opErr.Addr, opErr.Op, opErr.Err)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("kubernetes: the API server does not answer: %w", context.DeadlineExceeded)
@@ -397,7 +403,7 @@ func expiredResponse(req *http.Request) *http.Response {
 // watchBody is the response body of a watch. It records when data arrives, and lets relist close the watch.
 type watchBody struct {
 	io.ReadCloser
-	of       *retryingListWatch
+	owner    *retryingListWatch
 	resource *resourceState
 }
 
@@ -405,17 +411,17 @@ type watchBody struct {
 func (w *watchBody) Read(b []byte) (int, error) {
 	n, err := w.ReadCloser.Read(b)
 	if n > 0 {
-		w.of.mu.Lock()
-		w.of.lastWatchEvent = w.of.clock()
-		w.of.mu.Unlock()
+		w.owner.mu.Lock()
+		w.owner.lastWatchEvent = w.owner.clock()
+		w.owner.mu.Unlock()
 	}
 	return n, err
 }
 
 // Close implements [io.Closer].
 func (w *watchBody) Close() error {
-	w.of.mu.Lock()
+	w.owner.mu.Lock()
 	delete(w.resource.watches, w)
-	w.of.mu.Unlock()
+	w.owner.mu.Unlock()
 	return w.ReadCloser.Close()
 }

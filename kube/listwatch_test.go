@@ -55,7 +55,8 @@ func findKind(t *testing.T, client *retryingTransport, kind string) {
 	}
 }
 
-// CRDs are applied one after another, so the API server starts to serve them at different times.
+// Two CRDs have been missing for so long that they are polled only once a minute. CRDs are applied one after another, so when
+// the first appears, the second must be polled every second again.
 func TestListWatchFindsNextCRDQuickly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &crdServer{asked: map[string][]time.Time{}}
@@ -71,20 +72,22 @@ func TestListWatchFindsNextCRDQuickly(t *testing.T) {
 		installed := time.Now()
 		second.Wait()
 		if took := time.Since(installed); took > 2*retryDelay {
-			t.Errorf("expected the second kind to be asked for every %s once the first was there, found it taken up after %s", retryDelay, took)
+			t.Errorf("expected the second kind to be asked for every %s once the first was there, found it discovered after %s", retryDelay, took)
 		}
 	})
 }
 
+// A missing CRD is polled every second for two minutes (fastRetryPeriod), and then once a minute. When one kind appears, the
+// request for the other is retried at once.
 func TestListWatchPollsMissingCRDsSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &crdServer{asked: map[string][]time.Time{}}
 		client := &retryingTransport{newRetryingListWatch(), server}
 		var found sync.WaitGroup
-		ask := func(kind string) { findKind(t, client, kind) }
-		found.Go(func() { ask("resolutionpolicies") })
+		requestUntilFound := func(kind string) { findKind(t, client, kind) }
+		found.Go(func() { requestUntilFound("resolutionpolicies") })
 		time.Sleep(20 * time.Second)
-		found.Go(func() { ask("drills") })
+		found.Go(func() { requestUntilFound("drills") })
 
 		time.Sleep(100 * time.Second)
 		if n := server.count(); n < 200 { // 120 s of one kind and 100 s of the other
@@ -101,7 +104,7 @@ func TestListWatchPollsMissingCRDsSlowly(t *testing.T) {
 		installed := time.Now()
 		found.Wait()
 		if took := time.Since(installed); took > slowRetryDelay {
-			t.Errorf("expected the kinds to be taken up within %s, found %s", slowRetryDelay, took)
+			t.Errorf("expected the kinds to be discovered within %s, found %s", slowRetryDelay, took)
 		}
 		last := func(kind string) time.Time {
 			times := server.asked["/apis/federator.dev/v1alpha1/"+kind]

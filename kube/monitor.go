@@ -61,31 +61,31 @@ func isClientError(err error) bool {
 	return errors.As(err, &status) && status.Status().Code >= 400 && status.Status().Code < 500
 }
 
-func (l *apiMonitor) state() (time.Time, error) {
-	if l == nil {
+func (m *apiMonitor) state() (time.Time, error) {
+	if m == nil {
 		return time.Time{}, nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.since, l.err
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.since, m.err
 }
 
-func (l *apiMonitor) next() <-chan struct{} {
-	if l == nil {
+func (m *apiMonitor) next() <-chan struct{} {
+	if m == nil {
 		return nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.changed
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.changed
 }
 
-func (l *apiMonitor) setState(since time.Time, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if errorText(err) != errorText(l.err) || !since.Equal(l.since) {
-		l.since, l.err = since, err
-		close(l.changed)
-		l.changed = make(chan struct{})
+func (m *apiMonitor) setState(since time.Time, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if errorText(err) != errorText(m.err) || !since.Equal(m.since) {
+		m.since, m.err = since, err
+		close(m.changed)
+		m.changed = make(chan struct{})
 	}
 }
 
@@ -96,7 +96,7 @@ func errorText(err error) string {
 	return err.Error()
 }
 
-func (l *apiMonitor) run(done <-chan struct{}) {
+func (m *apiMonitor) run(done <-chan struct{}) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() {
@@ -109,44 +109,43 @@ func (l *apiMonitor) run(done <-chan struct{}) {
 		select {
 		case <-done:
 			return
-		case <-l.listWatch.changed:
+		case <-m.listWatch.changed:
 		case <-tick.C:
-			l.check(ctx)
+			m.check(ctx)
 		}
 		if ctx.Err() == nil {
-			l.update()
+			m.update()
 		}
 	}
 }
 
 // check probes the server once. A failed probe is ignored if a watch delivered data meanwhile:
 // the server is then busy, not down.
-func (l *apiMonitor) check(ctx context.Context) {
-	start := l.clock()
+func (m *apiMonitor) check(ctx context.Context) {
+	start := m.clock()
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	version, err := l.version(ctx)
-	if err != nil && l.listWatch.watchActiveSince(start) {
+	version, err := m.version(ctx)
+	if err != nil && m.listWatch.watchActiveSince(start) {
 		err = nil
 		version = 0
 	}
-	l.outage.checked(start, version, err)
+	m.outage.checked(start, version, err)
 }
 
 // update starts a relist if an outage has ended, and publishes the new state.
-func (l *apiMonitor) update() {
-	now := l.clock()
-	if l.outage.shouldRelist(l.listWatch.worstFault()) {
-		l.listWatch.relist()
-		l.mu.Lock()
-		l.relists++
-		l.mu.Unlock()
+func (m *apiMonitor) update() {
+	now := m.clock()
+	if m.outage.shouldRelist(m.listWatch.worstFault()) {
+		m.listWatch.relist()
+		m.mu.Lock()
+		m.relists++
+		m.mu.Unlock()
 	}
-	l.setState(l.outage.state(now, l.listWatch.worstFault(), l.listWatch.relisted()))
+	m.setState(m.outage.state(now, m.listWatch.worstFault(), m.listWatch.relisted()))
 }
 
-// outage is the state of a current or recent outage. Its methods are pure: they use no clock
-// and no connection.
+// outage is the state of a current or recent outage. Its methods use no clock and no connection.
 type outage struct {
 	lastErr   error     // the error of the last probe
 	failed    int       // the number of consecutive failed probes
@@ -187,11 +186,12 @@ func (o *outage) begin(at time.Time) {
 // shouldRelist reports whether the server is back and the informers must relist. It returns true once
 // per outage, and ignores a single slow probe.
 func (o *outage) shouldRelist(f *fault) bool {
-	if f != nil && f.serverDown {
+	serverDown := f != nil && f.serverDown
+	if serverDown {
 		o.begin(f.since)
 		o.confirmed = true
 	}
-	if o.since.IsZero() || o.relisting || o.lastErr != nil || f != nil && f.serverDown {
+	if o.since.IsZero() || o.relisting || o.lastErr != nil || serverDown {
 		return false
 	}
 	if !o.confirmed {
@@ -208,9 +208,9 @@ func (o *outage) state(now time.Time, f *fault, relisted bool) (since time.Time,
 		o.since, o.relisting, o.reported, o.confirmed = time.Time{}, false, false, false
 	}
 	switch {
-	case f != nil && !f.serverDown && o.since.IsZero():
+	case f != nil && !f.serverDown && o.since.IsZero(): // no outage, but a required kind is unreadable
 		return f.since, f.err
-	case o.since.IsZero() || !o.reported && now.Sub(o.since) < outageGrace:
+	case o.since.IsZero() || (!o.reported && now.Sub(o.since) < outageGrace):
 		return time.Time{}, nil
 	case o.relisting:
 		err = errRelisting
@@ -227,22 +227,24 @@ func (o *outage) state(now time.Time, f *fault, relisted bool) (since time.Time,
 
 // Register adds the metrics of the connection.
 func (c *Cluster) Register(reg prometheus.Registerer) error {
-	l := c.monitor
+	m := c.monitor
 	return errors.Join(
 		reg.Register(prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "federator_kube_relists_total", Help: "Times that all objects were listed again, after an outage of the Kubernetes API server or a restore of its store.",
+			Name: "federator_kube_relists_total",
+			Help: "Times that all objects were listed again, after an outage of the Kubernetes API server or a restore of its store.",
 		}, func() float64 {
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			return float64(l.relists)
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			return float64(m.relists)
 		})),
 		reg.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "federator_kube_stale_seconds", Help: "Seconds for which the data from the Kubernetes API server may have been stale; 0 while it is current.",
+			Name: "federator_kube_stale_seconds",
+			Help: "Seconds for which the data from the Kubernetes API server may have been stale; 0 while it is current.",
 		}, func() float64 {
-			since, err := l.state()
+			since, err := m.state()
 			if err == nil {
 				return 0
 			}
-			return l.clock().Sub(since).Seconds()
+			return m.clock().Sub(since).Seconds()
 		})))
 }

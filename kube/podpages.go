@@ -8,10 +8,10 @@ import (
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 )
 
-// podPageSize is the number of complete pods that are in memory while an informer lists them.
+// podPageSize limits how many pods are in memory with all their fields while an informer lists them.
 const podPageSize = 500
 
-// CoreV1 returns a client that lists pods in pages.
+// CoreV1 makes the shared informers' client list pods in pages.
 func (c noWatchList) CoreV1() typedcorev1.CoreV1Interface { return pagingCore{c.Interface.CoreV1()} }
 
 type pagingCore struct{ typedcorev1.CoreV1Interface }
@@ -23,7 +23,7 @@ func (c pagingCore) Pods(namespace string) typedcorev1.PodInterface {
 
 type pagingPods struct{ typedcorev1.PodInterface }
 
-// List strips each page before it requests the next. An informer would otherwise hold all complete pods at once,
+// List drops the unused fields of each page before it requests the next. An informer would otherwise hold all pods in full,
 // which in a large cluster is more than a replica's memory limit.
 func (c pagingPods) List(ctx context.Context, options metav1.ListOptions) (*corev1.PodList, error) {
 	options.Limit = podPageSize

@@ -35,6 +35,8 @@ func (m *manyPods) List(_ context.Context, o metav1.ListOptions) (*corev1.PodLis
 	return page, nil
 }
 
+// An informer lists with the resource version 0, for which the API server sends all pods at once. The client must read pages
+// anyway, and drop unused fields such as volumes.
 func TestPodsAreListedInStrippedPages(t *testing.T) {
 	server := &manyPods{count: 2*podPageSize + 1}
 	all, err := pagingPods{server}.List(t.Context(), metav1.ListOptions{ResourceVersion: "0", Limit: podPageSize})
@@ -42,7 +44,8 @@ func TestPodsAreListedInStrippedPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(all.Items) != server.count || all.Continue != "" || all.ResourceVersion != "7" || server.largestPage != podPageSize {
-		t.Errorf("expected all pods as one list of version 7, read in pages; got %d pods and %+v, in pages of up to %d", len(all.Items), all.ListMeta, server.largestPage)
+		t.Errorf("expected all pods as one list of version 7, read in pages; got %d pods and %+v, in pages of up to %d",
+			len(all.Items), all.ListMeta, server.largestPage)
 	}
 	if spec := all.Items[0].Spec; spec.NodeName != "n1" || spec.Volumes != nil {
 		t.Errorf("expected the node and no volumes, got %+v", spec)

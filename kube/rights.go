@@ -27,8 +27,7 @@ import (
 const (
 	// reviewEvery is how often denied permissions are checked again.
 	reviewEvery = 2 * time.Second
-	// forgetAfter is how long a denial is remembered if it does not recur and cannot be
-	// checked.
+	// forgetAfter is how long a denial is remembered if it does not recur and cannot be checked.
 	forgetAfter = 5 * time.Minute
 	// maxRefusal limits how much of a 403 response is read.
 	maxRefusal = 16 << 10
@@ -59,7 +58,7 @@ func (d Denial) Role() string {
 	base, _, _ := strings.Cut(d.Resource, "/")
 	ofSidecars := []string{"servicecidrs", "limitranges", "mutatingwebhookconfigurations"}
 	switch {
-	case kindindex.Components[base] != "":
+	case kindindex.Components[base] != "": // a kind of an optional component
 		return "ClusterRole " + string(kindindex.Components[base])
 	case base == "configmaps" && d.Namespace == "":
 		return "ClusterRole federator-ingress"
@@ -83,8 +82,8 @@ type denied struct {
 	review   authorization.SelfSubjectAccessReviewInterface
 }
 
-// Rights tracks the permissions that API servers deny to the watched clients, until they are
-// granted. A nil Rights tracks nothing.
+// Rights tracks the RBAC permissions that this process lacks, so that they can be reported to the operator. It learns of them
+// from the 403 responses to watched clients, and polls until they are granted. A nil Rights tracks nothing.
 type Rights struct {
 	log     *slog.Logger
 	clock   func() time.Time
@@ -101,7 +100,8 @@ func NewRights(log *slog.Logger) *Rights {
 		// This is the message of an authorizer's denial. Quotas, admission and terminating
 		// namespaces also return 403, but with other messages. Quotes are escaped in JSON but
 		// not in protobuf.
-		refusal: regexp.MustCompile(`(?:\\?"([^"\\]*)\\?" )?is forbidden: User \\?"[^"\\]*\\?" cannot (\S+) resource \\?"([^"\\]+)\\?" in API group \\?"([^"\\]*)\\?"(?: in the namespace \\?"([^"\\]+)\\?")?`),
+		refusal: regexp.MustCompile(`(?:\\?"([^"\\]*)\\?" )?is forbidden: User \\?"[^"\\]*\\?" ` +
+			`cannot (\S+) resource \\?"([^"\\]+)\\?" in API group \\?"([^"\\]*)\\?"(?: in the namespace \\?"([^"\\]+)\\?")?`),
 	}
 }
 
@@ -244,7 +244,7 @@ func (r *Rights) reviewed(d *denied, granted bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case granted || err != nil && now.Sub(d.last) > forgetAfter:
+	case granted || (err != nil && now.Sub(d.last) > forgetAfter):
 		delete(r.denied, right{d.Verb, d.Resource, d.Group})
 		if d.reported {
 			r.log.Info("a missing permission was granted", "verb", d.Verb, "resource", d.Resource, "apiGroup", d.Group)

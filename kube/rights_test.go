@@ -93,17 +93,22 @@ func (c *rightsFixture) deniedAfter(after time.Duration) []Denial {
 	return c.rights.Denied()
 }
 
+// Each key is the message of a 403 response. Rights extracts the missing permission, reports it after outageGrace, and forgets
+// it when a SelfSubjectAccessReview allows it.
 func TestRightsRememberDenialUntilGranted(t *testing.T) {
 	c := newRightsFixture(t)
 	for message, want := range map[string]Denial{
-		`events is forbidden: User "system:serviceaccount:federator-system:federator" cannot create resource "events" in API group "" in the namespace "shop"`: {
+		`events is forbidden: User "system:serviceaccount:federator-system:federator" ` +
+			`cannot create resource "events" in API group "" in the namespace "shop"`: {
 			Verb: "create", Resource: "events", Namespace: "shop",
 		},
 		`services is forbidden: User "u" cannot list resource "services" in API group "" at the cluster scope`: {Verb: "list", Resource: "services"},
-		`leases.coordination.k8s.io "federator-imports" is forbidden: User "u" cannot update resource "leases" in API group "coordination.k8s.io" in the namespace "federator-system": RBAC: clusterrole "x" not found`: {
+		`leases.coordination.k8s.io "federator-imports" is forbidden: User "u" ` +
+			`cannot update resource "leases" in API group "coordination.k8s.io" in the namespace "federator-system": RBAC: clusterrole "x" not found`: {
 			Verb: "update", Resource: "leases", Group: "coordination.k8s.io", Namespace: "federator-system", Name: "federator-imports",
 		},
-		`serviceimports.multicluster.x-k8s.io "checkout" is forbidden: User "u" cannot update resource "serviceimports/status" in API group "multicluster.x-k8s.io" in the namespace "shop"`: {
+		`serviceimports.multicluster.x-k8s.io "checkout" is forbidden: User "u" ` +
+			`cannot update resource "serviceimports/status" in API group "multicluster.x-k8s.io" in the namespace "shop"`: {
 			Verb: "update", Resource: "serviceimports/status", Group: "multicluster.x-k8s.io", Namespace: "shop", Name: "checkout",
 		},
 	} {
@@ -139,6 +144,7 @@ func TestRightsRememberDenialUntilGranted(t *testing.T) {
 	}
 }
 
+// These 403 responses do not come from RBAC, so no permission is missing.
 func TestRightsIgnoreNonRBACRefusals(t *testing.T) {
 	c := newRightsFixture(t)
 	for _, message := range []string{
@@ -146,12 +152,14 @@ func TestRightsIgnoreNonRBACRefusals(t *testing.T) {
 		`services "a" is forbidden: exceeded quota: q, requested: services=1, used: services=5, limited: services=5`,
 		`admission webhook "w" denied the request: cannot create resource here`,
 	} {
-		if c.refuse(message); len(c.rights.denied) != 0 {
+		c.refuse(message)
+		if len(c.rights.denied) != 0 {
 			t.Errorf("%s: expected no right to be missing, found %v", message, c.rights.denied)
 		}
 	}
 }
 
+// If access reviews keep failing, a denied permission cannot be checked again. It is reported, and forgotten after forgetAfter.
 func TestRightsForgetOldUnreviewableDenial(t *testing.T) {
 	c := newRightsFixture(t)
 	c.reviewsFail.Store(true)

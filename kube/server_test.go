@@ -24,12 +24,12 @@ type server struct {
 	t    *testing.T
 	addr string
 
-	mu      sync.Mutex
-	version uint64
-	slices  map[string]*discoveryv1.EndpointSlice
-	events  []event
-	absent  bool // the Multi-Cluster Services CRDs are missing
-	own     bool // federator's own CRDs are installed
+	mu                 sync.Mutex
+	version            uint64
+	slices             map[string]*discoveryv1.EndpointSlice
+	events             []event
+	mcsMissing         bool // the Multi-Cluster Services CRDs are missing
+	federatorInstalled bool // federator's own CRDs are installed
 	// forbidden is the path of a kind that may not be read.
 	forbidden    string
 	failingLists int // the number of full lists that will fail with status 500
@@ -40,9 +40,9 @@ type server struct {
 
 // The paths that the server knows.
 const (
-	slicesPath = "/apis/discovery.k8s.io/v1/endpointslices"
-	mcsPath    = "/apis/multicluster.x-k8s.io/v1beta1/"
-	own        = "/apis/federator.dev/v1alpha1/resolutionpolicies"
+	slicesPath   = "/apis/discovery.k8s.io/v1/endpointslices"
+	mcsPath      = "/apis/multicluster.x-k8s.io/v1beta1/"
+	policiesPath = "/apis/federator.dev/v1alpha1/resolutionpolicies"
 )
 
 type event struct {
@@ -84,7 +84,7 @@ func (s *server) wake() {
 	s.changed = make(chan struct{})
 }
 
-func (s *server) put(name string, addresses ...string) {
+func (s *server) putSlice(name string, addresses ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.version++
@@ -121,7 +121,10 @@ func (s *server) listCount() int {
 // ServeHTTP implements [http.Handler].
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
-	absent, known, forbidden := s.absent, s.own && r.URL.Path == own, r.URL.Path == s.forbidden
+	forbidden := r.URL.Path == s.forbidden
+	served := r.URL.Path == slicesPath ||
+		(s.federatorInstalled && r.URL.Path == policiesPath) ||
+		(!s.mcsMissing && strings.HasPrefix(r.URL.Path, mcsPath))
 	failingLists := s.failingLists > 0 && r.URL.Path == slicesPath && r.URL.Query().Get("limit") != "1"
 	if failingLists {
 		s.failingLists--
@@ -132,11 +135,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "forbidden", http.StatusForbidden)
 	case failingLists:
 		http.Error(w, "etcdserver: no leader", http.StatusInternalServerError)
-	case known && r.URL.Query().Get("watch") == "":
-		s.list(w, r)
-	case known:
-		s.watch(w, r)
-	case absent && strings.HasPrefix(r.URL.Path, mcsPath), !strings.HasPrefix(r.URL.Path, mcsPath) && r.URL.Path != slicesPath:
+	case !served:
 		http.Error(w, "not found", http.StatusNotFound)
 	case r.URL.Query().Get("watch") != "":
 		s.watch(w, r)
@@ -154,7 +153,7 @@ func (s *server) list(w http.ResponseWriter, r *http.Request) {
 	}
 	if r.URL.Path != slicesPath {
 		kinds := map[string]string{
-			own:                        "ResolutionPolicyList",
+			policiesPath:               "ResolutionPolicyList",
 			mcsPath + "serviceexports": "ServiceExportList",
 			mcsPath + "serviceimports": "ServiceImportList",
 		}

@@ -10,8 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 )
 
-// strip removes the unused fields, which make up most of an object's size, and interns the
-// strings that many endpoints share.
+// strip is the informers' transform. To save memory, it removes unused fields and interns strings that endpoints share.
 func strip(object any) (any, error) {
 	if m, err := meta.Accessor(object); err == nil {
 		m.SetManagedFields(nil)
@@ -45,7 +44,7 @@ func stripPod(p *corev1.Pod) *corev1.Pod {
 	return p
 }
 
-// onlyKills reduces container statuses to the times of OOM kills.
+// onlyKills reduces container statuses to the times of OOM kills. A sidecar is an init container.
 func onlyKills(statuses []corev1.ContainerStatus) (kept []corev1.ContainerStatus) {
 	for _, s := range statuses {
 		for _, ended := range []*corev1.ContainerStateTerminated{s.State.Terminated, s.LastTerminationState.Terminated} {

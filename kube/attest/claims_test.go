@@ -12,14 +12,17 @@ func unsignedToken(claims string) string {
 	return "eyJhbGciOiJSUzI1NiJ9." + base64.RawURLEncoding.EncodeToString([]byte(claims)) + ".c2lnbmF0dXJl"
 }
 
-const validClaims = `{"aud":["federator.acme.example"],"exp":1893553445,"sub":"system:serviceaccount:shop:web","kubernetes.io":{"namespace":"shop","pod":{"name":"web-0","uid":"u1"},"serviceaccount":{"name":"web","uid":"u2"}}}`
+const validClaims = `{"aud":["federator.acme.example"],"exp":1893553445,"sub":"system:serviceaccount:shop:web",` +
+	`"kubernetes.io":{"namespace":"shop","pod":{"name":"web-0","uid":"u1"},"serviceaccount":{"name":"web","uid":"u2"}}}`
 
 var beforeExpiry = time.Unix(1893553445, 0).Add(-time.Minute)
 
+// A pod sends its token only if it is an unexpired, pod-bound service account token whose only audience is federator. Each case
+// breaks one rule, mostly by replacing text in validClaims.
 func TestClaimsCheck(t *testing.T) {
 	c, err := Read(unsignedToken(validClaims))
 	if err != nil || c.Namespace != "shop" || c.ServiceAccount != "web" || c.Pod != "web-0" || c.PodUID != "u1" {
-		t.Fatalf("found %+v, %v", c, err)
+		t.Fatalf("expected the namespace, account and pod of validClaims, found %+v, %v", c, err)
 	}
 	if err := c.Check(audience, beforeExpiry); err != nil {
 		t.Error(err)
@@ -65,6 +68,7 @@ func TestClaimsCheck(t *testing.T) {
 	}
 }
 
+// Even a malformed token may be a secret. "hunter2" stands for that secret, and must not appear in the error.
 func TestReadDoesNotQuoteMalformedToken(t *testing.T) {
 	for name, text := range map[string]string{
 		"nothing": "", "a word": "hunter2-hunter2", "two parts": "hunter2.hunter2", "four parts": "hunter2.a.b.c",

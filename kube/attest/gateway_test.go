@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// Gateways are installed before the trust domain is known, so their tokens have a fixed audience. Other pods must use that of
+// the trust domain (the constant audience). validClaims belong to the account shop:web.
 func TestGatewayAudienceIsOnlyForGateways(t *testing.T) {
 	// A token is reviewed for GatewayAudience only if it claims that audience and belongs to a gateway's service account.
 	for _, test := range []struct{ account, claimed, want string }{

@@ -34,7 +34,7 @@ type Reviewer struct {
 	core     kubernetes.Interface
 	cluster  string
 	audience string
-	slots    chan struct{}
+	slots    chan struct{} // a semaphore for concurrent reviews
 	limiter  *rate.Limiter
 
 	mu    sync.Mutex
@@ -44,7 +44,8 @@ type Reviewer struct {
 
 // New returns a reviewer for the tokens of a trust domain. cluster is used only in messages.
 func New(core kubernetes.Interface, cluster, trustDomain string) *Reviewer {
-	return &Reviewer{core: core, cluster: cluster, audience: Audience(trustDomain), slots: make(chan struct{}, maxConcurrentReviews), limiter: rate.NewLimiter(reviewsPerSecond, reviewBurst)}
+	return &Reviewer{core: core, cluster: cluster, audience: Audience(trustDomain),
+		slots: make(chan struct{}, maxConcurrentReviews), limiter: rate.NewLimiter(reviewsPerSecond, reviewBurst)}
 }
 
 // Review returns the pod that a token belongs to. Results are not cached. An error wraps
@@ -64,7 +65,8 @@ func (r *Reviewer) Review(ctx context.Context, token string) (Pod, error) {
 		return Pod{}, fmt.Errorf("%w: %d reviews are already in progress in cluster %s; try again", ErrUnavailable, maxConcurrentReviews, r.cluster)
 	}
 	if err := r.limiter.Wait(ctx); err != nil {
-		return Pod{}, fmt.Errorf("%w: more than %d reviews per second were requested in cluster %s; try again", ErrUnavailable, reviewsPerSecond, r.cluster)
+		return Pod{}, fmt.Errorf("%w: more than %d reviews per second were requested in cluster %s; try again",
+			ErrUnavailable, reviewsPerSecond, r.cluster)
 	}
 	review := &authentication.TokenReview{Spec: authentication.TokenReviewSpec{Token: token, Audiences: []string{audience}}}
 	answer, err := r.core.AuthenticationV1().TokenReviews().Create(ctx, review, metav1.CreateOptions{})
@@ -80,7 +82,7 @@ func (r *Reviewer) Review(ctx context.Context, token string) (Pod, error) {
 	return verifyReview(&answer.Status, audience)
 }
 
-// audienceFor returns the audience that a token must have. The review verifies the claims afterwards.
+// audienceFor returns the audience that a token must have. c is unverified, but a token with forged claims fails the review.
 func (r *Reviewer) audienceFor(c Claims) string {
 	ofGateway := slices.Contains([]string{catalog.GatewayAccount, "federator-ingress", "federator-egress"}, c.ServiceAccount)
 	if ofGateway && slices.Contains(c.Audiences, GatewayAudience) {
@@ -108,7 +110,8 @@ func (r *Reviewer) Fault() (since time.Time, err error) {
 
 func (r *Reviewer) unavailable(err error, token string) error {
 	if apierrors.IsForbidden(err) {
-		return fmt.Errorf("%w: the replicas of cluster %s may not `create tokenreviews.authentication.k8s.io`; grant this permission, as deploy/clusters/base/rbac.yaml does", ErrUnavailable, r.cluster)
+		return fmt.Errorf("%w: the replicas of cluster %s may not `create tokenreviews.authentication.k8s.io`; "+
+			"grant this permission, as deploy/clusters/base/rbac.yaml does", ErrUnavailable, r.cluster)
 	}
 	return fmt.Errorf("%w: the API server of cluster %s: %s; try again", ErrUnavailable, r.cluster, quoteServerError(scrub(err.Error(), token)))
 }
@@ -124,6 +127,5 @@ func scrub(text, token string) string {
 	return text
 }
 
-// minPart is the minimum length of a token part that is scrubbed. Shorter parts could be
-// ordinary words.
+// minPart is the minimum length of a token part that is scrubbed. Shorter parts could be ordinary words.
 const minPart = 32

@@ -50,12 +50,13 @@ func newReviewer(t *testing.T, answer func(w http.ResponseWriter, review *authen
 
 func send(w http.ResponseWriter, v any) { _ = json.NewEncoder(w).Encode(v) }
 
+// Each Review sends a new TokenReview for federator's audience. Results are not cached.
 func TestReviewAlwaysRequestsOurAudience(t *testing.T) {
 	asked := 0
 	r := newReviewer(t, func(w http.ResponseWriter, review *authentication.TokenReview) {
 		asked++
 		if len(review.Spec.Audiences) != 1 || review.Spec.Audiences[0] != audience || review.Spec.Token != unsignedToken(validClaims) {
-			t.Errorf("asked for %+v", review.Spec.Audiences)
+			t.Errorf("expected the token and only the audience of federator, found %+v", review.Spec.Audiences)
 		}
 		review.TypeMeta.Kind, review.TypeMeta.APIVersion = "TokenReview", "authentication.k8s.io/v1"
 		review.Status = *validReview()
@@ -78,11 +79,13 @@ func TestReviewSkipsMalformedTokens(t *testing.T) {
 	r := newReviewer(t, func(http.ResponseWriter, *authentication.TokenReview) { t.Error("the API server was asked") })
 	for _, token := range []string{"", "x", strings.Repeat("a", MaxToken+1), "a.b.c.d"} {
 		if _, err := r.Review(t.Context(), token); !errors.Is(err, ErrRefused) {
-			t.Errorf("%.10q: %v", token, err)
+			t.Errorf("%.10q: expected ErrRefused, found %v", token, err)
 		}
 	}
 }
 
+// An HTTP error of the API server says nothing about the token. It gives ErrUnavailable, is recorded as the reviewer's fault,
+// and never quotes the token's payload. west-1 is the reviewer's cluster.
 func TestReviewDistinguishesUnavailableFromRefused(t *testing.T) {
 	token := unsignedToken(validClaims)
 	for name, tt := range map[string]struct {
@@ -116,13 +119,13 @@ func TestReviewDistinguishesUnavailableFromRefused(t *testing.T) {
 			t.Errorf("%s: expected it to be remembered, found %s, %v", name, since, fault)
 		}
 	}
-	gone := newReviewer(t, nil)
+	reviewer := newReviewer(t, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := gone.Review(ctx, token); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("unreachable API server: %v", err)
+	if _, err := reviewer.Review(ctx, token); !errors.Is(err, ErrUnavailable) {
+		t.Errorf("a canceled request: expected ErrUnavailable, found %v", err)
 	}
-	if _, fault := gone.Fault(); fault != nil {
+	if _, fault := reviewer.Fault(); fault != nil {
 		t.Errorf("a canceled request counts as a fault of the API server: %v", fault)
 	}
 }
@@ -139,6 +142,7 @@ func TestReviewScrubsTokenFromServerErrors(t *testing.T) {
 	}
 }
 
+// While the API server holds maxConcurrentReviews requests, one more review times out. The held reviews then succeed.
 func TestReviewLimitsConcurrency(t *testing.T) {
 	release := make(chan struct{})
 	r := newReviewer(t, func(w http.ResponseWriter, review *authentication.TokenReview) {
@@ -161,7 +165,7 @@ func TestReviewLimitsConcurrency(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	if _, err := r.Review(ctx, unsignedToken(validClaims)); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "already in progress") {
-		t.Errorf("one too many: %v", err)
+		t.Errorf("one review too many: expected ErrUnavailable, found %v", err)
 	}
 	close(release)
 	for range maxConcurrentReviews {

@@ -31,8 +31,7 @@ const GatewayAudience = podtoken.GatewayAudience
 // Pod identifies the pod that a token was issued to, as reported by the API server.
 type Pod struct {
 	Namespace, ServiceAccount string
-	// Name and UID identify the pod.
-	Name, UID string
+	Name, UID                 string
 	// Node is the pod's node, and Credential is the token's ID in the API server's audit log.
 	// Both are only logged, and are empty if the API server omits them.
 	Node, Credential string
@@ -62,7 +61,9 @@ const (
 // that it does not understand.
 func verifyReview(s *authentication.TokenReviewStatus, audience string) (Pod, error) {
 	if !s.Authenticated || s.Error != "" {
-		return Pod{}, refused("the API server says %s; a token is valid only in the cluster that issued it, until it expires or its pod is deleted: read the token file again, and ask a replica of the pod's own cluster", quoteServerError(s.Error))
+		return Pod{}, refused("the API server says %s; a token is valid only in the cluster that issued it, "+
+			"until it expires or its pod is deleted: read the token file again, and ask a replica of the pod's own cluster",
+			quoteServerError(s.Error))
 	}
 	// An API server without audience support accepts every token, and returns no audiences.
 	if !slices.Contains(s.Audiences, audience) {
@@ -76,7 +77,8 @@ func verifyReview(s *authentication.TokenReviewStatus, audience string) (Pod, er
 		p.UID, err = singleValue(s.User.Extra, podUIDKey)
 	}
 	if err != nil || !isName(p.Name) {
-		return Pod{}, refused("it is bound to no pod (%v): expected the token of a projected volume (serviceAccountToken), which the kubelet binds to the pod", err)
+		return Pod{}, refused("it is bound to no pod (%v): "+
+			"expected the token of a projected volume (serviceAccountToken), which the kubelet binds to the pod", err)
 	}
 	p.Node, _ = singleValue(s.User.Extra, nodeNameKey)
 	p.Credential, _ = singleValue(s.User.Extra, credentialKey)
@@ -115,10 +117,9 @@ func isName(s string) bool {
 	if len(s) > maxName {
 		return false
 	}
+	invalid := func(c rune) bool { return (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' }
 	for part := range strings.SplitSeq(s, ".") {
-		if part == "" || part[0] == '-' || part[len(part)-1] == '-' || strings.ContainsFunc(part, func(c rune) bool {
-			return (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-'
-		}) {
+		if part == "" || part[0] == '-' || part[len(part)-1] == '-' || strings.ContainsFunc(part, invalid) {
 			return false
 		}
 	}

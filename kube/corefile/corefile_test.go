@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-const kubeadm = `.:53 {
+const kubeadmCorefile = `.:53 {
     errors
     health {
        lameduck 5s
@@ -30,8 +30,8 @@ const kubeadm = `.:53 {
 }
 `
 
-// aks is a Corefile that imports plugins from a second ConfigMap.
-const aks = `.:53 {
+// aksCorefile is a Corefile that imports plugins from a second ConfigMap.
+const aksCorefile = `.:53 {
     errors
     ready
     import custom/*.override
@@ -53,11 +53,13 @@ func stub(to ...string) Stub {
 	return s
 }
 
+// Add appends a block that forwards clusterset.local. Adding it again changes nothing, adding other addresses replaces it in
+// place, and Remove restores the original text.
 func TestStubIsAddedOnceAndItsRemovalRestoresEveryByte(t *testing.T) {
 	for name, text := range map[string]string{
-		"kubeadm": kubeadm, "aks": aks, "nothing": "", "no end of the last line": strings.TrimSuffix(kubeadm, "\n"),
-		"two blank lines": kubeadm + "\n\n", "carriage returns": strings.ReplaceAll(kubeadm, "\n", "\r\n"),
-		"a comment at the end": kubeadm + "# mine", "an environment variable": ".:{$PORT} {\n  errors\n}\n",
+		"kubeadm": kubeadmCorefile, "aks": aksCorefile, "nothing": "", "no end of the last line": strings.TrimSuffix(kubeadmCorefile, "\n"),
+		"two blank lines": kubeadmCorefile + "\n\n", "carriage returns": strings.ReplaceAll(kubeadmCorefile, "\n", "\r\n"),
+		"a comment at the end": kubeadmCorefile + "# mine", "an environment variable": ".:{$PORT} {\n  errors\n}\n",
 		"keys on lines of their own": "a.example:53,\nb.example {\n errors\n}",
 		"quotes":                     "example.org {\n template IN A {\n  answer \"{{ .Name }} 60 IN A 1.2.3.4 # {\"\n }\n}\n",
 	} {
@@ -67,10 +69,10 @@ func TestStubIsAddedOnceAndItsRemovalRestoresEveryByte(t *testing.T) {
 			continue
 		}
 		if !strings.Contains(added, "\nclusterset.local:53 {\n    errors\n"+staleCache+"    forward . 10.96.0.23\n}\n# END federator.dev\n") {
-			t.Errorf("%s: found\n%s", name, added)
+			t.Errorf("%s: expected the forwarding block, found\n%s", name, added)
 		}
 		if again, err := Add(added, stub("10.96.0.23")); err != nil || again != added {
-			t.Errorf("%s: a second time: %v\n%s", name, err, again)
+			t.Errorf("%s: expected a second Add to change nothing: %v\n%s", name, err, again)
 		}
 		moved, err := Add(added+"later.example {\n}\n", stub("10.96.0.24", "fd00::24"))
 		if err != nil || strings.Contains(moved, "10.96.0.23") || !strings.Contains(moved, "forward . 10.96.0.24 fd00::24\n") ||
@@ -88,11 +90,11 @@ func TestStubIsAddedOnceAndItsRemovalRestoresEveryByte(t *testing.T) {
 func TestEditRefusesZoneThatIsAlreadyServed(t *testing.T) {
 	for name, text := range map[string]string{
 		"a block":                 "clusterset.local:53 {\n forward . 1.1.1.1\n}\n",
-		"a block with others":     kubeadm + "example.org, dns://ClusterSet.local. {\n errors\n}\n",
+		"a block with others":     kubeadmCorefile + "example.org, dns://ClusterSet.local. {\n errors\n}\n",
 		"a zone below it":         "svc.clusterset.local {\n errors\n}\n",
-		"the plugin multicluster": strings.Replace(kubeadm, "prometheus", "multicluster clusterset.local\n    prometheus", 1),
-		"a forward in a block":    strings.Replace(kubeadm, "prometheus", "forward clusterset.local. 1.1.1.1\n    prometheus", 1),
-		"a snippet":               "(mine) {\n forward clusterset.local 1.1.1.1\n}\n" + kubeadm,
+		"the plugin multicluster": strings.Replace(kubeadmCorefile, "prometheus", "multicluster clusterset.local\n    prometheus", 1),
+		"a forward in a block":    strings.Replace(kubeadmCorefile, "prometheus", "forward clusterset.local. 1.1.1.1\n    prometheus", 1),
+		"a snippet":               "(mine) {\n forward clusterset.local 1.1.1.1\n}\n" + kubeadmCorefile,
 	} {
 		if added, err := Add(text, stub("10.96.0.23")); !errors.Is(err, ErrTaken) {
 			t.Errorf("%s: expected a refusal, found %v\n%s", name, err, added)
@@ -101,19 +103,19 @@ func TestEditRefusesZoneThatIsAlreadyServed(t *testing.T) {
 			t.Errorf("%s: expected Taken to report the zone", name)
 		}
 	}
-	if err := Taken(kubeadm, "clusterset.local"); err != nil {
+	if err := Taken(kubeadmCorefile, "clusterset.local"); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestEditRefusesMalformedFile(t *testing.T) {
-	ours, err := Add(kubeadm, stub("10.96.0.23"))
+	ours, err := Add(kubeadmCorefile, stub("10.96.0.23"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, text := range map[string]string{
-		"a block that does not end":  strings.TrimSuffix(kubeadm, "}\n"),
-		"a brace too many":           kubeadm + "}\n",
+		"a block that does not end":  strings.TrimSuffix(kubeadmCorefile, "}\n"),
+		"a brace too many":           kubeadmCorefile + "}\n",
 		"no braces":                  "example.org\nerrors\n",
 		"a quote that does not end":  "example.org {\n log \"x\n}\n",
 		"nothing before the brace":   "{\n errors\n}\n",
@@ -135,14 +137,14 @@ func TestEditRefusesMalformedFile(t *testing.T) {
 		"no server":         {Zone: "clusterset.local"},
 		"a block as a zone": {Zone: "x {", To: stub("1.1.1.1").To},
 	} {
-		if added, err := Add(kubeadm, s); err == nil {
+		if added, err := Add(kubeadmCorefile, s); err == nil {
 			t.Errorf("%s: expected a refusal, found\n%s", name, added)
 		}
 	}
 }
 
 func TestParse(t *testing.T) {
-	f, err := Parse(aks)
+	f, err := Parse(aksCorefile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -178,9 +180,11 @@ func TestParse(t *testing.T) {
 	}
 }
 
+// Clients send their queries to the port of the root zone's block, so the forwarding block must use the same one. The table
+// maps a Corefile to that port.
 func TestStubUsesThePortOfTheRootZone(t *testing.T) {
 	for text, want := range map[string]string{
-		kubeadm: "53", aks: "53", "": "53", ". {\n errors\n}\n": "53", "dns://.:1053 {\n errors\n}\n": "1053",
+		kubeadmCorefile: "53", aksCorefile: "53", "": "53", ". {\n errors\n}\n": "53", "dns://.:1053 {\n errors\n}\n": "1053",
 		"example.org:99 {\n errors\n}\nexample.com, .:5353 {\n errors\n}\n": "5353", ".:{$PORT} {\n errors\n}\n": "{$PORT}",
 	} {
 		f, err := Parse(text)
@@ -195,7 +199,7 @@ func TestStubUsesThePortOfTheRootZone(t *testing.T) {
 			t.Errorf("%q: %v\n%s", text, err, added)
 		}
 		if again, err := Add(added, s); err != nil || again != added {
-			t.Errorf("%q: a second time: %v\n%s", text, err, again)
+			t.Errorf("%q: expected a second Add to change nothing: %v\n%s", text, err, again)
 		}
 	}
 	s := stub("10.96.0.23")
@@ -206,7 +210,7 @@ func TestStubUsesThePortOfTheRootZone(t *testing.T) {
 }
 
 func TestDiffShowsBlockWithContext(t *testing.T) {
-	added, err := Add(kubeadm+"example.org {\n    errors\n}\n", stub("10.96.0.23"))
+	added, err := Add(kubeadmCorefile+"example.org {\n    errors\n}\n", stub("10.96.0.23"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -225,10 +229,10 @@ func TestDiffShowsBlockWithContext(t *testing.T) {
 + }
 + # END federator.dev
 `
-	if found := Diff(kubeadm+"example.org {\n    errors\n}\n", added); found != want {
+	if found := Diff(kubeadmCorefile+"example.org {\n    errors\n}\n", added); found != want {
 		t.Errorf("expected the added block after three lines of context, found\n%s", found)
 	}
-	if found := Diff(added, kubeadm+"example.org {\n    errors\n}\n"); !strings.Contains(found, "- clusterset.local:53 {\n") ||
+	if found := Diff(added, kubeadmCorefile+"example.org {\n    errors\n}\n"); !strings.Contains(found, "- clusterset.local:53 {\n") ||
 		strings.Contains(found, "+ ") {
 		t.Errorf("expected only removed lines, found\n%s", found)
 	}
@@ -237,10 +241,11 @@ func TestDiffShowsBlockWithContext(t *testing.T) {
 	}
 }
 
+// For any text that Add accepts, it adds exactly one block, is idempotent, and is undone by Remove.
 func FuzzCorefile(f *testing.F) {
 	for _, seed := range []string{
-		kubeadm,
-		aks,
+		kubeadmCorefile,
+		aksCorefile,
 		"",
 		begin + "\n" + end + "\n",
 		begin + addedNewline + "\n" + end,
@@ -263,7 +268,7 @@ func FuzzCorefile(f *testing.F) {
 			t.Fatalf("removed: %v\n%q\nexpected\n%q", err, back, original)
 		}
 		if again, err := Add(added, s); err != nil || again != added {
-			t.Fatalf("a second time: %v\n%q\nexpected\n%q", err, again, added)
+			t.Fatalf("expected a second Add to change nothing: %v\n%q\nexpected\n%q", err, again, added)
 		}
 		before, errBefore := Parse(original)
 		after, errAfter := Parse(added)

@@ -17,7 +17,7 @@ const (
 	addedNewline = " (the end of the line before is ours, too)"
 )
 
-// Stub is a zone that is forwarded.
+// Stub is a stub domain: a zone whose queries CoreDNS forwards to other servers, here the replicas.
 type Stub struct {
 	Zone string
 	// Port is the block's port, in the form that [File.Port] returns. Empty means 53.
@@ -76,11 +76,11 @@ func Add(text string, s Stub) (string, error) {
 	if err := file.taken(s.Zone); err != nil {
 		return "", err
 	}
-	mark, lead := begin, ""
-	if rest := without.text[:without.at]; rest != "" && !strings.HasSuffix(rest, "\n") {
-		mark, lead = begin+addedNewline, "\n"
+	marker, newline := begin, ""
+	if before := without.text[:without.at]; before != "" && !strings.HasSuffix(before, "\n") {
+		marker, newline = begin+addedNewline, "\n"
 	}
-	added := without.text[:without.at] + lead + mark + "\n" + s.Block() + end + "\n" + without.text[without.at:]
+	added := without.text[:without.at] + newline + marker + "\n" + s.Block() + end + "\n" + without.text[without.at:]
 	if _, err := Parse(added); err != nil {
 		return "", fmt.Errorf("the Corefile would be invalid after adding the zone: %w", err)
 	}
@@ -112,7 +112,8 @@ func cut(text string) (remainder, error) {
 		case begin:
 			starts = append(starts, at)
 		case begin + addedNewline:
-			starts, newlineWasAdded = append(starts, at), true
+			starts = append(starts, at)
+			newlineWasAdded = true
 		case end:
 			ends = append(ends, at+len(line))
 		}
@@ -122,7 +123,8 @@ func cut(text string) (remainder, error) {
 		return remainder{text, len(text)}, nil
 	}
 	if len(starts) != 1 || len(ends) != 1 || ends[0] <= starts[0] {
-		return remainder{}, fmt.Errorf("expected one line %q and one %q after it, found %d and %d: the marker lines were edited; restore or remove them manually", begin, end, len(starts), len(ends))
+		return remainder{}, fmt.Errorf("expected one line %q and one %q after it, found %d and %d: "+
+			"the marker lines were edited; restore or remove them manually", begin, end, len(starts), len(ends))
 	}
 	from := starts[0]
 	if newlineWasAdded && from > 0 && ends[0] == len(text) { // remove the added newline, unless text now follows the block
@@ -131,8 +133,7 @@ func cut(text string) (remainder, error) {
 	return remainder{text[:from] + text[ends[0]:], from}, nil
 }
 
-// Taken returns an error that wraps [ErrTaken] if the text configures the zone outside the
-// marked block.
+// Taken returns an error that wraps [ErrTaken] if the text configures the zone outside the marked block.
 func Taken(text, zone string) error {
 	without, err := cut(text)
 	if err != nil {
@@ -149,15 +150,15 @@ func Taken(text, zone string) error {
 // texts must differ in only one range of lines.
 func Diff(before, after string) string {
 	a, b := strings.SplitAfter(before, "\n"), strings.SplitAfter(after, "\n")
-	head := 0
-	for head < len(a) && head < len(b) && a[head] == b[head] {
-		head++
+	samePrefix := 0
+	for samePrefix < len(a) && samePrefix < len(b) && a[samePrefix] == b[samePrefix] {
+		samePrefix++
 	}
-	tail := 0
-	for tail < len(a)-head && tail < len(b)-head && a[len(a)-1-tail] == b[len(b)-1-tail] {
-		tail++
+	sameSuffix := 0
+	for sameSuffix < len(a)-samePrefix && sameSuffix < len(b)-samePrefix && a[len(a)-1-sameSuffix] == b[len(b)-1-sameSuffix] {
+		sameSuffix++
 	}
-	if head == len(a) && head == len(b) {
+	if samePrefix == len(a) && samePrefix == len(b) {
 		return ""
 	}
 	var out strings.Builder
@@ -168,9 +169,9 @@ func Diff(before, after string) string {
 			}
 		}
 	}
-	write("  ", a[max(0, head-3):head])
-	write("- ", a[head:len(a)-tail])
-	write("+ ", b[head:len(b)-tail])
-	write("  ", a[len(a)-tail:min(len(a), len(a)-tail+3)])
+	write("  ", a[max(0, samePrefix-3):samePrefix])
+	write("- ", a[samePrefix:len(a)-sameSuffix])
+	write("+ ", b[samePrefix:len(b)-sameSuffix])
+	write("  ", a[len(a)-sameSuffix:min(len(a), len(a)-sameSuffix+3)])
 	return out.String()
 }

@@ -35,7 +35,7 @@ func lex(text string) ([]token, error) {
 			if err != nil {
 				return nil, fmt.Errorf("line %d: %w", line, err)
 			}
-			out = append(out, token{word, line, true})
+			out = append(out, token{text: word, line: line, quoted: true})
 			i, line = i+n, line+lines
 		case c == 0 || c > 0x7e:
 			return nil, fmt.Errorf("line %d: expected plain text, found the byte %#x", line, c)
@@ -44,7 +44,7 @@ func lex(text string) ([]token, error) {
 			if n < 0 {
 				n = len(text) - i
 			}
-			out = append(out, token{text[i : i+n], line, false})
+			out = append(out, token{text: text[i : i+n], line: line})
 			i += n
 		}
 	}

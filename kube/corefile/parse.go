@@ -94,7 +94,7 @@ func (p *parser) block() (Block, error) {
 		}
 		// The keys continue on the next line only after a comma.
 		keysEnded := p.at > 0 && !strings.HasSuffix(p.tokens[p.at-1].text, ",") && t.line != p.tokens[p.at-1].line
-		if t.brace("}") || len(b.Keys) > 0 && keysEnded {
+		if t.brace("}") || (len(b.Keys) > 0 && keysEnded) {
 			return b, fmt.Errorf("line %d: expected { after %q, found %q", t.line, b.Keys, t.text)
 		}
 		for key := range strings.SplitSeq(t.text, ",") {
@@ -141,14 +141,15 @@ func (p *parser) directive() (Directive, error) {
 	depth := 0
 	for firstLine := true; ; firstLine = false {
 		for i, t := range words {
+			isPluginName := firstLine && i == 0
 			switch {
-			case t.brace("{") && i == len(words)-1 && (i > 0 || !firstLine):
+			case t.brace("{") && i == len(words)-1 && !isPluginName:
 				depth++
-			case t.brace("}") && i == 0 && !firstLine && len(words) == 1:
+			case t.brace("}") && !firstLine && len(words) == 1:
 				depth--
 			case t.brace("{") || t.brace("}"):
 				return d, fmt.Errorf("line %d: expected { at the end of a line and } on one of its own", t.line)
-			case i > 0 || !firstLine: // any word but the plugin's name
+			case !isPluginName:
 				d.Args = append(d.Args, t.text)
 			}
 		}
@@ -188,8 +189,7 @@ const standardPort = "53"
 // port matches the port of a key, which is a number or an environment variable.
 var port = regexp.MustCompile(`^(\d{1,5}|\{\$\w+\}|\{%\w+%\})$`)
 
-// Port returns the port of the root zone's block as written, or "53". The cluster's clients
-// send their queries there.
+// Port returns the port of the root zone's block as written, or "53". The cluster's clients send their queries there.
 func (f *File) Port() string {
 	for _, b := range f.Blocks {
 		for _, key := range b.Keys {

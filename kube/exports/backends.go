@@ -25,10 +25,10 @@ func checkRoutesAnnotation(export *mcs.ServiceExport, omitted *omissions) {
 	}
 }
 
-// backendSet holds the Services that the cluster's routes name.
+// backendSet holds the Services to which the cluster's routes send traffic. They are published even without a ServiceExport.
 type backendSet struct {
 	mu    sync.Mutex
-	names map[catalog.ServiceName]struct{} // never modified
+	names map[catalog.ServiceName]struct{} // replaced as a whole, so readers need no copy
 	// known is closed when names is first set. It is nil if the source does not wait for that.
 	known chan struct{}
 	once  sync.Once
@@ -65,7 +65,7 @@ func (s *Source) SetBackends(names map[catalog.ServiceName]struct{}) {
 	markMissing := func(from, in map[catalog.ServiceName]struct{}) {
 		for name := range from {
 			if _, ok := in[name]; !ok {
-				s.dirty.service(name)
+				s.dirty.markService(name)
 			}
 		}
 	}
@@ -99,11 +99,11 @@ func optsIn(export any) bool {
 	return export.(*mcs.ServiceExport).Annotations[RoutesAnnotation] == "true"
 }
 
-// ExportsCurrent reports whether the Services and ServiceExports have been listed, and can still
-// be read.
+// ExportsCurrent reports whether the Services and ServiceExports have been listed, and can still be read.
 func (s *Source) ExportsCurrent() bool {
 	_, lacking := s.lacking("serviceexports")
-	return lacking == nil && s.objects.exportsListed() && !slices.ContainsFunc(s.needed, func(c cache.DoneChecker) bool { return !cache.IsDone(c) })
+	unsynced := func(c cache.DoneChecker) bool { return !cache.IsDone(c) }
+	return lacking == nil && s.objects.exportsListed() && !slices.ContainsFunc(s.needed, unsynced)
 }
 
 // deriveBackend returns the set of a Service without a ServiceExport, or nil unless it is built in or a route names it.
@@ -115,11 +115,12 @@ func (w *worker) deriveBackend(name catalog.ServiceName) *catalog.EndpointSet {
 	if in.service == nil {
 		return nil
 	}
-	in.export = &mcs.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name, CreationTimestamp: in.service.CreationTimestamp}}
+	in.export = &mcs.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name,
+		CreationTimestamp: in.service.CreationTimestamp}}
 	set, _ := derive(in)
 	if set != nil {
 		set.Unexported = name != w.builtin
-		set.Properties = nil // they describe a ServiceImport
+		set.Properties = nil // properties are settings for a ServiceImport
 	}
 	return set
 }

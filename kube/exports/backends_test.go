@@ -9,6 +9,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// Neither Service has a ServiceExport at first. Service a is published while a route sends traffic to it (SetBackends), and is
+// marked Unexported unless it also has an export.
 func TestBackendIsPublishedAsUnexportedWhileARouteNamesIt(t *testing.T) {
 	s := sourceWithoutInformers()
 	for _, name := range []string{"a", "b"} {
@@ -24,7 +26,7 @@ func TestBackendIsPublishedAsUnexportedWhileARouteNamesIt(t *testing.T) {
 	}
 	expect := func(when string, want []sentSet) {
 		t.Helper()
-		w.work()
+		w.processDirty()
 		w.publish()
 		var got []sentSet
 		for _, set := range latest.Sets {
@@ -39,25 +41,26 @@ func TestBackendIsPublishedAsUnexportedWhileARouteNamesIt(t *testing.T) {
 	s.SetBackends(map[catalog.ServiceName]struct{}{a: {}, missing: {}})
 	expect("with a route", []sentSet{{Name: "a", Unexported: true, Health: catalog.Healthy}})
 	if !s.Publishable(a) || s.Publishable(missing) || len(s.Exports()) != 0 {
-		t.Errorf("expected only a to be publishable, and no verdict; got publishable %v and %v, and verdicts %v", s.Publishable(a), s.Publishable(missing), s.Exports())
+		t.Errorf("expected only a to be publishable, and no verdict; got publishable %v and %v, and verdicts %v",
+			s.Publishable(a), s.Publishable(missing), s.Exports())
 	}
 	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("a-1", "a", podEndpoint("p1", "10.0.0.1", notReady)))
 	expect("after a health change", []sentSet{{Name: "a", Unexported: true, Health: catalog.Unhealthy}})
 	put(s.objects.exports, s.dirty.serviceHandler(), testExport("a"))
 	expect("with an export", []sentSet{{Name: "a", Health: catalog.Unhealthy}})
-	deleteObject(s.objects.exports, s.dirty.serviceHandler(), testExport("a"), false)
+	deleteObject(s.objects.exports, s.dirty.serviceHandler(), testExport("a"), seenByWatch)
 	expect("after the export is deleted", []sentSet{{Name: "a", Unexported: true, Health: catalog.Unhealthy}})
 
 	published := latest.Sets[0]
 	s.published = func(catalog.ServiceName) *catalog.EndpointSet { return published }
 	s.objects.exportsListed = func() bool { return false }
-	s.dirty.service(a)
+	s.dirty.markService(a)
 	expect("while the exports are unreadable", []sentSet{{Name: "a", Unexported: true, Health: catalog.Unhealthy}})
 	s.SetBackends(nil)
 	expect("after the route is deleted", nil)
 	s.objects.exportsListed = func() bool { return true }
 	s.builtin = catalog.ServiceName{Namespace: "shop", Name: "b"}
-	s.dirty.service(s.builtin)
+	s.dirty.markService(s.builtin)
 	expect("as a Service of federator itself", []sentSet{{Name: "b", Health: catalog.Healthy}})
 }
 

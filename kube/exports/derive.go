@@ -35,12 +35,10 @@ const (
 // Whole is the message of a [Verdict] on an export from which nothing was omitted.
 const Whole = "the Service is exported"
 
-// defaultAffinity is the timeout of a session affinity that names none, in
-// seconds; Kubernetes has the same.
+// defaultAffinity is Kubernetes' default timeout of a session affinity, in seconds.
 const defaultAffinity = 10800
 
-// Verdict is the result of processing one ServiceExport. It determines the export's Valid
-// condition.
+// Verdict is the result of processing one ServiceExport. It determines the export's Valid condition.
 type Verdict struct {
 	// Service is the namespace and name of the export, and of what it exports.
 	Service catalog.ServiceName
@@ -72,7 +70,8 @@ type serviceObjects struct {
 func derive(in serviceObjects) (*catalog.EndpointSet, Verdict) {
 	name := catalog.ServiceName{Namespace: in.export.Namespace, Name: in.export.Name}
 	v := Verdict{Service: name, UID: in.export.UID, Generation: in.export.Generation}
-	if v.Reason, v.Message = invalidReason(name, in.service); v.Reason != "" {
+	v.Reason, v.Message = invalidReason(name, in.service)
+	if v.Reason != "" {
 		return nil, v
 	}
 	set := &catalog.EndpointSet{
@@ -103,9 +102,11 @@ func invalidReason(name catalog.ServiceName, service *corev1.Service) (reason, m
 	case service == nil:
 		return string(mcs.ServiceExportReasonNoService), fmt.Sprintf("there is no Service %s; it is exported as soon as there is one", name)
 	case service.Spec.Type == corev1.ServiceTypeExternalName:
-		return string(mcs.ServiceExportReasonInvalidServiceType), "a Service of type ExternalName has no endpoints; export a Service of type ClusterIP, NodePort or LoadBalancer"
+		return string(mcs.ServiceExportReasonInvalidServiceType),
+			"a Service of type ExternalName has no endpoints; export a Service of type ClusterIP, NodePort or LoadBalancer"
 	case len(service.Spec.Ports) > maxPorts:
-		return ReasonTooManyPorts, fmt.Sprintf("the Service has %d ports, expected at most %d; split it into several Services", len(service.Spec.Ports), maxPorts)
+		return ReasonTooManyPorts,
+			fmt.Sprintf("the Service has %d ports, expected at most %d; split it into several Services", len(service.Spec.Ports), maxPorts)
 	}
 	return "", ""
 }
@@ -135,10 +136,10 @@ func affinityOf(service *corev1.Service) uint32 {
 
 // omissions counts the parts of a valid export that are omitted or changed.
 type omissions struct {
-	names     int // slices with names instead of addresses
-	addresses int // endpoints without a usable address
-	partial   int // endpoints that miss a port of the service
-	total     int // the number of endpoints, if it exceeds the limit
+	fqdnSlices int // slices with names instead of addresses
+	addresses  int // endpoints without a usable address
+	partial    int // endpoints that miss a port of the service
+	total      int // the number of endpoints, if it exceeds the limit
 	// keys are the omitted labels, annotations and identities, each with the reason.
 	keys []string
 	// local is true if the internal traffic policy is Local.
@@ -146,21 +147,22 @@ type omissions struct {
 	protocols int // application protocols of ports that are too long
 }
 
-func (l *omissions) message() string {
+func (o *omissions) message() string {
 	parts := []string{Whole}
 	note := func(n int, format string, args ...any) {
 		if n > 0 {
 			parts = append(parts, fmt.Sprintf(format, args...))
 		}
 	}
-	note(l.names, "%d EndpointSlice(s) of type FQDN are left out: an endpoint needs an address", l.names)
-	note(l.addresses, "%d endpoint(s) are left out: their address is not a routable unicast address", l.addresses)
-	note(l.total, "it has %d endpoints, expected at most %d: those with the highest addresses are left out", l.total, maxEndpoints)
-	note(l.protocols, "%d appProtocol(s) of more than %d bytes are left out", l.protocols, maxProtocol)
-	note(l.partial, "%d endpoint(s) do not listen on every port of the Service", l.partial)
-	note(len(l.keys), "not exported: %s", brief.List(l.keys, maxListedKeys))
-	if l.local {
-		parts = append(parts, "internalTrafficPolicy Local is recorded in the ServiceImports but not enforced: the clusterset IP also routes to endpoints on other nodes")
+	note(o.fqdnSlices, "%d EndpointSlice(s) of type FQDN are left out: an endpoint needs an address", o.fqdnSlices)
+	note(o.addresses, "%d endpoint(s) are left out: their address is not a routable unicast address", o.addresses)
+	note(o.total, "it has %d endpoints, expected at most %d: those with the highest addresses are left out", o.total, maxEndpoints)
+	note(o.protocols, "%d appProtocol(s) of more than %d bytes are left out", o.protocols, maxProtocol)
+	note(o.partial, "%d endpoint(s) do not listen on every port of the Service", o.partial)
+	note(len(o.keys), "not exported: %s", brief.List(o.keys, maxListedKeys))
+	if o.local {
+		parts = append(parts, "internalTrafficPolicy Local is recorded in the ServiceImports but not enforced: "+
+			"the clusterset IP also routes to endpoints on other nodes")
 	}
 	return strings.Join(parts, "; ")
 }

@@ -20,8 +20,6 @@ import (
 
 var t0 = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-func to[T any](v T) *T { return &v }
-
 func testExport(name string) *mcs.ServiceExport {
 	return &mcs.ServiceExport{ObjectMeta: metav1.ObjectMeta{
 		Namespace:         "shop",
@@ -52,9 +50,9 @@ func testSlice(name, service string, endpoints ...discoveryv1.Endpoint) *discove
 			CreationTimestamp: metav1.NewTime(t0),
 		},
 		AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{
-			Name:     to("http"),
-			Port:     to(int32(8080)),
-			Protocol: to(corev1.ProtocolTCP),
+			Name:     new("http"),
+			Port:     new(int32(8080)),
+			Protocol: new(corev1.ProtocolTCP),
 		}},
 		Endpoints: endpoints,
 	}
@@ -104,7 +102,7 @@ func withPorts(ports ...any) func(*discoveryv1.EndpointSlice) {
 	return func(s *discoveryv1.EndpointSlice) {
 		s.Ports = nil
 		for i := 0; i < len(ports); i += 2 {
-			s.Ports = append(s.Ports, discoveryv1.EndpointPort{Name: to(ports[i].(string)), Port: to(int32(ports[i+1].(int)))})
+			s.Ports = append(s.Ports, discoveryv1.EndpointPort{Name: new(ports[i].(string)), Port: new(int32(ports[i+1].(int)))})
 		}
 	}
 }
@@ -126,6 +124,8 @@ func summarize(endpoints []catalog.Endpoint) (out []endpointSummary) {
 
 func zones(node string) string { return map[string]string{"n1": "a", "n2": "b"}[node] }
 
+// derive merges a Service's EndpointSlices into one list. A testSlice has the port http on 8080 unless it is edited.
+// podEndpoint takes the pod's UID, which becomes the ID. Node n1 is in zone a, and n2 in zone b.
 func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 	http := []corev1.ServicePort{{Name: "http", Port: 80}}
 	for name, c := range map[string]struct {
@@ -194,9 +194,9 @@ func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 		"zones are the slice's, else the node's": {
 			ports: http,
 			slices: []*discoveryv1.EndpointSlice{testSlice("s", "web",
-				podEndpoint("p1", "10.0.0.1", func(e *discoveryv1.Endpoint) { e.Zone, e.NodeName = to("west-a"), to("n1") }),
-				podEndpoint("p2", "10.0.0.2", func(e *discoveryv1.Endpoint) { e.NodeName = to("n2") }),
-				podEndpoint("p3", "10.0.0.3", func(e *discoveryv1.Endpoint) { e.NodeName = to("unknown") }))},
+				podEndpoint("p1", "10.0.0.1", func(e *discoveryv1.Endpoint) { e.Zone, e.NodeName = new("west-a"), new("n1") }),
+				podEndpoint("p2", "10.0.0.2", func(e *discoveryv1.Endpoint) { e.NodeName = new("n2") }),
+				podEndpoint("p3", "10.0.0.3", func(e *discoveryv1.Endpoint) { e.NodeName = new("unknown") }))},
 			want: []endpointSummary{
 				{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Zone: "west-a", Ports: map[string]uint16{"http": 8080}},
 				{ID: "p2", Address: "10.0.0.2", Health: catalog.Healthy, Zone: "b", Ports: map[string]uint16{"http": 8080}},
@@ -273,7 +273,7 @@ func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 					zone:    zones,
 				})
 				if diff := cmp.Diff(c.want, summarize(set.Endpoints), cmpopts.EquateEmpty()); diff != "" || !v.Valid || v.Reason != "Valid" {
-					t.Errorf("%s%+v", diff, v)
+					t.Errorf("got the verdict %+v, want a valid one; endpoints (-want +got):\n%s", v, diff)
 				}
 				c.slices = reversed(c.slices) // the order of the slices must not matter
 			}
@@ -288,9 +288,10 @@ func reversed[T any](s []T) (out []T) {
 	return out
 }
 
+// Each case edits a ClusterIP Service with three ports, and makes the matching change to the expected set.
 func TestPropertiesAreDerivedFromTheService(t *testing.T) {
 	ports := []corev1.ServicePort{
-		{Name: "http", Port: 80, Protocol: corev1.ProtocolTCP, AppProtocol: to("kubernetes.io/h2c")},
+		{Name: "http", Port: 80, Protocol: corev1.ProtocolTCP, AppProtocol: new("kubernetes.io/h2c")},
 		{Name: "dns", Port: 53, Protocol: corev1.ProtocolUDP},
 		{Name: "old", Port: 90},
 	}
@@ -302,7 +303,7 @@ func TestPropertiesAreDerivedFromTheService(t *testing.T) {
 			{Name: "old", Number: 90, Protocol: catalog.TCP},
 		},
 	}
-	affine := func(seconds *int32) func(*corev1.Service) {
+	withAffinity := func(seconds *int32) func(*corev1.Service) {
 		return func(s *corev1.Service) {
 			s.Spec.SessionAffinity = corev1.ServiceAffinityClientIP
 			s.Spec.SessionAffinityConfig = &corev1.SessionAffinityConfig{ClientIP: &corev1.ClientIPConfig{TimeoutSeconds: seconds}}
@@ -329,10 +330,10 @@ func TestPropertiesAreDerivedFromTheService(t *testing.T) {
 			edit: func(s *corev1.Service) { s.Spec.ClusterIP, s.Spec.Ports = corev1.ClusterIPNone, nil },
 			want: func(e *catalog.EndpointSet) { e.Headless, e.Ports = true, nil },
 		},
-		"affinity":                 {edit: affine(to(int32(60))), want: func(e *catalog.EndpointSet) { e.AffinitySeconds = 60 }},
-		"default affinity timeout": {edit: affine(nil), want: func(e *catalog.EndpointSet) { e.AffinitySeconds = 10800 }},
+		"affinity":                 {edit: withAffinity(new(int32(60))), want: func(e *catalog.EndpointSet) { e.AffinitySeconds = 60 }},
+		"default affinity timeout": {edit: withAffinity(nil), want: func(e *catalog.EndpointSet) { e.AffinitySeconds = 10800 }},
 		"affinity is limited to a day": {
-			edit: affine(to(int32(1 << 30))),
+			edit: withAffinity(new(int32(1 << 30))),
 			want: func(e *catalog.EndpointSet) { e.AffinitySeconds = 86400 },
 		},
 	} {
@@ -349,7 +350,7 @@ func TestPropertiesAreDerivedFromTheService(t *testing.T) {
 }
 
 func TestHeadlessEndpointsKeepTheirHostnames(t *testing.T) {
-	named := podEndpoint("p1", "10.0.0.1", func(e *discoveryv1.Endpoint) { e.Hostname = to("web-0") })
+	named := podEndpoint("p1", "10.0.0.1", func(e *discoveryv1.Endpoint) { e.Hostname = new("web-0") })
 	in := serviceObjects{
 		cluster: "west",
 		export:  testExport("web"),
@@ -367,6 +368,8 @@ func TestHeadlessEndpointsKeepTheirHostnames(t *testing.T) {
 	}
 }
 
+// A Service that cannot be exported gives an invalid verdict and no set. If only parts are unusable, the export stays valid,
+// and the verdict's message lists them.
 func TestVerdictReportsErrorsAndOmissions(t *testing.T) {
 	many := make([]*discoveryv1.EndpointSlice, 12)
 	for i := range many {
@@ -377,68 +380,69 @@ func TestVerdictReportsErrorsAndOmissions(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		service     *corev1.Service
-		slices      []*discoveryv1.EndpointSlice
-		valid       bool
-		reason      string
-		wantMessage string
-		count       int
+		service       *corev1.Service
+		slices        []*discoveryv1.EndpointSlice
+		valid         bool
+		reason        string
+		wantMessage   string
+		wantEndpoints int
 	}{
-		"no service": {reason: "NoService", wantMessage: "there is no Service shop/web", count: 0},
+		"no service": {reason: "NoService", wantMessage: "there is no Service shop/web", wantEndpoints: 0},
 		"external name": {
-			service:     &corev1.Service{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName}},
-			reason:      "InvalidServiceType",
-			wantMessage: "ExternalName",
-			count:       0,
+			service:       &corev1.Service{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName}},
+			reason:        "InvalidServiceType",
+			wantMessage:   "ExternalName",
+			wantEndpoints: 0,
 		},
 		"many ports": {
-			service:     testService("web", make([]corev1.ServicePort, 129)...),
-			reason:      "TooManyPorts",
-			wantMessage: "129 ports, expected at most 128",
-			count:       0,
+			service:       testService("web", make([]corev1.ServicePort, 129)...),
+			reason:        "TooManyPorts",
+			wantMessage:   "129 ports, expected at most 128",
+			wantEndpoints: 0,
 		},
-		"names": {
+		"an FQDN slice": {
 			service: testService("web"),
 			slices: []*discoveryv1.EndpointSlice{
 				edited(testSlice("s", "web", podEndpoint("p1", "db.example")), func(s *discoveryv1.EndpointSlice) {
 					s.AddressType = discoveryv1.AddressTypeFQDN
 				}), testSlice("t", "web", podEndpoint("p2", "10.0.0.1"))},
-			valid:       true,
-			reason:      "Valid",
-			wantMessage: "FQDN",
-			count:       1,
+			valid:         true,
+			reason:        "Valid",
+			wantMessage:   "FQDN",
+			wantEndpoints: 1,
 		},
-		"addresses": {
-			service:     testService("web"),
-			slices:      []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("a", "0.0.0.0"), podEndpoint("b", "224.0.0.1"), podEndpoint("c", "fd00::1"), podEndpoint("d", "nonsense"), discoveryv1.Endpoint{})},
-			valid:       true,
-			reason:      "Valid",
-			wantMessage: "5 endpoint(s) are left out",
-			count:       0,
+		"invalid addresses": {
+			service: testService("web"),
+			slices: []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("a", "0.0.0.0"), podEndpoint("b", "224.0.0.1"),
+				podEndpoint("c", "fd00::1"), podEndpoint("d", "nonsense"), discoveryv1.Endpoint{})},
+			valid:         true,
+			reason:        "Valid",
+			wantMessage:   "5 endpoint(s) are left out",
+			wantEndpoints: 0,
 		},
 		"an absent port": {
-			service:     testService("web"),
-			slices:      []*discoveryv1.EndpointSlice{edited(testSlice("s", "web", podEndpoint("a", "10.0.0.1")), withPorts("other", 1))},
-			valid:       true,
-			reason:      "Valid",
-			wantMessage: "do not listen on every port",
-			count:       1,
+			service:       testService("web"),
+			slices:        []*discoveryv1.EndpointSlice{edited(testSlice("s", "web", podEndpoint("a", "10.0.0.1")), withPorts("other", 1))},
+			valid:         true,
+			reason:        "Valid",
+			wantMessage:   "do not listen on every port",
+			wantEndpoints: 1,
 		},
-		"too many": {
-			service:     testService("web"),
-			slices:      many,
-			valid:       true,
-			reason:      "Valid",
-			wantMessage: "12000 endpoints, expected at most 10000",
-			count:       10_000,
+		"too many endpoints": {
+			service:       testService("web"),
+			slices:        many,
+			valid:         true,
+			reason:        "Valid",
+			wantMessage:   "12000 endpoints, expected at most 10000",
+			wantEndpoints: 10_000,
 		},
 		"nothing wrong": {
-			service:     testService("web"),
-			slices:      []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("a", "10.0.0.1"))},
-			valid:       true,
-			reason:      "Valid",
-			wantMessage: "is exported",
-			count:       1,
+			service:       testService("web"),
+			slices:        []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("a", "10.0.0.1"))},
+			valid:         true,
+			reason:        "Valid",
+			wantMessage:   "is exported",
+			wantEndpoints: 1,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -447,15 +451,17 @@ func TestVerdictReportsErrorsAndOmissions(t *testing.T) {
 				t.Fatalf("got %+v, want valid=%v %s %q", v, c.valid, c.reason, c.wantMessage)
 			}
 			if v.UID != "export-web" || v.Generation != 3 || v.Service.String() != "shop/web" {
-				t.Errorf("the verdict is about %+v", v)
+				t.Errorf("got %+v, want the UID, generation and name of testExport", v)
 			}
-			if set != nil && len(set.Endpoints) != c.count {
-				t.Errorf("%d endpoints, want %d", len(set.Endpoints), c.count)
+			if set != nil && len(set.Endpoints) != c.wantEndpoints {
+				t.Errorf("%d endpoints, want %d", len(set.Endpoints), c.wantEndpoints)
 			}
 		})
 	}
 }
 
+// Pod CIDRs and internal node addresses are mapped to the node's zone, also from the deprecated label and field. Invalid values
+// are skipped.
 func TestTopologyFromNodes(t *testing.T) {
 	node := func(name, zone string, cidrs ...string) *corev1.Node {
 		return &corev1.Node{
@@ -500,7 +506,7 @@ func TestTopologyFromNodes(t *testing.T) {
 		t.Error(diff)
 	}
 	if p.zone("n1") != "a" || p.zone("old") != "zone-a-1" || p.zone("n5") != "" || p.zone("none") != "" {
-		t.Errorf("zones %v", p.zones)
+		t.Errorf("got the zones %v, want a for n1, zone-a-1 for old, and none for n5 or an unknown node", p.zones)
 	}
 }
 

@@ -12,12 +12,12 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// dirty is the set of services that must be derived again. The order of events does not matter,
-// because derive reads the informers' current caches.
+// dirty is the set of services whose endpoints must be computed again. The informers' handlers add to it, and [Source.Run]
+// takes from it. The order of events does not matter, because Run reads the informers' current caches.
 type dirty struct {
 	mu       sync.Mutex
 	services map[catalog.ServiceName]struct{}
-	nodes    bool
+	nodes    bool // a node's zone or networks changed
 	// wake has a capacity of one, so that marking never blocks.
 	wake chan struct{}
 }
@@ -26,14 +26,14 @@ func newDirty() *dirty {
 	return &dirty{services: map[catalog.ServiceName]struct{}{}, wake: make(chan struct{}, 1)}
 }
 
-func (d *dirty) service(name catalog.ServiceName) {
+func (d *dirty) markService(name catalog.ServiceName) {
 	d.mu.Lock()
 	d.services[name] = struct{}{}
 	d.mu.Unlock()
 	wait.Wake(d.wake)
 }
 
-func (d *dirty) node() {
+func (d *dirty) markNodes() {
 	d.mu.Lock()
 	d.nodes = true
 	d.mu.Unlock()
@@ -52,7 +52,7 @@ func (d *dirty) take() (services map[catalog.ServiceName]struct{}, nodes bool) {
 func (d *dirty) serviceHandler() cache.ResourceEventHandler {
 	mark := func(object any) {
 		if m, err := meta.Accessor(unwrapDeleted(object)); err == nil {
-			d.service(catalog.ServiceName{Namespace: m.GetNamespace(), Name: m.GetName()})
+			d.markService(catalog.ServiceName{Namespace: m.GetNamespace(), Name: m.GetName()})
 		}
 	}
 	return cache.ResourceEventHandlerFuncs{
@@ -67,7 +67,7 @@ func (d *dirty) sliceHandler() cache.ResourceEventHandler {
 	mark := func(object any) {
 		if slice, ok := unwrapDeleted(object).(*discoveryv1.EndpointSlice); ok {
 			if name, ok := serviceOf(slice); ok {
-				d.service(name)
+				d.markService(name)
 			}
 		}
 	}
@@ -81,12 +81,12 @@ func (d *dirty) sliceHandler() cache.ResourceEventHandler {
 // ignores the frequent status updates.
 func (d *dirty) nodeHandler() cache.ResourceEventHandler {
 	return cache.ResourceEventHandlerFuncs{
-		AddFunc: func(any) { d.node() }, DeleteFunc: func(any) { d.node() },
+		AddFunc: func(any) { d.markNodes() }, DeleteFunc: func(any) { d.markNodes() },
 		UpdateFunc: func(old, next any) {
 			a, okA := old.(*corev1.Node)
 			b, okB := next.(*corev1.Node)
 			if !okA || !okB || !topologyOf([]*corev1.Node{a}).equal(topologyOf([]*corev1.Node{b})) {
-				d.node()
+				d.markNodes()
 			}
 		},
 	}

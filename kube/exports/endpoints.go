@@ -37,18 +37,18 @@ func mergeEndpoints(in serviceObjects, set *catalog.EndpointSet, omitted *omissi
 	byAddress := map[netip.Addr]*sliceEndpoint{}
 	for _, slice := range oldestFirst(in.slices) {
 		if slice.AddressType == discoveryv1.AddressTypeFQDN {
-			omitted.names++
+			omitted.fqdnSlices++
 			continue
 		}
 		listens := portNumbersOf(slice.Ports, set.Ports)
 		for i := range slice.Endpoints {
-			f, ok := readEndpoint(&slice.Endpoints[i], slice.AddressType, set.Headless, in.zone)
+			entry, ok := readEndpoint(&slice.Endpoints[i], slice.AddressType, set.Headless, in.zone)
 			if !ok {
 				omitted.addresses++
 				continue
 			}
-			f.listens = listens
-			byAddress[f.endpoint.Address] = merge(byAddress[f.endpoint.Address], f, set.Ports)
+			entry.listens = listens
+			byAddress[entry.endpoint.Address] = merge(byAddress[entry.endpoint.Address], entry, set.Ports)
 		}
 	}
 	endpoints := sortedEndpoints(byAddress, set, omitted)
@@ -61,16 +61,11 @@ func mergeEndpoints(in serviceObjects, set *catalog.EndpointSet, omitted *omissi
 // oldestFirst sorts slices by age, so that a newer slice overrides an older one. This matters
 // briefly when a port changes its number. It drops the slices that federator wrote.
 func oldestFirst(all []*discoveryv1.EndpointSlice) []*discoveryv1.EndpointSlice {
-	own := func(s *discoveryv1.EndpointSlice) bool {
+	imported := func(s *discoveryv1.EndpointSlice) bool {
 		return s.Labels[discoveryv1.LabelManagedBy] == managedByUs || s.Labels[mcs.LabelSourceCluster] != ""
 	}
-	return slices.SortedFunc(func(yield func(*discoveryv1.EndpointSlice) bool) {
-		for _, s := range all {
-			if !own(s) && !yield(s) {
-				return
-			}
-		}
-	}, func(a, b *discoveryv1.EndpointSlice) int {
+	local := slices.DeleteFunc(slices.Clone(all), imported)
+	return slices.SortedFunc(slices.Values(local), func(a, b *discoveryv1.EndpointSlice) int {
 		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
 	})
 }
@@ -86,30 +81,30 @@ func readEndpoint(e *discoveryv1.Endpoint, family discoveryv1.AddressType, headl
 	if err != nil || a.Is4() != (family == discoveryv1.AddressTypeIPv4) || !reachable(a) {
 		return nil, false
 	}
-	f := &sliceEndpoint{endpoint: catalog.Endpoint{Address: a, Weight: 1, Health: healthOf(e.Conditions)}}
+	entry := &sliceEndpoint{endpoint: catalog.Endpoint{Address: a, Weight: 1, Health: healthOf(e.Conditions)}}
 	if ref := e.TargetRef; ref != nil && ref.Kind == "Pod" && isUID(string(ref.UID)) {
-		f.pod = string(ref.UID)
+		entry.pod = string(ref.UID)
 	}
 	if e.Hostname != nil && headless {
-		f.endpoint.Hostname = *e.Hostname
+		entry.endpoint.Hostname = *e.Hostname
 	}
 	switch {
 	case e.Zone != nil:
-		f.endpoint.Zone = podzones.Label(*e.Zone)
+		entry.endpoint.Zone = podzones.Label(*e.Zone)
 	case e.NodeName != nil:
-		f.endpoint.Zone = zone(*e.NodeName)
+		entry.endpoint.Zone = zone(*e.NodeName)
 	}
-	return f, true
+	return entry, true
 }
 
 // isUID reports whether s looks like a UID from an API server. A manually written slice can
 // contain any string. A long or unprintable ID would make the federation reject the whole
 // update, and an IP address could collide with another endpoint's ID.
 func isUID(s string) bool {
-	other := func(c rune) bool {
+	invalid := func(c rune) bool {
 		return (c < '0' || c > '9') && (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && c != '-'
 	}
-	return s != "" && len(s) <= 63 && !strings.ContainsFunc(s, other)
+	return s != "" && len(s) <= 63 && !strings.ContainsFunc(s, invalid)
 }
 
 func reachable(a netip.Addr) bool {
@@ -136,15 +131,15 @@ func healthOf(c discoveryv1.EndpointConditions) catalog.Health {
 // preference ranks the health values when two slices disagree about an address.
 var preference = map[catalog.Health]int{catalog.Healthy: 2, catalog.Draining: 1, catalog.Unhealthy: 0}
 
-// merge combines two entries for one address. old may be nil. If both are the same pod, it has
-// the ports of both, with the newer numbers. If they are different pods, the healthier one
-// wins.
+// merge combines two entries for one address; old may be nil. The healthier entry wins, and the pod UID breaks a tie. If both
+// are the same pod, the result has the ports of both, with the newer numbers.
 func merge(old, next *sliceEndpoint, ports []catalog.Port) *sliceEndpoint {
 	if old == nil {
 		return next
 	}
 	best := next
-	if d := cmp.Or(preference[old.endpoint.Health]-preference[next.endpoint.Health], cmp.Compare(old.pod, next.pod)); d > 0 {
+	oldRank, nextRank := preference[old.endpoint.Health], preference[next.endpoint.Health]
+	if oldRank > nextRank || (oldRank == nextRank && old.pod > next.pod) {
 		best = old
 	}
 	if old.pod == next.pod && old.listens != next.listens {
@@ -155,9 +150,9 @@ func merge(old, next *sliceEndpoint, ports []catalog.Port) *sliceEndpoint {
 	return best
 }
 
-func portNumbersOf(of []discoveryv1.EndpointPort, ports []catalog.Port) *portNumbers {
+func portNumbersOf(slicePorts []discoveryv1.EndpointPort, ports []catalog.Port) *portNumbers {
 	numbers := map[string]uint16{}
-	for _, p := range of {
+	for _, p := range slicePorts {
 		if p.Port == nil || *p.Port < 1 || *p.Port > 65535 {
 			continue
 		}
@@ -188,19 +183,21 @@ func newPortNumbers(numbers map[string]uint16, ports []catalog.Port) *portNumber
 func sortedEndpoints(byAddress map[netip.Addr]*sliceEndpoint, set *catalog.EndpointSet, omitted *omissions) []catalog.Endpoint {
 	order := slices.SortedFunc(maps.Keys(byAddress), netip.Addr.Compare)
 	if len(order) > maxEndpoints {
-		omitted.total, order = len(order), order[:maxEndpoints]
+		omitted.total = len(order)
+		order = order[:maxEndpoints]
 	}
 	taken := make(map[string]bool, len(order))
 	var out []catalog.Endpoint
 	for _, a := range order {
-		f := byAddress[a]
-		e := f.endpoint
-		e.Ports = f.listens.overrides
-		if e.ID = idOf(f.pod, a); taken[e.ID] {
+		entry := byAddress[a]
+		e := entry.endpoint
+		e.Ports = entry.listens.overrides
+		e.ID = idOf(entry.pod, a)
+		if taken[e.ID] {
 			e.ID = a.String()
 		}
 		taken[e.ID] = true
-		if !f.listens.onAll(set.Ports) {
+		if !entry.listens.onAll(set.Ports) {
 			omitted.partial++
 		}
 		out = append(out, e)

@@ -15,10 +15,11 @@ import (
 // IdentitiesAnnotation lists the service accounts that serve an export.
 const IdentitiesAnnotation = kubenames.IdentitiesAnnotation
 
-// identitiesOf reads the annotation. An account of another namespace is left out: the export's
-// mTLS policy would decide who may call that namespace's servers.
+// identitiesOf returns the service accounts in the annotation, each written as NAME, NAMESPACE/NAME or a SPIFFE ID. It omits
+// accounts of other namespaces, because this export's mTLS policy would otherwise decide who may call their servers.
 func identitiesOf(export *mcs.ServiceExport, omitted *omissions) (ids []string) {
-	for id := range strings.FieldsFuncSeq(export.Annotations[IdentitiesAnnotation], func(c rune) bool { return c == ',' || unicode.IsSpace(c) }) {
+	isSeparator := func(c rune) bool { return c == ',' || unicode.IsSpace(c) }
+	for id := range strings.FieldsFuncSeq(export.Annotations[IdentitiesAnnotation], isSeparator) {
 		if !strings.Contains(id, "/") {
 			id = export.Namespace + "/" + id
 		}

@@ -17,10 +17,10 @@ func newMetrics(reg prometheus.Registerer, v *verdicts) (*metrics, error) {
 	if reg == nil {
 		return m, nil
 	}
-	return m, errors.Join(reg.Register(m.endpoints), reg.Register(&exportsCollector{v, prometheus.NewDesc(
-		"federator_kube_exports",
+	desc := prometheus.NewDesc("federator_kube_exports",
 		"This cluster's ServiceExports, by the reason of their Valid condition: Valid, NoService, InvalidServiceType "+
-			"or TooManyPorts.", []string{"reason"}, nil)}))
+			"or TooManyPorts.", []string{"reason"}, nil)
+	return m, errors.Join(reg.Register(m.endpoints), reg.Register(&exportsCollector{verdicts: v, desc: desc}))
 }
 
 // exportsCollector counts the exports at each scrape.

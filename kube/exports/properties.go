@@ -12,15 +12,14 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-const maxListedKeys = 5
+const maxListedKeys = 5 // how many omitted keys the export's status message names
 
 // propertiesOf returns the properties of an export and its Service, or nil if there are none.
 // Keys that other clusters would reject are omitted, and the export stays valid. The objects'
 // own labels and annotations are never exported (KEP-1645).
 func propertiesOf(export *mcs.ServiceExport, service *corev1.Service, omitted *omissions) *catalog.Properties {
 	p := &catalog.Properties{NodeLocal: nodeLocal(service)}
-	// A headless Service without a selector defaults to all IP families, whatever its endpoints
-	// are.
+	// A headless Service without a selector defaults to all IP families, whatever its endpoints are, so ignore those.
 	if service.Spec.ClusterIP != corev1.ClusterIPNone || len(service.Spec.Selector) > 0 {
 		p.IPv4 = slices.Contains(service.Spec.IPFamilies, corev1.IPv4Protocol)
 		p.IPv6 = slices.Contains(service.Spec.IPFamilies, corev1.IPv6Protocol)

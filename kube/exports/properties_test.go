@@ -35,6 +35,8 @@ func deriveWithMetadata(t testing.TB, labels, annotations map[string]string, edi
 	return set.Properties, v.Message
 }
 
+// Only spec.exportedLabels and spec.exportedAnnotations are exported. The fixture also puts labels and annotations on the
+// Service and the ServiceExport themselves.
 func TestKEP1645OnlyExportedLabelsAndAnnotationsAreExported(t *testing.T) {
 	p, message := deriveWithMetadata(t, map[string]string{"team": "checkout"}, map[string]string{"acme.example/notes": "a\nb"})
 	want := &catalog.Properties{Labels: map[string]string{"team": "checkout"}, Annotations: map[string]string{"acme.example/notes": "a\nb"}}
@@ -63,7 +65,9 @@ func TestKEP1645TrafficPoliciesAndIPFamiliesComeFromTheService(t *testing.T) {
 			wantMessage: "internalTrafficPolicy Local is recorded in the ServiceImports but not enforced",
 		},
 		"distribution": {
-			edit:        func(s *corev1.Service) { s.Spec.TrafficDistribution = to(corev1.ServiceTrafficDistributionPreferClose) },
+			edit: func(s *corev1.Service) {
+				s.Spec.TrafficDistribution = new(corev1.ServiceTrafficDistributionPreferClose)
+			},
 			want:        &catalog.Properties{TrafficDistribution: "PreferClose"},
 			wantMessage: "the Service is exported",
 		},
@@ -94,7 +98,7 @@ func TestKEP1645TrafficPoliciesAndIPFamiliesComeFromTheService(t *testing.T) {
 			wantMessage: "the Service is exported",
 		},
 		"an invalid distribution is dropped": {
-			edit:        func(s *corev1.Service) { s.Spec.TrafficDistribution = to("\x1b[2J") },
+			edit:        func(s *corev1.Service) { s.Spec.TrafficDistribution = new("\x1b[2J") },
 			want:        nil,
 			wantMessage: "the Service is exported",
 		},
@@ -116,62 +120,74 @@ func pairs(n, bytes int) map[string]string {
 	return out
 }
 
+// A reserved, invalid or excess key is omitted and named in the message, and the valid keys are kept. pairs takes the number of
+// pairs and the bytes of each.
 func TestInvalidPropertiesAreOmittedAndReported(t *testing.T) {
-	one := func(key, value string) map[string]string { return map[string]string{key: value, "team": "checkout"} }
+	type counts struct{ labels, annotations int }
+	besideValid := func(key, value string) map[string]string { return map[string]string{key: value, "team": "checkout"} }
 	for name, c := range map[string]struct {
 		labels, annotations map[string]string
-		kept                [2]int // the numbers of exported labels and annotations
+		kept                counts
 		wantMessage         string
 	}{
-		"of Kubernetes": {
-			labels:      one("app.kubernetes.io/name", "web"),
-			kept:        [2]int{1, 0},
+		"a key of Kubernetes": {
+			labels:      besideValid("app.kubernetes.io/name", "web"),
+			kept:        counts{labels: 1},
 			wantMessage: `not exported: label "app.kubernetes.io/name" (its domain is reserved)`,
 		},
-		"of kubectl": {
-			annotations: one("kubectl.kubernetes.io/last-applied-configuration", "{}"),
-			kept:        [2]int{0, 1},
+		"a key of kubectl": {
+			annotations: besideValid("kubectl.kubernetes.io/last-applied-configuration", "{}"),
+			kept:        counts{annotations: 1},
 			wantMessage: `annotation "kubectl.kubernetes.io/last-applied-configuration" (its domain is reserved)`,
 		},
-		"of the API": {labels: one("multicluster.kubernetes.io/service-name", "web"), kept: [2]int{1, 0}, wantMessage: "reserved"},
-		"ours": {
-			labels:      one("federator.dev/import", "other"),
-			annotations: one("federator.dev/planned-from", "-"),
-			kept:        [2]int{1, 1},
+		"a key of the MCS API": {
+			labels:      besideValid("multicluster.kubernetes.io/service-name", "web"),
+			kept:        counts{labels: 1},
+			wantMessage: "reserved",
+		},
+		"a key of federator": {
+			labels:      besideValid("federator.dev/import", "other"),
+			annotations: besideValid("federator.dev/planned-from", "-"),
+			kept:        counts{labels: 1, annotations: 1},
 			wantMessage: `label "federator.dev/import" (its domain is reserved), annotation "federator.dev/planned-from"`,
 		},
-		"invalid key": {labels: one("a b", "c"), kept: [2]int{1, 0}, wantMessage: `label "a b" (invalid key`},
+		"invalid key": {labels: besideValid("a b", "c"), kept: counts{labels: 1}, wantMessage: `label "a b" (invalid key`},
 		"invalid value": {
-			labels:      one("key", "a b"),
-			kept:        [2]int{1, 0},
+			labels:      besideValid("key", "a b"),
+			kept:        counts{labels: 1},
 			wantMessage: `label "key" (its value is not a valid label value`,
 		},
 		"a long annotation": {
-			annotations: one("key", strings.Repeat("v", 2049)),
-			kept:        [2]int{0, 1},
+			annotations: besideValid("key", strings.Repeat("v", 2049)),
+			kept:        counts{annotations: 1},
 			wantMessage: `annotation "key" (its value has 2049 bytes`,
 		},
-		"an escape in it":  {annotations: one("key", "\x1b[2J"), kept: [2]int{0, 1}, wantMessage: "control characters"},
-		"an escape as key": {labels: one("\x1b[2J", "v"), kept: [2]int{1, 0}, wantMessage: `label "\x1b[2J" (invalid key`},
+		"an escape as value": {annotations: besideValid("key", "\x1b[2J"), kept: counts{annotations: 1}, wantMessage: "control characters"},
+		"an escape as key":   {labels: besideValid("\x1b[2J", "v"), kept: counts{labels: 1}, wantMessage: `label "\x1b[2J" (invalid key`},
 		"too many": {
 			labels:      pairs(40, 5),
 			annotations: pairs(33, 5),
-			kept:        [2]int{32, 32},
-			wantMessage: `label "k32" (there are more than 32), label "k33" (there are more than 32), label "k34" (there are more than 32), label "k35" (there are more than 32), label "k36" (there are more than 32) and 4 more`,
+			kept:        counts{labels: 32, annotations: 32},
+			wantMessage: `label "k32" (there are more than 32), label "k33" (there are more than 32), ` +
+				`label "k34" (there are more than 32), label "k35" (there are more than 32), ` +
+				`label "k36" (there are more than 32) and 4 more`,
 		},
 		"too large": {
 			annotations: pairs(6, 2000),
-			kept:        [2]int{0, 4},
+			kept:        counts{annotations: 4},
 			wantMessage: `annotation "k04" (the total size exceeds 8192 bytes)`,
 		},
 	} {
 		p, message := deriveWithMetadata(t, c.labels, c.annotations)
-		if kept := [2]int{len(p.Labels), len(p.Annotations)}; kept != c.kept || !strings.Contains(message, c.wantMessage) {
+		kept := counts{labels: len(p.Labels), annotations: len(p.Annotations)}
+		if kept != c.kept || !strings.Contains(message, c.wantMessage) {
 			t.Errorf("%s: expected %v carried over and %q, found %v and %q", name, c.kept, c.wantMessage, kept, message)
 		}
 	}
 }
 
+// Whatever random labels and annotations an export has, those that are kept pass the API server's validation in an importing
+// cluster.
 func TestExportedPropertiesAreValidInKubernetes(t *testing.T) {
 	text := rapid.StringMatching(`[-a-zA-Z0-9_./ é<]{0,70}`)
 	rapid.Check(t, func(rt *rapid.T) {

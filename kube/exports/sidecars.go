@@ -15,8 +15,9 @@ import (
 // must not claim the sidecar of another namespace's pod.
 const byAddress = "federator.dev/address"
 
+// sidecars finds the exported endpoints whose pods have a transparent sidecar, so that their callers use mTLS.
 type sidecars struct {
-	of     func(*corev1.Pod) (has bool, excluded []uint16)
+	of     func(*corev1.Pod) (has bool, excluded []uint16) // excluded are the ports that the sidecar does not capture
 	pods   cache.Indexer
 	listed cache.InformerSynced
 }
@@ -28,7 +29,7 @@ func (s *Source) watchSidecars(o Options, endpointSlices cache.SharedIndexInform
 			return err
 		}
 	}
-	mark := func(pod any) {
+	markServicesOf := func(pod any) {
 		keys, _ := indexAddresses(unwrapDeleted(pod))
 		for _, key := range keys {
 			found, _ := s.objects.slices.ByIndex(byAddress, key) // fails only for an unknown index
@@ -38,8 +39,8 @@ func (s *Source) watchSidecars(o Options, endpointSlices cache.SharedIndexInform
 		}
 	}
 	registration, err := pods.AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc: mark, DeleteFunc: mark,
-		UpdateFunc: func(_, next any) { mark(next) },
+		AddFunc: markServicesOf, DeleteFunc: markServicesOf,
+		UpdateFunc: func(_, next any) { markServicesOf(next) },
 	})
 	if err != nil {
 		return err
@@ -76,25 +77,25 @@ func indexAddresses(object any) (keys []string, _ error) {
 // An endpoint whose pod is not known keeps its published mark. Its callers would otherwise fall back to plaintext
 // while the pods cannot be listed, and between the deletion of a pod and that of its endpoint.
 func (s *sidecars) marker(namespace string, published *catalog.EndpointSet) func(*catalog.Endpoint, *sliceEndpoint) string {
-	before := map[string]string{}
+	publishedMarks := map[string]string{}
 	if published != nil {
 		for _, e := range published.Endpoints {
-			before[e.ID] = e.Sidecar
+			publishedMarks[e.ID] = e.Sidecar
 		}
 	}
 	return func(e *catalog.Endpoint, from *sliceEndpoint) string {
 		pod := s.podOf(namespace, e.Address, from.pod)
 		if pod == nil {
 			if from.pod != "" || !s.listed() {
-				return before[e.ID]
+				return publishedMarks[e.ID]
 			}
 			return ""
 		}
-		has, excluded := s.of(pod)
+		captured, excluded := s.of(pod)
 		for _, number := range from.listens.numbers {
-			has = has && !slices.Contains(excluded, number)
+			captured = captured && !slices.Contains(excluded, number)
 		}
-		if !has {
+		if !captured {
 			return ""
 		}
 		return pod.Spec.ServiceAccountName

@@ -50,8 +50,7 @@ type Options struct {
 	Link Link
 	// Name is the cluster's name in the federation.
 	Name string
-	// Published is used in place of the ServiceExports while those cannot be read. It may be
-	// nil.
+	// Published is used in place of the ServiceExports while those cannot be read. It may be nil.
 	Published Published
 	// AwaitBackends delays the first update until [Source.SetBackends] is called, so that a
 	// restart does not withdraw the backends of routes.
@@ -73,8 +72,7 @@ type Published interface {
 	PublishedOf(catalog.ServiceName) *catalog.EndpointSet
 }
 
-// Source is a Kubernetes cluster as a source of services. It implements
-// [source.Source].
+// Source is a Kubernetes cluster as a source of services. It implements [source.Source].
 type Source struct {
 	name     string
 	link     Link
@@ -89,7 +87,7 @@ type Source struct {
 	// needed are the handlers of Services and EndpointSlices, which must sync before the first update. The rest are optional.
 	needed, optional []cache.DoneChecker
 	published        func(catalog.ServiceName) *catalog.EndpointSet
-	lacking          func(resource string) (since time.Time, err error)
+	lacking          func(resource string) (since time.Time, err error) // why a resource is unreadable
 }
 
 var _ source.Source = (*Source)(nil)
@@ -133,18 +131,20 @@ func New(o Options) (*Source, error) {
 	if err := slices.AddIndexers(cache.Indexers{byService: indexSlice}); err != nil {
 		return nil, err
 	}
-	s.objects = objects{exports: exports.GetStore(), services: services.GetStore(), nodes: nodes.GetStore(), slices: slices.GetIndexer(), exportsListed: exports.HasSynced, nodesListed: nodes.HasSynced}
-	for _, one := range []struct {
+	s.objects = objects{exports: exports.GetStore(), services: services.GetStore(), nodes: nodes.GetStore(),
+		slices: slices.GetIndexer(), exportsListed: exports.HasSynced, nodesListed: nodes.HasSynced}
+	for _, watched := range []struct {
 		informer cache.SharedIndexInformer
 		handler  cache.ResourceEventHandler
 	}{
-		{exports, s.dirty.serviceHandler()}, {services, s.dirty.serviceHandler()}, {nodes, s.dirty.nodeHandler()}, {slices, s.dirty.sliceHandler()},
+		{exports, s.dirty.serviceHandler()}, {services, s.dirty.serviceHandler()},
+		{nodes, s.dirty.nodeHandler()}, {slices, s.dirty.sliceHandler()},
 	} {
-		registration, err := one.informer.AddEventHandler(one.handler)
+		registration, err := watched.informer.AddEventHandler(watched.handler)
 		if err != nil {
 			return nil, err
 		}
-		if one.informer == nodes || one.informer == exports {
+		if watched.informer == nodes || watched.informer == exports {
 			s.optional = append(s.optional, registration.HasSyncedChecker())
 		} else {
 			s.needed = append(s.needed, registration.HasSyncedChecker())
@@ -168,8 +168,7 @@ func indexSlice(object any) ([]string, error) {
 	return []string{name.String()}, nil
 }
 
-// Exports returns the verdicts on all ServiceExports, sorted by service. It is complete after
-// the first update.
+// Exports returns the verdicts on all ServiceExports, sorted by service. It is complete after the first update.
 func (s *Source) Exports() []Verdict { return s.verdicts.list() }
 
 // Verdict returns the verdict on a service's ServiceExport, or false if there is none.
@@ -188,12 +187,10 @@ func (s *Source) Zones() map[string]int {
 	return counts
 }
 
-// Turned returns the services whose verdicts changed or were deleted since the last call. It
-// supports only one caller.
+// Turned returns the services whose verdicts changed or were deleted since the last call. It supports only one caller.
 func (s *Source) Turned() map[catalog.ServiceName]struct{} { return s.verdicts.takeUpdated() }
 
-// Changed returns a channel that is closed when [Source.Exports] next changes. Call it before
-// Exports.
+// Changed returns a channel that is closed when [Source.Exports] next changes. Call it before Exports.
 func (s *Source) Changed() <-chan struct{} { return s.verdicts.next() }
 
 // Run implements [source.Source]. It sends no update until the informers have synced, except
@@ -201,31 +198,31 @@ func (s *Source) Changed() <-chan struct{} { return s.verdicts.next() }
 func (s *Source) Run(ctx context.Context, out func(source.Update)) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	complete := make(chan struct{})
+	synced := make(chan struct{})
 	wg.Go(func() {
 		if s.waitForSync(ctx) {
-			close(complete)
+			close(synced)
 		}
 	})
 	w := newWorker(s, out)
 	defer w.batchTimer.Stop()
-	lacking := time.NewTicker(recheckInterval)
-	defer lacking.Stop()
+	recheck := time.NewTicker(recheckInterval)
+	defer recheck.Stop()
 	for {
 		changed := s.link.Changed()
 		w.checkConnection()
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-complete:
-			complete = nil
+		case <-synced:
+			synced = nil
 			w.begin()
 		case <-changed:
 		case <-s.dirty.wake:
-			w.work()
+			w.processDirty()
 		case <-w.batchTimer.C:
 			w.publish()
-		case <-lacking.C:
+		case <-recheck.C:
 			w.recheck()
 		}
 	}
@@ -237,15 +234,15 @@ func (s *Source) waitForSync(ctx context.Context) bool {
 	if !allSynced(ctx, s.needed) || !s.backends.await(ctx) {
 		return false
 	}
-	soon, cancel := context.WithTimeout(ctx, optionalSyncTimeout)
+	limited, cancel := context.WithTimeout(ctx, optionalSyncTimeout)
 	defer cancel()
-	return allSynced(soon, s.optional) || ctx.Err() == nil
+	return allSynced(limited, s.optional) || ctx.Err() == nil
 }
 
 func allSynced(ctx context.Context, handlers []cache.DoneChecker) bool {
-	for _, one := range handlers {
+	for _, handler := range handlers {
 		select {
-		case <-one.Done():
+		case <-handler.Done():
 		case <-ctx.Done():
 			return false
 		}

@@ -41,17 +41,17 @@ type sourceFixture struct {
 func newSourceFixture(t *testing.T, change ...func(*Options)) (*sourceFixture, func()) {
 	t.Helper()
 	core, custom := corefake.NewSimpleClientset(), mcsfake.NewSimpleClientset()
-	p := &sourceFixture{
+	src := &sourceFixture{
 		cluster: &kube.Cluster{Core: core, MCS: custom}, custom: custom,
 		link: newFakeLink(), metrics: prometheus.NewRegistry(), updates: make(chan source.Update, 64),
 	}
-	p.cluster.CoreInformers, p.cluster.MCSInformers = kube.Informers(core, custom)
+	src.cluster.CoreInformers, src.cluster.MCSInformers = kube.Informers(core, custom)
 	var err error
-	o := Options{Cluster: p.cluster, Link: p.link, Name: "west", Log: slog.New(slog.DiscardHandler), Metrics: p.metrics}
+	o := Options{Cluster: src.cluster, Link: src.link, Name: "west", Log: slog.New(slog.DiscardHandler), Metrics: src.metrics}
 	for _, f := range change {
 		f(&o)
 	}
-	p.Source, err = New(o)
+	src.Source, err = New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,20 +59,20 @@ func newSourceFixture(t *testing.T, change ...func(*Options)) (*sourceFixture, f
 	var wg sync.WaitGroup
 	t.Cleanup(func() { cancel(); wg.Wait() })
 	wg.Go(func() {
-		if err := p.Run(ctx, func(u source.Update) { p.updates <- u }); err != nil {
+		if err := src.Run(ctx, func(u source.Update) { src.updates <- u }); err != nil {
 			t.Errorf("Run: %v", err)
 		}
 	})
-	return p, func() { wg.Go(func() { p.cluster.Run(ctx.Done()) }) }
+	return src, func() { wg.Go(func() { src.cluster.Run(ctx.Done()) }) }
 }
 
-// until waits for an update that satisfies a condition.
-func (p *sourceFixture) until(t *testing.T, what string, is func(source.Update) bool) source.Update {
+// awaitUpdate waits for an update that satisfies a condition.
+func (src *sourceFixture) awaitUpdate(t *testing.T, what string, is func(source.Update) bool) source.Update {
 	t.Helper()
 	deadline := time.After(time.Minute)
 	for {
 		select {
-		case u := <-p.updates:
+		case u := <-src.updates:
 			if is(u) {
 				return u
 			}
@@ -82,17 +82,17 @@ func (p *sourceFixture) until(t *testing.T, what string, is func(source.Update) 
 	}
 }
 
-// watched waits until the exports are watched. Unlike an API server, the fake client loses objects that are created between
-// a list and the next watch.
-func (p *sourceFixture) watched(t *testing.T) {
+// awaitExportWatch waits until the exports are watched. Unlike an API server, the fake client loses objects that are created
+// between a list and the next watch.
+func (src *sourceFixture) awaitExportWatch(t *testing.T) {
 	t.Helper()
 	await.True(t, time.Minute, "a watch of the exports", func() bool {
-		return slices.ContainsFunc(p.custom.Actions(), func(a clienttesting.Action) bool { return a.Matches("watch", "serviceexports") })
+		return slices.ContainsFunc(src.custom.Actions(), func(a clienttesting.Action) bool { return a.Matches("watch", "serviceexports") })
 	})
 }
 
-// receive waits for a change of the verdicts.
-func receive(t *testing.T, changed <-chan struct{}) {
+// awaitVerdictChange waits for a change of the verdicts.
+func awaitVerdictChange(t *testing.T, changed <-chan struct{}) {
 	t.Helper()
 	select {
 	case <-changed:
@@ -101,16 +101,17 @@ func receive(t *testing.T, changed <-chan struct{}) {
 	}
 }
 
+// Before its informers have synced, the source sends only connection errors. Afterwards it sends exactly one update.
 func TestSourceWaitsForInformerSync(t *testing.T) {
-	p, start := newSourceFixture(t)
-	away := errors.New("the API server knows no serviceexports")
-	p.link.set(t0, away)
-	p.until(t, "the error is reported", func(u source.Update) bool { return u.Err == away && u.StaleSince.Equal(t0) })
-	p.link.set(time.Time{}, nil)
-	start()
-	u := p.until(t, "there is nothing", func(u source.Update) bool { return u.Err == nil })
-	if len(u.Sets) != 0 || len(p.updates) != 0 {
-		t.Errorf("expected one update without sets, found %+v, and %d more", u, len(p.updates))
+	src, startInformers := newSourceFixture(t)
+	errOutage := errors.New("the API server knows no serviceexports")
+	src.link.set(t0, errOutage)
+	src.awaitUpdate(t, "the error is reported", func(u source.Update) bool { return u.Err == errOutage && u.StaleSince.Equal(t0) })
+	src.link.set(time.Time{}, nil)
+	startInformers()
+	u := src.awaitUpdate(t, "the empty cluster is published", func(u source.Update) bool { return u.Err == nil })
+	if len(u.Sets) != 0 || len(src.updates) != 0 {
+		t.Errorf("expected one update without sets, found %+v, and %d more", u, len(src.updates))
 	}
 }
 
@@ -119,68 +120,70 @@ func TestSourceWaitsForInformerSync(t *testing.T) {
 func TestSourcePublishesDespiteUnreadableNodes(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	p, start := newSourceFixture(t)
+	src, startInformers := newSourceFixture(t)
 	var granted atomic.Bool
-	p.cluster.Core.(*corefake.Clientset).PrependReactor("list", "nodes", func(clienttesting.Action) (bool, runtime.Object, error) {
+	src.cluster.Core.(*corefake.Clientset).PrependReactor("list", "nodes", func(clienttesting.Action) (bool, runtime.Object, error) {
 		refuse := !granted.Load() // if false, the fake client ignores this error and lists the nodes
-		return refuse, nil, apierrors.NewForbidden(corev1.Resource("nodes"), "", errors.New("a right is missing"))
+		return refuse, nil, apierrors.NewForbidden(corev1.Resource("nodes"), "", errors.New("a permission is missing"))
 	})
 	ctx := t.Context()
-	_, err := p.cluster.MCS.MulticlusterV1beta1().ServiceExports("shop").Create(ctx, testExport("web"), metav1.CreateOptions{})
+	_, err := src.cluster.MCS.MulticlusterV1beta1().ServiceExports("shop").Create(ctx, testExport("web"), metav1.CreateOptions{})
 	must.OK(t, err)
-	_, err = p.cluster.Core.CoreV1().Services("shop").Create(ctx, testService("web"), metav1.CreateOptions{})
+	_, err = src.cluster.Core.CoreV1().Services("shop").Create(ctx, testService("web"), metav1.CreateOptions{})
 	must.OK(t, err)
-	start()
-	u := p.until(t, "the service is exported", func(u source.Update) bool { return len(u.Sets) == 1 })
+	startInformers()
+	u := src.awaitUpdate(t, "the service is exported", func(u source.Update) bool { return len(u.Sets) == 1 })
 	if !u.Unplaced {
 		t.Errorf("expected the networks to be unknown, found %v", u.Prefixes)
 	}
 	granted.Store(true)
-	p.until(t, "the networks are known", func(u source.Update) bool { return len(u.Sets) == 1 && !u.Unplaced })
+	src.awaitUpdate(t, "the networks are known", func(u source.Update) bool { return len(u.Sets) == 1 && !u.Unplaced })
 }
 
+// The source follows one service through its life: an export without a Service, the Service and a pod, the pod's termination, a
+// slice that moves to another Service, and the deletions.
 func TestSourceFollowsExportHealthChangeAndWithdrawal(t *testing.T) {
-	p, start := newSourceFixture(t)
-	start()
-	p.until(t, "there is nothing", func(u source.Update) bool { return true })
-	p.watched(t)
+	src, startInformers := newSourceFixture(t)
+	startInformers()
+	src.awaitUpdate(t, "the empty cluster is published", func(u source.Update) bool { return true })
+	src.awaitExportWatch(t)
 	ctx := t.Context()
-	exports := p.cluster.MCS.MulticlusterV1beta1().ServiceExports("shop")
-	services := p.cluster.Core.CoreV1().Services("shop")
-	endpoints := p.cluster.Core.DiscoveryV1().EndpointSlices("shop")
+	exports := src.cluster.MCS.MulticlusterV1beta1().ServiceExports("shop")
+	services := src.cluster.Core.CoreV1().Services("shop")
+	endpoints := src.cluster.Core.DiscoveryV1().EndpointSlices("shop")
 
-	changed := p.Changed()
+	changed := src.Changed()
 	_, err := exports.Create(ctx, testExport("web"), metav1.CreateOptions{})
 	must.OK(t, err)
-	receive(t, changed)
-	if v := p.Exports(); len(v) != 1 || v[0].Valid || v[0].Reason != "NoService" {
+	awaitVerdictChange(t, changed)
+	if v := src.Exports(); len(v) != 1 || v[0].Valid || v[0].Reason != "NoService" {
 		t.Fatalf("expected one invalid verdict with the reason NoService, found %+v", v)
 	}
-	if v, ok := p.Verdict(catalog.ServiceName{Namespace: "shop", Name: "web"}); !ok || v.Reason != "NoService" {
+	if v, ok := src.Verdict(catalog.ServiceName{Namespace: "shop", Name: "web"}); !ok || v.Reason != "NoService" {
 		t.Fatalf("expected the reason NoService, found %+v", v)
 	}
 	_, err = services.Create(ctx, testService("web"), metav1.CreateOptions{})
 	must.OK(t, err)
 	_, err = endpoints.Create(ctx, testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1")), metav1.CreateOptions{})
 	must.OK(t, err)
-	p.until(t, "the service has an endpoint", func(u source.Update) bool { return len(u.Sets) == 1 && len(u.Sets[0].Endpoints) == 1 })
-	if families, err := p.metrics.Gather(); err != nil || len(families) != 2 {
+	src.awaitUpdate(t, "the service has an endpoint", func(u source.Update) bool { return len(u.Sets) == 1 && len(u.Sets[0].Endpoints) == 1 })
+	if families, err := src.metrics.Gather(); err != nil || len(families) != 2 {
 		t.Errorf("expected two metrics, found %v, %v", families, err)
 	}
 
 	_, err = endpoints.Update(ctx, testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1", terminatingButServing)),
 		metav1.UpdateOptions{})
 	must.OK(t, err)
-	p.until(t, "the endpoint drains", func(u source.Update) bool {
+	src.awaitUpdate(t, "the endpoint drains", func(u source.Update) bool {
 		return len(u.Sets) == 1 && u.Sets[0].Endpoints[0].Health == catalog.Draining
 	})
 	_, err = endpoints.Update(ctx, testSlice("web-1", "elsewhere", podEndpoint("p1", "10.0.0.1")), metav1.UpdateOptions{})
 	must.OK(t, err)
-	p.until(t, "the slice has left the service", func(u source.Update) bool { return len(u.Sets) == 1 && len(u.Sets[0].Endpoints) == 0 })
+	src.awaitUpdate(t, "the slice has left the service", func(u source.Update) bool { return len(u.Sets) == 1 && len(u.Sets[0].Endpoints) == 0 })
 	must.OK(t, services.Delete(ctx, "web", metav1.DeleteOptions{}))
-	p.until(t, "the service is gone", func(u source.Update) bool { return len(u.Sets) == 0 && u.Err == nil })
+	src.awaitUpdate(t, "the service is gone", func(u source.Update) bool { return len(u.Sets) == 0 && u.Err == nil })
 	must.OK(t, exports.Delete(ctx, "web", metav1.DeleteOptions{}))
-	for changed := p.Changed(); len(p.Exports()) > 0; changed = p.Changed() {
-		receive(t, changed)
+	for changed := src.Changed(); len(src.Exports()) > 0; changed = src.Changed() {
+		awaitVerdictChange(t, changed)
 	}
 }

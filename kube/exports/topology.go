@@ -15,7 +15,7 @@ import (
 // maxPrefixes limits the client networks of a cluster. The region's Raft state has the same limit.
 const maxPrefixes = 4096
 
-// topology holds the zones and client networks of the nodes.
+// topology holds the nodes' zones, and the networks from which a replica tells the zone of a client by its address.
 type topology struct {
 	zones    map[string]string // by node
 	prefixes []catalog.ClientPrefix
@@ -52,7 +52,7 @@ func topologyOf(nodes []*corev1.Node) topology {
 	return p
 }
 
-// networks maps a prefix to its zone, or to "".
+// networks maps a prefix to its zone, or to "" if it has no single zone.
 type networks map[netip.Prefix]string
 
 func (all networks) claim(zone string, prefixes ...netip.Prefix) {

@@ -52,28 +52,27 @@ func (w *worker) unlisted() (since time.Time, why string) {
 	return time.Time{}, ""
 }
 
-// recheck derives all Services while the exports are unreadable, because the published set
-// may have been unknown on the previous pass. It also sends an update when a kind becomes
-// readable or unreadable.
+// recheck runs periodically. While the exports are unreadable it derives all Services again, because the replica may only now
+// have learned which ones it published. It also sends an update when exports or nodes become readable or unreadable.
 func (w *worker) recheck() {
 	switch {
 	case !w.begun:
 		return
 	case !w.objects.exportsListed():
 		w.mark(w.objects.services.List())
-		w.work()
+		w.processDirty()
 	case !w.listed: // the exports have just become readable
 		w.mark(w.objects.exports.List())
 		for _, set := range w.sent { // their exports may have been deleted meanwhile
-			w.dirty.service(set.Service)
+			w.dirty.markService(set.Service)
 		}
-		w.work()
+		w.processDirty()
 		w.listed = true // from now on, a service without an export is withdrawn
 		w.publish()
 		return
 	}
-	nodesChanged := w.sentWithoutNodes == w.objects.nodesListed()
-	if _, why := w.unlisted(); why != w.unlistedReason || nodesChanged {
+	nodesMissing := !w.objects.nodesListed()
+	if _, why := w.unlisted(); why != w.unlistedReason || nodesMissing != w.sentWithoutNodes {
 		w.scheduleBatch()
 	}
 }
@@ -81,7 +80,7 @@ func (w *worker) recheck() {
 func (w *worker) mark(all []any) {
 	for _, object := range all {
 		if m, err := meta.Accessor(object); err == nil {
-			w.dirty.service(catalog.ServiceName{Namespace: m.GetNamespace(), Name: m.GetName()})
+			w.dirty.markService(catalog.ServiceName{Namespace: m.GetNamespace(), Name: m.GetName()})
 		}
 	}
 }

@@ -27,7 +27,8 @@ func (p publishedBefore) PublishedOf(name catalog.ServiceName) *catalog.Endpoint
 	return p[name.Name]
 }
 
-// The source may not list ServiceExports at first. Two services are published, and one of them is no longer exported.
+// The source may not list ServiceExports at first. It keeps updating web and old, which it published earlier, and does not
+// publish private. Once it may list them, it withdraws old, which has no export.
 func TestSourceFollowsPublishedServicesWhenExportsAreUnreadable(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -36,32 +37,32 @@ func TestSourceFollowsPublishedServicesWhenExportsAreUnreadable(t *testing.T) {
 		in := serviceObjects{cluster: "west", export: testExport(name), service: testService(name), zone: zones}
 		published[name], _ = derive(in)
 	}
-	p, start := newSourceFixture(t, func(o *Options) { o.Published = published })
+	src, start := newSourceFixture(t, func(o *Options) { o.Published = published })
 	var granted atomic.Bool
-	p.custom.PrependReactor("list", "serviceexports", func(clienttesting.Action) (bool, runtime.Object, error) {
-		return !granted.Load(), nil, apierrors.NewForbidden(mcs.Resource("serviceexports"), "", errors.New("a right is missing"))
+	src.custom.PrependReactor("list", "serviceexports", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return !granted.Load(), nil, apierrors.NewForbidden(mcs.Resource("serviceexports"), "", errors.New("a permission is missing"))
 	})
 	ctx := t.Context()
 	for _, name := range []string{"web", "old", "private"} {
-		_, err := p.cluster.Core.CoreV1().Services("shop").Create(ctx, testService(name), metav1.CreateOptions{})
+		_, err := src.cluster.Core.CoreV1().Services("shop").Create(ctx, testService(name), metav1.CreateOptions{})
 		must.OK(t, err)
-		_, err = p.cluster.Core.DiscoveryV1().EndpointSlices("shop").Create(ctx,
+		_, err = src.cluster.Core.DiscoveryV1().EndpointSlices("shop").Create(ctx,
 			testSlice(name+"-1", name, podEndpoint("p1", "10.0.0.1")), metav1.CreateOptions{})
 		must.OK(t, err)
 	}
-	_, err := p.cluster.MCS.MulticlusterV1beta1().ServiceExports("shop").Create(ctx, testExport("web"), metav1.CreateOptions{})
+	_, err := src.cluster.MCS.MulticlusterV1beta1().ServiceExports("shop").Create(ctx, testExport("web"), metav1.CreateOptions{})
 	must.OK(t, err)
 	start()
-	u := p.until(t, "the published services are followed", func(u source.Update) bool { return len(u.Sets) == 2 })
+	u := src.awaitUpdate(t, "the published services are followed", func(u source.Update) bool { return len(u.Sets) == 2 })
 	if !strings.Contains(u.Unlisted, "ServiceExports") || u.Err != nil {
 		t.Errorf("expected a report of the unreadable exports, found %q, %v", u.Unlisted, u.Err)
 	}
-	slices := p.cluster.Core.DiscoveryV1().EndpointSlices("shop")
+	slices := src.cluster.Core.DiscoveryV1().EndpointSlices("shop")
 	dead := testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1"))
 	dead.Endpoints[0].Conditions.Ready = new(false)
 	_, err = slices.Update(ctx, dead, metav1.UpdateOptions{})
 	must.OK(t, err)
-	u = p.until(t, "the endpoint is dead", func(u source.Update) bool {
+	u = src.awaitUpdate(t, "the endpoint is dead", func(u source.Update) bool {
 		at, ok := source.Find(u.Sets, catalog.ServiceName{Namespace: "shop", Name: "web"})
 		return ok && len(u.Sets[at].Endpoints) == 1 && u.Sets[at].Endpoints[0].Health == catalog.Unhealthy
 	})
@@ -69,9 +70,10 @@ func TestSourceFollowsPublishedServicesWhenExportsAreUnreadable(t *testing.T) {
 		t.Errorf("expected the endpoints and what is lacking, found %+v", u)
 	}
 	granted.Store(true)
-	p.until(t, "only what is exported is left", func(u source.Update) bool { return u.Unlisted == "" && len(u.Sets) == 1 })
+	src.awaitUpdate(t, "only what is exported is left", func(u source.Update) bool { return u.Unlisted == "" && len(u.Sets) == 1 })
 }
 
+// While ServiceExports are unreadable, exportOf rebuilds one from the published set. That export must give the same set again.
 func TestExportIsReconstructedFromPublishedSet(t *testing.T) {
 	export, service := testExport("web"), testService("web")
 	export.Spec.ExportedLabels = map[string]string{"team": "checkout"}

@@ -8,25 +8,24 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// verdicts holds the verdict on every export, and signals changes to the writer of the
-// conditions.
+// verdicts records whether each ServiceExport is valid, and signals changes, so that package imports can update its status.
 type verdicts struct {
 	mu      sync.Mutex
 	all     map[catalog.ServiceName]Verdict
 	updated map[catalog.ServiceName]struct{} // the services that changed since the last call of Source.Turned
-	changed chan struct{}
+	changed chan struct{}                    // closed and replaced at each change
 }
 
 func newVerdicts() *verdicts {
 	return &verdicts{all: map[catalog.ServiceName]Verdict{}, updated: map[catalog.ServiceName]struct{}{}, changed: make(chan struct{})}
 }
 
-func (v *verdicts) put(one Verdict) {
+func (v *verdicts) put(verdict Verdict) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.all[one.Service] != one {
-		v.all[one.Service] = one
-		v.signal(one.Service)
+	if v.all[verdict.Service] != verdict {
+		v.all[verdict.Service] = verdict
+		v.signal(verdict.Service)
 	}
 }
 
@@ -48,16 +47,16 @@ func (v *verdicts) signal(name catalog.ServiceName) {
 func (v *verdicts) get(name catalog.ServiceName) (Verdict, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	one, ok := v.all[name]
-	return one, ok
+	verdict, ok := v.all[name]
+	return verdict, ok
 }
 
 func (v *verdicts) takeUpdated() map[catalog.ServiceName]struct{} {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	turned := v.updated
+	names := v.updated
 	v.updated = map[catalog.ServiceName]struct{}{}
-	return turned
+	return names
 }
 
 func (v *verdicts) list() []Verdict {
@@ -76,8 +75,8 @@ func (v *verdicts) counts() map[string]int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	n := map[string]int{}
-	for _, one := range v.all {
-		n[one.Reason]++
+	for _, verdict := range v.all {
+		n[verdict.Reason]++
 	}
 	return n
 }

@@ -13,17 +13,15 @@ import (
 	"github.com/federator/federator/source"
 )
 
-// worker derives the dirty services and sends updates. Only the goroutine of [Source.Run] uses
-// it.
+// worker turns changed (dirty) services into endpoint sets, and sends updates. Only the goroutine of [Source.Run] uses it.
 type worker struct {
 	*Source
 	out func(source.Update)
 	// batchTimer fires when the current batch is due.
-	batchTimer *time.Timer
-	due        bool // batchTimer is running
-	// begun is true once the required informers have synced. stale is true if the last update
-	// was an error.
-	begun, stale     bool
+	batchTimer       *time.Timer
+	batchScheduled   bool   // batchTimer is running
+	begun            bool   // the required informers have synced
+	stale            bool   // the last update was an error
 	lastError        string // the error that was last sent
 	topology         topology
 	listed           bool   // the ServiceExports were read; otherwise the published set is used
@@ -56,7 +54,7 @@ func (w *worker) checkConnection() {
 	case err == nil && w.stale:
 		w.log.Info("reading from the Kubernetes API server works again")
 		w.stale, w.lastError = false, ""
-		w.work()
+		w.processDirty()
 		w.publish()
 	}
 }
@@ -64,12 +62,12 @@ func (w *worker) checkConnection() {
 // begin sends the first complete state.
 func (w *worker) begin() {
 	w.begun, w.listed = true, w.objects.exportsListed()
-	w.work()
+	w.processDirty()
 	w.publish()
 }
 
-// work derives the dirty services, and sends health changes immediately.
-func (w *worker) work() {
+// processDirty derives the dirty services, and sends health changes immediately.
+func (w *worker) processDirty() {
 	if !w.begun {
 		return
 	}
@@ -124,14 +122,13 @@ func (w *worker) rederive(name catalog.ServiceName, healthChanges map[catalog.Se
 		w.scheduleBatch()
 		return
 	}
-	delete(w.pending, name) // the change was reverted
+	delete(w.pending, name) // any pending membership change was reverted
 	if difference == source.HealthOnly {
 		healthChanges[name] = next
 	}
 }
 
-// derive looks up the objects of a service and derives its set. An export that is being deleted
-// is ignored.
+// derive looks up the objects of a service and derives its set. An export that is being deleted is ignored.
 func (w *worker) derive(name catalog.ServiceName) *catalog.EndpointSet {
 	export := w.export(name)
 	if export == nil || export.DeletionTimestamp != nil {
@@ -162,15 +159,15 @@ func (w *worker) objectsOf(name catalog.ServiceName, export *mcs.ServiceExport) 
 // scheduleBatch starts the batch timer unless it is running, so that a stream of changes cannot delay
 // the first one.
 func (w *worker) scheduleBatch() {
-	if !w.due {
-		w.due = true
+	if !w.batchScheduled {
+		w.batchScheduled = true
 		w.batchTimer.Reset(batchDelay)
 	}
 }
 
 // publish sends the state, including the pending changes.
 func (w *worker) publish() {
-	w.due = false
+	w.batchScheduled = false
 	w.batchTimer.Stop()
 	w.applyChanges(w.pending)
 	clear(w.pending)

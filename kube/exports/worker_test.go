@@ -77,9 +77,9 @@ func sourceWithoutInformers() *Source {
 func startedWorker(s *Source) (*worker, *source.Update) {
 	last := &source.Update{}
 	w := newWorker(s, func(u source.Update) { *last = u })
-	s.dirty.node()
+	s.dirty.markNodes()
 	for _, name := range []string{"a", "b", "c", "web"} {
-		s.dirty.service(catalog.ServiceName{Namespace: "shop", Name: name})
+		s.dirty.markService(catalog.ServiceName{Namespace: "shop", Name: name})
 	}
 	w.begin()
 	return w, last
@@ -95,6 +95,8 @@ func put(store cache.Store, handler cache.ResourceEventHandler, object any) {
 	}
 }
 
+const seenByWatch, missedByWatch = false, true
+
 // deleteObject deletes an object. If missed is true, the handler is notified as after a relist.
 func deleteObject(store cache.Store, handler cache.ResourceEventHandler, object any, missed bool) {
 	old, existed, _ := store.Get(object)
@@ -109,6 +111,8 @@ func deleteObject(store cache.Store, handler cache.ResourceEventHandler, object 
 	handler.OnDelete(old)
 }
 
+// Service a (Sets[0]) gains an endpoint, which waits for the batch that publish sends. Meanwhile an endpoint of b (Sets[1])
+// fails, which is sent at once. Unchanged sets keep their memory.
 func TestWorkerSendsHealthAtOnceAndBatchesMembership(t *testing.T) {
 	s := sourceWithoutInformers()
 	for _, name := range []string{"a", "b"} {
@@ -120,14 +124,15 @@ func TestWorkerSendsHealthAtOnceAndBatchesMembership(t *testing.T) {
 	defer w.batchTimer.Stop()
 	first := *latest
 	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("a-1", "a", podEndpoint("p1", "10.0.0.1"), podEndpoint("p2", "10.0.0.2")))
-	w.work()
-	if len(latest.Sets[0].Endpoints) != 1 || !w.due {
+	w.processDirty()
+	if len(latest.Sets[0].Endpoints) != 1 || !w.batchScheduled {
 		t.Fatalf("a new endpoint did not wait: %v", summarize(latest.Sets[0].Endpoints))
 	}
 	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("b-1", "b", podEndpoint("p1", "10.0.0.1", notReady)))
-	w.work()
+	w.processDirty()
 	if latest.Sets[1].Endpoints[0].Health != catalog.Unhealthy || len(latest.Sets[0].Endpoints) != 1 {
-		t.Fatalf("the health change of b was delayed, or the new endpoint of a was not: %v %v", summarize(latest.Sets[0].Endpoints), summarize(latest.Sets[1].Endpoints))
+		t.Fatalf("the health change of b was delayed, or the new endpoint of a was not: %v %v",
+			summarize(latest.Sets[0].Endpoints), summarize(latest.Sets[1].Endpoints))
 	}
 	if &latest.Sets[0].Endpoints[0] != &first.Sets[0].Endpoints[0] {
 		t.Error("an unchanged set was copied")
@@ -138,6 +143,7 @@ func TestWorkerSendsHealthAtOnceAndBatchesMembership(t *testing.T) {
 	}
 }
 
+// An endpoint disappears and returns within one batch. The worker must send the very same set, which the pointer shows.
 func TestWorkerSkipsRevertedChange(t *testing.T) {
 	s := sourceWithoutInformers()
 	_ = s.objects.exports.Add(testExport("a"))
@@ -147,15 +153,16 @@ func TestWorkerSkipsRevertedChange(t *testing.T) {
 	defer w.batchTimer.Stop()
 	before := &latest.Sets[0].Endpoints[0]
 	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("a-1", "a"))
-	w.work()
+	w.processDirty()
 	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("a-1", "a", podEndpoint("p1", "10.0.0.1")))
-	w.work()
+	w.processDirty()
 	w.publish()
 	if &latest.Sets[0].Endpoints[0] != before {
 		t.Error("the set was replaced, although the change was reverted before the batch was sent")
 	}
 }
 
+// The worker reports an outage once, and sends nothing else while it lasts. Afterwards it sends the current state.
 func TestWorkerKeepsStateDuringAPIServerOutage(t *testing.T) {
 	s := sourceWithoutInformers()
 	link := s.link.(*fakeLink)
@@ -163,26 +170,26 @@ func TestWorkerKeepsStateDuringAPIServerOutage(t *testing.T) {
 	_ = s.objects.services.Add(testService("a"))
 	w, latest := startedWorker(s)
 	defer w.batchTimer.Stop()
-	away := errors.New("away")
-	link.set(t0, away)
+	errOutage := errors.New("away")
+	link.set(t0, errOutage)
 	w.checkConnection()
-	if latest.Err != away || !latest.StaleSince.Equal(t0) || latest.Sets != nil {
+	if latest.Err != errOutage || !latest.StaleSince.Equal(t0) || latest.Sets != nil {
 		t.Fatalf("got %+v, want the error and its time", latest)
 	}
 	*latest = source.Update{}
 	w.checkConnection()
 	put(s.objects.exports, s.dirty.serviceHandler(), testExport("b"))
-	w.work()
+	w.processDirty()
 	w.publish()
 	if latest.Err != nil || latest.Sets != nil {
 		t.Fatalf("sent %+v during the outage", latest)
 	}
-	deleteObject(s.objects.exports, s.dirty.serviceHandler(), testExport("a"), true) // only a relist reveals this deletion
+	deleteObject(s.objects.exports, s.dirty.serviceHandler(), testExport("a"), missedByWatch) // only a relist reveals this deletion
 	put(s.objects.services, s.dirty.serviceHandler(), testService("b"))
 	link.set(time.Time{}, nil)
 	w.checkConnection()
 	if len(latest.Sets) != 1 || latest.Sets[0].Service.Name != "b" || latest.Err != nil {
-		t.Fatalf("got %+v, want all that is there now", latest)
+		t.Fatalf("got %+v, want only service b", latest)
 	}
 }
 
@@ -210,10 +217,10 @@ func TestWorkerIgnoresExportBeingDeleted(t *testing.T) {
 		t.Fatalf("expected one set and one verdict at first, got %+v", latest)
 	}
 	changed := s.Changed()
-	going := testExport("a")
-	going.DeletionTimestamp = to(metav1.NewTime(t0))
-	put(s.objects.exports, s.dirty.serviceHandler(), going)
-	w.work()
+	terminating := testExport("a")
+	terminating.DeletionTimestamp = new(metav1.NewTime(t0))
+	put(s.objects.exports, s.dirty.serviceHandler(), terminating)
+	w.processDirty()
 	w.publish()
 	select {
 	case <-changed:
@@ -225,6 +232,7 @@ func TestWorkerIgnoresExportBeingDeleted(t *testing.T) {
 	}
 }
 
+// Turned returns the services whose export verdicts (valid or not, and why) have changed since its last call.
 func TestTurnedReportsEachChangeOnce(t *testing.T) {
 	s := sourceWithoutInformers()
 	for _, name := range []string{"a", "b"} {
@@ -241,17 +249,17 @@ func TestTurnedReportsEachChangeOnce(t *testing.T) {
 		}
 		slices.Sort(got)
 		if !slices.Equal(got, want) {
-			t.Errorf("the verdicts on %q turned, expected %q", got, want)
+			t.Errorf("the verdicts on %q changed, expected %q", got, want)
 		}
 	}
 	expectChanged("a", "b")
 	expectChanged()
-	deleteObject(s.objects.services, s.dirty.serviceHandler(), testService("a"), false)
+	deleteObject(s.objects.services, s.dirty.serviceHandler(), testService("a"), seenByWatch)
 	put(s.objects.services, s.dirty.serviceHandler(), testService("b")) // the same Service again
-	w.work()
+	w.processDirty()
 	expectChanged("a")
-	deleteObject(s.objects.exports, s.dirty.serviceHandler(), testExport("b"), false)
-	w.work()
+	deleteObject(s.objects.exports, s.dirty.serviceHandler(), testExport("b"), seenByWatch)
+	w.processDirty()
 	expectChanged("b")
 }
 
@@ -285,7 +293,7 @@ func genEvent(t *rapid.T, s *Source) {
 			pod := rapid.IntRange(0, 3).Draw(t, "pod")
 			slice.Endpoints = append(slice.Endpoints, podEndpoint(fmt.Sprint("p", pod), fmt.Sprintf("10.0.%d.%d", pod, i),
 				withConditions(rapid.Bool().Draw(t, "ready"), true, rapid.Bool().Draw(t, "terminating")),
-				func(e *discoveryv1.Endpoint) { e.NodeName = to(rapid.SampledFrom([]string{"n1", "n2"}).Draw(t, "on")) }))
+				func(e *discoveryv1.Endpoint) { e.NodeName = new(rapid.SampledFrom([]string{"n1", "n2"}).Draw(t, "on")) }))
 		}
 		store, handler, object = s.objects.slices, s.dirty.sliceHandler(), slice
 	}
@@ -296,6 +304,8 @@ func genEvent(t *rapid.T, s *Source) {
 	put(store, handler, object)
 }
 
+// After random events, processed and published at random times, the worker has the same result as a new worker that reads the
+// final objects.
 func TestWorkerConvergesForAnyEventOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := sourceWithoutInformers()
@@ -305,13 +315,13 @@ func TestWorkerConvergesForAnyEventOrder(t *testing.T) {
 			genEvent(t, s)
 			switch rapid.IntRange(0, 3).Draw(t, "then") {
 			case 0:
-				w.work()
+				w.processDirty()
 			case 1:
-				w.work()
+				w.processDirty()
 				w.publish()
 			}
 		}
-		w.work()
+		w.processDirty()
 		w.publish()
 		fresh := sourceWithoutInformers()
 		fresh.objects = s.objects
@@ -326,6 +336,8 @@ func TestWorkerConvergesForAnyEventOrder(t *testing.T) {
 	})
 }
 
+// A slice without a service, an empty tombstone, a value that is no object and a node's status update mark nothing for
+// processing.
 func TestHandlersIgnoreIrrelevantEvents(t *testing.T) {
 	d := newDirty()
 	slice := testSlice("s", "web")
@@ -345,7 +357,7 @@ func TestHandlersIgnoreIrrelevantEvents(t *testing.T) {
 // BenchmarkMemory measures the memory that one exported endpoint uses in the informers and in the source.
 func BenchmarkMemory(b *testing.B) {
 	const services, pods = 3000, 10
-	weigh := func() uint64 {
+	heapBytes := func() uint64 {
 		runtime.GC()
 		runtime.GC()
 		var m runtime.MemStats
@@ -353,7 +365,7 @@ func BenchmarkMemory(b *testing.B) {
 		return m.HeapAlloc
 	}
 	for b.Loop() {
-		start := weigh()
+		start := heapBytes()
 		s := sourceWithoutInformers()
 		for i := range services {
 			name := fmt.Sprint("s", i)
@@ -365,14 +377,14 @@ func BenchmarkMemory(b *testing.B) {
 			}
 			_ = s.objects.slices.Add(slice)
 		}
-		informers := weigh()
+		informers := heapBytes()
 		w := newWorker(s, func(source.Update) {})
 		for _, object := range s.objects.exports.List() {
-			s.dirty.service(catalog.ServiceName{Namespace: "shop", Name: object.(*mcs.ServiceExport).Name})
+			s.dirty.markService(catalog.ServiceName{Namespace: "shop", Name: object.(*mcs.ServiceExport).Name})
 		}
 		w.begin()
 		b.ReportMetric(float64(informers-start)/services/pods, "informer-bytes/endpoint")
-		b.ReportMetric(float64(weigh()-informers)/services/pods, "source-bytes/endpoint")
+		b.ReportMetric(float64(heapBytes()-informers)/services/pods, "source-bytes/endpoint")
 		runtime.KeepAlive(w)
 		runtime.KeepAlive(s)
 	}
@@ -386,7 +398,7 @@ func BenchmarkFlip(b *testing.B) {
 		name := fmt.Sprint("s", i)
 		_ = s.objects.exports.Add(testExport(name))
 		_ = s.objects.services.Add(testService(name))
-		s.dirty.service(catalog.ServiceName{Namespace: "shop", Name: name})
+		s.dirty.markService(catalog.ServiceName{Namespace: "shop", Name: name})
 	}
 	var slices [2]*discoveryv1.EndpointSlice
 	for k := range slices {
@@ -404,6 +416,6 @@ func BenchmarkFlip(b *testing.B) {
 	for b.Loop() {
 		i++
 		put(s.objects.slices, handler, slices[i%2])
-		w.work()
+		w.processDirty()
 	}
 }

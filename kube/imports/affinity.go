@@ -22,7 +22,8 @@ func (a affinity) kubernetes() (corev1.ServiceAffinity, *corev1.SessionAffinityC
 // affinity returns the session affinity of the oldest export.
 func (in *Input) affinity() affinity { return affinity(in.oldest().Set.AffinitySeconds) }
 
-// oldest returns the export that wins a conflict. Exports are ordered by creation time, region and cluster.
+// oldest returns the export that was created first, whose settings apply if the clusters disagree (KEP-1645). Backends are
+// sorted by region and cluster, which breaks a tie.
 func (in *Input) oldest() *catalog.Backend {
 	first := &in.Service.Backends[0]
 	for i := range in.Service.Backends {

@@ -64,6 +64,7 @@ func write[T metav1.Object](ctx context.Context, c client[T], v Verb, o T) (meta
 	return nil, err
 }
 
+// result converts a typed response. It returns a nil interface on an error, for which client-go returns an empty object.
 func result[T metav1.Object](o T, err error) (metav1.Object, error) {
 	if err != nil {
 		return nil, err
@@ -71,9 +72,8 @@ func result[T metav1.Object](o T, err error) (metav1.Object, error) {
 	return o, nil
 }
 
-// statusPatch is a ServiceExport's status for a server-side apply. The
-// resourceVersion in it makes the API server refuse the patch if the object has
-// changed since.
+// statusPatch encodes a ServiceExport's status for a server-side apply. It includes the resourceVersion, so the API server
+// refuses the patch if the object has changed since it was read.
 func statusPatch(x *mcsv1beta1.ServiceExport) ([]byte, error) {
 	return json.Marshal(map[string]any{
 		"apiVersion": mcsv1beta1.GroupVersion.String(),

@@ -2,7 +2,7 @@ package imports
 
 // kube-proxy spreads connections evenly over the endpoints in a Service's EndpointSlices, and has no weights. To send 70% of
 // the traffic to one locality and 30% to another, the slices list 7 and 3 endpoints. This file chooses those counts for
-// each bin: a locality, or the drilled or degraded part of one.
+// each bin: a locality, or those of its endpoints that are degraded or drained by a drill.
 //
 // The error is the fraction of all traffic that is misplaced: ½·Σ|achieved−wanted|. The result
 // has these properties:
@@ -17,9 +17,9 @@ package imports
 //     minimum.
 //   - A total change of the shares by up to hysteresis/2 moves nothing, except that a bin that
 //     reaches minimum gets its first endpoint. The current counts are kept while their error is
-//     within hysteresis of the best one, unless new endpoints would stay unused (see idle). A
-//     larger change moves only the difference between the counts, because rendezvous subsets
-//     are nested.
+//     within hysteresis of the best one, unless new endpoints would stay unused (see
+//     leavesEndpointsUnused). A larger change only adds or removes the difference between the counts,
+//     because a bin always lists the first endpoints of a fixed order.
 const (
 	unit       = 1_000_000 // shares are parts per million
 	tolerance  = unit / 50 // 2 %
@@ -52,10 +52,10 @@ func (b *bin) least() int {
 // error in parts per million of all traffic. Every bin has a size of at least 1.
 func apportion(bins []bin, limit int) uint64 {
 	limit = max(limit, sum(bins, (*bin).least))
-	currentError, ok := errorOfCurrent(bins, limit)
-	idle := ok && idle(bins, limit, currentError)
+	currentError, canKeep := errorOfCurrent(bins, limit)
+	tooFew := canKeep && leavesEndpointsUnused(bins, limit, currentError)
 	bestError := best(bins, limit, tolerance)
-	if ok && !idle && currentError <= max(bestError, tolerance)+hysteresis {
+	if canKeep && !tooFew && currentError <= max(bestError, tolerance)+hysteresis {
 		for i := range bins {
 			bins[i].count = bins[i].keep()
 		}
@@ -64,8 +64,7 @@ func apportion(bins []bin, limit int) uint64 {
 	return bestError
 }
 
-// used is the current count, limited to the bin's size. keep is the same, but at least the
-// bin's minimum.
+// used is the current count, limited to the bin's size. keep is the count if nothing moves: used, raised to the minimum.
 func (b *bin) used() int { return min(b.size, b.held) }
 func (b *bin) keep() int { return min(b.size, max(b.held, b.least())) }
 
@@ -86,19 +85,18 @@ func sum(bins []bin, count func(*bin) int) (n int) {
 	return n
 }
 
-// idle reports whether the current counts, whose error is currentError, leave newly added endpoints
-// unused.
+// leavesEndpointsUnused reports whether the current counts, whose error is currentError, leave new endpoints unused.
 //
 // It must not trigger on a change of the shares by hysteresis/2, which changes any error by at
 // most that much. When the current counts were chosen, every larger total had an error above
-// both tolerance and theirs. Such a total cannot have an error below threshold now, unless endpoints
+// both tolerance and the chosen error. Such a total cannot have an error below threshold now, unless endpoints
 // were added. Likewise, twice the counts has the same error, and would have been chosen if it
 // had fit.
 //
-// idle overwrites the bins' counts.
-func idle(bins []bin, limit int, currentError uint64) bool {
-	have := sum(bins, (*bin).used)
-	canDouble := 2*have <= limit
+// The function overwrites the bins' counts.
+func leavesEndpointsUnused(bins []bin, limit int, currentError uint64) bool {
+	currentTotal := sum(bins, (*bin).used)
+	canDouble := 2*currentTotal <= limit
 	for i := range bins {
 		canDouble = canDouble && 2*bins[i].used() <= bins[i].size
 	}
@@ -109,53 +107,54 @@ func idle(bins []bin, limit int, currentError uint64) bool {
 	if best(bins, limit, threshold) > threshold {
 		return false
 	}
-	more, exhausts := sum(bins, (*bin).counted), false
+	betterTotal, completesBin := sum(bins, (*bin).counted), false
 	// More endpoints are worth a change if they complete a bin, or if over an eighth of them are unused now.
 	for i := range bins {
 		b := &bins[i]
-		exhausts = exhausts || b.keep() < b.size && b.count == b.size
+		completesBin = completesBin || b.keep() < b.size && b.count == b.size
 	}
-	return more > have && exhausts || have < more*7/8
+	return betterTotal > currentTotal && completesBin || currentTotal < betterTotal*7/8
 }
 
 // best sets the counts for the best total up to limit, and returns their error. The best total is the largest one whose
 // error is at most enough. If there is none, it is the one with the smallest error.
 func best(bins []bin, limit int, enough uint64) uint64 {
-	most, good := 0, limit
+	maxTotal, maxAccurateTotal := 0, limit
 	for i := range bins {
 		b := &bins[i]
-		most += b.size
+		maxTotal += b.size
 		// Above this total, the bin's lack of endpoints alone would cause an error greater than enough.
 		if b.share > enough {
-			good = min(good, b.size*unit/int(b.share-enough))
+			maxAccurateTotal = min(maxAccurateTotal, b.size*unit/int(b.share-enough))
 		}
 	}
-	most = min(most, limit)
-	good = min(good, most)
-	least, at := uint64(2*unit), 0
-	try := func(total int) bool {
+	maxTotal = min(maxTotal, limit)
+	maxAccurateTotal = min(maxAccurateTotal, maxTotal)
+	bestError, bestTotal := uint64(2*unit), 0 // worse than any real error
+	try := func(total int) (accurate bool) {
 		reached := fill(bins, total)
 		if reached == 0 || reached > limit {
 			return false
 		}
 		e := deviation(bins, reached, (*bin).counted)
-		if e < least || e == least && total > at {
-			least, at = e, total
+		if e < bestError || e == bestError && total > bestTotal {
+			bestError, bestTotal = e, total
 		}
 		return e <= enough
 	}
-	for total := good; total > 0; total-- {
+	for total := maxAccurateTotal; total > 0; total-- {
 		if try(total) {
 			return deviation(bins, fill(bins, total), (*bin).counted)
 		}
 	}
-	for total := good + 1; total <= most && shortage(bins, total) <= least; total++ {
+	// No total is accurate enough. A larger total may still have the smallest error.
+	for total := maxAccurateTotal + 1; total <= maxTotal && shortage(bins, total) <= bestError; total++ {
 		try(total)
 	}
-	if at == 0 {
+	if bestTotal == 0 {
 		return 0
 	}
-	return deviation(bins, fill(bins, at), (*bin).counted)
+	return deviation(bins, fill(bins, bestTotal), (*bin).counted)
 }
 
 func (b *bin) counted() int { return b.count }

@@ -8,55 +8,69 @@ import (
 	"pgregory.net/rapid"
 )
 
+// kube-proxy has no weights, so apportion expresses each locality's share as a number of listed endpoints. It lists as many
+// endpoints as it can while at most 2 % of the traffic is misplaced.
 func TestApportionConvertsSharesToEndpointCounts(t *testing.T) {
 	const pct = unit / 100
 	for name, tt := range map[string]struct {
 		// For each locality: its percentage of the traffic, its endpoints, and how many of them are listed already.
-		shares, sizes, held []int
-		limit               int
-		want                []int
-		err                 int // the maximum error, in percent
+		shares, sizes, listed []int
+		limit                 int   // maxEndpoints by default
+		want                  []int // the endpoints to list in each locality
+		maxError              int   // the misplaced traffic, in percent
 	}{
 		"one locality lists all":                     {shares: []int{100}, sizes: []int{7}, want: []int{7}},
 		"up to the limit":                            {shares: []int{100}, sizes: []int{5000}, limit: 1000, want: []int{1000}},
 		"shares proportional to the sizes list all":  {shares: []int{25, 75}, sizes: []int{3, 9}, want: []int{3, 9}},
-		"half and half lists as many of both":        {shares: []int{50, 50}, sizes: []int{3, 100}, want: []int{3, 3}, err: 2},
+		"half and half lists as many of both":        {shares: []int{50, 50}, sizes: []int{3, 100}, want: []int{3, 3}, maxError: 2},
 		"a spill of 30 %":                            {shares: []int{70, 30}, sizes: []int{7, 10}, want: []int{7, 3}},
-		"a canary of 10 % keeps an endpoint":         {shares: []int{90, 10}, sizes: []int{1, 1}, want: []int{1, 1}, err: 40},
-		"3 % of one endpoint each is left out":       {shares: []int{97, 3}, sizes: []int{1, 1}, want: []int{1, 0}, err: 3},
-		"3 % of many endpoints is listed":            {shares: []int{97, 3}, sizes: []int{97, 9}, want: []int{97, 5}, err: 2},
-		"shares that cannot be met are approximated": {shares: []int{40, 60}, sizes: []int{1, 2}, want: []int{1, 2}, err: 7},
-		"counts in force stay while they are near": {
-			shares: []int{52, 48},
-			sizes:  []int{100, 100},
-			held:   []int{100, 100},
-			want:   []int{100, 100},
-			err:    2,
+		"a canary of 10 % keeps an endpoint":         {shares: []int{90, 10}, sizes: []int{1, 1}, want: []int{1, 1}, maxError: 40},
+		"3 % of one endpoint each is left out":       {shares: []int{97, 3}, sizes: []int{1, 1}, want: []int{1, 0}, maxError: 3},
+		"3 % of many endpoints is listed":            {shares: []int{97, 3}, sizes: []int{97, 9}, want: []int{97, 5}, maxError: 2},
+		"shares that cannot be met are approximated": {shares: []int{40, 60}, sizes: []int{1, 2}, want: []int{1, 2}, maxError: 7},
+		"current counts stay while they are near the shares": {
+			shares:   []int{52, 48},
+			sizes:    []int{100, 100},
+			listed:   []int{100, 100},
+			want:     []int{100, 100},
+			maxError: 2,
 		},
-		"counts change if a new endpoint would be idle": {shares: []int{100}, sizes: []int{11}, held: []int{10}, want: []int{11}},
+		"counts change if a new endpoint would be idle": {shares: []int{100}, sizes: []int{11}, listed: []int{10}, want: []int{11}},
 		"counts change if they are far from the shares": {
-			shares: []int{70, 30},
-			sizes:  []int{100, 100},
-			held:   []int{100, 100},
-			want:   []int{100, 47},
-			err:    2,
+			shares:   []int{70, 30},
+			sizes:    []int{100, 100},
+			listed:   []int{100, 100},
+			want:     []int{100, 47},
+			maxError: 2,
 		},
-		"counts change if twice as many are as accurate": {shares: []int{97, 3}, sizes: []int{10, 1}, held: []int{1, 0}, want: []int{10, 0}, err: 3},
-		"counts change if they are far from the limit":   {shares: []int{100}, sizes: []int{5000}, held: []int{600}, want: []int{1000}},
+		"counts change if twice as many are as accurate": {
+			shares:   []int{97, 3},
+			sizes:    []int{10, 1},
+			listed:   []int{1, 0},
+			want:     []int{10, 0},
+			maxError: 3,
+		},
+		"counts change if they are far from the limit": {shares: []int{100}, sizes: []int{5000}, listed: []int{600}, want: []int{1000}},
 		"counts stay if more are as accurate only by chance": {
-			shares: []int{86, 3, 10, 1},
-			sizes:  []int{13, 2, 1, 1},
-			held:   []int{8, 0, 1, 0},
-			want:   []int{8, 0, 1, 0},
-			err:    5,
+			shares:   []int{86, 3, 10, 1},
+			sizes:    []int{13, 2, 1, 1},
+			listed:   []int{8, 0, 1, 0},
+			want:     []int{8, 0, 1, 0},
+			maxError: 5,
 		},
-		"a locality that comes to 10 % is not left out": {shares: []int{90, 10}, sizes: []int{5, 5}, held: []int{5, 0}, want: []int{5, 1}, err: 7},
+		"a locality that comes to 10 % is not left out": {
+			shares:   []int{90, 10},
+			sizes:    []int{5, 5},
+			listed:   []int{5, 0},
+			want:     []int{5, 1},
+			maxError: 7,
+		},
 	} {
 		bins := make([]bin, len(tt.shares))
 		for i := range bins {
 			bins[i] = bin{share: uint64(tt.shares[i]) * pct, size: tt.sizes[i]}
-			if tt.held != nil {
-				bins[i].held = tt.held[i]
+			if tt.listed != nil {
+				bins[i].held = tt.listed[i]
 			}
 		}
 		if tt.limit == 0 {
@@ -70,8 +84,8 @@ func TestApportionConvertsSharesToEndpointCounts(t *testing.T) {
 		if !slices.Equal(got, tt.want) {
 			t.Errorf("%s: expected %v, found %v", name, tt.want, got)
 		}
-		if err > uint64(tt.err)*pct {
-			t.Errorf("%s: expected an error up to %d %%, found %.2f %%", name, tt.err, float64(err)/pct)
+		if err > uint64(tt.maxError)*pct {
+			t.Errorf("%s: expected an error up to %d %%, found %.2f %%", name, tt.maxError, float64(err)/pct)
 		}
 	}
 }
@@ -103,38 +117,42 @@ func counts(bins []bin) (out []int, sum int) {
 	return out, sum
 }
 
+// For random localities (bins), the endpoint counts respect each bin's size and minimum, and the limit. If there are enough
+// endpoints, the misplaced traffic exceeds the tolerance only by rounding.
 func TestApportionErrorIsBounded(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		bins, limit := drawBins(t), rapid.IntRange(1, 400).Draw(t, "limit")
-		err := apportion(bins, limit)
+		misplaced := apportion(bins, limit)
 		got, sum := counts(bins)
-		least, short := 0, 0
+		minTotal, feasibleTotal := 0, 0
 		for i := range bins {
 			b := &bins[i]
-			least += b.least()
+			minTotal += b.least()
 			if b.count > b.size || b.count < b.least() {
 				t.Fatalf("locality %d with a share of %d has %d of %d endpoints: %v", i, b.share, b.count, b.size, got)
 			}
 			// Find the largest total for which every locality has enough endpoints.
-			if fits := b.size * unit / int(max(1, b.share)); short == 0 || fits < short {
-				short = fits
+			if fits := b.size * unit / int(max(1, b.share)); feasibleTotal == 0 || fits < feasibleTotal {
+				feasibleTotal = fits
 			}
 		}
-		if sum > max(limit, least) || sum == 0 {
-			t.Fatalf("%d endpoints, expected 1 to %d: %v", sum, max(limit, least), got)
+		if sum > max(limit, minTotal) || sum == 0 {
+			t.Fatalf("%d endpoints, expected 1 to %d: %v", sum, max(limit, minTotal), got)
 		}
-		if real := deviation(bins, sum, (*bin).counted); real != err {
-			t.Fatalf("claims an error of %d, it is %d", err, real)
+		if actual := deviation(bins, sum, (*bin).counted); actual != misplaced {
+			t.Fatalf("claims an error of %d, it is %d", misplaced, actual)
 		}
 		// Rounding misplaces less than one endpoint per locality. The minimum of one endpoint adds at most one more.
-		if n := min(short, limit); n >= 10*len(bins) {
-			if most := uint64(tolerance) + uint64(len(bins)*unit/n); err > most {
-				t.Fatalf("error %d with room for %d endpoints, expected at most %d: %v", err, n, most, got)
+		if n := min(feasibleTotal, limit); n >= 10*len(bins) {
+			if bound := uint64(tolerance) + uint64(len(bins)*unit/n); misplaced > bound {
+				t.Fatalf("error %d with room for %d endpoints, expected at most %d: %v", misplaced, n, bound, got)
 			}
 		}
 	})
 }
 
+// A small shift of the traffic shares must not change how many endpoints each locality lists, or the slices would be rewritten
+// constantly. The exception is a locality that reaches the minimum share and gets its first endpoint.
 func TestApportionIgnoresSmallShareChanges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		bins := drawBins(t)
@@ -159,6 +177,7 @@ func TestApportionIgnoresSmallShareChanges(t *testing.T) {
 	})
 }
 
+// Once the chosen endpoint counts are the listed ones (held), apportion chooses the same counts again.
 func TestApportionIsIdempotent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		bins := drawBins(t)

@@ -12,45 +12,48 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// The API server is down when the replica starts, so its informers never sync. The writer still notices the outage at its first
+// poll of the Lease, after 2 s, and imports the service once the server is up.
 func TestWriterReportsAPIServerDownSinceStart(t *testing.T) {
 	// Drop client-go's second error handler. It sleeps relative to the real time of the last error, decades after the fake clock.
 	handlers := utilruntime.ErrorHandlers
 	utilruntime.ErrorHandlers = handlers[:1]
 	defer func() { utilruntime.ErrorHandlers = handlers }()
 	synctest.Test(t, func(t *testing.T) {
-		s, w := newServer(t), newWorld()
-		s.set(func(s *server) { s.unreachable = true })
-		w.export(t, backend("west-1@us-west/a hh"))
-		r := s.start(t, "replica-0", w.Catalog)
-		defer r.stop()
+		api, fed := newAPIServer(t), newFakeFederation()
+		api.set(func(api *server) { api.unreachable = true })
+		fed.export(t, backend("west-1@us-west/a", healthy(2)))
+		writer := api.start(t, "replica-0", fed.Catalog)
+		defer writer.stop()
 		advance(30 * time.Second)
-		if since := r.StaleSince(); since.IsZero() || time.Since(since) < 25*time.Second {
+		if since := writer.StaleSince(); since.IsZero() || time.Since(since) < 25*time.Second {
 			t.Errorf("expected to be stale since some 28 s ago, found %v", since)
 		}
-		s.set(func(s *server) { s.unreachable = false })
+		api.set(func(api *server) { api.unreachable = false })
 		advance(2 * time.Minute)
-		if got := s.ready(t); len(got) != 2 || !r.StaleSince().IsZero() {
-			t.Errorf("expected two endpoints and nothing stale, found %v and %v", got, r.StaleSince())
+		if got := api.readySources(t); len(got) != 2 || !writer.StaleSince().IsZero() {
+			t.Errorf("expected two endpoints and nothing stale, found %v and %v", got, writer.StaleSince())
 		}
 	})
 }
 
+// A burst of notices that fits into the queue (eventBurst) is written at eventsPerSecond, and none is lost.
 func TestEventsAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := newServer(t), newWorld()
-		r := s.start(t, "replica-0", w.Catalog)
-		defer r.stop()
+		api, fed := newAPIServer(t), newFakeFederation()
+		writer := api.start(t, "replica-0", fed.Catalog)
+		defer writer.stop()
 		advance(5 * time.Second)
 		const many = 80
 		for n := range many {
-			r.notices <- Notice{
+			writer.notices <- Notice{
 				Service: catalog.ServiceName{Namespace: "shop", Name: fmt.Sprintf("svc-%03d", n)},
 				Reason:  "DrillStarted",
 				Message: "us-east is drilled",
 			}
 		}
 		written := func() int {
-			list, err := s.core.CoreV1().Events("").List(t.Context(), metav1.ListOptions{})
+			list, err := api.core.CoreV1().Events("").List(t.Context(), metav1.ListOptions{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -26,9 +26,8 @@ import (
 // byImport is the index of our objects by the service that they belong to.
 const byImport = "federator-import"
 
-// pendingWriteTTL is how long a write is remembered if the informers do not show it. They normally do
-// within milliseconds. If they never do, the API server was restored, and its state is
-// authoritative.
+// pendingWriteTTL is how long a write is remembered if the informers do not show it, which normally takes milliseconds. If they
+// never show it, the API server was restored from a backup, and its state is authoritative.
 const pendingWriteTTL = 30 * time.Second
 
 // objectCache overlays the writer's recent writes on the informers' caches.
@@ -51,8 +50,7 @@ type objectCache struct {
 	mu       sync.Mutex
 	pending  map[catalog.ServiceName][]pendingWrite
 	refusals map[catalog.ServiceName]refusals
-	// gone holds the objects whose deletion the informers reported during a write for their
-	// service.
+	// gone holds the objects whose deletion the informers reported while a write for their service was in flight.
 	gone map[catalog.ServiceName]map[types.UID]bool
 }
 
@@ -72,7 +70,6 @@ type refusals struct {
 	family bool
 }
 
-// importIndexKeys returns the index key of the service that a managed object belongs to.
 func importIndexKeys(object any) ([]string, error) {
 	if name, ok := serviceOf(object); ok {
 		return []string{name.String()}, nil
@@ -104,11 +101,14 @@ func newObjectCache(c *kube.Cluster) (*objectCache, error) {
 		}
 	}
 	return &objectCache{
-		importsSynced: multi.ServiceImports().Informer().HasSynced,
-		derivedSynced: func() bool { return services.HasSynced() && endpoints.HasSynced() },
-		imports:       multi.ServiceImports().Lister(), exports: multi.ServiceExports().Lister(),
-		services: core.Services().Lister(), namespaces: core.Namespaces().Lister(), namespacesSynced: core.Namespaces().Informer().HasSynced,
-		slices: endpoints.GetIndexer(), owned: []cache.Indexer{services.GetIndexer(), endpoints.GetIndexer()},
+		importsSynced:    multi.ServiceImports().Informer().HasSynced,
+		derivedSynced:    func() bool { return services.HasSynced() && endpoints.HasSynced() },
+		imports:          multi.ServiceImports().Lister(),
+		exports:          multi.ServiceExports().Lister(),
+		services:         core.Services().Lister(),
+		namespaces:       core.Namespaces().Lister(),
+		namespacesSynced: core.Namespaces().Informer().HasSynced,
+		slices:           endpoints.GetIndexer(), owned: []cache.Indexer{services.GetIndexer(), endpoints.GetIndexer()},
 		pending: map[catalog.ServiceName][]pendingWrite{}, refusals: map[catalog.ServiceName]refusals{},
 		gone: map[catalog.ServiceName]map[types.UID]bool{},
 	}, nil
@@ -167,32 +167,32 @@ func (v *objectCache) facts(name catalog.ServiceName, now time.Time) Facts {
 		f.ImportUnread = true
 		f.Import = importFromService(name, f.Service)
 	}
-	f.Namespace = f.Namespace || !v.namespacesSynced() && (f.Import != nil || f.Service != nil || len(f.Slices) > 0)
+	hasObjects := f.Import != nil || f.Service != nil || len(f.Slices) > 0
+	f.Namespace = f.Namespace || (!v.namespacesSynced() && hasObjects)
 	f.Taken, f.IPsTaken, f.NoFamily = v.refusals[name].slices, v.refusals[name].ips, v.refusals[name].family
 	slices.SortFunc(f.Slices, func(a, b *discoveryv1.EndpointSlice) int { return strings.Compare(a.Name, b.Name) })
 	return f
 }
 
-// overlay applies the pending writes to f, and drops those that the informers have caught up
-// with.
+// overlay applies the pending writes to f, and drops the writes that the informers have caught up with.
 func (v *objectCache) overlay(name catalog.ServiceName, f *Facts, now time.Time) {
 	kept := v.pending[name][:0]
-	for _, e := range v.pending[name] {
-		var shown bool
-		switch e.kind {
+	for _, write := range v.pending[name] {
+		var caughtUp bool
+		switch write.kind {
 		case kindImport:
-			f.Import, shown = newerOf(&e, f.Import, now)
+			f.Import, caughtUp = newerOf(&write, f.Import, now)
 		case kindExport:
-			f.Export, shown = newerOf(&e, f.Export, now)
+			f.Export, caughtUp = newerOf(&write, f.Export, now)
 		case kindService:
-			f.Service, shown = newerOf(&e, f.Service, now)
+			f.Service, caughtUp = newerOf(&write, f.Service, now)
 		case kindSlice:
-			at := slices.IndexFunc(f.Slices, func(s *discoveryv1.EndpointSlice) bool { return s.Name == e.name })
+			at := slices.IndexFunc(f.Slices, func(s *discoveryv1.EndpointSlice) bool { return s.Name == write.name })
 			var have, next *discoveryv1.EndpointSlice
 			if at >= 0 {
 				have = f.Slices[at]
 			}
-			next, shown = newerOf(&e, have, now)
+			next, caughtUp = newerOf(&write, have, now)
 			if at >= 0 {
 				f.Slices = slices.Delete(f.Slices, at, at+1)
 			}
@@ -200,8 +200,8 @@ func (v *objectCache) overlay(name catalog.ServiceName, f *Facts, now time.Time)
 				f.Slices = append(f.Slices, next)
 			}
 		}
-		if !shown {
-			kept = append(kept, e)
+		if !caughtUp {
+			kept = append(kept, write)
 		}
 	}
 	v.pending[name] = kept
@@ -215,26 +215,26 @@ func (v *objectCache) overlay(name catalog.ServiceName, f *Facts, now time.Time)
 func newerOf[T interface {
 	comparable
 	metav1.Object
-}](e *pendingWrite, have T, now time.Time) (T, bool) {
+}](pending *pendingWrite, cached T, now time.Time) (T, bool) {
 	var none T
-	if now.After(e.until) {
-		return have, true
+	if now.After(pending.until) {
+		return cached, true
 	}
-	wrote, _ := e.object.(T)
+	written, _ := pending.object.(T)
 	switch {
-	case e.object == nil:
-		if have == none || have.GetUID() != e.uid {
-			return have, true
+	case pending.object == nil: // the write was a deletion
+		if cached == none || cached.GetUID() != pending.uid {
+			return cached, true
 		}
 		return none, false
-	case have == none:
-		return wrote, false
+	case cached == none:
+		return written, false
 	}
-	order, err := resourceversion.CompareResourceVersion(have.GetResourceVersion(), wrote.GetResourceVersion())
+	order, err := resourceversion.CompareResourceVersion(cached.GetResourceVersion(), written.GetResourceVersion())
 	if err != nil || order >= 0 {
-		return have, true
+		return cached, true
 	}
-	return wrote, false
+	return written, false
 }
 
 // sending must be called before a write for a service. Call the returned function after
@@ -252,10 +252,12 @@ func (v *objectCache) sending(name catalog.ServiceName) (sent func()) {
 
 // wrote records a successful write with the object that the API server returned, which is nil for a deletion.
 func (v *objectCache) wrote(name catalog.ServiceName, w *Write, object metav1.Object, now time.Time) {
-	e := pendingWrite{kind: kindOfObject(w.Object), name: w.Object.GetName(), uid: w.Object.GetUID(), object: object, until: now.Add(pendingWriteTTL)}
+	e := pendingWrite{kind: kindOfObject(w.Object), name: w.Object.GetName(), uid: w.Object.GetUID(),
+		object: object, until: now.Add(pendingWriteTTL)}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.pending[name] = append(slices.DeleteFunc(v.pending[name], func(o pendingWrite) bool { return o.kind == e.kind && o.name == e.name }), e)
+	sameObject := func(o pendingWrite) bool { return o.kind == e.kind && o.name == e.name }
+	v.pending[name] = append(slices.DeleteFunc(v.pending[name], sameObject), e)
 	if object != nil && v.gone[name][object.GetUID()] {
 		v.forget(name, object.GetUID())
 	}
@@ -343,7 +345,7 @@ func (v *objectCache) refused(name catalog.ServiceName, w *Write) {
 			t.family = len(o.Spec.IPFamilies) > 0
 		}
 	case *discoveryv1.EndpointSlice:
-		next := map[string]bool{o.Name: true}
+		next := map[string]bool{o.Name: true} // a copy, because Facts share the old map
 		if len(t.slices) < maxEndpoints {
 			maps.Copy(next, t.slices)
 		}

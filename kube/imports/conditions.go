@@ -71,14 +71,14 @@ const Exportable = "the Service can be exported"
 // exportConditions returns the conditions for this cluster's ServiceExport.
 func (in *Input) exportConditions() []metav1.Condition {
 	v := in.Verdict
+	valid, ready := string(mcsv1beta1.ServiceExportConditionValid), string(mcsv1beta1.ServiceExportConditionReady)
 	if !v.Valid {
 		return []metav1.Condition{
-			condition(string(mcsv1beta1.ServiceExportConditionValid), false, v.Reason, v.Message),
-			condition(string(mcsv1beta1.ServiceExportConditionReady), false, string(mcsv1beta1.ServiceExportReasonFailed), "not exported: "+v.Message),
+			condition(valid, false, v.Reason, v.Message),
+			condition(ready, false, string(mcsv1beta1.ServiceExportReasonFailed), "not exported: "+v.Message),
 		}
 	}
-	out := []metav1.Condition{condition(string(mcsv1beta1.ServiceExportConditionValid), true, string(mcsv1beta1.ServiceExportReasonValid), cmp.Or(v.Message, Exportable))}
-	ready := string(mcsv1beta1.ServiceExportConditionReady)
+	out := []metav1.Condition{condition(valid, true, string(mcsv1beta1.ServiceExportReasonValid), cmp.Or(v.Message, Exportable))}
 	switch {
 	case v.Refused != "":
 		return append(out, condition(ready, false, ReasonExportRefused, v.Refused))
@@ -98,13 +98,12 @@ func (in *Input) isExporter() bool {
 	return in.Service != nil && slices.ContainsFunc(in.Service.Backends, func(b catalog.Backend) bool { return b.Set.Cluster == in.Cluster })
 }
 
-// conflicts returns the reasons for which the exports conflict, and a message with the values
-// that apply.
+// conflicts returns the reasons for which the clusters' exports conflict, and a message with the values that apply.
 func (in *Input) conflicts() (reasons []string, message string) {
-	first, n := in.oldest(), len(in.Service.Backends)
+	oldest, n := in.oldest(), len(in.Service.Backends)
 	var types, ports, affinities, timeouts, ipFamilies int // the numbers of exports that disagree on each property
 	properties := map[catalog.ConflictReason]int{}
-	oldestAffinity, all := in.affinity(), in.exportedFamilies()
+	oldestAffinity, allFamilies := in.affinity(), in.exportedFamilies()
 	for i := range in.Service.Backends {
 		set := in.Service.Backends[i].Set
 		types += btoi(set.Headless != in.Service.Headless)
@@ -112,35 +111,40 @@ func (in *Input) conflicts() (reasons []string, message string) {
 		a := affinity(set.AffinitySeconds)
 		affinities += btoi(!in.Service.Headless && (a == 0) != (oldestAffinity == 0))
 		timeouts += btoi(!in.Service.Headless && a != 0 && oldestAffinity != 0 && a != oldestAffinity)
-		for _, reason := range catalog.Disagreements(set, first.Set) {
+		for _, reason := range catalog.Disagreements(set, oldest.Set) {
 			properties[reason]++
 		}
-		own := in.reachableFamilies(&in.Service.Backends[i])
-		ipFamilies += btoi(own != families{} && own != all)
+		reachable := in.reachableFamilies(&in.Service.Backends[i])
+		ipFamilies += btoi(reachable != families{} && reachable != allFamilies)
 	}
-	var words []string
-	note := func(reason mcsv1beta1.ServiceExportConditionReason, disagree int, holds string) {
+	var sentences []string
+	addConflict := func(reason mcsv1beta1.ServiceExportConditionReason, disagree int, outcome string) {
 		if disagree > 0 {
 			reasons = append(reasons, string(reason))
-			words = append(words, fmt.Sprintf("%s; %d of %d clusters disagree", holds, disagree, n))
+			sentences = append(sentences, fmt.Sprintf("%s; %d of %d clusters disagree", outcome, disagree, n))
 		}
 	}
 	kind, _ := oldestAffinity.kubernetes()
-	note(mcsv1beta1.ServiceExportReasonPortConflict, ports, "ports differ: the import has the ports of all clusters, and each port routes to the clusters that expose it; for ports with the same name, or the same protocol and number, the oldest export decides")
-	note(mcsv1beta1.ServiceExportReasonTypeConflict, types, fmt.Sprintf("type: %s, from the oldest export, in cluster %s", typeOf(in.Service), first.Set.Cluster))
-	note(mcsv1beta1.ServiceExportReasonSessionAffinityConflict, affinities, fmt.Sprintf("session affinity: %s, from the oldest export, in cluster %s", kind, first.Set.Cluster))
-	note(mcsv1beta1.ServiceExportReasonSessionAffinityConfigConflict, timeouts, fmt.Sprintf("session affinity: %d s, from the oldest export, in cluster %s", oldestAffinity, first.Set.Cluster))
+	winner := "the oldest export, in cluster " + oldest.Set.Cluster
+	addConflict(mcsv1beta1.ServiceExportReasonPortConflict, ports, "ports differ: the import has the ports of all clusters, "+
+		"and each port routes to the clusters that expose it; "+
+		"for ports with the same name, or the same protocol and number, the oldest export decides")
+	addConflict(mcsv1beta1.ServiceExportReasonTypeConflict, types, fmt.Sprintf("type: %s, from %s", typeOf(in.Service), winner))
+	addConflict(mcsv1beta1.ServiceExportReasonSessionAffinityConflict, affinities, fmt.Sprintf("session affinity: %s, from %s", kind, winner))
+	addConflict(mcsv1beta1.ServiceExportReasonSessionAffinityConfigConflict, timeouts,
+		fmt.Sprintf("session affinity: %d s, from %s", oldestAffinity, winner))
 	for _, p := range in.properties() {
-		note(mcsv1beta1.ServiceExportConditionReason(p.reason), properties[p.reason], fmt.Sprintf("%s the oldest export, in cluster %s", p.holds, first.Set.Cluster))
+		addConflict(mcsv1beta1.ServiceExportConditionReason(p.reason), properties[p.reason], fmt.Sprintf("%s %s", p.outcome, winner))
 	}
-	note(mcsv1beta1.ServiceExportReasonIPFamilyConflict, ipFamilies, "IP families: a client reaches only the clusters that have endpoints in its IP family")
-	return reasons, strings.Join(words, ". ")
+	addConflict(mcsv1beta1.ServiceExportReasonIPFamilyConflict, ipFamilies,
+		"IP families: a client reaches only the clusters that have endpoints in its IP family")
+	return reasons, strings.Join(sentences, ". ")
 }
 
 // property is a conflict reason, with a description of the value that applies.
 type property struct {
-	reason catalog.ConflictReason
-	holds  string
+	reason  catalog.ConflictReason
+	outcome string // the start of a sentence that ends in "the oldest export"
 }
 
 // properties describes the service's effective [catalog.Properties]. It does not quote labels
@@ -179,7 +183,8 @@ func (in *Input) importCondition(state importState, misplaced uint64) metav1.Con
 	switch state {
 	case stateNameTaken:
 		return condition(ready, false, ReasonNameTaken, fmt.Sprintf(
-			"Service %s exists but is not managed by this import (it has no label %s=%s); delete or rename it", DerivedName(in.Name), LabelImport, in.Name.Name))
+			"Service %s exists but is not managed by this import (it has no label %s=%s); delete or rename it",
+			DerivedName(in.Name), LabelImport, in.Name.Name))
 	case stateWaiting:
 		return condition(ready, false, string(mcsv1beta1.ServiceImportReasonPending), "the derived Service has no cluster IP yet")
 	case stateNoUsableFamily:
@@ -188,7 +193,8 @@ func (in *Input) importCondition(state importState, misplaced uint64) metav1.Con
 	}
 	message := "imported"
 	if p := percent(misplaced, unit); p > percent(tolerance, unit) {
-		message = fmt.Sprintf("imported; %d %% of the traffic goes elsewhere than wanted: weights can only be approximated by the number of endpoints; see the annotation %s", p, AnnotationShares)
+		message = fmt.Sprintf("imported; %d %% of the traffic goes elsewhere than wanted: "+
+			"weights can only be approximated by the number of endpoints; see the annotation %s", p, AnnotationShares)
 	}
 	return condition(ready, true, string(mcsv1beta1.ServiceImportReasonReady), message)
 }

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// initialPasses is how often in a row a service may be planned and written (a pass). extraPasses is the number granted after
-	// a pause, or after a change of its inputs (a new intent): enough to import a service from scratch, plus one.
+	// A pass executes one plan for a service. A service starts with initialPasses, and pauses when it has used them. It gets
+	// extraPasses after each pause and each change of its inputs: enough to import it from scratch, plus one.
 	initialPasses = 8
 	extraPasses   = 5
 	// firstPause and lastPause bound the pause after the passes are used up, which doubles each
@@ -38,7 +38,7 @@ const (
 // writeThrottle throttles writes to objects that an admission webhook, a policy engine or another
 // controller keeps reverting. Without it, two writers that disagree would loop at full speed.
 // While only the cluster's own objects cause writes, a service gets a few passes, separated by
-// growing pauses. A new intent grants more passes immediately.
+// growing pauses. A change of its inputs (an [intent]) grants more passes immediately.
 type writeThrottle struct {
 	mu        sync.Mutex
 	histories map[catalog.ServiceName]*writeHistory
@@ -53,12 +53,10 @@ type writeHistory struct {
 	exhaustedAt   time.Time // when the passes ran out, or zero
 	idleSince     time.Time // since when the plans have been empty, or zero
 	seen          time.Time // when the service was last planned
-	// pauses counts the full pauses that did not end the conflict, and paused is when the last
-	// one began. objects are those that were contested then, and written are those written
-	// since.
-	pauses           int
-	paused           time.Time
-	objects, written []string
+	pauses        int       // the number of full pauses that did not end the conflict
+	paused        time.Time // when the last pause began
+	objects       []string  // the objects that were contested when the passes last ran out
+	written       []string  // the objects written since passes were last granted
 }
 
 // intent holds the inputs of a service's plan, except the objects that this package writes and
@@ -72,7 +70,7 @@ type intent struct {
 	conditions *catalog.Conditions
 	ramp       locality.Factors
 	zones      map[string]int
-	behind     string
+	behind     string // Plan.Behind
 }
 
 func (in *Input) intent() intent {
@@ -95,119 +93,117 @@ func (i *intent) sameShared(j *intent) bool {
 	return i.conditions == j.conditions && i.behind == j.behind && maps.Equal(i.ramp, j.ramp) && maps.Equal(i.zones, j.zones)
 }
 
-// renew adopts a new intent. Changes of shared inputs, which can affect many contested
-// services, are adopted at most once per rampPause. If it is too early, renew returns when to
-// try again.
-func (c *writeHistory) renew(next intent, now time.Time) (due time.Time) {
+// renew grants more passes if the plan's inputs have changed. A change of shared inputs affects all contested services at once,
+// so it is adopted at most once per rampPause. If it is too early, renew returns when to try again.
+func (h *writeHistory) renew(next intent, now time.Time) (due time.Time) {
 	switch {
-	case !c.intent.sameService(&next): // a change of the service itself is adopted at once
-	case c.intent.sameShared(&next):
+	case !h.intent.sameService(&next): // a change of the service itself is adopted at once
+	case h.intent.sameShared(&next):
 		return time.Time{}
-	case now.Sub(c.renewed) < rampPause:
-		return c.renewed.Add(rampPause)
+	case now.Sub(h.renewed) < rampPause:
+		return h.renewed.Add(rampPause)
 	}
-	if !c.intent.sameShared(&next) {
-		c.renewed = now
+	if !h.intent.sameShared(&next) {
+		h.renewed = now
 	}
-	c.intent = next
-	c.grantPasses(extraPasses)
+	h.intent = next
+	h.grantPasses(extraPasses)
 	return time.Time{}
 }
 
-// grantPasses ensures that at least that many passes are left.
-func (c *writeHistory) grantPasses(passes int) {
-	c.passesLeft, c.exhaustedAt, c.written = max(c.passesLeft, passes), time.Time{}, nil
+func (h *writeHistory) grantPasses(passes int) {
+	h.passesLeft, h.exhaustedAt, h.written = max(h.passesLeft, passes), time.Time{}, nil
 }
 
-// wrote records that a pass executed the first made writes of a plan.
-func (k *writeThrottle) wrote(name catalog.ServiceName, p *Plan, made int, now time.Time) {
-	if made == 0 {
+// wrote charges a service for a pass. executed is how many of the plan's writes were made.
+func (t *writeThrottle) wrote(name catalog.ServiceName, p *Plan, executed int, now time.Time) {
+	if executed == 0 {
 		return
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	c := k.histories[name]
-	if c == nil {
-		c = &writeHistory{intent: p.intent, renewed: now, passesLeft: initialPasses, seen: now}
-		k.histories[name] = c
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h := t.histories[name]
+	if h == nil {
+		h = &writeHistory{intent: p.intent, renewed: now, passesLeft: initialPasses, seen: now}
+		t.histories[name] = h
 	}
-	c.written = appendObjectNames(c.written, name, p.Writes[:made])
-	if c.partialWrites += made; c.partialWrites >= len(p.Writes) {
-		c.partialWrites = 0
-		c.passesLeft = max(c.passesLeft-1, 0)
+	h.written = appendObjectNames(h.written, name, p.Writes[:executed])
+	h.partialWrites += executed // interrupted passes count as one pass once they add up to a whole plan
+	if h.partialWrites >= len(p.Writes) {
+		h.partialWrites = 0
+		h.passesLeft = max(h.passesLeft-1, 0)
 	}
 }
 
 // hold removes all writes from a plan that must wait, and sets its contested objects. It
 // returns when to plan again, or zero.
-func (k *writeThrottle) hold(name catalog.ServiceName, p *Plan, now time.Time) (due time.Time) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	c := k.histories[name]
-	if c == nil {
+func (t *writeThrottle) hold(name catalog.ServiceName, p *Plan, now time.Time) (due time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h := t.histories[name]
+	if h == nil {
 		return time.Time{}
 	}
-	c.seen = now
+	h.seen = now
 	switch {
-	case len(p.Writes) > 0 && c.idleSince.IsZero(): // the service still needs writes
-	case c.idleSince.IsZero():
-		c.idleSince = now
-	case now.Sub(c.idleSince) >= quietPeriod:
-		delete(k.histories, name)
+	case len(p.Writes) > 0 && h.idleSince.IsZero(): // the service still needs writes
+	case h.idleSince.IsZero(): // the first empty plan
+		h.idleSince = now
+	case now.Sub(h.idleSince) >= quietPeriod:
+		delete(t.histories, name)
 		return time.Time{}
-	case len(p.Writes) > 0:
-		c.idleSince = time.Time{}
+	case len(p.Writes) > 0: // writes are needed again before the quiet period is over
+		h.idleSince = time.Time{}
 	}
-	if c.pauses > 0 && now.Sub(c.paused) >= contestTimeout {
-		c.pauses, c.objects = 0, nil
-		c.grantPasses(extraPasses)
+	if h.pauses > 0 && now.Sub(h.paused) >= contestTimeout {
+		h.pauses, h.objects = 0, nil
+		h.grantPasses(extraPasses)
 	}
-	soon := c.renew(p.intent, now)
-	if len(p.Writes) > 0 && c.passesLeft == 0 {
-		due = c.exhausted(name, p, soon, now)
+	renewAt := h.renew(p.intent, now)
+	if len(p.Writes) > 0 && h.passesLeft == 0 {
+		due = h.exhausted(name, p, renewAt, now)
 	}
-	if c.pauses >= reportAfterPauses {
-		p.Contested = c.objects
-		if !c.idleSince.IsZero() {
-			due = wait.Earliest(due, c.idleSince.Add(quietPeriod))
+	if h.pauses >= reportAfterPauses {
+		p.Contested = h.objects
+		if !h.idleSince.IsZero() {
+			due = wait.Earliest(due, h.idleSince.Add(quietPeriod))
 		}
 	}
 	return due
 }
 
-// exhausted implements hold for a service that has no passes left. soon is when a change of
+// exhausted implements hold for a service that has no passes left. renewAt is when a change of
 // shared inputs will grant more, or zero.
-func (c *writeHistory) exhausted(name catalog.ServiceName, p *Plan, soon, now time.Time) (due time.Time) {
+func (h *writeHistory) exhausted(name catalog.ServiceName, p *Plan, renewAt, now time.Time) (due time.Time) {
 	switch {
-	case !c.exhaustedAt.IsZero(): // the pause has already begun
-	case !soon.IsZero(): // the writes may result from that change, so they do not prove a conflict
+	case !h.exhaustedAt.IsZero(): // the pause has already begun
+	case !renewAt.IsZero(): // the writes may result from that change, so they do not prove a conflict
 		p.Writes, p.Again = nil, false
-		return soon
+		return renewAt
 	default:
-		c.exhaustedAt = now
-		c.objects = union(appendObjectNames(nil, name, p.Writes), c.written)
+		h.exhaustedAt = now
+		h.objects = union(appendObjectNames(nil, name, p.Writes), h.written)
 		// A new intent may have cut the last pause short.
-		if c.pauses == 0 || now.Sub(c.paused) >= c.pause() {
-			c.pauses++
-			c.paused = now
+		if h.pauses == 0 || now.Sub(h.paused) >= h.pause() {
+			h.pauses++
+			h.paused = now
 		}
 	}
-	pause := c.pause()
+	pause := h.pause()
 	if affectsTraffic(p.Writes) {
 		pause = min(pause, maxTrafficPause)
 	}
-	if due = c.exhaustedAt.Add(pause); !now.Before(due) {
-		c.grantPasses(extraPasses)
+	due = h.exhaustedAt.Add(pause)
+	if !now.Before(due) {
+		h.grantPasses(extraPasses)
 		return time.Time{}
 	}
 	p.Writes, p.Again = nil, false
-	return wait.Earliest(due, soon)
+	return wait.Earliest(due, renewAt)
 }
 
-// pause returns the length of the current pause for writes that do not affect traffic. It is
-// computed from the count instead of using a backoff library, because it is read several times
-// per pause and must not advance.
-func (c *writeHistory) pause() time.Duration { return min(lastPause, firstPause<<min(c.pauses-1, 12)) }
+// pause returns the length of the current pause for writes that do not affect traffic. The cap of 12 prevents an overflow.
+func (h *writeHistory) pause() time.Duration { return min(lastPause, firstPause<<min(h.pauses-1, 12)) }
 
 // affectsTraffic reports whether any write changes more than a status.
 func affectsTraffic(writes []Write) bool {
@@ -215,10 +211,10 @@ func affectsTraffic(writes []Write) bool {
 }
 
 // prune drops the history of services that are no longer planned.
-func (k *writeThrottle) prune(now time.Time) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	maps.DeleteFunc(k.histories, func(_ catalog.ServiceName, c *writeHistory) bool { return now.Sub(c.seen) > 2*resync })
+func (t *writeThrottle) prune(now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.histories, func(_ catalog.ServiceName, h *writeHistory) bool { return now.Sub(h.seen) > 2*resync })
 }
 
 // appendObjectNames appends the kind and name of each written object to a list.

@@ -49,9 +49,9 @@ func controller(act func(*server)) func(*server) (stop func()) {
 }
 
 // exportWithAffinity exports endpoints in these states, of a service with session affinity.
-func exportWithAffinity(t testing.TB, w *world, states string) {
+func exportWithAffinity(t testing.TB, w *fakeFederation, states string) {
 	t.Helper()
-	b := backend("west-1@us-west/a " + states)
+	b := backend("west-1@us-west/a", states)
 	b.Set.AffinitySeconds = 600
 	w.export(t, b)
 }
@@ -72,7 +72,7 @@ func TestContestedWritesBackOff(t *testing.T) {
 		maxWrites int    // the maximum number of writes in three minutes
 		absent    bool   // the object does not exist, so it gets no Event
 	}{
-		"a webhook strips a field of the Service": {interfere: webhook(removeAffinity), object: derived, maxWrites: 60, absent: false},
+		"a webhook strips a field of the Service": {interfere: webhook(removeAffinity), object: derived, maxWrites: 60},
 		"a webhook changes the ServiceImport": {
 			interfere: webhook(func(o runtime.Object) {
 				if i, ok := o.(*mcsv1beta1.ServiceImport); ok {
@@ -81,7 +81,6 @@ func TestContestedWritesBackOff(t *testing.T) {
 			}),
 			object:    importObject,
 			maxWrites: 150,
-			absent:    false,
 		},
 		"a webhook changes its status": {
 			interfere: webhook(func(o runtime.Object) {
@@ -91,115 +90,113 @@ func TestContestedWritesBackOff(t *testing.T) {
 			}),
 			object:    importObject,
 			maxWrites: 3 * extraPasses,
-			absent:    false,
 		},
 		"a webhook strips a label by which slices are known": {
 			interfere: webhook(func(o runtime.Object) {
-				if s, ok := o.(*discoveryv1.EndpointSlice); ok {
-					delete(s.Labels, mcsv1beta1.LabelSourceCluster)
+				if api, ok := o.(*discoveryv1.EndpointSlice); ok {
+					delete(api.Labels, mcsv1beta1.LabelSourceCluster)
 				}
 			}),
 			object:    "EndpointSlice shop/",
 			maxWrites: 150,
-			absent:    false,
 		},
 		"a webhook takes an endpoint out, always another one": {
 			interfere: webhook(func(o runtime.Object) {
-				if s, ok := o.(*discoveryv1.EndpointSlice); ok && len(s.Endpoints) > 1 {
-					s.Endpoints = s.Endpoints[1:]
+				if api, ok := o.(*discoveryv1.EndpointSlice); ok && len(api.Endpoints) > 1 {
+					api.Endpoints = api.Endpoints[1:]
 				}
 			}),
 			object:    "EndpointSlice shop/",
 			maxWrites: 150,
-			absent:    false,
 		},
 		"a controller deletes the Service": {
-			interfere: controller(func(s *server) {
-				_ = s.core.Tracker().Delete(servicesResource, "shop", DerivedName(checkout))
+			interfere: controller(func(api *server) {
+				_ = api.core.Tracker().Delete(servicesResource, "shop", DerivedName(checkout))
 			}),
 			object:    derived,
 			maxWrites: 150,
-			absent:    false,
 		},
 		"a controller deletes the ServiceImport": {
-			interfere: controller(func(s *server) {
-				_ = s.mcs.Tracker().Delete(importsResource, "shop", "checkout")
+			interfere: controller(func(api *server) {
+				_ = api.mcs.Tracker().Delete(importsResource, "shop", "checkout")
 			}),
 			object:    importObject,
 			maxWrites: 150,
 			absent:    true,
 		},
 		"a controller writes the conditions of the export": {
-			interfere: controller(func(s *server) {
-				s.set(func(s *server) {
-					object, err := s.mcs.Tracker().Get(exportsResource, "shop", "checkout")
+			interfere: controller(func(api *server) {
+				api.set(func(api *server) {
+					object, err := api.mcs.Tracker().Get(exportsResource, "shop", "checkout")
 					if err != nil {
 						return
 					}
 					next := object.(*mcsv1beta1.ServiceExport).DeepCopy()
-					if meta.SetStatusCondition(&next.Status.Conditions, metav1.Condition{Type: "Ready", Status: "False", Reason: "Theirs"}) {
-						s.version++
-						next.ResourceVersion = strings.Repeat("9", 3) + next.ResourceVersion
-						_ = s.mcs.Tracker().Update(exportsResource, next, "shop")
+					if meta.SetStatusCondition(&next.Status.Conditions, metav1.Condition{Type: "Ready", Status: "False", Reason: "OtherController"}) {
+						api.version++
+						next.ResourceVersion = "999" + next.ResourceVersion
+						_ = api.mcs.Tracker().Update(exportsResource, next, "shop")
 					}
 				})
 			}),
 			object:    "ServiceExport shop/checkout",
 			maxWrites: 3 * extraPasses,
-			absent:    false,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, w := newServer(t), newWorld()
-				s.create(t, &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}})
-				stop := tt.interfere(s)
-				exportWithAffinity(t, w, "hh")
-				r := s.start(t, "replica-0", w.Catalog)
-				defer r.stop()
+				api, fed := newAPIServer(t), newFakeFederation()
+				api.create(t, &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}})
+				stop := tt.interfere(api)
+				exportWithAffinity(t, fed, healthy(2))
+				writer := api.start(t, "replica-0", fed.Catalog)
+				defer writer.stop()
 				advance(2 * time.Minute)
-				s.clearWrites()
+				api.clearWrites()
 				advance(3 * time.Minute)
-				if n := len(s.written()); n == 0 || n > tt.maxWrites {
+				if n := len(api.written()); n == 0 || n > tt.maxWrites {
 					t.Errorf("expected some writes in three minutes, and not more than %d, found %d", tt.maxWrites, n)
 				}
-				if got := r.Status().Contested; !slices.ContainsFunc(got, func(o string) bool { return strings.HasPrefix(o, tt.object) }) {
+				if got := writer.Status().Contested; !slices.ContainsFunc(got, func(o string) bool { return strings.HasPrefix(o, tt.object) }) {
 					t.Errorf("expected %q to be reported as contested, found %q", tt.object, got)
 				}
-				if got := gauges(t, r)["federator_kube_import_contested_services"]; got != 1 {
+				if got := gauges(t, writer)["federator_kube_import_contested_services"]; got != 1 {
 					t.Errorf("expected one contested service in the metrics, found %v", got)
 				}
-				if got := s.reasons(t); !tt.absent && !slices.ContainsFunc(got, func(e string) bool { return strings.HasSuffix(e, "ChangedBack") }) {
+				if got := api.eventReasons(t); !tt.absent && !slices.ContainsFunc(got, func(e string) bool { return strings.HasSuffix(e, "ChangedBack") }) {
 					t.Errorf("expected an Event ChangedBack, found %v", got)
 				}
 				stop()
 				advance(lastPause + 2*quietPeriod)
-				s.clearWrites()
-				r.LookAll()
+				api.clearWrites()
+				writer.LookAll()
 				advance(time.Minute)
-				if got := r.Status().Contested; len(s.written()) != 0 || len(got) != 0 || len(s.ready(t)) != 2 {
-					t.Errorf("once nothing interferes any more: expected all in place and nothing contested, found %q, %q, %d endpoints", s.written(), got, len(s.ready(t)))
+				if got := writer.Status().Contested; len(api.written()) != 0 || len(got) != 0 || len(api.readySources(t)) != 2 {
+					t.Errorf("once nothing interferes any more: expected all in place and nothing contested, found %q, %q, %d endpoints",
+						api.written(), got, len(api.readySources(t)))
 				}
 			})
 		})
 	}
 }
 
+// A webhook keeps removing the Service's session affinity, so the writer backs off. Health changes must still reach the
+// EndpointSlices at once.
 func TestContestedObjectDoesNotBlockEndpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := newServer(t), newWorld()
-		s.set(func(s *server) { s.mutatingWebhook = removeAffinity })
-		exportWithAffinity(t, w, "hh")
-		r := s.start(t, "replica-0", w.Catalog)
-		defer r.stop()
+		api, fed := newAPIServer(t), newFakeFederation()
+		api.set(func(api *server) { api.mutatingWebhook = removeAffinity })
+		exportWithAffinity(t, fed, healthy(2))
+		writer := api.start(t, "replica-0", fed.Catalog)
+		defer writer.stop()
 		advance(10 * time.Minute)
-		if len(r.Status().Contested) == 0 {
+		if len(writer.Status().Contested) == 0 {
 			t.Fatal("expected the Service to be contested")
 		}
-		for _, states := range []string{"hu", "hh", "uh", "hh"} {
-			exportWithAffinity(t, w, states)
+		for _, states := range []string{healthy(1) + unhealthy(1), healthy(2), unhealthy(1) + healthy(1), healthy(2)} {
+			exportWithAffinity(t, fed, states)
 			advance(20 * time.Millisecond)
-			if got, want := len(s.ready(t)), strings.Count(states, "h"); got != want {
+			if got, want := len(api.readySources(t)), strings.Count(states, healthy(1)); got != want {
 				t.Errorf("20 ms after the endpoints became %s: expected %d ready, found %d", states, want, got)
 			}
 		}
@@ -208,26 +205,42 @@ func TestContestedObjectDoesNotBlockEndpoints(t *testing.T) {
 
 // Each case toggles an input four times as often as a service has passes. Such writes are legitimate, and must cause no pause.
 func TestCatalogChangesAreNotContested(t *testing.T) {
-	west, east := "west-1@us-west/a hh", "east-1@us-east/a hh"
-	for name, step := range map[string]func(t *testing.T, s *server, w *world, toggled bool){
-		"a region comes and goes": func(t *testing.T, _ *server, w *world, toggled bool) {
-			w.export(t, backend([]string{west, "west-1@us-west/a uu"}[btoi(toggled)]), backend(east))
+	west, east := exportSpec("west-1@us-west/a", healthy(2)), exportSpec("east-1@us-east/a", healthy(2))
+	for name, step := range map[string]func(t *testing.T, s *server, w *fakeFederation, toggled bool){
+		"a region comes and goes": func(t *testing.T, _ *server, w *fakeFederation, toggled bool) {
+			local := backend(west)
+			if toggled {
+				local = backend("west-1@us-west/a", unhealthy(2))
+			}
+			w.export(t, local, backend(east))
 		},
-		"an exporter comes and goes": func(t *testing.T, _ *server, w *world, toggled bool) {
-			w.export(t, []catalog.Backend{backend(west), backend(east)}[:2-btoi(toggled)]...)
+		"an exporter comes and goes": func(t *testing.T, _ *server, w *fakeFederation, toggled bool) {
+			if toggled {
+				w.export(t, backend(west))
+			} else {
+				w.export(t, backend(west), backend(east))
+			}
 		},
-		"the service comes and goes": func(t *testing.T, _ *server, w *world, toggled bool) {
-			w.export(t, []catalog.Backend{backend(west), backend(east)}[:2*(1-btoi(toggled))]...)
+		"the service comes and goes": func(t *testing.T, _ *server, w *fakeFederation, toggled bool) {
+			if toggled {
+				w.export(t)
+			} else {
+				w.export(t, backend(west), backend(east))
+			}
 		},
-		"it becomes headless and back": func(t *testing.T, _ *server, w *world, toggled bool) {
+		"it becomes headless and back": func(t *testing.T, _ *server, w *fakeFederation, toggled bool) {
 			b := backend(west)
 			b.Set.Headless = toggled
 			w.export(t, b)
 		},
-		"exported labels change": func(t *testing.T, _ *server, w *world, toggled bool) {
-			w.export(t, withProperties(backend(west), catalog.Properties{Labels: map[string]string{"team": []string{"a", "b"}[btoi(toggled)]}}))
+		"exported labels change": func(t *testing.T, _ *server, w *fakeFederation, toggled bool) {
+			labels := map[string]string{"team": "a"}
+			if toggled {
+				labels["team"] = "b"
+			}
+			w.export(t, withProperties(backend(west), catalog.Properties{Labels: labels}))
 		},
-		"a user recreates the export": func(t *testing.T, s *server, _ *world, toggled bool) {
+		"a user recreates the export": func(t *testing.T, s *server, _ *fakeFederation, toggled bool) {
 			export := &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}}
 			if !toggled {
 				if _, err := s.mcs.MulticlusterV1beta1().ServiceExports("shop").Create(t.Context(), export, metav1.CreateOptions{}); err != nil {
@@ -240,7 +253,7 @@ func TestCatalogChangesAreNotContested(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, w := newServer(t), newWorld()
+				s, w := newAPIServer(t), newFakeFederation()
 				w.export(t, backend(west), backend(east))
 				r := s.start(t, "replica-0", w.Catalog)
 				defer r.stop()
@@ -248,7 +261,7 @@ func TestCatalogChangesAreNotContested(t *testing.T) {
 				s.clearWrites()
 				for i := range 4 * initialPasses {
 					step(t, s, w, i%2 == 1)
-					advance(gonePause + time.Second)
+					advance(garbageCollectorGrace + time.Second)
 					for name, c := range r.leading.Load().throttle.histories {
 						if c.pauses > 0 {
 							t.Fatalf("step %d: %s: %d passes did not settle it", i, name, initialPasses)
@@ -285,8 +298,9 @@ func (o *throttleFixture) pass() (held bool, due time.Duration, contested []stri
 	object := &mcsv1beta1.ServiceImport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}}
 	p := Plan{intent: o.intent, Again: true, Writes: []Write{{Verb: o.verb, Object: object}}}
 	at := o.hold(checkout, &p, o.now)
-	if held = len(p.Writes) == 0; held == p.Again || held == at.IsZero() {
-		o.Errorf("held is %v, again %v, due %v", held, p.Again, at)
+	held = len(p.Writes) == 0
+	if held == p.Again || held == at.IsZero() {
+		o.Errorf("expected a due time and no Again exactly if the plan is held: held is %v, again %v, due %v", held, p.Again, at)
 	}
 	if !held {
 		o.wrote(checkout, &p, 1, o.now)
@@ -294,6 +308,8 @@ func (o *throttleFixture) pass() (held bool, due time.Duration, contested []stri
 	}
 	return true, at.Sub(o.now), p.Contested
 }
+
+const backToBack = time.Duration(0)
 
 // passUntilHeld runs passes until the throttle holds one. It returns the number of passes before that, and the length of the pause.
 func (o *throttleFixture) passUntilHeld(apart time.Duration) (passes int, pause time.Duration) {
@@ -310,29 +326,31 @@ func (o *throttleFixture) passUntilHeld(apart time.Duration) (passes int, pause 
 	return 0, 0
 }
 
-// quiet submits a plan without writes.
-func (o *throttleFixture) quiet() (due time.Time, contested []string) {
+// planNothing submits a plan without writes.
+func (o *throttleFixture) planNothing() (due time.Time, contested []string) {
 	p := Plan{intent: o.intent}
 	due = o.hold(checkout, &p, o.now)
 	return due, p.Contested
 }
 
+// Another controller reverts every write. The throttle allows a few passes (executed plans), and then pauses for twice as long
+// as before. The longest pause depends on whether the write affects traffic.
 func TestThrottlePausesGrowDuringConflict(t *testing.T) {
 	for verb, longest := range map[Verb]time.Duration{UpdateStatus: lastPause, Update: maxTrafficPause} {
 		for _, apart := range []time.Duration{time.Millisecond, 20 * time.Second, quietPeriod} {
-			o := newThrottleFixture(t, verb)
+			throttle := newThrottleFixture(t, verb)
 			wantPause := firstPause
 			wantPasses := initialPasses
 			for n := range 12 {
-				passes, pause := o.passUntilHeld(apart)
+				passes, pause := throttle.passUntilHeld(apart)
 				if passes != wantPasses || pause != min(wantPause, longest) {
 					t.Errorf("%s every %v, round %d: %d passes and a pause of %v, expected %d and %v",
 						verb, apart, n, passes, pause, wantPasses, min(wantPause, longest))
 				}
-				if _, _, contested := o.pass(); (len(contested) == 1) != (n+1 >= reportAfterPauses) {
+				if _, _, contested := throttle.pass(); (len(contested) == 1) != (n+1 >= reportAfterPauses) {
 					t.Errorf("round %d: expected a report only after reportAfterPauses pauses, found %v", n, contested)
 				}
-				o.now = o.now.Add(pause)
+				throttle.now = throttle.now.Add(pause)
 				wantPause = min(2*wantPause, lastPause)
 				wantPasses = extraPasses
 			}
@@ -340,65 +358,72 @@ func TestThrottlePausesGrowDuringConflict(t *testing.T) {
 	}
 }
 
+// A service is reported as contested after several pauses. Once it has needed no write for quietPeriod, the throttle forgets
+// it. prune also forgets a service that has not been planned for two resyncs.
 func TestThrottleForgetsResolvedConflict(t *testing.T) {
-	o := newThrottleFixture(t, Update)
+	throttle := newThrottleFixture(t, Update)
 	for range reportAfterPauses {
-		_, pause := o.passUntilHeld(0)
-		o.now = o.now.Add(pause)
+		_, pause := throttle.passUntilHeld(backToBack)
+		throttle.now = throttle.now.Add(pause)
 	}
-	if due, contested := o.quiet(); len(contested) != 1 || !due.Equal(o.now.Add(quietPeriod)) {
+	if due, contested := throttle.planNothing(); len(contested) != 1 || !due.Equal(throttle.now.Add(quietPeriod)) {
 		t.Errorf("nothing to write: expected it to stay contested for quietPeriod, found %v until %v", contested, due)
 	}
-	o.now = o.now.Add(quietPeriod / 2)
-	if _, _, contested := o.pass(); len(contested) != 1 {
-		t.Error("within a minute: it is not contested any more")
+	throttle.now = throttle.now.Add(quietPeriod / 2)
+	if _, _, contested := throttle.pass(); len(contested) != 1 {
+		t.Error("another write within quietPeriod: expected the service to stay contested")
 	}
-	o.quiet()
-	o.now = o.now.Add(quietPeriod)
-	if due, contested := o.quiet(); len(contested) != 0 || !due.IsZero() || len(o.histories) != 0 {
-		t.Errorf("after quietPeriod: expected no history, found contested %v, due %v, %d services remembered", contested, due, len(o.histories))
+	throttle.planNothing()
+	throttle.now = throttle.now.Add(quietPeriod)
+	if due, contested := throttle.planNothing(); len(contested) != 0 || !due.IsZero() || len(throttle.histories) != 0 {
+		t.Errorf("after quietPeriod: expected no history, found contested %v, due %v, %d services remembered",
+			contested, due, len(throttle.histories))
 	}
-	if passes, pause := o.passUntilHeld(0); passes != initialPasses || pause != firstPause {
+	if passes, pause := throttle.passUntilHeld(backToBack); passes != initialPasses || pause != firstPause {
 		t.Errorf("a new conflict: expected initialPasses and firstPause, found %d passes and a pause of %v", passes, pause)
 	}
-	o.prune(o.now.Add(2 * resync))
-	if len(o.histories) != 1 {
+	throttle.prune(throttle.now.Add(2 * resync))
+	if len(throttle.histories) != 1 {
 		t.Error("a recently planned service was pruned")
 	}
-	if o.prune(o.now.Add(2*resync + 1)); len(o.histories) != 0 {
+	throttle.prune(throttle.now.Add(2*resync + 1))
+	if len(throttle.histories) != 0 {
 		t.Error("a service that is no longer planned was not pruned")
 	}
 }
 
+// A service's writes are paused because they keep being reverted. A change of any input of its plan (the intent) allows
+// extraPasses more plans, but does not reset the backoff.
 func TestThrottleAdmitsNewIntentAtOnce(t *testing.T) {
 	for name, tt := range map[string]struct {
 		change func(*intent)
-		world  bool // the change affects shared inputs, which grant passes only every two seconds
+		shared bool // the change affects shared inputs, which grant passes only every two seconds
 	}{
-		"service":    {func(i *intent) { i.service = &catalog.Service{} }, false},
-		"verdict":    {func(i *intent) { i.verdict.Refused = "by a rule" }, false},
-		"export":     {func(i *intent) { i.export = "another" }, false},
-		"generation": {func(i *intent) { i.generation++ }, false},
-		"conditions": {func(i *intent) { i.conditions = &catalog.Conditions{} }, true},
-		"ramp":       {func(i *intent) { i.ramp = map[catalog.Locality]uint32{{Region: "us-west"}: 1} }, true},
-		"zones":      {func(i *intent) { i.zones = map[string]int{"a": 1} }, true},
-		"behind":     {func(i *intent) { i.behind = "west-1" }, true},
+		"service":    {change: func(i *intent) { i.service = &catalog.Service{} }},
+		"verdict":    {change: func(i *intent) { i.verdict.Refused = "by a rule" }},
+		"export":     {change: func(i *intent) { i.export = "another" }},
+		"generation": {change: func(i *intent) { i.generation++ }},
+		"conditions": {change: func(i *intent) { i.conditions = &catalog.Conditions{} }, shared: true},
+		"ramp":       {change: func(i *intent) { i.ramp = map[catalog.Locality]uint32{{Region: "us-west"}: 1} }, shared: true},
+		"zones":      {change: func(i *intent) { i.zones = map[string]int{"a": 1} }, shared: true},
+		"behind":     {change: func(i *intent) { i.behind = "west-1" }, shared: true},
 	} {
-		o := newThrottleFixture(t, UpdateStatus)
+		throttle := newThrottleFixture(t, UpdateStatus)
 		for range 7 { // the next pause is more than a minute
-			_, pause := o.passUntilHeld(0)
-			o.now = o.now.Add(pause)
+			_, pause := throttle.passUntilHeld(backToBack)
+			throttle.now = throttle.now.Add(pause)
 		}
-		o.intent.conditions = &catalog.Conditions{}
-		o.passUntilHeld(0)
-		tt.change(&o.intent)
-		if tt.world {
-			if held, due, _ := o.pass(); !held || due != rampPause {
+		// Change a shared input now, so that the next such change must wait for rampPause.
+		throttle.intent.conditions = &catalog.Conditions{}
+		throttle.passUntilHeld(backToBack)
+		tt.change(&throttle.intent)
+		if tt.shared {
+			if held, due, _ := throttle.pass(); !held || due != rampPause {
 				t.Errorf("%s: held is %v for %v, expected %v", name, held, due, rampPause)
 			}
-			o.now = o.now.Add(rampPause)
+			throttle.now = throttle.now.Add(rampPause)
 		}
-		if passes, pause := o.passUntilHeld(0); passes != extraPasses || pause < quietPeriod {
+		if passes, pause := throttle.passUntilHeld(backToBack); passes != extraPasses || pause < quietPeriod {
 			t.Errorf("%s: expected extraPasses and then the long pause again, found %d passes and a pause of %v", name, passes, pause)
 		}
 	}
@@ -408,18 +433,18 @@ func TestThrottleAdmitsNewIntentAtOnce(t *testing.T) {
 // the shortest run (400 steps in 20 s) gets ten grants. A step may wait for the next grant, but never counts as a conflict.
 func TestStepsOfADrillAreNotContested(t *testing.T) {
 	for _, apart := range []time.Duration{50 * time.Millisecond, 250 * time.Millisecond, time.Second, 3 * time.Second} {
-		o, written := newThrottleFixture(t, Update), 0
+		throttle, written := newThrottleFixture(t, Update), 0
 		for range 400 {
-			o.intent.conditions = &catalog.Conditions{}
-			held, due, contested := o.pass()
+			throttle.intent.conditions = &catalog.Conditions{}
+			held, due, contested := throttle.pass()
 			if held && due > rampPause || len(contested) > 0 {
 				t.Fatalf("steps every %v: held for %v, contested %v", apart, due, contested)
 			}
 			written += btoi(!held)
-			o.now = o.now.Add(apart)
+			throttle.now = throttle.now.Add(apart)
 		}
-		if c := o.histories[checkout]; c.pauses != 0 || written < 10*extraPasses {
-			t.Errorf("steps every %v: %d pauses, %d of 400 written", apart, c.pauses, written)
+		if history := throttle.histories[checkout]; history.pauses != 0 || written < 10*extraPasses {
+			t.Errorf("steps every %v: %d pauses, %d of 400 written", apart, history.pauses, written)
 		}
 	}
 }
@@ -427,35 +452,37 @@ func TestStepsOfADrillAreNotContested(t *testing.T) {
 // A contested service uses up its passes after each of 100 changes. The pause must double with the elapsed time (1, 2, 4 s),
 // and not with each change.
 func TestThrottlePausesDoNotGrowWithNewIntents(t *testing.T) {
-	o := newThrottleFixture(t, UpdateStatus)
+	throttle := newThrottleFixture(t, UpdateStatus)
 	for range 100 { // in five seconds
-		o.intent.service = &catalog.Service{}
-		o.passUntilHeld(0)
-		o.now = o.now.Add(50 * time.Millisecond)
+		throttle.intent.service = &catalog.Service{} // a new pointer counts as a change
+		throttle.passUntilHeld(backToBack)
+		throttle.now = throttle.now.Add(50 * time.Millisecond)
 	}
-	if _, pause, _ := o.pass(); pause > 4*time.Second {
+	if _, pause, _ := throttle.pass(); pause > 4*time.Second {
 		t.Errorf("after five seconds of contested health changes: a pause of %v", pause)
 	}
 	// One write per change is no conflict, so the backoff resets after contestTimeout.
 	for range 20 {
-		o.intent.service = &catalog.Service{}
-		o.pass()
-		o.now = o.now.Add(quietPeriod - 1)
+		throttle.intent.service = &catalog.Service{} // a new pointer counts as a change
+		throttle.pass()
+		throttle.now = throttle.now.Add(quietPeriod - 1)
 	}
-	if c := o.histories[checkout]; c.pauses != 0 {
+	if c := throttle.histories[checkout]; c.pauses != 0 {
 		t.Errorf("after twenty minutes of health changes only: still contested, %+v", c)
 	}
 }
 
+// A plan can be interrupted after some of its writes. Those writes must add up and use the service's budget of passes, or a
+// service that is always interrupted would never be throttled.
 func TestThrottleCountsInterruptedPasses(t *testing.T) {
-	k := writeThrottle{histories: map[catalog.ServiceName]*writeHistory{}}
+	throttle := writeThrottle{histories: map[catalog.ServiceName]*writeHistory{}}
 	p := Plan{Writes: slices.Repeat([]Write{{Object: &corev1.Service{}}}, 4)}
 	for range initialPasses {
-		for _, made := range []int{1, 0, 1, 2} { // together one pass of the plan's four writes
-			k.wrote(checkout, &p, made, start)
+		for _, executed := range []int{1, 0, 1, 2} { // together one pass of the plan's four writes
+			throttle.wrote(checkout, &p, executed, start)
 		}
 	}
-	if left := k.histories[checkout].passesLeft; left != 0 {
+	if left := throttle.histories[checkout].passesLeft; left != 0 {
 		t.Errorf("expected all passes to be used up, found %d left", left)
 	}
 }

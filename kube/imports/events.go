@@ -19,8 +19,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// eventBurst is how many Events can be queued at once. They are written sequentially, at
-// eventsPerSecond.
+// eventBurst is how many Events can be queued at once. They are written one by one, at eventsPerSecond.
 const eventBurst = 100
 
 // Notice is a federation event, such as the start of a drill or a lost link, to be recorded as
@@ -34,7 +33,7 @@ type Notice struct {
 	Reason, Message string
 }
 
-// events records Events, and drops those that exceed the rate limit.
+// events records the Writer's Kubernetes Events, and drops those that exceed the rate limit.
 type events struct {
 	namespace, replica string
 	// uid returns the UID of a service's object of a kind, or "". kubectl describe shows only
@@ -47,7 +46,8 @@ type events struct {
 }
 
 func newEvents(namespace, replica string, uid func(string, catalog.ServiceName) types.UID) *events {
-	return &events{namespace: namespace, replica: replica, uid: uid, limit: rate.NewLimiter(eventsPerSecond, eventBurst), pace: rate.NewLimiter(eventsPerSecond, 1)}
+	return &events{namespace: namespace, replica: replica, uid: uid,
+		limit: rate.NewLimiter(eventsPerSecond, eventBurst), pace: rate.NewLimiter(eventsPerSecond, 1)}
 }
 
 // start begins recording, until the returned function is called.
@@ -123,16 +123,19 @@ func (e *events) note(name catalog.ServiceName, n Note) {
 
 // foreign records that an unmanaged object blocks an import.
 func (e *events) foreign(name catalog.ServiceName, object string) {
-	e.record(e.reference(kindImport, name), true, "ForeignObject", object+" has a name that this import needs, but is not managed by it and is left unchanged; delete or rename it")
+	e.record(e.reference(kindImport, name), true, "ForeignObject",
+		object+" has a name that this import needs, but is not managed by it and is left unchanged; delete or rename it")
 }
 
 // contested records that another controller keeps reverting an object.
 func (e *events) contested(name catalog.ServiceName, object string) {
 	n := Note{Warning: true, Reason: "ChangedBack",
-		Message: object + ": an admission webhook or another controller keeps reverting it, so it is written less often; configure that controller to ignore objects with the label " + LabelImport}
+		Message: object + ": an admission webhook or another controller keeps reverting it, so it is written less often; " +
+			"configure that controller to ignore objects with the label " + LabelImport}
 	if strings.HasPrefix(object, kindExport+" ") {
 		n.OnExport = true
-		n.Message = object + ": another controller keeps overwriting its conditions, so they are written less often; let only one implementation of the Multi-Cluster Services API write this status"
+		n.Message = object + ": another controller keeps overwriting its conditions, so they are written less often; " +
+			"let only one implementation of the Multi-Cluster Services API write this status"
 	}
 	e.note(name, n)
 }
@@ -144,7 +147,8 @@ func (e *events) reference(kind string, name catalog.ServiceName) *corev1.Object
 }
 
 func (e *events) notice(n Notice) {
-	on := &corev1.ObjectReference{APIVersion: "coordination.k8s.io/v1", Kind: kindLease, Namespace: e.namespace, Name: LeaseName, UID: e.uid(kindLease, n.Service)}
+	on := &corev1.ObjectReference{APIVersion: "coordination.k8s.io/v1", Kind: kindLease, Namespace: e.namespace,
+		Name: LeaseName, UID: e.uid(kindLease, n.Service)}
 	if n.Service != (catalog.ServiceName{}) {
 		on = e.reference(kindImport, n.Service)
 	}

@@ -34,7 +34,8 @@ func familiesOf(set *catalog.EndpointSet) (f families) {
 	}
 	for i := range set.Endpoints {
 		ipv4 := set.Endpoints[i].Address.Is4()
-		if f = f.with(families{ipv4, !ipv4}); f.ipv4 && f.ipv6 {
+		f = f.with(families{ipv4: ipv4, ipv6: !ipv4})
+		if f.ipv4 && f.ipv6 {
 			break
 		}
 	}
@@ -65,18 +66,18 @@ func (in *Input) exportedFamilies() (f families) {
 
 // advertisedIPs returns the derived Service's families and IPs that are also exported. It returns all of
 // them if none is known to be exported.
-func (in *Input) advertisedIPs(s *corev1.Service) (of []corev1.IPFamily, ips []string) {
-	of, ips = slices.Clone(s.Spec.IPFamilies), clusterIPs(s)
-	reached := in.exportedFamilies()
-	gone := func(family corev1.IPFamily) bool { return !reached.has(family) }
-	if !slices.ContainsFunc(of, reached.has) {
-		return of, ips
+func (in *Input) advertisedIPs(s *corev1.Service) (ipFamilies []corev1.IPFamily, ips []string) {
+	ipFamilies, ips = slices.Clone(s.Spec.IPFamilies), clusterIPs(s)
+	exported := in.exportedFamilies()
+	notExported := func(family corev1.IPFamily) bool { return !exported.has(family) }
+	if !slices.ContainsFunc(ipFamilies, exported.has) {
+		return ipFamilies, ips
 	}
 	ips = slices.DeleteFunc(ips, func(ip string) bool {
 		a, err := netip.ParseAddr(ip)
-		return err == nil && gone(familyName(a.Is4()))
+		return err == nil && notExported(familyName(a.Is4()))
 	})
-	return slices.DeleteFunc(of, gone), ips
+	return slices.DeleteFunc(ipFamilies, notExported), ips
 }
 
 func (f families) has(family corev1.IPFamily) bool {
@@ -90,20 +91,19 @@ func familyName(ipv4 bool) corev1.IPFamily {
 	return corev1.IPv6Protocol
 }
 
-// narrow makes a new derived Service single-stack if only one family is exported. An IP of the
-// other family would have no backends, and clients might prefer it. If the cluster rejects the
-// family, the default is used.
+// narrow makes a new derived Service single-stack if only one family is exported: an IP of the other family would have no
+// backends, and clients might prefer it. If the API server has rejected that family (NoFamily), narrow does nothing.
 func (in *Input) narrow(s *corev1.Service) {
 	family, ok := in.exportedFamilies().one()
-	if !ok || in.Facts.NoFamily || len(s.Spec.IPFamilies) > 0 && !slices.Equal(s.Spec.IPFamilies, []corev1.IPFamily{family}) {
+	requestsOtherFamily := len(s.Spec.IPFamilies) > 0 && !slices.Equal(s.Spec.IPFamilies, []corev1.IPFamily{family})
+	if !ok || in.Facts.NoFamily || requestsOtherFamily {
 		return
 	}
 	s.Spec.IPFamilyPolicy, s.Spec.IPFamilies = new(corev1.IPFamilyPolicySingleStack), []corev1.IPFamily{family}
 }
 
-// widen makes the derived Service dual-stack once the other family is exported. The Service is
-// never narrowed again, so that a family that returns gets its old IP. The ServiceImport lists
-// only the exported families (see advertisedIPs).
+// widen makes the derived Service dual-stack once the other family is exported. The Service is never narrowed again, so that a
+// family that is exported again gets its old IP. The ServiceImport lists only the exported families; see advertisedIPs.
 func (in *Input) widen(s *corev1.Service) {
 	if s.Spec.IPFamilyPolicy == nil || *s.Spec.IPFamilyPolicy != corev1.IPFamilyPolicySingleStack || isHeadless(s) {
 		return

@@ -14,10 +14,11 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// In a dual-stack cluster, an import gets one IP for each family that an exported Service declares or has endpoints in.
 func TestKEP1645ImportHasIPsOfExportedFamiliesOnly(t *testing.T) {
 	ipv4, ipv6, both := catalog.Properties{IPv4: true}, catalog.Properties{IPv6: true}, catalog.Properties{IPv4: true, IPv6: true}
-	withoutEndpoints := func(p catalog.Properties) catalog.Backend { return withProperties(backend("east-1@us-east/a "), p) }
-	withEndpoint := func() catalog.Backend { return backend("east-1@us-east/a h") }
+	withoutEndpoints := func(p catalog.Properties) catalog.Backend { return withProperties(backend("east-1@us-east/a"), p) }
+	withEndpoint := func() catalog.Backend { return backend("east-1@us-east/a", healthy(1)) }
 	for name, tt := range map[string]struct {
 		exported []catalog.Backend
 		want     []corev1.IPFamily
@@ -26,7 +27,7 @@ func TestKEP1645ImportHasIPsOfExportedFamiliesOnly(t *testing.T) {
 		"IPv6, scaled to none": {exported: []catalog.Backend{withoutEndpoints(ipv6)}, want: []corev1.IPFamily{"IPv6"}},
 		"both":                 {exported: []catalog.Backend{withoutEndpoints(both)}, want: []corev1.IPFamily{"IPv4", "IPv6"}},
 		"one of each": {
-			exported: []catalog.Backend{withoutEndpoints(ipv6), withProperties(backend("west-1@us-west/a h"), ipv4)},
+			exported: []catalog.Backend{withoutEndpoints(ipv6), withProperties(backend("west-1@us-west/a", healthy(1)), ipv4)},
 			want:     []corev1.IPFamily{"IPv4", "IPv6"},
 		},
 		"unset, with IPv4 endpoints": {exported: []catalog.Backend{withEndpoint()}, want: []corev1.IPFamily{"IPv4"}},
@@ -38,9 +39,9 @@ func TestKEP1645ImportHasIPsOfExportedFamiliesOnly(t *testing.T) {
 			exported: []catalog.Backend{withProperties(withIPv6Addresses(withEndpoint()), ipv4)},
 			want:     []corev1.IPFamily{"IPv4", "IPv6"},
 		},
-		"nothing known": {exported: []catalog.Backend{backend("east-1@us-east/a ")}, want: []corev1.IPFamily{"IPv4", "IPv6"}},
+		"nothing known": {exported: []catalog.Backend{backend("east-1@us-east/a")}, want: []corev1.IPFamily{"IPv4", "IPv6"}},
 	} {
-		s := newStore(t, tt.exported...)
+		s := newImportingCluster(t, tt.exported...)
 		s.dualStack = true
 		s.settle(t)
 		if i := s.in.Facts.Import; !slices.Equal(i.Spec.IPFamilies, tt.want) || len(i.Spec.IPs) != len(tt.want) {
@@ -49,30 +50,32 @@ func TestKEP1645ImportHasIPsOfExportedFamiliesOnly(t *testing.T) {
 	}
 }
 
+// An IPv6 exporter joins an IPv4 service, leaves, and returns. The import gains an IPv6 address, loses it, and gets the same
+// one back.
 func TestImportIPsFollowExportedFamilies(t *testing.T) {
-	s := newStore(t, backend("east-1@us-east/a h"))
+	s := newImportingCluster(t, backend("east-1@us-east/a", healthy(1)))
 	s.dualStack = true
 	s.settle(t)
-	was := s.in.Facts.Import.Spec.IPs
-	s.setExports(t, backend("east-1@us-east/a h"), withIPv6Addresses(backend("west-2@us-west/a h")))
+	ipv4Only := s.in.Facts.Import.Spec.IPs
+	s.setExports(t, backend("east-1@us-east/a", healthy(1)), withIPv6Addresses(backend("west-2@us-west/a", healthy(1))))
 	s.settle(t)
-	wide := s.in.Facts.Import.Spec.IPs
-	if len(was) != 1 || len(wide) != 2 || wide[0] != was[0] {
-		t.Errorf("expected one more IP than %v, found %v", was, wide)
+	dualStack := s.in.Facts.Import.Spec.IPs
+	if len(ipv4Only) != 1 || len(dualStack) != 2 || dualStack[0] != ipv4Only[0] {
+		t.Errorf("expected one more IP than %v, found %v", ipv4Only, dualStack)
 	}
-	s.setExports(t, backend("east-1@us-east/a h"))
+	s.setExports(t, backend("east-1@us-east/a", healthy(1)))
 	s.settle(t)
-	if now := s.in.Facts.Import.Spec; !slices.Equal(now.IPs, was) || !slices.Equal(now.IPFamilies, []corev1.IPFamily{"IPv4"}) {
-		t.Errorf("no longer exported over IPv6: expected %v, found %v of %v", was, now.IPs, now.IPFamilies)
+	if got := s.in.Facts.Import.Spec; !slices.Equal(got.IPs, ipv4Only) || !slices.Equal(got.IPFamilies, []corev1.IPFamily{"IPv4"}) {
+		t.Errorf("no longer exported over IPv6: expected %v, found %v of %v", ipv4Only, got.IPs, got.IPFamilies)
 	}
-	s.setExports(t, backend("east-1@us-east/a h"), withIPv6Addresses(backend("west-2@us-west/a h")))
+	s.setExports(t, backend("east-1@us-east/a", healthy(1)), withIPv6Addresses(backend("west-2@us-west/a", healthy(1))))
 	s.settle(t)
-	if now := s.in.Facts.Import.Spec.IPs; !slices.Equal(now, wide) {
-		t.Errorf("expected %v for the life of the import, found %v", wide, now)
+	if got := s.in.Facts.Import.Spec.IPs; !slices.Equal(got, dualStack) {
+		t.Errorf("expected %v for the life of the import, found %v", dualStack, got)
 	}
 }
 
-// The derived Service starts as dual-stack.
+// A dual-stack export is replaced by next. The import then lists only the families and IPs that are still exported.
 func TestImportDropsRemovedFamilies(t *testing.T) {
 	ipv4, ipv6, both := catalog.Properties{IPv4: true}, catalog.Properties{IPv6: true}, catalog.Properties{IPv4: true, IPv6: true}
 	v4, v6 := []corev1.IPFamily{"IPv4"}, []corev1.IPFamily{"IPv6"}
@@ -81,15 +84,15 @@ func TestImportDropsRemovedFamilies(t *testing.T) {
 		want []corev1.IPFamily
 		ips  int
 	}{
-		"single stack, IPv4":       {withProperties(backend("east-1@us-east/a h"), ipv4), v4, 1},
-		"single stack, IPv6":       {withProperties(withIPv6Addresses(backend("east-1@us-east/a h")), ipv6), v6, 1},
-		"IPv6, scaled to none":     {withProperties(backend("east-1@us-east/a "), ipv6), v6, 1},
-		"headless":                 {headless(withProperties(backend("east-1@us-east/a h"), ipv4)), v4, 0},
-		"headless, scaled to none": {headless(withProperties(backend("east-1@us-east/a "), ipv4)), v4, 0},
-		"headless, of endpoints":   {headless(backend("east-1@us-east/a h")), v4, 0},
-		"headless, of both":        {headless(withProperties(backend("east-1@us-east/a h"), both)), []corev1.IPFamily{"IPv4", "IPv6"}, 0},
+		"single stack, IPv4":       {withProperties(backend("east-1@us-east/a", healthy(1)), ipv4), v4, 1},
+		"single stack, IPv6":       {withProperties(withIPv6Addresses(backend("east-1@us-east/a", healthy(1))), ipv6), v6, 1},
+		"IPv6, scaled to none":     {withProperties(backend("east-1@us-east/a"), ipv6), v6, 1},
+		"headless":                 {headless(withProperties(backend("east-1@us-east/a", healthy(1)), ipv4)), v4, 0},
+		"headless, scaled to none": {headless(withProperties(backend("east-1@us-east/a"), ipv4)), v4, 0},
+		"headless, of endpoints":   {headless(backend("east-1@us-east/a", healthy(1))), v4, 0},
+		"headless, of both":        {headless(withProperties(backend("east-1@us-east/a", healthy(1)), both)), []corev1.IPFamily{"IPv4", "IPv6"}, 0},
 	} {
-		s := newStore(t, withProperties(backend("east-1@us-east/a h"), both))
+		s := newImportingCluster(t, withProperties(backend("east-1@us-east/a", healthy(1)), both))
 		s.dualStack = true
 		s.settle(t)
 		if found := s.in.Facts.Import.Spec.IPs; len(found) != 2 {
@@ -109,22 +112,24 @@ func TestImportDropsRemovedFamilies(t *testing.T) {
 	}
 }
 
+// The service has only IPv6 endpoints, and the fake API server rejects IPv6 Services. The writer falls back to IPv4, reports
+// the import as not ready, and does not keep trying.
 func TestUnsupportedFamilyIsNotRequestedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := newServer(t), newWorld()
-		w.export(t, withIPv6Addresses(backend("east-1@us-east/a h")))
-		defer s.start(t, "replica-0", w.Catalog).stop()
+		api, fed := newAPIServer(t), newFakeFederation()
+		fed.export(t, withIPv6Addresses(backend("east-1@us-east/a", healthy(1))))
+		defer api.start(t, "replica-0", fed.Catalog).stop()
 		advance(5 * time.Second)
-		i := s.serviceImport(t)
+		i := api.serviceImport(t)
 		if i == nil || !slices.Equal(i.Spec.IPFamilies, []corev1.IPFamily{"IPv4"}) {
-			t.Fatalf("expected what the cluster has, found %+v", i)
+			t.Fatalf("expected an import with the family IPv4, found %+v", i)
 		}
 		if c := findCondition(t, i.Status.Conditions, "Ready"); c.Status != metav1.ConditionFalse || c.Reason != "IPFamilyNotSupported" {
 			t.Errorf("expected Ready=False, IPFamilyNotSupported, found %+v", c)
 		}
-		s.clearWrites()
+		api.clearWrites()
 		advance(time.Minute)
-		if found := s.written(); len(found) > 0 {
+		if found := api.written(); len(found) > 0 {
 			t.Errorf("expected no further writes, found %v", found)
 		}
 	})

@@ -25,11 +25,10 @@ var (
 	metrics  = catalog.Port{Name: "metrics", Protocol: catalog.TCP, Number: 9090}
 )
 
-// backend makes one cluster's part of shop/checkout from "cluster@region/zone
-// states", one letter for each endpoint: h healthy, d degraded, u unhealthy, x
-// draining, ? unknown. More "/zone states" pairs may follow.
-func backend(spec string) catalog.Backend {
-	f := strings.Fields(spec)
+// backend returns one cluster's export of shop/checkout, with the port http. location is "CLUSTER@REGION/ZONE", or a whole
+// [exportSpec].
+func backend(location string, endpoints ...string) catalog.Backend {
+	f := strings.Fields(exportSpec(location, endpoints...))
 	cluster, place, _ := strings.Cut(f[0], "@")
 	region, _, _ := strings.Cut(place, "/")
 	set := &catalog.EndpointSet{
@@ -42,6 +41,7 @@ func backend(spec string) catalog.Backend {
 			n := len(set.Endpoints)
 			set.Endpoints = append(set.Endpoints, catalog.Endpoint{
 				ID: fmt.Sprintf("pod-%d", n), Zone: zone, Weight: 1, Hostname: fmt.Sprintf("checkout-%d", n),
+				// The second byte comes from the cluster's name, so that clusters have different addresses.
 				Address: netip.AddrFrom4([4]byte{10, cluster[1] - 'a' + 30*(cluster[len(cluster)-1]-'0'), byte(n >> 8), byte(n)}),
 				Ports:   map[string]uint16{"http": 8080},
 			})
@@ -52,6 +52,19 @@ func backend(spec string) catalog.Backend {
 	}
 	return b
 }
+
+// exportSpec describes an export as "CLUSTER@REGION/ZONE STATES", which more "/ZONE STATES" pairs may follow. STATES has one
+// letter for each endpoint: h healthy, d degraded, u unhealthy, x draining, ? unknown.
+func exportSpec(location string, endpoints ...string) string {
+	return location + " " + strings.Join(endpoints, "")
+}
+
+func healthy(n int) string   { return strings.Repeat("h", n) }
+func unhealthy(n int) string { return strings.Repeat("u", n) }
+func draining(n int) string  { return strings.Repeat("x", n) }
+
+// inZone puts the endpoints that follow it into another zone.
+func inZone(zone string) string { return " /" + zone + " " }
 
 // older makes the export older than the others by an hour.
 func older(b catalog.Backend) catalog.Backend {
@@ -108,8 +121,8 @@ type store struct {
 	dualStack bool
 }
 
-// newStore returns a store for cluster west-1 in us-west, where the namespace exists.
-func newStore(t testing.TB, backends ...catalog.Backend) *store {
+// newImportingCluster returns a store for cluster west-1 in us-west, where the namespace exists.
+func newImportingCluster(t testing.TB, backends ...catalog.Backend) *store {
 	t.Helper()
 	s := &store{}
 	s.in = Input{
@@ -281,10 +294,13 @@ func (s *store) listed(ready bool) (out []string) {
 	return out
 }
 
-// perCluster counts the ready endpoints by source cluster.
-func (s *store) perCluster() map[string]int {
+func (s *store) readyEndpoints() []string   { return s.listed(true) }
+func (s *store) unreadyEndpoints() []string { return s.listed(false) }
+
+// readyPerCluster counts the ready endpoints by source cluster.
+func (s *store) readyPerCluster() map[string]int {
 	out := map[string]int{}
-	for _, e := range s.listed(true) {
+	for _, e := range s.readyEndpoints() {
 		cluster, _, _ := strings.Cut(e, "/")
 		out[cluster]++
 	}

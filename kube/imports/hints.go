@@ -9,9 +9,9 @@ const (
 	overload = 120
 )
 
-// addHints sets zone hints on all members or on none, because kube-proxy ignores partial hints.
-// It sets them if all ready members are in this cluster's zones, the resolution keeps each
-// zone's clients in that zone, and no zone's endpoints would exceed [overload].
+// addHints sets the zone hints of an import's listed endpoints (members), with which kube-proxy keeps traffic in a zone.
+// kube-proxy ignores partial hints, so it sets all or none. It sets them if all ready members are in this cluster's zones, the
+// resolution keeps each zone's clients in that zone, and no zone's endpoints would exceed [overload].
 func addHints(in *Input, class portClass, members []member) {
 	if len(in.Zones) < 2 || !inZones(in, members) || !balancedZones(in.Zones, members) {
 		return

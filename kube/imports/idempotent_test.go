@@ -47,11 +47,12 @@ func drawBackends(t *rapid.T) []catalog.Backend {
 	return out
 }
 
+// After each random change of the exports, planning and writing reaches a state with valid slices and nothing left to write.
 func TestPlanIsIdempotent(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		s := newStore(t)
+		s := newImportingCluster(t)
 		s.in.Zones = map[string]int{"a": 2, "b": 2}
-		s.oldCRD = rapid.Bool().Draw(rt, "prunes")
+		s.oldCRD = rapid.Bool().Draw(rt, "old CRD")
 		for step := range rapid.IntRange(1, 5).Draw(rt, "steps") {
 			s.in.Knowledge = knowledgeAt(uint64(step + 1))
 			backends := drawBackends(rt)

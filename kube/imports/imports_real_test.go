@@ -29,7 +29,7 @@ import (
 type realFixture struct {
 	t       *testing.T
 	cluster *controlplane.Cluster
-	world   *world
+	world   *fakeFederation
 	vips    *VIPs
 	metrics *prometheus.Registry
 	writer  *Writer
@@ -63,8 +63,8 @@ func (r *realFixture) start(name string) {
 	r.t.Cleanup(r.stop)
 }
 
-// until waits for a condition, and reports the last state if it times out.
-func (r *realFixture) until(what string, ok func() (found any, yes bool)) {
+// pollUntil waits for a condition, and reports the last state if it times out.
+func (r *realFixture) pollUntil(what string, ok func() (found any, yes bool)) {
 	r.t.Helper()
 	begun := time.Now()
 	await.Until(r.t, 2*time.Minute, what, func() error {
@@ -95,9 +95,10 @@ func (r *realFixture) ready() (any, []string) {
 	return out, out
 }
 
-func (r *realFixture) lists(what string, want ...string) {
+// awaitEndpointsFrom waits for the ready endpoints. want has the source cluster of each.
+func (r *realFixture) awaitEndpointsFrom(what string, want ...string) {
 	r.t.Helper()
-	r.until(what, func() (any, bool) {
+	r.pollUntil(what, func() (any, bool) {
 		found, got := r.ready()
 		return found, got != nil && slices.Equal(got, want)
 	})
@@ -126,7 +127,7 @@ func (r *realFixture) metric(name string) float64 {
 func (r *realFixture) awaitIdle() {
 	r.t.Helper()
 	last, since := r.writes(), time.Now()
-	r.until("nothing to be written", func() (any, bool) {
+	r.pollUntil("nothing to be written", func() (any, bool) {
 		if now := r.writes(); now != last {
 			last, since = now, time.Now()
 		}
@@ -134,33 +135,34 @@ func (r *realFixture) awaitIdle() {
 	})
 }
 
+// A writer in cluster west-1 imports shop/checkout on a real API server. The subtests run in order, and share that import.
 func TestImportsOnARealAPIServer(t *testing.T) {
 	w := controlplane.Need(t, controlplane.Options{Clusters: []string{"us-west"}})
 	ctx := context.Background()
-	r := &realFixture{t: t, cluster: w.Cluster("us-west"), world: newWorld()}
-	core, custom := r.cluster.Clients.Core, r.cluster.Clients.MCS.MulticlusterV1beta1()
+	r := &realFixture{t: t, cluster: w.Cluster("us-west"), world: newFakeFederation()}
+	core, mcs := r.cluster.Clients.Core, r.cluster.Clients.MCS.MulticlusterV1beta1()
 	for _, ns := range []string{"shop", "federator-system"} {
 		if _, err := core.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}}, metav1.CreateOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	export := &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}}
-	if _, err := custom.ServiceExports("shop").Create(ctx, export, metav1.CreateOptions{}); err != nil {
+	if _, err := mcs.ServiceExports("shop").Create(ctx, export, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	west, east := backend("west-1@us-west/a hh"), backend("east-1@us-east/a hhh")
+	west, east := backend("west-1@us-west/a", healthy(2)), backend("east-1@us-east/a", healthy(3))
 	r.world.export(t, west, east)
 	r.start("replica-0")
-	r.lists("the import to have its endpoints", "west-1", "west-1")
-	r.until("a clusterset IP", func() (any, bool) { ips := r.vips.Lookup(checkout); return ips, len(ips) > 0 })
-	r.until("conditions on the import and the export", func() (any, bool) {
-		i, err := custom.ServiceImports("shop").Get(ctx, "checkout", metav1.GetOptions{})
-		x, err2 := custom.ServiceExports("shop").Get(ctx, "checkout", metav1.GetOptions{})
+	r.awaitEndpointsFrom("the import to have its endpoints", "west-1", "west-1")
+	r.pollUntil("a clusterset IP", func() (any, bool) { ips := r.vips.Lookup(checkout); return ips, len(ips) > 0 })
+	r.pollUntil("conditions on the import and the export", func() (any, bool) {
+		i, err := mcs.ServiceImports("shop").Get(ctx, "checkout", metav1.GetOptions{})
+		x, err2 := mcs.ServiceExports("shop").Get(ctx, "checkout", metav1.GetOptions{})
 		if err != nil || err2 != nil {
 			return []error{err, err2}, false
 		}
 		return []any{i.Status, x.Status}, len(i.Status.Conditions) == 1 && i.Status.Conditions[0].Status == metav1.ConditionTrue &&
-			len(x.Status.Conditions) == 3
+			len(x.Status.Conditions) == 3 // Valid, Ready and Conflict
 	})
 
 	t.Run("users are shown what happened", func(t *testing.T) { r.checkDescribe(t, w) })
@@ -178,7 +180,7 @@ func TestImportsOnARealAPIServer(t *testing.T) {
 // checkDescribe checks the import and the export as users see them.
 func (r *realFixture) checkDescribe(t *testing.T, w *controlplane.World) {
 	for kind, reason := range map[string]string{"serviceimport": "Imported", "serviceexport": "Exported"} {
-		r.until("an Event "+reason+" with the "+kind, func() (any, bool) {
+		r.pollUntil("an Event "+reason+" with the "+kind, func() (any, bool) {
 			out, err := w.Kubectl(t.Context(), "us-west", "-n", "shop", "describe", kind, "checkout")
 			_, events, _ := strings.Cut(out, "\nEvents:")
 			return []any{out, err}, err == nil && strings.Contains(events, reason)
@@ -187,26 +189,26 @@ func (r *realFixture) checkDescribe(t *testing.T, w *controlplane.World) {
 }
 
 func (r *realFixture) checkInvalidValues(t *testing.T, west, east catalog.Backend) {
-	r.world.export(t, unlistable(backend("west-1@us-west/a hhhh")), east)
-	r.lists("the one endpoint that other hosts can reach", "west-1")
+	r.world.export(t, unlistable(backend("west-1@us-west/a", healthy(4))), east)
+	r.awaitEndpointsFrom("the one endpoint that other hosts can reach", "west-1")
 	r.world.export(t, west, east)
-	r.lists("the endpoints of west-1", "west-1", "west-1")
+	r.awaitEndpointsFrom("the endpoints of west-1", "west-1", "west-1")
 }
 
 // checkFailover checks the failure and the recovery of a region.
 func (r *realFixture) checkFailover(t *testing.T, west, east catalog.Backend) {
-	r.world.export(t, backend("west-1@us-west/a uu"), east)
-	r.lists("the endpoints of east-1", "east-1", "east-1", "east-1")
+	r.world.export(t, backend("west-1@us-west/a", unhealthy(2)), east)
+	r.awaitEndpointsFrom("the endpoints of east-1", "east-1", "east-1", "east-1")
 	r.world.export(t, west, east)
-	r.lists("the endpoints of west-1", "west-1", "west-1")
+	r.awaitEndpointsFrom("the endpoints of west-1", "west-1", "west-1")
 }
 
 func (r *realFixture) checkWriterTakeover(t *testing.T, west, east catalog.Backend) {
 	r.awaitIdle() // wait until the recovered region has ramped up
-	r.lists("the endpoints of west-1", "west-1", "west-1")
+	r.awaitEndpointsFrom("the endpoints of west-1", "west-1", "west-1")
 	r.stop()
 	r.start("replica-1")
-	r.until("replica-1 to have looked at everything", func() (any, bool) {
+	r.pollUntil("replica-1 to have looked at everything", func() (any, bool) {
 		return nil, r.metric("federator_kube_imports") == 1
 	})
 	r.awaitIdle()
@@ -218,7 +220,7 @@ func (r *realFixture) checkWriterTakeover(t *testing.T, west, east catalog.Backe
 // checkContested runs a controller that keeps removing the ports from the slices.
 func (r *realFixture) checkContested(t *testing.T, west, east catalog.Backend) {
 	endpoints := r.cluster.Clients.Core.DiscoveryV1().EndpointSlices("shop")
-	empty := func(ctx context.Context) {
+	removePorts := func(ctx context.Context) {
 		list, err := endpoints.List(ctx, metav1.ListOptions{LabelSelector: LabelImport + "=checkout"})
 		if err != nil {
 			return
@@ -234,30 +236,30 @@ func (r *realFixture) checkContested(t *testing.T, west, east catalog.Backend) {
 	var controller sync.WaitGroup
 	controller.Go(func() {
 		for ctx.Err() == nil {
-			empty(ctx)
+			removePorts(ctx)
 			time.Sleep(5 * time.Millisecond)
 		}
 	})
 	defer controller.Wait()
 	defer cancel()
-	r.until("the service to be reported as contested", func() (any, bool) {
+	r.pollUntil("the service to be reported as contested", func() (any, bool) {
 		got := r.metric("federator_kube_import_contested_services")
 		return got, got == 1
 	})
 	before, begun := r.writes(), time.Now()
-	r.until("four seconds to pass", func() (any, bool) { return nil, time.Since(begun) > 4*time.Second })
+	r.pollUntil("four seconds to pass", func() (any, bool) { return nil, time.Since(begun) > 4*time.Second })
 	n, most := r.writes()-before, 2.0*initialPasses*2 // two series of passes, with at most two writes per pass
 	if n > most {
 		t.Errorf("expected at most %v writes, found %v", most, n)
 	}
 	t.Logf("%v writes, of %v at most", n, most)
-	r.world.export(t, backend("west-1@us-west/a hhhu"), east)
-	r.lists("three endpoints", "west-1", "west-1", "west-1")
+	r.world.export(t, backend("west-1@us-west/a", healthy(3), unhealthy(1)), east)
+	r.awaitEndpointsFrom("three endpoints", "west-1", "west-1", "west-1")
 	r.world.export(t, west, east)
-	r.lists("two endpoints", "west-1", "west-1")
+	r.awaitEndpointsFrom("two endpoints", "west-1", "west-1")
 	cancel()
 	controller.Wait()
-	r.until("the ports to be there", func() (any, bool) {
+	r.pollUntil("the ports to be there", func() (any, bool) {
 		list, err := endpoints.List(t.Context(), metav1.ListOptions{LabelSelector: LabelImport + "=checkout"})
 		return list, err == nil && !slices.ContainsFunc(list.Items, func(s discoveryv1.EndpointSlice) bool { return len(s.Ports) == 0 })
 	})
@@ -269,13 +271,13 @@ func (r *realFixture) checkOutage(t *testing.T, west, east catalog.Backend) {
 	if err := r.cluster.StopAPIServer(); err != nil {
 		t.Fatal(err)
 	}
-	r.until("the outage to be noticed", func() (any, bool) { return nil, !r.writer.StaleSince().IsZero() })
-	r.world.export(t, backend("west-1@us-west/a hhhhh"), east)
+	r.pollUntil("the outage to be noticed", func() (any, bool) { return nil, !r.writer.StaleSince().IsZero() })
+	r.world.export(t, backend("west-1@us-west/a", healthy(5)), east)
 	if err := r.cluster.StartAPIServer(ctx); err != nil {
 		t.Fatal(err)
 	}
-	r.lists("five endpoints", "west-1", "west-1", "west-1", "west-1", "west-1")
-	r.until("nothing to be stale", func() (any, bool) { return nil, r.writer.StaleSince().IsZero() })
+	r.awaitEndpointsFrom("five endpoints", "west-1", "west-1", "west-1", "west-1", "west-1")
+	r.pollUntil("nothing to be stale", func() (any, bool) { return nil, r.writer.StaleSince().IsZero() })
 }
 
 // checkRestore restores an older snapshot of etcd.
@@ -286,31 +288,31 @@ func (r *realFixture) checkRestore(t *testing.T, west, east catalog.Backend) {
 		t.Fatal(err)
 	}
 	r.world.export(t, west, east)
-	r.lists("two endpoints", "west-1", "west-1")
+	r.awaitEndpointsFrom("two endpoints", "west-1", "west-1")
 	if err := r.cluster.RestoreEtcd(ctx, snapshot); err != nil {
 		t.Fatal(err)
 	}
-	r.lists("two endpoints again", "west-1", "west-1")
+	r.awaitEndpointsFrom("two endpoints again", "west-1", "west-1")
 	if got := fmt.Sprint(r.vips.Lookup(checkout)); got != ips {
 		t.Errorf("expected the clusterset IPs to stay %s, found %s", ips, got)
 	}
 }
 
 func (r *realFixture) checkWithdrawal(t *testing.T) {
-	ctx, core, custom := context.Background(), r.cluster.Clients.Core, r.cluster.Clients.MCS.MulticlusterV1beta1()
+	ctx, core, mcs := context.Background(), r.cluster.Clients.Core, r.cluster.Clients.MCS.MulticlusterV1beta1()
 	r.world.export(t)
-	r.lists("no endpoints")
-	r.until("nothing left", func() (any, bool) {
+	r.awaitEndpointsFrom("no endpoints")
+	r.pollUntil("nothing left", func() (any, bool) {
 		services, err := core.CoreV1().Services("shop").List(ctx, metav1.ListOptions{})
-		imports, err2 := custom.ServiceImports("shop").List(ctx, metav1.ListOptions{})
+		imports, err2 := mcs.ServiceImports("shop").List(ctx, metav1.ListOptions{})
 		return []any{err, err2}, err == nil && err2 == nil && len(services.Items)+len(imports.Items) == 0
 	})
 }
 
 // checkUnmanaged blocks an import with an unmanaged object.
 func (r *realFixture) checkUnmanaged(t *testing.T, west, east catalog.Backend) {
-	ctx, core, custom := context.Background(), r.cluster.Clients.Core, r.cluster.Clients.MCS.MulticlusterV1beta1()
-	theirs, err := core.CoreV1().Services("shop").Create(ctx, &corev1.Service{
+	ctx, core, mcs := context.Background(), r.cluster.Clients.Core, r.cluster.Clients.MCS.MulticlusterV1beta1()
+	unmanaged, err := core.CoreV1().Services("shop").Create(ctx, &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: DerivedName(checkout)},
 		Spec:       corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 1}}},
 	}, metav1.CreateOptions{})
@@ -318,17 +320,17 @@ func (r *realFixture) checkUnmanaged(t *testing.T, west, east catalog.Backend) {
 		t.Fatal(err)
 	}
 	r.world.export(t, west, east)
-	r.until("the import to say so", func() (any, bool) {
-		i, err := custom.ServiceImports("shop").Get(ctx, "checkout", metav1.GetOptions{})
+	r.pollUntil("the import to report NameTaken", func() (any, bool) {
+		i, err := mcs.ServiceImports("shop").Get(ctx, "checkout", metav1.GetOptions{})
 		if err != nil || len(i.Status.Conditions) == 0 {
 			return err, false
 		}
 		return i.Status, i.Status.Conditions[0].Reason == ReasonNameTaken
 	})
-	now, err := core.CoreV1().Services("shop").Get(ctx, theirs.Name, metav1.GetOptions{})
+	now, err := core.CoreV1().Services("shop").Get(ctx, unmanaged.Name, metav1.GetOptions{})
 	list, err2 := core.DiscoveryV1().EndpointSlices("shop").List(ctx,
-		metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + theirs.Name})
-	if err != nil || err2 != nil || now.ResourceVersion != theirs.ResourceVersion || len(list.Items) != 0 {
+		metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + unmanaged.Name})
+	if err != nil || err2 != nil || now.ResourceVersion != unmanaged.ResourceVersion || len(list.Items) != 0 {
 		t.Errorf("expected their Service unchanged and without slices, found %+v, %d slices, %v, %v", now, len(list.Items), err, err2)
 	}
 }

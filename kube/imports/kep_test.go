@@ -18,7 +18,7 @@ import (
 // This file tests the rules of KEP-1645 for importing clusters.
 
 func TestKEP1645ImportRequiresExportAndNamespace(t *testing.T) {
-	s := newStore(t, backend("east-1@us-east/a hh"))
+	s := newImportingCluster(t, backend("east-1@us-east/a", healthy(2)))
 	s.in.Facts.Namespace = false
 	if p := s.settle(t); s.writes != 0 || p.Imported {
 		t.Errorf("without the namespace: expected nothing written, found %d writes", s.writes)
@@ -28,7 +28,7 @@ func TestKEP1645ImportRequiresExportAndNamespace(t *testing.T) {
 	if s.in.Facts.Import == nil || s.in.Facts.Service == nil || len(s.in.Facts.Slices) != 1 {
 		t.Fatalf("expected an import, a derived Service and one slice, found %+v", s.in.Facts)
 	}
-	s.setExports(t)
+	s.setExports(t) // none
 	s.in.Knowledge = knowledgeAt(2)
 	s.settle(t)
 	if s.in.Facts.Import != nil || s.in.Facts.Service != nil || len(s.in.Facts.Slices) != 0 {
@@ -37,15 +37,17 @@ func TestKEP1645ImportRequiresExportAndNamespace(t *testing.T) {
 }
 
 func TestKEP1645ExportingClusterImportsTheServiceToo(t *testing.T) {
-	s := newStore(t, backend("west-1@us-west/a hh"))
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(2)))
 	s.settle(t)
-	if got := s.perCluster(); got["west-1"] != 2 {
+	if got := s.readyPerCluster(); got["west-1"] != 2 {
 		t.Errorf("expected the two endpoints of the own cluster, found %v", got)
 	}
 }
 
+// A ServiceImport has the cluster IP of its derived Service, and its status lists the exporters. The fake API server assigns
+// IPs from 172.20.0.1.
 func TestKEP1645ImportListsExportersAndAddresses(t *testing.T) {
-	s := newStore(t, backend("west-1@us-west/a hh"), backend("east-2@us-east/a h"))
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(2)), backend("east-2@us-east/a", healthy(1)))
 	s.settle(t)
 	i := s.in.Facts.Import
 	if i.Spec.Type != mcsv1beta1.ClusterSetIP || !slices.Equal(i.Spec.IPs, []string{"172.20.0.1"}) ||
@@ -58,13 +60,14 @@ func TestKEP1645ImportListsExportersAndAddresses(t *testing.T) {
 	if i.Status.EndpointSliceObjects != mcsv1beta1.EndpointSliceObjectsPresent {
 		t.Errorf("expected slices to be Present, found %q", i.Status.EndpointSliceObjects)
 	}
-	if c := findCondition(t, i.Status.Conditions, "Ready"); c.Status != metav1.ConditionTrue || c.Reason != "Ready" || c.ObservedGeneration != i.Generation {
+	c := findCondition(t, i.Status.Conditions, "Ready")
+	if c.Status != metav1.ConditionTrue || c.Reason != "Ready" || c.ObservedGeneration != i.Generation {
 		t.Errorf("expected Ready=True of generation %d, found %+v", i.Generation, c)
 	}
 }
 
 func TestKEP1645EachSliceNamesOneSourceCluster(t *testing.T) {
-	s := newStore(t, backend("west-1@us-west/a hh"), backend("west-2@us-west/b hhh"))
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(2)), backend("west-2@us-west/b", healthy(3)))
 	s.settle(t)
 	if len(s.in.Facts.Slices) != 2 {
 		t.Fatalf("expected two slices, found %d", len(s.in.Facts.Slices))
@@ -88,8 +91,10 @@ func TestKEP1645EachSliceNamesOneSourceCluster(t *testing.T) {
 	}
 }
 
+// A derived Service that is created again requests its old IP, unless that is taken. The fake API server assigns 172.20.0.1
+// first, and then 172.20.0.2.
 func TestKEP1645ClustersetIPLastsAsLongAsTheImport(t *testing.T) {
-	s := newStore(t, backend("east-1@us-east/a h"))
+	s := newImportingCluster(t, backend("east-1@us-east/a", healthy(1)))
 	s.settle(t)
 	s.in.Facts.Service = nil // a user has deleted the Service
 	s.settle(t)
@@ -104,7 +109,7 @@ func TestKEP1645ClustersetIPLastsAsLongAsTheImport(t *testing.T) {
 }
 
 func TestKEP1645PortsAreUnitedAndTrafficGoesOnlyToExportersThatExposeThem(t *testing.T) {
-	s := newStore(t, backend("west-1@us-west/a h"), withPorts(backend("west-2@us-west/a h"), http, metrics))
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(1)), withPorts(backend("west-2@us-west/a", healthy(1)), http, metrics))
 	s.settle(t)
 	if got := s.in.Facts.Import.Spec.Ports; len(got) != 2 || got[0].Name != "http" || got[1].Name != "metrics" || got[1].Port != 9090 {
 		t.Fatalf("expected http and metrics, found %+v", got)
@@ -126,41 +131,41 @@ func TestKEP1645PortIsServedByTheNearestClusterThatExposesIt(t *testing.T) {
 	moved := catalog.Port{Name: "http", Protocol: catalog.TCP, Number: 8000}
 	renamed := catalog.Port{Name: "web", Protocol: catalog.TCP, Number: 80}
 	for name, tt := range map[string]struct {
-		mine, other catalog.Backend
-		want        map[string][]string // clusters by port
+		local, remote catalog.Backend
+		want          map[string][]string // clusters by port
 	}{
 		"the same": {
-			mine:  backend("west-1@us-west/a h"),
-			other: backend("east-1@us-east/a h"),
-			want:  map[string][]string{"http": {"west-1"}},
+			local:  backend("west-1@us-west/a", healthy(1)),
+			remote: backend("east-1@us-east/a", healthy(1)),
+			want:   map[string][]string{"http": {"west-1"}},
 		},
 		"one more elsewhere": {
-			mine:  backend("west-1@us-west/a h"),
-			other: withPorts(backend("east-1@us-east/a h"), http, metrics),
-			want:  map[string][]string{"http": {"west-1"}, "metrics": {"east-1"}},
+			local:  backend("west-1@us-west/a", healthy(1)),
+			remote: withPorts(backend("east-1@us-east/a", healthy(1)), http, metrics),
+			want:   map[string][]string{"http": {"west-1"}, "metrics": {"east-1"}},
 		},
 		"one more here": {
-			mine:  withPorts(backend("west-1@us-west/a h"), http, metrics),
-			other: backend("east-1@us-east/a h"),
-			want:  map[string][]string{"http": {"west-1"}, "metrics": {"west-1"}},
+			local:  withPorts(backend("west-1@us-west/a", healthy(1)), http, metrics),
+			remote: backend("east-1@us-east/a", healthy(1)),
+			want:   map[string][]string{"http": {"west-1"}, "metrics": {"west-1"}},
 		},
 		"another number here": {
-			mine:  withPorts(backend("west-1@us-west/a h"), moved),
-			other: older(backend("east-1@us-east/a h")),
-			want:  map[string][]string{"http": {"east-1"}},
+			local:  withPorts(backend("west-1@us-west/a", healthy(1)), moved),
+			remote: older(backend("east-1@us-east/a", healthy(1))),
+			want:   map[string][]string{"http": {"east-1"}},
 		},
 		"another name here": {
-			mine:  withPorts(backend("west-1@us-west/a h"), renamed),
-			other: older(backend("east-1@us-east/a h")),
-			want:  map[string][]string{"http": {"west-1"}},
+			local:  withPorts(backend("west-1@us-west/a", healthy(1)), renamed),
+			remote: older(backend("east-1@us-east/a", healthy(1))),
+			want:   map[string][]string{"http": {"west-1"}},
 		},
 		"an unhealthy cluster keeps only the port that no other exposes": {
-			mine:  withPorts(backend("west-1@us-west/a u"), http, metrics),
-			other: backend("east-1@us-east/a h"),
-			want:  map[string][]string{"http": {"east-1"}, "metrics": {"west-1"}},
+			local:  withPorts(backend("west-1@us-west/a", unhealthy(1)), http, metrics),
+			remote: backend("east-1@us-east/a", healthy(1)),
+			want:   map[string][]string{"http": {"east-1"}, "metrics": {"west-1"}},
 		},
 	} {
-		s := newStore(t, tt.mine, tt.other)
+		s := newImportingCluster(t, tt.local, tt.remote)
 		s.settle(t)
 		got := map[string][]string{}
 		for _, slice := range s.in.Facts.Slices {
@@ -187,136 +192,144 @@ func addIPv6Endpoint(b catalog.Backend) catalog.Backend {
 	return b
 }
 
+// Two clusters export a service with different settings. The local ServiceExport gets the condition Conflict whether it wins or
+// loses, with a message that ends in "1 of 2 clusters disagree".
 func TestKEP1645ConflictIsDecidedByTheOldestExportAndReportedOnAll(t *testing.T) {
 	renamed := catalog.Port{Name: "web", Protocol: catalog.TCP, Number: 80}
 	h2c := http
 	h2c.AppProtocol = "kubernetes.io/h2c"
 	moved := catalog.Port{Name: "http", Protocol: catalog.TCP, Number: 8000}
-	sticky, longer := map[string]uint32{"west-1": 60}, map[string]uint32{"west-1": 60, "east-1": 10800}
+	onlyLocalAffinity, differentTimeouts := map[string]uint32{"west-1": 60}, map[string]uint32{"west-1": 60, "east-1": 10800}
 	for name, tt := range map[string]struct {
-		mine, other catalog.Backend
-		affinity    map[string]uint32 // in seconds, by cluster
-		status      metav1.ConditionStatus
-		reason      string
-		wantMessage string
+		local, remote catalog.Backend
+		affinity      map[string]uint32 // in seconds, by cluster
+		status        metav1.ConditionStatus
+		reason        string
+		wantMessage   string
 	}{
 		"none": {
-			mine:   older(backend("west-1@us-west/a h")),
-			other:  backend("east-1@us-east/a h"),
+			local:  older(backend("west-1@us-west/a", healthy(1))),
+			remote: backend("east-1@us-east/a", healthy(1)),
 			status: "False",
 			reason: "NoConflicts",
 		},
-		"a union": {
-			mine:        older(backend("west-1@us-west/a h")),
-			other:       withPorts(backend("east-1@us-east/a h"), http, metrics),
+		"an extra port": {
+			local:       older(backend("west-1@us-west/a", healthy(1))),
+			remote:      withPorts(backend("east-1@us-east/a", healthy(1)), http, metrics),
 			status:      "True",
 			reason:      "PortConflict",
 			wantMessage: "1 of 2",
 		},
 		"app protocol": {
-			mine:        older(backend("west-1@us-west/a h")),
-			other:       withPorts(backend("east-1@us-east/a h"), h2c),
+			local:       older(backend("west-1@us-west/a", healthy(1))),
+			remote:      withPorts(backend("east-1@us-east/a", healthy(1)), h2c),
 			status:      "True",
 			reason:      "PortConflict",
 			wantMessage: "1 of 2",
 		},
 		"port name": {
-			mine:        older(backend("west-1@us-west/a h")),
-			other:       withPorts(backend("east-1@us-east/a h"), renamed),
+			local:       older(backend("west-1@us-west/a", healthy(1))),
+			remote:      withPorts(backend("east-1@us-east/a", healthy(1)), renamed),
 			status:      "True",
 			reason:      "PortConflict",
 			wantMessage: "1 of 2",
 		},
 		"port number": {
-			mine:        backend("west-1@us-west/a h"),
-			other:       older(withPorts(backend("east-1@us-east/a h"), moved)),
+			local:       backend("west-1@us-west/a", healthy(1)),
+			remote:      older(withPorts(backend("east-1@us-east/a", healthy(1)), moved)),
 			status:      "True",
 			reason:      "PortConflict",
 			wantMessage: "1 of 2",
 		},
 		"type, we lose": {
-			mine:        backend("west-1@us-west/a h"),
-			other:       older(headless(backend("east-1@us-east/a h"))),
+			local:       backend("west-1@us-west/a", healthy(1)),
+			remote:      older(headless(backend("east-1@us-east/a", healthy(1)))),
 			status:      "True",
 			reason:      "TypeConflict",
 			wantMessage: "Headless, from the oldest export, in cluster east-1; 1 of 2",
 		},
 		"type, we win": {
-			mine:        older(backend("west-1@us-west/a h")),
-			other:       headless(backend("east-1@us-east/a h")),
+			local:       older(backend("west-1@us-west/a", healthy(1))),
+			remote:      headless(backend("east-1@us-east/a", healthy(1))),
 			status:      "True",
 			reason:      "TypeConflict",
 			wantMessage: "ClusterSetIP, from the oldest export, in cluster west-1",
 		},
 		"session affinity": {
-			mine:        older(backend("west-1@us-west/a h")),
-			other:       backend("east-1@us-east/a h"),
-			affinity:    sticky,
+			local:       older(backend("west-1@us-west/a", healthy(1))),
+			remote:      backend("east-1@us-east/a", healthy(1)),
+			affinity:    onlyLocalAffinity,
 			status:      "True",
 			reason:      "SessionAffinityConflict",
 			wantMessage: "ClientIP",
 		},
 		"affinity config": {
-			mine:        older(backend("west-1@us-west/a h")),
-			other:       backend("east-1@us-east/a h"),
-			affinity:    longer,
+			local:       older(backend("west-1@us-west/a", healthy(1))),
+			remote:      backend("east-1@us-east/a", healthy(1)),
+			affinity:    differentTimeouts,
 			status:      "True",
 			reason:      "SessionAffinityConfigConflict",
 			wantMessage: "60 s",
 		},
 		"labels": {
-			mine:        older(backend("west-1@us-west/a h")),
-			other:       withProperties(backend("east-1@us-east/a h"), catalog.Properties{Labels: map[string]string{"team": "pay"}}),
+			local:       older(backend("west-1@us-west/a", healthy(1))),
+			remote:      withProperties(backend("east-1@us-east/a", healthy(1)), catalog.Properties{Labels: map[string]string{"team": "pay"}}),
 			status:      "True",
 			reason:      "LabelsConflict",
 			wantMessage: "exported labels: those of the oldest export, in cluster west-1; 1 of 2",
 		},
 		"annotations": {
-			mine:        older(backend("west-1@us-west/a h")),
-			other:       withProperties(backend("east-1@us-east/a h"), catalog.Properties{Annotations: map[string]string{"tier": "1"}}),
+			local:       older(backend("west-1@us-west/a", healthy(1))),
+			remote:      withProperties(backend("east-1@us-east/a", healthy(1)), catalog.Properties{Annotations: map[string]string{"tier": "1"}}),
 			status:      "True",
 			reason:      "AnnotationsConflict",
 			wantMessage: "1 of 2",
 		},
 		"traffic policy": {
-			mine:        backend("west-1@us-west/a h"),
-			other:       older(withProperties(backend("east-1@us-east/a h"), catalog.Properties{NodeLocal: true})),
+			local:       backend("west-1@us-west/a", healthy(1)),
+			remote:      older(withProperties(backend("east-1@us-east/a", healthy(1)), catalog.Properties{NodeLocal: true})),
 			status:      "True",
 			reason:      "InternalTrafficPolicyConflict",
 			wantMessage: "internal traffic policy: Local, from the oldest export, in cluster east-1; 1 of 2",
 		},
 		"distribution": {
-			mine:        older(backend("west-1@us-west/a h")),
-			other:       withProperties(backend("east-1@us-east/a h"), catalog.Properties{TrafficDistribution: "PreferClose"}),
+			local:       older(backend("west-1@us-west/a", healthy(1))),
+			remote:      withProperties(backend("east-1@us-east/a", healthy(1)), catalog.Properties{TrafficDistribution: "PreferClose"}),
 			status:      "True",
 			reason:      "TrafficDistributionConflict",
 			wantMessage: "traffic distribution: none, from the oldest export, in cluster west-1; 1 of 2",
 		},
 		"families": {
-			mine:        older(backend("west-1@us-west/a h")),
-			other:       addIPv6Endpoint(backend("east-1@us-east/a h")),
+			local:       older(backend("west-1@us-west/a", healthy(1))),
+			remote:      addIPv6Endpoint(backend("east-1@us-east/a", healthy(1))),
 			status:      "True",
 			reason:      "IPFamilyConflict",
 			wantMessage: "1 of 2",
 		},
-		"no endpoints": {mine: older(backend("west-1@us-west/a h")), other: backend("east-1@us-east/a "), status: "False", reason: "NoConflicts"},
-		"two": {
-			mine: older(backend("west-1@us-west/a h")), other: headless(withPorts(backend("east-1@us-east/a h"), renamed)),
+		"no endpoints": {
+			local:  older(backend("west-1@us-west/a", healthy(1))),
+			remote: backend("east-1@us-east/a"),
+			status: "False",
+			reason: "NoConflicts",
+		},
+		"ports and type": {
+			local: older(backend("west-1@us-west/a", healthy(1))), remote: headless(withPorts(backend("east-1@us-east/a", healthy(1)), renamed)),
 			status: "True", reason: "PortConflict,TypeConflict", wantMessage: "1 of 2",
 		},
 		"all but type": {
-			mine: older(backend("west-1@us-west/a h")), affinity: sticky, status: "True", wantMessage: "1 of 2",
-			other: withProperties(addIPv6Endpoint(withPorts(backend("east-1@us-east/a h"), renamed)), catalog.Properties{
+			local: older(backend("west-1@us-west/a", healthy(1))), affinity: onlyLocalAffinity, status: "True", wantMessage: "1 of 2",
+			remote: withProperties(addIPv6Endpoint(withPorts(backend("east-1@us-east/a", healthy(1)), renamed)), catalog.Properties{
 				Labels: map[string]string{"team": "pay"}, Annotations: map[string]string{"tier": "1"}, NodeLocal: true,
 				TrafficDistribution: "PreferClose",
 			}),
-			reason: "PortConflict,SessionAffinityConflict,LabelsConflict,AnnotationsConflict,InternalTrafficPolicyConflict,TrafficDistributionConflict,IPFamilyConflict",
+			reason: "PortConflict,SessionAffinityConflict,LabelsConflict,AnnotationsConflict," +
+				"InternalTrafficPolicyConflict,TrafficDistributionConflict,IPFamilyConflict",
 		},
 	} {
-		for _, b := range []catalog.Backend{tt.mine, tt.other} {
+		for _, b := range []catalog.Backend{tt.local, tt.remote} {
 			b.Set.AffinitySeconds = tt.affinity[b.Set.Cluster]
 		}
-		s := newStore(t, tt.mine, tt.other)
+		s := newImportingCluster(t, tt.local, tt.remote)
 		s.in.Verdict = &Verdict{Valid: true}
 		s.in.Facts.Export = &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout", Generation: 3}}
 		s.settle(t)
@@ -328,20 +341,20 @@ func TestKEP1645ConflictIsDecidedByTheOldestExportAndReportedOnAll(t *testing.T)
 }
 
 func TestKEP1645OldestExportDecidesTypeAndSessionAffinity(t *testing.T) {
-	s := newStore(t, backend("west-1@us-west/a h"), older(headless(backend("east-1@us-east/a h"))))
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(1)), older(headless(backend("east-1@us-east/a", healthy(1)))))
 	s.settle(t)
 	if i := s.in.Facts.Import; i.Spec.Type != mcsv1beta1.Headless || len(i.Spec.IPs) != 0 || s.in.Facts.Service.Spec.ClusterIP != "None" {
 		t.Errorf("expected a headless import without an IP, found %+v", i.Spec)
 	}
-	mine := older(backend("west-1@us-west/a h"))
-	mine.Set.AffinitySeconds = 10800
-	s = newStore(t, mine, backend("east-1@us-east/a h"))
+	local := older(backend("west-1@us-west/a", healthy(1)))
+	local.Set.AffinitySeconds = 10800
+	s = newImportingCluster(t, local, backend("east-1@us-east/a", healthy(1)))
 	s.settle(t)
-	for what, got := range map[string]corev1.ServiceAffinity{
+	for object, got := range map[string]corev1.ServiceAffinity{
 		"import": s.in.Facts.Import.Spec.SessionAffinity, "derived Service": s.in.Facts.Service.Spec.SessionAffinity,
 	} {
 		if got != corev1.ServiceAffinityClientIP {
-			t.Errorf("%s: expected ClientIP, found %q", what, got)
+			t.Errorf("%s: expected ClientIP, found %q", object, got)
 		}
 	}
 	if got := *s.in.Facts.Service.Spec.SessionAffinityConfig.ClientIP.TimeoutSeconds; got != 10800 {
@@ -369,16 +382,16 @@ func TestKEP1645ServiceThatCannotBeExportedMakesTheExportInvalid(t *testing.T) {
 			reason:      "NoService",
 			readyReason: "Failed",
 		},
-		"by a rule": {
+		"refused by a rule": {
 			verdict:     Verdict{Valid: true, Refused: "rule shops: only west-1"},
 			valid:       "True",
 			ready:       "False",
 			reason:      "Valid",
 			readyReason: "ExportRefused",
 		},
-		"not yet": {verdict: Verdict{Valid: true}, valid: "True", ready: "False", reason: "Valid", readyReason: "Pending"},
+		"not stored yet": {verdict: Verdict{Valid: true}, valid: "True", ready: "False", reason: "Valid", readyReason: "Pending"},
 	} {
-		s := newStore(t)
+		s := newImportingCluster(t)
 		s.in.Verdict = &tt.verdict
 		s.in.Facts.Export = &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}}
 		s.settle(t)
@@ -393,8 +406,9 @@ func TestKEP1645ServiceThatCannotBeExportedMakesTheExportInvalid(t *testing.T) {
 	}
 }
 
+// A condition's lastTransitionTime changes with its status, and not with the generation of the ServiceExport.
 func TestKEP1645TransitionTimeFollowsStatus(t *testing.T) {
-	s := newStore(t, backend("west-1@us-west/a h"))
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(1)))
 	s.in.Verdict = &Verdict{Valid: true}
 	s.in.Facts.Export = &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}}
 	s.settle(t)
@@ -414,9 +428,11 @@ func TestKEP1645TransitionTimeFollowsStatus(t *testing.T) {
 }
 
 func TestKEP1645HeadlessImportListsEveryReadyEndpointWithItsHostname(t *testing.T) {
-	s := newStore(t, headless(backend("west-1@us-west/a hhu")), headless(backend("east-1@us-east/a hh")))
+	s := newImportingCluster(t,
+		headless(backend("west-1@us-west/a", healthy(2), unhealthy(1))),
+		headless(backend("east-1@us-east/a", healthy(2))))
 	s.settle(t)
-	if got := s.perCluster(); got["west-1"] != 2 || got["east-1"] != 2 {
+	if got := s.readyPerCluster(); got["west-1"] != 2 || got["east-1"] != 2 {
 		t.Errorf("expected the ready endpoints of both, near or not, found %v", got)
 	}
 	for _, slice := range s.in.Facts.Slices {
@@ -431,36 +447,38 @@ func TestKEP1645HeadlessImportListsEveryReadyEndpointWithItsHostname(t *testing.
 	}
 }
 
+// When too few endpoints are healthy, other services use all of them (panic mode). A headless import must not list an endpoint
+// as ready that its own cluster reports as unready.
 func TestHeadlessImportHasNoReadyEndpointIfNoneIsReadyAtItsSource(t *testing.T) {
-	checked := headless(backend("west-1@us-west/a uu"))
+	checked := headless(backend("west-1@us-west/a", unhealthy(2)))
 	checked.Set.Check = &catalog.Check{Kind: catalog.CheckTCP}
 	checked.Health = []catalog.Health{catalog.Unknown, catalog.Unknown}
 	for name, tt := range map[string]struct {
 		backend catalog.Backend
 		ready   int
 	}{
-		"all are unready at the source":                            {headless(backend("west-1@us-west/a uux")), 0},
+		"all are unready at the source":                            {headless(backend("west-1@us-west/a", unhealthy(2), draining(1))), 0},
 		"a health check has no result yet":                         {checked, 2},
-		"panic mode does not add unready endpoints to a ready one": {headless(backend("west-1@us-west/a huux")), 1},
+		"panic mode does not add unready endpoints to a ready one": {headless(backend("west-1@us-west/a", healthy(1), unhealthy(2), draining(1))), 1},
 	} {
-		s := newStore(t, tt.backend)
+		s := newImportingCluster(t, tt.backend)
 		s.settle(t)
-		if got := s.perCluster()["west-1"]; got != tt.ready {
+		if got := s.readyPerCluster()["west-1"]; got != tt.ready {
 			t.Errorf("%s: expected %d ready endpoints, found %d", name, tt.ready, got)
 		}
 	}
 }
 
 func TestKEP1645SlicesAreOfOneAddressFamilyEach(t *testing.T) {
-	b := headless(backend("west-1@us-west/a hh"))
-	ipv6 := backend("west-6@us-west/a hh").Set.Endpoints
+	b := headless(backend("west-1@us-west/a", healthy(2)))
+	ipv6 := backend("west-6@us-west/a", healthy(2)).Set.Endpoints
 	for i := range ipv6 {
 		ipv6[i].ID += "-six"
 		ipv6[i].Address = ipv6Address(i)
 	}
 	b.Set.Endpoints = append(b.Set.Endpoints, ipv6...)
 	b.Health = append(b.Health, catalog.Healthy, catalog.Healthy)
-	s := newStore(t, b)
+	s := newImportingCluster(t, b)
 	s.settle(t)
 	var got []discoveryv1.AddressType
 	for _, slice := range s.in.Facts.Slices {
@@ -471,7 +489,8 @@ func TestKEP1645SlicesAreOfOneAddressFamilyEach(t *testing.T) {
 			}
 		}
 	}
-	if slices.Sort(got); !slices.Equal(got, []discoveryv1.AddressType{"IPv4", "IPv6"}) {
+	slices.Sort(got)
+	if !slices.Equal(got, []discoveryv1.AddressType{"IPv4", "IPv6"}) {
 		t.Errorf("expected a slice of each family, found %v", got)
 	}
 }

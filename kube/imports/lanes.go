@@ -68,10 +68,10 @@ func (in *Input) laneOf(e *locality.Endpoint, class portClass, index int) uint16
 	return 0
 }
 
-// entrancesOf returns that lane on every usable gateway, the preferred one first.
+// entrancesOf returns the address of a remote endpoint's lane on every usable gateway, the preferred gateway first.
 func (in *Input) entrancesOf(e *locality.Endpoint, class portClass, index int) []netip.AddrPort {
 	port := in.Service.Ports[index].Number
-	if class.split != 0 {
+	if class.split != 0 { // the endpoint belongs to a backend of the split, whose port may differ
 		port = e.Remote.ServicePort
 	}
 	return e.Remote.Entrances(port, catalog.MaxGateways)
@@ -81,7 +81,7 @@ func (in *Input) entrancesOf(e *locality.Endpoint, class portClass, index int) [
 type entrance struct {
 	// at is the gateway's address, with the lane of the first service port that has an open one. All ports use that gateway.
 	at netip.AddrPort
-	// gateways are all that reach the endpoint.
+	// gateways are the addresses of all local gateways that reach the endpoint.
 	gateways []netip.Addr
 	// shared is true if other endpoints have the same lane.
 	shared bool
@@ -113,11 +113,11 @@ func (c *chooser) assignEntrances(in *Input, class portClass) {
 	c.entrances = map[*locality.Endpoint]*entrance{}
 	for lane, candidates := range byLane {
 		slices.SortFunc(candidates, func(a, b candidate) int {
-			return cmp.Or(btoi(b.serves)-btoi(a.serves), compareScored(a.scored, b.scored))
+			return cmp.Or(btoi(b.serves)-btoi(a.serves), compareScored(a.scored, b.scored)) // serving endpoints first
 		})
 		usable := gateways[lane]
 		for i := range min(len(candidates), len(usable)) {
-			c.entrances[candidates[i].Endpoint] = &entrance{netip.AddrPortFrom(usable[i], lane), usable, len(candidates) > 1}
+			c.entrances[candidates[i].Endpoint] = &entrance{at: netip.AddrPortFrom(usable[i], lane), gateways: usable, shared: len(candidates) > 1}
 		}
 	}
 }
@@ -127,7 +127,7 @@ func (c *chooser) assignEntrances(in *Input, class portClass) {
 func (c *chooser) firstLane(in *Input, class portClass, e *locality.Endpoint) (lane uint16, gateways []netip.Addr) {
 	for i := 0; e.Remote != nil && lane == 0 && i < len(class.ports); i++ {
 		for _, at := range in.entrancesOf(e, class, class.ports[i]) {
-			lane = at.Port() &^ 1
+			lane = at.Port() &^ 1 // the even port of the pair
 			if at.Addr().Is4() == c.ipv4 && listable(at.Addr()) {
 				gateways = append(gateways, at.Addr())
 			}

@@ -22,7 +22,7 @@ type networked struct {
 }
 
 func newNetworked(t testing.TB, backends ...catalog.Backend) *networked {
-	n := &networked{store: newStore(t), lanes: map[catalog.LaneTarget]uint16{}}
+	n := &networked{store: newImportingCluster(t), lanes: map[catalog.LaneTarget]uint16{}}
 	n.setGateways("192.0.2.1", "192.0.2.2")
 	n.setExports(t, backends...)
 	return n
@@ -55,7 +55,7 @@ func (n *networked) change(f func(*catalog.Topology)) {
 	n.in.Conditions.Topology = n.in.Conditions.Topology.WithPaths()
 }
 
-func (n *networked) cut(region string) {
+func (n *networked) cutPathTo(region string) {
 	n.change(func(t *catalog.Topology) {
 		for _, health := range t.Health {
 			delete(health.Reaches, region)
@@ -134,7 +134,7 @@ func (n *networked) destination(at netip.AddrPort) destination {
 	return destination{Broken: "unknown lane"}
 }
 
-func (n *networked) expect(t *testing.T, port string, want targetCounts) {
+func (n *networked) expectTargets(t *testing.T, port string, want targetCounts) {
 	t.Helper()
 	n.settle(t)
 	if diff := cmp.Diff(want, n.reached(port)); diff != "" {
@@ -142,17 +142,17 @@ func (n *networked) expect(t *testing.T, port string, want targetCounts) {
 	}
 }
 
-func (n *networked) weigh(weights map[string]uint32) {
+func (n *networked) setRegionWeights(weights map[string]uint32) {
 	n.in.Conditions.Policies = map[string]catalog.Policy{catalog.DefaultPolicy: {Weights: weights}}
 }
 
-func remotePods(n int) catalog.Backend { return backend("east-1@us-east/a " + strings.Repeat("h", n)) }
+func remotePods(n int) catalog.Backend { return backend("east-1@us-east/a", healthy(n)) }
 
 // Three pods in another network are listed as three gateway ports (lanes) for each port of the service.
 func TestRemoteEndpointsAreListedAsLanes(t *testing.T) {
 	n := newNetworked(t, withPorts(remotePods(3), http, metrics))
-	n.expect(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 3})
-	n.expect(t, "metrics", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 9090}: 3})
+	n.expectTargets(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 3})
+	n.expectTargets(t, "metrics", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 9090}: 3})
 	for _, s := range n.in.Facts.Slices {
 		if e := s.Endpoints[0]; s.Labels[LabelSourceNetwork] != "east" || e.Zone != nil || e.Hostname != nil || e.Hints != nil {
 			t.Errorf("expected the label of the network, and no zone, host name or hint, found %v", s)
@@ -163,15 +163,17 @@ func TestRemoteEndpointsAreListedAsLanes(t *testing.T) {
 	}
 }
 
+// Pods in two networks have the same IP addresses. The remote ones are listed as gateway ports, so they still count as separate
+// targets.
 func TestWeightsHoldAcrossNetworksWithTheSameAddresses(t *testing.T) {
 	local, remote := backend(healthyPods(9)), remotePods(9)
 	for i := range remote.Set.Endpoints {
 		remote.Set.Endpoints[i].Address = local.Set.Endpoints[i].Address
 	}
 	n := newNetworked(t, local, remote)
-	n.weigh(map[string]uint32{"us-west": 75, "us-east": 25})
+	n.setRegionWeights(map[string]uint32{"us-west": 75, "us-east": 25})
 	// 9 local and 3 remote targets give 75 % and 25 %.
-	n.expect(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 3, {Local: true}: 9})
+	n.expectTargets(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 3, {Local: true}: 9})
 }
 
 // A cluster has only 32 slots, so many remote pods share gateway ports. The slices must still divide the traffic evenly.
@@ -181,22 +183,24 @@ func TestSharedSlotsKeepTheirWeight(t *testing.T) {
 		want targetCounts
 	}{
 		{50, targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 50, {Local: true}: 50}},
-		{100, targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 64, {Local: true}: 69}}, // 32 slots on two gateways, and an error below 2 %
+		// 32 slots on two gateways give 64 remote targets. 69 local ones are the most that stay within 2 % of an even split.
+		{100, targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 64, {Local: true}: 69}},
 	} {
 		n := newNetworked(t, backend(healthyPods(c.pods)), remotePods(c.pods))
-		n.weigh(map[string]uint32{"us-west": 50, "us-east": 50})
-		n.expect(t, "http", c.want)
+		n.setRegionWeights(map[string]uint32{"us-west": 50, "us-east": 50})
+		n.expectTargets(t, "http", c.want)
 	}
 }
 
+// A route splits traffic between two versions in another network. The slices list gateway ports (lanes) for both.
 func TestSplitListsTheLanesOfEachVersion(t *testing.T) {
 	n := newNetworked(t, remotePods(9))
 	n.settle(t)
-	n.split("", 25, "east-1@us-east/a hhhhh") // 25 % to v2, which is 3 targets beside the 9 stable ones
+	n.split(allClusters, 25, exportSpec("east-1@us-east/a", healthy(5))) // 25 % to v2, which is 3 targets beside the 9 stable ones
 	for _, version := range n.in.Service.Versions {
 		n.openLanes(version)
 	}
-	n.expect(t, "http", targetCounts{
+	n.expectTargets(t, "http", targetCounts{
 		{Service: "checkout", Cluster: "east-1", Port: 80}: 9,
 		{Service: "v2", Cluster: "east-1", Port: 80}:       3,
 	})
@@ -204,21 +208,25 @@ func TestSplitListsTheLanesOfEachVersion(t *testing.T) {
 
 // us-west is evacuated. TCP moves to the other network, but UDP stays, because gateways do not carry it.
 func TestUDPFailsOverOnlyWithinTheNetwork(t *testing.T) {
-	n := newNetworked(t, withPorts(backend("west-1@us-west/a hh"), http, udp), withPorts(remotePods(3), http, udp))
+	n := newNetworked(t, withPorts(backend("west-1@us-west/a", healthy(2)), http, udp), withPorts(remotePods(3), http, udp))
 	n.in.Conditions.Evacuations = map[string]catalog.Evacuation{"us-west": {Region: "us-west"}}
-	n.expect(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 3})
-	n.expect(t, "dns", targetCounts{{Local: true}: 2})
+	n.expectTargets(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 3})
+	n.expectTargets(t, "dns", targetCounts{{Local: true}: 2})
 }
 
+// A service in another network gains a port, for which the local gateways have no forwarding port (lane) yet. Its existing port
+// keeps its targets.
 func TestPortWithoutALaneDoesNotHoldBackTheOthers(t *testing.T) {
 	n := newNetworked(t, withPorts(remotePods(2), metrics))
 	lanes := n.in.Service.Backends[0].Lanes
 	n.setExports(t, withPorts(remotePods(2), http, metrics))
 	n.in.Service.Backends[0].Lanes = lanes // the gateways have not opened ports for http yet
-	n.expect(t, "metrics", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 9090}: 2})
-	n.expect(t, "http", targetCounts{})
+	n.expectTargets(t, "metrics", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 9090}: 2})
+	n.expectTargets(t, "http", targetCounts{})
 }
 
+// The remote pods have IPv6 addresses, but clients connect to the local gateways, which have IPv4 addresses. The import is
+// therefore IPv4 only, even in a dual-stack cluster.
 func TestFamilyOfALaneIsThatOfTheGateway(t *testing.T) {
 	remote := remotePods(2)
 	for i := range remote.Set.Endpoints {
@@ -226,12 +234,15 @@ func TestFamilyOfALaneIsThatOfTheGateway(t *testing.T) {
 	}
 	n := newNetworked(t, remote)
 	n.dualStack = true
-	n.expect(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 2})
+	n.expectTargets(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 2})
 	if ips := n.in.Facts.Import.Spec.IPs; len(ips) != 1 || !netip.MustParseAddr(ips[0]).Is4() {
 		t.Errorf("expected only an IPv4 clusterset IP, found %v", ips)
 	}
 }
 
+// Sixteen pods in us-east are reached through the gateways 192.0.2.1 and 192.0.2.2, with eu-central as the fallback. A change
+// has the urgency Dead if no listed target works any more, Flipped if some fail, and otherwise Rest. No write may leave the
+// slices empty.
 func TestUrgencyOfChangesToGatewaysAndPaths(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -241,7 +252,7 @@ func TestUrgencyOfChangesToGatewaysAndPaths(t *testing.T) {
 		want    targetCounts
 	}{
 		{
-			name: "the generation rises",
+			name: "the tunnel generation rises, which concerns only xDS clients",
 			change: func(n *networked) {
 				n.change(func(t *catalog.Topology) {
 					t.Pools["us-east"].Generation = catalog.TunnelGeneration{Gateways: 1, Clients: 1}
@@ -273,14 +284,14 @@ func TestUrgencyOfChangesToGatewaysAndPaths(t *testing.T) {
 		},
 		{
 			name:    "the path is cut",
-			change:  func(n *networked) { n.cut("us-east") },
+			change:  func(n *networked) { n.cutPathTo("us-east") },
 			urgency: Dead,
 			writes:  true,
 			want:    targetCounts{{Service: "checkout", Cluster: "eu-1", Port: 80}: 2},
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			n := newNetworked(t, remotePods(16), backend("eu-1@eu-central/a hh"))
+			n := newNetworked(t, remotePods(16), backend("eu-1@eu-central/a", healthy(2)))
 			n.settle(t)
 			c.change(n)
 			p := Make(n.in)
@@ -292,15 +303,18 @@ func TestUrgencyOfChangesToGatewaysAndPaths(t *testing.T) {
 				if w.Verb != Update && sameCluster {
 					t.Errorf("expected the slices to be updated in place, found %q", describeWrites(p.Writes))
 				}
-				if n.apply(t, w); len(n.reached("http")) == 0 {
+				n.apply(t, w)
+				if len(n.reached("http")) == 0 {
 					t.Fatalf("no endpoint is left after %s", describeWrites([]Write{w}))
 				}
 			}
-			n.expect(t, "http", c.want)
+			n.expectTargets(t, "http", c.want)
 		})
 	}
 }
 
+// If gateways cannot carry traffic to an exporter in another network, the import's condition Reachable is false and says why.
+// The condition is removed when no such exporter is left.
 func TestImportSaysWhichClustersAreUnusable(t *testing.T) {
 	for _, c := range []struct {
 		name            string
@@ -344,7 +358,7 @@ func TestImportSaysWhichClustersAreUnusable(t *testing.T) {
 		{
 			name:    "a last resort without a path",
 			remote:  withPorts(remotePods(2), http, udp),
-			change:  func(n *networked) { n.cut("us-east") },
+			change:  func(n *networked) { n.cutPathTo("us-east") },
 			reason:  "NoPath,UnsupportedProtocol",
 			message: "not UDP or SCTP; cluster east-1: the gateways of network east do not answer",
 			want:    targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 2},
@@ -355,8 +369,8 @@ func TestImportSaysWhichClustersAreUnusable(t *testing.T) {
 			if c.change != nil {
 				c.change(n)
 			}
-			n.expect(t, "http", c.want)
-			n.expect(t, "dns", targetCounts{})
+			n.expectTargets(t, "http", c.want)
+			n.expectTargets(t, "dns", targetCounts{})
 			conditions := n.in.Facts.Import.Status.Conditions
 			if got := findCondition(t, conditions, conditionReachable); got.Status != metav1.ConditionFalse || got.Reason != c.reason ||
 				!strings.Contains(got.Message, c.message) {
@@ -374,18 +388,19 @@ func TestImportSaysWhichClustersAreUnusable(t *testing.T) {
 	}
 }
 
-// settle fails if the plans keep changing, which shared slots could cause.
+// For random pods and gateways, the slices list only open ports of existing gateways. The plans must also converge when pods
+// share a gateway port, which settle checks.
 func TestPlansWithLanesSettleAndListOnlyWorkingGateways(t *testing.T) {
 	pods := rapid.Custom(func(t *rapid.T) string {
 		return strings.Repeat(rapid.StringMatching("[hhhdux]{1,3}").Draw(t, "health"), rapid.IntRange(1, 14).Draw(t, "times"))
 	})
 	rapid.Check(t, func(rt *rapid.T) {
 		n := newNetworked(t, remotePods(1))
-		n.weigh(map[string]uint32{"us-west": rapid.Uint32Range(1, 9).Draw(rt, "weight"), "us-east": 5})
+		n.setRegionWeights(map[string]uint32{"us-west": rapid.Uint32Range(1, 9).Draw(rt, "weight"), "us-east": 5})
 		for range 2 {
 			n.setGateways([]string{"192.0.2.1", "192.0.2.2", "192.0.2.3"}[rapid.IntRange(0, 2).Draw(rt, "lost"):]...)
-			n.setExports(t, backend("west-1@us-west/a "+pods.Draw(rt, "local")),
-				backend("east-1@us-east/a "+pods.Draw(rt, "a")+" /b "+pods.Draw(rt, "b")))
+			n.setExports(t, backend("west-1@us-west/a", pods.Draw(rt, "local")),
+				backend("east-1@us-east/a", pods.Draw(rt, "a")+" /b "+pods.Draw(rt, "b")))
 			n.settle(t)
 			got := n.reached("http")
 			if len(got) == 0 || got[destination{Broken: "dead gateway"}] > 0 || got[destination{Broken: "unknown lane"}] > 0 {

@@ -16,16 +16,14 @@ import (
 )
 
 // apiStatus tracks whether the API server responds. It works on every replica, not only the
-// writer, because all poll the Lease every two seconds.
+// writer, because all replicas poll the Lease that elects the writer every two seconds.
 type apiStatus struct {
 	mu        sync.Mutex
 	downSince time.Time
 	recovery  chan struct{}
-	// holder is the last seen holder of the Lease. refusal is why the API server denies access
-	// to the Lease.
-	holder  string
-	refusal string
-	uid     types.UID // the Lease's last known UID
+	holder    string    // the last seen holder of the Lease
+	refusal   string    // why the API server denies access to the Lease
+	uid       types.UID // the Lease's last known UID
 }
 
 // observeLease records the result of a Lease request that started at begun.
@@ -47,10 +45,10 @@ func (c *apiStatus) observeLease(begun time.Time, have *coordinationv1.Lease, er
 func (c *apiStatus) observe(err error, begun time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch gone := isUnavailable(err); {
-	case gone && c.downSince.IsZero():
+	switch down := isUnavailable(err); {
+	case down && c.downSince.IsZero():
 		c.downSince = begun
-	case !gone && !c.downSince.IsZero():
+	case !down && !c.downSince.IsZero():
 		c.downSince = time.Time{}
 		wait.Wake(c.channel())
 	}
@@ -111,33 +109,35 @@ func (l leases) Leases(namespace string) coordinationclient.LeaseInterface {
 // lease wraps the Lease operations that leader election uses.
 type lease struct {
 	coordinationclient.LeaseInterface
-	of leases
+	parent leases
 }
 
-// ask makes one request and records its result, unless it was cancelled.
-func (l lease) ask(ctx context.Context, request func(context.Context) (*coordinationv1.Lease, error)) (*coordinationv1.Lease, error) {
+type leaseRequest func(context.Context) (*coordinationv1.Lease, error)
+
+// call makes one request and records its result, unless it was cancelled.
+func (l lease) call(ctx context.Context, request leaseRequest) (*coordinationv1.Lease, error) {
 	begun := time.Now()
 	limited, cancel := context.WithTimeout(ctx, leaseTimeout)
 	defer cancel()
 	have, err := request(limited)
 	if ctx.Err() != context.Canceled {
-		l.of.api.observeLease(begun, have, err)
+		l.parent.api.observeLease(begun, have, err)
 	}
 	return have, err
 }
 
-func (l lease) acquireOrRenew(ctx context.Context, request func(context.Context) (*coordinationv1.Lease, error)) (*coordinationv1.Lease, error) {
+func (l lease) acquireOrRenew(ctx context.Context, request leaseRequest) (*coordinationv1.Lease, error) {
 	begun := time.Now()
-	have, err := l.ask(ctx, request)
-	if err == nil && l.of.renewed != nil {
-		l.of.renewed(begun)
+	have, err := l.call(ctx, request)
+	if err == nil && l.parent.renewed != nil {
+		l.parent.renewed(begun)
 	}
 	return have, err
 }
 
 // Get reads the Lease.
 func (l lease) Get(ctx context.Context, name string, o metav1.GetOptions) (*coordinationv1.Lease, error) {
-	return l.ask(ctx, func(ctx context.Context) (*coordinationv1.Lease, error) { return l.LeaseInterface.Get(ctx, name, o) })
+	return l.call(ctx, func(ctx context.Context) (*coordinationv1.Lease, error) { return l.LeaseInterface.Get(ctx, name, o) })
 }
 
 // Update takes, renews or gives up the Lease.
@@ -161,12 +161,12 @@ func (l lease) release(ctx context.Context, next *coordinationv1.Lease, o metav1
 		if have, err = l.Get(ctx, next.Name, metav1.GetOptions{}); err != nil {
 			return nil, err
 		}
-		if is := holder(have); is != l.of.replica {
-			return nil, fmt.Errorf("lease %s: not released by %s, because %q holds it now", next.Name, l.of.replica, is)
+		if current := holder(have); current != l.parent.replica {
+			return nil, fmt.Errorf("lease %s: not released by %s, because %q holds it now", next.Name, l.parent.replica, current)
 		}
 		have = have.DeepCopy()
 		have.Spec = next.Spec
-		have, err = l.ask(ctx, func(ctx context.Context) (*coordinationv1.Lease, error) { return l.LeaseInterface.Update(ctx, have, o) })
+		have, err = l.call(ctx, func(ctx context.Context) (*coordinationv1.Lease, error) { return l.LeaseInterface.Update(ctx, have, o) })
 		if err == nil || !apierrors.IsConflict(err) {
 			return have, err
 		}
@@ -175,10 +175,7 @@ func (l lease) release(ctx context.Context, next *coordinationv1.Lease, o metav1
 }
 
 func holder(l *coordinationv1.Lease) string {
-	if l.Spec.HolderIdentity == nil {
-		return ""
-	}
-	return *l.Spec.HolderIdentity
+	return value(l.Spec.HolderIdentity)
 }
 
 // Create makes the Lease.

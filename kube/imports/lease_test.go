@@ -14,18 +14,21 @@ import (
 	coordinationclient "k8s.io/client-go/kubernetes/typed/coordination/v1"
 )
 
+// Every update of the Lease conflicts. client-go would retry the release without a limit; the writer must give up after a few
+// requests.
 func TestLeaseConflictEndsAfterFewRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := newServer(t), newWorld()
-		r := s.start(t, "replica-0", w.Catalog)
+		api, fed := newAPIServer(t), newFakeFederation()
+		writer := api.start(t, "replica-0", fed.Catalog)
 		advance(5 * time.Second)
 		updates := 0
-		s.set(func(s *server) {
-			s.refusing = func(verb, resource, name string) error {
+		api.set(func(api *server) {
+			api.refusing = func(verb, resource, name string) error {
 				if resource != "leases" {
 					return nil
 				}
-				if updates++; updates > 1000 {
+				updates++
+				if updates > 1000 {
 					return errors.New("this never ends")
 				}
 				return apierrors.NewConflict(coordinationv1.Resource(resource), name, errors.New("the object has been modified"))
@@ -33,32 +36,34 @@ func TestLeaseConflictEndsAfterFewRequests(t *testing.T) {
 		})
 		// The holder tries to renew every two seconds, and gives up after ten.
 		advance(20 * time.Second)
-		s.set(func(*server) {
+		api.set(func(*server) {
 			if updates > 40 {
 				t.Errorf("20 s later: expected at most 40 updates of the Lease, found %d", updates)
 			}
 		})
-		if r.Leading() {
+		if writer.Leading() {
 			t.Error("20 s later: expected no writer")
 		}
-		r.stop()
+		writer.stop()
 	})
 }
 
+// Only the writes to the Lease fail. The holder must stop writing imports at renewDeadline, before another replica can acquire
+// the Lease.
 func TestLeaseHolderStopsTenSecondsAfterLastRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := newServer(t), newWorld()
-		w.export(t, backend("west-1@us-west/a hh"))
-		r := s.start(t, "replica-0", w.Catalog)
-		defer r.stop()
+		api, fed := newAPIServer(t), newFakeFederation()
+		fed.export(t, backend("west-1@us-west/a", healthy(2)))
+		writer := api.start(t, "replica-0", fed.Catalog)
+		defer writer.stop()
 		advance(5 * time.Second)
-		have, err := s.core.CoordinationV1().Leases("federator-system").Get(context.Background(), LeaseName, metav1.GetOptions{})
+		have, err := api.core.CoordinationV1().Leases("federator-system").Get(context.Background(), LeaseName, metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		last := have.Spec.RenewTime.Time
-		s.set(func(s *server) {
-			s.refusing = func(_, resource, _ string) error {
+		api.set(func(api *server) {
+			api.refusing = func(_, resource, _ string) error {
 				if resource == "leases" {
 					return errUnreachable
 				}
@@ -66,15 +71,15 @@ func TestLeaseHolderStopsTenSecondsAfterLastRenewal(t *testing.T) {
 			}
 		})
 		advance(time.Until(last.Add(renewDeadline - time.Second)))
-		if !r.Leading() {
+		if !writer.Leading() {
 			t.Errorf("9 s after it was renewed: expected the writer to go on")
 		}
 		advance(time.Second + 10*time.Millisecond)
-		s.clearWrites()
-		w.export(t, backend("west-1@us-west/a h"))
+		api.clearWrites()
+		fed.export(t, backend("west-1@us-west/a", healthy(1)))
 		advance(leaseDuration)
-		if got := s.written(); r.Leading() || len(got) != 0 {
-			t.Errorf("10 s after it was renewed: expected no writer and no writes, found %v and %v", r.Leading(), got)
+		if got := api.written(); writer.Leading() || len(got) != 0 {
+			t.Errorf("10 s after it was renewed: expected no writer and no writes, found %v and %v", writer.Leading(), got)
 		}
 	})
 }
@@ -91,28 +96,29 @@ func (hangingLeases) Get(ctx context.Context, _ string, _ metav1.GetOptions) (*c
 
 func TestLeaseRequestTimeoutCountsAsOutageButCancellationDoesNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var c apiStatus
-		l := lease{hangingLeases{}, leases{api: &c}}
+		var status apiStatus
+		client := lease{hangingLeases{}, leases{api: &status}}
 		ctx, cancel := context.WithCancel(context.Background())
 		time.AfterFunc(time.Second, cancel)
-		if _, err := l.Get(ctx, LeaseName, metav1.GetOptions{}); err == nil || !c.since().IsZero() {
-			t.Errorf("canceled: expected no outage, found %v since %v", err, c.since())
+		if _, err := client.Get(ctx, LeaseName, metav1.GetOptions{}); err == nil || !status.since().IsZero() {
+			t.Errorf("canceled: expected no outage, found %v since %v", err, status.since())
 		}
 		begun := time.Now()
-		if _, err := l.Get(context.Background(), LeaseName, metav1.GetOptions{}); err == nil || !c.since().Equal(begun) ||
+		if _, err := client.Get(context.Background(), LeaseName, metav1.GetOptions{}); err == nil || !status.since().Equal(begun) ||
 			time.Since(begun) > leaseTimeout {
 			t.Errorf("hanging: expected an outage since %v within %v, found %v since %v at %v",
-				begun, leaseTimeout, err, c.since(), time.Now())
+				begun, leaseTimeout, err, status.since(), time.Now())
 		}
 	})
 }
 
+// A replica shuts down without knowing that another one has taken its Lease. It must not release that Lease.
 func TestLeaseOfAnotherHolderIsNotReleased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := newServer(t), newWorld()
-		r := s.start(t, "replica-0", w.Catalog)
+		api, fed := newAPIServer(t), newFakeFederation()
+		writer := api.start(t, "replica-0", fed.Catalog)
 		advance(5 * time.Second)
-		ctx, client := context.Background(), s.core.CoordinationV1().Leases("federator-system")
+		ctx, client := context.Background(), api.core.CoordinationV1().Leases("federator-system")
 		have, err := client.Get(ctx, LeaseName, metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
@@ -121,7 +127,7 @@ func TestLeaseOfAnotherHolderIsNotReleased(t *testing.T) {
 		if _, err := client.Update(ctx, have, metav1.UpdateOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		r.stop()
+		writer.stop()
 		have, err = client.Get(ctx, LeaseName, metav1.GetOptions{})
 		if err != nil || holder(have) != "replica-1" {
 			t.Errorf("expected the Lease to stay with replica-1, found %q, %v", holder(have), err)
@@ -134,38 +140,40 @@ func startWithPermission(mayWrite *atomic.Bool) func(*Config) {
 	return func(c *Config) { c.May = mayWrite.Load }
 }
 
+// A replica that loses its permission to write (Config.May) hands the Lease over. It does not take even a free Lease until the
+// permission returns.
 func TestLeaseIsReleasedWhenReplicaMayNoLongerWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var may atomic.Bool
-		may.Store(true)
-		s, w := newServer(t), newWorld()
-		w.export(t, backend("west-1@us-west/a hh"))
-		first := s.start(t, "replica-0", w.Catalog, startWithPermission(&may))
+		var firstMayWrite atomic.Bool
+		firstMayWrite.Store(true)
+		api, fed := newAPIServer(t), newFakeFederation()
+		fed.export(t, backend("west-1@us-west/a", healthy(2)))
+		first := api.start(t, "replica-0", fed.Catalog, startWithPermission(&firstMayWrite))
 		advance(5 * time.Second)
-		second := s.start(t, "replica-1", w.Catalog)
+		second := api.start(t, "replica-1", fed.Catalog)
 		advance(5 * time.Second)
 		if !first.Leading() || second.Leading() {
 			t.Fatalf("expected the first to write, found %v and %v", first.Leading(), second.Leading())
 		}
-		may.Store(false)
+		firstMayWrite.Store(false)
 		advance(eligibilityInterval + 10*time.Millisecond)
 		if first.Leading() {
 			t.Error("the replica still writes after losing the permission")
 		}
 		advance(leaseDuration + retryPeriod)
-		s.clearWrites()
-		w.export(t, backend("west-1@us-west/a h"))
+		api.clearWrites()
+		fed.export(t, backend("west-1@us-west/a", healthy(1)))
 		advance(time.Second)
-		if status := first.Status(); !second.Leading() || len(s.written()) == 0 || status.Holder != "replica-1" {
+		if status := first.Status(); !second.Leading() || len(api.written()) == 0 || status.Holder != "replica-1" {
 			t.Errorf("expected the second to write, found %v and the writes %v; the first sees the holder %q",
-				second.Leading(), s.written(), status.Holder)
+				second.Leading(), api.written(), status.Holder)
 		}
 		second.stop()
 		advance(time.Minute)
 		if status := first.Status(); status.Writer || status.Holder != "" {
 			t.Errorf("expected that nobody takes the Lease, found %+v", status)
 		}
-		may.Store(true)
+		firstMayWrite.Store(true)
 		advance(eligibilityInterval + 2*retryPeriod)
 		if status := first.Status(); !status.Writer || status.Holder != "replica-0" {
 			t.Errorf("expected the replica to write again, found %+v", status)
@@ -173,28 +181,29 @@ func TestLeaseIsReleasedWhenReplicaMayNoLongerWrite(t *testing.T) {
 	})
 }
 
+// A replica that may not write still reads the Lease, and so notices outages of the API server.
 func TestAPIServerIsMonitoredWithoutWritePermission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := newServer(t), newWorld()
-		w.export(t, backend("west-1@us-west/a hh"))
-		r := s.start(t, "replica-0", w.Catalog, startWithPermission(new(atomic.Bool)))
+		api, fed := newAPIServer(t), newFakeFederation()
+		fed.export(t, backend("west-1@us-west/a", healthy(2)))
+		writer := api.start(t, "replica-0", fed.Catalog, startWithPermission(new(atomic.Bool)))
 		advance(time.Minute)
-		if got := s.written(); r.Leading() || len(got) != 0 || r.Status().Holder != "" {
-			t.Errorf("expected no writer and no writes, found %+v and %v", r.Status(), got)
+		if got := api.written(); writer.Leading() || len(got) != 0 || writer.Status().Holder != "" {
+			t.Errorf("expected no writer and no writes, found %+v and %v", writer.Status(), got)
 		}
-		for _, a := range s.core.Actions() {
+		for _, a := range api.core.Actions() {
 			if a.GetResource().Resource == "leases" && a.GetVerb() != "get" {
 				t.Errorf("expected that it only reads the Lease, found %s", a.GetVerb())
 			}
 		}
-		s.set(func(s *server) { s.unreachable = true })
+		api.set(func(api *server) { api.unreachable = true })
 		advance(2 * retryPeriod)
-		if r.StaleSince().IsZero() {
+		if writer.StaleSince().IsZero() {
 			t.Error("the outage of the API server was not noticed")
 		}
-		s.set(func(s *server) { s.unreachable = false })
+		api.set(func(api *server) { api.unreachable = false })
 		advance(2 * retryPeriod)
-		if since := r.StaleSince(); !since.IsZero() {
+		if since := writer.StaleSince(); !since.IsZero() {
 			t.Errorf("the API server is back: expected no outage, found one since %v", since)
 		}
 	})
@@ -203,10 +212,10 @@ func TestAPIServerIsMonitoredWithoutWritePermission(t *testing.T) {
 // The first writer's catalog is one version ahead of its successor's. The successor must leave the import alone, and say so.
 func TestWriterReportsSinceWhenItIsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, ahead, behind := newServer(t), newWorld(), newWorld()
-		behind.export(t, backend("west-1@us-west/a hhh"))
-		ahead.export(t, backend("west-1@us-west/a hhh"))
-		ahead.export(t, backend("west-1@us-west/a hh"))
+		s, ahead, behind := newAPIServer(t), newFakeFederation(), newFakeFederation()
+		behind.export(t, backend("west-1@us-west/a", healthy(3)))
+		ahead.export(t, backend("west-1@us-west/a", healthy(3)))
+		ahead.export(t, backend("west-1@us-west/a", healthy(2)))
 		first := s.start(t, "replica-0", ahead.Catalog)
 		advance(5 * time.Second)
 		first.stop()
@@ -217,7 +226,7 @@ func TestWriterReportsSinceWhenItIsBehind(t *testing.T) {
 		if since := status.BehindSince; status.Behind != 1 || since.Before(begun) || since.After(begun.Add(10*time.Second)) {
 			t.Errorf("it wrote %v; expected one service left alone since it began at %v, found %d since %v", s.written(), begun, status.Behind, since)
 		}
-		behind.export(t, backend("west-1@us-west/a hh"))
+		behind.export(t, backend("west-1@us-west/a", healthy(2)))
 		advance(behindPause + time.Second)
 		if status := r.Status(); status.Behind != 0 || !status.BehindSince.IsZero() || status.Imports != 1 {
 			t.Errorf("it has caught up: expected an import and none left alone, found %+v", status)

@@ -22,7 +22,7 @@ import (
 func (p *planner) planSlices(state importState) importState {
 	p.listed = listingsOf(p.Facts.Slices)
 	var groups []*group
-	served := false
+	anyEligible := false
 	classes := p.portClasses()
 	for _, class := range classes {
 		res := p.resolve(class, "")
@@ -35,29 +35,29 @@ func (p *planner) planSlices(state importState) importState {
 			s := c.choose(p.Input, class)
 			groups = append(groups, grouped(p.Input, ipv4, s.members, class)...)
 			p.choices = append(p.choices, s)
-			served = served || c.hasEligible()
+			anyEligible = anyEligible || c.hasEligible()
 		}
 	}
-	if !served && p.hasEndpoints() {
+	if !anyEligible && p.hasEndpoints() {
 		state = stateNoUsableFamily
 	}
-	layouts, rest := arrange(p.Input, groups, p.Facts.Slices)
+	layouts, obsolete := arrange(p.Input, groups, p.Facts.Slices)
 	slices.SortFunc(layouts, func(a, b *layout) int { return strings.Compare(a.name, b.name) })
-	// Splits and gateways can move a port to slices of its own.
+	// Splits and gateways can move a port to slices of its own, so new slices (have == nil) go first.
 	if classes[0].split != 0 || p.spansNetworks() {
 		slices.SortStableFunc(layouts, func(a, b *layout) int { return btoi(a.have != nil) - btoi(b.have != nil) })
 	}
 	p.layouts = layouts
-	first := len(p.Writes)
+	firstSliceWrite := len(p.Writes)
 	for _, l := range layouts {
 		p.planSlice(l)
 	}
-	for _, s := range rest {
+	for _, s := range obsolete {
 		if !p.fenced(s.Labels[mcsv1beta1.LabelSourceCluster], s.Annotations) && s.DeletionTimestamp == nil {
 			p.write(Delete, s)
 		}
 	}
-	p.setUrgency(first)
+	p.setUrgency(firstSliceWrite)
 	return state
 }
 
@@ -93,7 +93,8 @@ func (c *chooser) hasEligible() bool {
 	return false
 }
 
-// hasEndpoints reports whether the service has any endpoints. Those that [Input.obstacles] explains do not count.
+// hasEndpoints reports whether the service has any endpoints. It ignores clusters in other networks that cannot be fully
+// reached, because the condition Reachable reports those.
 func (in *Input) hasEndpoints() bool {
 	return slices.ContainsFunc(in.Service.Backends, func(b catalog.Backend) bool {
 		return len(b.Set.Endpoints) > 0 && (!in.topology().Remote(b.Region) || len(in.obstacles(&b)) == 0)
@@ -146,11 +147,11 @@ func (p *planner) fenced(source string, annotations map[string]string) bool {
 		p.Behind = cmp.Or(p.Behind, cluster)
 		return true
 	}
-	o := p.was
-	if o.Federation != p.Knowledge.Federation {
+	importOrigin := p.importOrigin
+	if importOrigin.Federation != p.Knowledge.Federation {
 		return false
 	}
-	for cluster, point := range o.Points {
+	for cluster, point := range importOrigin.Points {
 		if labelValue(cluster) == source && p.Knowledge.lacks(cluster, point) {
 			p.Behind = cmp.Or(p.Behind, cluster)
 			return true
@@ -168,11 +169,11 @@ func (p *planner) setUrgency(first int) {
 	for _, l := range p.layouts {
 		l.workingTargets(wanted)
 	}
-	before, after := 0, len(wanted)    // numbers of ready targets
-	var someStillWork, someFailed bool // of the targets that were ready
-	for target, was := range p.listed.targets {
-		if was {
-			before++
+	readyBefore, readyAfter := 0, len(wanted) // numbers of ready targets
+	var someStillWork, someFailed bool        // of the targets that were ready
+	for target, wasReady := range p.listed.targets {
+		if wasReady {
+			readyBefore++
 			someStillWork = someStillWork || wanted[target]
 			someFailed = someFailed || !wanted[target]
 		}
@@ -180,15 +181,15 @@ func (p *planner) setUrgency(first int) {
 	notes := &p.Writes[first].Notes
 	importExisted := len(p.listed.targets) > 0 || len(p.Facts.Import.Spec.IPs) > 0
 	switch {
-	case after > 0 && !someStillWork && importExisted:
+	case readyAfter > 0 && !someStillWork && importExisted:
 		p.Urgency = Dead
-	case someFailed || after > 0 && !someStillWork:
+	case someFailed || readyAfter > 0 && !someStillWork:
 		p.Urgency = min(p.Urgency, Flipped)
 	}
 	switch {
-	case before > 0 && after == 0:
+	case readyBefore > 0 && readyAfter == 0:
 		*notes = append(*notes, Note{Warning: true, Reason: "NoEndpoints", Message: "no cluster has an endpoint that can serve this cluster"})
-	case before == 0 && after > 0 && importExisted:
+	case readyBefore == 0 && readyAfter > 0 && importExisted:
 		*notes = append(*notes, Note{Reason: "Endpoints", Message: "endpoints are available again"})
 	}
 }

@@ -13,8 +13,7 @@ import (
 
 type writerMetrics struct {
 	writes *prometheus.CounterVec
-	queue  []prometheus.Collector
-	rest   []prometheus.Collector
+	gauges []prometheus.Collector
 }
 
 func newWriterMetrics(w *Writer) *writerMetrics {
@@ -24,8 +23,8 @@ func newWriterMetrics(w *Writer) *writerMetrics {
 			Help: "Writes to the API server: ok, raced (a conflict, which is retried), unanswered or refused.",
 		}, []string{"kind", "verb", "result"}),
 	}
-	for u, name := range [...]string{"dead", "flipped", "rest"} {
-		m.queue = append(m.queue, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+	for u, name := range [...]string{"dead", "flipped", "rest"} { // indexed by Urgency
+		m.gauges = append(m.gauges, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name:        "federator_kube_import_queue_services",
 			Help:        "Services waiting to be written, by urgency: dead (clients reach no live endpoint), flipped (health changed) or rest.",
 			ConstLabels: prometheus.Labels{"urgency": name},
@@ -36,7 +35,7 @@ func newWriterMetrics(w *Writer) *writerMetrics {
 			return 0
 		}))
 	}
-	m.rest = []prometheus.Collector{
+	m.gauges = append(m.gauges,
 		gauge("federator_kube_import_writer", "1 while this replica writes the imports of its cluster.", func() float64 {
 			return float64(btoi(w.Leading()))
 		}),
@@ -46,12 +45,17 @@ func newWriterMetrics(w *Writer) *writerMetrics {
 			}
 			return 0
 		}),
-		gauge("federator_kube_imports", "Services that are imported; 0 on replicas that do not write.", func() float64 { return w.stats.sum().imports }),
-		gauge("federator_kube_import_foreign_objects", "Objects that block an import because they have its name but another owner.", func() float64 { return w.stats.sum().foreign }),
-		gauge("federator_kube_import_contested_services", "Services whose objects another controller keeps reverting, so that they are written less often.", func() float64 { return w.stats.sum().contested }),
-		gauge("federator_kube_import_behind_services", "Services that are not written because their objects were computed from newer data than this replica has.", func() float64 { return w.stats.sum().behind }),
-		gauge("federator_kube_import_share_error_ratio", "The largest fraction of an import's traffic that is misplaced, because weights are approximated by the number of endpoints.", func() float64 { return w.stats.sum().worst }),
-	}
+		gauge("federator_kube_imports", "Services that are imported; 0 on replicas that do not write.",
+			func() float64 { return w.stats.sum().imports }),
+		gauge("federator_kube_import_foreign_objects", "Objects that block an import because they have its name but another owner.",
+			func() float64 { return w.stats.sum().foreign }),
+		gauge("federator_kube_import_contested_services", "Services whose objects another controller keeps reverting, so that they are written less often.",
+			func() float64 { return w.stats.sum().contested }),
+		gauge("federator_kube_import_behind_services", "Services that are not written because their objects were computed from newer data than this replica has.",
+			func() float64 { return w.stats.sum().behind }),
+		gauge("federator_kube_import_share_error_ratio", "The largest fraction of an import's traffic that is misplaced, because weights are approximated by the number of endpoints.",
+			func() float64 { return w.stats.sum().worst }),
+	)
 	return m
 }
 
@@ -60,7 +64,7 @@ func gauge(name, help string, value func() float64) prometheus.Collector {
 }
 
 func (m *writerMetrics) all() []prometheus.Collector {
-	return slices.Concat([]prometheus.Collector{m.writes}, m.queue, m.rest)
+	return slices.Concat([]prometheus.Collector{m.writes}, m.gauges)
 }
 
 func (m *writerMetrics) wrote(w *Write, err error) {
@@ -95,65 +99,67 @@ type serviceStats struct {
 type totals struct{ imports, foreign, contested, behind, worst float64 }
 
 // record stores the statistics of a new plan, and returns the previous ones.
-func (b *planStats) record(name catalog.ServiceName, e serviceStats, now time.Time) serviceStats {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	old := b.services[name]
+func (s *planStats) record(name catalog.ServiceName, stats serviceStats, now time.Time) serviceStats {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	old := s.services[name]
 	switch {
-	case e.behind == "":
+	case stats.behind == "":
 	case old.behind != "":
-		e.since = old.since
+		stats.since = old.since
 	default:
-		e.since = now
+		stats.since = now
 	}
-	if e == (serviceStats{}) {
-		delete(b.services, name)
+	if stats == (serviceStats{}) {
+		delete(s.services, name)
 		return old
 	}
-	if b.services == nil {
-		b.services = map[catalog.ServiceName]serviceStats{}
+	if s.services == nil {
+		s.services = map[catalog.ServiceName]serviceStats{}
 	}
-	b.services[name] = e
+	s.services[name] = stats
 	return old
 }
 
-func (b *planStats) clear() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.services = nil
+func (s *planStats) clear() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.services = nil
 }
 
-func (b *planStats) sum() (t totals) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, e := range b.services {
-		t.imports += float64(btoi(e.imported))
-		t.behind += float64(btoi(e.behind != ""))
-		t.worst = max(t.worst, float64(e.err)/unit)
-		t.foreign += float64(len(separated(e.foreign)))
-		t.contested += float64(btoi(e.contested != ""))
+func (s *planStats) sum() (t totals) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, stats := range s.services {
+		t.imports += float64(btoi(stats.imported))
+		t.behind += float64(btoi(stats.behind != ""))
+		t.worst = max(t.worst, float64(stats.err)/unit)
+		t.foreign += float64(len(separated(stats.foreign)))
+		t.contested += float64(btoi(stats.contested != ""))
 	}
 	return t
 }
 
 // recordPlan updates the statistics, and reports each new problem of a service once.
 func (w *Writer) recordPlan(name catalog.ServiceName, p *Plan) {
-	e := serviceStats{imported: p.Imported, err: p.Err, behind: p.Behind, foreign: joined(p.Foreign), contested: joined(p.Contested)}
-	old := w.stats.record(name, e, time.Now())
-	if e.foreign != "" && e.foreign != old.foreign {
-		w.cfg.Logger.Warn("an object with another owner blocks an import; delete or rename it", "service", name, "objects", e.foreign)
+	stats := serviceStats{imported: p.Imported, err: p.Err, behind: p.Behind, foreign: joined(p.Foreign), contested: joined(p.Contested)}
+	old := w.stats.record(name, stats, time.Now())
+	if stats.foreign != "" && stats.foreign != old.foreign {
+		w.cfg.Logger.Warn("an object with another owner blocks an import; delete or rename it", "service", name, "objects", stats.foreign)
 		for _, object := range p.Foreign {
 			w.events.foreign(name, object)
 		}
 	}
-	if e.contested != "" && old.contested == "" {
-		w.cfg.Logger.Warn("another controller keeps reverting the objects of an import, so they are written less often", "service", name, "objects", e.contested)
+	if stats.contested != "" && old.contested == "" {
+		w.cfg.Logger.Warn("another controller keeps reverting the objects of an import, so they are written less often",
+			"service", name, "objects", stats.contested)
 		for _, object := range p.Contested {
 			w.events.contested(name, object)
 		}
 	}
-	if e.behind != "" && old.behind == "" {
-		w.cfg.Logger.Info("an import was written from newer data than this replica has; not updating it until the replica has caught up", "service", name, "cluster", e.behind)
+	if stats.behind != "" && old.behind == "" {
+		w.cfg.Logger.Info("an import was written from newer data than this replica has; not updating it until the replica has caught up",
+			"service", name, "cluster", stats.behind)
 	}
 }
 

@@ -34,11 +34,11 @@ const (
 )
 
 const (
-	// nameHash is how many characters of a hash are in a derived Service's name:
+	// nameHashLen is how many characters of a hash are in a derived Service's name:
 	// 100 bits, so that no two services of a cluster ever share one.
-	nameHash = 20
-	// partHash is the number of hash characters that distinguish the groups of one service in a slice's name: 50 bits.
-	partHash = 10
+	nameHashLen = 20
+	// partHashLen is the number of hash characters that distinguish a service's clusters and IP families in a slice's name: 50 bits.
+	partHashLen = 10
 	// maxLabel is the longest value that a label can have.
 	maxLabel = 63
 )
@@ -46,7 +46,7 @@ const (
 // DerivedName returns the name of a service's derived Service: "derived-" and a prefix of the
 // hash of "namespace/name", in lower-case base32hex. The name must never change between
 // releases.
-func DerivedName(n catalog.ServiceName) string { return "derived-" + hashed(nameHash, n.String()) }
+func DerivedName(n catalog.ServiceName) string { return "derived-" + hashed(nameHashLen, n.String()) }
 
 // hashed returns the first characters of a hash over the parts.
 func hashed(characters int, parts ...string) string {
@@ -60,5 +60,5 @@ func labelValue(cluster string) string {
 	if len(cluster) <= maxLabel {
 		return cluster
 	}
-	return cluster[:maxLabel-partHash-1] + "-" + hashed(partHash, cluster)
+	return cluster[:maxLabel-partHashLen-1] + "-" + hashed(partHashLen, cluster)
 }

@@ -14,29 +14,28 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// isManaged reports whether an object has the import label for the service.
+// isManaged reports whether federator created an object to import the service, which its label shows.
 func isManaged(object metav1.Object, service string) bool {
 	return object != nil && object.GetLabels()[LabelImport] == service
 }
 
+func writableCopy(m map[string]string) map[string]string {
+	out := make(map[string]string, len(m))
+	maps.Copy(out, m)
+	return out
+}
+
 func withOrigin(annotations map[string]string, o Origin) map[string]string {
-	out := maps.Clone(annotations)
-	if out == nil {
-		out = map[string]string{}
-	}
+	out := writableCopy(annotations)
 	out[AnnotationOrigin] = o.String()
 	return out
 }
 
 // owner returns an owner reference to the ServiceImport, for garbage collection.
-func owner(i *mcsv1beta1.ServiceImport, controller bool) metav1.OwnerReference {
-	ref := metav1.OwnerReference{
+func owner(i *mcsv1beta1.ServiceImport) metav1.OwnerReference {
+	return metav1.OwnerReference{
 		APIVersion: mcsv1beta1.GroupVersion.String(), Kind: mcsv1beta1.ServiceImportKindName, Name: i.Name, UID: i.UID,
 	}
-	if controller {
-		ref.Controller = new(true)
-	}
-	return ref
 }
 
 func owned(object metav1.Object, i *mcsv1beta1.ServiceImport) bool {
@@ -157,7 +156,9 @@ func (in *Input) setServiceSpec(s *corev1.Service) {
 	s.Spec.Selector = nil
 	in.widen(s)
 	if !owned(s, in.Facts.Import) {
-		s.OwnerReferences = append(withoutImportOwners(s.OwnerReferences), owner(in.Facts.Import, true))
+		ref := owner(in.Facts.Import)
+		ref.Controller = new(true)
+		s.OwnerReferences = append(withoutImportOwners(s.OwnerReferences), ref)
 	}
 }
 
@@ -168,7 +169,7 @@ func sameService(a, b *corev1.Service) bool {
 func (in *Input) newSlice(l *layout) *discoveryv1.EndpointSlice {
 	s := &discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{
 		Namespace: in.Name.Namespace, Name: l.name,
-		OwnerReferences: []metav1.OwnerReference{owner(in.Facts.Import, false)},
+		OwnerReferences: []metav1.OwnerReference{owner(in.Facts.Import)},
 	}}
 	s.AddressType = l.family
 	return in.fill(s, l)
@@ -176,22 +177,18 @@ func (in *Input) newSlice(l *layout) *discoveryv1.EndpointSlice {
 
 // fill sets the mutable fields of a slice.
 func (in *Input) fill(s *discoveryv1.EndpointSlice, l *layout) *discoveryv1.EndpointSlice {
-	s.Labels = maps.Clone(s.Labels)
-	if s.Labels == nil {
-		s.Labels = map[string]string{}
-	}
+	s.Labels = writableCopy(s.Labels)
 	delete(s.Labels, corev1.IsHeadlessService)
 	delete(s.Labels, LabelSourceNetwork)
 	maps.Copy(s.Labels, sliceLabels(in, l.group))
 	s.Annotations = withOrigin(s.Annotations, in.sourceOrigin(l.cluster))
 	s.Ports, s.Endpoints = l.ports, l.endpoints(in.Service.Headless)
 	if !owned(s, in.Facts.Import) {
-		s.OwnerReferences = append(withoutImportOwners(s.OwnerReferences), owner(in.Facts.Import, false))
+		s.OwnerReferences = append(withoutImportOwners(s.OwnerReferences), owner(in.Facts.Import))
 	}
 	return s
 }
 
-// sameLabels reports whether the slice has the labels that it should have.
 func (in *Input) sameLabels(s *discoveryv1.EndpointSlice, want map[string]string) bool {
 	_, headless := s.Labels[corev1.IsHeadlessService]
 	if headless != in.Service.Headless || s.Labels[LabelSourceNetwork] != want[LabelSourceNetwork] {

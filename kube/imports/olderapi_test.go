@@ -24,6 +24,8 @@ func laterFields() [][]string {
 	}
 }
 
+const olderCRD, currentCRD = true, false
+
 // installCRD installs the ServiceImport CRD with or without laterFields, and waits until it is in effect.
 func (r *realFixture) installCRD(t *testing.T, older bool) {
 	t.Helper()
@@ -55,15 +57,15 @@ func (r *realFixture) installCRD(t *testing.T, older bool) {
 	if err := unstructured.SetNestedSlice(definition.Object, versions, "spec", "versions"); err != nil {
 		t.Fatal(err)
 	}
-	now, err := definitions.Get(ctx, definition.GetName(), metav1.GetOptions{})
+	installed, err := definitions.Get(ctx, definition.GetName(), metav1.GetOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	definition.SetResourceVersion(now.GetResourceVersion())
+	definition.SetResourceVersion(installed.GetResourceVersion())
 	if _, err := definitions.Update(ctx, &definition, metav1.UpdateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	r.until("the API server to follow", func() (any, bool) {
+	r.pollUntil("the API server to follow", func() (any, bool) {
 		probe := &mcsv1beta1.ServiceImport{ObjectMeta: metav1.ObjectMeta{Name: "probe"}}
 		probe.Spec.Type, probe.Spec.Ports, probe.Spec.TrafficDistribution = mcsv1beta1.Headless, []mcsv1beta1.ServicePort{}, new("PreferClose")
 		got, err := r.cluster.Clients.MCS.MulticlusterV1beta1().ServiceImports("shop").Create(ctx, probe,
@@ -84,7 +86,7 @@ func (r *realFixture) expectNoWrites(t *testing.T, replica string) {
 	}
 	r.stop()
 	r.start(replica)
-	r.until("the new writer to have looked at everything", func() (any, bool) {
+	r.pollUntil("the new writer to have looked at everything", func() (any, bool) {
 		return nil, r.metric("federator_kube_imports") == 1
 	})
 	r.awaitIdle()
@@ -96,38 +98,38 @@ func (r *realFixture) expectNoWrites(t *testing.T, replica string) {
 // checkOlderCRD downgrades the CRD so that it drops fields, and then upgrades it again.
 func (r *realFixture) checkOlderCRD(t *testing.T, west, east catalog.Backend) {
 	imports := r.cluster.Clients.MCS.MulticlusterV1beta1().ServiceImports("shop")
-	awaitImport := func(what string, is func(*mcsv1beta1.ServiceImport) bool) {
+	awaitImport := func(what string, matches func(*mcsv1beta1.ServiceImport) bool) {
 		t.Helper()
-		r.until(what, func() (any, bool) {
+		r.pollUntil(what, func() (any, bool) {
 			i, err := imports.Get(context.Background(), "checkout", metav1.GetOptions{})
-			return []any{i, err}, err == nil && is(i)
+			return []any{i, err}, err == nil && matches(i)
 		})
 	}
 	export := func(p catalog.Properties, replicas string) {
-		mine := older(withProperties(backend("west-1@us-west/a "+replicas), p))
-		r.world.export(t, mine, east)
+		local := older(withProperties(backend("west-1@us-west/a", replicas), p))
+		r.world.export(t, local, east)
 	}
-	near := catalog.Properties{Labels: map[string]string{"team": "checkout"}, NodeLocal: true, TrafficDistribution: "PreferClose"}
-	export(near, "hh")
+	properties := catalog.Properties{Labels: map[string]string{"team": "checkout"}, NodeLocal: true, TrafficDistribution: "PreferClose"}
+	export(properties, healthy(2))
 	awaitImport("the fields to be there", func(i *mcsv1beta1.ServiceImport) bool {
 		return value(i.Spec.InternalTrafficPolicy) == "Local" && value(i.Spec.TrafficDistribution) == "PreferClose" &&
 			i.Labels["team"] == "checkout" && i.Status.EndpointSliceObjects == mcsv1beta1.EndpointSliceObjectsPresent
 	})
 	r.expectNoWrites(t, "replica-2")
 
-	r.installCRD(t, true)
-	near.TrafficDistribution = "PreferSameNode"
-	near.Labels = map[string]string{"team": "pay"}
-	export(near, "hh")
+	r.installCRD(t, olderCRD)
+	properties.TrafficDistribution = "PreferSameNode"
+	properties.Labels = map[string]string{"team": "pay"}
+	export(properties, healthy(2))
 	awaitImport("the labels to be there, and none of the fields", func(i *mcsv1beta1.ServiceImport) bool {
 		return i.Spec.InternalTrafficPolicy == nil && i.Spec.TrafficDistribution == nil && i.Labels["team"] == "pay" &&
 			i.Status.EndpointSliceObjects == ""
 	})
 	r.expectNoWrites(t, "replica-3")
 
-	r.installCRD(t, false)
-	near.Labels = map[string]string{"team": "checkout"}
-	export(near, "hh")
+	r.installCRD(t, currentCRD)
+	properties.Labels = map[string]string{"team": "checkout"}
+	export(properties, healthy(2))
 	awaitImport("the fields to be there again", func(i *mcsv1beta1.ServiceImport) bool {
 		return value(i.Spec.InternalTrafficPolicy) == "Local" && value(i.Spec.TrafficDistribution) == "PreferSameNode" &&
 			i.Labels["team"] == "checkout"

@@ -1,6 +1,7 @@
 package imports
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,8 +11,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// Knowledge holds the versions of a replica's data. Take it before reading the service, so that
-// it is never newer than the data that a plan uses. Values are immutable.
+// Knowledge holds the versions of a replica's data. The writer compares it with an object's [Origin], so that it never
+// overwrites newer data. Take it before reading the service, so that it is never newer than a plan's data. It is immutable.
 type Knowledge struct {
 	// Federation identifies one instance of the trust domain. Versions from another instance,
 	// such as before a reinstallation, are not comparable.
@@ -45,9 +46,7 @@ type Origin struct {
 // "cluster=region@epoch.seq/epoch.term.seq", with the suffix "!" if it is gone.
 func (o Origin) String() string {
 	var b strings.Builder
-	if b.WriteString(o.Federation); o.Federation == "" {
-		b.WriteByte('-')
-	}
+	b.WriteString(cmp.Or(o.Federation, "-"))
 	for _, cluster := range slices.Sorted(maps.Keys(o.Points)) {
 		p := o.Points[cluster]
 		fmt.Fprintf(&b, " %s=%s@%s/%s", cluster, p.Region, p.Catalog, p.Health)
@@ -81,7 +80,7 @@ func ParseOrigin(s string) (Origin, error) {
 	return o, nil
 }
 
-// scan parses numbers that are separated by the successive bytes of between.
+// scan parses numbers that are separated by the successive bytes of between. For example, "./" reads "1.2/3".
 func scan(s, between string, to ...*uint64) bool {
 	for i := range to {
 		number := s
@@ -156,8 +155,7 @@ func (k *Knowledge) lacks(cluster string, p Point) bool {
 	return p.Health.Compare(now.Health) > 0
 }
 
-// sameMembers reports whether both origins name the same clusters as exporting and
-// as gone.
+// sameMembers reports whether both origins name the same clusters as exporting and as gone.
 func sameMembers(a, b Origin) bool {
 	return a.Federation == b.Federation && maps.EqualFunc(a.Points, b.Points, func(p, q Point) bool {
 		return p.Region == q.Region && p.Gone == q.Gone

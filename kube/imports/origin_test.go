@@ -10,14 +10,19 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// Objects record the catalog versions that they were written from. A writer whose versions (Knowledge) are older neither
+// updates nor deletes them, and names the cluster for which it is behind.
 func TestStaleWriterLeavesObjectsAlone(t *testing.T) {
-	s := newStore(t, backend("west-1@us-west/a hh"), backend("west-2@us-west/a hh"), backend("east-1@us-east/a hh"))
+	s := newImportingCluster(t,
+		backend("west-1@us-west/a", healthy(2)),
+		backend("west-2@us-west/a", healthy(2)),
+		backend("east-1@us-east/a", healthy(2)))
 	s.in.Knowledge = knowledgeAt(7)
 	s.settle(t)
 	// Another writer has an older version of us-west, with fewer endpoints.
 	s.in.Knowledge = knowledgeAt(7)
 	s.in.Knowledge.Regions["us-west"] = catalog.Version{Epoch: 1, Seq: 6}
-	s.setExports(t, backend("west-1@us-west/a h"), backend("east-1@us-east/a hh"))
+	s.setExports(t, backend("west-1@us-west/a", healthy(1)), backend("east-1@us-east/a", healthy(2)))
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind != "west-1" {
 		t.Errorf("expected nothing written and west-1 named, found %s and %q", describeWrites(p.Writes), p.Behind)
 	}
@@ -32,66 +37,72 @@ func TestStaleWriterLeavesObjectsAlone(t *testing.T) {
 	}
 }
 
+// west-2 withdraws its export in catalog version 2. A writer that is still at version 1 must not add its endpoints again.
 func TestStaleWriterDoesNotRestoreRemovedCluster(t *testing.T) {
-	s := newStore(t, backend("west-1@us-west/a hh"), backend("west-2@us-west/a hh"))
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(2)), backend("west-2@us-west/a", healthy(2)))
 	s.settle(t)
 	s.in.Knowledge = knowledgeAt(2)
-	s.setExports(t, backend("west-1@us-west/a hh"))
+	s.setExports(t, backend("west-1@us-west/a", healthy(2)))
 	s.settle(t)
-	if got := s.perCluster(); got["west-2"] != 0 {
+	if got := s.readyPerCluster(); got["west-2"] != 0 {
 		t.Fatalf("expected the slices of west-2 gone, found %v", got)
 	}
 	s.in.Knowledge = knowledgeAt(1) // a writer from before west-2 withdrew its export
-	s.setExports(t, backend("west-1@us-west/a hh"), backend("west-2@us-west/a hh"))
+	s.setExports(t, backend("west-1@us-west/a", healthy(2)), backend("west-2@us-west/a", healthy(2)))
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind == "" {
 		t.Errorf("expected a stale writer to wait, found %s", describeWrites(p.Writes))
 	}
 }
 
+// The export's status was written from catalog version 5. A writer at version 4 must not set it back to Pending.
 func TestStaleWriterLeavesExportsAlone(t *testing.T) {
-	s := newStore(t, backend("west-1@us-west/a hh"), backend("east-1@us-east/a hh"))
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(2)), backend("east-1@us-east/a", healthy(2)))
 	s.in.Verdict = &Verdict{Valid: true}
 	s.in.Facts.Export = &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}}
 	s.in.Knowledge = knowledgeAt(5)
 	s.settle(t)
 	s.in.Knowledge = knowledgeAt(4)
-	s.setExports(t, backend("east-1@us-east/a hh")) // the writer has not received the local export yet
+	s.setExports(t, backend("east-1@us-east/a", healthy(2))) // the writer has not received the local export yet
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind == "" {
 		t.Errorf("expected the export to stay Exported, found %s", describeWrites(p.Writes))
 	}
 }
 
+// A writer with the same catalog version but an older health version must not mark a failed endpoint as ready.
 func TestStaleWriterDoesNotRevertHealth(t *testing.T) {
-	s := newStore(t, backend("west-1@us-west/a hu"))
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(1), unhealthy(1)))
 	s.in.Knowledge.Health["west-1"] = catalog.HealthVersion{Epoch: 1, Term: 2, Seq: 9}
 	s.settle(t)
 	s.in.Knowledge = knowledgeAt(1)
 	s.in.Knowledge.Health["west-1"] = catalog.HealthVersion{Epoch: 1, Term: 2, Seq: 8} // from before the second endpoint failed
-	s.setExports(t, backend("west-1@us-west/a hh"))
+	s.setExports(t, backend("west-1@us-west/a", healthy(2)))
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind != "west-1" {
 		t.Errorf("expected nothing written, found %s", describeWrites(p.Writes))
 	}
 }
 
+// A writer normally waits until it has the versions that an object was written from. It must not wait for versions that will
+// never arrive: those of a removed region, or of an earlier installation.
 func TestOriginIgnoresRemovedRegionsAndOtherFederations(t *testing.T) {
-	s := newStore(t, backend("west-1@us-west/a hh"), backend("east-1@us-east/a hh"))
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(2)), backend("east-1@us-east/a", healthy(2)))
 	s.in.Knowledge = knowledgeAt(9)
 	s.settle(t)
 	s.in.Knowledge = knowledgeAt(9)
 	delete(s.in.Knowledge.Regions, "us-east")
-	s.setExports(t, backend("west-1@us-west/a h"))
+	s.setExports(t, backend("west-1@us-west/a", healthy(1)))
 	if p := Make(s.in); p.Behind != "east-1" {
 		t.Errorf("a region that is not known yet: expected to wait for it, found %s", describeWrites(p.Writes))
 	}
 	s.in.Knowledge.Removed = func(region string) bool { return region == "us-east" }
-	if p := s.settle(t); p.Behind != "" || s.perCluster()["east-1"] != 0 {
-		t.Errorf("a removed region: expected its endpoints gone, found %v, behind %q", s.perCluster(), p.Behind)
+	if p := s.settle(t); p.Behind != "" || s.readyPerCluster()["east-1"] != 0 {
+		t.Errorf("a removed region: expected its endpoints gone, found %v, behind %q", s.readyPerCluster(), p.Behind)
 	}
 	s.in.Knowledge = knowledgeAt(1)
 	s.in.Knowledge.Federation = "another"
-	s.setExports(t, backend("west-1@us-west/a hhh"))
-	if s.settle(t); s.perCluster()["west-1"] != 3 {
-		t.Errorf("another federation: expected its endpoints, found %v", s.perCluster())
+	s.setExports(t, backend("west-1@us-west/a", healthy(3)))
+	s.settle(t)
+	if s.readyPerCluster()["west-1"] != 3 {
+		t.Errorf("another federation: expected its endpoints, found %v", s.readyPerCluster())
 	}
 }
 

@@ -32,7 +32,7 @@ type Input struct {
 	Facts   Facts
 	Now     metav1.Time
 
-	was Origin // the origin of Facts.Import, if that is managed
+	importOrigin Origin // the origin of Facts.Import, if that is managed
 }
 
 // Facts are the existing objects of one service. They are read-only.
@@ -130,7 +130,6 @@ type Plan struct {
 	intent intent
 }
 
-// urgency returns the urgency of one of the plan's writes.
 func (p *Plan) urgency(write int) Urgency {
 	if p.Urgent > 0 && write >= p.Urgent {
 		return Rest
@@ -138,7 +137,6 @@ func (p *Plan) urgency(write int) Urgency {
 	return p.Urgency
 }
 
-// planner makes one plan.
 type planner struct {
 	*Input
 	Plan
@@ -151,7 +149,7 @@ type planner struct {
 // have succeeded and no more are pending, the next plan is empty.
 func Make(in Input) Plan {
 	if i := in.Facts.Import; i != nil && isManaged(i, in.Name.Name) {
-		in.was = originOf(i.Annotations)
+		in.importOrigin = originOf(i.Annotations)
 	}
 	p := &planner{Input: &in, Plan: Plan{Urgency: Rest, intent: in.intent()}}
 	switch {
@@ -176,7 +174,7 @@ func (p *planner) write(v Verb, object metav1.Object, notes ...Note) {
 }
 
 // origin returns the origin of the ServiceImport and the derived Service. Slices use sourceOrigin.
-func (in *Input) origin() Origin { return in.Knowledge.origin(in.Service.Backends, in.was) }
+func (in *Input) origin() Origin { return in.Knowledge.origin(in.Service.Backends, in.importOrigin) }
 
 func (in *Input) sourceOrigin(cluster string) Origin {
 	for _, b := range locality.AllBackends(in.Service) {
@@ -187,43 +185,43 @@ func (in *Input) sourceOrigin(cluster string) Origin {
 	return Origin{Federation: in.Knowledge.Federation}
 }
 
-// planDeletion deletes the import of a service that is no longer exported. Garbage collection
-// deletes the objects that it owns. Any that remain are deleted after the ServiceImport is
-// gone.
+// planDeletion deletes the import of a service that is no longer exported. Garbage collection deletes the objects that the
+// ServiceImport owns. If any remain after it is gone, a later plan deletes them.
 func (p *planner) planDeletion() {
 	i := p.Facts.Import
 	if i == nil || !isManaged(i, p.Name.Name) {
-		p.clear()
+		p.removeDerived()
 		return
 	}
 	if i.DeletionTimestamp != nil {
 		return
 	}
-	if p.Behind = p.Knowledge.behind(p.was); p.Behind == "" {
+	p.Behind = p.Knowledge.behind(p.importOrigin)
+	if p.Behind == "" {
 		p.write(Delete, i)
 	}
 }
 
-// clear removes the derived Service and the slices.
-func (p *planner) clear() {
+// removeDerived removes the derived Service and the slices.
+func (p *planner) removeDerived() {
 	if s := p.Facts.Service; s != nil && isManaged(s, p.Name.Name) {
-		p.remove(s, s.Annotations)
+		p.remove(s)
 	}
 	p.clearSlices()
 }
 
 func (p *planner) clearSlices() {
 	for _, s := range p.Facts.Slices {
-		p.remove(s, s.Annotations)
+		p.remove(s)
 	}
 }
 
 // remove deletes an object, unless it was written from newer data.
-func (p *planner) remove(object metav1.Object, annotations map[string]string) {
+func (p *planner) remove(object metav1.Object) {
 	if object.GetDeletionTimestamp() != nil {
 		return
 	}
-	if cluster := p.Knowledge.behind(originOf(annotations)); cluster != "" {
+	if cluster := p.Knowledge.behind(originOf(object.GetAnnotations())); cluster != "" {
 		p.Behind = cmp.Or(p.Behind, cluster)
 		return
 	}
@@ -241,13 +239,13 @@ func (p *planner) planImport() {
 		return
 	case !isManaged(i, p.Name.Name):
 		p.Foreign = append(p.Foreign, "ServiceImport "+p.Name.String())
-		p.clear()
+		p.removeDerived()
 		return
 	case i.DeletionTimestamp != nil:
 		return
 	}
 	p.Imported = true
-	p.Behind = p.Knowledge.behind(p.was)
+	p.Behind = p.Knowledge.behind(p.importOrigin)
 	state := p.planService()
 	if state == stateReady || state == stateNoUsableFamily {
 		state = p.planSlices(state)
@@ -274,7 +272,7 @@ func (p *planner) planService() importState {
 		return stateNameTaken
 	case s != nil && s.DeletionTimestamp != nil:
 		return stateWaiting
-	case p.Behind != "":
+	case p.Behind != "": // this replica has older data, so it leaves the Service as it is
 		if s == nil {
 			return stateWaiting
 		}
@@ -289,7 +287,7 @@ func (p *planner) planService() importState {
 		p.write(Delete, s)
 		return stateWaiting
 	default:
-		p.update(s)
+		p.planServiceUpdate(s)
 	}
 	if !p.Service.Headless && len(clusterIPs(s)) == 0 {
 		return stateWaiting
@@ -297,7 +295,7 @@ func (p *planner) planService() importState {
 	return stateReady
 }
 
-func (p *planner) update(s *corev1.Service) {
+func (p *planner) planServiceUpdate(s *corev1.Service) {
 	next := s.DeepCopy()
 	p.setServiceSpec(next)
 	if !sameService(s, next) {
@@ -325,16 +323,16 @@ func (p *planner) planImportUpdate(state importState) {
 		p.setImportIPs(next, shares)
 	}
 	origin := p.origin()
-	if !sameImport(i, next) || !sameMembers(p.was, origin) {
+	if !sameImport(i, next) || !sameMembers(p.importOrigin, origin) {
 		next.Annotations = withOrigin(next.Annotations, origin)
 		p.write(Update, next)
 		p.Again = true
 		return
 	}
-	p.status(i, state)
+	p.planStatus(i, state)
 }
 
-func (p *planner) status(i *mcsv1beta1.ServiceImport, state importState) {
+func (p *planner) planStatus(i *mcsv1beta1.ServiceImport, state importState) {
 	var want mcsv1beta1.ServiceImportStatus
 	want.EndpointSliceObjects = mcsv1beta1.EndpointSliceObjectsAbsent
 	if len(p.layouts) > 0 {
@@ -347,17 +345,18 @@ func (p *planner) status(i *mcsv1beta1.ServiceImport, state importState) {
 	if p.spansNetworks() {
 		conditions = append(conditions, p.reachableCondition())
 	}
-	foreign := slices.DeleteFunc(slices.Clone(i.Status.Conditions), func(c metav1.Condition) bool {
+	ofOtherControllers := slices.DeleteFunc(slices.Clone(i.Status.Conditions), func(c metav1.Condition) bool {
 		return c.Type == conditions[0].Type || c.Type == conditionReachable
 	})
-	changed := setTransitionTimes(i.Status.Conditions, conditions, i.Generation, p.Now) || len(foreign)+len(conditions) != len(i.Status.Conditions)
+	addedOrRemoved := len(ofOtherControllers)+len(conditions) != len(i.Status.Conditions)
+	changed := setTransitionTimes(i.Status.Conditions, conditions, i.Generation, p.Now) || addedOrRemoved
 	// An older CRD that lacks this field drops it from every write.
-	present := i.Status.EndpointSliceObjects == want.EndpointSliceObjects || i.Status.EndpointSliceObjects == ""
-	if !changed && present && slices.Equal(i.Status.Clusters, want.Clusters) {
+	sameSliceObjects := i.Status.EndpointSliceObjects == want.EndpointSliceObjects || i.Status.EndpointSliceObjects == ""
+	if !changed && sameSliceObjects && slices.Equal(i.Status.Clusters, want.Clusters) {
 		return
 	}
 	next := i.DeepCopy()
 	next.Status.EndpointSliceObjects, next.Status.Clusters = want.EndpointSliceObjects, want.Clusters
-	next.Status.Conditions = append(foreign, conditions...)
+	next.Status.Conditions = append(ofOtherControllers, conditions...)
 	p.write(UpdateStatus, next)
 }

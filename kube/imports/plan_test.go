@@ -15,6 +15,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// The importing cluster is west-1 in us-west, to which us-east is nearer than eu-central. want is the number of ready endpoints
+// that the slices list from each cluster.
 func TestSlicesFollowTheResolution(t *testing.T) {
 	weights := func(w map[string]uint32) func(*catalog.Conditions) {
 		return func(c *catalog.Conditions) {
@@ -22,27 +24,34 @@ func TestSlicesFollowTheResolution(t *testing.T) {
 		}
 	}
 	for name, tt := range map[string]struct {
-		backends  []string
+		backends  []catalog.Backend
 		condition func(*catalog.Conditions)
 		want      map[string]int
 	}{
-		"the own region first": {backends: []string{"west-1@us-west/a hh", "east-1@us-east/a hh"}, want: map[string]int{"west-1": 2}},
+		"the local region first": {
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(2)), backend("east-1@us-east/a", healthy(2))},
+			want:     map[string]int{"west-1": 2},
+		},
 		"all clusters of the region": {
-			backends: []string{"west-1@us-west/a hh", "west-2@us-west/b hhh"},
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(2)), backend("west-2@us-west/b", healthy(3))},
 			want:     map[string]int{"west-1": 2, "west-2": 3},
 		},
-		"then the nearest": {backends: []string{"east-1@us-east/a hh", "eu-1@eu-central/a hh"}, want: map[string]int{"east-1": 2}},
+		"then the nearest": {
+			backends: []catalog.Backend{backend("east-1@us-east/a", healthy(2)), backend("eu-1@eu-central/a", healthy(2))},
+			want:     map[string]int{"east-1": 2},
+		},
 		// Half of the region is healthy: 70 % of the traffic stays, 30 % goes on.
 		"spill-over by the share of endpoints": {
-			backends: []string{"west-1@us-west/a hhhhhhhuuuuuuu", "east-1@us-east/a hhhhhhhhhh"}, want: map[string]int{"west-1": 7, "east-1": 3},
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(7), unhealthy(7)), backend("east-1@us-east/a", healthy(10))},
+			want:     map[string]int{"west-1": 7, "east-1": 3},
 		},
 		"weights by the share of endpoints": {
-			backends:  []string{"west-1@us-west/a hhhhhhhhh", "east-1@us-east/a hhhhhhhhh"},
+			backends:  []catalog.Backend{backend("west-1@us-west/a", healthy(9)), backend("east-1@us-east/a", healthy(9))},
 			condition: weights(map[string]uint32{"us-west": 75, "us-east": 25}),
 			want:      map[string]int{"west-1": 9, "east-1": 3},
 		},
 		"what exceeds the capacity goes to the next region": {
-			backends: []string{"west-1@us-west/a hhhhhh", "east-1@us-east/a hhhhhh"},
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(6)), backend("east-1@us-east/a", healthy(6))},
 			condition: func(c *catalog.Conditions) {
 				capacity := &catalog.Capacity{RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west": 800}}
 				c.Policies = map[string]catalog.Policy{"shop/checkout": {Capacity: capacity}}
@@ -50,50 +59,47 @@ func TestSlicesFollowTheResolution(t *testing.T) {
 			want: map[string]int{"west-1": 6, "east-1": 2}, // 600 of the 800 requests fit into us-west
 		},
 		"all endpoints serve in panic mode": {
-			backends: []string{"west-1@us-west/a uu", "east-1@us-east/a uu"}, want: map[string]int{"west-1": 2, "east-1": 2},
+			backends: []catalog.Backend{backend("west-1@us-west/a", unhealthy(2)), backend("east-1@us-east/a", unhealthy(2))},
+			want:     map[string]int{"west-1": 2, "east-1": 2},
 		},
 		"an evacuated region is left out": {
-			backends: []string{"west-1@us-west/a hh", "east-1@us-east/a hh"},
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(2)), backend("east-1@us-east/a", healthy(2))},
 			condition: func(c *catalog.Conditions) {
 				c.Evacuations = map[string]catalog.Evacuation{"us-west": {Region: "us-west", Started: start, Duration: 1}}
 			},
 			want: map[string]int{"east-1": 2},
 		},
-		"a drill in part takes its part": {
-			backends: []string{"west-1@us-west/a hhhhhhhhhh", "east-1@us-east/a hhhhhhhhhh"},
+		"a drill drains 40 % of the local region": {
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(10)), backend("east-1@us-east/a", healthy(10))},
 			condition: func(c *catalog.Conditions) {
 				c.Drills = []catalog.DrillInForce{{ID: "d", Scope: catalog.Scope{Region: "us-west"}, Share: 400_000, Begun: start}}
 			},
-			want: map[string]int{"west-1": 10, "east-1": 7}, // 59 % for 60 %
+			want: map[string]int{"west-1": 10, "east-1": 7}, // 10 of 17 is 59 %, close to the wanted 60 %
 		},
-		"a drill of a cluster takes its part of the zone": {
-			backends: []string{"west-1@us-west/a hhhhhhhhhh", "west-2@us-west/a hhhhhhhhhh"},
+		"a drill drains half of one cluster in a zone": {
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(10)), backend("west-2@us-west/a", healthy(10))},
 			condition: func(c *catalog.Conditions) {
 				c.Drills = []catalog.DrillInForce{{ID: "d", Scope: catalog.Scope{Region: "us-west", Cluster: "west-1"}, Share: 500_000, Begun: start}}
 			},
-			want: map[string]int{"west-1": 3, "west-2": 10}, // 23 % for 25 %
+			want: map[string]int{"west-1": 3, "west-2": 10}, // 3 of 13 is 23 %, close to the wanted 25 %
 		},
-		"a region that is out is left out, a stale one is not": {
-			backends:  []string{"east-1@us-east/a hh", "eu-1@eu-central/a hh"},
+		"a region that is out is left out": {
+			backends:  []catalog.Backend{backend("east-1@us-east/a", healthy(2)), backend("eu-1@eu-central/a", healthy(2))},
 			condition: func(c *catalog.Conditions) { c.Reach["us-east"] = catalog.Out },
 			want:      map[string]int{"eu-1": 2},
 		},
 		"the control plane of a region is lost: its endpoints stay": {
-			backends:  []string{"east-1@us-east/a hh", "eu-1@eu-central/a hh"},
+			backends:  []catalog.Backend{backend("east-1@us-east/a", healthy(2)), backend("eu-1@eu-central/a", healthy(2))},
 			condition: func(c *catalog.Conditions) { c.Reach["us-east"] = catalog.ControlPlaneLost },
 			want:      map[string]int{"east-1": 2},
 		},
 	} {
-		var backends []catalog.Backend
-		for _, spec := range tt.backends {
-			backends = append(backends, backend(spec))
-		}
-		s := newStore(t, backends...)
+		s := newImportingCluster(t, tt.backends...)
 		if tt.condition != nil {
 			tt.condition(s.in.Conditions)
 		}
 		s.settle(t)
-		if got := s.perCluster(); !maps.Equal(got, tt.want) {
+		if got := s.readyPerCluster(); !maps.Equal(got, tt.want) {
 			t.Errorf("%s: expected %v, found %v", name, tt.want, got)
 		}
 	}
@@ -101,7 +107,7 @@ func TestSlicesFollowTheResolution(t *testing.T) {
 
 func TestSharesAreReported(t *testing.T) {
 	// Half of us-west is healthy. With the overprovisioning factor of 1.4 it keeps 70 %, so 7 and 3 endpoints are listed.
-	s := newStore(t, backend("west-1@us-west/a hhhhhhhuuuuuuu"), backend("east-1@us-east/a hhhhhhhhhh"))
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(7), unhealthy(7)), backend("east-1@us-east/a", healthy(10)))
 	s.settle(t)
 	want := `[{"locality":"us-west/a","wanted":70,"achieved":70},{"locality":"us-east/a","wanted":30,"achieved":30}]`
 	if got := s.in.Facts.Import.Annotations[AnnotationShares]; got != want {
@@ -109,12 +115,14 @@ func TestSharesAreReported(t *testing.T) {
 	}
 }
 
+// The derived Service is dual-stack, but all endpoints are IPv6. The shares annotation must describe IPv6, not the empty first
+// family.
 func TestSharesComeFromAFamilyWithEndpoints(t *testing.T) {
-	b := backend("west-1@us-west/a hh")
+	b := backend("west-1@us-west/a", healthy(2))
 	for i := range b.Set.Endpoints {
 		b.Set.Endpoints[i].Address = ipv6Address(i)
 	}
-	s := newStore(t, b)
+	s := newImportingCluster(t, b)
 	s.settle(t)
 	s.in.Facts.Service = s.in.Facts.Service.DeepCopy()
 	s.in.Facts.Service.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol, corev1.IPv6Protocol}
@@ -125,33 +133,40 @@ func TestSharesComeFromAFamilyWithEndpoints(t *testing.T) {
 	}
 }
 
+// Shares can only be approximated by numbers of endpoints. If more than 2 % of the traffic is misplaced, the Ready condition
+// says so. The local region keeps 1.4 times its healthy fraction of the traffic.
 func TestImportReportsShareError(t *testing.T) {
 	for _, tt := range []struct{ name, west, east, want string }{
-		{name: "all of one locality", west: "hhh", east: "h", want: "imported"},
-		{name: "an error within the tolerance", west: "hhhhhuuuuu", east: "hhhhh", want: "imported"}, // 70 % and 30 %, of 5 and 2 endpoints
+		{name: "all of one locality", west: healthy(3), east: healthy(1), want: "imported"},
+		{name: "an error within the tolerance", west: healthy(5) + unhealthy(5), east: healthy(5), want: "imported"}, // 70 % and 30 %, of 5 and 2 endpoints
 		{
 			name: "46 % and 54 % of one endpoint each",
-			west: "huu",
-			east: "h",
+			west: healthy(1) + unhealthy(2),
+			east: healthy(1),
 			want: "imported; 4 % of the traffic goes elsewhere than wanted",
 		},
 	} {
-		s := newStore(t, backend("west-1@us-west/a "+tt.west), backend("east-1@us-east/a "+tt.east))
+		s := newImportingCluster(t, backend("west-1@us-west/a", tt.west), backend("east-1@us-east/a", tt.east))
 		p := s.settle(t)
 		found := findCondition(t, s.in.Facts.Import.Status.Conditions, "Ready")
 		summary, why, _ := strings.Cut(found.Message, ":")
-		if found.Status != metav1.ConditionTrue || summary != tt.want || (why != "") != (summary != "imported") ||
-			why != "" && !strings.Contains(why, AnnotationShares) {
+		if summary == "imported" && why != "" {
+			t.Errorf("%s: expected no explanation, found %q", tt.name, why)
+		}
+		if summary != "imported" && !strings.Contains(why, AnnotationShares) {
+			t.Errorf("%s: expected a reference to %s, found %q", tt.name, AnnotationShares, why)
+		}
+		if found.Status != metav1.ConditionTrue || summary != tt.want {
 			t.Errorf("%s: expected it Ready and %q, found %s %q with an error of %d", tt.name, tt.want, found.Status, found.Message, p.Err)
 		}
 	}
 }
 
 func TestUnhealthyEndpointStaysInItsSliceAndIsNotReady(t *testing.T) {
-	s := newStore(t, backend("west-1@us-west/a hhhhh"))
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(5)))
 	s.settle(t)
 	before := s.in.Facts.Slices[0].Name
-	s.setExports(t, backend("west-1@us-west/a hhhux"))
+	s.setExports(t, backend("west-1@us-west/a", healthy(3), unhealthy(1), draining(1)))
 	p := Make(s.in)
 	if len(p.Writes) != 1 || p.Writes[0].Verb != Update || p.Urgency != Flipped {
 		t.Fatalf("expected one urgent update, found %s, urgency %d", describeWrites(p.Writes), p.Urgency)
@@ -176,22 +191,23 @@ func TestUnhealthyEndpointStaysInItsSliceAndIsNotReady(t *testing.T) {
 	}
 }
 
+// The urgencies are Dead (no listed endpoint works), Flipped (a health change or a new import) and Rest, in this order.
 func TestServiceWithoutALiveEndpointIsMostUrgent(t *testing.T) {
-	s := newStore(t, backend("west-1@us-west/a hh"), backend("east-1@us-east/a hh"))
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(2)), backend("east-1@us-east/a", healthy(2)))
 	if p := Make(s.in); p.Urgency != Flipped {
 		t.Errorf("a new import: expected urgency %d, found %d", Flipped, p.Urgency)
 	}
 	s.settle(t)
-	s.setExports(t, backend("west-1@us-west/a uu"), backend("east-1@us-east/a hh"))
+	s.setExports(t, backend("west-1@us-west/a", unhealthy(2)), backend("east-1@us-east/a", healthy(2)))
 	p := Make(s.in)
 	if p.Urgency != Dead {
 		t.Errorf("all that are listed have died: expected urgency %d, found %d, %s", Dead, p.Urgency, describeWrites(p.Writes))
 	}
 	s.settle(t)
-	if got := s.listed(true); len(got) != 2 || !strings.HasPrefix(got[0], "east-1/") {
+	if got := s.readyEndpoints(); len(got) != 2 || !strings.HasPrefix(got[0], "east-1/") {
 		t.Errorf("expected the endpoints of east-1, found %v", got)
 	}
-	if got := s.listed(false); len(got) != 2 {
+	if got := s.unreadyEndpoints(); len(got) != 2 {
 		t.Errorf("expected the dead ones to stay listed as not ready, found %v", got)
 	}
 	s.in.Zones = map[string]int{"a": 1}
@@ -201,27 +217,61 @@ func TestServiceWithoutALiveEndpointIsMostUrgent(t *testing.T) {
 	}
 }
 
+// kube-proxy ignores partial hints. All endpoints get a hint for their own zone if every zone of the importing cluster (west-1)
+// can serve its own clients, and otherwise none does.
 func TestZoneHintsAreGivenToAllEndpointsOrNone(t *testing.T) {
 	for name, tt := range map[string]struct {
-		backends []string
-		zones    map[string]int
+		backends []catalog.Backend
+		zones    map[string]int // the number of nodes in each zone
 		want     bool
 	}{
-		"every zone can serve its own clients": {[]string{"west-1@us-west/a hh /b hh"}, map[string]int{"a": 3, "b": 3}, true},
-		"one zone only":                        {[]string{"west-1@us-west/a hh"}, map[string]int{"a": 3}, false},
-		"no nodes known":                       {[]string{"west-1@us-west/a hh /b hh"}, nil, false},
-		"an endpoint without a zone":           {[]string{"west-1@us-west/a hh /b hh / h"}, map[string]int{"a": 3, "b": 3}, false},
-		"a zone without endpoints":             {[]string{"west-1@us-west/a hh"}, map[string]int{"a": 3, "b": 3}, false},
-		"a zone that spills over":              {[]string{"west-1@us-west/a huuu /b hhhh"}, map[string]int{"a": 1, "b": 4}, false},
-		"too few endpoints in a zone":          {[]string{"west-1@us-west/a h /b hhhhh"}, map[string]int{"a": 3, "b": 3}, false},
-		"another region":                       {[]string{"east-1@us-east/a hh /b hh"}, map[string]int{"a": 3, "b": 3}, false},
-		"a zone of another cluster":            {[]string{"west-1@us-west/a hh /b hh", "west-2@us-west/c hh"}, map[string]int{"a": 3, "b": 3}, false},
+		"every zone can serve its own clients": {
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(2), inZone("b"), healthy(2))},
+			zones:    map[string]int{"a": 3, "b": 3},
+			want:     true,
+		},
+		"one zone only": {
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(2))},
+			zones:    map[string]int{"a": 3},
+			want:     false,
+		},
+		"no nodes known": {
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(2), inZone("b"), healthy(2))},
+			zones:    nil,
+			want:     false,
+		},
+		"an endpoint without a zone": {
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(2), inZone("b"), healthy(2), inZone(""), healthy(1))},
+			zones:    map[string]int{"a": 3, "b": 3},
+			want:     false,
+		},
+		"a zone without endpoints": {
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(2))},
+			zones:    map[string]int{"a": 3, "b": 3},
+			want:     false,
+		},
+		"a zone that spills over": {
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(1), unhealthy(3), inZone("b"), healthy(4))},
+			zones:    map[string]int{"a": 1, "b": 4},
+			want:     false,
+		},
+		"too few endpoints in a zone": {
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(1), inZone("b"), healthy(5))},
+			zones:    map[string]int{"a": 3, "b": 3},
+			want:     false,
+		},
+		"another region": {
+			backends: []catalog.Backend{backend("east-1@us-east/a", healthy(2), inZone("b"), healthy(2))},
+			zones:    map[string]int{"a": 3, "b": 3},
+			want:     false,
+		},
+		"a zone of another cluster": {
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(2), inZone("b"), healthy(2)), backend("west-2@us-west/c", healthy(2))},
+			zones:    map[string]int{"a": 3, "b": 3},
+			want:     false,
+		},
 	} {
-		var backends []catalog.Backend
-		for _, spec := range tt.backends {
-			backends = append(backends, backend(spec))
-		}
-		s := newStore(t, backends...)
+		s := newImportingCluster(t, tt.backends...)
 		s.in.Zones = tt.zones
 		s.settle(t)
 		for _, slice := range s.in.Facts.Slices {
@@ -234,11 +284,12 @@ func TestZoneHintsAreGivenToAllEndpointsOrNone(t *testing.T) {
 	}
 }
 
+// Zone hints are decided for each port, from the clusters that expose it.
 func TestZoneHintsOfAPortAreByTheClustersThatExposeIt(t *testing.T) {
 	// The cluster that exposes only one port could serve all clients of zone b. For the other port, only one of the zone's
 	// three endpoints is healthy.
-	s := newStore(t, older(withPorts(backend("west-1@us-west/a hhh /b huu"), http, metrics)),
-		withPorts(backend("west-2@us-west/b hhhhhhhhhhhh"), http))
+	s := newImportingCluster(t, older(withPorts(backend("west-1@us-west/a", healthy(3), inZone("b"), healthy(1), unhealthy(2)), http, metrics)),
+		withPorts(backend("west-2@us-west/b", healthy(12)), http))
 	s.in.Zones = map[string]int{"a": 3, "b": 1}
 	s.settle(t)
 	for _, slice := range s.in.Facts.Slices {
@@ -250,8 +301,10 @@ func TestZoneHintsOfAPortAreByTheClustersThatExposeIt(t *testing.T) {
 	}
 }
 
+// A ServiceImport, a Service and a slice in turn have a name that the import needs, but lack federator's label. None is
+// changed.
 func TestPlanLeavesUnmanagedObjectsAlone(t *testing.T) {
-	s := newStore(t, backend("east-1@us-east/a hh"))
+	s := newImportingCluster(t, backend("east-1@us-east/a", healthy(2)))
 	s.in.Facts.Import = &mcsv1beta1.ServiceImport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout", UID: "theirs"}}
 	p := Make(s.in)
 	if len(p.Writes) != 0 || !slices.Equal(p.Foreign, []string{"ServiceImport shop/checkout"}) || p.Imported {
@@ -262,9 +315,10 @@ func TestPlanLeavesUnmanagedObjectsAlone(t *testing.T) {
 		t.Errorf("a foreign import of nothing: expected no writes, found %s", describeWrites(p.Writes))
 	}
 
-	s = newStore(t, backend("east-1@us-east/a hh"))
+	s = newImportingCluster(t, backend("east-1@us-east/a", healthy(2)))
 	s.settle(t)
 	s.in.Facts.Service = s.in.Facts.Service.DeepCopy()
+	// Without its labels, the derived Service counts as unmanaged.
 	s.in.Facts.Service.Labels = nil
 	before := s.in.Facts.Service.ResourceVersion
 	p = s.settle(t)
@@ -272,11 +326,12 @@ func TestPlanLeavesUnmanagedObjectsAlone(t *testing.T) {
 		!slices.Equal(p.Foreign, []string{"Service shop/" + DerivedName(checkout)}) {
 		t.Errorf("a foreign derived Service: expected it unchanged and without our slices, found %d slices, %v", len(s.in.Facts.Slices), p.Foreign)
 	}
-	if c := findCondition(t, s.in.Facts.Import.Status.Conditions, "Ready"); c.Status != metav1.ConditionFalse || c.Reason != ReasonNameTaken {
+	c := findCondition(t, s.in.Facts.Import.Status.Conditions, "Ready")
+	if c.Status != metav1.ConditionFalse || c.Reason != ReasonNameTaken {
 		t.Errorf("expected Ready=False, NameTaken, found %+v", c)
 	}
 
-	s = newStore(t, backend("east-1@us-east/a hh"))
+	s = newImportingCluster(t, backend("east-1@us-east/a", healthy(2)))
 	s.settle(t)
 	name := s.in.Facts.Slices[0].Name
 	s.in.Facts.Slices, s.in.Facts.Taken = nil, map[string]bool{name: true}
@@ -287,18 +342,18 @@ func TestPlanLeavesUnmanagedObjectsAlone(t *testing.T) {
 }
 
 func TestEndpointChangeWritesOneSlice(t *testing.T) {
-	s := newStore(t, backend("west-1@us-west/a "+strings.Repeat("h", 250)))
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(250)))
 	s.settle(t)
 	if len(s.in.Facts.Slices) != 3 {
 		t.Fatalf("expected three slices for 250 endpoints, found %d", len(s.in.Facts.Slices))
 	}
-	more := backend("west-1@us-west/a " + strings.Repeat("h", 251))
+	more := backend("west-1@us-west/a", healthy(251))
 	s.setExports(t, more)
 	if p := Make(s.in); len(p.Writes) != 1 || p.Writes[0].Verb != Update {
 		t.Errorf("one more: expected one slice updated, found %s", describeWrites(p.Writes))
 	}
 	s.settle(t)
-	less := backend("west-1@us-west/a " + strings.Repeat("h", 251))
+	less := backend("west-1@us-west/a", healthy(251))
 	less.Set.Endpoints, less.Health = slices.Delete(less.Set.Endpoints, 17, 18), slices.Delete(less.Health, 17, 18)
 	s.setExports(t, less)
 	if p := Make(s.in); len(p.Writes) != 1 || p.Writes[0].Verb != Update {
@@ -310,11 +365,11 @@ func TestEndpointChangeWritesOneSlice(t *testing.T) {
 // cluster must choose its own five, so that the load is spread.
 func TestTwoImportingClustersUseDifferentSubsets(t *testing.T) {
 	subset := func(cluster string) []string {
-		s := newStore(t, backend("east-1@us-east/a "+strings.Repeat("h", 50)), backend("eu-1@eu-central/a hhhhh"))
+		s := newImportingCluster(t, backend("east-1@us-east/a", healthy(50)), backend("eu-1@eu-central/a", healthy(5)))
 		s.in.Cluster = cluster
 		s.in.Conditions.Policies = map[string]catalog.Policy{"default": {Weights: map[string]uint32{"us-east": 50, "eu-central": 50}}}
 		s.settle(t)
-		return slices.DeleteFunc(s.listed(true), func(e string) bool { return !strings.HasPrefix(e, "east-1/") })
+		return slices.DeleteFunc(s.readyEndpoints(), func(e string) bool { return !strings.HasPrefix(e, "east-1/") })
 	}
 	one, two := subset("west-1"), subset("west-2")
 	if len(one) != 5 || slices.Equal(one, two) {
@@ -322,9 +377,12 @@ func TestTwoImportingClustersUseDifferentSubsets(t *testing.T) {
 	}
 }
 
+// One cluster exports an unnamed port and another a named one. A Service with two ports must name both.
 func TestUnnamedPortGetsANameInDerivedService(t *testing.T) {
 	unnamed := catalog.Port{Protocol: catalog.TCP, Number: 443}
-	s := newStore(t, older(withPorts(backend("west-1@us-west/a h"), unnamed)), withPorts(backend("west-2@us-west/a h"), http))
+	s := newImportingCluster(t,
+		older(withPorts(backend("west-1@us-west/a", healthy(1)), unnamed)),
+		withPorts(backend("west-2@us-west/a", healthy(1)), http))
 	s.settle(t)
 	var names []string
 	for _, p := range s.in.Facts.Service.Spec.Ports {
@@ -340,22 +398,26 @@ func TestUnnamedPortGetsANameInDerivedService(t *testing.T) {
 	}
 }
 
+// The only endpoint is IPv6, and the importing cluster supports only IPv4.
 func TestAddressFamilyThatTheClusterLacksIsReported(t *testing.T) {
-	b := backend("east-1@us-east/a h")
+	b := backend("east-1@us-east/a", healthy(1))
 	b.Set.Endpoints[0].Address = netip.MustParseAddr("fd00::1")
-	s := newStore(t, b)
+	s := newImportingCluster(t, b)
 	s.settle(t)
-	if c := findCondition(t, s.in.Facts.Import.Status.Conditions, "Ready"); c.Reason != "IPFamilyNotSupported" || c.Status != metav1.ConditionFalse {
+	c := findCondition(t, s.in.Facts.Import.Status.Conditions, "Ready")
+	if c.Reason != "IPFamilyNotSupported" || c.Status != metav1.ConditionFalse {
 		t.Errorf("expected Ready=False, IPFamilyNotSupported, found %+v", c)
 	}
 }
 
+// The export has an invalid appProtocol, and loopback or link-local addresses for all endpoints but the last (10.34.0.3). The
+// API server would reject a whole object for one such value.
 func TestPlanOmitsValuesThatTheAPIServerRejects(t *testing.T) {
-	b := unlistable(backend("west-1@us-west/a hhhh"))
+	b := unlistable(backend("west-1@us-west/a", healthy(4)))
 	b.Set.Headless = true // both families
-	s := newStore(t, b)
+	s := newImportingCluster(t, b)
 	s.settle(t)
-	if got := s.listed(true); len(got) != 1 || got[0] != "west-1/10.34.0.3" {
+	if got := s.readyEndpoints(); len(got) != 1 || got[0] != "west-1/10.34.0.3" {
 		t.Errorf("expected the one endpoint that other hosts can reach, found %v", got)
 	}
 	for what, p := range map[string]*string{
@@ -380,9 +442,9 @@ func unlistable(b catalog.Backend) catalog.Backend {
 }
 
 func TestEventsReportLossAndReturnOfEndpoints(t *testing.T) {
-	s := newStore(t, backend("east-1@us-east/a hh"))
+	s := newImportingCluster(t, backend("east-1@us-east/a", healthy(2)))
 	eventReasons := func() (out []string) {
-		for range 10 {
+		for range 10 { // more than enough plans to converge
 			p := Make(s.in)
 			for _, w := range p.Writes {
 				for _, n := range w.Notes {
@@ -397,13 +459,13 @@ func TestEventsReportLossAndReturnOfEndpoints(t *testing.T) {
 		endpoints string
 		want      []string
 	}{
-		{endpoints: "hh", want: []string{"Imported"}},
-		{endpoints: "h", want: nil},
+		{endpoints: healthy(2), want: []string{"Imported"}},
+		{endpoints: healthy(1), want: nil},
 		{endpoints: "", want: []string{"NoEndpoints"}},
-		{endpoints: "h", want: []string{"Endpoints"}},
-		{endpoints: "hhh", want: nil},
+		{endpoints: healthy(1), want: []string{"Endpoints"}},
+		{endpoints: healthy(3), want: nil},
 	} {
-		s.setExports(t, backend("east-1@us-east/a "+c.endpoints))
+		s.setExports(t, backend("east-1@us-east/a", c.endpoints))
 		if diff := cmp.Diff(c.want, eventReasons()); diff != "" {
 			t.Errorf("Events with the endpoints %q (-want +got):\n%s", c.endpoints, diff)
 		}

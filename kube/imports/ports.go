@@ -13,9 +13,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// portNames returns the port names for the derived Service and its EndpointSlices. The union of
-// the exported ports can mix named and unnamed ports, which a Service must not, so an unnamed
-// port is named after its number.
+// portNames returns the port names for the derived Service and its EndpointSlices. Clusters may export a mix of named and
+// unnamed ports, which a Service must not have, so an unnamed port is named after its number.
 func portNames(ports []catalog.Port) []string {
 	names := make([]string, len(ports))
 	for i, p := range ports {
@@ -66,12 +65,12 @@ type portClass struct {
 // service has one class, because its clients look up the ports themselves.
 func (in *Input) classesByExposure() []portClass {
 	s := in.Service
-	whole := portClass{service: s}
+	allPorts := portClass{service: s}
 	for i := range s.Ports {
-		whole.ports = append(whole.ports, i)
+		allPorts.ports = append(allPorts.ports, i)
 	}
 	if s.Headless || len(s.Backends) < 2 || len(s.Ports) == 0 {
-		return []portClass{whole}
+		return []portClass{allPorts}
 	}
 	exposers := make([][]int, len(s.Ports)) // indexes of backends
 	for b := range s.Backends {
@@ -81,12 +80,12 @@ func (in *Input) classesByExposure() []portClass {
 	}
 	var out []portClass
 	var exposersOfClass [][]int // parallel to out
-	for i, of := range exposers {
-		at := slices.IndexFunc(exposersOfClass, func(have []int) bool { return slices.Equal(have, of) })
+	for i, backends := range exposers {
+		at := slices.IndexFunc(exposersOfClass, func(have []int) bool { return slices.Equal(have, backends) })
 		if at < 0 {
 			at = len(out)
-			exposersOfClass = append(exposersOfClass, of)
-			out = append(out, portClass{service: withBackends(s, of)})
+			exposersOfClass = append(exposersOfClass, backends)
+			out = append(out, portClass{service: withBackends(s, backends)})
 		}
 		out[at].ports = append(out[at].ports, i)
 	}

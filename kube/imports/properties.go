@@ -16,7 +16,7 @@ import (
 // the keys to remove later. It also records the values that were sent, because an older CRD
 // silently drops unknown fields, and the object alone would then always look out of date.
 type appliedProperties struct {
-	// Labels and Annotations are keys, in order.
+	// Labels and Annotations hold only the keys, sorted.
 	Labels      []string `json:"labels,omitempty"`
 	Annotations []string `json:"annotations,omitempty"`
 	// These are fields of the spec. They are empty if they are unset or have their default values.
@@ -24,7 +24,7 @@ type appliedProperties struct {
 	TrafficDistribution   string `json:"trafficDistribution,omitempty"`
 }
 
-// appliedPropertiesOf parses the annotation. A malformed one counts as empty.
+// appliedPropertiesOf parses [AnnotationCarried]. A malformed value counts as empty.
 func appliedPropertiesOf(annotations map[string]string) (c appliedProperties) {
 	if json.Unmarshal([]byte(annotations[AnnotationCarried]), &c) != nil {
 		return appliedProperties{}
@@ -73,10 +73,7 @@ func internalTraffic(p *catalog.Properties) corev1.ServiceInternalTrafficPolicy 
 // replaceKeys removes the former keys and adds the pairs, keeping all other keys. It returns the
 // new map and the keys of the pairs.
 func replaceKeys(have map[string]string, former []string, pairs map[string]string) (map[string]string, []string) {
-	out := maps.Clone(have)
-	if out == nil {
-		out = map[string]string{}
-	}
+	out := writableCopy(have)
 	for _, key := range former {
 		if !catalog.ReservedKey(key) { // reserved keys are never exported, even if the annotation lists them
 			delete(out, key)
@@ -86,13 +83,12 @@ func replaceKeys(have map[string]string, former []string, pairs map[string]strin
 	return out, slices.Sorted(maps.Keys(pairs))
 }
 
-// sameSpec reports whether the specs are equal, ignoring fields that were sent but that an
-// older CRD dropped.
+// sameSpec reports whether the specs are equal, ignoring fields that were sent but that an older CRD dropped.
 func sameSpec(have, want *mcsv1beta1.ServiceImport) bool {
 	spec := want.Spec
 	alreadySent := have.Annotations[AnnotationCarried] == want.Annotations[AnnotationCarried]
-	if policy := spec.InternalTrafficPolicy; have.Spec.InternalTrafficPolicy == nil && policy != nil &&
-		(alreadySent || *policy == corev1.ServiceInternalTrafficPolicyCluster) {
+	wantsDefault := value(spec.InternalTrafficPolicy) == corev1.ServiceInternalTrafficPolicyCluster
+	if have.Spec.InternalTrafficPolicy == nil && (alreadySent || wantsDefault) {
 		spec.InternalTrafficPolicy = nil
 	}
 	if alreadySent && have.Spec.TrafficDistribution == nil {

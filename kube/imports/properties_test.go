@@ -34,10 +34,14 @@ func (s *store) expectMetadata(t *testing.T, when string, labels, annotations ma
 	}
 }
 
+// The ServiceImport gets the labels and annotations of the oldest export, and the derived Service gets none. Keys that a user
+// adds to the ServiceImport survive all changes of the exports.
 func TestKEP1645ImportGetsMetadataOfOldestExport(t *testing.T) {
 	team := catalog.Properties{Labels: map[string]string{"team": "checkout", "tier": "1"}, Annotations: map[string]string{"acme.example/notes": "a"}}
 	pay := catalog.Properties{Labels: map[string]string{"team": "pay"}}
-	s := newStore(t, withProperties(backend("west-1@us-west/a h"), pay), older(withProperties(backend("east-1@us-east/a h"), team)))
+	s := newImportingCluster(t,
+		withProperties(backend("west-1@us-west/a", healthy(1)), pay),
+		older(withProperties(backend("east-1@us-east/a", healthy(1)), team)))
 	s.settle(t)
 	s.expectMetadata(t, "at first", team.Labels, team.Annotations)
 	service, slices := s.in.Facts.Service, s.in.Facts.Slices
@@ -46,30 +50,34 @@ func TestKEP1645ImportGetsMetadataOfOldestExport(t *testing.T) {
 	}
 
 	s.in.Facts.Import = s.in.Facts.Import.DeepCopy()
-	s.in.Facts.Import.Labels["somebody"], s.in.Facts.Import.Annotations["somebody"] = "else", "else"
-	s.setExports(t, withProperties(backend("west-1@us-west/a h"), pay))
+	s.in.Facts.Import.Labels["added-by"], s.in.Facts.Import.Annotations["added-by"] = "user", "user"
+	s.setExports(t, withProperties(backend("west-1@us-west/a", healthy(1)), pay))
 	s.settle(t)
-	s.expectMetadata(t, "once the older is gone", map[string]string{"team": "pay", "somebody": "else"}, map[string]string{"somebody": "else"})
+	s.expectMetadata(t, "once the older is gone",
+		map[string]string{"team": "pay", "added-by": "user"}, map[string]string{"added-by": "user"})
 
 	s.in.Facts.Import = s.in.Facts.Import.DeepCopy()
 	delete(s.in.Facts.Import.Labels, "team")
 	s.settle(t)
-	s.expectMetadata(t, "after somebody took it away", map[string]string{"team": "pay", "somebody": "else"}, map[string]string{"somebody": "else"})
+	s.expectMetadata(t, "after a user removed an exported label",
+		map[string]string{"team": "pay", "added-by": "user"}, map[string]string{"added-by": "user"})
 
-	s.setExports(t, backend("west-1@us-west/a h"))
+	s.setExports(t, backend("west-1@us-west/a", healthy(1)))
 	s.settle(t)
-	s.expectMetadata(t, "once nothing is exported", map[string]string{"somebody": "else"}, map[string]string{"somebody": "else"})
+	s.expectMetadata(t, "once nothing is exported", map[string]string{"added-by": "user"}, map[string]string{"added-by": "user"})
 	if _, ok := s.in.Facts.Import.Annotations[AnnotationCarried]; ok {
 		t.Error("expected no annotation about exported properties when there are none")
 	}
 }
 
+// An export cannot set the labels and annotations of federator or Kubernetes. Nor are they removed if a user lists them in
+// AnnotationCarried, the record of the keys that came from exports.
 func TestReservedKeysAreNotImported(t *testing.T) {
 	hostile := catalog.Properties{
 		Labels:      map[string]string{LabelImport: "other", "kubernetes.io/metadata.name": "x", "a": "b"},
 		Annotations: map[string]string{AnnotationOrigin: "-", AnnotationDerived: "victim", AnnotationCarried: `{"labels":["federator.dev/import"]}`},
 	}
-	s := newStore(t, older(withProperties(backend("east-1@us-east/a h"), hostile)))
+	s := newImportingCluster(t, older(withProperties(backend("east-1@us-east/a", healthy(1)), hostile)))
 	s.settle(t)
 	s.expectMetadata(t, "hostile", map[string]string{"a": "b"}, map[string]string{})
 	i := s.in.Facts.Import.DeepCopy()
@@ -79,9 +87,13 @@ func TestReservedKeysAreNotImported(t *testing.T) {
 	s.expectMetadata(t, "a record that was tampered with", map[string]string{"a": "b"}, map[string]string{})
 }
 
+// The ServiceImport gets internalTrafficPolicy and trafficDistribution from the oldest export. The derived Service never does,
+// because Local would drop all traffic to other nodes.
 func TestKEP1645OldestExportDecidesTheTrafficPoliciesOfTheImport(t *testing.T) {
-	near := catalog.Properties{NodeLocal: true, TrafficDistribution: "PreferSameZone"}
-	s := newStore(t, backend("west-1@us-west/a h"), older(withProperties(backend("east-1@us-east/a h"), near)))
+	policies := catalog.Properties{NodeLocal: true, TrafficDistribution: "PreferSameZone"}
+	s := newImportingCluster(t,
+		backend("west-1@us-west/a", healthy(1)),
+		older(withProperties(backend("east-1@us-east/a", healthy(1)), policies)))
 	expect := func(when, policy, distribution string) {
 		t.Helper()
 		s.settle(t)
@@ -99,16 +111,17 @@ func TestKEP1645OldestExportDecidesTheTrafficPoliciesOfTheImport(t *testing.T) {
 		}
 	}
 	expect("the oldest is of another cluster", "Local", "PreferSameZone")
-	s.setExports(t, backend("west-1@us-west/a h"))
-	expect("it is gone", "Cluster", "")
-	s.setExports(t, headless(withProperties(backend("west-1@us-west/a h"), near)))
+	s.setExports(t, backend("west-1@us-west/a", healthy(1)))
+	expect("the oldest export is withdrawn", "Cluster", "")
+	s.setExports(t, headless(withProperties(backend("west-1@us-west/a", healthy(1)), policies)))
 	expect("headless: clients choose for themselves", "", "")
 }
 
+// An older ServiceImport CRD silently drops the fields that it does not know. The writer must not send them forever.
 func TestImportIsNotWrittenAgainForFieldsThatTheAPIServerDrops(t *testing.T) {
-	near := catalog.Properties{NodeLocal: true, TrafficDistribution: "PreferClose", Labels: map[string]string{"team": "checkout"}}
-	for name, p := range map[string]catalog.Properties{"default": {}, "policies": near} {
-		s := newStore(t, withProperties(backend("west-1@us-west/a h"), p))
+	policies := catalog.Properties{NodeLocal: true, TrafficDistribution: "PreferClose", Labels: map[string]string{"team": "checkout"}}
+	for name, p := range map[string]catalog.Properties{"default": {}, "policies": policies} {
+		s := newImportingCluster(t, withProperties(backend("west-1@us-west/a", healthy(1)), p))
 		s.oldCRD = true
 		s.settle(t) // fails if there is always more to write
 		if p := Make(s.in); len(p.Writes) != 0 {
@@ -119,11 +132,11 @@ func TestImportIsNotWrittenAgainForFieldsThatTheAPIServerDrops(t *testing.T) {
 		}
 	}
 
-	s := newStore(t, withProperties(backend("west-1@us-west/a h"), near))
+	s := newImportingCluster(t, withProperties(backend("west-1@us-west/a", healthy(1)), policies))
 	s.oldCRD = true
 	s.settle(t)
 	s.oldCRD = false // after a CRD upgrade, the next write keeps the fields
-	s.setExports(t, older(withProperties(backend("west-1@us-west/a hh"), near)), backend("east-1@us-east/a h"))
+	s.setExports(t, older(withProperties(backend("west-1@us-west/a", healthy(2)), policies)), backend("east-1@us-east/a", healthy(1)))
 	s.settle(t)
 	i := s.in.Facts.Import
 	if value(i.Spec.InternalTrafficPolicy) != "Local" || value(i.Spec.TrafficDistribution) != "PreferClose" ||
@@ -132,9 +145,11 @@ func TestImportIsNotWrittenAgainForFieldsThatTheAPIServerDrops(t *testing.T) {
 	}
 }
 
+// An import without traffic policies is not rewritten just to add the default. It is updated when the export sets policies, or
+// a user changes them.
 func TestImportFromOlderReleaseIsUpdated(t *testing.T) {
-	near := catalog.Properties{NodeLocal: true, TrafficDistribution: "PreferClose"}
-	s := newStore(t, backend("west-1@us-west/a h"))
+	policies := catalog.Properties{NodeLocal: true, TrafficDistribution: "PreferClose"}
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(1)))
 	s.settle(t)
 	i := s.in.Facts.Import.DeepCopy()
 	i.Spec.InternalTrafficPolicy = nil // as an older release wrote it
@@ -142,7 +157,7 @@ func TestImportFromOlderReleaseIsUpdated(t *testing.T) {
 	if p := Make(s.in); len(p.Writes) != 0 {
 		t.Errorf("no policy means Cluster: expected nothing to write, found %s", describeWrites(p.Writes))
 	}
-	s.setExports(t, withProperties(backend("west-1@us-west/a h"), near))
+	s.setExports(t, withProperties(backend("west-1@us-west/a", healthy(1)), policies))
 	s.settle(t)
 	if i := s.in.Facts.Import; value(i.Spec.InternalTrafficPolicy) != "Local" || value(i.Spec.TrafficDistribution) != "PreferClose" {
 		t.Errorf("expected Local and PreferClose, found %+v", i.Spec)

@@ -22,7 +22,7 @@ const (
 	lastRetry  = 30 * time.Second
 )
 
-// queue is a priority queue of services, ordered by urgency and then by age. Only one worker
+// queue holds the services that the Writer must plan, ordered by urgency and then by age. Only one worker
 // holds a service at a time.
 //
 // client-go's workqueue does not fit. A worker must be able to ask whether a more urgent
@@ -36,7 +36,7 @@ type queue struct {
 	seq            uint64
 	items          map[catalog.ServiceName]*item
 	ready          itemHeap
-	later          itemHeap
+	later          itemHeap      // the delayed items
 	plannedCount   [Rest + 1]int // the number of ready items of each urgency
 	unplannedCount int           // the number of ready items that are not planned yet
 }
@@ -47,8 +47,8 @@ type item struct {
 	urgency     Urgency
 	seq         uint64
 	due         time.Time // zero unless the item is delayed
-	in          *itemHeap // the heap that holds the item; nil while a worker has it
-	at          int       // the item's index in that heap
+	heap        *itemHeap // the heap that holds the item; nil while a worker has it
+	index       int       // the item's index in that heap
 	changed     bool      // the service changed while a worker had the item
 	failures    int
 	backoff     *backoff.ExponentialBackOff // set by the first failure of a series
@@ -65,13 +65,13 @@ func (h itemHeap) Less(i, j int) bool {
 }
 func (h itemHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].at, h[j].at = i, j
+	h[i].index, h[j].index = i, j
 }
 
 // Push implements [heap.Interface].
 func (h *itemHeap) Push(x any) {
 	it := x.(*item)
-	it.at = len(*h)
+	it.index = len(*h)
 	*h = append(*h, it)
 }
 
@@ -98,12 +98,12 @@ func (q *queue) add(name catalog.ServiceName) {
 	case it == nil:
 		it = &item{name: name}
 		q.items[name] = it
-	case it.in == nil: // a worker has it
+	case it.heap == nil: // a worker has it
 		it.changed = true
 		return
-	case it.in == &q.later && it.keepBackoff:
+	case it.heap == &q.later && it.keepBackoff:
 		return
-	case it.in == &q.ready && it.urgency == unplanned:
+	case it.heap == &q.ready && it.urgency == unplanned:
 		return
 	}
 	q.move(it, unplanned, time.Time{})
@@ -115,7 +115,7 @@ func (q *queue) retryAll() {
 	defer q.mu.Unlock()
 	for _, it := range q.items {
 		it.failures, it.keepBackoff = 0, false
-		if it.in == &q.later {
+		if it.heap == &q.later {
 			q.move(it, unplanned, time.Time{})
 		}
 	}
@@ -123,16 +123,16 @@ func (q *queue) retryAll() {
 
 // move makes an item ready with an urgency, or delays it until due.
 func (q *queue) move(it *item, u Urgency, due time.Time) {
-	if it.in != nil {
-		heap.Remove(it.in, it.at)
+	if it.heap != nil {
+		heap.Remove(it.heap, it.index)
 		q.count(it, -1)
 	}
 	q.seq++
-	it.urgency, it.seq, it.due, it.in = u, q.seq, due, &q.ready
+	it.urgency, it.seq, it.due, it.heap = u, q.seq, due, &q.ready
 	if !due.IsZero() {
-		it.in = &q.later
+		it.heap = &q.later
 	}
-	heap.Push(it.in, it)
+	heap.Push(it.heap, it)
 	q.count(it, 1)
 	wait.Wake(q.wake)
 }
@@ -140,7 +140,7 @@ func (q *queue) move(it *item, u Urgency, due time.Time) {
 // count adds n to the counter for a ready item.
 func (q *queue) count(it *item, n int) {
 	switch {
-	case it.in != &q.ready:
+	case it.heap != &q.ready:
 	case it.urgency == unplanned:
 		q.unplannedCount += n
 	default:
@@ -156,7 +156,7 @@ func (q *queue) hasMoreUrgent(u Urgency) bool {
 	if u == Rest && q.unplannedCount > 0 {
 		return true
 	}
-	for more := range u {
+	for more := range u { // lower values are more urgent
 		if q.plannedCount[more] > 0 {
 			return true
 		}
@@ -200,7 +200,7 @@ func (q *queue) take() (name catalog.ServiceName, u Urgency, pause time.Duration
 	}
 	it := heap.Pop(&q.ready).(*item)
 	q.count(it, -1)
-	it.in, it.changed = nil, false
+	it.heap, it.changed = nil, false
 	if len(q.ready) > 0 {
 		wait.Wake(q.wake) // for the next worker
 	}

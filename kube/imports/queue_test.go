@@ -38,6 +38,8 @@ func takeAll(q *queue) (out []queued) {
 	}
 }
 
+// A newly added service is unplanned, and comes first because its urgency is unknown. The order after that is Dead, Flipped,
+// Rest.
 func TestQueueOrdersUnplannedFirstThenByUrgency(t *testing.T) {
 	q := newQueue()
 	for _, n := range []string{"a", "b", "c", "d"} {
@@ -84,17 +86,21 @@ func TestQueueRepeatsServiceChangedDuringProcessing(t *testing.T) {
 	}
 }
 
+// A service that has not been planned yet may turn out to be urgent. It therefore interrupts work of the lowest urgency (Rest),
+// but no other work.
 func TestQueueDefersLowUrgencyUntilAllArePlanned(t *testing.T) {
 	q := newQueue()
 	q.add(named("a"))
 	if q.hasMoreUrgent(Dead) || q.hasMoreUrgent(Flipped) || !q.hasMoreUrgent(Rest) {
 		t.Error("expected an unplanned service to outrank only the urgency Rest")
 	}
-	if takeAll(q); q.hasMoreUrgent(Rest) {
+	takeAll(q)
+	if q.hasMoreUrgent(Rest) {
 		t.Error("expected nothing to outrank anything in an empty queue")
 	}
 }
 
+// After the API server rejected a write, a change of the service (add) ends the backoff, because the next write may differ.
 func TestQueueEndsBackoffOfRejectedWriteOnChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue()
@@ -118,6 +124,7 @@ func TestQueueEndsBackoffOfRejectedWriteOnChange(t *testing.T) {
 	})
 }
 
+// While the API server is down, a change of the service (add) does not end its growing backoff. Only retryAll does.
 func TestQueueKeepsOutageBackoffDespiteChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue()

@@ -54,7 +54,8 @@ func (in *Input) obstacles(b *catalog.Backend) (found []obstacle) {
 		return append(found, obstacle{reasonNoPath, "the gateways of network " + t.NetworkOf(b.Region) + " do not answer"})
 	}
 	for _, p := range b.Set.Ports {
-		if isTCP(p) && slices.ContainsFunc(b.Set.Endpoints, func(e catalog.Endpoint) bool { return b.Lanes.Number(p.Number, e.Slot) == 0 }) {
+		lacksLane := func(e catalog.Endpoint) bool { return b.Lanes.Number(p.Number, e.Slot) == 0 }
+		if isTCP(p) && slices.ContainsFunc(b.Set.Endpoints, lacksLane) {
 			return append(found, obstacle{reasonNoLane, "some endpoints have no open lane on the local gateways"})
 		}
 	}

@@ -10,29 +10,29 @@ import (
 
 // reportExport brings the conditions of this cluster's ServiceExport up to date.
 func (p *planner) reportExport() {
-	x := p.Facts.Export
-	if x == nil || p.Verdict == nil || x.DeletionTimestamp != nil {
+	export := p.Facts.Export
+	if export == nil || p.Verdict == nil || export.DeletionTimestamp != nil {
 		return
 	}
-	// A ServiceExport belongs to the user and has no origin annotation, so use its import's.
-	if behind := p.Knowledge.behind(p.was); behind != "" {
+	// Do not overwrite conditions that came from newer data. Only the import records the versions of that data.
+	if behind := p.Knowledge.behind(p.importOrigin); behind != "" {
 		p.Behind = cmp.Or(p.Behind, behind)
 		return
 	}
 	want := p.exportConditions()
-	changed := setTransitionTimes(x.Status.Conditions, want, x.Generation, p.Now)
+	changed := setTransitionTimes(export.Status.Conditions, want, export.Generation, p.Now)
 	isConflict := func(c metav1.Condition) bool { return c.Type == string(mcsv1beta1.ServiceExportConditionConflict) }
-	if !slices.ContainsFunc(want, isConflict) && slices.ContainsFunc(x.Status.Conditions, isConflict) {
+	if !slices.ContainsFunc(want, isConflict) && slices.ContainsFunc(export.Status.Conditions, isConflict) {
 		changed = true // remove the condition: a service that this cluster does not export cannot be in conflict
 	}
 	if !changed {
 		return
 	}
 	next := &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{
-		Namespace: x.Namespace, Name: x.Name, UID: x.UID, ResourceVersion: x.ResourceVersion,
+		Namespace: export.Namespace, Name: export.Name, UID: export.UID, ResourceVersion: export.ResourceVersion,
 	}}
 	next.Status.Conditions = want
-	p.write(ApplyStatus, next, exportNotes(x.Status.Conditions, want)...)
+	p.write(ApplyStatus, next, exportNotes(export.Status.Conditions, want)...)
 }
 
 // exportNotes returns the Events for the changes in an export's conditions.
@@ -42,22 +42,22 @@ func exportNotes(have, want []metav1.Condition) (notes []Note) {
 		if at >= 0 && have[at].Status == w.Status && have[at].Reason == w.Reason {
 			continue
 		}
-		holds := w.Status == metav1.ConditionTrue
+		isTrue := w.Status == metav1.ConditionTrue
 		n := Note{OnExport: true, Reason: w.Reason, Message: w.Message}
 		switch mcsv1beta1.ServiceExportConditionType(w.Type) {
 		case mcsv1beta1.ServiceExportConditionValid:
-			n.Warning = !holds
-			if holds {
+			n.Warning = !isTrue
+			if isTrue {
 				continue // the Event for Ready reports the success
 			}
 		case mcsv1beta1.ServiceExportConditionReady:
 			n.Warning = w.Reason == ReasonExportRefused
-			if !holds && !n.Warning {
+			if !isTrue && !n.Warning {
 				continue // the export is pending, or the Event for Valid has the reason
 			}
 		case mcsv1beta1.ServiceExportConditionConflict:
-			n.Warning = holds
-			if holds {
+			n.Warning = isTrue
+			if isTrue {
 				n.Reason = "Conflict"
 			} else if at < 0 {
 				continue // there was no conflict to resolve

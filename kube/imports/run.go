@@ -52,39 +52,39 @@ func (w *Writer) Run(ctx context.Context) error {
 		w.recordNotices(ctx)
 	}()
 	defer func() { <-done }()
-	for w.awaitAuthorization(ctx) {
-		if err := w.whileAuthorized(ctx, w.campaign); err != nil {
+	for w.awaitEligibility(ctx) {
+		if err := w.whileEligible(ctx, w.campaign); err != nil {
 			return err
 		}
 	}
 	return ctx.Err()
 }
 
-// awaitAuthorization waits until this replica may write. It returns false if the context has ended.
-func (w *Writer) awaitAuthorization(ctx context.Context) bool {
+// awaitEligibility waits until this replica may write. It returns false if the context has ended.
+func (w *Writer) awaitEligibility(ctx context.Context) bool {
 	if ctx.Err() != nil || w.cfg.May() {
 		return ctx.Err() == nil
 	}
 	w.cfg.Logger.Info("this replica is not eligible to write the cluster's imports; leaving that to another replica", "cluster", w.cfg.Cluster)
 	defer w.pollLease(ctx)()
-	return until(ctx, eligibilityInterval, w.cfg.May)
+	return pollUntil(ctx, eligibilityInterval, w.cfg.May)
 }
 
-// whileAuthorized runs do, and cancels it when this replica may no longer write.
-func (w *Writer) whileAuthorized(ctx context.Context, do func(context.Context) error) error {
+// whileEligible runs do, and cancels it when this replica may no longer write.
+func (w *Writer) whileEligible(ctx context.Context, do func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var polling sync.WaitGroup
 	defer polling.Wait()
 	defer cancel()
 	polling.Go(func() {
-		until(ctx, eligibilityInterval, func() bool { return !w.cfg.May() })
+		pollUntil(ctx, eligibilityInterval, func() bool { return !w.cfg.May() })
 		cancel()
 	})
 	return do(ctx)
 }
 
-// until polls a condition until it holds. It returns false if the context ends first.
-func until(ctx context.Context, every time.Duration, holds func() bool) bool {
+// pollUntil polls a condition until it holds. It returns false if the context ends first.
+func pollUntil(ctx context.Context, every time.Duration, holds func() bool) bool {
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
 	for !holds() {
@@ -97,11 +97,10 @@ func until(ctx context.Context, every time.Duration, holds func() bool) bool {
 	return true
 }
 
-// waitForSync waits until the required informers have synced, and a limited time for the other
-// inputs.
+// waitForSync waits until the required informers have synced, and a limited time for the optional inputs.
 func (w *Writer) waitForSync(ctx context.Context) bool {
 	defer w.pollLease(ctx)()
-	return until(ctx, 20*time.Millisecond, w.readable) && w.awaitOptionalInputs(ctx)
+	return pollUntil(ctx, 20*time.Millisecond, w.readable) && w.awaitOptionalInputs(ctx)
 }
 
 // readable reports whether every required informer has synced or has been failing for a while.
@@ -135,7 +134,7 @@ func (w *Writer) unreadable() error {
 // pollLease polls the Lease until stop is called. This detects an outage of the API server
 // while the replica is not taking part in the election.
 func (w *Writer) pollLease(ctx context.Context) (stop func()) {
-	asking, enough := context.WithCancel(ctx)
+	pollCtx, stopPolling := context.WithCancel(ctx)
 	var polling sync.WaitGroup
 	polling.Go(func() {
 		lease := w.leases(nil).Leases(w.cfg.Namespace)
@@ -143,24 +142,24 @@ func (w *Writer) pollLease(ctx context.Context) (stop func()) {
 		defer ticker.Stop()
 		for {
 			select {
-			case <-asking.Done():
+			case <-pollCtx.Done():
 				return
 			case <-ticker.C:
 			}
-			ctx, cancel := context.WithTimeout(asking, retryPeriod)
+			ctx, cancel := context.WithTimeout(pollCtx, retryPeriod)
 			_, _ = lease.Get(ctx, LeaseName, metav1.GetOptions{}) // the client records the result in w.api
 			cancel()
 		}
 	})
-	return func() { enough(); polling.Wait() }
+	return func() { stopPolling(); polling.Wait() }
 }
 
 // awaitOptionalInputs waits a limited time for the optional inputs. It returns false if the context ends.
 func (w *Writer) awaitOptionalInputs(ctx context.Context) bool {
-	enough := time.Now().Add(startupWait)
+	deadline := time.Now().Add(startupWait)
 	unread := func(synced cache.InformerSynced) bool { return !synced() }
-	return until(ctx, 20*time.Millisecond, func() bool {
-		return !slices.ContainsFunc(w.others, unread) && w.cfg.Settled() || !time.Now().Before(enough)
+	return pollUntil(ctx, 20*time.Millisecond, func() bool {
+		return !slices.ContainsFunc(w.optional, unread) && w.cfg.Settled() || !time.Now().Before(deadline)
 	})
 }
 
@@ -191,24 +190,24 @@ func (w *Writer) campaign(ctx context.Context) error {
 	}
 	election, resign := context.WithCancel(context.WithoutCancel(ctx))
 	defer resign()
-	over := make(chan struct{})
+	electorDone := make(chan struct{})
 	go func() {
-		defer close(over)
+		defer close(electorDone)
 		elector.Run(election)
 	}()
 	select {
 	case <-ctx.Done():
-	case <-over:
+	case <-electorDone:
 	case held := <-elected:
 		w.whileHeld(writing, held)
 	}
 	resign()
-	<-over
+	<-electorDone
 	return nil
 }
 
 func (w *Writer) leases(renewed func(time.Time)) leases {
-	return leases{w.cfg.Kube.Core.CoordinationV1(), &w.api, w.cfg.Replica, renewed}
+	return leases{LeasesGetter: w.cfg.Kube.Core.CoordinationV1(), api: &w.api, replica: w.cfg.Replica, renewed: renewed}
 }
 
 // whileHeld leads until either context ends.

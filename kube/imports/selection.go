@@ -61,13 +61,13 @@ type selection struct {
 	err uint64
 }
 
-// chooser picks the endpoints of one address family of one service.
+// chooser picks which of a service's resolved endpoints the EndpointSlices of one address family list.
 type chooser struct {
 	res     *locality.Resolution
 	ipv4    bool
-	cluster string // the importing cluster; each cluster chooses different subsets
-	limit   int
-	listed  listings
+	cluster string   // the importing cluster; each cluster chooses different subsets
+	limit   int      // the maximum number of endpoints to list
+	listed  listings // what the existing slices list
 	// entrances has the remote endpoints that can be listed.
 	entrances map[*locality.Endpoint]*entrance
 }
@@ -88,10 +88,10 @@ type scored struct {
 // headless lists every endpoint that may serve, nearest first.
 func (c *chooser) headless() selection {
 	var s selection
-	for at := range c.localities {
+	for loc := range c.localities {
 		var order []scored
-		for i := range at.Endpoints {
-			if e := &at.Endpoints[i]; c.eligible(e) {
+		for i := range loc.Endpoints {
+			if e := &loc.Endpoints[i]; c.eligible(e) {
 				order = append(order, scored{e, c.score(e)})
 			}
 		}
@@ -100,7 +100,7 @@ func (c *chooser) headless() selection {
 			return cmp.Or(cmp.Compare(min(1, b.Weight), min(1, a.Weight)), compareScored(a, b))
 		})
 		for _, e := range order[:min(len(order), c.limit-len(s.members))] {
-			s.members = append(s.members, member{Endpoint: e.Endpoint, region: at.Region, ready: e.Weight > 0})
+			s.members = append(s.members, member{Endpoint: e.Endpoint, region: loc.Region, ready: e.Weight > 0})
 		}
 	}
 	return s
@@ -110,7 +110,7 @@ func (c *chooser) headless() selection {
 func (c *chooser) balanced() selection {
 	parts := c.parts()
 	bins := make([]bin, len(parts))
-	split(parts, bins)
+	initBins(parts, bins)
 	var s selection
 	if c.divided() {
 		s.err = apportionVersions(c.byVersion(parts), bins, c.limit)
@@ -160,35 +160,35 @@ func listable(a netip.Addr) bool {
 // separate bins, because their shares differ.
 func (c *chooser) parts() []part {
 	var parts []part
-	for at := range c.localities {
-		if at.Weight == 0 {
+	for loc := range c.localities {
+		if loc.Weight == 0 {
 			continue
 		}
 		first := len(parts)
-		var whole uint64
-		kinds, sums := make([]endpointKind, 0, 4), make([]uint64, 0, 4) // parallel to parts[first:]
-		for i := range at.Endpoints {
-			e := &at.Endpoints[i]
+		var totalWeight uint64
+		kinds, kindWeights := make([]endpointKind, 0, 4), make([]uint64, 0, 4) // parallel to parts[first:]
+		for i := range loc.Endpoints {
+			e := &loc.Endpoints[i]
 			if e.Weight == 0 || !c.eligible(e) {
 				continue
 			}
-			k := slices.Index(kinds, kindOf(at, e))
+			k := slices.Index(kinds, kindOf(loc, e))
 			if k < 0 {
 				k = len(kinds)
-				kinds = append(kinds, kindOf(at, e))
-				sums = append(sums, 0)
-				parts = append(parts, part{Locality: at})
+				kinds = append(kinds, kindOf(loc, e))
+				kindWeights = append(kindWeights, 0)
+				parts = append(parts, part{Locality: loc})
 			}
 			p := &parts[first+k]
 			p.ready = append(p.ready, scored{e, c.score(e)})
 			if _, ready := c.wasListed(e); ready {
 				p.held++
 			}
-			sums[k] += uint64(e.Weight)
-			whole += uint64(e.Weight)
+			kindWeights[k] += uint64(e.Weight)
+			totalWeight += uint64(e.Weight)
 		}
-		for k, sum := range sums {
-			parts[first+k].share = uint64(at.Weight) * sum / whole
+		for k, sum := range kindWeights {
+			parts[first+k].share = uint64(loc.Weight) * sum / totalWeight
 		}
 		for i := first; i < len(parts); i++ {
 			slices.SortFunc(parts[i].ready, compareScored)
@@ -203,14 +203,14 @@ type endpointKind struct {
 	evacuating        uint32
 }
 
-func kindOf(at *locality.Locality, e *locality.Endpoint) endpointKind {
-	degraded := e.Health == catalog.Degraded && at.Serving&locality.ServeAll == 0
+func kindOf(loc *locality.Locality, e *locality.Endpoint) endpointKind {
+	degraded := e.Health == catalog.Degraded && loc.Serving&locality.ServeAll == 0
 	return endpointKind{drilled: e.Drilled, degraded: degraded, evacuating: e.Evacuating}
 }
 
-// split fills in one bin for each part. It scales the shares to a sum of unit, because localities without an endpoint of
+// initBins fills in one bin for each part. It scales the shares to a sum of unit, because localities without an endpoint of
 // this family have no part.
-func split(parts []part, bins []bin) {
+func initBins(parts []part, bins []bin) {
 	var sum uint64
 	for i := range parts {
 		sum += parts[i].share
@@ -225,7 +225,6 @@ func split(parts []part, bins []bin) {
 	}
 }
 
-// sharesOf sums the shares up by locality.
 func (c *chooser) sharesOf(parts []part, bins []bin, total int) []Share {
 	var out []Share
 	var wanted, counted uint64
@@ -257,31 +256,31 @@ func percent(part, whole uint64) int { return int((100*part + whole/2) / whole) 
 // condition. In a serving locality it adds the endpoints that rendezvous hashing would choose.
 // In a locality that lost its share, it adds those that are already listed.
 func (c *chooser) addUnready(s *selection, parts []part, bins []bin) {
-	for at := range c.localities {
-		lowest, serves := c.lowest(at, parts, bins)
-		for i := range at.Endpoints {
-			e := &at.Endpoints[i]
+	for loc := range c.localities {
+		lowest, serves := c.lowest(loc, parts, bins)
+		for i := range loc.Endpoints {
+			e := &loc.Endpoints[i]
 			if e.Weight > 0 || !c.eligible(e) {
 				continue
 			}
-			was, _ := c.wasListed(e)
-			if len(s.members) < c.limit && (was || serves && c.score(e) >= lowest) {
-				s.members = append(s.members, member{Endpoint: e, region: at.Region, entrance: c.entrances[e]})
+			listed, _ := c.wasListed(e)
+			if len(s.members) < c.limit && (listed || (serves && c.score(e) >= lowest)) {
+				s.members = append(s.members, member{Endpoint: e, region: loc.Region, entrance: c.entrances[e]})
 			}
 		}
 	}
 }
 
 // lowest returns the score that an endpoint of the locality needs to be chosen, and whether any endpoint there was chosen.
-func (c *chooser) lowest(at *locality.Locality, parts []part, bins []bin) (float64, bool) {
+func (c *chooser) lowest(loc *locality.Locality, parts []part, bins []bin) (float64, bool) {
 	lowest, serves := math.Inf(1), false
 	for i := range parts {
-		if parts[i].Locality != at || bins[i].count == 0 {
+		if parts[i].Locality != loc || bins[i].count == 0 {
 			continue
 		}
 		serves = true
 		if bins[i].count == bins[i].size {
-			return math.Inf(-1), true
+			return math.Inf(-1), true // all endpoints were chosen, so any score is enough
 		}
 		lowest = min(lowest, parts[i].ready[bins[i].count-1].score)
 	}

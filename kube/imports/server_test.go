@@ -52,14 +52,14 @@ type server struct {
 	unreachable     bool
 	losesUpdates    bool   // updates succeed but are lost, as if the store were restored afterwards
 	hidden          string // the resource that may not be listed
-	since           time.Time
-	refusing        func(verb, resource, name string) error
-	mutatingWebhook func(runtime.Object) // changes what is written, as admission webhooks do
+	hiddenSince     time.Time
+	refusing        func(verb, resource, name string) error // fails each write for which it returns an error
+	mutatingWebhook func(runtime.Object)                    // changes what is written, as admission webhooks do
 }
 
 var errUnreachable = errors.New("dial tcp 10.0.0.1:6443: connect: connection refused")
 
-func newServer(t testing.TB) *server {
+func newAPIServer(t testing.TB) *server {
 	t.Helper()
 	// The fake client of sigs.k8s.io/mcs-api does not support streaming lists.
 	clientfeaturestesting.SetFeatureDuringTest(t, clientfeatures.WatchListClient, false)
@@ -112,10 +112,12 @@ func (s *server) set(change func(*server)) {
 	change(s)
 }
 
-// hide revokes the permission to list a resource. An empty name restores it.
-func (s *server) hide(resource string) {
-	s.set(func(s *server) { s.hidden, s.since = resource, time.Now() })
+// forbidListing revokes the permission to list a resource. An empty name restores it.
+func (s *server) forbidListing(resource string) {
+	s.set(func(s *server) { s.hidden, s.hiddenSince = resource, time.Now() })
 }
+
+func (s *server) allowListing() { s.forbidListing("") }
 
 // lacking replaces [kube.Cluster.Lacking], which needs a real connection.
 func (s *server) lacking(resource string) (time.Time, error) {
@@ -124,7 +126,7 @@ func (s *server) lacking(resource string) (time.Time, error) {
 	if resource != s.hidden {
 		return time.Time{}, nil
 	}
-	return s.since, fmt.Errorf("%w %s", kube.ErrNotInstalled, resource)
+	return s.hiddenSince, fmt.Errorf("%w %s", kube.ErrNotInstalled, resource)
 }
 
 func (s *server) react(tracker clienttesting.ObjectTracker) clienttesting.ReactionFunc {
@@ -137,7 +139,7 @@ func (s *server) react(tracker clienttesting.ObjectTracker) clienttesting.Reacti
 		}
 		if verb := action.GetVerb(); verb == "get" || verb == "list" || verb == "watch" {
 			if verb != "get" && resource == s.hidden {
-				return true, nil, apierrors.NewForbidden(action.GetResource().GroupResource(), "", errors.New("a right is missing"))
+				return true, nil, apierrors.NewForbidden(action.GetResource().GroupResource(), "", errors.New("a permission is missing"))
 			}
 			return false, nil, nil
 		}
@@ -196,7 +198,7 @@ func (s *server) write(tracker clienttesting.ObjectTracker, action clienttesting
 				return true, nil, apierrors.NewInvalid(corev1.SchemeGroupVersion.WithKind("Service").GroupKind(), svc.Name,
 					field.ErrorList{field.Invalid(field.NewPath("spec", "ipFamilies").Index(0), "IPv6", "not configured on this cluster")})
 			}
-			s.address(svc)
+			s.assignClusterIP(svc)
 		}
 	case clienttesting.DeleteActionImpl:
 		have, err := tracker.Get(gvr, ns, a.GetName())
@@ -208,7 +210,7 @@ func (s *server) write(tracker clienttesting.ObjectTracker, action clienttesting
 			return true, nil, apierrors.NewConflict(gvr.GroupResource(), a.GetName(), errors.New("precondition failed"))
 		}
 		if !s.noGC {
-			s.collect(ns, old.GetUID())
+			s.collectGarbage(ns, old.GetUID())
 		}
 	case clienttesting.PatchActionImpl:
 		return s.applyStatus(tracker, a, version)
@@ -233,7 +235,7 @@ func keepStatus(have, next runtime.Object, status bool) {
 	now.Generation = old.Generation + 1
 }
 
-func (s *server) address(svc *corev1.Service) {
+func (s *server) assignClusterIP(svc *corev1.Service) {
 	if svc.Spec.ClusterIP == "" {
 		s.ip++
 		svc.Spec.ClusterIP = fmt.Sprintf("172.20.%d.%d", s.ip>>8, s.ip&255)
@@ -242,8 +244,8 @@ func (s *server) address(svc *corev1.Service) {
 	svc.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol}
 }
 
-// collect deletes the objects that an object owns.
-func (s *server) collect(ns string, uid types.UID) {
+// collectGarbage deletes the objects that an object owns.
+func (s *server) collectGarbage(ns string, uid types.UID) {
 	belongs := func(o metav1.Object) bool {
 		return slices.ContainsFunc(o.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.UID == uid })
 	}
@@ -344,16 +346,16 @@ func (s *server) start(t testing.TB, name string, c *catalog.Catalog, change ...
 	return r
 }
 
-// world is a catalog with one region's records per backend.
-type world struct {
+// fakeFederation is the catalog that a writer reads. Tests set the exports of all regions with export.
+type fakeFederation struct {
 	*catalog.Catalog
 	seq uint64
 }
 
-func newWorld() *world { return &world{Catalog: catalog.New("us-west", "")} }
+func newFakeFederation() *fakeFederation { return &fakeFederation{Catalog: catalog.New("us-west", "")} }
 
 // export replaces all exports of the regions.
-func (w *world) export(t testing.TB, backends ...catalog.Backend) {
+func (w *fakeFederation) export(t testing.TB, backends ...catalog.Backend) {
 	t.Helper()
 	w.seq++
 	regions := map[string][]catalog.Record{"us-west": nil, "us-east": nil}
@@ -399,8 +401,8 @@ func (s *server) slices(t testing.TB) []discoveryv1.EndpointSlice {
 	return list.Items
 }
 
-// ready returns "cluster" once for each ready endpoint, in order.
-func (s *server) ready(t testing.TB) (out []string) {
+// readySources returns the source cluster of each ready endpoint, sorted.
+func (s *server) readySources(t testing.TB) (out []string) {
 	for _, slice := range s.slices(t) {
 		for _, e := range slice.Endpoints {
 			if *e.Conditions.Ready {
@@ -412,9 +414,9 @@ func (s *server) ready(t testing.TB) (out []string) {
 	return out
 }
 
-// reasons returns the distinct reasons of all Events, in order. Each Event must have its object's UID, which kubectl
+// eventReasons returns "KIND REASON" of all Events, sorted and distinct. Each Event must have its object's UID, which kubectl
 // describe requires.
-func (s *server) reasons(t testing.TB) (out []string) {
+func (s *server) eventReasons(t testing.TB) (out []string) {
 	list, err := s.core.CoreV1().Events("").List(context.Background(), metav1.ListOptions{})
 	if err != nil {
 		t.Fatal(err)

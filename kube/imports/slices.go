@@ -51,9 +51,9 @@ func grouped(in *Input, ipv4 bool, members []member, class portClass) []*group {
 		set := b.Set
 		exposes := slices.DeleteFunc(exposedBy(set, in.Service.Ports), func(x exposed) bool { return !slices.Contains(class.ports, x.index) })
 		switch {
-		case sources[set.Cluster] != nil: // the service's own set comes first
+		case sources[set.Cluster] != nil: // the cluster also exports a backend of a split; keep its first set
 			continue
-		case class.split != 0:
+		case class.split != 0: // the resolution gives each endpoint of a split its port
 			exposes = []exposed{{index: class.ports[0]}}
 		}
 		sources[set.Cluster] = &source{exposes, map[string]*group{}}
@@ -61,31 +61,31 @@ func grouped(in *Input, ipv4 bool, members []member, class portClass) []*group {
 	var numbers []uint16
 	for i := range members {
 		m := &members[i]
-		s := sources[m.Cluster]
-		if len(s.exposes) == 0 && len(in.Service.Ports) > 0 {
+		src := sources[m.Cluster]
+		if len(src.exposes) == 0 && len(in.Service.Ports) > 0 {
 			continue
 		}
 		numbers = numbers[:0]
-		key := make([]byte, 0, 16)
-		for _, x := range s.exposes {
+		portsKey := make([]byte, 0, 16)
+		for _, x := range src.exposes {
 			n := cmp.Or(m.Port, m.PortNumber(x.port))
 			if m.entrance != nil {
 				n = in.laneOf(m.Endpoint, class, x.index)
 			}
 			numbers = append(numbers, n)
-			key = append(key, byte(n>>8), byte(n))
+			portsKey = append(portsKey, byte(n>>8), byte(n))
 		}
-		g := s.groups[string(key)]
+		g := src.groups[string(portsKey)]
 		if g == nil {
 			g = &group{
 				cluster: m.Cluster, family: familyOf(ipv4), members: map[netip.Addr]*member{},
-				ports: slicePorts(in, names, s.exposes, numbers),
+				ports: slicePorts(in, names, src.exposes, numbers),
 			}
 			if m.entrance != nil {
 				g.network = in.topology().NetworkOf(m.region)
 				g.ports = slices.DeleteFunc(g.ports, func(p discoveryv1.EndpointPort) bool { return *p.Port == 0 }) // no lane is open yet
 			}
-			s.groups[string(key)] = g
+			src.groups[string(portsKey)] = g
 			out = append(out, g)
 		}
 		g.add(m)
@@ -113,10 +113,12 @@ type layout struct {
 // created. rest lists the existing slices that are no longer needed.
 func arrange(in *Input, groups []*group, have []*discoveryv1.EndpointSlice) (out []*layout, rest []*discoveryv1.EndpointSlice) {
 	free := slices.Clone(have)
-	take := func(g *group, fits func(*discoveryv1.EndpointSlice) bool, most int) (taken []*layout) {
+	// take assigns up to limit free slices to a group.
+	take := func(g *group, fits func(*discoveryv1.EndpointSlice) bool, limit int) (taken []*layout) {
 		kept := free[:0]
 		for _, s := range free {
-			if len(taken) < most && s.AddressType == g.family && s.Labels[mcsv1beta1.LabelSourceCluster] == labelValue(g.cluster) && fits(s) {
+			sameSource := s.AddressType == g.family && s.Labels[mcsv1beta1.LabelSourceCluster] == labelValue(g.cluster)
+			if len(taken) < limit && sameSource && fits(s) {
 				taken = append(taken, &layout{group: g, name: s.Name, have: s})
 			} else {
 				kept = append(kept, s)
@@ -188,8 +190,8 @@ func (g *group) distribute(in *Input, have []*layout, names map[string]bool) []*
 	return slices.DeleteFunc(have, func(l *layout) bool { return len(l.addrs) == 0 })
 }
 
-// compact empties the smallest slices as long as a quarter of the others stays free, so that a service that has shrunk needs
-// fewer slices.
+// compact drops the smallest slices of a service that has shrunk, as long as the remaining slices would be at most three
+// quarters full. It removes their endpoints from placed, so that the caller assigns them again.
 func (g *group) compact(have []*layout, placed map[netip.Addr]bool) []*layout {
 	for len(have) > 1 && len(g.order) <= (len(have)-1)*maxPerSlice*3/4 {
 		least := slices.MinFunc(have, func(a, b *layout) int {
@@ -212,7 +214,7 @@ func btoi(b bool) int {
 
 // newName returns the first free name for a slice of the group, and reserves it.
 func (g *group) newName(in *Input, names map[string]bool) string {
-	base := DerivedName(in.Name) + "-" + hashed(partHash, g.cluster, string(g.family)) + "-"
+	base := DerivedName(in.Name) + "-" + hashed(partHashLen, g.cluster, string(g.family)) + "-"
 	for n := 0; ; n++ {
 		if name := fmt.Sprint(base, n); !names[name] {
 			names[name] = true

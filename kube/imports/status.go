@@ -17,8 +17,8 @@ type Status struct {
 	// access to the writer's Lease. Unknown describes a required kind that it does not serve.
 	Unanswered       time.Time
 	Refused, Unknown string
-	// These fields are set only on the writer. Imports counts the imported services. Behind
-	// counts those that were written from newer data, the first of them since BehindSince.
+	// These fields are set only on the writer. Imports counts the imported services. Behind counts those that are not
+	// updated because a previous writer had newer data than this replica. BehindSince is when the longest such wait began.
 	// Foreign lists the unmanaged objects that block imports, and Contested the objects that
 	// another controller keeps reverting.
 	Imports, Behind    int

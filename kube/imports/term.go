@@ -22,13 +22,13 @@ const (
 	rampPause = 2 * time.Second
 	// behindPause is how long to wait before checking whether this replica has caught up.
 	behindPause = 2 * time.Second
-	// gonePause is how long the garbage collector gets to delete a ServiceImport's objects
+	// garbageCollectorGrace is how long the garbage collector gets to delete a ServiceImport's objects
 	// before the writer deletes them.
-	gonePause = 10 * time.Second
+	garbageCollectorGrace = 10 * time.Second
 	// knowledgeAge is how long a Knowledge is cached. An old one is safe: at worst the writer thinks that it is behind.
 	knowledgeAge = 200 * time.Millisecond
-	// rounds bounds how often one service is planned and written in a row.
-	rounds = 6
+	// maxRounds bounds how often one service is planned and written in a row.
+	maxRounds = 6
 )
 
 func newTerm(c *catalog.Catalog) *term {
@@ -39,7 +39,7 @@ func newTerm(c *catalog.Catalog) *term {
 	}
 }
 
-// lead writes until the context ends.
+// lead runs one term, the time for which this replica holds the Lease: it writes the imports until ctx ends.
 func (w *Writer) lead(ctx context.Context) {
 	t := newTerm(w.cfg.Catalog)
 	watch := w.cfg.Catalog.Watch()
@@ -49,7 +49,7 @@ func (w *Writer) lead(ctx context.Context) {
 	w.cfg.Logger.Info("started writing the cluster's imports", "cluster", w.cfg.Cluster)
 	defer w.cfg.Logger.Info("stopped writing the cluster's imports", "cluster", w.cfg.Cluster)
 	defer w.stats.clear()
-	w.lookAll(t)
+	w.queueAll(t)
 	group, ctx := errgroup.WithContext(ctx)
 	for range writers {
 		group.Go(func() error {
@@ -68,45 +68,45 @@ func (w *Writer) lead(ctx context.Context) {
 
 // follow queues services after catalog changes, outages and resyncs.
 func (w *Writer) follow(ctx context.Context, t *term, watch *catalog.Watch) error {
-	all := time.NewTicker(resync)
-	defer all.Stop()
-	soon := time.NewTicker(recheckInterval)
-	defer soon.Stop()
+	resyncTicker := time.NewTicker(resync)
+	defer resyncTicker.Stop()
+	recheck := time.NewTicker(recheckInterval)
+	defer recheck.Stop()
 	unreadable := w.unreadable()
 	if unreadable != nil {
-		w.cfg.Logger.Warn("a kind that imports need cannot be read; imports are only partly updated", "cluster", w.cfg.Cluster, "err", unreadable)
+		w.cfg.Logger.Warn("a kind that imports need cannot be read; imports are only partly updated",
+			"cluster", w.cfg.Cluster, "err", unreadable)
 	}
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-watch.Changed():
-			w.changed(t, watch.Take())
+			w.queueChanged(t, watch.Take())
 		case <-w.api.recovered():
 			w.cfg.Logger.Info("the API server responds again; reconciling all imports", "cluster", w.cfg.Cluster)
 			w.objects.dropPending()
 			t.queue.retryAll()
-			w.lookAll(t)
-		case <-soon.C:
+			w.queueAll(t)
+		case <-recheck.C:
 			if unreadable == nil {
 				continue
 			}
 			if unreadable = w.unreadable(); unreadable == nil {
 				w.cfg.Logger.Info("all kinds that imports need can be read again", "cluster", w.cfg.Cluster)
-				w.lookAll(t)
+				w.queueAll(t)
 			}
-		case <-all.C:
+		case <-resyncTicker.C:
 			t.throttle.prune(time.Now())
-			w.lookAll(t)
+			w.queueAll(t)
 		}
 	}
 }
 
-// changed queues the services that changed in the catalog.
-func (w *Writer) changed(t *term, ch catalog.Changes) {
+func (w *Writer) queueChanged(t *term, ch catalog.Changes) {
 	services, all := t.follower.Take(ch)
 	if all {
-		w.lookAll(t)
+		w.queueAll(t)
 	}
 	for _, name := range services {
 		t.queue.add(name)
@@ -121,7 +121,7 @@ func (w *Writer) handle(ctx context.Context, t *term, name catalog.ServiceName, 
 		t.queue.requeue(name, p.Urgency)
 		return
 	}
-	for range rounds {
+	for range maxRounds {
 		if len(p.Writes) == 0 {
 			break
 		}
@@ -236,9 +236,10 @@ func (w *Writer) failed(ctx context.Context, t *term, name catalog.ServiceName, 
 	case apierrors.IsInvalid(err) && kind == kindService && write.Verb == Create:
 		w.objects.refused(name, write)
 	}
-	times := t.queue.retry(name, isUnavailable(err) || apierrors.IsTooManyRequests(err))
-	if ctx.Err() == nil && !isStaleWrite(err) && !isUnavailable(err) && times == 1 {
-		w.cfg.Logger.Warn("the API server rejected a write; retrying", "service", name, "verb", write.Verb, "kind", kind, "object", write.Object.GetName(), "err", err)
+	failures := t.queue.retry(name, isUnavailable(err) || apierrors.IsTooManyRequests(err))
+	if ctx.Err() == nil && !isStaleWrite(err) && !isUnavailable(err) && failures == 1 {
+		w.cfg.Logger.Warn("the API server rejected a write; retrying",
+			"service", name, "verb", write.Verb, "kind", kind, "object", write.Object.GetName(), "err", err)
 	}
 }
 
@@ -306,17 +307,17 @@ func (w *Writer) input(t *term, name catalog.ServiceName, age time.Duration) (In
 func (t *term) hideLeftovers(in *Input, now time.Time) time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	left := len(in.Facts.Slices) > 0 || in.Facts.Service != nil && isManaged(in.Facts.Service, in.Name.Name)
-	if in.Facts.Import != nil || !left {
+	hasLeftovers := len(in.Facts.Slices) > 0 || in.Facts.Service != nil && isManaged(in.Facts.Service, in.Name.Name)
+	if in.Facts.Import != nil || !hasLeftovers {
 		delete(t.gone, in.Name)
 		return time.Time{}
 	}
-	first, ok := t.gone[in.Name]
+	firstSeen, ok := t.gone[in.Name]
 	if !ok {
-		first = now
+		firstSeen = now
 		t.gone[in.Name] = now
 	}
-	due := first.Add(gonePause)
+	due := firstSeen.Add(garbageCollectorGrace)
 	if !now.Before(due) {
 		return time.Time{}
 	}

@@ -18,41 +18,43 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// Every write of the ServiceExport's status is forbidden, so the service backs off. A health change must still reach the slices
+// at once.
 func TestExportStatusFailureDoesNotBlockEndpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := newServer(t), newWorld()
-		s.create(t, &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}})
-		s.set(func(s *server) {
-			s.refusing = func(_, resource, name string) error {
+		api, fed := newAPIServer(t), newFakeFederation()
+		api.create(t, &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}})
+		api.set(func(api *server) {
+			api.refusing = func(_, resource, name string) error {
 				if resource == "serviceexports" {
 					return apierrors.NewForbidden(corev1.Resource(resource), name, errors.New("no rule"))
 				}
 				return nil
 			}
 		})
-		w.export(t, backend("west-1@us-west/a hh"))
-		r := s.start(t, "replica-0", w.Catalog)
-		defer r.stop()
+		fed.export(t, backend("west-1@us-west/a", healthy(2)))
+		writer := api.start(t, "replica-0", fed.Catalog)
+		defer writer.stop()
 		advance(5 * time.Minute) // the backoff grows to half a minute
-		if got := s.ready(t); len(got) != 2 {
+		if got := api.readySources(t); len(got) != 2 {
 			t.Fatalf("expected two endpoints, found %v", got)
 		}
-		w.export(t, backend("west-1@us-west/a hu"))
+		fed.export(t, backend("west-1@us-west/a", healthy(1), unhealthy(1)))
 		advance(50 * time.Millisecond)
-		if got := s.ready(t); len(got) != 1 {
+		if got := api.readySources(t); len(got) != 1 {
 			t.Errorf("50 ms after one failed: expected one endpoint, found %v", got)
 		}
 	})
 }
 
 // Ten services change at once, and the test handles only the first, on a replica that is not the writer. A service that gains
-// an endpoint ("hhh") waits until the other nine are planned. One whose local endpoints all failed ("uuu") is written at once.
+// an endpoint waits until the other nine are planned. One whose local endpoints all failed is written at once.
 func TestDeadServiceIsWrittenBeforeOthersArePlanned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := newServer(t), newWorld()
-		all := func(states string) (out []catalog.Backend) {
+		api, fed := newAPIServer(t), newFakeFederation()
+		allServices := func(states string) (out []catalog.Backend) {
 			for n := range 10 {
-				for _, at := range []string{"west-1@us-west/a " + states, "east-1@us-east/a hh"} {
+				for _, at := range []string{"west-1@us-west/a " + states, exportSpec("east-1@us-east/a", healthy(2))} {
 					b := backend(at)
 					b.Set.Service.Name = fmt.Sprintf("svc-%02d", n)
 					out = append(out, b)
@@ -60,27 +62,27 @@ func TestDeadServiceIsWrittenBeforeOthersArePlanned(t *testing.T) {
 			}
 			return out
 		}
-		w.export(t, all("hh")...)
-		one := s.start(t, "replica-0", w.Catalog)
+		fed.export(t, allServices(healthy(2))...)
+		one := api.start(t, "replica-0", fed.Catalog)
 		advance(5 * time.Second)
 		one.stop()
-		other := s.start(t, "replica-1", newWorld().Catalog) // holds the Lease, but writes nothing because its catalog is empty
+		other := api.start(t, "replica-1", newFakeFederation().Catalog) // holds the Lease, but writes nothing because its catalog is empty
 		defer other.stop()
 		advance(5 * time.Second)
-		idle := s.start(t, "replica-2", w.Catalog)
-		defer idle.stop()
+		standby := api.start(t, "replica-2", fed.Catalog)
+		defer standby.stop()
 		advance(5 * time.Second)
 		for _, tt := range []struct {
 			states string
 			writes bool
-		}{{"hhh", false}, {"uuu", true}} {
-			w.export(t, all(tt.states)...)
-			s.clearWrites()
-			term := newTerm(w.Catalog)
-			idle.lookAll(term)
+		}{{states: healthy(3), writes: false}, {states: unhealthy(3), writes: true}} {
+			fed.export(t, allServices(tt.states)...)
+			api.clearWrites()
+			term := newTerm(fed.Catalog)
+			standby.queueAll(term)
 			name, urgency, _ := term.queue.next(t.Context())
-			idle.handle(t.Context(), term, name, urgency)
-			if got := s.written(); len(got) > 0 != tt.writes || term.queue.unplannedCount != 9 {
+			standby.handle(t.Context(), term, name, urgency)
+			if got := api.written(); (len(got) > 0) != tt.writes || term.queue.unplannedCount != 9 {
 				t.Errorf("%s, and 9 of 10 services not looked at yet: expected writes %v, found %v, and %d not looked at",
 					tt.states, tt.writes, got, term.queue.unplannedCount)
 			}
@@ -88,14 +90,16 @@ func TestDeadServiceIsWrittenBeforeOthersArePlanned(t *testing.T) {
 	})
 }
 
+// 300 services change at once, more than the rate limit lets through in a second. The ten that have lost all local endpoints
+// must be written within the first fifth of a second.
 func TestWritesAreBoundedAndTheMostUrgentComeFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := newServer(t), newWorld()
+		api, fed := newAPIServer(t), newFakeFederation()
 		const services = 300
-		all := func(states func(int) string) (out []catalog.Backend) {
+		allServices := func(states func(int) string) (out []catalog.Backend) {
 			for n := range services {
 				for _, at := range []string{"west-1@us-west/a ", "east-1@us-east/a "} {
-					b := backend(at + "hh")
+					b := backend(at + healthy(2))
 					if strings.HasPrefix(at, "west") {
 						b = backend(at + states(n))
 					}
@@ -105,25 +109,25 @@ func TestWritesAreBoundedAndTheMostUrgentComeFirst(t *testing.T) {
 			}
 			return out
 		}
-		w.export(t, all(func(int) string { return "hh" })...)
-		r := s.start(t, "replica-0", w.Catalog)
-		defer r.stop()
+		fed.export(t, allServices(func(int) string { return healthy(2) })...)
+		writer := api.start(t, "replica-0", fed.Catalog)
+		defer writer.stop()
 		advance(30 * time.Second)
-		s.clearWrites()
+		api.clearWrites()
 		// Most services gain an endpoint. The last ten lose their local endpoints and must fail over.
 		dead := func(n int) bool { return n >= services-10 }
-		w.export(t, all(func(n int) string {
+		fed.export(t, allServices(func(n int) string {
 			if dead(n) {
-				return "uu"
+				return unhealthy(2)
 			}
-			return "hhh"
+			return healthy(3)
 		})...)
 		advance(200 * time.Millisecond)
-		first := s.written()
-		urgent := map[string]bool{}
-		for _, write := range first {
+		earlyWrites := api.written()
+		sliceWrites := map[string]bool{}
+		for _, write := range earlyWrites {
 			if strings.Contains(write, "endpointslices") {
-				urgent[write] = true
+				sliceWrites[write] = true
 			}
 		}
 		for n := range services {
@@ -131,15 +135,15 @@ func TestWritesAreBoundedAndTheMostUrgentComeFirst(t *testing.T) {
 			if !dead(n) {
 				continue
 			}
-			if !slices.ContainsFunc(slices.Collect(maps.Keys(urgent)), func(w string) bool { return strings.Contains(w, name) }) {
-				t.Errorf("200 ms later: expected svc-%03d, all of whose endpoints had died, to be written, found %d others", n, len(first))
+			if !slices.ContainsFunc(slices.Collect(maps.Keys(sliceWrites)), func(w string) bool { return strings.Contains(w, name) }) {
+				t.Errorf("200 ms later: expected svc-%03d, all of whose endpoints had died, to be written, found %d others", n, len(earlyWrites))
 			}
 		}
-		if most := writesPerSecond/5 + writeBurst + writers; len(first) > most {
-			t.Errorf("expected at most %d writes in 200 ms, found %d", most, len(first))
+		if limit := writesPerSecond/5 + writeBurst + writers; len(earlyWrites) > limit {
+			t.Errorf("expected at most %d writes in 200 ms, found %d", limit, len(earlyWrites))
 		}
 		advance(800 * time.Millisecond)
-		if got := len(s.written()); got > writesPerSecond+writeBurst+writers {
+		if got := len(api.written()); got > writesPerSecond+writeBurst+writers {
 			t.Errorf("expected at most %d writes in a second, found %d", writesPerSecond+writeBurst+writers, got)
 		}
 	})

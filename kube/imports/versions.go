@@ -17,11 +17,11 @@ func (in *Input) portClasses() []portClass {
 	if len(in.Service.Versions) == 0 || in.Service.Headless {
 		return classes
 	}
-	var split, rest []portClass
+	var split, unsplit []portClass
 	for _, class := range classes {
-		own := *class.service
-		own.Versions = nil
-		plain := portClass{service: &own, directOnly: class.directOnly}
+		withoutVersions := *class.service
+		withoutVersions.Versions = nil
+		plain := portClass{service: &withoutVersions, directOnly: class.directOnly}
 		for _, i := range class.ports {
 			if p := in.Service.Ports[i]; p.Protocol == catalog.TCP && len(locality.SplitsOf(class.service, p.Number, in.Region)) > 0 {
 				split = append(split, portClass{ports: []int{i}, service: class.service, split: p.Number})
@@ -30,18 +30,18 @@ func (in *Input) portClasses() []portClass {
 			}
 		}
 		if len(plain.ports) > 0 || len(class.ports) == 0 {
-			rest = append(rest, plain)
+			unsplit = append(unsplit, plain)
 		}
 	}
-	return append(split, rest...)
+	return append(split, unsplit...)
 }
 
-// isMinor reports whether another backend of the same split gets more traffic than backend v, or
-// gets as much and comes first.
+// isMinor reports whether backend v is not the main backend of its split, which is the first one with the most traffic.
 func (c *chooser) isMinor(v int) bool {
-	own := c.res.Versions[v]
+	version := c.res.Versions[v]
 	for i, other := range c.res.Versions {
-		if other.Cluster == own.Cluster && (other.Achieved > own.Achieved || other.Achieved == own.Achieved && i < v) {
+		outranks := other.Achieved > version.Achieved || (other.Achieved == version.Achieved && i < v)
+		if other.Cluster == version.Cluster && outranks {
 			return true
 		}
 	}
@@ -69,8 +69,7 @@ func (c *chooser) versionOf(p *part) int {
 	})
 }
 
-// byVersion groups the indexes of the parts. Each minor backend has a group, and the first group
-// has all other parts.
+// byVersion groups the indexes of the parts. The main backends share the first group, and each minor backend has its own.
 func (c *chooser) byVersion(parts []part) [][]int {
 	groups := make([][]int, 1+len(c.res.Versions))
 	for i := range parts {
@@ -85,9 +84,9 @@ func (c *chooser) byVersion(parts []part) [][]int {
 
 // versionBins are the bins of one group of [chooser.byVersion], with shares relative to the group.
 type versionBins struct {
-	bins  []bin
-	share uint64 // of all traffic
-	most  int    // endpoints that the group would list if it were alone
+	bins     []bin
+	share    uint64 // of all traffic
+	maxCount int    // endpoints that the group would list if it were alone
 }
 
 // apportionVersions is [apportion] for a split. No group but the first gets more than its share:
@@ -107,10 +106,10 @@ func apportionVersions(groups [][]int, bins []bin, limit int) uint64 {
 			v.bins = append(v.bins, bin{share: bins[i].share * unit / max(1, v.share), size: bins[i].size, optional: g > 0})
 		}
 		apportion(v.bins, limit)
-		v.most = sum(v.bins, (*bin).counted)
+		v.maxCount = sum(v.bins, (*bin).counted)
 	}
 	for g, count := range countsFor(versions, bestTotal(versions, limit)) {
-		if count < versions[g].most {
+		if count < versions[g].maxCount {
 			fill(versions[g].bins, count)
 		}
 		for k, i := range groups[g] {
@@ -126,24 +125,24 @@ func countsFor(versions []versionBins, total int) []int {
 	counts := make([]int, len(versions))
 	counts[0] = total
 	for g := 1; g < len(versions); g++ {
-		counts[g] = min(versions[g].most, int(uint64(total)*(versions[g].share+slack)/unit), counts[0]-1)
+		counts[g] = min(versions[g].maxCount, int(uint64(total)*(versions[g].share+slack)/unit), counts[0]-1)
 		counts[0] -= counts[g]
 	}
 	return counts
 }
 
-// bestTotal returns the largest total at which the first version gets at most the tolerance more
-// than its share, or else the total at which it gets the least.
+// bestTotal returns how many endpoints to list. Rounding favours the first version, so it is the largest total at which that
+// version exceeds its share by at most the tolerance, or else the total at which the excess is smallest.
 func bestTotal(versions []versionBins, limit int) int {
-	most := 0
+	maxTotal := 0
 	for _, v := range versions {
-		most += v.most
+		maxTotal += v.maxCount
 	}
-	best, least := 1, uint64(2*unit)
-	for total := min(most, limit); total > 0 && least > versions[0].share+tolerance; total-- {
-		first := countsFor(versions, total)[0]
-		if share := uint64(first) * unit / uint64(total); first <= versions[0].most && share < least {
-			best, least = total, share
+	best, bestShare := 1, uint64(2*unit)
+	for total := min(maxTotal, limit); total > 0 && bestShare > versions[0].share+tolerance; total-- {
+		firstCount := countsFor(versions, total)[0]
+		if share := uint64(firstCount) * unit / uint64(total); firstCount <= versions[0].maxCount && share < bestShare {
+			best, bestShare = total, share
 		}
 	}
 	return best

@@ -20,7 +20,10 @@ const (
 	metricsPort = 9090
 )
 
-// split sends a percentage of the traffic of port 80 to a canary whose endpoints listen on canaryPort. cluster may be empty.
+// allClusters makes a split apply to the whole service, and not to the endpoints of one cluster.
+const allClusters = ""
+
+// split sends a percentage of the traffic of port 80 to a canary whose endpoints listen on canaryPort.
 func (s *store) split(cluster string, weight int, canary ...string) {
 	stable, v2 := traffic.Name(checkout), traffic.Name{Namespace: "shop", Name: "v2"}
 	version := &catalog.Service{Name: catalog.ServiceName(v2), Ports: []catalog.Port{http}}
@@ -29,7 +32,7 @@ func (s *store) split(cluster string, weight int, canary ...string) {
 		for i := range b.Set.Endpoints {
 			e := &b.Set.Endpoints[i]
 			address := e.Address.As4()
-			address[0] = 11
+			address[0] = 11 // distinct from the stable pods' 10.x.x.x
 			e.Address, e.Ports = netip.AddrFrom4(address), map[string]uint16{"http": 8081}
 		}
 		version.Backends = append(version.Backends, b)
@@ -60,7 +63,7 @@ func (s *store) perPort() map[int32]int {
 	return counts
 }
 
-func healthyPods(n int) string { return "west-1@us-west/a " + strings.Repeat("h", n) }
+func healthyPods(n int) string { return "west-1@us-west/a " + healthy(n) }
 
 // stable and canary are numbers of pods, and weight is the canary's percentage. The smaller version must not exceed its share:
 // one pod beside three would get 25 %, so it is not listed for 10 %.
@@ -76,9 +79,9 @@ func TestEndpointSlicesRoundTheSmallerShareDown(t *testing.T) {
 		{stable: 20, canary: 1, weight: 10, wantStable: 11, wantCanary: 1},
 		{stable: 3, canary: 0, weight: 50, wantStable: 3, wantCanary: 0},
 	} {
-		s := newStore(t, backend(healthyPods(tt.stable)))
+		s := newImportingCluster(t, backend(healthyPods(tt.stable)))
 		s.settle(t)
-		s.split("", tt.weight, healthyPods(tt.canary))
+		s.split(allClusters, tt.weight, healthyPods(tt.canary))
 		s.settle(t)
 		if got := s.perPort(); got[stablePort] != tt.wantStable || got[canaryPort] != tt.wantCanary {
 			t.Errorf("%+v: got %d stable endpoints and %d of the canary", tt, got[stablePort], got[canaryPort])
@@ -86,10 +89,12 @@ func TestEndpointSlicesRoundTheSmallerShareDown(t *testing.T) {
 	}
 }
 
+// For random numbers of pods and a canary weight of up to 50 %, the canary's fraction of the listed endpoints never exceeds its
+// weight, and the stable version keeps an endpoint.
 func TestSmallerVersionNeverGetsMoreThanItsShare(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		pods := func() string { return strings.Repeat("h", rapid.IntRange(1, 12).Draw(rt, "pods")) }
-		s := newStore(t, backend(fmt.Sprintf("west-1@us-west/a %s /b %s", pods(), pods())), backend("west-2@us-west/c "+pods()))
+		pods := func() string { return healthy(rapid.IntRange(1, 12).Draw(rt, "pods")) }
+		s := newImportingCluster(t, backend(fmt.Sprintf("west-1@us-west/a %s /b %s", pods(), pods())), backend("west-2@us-west/c", pods()))
 		cluster := rapid.SampledFrom([]string{"", "west-1"}).Draw(rt, "cluster")
 		canary := fmt.Sprintf("west-1@us-west/a %s /b %s", pods(), pods())
 		for _, weight := range rapid.SliceOfN(rapid.IntRange(0, 50), 2, 2).Draw(rt, "weights") {
@@ -103,24 +108,25 @@ func TestSmallerVersionNeverGetsMoreThanItsShare(t *testing.T) {
 }
 
 func TestImportShowsTheSharesThatTheVersionsAchieve(t *testing.T) {
-	s := newStore(t, backend(healthyPods(3)))
-	s.split("", 30, "west-2@us-west/a hh") // the closest to 30 % is one canary pod beside three: 25 %
+	s := newImportingCluster(t, backend(healthyPods(3)))
+	s.split(allClusters, 30, exportSpec("west-2@us-west/a", healthy(2))) // the closest to 30 % is one canary pod beside three: 25 %
 	s.settle(t)
-	want := `[{"locality":"us-west/a","version":"shop/checkout","wanted":70,"achieved":75},{"locality":"us-west/a","version":"shop/v2","wanted":30,"achieved":25}]`
+	want := `[{"locality":"us-west/a","version":"shop/checkout","wanted":70,"achieved":75},` +
+		`{"locality":"us-west/a","version":"shop/v2","wanted":30,"achieved":25}]`
 	if got := s.in.Facts.Import.Annotations[AnnotationShares]; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	if got := findCondition(t, s.in.Facts.Import.Status.Conditions, "Ready").Message; !strings.Contains(got, "5 % of the traffic goes elsewhere") {
-		t.Errorf("got the condition %q", got)
+		t.Errorf("got the condition %q, want it to report an error of 5 %%", got)
 	}
 }
 
 // All of http moves to a canary, and back. After every single write, both ports must still have endpoints.
 func TestSplitOfOnePortNeverInterruptsAnother(t *testing.T) {
-	s := newStore(t, withPorts(backend(healthyPods(2)), http, metrics))
+	s := newImportingCluster(t, withPorts(backend(healthyPods(2)), http, metrics))
 	s.settle(t)
 	plain := s.in.Service
-	for _, change := range []func(){func() { s.split("", 100, healthyPods(3)) }, func() { s.in.Service = plain }} {
+	for _, change := range []func(){func() { s.split(allClusters, 100, healthyPods(3)) }, func() { s.in.Service = plain }} {
 		change()
 		for _, w := range Make(s.in).Writes {
 			s.apply(t, w)
@@ -136,26 +142,28 @@ func TestSplitOfOnePortNeverInterruptsAnother(t *testing.T) {
 	}
 }
 
+// With zone hints, a canary's share would differ from zone to zone. The slices therefore have no hints at a weight of 50 %, and
+// have them at 100 %.
 func TestZoneHintsAreLeftOutWhileTrafficIsDivided(t *testing.T) {
 	for weight, want := range map[int]bool{50: false, 100: true} {
-		s := newStore(t, backend("west-1@us-west/a hh /b hh"))
+		s := newImportingCluster(t, backend("west-1@us-west/a", healthy(2), inZone("b"), healthy(2)))
 		s.in.Zones = map[string]int{"a": 1, "b": 1}
-		s.split("", weight, "west-1@us-west/a hh /b hh")
+		s.split(allClusters, weight, exportSpec("west-1@us-west/a", healthy(2), inZone("b"), healthy(2)))
 		s.settle(t)
 		if got := s.in.Facts.Slices[0].Endpoints[0].Hints != nil; got != want {
-			t.Errorf("at %d %%, got hints: %v", weight, got)
+			t.Errorf("at %d %%, got hints: %v, want %v", weight, got, want)
 		}
 	}
 }
 
 func TestEndpointSlicesPreferTheOwnCluster(t *testing.T) {
 	// The keys are the health of the own cluster's endpoints: both healthy, or both unhealthy.
-	for own, want := range map[string]map[string]int{"hh": {"west-1": 2}, "uu": {"west-2": 3}} {
-		s := newStore(t, backend("west-1@us-west/a "+own), backend("west-2@us-west/a hhh"))
+	for own, want := range map[string]map[string]int{healthy(2): {"west-1": 2}, unhealthy(2): {"west-2": 3}} {
+		s := newImportingCluster(t, backend("west-1@us-west/a", own), backend("west-2@us-west/a", healthy(3)))
 		s.in.Service.Traffic = &traffic.Config{}
 		s.in.Service.Traffic.Policy.LoadBalancer = &traffic.LoadBalancer{PreferLocalCluster: true}
 		s.settle(t)
-		if diff := cmp.Diff(want, s.perCluster()); diff != "" {
+		if diff := cmp.Diff(want, s.readyPerCluster()); diff != "" {
 			t.Errorf("ready endpoints by cluster (-want +got):\n%s", diff)
 		}
 	}

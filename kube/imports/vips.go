@@ -21,7 +21,7 @@ import (
 type VIPs struct {
 	mu      sync.RWMutex
 	ips     map[catalog.ServiceName][]netip.Addr
-	pending map[catalog.ServiceName]struct{}
+	pending map[catalog.ServiceName]struct{} // changed since the last Take
 	ready   chan struct{}
 	synced  cache.InformerSynced
 }

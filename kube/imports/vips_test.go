@@ -12,6 +12,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// DNS answers with the IPs that VIPs holds. One ServiceImport goes through a series of states, and its IPs are left out
+// whenever they would not lead to the endpoints of the service.
 func TestVIPsOmitUnusableAddresses(t *testing.T) {
 	v := &VIPs{ips: map[catalog.ServiceName][]netip.Addr{}, pending: map[catalog.ServiceName]struct{}{}, ready: make(chan struct{}, 1)}
 	imported := func(change func(*mcsv1beta1.ServiceImport)) *mcsv1beta1.ServiceImport {

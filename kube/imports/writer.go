@@ -35,7 +35,7 @@ const (
 // any second. It includes objects, requests that were already in flight, Events and the Lease.
 const MostWritesPerSecond = writesPerSecond + writeBurst + writers + eventsPerSecond + 2 + leaseWrites
 
-// Config configures a [Writer]. Cluster's informers must not run yet.
+// Config configures a [Writer]. Kube's informers must not run yet.
 type Config struct {
 	Kube    *kube.Cluster
 	Catalog *catalog.Catalog
@@ -65,13 +65,11 @@ type Config struct {
 
 // Writer reconciles the imports of a cluster while this replica holds the Lease.
 type Writer struct {
-	cfg     Config
-	objects *objectCache
-	// needed are the informers that imports require. The others are waited for only briefly;
-	// see [objectCache.facts].
-	needed []needed
-	others []cache.InformerSynced
-	// lacking is [kube.Cluster.Lacking].
+	cfg      Config
+	objects  *objectCache
+	needed   []needed               // the informers that imports require
+	optional []cache.InformerSynced // the informers that the writer waits for only briefly
+	// lacking returns since when and why a resource cannot be read; see [kube.Cluster.Lacking].
 	lacking func(resource string) (since time.Time, err error)
 	limit   *rate.Limiter
 	events  *events
@@ -79,7 +77,7 @@ type Writer struct {
 	api     apiStatus
 	stats   planStats
 
-	leading atomic.Pointer[term]
+	leading atomic.Pointer[term] // nil unless this replica holds the Lease
 
 	mu        sync.Mutex
 	knowledge *Knowledge
@@ -94,8 +92,7 @@ type needed struct {
 // term holds the state for one period of holding the Lease.
 type term struct {
 	queue *queue
-	// planners limits concurrent planning, so that a change to all services does not use every
-	// CPU.
+	// planners limits concurrent planning, so that a change to all services does not use every CPU.
 	planners chan struct{}
 	follower *follow.Follower
 	throttle writeThrottle
@@ -141,13 +138,13 @@ func New(cfg Config) (*Writer, error) {
 func (w *Writer) listen() error {
 	core := w.cfg.Kube.CoreInformers.Core().V1()
 	multi := w.cfg.Kube.MCSInformers.Multicluster().V1beta1()
-	named := func(object any) {
+	queueByName := func(object any) {
 		if key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(object); err == nil {
 			ns, name, _ := cache.SplitMetaNamespaceKey(key)
 			w.Look(catalog.ServiceName{Namespace: ns, Name: name})
 		}
 	}
-	labelled := func(object any) {
+	queueByLabel := func(object any) {
 		if name, ok := serviceOf(object); ok {
 			w.Look(name)
 		}
@@ -157,11 +154,11 @@ func (w *Writer) listen() error {
 		changed  func(any)
 		needed   string // the name of the resource, if the informer is required
 	}{
-		{multi.ServiceImports().Informer(), named, "serviceimports"},
-		{multi.ServiceExports().Informer(), named, ""},
-		{core.Services().Informer(), labelled, "services"},
-		{w.cfg.Kube.CoreInformers.Discovery().V1().EndpointSlices().Informer(), labelled, "endpointslices"},
-		{core.Namespaces().Informer(), w.namespace, ""},
+		{multi.ServiceImports().Informer(), queueByName, "serviceimports"},
+		{multi.ServiceExports().Informer(), queueByName, ""},
+		{core.Services().Informer(), queueByLabel, "services"},
+		{w.cfg.Kube.CoreInformers.Discovery().V1().EndpointSlices().Informer(), queueByLabel, "endpointslices"},
+		{core.Namespaces().Informer(), w.queueNamespace, ""},
 	} {
 		handler, err := l.informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
 			AddFunc:    l.changed,
@@ -174,14 +171,14 @@ func (w *Writer) listen() error {
 		if l.needed != "" {
 			w.needed = append(w.needed, needed{l.needed, handler.HasSynced})
 		} else {
-			w.others = append(w.others, handler.HasSynced)
+			w.optional = append(w.optional, handler.HasSynced)
 		}
 	}
 	return nil
 }
 
-// namespace queues the services of a namespace that was created or deleted.
-func (w *Writer) namespace(object any) {
+// queueNamespace queues the services of a namespace that was created or deleted.
+func (w *Writer) queueNamespace(object any) {
 	ns, ok := object.(*corev1.Namespace)
 	if !ok || w.leading.Load() == nil {
 		return
@@ -193,8 +190,7 @@ func (w *Writer) namespace(object any) {
 	}
 }
 
-// Look queues a service for reconciliation, for example after the verdict on its export
-// changed.
+// Look queues a service for reconciliation, for example after the verdict on its export changed.
 func (w *Writer) Look(name catalog.ServiceName) {
 	if t := w.leading.Load(); t != nil {
 		t.queue.add(name)
@@ -204,13 +200,12 @@ func (w *Writer) Look(name catalog.ServiceName) {
 // LookAll queues all services, for example after the cluster's zones changed.
 func (w *Writer) LookAll() {
 	if t := w.leading.Load(); t != nil {
-		w.lookAll(t)
+		w.queueAll(t)
 	}
 }
 
-// lookAll also queues the services that are no longer exported but still have objects, which
-// deletes those.
-func (w *Writer) lookAll(t *term) {
+// queueAll includes services that are no longer exported but still have objects, so that those objects are deleted.
+func (w *Writer) queueAll(t *term) {
 	for _, s := range w.cfg.Catalog.Services() {
 		t.queue.add(s.Name)
 	}

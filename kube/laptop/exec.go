@@ -18,8 +18,7 @@ const (
 	program   = "/federator"
 )
 
-// exec runs a program in a pod. It uses WebSocket, and falls back to SPDY if the API server or a proxy does not support
-// that.
+// exec runs a program in a pod over WebSocket, or over SPDY if the API server or a proxy lacks WebSocket.
 func (c *Cluster) exec(ctx context.Context, pod string, argv []string, stdio Stdio) error {
 	config := rest.CopyConfig(c.Config)
 	config.Timeout = 0 // a stream lasts as long as it is used
@@ -55,8 +54,8 @@ func preferStderr(err error, stderr string) error {
 // maxPrinted limits how many bytes of a program's output are kept.
 const maxPrinted = 64 << 10
 
-// Greet writes a greeting line that confirms the tunnel, and then copies between the socket and
-// standard input and output. It returns when either side closes.
+// Greet is the pod's side of a tunnel, run by "federator dial-stdio". It writes the line that [Cluster.Dial] waits for, and
+// then copies between the replica's socket and standard input and output, until either side closes.
 func Greet(in io.Reader, out io.Writer, socket io.ReadWriter) error {
 	if _, err := io.WriteString(out, greeting); err != nil {
 		return err

@@ -33,8 +33,8 @@ func (replica) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, e
 	return &pb.StatusResponse{TrustDomain: "acme.example"}, nil
 }
 
-// socket starts a fake agent, and returns the path of its socket.
-func socket(t *testing.T) string {
+// startAgent starts a fake agent, and returns the path of its socket.
+func startAgent(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", path)
@@ -69,9 +69,9 @@ func clusterOf(exec func(context.Context, string, []string, Stdio) error, pods .
 
 // The best pod is the running and ready one with the lowest ordinal, compared as a number: federator-2.
 func TestAgentTunnelsToBestPod(t *testing.T) {
-	path, asked := socket(t), ""
+	path, command := startAgent(t), ""
 	c := clusterOf(func(ctx context.Context, pod string, argv []string, stdio Stdio) error {
-		asked = pod + " " + strings.Join(argv, " ")
+		command = pod + " " + strings.Join(argv, " ")
 		var d net.Dialer
 		conn, err := d.DialContext(ctx, "unix", path)
 		if err != nil {
@@ -93,8 +93,8 @@ func TestAgentTunnelsToBestPod(t *testing.T) {
 	if err := agent.Close(); err != nil {
 		t.Error(err)
 	}
-	if want := "federator-2 /federator dial-stdio"; asked != want {
-		t.Errorf("expected %q, found %q", want, asked)
+	if want := "federator-2 /federator dial-stdio"; command != want {
+		t.Errorf("expected %q, found %q", want, command)
 	}
 	unused, err := c.Agent(t.Context()) // closing an agent that was never called must end its tunnel too
 	if err != nil {
@@ -105,8 +105,10 @@ func TestAgentTunnelsToBestPod(t *testing.T) {
 	}
 }
 
+// federator-0 is still marked as ready, but exec into it hangs. It gets half of the four seconds, and then federator-1 is
+// tried.
 func TestAgentFallsBackToNextReadyPod(t *testing.T) {
-	path := socket(t)
+	path := startAgent(t)
 	c := clusterOf(func(ctx context.Context, pod string, _ []string, stdio Stdio) error {
 		if pod != "federator-1" { // its node has died, and the API server waits for it
 			<-ctx.Done()
@@ -137,6 +139,7 @@ func TestAgentFallsBackToNextReadyPod(t *testing.T) {
 	})
 }
 
+// exec into the pod hangs. Dial must return exactly at its deadline, without the grace period of a normal Close.
 func TestAgentLimitsTimePerPod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clusterOf(func(ctx context.Context, _ string, _ []string, _ Stdio) error {
@@ -155,6 +158,7 @@ func TestAgentLimitsTimePerPod(t *testing.T) {
 	})
 }
 
+// Each case is a way in which exec into the pod fails, keyed by the text that the error must contain.
 func TestTunnelReportsWhyItFailed(t *testing.T) {
 	pod := podOf("federator-0", corev1.PodRunning, corev1.ConditionTrue)
 	for want, exec := range map[string]func(context.Context, string, []string, Stdio) error{
@@ -195,7 +199,8 @@ func TestTunnelReportsWhyItFailed(t *testing.T) {
 
 func TestOpenRequiresExistingContext(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "kubeconfig")
-	text := `{apiVersion: v1, kind: Config, current-context: us-west, clusters: [{name: c, cluster: {server: "https://127.0.0.1:1"}}], contexts: [{name: us-west, context: {cluster: c}}, {name: eu-central, context: {cluster: c}}]}`
+	text := `{apiVersion: v1, kind: Config, current-context: us-west, clusters: [{name: c, cluster: {server: "https://127.0.0.1:1"}}], ` +
+		`contexts: [{name: us-west, context: {cluster: c}}, {name: eu-central, context: {cluster: c}}]}`
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

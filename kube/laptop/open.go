@@ -50,7 +50,7 @@ type Access struct {
 	Build string
 }
 
-// Cluster is a cluster that is reached by a context.
+// Cluster holds the clients with which the command line reaches the cluster of one kubeconfig context.
 type Cluster struct {
 	Context, Namespace string
 	// Server is the URL of its API server.
@@ -79,10 +79,7 @@ func Open(a Access) (*Cluster, error) {
 		load = func() (*clientcmdapi.Config, error) { return clientcmd.Load([]byte(a.KubeconfigData)) }
 	}
 	file, err := load()
-	where := "KUBECONFIG or ~/.kube/config"
-	if a.Kubeconfig != "" {
-		where = a.Kubeconfig
-	}
+	where := cmp.Or(a.Kubeconfig, "KUBECONFIG or ~/.kube/config")
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("there is no kubeconfig file %s; pass another file with --kubeconfig", where)
 	}

@@ -24,8 +24,7 @@ const Selector = "app.kubernetes.io/name=federator"
 // maxAnswer bounds a replica's answer, in bytes.
 const maxAnswer = 64 << 20
 
-// Pods returns federator's pods: first the ready ones, then the running ones, then the rest,
-// each sorted by ordinal.
+// Pods returns federator's pods: first the ready ones, then the running ones, then the rest, each sorted by ordinal.
 func (c *Cluster) Pods(ctx context.Context) ([]corev1.Pod, error) {
 	list, err := c.Core.CoreV1().Pods(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: Selector})
 	if err != nil {
@@ -73,7 +72,7 @@ func Ready(p *corev1.Pod) bool {
 // Agent is a connection to a replica.
 type Agent struct {
 	*grpc.ClientConn
-	firstTunnel net.Conn
+	firstTunnel net.Conn // closed separately, because gRPC takes it over only at the first call
 }
 
 // Close ends the connection and its tunnel.
@@ -105,13 +104,13 @@ func (c *Cluster) Agent(ctx context.Context) (*Agent, error) {
 	return nil, errors.Join(errs...)
 }
 
-// agentOf connects to the replica in one pod. It uses at most 1/parts of the remaining time, to
+// agentOf connects to the replica in one pod. It uses at most 1/podsLeft of the remaining time, to
 // leave time for the other pods.
-func (c *Cluster) agentOf(ctx context.Context, name string, parts int) (*Agent, error) {
+func (c *Cluster) agentOf(ctx context.Context, name string, podsLeft int) (*Agent, error) {
 	opening := ctx
-	if end, ok := ctx.Deadline(); ok && parts > 1 {
+	if end, ok := ctx.Deadline(); ok && podsLeft > 1 {
 		var cancel context.CancelFunc
-		opening, cancel = context.WithTimeout(ctx, time.Until(end)/time.Duration(parts))
+		opening, cancel = context.WithTimeout(ctx, time.Until(end)/time.Duration(podsLeft))
 		defer cancel()
 	}
 	firstTunnel, err := c.Dial(opening, name)
@@ -122,9 +121,10 @@ func (c *Cluster) agentOf(ctx context.Context, name string, parts int) (*Agent, 
 	conn, err := grpc.NewClient("passthrough:///"+c.Context+"/"+name, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			var mine net.Conn
-			if once.Do(func() { mine = firstTunnel }); mine != nil {
-				return mine, nil
+			var opened net.Conn
+			once.Do(func() { opened = firstTunnel })
+			if opened != nil {
+				return opened, nil
 			}
 			return c.Dial(ctx, name)
 		}))

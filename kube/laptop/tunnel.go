@@ -16,23 +16,23 @@ const greeting = "federator dial-stdio 1\n"
 
 // Dial opens a tunnel to the socket of the replica in a pod. ctx bounds the opening only.
 func (c *Cluster) Dial(ctx context.Context, pod string) (net.Conn, error) {
-	near, far := net.Pipe()
+	local, remote := net.Pipe()
 	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	t := &tunnel{Conn: near, cancel: cancel, ended: make(chan struct{})}
+	t := &tunnel{Conn: local, cancel: cancel, ended: make(chan struct{})}
 	go func() {
 		defer close(t.ended)
-		err := c.Exec(running, pod, []string{program, "dial-stdio"}, Stdio{In: far, Out: far, Err: &t.stderr})
+		err := c.Exec(running, pod, []string{program, "dial-stdio"}, Stdio{In: remote, Out: remote, Err: &t.stderr})
 		t.err = preferStderr(err, t.stderr.String())
-		_ = far.Close() // closing a pipe cannot fail
+		_ = remote.Close() // closing a pipe cannot fail
 	}()
-	stop := context.AfterFunc(ctx, func() { _ = near.SetReadDeadline(time.Unix(1, 0)) }) // a past deadline interrupts the read
-	heard := make([]byte, len(greeting))
-	n, err := io.ReadFull(near, heard)
-	if !stop() && err == nil {
+	stopInterrupt := context.AfterFunc(ctx, func() { _ = local.SetReadDeadline(time.Unix(1, 0)) }) // a past deadline interrupts the read
+	received := make([]byte, len(greeting))
+	n, err := io.ReadFull(local, received)
+	if !stopInterrupt() && err == nil { // ctx ended just as the greeting arrived
 		err = ctx.Err()
 	}
-	if err == nil && string(heard) == greeting {
-		return t, near.SetReadDeadline(time.Time{})
+	if err == nil && string(received) == greeting {
+		return t, local.SetReadDeadline(time.Time{})
 	}
 	cause := ctx.Err()
 	if cause != nil {
@@ -43,7 +43,8 @@ func (c *Cluster) Dial(ctx context.Context, pod string) (net.Conn, error) {
 	case cause != nil:
 		return nil, fmt.Errorf("context %s: tunnel to pod %s: %w", c.Context, pod, cause)
 	case n > 0:
-		return nil, fmt.Errorf("context %s: tunnel to pod %s: expected federator to answer, found %q; the pod may run an image of another version", c.Context, pod, heard[:n])
+		return nil, fmt.Errorf("context %s: tunnel to pod %s: expected federator to answer, found %q; the pod may run an image of another version",
+			c.Context, pod, received[:n])
 	case t.err == nil:
 		t.err = io.ErrUnexpectedEOF
 	}
