@@ -2,6 +2,7 @@ package operator
 
 import (
 	"fmt"
+	"math"
 	"runtime"
 	"testing"
 
@@ -10,11 +11,12 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Applying one service must not copy the cluster's other services. The test compares allocations, which are steadier than time.
 func TestApplyCostIsIndependentOfOtherServices(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
 	allocated := func() uint64 {
-		least := ^uint64(0) // other goroutines can only add to a sample
+		least := uint64(math.MaxUint64) // other goroutines can only add to a sample
 		for range 20 {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
@@ -32,6 +34,6 @@ func TestApplyCostIsIndependentOfOtherServices(t *testing.T) {
 	}
 	f.commit(others)
 	if among := allocated(); among > 2*alone {
-		t.Errorf("applying one service allocates %d bytes among 500 others, and %d alone", among, alone)
+		t.Errorf("applying one service allocates %d bytes among 500 others, and %d alone; expected at most twice as much", among, alone)
 	}
 }

@@ -35,17 +35,18 @@ func (s *Server) ListAudit(_ context.Context, r *pb.ListAuditRequest) (*pb.ListA
 		return nil, apierror.Invalid("at most %d entries can be requested, found %d; filter by time or actor instead", maxAudit, limit)
 	}
 	var entries []state.AuditEntry
-	s.Raft.Read(func(st *state.State) { entries = st.Audit(0) })
+	s.Raft.Read(func(st *state.State) { entries = st.Audit(0) }) // all entries, oldest first
 	var matching []*state.AuditEntry
 	for i := range slices.Backward(entries) {
 		e := &entries[i]
 		if len(matching) >= limit {
 			break
 		}
-		if r.GetSince() != nil && e.Time.Before(r.GetSince().AsTime()) || !byActor(e.Actor, r.GetActor()) {
+		tooOld := r.GetSince() != nil && e.Time.Before(r.GetSince().AsTime())
+		if tooOld || !actorMatches(e.Actor, r.GetActor()) {
 			continue
 		}
-		if !r.GetTainted() || s.Provenance != nil && s.Provenance.NeedsReview(e) {
+		if !r.GetTainted() || s.Provenance != nil && s.Provenance.NeedsReview(e) { // tainted: made with a compromised credential
 			matching = append(matching, e)
 		}
 	}
@@ -54,8 +55,8 @@ func (s *Server) ListAudit(_ context.Context, r *pb.ListAuditRequest) (*pb.ListA
 	return &pb.ListAuditResponse{Entries: part, NextPage: next}, err
 }
 
-// byActor reports whether an actor matches the filter. "uid:0" matches that user on any replica.
-func byActor(actor, filter string) bool {
+// actorMatches reports whether an actor matches the filter. "uid:0" matches that user on any replica.
+func actorMatches(actor, filter string) bool {
 	return filter == "" || actor == filter || strings.HasPrefix(filter, "uid:") && strings.HasPrefix(actor, filter+"@")
 }
 

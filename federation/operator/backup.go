@@ -33,9 +33,9 @@ func (s *Server) Backup(req *pb.BackupRequest, stream grpc.ServerStreamingServer
 	if err != nil {
 		return err
 	}
-	short, cancel := context.WithTimeout(ctx, backupAuditTimeout)
+	auditCtx, cancel := context.WithTimeout(ctx, backupAuditTimeout)
 	defer cancel()
-	if _, err := s.store().Note(short, "backup", "region "+s.Self.Region, "taken on "+s.Self.Name); err != nil {
+	if _, err := s.store().Note(auditCtx, "backup", "region "+s.Self.Region, "taken on "+s.Self.Name); err != nil {
 		s.Log.Warn("taking a backup without confirmation from the region's leader; it may lack the latest changes", "error", err)
 	}
 	parts := &partWriter{stream: stream, digest: sha256.New(), region: s.regionRecord()}

@@ -21,12 +21,10 @@ type Rotations interface {
 	// CouldOpen reports whether a replica of the region may ever have held one of its CAs.
 	CouldOpen(catalog.Replica) bool
 
-	// HandOutSVID and HandOutOperator record a certificate before it is returned, so that rotations
-	// wait for its holder.
+	// HandOutSVID and HandOutOperator record a certificate before it is returned, so that rotations wait for its holder.
 	HandOutSVID(name string, chain [][]byte)
 	HandOutOperator(name string, chain [][]byte, follows bool)
-	// Bundle returns the roots that workloads trust. Call it after HandOutSVID to get the bundle that
-	// belongs to a certificate.
+	// Bundle returns the roots that workloads trust. Call it after HandOutSVID to get the bundle that belongs to a certificate.
 	Bundle() [][]byte
 }
 
@@ -49,8 +47,8 @@ func (s *Server) CAStatus(context.Context, *pb.CAStatusRequest) (*pb.CAStatusRes
 	return s.Rotations.Status(), nil
 }
 
-// ChangeCA forwards a change to the authority region, which decides and audits it. Only the action
-// "keep" is handled in this region.
+// ChangeCA forwards a change to the authority region, which decides and audits it. Only the action "keep",
+// which approves something that a compromised credential created, is handled in this region.
 func (s *Server) ChangeCA(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCAResponse, error) {
 	s.store().AwaitFounding(ctx)
 	if r.GetAction() == "keep" {
@@ -67,7 +65,8 @@ func (s *Server) GetTrust(context.Context, *pb.GetTrustRequest) (*pb.GetTrustRes
 		out.Pins = append(out.Pins, identity.CertKeyID(root).String())
 	}
 	if ca, ok := s.Signer(); ok {
-		out.SigningVersion = fmt.Sprintf("%.16x", sha256.Sum256(slices.Concat(append(s.Rotations.Bundle(), ca.Certificate.Raw)...)))
+		rootsAndCA := append(s.Rotations.Bundle(), ca.Certificate.Raw) // the version changes when any of them is rotated
+		out.SigningVersion = fmt.Sprintf("%.16x", sha256.Sum256(slices.Concat(rootsAndCA...)))
 	}
 	return out, nil
 }

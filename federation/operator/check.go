@@ -12,13 +12,13 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// [Server.Examine] reuses a successful TLS handshake for this long, so that neither a script that polls the status nor an idle
-// replica keeps connecting to the endpoints.
+// The checks connect to endpoints to test whether they enforce mTLS. [Server.Examine] runs repeatedly, so it reuses a
+// successful handshake: for the first interval while a user watches the health, and for the second otherwise.
 const watchedHandshakeInterval, idleHandshakeInterval = 30 * time.Second, 5 * time.Minute
 
 // Check returns the problems that this replica and the other replicas of its region find.
 func (s *Server) Check(ctx context.Context, _ *pb.CheckRequest) (*pb.CheckResponse, error) {
-	e := s.examine(ctx, 0)
+	e := s.examine(ctx, 0) // an explicit check reuses no handshake
 	out := proto.CloneOf(e.Check)
 	// If the caller has canceled, the checks are incomplete, so do not store them as the health that status shows.
 	if s.Health != nil && ctx.Err() == nil {
@@ -44,7 +44,7 @@ func (s *Server) examine(ctx context.Context, handshakeInterval time.Duration) *
 	}
 	ports := &policycheck.Ports{}
 	v := s.checkSnapshot(ports)
-	// This covers the endpoints of the whole region, so the other replicas need not.
+	// Test mTLS at the endpoints of the whole region. CheckLocal, which the other replicas run, therefore skips this.
 	verifier, _ := s.Trust.(policycheck.Verifier)
 	ports.Handshakes = s.handshakes.Probe(ctx, v.Facts(), s.DialEndpoint, verifier, handshakeInterval)
 	if s.Catalog.Conditions().Access != nil { // only access policies need these

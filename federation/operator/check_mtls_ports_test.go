@@ -24,7 +24,8 @@ import (
 // tlsServer returns the address of an HTTPS server.
 func tlsServer(t *testing.T, config *tls.Config) string {
 	s := httptest.NewUnstartedServer(http.NotFoundHandler())
-	s.TLS, s.Config.ErrorLog = config, log.New(io.Discard, "", 0)
+	s.TLS = config
+	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	s.StartTLS()
 	t.Cleanup(s.Close)
 	return s.Listener.Addr().String()
@@ -46,7 +47,8 @@ func tcpServer(t *testing.T, handle func(net.Conn)) string {
 	return l.Addr().String()
 }
 
-// mtlsServer returns the address of a server with a certificate of shop/ACCOUNT for an hour, which was issued some time ago.
+// mtlsServer starts a server with a one-hour certificate of shop/ACCOUNT, and returns its address. It sets the replica's clock
+// ahead, so that the certificate has the given age.
 func (f *fixture) mtlsServer(ca *identity.Intermediate, account string, age time.Duration) string {
 	key, err := identity.NewKey()
 	must.OK(f.t, err)
@@ -96,6 +98,8 @@ func TestCheckJudgesTheCertificatesOfServers(t *testing.T) {
 	}
 }
 
+// shop/cart requires mTLS at 10.1.0.1:8443. Each case redirects check's connection to a local server of another kind. want is
+// the problem's severity and the start of its text, or "" for no problem.
 func TestCheckReportsAnMTLSPortThatDoesNotEnforceIt(t *testing.T) {
 	web := httptest.NewServer(http.NotFoundHandler())
 	defer web.Close()

@@ -41,12 +41,10 @@ type Raft interface {
 	Backup(context.Context, io.Writer) (state.Manifest, error)
 }
 
-// Proposer submits commands to the region's Raft leader, and returns when they have been applied on
-// this replica.
+// Proposer submits commands to the region's Raft leader, and returns when they have been applied on this replica.
 type Proposer interface {
 	Propose(context.Context, state.Meta, state.Command) (state.Result, error)
-	// CatchUp waits until this replica has applied every change that the region acknowledged before
-	// the call.
+	// CatchUp waits until this replica has applied every change that the region acknowledged before the call.
 	CatchUp(context.Context) error
 }
 
@@ -99,7 +97,7 @@ type Config struct {
 	XDS       XDS       // may be nil
 	Rotations Rotations // may be nil
 	Workloads Workloads // may be nil
-	// RecentCalls may be nil.
+	// RecentCalls returns which workloads have called which services; it may be nil.
 	RecentCalls func() []diagnose.Call
 	// MeasuredTraffic returns the request rates for the plans of drills; it may be nil.
 	MeasuredTraffic func() drill.Traffic
@@ -108,21 +106,20 @@ type Config struct {
 	// Provenance records who created which credential; it may be nil.
 	Provenance *provenance.Tracker
 
-	// Diagnostics supplies the facts that only check needs. If it is nil, check covers this
-	// replica alone.
+	// Diagnostics supplies the facts that only check needs. If it is nil, check covers this replica alone.
 	Diagnostics Diagnostics
 	// Health shares the outcome of the checks with status and the web page. If it is nil, status has no health.
 	Health *health.Monitor
 	// Traffic returns what clients have reported recently. It may be nil.
 	Traffic func() map[health.Destination]health.Traffic
 
-	// Upstream is [identity.Verifier.Upstream]; it may be nil.
+	// Upstream is [identity.Verifier.Upstream], for roots that an upstream CA has signed; it may be nil.
 	Upstream func(chain [][]byte) [][]byte
 	// DialEndpoint connects to the endpoints that check tests for mTLS. If it is nil, none is tested.
 	DialEndpoint func(ctx context.Context, network, address string) (net.Conn, error)
 	// ProbeFault says since when, and why, health checks fail for a reason on this machine. It may be nil.
 	ProbeFault func() (since time.Time, err error)
-	// EndpointFault says why the bundle endpoint does not serve; nil without one.
+	// EndpointFault says why the bundle endpoint does not serve; it is nil if none is configured.
 	EndpointFault func() error
 
 	// Links are the streams from the other regions.
@@ -151,19 +148,15 @@ type Config struct {
 	// LockedOut says why a secret of the region could not be unsealed; nil if it was.
 	LockedOut func(secret string) error
 
-	// Imports returns the state of the imports in the replica's Kubernetes cluster. It is nil outside
-	// Kubernetes.
+	// Imports returns the state of the imports in the replica's Kubernetes cluster. It is nil outside Kubernetes.
 	Imports func() Imports
-	// MissingRights lists the permissions that the API server denies to this replica. It is nil
-	// outside Kubernetes.
+	// MissingRights lists the permissions that the API server denies to this replica. It is nil outside Kubernetes.
 	MissingRights func() []MissingRight
-	// VIPs returns the clusterset IPs of a service, which DNS returns to clients in that cluster. It
-	// is nil outside Kubernetes.
+	// VIPs returns the clusterset IPs of a service, which DNS returns to clients in that cluster. It is nil outside Kubernetes.
 	VIPs func(catalog.ServiceName) []netip.Addr
 	// PodZone locates the pods and nodes of the replica's Kubernetes cluster. It may be nil.
 	PodZone func(netip.Addr) (zone string, inside bool)
-	// Ramp returns the share of a service's recovering capacity that DNS currently uses. It may be
-	// nil.
+	// Ramp returns the share of a service's recovering capacity that DNS currently uses. It may be nil.
 	Ramp func(catalog.ServiceName) locality.Factors
 	// Attesting returns since when, and why, the API server fails to review the tokens of pods. The
 	// error is nil if reviews succeed or none was needed. The function is nil outside Kubernetes.

@@ -79,6 +79,5 @@ type JoinPurpose = token.JoinPurpose
 // Redeemer identifies the replica that used a token.
 type Redeemer = token.Redeemer
 
-// ParsePurpose reads the text form of a [JoinPurpose]; false if the token is for something
-// else.
+// ParsePurpose reads the text form of a [JoinPurpose]. It returns false if s is not the purpose of a join token.
 func ParsePurpose(s string) (JoinPurpose, bool) { return token.ParsePurpose(s) }

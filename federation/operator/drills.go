@@ -65,7 +65,7 @@ func (s *Server) StopEvacuation(ctx context.Context, r *pb.StopEvacuationRequest
 	return s.evacuations().StopEvacuation(ctx, r)
 }
 
-// CreateGate creates a gate, or replaces its list of operators. The gate is closed afterwards.
+// CreateGate creates a closed gate, or replaces its operators and closes it. A policy can require an open gate for drills.
 func (s *Server) CreateGate(ctx context.Context, r *pb.CreateGateRequest) (*pb.GateInfo, error) {
 	return s.drills().CreateGate(ctx, r)
 }

@@ -47,7 +47,7 @@ func (f *fixture) spec(d catalog.Drill) []byte {
 	return b
 }
 
-func (f *fixture) start(d catalog.Drill) (*pb.DrillInfo, error) {
+func (f *fixture) startDrill(d catalog.Drill) (*pb.DrillInfo, error) {
 	return f.server.StartDrill(f.localContext(), &pb.StartDrillRequest{Spec: f.spec(d)})
 }
 
@@ -57,7 +57,7 @@ func (f *fixture) asOperator(name string) context.Context {
 	return peer.NewContext(f.t.Context(), &peer.Peer{AuthInfo: rpc.Peer{ID: id}})
 }
 
-func (f *fixture) audited() string {
+func (f *fixture) auditTrail() string {
 	f.t.Helper()
 	r, err := f.server.ListAudit(f.localContext(), &pb.ListAuditRequest{})
 	must.OK(f.t, err)
@@ -70,27 +70,36 @@ func (f *fixture) audited() string {
 
 func TestDrillLifecycle(t *testing.T) {
 	f := newDrillFixture(t)
+
+	// Plan the evacuation of us-west. shop/checkout also runs in eu-central, so that is safe.
 	planned, err := f.server.PlanDrill(f.localContext(), &pb.PlanDrillRequest{Spec: f.spec(evacuating("us-west"))})
 	must.OK(f.t, err)
 	var plan drill.Plan
 	must.OK(f.t, json.Unmarshal(planned.GetPlan(), &plan))
 	if plan.Concerned != 1 || len(planned.GetUnsafe()) > 0 || plan.Load[0].After != 0 {
-		t.Errorf("unexpected plan: %s", planned.GetPlan())
+		t.Errorf("expected a safe plan that moves all load of one service, found %s", planned.GetPlan())
 	}
-	d, err := f.start(evacuating("us-west"))
+
+	// Start the drill. It stays pending, because eu-central never votes in this fixture.
+	d, err := f.startDrill(evacuating("us-west"))
 	must.OK(f.t, err)
-	if !strings.HasPrefix(d.GetId(), "us-west-20") || d.GetState() != "pending" || d.GetForced() || d.GetActor() != "uid:0@a" || d.GetRegion() != "us-west" {
-		t.Errorf("unexpected drill: %v", d)
+	if !strings.HasPrefix(d.GetId(), "us-west-20") || d.GetState() != "pending" || d.GetForced() || d.GetActor() != "uid:0@a" ||
+		d.GetRegion() != "us-west" {
+		t.Errorf("expected a pending, unforced drill of us-west by the local user, found %v", d)
 	}
 	votes := map[string]string{}
 	for _, b := range d.GetBallots() {
 		votes[b.GetRegion()] = b.GetVote()
 	}
 	if votes["us-west"] != "granted" || votes["eu-central"] != "silent" {
-		t.Errorf("unexpected votes: %v", votes)
+		t.Errorf("expected a vote from us-west and none from eu-central, found %v", votes)
 	}
-	_, err = f.start(evacuating("eu-central"))
+
+	// A drill of the only other region is now unsafe.
+	_, err = f.startDrill(evacuating("eu-central"))
 	expectRefusal(t, err, codes.FailedPrecondition, "UNSAFE")
+
+	// The hold of one minute can be extended, but not beyond a day.
 	longer, err := f.server.ExtendDrill(f.localContext(), &pb.ExtendDrillRequest{By: durationpb.New(time.Minute)})
 	must.OK(f.t, err)
 	if longer.GetHold().AsDuration() != 2*time.Minute {
@@ -98,10 +107,12 @@ func TestDrillLifecycle(t *testing.T) {
 	}
 	_, err = f.server.ExtendDrill(f.localContext(), &pb.ExtendDrillRequest{Id: d.GetId(), By: durationpb.New(25 * time.Hour)})
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
+
+	// The drill can be stopped only once, and stays in the history.
 	stopped, err := f.server.StopDrill(f.localContext(), &pb.StopDrillRequest{Reason: "enough"})
 	must.OK(f.t, err)
 	if stopped.GetOutcome() != "stopped" || stopped.GetDetail() != "enough" {
-		t.Errorf("unexpected end: %v", stopped)
+		t.Errorf("expected a stopped drill with the given reason, found %v", stopped)
 	}
 	_, err = f.server.StopDrill(f.localContext(), &pb.StopDrillRequest{Id: d.GetId()})
 	expectRefusal(t, err, codes.FailedPrecondition, "ENDED")
@@ -110,39 +121,44 @@ func TestDrillLifecycle(t *testing.T) {
 	list, err := f.server.ListDrills(f.localContext(), nil)
 	must.OK(f.t, err)
 	if len(list.GetDrills()) != 1 || list.GetDrills()[0].GetOutcome() != "stopped" {
-		t.Errorf("unexpected history: %v", list)
+		t.Errorf("expected only the stopped drill, found %v", list)
 	}
+
+	// The report has three formats.
 	for format, part := range map[string]string{"text": "outcome", "json": `"verdict"`, "html": "<svg"} {
 		r, err := f.server.ReportDrill(f.localContext(), &pb.ReportDrillRequest{Format: format})
 		must.OK(f.t, err)
 		if !strings.Contains(string(r.GetReport()), part) || r.GetVerdict() != "open" {
-			t.Errorf("%s: verdict %s, %s", format, r.GetVerdict(), r.GetReport())
+			t.Errorf("%s: expected the verdict open and %q, found %s and %s", format, part, r.GetVerdict(), r.GetReport())
 		}
 	}
 	_, err = f.server.ReportDrill(f.localContext(), &pb.ReportDrillRequest{Format: "pdf"})
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
+
+	// The audit trail has the start (a minute plus two ramps of a second), the extension and the stop.
 	for _, part := range []string{"evacuate us-west for 1m2s: practice", "extended by 1m0s", "to end, stopped: enough"} {
-		if trail := f.audited(); !strings.Contains(trail, part) {
+		if trail := f.auditTrail(); !strings.Contains(trail, part) {
 			t.Errorf("expected the audit trail to hold %q, found\n%s", part, trail)
 		}
 	}
 }
 
+// shop/checkout runs in two regions and the policy requires two, so a drill that evacuates one of them must be forced.
 func TestStartDrillRequiresForceIfUnsafe(t *testing.T) {
 	f := newDrillFixture(t)
 	_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "default", Spec: []byte(`{"safety":{"minRegions":2}}`)})
 	must.OK(f.t, err)
-	_, err = f.start(evacuating("us-west"))
+	_, err = f.startDrill(evacuating("us-west"))
 	expectRefusal(t, err, codes.FailedPrecondition, "UNSAFE")
 	if !strings.Contains(err.Error(), "it would leave 1 region serving, the policy asks for 2") || !strings.Contains(err.Error(), "--force") {
 		t.Errorf("expected what is unsafe and what to do, found %v", err)
 	}
 	forced := evacuating("us-west")
 	forced.Forced = true
-	d, err := f.start(forced)
+	d, err := f.startDrill(forced)
 	must.OK(f.t, err)
-	if !d.GetForced() || !strings.Contains(f.audited(), ", forced") {
-		t.Errorf("expected the force to be recorded, found %v and\n%s", d, f.audited())
+	if !d.GetForced() || !strings.Contains(f.auditTrail(), ", forced") {
+		t.Errorf("expected the force to be recorded, found %v and\n%s", d, f.auditTrail())
 	}
 }
 
@@ -150,7 +166,7 @@ func TestStartDrillIgnoresForceIfSafe(t *testing.T) {
 	f := newDrillFixture(t)
 	d := evacuating("us-west")
 	d.Forced = true
-	got, err := f.start(d)
+	got, err := f.startDrill(d)
 	must.OK(f.t, err)
 	if got.GetForced() {
 		t.Error("a safe drill was recorded as forced")
@@ -165,7 +181,7 @@ func TestStartDrillValidation(t *testing.T) {
 		reason string
 	}{
 		"an unknown region":  {func(d *catalog.Drill) { d.Scope.Region, d.Forced = "us-wst", true }, codes.NotFound, "NOT_FOUND"},
-		"no time":            {func(d *catalog.Drill) { d.Shape = catalog.Shape{} }, codes.InvalidArgument, "INVALID"},
+		"no duration":        {func(d *catalog.Drill) { d.Shape = catalog.Shape{} }, codes.InvalidArgument, "INVALID"},
 		"too long":           {func(d *catalog.Drill) { d.Shape.Hold = catalog.Duration(25 * time.Hour) }, codes.InvalidArgument, "INVALID"},
 		"a ramped isolation": {func(d *catalog.Drill) { d.Kind = catalog.DrillIsolate }, codes.InvalidArgument, "INVALID"},
 		"a bad id":           {func(d *catalog.Drill) { d.ID = "a/b" }, codes.InvalidArgument, "INVALID"},
@@ -173,14 +189,20 @@ func TestStartDrillValidation(t *testing.T) {
 	} {
 		d := evacuating("us-west")
 		tt.change(&d)
-		_, err := f.start(d)
+		_, err := f.startDrill(d)
 		if err == nil {
 			t.Errorf("%s: expected a refusal", name)
 			continue
 		}
 		expectRefusal(t, err, tt.code, tt.reason)
 	}
-	for name, spec := range map[string]string{"nothing": "", "no JSON": "{", "two values": "{}{}", "an unknown field": `{"kinds":1}`, "too much": strings.Repeat(" ", catalog.MaxSpec+1)} {
+	for name, spec := range map[string]string{
+		"nothing":          "",
+		"no JSON":          "{",
+		"two values":       "{}{}",
+		"an unknown field": `{"kinds":1}`,
+		"too much":         strings.Repeat(" ", catalog.MaxSpec+1),
+	} {
 		if _, err := f.server.StartDrill(f.localContext(), &pb.StartDrillRequest{Spec: []byte(spec)}); err == nil {
 			t.Errorf("%s: expected a refusal", name)
 		} else {
@@ -189,16 +211,21 @@ func TestStartDrillValidation(t *testing.T) {
 	}
 }
 
+// A gate is an approval that drills can require. Only the operators that it lists may open it, with their certificates.
 func TestOpenGateRequiresListedOperator(t *testing.T) {
 	f := newDrillFixture(t)
-	_, err := f.server.CreateGate(f.localContext(), &pb.CreateGateRequest{Name: "till"})
+
+	// A gate needs at least one operator.
+	_, err := f.server.CreateGate(f.localContext(), &pb.CreateGateRequest{Name: "payments"})
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
-	made, err := f.server.CreateGate(f.localContext(), &pb.CreateGateRequest{Name: "till", Operators: []string{"bo", "ada", "bo"}})
+	made, err := f.server.CreateGate(f.localContext(), &pb.CreateGateRequest{Name: "payments", Operators: []string{"bo", "ada", "bo"}})
 	must.OK(f.t, err)
 	if made.GetOpen() || !slices.Equal(made.GetOperators(), []string{"ada", "bo"}) {
-		t.Errorf("unexpected gate: %v", made)
+		t.Errorf("expected a closed gate with sorted, distinct operators, found %v", made)
 	}
-	open := &pb.OpenGateRequest{Name: "till", Duration: durationpb.New(time.Hour)}
+
+	// The local socket, an unlisted operator, another trust domain and another spelling are all refused.
+	open := &pb.OpenGateRequest{Name: "payments", Duration: durationpb.New(time.Hour)}
 	_, err = f.server.OpenGate(f.localContext(), open)
 	expectRefusal(t, err, codes.PermissionDenied, "NOT_NAMED")
 	if !strings.Contains(err.Error(), "federator operator create") {
@@ -209,23 +236,32 @@ func TestOpenGateRequiresListedOperator(t *testing.T) {
 		_, err = f.server.OpenGate(ctx, open)
 		expectRefusal(t, err, codes.PermissionDenied, "NOT_NAMED")
 	}
-	_, err = f.server.OpenGate(f.asOperator("ada"), &pb.OpenGateRequest{Name: "till", Duration: durationpb.New(25 * time.Hour)})
+
+	// A listed operator can open the gate, but not for more than a day.
+	_, err = f.server.OpenGate(f.asOperator("ada"), &pb.OpenGateRequest{Name: "payments", Duration: durationpb.New(25 * time.Hour)})
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 	opened, err := f.server.OpenGate(f.asOperator("ada"), open)
 	must.OK(f.t, err)
 	if !opened.GetOpen() || opened.GetOpenedBy() != identity.OperatorID(domain, "ada").String() {
-		t.Errorf("unexpected gate: %v", opened)
+		t.Errorf("expected a gate that ada has opened, found %v", opened)
 	}
-	closed, err := f.server.CloseGate(f.localContext(), &pb.CloseGateRequest{Name: "till"})
+
+	// The caller need not be listed to close it.
+	closed, err := f.server.CloseGate(f.localContext(), &pb.CloseGateRequest{Name: "payments"})
 	must.OK(f.t, err)
 	if closed.GetOpen() || closed.GetOpenUntil() != nil {
-		t.Errorf("unexpected gate: %v", closed)
+		t.Errorf("expected a closed gate without a deadline, found %v", closed)
 	}
 }
 
+// The policy of shop/checkout requires the gate "payments". The gate is reported while it does not exist, and a drill is unsafe
+// until an operator has opened it.
 func TestGateBlocksDrillUntilOpen(t *testing.T) {
 	f := newDrillFixture(t)
-	_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "shop/checkout", Spec: []byte(`{"safety":{"gates":["till"]}}`)})
+	_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{
+		Name: "shop/checkout",
+		Spec: []byte(`{"safety":{"gates":["payments"]}}`),
+	})
 	must.OK(f.t, err)
 	list, err := f.server.ListGates(f.localContext(), nil)
 	must.OK(f.t, err)
@@ -235,17 +271,17 @@ func TestGateBlocksDrillUntilOpen(t *testing.T) {
 	if found := f.problemCodes(); !slices.Contains(found, "gate-missing") {
 		t.Errorf("expected check to find the missing gate, found %v", found)
 	}
-	_, err = f.server.CreateGate(f.localContext(), &pb.CreateGateRequest{Name: "till", Operators: []string{"ada"}})
+	_, err = f.server.CreateGate(f.localContext(), &pb.CreateGateRequest{Name: "payments", Operators: []string{"ada"}})
 	must.OK(f.t, err)
-	_, err = f.start(evacuating("us-west"))
+	_, err = f.startDrill(evacuating("us-west"))
 	expectRefusal(t, err, codes.FailedPrecondition, "UNSAFE")
-	_, err = f.server.OpenGate(f.asOperator("ada"), &pb.OpenGateRequest{Name: "till", Duration: durationpb.New(time.Hour)})
+	_, err = f.server.OpenGate(f.asOperator("ada"), &pb.OpenGateRequest{Name: "payments", Duration: durationpb.New(time.Hour)})
 	must.OK(f.t, err)
-	_, err = f.start(evacuating("us-west"))
+	_, err = f.startDrill(evacuating("us-west"))
 	must.OK(f.t, err)
-	_, err = f.server.DeleteGate(f.localContext(), &pb.DeleteGateRequest{Name: "till"})
+	_, err = f.server.DeleteGate(f.localContext(), &pb.DeleteGateRequest{Name: "payments"})
 	must.OK(f.t, err)
-	_, err = f.server.DeleteGate(f.localContext(), &pb.DeleteGateRequest{Name: "till"})
+	_, err = f.server.DeleteGate(f.localContext(), &pb.DeleteGateRequest{Name: "payments"})
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 }
 
@@ -262,23 +298,33 @@ func (f *fixture) problemCodes() []string {
 
 func TestScheduleLifecycle(t *testing.T) {
 	f := newDrillFixture(t)
-	sc := catalog.Schedule{At: []string{"03:00"}, Kind: catalog.DrillEvacuate, Scope: catalog.Scope{Region: "us-west"}, Shape: catalog.Shape{Hold: catalog.Duration(time.Minute)}}
+	schedule := catalog.Schedule{
+		At:    []string{"03:00"},
+		Kind:  catalog.DrillEvacuate,
+		Scope: catalog.Scope{Region: "us-west"},
+		Shape: catalog.Shape{Hold: catalog.Duration(time.Minute)},
+	}
 	apply := func() *pb.ApplyScheduleResponse {
 		t.Helper()
-		spec, err := json.Marshal(sc)
+		spec, err := json.Marshal(schedule)
 		must.OK(f.t, err)
 		r, err := f.server.ApplySchedule(f.localContext(), &pb.ApplyScheduleRequest{Name: "nightly", Spec: spec})
 		must.OK(f.t, err)
 		return r
 	}
-	if r := apply(); r.GetAction() != "created" || len(r.GetWarnings()) > 0 || r.GetSchedule().GetRegion() != "us-west" || r.GetSchedule().GetNext() == nil {
-		t.Errorf("unexpected answer: %v", r)
+
+	// Applying creates the schedule, and applying it again changes nothing.
+	if r := apply(); r.GetAction() != "created" || len(r.GetWarnings()) > 0 || r.GetSchedule().GetRegion() != "us-west" ||
+		r.GetSchedule().GetNext() == nil {
+		t.Errorf("expected a new schedule of us-west with a next run and no warnings, found %v", r)
 	}
-	sc.Region = "us-west" // what the agent filled in
+	schedule.Region = "us-west" // what the agent filled in
 	if r := apply(); r.GetAction() != "unchanged" {
-		t.Errorf("unexpected answer: %v", r)
+		t.Errorf("expected an unchanged schedule, found %v", r)
 	}
-	sc.Scope.Service = catalog.ServiceName{Namespace: "shop", Name: "gone"}
+
+	// A schedule for an unknown service is stored with a warning, and cannot run.
+	schedule.Scope.Service = catalog.ServiceName{Namespace: "shop", Name: "gone"}
 	if r := apply(); r.GetAction() != "changed" || len(r.GetWarnings()) != 1 {
 		t.Errorf("expected a warning, found %v", r)
 	}
@@ -287,7 +333,9 @@ func TestScheduleLifecycle(t *testing.T) {
 	}
 	_, err := f.server.RunSchedule(f.localContext(), &pb.RunScheduleRequest{Name: "nightly"})
 	expectRefusal(t, err, codes.FailedPrecondition, "UNSAFE")
-	sc.Scope.Service = catalog.ServiceName{}
+
+	// Once corrected, it can be run by hand. The drill then counts as the operator's, not as a scheduled one.
+	schedule.Scope.Service = catalog.ServiceName{}
 	apply()
 	d, err := f.server.RunSchedule(f.localContext(), &pb.RunScheduleRequest{Name: "nightly"})
 	must.OK(f.t, err)
@@ -295,13 +343,15 @@ func TestScheduleLifecycle(t *testing.T) {
 		t.Errorf("expected an operator's drill, found %v", d)
 	}
 	if found := f.problemCodes(); !slices.Contains(found, "drill-running") {
-		t.Errorf("expected check to tell of the drill, found %v", found)
+		t.Errorf("expected check to report the drill, found %v", found)
 	}
 	s, err := f.server.Status(f.localContext(), nil)
 	must.OK(f.t, err)
 	if len(s.GetDrills()) != 1 || s.GetDrills()[0].GetId() != d.GetId() {
-		t.Errorf("expected status to tell of the drill, found %v", s.GetDrills())
+		t.Errorf("expected status to report the drill, found %v", s.GetDrills())
 	}
+
+	// Delete the schedule.
 	_, err = f.server.DeleteSchedule(f.localContext(), &pb.DeleteScheduleRequest{Name: "nightly"})
 	must.OK(f.t, err)
 	list, err := f.server.ListSchedules(f.localContext(), nil)

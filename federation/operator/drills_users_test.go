@@ -17,21 +17,26 @@ import (
 // kinds.
 func TestStartDrillStopsOverlappingUserDrills(t *testing.T) {
 	f := newDrillFixture(t)
-	users := evacuating("us-west")
-	users.ID, users.Region, users.Actor = "kube-1", "us-west", "kubernetes:west-1/shop/practice"
-	users.Scope.Service = catalog.ServiceName{Namespace: "shop", Name: "checkout"}
-	f.commit(&state.StartDrill{Drill: users})
-	d, err := f.start(evacuating("us-west"))
+	userDrill := evacuating("us-west")
+	userDrill.ID = "kube-1"
+	userDrill.Region = "us-west"
+	userDrill.Actor = "kubernetes:west-1/shop/practice"
+	userDrill.Scope.Service = catalog.ServiceName{Namespace: "shop", Name: "checkout"}
+	f.commit(&state.StartDrill{Drill: userDrill})
+	operatorDrill, err := f.startDrill(evacuating("us-west"))
 	must.OK(f.t, err)
-	old, err := f.server.GetDrill(f.localContext(), &pb.GetDrillRequest{Id: "kube-1"})
+	replaced, err := f.server.GetDrill(f.localContext(), &pb.GetDrillRequest{Id: "kube-1"})
 	must.OK(f.t, err)
-	if old.GetOutcome() != "interrupted" || old.GetDetail() != "drill "+d.GetId()+", started by an operator, replaces it" || d.GetState() != "pending" {
-		t.Errorf("expected the users' drill to give way, found %v and %v", old, d)
+	if replaced.GetOutcome() != "interrupted" ||
+		replaced.GetDetail() != "drill "+operatorDrill.GetId()+", started by an operator, replaces it" ||
+		operatorDrill.GetState() != "pending" {
+		t.Errorf("expected the user's drill to be interrupted and the operator's to be pending, found %v and %v", replaced, operatorDrill)
 	}
-	users.ID = "kube-2"
-	if unsafe := drill.Unsafe(drill.Check(f.server.drills().World(), users)); len(unsafe) != 1 || !strings.Contains(unsafe[0], d.GetId()) {
-		t.Errorf("expected an operator's drill to be in the users' way, found %q", unsafe)
+	userDrill.ID = "kube-2"
+	if unsafe := drill.Unsafe(drill.Check(f.server.drills().World(), userDrill)); len(unsafe) != 1 ||
+		!strings.Contains(unsafe[0], operatorDrill.GetId()) {
+		t.Errorf("expected the operator's drill to block a new drill of the user, found %q", unsafe)
 	}
-	_, err = f.start(evacuating("us-west"))
+	_, err = f.startDrill(evacuating("us-west"))
 	expectRefusal(t, err, codes.FailedPrecondition, "UNSAFE")
 }

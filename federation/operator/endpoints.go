@@ -23,10 +23,10 @@ func (s *Server) Endpoints(_ context.Context, r *pb.EndpointsRequest) (*pb.Endpo
 	if known := s.Known.Regions(); r.GetRegion() != "" && !slices.Contains(known, r.GetRegion()) {
 		return nil, apierror.Missing("region", r.GetRegion(), known)
 	}
-	type position struct {
+	type position struct { // of an endpoint; only those on the requested page are converted
 		healthSources *healthSources
 		backend       *catalog.Backend
-		at            int
+		index         int // in backend.Set.Endpoints
 	}
 	var positions []position
 	var published *regionHealth
@@ -38,20 +38,20 @@ func (s *Server) Endpoints(_ context.Context, r *pb.EndpointsRequest) (*pb.Endpo
 		if published == nil || published.region != b.Region { // backends are ordered by region
 			published = s.regionHealth(b.Region, service.Name)
 		}
-		w := s.healthSources(published, *b)
-		for _, at := range byID(b.Set.Endpoints) {
-			positions = append(positions, position{&w, b, at})
+		sources := s.healthSources(published, *b)
+		for _, j := range byID(b.Set.Endpoints) {
+			positions = append(positions, position{&sources, b, j})
 		}
 	}
 	part, next, err := objectapi.Page(r.GetPage(), positions,
-		func(p position) string { return p.backend.Set.Cluster + "/" + p.backend.Set.Endpoints[p.at].ID },
-		func(p position) *pb.EndpointInfo { return p.healthSources.endpoint(*p.backend, p.at) })
+		func(p position) string { return p.backend.Set.Cluster + "/" + p.backend.Set.Endpoints[p.index].ID },
+		func(p position) *pb.EndpointInfo { return p.healthSources.endpoint(*p.backend, p.index) })
 	return &pb.EndpointsResponse{Service: service.Name.String(), Endpoints: part, NextPage: next}, err
 }
 
 // withMaintenance returns a copy of a backend with its endpoints in maintenance (Withheld) appended as draining.
 func withMaintenance(b catalog.Backend) *catalog.Backend {
-	if len(b.Withheld) > 0 {
+	if len(b.Withheld) > 0 { // the appends below must not change the catalog's data
 		b.Set = new(*b.Set)
 		b.Set.Endpoints, b.Health = slices.Clip(b.Set.Endpoints), slices.Clip(b.Health)
 	}
@@ -74,76 +74,74 @@ func byID(endpoints []catalog.Endpoint) []int {
 
 // regionHealth holds the health that a region has published for a service, by cluster.
 type regionHealth struct {
-	region string
-	tables map[string]map[string]catalog.Health
-	stale  map[string]time.Time // since when the source has been unreadable
+	region     string
+	tables     map[string]map[string]catalog.Health
+	staleSince map[string]time.Time // since when the source has been unreadable
 }
 
 func (s *Server) regionHealth(region string, service catalog.ServiceName) *regionHealth {
-	t := &regionHealth{region: region, tables: map[string]map[string]catalog.Health{}, stale: map[string]time.Time{}}
+	out := &regionHealth{region: region, tables: map[string]map[string]catalog.Health{}, staleSince: map[string]time.Time{}}
 	s.Catalog.Records(region, catalog.RecordHealth, func(rec *catalog.Record) bool {
 		if rec.Health.Service == service {
-			t.tables[rec.Health.Cluster] = rec.Health.Health
+			out.tables[rec.Health.Cluster] = rec.Health.Health
 		}
 		return true
 	})
 	s.Catalog.Records(region, catalog.RecordCluster, func(rec *catalog.Record) bool {
-		t.stale[rec.Cluster.Name] = rec.Cluster.StaleSince
+		out.staleSince[rec.Cluster.Name] = rec.Cluster.StaleSince
 		return true
 	})
-	return t
+	return out
 }
 
 // healthSources holds what can override the health that Kubernetes or a services file reports for one cluster's endpoints.
 type healthSources struct {
-	table  map[string]catalog.Health // agreed on by the region
-	gossip map[string]catalog.Health // newer, not confirmed yet
-	since  time.Time                 // when the region's reachability last changed
-	stale  time.Time                 // since when the source has been unreadable
-	silent bool                      // the region's endpoints are probed from here
+	table        map[string]catalog.Health // agreed on by the region
+	gossip       map[string]catalog.Health // newer, not confirmed yet
+	reachChanged time.Time                 // when the region's reachability last changed
+	staleSince   time.Time                 // since when the source has been unreadable
+	probedHere   bool                      // the region is unreachable, so this replica probes its endpoints
 }
 
-func (s *Server) healthSources(t *regionHealth, b catalog.Backend) healthSources {
-	w := healthSources{
-		table: t.tables[b.Set.Cluster], gossip: map[string]catalog.Health{},
-		since: s.ReachSince(b.Region), stale: t.stale[b.Set.Cluster],
+func (s *Server) healthSources(published *regionHealth, b catalog.Backend) healthSources {
+	sources := healthSources{
+		table: published.tables[b.Set.Cluster], gossip: map[string]catalog.Health{},
+		reachChanged: s.ReachSince(b.Region), staleSince: published.staleSince[b.Set.Cluster],
 	}
 	for _, ch := range s.Catalog.PendingHealth(b.Set.Cluster) {
 		if ch.Service == b.Set.Service {
-			w.gossip[ch.Endpoint] = ch.Health
+			sources.gossip[ch.Endpoint] = ch.Health
 		}
 	}
-	switch s.Catalog.Conditions().Reach[b.Region] {
-	case catalog.ControlPlaneLost, catalog.Out:
-		w.silent = true
-	}
-	return w
+	reach := s.Catalog.Conditions().Reach[b.Region]
+	sources.probedHere = reach == catalog.ControlPlaneLost || reach == catalog.Out
+	return sources
 }
 
 // sourceOf names the origin of an endpoint's effective health: "source", "region", "gossip" or "probe", each overriding the one
 // before. The catalog does not record this replica's probes, so they are named only if they changed the result.
-func (w *healthSources) sourceOf(e *catalog.Endpoint, effective catalog.Health) string {
-	by, health := "source", e.Health
+func (s *healthSources) sourceOf(e *catalog.Endpoint, effective catalog.Health) string {
+	origin, health := "source", e.Health
 	if e.Health == catalog.Draining && effective == catalog.Draining {
-		return by
+		return origin
 	}
-	if h, ok := w.table[e.ID]; ok {
-		by, health = "region", h
+	if h, ok := s.table[e.ID]; ok {
+		origin, health = "region", h
 	}
-	if h, ok := w.gossip[e.ID]; ok {
-		by, health = "gossip", h
+	if h, ok := s.gossip[e.ID]; ok {
+		origin, health = "gossip", h
 	}
-	if w.silent && health != effective {
+	if s.probedHere && health != effective {
 		return "probe"
 	}
-	return by
+	return origin
 }
 
-func (w *healthSources) endpoint(b catalog.Backend, i int) *pb.EndpointInfo {
+func (s *healthSources) endpoint(b catalog.Backend, i int) *pb.EndpointInfo {
 	e := &b.Set.Endpoints[i]
 	out := &pb.EndpointInfo{
 		Id: e.ID, Address: e.Address.String(), Region: b.Region, Zone: e.Zone, Cluster: b.Set.Cluster,
-		Hostname: e.Hostname, Weight: e.Weight, Health: b.Health[i].String(), HealthFrom: w.sourceOf(e, b.Health[i]), Stale: b.Stale,
+		Hostname: e.Hostname, Weight: e.Weight, Health: b.Health[i].String(), HealthFrom: s.sourceOf(e, b.Health[i]), Stale: b.Stale,
 		Origin: cmp.Or(e.Origin, b.Set.Source),
 	}
 	for _, p := range b.Set.Ports {
@@ -152,16 +150,17 @@ func (w *healthSources) endpoint(b catalog.Backend, i int) *pb.EndpointInfo {
 		}
 		out.Ports[p.Name] = uint32(e.PortNumber(p))
 	}
-	switch withheld := i - (len(b.Health) - len(b.Withheld)); { // withMaintenance has put them last
-	case withheld >= 0:
+	firstWithheld := len(b.Health) - len(b.Withheld) // withMaintenance has put these endpoints last
+	switch {
+	case i >= firstWithheld:
 		out.HealthFrom = "maintenance"
-		out.Since = feature.Timestamp(b.Withheld[withheld].Entries[0].Written)
+		out.Since = feature.Timestamp(b.Withheld[i-firstWithheld].Entries[0].Written)
 	case out.HealthFrom == "probe":
-		out.Since = feature.Timestamp(w.since)
-	case b.Stale && !w.stale.IsZero():
-		out.Since = feature.Timestamp(w.stale)
+		out.Since = feature.Timestamp(s.reachChanged)
+	case b.Stale && !s.staleSince.IsZero():
+		out.Since = feature.Timestamp(s.staleSince)
 	case b.Stale:
-		out.Since = feature.Timestamp(w.since)
+		out.Since = feature.Timestamp(s.reachChanged)
 	}
 	return out
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
+// Each error, even a wrapped one, becomes a gRPC code and a reason on which clients can branch. An error that already has both
+// keeps them.
 func TestRefusalsCrossTheWireWithTheirCode(t *testing.T) {
 	for _, c := range []struct {
 		err    error
@@ -32,9 +34,9 @@ func TestRefusalsCrossTheWireWithTheirCode(t *testing.T) {
 		expectRefusal(t, apierror.Refused(c.err), c.code, c.reason)
 	}
 	if apierror.Refused(nil) != nil {
-		t.Error("expected nil of nil")
+		t.Error("expected Refused(nil) to be nil")
 	}
-	if err := externalError(errors.New("in words")); status.Convert(err).Message() != "in words" || rpc.Reason(err) != "REFUSED" {
-		t.Errorf("found %v", err)
+	if err := externalError(errors.New("plain error")); status.Convert(err).Message() != "plain error" || rpc.Reason(err) != "REFUSED" {
+		t.Errorf("expected the same message with the reason REFUSED, found %v", err)
 	}
 }

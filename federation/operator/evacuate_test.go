@@ -15,18 +15,24 @@ import (
 func TestEvacuateReportsSafetyRulesUnlessForced(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
-	applied, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "shop/checkout", Spec: []byte(`{"safety":{"minRegions":2,"minEndpointsPercent":40,"gates":["freeze"]}}`)})
+	const policy = `{"safety":{"minRegions":2,"minEndpointsPercent":40,"gates":["freeze"]}}`
+	applied, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "shop/checkout", Spec: []byte(policy)})
 	must.OK(f.t, err)
-	if len(applied.GetWarnings()) != 2 || !strings.Contains(applied.GetWarnings()[0], "no region can be evacuated") || !strings.Contains(applied.GetWarnings()[1], "gate freeze does not exist") {
-		t.Errorf("unexpected warnings: %v", applied.GetWarnings())
+	if len(applied.GetWarnings()) != 2 || !strings.Contains(applied.GetWarnings()[0], "no region can be evacuated") ||
+		!strings.Contains(applied.GetWarnings()[1], "gate freeze does not exist") {
+		t.Errorf("expected warnings about minRegions and the missing gate, found %v", applied.GetWarnings())
 	}
 	got, err := f.server.GetPolicy(f.localContext(), &pb.GetPolicyRequest{Name: "shop/checkout"})
 	must.OK(f.t, err)
-	if want := `{"safety":{"minRegions":2,"minEndpointsPercent":40,"gates":["freeze"]}}`; string(got.GetSpec()) != want {
-		t.Errorf("expected the policy %s, found %s", want, got.GetSpec())
+	if string(got.GetSpec()) != policy {
+		t.Errorf("expected the policy %s, found %s", policy, got.GetSpec())
 	}
 	for _, force := range []bool{false, true} {
-		e, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{Region: "eu-central", Duration: durationpb.New(time.Minute), Force: force})
+		e, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{
+			Region:   "eu-central",
+			Duration: durationpb.New(time.Minute),
+			Force:    force,
+		})
 		must.OK(f.t, err)
 		want := "for 1 service(s): shop/checkout (it would leave 1 region serving, the policy asks for 2)"
 		if force {
@@ -38,7 +44,7 @@ func TestEvacuateReportsSafetyRulesUnlessForced(t *testing.T) {
 		audit, err := f.server.ListAudit(f.localContext(), &pb.ListAuditRequest{})
 		must.OK(f.t, err)
 		if last := audit.GetEntries()[0]; strings.Contains(last.GetDetail(), `"forced":true`) != force {
-			t.Errorf("forced %v: the audit trail says %v", force, last)
+			t.Errorf("expected the audit trail to record forced=%v, found %v", force, last)
 		}
 	}
 }

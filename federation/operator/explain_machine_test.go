@@ -17,6 +17,8 @@ import (
 	"github.com/federator/federator/internal/test/must"
 )
 
+// An external service is called through the egress gateway "exit". Explain says what is missing, first the gateway and then its
+// Envoy, and finally names the source address of the call.
 func TestExplainCallThroughEgressGateway(t *testing.T) {
 	f, _ := newMeshedFixture(t)
 	f.server.External = external.NewDirectory(f.server.Catalog, "clusterset.local", nil, nil) // it does not run
@@ -40,6 +42,8 @@ func TestExplainCallThroughEgressGateway(t *testing.T) {
 	expect("as 203.0.113.7")
 }
 
+// The callers are sidecars on plain machines. shop/cart has a sidecar, and allows only GET from shop/web. shop/plain has no
+// sidecar. Outside the mesh, namespace shop may call only 192.0.2.0/24.
 func TestExplainCallsFromMachine(t *testing.T) {
 	f, _ := newMeshedFixture(t)
 	f.server.Sidecars = nil // there is no Kubernetes
@@ -116,6 +120,8 @@ func TestExplainCallsFromMachine(t *testing.T) {
 		}
 		expectContains(t, reasons, c.reason)
 	}
+
+	// Unknown and malformed destinations are refused.
 	for to, code := range map[string]codes.Code{
 		"cart.shop.svc.clusterset.local:81":   codes.NotFound,
 		"absent.shop.svc.clusterset.local:80": codes.NotFound,

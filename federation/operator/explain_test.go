@@ -29,8 +29,10 @@ func (f *fixture) objectsService() kindspb.ObjectsServer {
 
 func (f *fixture) changeRequest(documents string) *kindspb.ChangeRequest {
 	f.t.Helper()
-	l, request := &kinds.Loader{Kinds: builtin.Kinds()}, &kindspb.ChangeRequest{}
-	if l.Load("f", []byte(documents), nil); len(l.Mistakes) > 0 {
+	l := &kinds.Loader{Kinds: builtin.Kinds()}
+	request := &kindspb.ChangeRequest{}
+	l.Load("f", []byte(documents), nil)
+	if len(l.Mistakes) > 0 {
 		f.t.Fatal(l.Mistakes)
 	}
 	for _, o := range l.Objects {
@@ -62,16 +64,20 @@ func (f *fixture) submitDocuments(documents string, dryRun bool) (warnings strin
 	return warnings
 }
 
+// shopObject returns the YAML document of an object in namespace shop.
 func shopObject(kind, name, spec string) string {
 	version := builtin.Kinds().Named(kind).APIVersion
 	return fmt.Sprintf("---\n{apiVersion: %s, kind: %s, metadata: {name: %s, namespace: shop}, spec: %s}\n", version, kind, name, spec)
 }
 
+// shopRoute returns an HTTPRoute that is attached to the service shop/PARENT, and named after it.
 func shopRoute(parent, rules string) string {
 	return shopObject("HTTPRoute", parent, "{parentRefs: [{group: '', kind: Service, name: "+parent+"}], rules: "+rules+"}")
 }
 
-var cartVersions = shopObject("StaticService", "cart", "{identities: [shop/cart], ports: [{name: http, port: 80}], endpoints: [{address: 10.1.0.1}]}") +
+// cartVersions declares the services shop/cart at 10.1.0.1 and shop/cart-v2 at 10.1.0.2.
+var cartVersions = shopObject("StaticService", "cart",
+	"{identities: [shop/cart], ports: [{name: http, port: 80}], endpoints: [{address: 10.1.0.1}]}") +
 	shopObject("StaticService", "cart-v2", "{identities: [shop/cart-v2], ports: [{name: http, port: 80}], endpoints: [{address: 10.1.0.2}]}")
 
 // explanation holds the parts of an explained request that the tests compare.
@@ -122,9 +128,13 @@ func (f *fixture) explain(r *routespb.ExplainRequest) explanation {
 	return out
 }
 
+// The route of shop/cart has five rules, numbered from 1. For each request, explain names the matching rule, the share of each
+// backend (10,000 basis points are all traffic), the filters, and the object that sets the timeout.
 func TestExplainFollowsARequestThroughRulesAndPolicies(t *testing.T) {
 	f := newFixture(t)
-	f.applyDocuments(cartVersions + shopObject("TrafficPolicy", "limits", "{targetRefs: [{kind: Service, name: cart}], timeouts: {request: 5s}}") + shopRoute("cart", `[
+	f.applyDocuments(cartVersions +
+		shopObject("TrafficPolicy", "limits", "{targetRefs: [{kind: Service, name: cart}], timeouts: {request: 5s}}") +
+		shopRoute("cart", `[
   {backendRefs: [{name: cart, weight: 3}, {name: cart-v2}]},
   {matches: [{headers: [{name: x-canary, value: "yes"}]}], backendRefs: [{name: cart-v2}], timeouts: {request: 1s}},
   {matches: [{path: {value: /old}}], filters: [{type: RequestRedirect, requestRedirect: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /new}}}]},
@@ -138,7 +148,7 @@ func TestExplainFollowsARequestThroughRulesAndPolicies(t *testing.T) {
 		want        explanation
 		wantWarning string
 	}{{
-		request: &routespb.ExplainRequest{Path: "/older"},
+		request: &routespb.ExplainRequest{Path: "/older"}, // the prefix /old matches only whole segments
 		want: explanation{
 			Outcome:  "forward",
 			Rules:    []int{1},
@@ -199,11 +209,15 @@ func TestExplainFollowsARequestThroughRulesAndPolicies(t *testing.T) {
 		}
 		f.expectText(got.Warnings, tt.wantWarning)
 	}
+
+	// Without a request, resolve shows the split of the rule that has no matches.
 	plain, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/cart"})
-	if split := plain.GetSplit(); err != nil || len(split.GetVersions()) != 2 || !slices.Equal(split.GetSources(), []string{"httproute/shop/cart"}) {
+	if split := plain.GetSplit(); err != nil || len(split.GetVersions()) != 2 ||
+		!slices.Equal(split.GetSources(), []string{"httproute/shop/cart"}) {
 		t.Errorf("expected a split of two versions by the route, found %v, %v", split, err)
 	}
 
+	// Replace the route: its only rule matches PUT, and has no backend with a weight.
 	f.applyDocuments(shopRoute("cart", "[{matches: [{method: PUT}], backendRefs: [{name: cart, weight: 0}]}]"))
 	for method, want := range map[string]explanation{"GET": {Outcome: "no-match"}, "put": {Outcome: "no-backend", Rules: []int{1}}} {
 		got := f.explain(&routespb.ExplainRequest{Method: method})
@@ -214,9 +228,14 @@ func TestExplainFollowsARequestThroughRulesAndPolicies(t *testing.T) {
 	}
 }
 
+// The route rewrites /api to /v2, and sends it to cart-v2. cart allows only shop/web to call /v2/*, and cart-v2 denies DELETE.
+// Both policies apply, and they see the path that the server receives.
 func TestExplainAppliesAccessPoliciesToTheRewrittenPath(t *testing.T) {
 	f := newFixture(t)
-	for service, rules := range map[string]string{"cart": `"allow":[{"callers":["shop/web"],"paths":["/v2/*"]}]`, "cart-v2": `"deny":[{"methods":["DELETE"]}]`} {
+	for service, rules := range map[string]string{
+		"cart":    `"allow":[{"callers":["shop/web"],"paths":["/v2/*"]}]`,
+		"cart-v2": `"deny":[{"methods":["DELETE"]}]`,
+	} {
 		spec := fmt.Appendf(nil, `{"targetRefs":[{"kind":"Service","name":%q}],%s}`, service, rules)
 		f.commit(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindAccessPolicy, Name: "shop/" + service}, Spec: spec})
 	}
@@ -228,7 +247,7 @@ func TestExplainAppliesAccessPoliciesToTheRewrittenPath(t *testing.T) {
 		{Path: "/api/a", Caller: "shop/web", Method: "DELETE"}: routespb.Denied,
 		{Path: "/api/a", Caller: "shop/other"}:                 routespb.Denied,
 		{Path: "/a", Caller: "shop/web"}:                       routespb.Denied,
-		{Path: "/api/a"}:                                       routespb.Unknown,
+		{Path: "/api/a"}:                                       routespb.Unknown, // the decision depends on the caller
 	} {
 		if found := f.explain(request).Access; !slices.Contains(found, want) {
 			t.Errorf("%v: expected %s, found %q", request, want, found)
@@ -239,8 +258,14 @@ func TestExplainAppliesAccessPoliciesToTheRewrittenPath(t *testing.T) {
 func TestExplainRejectsMalformedRequests(t *testing.T) {
 	f := newFixture(t)
 	for _, request := range []*routespb.ExplainRequest{
-		{Path: "api"}, {Method: "GET /"}, {GrpcMethod: "Pay"}, {GrpcMethod: "a/b", Path: "/"}, {Caller: "web"}, {Caller: "shop/*"}, {Cluster: "eu-1"},
-		{Headers: make([]*routespb.Header, 101)},
+		{Path: "api"}, // no leading slash
+		{Method: "GET /"},
+		{GrpcMethod: "Pay"},            // no gRPC service
+		{GrpcMethod: "a/b", Path: "/"}, // both gRPC and HTTP
+		{Caller: "web"},                // no namespace
+		{Caller: "shop/*"},             // not a single caller
+		{Cluster: "eu-1"},
+		{Headers: make([]*routespb.Header, 101)}, // too many
 	} {
 		request.Resolve = &pb.ResolveRequest{Service: "shop/checkout"}
 		if _, err := f.server.RoutesServer().Explain(f.localContext(), request); status.Code(err) != codes.InvalidArgument {
@@ -260,8 +285,13 @@ func TestApplyAndGetSayWhetherARouteTakesEffect(t *testing.T) {
 			t.Errorf("dry run %t: expected no warning for a route that comes with its services, found %q", dryRun, warnings)
 		}
 	}
+
+	// A Kubernetes cluster has a route for the same service, which loses against the applied one.
 	spec := f.changeRequest(shopRoute("cart", "[{backendRefs: [{name: cart}]}]")).GetObjects()[0].GetSpec()
-	f.commit(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: "clusterhttproute", Name: "west-1/shop/cart"}, Spec: fmt.Appendf(nil, `{"spec":%s}`, spec)})
+	f.commit(&state.PutObject{
+		ObjectKey: catalog.ObjectKey{Kind: "clusterhttproute", Name: "west-1/shop/cart"},
+		Spec:      fmt.Appendf(nil, `{"spec":%s}`, spec),
+	})
 	want := []listedObject{
 		{Name: "shop/cart", Reason: "Accepted"},
 		{Name: "shop/nothing", Reason: "NoMatchingParent"},
@@ -272,14 +302,19 @@ func TestApplyAndGetSayWhetherARouteTakesEffect(t *testing.T) {
 	}
 }
 
+// A replica of an old release would ignore routes, so none may be applied while such a replica exists. Deleting one is allowed.
 func TestRoutesAreRefusedWhileAReplicaOfAnyRegionIsOld(t *testing.T) {
 	f := newFixture(t)
 	route := shopRoute("checkout", "[{backendRefs: [{name: checkout}]}]")
 	f.applyDocuments(route)
 	old := replicaOf("eu-central", "e1", "eu-1")
 	old.MaxProtocol = state.TrafficProtocol - 1
-	must.OK(f.t, f.server.Catalog.Apply(catalog.Delta{Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{{Replica: &old}}}, time.Now()))
-	f.commit(&state.RegisterRegion{Region: "south", Founder: "s"})
+	must.OK(f.t, f.server.Catalog.Apply(catalog.Delta{
+		Region:  "eu-central",
+		Version: catalog.Version{Epoch: 1, Seq: 2},
+		Upserts: []catalog.Record{{Replica: &old}},
+	}, time.Now()))
+	f.commit(&state.RegisterRegion{Region: "south", Founder: "s"}) // its replicas are unknown, so they may be old too
 
 	_, err := f.objectsService().Apply(f.localContext(), f.changeRequest(route))
 	expectRefusal(t, err, codes.FailedPrecondition, "OLD_REPLICAS")

@@ -19,7 +19,7 @@ import (
 	"github.com/federator/federator/internal/test/must"
 )
 
-// withGateways gives the fixture a store that follows its catalog, with a cluster that has no objects yet.
+// withGateways makes the fixture compile ingress Gateways from its catalog, and from a Kubernetes cluster that is still empty.
 func (f *fixture) withGateways() *fixture {
 	follower := compile.NewFollower(f.server.Catalog, "west-1")
 	f.server.Ingress = &ingresscheck.Gateways{Follower: follower}
@@ -116,13 +116,16 @@ func (f *fixture) expectListed(kind string, want ...listedObject) {
 	}
 }
 
+// An external authorization check guards /a/admin, and the Gateway preserves escaped and repeated slashes. A path that a backend
+// could read as another path, and so bypass the check, is refused as ambiguous. Other such paths are forwarded.
 func TestExplainURLWithCheckAndPreservedSlashes(t *testing.T) {
 	f := newFixture(t).withGateways()
 	warnings := f.applyDocuments(cartVersions + publicGateway +
 		shopObject("HTTPRoute", "shop", `{parentRefs: [{name: public}], rules: [{backendRefs: [{name: cart}]},
   {matches: [{path: {type: RegularExpression, value: "(?i)/a/admin.*"}}], backendRefs: [{name: cart}],
    filters: [{type: ExternalAuth, externalAuth: {protocol: GRPC, backendRef: {name: cart-v2}}}]}]}`) +
-		shopObject("EdgePolicy", "nginx", "{targetRefs: [{kind: Gateway, name: public}], preserve: {escapedSlashes: true, repeatedSlashes: true}}"))
+		shopObject("EdgePolicy", "nginx",
+			"{targetRefs: [{kind: Gateway, name: public}], preserve: {escapedSlashes: true, repeatedSlashes: true}}"))
 	if warnings != "" {
 		t.Errorf("expected no warnings, found %s", warnings)
 	}
@@ -147,6 +150,8 @@ func TestExplainURLWithCheckAndPreservedSlashes(t *testing.T) {
 	}
 }
 
+// ExplainURL follows a URL through the Gateway "public" (HTTPS for *.example.com, and TCP on 5432) to its endpoints. Host and
+// path are normalized first. The TrafficPolicy named "route" overrides the timeout of the one named "service".
 func TestExplainURL(t *testing.T) {
 	f := newFixture(t).withGateways()
 	warnings := f.applyDocuments(cartVersions + publicGateway +
@@ -156,8 +161,10 @@ func TestExplainURL(t *testing.T) {
   {matches: [{path: {value: /old}}], filters: [{type: RequestRedirect, requestRedirect: {hostname: new.example.com}}]}]}`) +
 		shopObject("TCPRoute", "db", "{parentRefs: [{name: public}], rules: [{backendRefs: [{name: cart}]}]}") +
 		shopObject("TrafficPolicy", "route", "{targetRefs: [{kind: HTTPRoute, name: shop, sectionName: admin}], timeouts: {request: 1s}}") +
-		shopObject("TrafficPolicy", "service", "{targetRefs: [{kind: Service, name: cart-v2}], timeouts: {request: 2s}, retry: {attempts: 1}}") +
-		shopObject("EdgePolicy", "office", "{targetRefs: [{kind: HTTPRoute, name: shop, sectionName: admin}], clientAddresses: {allow: [10.0.0.0/8]}}"))
+		shopObject("TrafficPolicy", "service",
+			"{targetRefs: [{kind: Service, name: cart-v2}], timeouts: {request: 2s}, retry: {attempts: 1}}") +
+		shopObject("EdgePolicy", "office",
+			"{targetRefs: [{kind: HTTPRoute, name: shop, sectionName: admin}], clientAddresses: {allow: [10.0.0.0/8]}}"))
 	if warnings != "" {
 		t.Errorf("expected no warnings, found %s", warnings)
 	}
@@ -199,6 +206,8 @@ func TestExplainURL(t *testing.T) {
 	} {
 		f.expectURL(url, want)
 	}
+
+	// Malformed URLs, and URLs that no listener serves, are errors.
 	for url, want := range map[string]string{
 		"http://shop.example.com:443/": "has a listener of protocol HTTP for shop.example.com on port 443",
 		"https://example.com/":         "has a listener of protocol HTTPS for example.com",
@@ -216,6 +225,8 @@ func TestExplainURL(t *testing.T) {
 		listedObject{Name: "shop/service", Reason: "Accepted"})
 }
 
+// One route is attached to both a service and a Gateway. It is accepted with a warning while the Gateway is missing, and then
+// applies to the clients of both, until it is deleted.
 func TestRouteWithServiceAndGatewayParents(t *testing.T) {
 	f := newFixture(t).withGateways()
 	both := shopObject("HTTPRoute", "cart", "{parentRefs: [{group: '', kind: Service, name: cart}, {name: public}], "+
@@ -241,9 +252,12 @@ func TestRouteWithServiceAndGatewayParents(t *testing.T) {
 	f.expectURL("https://a.example.com", urlExplanation{Listener: "https", Outcome: "no-match"})
 }
 
+// The Gateway and its route come from Kubernetes, and the route names a listener that does not exist. Both get and explain must
+// say so.
 func TestClusterGatewaysAreListedAndExplained(t *testing.T) {
 	f := newFixture(t).withGateways()
-	cluster, meta := f.server.Ingress.Store.Cluster(), metav1.ObjectMeta{Namespace: "shop", Name: "public"}
+	cluster := f.server.Ingress.Store.Cluster()
+	meta := metav1.ObjectMeta{Namespace: "shop", Name: "public"}
 	cluster.Set(&gateway.GatewayClass{
 		ObjectMeta: metav1.ObjectMeta{Name: "federator"},
 		Spec:       gateway.GatewayClassSpec{ControllerName: ingress.ControllerName},
@@ -255,13 +269,13 @@ func TestClusterGatewaysAreListedAndExplained(t *testing.T) {
 	cluster.Set(&gateway.HTTPRoute{ObjectMeta: meta, Spec: gateway.HTTPRouteSpec{CommonRouteSpec: gateway.CommonRouteSpec{
 		ParentRefs: []gateway.ParentReference{{Name: "public", SectionName: new(gateway.SectionName("https"))}},
 	}}})
-	const lost = "not in effect: gateway/shop/public has no listener named https"
+	const noSuchListener = "not in effect: gateway/shop/public has no listener named https"
 	f.expectListed(string(traffic.Gateway),
 		listedObject{Cluster: "west-1", Name: "shop/public", Reason: "Accepted", Problems: "the gateway has not been deployed yet"})
 	f.expectListed(string(traffic.HTTPRoute),
-		listedObject{Cluster: "west-1", Name: "shop/public", Reason: "NoMatchingParent", Problems: lost})
+		listedObject{Cluster: "west-1", Name: "shop/public", Reason: "NoMatchingParent", Problems: noSuchListener})
 	found := f.explainURL("http://a.example.com")
-	if found.Listener != "http" || found.Outcome != "no-match" || !strings.Contains(found.Warnings, lost) {
+	if found.Listener != "http" || found.Outcome != "no-match" || !strings.Contains(found.Warnings, noSuchListener) {
 		t.Errorf("expected the reason why the route does not apply, found %+v", found)
 	}
 }

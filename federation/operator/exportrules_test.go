@@ -16,7 +16,8 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-// rule returns an export rule in its API form. The clusters are separated by spaces.
+// rule returns an export rule that lets only the clusters export the matching services. The clusters are separated by spaces,
+// and "" allows none.
 func rule(name, services, clusters string) *pb.ExportRuleInfo {
 	quoted := []string{}
 	for _, c := range strings.Fields(clusters) {
@@ -29,13 +30,23 @@ func rule(name, services, clusters string) *pb.ExportRuleInfo {
 func newTwoExporterFixture(t *testing.T) *fixture {
 	t.Helper()
 	f := newFixture(t)
-	f.commit(&state.PutSets{Cluster: "west-1", Source: "api", Upserts: []catalog.EndpointSet{endpointSet("west-1", "api", "checkout", "10.1.0.1")}})
+	f.commit(&state.PutSets{
+		Cluster: "west-1",
+		Source:  "api",
+		Upserts: []catalog.EndpointSet{endpointSet("west-1", "api", "checkout", "10.1.0.1")},
+	})
 	return f
 }
 
-func (f *fixture) applyRules(force bool, rules ...*pb.ExportRuleInfo) (*pb.ApplyExportRulesResponse, error) {
+func (f *fixture) applyRules(rules ...*pb.ExportRuleInfo) (*pb.ApplyExportRulesResponse, error) {
 	f.t.Helper()
-	return f.server.ApplyExportRules(f.localContext(), &pb.ApplyExportRulesRequest{Rules: rules, Force: force})
+	return f.server.ApplyExportRules(f.localContext(), &pb.ApplyExportRulesRequest{Rules: rules})
+}
+
+// forceRules applies rules even if they refuse an existing export.
+func (f *fixture) forceRules(rules ...*pb.ExportRuleInfo) (*pb.ApplyExportRulesResponse, error) {
+	f.t.Helper()
+	return f.server.ApplyExportRules(f.localContext(), &pb.ApplyExportRulesRequest{Rules: rules, Force: true})
 }
 
 // exporters are the clusters that export shop/checkout, refused ones left out.
@@ -57,7 +68,8 @@ func (f *fixture) wantExporters(want string) {
 	}
 }
 
-func audited(t *testing.T, f *fixture, action string) (details []string) {
+// auditedAs returns "SUBJECT: DETAIL" for each audit entry of an action, newest first.
+func auditedAs(t *testing.T, f *fixture, action string) (details []string) {
 	t.Helper()
 	list, err := f.server.ListAudit(f.localContext(), &pb.ListAuditRequest{})
 	must.OK(f.t, err)
@@ -69,50 +81,61 @@ func audited(t *testing.T, f *fixture, action string) (details []string) {
 	return details
 }
 
+// west-1 and eu-1 both export shop/checkout. The rule allows only region us-west, so it would refuse the export of eu-1.
 func TestApplyExportRulesRequiresForceToRefuseExports(t *testing.T) {
 	f := newTwoExporterFixture(t)
 	shop := rule("shop", "shop/*", "region:us-west")
+
+	// A dry run names the export that would be refused.
 	dry, err := f.server.ApplyExportRules(f.localContext(), &pb.ApplyExportRulesRequest{Rules: []*pb.ExportRuleInfo{shop}, DryRun: true})
 	must.OK(f.t, err)
-	if got := dry.GetTakesAway(); len(got) != 1 || got[0].GetCluster() != "eu-1" || got[0].GetRegion() != "eu-central" || got[0].GetEndpoints() != 2 || got[0].GetRules()[0] != "shop" || dry.GetRules()[0].GetAction() != "created" {
+	if got := dry.GetTakesAway(); len(got) != 1 || got[0].GetCluster() != "eu-1" || got[0].GetRegion() != "eu-central" ||
+		got[0].GetEndpoints() != 2 || got[0].GetRules()[0] != "shop" || dry.GetRules()[0].GetAction() != "created" {
 		t.Errorf("expected the dry run to name what eu-1 loses, found %v", dry)
 	}
 	f.wantExporters("eu-1 west-1")
 
-	_, err = f.applyRules(false, shop)
+	// Without force, nothing is written.
+	_, err = f.applyRules(shop)
 	expectRefusal(t, err, codes.FailedPrecondition, "TAKES_AWAY")
 	if !strings.Contains(err.Error(), "1 export(s): shop/checkout of cluster eu-1") || !strings.Contains(err.Error(), "--force") {
 		t.Errorf("expected what it takes away and what to do, found %v", err)
 	}
 	f.wantExporters("eu-1 west-1")
-	if found := audited(t, f, "force-export-rules"); len(found) > 0 {
+	if found := auditedAs(t, f, "force-export-rules"); len(found) > 0 {
 		t.Errorf("expected nothing in the audit trail, found %v", found)
 	}
 
-	_, err = f.applyRules(true, shop)
+	// With force, eu-1 loses its export, and the audit trail says so.
+	_, err = f.forceRules(shop)
 	must.OK(f.t, err)
 	f.wantExporters("west-1")
-	if found := audited(t, f, "force-export-rules"); len(found) != 1 || found[0] != "exportrule/shop: takes away 1 export(s): shop/checkout of cluster eu-1" {
+	if found := auditedAs(t, f, "force-export-rules"); len(found) != 1 ||
+		found[0] != "exportrule/shop: takes away 1 export(s): shop/checkout of cluster eu-1" {
 		t.Errorf("expected the force in the audit trail, found %v", found)
 	}
-	if found := audited(t, f, "put-object"); len(found) != 1 || !strings.HasPrefix(found[0], "exportrule/shop: {") {
+	if found := auditedAs(t, f, "put-object"); len(found) != 1 || !strings.HasPrefix(found[0], "exportrule/shop: {") {
 		t.Errorf("expected the rule in the audit trail, found %v", found)
 	}
-	again, err := f.applyRules(false, shop)
+
+	// Applying the same rule again needs no force.
+	again, err := f.applyRules(shop)
 	must.OK(f.t, err)
 	if again.GetRules()[0].GetAction() != "unchanged" || len(again.GetTakesAway()) > 0 {
 		t.Errorf("expected nothing to change, found %v", again)
 	}
 	list, err := f.server.ListExportRules(f.localContext(), &pb.ListExportRulesRequest{Consistent: true})
 	must.OK(f.t, err)
-	if got := list.GetRules(); len(got) != 1 || got[0].GetRefuses() != 1 || got[0].GetMeta().GetGeneration() != 1 || string(got[0].GetSpec()) != `{"services":["shop/*"],"clusters":["region:us-west"]}` {
-		t.Errorf("found %v", got)
+	if got := list.GetRules(); len(got) != 1 || got[0].GetRefuses() != 1 || got[0].GetMeta().GetGeneration() != 1 ||
+		string(got[0].GetSpec()) != `{"services":["shop/*"],"clusters":["region:us-west"]}` {
+		t.Errorf("expected the stored rule in generation 1, refusing one export, found %v", got)
 	}
 
+	// Deleting the rule restores the export.
 	gone, err := f.server.DeleteExportRule(f.localContext(), &pb.DeleteExportRuleRequest{Name: "shop"})
 	must.OK(f.t, err)
 	if len(gone.GetGivesBack()) != 1 || len(gone.GetTakesAway()) > 0 {
-		t.Errorf("expected it to give back what it took, found %v", gone)
+		t.Errorf("expected the deletion to restore one export and to refuse none, found %v", gone)
 	}
 	f.wantExporters("eu-1 west-1")
 	_, err = f.server.GetExportRule(f.localContext(), &pb.GetExportRuleRequest{Name: "shop"})
@@ -122,13 +145,13 @@ func TestApplyExportRulesRequiresForceToRefuseExports(t *testing.T) {
 func TestApplyExportRulesOrdersWrites(t *testing.T) {
 	f := newTwoExporterFixture(t)
 	// The deny rule comes first in the file. If it were also written first, it would briefly refuse every export.
-	r, err := f.applyRules(false, rule("a-deny", "*/*", ""), rule("shop", "shop/*", "west-1 eu-1"))
+	r, err := f.applyRules(rule("a-deny", "*/*", ""), rule("shop", "shop/*", "west-1 eu-1"))
 	must.OK(f.t, err)
 	if len(r.GetTakesAway()) > 0 || len(r.GetRules()) != 2 || r.GetRules()[0].GetName() != "a-deny" {
 		t.Errorf("expected nothing to be taken away, found %v", r)
 	}
 	var order []string
-	for _, line := range audited(t, f, "put-object") { // newest first
+	for _, line := range auditedAs(t, f, "put-object") { // newest first
 		order = append(order, strings.SplitN(line, ":", 2)[0])
 	}
 	if !slices.Equal(order, []string{"exportrule/a-deny", "exportrule/shop"}) {
@@ -141,7 +164,7 @@ func TestApplyExportRulesOrdersWrites(t *testing.T) {
 	_, err = f.server.DeleteExportRule(f.localContext(), &pb.DeleteExportRuleRequest{Name: "shop", Force: true})
 	must.OK(f.t, err)
 	f.wantExporters("")
-	if found := audited(t, f, "force-export-rules"); len(found) != 1 || !strings.Contains(found[0], "2 export(s)") {
+	if found := auditedAs(t, f, "force-export-rules"); len(found) != 1 || !strings.Contains(found[0], "2 export(s)") {
 		t.Errorf("expected the force in the audit trail, found %v", found)
 	}
 }
@@ -155,13 +178,13 @@ func TestApplyExportRulesRequiresForceWithoutSafeOrder(t *testing.T) {
 	if len(dry.GetTakesAway()) > 0 || len(dry.GetRules()[0].GetWarnings()) != 1 {
 		t.Errorf("expected a warning and nothing taken away in the end, found %v", dry)
 	}
-	_, err = f.applyRules(false, split...)
+	_, err = f.applyRules(split...)
 	expectRefusal(t, err, codes.FailedPrecondition, "NO_SAFE_ORDER")
 	f.wantExporters("eu-1 west-1")
-	_, err = f.applyRules(true, split...)
+	_, err = f.forceRules(split...)
 	must.OK(f.t, err)
 	f.wantExporters("eu-1 west-1")
-	if found := audited(t, f, "force-export-rules"); len(found) != 1 || !strings.Contains(found[0], "for a moment") {
+	if found := auditedAs(t, f, "force-export-rules"); len(found) != 1 || !strings.Contains(found[0], "for a moment") {
 		t.Errorf("expected the force in the audit trail, found %v", found)
 	}
 }
@@ -178,16 +201,17 @@ func TestApplyExportRulesValidation(t *testing.T) {
 		{[]*pb.ExportRuleInfo{{Name: "a", Spec: []byte(`{"services":["a/b"],"except":[]}`)}}, "except"},
 		{[]*pb.ExportRuleInfo{{Name: "a"}}, "expected 1 to 65536 bytes of JSON"},
 	} {
-		_, err := f.applyRules(true, tt.rules...)
+		_, err := f.forceRules(tt.rules...)
 		expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 		if !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("expected %q, found %v", tt.want, err)
 		}
 	}
-	r, err := f.applyRules(true, rule("a", "bank/*", "west-1 mars-1 region:venus mars-*"))
+	r, err := f.forceRules(rule("a", "bank/*", "west-1 mars-1 region:venus mars-*"))
 	must.OK(f.t, err)
-	if got := r.GetRules()[0].GetWarnings(); len(got) != 1 || got[0] != "not part of the federation: cluster mars-1, region venus; the rule applies to them once they join" {
-		t.Errorf("expected what nobody knows to be named, found %v", got)
+	if got := r.GetRules()[0].GetWarnings(); len(got) != 1 ||
+		got[0] != "not part of the federation: cluster mars-1, region venus; the rule applies to them once they join" {
+		t.Errorf("expected a warning about the unknown cluster and region, found %v", got)
 	}
 }
 
@@ -202,7 +226,7 @@ func TestApplyExportRulesLimitsPatterns(t *testing.T) {
 	for i := range catalog.MaxExportPatterns/catalog.MaxRulePatterns + 1 {
 		rules = append(rules, rule(fmt.Sprintf("r%d", i), fmt.Sprintf("ns%d/*", i), strings.Join(clusters, " ")))
 	}
-	_, err := f.applyRules(true, rules...)
+	_, err := f.forceRules(rules...)
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 }
 
@@ -212,8 +236,7 @@ func TestCheckExport(t *testing.T) {
 	f := newTwoExporterFixture(t)
 	denyAll := rule("a-deny", "*/*", "") // matches every service, and allows no cluster
 	allowShop := rule("shop", "shop/*", "region:us-west mars-1")
-	const force = true // the rules refuse the existing export of eu-1
-	_, err := f.applyRules(force, denyAll, allowShop)
+	_, err := f.forceRules(denyAll, allowShop) // the rules refuse the existing export of eu-1
 	must.OK(f.t, err)
 	type verdict struct {
 		Region   string
@@ -264,42 +287,55 @@ func TestCheckExport(t *testing.T) {
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 }
 
+// A rule refuses eu-1's export of shop/checkout. Resolve, status and check must each show that.
 func TestRefusedExportsAreReported(t *testing.T) {
 	f := newTwoExporterFixture(t)
-	_, err := f.applyRules(true, rule("shop", "shop/*", "west-1"))
+	_, err := f.forceRules(rule("shop", "shop/*", "west-1"))
 	must.OK(f.t, err)
 	r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout"})
 	must.OK(f.t, err)
 	why := "cluster eu-1 of eu-central exports it, refused by export rule shop"
-	if !slices.Contains(r.GetExplanation(), why) || !slices.ContainsFunc(r.GetOmissions(), func(o *pb.Omission) bool { return o.GetSubject() == "cluster eu-1" && o.GetReason() == why }) {
-		t.Errorf("expected resolve to say it, found %v and %v", r.GetExplanation(), r.GetOmissions())
+	if !slices.Contains(r.GetExplanation(), why) || !slices.ContainsFunc(r.GetOmissions(), func(o *pb.Omission) bool {
+		return o.GetSubject() == "cluster eu-1" && o.GetReason() == why
+	}) {
+		t.Errorf("expected resolve to report the refused export of eu-1, found %v and %v", r.GetExplanation(), r.GetOmissions())
 	}
 	status, err := f.server.Status(f.localContext(), nil)
 	must.OK(f.t, err)
 	for _, c := range status.GetClusters() {
-		if want := map[string]uint32{"eu-1": 1}[c.GetName()]; c.GetRefused() != want {
+		var want uint32
+		if c.GetName() == "eu-1" {
+			want = 1
+		}
+		if c.GetRefused() != want {
 			t.Errorf("status of %s: expected %d refused, found %d", c.GetName(), want, c.GetRefused())
 		}
 	}
 	problems := f.problems()
-	if got := problems["export-refused"]; got == nil || got.GetSubject() != "service shop/checkout in cluster eu-1 of eu-central" || got.GetSeverity() != "warning" || !strings.Contains(got.GetFound(), "export rule shop") {
-		t.Errorf("expected check to say it, found %v", got)
+	if got := problems["export-refused"]; got == nil || got.GetSubject() != "service shop/checkout in cluster eu-1 of eu-central" ||
+		got.GetSeverity() != "warning" || !strings.Contains(got.GetFound(), "export rule shop") {
+		t.Errorf("expected check to report the refused export of eu-1, found %v", got)
 	}
 
-	_, err = f.applyRules(true, rule("shop", "shop/*", ""))
+	// If no cluster is allowed, resolve fails with the reason, and applying a new service warns.
+	_, err = f.forceRules(rule("shop", "shop/*", ""))
 	must.OK(f.t, err)
 	_, err = f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout"})
 	expectRefusal(t, err, codes.NotFound, "REFUSED")
 	if !strings.Contains(err.Error(), "cluster west-1 exports it, refused by export rule shop") {
 		t.Errorf("expected the rule to be named, found %v", err)
 	}
-	applied, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte("services: [{name: shop/cart, ports: [{port: 80}], endpoints: [{address: 10.1.0.9}]}]")})
+	applied, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{
+		Document: []byte("services: [{name: shop/cart, ports: [{port: 80}], endpoints: [{address: 10.1.0.9}]}]"),
+	})
 	must.OK(f.t, err)
-	if got := applied.GetWarnings(); len(got) != 1 || got[0] != "service shop/cart of cluster west-1 is refused by export rule shop, so no clients are sent to it" {
+	if got := applied.GetWarnings(); len(got) != 1 ||
+		got[0] != "service shop/cart of cluster west-1 is refused by export rule shop, so no clients are sent to it" {
 		t.Errorf("expected a warning, found %v", got)
 	}
 }
 
+// problems runs check, and returns one problem for each reported code.
 func (f *fixture) problems() map[string]*pb.Problem {
 	f.t.Helper()
 	r, err := f.server.Check(f.localContext(), nil)
@@ -311,39 +347,54 @@ func (f *fixture) problems() map[string]*pb.Problem {
 	return out
 }
 
+// The rules are written without validation: one in a syntax that this release cannot read, one with an unknown cluster, and then
+// more than the limit allows.
 func TestCheckReportsIneffectiveExportRules(t *testing.T) {
 	f := newFixture(t)
-	f.commit(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: "newer"}, Spec: []byte(`{"services":["a/b"],"clusters":["label:x"]}`)})
-	f.commit(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: "mars"}, Spec: []byte(`{"services":["a/b"],"clusters":["mars-1","west-1"]}`)})
+	f.commit(&state.PutObject{
+		ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: "newer"},
+		Spec:      []byte(`{"services":["a/b"],"clusters":["label:x"]}`),
+	})
+	f.commit(&state.PutObject{
+		ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: "mars"},
+		Spec:      []byte(`{"services":["a/b"],"clusters":["mars-1","west-1"]}`),
+	})
 	problems := f.problems()
 	if got := problems["export-rule-unreadable"]; got == nil || got.GetSubject() != "export rule newer" || got.GetSeverity() != "error" {
-		t.Errorf("found %v", got)
+		t.Errorf("expected an error about the unreadable rule newer, found %v", got)
 	}
 	if got := problems["export-rule-unknown"]; got == nil || got.GetFound() != "unknown: cluster mars-1" {
-		t.Errorf("found %v", got)
+		t.Errorf("expected a problem about the unknown cluster mars-1, found %v", got)
 	}
 	services := make([]string, catalog.MaxRulePatterns)
 	for i := range services {
 		services[i] = fmt.Sprintf(`"x%d/y"`, i)
 	}
 	for i := range catalog.MaxExportPatterns / catalog.MaxRulePatterns {
-		f.commit(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: fmt.Sprintf("r%d", i)}, Spec: fmt.Appendf(nil, `{"services":[%s],"clusters":["west-1"]}`, strings.Join(services, ","))})
+		f.commit(&state.PutObject{
+			ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: fmt.Sprintf("r%d", i)},
+			Spec:      fmt.Appendf(nil, `{"services":[%s],"clusters":["west-1"]}`, strings.Join(services, ",")),
+		})
 	}
 	// The rules now exceed the limit of patterns, and r9 is the last by name.
 	if got := f.problems()["export-rule-beyond"]; got == nil || got.GetSubject() != "export rule r9" {
-		t.Errorf("found %v", got)
+		t.Errorf("expected rule r9 to be beyond the limit, found %v", got)
 	}
 }
 
-// A lagging replica must not evaluate a rule against outdated exports.
+// A lagging replica must not evaluate a rule against outdated exports. Here it learns of shop/cart only when it catches up.
 func TestApplyExportRulesCatchesUpFirst(t *testing.T) {
 	f := newFixture(t)
-	f.appliedAtCatchUp = &state.PutSets{Cluster: "west-1", Source: "api", Upserts: []catalog.EndpointSet{endpointSet("west-1", "api", "cart", "10.1.0.1")}}
-	_, err := f.applyRules(false, rule("shop", "shop/cart", ""))
+	f.appliedAtCatchUp = &state.PutSets{
+		Cluster: "west-1",
+		Source:  "api",
+		Upserts: []catalog.EndpointSet{endpointSet("west-1", "api", "cart", "10.1.0.1")},
+	}
+	_, err := f.applyRules(rule("shop", "shop/cart", ""))
 	expectRefusal(t, err, codes.FailedPrecondition, "TAKES_AWAY")
 	f.cannotCatchUp = state.FromCode("no-quorum", "none leads")
-	_, err = f.applyRules(false, rule("shop", "bank/*", ""))
+	_, err = f.applyRules(rule("shop", "bank/*", ""))
 	if rpc.Reason(err) != "NO_QUORUM" {
-		t.Errorf("expected it to be refused for want of a leader, found %v", err)
+		t.Errorf("expected NO_QUORUM when the replica cannot catch up, found %v", err)
 	}
 }

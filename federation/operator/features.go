@@ -27,7 +27,7 @@ func (s *Server) snapshotFeatures() []feature.Snapshot {
 	if source, ok := s.Diagnostics.(featureSource); ok {
 		return source.SnapshotFeatures()
 	}
-	// A program that calls New itself has no list of features, and gets those that Config describes. Add no new ones here.
+	// An importer of this package may call New without Diagnostics. This fixed list is the fallback for it; do not extend it.
 	return []feature.Snapshot{
 		eastwest.NewSnapshot(s.Catalog.Conditions().Topology, s.GatewayProbe, s.PathProbe),
 		lanes.NewSnapshot(s.Catalog.LaneTable()),

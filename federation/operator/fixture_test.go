@@ -34,12 +34,12 @@ type fixture struct {
 	server *Server
 	ca     *identity.Intermediate
 	gossip *fakeGossip
-	left   int
+	left   int      // the number of calls of Config.Left
 	marked chan int // receives the value of left at each call of MarkLeft
 
-	caughtUp         int   // the number of calls of CatchUp
-	cannotCatchUp    error // the error that CatchUp returns
-	appliedAtCatchUp state.Command
+	caughtUp         int           // the number of calls of CatchUp
+	cannotCatchUp    error         // the error that CatchUp returns
+	appliedAtCatchUp state.Command // a write that this replica sees only after the next CatchUp
 }
 
 // fakeGossip reports the members that a test has set.
@@ -66,6 +66,8 @@ func replicaOf(region, name, cluster string) catalog.Replica {
 	}
 }
 
+// newFixture starts replica a of cluster west-1 in us-west, without local services. The region eu-central has the replica e0 and
+// the cluster eu-1, which exports shop/checkout at 10.2.0.1 and 10.2.0.2.
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	f := &fixture{t: t, gossip: &fakeGossip{dead: map[string]bool{}}, marked: make(chan int, 4)}
@@ -99,7 +101,15 @@ func newFixture(t *testing.T) *fixture {
 		BackupHead:    func([]string) ([]byte, error) { return []byte(backupHeadOfTest), nil },
 		RemoveRegion:  f.removeRegion, MarkLeft: func() { f.marked <- f.left }, Left: func() { f.left++ },
 	})
-	f.commit(&state.Found{TrustDomain: domain, Region: "us-west", Epoch: 1, Authority: true, Founder: "f", Replica: self, Intermediate: f.ca.Certificate.Raw})
+	f.commit(&state.Found{
+		TrustDomain:  domain,
+		Region:       "us-west",
+		Epoch:        1,
+		Authority:    true,
+		Founder:      "f",
+		Replica:      self,
+		Intermediate: f.ca.Certificate.Raw,
+	})
 	f.commit(&state.RegisterRegion{Region: "eu-central", Founder: "e", Clusters: []string{"eu-1"}})
 	f.importEurope()
 	return f
@@ -107,11 +117,24 @@ func newFixture(t *testing.T) *fixture {
 
 func freshLink() replication.LinkStatus {
 	v := catalog.Version{Epoch: 1, Seq: 1}
-	return replication.LinkStatus{Region: "eu-central", Upstream: "e0", Direct: true, Version: v, Announced: v, LastEvent: time.Now(), Synced: true}
+	return replication.LinkStatus{
+		Region:    "eu-central",
+		Upstream:  "e0",
+		Direct:    true,
+		Version:   v,
+		Announced: v,
+		LastEvent: time.Now(),
+		Synced:    true,
+	}
 }
 
 func goodRenewal(now time.Time) identity.RenewerState {
-	return identity.RenewerState{NotBefore: now.Add(-time.Hour), NotAfter: now.Add(23 * time.Hour), Life: 24 * time.Hour, RenewAt: now.Add(11 * time.Hour)}
+	return identity.RenewerState{
+		NotBefore: now.Add(-time.Hour),
+		NotAfter:  now.Add(23 * time.Hour),
+		Life:      24 * time.Hour,
+		RenewAt:   now.Add(11 * time.Hour),
+	}
 }
 
 func (f *fixture) openNode(self catalog.Replica) {
@@ -143,13 +166,24 @@ func (f *fixture) intermediate(root *identity.Root) *identity.Intermediate {
 // importEurope adds the records of eu-central to the catalog, as its stream would.
 func (f *fixture) importEurope() {
 	r := replicaOf("eu-central", "e0", "eu-1")
-	cluster := catalog.Cluster{Name: "eu-1", HealthOwner: "e0", Prefixes: []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.2.0.0/16"), Zone: "b"}}}
+	cluster := catalog.Cluster{
+		Name:        "eu-1",
+		HealthOwner: "e0",
+		Prefixes:    []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.2.0.0/16"), Zone: "b"}},
+	}
 	checkout := endpointSet("eu-1", "file", "checkout", "10.2.0.1", "10.2.0.2")
 	must.OK(f.t, f.server.Catalog.Reset(catalog.Snapshot{
 		Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: 1},
 		Records: []catalog.Record{{Replica: &r}, {Cluster: &cluster}, {Set: &checkout}},
 	}, time.Now()))
-	f.gossip.members = []gossip.Member{{Region: "eu-central", Name: "e0", State: gossip.MemberAlive, Gossiping: true, RTT: 80 * time.Millisecond, LastEvidence: time.Now()}}
+	f.gossip.members = []gossip.Member{{
+		Region:       "eu-central",
+		Name:         "e0",
+		State:        gossip.MemberAlive,
+		Gossiping:    true,
+		RTT:          80 * time.Millisecond,
+		LastEvidence: time.Now(),
+	}}
 }
 
 // endpointSet is an endpoint set of the service shop/NAME.
@@ -159,7 +193,13 @@ func endpointSet(cluster, source, name string, addresses ...string) catalog.Endp
 		Ports: []catalog.Port{{Name: "http", Protocol: catalog.TCP, Number: 80}}, CreatedAt: time.Unix(1000, 0).UTC(),
 	}
 	for _, a := range addresses {
-		s.Endpoints = append(s.Endpoints, catalog.Endpoint{ID: a, Address: netip.MustParseAddr(a), Zone: "a", Weight: 1, Health: catalog.Healthy})
+		s.Endpoints = append(s.Endpoints, catalog.Endpoint{
+			ID:      a,
+			Address: netip.MustParseAddr(a),
+			Zone:    "a",
+			Weight:  1,
+			Health:  catalog.Healthy,
+		})
 	}
 	return s
 }
@@ -207,7 +247,7 @@ func (f *fixture) commit(cmd state.Command) {
 	must.OK(f.t, err)
 }
 
-// localContext returns the context of a call over the local socket.
+// localContext returns the context of a call by root over the local socket. The audit trail names that caller "uid:0@a".
 func (f *fixture) localContext() context.Context {
 	return peer.NewContext(f.t.Context(), &peer.Peer{AuthInfo: rpc.Peer{Local: &rpc.Local{UID: 0, PID: 7}}})
 }

@@ -24,20 +24,36 @@ func TestChangeWaitsUntilRegionIsFounded(t *testing.T) {
 	}()
 	select {
 	case err := <-changed:
-		t.Fatalf("expected it to wait, found %v", err)
+		t.Fatalf("expected the change to wait for the region, found %v", err)
 	case <-time.After(100 * time.Millisecond):
 	}
-	_, err := f.node.Propose(t.Context(), state.Meta{Actor: "test"}, &state.Found{TrustDomain: domain, Region: "us-west", Epoch: 1, Authority: true, Founder: "f", Replica: self, Intermediate: []byte("certificate")})
+	_, err := f.node.Propose(t.Context(), state.Meta{Actor: "test"}, &state.Found{
+		TrustDomain:  domain,
+		Region:       "us-west",
+		Epoch:        1,
+		Authority:    true,
+		Founder:      "f",
+		Replica:      self,
+		Intermediate: []byte("certificate"),
+	})
 	must.OK(f.t, err)
 	must.OK(f.t, <-changed)
 }
 
+// A change waits for the region to be created only during the first FoundingTime after the start. Here that time is over.
 func TestChangeFailsIfRegionStaysUnfounded(t *testing.T) {
 	f := &fixture{t: t}
 	self := replicaOf("us-west", "a", "west-1")
 	f.openNode(self)
-	f.server = New(Config{Self: self, Catalog: catalog.New("us-west", "us-west"), Raft: f.node, Proposer: f, Started: time.Now().Add(-objectapi.FoundingTime)})
-	if _, err := f.server.store().Note(f.localContext(), "test", "first", ""); err == nil || !strings.Contains(err.Error(), "not founded yet") {
-		t.Errorf("expected to be told at once, found %v", err)
+	f.server = New(Config{
+		Self:     self,
+		Catalog:  catalog.New("us-west", "us-west"),
+		Raft:     f.node,
+		Proposer: f,
+		Started:  time.Now().Add(-objectapi.FoundingTime),
+	})
+	if _, err := f.server.store().Note(f.localContext(), "test", "first", ""); err == nil ||
+		!strings.Contains(err.Error(), "not founded yet") {
+		t.Errorf("expected an error that the region is not founded yet, found %v", err)
 	}
 }

@@ -25,9 +25,14 @@ func TestResolveTellsAClientInTheClusterItsClustersetIP(t *testing.T) {
 	for address, want := range map[string]string{"10.2.9.9": "10.96.0.7", "192.0.2.1": "10.2.0.1", "": "10.2.0.1"} {
 		r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout", ClientAddress: address})
 		must.OK(f.t, err)
-		inside := strings.Contains(strings.Join(r.GetExplanation(), "\n"), "clients in cluster eu-1 with its clusterset IP 10.96.0.7")
-		if got := r.GetDnsAnswers(); len(got) == 0 || got[0] != want || inside != (want == "10.96.0.7") || inside != strings.Contains(r.GetFromReason(), "of this cluster") {
-			t.Errorf("a client at %q is told %v, expected %s", address, r, want)
+		if got := r.GetDnsAnswers(); len(got) == 0 || got[0] != want {
+			t.Errorf("client %q: expected the first answer %s, found %v", address, want, got)
+		}
+		inCluster := address == "10.2.9.9"
+		explainsIP := strings.Contains(strings.Join(r.GetExplanation(), "\n"), "clients in cluster eu-1 with its clusterset IP 10.96.0.7")
+		locatedHere := strings.Contains(r.GetFromReason(), "of this cluster")
+		if explainsIP != inCluster || locatedHere != inCluster {
+			t.Errorf("client %q: expected the texts to mention this cluster only for a client inside it, found %v", address, r)
 		}
 	}
 }
@@ -36,7 +41,7 @@ func TestResolveTellsAClientInTheClusterItsClustersetIP(t *testing.T) {
 func TestResolveAppliesRampOfDNS(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
-	home := catalog.Locality{Region: "eu-central", Zone: "a"}
+	recovering := catalog.Locality{Region: "eu-central", Zone: "a"}
 	shares := func() (home, away uint32, why string) {
 		r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout", From: "eu-central"})
 		must.OK(f.t, err)
@@ -55,8 +60,9 @@ func TestResolveAppliesRampOfDNS(t *testing.T) {
 	if home, away, why := shares(); home != 10_000 || away != 0 {
 		t.Fatalf("at first: expected all of the traffic to stay, found %d and %d, %q", home, away, why)
 	}
-	f.server.Ramp = func(catalog.ServiceName) locality.Factors { return locality.Factors{home: locality.Unit / 10} }
+	f.server.Ramp = func(catalog.ServiceName) locality.Factors { return locality.Factors{recovering: locality.Unit / 10} }
 	if home, away, why := shares(); home == 0 || home > 2_000 || away < 8_000 || !strings.Contains(why, "returning: 10 %") {
-		t.Errorf("while a tenth is let in: found %d and %d, %q", home, away, why)
+		t.Errorf("at 10 %% of its capacity: expected eu-central to keep some traffic, but at most a fifth, found %d and %d, %q", home,
+			away, why)
 	}
 }

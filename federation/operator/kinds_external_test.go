@@ -2,7 +2,8 @@ package operator
 
 import "testing"
 
-// The name that sorts first keeps the host. An empty expectation means no warning.
+// If two external services declare one host, the service whose name sorts first gets it, and apply warns about the loser.
+// Expecting "" means expecting no warning.
 func TestApplyWarnsWhenTwoExternalServicesClaimOneHost(t *testing.T) {
 	f := newFixture(t)
 	declared := func(name, host string) string {

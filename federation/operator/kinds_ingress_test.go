@@ -37,8 +37,11 @@ func expectText(t *testing.T, what, found, want string) {
 	}
 }
 
+// The EdgePolicy "login" protects the route "api" by name. Renaming the route to "a" would leave its requests unprotected, so
+// every step of that warns. Expecting "" means expecting no warning.
 func TestRenamingProtectedRouteWarns(t *testing.T) {
-	f, policy := newFixture(t).withGateways(), edgePolicyOfAPI("clientAddresses: {allow: [10.0.0.0/8]}")
+	f := newFixture(t).withGateways()
+	policy := edgePolicyOfAPI("clientAddresses: {allow: [10.0.0.0/8]}")
 	expectText(t, "the start", f.applyDocuments(cartVersions+publicGateway+routeNamed("api")+policy), "")
 	expectText(t, "a route that comes first", f.applyDocuments(routeNamed("a")),
 		"takes the requests of rule 1 of httproute/shop/api, but edgepolicy/shop/login does not protect it")
@@ -50,12 +53,14 @@ func TestRenamingProtectedRouteWarns(t *testing.T) {
 		t.Errorf("expected a policy without a target, found %+v", got)
 	}
 
+	// There is no warning if the policy is deleted with its route, or if it does not restrict access.
 	f.applyDocuments(routeNamed("api"))
 	expectText(t, "deleting both", f.deleteDocuments(routeNamed("api")+policy), "")
 	f.applyDocuments(routeNamed("api") + edgePolicyOfAPI("compression: {}"))
 	expectText(t, "a policy that restricts nothing", f.deleteDocuments(routeNamed("api")), "")
 }
 
+// Apply warns of a rate limit tier that no client can have, and of a Secret that cannot be read. The first policy is valid.
 func TestApplyExplainsInvalidEdgePolicy(t *testing.T) {
 	f := newFixture(t).withGateways()
 	f.applyDocuments(cartVersions + publicGateway + routeNamed("api"))
@@ -73,6 +78,7 @@ func TestApplyExplainsInvalidEdgePolicy(t *testing.T) {
 	}
 }
 
+// Envoys of two Gateways named "public" report a fault. shop/public must show only the fault from its own namespace.
 func TestGetAndResolveShowTheFaultsOfEnvoys(t *testing.T) {
 	f := newFixture(t).withGateways()
 	f.applyDocuments(publicGateway)
@@ -86,6 +92,7 @@ func TestGetAndResolveShowTheFaultsOfEnvoys(t *testing.T) {
 	expectText(t, "resolve", f.explainURL("https://a.example.com").Warnings, "gateway/shop/public: no files")
 }
 
+// The new route "pages" takes requests from a route that an EdgePolicy protects. A dry run must warn exactly as the apply does.
 func TestDryRunGivesTheWarningsOfGatewaysAndChangesNothing(t *testing.T) {
 	f := newFixture(t).withGateways()
 	start := cartVersions + publicGateway + routeNamed("api") + edgePolicyOfAPI("clientAddresses: {allow: [10.0.0.0/8]}")

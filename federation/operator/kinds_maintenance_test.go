@@ -9,12 +9,16 @@ import (
 )
 
 func maintenanceOf(name, selection string) string {
-	return fmt.Sprintf("---\n{apiVersion: federator.dev/v1alpha1, kind: Maintenance, metadata: {name: %s}, spec: {reason: disk, %s}}\n", name, selection)
+	return fmt.Sprintf("---\n{apiVersion: federator.dev/v1alpha1, kind: Maintenance, metadata: {name: %s}, spec: {reason: disk, %s}}\n",
+		name, selection)
 }
 
 // The service checkout has 10.1.0.1 and 10.2.0.1 here, and 10.2.0.1 and 10.2.0.2 in Europe.
-var checkoutHere = shopObject("StaticService", "checkout", "{ports: [{name: http, port: 80}], endpoints: [{address: 10.1.0.1}, {address: 10.2.0.1}]}")
+var checkoutHere = shopObject("StaticService", "checkout",
+	"{ports: [{name: http, port: 80}], endpoints: [{address: 10.1.0.1}, {address: 10.2.0.1}]}")
 
+// A Maintenance is refused if its endpoint is unknown, or ambiguous (10.2.0.1 is in two clusters). Taking out the last healthy
+// endpoint of a service needs force: 10.1.0.1 is the only one of shop/cart.
 func TestMaintenanceValidation(t *testing.T) {
 	f := newFixture(t)
 	f.applyDocuments(cartVersions + checkoutHere)
@@ -40,16 +44,24 @@ func TestMaintenanceValidation(t *testing.T) {
 	expectText(t, "with force", response.String(), "no healthy endpoint is left of shop/checkout")
 }
 
+// shop/checkout has the endpoints 10.1.0.1 and 10.2.0.1 in this region, and two more in eu-central.
 func TestMaintenanceLifecycle(t *testing.T) {
 	f := newFixture(t).withGateways()
 	f.applyDocuments(checkoutHere)
-	first, again := maintenanceOf("first", "endpoint: 10.1.0.1"), maintenanceOf("again", "endpoint: 10.1.0.1, service: shop/checkout")
+
+	// Two entries select the same endpoint. Neither causes a warning.
+	first := maintenanceOf("first", "endpoint: 10.1.0.1")
+	again := maintenanceOf("again", "endpoint: 10.1.0.1, service: shop/checkout")
 	expectText(t, "one endpoint", f.applyDocuments(first+again), "")
 	expectText(t, "the same file", f.applyDocuments(first+again), "")
-	expectText(t, "the region's last", f.dryRunDocuments(maintenanceOf("m", "endpoint: 10.2.0.1, cluster: west-1")), "another region for shop/checkout")
+
+	// Apply warns of an entry that empties the region, selects nothing yet, or has already ended.
+	expectText(t, "the region's last", f.dryRunDocuments(maintenanceOf("m", "endpoint: 10.2.0.1, cluster: west-1")),
+		"another region for shop/checkout")
 	expectText(t, "a future one", f.dryRunDocuments(maintenanceOf("m", "endpoint: 10.9.9.9, cluster: west-1")), "when one appears")
 	expectText(t, "a past one", f.dryRunDocuments(maintenanceOf("m", "endpoint: 10.2.0.2, until: 2020-01-01T00:00:00Z")), "it ended at 2020")
 
+	// Endpoints, resolve and services all show the maintenance.
 	endpoints, err := f.server.Endpoints(f.localContext(), &pb.EndpointsRequest{Service: "shop/checkout", Region: "us-west"})
 	must.OK(f.t, err)
 	var rows string
@@ -66,9 +78,11 @@ func TestMaintenanceLifecycle(t *testing.T) {
 	must.OK(f.t, err)
 	expectText(t, "services", services.String(), "in_maintenance:1")
 
+	// Apply warns when an update removes the end time.
 	f.applyDocuments(maintenanceOf("m", "endpoint: 10.2.0.2, until: 2200-01-01T00:00:00Z"))
 	expectText(t, "dropping the end", f.dryRunDocuments(maintenanceOf("m", "endpoint: 10.2.0.2")), "no longer ends by itself at 2200")
 
+	// The endpoint returns only when both entries are deleted.
 	expectText(t, "deleting one of two", f.deleteDocuments(first), "stays out of service, because of maintenance/again")
 	expectText(t, "deleting the other", f.deleteDocuments(again), "")
 }

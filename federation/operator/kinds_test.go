@@ -31,7 +31,11 @@ func TestKindsRequireRolesOfTheirRPCs(t *testing.T) {
 		bundle.KindName:            pb.Operator_PutTrustDomain_FullMethodName,
 	}
 	// Each operator is named after its role.
-	access := &rpc.Access{TrustDomain: domain, Region: "us-west", Role: func(name string) (catalog.Role, bool) { return catalog.Role(name), true }}
+	access := &rpc.Access{
+		TrustDomain: domain,
+		Region:      "us-west",
+		Role:        func(name string) (catalog.Role, bool) { return catalog.Role(name), true },
+	}
 	objects := newFixture(t).server.Objects(builtin.Kinds(), access.RequireRole)
 	methods := map[string]func(context.Context, *kindspb.ChangeRequest) (*kindspb.ChangeResponse, error){
 		kindspb.Objects_Apply_FullMethodName: objects.Apply, kindspb.Objects_Delete_FullMethodName: objects.Delete,
@@ -47,14 +51,17 @@ func TestKindsRequireRolesOfTheirRPCs(t *testing.T) {
 				if err == nil {
 					_, err = call(ctx, &kindspb.ChangeRequest{DryRun: true, Objects: []*kindspb.Object{{Kind: kind, Name: "x"}}})
 				}
-				if want := access.Authorise(ctx, own) != nil; (status.Code(err) == codes.PermissionDenied) != want {
-					t.Errorf("%s of a %s by the role %s: expected denied=%t, found %v", method, kind, role, want, err)
+				denied := status.Code(err) == codes.PermissionDenied
+				wantDenied := access.Authorise(ctx, own) != nil
+				if denied != wantDenied {
+					t.Errorf("%s of a %s by the role %s: expected denied=%t, found %v", method, kind, role, wantDenied, err)
 				}
 			}
 		}
 	}
 }
 
+// The command line validates objects before it sends them, but the server must not rely on that.
 func TestAgentValidatesObjectsItself(t *testing.T) {
 	objects := newFixture(t).server.Objects(builtin.Kinds(), func(context.Context, catalog.Role) error { return nil })
 	gate := &kindspb.Object{Kind: kinds.KindDrillGate, Name: "g", Spec: []byte(`{"operators":["a"]}`)}

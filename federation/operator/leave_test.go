@@ -16,25 +16,32 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Removing a compromised replica warns of each secret that it could read. The standby b knew only the gossip key. The voter a of
+// the authority region also knew the region's CA and the root key.
 func TestLeaveCompromisedReportsExposedSecrets(t *testing.T) {
 	f := newFixture(t)
 	f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
 	rotations := 0
-	held := [][]byte{[]byte("one")}
+	gossipKeys := [][]byte{[]byte("one")}
 	f.server.Config.Revoke = func(context.Context, catalog.Replica, string, string) error { return nil }
-	f.server.Config.RotateKeyring = func(context.Context, []string) error { rotations++; return nil }
-	f.server.Config.Keyring = func(context.Context) (uint64, [][]byte, []string) { return 1, held, nil }
+	f.server.Config.RotateKeyring = func(context.Context, []string) error {
+		rotations++
+		return nil
+	}
+	f.server.Config.Keyring = func(context.Context) (uint64, [][]byte, []string) { return 1, gossipKeys, nil }
 	leave := func(name string) string {
 		r, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: name, Force: true, Compromised: true})
 		must.OK(f.t, err)
 		return strings.Join(r.GetWarnings(), "\n")
 	}
-	if warnings := leave("b"); rotations != 1 || !strings.Contains(warnings, "a rotation has started") || strings.Contains(warnings, "certificate authority") {
-		t.Errorf("a standby knew the gossip key only: %d rotations, %s", rotations, warnings)
+	if warnings := leave("b"); rotations != 1 || !strings.Contains(warnings, "a rotation has started") ||
+		strings.Contains(warnings, "certificate authority") {
+		t.Errorf("expected one rotation and no warning about the CA, found %d rotations, %s", rotations, warnings)
 	}
-	held = append(held, []byte("two")) // two keys mean that a rotation is under way, so no second one starts
-	if warnings := leave("a"); rotations != 1 || !strings.Contains(warnings, "rotate again") || !strings.Contains(warnings, "certificate authority of region us-west") || !strings.Contains(warnings, "root key") {
-		t.Errorf("a voter of the authority region knew everything: %d rotations, %s", rotations, warnings)
+	gossipKeys = append(gossipKeys, []byte("two")) // two keys mean that a rotation is under way, so no second one starts
+	if warnings := leave("a"); rotations != 1 || !strings.Contains(warnings, "rotate again") ||
+		!strings.Contains(warnings, "certificate authority of region us-west") || !strings.Contains(warnings, "root key") {
+		t.Errorf("expected no second rotation, and warnings about all three keys, found %d rotations, %s", rotations, warnings)
 	}
 }
 
@@ -66,7 +73,9 @@ func (p *hookedProposer) Propose(ctx context.Context, meta state.Meta, cmd state
 	return result, errors.Join(err, p.then())
 }
 
-// A pod that is killed while it leaves restarts with its volume. Without the mark, it would never join again.
+// MarkLeft records on disk that the replica has left. It must be called once the replica's record is removed, before the wait
+// for the Raft configuration. Otherwise a pod that is killed during that wait restarts with its old volume, and never joins
+// again.
 func TestLeaveMarksReplicaBeforeRaftRemoval(t *testing.T) {
 	f := newFixture(t)
 	for _, name := range []string{"b", "c"} {
@@ -83,26 +92,26 @@ func TestLeaveMarksReplicaBeforeRaftRemoval(t *testing.T) {
 	select {
 	case left := <-f.marked:
 		if left != 0 {
-			t.Error("it was marked only when the wait was over")
+			t.Error("expected MarkLeft to be called before Left")
 		}
 	case <-ended:
-		t.Fatal("it left without a mark")
+		t.Fatal("Leave returned without calling MarkLeft")
 	case <-time.After(30 * time.Second):
-		t.Fatal("no mark")
+		t.Fatal("MarkLeft was not called within 30s")
 	}
 	var registered bool
 	f.node.Read(func(s *state.State) { registered = s.Replica("a") != nil })
 	if registered {
-		t.Error("it was marked before it was removed")
+		t.Error("expected the replica's record to be removed before MarkLeft is called")
 	}
 	stop()
 	if err := <-ended; err != nil || f.left != 1 {
-		t.Errorf("found %v, left %d times", err, f.left)
+		t.Errorf("expected success and one call of Left, found %v, left %d times", err, f.left)
 	}
 }
 
-// The region needs the leaving replica's vote to promote others. If its disk were emptied first, the region would lose its quorum
-// permanently.
+// In each case the region has no quorum without the leaving replica a. Leave must not call MarkLeft yet: a marked replica that
+// restarts never votes again, so the region would lose its quorum permanently.
 func TestLeaveDelaysMarkWhileVoteIsNeeded(t *testing.T) {
 	for name, test := range map[string]struct {
 		voters  []string
@@ -126,7 +135,10 @@ func TestLeaveDelaysMarkWhileVoteIsNeeded(t *testing.T) {
 			f.server.Raft = fixedVoters{f.node, test.voters}
 			ctx, stop := context.WithCancel(f.localContext())
 			defer stop()
-			f.server.Proposer = &hookedProposer{f, func() error { stop(); return nil }} // do not wait for the removal from Raft
+			f.server.Proposer = &hookedProposer{f, func() error {
+				stop()
+				return nil
+			}} // do not wait for the removal from Raft
 			_, err := f.server.Leave(ctx, &pb.LeaveRequest{Force: true})
 			if err != nil || f.left != 1 || len(f.marked) != 0 {
 				t.Errorf("expected one leave without a mark, found %v, left %d times, marked %d times", err, f.left, len(f.marked))
@@ -141,13 +153,17 @@ func TestLeaveRetrySucceedsAfterLostResponse(t *testing.T) {
 	f.server.Raft = fixedVoters{f.node, []string{"b"}}
 	lost := fmt.Errorf("the region did not take the command in time: %w", context.DeadlineExceeded)
 	// The first command is committed, but its caller gets a timeout.
-	f.server.Proposer = &hookedProposer{f, func() (err error) { err, lost = lost, nil; return err }}
+	f.server.Proposer = &hookedProposer{f, func() (err error) {
+		err, lost = lost, nil
+		return err
+	}}
 	if _, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: "a"}); err == nil || f.left != 0 {
 		t.Fatalf("expected the answer to be lost, found %v, left %d times", err, f.left)
 	}
 	r, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: "a"})
 	if err != nil || f.left != 1 || len(f.marked) != 1 || strings.Join(r.GetVoters(), " ") != "b" {
-		t.Errorf("found %v, %v, left %d times, marked %d times", r, err, f.left, len(f.marked))
+		t.Errorf("expected the retry to leave and mark once, with b as the voter, found %v, %v, left %d times, marked %d times", r, err,
+			f.left, len(f.marked))
 	}
 }
 
@@ -155,12 +171,12 @@ func TestLeaveRetrySucceedsAfterLostResponse(t *testing.T) {
 func TestLeaveDistinguishesMissingRecordFromRemoval(t *testing.T) {
 	f := newFixture(t)
 	f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
-	f.commit(&state.RemoveReplica{Name: "a"})
+	f.commit(&state.RemoveReplica{Name: "a"}) // the state now lacks this replica, which never asked to leave
 	for _, request := range []*pb.LeaveRequest{{}, {Name: "a", Force: true}} {
 		_, err := f.server.Leave(f.localContext(), request)
 		expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 	}
 	if f.left != 0 || len(f.marked) != 0 {
-		t.Errorf("left %d times, marked %d times", f.left, len(f.marked))
+		t.Errorf("expected no call of Left or MarkLeft, found %d and %d", f.left, len(f.marked))
 	}
 }

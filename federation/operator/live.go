@@ -12,16 +12,15 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// BriefStatus is the part of [Server.Status] that is cheap enough to compute several times a
-// second. The caller passes all services, so that they need not be sorted again. Do not rely on
-// the counts of regions and clusters.
+// BriefStatus is the part of [Server.Status] that the web page polls several times a second. The caller passes all services, so
+// that they need not be sorted again. The counts of services and endpoints per region and cluster may be zero.
 func (s *Server) BriefStatus(services []*catalog.Service) *pb.StatusResponse {
 	evacuations := &evacuation.Snapshot{Scoped: s.Catalog.ScopedEvacuations()}
 	v := s.briefSnapshot(services, &issuer.Snapshot{Renewal: s.Renewal()}, evacuations, &drillrun.Snapshot{Drills: s.Catalog.Drills()})
 	if len(v.Conditions.Evacuations) > 0 {
 		v.Objects = s.Catalog.Objects()
 	}
-	// The note on an unreachable region depends on its endpoints.
+	// Counting is expensive, and is needed only for the note that says how many endpoints of an unreachable region answer.
 	if slices.ContainsFunc(v.Regions, func(r *diagnose.RegionView) bool { return r.Reach != catalog.Reachable }) {
 		v.CountServices()
 	}

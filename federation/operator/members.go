@@ -18,8 +18,8 @@ func (s *Server) Members(_ context.Context, r *pb.MembersRequest) (*pb.MembersRe
 	matching := slices.DeleteFunc(s.observer().Members(s.Raft.Stats()), func(m diagnose.MemberView) bool {
 		return r.GetRegion() != "" && m.Replica.Region != r.GetRegion()
 	})
-	part, next, err := objectapi.Page(r.GetPage(), matching, func(m diagnose.MemberView) string { return m.Replica.Region + "/" + m.Replica.Name },
-		func(m diagnose.MemberView) *pb.Member { return m.Proto() })
+	pageKey := func(m diagnose.MemberView) string { return m.Replica.Region + "/" + m.Replica.Name }
+	part, next, err := objectapi.Page(r.GetPage(), matching, pageKey, func(m diagnose.MemberView) *pb.Member { return m.Proto() })
 	return &pb.MembersResponse{Members: part, NextPage: next}, err
 }
 

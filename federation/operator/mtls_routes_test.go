@@ -9,8 +9,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// fixtureWithCanary routes a part of shop/cart to shop/cart-v2, which has the given identities.
-func fixtureWithCanary(t *testing.T, identities string) *fixture {
+// newCanaryFixture routes a part of shop/cart to shop/cart-v2, which has the given identities.
+func newCanaryFixture(t *testing.T, identities string) *fixture {
 	f := newFixture(t)
 	f.applyDocuments(shopObject("StaticService", "cart", "{identities: [shop/cart], ports: [{port: 80}], endpoints: [{address: 10.1.0.1}]}") +
 		shopObject("StaticService", "cart-v2", "{identities: "+identities+", ports: [{port: 80}], endpoints: [{address: 10.1.0.2}]}") +
@@ -18,8 +18,10 @@ func fixtureWithCanary(t *testing.T, identities string) *fixture {
 	return f
 }
 
+// Requiring mTLS normally needs force if another service has the same identity and port. A canary that the service routes to is
+// exempt.
 func TestMTLSNeedsNoForceForACanaryWithTheParentsIdentity(t *testing.T) {
-	f := fixtureWithCanary(t, "[shop/cart]")
+	f := newCanaryFixture(t, "[shop/cart]")
 	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}))
 	if p := f.problems()["mtls-shared-servers"]; p != nil {
 		t.Errorf("check reports the canary as another service: %v", p)
@@ -29,7 +31,9 @@ func TestMTLSNeedsNoForceForACanaryWithTheParentsIdentity(t *testing.T) {
 
 func TestMTLSIsRefusedIfItWouldBreakARoute(t *testing.T) {
 	// The canary has no identity, so it cannot serve the mTLS calls that are routed to it.
-	expectRefusal(t, fixtureWithCanary(t, "[]").requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}), codes.FailedPrecondition, "NOT_OFFERED")
+	expectRefusal(t, newCanaryFixture(t, "[]").requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}), codes.FailedPrecondition,
+		"NOT_OFFERED")
 	// The canary would reject the plaintext calls that shop/cart routes to it.
-	expectRefusal(t, fixtureWithCanary(t, "[shop/v2]").requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart-v2"}), codes.FailedPrecondition, "SHARED_SERVERS")
+	expectRefusal(t, newCanaryFixture(t, "[shop/v2]").requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart-v2"}),
+		codes.FailedPrecondition, "SHARED_SERVERS")
 }

@@ -14,7 +14,8 @@ import (
 
 const payService = "{name: shop/pay, identities: [shop/app], ports: [{name: api, port: 9000}], endpoints: [{address: 10.1.0.1}]}"
 
-func payAnd(cart string) string {
+// payAndCart returns a services file with payService, and with a service shop/cart that has the given fields.
+func payAndCart(cart string) string {
 	return fmt.Sprintf("services: [%s, {name: shop/cart, %s}]", payService, cart)
 }
 
@@ -24,33 +25,44 @@ func (f *fixture) requireMTLS(r *pb.RequireMTLSRequest) error {
 }
 
 // Servers enforce mTLS by port, not by service. If shop/cart shares a server port with shop/pay, its plaintext clients would fail.
-// names is what the refusal must mention, or empty if there is none.
+// wantInError is what the refusal must mention, or empty if there is none.
 func TestMTLSIsRefusedIfItWouldBreakAnotherService(t *testing.T) {
-	for name, c := range map[string]struct{ cart, names string }{
-		"the same identity and port": {"identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]", "sa/app and port 9000"},
-		"the same target port":       {"identities: [shop/app], ports: [{name: a, port: 80}], endpoints: [{address: 10.1.0.2, ports: {a: 9000}}]", "port 80 of shop/cart"},
-		"no endpoints yet":           {"identities: [shop/app], ports: [{port: 9000}]", "port 9000 of shop/cart"},
-		"the same endpoint":          {"ports: [{port: 9000}], endpoints: [{address: 10.1.0.1}]", "address 10.1.0.1:9000"},
-		"another identity":           {"identities: [shop/cart], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]", ""},
-		"another target port":        {"identities: [shop/app], ports: [{name: a, port: 9000}], endpoints: [{address: 10.1.0.1, ports: {a: 9001}}]", ""},
-		"another protocol":           {"identities: [shop/app], ports: [{port: 9000, protocol: UDP}], endpoints: [{address: 10.1.0.1}]", ""},
+	for name, c := range map[string]struct{ cart, wantInError string }{
+		"the same identity and port": {
+			"identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]",
+			"sa/app and port 9000",
+		},
+		"the same target port": {
+			"identities: [shop/app], ports: [{name: a, port: 80}], endpoints: [{address: 10.1.0.2, ports: {a: 9000}}]",
+			"port 80 of shop/cart",
+		},
+		"no endpoints yet":  {"identities: [shop/app], ports: [{port: 9000}]", "port 9000 of shop/cart"},
+		"the same endpoint": {"ports: [{port: 9000}], endpoints: [{address: 10.1.0.1}]", "address 10.1.0.1:9000"},
+		"another identity":  {"identities: [shop/cart], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]", ""},
+		"another target port": {
+			"identities: [shop/app], ports: [{name: a, port: 9000}], endpoints: [{address: 10.1.0.1, ports: {a: 9001}}]",
+			"",
+		},
+		"another protocol": {"identities: [shop/app], ports: [{port: 9000, protocol: UDP}], endpoints: [{address: 10.1.0.1}]", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
-			f.apply(payAnd(c.cart))
+			f.apply(payAndCart(c.cart))
 			err := f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay"})
-			if c.names == "" {
+			if c.wantInError == "" {
 				must.OK(f.t, err)
 				return
 			}
 			expectRefusal(t, err, codes.FailedPrecondition, "SHARED_SERVERS")
-			if !strings.Contains(err.Error(), c.names) || !strings.Contains(err.Error(), "shop/cart") {
-				t.Errorf("expected the error to name shop/cart and %q, found %v", c.names, err)
+			if !strings.Contains(err.Error(), c.wantInError) || !strings.Contains(err.Error(), "shop/cart") {
+				t.Errorf("expected the error to name shop/cart and %q, found %v", c.wantInError, err)
 			}
 		})
 	}
 }
 
+// Both service ports lead to the server's port 8080, so mTLS on one would break the plaintext clients of the other, unless they
+// are redirected.
 func TestMTLSIsRefusedIfAPlaintextPortHasTheSameTargetPort(t *testing.T) {
 	f := newFixture(t)
 	f.apply("services: [{name: shop/pay, identities: [shop/app], ports: [{name: old, port: 80}, {name: tls, port: 443}], endpoints: [{address: 10.1.0.1, ports: {old: 8080, tls: 8080}}]}]")
@@ -60,37 +72,44 @@ func TestMTLSIsRefusedIfAPlaintextPortHasTheSameTargetPort(t *testing.T) {
 	must.OK(f.t, f.requireMTLS(request))
 }
 
+// shop/cart appears with the same identity and port as shop/pay, so its servers enforce the mTLS policy of shop/pay. That is an
+// error while the clients of shop/cart use plaintext, and a warning if only the allowed callers differ.
 func TestCheckReportsAServiceThatSharesServersWithAnMTLSPolicy(t *testing.T) {
 	f := newFixture(t)
-	reports := func(severity string) {
+	expectSeverity := func(severity string) { // "" expects no problem
 		t.Helper()
 		p := f.problems()["mtls-shared-servers"]
-		if p.GetSeverity() != severity || p != nil && !(strings.Contains(p.GetSubject(), "shop/cart") && strings.Contains(p.GetFound(), "shop/pay")) {
+		namesBoth := strings.Contains(p.GetSubject(), "shop/cart") && strings.Contains(p.GetFound(), "shop/pay")
+		if p.GetSeverity() != severity || p != nil && !namesBoth {
 			t.Fatalf("expected a problem of severity %q about shop/cart, found %v", severity, p)
 		}
 	}
 	const cart = "identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]"
-	both, one := []string{"shop/a", "shop/b"}, []string{"shop/a"}
+	callersAB, callerA := []string{"shop/a", "shop/b"}, []string{"shop/a"}
 	f.apply("services: [" + payService + "]")
 	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: []string{"shop/*"}}))
-	reports("")
+	expectSeverity("")
 	f.apply("services: [{name: shop/cart, " + cart + "}]") // the policy outlives its service
-	reports("error")
-	f.apply(payAnd(cart))
-	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: both})) // the plaintext clients of shop/cart lose nothing more
-	reports("error")
+	expectSeverity("error")
+	f.apply(payAndCart(cart))
+	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: callersAB})) // the plaintext clients of shop/cart lose nothing more
+	expectSeverity("error")
 
-	expectRefusal(t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Callers: one}), codes.FailedPrecondition, "SHARED_SERVERS")
-	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Callers: both}))
-	reports("")
-	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: one, Force: true}))
-	reports("warning")
+	// shop/cart may require mTLS too, but only without locking out a caller of shop/pay. That ends the problem.
+	expectRefusal(t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Callers: callerA}), codes.FailedPrecondition,
+		"SHARED_SERVERS")
+	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Callers: callersAB}))
+	expectSeverity("")
+
+	// Forcing fewer callers on shop/pay locks shop/b out of shop/cart.
+	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: callerA, Force: true}))
+	expectSeverity("warning")
 }
 
 // The first service needs force, because it breaks the plaintext clients of the second. The second then breaks nothing more.
 func TestServicesThatShareServersMoveToMTLSWithForce(t *testing.T) {
 	f := newFixture(t)
-	f.apply(payAnd("identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]"))
+	f.apply(payAndCart("identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]"))
 	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Force: true}))
 	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}))
 }
@@ -113,13 +132,14 @@ func TestMTLSUpdateIsRefusedIfOtherCallersLoseAccess(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
+			const withForce, withoutForce = true, false
 			require := func(service, callers string, force bool) error {
 				return f.requireMTLS(&pb.RequireMTLSRequest{Service: service, Callers: strings.Fields(callers), Force: force})
 			}
-			f.apply(payAnd("identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]"))
-			must.OK(f.t, require("shop/pay", c.pay, true))
-			must.OK(f.t, require("shop/cart", c.cart, true))
-			err := require("shop/pay", c.next, false)
+			f.apply(payAndCart("identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]"))
+			must.OK(f.t, require("shop/pay", c.pay, withForce))
+			must.OK(f.t, require("shop/cart", c.cart, withForce))
+			err := require("shop/pay", c.next, withoutForce)
 			if !c.refused {
 				must.OK(f.t, err)
 				return
@@ -128,8 +148,8 @@ func TestMTLSUpdateIsRefusedIfOtherCallersLoseAccess(t *testing.T) {
 			if !strings.Contains(err.Error(), "shop/cart") || !strings.Contains(err.Error(), "--force") {
 				t.Errorf("expected the error to name shop/cart and --force, found %v", err)
 			}
-			must.OK(f.t, require("shop/pay", c.next, true))
-			must.OK(f.t, require("shop/cart", c.next, false))
+			must.OK(f.t, require("shop/pay", c.next, withForce))
+			must.OK(f.t, require("shop/cart", c.next, withoutForce))
 		})
 	}
 }

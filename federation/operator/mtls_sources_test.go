@@ -19,6 +19,7 @@ func TestClustersMTLSRequirementIsLiftedOnlyAfterItsObjectIsDeleted(t *testing.T
 	f.apply(cartWithIdentities("shop/cart"))
 	_, err := f.server.store().Propose(f.localContext(), &state.RaiseProtocol{Protocol: catalog.TrafficProtocol})
 	must.OK(f.t, err)
+	const objectExists, objectDeleted = false, true
 	fromCluster := func(removed bool) {
 		stored := traffic.FromCluster[access.StoredMTLS]{Spec: access.StoredMTLS{Required: true, Ports: []uint16{80}, Removed: removed}}
 		_, err := f.server.store().Write(f.localContext(), catalog.ObjectKey{Kind: catalog.KindClusterMTLS, Name: "west-1/shop/cart"}, stored)
@@ -30,18 +31,24 @@ func TestClustersMTLSRequirementIsLiftedOnlyAfterItsObjectIsDeleted(t *testing.T
 		return r.GetPolicies()
 	}
 	request := &pb.DeleteMTLSRequest{Service: "shop/cart"}
-	fromCluster(false)
+
+	// The cluster requires mTLS on port 80, and an admin on port 443.
+	fromCluster(objectExists)
 	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Ports: []string{"tls"}}))
-	if got := listed(); len(got) != 1 || !slices.Equal(got[0].GetPorts(), []uint32{80, 443}) || len(got[0].GetClusters()) != 1 || got[0].GetMeta() == nil {
+	if got := listed(); len(got) != 1 || !slices.Equal(got[0].GetPorts(), []uint32{80, 443}) || len(got[0].GetClusters()) != 1 ||
+		got[0].GetMeta() == nil {
 		t.Errorf("got %v, want both sources and their ports", got)
 	}
+
+	// The first deletion removes only the admin's policy. The second has nothing that it may remove.
 	if r, err := f.server.DeleteMTLS(f.localContext(), request); err != nil || !slices.Equal(r.GetRequiredBy(), []string{"west-1"}) {
 		t.Errorf("got %v and %v, want the cluster that still requires mTLS", r, err)
 	}
 	_, err = f.server.DeleteMTLS(f.localContext(), request)
 	expectRefusal(t, err, codes.FailedPrecondition, "REQUIRED_BY_CLUSTER")
 
-	fromCluster(true)
+	// After the Kubernetes object is deleted, its requirement stays until the admin lifts it.
+	fromCluster(objectDeleted)
 	if got := listed(); len(got) != 1 || !got[0].GetClusters()[0].GetRemoved() {
 		t.Errorf("got %v, want the requirement of the deleted object", got)
 	}

@@ -15,7 +15,8 @@ import (
 )
 
 func cartWithIdentities(identities string) string {
-	return "services: [{name: shop/cart, identities: [" + identities + "], ports: [{name: old, port: 80}, {name: tls, port: 443}], endpoints: [{address: 10.1.0.1, ports: {tls: 8443}}]}]"
+	return "services: [{name: shop/cart, identities: [" + identities +
+		"], ports: [{name: old, port: 80}, {name: tls, port: 443}], endpoints: [{address: 10.1.0.1, ports: {tls: 8443}}]}]"
 }
 
 func TestMTLSRequireAndDelete(t *testing.T) {
@@ -26,26 +27,36 @@ func TestMTLSRequireAndDelete(t *testing.T) {
 		return err
 	}
 	tls := []string{"tls"}
-	moved := map[string]string{"old": "443"} // redirects the plaintext port
-	few := []string{"shop/*"}                // restricts the callers
+	oldToTLS := map[string]string{"old": "443"} // redirects the plaintext port
+	shopOnly := []string{"shop/*"}              // restricts the callers
+
+	// The servers need an identity in this trust domain.
 	f.apply(cartWithIdentities("spiffe://other.example/ns/shop/sa/cart"))
 	expectRefusal(t, require(&pb.RequireMTLSRequest{}), codes.FailedPrecondition, "NOT_OFFERED")
+
+	// Invalid ports, redirects and callers are refused.
 	f.apply(cartWithIdentities("shop/cart"))
 	for _, r := range []*pb.RequireMTLSRequest{
-		{Ports: []string{"8443"}}, {Redirect: moved}, {Ports: tls, Redirect: map[string]string{"tls": "old"}},
-		{Callers: []string{"*"}}, {Callers: []string{"shop/a*"}}, {Callers: []string{""}}, {Callers: []string{"spiffe://other.example/ns/a/sa/b"}},
+		{Ports: []string{"8443"}}, {Redirect: oldToTLS}, {Ports: tls, Redirect: map[string]string{"tls": "old"}},
+		{Callers: []string{"*"}}, {Callers: []string{"shop/a*"}}, {Callers: []string{""}},
+		{Callers: []string{"spiffe://other.example/ns/a/sa/b"}},
 	} {
 		expectRefusal(t, require(r), codes.InvalidArgument, "INVALID")
 	}
-	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: tls, Redirect: moved, Callers: few}))
+	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: tls, Redirect: oldToTLS, Callers: shopOnly}))
 	// Each request drops a restriction: the callers, the redirect, or the port.
-	for _, r := range []*pb.RequireMTLSRequest{{Ports: tls, Redirect: moved}, {Ports: tls, Callers: few}, {Ports: []string{"old"}, Callers: few}} {
+	for _, r := range []*pb.RequireMTLSRequest{
+		{Ports: tls, Redirect: oldToTLS},
+		{Ports: tls, Callers: shopOnly},
+		{Ports: []string{"old"}, Callers: shopOnly},
+	} {
 		expectRefusal(t, require(r), codes.FailedPrecondition, "LOOSENS")
 	}
 	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: tls, Loosen: true}))
 
+	// The service loses its identities. The policy stays, and xDS clients get no endpoints for its mTLS port.
 	f.apply(cartWithIdentities(""))
-	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: tls, Callers: few}))
+	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: tls, Callers: shopOnly}))
 	if s := f.server.Catalog.Conditions().MTLS["shop/cart"].Servers; len(s.Identities) != 1 || !slices.Equal(s.Ports, []uint16{8443}) {
 		t.Errorf("expected the policy to remember its servers, found %v", s)
 	}
@@ -54,11 +65,14 @@ func TestMTLSRequireAndDelete(t *testing.T) {
 	if f.problems()["mtls-not-offered"] == nil || !strings.Contains(strings.Join(resolved.GetRemarks(), "\n"), "not sent to cluster west-1") {
 		t.Errorf("expected check and resolve to name the cluster, found %v and %v", f.problemCodes(), resolved.GetRemarks())
 	}
-	for port, positions := range map[string]int{"old": 1, "tls": 0} {
-		if r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/cart", Port: port}); err != nil || len(r.GetPriorities()) != positions {
-			t.Errorf("port %s: expected %d places for xDS clients, found %v, %v", port, positions, r, err)
+	for port, wantPriorities := range map[string]int{"old": 1, "tls": 0} {
+		if r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/cart", Port: port}); err != nil ||
+			len(r.GetPriorities()) != wantPriorities {
+			t.Errorf("port %s: expected %d priorities for xDS clients, found %v, %v", port, wantPriorities, r, err)
 		}
 	}
+
+	// Deleting the policy turns mTLS off.
 	_, err = f.server.DeleteMTLS(f.localContext(), &pb.DeleteMTLSRequest{Service: "shop/cart"})
 	must.OK(f.t, err)
 	if left := f.server.Catalog.Conditions().MTLS; len(left) > 0 {
@@ -76,16 +90,20 @@ func TestSignSVIDAcceptsOnlyWorkloadsWithoutHostNames(t *testing.T) {
 		_, err = f.server.SignSVID(f.localContext(), &pb.SignSVIDRequest{Csr: csr, Ttl: durationpb.New(ttl)})
 		return err
 	}
+	const defaultTTL = 0
 	td := f.server.TrustDomain
 	id := identity.WorkloadID(td, "shop", "cart")
 	for _, err := range []error{
-		sign(identity.OperatorID(td, "eve"), 0), sign(identity.ReplicaID(td, "us-west", "a"), 0), sign(identity.WorkloadID("other.example", "shop", "cart"), 0),
-		sign(id, 0, "xds.clusterset.local"), sign(id, 25*time.Hour),
+		sign(identity.OperatorID(td, "eve"), defaultTTL),
+		sign(identity.ReplicaID(td, "us-west", "a"), defaultTTL),
+		sign(identity.WorkloadID("other.example", "shop", "cart"), defaultTTL),
+		sign(id, defaultTTL, "xds.clusterset.local"),
+		sign(id, 25*time.Hour), // longer than a day
 	} {
 		expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 	}
-	must.OK(f.t, sign(id, 0))
-	if lines := audited(t, f, "sign-svid"); len(lines) != 1 {
+	must.OK(f.t, sign(id, defaultTTL))
+	if lines := auditedAs(t, f, "sign-svid"); len(lines) != 1 {
 		t.Errorf("expected one line in the audit trail, found %v", lines)
 	}
 }

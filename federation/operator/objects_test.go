@@ -14,8 +14,8 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-// A write must win over a deletion that the operator has seen, even if the region has not adopted that deletion or its clock is
-// behind.
+// eu-central deletes a policy, and an operator then writes it again here. That write must win in both regions, even if this
+// region has not yet adopted the deletion (copied it into its Raft state), or its clock is behind.
 func TestWriteSupersedesRemoteDeletion(t *testing.T) {
 	tests := []struct {
 		name  string
@@ -33,7 +33,10 @@ func TestWriteSupersedesRemoteDeletion(t *testing.T) {
 			f := newFixture(t)
 			europe := newEurope(f)
 			if tt.held {
-				_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "default", Spec: []byte(`{"regionOrder":["us-west"]}`)})
+				_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{
+					Name: "default",
+					Spec: []byte(`{"regionOrder":["us-west"]}`),
+				})
 				must.OK(f.t, err)
 				europe.adopt(f.storedObject(europe.policy))
 			} else {
@@ -42,12 +45,18 @@ func TestWriteSupersedesRemoteDeletion(t *testing.T) {
 			europe.commit(time.Now().Add(tt.ahead), &state.PutObject{ObjectKey: europe.policy, Deleted: true})
 			europe.publish()
 			if _, err := f.server.GetPolicy(f.localContext(), &pb.GetPolicyRequest{Name: "default"}); err == nil {
-				t.Fatal("the deletion is not seen")
+				t.Fatal("expected the deletion in eu-central to hide the policy here")
 			}
-			r, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "default", Spec: []byte(`{"regionOrder":["eu-central"]}`)})
+			r, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{
+				Name: "default",
+				Spec: []byte(`{"regionOrder":["eu-central"]}`),
+			})
 			must.OK(f.t, err)
 			europe.adopt(f.storedObject(europe.policy))
-			for region, held := range map[string]*catalog.Object{"us-west": f.storedObject(europe.policy), "eu-central": europe.state.Object(europe.policy)} {
+			for region, held := range map[string]*catalog.Object{
+				"us-west":    f.storedObject(europe.policy),
+				"eu-central": europe.state.Object(europe.policy),
+			} {
 				// The creation is generation 1, the deletion 2, and this write 3.
 				if held == nil || held.Deleted || held.Version.Generation != 3 || string(held.Spec) != string(r.GetPolicy().GetSpec()) {
 					t.Errorf("expected %s to hold the write, in generation 3, found %v", region, held)
@@ -60,11 +69,15 @@ func TestWriteSupersedesRemoteDeletion(t *testing.T) {
 	}
 }
 
-// A version that is dated more than MaxClockSkew (5 minutes) ahead cannot be adopted, so no local write can follow it.
+// eu-central has written a policy with a clock that is more than MaxClockSkew (5 minutes) ahead. This region cannot accept that
+// version, and so cannot write a successor to it.
 func TestWriteIsRefusedBehindUnadoptableVersion(t *testing.T) {
 	f := newFixture(t)
 	europe := newEurope(f)
-	europe.commit(time.Now().Add(state.MaxClockSkew+time.Minute), &state.PutObject{ObjectKey: europe.policy, Spec: []byte(`{"regionOrder":["eu-central"]}`)})
+	europe.commit(time.Now().Add(state.MaxClockSkew+time.Minute), &state.PutObject{
+		ObjectKey: europe.policy,
+		Spec:      []byte(`{"regionOrder":["eu-central"]}`),
+	})
 	europe.publish()
 	_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "default", Spec: []byte(`{"regionOrder":["us-west"]}`)})
 	expectRefusal(t, err, codes.FailedPrecondition, "CLOCK")
@@ -83,7 +96,13 @@ type europe struct {
 
 func newEurope(f *fixture) *europe {
 	e := &europe{local: f, state: state.NewState(), seq: 1, policy: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy}}
-	e.commit(time.Now(), &state.Found{TrustDomain: domain, Region: "eu-central", Epoch: 1, Founder: "e", Replica: replicaOf("eu-central", "e0", "eu-1")})
+	e.commit(time.Now(), &state.Found{
+		TrustDomain: domain,
+		Region:      "eu-central",
+		Epoch:       1,
+		Founder:     "e",
+		Replica:     replicaOf("eu-central", "e0", "eu-1"),
+	})
 	return e
 }
 
@@ -124,6 +143,7 @@ func TestConsistentReadCatchesUp(t *testing.T) {
 	europe := newEurope(f)
 	europe.commit(time.Now(), &state.PutObject{ObjectKey: europe.policy, Spec: []byte(`{}`)})
 	europe.publish()
+	const consistently, fromCatalog = true, false
 	read := func(consistent bool) (listed int, get error) {
 		t.Helper()
 		list, err := f.server.ListPolicies(f.localContext(), &pb.ListPoliciesRequest{Consistent: consistent})
@@ -131,15 +151,15 @@ func TestConsistentReadCatchesUp(t *testing.T) {
 		_, get = f.server.GetPolicy(f.localContext(), &pb.GetPolicyRequest{Name: "default", Consistent: consistent})
 		return len(list.GetPolicies()), get
 	}
-	if n, err := read(false); n != 1 || err != nil || f.caughtUp != 0 {
-		t.Errorf("expected what is known of other regions, found %d, %v, %d", n, err, f.caughtUp)
+	if n, err := read(fromCatalog); n != 1 || err != nil || f.caughtUp != 0 {
+		t.Errorf("expected the policy without catching up, found %d policies, %v, %d catch-ups", n, err, f.caughtUp)
 	}
-	if n, err := read(true); n != 0 || rpc.Reason(err) != "NOT_FOUND" || f.caughtUp != 2 {
-		t.Errorf("expected what the region has agreed on, found %d, %v, %d", n, err, f.caughtUp)
+	if n, err := read(consistently); n != 0 || rpc.Reason(err) != "NOT_FOUND" || f.caughtUp != 2 {
+		t.Errorf("expected no policy after two catch-ups, found %d policies, %v, %d catch-ups", n, err, f.caughtUp)
 	}
 	f.commit(&state.MergeObjects{Objects: []catalog.Object{*europe.state.Object(europe.policy)}})
-	if n, err := read(true); n != 1 || err != nil {
-		t.Errorf("expected what was adopted, found %d, %v", n, err)
+	if n, err := read(consistently); n != 1 || err != nil {
+		t.Errorf("expected the policy once it is in the Raft state, found %d, %v", n, err)
 	}
 	f.cannotCatchUp = state.FromCode("no-quorum", "none leads")
 	_, err := f.server.ListPolicies(f.localContext(), &pb.ListPoliciesRequest{Consistent: true})
@@ -151,27 +171,32 @@ func TestConsistentReadCatchesUp(t *testing.T) {
 // The responses "unchanged" and "not found" are acknowledgements too, so a lagging replica must catch up before it gives them.
 func TestNoOpResponseCatchesUpFirst(t *testing.T) {
 	f := newFixture(t)
+	const dryRun, write = true, false
 	apply := func(dry bool) (*pb.ApplyPolicyResponse, error) {
-		return f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "default", Spec: []byte(`{"regionOrder":["us-west"]}`), DryRun: dry})
+		return f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{
+			Name:   "default",
+			Spec:   []byte(`{"regionOrder":["us-west"]}`),
+			DryRun: dry,
+		})
 	}
 	_, err := f.server.DeletePolicy(f.localContext(), &pb.DeletePolicyRequest{Name: "default"})
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 	if f.caughtUp != 1 {
-		t.Errorf("expected the region to be asked whether there is none, found %d times", f.caughtUp)
+		t.Errorf("expected one catch-up before NOT_FOUND, found %d", f.caughtUp)
 	}
-	if r, err := apply(false); err != nil || r.GetAction() != "created" || f.caughtUp != 1 {
-		t.Fatalf("%v, %v", r, err)
+	if r, err := apply(write); err != nil || r.GetAction() != "created" || f.caughtUp != 1 {
+		t.Fatalf("expected a creation without another catch-up, found %v, %v", r, err)
 	}
-	if r, err := apply(true); err != nil || r.GetAction() != "unchanged" || f.caughtUp != 1 {
-		t.Errorf("a dry run needs no region: %v, %v", r, err)
+	if r, err := apply(dryRun); err != nil || r.GetAction() != "unchanged" || f.caughtUp != 1 {
+		t.Errorf("expected an unchanged dry run without a catch-up, found %v, %v", r, err)
 	}
-	if r, err := apply(false); err != nil || r.GetAction() != "unchanged" || f.caughtUp != 2 {
-		t.Errorf("expected it to be confirmed, found %v, %v, %d", r, err, f.caughtUp)
+	if r, err := apply(write); err != nil || r.GetAction() != "unchanged" || f.caughtUp != 2 {
+		t.Errorf("expected an unchanged policy after a second catch-up, found %v, %v, %d", r, err, f.caughtUp)
 	}
 	// The response must reflect changes that arrive while the replica catches up.
 	key := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy}
 	f.appliedAtCatchUp = &state.PutObject{ObjectKey: key, Spec: []byte(`{"regionOrder":["eu-central"]}`)}
-	if r, err := apply(false); err != nil || r.GetAction() != "changed" || r.GetPolicy().GetMeta().GetGeneration() != 3 {
+	if r, err := apply(write); err != nil || r.GetAction() != "changed" || r.GetPolicy().GetMeta().GetGeneration() != 3 {
 		t.Errorf("expected it to be written again, found %v, %v", r, err)
 	}
 	f.commit(&state.PutObject{ObjectKey: key, Deleted: true})

@@ -53,7 +53,12 @@ func (f *fixture) importMany(services, endpoints int) (names []string) {
 		one.Service.Namespace = strings.Repeat("n", 50)
 		for e := range endpoints {
 			address := netip.AddrFrom4([4]byte{10, byte(e >> 16), byte(e >> 8), byte(e)})
-			one.Endpoints = append(one.Endpoints, catalog.Endpoint{ID: fmt.Sprintf("%06d-%s", e, strings.Repeat("x", 100)), Address: address, Weight: 1, Health: catalog.Healthy})
+			one.Endpoints = append(one.Endpoints, catalog.Endpoint{
+				ID:      fmt.Sprintf("%06d-%s", e, strings.Repeat("x", 100)),
+				Address: address,
+				Weight:  1,
+				Health:  catalog.Healthy,
+			})
 		}
 		names = append(names, one.Service.String())
 		snapshot.Records = append(snapshot.Records, catalog.Record{Set: &one})
@@ -62,6 +67,7 @@ func (f *fixture) importMany(services, endpoints int) (names []string) {
 	return names
 }
 
+// 20,000 services with long names do not fit into one gRPC message. In pages, all of them arrive in order.
 func TestPagingOfServicesBeyondMessageSize(t *testing.T) {
 	f := newFixture(t)
 	names := f.importMany(20_000, 1)
@@ -69,20 +75,21 @@ func TestPagingOfServicesBeyondMessageSize(t *testing.T) {
 	// A client from before paging requests the whole list at once.
 	_, err := agent.Services(t.Context(), &pb.ServicesRequest{})
 	if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "supports paging") {
-		t.Errorf("expected to be told what to do, found %v", err)
+		t.Errorf("expected ResourceExhausted with the advice to use paging, found %v", err)
 	}
 	var found []string
 	parts := 0
-	must.OK(f.t, pages.Each(t.Context(), &pb.ServicesRequest{Page: &pb.Page{}}, agent.Services, func(part *pb.ServicesResponse, _ bool) error {
-		parts++
-		if proto.Size(part) > objectapi.MaxPageBytes+64<<10 {
-			t.Errorf("part %d has %d bytes", parts, proto.Size(part))
-		}
-		for _, s := range part.GetServices() {
-			found = append(found, s.GetName())
-		}
-		return nil
-	}))
+	must.OK(f.t, pages.Each(t.Context(), &pb.ServicesRequest{Page: &pb.Page{}}, agent.Services,
+		func(part *pb.ServicesResponse, _ bool) error {
+			parts++
+			if proto.Size(part) > objectapi.MaxPageBytes+64<<10 { // with a margin for the framing
+				t.Errorf("page %d has %d bytes, expected about MaxPageBytes at most", parts, proto.Size(part))
+			}
+			for _, s := range part.GetServices() {
+				found = append(found, s.GetName())
+			}
+			return nil
+		}))
 	if !slices.Equal(found, names) || parts < 5 {
 		t.Errorf("expected the %d services in their order, found %d in %d parts", len(names), len(found), parts)
 	}
@@ -93,21 +100,23 @@ func TestPagingOfEndpointsBeyondMessageSize(t *testing.T) {
 	service := f.importMany(1, 50_000)[0]
 	agent := f.dial()
 	if _, err := agent.Endpoints(t.Context(), &pb.EndpointsRequest{Service: service}); status.Code(err) != codes.ResourceExhausted {
-		t.Errorf("expected more than one message holds, found %v", err)
+		t.Errorf("expected ResourceExhausted without paging, found %v", err)
 	}
 	ids := map[string]bool{}
-	must.OK(f.t, pages.Each(t.Context(), &pb.EndpointsRequest{Service: service, Page: &pb.Page{}}, agent.Endpoints, func(part *pb.EndpointsResponse, _ bool) error {
-		for _, e := range part.GetEndpoints() {
-			ids[e.GetId()] = true
-		}
-		return nil
-	}))
+	must.OK(f.t, pages.Each(t.Context(), &pb.EndpointsRequest{Service: service, Page: &pb.Page{}}, agent.Endpoints,
+		func(part *pb.EndpointsResponse, _ bool) error {
+			for _, e := range part.GetEndpoints() {
+				ids[e.GetId()] = true
+			}
+			return nil
+		}))
 	if len(ids) < 50_000 {
-		t.Errorf("found %d endpoints", len(ids))
+		t.Errorf("expected 50,000 endpoints in the pages, found %d", len(ids))
 	}
 }
 
-// Every list must have the same entries with a page size of one as without paging.
+// Every list must have the same entries with a page size of one as without paging. The number in each call is the minimum number
+// of pages; lists with 0 are empty here.
 func TestPagingOfEveryList(t *testing.T) {
 	f := newFixture(t)
 	f.importMany(3, 3)
@@ -170,10 +179,15 @@ func TestPagingResumesAfterListChanges(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for what, now := range map[string]string{"nothing": "abcde", "new before": "aabcde", "gone before": "bcde", "the last one is gone": "abde"} {
+	for what, now := range map[string]string{
+		"nothing":              "abcde",
+		"new before":           "aabcde",
+		"gone before":          "bcde",
+		"the last one is gone": "abde",
+	} {
 		part, end, err := objectapi.Page(&pb.Page{After: next}, strings.Split(now, ""), name, entry)
 		if err != nil || len(part) != 2 || part[0].GetName() != "d" || end != "" {
-			t.Errorf("%s: found %v, %q, %v", what, part, end, err)
+			t.Errorf("%s: expected d and e as the last page, found %v, %q, %v", what, part, end, err)
 		}
 	}
 }

@@ -43,12 +43,12 @@ func (s *Server) RemoveRegion(ctx context.Context, r *pb.RemoveRegionRequest) (*
 	return &pb.RemoveRegionResponse{Region: replication.RegionToPB(removed)}, nil
 }
 
-func (s *Server) hasLiveReplica(name string) bool {
-	if s.Catalog.Conditions().Reach[name] != catalog.Reachable {
+func (s *Server) hasLiveReplica(region string) bool {
+	if s.Catalog.Conditions().Reach[region] != catalog.Reachable {
 		return false
 	}
 	return slices.ContainsFunc(s.observer().Members(s.Raft.Stats()), func(m diagnose.MemberView) bool {
-		return m.Replica.Region == name && m.Liveness == "alive"
+		return m.Replica.Region == region && m.Liveness == "alive"
 	})
 }
 
@@ -91,7 +91,8 @@ func (s *Server) RotateKeyring(ctx context.Context, r *pb.RotateKeyringRequest) 
 		return nil, err
 	}
 	if err := s.Config.RotateKeyring(ctx, r.GetWithout()); err != nil {
-		_, _ = s.store().Note(ctx, "rotate-keyring", "gossip keyring", "not confirmed, and may have had no effect: "+err.Error()) // the first error matters
+		// The caller needs the error of the rotation, so a failure to audit it is ignored.
+		_, _ = s.store().Note(ctx, "rotate-keyring", "gossip keyring", "not confirmed, and may have had no effect: "+err.Error())
 		return nil, externalError(err)
 	}
 	return s.KeyringStatus(ctx, nil)

@@ -22,12 +22,16 @@ func behindGateways(t *testing.T) *Server {
 	object := func(region string, key catalog.ObjectKey, spec any) catalog.Record {
 		text, err := json.Marshal(spec)
 		must.OK(f.t, err)
-		return catalog.Record{Object: &catalog.Object{ObjectKey: key, Spec: text, Version: catalog.ObjectVersion{Generation: 1, Region: region}}}
+		return catalog.Record{
+			Object: &catalog.Object{ObjectKey: key, Spec: text, Version: catalog.ObjectVersion{Generation: 1, Region: region}},
+		}
 	}
 	c := catalog.New("us-west", "elsewhere")
 	for region, network := range map[string]string{"us-west": "aws", "eu-central": "gcp"} {
-		replica, checkout := replicaOf(region, region+"-0", region+"-1"), endpointSet(region+"-1", "file", "checkout", "10.1.0.1")
-		replica.Network, checkout.Endpoints[0].Slot = network, 1
+		replica := replicaOf(region, region+"-0", region+"-1")
+		checkout := endpointSet(region+"-1", "file", "checkout", "10.1.0.1")
+		replica.Network = network
+		checkout.Endpoints[0].Slot = 1
 		checkout.Ports = append(checkout.Ports, catalog.Port{Name: "stats", Protocol: catalog.UDP, Number: 8125})
 		gateway := catalog.Gateway{Address: netip.MustParseAddr("10.1.0.9"), Advertise: []string{region + ".example:7445"}}
 		records := []catalog.Record{{Replica: &replica}, {Set: &checkout}, object(region, catalog.GatewayKey(region, "g"), gateway)}
@@ -43,6 +47,8 @@ func behindGateways(t *testing.T) *Server {
 	return f.server
 }
 
+// shop/checkout has an endpoint at 10.1.0.1 in each of two networks. xDS clients reach the remote endpoint through a lane, which
+// is a port on the local gateway 10.1.0.9. DNS answers only with the endpoint in the client's network.
 func TestResolveShowsHowOtherNetworksAreReached(t *testing.T) {
 	s := behindGateways(t)
 	type destination struct {
@@ -84,21 +90,29 @@ func TestResolveShowsHowOtherNetworksAreReached(t *testing.T) {
 		{Region: "eu-central", Address: "10.1.0.1"},
 		{Region: "us-west", Address: "10.1.0.1", Network: "aws", Path: "up"},
 	}
-	expect(&pb.ResolveRequest{}, both, "clients that use only DNS cannot use a gateway", "they get only us-west/a (100 %)", "port 8125/UDP gets no endpoints")
+	expect(&pb.ResolveRequest{}, both, "clients that use only DNS cannot use a gateway", "they get only us-west/a (100 %)",
+		"port 8125/UDP gets no endpoints")
 	expect(&pb.ResolveRequest{Port: "http"}, both)
 	expect(&pb.ResolveRequest{From: "eu-central"}, fromEurope, "assumed to work")
+
+	// The replica now runs in Kubernetes.
 	s.VIPs = func(catalog.ServiceName) []netip.Addr { return nil }
 	expect(&pb.ResolveRequest{}, both, "DNS answers with the clusterset IP")
+
+	// The local gateway no longer reaches eu-central.
 	s.Catalog.SetGatewayHealth(map[string]catalog.GatewayHealth{"g": {State: catalog.GatewayReady}})
 	expect(&pb.ResolveRequest{}, local, "the gateways of network aws cannot reach those of network gcp")
 }
 
+// A pinned DNS name selects the endpoints of one region. DNS clients cannot reach eu-central, which is in another network, so
+// its name is not listed.
 func TestServicesListsNoPinnedNameOfAnotherNetwork(t *testing.T) {
 	r, err := behindGateways(t).Services(t.Context(), &pb.ServicesRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if names := fmt.Sprint(r.GetServices()[0].GetDnsNames()); strings.Contains(names, "eu-central") || !strings.Contains(names, "us-west.region") {
-		t.Errorf("got the names %s", names)
+	if names := fmt.Sprint(r.GetServices()[0].GetDnsNames()); strings.Contains(names, "eu-central") ||
+		!strings.Contains(names, "us-west.region") {
+		t.Errorf("expected a name for us-west and none for eu-central, found %s", names)
 	}
 }

@@ -34,6 +34,7 @@ func (f *fixture) expectText(found string, wanted ...string) {
 
 var cartSplit = shopRoute("cart", "[{backendRefs: [{name: cart}, {name: cart-v2}]}]")
 
+// The first route matches only GET, and sends it to a port that cart-v2 lacks. Resolve must warn of both kinds of failure.
 func TestResolveNamesRoutesAndTheRequestsThatTheyFail(t *testing.T) {
 	f := newFixture(t)
 	f.applyDocuments(cartVersions + shopRoute("cart", "[{matches: [{method: GET}], backendRefs: [{name: cart-v2, port: 81}]}]"))
@@ -45,11 +46,17 @@ func TestResolveNamesRoutesAndTheRequestsThatTheyFail(t *testing.T) {
 	}
 }
 
+// shop/cart requires mTLS and routes to cart-v2, whose servers therefore enforce that policy. Direct calls to cart-v2 are in
+// plaintext and fail, so every command advises requiring mTLS there too. After that, the list of callers of shop/cart still
+// applies.
 func TestParentPoliciesApplyToDirectCallersOfBackend(t *testing.T) {
 	const remedy = "federator mtls require shop/cart-v2"
 	f := newFixture(t)
 	direct := func(caller string) string {
-		e, err := f.server.RoutesServer().Explain(f.localContext(), &routespb.ExplainRequest{Resolve: &pb.ResolveRequest{Service: "shop/cart-v2"}, Caller: caller})
+		e, err := f.server.RoutesServer().Explain(f.localContext(), &routespb.ExplainRequest{
+			Resolve: &pb.ResolveRequest{Service: "shop/cart-v2"},
+			Caller:  caller,
+		})
 		must.OK(f.t, err)
 		return e.GetAccess()[0].GetDecision() + ": " + e.GetAccess()[0].GetReason()
 	}
@@ -67,6 +74,8 @@ func TestParentPoliciesApplyToDirectCallersOfBackend(t *testing.T) {
 	}
 }
 
+// Requests that shop/cart routes to cart-v2 do not follow a TrafficPolicy that targets only cart-v2. Every command warns of
+// that, until the policy also targets shop/cart or its route.
 func TestPolicyOnABackendWarnsThatRoutedRequestsIgnoreIt(t *testing.T) {
 	const want = "trafficpolicy/shop/p does not apply to the requests that shop/cart routes to shop/cart-v2"
 	policy := func(targets string) string {
@@ -88,17 +97,22 @@ func TestPolicyOnABackendWarnsThatRoutedRequestsIgnoreIt(t *testing.T) {
 	}
 }
 
+// Apply warns of two separate limitations: session cookies in a route whose backends have filters, and an AccessPolicy in
+// dry-run mode.
 func TestApplyWarnsOfTheLimitsOfDryRunsAndCookies(t *testing.T) {
 	f := newFixture(t)
-	f.applyDocuments(cartVersions + shopObject("TrafficPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], loadBalancer: {consistentHash: {cookie: {name: s, ttl: 1h}}}}"))
+	f.applyDocuments(cartVersions + shopObject("TrafficPolicy", "p",
+		"{targetRefs: [{kind: Service, name: cart}], loadBalancer: {consistentHash: {cookie: {name: s, ttl: 1h}}}}"))
 	filtered := shopRoute("cart", "[{backendRefs: [{name: cart}, {name: cart-v2, filters: [{type: RequestHeaderModifier, requestHeaderModifier: {remove: [a]}}]}]}]")
 	f.expectText(f.applyDocuments(filtered), "the request that creates a session's cookie")
 	f.expectText(f.applyDocuments(shopObject("AccessPolicy", "p", "{defaultDeny: true, dryRun: true}")), "only to new connections")
 }
 
+// A policy injects faults for an hour. Applying it unchanged two hours later does not restart it, and both apply and get say so.
 func TestExpiredFaultIsShownAsExpired(t *testing.T) {
 	f := newFixture(t)
-	fault := shopObject("TrafficPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], fault: {abort: {httpStatus: 503, percentage: 5}, duration: 1h}}")
+	fault := shopObject("TrafficPolicy", "p",
+		"{targetRefs: [{kind: Service, name: cart}], fault: {abort: {httpStatus: 503, percentage: 5}, duration: 1h}}")
 	if found := f.applyDocuments(cartVersions + fault); found != "" {
 		t.Errorf("expected no warning for a running fault, found %q", found)
 	}
@@ -115,6 +129,7 @@ func staticService(name, identity, address string) string {
 	return shopObject("StaticService", name, spec)
 }
 
+// shop/alias has the same server as shop/cart, so its access policy and its mTLS policy also decide calls to shop/cart.
 func TestExplainIncludesPoliciesOfSharedServers(t *testing.T) {
 	f := newFixture(t)
 	f.applyDocuments(cartVersions + staticService("alias", "shop/cart", "10.1.0.1") +

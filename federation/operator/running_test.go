@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// The local user (uid 0) makes two changes. Filtering by that actor hides the fixture's own entries, and lists the newest first.
 func TestListAudit(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
@@ -30,11 +31,13 @@ func TestListAudit(t *testing.T) {
 		t.Fatalf("expected two entries, found %v", r)
 	}
 	last, first := r.GetEntries()[0], r.GetEntries()[1]
-	if last.GetAction() != "put-object" || last.GetSubject() != "evacuation/us-west" || last.GetActor() != "uid:0@a" || last.GetOrigin() != "socket pid:7" || last.GetReplica() != "a" {
-		t.Errorf("unexpected entry: %v", last)
+	if last.GetAction() != "put-object" || last.GetSubject() != "evacuation/us-west" || last.GetActor() != "uid:0@a" ||
+		last.GetOrigin() != "socket pid:7" || last.GetReplica() != "a" {
+		t.Errorf("expected the evacuation, by root over the socket of replica a, found %v", last)
 	}
-	if first.GetAction() != "apply-services" || first.GetSubject() != "cluster west-1" || !strings.Contains(first.GetDetail(), "shop/checkout") {
-		t.Errorf("unexpected entry: %v", first)
+	if first.GetAction() != "apply-services" || first.GetSubject() != "cluster west-1" ||
+		!strings.Contains(first.GetDetail(), "shop/checkout") {
+		t.Errorf("expected the apply of shop/checkout to west-1, found %v", first)
 	}
 	one, err := f.server.ListAudit(f.localContext(), &pb.ListAuditRequest{Limit: 1})
 	must.OK(f.t, err)
@@ -52,7 +55,7 @@ func TestLeaveOfLastReplicaRequiresForce(t *testing.T) {
 	_, err = f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: "z"})
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 	_, err = f.server.Leave(f.localContext(), &pb.LeaveRequest{Force: true, Compromised: true})
-	expectRefusal(t, err, codes.FailedPrecondition, "NO_REVOCATION")
+	expectRefusal(t, err, codes.FailedPrecondition, "NO_REVOCATION") // the fixture has no Config.Revoke
 	if f.left != 0 {
 		t.Error("the replica left though it was refused")
 	}
@@ -69,17 +72,19 @@ func TestLeaveOfStandby(t *testing.T) {
 	r, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: "b"})
 	must.OK(f.t, err)
 	if f.left != 0 || !slices.Equal(r.GetVoters(), []string{"a"}) || len(f.server.store().Replicas()) != 1 {
-		t.Errorf("unexpected answer %v, left %d, replicas %v", r, f.left, f.server.store().Replicas())
+		t.Errorf("expected only replica a to remain, and to keep running, found %v, left %d, replicas %v", r, f.left,
+			f.server.store().Replicas())
 	}
 }
 
+// In the fixture, us-west is the authority region, which cannot be removed, and the replica of eu-central still answers.
 func TestRemoveRegionRequiresUnreachableOrForce(t *testing.T) {
 	f := newFixture(t)
 	for region, reason := range map[string]string{"us-west": "AUTHORITY", "eu-central": "STILL_ANSWERS"} {
 		_, err := f.server.RemoveRegion(f.localContext(), &pb.RemoveRegionRequest{Region: region})
 		expectRefusal(t, err, codes.FailedPrecondition, reason)
 	}
-	_, err := f.server.RemoveRegion(f.localContext(), &pb.RemoveRegionRequest{Region: "eu-central", Epoch: 9, Force: true})
+	_, err := f.server.RemoveRegion(f.localContext(), &pb.RemoveRegionRequest{Region: "eu-central", Epoch: 9, Force: true}) // it is in epoch 1
 	expectRefusal(t, err, codes.FailedPrecondition, "OTHER_EPOCH")
 	_, err = f.server.RemoveRegion(f.localContext(), &pb.RemoveRegionRequest{Region: "mars"})
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
@@ -95,8 +100,9 @@ func TestKeyringShowsFingerprintsOnly(t *testing.T) {
 	r, err := f.server.RotateKeyring(f.localContext(), &pb.RotateKeyringRequest{Without: []string{"eu-central"}})
 	must.OK(f.t, err)
 	sum := sha256.Sum256([]byte{1}) // the first of the fixture's two keys
-	if len(r.GetKeys()) != 2 || r.GetKeys()[0].GetFingerprint() != fmt.Sprintf("%x", sum[:4]) || !r.GetKeys()[0].GetPrimary() || r.GetKeys()[1].GetPrimary() {
-		t.Errorf("unexpected keyring: %v", r)
+	if len(r.GetKeys()) != 2 || r.GetKeys()[0].GetFingerprint() != fmt.Sprintf("%x", sum[:4]) || !r.GetKeys()[0].GetPrimary() ||
+		r.GetKeys()[1].GetPrimary() {
+		t.Errorf("expected two keys, of which the first is primary and shown by its hash, found %v", r)
 	}
 	_, err = f.server.RotateKeyring(f.localContext(), &pb.RotateKeyringRequest{Without: []string{"mars"}})
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
@@ -128,7 +134,9 @@ func TestBackupIsCompleteAndReadable(t *testing.T) {
 	var archive []byte
 	for i, p := range stream.list {
 		// Only the first part names the region, and only the last has the digest.
-		if len(p.GetData()) > backupPart || (p.GetRegion() != nil) != (i == 0) || (p.GetSha256() != nil) != (i == len(stream.list)-1) {
+		isFirst, isLast := i == 0, i == len(stream.list)-1
+		hasRegion, hasDigest := p.GetRegion() != nil, p.GetSha256() != nil
+		if len(p.GetData()) > backupPart || hasRegion != isFirst || hasDigest != isLast {
 			t.Errorf("part %d of %d: %d bytes, region %v, digest %x", i, len(stream.list), len(p.GetData()), p.GetRegion(), p.GetSha256())
 		}
 		archive = append(archive, p.GetData()...)
@@ -145,13 +153,13 @@ func TestBackupIsCompleteAndReadable(t *testing.T) {
 	must.OK(f.t, err)
 	audit := read.Audit(1)
 	if manifest.Region != "us-west" || len(audit) != 1 || !strings.HasPrefix(audit[0].Detail, "backup: ") {
-		t.Errorf("expected the backup to hold its own line of the trail, found %v", audit)
+		t.Errorf("expected the backup to hold its own audit entry, found %v", audit)
 	}
 }
 
 func TestVersionReportsProtocols(t *testing.T) {
 	v, err := newFixture(t).server.Version(t.Context(), nil)
 	if err != nil || v.GetProtocol() != state.Protocol || v.GetMaxProtocol() < 1 || v.GetGoVersion() == "" {
-		t.Errorf("unexpected version %v, %v", v, err)
+		t.Errorf("expected this release's protocol and a Go version, found %v, %v", v, err)
 	}
 }

@@ -38,24 +38,27 @@ func (f *fixture) apply(text string) *pb.ApplyServicesResponse {
 	return r
 }
 
+// Each region has one replica (a in us-west, e0 in eu-central) and two endpoints of shop/checkout.
 func TestStatusListsEveryRegion(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
 	s, err := f.server.Status(f.localContext(), nil)
 	must.OK(f.t, err)
-	if !s.GetReady() || s.GetServices() != 1 || s.GetEndpoints() != 4 || s.GetRaft().GetState() != "leader" || s.GetRaft().GetLeader() != "a" {
-		t.Errorf("unexpected status: %v", s)
+	if !s.GetReady() || s.GetServices() != 1 || s.GetEndpoints() != 4 || s.GetRaft().GetState() != "leader" ||
+		s.GetRaft().GetLeader() != "a" {
+		t.Errorf("expected a ready leader with one service of four endpoints, found %v", s)
 	}
 	regions := map[string]*pb.RegionStatus{}
 	for _, r := range s.GetRegions() {
 		regions[r.GetName()] = r
 	}
 	eu, us := regions["eu-central"], regions["us-west"]
-	if eu.GetFreshness() != "fresh" || eu.GetReplicasAlive() != 1 || eu.GetReplicas() != 1 || eu.GetStreamFrom() != "e0" || eu.GetEndpoints() != 2 {
-		t.Errorf("unexpected status of eu-central: %v", eu)
+	if eu.GetFreshness() != "fresh" || eu.GetReplicasAlive() != 1 || eu.GetReplicas() != 1 || eu.GetStreamFrom() != "e0" ||
+		eu.GetEndpoints() != 2 {
+		t.Errorf("expected fresh data of two endpoints from the only replica e0, found %v", eu)
 	}
 	if us.GetFreshness() != "own" || !us.GetAuthority() || us.GetLeader() != "a" || us.GetReplicasAlive() != 1 || us.GetServices() != 1 {
-		t.Errorf("unexpected status of us-west: %v", us)
+		t.Errorf("expected the local authority region with leader a and one service, found %v", us)
 	}
 	if s.GetCertificate().GetRootNotAfter() == nil || s.GetBuild().GetProtocol() != state.Protocol {
 		t.Errorf("expected certificate times and a protocol, found %v and %v", s.GetCertificate(), s.GetBuild())
@@ -65,14 +68,15 @@ func TestStatusListsEveryRegion(t *testing.T) {
 func TestCheckOfHealthySingleReplica(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
-	f.commit(&state.GrantLease{Cluster: "west-1", Owner: "a"})
+	f.commit(&state.GrantLease{Cluster: "west-1", Owner: "a"}) // makes replica a responsible for the cluster's health checks
 	r, err := f.server.Check(f.localContext(), nil)
 	must.OK(f.t, err)
-	if len(r.GetProblems()) != 1 || r.GetProblems()[0].GetCode() != "few-replicas" || r.GetProblems()[0].GetCheck() != "replicas and voters of the region" {
-		t.Errorf("unexpected problems: %v", r.GetProblems())
+	if len(r.GetProblems()) != 1 || r.GetProblems()[0].GetCode() != "few-replicas" ||
+		r.GetProblems()[0].GetCheck() != "replicas and voters of the region" {
+		t.Errorf("expected only few-replicas, found %v", r.GetProblems())
 	}
 	if !slices.Contains(r.GetChecked(), "disks and caches") {
-		t.Errorf("expected the names of what was looked at, found %v", r.GetChecked())
+		t.Errorf("expected the examination of disks to be listed, found %v", r.GetChecked())
 	}
 }
 
@@ -99,10 +103,15 @@ func TestMembers(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("members (-want +got):\n%s", diff)
 	}
+
+	// eu-central becomes unreachable, while gossip still lists its replica as alive.
 	f.server.Catalog.SetReachability(catalog.Reachability{Regions: map[string]catalog.Reach{"eu-central": catalog.Silent}}, time.Now())
-	if r, err = f.server.Members(f.localContext(), &pb.MembersRequest{Region: "eu-central"}); err != nil || len(r.GetMembers()) != 1 || r.GetMembers()[0].GetState() != "suspect" {
-		t.Errorf("expected the silence of the region to show before that of its replica, found %v and %v", r, err)
+	if r, err = f.server.Members(f.localContext(), &pb.MembersRequest{Region: "eu-central"}); err != nil || len(r.GetMembers()) != 1 ||
+		r.GetMembers()[0].GetState() != "suspect" {
+		t.Errorf("expected the replica of an unreachable region to be suspect, found %v and %v", r, err)
 	}
+
+	// A misspelled region gets a suggestion.
 	_, err = f.server.Members(f.localContext(), &pb.MembersRequest{Region: "eu-centrl"})
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 	if !strings.Contains(err.Error(), "did you mean eu-central?") {
@@ -117,7 +126,7 @@ func TestTokenLifecycle(t *testing.T) {
 	parsed, err := token.Parse(made.GetToken())
 	must.OK(f.t, err)
 	if parsed.Region != "us-west" || !slices.Equal(parsed.Addresses, []string{"a.us-west:7443"}) || len(parsed.Pins) != 1 {
-		t.Errorf("unexpected token: %v %v", parsed, parsed.Addresses)
+		t.Errorf("expected the issuing region, its replica's address and one pin, found %v %v", parsed, parsed.Addresses)
 	}
 	list, err := f.server.ListTokens(f.localContext(), nil)
 	must.OK(f.t, err)
@@ -125,8 +134,9 @@ func TestTokenLifecycle(t *testing.T) {
 		t.Fatalf("expected one token, found %v", list)
 	}
 	got := list.GetTokens()[0]
-	if got.GetRegion() != "eu-central" || got.GetCluster() != "eu-1" || got.GetDescription() != "rack 7" || got.GetState() != "unused" || got.GetCreatedBy() != "uid:0@a" {
-		t.Errorf("unexpected token: %v", got)
+	if got.GetRegion() != "eu-central" || got.GetCluster() != "eu-1" || got.GetDescription() != "rack 7" || got.GetState() != "unused" ||
+		got.GetCreatedBy() != "uid:0@a" {
+		t.Errorf("expected an unused token with the request's fields and its creator, found %v", got)
 	}
 	if _, err = f.server.RevokeToken(f.localContext(), &pb.RevokeTokenRequest{Id: got.GetId()}); err != nil {
 		t.Fatal(err)
@@ -154,20 +164,27 @@ func TestCreateTokenValidation(t *testing.T) {
 	}
 }
 
+// A second evacuation of eu-central replaces the first. While it lasts, even clients there do not get its endpoint 10.2.0.1.
 func TestEvacuationLifecycle(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
 	for _, length := range []time.Duration{time.Minute, time.Hour} {
-		e, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{Region: "eu-central", Duration: durationpb.New(length), Reason: "power"})
+		e, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{
+			Region:   "eu-central",
+			Duration: durationpb.New(length),
+			Reason:   "power",
+		})
 		must.OK(f.t, err)
-		if left := e.GetRemaining().AsDuration(); left > length || left < length-time.Second || e.GetIgnored() != "" || e.GetMeta().GetActor() != "uid:0@a" {
-			t.Errorf("unexpected evacuation: %v", e)
+		if left := e.GetRemaining().AsDuration(); left > length || left < length-time.Second || e.GetIgnored() != "" ||
+			e.GetMeta().GetActor() != "uid:0@a" {
+			t.Errorf("expected the local user's evacuation, in effect for the requested time, found %v", e)
 		}
 	}
 	list, err := f.server.ListEvacuations(f.localContext(), nil)
 	must.OK(f.t, err)
-	if len(list.GetEvacuations()) != 1 || list.GetEvacuations()[0].GetReason() != "power" || list.GetEvacuations()[0].GetMeta().GetGeneration() != 2 {
-		t.Errorf("unexpected evacuations: %v", list)
+	if len(list.GetEvacuations()) != 1 || list.GetEvacuations()[0].GetReason() != "power" ||
+		list.GetEvacuations()[0].GetMeta().GetGeneration() != 2 {
+		t.Errorf("expected one evacuation that was written twice, found %v", list)
 	}
 	res, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout", From: "eu-central"})
 	must.OK(f.t, err)
@@ -190,7 +207,7 @@ func TestEvacuateWarnsOfServiceWithoutEndpoints(t *testing.T) {
 	e, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{Region: "eu-central", Duration: durationpb.New(time.Minute)})
 	must.OK(f.t, err)
 	if !strings.Contains(e.GetIgnored(), "shop/checkout") {
-		t.Errorf("expected to read that shop/checkout is spared, found %q", e.GetIgnored())
+		t.Errorf("expected the evacuation to be ignored for shop/checkout, found %q", e.GetIgnored())
 	}
 	r, err := f.server.Check(f.localContext(), nil)
 	must.OK(f.t, err)
@@ -241,19 +258,25 @@ func TestServicesAreAppliedPrunedAndDeleted(t *testing.T) {
 			want:  []change{{"shop/catalog", "unchanged"}, {"shop/checkout", "deleted"}},
 		},
 	} {
-		r, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Cluster: "west-1", Document: []byte(step.text), Prune: step.prune})
+		r, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{
+			Cluster:  "west-1",
+			Document: []byte(step.text),
+			Prune:    step.prune,
+		})
 		must.OK(f.t, err)
 		if diff := cmp.Diff(step.want, actions(r)); diff != "" {
 			t.Errorf("changes (-want +got):\n%s", diff)
 		}
 	}
-	if _, err := f.server.DeleteService(f.localContext(), &pb.DeleteServiceRequest{Service: "shop/catalog"}); err != nil || len(f.sets("west-1")) != 0 {
+	if _, err := f.server.DeleteService(f.localContext(), &pb.DeleteServiceRequest{Service: "shop/catalog"}); err != nil ||
+		len(f.sets("west-1")) != 0 {
 		t.Errorf("expected nothing left, found %v and %v", f.sets("west-1"), err)
 	}
 	_, err = f.server.DeleteService(f.localContext(), &pb.DeleteServiceRequest{Service: "shop/catalog"})
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 }
 
+// An accidentally empty document must not delete all services. Only an explicit "services: []" does.
 func TestPruneAllRequiresEmptyList(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
@@ -267,7 +290,8 @@ func TestPruneAllRequiresEmptyList(t *testing.T) {
 	}
 	r, err := prune("clients: [{prefix: 10.1.0.0/16}]")
 	must.OK(f.t, err)
-	if len(r.GetChanges()) != 0 || len(f.sets("west-1")) != 1 || !strings.Contains(strings.Join(r.GetWarnings(), " "), "nothing was changed") {
+	if len(r.GetChanges()) != 0 || len(f.sets("west-1")) != 1 ||
+		!strings.Contains(strings.Join(r.GetWarnings(), " "), "nothing was changed") {
 		t.Errorf("clients alone changed %v and left %d services, with warnings %q", r.GetChanges(), len(f.sets("west-1")), r.GetWarnings())
 	}
 	if _, err := prune("services: []"); err != nil || len(f.sets("west-1")) != 0 {
@@ -277,15 +301,25 @@ func TestPruneAllRequiresEmptyList(t *testing.T) {
 
 func TestApplyServicesValidation(t *testing.T) {
 	f := newFixture(t)
-	f.commit(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: []catalog.EndpointSet{endpointSet("west-1", "file", "checkout", "10.1.0.9")}})
+
+	// A service that comes from a services file cannot be changed or deleted through the API.
+	f.commit(&state.PutSets{
+		Cluster: "west-1",
+		Source:  "file",
+		Upserts: []catalog.EndpointSet{endpointSet("west-1", "file", "checkout", "10.1.0.9")},
+	})
 	_, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(checkoutDocument)})
 	expectRefusal(t, err, codes.FailedPrecondition, "SOURCE_TAKEN")
 	_, err = f.server.DeleteService(f.localContext(), &pb.DeleteServiceRequest{Service: "shop/checkout"})
 	expectRefusal(t, err, codes.FailedPrecondition, "SOURCE_TAKEN")
+
+	// The cluster must be a known cluster of this region.
 	_, err = f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Cluster: "eu-1", Document: []byte(checkoutDocument)})
 	expectRefusal(t, err, codes.FailedPrecondition, "OTHER_REGION")
 	_, err = f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Cluster: "west-2", Document: []byte(checkoutDocument)})
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
+
+	// The document must be valid, and at most 4 MiB.
 	_, err = f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte("services: [{}]")})
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 	_, err = f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: bytes.Repeat([]byte(" "), 4<<20+1)})
@@ -318,7 +352,7 @@ func TestApplyPolicyIsIdempotentAndWarnsOfUnknownNames(t *testing.T) {
 	list, err := f.server.ListPolicies(f.localContext(), nil)
 	must.OK(f.t, err)
 	if len(list.GetPolicies()) != 1 || list.GetPolicies()[0].GetMeta().GetGeneration() != 2 {
-		t.Errorf("unexpected policies: %v", list)
+		t.Errorf("expected one policy that was written twice, found %v", list)
 	}
 	_, err = f.server.DeletePolicy(f.localContext(), &pb.DeletePolicyRequest{Name: "shop/checkout"})
 	must.OK(f.t, err)
@@ -326,11 +360,21 @@ func TestApplyPolicyIsIdempotentAndWarnsOfUnknownNames(t *testing.T) {
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 }
 
+// Generation 7 from eu-central is in the catalog, but not yet in this region's Raft state. A local write must still follow it.
 func TestWriteSupersedesUnadoptedVersion(t *testing.T) {
 	f := newFixture(t)
 	key := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy}
-	theirs := catalog.Object{ObjectKey: key, Spec: json.RawMessage(`{}`), Actor: "other", Version: catalog.ObjectVersion{Generation: 7, HLC: 1, Region: "eu-central"}}
-	must.OK(f.t, f.server.Catalog.Apply(catalog.Delta{Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{{Object: &theirs}}}, time.Now()))
+	remote := catalog.Object{
+		ObjectKey: key,
+		Spec:      json.RawMessage(`{}`),
+		Actor:     "other",
+		Version:   catalog.ObjectVersion{Generation: 7, HLC: 1, Region: "eu-central"},
+	}
+	must.OK(f.t, f.server.Catalog.Apply(catalog.Delta{
+		Region:  "eu-central",
+		Version: catalog.Version{Epoch: 1, Seq: 2},
+		Upserts: []catalog.Record{{Object: &remote}},
+	}, time.Now()))
 	r, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "default", Spec: []byte(`{"regionOrder":["us-west"]}`)})
 	must.OK(f.t, err)
 	if r.GetAction() != "changed" || r.GetPolicy().GetMeta().GetGeneration() != 8 {
@@ -352,30 +396,40 @@ func TestCreateOperator(t *testing.T) {
 	}
 	list, err := f.server.ListOperators(f.localContext(), nil)
 	must.OK(f.t, err)
-	if len(list.GetOperators()) != 1 || list.GetOperators()[0].GetRole() != "admin" || len(r.GetTrustList()) == 0 || len(r.GetAddresses()) != 1 {
-		t.Errorf("unexpected operators %v, or answer %v", list, r)
+	if len(list.GetOperators()) != 1 || list.GetOperators()[0].GetRole() != "admin" || len(r.GetTrustList()) == 0 ||
+		len(r.GetAddresses()) != 1 {
+		t.Errorf("expected one admin, found %v; expected a trust list and one address, found %v", list, r)
 	}
+
+	// Invalid requests are refused.
 	for _, bad := range []*pb.CreateOperatorRequest{
-		{Name: "ada", Role: "emperor", Csr: csr}, {Name: "eve", Role: "viewer", Csr: csr}, {Name: "ada", Role: "viewer", Csr: []byte("x")},
-		{Name: "ada", Role: "viewer", Csr: csr, Ttl: durationpb.New(time.Second)}, {Name: "a/b", Role: "viewer", Csr: csr},
+		{Name: "ada", Role: "emperor", Csr: csr},
+		{Name: "eve", Role: "viewer", Csr: csr}, // the CSR is for ada
+		{Name: "ada", Role: "viewer", Csr: []byte("x")},
+		{Name: "ada", Role: "viewer", Csr: csr, Ttl: durationpb.New(time.Second)}, // too short
+		{Name: "a/b", Role: "viewer", Csr: csr},
 	} {
 		_, err := f.server.CreateOperator(f.localContext(), bad)
 		expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 	}
 	_, err = f.server.DeleteOperator(f.localContext(), &pb.DeleteOperatorRequest{Name: "ada"})
 	must.OK(f.t, err)
+
+	// A replica that cannot unseal the region's CA cannot sign.
 	f.server.Signer = func() (*identity.Intermediate, bool) { return nil, false }
 	_, err = f.server.CreateOperator(f.localContext(), &pb.CreateOperatorRequest{Name: "ada", Role: "admin", Csr: csr})
 	expectRefusal(t, err, codes.FailedPrecondition, "NOT_VOTER")
 }
 
+// The replica is in us-west/a, which is also the default for unknown clients. 10.2.0.0/16 belongs to eu-central/b. Each client
+// gets the nearest endpoint, and a bad request gets a hint.
 func TestResolveExplainsAndSuggests(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
 	for _, c := range []struct {
 		request *pb.ResolveRequest
-		from    string
-		first   string
+		from    string // the locality in which the client is placed
+		first   string // the first DNS answer
 	}{
 		{&pb.ResolveRequest{}, "us-west/a", "10.1.0.1"},
 		{&pb.ResolveRequest{From: "us-west/b"}, "us-west/b", "10.1.0.2"},
@@ -414,12 +468,19 @@ func TestServicesAndEndpointsAreListed(t *testing.T) {
 	list, err := f.server.Services(f.localContext(), &pb.ServicesRequest{Namespace: "shop", Region: "eu-central"})
 	must.OK(f.t, err)
 	if len(list.GetServices()) != 1 || list.GetServices()[0].GetHealthy() != 4 || len(list.GetServices()[0].GetBackends()) != 2 {
-		t.Errorf("unexpected services: %v", list)
+		t.Errorf("expected one service with four healthy endpoints in two clusters, found %v", list)
 	}
 	if none, err := f.server.Services(f.localContext(), &pb.ServicesRequest{Namespace: "none"}); err != nil || len(none.GetServices()) != 0 {
 		t.Errorf("expected none, found %v and %v", none, err)
 	}
-	change := catalog.HealthChange{Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}, Endpoint: "10.2.0.2", Health: catalog.Unhealthy, Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: 1}}
+
+	// Gossip reports one endpoint as unhealthy. The list names gossip as the origin of that health.
+	change := catalog.HealthChange{
+		Service:  catalog.ServiceName{Namespace: "shop", Name: "checkout"},
+		Endpoint: "10.2.0.2",
+		Health:   catalog.Unhealthy,
+		Version:  catalog.HealthVersion{Epoch: 1, Term: 1, Seq: 1},
+	}
 	f.server.Catalog.ApplyHealth(catalog.HealthDelta{Cluster: "eu-1", Changes: []catalog.HealthChange{change}}, time.Now())
 	r, err := f.server.Endpoints(f.localContext(), &pb.EndpointsRequest{Service: "shop/checkout"})
 	must.OK(f.t, err)

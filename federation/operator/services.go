@@ -21,16 +21,16 @@ func (s *Server) Services(_ context.Context, r *pb.ServicesRequest) (*pb.Service
 	var matching []*catalog.Service
 	for _, service := range s.Catalog.Services() {
 		inRegion := func(b catalog.Backend) bool { return b.Region == r.GetRegion() }
-		if r.GetNamespace() != "" && service.Name.Namespace != r.GetNamespace() ||
-			r.GetRegion() != "" && !slices.ContainsFunc(service.Backends, inRegion) {
-			continue
+		namespaceMatches := r.GetNamespace() == "" || service.Name.Namespace == r.GetNamespace()
+		regionMatches := r.GetRegion() == "" || slices.ContainsFunc(service.Backends, inRegion)
+		if namespaceMatches && regionMatches {
+			matching = append(matching, service)
 		}
-		matching = append(matching, service)
 	}
 	part, next, err := objectapi.Page(r.GetPage(), matching, func(s *catalog.Service) string { return s.Name.String() },
-		func(one *catalog.Service) *pb.ServiceSummary {
-			out := summary(one, cond, s.Zone)
-			out.ActiveBackend = s.activeBackend(one)
+		func(service *catalog.Service) *pb.ServiceSummary {
+			out := summary(service, cond, s.Zone)
+			out.ActiveBackend = s.activeBackend(service)
 			return out
 		})
 	return &pb.ServicesResponse{Services: part, NextPage: next}, err
@@ -42,7 +42,7 @@ func (s *Server) activeBackend(service *catalog.Service) string {
 	if len(service.Backends) == 0 {
 		return ""
 	}
-	answering := service.Backends[0].Set.Service
+	answering := service.Backends[0].Set.Service // after a rollout, the backends are those of the new version
 	if answering == service.Name || answering != catalog.ServiceName(s.Catalog.RolloutsOf(service.Name).Active.Backend) {
 		return ""
 	}
@@ -50,7 +50,7 @@ func (s *Server) activeBackend(service *catalog.Service) string {
 }
 
 func summary(s *catalog.Service, cond *catalog.Conditions, zone string) *pb.ServiceSummary {
-	inDNS := *s
+	inDNS := *s // DNS names are listed only for the backends in this replica's network
 	inDNS.Backends = locality.InOwnNetwork(s.Backends, cond.Topology)
 	out := &pb.ServiceSummary{Name: s.Name.String(), Headless: s.Headless, DnsNames: dns.Names(&inDNS, zone)}
 	_, out.Policy = cond.Policy(s.Name)

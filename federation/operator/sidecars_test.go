@@ -75,18 +75,35 @@ func (c *meshedCluster) deploy(app string, n byte, sidecars ...bool) {
 		Ports: []localcatalog.Port{{Name: "http", Number: 80, Target: 8080}, {Name: "admin", Number: 81}},
 	}
 	for i, has := range sidecars {
-		name, address := fmt.Sprint(app, "-", i), netip.AddrFrom4([4]byte{10, 1, n, byte(i)})
+		name := fmt.Sprint(app, "-", i)
+		address := netip.AddrFrom4([4]byte{10, 1, n, byte(i)})
 		c.SetPod(localcatalog.Pod{
-			PodName: sidecar.PodName{Namespace: "shop", Name: name}, UID: name, Account: app, Addresses: []netip.Addr{address}, Sidecar: has, Labels: labels,
+			PodName: sidecar.PodName{Namespace: "shop", Name: name}, UID: name, Account: app, Addresses: []netip.Addr{address}, Sidecar: has,
+			Labels: labels,
 		})
-		service.Endpoints = append(service.Endpoints, localcatalog.Endpoint{Address: address, Pod: name, Ports: map[string]uint16{"http": 8080, "admin": 81}})
+		service.Endpoints = append(service.Endpoints, localcatalog.Endpoint{
+			Address: address,
+			Pod:     name,
+			Ports:   map[string]uint16{"http": 8080, "admin": 81},
+		})
 	}
 	c.SetService(service)
 }
 
+const (
+	withData, withoutData = true, false
+	justNow               = time.Duration(0)
+)
+
+// recordCall records a plaintext connection to shop/cart from a pod at 10.1.9.9, which was last seen age ago.
 func (c *meshedCluster) recordCall(pod sidecar.PodName, port uint16, age time.Duration, sentData bool) {
 	source := plaintext.Source{Address: netip.MustParseAddr("10.1.9.9"), Pod: pod}
-	c.surveyor.Log.Record(shopService("cart"), plaintext.Caller{Source: source, Port: port, LastSeen: time.Now().Add(-age), SentData: sentData})
+	c.surveyor.Log.Record(shopService("cart"), plaintext.Caller{
+		Source:   source,
+		Port:     port,
+		LastSeen: time.Now().Add(-age),
+		SentData: sentData,
+	})
 }
 
 func newMeshedFixture(t *testing.T) (*fixture, *meshedCluster) {
@@ -125,6 +142,8 @@ func TestRequireMTLSOnlyIfNoCallWouldFail(t *testing.T) {
 		r.Service = "shop/cart"
 		return f.requireMTLS(r)
 	}
+
+	// The service must exist, and all its pods need sidecars.
 	expectRefusal(t, require(&pb.RequireMTLSRequest{}), codes.NotFound, "NOT_FOUND")
 	cluster.deploy("cart", 1, withoutSidecar, withoutSidecar)
 	expectRefusal(t, require(&pb.RequireMTLSRequest{Force: true}), codes.FailedPrecondition, "NOT_OFFERED")
@@ -134,9 +153,10 @@ func TestRequireMTLSOnlyIfNoCallWouldFail(t *testing.T) {
 	expectContains(t, unexported, "is not exported", "federator explain")
 	expectContains(t, require(&pb.RequireMTLSRequest{}), "endpoint shop/cart-1 in cluster west-1 has no sidecar")
 
+	// A plaintext call to port 81 ten minutes ago blocks that port if the window is an hour. Port 80 (http) is not blocked.
 	cluster.deploy("cart", 1, withSidecar, withSidecar)
-	cluster.recordCall(sidecar.PodName{Namespace: "jobs", Name: "batch-1"}, 81, 10*time.Minute, true)
-	cluster.recordCall(sidecar.PodName{Namespace: "federator-system", Name: "a"}, 80, 0, false) // a replica's probe
+	cluster.recordCall(sidecar.PodName{Namespace: "jobs", Name: "batch-1"}, 81, 10*time.Minute, withData)
+	cluster.recordCall(sidecar.PodName{Namespace: "federator-system", Name: "a"}, 80, justNow, withoutData) // a replica's probe
 	hour := durationpb.New(time.Hour)
 	err := require(&pb.RequireMTLSRequest{Window: hour})
 	expectRefusal(t, err, codes.FailedPrecondition, "PLAINTEXT_CALLERS")
@@ -148,7 +168,8 @@ func TestRequireMTLSOnlyIfNoCallWouldFail(t *testing.T) {
 	expectRefusal(t, require(&pb.RequireMTLSRequest{Window: durationpb.New(time.Second)}), codes.InvalidArgument, "INVALID")
 	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: []string{"http"}, Window: hour}))
 
-	cluster.recordCall(sidecar.PodName{}, 80, 0, true)
+	// A plaintext call to a port that already requires mTLS does not block an update.
+	cluster.recordCall(sidecar.PodName{}, 80, justNow, withData)
 	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: []string{"http"}, Callers: []string{"shop/web"}})) // the port is strict already
 	must.OK(f.t, require(&pb.RequireMTLSRequest{Callers: []string{"shop/web"}}))                          // batch-1 is not in the default window
 	if policy := f.server.Catalog.Conditions().MTLS["shop/cart"]; len(policy.Servers.Identities) > 0 {
@@ -158,6 +179,7 @@ func TestRequireMTLSOnlyIfNoCallWouldFail(t *testing.T) {
 	must.OK(f.t, err)
 	expectContains(t, listed, "shop/cart", "shop/web")
 
+	// Without the policy, that call blocks again. Force turns the refusal into a warning.
 	_, err = f.server.DeleteMTLS(f.localContext(), &pb.DeleteMTLSRequest{Service: "shop/cart"})
 	must.OK(f.t, err)
 	expectContains(t, require(&pb.RequireMTLSRequest{}), "address 10.1.9.9 called port 80")
@@ -166,12 +188,14 @@ func TestRequireMTLSOnlyIfNoCallWouldFail(t *testing.T) {
 	expectContains(t, forced.GetWarnings(), "address 10.1.9.9 called port 80")
 }
 
+// Only the replica in eu-central has seen the plaintext caller. RequireMTLS must ask that replica, and name the caller in its
+// refusal.
 func TestPlaintextCallersOfAnotherRegionAreNamed(t *testing.T) {
 	f, cluster := newMeshedFixture(t)
 	cluster.deploy("cart", 1, withSidecar)
 	europe := f.newMeshedCluster(replicaOf("eu-central", "e0", "eu-1"))
 	europe.deploy("cart", 1, withSidecar)
-	europe.recordCall(sidecar.PodName{Namespace: "shop", Name: "web-7"}, 80, 0, false)
+	europe.recordCall(sidecar.PodName{Namespace: "shop", Name: "web-7"}, 80, justNow, withoutData)
 
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must.OK(f.t, err)
@@ -184,12 +208,18 @@ func TestPlaintextCallersOfAnotherRegionAreNamed(t *testing.T) {
 	defer conn.Close()
 	cluster.surveyor.Connect = func(catalog.Replica) (*grpc.ClientConn, error) { return conn, nil }
 
-	expectContains(t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}), "pod shop/web-7 (deployment/web) called port 80 in cluster eu-1")
+	expectContains(t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}),
+		"pod shop/web-7 (deployment/web) called port 80 in cluster eu-1")
 }
 
+// Endpoints with sidecars can serve mTLS without declared identities. Neither a second Service of the same pod nor a canary
+// without pods prevents requiring it.
 func TestExportWithSidecarsNeedsNoIdentities(t *testing.T) {
 	f, _ := newMeshedFixture(t)
-	sets := []catalog.EndpointSet{endpointSet("west-1", "kube", "cart", "10.1.0.1"), endpointSet("west-1", "kube", "cart-headless", "10.1.0.1")}
+	sets := []catalog.EndpointSet{
+		endpointSet("west-1", "kube", "cart", "10.1.0.1"),
+		endpointSet("west-1", "kube", "cart-headless", "10.1.0.1"),
+	}
 	for i := range sets {
 		sets[i].Endpoints[0].Sidecar = "default"
 	}
@@ -209,6 +239,8 @@ func TestExportWithSidecarsNeedsNoIdentities(t *testing.T) {
 	}
 }
 
+// deploy(APP, N, ...) creates a Service at 10.96.0.N, and pods APP-i at 10.1.N.i. cart allows only GET on port 80 from web, and
+// vault allows only cart, with mTLS. Egress is limited to 192.0.2.0/24, and a dry run narrows that to port 443.
 func TestExplainCallsFromPod(t *testing.T) {
 	f, cluster := newMeshedFixture(t)
 	cluster.deploy("web", 1, withSidecar, withoutSidecar)
@@ -230,7 +262,11 @@ func TestExplainCallsFromPod(t *testing.T) {
 	await.True(t, time.Minute, "the cluster to learn the policy", func() bool { return cluster.Conditions().MTLS["shop/vault"] != nil })
 
 	explain := func(pod, to, method string) (*routespb.ExplainCallResponse, error) {
-		return f.server.RoutesServer().ExplainCall(f.localContext(), &routespb.ExplainCallRequest{Pod: "shop/" + pod, Destination: to, Method: method})
+		return f.server.RoutesServer().ExplainCall(f.localContext(), &routespb.ExplainCallRequest{
+			Pod:         "shop/" + pod,
+			Destination: to,
+			Method:      method,
+		})
 	}
 	for _, c := range []struct {
 		pod, to, method string
@@ -274,7 +310,13 @@ func TestExplainCallsFromPod(t *testing.T) {
 		},
 		{
 			pod: "web-0", to: "mixed:80",
-			want:   callSummary{Match: "service", Target: "shop/mixed", Protocol: "http", MTLS: "partly", Access: []string{"allowed", "not-enforced"}},
+			want: callSummary{
+				Match:    "service",
+				Target:   "shop/mixed",
+				Protocol: "http",
+				MTLS:     "partly",
+				Access:   []string{"allowed", "not-enforced"},
+			},
 			reason: "1 of 2 endpoints",
 		},
 		{
@@ -336,15 +378,20 @@ func TestExplainCallsFromPod(t *testing.T) {
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 }
 
+// The pod of an ingress Gateway has no sidecar, but it is not a plaintext client. Explain refers to the command for Gateways.
 func TestPodOfAGatewayIsNotExplainedAsAPlaintextCaller(t *testing.T) {
 	f, cluster := newMeshedFixture(t)
 	cluster.deploy("cart", 1, withSidecar)
 	f.withGateways().applyDocuments(publicGateway)
-	_, err := f.server.RoutesServer().ExplainCall(f.localContext(), &routespb.ExplainCallRequest{Pod: "shop/public-gateway-0", Destination: "cart:80"})
+	_, err := f.server.RoutesServer().ExplainCall(f.localContext(), &routespb.ExplainCallRequest{
+		Pod:         "shop/public-gateway-0",
+		Destination: "cart:80",
+	})
 	expectRefusal(t, err, codes.FailedPrecondition, "GATEWAY_POD")
 	expectContains(t, err, "federator resolve URL --gateway shop/public")
 }
 
+// The route sends /new to cart-v2, which has a sidecar, and other paths to cart, which has none. So the path decides on mTLS.
 func TestCallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 	f, cluster := newMeshedFixture(t)
 	cluster.deploy("web", 1, withSidecar)
@@ -378,6 +425,8 @@ func TestCallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", path, diff)
 		}
 	}
+
+	// Requiring mTLS for shop/cart warns that it also applies to the route's backend.
 	f.server.Sidecars = nil
 	cart := sets[0]
 	cart.Identities = []string{"shop/cart"}
@@ -387,6 +436,7 @@ func TestCallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 	expectContains(t, info.GetWarnings(), "port 80 of shop/cart-v2 is strict too")
 }
 
+// Sidecars enforce the policy. Check reports it as rejected if no pod has one, and as ineffective if only some do.
 func TestAccessPolicyOfAnUnexportedServiceWithSidecarsIsInEffect(t *testing.T) {
 	f, cluster := newMeshedFixture(t)
 	f.applyDocuments(shopObject("AccessPolicy", "readers", "{targetRefs: [{kind: Service, name: cart}], allow: [{callers: [shop/web]}]}"))
@@ -394,9 +444,9 @@ func TestAccessPolicyOfAnUnexportedServiceWithSidecarsIsInEffect(t *testing.T) {
 		sidecars []bool
 		want     string
 	}{
-		{[]bool{false}, "access-policy-rejected"},
-		{[]bool{true, false}, "access-policy-ineffective"},
-		{[]bool{true, true}, ""},
+		{[]bool{withoutSidecar}, "access-policy-rejected"},
+		{[]bool{withSidecar, withoutSidecar}, "access-policy-ineffective"},
+		{[]bool{withSidecar, withSidecar}, ""},
 	} {
 		cluster.deploy("cart", 1, c.sidecars...)
 		found := ""

@@ -6,6 +6,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// The health of an endpoint comes from its source, the region's table, gossip, or this replica's probes. Each overrides those
+// before it, and sourceOf names the one that decided.
 func TestHealthSourceOf(t *testing.T) {
 	e := &catalog.Endpoint{ID: "e", Health: catalog.Healthy}
 	bad := map[string]catalog.Health{"e": catalog.Unhealthy}
@@ -25,10 +27,16 @@ func TestHealthSourceOf(t *testing.T) {
 			effective: catalog.Healthy,
 			want:      "gossip",
 		},
-		{name: "our probes", sources: healthSources{silent: true}, source: catalog.Healthy, effective: catalog.Unhealthy, want: "probe"},
 		{
-			name:      "our probes agree",
-			sources:   healthSources{silent: true, table: bad},
+			name:      "local probes of an unreachable region",
+			sources:   healthSources{probedHere: true},
+			source:    catalog.Healthy,
+			effective: catalog.Unhealthy,
+			want:      "probe",
+		},
+		{
+			name:      "local probes that agree are not named",
+			sources:   healthSources{probedHere: true, table: bad},
 			source:    catalog.Healthy,
 			effective: catalog.Unhealthy,
 			want:      "region",

@@ -9,10 +9,10 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// Workloads signs JWT SVIDs, and knows the bundles.
+// Workloads issues JWT SVIDs to workloads, and returns the trust bundles that verify them.
 type Workloads interface {
 	IssueJWT(context.Context, *pb.IssueJWTRequest) (*pb.IssueJWTResponse, error)
-	Bundles(known string) (*pb.GetBundlesResponse, error)
+	Bundles(known string) (*pb.GetBundlesResponse, error) // known is the version that the caller already has
 }
 
 // IssueJWT signs a token for the workload whose key has signed the request.

@@ -12,7 +12,7 @@ import (
 func TestCheckReportsBlockedUDPOnceWithDirection(t *testing.T) {
 	f := newFixture(t)
 	e0 := &f.gossip.members[0]
-	e0.LostHere = true
+	e0.LostHere = true // UDP from e0 does not arrive here
 	found := func() []string {
 		answer, err := f.server.Check(t.Context(), &pb.CheckRequest{})
 		must.OK(f.t, err)
@@ -24,14 +24,14 @@ func TestCheckReportsBlockedUDPOnceWithDirection(t *testing.T) {
 		}
 		return list
 	}
-	const here = "UDP from eu-central/e0 (127.0.0.1:7946) to this replica (127.0.0.1:7946) does not arrive; TCP does"
-	if got := found(); len(got) != 1 || !strings.HasPrefix(got[0], here) {
-		t.Errorf("expected %q, found %q", here, got)
+	const inbound = "UDP from eu-central/e0 (127.0.0.1:7946) to this replica (127.0.0.1:7946) does not arrive; TCP does"
+	if got := found(); len(got) != 1 || !strings.HasPrefix(got[0], inbound) {
+		t.Errorf("expected %q, found %q", inbound, got)
 	}
-	e0.LostThere = true
-	const there = "UDP from this replica to eu-central/e0 (127.0.0.1:7946) does not arrive; TCP does"
-	if got := found(); len(got) != 2 || !slices.ContainsFunc(got, func(s string) bool { return strings.HasPrefix(s, there) }) {
-		t.Errorf("expected %q as well, found %q", there, got)
+	e0.LostThere = true // nor does UDP from here arrive at e0
+	const outbound = "UDP from this replica to eu-central/e0 (127.0.0.1:7946) does not arrive; TCP does"
+	if got := found(); len(got) != 2 || !slices.ContainsFunc(got, func(s string) bool { return strings.HasPrefix(s, outbound) }) {
+		t.Errorf("expected %q as well, found %q", outbound, got)
 	}
 	status, err := f.server.Status(t.Context(), &pb.StatusRequest{})
 	must.OK(f.t, err)

@@ -17,7 +17,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// briefSnapshot takes the part of a snapshot that is cheap. The given features precede those of the replica.
+// briefSnapshot returns a view with only the facts that are cheap to collect. features come first in its list of features.
 func (s *Server) briefSnapshot(services []*catalog.Service, features ...feature.Snapshot) *diagnose.View {
 	v := &diagnose.View{
 		Now: s.Now(), Self: s.Self, Pods: diagnose.Pods(s.Pods), TrustDomain: s.TrustDomain, Zone: s.Zone, DNS: s.DNS,
@@ -48,7 +48,7 @@ func (s *Server) snapshot() *diagnose.View {
 	s.Raft.Read(func(st *state.State) {
 		v.CommonProtocol = st.CommonProtocol()
 		v.Conflicts, v.Secrets = st.Conflicts(), st.Secrets()
-		_, v.Refused = st.Adoptable(foreign, nil, v.Now)
+		_, v.Refused = st.Adoptable(foreign, nil, v.Now) // the other regions' objects that this region rejects
 	})
 	v.LockedSecrets = map[string]error{}
 	for _, secret := range v.Secrets {
@@ -103,7 +103,7 @@ func (s *Server) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusRes
 	v := s.snapshot()
 	out := v.Status()
 	out.Build = version(v.CommonProtocol, v.About.Protocol)
-	// The data directory has the protocols of the release that created it.
+	// Self comes from the data directory, which an older release may have written. Report this binary's protocols instead.
 	out.Self.MinProtocol = state.MinProtocol
 	out.Self.MaxProtocol = state.Protocol
 	if result != nil {

@@ -28,7 +28,7 @@ func (s *Server) ListXDSServers(ctx context.Context, r *pb.ListXDSServersRequest
 	}, nil
 }
 
-// ListXDSClients lists the streams at all replicas of the region.
+// ListXDSClients lists the xDS clients of all replicas of the region. Gaps names the replicas whose clients are not all listed.
 func (s *Server) ListXDSClients(ctx context.Context, r *pb.ListXDSClientsRequest) (_ *pb.ListXDSClientsResponse, err error) {
 	if s.XDS == nil {
 		return s.UnimplementedOperatorServer.ListXDSClients(ctx, r)
@@ -45,7 +45,8 @@ func (s *Server) ListXDSClients(ctx context.Context, r *pb.ListXDSClientsRequest
 			out.Gaps = append(out.Gaps, fmt.Sprintf("replica %s has %d more clients", server.GetReplica(), n))
 		}
 	}
-	if out.Clients, out.NextPage, err = objectapi.Page(r.GetPage(), out.Clients, (*pb.XDSClient).GetId, objectapi.Itself); out.NextPage != "" {
+	out.Clients, out.NextPage, err = objectapi.Page(r.GetPage(), out.Clients, (*pb.XDSClient).GetId, objectapi.Itself)
+	if out.NextPage != "" {
 		out.Gaps = nil // only the last page lists the gaps
 	}
 	return out, err

@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/internal/signals/health"
 )
 
-// Investigate lets the features ask other replicas about the traffic that fails. They send no requests while no traffic fails.
+// Investigate lets each feature ask other replicas for details of failing traffic. No request is sent while no traffic fails.
 func (v *View) Investigate(ctx context.Context) {
 	for i, snapshot := range v.Features {
 		if investigator, ok := snapshot.(health.Investigator); ok {
@@ -15,15 +15,15 @@ func (v *View) Investigate(ctx context.Context) {
 	}
 }
 
-// FindCauses completes the result of [View.Examine]. If several services have problems, it asks all regions for their calls.
-func (v *View) FindCauses(ctx context.Context, e *health.Examination, reports []Report) {
-	c := health.Circumstances{Replicas: []string{v.Self.Name}, Conditions: v.Conditions, Services: v.Services}
+// FindCauses finds the causes of the problems from [View.Examine]. If several services have problems, it fetches the call graph.
+func (v *View) FindCauses(ctx context.Context, examination *health.Examination, reports []Report) {
+	circumstances := health.Circumstances{Replicas: []string{v.Self.Name}, Conditions: v.Conditions, Services: v.Services}
 	for _, r := range reports {
 		if r.Err == nil {
-			c.Replicas = append(c.Replicas, r.Replica)
+			circumstances.Replicas = append(circumstances.Replicas, r.Replica)
 		}
 	}
-	c.Calls = func() health.Calls {
+	circumstances.Calls = func() health.Calls {
 		for _, snapshot := range v.Features {
 			if source, ok := snapshot.(health.CallSource); ok {
 				return source.Calls(ctx)
@@ -31,5 +31,5 @@ func (v *View) FindCauses(ctx context.Context, e *health.Examination, reports []
 		}
 		return health.Calls{}
 	}
-	e.FindCauses(c)
+	examination.FindCauses(circumstances)
 }

@@ -13,18 +13,17 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// The severities, worst first.
 const (
-	severe       = feature.Error
-	warning      = feature.Warning
-	info         = feature.Info
-	maxSuggested = feature.MaxListed
-	maxPerCode   = 20 // problems of one code that are listed one by one
+	severe     = feature.Error
+	warning    = feature.Warning
+	info       = feature.Info
+	maxListed  = feature.MaxListed // names or addresses that one message lists
+	maxPerCode = 20                // problems of one code that are listed one by one
 	// maxCombined limits how many of the omitted problems contribute to the scope of their summary line.
 	maxCombined = 200
 )
 
-// checkAll runs all examinations and sorts the problems by [health.Rank]. It also returns them unabridged.
+// checkAll runs all examinations. It returns the abridged response and the full list of problems, both sorted by [health.Rank].
 func (v *View) checkAll() (*pb.CheckResponse, []feature.Problem) {
 	out := &pb.CheckResponse{}
 	var found []feature.Problem
@@ -39,7 +38,7 @@ func (v *View) checkAll() (*pb.CheckResponse, []feature.Problem) {
 			examinationOf[p.Code.String()] = e.Name // for the line that summarizes the omitted problems
 		}
 	}
-	v.excuseStarting(found)
+	v.downgradeStarting(found)
 	slices.SortStableFunc(found, func(a, b feature.Problem) int {
 		byRank := cmp.Compare(health.Rank(a.Severity, a.Code.String()), health.Rank(b.Severity, b.Code.String()))
 		return cmp.Or(byRank, strings.Compare(a.Code.String(), b.Code.String()), strings.Compare(a.Subject, b.Subject))
@@ -50,25 +49,25 @@ func (v *View) checkAll() (*pb.CheckResponse, []feature.Problem) {
 	return out, found
 }
 
-// abridged lists at most maxPerCode problems of each code, so that they do not hide the other problems.
+// abridged keeps maxPerCode problems of each code and severity, and replaces the rest with one summary. found must be sorted.
 func abridged(found []feature.Problem) []feature.Problem {
 	var out []feature.Problem
-	for i := 0; i < len(found); {
-		end := i
-		for end < len(found) && found[end].Code == found[i].Code && found[end].Severity == found[i].Severity {
+	for start := 0; start < len(found); {
+		end := start
+		for end < len(found) && found[end].Code == found[start].Code && found[end].Severity == found[start].Severity {
 			end++
 		}
-		alike := found[i:end]
+		alike := found[start:end]
 		out = append(out, alike[:min(len(alike), maxPerCode)]...)
-		if rest := len(alike) - maxPerCode; rest > 0 {
-			more := alike[maxPerCode]
-			more.Found = "the same problem in " + more.Subject + " and others"
-			more.Subject = fmt.Sprint(rest, health.MoreSuffix)
-			more.Since = time.Time{}
-			more.Affects = combinedScope(alike[maxPerCode:])
-			out = append(out, more)
+		if omitted := len(alike) - maxPerCode; omitted > 0 {
+			summary := alike[maxPerCode]
+			summary.Found = "the same problem in " + summary.Subject + " and others"
+			summary.Subject = fmt.Sprint(omitted, health.MoreSuffix)
+			summary.Since = time.Time{}
+			summary.Affects = combinedScope(alike[maxPerCode:])
+			out = append(out, summary)
 		}
-		i = end
+		start = end
 	}
 	return out
 }

@@ -6,12 +6,14 @@ import (
 	"github.com/federator/federator/internal/ingress/zonerecords"
 )
 
+// withACME returns a setup in which us-west-0 is configured to accept DNS updates for ACME challenges, and is in the state s.
 func withACME(s acme.Snapshot) func(*View) {
 	s.Replica = "us-west-0"
 	s.Listens = true
 	return func(v *View) { v.Features = append(v.Features, s) }
 }
 
+// withRecordButNoZone adds the DNSRecord "caa" to a replica that serves no public zone.
 func withRecordButNoZone(v *View) {
 	v.Objects = append(v.Objects, &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: "dnsrecord", Name: "caa"}})
 	v.Features = append(v.Features, new(zonerecords.Table).Feature().Snapshot())

@@ -15,24 +15,25 @@ var codeAddressOverlap = problem.Declare("address-overlap", problem.Warning, "Cl
 	"Two Kubernetes clusters of one network have overlapping pod CIDRs or node addresses. Clients may reach the wrong pod. Put "+
 		"the clusters into [separate networks](networks.md).")
 
+// clusterPrefix is an address range of a cluster, such as a pod CIDR. check compares the ranges of all clusters for overlaps.
 type clusterPrefix struct {
 	netip.Prefix
-	network string
-	cluster *ClusterView
-	// kubernetes is false if the cluster exports nothing, so that its kind is unknown.
-	kubernetes bool
+	network    string
+	cluster    *ClusterView
+	kubernetes bool // false if the cluster exports nothing, so that its kind is unknown
 }
 
-// conflictsWith reports whether two overlapping prefixes cannot both be right. A services file may
-// list a wide prefix around those of other clusters, but the pod CIDRs and node addresses of a
-// Kubernetes cluster are its own.
+// conflictsWith reports whether the overlap of two prefixes is an error. A services file may list a wide prefix that contains
+// those of other clusters, but no other cluster may use the pod CIDRs and node addresses of a Kubernetes cluster.
 func (p clusterPrefix) conflictsWith(q clusterPrefix) bool {
-	return p.cluster != q.cluster && (p.kubernetes && q.kubernetes || p.Prefix == q.Prefix && (p.kubernetes || q.kubernetes))
+	bothKubernetes := p.kubernetes && q.kubernetes
+	equalsKubernetesPrefix := p.Prefix == q.Prefix && (p.kubernetes || q.kubernetes)
+	return p.cluster != q.cluster && (bothKubernetes || equalsKubernetesPrefix)
 }
 
 // overlappingClusters reports Kubernetes clusters of one network that use the same addresses.
 func (plan addressPlan) overlappingClusters() (out []feature.Problem) {
-	var enclosing []clusterPrefix
+	var enclosing []clusterPrefix // the earlier prefixes of the same network that contain p
 	reported := map[string]bool{}
 	for _, p := range plan.podPrefixes() {
 		enclosing = slices.DeleteFunc(enclosing, func(q clusterPrefix) bool { return q.network != p.network || !q.Overlaps(p.Prefix) })
@@ -50,7 +51,7 @@ func (plan addressPlan) overlappingClusters() (out []feature.Problem) {
 // podPrefixes returns the prefixes of the clusters that may be Kubernetes clusters. They are ordered
 // by network and address, and each comes before those that it contains.
 func (plan addressPlan) podPrefixes() (out []clusterPrefix) {
-	kubernetes := map[string]bool{} // has the clusters that export something
+	kubernetes := map[string]bool{} // by cluster name; a cluster that exports nothing has no entry
 	for _, s := range plan.services {
 		for _, b := range s.Backends {
 			kubernetes[b.Set.Cluster] = kubernetes[b.Set.Cluster] || b.Set.Source == kubeOrigin
@@ -75,8 +76,8 @@ func addressOverlap(outer, inner clusterPrefix) feature.Problem {
 	if a.Name > b.Name {
 		a, b = b, a
 	}
-	return feature.Problem{Severity: warning, Code: codeAddressOverlap, Subject: fmt.Sprintf("clusters %s of %s and %s of %s", a.Name, a.Region, b.Name, b.Region),
-		Affects:  feature.OfCluster(a.Name, b.Name),
+	return feature.Problem{Severity: warning, Code: codeAddressOverlap, Affects: feature.OfCluster(a.Name, b.Name),
+		Subject:  fmt.Sprintf("clusters %s of %s and %s of %s", a.Name, a.Region, b.Name, b.Region),
 		Expected: "different pod and node addresses in the clusters of network " + inner.network,
 		Found:    inner.String() + " is used in both clusters, so a client may reach a pod of the wrong cluster",
 		Action: "give the clusters addresses that do not overlap, or remove one of them and join it again as a new region with --network and a new name; " +

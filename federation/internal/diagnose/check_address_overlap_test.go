@@ -12,8 +12,11 @@ var _ = registerCases(problemCase{
 	name: "two clusters have the same pod CIDR",
 	setup: func(v *View) {
 		v.Services = append(v.Services, &catalog.Service{
-			Name:     catalog.ServiceName{Namespace: "shop", Name: "cart"},
-			Backends: []catalog.Backend{healthy(backendOf("us", "a", "kube", 80, "10.42.0.1")), healthy(backendOf("eu", "b", "kube", 80, "10.42.0.2"))},
+			Name: catalog.ServiceName{Namespace: "shop", Name: "cart"},
+			Backends: []catalog.Backend{
+				healthy(backendOf("us", "a", "kube", 80, "10.42.0.1")),
+				healthy(backendOf("eu", "b", "kube", 80, "10.42.0.2")),
+			},
 		})
 		v.Clusters = []ClusterView{clusterWith("us/a", "10.42.0.0/24"), clusterWith("eu/b", "10.42.0.0/24")}
 	},
@@ -37,6 +40,8 @@ func clusterWith(name, prefixes string) (c ClusterView) {
 	return c
 }
 
+// Two clusters share a network. However many of their prefixes overlap, check names only one. A wider prefix is allowed unless
+// its cluster is known to be Kubernetes.
 func TestOverlappingPodCIDRsAreReportedOncePerPairOfClusters(t *testing.T) {
 	for name, tt := range map[string]struct {
 		source string // the source of cluster b, or "" if it exports nothing
@@ -66,14 +71,17 @@ func TestOverlappingPodCIDRsAreReportedOncePerPairOfClusters(t *testing.T) {
 	}
 }
 
-// Cluster a is in network aws. With b there too, the shared endpoint and the shared prefix are one problem each.
+// Clusters a and b have the same endpoint and the same prefix, and a is in network aws. That makes two problems if b is in aws
+// too, and none if b is in gcp.
 func TestClustersInDifferentNetworksMayUseTheSameAddresses(t *testing.T) {
 	for _, source := range []string{"kube", "file"} {
 		for network, want := range map[string]int{"aws": 2, "gcp": 0} {
 			v := &View{
 				Conditions: &catalog.Conditions{Topology: &catalog.Topology{Region: "us", Networks: map[string]string{"us": "aws", "eu": network}}},
-				Services:   []*catalog.Service{{Backends: []catalog.Backend{backendOf("us", "a", source, 80, "10.1.0.1"), backendOf("eu", "b", source, 80, "10.1.0.1")}}},
-				Clusters:   []ClusterView{clusterWith("us/a", "10.1.0.0/24"), clusterWith("eu/b", "10.1.0.0/24")},
+				Services: []*catalog.Service{{
+					Backends: []catalog.Backend{backendOf("us", "a", source, 80, "10.1.0.1"), backendOf("eu", "b", source, 80, "10.1.0.1")},
+				}},
+				Clusters: []ClusterView{clusterWith("us/a", "10.1.0.0/24"), clusterWith("eu/b", "10.1.0.0/24")},
 			}
 			if found := v.checkEndpointAddresses(); len(found) != want {
 				t.Errorf("source %s in networks aws and %s: expected %d problems, found %+v", source, network, want, found)

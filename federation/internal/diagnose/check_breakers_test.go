@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// withErrorFailover adds shop/guarded, which fails over on errors, with the given circuit breakers for clients in us-west.
 func withErrorFailover(v *View, breakers ...catalog.Breaker) {
 	s := serviceOf("guarded", catalog.Healthy)
 	s.Traffic = &traffic.Config{Policy: traffic.Effective{Settings: traffic.Settings{ErrorFailover: &traffic.ErrorFailover{}}}}
@@ -15,8 +16,11 @@ func withErrorFailover(v *View, breakers ...catalog.Breaker) {
 	v.Services = append(v.Services, s)
 }
 
-func withSilentClient(v *View) {
-	v.XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", LoadReports: "no"}, {Id: "a/2", LoadReports: "yes"}}}
+// withClientWithoutLoadReports connects two xDS clients, of which a/1 sends no load reports.
+func withClientWithoutLoadReports(v *View) {
+	v.XDS = &pb.XDSServer{
+		Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", LoadReports: "no"}, {Id: "a/2", LoadReports: "yes"}},
+	}
 }
 
 var _ = registerCases(
@@ -28,17 +32,24 @@ var _ = registerCases(
 				Observed: catalog.ErrorRate{Requests: 40, Errors: 30, PerMillion: 750_000}, Elsewhere: catalog.ErrorRate{Requests: 100},
 			})
 		},
-		want:     []finding{{Severity: "warning", Code: "error-failover", Subject: "service shop/guarded in us-west/a, for clients in us-west"}},
+		want: []finding{{
+			Severity: "warning",
+			Code:     "error-failover",
+			Subject:  "service shop/guarded in us-west/a, for clients in us-west",
+		}},
 		wantText: "75.0% errors (30 of 40 requests), against 0.0% errors (0 of 100 requests) elsewhere",
 	},
 	problemCase{
-		name:     "a client does not report",
-		setup:    func(v *View) { withErrorFailover(v); withSilentClient(v) },
+		name: "a client does not report",
+		setup: func(v *View) {
+			withErrorFailover(v)
+			withClientWithoutLoadReports(v)
+		},
 		want:     []finding{{Severity: "info", Code: "xds-no-load-reports", Subject: "xDS client a/1 (ID at AT)"}},
 		wantText: "xds bootstrap --envoy",
 	},
 	problemCase{
 		name:  "a client need not report without failover on errors",
-		setup: withSilentClient,
+		setup: withClientWithoutLoadReports,
 	},
 )

@@ -11,6 +11,8 @@ import (
 	"github.com/federator/federator/internal/xds/presence"
 )
 
+// withCallerFault returns a setup in which count calls from shop/web have failed, because it asked for a port or a name that
+// does not exist.
 func withCallerFault(service string, cause signals.Cause, asked string, count uint64) func(*View) {
 	return func(v *View) {
 		name := catalog.ServiceName{Namespace: "shop", Name: service}
@@ -19,6 +21,9 @@ func withCallerFault(service string, cause signals.Cause, asked string, count ui
 	}
 }
 
+const sidecarInPod, sidecarOnMachine = true, false
+
+// withLostSidecar returns a setup in which the sidecar web-0 has been without its xDS connection for age.
 func withLostSidecar(inPod bool, age time.Duration) func(*View) {
 	return func(v *View) {
 		sidecar := presence.Sidecar{Identity: "web", Address: netip.MustParseAddr("10.0.0.7"), Name: "web-0", InPod: inPod}
@@ -49,13 +54,13 @@ var _ = registerCases(
 	},
 	problemCase{
 		name:     "the sidecar of a pod is cut off",
-		setup:    withLostSidecar(true, 2*time.Hour),
+		setup:    withLostSidecar(sidecarInPod, 2*time.Hour),
 		want:     []finding{{Severity: "warning", Code: "xds-client-lost", Subject: `sidecar of workload web at 10.0.0.7 in pod "web-0"`}},
 		wantText: "its pod has not ended",
 	},
 	problemCase{
 		name:     "the machine of a caller may be off",
-		setup:    withLostSidecar(false, 2*time.Hour),
+		setup:    withLostSidecar(sidecarOnMachine, 2*time.Hour),
 		want:     []finding{{Severity: "info", Code: "xds-client-lost", Subject: `sidecar of workload web at 10.0.0.7 on machine "web-0"`}},
 		wantText: "do nothing",
 	},

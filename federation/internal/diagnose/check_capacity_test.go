@@ -2,10 +2,11 @@ package diagnose
 
 import "github.com/federator/federator/federation/catalog"
 
-// withCapacity adds a service with one endpoint in each of two regions, which serves 100 requests a second.
+// withCapacity adds shop/cart with one endpoint in each of two regions. Each endpoint can serve 100 requests a second, so the
+// service survives the loss of a region only if demand, in requests a second, is at most 100.
 func withCapacity(demand uint32) func(*View) {
 	return func(v *View) {
-		v.Services = append(v.Services, spreadOf("cart", catalog.Healthy, catalog.Healthy))
+		v.Services = append(v.Services, twoRegionService("cart", catalog.Healthy, catalog.Healthy))
 		capacity := &catalog.Capacity{RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west": demand}}
 		v.Conditions.Policies = map[string]catalog.Policy{"shop/cart": {Capacity: capacity}}
 	}

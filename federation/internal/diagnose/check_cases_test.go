@@ -17,6 +17,7 @@ import (
 
 var _ = registerCases(slices.Concat(localCases(), rotationCases(), trustCases(), addressCases(), exportCases(), drillCases())...)
 
+// localCases are mostly faults that only the affected replica can see, such as those of its sources and its xDS clients.
 func localCases() []problemCase {
 	source := func(s Source) func(*View) { return func(v *View) { v.Sources = []Source{s} } }
 	stale := Source{Origin: "file", Networks: true}
@@ -51,7 +52,14 @@ func localCases() []problemCase {
 	}, {
 		name: "an xDS client rejects its configuration",
 		setup: func(v *View) {
-			v.xds().XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", Subscriptions: []*pb.XDSSubscription{{Refused: []string{"x"}, Reason: "unknown field"}}}}}
+			v.xds().XDS = &pb.XDSServer{
+				Clients: []*pb.XDSClient{{
+					Id:            "a/1",
+					Identity:      "ID",
+					Address:       "AT",
+					Subscriptions: []*pb.XDSSubscription{{Refused: []string{"x"}, Reason: "unknown field"}},
+				}},
+			}
 		},
 		want:     []finding{{Severity: "error", Code: "xds-refused", Subject: "xDS client a/1 (ID at AT)"}},
 		wantText: "unknown field",
@@ -159,7 +167,10 @@ func rotationCases() []problemCase {
 	}, {
 		name: "the upstream CA has unusable name constraints",
 		setup: func(v *View) {
-			v.rotations().CA = &pb.CAStatusResponse{AuthorityRegion: "us-west", Keys: []*pb.CAKey{{Phase: string(rotation.Active), UpstreamWarning: "the reason"}}}
+			v.rotations().CA = &pb.CAStatusResponse{
+				AuthorityRegion: "us-west",
+				Keys:            []*pb.CAKey{{Phase: string(rotation.Active), UpstreamWarning: "the reason"}},
+			}
 		},
 		want:     []finding{{Severity: "warning", Code: "root-constraints", Subject: "root"}},
 		wantText: "the reason",
@@ -203,16 +214,24 @@ func trustCases() []problemCase {
 	}, {
 		name: "a foreign bundle cannot be fetched",
 		setup: func(v *View) {
-			partner := object(bundle.KindTrustDomain, "other.example", bundle.Partner{Endpoint: bundle.Endpoint{URL: "https://other.example"}, Bundle: bundleFrom(noon)})
+			partner := object(bundle.KindTrustDomain, "other.example", bundle.Partner{
+				Endpoint: bundle.Endpoint{URL: "https://other.example"},
+				Bundle:   bundleFrom(noon),
+			})
 			v.KnownRegions = []string{"us-west"}
-			v.Objects = []*catalog.Object{partner, object(bundle.KindFetched, "other.example@us-west", bundle.Fetched{For: partner.Version, Error: "status 502", Since: noon})}
+			v.Objects = []*catalog.Object{
+				partner,
+				object(bundle.KindFetched, "other.example@us-west", bundle.Fetched{For: partner.Version, Error: "status 502", Since: noon}),
+			}
 		},
 		want:     []finding{{Severity: "warning", Code: "bundle-stale", Subject: "trust domain other.example"}},
 		wantText: "status 502",
 	}, {
 		name: "a foreign bundle has expired",
 		setup: func(v *View) {
-			v.Objects = []*catalog.Object{object(bundle.KindTrustDomain, "other.example", bundle.Partner{Bundle: bundleFrom(noon.AddDate(-25, 0, 0))})}
+			v.Objects = []*catalog.Object{
+				object(bundle.KindTrustDomain, "other.example", bundle.Partner{Bundle: bundleFrom(noon.AddDate(-25, 0, 0))}),
+			}
 		},
 		want:     []finding{{Severity: "error", Code: "bundle-expires", Subject: "trust domain other.example"}},
 		wantText: "--bundle FILE",
@@ -260,7 +279,10 @@ func addressCases() []problemCase {
 		setup: func(v *View) {
 			exported(backendOf("us", "a", "file", 80, "10.1.0.1"), backendOf("eu", "b", "file", 80, "10.2.0.1"))(v)
 			network := []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.1.0.0/16")}}
-			v.Clusters = []ClusterView{{Cluster: catalog.Cluster{Name: "a", Prefixes: network}, Region: "us"}, {Cluster: catalog.Cluster{Name: "b", Prefixes: network}, Region: "eu"}}
+			v.Clusters = []ClusterView{
+				{Cluster: catalog.Cluster{Name: "a", Prefixes: network}, Region: "us"},
+				{Cluster: catalog.Cluster{Name: "b", Prefixes: network}, Region: "eu"},
+			}
 		},
 		want:     []finding{{Severity: "warning", Code: "client-network-claimed-twice", Subject: "clients in 10.1.0.0/16"}},
 		wantText: "a of us and b of eu",
@@ -274,7 +296,11 @@ func exportCases() []problemCase {
 	return []problemCase{{
 		name: "an export is refused",
 		setup: func(v *View) {
-			v.policies().Refusals = []catalog.Refusal{{Region: "us-west", SetKey: set("us-west-0", "file", "pay").SetKey, Rules: []string{"payments"}}}
+			v.policies().Refusals = []catalog.Refusal{{
+				Region: "us-west",
+				SetKey: shopSet("us-west-0", "file", "pay").SetKey,
+				Rules:  []string{"payments"},
+			}}
 		},
 		want:     []finding{{Severity: "warning", Code: "export-refused", Subject: "service shop/pay in cluster us-west-0 of us-west"}},
 		wantText: "export rule payments",
@@ -311,7 +337,8 @@ func exportCases() []problemCase {
 	}, {
 		name: "an mTLS policy applies to the servers of another service",
 		setup: func(v *View) {
-			v.TrustDomain, v.Conditions.MTLS = domain, map[string]*catalog.MTLS{"shop/pay": {}}
+			v.TrustDomain = domain
+			v.Conditions.MTLS = map[string]*catalog.MTLS{"shop/pay": {}}
 			v.Services = []*catalog.Service{serviceOf("cart", catalog.Healthy), serviceOf("pay", catalog.Healthy)}
 			for _, s := range v.Services {
 				s.Backends[0].Set.Identities = []string{"shop/default"}
@@ -323,7 +350,13 @@ func exportCases() []problemCase {
 }
 
 func drillCases() []problemCase {
-	drill := catalog.Drill{ID: "d1", Kind: catalog.DrillEvacuate, Scope: catalog.Scope{Region: "us-west"}, State: catalog.DrillRunning, Begun: noon}
+	drill := catalog.Drill{
+		ID:    "d1",
+		Kind:  catalog.DrillEvacuate,
+		Scope: catalog.Scope{Region: "us-west"},
+		State: catalog.DrillRunning,
+		Begun: noon,
+	}
 	return []problemCase{{
 		name:     "a drill runs",
 		setup:    func(v *View) { v.drills().Drills = []catalog.DrillView{{Drill: drill}} },
@@ -343,7 +376,10 @@ func drillCases() []problemCase {
 	}, {
 		name: "a drill was aborted",
 		setup: func(v *View) {
-			v.drills().Drills = []catalog.DrillView{{Drill: drill, End: &catalog.DrillEnd{At: noon, Outcome: catalog.OutcomeAborted, Reason: "an alarm fired"}}}
+			v.drills().Drills = []catalog.DrillView{{
+				Drill: drill,
+				End:   &catalog.DrillEnd{At: noon, Outcome: catalog.OutcomeAborted, Reason: "an alarm fired"},
+			}}
 		},
 		want:     []finding{{Severity: "warning", Code: "drill-aborted", Subject: "drill d1"}},
 		wantText: "an alarm fired",
@@ -357,16 +393,26 @@ func drillCases() []problemCase {
 	}, {
 		name: "a schedule names an unknown region",
 		setup: func(v *View) {
-			v.Objects = []*catalog.Object{object(catalog.KindSchedule, "nightly", catalog.Schedule{Region: "mars", At: []string{"03:00"}, Kind: drill.Kind, Scope: drill.Scope})}
+			v.Objects = []*catalog.Object{
+				object(catalog.KindSchedule, "nightly", catalog.Schedule{
+					Region: "mars",
+					At:     []string{"03:00"},
+					Kind:   drill.Kind,
+					Scope:  drill.Scope,
+				}),
+			}
 		},
 		want:     []finding{{Severity: "warning", Code: "schedule-cannot-run", Subject: "schedule nightly"}},
 		wantText: "region mars",
 	}}
 }
 
+// withSubscription returns a setup with the xDS client a/1, whose listener subscription is in the given state.
 func withSubscription(state string) func(*View) {
 	return func(v *View) {
 		subscription := &pb.XDSSubscription{Type: "LDS", State: state, Affected: []string{"CDS x"}}
-		v.xds().XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", Subscriptions: []*pb.XDSSubscription{subscription}}}}
+		v.xds().XDS = &pb.XDSServer{
+			Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", Subscriptions: []*pb.XDSSubscription{subscription}}},
+		}
 	}
 }

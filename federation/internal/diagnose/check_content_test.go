@@ -11,16 +11,17 @@ import (
 	"github.com/federator/federator/peering/replication"
 )
 
-// addSnapshot returns the setup of a case whose feature has been in a state for a minute.
+// addSnapshot returns a setup that adds a feature's snapshot to the view. It passes the time one minute ago as since.
 func addSnapshot(snapshot func(since time.Time) feature.Snapshot) func(*View) {
 	return func(v *View) { v.Features = append(v.Features, snapshot(v.Now.Add(-time.Minute))) }
 }
 
 var _ = registerCases(
 	problemCase{
-		name: "the data directory was put back",
+		name: "the data directory was replaced by an older copy",
 		setup: func(v *View) {
-			v.About.RolledBack, v.Features = v.Now, append(v.Features, rollback.Snapshot{})
+			v.About.RolledBack = v.Now
+			v.Features = append(v.Features, rollback.Snapshot{})
 		},
 		want:     []finding{{Severity: "warning", Code: "data-rolled-back", Subject: "region us-west"}},
 		wantText: "apply the services again",
@@ -34,7 +35,7 @@ var _ = registerCases(
 		wantText: `["z"]`,
 	},
 	problemCase{
-		name: "a copy was repaired",
+		name: "the copy of another region's data was repaired",
 		setup: addSnapshot(func(since time.Time) feature.Snapshot {
 			return rollback.Snapshot{Links: []replication.LinkStatus{{Region: "eu-central", LastDivergence: since}}}
 		}),
@@ -42,7 +43,7 @@ var _ = registerCases(
 		wantText: "was replaced",
 	},
 	problemCase{
-		name: "a copy still differs",
+		name: "the copy of another region's data still differs",
 		setup: addSnapshot(func(since time.Time) feature.Snapshot {
 			return rollback.Snapshot{Links: []replication.LinkStatus{{Region: "eu-central", LastDivergence: since, Diverged: true}}}
 		}),
@@ -58,9 +59,11 @@ var _ = registerCases(
 		wantText: "by eve",
 	},
 	problemCase{
-		name: "a revocation was not repeated",
+		name: "a former authority region's revocations are not in the trust list yet",
 		setup: addSnapshot(func(since time.Time) feature.Snapshot {
-			return superseded.Snapshot{Pending: []superseded.Pending{{Since: since, Loss: superseded.Loss{Revocations: make([]identity.Revocation, 2)}}}}
+			return superseded.Snapshot{
+				Pending: []superseded.Pending{{Since: since, Loss: superseded.Loss{Revocations: make([]identity.Revocation, 2)}}},
+			}
 		}),
 		want:     []finding{{Severity: "error", Code: "decisions-pending", Subject: "the trust list"}},
 		wantText: "revocations (2)",
@@ -78,7 +81,9 @@ var _ = registerCases(
 	problemCase{
 		name: "a takeover has overruled a removal",
 		setup: addSnapshot(func(since time.Time) feature.Snapshot {
-			return superseded.Snapshot{Overruled: []superseded.Overruled{{Since: since, Revocation: identity.Revocation{Region: "east", KeyID: identity.KeyID{1}}}}}
+			return superseded.Snapshot{
+				Overruled: []superseded.Overruled{{Since: since, Revocation: identity.Revocation{Region: "east", KeyID: identity.KeyID{1}}}},
+			}
 		}),
 		want:     []finding{{Severity: "warning", Code: "revocation-overruled", Subject: "key " + identity.KeyID{1}.Short() + " of east"}},
 		wantText: "ca taint intermediate --region east",

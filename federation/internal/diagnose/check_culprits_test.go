@@ -13,8 +13,8 @@ import (
 	"github.com/federator/federator/internal/telemetry/endpointload/outlier"
 )
 
-// addressed is [serviceOf] with the addresses 10.0.0.1 and so on.
-func addressed(name string, states ...catalog.Health) *catalog.Service {
+// serviceWithAddresses is [serviceOf] with the addresses 10.0.0.1 and so on.
+func serviceWithAddresses(name string, states ...catalog.Health) *catalog.Service {
 	s := serviceOf(name, states...)
 	for i := range states {
 		s.Backends[0].Set.Endpoints[i].Address = netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)})
@@ -22,7 +22,8 @@ func addressed(name string, states ...catalog.Health) *catalog.Service {
 	return s
 }
 
-// withHistory adds a service that has had some states, one every second. The first is as old as age.
+// withHistory returns a setup with a service that was created age ago, and then went through the given states, one a second.
+// Without states, it adds only an empty endpoint history.
 func withHistory(age time.Duration, states ...*catalog.Service) func(*View) {
 	return func(v *View) {
 		history := endpointhistory.New(v.Started)
@@ -48,20 +49,30 @@ func callCart(v *View) {
 	v.Traffic = map[health.Destination]health.Traffic{{Name: cartUp.Name}: {Requests: 1}}
 }
 
+// withStoredPauses returns a setup in which the region writer has stored that the process of the replica name ("region/replica")
+// was paused 15 times in a minute, most recently at last.
 func withStoredPauses(name, writer string, last time.Time) func(*View) {
 	return func(v *View) {
-		spec, _ := json.Marshal(pauses.Summary{Since: noon.Add(-time.Minute), Last: last, Period: time.Minute, Count: 15, Total: 45 * time.Second})
+		spec, _ := json.Marshal(pauses.Summary{
+			Since:  noon.Add(-time.Minute),
+			Last:   last,
+			Period: time.Minute,
+			Count:  15,
+			Total:  45 * time.Second,
+		})
 		key := catalog.ObjectKey{Kind: pauses.Kind, Name: name}
 		v.Objects = append(v.Objects, &catalog.Object{ObjectKey: key, Version: catalog.ObjectVersion{Region: writer}, Spec: spec})
 		v.Features = append(v.Features, pauses.Summary{})
 	}
 }
 
-var cartUp, cartDown = addressed("cart", catalog.Healthy), addressed("cart", catalog.Unhealthy)
+var cartUp, cartDown = serviceWithAddresses("cart", catalog.Healthy), serviceWithAddresses("cart", catalog.Unhealthy)
 
 var _ = registerCases([]problemCase{{
-	name:     "one endpoint fails its check",
-	setup:    func(v *View) { v.Services = []*catalog.Service{addressed("cart", catalog.Healthy, catalog.Unhealthy)} },
+	name: "one endpoint fails its check",
+	setup: func(v *View) {
+		v.Services = []*catalog.Service{serviceWithAddresses("cart", catalog.Healthy, catalog.Unhealthy)}
+	},
 	want:     []finding{{Severity: "info", Code: "endpoint-unhealthy", Subject: "service shop/cart"}},
 	wantText: "1 of its 2 endpoints: 10.0.0.2 in cluster us-west-0 is unhealthy",
 }, {
@@ -90,7 +101,7 @@ var _ = registerCases([]problemCase{{
 	want:  []finding{{Severity: "error", Code: "no-healthy-endpoint", Subject: "service shop/cart"}},
 }, {
 	name:  "a new service never starts",
-	setup: withHistory(5*time.Minute, cartDown),
+	setup: withHistory(endpointhistory.StartWithin, cartDown),
 	want:  []finding{{Severity: "error", Code: "no-healthy-endpoint", Subject: "service shop/cart"}},
 }, {
 	name:  "a new service has failed",
@@ -98,17 +109,23 @@ var _ = registerCases([]problemCase{{
 	want:  []finding{{Severity: "error", Code: "no-healthy-endpoint", Subject: "service shop/cart"}},
 }, {
 	name:     "a new program starts",
-	setup:    both(withHistory(0), withWaiting("cart", time.Minute)),
+	setup:    both(withHistory(0), withCheckNeverPassed("cart", time.Minute)),
 	want:     []finding{{Severity: "info", Code: "check-never-passed", Subject: "service shop/cart in cluster west-1"}},
 	wantText: "the service is new",
 }, {
 	name:  "a new program never starts",
-	setup: both(withHistory(0), withWaiting("cart", 5*time.Minute)),
+	setup: both(withHistory(0), withCheckNeverPassed("cart", endpointhistory.StartWithin)),
 	want:  []finding{{Severity: "error", Code: "check-never-passed", Subject: "service shop/cart in cluster west-1"}},
 }, {
 	name: "the replica gets no CPU",
 	setup: func(v *View) {
-		v.Features = append(v.Features, pauses.Summary{Last: noon, Period: time.Minute, Count: 15, Total: 45 * time.Second, Longest: 4 * time.Second})
+		v.Features = append(v.Features, pauses.Summary{
+			Last:    noon,
+			Period:  time.Minute,
+			Count:   15,
+			Total:   45 * time.Second,
+			Longest: 4 * time.Second,
+		})
 	},
 	want:     []finding{{Severity: "warning", Code: "replica-paused", Subject: "replica us-west-0"}},
 	wantText: "did not run for 45s within 1m0s (15 pauses of up to 4s)",
@@ -129,17 +146,20 @@ var _ = registerCases([]problemCase{{
 	setup: withStoredPauses("asia-east/a", "eu-central", noon),
 }}...)
 
-// A new service that nobody calls may be unhealthy while it starts. That must not mark its cluster or the federation.
+// A new service without callers may be unhealthy while it starts. Its cluster and the federation must stay healthy.
 func TestStartingServiceLeavesTheFederationHealthy(t *testing.T) {
 	v := healthyView()
-	withHistory(time.Minute, addressed("cart", catalog.Unhealthy))(v)
+	withHistory(time.Minute, serviceWithAddresses("cart", catalog.Unhealthy))(v)
 	e := v.Examine(nil)
 	e.Began = noon
-	// This one was created after the checks.
-	later := addressed("search", catalog.Unhealthy)
+	// shop/search was created after the examination began, so the examination does not list it as starting.
+	later := serviceWithAddresses("search", catalog.Unhealthy)
 	later.Backends[0].Set.CreatedAt = noon.Add(time.Second)
 	r := health.Evaluate(health.Input{Now: noon, Examination: e, Conditions: v.Conditions, Services: append(v.Services, later)})
-	if r.Federation.Level != health.Healthy || r.Cluster("us-west-0").Level != health.Healthy || r.Service(later.Name).Level != health.Unknown {
-		t.Errorf("expected only the services to be unknown, found %+v", r)
+	if r.Federation.Level != health.Healthy || r.Cluster("us-west-0").Level != health.Healthy {
+		t.Errorf("expected a healthy federation and cluster, found %+v", r)
+	}
+	if level := r.Service(later.Name).Level; level != health.Unknown {
+		t.Errorf("expected the health of shop/search to be unknown, found %v", level)
 	}
 }

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/policy/defaults"
 	"github.com/federator/federator/internal/wiring/policycheck"
 	"github.com/federator/federator/peering/pb"
@@ -9,18 +10,21 @@ import (
 
 const strictFederation = `{"mtls": {"mode": "Strict"}}`
 
+// withDefault adds the FederationPolicy "all", whose settings are the defaults for every service.
 func withDefault(v *View, spec string) {
 	v.Conditions.Defaults = defaults.NewSet([]*defaults.Object{defaults.Decode("federationpolicy", "all", []byte(spec))})
 }
 
-// withAnonymousService adds a service whose server has neither a sidecar nor an identity.
+// withAnonymousService adds the FederationPolicy spec, and the service shop/legacy at 10.7.0.1:80, which declares no identity.
+// servers are the connected xDS clients.
 func withAnonymousService(v *View, spec string, servers ...*pb.XDSClient) {
-	securedService(v, "legacy").Backends[0].Set.Identities = nil
+	addMTLSService(v, "legacy").Backends[0].Set.Identities = nil
 	v.Conditions.MTLS = nil
 	withDefault(v, spec)
 	snapshotOf[*policycheck.Ports](v).Replicas = []*pb.XDSServer{{Clients: servers}}
 }
 
+// withGatewayOfLegacy makes mTLS strict everywhere, and declares shop/legacy to be the service of an egress gateway.
 func withGatewayOfLegacy(v *View) {
 	withAnonymousService(v, strictFederation)
 	v.Objects = append(v.Objects, &catalog.Object{
@@ -43,13 +47,13 @@ var _ = registerCases(
 		wantText: "us-wset",
 	},
 	problemCase{
-		name:     "a server cannot be strict",
+		name:     "a server without a sidecar cannot enforce strict mTLS",
 		setup:    func(v *View) { withAnonymousService(v, strictFederation) },
 		want:     []finding{{Severity: "warning", Code: "mtls-not-enforced", Subject: "service shop/legacy"}},
 		wantText: "10.7.0.1:80",
 	},
 	problemCase{
-		name:     "an egress gateway names that service by mistake",
+		name:     "an egress gateway names a service that lacks the tunnel port",
 		setup:    withGatewayOfLegacy,
 		want:     []finding{{Severity: "warning", Code: "mtls-not-enforced", Subject: "service shop/legacy"}},
 		wantText: "10.7.0.1:80",
@@ -60,7 +64,7 @@ var _ = registerCases(
 			withGatewayOfLegacy(v)
 			for _, s := range v.Services {
 				if s.Name.Name == "legacy" {
-					s.Ports = []catalog.Port{{Name: s.Ports[0].Name, Number: 7441, Protocol: catalog.TCP}}
+					s.Ports = []catalog.Port{{Name: s.Ports[0].Name, Number: gateway.TunnelPort, Protocol: catalog.TCP}}
 				}
 			}
 		},

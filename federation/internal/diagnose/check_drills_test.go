@@ -16,10 +16,15 @@ func evacuating(region string) catalog.Drill {
 	}
 }
 
+// Check mentions a running drill, and warns if a service ignores it or if it was aborted recently. The drill of each case began
+// to evacuate us-west a minute ago.
 func TestCheckReportsDrills(t *testing.T) {
 	drillOf := func(change func(*catalog.DrillView)) []catalog.DrillView {
 		d := catalog.DrillView{Drill: evacuating("us-west"), Phase: catalog.PhaseHold}
-		d.ID, d.State, d.Begun, d.Actor = "d1", catalog.DrillRunning, noon.Add(-time.Minute), "ada"
+		d.ID = "d1"
+		d.State = catalog.DrillRunning
+		d.Begun = noon.Add(-time.Minute)
+		d.Actor = "ada"
 		change(&d)
 		return []catalog.DrillView{d}
 	}
@@ -46,7 +51,9 @@ func TestCheckReportsDrills(t *testing.T) {
 		},
 		"a successful drill": {
 			drills: drillOf(func(d *catalog.DrillView) {
-				d.State, d.Outcome, d.Ended = catalog.DrillEnded, catalog.OutcomeSucceeded, noon
+				d.State = catalog.DrillEnded
+				d.Outcome = catalog.OutcomeSucceeded
+				d.Ended = noon
 			}),
 		},
 		"an abort that the coordinator has yet to see": {
@@ -55,7 +62,9 @@ func TestCheckReportsDrills(t *testing.T) {
 		},
 		"an old abort": {
 			drills: drillOf(func(d *catalog.DrillView) {
-				d.State, d.Outcome, d.Ended = catalog.DrillEnded, catalog.OutcomeAborted, noon.Add(-2*time.Hour)
+				d.State = catalog.DrillEnded
+				d.Outcome = catalog.OutcomeAborted
+				d.Ended = noon.Add(-2 * time.Hour)
 			}),
 		},
 	} {

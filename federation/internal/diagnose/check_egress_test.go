@@ -13,11 +13,13 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// egressFixture has the gateway exit, which the service shop/api names.
+// egressFixture is a feature snapshot with the egress gateway "exit", through which a sidecar in region west calls the external
+// service shop/api.
 type egressFixture struct {
-	listed, working []string
-	failover        bool
-	failure         *grants.Failure
+	listed   []string        // the regions for which the gateway declares exit addresses
+	working  []string        // the regions in which it has a healthy Envoy
+	failover bool            // whether calls may leave through another region
+	failure  *grants.Failure // why the cluster cannot publish who may use the gateway
 }
 
 func (s egressFixture) Gateways() map[string]*gateway.Gateway {
@@ -75,8 +77,12 @@ var _ = registerCases(
 		wantText: "namespace shop",
 	},
 	problemCase{
-		name:     "a cluster cannot publish its grants",
-		setup:    egressFixture{listed: []string{"west"}, working: []string{"west"}, failure: &grants.Failure{Since: time.Unix(1, 0), Reason: "no leader"}}.add,
+		name: "a cluster cannot publish its grants",
+		setup: egressFixture{
+			listed:  []string{"west"},
+			working: []string{"west"},
+			failure: &grants.Failure{Since: time.Unix(1, 0), Reason: "no leader"},
+		}.add,
 		want:     []finding{{Severity: "error", Code: "egress-grants-unpublished", Subject: "cluster west-1"}},
 		wantText: "no leader",
 	},

@@ -47,7 +47,7 @@ func (v *View) checkEndpointAddresses() []feature.Problem {
 	for _, o := range overlaps(plan.services, plan.topology) {
 		out = append(out, o.problems()...)
 	}
-	return slices.Concat(out, plan.sharedNetworks(), plan.overlappingClusters())
+	return slices.Concat(out, plan.sharedClientPrefixes(), plan.overlappingClusters())
 }
 
 // addressPlan has the addresses that the clusters use for their endpoints and their clients.
@@ -63,10 +63,10 @@ type inNetwork[T comparable] struct {
 	value   T
 }
 
-// sharedNetworks reports client networks that are in the services files of two clusters. Those of
+// sharedClientPrefixes reports client networks that are in the services files of two clusters. Those of
 // Kubernetes clusters are compared by [addressPlan.overlappingClusters].
-func (plan addressPlan) sharedNetworks() []feature.Problem {
-	onlyFromFile := map[string]bool{}
+func (plan addressPlan) sharedClientPrefixes() []feature.Problem {
+	onlyFromFile := map[string]bool{} // whether all exports of a cluster come from a services file
 	for _, s := range plan.services {
 		for _, b := range s.Backends {
 			key := b.Region + "/" + b.Set.Cluster
@@ -75,7 +75,7 @@ func (plan addressPlan) sharedNetworks() []feature.Problem {
 		}
 	}
 	var out []feature.Problem
-	first := map[inNetwork[netip.Prefix]]string{}
+	firstListedBy := map[inNetwork[netip.Prefix]]string{}
 	for _, c := range plan.clusters {
 		if !onlyFromFile[c.Region+"/"+c.Name] {
 			continue
@@ -83,14 +83,14 @@ func (plan addressPlan) sharedNetworks() []feature.Problem {
 		name := c.Name + " of " + c.Region
 		for _, p := range c.Prefixes {
 			key := inNetwork[netip.Prefix]{plan.topology.NetworkOf(c.Region), p.Prefix}
-			if first[key] == "" {
-				first[key] = name
+			if firstListedBy[key] == "" {
+				firstListedBy[key] = name
 				continue
 			}
 			out = append(out, feature.Problem{Severity: warning, Code: codeClientNetworkClaimedTwice, Subject: "clients in " + p.Prefix.String(),
 				Affects:  feature.OfCluster(c.Name),
 				Expected: "each client network is in the services file of only one cluster",
-				Found:    "it is in the files of " + first[key] + " and " + name + ", so the answers for these clients depend on which region they query",
+				Found:    "it is in the files of " + firstListedBy[key] + " and " + name + ", so the answers for these clients depend on which region they query",
 				Action:   "keep the network in the file of the cluster where the clients run, and remove it from the other file"})
 		}
 	}
@@ -112,7 +112,7 @@ func (plan addressPlan) localEndpoints() []feature.Problem {
 				out = append(out, feature.Problem{Severity: warning, Code: codeEndpointLocal, Subject: "service " + s.Name.String() + " in cluster " + b.Set.Cluster,
 					Affects:  feature.OfService(s.Name),
 					Expected: "addresses that clients on other machines can reach",
-					Found:    strings.Join(brief.Most(local, maxSuggested), ", ") + ", which other machines cannot reach (loopback or link-local)",
+					Found:    strings.Join(brief.Most(local, maxListed), ", ") + ", which other machines cannot reach (loopback or link-local)",
 					Action:   "use an address of the endpoint that clients can route to"})
 			}
 		}
@@ -134,8 +134,8 @@ func socketsOf(set *catalog.EndpointSet, e *catalog.Endpoint) []socket {
 	out := make([]socket, len(set.Ports))
 	for i, p := range set.Ports {
 		out[i] = socket{e.Address, p.Protocol, p.Number}
-		if own := e.Ports[p.Name]; own != 0 {
-			out[i].port = own
+		if override := e.Ports[p.Name]; override != 0 {
+			out[i].port = override
 		}
 	}
 	return out
@@ -144,15 +144,16 @@ func socketsOf(set *catalog.EndpointSet, e *catalog.Endpoint) []socket {
 // kubeOrigin marks the sets that come from a Kubernetes cluster.
 const kubeOrigin = "kube"
 
-// claim summarizes the endpoints that one cluster exports.
-type claim struct {
+// exporter summarizes the endpoints that one cluster exports.
+type exporter struct {
 	region, cluster string
 	source          string
 	endpoints       int // of all services
 }
 
+// overlap describes the endpoints that the clusters a and b both export.
 type overlap struct {
-	a, b      *claim
+	a, b      *exporter
 	endpoints int
 	services  []commonService
 }
@@ -162,57 +163,56 @@ type commonService struct {
 	addresses []string
 }
 
-// overlaps finds the endpoints of one service that two clusters export, by the names of
-// the clusters.
+// overlaps returns one overlap for each pair of clusters that export the same endpoints, sorted by region and cluster.
 func overlaps(services []*catalog.Service, topology *catalog.Topology) []*overlap {
-	claims := map[string]*claim{}
+	exporters := map[string]*exporter{}
 	found := map[[2]string]*overlap{}
 	for _, s := range services {
 		for _, b := range s.Backends {
 			key := b.Region + "/" + b.Set.Cluster
-			if claims[key] == nil {
-				claims[key] = &claim{region: b.Region, cluster: b.Set.Cluster, source: b.Set.Source}
+			if exporters[key] == nil {
+				exporters[key] = &exporter{region: b.Region, cluster: b.Set.Cluster, source: b.Set.Source}
 			}
-			claims[key].endpoints += len(b.Set.Endpoints)
+			exporters[key].endpoints += len(b.Set.Endpoints)
 		}
 		for pair, addresses := range sharedEndpoints(s, topology) {
 			o := found[pair]
 			if o == nil {
-				o = &overlap{a: claims[pair[0]], b: claims[pair[1]]}
+				o = &overlap{a: exporters[pair[0]], b: exporters[pair[1]]}
 				found[pair] = o
 			}
 			o.endpoints += len(addresses)
 			o.services = append(o.services, commonService{s.Name, addresses})
 		}
 	}
+	byName := func(x, y *exporter) int { return strings.Compare(x.region+"/"+x.cluster, y.region+"/"+y.cluster) }
 	return slices.SortedFunc(maps.Values(found), func(x, y *overlap) int {
-		return cmp.Or(strings.Compare(x.a.region+"/"+x.a.cluster, y.a.region+"/"+y.a.cluster), strings.Compare(x.b.region+"/"+x.b.cluster, y.b.region+"/"+y.b.cluster))
+		return cmp.Or(byName(x.a, y.a), byName(x.b, y.b))
 	})
 }
 
-// sharedEndpoints returns the addresses of endpoints that two clusters export as one
-// service, by the clusters.
+// sharedEndpoints returns the addresses of s that two clusters both export. The key has the two clusters as "region/cluster".
 func sharedEndpoints(s *catalog.Service, topology *catalog.Topology) map[[2]string][]string {
 	if len(s.Backends) < 2 || publiczone.IsPublic(s) { // the gateways of several clusters may share a load balancer
 		return nil
 	}
 	out := map[[2]string][]string{}
-	first := map[inNetwork[socket]]string{}
+	firstExporter := map[inNetwork[socket]]string{}
 	for _, b := range s.Backends {
-		key := b.Region + "/" + b.Set.Cluster
+		cluster := b.Region + "/" + b.Set.Cluster
 		for i := range b.Set.Endpoints {
 			e := &b.Set.Endpoints[i]
-			owner := ""
-			for _, own := range socketsOf(b.Set, e) {
-				at := inNetwork[socket]{topology.NetworkOf(b.Region), own}
-				if first[at] == "" {
-					first[at] = key
-				} else if first[at] != key {
-					owner = first[at]
+			otherCluster := ""
+			for _, sock := range socketsOf(b.Set, e) {
+				at := inNetwork[socket]{topology.NetworkOf(b.Region), sock}
+				if firstExporter[at] == "" {
+					firstExporter[at] = cluster
+				} else if firstExporter[at] != cluster {
+					otherCluster = firstExporter[at]
 				}
 			}
-			if owner != "" {
-				pair := [2]string{owner, key}
+			if otherCluster != "" {
+				pair := [2]string{otherCluster, cluster}
 				out[pair] = append(out[pair], e.Address.String())
 			}
 		}
@@ -220,16 +220,15 @@ func sharedEndpoints(s *catalog.Service, topology *catalog.Topology) map[[2]stri
 	return out
 }
 
-// oneFile reports whether clusters in two regions seem to use the same services file: every endpoint
-// of the smaller cluster is also in the other.
-func (o *overlap) oneFile() bool {
+// sameServicesFile reports whether two regions seem to share a services file: one cluster has all endpoints of the other.
+func (o *overlap) sameServicesFile() bool {
 	return o.a.region != o.b.region && o.a.source == file.SourceName && o.b.source == file.SourceName &&
 		o.endpoints == min(o.a.endpoints, o.b.endpoints)
 }
 
 func (o *overlap) problems() []feature.Problem {
 	clusters := fmt.Sprintf("clusters %s of %s and %s of %s", o.a.cluster, o.a.region, o.b.cluster, o.b.region)
-	if o.oneFile() {
+	if o.sameServicesFile() {
 		return []feature.Problem{{Severity: warning, Code: codeSameServicesFile, Subject: clusters,
 			Affects:  feature.OfCluster(o.a.cluster, o.b.cluster),
 			Expected: "a services file for each cluster, with its own endpoints",
@@ -245,7 +244,7 @@ func (o *overlap) problems() []feature.Problem {
 		out = append(out, feature.Problem{Severity: warning, Code: codeEndpointClaimedTwice, Subject: "service " + s.service.String(),
 			Affects:  feature.OfService(s.service),
 			Expected: "each endpoint is exported by only one cluster",
-			Found:    strings.Join(brief.Most(s.addresses, maxSuggested), ", ") + " in " + clusters + ": these endpoints are counted twice, and a failover between the clusters has no effect",
+			Found:    strings.Join(brief.Most(s.addresses, maxListed), ", ") + " in " + clusters + ": these endpoints are counted twice, and a failover between the clusters has no effect",
 			Action:   action})
 	}
 	return out

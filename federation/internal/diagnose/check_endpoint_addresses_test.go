@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"net/netip"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -10,7 +11,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// backendOf returns a cluster's part of a service, with one port and an endpoint for each address.
+// backendOf returns a cluster's part of a service, with one port and an endpoint for each address. source is "file" or "kube".
 func backendOf(region, cluster, source string, port uint16, addresses ...string) catalog.Backend {
 	b := catalog.Backend{Region: region, Set: &catalog.EndpointSet{
 		SetKey: catalog.SetKey{Cluster: cluster},
@@ -23,21 +24,23 @@ func backendOf(region, cluster, source string, port uint16, addresses ...string)
 	return b
 }
 
+// Check warns of endpoints that other machines cannot reach, and of an address and port that two clusters export for one
+// service. If all endpoints of a cluster are duplicated in another region, it suspects a copied services file instead.
 func TestCheckEndpointAddresses(t *testing.T) {
 	for name, tt := range map[string]struct {
-		peers       string              // the replica's peer address; loopback means a development setup
+		peerAddress string              // the replica's peer address; loopback means a development setup
 		services    [][]catalog.Backend // the backends of shop/0, shop/1 and so on
 		want        []finding
 		foundPrefix string
 	}{
 		"endpoints of their own": {
-			peers: "10.0.0.1:7443",
+			peerAddress: "10.0.0.1:7443",
 			services: [][]catalog.Backend{
 				{backendOf("us", "a", "file", 80, "10.1.0.1"), backendOf("eu", "b", "file", 80, "10.2.0.1")},
 			},
 		},
 		"loopback": {
-			peers: "10.0.0.1:7443",
+			peerAddress: "10.0.0.1:7443",
 			services: [][]catalog.Backend{
 				{backendOf("us", "a", "file", 80, "127.0.0.1", "10.1.0.1")},
 			},
@@ -45,7 +48,7 @@ func TestCheckEndpointAddresses(t *testing.T) {
 			foundPrefix: "127.0.0.1,",
 		},
 		"loopback, IPv6": {
-			peers: "10.0.0.1:7443",
+			peerAddress: "10.0.0.1:7443",
 			services: [][]catalog.Backend{
 				{backendOf("us", "a", "file", 80, "::1")},
 			},
@@ -53,7 +56,7 @@ func TestCheckEndpointAddresses(t *testing.T) {
 			foundPrefix: "::1,",
 		},
 		"link-local": {
-			peers: "agent.example:7443",
+			peerAddress: "agent.example:7443",
 			services: [][]catalog.Backend{
 				{backendOf("us", "a", "file", 80, "169.254.1.1")},
 			},
@@ -61,13 +64,13 @@ func TestCheckEndpointAddresses(t *testing.T) {
 			foundPrefix: "169.254.1.1,",
 		},
 		"a federation on one machine": {
-			peers: "127.10.1.1:7443",
+			peerAddress: "127.10.1.1:7443",
 			services: [][]catalog.Backend{
 				{backendOf("us", "a", "file", 80, "127.0.0.1")},
 			},
 		},
 		"one file in two regions": {
-			peers: "10.0.0.1:7443",
+			peerAddress: "10.0.0.1:7443",
 			services: [][]catalog.Backend{
 				{backendOf("us", "a", "file", 80, "10.1.0.1", "10.1.0.2"), backendOf("eu", "b", "file", 80, "10.1.0.1", "10.1.0.2")},
 				{backendOf("us", "a", "file", 81, "10.1.0.3"), backendOf("eu", "b", "file", 81, "10.1.0.3")},
@@ -76,7 +79,7 @@ func TestCheckEndpointAddresses(t *testing.T) {
 			foundPrefix: "the same 3 endpoints",
 		},
 		"one file, and more in one region": {
-			peers: "10.0.0.1:7443",
+			peerAddress: "10.0.0.1:7443",
 			services: [][]catalog.Backend{
 				{backendOf("us", "a", "file", 80, "10.1.0.1"), backendOf("eu", "b", "file", 80, "10.1.0.1")},
 				{backendOf("eu", "b", "file", 81, "10.1.0.3")},
@@ -85,7 +88,7 @@ func TestCheckEndpointAddresses(t *testing.T) {
 			foundPrefix: "the same 1 endpoints",
 		},
 		"an endpoint of two clusters": {
-			peers: "10.0.0.1:7443",
+			peerAddress: "10.0.0.1:7443",
 			services: [][]catalog.Backend{
 				{backendOf("us", "a", "file", 80, "10.1.0.1", "10.1.0.2"), backendOf("eu", "b", "file", 80, "10.1.0.1", "10.2.0.2")},
 			},
@@ -93,7 +96,7 @@ func TestCheckEndpointAddresses(t *testing.T) {
 			foundPrefix: "10.1.0.1 in clusters a of us and b of eu",
 		},
 		"clusters of one region": {
-			peers: "10.0.0.1:7443",
+			peerAddress: "10.0.0.1:7443",
 			services: [][]catalog.Backend{
 				{backendOf("us", "a", "file", 80, "10.1.0.1"), backendOf("us", "b", "file", 80, "10.1.0.1")},
 			},
@@ -101,22 +104,22 @@ func TestCheckEndpointAddresses(t *testing.T) {
 			foundPrefix: "10.1.0.1 in clusters a of us and b of us",
 		},
 		"one machine, two ports": {
-			peers: "10.0.0.1:7443",
+			peerAddress: "10.0.0.1:7443",
 			services: [][]catalog.Backend{
 				{backendOf("us", "a", "file", 80, "10.1.0.1"), backendOf("eu", "b", "file", 81, "10.1.0.1")},
 			},
 		},
 		"one balancer, two services": {
-			peers: "10.0.0.1:7443",
+			peerAddress: "10.0.0.1:7443",
 			services: [][]catalog.Backend{
 				{backendOf("us", "a", "file", 80, "10.1.0.1")},
 				{backendOf("eu", "b", "file", 80, "10.1.0.1")},
 			},
 		},
 	} {
-		v := &View{Members: []MemberView{{Replica: catalog.Replica{PeerAddress: tt.peers}}}}
+		v := &View{Members: []MemberView{{Replica: catalog.Replica{PeerAddress: tt.peerAddress}}}}
 		for i, backends := range tt.services {
-			s := &catalog.Service{Name: catalog.ServiceName{Namespace: "shop", Name: string(rune('0' + i))}}
+			s := &catalog.Service{Name: catalog.ServiceName{Namespace: "shop", Name: strconv.Itoa(i)}}
 			s.Backends = backends
 			v.Services = append(v.Services, s)
 		}
@@ -136,9 +139,15 @@ func TestCheckEndpointAddresses(t *testing.T) {
 	}
 }
 
+// Two clusters export 10.42.0.7. In Kubernetes that suggests overlapping pod networks, and in services files a duplicate entry.
 func TestDuplicateEndpointAdviceDependsOnSource(t *testing.T) {
 	for source, want := range map[string]string{"kube": "networks that do not overlap", "file": "only from the cluster in which they run"} {
-		s := &catalog.Service{Backends: []catalog.Backend{backendOf("us", "a", source, 80, "10.42.0.7", "10.42.0.8"), backendOf("eu", "b", source, 80, "10.42.0.7", "10.42.0.9")}}
+		s := &catalog.Service{
+			Backends: []catalog.Backend{
+				backendOf("us", "a", source, 80, "10.42.0.7", "10.42.0.8"),
+				backendOf("eu", "b", source, 80, "10.42.0.7", "10.42.0.9"),
+			},
+		}
 		found := (&View{Services: []*catalog.Service{s}}).checkEndpointAddresses()
 		if len(found) != 1 || found[0].Code != codeEndpointClaimedTwice || !strings.Contains(found[0].Action, want) {
 			t.Errorf("%s: expected %q, found %+v", source, want, found)
@@ -146,25 +155,43 @@ func TestDuplicateEndpointAdviceDependsOnSource(t *testing.T) {
 	}
 }
 
-// The keys are the sources of two clusters that list the same prefix. Kubernetes clusters have a separate check.
+// Clusters a and b list the same client prefix. This check reports that only if both use services files, because Kubernetes
+// clusters have a separate check.
 func TestCheckFindsClientNetworkInTwoFiles(t *testing.T) {
 	network := []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.1.0.0/16")}}
-	for sources, want := range map[string]int{"file file": 1, "kube kube": 0, "file kube": 0} {
-		one, two, _ := strings.Cut(sources, " ")
+	for _, tt := range []struct {
+		sourceA, sourceB string
+		wantProblems     int
+	}{
+		{"file", "file", 1},
+		{"kube", "kube", 0},
+		{"file", "kube", 0},
+	} {
 		v := &View{
-			Services: []*catalog.Service{{Backends: []catalog.Backend{backendOf("us", "a", one, 80, "10.1.0.1"), backendOf("eu", "b", two, 80, "10.2.0.1")}}},
-			Clusters: []ClusterView{{Cluster: catalog.Cluster{Name: "a", Prefixes: network}, Region: "us"}, {Cluster: catalog.Cluster{Name: "b", Prefixes: network}, Region: "eu"}},
+			Services: []*catalog.Service{{
+				Backends: []catalog.Backend{backendOf("us", "a", tt.sourceA, 80, "10.1.0.1"), backendOf("eu", "b", tt.sourceB, 80, "10.2.0.1")},
+			}},
+			Clusters: []ClusterView{
+				{Cluster: catalog.Cluster{Name: "a", Prefixes: network}, Region: "us"},
+				{Cluster: catalog.Cluster{Name: "b", Prefixes: network}, Region: "eu"},
+			},
 		}
-		found := addressPlan{services: v.Services, clusters: v.Clusters}.sharedNetworks()
-		if len(found) != want || want > 0 && (found[0].Code != codeClientNetworkClaimedTwice || !strings.Contains(found[0].Found, "a of us and b of eu")) {
-			t.Errorf("%s: expected %d, found %+v", sources, want, found)
+		found := addressPlan{services: v.Services, clusters: v.Clusters}.sharedClientPrefixes()
+		if len(found) != tt.wantProblems {
+			t.Errorf("%+v: found the problems %+v", tt, found)
+		}
+		for _, p := range found {
+			if p.Code != codeClientNetworkClaimedTwice || !strings.Contains(p.Found, "a of us and b of eu") {
+				t.Errorf("%+v: expected client-network-claimed-twice with both clusters, found %+v", tt, p)
+			}
 		}
 	}
 }
 
 // Both clusters export 10.1.0.1, but one overrides the port, so these are different endpoints.
 func TestDuplicateEndpointsConsiderPortOverrides(t *testing.T) {
-	a, b := backendOf("us", "a", "file", 80, "10.1.0.1"), backendOf("eu", "b", "file", 80, "10.1.0.1")
+	a := backendOf("us", "a", "file", 80, "10.1.0.1")
+	b := backendOf("eu", "b", "file", 80, "10.1.0.1")
 	b.Set.Endpoints[0].Ports = map[string]uint16{"http": 81}
 	s := &catalog.Service{Backends: []catalog.Backend{a, b}}
 	if found := overlaps([]*catalog.Service{s}, nil); len(found) != 0 {

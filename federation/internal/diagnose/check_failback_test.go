@@ -8,7 +8,9 @@ import (
 	"github.com/federator/federator/internal/failback"
 )
 
-func holdEurope(until time.Time) func(*View) {
+// withFailbackHeld returns a setup in which shop/checkout has recovered in eu-central, but traffic does not return before until.
+// The zero time means that an operator must approve the return.
+func withFailbackHeld(until time.Time) func(*View) {
 	return func(v *View) {
 		failure := catalog.Failure{Locality: catalog.Locality{Region: "eu-central"}, Failed: noon, Recovered: noon}
 		v.Services[0].Holds = []catalog.Hold{{Failure: failure, SeenBy: "us-west", Until: until}}
@@ -33,13 +35,13 @@ var _ = registerCases(
 	},
 	problemCase{
 		name:     "a failback is delayed",
-		setup:    holdEurope(noon.Add(time.Minute)),
+		setup:    withFailbackHeld(noon.Add(time.Minute)),
 		want:     []finding{{Severity: "info", Code: "failback-delayed", Subject: "locality eu-central"}},
 		wantText: "shop/checkout",
 	},
 	problemCase{
 		name:     "a failback waits for an operator",
-		setup:    holdEurope(time.Time{}),
+		setup:    withFailbackHeld(time.Time{}),
 		want:     []finding{{Severity: "warning", Code: "failback-waiting", Subject: "locality eu-central"}},
 		wantText: "shop/checkout",
 	},
@@ -57,6 +59,7 @@ var _ = registerCases(
 	problemCase{
 		name: "a region flaps",
 		setup: func(v *View) {
+			// Only eu-central has had all three outages within the last ten minutes.
 			snapshotOf[*failback.Snapshot](v).Outages = map[string][]time.Time{
 				"eu-central": {noon.Add(-9 * time.Minute), noon.Add(-time.Minute), noon},
 				"asia-east":  {noon.Add(-11 * time.Minute), noon.Add(-time.Minute), noon},

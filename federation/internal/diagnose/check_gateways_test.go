@@ -32,7 +32,7 @@ func withNetworks(change func(*View, *catalog.Topology)) func(*View) {
 				t.Health[name] = catalog.GatewayHealth{State: catalog.GatewayReady, Reaches: map[string]bool{"eu-central": true}}
 			}
 		}
-		v.Services = []*catalog.Service{spreadOf("checkout", catalog.Healthy, catalog.Healthy)}
+		v.Services = []*catalog.Service{twoRegionService("checkout", catalog.Healthy, catalog.Healthy)}
 		remoteBackend(v).Set.Endpoints[0].Slot = 1
 		setLane(v, catalog.LaneOpen, time.Hour)
 		change(v, t)
@@ -45,13 +45,15 @@ func remoteBackend(v *View) *catalog.Backend { return &v.Services[0].Backends[1]
 // setLane gives the only lane a state that it has had for a while.
 func setLane(v *View, state catalog.LaneState, age time.Duration) {
 	b := remoteBackend(v)
-	own := snapshotOf[*lanes.Snapshot](v)
-	own.Lanes = []catalog.Lane{{
-		Number: catalog.FirstLanePort, LaneTarget: catalog.LaneTarget{SetKey: b.Set.SetKey, Port: 80, Slot: 1}, State: state, Since: noon.Add(-age),
+	snapshot := snapshotOf[*lanes.Snapshot](v)
+	snapshot.Lanes = []catalog.Lane{{
+		Number: catalog.FirstLanePort, LaneTarget: catalog.LaneTarget{SetKey: b.Set.SetKey, Port: 80, Slot: 1}, State: state,
+		Since: noon.Add(-age),
 	}}
-	b.Lanes = catalog.IndexLanes(own.Lanes)[b.Set.SetKey]
+	b.Lanes = catalog.IndexLanes(snapshot.Lanes)[b.Set.SetKey]
 }
 
+// loseGateway makes the local gateway a unreachable since ago.
 func loseGateway(ago time.Duration) func(*View, *catalog.Topology) {
 	return func(v *View, t *catalog.Topology) {
 		t.Health["a"] = catalog.GatewayHealth{State: catalog.GatewayUnreachable}
@@ -59,6 +61,7 @@ func loseGateway(ago time.Duration) func(*View, *catalog.Topology) {
 	}
 }
 
+// cutPath makes both local gateways fail to reach eu-central, with probe as the last result.
 func cutPath(probe eastwest.Probe) func(*View, *catalog.Topology) {
 	return func(v *View, t *catalog.Topology) {
 		clear(t.Health["a"].Reaches)
@@ -79,8 +82,11 @@ func gatewayCases() []problemCase {
 		want:     []finding{{Severity: "error", Code: "network-without-gateway", Subject: "network gcp"}},
 		wantText: "federator install --context CONTEXT --network gcp",
 	}, {
-		name:     "this network has no gateway",
-		setup:    withNetworks(func(v *View, t *catalog.Topology) { delete(t.Pools, "us-west"); remoteBackend(v).Lanes = nil }),
+		name: "this network has no gateway",
+		setup: withNetworks(func(v *View, t *catalog.Topology) {
+			delete(t.Pools, "us-west")
+			remoteBackend(v).Lanes = nil
+		}),
 		want:     []finding{{Severity: "error", Code: "network-without-gateway", Subject: "network aws"}},
 		wantText: "asia-east, us-west",
 	}, {
@@ -89,7 +95,8 @@ func gatewayCases() []problemCase {
 	}, {
 		name: "a load balancer is pending",
 		setup: withNetworks(func(_ *View, t *catalog.Topology) {
-			t.Pools["eu-central"].Gateways[0].Advertise, t.Pools["eu-central"].Gateways[1].Advertise = nil, nil
+			t.Pools["eu-central"].Gateways[0].Advertise = nil
+			t.Pools["eu-central"].Gateways[1].Advertise = nil
 		}),
 		want:     []finding{{Severity: "error", Code: "gateway-unadvertised", Subject: "gateways of region eu-central"}},
 		wantText: "for a, b, so other networks cannot call",
@@ -157,7 +164,9 @@ func gatewayCases() []problemCase {
 		name: "a gateway need not report load",
 		setup: func(v *View) {
 			withErrorFailover(v)
-			v.XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Identity: "spiffe://acme.example/ns/federator-system/sa/federator-gateway", LoadReports: "no"}}}
+			v.XDS = &pb.XDSServer{
+				Clients: []*pb.XDSClient{{Identity: "spiffe://acme.example/ns/federator-system/sa/federator-gateway", LoadReports: "no"}},
+			}
 		},
 	}}
 }
@@ -166,7 +175,7 @@ func laneCases() []problemCase {
 	with := func(change func(*View)) func(*View) {
 		return withNetworks(func(v *View, _ *catalog.Topology) { change(v) })
 	}
-	newSlot := func(v *View) { remoteBackend(v).Set.Endpoints[0].Slot = 2 }
+	newSlot := func(v *View) { remoteBackend(v).Set.Endpoints[0].Slot = 2 } // only slot 1 has a lane
 	return []problemCase{{
 		name:  "a lane is opening",
 		setup: with(func(v *View) { setLane(v, catalog.LaneOpening, time.Second) }),
@@ -195,16 +204,19 @@ func laneCases() []problemCase {
 		name: "all lanes are in use",
 		setup: with(func(v *View) {
 			newSlot(v)
-			own := snapshotOf[*lanes.Snapshot](v)
+			snapshot := snapshotOf[*lanes.Snapshot](v)
 			for n := catalog.FirstLanePort + 2; n < catalog.LastLanePort; n += 2 {
-				own.Lanes = append(own.Lanes, catalog.Lane{Number: uint16(n), State: catalog.LaneOpen})
+				snapshot.Lanes = append(snapshot.Lanes, catalog.Lane{Number: uint16(n), State: catalog.LaneOpen})
 			}
 		}),
 		want:     []finding{{Severity: "warning", Code: "lanes-exhausted", Subject: "gateways of region us-west"}},
 		wantText: "nearly all 11264 lanes",
 	}, {
-		name:     "a remote service is headless",
-		setup:    with(func(v *View) { newSlot(v); v.Services[0].Headless = true }),
+		name: "a remote service is headless",
+		setup: with(func(v *View) {
+			newSlot(v)
+			v.Services[0].Headless = true
+		}),
 		want:     []finding{{Severity: "info", Code: "service-not-tunnelled", Subject: "network aws"}},
 		wantText: "shop/checkout (headless)",
 	}, {
@@ -215,22 +227,35 @@ func laneCases() []problemCase {
 	}}
 }
 
+// Status has a topology only if there are several networks. withNetworks puts us-west into aws and eu-central into gcp, each
+// with the gateways a and b.
 func TestStatusShowsNetworksGatewaysPathsAndLanes(t *testing.T) {
 	v := healthyView()
-	if s := v.Status(); s.GetTopology() != nil || s.GetRegions()[0].GetNetwork() != "" || slices.Contains(v.check().GetChecked(), "gateways") {
+	if s := v.Status(); s.GetTopology() != nil || s.GetRegions()[0].GetNetwork() != "" ||
+		slices.Contains(v.check().GetChecked(), "gateways") {
 		t.Errorf("expected nothing about networks in a federation without them, found %v", s)
 	}
+
+	// With two networks, the local gateway a is unreachable, and the remote gateway b is withdrawn.
 	withNetworks(func(v *View, t *catalog.Topology) {
 		loseGateway(time.Minute)(v, t)
 		t.Pools["eu-central"].Gateways[1].Withdrawn = true
 		remoteBackend(v).Set.Endpoints[0].Slot = 2 // only slot 1 has a lane, so one lane is missing
 	})(v)
 	gateway := func(region, network, name, address, state string) *pb.GatewayStatus {
-		return &pb.GatewayStatus{Name: name, Region: region, Network: network, Address: address, Advertised: []string{region + ".example:7445"}, State: state}
+		return &pb.GatewayStatus{
+			Name:       name,
+			Region:     region,
+			Network:    network,
+			Address:    address,
+			Advertised: []string{region + ".example:7445"},
+			State:      state,
+		}
 	}
 	// The last byte of a gateway's address is the ASCII code of its name.
 	lost := gateway("us-west", "aws", "a", "10.0.0.97", "unreachable")
-	lost.Error, lost.Since = "connection refused", feature.Timestamp(noon.Add(-time.Minute))
+	lost.Error = "connection refused"
+	lost.Since = feature.Timestamp(noon.Add(-time.Minute))
 	want := &pb.TopologyStatus{
 		Network:  "aws",
 		Networks: []*pb.NetworkStatus{{Name: "aws", Regions: []string{"asia-east", "us-west"}}, {Name: "gcp", Regions: []string{"eu-central"}}},
@@ -238,7 +263,13 @@ func TestStatusShowsNetworksGatewaysPathsAndLanes(t *testing.T) {
 			gateway("eu-central", "gcp", "a", "10.0.0.97", "registered"), gateway("eu-central", "gcp", "b", "10.0.0.98", "withdrawn"),
 			lost, gateway("us-west", "aws", "b", "10.0.0.98", "ready"),
 		},
-		Paths: []*pb.PathStatus{{Region: "eu-central", Network: "gcp", State: "up", Gateways: []string{"b"}, RemoteAddresses: []string{"eu-central.example:7445"}}},
+		Paths: []*pb.PathStatus{{
+			Region:          "eu-central",
+			Network:         "gcp",
+			State:           "up",
+			Gateways:        []string{"b"},
+			RemoteAddresses: []string{"eu-central.example:7445"},
+		}},
 		Lanes: &pb.LaneStatus{Region: "us-west", Open: 1, Limit: catalog.MaxLanes, Missing: 1},
 	}
 	if diff := cmp.Diff(want, v.Status().GetTopology(), protocmp.Transform()); diff != "" {

@@ -48,8 +48,8 @@ func reportOf(t *testing.T, v *View) Report {
 	return r
 }
 
-// askEach returns the result of check on each of the replicas of a region.
-func askEach(t *testing.T, region ...*View) (results []*pb.CheckResponse) {
+// checkOnEach returns the result of check on each of the replicas of a region.
+func checkOnEach(t *testing.T, region ...*View) (results []*pb.CheckResponse) {
 	t.Helper()
 	for _, asked := range region {
 		var reports []Report
@@ -69,16 +69,20 @@ func TestCheckReportsEveryProblemOnEveryReplica(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			faulty := healthyView()
 			c.setup(faulty)
-			for i, result := range askEach(t, faulty, healthyViewOn("us-west-1"), healthyViewOn("us-west-2")) {
+			for i, result := range checkOnEach(t, faulty, healthyViewOn("us-west-1"), healthyViewOn("us-west-2")) {
 				if diff := cmp.Diff(c.want, findingsOf(result)); diff != "" {
 					t.Errorf("problems on us-west-%d (-want +got):\n%s", i, diff)
 				}
 				for _, p := range result.GetProblems() {
-					if !slices.Equal(p.GetReplicas(), []string{"us-west-0"}) || !slices.Contains(result.GetChecked(), p.GetCheck()) {
-						t.Errorf("on us-west-%d: expected the replica and a listed examination, found %v", i, p)
+					if !slices.Equal(p.GetReplicas(), []string{"us-west-0"}) {
+						t.Errorf("on us-west-%d: expected the problem to name only us-west-0, found %v", i, p)
 					}
-					if text := p.GetExpected() + p.GetFound() + p.GetAction(); i > 0 && strings.Contains(text, "this replica") {
-						t.Errorf("on us-west-%d: the text is about the wrong replica: %v", i, p)
+					if !slices.Contains(result.GetChecked(), p.GetCheck()) {
+						t.Errorf("on us-west-%d: expected the problem's examination to be listed as checked, found %v", i, p)
+					}
+					text := p.GetExpected() + p.GetFound() + p.GetAction()
+					if i > 0 && strings.Contains(text, "this replica") {
+						t.Errorf("on us-west-%d: expected the name us-west-0 in place of \"this replica\": %v", i, p)
 					}
 				}
 			}
@@ -86,9 +90,10 @@ func TestCheckReportsEveryProblemOnEveryReplica(t *testing.T) {
 	}
 }
 
+// Every code in docs/problems.md must be caused by a test case, and only with a severity that its declaration lists.
 func TestDocumentedProblemsHaveTestCases(t *testing.T) {
 	reported := map[string]bool{}
-	note := func(r *pb.CheckResponse) {
+	recordCodes := func(r *pb.CheckResponse) {
 		for _, p := range r.GetProblems() {
 			reported[p.GetCode()] = true
 			if d, _ := problem.Lookup(p.GetCode()); !slices.Contains(d.Severities.Names(), p.GetSeverity()) {
@@ -99,9 +104,9 @@ func TestDocumentedProblemsHaveTestCases(t *testing.T) {
 	for _, c := range problemCases {
 		v := healthyView()
 		c.setup(v)
-		note(v.check())
+		recordCodes(v.check())
 	}
-	note(healthyView().Examine(failedReports()).Check)
+	recordCodes(healthyView().Examine(failedReports()).Check) // replica-unchecked arises only when reports are merged
 	for _, code := range documentedCodes(t) {
 		if !reported[code] {
 			t.Errorf("docs/problems.md lists the problem %s, and no test causes it: add a case with registerCases (see check_guard_test.go)", code)

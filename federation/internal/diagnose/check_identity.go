@@ -73,8 +73,8 @@ func (v *View) checkRevokedReplicas() []feature.Problem {
 	return out
 }
 
-// checkSecrets reports secrets that this replica should be able to open and
-// cannot. The certificate authorities are for voters only.
+// checkSecrets reports secrets that this replica cannot unseal. CA keys are sealed only for voters, so a non-voter may lack
+// them.
 func (v *View) checkSecrets() []feature.Problem {
 	isVoter := false
 	if self := v.regionReplica(v.Self.Name); self != nil {
@@ -86,7 +86,8 @@ func (v *View) checkSecrets() []feature.Problem {
 		if err == nil || errors.Is(err, identity.ErrNotRecipient) && !isVoter {
 			continue
 		}
-		p := feature.Problem{Severity: severe, Code: codeSecretLocked, Subject: "secret " + secret.Name, Expected: "this replica's key can unseal the secret", Found: err.Error(),
+		p := feature.Problem{Severity: severe, Code: codeSecretLocked, Subject: "secret " + secret.Name,
+			Expected: "this replica's key can unseal the secret", Found: err.Error(),
 			Action: "check whether the replica uses the data directory that it joined with, and put back a copy of identity/seal.key; " +
 				"see its state: federator status. Only if that key is lost, run federator leave " + v.Self.Name + ", and join again"}
 		if errors.Is(err, identity.ErrNotRecipient) { // most likely a newly promoted voter

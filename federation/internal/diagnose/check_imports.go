@@ -28,16 +28,15 @@ var (
 			"the conditions of an export.")
 )
 
-// Imports is the state of the imports in this replica's Kubernetes cluster. The fields are documented
-// on the released type of the same name in package operator.
+// Imports is the state of the ServiceImports in this replica's Kubernetes cluster. One replica, the writer, maintains them.
 type Imports struct {
-	Writer             bool
-	Holder             string
-	Unanswered         time.Time
-	Refused, Unknown   string
-	Imports, Behind    int
+	Writer             bool      // whether this replica is the writer
+	Holder             string    // the replica that holds the writer's Lease, if any
+	Unanswered         time.Time // since when the API server has not responded; zero while it responds
+	Refused, Unknown   string    // the API server's errors, if it denies access to the Lease or lacks a resource type
+	Imports, Behind    int       // the number of imports, and of those written from newer data than this replica has
 	BehindSince        time.Time
-	Foreign, Contested []string
+	Foreign, Contested []string // objects that federator did not create, and objects that another controller keeps reverting
 }
 
 const (
@@ -60,47 +59,54 @@ func (i *Imports) toProto() *pb.ImportsStatus {
 }
 
 func (v *View) checkImports() []feature.Problem {
-	i := v.Imports
-	if i == nil {
+	imports := v.Imports
+	if imports == nil {
 		return nil
 	}
 	var out []feature.Problem
 	subject := "imports of cluster " + v.Self.Cluster
 	switch {
-	case !i.Unanswered.IsZero():
-		if v.Now.Sub(i.Unanswered) > unansweredAfter {
+	case !imports.Unanswered.IsZero():
+		if v.Now.Sub(imports.Unanswered) > unansweredAfter {
 			out = append(out, feature.Problem{Severity: warning, Code: codeImportsUnanswered, Subject: subject,
 				Expected: "the API server responds",
 				Found:    "it does not respond to this replica; existing imports stay unchanged, and kube-proxy keeps using them",
 				Action:   "fix the connection to the Kubernetes API server; all imports are reconciled when it is back",
-				Since:    i.Unanswered})
+				Since:    imports.Unanswered})
 		}
-	case i.Refused != "":
-		out = append(out, feature.Problem{Severity: severe, Code: codeImportsRefused, Subject: subject, Expected: "replicas may read and acquire the import writer's Lease", Found: i.Refused,
+	case imports.Refused != "":
+		out = append(out, feature.Problem{Severity: severe, Code: codeImportsRefused, Subject: subject,
+			Expected: "replicas may read and acquire the import writer's Lease", Found: imports.Refused,
 			Action: "apply the manifests of this release, which include the roles and bindings: federator install --context CLUSTER"})
-	case i.Unknown != "":
-		out = append(out, feature.Problem{Severity: warning, Code: codeImportsUnwritten, Subject: subject, Expected: "the API server serves the resource types that imports use", Found: i.Unknown,
+	case imports.Unknown != "":
+		out = append(out, feature.Problem{Severity: warning, Code: codeImportsUnwritten, Subject: subject,
+			Expected: "the API server serves the resource types that imports use", Found: imports.Unknown,
 			Action: "install the CustomResourceDefinitions of the Multi-Cluster Services API; until then no service is imported"})
-	case i.Holder == "" && !i.Writer && v.Now.Sub(v.Started) > unwrittenAfter:
-		out = append(out, feature.Problem{Severity: warning, Code: codeImportsUnwritten, Subject: subject, Expected: "one replica writes the imports", Found: "no replica holds the Lease federator-imports",
+	case imports.Holder == "" && !imports.Writer && v.Now.Sub(v.Started) > unwrittenAfter:
+		out = append(out, feature.Problem{Severity: warning, Code: codeImportsUnwritten, Subject: subject,
+			Expected: "one replica writes the imports", Found: "no replica holds the Lease federator-imports",
 			Action: "a replica normally acquires the Lease within 15 seconds; if none does, look for halted or removed replicas among the other problems, and read the logs of the cluster's replicas"})
 	}
-	if !i.BehindSince.IsZero() && v.Now.Sub(i.BehindSince) > behindAfter {
+	if !imports.BehindSince.IsZero() && v.Now.Sub(imports.BehindSince) > behindAfter {
 		out = append(out, feature.Problem{Severity: warning, Code: codeImportsBehind, Subject: subject,
 			Expected: "the writer's data is at least as new as the existing imports",
 			Found: fmt.Sprintf("%d services are not updated, because another replica wrote their imports from newer data",
-				i.Behind),
+				imports.Behind),
 			Action: "look for other problems of this replica, such as stream-stale or no-leader; if there are none, " +
 				"restart it so that another replica becomes the writer",
-			Since: i.BehindSince})
+			Since: imports.BehindSince})
 	}
-	for _, object := range i.Foreign {
-		out = append(out, feature.Problem{Severity: warning, Code: codeImportsForeign, Subject: object, Expected: "the name is free, or federator manages the object", Found: "an object that federator did not create has this name, and federator does not change it",
-			Action: "delete or rename the object; the import then completes automatically"})
+	for _, object := range imports.Foreign {
+		out = append(out, feature.Problem{Severity: warning, Code: codeImportsForeign, Subject: object,
+			Expected: "the name is free, or federator manages the object",
+			Found:    "an object that federator did not create has this name, and federator does not change it",
+			Action:   "delete or rename the object; the import then completes automatically"})
 	}
-	for _, object := range i.Contested {
-		p := feature.Problem{Severity: warning, Code: codeImportsContested, Subject: object, Expected: "the object stays as this replica writes it", Found: "another controller or a webhook keeps reverting it, so federator writes it less often",
-			Action: "find the other writer with kubectl get KIND NAME -o yaml --show-managed-fields, and check the admission webhooks; configure them to ignore objects with the label federator.dev/import"}
+	for _, object := range imports.Contested {
+		p := feature.Problem{Severity: warning, Code: codeImportsContested, Subject: object,
+			Expected: "the object stays as this replica writes it",
+			Found:    "another controller or a webhook keeps reverting it, so federator writes it less often",
+			Action:   "find the other writer with kubectl get KIND NAME -o yaml --show-managed-fields, and check the admission webhooks; configure them to ignore objects with the label federator.dev/import"}
 		if strings.HasPrefix(object, "ServiceExport ") {
 			p.Expected, p.Found = "the conditions stay as this replica writes them", "another controller keeps overwriting them, so federator writes them less often"
 			p.Action = "find the other writer with kubectl get KIND NAME -o yaml --show-managed-fields; run only one controller of the Multi-Cluster Services API for this export"

@@ -9,9 +9,10 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// importCases are the states of the ServiceImports in a cluster. The replica that holds a Lease writes them.
 func importCases() []problemCase {
 	with := func(i Imports) func(*View) { return func(v *View) { v.Imports = &i } }
-	since := func(d time.Duration) time.Time { return noon.Add(-d) }
+	ago := func(d time.Duration) time.Time { return noon.Add(-d) }
 	return []problemCase{{
 		name:  "this replica writes",
 		setup: with(Imports{Writer: true, Holder: "us-west-0", Imports: 3}),
@@ -20,10 +21,10 @@ func importCases() []problemCase {
 		setup: with(Imports{Holder: "us-west-1"}),
 	}, {
 		name:  "the API server restarts",
-		setup: with(Imports{Holder: "us-west-1", Unanswered: since(5 * time.Second)}),
+		setup: with(Imports{Holder: "us-west-1", Unanswered: ago(unansweredAfter / 2)}),
 	}, {
-		name:     "the API server is away",
-		setup:    with(Imports{Holder: "us-west-1", Unanswered: since(time.Minute), Refused: "before"}),
+		name:     "the API server is unreachable, which hides an earlier refusal",
+		setup:    with(Imports{Holder: "us-west-1", Unanswered: ago(time.Minute), Refused: "before"}),
 		want:     []finding{{Severity: "warning", Code: "imports-unanswered", Subject: "imports of cluster us-west-0"}},
 		wantText: "kube-proxy keeps using them",
 	}, {
@@ -37,19 +38,19 @@ func importCases() []problemCase {
 		want:     []finding{{Severity: "warning", Code: "imports-unwritten", Subject: "imports of cluster us-west-0"}},
 		wantText: "knows no serviceimports",
 	}, {
-		name:     "nobody writes",
+		name:     "no replica writes",
 		setup:    with(Imports{}),
 		want:     []finding{{Severity: "warning", Code: "imports-unwritten", Subject: "imports of cluster us-west-0"}},
 		wantText: "federator-imports",
 	}, {
-		name:  "nobody writes yet",
-		setup: func(v *View) { v.Imports, v.Started = &Imports{}, since(10*time.Second) },
+		name:  "no replica writes just after the start",
+		setup: func(v *View) { v.Imports, v.Started = &Imports{}, ago(10*time.Second) },
 	}, {
 		name:  "the writer has just begun and catches up",
-		setup: with(Imports{Writer: true, Holder: "us-west-0", Behind: 3, BehindSince: since(50 * time.Second)}),
+		setup: with(Imports{Writer: true, Holder: "us-west-0", Behind: 3, BehindSince: ago(behindAfter - 10*time.Second)}),
 	}, {
 		name:     "the writer's data is older than the imports",
-		setup:    with(Imports{Writer: true, Holder: "us-west-0", Behind: 3, BehindSince: since(2 * time.Minute)}),
+		setup:    with(Imports{Writer: true, Holder: "us-west-0", Behind: 3, BehindSince: ago(2 * behindAfter)}),
 		want:     []finding{{Severity: "warning", Code: "imports-behind", Subject: "imports of cluster us-west-0"}},
 		wantText: "3 services are not updated",
 	}, {

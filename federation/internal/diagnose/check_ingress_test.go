@@ -9,24 +9,26 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// ingressVerdicts is an [ingresscheck.Source]. The tests of package compile show which objects lead to each finding.
-type ingressVerdicts struct {
+// fakeIngress is an [ingresscheck.Source]. The tests of package compile show which objects lead to each finding.
+type fakeIngress struct {
 	reports  []compile.Report
 	expiries []compile.Expiry
 	waiting  bool
 }
 
-func (v ingressVerdicts) Ready() bool                           { return !v.waiting }
-func (v ingressVerdicts) WaitsForCluster() bool                 { return v.waiting }
-func (v ingressVerdicts) Reports(traffic.Kind) []compile.Report { return v.reports }
-func (v ingressVerdicts) Expiries() []compile.Expiry            { return v.expiries }
+func (v fakeIngress) Ready() bool                           { return !v.waiting }
+func (v fakeIngress) WaitsForCluster() bool                 { return v.waiting }
+func (v fakeIngress) Reports(traffic.Kind) []compile.Report { return v.reports }
+func (v fakeIngress) Expiries() []compile.Expiry            { return v.expiries }
 
-func withIngress(verdicts ingressVerdicts) func(*View) {
+func withIngress(verdicts fakeIngress) func(*View) {
 	return func(v *View) { v.Features = append(v.Features, ingresscheck.Snapshot{Source: verdicts}) }
 }
 
-func withFinding(kind traffic.Kind, cluster string, effect compile.Effect) func(*View) {
-	return withIngress(ingressVerdicts{reports: []compile.Report{{
+// withIngressFinding gives the object shop/a two findings with the messages "one" and "two". cluster is the Kubernetes cluster
+// that has the object, or "" if it was applied with the command line.
+func withIngressFinding(kind traffic.Kind, cluster string, effect compile.Effect) func(*View) {
+	return withIngress(fakeIngress{reports: []compile.Report{{
 		Origin:   traffic.Origin{Kind: kind, Cluster: cluster, Namespace: "shop", Name: "a"},
 		Findings: []compile.Finding{{Effect: effect, Message: "one"}, {Effect: effect, Message: "two"}},
 	}}})
@@ -37,12 +39,13 @@ func withFault(cause ingress.Cause) func(*View) {
 		return []ingress.Fault{{Gateway: traffic.Name{Namespace: "shop", Name: "a"}, Cause: cause, Message: "the Envoy fails"}}
 	}
 	return func(v *View) {
-		v.Features = append(v.Features, ingresscheck.Snapshot{Source: ingressVerdicts{}, Faults: faults})
+		v.Features = append(v.Features, ingresscheck.Snapshot{Source: fakeIngress{}, Faults: faults})
 	}
 }
 
+// withExpiry adds the certificate shop/a, which expires after in, and a second certificate that is too fresh to be reported.
 func withExpiry(in time.Duration) func(*View) {
-	return withIngress(ingressVerdicts{expiries: []compile.Expiry{
+	return withIngress(fakeIngress{expiries: []compile.Expiry{
 		{Secret: traffic.Name{Namespace: "shop", Name: "a"}, At: noon.Add(in)},
 		{Secret: traffic.Name{Namespace: "shop", Name: "fresh"}, At: noon.AddDate(0, 0, 8)},
 	}})
@@ -51,61 +54,61 @@ func withExpiry(in time.Duration) func(*View) {
 var _ = registerCases(
 	problemCase{
 		name:     "the cluster's Gateways have not been read",
-		setup:    withIngress(ingressVerdicts{waiting: true}),
+		setup:    withIngress(fakeIngress{waiting: true}),
 		want:     []finding{{Severity: "warning", Code: "ingress-not-ready", Subject: "ingress gateways"}},
 		wantText: "the ingress controller",
 	},
 	problemCase{
 		name:     "a Gateway is rejected",
-		setup:    withFinding(compile.Gateway, "", compile.Rejected),
+		setup:    withIngressFinding(compile.Gateway, "", compile.Rejected),
 		want:     []finding{{Severity: "error", Code: "ingress-rejected", Subject: "gateway/shop/a"}},
 		wantText: "federator get gateway shop/a -o yaml",
 	},
 	problemCase{
 		name:     "a Gateway's route is rejected",
-		setup:    withFinding(compile.TLSRoute, "west-1", compile.Rejected),
+		setup:    withIngressFinding(compile.TLSRoute, "west-1", compile.Rejected),
 		want:     []finding{{Severity: "warning", Code: "ingress-rejected", Subject: "tlsroute/shop/a in cluster west-1"}},
 		wantText: "kubectl -n shop describe tlsroute a",
 	},
 	problemCase{
 		name:     "a listener is not served",
-		setup:    withFinding(compile.ListenerSet, "", compile.ListenerDown),
+		setup:    withIngressFinding(compile.ListenerSet, "", compile.ListenerDown),
 		want:     []finding{{Severity: "error", Code: "ingress-listener-invalid", Subject: "listenerset/shop/a"}},
 		wantText: "one, two",
 	},
 	problemCase{
 		name:     "a Gateway has no pods",
-		setup:    withFinding(compile.Gateway, "west-1", compile.NotDeployed),
+		setup:    withIngressFinding(compile.Gateway, "west-1", compile.NotDeployed),
 		want:     []finding{{Severity: "warning", Code: "ingress-not-deployed", Subject: "gateway/shop/a in cluster west-1"}},
 		wantText: "its pods",
 	},
 	problemCase{
 		name:     "a Gateway's backend is missing",
-		setup:    withFinding(traffic.HTTPRoute, "", compile.BackendFails),
+		setup:    withIngressFinding(traffic.HTTPRoute, "", compile.BackendFails),
 		want:     []finding{{Severity: "error", Code: "ingress-without-backend", Subject: "httproute/shop/a"}},
 		wantText: "backendRefs",
 	},
 	problemCase{
 		name:     "a Gateway's backend without weight is missing",
-		setup:    withFinding(traffic.HTTPRoute, "", compile.BackendUnusable),
+		setup:    withIngressFinding(traffic.HTTPRoute, "", compile.BackendUnusable),
 		want:     []finding{{Severity: "warning", Code: "ingress-without-backend", Subject: "httproute/shop/a"}},
 		wantText: "backendRefs",
 	},
 	problemCase{
 		name:     "a Gateway's rule is invalid",
-		setup:    withFinding(traffic.HTTPRoute, "", compile.RequestsFail),
+		setup:    withIngressFinding(traffic.HTTPRoute, "", compile.RequestsFail),
 		want:     []finding{{Severity: "error", Code: "ingress-requests-fail", Subject: "httproute/shop/a"}},
 		wantText: "one, two",
 	},
 	problemCase{
 		name:     "a Gateway's rule is shadowed",
-		setup:    withFinding(traffic.HTTPRoute, "", compile.Shadowed),
+		setup:    withIngressFinding(traffic.HTTPRoute, "", compile.Shadowed),
 		want:     []finding{{Severity: "warning", Code: "ingress-shadowed", Subject: "httproute/shop/a"}},
 		wantText: "one, two",
 	},
 	problemCase{
 		name:     "an edge policy has lost its route",
-		setup:    withFinding(compile.EdgePolicy, "", compile.Unprotected),
+		setup:    withIngressFinding(compile.EdgePolicy, "", compile.Unprotected),
 		want:     []finding{{Severity: "warning", Code: "ingress-unprotected", Subject: "edgepolicy/shop/a"}},
 		wantText: "targetRefs",
 	},

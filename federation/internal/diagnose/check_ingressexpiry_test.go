@@ -8,6 +8,8 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
+// withExpiryElsewhere returns a setup in which cluster eu-1 reports that the certificate shop/a expires after in. The
+// certificate is a file of the Envoy at the given address, or a Kubernetes Secret if the address is zero.
 func withExpiryElsewhere(envoy netip.Addr, in time.Duration) func(*View) {
 	name := traffic.Name{Namespace: "shop", Name: "a"}
 	stored := []ingresscheck.ClusterExpiries{{
@@ -17,7 +19,7 @@ func withExpiryElsewhere(envoy netip.Addr, in time.Duration) func(*View) {
 	}}
 	return func(v *View) {
 		v.Features = append(v.Features, ingresscheck.FederationSnapshot{
-			Snapshot: ingresscheck.Snapshot{Source: ingressVerdicts{}},
+			Snapshot: ingresscheck.Snapshot{Source: fakeIngress{}},
 			Expiries: func() []ingresscheck.ClusterExpiries { return stored },
 		})
 	}
@@ -25,9 +27,13 @@ func withExpiryElsewhere(envoy netip.Addr, in time.Duration) func(*View) {
 
 var _ = registerCases(
 	problemCase{
-		name:     "a certificate file expires in another region",
-		setup:    withExpiryElsewhere(netip.MustParseAddr("10.0.0.9"), time.Hour),
-		want:     []finding{{Severity: "warning", Code: "ingress-certificate-expiring", Subject: "certificate shop/a of the Envoy at 10.0.0.9 in region eu-central"}},
+		name:  "a certificate file expires in another region",
+		setup: withExpiryElsewhere(netip.MustParseAddr("10.0.0.9"), time.Hour),
+		want: []finding{{
+			Severity: "warning",
+			Code:     "ingress-certificate-expiring",
+			Subject:  "certificate shop/a of the Envoy at 10.0.0.9 in region eu-central",
+		}},
 		wantText: "replace tls.crt",
 	},
 	problemCase{

@@ -8,6 +8,9 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
+const hasCachedKeys, hasNoKeys = true, false
+
+// withKeySetFailure returns a setup in which a Gateway's Envoy gets an HTTP error when it fetches the keys that verify JWTs.
 func withKeySetFailure(status int, hasKeys bool) func(*View) {
 	failure := ingresscheck.KeySetFailure{
 		Gateway: traffic.Name{Namespace: "shop", Name: "a"},
@@ -18,21 +21,31 @@ func withKeySetFailure(status int, hasKeys bool) func(*View) {
 		HasKeys: hasKeys,
 	}
 	return func(v *View) {
-		v.Features = append(v.Features, ingresscheck.KeySets(func() []ingresscheck.KeySetFailure { return []ingresscheck.KeySetFailure{failure} }))
+		v.Features = append(v.Features, ingresscheck.KeySets(func() []ingresscheck.KeySetFailure {
+			return []ingresscheck.KeySetFailure{failure}
+		}))
 	}
 }
 
 var _ = registerCases(
 	problemCase{
-		name:     "a login server is down",
-		setup:    withKeySetFailure(503, true),
-		want:     []finding{{Severity: "warning", Code: "ingress-key-set-unavailable", Subject: "key set https://login.example.com/keys of gateway/shop/a"}},
+		name:  "a login server is down",
+		setup: withKeySetFailure(503, hasCachedKeys),
+		want: []finding{{
+			Severity: "warning",
+			Code:     "ingress-key-set-unavailable",
+			Subject:  "key set https://login.example.com/keys of gateway/shop/a",
+		}},
 		wantText: "its last keys",
 	},
 	problemCase{
-		name:     "a key set has never been fetched",
-		setup:    withKeySetFailure(404, false),
-		want:     []finding{{Severity: "error", Code: "ingress-key-set-unavailable", Subject: "key set https://login.example.com/keys of gateway/shop/a"}},
+		name:  "a key set has never been fetched",
+		setup: withKeySetFailure(404, hasNoKeys),
+		want: []finding{{
+			Severity: "error",
+			Code:     "ingress-key-set-unavailable",
+			Subject:  "key set https://login.example.com/keys of gateway/shop/a",
+		}},
 		wantText: "status 404",
 	},
 )

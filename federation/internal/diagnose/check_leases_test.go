@@ -9,6 +9,8 @@ import (
 	"github.com/federator/federator/internal/machine/leases"
 )
 
+// withLeases returns a setup in which machines of cluster west-1 register shop/cart through leases, and change adds the fault.
+// An endpoint is Held if it is kept although its lease is not renewed. WaitingSince dates a change that is not published yet.
 func withLeases(change func(s *leases.Snapshot, now time.Time)) func(*View) {
 	return func(v *View) {
 		s := leases.Snapshot{Cluster: "west-1", Services: []leases.ServiceState{{Name: catalog.ServiceName{Namespace: "shop", Name: "cart"}}}}

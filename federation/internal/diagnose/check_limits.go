@@ -13,6 +13,7 @@ var (
 			"refused.")
 )
 
+// checkLimits reports each supported limit, such as the number of services, that is reached or nearly reached.
 func (v *View) checkLimits() []feature.Problem {
 	var out []feature.Problem
 	for _, use := range v.Usage.Uses() {
@@ -20,7 +21,8 @@ func (v *View) checkLimits() []feature.Problem {
 			continue
 		}
 		p := feature.Problem{Severity: warning, Code: codeLimitNear, Subject: use.Resource + " of the " + use.Scope,
-			Expected: "at most " + use.Limit.String(), Found: use.Amount() + "; more will be refused at the limit", Action: "see what is in use: federator status; " + use.Remedy}
+			Expected: "at most " + use.Limit.String(),
+			Found:    use.Amount() + "; more will be refused at the limit", Action: "see what is in use: federator status; " + use.Remedy}
 		if use.Reached() {
 			p.Code, p.Found = codeLimitReached, use.Amount()+"; existing ones keep working, and more are refused"
 		}

@@ -4,18 +4,26 @@ import "github.com/federator/federator/internal/region/limits"
 
 var _ = registerCases(
 	problemCase{
-		name: "the federation has the measured size",
+		name: "a large federation is within all limits",
 		setup: func(v *View) {
-			v.Usage = limits.Usage{Regions: 100, Clusters: 100, Replicas: 300, RegionReplicas: 3, Services: 100_000, Endpoints: 1_000_000, Objects: 2000}
+			v.Usage = limits.Usage{
+				Regions:        100,
+				Clusters:       100,
+				Replicas:       300,
+				RegionReplicas: 3,
+				Services:       100_000,
+				Endpoints:      1_000_000,
+				Objects:        2000,
+			}
 		},
 	},
 	problemCase{
 		name:  "endpoints are at nine tenths of their limit",
-		setup: func(v *View) { v.Usage.Endpoints = 1_080_000 },
+		setup: func(v *View) { v.Usage.Endpoints = limits.MaxEndpoints * 9 / 10 },
 	},
 	problemCase{
 		name:     "endpoints are near their limit",
-		setup:    func(v *View) { v.Usage.Endpoints = 1_080_001 },
+		setup:    func(v *View) { v.Usage.Endpoints = limits.MaxEndpoints*9/10 + 1 },
 		want:     []finding{{Severity: "warning", Code: "limit-near", Subject: "endpoints of the federation"}},
 		wantText: "1,080,001 endpoints",
 	},

@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// addRecord stores a record of the first cluster of a region.
+// addRecord stores an object in which the cluster REGION-0 shares the entries with the other regions.
 func (v *View) addRecord(kind catalog.ObjectKind, region string, entries ...any) *catalog.Object {
 	spec, _ := json.Marshal(map[string]any{"entries": entries})
 	o := &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: kind, Name: region + "-0"},
@@ -25,6 +25,8 @@ func (v *View) addRecord(kind catalog.ObjectKind, region string, entries ...any)
 
 var machine = netip.MustParseAddr("10.0.0.7")
 
+// withLoss returns a setup in which shop/SERVICE lost its last machine in the region age ago. crash is how the program exited,
+// or "" if the machine died. In the healthy view, checkout has endpoints in us-west, and cart has none anywhere.
 func withLoss(region, service, crash string, age time.Duration) func(*View) {
 	return func(v *View) {
 		name := catalog.ServiceName{Namespace: "shop", Name: service}
@@ -33,7 +35,8 @@ func withLoss(region, service, crash string, age time.Duration) func(*View) {
 	}
 }
 
-func withWaiting(service string, age time.Duration) func(*View) {
+// withCheckNeverPassed returns a setup with a program of shop/SERVICE that has waited for age to pass its first health check.
+func withCheckNeverPassed(service string, age time.Duration) func(*View) {
 	return withLeases(func(s *leases.Snapshot, now time.Time) {
 		name := catalog.ServiceName{Namespace: "shop", Name: service}
 		s.Waiting = []leases.Waiting{{Service: name, Machine: machine, Reason: "status 404", Since: now.Add(-age)}}
@@ -62,32 +65,36 @@ var _ = registerCases([]problemCase{{
 	name:  "a lost service is back",
 	setup: withLoss("us-west", "checkout", "", time.Second),
 }, {
-	name: "a region records a loss of another one",
+	name: "a loss that another region has recorded for the cluster is ignored",
 	setup: func(v *View) {
 		withLoss("us-west", "cart", "", time.Second)(v)
 		v.Objects[0].Version.Region = "eu-central"
 	},
 }, {
 	name:  "the only program starts",
-	setup: withWaiting("cart", 10*time.Second),
+	setup: withCheckNeverPassed("cart", 10*time.Second),
 }, {
-	name:     "its check never passes",
-	setup:    withWaiting("cart", time.Minute),
+	name:     "the check of the only program never passes",
+	setup:    withCheckNeverPassed("cart", time.Minute),
 	want:     []finding{{Severity: "error", Code: "check-never-passed", Subject: "service shop/cart in cluster west-1"}},
 	wantText: "status 404",
 }, {
 	name:  "a program of a rolling restart is slow",
-	setup: withWaiting("checkout", 2*time.Minute),
+	setup: withCheckNeverPassed("checkout", 2*time.Minute),
 }, {
-	name:     "one of several never passes",
-	setup:    withWaiting("checkout", 10*time.Minute),
+	name:     "the check of one of several programs never passes",
+	setup:    withCheckNeverPassed("checkout", 10*time.Minute),
 	want:     []finding{{Severity: "warning", Code: "check-never-passed", Subject: "service shop/checkout in cluster west-1"}},
 	wantText: "status 404",
 }}...)
 
+// stillServing marks a region that has not lost its Envoys.
+const stillServing time.Duration = 0
+
 var edgeGateway = traffic.Name{Namespace: "shop", Name: "edge"}
 
-// withGatewayEnvoys applies a Gateway. Each region in lost has had Envoys for it, and has lost them that long ago, or never.
+// withGatewayEnvoys adds the Gateway shop/edge, which was applied age ago. lost lists the regions that have ever had an Envoy
+// for it, each with the time since its last Envoy was lost, or stillServing.
 func withGatewayEnvoys(age time.Duration, lost map[string]time.Duration) func(*View) {
 	return func(v *View) {
 		key := catalog.ObjectKey{Kind: compile.StoredGateway, Name: edgeGateway.String()}
@@ -96,7 +103,7 @@ func withGatewayEnvoys(age time.Duration, lost map[string]time.Duration) func(*V
 		v.Features = append(v.Features, ingresscheck.Unserved{Gateways: gateways})
 		for region, ago := range lost {
 			p := ingresscheck.Presence{Gateway: edgeGateway}
-			if ago > 0 {
+			if ago != stillServing {
 				p.Lost = noon.Add(-ago)
 				p.Last = machine
 			}
@@ -121,7 +128,7 @@ var _ = registerCases([]problemCase{{
 	},
 }, {
 	name:  "only another region serves a Gateway",
-	setup: withGatewayEnvoys(time.Hour, map[string]time.Duration{"eu-central": 0}),
+	setup: withGatewayEnvoys(time.Hour, map[string]time.Duration{"eu-central": stillServing}),
 }, {
 	name:     "the only Envoy of a Gateway died",
 	setup:    withGatewayEnvoys(time.Hour, map[string]time.Duration{"us-west": 48 * time.Hour}),
@@ -129,12 +136,12 @@ var _ = registerCases([]problemCase{{
 	wantText: "10.0.0.7",
 }, {
 	name:     "one region lost its Envoys",
-	setup:    withGatewayEnvoys(time.Hour, map[string]time.Duration{"us-west": 0, "eu-central": time.Minute}),
+	setup:    withGatewayEnvoys(time.Hour, map[string]time.Duration{"us-west": stillServing, "eu-central": time.Minute}),
 	want:     []finding{{Severity: "warning", Code: "ingress-no-envoy", Subject: "gateway/shop/edge in cluster eu-central-0"}},
 	wantText: "other clusters still serve",
 }, {
 	name:  "a Gateway has moved",
-	setup: withGatewayEnvoys(time.Hour, map[string]time.Duration{"us-west": 0, "eu-central": 2 * time.Hour}),
+	setup: withGatewayEnvoys(time.Hour, map[string]time.Duration{"us-west": stillServing, "eu-central": 2 * time.Hour}),
 }, {
 	name: "a Gateway of Kubernetes lost its pods",
 	setup: func(v *View) {

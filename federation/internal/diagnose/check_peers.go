@@ -41,6 +41,7 @@ var (
 		"Many [changes of a region](operations.md#data-of-a-region-is-stale) have not arrived yet.")
 )
 
+// checkReach reports the unreachable regions. If all other regions are unreachable, it reports this region as isolated instead.
 func (v *View) checkReach() []feature.Problem {
 	if v.Conditions.Isolated {
 		action := "check the network from this region to the others: UDP to their gossip ports, and TCP to their peer ports"
@@ -51,15 +52,16 @@ func (v *View) checkReach() []feature.Problem {
 			Affects:  feature.OfRegion(v.Self.Region),
 			Expected: "an answer from at least one other region",
 			Found:    "all other regions are unreachable, so the fault is probably here; their last known state is served, marked stale",
-			Action:   action, Since: v.latestSilence()}}
+			Action:   action, Since: v.isolatedSince()}}
 	}
 	unreachable := slices.DeleteFunc(slices.Clone(v.Regions), func(r *RegionView) bool { return r.Own || r.removed() || r.Reach == catalog.Reachable })
 	if len(unreachable) >= minSplit {
-		return []feature.Problem{v.split(unreachable)}
+		return []feature.Problem{v.splitProblem(unreachable)}
 	}
 	var out []feature.Problem
 	for _, r := range unreachable {
-		p := feature.Problem{Severity: severe, Code: reachCodes[r.Reach], Subject: "region " + r.Name, Expected: "its replicas answer heartbeats", Found: v.note(r), Since: r.Since}
+		p := feature.Problem{Severity: severe, Code: reachCodes[r.Reach], Subject: "region " + r.Name,
+			Expected: "its replicas answer heartbeats", Found: v.note(r), Since: r.Since}
 		p.Affects = feature.OfRegion(r.Name)
 		p.Action = "check whether its replicas are running and their gossip ports are reachable over UDP; see when they last answered: federator members"
 		switch r.Reach {
@@ -88,7 +90,8 @@ const awaitedStreamAction = "heartbeats pass, so the gossip ports are open; if t
 
 // awaitsStream reports whether the replicas of an unreachable region answer heartbeats again, and only its stream is missing.
 func (v *View) awaitsStream(r *RegionView) bool {
-	if r.Reach == catalog.Reachable || r.Link != nil && v.Now.Sub(r.Link.LastEvent) < freshFor {
+	streamIsFresh := r.Link != nil && v.Now.Sub(r.Link.LastEvent) < freshFor
+	if r.Reach == catalog.Reachable || streamIsFresh {
 		return false
 	}
 	return slices.ContainsFunc(v.Members, func(m MemberView) bool {
@@ -96,7 +99,7 @@ func (v *View) awaitsStream(r *RegionView) bool {
 	})
 }
 
-func (v *View) latestSilence() (since time.Time) {
+func (v *View) isolatedSince() (since time.Time) {
 	for _, r := range v.Regions {
 		if !r.Own && r.Since.After(since) {
 			since = r.Since
@@ -115,16 +118,17 @@ func (v *View) checkStreams() []feature.Problem {
 		if r.Own || r.removed() || r.Reach != catalog.Reachable || v.Conditions.Isolated {
 			continue
 		}
-		p := feature.Problem{Severity: warning, Code: codeStreamStale, Subject: "region " + r.Name, Expected: "an update from its replication stream within " + freshFor.String()}
+		p := feature.Problem{Severity: warning, Code: codeStreamStale, Subject: "region " + r.Name,
+			Expected: "an update from its replication stream within " + freshFor.String()}
 		p.Affects = feature.OfRegion(r.Name)
 		p.Action = "check that its peer ports are reachable over TCP, and read the logs in both regions"
 		if r.Link != nil {
 			p.Found, p.Since = r.Link.Error, r.Link.LastEvent
 		}
-		switch fresh := v.freshness(r); {
+		switch {
 		case r.Version == (catalog.Version{}):
 			p.Code, p.Found = codeRegionUnknown, strings.TrimSuffix("no data has arrived from this region: "+p.Found, ": ")
-		case fresh != "fresh":
+		case v.freshness(r) != "fresh":
 			p.Found = strings.TrimPrefix(v.note(r)+": "+p.Found, ": ")
 		case r.Link != nil && r.Link.Lag() >= maxStreamLag:
 			p.Code, p.Found, p.Since = codeStreamLag, fmt.Sprintf("%d changes have not arrived yet", r.Link.Lag()), time.Time{}
@@ -137,11 +141,10 @@ func (v *View) checkStreams() []feature.Problem {
 	return out
 }
 
-// checkPeers reports dead replicas of other regions that are otherwise reachable.
-func (v *View) checkPeers() []feature.Problem {
+// checkRemoteReplicas reports dead replicas of other regions that are otherwise reachable.
+func (v *View) checkRemoteReplicas() []feature.Problem {
 	var out []feature.Problem
-	for i := range v.Members {
-		m := &v.Members[i]
+	for _, m := range v.Members {
 		r := v.region(m.Replica.Region)
 		if m.Replica.Region == v.Self.Region || m.Liveness != "dead" || r == nil || r.Reach != catalog.Reachable || v.Conditions.Isolated {
 			continue
@@ -158,27 +161,26 @@ func (v *View) checkPeers() []feature.Problem {
 	return out
 }
 
-// maxQuietSkew is the largest clock skew that check does not report.
-const maxQuietSkew = time.Second
+// toleratedSkew is the largest clock skew that check does not report.
+const toleratedSkew = time.Second
 
 func (v *View) checkClocks() []feature.Problem {
 	var out []feature.Problem
 	peers := 0
-	for i := range v.Members {
-		m := &v.Members[i]
+	for _, m := range v.Members {
 		if m.Self || m.LastEvidence.IsZero() {
 			continue
 		}
 		peers++
-		if m.Skew.Abs() <= maxQuietSkew {
+		if m.Skew.Abs() <= toleratedSkew {
 			continue
 		}
-		p := feature.Problem{Severity: warning, Code: codeClockSkew, Subject: "replica " + m.Replica.Region + "/" + m.Replica.Name, Since: time.Time{},
+		p := feature.Problem{Severity: warning, Code: codeClockSkew, Subject: "replica " + m.Replica.Region + "/" + m.Replica.Name,
 			Affects:  feature.OfRegion(m.Replica.Region),
-			Expected: "clocks within " + maxQuietSkew.String(), Found: describeSkew(m.Skew), Action: "synchronize its clock and the clock of this replica with NTP"}
+			Expected: "clocks within " + toleratedSkew.String(), Found: describeSkew(m.Skew), Action: "synchronize its clock and the clock of this replica with NTP"}
 		if m.Skew.Abs() > state.MaxClockSkew {
 			p.Severity = severe
-			p.Expected = fmt.Sprintf("clocks within %s; above %s its writes are rejected", maxQuietSkew, state.MaxClockSkew)
+			p.Expected = fmt.Sprintf("clocks within %s; above %s its writes are rejected", toleratedSkew, state.MaxClockSkew)
 		}
 		out = append(out, p)
 	}
@@ -201,8 +203,7 @@ func describeSkew(skew time.Duration) string {
 func (v *View) checkBuilds() []feature.Problem {
 	var out []feature.Problem
 	builds := map[string][]string{}
-	for i := range v.Members {
-		m := &v.Members[i]
+	for _, m := range v.Members {
 		name := m.Replica.Region + "/" + m.Replica.Name
 		if m.Build != "" {
 			builds[m.Build] = append(builds[m.Build], name)
@@ -218,8 +219,9 @@ func (v *View) checkBuilds() []feature.Problem {
 				Action:   "run a release on that replica that supports the protocol"})
 		} else if m.MaxProtocol < state.Protocol {
 			out = append(out, feature.Problem{Severity: info, Code: codeProtocolOld, Subject: "replica " + m.Replica.Name,
-				Expected: fmt.Sprintf("protocol %d", state.Protocol), Found: fmt.Sprintf("it supports only protocols up to %d, so the region cannot use newer features", m.MaxProtocol),
-				Action: "upgrade it to finish the upgrade of the region"})
+				Expected: fmt.Sprintf("protocol %d", state.Protocol),
+				Found:    fmt.Sprintf("it supports only protocols up to %d, so the region cannot use newer features", m.MaxProtocol),
+				Action:   "upgrade it to finish the upgrade of the region"})
 		}
 	}
 	return append(out, mixedBuilds(builds)...)

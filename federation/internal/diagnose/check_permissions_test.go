@@ -18,12 +18,14 @@ func TestCheckPermissions(t *testing.T) {
 	}
 	found := v.checkPermissions()
 	if len(found) != 2 {
-		t.Fatalf("expected two, found %+v", found)
+		t.Fatalf("expected one problem for each of the two permissions, found %+v", found)
 	}
 	p := found[0]
-	if p.Severity != severe || p.Code != codeKubernetesRights || p.Subject != "create events of the core API group" || !p.Since.Equal(since) ||
-		!strings.Contains(p.Found, "for shop") || !strings.Contains(p.Action, "ClusterRole federator") {
-		t.Errorf("expected an error with the permission, its namespace, its role and its start, found %+v", p)
+	if p.Severity != severe || p.Code != codeKubernetesRights || p.Subject != "create events of the core API group" || !p.Since.Equal(since) {
+		t.Errorf("expected the error kubernetes-rights about creating events since %v, found %+v", since, p)
+	}
+	if !strings.Contains(p.Found, "for shop") || !strings.Contains(p.Action, "ClusterRole federator") {
+		t.Errorf("expected the texts to name the namespace and the role, found %+v", p)
 	}
 	if strings.Contains(found[1].Found, " for ") {
 		t.Errorf("expected no namespace for a cluster-wide permission, found %+v", found[1])

@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
+// withPublicDNS returns a setup in which replica a serves the public zone app.example.com, and change adds the fault.
 func withPublicDNS(change func(*publicdns.Snapshot)) func(*View) {
 	return func(v *View) {
 		clients := map[string][]netip.Prefix{"eu-central": nil}
@@ -21,14 +22,18 @@ var _ = registerCases([]problemCase{{
 	name:  "public DNS works",
 	setup: withPublicDNS(func(*publicdns.Snapshot) {}),
 }, {
-	name:     "its port is taken",
+	name:     "the port of public DNS is taken",
 	setup:    withPublicDNS(func(s *publicdns.Snapshot) { s.Obstacles = []string{"port 53 is in use"} }),
 	want:     []finding{{Severity: "error", Code: "public-dns-not-listening", Subject: "replica a"}},
 	wantText: "port 53 is in use",
 }, {
 	name: "a host name is refused",
 	setup: withPublicDNS(func(s *publicdns.Snapshot) {
-		s.Refusals = []publicdns.Refusal{{Gateway: traffic.Name{Namespace: "shop", Name: "web"}, Host: "www.app.example.com", Reason: "it is taken"}}
+		s.Refusals = []publicdns.Refusal{{
+			Gateway: traffic.Name{Namespace: "shop", Name: "web"},
+			Host:    "www.app.example.com",
+			Reason:  "it is taken",
+		}}
 	}),
 	want:     []finding{{Severity: "warning", Code: "public-name-refused", Subject: "Gateway shop/web"}},
 	wantText: "www.app.example.com is not published: it is taken",

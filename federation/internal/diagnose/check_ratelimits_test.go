@@ -7,7 +7,9 @@ var _ = registerCases(problemCase{
 	setup: func(v *View) {
 		v.Services[0].Traffic = &traffic.Config{Policy: traffic.Effective{
 			Settings: traffic.Settings{RateLimits: []traffic.RateLimit{{Caller: "*"}}},
-			Sources:  map[string]traffic.Source{"rateLimits": {Origin: traffic.Origin{Kind: traffic.TrafficPolicy, Namespace: "shop", Name: "callers"}}},
+			Sources: map[string]traffic.Source{
+				"rateLimits": {Origin: traffic.Origin{Kind: traffic.TrafficPolicy, Namespace: "shop", Name: "callers"}},
+			},
 		}}
 	},
 	want:     []finding{{Severity: "warning", Code: "rate-limit-without-mtls", Subject: "trafficpolicy/shop/callers for shop/checkout"}},

@@ -82,7 +82,8 @@ func (v *View) checkRaft() []feature.Problem {
 				Action: "run a newer release on this replica; no data is lost, and the other replicas keep working", Since: v.Started}}
 		case "disk", "disk-low", "disk-hung", "disk-slow", "needs-epoch", state.ErrNotLeader.Code: // other checks report these
 		default:
-			out = append(out, feature.Problem{Severity: severe, Code: codeRaft, Subject: v.replicaSubject(), Expected: "Raft reports no errors", Found: err.Error(), Action: "read the agent's log"})
+			out = append(out, feature.Problem{Severity: severe, Code: codeRaft, Subject: v.replicaSubject(),
+				Expected: "Raft reports no errors", Found: err.Error(), Action: "read the agent's log"})
 		}
 	}
 	if v.diskHangs() {
@@ -95,7 +96,7 @@ func (v *View) checkRaft() []feature.Problem {
 }
 
 func (v *View) leaderless() feature.Problem {
-	voters, alive := v.votes()
+	voters, alive := v.countVoters()
 	p := feature.Problem{Severity: severe, Code: codeNoLeader, Subject: v.regionSubject(), Expected: "a leader",
 		Found:  fmt.Sprintf("no leader; %d of %d voters answer", alive, voters),
 		Action: "an election normally takes less than a second; if this persists, read the logs of the voters", Since: v.Stats.LastContact}
@@ -122,8 +123,8 @@ func (v *View) checkLag() []feature.Problem {
 
 func quorum(voters int) int { return voters/2 + 1 }
 
-// votes counts the voters, and those of them that answer.
-func (v *View) votes() (voters, alive int) {
+// countVoters counts the voters, and those of them that answer.
+func (v *View) countVoters() (voters, alive int) {
 	for _, server := range v.Stats.Servers {
 		if !server.Voter {
 			continue
@@ -149,16 +150,12 @@ func (v *View) regionReplica(name string) *MemberView {
 // checkVoters reports dead replicas of this region, and too few or badly spread voters.
 func (v *View) checkVoters() []feature.Problem {
 	var out []feature.Problem
-	for i := range v.Members {
-		m := &v.Members[i]
+	for _, m := range v.Members {
 		if m.Replica.Region == v.Self.Region && (m.Liveness == "dead" || m.Liveness == "suspect" || m.Liveness == "unknown") {
-			out = append(out, v.deadReplica(m))
+			out = append(out, v.deadReplica(&m))
 		}
 	}
-	if p := v.fewReplicas(); p != nil {
-		out = append(out, *p)
-	}
-	return slices.Concat(out, v.checkPromotions(), v.checkVoterSpread())
+	return slices.Concat(out, v.checkReplicaCount(), v.checkPromotions(), v.checkVoterSpread())
 }
 
 // promotionTime is how long it may take for a new replica to become a voter.
@@ -167,23 +164,23 @@ const promotionTime = time.Minute
 // checkPromotions reports a region that has enough replicas to survive the loss of one, but not enough voters.
 func (v *View) checkPromotions() []feature.Problem {
 	alive := 0
-	var joined time.Time
+	var lastJoined time.Time
 	for i := range v.Members {
 		if m := &v.Members[i]; m.Replica.Region == v.Self.Region && m.Liveness == "alive" {
 			alive++
-			if m.JoinedAt.After(joined) {
-				joined = m.JoinedAt
+			if m.JoinedAt.After(lastJoined) {
+				lastJoined = m.JoinedAt
 			}
 		}
 	}
-	voters, _ := v.votes()
+	voters, _ := v.countVoters()
 	if alive < 3 || voters >= 3 || v.Stats.Leader == "" {
 		return nil
 	}
 	p := feature.Problem{Severity: warning, Code: codeFewVoters, Subject: v.regionSubject(), Expected: "at least three voters",
 		Found:  fmt.Sprintf("only %d of %d replicas vote, so the region cannot tolerate the loss of a voter", voters, alive),
 		Action: "a new replica becomes a voter once it has caught up; if this persists, read the log of the leader"}
-	if v.Now.Sub(joined) < promotionTime {
+	if v.Now.Sub(lastJoined) < promotionTime {
 		p.Severity = info
 	}
 	return []feature.Problem{p}
@@ -198,7 +195,7 @@ func (v *View) deadReplica(m *MemberView) feature.Problem {
 	if m.Role == "voter" || m.Role == "leader" {
 		p.Found += ", and it is a voter"
 	}
-	if voters, alive := v.votes(); alive < quorum(voters) {
+	if voters, alive := v.countVoters(); alive < quorum(voters) {
 		p.Action += "; that requires the quorum, so restore it first"
 	}
 	if v.Pods != (Pods{}) && m.Cluster == v.Self.Cluster {
@@ -207,7 +204,7 @@ func (v *View) deadReplica(m *MemberView) feature.Problem {
 	return p
 }
 
-func (v *View) fewReplicas() *feature.Problem {
+func (v *View) checkReplicaCount() []feature.Problem {
 	p := feature.Problem{Severity: warning, Code: codeFewReplicas, Subject: v.regionSubject(), Expected: "at least three replicas"}
 	switch own := v.region(v.Self.Region); {
 	case own == nil || own.replicas > 2:
@@ -222,31 +219,30 @@ func (v *View) fewReplicas() *feature.Problem {
 	if v.Pods != (Pods{}) {
 		p.Action = v.Pods.kubectl("scale statefulset "+v.Pods.StatefulSet+" --replicas=3") + "; if the replicas are behind load balancers, run federator install --context CLUSTER --replicas 3 instead, which also creates their Services"
 	}
-	return &p
+	return []feature.Problem{p}
 }
 
-// checkVoterSpread reports each cluster whose loss would cost the region its quorum, if the region has
-// other clusters.
+// checkVoterSpread reports each cluster whose loss would cost the region its quorum, unless it is the region's only cluster.
 func (v *View) checkVoterSpread() []feature.Problem {
-	voters, _ := v.votes()
-	votes, clusters := map[string]int{}, map[string]bool{}
-	for i := range v.Members {
-		m := &v.Members[i]
+	voters, _ := v.countVoters()
+	votersIn, clusters := map[string]int{}, map[string]bool{}
+	for _, m := range v.Members {
 		if m.Replica.Region != v.Self.Region {
 			continue
 		}
 		clusters[m.Cluster] = true
 		if m.Role == "voter" || m.Role == "leader" {
-			votes[m.Cluster]++
+			votersIn[m.Cluster]++
 		}
 	}
 	var out []feature.Problem
-	for _, cluster := range slices.Sorted(maps.Keys(votes)) {
-		if n := votes[cluster]; voters >= 3 && len(clusters) > 1 && voters-n < quorum(voters) {
+	for _, cluster := range slices.Sorted(maps.Keys(votersIn)) {
+		neededForQuorum := voters-votersIn[cluster] < quorum(voters)
+		if voters >= 3 && len(clusters) > 1 && neededForQuorum {
 			out = append(out, feature.Problem{Severity: warning, Code: codeClusterHoldsQuorum, Subject: "cluster " + cluster,
 				Affects:  feature.OfCluster(cluster),
 				Expected: fmt.Sprintf("at most %d of %d voters in one cluster", voters-quorum(voters), voters),
-				Found:    fmt.Sprintf("%d voters; if this cluster fails, the region cannot accept changes", n),
+				Found:    fmt.Sprintf("%d voters; if this cluster fails, the region cannot accept changes", votersIn[cluster]),
 				Action:   "spread the region's replicas over three clusters"})
 		}
 	}
@@ -258,7 +254,8 @@ func (v *View) checkDisks() []feature.Problem {
 	for _, err := range v.RaftErrors {
 		switch state.CodeOf(err) {
 		case "disk":
-			out = append(out, feature.Problem{Severity: severe, Code: codeDisk, Subject: v.replicaSubject(), Expected: "writes to the data directory succeed", Found: err.Error(),
+			out = append(out, feature.Problem{Severity: severe, Code: codeDisk, Subject: v.replicaSubject(),
+				Expected: "writes to the data directory succeed", Found: err.Error(),
 				Action: "free space on the disk, or replace it; no acknowledged write is lost"})
 		case "disk-hung":
 			out = append(out, feature.Problem{Severity: severe, Code: codeDiskHung, Subject: v.replicaSubject(),
@@ -272,12 +269,14 @@ func (v *View) checkDisks() []feature.Problem {
 				Action: "check the load and the I/O limits of the volume, or move the data directory to a faster disk; " +
 					"meanwhile, if the replica is the leader: federator region transfer-leadership"})
 		case "disk-low":
-			out = append(out, feature.Problem{Severity: warning, Code: codeDiskLow, Subject: v.replicaSubject(), Expected: "at least 10% of the disk or 1 GiB is free", Found: err.Error(),
+			out = append(out, feature.Problem{Severity: warning, Code: codeDiskLow, Subject: v.replicaSubject(),
+				Expected: "at least 10% of the disk or 1 GiB is free", Found: err.Error(),
 				Action: "free space on the disk, or enlarge it, before writes fail"})
 		}
 	}
 	if v.CacheError != nil {
-		out = append(out, feature.Problem{Severity: warning, Code: codeImportCache, Subject: v.replicaSubject(), Expected: "the catalogs of the other regions are cached on disk", Found: v.CacheError.Error(),
+		out = append(out, feature.Problem{Severity: warning, Code: codeImportCache, Subject: v.replicaSubject(),
+			Expected: "the catalogs of the other regions are cached on disk", Found: v.CacheError.Error(),
 			Action: "free space on the disk; until then, this replica has outdated data of the other regions if it restarts while they are unreachable"})
 	}
 	return out
@@ -292,7 +291,7 @@ func (v *View) rejoinRemedy() string {
 	return confirm + "to rejoin, run in another region: federator token create; then empty the data directories and run federator join TOKEN --region " + v.Self.Region + " --cluster " + v.Self.Cluster
 }
 
-// checkEpoch reports why this region is not a full member of the federation.
+// checkEpoch reports that this region was removed from the federation, or has not fully rejoined after a recovery or restore.
 func (v *View) checkEpoch() []feature.Problem {
 	var out []feature.Problem
 	if by, epoch := v.removedBy(); by != "" {
@@ -310,9 +309,10 @@ func (v *View) checkEpoch() []feature.Problem {
 			Action: "wait, because the region requests an epoch every second; if this persists, make sure that the authority region is running and reachable"})
 	}
 	if v.About.ObjectsSuspect {
-		out = append(out, feature.Problem{Severity: warning, Code: codeObjectsSuspect, Subject: v.regionSubject(), Expected: "the same policies, evacuations and operators as in the other regions",
-			Found:  "they date from before a recovery or restore, and may be outdated",
-			Action: "wait, because they are synchronized once all other regions have answered; if this persists, make sure that all regions are running and reachable. Remove a region only if it is permanently lost"})
+		out = append(out, feature.Problem{Severity: warning, Code: codeObjectsSuspect, Subject: v.regionSubject(),
+			Expected: "the same policies, evacuations and operators as in the other regions",
+			Found:    "they date from before a recovery or restore, and may be outdated",
+			Action:   "wait, because they are synchronized once all other regions have answered; if this persists, make sure that all regions are running and reachable. Remove a region only if it is permanently lost"})
 	}
 	return out
 }

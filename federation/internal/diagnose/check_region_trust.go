@@ -35,8 +35,8 @@ func describeTrust(t catalog.RegionTrust) string {
 // region that trusts more, through the authority region, which holds the root, or by creating a region
 // with a removed name that is still on the list.
 func (v *View) checkRegionTrust() (out []feature.Problem) {
-	own, known := v.RegionTrust[v.Self.Region]
-	if !known || own.All {
+	trustedHere, known := v.RegionTrust[v.Self.Region]
+	if !known || trustedHere.All {
 		return nil
 	}
 	authority := ""
@@ -45,37 +45,43 @@ func (v *View) checkRegionTrust() (out []feature.Problem) {
 			authority = r.Name
 		}
 	}
-	reliedOn := func(region string) bool { return region == v.Self.Region || region == authority || own.Has(region) }
+	reliedOn := func(region string) bool {
+		return region == v.Self.Region || region == authority || trustedHere.Has(region)
+	}
 	for _, region := range v.KnownRegions {
-		wider := slices.DeleteFunc(slices.Clone(v.KnownRegions), func(other string) bool { return reliedOn(other) || !v.RegionTrust[region].Has(other) })
-		if reliedOn(region) && len(wider) > 0 {
+		trustedOnlyThere := slices.DeleteFunc(slices.Clone(v.KnownRegions), reliedOn)
+		trustedOnlyThere = slices.DeleteFunc(trustedOnlyThere, func(other string) bool { return !v.RegionTrust[region].Has(other) })
+		if reliedOn(region) && len(trustedOnlyThere) > 0 {
 			out = append(out, feature.Problem{Severity: warning, Code: codeTrustWider, Subject: "region " + region,
 				Affects:  feature.OfRegion(region),
 				Expected: "it trusts only regions that " + v.Self.Region + " also trusts",
-				Found:    "it trusts " + brief.List(wider, maxNamed) + ", from where replicas can be added to it", Action: "set a shorter list in region " + region + ": federator region trust set REGION..."})
+				Found:    "it trusts " + brief.List(trustedOnlyThere, maxNamed) + ", from where replicas can be added to it",
+				Action:   "set a shorter list in region " + region + ": federator region trust set REGION..."})
 		}
 	}
-	if gone := slices.DeleteFunc(slices.Clone(own.Regions), func(region string) bool { return slices.Contains(v.KnownRegions, region) }); len(gone) > 0 {
+	removed := slices.DeleteFunc(slices.Clone(trustedHere.Regions), func(region string) bool { return slices.Contains(v.KnownRegions, region) })
+	if len(removed) > 0 {
 		out = append(out, feature.Problem{Severity: warning, Code: codeTrustRemoved, Subject: "region " + v.Self.Region,
 			Affects:  feature.OfRegion(v.Self.Region),
 			Expected: "the list of trusted regions contains only members",
-			Found:    "it would trust any new region that joins as " + brief.List(gone, maxNamed), Action: "in this region, set the list without the removed regions: federator region trust set REGION..."})
+			Found:    "it would trust any new region that joins as " + brief.List(removed, maxNamed),
+			Action:   "in this region, set the list without the removed regions: federator region trust set REGION..."})
 	}
 	return out
 }
 
-// checkSignatures reports regions that replicate objects without a valid signature of the writing
-// region.
+// checkSignatures reports regions that replicate objects without a valid signature of the region that wrote them.
 func (v *View) checkSignatures() (out []feature.Problem) {
-	held := map[string][]string{}
+	unsignedByHolder := map[string][]string{}
 	for _, c := range v.UnsignedCopies {
-		held[c.Holder] = append(held[c.Holder], c.ObjectKey.String()+" of "+c.Version.Region)
+		unsignedByHolder[c.Holder] = append(unsignedByHolder[c.Holder], c.ObjectKey.String()+" of "+c.Version.Region)
 	}
-	for holder, names := range held {
+	for holder, names := range unsignedByHolder {
 		out = append(out, feature.Problem{Severity: warning, Code: codeObjectUnsigned, Subject: "region " + holder,
 			Affects:  feature.OfRegion(holder),
-			Expected: "it replicates only objects that their regions have signed", Found: "these objects are not signed, and are ignored here: " + brief.List(names, maxNamed),
-			Action: "run the check again: a signature arrives about a second after its write, and old copies disappear after a restore or a taint. If the problem persists, write the object again. If none of your operators wrote it, check whether " + holder + " was compromised"})
+			Expected: "it replicates only objects that their regions have signed",
+			Found:    "these objects are not signed, and are ignored here: " + brief.List(names, maxNamed),
+			Action:   "run the check again: a signature arrives about a second after its write, and old copies disappear after a restore or a taint. If the problem persists, write the object again. If none of your operators wrote it, check whether " + holder + " was compromised"})
 	}
 	return out
 }

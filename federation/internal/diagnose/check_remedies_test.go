@@ -13,7 +13,13 @@ func TestAdviceListsHarmlessCausesFirst(t *testing.T) {
 		v := healthyView()
 		c.setup(v)
 		for _, p := range v.check().GetProblems() {
-			for _, destructive := range []string{"federator region recover", "federator leave", "federator region remove", "federator restore", "join again"} {
+			for _, destructive := range []string{
+				"federator region recover",
+				"federator leave",
+				"federator region remove",
+				"federator restore",
+				"join again",
+			} {
 				before, _, advised := strings.Cut(p.GetAction(), destructive)
 				if !advised {
 					continue

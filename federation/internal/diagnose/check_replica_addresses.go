@@ -30,8 +30,7 @@ func (u Unreached) String() string {
 	return "replica " + u.By + " does not reach replica " + u.Replica + " at " + u.Address + ": " + u.Error
 }
 
-// checkReplicaAddresses reports replicas of this region that are unreachable at their advertised
-// addresses.
+// checkReplicaAddresses reports replicas of this region that are unreachable at their advertised addresses.
 func (v *View) checkReplicaAddresses() []feature.Problem {
 	var out []feature.Problem
 	for _, u := range v.Unreached {
@@ -50,14 +49,14 @@ func (v *View) LacksOnlyUDP(u Unreached) bool {
 		other = u.By
 	}
 	m := v.regionReplica(other)
-	return m != nil && (m.LostThere || m.LostHere) && (u.Address == m.GossipAddress || u.Address == v.Self.GossipAddress)
+	udpBlocked := m != nil && (m.LostThere || m.LostHere) // in either direction
+	return udpBlocked && (u.Address == m.GossipAddress || u.Address == v.Self.GossipAddress)
 }
 
 // checkUDP reports the replicas, in any region, that are reachable over TCP but not over UDP.
 func (v *View) checkUDP() []feature.Problem {
 	var blockedTo, blockedFrom []string // the replicas that get no UDP from this one, and those from which it gets none
-	for i := range v.Members {
-		m := &v.Members[i]
+	for _, m := range v.Members {
 		name := m.Replica.Region + "/" + m.Replica.Name + " (" + m.GossipAddress + ")"
 		if m.LostThere {
 			blockedTo = append(blockedTo, name)

@@ -10,15 +10,19 @@ import (
 // problem udp-blocked. A failed test of the TCP address is still reported by itself.
 func TestBlockedUDPIsNotReportedAsWrongAddress(t *testing.T) {
 	v := healthyView()
-	regionReplica := v.regionReplica("us-west-1")
-	udp := Unreached{Replica: regionReplica.Replica.Name, By: v.Self.Name, Address: regionReplica.GossipAddress, Error: "no echo"}
-	tcp := Unreached{Replica: regionReplica.Replica.Name, By: v.Self.Name, Address: regionReplica.PeerAddress, Error: "refused"}
-	if v.LacksOnlyUDP(udp) {
-		t.Error("expected a replica that gossip does not reach over TCP either to be named")
+	peer := v.regionReplica("us-west-1")
+	udpOutbound := Unreached{Replica: peer.Replica.Name, By: v.Self.Name, Address: peer.GossipAddress, Error: "no echo"}
+	tcp := Unreached{Replica: peer.Replica.Name, By: v.Self.Name, Address: peer.PeerAddress, Error: "refused"}
+	if v.LacksOnlyUDP(udpOutbound) {
+		t.Error("expected LacksOnlyUDP to be false until gossip has found that UDP is blocked")
 	}
-	regionReplica.Member = gossip.Member{Region: "us-west", Name: regionReplica.Replica.Name, LostThere: true}
-	udpInbound := Unreached{Replica: v.Self.Name, By: regionReplica.Replica.Name, Address: v.Self.GossipAddress, Error: "no echo"}
-	if !v.LacksOnlyUDP(udp) || !v.LacksOnlyUDP(udpInbound) || v.LacksOnlyUDP(tcp) {
-		t.Errorf("expected UDP to be left to udp-blocked, and TCP not; found %v, %v, %v", v.LacksOnlyUDP(udp), v.LacksOnlyUDP(udpInbound), v.LacksOnlyUDP(tcp))
+
+	// Gossip finds that TCP reaches the peer, but UDP does not.
+	peer.Member = gossip.Member{Region: "us-west", Name: peer.Replica.Name, LostThere: true}
+	udpInbound := Unreached{Replica: v.Self.Name, By: peer.Replica.Name, Address: v.Self.GossipAddress, Error: "no echo"}
+	for failure, want := range map[Unreached]bool{udpOutbound: true, udpInbound: true, tcp: false} {
+		if got := v.LacksOnlyUDP(failure); got != want {
+			t.Errorf("LacksOnlyUDP(%v) = %v, expected %v", failure, got, want)
+		}
 	}
 }

@@ -23,15 +23,15 @@ var codeReplicaUnchecked = problem.Declare("replica-unchecked", problem.Warning|
 		"(info). Run `check` on that replica.")
 
 const (
-	// checksReplicas is the name under which replicas that were not checked are listed.
-	checksReplicas = "results of the region's other replicas"
+	// otherReplicasExamination is the name under which replicas that were not checked are listed.
+	otherReplicasExamination = "results of the region's other replicas"
 	// maxReportText limits each text of a problem that is sent to another replica, in bytes.
 	maxReportText = 4 << 10
 	// sizeMargin is the space in a message for everything but its problems, in bytes.
 	sizeMargin = 32 << 10
 )
 
-// LocalReport is the result of check for another replica, within [MaxReport].
+// LocalReport returns this replica's problems in at most [MaxReport] bytes, for the replica on which a user runs check.
 func (v *View) LocalReport() *pb.CheckResponse {
 	out, _ := v.checkAll()
 	for _, p := range out.Problems {
@@ -46,16 +46,16 @@ func (v *View) LocalReport() *pb.CheckResponse {
 	return out
 }
 
-// limitSize drops problems from the end of a sorted list until a message with it fits into
-// limit bytes, and then adds a problem that says so.
+// limitSize cuts a sorted list of problems so that its message fits into limit bytes, and adds a problem that reports the cut.
 func limitSize(problems []*pb.Problem, limit int, subject string) []*pb.Problem {
 	size := sizeMargin
 	for i, p := range problems {
-		if size += proto.Size(p); size > limit {
+		size += proto.Size(p)
+		if size > limit {
 			cut := feature.Problem{Severity: warning, Code: codeReplicaUnchecked, Subject: subject, Expected: "a complete list of problems",
 				Found:  fmt.Sprintf("%d more problems did not fit into the answer", len(problems)-i),
 				Action: "fix the problems that are listed, or run federator check on each replica"}
-			kept := append(problems[:i:i], cut.Proto(checksReplicas))
+			kept := append(problems[:i:i], cut.Proto(otherReplicasExamination))
 			slices.SortStableFunc(kept, health.CompareProblems)
 			return kept
 		}
@@ -63,8 +63,7 @@ func limitSize(problems []*pb.Problem, limit int, subject string) []*pb.Problem 
 	return problems
 }
 
-// Examine returns the answer of check, with the other facts that health is computed from. It merges the
-// problems of this replica with the reports of the region's others.
+// Examine merges this replica's problems with the reports of the region's other replicas, and adds the other inputs of health.
 func (v *View) Examine(reports []Report) *health.Examination {
 	own, unabridged := v.checkAll()
 	out := &health.Examination{Check: merge(v.Self, own, reports), Traffic: v.Traffic, Clusters: map[string]string{}}
@@ -86,12 +85,13 @@ func (v *View) Examine(reports []Report) *health.Examination {
 	return out
 }
 
+// merge adds the reports to own, the result of the replica self. A problem that several replicas report is listed once.
 func merge(self catalog.Replica, own *pb.CheckResponse, reports []Report) *pb.CheckResponse {
 	m := merger{out: own, index: map[problemKey][]*pb.Problem{}, replicas: 1}
 	if len(reports) == 0 {
 		return m.out
 	}
-	m.out.Checked = append(m.out.Checked, checksReplicas)
+	m.out.Checked = append(m.out.Checked, otherReplicasExamination)
 	for _, p := range m.out.Problems {
 		p.Replicas = []string{self.Name}
 		m.index[keyOf(p)] = append(m.index[keyOf(p)], p)
@@ -101,14 +101,15 @@ func merge(self catalog.Replica, own *pb.CheckResponse, reports []Report) *pb.Ch
 		if r.Err != nil {
 			p := unchecked(r)
 			p.Affects = feature.OfRegion(self.Region)
-			m.out.Problems = append(m.out.Problems, p.Proto(checksReplicas))
+			m.out.Problems = append(m.out.Problems, p.Proto(otherReplicasExamination))
 		} else {
 			m.addProblems(r, names)
 		}
 	}
 	for _, p := range m.out.Problems {
-		if slices.Sort(p.Replicas); len(p.Replicas) == m.replicas {
-			p.Replicas = nil // a problem that every replica has names none
+		slices.Sort(p.Replicas)
+		if len(p.Replicas) == m.replicas {
+			p.Replicas = nil // an empty list means that every checked replica has the problem
 		}
 	}
 	slices.SortStableFunc(m.out.Problems, health.CompareProblems)
@@ -164,8 +165,8 @@ func (m *merger) addExaminations(reports []Report) map[string]string {
 	return names
 }
 
-// addProblems adds the problems of a report that no replica before it found, and adds the
-// replica's name to the rest. A finding that continues the known one replaces it, because its replica knows more.
+// addProblems merges the problems of a report; names is the result of addExaminations. A problem that is already listed gets the
+// replica's name, and also the replica's Found text if that is the listed text with more details appended.
 func (m *merger) addProblems(r Report, names map[string]string) {
 	m.replicas++
 	named := "replica " + r.Replica

@@ -22,6 +22,8 @@ func failedReports() []Report {
 	}
 }
 
+// A replica that sends no report is a problem itself: a warning if it is unreachable (us-west-2), and only information if its
+// release lacks the call (us-west-1).
 func TestExamineReportsUncheckedReplicas(t *testing.T) {
 	result := healthyView().Examine(failedReports()).Check
 	want := []finding{
@@ -60,7 +62,7 @@ func TestExamineMergesDuplicateProblems(t *testing.T) {
 		{Code: "service-conflict"},
 		{Code: "service-conflict"},
 	}
-	for _, result := range askEach(t, region...) {
+	for _, result := range checkOnEach(t, region...) {
 		var got []listed
 		for _, p := range result.GetProblems() {
 			got = append(got, listed{Code: p.GetCode(), Replicas: p.GetReplicas()})
@@ -77,7 +79,10 @@ func TestReportIsBoundedAndKeepsTheWorstProblems(t *testing.T) {
 	long := strings.Repeat("é", 1<<20)
 	v.xds().XDS = &pb.XDSServer{}
 	for i := range maxPerCode {
-		v.xds().XDS.Clients = append(v.xds().XDS.Clients, &pb.XDSClient{Id: fmt.Sprint(i, long), Subscriptions: []*pb.XDSSubscription{{Refused: []string{"x"}, Reason: long[:1<<14], Unknown: []string{long[:1<<14]}}}})
+		v.xds().XDS.Clients = append(v.xds().XDS.Clients, &pb.XDSClient{
+			Id:            fmt.Sprint(i, long),
+			Subscriptions: []*pb.XDSSubscription{{Refused: []string{"x"}, Reason: long[:1<<14], Unknown: []string{long[:1<<14]}}},
+		})
 	}
 	result := healthyViewOn("us-west-1").Examine([]Report{reportOf(t, v)}).Check
 	problems := result.GetProblems()
@@ -87,23 +92,39 @@ func TestReportIsBoundedAndKeepsTheWorstProblems(t *testing.T) {
 	}
 }
 
+// Check must not claim to have examined what does not exist, such as the clocks of peers when the replica is alone.
 func TestCheckedListsOnlyExaminationsThatRan(t *testing.T) {
 	listed := func(r *pb.CheckResponse, pattern string) (names []string) {
 		return slices.DeleteFunc(slices.Clone(r.GetChecked()), func(name string) bool { return !strings.Contains(name, pattern) })
 	}
 	alone := healthyView()
-	alone.Members, alone.Regions = []MemberView{*alone.member("us-west-0")}, []*RegionView{alone.region("us-west")}
-	for _, pattern := range []string{"Kubernetes", "pods", "xDS and", "clocks", "UDP", "other regions", "other replicas", "streams", "reachability"} {
+	alone.Members = []MemberView{*alone.member("us-west-0")}
+	alone.Regions = []*RegionView{alone.region("us-west")}
+	for _, pattern := range []string{
+		"Kubernetes",
+		"pods",
+		"xDS and",
+		"clocks",
+		"UDP",
+		"other regions",
+		"other replicas",
+		"streams",
+		"reachability",
+	} {
 		if got := listed(alone.Examine(nil).Check, pattern); len(got) > 0 {
 			t.Errorf("a single replica without Kubernetes and xDS lists %q", got)
 		}
 	}
+
+	// Only us-west-1 has Kubernetes and xDS. us-west-0 lists these examinations too, with the name of that replica.
 	const checksImports = "imports of the Kubernetes cluster"
 	inPod := healthyViewOn("us-west-1")
-	inPod.Imports, inPod.xds().XDS = &Imports{Writer: true}, &pb.XDSServer{Address: "10.0.0.1:7444"}
-	results := askEach(t, healthyView(), inPod)
+	inPod.Imports = &Imports{Writer: true}
+	inPod.xds().XDS = &pb.XDSServer{Address: "10.0.0.1:7444"}
+	results := checkOnEach(t, healthyView(), inPod)
 	for i, want := range []string{checksImports + " (on replica us-west-1)", checksImports} {
-		if !slices.Contains(results[i].GetChecked(), want) || len(listed(results[i], "xDS and")) != 1 || len(listed(results[i], "clocks")) != 1 {
+		if !slices.Contains(results[i].GetChecked(), want) || len(listed(results[i], "xDS and")) != 1 ||
+			len(listed(results[i], "clocks")) != 1 {
 			t.Errorf("expected %q, xDS and clocks, found %q", want, results[i].GetChecked())
 		}
 	}

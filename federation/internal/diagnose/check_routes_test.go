@@ -18,6 +18,7 @@ func withStatus(kind traffic.Kind, edit func(*View, *traffic.Status)) func(*View
 	}
 }
 
+// withMissingBackend adds a route with two backends. The second has the given weight, and does not exist.
 func withMissingBackend(weight uint32) func(*View) {
 	return withStatus(traffic.HTTPRoute, func(v *View, s *traffic.Status) {
 		s.Backends = traffic.Condition{Reason: traffic.BackendNotFound, Message: "no v2"}
@@ -36,9 +37,14 @@ var _ = registerCases(
 	problemCase{
 		name: "a route of a cluster is rejected",
 		setup: withStatus(traffic.HTTPRoute, func(_ *View, s *traffic.Status) {
-			s.Origin.Cluster, s.Acceptance = "west-1", traffic.Condition{Reason: traffic.NotAllowed, Message: "no export"}
+			s.Origin.Cluster = "west-1"
+			s.Acceptance = traffic.Condition{Reason: traffic.NotAllowed, Message: "no export"}
 		}),
-		want:     []finding{{Severity: "warning", Code: "route-rejected", Subject: "httproute/shop/canary in cluster west-1 for shop/checkout"}},
+		want: []finding{{
+			Severity: "warning",
+			Code:     "route-rejected",
+			Subject:  "httproute/shop/canary in cluster west-1 for shop/checkout",
+		}},
 		wantText: "kubectl -n shop describe httproute canary",
 	},
 	problemCase{
@@ -90,7 +96,8 @@ var _ = registerCases(
 	problemCase{
 		name: "an access policy names callers on a plaintext port",
 		setup: withAccessStatus(access.Status{
-			Acceptance: traffic.Condition{Reason: traffic.Accepted}, Warnings: []traffic.Condition{{Reason: access.MTLSNotRequired, Message: "plaintext"}},
+			Acceptance: traffic.Condition{Reason: traffic.Accepted},
+			Warnings:   []traffic.Condition{{Reason: access.MTLSNotRequired, Message: "plaintext"}},
 		}),
 		want:     []finding{{Severity: "warning", Code: "access-policy-ineffective", Subject: "accesspolicy/shop/deny"}},
 		wantText: "plaintext",

@@ -5,6 +5,8 @@ import (
 	"github.com/federator/federator/internal/signals/loadreport"
 )
 
+// withStrain returns a setup in which the clients of shop/checkout report hanging requests or full circuit breakers.
+// Strain.Saturated is the mean number of clients whose breaker was nearly full.
 func withStrain(kind signals.Kind, s loadreport.Strain) func(*View) {
 	return func(v *View) {
 		s.Destination = loadreport.Destination{Kind: kind, Service: v.Services[0].Name}
@@ -16,8 +18,11 @@ var nineOfTen = signals.Saturation{Fullest: signals.BreakerUse{Limit: signals.Ma
 
 var _ = registerCases(
 	problemCase{
-		name:     "a server hangs",
-		setup:    withStrain(signals.Federated, loadreport.Strain{Recent: signals.Saturation{MostHanging: 40, LongestWait: 17_500}, HangingIn: []string{"west-1"}}),
+		name: "a server hangs",
+		setup: withStrain(signals.Federated, loadreport.Strain{
+			Recent:    signals.Saturation{MostHanging: 40, LongestWait: 17_500},
+			HangingIn: []string{"west-1"},
+		}),
 		want:     []finding{{Severity: "warning", Code: "requests-hanging", Subject: "service shop/checkout"}},
 		wantText: "for at least 17s, 40 of them from one client",
 	},

@@ -34,12 +34,10 @@ var (
 		"All endpoints of a service in one region are unhealthy. Other regions serve its clients.")
 )
 
-// checkSources reports sources that cannot be read, and clusters in which no replica runs health
-// checks.
+// checkSources reports sources that cannot be read, and clusters in which no replica runs health checks.
 func (v *View) checkSources() []feature.Problem {
 	var out []feature.Problem
-	for i := range v.Clusters {
-		c := &v.Clusters[i]
+	for _, c := range v.Clusters {
 		if r := v.region(c.Region); r != nil && r.removed() {
 			continue
 		}
@@ -67,14 +65,16 @@ func (v *View) checkSources() []feature.Problem {
 
 func (v *View) checkServices() []feature.Problem {
 	var out []feature.Problem
-	var unknown []*catalog.Service
-	var stranded []catalog.ServiceName
+	var unknown []*catalog.Service     // those without any health check result yet
+	var stranded []catalog.ServiceName // those that are down only because their regions are unreachable
 	checkErrors := sync.OnceValue(func() map[catalog.SetKey]string { return checkErrorsOf(v.Features) })
 	for _, s := range v.Services {
 		for _, conflict := range s.Conflicts {
 			out = append(out, feature.Problem{Severity: warning, Code: codeServiceConflict, Subject: "service " + s.Name.String(),
 				Affects:  feature.OfService(s.Name),
-				Expected: "the same properties in every cluster", Found: conflict.Message, Action: "export the service with the same properties in every cluster; until then the oldest export takes precedence (KEP-1645)"})
+				Expected: "the same properties in every cluster",
+				Found:    conflict.Message,
+				Action:   "export the service with the same properties in every cluster; until then the oldest export takes precedence (KEP-1645)"})
 		}
 		problems, isUnknown := v.checkEndpoints(s, checkErrors)
 		for _, p := range problems {
@@ -118,14 +118,14 @@ func checkErrorsOf(snapshots []feature.Snapshot) map[catalog.SetKey]string {
 	return all
 }
 
-// whyUnhealthy returns the end of a finding about the endpoints of a region, or of all regions if that is empty. Only the
-// replica that runs a check knows its error, so that comes last; see [merger.addProblems].
+// whyUnhealthy returns a suffix for Problem.Found that says why the endpoints in region fail; "" means all regions. The error of
+// the health check comes last, because only one replica knows it and [merger.addProblems] keeps the longer text.
 func (v *View) whyUnhealthy(s *catalog.Service, region string, checkErrors map[catalog.SetKey]string) string {
 	why := "; their source reports them as unhealthy"
 	lastError, someUnreachable := "", false
 	for _, b := range s.Backends {
 		switch {
-		case region != "" && b.Region != region, !slices.Contains(b.Health, catalog.Unhealthy):
+		case region != "" && b.Region != region, !slices.Contains(b.Health, catalog.Unhealthy): // this backend is not part of the problem
 		case v.isUnreachable(b.Region):
 			someUnreachable = true
 		case b.Set.Check != nil || setmerge.HasOrigins(b.Set):
@@ -144,7 +144,7 @@ func (v *View) whyUnhealthy(s *catalog.Service, region string, checkErrors map[c
 	return why
 }
 
-// checkEndpoints reports the endpoints of a service, unless none has a result yet.
+// checkEndpoints reports missing and failing endpoints of a service. isUnknown is true if none has a health check result yet.
 func (v *View) checkEndpoints(s *catalog.Service, checkErrors func() map[catalog.SetKey]string) (out []feature.Problem, isUnknown bool) {
 	counts := map[catalog.Health]int{}
 	total := 0
@@ -164,7 +164,7 @@ func (v *View) checkEndpoints(s *catalog.Service, checkErrors func() map[catalog
 	switch {
 	case total == counts[catalog.Draining]: // draining endpoints stop on purpose
 	case counts[catalog.Healthy]+counts[catalog.Degraded] > 0:
-		out = slices.Concat(out, v.deadRegions(s, checkErrors), v.unhealthyEndpoints(s, checkErrors))
+		out = slices.Concat(out, v.checkUnavailableRegions(s, checkErrors), v.unhealthyEndpoints(s, checkErrors))
 	case counts[catalog.Unknown]+counts[catalog.Draining] == total:
 		return out, true
 	default:
@@ -178,8 +178,8 @@ func (v *View) checkEndpoints(s *catalog.Service, checkErrors func() map[catalog
 	return out, false
 }
 
-// deadRegionsOf returns the regions in which all endpoints of a service are unavailable, in order.
-func deadRegionsOf(s *catalog.Service) []string {
+// unavailableRegions returns the regions in which all endpoints of a service are unavailable, in order.
+func unavailableRegions(s *catalog.Service) []string {
 	serves := map[string]bool{}
 	for _, b := range s.Backends {
 		for _, h := range b.Health {
@@ -192,10 +192,10 @@ func deadRegionsOf(s *catalog.Service) []string {
 	return slices.Sorted(maps.Keys(serves))
 }
 
-// deadRegions reports those regions, unless they are unreachable. [View.checkReach] reports that cause.
-func (v *View) deadRegions(s *catalog.Service, checkErrors func() map[catalog.SetKey]string) []feature.Problem {
+// checkUnavailableRegions reports the reachable regions in which a service has no available endpoint.
+func (v *View) checkUnavailableRegions(s *catalog.Service, checkErrors func() map[catalog.SetKey]string) []feature.Problem {
 	var out []feature.Problem
-	for _, region := range slices.DeleteFunc(deadRegionsOf(s), v.isUnreachable) {
+	for _, region := range slices.DeleteFunc(unavailableRegions(s), v.isUnreachable) {
 		total := 0
 		for _, b := range s.Backends {
 			for _, h := range b.Health {
@@ -217,7 +217,7 @@ func (v *View) deadRegions(s *catalog.Service, checkErrors func() map[catalog.Se
 // warnOfLostWritesFor is how long a lost write is reported as a warning. After that it is only information.
 const warnOfLostWritesFor = 24 * time.Hour
 
-// recordsLostWrite reports whether package lostwrites reports a write of this region, which needs no second finding.
+// recordsLostWrite reports whether package lostwrites already reports a lost write of the object, so that checkWrites need not.
 func (v *View) recordsLostWrite(key catalog.ObjectKey) bool {
 	return slices.ContainsFunc(v.Features, func(s feature.Snapshot) bool {
 		losses, _ := s.(lostwrites.Snapshot)
@@ -263,6 +263,7 @@ func (v *View) checkDNS() []feature.Problem {
 	if v.DNS {
 		return nil
 	}
-	return []feature.Problem{{Severity: info, Code: codeDNSOff, Subject: v.replicaSubject(), Expected: "the replica serves DNS", Found: "no DNS address is configured",
+	return []feature.Problem{{Severity: info, Code: codeDNSOff, Subject: v.replicaSubject(),
+		Expected: "the replica serves DNS", Found: "no DNS address is configured",
 		Action: "ignore this if it is intended; otherwise pass --dns HOST:PORT to the agent"}}
 }

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"strings"
 
 	"github.com/federator/federator/internal/feature"
@@ -17,8 +16,8 @@ var (
 			"cluster has published.")
 )
 
-// checkLocalSources reports the sources of this replica that would change or stop the updates
-// of the cluster's services if this replica became the cluster's owner.
+// checkLocalSources reports this replica's sources that are broken or differ from what is published. Only one replica of a
+// cluster, its owner, publishes services, so such a fault would otherwise stay hidden until this replica becomes the owner.
 func (v *View) checkLocalSources() (out []feature.Problem) {
 	for _, s := range v.Sources {
 		subject := "services file of " + v.replicaSubject()
@@ -53,11 +52,11 @@ func (v *View) checkLocalSources() (out []feature.Problem) {
 
 // clusterOwner names the replica that publishes this replica's cluster.
 func (v *View) clusterOwner() string {
-	owner := ""
-	for i := range v.Clusters {
-		if c := &v.Clusters[i]; c.Region == v.Self.Region && c.Name == v.Self.Cluster && c.HealthOwner != "" {
+	owner := "the cluster's owner"
+	for _, c := range v.Clusters {
+		if c.Region == v.Self.Region && c.Name == v.Self.Cluster && c.HealthOwner != "" {
 			owner = "replica " + c.HealthOwner
 		}
 	}
-	return cmp.Or(owner, "the cluster's owner")
+	return owner
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// While a region is unreachable, the health of its endpoints comes from this replica's own probes. It says nothing
-// about their source or their health check, and has one cause for all services. The findings here report that cause once.
+// While a region is unreachable, the health of its endpoints comes from this replica's own probes. A network partition
+// would therefore cause a problem for every service there. The functions in this file combine such problems into one.
 
 // minSplit is the number of unreachable regions from which they are reported as one split of the network.
 const minSplit = 3
@@ -22,8 +22,8 @@ func (v *View) isUnreachable(region string) bool {
 	return r != nil && !r.Own && r.Reach != catalog.Reachable
 }
 
-// split combines the findings about many unreachable regions. It has the code of the worst state.
-func (v *View) split(regions []*RegionView) feature.Problem {
+// splitProblem reports several unreachable regions as one split of the network. It has the code of the worst state.
+func (v *View) splitProblem(regions []*RegionView) feature.Problem {
 	p := feature.Problem{Severity: warning, Code: codeRegionSilent, Expected: "their replicas answer heartbeats",
 		Action: "the network is probably split: check UDP to their gossip ports and TCP to their peer ports; " +
 			"see when they last answered: federator members. The regions may still be running, so do not remove them or take over"}
@@ -40,16 +40,16 @@ func (v *View) split(regions []*RegionView) feature.Problem {
 		{catalog.ControlPlaneLost, "endpoints in %s answer, and their last known state is served"},
 		{catalog.Out, "the endpoints in %s do not answer either, and get no traffic while another region can serve"},
 	} {
-		var in []string
+		var inState []string
 		for _, r := range regions {
 			if r.Reach == state.reach {
-				in = append(in, r.Name)
+				inState = append(inState, r.Name)
 			}
 		}
-		if len(in) == 0 {
+		if len(inState) == 0 {
 			continue
 		}
-		states = append(states, fmt.Sprintf(state.text, strings.Join(in, ", ")))
+		states = append(states, fmt.Sprintf(state.text, strings.Join(inState, ", ")))
 		if state.reach != catalog.Silent {
 			p.Severity, p.Code = severe, reachCodes[state.reach]
 		}
@@ -76,8 +76,8 @@ func (v *View) failsOnlyWhereUnreachable(s *catalog.Service) bool {
 	return found
 }
 
-// ofServices completes one finding for several services. Its Found continues a sentence that begins with their names.
-func ofServices(p feature.Problem, services []catalog.ServiceName) []feature.Problem {
+// partitionProblem turns p into one problem for all services that a partition affects. It returns nil if there are none.
+func partitionProblem(p feature.Problem, services []catalog.ServiceName) []feature.Problem {
 	if len(services) == 0 {
 		return nil
 	}
@@ -97,16 +97,16 @@ func ofServices(p feature.Problem, services []catalog.ServiceName) []feature.Pro
 
 // strandedServices reports the services whose only endpoints are in unreachable regions, and do not answer.
 func strandedServices(services []catalog.ServiceName) []feature.Problem {
-	return ofServices(feature.Problem{Severity: severe, Code: codeNoHealthyEndpoint, Expected: "a healthy endpoint in at least one region",
+	return partitionProblem(feature.Problem{Severity: severe, Code: codeNoHealthyEndpoint, Expected: "a healthy endpoint in at least one region",
 		Found: "all endpoints are in unreachable regions, and none is known to work from here; they may be healthy in their own regions",
 	}, services)
 }
 
-// failingProbes returns the end of the finding about a region whose replicas are unreachable, and some of whose endpoints answer.
+// failingProbes returns a suffix for Problem.Found that lists the services without an available endpoint in the region, or "".
 func (v *View) failingProbes(region string) string {
 	var names []string
 	for _, s := range v.Services {
-		if slices.Contains(deadRegionsOf(s), region) {
+		if slices.Contains(unavailableRegions(s), region) {
 			names = append(names, s.Name.String())
 		}
 	}

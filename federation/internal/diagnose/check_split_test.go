@@ -9,12 +9,13 @@ import (
 	"github.com/federator/federator/internal/region/largepackets"
 )
 
-// cutOff makes eu-central unreachable, and gives it endpoints of three services that fail this replica's probes.
+// cutOff makes eu-central unreachable. Three services each have an endpoint there that fails this replica's probes, and an
+// endpoint in us-west with the health here.
 func cutOff(v *View, reach catalog.Reach, here catalog.Health) {
 	v.region("eu-central").Reach = reach
 	v.Services = nil
 	for _, name := range []string{"cart", "checkout", "search"} {
-		v.Services = append(v.Services, spreadOf(name, here, catalog.Unhealthy))
+		v.Services = append(v.Services, twoRegionService(name, here, catalog.Unhealthy))
 	}
 }
 
@@ -77,7 +78,8 @@ var _ = registerCases(
 			cutOff(v, catalog.Out, catalog.Healthy)
 			for i, reach := range []catalog.Reach{catalog.Out, catalog.ControlPlaneLost, catalog.Silent} {
 				r := *v.region("eu-central")
-				r.Name, r.Reach = fmt.Sprint("far-", i), reach
+				r.Name = fmt.Sprint("far-", i)
+				r.Reach = reach
 				v.Regions = append(v.Regions, &r)
 			}
 		},
@@ -88,7 +90,9 @@ var _ = registerCases(
 		name: "heartbeats pass, and the stream does not",
 		setup: func(v *View) {
 			r := v.region("eu-central")
-			r.Reach, r.Since, r.Link.LastEvent = catalog.ControlPlaneLost, noon.Add(-time.Minute), noon.Add(-time.Minute)
+			r.Reach = catalog.ControlPlaneLost
+			r.Since = noon.Add(-time.Minute)
+			r.Link.LastEvent = noon.Add(-time.Minute)
 		},
 		want:     []finding{{Severity: "error", Code: "region-control-plane-lost", Subject: "region eu-central"}},
 		wantText: "the gossip ports are open",

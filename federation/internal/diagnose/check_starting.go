@@ -36,8 +36,8 @@ func (v *View) startingServices() map[catalog.ServiceName]bool {
 	return starting
 }
 
-// excuseStarting lowers the errors about starting services to the severity info.
-func (v *View) excuseStarting(problems []feature.Problem) {
+// downgradeStarting lowers the errors about starting services to the severity info.
+func (v *View) downgradeStarting(problems []feature.Problem) {
 	history := v.endpointHistory()
 	starting := v.startingServices()
 	for i := range problems {

@@ -21,8 +21,9 @@ import (
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// healthyView is a view in which nothing is wrong: three regions of three replicas in
-// three clusters each.
+// healthyView returns the view of replica us-west-0 at noon, in which nothing is wrong. The regions asia-east, eu-central and
+// us-west each have the replicas REGION-0 to REGION-2, each in a cluster of its own name. us-west-1 is the leader. The only
+// service is shop/checkout, with two healthy endpoints in cluster us-west-0.
 func healthyView() *View {
 	v := &View{
 		Now: noon, Self: replicaOf("us-west", "us-west-0", "us-west-0"), Started: noon.Add(-time.Hour), DNS: true,
@@ -36,9 +37,22 @@ func healthyView() *View {
 		Features:               healthyFeatures(),
 	}
 	for _, region := range []string{"asia-east", "eu-central", "us-west"} {
-		r := &RegionView{Name: region, Own: region == "us-west", Version: catalog.Version{Epoch: 1, Seq: 9}, replicas: 3, alive: 3, heard: noon}
+		r := &RegionView{
+			Name:        region,
+			Own:         region == "us-west",
+			Version:     catalog.Version{Epoch: 1, Seq: 9},
+			replicas:    3,
+			alive:       3,
+			lastContact: noon,
+		}
 		if !r.Own {
-			r.Link = &replication.LinkStatus{Region: region, Version: r.Version, Announced: r.Version, LastEvent: noon.Add(-time.Second), Synced: true}
+			r.Link = &replication.LinkStatus{
+				Region:    region,
+				Version:   r.Version,
+				Announced: r.Version,
+				LastEvent: noon.Add(-time.Second),
+				Synced:    true,
+			}
 		}
 		v.Regions = append(v.Regions, r)
 		v.Conditions.Reach[region] = catalog.Reachable
@@ -58,16 +72,17 @@ func healthyView() *View {
 	return v
 }
 
+// serviceOf returns the service shop/NAME in cluster us-west-0, with one endpoint for each health value.
 func serviceOf(name string, health ...catalog.Health) *catalog.Service {
-	s := set("us-west-0", "file", name)
+	s := shopSet("us-west-0", "file", name)
 	for i := range health {
 		s.Endpoints = append(s.Endpoints, catalog.Endpoint{ID: fmt.Sprint(i)})
 	}
 	return &catalog.Service{Name: s.Service, Backends: []catalog.Backend{{Region: "us-west", Set: &s, Health: health}}}
 }
 
-// spreadOf is a service with one endpoint in each of two regions.
-func spreadOf(name string, west, central catalog.Health) *catalog.Service {
+// twoRegionService is a service with one endpoint in each of two regions.
+func twoRegionService(name string, west, central catalog.Health) *catalog.Service {
 	s := serviceOf(name, west)
 	other := *s.Backends[0].Set
 	other.Cluster = "eu-central-0"
@@ -88,12 +103,18 @@ func (v *View) member(name string) *MemberView {
 	return nil
 }
 
+// object returns an object that the user ada wrote in us-west at noon.
 func object(kind catalog.ObjectKind, name string, spec any) *catalog.Object {
 	b, err := json.Marshal(spec)
 	if err != nil {
 		panic(err)
 	}
-	return &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: b, Actor: "ada", Version: catalog.ObjectVersion{Generation: 1, HLC: noon.UnixNano(), Region: "us-west"}}
+	return &catalog.Object{
+		ObjectKey: catalog.ObjectKey{Kind: kind, Name: name},
+		Spec:      b,
+		Actor:     "ada",
+		Version:   catalog.ObjectVersion{Generation: 1, HLC: noon.UnixNano(), Region: "us-west"},
+	}
 }
 
 func TestCheckHealthyView(t *testing.T) {
@@ -123,8 +144,11 @@ func findingsOf(r *pb.CheckResponse) (findings []finding) {
 	return findings
 }
 
-var _ = registerCases(slices.Concat(raftCases(), regionCases(), clockCases(), identityCases(), serviceCases(), importCases(), writeCases())...)
+var _ = registerCases(slices.Concat(raftCases(), regionCases(), clockCases(), identityCases(), serviceCases(), importCases(),
+	writeCases())...)
 
+// Each case that a test file has passed to registerCases adds one fault to a healthy view. Check must report exactly the case's
+// problems.
 func TestCheckReportsEveryProblem(t *testing.T) {
 	for _, c := range problemCases {
 		t.Run(c.name, c.run)
@@ -182,7 +206,8 @@ func raftCases() []problemCase {
 		name: "a disk hangs",
 		setup: func(v *View) {
 			v.RaftErrors = []error{&state.Error{Code: "disk-hung", Message: "the disk of /data hangs"}, &state.NotLeaderError{}}
-			v.Stats.Leader, v.WaitingFor = "", []string{"its disk"}
+			v.Stats.Leader = ""
+			v.WaitingFor = []string{"its disk"}
 		},
 		want:     []finding{{Severity: "error", Code: "disk-hung", Subject: "replica us-west-0"}},
 		wantText: "the disk of /data hangs",
@@ -212,8 +237,11 @@ func raftCases() []problemCase {
 		want:     []finding{{Severity: "error", Code: "no-leader", Subject: "region us-west"}},
 		wantText: "3 of 3 voters answer",
 	}, {
-		name:  "the quorum is lost",
-		setup: func(v *View) { v.Stats.Leader = ""; dead("us-west-1", "us-west-2")(v) },
+		name: "the quorum is lost",
+		setup: func(v *View) {
+			v.Stats.Leader = ""
+			dead("us-west-1", "us-west-2")(v)
+		},
 		want: []finding{
 			{Severity: "error", Code: "quorum-lost", Subject: "region us-west"},
 			{Severity: "warning", Code: "replica-dead", Subject: "replica us-west-1"},
@@ -243,18 +271,26 @@ func raftCases() []problemCase {
 	}, {
 		name: "there are two pods",
 		setup: func(v *View) {
-			v.region("us-west").replicas, v.Pods = 2, Pods{"federator-system", "federator"}
+			v.region("us-west").replicas = 2
+			v.Pods = Pods{"federator-system", "federator"}
 		},
 		want:     []finding{{Severity: "warning", Code: "few-replicas", Subject: "region us-west"}},
 		wantText: "kubectl -n federator-system scale statefulset federator --replicas=3",
 	}, {
-		name:     "a pod is dead",
-		setup:    func(v *View) { dead("us-west-2")(v); v.Pods, v.Self.Cluster = Pods{"fed", "us-west"}, "us-west-2" },
+		name: "a pod is dead",
+		setup: func(v *View) {
+			dead("us-west-2")(v)
+			v.Pods = Pods{"fed", "us-west"}
+			v.Self.Cluster = "us-west-2"
+		},
 		want:     []finding{{Severity: "warning", Code: "replica-dead", Subject: "replica us-west-2"}},
 		wantText: "kubectl -n fed describe pod us-west-2",
 	}, {
-		name:     "a replica is dead that is no pod",
-		setup:    func(v *View) { dead("us-west-2")(v); v.Pods = Pods{"fed", "us-west"} },
+		name: "a replica outside this Kubernetes cluster is dead",
+		setup: func(v *View) {
+			dead("us-west-2")(v)
+			v.Pods = Pods{"fed", "us-west"}
+		},
 		want:     []finding{{Severity: "warning", Code: "replica-dead", Subject: "replica us-west-2"}},
 		wantText: "federator leave us-west-2",
 	}, {
@@ -278,24 +314,25 @@ func raftCases() []problemCase {
 		want:     []finding{{Severity: "warning", Code: "objects-suspect", Subject: "region us-west"}},
 		wantText: "synchronized",
 	}, {
-		name:     "another region knows us as removed",
+		name:     "another region reports this region as removed",
 		setup:    func(v *View) { v.region("eu-central").Link.RemovedEpoch = 1 },
 		want:     []finding{{Severity: "error", Code: "region-removed", Subject: "region us-west"}},
 		wantText: "rejoin",
 	}, {
-		name:     "another region knows our pods as removed",
+		name:     "another region reports this Kubernetes region as removed",
 		setup:    func(v *View) { v.region("eu-central").Link.RemovedEpoch, v.Pods = 1, Pods{"fed", "federator"} },
 		want:     []finding{{Severity: "error", Code: "region-removed", Subject: "region us-west"}},
 		wantText: "federator unlink --context CLUSTER --from OTHER --uninstall, then federator join --context CLUSTER --to OTHER --install",
 	}, {
-		name: "the registry knows our pods as removed",
+		name: "the registry reports this Kubernetes region as removed",
 		setup: func(v *View) {
-			v.region("us-west").Record, v.Pods = &catalog.Region{Epoch: 1, Removed: true}, Pods{"fed", "federator"}
+			v.region("us-west").Record = &catalog.Region{Epoch: 1, Removed: true}
+			v.Pods = Pods{"fed", "federator"}
 		},
 		want:     []finding{{Severity: "error", Code: "region-removed", Subject: "region us-west"}},
 		wantText: "federator unlink --context CLUSTER --from OTHER --uninstall, then federator join --context CLUSTER --to OTHER --install",
 	}, {
-		name:     "the registry knows us as removed",
+		name:     "the registry reports this region as removed",
 		setup:    func(v *View) { v.region("us-west").Record = &catalog.Region{Epoch: 1, Removed: true} },
 		want:     []finding{{Severity: "error", Code: "region-removed", Subject: "region us-west"}},
 		wantText: "rejoin",
@@ -339,20 +376,22 @@ func regionCases() []problemCase {
 		name: "a stream is stale",
 		setup: func(v *View) {
 			l := v.region("eu-central").Link
-			l.LastEvent, l.Error = noon.Add(-time.Minute), "connection refused"
+			l.LastEvent = noon.Add(-time.Minute)
+			l.Error = "connection refused"
 		},
 		want:     []finding{{Severity: "warning", Code: "stream-stale", Subject: "region eu-central"}},
 		wantText: "connection refused",
 	}, {
 		name:     "a stream lags",
-		setup:    func(v *View) { v.region("eu-central").Link.Announced.Seq = 1009 },
+		setup:    func(v *View) { v.region("eu-central").Link.Announced.Seq += 1000 },
 		want:     []finding{{Severity: "warning", Code: "stream-lag", Subject: "region eu-central"}},
 		wantText: "1000 changes",
 	}, {
 		name: "nothing of a region is known",
 		setup: func(v *View) {
 			r := v.region("eu-central")
-			r.Version, r.Link.Error = catalog.Version{}, "no replica has answered yet"
+			r.Version = catalog.Version{}
+			r.Link.Error = "no replica has answered yet"
 		},
 		want:     []finding{{Severity: "warning", Code: "region-unknown", Subject: "region eu-central"}},
 		wantText: "no replica has answered yet",
@@ -402,7 +441,7 @@ func clockCases() []problemCase {
 		want:     []finding{{Severity: "info", Code: "mixed-builds", Subject: "the federation"}},
 		wantText: "v2 on eu-central/eu-central-0",
 	}, {
-		name:  "a replica cannot follow",
+		name:  "the replicas do not support the region's protocol",
 		setup: func(v *View) { v.About.Protocol = state.Protocol + 1 },
 		want: []finding{
 			{Severity: "error", Code: "protocol-range", Subject: "replica us-west-0"},
@@ -414,7 +453,8 @@ func clockCases() []problemCase {
 		name: "a replica holds the protocol back",
 		setup: func(v *View) {
 			m := v.member("us-west-1")
-			m.MinProtocol, m.MaxProtocol = 0, 0
+			m.MinProtocol = 0
+			m.MaxProtocol = 0
 			v.About.Protocol = 0
 			for _, name := range []string{"us-west-0", "us-west-2"} {
 				v.member(name).MinProtocol = 0
@@ -445,7 +485,8 @@ func identityCases() []problemCase {
 		name: "the certificate is about to expire",
 		setup: func(v *View) {
 			renewal := &v.certificates().Renewal
-			renewal.NotBefore, renewal.NotAfter = noon.Add(-20*time.Hour), noon.Add(4*time.Hour)
+			renewal.NotBefore = noon.Add(-20 * time.Hour)
+			renewal.NotAfter = noon.Add(4 * time.Hour)
 			renewal.Life = 24 * time.Hour
 		},
 		want:     []finding{{Severity: "warning", Code: "certificate-expiring", Subject: "certificate of us-west-0"}},
@@ -453,12 +494,13 @@ func identityCases() []problemCase {
 	}, {
 		name: "renewal fails",
 		setup: func(v *View) {
-			v.certificates().Renewal.Failures, v.certificates().Renewal.LastError = 2, errors.New("refused")
+			v.certificates().Renewal.Failures = 2
+			v.certificates().Renewal.LastError = errors.New("refused")
 		},
 		want:     []finding{{Severity: "warning", Code: "renewal-failing", Subject: "certificate of us-west-0"}},
 		wantText: "refused",
 	}, {
-		name:     "the intermediate ends soon",
+		name:     "the intermediate expires soon",
 		setup:    func(v *View) { v.certificates().Chain[1].NotAfter = noon.Add(time.Hour) },
 		want:     []finding{{Severity: "warning", Code: "intermediate-expiring", Subject: "the intermediate certificate of region us-west"}},
 		wantText: "1h0m0s left\nrun federator ca status",
@@ -468,7 +510,7 @@ func identityCases() []problemCase {
 		want:     []finding{{Severity: "error", Code: "intermediate-expiring", Subject: "the intermediate certificate of region us-west"}},
 		wantText: "expired 1h0m0s ago",
 	}, {
-		name:     "the root has ended",
+		name:     "the root has expired",
 		setup:    func(v *View) { v.certificates().Chain[2].NotAfter = noon.Add(-time.Hour) },
 		want:     []finding{{Severity: "error", Code: "root-expiring", Subject: "the root certificate of region us-west"}},
 		wantText: "expired 1h0m0s ago",
@@ -483,21 +525,24 @@ func identityCases() []problemCase {
 		want:     []finding{{Severity: "warning", Code: "trust-list", Subject: "trust list of us-west-0"}},
 		wantText: "list 4",
 	}, {
-		name:     "the trust list lacks us",
+		name:     "the trust list lacks this region",
 		setup:    func(v *View) { v.Trust.Intermediates = nil },
 		want:     []finding{{Severity: "error", Code: "trust-list", Subject: "trust list of us-west-0"}},
 		wantText: "not listed",
 	}, {
-		name: "the trust list revokes us",
+		name: "the trust list revokes this region",
 		setup: func(v *View) {
-			v.Trust.Intermediates, v.Trust.Revoked = nil, []identity.Revocation{{Region: "us-west"}}
+			v.Trust.Intermediates = nil
+			v.Trust.Revoked = []identity.Revocation{{Region: "us-west"}}
 		},
 		want:     []finding{{Severity: "error", Code: "region-removed", Subject: "region us-west"}},
 		wantText: "empty the data directories and run federator join TOKEN --region us-west --cluster us-west-0. Until then the region serves only its own clients",
 	}, {
-		name: "the trust list revokes our pods",
+		name: "the trust list revokes this Kubernetes region",
 		setup: func(v *View) {
-			v.Trust.Intermediates, v.Trust.Revoked, v.Pods = nil, []identity.Revocation{{Region: "us-west"}}, Pods{"fed", "federator"}
+			v.Trust.Intermediates = nil
+			v.Trust.Revoked = []identity.Revocation{{Region: "us-west"}}
+			v.Pods = Pods{"fed", "federator"}
 		},
 		want:     []finding{{Severity: "error", Code: "region-removed", Subject: "region us-west"}},
 		wantText: "federator unlink --context CLUSTER --from OTHER --uninstall, then federator join --context CLUSTER --to OTHER --install",
@@ -544,7 +589,7 @@ func serviceCases() []problemCase {
 		want:     []finding{{Severity: "warning", Code: "pods-unattested", Subject: "pods of cluster us-west-0"}},
 		wantText: "may not create",
 	}, {
-		name:     "kubelets get no answer",
+		name:     "pod certificates cannot be signed",
 		setup:    func(v *View) { v.certificates().PodSigningError = errors.New("not permitted to sign") },
 		want:     []finding{{Severity: "warning", Code: "pods-unsigned", Subject: "pods of cluster us-west-0"}},
 		wantText: "not permitted",
@@ -578,7 +623,7 @@ func serviceCases() []problemCase {
 		wantText: "none of 1",
 	}, {
 		name:     "nothing of a region is healthy",
-		setup:    put(spreadOf("checkout", catalog.Unhealthy, catalog.Healthy)),
+		setup:    put(twoRegionService("checkout", catalog.Unhealthy, catalog.Healthy)),
 		want:     []finding{{Severity: "warning", Code: "no-healthy-endpoint-in-region", Subject: "service shop/checkout in region us-west"}},
 		wantText: "none of 1",
 	}, {
@@ -591,12 +636,19 @@ func serviceCases() []problemCase {
 	}, {
 		name: "an xDS client misspells its target",
 		setup: func(v *View) {
-			v.xds().XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", Subscriptions: []*pb.XDSSubscription{{Unknown: []string{"chekout.shop"}}}}}}
+			v.xds().XDS = &pb.XDSServer{
+				Clients: []*pb.XDSClient{{
+					Id:            "a/1",
+					Identity:      "ID",
+					Address:       "AT",
+					Subscriptions: []*pb.XDSSubscription{{Unknown: []string{"chekout.shop"}}},
+				}},
+			}
 		},
 		want:     []finding{{Severity: "info", Code: "xds-unknown", Subject: "xDS client a/1 (ID at AT)"}},
 		wantText: "chekout.shop",
 	}, {
-		name:     "degraded is enough",
+		name:     "a degraded endpoint still serves",
 		setup:    put(serviceOf("checkout", catalog.Degraded)),
 		want:     []finding{{Severity: "info", Code: "endpoint-unhealthy", Subject: "service shop/checkout"}},
 		wantText: "is degraded",
@@ -607,7 +659,13 @@ func writeCases() []problemCase {
 	key := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: "default"}
 	lost := func(ago time.Duration) func(*View) {
 		return func(v *View) {
-			v.Conflicts = map[catalog.ObjectKey][]state.Overwritten{key: {{At: noon.Add(-ago), Conflict: true, Object: catalog.Object{Actor: "eve", Version: catalog.ObjectVersion{Region: "eu-central"}}}}}
+			v.Conflicts = map[catalog.ObjectKey][]state.Overwritten{
+				key: {{
+					At:       noon.Add(-ago),
+					Conflict: true,
+					Object:   catalog.Object{Actor: "eve", Version: catalog.ObjectVersion{Region: "eu-central"}},
+				}},
+			}
 		}
 	}
 	evacuate := func(v *View, region string) {
@@ -630,7 +688,7 @@ func writeCases() []problemCase {
 		want:     []finding{{Severity: "error", Code: "policy-excludes-all", Subject: "service shop/checkout"}},
 		wantText: "lets only mars serve",
 	}, {
-		name: "a policy is of no service",
+		name: "a policy names an unknown service",
 		setup: func(v *View) {
 			v.Objects = []*catalog.Object{object(catalog.KindPolicy, "shop/gone", catalog.Policy{})}
 		},
@@ -646,14 +704,20 @@ func writeCases() []problemCase {
 	}, {
 		name: "a policy of a cluster is refused",
 		setup: func(v *View) {
-			v.policies().Policies = []catalog.PolicyStanding{clusterPolicy(catalog.StandsRefused, "mars"), clusterPolicy(catalog.StandsBehindOlder, "mars")}
+			v.policies().Policies = []catalog.PolicyStanding{
+				clusterPolicy(catalog.StandsRefused, "mars"),
+				clusterPolicy(catalog.StandsBehindOlder, "mars"),
+			}
 		},
 		want:     []finding{{Severity: "warning", Code: "policy-refused", Subject: "ResolutionPolicy shop/nearest of cluster west-1"}},
 		wantText: "refused by export rule payments",
 	}, {
 		name: "a policy of a cluster names an unknown region",
 		setup: func(v *View) {
-			v.policies().Policies = []catalog.PolicyStanding{clusterPolicy(catalog.StandsInForce, "mars"), clusterPolicy(catalog.StandsInForce, "us-west")}
+			v.policies().Policies = []catalog.PolicyStanding{
+				clusterPolicy(catalog.StandsInForce, "mars"),
+				clusterPolicy(catalog.StandsInForce, "us-west"),
+			}
 		},
 		want:     []finding{{Severity: "warning", Code: "policy-region", Subject: "ResolutionPolicy shop/nearest of cluster west-1"}},
 		wantText: "mars",
@@ -717,11 +781,18 @@ func TestCheckLimitsProblemsPerCode(t *testing.T) {
 	}
 	v.DNS = false
 	found := v.check().GetProblems()
-	if len(found) != maxPerCode+2 || found[maxPerCode].GetSubject() != "80 more" || found[maxPerCode+1].GetCode() != "dns-off" {
-		t.Errorf("expected %d problems, found %d: %v", maxPerCode+2, len(found), found[len(found)-2:])
+	if len(found) != maxPerCode+2 {
+		t.Fatalf("expected %d problems, found %d: %v", maxPerCode+2, len(found), found)
+	}
+	if summary := found[maxPerCode]; summary.GetSubject() != "80 more" {
+		t.Errorf("expected a summary of 80 more problems, found %v", summary)
+	}
+	if last := found[maxPerCode+1]; last.GetCode() != "dns-off" {
+		t.Errorf("expected dns-off as the last problem, found %v", last)
 	}
 }
 
+// The warning about expiry is relative to the certificate's lifetime, here two minutes. It appears only in the last quarter.
 func TestCheckAcceptsShortLivedCertificate(t *testing.T) {
 	v := healthyView()
 	v.certificates().Renewal = identity.RenewerState{

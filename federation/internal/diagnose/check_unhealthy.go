@@ -11,11 +11,11 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-// The severity is info, because pods that start are routine, and check has always exited with 0 for it.
+// The severity is info, so that check still exits with 0: endpoints are routinely unhealthy while their pods start.
 var codeEndpointUnhealthy = problem.Declare("endpoint-unhealthy", problem.Info, "Some endpoints are not healthy",
 	"Some endpoints of a service are unhealthy or degraded, and others serve. The service is [degraded](observe.md#health).")
 
-// unhealthyEndpoints names the endpoints that degrade a service, unless the problem of their region does.
+// unhealthyEndpoints reports single failing endpoints. It skips regions that are unreachable or fail as a whole.
 func (v *View) unhealthyEndpoints(s *catalog.Service, checkErrors func() map[catalog.SetKey]string) []feature.Problem {
 	fails := func(h catalog.Health) bool { return h == catalog.Unhealthy || h == catalog.Degraded }
 	if !slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool { return slices.ContainsFunc(b.Health, fails) }) {
@@ -23,7 +23,8 @@ func (v *View) unhealthyEndpoints(s *catalog.Service, checkErrors func() map[cat
 	}
 	var failing []string
 	var lastError string
-	total, deadRegions := 0, deadRegionsOf(s)
+	total := 0
+	deadRegions := unavailableRegions(s)
 	for _, b := range s.Backends {
 		for i, h := range b.Health {
 			if h != catalog.Draining {
@@ -39,7 +40,7 @@ func (v *View) unhealthyEndpoints(s *catalog.Service, checkErrors func() map[cat
 		return nil
 	}
 	found := fmt.Sprintf("it is degraded by %d of its %d endpoints: %s", len(failing), total, brief.List(failing, feature.MaxListed))
-	if lastError != "" { // only the replica that runs a check knows its error, so that comes last
+	if lastError != "" { // last in the text, because only one replica knows it and merging keeps the longer text
 		found += "; the health check last failed at " + lastError
 	}
 	return []feature.Problem{{

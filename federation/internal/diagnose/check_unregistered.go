@@ -11,21 +11,21 @@ var codeRegionUnregistered = problem.Declare("region-unregistered", problem.Erro
 	"The authority region was [restored](operations.md#restore-a-region) from a backup that is older than this region, or [has "+
 		"taken over](ca.md#a-takeover-during-a-partition) without learning of it.")
 
-// checkUnregistered reports the regions that a restored authority region does not know. The authority region
-// learns of them from their reports, and the other regions from the trust list.
+// checkUnregistered reports regions that the authority region's registry lacks after a restore or a takeover. The authority
+// region notices them because they still report to it. Other regions notice them because the trust list has their CA.
 func (v *View) checkUnregistered() (out []feature.Problem) {
-	regions := slices.Clone(v.UnregisteredRegions)
-	// The authority region publishes a region's record before the trust list that has its CA.
+	lostInRestore := slices.Clone(v.UnregisteredRegions)
+	// A region's record is published before the trust list with its CA, so a registry as new as the list must have the record.
 	hasRegistry := slices.ContainsFunc(v.Regions, func(r *RegionView) bool { return r.Authority && r.Record != nil })
 	registryIsCurrent := hasRegistry && v.PublishedTrustSequence >= v.Trust.Sequence
 	for _, listed := range v.Trust.Intermediates {
 		registered := func(r *RegionView) bool { return r.Name == listed.Region && r.Record != nil }
 		if registryIsCurrent && !slices.ContainsFunc(v.Regions, registered) {
-			regions = append(regions, listed.Region)
+			lostInRestore = append(lostInRestore, listed.Region)
 		}
 	}
-	for _, r := range v.Regions {
-		if registryIsCurrent && r.Record == nil && r.Name != v.Self.Region && !slices.Contains(regions, r.Name) {
+	for _, r := range v.Regions { // any other region without a record was missed by a takeover
+		if registryIsCurrent && r.Record == nil && r.Name != v.Self.Region && !slices.Contains(lostInRestore, r.Name) {
 			out = append(out, feature.Problem{
 				Severity: warning,
 				Code:     codeRegionUnregistered,
@@ -38,8 +38,8 @@ func (v *View) checkUnregistered() (out []feature.Problem) {
 			})
 		}
 	}
-	slices.Sort(regions)
-	for _, region := range slices.Compact(regions) {
+	slices.Sort(lostInRestore)
+	for _, region := range slices.Compact(lostInRestore) {
 		out = append(out, feature.Problem{
 			Severity: severe, Code: codeRegionUnregistered, Subject: "region " + region,
 			Affects:  feature.OfRegion(region),

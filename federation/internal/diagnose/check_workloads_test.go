@@ -15,10 +15,11 @@ func withSnapshot(s feature.Snapshot) func(*View) {
 	return func(v *View) { v.Features = append(v.Features, s) }
 }
 
+// withServerCertificate returns a setup with the result of verifying the certificate of shop/checkout at 10.0.0.7:80.
 func withServerCertificate(verdict policycheck.Verdict) func(*View) {
 	return func(v *View) {
 		snapshotOf[*policycheck.Ports](v).Handshakes = []policycheck.Handshake{{
-			ClusterPort: policycheck.ClusterPort{Set: set("us-west-0", "file", "checkout").SetKey, Port: 80},
+			ClusterPort: policycheck.ClusterPort{Set: shopSet("us-west-0", "file", "checkout").SetKey, Port: 80},
 			Address:     netip.AddrPortFrom(machine, 80),
 			Answer:      policycheck.AsksForCertificate,
 			Certificate: verdict,
@@ -26,7 +27,7 @@ func withServerCertificate(verdict policycheck.Verdict) func(*View) {
 	}
 }
 
-func withKill(ago time.Duration) func(*View) {
+func withOOMKill(ago time.Duration) func(*View) {
 	return withSnapshot(xdsclients.Bootstraps{{Identity: webID, Node: "m", Address: machine, OutOfMemory: noon.Add(-ago)}})
 }
 
@@ -58,13 +59,17 @@ var _ = registerCases([]problemCase{{
 	want:     []finding{{Severity: "info", Code: "old-bootstrap", Subject: "Envoys of workload " + webID}},
 	wantText: `"edge" at 10.0.0.7, so latency, causes and plaintext calls are unknown`,
 }, {
-	name:     "a sidecar was killed",
-	setup:    withKill(time.Minute),
-	want:     []finding{{Severity: "warning", Code: "sidecar-out-of-memory", Subject: "sidecar of workload " + webID + ` at 10.0.0.7 on machine "m"`}},
+	name:  "a sidecar was killed",
+	setup: withOOMKill(time.Minute),
+	want: []finding{{
+		Severity: "warning",
+		Code:     "sidecar-out-of-memory",
+		Subject:  "sidecar of workload " + webID + ` at 10.0.0.7 on machine "m"`,
+	}},
 	wantText: "lack of memory",
 }, {
-	name:  "it was killed long ago",
-	setup: withKill(2 * time.Hour),
+	name:  "a sidecar was killed long ago",
+	setup: withOOMKill(2 * time.Hour),
 }, {
 	name:     "a scanner rejects the replica",
 	setup:    withSnapshot(xdsclients.Certificates{Distrusting: []xdsclients.Distrusting{{Address: machine}}}),

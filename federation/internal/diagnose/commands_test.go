@@ -12,7 +12,8 @@ import (
 
 var update = flag.Bool("update", false, "write testdata/commands.txt")
 
-// A test in cmd/federator parses every line of the golden file.
+// The first command in the advice of any problem must be harmless. The golden file lists all advised commands, so that a
+// reviewer sees how each is classified, and a test in cmd/federator can verify that each parses.
 func TestHarmlessCommandPrecedesEveryDestructiveOne(t *testing.T) {
 	var lines []string
 	for _, c := range problemCases {

@@ -6,8 +6,8 @@
 // examinations.go puts all of them in order.
 //
 // A new problem needs its check, with the declared code from which "make manual" writes docs/problems.md, and a test case that is
-// registered with registerCases (check_guard_test.go). The cases of the features are here too, because each is also merged with
-// the reports of other replicas, and turned into health.
+// registered with registerCases (check_guard_test.go). The features' test cases are in this package too, because its tests also
+// verify how each case is merged with the reports of other replicas, and how it affects health.
 //
 // [Diagnostics] collects the facts that only check needs: the results of the region's other replicas, the state of this replica's
 // sources, and how long services have been in panic mode.
@@ -44,7 +44,7 @@ const (
 
 var errNoHeartbeat = errors.New("it does not answer heartbeats")
 
-// Diagnostics collects the facts for one replica.
+// Diagnostics collects, for the operator API of one replica, the parts of a [View] that only check needs.
 type Diagnostics struct {
 	Members *membership.Members
 	Peers   *membership.Peers
@@ -76,8 +76,7 @@ type Report struct {
 	Err     error
 }
 
-// AskRegion asks the other replicas of the region concurrently, and returns their reports
-// ordered by name.
+// AskRegion asks the other replicas of the region concurrently, and returns their reports ordered by name.
 func (d *Diagnostics) AskRegion(ctx context.Context) []Report {
 	check := func(ctx context.Context, replica catalog.Replica, conn *grpc.ClientConn) (*pb.CheckResponse, error) {
 		return ask(ctx, conn, func() bool { return d.Alive(replica.Name) })
@@ -113,8 +112,7 @@ func ask(ctx context.Context, conn *grpc.ClientConn, alive func() bool) (*pb.Che
 	return result, err
 }
 
-// reconnect skips gRPC's backoff, during which a replica that has just restarted would be
-// reported as unreachable.
+// reconnect skips gRPC's backoff, during which a replica that has just restarted would be reported as unreachable.
 func reconnect(ctx context.Context, conn *grpc.ClientConn) {
 	ctx, cancel := context.WithTimeout(ctx, reconnectTimeout)
 	defer cancel()

@@ -53,6 +53,7 @@ func connect(t *testing.T, r pb.SiblingsServer) *grpc.ClientConn {
 	return conn
 }
 
+// The other replica never answers the request, and its heartbeats stop after a second. ask must give up at its next poll.
 func TestAskStopsWhenHeartbeatsStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
@@ -74,13 +75,18 @@ func TestOversizedReportIsRefused(t *testing.T) {
 // sample, which is taken every 5 s.
 func TestPanicsTrackDuration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, self, seq := testcatalog.Region(t, 1, 3), catalog.Replica{Region: "r"}, uint64(1)
-		setStandbys := func(h catalog.Health) {
+		c := testcatalog.Region(t, 1, 3) // region r, with one service of three endpoints
+		self := catalog.Replica{Region: "r"}
+		seq := uint64(1)
+		setTwoOfThree := func(h catalog.Health) {
 			set := *c.Services()[0].Backends[0].Set
 			set.Endpoints = append([]catalog.Endpoint(nil), set.Endpoints...)
-			set.Endpoints[0].Health, set.Endpoints[1].Health, set.Endpoints[2].Health = catalog.Healthy, h, h
+			set.Endpoints[0].Health = catalog.Healthy
+			set.Endpoints[1].Health = h
+			set.Endpoints[2].Health = h
 			seq++
-			if err := c.Apply(catalog.Delta{Region: "r", Version: catalog.Version{Epoch: 1, Seq: seq}, Upserts: []catalog.Record{{Set: &set}}}, time.Now()); err != nil {
+			if err := c.Apply(catalog.Delta{Region: "r", Version: catalog.Version{Epoch: 1, Seq: seq},
+				Upserts: []catalog.Record{{Set: &set}}}, time.Now()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -94,14 +100,14 @@ func TestPanicsTrackDuration(t *testing.T) {
 			{catalog.Healthy, nil},
 			{catalog.Unhealthy, []time.Duration{58 * time.Second}}, // begins at 122 s, and counts from 125 s to 183 s
 		} {
-			setStandbys(step.health)
+			setTwoOfThree(step.health)
 			time.Sleep(61 * time.Second)
 			var ages []time.Duration
 			for _, p := range panics.current(self, c, time.Now()) {
 				ages = append(ages, time.Since(p.Since))
 			}
 			if diff := cmp.Diff(step.wantAges, ages); diff != "" {
-				t.Errorf("ages of the panics with %s standbys (-want +got):\n%s", step.health, diff)
+				t.Errorf("ages of the panics with two %s endpoints (-want +got):\n%s", step.health, diff)
 			}
 		}
 	})

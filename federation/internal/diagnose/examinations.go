@@ -18,13 +18,13 @@ func (v *View) examine() []feature.Examination {
 			areas[e.Area] = append(areas[e.Area], e)
 		}
 	}
-	ofRegion := feature.OfRegion(v.Self.Region).Cover
+	ofRegion := feature.OfRegion(v.Self.Region).Cover // marks problems as affecting this region
 	ofCluster := feature.OfCluster(v.Self.Cluster).Cover
 	onlyReplica := !slices.ContainsFunc(v.Members, func(m MemberView) bool { return !m.Self && m.Replica.Region == v.Self.Region })
 	onlyRegion := !slices.ContainsFunc(v.Regions, func(r *RegionView) bool { return !r.Own && !r.removed() })
 	noHeartbeats := !slices.ContainsFunc(v.Members, func(m MemberView) bool { return !m.Self && !m.LastEvidence.IsZero() })
 	noKubernetes := v.Imports == nil
-	trusted := "whom region " + v.Self.Region + " trusts: " + describeTrust(v.RegionTrust[v.Self.Region])
+	regionTrustName := "whom region " + v.Self.Region + " trusts: " + describeTrust(v.RegionTrust[v.Self.Region])
 	return slices.Concat(
 		[]feature.Examination{
 			{Name: "readiness of the replicas", Problems: ofRegion(v.checkReady())},
@@ -37,7 +37,7 @@ func (v *View) examine() []feature.Examination {
 			{Name: "the registry of regions", Problems: v.checkUnregistered()},
 			{Name: "reachability of the regions", Skipped: onlyRegion, Problems: v.checkReach()},
 			{Name: "replication streams from the other regions", Skipped: onlyRegion, Problems: v.checkStreams()},
-			{Name: "replicas of the other regions", Skipped: onlyRegion, Problems: v.checkPeers()},
+			{Name: "replicas of the other regions", Skipped: onlyRegion, Problems: v.checkRemoteReplicas()},
 		},
 		areas[feature.Networks],
 		[]feature.Examination{
@@ -47,7 +47,7 @@ func (v *View) examine() []feature.Examination {
 		areas[feature.Certificates],
 		[]feature.Examination{
 			{Name: "the trust list", Problems: ofRegion(append(v.checkTrust(), v.checkRevokedReplicas()...))},
-			{Name: trusted, Problems: v.checkRegionTrust()},
+			{Name: regionTrustName, Problems: v.checkRegionTrust()},
 			{Name: "object signatures", Problems: v.checkSignatures()},
 		},
 		areas[feature.TrustDomains],

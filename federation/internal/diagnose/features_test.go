@@ -56,6 +56,7 @@ func snapshotOf[S feature.Snapshot](v *View) S {
 	panic("add the feature to healthyFeatures")
 }
 
+// newFeature is a feature whose examinations name no area. One is skipped, and the one named "new" finds a problem.
 type newFeature struct{}
 
 func (newFeature) Examine(f *feature.Facts) []feature.Examination {
@@ -65,6 +66,8 @@ func (newFeature) Examine(f *feature.Facts) []feature.Examination {
 	}
 }
 
+// Check lists related examinations together, whether the replica or a feature runs them. Each string is a run of names that must
+// be adjacent.
 func TestExaminationOrder(t *testing.T) {
 	var names []string
 	for _, e := range healthyView().examine() {
@@ -84,6 +87,8 @@ func TestExaminationOrder(t *testing.T) {
 	}
 }
 
+// A feature's examination is listed at the position of its feature.Area, or last if it names none. The setup turns on networks
+// and failover on errors, whose examinations would otherwise be skipped.
 func TestExaminationsOfFeaturesAreListedInTheirAreas(t *testing.T) {
 	v := healthyView()
 	withNetworks(func(*View, *catalog.Topology) {})(v)

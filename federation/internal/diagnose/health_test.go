@@ -16,7 +16,12 @@ import (
 func healthOf(e *health.Examination, services ...*catalog.Service) *health.Result {
 	green := healthyView()
 	e.Began = noon
-	return health.Evaluate(health.Input{Now: noon, Examination: e, Conditions: green.Conditions, Services: append(green.Services, services...)})
+	return health.Evaluate(health.Input{
+		Now:         noon,
+		Examination: e,
+		Conditions:  green.Conditions,
+		Services:    append(green.Services, services...),
+	})
 }
 
 // ofTheWholeFederation are the errors that are about no region, cluster or service.
@@ -32,13 +37,15 @@ func TestHealthReflectsEveryProblem(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			faulty := healthyView()
 			c.setup(faulty)
-			here, fromAnotherReplica := faulty.Examine(nil), healthyViewOn("us-west-1").Examine([]Report{reportOf(t, faulty)})
+			here := faulty.Examine(nil)
+			fromAnotherReplica := healthyViewOn("us-west-1").Examine([]Report{reportOf(t, faulty)})
 			for _, e := range []*health.Examination{here, fromAnotherReplica} {
 				result, want := healthOf(e), health.Healthy
 				for _, p := range e.Check.GetProblems() {
 					switch p.GetSeverity() {
 					case severe:
-						want, reported[p.GetCode()] = health.Unhealthy, true
+						want = health.Unhealthy
+						reported[p.GetCode()] = true
 						expectUnhealthyParts(t, result, p)
 					case warning:
 						want = max(want, health.Degraded)
@@ -57,6 +64,8 @@ func TestHealthReflectsEveryProblem(t *testing.T) {
 	}
 }
 
+// expectUnhealthyParts checks that the error p names what it affects, including any service in its subject, and that all of that
+// is unhealthy.
 func expectUnhealthyParts(t *testing.T, result *health.Result, p *pb.Problem) {
 	t.Helper()
 	var parts []health.Health
@@ -117,11 +126,13 @@ func TestHealthReflectsUnlistedProblems(t *testing.T) {
 	}
 }
 
+// A replica that sent no report may have problems, so neither its region nor the federation may be shown as healthy.
 func TestHealthOfUncheckedReplica(t *testing.T) {
 	for _, report := range failedReports() {
 		result := healthOf(healthyView().Examine([]Report{report}))
 		if result.Federation.Level == health.Healthy || result.Region("us-west").Level == health.Healthy {
-			t.Errorf("after %v: expected neither the federation nor the region to be healthy, found %v and %v", report.Err, result.Federation, result.Region("us-west"))
+			t.Errorf("after %v: expected neither the federation nor the region to be healthy, found %v and %v", report.Err, result.Federation,
+				result.Region("us-west"))
 		}
 	}
 }

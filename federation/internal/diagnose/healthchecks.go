@@ -17,16 +17,15 @@ const firstResultWithin = 20 * time.Second
 // HealthChecks remembers why this replica's health checks fail, and since when services have been without a result.
 // The zero value is ready, and safe for concurrent use.
 type HealthChecks struct {
-	mu      sync.Mutex
-	failed  map[catalog.SetKey]failedCheck
-	unknown map[catalog.ServiceName]time.Time
+	mu           sync.Mutex
+	failed       map[catalog.SetKey]failedCheck
+	unknownSince map[catalog.ServiceName]time.Time
 }
 
 type failedCheck struct {
 	address string
 	err     error
-	// until is when the next checks have either failed too, or passed.
-	until time.Time
+	expires time.Time // if no newer failure has replaced this one by then, the check passes again
 }
 
 // NoteFailure keeps the error of a check.
@@ -43,7 +42,7 @@ func (h *HealthChecks) NoteFailure(t probe.Target, err error, now time.Time) {
 func (h *HealthChecks) Examine(facts *feature.Facts) []feature.Examination {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	maps.DeleteFunc(h.failed, func(_ catalog.SetKey, f failedCheck) bool { return facts.Now.After(f.until) })
+	maps.DeleteFunc(h.failed, func(_ catalog.SetKey, f failedCheck) bool { return facts.Now.After(f.expires) })
 	return nil
 }
 
@@ -62,14 +61,14 @@ func (h *HealthChecks) CheckErrors() map[catalog.SetKey]string {
 func (h *HealthChecks) overdue(unknown []*catalog.Service, now time.Time) (late []*catalog.Service) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	earlier := h.unknown
-	h.unknown = map[catalog.ServiceName]time.Time{}
+	earlier := h.unknownSince
+	h.unknownSince = map[catalog.ServiceName]time.Time{}
 	for _, s := range unknown {
 		since, known := earlier[s.Name]
 		if !known {
 			since = now
 		}
-		h.unknown[s.Name] = since
+		h.unknownSince[s.Name] = since
 		var interval time.Duration
 		for _, b := range s.Backends {
 			if b.Set.Check != nil {

@@ -21,13 +21,13 @@ func TestHealthCheckErrorIsSharedWithAllReplicas(t *testing.T) {
 	target := probe.Target{Key: probe.Key{Set: region[0].Services[0].Backends[0].Set.SetKey}, Address: "10.0.0.7:80"}
 	checks.NoteFailure(target, errors.New("found 503"), noon)
 	region[0].Features = append(region[0].Features, checks)
-	for _, result := range askEach(t, region...) {
+	for _, result := range checkOnEach(t, region...) {
 		if found := result.GetProblems()[0].GetFound(); !strings.HasSuffix(found, `health check fails, last at 10.0.0.7:80: "found 503"`) {
 			t.Errorf("expected the error of the health check, found %s", found)
 		}
 	}
 	region[0].Now = noon.Add(time.Minute)
-	region[0].examine()
+	region[0].examine() // drops expired errors
 	if old := checks.CheckErrors(); len(old) != 0 {
 		t.Errorf("expected the error to be forgotten after a minute, found %v", old)
 	}
@@ -43,8 +43,11 @@ func TestNewServiceHasTimeForItsFirstHealthCheck(t *testing.T) {
 		health   catalog.Health
 		problems int
 	}{
-		{0, catalog.Unknown, 0}, {firstResultWithin, catalog.Unknown, 0}, {time.Minute, catalog.Unknown, 1},
-		{time.Second, catalog.Healthy, 0}, {time.Second, catalog.Unknown, 0},
+		{health: catalog.Unknown},
+		{after: firstResultWithin, health: catalog.Unknown},
+		{after: time.Minute, health: catalog.Unknown, problems: 1},
+		{after: time.Second, health: catalog.Healthy},
+		{after: time.Second, health: catalog.Unknown},
 	} {
 		v.Now = v.Now.Add(step.after)
 		v.Services = []*catalog.Service{serviceOf("checkout", step.health)}

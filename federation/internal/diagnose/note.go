@@ -25,9 +25,9 @@ func (v *View) note(r *RegionView) string {
 		return r.staleNote(v.Now)
 	}
 	if v.awaitsStream(r) {
-		return "its replicas answer heartbeats, but its stream has not resumed; " + r.workloads(v.Conditions.Topology)
+		return "its replicas answer heartbeats, but its stream has not resumed; " + r.endpointsNote(v.Conditions.Topology)
 	}
-	return r.unreachableFor(v.Now) + "; " + r.workloads(v.Conditions.Topology)
+	return r.unreachableFor(v.Now) + "; " + r.endpointsNote(v.Conditions.Topology)
 }
 
 func (v *View) ownNote() string {
@@ -56,7 +56,7 @@ func (v *View) removedBy() (region string, epoch uint64) {
 // staleNote says why the data of a reachable region is not fresh.
 func (r *RegionView) staleNote(now time.Time) string {
 	switch {
-	case r.heard.IsZero():
+	case r.lastContact.IsZero():
 		return "no contact since this replica started; serving cached data"
 	case r.Link == nil || r.Link.LastEvent.IsZero():
 		return "its replicas answer, but its stream has not started; serving cached data"
@@ -65,7 +65,7 @@ func (r *RegionView) staleNote(now time.Time) string {
 }
 
 func (r *RegionView) unreachableFor(now time.Time) string {
-	since := r.heard
+	since := r.lastContact
 	if since.IsZero() {
 		since = r.Since
 	}
@@ -75,8 +75,8 @@ func (r *RegionView) unreachableFor(now time.Time) string {
 	return fmt.Sprintf("replicas unreachable for %s", brief.About(max(0, now.Sub(since))))
 }
 
-// workloads describes the endpoints of an unreachable region.
-func (r *RegionView) workloads(topology *catalog.Topology) string {
+// endpointsNote describes the endpoints of an unreachable region.
+func (r *RegionView) endpointsNote(topology *catalog.Topology) string {
 	var path catalog.PathState // empty if the region is in this network
 	if topology != nil {
 		path = topology.Paths[r.Name].State

@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/peering/replication"
 )
 
-// Observer combines the records of regions and replicas with what this replica hears from them.
+// Observer builds the members and regions of a [View] from the stored records, gossip and the replication streams.
 type Observer struct {
 	Self    catalog.Replica
 	Known   *membership.Members
@@ -41,13 +41,13 @@ func (o *Observer) Members(stats state.Stats) []MemberView {
 	for _, r := range o.replicas() {
 		m := MemberView{Replica: r, Member: seen[r.Region+"/"+r.Name], Role: "unknown"}
 		m.Self = r.Region == o.Self.Region && r.Name == o.Self.Name
-		m.Liveness = stateOf(m.Member)
+		m.Liveness = remoteLiveness(m.Member)
 		if m.Liveness == "alive" && reach[r.Region] != catalog.Reachable {
 			m.Liveness = "suspect" // failure detection is faster for a region than for one replica
 		}
 		if r.Region == o.Self.Region {
 			m.Role = consensus.RoleOf(stats, r.RaftID())
-			m.Liveness = regionReplicaState(m.Member, m.Self || o.Gossip.Alive(r.Name))
+			m.Liveness = siblingLiveness(m.Member, m.Self || o.Gossip.Alive(r.Name))
 		}
 		out = append(out, m)
 	}
@@ -73,8 +73,8 @@ func (o *Observer) replicas() []catalog.Replica {
 	return out
 }
 
-// stateOf combines heartbeats and memberlist into the state of a replica of another region.
-func stateOf(m gossip.Member) string {
+// remoteLiveness combines heartbeats and memberlist into the state of a replica of another region.
+func remoteLiveness(m gossip.Member) string {
 	switch {
 	case m.State == gossip.MemberAlive:
 		return "alive"
@@ -86,8 +86,8 @@ func stateOf(m gossip.Member) string {
 	return "unknown"
 }
 
-// regionReplicaState is like stateOf for a replica of this region, which gets several heartbeats a second.
-func regionReplicaState(m gossip.Member, alive bool) string {
+// siblingLiveness is like remoteLiveness for a replica of this region, which gets several heartbeats a second.
+func siblingLiveness(m gossip.Member, alive bool) string {
 	switch {
 	case alive:
 		return "alive"
@@ -139,16 +139,16 @@ func (o *Observer) AddRegions(v *View) {
 	}
 }
 
-// measuredRTT returns the round-trip time to the nearest live replica of another region, or 0. The catalog's times are
-// adjusted to keep the order of regions stable.
+// measuredRTT returns the round-trip time to the nearest live replica of another region, or 0. Status prefers it to the
+// catalog's times, which are adjusted to keep the order of regions stable.
 func measuredRTT(region string, members []MemberView) (rtt time.Duration) {
-	for i := range members {
-		m := &members[i]
+	for _, m := range members {
 		if m.Self && m.Replica.Region == region {
 			return 0
 		}
-		if m.Replica.Region == region && m.Liveness == "alive" && m.RTT > 0 {
-			rtt = min(m.RTT, cmp.Or(rtt, m.RTT))
+		isNearest := m.RTT > 0 && (rtt == 0 || m.RTT < rtt)
+		if m.Replica.Region == region && m.Liveness == "alive" && isNearest {
+			rtt = m.RTT
 		}
 	}
 	return rtt
@@ -157,10 +157,9 @@ func measuredRTT(region string, members []MemberView) (rtt time.Duration) {
 // countMembers counts the replicas of a region and records the last contact with it.
 func (r *RegionView) countMembers(members []MemberView) {
 	if r.Link != nil {
-		r.heard = r.Link.LastEvent
+		r.lastContact = r.Link.LastEvent
 	}
-	for i := range members {
-		m := &members[i]
+	for _, m := range members {
 		if m.Replica.Region != r.Name {
 			continue
 		}
@@ -168,8 +167,8 @@ func (r *RegionView) countMembers(members []MemberView) {
 		if m.Liveness == "alive" {
 			r.alive++
 		}
-		if m.LastEvidence.After(r.heard) {
-			r.heard = m.LastEvidence
+		if m.LastEvidence.After(r.lastContact) {
+			r.lastContact = m.LastEvidence
 		}
 		if !m.LastEvidence.IsZero() && m.Skew.Abs() > r.skew.Abs() {
 			r.skew = m.Skew

@@ -6,6 +6,7 @@ import (
 	"github.com/federator/federator/federation/gossip"
 )
 
+// The same gossip state can mean a worse liveness within the own region, where heartbeats are more frequent.
 func TestMemberState(t *testing.T) {
 	for _, c := range []struct {
 		state             gossip.MemberState
@@ -22,10 +23,10 @@ func TestMemberState(t *testing.T) {
 		{state: "", wantInOtherRegion: "unknown", wantInOwnRegion: "unknown"},
 	} {
 		m := gossip.Member{State: c.state, Gossiping: c.gossiping}
-		if got := stateOf(m); got != c.wantInOtherRegion {
+		if got := remoteLiveness(m); got != c.wantInOtherRegion {
 			t.Errorf("%+v: expected %s, found %s", c, c.wantInOtherRegion, got)
 		}
-		if got := regionReplicaState(m, c.answers); got != c.wantInOwnRegion {
+		if got := siblingLiveness(m, c.answers); got != c.wantInOwnRegion {
 			t.Errorf("%+v: expected %s, found %s", c, c.wantInOwnRegion, got)
 		}
 	}

@@ -35,7 +35,7 @@ func (p *Panics) Run(ctx context.Context, self catalog.Replica, c *catalog.Catal
 	defer watch.Close()
 	for wait.Poll(ctx, sampleInterval) {
 		if ch := watch.Take(); ch.All || ch.Conditions {
-			p.current(self, c, time.Now())
+			p.current(self, c, time.Now()) // called only to refresh p.since
 		} else {
 			p.update(self, c, ch.Services, time.Now())
 		}
@@ -59,7 +59,8 @@ func (p *Panics) update(self catalog.Replica, c *catalog.Catalog, changed []cata
 func (p *Panics) current(self catalog.Replica, c *catalog.Catalog, now time.Time) []Panic {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	conditions, since := c.Conditions(), map[catalog.ServiceName]time.Time{}
+	conditions := c.Conditions()
+	since := map[catalog.ServiceName]time.Time{}
 	var out []Panic
 	for _, s := range c.Services() {
 		if found, ok := p.examine(self, conditions, s, now); ok {

@@ -126,7 +126,7 @@ func (v *View) freshness(r *RegionView) string {
 	if r.Own {
 		return "own"
 	}
-	last := v.Started // data from the cache was not confirmed since
+	last := v.Started // without a stream event, the data is from the disk cache, and its age counts from the start
 	if r.Link != nil && !r.Link.LastEvent.IsZero() {
 		last = r.Link.LastEvent
 	}

@@ -14,31 +14,30 @@ import (
 	"github.com/federator/federator/peering/replication"
 )
 
-// View is a snapshot of everything that one replica knows. Package operator fills it. Its methods do
-// no I/O and read no clock.
+// View is a snapshot of everything that one replica knows. Package operator fills it. Its methods do no I/O and read no clock.
 type View struct {
 	Now         time.Time
 	Self        catalog.Replica
 	Pods        Pods // zero outside Kubernetes
 	TrustDomain string
-	Zone        string
-	DNS         bool
+	Zone        string // the DNS zone
+	DNS         bool   // whether the replica serves DNS
 	Started     time.Time
-	WaitingFor  []string
+	WaitingFor  []string // why the replica is not ready; empty once it is
 
-	About          state.About
+	About          state.About // the region's epoch and protocol
 	CommonProtocol int
 	Stats          state.Stats
 	RaftErrors     []error
-	Conflicts      map[catalog.ObjectKey][]state.Overwritten
-	Refused        []state.RefusedObject
+	Conflicts      map[catalog.ObjectKey][]state.Overwritten // versions that lost against a concurrent write
+	Refused        []state.RefusedObject                     // other regions' writes that this region rejected
 	Secrets        []state.Secret
-	LockedSecrets  map[string]error
-	CacheError     error
+	LockedSecrets  map[string]error // why a secret cannot be unsealed, by name
+	CacheError     error            // from caching other regions' data on disk
 
 	Conditions    *catalog.Conditions
 	Services      []*catalog.Service
-	Refusals      []catalog.Refusal // by service and cluster
+	Refusals      []catalog.Refusal // exports that export rules refuse, by service and cluster
 	Objects       []*catalog.Object
 	Regions       []*RegionView // by name
 	Clusters      []ClusterView // by region and name
@@ -73,23 +72,23 @@ type View struct {
 
 // RegionView is what this replica knows about one region.
 type RegionView struct {
-	Name      string
-	Own       bool
-	Authority bool
-	Record    *catalog.Region // nil if the registry does not list it
-	Version   catalog.Version
-	Reach     catalog.Reach
-	Since     time.Time
-	Link      *replication.LinkStatus
-	heard     time.Time // the last contact of any kind; zero if never
-	alive     int
-	replicas  int
-	skew      time.Duration // the largest of its replicas
-	RTT       time.Duration
-	Clusters  int
-	services  int
-	endpoints int
-	answering int // endpoints that are healthy or degraded
+	Name        string
+	Own         bool // whether it is this replica's region
+	Authority   bool
+	Record      *catalog.Region // nil if the registry does not list it
+	Version     catalog.Version
+	Reach       catalog.Reach
+	Since       time.Time               // when Reach last changed
+	Link        *replication.LinkStatus // the replication stream from the region; may be nil
+	lastContact time.Time               // by heartbeat or stream; zero if never
+	alive       int                     // replicas that answer heartbeats
+	replicas    int
+	skew        time.Duration // the largest clock skew of its replicas
+	RTT         time.Duration
+	Clusters    int
+	services    int
+	endpoints   int
+	answering   int // endpoints that are healthy or degraded
 }
 
 func (r *RegionView) removed() bool {
@@ -131,13 +130,13 @@ func (v *View) CountServices() {
 		}
 	}
 	for _, s := range v.Services {
-		last := ""
+		lastRegion := ""
 		for i := range s.Backends {
 			b := &s.Backends[i]
 			r, c := regions[b.Region], clusters[b.Region+"/"+b.Set.Cluster]
-			if r != nil && b.Region != last { // backends are ordered by region
+			if r != nil && b.Region != lastRegion { // backends are ordered by region
 				r.services++
-				last = b.Region
+				lastRegion = b.Region
 			}
 			for _, h := range b.Health {
 				if r != nil {
