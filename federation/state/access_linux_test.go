@@ -32,10 +32,11 @@ func asNobody(t *testing.T, f func()) {
 	}
 }
 
-// Running the agent once as root leaves a log that its usual user cannot open.
+// Running the agent once as root leaves a log that its usual user cannot open. The error must advise chown, and not the remedy
+// for corruption, which is to join again with an empty directory.
 func TestOpenDoesNotReportPermissionErrorAsCorruption(t *testing.T) {
 	r := newTestRegion(t, nil)
-	startSingleReplica(t, r, 0)
+	startSingleReplica(t, r, withSnapshots(0))
 	r.stop("a")
 	dir := r.dirs["a"]
 	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755), os.Chmod(filepath.Join(dir, logFile), 0o600)); err != nil {
@@ -47,7 +48,7 @@ func TestOpenDoesNotReportPermissionErrorAsCorruption(t *testing.T) {
 	asNobody(t, func() { _, err = Open(opts) })
 	if err == nil || errors.Is(err, ErrCorrupt) || strings.Contains(err.Error(), "join again") ||
 		!strings.Contains(err.Error(), "chown -R 65534") {
-		t.Errorf("expected the owner and how to change it, found %v", err)
+		t.Errorf("expected an error that advises chown and does not report corruption, found %v", err)
 	}
 	r.start("a", noBootstrap) // the failed attempt has left the log usable for its owner
 	r.writeService(9)

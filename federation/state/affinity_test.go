@@ -20,20 +20,23 @@ func TestAffinityRequiresProtocol(t *testing.T) {
 	}
 }
 
+// Session affinity is refused until the region's only replica is upgraded. Its first use raises the region's protocol.
 func TestAffinityIsRefusedWithOlderReplica(t *testing.T) {
-	f := newFoundedFixture(t)
-	f.refuse(putWithAffinity(60), ErrProtocol) // the fixture's replica supports only protocol 1
-	f.accept(putWithAffinity(0))
+	f := newProtocol1Fixture(t)
+	f.mustRefuse(putWithAffinity(60), ErrProtocol) // the fixture's replica supports only protocol 1
+	f.mustApply(putWithAffinity(0))
 	onlyReplica := replica("a", "west-1")
 	onlyReplica.MaxProtocol = AffinityProtocol
-	f.accept(&UpdateReplica{onlyReplica})
-	f.accept(putWithAffinity(60))
-	if set := f.s.Set(putWithAffinity(0).Upserts[0].SetKey); set.AffinitySeconds != 60 || f.s.About().Protocol != AffinityProtocol {
-		t.Fatalf("got affinity %d and protocol %d, want 60 and AffinityProtocol", set.AffinitySeconds, f.s.About().Protocol)
+	f.mustApply(&UpdateReplica{onlyReplica})
+	f.mustApply(putWithAffinity(60))
+	if set := f.state.Set(putWithAffinity(0).Upserts[0].SetKey); set.AffinitySeconds != 60 || f.state.About().Protocol != AffinityProtocol {
+		t.Fatalf("got affinity %d and protocol %d, want 60 and AffinityProtocol", set.AffinitySeconds, f.state.About().Protocol)
 	}
-	f.refuse(putWithAffinity(24*60*60+1), ErrInvalid)
+	f.mustRefuse(putWithAffinity(24*60*60+1), ErrInvalid) // the limit is one day
 }
 
+// An envelope that claims protocol 1 but has a newer field must be invalid. It would pass the check for older replicas, and halt
+// them.
 func TestEnvelopeRejectsNewFieldWithOldProtocol(t *testing.T) {
 	env, err := NewEnvelope(Meta{ID: "x", Time: testTime}, putWithAffinity(60))
 	if err != nil {
@@ -41,6 +44,6 @@ func TestEnvelopeRejectsNewFieldWithOldProtocol(t *testing.T) {
 	}
 	env.Version = MinProtocol
 	if _, err := env.Command(); !errors.Is(err, ErrInvalid) {
-		t.Fatalf("expected it to be refused, found %v", err)
+		t.Fatalf("expected ErrInvalid, found %v", err)
 	}
 }

@@ -24,27 +24,25 @@ type AuditEntry struct {
 // maxAuditDetail bounds the detail of an audit entry, in bytes.
 const maxAuditDetail = 1024
 
-// change is one command being applied: writes to records are collected and take
-// effect together, or not at all.
+// change is one command being applied: writes to records are collected and take effect together, or not at all.
 type change struct {
 	*State
 	meta   Meta
 	writes map[catalog.RecordKey]*catalog.Record // nil deletes
-	// after holds changes other than records. They run if the command is accepted.
-	after []func()
-	reset bool // the command begins a new epoch, so readers need a snapshot instead of a delta
+	after  []func()                              // changes other than records, which run if the command is accepted
+	reset  bool                                  // the command begins a new epoch, so readers need a snapshot instead of a delta
 }
 
-// Apply runs one command. If the Result has a Code, the command was rejected and changed
-// nothing. The delta is nil if no exported record changed. An error means that this release
-// cannot run the command. Nothing was applied, and the caller must not apply any later
-// command.
+// Apply runs one command. If the Result has a Code, the command was rejected and changed nothing. The delta is nil if no
+// exported record changed. An error means that this release cannot run the command. Nothing was applied, and the caller must not
+// apply any later command.
 func (s *State) Apply(env Envelope) (Result, *catalog.Delta, error) {
 	return s.applyAs(env, Protocol)
 }
 
+// applyAs is Apply for a release that understands commands up to the given protocol version.
 func (s *State) applyAs(env Envelope, protocol int) (Result, *catalog.Delta, error) {
-	if known, ok := s.seen.get(env.ID); ok {
+	if known, ok := s.seen.get(env.ID); ok { // a retry gets the result of the first attempt
 		return known, nil, nil
 	}
 	cmd, err := env.decode(protocol)
@@ -135,7 +133,7 @@ func (c *change) commit() *catalog.Delta {
 			delta.Upserts = append(delta.Upserts, *r)
 			continue
 		}
-		delete(c.facts[key.Kind()], key)
+		delete(c.records[key.Kind()], key)
 		delete(c.tombstones, key)
 		delta.Deletes = append(delta.Deletes, key)
 	}
@@ -148,10 +146,10 @@ func (c *change) commit() *catalog.Delta {
 
 func (s *State) store(r catalog.Record) {
 	key := r.Key()
-	records := s.facts[key.Kind()]
+	records := s.records[key.Kind()]
 	if records == nil {
 		records = map[catalog.RecordKey]catalog.Record{}
-		s.facts[key.Kind()] = records
+		s.records[key.Kind()] = records
 	}
 	records[key] = r
 	if r.Object != nil && r.Object.Deleted {

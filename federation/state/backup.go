@@ -152,7 +152,7 @@ func (s *State) resetForNewEpoch(opts OfflineOptions) error {
 	}
 	for _, r := range s.Replicas() {
 		if r.RaftID() != opts.RaftID {
-			delete(s.facts[catalog.RecordReplica], replicaKey(r.Name))
+			delete(s.records[catalog.RecordReplica], replicaKey(r.Name))
 			delete(s.formerKeys, r.Name)
 		}
 	}
@@ -164,9 +164,9 @@ func (s *State) resetForNewEpoch(opts OfflineOptions) error {
 	s.noteOffline(opts.Note)
 	clear(s.tokens)
 	if opts.DropObjects {
-		delete(s.facts, catalog.RecordObject)
+		delete(s.records, catalog.RecordObject)
 		clear(s.tombstones)
-		clear(s.acked)
+		clear(s.allAckedAt)
 	}
 	s.about.NeedsEpoch, s.about.ObjectsSuspect = true, true
 	s.ring, s.ringSize = nil, 0

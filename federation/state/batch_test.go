@@ -12,30 +12,29 @@ func TestBatchIsAtomic(t *testing.T) {
 	}
 	set := catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "n", Name: "s"}}, Source: "api"}
 	sets := &PutSets{Cluster: "west-1", Source: "api", Upserts: []catalog.EndpointSet{set}}
-	newFoundedFixture(t).refuse(Batch(put("n/z"), put("n/a")), ErrProtocol) // its replica supports only protocol 1
+	newProtocol1Fixture(t).mustRefuse(Batch(put("n/z"), put("n/a")), ErrProtocol) // its replica supports only protocol 1
 
-	f := newFixture(t)
-	found := foundUSWest()
-	found.Replica.MaxProtocol = Protocol
-	f.accept(found)
-	// One bad step refuses the whole batch, and refuse checks that n/z was not written. The bad steps are the deletion of a missing
+	f := newUpgradedFixture(t)
+	// One bad step refuses the whole batch; mustRefuse checks that n/z was not written. The bad steps are the deletion of a missing
 	// object, a command that batches do not support, two commands in one step, and an object that is too large.
-	f.refuse(Batch(put("n/z"), sets, &PutObject{ObjectKey: put("n/missing").ObjectKey, Deleted: true}), ErrNotFound)
-	f.refuse(Batch(put("n/z"), &RaiseProtocol{Protocol: 2}), ErrInvalid)
-	f.refuse(&batch{Steps: []step{{Object: put("n/z"), Sets: sets}}}, ErrInvalid)
-	f.refuse(Batch(put("n/z"), &PutObject{ObjectKey: put("n/large").ObjectKey, Spec: make([]byte, catalog.MaxSpec+1)}), ErrInvalid)
+	f.mustRefuse(Batch(put("n/z"), sets, &PutObject{ObjectKey: put("n/missing").ObjectKey, Deleted: true}), ErrNotFound)
+	f.mustRefuse(Batch(put("n/z"), &RaiseProtocol{Protocol: 2}), ErrInvalid)
+	f.mustRefuse(&batch{Steps: []step{{Object: put("n/z"), Sets: sets}}}, ErrInvalid)
+	f.mustRefuse(Batch(put("n/z"), &PutObject{ObjectKey: put("n/large").ObjectKey, Spec: make([]byte, catalog.MaxSpec+1)}), ErrInvalid)
 
-	entries := len(f.s.Audit(0))
-	if _, delta := f.accept(Batch(put("n/z"), sets, put("n/a"))); len(delta.Upserts) != 3 {
+	// A valid batch makes one delta. Its objects get timestamps (HLC) in the order of the steps, not of their names.
+	entries := len(f.state.Audit(0))
+	if _, delta := f.mustApply(Batch(put("n/z"), sets, put("n/a"))); len(delta.Upserts) != 3 {
 		t.Errorf("expected one delta with three records, found %+v", delta)
 	}
-	if first, second := f.s.Object(put("n/z").ObjectKey), f.s.Object(put("n/a").ObjectKey); first.Version.HLC >= second.Version.HLC {
+	first, second := f.state.Object(put("n/z").ObjectKey), f.state.Object(put("n/a").ObjectKey)
+	if first.Version.HLC >= second.Version.HLC {
 		t.Errorf("expected the first object to be the older one, found %v and %v", first.Version, second.Version)
 	}
-	if added := f.s.Audit(0); len(added) != entries+2 {
+	if added := f.state.Audit(0); len(added) != entries+2 {
 		t.Errorf("expected an audit entry for each object, found %v", added)
 	}
-	if f.s.About().Protocol != batchProtocol {
-		t.Errorf("expected protocol %d in force, found %d", batchProtocol, f.s.About().Protocol)
+	if f.state.About().Protocol != batchProtocol {
+		t.Errorf("expected protocol %d in force, found %d", batchProtocol, f.state.About().Protocol)
 	}
 }

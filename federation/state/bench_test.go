@@ -12,20 +12,20 @@ import (
 
 // largeState is 100,000 endpoint sets of ten endpoints.
 func largeState(b *testing.B) *State {
-	f := &fixture{t: b, s: NewState(), now: testTime}
-	f.accept(foundUSWest())
-	ends := make([]string, 10)
-	for i := range ends {
-		ends[i] = fmt.Sprint("endpoint-", i)
+	f := &fixture{t: b, state: NewState(), now: testTime}
+	f.mustApply(createUSWest())
+	endpointIDs := make([]string, 10)
+	for i := range endpointIDs {
+		endpointIDs[i] = fmt.Sprint("endpoint-", i)
 	}
 	for i := range 1000 {
 		cmd := &PutSets{Cluster: "west-1", Source: "file"}
 		for j := range 100 {
-			cmd.Upserts = append(cmd.Upserts, set("west-1", "file", fmt.Sprintf("s-%d-%d", i, j), ends...))
+			cmd.Upserts = append(cmd.Upserts, set("west-1", "file", fmt.Sprintf("s-%d-%d", i, j), endpointIDs...))
 		}
-		f.accept(cmd)
+		f.mustApply(cmd)
 	}
-	return f.s
+	return f.state
 }
 
 func BenchmarkLargeState(b *testing.B) {

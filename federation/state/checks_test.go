@@ -33,27 +33,28 @@ func TestCheckDetailRequiresProtocol(t *testing.T) {
 	}
 }
 
+// A health check with details, such as TLS, is refused until the region's only replica supports ChecksProtocol.
 func TestCheckDetailIsRefusedWithOlderReplica(t *testing.T) {
-	f := newFoundedFixture(t)
+	f := newProtocol1Fixture(t)
 	onlyReplica := replica("a", "west-1")
-	onlyReplica.MaxProtocol = PropertiesProtocol
-	f.accept(&UpdateReplica{onlyReplica})
+	onlyReplica.MaxProtocol = PropertiesProtocol // the version before ChecksProtocol
+	f.mustApply(&UpdateReplica{onlyReplica})
 	detail := catalog.CheckDetail{TLS: true, ServerName: "shop.example", Headers: "A: b\n"}
-	f.refuse(putWithCheck(detail), ErrProtocol)
-	f.accept(putWithCheck(catalog.CheckDetail{}))
+	f.mustRefuse(putWithCheck(detail), ErrProtocol)
+	f.mustApply(putWithCheck(catalog.CheckDetail{}))
 	onlyReplica.MaxProtocol = ChecksProtocol
-	f.accept(&UpdateReplica{onlyReplica})
-	f.accept(putWithCheck(detail))
-	check := f.s.Set(putWithCheck(detail).Upserts[0].SetKey).Check
+	f.mustApply(&UpdateReplica{onlyReplica})
+	f.mustApply(putWithCheck(detail))
+	check := f.state.Set(putWithCheck(detail).Upserts[0].SetKey).Check
 	// A check with TLS is stored as a TCP check, which older releases can run. Its real kind is in the details.
 	detail.Kind = catalog.CheckHTTP
-	if check.Detail != detail || check.Kind != catalog.CheckTCP || f.s.About().Protocol != ChecksProtocol {
-		t.Fatalf("check %+v, protocol %d", check, f.s.About().Protocol)
+	if check.Detail != detail || check.Kind != catalog.CheckTCP || f.state.About().Protocol != ChecksProtocol {
+		t.Fatalf("got check %+v and protocol %d, want a TCP check with all details, and ChecksProtocol", check, f.state.About().Protocol)
 	}
 	// An older release that reads the check from a snapshot or from another region must get one that it can run.
 	b, err := json.Marshal(check.Plain())
 	if err != nil || !strings.Contains(string(b), `"kind":"tcp"`) || strings.Contains(string(b), "detail") {
-		t.Fatalf("found %s, %v", b, err)
+		t.Fatalf("got %s, %v; want a TCP check without details", b, err)
 	}
-	f.refuse(putWithCheck(catalog.CheckDetail{TLS: true, CA: strings.Repeat("x", catalog.MaxCheckCA+1)}), ErrInvalid)
+	f.mustRefuse(putWithCheck(catalog.CheckDetail{TLS: true, CA: strings.Repeat("x", catalog.MaxCheckCA+1)}), ErrInvalid)
 }

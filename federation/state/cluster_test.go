@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
+// One, two and finally all three voters restart. After each round, every replica must have all services written so far.
 func TestAcknowledgedWritesSurviveRestarts(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.startThreeVoters()
@@ -36,6 +37,8 @@ func TestAcknowledgedWritesSurviveRestarts(t *testing.T) {
 	}
 }
 
+// A follower is down while the other replicas write 30 services and compact their logs. It can catch up only through a snapshot,
+// which must wake its subscribers and survive another restart.
 func TestLaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 	r := newTestRegion(t, func(o *Options) { o.TrailingLogs = 4 })
 	r.startThreeVoters()
@@ -52,11 +55,11 @@ func TestLaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, l := r.awaitLeader()
-	if st := l.Stats(); st.Snapshot == 0 {
+	_, leader := r.awaitLeader()
+	if st := leader.Stats(); st.Snapshot == 0 {
 		t.Fatalf("no snapshot: %+v", st)
 	}
-	first, err := l.disk.log.FirstIndex()
+	first, err := leader.disk.log.FirstIndex()
 	if err != nil || first < 20 { // 30 writes, of which only about TrailingLogs remain
 		t.Fatalf("the log was not truncated: it begins at %d, %v", first, err)
 	}
@@ -67,7 +70,7 @@ func TestLaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 		select {
 		case <-changed:
 		case <-time.After(waitTimeout):
-			t.Fatal("never woken")
+			t.Fatal("the snapshot did not wake the subscriber")
 		}
 	}
 	r.awaitServices(n, 30)
@@ -75,9 +78,9 @@ func TestLaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 	n = r.start(lagging, noBootstrap) // restarts from its own snapshot
 	var index uint64
 	await.True(r.t, waitTimeout, "a barrier", func() (ok bool) {
-		if l := r.leader(); l != nil {
+		if leader := r.leader(); leader != nil {
 			var err error
-			index, err = l.Barrier(context.Background())
+			index, err = leader.Barrier(context.Background())
 			ok = err == nil
 		}
 		return ok
@@ -86,8 +89,8 @@ func TestLaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 		t.Fatalf("index %d: %v", index, err)
 	}
 	await.True(r.t, waitTimeout, "the same as the leader has", func() bool { // the leader may have changed meanwhile
-		_, l := r.awaitLeader()
-		got, want := mirrorOf(n.Own()), mirrorOf(l.Own())
+		_, leader := r.awaitLeader()
+		got, want := mirrorOf(n.Own()), mirrorOf(leader.Own())
 		return got.version == want.version && len(got.records) == len(want.records)
 	})
 }
@@ -101,10 +104,11 @@ func TestLeaderLossIsShortAndLosesNothing(t *testing.T) {
 	r.stop(name)
 	r.writeService(1) // times out if no new leader is elected
 	t.Logf("leader stopped, next write confirmed after %v", time.Since(began))
-	_, l := r.awaitLeader()
-	r.awaitServices(l, 2)
+	_, leader := r.awaitLeader()
+	r.awaitServices(leader, 2)
 }
 
+// A follower refuses a write with an error that names the leader. After WaitApplied, it can read the leader's write.
 func TestFollowerNamesTheLeader(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.startThreeVoters()
@@ -112,7 +116,7 @@ func TestFollowerNamesTheLeader(t *testing.T) {
 	named := 0
 	for _, name := range r.running() {
 		n := r.nodes[name]
-		await.True(r.t, waitTimeout, "the leader is named, by all others", func() bool {
+		await.True(r.t, waitTimeout, "the follower to name the leader", func() bool {
 			if n.IsLeader() {
 				return true // the follower can become the leader at any time
 			}
@@ -131,69 +135,75 @@ func TestFollowerNamesTheLeader(t *testing.T) {
 		}
 		n.Read(func(s *State) {
 			if s.Cluster("written-"+name) == nil {
-				t.Error("it does not read its own write")
+				t.Error("the write is not visible after WaitApplied")
 			}
 		})
 	}
 	if named == 0 {
-		t.Fatal("each of the three led when it was asked: this proves nothing")
+		t.Fatal("each replica was the leader when it was asked, so no follower was tested")
 	}
 	await.True(r.t, waitTimeout, "a barrier on the leader", func() bool {
-		l := r.leader()
-		if l == nil {
+		leader := r.leader()
+		if leader == nil {
 			return false
 		}
-		index, err := l.Barrier(ctx)
+		index, err := leader.Barrier(ctx)
 		return err == nil && index > 0
 	})
 	cancelled, cancel := context.WithCancel(ctx)
 	cancel()
-	if _, err := r.nodes["a"].Propose(cancelled, Meta{ID: "x"}, &AddCluster{Cluster: "gone"}); err != nil && !errors.Is(err, ErrUncertain) && !errors.Is(err, ErrNotLeader) {
-		t.Fatalf("%v", err)
+	_, err := r.nodes["a"].Propose(cancelled, Meta{ID: "x"}, &AddCluster{Cluster: "gone"})
+	if err != nil && !errors.Is(err, ErrUncertain) && !errors.Is(err, ErrNotLeader) {
+		t.Fatalf("with a cancelled context: got %v, want success, ErrUncertain or ErrNotLeader", err)
 	}
 }
 
+// A fourth replica joins as a non-voter (a standby). When the leader's record is removed, the standby must take its vote.
 func TestRemovedReplicaLeavesTheVoters(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.startThreeVoters()
 	r.start("d", noBootstrap)
 	r.do(&AdmitReplica{replica("d", "west-d")})
 	await.True(r.t, waitTimeout, "d is a standby", func() bool {
-		l := r.leader()
-		return l != nil && len(l.Servers()) == 4 && r.voters(l) == 3
+		leader := r.leader()
+		return leader != nil && len(leader.Servers()) == 4 && r.voters(leader) == 3
 	})
 	oldLeader, _ := r.awaitLeader()
 	r.do(&RemoveReplica{Name: oldLeader}) // the leader must transfer the leadership before it leaves
 	await.True(r.t, waitTimeout, "the leader is gone and the standby votes", func() bool {
-		l := r.leader()
-		return l != nil && l.opts.RaftID != raftIDOf(oldLeader) && len(l.Servers()) == 3 && r.voters(l) == 3
+		leader := r.leader()
+		return leader != nil && leader.opts.RaftID != raftIDOf(oldLeader) && len(leader.Servers()) == 3 && r.voters(leader) == 3
 	})
 	r.writeService(0)
 }
 
+// A replica must prove that it can unseal the region's secrets before it is promoted. A second voter loop, whose proofs always
+// fail, must refuse to promote b (Raft ID b.db), and must not try again at once.
 func TestMaintainVotersRequiresUnsealProof(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.start("a", withBootstrap)
-	r.do(foundUSWest())
+	r.do(createUSWest())
 	for _, name := range []string{"b", "c"} {
 		r.start(name, noBootstrap)
 		r.do(&AdmitReplica{replica(name, "west-"+name)})
 	}
 	await.True(r.t, waitTimeout, "three voters", func() bool { return r.voters(r.nodes["a"]) == 3 })
-	a := newVoterLoop(r.nodes["a"], VoterHooks{Alive: r.alive, Prove: func(context.Context, catalog.Replica) error { return errors.New("no key") }})
-	if err := a.act(context.Background(), Plan{Action: ActPromote, ID: "b.db"}, replica("b", "west-b"), 0); err == nil {
+	failProof := func(context.Context, catalog.Replica) error { return errors.New("no key") }
+	loop := newVoterLoop(r.nodes["a"], VoterHooks{Alive: r.alive, Prove: failProof})
+	if err := loop.act(context.Background(), Plan{Action: ActPromote, ID: "b.db"}, replica("b", "west-b"), 0); err == nil {
 		t.Fatal("promoted without proof")
 	}
-	if c := a.candidate("b.db", map[string]catalog.Replica{"b.db": replica("b", "west-b")}); c.Ready {
+	if c := loop.candidate("b.db", map[string]catalog.Replica{"b.db": replica("b", "west-b")}); c.Ready {
 		t.Fatal("a replica whose proof has just failed is ready for promotion again")
 	}
 }
 
+// A command of a newer protocol gets into the log. The replica must halt instead of skipping it, and continue after an upgrade.
 func TestUnknownCommandHaltsAndLosesNothing(t *testing.T) {
 	halted := make(chan error, 1)
 	r := newTestRegion(t, func(o *Options) { o.OnHalt = func(err error) { halted <- err } })
 	n := r.start("a", withBootstrap)
-	r.do(foundUSWest())
+	r.do(createUSWest())
 	r.writeService(0)
 	newer := Envelope{Type: TypeAudit, Version: Protocol + 1, Meta: Meta{ID: "x", Time: testTime}, Body: []byte(`{"action":"a","target":"b"}`)}
 	if _, err := n.propose(context.Background(), newer); !errors.Is(err, ErrProtocol) {
@@ -207,10 +217,10 @@ func TestUnknownCommandHaltsAndLosesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := <-halted; !errors.Is(err, ErrHalted) {
-		t.Fatalf("%v", err)
+		t.Fatalf("OnHalt got %v, want ErrHalted", err)
 	}
 	if _, err := n.Propose(context.Background(), Meta{}, &AddCluster{Cluster: "x"}); !errors.Is(err, ErrHalted) {
-		t.Fatalf("%v", err)
+		t.Fatalf("Propose after the halt: got %v, want ErrHalted", err)
 	}
 	if len(n.Health()) == 0 {
 		t.Fatal("Health does not report the halt")
@@ -227,24 +237,25 @@ func TestUnknownCommandHaltsAndLosesNothing(t *testing.T) {
 	r.awaitServices(r.nodes["a"], 2)
 }
 
+// Voter b always reports that it has applied nothing. The next change of the membership waits for it, but only for settleTime.
 func TestMaintainVotersSkipsLaggingReplica(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.start("a", withBootstrap)
-	r.do(foundUSWest())
-	behind := newVoterLoop(r.nodes["a"], VoterHooks{Applied: func(catalog.Replica) (uint64, bool) { return 0, true }})
+	r.do(createUSWest())
+	loop := newVoterLoop(r.nodes["a"], VoterHooks{Applied: func(catalog.Replica) (uint64, bool) { return 0, true }})
 	b := replica("b", "west-b")
 	known := map[string]catalog.Replica{"b.db": b}
-	if behind.hasApplied(b, 1) {
+	if loop.hasApplied(b, 1) {
 		t.Fatal("a replica that has applied nothing counts as having index 1")
 	}
 	voter := []Candidate{{ID: "b.db", Voter: true, Alive: true}}
 	const configurationIndex = 7
-	behind.recordConfiguration(configurationIndex)
-	if !behind.awaitsVoters(voter, known, configurationIndex) {
+	loop.recordConfiguration(configurationIndex)
+	if !loop.awaitsVoters(voter, known, configurationIndex) {
 		t.Fatal("the next change does not wait for a voter that lags")
 	}
-	behind.since = behind.since.Add(-settleTime)
-	if behind.awaitsVoters(voter, known, configurationIndex) {
+	loop.since = loop.since.Add(-settleTime)
+	if loop.awaitsVoters(voter, known, configurationIndex) {
 		t.Fatal("the next change still waits after settleTime")
 	}
 }

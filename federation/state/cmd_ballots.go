@@ -17,7 +17,7 @@ type MarkBallot struct {
 	Ack *catalog.PhaseAck `json:"ack,omitempty"`
 	// Elapsed is how long the drill has run. The stored value never decreases.
 	Elapsed catalog.Duration `json:"elapsed,omitempty"`
-	// Extend is added to the hold, within what a drill of its kind may take.
+	// Extend lengthens the hold phase, up to the maximum duration for the kind of drill.
 	Extend catalog.Duration `json:"extend,omitempty"`
 	// End ends the drill everywhere. Only the first End is kept.
 	End *catalog.DrillEnd `json:"end,omitempty"`
@@ -27,7 +27,7 @@ type MarkBallot struct {
 
 func (*MarkBallot) kind() Type { return TypeMarkBallot }
 
-func (m *MarkBallot) audit() (string, string) {
+func (m *MarkBallot) audit() (target, detail string) {
 	var details []string
 	if m.Extend > 0 {
 		details = append(details, "extended by "+time.Duration(m.Extend).String())
@@ -46,6 +46,8 @@ func (m *MarkBallot) validate() error {
 		return ErrInvalid.withf("%v", err)
 	}
 	phases := []catalog.DrillPhase{catalog.PhaseRamp, catalog.PhaseHold, catalog.PhaseReturn, catalog.PhaseOver}
+	hasValidEnd := m.End != nil && validOutcome(m.End.Outcome) &&
+		m.End.Reason != "" && len(m.End.Reason) <= maxDrillReason && len(m.End.Actor) <= maxActorBytes
 	switch {
 	case m.Ack != nil && !slices.Contains(phases, m.Ack.Phase):
 		return ErrInvalid.withf("drill %s: expected a phase of a running drill, found %.40q", m.Drill, m.Ack.Phase)
@@ -53,42 +55,42 @@ func (m *MarkBallot) validate() error {
 		return ErrInvalid.withf("drill %s: expected 0 to %s elapsed, found %s", m.Drill, catalog.MaxDrill, time.Duration(m.Elapsed))
 	case m.Extend < 0 || time.Duration(m.Extend) > catalog.MaxDrill:
 		return ErrInvalid.withf("drill %s: expected an extension of 0 to %s, found %s", m.Drill, catalog.MaxDrill, time.Duration(m.Extend))
-	case m.End != nil && (!validOutcome(m.End.Outcome) || m.End.Reason == "" || len(m.End.Reason) > maxDrillReason || len(m.End.Actor) > maxActorBytes):
+	case m.End != nil && !hasValidEnd:
 		return ErrInvalid.withf("drill %s: expected an outcome and a reason of at most %d bytes for its end", m.Drill, maxDrillReason)
 	}
 	return nil
 }
 
 func (m *MarkBallot) apply(c *change) (any, error) {
-	b := catalog.Ballot{Drill: m.Drill, Region: c.about.Region}
-	var d catalog.Drill
-	known := c.readSpec(drillKey(m.Drill), &d)
-	if !c.readSpec(c.ballotKey(m.Drill), &b) {
+	ballot := catalog.Ballot{Drill: m.Drill, Region: c.about.Region}
+	var drill catalog.Drill
+	hasDrill := c.readSpec(drillKey(m.Drill), &drill)
+	if !c.readSpec(c.ballotKey(m.Drill), &ballot) {
 		if m.End == nil {
 			return nil, ErrNotFound.withf("region %s has no ballot for drill %s", c.about.Region, m.Drill)
 		}
-		b.Scope = d.Scope
+		ballot.Scope = drill.Scope
 	}
-	if known && d.State == catalog.DrillEnded && (m.End != nil || m.Extend > 0) {
+	if hasDrill && drill.State == catalog.DrillEnded && (m.End != nil || m.Extend > 0) {
 		return nil, ErrConflict.withf("drill %s has ended already", m.Drill)
 	}
 	if m.Extend > 0 {
-		if err := c.extend(&b, d, m.Extend); err != nil {
+		if err := c.extend(&ballot, drill, m.Extend); err != nil {
 			return nil, err
 		}
 	}
-	if a := m.Ack; a != nil && !slices.ContainsFunc(b.Acks, func(old catalog.PhaseAck) bool { return old.Phase == a.Phase }) {
-		b.Acks = append(slices.Clone(b.Acks), *a)
+	if a := m.Ack; a != nil && !slices.ContainsFunc(ballot.Acks, func(old catalog.PhaseAck) bool { return old.Phase == a.Phase }) {
+		ballot.Acks = append(slices.Clone(ballot.Acks), *a)
 	}
-	if b.End == nil {
-		b.End = m.End
+	if ballot.End == nil {
+		ballot.End = m.End
 	}
-	b.Elapsed = max(b.Elapsed, m.Elapsed)
-	b.Released = b.Released || m.Release
-	if !c.alreadyRecorded(b) {
-		c.writeOwn(c.ballotKey(m.Drill), b)
+	ballot.Elapsed = max(ballot.Elapsed, m.Elapsed)
+	ballot.Released = ballot.Released || m.Release
+	if !c.alreadyRecorded(ballot) {
+		c.putRegionalObject(c.ballotKey(m.Drill), ballot)
 	}
-	return b, nil
+	return ballot, nil
 }
 
 func (c *change) alreadyRecorded(b catalog.Ballot) bool {
@@ -97,7 +99,7 @@ func (c *change) alreadyRecorded(b catalog.Ballot) bool {
 }
 
 // extend lengthens the hold of a running drill, within the limit for its kind. If the drill
-// has not been adopted here yet, the catalog applies the limit instead.
+// has not been replicated to this region yet, the catalog applies the limit instead.
 func (c *change) extend(b *catalog.Ballot, d catalog.Drill, by catalog.Duration) error {
 	totalLength := d.Shape.Length() + time.Duration(by)
 	for _, o := range c.Objects() {
@@ -124,7 +126,7 @@ type PutSamples struct {
 
 func (*PutSamples) kind() Type { return TypePutSamples }
 
-func (*PutSamples) audit() (string, string) { return "", "" }
+func (*PutSamples) audit() (target, detail string) { return "", "" }
 
 func (p *PutSamples) validate() error {
 	s := &p.Samples
@@ -149,6 +151,6 @@ func (p *PutSamples) apply(c *change) (any, error) {
 	if s.Region != c.about.Region {
 		return nil, ErrInvalid.withf("samples of drill %s are of region %s, this is region %s", s.Drill, s.Region, c.about.Region)
 	}
-	c.writeOwn(catalog.ObjectKey{Kind: catalog.KindDrillSamples, Name: catalog.BallotName(s.Drill, s.Region)}, s)
+	c.putRegionalObject(catalog.ObjectKey{Kind: catalog.KindDrillSamples, Name: catalog.BallotName(s.Drill, s.Region)}, s)
 	return nil, nil
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// batchProtocol is the protocol that came with batches.
+// batchProtocol is the [Protocol] version that introduced batches.
 const batchProtocol = 16
 
 // batch runs several commands as one, so they share one delta. If one of them is refused, nothing changes.
@@ -62,7 +62,7 @@ func (s step) command() Command {
 func (*batch) kind() Type { return typeBatch }
 
 // audit returns nothing, because each step has its own entry.
-func (*batch) audit() (string, string) { return "", "" }
+func (*batch) audit() (target, detail string) { return "", "" }
 
 func (b *batch) requiredProtocol() int {
 	need := batchProtocol

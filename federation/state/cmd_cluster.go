@@ -27,7 +27,7 @@ type AddCluster struct {
 
 func (*AddCluster) kind() Type { return TypeAddCluster }
 
-func (a *AddCluster) audit() (string, string) { return a.Cluster, "" }
+func (a *AddCluster) audit() (target, detail string) { return a.Cluster, "" }
 
 func (a *AddCluster) validate() error { return checkClusterName(a.Cluster) }
 
@@ -38,15 +38,14 @@ func (a *AddCluster) apply(c *change) (any, error) {
 	return nil, nil
 }
 
-// RemoveCluster forgets a cluster and everything it exports. It is refused while
-// a replica belongs to it.
+// RemoveCluster forgets a cluster and everything it exports. It is refused while a replica belongs to it.
 type RemoveCluster struct {
 	Cluster string `json:"cluster"`
 }
 
 func (*RemoveCluster) kind() Type { return TypeRemoveCluster }
 
-func (r *RemoveCluster) audit() (string, string) { return r.Cluster, "" }
+func (r *RemoveCluster) audit() (target, detail string) { return r.Cluster, "" }
 
 func (r *RemoveCluster) validate() error { return checkClusterName(r.Cluster) }
 
@@ -73,7 +72,7 @@ type AnnouncePrefixes struct {
 
 func (*AnnouncePrefixes) kind() Type { return TypeAnnouncePrefixes }
 
-func (*AnnouncePrefixes) audit() (string, string) { return "", "" }
+func (*AnnouncePrefixes) audit() (target, detail string) { return "", "" }
 
 func (a *AnnouncePrefixes) validate() error {
 	if len(a.Prefixes) > maxPrefixes {
@@ -99,8 +98,7 @@ func (a *AnnouncePrefixes) apply(c *change) (any, error) {
 	})
 }
 
-// SetClusterStatus records whether the cluster's source is readable. The last good state stays
-// published either way.
+// SetClusterStatus records whether the cluster's source is readable. The last good state stays published either way.
 type SetClusterStatus struct {
 	Cluster string `json:"cluster"`
 	// SourceError is why the source is unreadable, or empty if it is readable.
@@ -113,7 +111,7 @@ type SetClusterStatus struct {
 
 func (*SetClusterStatus) kind() Type { return TypeSetClusterStatus }
 
-func (*SetClusterStatus) audit() (string, string) { return "", "" }
+func (*SetClusterStatus) audit() (target, detail string) { return "", "" }
 
 func (s *SetClusterStatus) validate() error { return checkClusterName(s.Cluster) }
 
@@ -154,7 +152,7 @@ type LeaseGrant struct {
 
 func (*GrantLease) kind() Type { return TypeGrantLease }
 
-func (*GrantLease) audit() (string, string) { return "", "" }
+func (*GrantLease) audit() (target, detail string) { return "", "" }
 
 func (g *GrantLease) validate() error {
 	if g.Owner == "" {

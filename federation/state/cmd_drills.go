@@ -26,14 +26,12 @@ const startGrace = 15 * time.Second
 type StartDrill struct {
 	// Drill must pass [catalog.ValidateDrill]. Its State and the fields after it are ignored.
 	Drill catalog.Drill `json:"drill"`
-	// Failed, if set, records why the drill could not start. The drill is then stored as
-	// ended, without a vote.
+	// Failed, if set, records why the drill could not start. The drill is then stored as ended, without a vote.
 	Failed string `json:"failed,omitempty"`
 }
 
 func (*StartDrill) kind() Type { return TypeStartDrill }
 
-// requiredProtocol returns the protocol that the command requires. Earlier releases do not know the fields for a fault and a call budget.
 func (s *StartDrill) requiredProtocol() int {
 	if s.Drill.Calls != (catalog.CallBudget{}) {
 		return kindindex.FailoverProtocol
@@ -44,17 +42,20 @@ func (s *StartDrill) requiredProtocol() int {
 	return DrillProtocol
 }
 
-func (s *StartDrill) audit() (string, string) {
+func (s *StartDrill) audit() (target, detail string) {
 	d := s.Drill
-	detail := string(d.Kind) + " " + d.Scope.String() + " for " + d.Shape.Length().String()
-	for _, extra := range []struct {
-		applies bool
-		text    string
-	}{{d.Fault != nil, ", " + d.Fault.Describe()}, {d.Forced, ", forced"}, {d.Calls.RecordOnly, ", only recording calls"}, {d.Schedule != "", ", by schedule " + d.Schedule}, {d.Reason != "", ": " + d.Reason}, {s.Failed != "", "; failed: " + s.Failed}} {
-		if extra.applies {
-			detail += extra.text
+	detail = string(d.Kind) + " " + d.Scope.String() + " for " + d.Shape.Length().String()
+	addIf := func(applies bool, text string) {
+		if applies {
+			detail += text
 		}
 	}
+	addIf(d.Fault != nil, ", "+d.Fault.Describe())
+	addIf(d.Forced, ", forced")
+	addIf(d.Calls.RecordOnly, ", only recording calls")
+	addIf(d.Schedule != "", ", by schedule "+d.Schedule)
+	addIf(d.Reason != "", ": "+d.Reason)
+	addIf(s.Failed != "", "; failed: "+s.Failed)
 	return drillKey(d.ID).String(), detail
 }
 
@@ -73,7 +74,7 @@ func (s *StartDrill) apply(c *change) (any, error) {
 	if d.Region != c.about.Region {
 		return nil, ErrInvalid.withf("drill %s is coordinated by region %s, this is region %s", d.ID, d.Region, c.about.Region)
 	}
-	if err := c.mayVote(); err != nil {
+	if err := c.checkMayVote(); err != nil {
 		return nil, err
 	}
 	if _, tombstoneDropped := c.droppedTombstones.get(drillKey(d.ID)); tombstoneDropped || c.Object(drillKey(d.ID)) != nil {
@@ -85,15 +86,16 @@ func (s *StartDrill) apply(c *change) (any, error) {
 		d.Actor = c.meta.Actor
 	}
 	if s.Failed != "" {
-		d.State, d.Outcome, d.Detail, d.Ended = catalog.DrillEnded, catalog.OutcomeFailed, s.Failed, c.meta.Time
-		c.writeOwn(drillKey(d.ID), d)
+		d.State, d.Ended = catalog.DrillEnded, c.meta.Time
+		d.Outcome, d.Detail = catalog.OutcomeFailed, s.Failed
+		c.putRegionalObject(drillKey(d.ID), d)
 		return d, nil
 	}
 	if err := c.preemptScheduledDrills(d); err != nil {
 		return nil, err
 	}
-	c.writeOwn(drillKey(d.ID), d)
-	c.writeOwn(c.ballotKey(d.ID), catalog.Ballot{Drill: d.ID, Region: c.about.Region, Granted: true, Scope: d.Scope})
+	c.putRegionalObject(drillKey(d.ID), d)
+	c.putRegionalObject(c.ballotKey(d.ID), catalog.Ballot{Drill: d.ID, Region: c.about.Region, Granted: true, Scope: d.Scope})
 	return d, nil
 }
 
@@ -102,15 +104,16 @@ func (s *StartDrill) apply(c *change) (any, error) {
 func (c *change) preemptScheduledDrills(d catalog.Drill) error {
 	for _, b := range c.overlappingVotes(d.Scope, d.ID) {
 		var other catalog.Drill
-		known := c.readSpec(drillKey(b.Drill), &other)
-		if d.Schedule != "" || !known || other.Schedule == "" {
+		otherIsScheduled := c.readSpec(drillKey(b.Drill), &other) && other.Schedule != ""
+		if d.Schedule != "" || !otherIsScheduled {
 			return c.overlapError(b)
 		}
 		b.Released = true
 		if b.End == nil {
-			b.End = &catalog.DrillEnd{Outcome: catalog.OutcomeInterrupted, Reason: "drill " + d.ID + " of an operator takes its place", Actor: c.meta.Actor, At: c.meta.Time}
+			reason := "drill " + d.ID + " of an operator takes its place"
+			b.End = &catalog.DrillEnd{Outcome: catalog.OutcomeInterrupted, Reason: reason, Actor: c.meta.Actor, At: c.meta.Time}
 		}
-		c.writeOwn(c.ballotKey(b.Drill), b)
+		c.putRegionalObject(c.ballotKey(b.Drill), b)
 	}
 	return nil
 }
@@ -132,19 +135,20 @@ type AdvanceDrill struct {
 
 func (*AdvanceDrill) kind() Type { return TypeAdvanceDrill }
 
-func (a *AdvanceDrill) audit() (string, string) {
-	return drillKey(a.ID).String(), strings.Join(slices.DeleteFunc([]string{string(a.State), string(a.Outcome), a.Detail}, func(s string) bool { return s == "" }), ": ")
+func (a *AdvanceDrill) audit() (target, detail string) {
+	parts := slices.DeleteFunc([]string{string(a.State), string(a.Outcome), a.Detail}, func(s string) bool { return s == "" })
+	return drillKey(a.ID).String(), strings.Join(parts, ": ")
 }
 
 func (a *AdvanceDrill) validate() error {
 	if err := catalog.ValidateDrillID(a.ID); err != nil {
 		return ErrInvalid.withf("%v", err)
 	}
-	ends := a.State == catalog.DrillEnded
+	isEnding := a.State == catalog.DrillEnded
 	switch {
-	case !ends && a.State != catalog.DrillRunning:
+	case !isEnding && a.State != catalog.DrillRunning:
 		return ErrInvalid.withf("drill %s: expected state %s or %s, found %.40q", a.ID, catalog.DrillRunning, catalog.DrillEnded, a.State)
-	case ends != validOutcome(a.Outcome):
+	case isEnding != validOutcome(a.Outcome):
 		return ErrInvalid.withf("drill %s: expected an outcome exactly when it ends, found %.40q", a.ID, a.Outcome)
 	case len(a.Detail) > maxDrillDetail:
 		return ErrInvalid.withf("drill %s: %d bytes of detail exceed the bound of %d", a.ID, len(a.Detail), maxDrillDetail)
@@ -165,8 +169,8 @@ func (a *AdvanceDrill) apply(c *change) (any, error) {
 	if d.Region != c.about.Region {
 		return nil, ErrInvalid.withf("drill %s is coordinated by region %s, this is region %s", a.ID, d.Region, c.about.Region)
 	}
-	rank := []catalog.DrillState{catalog.DrillPending, catalog.DrillRunning, catalog.DrillEnded}
-	if slices.Index(rank, a.State) <= slices.Index(rank, d.State) {
+	stateOrder := []catalog.DrillState{catalog.DrillPending, catalog.DrillRunning, catalog.DrillEnded}
+	if slices.Index(stateOrder, a.State) <= slices.Index(stateOrder, d.State) {
 		return d, nil
 	}
 	if age := c.meta.Time.Sub(d.Created); a.State == catalog.DrillRunning && age > catalog.VoteWindow+startGrace {
@@ -178,7 +182,7 @@ func (a *AdvanceDrill) apply(c *change) (any, error) {
 	} else {
 		d.Ended, d.Outcome = a.Ended, a.Outcome
 	}
-	c.writeOwn(drillKey(a.ID), d)
+	c.putRegionalObject(drillKey(a.ID), d)
 	return d, nil
 }
 
@@ -194,7 +198,7 @@ type CastBallot struct {
 
 func (*CastBallot) kind() Type { return TypeCastBallot }
 
-func (b *CastBallot) audit() (string, string) {
+func (b *CastBallot) audit() (target, detail string) {
 	if b.Granted {
 		return drillKey(b.Drill).String(), "granted: " + b.Scope.String()
 	}
@@ -215,7 +219,7 @@ func (b *CastBallot) validate() error {
 }
 
 func (b *CastBallot) apply(c *change) (any, error) {
-	if err := c.mayVote(); err != nil {
+	if err := c.checkMayVote(); err != nil {
 		return nil, err
 	}
 	next := catalog.Ballot{Drill: b.Drill, Region: c.about.Region}
@@ -226,12 +230,12 @@ func (b *CastBallot) apply(c *change) (any, error) {
 		return nil, c.overlapError(held[0])
 	}
 	next.Granted, next.Reason, next.Scope = b.Granted, b.Reason, b.Scope
-	c.writeOwn(c.ballotKey(b.Drill), next)
+	c.putRegionalObject(c.ballotKey(b.Drill), next)
 	return next, nil
 }
 
-// mayVote returns an error after a restore, while the region's earlier votes may be missing from its state.
-func (c *change) mayVote() error {
+// checkMayVote returns an error after a restore, while the region's earlier votes may be missing from its state.
+func (c *change) checkMayVote() error {
 	if c.about.NeedsEpoch || c.about.ObjectsSuspect {
 		return ErrConflict.withf("region %s was restored or recovered and does not know yet how it voted; wait until it has heard from every other region", c.about.Region)
 	}
@@ -246,8 +250,7 @@ func (c *change) ballotKey(drill string) catalog.ObjectKey {
 	return catalog.ObjectKey{Kind: catalog.KindBallot, Name: catalog.BallotName(drill, c.about.Region)}
 }
 
-// overlappingVotes returns the region's unreleased votes for overlapping drills other than id, ordered
-// by drill.
+// overlappingVotes returns the region's unreleased votes for overlapping drills other than id, ordered by drill.
 func (c *change) overlappingVotes(scope catalog.Scope, id string) []catalog.Ballot {
 	var out []catalog.Ballot
 	for _, o := range c.Objects() {
@@ -268,20 +271,19 @@ func (c *change) readSpec(key catalog.ObjectKey, into any) bool {
 	return ok && !r.Object.Deleted && json.Unmarshal(r.Object.Spec, into) == nil
 }
 
-// writeOwn writes an object that only this region writes. Older versions are not kept in the
-// history, because they cannot conflict. The clock check is skipped, because it must always be
-// possible to end a drill.
-func (c *change) writeOwn(key catalog.ObjectKey, spec any) {
-	var seen catalog.ObjectVersion
+// putRegionalObject writes an object that only this region writes, such as its ballot. Unlike [PutObject], it keeps no history,
+// because no write can conflict, and does not check for clock skew, because it must always be possible to end a drill.
+func (c *change) putRegionalObject(key catalog.ObjectKey, spec any) {
+	var last catalog.ObjectVersion
 	if old, ok := c.get(objectKey(key)); ok {
-		seen = old.Object.Version
+		last = old.Object.Version
 	}
-	if deletion, ok := c.droppedTombstones.get(key); ok && deletion.Compare(seen) > 0 {
-		seen = deletion
+	if deletion, ok := c.droppedTombstones.get(key); ok && deletion.Compare(last) > 0 {
+		last = deletion
 	}
 	c.put(catalog.Record{Object: &catalog.Object{
 		ObjectKey: key, Spec: encodeValue(spec), Actor: c.meta.Actor,
-		Version: catalog.ObjectVersion{Generation: seen.Generation + 1, HLC: max(c.meta.Time.UnixNano(), seen.HLC+1), Region: c.about.Region},
+		Version: catalog.ObjectVersion{Generation: last.Generation + 1, HLC: max(c.meta.Time.UnixNano(), last.HLC+1), Region: c.about.Region},
 	}})
-	c.onCommit(func() { delete(c.acked, key) })
+	c.onCommit(func() { delete(c.allAckedAt, key) })
 }

@@ -6,14 +6,13 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// DropObjects discards versions of objects that this region no longer accepts. Unlike a
-// deletion, this is not replicated, and any version may be adopted afterwards.
+// DropObjects discards versions of objects that came from a region whose writes this region no longer accepts. Unlike a
+// deletion, it leaves no tombstone for other regions to copy, and any version of the object may be stored afterwards.
 type DropObjects struct {
 	Objects []HeldObject `json:"objects"`
 }
 
-// HeldObject identifies one version. If the region has a different version by now, that is
-// kept.
+// HeldObject identifies the version of an object to drop. If the region stores another version by now, that one is kept.
 type HeldObject struct {
 	catalog.ObjectKey
 	Version catalog.ObjectVersion `json:"version"`
@@ -21,7 +20,7 @@ type HeldObject struct {
 
 func (*DropObjects) kind() Type { return TypeDropObjects }
 
-func (d *DropObjects) audit() (string, string) {
+func (d *DropObjects) audit() (target, detail string) {
 	names := make([]string, len(d.Objects))
 	for i, o := range d.Objects {
 		names[i] = o.ObjectKey.String() + " of " + o.Version.Region
@@ -38,10 +37,10 @@ func (d *DropObjects) validate() error {
 
 func (d *DropObjects) apply(c *change) (any, error) {
 	for _, o := range d.Objects {
-		if held := c.Object(o.ObjectKey); held != nil && held.Version == o.Version {
+		if stored := c.Object(o.ObjectKey); stored != nil && stored.Version == o.Version {
 			c.drop(objectKey(o.ObjectKey))
 			c.onCommit(func() {
-				delete(c.acked, o.ObjectKey)
+				delete(c.allAckedAt, o.ObjectKey)
 				delete(c.history, o.ObjectKey)
 			})
 		}
@@ -49,11 +48,10 @@ func (d *DropObjects) apply(c *change) (any, error) {
 	return nil, nil
 }
 
-// HasTombstone reports whether the region has this exact tombstone, or had it until all
-// regions had acknowledged it.
+// HasTombstone reports whether the region has this exact tombstone, or had it until all regions had acknowledged it.
 func (s *State) HasTombstone(o catalog.Object) bool {
-	if held := s.Object(o.ObjectKey); held != nil {
-		return o.Deleted && held.Deleted && held.Version == o.Version
+	if stored := s.Object(o.ObjectKey); stored != nil {
+		return o.Deleted && stored.Deleted && stored.Version == o.Version
 	}
 	deletion, ok := s.droppedTombstones.get(o.ObjectKey)
 	return o.Deleted && ok && deletion == o.Version

@@ -10,8 +10,8 @@ import (
 	"github.com/federator/federator/internal/hostnames"
 )
 
-// SetHostAddresses replaces the addresses of one of the host names in a set. It changes nothing if the set no longer
-// has that name, so it cannot undo an operator's write.
+// SetHostAddresses stores the resolved addresses of a host name that a set lists as an endpoint. It changes nothing if the set
+// no longer has that name, so a late DNS answer cannot undo an operator's write.
 type SetHostAddresses struct {
 	Cluster string `json:"cluster"`
 	// Term is the lease term of the writer; an older one gives [ErrStale].
@@ -25,7 +25,7 @@ const typeSetHostAddresses Type = "set-host-addresses"
 
 func (*SetHostAddresses) kind() Type { return typeSetHostAddresses }
 
-func (*SetHostAddresses) audit() (string, string) { return "", "" }
+func (*SetHostAddresses) audit() (target, detail string) { return "", "" }
 
 func (*SetHostAddresses) requiredProtocol() int { return MachineProtocol }
 
@@ -37,7 +37,8 @@ func (s *SetHostAddresses) validate() error {
 }
 
 func (s *SetHostAddresses) apply(c *change) (any, error) {
-	cluster, old := c.Cluster(s.Cluster), c.Set(catalog.SetKey{Cluster: s.Cluster, Service: s.Service})
+	cluster := c.Cluster(s.Cluster)
+	old := c.Set(catalog.SetKey{Cluster: s.Cluster, Service: s.Service})
 	if cluster == nil || old == nil || !slices.Contains(hostnames.Names(old), s.Host) {
 		return nil, nil
 	}
@@ -56,7 +57,8 @@ func checkHosts(set *catalog.EndpointSet) error {
 		return ErrInvalid.withf("set %s: %d host names exceed the bound of %d", set.SetKey, len(set.Hosts), hostnames.MaxPerService)
 	}
 	for _, host := range set.Hosts {
-		if host.ID == "" || len(host.ID) > hostnames.MaxLength || len(host.Ports) > maxPorts || max(len(host.Zone), len(host.Hostname)) > maxField {
+		hasValidName := host.ID != "" && len(host.ID) <= hostnames.MaxLength
+		if !hasValidName || len(host.Ports) > maxPorts || max(len(host.Zone), len(host.Hostname)) > maxField {
 			return ErrInvalid.withf("set %s: host %q exceeds a bound", set.SetKey, brief.Prefix(host.ID, 64))
 		}
 	}

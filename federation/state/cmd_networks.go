@@ -7,11 +7,11 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// NetworkProtocol is the protocol that came with named networks and the slots of endpoints.
+// NetworkProtocol is the [Protocol] version that introduced named networks and the slots of endpoints.
 const NetworkProtocol = catalog.NetworkProtocol
 
-// EnableSlots gives slots (see [assignSlots]) to the endpoints of all sets, and to those of every later [PutSets]. The leader
-// proposes it when the federation gets a second network. Repeating it changes nothing.
+// EnableSlots gives every present and future endpoint a slot: the number by which clients in another network address it
+// through a gateway. The leader proposes it when the federation gets a second network. Repeating it changes nothing.
 //
 // The state machine assigns the slots because only it knows the set that a write replaces. A
 // writer's copy may be out of date, and a set may have several writers.
@@ -21,7 +21,7 @@ func (*EnableSlots) kind() Type { return TypeEnableSlots }
 
 func (*EnableSlots) requiredProtocol() int { return NetworkProtocol }
 
-func (*EnableSlots) audit() (string, string) { return "", "" }
+func (*EnableSlots) audit() (target, detail string) { return "", "" }
 
 func (*EnableSlots) validate() error { return nil }
 
@@ -39,7 +39,7 @@ func (*EnableSlots) apply(c *change) (any, error) {
 	return nil, nil
 }
 
-// protocolOfReplica returns the protocol of a command that contains the record of a replica, which may be nil.
+// protocolOfReplica returns the protocol that a command needs to carry r, which may be nil. Older releases lack r.Network.
 func protocolOfReplica(r *catalog.Replica) int {
 	if r != nil && r.Network != "" {
 		return NetworkProtocol

@@ -10,6 +10,9 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
+// Objects, such as policies, can be written in any region. Every region adopts the newest version that it sees: the last writer
+// wins. A deletion is a version too, called a tombstone. A version's HLC is a hybrid logical clock, in Unix nanoseconds.
+
 // MaxObjects bounds the objects in one [MergeObjects] command.
 const MaxObjects = 10_000
 
@@ -41,9 +44,8 @@ func (s *State) Conflicts() map[catalog.ObjectKey][]Overwritten {
 	return out
 }
 
-// PutObject is an operator's write of a last-writer-wins object in this region.
-// Its generation is one above what the region has seen; the version is the
-// result, a [catalog.ObjectVersion].
+// PutObject is an operator's write of an object in this region. Its result is the new [catalog.ObjectVersion], whose generation
+// is one above the highest that the region has seen.
 type PutObject struct {
 	catalog.ObjectKey
 	Spec    json.RawMessage `json:"spec,omitempty"`
@@ -55,7 +57,7 @@ type PutObject struct {
 
 func (*PutObject) kind() Type { return TypePutObject }
 
-func (p *PutObject) audit() (string, string) {
+func (p *PutObject) audit() (target, detail string) {
 	if p.Deleted {
 		return p.ObjectKey.String(), "deleted"
 	}
@@ -67,27 +69,27 @@ func (p *PutObject) validate() error { return checkObject(p.ObjectKey, p.Spec, p
 func (p *PutObject) spec() (string, int) { return p.ObjectKey.String(), len(p.Spec) }
 
 func (p *PutObject) apply(c *change) (any, error) {
-	var seen catalog.ObjectVersion
+	var current catalog.ObjectVersion
 	old := c.Object(p.ObjectKey)
 	if old != nil {
-		seen = old.Version
+		current = old.Version
 	}
-	if p.Seen != nil && *p.Seen != seen {
-		return nil, ErrConflict.withf("%s was changed meanwhile in region %s; read it again and retry", p.ObjectKey, seen.Region)
+	if p.Seen != nil && *p.Seen != current {
+		return nil, ErrConflict.withf("%s was changed meanwhile in region %s; read it again and retry", p.ObjectKey, current.Region)
 	}
 	if p.Deleted && (old == nil || old.Deleted) {
 		return nil, ErrNotFound.withf("%s does not exist", p.ObjectKey)
 	}
-	if deletion, ok := c.droppedTombstones.get(p.ObjectKey); ok && deletion.Compare(seen) > 0 {
-		seen = deletion
+	if deletion, ok := c.droppedTombstones.get(p.ObjectKey); ok && deletion.Compare(current) > 0 {
+		current = deletion
 	}
 	now := c.meta.Time.UnixNano()
-	if ahead := time.Duration(seen.HLC - now); ahead > MaxClockSkew {
-		return nil, ErrClock.withf("%s was last written %s ahead of this region's clock (the bound is %s): set the clock of this region, or of region %s", p.ObjectKey, ahead.Round(time.Second), MaxClockSkew, seen.Region)
+	if ahead := time.Duration(current.HLC - now); ahead > MaxClockSkew {
+		return nil, ErrClock.withf("%s was last written %s ahead of this region's clock (the bound is %s): set the clock of this region, or of region %s", p.ObjectKey, ahead.Round(time.Second), MaxClockSkew, current.Region)
 	}
 	next := catalog.Object{
 		ObjectKey: p.ObjectKey, Spec: p.Spec, Deleted: p.Deleted, Actor: c.meta.Actor,
-		Version: catalog.ObjectVersion{Generation: seen.Generation + 1, HLC: max(now, seen.HLC+1), Region: c.about.Region},
+		Version: catalog.ObjectVersion{Generation: current.Generation + 1, HLC: max(now, current.HLC+1), Region: c.about.Region},
 	}
 	if next.Deleted {
 		next.Acks = []string{c.about.Region}
@@ -117,8 +119,7 @@ type MergeObjects struct {
 type MergeReport struct {
 	Adopted []catalog.ObjectKey `json:"adopted,omitempty"`
 	Dropped []catalog.ObjectKey `json:"dropped,omitempty"`
-	// Refused objects are out of bounds, or carry a clock more than
-	// [MaxClockSkew] ahead.
+	// Refused objects are out of bounds, or carry a clock more than [MaxClockSkew] ahead.
 	Refused []RefusedObject `json:"refused,omitempty"`
 }
 
@@ -134,7 +135,7 @@ type RefusedObject struct {
 
 func (*MergeObjects) kind() Type { return TypeMergeObjects }
 
-func (*MergeObjects) audit() (string, string) { return "", "" }
+func (*MergeObjects) audit() (target, detail string) { return "", "" }
 
 func (m *MergeObjects) validate() error {
 	if len(m.Objects) > MaxObjects || len(m.Regions) > maxRegions {
@@ -148,13 +149,14 @@ func refusal(o *catalog.Object, now time.Time) *RefusedObject {
 	rejected := RefusedObject{ObjectKey: o.ObjectKey, Region: brief.Prefix(o.Version.Region, 64)}
 	skew := time.Duration(o.Version.HLC - now.UnixNano())
 	err := checkObject(o.ObjectKey, o.Spec, o.Deleted)
+	hasValidGeneration := o.Version.Generation > 0 && o.Version.Generation <= maxGeneration
 	switch {
 	case err != nil:
 		rejected.Reason = err.Error()
 		rejected.ObjectKey = catalog.ObjectKey{Kind: catalog.ObjectKind(brief.Prefix(string(o.Kind), 63)), Name: brief.Prefix(o.Name, 64)}
 	case len(o.Acks) > maxRegions || len(o.Actor) > maxActorBytes:
 		rejected.Reason = "acknowledgements or actor out of bounds"
-	case o.Version.Generation == 0 || o.Version.Generation > maxGeneration || o.Version.HLC < 0 || checkLabel("region", o.Version.Region) != nil:
+	case !hasValidGeneration || o.Version.HLC < 0 || checkLabel("region", o.Version.Region) != nil:
 		rejected.Reason = "impossible version"
 	case skew > MaxClockSkew:
 		rejected.Skew = catalog.Duration(skew)
@@ -194,7 +196,7 @@ func (c *change) keepOnly(listed []catalog.Object) {
 	for _, o := range c.Objects() {
 		if !keys[o.ObjectKey] {
 			c.drop(objectKey(o.ObjectKey))
-			c.onCommit(func() { delete(c.acked, o.ObjectKey) })
+			c.onCommit(func() { delete(c.allAckedAt, o.ObjectKey) })
 		}
 	}
 }
@@ -205,33 +207,33 @@ func (c *change) adopt(o catalog.Object, regions []string) bool {
 	if r, ok := c.get(objectKey(o.ObjectKey)); ok {
 		old = r.Object
 	}
-	next, changed := adopted(old, o, c.about.Region, regions, c.tombstoneDropped(o))
+	next, changed := mergeVersion(old, o, c.about.Region, regions, c.tombstoneDropped(o))
 	switch {
 	case changed:
-		c.replaceObject(old, next, old != nil && old.Version.Generation == o.Version.Generation)
+		isConcurrent := old != nil && old.Version.Generation == o.Version.Generation
+		c.replaceObject(old, next, isConcurrent)
 	case old != nil && c.isUnrecordedConflict(old, o):
 		c.onCommit(func() { c.addToHistory(o, true) })
 	}
 	return changed
 }
 
-// tombstoneDropped reports whether this version is a tombstone that was dropped here.
+// tombstoneDropped reports whether a tombstone at least as new as o was dropped here.
 func (s *State) tombstoneDropped(o catalog.Object) bool {
 	v, ok := s.droppedTombstones.get(o.ObjectKey)
 	return ok && v.Compare(o.Version) >= 0
 }
 
-// adopted applies last-writer-wins. It returns the version that the region holds after seeing o, and whether that differs from the
-// previous one, which may be nil.
+// mergeVersion returns the version that the region holds after seeing o, and whether it differs from old, which may be nil.
 //
 // A deletion must not be undone by an older copy, and its tombstone must not stay forever. Each region therefore adds its
 // acknowledgement to a tombstone, and drops it some time after all regions have done so. The regions do not drop it at the same
 // moment. A fully acknowledged tombstone is not adopted again, or the regions would pass it back and forth indefinitely. If the
 // sender still lacks some acknowledgements, the tombstone is published once more with all of them, because the sender could
 // otherwise never drop it.
-func adopted(old *catalog.Object, o catalog.Object, self string, regions []string, tombstoneDropped bool) (catalog.Object, bool) {
+func mergeVersion(old *catalog.Object, o catalog.Object, self string, regions []string, tombstoneDropped bool) (catalog.Object, bool) {
 	o.Acks = sortedUnion(o.Acks)
-	order := 1
+	order := 1 // any version is newer than none
 	if old != nil {
 		order = o.Version.Compare(old.Version)
 	}
@@ -239,15 +241,14 @@ func adopted(old *catalog.Object, o catalog.Object, self string, regions []strin
 	case order < 0:
 		return catalog.Object{}, false
 	case order == 0:
-		return acknowledged(*old, o.Acks)
+		return addAcks(*old, o.Acks)
 	case !o.Deleted:
 		o.Acks = nil
-		return o, old != nil || !tombstoneDropped
+		return o, old != nil || !tombstoneDropped // an old copy must not revive a deleted object
 	case old == nil && allAcknowledged(o.Acks, regions):
 		return catalog.Object{}, false // all regions have acknowledged the tombstone, and it was dropped here
 	case old == nil && tombstoneDropped:
-		// The tombstone was dropped here after all regions acknowledged it. The sender does
-		// not know that yet.
+		// The tombstone was dropped here after all regions acknowledged it. The sender does not know that yet.
 		o.Acks = sortedUnion(o.Acks, regions, []string{self})
 		return o, len(regions) > 0
 	}
@@ -255,8 +256,8 @@ func adopted(old *catalog.Object, o catalog.Object, self string, regions []strin
 	return o, true
 }
 
-// acknowledged adds acknowledgements to a tombstone.
-func acknowledged(old catalog.Object, acks []string) (catalog.Object, bool) {
+// addAcks adds acknowledgements to old if it is a tombstone, and reports whether any was new.
+func addAcks(old catalog.Object, acks []string) (catalog.Object, bool) {
 	union := sortedUnion(old.Acks, acks)
 	if !old.Deleted || len(union) == len(old.Acks) {
 		return old, false
@@ -274,7 +275,7 @@ func (s *State) Adoptable(objects []catalog.Object, regions []string, now time.T
 			continue
 		}
 		old := s.Object(o.ObjectKey)
-		_, changed := adopted(old, o, s.about.Region, regions, s.tombstoneDropped(o))
+		_, changed := mergeVersion(old, o, s.about.Region, regions, s.tombstoneDropped(o))
 		newConflict := old != nil && len(s.history[o.ObjectKey]) < historyLimit && s.isUnrecordedConflict(old, o)
 		if changed || newConflict {
 			adopt = append(adopt, o)
@@ -287,11 +288,11 @@ func (s *State) Adoptable(objects []catalog.Object, regions []string, now time.T
 // would drop a tombstone or start its grace period.
 func (s *State) SweepDue(regions []string, now time.Time) bool {
 	for key := range s.tombstones {
-		o := s.facts[catalog.RecordObject][key].Object
+		o := s.records[catalog.RecordObject][key].Object
 		if !allAcknowledged(o.Acks, regions) {
 			continue
 		}
-		if since, ok := s.acked[o.ObjectKey]; !ok || now.Sub(since) >= tombstoneGrace {
+		if since, ok := s.allAckedAt[o.ObjectKey]; !ok || now.Sub(since) >= tombstoneGrace {
 			return true
 		}
 	}
@@ -307,15 +308,15 @@ func (c *change) dropTombstones(regions []string) []catalog.ObjectKey {
 			continue
 		}
 		o, key := r.Object, r.Object.ObjectKey
-		since, noted := c.acked[key]
+		since, inGrace := c.allAckedAt[key]
 		if !allAcknowledged(o.Acks, regions) {
-			if noted && len(regions) > 0 { // a region has joined since all the others acknowledged
-				c.onCommit(func() { delete(c.acked, key) })
+			if inGrace && len(regions) > 0 { // a region has joined since all the others acknowledged
+				c.onCommit(func() { delete(c.allAckedAt, key) })
 			}
 			continue
 		}
-		if !noted || c.writes[objectKey(key)] != nil {
-			c.onCommit(func() { c.acked[key] = c.meta.Time })
+		if !inGrace || c.writes[objectKey(key)] != nil { // the grace period starts now
+			c.onCommit(func() { c.allAckedAt[key] = c.meta.Time })
 			continue
 		}
 		if c.meta.Time.Sub(since) < tombstoneGrace {
@@ -324,7 +325,7 @@ func (c *change) dropTombstones(regions []string) []catalog.ObjectKey {
 		c.drop(objectKey(key))
 		dropped = append(dropped, key)
 		c.onCommit(func() {
-			delete(c.acked, key)
+			delete(c.allAckedAt, key)
 			delete(c.history, key)
 			c.droppedTombstones.remove(key)
 			c.droppedTombstones.put(key, o.Version)
@@ -339,13 +340,12 @@ func (c *change) replaceObject(old *catalog.Object, next catalog.Object, conflic
 	c.onCommit(func() {
 		if old != nil && old.Version != next.Version {
 			c.addToHistory(*old, conflict)
-			delete(c.acked, next.ObjectKey)
+			delete(c.allAckedAt, next.ObjectKey)
 		}
 	})
 }
 
-// isUnrecordedConflict reports whether o is a concurrent write that lost and is not in
-// the history yet.
+// isUnrecordedConflict reports whether o is a concurrent write that lost and is not in the history yet.
 func (s *State) isUnrecordedConflict(winner *catalog.Object, o catalog.Object) bool {
 	if o.Version == winner.Version {
 		return false

@@ -7,7 +7,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// Found creates the region. It is the first command of every region. Repeating it with the
+// Found (as in "to found a city") creates the region. It is the first command of every region. Repeating it with the
 // same founder changes nothing.
 type Found struct {
 	TrustDomain string `json:"trustDomain"`
@@ -26,7 +26,7 @@ type Found struct {
 
 func (*Found) kind() Type { return TypeFound }
 
-func (f *Found) audit() (string, string) {
+func (f *Found) audit() (target, detail string) {
 	return f.Region, fmt.Sprintf("epoch %d, trust domain %s, founded by %s", f.Epoch, f.TrustDomain, f.Replica.Name)
 }
 
@@ -51,7 +51,7 @@ func (f *Found) apply(c *change) (any, error) {
 			return nil, ErrFounded.withf("this data directory is of region %s of %s (founder %s), not of %s of %s; use another data directory",
 				c.about.Region, c.about.TrustDomain, c.about.Founder, f.Region, f.TrustDomain)
 		}
-		return About(c.about), nil
+		return c.about, nil
 	}
 	c.about = About{
 		TrustDomain: f.TrustDomain, Region: f.Region, Epoch: f.Epoch, Authority: f.Authority,
@@ -75,7 +75,7 @@ type SetEpoch struct {
 
 func (*SetEpoch) kind() Type { return TypeSetEpoch }
 
-func (e *SetEpoch) audit() (string, string) { return fmt.Sprint("epoch ", e.Epoch), "" }
+func (e *SetEpoch) audit() (target, detail string) { return fmt.Sprint("epoch ", e.Epoch), "" }
 
 func (e *SetEpoch) validate() error {
 	if e.Epoch == 0 {
@@ -93,7 +93,7 @@ func (e *SetEpoch) apply(c *change) (any, error) {
 	}
 	c.reset = true
 	c.onCommit(func() {
-		c.restart(e.Epoch)
+		c.beginEpoch(e.Epoch)
 		c.about.NeedsEpoch = false
 	})
 	about := c.about
@@ -109,7 +109,9 @@ type RaiseProtocol struct {
 
 func (*RaiseProtocol) kind() Type { return TypeRaiseProtocol }
 
-func (r *RaiseProtocol) audit() (string, string) { return fmt.Sprint("protocol ", r.Protocol), "" }
+func (r *RaiseProtocol) audit() (target, detail string) {
+	return fmt.Sprint("protocol ", r.Protocol), ""
+}
 
 func (r *RaiseProtocol) validate() error {
 	if r.Protocol < 1 {
@@ -140,7 +142,7 @@ type Audit struct {
 
 func (*Audit) kind() Type { return TypeAudit }
 
-func (a *Audit) audit() (string, string) { return a.Target, a.Action + ": " + a.Detail }
+func (a *Audit) audit() (target, detail string) { return a.Target, a.Action + ": " + a.Detail }
 
 func (a *Audit) validate() error {
 	if a.Action == "" || a.Target == "" || len(a.Action)+len(a.Target) > maxActorBytes {

@@ -9,7 +9,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// maxClusters bounds the clusters of one region.
+// The commands in this file edit the registry: the list of all regions and their cluster names, kept by the authority region.
+// A region gets a higher epoch whenever it joins again, or is recovered or restored, so that its versions never repeat.
+
 const maxClusters = 1000
 
 // MaxEpoch limits a requested epoch, so that later epochs cannot overflow.
@@ -41,7 +43,7 @@ type RegisterRegion struct {
 
 func (*RegisterRegion) kind() Type { return TypeRegisterRegion }
 
-func (r *RegisterRegion) audit() (string, string) {
+func (r *RegisterRegion) audit() (target, detail string) {
 	return r.Region, "founder " + r.Founder + ", clusters " + strings.Join(r.Clusters, " ")
 }
 
@@ -113,7 +115,7 @@ func (r *RegisterRegion) restoreRegistryRecord(c *change) (Issued, error) {
 	old := c.Region(r.Region)
 	switch {
 	case old == nil: // the region joined after the backup, so store the given record
-	case old.Authority || old.Epoch > r.Epoch || old.Epoch == r.Epoch && old.Removed:
+	case old.Authority || old.Epoch > r.Epoch || (old.Epoch == r.Epoch && old.Removed): // the stored record wins
 		return Issued{Region: old.Name, Epoch: old.Epoch}, nil
 	case old.Epoch < r.Epoch: // the given record is newer, and replaces the old one
 	default: // the epoch is the same, but the region may have been removed or gained clusters since the backup
@@ -157,8 +159,7 @@ func (c *change) claim(region *catalog.Region, cluster string) error {
 	return nil
 }
 
-// ClaimCluster records that a region owns a cluster name; [ErrClusterTaken] if
-// another does.
+// ClaimCluster records that a region owns a cluster name; [ErrClusterTaken] if another does.
 type ClaimCluster struct {
 	Region  string `json:"region"`
 	Cluster string `json:"cluster"`
@@ -166,7 +167,7 @@ type ClaimCluster struct {
 
 func (*ClaimCluster) kind() Type { return TypeClaimCluster }
 
-func (cl *ClaimCluster) audit() (string, string) { return cl.Cluster, "region " + cl.Region }
+func (cl *ClaimCluster) audit() (target, detail string) { return cl.Cluster, "region " + cl.Region }
 
 func (cl *ClaimCluster) validate() error { return checkClusterName(cl.Cluster) }
 
@@ -182,7 +183,7 @@ type SetIntermediate struct {
 
 func (*SetIntermediate) kind() Type { return TypeSetIntermediate }
 
-func (s *SetIntermediate) audit() (string, string) {
+func (s *SetIntermediate) audit() (target, detail string) {
 	return s.Region, fmt.Sprintf("sha256 %x", hash(s.Intermediate))
 }
 
@@ -203,7 +204,7 @@ type RemoveRegion struct {
 
 func (*RemoveRegion) kind() Type { return TypeRemoveRegion }
 
-func (r *RemoveRegion) audit() (string, string) { return r.Region, "" }
+func (r *RemoveRegion) audit() (target, detail string) { return r.Region, "" }
 
 func (r *RemoveRegion) validate() error { return checkLabel("region", r.Region) }
 
@@ -221,7 +222,8 @@ func (r *RemoveRegion) apply(c *change) (any, error) {
 		return nil, nil
 	}
 	next := *old
-	next.Removed, next.Clusters, next.Since = true, nil, c.meta.Time
+	next.Removed, next.Since = true, c.meta.Time
+	next.Clusters = nil
 	c.put(catalog.Record{Region: &next})
 	c.onCommit(func() { c.noteRemoved(r.Region, old.Epoch) })
 	return nil, nil
@@ -243,7 +245,7 @@ type NextEpoch struct {
 
 func (*NextEpoch) kind() Type { return TypeNextEpoch }
 
-func (n *NextEpoch) audit() (string, string) { return n.Region, "founder " + n.Founder }
+func (n *NextEpoch) audit() (target, detail string) { return n.Region, "founder " + n.Founder }
 
 func (n *NextEpoch) validate() error {
 	if n.Founder == "" || len(n.Founder) > maxIDBytes || n.Attempt == "" || len(n.Attempt) > maxIDBytes {

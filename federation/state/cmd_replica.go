@@ -21,7 +21,7 @@ type AdmitReplica struct {
 
 func (*AdmitReplica) kind() Type { return TypeAdmitReplica }
 
-func (a *AdmitReplica) audit() (string, string) {
+func (a *AdmitReplica) audit() (target, detail string) {
 	return a.Replica.Name, "cluster " + a.Replica.Cluster + ", disk " + a.Replica.DiskID
 }
 
@@ -65,16 +65,15 @@ func (c *change) admit(r catalog.Replica) catalog.Replica {
 	return r
 }
 
-// UpdateReplica changes a replica's addresses, zone, protocol range and build, and its
-// recipient if that is set. Name, region, network, cluster, disk and key are unchanged.
-// Only [ReplaceKey] changes the key.
+// UpdateReplica changes a replica's addresses, zone, protocol range and build, and, if set, the age recipient that secrets are
+// sealed to. Name, region, network, cluster, disk and key are unchanged. Only [ReplaceKey] changes the key.
 type UpdateReplica struct {
 	Replica catalog.Replica `json:"replica"`
 }
 
 func (*UpdateReplica) kind() Type { return TypeUpdateReplica }
 
-func (*UpdateReplica) audit() (string, string) { return "", "" }
+func (*UpdateReplica) audit() (target, detail string) { return "", "" }
 
 func (u *UpdateReplica) validate() error { return checkDetails(&u.Replica) }
 
@@ -84,7 +83,9 @@ func (u *UpdateReplica) apply(c *change) (any, error) {
 		return nil, ErrNotFound.withf("replica %s with disk %s is not registered in region %s; it must join again with a token", u.Replica.Name, u.Replica.DiskID, c.about.Region)
 	}
 	r := u.Replica
-	r.Region, r.Network, r.Cluster, r.JoinedAt, r.PublicKey = old.Region, old.Network, old.Cluster, old.JoinedAt, old.PublicKey
+	r.Region, r.Network, r.Cluster = old.Region, old.Network, old.Cluster
+	r.JoinedAt = old.JoinedAt
+	r.PublicKey = old.PublicKey
 	r.Recipient = cmp.Or(r.Recipient, old.Recipient)
 	if err := c.checkProtocolRange(&r); err != nil {
 		return nil, err
@@ -93,8 +94,7 @@ func (u *UpdateReplica) apply(c *change) (any, error) {
 	return nil, nil
 }
 
-// RemoveReplica forgets a replica. Removing one that is not there changes
-// nothing.
+// RemoveReplica forgets a replica. Removing one that is not there changes nothing.
 type RemoveReplica struct {
 	Name string `json:"name"`
 	// DiskID, if set, protects a replica that has since joined again under the same name.
@@ -104,7 +104,7 @@ type RemoveReplica struct {
 
 func (*RemoveReplica) kind() Type { return TypeRemoveReplica }
 
-func (r *RemoveReplica) audit() (string, string) { return r.Name, r.Reason }
+func (r *RemoveReplica) audit() (target, detail string) { return r.Name, r.Reason }
 
 func (r *RemoveReplica) validate() error { return checkLabel("replica", r.Name) }
 

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// rollbackProtocol is the protocol that came with [NoteRollback].
+// rollbackProtocol is the [Protocol] version that introduced [NoteRollback].
 const rollbackProtocol = 18
 
 // NoteRollback records that the region's data was put back from an older copy. The region then continues as after a restore:
 // it drops its join tokens, publishes nothing until [SetEpoch], and takes its objects from the other regions.
 type NoteRollback struct {
-	// Epoch is the epoch of the copy, in which the region would reuse sequence numbers. In any other, the command gives [ErrStale].
+	// Epoch is the epoch of the copy. If the region has left it, the rollback is already handled, and the result is [ErrStale].
 	Epoch uint64 `json:"epoch"`
 	// Started is when the replica started from the copy.
 	Started time.Time `json:"started"`
@@ -23,7 +23,9 @@ func (*NoteRollback) kind() Type { return typeNoteRollback }
 
 func (*NoteRollback) requiredProtocol() int { return rollbackProtocol }
 
-func (n *NoteRollback) audit() (string, string) { return fmt.Sprint("epoch ", n.Epoch), n.Evidence }
+func (n *NoteRollback) audit() (target, detail string) {
+	return fmt.Sprint("epoch ", n.Epoch), n.Evidence
+}
 
 func (n *NoteRollback) validate() error {
 	if n.Epoch == 0 || n.Started.IsZero() || len(n.Evidence) > maxAuditDetail {

@@ -33,7 +33,7 @@ func (*PutRollout) kind() Type { return TypePutRollout }
 
 func (*PutRollout) requiredProtocol() int { return TrafficProtocol }
 
-func (p *PutRollout) audit() (string, string) {
+func (p *PutRollout) audit() (target, detail string) {
 	if p.Detail == "" {
 		return "", ""
 	}
@@ -57,7 +57,7 @@ func (p *PutRollout) validate() error {
 }
 
 func (p *PutRollout) apply(c *change) (any, error) {
-	if err := c.mayVote(); err != nil {
+	if err := c.checkMayVote(); err != nil {
 		return nil, err
 	}
 	for _, w := range p.Writes {
@@ -71,7 +71,7 @@ func (p *PutRollout) apply(c *change) (any, error) {
 		if generation != w.Seen {
 			return nil, ErrConflict.withf("rollout %s has changed meanwhile; try again", p.Rollout)
 		}
-		c.writeOwn(w.ObjectKey, w.Spec)
+		c.putRegionalObject(w.ObjectKey, w.Spec)
 	}
 	return nil, nil
 }

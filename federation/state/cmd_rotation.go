@@ -26,7 +26,7 @@ type ReplaceKey struct {
 
 func (*ReplaceKey) kind() Type { return TypeReplaceKey }
 
-func (r *ReplaceKey) audit() (string, string) {
+func (r *ReplaceKey) audit() (target, detail string) {
 	return r.Name, "key " + identity.SPKIKeyID(r.PublicKey).Short()
 }
 
@@ -69,7 +69,7 @@ type MoveAuthority struct {
 
 func (*MoveAuthority) kind() Type { return TypeMoveAuthority }
 
-func (m *MoveAuthority) audit() (string, string) { return m.To, "is the authority region" }
+func (m *MoveAuthority) audit() (target, detail string) { return m.To, "is the authority region" }
 
 func (m *MoveAuthority) validate() error {
 	if len(m.Registry) > maxRegions || len(m.List) > maxBlob {

@@ -10,15 +10,13 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
-// The bounds of secrets.
 const (
 	maxSecrets    = 1000
 	maxBlob       = 1 << 20
 	maxRecipients = 1000
 )
 
-// Secret is a sealed blob: only the holders of the recipients' keys can open it.
-// The plaintext is never here.
+// Secret is a sealed blob: only the holders of the recipients' keys can open it. The plaintext is never here.
 type Secret struct {
 	Name string `json:"name"`
 	// Blob is sealed by package identity.
@@ -29,8 +27,7 @@ type Secret struct {
 	Generation uint64 `json:"generation"`
 }
 
-// Secret returns the sealed secret of that name. Its fields are shared and must
-// not be changed.
+// Secret returns the sealed secret of that name. Its fields are shared and must not be changed.
 func (s *State) Secret(name string) (Secret, bool) {
 	secret, ok := s.secrets[name]
 	return secret, ok
@@ -63,7 +60,7 @@ type SecretWrite struct {
 
 func (*PutSecrets) kind() Type { return TypePutSecrets }
 
-func (p *PutSecrets) audit() (string, string) {
+func (p *PutSecrets) audit() (target, detail string) {
 	names := make([]string, len(p.Secrets))
 	for i, w := range p.Secrets {
 		names[i] = fmt.Sprintf("%s (generation %d, %d recipients)", w.Name, w.Expect+1, len(w.Recipients))
@@ -108,8 +105,7 @@ func (p *PutSecrets) apply(c *change) (any, error) {
 	return nil, nil
 }
 
-// PutTrust publishes a new trust list, which package identity signs and
-// verifies. Only the authority region has one.
+// PutTrust publishes a new trust list, which package identity signs and verifies. Only the authority region has one.
 type PutTrust struct {
 	List []byte `json:"list"`
 	// Expect, when set, is the generation that is replaced (0: none yet).
@@ -118,7 +114,7 @@ type PutTrust struct {
 
 func (*PutTrust) kind() Type { return TypePutTrust }
 
-func (p *PutTrust) audit() (string, string) {
+func (p *PutTrust) audit() (target, detail string) {
 	return "trust list", fmt.Sprintf("sha256 %x", hash(p.List))
 }
 

@@ -16,19 +16,18 @@ type PutSets struct {
 	Cluster string `json:"cluster"`
 	// Source is "file", "api" or "kube"; it owns the services it upserts.
 	Source string `json:"source"`
-	// Term is the lease term of the writer; an older one gives [ErrStale]. 0 is
-	// not fenced (the operator API).
+	// Term is the writer's lease term; an older one gives [ErrStale]. The operator API passes 0, which disables the check.
 	Term    uint64                `json:"term,omitempty"`
 	Upserts []catalog.EndpointSet `json:"upserts,omitempty"`
 	Deletes []catalog.ServiceName `json:"deletes,omitempty"`
 	// Replaces lets the upserts replace the sets of another source, except those of "api". The publisher
-	// sets it when the first of several sources of a service changes.
+	// needs it for a service with several sources, whose merged set belongs to the first source that has the service.
 	Replaces bool `json:"replaces,omitempty"`
 }
 
 func (*PutSets) kind() Type { return TypePutSets }
 
-func (*PutSets) audit() (string, string) { return "", "" }
+func (*PutSets) audit() (target, detail string) { return "", "" }
 
 // requiredProtocol returns the protocol of the newest field that the command sets.
 func (p *PutSets) requiredProtocol() int {
@@ -142,15 +141,16 @@ func (c *change) checkOwner(key catalog.SetKey, source string) error {
 // keepHealth returns the committed health that still applies. It drops endpoints that were
 // removed, have a new address, or have a new health from the source. It drops the results of a
 // check that the set no longer has.
-func keepHealth(health map[string]catalog.Health, old, now *catalog.EndpointSet) map[string]catalog.Health {
+func keepHealth(health map[string]catalog.Health, old, next *catalog.EndpointSet) map[string]catalog.Health {
 	kept := map[string]catalog.Health{}
 	before := endpointsByID(old)
-	for _, e := range now.Endpoints {
-		was, ok := before[e.ID]
-		if old.Check != nil && now.Check == nil && was.Origin == "" {
+	for _, e := range next.Endpoints {
+		was, existed := before[e.ID]
+		wasProbed := old.Check != nil && was.Origin == "" // an endpoint with an Origin gets its health from that source
+		if wasProbed && next.Check == nil {
 			continue
 		}
-		if h, known := health[e.ID]; ok && known && was.Address == e.Address && was.Health == e.Health {
+		if h, hasHealth := health[e.ID]; existed && hasHealth && was.Address == e.Address && was.Health == e.Health {
 			kept[e.ID] = h
 		}
 	}
@@ -189,7 +189,7 @@ type FoldHealth struct {
 
 func (*FoldHealth) kind() Type { return TypeFoldHealth }
 
-func (*FoldHealth) audit() (string, string) { return "", "" }
+func (*FoldHealth) audit() (target, detail string) { return "", "" }
 
 func (f *FoldHealth) validate() error {
 	if len(f.Changes) > maxSets {
@@ -304,7 +304,7 @@ func checkSet(set *catalog.EndpointSet) error {
 		if !e.Address.IsValid() || e.Weight < 1 || e.Weight > 65535 {
 			return ErrInvalid.withf("set %s: endpoint %s needs an address and a weight of 1 to 65535", set.SetKey, e.ID)
 		}
-		if len(e.Ports) > maxPorts || len(e.Zone) > maxField || len(e.Hostname) > maxField || len(e.Origin) > maxField || e.Slot > catalog.MaxSlots {
+		if len(e.Ports) > maxPorts || max(len(e.Zone), len(e.Hostname), len(e.Origin)) > maxField || e.Slot > catalog.MaxSlots {
 			return ErrInvalid.withf("set %s: endpoint %s exceeds a bound", set.SetKey, e.ID)
 		}
 	}

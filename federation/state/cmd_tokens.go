@@ -16,8 +16,7 @@ import (
 // maxTokenResult bounds what redeeming a token may record, in bytes.
 const maxTokenResult = 64 << 10
 
-// tokenRetention is how long a token is remembered after it expired, so that the
-// error can say so.
+// tokenRetention is how long a token is remembered after it expired, so that the error can say so.
 const tokenRetention = 7 * 24 * time.Hour
 
 // crossRegionRetryWindow is how long a token that admitted a replica to another region can be
@@ -25,7 +24,7 @@ const tokenRetention = 7 * 24 * time.Hour
 // would let it rejoin without permission.
 const crossRegionRetryWindow = 15 * time.Minute
 
-// Token is a single-use invitation. Its secret is never here, only its hash.
+// Token is a single-use join token. Only the hash of its secret is stored.
 type Token struct {
 	ID string `json:"id"`
 	// Hash is the SHA-256 of the secret.
@@ -77,7 +76,7 @@ type CreateToken struct {
 
 func (*CreateToken) kind() Type { return TypeCreateToken }
 
-func (t *CreateToken) audit() (string, string) {
+func (t *CreateToken) audit() (target, detail string) {
 	return t.ID, t.Purpose + ", expires " + t.Expires.UTC().Format(time.RFC3339)
 }
 
@@ -111,7 +110,7 @@ func (t *CreateToken) apply(c *change) (any, error) {
 	return nil, nil
 }
 
-// expiredTokens returns the tokens that expired long ago.
+// expiredTokens returns the IDs of the tokens that expired more than tokenRetention ago.
 func (c *change) expiredTokens() []string {
 	var out []string
 	for id, t := range c.tokens {
@@ -141,8 +140,8 @@ type RedeemToken struct {
 
 func (*RedeemToken) kind() Type { return TypeRedeemToken }
 
-func (r *RedeemToken) audit() (string, string) {
-	detail := r.Purpose
+func (r *RedeemToken) audit() (target, detail string) {
+	detail = r.Purpose
 	if r.Admit != nil {
 		detail += ", replica " + r.Admit.Replica.Name
 	}
@@ -217,7 +216,7 @@ func (r *RedeemToken) retry(c *change, token Token) (any, error) {
 	if subtle.ConstantTimeCompare(token.Redeemed.CSRKey, r.CSRKey) != 1 {
 		return nil, ErrTokenUsed
 	}
-	if !r.same(token.Redeemed) {
+	if !r.matches(token.Redeemed) {
 		return nil, ErrTokenUsed.withf("the token was used already, for another name or region; create a new one with federator token create")
 	}
 	admitted := token.Redeemed.Replica
@@ -230,8 +229,8 @@ func (r *RedeemToken) retry(c *change, token Token) (any, error) {
 	return token.Redeemed, nil
 }
 
-// same reports whether a retry matches the original redemption.
-func (r *RedeemToken) same(used *Redemption) bool {
+// matches reports whether a retry matches the original redemption.
+func (r *RedeemToken) matches(used *Redemption) bool {
 	if r.Admit == nil || used.Replica == nil {
 		return r.Admit == nil && used.Replica == nil && bytes.Equal(r.Result, used.Result)
 	}
@@ -246,7 +245,7 @@ type RevokeToken struct {
 
 func (*RevokeToken) kind() Type { return TypeRevokeToken }
 
-func (r *RevokeToken) audit() (string, string) { return r.ID, "" }
+func (r *RevokeToken) audit() (target, detail string) { return r.ID, "" }
 
 func (r *RevokeToken) validate() error {
 	if r.ID == "" || len(r.ID) > maxIDBytes {

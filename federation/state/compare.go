@@ -8,8 +8,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// sameRecord compares records as they are published, so that a replica that
-// read its state from a snapshot agrees with one that replayed the log.
+// sameRecord decides whether a write changes a record. It compares the JSON, because values in memory can differ between a
+// replica that read a snapshot and one that replayed the log, and both must decide alike.
 func sameRecord(a, b catalog.Record) bool {
 	return !obviouslyDiffer(a, b) && bytes.Equal(encodeValue(a), encodeValue(b))
 }
@@ -46,8 +46,8 @@ func sameSet(a, b *catalog.EndpointSet) bool {
 		slices.EqualFunc(a.Endpoints, b.Endpoints, sameEndpoint) && slices.EqualFunc(a.Hosts, b.Hosts, sameEndpoint)
 }
 
-// ShareSets replaces the endpoint sets in records with the state's own, where they are equal.
-// A copy of the region that was read from another file then needs no memory for them.
+// ShareSets saves memory for a second copy of the region's records, such as one read from another file. It replaces each
+// endpoint set in records with a pointer to the state's set, if the two are equal.
 func (s *State) ShareSets(records []catalog.Record) {
 	for i := range records {
 		if r := &records[i]; r.Set != nil {

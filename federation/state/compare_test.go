@@ -10,6 +10,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// ShareSets replaces a set with the state's own pointer only if all fields are equal. completeSet has no zero field, so clearing
+// any one field of the set or of its endpoint must prevent that.
 func TestShareSetsOnlyIfEqual(t *testing.T) {
 	s := NewState()
 	own := ptr(completeSet(t))
@@ -38,15 +40,16 @@ func TestShareSetsOnlyIfEqual(t *testing.T) {
 	}
 }
 
-// Replicas of earlier releases compare the encodings, and must produce the same deltas.
+// sameRecord has a shortcut that avoids encoding. Its result must equal a comparison of the JSON, which earlier releases use, or
+// replicas would produce different deltas.
 func TestSameRecordMatchesEncoding(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		f := &fixture{t: t, s: NewState(), now: testTime}
-		f.accept(foundUSWest())
+		f := &fixture{t: t, state: NewState(), now: testTime}
+		f.mustApply(createUSWest())
 		for range 30 {
-			before := f.s.clone()
+			before := f.state.clone()
 			_, _, _ = f.do(drawCommand(t, f.now)) // many are rejected
-			for _, now := range f.s.Own().Records {
+			for _, now := range f.state.Own().Records {
 				old, _ := before.Record(now.Key())
 				if want := bytes.Equal(encodeValue(old), encodeValue(now)); sameRecord(old, now) != want {
 					t.Fatalf("%s and %s: expected the same: %v", encodeValue(old), encodeValue(now), want)

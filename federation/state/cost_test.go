@@ -37,7 +37,7 @@ type testLog struct {
 
 func newLog(t testing.TB) *testLog {
 	l := &testLog{t: t, m: newMachine(Protocol)}
-	l.apply(l.entry(foundUSWest()))
+	l.apply(l.entry(createUSWest()))
 	return l
 }
 
@@ -67,6 +67,7 @@ func allocated(runs int, prepare func(run int) func()) (count, size uint64) {
 	return count, size
 }
 
+// Allocated bytes stand for work. With 100 times the services and objects, one command may allocate at most twice as much.
 func TestApplyCostIsIndependentOfStateSize(t *testing.T) {
 	states := map[int]*testLog{}
 	for _, size := range []int{10, 1000} {
@@ -119,7 +120,8 @@ func TestReplayAndRestoreAllocateLessThanEncodingJSON(t *testing.T) {
 		return func() { _, _ = ReadSnapshot(bytes.NewReader(snapshot)) }
 	})
 	if replay > plain || restore > plain {
-		t.Errorf("a replay allocates %d bytes and a restore %d; expected less than the %d that encoding/json needs for the sets alone", replay, restore, plain)
+		t.Errorf("a replay allocates %d bytes and a restore %d; expected less than the %d that encoding/json needs for the sets alone",
+			replay, restore, plain)
 	}
 }
 
@@ -134,10 +136,12 @@ func (discardSink) Close() error                { return nil }
 func TestSnapshotsLimitTheReplayAndWriteAtMostTwiceTheLog(t *testing.T) {
 	for _, snapshotBytes := range []int64{0, 1 << 20, 100 << 20} {
 		for _, entryBytes := range []int{200, 500_000} {
-			c, written := newReplayCost(), int64(0)
-			c.mark()(snapshotBytes)
+			c := newReplayCost()
+			var written int64
+			c.mark()(snapshotBytes) // records a snapshot of everything so far
 			for c.total < 200<<20 {
-				if c.add(entryBytes); c.isDue() {
+				c.add(entryBytes)
+				if c.isDue() {
 					c.mark()(snapshotBytes)
 					written += snapshotBytes
 				}
@@ -152,6 +156,8 @@ func TestSnapshotsLimitTheReplayAndWriteAtMostTwiceTheLog(t *testing.T) {
 	}
 }
 
+// A restart replays the entries that no snapshot covers, which cost total - covered. An entry that is applied while a snapshot
+// is being written is not covered by it. After a leader's snapshot is restored, nothing is left to replay.
 func TestReplayCostCountsFromTheNewestSnapshot(t *testing.T) {
 	l := newLog(t)
 	snapshot, err := l.m.Snapshot()
@@ -177,20 +183,21 @@ func TestReplayCostCountsFromTheNewestSnapshot(t *testing.T) {
 	}
 }
 
+// Raft itself takes a snapshot only after thousands of entries. Entries of 500 services must trigger one within 100 entries.
 func TestSnapshotAfterFewLargeEntries(t *testing.T) {
 	r := newTestRegion(t, nil)
 	n := r.start("a", withBootstrap)
-	r.do(foundUSWest())
-	var last Result
+	r.do(createUSWest())
 	for !n.machine.cost.isDue() && n.Stats().Snapshot == 0 {
-		if last = r.do(putServices(0, 500)); last.Index > 100 {
+		last := r.do(putServices(0, 500))
+		if last.Index > 100 {
 			t.Fatal("no snapshot is due")
 		}
 	}
 	await.True(r.t, waitTimeout, "a snapshot", func() bool { return n.Stats().Snapshot > 0 })
 	r.stop("a")
 	if got := countServices(r.start("a", noBootstrap)); got != 500 {
-		t.Errorf("the snapshot has %d services", got)
+		t.Errorf("the snapshot has %d services, want 500", got)
 	}
 }
 

@@ -11,9 +11,9 @@ import (
 // maxShared limits how many distinct values of one type a [decoder] remembers.
 const maxShared = 1024
 
-// decoder is the fast path for the values that make up most of a log and of a snapshot:
-// endpoint sets and health changes. Its results share equal names, ports and checks, which is
-// safe because records are immutable. The zero value is ready to use.
+// decoder is a fast path around encoding/json for endpoint sets and health changes, which make up most of a log or snapshot. On
+// any unexpected input it fails, and the caller falls back to encoding/json. Its results share equal names, ports and checks,
+// which is safe because records are immutable. The zero value is ready to use.
 type decoder struct {
 	scanner
 
@@ -62,8 +62,7 @@ func (d *decoder) name(prefix string) string {
 	return name
 }
 
-// decodeCommand decodes the body of a frequent command. It returns nil if the body needs
-// encoding/json.
+// decodeCommand decodes the body of a frequent command. It returns nil if the body needs encoding/json.
 func decodeCommand(t Type, body []byte) (cmd Command) {
 	d := decoder{scanner: scanner{rest: body}}
 	switch t {
@@ -217,8 +216,7 @@ func (d *decoder) healthVersion(prefix string) (v catalog.HealthVersion) {
 	return v
 }
 
-// frame decodes a frame of a snapshot. Its value points into the payload, and is valid JSON
-// only if it can be decoded.
+// frame decodes a frame of a snapshot. Its value points into the payload, and its syntax is not checked yet.
 func (d *decoder) frame(payload []byte) (fr frame, ok bool) {
 	d.scanner = scanner{rest: payload}
 	if d.accept(`{"k":"record","v":{"set":`) {
@@ -230,8 +228,7 @@ func (d *decoder) frame(payload []byte) (fr frame, ok bool) {
 	return fr, d.expect("}").done()
 }
 
-// scanEnvelope decodes the JSON of an envelope. Its body points into the payload, and is valid
-// JSON only if it can be decoded.
+// scanEnvelope decodes the JSON of an envelope. Its body points into the payload, and its syntax is not checked yet.
 func scanEnvelope(payload []byte) (env Envelope, ok bool) {
 	s := scanner{rest: payload}
 	env.Type = Type(s.expect(`{"type":`).text())

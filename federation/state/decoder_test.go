@@ -14,7 +14,10 @@ import (
 // completeSet returns a set in which no field of the set or its endpoint is zero.
 func completeSet(t testing.TB) catalog.EndpointSet {
 	s := set("west-1", "kube", "checkout")
-	s.Headless, s.Unexported, s.AffinitySeconds, s.Identities = true, true, 60, []string{"shop/checkout"}
+	s.Headless = true
+	s.Unexported = true
+	s.AffinitySeconds = 60
+	s.Identities = []string{"shop/checkout"}
 	s.CreatedAt = testTime.Add(time.Nanosecond)
 	s.Check.Path = `/ready?a=<b>&c="]}`
 	s.Properties = &catalog.Properties{Annotations: map[string]string{"team": "é"}}
@@ -36,7 +39,8 @@ func completeSet(t testing.TB) catalog.EndpointSet {
 func frequentCommands(t testing.TB) []Command {
 	version := catalog.HealthVersion{Epoch: 1, Term: 256, Seq: 1<<64 - 1}
 	bare, empty := set("west-1", "kube", "bare"), set("west-1", "kube", "empty")
-	bare.Ports, bare.Check, empty.Ports, empty.Endpoints = nil, nil, []catalog.Port{}, []catalog.Endpoint{}
+	bare.Ports, bare.Check = nil, nil
+	empty.Ports, empty.Endpoints = []catalog.Port{}, []catalog.Endpoint{}
 	return []Command{
 		putSet("west-1", "file", "checkout", "e1", "127.10.0.2"),
 		&PutSets{Cluster: "west-1", Source: "kube", Term: 256, Upserts: []catalog.EndpointSet{completeSet(t), bare, empty}},
@@ -100,7 +104,7 @@ func compareDecoders(t *testing.T, b []byte) (accepted int) {
 func writtenValues(t testing.TB) (values [][]byte) {
 	for _, cmd := range frequentCommands(t) {
 		meta := Meta{ID: "x", Time: testTime, Actor: "spiffe://acme.example/a", From: "127.0.0.1:1"}
-		values = append(values, encodeValue(cmd), encodeEnvelope(t, meta, cmd)[4:])
+		values = append(values, encodeValue(cmd), encodeEnvelope(t, meta, cmd)[4:]) // without the 4-byte checksum
 	}
 	s := NewState()
 	s.store(catalog.Record{Set: ptr(completeSet(t))})
@@ -109,6 +113,8 @@ func writtenValues(t testing.TB) (values [][]byte) {
 	return append(values, frames[1:len(frames)-1]...) // the first and the last frame are numbers
 }
 
+// The hand-written decoders silently fall back to encoding/json. Exactly one of them must accept each value that we usually
+// write.
 func TestWrittenValuesTakeTheFastPath(t *testing.T) {
 	for _, b := range writtenValues(t) {
 		if compareDecoders(t, b) != 1 {
@@ -117,6 +123,8 @@ func TestWrittenValuesTakeTheFastPath(t *testing.T) {
 	}
 }
 
+// Each valid value is cut off, loses a byte or has a byte replaced, at every position. A hand-written decoder may decline the
+// result, but must never decode it differently from encoding/json.
 func TestDecoderMatchesEncodingJSONAfterByteMutations(t *testing.T) {
 	for _, good := range writtenValues(t) {
 		for at := range good {
@@ -138,10 +146,11 @@ func FuzzDecoder(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) { compareDecoders(t, b) })
 }
 
+// The fast decoder handles only ASCII without escapes. Any other endpoint ID must still survive the log and a snapshot.
 func TestUnusualStringsAreDecodedByEncodingJSON(t *testing.T) {
-	f := newFoundedFixture(t)
-	f.accept(putSet("west-1", "file", "checkout", `<é>"`))
-	restored, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, f.s)))
+	f := newProtocol1Fixture(t)
+	f.mustApply(putSet("west-1", "file", "checkout", `<é>"`))
+	restored, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, f.state)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +159,8 @@ func TestUnusualStringsAreDecodedByEncodingJSON(t *testing.T) {
 	}
 }
 
-// Earlier releases encoded the value, and then the frame around it.
+// Earlier releases encoded a snapshot's frame in two steps: the value, and then the frame around it. Encoding in one step must
+// give the same bytes, even for raw JSON with spaces and with characters that get escaped.
 func TestFramesHaveTheBytesOfEarlierReleases(t *testing.T) {
 	s := fullState(t)
 	s.store(catalog.Record{Object: &catalog.Object{ObjectKey: policy("spaced"), Spec: []byte("{ \"a\": \"<\u2028>\" }")}})

@@ -24,11 +24,9 @@ const (
 	snapshotDir = "snapshots"
 )
 
-// retainSnapshots is how many snapshots stay on disk; an older one stands in for
-// a corrupt one.
+// retainSnapshots is how many snapshots stay on disk; the older one is used if the newer is corrupt.
 const retainSnapshots = 2
 
-// disk holds Raft's log and snapshot stores.
 type disk struct {
 	log   *raftboltdb.BoltStore
 	snaps *raft.FileSnapshotStore
@@ -105,15 +103,14 @@ func checkBolt(path string) (err error) {
 	if err != nil {
 		return damagedFile(path, err)
 	}
-	err = db.View(func(tx *bbolt.Tx) error { return walk(tx, info.Size()) })
+	err = db.View(func(tx *bbolt.Tx) error { return readAllValues(tx, info.Size()) })
 	if err != nil {
 		err = corruptFile(path, err)
 	}
 	return errors.Join(err, db.Close())
 }
 
-// walk reads every key and value.
-func walk(tx *bbolt.Tx, size int64) error {
+func readAllValues(tx *bbolt.Tx, size int64) error {
 	if tx.Size() > size {
 		return fmt.Errorf("expected at least %d bytes, found %d", tx.Size(), size)
 	}
@@ -138,9 +135,9 @@ func corruptFile(path string, err error) error {
 	return ErrCorrupt.withf("%s is corrupt: %v; %s", path, err, corruptionAdvice)
 }
 
-// check reports whether a snapshot can be read and the log continues it.
+// check returns an error unless a snapshot can be read and the log continues it.
 func (d *disk) check(dir string) error {
-	usable, err := d.usableSnapshot(filepath.Join(dir, snapshotDir))
+	snapshotIndex, err := d.usableSnapshot(filepath.Join(dir, snapshotDir))
 	if err != nil {
 		return err
 	}
@@ -156,10 +153,10 @@ func (d *disk) check(dir string) error {
 	if last == 0 {
 		return nil
 	}
-	if first > usable+1 {
-		return corruptFile(filepath.Join(dir, snapshotDir), fmt.Errorf("the newest readable snapshot is at log index %d, but the log begins at %d", usable, first))
+	if first > snapshotIndex+1 {
+		return corruptFile(filepath.Join(dir, snapshotDir), fmt.Errorf("the newest readable snapshot is at log index %d, but the log begins at %d", snapshotIndex, first))
 	}
-	for index := max(first, usable+1); index <= last; index++ {
+	for index := max(first, snapshotIndex+1); index <= last; index++ {
 		if err := d.checkEntry(index); err != nil {
 			return damagedFile(path, fmt.Errorf("log entry %d of %d: %w", index, last, err))
 		}
@@ -201,19 +198,19 @@ func (d *disk) usableSnapshot(dir string) (uint64, error) {
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", filepath.Join(dir, meta.ID), err))
 	}
-	unlisted, err := unreadable(dir, listed)
+	unlisted, err := unlistedSnapshots(dir, listed)
 	if err != nil {
 		return 0, err
 	}
 	errs = append(errs, unlisted...)
 	if len(errs) > 0 {
-		return 0, noSnapshot(dir, errs)
+		return 0, noSnapshotError(dir, errs)
 	}
 	return 0, nil
 }
 
-// noSnapshot distinguishes a newer format and access problems from corruption.
-func noSnapshot(dir string, errs []error) error {
+// noSnapshotError distinguishes a newer format and access problems from corruption.
+func noSnapshotError(dir string, errs []error) error {
 	all := errors.Join(errs...)
 	if explained := files.Explain(dir, dir, all); explained != nil {
 		return explained
@@ -235,8 +232,8 @@ func (d *disk) checkSnapshot(id string) error {
 	return err
 }
 
-// unreadable lists the snapshots that Raft skips because it cannot read their metadata.
-func unreadable(dir string, listed []*raft.SnapshotMeta) ([]error, error) {
+// unlistedSnapshots returns an error for each snapshot that Raft skips because it cannot read its metadata.
+func unlistedSnapshots(dir string, listed []*raft.SnapshotMeta) ([]error, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("list the snapshots: %w", err)

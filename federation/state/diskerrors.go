@@ -18,7 +18,7 @@ import (
 // never be one.
 const diskErrorRetention = 30 * time.Second
 
-// diskErrors tracks disk errors by operation. An error is cleared when the operation has
+// diskErrors tracks failed writes by operation, for [Node.Health]. An error is cleared when the operation has
 // succeeded since, and has not failed for [diskErrorRetention].
 type diskErrors struct {
 	clock func() time.Time
@@ -27,7 +27,6 @@ type diskErrors struct {
 	latest map[string]diskFailure
 }
 
-// diskFailure is the latest failure of one kind of write.
 type diskFailure struct {
 	err       error
 	at        time.Time
@@ -66,8 +65,7 @@ func (t *diskErrors) list() []error {
 	return out
 }
 
-// watchedLog notes failed writes of the log; Raft handles them (a leader steps
-// down, a follower refuses the entries).
+// watchedLog notes failed writes of the log; Raft handles them (a leader steps down, a follower refuses the entries).
 type watchedLog struct {
 	raft.LogStore
 	diskErrors *diskErrors
@@ -92,26 +90,28 @@ func (w *watchedLog) IsMonotonic() bool {
 // savingSnapshot is the operation under which a failed snapshot is recorded.
 const savingSnapshot = "write a snapshot"
 
-// watchedSnapshots records failures to create a snapshot; the machine records later failures.
+// watchedSnapshots records failures to create a snapshot; the state machine records later failures.
 // It also records the Raft configuration of every snapshot that is opened, whether to restore
 // it or to send it.
 type watchedSnapshots struct {
 	raft.SnapshotStore
-	diskErrors *diskErrors
-	configured func(index uint64)
+	diskErrors      *diskErrors
+	onConfiguration func(index uint64)
 }
 
 // Open opens a snapshot.
 func (w *watchedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, source, err := w.SnapshotStore.Open(id)
 	if err == nil {
-		w.configured(meta.ConfigurationIndex)
+		w.onConfiguration(meta.ConfigurationIndex)
 	}
 	return meta, source, err
 }
 
 // Create begins a snapshot.
-func (w *watchedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
+func (w *watchedSnapshots) Create(
+	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
 	sink, err := w.SnapshotStore.Create(v, index, term, c, at, t)
 	if err != nil {
 		w.diskErrors.note(savingSnapshot, err)

@@ -32,18 +32,17 @@ type diskWatch struct {
 	// observe receives the duration of each write.
 	observe func(time.Duration)
 	// changed is called when the disk begins or ceases to hang. It must not block, or call the diskWatch.
-	changed func(hung bool)
-	// beforeWrite is nil except in tests.
-	beforeWrite func()
+	changed     func(hung bool)
+	beforeWrite func() // nil except in tests
 
 	mu      sync.Mutex
-	pending int
-	// progress is when the last write ended, or when a write began on the idle disk.
-	progress time.Time
-	alarm    *time.Timer
+	pending int // the writes in progress
+	// lastProgress is when the last write ended, or when a write began on the idle disk.
+	lastProgress time.Time
+	alarm        *time.Timer
 	// recent holds how long the disk took for each of the last writes, without their wait for each other.
 	recent [8]time.Duration
-	next   int
+	next   int // the index in recent to overwrite next
 	isHung bool
 	// hung is closed while the disk hangs.
 	hung chan struct{}
@@ -74,7 +73,7 @@ func (w *diskWatch) begin() {
 	defer w.mu.Unlock()
 	w.pending++
 	if w.pending == 1 {
-		w.progress = time.Now()
+		w.lastProgress = time.Now()
 		w.alarm.Reset(w.limit())
 	}
 }
@@ -82,9 +81,9 @@ func (w *diskWatch) begin() {
 func (w *diskWatch) end() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.recent[w.next] = time.Since(w.progress)
+	w.recent[w.next] = time.Since(w.lastProgress)
 	w.next = (w.next + 1) % len(w.recent)
-	w.progress = time.Now()
+	w.lastProgress = time.Now()
 	w.pending--
 	w.alarm.Stop()
 	if w.pending > 0 {
@@ -100,7 +99,7 @@ func (w *diskWatch) end() {
 func (w *diskWatch) raiseAlarm() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.isHung || w.pending == 0 || time.Since(w.progress) < w.limit() {
+	if w.isHung || w.pending == 0 || time.Since(w.lastProgress) < w.limit() {
 		return // a write has ended since the timer fired
 	}
 	w.isHung = true
@@ -133,7 +132,7 @@ func (w *diskWatch) stalled() time.Duration {
 	if w.pending == 0 {
 		return 0
 	}
-	return time.Since(w.progress)
+	return time.Since(w.lastProgress)
 }
 
 func (w *diskWatch) hangs() bool {

@@ -10,6 +10,8 @@ import (
 	"time"
 )
 
+// The leader's disk hangs, with or without a pending write (busy). Another of the three voters must commit within ten seconds.
+// When the disk resumes, the old leader must catch up without causing an election. Time is virtual.
 func TestHungDiskOfTheLeaderMakesTheOthersTakeOver(t *testing.T) {
 	for _, busy := range []bool{true, false} {
 		t.Run(fmt.Sprint("busy=", busy), func(t *testing.T) {
@@ -21,12 +23,13 @@ func TestHungDiskOfTheLeaderMakesTheOthersTakeOver(t *testing.T) {
 				deadline := time.Now().Add(10 * time.Second)
 				if busy {
 					if _, err := old.Barrier(r.Context()); !errors.Is(err, ErrUncertain) {
-						r.Errorf("a write on the hung disk: %v", err)
+						r.Errorf("a write on the hung disk: got %v, want ErrUncertain", err)
 					}
 				}
-				leader := r.commit(time.Until(deadline), r.members[1:]...)
+				leader := r.awaitCommit(time.Until(deadline), r.members[1:]...)
 				if _, known := old.Leader(); known || old.IsLeader() || !old.reports("disk-hung") {
-					r.Errorf("the old leader knows a leader: %v, leads: %v, reports: %v", known, old.IsLeader(), old.Health())
+					r.Errorf("the old leader knows a leader: %v, leads: %v, reports: %v; want false, false and disk-hung",
+						known, old.IsLeader(), old.Health())
 				}
 				if _, err := old.Barrier(r.Context()); !errors.Is(err, ErrNotLeader) || !strings.Contains(err.Error(), old.dir) {
 					r.Errorf("the refusal does not name the disk: %v", err)
@@ -50,6 +53,8 @@ func TestHungDiskOfTheLeaderMakesTheOthersTakeOver(t *testing.T) {
 	}
 }
 
+// Nothing is written, so only the periodic probe can find the hung disk. The problem must be reported within ten seconds, and
+// end without an election.
 func TestHungDiskIsReportedByAnIdleFollowerOrSoleReplica(t *testing.T) {
 	for _, voters := range []int{1, 3} {
 		withMemRegion(t, voters, nil, func(r *memRegion) {
@@ -59,11 +64,11 @@ func TestHungDiskIsReportedByAnIdleFollowerOrSoleReplica(t *testing.T) {
 			defer resume()
 			time.Sleep(10 * time.Second)
 			if !last.reports("disk-hung") {
-				r.Errorf("one of %d voters reports %v", voters, last.Health())
+				r.Errorf("one of %d voters reports %v, want disk-hung", voters, last.Health())
 			}
 			resume()
 			synctest.Wait() // for the write that was pending
-			r.commit(time.Second, r.members[0])
+			r.awaitCommit(time.Second, r.members[0])
 			if now := r.members[0].Stats().Term; now != term || last.reports("disk-hung") {
 				r.Errorf("with %d voters, the term went from %d to %d, and it reports %v", voters, term, now, last.Health())
 			}
@@ -71,6 +76,8 @@ func TestHungDiskIsReportedByAnIdleFollowerOrSoleReplica(t *testing.T) {
 	}
 }
 
+// Each case lists the write latencies of three voters, the leader's first. Disks from one second up are reported as slow. When
+// the leader stops, the other two must elect a stable leader within 20 terms.
 func TestSlowDisksCauseNoEndlessElections(t *testing.T) {
 	const ms = time.Millisecond
 	for _, latencies := range [][3]time.Duration{
@@ -92,16 +99,16 @@ func TestSlowDisksCauseNoEndlessElections(t *testing.T) {
 					}
 				}
 				// The others must be able to elect a leader too.
-				first := r.commit(10*time.Minute, r.members...)
+				first := r.awaitCommit(10*time.Minute, r.members...)
 				_ = first.Shutdown()
-				leader := r.commit(15*time.Minute, r.members...)
+				leader := r.awaitCommit(15*time.Minute, r.members...)
 				term := leader.Stats().Term
 				for range 5 {
-					r.commit(time.Minute, leader)
+					r.awaitCommit(time.Minute, leader)
 					time.Sleep(5 * time.Second)
 				}
 				if now := leader.Stats().Term; now != term || term > 20 {
-					r.Errorf("a leader was elected in term %d, and the term is now %d", term, now)
+					r.Errorf("a leader was elected in term %d, and the term is now %d; want the same term, at most 20", term, now)
 				}
 			})
 		})
@@ -113,14 +120,16 @@ func TestElectionTimeout(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		latency time.Duration
-		terms   uint64
+		terms   uint64 // how many have passed without a leader
 		want    time.Duration
 	}{
-		{"a fast disk", 5 * time.Millisecond, 0, base},
-		{"split votes", 5 * time.Millisecond, 2, base},
-		{"the voters do not answer in time", 5 * time.Millisecond, 5, 8 * base}, // doubled for each of three terms beyond usualElections
-		{"a slow disk", time.Second, 0, 8 * time.Second},                        // electionWrites of one second
-		{"the limit", time.Hour, 1000, maxElectionTimeout},
+		{name: "a fast disk", latency: 5 * time.Millisecond, terms: 0, want: base},
+		{name: "split votes", latency: 5 * time.Millisecond, terms: 2, want: base},
+		// doubled for each of three terms beyond usualElections
+		{name: "the voters do not answer in time", latency: 5 * time.Millisecond, terms: 5, want: 8 * base},
+		// electionWrites of one second
+		{name: "a slow disk", latency: time.Second, terms: 0, want: 8 * time.Second},
+		{name: "the limit", latency: time.Hour, terms: 1000, want: maxElectionTimeout},
 	} {
 		if got := electionTimeout(base, tt.latency, tt.terms); got != tt.want {
 			t.Errorf("%s: expected %s, found %s", tt.name, tt.want, got)

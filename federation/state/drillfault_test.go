@@ -7,6 +7,8 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
+// Replicas before protocol 19 do not know the Calls field. A drill or a schedule that sets it must require that protocol, and a
+// schedule without it must require none.
 func TestCallBudgetRequiresTheFailoverProtocol(t *testing.T) {
 	drill := versionOf(&StartDrill{Drill: catalog.Drill{Calls: catalog.CallBudget{RecordOnly: true}}})
 	schedule := catalog.KindSchedule.ProtocolFor(encodeValue(catalog.Schedule{Calls: catalog.CallBudget{RecordOnly: true}}))
@@ -17,6 +19,7 @@ func TestCallBudgetRequiresTheFailoverProtocol(t *testing.T) {
 	}
 }
 
+// Injected faults are newer than drills, so only a drill with a fault requires the newer protocol of its replicas.
 func TestDrillFaultRequiresTrafficProtocol(t *testing.T) {
 	plain, fault := versionOf(&StartDrill{}), versionOf(&StartDrill{Drill: catalog.Drill{Fault: &traffic.Fault{}}})
 	if plain != DrillProtocol || fault != TrafficProtocol {

@@ -11,8 +11,7 @@ const (
 	// the voter, and a probe of the disk on each.
 	electionWrites = 8
 	// usualElections is how many terms can pass without a leader on fast disks, because votes are split.
-	usualElections = 2
-	// maxElectionTimeout limits the time that an election gets.
+	usualElections     = 2
 	maxElectionTimeout = 2 * time.Minute
 )
 
@@ -21,8 +20,10 @@ const (
 // voters' disks are unknown, so it also doubles with each failed election after usualElections. A network outage does not raise it,
 // because Raft begins a new term only after a quorum has answered a pre-vote.
 func electionTimeout(base, writeLatency time.Duration, leaderlessTerms uint64) time.Duration {
-	doublings := min(max(leaderlessTerms, usualElections)-usualElections, 10) // the limit keeps the shift from overflowing
-	return max(base, min(max(base<<doublings, electionWrites*writeLatency), maxElectionTimeout))
+	extraTerms := max(leaderlessTerms, usualElections) - usualElections
+	doublings := min(extraTerms, 10) // the limit keeps the shift from overflowing
+	needed := max(base<<doublings, electionWrites*writeLatency)
+	return max(base, min(needed, maxElectionTimeout))
 }
 
 // adaptElections applies [electionTimeout] whenever Raft changes its state or its leader, or receives a request
@@ -46,9 +47,10 @@ func (n *Node) adaptElections() {
 			poll = time.After(n.opts.Timing.Election / 3)
 		}
 		config := n.raft.ReloadableConfig()
-		timeout := electionTimeout(n.opts.Timing.Election, n.watch.latency(), term-min(lastLedTerm, term))
+		leaderlessTerms := term - min(lastLedTerm, term)
+		timeout := electionTimeout(n.opts.Timing.Election, n.watch.latency(), leaderlessTerms)
 		if timeout != config.ElectionTimeout {
-			n.stream.diskAllowance.Store(int64(timeout - n.opts.Timing.Election))
+			n.stream.diskAllowance.Store(int64(timeout - n.opts.Timing.Election)) // requests get the extra time too
 			config.ElectionTimeout = timeout
 			if err := n.raft.ReloadConfig(config); err != nil {
 				n.opts.Logger.Error("cannot change Raft's election timeout", "timeout", timeout, "error", err)

@@ -13,8 +13,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// Protocol is the newest version of the state machine that this build
-// understands, MinProtocol the oldest.
+// Protocol is the newest version of the state machine that this build understands, MinProtocol the oldest.
 const (
 	Protocol    = 19
 	MinProtocol = 1
@@ -32,14 +31,12 @@ const (
 // Type names a command.
 type Type string
 
-// Command is one change of the region's state. The commands are the exported
-// structs of this package, passed by value or by pointer.
+// Command is one change of the region's state. The commands are pointers to the exported structs of this package.
 type Command interface {
 	kind() Type
 	validate() error
 	apply(*change) (any, error)
-	// audit returns what the audit log says of the command; an empty target
-	// means that it is not audited.
+	// audit returns what the audit log says of the command; an empty target means that it is not audited.
 	audit() (target, detail string)
 }
 
@@ -148,8 +145,7 @@ func decodeLogEntry(b []byte) (Envelope, error) {
 	return DecodeEnvelope(b)
 }
 
-// Command decodes and validates the body. An unknown type or a version above
-// [Protocol] gives [ErrProtocol].
+// Command decodes and validates the body. An unknown type or a version above [Protocol] gives [ErrProtocol].
 func (e *Envelope) Command() (Command, error) {
 	cmd, err := e.decode(Protocol)
 	if err != nil {

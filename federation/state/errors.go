@@ -60,8 +60,7 @@ var (
 	ErrClusterTaken  = &Error{"cluster-taken", "the cluster name belongs to another region; cluster names are unique in the federation"}
 	// The command needs a protocol that some replica of the region lacks.
 	ErrProtocol = &Error{"protocol", "a replica of this region is too old for this; upgrade it first"}
-	// Errors of the [Node]. After all of them except ErrUncertain, the command was not
-	// applied.
+	// Errors of the [Node]. After all of them except ErrUncertain, the command was not applied.
 	ErrNotLeader = &Error{"not-leader", "this replica is not the region's Raft leader"}
 	ErrUncertain = &Error{"uncertain", "the leader changed before the command was confirmed; retry with the same command id"}
 	ErrBusy      = &Error{"busy", "the leader is overloaded; retry with the same command id"}
@@ -72,8 +71,7 @@ var (
 	ErrFormat  = &Error{"format", "written by a newer federator; use that version or a newer one"}
 )
 
-// CodeOf returns the code of err, "" for nil and "internal" for an error that
-// has none.
+// CodeOf returns the code of err, "" for nil and "internal" for an error that has none.
 func CodeOf(err error) string {
 	if err == nil {
 		return ""

@@ -16,14 +16,14 @@ func (s *State) Export() (catalog.Snapshot, bool) {
 	return s.Own(), true
 }
 
-// Publishes reports whether the region may publish to others.
+// Publishes reports whether the region may send its records to other regions.
 func (s *State) Publishes() bool { return s.about.Epoch != 0 && !s.about.NeedsEpoch }
 
 // Own is like [State.Export] for the region's own replicas, which serve the records even while
 // they cannot be published.
 func (s *State) Own() catalog.Snapshot {
 	snap := catalog.Snapshot{Region: s.about.Region, Version: s.Version()}
-	for _, kind := range slices.Sorted(maps.Keys(s.facts)) {
+	for _, kind := range slices.Sorted(maps.Keys(s.records)) {
 		snap.Records = append(snap.Records, collect(s, kind, func(r catalog.Record) catalog.Record { return r })...)
 	}
 	return snap
@@ -46,7 +46,7 @@ func (s *State) DeltasSince(v catalog.Version) ([]catalog.Delta, bool) {
 	return slices.Clone(s.ring[uint64(len(s.ring))-missing:]), true
 }
 
-// retainDelta keeps a delta for streams to resume from.
+// retainDelta adds d to s.ring, the recent deltas from which a reader that reconnects can catch up.
 func (s *State) retainDelta(d catalog.Delta) {
 	s.ring = append(s.ring, d)
 	s.ringSize += d.Footprint()
@@ -57,8 +57,8 @@ func (s *State) retainDelta(d catalog.Delta) {
 	}
 }
 
-// restart begins an epoch: the sequence starts over and streams cannot resume.
-func (s *State) restart(epoch uint64) {
+// beginEpoch starts the sequence over. It drops the retained deltas, so every reader needs a new snapshot.
+func (s *State) beginEpoch(epoch uint64) {
 	s.about.Epoch, s.seq = epoch, 0
 	s.ring, s.ringSize = nil, 0
 }

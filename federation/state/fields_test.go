@@ -17,9 +17,13 @@ import (
 //
 // Newer fields have a list for each protocol. A command that sets such a field must require that protocol.
 func TestCommandFieldsMatchTheirProtocol(t *testing.T) {
-	released, addedLater := listed(t, "testdata/protocol-1-fields.txt"), map[string]bool{}
-	for _, protocol := range []int{AffinityProtocol, PropertiesProtocol, ChecksProtocol, IdentitiesProtocol, TrafficProtocol, NetworkProtocol, SidecarProtocol, MachineProtocol} {
-		maps.Copy(addedLater, listed(t, fmt.Sprintf("testdata/protocol-%d-fields.txt", protocol)))
+	released := readFieldList(t, "testdata/protocol-1-fields.txt")
+	addedLater := map[string]bool{}
+	for _, protocol := range []int{
+		AffinityProtocol, PropertiesProtocol, ChecksProtocol, IdentitiesProtocol,
+		TrafficProtocol, NetworkProtocol, SidecarProtocol, MachineProtocol,
+	} {
+		maps.Copy(addedLater, readFieldList(t, fmt.Sprintf("testdata/protocol-%d-fields.txt", protocol)))
 	}
 	current, protocol1Commands := map[string]bool{}, map[string]bool{}
 	for _, cmd := range allCommands() {
@@ -30,9 +34,11 @@ func TestCommandFieldsMatchTheirProtocol(t *testing.T) {
 	}
 	for _, field := range slices.Sorted(maps.Keys(current)) {
 		if !released[field] && !addedLater[field] {
-			t.Errorf("%s: a command of protocol 1 has a field that builds of protocol 1 halt at: put it into a command of its own, or raise Protocol in envelope.go and let versionOf say that the command needs it", field)
+			t.Errorf("%s: a command of protocol 1 has a field that builds of protocol 1 halt at: put it into a command of its own, or raise Protocol in envelope.go and let versionOf say that the command needs it",
+				field)
 		}
 	}
+	// No released field may disappear either.
 	maps.Copy(released, addedLater)
 	for _, field := range slices.Sorted(maps.Keys(released)) {
 		command, _, _ := strings.Cut(field, " ")
@@ -42,8 +48,8 @@ func TestCommandFieldsMatchTheirProtocol(t *testing.T) {
 	}
 }
 
-// listed reads a list of fields.
-func listed(t *testing.T, path string) map[string]bool {
+// readFieldList reads a list of fields.
+func readFieldList(t *testing.T, path string) map[string]bool {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -70,20 +76,20 @@ func fieldsOf(typ reflect.Type, prefix string, into map[string]bool) {
 }
 
 // valueOf lists the fields of a value. A type with its own marshaler counts as a single field.
-func valueOf(typ reflect.Type, at string, into map[string]bool) {
-	own := typ.Implements(reflect.TypeFor[json.Marshaler]()) || typ.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+func valueOf(typ reflect.Type, path string, into map[string]bool) {
+	hasMarshaler := typ.Implements(reflect.TypeFor[json.Marshaler]()) || typ.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 	switch {
-	case own:
-		into[at+" "+typ.String()] = true
+	case hasMarshaler:
+		into[path+" "+typ.String()] = true
 	case typ.Kind() == reflect.Pointer:
-		valueOf(typ.Elem(), at, into)
+		valueOf(typ.Elem(), path, into)
 	case typ.Kind() == reflect.Slice && typ.Elem().Kind() == reflect.Uint8:
-		into[at+" bytes"] = true
+		into[path+" bytes"] = true
 	case typ.Kind() == reflect.Slice || typ.Kind() == reflect.Map:
-		valueOf(typ.Elem(), at+"[]", into)
+		valueOf(typ.Elem(), path+"[]", into)
 	case typ.Kind() == reflect.Struct:
-		fieldsOf(typ, at, into)
+		fieldsOf(typ, path, into)
 	default:
-		into[at+" "+typ.Kind().String()] = true
+		into[path+" "+typ.Kind().String()] = true
 	}
 }

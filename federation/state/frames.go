@@ -17,8 +17,7 @@ import (
 // and a CRC-32C (4 bytes each, big-endian) and a JSON value. The last frame holds the number
 // of frames, so that truncation is detected.
 
-// formatVersion is the version of the streams this build writes and the newest
-// that it reads.
+// formatVersion is the version of the streams this build writes and the newest that it reads.
 const formatVersion = 1
 
 // The magic strings, of 8 bytes each.
@@ -101,8 +100,7 @@ type frameReader struct {
 	decoder decoder
 }
 
-// newFrameReader checks the magic and the format version. what names the stream
-// in errors.
+// newFrameReader checks the magic and the format version. what names the stream in errors.
 func newFrameReader(r io.Reader, magic, what string) (*frameReader, error) {
 	f := &frameReader{r: bufio.NewReaderSize(r, 256<<10)}
 	head := make([]byte, len(magic))
@@ -123,8 +121,7 @@ func newFrameReader(r io.Reader, magic, what string) (*frameReader, error) {
 	return f, nil
 }
 
-// next returns the next frame; io.EOF after a complete stream. The frame's value is valid until
-// the next call.
+// next returns the next frame; io.EOF after a complete stream. The frame's value is valid until the next call.
 func (f *frameReader) next() (frame, error) {
 	payload, err := f.payload()
 	if err != nil {

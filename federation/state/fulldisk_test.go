@@ -10,7 +10,8 @@ import (
 	"github.com/federator/federator/internal/test/smalldisk"
 )
 
-// Writes at startup must either fit into space that is already allocated, or be optional.
+// A replica must start on a full disk, and have all its services once there is space. So its writes at startup must either fit
+// into space that is already allocated, or be optional.
 func TestFullDiskAllowsRestart(t *testing.T) {
 	r := newTestRegion(t, nil)
 	dir := filepath.Join(t.TempDir(), "small")
@@ -23,7 +24,7 @@ func TestFullDiskAllowsRestart(t *testing.T) {
 	}
 	t.Cleanup(func() { r.stopAll(); _ = release() })
 	r.dirs["a"] = dir
-	startSingleReplica(t, r, 1)
+	startSingleReplica(t, r, withSnapshots(1))
 	r.writeService(7)
 	n := countServices(r.nodes["a"])
 	r.stop("a")
@@ -37,6 +38,8 @@ func TestFullDiskAllowsRestart(t *testing.T) {
 	r.awaitServices(a, n)
 }
 
+// A first start on a full disk fails, and leaves an uninitialized log. That log must count neither as corrupt nor as used, so
+// that the next start succeeds.
 func TestFullDiskAtFirstStartIsRetried(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "small")
 	release, err := smalldisk.Make(dir, 1)
@@ -57,30 +60,31 @@ func TestFullDiskAtFirstStartIsRetried(t *testing.T) {
 		if n != nil {
 			_ = n.Shutdown()
 		}
-		t.Fatalf("expected to hear that there is no room, found %v", err)
+		t.Fatalf("expected an error other than ErrCorrupt, found %v", err)
 	}
 	_ = opts.Stream.Close()
 	if Used(dir) {
-		t.Error("a log that was never begun passes for one that was used")
+		t.Error("Used is true for an uninitialized log")
 	}
 	if err := smalldisk.Free(dir); err != nil {
 		t.Fatal(err)
 	}
 	r.start("a", withBootstrap)
-	r.do(foundUSWest())
+	r.do(createUSWest())
 	r.writeService(0)
 	r.stop("a")
 	if !Used(dir) {
-		t.Error("a log that was used passes for one that was never begun")
+		t.Error("Used is false for a log with entries")
 	}
 }
 
-// With hashicorp/raft's pipelining, a follower that rejects one of several requests in flight never receives another entry.
+// With hashicorp/raft's pipelining, a follower that rejects one of several requests in flight never receives another entry. Here
+// the requests to c are held back until its disk is full, so that it rejects them. It must catch up once there is space.
 func TestFollowerCatchesUpAfterRejectingEntries(t *testing.T) {
 	g := newGate()
 	r := newTestRegion(t, func(o *Options) {
 		o.Timing.Heartbeat = time.Second
-		if o.RaftID == "c.dc" {
+		if o.RaftID == "c.dc" { // long timeouts keep c from starting an election while it receives nothing
 			o.Timing.Heartbeat, o.Timing.Lease = pausedLeaderLease, pausedLeaderLease
 			o.Stream = gatedStream{o.Stream, g}
 		}

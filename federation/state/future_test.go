@@ -18,9 +18,13 @@ type blockingFSM struct {
 func (s *blockingFSM) Apply(*raft.Log) any                           { return <-s.free }
 func (s *blockingFSM) StoreConfiguration(uint64, raft.Configuration) {}
 
+// The state machine blocks, so Raft's futures never complete. await must still return once the node is closing. It relies on
+// reflection into each type of future, which an upgrade of hashicorp/raft could break.
 func TestAwaitReturnsAfterShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		config, store, machine := raft.DefaultConfig(), raft.NewInmemStore(), &blockingFSM{free: make(chan struct{})}
+		store := raft.NewInmemStore()
+		machine := &blockingFSM{free: make(chan struct{})}
+		config := raft.DefaultConfig()
 		config.LocalID, config.LogOutput = "a", io.Discard
 		address, transport := raft.NewInmemTransport("a")
 		r, err := raft.NewRaft(config, machine, store, store, raft.NewInmemSnapshotStore(), transport)

@@ -21,28 +21,41 @@ func TestMain(m *testing.M) {
 
 var testTime = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// fixture drives a State as Raft would, and counts its command ids.
-type fixture struct {
-	t interface {
-		Helper()
-		Fatalf(string, ...any)
-	}
-	s   *State
-	now time.Time
-	n   int
+// fataler is a *testing.T, a *testing.B or a *rapid.T.
+type fataler interface {
+	Helper()
+	Fatalf(string, ...any)
 }
 
-func newFixture(t *testing.T) *fixture { return &fixture{t: t, s: NewState(), now: testTime} }
+// fixture applies commands to a State as Raft would.
+type fixture struct {
+	t        fataler
+	state    *State
+	now      time.Time // the time of the next command
+	commands int       // how many were run; it makes their IDs unique
+}
 
-// newFoundedFixture returns the authority region us-west in epoch 1. Its only replica, "a" in cluster west-1, supports only protocol
-// 1.
-func newFoundedFixture(t *testing.T) *fixture {
+func newFixture(t *testing.T) *fixture { return &fixture{t: t, state: NewState(), now: testTime} }
+
+// newProtocol1Fixture returns the authority region us-west in epoch 1. Its only replica, "a" in cluster west-1, supports only
+// protocol 1.
+func newProtocol1Fixture(t *testing.T) *fixture {
 	f := newFixture(t)
-	f.accept(foundUSWest())
+	f.mustApply(createUSWest())
 	return f
 }
 
-func foundUSWest() *Found {
+// newUpgradedFixture is like newProtocol1Fixture, but the replica supports the newest protocol.
+func newUpgradedFixture(t *testing.T) *fixture {
+	f := newFixture(t)
+	create := createUSWest()
+	create.Replica.MaxProtocol = Protocol
+	f.mustApply(create)
+	return f
+}
+
+// createUSWest returns the first command of the region us-west.
+func createUSWest() *Found {
 	return &Found{TrustDomain: "acme.example", Region: "us-west", Epoch: 1, Authority: true, Founder: "f0", Replica: replica("a", "west-1")}
 }
 
@@ -57,10 +70,11 @@ func replica(name, cluster string) catalog.Replica {
 	}
 }
 
+// do applies a command under a new ID. The error is its refusal, by validation or by the state.
 func (f *fixture) do(cmd Command) (Result, *catalog.Delta, error) {
 	f.t.Helper()
-	f.n++
-	return f.doID(fmt.Sprint("id-", f.n), cmd)
+	f.commands++
+	return f.doID(fmt.Sprint("id-", f.commands), cmd)
 }
 
 func (f *fixture) doID(id string, cmd Command) (Result, *catalog.Delta, error) {
@@ -76,15 +90,15 @@ func (f *fixture) doID(id string, cmd Command) (Result, *catalog.Delta, error) {
 	if env, err = DecodeEnvelope(encoded); err != nil {
 		f.t.Fatalf("decode what was encoded: %v", err)
 	}
-	result, delta, err := f.s.Apply(env)
+	result, delta, err := f.state.Apply(env)
 	if err != nil {
 		f.t.Fatalf("apply %T: %v", cmd, err)
 	}
 	return result, delta, result.Err()
 }
 
-// accept runs a command that must be accepted.
-func (f *fixture) accept(cmd Command) (Result, *catalog.Delta) {
+// mustApply runs a command that must be accepted.
+func (f *fixture) mustApply(cmd Command) (Result, *catalog.Delta) {
 	f.t.Helper()
 	result, delta, err := f.do(cmd)
 	if err != nil {
@@ -93,35 +107,29 @@ func (f *fixture) accept(cmd Command) (Result, *catalog.Delta) {
 	return result, delta
 }
 
-// refuse runs a command that must be refused with the sentinel's code and change
+// mustRefuse runs a command that must be refused with the sentinel's code and change
 // nothing.
-func (f *fixture) refuse(cmd Command, want *Error) {
+func (f *fixture) mustRefuse(cmd Command, want *Error) {
 	f.t.Helper()
-	before := fingerprint(f.t, f.s)
+	before := fingerprint(f.t, f.state)
 	_, delta, err := f.do(cmd)
 	if CodeOf(err) != want.Code {
 		f.t.Fatalf("%T: expected %q, found %v", cmd, want.Code, err)
 	}
-	if delta != nil || !bytes.Equal(before, fingerprint(f.t, f.s)) {
+	if delta != nil || !bytes.Equal(before, fingerprint(f.t, f.state)) {
 		f.t.Fatalf("%T was refused and still changed the state", cmd)
 	}
 }
 
 // fingerprint encodes the state without the recorded command IDs.
-func fingerprint(t interface {
-	Helper()
-	Fatalf(string, ...any)
-}, s *State) []byte {
+func fingerprint(t fataler, s *State) []byte {
 	t.Helper()
 	c := s.clone()
 	c.seen = newFIFO[string, Result](dedupeLimit)
 	return snapshotOf(t, c)
 }
 
-func snapshotOf(t interface {
-	Helper()
-	Fatalf(string, ...any)
-}, s *State) []byte {
+func snapshotOf(t fataler, s *State) []byte {
 	t.Helper()
 	var buf bytes.Buffer
 	if err := s.WriteSnapshot(&buf); err != nil {
@@ -134,6 +142,8 @@ func service(name string) catalog.ServiceName {
 	return catalog.ServiceName{Namespace: "shop", Name: name}
 }
 
+// set returns the set of service shop/NAME with a TCP check. The endpoints have the given IDs, and the addresses 127.10.0.1, .2
+// and so on.
 func set(cluster, source, name string, endpoints ...string) catalog.EndpointSet {
 	s := catalog.EndpointSet{
 		SetKey: catalog.SetKey{Cluster: cluster, Service: service(name)}, Source: source,

@@ -7,6 +7,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// A set with identities is refused until the region's only replica is upgraded to IdentitiesProtocol. A wildcard is never valid.
 func TestIdentitiesAreRefusedWithOlderReplica(t *testing.T) {
 	// The first set requires an older protocol. The command must require the newest protocol of all its sets.
 	putWithIdentities := func(ids ...string) *PutSets {
@@ -15,17 +16,17 @@ func TestIdentitiesAreRefusedWithOlderReplica(t *testing.T) {
 		cmd.Upserts[1].Identities = ids
 		return cmd
 	}
-	f := newFoundedFixture(t)
+	f := newProtocol1Fixture(t)
 	onlyReplica := replica("a", "west-1")
 	onlyReplica.MaxProtocol = ChecksProtocol
-	f.accept(&UpdateReplica{onlyReplica})
-	f.refuse(putWithIdentities("shop/cart"), ErrProtocol)
-	f.accept(putWithIdentities())
+	f.mustApply(&UpdateReplica{onlyReplica})
+	f.mustRefuse(putWithIdentities("shop/cart"), ErrProtocol)
+	f.mustApply(putWithIdentities())
 	onlyReplica.MaxProtocol = IdentitiesProtocol
-	f.accept(&UpdateReplica{onlyReplica})
-	f.accept(putWithIdentities("shop/cart"))
-	if found := f.s.Set(putWithIdentities().Upserts[1].SetKey).Identities; !slices.Equal(found, []string{"shop/cart"}) {
+	f.mustApply(&UpdateReplica{onlyReplica})
+	f.mustApply(putWithIdentities("shop/cart"))
+	if found := f.state.Set(putWithIdentities().Upserts[1].SetKey).Identities; !slices.Equal(found, []string{"shop/cart"}) {
 		t.Errorf("expected shop/cart, found %v", found)
 	}
-	f.refuse(putWithIdentities("shop/*"), ErrInvalid)
+	f.mustRefuse(putWithIdentities("shop/*"), ErrInvalid)
 }

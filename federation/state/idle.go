@@ -14,11 +14,11 @@ const (
 	maxHold = time.Second
 )
 
-// idleTransport holds back the requests that would tell a follower nothing.
+// idleTransport reduces the Raft traffic of an idle region, by delaying the leader's redundant requests.
 //
 // Apart from its heartbeats, hashicorp/raft sends the commit index to each follower every 50 to 100 ms, whether it has
 // changed or not. A longer CommitTimeout would delay every write on the followers. So once a follower has confirmed that
-// the whole log is committed, the next such request waits here. It is sent in the end, so that a leader sees only real answers.
+// the whole log is committed, the next such request waits here. It is delayed, not dropped, so the leader gets a real answer.
 //
 // The wait must end as soon as any of these happens:
 //   - The log grows. Raft replicates the new entries on the goroutine that waits here.
@@ -28,9 +28,8 @@ const (
 type idleTransport struct {
 	*voteTransport
 
-	mu sync.Mutex
-	// end is the last index of the log, or 0 after the leadership has ended.
-	end       uint64
+	mu        sync.Mutex
+	lastIndex uint64 // of the log, or 0 after the leadership has ended
 	followers map[raft.ServerID]*contact
 }
 
@@ -38,9 +37,9 @@ type idleTransport struct {
 type contact struct {
 	// term and committed are those of the last request, if it had no entries and the follower has accepted it.
 	term, committed uint64
-	// heard is when it last accepted a heartbeat. overdue fires heartbeatOverdue later.
-	heard   time.Time
-	overdue *time.Timer
+	// lastHeartbeat is when the follower last accepted a heartbeat. overdue fires heartbeatOverdue later.
+	lastHeartbeat time.Time
+	overdue       *time.Timer
 	// release is closed to end the wait of a request. It is nil while none waits.
 	release chan struct{}
 }
@@ -53,7 +52,8 @@ func newIdleTransport(t *voteTransport) *idleTransport {
 func (t *idleTransport) AppendEntries(
 	id raft.ServerID, target raft.ServerAddress, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse,
 ) error {
-	if t.hold(id, request) && t.hasEnded() {
+	wasHeld := t.hold(id, request)
+	if wasHeld && t.hasLostLeadership() {
 		// Repeat the follower's last answer. Raft would log a rejection or an error, and has no use for either.
 		*response = raft.AppendEntriesResponse{Term: request.Term, LastLog: request.PrevLogEntry, Success: true}
 		return nil
@@ -61,12 +61,12 @@ func (t *idleTransport) AppendEntries(
 	batches := 0
 	err := sendInBatches(request, response, func(batch *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
 		batches++
-		if batches > 1 && t.hasEnded() {
+		if batches > 1 && t.hasLostLeadership() {
 			return raft.ErrLeadershipLost
 		}
 		return t.voteTransport.AppendEntries(id, target, batch, answer)
 	})
-	t.note(id, request, err == nil && response.Success)
+	t.recordResponse(id, request, err == nil && response.Success)
 	return err
 }
 
@@ -84,7 +84,7 @@ func (t *idleTransport) hold(id raft.ServerID, r *raft.AppendEntriesRequest) boo
 	t.mu.Lock()
 	c := t.followers[id]
 	repeats := c != nil && isOnlyCommit(r) && r.Term == c.term && r.PrevLogEntry == c.committed
-	if !repeats || r.PrevLogEntry != t.end || time.Since(c.heard) >= heartbeatOverdue {
+	if !repeats || r.PrevLogEntry != t.lastIndex || time.Since(c.lastHeartbeat) >= heartbeatOverdue {
 		t.mu.Unlock()
 		return false
 	}
@@ -99,13 +99,13 @@ func (t *idleTransport) hold(id raft.ServerID, r *raft.AppendEntriesRequest) boo
 	return true
 }
 
-func (t *idleTransport) hasEnded() bool {
+func (t *idleTransport) hasLostLeadership() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.end == 0
+	return t.lastIndex == 0
 }
 
-func (t *idleTransport) note(id raft.ServerID, r *raft.AppendEntriesRequest, accepted bool) {
+func (t *idleTransport) recordResponse(id raft.ServerID, r *raft.AppendEntriesRequest, accepted bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := t.followers[id]
@@ -115,7 +115,7 @@ func (t *idleTransport) note(id raft.ServerID, r *raft.AppendEntriesRequest, acc
 	}
 	switch {
 	case accepted && isHeartbeat(r):
-		c.heard = time.Now()
+		c.lastHeartbeat = time.Now()
 		c.overdue.Reset(heartbeatOverdue)
 	case accepted && isOnlyCommit(r):
 		c.term = r.Term
@@ -134,11 +134,11 @@ func (c *contact) forget() {
 	}
 }
 
-// setEnd records the last index of the log, and ends all waits.
-func (t *idleTransport) setEnd(index uint64) {
+// setLastIndex records the last index of the log, and ends all waits.
+func (t *idleTransport) setLastIndex(index uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.end = index
+	t.lastIndex = index
 	for _, c := range t.followers {
 		c.forget()
 	}
@@ -146,7 +146,7 @@ func (t *idleTransport) setEnd(index uint64) {
 }
 
 // endLeadership ends all waits, and lets no further request wait until the log grows.
-func (t *idleTransport) endLeadership() { t.setEnd(0) }
+func (t *idleTransport) endLeadership() { t.setLastIndex(0) }
 
 // announcedLog calls grows before it stores new entries. That releases the requests that [idleTransport] holds back, so their round
 // trip overlaps with the disk write.

@@ -88,7 +88,7 @@ func withIdlePair(t *testing.T, test func(idlePair)) {
 			t.Cleanup(func() { _ = n.Shutdown() })
 			return n
 		}
-		p := idlePair{t, open("a.da", a), open("b.db", b), a}
+		p := idlePair{T: t, leader: open("a.da", a), follower: open("b.db", b), sent: a}
 		time.Sleep(time.Second)
 		if err := p.leader.raft.AddVoter("b.db", "b.db", 0, 0).Error(); err != nil {
 			t.Fatal(err)
@@ -102,13 +102,15 @@ func TestIdleLeaderSendsLittleMoreThanItsHeartbeats(t *testing.T) {
 	withIdlePair(t, func(p idlePair) {
 		before := p.sent.requests.Load()
 		time.Sleep(time.Minute)
-		// Heartbeats are 22 a second, and Raft would send the commit index 13 times.
+		// Raft sends about 22 heartbeats a second. It would also send the commit index 13 times a second, which is reduced to once.
 		if rate := (p.sent.requests.Load() - before) / 60; rate < 20 || rate > 25 {
 			p.Errorf("expected about 23 requests a second, found %d", rate)
 		}
 	})
 }
 
+// An idle leader holds back redundant requests for up to a second. A write must end that wait at once. The growing pauses make
+// the writes arrive at different points of the wait.
 func TestIdleTransportDoesNotDelayWrites(t *testing.T) {
 	withIdlePair(t, func(p idlePair) {
 		for i := range 20 {
@@ -125,6 +127,8 @@ func TestIdleTransportDoesNotDelayWrites(t *testing.T) {
 	})
 }
 
+// One request at a time is stuck for two seconds, at varying moments. The request that the idle leader was holding back must
+// then reach the follower in the heartbeat's place, so that no election starts.
 func TestIdleTransportSurvivesStuckHeartbeat(t *testing.T) {
 	withIdlePair(t, func(p idlePair) {
 		term := p.leader.raft.CurrentTerm()
@@ -139,7 +143,8 @@ func TestIdleTransportSurvivesStuckHeartbeat(t *testing.T) {
 	})
 }
 
-// A replica that halts shuts down Raft, but not the node.
+// A replica that halts shuts down Raft, but not the node. The request that the idle leader is holding back must neither delay
+// that shutdown nor be sent.
 func TestIdleTransportDoesNotDelayEndOfLeadership(t *testing.T) {
 	withIdlePair(t, func(p idlePair) {
 		began, before := time.Now(), p.sent.requests.Load()

@@ -24,8 +24,8 @@ func newRaftLogger(to *slog.Logger) hclog.Logger {
 }
 
 // routineLines are the beginnings of Raft's warnings and errors that belong to every election, to a replica that catches
-// up, or to one that is down. Raft repeats them several times a second. The problems no-leader, raft-lag and replica-dead
-// report the same once. Other lines, such as those about the disk, keep their level.
+// up, or to one that is down. Raft repeats them several times a second. They are logged at debug level, because federator
+// check reports the same conditions as no-leader, raft-lag and replica-dead.
 var routineLines = []string{
 	// Elections.
 	"heartbeat timeout reached", "Election timeout reached", "no known peers", "not part of stable configuration",
@@ -39,7 +39,7 @@ var routineLines = []string{
 }
 
 func isRoutine(msg string) bool {
-	if strings.Contains(msg, "contact quorum") { // the leader steps down
+	if strings.Contains(msg, "contact quorum") { // "failed to contact quorum" is not routine: the leader steps down
 		return false
 	}
 	return slices.ContainsFunc(routineLines, func(start string) bool { return strings.HasPrefix(msg, start) })
@@ -57,7 +57,7 @@ func (l *logSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	l.to.Log(context.Background(), slogLevel, "raft: "+msg, args...)
 }
 
-// levelOf converts a level of Raft. Its information needs no action, and is logged at debug level.
+// levelOf converts a level of Raft. Its Info lines need no action, and are logged at debug level.
 func levelOf(level hclog.Level) slog.Level {
 	switch level {
 	case hclog.Error:

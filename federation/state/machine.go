@@ -17,27 +17,26 @@ type machine struct {
 	state *State
 	cost  *replayCost
 
-	protocol int
-	onHalt   func(error)
-	onStep   func(Type, Result)
-	onSave   func(error) // outcome of writing a snapshot
-	halted   error
-	changes  subscribers
-	applied  chan struct{} // closed and replaced with every index
+	protocol   int // the newest version of commands that it can run
+	onHalt     func(error)
+	onApplied  func(Type, Result)
+	onSnapshot func(error) // outcome of writing a snapshot
+	halted     error
+	changes    subscribers
+	applied    chan struct{} // closed and replaced with every index
 
-	configured uint64 // the log index of the newest Raft configuration that was agreed on
+	configIndex uint64 // the log index of the newest Raft configuration that was agreed on
 }
 
 func newMachine(protocol int) *machine {
 	return &machine{
 		state: NewState(), cost: newReplayCost(), protocol: protocol,
-		onHalt: func(error) {}, onStep: func(Type, Result) {}, onSave: func(error) {},
+		onHalt: func(error) {}, onApplied: func(Type, Result) {}, onSnapshot: func(error) {},
 		applied: make(chan struct{}),
 	}
 }
 
-// Apply runs one committed log entry. It returns a Result, or an error once the
-// machine has halted.
+// Apply runs one committed log entry. It returns a Result, or an error once the machine has halted.
 func (m *machine) Apply(entry *raft.Log) any {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -54,11 +53,11 @@ func (m *machine) Apply(entry *raft.Log) any {
 	}
 	m.state.applied, result.Index = entry.Index, entry.Index
 	m.cost.add(len(entry.Data))
-	m.advance()
+	m.wakeIndexWaiters()
 	if delta != nil || env.Type == TypeSetEpoch {
 		m.changes.signal()
 	}
-	m.onStep(env.Type, result)
+	m.onApplied(env.Type, result)
 	return result
 }
 
@@ -67,18 +66,17 @@ func (m *machine) Apply(entry *raft.Log) any {
 // always returns index 0.
 func (m *machine) StoreConfiguration(index uint64, _ raft.Configuration) { m.noteConfiguration(index) }
 
-// noteConfiguration is also called with the index in a snapshot, whose log entry may have been
-// compacted.
+// noteConfiguration is also called with the index in a snapshot, whose log entry may have been compacted.
 func (m *machine) noteConfiguration(index uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.configured = max(m.configured, index)
+	m.configIndex = max(m.configIndex, index)
 }
 
 func (m *machine) configurationIndex() uint64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.configured
+	return m.configIndex
 }
 
 // halt stops the machine. Skipping the entry would make this replica diverge unnoticed.
@@ -88,15 +86,14 @@ func (m *machine) halt(where string, err error) error {
 	return m.halted
 }
 
-// Snapshot copies the state, which is quick; Raft persists the copy while new
-// entries are applied.
+// Snapshot copies the state, which is quick; Raft persists the copy while new entries are applied.
 func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if m.halted != nil {
 		return nil, m.halted
 	}
-	return &stateSnapshot{state: m.state.clone(), done: m.onSave, stored: m.cost.mark()}, nil
+	return &stateSnapshot{state: m.state.clone(), done: m.onSnapshot, stored: m.cost.mark()}, nil
 }
 
 // Restore replaces the state with a snapshot, or leaves it unchanged on error. It halts if the
@@ -118,14 +115,14 @@ func (m *machine) Restore(r io.ReadCloser) error {
 	}
 	m.state = s
 	snapshotBytes := math.MaxInt64 - source.N
-	m.cost.mark()(snapshotBytes)
-	m.advance()
+	recordSnapshot := m.cost.mark()
+	recordSnapshot(snapshotBytes)
+	m.wakeIndexWaiters()
 	m.changes.signal()
 	return nil
 }
 
-// advance wakes the callers that wait for a log index.
-func (m *machine) advance() {
+func (m *machine) wakeIndexWaiters() {
 	close(m.applied)
 	m.applied = make(chan struct{})
 }
@@ -169,8 +166,7 @@ func (s *stateSnapshot) Persist(sink raft.SnapshotSink) error {
 // Release has nothing to free.
 func (*stateSnapshot) Release() {}
 
-// position returns the last index applied, and a channel that is closed when
-// there is another.
+// position returns the last index applied, and a channel that is closed when there is another.
 func (m *machine) position() (<-chan struct{}, uint64) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

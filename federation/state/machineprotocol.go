@@ -7,15 +7,16 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// MachineProtocol is the protocol that came with machines that register themselves, with sets that
-// several sources contribute to, and with host names, external services and maintenance.
+// MachineProtocol is the [Protocol] version that introduced self-registering machines (hosts outside Kubernetes), sets with
+// several sources, host names, external services and maintenance. A command that uses them is refused until all replicas have
+// it.
 const MachineProtocol = 14
 
-// revocationProtocol is the protocol that came with the revocation of one machine of a group.
+// revocationProtocol is the [Protocol] version that introduced the revocation of one machine of a group.
 const revocationProtocol = 15
 
-// revokesMachines reports whether the command writes a token with revoked machines, which an older replica would still admit.
-// Other regions need not know the field, because only the region that wrote a token accepts it.
+// revokesMachines reports whether the command writes a machine group's token that lists revoked machines. An older replica would
+// ignore the list and admit them. Other regions may be older, because only the region that wrote a token accepts it.
 func (p *PutObject) revokesMachines() bool {
 	var token struct{ Group struct{ Revoked []string } }
 	return p.Kind == "machine" && json.Unmarshal(p.Spec, &token) == nil && len(token.Group.Revoked) > 0
@@ -24,5 +25,6 @@ func (p *PutObject) revokesMachines() bool {
 // usesMultipleSources reports whether the command has a field that only sets with several sources, or with machines, need.
 func (p *PutSets) usesMultipleSources() bool {
 	hasOrigin := func(e catalog.Endpoint) bool { return e.Origin != "" }
-	return p.Replaces || slices.ContainsFunc(p.Upserts, func(s catalog.EndpointSet) bool { return slices.ContainsFunc(s.Endpoints, hasOrigin) })
+	anyHasOrigin := func(s catalog.EndpointSet) bool { return slices.ContainsFunc(s.Endpoints, hasOrigin) }
+	return p.Replaces || slices.ContainsFunc(p.Upserts, anyHasOrigin)
 }

@@ -6,9 +6,12 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// A command with a field for self-registering machines must require the protocol version that introduced the field, so that it
+// never reaches an older replica.
 func TestMachineFieldsRequireProtocol(t *testing.T) {
-	registered, replacing := putSet("west-1", "machine", "checkout", "e1", "127.10.0.2"), putSet("west-1", "file", "checkout")
+	registered := putSet("west-1", "machine", "checkout", "e1", "127.10.0.2")
 	registered.Upserts[0].Endpoints[0].Origin = "machine/token/key"
+	replacing := putSet("west-1", "file", "checkout")
 	replacing.Replaces = true
 	token := func(spec string) *PutObject {
 		return &PutObject{ObjectKey: catalog.ObjectKey{Kind: "machine", Name: "id"}, Spec: []byte(spec)}

@@ -135,7 +135,7 @@ func (l *voterLoop) reportWarnings(warnings []string) {
 // the quorum without helping to reach it. A leaving voter that is still registered is demoted instead of removed, because it must
 // keep receiving the log to learn that its record was deleted.
 func (l *voterLoop) reconcile(ctx context.Context) {
-	for range 2 * maxVoters {
+	for range 2 * maxVoters { // limits the steps of one call
 		candidates, replicas, index, err := l.candidates()
 		if err != nil {
 			return // not the leader any more, or shutting down
@@ -151,8 +151,8 @@ func (l *voterLoop) reconcile(ctx context.Context) {
 		if plan.Action == ActRemove && l.mustDelayRemoval(candidates, plan.ID) {
 			return
 		}
-		takesVote := (plan.Action == ActRemove || plan.Action == ActDemote) && isVoter(candidates, plan.ID)
-		if takesVote && !l.hasQuorumWithout(candidates, plan.ID, index) {
+		removesVoter := (plan.Action == ActRemove || plan.Action == ActDemote) && isVoter(candidates, plan.ID)
+		if removesVoter && !l.hasQuorumWithout(candidates, plan.ID, index) {
 			return
 		}
 		if plan.Action == ActPromote && !l.hasApplied(replicas[plan.ID], index) {
@@ -197,7 +197,7 @@ func replicaOfServer(id string) catalog.Replica {
 const maxRemovalDelay = time.Second
 
 // mustDelayRemoval reports whether a replica may not know yet that it has left. Raft's last message to a removed server
-// is often lost, and the replica would then keep its clients.
+// is often lost, and the replica would then go on serving its clients.
 func (l *voterLoop) mustDelayRemoval(candidates []Candidate, id string) bool {
 	c := candidates[slices.IndexFunc(candidates, func(c Candidate) bool { return c.ID == id })]
 	now := l.node.opts.Clock()
@@ -273,10 +273,10 @@ func (l *voterLoop) candidate(id string, replicas map[string]catalog.Replica) Ca
 // settleTime is how long a change waits for a replica that lags.
 const settleTime = 10 * time.Second
 
-// recordConfiguration notes when a configuration was first seen.
 func (l *voterLoop) recordConfiguration(index uint64) {
 	if l.newestIndex != index {
-		l.previousIndex, l.newestIndex, l.since = l.newestIndex, index, l.node.opts.Clock()
+		l.previousIndex, l.newestIndex = l.newestIndex, index
+		l.since = l.node.opts.Clock()
 	}
 }
 
@@ -299,8 +299,7 @@ func (l *voterLoop) awaitsVoters(candidates []Candidate, replicas map[string]cat
 	return l.settling() && slices.ContainsFunc(candidates, lags)
 }
 
-// hasApplied reports whether the replica has the log up to index, and knows that a
-// majority has it.
+// hasApplied reports whether the replica has the log up to index, and knows that a majority has it.
 func (l *voterLoop) hasApplied(r catalog.Replica, index uint64) bool {
 	if l.hooks.Applied == nil || r.RaftID() == l.node.opts.RaftID {
 		return true
@@ -309,7 +308,7 @@ func (l *voterLoop) hasApplied(r catalog.Replica, index uint64) bool {
 	return known && applied >= index
 }
 
-// act makes one change of the configuration; index fences off other changes.
+// act makes one change of the configuration; Raft rejects it if the configuration is no longer that at index.
 func (l *voterLoop) act(ctx context.Context, plan Plan, replica catalog.Replica, index uint64) error {
 	id, address := raft.ServerID(plan.ID), raft.ServerAddress(plan.ID)
 	timeout := l.node.opts.Timing.Apply

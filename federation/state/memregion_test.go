@@ -86,8 +86,8 @@ func (m *memMember) hang() (resume func()) {
 	return sync.OnceFunc(func() { <-m.turn })
 }
 
-// commit waits until one of the members has committed an entry, and returns that member.
-func (r *memRegion) commit(limit time.Duration, among ...*memMember) *memMember {
+// awaitCommit waits until one of the members has committed an entry, and returns that member.
+func (r *memRegion) awaitCommit(limit time.Duration, among ...*memMember) *memMember {
 	r.Helper()
 	ctx, cancel := context.WithTimeout(r.Context(), limit)
 	defer cancel()

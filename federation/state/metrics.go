@@ -8,12 +8,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics are the Prometheus metrics of this package.
 type metrics struct {
-	commands *prometheus.CounterVec
-	writes   prometheus.Histogram
-	all      []prometheus.Collector
-	ours     []prometheus.Collector // the collectors that this node has registered
+	commands   *prometheus.CounterVec
+	writes     prometheus.Histogram
+	all        []prometheus.Collector
+	registered []prometheus.Collector // the collectors that this node has registered
 }
 
 func newMetrics(n *Node) *metrics {
@@ -31,11 +30,11 @@ func newMetrics(n *Node) *metrics {
 	m.all = []prometheus.Collector{
 		m.commands,
 		m.writes,
-		gauge("federator_state_disk_stalled_seconds", "Time for which Raft has waited for the disk to complete a write; 0 if none is pending.", func() float64 {
-			return n.watch.stalled().Seconds()
-		}),
+		gauge("federator_state_disk_stalled_seconds", "Time for which Raft has waited for the disk to complete a write; 0 if none is pending.",
+			func() float64 { return n.watch.stalled().Seconds() }),
 		gauge("federator_state_leader", "1 if this replica leads the region's Raft.", func() float64 { return boolToFloat(n.IsLeader()) }),
-		gauge("federator_state_halted", "1 if this replica halted at a command it does not understand.", func() float64 { return boolToFloat(n.machine.haltedErr() != nil) }),
+		gauge("federator_state_halted", "1 if this replica halted at a command it does not understand.",
+			func() float64 { return boolToFloat(n.machine.haltedErr() != nil) }),
 		gauge("federator_state_applied_index", "Last log index applied.", func() float64 { return float64(n.raft.AppliedIndex()) }),
 		gauge("federator_state_last_index", "Last log index on this replica's disk.", func() float64 { return float64(n.raft.LastIndex()) }),
 		gauge("federator_state_export_seq", "Sequence number of the last exported change in this epoch.", func() float64 {
@@ -44,16 +43,17 @@ func newMetrics(n *Node) *metrics {
 			return float64(seq)
 		}),
 		gauge("federator_state_disk_free_bytes", "Free space of the data directory's disk.", n.diskFree),
-		gauge("federator_state_disk_troubles", "Kinds of disk write that failed in the last 30 s, or have not succeeded since they failed.", func() float64 { return float64(len(n.diskErrors.list())) }),
+		gauge("federator_state_disk_troubles", "Kinds of disk write that failed in the last 30 s, or have not succeeded since they failed.",
+			func() float64 { return float64(len(n.diskErrors.list())) }),
 	}
 	return m
 }
 
-func (m *metrics) step(t Type, r Result) {
+func (m *metrics) countCommand(t Type, r Result) {
 	m.commands.WithLabelValues(string(t), cmp.Or(r.Code, "ok")).Inc()
 }
 
-func (m *metrics) wrote(took time.Duration) { m.writes.Observe(took.Seconds()) }
+func (m *metrics) observeWrite(took time.Duration) { m.writes.Observe(took.Seconds()) }
 
 func (m *metrics) register(to prometheus.Registerer) error {
 	if to == nil {
@@ -64,16 +64,16 @@ func (m *metrics) register(to prometheus.Registerer) error {
 			m.unregister(to)
 			return fmt.Errorf("register metrics: %w", err)
 		}
-		m.ours = append(m.ours, c)
+		m.registered = append(m.registered, c)
 	}
 	return nil
 }
 
 func (m *metrics) unregister(from prometheus.Registerer) {
-	for _, c := range m.ours {
+	for _, c := range m.registered {
 		from.Unregister(c)
 	}
-	m.ours = nil
+	m.registered = nil
 }
 
 func boolToFloat(b bool) float64 {

@@ -13,28 +13,32 @@ func replicaIn(network, name string) catalog.Replica {
 	return r
 }
 
+// The region is created in the network aws. No join, update or restore may bring in a replica of another network.
 func TestRegionKeepsTheNetworkOfItsFirstReplica(t *testing.T) {
-	f, found := newFixture(t), foundUSWest()
+	f := newFixture(t)
+	found := createUSWest()
 	found.Replica = replicaIn("aws", "a")
-	f.accept(found)
-	if about := f.s.About(); about.Protocol != NetworkProtocol || about.Network != "aws" {
+	f.mustApply(found)
+	if about := f.state.About(); about.Protocol != NetworkProtocol || about.Network != "aws" {
 		t.Fatalf("expected network aws and protocol %d, found %+v", NetworkProtocol, about)
 	}
 	for _, other := range []string{"", "gcp", catalog.DefaultNetwork, "Not A Label"} {
-		f.refuse(&AdmitReplica{replicaIn(other, "b")}, ErrInvalid)
+		f.mustRefuse(&AdmitReplica{replicaIn(other, "b")}, ErrInvalid)
 	}
-	f.refuse(&AdmitReplica{replica("b", "west-1")}, ErrProtocol)
-	f.accept(&AdmitReplica{replicaIn("aws", "b")})
-	f.accept(&UpdateReplica{replicaIn("", "b")})
-	if network := f.s.Replica("b").Network; network != "aws" {
+	f.mustRefuse(&AdmitReplica{replica("b", "west-1")}, ErrProtocol) // supports only protocol 1
+	f.mustApply(&AdmitReplica{replicaIn("aws", "b")})
+	f.mustApply(&UpdateReplica{replicaIn("", "b")})
+	if network := f.state.Replica("b").Network; network != "aws" {
 		t.Errorf("an update changed the network to %q", network)
 	}
 	foreign := replicaIn("", "c")
-	if err := f.s.resetForNewEpoch(OfflineOptions{RaftID: foreign.RaftID(), Replica: &foreign}); CodeOf(err) != ErrInvalid.Code {
+	if err := f.state.resetForNewEpoch(OfflineOptions{RaftID: foreign.RaftID(), Replica: &foreign}); CodeOf(err) != ErrInvalid.Code {
 		t.Errorf("expected a restore into another network to fail, found %v", err)
 	}
 }
 
+// Older replicas halt at fields that they do not know. So every command that carries a replica's network, even nested, or an
+// endpoint's slot must require NetworkProtocol.
 func TestCommandsWithANetworkOrASlotNeedTheirProtocol(t *testing.T) {
 	named := replicaIn("aws", "a")
 	slotted := putSet("west-1", "kube", "checkout", "e1")
@@ -50,37 +54,39 @@ func TestCommandsWithANetworkOrASlotNeedTheirProtocol(t *testing.T) {
 	}
 }
 
+// A slot is the number by which other networks address an endpoint; 0 means none. EnableSlots numbers the existing endpoints,
+// and stays in effect after a restart. slotsOf lists the slots in the order of the endpoints.
 func TestEnableSlotsCoversExistingAndLaterSets(t *testing.T) {
-	f := newFoundedFixture(t)
+	f := newProtocol1Fixture(t)
 	before := putSet("west-1", "api", "checkout", "e1", "e2")
-	f.accept(before)
+	f.mustApply(before)
 	key := before.Upserts[0].SetKey
-	published := f.s.Set(key)
-	f.refuse(&EnableSlots{}, ErrProtocol)
-	f.accept(&UpdateReplica{replicaIn("", "a")})
-	if _, delta := f.accept(&EnableSlots{}); len(delta.Upserts) != 1 || slotsOf(delta.Upserts[0].Set) != "1 2" {
+	published := f.state.Set(key)
+	f.mustRefuse(&EnableSlots{}, ErrProtocol)
+	f.mustApply(&UpdateReplica{replicaIn("", "a")}) // upgrades the only replica
+	if _, delta := f.mustApply(&EnableSlots{}); len(delta.Upserts) != 1 || slotsOf(delta.Upserts[0].Set) != "1 2" {
 		t.Fatalf("expected a delta with slots 1 and 2, found %+v", delta)
 	}
 	if got := slotsOf(published); got != "0 0" {
 		t.Errorf("a published set was changed in place, to the slots %s", got)
 	}
-	f.refuse(&AdmitReplica{replica("old", "west-1")}, ErrProtocol)
+	f.mustRefuse(&AdmitReplica{replica("old", "west-1")}, ErrProtocol) // supports only protocol 1
 
-	restarted, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, f.s)))
+	restarted, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, f.state)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.s = restarted
+	f.state = restarted
 	for _, repeated := range []Command{&EnableSlots{}, before} {
-		if _, delta := f.accept(repeated); delta != nil {
+		if _, delta := f.mustApply(repeated); delta != nil {
 			t.Errorf("repeating %T changed the state", repeated)
 		}
 	}
 	after := putSet("west-1", "api", "checkout", "e3", "e2")
 	after.Upserts[0].Endpoints[0].Slot = 9 // a writer cannot choose
-	f.accept(after)
+	f.mustApply(after)
 	// e2 keeps slot 2. e3 gets 3, because slot 1 was freed only by this write.
-	if got := slotsOf(f.s.Set(key)); got != "3 2" {
+	if got := slotsOf(f.state.Set(key)); got != "3 2" {
 		t.Errorf("found the slots %s, expected 3 2", got)
 	}
 }

@@ -24,7 +24,7 @@ type Node struct {
 	watch      *diskWatch
 	space      *spaceMeter
 	metrics    *metrics
-	leading    subscribers
+	leading    subscribers // signalled when this replica may have gained or lost the leadership
 
 	closing   chan struct{}
 	closeOnce sync.Once
@@ -61,11 +61,11 @@ func (n *Node) start() error {
 	}
 	halt := make(chan error, 1)
 	n.machine.onHalt = func(err error) { halt <- err } // the machine halts once
-	n.machine.onSave = func(err error) { n.diskErrors.note(savingSnapshot, err) }
+	n.machine.onSnapshot = func(err error) { n.diskErrors.note(savingSnapshot, err) }
 	n.metrics = newMetrics(n)
-	n.machine.onStep = n.metrics.step
+	n.machine.onApplied = n.metrics.countCommand
 	n.stream = newTrackedStream(n.opts.Stream)
-	n.watch = newDiskWatch(n.metrics.wrote, n.diskChanged)
+	n.watch = newDiskWatch(n.metrics.observeWrite, n.diskChanged)
 	n.watch.beforeWrite = n.opts.BeforeWrite
 	// Send one request at a time to each follower. With pipelining, a rejected request (as on
 	// a full disk) can block hashicorp/raft 1.7 forever if two more were sent after it. The
@@ -91,7 +91,7 @@ func (n *Node) start() error {
 	return nil
 }
 
-// endLeadership ends the requests that Raft would wait for.
+// endLeadership aborts delayed and large requests, which Raft would wait for before it stops its heartbeats.
 func (n *Node) endLeadership() {
 	n.transport.endLeadership()
 	n.stream.abortTransfers()
@@ -108,10 +108,11 @@ func (n *Node) startRaft(notify chan<- bool) (err error) {
 			err = damagedFile(filepath.Join(n.opts.Dir, logFile), cause)
 		}
 	}()
+	// The wrappers time each write (measured), record its errors (watched), and tell the transport of new entries (announced).
 	stable := &watchedStable{StableStore: measuredStable{n.disk.log, n.watch}, diskErrors: n.diskErrors, closed: n.closing}
-	announced := announcedLog{LogStore: &keptTail{LogStore: measuredLog{n.disk.log, n.watch}}, grows: n.transport.setEnd}
+	announced := announcedLog{LogStore: &keptTail{LogStore: measuredLog{n.disk.log, n.watch}}, grows: n.transport.setLastIndex}
 	logs := &watchedLog{LogStore: announced, diskErrors: n.diskErrors}
-	snaps := &watchedSnapshots{SnapshotStore: n.disk.snaps, diskErrors: n.diskErrors, configured: n.machine.noteConfiguration}
+	snaps := &watchedSnapshots{SnapshotStore: n.disk.snaps, diskErrors: n.diskErrors, onConfiguration: n.machine.noteConfiguration}
 	n.raft, err = raft.NewRaft(n.opts.raftConfig(notify), n.machine, logs, stable, snaps, n.transport)
 	if halted := n.machine.haltedErr(); err != nil && halted != nil {
 		return fmt.Errorf("start Raft from %s: %w", n.opts.Dir, halted)

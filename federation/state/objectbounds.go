@@ -8,7 +8,6 @@ import (
 	"github.com/federator/federator/internal/kinds/kindindex"
 )
 
-// The bounds of objects.
 const (
 	// maxSpec limits the objects in logs and snapshots. New objects have a lower limit; see [checkPublishable].
 	maxSpec       = 256 << 10
@@ -17,8 +16,8 @@ const (
 	maxGeneration = 1 << 62
 )
 
-// checkPublishable rejects an object that other regions would not accept, and that would break
-// their streams. It is checked only when proposing, because old logs may contain such objects.
+// checkPublishable rejects a command with an object that is too large for other regions, which would break replication to them.
+// It runs before a command is proposed, and not when it is applied, because old logs may contain such objects.
 func checkPublishable(cmd Command) error {
 	if b, ok := cmd.(*batch); ok {
 		for _, step := range b.Steps {
@@ -30,7 +29,7 @@ func checkPublishable(cmd Command) error {
 			}
 		}
 	}
-	c, ok := cmd.(interface {
+	withSpec, ok := cmd.(interface {
 		spec() (object string, bytes int)
 	})
 	if !ok {
@@ -40,8 +39,8 @@ func checkPublishable(cmd Command) error {
 	if put, ok := cmd.(*PutObject); ok {
 		limit = kindindex.MaxSpec(string(put.Kind))
 	}
-	if object, n := c.spec(); n > limit {
-		return ErrInvalid.withf("%s: expected at most %d bytes of JSON, which is what other regions take of an object, found %d; make it smaller", object, limit, n)
+	if object, size := withSpec.spec(); size > limit {
+		return ErrInvalid.withf("%s: expected at most %d bytes of JSON, which is what other regions take of an object, found %d; make it smaller", object, limit, size)
 	}
 	return nil
 }

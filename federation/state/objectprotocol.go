@@ -2,7 +2,7 @@ package state
 
 import "github.com/federator/federator/federation/catalog"
 
-// TrafficProtocol is the protocol that came with routes, traffic policies and access policies.
+// TrafficProtocol is the [Protocol] version that introduced routes, traffic policies and access policies.
 const TrafficProtocol = catalog.TrafficProtocol
 
 // requiredProtocol returns the protocol of the object's kind and fields. A deletion is possible in every protocol.
@@ -18,25 +18,25 @@ func (p *PutObject) requiredProtocol() int {
 
 func (m *MergeObjects) requiredProtocol() int { return max(MinProtocol, m.Protocol) }
 
-// ProtocolDue returns the value for [MergeObjects.Protocol]: the protocol that the given objects or
-// the stored ones require, if it is not in force yet and every replica supports it, or else zero.
+// ProtocolDue returns the protocol version that the region should raise itself to with the next [MergeObjects], or 0 for none.
+// That is the highest version that a stored or adopted object requires, among those that every replica supports.
 //
-// A region with an older replica thus adopts and relays all objects as that release would, and
-// puts the protocol in force as soon as its upgrade is complete.
+// Objects from other regions can be of kinds that an older replica here does not know. The region stores and relays them anyway,
+// and raises its protocol, which rules out a downgrade, only once all its replicas are upgraded.
 func (s *State) ProtocolDue(adopting []catalog.Object) (due int) {
-	common := s.CommonProtocol()
-	if s.about.Protocol >= common {
+	supportedByAll := s.CommonProtocol()
+	if s.about.Protocol >= supportedByAll {
 		return 0
 	}
 	consider := func(o *catalog.Object) {
-		if p := o.Kind.ProtocolFor(o.Spec); !o.Deleted && p > s.about.Protocol && p <= common {
-			due = max(due, p)
+		if required := o.Kind.ProtocolFor(o.Spec); !o.Deleted && required > s.about.Protocol && required <= supportedByAll {
+			due = max(due, required)
 		}
 	}
 	for i := range adopting {
 		consider(&adopting[i])
 	}
-	for _, r := range s.facts[catalog.RecordObject] {
+	for _, r := range s.records[catalog.RecordObject] {
 		consider(r.Object)
 	}
 	return due

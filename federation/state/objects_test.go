@@ -24,115 +24,122 @@ func tombstone(o catalog.Object, acks ...string) catalog.Object {
 
 var allRegions = []string{"asia-east", "eu-central", "us-west"}
 
-func (f *fixture) merge(regions []string, objects ...catalog.Object) MergeReport {
+func (f *fixture) mergeObjects(regions []string, objects ...catalog.Object) MergeReport {
 	f.t.Helper()
-	result, _ := f.accept(&MergeObjects{Objects: objects, Regions: regions})
+	result, _ := f.mustApply(&MergeObjects{Objects: objects, Regions: regions})
 	report, err := Value[MergeReport](result)
 	if err != nil {
-		f.t.Fatalf("%v", err)
+		f.t.Fatalf("decode the merge report: %v", err)
 	}
 	return report
 }
 
+// Three regions, including the local us-west, write generation 1 of a policy at the same instant. The region whose name sorts
+// last wins, and each losing write is recorded once as a conflict.
 func TestMergeObjectsLastWriterWins(t *testing.T) {
-	f := newFoundedFixture(t)
-	f.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("mine")})
-	theirs := object("default", "zz-later", 1, testTime) // same generation and clock, later name
-	f.merge(allRegions, theirs)
-	if got := f.s.Object(policy("default")); got.Version != theirs.Version {
+	f := newProtocol1Fixture(t)
+	f.mustApply(&PutObject{ObjectKey: policy("default"), Spec: spec("mine")})
+	winner := object("default", "zz-later", 1, testTime) // same generation and clock, later name
+	f.mergeObjects(allRegions, winner)
+	if got := f.state.Object(policy("default")); got.Version != winner.Version {
 		t.Fatalf("got %+v, want the version of the region whose name sorts last", got)
 	}
-	lost := f.s.History(policy("default"))
+	lost := f.state.History(policy("default"))
 	if len(lost) != 1 || !lost[0].Conflict || lost[0].Object.Version.Region != "us-west" {
 		t.Fatalf("got the history %+v, want the write of us-west as a conflict", lost)
 	}
 	loser := object("default", "aa-earlier", 1, testTime)
-	f.merge(allRegions, loser)
-	f.merge(allRegions, loser)
-	if got := f.s.Conflicts()[policy("default")]; len(got) != 2 {
+	f.mergeObjects(allRegions, loser)
+	f.mergeObjects(allRegions, loser)
+	if got := f.state.Conflicts()[policy("default")]; len(got) != 2 {
 		t.Fatalf("a concurrent write that lost on arrival is kept once; found %d", len(got))
 	}
-	result, _ := f.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("next")})
+	result, _ := f.mustApply(&PutObject{ObjectKey: policy("default"), Spec: spec("next")})
 	if v, _ := Value[catalog.ObjectVersion](result); v.Generation != 2 || v.Region != "us-west" {
-		t.Fatalf("%+v", v)
+		t.Fatalf("got %+v, want generation 2 of us-west", v)
 	}
 }
 
+// Another region's object is refused if its time is more than MaxClockSkew ahead, or if its generation is impossible.
 func TestMergeObjectsRejectsFutureClock(t *testing.T) {
-	f := newFoundedFixture(t)
+	f := newProtocol1Fixture(t)
 	tooFarAhead := object("default", "eu-central", 1, testTime.Add(MaxClockSkew+time.Second))
 	onTime := object("other", "eu-central", 1, testTime.Add(MaxClockSkew))
 	broken := object("third", "eu-central", maxGeneration+1, testTime)
-	report := f.merge(allRegions, tooFarAhead, onTime, broken)
+	report := f.mergeObjects(allRegions, tooFarAhead, onTime, broken)
 	if len(report.Refused) != 2 || time.Duration(report.Refused[0].Skew) != MaxClockSkew+time.Second || len(report.Adopted) != 1 {
 		t.Fatalf("got %+v, want only onTime to be adopted, and the skew of tooFarAhead to be reported", report)
 	}
-	if adopt, refused := f.s.Adoptable([]catalog.Object{tooFarAhead, onTime, broken}, allRegions, f.now); len(adopt) != 0 || len(refused) != 2 {
+	if adopt, refused := f.state.Adoptable([]catalog.Object{tooFarAhead, onTime, broken}, allRegions, f.now); len(adopt) != 0 || len(refused) != 2 {
 		t.Fatalf("the leader would propose again: %v %v", adopt, refused)
 	}
 	f.now = testTime.Add(-time.Minute) // the local clock steps back, so the skew exceeds the limit
-	f.refuse(&PutObject{ObjectKey: policy("other"), Spec: spec("x")}, ErrClock)
+	f.mustRefuse(&PutObject{ObjectKey: policy("other"), Spec: spec("x")}, ErrClock)
 }
 
+// A write with Seen succeeds only if that is the current version. The zero version means that the object must not exist.
 func TestPutObjectCompareAndSet(t *testing.T) {
-	f := newFoundedFixture(t)
-	f.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1"), Seen: &catalog.ObjectVersion{}})
-	f.refuse(&PutObject{ObjectKey: policy("default"), Spec: spec("2"), Seen: &catalog.ObjectVersion{}}, ErrConflict)
-	v := f.s.Object(policy("default")).Version
-	f.accept(&PutObject{ObjectKey: policy("default"), Deleted: true, Seen: &v})
-	f.refuse(&PutObject{ObjectKey: policy("default"), Deleted: true}, ErrNotFound)
+	f := newProtocol1Fixture(t)
+	f.mustApply(&PutObject{ObjectKey: policy("default"), Spec: spec("1"), Seen: &catalog.ObjectVersion{}})
+	f.mustRefuse(&PutObject{ObjectKey: policy("default"), Spec: spec("2"), Seen: &catalog.ObjectVersion{}}, ErrConflict)
+	v := f.state.Object(policy("default")).Version
+	f.mustApply(&PutObject{ObjectKey: policy("default"), Deleted: true, Seen: &v})
+	f.mustRefuse(&PutObject{ObjectKey: policy("default"), Deleted: true}, ErrNotFound)
 }
 
+// The local region us-west deletes a policy. The tombstone stays until eu-central and asia-east have acknowledged it and a grace
+// period has passed. Late copies must not bring the policy back.
 func TestTombstoneIsDroppedAfterAllAcknowledge(t *testing.T) {
-	f := newFoundedFixture(t)
-	f.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
-	live := *f.s.Object(policy("default"))
-	f.accept(&PutObject{ObjectKey: policy("default"), Deleted: true})
-	dead := *f.s.Object(policy("default"))
-	partly := dead
-	partly.Acks = []string{"eu-central"}
-	f.merge(allRegions, partly)
-	if got := f.s.Object(policy("default")); !slices.Equal(got.Acks, []string{"eu-central", "us-west"}) {
-		t.Fatalf("%v", got.Acks)
+	f := newProtocol1Fixture(t)
+	f.mustApply(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
+	live := *f.state.Object(policy("default"))
+	f.mustApply(&PutObject{ObjectKey: policy("default"), Deleted: true})
+	deleted := *f.state.Object(policy("default"))
+	partlyAcked := deleted
+	partlyAcked.Acks = []string{"eu-central"}
+	f.mergeObjects(allRegions, partlyAcked)
+	if got := f.state.Object(policy("default")); !slices.Equal(got.Acks, []string{"eu-central", "us-west"}) {
+		t.Fatalf("got the acknowledgements %v, want eu-central and us-west", got.Acks)
 	}
 	f.now = f.now.Add(time.Hour)
-	if f.s.SweepDue(allRegions, f.now) {
-		t.Fatal("asia-east has not acknowledged")
+	if f.state.SweepDue(allRegions, f.now) {
+		t.Fatal("a sweep is due, although asia-east has not acknowledged")
 	}
-	all := dead
-	all.Acks = allRegions
-	f.merge(allRegions, all)
-	f.merge(allRegions) // still published during the grace period, so that other regions see the acknowledgements
-	if f.s.Object(policy("default")) == nil {
-		t.Fatal("dropped before the others could know")
+	fullyAcked := deleted
+	fullyAcked.Acks = allRegions
+	f.mergeObjects(allRegions, fullyAcked)
+	f.mergeObjects(allRegions) // still published during the grace period, so that other regions see the acknowledgements
+	if f.state.Object(policy("default")) == nil {
+		t.Fatal("the tombstone was dropped before the grace period ended")
 	}
 	f.now = f.now.Add(tombstoneGrace)
-	if !f.s.SweepDue(allRegions, f.now) {
+	if !f.state.SweepDue(allRegions, f.now) {
 		t.Fatal("no sweep is due")
 	}
-	if report := f.merge(allRegions); len(report.Dropped) != 1 || f.s.Object(policy("default")) != nil {
-		t.Fatalf("%+v", report)
+	if report := f.mergeObjects(allRegions); len(report.Dropped) != 1 || f.state.Object(policy("default")) != nil {
+		t.Fatalf("got %+v, want the tombstone to be dropped", report)
 	}
-	f.merge(allRegions, all)
-	if f.s.Object(policy("default")) != nil {
+	f.mergeObjects(allRegions, fullyAcked)
+	if f.state.Object(policy("default")) != nil {
 		t.Fatal("a fully acknowledged tombstone came back")
 	}
-	f.merge(allRegions, live)
-	if f.s.Object(policy("default")) != nil {
+	f.mergeObjects(allRegions, live)
+	if f.state.Object(policy("default")) != nil {
 		t.Fatal("a deleted object came back to life")
 	}
-	f.merge(allRegions, partly) // eu-central lacks some acknowledgements, so the tombstone is published again
-	if got := f.s.Object(policy("default")); got == nil || !slices.Equal(got.Acks, allRegions) {
-		t.Fatalf("%+v", got)
+	f.mergeObjects(allRegions, partlyAcked) // eu-central lacks some acknowledgements, so the tombstone is published again
+	if got := f.state.Object(policy("default")); got == nil || !slices.Equal(got.Acks, allRegions) {
+		t.Fatalf("got %+v, want the tombstone with all acknowledgements", got)
 	}
 }
 
+// After a restore, a region's objects may be outdated (ObjectsSuspect). A merge with Replace swaps them for another region's.
 func TestReplaceRefillsASuspectState(t *testing.T) {
-	f := newFoundedFixture(t)
-	f.accept(&PutObject{ObjectKey: policy("old"), Spec: spec("1")})
-	f.s.about.ObjectsSuspect = true
-	f.accept(&MergeObjects{Objects: []catalog.Object{object("new", "eu-central", 1, testTime)}, Replace: true})
-	if f.s.Object(policy("old")) != nil || f.s.Object(policy("new")) == nil || f.s.About().ObjectsSuspect {
+	f := newProtocol1Fixture(t)
+	f.mustApply(&PutObject{ObjectKey: policy("old"), Spec: spec("1")})
+	f.state.about.ObjectsSuspect = true
+	f.mustApply(&MergeObjects{Objects: []catalog.Object{object("new", "eu-central", 1, testTime)}, Replace: true})
+	if f.state.Object(policy("old")) != nil || f.state.Object(policy("new")) == nil || f.state.About().ObjectsSuspect {
 		t.Fatal("want only the new object to remain, and ObjectsSuspect to be cleared")
 	}
 }
@@ -143,22 +150,22 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 		now := testTime
 		regions := map[string]*fixture{}
 		for _, name := range allRegions {
-			fx := &fixture{t: t, s: NewState(), now: now}
-			f := foundUSWest()
+			fx := &fixture{t: t, state: NewState(), now: now}
+			f := createUSWest()
 			f.Region, f.Replica.Region = name, name
-			fx.accept(f)
+			fx.mustApply(f)
 			regions[name] = fx
 		}
 		exchange := func(from, to string) {
 			var held []catalog.Object
-			for _, o := range regions[from].s.Objects() {
+			for _, o := range regions[from].state.Objects() {
 				held = append(held, *o)
 			}
 			receiver := regions[to]
-			adopt, _ := receiver.s.Adoptable(held, allRegions, now)
-			if len(adopt) > 0 || receiver.s.SweepDue(allRegions, now) {
+			adopt, _ := receiver.state.Adoptable(held, allRegions, now)
+			if len(adopt) > 0 || receiver.state.SweepDue(allRegions, now) {
 				receiver.now = now
-				receiver.merge(allRegions, adopt...)
+				receiver.mergeObjects(allRegions, adopt...)
 			}
 		}
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
@@ -169,14 +176,14 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 				fx.now = now
 				put := &PutObject{ObjectKey: policy(fmt.Sprint(rapid.IntRange(0, 1).Draw(t, "key"))), Deleted: rapid.Bool().Draw(t, "delete")}
 				if !put.Deleted {
-					put.Spec = spec(fmt.Sprint(fx.n))
+					put.Spec = spec(fmt.Sprint(fx.commands))
 				}
 				fx.do(put) // deleting a missing object is refused, which is fine here
 				continue
 			}
 			exchange(a, rapid.SampledFrom(allRegions).Draw(t, "b"))
 		}
-		for range 12 {
+		for range 12 { // four minutes, which is several times tombstoneGrace
 			now = now.Add(20 * time.Second)
 			for _, a := range allRegions {
 				for _, b := range allRegions {
@@ -184,9 +191,9 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 				}
 			}
 		}
-		want := encodeValue(regions[allRegions[0]].s.Objects())
+		want := encodeValue(regions[allRegions[0]].state.Objects())
 		for _, name := range allRegions {
-			objects := regions[name].s.Objects()
+			objects := regions[name].state.Objects()
 			if string(encodeValue(objects)) != string(want) {
 				t.Fatalf("%s holds %s, %s holds %s", name, encodeValue(objects), allRegions[0], want)
 			}
@@ -199,17 +206,19 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 	})
 }
 
+// DropObjects discards only the exact version that it names. It leaves no tombstone, so generation 1 can follow generation 9.
 func TestDropObjectsAllowsOlderVersion(t *testing.T) {
-	f := newFoundedFixture(t)
-	f.accept(&UpdateReplica{newerReplica("a")})
+	f := newProtocol1Fixture(t)
+	f.mustApply(&UpdateReplica{newerReplica("a")})
 	rejected, good := object("default", "eu-central", 9, testTime), object("default", "asia-east", 1, testTime)
-	f.merge(allRegions, rejected)
-	f.accept(&DropObjects{Objects: []HeldObject{{good.ObjectKey, good.Version}}})
-	if f.s.Object(rejected.ObjectKey) == nil || f.s.About().Protocol != TrustProtocol {
-		t.Fatalf("expected another version than the named one to stay, and protocol %d; found %d", TrustProtocol, f.s.About().Protocol)
+	f.mergeObjects(allRegions, rejected)
+	f.mustApply(&DropObjects{Objects: []HeldObject{{good.ObjectKey, good.Version}}})
+	if f.state.Object(rejected.ObjectKey) == nil || f.state.About().Protocol != TrustProtocol {
+		t.Fatalf("expected another version than the named one to stay, and protocol %d; found %d", TrustProtocol, f.state.About().Protocol)
 	}
-	f.accept(&DropObjects{Objects: []HeldObject{{rejected.ObjectKey, rejected.Version}}})
-	if f.merge(allRegions, good); f.s.Object(good.ObjectKey).Version != good.Version {
-		t.Errorf("expected the older version, found %+v", f.s.Object(good.ObjectKey))
+	f.mustApply(&DropObjects{Objects: []HeldObject{{rejected.ObjectKey, rejected.Version}}})
+	f.mergeObjects(allRegions, good)
+	if f.state.Object(good.ObjectKey).Version != good.Version {
+		t.Errorf("expected the older version, found %+v", f.state.Object(good.ObjectKey))
 	}
 }

@@ -17,14 +17,17 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
+// withSnapshots is a number of snapshots, each of which adds one service.
+type withSnapshots int
+
 // startSingleReplica starts the replica "a" with a token and a policy. For each of the snapshots, it first writes one more service.
-func startSingleReplica(t *testing.T, r *testRegion, snapshots int) {
+func startSingleReplica(t *testing.T, r *testRegion, snapshots withSnapshots) {
 	t.Helper()
 	n := r.start("a", withBootstrap)
-	r.do(foundUSWest())
+	r.do(createUSWest())
 	r.do(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "join", Expires: time.Now().Add(time.Hour)})
 	r.do(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
-	for i := range snapshots {
+	for i := range int(snapshots) {
 		r.writeService(i)
 		if err := n.Snapshot(); err != nil {
 			t.Fatal(err)
@@ -32,6 +35,8 @@ func startSingleReplica(t *testing.T, r *testRegion, snapshots int) {
 	}
 }
 
+// All three voters stop, and b is recovered from its disk. It must lead alone, keep the services, drop the tokens and the other
+// replicas, and publish again once it has a new epoch.
 func TestRecoverAfterQuorumLoss(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.startThreeVoters()
@@ -45,7 +50,7 @@ func TestRecoverAfterQuorumLoss(t *testing.T) {
 	}
 	about, err := Recover(r.dirs["b"], OfflineOptions{RaftID: "b.db"})
 	if err != nil || !about.NeedsEpoch || about.Region != "us-west" {
-		t.Fatalf("%+v %v", about, err)
+		t.Fatalf("got %+v, %v; want us-west, waiting for an epoch", about, err)
 	}
 	b := r.start("b", noBootstrap)
 	await.True(r.t, waitTimeout, "b leads alone", b.IsLeader)
@@ -58,7 +63,8 @@ func TestRecoverAfterQuorumLoss(t *testing.T) {
 	r.writeService(5)
 	b.Read(func(s *State) {
 		if len(s.Sets()) != 6 || len(s.Replicas()) != 1 || s.Replica("b") == nil || len(s.Tokens()) != 0 {
-			t.Errorf("got %d sets, %d replicas and %d tokens, want all 6 sets, only replica b and no token", len(s.Sets()), len(s.Replicas()), len(s.Tokens()))
+			t.Errorf("got %d sets, %d replicas and %d tokens, want all 6 sets, only replica b and no token",
+				len(s.Sets()), len(s.Replicas()), len(s.Tokens()))
 		}
 	})
 	issued, err := Value[Issued](r.do(&NextEpoch{Region: "us-west", Founder: "fb", Attempt: "1"}))
@@ -67,7 +73,7 @@ func TestRecoverAfterQuorumLoss(t *testing.T) {
 	}
 	r.do(&SetEpoch{Epoch: issued.Epoch})
 	if snap, ok := b.Export(); !ok || snap.Version.Epoch != 2 {
-		t.Fatalf("%v %v", snap.Version, ok)
+		t.Fatalf("got version %v and published = %v, want epoch 2 to be published", snap.Version, ok)
 	}
 	// A replica joins again under its old name, with an empty disk.
 	delete(r.dirs, "c")
@@ -86,7 +92,7 @@ func TestRecoverIfLostRefusesLiveQuorum(t *testing.T) {
 		r.stop(name)
 	}
 	for _, tt := range []struct {
-		running string // the other voters that are running
+		running string // the one-letter names of the other voters that are running
 		refused bool
 	}{{"ac", true}, {"c", true}, {"", false}} {
 		asked := ""
@@ -103,27 +109,30 @@ func TestRecoverIfLostRefusesLiveQuorum(t *testing.T) {
 	}
 }
 
+// Recover fails on an empty directory, and for a replica that the stored state does not list.
 func TestRecoveryNeedsAState(t *testing.T) {
 	if _, err := Recover(t.TempDir(), OfflineOptions{RaftID: "a.da"}); err == nil {
 		t.Fatal("an empty directory was recovered")
 	}
 	r := newTestRegion(t, nil)
-	startSingleReplica(t, r, 0)
+	startSingleReplica(t, r, withSnapshots(0))
 	r.stop("a")
-	if _, err := Recover(r.dirs["a"], OfflineOptions{RaftID: "stranger.x"}); err == nil {
+	if _, err := Recover(r.dirs["a"], OfflineOptions{RaftID: "unregistered.x"}); err == nil {
 		t.Fatal("a replica that is not registered recovered the region")
 	}
 	r.start("a", noBootstrap) // the failed recovery has changed nothing
 	r.writeService(0)
 }
 
+// The backup has two services, a token and a policy. It is restored, without its objects, as the new replica n. A directory in
+// use and a truncated archive are refused.
 func TestBackupRestoresARegionOnANewMachine(t *testing.T) {
 	r := newTestRegion(t, nil)
-	startSingleReplica(t, r, 2)
+	startSingleReplica(t, r, withSnapshots(2))
 	var archive bytes.Buffer
 	m, err := r.nodes["a"].Backup(context.Background(), &archive)
 	if err != nil || m.Region != "us-west" || m.Index == 0 {
-		t.Fatalf("%+v %v", m, err)
+		t.Fatalf("got %+v, %v; want the manifest of us-west with a log index", m, err)
 	}
 	fresh := replica("n", "west-1")
 	opts := OfflineOptions{RaftID: "n.dn", Replica: &fresh, DropObjects: true}
@@ -133,7 +142,7 @@ func TestBackupRestoresARegionOnANewMachine(t *testing.T) {
 	dir := t.TempDir()
 	cut := archive.Bytes()[:archive.Len()-9]
 	if _, err := Restore(dir, bytes.NewReader(cut), opts); !errors.Is(err, ErrCorrupt) {
-		t.Fatalf("a cut archive: %v", err)
+		t.Fatalf("a truncated archive: got %v, want ErrCorrupt", err)
 	}
 	if _, err := Restore(dir, bytes.NewReader(archive.Bytes()), opts); err != nil {
 		t.Fatal(err)
@@ -180,6 +189,8 @@ func listing(t *testing.T, dir string) map[string]int64 {
 	return out
 }
 
+// Each case damages a stopped replica's files. The log is compacted, so the snapshots are needed too. Open must name the damaged
+// file and the remedy, and leave all files as they are.
 func TestOpenReportsDamageAndDeletesNothing(t *testing.T) {
 	truncate := func(t *testing.T, path string) {
 		info, err := os.Stat(path)
@@ -190,7 +201,7 @@ func TestOpenReportsDamageAndDeletesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	each := func(t *testing.T, dir, name string, damage func(*testing.T, string)) {
+	damageSnapshots := func(t *testing.T, dir, name string, damage func(*testing.T, string)) {
 		files, err := filepath.Glob(filepath.Join(dir, snapshotDir, "*", name))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("no %s: %v", name, err)
@@ -200,8 +211,8 @@ func TestOpenReportsDamageAndDeletesNothing(t *testing.T) {
 		}
 	}
 	for name, tc := range map[string]struct {
-		damage func(t *testing.T, dir string)
-		names  string
+		damage   func(t *testing.T, dir string)
+		wantFile string
 	}{
 		"log overwritten": {func(t *testing.T, dir string) {
 			if err := os.WriteFile(filepath.Join(dir, logFile), bytes.Repeat([]byte("garbage!"), 8192), 0o600); err != nil {
@@ -218,8 +229,8 @@ func TestOpenReportsDamageAndDeletesNothing(t *testing.T) {
 			_ = os.Truncate(filepath.Join(dir, logFile), 100)
 		}, logFile},
 		"log bit flipped":         {func(t *testing.T, dir string) { flipEntry(t, filepath.Join(dir, logFile)) }, logFile},
-		"all snapshots cut":       {func(t *testing.T, dir string) { each(t, dir, "state.bin", truncate) }, snapshotDir},
-		"all snapshots' meta cut": {func(t *testing.T, dir string) { each(t, dir, "meta.json", truncate) }, snapshotDir},
+		"all snapshots cut":       {func(t *testing.T, dir string) { damageSnapshots(t, dir, "state.bin", truncate) }, snapshotDir},
+		"all snapshots' meta cut": {func(t *testing.T, dir string) { damageSnapshots(t, dir, "meta.json", truncate) }, snapshotDir},
 		"snapshots removed": {func(t *testing.T, dir string) {
 			if err := os.RemoveAll(filepath.Join(dir, snapshotDir)); err != nil {
 				t.Fatal(err)
@@ -228,7 +239,7 @@ func TestOpenReportsDamageAndDeletesNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newTestRegion(t, func(o *Options) { o.TrailingLogs = 1 })
-			startSingleReplica(t, r, 2)
+			startSingleReplica(t, r, withSnapshots(2))
 			r.writeService(7)
 			r.stop("a")
 			tc.damage(t, r.dirs["a"])
@@ -236,9 +247,9 @@ func TestOpenReportsDamageAndDeletesNothing(t *testing.T) {
 			n, err := reopen(t, r)
 			if err == nil {
 				_ = n.Shutdown()
-				t.Fatal("it opened")
+				t.Fatal("Open succeeded, want ErrCorrupt")
 			}
-			if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), tc.names) || !strings.Contains(err.Error(), "join again") {
+			if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), tc.wantFile) || !strings.Contains(err.Error(), "join again") {
 				t.Fatalf("got %v, want ErrCorrupt with the damaged file and the remedy", err)
 			}
 			for path, size := range listing(t, r.dirs["a"]) {
@@ -253,7 +264,7 @@ func TestOpenReportsDamageAndDeletesNothing(t *testing.T) {
 	}
 }
 
-// flipEntry flips a bit inside the command of the last log entry.
+// flipEntry changes one byte of the last log entry, which must be the write of service s7.
 func flipEntry(t *testing.T, path string) {
 	t.Helper()
 	db, err := bolt.Open(path, 0o600, nil)
@@ -274,13 +285,14 @@ func flipEntry(t *testing.T, path string) {
 	}
 }
 
+// The newest snapshot is truncated. The older snapshot and the log must still give all three services.
 func TestOpenFallsBackToOlderSnapshot(t *testing.T) {
 	r := newTestRegion(t, nil)
-	startSingleReplica(t, r, 3)
+	startSingleReplica(t, r, withSnapshots(3))
 	r.stop("a")
 	dirs, err := filepath.Glob(filepath.Join(r.dirs["a"], snapshotDir, "*", "state.bin"))
 	if err != nil || len(dirs) != retainSnapshots {
-		t.Fatalf("%v %v", dirs, err)
+		t.Fatalf("got the snapshots %v, %v; want retainSnapshots of them", dirs, err)
 	}
 	newest := dirs[len(dirs)-1]
 	if err := os.Truncate(newest, 40); err != nil {
@@ -291,7 +303,7 @@ func TestOpenFallsBackToOlderSnapshot(t *testing.T) {
 
 func TestOpenRejectsDirectoryInUse(t *testing.T) {
 	r := newTestRegion(t, nil)
-	startSingleReplica(t, r, 0)
+	startSingleReplica(t, r, withSnapshots(0))
 	if _, err := reopen(t, r); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Fatalf("got %v, want an error that says that the directory is in use", err)
 	}
@@ -300,33 +312,33 @@ func TestOpenRejectsDirectoryInUse(t *testing.T) {
 // An error is reported until a write has succeeded and 30 seconds (diskErrorRetention) have passed since the last failure.
 func TestDiskErrorsClearAfterRetention(t *testing.T) {
 	now := time.Unix(1000, 0)
-	tr := newDiskErrors(func() time.Time { return now })
-	log := &watchedLog{LogStore: &nearlyFullLog{entry: 100}, diskErrors: tr}
+	tracker := newDiskErrors(func() time.Time { return now })
+	log := &watchedLog{LogStore: &nearlyFullLog{maxBytes: 100}, diskErrors: tracker}
 	write := func(size int) { _ = log.StoreLog(&raft.Log{Data: make([]byte, size)}) }
 	steps := []struct {
-		name  string
-		after time.Duration
-		size  int // the size of the entry to write, or 0 for no write
-		shows bool
+		name      string
+		after     time.Duration
+		size      int // the size of the entry to write, or 0 for no write
+		wantError bool
 	}{
-		{name: "a small entry finds room", after: 0, size: 10, shows: false},
-		{name: "a large entry fails", after: 0, size: 1000, shows: true},
-		{name: "a small entry does not clear the error", after: time.Second, size: 10, shows: true},
-		{name: "shortly before the time is up", after: 28 * time.Second, size: 0, shows: true},
-		{name: "a large one fails once more", after: 0, size: 1000, shows: true},
-		{name: "the retention starts again", after: 29 * time.Second, size: 10, shows: true},
-		{name: "nothing failed for long", after: time.Second, size: 0, shows: false},
-		{name: "the large one fails again", after: 0, size: 1000, shows: true},
-		{name: "no write for an hour", after: time.Hour, size: 0, shows: true},
-		{name: "a successful write clears the error", after: 0, size: 10, shows: false},
+		{name: "a small entry finds room", after: 0, size: 10, wantError: false},
+		{name: "a large entry fails", after: 0, size: 1000, wantError: true},
+		{name: "a small entry does not clear the error", after: time.Second, size: 10, wantError: true},
+		{name: "shortly before the time is up", after: 28 * time.Second, size: 0, wantError: true},
+		{name: "a large one fails once more", after: 0, size: 1000, wantError: true},
+		{name: "the retention starts again", after: 29 * time.Second, size: 10, wantError: true},
+		{name: "nothing failed for long", after: time.Second, size: 0, wantError: false},
+		{name: "the large one fails again", after: 0, size: 1000, wantError: true},
+		{name: "no write for an hour", after: time.Hour, size: 0, wantError: true},
+		{name: "a successful write clears the error", after: 0, size: 10, wantError: false},
 	}
 	for _, s := range steps {
 		now = now.Add(s.after)
 		if s.size > 0 {
 			write(s.size)
 		}
-		if got := tr.list(); (len(got) == 1 && errors.Is(got[0], errNoRoom)) != s.shows || len(got) > 1 {
-			t.Errorf("%s: expected a disk error: %v, found %v", s.name, s.shows, got)
+		if got := tracker.list(); (len(got) == 1 && errors.Is(got[0], errNoRoom)) != s.wantError || len(got) > 1 {
+			t.Errorf("%s: expected a disk error: %v, found %v", s.name, s.wantError, got)
 		}
 	}
 }
@@ -336,29 +348,30 @@ var errNoRoom = errors.New("no space left on device")
 // nearlyFullLog is a log on a nearly full disk, where only small writes succeed.
 type nearlyFullLog struct {
 	raft.LogStore
-	entry int
+	maxBytes int
 }
 
 func (r *nearlyFullLog) StoreLogs(entries []*raft.Log) error {
-	if len(entries[0].Data) > r.entry {
+	if len(entries[0].Data) > r.maxBytes {
 		return errNoRoom
 	}
 	return nil
 }
 
+// Raft panics if it cannot store its term. So watchedStable must retry until the write succeeds, and only report the failures.
 func TestWatchedStableRetriesOnFullDisk(t *testing.T) {
 	full := errNoRoom
 	now := time.Unix(1000, 0)
-	tr := newDiskErrors(func() time.Time { return now })
-	w := &watchedStable{StableStore: &flakyStore{fails: 2, err: full}, diskErrors: tr, closed: make(chan struct{})}
+	tracker := newDiskErrors(func() time.Time { return now })
+	w := &watchedStable{StableStore: &flakyStore{fails: 2, err: full}, diskErrors: tracker, closed: make(chan struct{})}
 	if err := w.SetUint64([]byte("CurrentTerm"), 3); err != nil {
 		t.Fatal(err)
 	}
-	if got := tr.list(); len(got) != 1 || !errors.Is(got[0], full) {
+	if got := tracker.list(); len(got) != 1 || !errors.Is(got[0], full) {
 		t.Errorf("expected the two failures to show, found %v", got)
 	}
 	now = now.Add(diskErrorRetention)
-	if len(tr.list()) != 0 {
+	if len(tracker.list()) != 0 {
 		t.Error("a disk error is still reported after it has cleared")
 	}
 	// At shutdown, a write that still fails must end its goroutine instead of returning the error.
@@ -367,7 +380,7 @@ func TestWatchedStableRetriesOnFullDisk(t *testing.T) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		w := &watchedStable{StableStore: &flakyStore{fails: 1 << 30, err: full}, diskErrors: tr, closed: closed}
+		w := &watchedStable{StableStore: &flakyStore{fails: 1 << 30, err: full}, diskErrors: tracker, closed: closed}
 		_ = w.Set([]byte("k"), nil)
 		t.Error("it returned to Raft, which would panic")
 	}()

@@ -51,8 +51,7 @@ type Options struct {
 	SnapshotThreshold uint64
 	SnapshotInterval  time.Duration
 	TrailingLogs      uint64
-	// Bootstrap makes this replica the only voter of a new region, if the
-	// directory holds no Raft state yet.
+	// Bootstrap makes this replica the only voter of a new region, if the directory holds no Raft state yet.
 	Bootstrap bool
 	// OnHalt is called once, if the log holds something this build cannot run. The
 	// replica has then stopped taking part in Raft.
@@ -116,7 +115,6 @@ func (o *Options) raftConfig(leading chan<- bool) *raft.Config {
 	return c
 }
 
-// addresses looks up where a replica's Raft is reached.
 type addresses func(raftID string) (string, bool)
 
 // ServerAddr returns the address of a server; see raft.ServerAddressProvider.

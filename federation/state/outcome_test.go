@@ -9,10 +9,12 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
+// Callers must know whether a failed command can still take effect. Only Raft's errors from before the command enters the log
+// may become a definite refusal.
 func TestTranslateRaftErrors(t *testing.T) {
 	r := newTestRegion(t, nil)
 	n := r.start("a", withBootstrap)
-	r.do(foundUSWest())
+	r.do(createUSWest())
 	for _, c := range []struct {
 		from error
 		want *Error // ErrUncertain if the command may be in the log
@@ -31,7 +33,7 @@ func TestTranslateRaftErrors(t *testing.T) {
 	}
 	r.stop("a")
 	if _, err := n.Propose(t.Context(), Meta{}, &AddCluster{Cluster: "x"}); !errors.Is(err, ErrShutdown) {
-		t.Errorf("expected a certain refusal by a replica that was stopped before, found %v", err)
+		t.Errorf("expected ErrShutdown from a stopped replica, found %v", err)
 	}
 }
 
@@ -65,7 +67,8 @@ func TestProposeIsUncertainAfterShutdown(t *testing.T) {
 	})
 	r.stop("a")
 	r.stop("b")
-	end, answer := c.raft.LastIndex(), make(chan error, 1)
+	end := c.raft.LastIndex()
+	answer := make(chan error, 1)
 	go func() {
 		_, err := c.Propose(t.Context(), Meta{}, putSet("west-1", "file", "s0", "e1"))
 		answer <- err
@@ -73,7 +76,7 @@ func TestProposeIsUncertainAfterShutdown(t *testing.T) {
 	await.True(r.t, waitTimeout, "the command is in the log", func() bool { return hasCommandAfter(c, end) })
 	r.stop("c")
 	if err := <-answer; !errors.Is(err, ErrUncertain) {
-		t.Errorf("expected that the outcome is open, found %q: %v", CodeOf(err), err)
+		t.Errorf("expected ErrUncertain, found %q: %v", CodeOf(err), err)
 	}
 	slow = false
 	r.start("c", noBootstrap) // only c has the complete log, so it wins the election

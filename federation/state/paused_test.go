@@ -116,13 +116,13 @@ func TestBarrierFailsOnPausedFormerLeader(t *testing.T) {
 	t.Parallel()
 	const tries = 5
 	for range tries {
-		why := barrierOnPausedLeader(t)
-		if why == "" || t.Failed() {
+		setupFailure := barrierOnPausedLeader(t)
+		if setupFailure == "" || t.Failed() {
 			return
 		}
-		t.Log("once more, with another region: " + why)
+		t.Log("the setup failed; retrying with a new region: " + setupFailure)
 	}
-	t.Fatalf("the region was never as this needs it, %d times: this proves nothing", tries)
+	t.Fatalf("could not set up a paused former leader in %d attempts", tries)
 }
 
 // pausedLeaderLease is how long the paused leader keeps leading without responses, as if its clock had stopped. Its followers still
@@ -131,7 +131,7 @@ const pausedLeaderLease = time.Minute
 
 // barrierOnPausedLeader pauses the leader c until another replica leads, and then calls Barrier on c. If a slow machine prevented that
 // situation, it returns the reason.
-func barrierOnPausedLeader(t *testing.T) (why string) {
+func barrierOnPausedLeader(t *testing.T) (setupFailure string) {
 	g := newGate()
 	r := newRegion(t, func(o *Options) {
 		o.Timing.Heartbeat = time.Second
@@ -157,11 +157,12 @@ func barrierOnPausedLeader(t *testing.T) (why string) {
 	g.holdReads()
 	await.True(r.t, waitTimeout, "answers of both followers that wait to be read", func() bool { return g.waiting() >= 2 })
 	g.holdSends()
-	written, took := r.writeOver([]string{"a", "b"}, old)
-	if !took {
-		return "c noticed before another one took a write"
+	written, accepted := r.writeOnNewLeader([]string{"a", "b"}, old)
+	if !accepted {
+		return "c stepped down before a new leader accepted a write"
 	}
-	confirmed, last := make(chan uint64, 1), old.raft.LastIndex()
+	confirmed := make(chan uint64, 1) // the index of the barrier, or 0 if it fails
+	last := old.raft.LastIndex()
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
@@ -173,9 +174,9 @@ func barrierOnPausedLeader(t *testing.T) (why string) {
 	}()
 	// Release the old responses only after the barrier has begun: when its entry is in the log, or after a timeout if it writes
 	// none.
-	asked := time.Now().Add(5 * time.Second)
-	await.True(r.t, waitTimeout, "the barrier to begin", func() bool { return old.raft.LastIndex() > last || time.Now().After(asked) })
-	led := old.IsLeader()
+	deadline := time.Now().Add(5 * time.Second)
+	await.True(r.t, waitTimeout, "the barrier to begin", func() bool { return old.raft.LastIndex() > last || time.Now().After(deadline) })
+	wasStillLeader := old.IsLeader()
 	g.reopen()
 	if index := <-confirmed; index != 0 && index < written.Index {
 		t.Errorf("the old leader confirmed a read at index %d, when %d was acknowledged", index, written.Index)
@@ -184,25 +185,25 @@ func barrierOnPausedLeader(t *testing.T) (why string) {
 	if err := old.WaitApplied(t.Context(), written.Index); err != nil {
 		t.Error(err)
 	}
-	if !led {
-		return "c noticed before it was asked"
+	if !wasStillLeader {
+		return "c stepped down before the barrier began"
 	}
 	return ""
 }
 
-// writeOver waits until one of the named replicas accepts a write. It gives up if old loses its leadership first.
-func (r *testRegion) writeOver(names []string, old *Node) (written Result, took bool) {
+// writeOnNewLeader waits until one of the named replicas accepts a write. It gives up if old loses its leadership first.
+func (r *testRegion) writeOnNewLeader(names []string, old *Node) (written Result, accepted bool) {
 	await.True(r.t, waitTimeout, "another leader that takes writes", func() bool {
 		for _, name := range names {
 			ctx, cancel := context.WithTimeout(r.t.Context(), waitTimeout)
 			result, err := r.nodes[name].Propose(ctx, Meta{}, putSet("west-1", "file", "newer", "e1"))
 			cancel()
 			if err == nil {
-				written, took = result, true
+				written, accepted = result, true
 				break
 			}
 		}
-		return took || !old.IsLeader()
+		return accepted || !old.IsLeader()
 	})
-	return written, took && old.IsLeader()
+	return written, accepted && old.IsLeader()
 }

@@ -28,21 +28,30 @@ func TestPropertiesRequireProtocol(t *testing.T) {
 	}
 }
 
+// A set with properties is refused until the region's only replica is upgraded to PropertiesProtocol. An oversized annotation
+// and a malformed label are never valid.
 func TestPropertiesAreRefusedWithOlderReplica(t *testing.T) {
-	properties := &catalog.Properties{Labels: map[string]string{"team": "checkout"}, Annotations: map[string]string{"a": "<b>"}, TrafficDistribution: "PreferClose"}
-	f := newFoundedFixture(t)
+	properties := &catalog.Properties{
+		Labels:              map[string]string{"team": "checkout"},
+		Annotations:         map[string]string{"a": "<b>"},
+		TrafficDistribution: "PreferClose",
+	}
+	f := newProtocol1Fixture(t)
 	onlyReplica := replica("a", "west-1")
 	onlyReplica.MaxProtocol = AffinityProtocol
-	f.accept(&UpdateReplica{onlyReplica})
-	f.refuse(putWithProperties(properties), ErrProtocol)
-	f.accept(putWithProperties(nil))
+	f.mustApply(&UpdateReplica{onlyReplica})
+	f.mustRefuse(putWithProperties(properties), ErrProtocol)
+	f.mustApply(putWithProperties(nil))
 	onlyReplica.MaxProtocol = PropertiesProtocol
-	f.accept(&UpdateReplica{onlyReplica})
-	f.accept(putWithProperties(properties))
+	f.mustApply(&UpdateReplica{onlyReplica})
+	f.mustApply(putWithProperties(properties))
 	key := putWithProperties(nil).Upserts[0].SetKey
-	if got := f.s.Set(key).Properties; !got.Equal(properties) || !maps.Equal(got.Labels, properties.Labels) || f.s.About().Protocol != PropertiesProtocol {
-		t.Fatalf("properties %+v, protocol %d", got, f.s.About().Protocol)
+	if got := f.state.Set(key).Properties; !got.Equal(properties) || !maps.Equal(got.Labels, properties.Labels) {
+		t.Fatalf("got the properties %+v, want %+v", got, properties)
 	}
-	f.refuse(putWithProperties(&catalog.Properties{Annotations: map[string]string{"a": strings.Repeat("x", catalog.MaxAnnotationBytes+1)}}), ErrInvalid)
-	f.refuse(putWithProperties(&catalog.Properties{Labels: map[string]string{"no key": "x"}}), ErrInvalid)
+	if got := f.state.About().Protocol; got != PropertiesProtocol {
+		t.Fatalf("got protocol %d, want %d", got, PropertiesProtocol)
+	}
+	f.mustRefuse(putWithProperties(&catalog.Properties{Annotations: map[string]string{"a": strings.Repeat("x", catalog.MaxAnnotationBytes+1)}}), ErrInvalid)
+	f.mustRefuse(putWithProperties(&catalog.Properties{Labels: map[string]string{"no key": "x"}}), ErrInvalid)
 }

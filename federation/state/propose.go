@@ -47,7 +47,7 @@ func (n *Node) ProposeEncoded(ctx context.Context, encoded []byte) (Result, erro
 func NewID() string { return rand.Text() }
 
 func (n *Node) propose(ctx context.Context, env Envelope) (Result, error) {
-	if err := n.mayPropose(env); err != nil {
+	if err := n.checkMayPropose(env); err != nil {
 		return Result{}, err
 	}
 	env.Time = n.opts.Clock()
@@ -69,9 +69,8 @@ func (n *Node) propose(ctx context.Context, env Envelope) (Result, error) {
 	}
 }
 
-// mayPropose rejects commands that would fail or would halt an older replica, before they
-// reach the log.
-func (n *Node) mayPropose(env Envelope) error {
+// checkMayPropose rejects commands that would fail or would halt an older replica, before they reach the log.
+func (n *Node) checkMayPropose(env Envelope) error {
 	if err := n.machine.haltedErr(); err != nil {
 		return err
 	}
@@ -83,7 +82,8 @@ func (n *Node) mayPropose(env Envelope) error {
 	}
 	var common int
 	n.Read(func(s *State) { common = s.CommonProtocol() })
-	if common = min(common, n.opts.protocol); env.Version > common {
+	common = min(common, n.opts.protocol)
+	if env.Version > common {
 		return ErrProtocol.withf("command %q needs protocol %d, the oldest replica of this region understands %d: upgrade it first", env.Type, env.Version, common)
 	}
 	return nil

@@ -24,37 +24,40 @@ func newerCommand(id string) Envelope {
 	return Envelope{Type: TypeAudit, Version: nextProtocol, Meta: Meta{ID: id, Time: testTime}, Body: []byte(`{"action":"a","target":"b"}`)}
 }
 
+// The test acts as the next release. Upgrading the replica does not raise the region's protocol; the first accepted command that
+// needs the new version does. From then on, older replicas are refused.
 func TestProtocolRisesWithAcceptedCommand(t *testing.T) {
-	f := newFoundedFixture(t)
-	before := f.s.About().Protocol
-	result, _, err := f.s.applyAs(newerCommand("1"), nextProtocol)
-	if err != nil || !errors.Is(result.Err(), ErrProtocol) || f.s.About().Protocol != before {
-		t.Fatalf("expected it to be refused while an old replica is registered, and protocol %d: found %v, %v, protocol %d", before, result.Err(), err, f.s.About().Protocol)
+	f := newProtocol1Fixture(t)
+	before := f.state.About().Protocol
+	result, _, err := f.state.applyAs(newerCommand("1"), nextProtocol)
+	if err != nil || !errors.Is(result.Err(), ErrProtocol) || f.state.About().Protocol != before {
+		t.Fatalf("expected it to be refused while an old replica is registered, and protocol %d: found %v, %v, protocol %d",
+			before, result.Err(), err, f.state.About().Protocol)
 	}
-	f.accept(&UpdateReplica{newerReplica("a")})
-	if got := f.s.About().Protocol; got != before {
+	f.mustApply(&UpdateReplica{newerReplica("a")})
+	if got := f.state.About().Protocol; got != before {
 		t.Fatalf("a replica that understands more raised the protocol to %d", got)
 	}
-	if result, _, err = f.s.applyAs(newerCommand("2"), nextProtocol); err != nil || result.Err() != nil {
+	if result, _, err = f.state.applyAs(newerCommand("2"), nextProtocol); err != nil || result.Err() != nil {
 		t.Fatal(err, result.Err())
 	}
-	if got := f.s.About().Protocol; got != nextProtocol {
+	if got := f.state.About().Protocol; got != nextProtocol {
 		t.Fatalf("expected protocol %d in force, found %d", nextProtocol, got)
 	}
 	old := replica("b", "west-1")
 	old.MaxProtocol = Protocol
-	f.refuse(&AdmitReplica{old}, ErrProtocol) // an old replica could not replay the log
+	f.mustRefuse(&AdmitReplica{old}, ErrProtocol) // an old replica could not replay the log
 	old.Name, old.DiskID = "a", "da"
-	f.refuse(&UpdateReplica{old}, ErrProtocol) // a replica cannot register a downgrade either
-	f.accept(putSet("west-1", "file", "checkout", "e1"))
-	if got := f.s.About().Protocol; got != nextProtocol {
+	f.mustRefuse(&UpdateReplica{old}, ErrProtocol) // a replica cannot register a downgrade either
+	f.mustApply(putSet("west-1", "file", "checkout", "e1"))
+	if got := f.state.About().Protocol; got != nextProtocol {
 		t.Fatalf("an older command lowered the protocol to %d", got)
 	}
 }
 
 // newerSnapshot returns a snapshot of a newer release, with a frame that this release does not know.
 func newerSnapshot(t *testing.T) []byte {
-	s := newFoundedFixture(t).s.clone()
+	s := newProtocol1Fixture(t).state.clone()
 	s.about.Protocol = nextProtocol
 	var buf bytes.Buffer
 	f := newFrameWriter(&buf, magicSnapshot)
@@ -68,10 +71,11 @@ func newerSnapshot(t *testing.T) []byte {
 
 func TestNewerSnapshotIsNotReportedAsCorrupt(t *testing.T) {
 	if _, err := ReadSnapshot(bytes.NewReader(newerSnapshot(t))); !errors.Is(err, ErrProtocol) {
-		t.Fatalf("expected to be told to upgrade, found %v", err)
+		t.Fatalf("expected ErrProtocol, found %v", err)
 	}
 }
 
+// A leader of a newer release sends a snapshot. The receiver must halt once, keep its state, and refuse further attempts.
 func TestNewerSnapshotHaltsReceiver(t *testing.T) {
 	m := newMachine(Protocol)
 	halted := make(chan error, 1)
@@ -81,7 +85,7 @@ func TestNewerSnapshotHaltsReceiver(t *testing.T) {
 		t.Fatalf("expected it to halt, found %v", err)
 	}
 	if err := <-halted; !errors.Is(err, ErrHalted) || !errors.Is(m.haltedErr(), ErrHalted) {
-		t.Fatalf("found %v, %v", err, m.haltedErr())
+		t.Fatalf("expected ErrHalted from onHalt and haltedErr, found %v, %v", err, m.haltedErr())
 	}
 	if !bytes.Equal(before, snapshotOf(t, m.copy())) {
 		t.Fatal("the state changed")
@@ -91,10 +95,12 @@ func TestNewerSnapshotHaltsReceiver(t *testing.T) {
 	}
 }
 
+// The replica runs as the next release, uses its protocol and takes a snapshot. This release must then refuse to open the
+// directory.
 func TestNewerSnapshotPreventsDowngrade(t *testing.T) {
 	r := newTestRegion(t, func(o *Options) { o.protocol = nextProtocol })
 	n := r.start("a", withBootstrap)
-	r.do(foundUSWest())
+	r.do(createUSWest())
 	r.do(&UpdateReplica{newerReplica("a")})
 	if _, err := n.propose(context.Background(), newerCommand("x")); err != nil {
 		t.Fatal(err)
@@ -108,6 +114,6 @@ func TestNewerSnapshotPreventsDowngrade(t *testing.T) {
 		if err == nil {
 			_ = n.Shutdown()
 		}
-		t.Fatalf("expected it to say that it needs a newer build, found %v", err)
+		t.Fatalf("expected ErrHalted, found %v", err)
 	}
 }

@@ -18,19 +18,19 @@ import (
 func Recover(dir string, opts OfflineOptions) (About, error) { return RecoverIfLost(dir, opts, nil) }
 
 // RecoverIfLost is like [Recover], but fails if enough other voters answer to form a quorum.
-// If answers is nil, that check is skipped.
-func RecoverIfLost(dir string, opts OfflineOptions, answers func(voter *catalog.Replica) bool) (About, error) {
+// If isReachable is nil, that check is skipped.
+func RecoverIfLost(dir string, opts OfflineOptions, isReachable func(voter *catalog.Replica) bool) (About, error) {
 	conf := (&Options{RaftID: opts.RaftID}).offlineConfig()
 	d, err := openDisk(dir, conf.Logger)
 	if err != nil {
 		return About{}, err
 	}
 	if exists, err := d.exists(); err != nil || !exists {
-		none := ErrNotFounded.withf("%s contains no state of the region; recover on another replica of the region, or put back a copy of the data directory", dir)
-		return About{}, errors.Join(cmp.Or(err, error(none)), d.close())
+		errNoState := ErrNotFounded.withf("%s contains no state of the region; recover on another replica of the region, or put back a copy of the data directory", dir)
+		return About{}, errors.Join(cmp.Or(err, error(errNoState)), d.close())
 	}
-	m := &recovery{machine: newMachine(Protocol), opts: opts, answers: answers}
-	if answers != nil {
+	m := &recovery{machine: newMachine(Protocol), opts: opts, isReachable: isReachable}
+	if isReachable != nil {
 		m.members, err = raft.GetConfiguration(conf, newMachine(Protocol), d.log, d.log, d.snaps, discardTransport())
 		if err != nil {
 			return About{}, errors.Join(fmt.Errorf("read the region's Raft membership in %s: %w", dir, err), d.close())
@@ -38,21 +38,21 @@ func RecoverIfLost(dir string, opts OfflineOptions, answers func(voter *catalog.
 	}
 	only := raft.Configuration{Servers: []raft.Server{server(opts.RaftID, raft.Voter)}}
 	err = raft.RecoverCluster(conf, m, d.log, d.log, d.snaps, discardTransport(), only)
-	if m.refused != nil {
-		err = m.refused
+	if m.quorumErr != nil {
+		err = m.quorumErr
 	} else if err != nil {
 		err = fmt.Errorf("recover the region in %s: %w", dir, errors.Join(m.halted, err))
 	}
 	return m.state.about, errors.Join(err, d.close())
 }
 
-// recovery is a state machine that resets the region for a new epoch when Raft takes its snapshot.
+// recovery is the state machine for raft.RecoverCluster, which replays the log and then stores a snapshot as the new state.
 type recovery struct {
 	*machine
-	opts    OfflineOptions
-	members raft.Configuration // empty if the quorum is not checked
-	answers func(*catalog.Replica) bool
-	refused error // kept here because Raft does not wrap the error
+	opts        OfflineOptions
+	members     raft.Configuration // empty if the quorum is not checked
+	isReachable func(*catalog.Replica) bool
+	quorumErr   error // kept here because Raft does not wrap the error
 }
 
 // Snapshot changes the state to that of a recovered region and copies it.
@@ -60,8 +60,9 @@ func (r *recovery) Snapshot() (raft.FSMSnapshot, error) {
 	if r.halted == nil && r.state.about.Epoch == 0 {
 		return nil, ErrNotFounded.withf("this replica never received the state of its region; recover on another replica")
 	}
-	if r.refused = r.checkQuorumLost(); r.refused != nil {
-		return nil, r.refused
+	r.quorumErr = r.checkQuorumLost()
+	if r.quorumErr != nil {
+		return nil, r.quorumErr
 	}
 	if r.halted == nil {
 		if err := r.state.resetForNewEpoch(r.opts); err != nil {
@@ -73,8 +74,7 @@ func (r *recovery) Snapshot() (raft.FSMSnapshot, error) {
 	return r.machine.Snapshot()
 }
 
-// checkQuorumLost returns an error if the running voters have a quorum, with or without this
-// replica.
+// checkQuorumLost returns an error if the running voters have a quorum, with or without this replica.
 func (r *recovery) checkQuorumLost() error {
 	if r.halted != nil {
 		return nil
@@ -89,7 +89,7 @@ func (r *recovery) checkQuorumLost() error {
 		name := catalog.ReplicaName(string(s.ID))
 		if string(s.ID) == r.opts.RaftID {
 			ownVotes = 1
-		} else if other := r.state.Replica(name); other != nil && r.answers(other) {
+		} else if other := r.state.Replica(name); other != nil && r.isReachable(other) {
 			running = append(running, name+" at "+other.PeerAddress)
 		}
 	}

@@ -36,6 +36,8 @@ type testRegion struct {
 	hooks func(*VoterHooks) // changes the hooks of replicas that start later
 }
 
+// newTestRegion marks the test as parallel, and returns a region without replicas. tweak, if not nil, changes the options of
+// each.
 func newTestRegion(t *testing.T, tweak func(*Options)) *testRegion {
 	t.Parallel()
 	return newRegion(t, tweak)
@@ -156,7 +158,7 @@ func (r *testRegion) stop(name string) {
 func (r *testRegion) startThreeVoters() {
 	r.t.Helper()
 	r.start("a", withBootstrap)
-	r.do(foundUSWest())
+	r.do(createUSWest())
 	for _, name := range []string{"b", "c"} {
 		r.start(name, noBootstrap)
 		r.do(&AdmitReplica{replica(name, "west-"+name)})

@@ -95,29 +95,28 @@ func allCommands() []Command {
 	}
 }
 
-// DrillProtocol is the protocol that came with drills.
+// DrillProtocol is the [Protocol] version that introduced drills.
 const DrillProtocol = 2
 
-// AffinityProtocol is the protocol that came with the session affinity of
-// endpoint sets.
+// AffinityProtocol is the [Protocol] version that introduced the session affinity of endpoint sets.
 const AffinityProtocol = 3
 
-// PropertiesProtocol is the protocol that came with the properties of endpoint sets.
+// PropertiesProtocol is the [Protocol] version that introduced the properties of endpoint sets.
 const PropertiesProtocol = 4
 
-// ChecksProtocol is the protocol that came with the details of health checks.
+// ChecksProtocol is the [Protocol] version that introduced the details of health checks.
 const ChecksProtocol = 5
 
-// IdentitiesProtocol is the protocol that came with the identities of endpoint sets.
+// IdentitiesProtocol is the [Protocol] version that introduced the identities of endpoint sets.
 const IdentitiesProtocol = 6
 
-// RotationProtocol is the protocol that came with the rotation of keys.
+// RotationProtocol is the [Protocol] version that introduced the rotation of keys.
 const RotationProtocol = 7
 
-// TrustProtocol is the protocol that came with the limits on what one region accepts from another.
+// TrustProtocol is the [Protocol] version that introduced the limits on what one region accepts from another.
 const TrustProtocol = 8
 
-// SidecarProtocol is the protocol that came with [catalog.Endpoint.Sidecar].
+// SidecarProtocol is the [Protocol] version that introduced [catalog.Endpoint.Sidecar].
 const SidecarProtocol = 12
 
 // versionOf returns the protocol that a command requires. Most require protocol 1. A newer

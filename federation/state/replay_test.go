@@ -1,11 +1,11 @@
 package state
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"testing"
 	"time"
@@ -46,7 +46,7 @@ func drawCommand(t *rapid.T, now time.Time) Command {
 	name := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "name")
 	cluster := rapid.SampledFrom([]string{"west-1", "west-2"}).Draw(t, "cluster")
 	source := rapid.SampledFrom([]string{"file", "api"}).Draw(t, "source")
-	n := rapid.IntRange(0, 3).Draw(t, "n")
+	n := rapid.IntRange(0, 3).Draw(t, "n") // selects the variant of each command
 	region := rapid.SampledFrom(allRegions).Draw(t, "region")
 	b := replica(name, cluster)
 	if n > 0 {
@@ -59,10 +59,10 @@ func drawCommand(t *rapid.T, now time.Time) Command {
 	end := &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: name, At: now}
 	v := catalog.HealthVersion{Epoch: uint64(1 + n/3), Term: uint64(256*rapid.IntRange(0, 3).Draw(t, "term") + n), Seq: uint64(n)}
 	deleted := tombstone(object(name, region, uint64(1+n), now), region)
-	ends := []string{"e1", "e2", "e3"}[:n]
+	endpointIDs := []string{"e1", "e2", "e3"}[:n]
 	all := []Command{
-		foundUSWest(), &AdmitReplica{b}, &UpdateReplica{b}, &RemoveReplica{Name: name}, &AddCluster{Cluster: cluster}, &RemoveCluster{Cluster: cluster},
-		putSet(cluster, source, name, ends...), putSet(cluster, source, name, ends...),
+		createUSWest(), &AdmitReplica{b}, &UpdateReplica{b}, &RemoveReplica{Name: name}, &AddCluster{Cluster: cluster}, &RemoveCluster{Cluster: cluster},
+		putSet(cluster, source, name, endpointIDs...), putSet(cluster, source, name, endpointIDs...),
 		&PutSets{Cluster: cluster, Source: source, Deletes: []catalog.ServiceName{service(name)}},
 		&GrantLease{Cluster: cluster, Owner: name}, &SetClusterStatus{Cluster: cluster, SourceError: name[:n%2]},
 		&AnnouncePrefixes{Cluster: cluster, Prefixes: make([]catalog.ClientPrefix, 0)},
@@ -90,7 +90,8 @@ func drawCommand(t *rapid.T, now time.Time) Command {
 // and replays the rest, and the third follows the deltas.
 func TestReplayRestoreAndStreamAgree(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		full, late := NewState(), (*State)(nil)
+		replayed := NewState()
+		var fromSnapshot *State // nil until the snapshot is taken
 		var follower *mirror
 		now := testTime
 		run := func(s *State, env Envelope) *catalog.Delta {
@@ -101,37 +102,37 @@ func TestReplayRestoreAndStreamAgree(t *testing.T) {
 			return delta
 		}
 		steps := rapid.IntRange(1, 60).Draw(t, "steps")
-		cut := rapid.IntRange(1, steps).Draw(t, "cut")
+		snapshotStep := rapid.IntRange(1, steps).Draw(t, "cut")
 		for i := range steps {
 			now = now.Add(time.Duration(rapid.IntRange(-10, 120).Draw(t, "seconds")) * time.Second)
 			cmd := drawCommand(t, now)
 			if i == 0 {
-				f := foundUSWest()
+				f := createUSWest()
 				f.Replica.MaxProtocol = rapid.IntRange(MinProtocol, Protocol).Draw(t, "protocol")
 				cmd = f
 			}
-			if i == cut {
-				restored, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, full)))
+			if i == snapshotStep {
+				restored, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, replayed)))
 				if err != nil {
 					t.Fatal(err)
 				}
-				late, follower = restored, mirrorOf(full.Own())
+				fromSnapshot, follower = restored, mirrorOf(replayed.Own())
 			}
 			env, err := NewEnvelope(Meta{ID: fmt.Sprint(rapid.IntRange(0, 200).Draw(t, "id")), Time: now}, cmd)
 			if err != nil {
 				continue
 			}
-			delta := run(full, env)
-			checkTombstoneIndex(t, full)
-			if late == nil {
+			delta := run(replayed, env)
+			checkTombstoneIndex(t, replayed)
+			if fromSnapshot == nil {
 				continue
 			}
-			if again := run(late, env); (again == nil) != (delta == nil) {
+			if again := run(fromSnapshot, env); (again == nil) != (delta == nil) {
 				t.Fatalf("%s: a restored replica made another delta", env.Type)
 			}
-			follow(t, full, follower, delta)
+			follow(t, replayed, follower, delta)
 		}
-		if late != nil && !bytes.Equal(snapshotOf(t, full), snapshotOf(t, late)) {
+		if fromSnapshot != nil && !bytes.Equal(snapshotOf(t, replayed), snapshotOf(t, fromSnapshot)) {
 			t.Fatal("restore and replay differ")
 		}
 	})
@@ -152,55 +153,57 @@ func follow(t *rapid.T, s *State, m *mirror, delta *catalog.Delta) {
 
 // The test makes one change more than the state retains, so only the first delta is lost.
 func TestDeltasSince(t *testing.T) {
-	f := newFoundedFixture(t)
-	start := f.s.Version()
+	f := newProtocol1Fixture(t)
+	start := f.state.Version()
 	for i := range ringDeltas + 1 {
-		f.accept(putSet("west-1", "file", "checkout", fmt.Sprint("e", i)))
+		f.mustApply(putSet("west-1", "file", "checkout", fmt.Sprint("e", i)))
 	}
-	if _, ok := f.s.DeltasSince(start); ok {
-		t.Fatal("resumed past the ring")
+	if _, ok := f.state.DeltasSince(start); ok {
+		t.Fatal("a reader resumed although its next delta is no longer retained")
 	}
 	next := catalog.Version{Epoch: start.Epoch, Seq: start.Seq + 1}
-	deltas, ok := f.s.DeltasSince(next)
+	deltas, ok := f.state.DeltasSince(next)
 	if !ok || len(deltas) != ringDeltas || deltas[0].Version.Seq != next.Seq+1 {
-		t.Fatalf("%d deltas, %v", len(deltas), ok)
+		t.Fatalf("got %d deltas, ok = %v; want all ringDeltas that follow the first", len(deltas), ok)
 	}
-	if d, ok := f.s.DeltasSince(f.s.Version()); !ok || len(d) != 0 {
+	if d, ok := f.state.DeltasSince(f.state.Version()); !ok || len(d) != 0 {
 		t.Fatal("want a reader at the current version to resume without deltas")
 	}
-	if _, ok := f.s.DeltasSince(catalog.Version{Epoch: start.Epoch, Seq: 1 << 40}); ok {
+	if _, ok := f.state.DeltasSince(catalog.Version{Epoch: start.Epoch, Seq: 1 << 40}); ok {
 		t.Fatal("a version from the future resumed")
 	}
 }
 
 func TestCloneIsIndependent(t *testing.T) {
-	f := newFoundedFixture(t)
-	f.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
-	copied := f.s.clone()
+	f := newProtocol1Fixture(t)
+	f.mustApply(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
+	copied := f.state.clone()
 	before := snapshotOf(t, copied)
-	f.accept(putSet("west-1", "file", "checkout", "e1"))
-	f.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("2")})
-	f.accept(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "p", Expires: testTime.Add(time.Hour)})
-	f.accept(&RemoveReplica{Name: "a"})
+	f.mustApply(putSet("west-1", "file", "checkout", "e1"))
+	f.mustApply(&PutObject{ObjectKey: policy("default"), Spec: spec("2")})
+	f.mustApply(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "p", Expires: testTime.Add(time.Hour)})
+	f.mustApply(&RemoveReplica{Name: "a"})
 	if !bytes.Equal(before, snapshotOf(t, copied)) {
 		t.Fatal("the copy changed")
 	}
 }
 
 func fullState(t *testing.T) *State {
-	f := withToken(t)
+	f := newTokenFixture(t)
 	b := replica("b", "west-2")
-	f.accept(redeem("kb", &b))
-	f.accept(putSet("west-1", "file", "checkout", "e1", "e2"))
-	f.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
-	f.accept(&PutObject{ObjectKey: policy("default"), Deleted: true})
-	f.merge([]string{"us-west"})
-	f.accept(&PutSecrets{Secrets: []SecretWrite{{Name: "ca", Blob: []byte{1}, Recipients: []string{"r"}}}})
-	f.accept(register("eu", "f"))
-	f.accept(&RemoveRegion{Region: "eu"})
-	return f.s
+	f.mustApply(redeem("kb", &b))
+	f.mustApply(putSet("west-1", "file", "checkout", "e1", "e2"))
+	f.mustApply(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
+	f.mustApply(&PutObject{ObjectKey: policy("default"), Deleted: true})
+	f.mergeObjects([]string{"us-west"})
+	f.mustApply(&PutSecrets{Secrets: []SecretWrite{{Name: "ca", Blob: []byte{1}, Recipients: []string{"r"}}}})
+	f.mustApply(register("eu", "f"))
+	f.mustApply(&RemoveRegion{Region: "eu"})
+	return f.state
 }
 
+// A snapshot is cut off at every seventh byte, and has a bit flipped in every third. Each must be refused. A newer format
+// version must be reported as such, and not as corruption.
 func TestDamagedSnapshotsAreRefused(t *testing.T) {
 	good := snapshotOf(t, fullState(t))
 	if s, err := ReadSnapshot(bytes.NewReader(good)); err != nil || !bytes.Equal(good, snapshotOf(t, s)) {
@@ -219,8 +222,7 @@ func TestDamagedSnapshotsAreRefused(t *testing.T) {
 		}
 	}
 	var newer bytes.Buffer
-	f := &frameWriter{w: newFrameWriter(io.Discard, "").w}
-	f.w.Reset(&newer)
+	f := &frameWriter{w: bufio.NewWriter(&newer)}
 	f.w.WriteString(magicSnapshot)
 	f.put(frameFormat, formatVersion+1)
 	if err := f.close(); err != nil {
@@ -253,13 +255,14 @@ func framed(lines []byte, magic string) []byte {
 	return out
 }
 
+// Any snapshot that is accepted must survive a round trip. Unless raw is set, the input is JSON lines that get valid checksums.
 func FuzzReadSnapshot(f *testing.F) {
-	fx := &fixture{t: f, s: NewState(), now: testTime}
-	fx.accept(foundUSWest())
-	fx.accept(putSet("west-1", "file", "checkout", "e1"))
-	good := snapshotOf(f, fx.s)
+	fx := &fixture{t: f, state: NewState(), now: testTime}
+	fx.mustApply(createUSWest())
+	fx.mustApply(putSet("west-1", "file", "checkout", "e1"))
+	good := snapshotOf(f, fx.state)
 	if !bytes.Equal(framed(unframed(good, magicSnapshot), magicSnapshot), good) {
-		f.Fatal("the harness frames otherwise")
+		f.Fatal("framed does not reverse unframed")
 	}
 	f.Add(true, good)
 	f.Add(false, unframed(good, magicSnapshot))
@@ -278,11 +281,12 @@ func FuzzReadSnapshot(f *testing.F) {
 	})
 }
 
+// Any backup that is accepted must be restorable. Unless raw is set, the input is JSON lines that get valid checksums.
 func FuzzReadBackup(f *testing.F) {
-	fx := &fixture{t: f, s: NewState(), now: testTime}
-	fx.accept(foundUSWest())
+	fx := &fixture{t: f, state: NewState(), now: testTime}
+	fx.mustApply(createUSWest())
 	var buf bytes.Buffer
-	if _, err := writeBackup(&buf, fx.s, testTime); err != nil {
+	if _, err := writeBackup(&buf, fx.state, testTime); err != nil {
 		f.Fatal(err)
 	}
 	f.Add(true, buf.Bytes())
@@ -302,8 +306,9 @@ func FuzzReadBackup(f *testing.F) {
 	})
 }
 
+// No command that can be decoded may panic, or leave a state whose snapshot cannot be read.
 func FuzzDecodeEnvelope(f *testing.F) {
-	for _, cmd := range []Command{foundUSWest(), putSet("west-1", "file", "checkout", "e1"), &RevokeToken{ID: "t"}} {
+	for _, cmd := range []Command{createUSWest(), putSet("west-1", "file", "checkout", "e1"), &RevokeToken{ID: "t"}} {
 		env, err := NewEnvelope(Meta{ID: "x", Time: testTime}, cmd)
 		if err != nil {
 			f.Fatal(err)
@@ -316,16 +321,14 @@ func FuzzDecodeEnvelope(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		// The fuzzer cannot guess a checksum: give it the right one.
-		framed := append([]byte{0, 0, 0, 0}, payload...)
-		crc := checksum(payload)
-		framed[0], framed[1], framed[2], framed[3] = byte(crc>>24), byte(crc>>16), byte(crc>>8), byte(crc)
+		framed := append(binary.BigEndian.AppendUint32(nil, checksum(payload)), payload...)
 		env, err := DecodeEnvelope(framed)
 		if err != nil {
 			return
 		}
 		s := NewState()
-		fx := &fixture{t: t, s: s, now: testTime}
-		fx.accept(foundUSWest())
+		fx := &fixture{t: t, state: s, now: testTime}
+		fx.mustApply(createUSWest())
 		_, _, _ = s.Apply(env)
 		if _, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, s))); err != nil {
 			t.Fatalf("command %s left a state that cannot be restored: %v", env.Type, err)

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// The cost of replaying the log is counted in bytes. A count of entries alone says little,
+// A restart replays the log since the last snapshot. That cost is counted in bytes. A count of entries alone says little,
 // because one entry holds between a hundred bytes and four megabytes.
 const (
 	// entryCost is the fixed cost of one entry.
@@ -70,7 +70,8 @@ func (c *replayCost) isDue() bool {
 // limitReplay writes a snapshot whenever [snapshotDue] says so, until the node closes. Raft's
 // own snapshots, by the number of entries, continue beside it.
 func (n *Node) limitReplay() {
-	cost, delay := n.machine.cost, snapshotDelay
+	cost := n.machine.cost
+	delay := snapshotDelay
 	for {
 		select {
 		case <-cost.due:
@@ -83,15 +84,17 @@ func (n *Node) limitReplay() {
 			return
 		}
 		delay = snapshotDelay
-		// Raft logs a failure, and a full disk is reported by [Node.Health].
-		if cost.isDue() && n.Snapshot() != nil && n.machine.haltedErr() == nil {
+		if !cost.isDue() {
+			continue
+		}
+		// Retry a failed snapshot after a longer delay. Raft logs the error, and [Node.Health] reports a full disk.
+		if err := n.Snapshot(); err != nil && n.machine.haltedErr() == nil {
 			delay = n.opts.SnapshotInterval
 			wait.Wake(cost.due)
 		}
 	}
 }
 
-// countingSink counts the bytes of a snapshot.
 type countingSink struct {
 	raft.SnapshotSink
 	bytes int64

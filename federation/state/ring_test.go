@@ -8,22 +8,23 @@ import (
 	"testing"
 )
 
-// Each delta holds the whole set of about 10,000 endpoints. Forty of them exceed ringBytes long before ringDeltas is reached.
+// The ring holds recent deltas for readers that reconnect. Each delta here has a whole set of about 10,000 endpoints, so forty
+// exceed its limit in bytes, and the oldest must be dropped.
 func TestRingKeepsFewChangesOfALargeService(t *testing.T) {
-	f := newFoundedFixture(t)
+	f := newProtocol1Fixture(t)
 	ids := make([]string, 10_000)
 	for i := range ids {
 		ids[i] = fmt.Sprint("e", i)
 	}
-	start := f.s.Version()
+	start := f.state.Version()
 	for i := range 40 {
-		f.accept(putSet("west-1", "file", "checkout", ids[i:]...))
+		f.mustApply(putSet("west-1", "file", "checkout", ids[i:]...))
 	}
 	held := 0
-	for _, d := range f.s.ring {
+	for _, d := range f.state.ring {
 		held += d.Footprint()
 	}
-	if _, resumes := f.s.DeltasSince(start); resumes || held > ringBytes || held < ringBytes*9/10 {
-		t.Errorf("expected nearly %d bytes and the first change forgotten, found %d bytes in %d deltas", ringBytes, held, len(f.s.ring))
+	if _, resumes := f.state.DeltasSince(start); resumes || held > ringBytes || held < ringBytes*9/10 {
+		t.Errorf("expected nearly %d bytes and the first change forgotten, found %d bytes in %d deltas", ringBytes, held, len(f.state.ring))
 	}
 }

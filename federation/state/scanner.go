@@ -65,7 +65,8 @@ func (s *scanner) number(limit uint64) (n uint64) {
 		}
 		n = n*10 + digit
 	}
-	if digits == 0 || digits > 1 && s.rest[0] == '0' || n > limit {
+	hasLeadingZero := digits > 1 && s.rest[0] == '0'
+	if digits == 0 || hasLeadingZero || n > limit {
 		s.fail()
 		return 0
 	}
@@ -80,10 +81,11 @@ func (s *scanner) time() (t time.Time) {
 	return t
 }
 
-// each calls item for every element of an array that is not empty.
+// each calls item to read every element of an array, which must not be empty.
 func (s *scanner) each(item func()) {
 	s.expect("[")
-	for item(); s.accept(","); {
+	item()
+	for s.accept(",") {
 		item()
 	}
 	s.expect("]")
@@ -98,7 +100,7 @@ func (s *scanner) composite() []byte {
 	in, depth := s.rest, 0
 	for i := 0; i < len(in); i++ {
 		switch in[i] {
-		case '"':
+		case '"': // skip the string, which may contain brackets
 			for i++; i < len(in) && in[i] != '"'; i++ {
 				if in[i] == '\\' {
 					i++
@@ -107,7 +109,8 @@ func (s *scanner) composite() []byte {
 		case '{', '[':
 			depth++
 		case '}', ']':
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				s.rest = in[i+1:]
 				return in[:i+1]
 			}

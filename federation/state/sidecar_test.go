@@ -2,6 +2,8 @@ package state
 
 import "testing"
 
+// An endpoint's Sidecar field, the name of a service account, is refused until the region's only replica supports
+// SidecarProtocol.
 func TestSidecarsAreRefusedWithOlderReplica(t *testing.T) {
 	putWithSidecar := func(account string) *PutSets {
 		cmd := putSet("west-1", "kube", "checkout", "e1")
@@ -10,19 +12,19 @@ func TestSidecarsAreRefusedWithOlderReplica(t *testing.T) {
 		cmd.Upserts[1].Endpoints[1].Sidecar = account
 		return cmd
 	}
-	f := newFoundedFixture(t)
+	f := newProtocol1Fixture(t)
 	onlyReplica := replica("a", "west-1")
 	onlyReplica.MaxProtocol = SidecarProtocol - 1
-	f.accept(&UpdateReplica{onlyReplica})
-	f.refuse(putWithSidecar("cart"), ErrProtocol)
-	f.accept(putWithSidecar(""))
+	f.mustApply(&UpdateReplica{onlyReplica})
+	f.mustRefuse(putWithSidecar("cart"), ErrProtocol)
+	f.mustApply(putWithSidecar(""))
 	onlyReplica.MaxProtocol = SidecarProtocol
-	f.accept(&UpdateReplica{onlyReplica})
-	f.accept(putWithSidecar("cart"))
-	if found := f.s.Set(putWithSidecar("").Upserts[1].SetKey).Endpoints[1].Sidecar; found != "cart" {
+	f.mustApply(&UpdateReplica{onlyReplica})
+	f.mustApply(putWithSidecar("cart"))
+	if found := f.state.Set(putWithSidecar("").Upserts[1].SetKey).Endpoints[1].Sidecar; found != "cart" {
 		t.Errorf("expected the account cart, found %q", found)
 	}
 	for _, account := range []string{"*", "bank/vault", "Cart"} {
-		f.refuse(putWithSidecar(account), ErrInvalid)
+		f.mustRefuse(putWithSidecar(account), ErrInvalid)
 	}
 }

@@ -48,8 +48,8 @@ func hasSlot(e catalog.Endpoint) bool { return e.Slot != 0 }
 
 // slotTable is the occupancy of the slots of one set. Its arrays are indexed by slot.
 type slotTable struct {
-	load    [catalog.MaxSlots + 1]int
-	wasUsed [catalog.MaxSlots + 1]bool
+	load    [catalog.MaxSlots + 1]int  // how many endpoints have the slot
+	wasUsed [catalog.MaxSlots + 1]bool // the old set used the slot
 	groups  map[slotGroupKey]*slotGroup
 }
 
@@ -73,7 +73,7 @@ type slotRequest struct {
 	former uint8
 }
 
-// keep places the endpoints that already have a slot, and returns the others.
+// keep gives the unchanged endpoints their old slots, and returns the endpoints that need a new one.
 func (t *slotTable) keep(set, old *catalog.EndpointSet) (waiting []slotRequest) {
 	var before map[string]catalog.Endpoint
 	if old != nil {
@@ -130,7 +130,7 @@ func prioritize(waiting []slotRequest, n int) {
 	for i := range n {
 		best := i
 		for j := i + 1; j < len(waiting); j++ {
-			if a, b := waiting[j].group, waiting[best].group; a.endpoints*b.slots > b.endpoints*a.slots {
+			if a, b := waiting[j].group, waiting[best].group; a.endpoints*b.slots > b.endpoints*a.slots { // the ratios, cross-multiplied
 				best = j
 			}
 		}
@@ -144,7 +144,8 @@ func prioritize(waiting []slotRequest, n int) {
 func (t *slotTable) slotToShare(r slotRequest) (best uint8) {
 	for slot := uint8(1); slot <= catalog.MaxSlots; slot++ {
 		candidate := r.group.usesSlot[slot] || r.group.slots == 0
-		if candidate && (best == 0 || best == r.former || slot != r.former && t.load[slot] < t.load[best]) {
+		isLessUsed := slot != r.former && t.load[slot] < t.load[best]
+		if candidate && (best == 0 || best == r.former || isLessUsed) {
 			best = slot
 		}
 	}

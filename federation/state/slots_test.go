@@ -11,6 +11,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// slotsOf lists the slots of a set's endpoints in order. A slot is the number by which other networks address an endpoint; 0 is
+// none.
 func slotsOf(s *catalog.EndpointSet) string {
 	var slots []string
 	for _, e := range s.Endpoints {
@@ -32,13 +34,16 @@ func setInZones(zones string) *catalog.EndpointSet {
 	return &s
 }
 
+// Slots address endpoints through a TCP gateway. A set of two endpoints that becomes headless or UDP-only loses them (slot 0).
 func TestSetsThatCannotBeTunnelledHaveNoSlots(t *testing.T) {
 	old, headless, udp := setInZones("aa"), setInZones("aa"), setInZones("aa")
 	assignSlots(old, nil)
-	headless.Headless, udp.Ports[0].Protocol = true, catalog.UDP
+	headless.Headless = true
+	udp.Ports[0].Protocol = catalog.UDP
 	for _, s := range []*catalog.EndpointSet{headless, udp} {
-		if assignSlots(s, old); slotsOf(s) != "0 0" {
-			t.Errorf("found the slots %s", slotsOf(s))
+		assignSlots(s, old)
+		if slotsOf(s) != "0 0" {
+			t.Errorf("found the slots %s, want 0 0", slotsOf(s))
 		}
 	}
 }
@@ -64,6 +69,8 @@ func TestSlotsOfALargeSetAreDividedAmongItsZones(t *testing.T) {
 	}
 }
 
+// Endpoints are added, removed and readdressed at random. After each write, unchanged endpoints must keep their slots, and the
+// rest must get the best slot available; checkSlots has the rules.
 func TestSlotsUnderRandomChurn(t *testing.T) {
 	for seed := range uint64(50) {
 		random := rand.New(rand.NewPCG(seed, 0))

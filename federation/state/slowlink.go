@@ -61,12 +61,12 @@ func sendInBatches(
 	return nil
 }
 
-// SetDeadline begins a request. It adds the time that the voters' disks need.
+// SetDeadline is called by Raft at the start of each request. It adds extra time if disks are slow; see [Node.adaptElections].
 func (c *trackedConn) SetDeadline(deadline time.Time) error {
 	c.written.Store(0)
 	c.deadline = deadline
 	if !deadline.IsZero() {
-		c.deadline = deadline.Add(time.Duration(c.by.diskAllowance.Load()))
+		c.deadline = deadline.Add(time.Duration(c.stream.diskAllowance.Load()))
 	}
 	return c.Conn.SetDeadline(c.deadline)
 }
@@ -85,14 +85,14 @@ func (c *trackedConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// Read notes that the request has arrived, because its answer begins.
+// Read resets the count of written bytes: once the response begins, the request is no longer in transit.
 func (c *trackedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.written.Store(0)
 	return n, err
 }
 
-// abortTransfers ends the large requests. Raft waits for them before it stops its heartbeats or shuts down.
+// abortTransfers closes the connections with a large request in transit, which would delay a step-down or a shutdown.
 func (t *trackedStream) abortTransfers() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

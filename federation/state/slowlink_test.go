@@ -12,11 +12,11 @@ import (
 
 const slowLink = 1_500_000 / 8 // bytes a second
 
-// missEntries stops the last member, and commits large secrets without it.
+// missEntries stops the third member, commits count entries of about size bytes without it, and makes its link slow.
 func (r *memRegion) missEntries(count, size int) (leader, lagging *memMember) {
 	leader, lagging = r.members[0], r.members[2]
 	_ = lagging.Shutdown()
-	commands := []Command{foundUSWest()}
+	commands := []Command{createUSWest()}
 	for i := range count {
 		put := &PutSecrets{}
 		for part := range 3 { // base64 adds a third
@@ -33,6 +33,8 @@ func (r *memRegion) missEntries(count, size int) (leader, lagging *memMember) {
 	return leader, lagging
 }
 
+// A follower has missed about 3 MiB, and returns over a link of 1.5 Mbit/s. The transfer takes longer than the usual ten-second
+// timeout of a request, and must still complete without starting over.
 func TestFollowerCatchesUpOverASlowLink(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
@@ -94,7 +96,12 @@ func TestSendInBatchesKeepsTheProgressBeforeAFailure(t *testing.T) {
 		answer.Success = true
 		return nil
 	})
-	if diff := cmp.Diff([]batch{{10, 1, 2, 12}, {12, 2, 1, 13}, {13, 2, 2, 14}}, got); diff != "" {
+	want := []batch{
+		{Previous: 10, PreviousTerm: 1, Entries: 2, Commit: 12},
+		{Previous: 12, PreviousTerm: 2, Entries: 1, Commit: 13},
+		{Previous: 13, PreviousTerm: 2, Entries: 2, Commit: 14},
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
 	if err != nil || !response.Success || len(request.Entries) != 3 {

@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
-// head is the first frame of a state, with the fields that occur once.
+// A snapshot stores a [State] as a series of JSON values, called frames. head is the first, with the fields that occur once.
 type head struct {
 	About    About  `json:"about"`
 	Seq      uint64 `json:"seq"`
@@ -23,7 +23,6 @@ type head struct {
 	TrustGen uint64 `json:"trustGen"`
 }
 
-// The other frames of a state.
 type (
 	historyFrame struct {
 		Key  catalog.ObjectKey `json:"key"`
@@ -51,8 +50,7 @@ type (
 	}
 )
 
-// WriteSnapshot writes the state as a versioned, checksummed stream. Equal
-// states write equal bytes.
+// WriteSnapshot writes the state as a versioned, checksummed stream. Equal states write equal bytes.
 func (s *State) WriteSnapshot(w io.Writer) error {
 	f := newFrameWriter(w, magicSnapshot)
 	s.write(f)
@@ -61,7 +59,7 @@ func (s *State) WriteSnapshot(w io.Writer) error {
 
 func (s *State) write(f *frameWriter) {
 	f.put("head", head{About: s.about, Seq: s.seq, Applied: s.applied, AuditSeq: s.auditSeq, TrustGen: s.trustGen})
-	for _, kind := range slices.Sorted(maps.Keys(s.facts)) {
+	for _, kind := range slices.Sorted(maps.Keys(s.records)) {
 		for _, r := range collect(s, kind, func(r catalog.Record) catalog.Record { return r }) {
 			f.put("record", r)
 		}
@@ -72,8 +70,8 @@ func (s *State) write(f *frameWriter) {
 	for _, key := range s.droppedTombstones.order {
 		f.put("grave", droppedTombstoneFrame{key, s.droppedTombstones.items[key]})
 	}
-	for _, key := range sortedKeys(s.acked) {
-		f.put("acked", ackedFrame{key, s.acked[key]})
+	for _, key := range sortedKeys(s.allAckedAt) {
+		f.put("acked", ackedFrame{key, s.allAckedAt[key]})
 	}
 	for _, secret := range s.Secrets() {
 		f.put("secret", secret)
@@ -143,52 +141,53 @@ func (s *State) understoodBy(protocol int) error {
 func (s *State) read(fr frame) error {
 	switch fr.Kind {
 	case "head":
-		return decodeThen(fr.Value, func(h head) error {
+		return decodeThen(fr.Value, func(h head) {
 			s.about, s.seq, s.applied = h.About, h.Seq, h.Applied
 			s.auditSeq, s.trustGen = h.AuditSeq, h.TrustGen
-			return nil
 		})
 	case "record":
 		if fr.set != nil {
 			s.store(catalog.Record{Set: fr.set})
 			return nil
 		}
-		return decodeThen(fr.Value, func(r catalog.Record) error {
-			if r.Key() == "" {
-				return errors.New("a record without a value")
-			}
-			s.store(r)
-			return nil
-		})
+		var r catalog.Record
+		if err := strictJSON(fr.Value, &r); err != nil {
+			return err
+		}
+		if r.Key() == "" {
+			return errors.New("a record without a value")
+		}
+		s.store(r)
+		return nil
 	case "history":
-		return decodeThen(fr.Value, func(h historyFrame) error { s.history[h.Key] = h.Lost; return nil })
-	case "grave":
-		return decodeThen(fr.Value, func(g droppedTombstoneFrame) error { s.droppedTombstones.put(g.Key, g.Version); return nil })
+		return decodeThen(fr.Value, func(h historyFrame) { s.history[h.Key] = h.Lost })
+	case "grave": // the stored name for a dropped tombstone
+		return decodeThen(fr.Value, func(g droppedTombstoneFrame) { s.droppedTombstones.put(g.Key, g.Version) })
 	case "acked":
-		return decodeThen(fr.Value, func(a ackedFrame) error { s.acked[a.Key] = a.Since; return nil })
+		return decodeThen(fr.Value, func(a ackedFrame) { s.allAckedAt[a.Key] = a.Since })
 	case "secret":
-		return decodeThen(fr.Value, func(x Secret) error { s.secrets[x.Name] = x; return nil })
+		return decodeThen(fr.Value, func(x Secret) { s.secrets[x.Name] = x })
 	case "token":
-		return decodeThen(fr.Value, func(t Token) error { s.tokens[t.ID] = t; return nil })
+		return decodeThen(fr.Value, func(t Token) { s.tokens[t.ID] = t })
 	case "registry":
-		return decodeThen(fr.Value, func(n registryFrame) error { s.registry[n.Region] = n.Note; return nil })
+		return decodeThen(fr.Value, func(n registryFrame) { s.registry[n.Region] = n.Note })
 	case "former-keys":
-		return decodeThen(fr.Value, func(k formerKeysFrame) error { s.formerKeys[k.Replica] = k.Keys; return nil })
+		return decodeThen(fr.Value, func(k formerKeysFrame) { s.formerKeys[k.Replica] = k.Keys })
 	case "audit":
-		return decodeThen(fr.Value, func(e AuditEntry) error { s.audit = append(s.audit, e); return nil })
+		return decodeThen(fr.Value, func(e AuditEntry) { s.audit = append(s.audit, e) })
 	case "seen":
-		return decodeThen(fr.Value, func(x seenFrame) error { s.seen.put(x.ID, x.Result); return nil })
+		return decodeThen(fr.Value, func(x seenFrame) { s.seen.put(x.ID, x.Result) })
 	}
 	return errors.New("unknown kind of frame")
 }
 
-// decodeThen decodes a value strictly and hands it to f.
-func decodeThen[T any](raw json.RawMessage, f func(T) error) error {
+func decodeThen[T any](raw json.RawMessage, f func(T)) error {
 	var v T
 	if err := strictJSON(raw, &v); err != nil {
 		return err
 	}
-	return f(v)
+	f(v)
+	return nil
 }
 
 func sortedKeys[V any](m map[catalog.ObjectKey]V) []catalog.ObjectKey {

@@ -73,7 +73,7 @@ func (m *spaceMeter) update() {
 const (
 	lowBytes = 1 << 30
 	lowFiles = 1000
-	lowPart  = 10 // a tenth
+	lowPart  = 10 // the relative threshold is the total divided by this
 )
 
 func (s space) low() bool { return s.free < lowBytes && s.free < s.size/lowPart }
@@ -91,8 +91,7 @@ func (s space) lowSpaceError(dir string) error {
 	return nil
 }
 
-// diskFree is the free space of the data directory's disk in bytes, NaN if it
-// cannot be measured.
+// diskFree is the free space of the data directory's disk in bytes, NaN if it cannot be measured.
 func (n *Node) diskFree() float64 {
 	usage, err := n.space.read()
 	if err != nil || usage.size == 0 {

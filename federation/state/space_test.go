@@ -32,9 +32,9 @@ func TestLowSpaceThresholds(t *testing.T) {
 func TestSpaceOf(t *testing.T) {
 	at, err := spaceOf(t.TempDir())
 	if err != nil || at.size == 0 || at.free > at.size {
-		t.Errorf("found %+v, %v", at, err)
+		t.Errorf("found %+v, %v; want a size above 0, and no more free space than that", at, err)
 	}
 	if _, err := spaceOf(t.TempDir() + "/missing"); err == nil {
-		t.Error("a directory that is not there has room")
+		t.Error("expected an error for a missing directory")
 	}
 }

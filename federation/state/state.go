@@ -20,8 +20,7 @@ const (
 	// historyLimit is how many overwritten versions of one object are kept.
 	historyLimit = 10
 	// tokenLimit limits the number of tokens. Long-expired ones are evicted.
-	tokenLimit = 10_000
-	// droppedTombstoneLimit is how many dropped tombstones are remembered.
+	tokenLimit            = 10_000
 	droppedTombstoneLimit = 4096
 	// ringDeltas and ringBytes limit the deltas that are kept for streams to resume from.
 	ringDeltas = 4096
@@ -59,19 +58,19 @@ type About struct {
 // it. The records that it returns are shared and must not be changed.
 type State struct {
 	about   About
-	seq     uint64
+	seq     uint64 // counts the changes of records in this epoch
 	applied uint64 // the log index of the last command
-	facts   map[catalog.RecordKind]map[catalog.RecordKey]catalog.Record
-	// tombstones has the keys of the deleted objects in facts.
+	records map[catalog.RecordKind]map[catalog.RecordKey]catalog.Record
+	// tombstones has the keys of the deleted objects in records.
 	tombstones map[catalog.RecordKey]struct{}
 
 	history           map[catalog.ObjectKey][]Overwritten
 	droppedTombstones fifo[catalog.ObjectKey, catalog.ObjectVersion]
-	acked             map[catalog.ObjectKey]time.Time // since when a tombstone is fully acknowledged
+	allAckedAt        map[catalog.ObjectKey]time.Time // since when a tombstone is fully acknowledged
 	secrets           map[string]Secret
 	tokens            map[string]Token
 	registry          map[string]registryNote
-	trustGen          uint64
+	trustGen          uint64 // counts the writes of the trust list
 
 	formerKeys map[string][]identity.KeyID // by replica
 
@@ -80,11 +79,10 @@ type State struct {
 	seen     fifo[string, Result] // the results of recent commands by ID, for retries
 
 	ring     []catalog.Delta // the latest deltas, from which streams resume
-	ringSize int             // the footprints of its deltas
+	ringSize int             // their estimated size in bytes
 }
 
-// registryNote is what the authority region remembers of a region beside its
-// published record.
+// registryNote is what the authority region remembers of a region beside its published record.
 type registryNote struct {
 	// Removed lists the epochs that were removed; they never come back.
 	Removed []uint64 `json:"removed,omitempty"`
@@ -96,10 +94,10 @@ type registryNote struct {
 func NewState() *State {
 	return &State{
 		about:             About{Protocol: MinProtocol},
-		facts:             map[catalog.RecordKind]map[catalog.RecordKey]catalog.Record{},
+		records:           map[catalog.RecordKind]map[catalog.RecordKey]catalog.Record{},
 		history:           map[catalog.ObjectKey][]Overwritten{},
 		droppedTombstones: newFIFO[catalog.ObjectKey, catalog.ObjectVersion](droppedTombstoneLimit),
-		acked:             map[catalog.ObjectKey]time.Time{},
+		allAckedAt:        map[catalog.ObjectKey]time.Time{},
 		secrets:           map[string]Secret{},
 		tokens:            map[string]Token{},
 		registry:          map[string]registryNote{},
@@ -114,9 +112,9 @@ func NewState() *State {
 // so it copies maps and slices only, and not the ring.
 func (s *State) clone() *State {
 	c := *s
-	c.facts = make(map[catalog.RecordKind]map[catalog.RecordKey]catalog.Record, len(s.facts))
-	for kind, records := range s.facts {
-		c.facts[kind] = maps.Clone(records)
+	c.records = make(map[catalog.RecordKind]map[catalog.RecordKey]catalog.Record, len(s.records))
+	for kind, records := range s.records {
+		c.records[kind] = maps.Clone(records)
 	}
 	c.tombstones = maps.Clone(s.tombstones)
 	c.history = make(map[catalog.ObjectKey][]Overwritten, len(s.history))
@@ -124,7 +122,7 @@ func (s *State) clone() *State {
 		c.history[key] = slices.Clone(lost)
 	}
 	c.droppedTombstones, c.seen = s.droppedTombstones.clone(), s.seen.clone()
-	c.acked, c.secrets = maps.Clone(s.acked), maps.Clone(s.secrets)
+	c.allAckedAt, c.secrets = maps.Clone(s.allAckedAt), maps.Clone(s.secrets)
 	c.tokens, c.registry = maps.Clone(s.tokens), maps.Clone(s.registry)
 	c.audit, c.formerKeys = slices.Clone(s.audit), maps.Clone(s.formerKeys)
 	c.ring, c.ringSize = nil, 0
@@ -134,9 +132,8 @@ func (s *State) clone() *State {
 // About returns the region's description.
 func (s *State) About() About { return s.about }
 
-// Admits reports whether a Raft server may connect to this replica. That is so if it is
-// registered, or if this replica has no state yet. The fed-raft listener checks it, because
-// Raft itself would follow a server that was removed or was dropped by a recovery.
+// Admits reports whether a Raft server may connect: it must be registered, unless this replica has no state yet. The fed-raft
+// listener checks that, because Raft itself would follow a server that was removed or was dropped by a recovery.
 func (s *State) Admits(raftID string) bool {
 	r := s.Replica(catalog.ReplicaName(raftID))
 	return s.about.Epoch == 0 || (r != nil && r.RaftID() == raftID)
@@ -149,13 +146,13 @@ func (s *State) Version() catalog.Version {
 
 // Record returns the exported record with the key.
 func (s *State) Record(key catalog.RecordKey) (catalog.Record, bool) {
-	r, ok := s.facts[key.Kind()][key]
+	r, ok := s.records[key.Kind()][key]
 	return r, ok
 }
 
 // Replica returns the registered replica of that name, or nil.
 func (s *State) Replica(name string) *catalog.Replica {
-	return s.facts[catalog.RecordReplica][replicaKey(name)].Replica
+	return s.records[catalog.RecordReplica][replicaKey(name)].Replica
 }
 
 // Replicas returns all registered replicas, ordered by name.
@@ -165,7 +162,7 @@ func (s *State) Replicas() []*catalog.Replica {
 
 // Cluster returns the cluster of that name, or nil.
 func (s *State) Cluster(name string) *catalog.Cluster {
-	return s.facts[catalog.RecordCluster][clusterKey(name)].Cluster
+	return s.records[catalog.RecordCluster][clusterKey(name)].Cluster
 }
 
 // Clusters returns all clusters, ordered by name.
@@ -175,7 +172,7 @@ func (s *State) Clusters() []*catalog.Cluster {
 
 // Set returns the endpoint set with the key, or nil.
 func (s *State) Set(key catalog.SetKey) *catalog.EndpointSet {
-	return s.facts[catalog.RecordSet][setKey(key)].Set
+	return s.records[catalog.RecordSet][setKey(key)].Set
 }
 
 // Sets returns all endpoint sets, ordered by key.
@@ -186,7 +183,7 @@ func (s *State) Sets() []*catalog.EndpointSet {
 // AnySet returns an arbitrary endpoint set of the cluster, or nil if it has none. Commands must
 // not use it, because it is not deterministic.
 func (s *State) AnySet(cluster string) *catalog.EndpointSet {
-	for _, r := range s.facts[catalog.RecordSet] {
+	for _, r := range s.records[catalog.RecordSet] {
 		if r.Set.Cluster == cluster {
 			return r.Set
 		}
@@ -196,12 +193,12 @@ func (s *State) AnySet(cluster string) *catalog.EndpointSet {
 
 // Health returns the committed health of the set, or nil.
 func (s *State) Health(key catalog.SetKey) *catalog.HealthTable {
-	return s.facts[catalog.RecordHealth][healthKey(key)].Health
+	return s.records[catalog.RecordHealth][healthKey(key)].Health
 }
 
 // Object returns the object with the key, tombstones included, or nil.
 func (s *State) Object(key catalog.ObjectKey) *catalog.Object {
-	return s.facts[catalog.RecordObject][objectKey(key)].Object
+	return s.records[catalog.RecordObject][objectKey(key)].Object
 }
 
 // Objects returns all objects, tombstones included, ordered by key.
@@ -209,10 +206,9 @@ func (s *State) Objects() []*catalog.Object {
 	return collect(s, catalog.RecordObject, func(r catalog.Record) *catalog.Object { return r.Object })
 }
 
-// Region returns the registry entry of that name, or nil. Only the authority
-// region has any.
+// Region returns the registry entry of that name, or nil. Only the authority region has any.
 func (s *State) Region(name string) *catalog.Region {
-	return s.facts[catalog.RecordRegion][regionKey(name)].Region
+	return s.records[catalog.RecordRegion][regionKey(name)].Region
 }
 
 // Regions returns the registry, removed regions included, ordered by name.
@@ -227,14 +223,13 @@ func (s *State) RegionRemoved(name string, epoch uint64) bool {
 
 // Trust returns the trust list and its generation (0 when there is none).
 func (s *State) Trust() (list []byte, generation uint64) {
-	if t := s.facts[catalog.RecordTrust][trustKey()].Trust; t != nil {
+	if t := s.records[catalog.RecordTrust][trustKey()].Trust; t != nil {
 		list = t.List
 	}
 	return list, s.trustGen
 }
 
-// Audit returns up to limit of the newest audit entries, oldest first. A limit
-// of 0 or less means all.
+// Audit returns up to limit of the newest audit entries, oldest first. A limit of 0 or less means all.
 func (s *State) Audit(limit int) []AuditEntry {
 	if limit <= 0 || limit > len(s.audit) {
 		limit = len(s.audit)
@@ -246,7 +241,7 @@ func (s *State) Audit(limit int) []AuditEntry {
 // understands; [Protocol] when there is none.
 func (s *State) CommonProtocol() int {
 	lowest := 0
-	for _, r := range s.facts[catalog.RecordReplica] {
+	for _, r := range s.records[catalog.RecordReplica] {
 		if lowest == 0 || r.Replica.MaxProtocol < lowest {
 			lowest = r.Replica.MaxProtocol
 		}
@@ -259,7 +254,7 @@ func (s *State) CommonProtocol() int {
 
 // collect returns the records of a kind, ordered by key.
 func collect[T any](s *State, kind catalog.RecordKind, get func(catalog.Record) T) []T {
-	records := s.facts[kind]
+	records := s.records[kind]
 	out := make([]T, 0, len(records))
 	for _, key := range slices.Sorted(maps.Keys(records)) {
 		out = append(out, get(records[key]))
@@ -293,15 +288,11 @@ func replicaKey(name string) catalog.RecordKey {
 
 func trustKey() catalog.RecordKey { return (&catalog.Record{Trust: &catalog.Trust{}}).Key() }
 
-func prefixOf(kind catalog.RecordKind, cluster string) string {
-	return string(kind) + "/" + cluster + "/"
-}
-
 // keysOf returns the keys of a kind that belong to a cluster, in order.
 func (s *State) keysOf(kind catalog.RecordKind, cluster string) []catalog.RecordKey {
 	var out []catalog.RecordKey
-	for key := range s.facts[kind] {
-		if strings.HasPrefix(string(key), prefixOf(kind, cluster)) {
+	for key := range s.records[kind] {
+		if strings.HasPrefix(string(key), string(kind)+"/"+cluster+"/") {
 			out = append(out, key)
 		}
 	}

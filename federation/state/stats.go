@@ -15,7 +15,7 @@ type Server struct {
 	Voter bool   `json:"voter"`
 }
 
-// Stats is what status shows of the region's Raft as this replica sees it.
+// Stats is what federator status shows of the region's Raft as this replica sees it.
 type Stats struct {
 	// State is "Leader", "Follower", "Candidate" or "Shutdown".
 	State  string `json:"state"`

@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// subscribers notifies the goroutines that wait for one kind of change. Its zero value is ready to use.
+// subscribers wakes the goroutines that wait for a change of a [Node]'s records or leadership. Its zero value is ready to use.
 type subscribers struct {
 	mu   sync.Mutex
 	wake map[chan struct{}]struct{}
@@ -28,15 +28,16 @@ func (s *subscribers) subscribe() (<-chan struct{}, func()) {
 	}
 }
 
-// follow signals the subscribers at each change of leadership, until done is closed. Raft blocks unless changes is drained. It calls
-// ended whenever this replica stops leading, and once more at shutdown, when Raft may not have stepped down yet.
-func (s *subscribers) follow(changes <-chan bool, ended func(), done <-chan struct{}) {
-	defer ended()
+// follow drains Raft's NotifyCh, on which Raft would otherwise block, and signals each change of leadership until done is
+// closed. It calls onStepDown whenever this replica stops leading, and once more at shutdown, when Raft may not have stepped
+// down yet.
+func (s *subscribers) follow(notifyCh <-chan bool, onStepDown func(), done <-chan struct{}) {
+	defer onStepDown()
 	for {
 		select {
-		case leads := <-changes:
-			if !leads {
-				ended()
+		case isLeader := <-notifyCh:
+			if !isLeader {
+				onStepDown()
 			}
 			s.signal()
 		case <-done:

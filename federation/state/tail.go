@@ -52,8 +52,7 @@ func (k *keptTail) DeleteRange(first, last uint64) error {
 	return k.LogStore.DeleteRange(first, last)
 }
 
-// read returns the entries from first to last, or nothing if there are too many
-// or one cannot be read.
+// read returns the entries from first to last, or nothing if there are too many or one cannot be read.
 func (k *keptTail) read(first, last uint64) []*raft.Log {
 	if last-first >= maxTail {
 		return nil
@@ -98,7 +97,7 @@ func (k *keptTail) StoreLogs(entries []*raft.Log) error {
 	return nil
 }
 
-// before returns the entries of the tail up to the index next, if they reach it.
+// before returns the unwritten entries of the tail that precede the index next, or nil if they would leave a gap.
 func (k *keptTail) before(next uint64) []*raft.Log {
 	if k.missing(next-1) == nil {
 		return nil
@@ -106,8 +105,7 @@ func (k *keptTail) before(next uint64) []*raft.Log {
 	return slices.Clone(k.tail[:next-k.tail[0].Index])
 }
 
-// GetLog returns an entry. An entry of the kept tail is returned only if the tail can be
-// written back to disk.
+// GetLog returns an entry. An entry of the kept tail is returned only if the tail can be written back to disk.
 func (k *keptTail) GetLog(index uint64, entry *raft.Log) error {
 	err := k.LogStore.GetLog(index, entry)
 	if !errors.Is(err, raft.ErrLogNotFound) {

@@ -58,13 +58,16 @@ func follower(t *testing.T, log raft.LogStore) *raft.InmemTransport {
 	return leader
 }
 
+// header holds the leader's term, and the index and term of the entry before the new ones.
+type header struct{ term, prevIndex, prevTerm uint64 }
+
 // send asks the follower to append entries after the given index and term, and reports whether it did.
-func send(t *testing.T, leader *raft.InmemTransport, term, previous, previousTerm uint64, entries ...*raft.Log) bool {
+func send(t *testing.T, leader *raft.InmemTransport, h header, entries ...*raft.Log) bool {
 	t.Helper()
 	var answer raft.AppendEntriesResponse
 	err := leader.AppendEntries("follower", "follower", &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("leader"), Addr: []byte("leader")},
-		Term:      term, PrevLogEntry: previous, PrevLogTerm: previousTerm, Entries: entries,
+		Term:      h.term, PrevLogEntry: h.prevIndex, PrevLogTerm: h.prevTerm, Entries: entries,
 	}, &answer)
 	if err != nil {
 		t.Fatal(err)
@@ -86,18 +89,18 @@ func TestKeptTailLetsFollowerRecoverFromFullDisk(t *testing.T) {
 			disk := &failingLog{LogStore: raft.NewInmemStore()}
 			log := c.wrap(disk)
 			leader := follower(t, log)
-			if !send(t, leader, 2, 1, 1, entry(2, 2), entry(3, 2), entry(4, 2)) {
+			if !send(t, leader, header{term: 2, prevIndex: 1, prevTerm: 1}, entry(2, 2), entry(3, 2), entry(4, 2)) {
 				t.Fatal("expected the follower to take the first entries")
 			}
 			disk.full = true
-			if send(t, leader, 3, 2, 2, entry(3, 3)) {
+			if send(t, leader, header{term: 3, prevIndex: 2, prevTerm: 2}, entry(3, 3)) {
 				t.Fatal("expected the follower to refuse what it cannot store")
 			}
-			if send(t, leader, 3, 2, 2, entry(3, 3)) {
+			if send(t, leader, header{term: 3, prevIndex: 2, prevTerm: 2}, entry(3, 3)) {
 				t.Fatal("expected it to refuse it again")
 			}
 			disk.full = false
-			if got := send(t, leader, 3, 2, 2, entry(3, 3), entry(4, 3)); got != c.want {
+			if got := send(t, leader, header{term: 3, prevIndex: 2, prevTerm: 2}, entry(3, 3), entry(4, 3)); got != c.want {
 				t.Fatalf("with room again, took the entries: %v, want %v", got, c.want)
 			}
 			if c.want {
@@ -134,7 +137,7 @@ func truncatedLog(t *testing.T) (*keptTail, *failingLog) {
 	}
 	disk.full = true
 	if log.StoreLog(entry(3, 2)) == nil {
-		t.Fatal("expected no room")
+		t.Fatal("expected the write to fail on the full disk")
 	}
 	disk.full = false
 	return log, disk
@@ -146,7 +149,7 @@ func TestKeptTailIsRestoredOnRead(t *testing.T) {
 	expectLastEntries(t, disk, entry(2, 1))
 	disk.full = true
 	if err := log.GetLog(3, &raft.Log{}); !errors.Is(err, errNoRoom) {
-		t.Fatalf("expected nothing that is not on disk to be given out, found %v", err)
+		t.Fatalf("expected the read to fail while the entry cannot be written back, found %v", err)
 	}
 	if last, err := log.LastIndex(); err != nil || last != 4 {
 		t.Errorf("expected the log to end where Raft believes it to, at 4, found %d, %v", last, err)
@@ -156,6 +159,8 @@ func TestKeptTailIsRestoredOnRead(t *testing.T) {
 	expectLastEntries(t, disk, entry(3, 1), entry(4, 1))
 }
 
+// Entries 3 and 4 of term 1 were truncated, and are only in memory. After entry 2 is truncated and the next write fails too, all
+// three must still be readable.
 func TestKeptTailGrowsWithSecondTruncation(t *testing.T) {
 	log, disk := truncatedLog(t)
 	if err := log.DeleteRange(2, 4); err != nil { // the next leader's log diverges earlier
@@ -163,7 +168,7 @@ func TestKeptTailGrowsWithSecondTruncation(t *testing.T) {
 	}
 	disk.full = true
 	if log.StoreLog(entry(2, 3)) == nil {
-		t.Fatal("expected no room")
+		t.Fatal("expected the write to fail on the full disk")
 	}
 	disk.full = false
 	expectLastEntries(t, log, entry(2, 1), entry(3, 1), entry(4, 1))
@@ -178,6 +183,7 @@ func TestKeptTailIsStoredBeforeNewEntries(t *testing.T) {
 	expectLastEntries(t, disk, entry(3, 1), entry(4, 1), entry(5, 3))
 }
 
+// Entries 3 and 4 of term 1 were truncated, and are only in memory. Once entry 3 of term 2 is stored, both must be forgotten.
 func TestKeptTailIsDroppedWhenReplaced(t *testing.T) {
 	log, disk := truncatedLog(t)
 	if err := log.StoreLog(entry(3, 2)); err != nil {
@@ -190,6 +196,7 @@ func TestKeptTailIsDroppedWhenReplaced(t *testing.T) {
 	}
 }
 
+// Entries 3 and 4 were truncated, and are only in memory. They must not be written back with an entry that does not follow them.
 func TestKeptTailLeavesNoGapBeforeSnapshot(t *testing.T) {
 	log, disk := truncatedLog(t)
 	if err := log.StoreLog(entry(100, 2)); err != nil { // after a snapshot up to 99

@@ -7,12 +7,12 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// tombstoneCandidates returns the sorted keys of the objects that may be tombstones (markers of deleted objects) after this command:
-// the existing tombstones, and the stored objects that the command overwrites.
+// tombstoneCandidates returns the sorted keys that [change.dropTombstones] must examine, to spare it a scan of all objects: those
+// of the tombstones (markers of deleted objects), and of the stored objects that this command overwrites, and so may delete.
 func (c *change) tombstoneCandidates() []catalog.RecordKey {
 	keys := slices.Collect(maps.Keys(c.tombstones))
 	for key := range c.writes {
-		if _, stored := c.facts[catalog.RecordObject][key]; stored {
+		if _, stored := c.records[catalog.RecordObject][key]; stored {
 			keys = append(keys, key)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// trackedStream closes every connection when Raft ends; hashicorp/raft leaves
-// those open that others dialled. It also disconnects a replica whose disk hangs.
+// trackedStream wraps Raft's network layer and remembers its open connections. The [Node] closes them at shutdown, because
+// hashicorp/raft leaves incoming connections open, and while its disk hangs, so that the other replicas treat it as crashed.
 type trackedStream struct {
 	raft.StreamLayer
 	mu        sync.Mutex
@@ -19,7 +19,7 @@ type trackedStream struct {
 	closed    bool
 	suspended bool
 
-	// diskAllowance is added to the time of each request, as a time.Duration.
+	// diskAllowance is a time.Duration that extends the deadline of each request while disks are slow.
 	diskAllowance atomic.Int64
 }
 
@@ -34,7 +34,8 @@ func (t *trackedStream) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if conn, err = t.track(conn); !errors.Is(err, errSuspended) {
+		conn, err = t.track(conn)
+		if !errors.Is(err, errSuspended) {
 			return conn, err
 		}
 	}
@@ -56,7 +57,7 @@ func (t *trackedStream) Dial(address raft.ServerAddress, timeout time.Duration) 
 }
 
 func (t *trackedStream) track(conn net.Conn) (net.Conn, error) {
-	c := &trackedConn{Conn: conn, by: t}
+	c := &trackedConn{Conn: conn, stream: t}
 	t.mu.Lock()
 	refusal := t.refusal()
 	if refusal == nil {
@@ -95,7 +96,6 @@ func (t *trackedStream) suspend(suspended bool) {
 	}
 }
 
-// closeAll closes all connections and refuses new ones.
 func (t *trackedStream) closeAll() {
 	t.mu.Lock()
 	t.closed = true
@@ -110,7 +110,7 @@ func (t *trackedStream) closeAll() {
 // trackedConn removes itself from its trackedStream when it is closed.
 type trackedConn struct {
 	net.Conn
-	by *trackedStream
+	stream *trackedStream
 	// deadline and written describe the current request on a connection that this replica has dialled.
 	deadline time.Time
 	written  atomic.Int64
@@ -118,8 +118,8 @@ type trackedConn struct {
 
 // Close closes the connection.
 func (c *trackedConn) Close() error {
-	c.by.mu.Lock()
-	delete(c.by.open, c)
-	c.by.mu.Unlock()
+	c.stream.mu.Lock()
+	delete(c.stream.open, c)
+	c.stream.mu.Unlock()
 	return c.Conn.Close()
 }

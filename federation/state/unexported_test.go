@@ -2,20 +2,22 @@ package state
 
 import "testing"
 
+// The Unexported field came with TrafficProtocol. A command that sets it in any set is refused until the only replica is
+// upgraded.
 func TestUnexportedSetIsRefusedWithOlderReplica(t *testing.T) {
 	cmd := putSet("west-1", "kube", "checkout", "e1")
 	cmd.Upserts[0].Identities = []string{"shop/checkout"} // requires an older protocol, but the newest one must win
 	cmd.Upserts = append(cmd.Upserts, putSet("west-1", "kube", "canary", "e1").Upserts...)
 	cmd.Upserts[1].Unexported = true
-	f := newFoundedFixture(t)
+	f := newProtocol1Fixture(t)
 	onlyReplica := replica("a", "west-1")
 	onlyReplica.MaxProtocol = TrafficProtocol - 1
-	f.accept(&UpdateReplica{onlyReplica})
-	f.refuse(cmd, ErrProtocol)
+	f.mustApply(&UpdateReplica{onlyReplica})
+	f.mustRefuse(cmd, ErrProtocol)
 	onlyReplica.MaxProtocol = TrafficProtocol
-	f.accept(&UpdateReplica{onlyReplica})
-	f.accept(cmd)
-	if !f.s.Set(cmd.Upserts[1].SetKey).Unexported {
+	f.mustApply(&UpdateReplica{onlyReplica})
+	f.mustApply(cmd)
+	if !f.state.Set(cmd.Upserts[1].SetKey).Unexported {
 		t.Error("the stored set is not marked as Unexported")
 	}
 }

@@ -15,11 +15,17 @@ import (
 // left uninitialized. An unreadable log counts as used, so that [Open] reports the error.
 func Used(dir string) (used bool) {
 	path := filepath.Join(dir, logFile)
-	if uninitialized, err := files.Unbegun(path); err != nil || uninitialized {
-		return err != nil
+	if uninitialized, err := files.Unbegun(path); err != nil {
+		return true
+	} else if uninitialized {
+		return false
 	}
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // a truncated file faults
-	defer func() { used = recover() != nil || used }()       // a panic means that the log is unreadable
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // reading a truncated, memory-mapped file must not crash the process
+	defer func() {
+		if recover() != nil {
+			used = true // the log is unreadable
+		}
+	}()
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
 		return true

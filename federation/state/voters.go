@@ -8,7 +8,6 @@ import (
 	"time"
 )
 
-// maxVoters is the most voters that a region has.
 const maxVoters = 5
 
 // Candidate is what [Voters] knows of one Raft server.
@@ -131,40 +130,40 @@ func (c *Candidate) rank() int {
 
 // size returns how many voters there should be.
 func (b *voterPlan) size() int {
-	for k := maxVoters; k > 1; k -= 2 {
-		room := 0
+	for total := maxVoters; total > 1; total -= 2 {
+		available := 0
 		for _, n := range b.eligible {
-			room += min(n, b.limit(k))
+			available += min(n, b.clusterLimit(total))
 		}
-		if room >= k {
-			return k
+		if available >= total {
+			return total
 		}
 	}
 	return 1
 }
 
-// limit returns how many of k voters one cluster may have.
-func (b *voterPlan) limit(k int) int {
+// clusterLimit returns how many of the total voters one cluster may have.
+func (b *voterPlan) clusterLimit(total int) int {
 	if b.clusters < 3 {
-		return k
+		return total
 	}
-	return max(k/2, 1) // fewer than half, so that the other clusters keep a quorum if this one fails
+	return max(total/2, 1) // fewer than half, so that the other clusters keep a quorum if this one fails
 }
 
 // target picks the voters one by one. Each is the best candidate from a cluster that is below
 // its limit. Ties go to the cluster with the fewest voters.
 func (b *voterPlan) target() []Candidate {
-	k := b.size()
+	total := b.size()
 	var picked []Candidate
-	used, taken := map[string]int{}, map[string]bool{}
-	for len(picked) < k {
+	perCluster, taken := map[string]int{}, map[string]bool{}
+	for len(picked) < total {
 		best := -1
 		for i := range b.all {
 			c := &b.all[i]
-			if taken[c.ID] || c.rank() == unfit || used[c.Cluster] >= b.limit(k) {
+			if taken[c.ID] || c.rank() == unfit || perCluster[c.Cluster] >= b.clusterLimit(total) {
 				continue
 			}
-			if best < 0 || b.better(c, &b.all[best], used) {
+			if best < 0 || b.better(c, &b.all[best], perCluster) {
 				best = i
 			}
 		}
@@ -172,14 +171,14 @@ func (b *voterPlan) target() []Candidate {
 			break
 		}
 		picked = append(picked, b.all[best])
-		used[b.all[best].Cluster]++
+		perCluster[b.all[best].Cluster]++
 		taken[b.all[best].ID] = true
 	}
 	return picked
 }
 
-func (b *voterPlan) better(c, than *Candidate, used map[string]int) bool {
-	return cmp.Or(cmp.Compare(c.rank(), than.rank()), cmp.Compare(used[c.Cluster], used[than.Cluster])) < 0
+func (b *voterPlan) better(c, than *Candidate, perCluster map[string]int) bool {
+	return cmp.Or(cmp.Compare(c.rank(), than.rank()), cmp.Compare(perCluster[c.Cluster], perCluster[than.Cluster])) < 0
 }
 
 func quorum(voters int) int { return voters/2 + 1 }
@@ -276,6 +275,7 @@ func removalOrder(c Candidate) int {
 	}
 }
 
+// handOver returns the step that transfers the leadership to a live voter that is to stay.
 func (b *voterPlan) handOver(wanted map[string]bool) (Action, string) {
 	for _, c := range b.voters {
 		if wanted[c.ID] && c.Alive {
@@ -290,8 +290,7 @@ func (b *voterPlan) warnings() []string {
 	if b.live < quorum(len(b.voters)) && len(b.voters) > 0 {
 		out = append(out, fmt.Sprintf("quorum lost: %d of %d voters answer; see whether the other voters are stopped or only unreachable, and bring one back; use federator region recover only if their disks are lost", b.live, len(b.voters)))
 	}
-	switch registered := b.registered(); registered {
-	case 0:
+	switch b.registered() {
 	case 1:
 		out = append(out, "one replica only: the region's state is lost if this replica is lost; join two more replicas")
 	case 2:

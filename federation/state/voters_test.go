@@ -50,12 +50,14 @@ func (r roster) candidates() (out []Candidate) {
 	return out
 }
 
+// Each replica is {ID, cluster, state}, and a standby is a non-voter. The plan has the desired voters, and the one next step
+// towards them. An ID such as c.old is replica c with the disk "old".
 func TestVoters(t *testing.T) {
 	for name, tc := range map[string]struct {
 		replicas roster
 		want     Plan
 	}{
-		"nobody": {
+		"no replicas": {
 			replicas: roster{},
 			want:     Plan{Action: ActNone},
 		},
@@ -106,7 +108,7 @@ func TestVoters(t *testing.T) {
 			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"d", 3, liveVoter}, {"c", 3, readyStandby}},
 			want:     Plan{Target: []string{"a", "b", "d"}, Action: ActNone},
 		},
-		"a cluster with a quorum gives a seat away": {
+		"a third cluster gets a voter if one cluster has a quorum": {
 			replicas: roster{{"a", 1, liveLeader}, {"b", 1, liveVoter}, {"c", 2, liveVoter}, {"d", 3, readyStandby}},
 			want:     Plan{Target: []string{"a", "c", "d"}, Action: ActPromote, ID: "d"},
 		},
@@ -163,7 +165,7 @@ func TestVoters(t *testing.T) {
 			replicas: roster{{"b", 2, liveVoter}, {"a", 1, liveLeader}},
 			want:     Plan{Target: []string{"a"}, Action: ActDemote, ID: "b"},
 		},
-		"a live voter is not given up for the quorum": {
+		"a dead voter goes before a leaving one": {
 			replicas: roster{{"a", 1, liveLeader}, {"b", 2, leavingVoter}, {"c", 3, deadVoter}},
 			want:     Plan{Target: []string{"a"}, Action: ActDemote, ID: "c"},
 		},
@@ -205,6 +207,7 @@ func TestVoters(t *testing.T) {
 	}
 }
 
+// Each replica is {ID, cluster, state}. The warnings must name the failure that the region has, or would not survive.
 func TestVoterWarnings(t *testing.T) {
 	for _, tc := range []struct {
 		replicas roster
@@ -228,27 +231,27 @@ func TestVoterWarnings(t *testing.T) {
 
 // settle follows the plan as Raft would, until it asks for nothing, and checks
 // every step on the way.
-func settle(t interface{ Fatalf(string, ...any) }, cs []Candidate) []Candidate {
+func settle(t interface{ Fatalf(string, ...any) }, candidates []Candidate) []Candidate {
 	for range 100 {
-		p := Voters(cs)
+		p := Voters(candidates)
 		if p.Action == ActNone {
-			return cs
+			return candidates
 		}
-		before := countLive(cs)
-		cs = perform(cs, p)
-		voters, live := countVoters(cs), countLive(cs)
+		before := countLive(candidates)
+		candidates = perform(candidates, p)
+		voters, live := countVoters(candidates), countLive(candidates)
 		if live < quorum(voters) {
 			t.Fatalf("%s %s lost the quorum: %d of %d (before %d live)", p.Action, p.ID, live, voters, before)
 		}
 	}
-	t.Fatalf("it never settles: %+v", cs)
+	t.Fatalf("it never settles: %+v", candidates)
 	return nil
 }
 
-func perform(cs []Candidate, p Plan) []Candidate {
-	cs = slices.Clone(cs)
-	for i := range cs {
-		c := &cs[i]
+func perform(candidates []Candidate, p Plan) []Candidate {
+	candidates = slices.Clone(candidates)
+	for i := range candidates {
+		c := &candidates[i]
 		if p.Action == ActTransfer {
 			c.Leader = c.ID == p.ID
 		}
@@ -266,11 +269,11 @@ func perform(cs []Candidate, p Plan) []Candidate {
 			c.Voter, c.Member = false, false
 		}
 	}
-	return slices.DeleteFunc(cs, func(c Candidate) bool { return p.Action == ActRemove && c.ID == p.ID })
+	return slices.DeleteFunc(candidates, func(c Candidate) bool { return p.Action == ActRemove && c.ID == p.ID })
 }
 
-func countVoters(cs []Candidate) (n int) {
-	for _, c := range cs {
+func countVoters(candidates []Candidate) (n int) {
+	for _, c := range candidates {
 		if c.Voter {
 			n++
 		}
@@ -278,8 +281,8 @@ func countVoters(cs []Candidate) (n int) {
 	return n
 }
 
-func countLive(cs []Candidate) (n int) {
-	for _, c := range cs {
+func countLive(candidates []Candidate) (n int) {
+	for _, c := range candidates {
 		if c.Voter && c.Alive {
 			n++
 		}
@@ -288,42 +291,43 @@ func countLive(cs []Candidate) (n int) {
 }
 
 // checkSettled verifies a settled configuration with a simple implementation of the rules.
-func checkSettled(t interface{ Fatalf(string, ...any) }, cs []Candidate) {
+func checkSettled(t interface{ Fatalf(string, ...any) }, candidates []Candidate) {
 	var voters, standbys []Candidate
-	per, liveClusters := map[string]int{}, map[string]bool{}
-	for _, c := range cs {
+	votersByCluster, liveClusters := map[string]int{}, map[string]bool{}
+	for _, c := range candidates {
 		fit := c.Alive && !c.Gone && (c.Voter || c.Ready)
 		if fit {
 			liveClusters[c.Cluster] = true
 		}
 		if c.Voter {
 			voters = append(voters, c)
-			per[c.Cluster]++
+			votersByCluster[c.Cluster]++
 		} else if fit {
 			standbys = append(standbys, c)
 		}
 	}
 	if n := len(voters); n%2 == 0 || n > maxVoters {
-		t.Fatalf("%d voters: %+v", n, cs)
+		t.Fatalf("%d voters: %+v", n, candidates)
 	}
-	for cluster, n := range per {
+	for cluster, n := range votersByCluster {
 		if len(liveClusters) >= 3 && len(voters) > 1 && n >= quorum(len(voters)) {
-			t.Fatalf("cluster %s holds a quorum: %+v", cluster, cs)
+			t.Fatalf("cluster %s holds a quorum: %+v", cluster, candidates)
 		}
 	}
 	if len(standbys) >= 2 && len(voters) < maxVoters && len(liveClusters) < 3 {
-		t.Fatalf("two standbys could vote: %+v", cs)
+		t.Fatalf("two standbys could vote: %+v", candidates)
 	}
 }
 
 // The test tries every mix of up to three replicas in three clusters, voters or not, alive or not, beside a live leader.
+// Following the plans must end in a valid set of voters, and never lose the quorum.
 func TestVotersSettleInEverySmallRegion(t *testing.T) {
 	kinds := []Candidate{liveVoter, deadVoter, readyStandby, laggingStandby, deadStandby, newReplica, leavingVoter, removedStandby}
 	var try func(replicas roster, left int)
 	try = func(replicas roster, left int) {
-		cs := replicas.candidates()
-		if countLive(cs) >= quorum(countVoters(cs)) {
-			checkSettled(t, settle(t, cs))
+		candidates := replicas.candidates()
+		if countLive(candidates) >= quorum(countVoters(candidates)) {
+			checkSettled(t, settle(t, candidates))
 		}
 		if left == 0 {
 			return
@@ -337,6 +341,7 @@ func TestVotersSettleInEverySmallRegion(t *testing.T) {
 	try(roster{{"a", 0, liveLeader}}, 3)
 }
 
+// From any random region with a live quorum, following the plans must end in a valid set of voters, and never lose the quorum.
 func TestVotersSettleInLargeRegions(t *testing.T) {
 	kinds := []Candidate{
 		liveVoter, liveVoter, deadVoter, readyStandby, readyStandby, laggingStandby, deadStandby,
@@ -352,7 +357,7 @@ func TestVotersSettleInLargeRegions(t *testing.T) {
 				voters++
 				if kind.Alive {
 					live++
-				} else if live < quorum(voters) {
+				} else if live < quorum(voters) { // one more dead voter would lose the quorum
 					voters--
 					kind = deadStandby
 				}

@@ -75,7 +75,7 @@ func (s pluggedStream) Dial(address raft.ServerAddress, timeout time.Duration) (
 	return c, err
 }
 
-// plugged returns a region in which the named replica can be disconnected. Replicas are promoted only when fit accepts them.
+// plugged returns a region in which the named replica can be disconnected. Replicas are promoted only if promotable says so.
 func plugged(t *testing.T, name string, promotable func(catalog.Replica) bool) (*testRegion, *plug) {
 	p := &plug{}
 	r := newTestRegion(t, func(o *Options) {
@@ -92,7 +92,7 @@ func plugged(t *testing.T, name string, promotable func(catalog.Replica) bool) (
 func (r *testRegion) startWithStandbys() {
 	r.t.Helper()
 	r.start("a", withBootstrap)
-	r.do(foundUSWest())
+	r.do(createUSWest())
 	for _, name := range []string{"b", "c"} {
 		r.start(name, noBootstrap)
 		r.do(&AdmitReplica{replica(name, "west-"+name)})
@@ -111,24 +111,24 @@ func (r *testRegion) startWithStandbys() {
 func TestPromotionWaitsForPreviousConfiguration(t *testing.T) {
 	suite.Long.Require(t)
 	var promotable atomic.Bool
-	var looks atomic.Int64 // how often the leader has examined c
+	var checksOfC atomic.Int64 // how often the leader has examined c
 	r, c := plugged(t, "c", func(s catalog.Replica) bool {
 		if s.Name == "c" {
-			looks.Add(1)
+			checksOfC.Add(1)
 		}
 		return promotable.Load()
 	})
 	r.startWithStandbys()
 	c.disconnect()
 	promotable.Store(true)
-	await.True(r.t, waitTimeout, "b votes and knows", func() bool { return r.voters(r.nodes["a"]) >= 2 && r.voters(r.nodes["b"]) >= 2 })
-	seen := looks.Load()
-	await.True(r.t, waitTimeout, "the leader to examine c three more times", func() bool { return looks.Load() >= seen+3 })
+	await.True(r.t, waitTimeout, "b to learn that it is a voter", func() bool { return r.voters(r.nodes["a"]) >= 2 && r.voters(r.nodes["b"]) >= 2 })
+	seen := checksOfC.Load()
+	await.True(r.t, waitTimeout, "the leader to examine c three more times", func() bool { return checksOfC.Load() >= seen+3 })
 	if r.voters(r.nodes["a"]) != 2 {
 		t.Fatalf("c was promoted before it knew that b votes: %+v", r.nodes["a"].Servers())
 	}
 	c.reconnect()
-	await.True(r.t, waitTimeout, "c votes and knows", func() bool { return r.voters(r.nodes["c"]) == 3 })
+	await.True(r.t, waitTimeout, "c to learn that it is a voter", func() bool { return r.voters(r.nodes["c"]) == 3 })
 	r.stop("a")
 	r.writeService(0)
 }
@@ -150,9 +150,9 @@ func TestElectionAfterMissedPromotion(t *testing.T) {
 	}
 	r.startWithStandbys()
 	promotable.Store(true)
-	await.True(r.t, waitTimeout, "c votes and knows", func() bool { return r.voters(r.nodes["c"]) == 3 })
+	await.True(r.t, waitTimeout, "c to learn that it is a voter", func() bool { return r.voters(r.nodes["c"]) == 3 })
 	if r.voters(r.nodes["b"]) != 2 {
-		t.Fatal("b knows that c votes: this proves nothing")
+		t.Fatal("setup: b was meant to miss the promotion of c")
 	}
 	r.stop("a")
 	b.reconnect()
@@ -164,22 +164,22 @@ func TestElectionAfterMissedPromotion(t *testing.T) {
 // restarts.
 func TestElectionAfterLostLogAndMissedPromotion(t *testing.T) {
 	suite.Long.Require(t)
-	var lost, cut atomic.Bool
+	var diskLost, disconnected atomic.Bool
 	r, c := plugged(t, "c", nil)
 	withNewDisk := replica("c", "west-c")
 	withNewDisk.DiskID = "new"
 	r.hooks = func(h *VoterHooks) {
 		h.Prove = func(_ context.Context, s catalog.Replica) error {
-			if s.DiskID == withNewDisk.DiskID && !cut.Swap(true) { // it is promoted when this returns
+			if s.DiskID == withNewDisk.DiskID && !disconnected.Swap(true) { // it is promoted when this returns
 				c.disconnect()
 			}
 			return nil
 		}
 	}
-	plugs := r.tweak
+	baseTweak := r.tweak
 	r.tweak = func(o *Options) {
-		plugs(o)
-		if o.RaftID == "c.dc" && lost.Load() {
+		baseTweak(o)
+		if o.RaftID == "c.dc" && diskLost.Load() {
 			r.addr[withNewDisk.RaftID()] = r.addr[o.RaftID]
 			delete(r.addr, o.RaftID)
 			o.RaftID, o.Dir = withNewDisk.RaftID(), t.TempDir()
@@ -187,7 +187,7 @@ func TestElectionAfterLostLogAndMissedPromotion(t *testing.T) {
 	}
 	r.startThreeVoters()
 	r.stop("c")
-	lost.Store(true)
+	diskLost.Store(true)
 	r.start("c", noBootstrap)
 	r.do(&AdmitReplica{withNewDisk})
 	await.True(r.t, waitTimeout, "c votes again, as far as a knows", func() bool {
@@ -199,6 +199,8 @@ func TestElectionAfterLostLogAndMissedPromotion(t *testing.T) {
 	r.writeService(0)
 }
 
+// hashicorp/raft rejects a candidate that it knows as a non-voter, even if it has only missed the promotion. Such a candidate,
+// and no other, is presented to Raft under a voter's ID.
 func TestEffectiveCandidateID(t *testing.T) {
 	server := func(id string, suffrage raft.ServerSuffrage) raft.Server {
 		return raft.Server{ID: raft.ServerID(id), Suffrage: suffrage}
@@ -208,11 +210,11 @@ func TestEffectiveCandidateID(t *testing.T) {
 		name, candidate, want string
 		latest                raft.Configuration
 	}{
-		{"a voter keeps its ID", "b", "b", latest},
-		{"a non-voter gets a voter's ID", "standby", "a", latest},
-		{"a removed server keeps its ID", "gone", "gone", latest},
-		{"an empty ID stays empty", "", "", latest},
-		{"an empty configuration changes no ID", "b", "b", raft.Configuration{}},
+		{name: "a voter keeps its ID", candidate: "b", want: "b", latest: latest},
+		{name: "a non-voter gets a voter's ID", candidate: "standby", want: "a", latest: latest},
+		{name: "a removed server keeps its ID", candidate: "gone", want: "gone", latest: latest},
+		{name: "an empty ID stays empty", candidate: "", want: "", latest: latest},
+		{name: "an empty configuration changes no ID", candidate: "b", want: "b", latest: raft.Configuration{}},
 	} {
 		if got := string(effectiveCandidateID([]byte(c.candidate), c.latest)); got != c.want {
 			t.Errorf("%s: expected %q, found %q", c.name, c.want, got)
@@ -220,6 +222,8 @@ func TestEffectiveCandidateID(t *testing.T) {
 	}
 }
 
+// Raft IDs are NAME.DISKID. Replica a has a new disk, and may have voted with its old one. It may vote only once the
+// configuration has the new ID, and no longer the old.
 func TestMayVote(t *testing.T) {
 	conf := func(ids ...string) (c raft.Configuration) {
 		for _, id := range ids {
@@ -244,7 +248,8 @@ func TestMayVote(t *testing.T) {
 	}
 }
 
-// Raft accepts a change of the configuration only with the index of the current one.
+// Raft accepts a change of the configuration only with the index of the current one. The test uses that to check
+// configurationIndex: a change with that index must succeed, and one with the index before it must fail.
 func TestConfigurationIndex(t *testing.T) {
 	r := newTestRegion(t, func(o *Options) { o.TrailingLogs = 1 })
 	// prevents automatic changes of the configuration
@@ -259,7 +264,7 @@ func TestConfigurationIndex(t *testing.T) {
 				return false
 			}
 			if l.raft.AddVoter(self, raft.ServerAddress(self), index-1, waitTimeout).Error() == nil {
-				t.Fatalf("%s: Raft took index %d, and another one is known", when, index-1)
+				t.Fatalf("%s: Raft accepted index %d, so configurationIndex is one too high", when, index-1)
 			}
 			return l.raft.AddVoter(self, raft.ServerAddress(self), index, waitTimeout).Error() == nil
 		})

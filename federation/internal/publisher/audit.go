@@ -5,24 +5,22 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/source"
 )
 
 const (
-	// fileOrigin is the origin of the services file.
+	// fileOrigin is the [Feed.Origin] of the services file.
 	fileOrigin = "file"
 	// maxNamed is how many services a message names before it counts the rest.
-	maxNamed = 10
-	// auditTimeout limits the write of an audit entry.
+	maxNamed     = 10
 	auditTimeout = 5 * time.Second
 )
 
 // Difference names the services in which a source differs from what is published.
 type Difference struct{ Withdrawn, Changed, Added []string }
 
-func summarize(changes source.Changes, published map[catalog.ServiceName]*catalog.EndpointSet) (d Difference) {
+func summarize(changes source.Changes, published setsByService) (d Difference) {
 	for _, key := range changes.Deletes {
 		d.Withdrawn = append(d.Withdrawn, key.Service.String())
 	}
@@ -36,8 +34,7 @@ func summarize(changes source.Changes, published map[catalog.ServiceName]*catalo
 	return d
 }
 
-// String describes the difference, such as "withdraws shop/cart; adds shop/pay". It is empty if
-// there is none.
+// String describes the difference, such as "withdraws shop/cart; adds shop/pay". It is empty if there is none.
 func (d Difference) String() string {
 	var parts []string
 	for _, part := range []struct {
@@ -51,11 +48,12 @@ func (d Difference) String() string {
 	return strings.Join(parts, "; ")
 }
 
-// record logs and audits a published change that may surprise an operator: any withdrawal of a
-// service, and what a replica's services file changes when the replica takes over the cluster.
-// Withdrawals by Kubernetes are only logged, because the API server has its own audit log.
-func (p *Publisher) record(ctx context.Context, origin string, d Difference, takeover bool) {
-	action, detail := "withdraw-services", "the services file of replica "+p.Self.Name+" "+d.String()
+// auditChange logs and audits a published change that may surprise an operator: any withdrawal of a service, and what a
+// replica's services file changes when the replica takes over the cluster. Withdrawals by Kubernetes are only logged, because
+// the API server has its own audit log.
+func (p *Publisher) auditChange(ctx context.Context, origin string, d Difference, takeover bool) {
+	action := "withdraw-services"
+	detail := "the services file of replica " + p.Self.Name + " " + d.String()
 	switch {
 	case origin == fileOrigin && takeover && len(d.Withdrawn)+len(d.Changed) > 0:
 		if len(d.Withdrawn) == 0 {

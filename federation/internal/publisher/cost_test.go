@@ -23,14 +23,15 @@ func settledOwner(t *testing.T, services int) (*fixture, []*catalog.EndpointSet)
 		set.Check = &catalog.Check{Kind: catalog.CheckTCP, Interval: time.Second}
 		sets = append(sets, &set)
 	}
-	fx.take(fx.Feeds[0], source.Update{Sets: sets})
-	fx.take(fx.Feeds[1], source.Update{Err: errors.New("away")}) // the second source fails, and has published nothing
-	fx.follow(t.Context())
-	fx.follow(t.Context())
+	fx.handleUpdate(fx.Feeds[0], source.Update{Sets: sets})
+	fx.handleUpdate(fx.Feeds[1], source.Update{Err: errors.New("away")}) // the second source fails, and has published nothing
+	fx.handleCatalogChanges(t.Context())
+	fx.handleCatalogChanges(t.Context())
 	return fx, sets
 }
 
-// allocatedBytes is used because a walk of all sets can make few allocations, but large ones.
+// allocatedBytes returns the fewest bytes that do allocates in five runs. Counting allocations would miss a walk of all sets,
+// which makes few but large ones.
 func allocatedBytes(do func()) uint64 {
 	do()
 	least := ^uint64(0)
@@ -45,16 +46,21 @@ func allocatedBytes(do func()) uint64 {
 // Allocated bytes stand for work. With 100 times the services, an operation may allocate twice as much, plus some noise.
 func TestWorkDoesNotGrowWithTheNumberOfServices(t *testing.T) {
 	ctx := t.Context()
+	// Each case prepares a publisher, and returns the operation to measure.
+	// edit removes an endpoint of the first service and adds it again. If unfinished is true, each state is first reported
+	// as incomplete, as happens when a file is overwritten in place.
 	edit := func(unfinished bool) func(*fixture, []*catalog.EndpointSet) func() {
 		return func(fx *fixture, sets []*catalog.EndpointSet) func() {
-			edited, shorter := slices.Clone(sets), *sets[0]
-			shorter.Endpoints, edited[0] = shorter.Endpoints[:1], &shorter
+			shorter := *sets[0]
+			shorter.Endpoints = shorter.Endpoints[:1]
+			edited := slices.Clone(sets)
+			edited[0] = &shorter
 			return func() {
 				for _, next := range [][]*catalog.EndpointSet{edited, sets} {
 					for _, u := range []source.Update{{Sets: next, Unfinished: unfinished}, {Sets: next}} {
-						fx.take(fx.Feeds[0], u)
-						fx.follow(ctx)
-						fx.follow(ctx)
+						fx.handleUpdate(fx.Feeds[0], u)
+						fx.handleCatalogChanges(ctx)
+						fx.handleCatalogChanges(ctx)
 					}
 					if got, want := len(fx.set(shorter.Service).Endpoints), len(next[0].Endpoints); got != want {
 						t.Fatalf("got %d endpoints, want %d", got, want)
@@ -63,26 +69,32 @@ func TestWorkDoesNotGrowWithTheNumberOfServices(t *testing.T) {
 			}
 		}
 	}
-	timers := func(fx *fixture) { fx.claim(); fx.fold(ctx); fx.follow(ctx); fx.verify(ctx) }
+	runPeriodicWork := func(fx *fixture) {
+		fx.updateOwner()
+		fx.fold(ctx)
+		fx.handleCatalogChanges(ctx)
+		fx.verify(ctx)
+	}
 	for name, prepare := range map[string]func(*fixture, []*catalog.EndpointSet) func(){
 		"an edit":          edit(false),
 		"an edit in place": edit(true),
 		"an invalid file at rest": func(fx *fixture, _ []*catalog.EndpointSet) func() {
-			fx.take(fx.Feeds[0], source.Update{Err: errors.New("invalid")})
-			return func() { timers(fx) }
+			fx.handleUpdate(fx.Feeds[0], source.Update{Err: errors.New("invalid")})
+			return func() { runPeriodicWork(fx) }
 		},
 		"a health change": func(fx *fixture, sets []*catalog.EndpointSet) func() {
 			return func() {
 				for _, h := range []catalog.Health{catalog.Unhealthy, catalog.Healthy} {
 					fx.emit([]catalog.HealthChange{{Service: sets[0].Service, Endpoint: "e0", Health: h}})
-					timers(fx)
+					runPeriodicWork(fx)
 				}
 			}
 		},
 	} {
-		small, large := allocatedBytes(prepare(settledOwner(t, 10))), allocatedBytes(prepare(settledOwner(t, 1000)))
+		small := allocatedBytes(prepare(settledOwner(t, 10)))
+		large := allocatedBytes(prepare(settledOwner(t, 1000)))
 		if large > 2*small+1000 {
-			t.Errorf("%s allocates %d bytes among 1,000 services, and %d among 10", name, large, small)
+			t.Errorf("%s allocates %d bytes among 1,000 services, and %d among 10; want at most about twice as much", name, large, small)
 		}
 	}
 }
@@ -93,13 +105,13 @@ func TestVerifyRepeatsAHealthChangeThatExpired(t *testing.T) {
 	fx := newFixture(t)
 	defer fx.watch.Close()
 	for _, h := range []catalog.Health{catalog.Healthy, catalog.Unhealthy} {
-		fx.take(fx.Feeds[1], updateWith(setOf("kube", "a", h)))
-		fx.follow(t.Context())
-		fx.follow(t.Context())
+		fx.handleUpdate(fx.Feeds[1], updateWith(setOf("kube", "a", h)))
+		fx.handleCatalogChanges(t.Context())
+		fx.handleCatalogChanges(t.Context())
 	}
 	fx.verify(t.Context())
 	fx.Catalog.Advance(time.Now().Add(catalog.HealthLapse))
-	fx.follow(t.Context())
+	fx.handleCatalogChanges(t.Context())
 	expectHealth(t, fx.Publisher, "a", catalog.Healthy)
 	fx.verify(t.Context())
 	expectHealth(t, fx.Publisher, "a", catalog.Unhealthy)

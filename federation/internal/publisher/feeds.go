@@ -18,34 +18,32 @@ const (
 	maxSourceError = 1000
 )
 
-// Feed is one source of the cluster, with its last update. The publisher's lock guards it.
+// Feed is one source of the cluster's services, such as the file or Kubernetes, with what the publisher remembers of it.
 type Feed struct {
 	Origin string // the source's name, as stored in its sets
 	Source source.Source
-	latest *source.Update // its last update, perhaps an error
-	good   *source.Update // the last update that was no error
-	// refused says, by service, why it cannot be published. Only [Publisher.Run] uses it.
-	refused map[catalog.ServiceName]string
-	// publishedTerm is the term in which this replica last published the source. Only
-	// [Publisher.Run] uses it.
-	publishedTerm uint64
-	// deferred holds the services that were compared while the source was unfinished. Their
-	// removals may still be due.
+	latest *source.Update // the last update, perhaps an error; guarded by Publisher.mu
+	good   *source.Update // the last update without an error; guarded by Publisher.mu
+	// deferred holds the services that were compared while the source was unfinished, such as a half-written file.
+	// Nothing is removed in that state, so they must be compared again afterwards. Publisher.mu guards it.
 	deferred scope
-	// example and hadNothingPublished are what [Publisher.hasNothingPublished] found last. Only [Publisher.Run] uses them.
-	example             catalog.ServiceName
-	hadNothingPublished bool
+
+	// Only [Publisher.Run] uses the following fields.
+	refused             map[catalog.ServiceName]string // the services that cannot be published, with the reason
+	publishedTerm       uint64                         // the term in which this replica last published the source
+	example             catalog.ServiceName            // the published service that [Publisher.hasNothingPublished] found last
+	hadNothingPublished bool                           // the last result of that method
 }
 
 // diff is the difference that an update of a source makes.
 type diff struct {
 	healthChanged  []*catalog.EndpointSet // the sets whose health may have changed
-	in             scope                  // the services that changed in any way
+	services       scope                  // the services that changed in any way
 	needsReconcile bool                   // more than health has changed
 }
 
-// note stores an update. The first update, and one after an error, count as entirely changed.
-func (f *Feed) note(u *source.Update) diff {
+// store keeps an update, and returns what it changes. At first, and after an error, every service counts as changed.
+func (f *Feed) store(u *source.Update) diff {
 	before := f.good
 	recovered := f.latest == nil || f.latest.Err != nil
 	f.latest = u
@@ -53,29 +51,32 @@ func (f *Feed) note(u *source.Update) diff {
 		return diff{needsReconcile: true}
 	}
 	f.good = u
-	if recovered || before.Silent != u.Silent || before.Unlisted != u.Unlisted { // removals that were held back may be due now
+	// A Silent or Unlisted update has no complete list of services, so removals were held back. They may be due now.
+	if recovered || before.Silent != u.Silent || before.Unlisted != u.Unlisted {
 		f.deferred = scope{}
-		return diff{healthChanged: u.Sets, in: everything(), needsReconcile: true}
+		return diff{healthChanged: u.Sets, services: everything(), needsReconcile: true}
 	}
-	n := diffSets(before.Sets, u.Sets)
-	n.needsReconcile = n.needsReconcile || before.Unplaced != u.Unplaced || !slices.Equal(before.Prefixes, u.Prefixes)
+	d := diffSets(before.Sets, u.Sets)
+	networksChanged := before.Unplaced != u.Unplaced || !slices.Equal(before.Prefixes, u.Prefixes)
+	d.needsReconcile = d.needsReconcile || networksChanged
 	if before.Unfinished && !u.Unfinished {
-		n.in.add(f.deferred)
-		n.healthChanged, n.needsReconcile, f.deferred = n.in.of(u.Sets), true, scope{}
+		d.services.add(f.deferred)
+		d.healthChanged = d.services.filter(u.Sets)
+		d.needsReconcile = true
+		f.deferred = scope{}
 	}
-	return n
+	return d
 }
 
-// diffSets compares two states of a source. Both are ordered by service, and sources
-// keep the sets that did not change.
-func diffSets(old, next []*catalog.EndpointSet) (n diff) {
+// diffSets compares two states of a source. Both are sorted by service, and sources reuse the pointers of unchanged sets.
+func diffSets(old, next []*catalog.EndpointSet) (d diff) {
 	for _, set := range next {
 		if len(old) > 0 && old[0] == set {
 			old = old[1:]
 			continue
 		}
 		for len(old) > 0 && old[0].Service.Compare(set.Service) < 0 {
-			n.gone(old[0])
+			d.addRemoved(old[0])
 			old = old[1:]
 		}
 		difference := source.Membership
@@ -84,33 +85,34 @@ func diffSets(old, next []*catalog.EndpointSet) (n diff) {
 			old = old[1:]
 		}
 		if difference != source.Same {
-			n.healthChanged = append(n.healthChanged, set)
-			n.in.include(set.Service)
+			d.healthChanged = append(d.healthChanged, set)
+			d.services.include(set.Service)
 		}
-		n.needsReconcile = n.needsReconcile || difference == source.Membership
+		d.needsReconcile = d.needsReconcile || difference == source.Membership
 	}
 	for _, set := range old {
-		n.gone(set)
+		d.addRemoved(set)
 	}
-	return n
+	return d
 }
 
-func (n *diff) gone(set *catalog.EndpointSet) {
-	n.in.include(set.Service)
-	n.needsReconcile = true
+func (d *diff) addRemoved(set *catalog.EndpointSet) {
+	d.services.include(set.Service)
+	d.needsReconcile = true
 }
 
 // healthChanges returns the published endpoints whose health in the source differs from the catalog. It skips
 // endpoints with a health check, which the prober decides, those of other sources, and new endpoints, whose health is in the set.
 func healthChanges(origin string, reported *catalog.EndpointSet, published *catalog.Backend) []catalog.HealthChange {
-	if reported.Check != nil || published.Set.Check != nil && published.Set.Source == origin {
+	isProbed := reported.Check != nil || (published.Set.Check != nil && published.Set.Source == origin)
+	if isProbed {
 		return nil
 	}
 	var changes []catalog.HealthChange
-	at := endpointFinder(published.Set.Endpoints)
+	indexOf := endpointFinder(published.Set.Endpoints)
 	for i := range reported.Endpoints {
 		e := &reported.Endpoints[i]
-		j := at(i, e)
+		j := indexOf(i, e)
 		if j >= 0 && published.Health[j] != e.Health && setmerge.SourceOf(published.Set, &published.Set.Endpoints[j]) == origin {
 			changes = append(changes, catalog.HealthChange{Service: reported.Service, Endpoint: e.ID, Health: e.Health})
 		}
@@ -118,8 +120,7 @@ func healthChanges(origin string, reported *catalog.EndpointSet, published *cata
 	return changes
 }
 
-// endpointFinder finds the index of an endpoint by id and address; -1 if there is none. Most are
-// at the hinted index.
+// endpointFinder returns a function that finds the index of an endpoint by id and address, or -1. It tries hint first.
 func endpointFinder(endpoints []catalog.Endpoint) func(hint int, e *catalog.Endpoint) int {
 	var byID map[string]int
 	return func(hint int, e *catalog.Endpoint) int {
@@ -143,37 +144,33 @@ func endpointFinder(endpoints []catalog.Endpoint) func(hint int, e *catalog.Endp
 // sourceState is a snapshot of a feed, taken under the lock.
 type sourceState struct {
 	*Feed
-	latest, good *source.Update
-	// nothingPublished is true if nothing of the source is published. It is set only if the source has reported no
-	// services.
-	nothingPublished bool
+	latest, good     *source.Update
+	nothingPublished bool // no service of the source is published; needed only if latest is an error or Silent
 }
 
-// description is what is recorded of the sources of a cluster.
+// description is what the cluster's record in Raft says about its sources: their client networks and their problems.
 type description struct {
 	prefixes []catalog.ClientPrefix
-	fault    string
-	since    time.Time
+	fault    string    // the problems of all sources, or ""
+	since    time.Time // when the oldest problem began
 }
 
-// fault returns the source's problem, or "". A source that has reported nothing and has nothing published is
-// not a problem.
-func (w *sourceState) fault() string {
+// fault returns the source's problem, or "". A file without a services key (Silent) is fine if none of it is published.
+func (src *sourceState) fault() string {
 	switch {
-	case w.latest.Err != nil && w.nothingPublished:
-		return w.latest.Err.Error() + "; there is nothing to keep: no service of it is published"
-	case w.latest.Err != nil:
-		return w.latest.Err.Error()
-	case w.latest.Silent != "" && !w.nothingPublished:
-		return w.latest.Silent
-	case w.latest.Unlisted != "":
-		return w.latest.Unlisted
+	case src.latest.Err != nil && src.nothingPublished:
+		return src.latest.Err.Error() + "; there is nothing to keep: no service of it is published"
+	case src.latest.Err != nil:
+		return src.latest.Err.Error()
+	case src.latest.Silent != "" && !src.nothingPublished:
+		return src.latest.Silent
+	case src.latest.Unlisted != "":
+		return src.latest.Unlisted
 	}
-	return w.refusal()
+	return src.refusal()
 }
 
-// describe combines the states of the sources. A source's client networks are kept while it is unreadable or
-// incomplete.
+// describe combines the states of the sources. A source's client networks are kept while it is unreadable or incomplete.
 func describe(cluster catalog.Cluster, sources []sourceState) description {
 	var d description
 	var faults []string
@@ -187,19 +184,19 @@ func describe(cluster catalog.Cluster, sources []sourceState) description {
 			}
 		}
 	}
-	for _, w := range sources {
-		if fault := w.fault(); fault != "" {
+	for _, src := range sources {
+		if fault := src.fault(); fault != "" {
 			faults = append(faults, fault)
-			if since := w.latest.StaleSince; !since.IsZero() && (d.since.IsZero() || since.Before(d.since)) {
+			if since := src.latest.StaleSince; !since.IsZero() && (d.since.IsZero() || since.Before(d.since)) {
 				d.since = since
 			}
 		}
-		if w.good == nil {
+		if src.good == nil {
 			complete = false
 			continue
 		}
-		keepPublished = keepPublished || w.good.Unfinished || w.good.Unplaced
-		add(w.good.Prefixes)
+		keepPublished = keepPublished || src.good.Unfinished || src.good.Unplaced
+		add(src.good.Prefixes)
 	}
 	if keepPublished {
 		add(cluster.Prefixes)

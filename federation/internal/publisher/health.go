@@ -11,9 +11,8 @@ import (
 )
 
 const (
-	// foldEvery is how often pending health changes are written to Raft. That write is called a fold.
-	foldEvery = 2 * time.Second
-	// foldTimeout limits one fold.
+	// foldEvery is how often gossiped health changes are written to Raft. That write is a fold, and until then they are pending.
+	foldEvery   = 2 * time.Second
 	foldTimeout = 5 * time.Second
 	// maxFirstFoldDelay is how long a new owner delays its first fold at most. It is below [catalog.HealthLapse].
 	maxFirstFoldDelay = 15 * time.Second
@@ -28,9 +27,9 @@ const (
 
 // gossipState records what a publisher has gossiped.
 type gossipState struct {
-	sentAt   time.Time             // when all pending changes were last gossiped or folded
-	resynced time.Time             // when the last resync was sent
-	behind   catalog.HealthVersion // the version of a resync that the rate limit has delayed, or zero
+	sentAt        time.Time             // when all pending changes were last gossiped or folded
+	resyncedAt    time.Time             // when the last resync was sent
+	pendingResync catalog.HealthVersion // the version of a resync that the rate limit has delayed, or zero
 }
 
 // firstSeq returns the first sequence number for health changes. An owner that restarts within its term must
@@ -52,10 +51,10 @@ func (p *Publisher) emit(changes []catalog.HealthChange) {
 // assignVersions assigns versions to changes and applies them to the local catalog, if this replica is the owner. The
 // caller must hold the lock, so that a fold sees all of them or none.
 func (p *Publisher) assignVersions(changes []catalog.HealthChange) bool {
-	if !p.owns || len(changes) == 0 {
+	if !p.isOwner || len(changes) == 0 {
 		return false
 	}
-	p.seq = p.upTo().Seq
+	p.seq = p.highestVersion().Seq
 	for i := range changes {
 		p.seq++
 		p.unverified.include(changes[i].Service)
@@ -65,9 +64,9 @@ func (p *Publisher) assignVersions(changes []catalog.HealthChange) bool {
 	return true
 }
 
-// upTo returns the highest version of this term, including versions from before a restart that other replicas
+// highestVersion returns the highest version of this term, including versions from before a restart that other replicas
 // still know. The caller must hold the lock.
-func (p *Publisher) upTo() catalog.HealthVersion {
+func (p *Publisher) highestVersion() catalog.HealthVersion {
 	v := catalog.HealthVersion{Epoch: p.epoch, Term: p.owned.term, Seq: p.seq}
 	if seen := p.Catalog.NewestHealth(p.Self.Cluster); seen.Epoch == v.Epoch && seen.Term == v.Term {
 		v.Seq = max(v.Seq, seen.Seq)
@@ -81,7 +80,7 @@ func (p *Publisher) broadcast(changes []catalog.HealthChange) {
 		return
 	}
 	p.mu.Lock()
-	p.gossiped.behind = changes[len(changes)-1].Version
+	p.gossiped.pendingResync = changes[len(changes)-1].Version
 	p.mu.Unlock()
 	p.resync()
 }
@@ -89,14 +88,15 @@ func (p *Publisher) broadcast(changes []catalog.HealthChange) {
 // resync tells receivers that are behind to pull the full state. It is rate-limited.
 func (p *Publisher) resync() {
 	p.mu.Lock()
-	behind, now := p.gossiped.behind, time.Now()
-	due := behind != (catalog.HealthVersion{}) && now.Sub(p.gossiped.resynced) >= resyncEvery
+	upTo := p.gossiped.pendingResync
+	now := time.Now()
+	due := upTo != (catalog.HealthVersion{}) && now.Sub(p.gossiped.resyncedAt) >= resyncEvery
 	if due {
-		p.gossiped.behind, p.gossiped.resynced = catalog.HealthVersion{}, now
+		p.gossiped.pendingResync, p.gossiped.resyncedAt = catalog.HealthVersion{}, now
 	}
 	p.mu.Unlock()
 	if due {
-		p.Gossip.BroadcastResync(p.Self.Cluster, behind)
+		p.Gossip.BroadcastResync(p.Self.Cluster, upTo)
 	}
 }
 
@@ -115,15 +115,17 @@ func (p *Publisher) emitKnownHealth(in scope) {
 	}
 	p.emitSourceHealth(in)
 	var changes []catalog.HealthChange
-	for _, b := range p.ownOf(in) {
+	for _, b := range p.backendsIn(in) {
 		if b.Set.Check == nil {
 			continue
 		}
 		for i := range b.Set.Endpoints {
 			id := b.Set.Endpoints[i].ID
 			key := probe.Key{Set: b.Set.SetKey, Endpoint: id}
-			switch h, probed := p.prober.Health(key); {
-			case !probed || h == catalog.Unknown || h == b.Health[i] || b.Health[i] == catalog.Draining:
+			h, probed := p.prober.Health(key)
+			switch {
+			case !probed || h == catalog.Unknown: // the prober has no result
+			case h == b.Health[i] || b.Health[i] == catalog.Draining: // the catalog agrees, or a probe must not override it
 			case !p.prober.IsSettled(key):
 				// The catalog has a result of a former owner that this replica's probes have not contradicted. To assert the
 				// prober's older health could bring a failed endpoint back. If later probes do contradict it, verify corrects it.
@@ -143,8 +145,8 @@ func (p *Publisher) emitSourceHealth(in scope) {
 	p.mu.Lock()
 	var changes []catalog.HealthChange
 	for _, f := range p.allFeeds() {
-		if p.owns && f.latest != nil {
-			changes = append(changes, p.healthChangesIn(f, in.of(f.latest.Sets))...) // a failed update has no sets
+		if p.isOwner && f.latest != nil {
+			changes = append(changes, p.healthChangesIn(f, in.filter(f.latest.Sets))...) // a failed update has no sets
 		}
 	}
 	assigned := p.assignVersions(changes)
@@ -174,8 +176,8 @@ func (p *Publisher) fold(ctx context.Context) {
 	tooEarly := p.isRelearningHealth()
 	p.emitKnownHealth(p.supersededServices())
 	p.mu.Lock()
-	pending, upTo := p.Catalog.PendingHealth(p.Self.Cluster), p.upTo()
-	idle := !p.owns || len(pending) == 0
+	pending, upTo := p.Catalog.PendingHealth(p.Self.Cluster), p.highestVersion()
+	idle := !p.isOwner || len(pending) == 0
 	if idle {
 		p.gossiped.sentAt = time.Now()
 	}
@@ -187,9 +189,9 @@ func (p *Publisher) fold(ctx context.Context) {
 		p.reemit()
 		return
 	}
-	short, cancel := context.WithTimeout(ctx, foldTimeout)
+	foldCtx, cancel := context.WithTimeout(ctx, foldTimeout)
 	defer cancel()
-	if err := p.Ledger.FoldHealth(short, p.Self.Cluster, upTo, pending); err != nil {
+	if err := p.Ledger.FoldHealth(foldCtx, p.Self.Cluster, upTo, pending); err != nil {
 		if ctx.Err() == nil && err.Error() != p.lastFoldError {
 			p.Log.Warn("could not write health changes to Raft; trying again", "cluster", p.Self.Cluster, "error", err)
 		}

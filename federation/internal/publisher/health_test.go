@@ -13,10 +13,11 @@ import (
 	"github.com/federator/federator/source"
 )
 
-var serviceA = catalog.ServiceName{Namespace: "n", Name: "s00000"}
+// firstService is the first service that publisherOf creates.
+var firstService = catalog.ServiceName{Namespace: "n", Name: "s00000"}
 
 func healthChange(endpoint string, h catalog.Health) []catalog.HealthChange {
-	return []catalog.HealthChange{{Service: serviceA, Endpoint: endpoint, Health: h}}
+	return []catalog.HealthChange{{Service: firstService, Endpoint: endpoint, Health: h}}
 }
 
 // countingBroadcaster counts a publisher's broadcasts.
@@ -28,7 +29,7 @@ func (c *countingBroadcaster) BroadcastResync(string, catalog.HealthVersion) { c
 
 // The restarted owner is at sequence 10. Its next change must still win against its earlier one with sequence 1000.
 func TestHealthVersionsContinueAfterRestart(t *testing.T) {
-	p, c := publisherOf(t, 1, 1, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
+	p, c := publisherOf(t, clusterSize{services: 1, endpoints: 1}, &fakeLedger{})
 	p.seq = 10
 	// This change was gossiped before the restart but never folded. Other replicas send it back.
 	before := healthChange("e0", catalog.Healthy)
@@ -36,15 +37,15 @@ func TestHealthVersionsContinueAfterRestart(t *testing.T) {
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: before}, time.Now())
 
 	p.emit(healthChange("e0", catalog.Unhealthy))
-	if h := c.Service(serviceA).Backends[0].Health[0]; h != catalog.Unhealthy {
-		t.Errorf("the owner turned the endpoint unhealthy, and it counts as %s", h)
+	if h := c.Service(firstService).Backends[0].Health[0]; h != catalog.Unhealthy {
+		t.Errorf("the endpoint is %s, want unhealthy", h)
 	}
 }
 
 // A fold writes gossiped health changes to Raft. Its version must cover the changes that the owner made before a restart.
 func TestFoldIncludesChangesFromBeforeRestart(t *testing.T) {
-	ledger := &fakeLedger{folded: map[string]catalog.HealthVersion{}}
-	p, c := publisherOf(t, 1, 1, ledger)
+	ledger := &fakeLedger{}
+	p, c := publisherOf(t, clusterSize{services: 1, endpoints: 1}, ledger)
 	before := healthChange("e0", catalog.Unhealthy)
 	before[0].Version = catalog.HealthVersion{Epoch: 1, Term: termStep, Seq: 1000}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: before}, time.Now())
@@ -56,42 +57,46 @@ func TestFoldIncludesChangesFromBeforeRestart(t *testing.T) {
 
 // Without a leader, changes pile up. The first maxPending are gossiped. After that, a resync tells receivers to pull everything.
 func TestResyncIsRateLimitedButNotLost(t *testing.T) {
-	p, _ := publisherOf(t, 1, 2*maxPending, &fakeLedger{err: errors.New("no leader")})
-	h := &countingBroadcaster{}
-	p.Gossip = h
+	p, _ := publisherOf(t, clusterSize{services: 1, endpoints: 2 * maxPending}, &fakeLedger{err: errors.New("no leader")})
+	sent := &countingBroadcaster{}
+	p.Gossip = sent
 	began := time.Now()
 	for i := range 2 * maxPending {
 		p.emit(healthChange(fmt.Sprint("e", i), catalog.Unhealthy))
 	}
-	most := 1 + int(time.Since(began)/resyncEvery)
-	if h.changes != maxPending || h.resyncs == 0 || h.resyncs > most {
-		t.Errorf("expected %d health changes and from 1 to %d resyncs, found %d and %d", maxPending, most, h.changes, h.resyncs)
+	maxResyncs := 1 + int(time.Since(began)/resyncEvery)
+	if sent.changes != maxPending || sent.resyncs == 0 || sent.resyncs > maxResyncs {
+		t.Errorf("expected %d health changes and from 1 to %d resyncs, found %d and %d", maxPending, maxResyncs, sent.changes, sent.resyncs)
 	}
-	p.gossiped.resynced = time.Time{} // as if the rate limit had passed
+
+	// A resync that the rate limit holds back is sent later, exactly once.
+	p.gossiped.resyncedAt = time.Time{} // as if the rate limit had passed
 	p.emit(healthChange("e0", catalog.Healthy))
-	p.gossiped.resynced = time.Now().Add(time.Hour) // keeps the rate limit in effect, even on a slow machine
+	p.gossiped.resyncedAt = time.Now().Add(time.Hour) // keeps the rate limit in effect, even on a slow machine
 	p.emit(healthChange("e0", catalog.Unhealthy))
-	before := h.resyncs
-	p.gossiped.resynced = time.Time{}
+	before := sent.resyncs
+	p.gossiped.resyncedAt = time.Time{}
 	p.resync()
 	p.resync()
-	if h.resyncs != before+1 {
-		t.Errorf("expected one more resync for what was held back, found %d", h.resyncs-before)
+	if sent.resyncs != before+1 {
+		t.Errorf("expected one more resync for what was held back, found %d", sent.resyncs-before)
 	}
 }
 
+// The catalog reports only the names of changed services. The publisher must compare a service again if its local set was
+// replaced or deleted, but not after a change of health or in another cluster.
 func TestAffectedServicesIgnoresOtherClusters(t *testing.T) {
-	p, c := publisherOf(t, 2, 1, &fakeLedger{})
+	p, c := publisherOf(t, clusterSize{services: 2, endpoints: 1}, &fakeLedger{})
 	p.retarget(everything())
-	healthOnly := catalog.Changes{Services: []catalog.ServiceName{serviceA}, Conditions: true}
-	if !p.affectedServices(healthOnly).empty() {
+	firstChanged := catalog.Changes{Services: []catalog.ServiceName{firstService}, Conditions: true}
+	if !p.affectedServices(firstChanged).empty() {
 		t.Error("expected no affected service after a mere health change")
 	}
 	foreign := catalog.ServiceName{Namespace: "n", Name: "foreign"}
 	if !p.affectedServices(catalog.Changes{Services: []catalog.ServiceName{foreign}}).empty() {
 		t.Error("expected no affected service after a change in another cluster")
 	}
-	set := *c.Service(serviceA).Backends[0].Set
+	set := *c.Service(firstService).Backends[0].Set
 	set.Headless = true
 	record := catalog.Record{Set: &set}
 	for seq, delta := range []catalog.Delta{
@@ -102,13 +107,14 @@ func TestAffectedServicesIgnoresOtherClusters(t *testing.T) {
 		if err := c.Apply(delta, time.Now()); err != nil {
 			t.Fatal(err)
 		}
-		if p.affectedServices(healthOnly).empty() {
+		if p.affectedServices(firstChanged).empty() {
 			t.Errorf("expected change %d of a local set to affect its service", seq)
 		}
 		p.retarget(everything())
 	}
 }
 
+// The change exceeds the limits of one Raft command several times. Each command must be within them, and nothing may be lost.
 func TestCommandsForSplitsLargeChange(t *testing.T) {
 	var c source.Changes
 	for i := range 12_000 {
@@ -134,6 +140,8 @@ func TestCommandsForSplitsLargeChange(t *testing.T) {
 	}
 }
 
+// 600 sets with the largest annotations do not fit into one Raft entry. Each command must pass the size check of Encode, and no
+// set may be lost.
 func TestCommandsForSplitsLargeProperties(t *testing.T) {
 	long := &catalog.Properties{Annotations: map[string]string{}}
 	for _, key := range []string{"a", "b", "c", "d"} { // JSON escapes each character as six bytes

@@ -23,18 +23,19 @@ func importEndpoints(t *testing.T, c *catalog.Catalog, n int) {
 	}
 }
 
+// While the federation has more endpoints than it supports, a cluster may change its services, but may not add endpoints.
 func TestLimitsRefuseOnlyGrowth(t *testing.T) {
 	const up = catalog.Healthy
 	const refused, accepted = true, false
 	p, _, gossip := publisherOfSources(t, "kube")
 	publish := func(sets ...catalog.EndpointSet) {
-		p.take(p.Feeds[0], updateWith(sets...))
+		p.handleUpdate(p.Feeds[0], updateWith(sets...))
 		p.reconcile(t.Context())
 	}
-	expect := func(name string, want int, wantRefusal bool) {
+	expectEndpoints := func(name string, want int, wantRefusal bool) {
 		t.Helper()
 		got := 0
-		if set := p.set(setOf("", name).Service); set != nil {
+		if set := p.set(serviceName(name)); set != nil {
 			got = len(set.Endpoints)
 		}
 		refusal := p.Feeds[0].refusal()
@@ -48,19 +49,19 @@ func TestLimitsRefuseOnlyGrowth(t *testing.T) {
 
 	publish(setOf("kube", "a", catalog.Unhealthy, up, up, up), setOf("kube", "b", up))
 	expectGossiped(t, gossip, endpointHealth{"e0", catalog.Unhealthy})
-	expect("a", 3, refused)
-	expect("b", 0, refused)
+	expectEndpoints("a", 3, refused)
+	expectEndpoints("b", 0, refused)
 
 	// Renaming and shrinking are allowed, and growing again is not.
 	publish(setOf("kube", "renamed", up, up, up))
-	expect("renamed", 3, accepted)
+	expectEndpoints("renamed", 3, accepted)
 	publish(setOf("kube", "renamed", up, up))
-	expect("renamed", 2, accepted)
+	expectEndpoints("renamed", 2, accepted)
 
 	publish(setOf("kube", "renamed", up, up, up, up))
-	expect("renamed", 2, refused)
+	expectEndpoints("renamed", 2, refused)
 	// The other region leaves room for exactly the four endpoints.
 	importEndpoints(t, p.Catalog, limits.MaxEndpoints-4)
 	p.reconcile(t.Context())
-	expect("renamed", 4, accepted)
+	expectEndpoints("renamed", 4, accepted)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/federator/federator/source"
 )
 
-// followMachines restarts [Config.Machines] after a change of the owner, and runs it only on the owner. Its updates from an
-// earlier term are dropped first, because another owner may have registered machines since.
+// followMachines is called when the cluster's owner changes. It stops the source of the endpoints that machines have registered,
+// and starts it again if this replica is the owner. The new feed is empty, because another owner may have registered machines.
 func (p *Publisher) followMachines(ctx context.Context) {
 	p.stopMachines()
 	if _, owner := p.ownership(); !owner || p.Machines == nil {
@@ -27,7 +27,7 @@ func (p *Publisher) followMachines(ctx context.Context) {
 	p.mu.Unlock()
 	go func() {
 		defer close(stopped)
-		if err := feed.Source.Run(ctx, func(u source.Update) { p.take(feed, u) }); err != nil {
+		if err := feed.Source.Run(ctx, func(u source.Update) { p.handleUpdate(feed, u) }); err != nil {
 			p.Log.Error("a source failed permanently", "cluster", p.Self.Cluster, "source", feed.Origin, "error", err)
 		}
 	}()

@@ -13,16 +13,23 @@ import (
 // update that lists no networks withdraws them.
 func TestUnreadableNetworksStayPublished(t *testing.T) {
 	published := []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.1.0.0/16"), Zone: "a"}}
-	for unplaced, want := range map[bool][]catalog.ClientPrefix{true: published, false: nil} {
-		u := &source.Update{Unplaced: unplaced}
-		d := describe(catalog.Cluster{Prefixes: published}, []sourceState{{Feed: new(Feed), latest: u, good: u}})
-		if !slices.Equal(d.prefixes, want) || d.fault != "" {
-			t.Errorf("networks that cannot be read %v: expected %v, found %+v", unplaced, want, d)
+	for _, c := range []struct {
+		unplaced bool
+		want     []catalog.ClientPrefix
+	}{
+		{unplaced: true, want: published},
+		{unplaced: false, want: nil},
+	} {
+		update := &source.Update{Unplaced: c.unplaced}
+		got := describe(catalog.Cluster{Prefixes: published}, []sourceState{{Feed: new(Feed), latest: update, good: update}})
+		if !slices.Equal(got.prefixes, c.want) || got.fault != "" {
+			t.Errorf("Unplaced is %v: expected networks %v and no fault, found %+v", c.unplaced, c.want, got)
 		}
 	}
+
 	f := new(Feed)
-	f.note(&source.Update{Unplaced: true})
-	if n := f.note(&source.Update{}); !n.needsReconcile {
+	f.store(&source.Update{Unplaced: true})
+	if n := f.store(&source.Update{}); !n.needsReconcile {
 		t.Error("expected a reconciliation when the networks can be read again")
 	}
 }

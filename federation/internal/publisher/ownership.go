@@ -10,8 +10,8 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
-// termStep is the distance between the terms of two leases of a cluster's
-// health. The terms between are for takeovers without a Raft leader.
+// termStep is how much the term grows with each lease. A lease, stored in Raft, names the replica that reports a cluster's
+// health. The terms between two leases are for takeovers without a Raft leader.
 const termStep = 256
 
 // ownership says which replica reports the health of a cluster, and in which term.
@@ -20,7 +20,7 @@ type ownership struct {
 	term  uint64
 }
 
-// owns determines which replica reports the health of a cluster, and in which term.
+// currentOwner determines which replica reports the health of a cluster, and in which term.
 //
 // Health changes must keep flowing when the region has lost its quorum, and all receivers must agree on whose changes win.
 // Normally the owner is the holder of the lease in Raft. While there is a leader, even a dead holder stays the owner, because the
@@ -29,17 +29,17 @@ type ownership struct {
 // Replicas can disagree about which of them are alive, so two may take over at once. Each adds its rank to the term, so their
 // versions never collide and the higher term wins everywhere. The rank is limited by termStep, so that the next lease supersedes
 // the takeover.
-func owns(lease catalog.Cluster, replicas []catalog.Replica, alive func(name string) bool, haveLeader bool) ownership {
-	agreed := ownership{lease.HealthOwner, lease.HealthTerm}
+func currentOwner(lease catalog.Cluster, replicas []catalog.Replica, alive func(name string) bool, haveLeader bool) ownership {
+	leased := ownership{lease.HealthOwner, lease.HealthTerm}
 	if haveLeader || alive(lease.HealthOwner) {
-		return agreed
+		return leased
 	}
 	for rank, name := range candidates(lease.Name, replicas) {
 		if alive(name) && rank < termStep-1 {
 			return ownership{name, lease.HealthTerm + 1 + uint64(rank)}
 		}
 	}
-	return agreed
+	return leased
 }
 
 // Successor returns the replica that should get a cluster's lease: the holder if it is alive, else the first

@@ -59,7 +59,7 @@ func TestOwnership(t *testing.T) {
 		},
 	} {
 		alive := func(name string) bool { return slices.Contains(c.alive, name) }
-		if got := owns(lease, replicas, alive, c.leader); got != c.want {
+		if got := currentOwner(lease, replicas, alive, c.leader); got != c.want {
 			t.Errorf("%s: expected %v, found %v", c.name, c.want, got)
 		}
 	}

@@ -26,8 +26,7 @@ const (
 	maxSetEndpoints = setmerge.MaxEndpoints
 	// takeoverAfter is how long a region must have no leader, and the owner must be unreachable, before
 	// another replica takes over.
-	takeoverAfter = 2 * time.Second
-	// ownershipEvery is how often ownership is checked.
+	takeoverAfter  = 2 * time.Second
 	ownershipEvery = 200 * time.Millisecond
 	// verifyEvery is how often the services whose health changed are compared with the sources and
 	// the prober again. That repairs a change that the catalog rejected, or that expired.
@@ -36,8 +35,7 @@ const (
 
 // Ledger is the publisher's durable storage, which is the region's Raft log.
 type Ledger interface {
-	// PutSets replaces sets of the cluster that came from a source, as its owner
-	// in the given term.
+	// PutSets replaces sets of the cluster that came from a source, as its owner in the given term.
 	PutSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error
 	// ReplaceSets is like PutSets, but its upserts also replace the sets of the other sources that can share a service.
 	ReplaceSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error
@@ -61,27 +59,25 @@ type Publisher struct {
 	Config
 	prober *probe.Prober
 	wake   chan struct{}
-	// due is a pending takeover, with its start time. lastFoldError is the error of the last fold. supported holds the
-	// features that the region's Raft state last supported. Only run uses these fields.
-	due           ownership
-	dueSince      time.Time
-	lastFoldError string
-	supported     supportedFields
-	// cached is true while the catalog may still be the copy from before a restart. A write that is
-	// computed from it could bring back removed endpoints. Only run uses it.
-	cached bool
-	// endMachines stops the source of the machines, and is nil unless that runs. Only run uses it.
-	endMachines func()
-	// relearnUntil is the deadline of [Publisher.isRelearningHealth]. Only run uses it.
-	relearnUntil time.Time
+
+	// Only [Publisher.Run] uses this group of fields.
+	candidate      ownership // the last result of [currentOwner], which may not be in effect yet
+	candidateSince time.Time
+	lastFoldError  string          // kept so that a repeated error is logged once
+	supported      supportedFields // as of the last reconciliation
+	endMachines    func()          // stops the source of the machines; nil unless it runs
+	relearnUntil   time.Time       // the deadline of [Publisher.isRelearningHealth]
+	// mayBeStale is true while the catalog may still be the copy from before a restart. Nothing is written meanwhile,
+	// because a write that is computed from that copy could bring back removed endpoints.
+	mayBeStale bool
 
 	filling atomic.Bool // see [Publisher.IsFilling]
 
 	mu         sync.Mutex
-	owned      ownership
-	owns       bool
+	owned      ownership // the current owner, which may be another replica
+	isOwner    bool
 	epoch      uint64
-	seq        uint64
+	seq        uint64                                  // of the last health change; its version also has epoch and owned.term
 	probing    map[catalog.SetKey]*catalog.EndpointSet // the sets that the prober was last given
 	backlog    scope                                   // the services whose published state may differ from the sources
 	unverified scope                                   // the services whose health has changed since the last verify
@@ -100,8 +96,7 @@ type Config struct {
 	Machines source.Source
 	// MergeKubernetes lets a Kubernetes export add its endpoints to the file's service of the same name.
 	MergeKubernetes bool
-	// Alive reports whether another replica in the region is alive, HaveLeader whether Raft can move the
-	// lease.
+	// Alive reports whether another replica in the region is alive, HaveLeader whether Raft can move the lease.
 	Alive      func(name string) bool
 	HaveLeader func() bool
 	// Understands reports whether all replicas of the region support a protocol version. Until they do, the
@@ -113,11 +108,12 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// New returns a publisher that calls once to probe an endpoint.
-func New(c Config, once func(context.Context, probe.Target) error, metrics prometheus.Registerer) *Publisher {
-	p := &Publisher{Config: c, cached: c.CatchUp != nil, wake: make(chan struct{}, 1), probing: map[catalog.SetKey]*catalog.EndpointSet{}}
+// New returns a publisher that calls probeOnce for each health check of an endpoint.
+func New(c Config, probeOnce func(context.Context, probe.Target) error, metrics prometheus.Registerer) *Publisher {
+	p := &Publisher{Config: c, wake: make(chan struct{}, 1), probing: map[catalog.SetKey]*catalog.EndpointSet{}}
+	p.mayBeStale = c.CatchUp != nil
 	p.prober = probe.New(probe.Options{
-		Once: once, Log: p.Log, Metrics: metrics,
+		Once: probeOnce, Log: p.Log, Metrics: metrics,
 		Flip: func(f probe.Flip) {
 			p.emit([]catalog.HealthChange{{Service: f.Set.Service, Endpoint: f.Endpoint, Health: f.Health}})
 		},
@@ -133,7 +129,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 	defer p.stopMachines()
 	for _, f := range p.Feeds {
 		wg.Go(func() {
-			if err := f.Source.Run(ctx, func(u source.Update) { p.take(f, u) }); err != nil {
+			if err := f.Source.Run(ctx, func(u source.Update) { p.handleUpdate(f, u) }); err != nil {
 				p.Log.Error("a source failed permanently", "cluster", p.Self.Cluster, "source", f.Origin, "error", err)
 			}
 		})
@@ -142,7 +138,9 @@ func (p *Publisher) Run(ctx context.Context) error {
 	wg.Go(func() { p.sendPendingResync(ctx) })
 	watch := p.Catalog.Watch()
 	defer watch.Close()
-	claim, fold, verify := wait.NextPoll(ctx, ownershipEvery), wait.NextPoll(ctx, foldEvery), wait.NextPoll(ctx, verifyEvery)
+	ownerDue := wait.NextPoll(ctx, ownershipEvery)
+	foldDue := wait.NextPoll(ctx, foldEvery)
+	verifyDue := wait.NextPoll(ctx, verifyEvery)
 	for {
 		select {
 		case <-ctx.Done():
@@ -153,18 +151,18 @@ func (p *Publisher) Run(ctx context.Context) error {
 			}
 		case <-p.wake:
 			p.reconcile(ctx)
-		case <-claim:
-			claim = wait.NextPoll(ctx, ownershipEvery)
-			if p.claim() {
+		case <-ownerDue:
+			ownerDue = wait.NextPoll(ctx, ownershipEvery)
+			if p.updateOwner() {
 				p.followMachines(ctx)
 				p.compare(ctx, everything())
 			}
-		case <-fold:
-			fold = wait.NextPoll(ctx, foldEvery)
+		case <-foldDue:
+			foldDue = wait.NextPoll(ctx, foldEvery)
 			p.fold(ctx)
 			p.reconcile(ctx) // retry the writes that have failed
-		case <-verify:
-			verify = wait.NextPoll(ctx, verifyEvery)
+		case <-verifyDue:
+			verifyDue = wait.NextPoll(ctx, verifyEvery)
 			p.verify(ctx)
 		}
 	}
@@ -181,8 +179,8 @@ func (p *Publisher) verify(ctx context.Context) {
 	}
 }
 
-// compare compares the health from the sources and the prober with the published health, for the services in
-// scope. An endpoint's health may have changed while its set was being written.
+// compare brings the services in scope up to date: it updates the probes, gossips the health that the catalog lacks, and writes
+// the sets that differ. An endpoint's health may have changed while its set was being written.
 func (p *Publisher) compare(ctx context.Context, in scope) {
 	p.retarget(in)
 	p.emitKnownHealth(in)
@@ -195,7 +193,7 @@ func (p *Publisher) compare(ctx context.Context, in scope) {
 // since the last call. Services whose health alone changed are left to [Publisher.verify].
 func (p *Publisher) affectedServices(ch catalog.Changes) scope {
 	p.mu.Lock()
-	owner, probing := p.owns, p.probing
+	owner, probing := p.isOwner, p.probing
 	var updates []*source.Update
 	for _, f := range p.allFeeds() {
 		if f.latest != nil {
@@ -237,19 +235,19 @@ func (p *Publisher) set(name catalog.ServiceName) *catalog.EndpointSet {
 	return p.Catalog.Set(p.Self.Region, p.key(name))
 }
 
-// take stores the newest update of a source, and gossips its health changes immediately. They must not wait
+// handleUpdate stores the newest update of a source, and gossips its health changes immediately. They must not wait
 // for Raft, which may have no leader. reconcile handles the rest.
-func (p *Publisher) take(f *Feed, u source.Update) {
+func (p *Publisher) handleUpdate(f *Feed, u source.Update) {
 	p.mu.Lock()
-	n := f.note(&u)
-	p.backlog.add(n.in)
-	changes := p.healthChangesIn(f, n.healthChanged)
+	changed := f.store(&u)
+	p.backlog.add(changed.services)
+	changes := p.healthChangesIn(f, changed.healthChanged)
 	assigned := p.assignVersions(changes)
 	p.mu.Unlock()
 	if assigned {
 		p.broadcast(changes)
 	}
-	if n.needsReconcile {
+	if changed.needsReconcile {
 		p.reconcileSoon()
 	}
 }
@@ -281,36 +279,37 @@ func (p *Publisher) IsEmpty() bool {
 // if there are many, and the catalog has only some of them meanwhile.
 func (p *Publisher) IsFilling() bool { return p.filling.Load() }
 
-// claim finds out who owns the cluster now, and reports whether that changed.
-func (p *Publisher) claim() bool {
+// updateOwner finds out who owns the cluster now, and reports whether that changed.
+func (p *Publisher) updateOwner() bool {
 	cluster, replicas := p.lease()
-	now := owns(cluster, replicas, p.Alive, p.HaveLeader())
-	if !p.steady(now, cluster) {
+	current := currentOwner(cluster, replicas, p.Alive, p.HaveLeader())
+	if !p.takesEffect(current, cluster) {
 		return false
 	}
 	epoch := p.Catalog.Version(p.Self.Region).Epoch
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if now == p.owned && epoch == p.epoch {
+	if current == p.owned && epoch == p.epoch {
 		return false
 	}
-	p.owned, p.epoch, p.seq = now, epoch, firstSeq()
-	p.owns = now.owner == p.Self.Name
-	if p.owns {
+	p.owned = current
+	p.epoch, p.seq = epoch, firstSeq()
+	p.isOwner = current.owner == p.Self.Name
+	if p.isOwner {
 		p.relearnUntil = time.Now().Add(maxFirstFoldDelay)
-		p.Log.Info("this replica now reports the health of its cluster", "cluster", p.Self.Cluster, "term", now.term)
+		p.Log.Info("this replica now reports the health of its cluster", "cluster", p.Self.Cluster, "term", current.term)
 	}
 	return true
 }
 
-// steady reports whether a takeover without a leader has been due for a while. An overloaded machine can
-// briefly lose contact with the other replicas. A lease takes effect immediately.
-func (p *Publisher) steady(now ownership, lease catalog.Cluster) bool {
-	agreed := now.term == lease.HealthTerm
-	if agreed || now != p.due {
-		p.due, p.dueSince = now, time.Now()
+// takesEffect reports whether to adopt an ownership now. A lease takes effect immediately. A takeover without a leader must stay
+// the same for takeoverAfter, because an overloaded machine can briefly lose contact with the other replicas.
+func (p *Publisher) takesEffect(current ownership, lease catalog.Cluster) bool {
+	isLeased := current.term == lease.HealthTerm
+	if isLeased || current != p.candidate {
+		p.candidate, p.candidateSince = current, time.Now()
 	}
-	return agreed || time.Since(p.dueSince) >= takeoverAfter
+	return isLeased || time.Since(p.candidateSince) >= takeoverAfter
 }
 
 // lease returns the cluster's record and the region's replicas.
@@ -333,7 +332,7 @@ func (p *Publisher) lease() (catalog.Cluster, []catalog.Replica) {
 func (p *Publisher) ownership() (ownership, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.owned, p.owns
+	return p.owned, p.isOwner
 }
 
 // Published returns the cluster's sets and their effective health from the catalog. It includes sets that an
@@ -342,8 +341,8 @@ func (p *Publisher) Published() []catalog.Backend {
 	return p.Catalog.Published(p.Self.Region, p.Self.Cluster)
 }
 
-// ownOf returns the part of [Publisher.Published] that is in scope.
-func (p *Publisher) ownOf(in scope) []catalog.Backend {
+// backendsIn returns the part of [Publisher.Published] that is in scope.
+func (p *Publisher) backendsIn(in scope) []catalog.Backend {
 	if in.all {
 		return p.Published()
 	}

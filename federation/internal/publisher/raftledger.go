@@ -10,8 +10,7 @@ import (
 	"github.com/federator/federator/source"
 )
 
-// maxSetsAtOnce, maxEndpointsAtOnce, maxPropertiesAtOnce and maxDeletesAtOnce bound
-// one PutSets command.
+// These limits keep each Raft command small. All but maxFold apply to PutSets.
 const (
 	maxSetsAtOnce      = 500
 	maxEndpointsAtOnce = 5000
@@ -28,8 +27,7 @@ type raftLedger struct {
 	write func(context.Context, state.Command) error
 }
 
-// NewRaftLedger returns the ledger of the named replica, which proposes its commands
-// through write.
+// NewRaftLedger returns the ledger of the named replica, which proposes its commands through write.
 func NewRaftLedger(owner string, write func(context.Context, state.Command) error) Ledger {
 	return raftLedger{owner, write}
 }
@@ -58,12 +56,12 @@ func (ledger raftLedger) ReplaceSets(ctx context.Context, cluster, origin string
 // commandsFor divides a change into commands of bounded size.
 func commandsFor(cluster, origin string, term uint64, c source.Changes) []*state.PutSets {
 	var commands []*state.PutSets
-	next := func() *state.PutSets {
+	addCommand := func() *state.PutSets {
 		commands = append(commands, &state.PutSets{Cluster: cluster, Source: origin, Term: term})
 		return commands[len(commands)-1]
 	}
 	for keys := range slices.Chunk(c.Deletes, maxDeletesAtOnce) {
-		cmd := next()
+		cmd := addCommand()
 		for _, key := range keys {
 			cmd.Deletes = append(cmd.Deletes, key.Service)
 		}
@@ -73,7 +71,8 @@ func commandsFor(cluster, origin string, term uint64, c source.Changes) []*state
 	for i, set := range c.Upserts {
 		full := cmd == nil || len(cmd.Upserts) >= maxSetsAtOnce || endpoints+len(set.Endpoints) > maxEndpointsAtOnce
 		if full || properties+set.Properties.Bytes() > maxPropertiesAtOnce {
-			cmd, endpoints, properties = next(), 0, 0
+			cmd = addCommand()
+			endpoints, properties = 0, 0
 		}
 		cmd.Upserts = c.Upserts[i-len(cmd.Upserts) : i+1 : i+1] // appends set without copying
 		endpoints += len(set.Endpoints)
@@ -82,15 +81,14 @@ func commandsFor(cluster, origin string, term uint64, c source.Changes) []*state
 	return commands
 }
 
-// FoldHealth implements [Ledger]. The changes are in the order of their versions;
-// many are written in several commands.
+// FoldHealth implements [Ledger]. The changes must be sorted by version. More than maxFold are written in several commands.
 func (ledger raftLedger) FoldHealth(ctx context.Context, cluster string, upTo catalog.HealthVersion, changes []catalog.HealthChange) error {
 	for len(changes) > maxFold {
 		part := changes[:maxFold]
 		changes = changes[maxFold:]
 		last := part[len(part)-1].Version
 		if last.Term != upTo.Term || last.Epoch != upTo.Epoch {
-			// These changes are from an earlier owner. The current term is higher than all of them.
+			// This part is from an earlier owner. Sequence 0 of the current term covers it, and none of our own changes.
 			last = catalog.HealthVersion{Epoch: upTo.Epoch, Term: upTo.Term}
 		}
 		if err := ledger.fold(ctx, cluster, last, part); err != nil {

@@ -14,7 +14,9 @@ import (
 	"github.com/federator/federator/source"
 )
 
-// scope is a set of services of the local cluster. The zero value is empty.
+type setsByService = map[catalog.ServiceName]*catalog.EndpointSet
+
+// scope selects the local services that a step of the publisher looks at, so that a small change costs little. It starts empty.
 type scope struct {
 	all   bool
 	names map[catalog.ServiceName]struct{}
@@ -35,7 +37,7 @@ func (s *scope) include(name catalog.ServiceName) {
 	s.names[name] = struct{}{}
 }
 
-// add widens the scope. It does not keep the other's names.
+// add widens the scope. It copies the names, so the two scopes share no map.
 func (s *scope) add(other scope) {
 	if s.all || other.all {
 		*s = everything()
@@ -47,8 +49,8 @@ func (s *scope) add(other scope) {
 	maps.Copy(s.names, other.names)
 }
 
-// of returns those of a source's sets that are in scope.
-func (s scope) of(sets []*catalog.EndpointSet) (in []*catalog.EndpointSet) {
+// filter returns those of a source's sets that are in scope.
+func (s scope) filter(sets []*catalog.EndpointSet) (in []*catalog.EndpointSet) {
 	if s.all {
 		return sets
 	}
@@ -60,11 +62,10 @@ func (s scope) of(sets []*catalog.EndpointSet) (in []*catalog.EndpointSet) {
 	return in
 }
 
-// supportedFields lists the fields of a set that all replicas of the region support. The other fields are omitted
-// until they do.
+// supportedFields says which optional fields of a set all replicas of the region can read. The rest are not published.
 type supportedFields struct{ affinities, properties, checks, identities, sidecars, origins bool }
 
-func (p *Publisher) understood() supportedFields {
+func (p *Publisher) fieldsSupported() supportedFields {
 	return supportedFields{
 		affinities: p.Understands(state.AffinityProtocol),
 		properties: p.Understands(state.PropertiesProtocol),
@@ -84,12 +85,12 @@ func (p *Publisher) enqueue(in scope) {
 // reconcile writes the changes of the sources to Raft, for the services that may differ from the published
 // state. Services that cannot be written now stay in the backlog.
 func (p *Publisher) reconcile(ctx context.Context) {
-	supported := p.understood()
+	supported := p.fieldsSupported()
 	p.mu.Lock()
 	if supported != p.supported {
 		p.supported, p.backlog = supported, everything()
 	}
-	mine, owner := p.owned, p.owns
+	mine, owner := p.owned, p.isOwner
 	sources := make([]sourceState, 0, len(p.Feeds))
 	in := p.backlog
 	for _, f := range p.allFeeds() {
@@ -116,54 +117,56 @@ func (p *Publisher) reconcile(ctx context.Context) {
 
 // catchUpAfterRestart waits for the region's current state before the first write after a restart.
 func (p *Publisher) catchUpAfterRestart(ctx context.Context) {
-	if !p.cached {
+	if !p.mayBeStale {
 		return
 	}
 	if err := p.CatchUp(ctx); err != nil {
 		p.Log.Warn("could not publish the services; trying again", "cluster", p.Self.Cluster, "error", err)
 		return
 	}
-	p.cached = false
+	p.mayBeStale = false
 	p.reconcileSoon()
 }
 
-// write publishes the services in scope that differ from the sources, and reports whether all writes
-// succeeded.
+// write publishes the services in scope that differ from the sources, and reports whether all writes succeeded.
 func (p *Publisher) write(ctx context.Context, term uint64, sources []sourceState, in scope) bool {
-	own := p.publishedIn(in)
-	shared := p.share(own, sources, in, p.supported)
+	stored := p.publishedIn(in)
+	shared := p.share(stored, sources, in, p.supported)
 	plans := make([]plan, len(sources))
 	for i := range sources {
-		w := &sources[i]
-		if !w.latest.SaysServices() {
-			w.nothingPublished = p.hasNothingPublished(w.Feed, own)
+		src := &sources[i]
+		if !src.latest.SaysServices() {
+			src.nothingPublished = p.hasNothingPublished(src.Feed, stored)
 			continue
 		}
-		view := shared.viewOf(w.Origin)
-		all := w.changes(view, p.withinLimits(w, view, w.ownedSets(view, in)), p.supported)
-		plans[i] = plan{view: view, all: all, unshared: shared.absorb(w.Origin, all)}
-		w.hadNothingPublished = false
+		view := shared.viewOf(src.Origin)
+		desired := p.withinLimits(src, view, src.ownedSets(view, in))
+		all := src.changes(view, desired, p.supported)
+		plans[i] = plan{view: view, all: all, unshared: shared.absorb(src.Origin, all)}
+		src.hadNothingPublished = false
 	}
 	merged := shared.merge(func(name catalog.ServiceName, reason string) {
-		for _, w := range sources {
-			if w.Origin == setmerge.Kube && w.latest.SaysServices() {
-				w.refused[name] = reason
+		for _, src := range sources {
+			if src.Origin == setmerge.Kube && src.latest.SaysServices() {
+				src.refused[name] = reason
 			}
 		}
 	})
-	configured := slices.DeleteFunc(slices.Clone(sources), func(w sourceState) bool { return w.Origin == setmerge.Machine })
-	if len(configured) > 0 && len(configured) == len(p.Feeds) && !p.describe(ctx, term, configured) {
+	configured := slices.DeleteFunc(slices.Clone(sources), func(src sourceState) bool { return src.Origin == setmerge.Machine })
+	allReported := len(configured) > 0 && len(configured) == len(p.Feeds)
+	if allReported && !p.describe(ctx, term, configured) {
 		return false
 	}
-	if in.all && len(own) == 0 && !p.cached && len(configured) > 0 {
+	isClusterEmpty := in.all && len(stored) == 0 && !p.mayBeStale
+	if isClusterEmpty && len(configured) > 0 {
 		p.filling.Store(true)
 		defer p.endFilling(ctx)
 	}
-	done := p.publishShared(ctx, term, merged)
-	sharedDone := done
-	for i, w := range sources {
-		if w.latest.SaysServices() {
-			done = p.publish(ctx, term, w, plans[i], sharedDone) && done
+	sharedDone := p.publishShared(ctx, term, merged)
+	done := sharedDone
+	for i, src := range sources {
+		if src.latest.SaysServices() {
+			done = p.publish(ctx, term, src, plans[i], sharedDone) && done
 		}
 	}
 	return done
@@ -172,7 +175,7 @@ func (p *Publisher) write(ctx context.Context, term uint64, sources []sourceStat
 // plan is what one source changes.
 type plan struct {
 	// view is what the source was compared with; see [sharing.viewOf].
-	view map[catalog.ServiceName]*catalog.EndpointSet
+	view setsByService
 	// all holds the source's changes, and unshared the subset that concerns no other source.
 	all, unshared source.Changes
 }
@@ -188,7 +191,7 @@ func (p *Publisher) endFilling(ctx context.Context) {
 // hasNothingPublished reports whether no service of a source is published. changed holds the published sets that may
 // have changed since the last call. A failing source is examined every two seconds, so hasNothingPublished
 // remembers enough to avoid a search of all sets.
-func (p *Publisher) hasNothingPublished(f *Feed, changed map[catalog.ServiceName]*catalog.EndpointSet) bool {
+func (p *Publisher) hasNothingPublished(f *Feed, changed setsByService) bool {
 	if set := p.set(f.example); set != nil && set.Source == f.Origin {
 		f.hadNothingPublished = false
 		return false
@@ -207,11 +210,11 @@ func (p *Publisher) hasNothingPublished(f *Feed, changed map[catalog.ServiceName
 }
 
 // publishedIn returns the cluster's sets in scope, from all sources.
-func (p *Publisher) publishedIn(in scope) map[catalog.ServiceName]*catalog.EndpointSet {
+func (p *Publisher) publishedIn(in scope) setsByService {
 	if in.all {
 		return setsByName(p.Published())
 	}
-	sets := make(map[catalog.ServiceName]*catalog.EndpointSet, len(in.names))
+	sets := make(setsByService, len(in.names))
 	for name := range in.names {
 		if set := p.set(name); set != nil {
 			sets[name] = set
@@ -220,8 +223,8 @@ func (p *Publisher) publishedIn(in scope) map[catalog.ServiceName]*catalog.Endpo
 	return sets
 }
 
-func setsByName(published []catalog.Backend) map[catalog.ServiceName]*catalog.EndpointSet {
-	sets := make(map[catalog.ServiceName]*catalog.EndpointSet, len(published))
+func setsByName(published []catalog.Backend) setsByService {
+	sets := make(setsByService, len(published))
 	for _, b := range published {
 		sets[b.Set.Service] = b.Set
 	}
@@ -230,26 +233,26 @@ func setsByName(published []catalog.Backend) map[catalog.ServiceName]*catalog.En
 
 // ownedSets returns the sets in scope, without the services that another source of the cluster owns. One
 // conflicting name must not block the rest of a source.
-func (w sourceState) ownedSets(own map[catalog.ServiceName]*catalog.EndpointSet, in scope) []*catalog.EndpointSet {
-	if in.all || w.refused == nil {
-		w.Feed.refused = map[catalog.ServiceName]string{}
+func (src sourceState) ownedSets(stored setsByService, in scope) []*catalog.EndpointSet {
+	if in.all || src.refused == nil {
+		src.Feed.refused = map[catalog.ServiceName]string{}
 	}
 	for name := range in.names {
-		delete(w.refused, name)
+		delete(src.refused, name)
 	}
-	sets := in.of(w.latest.Sets)
-	mine := make([]*catalog.EndpointSet, 0, len(sets))
+	sets := in.filter(src.latest.Sets)
+	owned := make([]*catalog.EndpointSet, 0, len(sets))
 	for _, set := range sets {
-		switch other := own[set.Service]; {
-		case other != nil && other.Source != w.Origin:
-			w.refused[set.Service] = fmt.Sprintf("service %s of the %s is owned by source %q in cluster %s; delete it there, or leave it out here", set.Service, w.Origin, other.Source, set.Cluster)
+		switch other := stored[set.Service]; {
+		case other != nil && other.Source != src.Origin:
+			src.refused[set.Service] = fmt.Sprintf("service %s of the %s is owned by source %q in cluster %s; delete it there, or leave it out here", set.Service, src.Origin, other.Source, set.Cluster)
 		case len(set.Endpoints) > maxSetEndpoints:
-			w.refused[set.Service] = fmt.Sprintf("service %s has %d endpoints in cluster %s; expected at most %d", set.Service, len(set.Endpoints), set.Cluster, maxSetEndpoints)
+			src.refused[set.Service] = fmt.Sprintf("service %s has %d endpoints in cluster %s; expected at most %d", set.Service, len(set.Endpoints), set.Cluster, maxSetEndpoints)
 		default:
-			mine = append(mine, set)
+			owned = append(owned, set)
 		}
 	}
-	return mine
+	return owned
 }
 
 // refusal returns the reason for the first service that cannot be published, or "".
@@ -263,32 +266,32 @@ func (f *Feed) refusal() string {
 // describe records the state of the sources once all have reported, and returns whether it is recorded.
 func (p *Publisher) describe(ctx context.Context, term uint64, sources []sourceState) bool {
 	cluster, _ := p.lease()
-	now := describe(cluster, sources)
-	if cluster.SourceError == now.fault && slices.Equal(cluster.Prefixes, now.prefixes) {
+	current := describe(cluster, sources)
+	if cluster.SourceError == current.fault && slices.Equal(cluster.Prefixes, current.prefixes) {
 		return true
 	}
-	if p.cached {
+	if p.mayBeStale {
 		return false
 	}
-	if err := p.Ledger.DescribeCluster(ctx, p.Self.Cluster, term, now.prefixes, now.fault, now.since); err != nil {
+	if err := p.Ledger.DescribeCluster(ctx, p.Self.Cluster, term, current.prefixes, current.fault, current.since); err != nil {
 		p.Log.Warn("could not record the state of the source; trying again", "cluster", p.Self.Cluster, "error", err)
 		return false
 	}
-	if now.fault != "" && now.fault != cluster.SourceError {
-		p.Log.Warn("a source of the cluster has a problem; its published services are kept", "cluster", p.Self.Cluster, "reason", now.fault)
+	if current.fault != "" && current.fault != cluster.SourceError {
+		p.Log.Warn("a source of the cluster has a problem; its published services are kept", "cluster", p.Self.Cluster, "reason", current.fault)
 	}
 	return true
 }
 
 // publish writes the unshared changes of one source, and reports whether that succeeded. sharedDone is true if
 // its other changes are written.
-func (p *Publisher) publish(ctx context.Context, term uint64, w sourceState, todo plan, sharedDone bool) bool {
+func (p *Publisher) publish(ctx context.Context, term uint64, src sourceState, todo plan, sharedDone bool) bool {
 	if !todo.unshared.Empty() {
-		if p.cached {
+		if p.mayBeStale {
 			return false
 		}
-		if err := p.Ledger.PutSets(ctx, p.Self.Cluster, w.Origin, term, todo.unshared); err != nil {
-			p.Log.Warn("could not publish the services; trying again", "cluster", p.Self.Cluster, "source", w.Origin, "error", err)
+		if err := p.Ledger.PutSets(ctx, p.Self.Cluster, src.Origin, term, todo.unshared); err != nil {
+			p.Log.Warn("could not publish the services; trying again", "cluster", p.Self.Cluster, "source", src.Origin, "error", err)
 			return false
 		}
 	}
@@ -297,35 +300,36 @@ func (p *Publisher) publish(ctx context.Context, term uint64, w sourceState, tod
 		written = todo.all
 	}
 	if !written.Empty() {
-		p.record(ctx, w.Origin, summarize(written, todo.view), w.publishedTerm != term)
+		isTakeover := src.publishedTerm != term
+		p.auditChange(ctx, src.Origin, summarize(written, todo.view), isTakeover)
 	}
 	if sharedDone {
-		w.publishedTerm = term
+		src.publishedTerm = term
 	}
 	return true
 }
 
 // changes returns the writes that turn the source's published sets into desired. It withdraws nothing while
 // the source is incomplete.
-func (w sourceState) changes(own map[catalog.ServiceName]*catalog.EndpointSet, desired []*catalog.EndpointSet, supported supportedFields) source.Changes {
+func (src sourceState) changes(stored setsByService, desired []*catalog.EndpointSet, supported supportedFields) source.Changes {
 	var published []catalog.EndpointSet
-	next := make([]catalog.EndpointSet, 0, max(0, len(desired)-len(own)))
-	same := make(map[*catalog.EndpointSet]bool, min(len(own), len(desired)))
+	next := make([]catalog.EndpointSet, 0, max(0, len(desired)-len(stored)))
+	same := make(map[*catalog.EndpointSet]bool, min(len(stored), len(desired)))
 	for _, reported := range desired {
-		old := own[reported.Service]
-		if set := w.toPublish(*reported, old, supported); old != nil && isUnchanged(set, old) {
+		old := stored[reported.Service]
+		if set := src.toPublish(*reported, old, supported); old != nil && isUnchanged(set, old) {
 			same[old] = true // left out, so that comparing all services copies none of them
 		} else {
 			next = append(next, set)
 		}
 	}
-	for _, set := range own {
-		if set.Source == w.Origin && !same[set] {
+	for _, set := range stored {
+		if set.Source == src.Origin && !same[set] {
 			published = append(published, *set)
 		}
 	}
 	changes := source.Diff(published, next, time.Now().UTC())
-	if w.latest.Unfinished || w.latest.Unlisted != "" {
+	if src.latest.Unfinished || src.latest.Unlisted != "" {
 		changes.Deletes = nil
 	}
 	return changes
@@ -340,12 +344,12 @@ func isUnchanged(set catalog.EndpointSet, published *catalog.EndpointSet) bool {
 }
 
 // toPublish returns what to write for a set of the source. published may be nil.
-func (w sourceState) toPublish(set catalog.EndpointSet, published *catalog.EndpointSet, supported supportedFields) catalog.EndpointSet {
+func (src sourceState) toPublish(set catalog.EndpointSet, published *catalog.EndpointSet, supported supportedFields) catalog.EndpointSet {
 	set = hostnames.KeepAddresses(set, published)
-	if w.latest.Unfinished && (published == nil || !isUnchanged(set, published)) {
-		set = source.Outlast(set, published, maxSetEndpoints)
+	if src.latest.Unfinished && (published == nil || !isUnchanged(set, published)) {
+		set = source.Outlast(set, published, maxSetEndpoints) // keeps the endpoints that a half-written file may lack
 	}
-	set = asPublished(set, published)
+	set = keepPublishedHealth(set, published)
 	if !supported.affinities {
 		set.AffinitySeconds = 0
 	}
@@ -367,16 +371,16 @@ func (w sourceState) toPublish(set catalog.EndpointSet, published *catalog.Endpo
 	return set
 }
 
-// asPublished returns the set to publish. An endpoint that is already published keeps its published health,
-// because health changes carry the current value and exist to avoid these writes.
-func asPublished(reported catalog.EndpointSet, published *catalog.EndpointSet) catalog.EndpointSet {
+// keepPublishedHealth returns the reported set, in which the endpoints that are already published have their stored health.
+// Their current health travels by gossip, and must not cause a write of the whole set.
+func keepPublishedHealth(reported catalog.EndpointSet, published *catalog.EndpointSet) catalog.EndpointSet {
 	if published == nil || reported.Check != nil || published.Check != nil {
 		return reported
 	}
-	at := endpointFinder(published.Endpoints)
+	indexOf := endpointFinder(published.Endpoints)
 	copied := false
 	for i := range reported.Endpoints {
-		j := at(i, &reported.Endpoints[i])
+		j := indexOf(i, &reported.Endpoints[i])
 		if j < 0 || published.Endpoints[j].Health == reported.Endpoints[i].Health {
 			continue
 		}

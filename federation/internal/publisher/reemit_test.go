@@ -9,20 +9,20 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// A health change can occur while a fold waits for a leader. Gossiping the old value again must not undo it.
+// When the write of health changes to Raft (a fold) fails, they are gossiped again. Here e0 recovers during the failing write,
+// and the repeated gossip must not make it unhealthy again.
 func TestReemitKeepsConcurrentChange(t *testing.T) {
-	ledger := &fakeLedger{folded: map[string]catalog.HealthVersion{}, err: errors.New("no leader")}
-	p, c := publisherOf(t, 1, 1, ledger)
-	svc := catalog.ServiceName{Namespace: "n", Name: "s00000"}
-	p.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e0", Health: catalog.Unhealthy}})
+	ledger := &fakeLedger{err: errors.New("no leader")}
+	p, c := publisherOf(t, clusterSize{services: 1, endpoints: 1}, ledger)
+	p.emit(healthChange("e0", catalog.Unhealthy))
 	p.mu.Lock()
 	p.gossiped.sentAt = time.Now().Add(-time.Minute) // makes it due to gossip again
 	p.mu.Unlock()
-	ledger.before = func() {
-		p.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e0", Health: catalog.Healthy}})
+	ledger.beforeFold = func() {
+		p.emit(healthChange("e0", catalog.Healthy))
 	}
 	p.fold(context.Background())
-	if h := c.Service(svc).Backends[0].Health[0]; h != catalog.Healthy {
-		t.Errorf("the endpoint turned healthy, and counts as %s", h)
+	if h := c.Service(firstService).Backends[0].Health[0]; h != catalog.Healthy {
+		t.Errorf("the endpoint is %s, want healthy", h)
 	}
 }

@@ -24,56 +24,58 @@ func (w *recordingLedger) PutSets(_ context.Context, _, _ string, _ uint64, c so
 // reconciliation, and could never delete it.
 func TestRefusedSetIsStillMaintained(t *testing.T) {
 	ledger := &recordingLedger{}
-	p, c := publisherOf(t, 1, 1, &ledger.fakeLedger)
+	p, c := publisherOf(t, clusterSize{services: 1, endpoints: 1}, &ledger.fakeLedger)
 	p.Ledger = ledger
-	set := *c.Service(serviceA).Backends[0].Set
+	set := *c.Service(firstService).Backends[0].Set
 	rule := catalog.Object{
 		ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: "deny"},
 		Version:   catalog.ObjectVersion{Generation: 1, Region: "r"}, Spec: []byte(`{"services":["*/*"],"clusters":[]}`),
 	}
-	if err := c.Apply(catalog.Delta{Region: "r", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{{Set: &set}, {Object: &rule}}}, time.Now()); err != nil {
+	delta := catalog.Delta{Region: "r", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{{Set: &set}, {Object: &rule}}}
+	if err := c.Apply(delta, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	if c.Service(serviceA) != nil {
-		t.Fatal("the rule refuses nothing, so the test tests nothing")
+	if c.Service(firstService) != nil {
+		t.Fatal("setup: expected the export rule to hide the service")
 	}
 	p.retarget(everything())
-	if len(p.probing) != 1 || !p.affectedServices(catalog.Changes{Services: []catalog.ServiceName{serviceA}}).empty() {
+	if len(p.probing) != 1 || !p.affectedServices(catalog.Changes{Services: []catalog.ServiceName{firstService}}).empty() {
 		t.Errorf("expected the refused set to be probed still, found %v", p.probing)
 	}
-	p.take(p.Feeds[0], updateWith(set))
+	p.handleUpdate(p.Feeds[0], updateWith(set))
 	p.reconcile(context.Background())
 	if len(ledger.changes) != 0 {
 		t.Errorf("expected nothing to be written, found %v", ledger.changes)
 	}
-	p.take(p.Feeds[0], source.Update{})
+	p.handleUpdate(p.Feeds[0], source.Update{})
 	p.reconcile(context.Background())
 	if len(ledger.changes) != 1 || len(ledger.changes[0].Deletes) != 1 {
 		t.Errorf("expected the set to be deleted, found %v", ledger.changes)
 	}
 }
 
-// A rule can be lifted at any time, and the service's health must be current then.
+// An export rule that hides a service can be deleted at any time, and the service's health must be current then.
 func TestRefusedSetStillGossipsHealth(t *testing.T) {
 	p, ledger, gossip := publisherOfSources(t, "kube")
-	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
 	p.reconcile(t.Context())
 	rule := catalog.Object{
 		ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: "deny"},
 		Version:   catalog.ObjectVersion{Generation: 1, Region: "r"}, Spec: []byte(`{"services":["*/*"],"clusters":[]}`),
 	}
-	change := func(d catalog.Delta) catalog.Delta {
+	withNextVersion := func(d catalog.Delta) catalog.Delta {
 		ledger.seq++
 		d.Region, d.Version = "r", catalog.Version{Epoch: 1, Seq: ledger.seq}
 		return d
 	}
-	refused := catalog.Record{Object: &rule}
-	if err := p.Catalog.Apply(change(catalog.Delta{Upserts: []catalog.Record{refused}}), time.Now()); err != nil || p.Catalog.Service(setOf("", "a").Service) != nil {
-		t.Fatalf("the rule refuses nothing, so the test tests nothing: %v", err)
+	ruleRecord := catalog.Record{Object: &rule}
+	err := p.Catalog.Apply(withNextVersion(catalog.Delta{Upserts: []catalog.Record{ruleRecord}}), time.Now())
+	if err != nil || p.Catalog.Service(serviceName("a")) != nil {
+		t.Fatalf("setup: expected the export rule to hide the service: %v", err)
 	}
-	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Unhealthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Unhealthy)))
 	expectGossiped(t, gossip, endpointHealth{"e0", catalog.Unhealthy})
-	if err := p.Catalog.Apply(change(catalog.Delta{Deletes: []catalog.RecordKey{refused.Key()}}), time.Now()); err != nil {
+	if err := p.Catalog.Apply(withNextVersion(catalog.Delta{Deletes: []catalog.RecordKey{ruleRecord.Key()}}), time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	expectHealth(t, p, "a", catalog.Unhealthy)

@@ -11,7 +11,8 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
-// A new owner has a change of e1 to fold. Raft has e0 as healthy, although an earlier owner may have gossiped its failure.
+// A new owner's first write of health to Raft (a fold) makes all replicas drop the gossip of earlier owners. Here e0 is down,
+// but Raft has it as healthy. The fold for e1 must wait until the probes have found that out, but at most for maxFirstFoldDelay.
 func TestFirstFoldWaitsForTheProbes(t *testing.T) {
 	for _, c := range []struct {
 		name          string
@@ -23,13 +24,13 @@ func TestFirstFoldWaitsForTheProbes(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				ledger := &fakeLedger{folded: map[string]catalog.HealthVersion{}}
-				previous, _ := publisherOf(t, 1, 2, ledger)
+				ledger := &fakeLedger{}
+				previous, _ := publisherOf(t, clusterSize{services: 1, endpoints: 2}, ledger)
 				config := previous.Config
 				config.Feeds = nil
 				p := New(config, func(context.Context, probe.Target) error { return errors.New("connection refused") }, nil)
-				p.claim()
-				e0 := probe.Target{Key: probe.Key{Set: p.key(serviceA), Endpoint: "e0"}}
+				p.updateOwner()
+				e0 := probe.Target{Key: probe.Key{Set: p.key(firstService), Endpoint: "e0"}}
 				e0.Check.Interval = c.checkInterval
 				e0.Check.UnhealthyThreshold = 3
 				p.prober.Replace([]probe.Target{e0}, func(probe.Key) catalog.Health { return catalog.Healthy })

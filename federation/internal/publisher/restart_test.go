@@ -23,9 +23,11 @@ func TestReconcileWaitsForCatchUpAfterRestart(t *testing.T) {
 	}
 	update := updateWith(edited, setOf("file", "t", catalog.Healthy))
 	update.Unfinished = true
-	p.take(p.Feeds[0], update)
+	p.handleUpdate(p.Feeds[0], update)
 
-	p.cached, p.CatchUp = true, func(context.Context) error { return errors.New("no leader") }
+	// The first attempt to catch up fails, and the second brings the edit. Neither reconciliation may write.
+	p.mayBeStale = true
+	p.CatchUp = func(context.Context) error { return errors.New("no leader") }
 	p.reconcile(t.Context())
 	p.CatchUp = func(ctx context.Context) error { return commit(ctx, edited) }
 	p.reconcile(t.Context())
@@ -46,9 +48,9 @@ func TestFillingLastsUntilTheCatalogHasTheFirstServices(t *testing.T) {
 		whileCatchingUp = append(whileCatchingUp, p.IsFilling())
 		return nil
 	}
-	p.take(p.Feeds[0], updateWith(setOf("file", "s", catalog.Healthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("file", "s", catalog.Healthy)))
 	p.reconcile(t.Context())
-	p.take(p.Feeds[0], updateWith(setOf("file", "s", catalog.Healthy), setOf("file", "t", catalog.Healthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("file", "s", catalog.Healthy), setOf("file", "t", catalog.Healthy)))
 	p.reconcile(t.Context())
 	if len(whileCatchingUp) != 1 || !whileCatchingUp[0] || p.IsFilling() {
 		t.Errorf("expected only the first write to count as filling, found %v and then %v", whileCatchingUp, p.IsFilling())

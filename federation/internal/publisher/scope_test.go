@@ -31,23 +31,23 @@ func (failing *failingLedger) PutSets(ctx context.Context, cluster, origin strin
 	return failing.sourceLedger.PutSets(ctx, cluster, origin, term, c)
 }
 
-// fixture is a publisher with two sources, to which a test applies random events.
+// fixture is a publisher with the sources "file" and "kube", which a test drives step by step in place of Run.
 type fixture struct {
 	*Publisher
-	ledger *failingLedger
-	watch  *catalog.Watch
-	known  bool // all replicas support affinities and properties
+	ledger     *failingLedger
+	watch      *catalog.Watch
+	isUpgraded bool // all replicas support the optional fields of a set
 }
 
 func newFixture(t *testing.T) *fixture {
 	p, ledger, _ := publisherOfSources(t, "file", "kube")
 	fx := &fixture{Publisher: p, ledger: &failingLedger{sourceLedger: ledger}, watch: p.Catalog.Watch()}
-	p.Ledger, p.Understands = fx.ledger, func(int) bool { return fx.known }
+	p.Ledger, p.Understands = fx.ledger, func(int) bool { return fx.isUpgraded }
 	return fx
 }
 
-// follow handles a change of the catalog, as Run does.
-func (fx *fixture) follow(ctx context.Context) {
+// handleCatalogChanges does one round of Run's work. Its writes change the catalog again, which takes a second round.
+func (fx *fixture) handleCatalogChanges(ctx context.Context) {
 	if in := fx.affectedServices(fx.watch.Take()); !in.empty() {
 		fx.compare(ctx, in)
 	}
@@ -69,13 +69,13 @@ func drawUpdate(t *rapid.T, f *Feed) source.Update {
 	for _, name := range []string{"a", "b", "c", "d"} {
 		switch kind := rapid.IntRange(0, 4).Draw(t, name); kind {
 		case 0: // the service is removed
-		case 1:
+		case 1: // the service is unchanged
 			if f.good != nil {
-				if at, ok := source.Find(f.good.Sets, setOf("", name).Service); ok {
+				if at, ok := source.Find(f.good.Sets, serviceName(name)); ok {
 					u.Sets = append(u.Sets, f.good.Sets[at])
 				}
 			}
-		default:
+		default: // a new set, with an affinity of 0 to 2 seconds
 			set := setOf(f.Origin, name, rapid.SliceOfN(rapid.SampledFrom([]catalog.Health{catalog.Healthy, catalog.Unhealthy}), 0, 2).Draw(t, "health")...)
 			set.AffinitySeconds = uint32(kind - 2)
 			if rapid.Bool().Draw(t, "check") {
@@ -92,7 +92,7 @@ func (fx *fixture) applyRandomEvent(t *rapid.T, ctx context.Context) {
 	switch rapid.IntRange(0, 6).Draw(t, "event") {
 	case 0, 1, 2:
 		f := rapid.SampledFrom(fx.Feeds).Draw(t, "source")
-		fx.take(f, drawUpdate(t, f))
+		fx.handleUpdate(f, drawUpdate(t, f))
 	case 3: // a change from outside: by an operator, by a restore, or a late write of another replica
 		set := setOf(rapid.SampledFrom([]string{"file", "kube", "api"}).Draw(t, "origin"), rapid.SampledFrom([]string{"a", "b", "e"}).Draw(t, "service"), catalog.Healthy)
 		c := source.Changes{Upserts: []catalog.EndpointSet{set}}
@@ -103,10 +103,10 @@ func (fx *fixture) applyRandomEvent(t *rapid.T, ctx context.Context) {
 	case 4:
 		fx.ledger.refuses = !fx.ledger.refuses
 	case 5:
-		fx.known = !fx.known
+		fx.isUpgraded = !fx.isUpgraded
 	case 6: // another replica is the owner for a while
-		fx.owns = !fx.owns
-		if fx.owns {
+		fx.isOwner = !fx.isOwner
+		if fx.isOwner {
 			fx.compare(ctx, everything())
 		}
 	}
@@ -130,21 +130,24 @@ func TestIncrementalReconcileEqualsFullReconcile(t *testing.T) {
 		for range rapid.IntRange(1, 30).Draw(r, "events") {
 			fx.applyRandomEvent(r, ctx)
 			if rapid.Bool().Draw(r, "follow") {
-				fx.follow(ctx)
+				fx.handleCatalogChanges(ctx)
 			}
 		}
+		// End all faults, and let the incremental work finish.
 		fx.ledger.refuses = false
-		if !fx.owns {
-			fx.owns = true
+		if !fx.isOwner {
+			fx.isOwner = true
 			fx.compare(ctx, everything())
 		}
 		for range 4 { // a service that moves to another source needs one write for each source
-			fx.follow(ctx)
+			fx.handleCatalogChanges(ctx)
 		}
 		if !fx.backlog.empty() {
 			r.Fatalf("%v is still to be compared", fx.backlog)
 		}
 		fx.expectProbed(r.Fatalf)
+
+		// A full comparison must now change no set, probe or refusal.
 		got := fx.sets()
 		targets := maps.Clone(fx.probing)
 		writes := len(fx.ledger.puts)
@@ -158,16 +161,17 @@ func TestIncrementalReconcileEqualsFullReconcile(t *testing.T) {
 		}
 		for i, f := range fx.Feeds {
 			if f.latest != nil && f.latest.Err == nil && f.refusal() != refused[i] {
-				r.Fatalf("source %s was said to be refused for %q, expected %q", f.Origin, refused[i], f.refusal())
+				r.Fatalf("source %s had the refusal %q, expected %q", f.Origin, refused[i], f.refusal())
 			}
 		}
 	})
 }
 
+// Each case is an update that follows the services a, b and c. Only the service that differs may be queued for comparison.
 func TestReconcileComparesOnlyChangedService(t *testing.T) {
 	p, _, _ := publisherOfSources(t, "kube")
 	sets := updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy), setOf("kube", "c", catalog.Healthy)).Sets
-	p.take(p.Feeds[0], source.Update{Sets: sets})
+	p.handleUpdate(p.Feeds[0], source.Update{Sets: sets})
 	if !p.backlog.all {
 		t.Error("the first update of a source is not compared as a whole")
 	}
@@ -184,27 +188,29 @@ func TestReconcileComparesOnlyChangedService(t *testing.T) {
 		"equal values":             {updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy), setOf("kube", "c", catalog.Healthy)).Sets, ""},
 	} {
 		p.Feeds[0].good, p.Feeds[0].latest = &source.Update{Sets: sets}, &source.Update{Sets: sets}
-		n := p.Feeds[0].note(&source.Update{Sets: c.next})
+		n := p.Feeds[0].store(&source.Update{Sets: c.next})
 		var got string
-		for key := range n.in.names {
+		for key := range n.services.names {
 			got += key.Name
 		}
-		if n.in.all || got != c.want {
-			t.Errorf("%s: looks at %q (everything: %v), expected %q", name, got, n.in.all, c.want)
+		if n.services.all || got != c.want {
+			t.Errorf("%s: looks at %q (everything: %v), expected %q", name, got, n.services.all, c.want)
 		}
 	}
 }
 
+// Services a and b are published, and the write of a second endpoint of b fails. Only b stays in the backlog, until a write
+// succeeds.
 func TestReconcileRetriesOnlyFailedWrites(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "kube")
 	failing := &failingLedger{sourceLedger: ledger}
 	p.Ledger = failing
 	a, b := setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy)
-	p.take(p.Feeds[0], updateWith(a, b))
+	p.handleUpdate(p.Feeds[0], updateWith(a, b))
 	p.reconcile(t.Context())
 	failing.refuses = true
 	next := setOf("kube", "b", catalog.Healthy, catalog.Healthy)
-	p.take(p.Feeds[0], source.Update{Sets: []*catalog.EndpointSet{p.Feeds[0].good.Sets[0], &next}})
+	p.handleUpdate(p.Feeds[0], source.Update{Sets: []*catalog.EndpointSet{p.Feeds[0].good.Sets[0], &next}})
 	p.reconcile(t.Context())
 	p.reconcile(t.Context())
 	if _, ok := p.backlog.names[b.Service]; !ok || p.backlog.all || len(p.backlog.names) != 1 {
@@ -228,7 +234,7 @@ func BenchmarkChangeOfOneServiceOf3000(b *testing.B) {
 				set := setOf("kube", fmt.Sprintf("s%04d", i), slices.Repeat([]catalog.Health{catalog.Healthy}, 10)...)
 				sets = append(sets, &set)
 			}
-			p.take(p.Feeds[0], source.Update{Sets: sets})
+			p.handleUpdate(p.Feeds[0], source.Update{Sets: sets})
 			watch := p.Catalog.Watch()
 			defer watch.Close()
 			p.compare(b.Context(), everything())
@@ -242,7 +248,7 @@ func BenchmarkChangeOfOneServiceOf3000(b *testing.B) {
 				if i%2 == 0 {
 					next[1500] = &long
 				}
-				p.take(p.Feeds[0], source.Update{Sets: next})
+				p.handleUpdate(p.Feeds[0], source.Update{Sets: next})
 				if whole {
 					p.enqueue(everything())
 				}

@@ -23,24 +23,26 @@ const (
 // Each source is compared with its own part of such a service, as if that were a whole set. Its changes
 // are then applied to the parts here, and the merged result is written.
 type sharing struct {
-	own   map[catalog.ServiceName]*catalog.EndpointSet
-	parts map[catalog.ServiceName]setmerge.Parts
+	stored setsByService // the published sets in scope
+	parts  map[catalog.ServiceName]setmerge.Parts
 	// withKube is true if Kubernetes may add endpoints to the services of the file.
 	withKube bool
 }
 
 // share finds the shared services in scope.
-func (p *Publisher) share(own map[catalog.ServiceName]*catalog.EndpointSet, sources []sourceState, in scope, supported supportedFields) *sharing {
-	s := &sharing{own: own, parts: map[catalog.ServiceName]setmerge.Parts{}, withKube: p.MergeKubernetes && supported.origins}
-	for name, set := range own {
+func (p *Publisher) share(stored setsByService, sources []sourceState, in scope, supported supportedFields) *sharing {
+	s := &sharing{stored: stored, parts: map[catalog.ServiceName]setmerge.Parts{}, withKube: p.MergeKubernetes && supported.origins}
+	for name, set := range stored {
 		if setmerge.HasOrigins(set) {
 			s.include(name)
 		}
 	}
-	for _, w := range sources {
-		if w.Origin == setmerge.Machine || s.withKube && (w.Origin == setmerge.File || w.Origin == setmerge.Kube) {
-			for _, set := range in.of(w.latest.Sets) {
-				if w.Origin == setmerge.Machine || hasOtherSource(w.Origin, set.Service, own, sources) {
+	for _, src := range sources {
+		isMachine := src.Origin == setmerge.Machine
+		mayMerge := s.withKube && (src.Origin == setmerge.File || src.Origin == setmerge.Kube)
+		if isMachine || mayMerge {
+			for _, set := range in.filter(src.latest.Sets) {
+				if isMachine || hasOtherSource(src.Origin, set.Service, stored, sources) {
 					s.include(set.Service)
 				}
 			}
@@ -49,18 +51,19 @@ func (p *Publisher) share(own map[catalog.ServiceName]*catalog.EndpointSet, sour
 	return s
 }
 
-func hasOtherSource(origin string, name catalog.ServiceName, own map[catalog.ServiceName]*catalog.EndpointSet, sources []sourceState) bool {
-	if published := own[name]; published != nil && published.Source != origin {
+func hasOtherSource(origin string, name catalog.ServiceName, stored setsByService, sources []sourceState) bool {
+	if published := stored[name]; published != nil && published.Source != origin {
 		return true
 	}
-	return slices.ContainsFunc(sources, func(w sourceState) bool {
-		_, has := source.Find(w.latest.Sets, name)
-		return has && w.Origin != origin
+	return slices.ContainsFunc(sources, func(src sourceState) bool {
+		_, has := source.Find(src.latest.Sets, name)
+		return has && src.Origin != origin
 	})
 }
 
+// include marks a service as shared, and splits its published set by source. It skips sets of sources that cannot share.
 func (s *sharing) include(name catalog.ServiceName) {
-	published := s.own[name]
+	published := s.stored[name]
 	if s.parts[name] != nil || published != nil && !setmerge.CanShare(published.Source) {
 		return
 	}
@@ -74,16 +77,16 @@ func (s *sharing) include(name catalog.ServiceName) {
 }
 
 // viewOf returns the published sets as one source must see them: with only its own part of the services that it may share.
-func (s *sharing) viewOf(origin string) map[catalog.ServiceName]*catalog.EndpointSet {
+func (s *sharing) viewOf(origin string) setsByService {
 	if len(s.parts) == 0 || !setmerge.CanShare(origin) {
-		return s.own
+		return s.stored
 	}
-	view := maps.Clone(s.own)
+	view := maps.Clone(s.stored)
 	for name, parts := range s.parts {
-		published := s.own[name]
-		isOthers := published != nil && published.Source != origin && published.Source != setmerge.Machine
+		published := s.stored[name]
+		ownedByOther := published != nil && published.Source != origin && published.Source != setmerge.Machine
 		switch {
-		case isOthers && origin != setmerge.Machine && !s.withKube: // not shared: the source sees the other's set, and reports the conflict
+		case ownedByOther && origin != setmerge.Machine && !s.withKube: // no merging: the source must see the conflict
 		case parts[origin] == nil:
 			delete(view, name)
 		default:
@@ -120,7 +123,7 @@ func (s *sharing) absorb(origin string, c source.Changes) (rest source.Changes) 
 func (s *sharing) merge(refuseKube func(catalog.ServiceName, string)) map[string]*source.Changes {
 	writes := map[string]*source.Changes{setmerge.File: {}, setmerge.Kube: {}, setmerge.Machine: {}}
 	for _, name := range slices.SortedFunc(maps.Keys(s.parts), catalog.ServiceName.Compare) {
-		parts, published := s.parts[name], s.own[name]
+		parts, published := s.parts[name], s.stored[name]
 		if !s.withKube && parts[setmerge.File] != nil {
 			delete(parts, setmerge.Kube)
 		}
@@ -142,7 +145,7 @@ func (s *sharing) merge(refuseKube func(catalog.ServiceName, string)) map[string
 func (p *Publisher) publishShared(ctx context.Context, term uint64, writes map[string]*source.Changes) bool {
 	for origin, all := range writes {
 		for _, changes := range batches(*all) {
-			if p.cached {
+			if p.mayBeStale {
 				return false
 			}
 			if err := p.Ledger.ReplaceSets(ctx, p.Self.Cluster, origin, term, changes); err != nil {

@@ -47,7 +47,7 @@ func partOf(origin string, health ...catalog.Health) catalog.EndpointSet {
 }
 
 func (s *threeSources) update(origin string, u source.Update) {
-	s.take(s.feeds[origin], u)
+	s.handleUpdate(s.feeds[origin], u)
 	s.reconcile(s.Context())
 	s.compare(s.Context(), everything()) // as after a change of the catalog
 }
@@ -106,6 +106,8 @@ func TestThreeSourcesContributeToOneService(t *testing.T) {
 	}
 }
 
+// Three sources add endpoints to one service; each ID starts with its source's name. A source that is unreadable or incomplete
+// keeps its endpoints, while the other sources still change theirs.
 func TestUnreadableSourceKeepsItsPart(t *testing.T) {
 	s := newThreeSources(t)
 	for _, origin := range []string{"file", "kube", "machine"} {
@@ -145,11 +147,13 @@ func TestKubernetesJoinsAServiceOfTheFileOnlyOnRequest(t *testing.T) {
 		s.update("machine", updateWith())
 		s.expect(publishedSet{Source: "kube", Endpoints: []string{"kube0"}})
 		if !strings.Contains(s.ledger.fault, `owned by source "kube"`) {
-			t.Errorf("%s: the cluster's fault is %q", name, s.ledger.fault)
+			t.Errorf("%s: the cluster's fault is %q, want it to name kube as the owner", name, s.ledger.fault)
 		}
 	}
 }
 
+// A headless Kubernetes export cannot be merged with the file's ordinary service of the same name. It is left out, and the
+// cluster's record says why.
 func TestExportThatDoesNotFitIsReported(t *testing.T) {
 	s := newThreeSources(t)
 	s.report("file", catalog.Healthy)
@@ -173,7 +177,7 @@ func TestEachSourceDecidesTheHealthOfItsOwnEndpoints(t *testing.T) {
 	expectGossiped(t, s.gossip, endpointHealth{"machine0", catalog.Draining})
 	for id, want := range map[string]bool{"file0": true, "kube0": false, "machine0": false} {
 		if _, probed := s.prober.Health(probe.Key{Set: checked.SetKey, Endpoint: id}); probed != want {
-			t.Errorf("%s is probed: %v", id, probed)
+			t.Errorf("%s is probed: %v, want %v", id, probed, want)
 		}
 	}
 	writes := len(s.ledger.puts)

@@ -7,21 +7,23 @@ import (
 	"github.com/federator/federator/source"
 )
 
+// While an older replica cannot read the Sidecar field, the set is written once without it. After the upgrade it is written with
+// it.
 func TestSidecarsRequireSupportOfAllReplicas(t *testing.T) {
 	set := setOf("kube", "cart", catalog.Healthy)
 	set.Endpoints[0].Sidecar = "cart"
-	w := sourceState{Feed: &Feed{Origin: "kube"}, latest: &source.Update{}}
+	src := sourceState{Feed: &Feed{Origin: "kube"}, latest: &source.Update{}}
 	desired := []*catalog.EndpointSet{&set}
 
-	early := w.changes(nil, desired, supportedFields{}).Upserts
+	early := src.changes(nil, desired, supportedFields{}).Upserts
 	if len(early) != 1 || len(early[0].Endpoints) != 1 || early[0].HasSidecars() {
 		t.Fatalf("got %v, want the set without its sidecar", early)
 	}
 	published := map[catalog.ServiceName]*catalog.EndpointSet{set.Service: &early[0]}
-	if again := w.changes(published, desired, supportedFields{}); !again.Empty() {
+	if again := src.changes(published, desired, supportedFields{}); !again.Empty() {
 		t.Errorf("the set is written again: %v", again)
 	}
-	if late := w.changes(published, desired, supportedFields{sidecars: true}).Upserts; len(late) != 1 || !late[0].HasSidecars() {
+	if late := src.changes(published, desired, supportedFields{sidecars: true}).Upserts; len(late) != 1 || !late[0].HasSidecars() {
 		t.Errorf("got %v, want the set with its sidecar", late)
 	}
 }

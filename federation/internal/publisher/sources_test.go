@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/netip"
 	"slices"
 	"strings"
@@ -18,7 +17,6 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/source"
-	"github.com/federator/federator/source/probe"
 )
 
 // interimTerm is the term of a replica that took over between the first lease and the second.
@@ -129,14 +127,15 @@ func publisherOfSources(t testing.TB, origins ...string) (*Publisher, *sourceLed
 	for _, o := range origins {
 		feeds = append(feeds, &Feed{Origin: o})
 	}
-	p := New(Config{Self: catalog.Replica{Name: "a", Region: "r", Cluster: "c"}, Catalog: c, Ledger: ledger, Gossip: gossip, Feeds: feeds,
-		Alive: func(string) bool { return true }, HaveLeader: func() bool { return true }, Understands: func(int) bool { return true }, Log: slog.New(slog.DiscardHandler)},
-		func(context.Context, probe.Target) error { return nil }, nil)
-	p.owned, p.owns, p.epoch = ownership{"a", termStep}, true, 1
-	return p, ledger, gossip
+	return newOwner(c, ledger, gossip, feeds), ledger, gossip
 }
 
-// setOf is a set of a source without a check, with an endpoint for each health.
+// serviceName returns the full name that setOf gives to a service.
+func serviceName(name string) catalog.ServiceName {
+	return catalog.ServiceName{Namespace: "n", Name: name}
+}
+
+// setOf returns a source's set without a health check. It has one endpoint for each health, named e0, e1 and so on.
 func setOf(origin, name string, health ...catalog.Health) catalog.EndpointSet {
 	s := catalog.EndpointSet{
 		SetKey: catalog.SetKey{Cluster: "c", Service: catalog.ServiceName{Namespace: "n", Name: name}}, Source: origin,
@@ -163,6 +162,11 @@ func expectGossiped(t *testing.T, gossip *recordingBroadcaster, want ...endpoint
 	}
 }
 
+func expectNoGossip(t *testing.T, gossip *recordingBroadcaster) {
+	t.Helper()
+	expectGossiped(t, gossip)
+}
+
 func expectHealth(t *testing.T, p *Publisher, name string, want ...catalog.Health) {
 	t.Helper()
 	if got := p.Catalog.Service(catalog.ServiceName{Namespace: "n", Name: name}).Backends[0].Health; !slices.Equal(got, want) {
@@ -170,34 +174,38 @@ func expectHealth(t *testing.T, p *Publisher, name string, want ...catalog.Healt
 	}
 }
 
+// When only the health of a published endpoint changes (e1, the second of service a), it is gossiped once, and no set is
+// written.
 func TestSourceHealthIsGossipedWithoutWrite(t *testing.T) {
 	p, ledger, gossip := publisherOfSources(t, "kube")
-	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy), setOf("kube", "b", catalog.Healthy)))
-	expectGossiped(t, gossip) // the sets are not published yet
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy), setOf("kube", "b", catalog.Healthy)))
+	expectNoGossip(t, gossip) // the sets are not published yet
 	p.reconcile(t.Context())
-	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy), setOf("kube", "b", catalog.Healthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy), setOf("kube", "b", catalog.Healthy)))
 	expectGossiped(t, gossip, endpointHealth{"e1", catalog.Unhealthy})
 	p.reconcile(t.Context())
 	p.emitKnownHealth(everything())
-	expectGossiped(t, gossip)
+	expectNoGossip(t, gossip)
 	if len(ledger.puts) != 1 {
 		t.Errorf("%d writes, expected the first alone", len(ledger.puts))
 	}
 	expectHealth(t, p, "a", catalog.Healthy, catalog.Unhealthy)
 }
 
+// The Raft write that adds a second endpoint hangs. A failure of the first endpoint, e0, must be gossiped meanwhile, and must
+// survive the write.
 func TestSourceHealthDoesNotWaitForBlockedWrite(t *testing.T) {
 	p, ledger, gossip := publisherOfSources(t, "kube")
-	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
 	p.reconcile(t.Context())
 	ledger.hang = make(chan struct{})
-	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		p.reconcile(t.Context())
 	}()
-	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Unhealthy, catalog.Healthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Unhealthy, catalog.Healthy)))
 	expectGossiped(t, gossip, endpointHealth{"e0", catalog.Unhealthy})
 	expectHealth(t, p, "a", catalog.Unhealthy)
 	close(ledger.hang)
@@ -208,22 +216,24 @@ func TestSourceHealthDoesNotWaitForBlockedWrite(t *testing.T) {
 // One update fails e0 and adds e1. Gossip carries the failure, so the write that adds e1 keeps the stored health of e0.
 func TestNewEndpointKeepsHealthOfOthers(t *testing.T) {
 	p, ledger, gossip := publisherOfSources(t, "kube")
-	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
 	p.reconcile(t.Context())
-	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Unhealthy, catalog.Unhealthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Unhealthy, catalog.Unhealthy)))
 	expectGossiped(t, gossip, endpointHealth{"e0", catalog.Unhealthy})
 	p.reconcile(t.Context())
 	expectHealth(t, p, "a", catalog.Unhealthy, catalog.Unhealthy)
 	written := ledger.puts[1].Upserts[0].Endpoints
 	if written[0].Health != catalog.Healthy || written[1].Health != catalog.Unhealthy {
-		t.Errorf("written with %s and %s: the health of the first has changed, which the write must not undo or repeat", written[0].Health, written[1].Health)
+		t.Errorf("e0 and e1 were written as %s and %s, want healthy and unhealthy", written[0].Health, written[1].Health)
 	}
 }
 
+// A new set is written with an unhealthy endpoint, which recovers before the set is in the catalog. The next comparison of
+// health must gossip the recovery.
 func TestHealthChangeDuringWriteIsGossipedAfterwards(t *testing.T) {
 	p, ledger, gossip := publisherOfSources(t, "kube")
 	ledger.hang = make(chan struct{})
-	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Unhealthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Unhealthy)))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -231,9 +241,9 @@ func TestHealthChangeDuringWriteIsGossipedAfterwards(t *testing.T) {
 	}()
 	close(ledger.hang)
 	<-done
-	// note stores the update without gossip, as happens to one that arrives before its set is in the catalog.
+	// store keeps the update without gossip, as happens to one that arrives before its set is in the catalog.
 	back := updateWith(setOf("kube", "a", catalog.Healthy))
-	p.Feeds[0].note(&back)
+	p.Feeds[0].store(&back)
 	p.emitKnownHealth(everything())
 	expectGossiped(t, gossip, endpointHealth{"e0", catalog.Healthy})
 	expectHealth(t, p, "a", catalog.Healthy)
@@ -244,36 +254,45 @@ func TestDrainingByGossipIsReversible(t *testing.T) {
 	for name, published := range map[string]catalog.Health{"published healthy": catalog.Healthy, "published draining": catalog.Draining} {
 		t.Run(name, func(t *testing.T) {
 			p, _, _ := publisherOfSources(t, "kube")
-			p.take(p.Feeds[0], updateWith(setOf("kube", "a", published)))
+			p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", published)))
 			p.reconcile(t.Context())
-			p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Draining)))
+			p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Draining)))
 			p.emitKnownHealth(everything())
 			p.Catalog.SetProbed(setOf("kube", "a").SetKey, map[string]catalog.Health{"e0": catalog.Healthy})
 			expectHealth(t, p, "a", catalog.Draining)
 			p.Catalog.SetProbed(setOf("kube", "a").SetKey, nil)
-			p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
+			p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
 			expectHealth(t, p, "a", catalog.Healthy)
 		})
 	}
 }
 
+// Only the cluster's owner gossips health. A replica that becomes the owner gossips what its source reported earlier, but only
+// while the source is readable.
 func TestNewOwnerAssertsSourceHealth(t *testing.T) {
 	p, _, gossip := publisherOfSources(t, "kube")
-	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
 	p.reconcile(t.Context())
-	p.owns = false
-	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy)))
+	p.isOwner = false
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy)))
 	p.emitKnownHealth(everything())
-	expectGossiped(t, gossip) // another replica is the owner
-	p.owns, p.owned.term = true, 2*termStep
+	expectNoGossip(t, gossip) // another replica is the owner
+
+	// This replica gets the second lease.
+	p.isOwner = true
+	p.owned.term = 2 * termStep
 	p.emitKnownHealth(everything())
 	expectGossiped(t, gossip, endpointHealth{"e1", catalog.Unhealthy})
-	p.take(p.Feeds[0], source.Update{Err: errors.New("away"), StaleSince: time.Unix(5, 0)})
-	p.emit([]catalog.HealthChange{{Service: setOf("", "a").Service, Endpoint: "e1", Health: catalog.Healthy}})
+
+	// The source becomes unreadable, and meanwhile the catalog gets another health for e1.
+	p.handleUpdate(p.Feeds[0], source.Update{Err: errors.New("away"), StaleSince: time.Unix(5, 0)})
+	p.emit([]catalog.HealthChange{{Service: serviceName("a"), Endpoint: "e1", Health: catalog.Healthy}})
 	gossip.takeChanges()
 	p.emitKnownHealth(everything())
-	expectGossiped(t, gossip) // an unreadable source's last state is not asserted
-	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy)))
+	expectNoGossip(t, gossip) // an unreadable source's last state is not gossiped
+
+	// The source recovers, and corrects the catalog.
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy)))
 	expectGossiped(t, gossip, endpointHealth{"e1", catalog.Unhealthy})
 }
 
@@ -281,10 +300,11 @@ func TestNewOwnerAssertsSourceHealth(t *testing.T) {
 // source has already superseded.
 func TestLateChangeOfFormerOwnerIsCorrectedBySource(t *testing.T) {
 	p, _, gossip := publisherOfSources(t, "kube")
-	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
 	p.reconcile(t.Context())
-	p.owned.term, p.gossiped.sentAt = 2*termStep, time.Now()
-	late := catalog.HealthChange{Service: setOf("", "a").Service, Endpoint: "e1", Health: catalog.Unhealthy,
+	p.owned.term = 2 * termStep
+	p.gossiped.sentAt = time.Now() // so that the fold, which fails here, does not gossip everything again
+	late := catalog.HealthChange{Service: serviceName("a"), Endpoint: "e1", Health: catalog.Unhealthy,
 		Version: catalog.HealthVersion{Epoch: 1, Term: interimTerm, Seq: 7}}
 	p.Catalog.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: []catalog.HealthChange{late}}, time.Now())
 	expectHealth(t, p, "a", catalog.Healthy, catalog.Unhealthy)
@@ -293,23 +313,25 @@ func TestLateChangeOfFormerOwnerIsCorrectedBySource(t *testing.T) {
 	expectHealth(t, p, "a", catalog.Healthy, catalog.Healthy)
 }
 
+// A new owner receives a former owner's gossip that e1 has failed. It must keep that health until its own probes succeed, and
+// then correct it at the next periodic write of health (fold).
 func TestLateChangeOfFormerOwnerIsCorrectedByProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, c := publisherOf(t, 1, 2, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
+		p, c := publisherOf(t, clusterSize{services: 1, endpoints: 2}, &fakeLedger{})
 		p.owned.term = 2 * termStep
 		p.retarget(everything()) // the probes start from the catalog's health
 		late := healthChange("e1", catalog.Unhealthy)
 		late[0].Version = catalog.HealthVersion{Epoch: 1, Term: interimTerm, Seq: 7}
 		c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: late}, time.Now())
 		p.fold(t.Context())
-		if h := c.Service(serviceA).Backends[0].Health[1]; h != catalog.Unhealthy {
+		if h := c.Service(firstService).Backends[0].Health[1]; h != catalog.Unhealthy {
 			t.Fatalf("before its first probe, the owner changed the endpoint to %s", h)
 		}
 		go func() { _ = p.prober.Run(t.Context()) }() // every probe succeeds
 		time.Sleep(time.Minute)
 		p.fold(t.Context())
-		if h := c.Service(serviceA).Backends[0].Health[1]; h != catalog.Healthy {
-			t.Errorf("the owner's check found the endpoint healthy, and it counts as %s", h)
+		if h := c.Service(firstService).Backends[0].Health[1]; h != catalog.Healthy {
+			t.Errorf("after successful probes the endpoint is %s, want healthy", h)
 		}
 	})
 }
@@ -319,13 +341,13 @@ func TestSourceHealthIsIgnoredForCheckedOrForeignSets(t *testing.T) {
 	p, _, gossip := publisherOfSources(t, "kube", "file")
 	checked := setOf("kube", "checked", catalog.Healthy)
 	checked.Check = &catalog.Check{Kind: catalog.CheckTCP, Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
-	p.take(p.Feeds[0], updateWith(checked))
-	p.take(p.Feeds[1], updateWith(setOf("file", "mine", catalog.Healthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(checked))
+	p.handleUpdate(p.Feeds[1], updateWith(setOf("file", "mine", catalog.Healthy)))
 	p.reconcile(t.Context())
 	checked.Endpoints = slices.Clone(checked.Endpoints)
 	checked.Endpoints[0].Health = catalog.Unhealthy
-	p.take(p.Feeds[0], updateWith(checked, setOf("kube", "mine", catalog.Unhealthy)))
-	expectGossiped(t, gossip)
+	p.handleUpdate(p.Feeds[0], updateWith(checked, setOf("kube", "mine", catalog.Unhealthy)))
+	expectNoGossip(t, gossip)
 	expectHealth(t, p, "mine", catalog.Healthy)
 }
 
@@ -335,24 +357,24 @@ func TestSourcesAreIndependent(t *testing.T) {
 	prefix := func(s string) []catalog.ClientPrefix {
 		return []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix(s)}}
 	}
-	p.take(p.Feeds[0], source.Update{Sets: updateWith(setOf("file", "a", catalog.Healthy)).Sets, Prefixes: prefix("10.1.0.0/16")})
+	p.handleUpdate(p.Feeds[0], source.Update{Sets: updateWith(setOf("file", "a", catalog.Healthy)).Sets, Prefixes: prefix("10.1.0.0/16")})
 	p.reconcile(t.Context())
 	if len(ledger.prefixes) != 0 {
 		t.Error("expected no client networks before every source has reported")
 	}
-	p.take(p.Feeds[1], source.Update{Sets: updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy)).Sets, Prefixes: prefix("10.2.0.0/16")})
+	p.handleUpdate(p.Feeds[1], source.Update{Sets: updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy)).Sets, Prefixes: prefix("10.2.0.0/16")})
 	p.reconcile(t.Context())
 	if len(ledger.prefixes) != 2 || !strings.Contains(ledger.fault, "owned by source \"file\"") {
 		t.Errorf("networks %v, fault %q: expected both networks, and a fault that names the owner of a", ledger.prefixes, ledger.fault)
 	}
 	since := time.Unix(77, 0)
-	p.take(p.Feeds[1], source.Update{Err: errors.New("API server away"), StaleSince: since})
-	p.take(p.Feeds[0], source.Update{Prefixes: prefix("10.1.0.0/16")})
+	p.handleUpdate(p.Feeds[1], source.Update{Err: errors.New("API server away"), StaleSince: since})
+	p.handleUpdate(p.Feeds[0], source.Update{Prefixes: prefix("10.1.0.0/16")})
 	p.reconcile(t.Context())
 	if len(ledger.prefixes) != 2 || ledger.fault != "API server away" || !ledger.since.Equal(since) {
 		t.Errorf("expected both networks and the error of Kubernetes, found %v and %q since %s", ledger.prefixes, ledger.fault, ledger.since)
 	}
-	if p.set(setOf("", "a").Service) != nil || p.set(setOf("", "b").Service) == nil {
+	if p.set(serviceName("a")) != nil || p.set(serviceName("b")) == nil {
 		t.Error("expected a to be withdrawn, and b of the unreadable source to stay")
 	}
 }
@@ -360,43 +382,45 @@ func TestSourcesAreIndependent(t *testing.T) {
 // The region is upgraded one protocol at a time. Each optional field is published only once all replicas can read it.
 func TestUnsupportedFieldsAreOmitted(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "kube")
-	known := state.MinProtocol
-	p.Understands = func(protocol int) bool { return protocol <= known }
+	commonProtocol := state.MinProtocol
+	p.Understands = func(protocol int) bool { return protocol <= commonProtocol }
 	full := setOf("kube", "a", catalog.Healthy)
 	full.AffinitySeconds, full.Identities = 60, []string{"shop/checkout"}
 	full.Properties = &catalog.Properties{Labels: map[string]string{"team": "checkout"}}
 	full.Check = &catalog.Check{Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
 	full.Check.Ask(catalog.CheckHTTP, catalog.CheckDetail{TLS: true})
-	p.take(p.Feeds[0], updateWith(full))
+	p.handleUpdate(p.Feeds[0], updateWith(full))
 	p.reconcile(t.Context())
 	p.reconcile(t.Context())
 	if found := p.set(full.Service); len(ledger.puts) != 1 || found.AffinitySeconds != 0 || found.Properties != nil {
-		t.Fatalf("expected one write without optional fields, found %d writes, affinity %d, properties %v", len(ledger.puts), found.AffinitySeconds, found.Properties)
+		t.Fatalf("expected one write without optional fields, found %d writes, affinity %d, properties %v",
+			len(ledger.puts), found.AffinitySeconds, found.Properties)
 	}
-	known = state.AffinityProtocol
+	commonProtocol = state.AffinityProtocol
 	p.reconcile(t.Context())
 	if found := p.set(full.Service); found.AffinitySeconds != 60 || found.Properties != nil {
-		t.Errorf("protocol %d: affinity %d, properties %v", known, found.AffinitySeconds, found.Properties)
+		t.Errorf("protocol %d: want affinity 60 and no properties, found affinity %d, properties %v",
+			commonProtocol, found.AffinitySeconds, found.Properties)
 	}
-	known = state.PropertiesProtocol
+	commonProtocol = state.PropertiesProtocol
 	p.reconcile(t.Context())
 	found := p.set(full.Service)
 	if !found.Properties.Equal(full.Properties) || full.AffinitySeconds != 60 || full.Properties == nil {
 		t.Error("expected the properties to be published, and the source's set to be unmodified")
 	}
 	if found.Check.Asks() != catalog.CheckTCP || found.Check.Detail.TLS {
-		t.Errorf("protocol %d: expected a check that older replicas know, found %+v", known, found.Check)
+		t.Errorf("protocol %d: expected a check that older replicas know, found %+v", commonProtocol, found.Check)
 	}
-	known = state.ChecksProtocol
+	commonProtocol = state.ChecksProtocol
 	p.reconcile(t.Context())
 	if found := p.set(full.Service); *found.Check != *full.Check || found.Check.Kind != catalog.CheckTCP || found.Check.Asks() != catalog.CheckHTTP {
-		t.Errorf("protocol %d: expected the check as it is, found %+v", known, found.Check)
+		t.Errorf("protocol %d: expected the check as it is, found %+v", commonProtocol, found.Check)
 	}
 	before := p.set(full.Service).Identities
-	known = state.IdentitiesProtocol
+	commonProtocol = state.IdentitiesProtocol
 	p.reconcile(t.Context())
 	if after := p.set(full.Service).Identities; len(before) != 0 || len(after) != 1 {
-		t.Errorf("expected identities from protocol %d on, found %v and then %v", known, before, after)
+		t.Errorf("expected identities from protocol %d on, found %v and then %v", commonProtocol, before, after)
 	}
 }
 
@@ -411,22 +435,30 @@ func TestFeedReportsOnlyChangedSets(t *testing.T) {
 		}
 		return out
 	}
-	for i, c := range []struct {
-		u              source.Update
+	failedB := setOf("kube", "b", catalog.Unhealthy)
+	withNetwork := updateWith(a, b)
+	withNetwork.Prefixes = make([]catalog.ClientPrefix, 1)
+	for _, step := range []struct {
+		name           string
+		update         source.Update
 		want           []string
 		needsReconcile bool
 	}{
-		{updateWith(a, b), []string{"a", "b"}, true},
-		{updateWith(a, setOf("kube", "b", catalog.Unhealthy)), []string{"b"}, false}, // the health of b changes
-		{updateWith(a, setOf("kube", "b", catalog.Unhealthy)), nil, false},           // nothing changes
-		{updateWith(a), nil, true},                                                   // b is removed
-		{updateWith(b), []string{"b"}, true},                                         // b replaces a
-		{source.Update{Err: errors.New("away")}, nil, true},                          // after an error, every set counts as changed
-		{updateWith(a, b), []string{"a", "b"}, true},
-		{source.Update{Sets: updateWith(a, b).Sets, Prefixes: make([]catalog.ClientPrefix, 1)}, nil, true},
+		{name: "the first update", update: updateWith(a, b), want: []string{"a", "b"}, needsReconcile: true},
+		{name: "b fails", update: updateWith(a, failedB), want: []string{"b"}},
+		{name: "nothing changes", update: updateWith(a, setOf("kube", "b", catalog.Unhealthy))},
+		{name: "b is removed", update: updateWith(a), needsReconcile: true},
+		{name: "b replaces a", update: updateWith(b), want: []string{"b"}, needsReconcile: true},
+		{name: "the source fails", update: source.Update{Err: errors.New("away")}, needsReconcile: true},
+		{name: "the source recovers", update: updateWith(a, b), want: []string{"a", "b"}, needsReconcile: true},
+		{name: "a client network is added", update: withNetwork, needsReconcile: true},
 	} {
-		if n := f.note(&c.u); !slices.Equal(names(n.healthChanged), c.want) || n.needsReconcile != c.needsReconcile {
-			t.Errorf("update %d touches %q and more is %v, expected %q and %v", i, names(n.healthChanged), n.needsReconcile, c.want, c.needsReconcile)
+		changed := f.store(&step.update)
+		if got := names(changed.healthChanged); !slices.Equal(got, step.want) {
+			t.Errorf("%s: the changed sets are %q, want %q", step.name, got, step.want)
+		}
+		if changed.needsReconcile != step.needsReconcile {
+			t.Errorf("%s: needsReconcile is %v, want %v", step.name, changed.needsReconcile, step.needsReconcile)
 		}
 	}
 }

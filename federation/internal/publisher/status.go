@@ -8,9 +8,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// SourceStatus is a problem with a source on this replica that the region's state does not
-// show, because only the owner of a cluster publishes. It takes effect when this replica
-// becomes the owner.
+// SourceStatus is a problem with a source on this replica, such as an outdated services file. The region's state does not show
+// it, because only the cluster's owner publishes. It would take effect if this replica became the owner.
 type SourceStatus struct {
 	Origin string
 	// Fault says why the source cannot be read here, and Since when that began.
@@ -40,15 +39,17 @@ func (p *Publisher) SourceProblems() []SourceStatus {
 		out = append(out, SourceStatus{Origin: fileOrigin, Missing: true})
 	}
 	_, owner := p.ownership()
-	for _, w := range p.copyFeeds() {
-		w.nothingPublished = !publishes(w.Origin)
-		status := SourceStatus{Origin: w.Origin}
-		switch fault := w.fault(); {
-		case fault != "" && !strings.Contains(cluster.SourceError, fault[:min(len(fault), faultPrefix)]):
-			status.Fault, status.Since = fault, w.latest.StaleSince
-		case fault == "" && w.Origin == fileOrigin && !owner && p.HaveLeader(): // without a leader, edits are not published
-			status.Difference = p.difference(w, published)
-			status.Networks = p.networksDiffer(w, cluster)
+	for _, src := range p.copyFeeds() {
+		src.nothingPublished = !publishes(src.Origin)
+		status := SourceStatus{Origin: src.Origin}
+		fault := src.fault()
+		isRecorded := strings.Contains(cluster.SourceError, fault[:min(len(fault), faultPrefix)])
+		switch {
+		case fault != "" && !isRecorded:
+			status.Fault, status.Since = fault, src.latest.StaleSince
+		case fault == "" && src.Origin == fileOrigin && !owner && p.HaveLeader(): // without a leader, edits are not published
+			status.Difference = p.difference(src, published)
+			status.Networks = p.networksDiffer(src, cluster)
 		}
 		if status.Fault != "" || status.Networks || status.Difference.String() != "" {
 			out = append(out, status)
@@ -57,8 +58,7 @@ func (p *Publisher) SourceProblems() []SourceStatus {
 	return out
 }
 
-// copyFeeds returns the state of the sources that have been read. It shares nothing that
-// [Publisher.Run] modifies.
+// copyFeeds returns the state of the sources that have been read. It shares nothing that [Publisher.Run] modifies.
 func (p *Publisher) copyFeeds() (out []sourceState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -71,22 +71,22 @@ func (p *Publisher) copyFeeds() (out []sourceState) {
 }
 
 // difference returns what this replica would publish of a source if it became the owner.
-func (p *Publisher) difference(w sourceState, published []catalog.Backend) Difference {
-	if !w.latest.SaysServices() {
+func (p *Publisher) difference(src sourceState, published []catalog.Backend) Difference {
+	if !src.latest.SaysServices() {
 		return Difference{}
 	}
-	supported := p.understood()
-	own := p.share(setsByName(published), []sourceState{w}, everything(), supported).viewOf(w.Origin)
-	return summarize(w.changes(own, w.ownedSets(own, everything()), supported), own)
+	supported := p.fieldsSupported()
+	view := p.share(setsByName(published), []sourceState{src}, everything(), supported).viewOf(src.Origin)
+	return summarize(src.changes(view, src.ownedSets(view, everything()), supported), view)
 }
 
 // networksDiffer reports whether the client networks of a source are not the published ones.
-func (p *Publisher) networksDiffer(w sourceState, cluster catalog.Cluster) bool {
+func (p *Publisher) networksDiffer(src sourceState, cluster catalog.Cluster) bool {
 	published := make(map[catalog.ClientPrefix]bool, len(cluster.Prefixes))
 	for _, prefix := range cluster.Prefixes {
 		published[prefix] = true
 	}
-	local := describe(cluster, []sourceState{w}).prefixes
+	local := describe(cluster, []sourceState{src}).prefixes
 	if slices.ContainsFunc(local, func(prefix catalog.ClientPrefix) bool { return !published[prefix] }) {
 		return true
 	}

@@ -29,10 +29,10 @@ func TestSourceProblemsPredictTakeover(t *testing.T) {
 		"a blank file":          {source.Update{Silent: "the file is blank"}, []SourceStatus{{Origin: "file", Fault: "the file is blank"}}},
 	} {
 		p, _, _ := publisherOfSources(t, "file")
-		p.take(p.Feeds[0], updateWith(cart, pay))
+		p.handleUpdate(p.Feeds[0], updateWith(cart, pay))
 		p.reconcile(t.Context())
-		p.owns = false
-		p.take(p.Feeds[0], tt.file)
+		p.isOwner = false
+		p.handleUpdate(p.Feeds[0], tt.file)
 		if got := p.SourceProblems(); !reflect.DeepEqual(got, tt.want) {
 			t.Errorf("%s: expected %+v, found %+v", name, tt.want, got)
 		}
@@ -42,7 +42,7 @@ func TestSourceProblemsPredictTakeover(t *testing.T) {
 // The owner writes its error to the cluster's record, where check finds it. SourceProblems must not report it a second time.
 func TestSourceProblemsOmitRecordedFault(t *testing.T) {
 	p, _, _ := publisherOfSources(t, "file")
-	p.take(p.Feeds[0], source.Update{Err: errors.New("line 3: bad")})
+	p.handleUpdate(p.Feeds[0], source.Update{Err: errors.New("line 3: bad")})
 	p.reconcile(t.Context())
 	if got := p.SourceProblems(); len(got) > 0 {
 		t.Errorf("expected nothing, found %+v", got)
@@ -81,7 +81,7 @@ func TestWithdrawalsAndChangesByATakeoverAreAudited(t *testing.T) {
 		{name: "a deleted ServiceExport", feed: kubeFeed, term: 2 * termStep, update: updateWith(), want: nil},
 	} {
 		ledger.audit, p.owned.term = nil, step.term
-		p.take(p.Feeds[step.feed], step.update)
+		p.handleUpdate(p.Feeds[step.feed], step.update)
 		p.reconcile(t.Context())
 		if !slices.Equal(ledger.audit, step.want) {
 			t.Errorf("%s: expected %q, found %q", step.name, step.want, ledger.audit)

@@ -8,20 +8,20 @@ import (
 // retarget updates the prober's targets after the services in scope changed. It probes all
 // endpoints of the cluster while this replica owns it, and else none.
 func (p *Publisher) retarget(in scope) {
-	var own []catalog.Backend
+	var backends []catalog.Backend
 	if _, owner := p.ownership(); owner {
-		own = p.ownOf(in)
+		backends = p.backendsIn(in)
 	}
-	outdated := p.replaceProbing(in, own)
+	outdated := p.replaceProbing(in, backends)
 	var stale []probe.Key
 	var targets []probe.Target
 	publishedHealth := map[probe.Key]catalog.Health{}
-	for _, b := range own {
+	for _, b := range backends {
 		if outdated[b.Set.SetKey] == b.Set {
 			delete(outdated, b.Set.SetKey) // unchanged, so its probes continue
 		} else if b.Set.Check != nil {
 			for i, target := range probe.Targets(b.Set) {
-				if b.Set.Endpoints[i].Origin == "" { // another source reports the health of its own endpoints
+				if b.Set.Endpoints[i].Origin == "" { // an Origin marks an endpoint whose health another source reports
 					targets = append(targets, target)
 				}
 			}
@@ -40,9 +40,8 @@ func (p *Publisher) retarget(in scope) {
 	}
 }
 
-// replaceProbing records own as the sets in scope. It returns the previous sets in scope that have
-// a health check.
-func (p *Publisher) replaceProbing(in scope, own []catalog.Backend) map[catalog.SetKey]*catalog.EndpointSet {
+// replaceProbing replaces the part of p.probing in scope with backends. It returns the former sets that have a health check.
+func (p *Publisher) replaceProbing(in scope, backends []catalog.Backend) map[catalog.SetKey]*catalog.EndpointSet {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	checked := map[catalog.SetKey]*catalog.EndpointSet{}
@@ -62,7 +61,7 @@ func (p *Publisher) replaceProbing(in scope, own []catalog.Backend) map[catalog.
 			remove(set)
 		}
 	}
-	for _, b := range own {
+	for _, b := range backends {
 		p.probing[b.Set.SetKey] = b.Set
 	}
 	return checked

@@ -12,30 +12,44 @@ import (
 	"github.com/federator/federator/source"
 )
 
-func services(p *Publisher) (names []string) {
+func expectServices(t *testing.T, p *Publisher, want ...string) {
+	t.Helper()
+	var names []string
 	for _, b := range p.Published() {
 		names = append(names, b.Set.Service.Name)
 	}
 	slices.Sort(names)
-	return names
+	if !slices.Equal(names, want) {
+		t.Errorf("the published services are %v, want %v", names, want)
+	}
 }
 
-// An agent that has just started can read a half-written file. Only the region's Raft state then knows what was published before.
+func expectEndpointCount(t *testing.T, p *Publisher, service string, want int) {
+	t.Helper()
+	if got := len(p.set(serviceName(service)).Endpoints); got != want {
+		t.Errorf("service %s has %d endpoints, want %d", service, got, want)
+	}
+}
+
+// An agent that has just started can read a half-written file. Its additions are published at once, but nothing is withdrawn
+// until the file is finished.
 func TestUnfinishedSourceWithdrawsNothing(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file")
 	prefix := func(s string) catalog.ClientPrefix { return catalog.ClientPrefix{Prefix: netip.MustParsePrefix(s)} }
 	whole := updateWith(setOf("file", "a", catalog.Healthy, catalog.Healthy), setOf("file", "b", catalog.Healthy))
 	whole.Prefixes = []catalog.ClientPrefix{prefix("10.1.0.0/16")}
-	p.take(p.Feeds[0], whole)
+	p.handleUpdate(p.Feeds[0], whole)
 	p.reconcile(t.Context())
 	*p.Feeds[0] = Feed{Origin: "file"} // the agent restarts
 
 	half := updateWith(setOf("file", "a", catalog.Healthy), setOf("file", "c", catalog.Healthy))
 	half.Unfinished, half.Prefixes = true, []catalog.ClientPrefix{prefix("10.2.0.0/16")}
-	p.take(p.Feeds[0], half)
+	p.handleUpdate(p.Feeds[0], half)
 	p.reconcile(t.Context())
-	if got := services(p); !slices.Equal(got, []string{"a", "b", "c"}) || len(p.set(setOf("", "a").Service).Endpoints) != 2 || len(ledger.prefixes) != 2 {
-		t.Errorf("half a file leaves %v, %d endpoints of a and networks %v; expected nothing to go, and c", got, len(p.set(setOf("", "a").Service).Endpoints), ledger.prefixes)
+	expectServices(t, p, "a", "b", "c")
+	expectEndpointCount(t, p, "a", 2)
+	if len(ledger.prefixes) != 2 {
+		t.Errorf("half a file leaves the networks %v, want the old and the new one", ledger.prefixes)
 	}
 	writes := len(ledger.puts)
 	p.compare(t.Context(), everything())
@@ -43,30 +57,35 @@ func TestUnfinishedSourceWithdrawsNothing(t *testing.T) {
 		t.Error("expected no further write for the services that were kept")
 	}
 	half.Unfinished = false
-	p.take(p.Feeds[0], half)
+	p.handleUpdate(p.Feeds[0], half)
 	p.reconcile(t.Context())
-	if got := services(p); !slices.Equal(got, []string{"a", "c"}) || len(p.set(setOf("", "a").Service).Endpoints) != 1 || len(ledger.prefixes) != 1 {
-		t.Errorf("the finished file leaves %v and networks %v; expected b, an endpoint of a and a network to be gone", got, ledger.prefixes)
+	expectServices(t, p, "a", "c")
+	expectEndpointCount(t, p, "a", 1)
+	if len(ledger.prefixes) != 1 {
+		t.Errorf("the finished file leaves the networks %v, want only the new one", ledger.prefixes)
 	}
 }
 
 // A source that cannot list all its services still updates the endpoints of those that it knows.
 func TestUnlistedSourceWithdrawsNothing(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file")
-	p.take(p.Feeds[0], updateWith(setOf("file", "a", catalog.Healthy, catalog.Healthy), setOf("file", "b", catalog.Healthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("file", "a", catalog.Healthy, catalog.Healthy), setOf("file", "b", catalog.Healthy)))
 	p.reconcile(t.Context())
 	some := updateWith(setOf("file", "a", catalog.Healthy))
 	some.Unlisted = "no list"
-	p.take(p.Feeds[0], some)
+	p.handleUpdate(p.Feeds[0], some)
 	p.reconcile(t.Context())
-	if got := services(p); !slices.Equal(got, []string{"a", "b"}) || len(p.set(setOf("", "a").Service).Endpoints) != 1 || ledger.fault != "no list" {
-		t.Errorf("services %v, %d endpoints of a, fault %q; expected one endpoint to go, nothing else, and to be told why", got, len(p.set(setOf("", "a").Service).Endpoints), ledger.fault)
+	expectServices(t, p, "a", "b")
+	expectEndpointCount(t, p, "a", 1)
+	if ledger.fault != "no list" {
+		t.Errorf("the fault is %q, want %q", ledger.fault, "no list")
 	}
 	some.Unlisted = ""
-	p.take(p.Feeds[0], some)
+	p.handleUpdate(p.Feeds[0], some)
 	p.reconcile(t.Context())
-	if got := services(p); !slices.Equal(got, []string{"a"}) || ledger.fault != "" {
-		t.Errorf("services %v, fault %q; expected b to go", got, ledger.fault)
+	expectServices(t, p, "a")
+	if ledger.fault != "" {
+		t.Errorf("with a complete list the fault is %q, want none", ledger.fault)
 	}
 }
 
@@ -76,25 +95,30 @@ func TestSilentSourceKeepsServicesAndUpdatesNetworks(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file")
 	since := time.Unix(5, 0).UTC()
 	silent := source.Update{Silent: "no services in it", StaleSince: since, Prefixes: []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.1.0.0/16")}}}
-	p.take(p.Feeds[0], silent)
+	p.handleUpdate(p.Feeds[0], silent)
 	p.reconcile(t.Context())
 	if ledger.fault != "" || len(ledger.prefixes) != 1 {
-		t.Errorf("a file that has clients alone, and never had more, is said to be wrong: %q, networks %v", ledger.fault, ledger.prefixes)
+		t.Errorf("a file that never had services: fault %q, networks %v; want no fault and one network", ledger.fault, ledger.prefixes)
 	}
-	p.take(p.Feeds[0], updateWith(setOf("file", "a", catalog.Healthy)))
+	p.handleUpdate(p.Feeds[0], updateWith(setOf("file", "a", catalog.Healthy)))
 	p.reconcile(t.Context())
-	p.take(p.Feeds[0], silent)
+	p.handleUpdate(p.Feeds[0], silent)
 	p.reconcile(t.Context())
-	if got := services(p); !slices.Equal(got, []string{"a"}) || ledger.fault != silent.Silent || !ledger.since.Equal(since) || len(ledger.prefixes) != 1 {
-		t.Errorf("services %v, fault %q since %s, networks %v; expected a to stay, and to be told why", got, ledger.fault, ledger.since, ledger.prefixes)
+	expectServices(t, p, "a")
+	if ledger.fault != silent.Silent || !ledger.since.Equal(since) {
+		t.Errorf("the fault is %q since %s, want %q since %s", ledger.fault, ledger.since, silent.Silent, since)
+	}
+	if len(ledger.prefixes) != 1 {
+		t.Errorf("the networks are %v, want one", ledger.prefixes)
 	}
 }
 
+// A failing source normally keeps its published services. If it has none, the recorded fault must say so.
 func TestFailingSourceWithNothingPublished(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file")
-	p.take(p.Feeds[0], source.Update{Err: errors.New("blank"), StaleSince: time.Unix(5, 0)})
+	p.handleUpdate(p.Feeds[0], source.Update{Err: errors.New("blank"), StaleSince: time.Unix(5, 0)})
 	p.reconcile(t.Context())
 	if !strings.Contains(ledger.fault, "blank; there is nothing to keep") {
-		t.Errorf("found %q, expected it to be told that nothing is published", ledger.fault)
+		t.Errorf("found %q, expected the fault to say that nothing is published", ledger.fault)
 	}
 }
