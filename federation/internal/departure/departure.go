@@ -61,24 +61,24 @@ type Service struct {
 // compromised replica, Leave also revokes its key, and then replaces every secret that it could read.
 func (s *Service) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveResponse, error) {
 	replicas := s.Replicas()
-	leaver, removed, err := s.leaver(cmp.Or(r.GetName(), s.Self.Name), replicas)
+	leaver, alreadyRemoved, err := s.findLeaver(cmp.Or(r.GetName(), s.Self.Name), replicas)
 	if err != nil {
 		return nil, err
 	}
-	self := leaver.Name == s.Self.Name
+	isSelf := leaver.Name == s.Self.Name
 	heldCA := consensus.RoleOf(s.Stats(), leaver.RaftID()) != "standby" || s.CouldOpen(leaver)
 	out := &pb.LeaveResponse{}
 	servesClients := s.XDS != nil && len(replicas) > 1 && s.answers(leaver)
-	if !removed {
+	if !alreadyRemoved {
 		if out.Warnings, err = s.remove(ctx, r, leaver, replicas); err != nil {
 			return nil, err
 		}
 	}
 	redirectedAt := time.Now().Add(clientRedirectDelay)
-	if self && !s.isNeeded(leaver) {
+	if isSelf && !s.isNeeded(leaver) {
 		s.MarkLeft() // before waiting, because the process may be killed
 	}
-	if len(replicas) > 1 || removed { // otherwise no replica is left to remove it
+	if len(replicas) > 1 || alreadyRemoved { // otherwise no replica is left to remove it
 		out.Voters = s.awaitGone(ctx, leaver.RaftID())
 	}
 	if slices.Contains(out.GetVoters(), leaver.Name) && len(out.GetVoters()) > 1 {
@@ -96,7 +96,7 @@ func (s *Service) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespo
 	if servesClients { // its machine may be switched off as soon as the command returns
 		wait.For(ctx, time.Until(redirectedAt))
 	}
-	if self {
+	if isSelf {
 		s.Left()
 	}
 	return out, nil
@@ -116,14 +116,14 @@ func (s *Service) hasHungDisk(r catalog.Replica) bool {
 }
 
 // handOver announces a replica's departure, and waits until the region can do without it. That must precede the deletion of
-// its record, because the other replicas neither find nor trust a leader without one.
+// its record, because the other replicas neither find nor trust a leader without a record.
 func (s *Service) handOver(ctx context.Context, leaver catalog.Replica, compromised bool) error {
-	pending := func() bool {
+	handoverPending := func() bool {
 		// The revocation of a compromised leader must not depend on its help. The others elect a new one.
 		leader := s.Stats().Leader
 		return s.isNeeded(leaver) || !compromised && (leader == leaver.RaftID() || leader == "")
 	}
-	if !compromised || pending() {
+	if !compromised || handoverPending() {
 		if err := s.recordDeparture(ctx, leaver); err != nil {
 			return err
 		}
@@ -134,12 +134,13 @@ func (s *Service) handOver(ctx context.Context, leaver catalog.Replica, compromi
 	}
 	waiting, cancel := context.WithTimeout(ctx, handoverWait)
 	defer cancel()
-	for pending() {
+	for handoverPending() {
 		if !wait.For(waiting, leavePoll) {
 			return errNoHandover
 		}
 	}
 	if !compromised && s.answers(leaver) {
+		// If all other replicas have only just joined, give the leaver's clients time to learn of one.
 		oldest := slices.MinFunc(others, func(a, b catalog.Replica) int { return a.JoinedAt.Compare(b.JoinedAt) })
 		wait.For(ctx, min(clientDiscoveryDelay, clientDiscoveryDelay-s.Now().Sub(oldest.JoinedAt)))
 	}
@@ -148,7 +149,7 @@ func (s *Service) handOver(ctx context.Context, leaver catalog.Replica, compromi
 
 var errNoHandover = errors.New("no other replica has taken over its leadership and its vote")
 
-// noteClients remembers the xDS clients of a replica, so that check can name those that find no other one.
+// noteClients remembers the xDS clients of a replica, so that "federator check" can name those that do not reconnect.
 func (s *Service) noteClients(ctx context.Context, leaver catalog.Replica) error {
 	if s.XDS == nil || !s.answers(leaver) {
 		return nil
@@ -156,9 +157,9 @@ func (s *Service) noteClients(ctx context.Context, leaver catalog.Replica) error
 	return xdsclients.Region{Raft: s.Raft, Proposer: s.Proposer, XDS: s.XDS}.Expect(ctx, s.Meta(ctx), leaver.Name, s.Now())
 }
 
-// leaver finds the replica that should leave. It sets removed if that is this replica, and an earlier
+// findLeaver finds the replica that should leave. It sets removed if that is this replica, and an earlier
 // request has already removed it, even if that request seemed to fail.
-func (s *Service) leaver(name string, replicas []catalog.Replica) (leaver catalog.Replica, removed bool, err error) {
+func (s *Service) findLeaver(name string, replicas []catalog.Replica) (leaver catalog.Replica, removed bool, err error) {
 	var known []string
 	for _, c := range replicas {
 		if c.Name == name {
@@ -216,7 +217,7 @@ func (s *Service) remove(ctx context.Context, r *pb.LeaveRequest, leaver catalog
 	return warnings, err
 }
 
-// isNeeded reports whether the other voters need this replica's vote to remove it from Raft. If they
+// isNeeded reports whether the other voters need the leaver's vote to remove it from Raft. If they
 // do, the replica must be able to start again with its disk until they have done so. Voters that
 // are also leaving are not counted.
 func (s *Service) isNeeded(leaver catalog.Replica) bool {
@@ -225,7 +226,7 @@ func (s *Service) isNeeded(leaver catalog.Replica) bool {
 		staying[c.RaftID()] = true
 	}
 	voters := 0
-	others := 0
+	liveOtherVoters := 0
 	leaverVotes := false
 	for _, m := range s.Stats().Servers {
 		switch {
@@ -234,11 +235,11 @@ func (s *Service) isNeeded(leaver catalog.Replica) bool {
 		case m.ID == leaver.RaftID():
 			leaverVotes = true
 		case staying[m.ID] && s.Alive(catalog.ReplicaName(m.ID)):
-			others++
+			liveOtherVoters++
 		}
 		voters++
 	}
-	return leaverVotes && others <= voters/2
+	return leaverVotes && liveOtherVoters <= voters/2
 }
 
 // rekey starts replacing the keys that a compromised replica knew, and returns what is left for the
@@ -324,8 +325,7 @@ func lossWarnings(region, leaver string, remaining, usable, voters int, leaverVo
 	return nil
 }
 
-// awaitGone waits for the leader to take a replica out of Raft, for a bounded
-// time, and returns the names of the voters then.
+// awaitGone waits for the leader to take a replica out of Raft, for a bounded time, and returns the names of the voters then.
 func (s *Service) awaitGone(ctx context.Context, raftID string) []string {
 	ctx, cancel := context.WithTimeout(ctx, leaveWait)
 	defer cancel()

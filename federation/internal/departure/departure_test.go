@@ -12,14 +12,14 @@ func TestLossWarnings(t *testing.T) {
 		remaining, usable int // the other replicas, and how many of them answer
 		voters            int // before the replica leaves
 		leaverVotes       bool
-		wantWarning       string
+		wantWarning       string // a part of the warning, or "" for none
 	}{
 		{name: "one of three", remaining: 2, usable: 2, voters: 3, leaverVotes: true},
 		{name: "one of three while another is dead", remaining: 2, usable: 1, voters: 3, leaverVotes: true, wantWarning: "2 are needed"},
 		{name: "a standby", remaining: 2, usable: 1, voters: 3},
-		{name: "the voter of two", remaining: 1, usable: 1, voters: 1, leaverVotes: true},
-		{name: "the voter of two while the standby is dead", remaining: 1, usable: 0, voters: 1, leaverVotes: true, wantWarning: "1 are needed"},
-		{name: "the last", remaining: 0, usable: 0, voters: 1, leaverVotes: true, wantWarning: "federator region remove r"},
+		{name: "the only voter, with a standby", remaining: 1, usable: 1, voters: 1, leaverVotes: true},
+		{name: "the only voter, with a dead standby", remaining: 1, usable: 0, voters: 1, leaverVotes: true, wantWarning: "1 are needed"},
+		{name: "the last replica", remaining: 0, usable: 0, voters: 1, leaverVotes: true, wantWarning: "federator region remove r"},
 		{name: "one of five", remaining: 4, usable: 3, voters: 5, leaverVotes: true},
 	} {
 		got := strings.Join(lossWarnings("r", "a", c.remaining, c.usable, c.voters, c.leaverVotes), " ")

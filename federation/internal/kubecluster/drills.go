@@ -19,16 +19,16 @@ import (
 // maxFindings limits the findings that the status of a Drill lists.
 const maxFindings = 5
 
-// maxStatusRegions is how many regions the status of a Drill may name (its
-// CustomResourceDefinition says so); the report has all.
+// maxStatusRegions is the limit of the Drill CRD on the regions in a status.
 const maxStatusRegions = 64
 
-// Drills implements [intents.Federation].
+// Drills returns the failover drills that this region started. Like the other methods in this file, it implements
+// [intents.Federation] for the controller of the cluster's Drill resources.
 func (i Intents) Drills() []catalog.DrillView {
 	return slices.DeleteFunc(i.Catalog.Drills(), func(v catalog.DrillView) bool { return v.Region != i.Members.Self.Region })
 }
 
-// Report implements [intents.Federation].
+// Report summarizes a drill for the status of its Drill resource.
 func (i Intents) Report(v *catalog.DrillView) intents.DrillReport {
 	members := i.Members.Regions()
 	r := drill.MakeReport(drillrun.Story(i.Catalog, *v, members, time.Now()))
@@ -52,7 +52,7 @@ func (i Intents) StartDrill(ctx context.Context, d catalog.Drill) error {
 	}
 	key := catalog.ObjectKey{Kind: catalog.KindDrill, Name: d.ID}
 	if i.has(key) {
-		return nil // a previous writer has started the drill
+		return nil // this or another replica has already started the drill
 	}
 	if !i.Runner.Understands() {
 		return errors.New("some replica of the region runs a release that does not support drills; upgrade it")
@@ -74,7 +74,7 @@ func (i Intents) StartDrill(ctx context.Context, d catalog.Drill) error {
 		return err
 	}
 	if i.has(key) {
-		return nil
+		return nil // the conflict was with this same drill
 	}
 	return &intents.Refusal{Reason: v1alpha1.ReasonTaken, Message: err.Error()}
 }

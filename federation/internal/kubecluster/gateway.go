@@ -10,15 +10,14 @@ import (
 	"github.com/federator/federator/kube/pod"
 )
 
-// The Service in front of a cluster's gateways, in the namespace of the replicas, and its port.
+// The Service in front of a cluster's east-west gateways, in the namespace of the replicas, and its port.
 const (
 	gatewayService = "federator-gateway"
 	gatewayPort    = "tunnel"
 )
 
 // GatewayBalancer returns the addresses of the load balancer in front of this cluster's gateways.
-// known is false until the cluster's Services have been listed. It reads the cache that the exports
-// use, and so makes no request.
+// known is false until the cluster's Services have been listed. It reads the cache that the exports use, and so makes no request.
 func (k *Cluster) GatewayBalancer() (addresses []string, known bool) {
 	services := k.API.CoreInformers.Core().V1().Services()
 	if !services.Informer().HasSynced() {

@@ -14,7 +14,8 @@ import (
 
 func (c Config) hasIngress() bool { return c.Ingress != nil && c.Ingress.Cluster() != nil }
 
-// openIngress prepares the reading of the cluster's Gateways, and of the ingress controller's report.
+// openIngress creates the syncer of the cluster's Gateway API resources, and the client that receives the ingress controller's
+// report on the Secrets that they refer to.
 func (k *Cluster) openIngress(api *objectsync.ClusterAPI) (err error) {
 	log := k.Log.WithGroup("kube")
 	k.report = &secretreport.Client{

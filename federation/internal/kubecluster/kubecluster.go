@@ -67,17 +67,15 @@ type Cluster struct {
 	report   *secretreport.Client
 	notices  chan kubeimports.Notice
 	zones    atomic.Pointer[map[string]int]
-	// ownPermissions tracks the permissions, if this Cluster has to run the tracker. It is nil if the caller runs
-	// it.
+	// ownPermissions is Rights if Open created it, so that Run must run it. It is nil if the caller supplied Rights.
 	ownPermissions     *kube.Rights
 	previousFoundation string // what Foundation was before this start; "" if it was not known yet
 }
 
-// DefaultNamespace holds the Lease of the writer where no other is configured.
+// DefaultNamespace holds the Lease that elects the replica which writes to the cluster, unless Config.Namespace is set.
 const DefaultNamespace = kubenames.DefaultNamespace
 
-// zonesEvery is how often the nodes in each zone are counted. Changes of export statuses are batched for
-// statusDelay.
+// zonesEvery is how often the nodes in each zone are counted. Changes of export statuses are batched for statusDelay.
 const (
 	zonesEvery  = 2 * time.Second
 	statusDelay = 20 * time.Millisecond
@@ -209,7 +207,7 @@ func (k *Cluster) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// Directory returns what sidecars and Gateways know about the cluster. It is nil without both. k may be nil.
+// Directory returns what sidecars and Gateways know about the cluster. It is nil if neither is enabled. k may be nil.
 func (k *Cluster) Directory() sidecar.Directory {
 	if k == nil || k.Local == nil {
 		return nil
@@ -284,7 +282,7 @@ func latenciesKnown(cond *catalog.Conditions, others []string) bool {
 	})
 }
 
-// watch runs the informers, and passes the clusterset IPs to DNS.
+// watch runs the informers and the tracker of denied permissions until ctx ends.
 func (k *Cluster) watch(ctx context.Context) error {
 	var reviews sync.WaitGroup
 	reviews.Go(func() { k.ownPermissions.Run(ctx) })
@@ -294,8 +292,7 @@ func (k *Cluster) watch(ctx context.Context) error {
 }
 
 // writeImports writes the cluster's imports while this replica holds the Lease. It waits for the local
-// region's state, without which the writer cannot tell whether the existing objects are newer than its own
-// data.
+// region's state, without which the writer cannot tell whether the existing objects are newer than its own data.
 func (k *Cluster) writeImports(ctx context.Context) error {
 	for !k.Loaded() || k.Foundation() == "" {
 		if !wait.For(ctx, 100*time.Millisecond) {
@@ -314,8 +311,7 @@ func (k *Cluster) writeImports(ctx context.Context) error {
 	return nil
 }
 
-// notifyWriter notifies the writer of changes that it cannot watch itself: export statuses and the cluster's
-// zones.
+// notifyWriter notifies the writer of changes that it cannot watch itself: export statuses and the cluster's zones.
 func (k *Cluster) notifyWriter(ctx context.Context) error {
 	zones := time.NewTicker(zonesEvery)
 	defer zones.Stop()
@@ -341,12 +337,12 @@ func (k *Cluster) notifyWriter(ctx context.Context) error {
 }
 
 func (k *Cluster) countZones() {
-	now := k.Exports.Zones()
-	if now == nil {
+	counts := k.Exports.Zones()
+	if counts == nil {
 		return
 	}
-	if old := k.zones.Load(); old == nil || !maps.Equal(*old, now) {
-		k.zones.Store(&now)
+	if old := k.zones.Load(); old == nil || !maps.Equal(*old, counts) {
+		k.zones.Store(&counts)
 		k.Writer.LookAll()
 	}
 }

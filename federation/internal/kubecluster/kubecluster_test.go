@@ -23,11 +23,20 @@ func TestExportRefusal(t *testing.T) {
 		records []catalog.Record
 		want    string
 	}{
-		"nobody exports it yet":                {nil, ""},
-		"it is exported":                       {[]catalog.Record{set("c", "kube")}, ""},
-		"a rule refuses it":                    {[]catalog.Record{set("c", "kube"), rule(`{"services":["shop/*"],"clusters":["d"]}`)}, "no export rule of the federation allows cluster c to export shop/web; it is named by shops"},
-		"a rule refuses another cluster":       {[]catalog.Record{set("c", "kube"), set("d", "kube"), rule(`{"services":["shop/*"],"clusters":["c"]}`)}, ""},
-		"another source of the cluster has it": {[]catalog.Record{set("c", "file")}, "the file source of cluster c already has a service of this name"},
+		"nobody exports it yet": {want: ""},
+		"it is exported":        {records: []catalog.Record{set("c", "kube")}, want: ""},
+		"a rule refuses it": {
+			records: []catalog.Record{set("c", "kube"), rule(`{"services":["shop/*"],"clusters":["d"]}`)},
+			want:    "no export rule of the federation allows cluster c to export shop/web; it is named by shops",
+		},
+		"a rule refuses another cluster": {
+			records: []catalog.Record{set("c", "kube"), set("d", "kube"), rule(`{"services":["shop/*"],"clusters":["c"]}`)},
+			want:    "",
+		},
+		"another source of the cluster has it": {
+			records: []catalog.Record{set("c", "file")},
+			want:    "the file source of cluster c already has a service of this name",
+		},
 	} {
 		t.Run(what, func(t *testing.T) {
 			view := catalog.New("r", "r")
@@ -36,7 +45,7 @@ func TestExportRefusal(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := refusal(view, self, name); !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
-				t.Errorf("told %q, expected %q", got, c.want)
+				t.Errorf("got the refusal %q, want one that starts with %q", got, c.want)
 			}
 		})
 	}
@@ -44,20 +53,32 @@ func TestExportRefusal(t *testing.T) {
 
 // Imports are ordered by latency, so they are written only once every other region is measured or known to be unreachable.
 func TestImportsWaitForRegionLatencies(t *testing.T) {
-	near := map[string]time.Duration{"eu": time.Millisecond}
+	onlyEU := map[string]time.Duration{"eu": time.Millisecond}
 	for what, c := range map[string]struct {
 		cond   catalog.Conditions
 		others []string
 		want   bool
 	}{
-		"no other region":                   {catalog.Conditions{}, nil, true},
-		"none is measured":                  {catalog.Conditions{}, []string{"eu"}, false},
-		"all are measured":                  {catalog.Conditions{RTT: near}, []string{"eu"}, true},
-		"one region is not measured":        {catalog.Conditions{RTT: near}, []string{"eu", "us"}, false},
-		"it is silent, and undecided":       {catalog.Conditions{RTT: near, Reach: map[string]catalog.Reach{"us": catalog.Silent}}, []string{"eu", "us"}, false},
-		"it is out":                         {catalog.Conditions{RTT: near, Reach: map[string]catalog.Reach{"us": catalog.Out}}, []string{"eu", "us"}, true},
-		"only its control plane is lost":    {catalog.Conditions{RTT: near, Reach: map[string]catalog.Reach{"us": catalog.ControlPlaneLost}}, []string{"eu", "us"}, true},
-		"nobody answers: the fault is here": {catalog.Conditions{Isolated: true}, []string{"eu", "us"}, true},
+		"no other region":            {cond: catalog.Conditions{}, want: true},
+		"none is measured":           {cond: catalog.Conditions{}, others: []string{"eu"}, want: false},
+		"all are measured":           {cond: catalog.Conditions{RTT: onlyEU}, others: []string{"eu"}, want: true},
+		"one region is not measured": {cond: catalog.Conditions{RTT: onlyEU}, others: []string{"eu", "us"}, want: false},
+		"us is silent, and not probed yet": {
+			cond:   catalog.Conditions{RTT: onlyEU, Reach: map[string]catalog.Reach{"us": catalog.Silent}},
+			others: []string{"eu", "us"},
+			want:   false,
+		},
+		"us is out": {
+			cond:   catalog.Conditions{RTT: onlyEU, Reach: map[string]catalog.Reach{"us": catalog.Out}},
+			others: []string{"eu", "us"},
+			want:   true,
+		},
+		"us has lost only its control plane": {
+			cond:   catalog.Conditions{RTT: onlyEU, Reach: map[string]catalog.Reach{"us": catalog.ControlPlaneLost}},
+			others: []string{"eu", "us"},
+			want:   true,
+		},
+		"the local region is isolated": {cond: catalog.Conditions{Isolated: true}, others: []string{"eu", "us"}, want: true},
 	} {
 		if got := latenciesKnown(&c.cond, c.others); got != c.want {
 			t.Errorf("%s: found %v, expected %v", what, got, c.want)

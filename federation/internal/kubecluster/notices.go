@@ -15,15 +15,14 @@ import (
 	kubeimports "github.com/federator/federator/kube/imports"
 )
 
-// snapshot is the federation state whose changes become Kubernetes Events: drills, evacuations and
-// unreachable regions.
+// snapshot is the federation state whose changes become Kubernetes Events: drills, evacuations and unreachable regions.
 type snapshot struct {
 	drills      map[string]catalog.Drill // the running drills, by ID
 	evacuations map[string]catalog.Evacuation
 	regions     map[string]catalog.Reach // all known regions
 	lost        map[string]catalog.Reach // the unreachable regions whose endpoints have been probed
 	isolated    bool
-	hasScoped   bool
+	hasScoped   bool // addScoped has added an evacuation
 }
 
 // snapshotOf builds a snapshot. It omits a region with the status silent, because its endpoints have not been probed yet.
@@ -42,7 +41,7 @@ func snapshotOf(cond *catalog.Conditions, drills []catalog.DrillView) snapshot {
 	return s
 }
 
-// addScoped adds the scoped evacuations of operators to those of regions.
+// addScoped adds the evacuations that operators have limited to a scope, rather than a whole region.
 func (s *snapshot) addScoped(active []*catalog.ActiveEvacuation) {
 	s.evacuations = maps.Clone(s.evacuations)
 	for _, e := range active {
@@ -55,25 +54,25 @@ func (s *snapshot) addScoped(active []*catalog.ActiveEvacuation) {
 	}
 }
 
-// noticesOf returns the notices for the changes between two snapshots. ended lists the drills that have ended.
-func noticesOf(old, now snapshot, ended func(id string) (catalog.Drill, bool)) []kubeimports.Notice {
-	return slices.Concat(drillNotices(old.drills, now.drills, ended), evacuationNotices(old.evacuations, now.evacuations), linkNotices(old, now))
+// noticesOf returns the notices for the changes between two snapshots. findDrill looks up the outcome of a drill.
+func noticesOf(old, current snapshot, findDrill func(id string) (catalog.Drill, bool)) []kubeimports.Notice {
+	return slices.Concat(drillNotices(old.drills, current.drills, findDrill), evacuationNotices(old.evacuations, current.evacuations), linkNotices(old, current))
 }
 
-func drillNotices(old, now map[string]catalog.Drill, ended func(id string) (catalog.Drill, bool)) (out []kubeimports.Notice) {
-	for _, id := range slices.Sorted(maps.Keys(now)) {
+func drillNotices(old, current map[string]catalog.Drill, findDrill func(id string) (catalog.Drill, bool)) (out []kubeimports.Notice) {
+	for _, id := range slices.Sorted(maps.Keys(current)) {
 		if _, running := old[id]; !running {
-			d := now[id]
+			d := current[id]
 			out = append(out, kubeimports.Notice{Service: d.Scope.Service, Reason: "DrillStarted", Message: fmt.Sprintf(
 				"drill %s (%s) of %s runs for %s: %s", id, d.Kind, d.Scope, d.Shape.Length(), cmp.Or(d.Reason, "no reason given"))})
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(old)) {
-		if _, running := now[id]; running {
+		if _, running := current[id]; running {
 			continue
 		}
 		n := kubeimports.Notice{Service: old[id].Scope.Service, Reason: "DrillEnded", Message: fmt.Sprintf("drill %s of %s is over", id, old[id].Scope)}
-		if d, ok := ended(id); ok && d.Outcome != "" {
+		if d, ok := findDrill(id); ok && d.Outcome != "" {
 			n.Message += ": " + string(d.Outcome)
 			if d.Detail != "" {
 				n.Message += ", " + d.Detail
@@ -85,32 +84,32 @@ func drillNotices(old, now map[string]catalog.Drill, ended func(id string) (cata
 	return out
 }
 
-func evacuationNotices(old, now map[string]catalog.Evacuation) (out []kubeimports.Notice) {
-	for _, region := range slices.Sorted(maps.Keys(now)) {
+func evacuationNotices(old, current map[string]catalog.Evacuation) (out []kubeimports.Notice) {
+	for _, region := range slices.Sorted(maps.Keys(current)) {
 		if _, already := old[region]; !already {
-			e := now[region]
+			e := current[region]
 			out = append(out, kubeimports.Notice{Warning: true, Reason: "RegionEvacuated", Message: fmt.Sprintf(
 				"region %s is evacuated for %s: %s", region, time.Duration(e.Duration), cmp.Or(e.Reason, "no reason given"))})
 		}
 	}
 	for _, region := range slices.Sorted(maps.Keys(old)) {
-		if _, still := now[region]; !still {
+		if _, still := current[region]; !still {
 			out = append(out, kubeimports.Notice{Reason: "EvacuationEnded", Message: "region " + region + " is no longer evacuated"})
 		}
 	}
 	return out
 }
 
-func linkNotices(old, now snapshot) (out []kubeimports.Notice) {
-	if now.isolated != old.isolated {
+func linkNotices(old, current snapshot) (out []kubeimports.Notice) {
+	if current.isolated != old.isolated {
 		n := kubeimports.Notice{Reason: "RegionConnected", Message: "other regions answer again"}
-		if now.isolated {
+		if current.isolated {
 			n = kubeimports.Notice{Warning: true, Reason: "RegionIsolated", Message: "no other region answers; this region's endpoints are used, and other regions' endpoints keep their last known health"}
 		}
 		out = append(out, n)
 	}
-	for _, region := range slices.Sorted(maps.Keys(now.lost)) {
-		switch reach := now.lost[region]; {
+	for _, region := range slices.Sorted(maps.Keys(current.lost)) {
+		switch reach := current.lost[region]; {
 		case reach == old.lost[region]:
 		case reach == catalog.Out:
 			out = append(out, kubeimports.Notice{Warning: true, Reason: "RegionOut", Message: "neither the replicas nor the endpoints of region " + region + " answer; clients in this cluster are not sent there"})
@@ -119,16 +118,15 @@ func linkNotices(old, now snapshot) (out []kubeimports.Notice) {
 		}
 	}
 	for _, region := range slices.Sorted(maps.Keys(old.lost)) {
-		_, still := now.lost[region]
-		if _, known := now.regions[region]; known && !still { // a region that is no longer known was removed, and has not recovered
+		_, still := current.lost[region]
+		if _, known := current.regions[region]; known && !still { // a region that is no longer known was removed, and has not recovered
 			out = append(out, kubeimports.Notice{Reason: "LinkRestored", Message: "region " + region + " answers again"})
 		}
 	}
 	return out
 }
 
-// notify tells the users of the cluster about drills, evacuations and links that
-// change while this replica runs.
+// notify tells the users of the cluster about drills, evacuations and links that change while this replica runs.
 func (k *Cluster) notify(ctx context.Context) error {
 	watch := k.Catalog.Watch()
 	defer watch.Close()
@@ -139,15 +137,15 @@ func (k *Cluster) notify(ctx context.Context) error {
 			return nil
 		case <-watch.Changed():
 		}
-		// A scoped evacuation that runs out changes only services.
+		// The expiry of a scoped evacuation shows only as a change of services, so skip no change while one is active.
 		if ch := watch.Take(); !ch.All && !ch.Conditions && (previous == nil || !previous.hasScoped) {
 			continue
 		}
 		drills := k.Catalog.Drills()
-		now := snapshotOf(k.Catalog.Conditions(), drills)
-		now.addScoped(k.Catalog.ScopedEvacuations())
+		current := snapshotOf(k.Catalog.Conditions(), drills)
+		current.addScoped(k.Catalog.ScopedEvacuations())
 		if previous != nil {
-			for _, n := range noticesOf(*previous, now, func(id string) (catalog.Drill, bool) { return drillOf(drills, id) }) {
+			for _, n := range noticesOf(*previous, current, func(id string) (catalog.Drill, bool) { return drillOf(drills, id) }) {
 				select {
 				case <-ctx.Done():
 					return nil
@@ -156,7 +154,7 @@ func (k *Cluster) notify(ctx context.Context) error {
 				}
 			}
 		}
-		previous = &now
+		previous = &current
 	}
 }
 

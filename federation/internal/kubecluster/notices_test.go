@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// Each case gives the state of the federation before and after a change, and the Kubernetes Events (notices) that must result.
 func TestNoticesOf(t *testing.T) {
 	checkout := catalog.ServiceName{Namespace: "shop", Name: "checkout"}
 	drill := func(id string, service catalog.ServiceName, state catalog.DrillState, outcome catalog.DrillOutcome) catalog.DrillView {
@@ -35,7 +36,7 @@ func TestNoticesOf(t *testing.T) {
 		want      []notice
 		inMessage string
 	}{
-		"nothing": {
+		"nothing changes": {
 			old: running,
 			now: running,
 		},
@@ -51,7 +52,7 @@ func TestNoticesOf(t *testing.T) {
 			want:      []notice{{Reason: "DrillEnded", Service: checkout}},
 			inMessage: "succeeded",
 		},
-		"an alarm ends it": {
+		"a drill is aborted": {
 			old:       running,
 			now:       input{drills: []catalog.DrillView{drill("d1", checkout, catalog.DrillEnded, catalog.OutcomeAborted)}},
 			want:      []notice{{Reason: "DrillEnded", Service: checkout, Warning: true}},

@@ -17,8 +17,7 @@ import (
 	"github.com/federator/federator/internal/wiring/objectsync"
 )
 
-// openObjects prepares the controller that copies the cluster's routes and their policies to the
-// federation.
+// openObjects prepares the controller that copies the cluster's routes and their policies to the federation.
 func (k *Cluster) openObjects() error {
 	client, err := dynamic.NewForConfig(k.access)
 	if err != nil {
@@ -49,7 +48,7 @@ func (k *Cluster) openObjects() error {
 	return err
 }
 
-// runObjects runs that controller. It waits for the local region's state, which says which
+// runObjects runs the controller of routes and policies. It waits for the local region's state, which says which
 // backends the stored routes need.
 func (k *Cluster) runObjects(ctx context.Context) error {
 	for !k.Loaded() {
@@ -61,7 +60,7 @@ func (k *Cluster) runObjects(ctx context.Context) error {
 	return nil
 }
 
-// objectStore implements [objectsync.Federation].
+// objectStore lets the controller write objects to the region's Raft log. It implements [objectsync.Federation].
 type objectStore struct {
 	*membership.Members
 	intents Intents
@@ -75,7 +74,7 @@ func (s objectStore) PutObject(ctx context.Context, key catalog.ObjectKey, spec 
 	return err
 }
 
-// rolloutStarter implements [objectsync.Rollouts].
+// rolloutStarter implements [objectsync.Rollouts]. In its methods, document is the NAMESPACE/NAME of a Kubernetes object.
 type rolloutStarter struct{ k *Cluster }
 
 // meta names the Kubernetes object as the actor in the audit log.

@@ -18,8 +18,7 @@ import (
 	"github.com/federator/federator/kube/intents"
 )
 
-// openIntents prepares the controller that copies the cluster's ResolutionPolicies and Drills to the
-// federation.
+// openIntents prepares the controller that copies the cluster's ResolutionPolicies and Drills to the federation.
 func (k *Cluster) openIntents() (*intents.Registrar, error) {
 	return intents.New(intents.Config{
 		Kube: k.API, Link: k.API, Cluster: k.self.Cluster, Region: k.self.Region,
@@ -47,19 +46,19 @@ type Intents struct {
 	Catalog *catalog.Catalog
 }
 
-// Policies implements [intents.Federation].
+// Policies returns the newest version of each cluster policy, from the catalog or from Raft, since either may be ahead.
 func (i Intents) Policies() []*catalog.Object {
-	best := map[catalog.ObjectKey]*catalog.Object{}
+	newest := map[catalog.ObjectKey]*catalog.Object{}
 	keep := func(list []*catalog.Object) {
 		for _, o := range list {
-			if have := best[o.ObjectKey]; o.Kind == catalog.KindClusterPolicy && (have == nil || o.Version.Compare(have.Version) > 0) {
-				best[o.ObjectKey] = o
+			if have := newest[o.ObjectKey]; o.Kind == catalog.KindClusterPolicy && (have == nil || o.Version.Compare(have.Version) > 0) {
+				newest[o.ObjectKey] = o
 			}
 		}
 	}
 	keep(i.Catalog.Objects())
 	i.Region.Read(func(s *state.State) { keep(s.Objects()) })
-	return slices.AppendSeq(make([]*catalog.Object, 0, len(best)), maps.Values(best))
+	return slices.AppendSeq(make([]*catalog.Object, 0, len(newest)), maps.Values(newest))
 }
 
 // PutPolicy implements [intents.Federation].
@@ -77,7 +76,7 @@ func (i Intents) PutPolicy(ctx context.Context, origin catalog.PolicyOrigin, p *
 	return i.put(ctx, origin.Key(), spec, seen)
 }
 
-// put replaces the version seen of an object. It deletes the object if spec is nil.
+// put writes an object, or deletes it if spec is nil. It fails unless the current version is seen, which the caller has read.
 func (i Intents) put(ctx context.Context, key catalog.ObjectKey, spec []byte, seen catalog.ObjectVersion) error {
 	if err := i.adopt(ctx, key, seen); err != nil {
 		return err
@@ -85,16 +84,16 @@ func (i Intents) put(ctx context.Context, key catalog.ObjectKey, spec []byte, se
 	return i.Region.Write(ctx, &state.PutObject{ObjectKey: key, Spec: spec, Deleted: spec == nil, Seen: &seen})
 }
 
-// adopt copies the observed version into the local region if only other regions hold it. A restored region
-// has lost what it wrote after its backup.
+// adopt copies the version seen from the catalog into Raft if Raft has an older one, as after a restore from a backup. A write
+// that expects that version would otherwise conflict.
 func (i Intents) adopt(ctx context.Context, key catalog.ObjectKey, seen catalog.ObjectVersion) error {
-	var held catalog.ObjectVersion
+	var inRaft catalog.ObjectVersion
 	i.Region.Read(func(s *state.State) {
 		if o := s.Object(key); o != nil {
-			held = o.Version
+			inRaft = o.Version
 		}
 	})
-	if held.Compare(seen) >= 0 {
+	if inRaft.Compare(seen) >= 0 {
 		return nil
 	}
 	objects := i.Catalog.Objects()

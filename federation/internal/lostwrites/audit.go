@@ -20,13 +20,14 @@ const (
 	warnFor, reportFor = 24 * time.Hour, 7 * 24 * time.Hour
 )
 
-// Loss is the audit entry of a lost write.
+// Loss is a write of this region that another region overwrote without having seen it, as recorded in the audit trail.
 type Loss struct {
 	Object, Description string
 	At                  time.Time
 }
 
-// record writes the audit entry of a lost write, unless an earlier leader has.
+// record adds a lost write to the audit trail, unless an earlier leader has done so. winnerAnswered says whether the region of
+// the winning version could be asked; if not, the loss may be uncertain.
 func (t *Tracker) record(ctx context.Context, r replacedWrite, winnerAnswered bool) error {
 	what := "version"
 	if r.Object.Deleted {
@@ -49,9 +50,9 @@ func (t *Tracker) record(ctx context.Context, r replacedWrite, winnerAnswered bo
 
 // auditIndex has the losses in the audit trail. It reads each entry once.
 type auditIndex struct {
-	mu     sync.Mutex
-	read   uint64 // the number of the last entry
-	losses []Loss
+	mu      sync.Mutex
+	lastSeq uint64 // of the last audit entry that was read
+	losses  []Loss
 }
 
 // update returns the losses, the oldest first. The caller must not change them.
@@ -60,15 +61,15 @@ func (x *auditIndex) update(region *consensus.Region) []Loss {
 	defer x.mu.Unlock()
 	var entries []state.AuditEntry
 	region.Read(func(s *state.State) {
-		if last := s.Audit(1); len(last) == 1 && last[0].Seq > x.read {
-			entries = s.Audit(int(min(last[0].Seq-x.read, state.AuditLimit)))
+		if last := s.Audit(1); len(last) == 1 && last[0].Seq > x.lastSeq {
+			entries = s.Audit(int(min(last[0].Seq-x.lastSeq, state.AuditLimit)))
 		}
 	})
 	for _, e := range entries {
 		if description, ok := strings.CutPrefix(e.Detail, auditAction+": "); ok && e.Action == string(state.TypeAudit) {
 			x.losses = append(x.losses[max(0, len(x.losses)-state.AuditLimit):], Loss{Object: e.Target, Description: description, At: e.Time})
 		}
-		x.read = e.Seq
+		x.lastSeq = e.Seq
 	}
 	return x.losses
 }

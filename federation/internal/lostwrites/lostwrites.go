@@ -80,7 +80,7 @@ func (t *Tracker) Feature() feature.Feature {
 	}
 }
 
-// wasEdited reports whether the state's region had a version when it wrote the next one.
+// wasEdited reports whether the region of s had received version w when it wrote the next generation of that object.
 func wasEdited(s *state.State, w write) bool {
 	history := s.History(w.ObjectKey)
 	if !slices.ContainsFunc(history, func(o state.Overwritten) bool { return o.Object.Version == w.ObjectVersion && !o.Conflict }) {
@@ -90,7 +90,7 @@ func wasEdited(s *state.State, w write) bool {
 		history = append(history, state.Overwritten{Object: *current})
 	}
 	return slices.ContainsFunc(history, func(o state.Overwritten) bool {
-		// An earlier version of the next generation is from before the region's data was put back from a copy.
+		// Compare the times too: after a rollback of the region's data, a higher generation can predate w.
 		next := o.Object.Version
 		return next.Region == s.About().Region && next.Generation == w.Generation+1 && next.HLC > w.HLC
 	})
@@ -120,12 +120,12 @@ func isReplica(actor string) bool {
 	return err == nil && id.Kind == identity.Replica
 }
 
-// judge records the writes that no region has edited.
+// judge runs on the leader. It records each replaced write as lost, unless some region knowingly wrote on top of it.
 func (t *Tracker) judge(ctx context.Context) error {
 	now := t.Now()
 	var replaced []replacedWrite
 	t.Region.Read(func(s *state.State) { replaced = replacedWrites(s, now.Add(-judgeWithin)) })
-	judged := map[write]bool{}
+	judged := map[write]bool{} // rebuilt on each run, which drops the writes older than judgeWithin
 	replaced = slices.DeleteFunc(replaced, func(r replacedWrite) bool {
 		judged[r.id()] = t.judged[r.id()]
 		return judged[r.id()]
@@ -142,13 +142,14 @@ func (t *Tracker) judge(ctx context.Context) error {
 	answers := t.askRegions(ctx, batch)
 	var errs []error
 	for _, r := range batch {
+		mayWait := !r.isSurelyLost() && now.Sub(r.At) < waitForRegions
 		switch {
 		case answers.edited[r.id()], answers.outdated && !r.isSurelyLost(): // not lost, or an older release cannot tell
-		case !slices.Contains(known, r.winner.Version.Region) && !r.isSurelyLost() && now.Sub(r.At) < waitForRegions:
-			// Its writer has joined while this region was cut off from the authority region, and so was not asked.
+		case !slices.Contains(known, r.winner.Version.Region) && mayWait:
+			// The winning region joined while this region was cut off from the authority region, and so was not asked.
 			errs = []error{fmt.Errorf("region %s is not known yet", r.winner.Version.Region)}
 			continue
-		case answers.err != nil && !r.isSurelyLost() && now.Sub(r.At) < waitForRegions:
+		case answers.err != nil && mayWait:
 			errs = []error{answers.err}
 			continue
 		default:

@@ -16,17 +16,19 @@ const farAhead = 100 * 365 * 24 * time.Hour
 // Adopt copies the objects that other regions wrote into the local Raft log, so that every region stores and
 // relays all of them. It returns when to call it again even if no object changes, or the zero time.
 func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
-	self, members, synced := d.Members.Self.Region, d.Members.Regions(), d.allSynced()
+	self, members := d.Members.Self.Region, d.Members.Regions()
+	synced := d.allSynced()
 	epoch, now := d.Members.Catalog.Version(self).Epoch, time.Now()
 	merge := &state.MergeObjects{Regions: members}
 	var sweepDue, hasTombstonesToSweep, suspect, refused bool
 	d.Region.Read(func(s *state.State) {
-		hasTombstonesToSweep, suspect = s.SweepDue(members, now.Add(farAhead)), s.About().ObjectsSuspect
+		hasTombstonesToSweep = s.SweepDue(members, now.Add(farAhead)) // now or later
+		suspect = s.About().ObjectsSuspect
 		sweepDue = hasTombstonesToSweep && s.SweepDue(members, now)
 	})
 	switch {
 	// A restored region's objects are suspect: they may have been deleted since the backup. The other regions' copies replace them.
-	case suspect && len(members) == 1:
+	case suspect && len(members) == 1: // no other region has copies
 		merge.Trusted = true
 	case suspect && synced:
 		merge.Objects, merge.Replace = d.refill(), true
@@ -34,15 +36,16 @@ func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
 		var changed []catalog.Object
 		changed, refused = d.changedObjects(members, now)
 		if synced && !slices.ContainsFunc(changed, func(o catalog.Object) bool { return o.Version.Region == self }) {
-			d.complete.Store(epoch)
+			d.complete.Store(epoch) // no other region has an object of this region that is missing here
 		}
 		merge.Objects = firstObjects(d.worthAdopting(changed)) // the rest follows in the next run
 	}
 	d.Region.Read(func(s *state.State) { merge.Protocol = s.ProtocolDue(merge.Objects) })
+	recovering := suspect || (epoch > 1 && d.complete.Load() != epoch)
 	switch {
 	case len(merge.Objects) > 0 || merge.Protocol != 0 || merge.Trusted || merge.Replace || sweepDue:
 		return now, d.Region.Write(ctx, merge)
-	case hasTombstonesToSweep || refused || !synced && (suspect || d.complete.Load() != epoch && epoch > 1):
+	case hasTombstonesToSweep || refused || (recovering && !synced):
 		return now, nil // waiting for the clock or for a stream, which the catalog does not report
 	}
 	return time.Time{}, nil
@@ -72,9 +75,9 @@ func (d *Reconciler) changedObjects(members []string, now time.Time) (changed []
 	return changed, refused
 }
 
-// ownAcksOnly accepts only a region's acknowledgements for itself. By acknowledging for an absent region, it
-// could keep a deletion from reaching that region. A tombstone that was already dropped here keeps all
-// acknowledgements, or it would return forever.
+// ownAcksOnly restricts the tombstones from holder, an untrusted region, to holder's own acknowledgement. A tombstone is dropped
+// once all regions have acknowledged it, so a forged acknowledgement could hide a deletion from an absent region. A tombstone
+// that was already dropped here keeps all acknowledgements, or it would return forever.
 func ownAcksOnly(s *state.State, holder string, copies []catalog.Object) {
 	for i, o := range copies {
 		if dropped := s.HasTombstone(o) && s.Object(o.ObjectKey) == nil; o.Deleted && !dropped {

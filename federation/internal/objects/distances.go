@@ -15,7 +15,7 @@ import (
 // DistancesEvery is how often the leader checks whether to publish its latencies.
 const DistancesEvery = time.Second
 
-// PublishDistances publishes this region's latencies to the other regions. It runs on the leader.
+// PublishDistances returns the leader's task that publishes this region's round-trip times (distances) to the other regions.
 func (d *Reconciler) PublishDistances() func(context.Context) error {
 	var filter reachability.DistanceFilter
 	return func(ctx context.Context) error {

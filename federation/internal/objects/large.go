@@ -9,7 +9,7 @@ import (
 )
 
 // Every region's latencies have an entry for every other region. If every region relayed all of them, a
-// replica would hold the cube of the number of regions, and receive it again whenever a region joins. A
+// replica would hold n³ entries for n regions, and receive them again whenever a region joins. A
 // large federation therefore sends latencies only on their writer's own stream, where they need no
 // signature, and uses the measurement of a new region for both directions.
 
@@ -31,7 +31,8 @@ func (d *Reconciler) worthAdopting(copies []catalog.Object) []catalog.Object {
 		catalog.ObjectKey
 		catalog.ObjectVersion
 	}
-	large, seen := d.isLarge(), map[version]bool{}
+	large := d.isLarge()
+	seen := map[version]bool{}
 	return slices.DeleteFunc(copies, func(o catalog.Object) bool {
 		v := version{o.ObjectKey, o.Version}
 		repeated := seen[v] && !o.Deleted
@@ -52,7 +53,8 @@ func (d *Reconciler) worthSigning(objects []*catalog.Object) []*catalog.Object {
 func (d *Reconciler) latenciesDue(filter *reachability.DistanceFilter, published map[string]time.Duration) (map[string]time.Duration, bool) {
 	filter.NewRegionDelay = 0
 	if len(published) > 0 && d.isLarge() {
-		filter.NewRegionDelay, published = newRegionDelay, d.latenciesInEffect(published)
+		filter.NewRegionDelay = newRegionDelay
+		published = d.latenciesInEffect(published)
 	}
 	return filter.Due(time.Now(), published, d.Distances(), d.Members.Others())
 }

@@ -28,7 +28,7 @@ type Reconciler struct {
 	Signer func() (*identity.Intermediate, bool)
 	Log    *slog.Logger
 
-	// complete is the last epoch in which the region had all its own objects that other regions store.
+	// complete is the last epoch in which Adopt found none of this region's objects missing, as some are after a restore.
 	complete atomic.Uint64
 }
 
@@ -49,8 +49,9 @@ func (d *Reconciler) RetirePolicies(ctx context.Context) error {
 	for _, o := range d.Members.Catalog.ForeignClusterObjects() {
 		cluster, _, _ := strings.Cut(o.Name, "/")
 		region := o.Version.Region
-		gone := region == d.Members.Self.Region && !clusters[cluster] || about.Authority && !slices.Contains(members, region)
-		if !gone {
+		clusterRemoved := region == d.Members.Self.Region && !clusters[cluster]
+		regionRemoved := about.Authority && !slices.Contains(members, region)
+		if !clusterRemoved && !regionRemoved {
 			continue
 		}
 		if err := d.Region.Write(ctx, &state.PutObject{ObjectKey: o.ObjectKey, Deleted: true}); err != nil {

@@ -13,19 +13,19 @@ import (
 	"github.com/federator/federator/internal/feature"
 )
 
-// SignEvery is the longest delay before a write is signed. It affects only regions that receive the write
-// through a third region.
+// SignEvery is the longest delay before a write is signed. It affects only regions that receive the write through a third region.
 const SignEvery = 200 * time.Millisecond
 
-// Sign keeps the region's signatures up to date with its objects and its CA. It runs on the leader.
-// revision returns a number that changes with every write of an object.
+// Sign returns the leader's task that signs the region's objects with its CA, so that a region which relays them cannot forge
+// them. revision returns a number that changes with every write of an object.
 func (d *Reconciler) Sign(revision func() uint64) func(context.Context) error {
 	var signedRevision uint64
 	var signedKey identity.KeyID
 	return func(ctx context.Context) error {
-		now := revision()
+		current := revision()
 		ca, ok := d.Signer()
-		if !ok || now == signedRevision && ca.KeyID() == signedKey || !d.maySign() {
+		upToDate := ok && current == signedRevision && ca.KeyID() == signedKey
+		if !ok || upToDate || !d.maySign() {
 			return nil
 		}
 		merge, err := d.signatures(ca)
@@ -33,7 +33,7 @@ func (d *Reconciler) Sign(revision func() uint64) func(context.Context) error {
 			err = d.Region.Write(ctx, merge) // a PutObject would choose the version, which is signed too
 		}
 		if err == nil {
-			signedRevision, signedKey = now, ca.KeyID()
+			signedRevision, signedKey = current, ca.KeyID()
 		}
 		return err
 	}
@@ -58,23 +58,24 @@ func (d *Reconciler) maySign() bool {
 // region's objects. The first exists even if it lists nothing, because it tells other regions that this region signs.
 func (d *Reconciler) signatures(ca *identity.Intermediate) (*state.MergeObjects, error) {
 	var objects []*catalog.Object
-	var held [catalog.SignatureParts]*catalog.Object
+	var stored [catalog.SignatureParts]*catalog.Object
 	var epoch uint64
 	d.Region.Read(func(s *state.State) {
 		objects, epoch = s.Objects(), s.About().Epoch
-		for part := range held {
-			held[part] = s.Object(catalog.SignatureKey(ca.Region, part))
+		for part := range stored {
+			stored[part] = s.Object(catalog.SignatureKey(ca.Region, part))
 		}
 	})
 	merge := &state.MergeObjects{}
 	for part, digests := range catalog.Digests(ca.Region, d.worthSigning(objects)) {
-		next, last := catalog.Signature{Epoch: epoch, Digests: digests, Key: ca.Certificate.RawSubjectPublicKeyInfo}, decodeSignature(held[part])
-		unneeded := held[part] == nil && part > 0 && len(digests) == 0
+		next := catalog.Signature{Epoch: epoch, Digests: digests, Key: ca.Certificate.RawSubjectPublicKeyInfo}
+		last := decodeSignature(stored[part])
+		unneeded := stored[part] == nil && part > 0 && len(digests) == 0
 		unchanged := last.Epoch == epoch && bytes.Equal(last.Digests, digests) && bytes.Equal(last.Key, next.Key)
 		if unneeded || unchanged {
 			continue
 		}
-		o, err := sign(ca, part, next, held[part], time.Now())
+		o, err := sign(ca, part, next, stored[part], time.Now())
 		if err != nil {
 			return nil, err
 		}
@@ -83,9 +84,8 @@ func (d *Reconciler) signatures(ca *identity.Intermediate) (*state.MergeObjects,
 	return merge, nil
 }
 
-// sign derives the generation from the clock, so that a signature also supersedes one that was dropped here
-// but still exists elsewhere. It does not use the hybrid logical clock, so that a clock that was once ahead
-// cannot block it.
+// sign returns the next version of one signature object. Its generation is the time, so that it also supersedes a version that
+// was dropped here but still exists elsewhere. It has no HLC timestamp, so a clock that was once ahead cannot block it.
 func sign(ca *identity.Intermediate, part int, s catalog.Signature, last *catalog.Object, now time.Time) (o catalog.Object, err error) {
 	o.ObjectKey = catalog.SignatureKey(ca.Region, part)
 	o.Version = catalog.ObjectVersion{Generation: uint64(max(1, now.UnixMilli())), Region: ca.Region}

@@ -13,7 +13,7 @@ import (
 // is a Raft write in every region, so only significant and lasting changes are published.
 //
 // Congestion and a slow start only ever add to a latency. A measurement that is longer than the published latency may
-// therefore pass, but one that is shorter proves that the published latency is wrong. That is corrected at once if it
+// therefore be temporary, but one that is shorter proves that the published latency is wrong. That is corrected at once if it
 // matters. Such corrections only lower latencies, so they cannot alternate.
 const (
 	// A new region is published once its first measurements have settled. A change is published once it has
@@ -31,25 +31,24 @@ type DistanceFilter struct {
 	// NewRegionDelay replaces the usual delay before a new region is published, if it is not zero.
 	NewRegionDelay time.Duration
 
-	missing, changed time.Time // since when a region has been unpublished, and a latency has differed; zero otherwise
+	missingSince, changedSince time.Time // since when a region has been unpublished, and a latency has differed; zero otherwise
 }
 
-// Due returns the latencies to publish, given the measured and the published ones, and whether to publish
-// them now.
+// Due returns the latencies to publish, given the measured and the published ones, and whether to publish them now.
 func (n *DistanceFilter) Due(now time.Time, published, measured map[string]time.Duration, regions []string) (map[string]time.Duration, bool) {
 	next := rounded(published, measured, regions)
 	missing := slices.ContainsFunc(slices.Collect(maps.Keys(next)), func(region string) bool { return published[region] == 0 })
-	trackSince(&n.missing, missing, now)
-	trackSince(&n.changed, missing || differsClearly(published, next), now)
-	if !n.changed.IsZero() && now.Sub(n.changed) >= changePublishDelay {
+	trackSince(&n.missingSince, missing, now)
+	trackSince(&n.changedSince, missing || differsClearly(published, next), now)
+	if !n.changedSince.IsZero() && now.Sub(n.changedSince) >= changePublishDelay {
 		return next, true
 	}
-	lowered := map[string]time.Duration{}
+	lowered := map[string]time.Duration{} // until a change has lasted, only decreases and new regions count
 	for region, d := range measured {
 		lowered[region] = min(d, cmp.Or(published[region], d))
 	}
 	next = rounded(published, lowered, regions)
-	return next, correctsError(published, next) || missing && now.Sub(n.missing) >= cmp.Or(n.NewRegionDelay, firstPublishDelay)
+	return next, correctsError(published, next) || missing && now.Sub(n.missingSince) >= cmp.Or(n.NewRegionDelay, firstPublishDelay)
 }
 
 // correctsError reports whether lowered latencies change the order of the published regions, or take away a third of one latency.
@@ -107,14 +106,14 @@ func roundedOnce(published, measured map[string]time.Duration, regions []string)
 	}
 	order := stabilize(published, known)
 	out := make(map[string]time.Duration, len(order))
-	last, before := time.Duration(0), ""
+	prevLatency, prevRegion := time.Duration(0), ""
 	for _, region := range nearestFirst(order) {
-		d := max(order[region].Round(distanceUnit), distanceUnit, last)
-		if d == last && region < before { // a tie is broken by name, which would reverse the order
+		d := max(order[region].Round(distanceUnit), distanceUnit, prevLatency)
+		if d == prevLatency && region < prevRegion { // a tie is broken by name, which would reverse the order
 			d += distanceUnit
 		}
 		out[region] = d
-		last, before = d, region
+		prevLatency, prevRegion = d, region
 	}
 	return out
 }

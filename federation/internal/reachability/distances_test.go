@@ -8,28 +8,54 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A change counts if it alters the order of the regions, or one latency by more than a fifth. Each case keeps measuring the same.
+// A change counts if it alters the order of the regions, or one latency by more than a fifth. The measurements stay constant.
 func TestDistanceFilterPublishesLastingChanges(t *testing.T) {
 	type latencies = map[string]time.Duration
 	const ms = time.Millisecond
+	const never = 0
 	all := []string{"a", "b"}
-	far := latencies{"a": 80 * ms, "b": 120 * ms}
+	baseline := latencies{"a": 80 * ms, "b": 120 * ms}
 	for name, c := range map[string]struct {
 		published, measured latencies
 		regions             []string
-		after               time.Duration // when the latencies are published, or 0 for never
+		after               time.Duration // when the latencies are published
 	}{
-		"nothing is published":                {nil, far, all, firstPublishDelay},
-		"a region is new":                     {latencies{"a": 80 * ms}, far, all, firstPublishDelay},
-		"one is not measured yet":             {nil, nil, all, 0},
-		"as published":                        {far, far, all, 0},
-		"noise":                               {far, latencies{"a": 93 * ms, "b": 101 * ms}, all, 0},
-		"one is clearly nearer":               {far, latencies{"a": 80 * ms, "b": 90 * ms}, all, changePublishDelay},
-		"they are the other way round":        {far, latencies{"a": 119 * ms, "b": 94 * ms}, all, changePublishDelay},
-		"the order is slightly wrong":         {latencies{"a": 80 * ms, "b": 85 * ms}, latencies{"a": 92 * ms, "b": 85 * ms}, all, changePublishDelay},
-		"one is silent":                       {far, latencies{"b": 120 * ms}, all, 0},
-		"one is removed":                      {far, far, all[:1], changePublishDelay},
-		"there is no other region (any more)": {nil, nil, nil, 0},
+		"nothing is published": {measured: baseline, regions: all, after: firstPublishDelay},
+		"a region is new": {
+			published: latencies{"a": 80 * ms},
+			measured:  baseline,
+			regions:   all,
+			after:     firstPublishDelay,
+		},
+		"nothing is measured yet": {regions: all, after: never},
+		"as published":            {published: baseline, measured: baseline, regions: all, after: never},
+		"noise": {
+			published: baseline,
+			measured:  latencies{"a": 93 * ms, "b": 101 * ms},
+			regions:   all,
+			after:     never,
+		},
+		"b is a quarter nearer": {
+			published: baseline,
+			measured:  latencies{"a": 80 * ms, "b": 90 * ms},
+			regions:   all,
+			after:     changePublishDelay,
+		},
+		"a and b swap ranks": {
+			published: baseline,
+			measured:  latencies{"a": 119 * ms, "b": 94 * ms},
+			regions:   all,
+			after:     changePublishDelay,
+		},
+		"the order is slightly wrong": {
+			published: latencies{"a": 80 * ms, "b": 85 * ms},
+			measured:  latencies{"a": 92 * ms, "b": 85 * ms},
+			regions:   all,
+			after:     changePublishDelay,
+		},
+		"a is unreachable":                    {published: baseline, measured: latencies{"b": 120 * ms}, regions: all, after: never},
+		"b is removed":                        {published: baseline, measured: baseline, regions: all[:1], after: changePublishDelay},
+		"there is no other region (any more)": {after: never},
 	} {
 		var filter DistanceFilter
 		begun, due := time.Unix(0, 0), time.Duration(0)
@@ -39,7 +65,7 @@ func TestDistanceFilterPublishesLastingChanges(t *testing.T) {
 			}
 		}
 		if due != c.after {
-			t.Errorf("%s: expected it after %s, found %s", name, c.after, due)
+			t.Errorf("%s: expected a publication after %s, found %s", name, c.after, due)
 		}
 	}
 }
@@ -50,9 +76,21 @@ func TestDistanceFilterCorrectsASlowStartAtOnce(t *testing.T) {
 	const ms = time.Millisecond
 	truth := latencies{"virginia": 76 * ms, "montreal": 82 * ms, "sao-paulo": 190 * ms}
 	for name, c := range map[string]struct{ published, measured, want latencies }{
-		"the nearest region seemed the farthest": {latencies{"virginia": 400 * ms, "montreal": 300 * ms, "sao-paulo": 190 * ms}, truth, truth},
-		"the error is less than a fifth":         {latencies{"virginia": 90 * ms, "montreal": 82 * ms, "sao-paulo": 190 * ms}, truth, truth},
-		"the order is right":                     {latencies{"virginia": 76 * ms, "montreal": 82 * ms, "sao-paulo": 900 * ms}, truth, truth},
+		"the nearest region seemed the farthest": {
+			published: latencies{"virginia": 400 * ms, "montreal": 300 * ms, "sao-paulo": 190 * ms},
+			measured:  truth,
+			want:      truth,
+		},
+		"the error is less than a fifth": {
+			published: latencies{"virginia": 90 * ms, "montreal": 82 * ms, "sao-paulo": 190 * ms},
+			measured:  truth,
+			want:      truth,
+		},
+		"the order is right": {
+			published: latencies{"virginia": 76 * ms, "montreal": 82 * ms, "sao-paulo": 900 * ms},
+			measured:  truth,
+			want:      truth,
+		},
 		"another region is congested meanwhile": {
 			latencies{"virginia": 76 * ms, "montreal": 300 * ms, "sao-paulo": 190 * ms},
 			latencies{"virginia": 500 * ms, "montreal": 82 * ms, "sao-paulo": 190 * ms}, truth,
@@ -66,6 +104,7 @@ func TestDistanceFilterCorrectsASlowStartAtOnce(t *testing.T) {
 	}
 }
 
+// For an hour, a latency keeps tripling, but always recovers before changePublishDelay is over. Nothing may be published.
 func TestDistanceFilterIgnoresBriefCongestion(t *testing.T) {
 	var filter DistanceFilter
 	published := map[string]time.Duration{"a": 80 * time.Millisecond}
@@ -91,6 +130,7 @@ func TestDistanceFilterPublishesOnceForUnreachableRegion(t *testing.T) {
 	}
 }
 
+// After one publication, the same measurements must not cause a second one. Every measured region must be published.
 func TestDistanceFilterIsStableForSameMeasurements(t *testing.T) {
 	names := []string{"a", "b", "c", "d", "e"}
 	latencies := rapid.MapOfN(rapid.SampledFrom(names), rapid.Map(rapid.IntRange(1, 50_000), func(us int) time.Duration {
@@ -100,7 +140,7 @@ func TestDistanceFilterIsStableForSameMeasurements(t *testing.T) {
 		before, measured := latencies.Draw(t, "published"), latencies.Draw(t, "measured")
 		first := rounded(before, measured, names)
 		if again := rounded(first, measured, names); differsClearly(first, again) {
-			t.Fatalf("measured again alike, %v would become %v", first, again)
+			t.Fatalf("with the same measurements, expected %v to stay, found %v", first, again)
 		}
 		for region := range measured {
 			if first[region] == 0 {

@@ -24,28 +24,29 @@ func stabilize(previous, measured map[string]time.Duration) map[string]time.Dura
 		region             string
 		reported, measured time.Duration // the previously reported latency, or the measured one for a new region
 	}
-	left := make([]distance, 0, len(measured))
+	unranked := make([]distance, 0, len(measured))
 	for region, d := range measured {
 		reported, ok := previous[region]
 		if !ok {
 			reported = d
 		}
-		left = append(left, distance{region, reported, d})
+		unranked = append(unranked, distance{region, reported, d})
 	}
-	slices.SortFunc(left, func(a, b distance) int {
+	slices.SortFunc(unranked, func(a, b distance) int {
 		return cmp.Or(cmp.Compare(a.reported, b.reported), strings.Compare(a.region, b.region))
 	})
-	out := make(map[string]time.Duration, len(left))
+	out := make(map[string]time.Duration, len(unranked))
 	last := time.Duration(-1)
-	for len(left) > 0 {
-		nearest := left[0].measured
-		for i := range left {
-			nearest = min(nearest, left[i].measured)
+	for len(unranked) > 0 {
+		nearest := unranked[0].measured
+		for i := range unranked {
+			nearest = min(nearest, unranked[i].measured)
 		}
-		next := slices.IndexFunc(left, func(d distance) bool { return !isClearlyNearer(nearest, d.measured) })
-		last = max(left[next].measured, last+1) // one nanosecond more keeps the order strict
-		out[left[next].region] = last
-		left = slices.Delete(left, next, next+1)
+		// Take the first region, in the previous order, that is within noise of the nearest remaining one.
+		next := slices.IndexFunc(unranked, func(d distance) bool { return !isClearlyNearer(nearest, d.measured) })
+		last = max(unranked[next].measured, last+1) // one nanosecond more keeps the order strict
+		out[unranked[next].region] = last
+		unranked = slices.Delete(unranked, next, next+1)
 	}
 	return out
 }

@@ -26,8 +26,7 @@ const (
 	// next sweep continues from there.
 	sweepWidth = 128
 	sweepLimit = 500
-	// maxResponders is how many endpoints that answered are asked first the next
-	// time.
+	// maxResponders is how many endpoints that answered are asked first the next time.
 	maxResponders = 32
 	// probeTimeout caps a health check's own timeout, which is meant for nearby probes. The time of three round trips is added,
 	// for the connection, TLS and the response. A round trip counts as unknownTravelTime if it was never measured. The addition is
@@ -44,7 +43,8 @@ const (
 	maxRounds  = 3
 )
 
-// investigation is the probing of one unreachable region.
+// investigation probes the endpoints of a region whose replicas are unreachable. If any endpoint answers, the region has only
+// lost its control plane (ControlPlaneLost). If none does, it is Out, and gets no traffic. Silent means undecided.
 type investigation struct {
 	*Observer
 	region string
@@ -124,7 +124,7 @@ func (q *investigation) followFailed(ctx context.Context) {
 
 func (q *investigation) stillFailing(ctx context.Context, via *route, targets []probe.Target) (failed []probe.Target) {
 	var mu sync.Mutex
-	q.ask(ctx, via, targets, func(t probe.Target, ok bool) {
+	q.probeAll(ctx, via, targets, func(t probe.Target, ok bool) {
 		mu.Lock()
 		defer mu.Unlock()
 		if !ok {
@@ -135,8 +135,7 @@ func (q *investigation) stillFailing(ctx context.Context, via *route, targets []
 }
 
 // probeSample probes a sample of the region's endpoints to decide whether it is out. Timeouts count only if this
-// process was not paused. It returns [catalog.Silent] if local errors or a failing gateway prevent a
-// decision.
+// process was not paused. It returns [catalog.Silent] if local errors or a failing gateway prevent a decision.
 func (q *investigation) probeSample(ctx context.Context) catalog.Reach {
 	for range maxRounds {
 		via, verdict := q.chooseRoute()
@@ -150,7 +149,7 @@ func (q *investigation) probeSample(ctx context.Context) catalog.Reach {
 		if answers {
 			return catalog.ControlPlaneLost
 		}
-		if q.localError.Load() || !via.holds(ctx) {
+		if q.localError.Load() || !via.stillWorks(ctx) {
 			return catalog.Silent
 		}
 		if longestPause <= maxPause {
@@ -160,8 +159,7 @@ func (q *investigation) probeSample(ctx context.Context) catalog.Reach {
 	return catalog.Out
 }
 
-// watchPauses starts to measure pauses of this process. The returned function stops that, and returns the longest
-// pause.
+// watchPauses starts to measure pauses of this process. The returned function stops that, and returns the longest pause.
 func watchPauses(clock func() time.Time) (stop func() time.Duration) {
 	done, longest := make(chan struct{}), make(chan time.Duration)
 	last := clock()
@@ -177,7 +175,8 @@ func watchPauses(clock func() time.Time) (stop func() time.Duration) {
 				ended = true
 			}
 			now := clock() // check at the end too, because the process may have just been paused
-			most, last = max(most, now.Sub(last)), now
+			most = max(most, now.Sub(last))
+			last = now
 			if ended {
 				longest <- most
 				return
@@ -207,8 +206,7 @@ func isUnchecked(b catalog.Backend) int {
 	return 0
 }
 
-// sweep probes the next part of the region's endpoints and tells the catalog
-// which it found dead or alive.
+// sweep probes the next part of the region's endpoints and tells the catalog which it found dead or alive.
 func (q *investigation) sweep(ctx context.Context) {
 	via, _ := q.chooseRoute()
 	if via == nil {
@@ -221,12 +219,12 @@ func (q *investigation) sweep(ctx context.Context) {
 	var mu sync.Mutex
 	var results []result
 	batch := q.batch()
-	q.ask(ctx, via, batch, func(t probe.Target, ok bool) {
+	q.probeAll(ctx, via, batch, func(t probe.Target, ok bool) {
 		mu.Lock()
 		defer mu.Unlock()
 		results = append(results, result{t, ok})
 	})
-	if ctx.Err() != nil || !via.holds(ctx) {
+	if ctx.Err() != nil || !via.stillWorks(ctx) {
 		return
 	}
 	q.responders = nil
@@ -271,7 +269,7 @@ func (q *investigation) window(from int) (out []probe.Target, total int) {
 	return out, total
 }
 
-// checked returns the region's sets whose check can be made, in order.
+// checked returns the region's sets that have a health check which can be run from here, sorted.
 func (q *investigation) checked() []*catalog.EndpointSet {
 	var sets []*catalog.EndpointSet
 	for _, cluster := range q.catalog.Exporting(q.region) {
@@ -299,7 +297,7 @@ func (q *investigation) anyAnswers(ctx context.Context, via *route, targets []pr
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answered := make(chan struct{}, 1)
-	q.ask(ctx, via, targets, func(_ probe.Target, ok bool) {
+	q.probeAll(ctx, via, targets, func(_ probe.Target, ok bool) {
 		if ok {
 			wait.Wake(answered)
 			cancel()
@@ -308,13 +306,12 @@ func (q *investigation) anyAnswers(ctx context.Context, via *route, targets []pr
 	return len(answered) > 0
 }
 
-// ask probes the targets until ctx ends, and calls report concurrently with each result. A local error is not a
-// result.
-func (q *investigation) ask(ctx context.Context, via *route, targets []probe.Target, report func(probe.Target, bool)) {
+// probeAll probes the targets until ctx ends, and calls report concurrently with each result. A local error is not a result.
+func (q *investigation) probeAll(ctx context.Context, via *route, targets []probe.Target, report func(probe.Target, bool)) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	slots := make(chan struct{}, sweepWidth)
-	rtt := q.extraTimeout()
+	extra := q.extraTimeout()
 	for _, t := range targets {
 		select {
 		case <-ctx.Done():
@@ -323,7 +320,7 @@ func (q *investigation) ask(ctx context.Context, via *route, targets []probe.Tar
 		}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			t.Check.Timeout = min(t.Check.Timeout, probeTimeout) + rtt
+			t.Check.Timeout = min(t.Check.Timeout, probeTimeout) + extra
 			switch err := via.once(ctx, t); {
 			case ctx.Err() != nil:
 			case probe.IsInconclusive(err):

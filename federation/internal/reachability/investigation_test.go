@@ -36,7 +36,7 @@ func (f distantProber) once(ctx context.Context, t probe.Target) error {
 // A probe takes three actual round trips. Its timeout allows for three measured ones (250 ms each if unknown), up to one second.
 func TestProbeTimeoutIncludesRoundTrips(t *testing.T) {
 	c := testcatalog.Region(t, 1, 1)
-	quick := func(o *Observer) []probe.Target {
+	targetsOf := func(o *Observer) []probe.Target {
 		q := investigation{Observer: o, region: "r"}
 		targets := q.sample()
 		for i := range targets {
@@ -57,7 +57,7 @@ func TestProbeTimeoutIncludesRoundTrips(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			o := New(c, fixedRTTGossip(tt.measured), distantProber(tt.actual).once, slog.New(slog.DiscardHandler))
 			q := investigation{Observer: o, region: "r"}
-			if got := q.anyAnswers(t.Context(), &route{o.once, always}, quick(o)); got != tt.answers {
+			if got := q.anyAnswers(t.Context(), &route{o.once, always}, targetsOf(o)); got != tt.answers {
 				t.Errorf("expected that it answers: %v, found %v", tt.answers, got)
 			}
 		})
@@ -81,7 +81,7 @@ func (s *stoppableProber) once(ctx context.Context, t probe.Target) error {
 // The replicas of a region with 5,000 endpoints are unreachable. It is ControlPlaneLost while endpoints answer, and otherwise Out.
 func TestInvestigationDetectsLaterLossOfLargeRegion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := testcatalog.Region(t, 500, 10)
+		c := testcatalog.Region(t, 500, 10) // region r with 500 services of 10 endpoints
 		workloads := &stoppableProber{}
 		o := New(c, fixedRTTGossip(0), workloads.once, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
@@ -94,23 +94,25 @@ func TestInvestigationDetectsLaterLossOfLargeRegion(t *testing.T) {
 		}
 		time.Sleep(20 * time.Second) // some sweeps find everything alive
 		if v := verdict(); v != catalog.ControlPlaneLost {
-			t.Errorf("the workloads answer, and the region is %s", v)
+			t.Errorf("the workloads answer, and the region is %s, want ControlPlaneLost", v)
 		}
 		workloads.down.Store(true)
 		time.Sleep(15 * time.Second)
 		if v := verdict(); v != catalog.Out {
-			t.Errorf("15 s after the last workload died the region is %s", v)
+			t.Errorf("15 s after the last workload died the region is %s, want Out", v)
 		}
 		workloads.down.Store(false)
 		time.Sleep(15 * time.Second)
 		if v := verdict(); v != catalog.ControlPlaneLost {
-			t.Errorf("15 s after the workloads came back the region is %s", v)
+			t.Errorf("15 s after the workloads came back the region is %s, want ControlPlaneLost", v)
 		}
 		cancel()
 		<-done
 	})
 }
 
+// A probe of region r gets three round trips of extra time. The round trip is this replica's measurement, or else the latency
+// that its region has published, or else a default. fixedRTTGossip(0) has no measurement.
 func TestExtraTimeoutUsesPublishedLatency(t *testing.T) {
 	c := catalog.New("own", "own")
 	q := investigation{Observer: New(c, fixedRTTGossip(0), nil, slog.New(slog.DiscardHandler)), region: "r"}
@@ -133,6 +135,7 @@ func TestExtraTimeoutUsesPublishedLatency(t *testing.T) {
 	}
 }
 
+// Successive batches of at most sweepLimit endpoints visit every endpoint once, and then start over.
 func TestSweepsCoverEveryEndpoint(t *testing.T) {
 	const services, endpointsEach = 130, 10 // more endpoints than two sweeps cover
 	c := testcatalog.Region(t, services, endpointsEach)
@@ -154,7 +157,8 @@ func TestSweepsCoverEveryEndpoint(t *testing.T) {
 	}
 }
 
-// The probes of a paused process time out although their responses have arrived.
+// The probes of a paused process time out although their responses have arrived. Such a round is repeated, and only after
+// maxRounds is the region declared Out. The region has one endpoint, so each round makes one probe.
 func TestProbeSampleIgnoresPausedRounds(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -207,7 +211,7 @@ func TestInvestigationKeepsAFailedEndpointWithdrawnAfterTheRegionReturns(t *test
 	for name, recovers := range map[string]bool{"until it passes": true, "for a limited time": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := testcatalog.Region(t, 1, 2)
+				c := testcatalog.Region(t, 1, 2) // region r with one service, and its endpoints e0 and e1
 				var recovered atomic.Bool
 				once := func(_ context.Context, target probe.Target) error {
 					if target.Endpoint == "e0" && !recovered.Load() {
@@ -222,14 +226,15 @@ func TestInvestigationKeepsAFailedEndpointWithdrawnAfterTheRegionReturns(t *test
 				regionReturns()
 				time.Sleep(5 * time.Second)
 				if got := health(); got != catalog.Unhealthy {
-					t.Fatalf("after the region's return the endpoint is %s", got)
+					t.Fatalf("after the region's return the endpoint is %s, want it unhealthy", got)
 				}
-				if recovered.Store(recovers); !recovers {
+				recovered.Store(recovers)
+				if !recovers {
 					time.Sleep(catalog.HealthLapse)
 				}
 				time.Sleep(2 * sweepEvery)
 				if got := health(); got != catalog.Healthy {
-					t.Errorf("in the end the endpoint is %s", got)
+					t.Errorf("in the end the endpoint is %s, want it healthy", got)
 				}
 			})
 		})

@@ -32,8 +32,10 @@ func TestLocalErrorsDoNotTakeARegionOrItsEndpointsOut(t *testing.T) {
 			errno syscall.Errno
 			want  catalog.Reach
 		}{
-			{0, catalog.ControlPlaneLost}, {syscall.EMFILE, catalog.ControlPlaneLost},
-			{syscall.ECONNREFUSED, catalog.Out}, {syscall.ENOBUFS, catalog.Out},
+			{0, catalog.ControlPlaneLost}, // the endpoints answer, so only the replicas of r are lost
+			{syscall.EMFILE, catalog.ControlPlaneLost},
+			{syscall.ECONNREFUSED, catalog.Out},
+			{syscall.ENOBUFS, catalog.Out},
 		} {
 			errno.Store(uintptr(step.errno))
 			time.Sleep(15 * time.Second)
@@ -44,7 +46,8 @@ func TestLocalErrorsDoNotTakeARegionOrItsEndpointsOut(t *testing.T) {
 			o.mu.Unlock()
 		}
 		q := investigation{Observer: o, region: "r", states: map[catalog.SetKey]map[string]probe.State{}}
-		if q.sweep(ctx); len(q.states) > 0 {
+		q.sweep(ctx) // every probe still fails with ENOBUFS
+		if len(q.states) > 0 {
 			t.Errorf("local errors were taken as results: %v", q.states)
 		}
 	})

@@ -17,15 +17,13 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
-// Gossip provides the results of failure detection: which regions are unreachable, whether all are, and their
-// round-trip times.
+// Gossip provides the results of failure detection: which regions are unreachable, whether all are, and their round-trip times.
 type Gossip interface {
 	Reach() (silent map[string]bool, isolated bool)
 	RTTs() map[string]time.Duration
 }
 
-// Observer decides the state of regions whose replicas are unreachable. Their workloads may still be running,
-// so it probes them.
+// Observer decides the state of regions whose replicas are unreachable. Their workloads may still be running, so it probes them.
 type Observer struct {
 	// Tunnels leads to the regions of other networks. Set it before Run.
 	Tunnels Tunnels
@@ -44,7 +42,7 @@ type Observer struct {
 	published      catalog.Reachability
 }
 
-// New returns an observer that reports to the catalog. It calls once to probe an endpoint.
+// New returns an observer that reports to the catalog. The function once probes an endpoint one time.
 func New(c *catalog.Catalog, p Gossip, once func(context.Context, probe.Target) error, log *slog.Logger) *Observer {
 	return &Observer{catalog: c, gossip: p, once: once, log: log, clock: time.Now, warn: rate.Sometimes{Interval: 10 * time.Second},
 		verdicts: map[string]catalog.Reach{}, since: map[string]time.Time{}, investigations: map[string]context.CancelFunc{}}
@@ -119,7 +117,8 @@ func (o *Observer) closeAnswered(silent map[string]bool) {
 func (o *Observer) publish(isolated bool, now time.Time) {
 	o.mu.Lock()
 	// If the workloads of an unreachable region answer, this replica's network works.
-	isolated = isolated && !slices.Contains(slices.Collect(maps.Values(o.verdicts)), catalog.ControlPlaneLost) && !mayBeAlive(o.catalog.Conditions(), o.verdicts)
+	workloadsAnswer := slices.Contains(slices.Collect(maps.Values(o.verdicts)), catalog.ControlPlaneLost)
+	isolated = isolated && !workloadsAnswer && !mayBeAlive(o.catalog.Conditions(), o.verdicts)
 	r := catalog.Reachability{Regions: maps.Clone(o.verdicts), RTT: stabilize(o.published.RTT, o.gossip.RTTs()), Isolated: isolated}
 	same := r.Isolated == o.published.Isolated && maps.Equal(r.Regions, o.published.Regions) && maps.Equal(r.RTT, o.published.RTT)
 	o.published = r

@@ -28,14 +28,14 @@ type Tunnels func(region string) (tunnel Tunnel, blocked bool)
 // route is how one round of probes reaches a region's endpoints.
 type route struct {
 	once func(context.Context, probe.Target) error
-	// holds reports whether the route still works, so that failed probes are the fault of the endpoints.
-	holds func(context.Context) bool
+	// stillWorks reports whether the route still works, so that failed probes are the fault of the endpoints.
+	stillWorks func(context.Context) bool
 }
 
 func always(context.Context) bool { return true }
 
-// chooseRoute returns the route for the next round. If there is none, it returns what that means for
-// the region: [catalog.Out], or [catalog.Silent] if nothing can be concluded.
+// chooseRoute returns the route for the next round. The second result matters only if there is no route. It is
+// then the verdict: [catalog.Out], or [catalog.Silent] if nothing can be concluded.
 func (q *investigation) chooseRoute() (*route, catalog.Reach) {
 	cond := q.catalog.Conditions()
 	q.remote = q.remote || cond.Topology.Remote(q.region) // the topology forgets a removed region
@@ -50,8 +50,8 @@ func (q *investigation) chooseRoute() (*route, catalog.Reach) {
 	switch tunnel, blocked := q.Tunnels(q.region); {
 	case tunnel != nil:
 		return &route{
-			once:  func(ctx context.Context, t probe.Target) error { return q.probeThrough(ctx, tunnel, t) },
-			holds: func(ctx context.Context) bool { return tunnel.Check(ctx) == nil },
+			once:       func(ctx context.Context, t probe.Target) error { return q.probeThrough(ctx, tunnel, t) },
+			stillWorks: func(ctx context.Context) bool { return tunnel.Check(ctx) == nil },
 		}, catalog.Silent
 	case blocked:
 		return nil, catalog.Out

@@ -30,7 +30,7 @@ type conditions struct {
 	noTunnel, blocked bool
 	// broken means that the tunnel has failed, and the monitor of gateways has not noticed yet.
 	broken bool
-	// status is the HTTP status of the endpoint in each slot.
+	// status is the HTTP status of the endpoint in each slot, or "" if it is down. Slots start at 1.
 	status [3]string
 }
 
@@ -104,15 +104,50 @@ func TestRegionInAnotherNetworkIsProbedThroughAGateway(t *testing.T) {
 			name string
 			conditions
 			want    catalog.Reach
-			healthy [2]bool
+			healthy [2]bool // of the endpoints in slots 1 and 2
 		}{
-			{"no local gateway", conditions{noTunnel: true}, catalog.Silent, [2]bool{true, true}},
-			{"one endpoint passes its check", conditions{status: [3]string{1: "500 Error", 2: "200 OK"}}, catalog.ControlPlaneLost, [2]bool{false, true}},
-			{"the local gateway dies", conditions{broken: true}, catalog.ControlPlaneLost, [2]bool{false, true}},
-			{"its death is noticed", conditions{noTunnel: true}, catalog.ControlPlaneLost, [2]bool{false, true}},
-			{"the remote gateways are unreachable", conditions{noTunnel: true, blocked: true}, catalog.Out, [2]bool{false, true}},
-			{"the remote gateways return", conditions{status: [3]string{1: "200 OK", 2: "200 OK"}}, catalog.ControlPlaneLost, [2]bool{true, true}},
-			{"the gateways answer, but no endpoint does", conditions{}, catalog.Out, [2]bool{}},
+			{
+				name:       "no local gateway",
+				conditions: conditions{noTunnel: true},
+				want:       catalog.Silent,
+				healthy:    [2]bool{true, true},
+			},
+			{
+				name:       "one endpoint passes its check",
+				conditions: conditions{status: [3]string{1: "500 Error", 2: "200 OK"}},
+				want:       catalog.ControlPlaneLost,
+				healthy:    [2]bool{false, true},
+			},
+			{
+				name:       "the local gateway dies",
+				conditions: conditions{broken: true},
+				want:       catalog.ControlPlaneLost,
+				healthy:    [2]bool{false, true},
+			},
+			{
+				name:       "its death is noticed",
+				conditions: conditions{noTunnel: true},
+				want:       catalog.ControlPlaneLost,
+				healthy:    [2]bool{false, true},
+			},
+			{
+				name:       "the remote gateways are unreachable",
+				conditions: conditions{noTunnel: true, blocked: true},
+				want:       catalog.Out,
+				healthy:    [2]bool{false, true},
+			},
+			{
+				name:       "the remote gateways return",
+				conditions: conditions{status: [3]string{1: "200 OK", 2: "200 OK"}},
+				want:       catalog.ControlPlaneLost,
+				healthy:    [2]bool{true, true},
+			},
+			{
+				name:       "the gateways answer, but no endpoint does",
+				conditions: conditions{},
+				want:       catalog.Out,
+				healthy:    [2]bool{},
+			},
 		} {
 			far.mu.Lock()
 			far.conditions = step.conditions
@@ -130,6 +165,8 @@ func TestRegionInAnotherNetworkIsProbedThroughAGateway(t *testing.T) {
 	})
 }
 
+// Tunnels between networks carry only TCP. A health check of the UDP port "dns" is therefore not checkable, and goes to the first
+// TCP port. A check that names no port also goes there, and is checkable.
 func TestCheckOfAUDPPortFallsBackToTheFirstTCPPort(t *testing.T) {
 	set := &catalog.EndpointSet{
 		Ports:     []catalog.Port{{Name: "dns", Number: 53, Protocol: catalog.UDP}, {Name: "a", Number: 80, Protocol: catalog.TCP}, {Name: "b", Number: 81, Protocol: catalog.TCP}},
@@ -138,7 +175,7 @@ func TestCheckOfAUDPPortFallsBackToTheFirstTCPPort(t *testing.T) {
 	for port, want := range map[string]uint16{"": 80, "b": 81, "dns": 80} {
 		to, checkable := laneTarget(set, probe.Target{Key: probe.Key{Endpoint: "e"}, Check: catalog.Check{Port: port}})
 		if to.Port != want || to.Slot != 7 || checkable != (port != "dns") {
-			t.Errorf("a check of port %q goes to %+v, and checkable is %t", port, to, checkable)
+			t.Errorf("a check of port %q goes to %+v, and checkable is %t; want port %d of slot 7", port, to, checkable, want)
 		}
 	}
 }

@@ -76,7 +76,7 @@ func (r *Readiness) dnsOpen() bool {
 
 // WaitingFor lists what keeps the replica from being ready.
 func (r *Readiness) WaitingFor() []string {
-	removed, lost, halted := r.Region.Standing()
+	removed, leftBehind, halted := r.Region.Standing()
 	hung := r.Region.DiskHung()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -89,15 +89,15 @@ func (r *Readiness) WaitingFor() []string {
 	}
 	if displaced := r.Where.Displaced(time.Now()); displaced != "" {
 		list = append(list, displaced)
-	} else if lost && hung != nil {
+	} else if leftBehind && hung != nil {
 		list = append(list, "its disk, because its region continues without it: "+hung.Error())
-	} else if lost && !removed && halted == nil {
+	} else if leftBehind && !removed && halted == nil {
 		list = append(list, "its region, which continues without it: no other replica connects to this one, or a snapshot is still arriving over a slow link; check that they can reach its peer address")
 	}
 	if !r.loaded {
 		what := "the region's own state: the replica was just admitted, or its region has no leader"
-		if lost := r.Where.WithoutUDP(time.Now()); lost != "" {
-			what += "; " + lost
+		if udpFault := r.Where.WithoutUDP(time.Now()); udpFault != "" {
+			what += "; " + udpFault
 		}
 		list = append(list, what)
 	}
@@ -123,7 +123,7 @@ func (r *Readiness) warnings() []string {
 
 // Report calls waiting with the conditions that keep the replica from being ready, at once and at every change.
 func (r *Readiness) Report(ctx context.Context, waiting func([]string)) error {
-	previous := []string{"to be told"} // differs from every real list, so that the first one is reported
+	previous := []string{"not reported yet"} // differs from every real list, so that the first one is reported
 	for {
 		if now := r.WaitingFor(); !slices.Equal(now, previous) {
 			waiting(now)

@@ -36,8 +36,8 @@ type scrapes struct {
 	seed    maphash.Seed
 	running chan struct{}
 
-	mu   sync.Mutex
-	last uint64
+	mu    sync.Mutex
+	count uint64 // the number of the current scrape
 	// firstOf has the scrape at which each series appeared, by the hash of its name and labels.
 	firstOf map[uint64]uint64
 	// lastOf has the latest scrape of each scraper, by the hash of its address and user agent.
@@ -76,7 +76,7 @@ func (s *scrapes) gatherFor(r *http.Request) ([]*dto.MetricFamily, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.last++
+	s.count++
 	previous := s.previousScrape(r)
 	firstOf := make(map[uint64]uint64, len(s.firstOf))
 	for _, family := range families {
@@ -87,7 +87,7 @@ func (s *scrapes) gatherFor(r *http.Request) ([]*dto.MetricFamily, error) {
 			id := s.hash(family.GetName(), m.GetLabel())
 			first, known := s.firstOf[id]
 			if !known {
-				first = s.last
+				first = s.count
 			}
 			firstOf[id] = first
 			if first > previous {
@@ -99,26 +99,26 @@ func (s *scrapes) gatherFor(r *http.Request) ([]*dto.MetricFamily, error) {
 	return families, nil
 }
 
-// previousScrape records the current scrape of a scraper, and returns the one up to which it knows the series.
+// previousScrape records the current scrape, and returns the number of the same scraper's previous one.
 func (s *scrapes) previousScrape(r *http.Request) uint64 {
 	host, _, _ := net.SplitHostPort(r.RemoteAddr)
 	scraper := maphash.String(s.seed, host+" "+r.UserAgent())
 	previous, known := s.lastOf[scraper]
 	if !known && len(s.lastOf) >= maxScrapers {
-		oldest := s.last
+		oldest := s.count
 		for _, last := range s.lastOf {
 			oldest = min(oldest, last)
 		}
 		maps.DeleteFunc(s.lastOf, func(_, last uint64) bool { return last == oldest })
 	}
-	s.lastOf[scraper] = s.last
+	s.lastOf[scraper] = s.count
 	switch {
 	case known:
 		return previous
 	case r.Header.Get(prometheusHeader) != "" && time.Since(s.started) < startPeriod:
-		return 0
+		return 0 // every series is new to it
 	}
-	return s.last
+	return s.count // it gets the real values at once
 }
 
 func (s *scrapes) hash(name string, labels []*dto.LabelPair) uint64 {

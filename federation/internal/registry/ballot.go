@@ -20,11 +20,11 @@ const (
 	outdated // the region runs a release that cannot vote, and is not counted
 )
 
-// ballot has the votes of all regions except the one being removed.
+// ballot counts the votes on removing the region target from the federation. A majority of the other regions must agree.
 type ballot struct {
 	target, authority string
 	votes             map[string]vote
-	// withoutSilent is true if an operator of the authority region has confirmed, and excludes unreachable
+	// withoutSilent is true if an operator of the authority region passed --force, which excludes unreachable
 	// regions from the vote. Otherwise no region could be removed once half of the regions are lost.
 	withoutSilent bool
 }

@@ -19,20 +19,19 @@ import (
 	"github.com/federator/federator/peering/replication"
 )
 
-// catchUpWait is how long a restored or recovered authority region retries unreachable regions before it
-// continues without them.
+// catchUpWait is how long a restored or recovered authority region retries unreachable regions before it continues without them.
 const catchUpWait = 10 * time.Second
 
 // learnFromRegions updates a restored or recovered authority region from the other regions, before it issues
 // or signs anything. It applies the newest trust list, and registers the regions that joined or were removed
 // since the backup. It returns the highest known epoch of the local region. The wait starts at since.
 func (a *Registry) learnFromRegions(ctx context.Context, epoch uint64, since time.Time) (uint64, error) {
-	known, silent := a.queryRegions(ctx)
-	if len(silent) > 0 && time.Since(since) < catchUpWait {
-		return 0, fmt.Errorf("regions %v have not reported their copies of the registry and the trust list yet", silent)
+	known, unreachable := a.queryRegions(ctx)
+	if len(unreachable) > 0 && time.Since(since) < catchUpWait {
+		return 0, fmt.Errorf("regions %v have not reported their copies of the registry and the trust list yet", unreachable)
 	}
-	if len(silent) > 0 {
-		a.Log.Warn("continuing without some regions' copies of the registry and the trust list", "regions", silent)
+	if len(unreachable) > 0 {
+		a.Log.Warn("continuing without some regions' copies of the registry and the trust list", "regions", unreachable)
 	}
 	highest := max(epoch, a.Members.Catalog.Version(a.Members.Self.Region).Epoch)
 	list := a.Verifier.List()
@@ -79,7 +78,7 @@ func confirmedByList(list identity.List, region *catalog.Region) bool {
 
 // queryRegions asks every other region for its copy of the registry, and applies their trust lists. It
 // returns the newest record of each region by name, and the regions that did not answer.
-func (a *Registry) queryRegions(ctx context.Context) (known []*catalog.Region, silent []string) {
+func (a *Registry) queryRegions(ctx context.Context) (known []*catalog.Region, unreachable []string) {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for _, region := range a.Members.Others() {
@@ -91,7 +90,7 @@ func (a *Registry) queryRegions(ctx context.Context) (known []*catalog.Region, s
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				silent = append(silent, region)
+				unreachable = append(unreachable, region)
 				return
 			}
 			a.Certs.LearnTrust(answer.GetTrustList())
@@ -99,15 +98,15 @@ func (a *Registry) queryRegions(ctx context.Context) (known []*catalog.Region, s
 		})
 	}
 	asking.Wait()
-	slices.Sort(silent)
+	slices.Sort(unreachable)
 	slices.SortFunc(known, func(a, b *catalog.Region) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), newer(b, a))
+		return cmp.Or(strings.Compare(a.Name, b.Name), compareRecords(b, a))
 	})
-	return slices.CompactFunc(known, func(a, b *catalog.Region) bool { return a.Name == b.Name }), silent
+	return slices.CompactFunc(known, func(a, b *catalog.Region) bool { return a.Name == b.Name }), unreachable
 }
 
-// newer orders two records of a region: by epoch, then removed after not removed, and then by the number of clusters.
-func newer(a, b *catalog.Region) int {
+// compareRecords orders two records of a region: by epoch, then removed after not removed, and then by the number of clusters.
+func compareRecords(a, b *catalog.Region) int {
 	switch {
 	case a.Epoch != b.Epoch:
 		return cmp.Compare(a.Epoch, b.Epoch)

@@ -14,22 +14,22 @@ import (
 	"github.com/federator/federator/peering/replication"
 )
 
-// RenewEpoch returns the leader's task that starts a new epoch after the region was recovered or restored.
-// Its argument is when this replica became the leader.
+// RenewEpoch returns the leader's task that starts a new epoch after the region was recovered or restored. A higher epoch makes
+// the other regions replace their copies of this region's data. since is when this replica became the leader.
 func (a *Registry) RenewEpoch(since time.Time) func(context.Context) error {
 	return func(ctx context.Context) error {
 		about := a.Region.About()
 		if !about.NeedsEpoch {
 			return nil
 		}
-		if a.isUntrusted() { // the other regions are reachable, but reject it until its CA is certified again
+		if a.isUntrusted() { // restart catchUpWait: the other regions reject this one until its CA is certified again
 			since = time.Now()
 		}
-		next := a.requestEpoch
+		obtainEpoch := a.requestEpoch
 		if about.Authority {
-			next = func(ctx context.Context, about state.About) (uint64, error) { return a.issueEpoch(ctx, about, since) }
+			obtainEpoch = func(ctx context.Context, about state.About) (uint64, error) { return a.issueEpoch(ctx, about, since) }
 		}
-		epoch, err := next(ctx, about)
+		epoch, err := obtainEpoch(ctx, about)
 		if err != nil {
 			return err
 		}
@@ -44,7 +44,8 @@ func (a *Registry) issueEpoch(ctx context.Context, about state.About, since time
 		return 0, err
 	}
 	result, err := a.Region.Propose(ctx, a.Region.Meta(), &state.NextEpoch{
-		Region: about.Region, Founder: identity.SPKIKeyID(a.Members.Self.PublicKey).String(), Attempt: a.Members.Self.DiskID + fmt.Sprint(about.Epoch), AtLeast: highest + 1, Seed: &a.Members.Self,
+		Region: about.Region, Founder: identity.SPKIKeyID(a.Members.Self.PublicKey).String(),
+		Attempt: a.Members.Self.DiskID + fmt.Sprint(about.Epoch), AtLeast: highest + 1, Seed: &a.Members.Self,
 	})
 	if err != nil {
 		return 0, err

@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/internal/region/consensus"
 )
 
-// Found writes a region's initial commands, at the first start of its first replica.
+// Found creates (founds) a region by writing its initial Raft commands, at the first start of its first replica.
 func (r *Registry) Found(ctx context.Context, founding *datadir.Founding) error {
 	commands := []state.Command{&founding.Found, founding.Secrets}
 	switch {

@@ -13,8 +13,7 @@ import (
 // maxNamed is how many networks or replicas an error names before it counts the rest.
 const maxNamed = 10
 
-// Networks returns the network of every member region. It is empty for a region whose replicas are not
-// known yet.
+// Networks returns the network of every member region. It is empty for a region whose replicas are not known yet.
 func (a *Registry) Networks() map[string]string {
 	networks := map[string]string{}
 	for _, region := range a.Members.Regions() {
@@ -40,17 +39,17 @@ func (a *Registry) NetworkFor(joiner catalog.Replica) (string, error) {
 }
 
 // chooseNetwork returns the name of a joining replica's network. networks is the result of
-// [Registry.Networks], and behind lists the replicas that do not support networks.
-func chooseNetwork(joiner catalog.Replica, networks map[string]string, behind []string) (string, error) {
+// [Registry.Networks], and outdated lists the replicas that do not support networks.
+func chooseNetwork(joiner catalog.Replica, networks map[string]string, outdated []string) (string, error) {
 	names := slices.DeleteFunc(slices.Compact(slices.Sorted(maps.Values(networks))), func(name string) bool { return name == "" })
-	named := slices.ContainsFunc(names, func(name string) bool { return name != catalog.DefaultNetwork })
-	if named && joiner.MaxProtocol < catalog.NetworkProtocol {
+	usesNetworks := slices.ContainsFunc(names, func(name string) bool { return name != catalog.DefaultNetwork })
+	if usesNetworks && joiner.MaxProtocol < catalog.NetworkProtocol {
 		return "", refusal(enroll.ErrIncompatible, "the federation uses networks (%s), which replica %s would ignore; run a release that supports protocol %d",
 			brief.List(names, maxNamed), joiner.Name, catalog.NetworkProtocol)
 	}
 	switch current, exists := networks[joiner.Region]; {
 	case exists && current == "":
-		if named || joiner.NetworkName() != catalog.DefaultNetwork {
+		if usesNetworks || joiner.NetworkName() != catalog.DefaultNetwork {
 			return "", fmt.Errorf("%w: the network of region %s is not known here yet", enroll.ErrUnavailable, joiner.Region)
 		}
 		return catalog.DefaultNetwork, nil
@@ -59,18 +58,18 @@ func chooseNetwork(joiner catalog.Replica, networks map[string]string, behind []
 			joiner.Network, joiner.Region, current)
 	case exists:
 		return current, nil
-	case slices.Contains(names, joiner.NetworkName()):
+	case slices.Contains(names, joiner.NetworkName()): // a new region in an existing network
 	case joiner.Network == "":
 		return "", refusal(enroll.ErrInvalid, "the new region %s needs a network, because the federation has no network %s; pass --network with an existing network (%s) if the workloads reach each other directly, or else with a new name",
 			joiner.Region, catalog.DefaultNetwork, brief.List(names, maxNamed))
-	case len(behind) > 0:
+	case len(outdated) > 0:
 		return "", refusal(enroll.ErrIncompatible, "cannot create network %s: every replica of every region must support protocol %d; upgrade %s first, and then use the same token again",
-			joiner.Network, catalog.NetworkProtocol, brief.List(behind, maxNamed))
+			joiner.Network, catalog.NetworkProtocol, brief.List(outdated, maxNamed))
 	}
 	return joiner.NetworkName(), nil
 }
 
-// refusal returns an error that matches one of package enroll, but has only its own text.
+// refusal returns an error that matches kind, a sentinel of package enroll, without including its text.
 func refusal(kind error, format string, args ...any) error {
 	return enroll.FromCode(enroll.Code(kind), fmt.Sprintf(format, args...))
 }

@@ -20,11 +20,10 @@ import (
 	"github.com/federator/federator/peering/port"
 )
 
-// Reconcile repairs a registry that was restored from a backup, with what the other regions prove later.
+// Reconcile repairs the registry (the list of member regions) after a restore, by adding the changes since the backup.
 // [Registry.learnFromRegions] asks only once, and cannot ask a region that joined after the backup.
 //
-// Every replica of the authority region runs it, because only the replica that such a region has called
-// knows its address.
+// Every replica of the authority region runs it, because only the replica that such a region has called knows its address.
 func (a *Registry) Reconcile(ctx context.Context) error {
 	if about := a.Region.About(); !about.Authority || about.NeedsEpoch || !a.Region.IsCurrent() {
 		return nil
@@ -133,7 +132,7 @@ func (a *Registry) seedOf(ctx context.Context, region string, replicas []catalog
 }
 
 // updateRecord adds the epoch and the clusters that a member got after the backup. A member can request
-// both at any time, so its own records suffice. A cluster of another region stays with that region.
+// both at any time, so its own claim needs no further proof. A cluster of another region stays with that region.
 func (a *Registry) updateRecord(ctx context.Context, region string) error {
 	record, epoch := a.Region.Record(region), a.Members.Catalog.Version(region).Epoch
 	if record == nil || record.Removed || epoch < record.Epoch {

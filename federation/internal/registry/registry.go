@@ -63,8 +63,8 @@ func (a *Registry) Root() (*identity.Root, bool) {
 	return root, ok && (plan.Version == 0 || plan.Root.Active().ID == root.KeyID() && plan.Authority == a.Members.Self.Region)
 }
 
-// Register does the work of RegisterRegion on a replica that holds the
-// root. It is idempotent for the same founder and key.
+// Register adds a new region and certifies its CA, on a replica that holds the root. founder is the region's first replica. A
+// repeated request with the same founder and key has the same result.
 func (a *Registry) Register(ctx context.Context, meta state.Meta, founder catalog.Replica, csr []byte) (*pb.RegisterRegionResponse, error) {
 	root, ok := a.Root()
 	if !ok {

@@ -23,8 +23,7 @@ import (
 )
 
 const (
-	// silenceWait is how much later than the requesting region a voting region may detect that a region is
-	// unreachable.
+	// silenceWait is how much later than the requesting region a voting region may detect that a region is unreachable.
 	silenceWait = 4 * time.Second
 	// voteTimeout leaves time to ask a second replica of a region.
 	voteTimeout = 2*silenceWait + 2*time.Second
@@ -66,7 +65,7 @@ func (a *Registry) Remove(ctx context.Context, region, actor, origin string, for
 
 // RemoveFor handles Remove for an operator of the caller's region.
 func (a *Registry) RemoveFor(ctx context.Context, id identity.ID, req *pb.RemoveRegionRequest) (*pb.RemoveRegionResponse, error) {
-	if !req.GetForce() && !holdsSoon(ctx, func() bool { return !a.Answers(req.GetRegion()) }) {
+	if !req.GetForce() && !becomesTrue(ctx, func() bool { return !a.Answers(req.GetRegion()) }) {
 		return nil, rpc.Error(codes.FailedPrecondition, "STILL_ANSWERS", errAnswers(req.GetRegion()).Error())
 	}
 	record, err := a.removeHere(ctx, req.GetRegion(), state.Meta{Actor: OnBehalf(id, req.GetActor()), From: req.GetOrigin()})
@@ -131,7 +130,8 @@ func (a *Registry) collectVotes(ctx context.Context, target *catalog.Region) err
 	ctx, cancel := context.WithTimeout(ctx, voteTimeout)
 	defer cancel()
 	b := ballot{target: target.Name, authority: a.Members.Self.Region, votes: map[string]vote{}}
-	answers, asked := make(chan answer), 0
+	answers := make(chan answer)
+	asked := 0
 	for _, region := range a.Members.Regions() {
 		if region != target.Name {
 			b.votes[region] = unanswered
@@ -140,9 +140,9 @@ func (a *Registry) collectVotes(ctx context.Context, target *catalog.Region) err
 		}
 	}
 	for range asked {
-		one := <-answers
+		received := <-answers
 		if !b.hasMajority() {
-			b.votes[one.region] = one.vote
+			b.votes[received.region] = received.vote
 			// Read this again each time, because an operator may confirm with --force during the vote.
 			b.withoutSilent = a.confirmed(target.Name, target.Epoch)
 		}
@@ -162,14 +162,14 @@ func (a *Registry) voteOf(ctx context.Context, region string, target *catalog.Re
 		return voteFor(!slices.Contains(a.Members.Regions(), target.Name) || a.Agrees(ctx, target.Name, target.Epoch))
 	}
 	known := a.Members.Of(region)
-	able := slices.DeleteFunc(slices.Clone(known), func(r catalog.Replica) bool { return r.MaxProtocol < state.TrustProtocol })
+	canVote := slices.DeleteFunc(slices.Clone(known), func(r catalog.Replica) bool { return r.MaxProtocol < state.TrustProtocol })
 	switch {
 	case a.Silent(region):
 		return silent
-	case len(able) == 0 && len(known) > 0:
+	case len(canVote) == 0 && len(known) > 0:
 		return outdated
 	}
-	answer, err := membership.Ask(ctx, a.Peers, able, voteTimeout/2, func(ctx context.Context, c *grpc.ClientConn) (*pb.VoteOnRemovalResponse, error) {
+	answer, err := membership.Ask(ctx, a.Peers, canVote, voteTimeout/2, func(ctx context.Context, c *grpc.ClientConn) (*pb.VoteOnRemovalResponse, error) {
 		return pb.NewFederationClient(c).VoteOnRemoval(ctx, &pb.VoteOnRemovalRequest{Region: target.Name, Epoch: target.Epoch})
 	})
 	if err != nil {
@@ -185,13 +185,13 @@ func voteFor(agreed bool) vote {
 	return declines
 }
 
-// Agrees returns the local region's vote. A region that is unreachable because of a drill is not treated as
-// lost, because any region can start a drill.
+// Agrees returns the local region's vote on a removal: yes if an operator has confirmed it here with --force, or if the region is
+// unreachable. Isolation by a drill does not count, because any region can start a drill.
 func (a *Registry) Agrees(ctx context.Context, region string, epoch uint64) bool {
 	isolates := func(d catalog.DrillView) bool {
 		return d.State == catalog.DrillRunning && d.Kind == catalog.DrillIsolate && d.Scope.Region == region
 	}
-	return holdsSoon(ctx, func() bool {
+	return becomesTrue(ctx, func() bool {
 		return a.confirmed(region, epoch) || a.Silent(region) && !slices.ContainsFunc(a.Members.Catalog.Drills(), isolates)
 	})
 }
@@ -220,13 +220,13 @@ func (a *Registry) confirm(ctx context.Context, meta state.Meta, region string) 
 		_, err = a.Region.Propose(ctx, meta, &state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindRemoval, Name: a.Members.Self.Region}, Spec: spec})
 	}
 	if err == nil {
-		holdsSoon(ctx, func() bool { return a.confirmed(region, next.Epoch) }) // the catalog follows Raft
+		becomesTrue(ctx, func() bool { return a.confirmed(region, next.Epoch) }) // the catalog follows Raft
 	}
 	return err
 }
 
-// holdsSoon reports whether a condition holds within silenceWait.
-func holdsSoon(ctx context.Context, holds func() bool) bool {
+// becomesTrue reports whether a condition holds within silenceWait.
+func becomesTrue(ctx context.Context, holds func() bool) bool {
 	for deadline := time.Now().Add(silenceWait); !holds(); {
 		if time.Now().After(deadline) || !wait.For(ctx, 100*time.Millisecond) {
 			return false

@@ -16,8 +16,7 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-// Revoke asks the authority region to permanently revoke the current and former keys of one of this region's
-// replicas.
+// Revoke asks the authority region to permanently revoke the current and former keys of one of this region's replicas.
 func (a *Registry) Revoke(ctx context.Context, replica catalog.Replica, actor, origin string) error {
 	key := identity.SPKIKeyID(replica.PublicKey)
 	reason := fmt.Sprintf("replica %s of %s is compromised", replica.Name, replica.Region)
@@ -59,7 +58,8 @@ func (a *Registry) RevokeKey(ctx context.Context, region string, key identity.Ke
 		next.Sequence++
 		next.IssuedAt = time.Now().UTC()
 		revocation.At = next.IssuedAt
-		for _, revocation.KeyID = range append(slices.Clip(former), key) {
+		for _, id := range append(slices.Clip(former), key) {
+			revocation.KeyID = id
 			next.Revoked = withRevocations(next.Revoked, revocation)
 		}
 		return next
@@ -78,7 +78,7 @@ func (a *Registry) RevokeFor(ctx context.Context, id identity.ID, req *pb.Revoke
 	var former []identity.KeyID
 	for i, text := range req.GetFormerKeys() {
 		key, err := identity.ParseKeyID(text)
-		if err != nil || i == state.MaxFormerKeys || key.IsZero() || a.Verifier.List().Lists(key) {
+		if err != nil || i == state.MaxFormerKeys || key.IsZero() || a.Verifier.List().Lists(key) { // a listed key is a CA's
 			return nil, fmt.Errorf("%w: expected at most %d former keys of the replica, found %.80q", enroll.ErrInvalid, state.MaxFormerKeys, text)
 		}
 		former = append(former, key)

@@ -34,7 +34,7 @@ func DesiredList(trustDomain string, previous identity.List, regions []*catalog.
 		}
 		slices.SortFunc(next.Roots, bytes.Compare)
 		if len(plan.Root.Without) > 0 && !slices.EqualFunc(next.Roots, previous.Roots, bytes.Equal) {
-			next.Sequence += rotation.SkipLead
+			next.Sequence += rotation.SkipLead // a region that the rotation skips may hold a higher sequence
 		}
 	}
 	revoke := func(key identity.KeyID, region, why string) {
@@ -51,7 +51,7 @@ func DesiredList(trustDomain string, previous identity.List, regions []*catalog.
 	}
 	for _, old := range previous.Intermediates {
 		switch i := slices.IndexFunc(regions, func(r *catalog.Region) bool { return r.Name == old.Region }); {
-		case i < 0, regions[i].Removed && regions[i].Epoch < old.Epoch:
+		case i < 0, regions[i].Removed && regions[i].Epoch < old.Epoch: // it joined, or joined again, after the backup
 			next.Intermediates = append(next.Intermediates, old)
 		case regions[i].Removed:
 			revoke(old.KeyID, old.Region, removalReason)

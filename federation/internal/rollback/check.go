@@ -23,9 +23,9 @@ var (
 // reportFor is how long a fault is reported after it has been repaired.
 const reportFor = 24 * time.Hour
 
-// Snapshot is what a replica knows about data that contradicts its version.
+// Snapshot is what "federator check" needs to report rolled-back data, and copies of a region that differ from their source.
 type Snapshot struct {
-	SupersededBy []string
+	SupersededBy []string // unknown replicas that run this region with newer data
 	Links        []replication.LinkStatus
 	// LocalRepair is when the replica repaired its copy of its own region, or zero.
 	LocalRepair time.Time

@@ -23,7 +23,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// Detector examines what other regions hold of the local one. It is safe for concurrent use.
+// Detector compares the versions of this region that other regions hold with the Raft state. It is safe for concurrent use.
 type Detector struct {
 	Region  *consensus.Region
 	Members *membership.Members
@@ -117,14 +117,14 @@ func (d *Detector) nextClaim() (region string, c claim, ok bool) {
 }
 
 func (d *Detector) confirm(ctx context.Context, region string, c claim, stored catalog.Version) error {
-	others, err := d.unknownReplicas(ctx, region)
+	unknown, err := d.unknownReplicas(ctx, region)
 	if err != nil {
 		return fmt.Errorf("ask region %s for this region's replicas: %w", region, err)
 	}
 	d.mu.Lock()
-	d.supersededBy = others
+	d.supersededBy = unknown
 	d.mu.Unlock()
-	if len(others) > 0 {
+	if len(unknown) > 0 {
 		return nil
 	}
 	evidence := fmt.Sprintf("region %s holds version %s, and this region is at %s", region, c.version, stored)

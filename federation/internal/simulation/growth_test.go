@@ -8,8 +8,9 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-// From 3 to 10 regions, a replica's peers grow 4.5 times, and the regions 3.3 times. Each bound leaves room
-// for the random choices of gossip, and is below the next higher order of growth.
+// Federations of 3 and of 10 regions are simulated, and the costs per replica compared. A cost that is linear in a replica's
+// peers (2, then 9) grows 4.5 times, and a quadratic one 20 times. Each bound leaves room for the random choices of gossip, and
+// is below the next higher order of growth.
 func TestReplicaCostsScaleWithFederationSize(t *testing.T) {
 	small, large := simulate(t, 3), simulate(t, 10)
 	for _, c := range []struct {
@@ -31,9 +32,11 @@ func TestReplicaCostsScaleWithFederationSize(t *testing.T) {
 			t.Errorf("%s: %.1f with 3 regions and %.1f with 10, want at most %.1f times as many", c.what, before, after, c.maxGrowth)
 		}
 	}
+	// The time to converge must not depend on the size. afterNetwork is a few one-way delays of the simulated network.
 	for _, m := range []measurements{small, large} {
 		if m.health.converged > afterNetwork || m.edit.converged > afterNetwork || m.policy.converged > afterNetwork {
-			t.Errorf("%d regions: a health change, an edit and a policy took %s, %s and %s, want one network delay", m.regions, m.health.converged, m.edit.converged, m.policy.converged)
+			t.Errorf("%d regions: a health change, an edit and a policy took %s, %s and %s, want one network delay",
+				m.regions, m.health.converged, m.edit.converged, m.policy.converged)
 		}
 		if seconds := m.death.converged.Seconds(); seconds < 1.5 || seconds > 2.6 {
 			t.Errorf("%d regions: a failed region was out after %s, want about two seconds", m.regions, m.death.converged)

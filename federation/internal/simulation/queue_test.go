@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// queue delivers values to one reader, each at its time of arrival. Sending never blocks.
+// queue is the link of the simulated network. It delivers each value to one reader after its delay. Sending never blocks.
 type queue[T any] struct {
 	mu     sync.Mutex
 	lanes  []*lane[T]
@@ -37,7 +37,8 @@ func (q *queue[T]) send(value T, delay time.Duration) bool {
 		return false
 	}
 	l := q.lane(delay)
-	if l.values = append(l.values, arrival[T]{time.Now().Add(delay), value}); len(l.values) == 1 {
+	l.values = append(l.values, arrival[T]{time.Now().Add(delay), value})
+	if len(l.values) == 1 { // otherwise the reader already waits for an earlier value of this lane
 		q.signal()
 	}
 	return true

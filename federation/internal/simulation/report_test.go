@@ -8,6 +8,8 @@ import (
 	"github.com/federator/federator/test/performance/result"
 )
 
+// This is a measurement, not a check. It simulates federations of several sizes, and records their traffic and memory as the
+// table in docs/performance.md.
 func TestPerformanceRegions(t *testing.T) {
 	result.Require(t)
 	// 100 regions keep 1 GiB alive. Collecting less often shortens the run.

@@ -24,7 +24,7 @@ type cost struct {
 // measurements are the counts of a whole federation.
 type measurements struct {
 	regions                                     int
-	rest                                        [classes]traffic // per second
+	rest                                        [classes]traffic // per second, while nothing changes
 	heap, goroutines, streams, objectCopies     float64
 	health, edit, policy, deletion, join, death cost
 }
@@ -45,11 +45,12 @@ func simulate(t *testing.T, regions int) (m measurements) {
 		})
 		f.measureRest(&m)
 		m.heap, m.goroutines = liveHeap()-heap, float64(runtime.NumGoroutine()-goroutines)
-		m.join = join.above(m.rest, records, gossipPackets, gossipStreams)
-		m.health = f.observe(afterNetwork, f.failEndpoint).above(m.rest, records, gossipPackets)
-		m.edit = f.observe(afterNetwork, f.addEndpoint).above(m.rest, records)
-		m.policy = f.observe(afterLeaders, func() time.Duration { return f.writePolicy(false) }).above(m.rest, records)
-		m.deletion = f.observe(afterNetwork, func() time.Duration { return f.writePolicy(true) }).above(m.rest, records)
+		m.join = join.minusRest(m.rest, records, gossipPackets, gossipStreams)
+		m.health = f.observe(afterNetwork, f.failEndpoint).minusRest(m.rest, records, gossipPackets)
+		m.edit = f.observe(afterNetwork, f.addEndpoint).minusRest(m.rest, records)
+		const create, remove = false, true
+		m.policy = f.observe(afterLeaders, func() time.Duration { return f.writePolicy(create) }).minusRest(m.rest, records)
+		m.deletion = f.observe(afterNetwork, func() time.Duration { return f.writePolicy(remove) }).minusRest(m.rest, records)
 		m.death = f.stopRegion()
 	})
 	return m
@@ -81,7 +82,7 @@ func (f *federation) record(run func()) (o observation) {
 		}
 	}
 	start := time.Now()
-	add(-1)
+	add(-1) // the counters only grow, so the result is their end value minus their start value
 	run()
 	add(1)
 	o.duration = time.Since(start)
@@ -99,8 +100,8 @@ func (f *federation) observe(quiet time.Duration, event func() time.Duration) ob
 	return o
 }
 
-// above returns the traffic of some classes, less the traffic at rest.
-func (o observation) above(rest [classes]traffic, counted ...class) cost {
+// minusRest returns the traffic of some classes, less the traffic at rest.
+func (o observation) minusRest(rest [classes]traffic, counted ...class) cost {
 	sum := cost{converged: o.converged, rebuilds: o.rebuilds}
 	for _, c := range counted {
 		sum.messages += max(0, o.traffic[c].messages-rest[c].messages*o.duration.Seconds())

@@ -15,7 +15,7 @@ const (
 	endpointsPerService = 10
 )
 
-// services is the source of a cluster. It exports one service of its own.
+// services stands in for the Kubernetes source of a simulated region. It exports one service, which is named after the region.
 type services struct {
 	set     *catalog.EndpointSet
 	updates chan *catalog.EndpointSet

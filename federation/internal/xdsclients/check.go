@@ -20,7 +20,7 @@ const (
 	warnFor = time.Hour
 )
 
-// Snapshot lists the clients that are expected to reconnect.
+// Snapshot lists, for "federator check", the xDS clients whose replica has left the region, and that have not reconnected.
 type Snapshot struct{ Expected []Client }
 
 // Examine implements [feature.Snapshot].

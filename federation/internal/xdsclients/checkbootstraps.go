@@ -25,7 +25,7 @@ type Bootstrap struct {
 	OutOfMemory time.Time
 }
 
-// Bootstraps lists the Envoys of one replica that check reports.
+// Bootstraps lists the Envoys of one replica that have an old bootstrap, or were restarted after running out of memory.
 type Bootstraps []Bootstrap
 
 // Examine implements [feature.Snapshot].

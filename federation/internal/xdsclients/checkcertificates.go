@@ -15,7 +15,7 @@ var codeXDSRootUntrusted = problem.Declare("xds-root-untrusted", problem.Error|p
 	"A client rejects the certificate of the replicas, usually because its trust bundle has only [a root that is no longer "+
 		"trusted](ca.md#what-to-do-after-a-taint). It is information if no workload is known at that address.")
 
-// Certificates are the clients of one replica whose files are outdated.
+// Certificates lists, for "federator check", one replica's xDS clients whose certificate or trust bundle is outdated.
 type Certificates struct {
 	Overdue     []Overdue
 	Distrusting []Distrusting

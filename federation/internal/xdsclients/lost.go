@@ -62,7 +62,7 @@ func clientOf(c *pb.XDSClient) Client {
 	}
 }
 
-// Region holds the dependencies.
+// Region keeps the list of expected clients in Raft: those of departed replicas that have not connected to another replica.
 type Region struct {
 	Raft     interface{ Read(func(*state.State)) }
 	Proposer interface {
@@ -78,18 +78,18 @@ type XDS interface {
 
 // Feature returns what a replica runs. meta describes its own writes.
 func (r Region) Feature(meta func() state.Meta, now func() time.Time) feature.Feature {
-	var next time.Time
+	var nextSlowReview time.Time
 	review := func(ctx context.Context) error {
 		clients, _ := r.expected()
 		if len(clients) == 0 {
 			return nil
 		}
-		// Listing all clients is expensive, and those that are still missing after a minute wait for an operator.
+		// Listing all clients is expensive, so slow down after a minute. A client that is missing by then needs an operator.
 		newest := slices.MaxFunc(clients, func(a, b Client) int { return a.Since.Compare(b.Since) })
-		if now().Sub(newest.Since) > time.Minute && time.Now().Before(next) {
+		if now().Sub(newest.Since) > time.Minute && time.Now().Before(nextSlowReview) {
 			return nil
 		}
-		next = time.Now().Add(15 * time.Second)
+		nextSlowReview = time.Now().Add(15 * time.Second)
 		return r.review(ctx, meta(), now())
 	}
 	return feature.Feature{
@@ -116,11 +116,11 @@ func (r Region) Expect(ctx context.Context, meta state.Meta, leaver string, now 
 	}
 }
 
-// clientsOf returns the clients of one replica. There are none if another replica serves under the same name, as pods do.
+// clientsOf returns the clients of one replica. There are none if another replica serves at the same address, as pods do.
 func clientsOf(leaver string, servers []*pb.XDSServer, now time.Time) (clients []Client) {
 	i := slices.IndexFunc(servers, func(s *pb.XDSServer) bool { return s.GetReplica() == leaver })
-	sharesName := func(s *pb.XDSServer) bool { return s != servers[i] && s.GetAddress() == servers[i].GetAddress() }
-	if i < 0 || slices.ContainsFunc(servers, sharesName) {
+	sharesAddress := func(s *pb.XDSServer) bool { return s != servers[i] && s.GetAddress() == servers[i].GetAddress() }
+	if i < 0 || slices.ContainsFunc(servers, sharesAddress) {
 		return nil
 	}
 	for _, connected := range servers[i].GetClients() {
@@ -131,7 +131,7 @@ func clientsOf(leaver string, servers []*pb.XDSServer, now time.Time) (clients [
 	return clients
 }
 
-// merge lists each workload once. If there are too many it leaves out sidecars, which usually follow the replicas.
+// merge lists each workload once. If there are too many it leaves out sidecars, which usually find another replica themselves.
 func merge(newer, older []Client) (all []Client) {
 	seen := map[workload]bool{}
 	var sidecars []Client
@@ -174,7 +174,7 @@ func stillMissing(clients []Client, servers []*pb.XDSServer, now time.Time) []Cl
 	}
 	return slices.DeleteFunc(slices.Clone(clients), func(c Client) bool {
 		age := now.Sub(c.Since)
-		// Later, a replica of the same name has either stayed or joined again.
+		// At first the leaving replica still lists its clients. After reportAfter, it has either stayed or joined again.
 		isOther := func(replica string) bool { return replica != c.Replica || age >= reportAfter }
 		return age >= forgetAfter || slices.ContainsFunc(replicas[c.workload()], isOther)
 	})

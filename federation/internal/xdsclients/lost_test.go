@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// server has clients that are named for their account.
+// server returns the xDS status of a replica with one connection for each of the given client identities.
 func server(name, address string, clients ...string) *pb.XDSServer {
 	s := &pb.XDSServer{Replica: name, Address: address}
 	for i, account := range clients {
@@ -37,10 +37,18 @@ func TestClientIsExpectedUntilAnotherReplicaHasIt(t *testing.T) {
 		servers []*pb.XDSServer
 		want    string
 	}{
-		"the replica has not gone yet":     {time.Second, []*pb.XDSServer{server("a", "a:1", "x", "y")}, "x y"},
-		"one has moved":                    {time.Second, []*pb.XDSServer{server("b", "b:1", "z", "y")}, "x"},
-		"a replica named a serves x again": {time.Minute, []*pb.XDSServer{server("a", "a:1", "x")}, "y"},
-		"a day has passed":                 {forgetAfter, nil, ""},
+		"the replica has not gone yet": {
+			after:   time.Second,
+			servers: []*pb.XDSServer{server("a", "a:1", "x", "y")},
+			want:    "x y",
+		},
+		"y has moved to b": {
+			after:   time.Second,
+			servers: []*pb.XDSServer{server("b", "b:1", "z", "y")},
+			want:    "x",
+		},
+		"a replica named a serves x again": {after: time.Minute, servers: []*pb.XDSServer{server("a", "a:1", "x")}, want: "y"},
+		"a day has passed":                 {after: forgetAfter, want: ""},
 	} {
 		if found := identities(stillMissing(expected, test.servers, left.Add(test.after))); found != test.want {
 			t.Errorf("%s: expected %q, found %q", name, test.want, found)
@@ -55,7 +63,8 @@ func TestClientsOfASharedNameAreNotExpected(t *testing.T) {
 	}
 }
 
-// All clients have very long fields. Only the last is not a sidecar, and so cannot learn of other replicas. It must come first.
+// merge must cut an overlong list of clients with long fields to the size of one stored object. It puts clients other than
+// sidecars first, because their bootstrap has fixed addresses. Here that is only the last client.
 func TestLongestListFitsAnObjectAndPrefersFixedBootstraps(t *testing.T) {
 	var clients []Client
 	for i := range 3 * maxClients {
@@ -64,7 +73,8 @@ func TestLongestListFitsAnObjectAndPrefersFixedBootstraps(t *testing.T) {
 			Address:  "[2001:db8:1111:2222:3333:4444:5555:6666]:1",
 			Node:     strings.Repeat("n", 200),
 		})
-		c.Replica, c.Sidecar = strings.Repeat("r", 63), i < 3*maxClients-1
+		c.Replica = strings.Repeat("r", 63)
+		c.Sidecar = i < 3*maxClients-1
 		clients = append(clients, c)
 	}
 	merged := merge(clients, nil)

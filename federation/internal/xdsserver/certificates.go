@@ -36,7 +36,7 @@ type certificates struct {
 	overdue map[*xdsclients.Overdue]time.Time // with the time until which each is listed
 	// identities has the workload that has last connected from an address.
 	identities map[netip.Addr]string
-	alerts     map[netip.Addr]attempts
+	alerts     map[netip.Addr]attempts // handshakes that the client aborted with a TLS alert
 }
 
 // follow watches a new connection until release is called. closeConn must not block.
@@ -49,17 +49,17 @@ func (c *certificates) follow(workload string, from netip.Addr, leaf *x509.Certi
 	c.identities[from] = workload
 	delete(c.alerts, from)
 
-	pause := time.Until(feature.RenewalOverdueAt(leaf))
+	closeAfter := time.Until(feature.RenewalOverdueAt(leaf))
 	var listed *xdsclients.Overdue
-	if pause < 0 {
-		pause = max(min(identity.Life(leaf)/rechecksPerLife, time.Until(leaf.NotAfter)), minRecheck)
+	if closeAfter < 0 { // the renewal is already overdue
+		closeAfter = max(min(identity.Life(leaf)/rechecksPerLife, time.Until(leaf.NotAfter)), minRecheck)
 		listed = &xdsclients.Overdue{Identity: workload, Address: from, Expires: leaf.NotAfter}
 		if c.overdue == nil {
 			c.overdue = map[*xdsclients.Overdue]time.Time{}
 		}
-		c.overdue[listed] = time.Now().Add(pause + reconnectWithin)
+		c.overdue[listed] = time.Now().Add(closeAfter + reconnectWithin)
 	}
-	timer := time.AfterFunc(pause+time.Second, closeConn)
+	timer := time.AfterFunc(closeAfter+time.Second, closeConn)
 	return func() {
 		if timer.Stop() { // the client has left by itself
 			c.mu.Lock()

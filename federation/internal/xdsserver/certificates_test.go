@@ -46,25 +46,28 @@ func TestOverdueCertificateIsCheckedAtReconnect(t *testing.T) {
 			return len(c.current(time.Now()).Overdue)
 		}
 		if listed := stay(first); listed != 0 || time.Since(start).Round(time.Minute) != 45*time.Minute {
-			t.Fatalf("a client that may have renewed: listed %d times after %s", listed, time.Since(start))
+			t.Fatalf("a client that may have renewed: listed %d times after %s, want 0 times after 45m", listed, time.Since(start))
 		}
 		rechecks := 0
 		for ; time.Now().Before(first.NotAfter); rechecks++ {
 			if listed := stay(first); listed != 1 {
-				t.Fatalf("a client that has not renewed is listed %d times", listed)
+				t.Fatalf("a client that has not renewed is listed %d times, want once", listed)
 			}
 		}
+		// The last 15 minutes allow at most one recheck a minute, and the last recheck must come soon after the expiry.
 		if late := time.Since(first.NotAfter); rechecks > 15 || late > minRecheck+time.Second {
 			t.Errorf("%d connections were closed, the last one %s after the expiry", rechecks, late)
 		}
+		// A client is no longer listed once it returns with a new certificate, or disconnects by itself.
 		release := c.follow("web", from, certificateForAnHour(), func() { t.Error("closed after the renewal") })
 		time.Sleep(reconnectWithin)
 		release()
-		c.follow("web", from, first, func() { t.Error("closed after it has left") })()
+		release = c.follow("web", from, first, func() { t.Error("closed after it has left") })
+		release()
 		if found := c.current(time.Now()).Overdue; len(found) != 0 {
 			t.Errorf("expected no overdue client after the renewal, found %v", found)
 		}
-		time.Sleep(time.Hour)
+		time.Sleep(time.Hour) // no timer of a released connection may fire
 	})
 }
 
@@ -72,7 +75,8 @@ func TestOverdueCertificateIsCheckedAtReconnect(t *testing.T) {
 func TestDistrustingClientIsListedWhileRetrying(t *testing.T) {
 	for _, pause := range []time.Duration{time.Second, 2 * time.Minute} {
 		var c certificates
-		c.follow("web", from, certificateForAnHour(), func() {})()
+		release := c.follow("web", from, certificateForAnHour(), func() {}) // an earlier connection links the address to web
+		release()
 		now := time.Now()
 		for i := range 10 {
 			c.noteAlert(from, now)
@@ -83,11 +87,13 @@ func TestDistrustingClientIsListedWhileRetrying(t *testing.T) {
 			}
 		}
 		if found := c.current(now.Add(max(pause, minRejectionValid))).Distrusting; len(found) != 0 {
-			t.Errorf("after its last attempt: found %v", found)
+			t.Errorf("after its last attempt: expected no client, found %v", found)
 		}
 	}
 }
 
+// Three clients connect to a real xDS port: one whose certificate is overdue for renewal, one whose certificate has expired, and
+// one that does not trust the replica. The server must report each of them.
 func TestServerListsClientsWithOutdatedFiles(t *testing.T) {
 	d := peertest.New(t)
 	replica := d.Replica("r", "a", time.Now())
@@ -122,6 +128,7 @@ func TestServerListsClientsWithOutdatedFiles(t *testing.T) {
 			Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}},
 		})
 	}
+	// expect waits until the printed findings of the server contain want.
 	expect := func(want string) {
 		t.Helper()
 		await.Until(t, 20*time.Second, want, func() error {
@@ -132,21 +139,22 @@ func TestServerListsClientsWithOutdatedFiles(t *testing.T) {
 			return nil
 		})
 	}
+	const trustsReplica, rejectsReplica = true, false
 	const web = "Identity:spiffe://" + peertest.TrustDomain + "/ns/shop/sa/web"
 	// With a fifth of its lifetime left, the certificate is overdue for renewal.
-	conn, err := connect(time.Minute, true)
+	conn, err := connect(time.Minute, trustsReplica)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	expect("Overdue:[{" + web)
 	// The replica's clock is 20 seconds ahead, so this certificate has expired for it.
-	if expired, err := connect(15*time.Second, true); err == nil {
+	if expired, err := connect(15*time.Second, trustsReplica); err == nil {
 		defer expired.Close()
 	}
 	expect("it expired")
 	for range minAlerts {
-		if _, err := connect(time.Minute, false); err == nil {
+		if _, err := connect(time.Minute, rejectsReplica); err == nil {
 			t.Fatal("expected the client to reject the replica")
 		}
 	}

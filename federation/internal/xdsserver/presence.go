@@ -15,7 +15,7 @@ import (
 
 const reviewSidecarsEvery = 2 * time.Second
 
-// reviewSidecars looks for the lost sidecars of this replica until ctx ends.
+// reviewSidecars periodically checks whether the sidecars that disconnected from this replica have reached another one.
 func (p *Server) reviewSidecars(ctx context.Context) error {
 	for wait.Poll(ctx, reviewSidecarsEvery) {
 		p.Sidecars.Review(time.Now(), func(keys []string) (map[string]time.Duration, bool) { return p.findElsewhere(ctx, keys) })
@@ -23,8 +23,8 @@ func (p *Server) reviewSidecars(ctx context.Context) error {
 	return nil
 }
 
-// findElsewhere implements [presence.Ask]. The result is complete only if a majority of the replicas answers, because this replica
-// may itself be cut off. A replica of an earlier release may have any sidecar.
+// findElsewhere asks the region's other replicas how long ago they last saw the sidecars with these keys; see [presence.Ask]. The
+// result is complete only if a majority of the replicas answers, because this replica may itself be cut off.
 func (p *Server) findElsewhere(ctx context.Context, keys []string) (ages map[string]time.Duration, complete bool) {
 	answers := askSiblings(ctx, p, presencepb.NewPresenceClient, presencepb.PresenceClient.Find, &presencepb.FindRequest{Keys: keys})
 	ages = map[string]time.Duration{}
@@ -40,7 +40,7 @@ func (p *Server) findElsewhere(ctx context.Context, keys []string) (ages map[str
 			}
 		}
 	}
-	if hasOlderRelease { // assume that the older replica has all of them, because it cannot tell even after its upgrade
+	if hasOlderRelease { // it does not track sidecars, so assume that all are connected to it
 		for _, key := range keys {
 			ages[key] = 0
 		}

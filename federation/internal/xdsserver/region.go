@@ -26,13 +26,15 @@ const (
 // Status returns the state of this replica's xDS server.
 func (p *Server) Status(r *pb.XDSStatusRequest) *pb.XDSServer {
 	out := &pb.XDSServer{Replica: p.Self.Name}
-	if p.Number == 0 {
+	if p.Number == 0 { // no xDS port
 		return out
 	}
 	out.Address = p.address()
 	out.ListenerKeepalive = true
 	out.GatewayIdentity = p.GatewayIdentity()
-	if _, err := netip.ParseAddrPort(p.Self.PeerAddress); err == nil && !p.InPod && !p.Advertised.IsValid() && p.Self.DNSAddress != "" {
+	_, err := netip.ParseAddrPort(p.Self.PeerAddress)
+	clientsDialPeerIP := err == nil && !p.InPod && !p.Advertised.IsValid()
+	if clientsDialPeerIP && p.Self.DNSAddress != "" {
 		out.SharedName, out.DnsAddress = p.SharedName, p.Self.DNSAddress
 	}
 	if !p.InPod {
@@ -76,7 +78,7 @@ func describeFailure(err error) string {
 	return "does not answer: " + status.Convert(err).Message()
 }
 
-// OwnConfig returns what clients of this replica get.
+// OwnConfig returns the xDS resources that this replica serves to the requested clients.
 func (p *Server) OwnConfig(r *pb.XDSConfigRequest) (*pb.XDSConfigResponse, error) {
 	out, size := &pb.XDSConfigResponse{}, 0
 	for config := range p.Configs(r.GetClient(), r.GetName()) {
@@ -92,7 +94,7 @@ func tooLong() error {
 	return rpc.Error(codes.ResourceExhausted, "TOO_LONG", fmt.Sprintf("expected at most %d MiB of resources, found more; ask for one client by its ID, or for fewer resources with --name", maxAnswer>>20))
 }
 
-// RegionConfig returns what clients of any replica of the region get.
+// RegionConfig is like [Server.OwnConfig], for all replicas of the region.
 func (p *Server) RegionConfig(ctx context.Context, r *pb.XDSConfigRequest) (*pb.XDSConfigResponse, error) {
 	out, err := p.OwnConfig(r)
 	if err != nil {

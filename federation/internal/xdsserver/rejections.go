@@ -81,7 +81,7 @@ func (r *rejections) note(from netip.Addr, leaf *x509.Certificate, reason error,
 }
 
 func (r *rejections) expire(now time.Time) {
-	maps.DeleteFunc(r.latest, func(_ workloadAt, one rejection) bool { return one.isForgotten(now) })
+	maps.DeleteFunc(r.latest, func(_ workloadAt, entry rejection) bool { return entry.isForgotten(now) })
 }
 
 // current returns the recent rejections, without those of the workloads that have connected since.
@@ -97,10 +97,10 @@ func (r *rejections) current(clients []*pb.XDSClient, now time.Time) []*pb.XDSRe
 		}
 	}
 	var out []*pb.XDSRejection
-	for key, one := range r.latest {
-		if one.ongoing(now) {
+	for key, entry := range r.latest {
+		if entry.ongoing(now) {
 			out = append(out, &pb.XDSRejection{Identity: key.identity, Address: key.address,
-				Reason: one.reason, Time: timestamppb.New(one.last)})
+				Reason: entry.reason, Time: timestamppb.New(entry.last)})
 		}
 	}
 	return slices.SortedFunc(slices.Values(out), func(a, b *pb.XDSRejection) int {

@@ -53,7 +53,7 @@ type Server struct {
 	Guard   *identity.Guard
 	// Host is where the peer port listens.
 	Host   string
-	Number int
+	Number int // the xDS port
 	// SharedName is in the certificate of every replica, and DNS answers it with [Server.Replicas].
 	SharedName string
 	// InPod means that the cluster's DNS resolves SharedName instead, and that no other name is stable.
@@ -70,33 +70,34 @@ type Server struct {
 	replicas     atomic.Pointer[[]netip.Addr]
 }
 
-// Run serves until ctx ends. If the port is taken, the rest of the replica keeps running, as it did before an
-// upgrade added xDS.
+// Run serves until ctx ends. If the port is taken it keeps retrying, and the rest of the replica keeps running.
 func (p *Server) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	missing := p.updateFacts(p.Members.Others())
 	g.Go(func() error { return p.followRegion(ctx, missing) })
 	g.Go(func() error { return p.reviewSidecars(ctx) })
-	open := p.listen()
-	for open == nil && wait.For(ctx, listenRetryDelay) {
-		open = p.listen()
+	xdsPort := p.listen()
+	for xdsPort == nil && wait.For(ctx, listenRetryDelay) {
+		xdsPort = p.listen()
 	}
-	if open != nil {
-		g.Go(func() error { return open.Run(ctx) })
-		g.Go(func() error { return p.Serve(ctx, gatedListener{open.Listener(port.GRPC), &p.gate, &p.certificates}) })
+	if xdsPort != nil {
+		g.Go(func() error { return xdsPort.Run(ctx) })
+		g.Go(func() error {
+			return p.Serve(ctx, gatedListener{xdsPort.Listener(port.GRPC), &p.gate, &p.certificates})
+		})
 	}
 	return g.Wait()
 }
 
 // listen opens the port, or returns nil and notes why it cannot.
 func (p *Server) listen() *port.Port {
-	const other = "choose another port with --xds-port (listen.xdsPort), or disable xDS with 0"
+	const remedy = "choose another port with --xds-port (listen.xdsPort), or disable xDS with 0"
 	if slices.ContainsFunc(p.Members.All(), func(r catalog.Replica) bool { return r.PeerAddress == p.address() }) {
-		p.note("xDS to listen at " + p.address() + ": that is the peer address of a replica; " + other)
+		p.noteObstacle("xDS to listen at " + p.address() + ": that is the peer address of a replica; " + remedy)
 		return nil
 	}
 	address := net.JoinHostPort(p.listenHost(), strconv.Itoa(p.Number))
-	open, err := port.Listen(port.Options{
+	xdsPort, err := port.Listen(port.Options{
 		Address: address, TLS: p.TLS, Guard: p.Guard, Log: p.Log.With("port", "xds"), Workloads: true, MaxConnections: maxConnections,
 		Protocols: map[string]identity.Authoriser{port.GRPC: identity.AllowWorkload(p.TrustDomain)},
 		Rejected: func(from netip.Addr, leaf *x509.Certificate, reason error) {
@@ -105,15 +106,15 @@ func (p *Server) listen() *port.Port {
 		Distrusted: func(from netip.Addr) { p.certificates.noteAlert(from.Unmap(), time.Now()) },
 	})
 	if err != nil {
-		p.note(addresses.Obstacle("xDS", address, other, err, interfaces.HolderOf))
+		p.noteObstacle(addresses.Obstacle("xDS", address, remedy, err, interfaces.HolderOf))
 		return nil
 	}
 	p.obstacle.Store(nil)
-	return open
+	return xdsPort
 }
 
-// listenHost is the host of the peer port. With another address for clients it is every address, because
-// running clients still use the first one.
+// listenHost returns the host of the peer port, or "" (all interfaces) if clients are given another address. Clients that started
+// before that address was configured still dial the peer host.
 func (p *Server) listenHost() string {
 	if p.Advertised.IsValid() {
 		return ""
@@ -121,7 +122,7 @@ func (p *Server) listenHost() string {
 	return p.Host
 }
 
-func (p *Server) note(obstacle string) {
+func (p *Server) noteObstacle(obstacle string) {
 	if before := p.obstacle.Swap(&obstacle); before == nil || *before != obstacle {
 		p.Log.Error("xDS cannot listen; retrying while everything else runs", "waitingFor", obstacle)
 	}
@@ -150,8 +151,7 @@ func (p *Server) AddressForMachines() string {
 	return ":" + strconv.Itoa(p.Number)
 }
 
-// Replicas returns the IP addresses of the region's replicas. DNS calls it, which must not
-// wait for the catalog's lock.
+// Replicas returns the IP addresses of the region's replicas. DNS calls it, which must not wait for the catalog's lock.
 func (p *Server) Replicas() []netip.Addr {
 	if known := p.replicas.Load(); known != nil {
 		return *known

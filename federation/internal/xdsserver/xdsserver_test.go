@@ -23,13 +23,20 @@ func TestNumberDefaultsOnlyWithDefaultPeerPort(t *testing.T) {
 		configured *int
 		peer       string
 		want       int
-	}{{nil, "10.0.0.1:7443", 7444}, {nil, ":7443", 7444}, {nil, "10.0.0.1:7445", 0}, {new(0), ":7443", 0}, {new(9), ":7445", 9}} {
+	}{
+		{peer: "10.0.0.1:7443", want: 7444},
+		{peer: ":7443", want: 7444},
+		{peer: "10.0.0.1:7445", want: 0},
+		{configured: new(0), peer: ":7443", want: 0},
+		{configured: new(9), peer: ":7445", want: 9},
+	} {
 		if found := Number(tt.configured, tt.peer); found != tt.want {
 			t.Errorf("beside %s: expected %d, found %d", tt.peer, tt.want, found)
 		}
 	}
 }
 
+// The xDS port stays closed, and the status says why, while another program listens on it or it is the peer port of a replica.
 func TestServerReportsPortInUse(t *testing.T) {
 	other, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -46,7 +53,12 @@ func TestServerReportsPortInUse(t *testing.T) {
 		if open != nil {
 			_ = open.Close()
 		}
-		if found := p.Status(&pb.XDSStatusRequest{}).GetError(); !strings.Contains(found, want) || (found == "") != (want == "") || (open != nil) != (want == "") {
+		wantOpen := want == ""
+		if isOpen := open != nil; isOpen != wantOpen {
+			t.Errorf("the port is open: %t, want %t", isOpen, wantOpen)
+		}
+		found := p.Status(&pb.XDSStatusRequest{}).GetError()
+		if !strings.Contains(found, want) || (wantOpen && found != "") {
 			t.Errorf("expected %q, found %q", want, found)
 		}
 	}

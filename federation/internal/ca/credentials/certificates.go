@@ -19,7 +19,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// The bounds of the life of an operator's certificate.
+// The default and the limits of the lifetime of an operator's certificate.
 const (
 	defaultOperatorTTL = 24 * time.Hour
 	minOperatorTTL     = time.Minute
@@ -29,8 +29,8 @@ const (
 // maxOperatorAddresses limits the replica addresses that an operator receives.
 const maxOperatorAddresses = 16
 
-// CreateOperator grants a role to a name and signs its key. Only voters can unseal the region's CA, so
-// a standby returns an error that lists the voters.
+// CreateOperator gives an operator (a remote user of the command line) a role and a client certificate. Only Raft voters can
+// unseal the region's CA, so a standby returns an error that lists the voters.
 func (s *Service) CreateOperator(ctx context.Context, r *pb.CreateOperatorRequest) (*pb.CreateOperatorResponse, error) {
 	request, ttl, err := s.operatorRequest(r)
 	if err != nil {
@@ -40,8 +40,8 @@ func (s *Service) CreateOperator(ctx context.Context, r *pb.CreateOperatorReques
 	if err != nil {
 		return nil, err
 	}
-	key := catalog.ObjectKey{Kind: catalog.KindOperator, Name: r.GetName()}
-	grant, err := s.grantFor(ctx, key)
+	roleKey := catalog.ObjectKey{Kind: catalog.KindOperator, Name: r.GetName()}
+	grant, err := s.grantFor(ctx, roleKey)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func (s *Service) CreateOperator(ctx context.Context, r *pb.CreateOperatorReques
 	}
 	s.Rotations.HandOutOperator(r.GetName(), chain, r.GetFollows())
 	// The certificate is returned only after the role is granted.
-	if _, err := s.Write(ctx, key, catalog.Operator{Role: catalog.Role(r.GetRole()), Grant: grant}); err != nil {
+	if _, err := s.Write(ctx, roleKey, catalog.Operator{Role: catalog.Role(r.GetRole()), Grant: grant}); err != nil {
 		return nil, err
 	}
 	out := &pb.CreateOperatorResponse{

@@ -50,7 +50,7 @@ type Service struct {
 	Random io.Reader
 }
 
-// MayCreate refuses a caller whose own credential is tainted.
+// MayCreate refuses a caller whose own credential is tainted, which means that it stems from a CA key declared stolen.
 func (s *Service) MayCreate(ctx context.Context) error {
 	if s.Provenance == nil {
 		return nil
@@ -69,8 +69,9 @@ func (s *Service) recordCreator(ctx context.Context, c provenance.Credential, re
 	return apierror.Refused(s.Provenance.Record(ctx, s.Meta(ctx), c, renewed))
 }
 
-// grantFor returns the [catalog.Operator.Grant] for a new certificate of an operator, and records
-// its creator. The operator's earlier certificates stay valid only if its role still exists.
+// grantFor returns the grant for a new certificate of an operator, and records the caller as its creator. The grant is a random
+// ID in both the certificate and the role. It is reused if the role exists and is not tainted; otherwise a new grant invalidates
+// the operator's earlier certificates.
 func (s *Service) grantFor(ctx context.Context, key catalog.ObjectKey) (string, error) {
 	if err := s.MayCreate(ctx); err != nil {
 		return "", err
@@ -83,7 +84,7 @@ func (s *Service) grantFor(ctx context.Context, key catalog.ObjectKey) (string, 
 	renewed := err == nil && json.Unmarshal(o.Spec, &role) == nil
 	credential := provenance.Operator(key.Name)
 	if renewed && s.Provenance != nil && s.Provenance.IsTainted(credential) {
-		if _, err := s.Write(ctx, key, nil); err != nil {
+		if _, err := s.Write(ctx, key, nil); err != nil { // deletes the role
 			return "", err
 		}
 		renewed = false
@@ -133,7 +134,7 @@ func (s *Service) Keep(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCA
 
 // RevokeOpenTokens revokes the region's unused tokens after a replica was compromised, and says what
 // is left to review. The replica could have created any of them, in any actor's name.
-func (s *Service) RevokeOpenTokens(ctx context.Context, leaver catalog.Replica) string {
+func (s *Service) RevokeOpenTokens(ctx context.Context, compromised catalog.Replica) string {
 	var errs []error
 	for _, t := range s.tokens() {
 		if t.Redeemed == nil && s.Now().Before(t.Expires) {
@@ -148,8 +149,8 @@ func (s *Service) RevokeOpenTokens(ctx context.Context, leaver catalog.Replica) 
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Sprintf("%s could have created tokens, and not all were revoked (%v): "+
-			"see federator token list and federator svid token list", leaver.Name, err)
+			"see federator token list and federator svid token list", compromised.Name, err)
 	}
 	return fmt.Sprintf("the unused tokens of region %s were revoked; look for other changes made through %s in federator audit",
-		s.Self.Region, leaver.Name)
+		s.Self.Region, compromised.Name)
 }

@@ -34,11 +34,11 @@ func (s *Service) CreateMachineToken(ctx context.Context, r *pb.CreateMachineTok
 	if err != nil {
 		return nil, err
 	}
-	longest := maxTokenTTL
+	maxTTL := maxTokenTTL
 	if r.GetMachines() > 0 {
-		longest = machinetoken.MaxGroupTTL
+		maxTTL = machinetoken.MaxGroupTTL
 	}
-	t, text, err := s.newToken(r.GetTtl().AsDuration(), longest, s.Now())
+	t, text, err := s.newToken(r.GetTtl().AsDuration(), maxTTL, s.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -55,14 +55,14 @@ func (s *Service) CreateMachineToken(ctx context.Context, r *pb.CreateMachineTok
 	if err := s.recordCreator(ctx, provenance.Machine(t.ID), false); err != nil {
 		return nil, err
 	}
-	o, err := s.Write(ctx, token.MachineKey(t.ID), record)
+	stored, err := s.Write(ctx, token.MachineKey(t.ID), record)
 	if err != nil {
 		return nil, err
 	}
-	return &pb.CreateMachineTokenResponse{Token: text, Info: s.machineInfo(o)}, nil
+	return &pb.CreateMachineTokenResponse{Token: text, Info: s.machineInfo(stored)}, nil
 }
 
-// machineScope validates what the machines of a new token may register, and how many they may be.
+// machineScope validates what the machines of a new token may register, and how many machines may use it.
 func (s *Service) machineScope(r *pb.CreateMachineTokenRequest) (scope machinetoken.Scope, err error) {
 	registers := len(r.GetServices()) > 0 || len(r.GetCidrs()) > 0 || r.GetCluster() != ""
 	if !registers && r.GetMachines() == 0 {
@@ -94,9 +94,9 @@ func (s *Service) machineScope(r *pb.CreateMachineTokenRequest) (scope machineto
 func (s *Service) closeMachineToken(ctx context.Context, o *catalog.Object) (err error) {
 	var m machinetoken.Record
 	switch s.machineInfo(o).GetState() {
-	case "unused":
+	case "unused": // a token for one machine: delete it
 		_, err = s.Write(ctx, o.ObjectKey, nil)
-	case "open":
+	case "open": // a token for a group of machines: let it expire now
 		if err = json.Unmarshal(o.Spec, &m); err == nil {
 			m.Expires = s.Now().UTC().Truncate(time.Second)
 			_, err = s.Write(ctx, o.ObjectKey, m)
@@ -151,28 +151,28 @@ func (s *Service) revokeMachine(ctx context.Context, tokenID, key string) error 
 	if err := s.CatchUp(ctx, false); err != nil {
 		return err
 	}
-	o, err := s.Get(token.KindMachine, tokenID)
+	stored, err := s.Get(token.KindMachine, tokenID)
 	if err != nil {
 		return err
 	}
-	var m machinetoken.Record
-	if json.Unmarshal(o.Spec, &m) != nil || m.Group == nil {
+	var record machinetoken.Record
+	if json.Unmarshal(stored.Spec, &record) != nil || record.Group == nil {
 		return apierror.Invalid("token %s is not for a group of machines; revoke it with: federator svid token delete %[1]s", tokenID)
 	}
-	if o.Version.Region != s.Self.Region { // a region accepts only the tokens that it has written last
+	if stored.Version.Region != s.Self.Region { // a region accepts only the tokens that it has written last
 		return apierror.Unmet("OTHER_REGION", "token %s belongs to region %s; revoke its machine on a replica there", tokenID,
-			o.Version.Region)
+			stored.Version.Region)
 	}
-	if err := m.Group.Revoke(key); err != nil {
+	if err := record.Group.Revoke(key); err != nil {
 		return apierror.Invalid("%v", err)
 	}
-	if now := s.Now().UTC().Truncate(time.Second); now.Before(m.Expires) {
-		m.Expires = now
+	if now := s.Now().UTC().Truncate(time.Second); now.Before(record.Expires) {
+		record.Expires = now
 	}
-	spec, err := json.Marshal(m)
+	spec, err := json.Marshal(record)
 	if err != nil {
 		return apierror.Refused(err)
 	}
-	_, err = s.Propose(ctx, &state.PutObject{ObjectKey: o.ObjectKey, Spec: spec, Seen: &o.Version})
+	_, err = s.Propose(ctx, &state.PutObject{ObjectKey: stored.ObjectKey, Spec: spec, Seen: &stored.Version})
 	return err
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// The bounds of a token's life.
+// The default and the limits of a token's lifetime.
 const (
 	defaultTokenTTL = time.Hour
 	minTokenTTL     = time.Minute
@@ -45,13 +45,13 @@ func (s *Service) CreateToken(ctx context.Context, r *pb.CreateTokenRequest) (*p
 	if _, err := s.Propose(ctx, &state.CreateToken{ID: t.ID, Hash: hash[:], Purpose: purpose.String(), Expires: t.Expires}); err != nil {
 		return nil, err
 	}
-	kept := state.Token{ID: t.ID, Purpose: purpose.String(), Expires: t.Expires, CreatedAt: now, CreatedBy: s.Meta(ctx).Actor}
-	return &pb.CreateTokenResponse{Token: text, Info: tokenInfo(kept, now)}, nil
+	stored := state.Token{ID: t.ID, Purpose: purpose.String(), Expires: t.Expires, CreatedAt: now, CreatedBy: s.Meta(ctx).Actor}
+	return &pb.CreateTokenResponse{Token: text, Info: tokenInfo(stored, now)}, nil
 }
 
-func (s *Service) newToken(ttl, longest time.Duration, now time.Time) (t token.Token, text string, err error) {
-	if ttl = cmp.Or(ttl, defaultTokenTTL); ttl < minTokenTTL || ttl > longest {
-		return t, "", apierror.Invalid("the lifetime of a token must be %s to %s, found %s", minTokenTTL, longest, ttl)
+func (s *Service) newToken(ttl, maxTTL time.Duration, now time.Time) (t token.Token, text string, err error) {
+	if ttl = cmp.Or(ttl, defaultTokenTTL); ttl < minTokenTTL || ttl > maxTTL {
+		return t, "", apierror.Invalid("the lifetime of a token must be %s to %s, found %s", minTokenTTL, maxTTL, ttl)
 	}
 	t, err = token.New(s.Random, token.Token{
 		TrustDomain: s.TrustDomain, Pins: s.pins(), Region: s.Self.Region,
@@ -88,8 +88,7 @@ func (s *Service) pins() []identity.KeyID {
 	return out[:min(len(out), token.MaxPins)]
 }
 
-// addresses returns the peer addresses of this region's replicas: this one first, then the reachable
-// ones, then the rest.
+// addresses returns the peer addresses of this region's replicas: this one first, then the reachable ones, then the rest.
 func (s *Service) addresses(limit int) []string {
 	order := func(r catalog.Replica) int {
 		switch {
@@ -111,8 +110,7 @@ func (s *Service) addresses(limit int) []string {
 	return out[:min(len(out), limit)]
 }
 
-// ListTokens lists this region's tokens, newest first. A revoked token is
-// forgotten, and an expired one after a week.
+// ListTokens lists this region's tokens, newest first. It omits revoked tokens, and those that expired over a week ago.
 func (s *Service) ListTokens(_ context.Context, r *pb.ListTokensRequest) (*pb.ListTokensResponse, error) {
 	tokens := s.tokens()
 	slices.SortStableFunc(tokens, func(a, b state.Token) int { return b.CreatedAt.Compare(a.CreatedAt) })

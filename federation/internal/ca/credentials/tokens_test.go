@@ -21,10 +21,13 @@ func TestUsedBy(t *testing.T) {
 		r.At = time.Unix(9, 0)
 		got := tokenInfo(state.Token{Purpose: "join", Redeemed: r}, time.Now())
 		if got.GetUsedBy() != want || got.GetState() != "used" || got.GetUsed() == nil {
-			t.Errorf("expected %s, found %v", want, got)
+			t.Errorf("expected a used token with a time of use and UsedBy %q, found %v", want, got)
 		}
 	}
-	if got := tokenInfo(state.Token{Purpose: "other", Expires: time.Unix(9, 0)}, time.Now()); got.GetState() != "expired" || got.GetDescription() != "other" {
+
+	// A token that was never used, and whose purpose cannot be parsed.
+	got := tokenInfo(state.Token{Purpose: "other", Expires: time.Unix(9, 0)}, time.Now())
+	if got.GetState() != "expired" || got.GetDescription() != "other" {
 		t.Errorf("expected an expired token with its unknown purpose as the description, found %v", got)
 	}
 }

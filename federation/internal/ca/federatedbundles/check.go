@@ -20,7 +20,7 @@ var (
 // warnAhead is how long before a bundle expires check warns, if the bundle is not being refreshed.
 const warnAhead = 30 * brief.Day
 
-// Snapshot is the state of the bundle endpoint at one moment. The foreign bundles are among the objects of the facts.
+// Snapshot is the state of the bundle endpoint, for "federator check". The foreign bundles are read from Facts.Objects.
 type Snapshot struct {
 	// EndpointFault says why the bundle endpoint does not serve.
 	EndpointFault error
@@ -31,8 +31,7 @@ func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 	return []feature.Examination{{Name: "other trust domains", Area: feature.TrustDomains, Problems: s.checkTrustDomains(facts)}}
 }
 
-// checkTrustDomains reports foreign bundles that are stale or expiring, and a failing bundle endpoint
-// of this replica.
+// checkTrustDomains reports foreign bundles that are stale or expiring, and a failing bundle endpoint of this replica.
 func (s *Snapshot) checkTrustDomains(facts *feature.Facts) (out []feature.Problem) {
 	if s.EndpointFault != nil {
 		out = append(out, feature.Problem{Severity: feature.Warning, Code: codeBundleEndpoint, Subject: "region " + facts.Region,
@@ -41,30 +40,31 @@ func (s *Snapshot) checkTrustDomains(facts *feature.Facts) (out []feature.Proble
 			Action:   "check bundleEndpoint in the configuration of this replica",
 			Affects:  feature.OfRegion(facts.Region)})
 	}
-	for _, f := range bundle.ForeignOf(facts.TrustDomain, facts.Objects, facts.Members) {
-		fetchError, since := f.Fault()
-		subject := "trust domain " + f.Name
-		addAgain := "get the current bundle from the owners of that trust domain, and repeat federator trust-domain add " + f.Name +
+	for _, domain := range bundle.ForeignOf(facts.TrustDomain, facts.Objects, facts.Members) {
+		fetchError, since := domain.Fault()
+		subject := "trust domain " + domain.Name
+		addAgain := "get the current bundle from the owners of that trust domain, and repeat federator trust-domain add " + domain.Name +
 			" --bundle FILE with its other flags"
 		if fetchError != "" {
 			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeBundleStale, Subject: subject,
-				Expected: "a bundle from " + f.Endpoint.URL,
+				Expected: "a bundle from " + domain.Endpoint.URL,
 				Found:    fetchError,
 				Action: "check whether the endpoint is running and reachable; workloads keep the last bundle. " +
 					"If its roots have changed since then, " + addAgain,
 				Since: since})
 		}
-		end := f.Bundle.NotAfter()
-		refreshed := fetchError == "" && f.Endpoint.URL != "" // the next fetch may bring a newer root
-		if !end.IsZero() && end.Sub(facts.Now) < warnAhead && (!refreshed || facts.Now.After(end)) {
+		expiry := domain.Bundle.NotAfter()
+		refreshed := fetchError == "" && domain.Endpoint.URL != "" // the next fetch may bring a newer root
+		expiresSoon := !expiry.IsZero() && expiry.Sub(facts.Now) < warnAhead
+		if expiresSoon && (!refreshed || facts.Now.After(expiry)) {
 			p := feature.Problem{Severity: feature.Warning, Code: codeBundleExpires, Subject: subject,
 				Expected: "a root that is valid for at least 30 more days",
-				Found:    "the last root expires in " + brief.Span(end.Sub(facts.Now)) + ", and no newer bundle is being fetched",
+				Found:    "the last root expires in " + brief.Span(expiry.Sub(facts.Now)) + ", and no newer bundle is being fetched",
 				Action:   addAgain}
-			if facts.Now.After(end) {
+			if facts.Now.After(expiry) {
 				p.Severity = feature.Error
 				p.Found = "all roots have expired"
-				p.Since = end
+				p.Since = expiry
 			}
 			out = append(out, p)
 		}

@@ -30,32 +30,32 @@ const (
 	retryDelay = 2 * time.Second
 )
 
-// Endpoint serves the bundle over HTTPS, without authentication.
+// Endpoint serves this trust domain's SPIFFE bundle to other trust domains, over HTTPS and without authentication.
 type Endpoint struct {
 	Address string
-	// CertFile and KeyFile make it https_web. Without them it is https_spiffe.
+	// CertFile and KeyFile select the SPIFFE profile https_web. Without them the profile is https_spiffe.
 	CertFile, KeyFile string
 	Certs             *issuer.Issuer
 	Log               *slog.Logger
 
-	mu      sync.Mutex
-	current *tls.Certificate
-	loaded  time.Time
-	fault   error
+	mu        sync.Mutex
+	current   *tls.Certificate
+	loaded    time.Time
+	listenErr error
 }
 
-// Run serves until ctx ends. Lookups do not depend on it, so it keeps trying an address that is taken.
+// Run serves until ctx ends. If the address is in use it retries instead of failing, so that the replica keeps running.
 func (e *Endpoint) Run(ctx context.Context) error {
 	for {
 		l, err := net.Listen("tcp", e.Address)
 		e.mu.Lock()
-		first := e.fault == nil
-		e.fault = err
+		firstFailure := e.listenErr == nil
+		e.listenErr = err
 		e.mu.Unlock()
 		if err == nil {
 			return e.serve(ctx, l)
 		}
-		if first {
+		if firstFailure {
 			e.Log.Error("the bundle endpoint cannot listen; retrying while everything else runs", "error", err)
 		}
 		if !wait.For(ctx, retryDelay) {
@@ -101,7 +101,7 @@ func (e *Endpoint) Fault() error {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return errors.Join(e.fault, err)
+	return errors.Join(e.listenErr, err)
 }
 
 func (e *Endpoint) certificate() (*tls.Certificate, error) {
@@ -125,8 +125,7 @@ func (e *Endpoint) certificate() (*tls.Certificate, error) {
 	return e.current, nil
 }
 
-// svid signs the endpoint's certificate locally. A standby gets none, because it could then serve any bundle
-// as the endpoint.
+// svid returns the https_spiffe certificate, and renews it when due. Standbys get none: they could serve a forged bundle.
 func (e *Endpoint) svid() (*tls.Certificate, error) {
 	ca, ok := e.Certs.Signer()
 	if !ok {
@@ -164,6 +163,7 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var err error
 	switch r.URL.Path {
 	case "/":
+		// Record that another trust domain may cache this bundle, so that rotations give it time to fetch a new root.
 		e.Certs.Ledger.Note(rotation.Holder{Kind: rotation.Partners, Until: time.Now().Add(policy.Lifetimes().Intermediate)}, e.Certs.Verifier)
 		text, err = e.Certs.Bundle().MarshalJSON()
 	case issuerPath + bundle.DiscoveryPath:

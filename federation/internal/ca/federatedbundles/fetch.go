@@ -31,7 +31,7 @@ const shortestRefresh = 30 * time.Second
 // After a failed fetch, the pause doubles from firstRetry to maxRetry.
 const firstRetry, maxRetry = 2 * time.Second, time.Minute
 
-// Fetcher fetches the bundles during one term of a region's leader.
+// Fetcher keeps the bundles of other trust domains up to date in Raft. A region's leader runs one for its term.
 type Fetcher struct {
 	Members *membership.Members
 	Region  *consensus.Region
@@ -59,68 +59,67 @@ func (v *fetchState) schedule(now time.Time, interval time.Duration, succeeded b
 
 // Refresh fetches the bundles that are due, and deletes orphaned ones. It returns when the next fetch
 // is due, or the zero time if there is nothing to fetch.
-func (f *Fetcher) Refresh(ctx context.Context) (again time.Time, err error) {
+func (f *Fetcher) Refresh(ctx context.Context) (nextDue time.Time, err error) {
 	if !feature.MayWrite(f.Region.About()) {
-		return again, nil
+		return nextDue, nil
 	}
 	objects, regions := f.Members.Catalog.Objects(), f.Members.Regions()
 	foreign := bundle.ForeignOf(f.Members.TrustDomain, objects, regions)
 	errs := make([]error, len(foreign))
 	if len(foreign) > 0 {
-		own, due := f.Certs.Bundle(), map[string]*fetchState{}
-		known := bundle.ByName(f.Members.TrustDomain, own, foreign)
-		var all sync.WaitGroup
-		for i, d := range foreign {
-			next := f.due[d.Name]
-			if next == nil || next.version != d.Object.Version {
-				next = &fetchState{version: d.Object.Version}
+		localBundle, due := f.Certs.Bundle(), map[string]*fetchState{}
+		known := bundle.ByName(f.Members.TrustDomain, localBundle, foreign)
+		var fetches sync.WaitGroup
+		for i, domain := range foreign {
+			next := f.due[domain.Name]
+			if next == nil || next.version != domain.Object.Version {
+				next = &fetchState{version: domain.Object.Version}
 			}
-			due[d.Name] = next
-			if d.Endpoint.URL == "" || time.Now().Before(next.at) {
+			due[domain.Name] = next
+			if domain.Endpoint.URL == "" || time.Now().Before(next.at) {
 				continue
 			}
-			all.Go(func() {
-				got, err := d.Endpoint.Fetch(ctx, known)
+			fetches.Go(func() {
+				fetched, err := domain.Endpoint.Fetch(ctx, known)
 				if err == nil {
-					err = got.Follows(d.Bundle)
+					err = fetched.Follows(domain.Bundle)
 				}
-				errs[i] = f.record(ctx, d, got, err)
+				errs[i] = f.record(ctx, domain, fetched, err)
 				if err == nil {
-					d.Bundle = got // its hint replaces that of the previous bundle
+					domain.Bundle = fetched // its hint replaces that of the previous bundle
 				}
-				next.schedule(time.Now(), interval(d.Bundle, own.Refresh), err == nil && errs[i] == nil)
+				next.schedule(time.Now(), interval(domain.Bundle, localBundle.Refresh), err == nil && errs[i] == nil)
 			})
 		}
-		all.Wait()
+		fetches.Wait()
 		f.due = due
 	}
-	for _, d := range foreign {
-		if at := f.due[d.Name].at; d.Endpoint.URL != "" && (again.IsZero() || at.Before(again)) {
-			again = at
+	for _, domain := range foreign {
+		if at := f.due[domain.Name].at; domain.Endpoint.URL != "" && (nextDue.IsZero() || at.Before(nextDue)) {
+			nextDue = at
 		}
 	}
-	return again, errors.Join(append(errs, f.sweep(ctx, objects, foreign, regions))...)
+	return nextDue, errors.Join(append(errs, f.sweep(ctx, objects, foreign, regions))...)
 }
 
 // interval is the time between successful fetches, which follows the partner's hint.
-func interval(b bundle.Bundle, own time.Duration) time.Duration {
-	return max(cmp.Or(b.Refresh, bundle.UsualRefresh), min(shortestRefresh, own))
+func interval(b bundle.Bundle, localHint time.Duration) time.Duration {
+	return max(cmp.Or(b.Refresh, bundle.UsualRefresh), min(shortestRefresh, localHint))
 }
 
-// record stores the result of a fetch. It writes only when the bundle has changed, or when
-// fetching has begun or ceased to fail.
+// record stores the result of a fetch, but only if the bundle has changed, or fetching has started or stopped failing.
 func (f *Fetcher) record(ctx context.Context, d bundle.Foreign, got bundle.Bundle, err error) error {
 	before, now := d.Fetched[f.Members.Self.Region], time.Now()
 	next := bundle.Fetched{For: d.Object.Version, Bundle: &got, At: now}
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case err != nil && before.Error != "":
+	case err != nil && before.Error != "": // the failure is already stored
 		return fmt.Errorf("%s: %w", d.Name, err)
 	case err != nil:
 		next.Bundle, next.At = before.Bundle, before.At // keep the last good bundle
 		next.Error, next.Since = fmt.Sprintf("%.500s", err), now
-	case before.Error == "" && before.Bundle != nil && same(*before.Bundle, got) && same(d.Bundle, got):
+	case before.Error == "" && before.Bundle != nil && sameBundle(*before.Bundle, got) && sameBundle(d.Bundle, got):
 		return nil
 	default:
 		f.Log.Info("fetched the bundle of a trust domain", "trustDomain", d.Name, "sequence", got.Sequence, "roots", len(got.Roots), "jwtKeys", len(got.JWTKeys))
@@ -132,9 +131,8 @@ func (f *Fetcher) record(ctx context.Context, d bundle.Foreign, got bundle.Bundl
 	return f.Region.Write(ctx, &state.PutObject{ObjectKey: bundle.FetchedKey(d.Name, f.Members.Self.Region), Spec: spec})
 }
 
-// same reports whether two bundles are equal. It ignores the order of the keys, which go-spiffe's endpoints change with each
-// response.
-func same(a, b bundle.Bundle) bool {
+// sameBundle compares bundles without regard to the order of their keys, which go-spiffe changes with each response.
+func sameBundle(a, b bundle.Bundle) bool {
 	text := func(b bundle.Bundle) []byte {
 		b.JWTKeys = slices.SortedFunc(slices.Values(b.JWTKeys), func(x, y bundle.JWTKey) int { return strings.Compare(x.ID, y.ID) })
 		text, _ := b.MarshalJSON() // both were read from JSON
@@ -152,7 +150,9 @@ func (f *Fetcher) sweep(ctx context.Context, objects []*catalog.Object, foreign 
 		}
 		name, region, _ := strings.Cut(o.Name, "@")
 		wanted := slices.ContainsFunc(foreign, func(d bundle.Foreign) bool { return d.Name == name })
-		if region == f.Members.Self.Region && !wanted || f.Region.About().Authority && !slices.Contains(regions, region) {
+		ownOrphan := region == f.Members.Self.Region && !wanted
+		regionRemoved := !slices.Contains(regions, region)
+		if ownOrphan || (f.Region.About().Authority && regionRemoved) {
 			if err := f.Region.Write(ctx, &state.PutObject{ObjectKey: o.ObjectKey, Deleted: true}); err != nil && !errors.Is(err, state.ErrNotFound) {
 				return err
 			}

@@ -21,7 +21,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// Partners answers the calls for foreign trust domains.
+// Partners implements "federator trust-domain". A partner is another SPIFFE trust domain whose bundle workloads trust.
 type Partners struct {
 	*objectapi.Store
 	// Roots returns the root certificates of the local trust domain.
@@ -53,8 +53,8 @@ func listTrustDomainObjects(s *objectapi.Store, _ *kinds.Kind, from objectapi.St
 	for _, f := range bundle.ForeignOf(s.TrustDomain, from.Objects, s.Known.Regions()) {
 		spec := bundle.TrustDomain{URL: f.Endpoint.URL, EndpointID: f.Endpoint.ID, Workloads: f.Workloads,
 			WebCA: string(identity.PEM(f.Endpoint.WebRoots...))}
-		if text, err := json.MarshalIndent(f.Bundle, "", "  "); err == nil &&
-			(spec.URL == "" || len(f.Bundle.Roots)+len(f.Bundle.JWTKeys) > 0) {
+		notFetchedYet := spec.URL != "" && len(f.Bundle.Roots)+len(f.Bundle.JWTKeys) == 0
+		if text, err := json.MarshalIndent(f.Bundle, "", "  "); err == nil && !notFetchedYet {
 			spec.Bundle = string(text) + "\n"
 		}
 		out = append(out, objectapi.Listed{ID: objectapi.ID{Name: f.Name}, Spec: objectapi.EncodeSpec(spec), Stored: f.Object})
@@ -72,7 +72,7 @@ func (s Partners) Put(ctx context.Context, r *pb.PutTrustDomainRequest) (*pb.Tru
 		return nil, err
 	}
 	known := bundle.ByName(s.TrustDomain, bundle.Bundle{Roots: s.Roots()}, s.foreign())
-	if _, exists := known[r.GetName()]; !exists && len(known) > bundle.MaxForeign {
+	if _, exists := known[r.GetName()]; !exists && len(known) > bundle.MaxForeign { // known includes the local domain
 		return nil, apierror.Unmet("TOO_MANY", "the limit of %d foreign trust domains is reached; delete one first", bundle.MaxForeign)
 	}
 	p, err := s.partner(r, known[r.GetName()])

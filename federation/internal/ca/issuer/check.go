@@ -74,8 +74,7 @@ func (s *Snapshot) WriteStatus(facts *feature.Facts, status *pb.StatusResponse) 
 	status.Certificate = out
 }
 
-// caNotice is how long before a CA certificate expires check warns. CAs with a short lifetime get a
-// shorter notice.
+// caNotice is how long before a CA certificate expires check warns. CAs with a short lifetime get a shorter notice.
 const caNotice = 30 * 24 * time.Hour
 
 func (s *Snapshot) checkCertificates(facts *feature.Facts) []feature.Problem {
@@ -110,8 +109,9 @@ func (s *Snapshot) checkCertificates(facts *feature.Facts) []feature.Problem {
 		out = append(out, p)
 	}
 	if len(s.Chain) == 3 { // leaf, intermediate, root
-		out = append(out, checkCA(facts, codeIntermediateExpiring, "intermediate", s.Chain[1].NotAfter, s.CA.GetSettings().GetIntermediate().AsDuration()*2/5)...)
-		out = append(out, checkCA(facts, codeRootExpiring, "root", s.Chain[2].NotAfter, s.CA.GetSettings().GetRoot().AsDuration()/5)...)
+		lifetimes := s.CA.GetSettings()
+		out = append(out, checkCA(facts, codeIntermediateExpiring, "intermediate", s.Chain[1].NotAfter, lifetimes.GetIntermediate().AsDuration()*2/5)...)
+		out = append(out, checkCA(facts, codeRootExpiring, "root", s.Chain[2].NotAfter, lifetimes.GetRoot().AsDuration()/5)...)
 	}
 	return out
 }

@@ -15,8 +15,8 @@ import (
 // handshakeGrace is how long a replaced certificate may still be in use in a handshake.
 const handshakeGrace = 2 * time.Second
 
-// Signer returns the region's CA if this replica holds it, unless that was replaced and removed
-// while this replica was away.
+// Signer returns the region's CA, and whether this replica can sign with it. It cannot if it lacks the key, or if the trust list
+// names only other CAs for the region, as after a rotation that this replica missed.
 func (c *Issuer) Signer() (*identity.Intermediate, bool) {
 	ca, ok := c.Keystore.Signer()
 	if !ok {
@@ -26,17 +26,17 @@ func (c *Issuer) Signer() (*identity.Intermediate, bool) {
 	return ca.LimitWorkloads(c.Plan().Policy.WorkloadLimit()), list.Lists(ca.KeyID()) || !list.ListsRegion(ca.Region, ca.Epoch)
 }
 
-// FollowPlan updates this replica's signing CA, certificate and key to match the plan.
+// FollowPlan updates this replica's signing CA, certificate and key to match the rotation plan.
 func (c *Issuer) FollowPlan(ctx context.Context) error {
 	signerErr := c.chooseSigner()
-	before := c.ownChain()
+	oldChain := c.ownChain()
 	var leafErr error
-	if c.leafIsBehind() {
+	if c.leafHasOldIssuer() {
 		leafErr = c.Renewer.RenewNow(ctx)
 	}
 	keyErr := c.followRekey(ctx)
-	if c.ownChain() != before {
-		c.Ledger.Merge(rotation.Holder{Kind: rotation.Replicas, Chain: before, Until: c.Clock.Now().Add(handshakeGrace)})
+	if c.ownChain() != oldChain {
+		c.Ledger.Merge(rotation.Holder{Kind: rotation.Replicas, Chain: oldChain, Until: c.Clock.Now().Add(handshakeGrace)})
 	}
 	return errors.Join(signerErr, leafErr, keyErr)
 }
@@ -60,16 +60,16 @@ func (c *Issuer) chooseSigner() error {
 	if !ok {
 		return nil
 	}
-	held, _, _ := c.Keystore.CA(keystore.SecretIntermediate)
+	storedCA, _, _ := c.Keystore.CA(keystore.SecretIntermediate)
 	active := c.plannedCA()
 	if active == nil {
-		return c.renewLocally(current, held)
+		return c.renewLocally(current, storedCA)
 	}
 	root := c.Plan().Root.Key(active.Issuer)
 	if root == nil || bytes.Equal(active.Certificate, current.Certificate.Raw) && bytes.Equal(root.Certificate, current.Root.Raw) {
 		return nil
 	}
-	if key := held.KeyFor(active.ID); key != nil {
+	if key := storedCA.KeyFor(active.ID); key != nil {
 		return c.use(active.Certificate, root.Certificate, key)
 	}
 	return nil
@@ -91,13 +91,16 @@ func (c *Issuer) use(certificate, root, key []byte) error {
 // renewLocally lets a voter of the authority region renew a CA, and a root, that expired while the
 // region was stopped, or that a wrong clock dated in the future. Without that the voters would refuse
 // each other and elect no leader. The leader then renews them for everybody.
-func (c *Issuer) renewLocally(ca *identity.Intermediate, held keystore.CA) (err error) {
-	root, ok := c.Keystore.Root()
+func (c *Issuer) renewLocally(ca *identity.Intermediate, storedCA keystore.CA) (err error) {
+	root, holdsRoot := c.Keystore.Root()
 	now, lifetimes := c.Clock.Now(), c.Plan().Policy.Lifetimes()
 	notValidYet := (now.Before(ca.Certificate.NotBefore) || now.Before(ca.Root.NotBefore)) && c.Clock.Err() == nil
 	usable := now.Before(ca.Certificate.NotAfter) && !notValidYet
+	if !holdsRoot || usable {
+		return nil
+	}
 	// A root that was not stolen must never certify a stolen CA.
-	if !ok || usable || c.Plan().IsTainted(ca.KeyID()) && !c.Plan().IsTainted(root.KeyID()) {
+	if c.Plan().IsTainted(ca.KeyID()) && !c.Plan().IsTainted(root.KeyID()) {
 		return nil
 	}
 	if left := root.Certificate.NotAfter.Sub(now); left < lifetimes.Intermediate || now.Before(root.Certificate.NotBefore) {
@@ -110,10 +113,10 @@ func (c *Issuer) renewLocally(ca *identity.Intermediate, held keystore.CA) (err 
 	if err != nil {
 		return err
 	}
-	return c.use(cert.Raw, root.Certificate.Raw, held.KeyFor(ca.KeyID()))
+	return c.use(cert.Raw, root.Certificate.Raw, storedCA.KeyFor(ca.KeyID()))
 }
 
-func (c *Issuer) leafIsBehind() bool {
+func (c *Issuer) leafHasOldIssuer() bool {
 	active, chain := c.plannedCA(), c.Source.Chain()
 	if active == nil || chain == nil {
 		return false
@@ -130,8 +133,7 @@ func chainOf(ca *identity.Intermediate) rotation.Chain {
 
 func (c *Issuer) ownChain() rotation.Chain { return c.issuersOf(c.Source.Chain()) }
 
-// issuersOf returns the IDs of the CA and the root of a DER chain, or the zero value if the chain cannot be
-// parsed.
+// issuersOf returns the IDs of the CA and the root of a DER chain, or the zero value if the chain cannot be parsed.
 func (c *Issuer) issuersOf(chain [][]byte) rotation.Chain {
 	if len(chain) != 3 {
 		return rotation.Chain{}
@@ -146,7 +148,7 @@ func (c *Issuer) issuersOf(chain [][]byte) rotation.Chain {
 	return rotation.Chain{CA: identity.CertKeyID(certs[0]), Root: identity.CertKeyID(certs[1])}
 }
 
-// Ack returns this replica's progress. The caller must read the ledger afterwards, so that it includes every
+// Ack returns this replica's progress in the rotation plan. The caller must read the ledger afterwards, so that it includes every
 // certificate that was issued with an older trust list.
 func (c *Issuer) Ack() rotation.Ack {
 	c.learning.Lock() // wait until the acknowledged trust list is on disk

@@ -42,16 +42,14 @@ type Issuer struct {
 	Clock    *clock.Clock
 	Founded  <-chan struct{} // closed when the region's first commands are written
 	Log      *slog.Logger
-	// LeafLifetime and WorkloadLifetime are the lifetimes of the certificates that this
-	// replica signs.
+	// LeafLifetime and WorkloadLifetime apply to the certificates that this replica signs for replicas and for workloads.
 	LeafLifetime, WorkloadLifetime time.Duration
 	// GatewayLifetime replaces WorkloadLifetime for the gateways' account in GatewayNamespace.
 	GatewayLifetime  time.Duration
 	GatewayNamespace string
 	// WebhookName is the name that the API server dials to reach any replica, or "" without sidecars.
 	WebhookName string
-	// SharedName is the name that xDS clients dial to reach any replica, or "" if this replica does not serve
-	// xDS.
+	// SharedName is the name that xDS clients dial to reach any replica, or "" if this replica does not serve xDS.
 	SharedName string
 	// XDSAddress is where xDS clients reach the replica, if that is not the host of its peer address.
 	XDSAddress netip.Addr
@@ -59,7 +57,7 @@ type Issuer struct {
 	Ledger     *Ledger
 	Superseded *superseded.Store
 
-	learning sync.Mutex // keeps the file of the trust list as new as the verifier
+	learning sync.Mutex // held from when the verifier accepts a trust list until the list is on disk
 	plan     atomic.Pointer[rotation.Plan]
 	rekeyed  atomic.Uint64 // see [datadir.Rekeyed.Round]
 }
@@ -136,8 +134,7 @@ func withWebhookName(names []string, requested ...string) []string {
 }
 
 // renew gets a request signed. It uses the region's CA if that is unsealed here, and otherwise asks another
-// replica over mTLS. If the current certificate is no longer valid, it authenticates with the enrolled key
-// instead.
+// replica over mTLS. If the current certificate is no longer valid, it authenticates with the enrolled key instead.
 func (c *Issuer) renew(ctx context.Context, request []byte) ([][]byte, error) {
 	if ca, ok := c.Signer(); ok {
 		return c.Sign(ca, c.Members.Self, request)
@@ -174,8 +171,7 @@ func (c *Issuer) renewExpired(ctx context.Context, key crypto.Signer) ([][]byte,
 }
 
 // ApplyLeafLifetime renews a certificate whose lifetime is longer than configured, such as the first
-// certificate of a region. It gives up if the new one is not shorter, because the voters' configuration
-// decides.
+// certificate of a region. It gives up if the new one is not shorter, because the voters' configuration decides.
 func (c *Issuer) ApplyLeafLifetime(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -183,18 +179,18 @@ func (c *Issuer) ApplyLeafLifetime(ctx context.Context) error {
 	case <-c.Founded:
 	}
 	lifetime := c.Plan().Policy.Leaf(c.LeafLifetime)
-	last := validFor(c.Source.Leaf())
-	for last > lifetime+identity.Backdate && wait.For(ctx, time.Second) {
+	current := validFor(c.Source.Leaf())
+	for current > lifetime+identity.Backdate && wait.For(ctx, time.Second) {
 		if err := c.Renewer.RenewNow(ctx); err != nil {
 			c.Log.Debug("could not renew the certificate with the shorter lifetime", "error", err)
 			continue
 		}
-		now := validFor(c.Source.Leaf())
-		if now >= last {
-			c.Log.Info("the region's voters issue certificates with a longer lifetime than this replica's leafLifetime", "configured", lifetime, "signed", now)
+		renewed := validFor(c.Source.Leaf())
+		if renewed >= current {
+			c.Log.Info("the region's voters issue certificates with a longer lifetime than this replica's leafLifetime", "configured", lifetime, "signed", renewed)
 			return nil
 		}
-		last = now
+		current = renewed
 	}
 	return nil
 }
@@ -232,8 +228,8 @@ func (c *Issuer) hasCurrentNames() bool {
 	return slices.Equal(leaf.DNSNames, names) && slices.EqualFunc(leaf.IPAddresses, ips, net.IP.Equal)
 }
 
-// UntaintedSigner is like [Issuer.Signer], but returns no CA that is tainted.
-func (i *Issuer) UntaintedSigner() (*identity.Intermediate, bool) {
-	ca, ok := i.Signer()
-	return ca, ok && !i.Plan().IsTainted(ca.KeyID())
+// UntaintedSigner is like [Issuer.Signer], but returns false for a CA that is tainted (declared stolen).
+func (c *Issuer) UntaintedSigner() (*identity.Intermediate, bool) {
+	ca, ok := c.Signer()
+	return ca, ok && !c.Plan().IsTainted(ca.KeyID())
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-// Ledger records until when the certificates of workloads and operators are valid. It is a file, not Raft
-// state, because certificates are issued without a leader. Replicas merge their ledgers through the leader,
-// so the data survives the loss of a replica.
+// Ledger records which CA keys the issued certificates depend on, and until when, so that a rotation removes no key that is in
+// use. It is a file, not Raft state, because certificates are issued without a leader. Replicas merge their ledgers through the
+// leader, so the data survives the loss of a replica.
 type Ledger struct {
 	file string
 	now  func() time.Time
@@ -24,8 +24,8 @@ type Ledger struct {
 
 	mu       sync.Mutex
 	holders  rotation.Holders
-	complete bool
-	unsaved  bool
+	complete bool // false if entries may be missing; only a complete ledger is saved
+	unsaved  bool // the last write of the file failed
 }
 
 // OpenLedger reads a ledger. One whose file is missing or damaged is incomplete.
@@ -36,8 +36,8 @@ func OpenLedger(file string, now func() time.Time, log *slog.Logger) *Ledger {
 	return l
 }
 
-// Note records one certificate and the trust list that was sent with it. It extends the time by a sixteenth,
-// so that most certificates need no disk write.
+// Note records one certificate and the trust list that was sent with it. It pads the remaining lifetime by a sixteenth, so that
+// the entry also covers the next certificates, which then need no disk write.
 func (l *Ledger) Note(h rotation.Holder, trust *identity.Verifier) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,8 +82,8 @@ func (l *Ledger) Holders() (_ rotation.Holders, complete bool) {
 	return l.holders.With(l.now()), l.complete
 }
 
-// add merges holders into the ledger. It continues if the disk fails, as renewals do. An outdated file must not appear complete at
-// the next start.
+// add merges holders into the ledger and saves it. If the write fails, it removes the outdated file, which would otherwise pass
+// for complete at the next start.
 func (l *Ledger) add(more ...rotation.Holder) {
 	l.holders = l.holders.With(l.now(), more...)
 	if !l.complete {
@@ -91,7 +91,9 @@ func (l *Ledger) add(more ...rotation.Holder) {
 	}
 	err := datadir.WriteJSON(l.file, l.holders)
 	if err != nil && !l.unsaved {
-		l.log.Warn("could not record which certificates are in use; after a restart, rotations will wait for the longest possible lifetime", "error", errors.Join(err, os.Remove(l.file)))
+		removeErr := os.Remove(l.file)
+		l.log.Warn("could not record which certificates are in use; after a restart, rotations will wait for the longest possible lifetime",
+			"error", errors.Join(err, removeErr))
 	}
 	l.unsaved = err != nil
 }

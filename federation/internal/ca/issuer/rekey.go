@@ -16,19 +16,19 @@ import (
 // rekeyTimeout limits one attempt, which waits for a leader.
 const rekeyTimeout = 3 * time.Second
 
-// followRekey replaces this replica's key when the plan says so. Each step can be repeated after a
-// crash: the next key is on disk before it is on record, and on record before it is used.
+// followRekey replaces this replica's private key when the rotation plan raises the region's Rekey counter. It is safe to repeat
+// after a crash: the next key is first written to disk, then registered in Raft, and only then used.
 func (c *Issuer) followRekey(ctx context.Context) error {
-	history := c.Plan().Region(c.Members.Self.Region)
-	if history == nil || history.Rekey <= c.rekeyed.Load() {
+	regionPlan := c.Plan().Region(c.Members.Self.Region)
+	if regionPlan == nil || regionPlan.Rekey <= c.rekeyed.Load() {
 		return nil
 	}
-	if progress, _ := c.Dir.Rekeyed(); progress.Round < history.Rekey {
-		if err := c.rekey(ctx, progress, history.Rekey); err != nil {
+	if progress, _ := c.Dir.Rekeyed(); progress.Round < regionPlan.Rekey {
+		if err := c.rekey(ctx, progress, regionPlan.Rekey); err != nil {
 			return fmt.Errorf("replace the key of this replica: %w", err)
 		}
 	}
-	c.rekeyed.Store(history.Rekey)
+	c.rekeyed.Store(regionPlan.Rekey)
 	return nil
 }
 
@@ -44,7 +44,7 @@ func (c *Issuer) rekey(ctx context.Context, progress datadir.Rekeyed, round uint
 		return err
 	}
 	// The new key may have been registered even if this call fails. Only that key can then get a certificate.
-	recordErr := c.registerKey(ctx, old, next)
+	registerErr := c.registerKey(ctx, old, next)
 	chain, err := c.certifyKey(ctx, next)
 	if err == nil {
 		_, err = c.Verifier.VerifyTrust(chain)
@@ -53,7 +53,7 @@ func (c *Issuer) rekey(ctx context.Context, progress datadir.Rekeyed, round uint
 		err = c.Source.Replace(chain)
 	}
 	if err != nil {
-		return cmp.Or(recordErr, err)
+		return cmp.Or(registerErr, err)
 	}
 	c.Log.Info("this replica has a new key", "key", progress.Keys[1].Short())
 	progress.Round = round
@@ -62,8 +62,11 @@ func (c *Issuer) rekey(ctx context.Context, progress datadir.Rekeyed, round uint
 
 func (c *Issuer) registerKey(ctx context.Context, old, next crypto.Signer) error {
 	spki, err := identity.MarshalPublic(next.Public())
-	if self := c.Region.Self(); err != nil || self != nil && bytes.Equal(self.PublicKey, spki) {
+	if err != nil {
 		return err
+	}
+	if self := c.Region.Self(); self != nil && bytes.Equal(self.PublicKey, spki) {
+		return nil // already registered
 	}
 	proof, err := identity.NextKey.Sign(spki, old)
 	if err != nil {

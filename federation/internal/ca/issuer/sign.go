@@ -94,7 +94,7 @@ func (c *Issuer) SignEnrolled(csr []byte) ([][]byte, error) {
 		}
 		return c.Sign(ca, *record, csr)
 	}
-	// Other replicas may not know the key yet, because they replay their log only once there is a leader.
+	// Only an up-to-date leader can say that the key is unknown. A follower may not have applied the registration yet.
 	self := c.Members.Self
 	if !c.Region.IsLeader() || !c.Region.IsCurrent() {
 		return nil, fmt.Errorf("%w: replica %s has no record of that key yet; the leader of region %s must decide", enroll.ErrUnavailable, self.Name, self.Region)
@@ -102,8 +102,8 @@ func (c *Issuer) SignEnrolled(csr []byte) ([][]byte, error) {
 	return nil, fmt.Errorf("%w; check that this is the data directory that it joined with; federator audit in that region shows who removed it; only if it was removed, join again with an empty data directory and a new token", enroll.ErrUnknownReplica)
 }
 
-// SignWorkload signs a workload's certificate with the region's CA. The lifetime comes from ca set, or else
-// from sidecarLifetime unless that is zero, or else from this replica's configuration.
+// SignWorkload signs a workload's certificate with the region's CA. The lifetime is the first that is set of: "federator ca set
+// --workload", sidecarLifetime, and this replica's configuration.
 func (c *Issuer) SignWorkload(ca *identity.Intermediate, id identity.ID, req *identity.Request, sidecarLifetime time.Duration) ([][]byte, error) {
 	ttl := c.WorkloadLifetime
 	switch {

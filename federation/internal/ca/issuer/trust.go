@@ -24,31 +24,32 @@ import (
 // LearnTrust applies a signed trust list from any source. Only its signature is checked.
 func (c *Issuer) LearnTrust(list []byte) { c.Learn(&pb.SignedTrust{List: list}) }
 
-// Learn is like LearnTrust, for a trust list and a root lineage.
+// Learn applies and saves a trust list and a root lineage if they are validly signed and newer. Whichever list loses goes to
+// c.Superseded, because after a takeover it may hold revocations that the winner lacks.
 func (c *Issuer) Learn(t *pb.SignedTrust) {
 	c.learning.Lock()
 	defer c.learning.Unlock()
 	list := t.GetList()
-	before := superseded.Signed{List: c.Verifier.Signed(), Lineage: c.Verifier.SignedLineage()}
-	if bytes.Equal(list, before.List) {
+	oldSigned := superseded.Signed{List: c.Verifier.Signed(), Lineage: c.Verifier.SignedLineage()}
+	if bytes.Equal(list, oldSigned.List) {
 		list = nil
 	}
-	old := superseded.Trust{List: c.Verifier.List(), Plan: c.Plan()}
+	oldTrust := superseded.Trust{List: c.Verifier.List(), Plan: c.Plan()}
 	changed, err := c.Verifier.Learn(list, t.GetLineage())
 	if err != nil {
 		c.Log.Debug("rejected a trust list or root lineage", "error", err)
 	}
-	var keepErr error
+	var supersededErr error
 	if changed {
 		c.readPlan()
 		c.publishSigners()
-		keepErr = c.Superseded.Replaced(before, old)
+		supersededErr = c.Superseded.Replaced(oldSigned, oldTrust)
 	}
 	if len(list) > 0 && !bytes.Equal(list, c.Verifier.Signed()) {
-		keepErr = errors.Join(keepErr, c.Superseded.Offered(superseded.Signed{List: list, Lineage: t.GetLineage()}))
+		supersededErr = errors.Join(supersededErr, c.Superseded.Offered(superseded.Signed{List: list, Lineage: t.GetLineage()}))
 	}
-	if keepErr != nil {
-		c.Log.Error("a superseded trust list could not be saved; a restart would lose its revocations", "error", keepErr)
+	if supersededErr != nil {
+		c.Log.Error("a superseded trust list could not be saved; a restart would lose its revocations", "error", supersededErr)
 	}
 	if !changed {
 		return
@@ -110,7 +111,7 @@ func (c *Issuer) TrustFor(other *pb.SignedTrust) *pb.SignedTrust {
 	return t
 }
 
-// FollowTrust applies every trust list that the authority region publishes. The guard then closes the
+// FollowTrust applies every trust list that the authority region publishes. The peer port then closes the
 // connections of revoked peers.
 func (c *Issuer) FollowTrust(ctx context.Context) error {
 	watch := c.Members.Catalog.Watch()
@@ -145,7 +146,8 @@ func (c *Issuer) AskTrust(ctx context.Context, region string) {
 func (c *Issuer) ExchangeTrust(ctx context.Context, with catalog.Replica) {
 	ctx, cancel := context.WithTimeout(sockets.With(ctx, c.Peers.Network), 3*time.Second)
 	defer cancel()
-	joiner, address := &enroll.Joiner{Now: time.Now}, cmp.Or(c.Members.InnerAddress(with.Region, with.Name), with.PeerAddress)
+	joiner := &enroll.Joiner{Now: time.Now}
+	address := cmp.Or(c.Members.InnerAddress(with.Region, with.Name), with.PeerAddress)
 	list, lineage, err := joiner.Trust(ctx, address, c.Members.TrustDomain, with.Region)
 	if err != nil {
 		c.Log.Debug("could not fetch the trust list", "peer", with.Region, "error", err)
@@ -155,7 +157,8 @@ func (c *Issuer) ExchangeTrust(ctx context.Context, with catalog.Replica) {
 	// Send the newer versions too. The other replica may be unable to ask for them, for example after this one was restored on a
 	// new machine.
 	if !bytes.Equal(list, c.Verifier.Signed()) || !bytes.Equal(lineage, c.Verifier.SignedLineage()) {
-		_, _ = joiner.Report(ctx, address, c.Members.TrustDomain, with.Region, &pb.ReportRequest{Trust: c.TrustFor(&pb.SignedTrust{})}) // older builds refuse it
+		everything := c.TrustFor(&pb.SignedTrust{})
+		_, _ = joiner.Report(ctx, address, c.Members.TrustDomain, with.Region, &pb.ReportRequest{Trust: everything}) // older builds refuse it
 	}
 }
 
@@ -177,8 +180,7 @@ func (c *Issuer) AgreedTrust() []byte {
 	return c.Verifier.Signed()
 }
 
-// Bundle returns the keys that verify the trust domain's SVIDs. Its sequence number rises when either of its
-// sources changes.
+// Bundle returns the keys that verify the trust domain's SVIDs. Its sequence rises when the trust list or the plan changes.
 func (c *Issuer) Bundle() bundle.Bundle {
 	c.learning.Lock()
 	defer c.learning.Unlock()

@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/internal/spiffe/jwtsvid"
 )
 
+// openCA decrypts SecretRoot or SecretIntermediate, and makes its keys available for signing. The caller holds k.mu.
 func (k *Store) openCA(name string, blob []byte) error {
 	ca, err := unsealCA(blob, k.key)
 	if err != nil {
@@ -24,17 +25,18 @@ func (k *Store) openCA(name string, blob []byte) error {
 	switch {
 	case name == SecretRoot:
 		k.root, err = identity.OpenRoot(ca.Certificate, ca.Key)
-	// Keep the certificate that Use chose while its key is current. The secret is updated slightly later.
+	// Do not replace a signer whose key is still in the secret: Use may have given it a newer certificate than Raft has.
 	case k.intermediate == nil || ca.KeyFor(k.intermediate.KeyID()) == nil:
 		k.intermediate, err = identity.OpenIntermediate(ca.Certificate, ca.Root, ca.Key)
 	}
-	if err == nil {
-		k.cas[name] = ca
+	if err != nil {
+		return err
 	}
-	if err == nil && name == SecretIntermediate {
+	k.cas[name] = ca
+	if name == SecretIntermediate {
 		k.jwt = signers
 	}
-	return err
+	return nil
 }
 
 // JWT returns the region's JWT keys, and the secret that has them in the same order.
@@ -52,7 +54,7 @@ func (k *Store) drop(name string) {
 		k.intermediate, k.jwt = nil, nil
 	}
 	delete(k.cas, name)
-	k.unsaved[name] = nil
+	k.unsaved[name] = nil // the next Save deletes the file
 }
 
 // DropRoot forgets the root after its secret was deleted.

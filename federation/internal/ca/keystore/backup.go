@@ -40,7 +40,7 @@ func OpenBackup(blob []byte, key *identity.SealKey) (keys Backup, err error) {
 	return keys, err
 }
 
-// Secrets seals a region's secrets to the restored replica.
+// Secrets returns the Raft command that restores a region's secrets, encrypted to recipient, the restored replica's key.
 func (k Backup) Secrets(ca *identity.Intermediate, recipient string) (*state.PutSecrets, error) {
 	ring, err := SealKeyring(k.Keyring, []string{recipient})
 	if err != nil {

@@ -25,7 +25,8 @@ func FirstIntermediate(root *identity.Root, region string, ttl time.Duration, no
 	return identity.OpenIntermediate(cert.Raw, root.Certificate.Raw, keyDER)
 }
 
-// First seals the CAs and a new gossip key to the first replica.
+// First returns the Raft command with the secrets of a new federation: the root, the region's CA and a new gossip key. All are
+// sealed (encrypted) to recipient, the first replica's public key. The root is also sealed to the recovery key.
 func First(root *identity.Root, ca *identity.Intermediate, recipient, recovery string) (*state.PutSecrets, error) {
 	rootKey, err := root.MarshalKey()
 	if err != nil {
@@ -49,7 +50,7 @@ func First(root *identity.Root, ca *identity.Intermediate, recipient, recovery s
 	return secrets, nil
 }
 
-// ForRegion seals a region's CA to its first replica.
+// ForRegion returns the Raft command with a new region's CA, sealed to its first replica, and its sealed gossip keyring.
 func ForRegion(ca *identity.Intermediate, recipient string, sealedRing []byte) (*state.PutSecrets, error) {
 	key, err := ca.MarshalKey()
 	if err != nil {

@@ -8,24 +8,24 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-// Recipients returns the recipients of a secret. The gossip keys are sealed to every replica, and the root
-// also to the recovery key.
-func (k *Store) Recipients(name string, holders, everyone []string) []string {
+// Recipients returns the public keys to which the named secret must be sealed (encrypted). Gossip keys and ACME update keys go to
+// all replicas. CAs go only to caHolders, and the root also to the recovery key.
+func (k *Store) Recipients(name string, caHolders, allReplicas []string) []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch name {
 	case SecretKeyring, SecretUpdateKeys:
-		return everyone
+		return allReplicas
 	case SecretRoot:
 		if recovery := k.cas[name].Recovery; recovery != "" {
-			return append(slices.Clone(holders), recovery)
+			return append(slices.Clone(caHolders), recovery)
 		}
 	}
-	return holders
+	return caHolders
 }
 
-// SealFor seals a secret to the recipients; it returns nil unless exactly this generation of it is unsealed
-// here.
+// SealFor encrypts a secret again for new recipients. It returns nil, nil unless this replica has the plaintext of exactly
+// s.Generation, because it would otherwise overwrite the secret with different content.
 func (k *Store) SealFor(s state.Secret, recipients []string) ([]byte, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -47,8 +47,7 @@ func (k *Store) SealFor(s state.Secret, recipients []string) ([]byte, error) {
 }
 
 // Rewind lowers the generation of the copy on disk to the region's generation, and reports whether the copy
-// was ahead. That happens when a backup is restored into an existing data directory. s must be the region's
-// newest version.
+// was ahead. That happens when a backup is restored into an existing data directory. s must be the region's newest version.
 func (k *Store) Rewind(s state.Secret) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

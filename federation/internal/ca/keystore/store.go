@@ -23,8 +23,7 @@ import (
 const (
 	// SecretIntermediate is the region's CA, sealed to its voters.
 	SecretIntermediate = "ca/intermediate"
-	// SecretRoot is the trust domain's CA, sealed to the authority region's voters
-	// and to the recovery key.
+	// SecretRoot is the trust domain's CA, sealed to the authority region's voters and to the recovery key.
 	SecretRoot = "ca/root"
 	// SecretKeyring holds the gossip keys, sealed to every replica of the region.
 	SecretKeyring = "gossip/keyring"
@@ -55,8 +54,7 @@ type CA struct {
 	JWTRound uint64   `json:"jwtRound,omitempty"`
 	// Holders are the recipients that could ever open a CA of the region; nil if that is not known.
 	Holders []string `json:"holders,omitempty"`
-	// Generation is the secret's generation. It keeps former keys from replacing the copy on disk while Raft
-	// replays its log.
+	// Generation is the secret's generation. It keeps former keys from replacing the copy on disk while Raft replays its log.
 	Generation uint64 `json:"generation,omitempty"`
 }
 
@@ -86,8 +84,8 @@ type Store struct {
 	mu           sync.Mutex
 	generations  map[string]uint64 // the latest generations that were unsealed, or that are not sealed to this replica
 	unsaved      map[string][]byte // sealed secrets that differ from their copies on disk; nil if the copy must be deleted
-	locked       map[string]error
-	cas          map[string]CA // the plaintext of the CA secrets, by name
+	locked       map[string]error  // why each secret could not be unsealed, or nil
+	cas          map[string]CA     // the plaintext of the CA secrets, by name
 	intermediate *identity.Intermediate
 	root         *identity.Root
 	jwt          []*jwtsvid.Signer // the JWT keys of the intermediate's secret, in the same order
@@ -97,8 +95,7 @@ type Store struct {
 	updateKeys   []byte
 }
 
-// New returns a store that opens secrets with the key, keeps them sealed in the files, and gives
-// the gossip keys to the ring.
+// New returns a store that opens secrets with the key, keeps them sealed in the files, and gives the gossip keys to the ring.
 func New(key *identity.SealKey, files map[string]string, ring *gossip.Keyring) *Store {
 	return &Store{
 		key: key, files: files, Ring: ring, saving: make(chan struct{}, 1),
@@ -142,8 +139,9 @@ func (k *Store) openNew(secrets []state.Secret) (changed bool, _ error) {
 	defer k.mu.Unlock()
 	var errs []error
 	for _, s := range secrets {
-		_, ours := k.files[s.Name]
-		if !ours && s.Name != SecretUpdateKeys || s.Generation <= k.generations[s.Name] {
+		_, hasFile := k.files[s.Name]
+		managed := hasFile || s.Name == SecretUpdateKeys
+		if !managed || s.Generation <= k.generations[s.Name] {
 			continue // not a secret of this store, or not newer than the unsealed generation
 		}
 		err := k.open(s)
@@ -230,8 +228,7 @@ func (k *Store) Keyring() Keyring {
 	return ring
 }
 
-// KeyringOf returns the gossip keyring and its generation. A change based on it must replace exactly that
-// generation.
+// KeyringOf returns the gossip keyring and its generation. A change based on it must replace exactly that generation.
 func (k *Store) KeyringOf() (Keyring, uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/identity"
 )
 
+// sealedRing returns a gossip keyring of the given version, as a Raft secret of the given generation for one recipient.
 func sealedRing(t *testing.T, generation, version uint64, to string) state.Secret {
 	t.Helper()
 	blob, err := SealKeyring(Keyring{Version: version, Keys: [][]byte{make([]byte, 32)}}, []string{to})
@@ -35,6 +36,7 @@ func newTestStore(t *testing.T, file string) *Store {
 	return New(key, map[string]string{SecretIntermediate: file, SecretKeyring: filepath.Join(t.TempDir(), "ring")}, ring)
 }
 
+// A CA that cannot be written to disk is still usable, and a later Save writes it once the disk works.
 func TestStoreRetriesFailedSave(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "full") // no file can be written there yet
 	store := newTestStore(t, filepath.Join(dir, "sealed"))
@@ -66,11 +68,12 @@ func TestStoreRetriesFailedSave(t *testing.T) {
 	}
 }
 
+// The store receives generations 1, 2 and 1 of the gossip keyring, as when Raft replays its log. It must keep generation 2.
 func TestRefreshIgnoresOlderGeneration(t *testing.T) {
 	store := newTestStore(t, "")
 	recipient := store.key.Recipient()
-	old, now := sealedRing(t, 1, 1, recipient), sealedRing(t, 2, 2, recipient)
-	for _, s := range []state.Secret{old, now, old} {
+	old, current := sealedRing(t, 1, 1, recipient), sealedRing(t, 2, 2, recipient)
+	for _, s := range []state.Secret{old, current, old} {
 		if err := store.Refresh([]state.Secret{s}); err != nil {
 			t.Fatal(err)
 		}
@@ -82,7 +85,7 @@ func TestRefreshIgnoresOlderGeneration(t *testing.T) {
 	for _, s := range []struct {
 		state.Secret
 		wantSealed bool
-	}{{old, false}, {now, true}, {sealedRing(t, 3, 3, recipient), false}} {
+	}{{old, false}, {current, true}, {sealedRing(t, 3, 3, recipient), false}} {
 		blob, err := store.SealFor(s.Secret, []string{recipient})
 		if err != nil || (blob != nil) != s.wantSealed {
 			t.Errorf("generation %d: expected to seal it again: %v, found %v, %v", s.Generation, s.wantSealed, blob != nil, err)
@@ -90,13 +93,15 @@ func TestRefreshIgnoresOlderGeneration(t *testing.T) {
 	}
 }
 
+// While Refresh is blocked on the disk, readers must already get the new keyring. The file is written when the disk recovers.
 func TestStoreAnswersWhileItsDiskHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newTestStore(t, "")
 		store.saving <- struct{}{} // as during a write that does not return
-		go func() { _ = store.Refresh([]state.Secret{sealedRing(t, 1, 7, store.key.Recipient())}) }()
+		const generation, version = 1, 7
+		go func() { _ = store.Refresh([]state.Secret{sealedRing(t, generation, version, store.key.Recipient())}) }()
 		synctest.Wait()
-		if err := store.Locked(SecretKeyring); err != nil || store.Keyring().Version != 7 {
+		if err := store.Locked(SecretKeyring); err != nil || store.Keyring().Version != version {
 			t.Errorf("expected version 7 of the keyring, found %d, %v", store.Keyring().Version, err)
 		}
 		<-store.saving

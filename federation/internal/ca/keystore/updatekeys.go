@@ -14,7 +14,7 @@ type Region interface {
 	Replicas() []*catalog.Replica
 }
 
-// UpdateKeys reads and replaces [SecretUpdateKeys], without knowing its format.
+// UpdateKeys stores the TSIG keys with which ACME clients sign DNS updates, as opaque bytes in the secret [SecretUpdateKeys].
 type UpdateKeys struct {
 	Store  *Store
 	Region Region
@@ -23,14 +23,14 @@ type UpdateKeys struct {
 // Open returns the current content, which is nil if it has never been written. The caller must not change it.
 func (u UpdateKeys) Open() (content []byte, generation uint64, err error) {
 	secrets := slices.DeleteFunc(u.Region.Secrets(), func(s state.Secret) bool { return s.Name != SecretUpdateKeys })
-	_ = u.Store.Refresh(secrets) // Refresh records the error for each secret
+	_ = u.Store.Refresh(secrets) // the error is read from k.locked below
 	k := u.Store
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.updateKeys, k.generations[SecretUpdateKeys], k.locked[SecretUpdateKeys]
 }
 
-// Seal returns the command that replaces a generation.
+// Seal returns the Raft command that stores content, encrypted to all replicas, if the secret still has the given generation.
 func (u UpdateKeys) Seal(content []byte, generation uint64) (state.Command, error) {
 	var recipients []string
 	for _, replica := range u.Region.Replicas() {

@@ -23,6 +23,8 @@ func (r *oneSecret) store(blob []byte) {
 	r.secret = state.Secret{Name: SecretUpdateKeys, Blob: blob, Generation: r.secret.Generation + 1}
 }
 
+// The TSIG keys of ACME clients are encrypted to each replica's own key. The replica that wrote them, one that joins later, and
+// one that is restored from a backup must all be able to read them.
 func TestUpdateKeysReachNewAndRestoredReplicas(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
@@ -55,7 +57,8 @@ func TestUpdateKeysReachNewAndRestoredReplicas(t *testing.T) {
 		t.Fatalf("a replica that cannot read the keys must not overwrite them, found %v", err)
 	}
 	everyone := []string{first.Store.key.Recipient(), second.Store.key.Recipient()}
-	blob, err := first.Store.SealFor(region.secret, first.Store.Recipients(SecretUpdateKeys, everyone[:1], everyone))
+	voters := everyone[:1]
+	blob, err := first.Store.SealFor(region.secret, first.Store.Recipients(SecretUpdateKeys, voters, everyone))
 	must(err)
 	region.store(blob)
 	expectReadable(second)
@@ -70,6 +73,6 @@ func TestUpdateKeysReachNewAndRestoredReplicas(t *testing.T) {
 	restored := join()
 	secrets, err := backup.Secrets(second.Store.intermediate, restored.Store.key.Recipient())
 	must(err)
-	region.store(secrets.Secrets[len(secrets.Secrets)-1].Blob)
+	region.store(secrets.Secrets[len(secrets.Secrets)-1].Blob) // the update keys come last
 	expectReadable(restored)
 }

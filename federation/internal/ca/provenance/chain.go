@@ -1,5 +1,5 @@
 // Package provenance records which certificates were used to create each credential, and revokes
-// the credentials that descend from a tainted CA.
+// the credentials that descend from a tainted CA, which is one that an operator has declared stolen.
 //
 // A credential is a join token, a machine token, an operator or a replica. Its [Chain] has a link
 // for the operator certificate that created it, and all links of that operator's own chain. A
@@ -42,7 +42,7 @@ func linkOf(ca identity.KeyID, at time.Time) Link {
 	return Link{CA: ca.String()[:caDigits], At: at.Unix() + 1}
 }
 
-// Chain has one link for each CA, the most recent first.
+// Chain lists the CAs of the operator certificates behind a credential. It has one link for each CA, the most recent first.
 type Chain []Link
 
 // with returns the union of two chains. The oldest links are dropped if it is too long.
@@ -65,8 +65,7 @@ func (c Chain) Tainted(plan *rotation.Plan) bool {
 
 const tagPrefix = "; credentials "
 
-// Tag appends the chain to the origin of an audit entry. The origin is free text, so older releases can still
-// read the Raft log.
+// Tag appends the chain to the origin of an audit entry. The origin is free text, so older releases can still read the Raft log.
 func (c Chain) Tag(origin string) string {
 	if len(c) == 0 {
 		return origin

@@ -14,16 +14,16 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-// CheckPeer implements [rpc.Access.Revoked]. It runs for every call, so it also applies to
-// connections that are already open.
+// CheckPeer rejects calls from revoked operators, from removed replicas, and some from certificates of a tainted (stolen) CA. It
+// implements [rpc.Access.Revoked], and runs for every call, so it also applies to connections that are already open.
 func (t *Tracker) CheckPeer(p rpc.Peer, method string) error {
 	if p.ID.Kind == identity.Operator {
 		return t.checkOperator(p)
 	}
 	// A removed replica may still call its own region, whose responses tell it of the removal, unless another replica has taken
 	// its name.
-	ownRegion := strings.HasPrefix(method, "/"+pb.Siblings_ServiceDesc.ServiceName+"/")
-	if t.departed(p) && (!ownRegion || t.Region.Registered(p.ID.Name)) {
+	intraRegionCall := strings.HasPrefix(method, "/"+pb.Siblings_ServiceDesc.ServiceName+"/")
+	if t.departed(p) && (!intraRegionCall || t.Region.Registered(p.ID.Name)) {
 		return fmt.Errorf("replica %s was removed from region %s; to come back, it must join with an empty data directory and a new token", p.ID.Name, p.ID.Region)
 	}
 	if t.Plan().IsTainted(p.CA) {
@@ -43,8 +43,8 @@ func (t *Tracker) checkOperator(p rpc.Peer) error {
 	return nil
 }
 
-// checkUnderTaint limits a replica certificate of a CA that is tainted but not yet revoked. The
-// holder of the stolen key can sign such a certificate for any name, but not for a key on record.
+// checkUnderTaint restricts a replica whose CA is stolen but not yet revoked. The thief can sign a certificate for any replica
+// name, but lacks the private key that is registered for that name in Raft.
 func (t *Tracker) checkUnderTaint(p rpc.Peer, method string) error {
 	if p.ID.Region != t.Members.Self.Region {
 		if method == pb.Federation_AdmitReplica_FullMethodName || method == pb.Federation_RegisterRegion_FullMethodName {
@@ -68,8 +68,8 @@ func (t *Tracker) keysOf(name string) (keys []identity.KeyID) {
 	return keys
 }
 
-// departure is the spec of the object that says which keys belonged to removed replicas of one name.
-// Other regions cannot go by the absence of a record, because that of a new replica may be on its way.
+// departure is a replicated object that lists the keys of the removed replicas of one name. Other regions cannot simply reject
+// every replica that they have no record of, because the record of a new replica may not have reached them yet.
 type departure struct {
 	Keys []identity.KeyID `json:"keys"`
 	// DiskID is that of the last replica. The object has no effect while that replica is registered.
@@ -89,12 +89,12 @@ func (t *Tracker) RecordDeparture(ctx context.Context, meta state.Meta, r catalo
 	key := departureKey(r.Region, r.Name)
 	old, _ := t.newest(key)
 	d, _ := specOf[departure](old)
-	own := t.keysOf(r.Name)
-	keys := append(slices.DeleteFunc(d.Keys, func(k identity.KeyID) bool { return slices.Contains(own, k) }), own...)
+	replicaKeys := t.keysOf(r.Name)
+	keys := append(slices.DeleteFunc(d.Keys, func(k identity.KeyID) bool { return slices.Contains(replicaKeys, k) }), replicaKeys...)
 	return t.replace(ctx, meta, key, old, departure{Keys: keys[max(0, len(keys)-maxDepartedKeys):], DiskID: r.DiskID})
 }
 
-// departureTimeout is how long a recorded departure is in progress. A replica that is still registered then has stayed.
+// departureTimeout is how long a removal may take. If the replica is still registered after that, the removal has failed.
 const departureTimeout = time.Minute
 
 // IsDeparting reports whether the removal of a registered replica of this region is in progress.
@@ -104,6 +104,7 @@ func (t *Tracker) IsDeparting(r catalog.Replica) bool {
 	return ok && o.Version.Region == r.Region && d.DiskID == r.DiskID && t.Now().Sub(time.Unix(0, o.Version.HLC)) < departureTimeout
 }
 
+// departed reports whether the peer's own region has listed its key as removed, and the replica is indeed not registered.
 func (t *Tracker) departed(p rpc.Peer) bool {
 	o := t.Members.Catalog.Object(departureKey(p.ID.Region, p.ID.Name))
 	d, ok := specOf[departure](o)

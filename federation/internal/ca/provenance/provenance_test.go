@@ -42,9 +42,10 @@ func TestChainTainted(t *testing.T) {
 	}
 }
 
+// A chain that overflows keeps the newest maxLinks CAs, each once. Even a full chain fits into an audit entry as a tag.
 func TestChainKeepsTheLatestUseOfEachCAAndIsBounded(t *testing.T) {
 	var chain Chain
-	// Each CA is used twice in a row, so there are half as many CAs again as a chain can hold.
+	// Each CA is used twice in a row, which makes 1.5 times as many CAs as a chain can hold.
 	const uses = 3 * maxLinks
 	use := func(i int) Link { return linkOf(identity.KeyID{byte(i / 2)}, noon.Add(time.Duration(i)*time.Second)) }
 	for i := range uses {
@@ -53,6 +54,8 @@ func TestChainKeepsTheLatestUseOfEachCAAndIsBounded(t *testing.T) {
 	if want := use(uses - 1); len(chain) != maxLinks || chain[0] != want || chain[1].CA == want.CA {
 		t.Errorf("expected %d links that start with %v, found %d: %v", maxLinks, want, len(chain), chain[:2])
 	}
+
+	// The longest origin has an IPv6 address and a replica name of 63 characters.
 	origin := "[2001:0db8:0000:0000:0000:0000:0000:0001]:65535 via replica " + strings.Repeat("r", 63)
 	tagged := chain.Tag(origin)
 	if _, err := state.NewEnvelope(state.Meta{ID: "1", From: tagged}, &state.RevokeToken{ID: "t"}); err != nil {
@@ -72,6 +75,8 @@ func FuzzUntag(f *testing.F) {
 	})
 }
 
+// When replicas are tainted (joined with stolen credentials), actor picks the replica that removes them, and hasQuorum says
+// whether Raft would still work without them. A server's ID has the form NAME.DISK.
 func TestRevokerRequiresUntaintedQuorum(t *testing.T) {
 	for name, c := range map[string]struct {
 		voters     []string // the first one leads
@@ -79,11 +84,11 @@ func TestRevokerRequiresUntaintedQuorum(t *testing.T) {
 		actor      string   // the replica that must revoke: the leader, or a dependable voter in place of a tainted leader
 		quorum     bool     // whether the dependable voters are a majority
 	}{
-		"a tainted follower":           {voters: []string{"b", "a", "c"}, dependable: []string{"a", "b"}, actor: "b", quorum: true},
-		"a tainted leader":             {voters: []string{"a", "c", "b"}, dependable: []string{"b", "c", "s"}, actor: "b", quorum: true},
-		"two of three":                 {voters: []string{"a", "b", "c"}, dependable: []string{"c", "s"}, actor: "c"},
-		"the only voter, which leads":  {voters: []string{"a"}, dependable: []string{"s"}, actor: "a"},
-		"one of two during a handover": {voters: []string{"a", "b"}, dependable: []string{"a"}, actor: "a"},
+		"a tainted follower":        {voters: []string{"b", "a", "c"}, dependable: []string{"a", "b"}, actor: "b", quorum: true},
+		"a tainted leader":          {voters: []string{"a", "c", "b"}, dependable: []string{"b", "c", "s"}, actor: "b", quorum: true},
+		"two of three are tainted":  {voters: []string{"a", "b", "c"}, dependable: []string{"c", "s"}, actor: "c"},
+		"the only voter is tainted": {voters: []string{"a"}, dependable: []string{"s"}, actor: "a"},
+		"one of two is tainted":     {voters: []string{"a", "b"}, dependable: []string{"a"}, actor: "a"},
 	} {
 		servers := []state.Server{{ID: "s.disk"}}
 		for _, voter := range c.voters {

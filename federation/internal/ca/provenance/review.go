@@ -11,13 +11,13 @@ import (
 const (
 	// revokeAction is the action of the audit entry for a revocation.
 	revokeAction = "revoke-tainted"
-	// reviewFor is how long after a taint check asks for a review.
+	// reviewFor is how long after a taint "federator check" asks for a review.
 	reviewFor = 7 * brief.Day
 	// maxNamed limits the credentials that the plan of a taint names.
 	maxNamed = 50
 )
 
-// Findings lists the consequences of taints that an operator must review.
+// Findings lists what an operator must review after a CA was tainted (declared stolen).
 type Findings struct {
 	// Replicas joined with a token that a tainted credential created, and are still members.
 	Replicas []TaintedReplica
@@ -28,7 +28,7 @@ type Findings struct {
 // TaintedReplica names a replica of [Findings].
 type TaintedReplica struct{ Region, Name string }
 
-// Findings returns what check reports.
+// Findings returns what "federator check" reports.
 func (t *Tracker) Findings() (f Findings) {
 	plan := t.Plan()
 	for _, c := range t.tainted(plan) {
@@ -54,14 +54,15 @@ func (t *Tracker) recentlyTainted(plan *rotation.Plan) bool {
 	return n > 0 && t.Now().Sub(plan.Thefts[n-1].At) <= reviewFor
 }
 
-// NeedsReview reports whether an audit entry was made with a tainted credential, or records the
-// revocation of one.
+// NeedsReview reports whether an audit entry was made with a tainted credential, or records the revocation of one.
 func (t *Tracker) NeedsReview(e *state.AuditEntry) bool {
 	_, chain := Untag(e.From)
-	return chain.Tainted(t.Plan()) && !isBookkeeping(e) || e.Action == string(state.TypeAudit) && strings.HasPrefix(e.Detail, revokeAction+":")
+	taintedChange := chain.Tainted(t.Plan()) && !isBookkeeping(e)
+	revocation := e.Action == string(state.TypeAudit) && strings.HasPrefix(e.Detail, revokeAction+":")
+	return taintedChange || revocation
 }
 
-// isBookkeeping reports whether an entry only accompanies the creation of a credential.
+// isBookkeeping reports whether an entry is the write of a provenance object, which accompanies each new credential.
 func isBookkeeping(e *state.AuditEntry) bool {
 	return e.Action == string(state.TypePutObject) && strings.HasPrefix(e.Target, Credential("").key().String())
 }

@@ -35,8 +35,7 @@ const (
 // permanent, and makes older releases reject them too.
 type Revoker struct {
 	*Tracker
-	// Alive reports whether a replica of this region answers, and Synced whether the state of another
-	// region is current here.
+	// Alive reports whether a replica of this region answers, and Synced whether the state of another region is current here.
 	Alive, Synced func(name string) bool
 	RevokeKey     func(ctx context.Context, replica catalog.Replica, actor, origin string) error
 	CouldOpenCA   func(catalog.Replica) bool
@@ -80,13 +79,15 @@ func (r *Revoker) maintains(region string) bool {
 	return region == self || self == r.Members.Authority() && !slices.Contains(r.Members.Regions(), region)
 }
 
+// reconcile takes the next step for one provenance object. It revokes a tainted credential, or deletes an orphaned object.
 func (r *Revoker) reconcile(ctx context.Context, plan *rotation.Plan, o *catalog.Object) error {
-	c, self := Credential(o.Name), r.Members.Self.Region
+	c := Credential(o.Name)
+	self := r.Members.Self.Region
 	rec, _ := specOf[record](o)
 	region, name := c.replica() // both are empty unless the credential is a replica
 	switch tainted := rec.Chain.Tainted(plan); {
 	case region == self && o.Version.Region != self && r.Exists(c):
-		// The chain must outlive the region that redeemed the token, and the trust in that region.
+		// A local replica joined through another region. Rewrite its chain here, so that it survives that region's removal.
 		return r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, record{Chain: rec.Chain})
 	case !r.maintains(o.Version.Region):
 		return nil
@@ -94,8 +95,11 @@ func (r *Revoker) reconcile(ctx context.Context, plan *rotation.Plan, o *catalog
 		return r.evict(ctx, o, rec, name)
 	case region == "" && tainted && r.Exists(c):
 		return r.revoke(ctx, c)
-	case r.age(o) > orphanRetention && !r.Exists(c) && (region == "" || region == self || r.Synced(region) || !slices.Contains(r.Members.Regions(), region)):
-		return r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, nil)
+	case r.age(o) > orphanRetention && !r.Exists(c):
+		// A replica of another member region may only seem to be gone, while the copy of that region's state is behind.
+		if region == "" || region == self || r.Synced(region) || !slices.Contains(r.Members.Regions(), region) {
+			return r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, nil)
+		}
 	}
 	return nil
 }
@@ -133,22 +137,24 @@ func (r *Revoker) audited(ctx context.Context, c Credential, instance string, re
 	return nil
 }
 
-// evict takes the next step of what leave --compromised does. The object records the progress.
+// evict removes a tainted replica over several runs, like "federator leave --compromised". It notes the eviction in the object o,
+// revokes and unregisters the replica, waits until Raft has dropped it, and then replaces the keys that it knew.
 func (r *Revoker) evict(ctx context.Context, o *catalog.Object, rec record, name string) error {
 	var replica *catalog.Replica
 	r.Region.Read(func(s *state.State) { replica = s.Replica(name) })
 	servers := r.Region.Servers()
-	inRaft := slices.IndexFunc(servers, func(s state.Server) bool { return catalog.ReplicaName(s.ID) == name })
-	votes := inRaft >= 0 && servers[inRaft].Voter
+	raftIndex := slices.IndexFunc(servers, func(s state.Server) bool { return catalog.ReplicaName(s.ID) == name })
+	isVoter := raftIndex >= 0 && servers[raftIndex].Voter
 	switch {
-	case replica == nil && (rec.Evicted == nil || inRaft >= 0): // the secrets are sealed to it while it is in Raft
+	case replica == nil && (rec.Evicted == nil || raftIndex >= 0): // new keys would still be sealed to it while it is in Raft
 		return nil
 	case replica == nil:
 		return r.replaceKeys(ctx, o, *rec.Evicted)
-	case name == r.Members.Self.Name, votes && !hasQuorum(servers, r.dependable):
+	case name == r.Members.Self.Name, isVoter && !hasQuorum(servers, r.dependable):
 		return nil // a replica can neither remove itself nor risk the quorum; check asks the operator to act
 	}
-	if evicted := (eviction{JoinedAt: replica.JoinedAt, HeldCA: votes || r.CouldOpenCA(*replica)}); rec.Evicted == nil || evicted.HeldCA && !rec.Evicted.HeldCA {
+	evicted := eviction{JoinedAt: replica.JoinedAt, HeldCA: isVoter || r.CouldOpenCA(*replica)}
+	if rec.Evicted == nil || evicted.HeldCA && !rec.Evicted.HeldCA {
 		if err := r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, record{Chain: rec.Chain, Evicted: &evicted}); err != nil {
 			return err
 		}
@@ -171,7 +177,7 @@ func (r *Revoker) replaceKeys(ctx context.Context, o *catalog.Object, e eviction
 		since := durationpb.New(max(r.Now().Sub(e.JoinedAt), time.Second))
 		change = &pb.ChangeCARequest{Action: "taint", Level: string(rotation.Intermediate), Region: r.Members.Self.Region, Since: since}
 	}
-	// A rotation that the taint has asked for and not begun yet covers the replica, and keeps its --without.
+	// If a rotation of the gossip key is already pending, a second request would only discard its --without list.
 	if e.HeldCA || !r.Plan().GossipWanted {
 		if _, err := r.ChangeCA(ctx, change, r.Region.Meta().Actor, "the removal of "+o.Name); err != nil {
 			return fmt.Errorf("replace the keys that %s knew: %w", o.Name, err)

@@ -20,7 +20,8 @@ import (
 // ErrTainted says why a credential was revoked.
 var ErrTainted = errors.New("it was revoked by the taint of a CA")
 
-// Tracker reads and writes the provenance of credentials on one replica.
+// Tracker reads and writes the [Chain] of each credential, which names the CAs of the operators that created it. The operator API
+// and the peer port use it to refuse credentials that stem from a tainted (stolen) CA.
 type Tracker struct {
 	Members *membership.Members
 	Region  *consensus.Region
@@ -45,15 +46,15 @@ func (c Credential) key() catalog.ObjectKey {
 	return catalog.ObjectKey{Kind: catalog.KindProvenance, Name: string(c)}
 }
 
-// newest returns the current version of an object, which may be a deletion, or nil; held is the version in the local Raft state.
-// The region's own writes reach Raft first, and those of other regions reach the catalog first.
-func (t *Tracker) newest(key catalog.ObjectKey) (newest, held *catalog.Object) {
-	t.Region.Read(func(s *state.State) { held = s.Object(key) })
+// newest returns the current version of an object, which may be a deletion, or nil; inRaft is the version in the local Raft
+// state. The region's own writes reach Raft first, and those of other regions reach the catalog first.
+func (t *Tracker) newest(key catalog.ObjectKey) (newest, inRaft *catalog.Object) {
+	t.Region.Read(func(s *state.State) { inRaft = s.Object(key) })
 	newest = t.Members.Catalog.Object(key)
-	if held != nil && held.Version.Region == t.Members.Self.Region && (newest == nil || held.Version.Compare(newest.Version) > 0) {
-		newest = held
+	if inRaft != nil && inRaft.Version.Region == t.Members.Self.Region && (newest == nil || inRaft.Version.Compare(newest.Version) > 0) {
+		newest = inRaft
 	}
-	return newest, held
+	return newest, inRaft
 }
 
 // specOf decodes an object. It returns false if there is none, or if it was deleted.
@@ -76,7 +77,7 @@ func (t *Tracker) replace(ctx context.Context, meta state.Meta, key catalog.Obje
 	}
 	if old != nil {
 		put.Seen = &old.Version
-		if _, held := t.newest(key); held == nil || held.Version.Compare(old.Version) < 0 { // not adopted yet
+		if _, inRaft := t.newest(key); inRaft == nil || inRaft.Version.Compare(old.Version) < 0 { // copy it into Raft first
 			if _, err := t.Region.Propose(ctx, meta, &state.MergeObjects{Objects: []catalog.Object{*old}}); err != nil {
 				return err
 			}
@@ -131,8 +132,7 @@ func (t *Tracker) CheckCreator(ctx context.Context) error {
 }
 
 // Record records that the caller creates a credential. It must succeed before the credential is written. If
-// renewed is set, the earlier creators stay on record, because their certificates for the same operator
-// remain valid.
+// renewed is set, the earlier creators stay on record, because their certificates for the same operator remain valid.
 func (t *Tracker) Record(ctx context.Context, meta state.Meta, c Credential, renewed bool) error {
 	chain := t.OfCaller(ctx)
 	if renewed {
@@ -145,7 +145,8 @@ func (t *Tracker) Record(ctx context.Context, meta state.Meta, c Credential, ren
 // admitted. It returns [ErrTainted] if the token must not be used.
 func (t *Tracker) Redeem(ctx context.Context, meta state.Meta, token state.Token, replica catalog.Replica) error {
 	plan, chain := t.Plan(), t.chainOf(Token(token.ID))
-	if chain.Tainted(plan) || token.ID != "" && token.Redeemed == nil && token.CreatedAt.Before(plan.TaintedAt) {
+	unusedAtTaint := token.ID != "" && token.Redeemed == nil && token.CreatedAt.Before(plan.TaintedAt)
+	if chain.Tainted(plan) || unusedAtTaint {
 		return ErrTainted
 	}
 	if token.ID == "" || token.Redeemed != nil { // the token was just revoked, or this is a retry
@@ -169,10 +170,10 @@ func (t *Tracker) Exists(c Credential) (found bool) {
 	return found
 }
 
-// Keep replaces the chain of a credential with the caller's, or with none if root is set. An
+// Keep replaces the chain of a credential with the caller's, or with none if the caller holds the root key. An
 // operator therefore cannot make a credential more trusted than its own.
-func (t *Tracker) Keep(ctx context.Context, meta state.Meta, c Credential, root bool) error {
-	if root {
+func (t *Tracker) Keep(ctx context.Context, meta state.Meta, c Credential, holdsRoot bool) error {
+	if holdsRoot {
 		return t.setChain(ctx, meta, c, nil)
 	}
 	return t.Record(ctx, meta, c, false)

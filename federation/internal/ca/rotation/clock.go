@@ -7,8 +7,8 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-// heldByClock reports whether a step has to wait until the leader's clock is trusted again. Renewing
-// a certificate never does, since that only widens its validity. Neither does the response to a taint.
+// heldByClock reports whether a rotation step must wait because other replicas have not confirmed the leader's clock. The renewal
+// of a certificate never waits, since it only widens the validity. Nothing waits while a stolen key is still listed.
 func (w World) heldByClock(step *Step) bool {
 	switch {
 	case step == nil, !w.ClockInDoubt, step.Action == Certify:
@@ -27,7 +27,7 @@ func (w World) unlessHeldByClock(step *Step, waits []Wait) (*Step, []Wait) {
 	return step, waits
 }
 
-// NotValidYet reports whether the key's certificate begins after now. A clock that was ahead made it.
+// NotValidYet reports whether the key's certificate begins after now, which happens if the signer's clock was ahead.
 func (k *Key) NotValidYet(now time.Time) bool {
 	cert, err := identity.ParseCertificate(k.Certificate)
 	return err == nil && now.Before(cert.NotBefore)
@@ -36,21 +36,21 @@ func (k *Key) NotValidYet(now time.Time) bool {
 // repairDates gives a key whose certificate is not valid yet a certificate that is. The key stays, so
 // no replica has to acknowledge anything, which none could do without a valid certificate. The new
 // certificate ends no earlier than the old one, in case it is the present clock that is wrong.
-func (w World) repairDates(l *KeyHistory) *Step {
+func (w World) repairDates(history *KeyHistory) *Step {
 	if w.ClockInDoubt {
 		return nil
 	}
-	for _, k := range l.Listed() {
+	for _, k := range history.Listed() {
 		switch {
-		case !k.NotValidYet(w.Now), k.Tainted && l.Level == Intermediate:
-		case l.Level == Intermediate, l.Level == Root && k.Phase == Active:
-			step := l.step(Certify, *k)
+		case !k.NotValidYet(w.Now), k.Tainted && history.Level == Intermediate: // nothing to repair, or a stolen CA
+		case history.Level == Intermediate, history.Level == Root && k.Phase == Active:
+			step := history.step(Certify, *k)
 			step.Lifetime = k.NotAfter.Sub(w.Now)
 			return step
-		case k == l.Pending(): // it has signed nothing
-			return l.step(Remove, *k)
-		case k.Phase == Active && l.Round == 0: // a spare's key is sealed, so it can only be replaced
-			return l.step(Begin, Key{})
+		case k == history.Pending(): // a pending root has signed nothing, so it can be dropped
+			return history.step(Remove, *k)
+		case k.Phase == Active && history.Round == 0: // a spare root: only the recovery key opens it, so replace it
+			return history.step(Begin, Key{})
 		}
 	}
 	return nil

@@ -10,8 +10,7 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
-// This file handles the parties outside the federation: other trust domains that fetch the bundle, and an
-// upstream CA.
+// This file handles the parties outside the federation: other trust domains that fetch the bundle, and an upstream CA.
 
 const (
 	// refreshesAhead is the number of refresh intervals for which a key is in the bundle before it signs
@@ -25,14 +24,14 @@ func (p *Plan) needsUpstream() string {
 	return "The next root waits for its certificate from the upstream CA. Run in the authority region " + p.Authority + ": federator ca csr, and then federator ca import FILE."
 }
 
-// waitForCaches waits until a key has been published for long enough. A scheduled rotation waits longer than a
-// manual one.
-func (w World) waitForCaches(l *KeyHistory, k *Key, scheduled time.Duration) []Wait {
-	ahead := refreshesAhead * w.Plan.Policy.Lifetimes().Refresh
+// waitForCaches delays the use of a new key until cached copies of the bundle have it. A manual rotation waits refreshesAhead
+// refresh intervals, and a scheduled one at least scheduledLead.
+func (w World) waitForCaches(l *KeyHistory, k *Key, scheduledLead time.Duration) []Wait {
+	lead := refreshesAhead * w.Plan.Policy.Lifetimes().Refresh
 	if !l.Ordered {
-		ahead = max(ahead, scheduled)
+		lead = max(lead, scheduledLead)
 	}
-	if until := k.Since.Add(ahead); w.Now.Before(until) && !l.WithoutWorkloads {
+	if until := k.Since.Add(lead); w.Now.Before(until) && !l.WithoutWorkloads {
 		return []Wait{{Why: Caches, Until: until}}
 	}
 	return nil
@@ -41,13 +40,13 @@ func (w World) waitForCaches(l *KeyHistory, k *Key, scheduled time.Duration) []W
 // waitForPartners delays a root if any client fetches the bundle. Such a client authenticates the endpoint with the
 // roots that it last fetched, so this delay is the longest outage that it can survive.
 func (w World) waitForPartners(l *KeyHistory, k *Key) []Wait {
-	if l.Level != Root || !slices.ContainsFunc(w.Members, func(m Member) bool {
-		return len(m.holding(func(h Holder) bool { return h.Kind == Partners })) > 0
-	}) {
+	servedPartner := func(m Member) bool { return len(m.holding(func(h Holder) bool { return h.Kind == Partners })) > 0 }
+	if l.Level != Root || !slices.ContainsFunc(w.Members, servedPartner) {
 		return nil
 	}
 	active := l.Active()
-	return w.waitForCaches(l, k, min(w.Plan.Policy.Lifetimes().Intermediate, cmp.Or(active.upstreamEnd(), active.NotAfter).Sub(k.Since)/2))
+	overlap := cmp.Or(active.upstreamEnd(), active.NotAfter).Sub(k.Since) // from the publication of k until the active root expires
+	return w.waitForCaches(l, k, min(w.Plan.Policy.Lifetimes().Intermediate, overlap/2))
 }
 
 func (k *Key) upstreamEnd() time.Time {
@@ -58,8 +57,7 @@ func (k *Key) upstreamEnd() time.Time {
 }
 
 // Due returns when the replacement of an active key starts. With an upstream CA, a root signs for as long as
-// its upstream certificate allows, because each new root is manual work. A former spare root is due
-// immediately.
+// its upstream certificate allows, because each new root is manual work. A former spare root is due immediately.
 func (p *Plan) Due(level Level, k *Key) time.Time {
 	switch {
 	case level != Root || !p.HasUpstream:
@@ -117,8 +115,7 @@ func (k *Key) upstreamCertificate() (issuer, serial string) {
 	return fmt.Sprintf("%.200q", c.Issuer), identity.Serial(c)
 }
 
-// toRevoke lists the upstream certificates through which programs that trust only the upstream CA still
-// accept a stolen key.
+// toRevoke lists the upstream certificates through which programs that trust only the upstream CA still accept a stolen key.
 func (p *Plan) toRevoke() (effects []string) {
 	for _, k := range p.Root.Listed() {
 		if issuer, serial := k.upstreamCertificate(); k.Tainted && serial != "" {

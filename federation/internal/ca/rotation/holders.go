@@ -13,13 +13,13 @@ type Kind string
 const (
 	// Workloads get a new bundle only with their next certificate.
 	Workloads Kind = "workloads"
-	// Pods get theirs from the kubelet, and operators and replicas fetch the trust list.
+	// Pods get their bundle from the kubelet, and operators and replicas fetch the trust list.
 	Pods      Kind = "pods"
 	Operators Kind = "operators"
 	Replicas  Kind = "replicas"
 	// Kubelets stands for the time that kubelets and their pods take to read a new bundle.
 	Kubelets Kind = "kubelets"
-	// OldWorkloads cannot follow a change of the root, and OldOperators keep their trust list.
+	// OldWorkloads cannot follow a change of the root, and OldOperators never update their trust list.
 	OldWorkloads Kind = "workloads with an older federator"
 	OldOperators Kind = "operators with an older federator"
 	// OldPins are workloads that were started with the pin of a tainted root.
@@ -36,11 +36,11 @@ type Holder struct {
 	// Sequence is that of the trust list that they were given, for the kinds that keep it.
 	Sequence uint64    `json:"sequence,omitempty"`
 	Until    time.Time `json:"until"`
-	// Names are the first of them in alphabetical order.
+	// Names are up to maxNames of the clients, sorted, for display.
 	Names []string `json:"names,omitempty"`
 }
 
-// Holders can be merged in any order.
+// Holders is a set with one entry for each kind, chain and sequence. Sets can be merged in any order.
 type Holders []Holder
 
 const (
@@ -63,7 +63,8 @@ func (hs Holders) With(now time.Time, others ...Holder) (merged Holders) {
 			i = slices.IndexFunc(merged, h.same)
 		}
 		if i < 0 {
-			i, merged = len(merged), append(merged, h)
+			i = len(merged)
+			merged = append(merged, h)
 		}
 		names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(merged[i].Names, h.Names))))
 		merged[i].Names = names[:min(len(names), maxNames)]
@@ -74,7 +75,7 @@ func (hs Holders) With(now time.Time, others ...Holder) (merged Holders) {
 	return merged
 }
 
-// Cover reports whether a holder would add nothing.
+// Cover reports whether merging h would leave the set unchanged.
 func (hs Holders) Cover(h Holder) bool {
 	return slices.ContainsFunc(hs, func(known Holder) bool {
 		return known.same(h) && !known.Until.Before(h.Until) && !slices.ContainsFunc(h.Names, known.lacks)
@@ -90,7 +91,7 @@ func (h Holder) same(o Holder) bool {
 	return h.Kind == o.Kind && h.Chain == o.Chain && h.Sequence == o.Sequence
 }
 
-// KeepsList reports whether [Holder.Sequence] matters.
+// KeepsList reports whether clients of this kind keep using the trust list that they were given; see [Holder.Sequence].
 func (k Kind) KeepsList() bool {
 	return k == Workloads || k == OldWorkloads || k == OldOperators || k == Kubelets
 }
@@ -100,7 +101,7 @@ func (h Holder) refuses(level Level, k *Key) bool {
 	switch {
 	case h.Kind == OldWorkloads && level == Root:
 		return true
-	case h.Kind != OldOperators && level == Intermediate: // the others check the root only
+	case h.Kind != OldOperators && level == Intermediate: // all other kinds verify only the root
 		return false
 	}
 	return h.Kind.KeepsList() && h.Sequence < k.Listed

@@ -48,52 +48,54 @@ func parseJWTKey(spki []byte) (*rsa.PublicKey, bool) {
 	return key, ok && key.N.BitLen() >= 2048 && key.N.BitLen() <= 4096
 }
 
-// nextJWT is [World.next] for the JWT keys of a region. They need no certificate, so the plan
-// itself publishes them.
+// nextJWT returns the next step in the rotation of a region's JWT signing key, or what the rotation waits for. JWT keys are not
+// in the trust list: the plan itself publishes them.
 func (w World) nextJWT(m *Member) (*Step, []Wait) {
 	var held *HeldJWT
 	if m.Report != nil {
 		held = m.Report.JWT
 	}
-	l := w.Plan.JWTOf(m.Name)
+	history := w.Plan.JWTOf(m.Name)
 	switch {
-	case l == nil && held == nil:
+	case history == nil && held == nil:
 		return nil, nil
-	case l == nil:
+	case history == nil:
 		return &Step{Action: Begin, Level: JWT, Region: m.Name}, nil
-	case held.lacks(l.Pending()): // the region was restored from a backup
-		return l.step(Remove, *l.Pending()), nil
-	case held.lacks(l.Active()):
-		return l.step(Withdraw, *l.Active()), nil
+	case held.lacks(history.Pending()): // the region was restored from a backup
+		return history.step(Remove, *history.Pending()), nil
+	case held.lacks(history.Active()):
+		return history.step(Withdraw, *history.Active()), nil
 	}
-	for _, k := range l.In(Old) {
-		if k.NotAfter.IsZero() && len(w.signingWith(l, k)) == 0 {
-			return l.step(Retire, *k), nil
+	for _, k := range history.In(Old) {
+		if k.NotAfter.IsZero() && len(w.signingWith(history, k)) == 0 {
+			return history.step(Retire, *k), nil
 		}
 	}
-	step, waits := Advance(l, jwtGate(w))
+	step, waits := Advance(history, jwtGate(w))
 	if step == nil {
-		step = w.prepareJWT(l, held)
+		step = w.prepareJWT(history, held)
 	}
 	if step != nil {
 		return step, nil
 	}
 	// An old key that is kept only for its tokens does not delay the next rotation.
-	return nil, l.own(slices.DeleteFunc(waits, func(w Wait) bool { return w.Why == Files }))
+	return nil, history.label(slices.DeleteFunc(waits, func(w Wait) bool { return w.Why == Files }))
 }
 
-func (w World) prepareJWT(l *KeyHistory, held *HeldJWT) *Step {
-	switch active := l.Active(); {
-	case l.Pending() != nil, held == nil:
-	case l.Round == 0:
-		if active == nil || !w.Now.Before(w.Plan.Due(JWT, active)) && len(w.pauseOrWindow(false)) == 0 && len(l.Listed()) < maxListed {
-			return l.step(Begin, Key{})
+// prepareJWT begins a rotation that is due, or publishes the key that the region has created for the current round.
+func (w World) prepareJWT(history *KeyHistory, held *HeldJWT) *Step {
+	switch active := history.Active(); {
+	case history.Pending() != nil, held == nil: // the next key exists, or the region has not reported its keys
+	case history.Round == 0: // no rotation is under way
+		due := active != nil && !w.Now.Before(w.Plan.Due(JWT, active)) && len(w.pauseOrWindow(false)) == 0
+		if active == nil || (due && len(history.Listed()) < maxListed) {
+			return history.step(Begin, Key{})
 		}
-	case held.Round == l.Round && len(held.Keys) > 0:
+	case held.Round == history.Round && len(held.Keys) > 0:
 		public := held.Keys[len(held.Keys)-1]
 		k := Key{ID: identity.SPKIKeyID(public), Public: public}
 		if _, ok := parseJWTKey(public); ok && !slices.ContainsFunc(w.Plan.JWT, func(other KeyHistory) bool { return other.Key(k.ID) != nil }) {
-			return l.step(Publish, k)
+			return history.step(Publish, k)
 		}
 	}
 	return nil
@@ -107,24 +109,24 @@ func (w World) signingWith(l *KeyHistory, k *Key) []Wait {
 // jwtGate is the [Gate] of JWT keys.
 type jwtGate World
 
-func (g jwtGate) Unaware(l *KeyHistory, k *Key) []Wait {
-	if l.Active() == nil { // without an active key, do not wait: tokens that some verifiers reject at first are better than none
+func (g jwtGate) Unaware(history *KeyHistory, k *Key) []Wait {
+	if history.Active() == nil { // without an active key, do not wait: tokens that some verifiers reject at first are better than none
 		return nil
 	}
 	w, lifetimes := World(g), g.Plan.Policy.Lifetimes()
-	waits := w.pauseOrWindow(l.Ordered)
+	waits := w.pauseOrWindow(history.Ordered)
 	for _, m := range w.Members {
 		if len(m.Outdated) == 0 { // a region with an older release distributes no JWT keys, so there is nothing to wait for
-			waits = append(waits, m.Lagging(l, func(a Ack) bool { return a.Plan < k.Listed })...)
+			waits = append(waits, m.Lagging(history, func(a Ack) bool { return a.Plan < k.Listed })...)
 		}
 	}
 	// Cloud providers ignore the refresh hint, and copies on a web server follow their own schedule.
-	return append(waits, w.waitForCaches(l, k, min(brief.Day, lifetimes.Every/4))...)
+	return append(waits, w.waitForCaches(history, k, min(brief.Day, lifetimes.Every/4))...)
 }
 
 func (g jwtGate) Relying(l *KeyHistory, k *Key) []Wait {
 	switch {
-	case k.NotAfter.IsZero():
+	case k.NotAfter.IsZero(): // set by Retire, once no replica signs with the key
 		return World(g).signingWith(l, k)
 	case g.Now.Before(k.NotAfter):
 		return []Wait{{Why: Files, Until: k.NotAfter}}
@@ -138,49 +140,53 @@ func (p *Plan) applyJWT(s Step, now time.Time) {
 	if p.JWTOf(s.Region) == nil {
 		p.JWT = append(p.JWT, KeyHistory{Level: JWT, Region: s.Region})
 	}
-	l := p.JWTOf(s.Region)
-	k := l.Key(s.Key.ID)
+	history := p.JWTOf(s.Region)
+	k := history.Key(s.Key.ID)
 	enter := func(k *Key, phase Phase) { k.Phase, k.Since, k.Listed = phase, now, p.Version }
 	switch s.Action {
 	case Begin:
-		p.beginJWT(l, Order{})
+		p.beginJWT(history, Order{})
 	case Publish:
 		enter(&s.Key, Published)
-		l.Keys = append(l.Keys, s.Key)
+		history.Keys = append(history.Keys, s.Key)
 	case Activate:
-		if old := l.Active(); old != nil {
+		if old := history.Active(); old != nil {
 			enter(old, Old)
 		}
 		enter(k, Active)
-		l.Round = 0
+		history.Round = 0
 	case Withdraw:
 		enter(k, Old)
 	case Retire:
 		k.NotAfter = now.Add(jwtsvid.MaxTTL)
 	case Remove:
-		l.remove(k)
+		history.remove(k)
 	}
 }
 
 func (p *Plan) beginJWT(l *KeyHistory, o Order) {
-	l.Round, l.Ordered, l.Without, l.WithoutWorkloads = p.Version, o.Level != "", o.Without, o.WithoutWorkloads
+	l.Round = p.Version
+	l.Ordered = o.Level != "" // a scheduled rotation passes the zero Order
+	l.Without, l.WithoutWorkloads = o.Without, o.WithoutWorkloads
 }
 
 // rotateJWT is [Plan.Rotate] for the regions of some CAs.
-func (p *Plan) rotateJWT(of []*KeyHistory, o Order) (effects []string, err error) {
+func (p *Plan) rotateJWT(regionCAs []*KeyHistory, o Order) (effects []string, err error) {
 	changed := false
-	for _, ca := range of {
-		switch l := p.JWTOf(ca.Region); {
-		case l == nil:
+	for _, ca := range regionCAs {
+		switch history := p.JWTOf(ca.Region); {
+		case history == nil:
 			effects = append(effects, "Region "+ca.Region+" has no JWT key yet.")
-		case l.Round != 0 || len(o.Without) > 0 && !o.WithoutWorkloads && l.awaitsRetirement():
-			l.continueWithout(o)
-			effects, changed = append(effects, "The rotation of the "+name(JWT, l.Region)+" is already under way."), true
-		case len(l.Listed()) >= maxListed:
-			effects = append(effects, fmt.Sprintf("Region %s keeps its JWT key, because %d older keys still verify tokens. The oldest is removed within an hour of its last token: try again then.", l.Region, len(l.Listed())-1))
+		case history.Round != 0 || len(o.Without) > 0 && !o.WithoutWorkloads && history.awaitsRetirement():
+			history.continueWithout(o)
+			effects = append(effects, "The rotation of the "+name(JWT, history.Region)+" is already under way.")
+			changed = true
+		case len(history.Listed()) >= maxListed:
+			effects = append(effects, fmt.Sprintf("Region %s keeps its JWT key, because %d older keys still verify tokens. The oldest is removed within an hour of its last token: try again then.", history.Region, len(history.Listed())-1))
 		default:
-			p.beginJWT(l, o)
-			effects, changed = append(effects, "The "+name(JWT, l.Region)+" is replaced."), true
+			p.beginJWT(history, o)
+			effects = append(effects, "The "+name(JWT, history.Region)+" is replaced.")
+			changed = true
 		}
 	}
 	if !changed {

@@ -54,6 +54,7 @@ func (f *fixture) advance(d time.Duration) {
 	}
 }
 
+// expectJWTPhases checks the phases of the listed JWT keys of region west, oldest first.
 func (f *fixture) expectJWTPhases(want ...Phase) {
 	f.t.Helper()
 	var got []Phase
@@ -88,15 +89,15 @@ func TestJWTKeyIsPublishedADayAheadAndOutlastsItsTokens(t *testing.T) {
 // The new key of west must not sign while east sends no reports, because east might reject its tokens.
 func TestJWTKeyWaitsForASilentRegion(t *testing.T) {
 	f := newFixture(t)
-	east := f.Members[0].Report
-	f.Members[0].Report = nil
+	east := f.member("east").Report
+	f.member("east").Report = nil
 	if _, err := f.Plan.Rotate(Order{Level: JWT, Region: "west"}); err != nil {
 		t.Fatal(err)
 	}
 	f.advance(0)
 	f.advance(30 * brief.Day)
 	f.expectJWTPhases(Active, Published)
-	f.Members[0].Report = east
+	f.member("east").Report = east
 	f.advance(0)
 	f.expectJWTPhases(Old, Active)
 }
@@ -104,22 +105,25 @@ func TestJWTKeyWaitsForASilentRegion(t *testing.T) {
 // A lost key stays listed to verify the tokens that it has signed. A stolen key is removed immediately.
 func TestLostAndStolenJWTKeysAreReplacedAtOnce(t *testing.T) {
 	f := newFixture(t)
-	f.Members[1].Report.JWT = &HeldJWT{} // restored from a backup
+	f.member("west").Report.JWT = &HeldJWT{} // west was restored from a backup, which has no JWT keys
 	f.advance(0)
 	f.expectJWTPhases(Old, Active)
 
+	// A taint declares the keys of west stolen. No key is listed until west has created a new one.
 	before := f.Plan.JWTOf("west").Active().ID
 	f.Plan = f.Plan.Successor()
 	f.Plan.Taint(Order{Level: Intermediate, Region: "west"}, f.Now)
 	f.expectJWTPhases()
-	if step, _ := f.nextJWT(&f.Members[1]); step != nil {
+	if step, _ := f.nextJWT(f.member("west")); step != nil {
 		t.Errorf("expected no key from before the taint to be taken, found %v", step.Action)
 	}
-	if f.advance(0); f.Plan.JWTOf("west").Active().ID == before {
+	f.advance(0)
+	if f.Plan.JWTOf("west").Active().ID == before {
 		t.Error("expected another key")
 	}
 	f.expectJWTPhases(Active)
 
+	// Once west is removed, only the key of east remains.
 	f.Plan.Apply(Step{Action: Forget, Level: Intermediate, Region: "west"}, f.Now)
 	if n := len(f.Plan.JWTKeys()); n != 1 {
 		t.Errorf("expected no key of a removed region, found %d in all", n)
@@ -142,7 +146,7 @@ func TestRootRotationWaitsForPartners(t *testing.T) {
 		f := newFixture(t)
 		f.Now = f.Plan.Due(Root, f.Plan.Root.Active())
 		if c.fetched { // a month ago
-			f.Members[1].Report.Holders = Holders{}.With(f.Now, Holder{Kind: Partners, Until: f.Now.Add(30 * brief.Day)})
+			f.member("west").Report.Holders = Holders{}.With(f.Now, Holder{Kind: Partners, Until: f.Now.Add(30 * brief.Day)})
 		}
 		f.Plan.begin(&f.Plan.Root, c.order)
 		f.Plan.Root.Keys = append(f.Plan.Root.Keys, Key{ID: identity.KeyID{3}, Phase: Published, Since: f.Now, Listed: 1})
@@ -156,13 +160,17 @@ func TestRootRotationWaitsForPartners(t *testing.T) {
 	}
 }
 
+// The active root is certified by an upstream CA. Its rotation begins 90 days before that certificate expires, and then waits
+// until the operator imports a certificate for the next root.
 func TestRootRotationWaitsForUpstreamCertificate(t *testing.T) {
 	f := newFixture(t)
-	root, end := &f.Plan.Root, f.Now.Add(3*defaultRoot)
-	if _, err := f.Plan.Import(Step{Action: Prepare, Level: Root, Key: Key{ID: identity.KeyID{3}, Upstream: &identity.Upstream{NotAfter: end}}}, f.Now); err != nil {
+	root := &f.Plan.Root
+	end := f.Now.Add(3 * defaultRoot)
+	imported := Key{ID: identity.KeyID{3}, Upstream: &identity.Upstream{NotAfter: end}}
+	if _, err := f.Plan.Import(Step{Action: Prepare, Level: Root, Key: imported}, f.Now); err != nil {
 		t.Fatal(err)
 	}
-	f.Plan.Apply(Step{Action: Activate, Level: Root, Key: Key{ID: identity.KeyID{3}}}, f.Now)
+	f.Plan.Apply(Step{Action: Activate, Level: Root, Key: Key{ID: imported.ID}}, f.Now)
 	f.Now = end.Add(-upstreamRenewalLead - time.Second)
 	if step, waits := f.prepare(root); step != nil || len(waits) > 0 {
 		t.Fatal("expected nothing to be due before the last 90 days")
@@ -176,6 +184,6 @@ func TestRootRotationWaitsForUpstreamCertificate(t *testing.T) {
 	// Without the upstream CA, the rotation continues with a self-signed root.
 	f.Plan.Detach()
 	if step, _ := f.prepare(root); step == nil || step.Action != Prepare {
-		t.Errorf("expected a root of its own, found %v", step)
+		t.Errorf("expected a step that prepares a self-signed root, found %v", step)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-// World is the complete input of a decision.
+// World is everything that [Next] needs to decide the next rotation steps. The authority region's leader assembles it.
 type World struct {
 	Now  time.Time
 	Plan *Plan
@@ -42,8 +42,7 @@ const (
 	maxListedCAs = 8
 )
 
-// Next returns the steps that are due, at most one for each [KeyHistory], and what the remaining rotations wait
-// for.
+// Next returns the steps that are due, at most one for each [KeyHistory], and what the remaining rotations wait for.
 func Next(w World) (steps []Step, waits []Wait) {
 	if steps = w.FollowRegistry(); len(steps) > 0 {
 		return steps, nil
@@ -51,16 +50,16 @@ func Next(w World) (steps []Step, waits []Wait) {
 	if !w.ClockInDoubt && len(w.Plan.futureDates(w.Now)) > 0 {
 		return []Step{{Action: Reschedule, Level: Leaf}}, nil
 	}
-	for _, l := range w.Plan.Histories() {
-		step, blocked := w.unlessHeldByClock(w.next(l))
-		if step != nil && l.Level == Root { // a step of the root may change which key signs the remaining steps
+	for _, history := range w.Plan.Histories() {
+		step, blocked := w.unlessHeldByClock(w.next(history))
+		if step != nil && history.Level == Root { // a step of the root may change which key signs the remaining steps
 			return []Step{*step}, nil
 		}
 		// Two regions that offer the same key would make a trust list that nobody accepts.
 		if step != nil && (step.Key.ID.IsZero() || !slices.ContainsFunc(steps, func(s Step) bool { return s.Key.ID == step.Key.ID })) {
 			steps = append(steps, *step)
 		}
-		waits = slices.Concat(waits, blocked, w.rekeying(l))
+		waits = slices.Concat(waits, blocked, w.rekeying(history))
 	}
 	for i := range w.Members {
 		step, blocked := w.unlessHeldByClock(w.nextJWT(&w.Members[i]))
@@ -117,15 +116,15 @@ func (w World) next(l *KeyHistory) (*Step, []Wait) {
 		return step, nil
 	}
 	step, more := w.prepare(l)
-	return step, l.own(append(waits, more...))
+	return step, l.label(append(waits, more...))
 }
 
 // FollowRegistry adds a key history for each member region, and removes those of removed regions.
 func (w World) FollowRegistry() (steps []Step) {
-	var longest time.Duration
+	var longestReported time.Duration
 	reporting := 0
 	for _, m := range w.Members {
-		if l := w.Plan.Region(m.Name); l == nil || l.Epoch < m.Epoch {
+		if history := w.Plan.Region(m.Name); history == nil || history.Epoch < m.Epoch {
 			steps = append(steps, Step{Action: Adopt, Level: Intermediate, Region: m.Name, Epoch: m.Epoch, Key: m.CA})
 		}
 		if m.Report == nil {
@@ -134,56 +133,55 @@ func (w World) FollowRegistry() (steps []Step) {
 		reporting++
 		for _, ack := range m.Report.Acks {
 			if ack.Leaf > defaultIntermediate/ratio {
-				longest = max(longest, min(ack.Leaf, longestLeaf))
+				longestReported = max(longestReported, min(ack.Leaf, longestLeaf))
 			}
 		}
 	}
-	for _, l := range w.Plan.Regions {
+	for _, history := range w.Plan.Regions {
 		// A registry that was restored may lack a region that the list still has.
-		if w.member(l.Region) == nil && !w.Listed[l.Active().ID] {
-			steps = append(steps, *l.step(Forget, Key{}))
+		if w.member(history.Region) == nil && !w.Listed[history.Active().ID] {
+			steps = append(steps, *history.step(Forget, Key{}))
 		}
 	}
 	// CAs must outlive the longest replica certificate. Lower that bound only if every region has reported.
-	if known := w.Plan.Policy.ConfiguredLeaf; longest > known || longest < known && reporting == len(w.Members) {
-		steps = append(steps, Step{Action: Fit, Level: Leaf, Lifetime: longest})
+	if known := w.Plan.Policy.ConfiguredLeaf; longestReported > known || longestReported < known && reporting == len(w.Members) {
+		steps = append(steps, Step{Action: Fit, Level: Leaf, Lifetime: longestReported})
 	}
 	return steps
 }
 
-// repair follows a region that was restored from a backup, and lacks the keys made since.
-func (w World) repair(l *KeyHistory) *Step {
-	r := w.Report(l.Region)
+// repair adapts the plan to a region that was restored from a backup, and so lacks the CA keys that it created since.
+func (w World) repair(history *KeyHistory) *Step {
+	r := w.Report(history.Region)
 	if r == nil {
 		return nil
 	}
-	if pending := l.Pending(); pending != nil && !r.Holds(pending) {
-		return l.step(Remove, *pending)
+	if pending := history.Pending(); pending != nil && !r.Holds(pending) {
+		return history.step(Remove, *pending)
 	}
-	if former := l.Key(r.Key); former != nil && !former.Tainted && former != l.Pending() && !r.Holds(l.Active()) {
-		return w.withFullLifetime(l.step(Revive, *former))
+	if former := history.Key(r.Key); former != nil && !former.Tainted && former != history.Pending() && !r.Holds(history.Active()) {
+		return w.withFullLifetime(history.step(Revive, *former))
 	}
 	return nil
 }
 
-// certify signs the regions' CAs with the active root, and renews the certificates of keys that could not be
-// replaced in time.
-func (w World) certify(l *KeyHistory) *Step {
-	life := w.Plan.Policy.Lifetimes().Of(l.Level)
-	for _, k := range l.Listed() {
+// certify signs the regions' CAs with the active root, and renews the certificates of keys that could not be replaced in time.
+func (w World) certify(history *KeyHistory) *Step {
+	life := w.Plan.Policy.Lifetimes().Of(history.Level)
+	for _, k := range history.Listed() {
 		left := k.NotAfter.Sub(w.Now)
-		needsNewIssuer := l.Level == Intermediate && k.Issuer != w.Plan.Root.Active().ID
+		needsNewIssuer := history.Level == Intermediate && k.Issuer != w.Plan.Root.Active().ID
 		switch {
-		case k.Tainted && l.Level == Intermediate: // a new root must not certify a tainted CA
-		case k.Phase == Old && needsNewIssuer:
-			step := l.step(Certify, *k)
+		case k.Tainted && history.Level == Intermediate: // a new root must not certify a tainted CA
+		case k.Phase == Old && needsNewIssuer: // move it to the new root without extending its life
+			step := history.step(Certify, *k)
 			step.Lifetime = max(left, time.Second)
 			return step
-		case k.Phase == Old, !needsNewIssuer && left >= life/4:
-		case k.Phase == Active && l.Level != Spare, l.Level == Intermediate:
-			return w.withFullLifetime(l.step(Certify, *k))
+		case k.Phase == Old, !needsNewIssuer && left >= life/4: // no renewal is needed
+		case k.Phase == Active && history.Level != Spare, history.Level == Intermediate:
+			return w.withFullLifetime(history.step(Certify, *k))
 		case k.Phase != Active: // the key is close to expiry before its first use, so replace it
-			return l.step(Remove, *k)
+			return history.step(Remove, *k)
 		}
 	}
 	return nil
@@ -195,14 +193,14 @@ func (w World) withFullLifetime(step *Step) *Step {
 }
 
 // withdraw removes a tainted root from the bundles as soon as bridge certificates replace it.
-func (w World) withdraw(l *KeyHistory) *Step {
+func (w World) withdraw(history *KeyHistory) *Step {
 	root := w.Plan.Root.Active()
-	if l.Level != Root || root.Tainted || slices.ContainsFunc(w.Plan.untainted(), func(k *Key) bool { return k.Issuer != root.ID }) {
+	if history.Level != Root || root.Tainted || slices.ContainsFunc(w.Plan.untainted(), func(k *Key) bool { return k.Issuer != root.ID }) {
 		return nil
 	}
-	for _, k := range l.In(Old, Removed) {
+	for _, k := range history.In(Old, Removed) {
 		if k.Tainted && !w.Plan.withdrawn(k) {
-			return l.step(Withdraw, *k)
+			return history.step(Withdraw, *k)
 		}
 	}
 	return nil
@@ -218,32 +216,33 @@ func (w World) publish(l *KeyHistory) *Step {
 }
 
 // prepare begins a rotation that is due, and gets the key for one that has begun.
-func (w World) prepare(l *KeyHistory) (*Step, []Wait) {
-	switch active, r := l.Active(), w.Report(l.Region); {
-	case l.Pending() != nil:
+func (w World) prepare(history *KeyHistory) (*Step, []Wait) {
+	switch active, report := history.Active(), w.Report(history.Region); {
+	case history.Pending() != nil:
 		return nil, nil
-	case l.Round == 0 && active != nil:
-		return w.begin(l, active)
-	case l.Level == Root && len(l.Listed()) >= maxListed, len(l.Listed()) >= maxListedCAs && !l.hasTaintedKey():
+	case history.Round == 0 && active != nil: // no rotation is under way
+		return w.begin(history, active)
+	case history.Level == Root && len(history.Listed()) >= maxListed, len(history.Listed()) >= maxListedCAs && !history.hasTaintedKey():
 		return nil, []Wait{{Why: Crowded}}
-	case l.Level == Root && w.Plan.HasUpstream:
+	case history.Level == Root && w.Plan.HasUpstream:
 		return nil, []Wait{{Why: Unsigned, Until: active.upstreamEnd()}}
-	case l.Level != Intermediate:
-		return w.withFullLifetime(l.step(Prepare, Key{})), nil
-	case r != nil && r.Round == l.Round && !r.Next.IsZero() && w.Plan.Key(r.Next) == nil && !w.Listed[r.Next]:
-		return w.withFullLifetime(l.step(Prepare, Key{ID: r.Next})), nil
+	case history.Level != Intermediate: // the authority region creates the keys of roots itself
+		return w.withFullLifetime(history.step(Prepare, Key{})), nil
+	case report != nil && report.Round == history.Round && !report.Next.IsZero() && w.Plan.Key(report.Next) == nil && !w.Listed[report.Next]:
+		// The region has created a key for this round, and that key was never used before.
+		return w.withFullLifetime(history.step(Prepare, Key{ID: report.Next})), nil
 	}
-	if absent := w.member(l.Region).absent(); len(absent) > 0 {
+	if absent := w.member(history.Region).absent(); len(absent) > 0 {
 		return nil, absent
 	}
-	return nil, []Wait{{Region: l.Region, Why: Behind}}
+	return nil, []Wait{{Region: history.Region, Why: Behind}}
 }
 
-func (w World) begin(l *KeyHistory, active *Key) (*Step, []Wait) {
-	if w.Now.Before(w.Plan.Due(l.Level, active)) {
+func (w World) begin(history *KeyHistory, active *Key) (*Step, []Wait) {
+	if w.Now.Before(w.Plan.Due(history.Level, active)) {
 		return nil, nil
 	}
-	waits := w.held(l, false)
+	waits := w.policyWaits(history, false)
 	for _, m := range w.Members {
 		// Starting would prevent a downgrade to that release, and would still have to wait for the replica.
 		waits = append(waits, m.outdated()...)
@@ -251,19 +250,18 @@ func (w World) begin(l *KeyHistory, active *Key) (*Step, []Wait) {
 	if len(waits) > 0 {
 		return nil, waits
 	}
-	return l.step(Begin, Key{}), nil
+	return history.step(Begin, Key{}), nil
 }
 
 func (w World) gossipDue() bool {
 	due := w.Now.Sub(w.Plan.GossipSince) >= w.Plan.Policy.Lifetimes().Every && len(w.pauseOrWindow(false)) == 0 && !w.ClockInDoubt
 	// Whoever has a tainted CA could ask for the new key until that CA is revoked.
-	// The first two histories are those of the root and the spare. The rest are the regions' CAs.
-	return w.GossipSettled && (due || w.Plan.GossipWanted) && !slices.ContainsFunc(w.Plan.Histories()[2:], (*KeyHistory).hasTaintedKey)
+	return w.GossipSettled && (due || w.Plan.GossipWanted) && !slices.ContainsFunc(w.Plan.regionHistories(), (*KeyHistory).hasTaintedKey)
 }
 
-// held applies the pause and the blocked windows, unless a key is tainted or in the last third of its
-// lifetime.
-func (w World) held(l *KeyHistory, ordered bool) []Wait {
+// policyWaits returns the pause or the blocked window that delays a rotation. Neither applies if a key is tainted, or if the
+// active key is in the last third of its lifetime. ordered means that an operator started the rotation, which overrides windows.
+func (w World) policyWaits(l *KeyHistory, ordered bool) []Wait {
 	active := l.Active()
 	if active == nil || l.hasTaintedKey() || w.Now.Sub(active.Since) > w.Plan.Policy.Lifetimes().Of(l.Level)/3*2 {
 		return nil

@@ -18,23 +18,40 @@ import (
 // A new root and a new CA of east are published in trust list 1. Each case changes region west or the policy. Workloads verify
 // only the root, so they never delay a CA.
 func TestNextWaitsBeforeActivation(t *testing.T) {
+	// holding gives west a client that has the trust list with this sequence number. The wait for such a client is Files.
 	holding := func(kind Kind, sequence uint64) func(*World, *Member) {
 		return func(w *World, m *Member) {
 			m.Report.Holders = Holders{{Kind: kind, Sequence: sequence, Until: w.Now.Add(time.Hour)}}
 		}
 	}
-	window := func(w *World, _ *Member) { w.Plan.Policy.Blocked = []catalog.Window{ParseWindow("00:00-00:00")} }
+	blockAllDay := func(w *World, _ *Member) { w.Plan.Policy.Blocked = []catalog.Window{ParseWindow("00:00-00:00")} }
 	for name, c := range map[string]struct {
 		change   func(*World, *Member)
 		order    Order
 		root, ca Why // why each rotation waits, or "" if its key becomes active
 	}{
-		"everything is acknowledged":        {change: func(*World, *Member) {}},
-		"a silent region":                   {change: func(_ *World, m *Member) { m.Report = nil }, root: Silent, ca: Silent},
-		"a skipped region":                  {change: func(_ *World, m *Member) { m.Report = nil }, order: Order{Without: []string{"west"}}},
-		"a silent replica":                  {change: func(_ *World, m *Member) { m.Report.Silent = []string{"c"} }, order: Order{Without: []string{"south"}}, root: Silent, ca: Silent},
-		"an older build":                    {change: func(_ *World, m *Member) { m.Report, m.Outdated = nil, []string{"a"} }, root: Outdated, ca: Outdated},
-		"a replica with an older list":      {change: func(_ *World, m *Member) { m.Report.Acks[1].Sequence = 0 }, root: Behind, ca: Behind},
+		"everything is acknowledged": {change: func(*World, *Member) {}},
+		"a silent region": {
+			change: func(_ *World, m *Member) { m.Report = nil },
+			root:   Silent, ca: Silent,
+		},
+		"a skipped region": {
+			change: func(_ *World, m *Member) { m.Report = nil },
+			order:  Order{Without: []string{"west"}},
+		},
+		"a silent replica": {
+			change: func(_ *World, m *Member) { m.Report.Silent = []string{"c"} },
+			order:  Order{Without: []string{"south"}},
+			root:   Silent, ca: Silent,
+		},
+		"an older build": {
+			change: func(_ *World, m *Member) { m.Report, m.Outdated = nil, []string{"a"} },
+			root:   Outdated, ca: Outdated,
+		},
+		"a replica with an older list": {
+			change: func(_ *World, m *Member) { m.Report.Acks[1].Sequence = 0 },
+			root:   Behind, ca: Behind,
+		},
 		"a workload with an older bundle":   {change: holding(Workloads, 0), root: Files},
 		"skipped workloads":                 {change: holding(Workloads, 0), order: Order{WithoutWorkloads: true}},
 		"a workload with the new bundle":    {change: holding(Workloads, 1)},
@@ -42,11 +59,17 @@ func TestNextWaitsBeforeActivation(t *testing.T) {
 		"kubelets":                          {change: holding(Kubelets, 0), root: Files},
 		"an operator that keeps its list":   {change: holding(OldOperators, 0), root: OldClient, ca: OldClient},
 		"an operator that fetches the list": {change: holding(Operators, 0)},
-		"a pause":                           {change: func(w *World, _ *Member) { w.Plan.Policy.Paused = true }, root: Paused, ca: Paused},
+		"a pause": {
+			change: func(w *World, _ *Member) { w.Plan.Policy.Paused = true },
+			root:   Paused, ca: Paused,
+		},
 		// After 41 of its 60 days the CA is in the last third of its life, and ignores the pause.
-		"a pause shortly before expiry":   {change: func(w *World, _ *Member) { w.Plan.Policy.Paused, w.Now = true, w.Now.AddDate(0, 0, 41) }, root: Paused},
-		"a window":                        {change: window, root: Window, ca: Window},
-		"a window with a manual rotation": {change: window, order: Order{Level: Root}},
+		"a pause shortly before expiry": {
+			change: func(w *World, _ *Member) { w.Plan.Policy.Paused, w.Now = true, w.Now.AddDate(0, 0, 41) },
+			root:   Paused,
+		},
+		"a window":                        {change: blockAllDay, root: Window, ca: Window},
+		"a window with a manual rotation": {change: blockAllDay, order: Order{Level: Root}},
 	} {
 		f := newFederation(t, 1, Policy{})
 		for _, r := range f.regions {
@@ -57,7 +80,11 @@ func TestNextWaitsBeforeActivation(t *testing.T) {
 		for l, want := range map[*KeyHistory]Why{&w.Plan.Root: c.root, w.Plan.Region("east"): c.ca} {
 			w.Plan.begin(l, c.order)
 			l.Keys = append(l.Keys, Key{ID: f.newKey(), Phase: Published, Listed: 1})
-			if step, waits := Advance(l, w); (step != nil) != (want == "") || step == nil && (len(waits) != 1 || waits[0].Why != want) {
+			step, waits := Advance(l, w)
+			if want == "" && step == nil {
+				t.Errorf("%s: expected the %s to become active, found the waits %v", name, l.Level, waits)
+			}
+			if want != "" && (step != nil || len(waits) != 1 || waits[0].Why != want) {
 				t.Errorf("%s: expected the %s to wait for %q, found %v", name, l.Level, want, waits)
 			}
 		}
@@ -72,9 +99,14 @@ func TestCertificatesAreRenewedWhileRegionIsUnreachable(t *testing.T) {
 	}
 	f.regions[2].cutUntil = f.now.AddDate(5, 0, 0)
 	f.tick()
-	for before := maps.Clone(f.steps); f.now.AddDate(0, 0, 1).Before(f.regions[2].cutUntil); f.tick() {
-		if a, b := f.regions[0].parties[2], f.regions[1].parties[0]; !a.accepts(b, f.now) || f.steps[Root] != before[Root] || f.steps[Intermediate] != before[Intermediate] {
-			t.Fatalf("at %s: expected the same keys with valid certificates, found %v", f.now, f.steps)
+	before := maps.Clone(f.steps)
+	for ; f.now.AddDate(0, 0, 1).Before(f.regions[2].cutUntil); f.tick() {
+		workload, replica := f.regions[0].parties[2], f.regions[1].replicas()[0]
+		if !workload.accepts(replica, f.now) {
+			t.Fatalf("at %s: expected the connected regions to accept each other", f.now)
+		}
+		if f.steps[Root] != before[Root] || f.steps[Intermediate] != before[Intermediate] {
+			t.Fatalf("at %s: expected no key to be replaced, found %v", f.now, f.steps)
 		}
 	}
 }
@@ -82,14 +114,15 @@ func TestCertificatesAreRenewedWhileRegionIsUnreachable(t *testing.T) {
 // A thief has a certificate from the CA of south. Two weeks after the taint it must be rejected, although rotations are paused.
 func TestTaintedCAIsEventuallyRejected(t *testing.T) {
 	f := newFederation(t, 1, Policy{Paused: true})
-	thief, plan := &party{Chain: f.regions[1].parties[0].Chain, ends: f.now.AddDate(1, 0, 0)}, f.trust.plan.Successor()
+	thief := &party{Chain: f.regions[1].parties[0].Chain, notAfter: f.now.AddDate(1, 0, 0)}
+	plan := f.trust.plan.Successor()
 	plan.Taint(Order{Level: Intermediate, Region: "south"}, f.now)
 	f.publish(plan)
 	if err := f.simulate(14, func() {}); err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range f.regions {
-		if i := slices.IndexFunc(r.parties[:3], func(p *party) bool { return p.accepts(thief, f.now) }); i >= 0 {
+		if i := slices.IndexFunc(r.verifiers(), func(p *party) bool { return p.accepts(thief, f.now) }); i >= 0 {
 			t.Errorf("%s in %s still accept it", r.parties[i].kind, r.name)
 		}
 	}
@@ -104,12 +137,25 @@ func TestPolicyDerivesUnsetLifetimes(t *testing.T) {
 		draw := func(name string, most time.Duration) time.Duration {
 			return time.Duration(rapid.OneOf(rapid.Just[int64](0), rapid.Int64Range(0, int64(most/time.Minute))).Draw(t, name)) * time.Minute
 		}
-		set := Lifetimes{draw("root", identity.RootTTL), draw("CA", identity.IntermediateTTL), draw("every", defaultIntermediate), draw("leaf", longestLeaf), draw("workload", brief.Day), 0}
+		set := Lifetimes{
+			Root:         draw("root", identity.RootTTL),
+			Intermediate: draw("CA", identity.IntermediateTTL),
+			Every:        draw("every", defaultIntermediate),
+			Leaf:         draw("leaf", longestLeaf),
+			Workload:     draw("workload", brief.Day),
+		}
 		p := Policy{Set: set, ConfiguredLeaf: draw("configured", longestLeaf)}
-		if l := p.Lifetimes(); p.Validate() == nil && (l.Root < 6*l.Intermediate || l.Intermediate < max(6*l.Leaf, 6*l.Workload, 6*p.Leaf(p.ConfiguredLeaf), 2*l.Every)) {
-			t.Fatalf("%+v follow from %+v", l, p)
+		if p.Validate() != nil {
+			return
+		}
+		l := p.Lifetimes()
+		shortestCA := max(6*l.Leaf, 6*l.Workload, 6*p.Leaf(p.ConfiguredLeaf), 2*l.Every)
+		if l.Root < 6*l.Intermediate || l.Intermediate < shortestCA {
+			t.Fatalf("expected a CA of at least %s and a root of six times the CA, found %+v for %+v", shortestCA, l, p)
 		}
 	})
+
+	// Validate rejects lifetimes that break these rules. Each key is the start of the expected error.
 	for want, set := range map[string]Lifetimes{
 		"<nil>": {Leaf: 30 * brief.Day},
 		"--intermediate: expected at least 12d beside --leaf 2d, found 10d: a level lives at least six times": {Intermediate: 10 * brief.Day, Leaf: 2 * brief.Day},
@@ -120,21 +166,31 @@ func TestPolicyDerivesUnsetLifetimes(t *testing.T) {
 			t.Errorf("expected %s, found %v", want, err)
 		}
 	}
-	if usual := (Policy{}).Lifetimes(); usual != (Lifetimes{365 * brief.Day, 60 * brief.Day, 14 * brief.Day, 24 * time.Hour, time.Hour, 5 * time.Minute}) {
-		t.Errorf("the usual lifetimes are %+v", usual)
+
+	defaults := Lifetimes{
+		Root: 365 * brief.Day, Intermediate: 60 * brief.Day, Every: 14 * brief.Day,
+		Leaf: 24 * time.Hour, Workload: time.Hour, Refresh: 5 * time.Minute,
+	}
+	if got := (Policy{}).Lifetimes(); got != defaults {
+		t.Errorf("expected the default lifetimes %+v, found %+v", defaults, got)
 	}
 }
 
+// Twice as many distinct certificate holders as the limit are added, each expiring an hour after the previous one.
 func TestHoldersBeyondLimitAreMerged(t *testing.T) {
 	now := time.Now()
 	var all Holders
 	for i := range 2 * maxHolders {
-		all = all.With(now, Holder{Kind: Workloads, Chain: Chain{CA: identity.KeyID{1}}, Sequence: uint64(i), Until: now.Add(time.Duration(i+1) * time.Hour), Names: []string{fmt.Sprint(i)}})
+		all = all.With(now, Holder{Kind: Workloads, Chain: Chain{CA: identity.KeyID{1}}, Sequence: uint64(i),
+			Until: now.Add(time.Duration(i+1) * time.Hour), Names: []string{fmt.Sprint(i)}})
 	}
 	// The holders beyond the limit share one last entry, which assumes the worst: it lasts as long as the latest of them, relies on
 	// every key, and rejects every new root.
 	rest := all[len(all)-1]
-	if len(all) != maxHolders+1 || len(rest.Names) != maxNames || !rest.Until.Equal(now.Add(2*maxHolders*time.Hour)) || !rest.rely(&Key{}) || !rest.refuses(Root, &Key{Listed: 1}) {
-		t.Errorf("expected one worst-case entry after maxHolders others, found %d holders, the last %+v", len(all), rest)
+	if len(all) != maxHolders+1 || len(rest.Names) != maxNames || !rest.Until.Equal(now.Add(2*maxHolders*time.Hour)) {
+		t.Errorf("expected maxHolders+1 entries, the last with maxNames names and the latest expiry; found %d, %+v", len(all), rest)
+	}
+	if !rest.rely(&Key{}) || !rest.refuses(Root, &Key{Listed: 1}) {
+		t.Errorf("expected the last entry to rely on any key and to reject a new root, found %+v", rest)
 	}
 }

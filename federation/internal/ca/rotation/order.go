@@ -12,14 +12,14 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
-// Order is an operator's request for one level. The methods that accept an Order change the plan, and return
-// sentences that describe the effect.
+// Order is an operator's request to rotate or taint the keys of one level. The methods that accept an Order change the plan, and
+// return sentences that describe the effect.
 type Order struct {
 	Level Level
 	// Region selects the CA or the replicas of one region. Empty means all regions.
 	Region           string
-	Without          []string
-	WithoutWorkloads bool
+	Without          []string // regions whose unreachable or outdated replicas are not waited for
+	WithoutWorkloads bool     // do not wait for the certificates of workloads and operators to expire
 	// StolenFor is how long ago a tainted CA may have been stolen; zero if the operator did not say.
 	StolenFor time.Duration
 }
@@ -27,7 +27,7 @@ type Order struct {
 // Forces reports whether the order skips any region or workload.
 func (o Order) Forces() bool { return len(o.Without) > 0 || o.WithoutWorkloads }
 
-// Risks describes the consequences of skipping them.
+// Risks describes the consequences of Without and WithoutWorkloads.
 func (o Order) Risks() (effects []string) {
 	if len(o.Without) > 0 {
 		effects = append(effects, fmt.Sprintf("The rotation skips unreachable and outdated replicas in %s. An unreachable replica catches up when it returns, and an outdated one when it is upgraded. Workloads there may be rejected until they renew.", strings.Join(o.Without, ", ")))
@@ -43,7 +43,7 @@ func (o Order) Risks() (effects []string) {
 
 // Rotate starts a rotation, or tells a running rotation what to skip.
 func (p *Plan) Rotate(o Order) ([]string, error) {
-	histories, err := p.ordered(o)
+	histories, err := p.historiesFor(o)
 	switch {
 	case err != nil:
 		return nil, err
@@ -53,8 +53,9 @@ func (p *Plan) Rotate(o Order) ([]string, error) {
 	case o.Level == JWT:
 		return p.rotateJWT(histories, o)
 	case o.Level == Leaf:
-		for _, l := range histories {
-			l.Rekey, p.Begun = p.Version, true
+		for _, history := range histories {
+			history.Rekey = p.Version
+			p.Begun = true
 		}
 		return []string{"Each replica of " + cmp.Or(o.Region, "every region") + " creates a new key and gets a certificate for it. Workloads do so at each renewal."}, nil
 	case o.Level == Root && !p.Spare.Settled():
@@ -65,16 +66,17 @@ func (p *Plan) Rotate(o Order) ([]string, error) {
 	}
 	p.skipForTaint(histories, o.Without)
 	var effects []string
-	onlyContinue := o.Forces() && slices.ContainsFunc(histories, func(l *KeyHistory) bool { return !l.Settled() })
-	for _, l := range histories {
+	// If an order skips something while a rotation is under way, it unblocks that rotation and starts no others.
+	onlyContinue := o.Forces() && slices.ContainsFunc(histories, func(history *KeyHistory) bool { return !history.Settled() })
+	for _, history := range histories {
 		switch {
-		case onlyContinue && l.Settled():
-		case onlyContinue || l.Round != 0:
-			l.continueWithout(o)
-			effects = append(effects, "The rotation of the "+name(l.Level, l.Region)+" is already under way.")
+		case onlyContinue && history.Settled():
+		case onlyContinue || history.Round != 0:
+			history.continueWithout(o)
+			effects = append(effects, "The rotation of the "+name(history.Level, history.Region)+" is already under way.")
 		default:
-			p.begin(l, o)
-			effects = append(effects, fmt.Sprintf("The %s (%s) is replaced.", name(l.Level, l.Region), l.Active().ID.Short()))
+			p.begin(history, o)
+			effects = append(effects, fmt.Sprintf("The %s (%s) is replaced.", name(history.Level, history.Region), history.Active().ID.Short()))
 		}
 	}
 	if o.Level == Root && p.AwaitsUpstream() {
@@ -98,12 +100,13 @@ func (p *Plan) pauseNotice() []string {
 }
 
 func (l *KeyHistory) continueWithout(o Order) {
-	l.Ordered, l.WithoutWorkloads = true, l.WithoutWorkloads || o.WithoutWorkloads
+	l.Ordered = true
+	l.WithoutWorkloads = l.WithoutWorkloads || o.WithoutWorkloads
 	l.Without = union(l.Without, o.Without)
 }
 
-func (p *Plan) ordered(o Order) ([]*KeyHistory, error) {
-	switch l := p.Region(o.Region); {
+func (p *Plan) historiesFor(o Order) ([]*KeyHistory, error) {
+	switch history := p.Region(o.Region); {
 	case !slices.Contains([]Level{Root, Intermediate, Leaf, Gossip, JWT}, o.Level):
 		return nil, fmt.Errorf("expected root, intermediate, leaf or jwt, found %.40q", o.Level)
 	case o.Level == Root && o.Region != "":
@@ -111,11 +114,11 @@ func (p *Plan) ordered(o Order) ([]*KeyHistory, error) {
 	case o.Level == Root:
 		return []*KeyHistory{&p.Root}, nil
 	case o.Region == "":
-		return p.Histories()[2:], nil // the regions, without the root and the spare
-	case l == nil:
+		return p.regionHistories(), nil
+	case history == nil:
 		return nil, fmt.Errorf("region %.64q has no CA; see federator ca status", o.Region)
 	default:
-		return []*KeyHistory{l}, nil
+		return []*KeyHistory{history}, nil
 	}
 }
 
@@ -184,9 +187,9 @@ func (p *Plan) SetPolicy(policy Policy) ([]string, error) {
 	}
 	before := p.Policy
 	p.Policy = policy
-	l := policy.Lifetimes()
+	lifetimes := policy.Lifetimes()
 	effects := []string{fmt.Sprintf("Roots live %s. Regions' CAs live %s and are replaced every %s. Replicas' certificates live %s, workloads' %s.",
-		brief.Span(l.Root), brief.Span(l.Intermediate), brief.Span(l.Every), brief.Span(l.Leaf), brief.Span(l.Workload))}
+		brief.Span(lifetimes.Root), brief.Span(lifetimes.Intermediate), brief.Span(lifetimes.Every), brief.Span(lifetimes.Leaf), brief.Span(lifetimes.Workload))}
 	switch set := policy.Set.Workload; {
 	case set != 0 && set < shortestPod:
 		effects = append(effects, "Pods with a certificate from the kubelet still get "+brief.Span(shortestPod)+", because Kubernetes accepts no shorter lifetime.")
@@ -194,7 +197,7 @@ func (p *Plan) SetPolicy(policy Policy) ([]string, error) {
 		effects = append(effects, "Pods with a certificate from the kubelet still get at most "+brief.Span(identity.PodTTL)+".")
 	}
 	if policy.Set.Refresh != before.Set.Refresh {
-		effects = append(effects, "Clients are asked to fetch the bundle every "+brief.Span(l.Refresh)+".")
+		effects = append(effects, "Clients are asked to fetch the bundle every "+brief.Span(lifetimes.Refresh)+".")
 	}
 	if policy.Issuer != before.Issuer {
 		effects = append(effects, fmt.Sprintf("The issuer of JWT SVIDs is %s from now on. Relying parties must use exactly this URL.", cmp.Or(policy.Issuer, "none")))
@@ -205,10 +208,10 @@ func (p *Plan) SetPolicy(policy Policy) ([]string, error) {
 	if policy.Paused {
 		effects = append(effects, "Rotations are paused, except those of a key that is tainted or in the last third of its life.")
 	}
-	if l.Workload < 2*time.Minute {
+	if lifetimes.Workload < 2*time.Minute {
 		effects = append(effects, "That is too short for gRPC with the printed bootstrap, which reads its files every 30s.")
 	}
-	if l.Intermediate < ratio*time.Hour {
+	if lifetimes.Intermediate < ratio*time.Hour {
 		effects = append(effects, "That is too short for certificates from the kubelet, which live an hour at least.")
 	}
 	return effects, nil

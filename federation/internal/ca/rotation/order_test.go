@@ -50,6 +50,7 @@ func TestForcedJWTRotationCreatesAKeyWhileAnOldOneIsListed(t *testing.T) {
 	}
 }
 
+// A region lists at most maxListed JWT keys, and an old key stays for an hour. A rotation beyond that must fail, and say why.
 func TestJWTRotationThatCreatesNoKeyIsAnError(t *testing.T) {
 	f := newFixture(t)
 	order := Order{Level: JWT, Region: "west", WithoutWorkloads: true}
@@ -63,9 +64,15 @@ func TestJWTRotationThatCreatesNoKeyIsAnError(t *testing.T) {
 
 // Pod certificates last from 1 to 8 hours. The operator is told if --workload lies outside that range.
 func TestSetPolicyReportsPodLifetime(t *testing.T) {
-	for lifetime, want := range map[time.Duration]string{10 * time.Minute: "still get 1h", 2 * time.Hour: "", 12 * time.Hour: "still get at most 8h"} {
+	for lifetime, want := range map[time.Duration]string{
+		10 * time.Minute: "still get 1h",
+		2 * time.Hour:    "", // within the range: no notice
+		12 * time.Hour:   "still get at most 8h",
+	} {
 		output, err := newFixture(t).Plan.SetPolicy(Policy{Set: Lifetimes{Workload: lifetime}})
-		if text := strings.Join(output, " "); err != nil || !strings.Contains(text, want) || want == "" && strings.Contains(text, "kubelet") {
+		text := strings.Join(output, " ")
+		unwantedNotice := want == "" && strings.Contains(text, "kubelet")
+		if err != nil || !strings.Contains(text, want) || unwantedNotice {
 			t.Errorf("--workload %s: expected %q, found %q, %v", lifetime, want, text, err)
 		}
 	}

@@ -6,7 +6,7 @@
 //	prepared --it is in the trust list--> published --all trust it--> active
 //	active --its successor is active--> old --nothing it signed is in use--> removed
 //
-// A tainted key passes through them too, but its removal does not wait for the clients that rely on it. A key
+// A tainted (stolen) key passes through them too, but its removal does not wait for the clients that rely on it. A key
 // that cannot be replaced in time gets a new certificate instead, which needs no acknowledgement.
 package rotation
 
@@ -97,8 +97,7 @@ type KeyHistory struct {
 	Round uint64 `json:"round,omitempty"`
 	// Rekey rises whenever the region's replicas are to replace their own keys.
 	Rekey uint64 `json:"rekey,omitempty"`
-	// Ordered is true if an operator started the last rotation. The other fields say what that rotation
-	// skips.
+	// Ordered is true if an operator started the last rotation. The other fields say what that rotation skips.
 	Ordered          bool     `json:"ordered,omitempty"`
 	Without          []string `json:"without,omitempty"`
 	WithoutWorkloads bool     `json:"withoutWorkloads,omitempty"`
@@ -212,7 +211,8 @@ func (p *Plan) Lineage() (identity.Lineage, error) {
 	return l, err
 }
 
-// Bridges returns the CAs that are in every bundle while leaves of a withdrawn root are in use.
+// Bridges returns the regions' CAs that bundles contain in place of a tainted root that was withdrawn from them. They keep honest
+// certificates under that root valid, while those of the stolen CA are rejected.
 func (p *Plan) Bridges() []*Key {
 	if slices.ContainsFunc(p.Root.In(Old), p.withdrawn) {
 		return p.untainted()
@@ -240,6 +240,9 @@ func (p *Plan) Histories() []*KeyHistory {
 	}
 	return histories
 }
+
+// regionHistories returns the key histories of the regions' CAs.
+func (p *Plan) regionHistories() []*KeyHistory { return p.Histories()[2:] }
 
 // All returns [Plan.Histories], and then those of the JWT keys.
 func (p *Plan) All() []*KeyHistory {

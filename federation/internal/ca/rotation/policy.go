@@ -35,10 +35,10 @@ const (
 	maxWindows                                     = 32
 )
 
-// Policy is what operators have set.
+// Policy holds the rotation settings that operators change with "federator ca set", "ca pause" and "ca resume".
 type Policy struct {
 	Set Lifetimes `json:"set,omitzero"`
-	// ConfiguredLeaf is the longest leafLifetime of a replica, if the usual CA is too short for it.
+	// ConfiguredLeaf is the longest leafLifetime of a replica, if the default CA lifetime is too short for it.
 	ConfiguredLeaf time.Duration    `json:"configuredLeaf,omitempty"`
 	Paused         bool             `json:"paused,omitempty"`
 	Blocked        []catalog.Window `json:"blocked,omitempty"`
@@ -46,8 +46,7 @@ type Policy struct {
 	Issuer string `json:"issuer,omitempty"`
 }
 
-// Lifetimes returns the effective lifetimes. An unset lifetime is its default, or as close to that as the
-// others allow.
+// Lifetimes returns the effective lifetimes. An unset lifetime is its default, or as close to that as the others allow.
 func (p Policy) Lifetimes() Lifetimes {
 	l := p.Set
 	if l.Intermediate == 0 {
@@ -134,12 +133,13 @@ func (l Lifetimes) Of(level Level) time.Duration {
 // so that every leader computes the same time.
 func (l Lifetimes) Due(level Level, k *Key) time.Time {
 	life := l.Of(level)
-	signs := life / 2
+	signsFor := life / 2
 	// A root with a much longer lifetime than configured is from release 0.1, or is a former spare root.
 	if level == Intermediate || level == JWT || k.NotAfter.Sub(k.Since) > life+life/2 {
-		signs = l.Every
+		signsFor = l.Every
 	}
-	return k.Since.Add(signs - signs/10/256*time.Duration(k.ID[0])) // the ID's first byte selects one of 256 steps
+	jitter := signsFor / 10 / 256 * time.Duration(k.ID[0]) // the ID's first byte selects one of 256 steps
+	return k.Since.Add(signsFor - jitter)
 }
 
 // ParseWindow reads "[DAY,DAY ]15:04-15:04", or two times of RFC 3339 with a slash between them.
@@ -149,8 +149,8 @@ func ParseWindow(text string) (w catalog.Window) {
 	if i := strings.LastIndex(text, " "); i >= 0 {
 		w.Days, text = strings.Fields(strings.ToLower(strings.ReplaceAll(text[:i], ",", " "))), text[i+1:]
 	}
-	var dates bool
-	if w.From, w.To, dates = strings.Cut(text, "/"); !dates {
+	var isDateRange bool
+	if w.From, w.To, isDateRange = strings.Cut(text, "/"); !isDateRange {
 		w.From, w.To, _ = strings.Cut(text, "-")
 	}
 	return w

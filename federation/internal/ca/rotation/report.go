@@ -12,7 +12,7 @@ type Chain struct {
 	Root identity.KeyID `json:"root,omitzero"`
 }
 
-// Ack is what one replica acknowledges.
+// Ack says how far one replica has followed the rotation plan. A rotation advances only when the Acks allow it.
 type Ack struct {
 	Replica string `json:"replica"`
 	// Sequence is the sequence number of the replica's trust list, Keyring the version of its gossip keys, and Rekey the last
@@ -20,15 +20,15 @@ type Ack struct {
 	Sequence uint64 `json:"sequence"`
 	Keyring  uint64 `json:"keyring"`
 	Rekey    uint64 `json:"rekey,omitempty"`
-	// Plan is the version of its plan.
+	// Plan is the version of the replica's rotation plan.
 	Plan uint64 `json:"plan,omitempty"`
 	// Uses has the chain of its own certificate, and the one that it signs with.
 	Uses []Chain `json:"uses"`
-	// Leaf is its leafLifetime.
+	// Leaf is the leafLifetime in the replica's configuration.
 	Leaf time.Duration `json:"leaf,omitempty"`
 }
 
-// Report is what a region acknowledges.
+// Report is what a region sends to the authority region, which decides the rotations: its keys, and its replicas' progress.
 type Report struct {
 	Region  string    `json:"region"`
 	Replica string    `json:"replica"`
@@ -45,7 +45,7 @@ type Report struct {
 	// Silent names the replicas that have no Ack.
 	Silent  []string `json:"silent,omitempty"`
 	Holders Holders  `json:"holders,omitempty"`
-	// Spares are the spare roots whose sealed keys it keeps.
+	// Spares are the spare roots whose sealed keys the region stores.
 	Spares []identity.KeyID `json:"spares,omitempty"`
 	// JWT is nil if the region's release does not sign JWTs, or if its keys are not unsealed yet.
 	JWT *HeldJWT `json:"jwt,omitempty"`

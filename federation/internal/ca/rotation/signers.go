@@ -10,7 +10,8 @@ import (
 // maxFormer limits the removed regions that a plan remembers.
 const maxFormer = 64
 
-// Former is a removed region. The signatures of its CAs stay valid unless they are tainted.
+// Former is a removed region. The objects that it wrote, such as policies, carry signatures of its CAs. The plan remembers those
+// CAs so that the objects stay valid, unless a CA is tainted (declared stolen).
 type Former struct {
 	Region string           `json:"region"`
 	CAs    []identity.KeyID `json:"cas,omitempty"`
@@ -20,12 +21,12 @@ type Former struct {
 
 // keepFormer records the last CAs of a region that leaves the plan. A region signs its objects again with
 // each new CA, so older CAs are not needed.
-func (p *Plan) keepFormer(l *KeyHistory) {
-	if l == nil {
+func (p *Plan) keepFormer(history *KeyHistory) {
+	if history == nil {
 		return
 	}
-	former := Former{Region: l.Region}
-	for _, k := range l.Keys {
+	former := Former{Region: history.Region}
+	for _, k := range history.Keys {
 		former.Tainted = former.Tainted || k.Tainted
 		if !k.Tainted {
 			former.CAs = append(former.CAs, k.ID)
@@ -35,8 +36,7 @@ func (p *Plan) keepFormer(l *KeyHistory) {
 	p.Former = last(append(p.Former, former), maxFormer)
 }
 
-// taintSignatures invalidates the signatures of a removed region, and describes the effect of a taint on a
-// region's objects.
+// taintSignatures invalidates the signatures of a removed region, and describes the effect of a taint on a region's objects.
 func (p *Plan) taintSignatures(region string) string {
 	p.Former = slices.DeleteFunc(p.Former, func(f Former) bool { return f.Region == region })
 	if p.Region(region) != nil {
@@ -61,12 +61,12 @@ func (p *Plan) Signers(list identity.List) (cas map[[sha256.Size]byte]string, ta
 			tainted[f.Region] = true
 		}
 	}
-	for _, l := range p.Regions {
-		for _, k := range l.Keys {
-			cas[k.ID] = l.Region
+	for _, history := range p.Regions {
+		for _, k := range history.Keys {
+			cas[k.ID] = history.Region
 			if k.Tainted {
 				delete(cas, k.ID)
-				tainted[l.Region] = true
+				tainted[history.Region] = true
 			}
 		}
 	}

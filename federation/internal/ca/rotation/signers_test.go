@@ -19,7 +19,7 @@ func TestSignersExcludeOnlyTaintedCAs(t *testing.T) {
 	expect := func(when string, k Key, want, wantTainted bool) {
 		t.Helper()
 		if cas, tainted := p.Signers(identity.List{}); (cas[k.ID] == "east") != want || tainted["east"] != wantTainted {
-			t.Errorf("%s: expected key %d to count: %t, and a taint: %t; found %v, %v", when, k.ID[0], want, wantTainted, cas, tainted)
+			t.Errorf("%s: expected key %d valid=%t and region tainted=%t; found %v, %v", when, k.ID[0], want, wantTainted, cas, tainted)
 		}
 	}
 	const validKey, invalidKey = true, false
@@ -28,14 +28,14 @@ func TestSignersExcludeOnlyTaintedCAs(t *testing.T) {
 	apply(Prepare, second)
 	apply(Activate, second)
 	apply(Remove, first)
-	expect("replaced", first, validKey, regionUntainted)
-	apply(Forget, Key{})
-	expect("removed", second, validKey, regionUntainted)
+	expect("CA replaced", first, validKey, regionUntainted)
+	apply(Forget, Key{}) // removes the region
+	expect("region removed", second, validKey, regionUntainted)
 	p.Taint(Order{Level: Intermediate, Region: "east"}, now)
 	expect("tainted afterwards", second, invalidKey, regionTainted)
 	apply(Adopt, recreated)
-	expect("founded again", recreated, validKey, regionTainted)
-	apply(Forget, Key{})
-	expect("and removed again", recreated, validKey, regionTainted)
-	expect("and removed again", first, invalidKey, regionTainted)
+	expect("region created again", recreated, validKey, regionTainted)
+	apply(Forget, Key{}) // removes the region
+	expect("region removed again", recreated, validKey, regionTainted)
+	expect("region removed again", first, invalidKey, regionTainted)
 }

@@ -12,6 +12,7 @@ import (
 type Action string
 
 const (
+	// Begin starts a rotation. The next four move a key into the phases Prepared, Published, Active and Removed.
 	Begin    Action = "begin"
 	Prepare  Action = "prepare"
 	Publish  Action = "publish"
@@ -61,38 +62,39 @@ func (p *Plan) Apply(s Step, now time.Time) {
 		p.applyJWT(s, now)
 		return
 	}
-	l := p.history(s.Level, s.Region)
-	k := l.Key(s.Key.ID)
+	history := p.history(s.Level, s.Region)
+	k := history.Key(s.Key.ID)
 	switch s.Action {
 	case Begin:
 		if s.Level == Gossip {
-			p.GossipSince, p.GossipWanted, p.GossipWithout = now, false, nil
+			p.GossipSince = now
+			p.GossipWanted, p.GossipWithout = false, nil
 			return
 		}
-		p.begin(l, Order{})
+		p.begin(history, Order{})
 	case Prepare:
 		s.Key.Phase, s.Key.Since = Prepared, now
-		l.Keys = append(l.Keys, s.Key)
+		history.Keys = append(history.Keys, s.Key)
 		if s.Succession != nil {
 			p.Successions = last(append(p.Successions, *s.Succession), identity.MaxSuccessions)
 		}
 	case Publish:
 		k.Phase, k.Since, k.Listed = Published, now, s.Key.Listed
 	case Activate:
-		p.activate(l, k, now)
+		p.activate(history, k, now)
 	case Remove:
-		l.remove(k)
+		history.remove(k)
 	case Withdraw:
 		p.Withdrawn = last(append(p.Withdrawn, k.ID), identity.MaxSuccessions)
 	case Certify, Revive:
 		k.Certificate, k.Issuer, k.NotAfter = s.Key.Certificate, s.Key.Issuer, s.Key.NotAfter
 		if s.Action == Revive { // the key was stored in a backup, so replace it as soon as possible
-			p.activate(l, k, now)
-			p.begin(l, Order{})
+			p.activate(history, k, now)
+			p.begin(history, Order{})
 		}
 	case Adopt, Forget:
-		p.keepFormer(l)
-		ofRegion := func(l KeyHistory) bool { return l.Region == s.Region }
+		p.keepFormer(history)
+		ofRegion := func(history KeyHistory) bool { return history.Region == s.Region }
 		p.Regions, p.JWT = slices.DeleteFunc(p.Regions, ofRegion), slices.DeleteFunc(p.JWT, ofRegion)
 		s.Key.Phase, s.Key.Since = Active, now
 		if s.Action == Adopt {
@@ -111,16 +113,19 @@ func (p *Plan) Apply(s Step, now time.Time) {
 // begin starts a rotation. The zero Order means a scheduled rotation.
 func (p *Plan) begin(l *KeyHistory, o Order) {
 	p.Begun = true
-	l.Round, l.Ordered, l.Without, l.WithoutWorkloads = p.Version, o.Level != "", o.Without, o.WithoutWorkloads
+	l.Round = p.Version
+	l.Ordered = o.Level != ""
+	l.Without, l.WithoutWorkloads = o.Without, o.WithoutWorkloads
 }
 
 func (p *Plan) activate(l *KeyHistory, k *Key, now time.Time) {
 	if old := l.Active(); old != nil {
 		old.Phase, old.Since = Old, now
 	}
-	k.Phase, k.Since, l.Round = Active, now, 0
+	k.Phase, k.Since = Active, now
+	l.Round = 0 // the rotation has its new key
 	if l.Level == Intermediate {
-		l.Rekey = p.Version
+		l.Rekey = p.Version // the region's replicas now replace their own keys too
 	}
 }
 

@@ -13,16 +13,15 @@ import (
 // maxThefts limits the taints that a plan remembers.
 const maxThefts = 32
 
-// Theft records one taint of a region's CA. Credentials that operators of these CAs created at or
-// after Since are revoked.
+// Theft records one taint, an operator's declaration that a region's CAs were stolen. Credentials that were created at or after
+// Since with an operator certificate from these CAs are revoked. At is the time of the declaration.
 type Theft struct {
 	CAs   []identity.KeyID `json:"cas"`
 	Since time.Time        `json:"since,omitzero"`
 	At    time.Time        `json:"at"`
 }
 
-// WasStolen reports whether a CA counts as stolen at a time. The CA is named by the start of its
-// key ID.
+// WasStolen reports whether a CA counts as stolen at a time. The CA is named by the start of its key ID.
 func (p *Plan) WasStolen(keyPrefix string, at time.Time) bool {
 	matches := func(ca identity.KeyID) bool { return strings.HasPrefix(ca.String(), keyPrefix) }
 	return keyPrefix != "" && slices.ContainsFunc(p.Thefts, func(t Theft) bool {
@@ -31,8 +30,7 @@ func (p *Plan) WasStolen(keyPrefix string, at time.Time) bool {
 }
 
 // recordTheft covers the CAs that are still trusted, unless the operator says when the theft may
-// have happened. Covering every former CA by default would evict machines and replicas that
-// joined a year ago.
+// have happened. Covering every former CA by default would evict machines and replicas that joined a year ago.
 func (p *Plan) recordTheft(o Order, now time.Time) {
 	theft := Theft{At: now}
 	if o.StolenFor > 0 {
@@ -55,7 +53,7 @@ func (p *Plan) recordTheft(o Order, now time.Time) {
 // Taint replaces and then revokes every CA that a region has had. The region may already be removed. The root
 // is replaced too, because most programs verify only the root.
 func (p *Plan) Taint(o Order, now time.Time) []string {
-	for _, l := range p.stillTrusted() { // a second taint must not hold up the first
+	for _, l := range p.stillTrusted() { // keep skipping the regions that an unfinished taint skips
 		o.Without = union(o.Without, l.Without)
 	}
 	p.recordTheft(o, now)
@@ -94,7 +92,8 @@ func (l *KeyHistory) taint(phases ...Phase) {
 }
 
 func (p *Plan) invalidatePins(o Order, now time.Time) []string {
-	p.TaintedAt, p.GossipWanted, p.GossipWithout = now, true, o.Without
+	p.TaintedAt = now
+	p.GossipWanted, p.GossipWithout = true, o.Without
 	return append(p.toRevoke(),
 		"All unused join tokens are revoked, and the gossip key is replaced.",
 		"Pins of that root stop working. Apply the output of federator svid trust again in every namespace where pods use svid fetch.",
@@ -111,15 +110,15 @@ func (p *Plan) stillTrusted() (histories []*KeyHistory) {
 	return histories
 }
 
-// skipForTaint extends an order to skip regions to everything that a pending taint replaces, so that
-// one command ends the trust in the stolen CA.
+// skipForTaint handles an order that skips regions for one of the keys that a taint is replacing. It skips them for the taint's
+// other keys too, so that one command ends the trust in the stolen CA.
 func (p *Plan) skipForTaint(ordered []*KeyHistory, without []string) {
 	pending := p.stillTrusted()
-	if len(without) == 0 || !slices.ContainsFunc(ordered, func(l *KeyHistory) bool { return slices.Contains(pending, l) }) {
+	if len(without) == 0 || !slices.ContainsFunc(ordered, func(history *KeyHistory) bool { return slices.Contains(pending, history) }) {
 		return
 	}
-	for _, l := range pending {
-		l.continueWithout(Order{Without: without})
+	for _, history := range pending {
+		history.continueWithout(Order{Without: without})
 	}
 	if p.GossipWanted {
 		p.GossipWithout = union(p.GossipWithout, without)
@@ -130,18 +129,18 @@ func union(a, b []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
-// TaintRisk tells the operator that a region's stolen CA stays trusted while its replacement waits,
-// and how to stop waiting.
+// TaintRisk tells the operator that a region's stolen CA stays trusted while its replacement waits, and how to stop waiting.
 func (w World) TaintRisk(region string) []string {
-	l := w.Plan.Region(region)
-	if l == nil {
+	history := w.Plan.Region(region)
+	if history == nil {
 		return nil
 	}
 	var absent, regions []string
 	for i := range w.Members {
-		if m := &w.Members[i]; !slices.Contains(l.Without, m.Name) {
+		if m := &w.Members[i]; !slices.Contains(history.Without, m.Name) {
 			for _, wait := range m.absent() {
-				absent, regions = append(absent, wait.String()), union(regions, []string{m.Name})
+				absent = append(absent, wait.String())
+				regions = union(regions, []string{m.Name})
 			}
 		}
 	}

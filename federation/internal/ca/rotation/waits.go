@@ -9,20 +9,19 @@ import (
 type Why string
 
 const (
-	Silent    Why = "silent" // a region or replica does not answer
-	Outdated  Why = "outdated"
-	Behind    Why = "behind" // a replica answers, but has not acknowledged yet
-	Files     Why = "files"  // issued certificates, bundles or tokens have not expired yet
-	OldClient Why = "old-client"
+	Silent    Why = "silent"     // a region or replica does not answer
+	Outdated  Why = "outdated"   // a replica runs a release that cannot rotate
+	Behind    Why = "behind"     // a replica answers, but has not acknowledged yet
+	Files     Why = "files"      // issued certificates, bundles or tokens have not expired yet
+	OldClient Why = "old-client" // like Files, for clients too old to follow the rotation
 	Paused    Why = "paused"
-	Window    Why = "window"
+	Window    Why = "window"  // scheduled rotations are blocked at this time
 	Crowded   Why = "crowded" // the trust list has no room for another key
 	// Clock means that the clock of the authority region's leader is in doubt.
 	Clock Why = "clock"
 	// Caches means that clients may still have cached an older bundle.
 	Caches Why = "caches"
-	// Unsigned means that the upstream CA has not certified the next root. Until is when the current
-	// certificate expires.
+	// Unsigned means that the upstream CA has not certified the next root. Until is when the current certificate expires.
 	Unsigned Why = "unsigned"
 
 	// These two do not delay a rotation. They list the clients that a taint affects.
@@ -71,16 +70,19 @@ func (w Wait) String() string {
 	return who + ", until " + w.Until.UTC().Format(time.RFC3339)
 }
 
-// Unaware implements [Gate].
-func (w World) Unaware(l *KeyHistory, k *Key) []Wait {
-	waits := append(w.held(l, l.Ordered), w.waitForPartners(l, k)...)
+// Unaware implements [Gate]. It returns what must still happen before the published key k may sign.
+func (w World) Unaware(history *KeyHistory, k *Key) []Wait {
+	waits := append(w.policyWaits(history, history.Ordered), w.waitForPartners(history, k)...)
 	for _, m := range w.Members {
-		waits = append(waits, m.Lagging(l, func(a Ack) bool { return a.Sequence < k.Listed })...)
-		if l.Level == Spare && m.Report != nil && !slices.Contains(m.Report.Spares, k.ID) {
+		waits = append(waits, m.Lagging(history, func(a Ack) bool { return a.Sequence < k.Listed })...)
+		if history.Level == Spare && m.Report != nil && !slices.Contains(m.Report.Spares, k.ID) {
 			waits = append(waits, Wait{Region: m.Name, Why: Behind})
 		}
-		if !l.WithoutWorkloads {
-			waits = append(waits, m.holding(func(h Holder) bool { return h.refuses(l.Level, k) && (h.Kind != OldOperators || !l.hasTaintedKey()) })...)
+		if !history.WithoutWorkloads {
+			waits = append(waits, m.holding(func(h Holder) bool {
+				skipped := h.Kind == OldOperators && history.hasTaintedKey() // they must not keep a stolen key in use
+				return h.refuses(history.Level, k) && !skipped
+			})...)
 		}
 	}
 	return waits
@@ -92,21 +94,23 @@ func (w World) Unaware(l *KeyHistory, k *Key) []Wait {
 // Workloads and operators send no acknowledgements, so the removal normally waits until their certificates have expired. It does
 // not wait for those of a tainted CA, because the stolen key would stay trusted for as long. Certificates of replicas are waited
 // for even then: a replica that is locked out could not fetch its next certificate or trust list.
-func (w World) Relying(l *KeyHistory, k *Key) []Wait {
-	if l.Level == Spare {
+func (w World) Relying(history *KeyHistory, k *Key) []Wait {
+	if history.Level == Spare {
 		return nil
 	}
-	waits, active := w.held(l, l.Ordered), l.Active().ID
+	waits := w.policyWaits(history, history.Ordered)
+	active := history.Active().ID
 	for _, m := range w.Members {
-		if l.Level == Intermediate && m.Name != l.Region {
+		if history.Level == Intermediate && m.Name != history.Region {
 			continue
 		}
-		waits = append(waits, m.Lagging(l, func(a Ack) bool {
+		waits = append(waits, m.Lagging(history, func(a Ack) bool {
 			// A taint is not over before each replica has the list with its revocations.
-			return k.Tainted && a.Sequence < w.Sequence || slices.ContainsFunc(a.Uses, func(c Chain) bool { return c.CA != active && c.Root != active })
+			lacksRevocations := k.Tainted && a.Sequence < w.Sequence
+			return lacksRevocations || slices.ContainsFunc(a.Uses, func(c Chain) bool { return c.CA != active && c.Root != active })
 		})...)
 		waits = append(waits, m.holding(func(h Holder) bool {
-			skipped := l.WithoutWorkloads || w.Plan.IsTainted(h.CA) || k.Tainted && l.Level == Intermediate
+			skipped := history.WithoutWorkloads || w.Plan.IsTainted(h.CA) || k.Tainted && history.Level == Intermediate
 			return h.rely(k) && (h.Kind == Replicas || !skipped)
 		})...)
 	}
@@ -155,7 +159,7 @@ func (m *Member) outdated() (waits []Wait) {
 func (m *Member) holding(match func(Holder) bool) (waits []Wait) {
 	var found Holders
 	for i := 0; m.Report != nil && i < len(m.Report.Holders); i++ {
-		// A report from before their expiry does not show the certificates that replaced them.
+		// Expiry is judged at the time of the report, because the report cannot show certificates that were issued since.
 		if h := m.Report.Holders[i]; match(h) {
 			found = found.With(m.Report.Time, Holder{Kind: h.Kind, Until: h.Until, Names: h.Names})
 		}
@@ -177,7 +181,7 @@ func (w World) rekeying(l *KeyHistory) []Wait {
 		return nil
 	}
 	leaves := &KeyHistory{Level: Leaf, Region: l.Region, Without: []string{l.Region}}
-	return leaves.own(m.Lagging(leaves, func(a Ack) bool { return a.Rekey < l.Rekey }))
+	return leaves.label(m.Lagging(leaves, func(a Ack) bool { return a.Rekey < l.Rekey }))
 }
 
 // Affected returns the workloads and operators that a taint affects.
@@ -195,13 +199,14 @@ func (w World) Affected() (all []Wait) {
 	return all
 }
 
-// own assigns waits to this key history, and removes duplicates.
-func (l *KeyHistory) own(waits []Wait) (marked []Wait) {
+// label assigns waits to this key history, and removes duplicates.
+func (l *KeyHistory) label(waits []Wait) (marked []Wait) {
 	seen := map[Wait]bool{}
 	for _, w := range waits {
 		w.Level, w.Of = l.Level, l.Region
 		if !seen[w] {
-			seen[w], marked = true, append(marked, w)
+			seen[w] = true
+			marked = append(marked, w)
 		}
 	}
 	return marked

@@ -35,19 +35,24 @@ type federation struct {
 type trust struct {
 	plan     *Plan
 	sequence uint64
-	ends     map[identity.KeyID]time.Time // the expiry of each listed key
+	notAfter map[identity.KeyID]time.Time // the expiry of each listed key
 }
 
 type region struct {
 	name     string
-	next     identity.KeyID
+	next     identity.KeyID // the next key of its CA, created for round
 	round    uint64
 	holders  Holders
-	cutUntil time.Time
+	cutUntil time.Time // when its partition from the authority region ends
 	report   *Report
-	// The first two parties are replicas, which serve the others.
+	// The parties are two replicas, a workload and an operator. The replicas issue all certificates.
 	parties []*party
 }
+
+func (r *region) replicas() []*party { return r.parties[:2] }
+
+// verifiers returns the parties whose trust list can be outdated. The operator always fetches the newest one.
+func (r *region) verifiers() []*party { return r.parties[:3] }
 
 // party is a replica, a workload or an operator, with its certificate and its copy of the trust list.
 type party struct {
@@ -55,7 +60,7 @@ type party struct {
 	life  time.Duration
 	knows *trust
 	Chain
-	due, ends time.Time // when the certificate is renewed, and when it expires
+	renewAt, notAfter time.Time // when the certificate is renewed, and when it expires
 }
 
 func newFederation(t rapid.TB, seed uint64, policy Policy) *federation {
@@ -87,10 +92,10 @@ func (f *federation) newKey() (id identity.KeyID) {
 }
 
 func (f *federation) publish(plan *Plan) {
-	f.trust = &trust{plan: plan, sequence: f.trust.sequence + 1, ends: map[identity.KeyID]time.Time{}}
+	f.trust = &trust{plan: plan, sequence: f.trust.sequence + 1, notAfter: map[identity.KeyID]time.Time{}}
 	for _, l := range plan.Histories() {
 		for _, k := range l.Listed() {
-			f.trust.ends[k.ID] = k.NotAfter
+			f.trust.notAfter[k.ID] = k.NotAfter
 		}
 	}
 	if n := len(plan.Roots()); n > 8 {
@@ -103,8 +108,8 @@ func (f *federation) tick() {
 	f.now = f.now.Add(time.Duration(f.random.Int64N(int64(brief.Day))))
 	for _, r := range f.regions {
 		cut := f.now.Before(r.cutUntil)
-		for _, replica := range r.parties[:2] {
-			if !cut && (f.random.IntN(3) > 0 || f.now.After(replica.due)) {
+		for _, replica := range r.replicas() {
+			if !cut && (f.random.IntN(3) > 0 || f.now.After(replica.renewAt)) {
 				replica.knows = f.trust
 			}
 		}
@@ -118,6 +123,7 @@ func (f *federation) tick() {
 	f.decide()
 }
 
+// renew renews the certificates of a region that are due. A replica also renews as soon as it learns of a new CA.
 func (f *federation) renew(r *region) {
 	for _, p := range r.parties {
 		from := p
@@ -126,13 +132,15 @@ func (f *federation) renew(r *region) {
 		}
 		ca := from.knows.plan.Region(r.name).Active()
 		chain := Chain{ca.ID, ca.Issuer}
-		if f.now.Before(p.due) && (p.kind != Replicas || p.Chain == chain) {
+		if f.now.Before(p.renewAt) && (p.kind != Replicas || p.Chain == chain) {
 			continue
 		}
-		p.knows, p.Chain, p.ends = from.knows, chain, slices.MinFunc([]time.Time{f.now.Add(p.life), ca.NotAfter}, time.Time.Compare)
-		p.due = f.now.Add(p.ends.Sub(f.now) / 2)
+		p.knows = from.knows
+		p.Chain = chain
+		p.notAfter = slices.MinFunc([]time.Time{f.now.Add(p.life), ca.NotAfter}, time.Time.Compare)
+		p.renewAt = f.now.Add(p.notAfter.Sub(f.now) / 2)
 		if p.kind != Replicas {
-			r.holders = r.holders.With(f.now, Holder{Kind: p.kind, Chain: chain, Sequence: p.knows.sequence, Until: p.ends})
+			r.holders = r.holders.With(f.now, Holder{Kind: p.kind, Chain: chain, Sequence: p.knows.sequence, Until: p.notAfter})
 		}
 	}
 }
@@ -143,7 +151,7 @@ func (f *federation) reportOf(r *region) *Report {
 		r.next, r.round = f.newKey(), l.Round
 	}
 	report := &Report{Region: r.name, Time: f.now, Key: leader.CA, Next: r.next, Round: r.round, Holders: r.holders}
-	for _, replica := range r.parties[:2] {
+	for _, replica := range r.replicas() {
 		report.Acks = append(report.Acks, Ack{Sequence: replica.knows.sequence, Uses: []Chain{replica.Chain}, Rekey: replica.knows.plan.Version})
 	}
 	for _, k := range leader.knows.plan.Spare.Listed() {
@@ -157,7 +165,7 @@ func (f *federation) reportOf(r *region) *Report {
 
 func (f *federation) world() World {
 	w := World{Now: f.now, Plan: f.trust.plan, Sequence: f.trust.sequence, Listed: map[identity.KeyID]bool{}, GossipSettled: true}
-	for id := range f.trust.ends {
+	for id := range f.trust.notAfter {
 		w.Listed[id] = true
 	}
 	for _, r := range f.regions {
@@ -166,6 +174,7 @@ func (f *federation) world() World {
 	return w
 }
 
+// decide applies steps until none is due, as the leader of the authority region does.
 func (f *federation) decide() {
 	for range 50 {
 		steps, _ := Next(f.world())
@@ -175,7 +184,8 @@ func (f *federation) decide() {
 		plan := f.trust.plan.Successor()
 		for _, s := range steps {
 			f.certify(&s, plan.Root.Active())
-			if plan.Apply(s, f.now); s.Action == Activate || s.Level == Gossip {
+			plan.Apply(s, f.now)
+			if s.Action == Activate || s.Level == Gossip {
 				f.steps[s.Level]++
 			}
 		}
@@ -191,14 +201,16 @@ func (f *federation) certify(s *Step, root *Key) {
 	if s.Key.ID.IsZero() {
 		s.Key.ID = f.newKey()
 	}
-	if s.Key.Issuer, s.Key.NotAfter = root.ID, f.now.Add(s.Lifetime); s.Level == Intermediate && s.Key.NotAfter.After(root.NotAfter) {
+	s.Key.Issuer, s.Key.NotAfter = root.ID, f.now.Add(s.Lifetime)
+	if s.Level == Intermediate && s.Key.NotAfter.After(root.NotAfter) {
 		s.Key.NotAfter = root.NotAfter
 	}
 }
 
 // disturb occasionally cuts off a region, or issues an operator's order.
 func (f *federation) disturb() {
-	n, r := f.random.IntN(400), f.regions[f.random.IntN(len(f.regions))]
+	n := f.random.IntN(400) // 0 to 7 select an event, so one tick in 50 has one
+	r := f.regions[f.random.IntN(len(f.regions))]
 	if n > 7 {
 		return
 	}
@@ -206,8 +218,8 @@ func (f *federation) disturb() {
 	switch n {
 	case 0, 1: // cut the region off, but not beyond the expiry of the CA that its replicas know
 		left := 365 * brief.Day
-		for _, p := range r.parties[:2] {
-			left = min(left, p.knows.ends[p.CA].Sub(f.now)-4*brief.Day)
+		for _, p := range r.replicas() {
+			left = min(left, p.knows.notAfter[p.CA].Sub(f.now)-4*brief.Day)
 		}
 		r.cutUntil = f.now.Add(min(left, time.Duration(f.random.IntN(40))*brief.Day))
 	case 2:
@@ -216,7 +228,7 @@ func (f *federation) disturb() {
 		_, _ = plan.Rotate(Order{Level: Intermediate, Region: r.name})
 	case 4:
 		plan.Taint(Order{Level: Intermediate, Region: r.name}, f.now)
-	default:
+	default: // 5 pauses the rotations; 6 and 7 resume them
 		plan.Policy.Paused = n == 5
 	}
 	f.publish(plan)
@@ -230,7 +242,7 @@ func (f *federation) refusal() error {
 				continue
 			}
 			for _, other := range f.regions {
-				for _, verifier := range other.parties[:3] { // operators fetch the newest list
+				for _, verifier := range other.verifiers() {
 					if !verifier.accepts(holder, f.now) {
 						return fmt.Errorf("at %s %s in %s refuse %s in %s", f.now, verifier.kind, other.name, holder.kind, r.name)
 					}
@@ -242,21 +254,21 @@ func (f *federation) refusal() error {
 }
 
 func (p *party) accepts(holder *party, now time.Time) bool {
-	_, listed := p.knows.ends[holder.CA]
-	switch root := now.Before(p.knows.ends[holder.Root]); {
-	case now.After(holder.ends):
+	_, caListed := p.knows.notAfter[holder.CA]
+	switch rootValid := now.Before(p.knows.notAfter[holder.Root]); {
+	case now.After(holder.notAfter):
 		return false
 	case p.kind == Replicas:
-		return root && listed
-	case root && !slices.Contains(p.knows.plan.Withdrawn, holder.Root):
+		return rootValid && caListed
+	case rootValid && !slices.Contains(p.knows.plan.Withdrawn, holder.Root):
 		return true
 	}
 	return slices.ContainsFunc(p.knows.plan.Bridges(), func(k *Key) bool { return k.ID == holder.CA && now.Before(k.NotAfter) })
 }
 
 // simulate simulates the given number of days, and returns the first wrongly rejected certificate as an error.
-func (f *federation) simulate(days int, each func()) error {
-	for end := f.now.AddDate(0, 0, days); f.now.Before(end); each() {
+func (f *federation) simulate(days int, afterTick func()) error {
+	for end := f.now.AddDate(0, 0, days); f.now.Before(end); afterTick() {
 		f.tick()
 		if err := f.refusal(); err != nil {
 			return err
@@ -265,6 +277,8 @@ func (f *federation) simulate(days int, each func()) error {
 	return nil
 }
 
+// Three modelled regions rotate their keys for ten years, with random partitions, manual rotations, taints and pauses. After
+// every tick, each replica and workload must accept every certificate whose CA is not tainted.
 func TestRotationRejectsNoValidCertificateInTenYears(t *testing.T) {
 	suite.Simulations.Require(t)
 	checks := flag.Lookup("rapid.checks").Value
@@ -273,7 +287,12 @@ func TestRotationRejectsNoValidCertificateInTenYears(t *testing.T) {
 		_ = checks.Set("12")
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		policy := Policy{Set: rapid.SampledFrom([]Lifetimes{{}, {Intermediate: 120 * brief.Day, Every: 60 * brief.Day}, {Root: 1000 * brief.Day, Every: 30 * brief.Day}}).Draw(t, "lifetimes")}
+		lifetimes := []Lifetimes{
+			{}, // the defaults
+			{Intermediate: 120 * brief.Day, Every: 60 * brief.Day},
+			{Root: 1000 * brief.Day, Every: 30 * brief.Day},
+		}
+		policy := Policy{Set: rapid.SampledFrom(lifetimes).Draw(t, "lifetimes")}
 		if rapid.Bool().Draw(t, "window") {
 			policy.Blocked = []catalog.Window{ParseWindow("fri,sat,sun 00:00-00:00")}
 		}
@@ -281,6 +300,7 @@ func TestRotationRejectsNoValidCertificateInTenYears(t *testing.T) {
 		if err := f.simulate(daysInTenYears, f.disturb); err != nil {
 			t.Fatal(err)
 		}
+		// These lower bounds hold even with the longest lifetimes above. They catch a run in which rotations have stalled.
 		if f.steps[Root] < 7 || f.steps[Spare] < 2 || f.steps[Intermediate] < 90 || f.steps[Gossip] < 20 {
 			t.Fatalf("too few rotations to prove anything: %v", f.steps)
 		}
@@ -290,9 +310,9 @@ func TestRotationRejectsNoValidCertificateInTenYears(t *testing.T) {
 // This tests the model itself: if regions acknowledge what they have not done, some valid certificate must be rejected.
 func TestModelNoticesFalseAcknowledgements(t *testing.T) {
 	for name, tamper := range map[string]func(*Report){
-		"of a list":            func(r *Report) { r.Acks[1].Sequence = 1 << 60 },
-		"of a new certificate": func(r *Report) { r.Acks[1].Uses, r.Holders = nil, nil },
-		"for the workloads":    func(r *Report) { r.Holders = nil },
+		"of a trust list not received":       func(r *Report) { r.Acks[1].Sequence = 1 << 60 },
+		"that no old key is in use":          func(r *Report) { r.Acks[1].Uses, r.Holders = nil, nil },
+		"that omits workloads and operators": func(r *Report) { r.Holders = nil },
 	} {
 		f := newFederation(t, 1, Policy{})
 		f.tamper = tamper

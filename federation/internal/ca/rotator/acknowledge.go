@@ -31,6 +31,8 @@ func (r *Rotator) Follow() func(context.Context) error {
 	})
 }
 
+// acknowledge tells the region's leader how far this replica has followed the rotation plan, and which certificates are in use
+// (the ledger's holders). It sends nothing while the ledger is incomplete, because a key in use could then be removed.
 func (r *Rotator) acknowledge(ctx context.Context) error {
 	ack := r.Certs.Ack()
 	r.awaitKubelets()
@@ -42,7 +44,7 @@ func (r *Rotator) acknowledge(ctx context.Context) error {
 		r.noteAck(ack)
 		return nil
 	}
-	req := &pb.AcknowledgeRequest{Trust: r.Certs.TrustFor(r.upstream.Load())}
+	req := &pb.AcknowledgeRequest{Trust: r.Certs.TrustFor(r.leaderTrust.Load())}
 	var ackErr, holdersErr error
 	req.Ack, ackErr = json.Marshal(ack)
 	req.Holders, holdersErr = json.Marshal(holders)

@@ -17,7 +17,7 @@ type auditEntry struct {
 	state.Audit
 }
 
-// entriesOf describes an operator's change. effects is empty if the change has no effect.
+// entriesOf returns the audit entry for an operator's change to the CAs, given the sentences that describe its effects, if any.
 func entriesOf(req *pb.ForwardCAChangeRequest, effects []string) []auditEntry {
 	c := req.GetChange()
 	effects = slices.Concat(effects, orderOf(c).Risks())

@@ -31,27 +31,26 @@ const (
 	downgradeNotice = "After the first rotation you can no longer downgrade to 0.1."
 )
 
-// Change sends an operator's request to the leader of the authority region. A takeover goes to the local
-// leader instead.
+// Change executes a "federator ca" command on the leader of the authority region, or a takeover on the local leader.
 func (r *Rotator) Change(ctx context.Context, change *pb.ChangeCARequest, actor, origin string) (*pb.ChangeCAResponse, error) {
-	self, to := r.Members.Self.Region, r.authority()
+	self, decidingRegion := r.Members.Self.Region, r.authority()
 	if change.GetAction() == takeover {
-		to = self
+		decidingRegion = self
 	}
-	if old := r.outdated(to); len(old) > 0 {
-		return nil, failedPrecondition("expected this release on every replica of region %s, found an older one on %s; upgrade that first", to, strings.Join(old, ", "))
+	if outdated := r.outdated(decidingRegion); len(outdated) > 0 {
+		return nil, failedPrecondition("expected this release on every replica of region %s, found an older one on %s; upgrade that first", decidingRegion, strings.Join(outdated, ", "))
 	}
 	req := &pb.ForwardCAChangeRequest{Change: change, Region: self, Actor: actor, Origin: origin}
 	var answer *pb.ForwardCAChangeResponse
 	var err error
-	if to == self {
+	if decidingRegion == self {
 		answer, err = r.Decide(ctx, req)
-	} else if err = permitted(req, to); err == nil {
-		answer, err = membership.Ask(ctx, r.Peers, r.Members.Of(to), changeTimeout, forward(req))
+	} else if err = permitted(req, decidingRegion); err == nil {
+		answer, err = membership.Ask(ctx, r.Peers, r.Members.Of(decidingRegion), changeTimeout, forward(req))
 	}
 	if err != nil && rpc.Reason(err) != refusal {
 		// Drop the transport's reason code, which the command line would report as an unreachable agent.
-		return nil, failedPrecondition("region %s must approve this change, and could not: %v; see federator ca status and federator check", to, err)
+		return nil, failedPrecondition("region %s must approve this change, and could not: %v; see federator ca status and federator check", decidingRegion, err)
 	}
 	r.Certs.Learn(answer.GetTrust())
 	return answer.GetAnswer(), err
@@ -71,11 +70,11 @@ func failedPrecondition(format string, args ...any) error {
 }
 
 func orderOf(c *pb.ChangeCARequest) rotation.Order {
-	return rotation.Order{Level: rotation.Level(c.GetLevel()), Region: c.GetRegion(), Without: c.GetWithout(), WithoutWorkloads: c.GetWithoutWorkloads(), StolenFor: c.GetSince().AsDuration()}
+	return rotation.Order{Level: rotation.Level(c.GetLevel()), Region: c.GetRegion(), Without: c.GetWithout(),
+		WithoutWorkloads: c.GetWithoutWorkloads(), StolenFor: c.GetSince().AsDuration()}
 }
 
-// permitted limits what a region other than the authority region may request. It may not skip any replica or
-// workload.
+// permitted limits what a region other than the authority region may request. It may not skip any replica or workload.
 func permitted(req *pb.ForwardCAChangeRequest, authorityRegion string) error {
 	action, o := req.GetChange().GetAction(), orderOf(req.GetChange())
 	ownCA := action == taint && o.Level == rotation.Intermediate && o.Region == req.GetRegion()
@@ -94,7 +93,8 @@ func (r *Rotator) Decide(ctx context.Context, req *pb.ForwardCAChangeRequest) (*
 	if err := cmp.Or(permitted(req, r.Members.Self.Region), r.checkRegions(c), r.Region.CatchUp(ctx)); err != nil {
 		return nil, err
 	}
-	change, begun := r.changePlan, r.Certs.Plan().Begun
+	rotatedBefore := r.Certs.Plan().Begun
+	change := r.changePlan
 	if c.GetAction() == takeover || c.GetAction() == taint && orderOf(c).Level == rotation.Root {
 		change = r.takeOver
 	}
@@ -108,7 +108,7 @@ func (r *Rotator) Decide(ctx context.Context, req *pb.ForwardCAChangeRequest) (*
 	if !c.GetDryRun() && len(answer.GetPlan()) > 0 {
 		r.finishChange(ctx)
 	}
-	if plan.Begun && !begun {
+	if plan.Begun && !rotatedBefore {
 		answer.Plan = append(answer.Plan, downgradeNotice)
 	}
 	return &pb.ForwardCAChangeResponse{Answer: answer, Trust: r.Certs.TrustFor(&pb.SignedTrust{})}, nil
@@ -131,7 +131,7 @@ func (r *Rotator) checkRegions(c *pb.ChangeCARequest) error {
 		named = append(named, c.GetRegion())
 	}
 	for i, name := range named {
-		if !slices.Contains(known, name) || i > len(known) {
+		if !slices.Contains(known, name) || i > len(known) { // a longer list must have duplicates
 			return failedPrecondition("expected a region of %s, each once, found %.64q", strings.Join(known, ", "), name)
 		}
 	}
@@ -151,7 +151,7 @@ func (r *Rotator) changePlan(ctx context.Context, req *pb.ForwardCAChangeRequest
 		rev.plan.Apply(s, rev.now)
 	}
 	if c.GetAction() == csr && !c.GetDryRun() {
-		return r.request(ctx, req, rev)
+		return r.rootCSR(ctx, req, rev)
 	}
 	effects, err := rev.apply(c)
 	if err != nil {
@@ -179,8 +179,8 @@ func (d *draft) apply(c *pb.ChangeCARequest) ([]string, error) {
 	case c.GetAction() == rotate:
 		return plan.Rotate(o)
 	case c.GetAction() == taint && o.Level == rotation.Intermediate:
-		if o.Region == plan.Authority { // its voters hold that key too
-			d.held.Requested = nil
+		if o.Region == plan.Authority { // its voters also hold the key in the open request for the next root
+			d.rootSecret.Requested = nil
 		}
 		return plan.Taint(o, d.now), nil
 	case c.GetAction() == importRoot:
@@ -197,12 +197,12 @@ func (d *draft) apply(c *pb.ChangeCARequest) ([]string, error) {
 }
 
 func withSettings(p rotation.Policy, s *pb.CASettings) rotation.Policy {
-	for field, given := range map[*time.Duration]*durationpb.Duration{
-		&p.Set.Root: s.GetRoot(), &p.Set.Intermediate: s.GetIntermediate(), &p.Set.Every: s.GetEvery(), &p.Set.Leaf: s.GetLeaf(), &p.Set.Workload: s.GetWorkload(),
-		&p.Set.Refresh: s.GetRefresh(),
+	for field, value := range map[*time.Duration]*durationpb.Duration{
+		&p.Set.Root: s.GetRoot(), &p.Set.Intermediate: s.GetIntermediate(), &p.Set.Every: s.GetEvery(), &p.Set.Leaf: s.GetLeaf(),
+		&p.Set.Workload: s.GetWorkload(), &p.Set.Refresh: s.GetRefresh(),
 	} {
-		if given != nil {
-			*field = given.AsDuration()
+		if value != nil {
+			*field = value.AsDuration()
 		}
 	}
 	if p.Issuer = cmp.Or(s.GetIssuer(), p.Issuer); p.Issuer == "none" {

@@ -27,7 +27,7 @@ var (
 			"root](ca.md#old-pins-old-backups-long-stops).")
 )
 
-// Snapshot is the state of the rotations at one moment.
+// Snapshot is the state of the key rotations, which "federator check" examines. A tainted key is one declared stolen.
 type Snapshot struct {
 	CA *pb.CAStatusResponse
 	// Fault says why this replica cannot act for the authority region although it should.
@@ -72,7 +72,7 @@ func (a advisor) checkRotations() (out []feature.Problem) {
 			Found:    "certificates from the tainted CA: " + w.GetText(),
 			Affects:  feature.OfRegion(w.GetRegion())}
 		p.Action = a.replaceTaintedCertificates()
-		if strings.HasPrefix(w.GetWho(), string(rotation.Operators)) { // operators notice at once, and this can be listed for a month
+		if strings.HasPrefix(w.GetWho(), string(rotation.Operators)) { // only Info: it can stay listed for a month
 			p.Severity = feature.Info
 			p.Action = "when federator ca status shows a new CA as active, create these operators again: " +
 				"federator operator create NAME --role ROLE. They stay listed until their old certificates expire"

@@ -25,7 +25,7 @@ var (
 // certificates that they issued expire, and not whether a workload has replaced its certificate.
 const staysListed = "A workload stays listed until its old certificate expires, even if it already has a new one"
 
-// replaceTaintedCertificates is the remedy for workloads that have certificates from a tainted CA.
+// replaceTaintedCertificates is the remedy for workloads that have certificates from a tainted (stolen) CA.
 func (a advisor) replaceTaintedCertificates() string {
 	action := "the xDS port refuses these certificates, so running Envoys and gRPC clients get no endpoint or policy " +
 		"updates (such as a removed caller) until they have new ones. " +
@@ -70,9 +70,9 @@ func (a advisor) stalledTaint(w *pb.RotationWait) (feature.Problem, bool) {
 		Found:    w.GetText() + "; " + risk,
 		Affects:  feature.OfRegion(w.GetRegion())}
 	skip := "To stop waiting, run " + a.inAuthority(rotateCommand(w)+" --without "+w.GetRegion())
+	waitsForTaintedRegion := w.GetWho() == "" && w.GetRegion() == w.GetOf() // for the whole region whose CA is replaced
 	switch why := rotation.Why(w.GetWhy()); {
-	case why == rotation.Silent && w.GetWho() == "" && w.GetRegion() == w.GetOf() &&
-		!a.hasKey(w, rotation.Prepared, rotation.Published, rotation.Active):
+	case why == rotation.Silent && waitsForTaintedRegion && !a.hasKey(w, rotation.Prepared, rotation.Published, rotation.Active):
 		// The region itself creates its next key, so the taint cannot skip it.
 		p.Action = "check whether its replicas are running, because the region must create its new key; see which answer: " +
 			"federator members. " +

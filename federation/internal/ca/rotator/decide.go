@@ -23,13 +23,12 @@ const maxRounds = 8
 // revision is a draft with the state that it is based on. Raft rejects the write if that state has changed.
 type revision struct {
 	draft
-	stored                            keystore.CA
+	stored                            keystore.CA // rootSecret as it is in Raft
 	rootGeneration, lineageGeneration uint64
-	// entries describe it in the audit trail.
-	entries []auditEntry
+	entries                           []auditEntry
 }
 
-// decide takes the steps that are due, in the authority region.
+// decide takes the rotation steps that are due. It does nothing outside the authority region.
 func (r *Rotator) decide(ctx context.Context) error {
 	r.deciding.Lock()
 	defer r.deciding.Unlock()
@@ -43,11 +42,11 @@ func (r *Rotator) decide(ctx context.Context) error {
 		}
 		w := r.world(rev.plan, rev.now)
 		steps, waits := rotation.Next(w)
-		if len(steps) == 0 && !rev.rootChanged() && rev.plan.Recovery == rev.held.Recovery {
+		if len(steps) == 0 && !rev.rootChanged() && rev.plan.Recovery == rev.rootSecret.Recovery {
 			r.noteProgress(w, waits)
 			return r.updateRegistry(ctx, w)
 		}
-		if err := r.take(ctx, rev, w, steps); err != nil {
+		if err := r.takeSteps(ctx, rev, w, steps); err != nil {
 			return err
 		}
 	}
@@ -57,6 +56,7 @@ func (r *Rotator) decide(ctx context.Context) error {
 // errRootReplaced occurs in an authority region that was restored from a backup older than the root.
 var errRootReplaced = errors.New("this region lacks the active root, which is newer than its backup; restore a newer one, or run federator ca takeover --key-file RECOVERY-KEY")
 
+// revise starts a revision: a copy of the current rotation plan with the next version, and the root key that will sign it.
 func (r *Rotator) revise() (*revision, error) {
 	rev := &revision{lineageGeneration: r.secret(keystore.SecretLineage).Generation}
 	if err := r.Keystore.Refresh(r.Region.Secrets()); err != nil {
@@ -69,7 +69,7 @@ func (r *Rotator) revise() (*revision, error) {
 	}
 	rev.stored, rev.rootGeneration, _ = r.Keystore.CA(keystore.SecretRoot)
 	rev.now = r.Certs.Clock.Now()
-	rev.held = rev.stored
+	rev.rootSecret = rev.stored
 	rev.plan = r.Certs.Plan().Successor()
 	if r.Certs.Verifier.Lineage().Version != rev.plan.Version-1 {
 		return nil, fmt.Errorf("%w: this replica has not read the latest rotation plan yet", enroll.ErrUnavailable)
@@ -78,22 +78,25 @@ func (r *Rotator) revise() (*revision, error) {
 		rev.plan = rotation.New(r.Members.Self.Region, rotation.KeyOf(root.Certificate, root.KeyID()), rev.now)
 	}
 	active := rev.plan.Root.Active()
-	if rev.held.KeyFor(active.ID) == nil {
+	if rev.rootSecret.KeyFor(active.ID) == nil {
 		return nil, errRootReplaced
 	}
 	return rev, rev.useRoot(active)
 }
 
-func (rev *revision) rootChanged() bool { return !reflect.DeepEqual(rev.held, rev.stored) }
+func (rev *revision) rootChanged() bool { return !reflect.DeepEqual(rev.rootSecret, rev.stored) }
 
+// world collects the input of [rotation.Next] from the trust list, the registry and the recent reports of the regions.
 func (r *Rotator) world(plan *rotation.Plan, now time.Time) rotation.World {
 	list, ring := r.Certs.Verifier.List(), r.Keystore.Keyring()
-	w := rotation.World{Now: now, Plan: plan, Sequence: list.Sequence, Listed: map[identity.KeyID]bool{}, GossipSettled: ring.Version > 0 && ring.Stage == keystore.Settled}
+	w := rotation.World{Now: now, Plan: plan, Sequence: list.Sequence, Listed: map[identity.KeyID]bool{}}
+	w.GossipSettled = ring.Version > 0 && ring.Stage == keystore.Settled
 	w.ClockInDoubt = r.Certs.Clock.Err() != nil
 	issuers := map[string]identity.KeyID{}
 	for _, root := range r.Certs.Verifier.Roots() {
 		id := identity.CertKeyID(root)
-		w.Listed[id], issuers[string(root.SubjectKeyId)] = true, id
+		w.Listed[id] = true
+		issuers[string(root.SubjectKeyId)] = id
 	}
 	for _, in := range list.Intermediates {
 		w.Listed[in.KeyID] = true
@@ -117,7 +120,7 @@ func (r *Rotator) world(plan *rotation.Plan, now time.Time) rotation.World {
 	return w
 }
 
-func (r *Rotator) take(ctx context.Context, rev *revision, w rotation.World, steps []rotation.Step) error {
+func (r *Rotator) takeSteps(ctx context.Context, rev *revision, w rotation.World, steps []rotation.Step) error {
 	for i := range steps {
 		if steps[i].Level == rotation.Gossip {
 			if err := r.RotateKeyring(ctx, rev.plan.GossipWithout); err != nil {
@@ -169,7 +172,7 @@ func (r *Rotator) writesOf(rev *revision) ([]state.SecretWrite, error) {
 	if err != nil || !rev.rootChanged() {
 		return writes, err
 	}
-	root, err := rev.held.Write(keystore.SecretRoot, rev.rootGeneration, append(r.holders(), rev.held.Recovery))
+	root, err := rev.rootSecret.Write(keystore.SecretRoot, rev.rootGeneration, append(r.caRecipients(), rev.rootSecret.Recovery))
 	return append(writes, root), err
 }
 

@@ -14,22 +14,20 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-// draft is the next plan, with the keys and certificates that its steps need.
+// draft is the next version of the rotation plan while the leader edits it, with the keys and certificates that its steps need.
 type draft struct {
-	plan *rotation.Plan
-	now  time.Time
-	root *identity.Root
-	// held is the root's secret, and spares are the new spare roots.
-	held   keystore.CA
-	spares []state.SecretWrite
+	plan       *rotation.Plan
+	now        time.Time
+	root       *identity.Root
+	rootSecret keystore.CA         // the plaintext of keystore.SecretRoot
+	spares     []state.SecretWrite // the sealed keys of new spare roots
 }
 
-// execute creates the keys and certificates for a step, and applies it. report is from the step's region, if
-// it has one.
+// execute creates the keys and certificates for a step, and applies it. report is from the step's region, if it has one.
 func (d *draft) execute(s *rotation.Step, report *rotation.Report) (err error) {
-	switch ofRegion := s.Level == rotation.Intermediate; {
+	switch isRegionCA := s.Level == rotation.Intermediate; {
 	case s.Level == rotation.JWT: // the region has made the key, and it needs no certificate
-	case ofRegion && (s.Action == rotation.Prepare || s.Action == rotation.Certify || s.Action == rotation.Revive):
+	case isRegionCA && (s.Action == rotation.Prepare || s.Action == rotation.Certify || s.Action == rotation.Revive):
 		var cert *x509.Certificate
 		if cert, err = d.certify(s, report); err == nil {
 			s.Key = rotation.KeyOf(cert, d.root.KeyID())
@@ -38,9 +36,10 @@ func (d *draft) execute(s *rotation.Step, report *rotation.Report) (err error) {
 		err = d.newRoot(s)
 	case s.Action == rotation.Certify:
 		if d.root, err = d.root.Prolong(s.Lifetime, d.now); err == nil {
-			s.Key, d.held.Certificate = rotation.KeyOf(d.root.Certificate, d.root.KeyID()), d.root.Certificate.Raw
+			s.Key = rotation.KeyOf(d.root.Certificate, d.root.KeyID())
+			d.rootSecret.Certificate = d.root.Certificate.Raw
 		}
-	case s.Action == rotation.Activate && s.Level == rotation.Root && d.held.KeyFor(s.Key.ID) == nil:
+	case s.Action == rotation.Activate && s.Level == rotation.Root && d.rootSecret.KeyFor(s.Key.ID) == nil:
 		s.Action = rotation.Remove // the key was created after the backup from which this region was restored
 	case s.Action == rotation.Activate && s.Level == rotation.Root:
 		if err = d.useRoot(&s.Key); err == nil {
@@ -68,13 +67,12 @@ func (d *draft) certify(s *rotation.Step, report *rotation.Report) (*x509.Certif
 	if report == nil || report.Key != s.Key.ID {
 		return nil, errors.New("its certificate cannot be read")
 	}
-	// The plan has only the hash of a removed key. The report proves possession of the key, but its other
-	// content is not trusted.
-	shown, err := identity.ParseCertificate(report.Signer)
+	// The plan has only the hash of a removed key. The report proves possession of the key, but its other content is not trusted.
+	reported, err := identity.ParseCertificate(report.Signer)
 	if err != nil {
 		return nil, err
 	}
-	return d.root.SignIntermediateFor(s.Region, s.Epoch, shown.PublicKey, s.Lifetime, d.now)
+	return d.root.SignIntermediateFor(s.Region, s.Epoch, reported.PublicKey, s.Lifetime, d.now)
 }
 
 func (d *draft) newRoot(s *rotation.Step) error {
@@ -94,11 +92,11 @@ func (d *draft) nameSuccessor(s *rotation.Step, next *identity.Root) error {
 	}
 	s.Key, s.Succession = rotation.KeyOf(next.Certificate, next.KeyID()), &succession
 	if s.Level == rotation.Root {
-		d.held.Next = key
+		d.rootSecret.Next = key
 		return nil
 	}
 	defer clear(key)
-	sealed, err := keystore.SealCA(keystore.CA{Certificate: next.Certificate.Raw, Key: key, Recovery: d.held.Recovery}, []string{d.held.Recovery})
+	sealed, err := keystore.SealCA(keystore.CA{Certificate: next.Certificate.Raw, Key: key, Recovery: d.rootSecret.Recovery}, []string{d.rootSecret.Recovery})
 	s.Key.Sealed = digest(sealed)
 	d.spares = append(d.spares, state.SecretWrite{Name: spareName(s.Key.ID), Blob: sealed, Recipients: toRecoveryKey})
 	return err
@@ -106,37 +104,38 @@ func (d *draft) nameSuccessor(s *rotation.Step, next *identity.Root) error {
 
 // useRoot makes a root the signing root, and removes the previous key from the secret.
 func (d *draft) useRoot(k *rotation.Key) (err error) {
-	d.held.Certificate, d.held.Key = k.Certificate, d.held.KeyFor(k.ID)
-	if bytes.Equal(d.held.Key, d.held.Next) {
-		d.held.Next = nil
+	d.rootSecret.Certificate, d.rootSecret.Key = k.Certificate, d.rootSecret.KeyFor(k.ID)
+	if bytes.Equal(d.rootSecret.Key, d.rootSecret.Next) {
+		d.rootSecret.Next = nil
 	}
-	d.root, err = identity.OpenRoot(d.held.Certificate, d.held.Key)
+	d.root, err = identity.OpenRoot(d.rootSecret.Certificate, d.rootSecret.Key)
 	return err
 }
 
-// writes returns the Raft writes: the signed plan, which replaces the given generation, and then the new
-// spare roots.
-func (d *draft) writes(follows uint64) ([]state.SecretWrite, error) {
-	d.plan.Recovery = d.held.Recovery
+// writes returns the Raft writes: the signed plan, which replaces the given generation, and then the new spare roots.
+func (d *draft) writes(generation uint64) ([]state.SecretWrite, error) {
+	d.plan.Recovery = d.rootSecret.Recovery
 	lineage, err := d.plan.Lineage()
 	if err != nil {
 		return nil, err
 	}
 	signed, err := d.root.SignLineage(lineage)
-	return append([]state.SecretWrite{{Name: keystore.SecretLineage, Blob: signed, Recipients: toEverybody, Expect: follows}}, d.spares...), err
+	return append([]state.SecretWrite{{Name: keystore.SecretLineage, Blob: signed, Recipients: toEverybody, Expect: generation}}, d.spares...), err
 }
 
 // First returns the plan of a new trust domain and its secrets, with the signed lineage first. The spare root
 // is ready immediately, because no other replica exists.
 func First(root *identity.Root, ca *identity.Intermediate, recovery string, now time.Time) (*rotation.Plan, []state.SecretWrite, error) {
-	d := &draft{plan: rotation.New(ca.Region, rotation.KeyOf(root.Certificate, root.KeyID()), now), now: now, root: root, held: keystore.CA{Recovery: recovery}}
+	d := &draft{plan: rotation.New(ca.Region, rotation.KeyOf(root.Certificate, root.KeyID()), now), now: now, root: root,
+		rootSecret: keystore.CA{Recovery: recovery}}
 	spare := rotation.Step{Action: rotation.Prepare, Level: rotation.Spare, Lifetime: identity.RootTTL}
 	if err := d.execute(&spare, nil); err != nil {
 		return nil, nil, err
 	}
 	spare.Action = rotation.Activate
 	d.plan.Apply(spare, now)
-	d.plan.Apply(rotation.Step{Action: rotation.Adopt, Level: rotation.Intermediate, Region: ca.Region, Epoch: ca.Epoch, Key: rotation.KeyOf(ca.Certificate, root.KeyID())}, now)
+	d.plan.Apply(rotation.Step{Action: rotation.Adopt, Level: rotation.Intermediate, Region: ca.Region, Epoch: ca.Epoch,
+		Key: rotation.KeyOf(ca.Certificate, root.KeyID())}, now)
 	writes, err := d.writes(0)
 	return d.plan, writes, err
 }

@@ -30,34 +30,36 @@ const keyringGrace = 5 * time.Second
 // KeepKeyring copies the authority region's gossip keys. In the authority region, it advances a rotation when
 // every region has the current keyring.
 func (r *Rotator) KeepKeyring(ctx context.Context) error {
-	own, generation := r.Keystore.KeyringOf()
-	if own.Version == 0 {
+	local, generation := r.Keystore.KeyringOf()
+	if local.Version == 0 {
 		return nil // not unsealed yet
 	}
 	if r.Members.Authority() != r.Members.Self.Region {
-		return r.followKeyring(ctx, r.Members.Authority(), own, generation)
+		return r.followKeyring(ctx, r.Members.Authority(), local, generation)
 	}
 	w := r.world(r.Certs.Plan(), time.Now())
 	for _, m := range w.Members { // After a restore or a takeover, another region may have a newer keyring than the authority.
-		if m.Name != r.Members.Self.Region && m.Report != nil && slices.ContainsFunc(m.Report.Acks, func(a rotation.Ack) bool { return a.Keyring > own.Version }) {
-			return r.followKeyring(ctx, m.Name, own, generation)
+		hasNewer := func(a rotation.Ack) bool { return a.Keyring > local.Version }
+		if m.Name != r.Members.Self.Region && m.Report != nil && slices.ContainsFunc(m.Report.Acks, hasNewer) {
+			return r.followKeyring(ctx, m.Name, local, generation)
 		}
 	}
-	if own.Stage == keystore.Settled {
+	if local.Stage == keystore.Settled {
 		return nil
 	}
-	history := &rotation.KeyHistory{Level: rotation.Gossip, Without: own.Without, Keys: []rotation.Key{{Phase: rotation.Old}, {Phase: rotation.Active}}}
-	if own.Stage == keystore.Installing {
+	// Describe the stage as a history of two keys, so that rotation.Advance can decide as it does for CAs.
+	history := &rotation.KeyHistory{Level: rotation.Gossip, Without: local.Without, Keys: []rotation.Key{{Phase: rotation.Old}, {Phase: rotation.Active}}}
+	if local.Stage == keystore.Installing {
 		history.Keys = []rotation.Key{{Phase: rotation.Active}, {Phase: rotation.Published}}
 	}
-	step, waits := rotation.Advance(history, r.keyringGate(ctx, w, history, own))
+	step, waits := rotation.Advance(history, r.keyringGate(ctx, w, history, local))
 	r.mu.Lock()
 	r.gossipWaits = waits
 	r.mu.Unlock()
 	if step == nil {
 		return nil
 	}
-	return r.PutKeyring(ctx, own.Next(), generation)
+	return r.PutKeyring(ctx, local.Next(), generation)
 }
 
 // keyringGate is the [rotation.Gate] of the gossip key. Both steps wait for the regions that lack the keyring.
@@ -66,20 +68,20 @@ type keyringGate []rotation.Wait
 func (l keyringGate) Unaware(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
 func (l keyringGate) Relying(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
 
-func (r *Rotator) keyringGate(ctx context.Context, w rotation.World, history *rotation.KeyHistory, own keystore.Keyring) (waits keyringGate) {
+func (r *Rotator) keyringGate(ctx context.Context, w rotation.World, history *rotation.KeyHistory, local keystore.Keyring) (waits keyringGate) {
 	var unacknowledged []string // regions that have the keyring, but whose replicas send no acknowledgements
-	laggards := r.LaggingRegions(ctx, own)
+	laggards := r.LaggingRegions(ctx, local)
 	for _, m := range w.Members {
 		switch {
 		case w.Plan.Version > 0 && len(m.Outdated) == 0:
-			waits = append(waits, m.Lagging(history, func(a rotation.Ack) bool { return a.Keyring < own.Version })...)
+			waits = append(waits, m.Lagging(history, func(a rotation.Ack) bool { return a.Keyring < local.Version })...)
 		case slices.Contains(laggards, m.Name):
 			waits = append(waits, rotation.Wait{Region: m.Name, Why: rotation.Behind})
 		default:
 			unacknowledged = append(unacknowledged, m.Name)
 		}
 	}
-	if len(waits) == 0 && len(unacknowledged) > 0 && !r.spread.heldFor(own.Version, time.Now(), keyringGrace) {
+	if len(waits) == 0 && len(unacknowledged) > 0 && !r.spread.heldFor(local.Version, time.Now(), keyringGrace) {
 		waits = keyringGate{{Region: unacknowledged[0], Why: rotation.Behind}}
 	}
 	for i := range waits {
@@ -102,14 +104,14 @@ func (s *spreadKeyring) heldFor(version uint64, now time.Time, grace time.Durati
 	return now.Sub(s.at) >= grace
 }
 
-// followKeyring takes over a newer keyring of a region.
+// followKeyring adopts another region's keyring if it is newer.
 //
-// Two authority regions can reach the same version with different keys, so the authority's keyring wins a tie. If the other one
-// got further, the authority has to take that keyring, because regions never go back to a lower version. The regions that its own
-// rotation was meant to exclude may know those keys, so it rotates once more.
-func (r *Rotator) followKeyring(ctx context.Context, region string, own keystore.Keyring, generation uint64) error {
+// A takeover during a partition leaves two lines of keyrings. At equal versions, that of the current authority region wins. If
+// the other line has a higher version, the authority must adopt it, because regions never go back to a lower version. Regions
+// that the authority meant to lock out may know the adopted keys, so it starts another rotation.
+func (r *Rotator) followKeyring(ctx context.Context, region string, local keystore.Keyring, generation uint64) error {
 	answer, err := r.askKeyring(ctx, region)
-	if err != nil || answer.GetVersion() < own.Version {
+	if err != nil || answer.GetVersion() < local.Version {
 		return nil //nolint:nilerr // an unreachable authority is reported as its region's state
 	}
 	ring, err := keystore.OpenKeyring(answer.GetSealedKeyring(), r.Seal)
@@ -118,9 +120,9 @@ func (r *Rotator) followKeyring(ctx context.Context, region string, own keystore
 	}
 	isAuthority := r.Members.Authority() == r.Members.Self.Region
 	switch {
-	case ring.Version == own.Version && (isAuthority || reflect.DeepEqual(ring, own)):
+	case ring.Version == local.Version && (isAuthority || reflect.DeepEqual(ring, local)):
 		return nil
-	case isAuthority && !slices.ContainsFunc(ring.Keys, func(key []byte) bool { return bytes.Equal(key, own.Keys[0]) }):
+	case isAuthority && !slices.ContainsFunc(ring.Keys, func(key []byte) bool { return bytes.Equal(key, local.Keys[0]) }):
 		ring = keystore.Keyring{Version: ring.Version + 1, Stage: keystore.Installing, Without: ring.Without, Keys: append(ring.Keys, newGossipKey())}
 	}
 	return r.PutKeyring(ctx, ring, generation)
@@ -142,17 +144,17 @@ func (r *Rotator) askKeyring(ctx context.Context, region string) (*pb.GetKeyring
 
 // LaggingRegions returns the regions that do not have the keyring yet. It asks them concurrently, so a dead replica
 // delays only its own region, by a second.
-func (r *Rotator) LaggingRegions(ctx context.Context, own keystore.Keyring) []string {
+func (r *Rotator) LaggingRegions(ctx context.Context, local keystore.Keyring) []string {
 	var mu sync.Mutex
 	var asked sync.WaitGroup
 	lag := map[string]bool{}
 	for _, region := range r.Members.Others() {
-		if slices.Contains(own.Without, region) {
+		if slices.Contains(local.Without, region) {
 			continue
 		}
 		asked.Go(func() {
 			answer, err := r.askKeyring(ctx, region)
-			if err != nil || answer.GetVersion() < own.Version {
+			if err != nil || answer.GetVersion() < local.Version {
 				mu.Lock()
 				defer mu.Unlock()
 				lag[region] = true
@@ -184,36 +186,35 @@ func (r *Rotator) RotateKeyring(ctx context.Context, without []string) error {
 	if r.Members.Authority() != r.Members.Self.Region {
 		return fmt.Errorf("the gossip key is rotated from the authority region: run this on a replica of %s", r.Members.Authority())
 	}
-	own, generation := r.Keystore.KeyringOf()
+	local, generation := r.Keystore.KeyringOf()
 	switch {
-	case own.Version == 0:
+	case local.Version == 0:
 		return errors.New("this replica has not unsealed the gossip keys yet; try again in a few seconds, or on another replica")
-	case own.Stage != keystore.Settled:
-		own.Version++
-		own.Without = without
-		return r.PutKeyring(ctx, own, generation)
+	case local.Stage != keystore.Settled:
+		local.Version++
+		local.Without = without
+		return r.PutKeyring(ctx, local, generation)
 	}
 	return r.PutKeyring(ctx, keystore.Keyring{
-		Version: own.Version + 1,
+		Version: local.Version + 1,
 		Stage:   keystore.Installing,
 		Without: without,
-		Keys:    append(slices.Clone(own.Keys), newGossipKey()),
+		Keys:    append(slices.Clone(local.Keys), newGossipKey()),
 	}, generation)
 }
 
-// KeyringStatus returns the keyring's version, its keys, the primary first, and
-// what a rotation waits for.
+// KeyringStatus returns the keyring's version, its keys, the primary first, and what a rotation waits for.
 func (r *Rotator) KeyringStatus(ctx context.Context) (version uint64, keys [][]byte, waitingFor []string) {
-	own := r.Keystore.Keyring()
-	if own.Stage != keystore.Settled && r.Members.Authority() == r.Members.Self.Region {
-		waitingFor = r.LaggingRegions(ctx, own)
+	local := r.Keystore.Keyring()
+	if local.Stage != keystore.Settled && r.Members.Authority() == r.Members.Self.Region {
+		waitingFor = r.LaggingRegions(ctx, local)
 	}
 	for _, w := range r.progress.Load().GetWaits() {
-		if own.Stage != keystore.Settled && w.GetLevel() == string(rotation.Gossip) {
+		if local.Stage != keystore.Settled && w.GetLevel() == string(rotation.Gossip) {
 			waitingFor = append(waitingFor, w.GetRegion())
 		}
 	}
-	return own.Version, own.Keys, slices.Compact(slices.Sorted(slices.Values(waitingFor)))
+	return local.Version, local.Keys, slices.Compact(slices.Sorted(slices.Values(waitingFor)))
 }
 
 // SealFor seals the gossip keys to replicas of another region.

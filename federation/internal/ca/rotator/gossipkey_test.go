@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Version 2 is first seen at 0 s, and version 3 at 6 s. Each is due after its own grace period of 5 s.
+// heldFor becomes true once a version of the gossip keyring has been seen for the grace period of 5 s. A new version restarts
+// that period.
 func TestSpreadKeyringWaitsForGracePeriod(t *testing.T) {
 	var s spreadKeyring
 	at := time.Now()
@@ -13,7 +14,13 @@ func TestSpreadKeyringWaitsForGracePeriod(t *testing.T) {
 		version uint64
 		after   time.Duration
 		due     bool
-	}{{2, 0, false}, {2, 4 * time.Second, false}, {2, 5 * time.Second, true}, {3, 6 * time.Second, false}, {3, 11 * time.Second, true}} {
+	}{
+		{version: 2},
+		{version: 2, after: 4 * time.Second},
+		{version: 2, after: 5 * time.Second, due: true},
+		{version: 3, after: 6 * time.Second},
+		{version: 3, after: 11 * time.Second, due: true},
+	} {
 		if due := s.heldFor(step.version, at.Add(step.after), 5*time.Second); due != step.due {
 			t.Errorf("version %d after %s: expected %v, found %v", step.version, step.after, step.due, due)
 		}

@@ -14,7 +14,7 @@ import (
 
 const maxOperatorTTL = 30 * brief.Day
 
-// HandOutSVID records the certificate of a workload.
+// HandOutSVID records a workload's certificate in the ledger, so that rotations keep its CA trusted until it expires.
 func (r *Rotator) HandOutSVID(name string, chain [][]byte) {
 	r.Certs.RecordIssued(rotation.Workloads, name, chain)
 }
@@ -39,22 +39,24 @@ func (r *Rotator) awaitKubelets() {
 	}
 }
 
-// completeLedger completes a lost or missing ledger with the worst case that the region's state allows.
+// completeLedger replaces a lost ledger of issued certificates with the worst case: every operator, and workloads if the region
+// may have any, hold certificates of the longest lifetime. It waits for the Raft state to be current.
 func (r *Rotator) completeLedger() {
 	if _, complete := r.Certs.Ledger.Holders(); complete || !r.Region.IsCurrent() && !r.Region.About().NeedsEpoch {
 		return
 	}
 	var worst rotation.Holders
-	workloads := r.Delivered != nil
+	hasWorkloads := r.Delivered != nil // set only in Kubernetes
 	r.Region.Read(func(s *state.State) {
-		workloads = workloads || slices.ContainsFunc(s.Audit(0), func(e state.AuditEntry) bool { return strings.HasPrefix(e.Detail, "sign-svid:") })
+		signedSVID := func(e state.AuditEntry) bool { return strings.HasPrefix(e.Detail, "sign-svid:") }
+		hasWorkloads = hasWorkloads || slices.ContainsFunc(s.Audit(0), signedSVID)
 		for _, o := range s.Objects() {
 			if o.Kind == catalog.KindOperator && !o.Deleted {
 				worst = append(worst, rotation.Holder{Kind: rotation.Operators, Until: time.Unix(0, o.Version.HLC).Add(maxOperatorTTL), Names: []string{o.Name}})
 			}
 		}
 	})
-	if workloads {
+	if hasWorkloads {
 		worst = append(worst, rotation.Holder{Kind: rotation.Workloads, Until: r.Certs.Clock.Now().Add(identity.MaxWorkloadTTL)})
 	}
 	r.Certs.Ledger.Assume(worst...)

@@ -9,48 +9,50 @@ import (
 	"github.com/federator/federator/internal/spiffe/jwtsvid"
 )
 
-// reconcileJWTKeys creates the JWT key that the plan requires, and drops the keys that the plan has removed.
+// reconcileJWTKeys runs on a region's leader. It creates the JWT signing key that the rotation plan asks for, and drops the keys
+// that the plan has removed. The keys are stored in the secret of the region's CA.
 func (r *Rotator) reconcileJWTKeys(ctx context.Context, plan *rotation.Plan) error {
 	history := plan.JWTOf(r.Members.Self.Region)
-	signers, held, generation := r.Keystore.JWT()
-	if history == nil || held.Key == nil || generation != r.secret(keystore.SecretIntermediate).Generation {
+	signers, stored, generation := r.Keystore.JWT()
+	if history == nil || stored.Key == nil || generation != r.secret(keystore.SecretIntermediate).Generation {
 		return nil
 	}
-	next, offered := held, false
+	hasUnpublishedKey := false
+	next := stored
 	next.JWT = nil
 	for i, signer := range signers {
 		k := history.Key(identity.SPKIKeyID(signer.Public))
 		// The newest key stays while the plan does not list it yet. Its round may be ahead, if a new leader has an older plan.
-		awaitsPublication := k == nil && i == len(signers)-1 && held.JWTRound >= history.Round
-		offered = awaitsPublication
+		awaitsPublication := k == nil && i == len(signers)-1 && stored.JWTRound >= history.Round
+		hasUnpublishedKey = awaitsPublication
 		if awaitsPublication || k != nil && k.Phase != rotation.Removed {
-			next.JWT = append(next.JWT, held.JWT[i])
+			next.JWT = append(next.JWT, stored.JWT[i])
 		}
 	}
-	if history.Round != 0 && history.Pending() == nil && !offered {
+	if history.Round != 0 && history.Pending() == nil && !hasUnpublishedKey { // a rotation has begun, and needs a key
 		key, err := jwtsvid.NewKey()
 		if err != nil {
 			return err
 		}
 		next.JWT, next.JWTRound = append(next.JWT, key), history.Round
-	} else if len(next.JWT) == len(held.JWT) {
+	} else if len(next.JWT) == len(stored.JWT) {
 		return nil
 	}
-	write, err := next.Write(keystore.SecretIntermediate, generation, r.holders())
+	write, err := next.Write(keystore.SecretIntermediate, generation, r.caRecipients())
 	if err != nil {
 		return err
 	}
 	return r.putSecrets(ctx, write)
 }
 
-// heldJWT returns nil while the newest secret is not unsealed here, because a key that is missing from a
-// report is treated as lost.
+// heldJWT returns the region's public JWT keys for its report to the authority region. It returns nil while the newest secret is
+// not unsealed here, because a key that is missing from a report is treated as lost.
 func (r *Rotator) heldJWT() *rotation.HeldJWT {
-	signers, held, generation := r.Keystore.JWT()
+	signers, stored, generation := r.Keystore.JWT()
 	if generation != r.secret(keystore.SecretIntermediate).Generation {
 		return nil
 	}
-	report := &rotation.HeldJWT{Round: held.JWTRound}
+	report := &rotation.HeldJWT{Round: stored.JWTRound}
 	for _, signer := range signers {
 		report.Keys = append(report.Keys, signer.Public)
 	}

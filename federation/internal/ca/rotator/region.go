@@ -23,28 +23,31 @@ func (r *Rotator) Lead() func(context.Context) error {
 	return r.paced(func(ctx context.Context) error {
 		r.Certs.LearnAgreed()
 		plan := r.Certs.Plan()
-		return errors.Join(r.yieldAuthority(ctx, plan), r.reconcileCA(ctx, plan), r.reconcileJWTKeys(ctx, plan), r.revokeTokens(ctx, plan), r.dropSpares(ctx, plan), r.report(ctx), r.decide(ctx))
+		return errors.Join(r.yieldAuthority(ctx, plan), r.reconcileCA(ctx, plan), r.reconcileJWTKeys(ctx, plan),
+			r.revokeTokens(ctx, plan), r.dropSpares(ctx, plan), r.report(ctx), r.decide(ctx))
 	})
 }
 
 // reconcileCA writes the region's signing CA to Raft, and creates the next key when the plan requires one.
 func (r *Rotator) reconcileCA(ctx context.Context, plan *rotation.Plan) error {
 	history := plan.Region(r.Members.Self.Region)
-	held, generation, _ := r.Keystore.CA(keystore.SecretIntermediate)
+	stored, generation, _ := r.Keystore.CA(keystore.SecretIntermediate)
 	signer, ok := r.Keystore.Signer()
-	if !ok || history == nil || !bytes.Equal(signer.Certificate.Raw, history.Active().Certificate) || generation != r.secret(keystore.SecretIntermediate).Generation {
+	if !ok || history == nil || !bytes.Equal(signer.Certificate.Raw, history.Active().Certificate) ||
+		generation != r.secret(keystore.SecretIntermediate).Generation {
 		return nil
 	}
-	next := held
+	next := stored
 	next.Certificate, next.Root = signer.Certificate.Raw, signer.Root.Raw
-	next.Key = held.KeyFor(signer.KeyID())
+	next.Key = stored.KeyFor(signer.KeyID())
 	if next.Key == nil {
 		return nil // the secret has just changed
 	}
-	if slices.ContainsFunc(history.In(rotation.Active, rotation.Old, rotation.Removed), isKey(held.Next)) {
-		next.Next, next.Round = nil, 0
+	if slices.ContainsFunc(history.In(rotation.Active, rotation.Old, rotation.Removed), isKey(stored.Next)) {
+		next.Next, next.Round = nil, 0 // that key is no longer pending
 	}
-	if history.Round != 0 && history.Pending() == nil && next.Round < history.Round && r.Region.Understands(state.RotationProtocol) {
+	needsNextKey := history.Round != 0 && history.Pending() == nil && next.Round < history.Round
+	if needsNextKey && r.Region.Understands(state.RotationProtocol) {
 		key, err := identity.NewKey()
 		if err == nil {
 			next.Next, err = identity.MarshalKey(key)
@@ -54,7 +57,7 @@ func (r *Rotator) reconcileCA(ctx context.Context, plan *rotation.Plan) error {
 		}
 		next.Round = history.Round
 	}
-	if reflect.DeepEqual(next, held) {
+	if reflect.DeepEqual(next, stored) {
 		return nil
 	}
 	next.Holders = nil
@@ -63,7 +66,7 @@ func (r *Rotator) reconcileCA(ctx context.Context, plan *rotation.Plan) error {
 			next.Holders = append(next.Holders, replica.Recipient)
 		}
 	}
-	write, err := next.Write(keystore.SecretIntermediate, generation, r.holders())
+	write, err := next.Write(keystore.SecretIntermediate, generation, r.caRecipients())
 	if err != nil {
 		return err
 	}

@@ -26,22 +26,22 @@ import (
 // authority returns the authority region. The catalog learns of a takeover slightly later.
 func (r *Rotator) authority() string { return cmp.Or(r.Certs.Plan().Authority, r.Members.Authority()) }
 
-// report sends this region's progress to the authority region. It does not log a failure to connect, because
+// report sends this region's rotation progress to the authority region. It does not log a failure to connect, because
 // check reports that.
 func (r *Rotator) report(ctx context.Context) error {
-	to := r.authority()
-	if r.Certs.Plan().Version == 0 && len(r.outdated(to)) > 0 {
+	authority := r.authority()
+	if r.Certs.Plan().Version == 0 && len(r.outdated(authority)) > 0 {
 		return nil
 	}
 	req, err := r.signedReport()
 	if req == nil {
 		return err
 	}
-	if to == r.Members.Self.Region {
+	if authority == r.Members.Self.Region {
 		_, err := r.Reported(ctx, req)
 		return err
 	}
-	replicas := r.Members.Of(to)
+	replicas := r.Members.Of(authority)
 	rand.Shuffle(len(replicas), func(i, j int) { replicas[i], replicas[j] = replicas[j], replicas[i] })
 	if _, err := r.Certs.Verifier.VerifyChain(r.Certs.Source.Chain(), time.Now()); err != nil && len(replicas) > 0 {
 		return r.reportUnauthenticated(ctx, replicas[0], req)
@@ -56,8 +56,7 @@ func (r *Rotator) report(ctx context.Context) error {
 	return r.storeSpares(ctx, answer.GetSpares())
 }
 
-// reportUnauthenticated reports for a region whose CA has expired or was replaced, as after the restore of an old
-// backup.
+// reportUnauthenticated reports for a region whose CA has expired or was replaced, as after the restore of an old backup.
 func (r *Rotator) reportUnauthenticated(ctx context.Context, to catalog.Replica, req *pb.ReportRequest) error {
 	if r.Certs.IsRevoked() {
 		return nil
@@ -84,14 +83,14 @@ func (r *Rotator) signedReport() (req *pb.ReportRequest, err error) {
 	}
 	report := r.gather()
 	report.Signer = signer.Certificate.Raw
-	held, _, _ := r.Keystore.CA(keystore.SecretIntermediate)
-	if next, err := identity.ParseKey(held.Next); err == nil {
-		report.Round = held.Round
+	stored, _, _ := r.Keystore.CA(keystore.SecretIntermediate)
+	if next, err := identity.ParseKey(stored.Next); err == nil {
+		report.Round = stored.Round
 		if report.Request, err = identity.NewRequest(next, identity.ID{}, nil, nil); err != nil {
 			return nil, err
 		}
 	}
-	req = &pb.ReportRequest{Trust: r.Certs.TrustFor(r.upstream.Load())}
+	req = &pb.ReportRequest{Trust: r.Certs.TrustFor(r.leaderTrust.Load())}
 	if req.Report, err = json.Marshal(report); err == nil {
 		req.CaSignature, err = identity.RegionReport.Sign(req.GetReport(), signer.Signer())
 	}
@@ -128,7 +127,8 @@ func (r *Rotator) gather() *rotation.Report {
 // Reported accepts a report from any caller. Its signatures identify the region.
 func (r *Rotator) Reported(ctx context.Context, req *pb.ReportRequest) (*pb.ReportResponse, error) {
 	r.Certs.Learn(req.GetTrust())
-	plan, answer := r.Certs.Plan(), &pb.ReportResponse{Trust: r.Certs.TrustFor(req.GetTrust())}
+	plan := r.Certs.Plan()
+	answer := &pb.ReportResponse{Trust: r.Certs.TrustFor(req.GetTrust())}
 	if len(req.GetReport()) == 0 || plan.Authority != r.Members.Self.Region {
 		return answer, nil
 	}
@@ -185,19 +185,21 @@ func (r *Rotator) storeReport(report *rotation.Report, req *pb.ReportRequest) er
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	history := r.Certs.Plan().Region(report.Region)
-	key, current := history.Key(report.Key), report.Holds(history.Active())
-	_, heard := r.reports.get(report.Region)
+	key := history.Key(report.Key)
+	signedReport := func(c catalog.Replica) bool {
+		return c.Name == report.Replica && identity.RegionReport.SignedBy(req.GetReport(), req.GetReplicaSignature(), c.PublicKey)
+	}
+	fromSelf := report.Region == r.Members.Self.Region && report.Replica == r.Members.Self.Name
+	_, hasRecentReport := r.reports.get(report.Region)
 	switch {
 	case key == nil && r.Certs.Verifier.List().Lists(report.Key) && r.Certs.Plan().Key(report.Key) == nil:
 		// the region was just created, and is not in the plan yet
 	case key == nil, key.Tainted && key.Phase == rotation.Removed:
 		return fmt.Errorf("%w: key %s is no CA of region %.64q, or was tainted; restore a newer backup, and only if there is none, remove the region and create it again", enroll.ErrInvalid, report.Key.Short(), report.Region)
-	// An attacker has the tainted key too, but not the key of a registered replica.
-	case key.Tainted && !slices.ContainsFunc(replicas, func(c catalog.Replica) bool {
-		return c.Name == report.Replica && identity.RegionReport.SignedBy(req.GetReport(), req.GetReplicaSignature(), c.PublicKey)
-	}):
-	// A former key is accepted only while the region sends no reports with its current key.
-	case current, report.Region == r.Members.Self.Region && report.Replica == r.Members.Self.Name && r.signsWith(key), !heard && time.Since(r.leadsSince) > validFor:
+	case key.Tainted && !slices.ContainsFunc(replicas, signedReport):
+	// Ignore the report. An attacker has the tainted key too, but not the key of a registered replica.
+	case report.Holds(history.Active()), fromSelf && r.signsWith(key), !hasRecentReport && time.Since(r.leadsSince) > validFor:
+		// Another region's former key is accepted only while that region has no recent report, as after a restore.
 		r.reports.put(report.Region, report)
 	}
 	return nil
@@ -211,13 +213,13 @@ func (r *Rotator) signsWith(k *rotation.Key) bool {
 // FindAuthority looks for the current authority region while reports fail, because either side may have
 // missed a takeover. It runs on the leader.
 func (r *Rotator) FindAuthority(ctx context.Context) error {
-	ours := r.authority() == r.Members.Self.Region
-	if r.Certs.IsRevoked() || !ours && time.Since(r.progress.Load().GetTime().AsTime()) < validFor {
+	isAuthority := r.authority() == r.Members.Self.Region
+	if r.Certs.IsRevoked() || !isAuthority && time.Since(r.progress.Load().GetTime().AsTime()) < validFor {
 		return nil
 	}
 	regions := r.Members.Others()
 	r.mu.Lock()
-	regions = slices.DeleteFunc(regions, func(region string) bool { _, heard := r.reports.get(region); return heard })
+	regions = slices.DeleteFunc(regions, func(region string) bool { _, ok := r.reports.get(region); return ok })
 	r.mu.Unlock()
 	if len(regions) > 0 {
 		r.Certs.AskTrust(ctx, regions[rand.IntN(len(regions))])

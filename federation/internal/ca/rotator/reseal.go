@@ -12,8 +12,7 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
-// promotionTimeout is how long the region's CA stays sealed to a replica that is being promoted but is not a voter
-// yet.
+// promotionTimeout is how long the region's CA stays sealed to a replica that is being promoted but is not a voter yet.
 const promotionTimeout = 30 * time.Second
 
 func (r *Rotator) noteCandidate(recipient string) {
@@ -26,8 +25,8 @@ func (r *Rotator) noteCandidate(recipient string) {
 	r.candidates[recipient] = time.Now()
 }
 
-// holders returns the recipients of the region's CA: its voters, and the replicas that are being promoted.
-func (r *Rotator) holders() []string {
+// caRecipients returns the public keys to which the region's CA is sealed: those of voters, and of replicas being promoted.
+func (r *Rotator) caRecipients() []string {
 	voters := map[string]bool{}
 	for _, s := range r.Region.Servers() {
 		if s.Voter {
@@ -47,11 +46,11 @@ func (r *Rotator) holders() []string {
 	return out
 }
 
-// Reseal seals each secret again if its recipients have changed.
+// Reseal encrypts each of the region's secrets again if the set of replicas that must be able to read it has changed.
 func (r *Rotator) Reseal(ctx context.Context) error {
 	secrets := r.Region.Secrets() // read once, so that each write replaces exactly the generation that was unsealed
 	unsealErr := r.Keystore.Refresh(secrets)
-	holders := r.holders()
+	holders := r.caRecipients()
 	everyone := make([]string, 0, 8)
 	for _, replica := range r.Region.Replicas() {
 		everyone = append(everyone, replica.Recipient)
@@ -85,8 +84,8 @@ func (r *Rotator) Reseal(ctx context.Context) error {
 // CouldOpen reports whether a replica may ever have held one of the region's CAs. A stolen voter has usually
 // become a standby by the time the theft is noticed.
 func (r *Rotator) CouldOpen(replica catalog.Replica) bool {
-	held, _, _ := r.Keystore.CA(keystore.SecretIntermediate)
-	return held.Holders == nil || slices.Contains(held.Holders, replica.Recipient)
+	stored, _, _ := r.Keystore.CA(keystore.SecretIntermediate)
+	return stored.Holders == nil || slices.Contains(stored.Holders, replica.Recipient)
 }
 
 func sameRecipients(a, b []string) bool {

@@ -37,16 +37,15 @@ type Rotator struct {
 	Authority *registry.Registry
 	Seal      *identity.SealKey
 	Founded   <-chan struct{} // closed when the region's first commands are written
-	// Delivered returns when all pods of the local cluster have the current bundle. It is nil without
-	// Kubernetes.
+	// Delivered returns the time by which all pods of the local cluster have the current bundle. It is nil without Kubernetes.
 	Delivered func() time.Time
 	// DescribeRevocations names the credentials that a plan's taints revoke.
 	DescribeRevocations func(*rotation.Plan) []string
 	Log                 *slog.Logger
 
-	deciding wait.Mutex // one change of the plan at a time
-	progress atomic.Pointer[pb.RotationProgress]
-	upstream atomic.Pointer[pb.SignedTrust] // the latest versions of the leader or of the authority region
+	deciding    wait.Mutex // one change of the plan at a time
+	progress    atomic.Pointer[pb.RotationProgress]
+	leaderTrust atomic.Pointer[pb.SignedTrust] // from the last response of the leader or of the authority region
 
 	mu sync.Mutex
 	// candidates are the recipients of replicas that are about to become voters.
@@ -60,8 +59,10 @@ type Rotator struct {
 }
 
 const (
-	// Tick is how often a replica acknowledges for a while after a change, and idleTick otherwise.
-	Tick, idleTick, busyFor = 200 * time.Millisecond, 2 * time.Second, 5 * time.Second
+	// A replica acknowledges at every Tick for busyFor after the plan or the trust list changed, and then at every idleTick.
+	Tick     = 200 * time.Millisecond
+	idleTick = 2 * time.Second
+	busyFor  = 5 * time.Second
 	// validFor is how long an acknowledgement stays valid.
 	validFor = 10 * time.Second
 	// askTimeout limits a call to one replica.
@@ -98,32 +99,32 @@ func (r *Rotator) paced(task func(context.Context) error) func(context.Context) 
 }
 
 // recent holds the values received within validFor, by name.
-type recent[T any] map[string]heard[T]
+type recent[T any] map[string]received[T]
 
-type heard[T any] struct {
-	what T
-	at   time.Time
+type received[T any] struct {
+	value T
+	at    time.Time
 }
 
-func (m *recent[T]) put(name string, what T) {
+func (m *recent[T]) put(name string, value T) {
 	if *m == nil {
 		*m = recent[T]{}
 	}
-	maps.DeleteFunc(*m, func(_ string, h heard[T]) bool { return time.Since(h.at) > validFor })
-	(*m)[name] = heard[T]{what, time.Now()}
+	maps.DeleteFunc(*m, func(_ string, h received[T]) bool { return time.Since(h.at) > validFor })
+	(*m)[name] = received[T]{value, time.Now()}
 }
 
-func (m recent[T]) get(name string) (what T, ok bool) {
+func (m recent[T]) get(name string) (value T, ok bool) {
 	if h := m[name]; time.Since(h.at) <= validFor {
-		return h.what, true
+		return h.value, true
 	}
-	return what, false
+	return value, false
 }
 
 // learn applies the response of the leader or of the authority region.
 func (r *Rotator) learn(trust *pb.SignedTrust, progress *pb.RotationProgress) {
 	r.Certs.Learn(trust)
-	r.upstream.Store(trust)
+	r.leaderTrust.Store(trust)
 	if progress != nil {
 		r.progress.Store(progress)
 	}
@@ -139,8 +140,7 @@ func (r *Rotator) outdated(region string) (names []string) {
 	return names
 }
 
-// preventDowngrade prevents a downgrade of the region to a release without rotation, which would drop the next
-// key.
+// preventDowngrade prevents a downgrade of the region to a release without rotation, which would drop the next key.
 func (r *Rotator) preventDowngrade(ctx context.Context) error {
 	if r.Region.About().Protocol >= state.RotationProtocol {
 		return nil

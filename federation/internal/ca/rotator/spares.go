@@ -12,7 +12,7 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-// These placeholders replace the recipients of two secrets that no replica unseals.
+// These placeholders fill the Recipients field of the secrets that no replica decrypts: spare roots, and the public lineage.
 var toRecoveryKey, toEverybody = []string{"the recovery key"}, []string{"everybody"}
 
 func spareName(id identity.KeyID) string { return keystore.SecretSpare + id.String() }
@@ -22,7 +22,8 @@ func digest(sealed []byte) []byte {
 	return sum[:]
 }
 
-// spare returns the sealed key of a spare root if the region keeps it; else nil.
+// spare returns the encrypted key of a spare root, or nil if this region lacks it. Every region stores a copy, so that an
+// operator with the recovery key can make any region the authority region.
 func (r *Rotator) spare(k *rotation.Key) []byte {
 	if sealed := r.secret(spareName(k.ID)).Blob; bytes.Equal(digest(sealed), k.Sealed) {
 		return sealed
@@ -34,7 +35,8 @@ func (r *Rotator) spare(k *rotation.Key) []byte {
 func (r *Rotator) storeSpares(ctx context.Context, offered [][]byte) error {
 	var writes []state.SecretWrite
 	for _, k := range r.Certs.Plan().Spare.Listed() {
-		if i := slices.IndexFunc(offered, func(sealed []byte) bool { return bytes.Equal(digest(sealed), k.Sealed) }); i >= 0 && r.spare(k) == nil {
+		i := slices.IndexFunc(offered, func(sealed []byte) bool { return bytes.Equal(digest(sealed), k.Sealed) })
+		if i >= 0 && r.spare(k) == nil {
 			name := spareName(k.ID)
 			writes = append(writes, state.SecretWrite{Name: name, Blob: offered[i], Recipients: toRecoveryKey, Expect: r.secret(name).Generation})
 		}

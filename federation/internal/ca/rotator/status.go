@@ -31,26 +31,27 @@ func (r *Rotator) noteProgress(w rotation.World, waits []rotation.Wait) {
 func waitsToPB(waits []rotation.Wait) (out []*pb.RotationWait) {
 	for _, w := range waits[:min(len(waits), maxWaits)] {
 		w.Who = fmt.Sprintf("%.1024s", w.Who)
-		one := &pb.RotationWait{Level: string(w.Level), Of: w.Of, Region: w.Region, Who: w.Who, Why: string(w.Why), Text: w.String()}
+		wait := &pb.RotationWait{Level: string(w.Level), Of: w.Of, Region: w.Region, Who: w.Who, Why: string(w.Why), Text: w.String()}
 		if w.Level != "" {
-			one.Text = w.Rotation() + ": " + one.GetText()
+			wait.Text = w.Rotation() + ": " + wait.GetText()
 		}
 		if !w.Until.IsZero() {
-			one.Until = timestamppb.New(w.Until)
+			wait.Until = timestamppb.New(w.Until)
 		}
-		out = append(out, one)
+		out = append(out, wait)
 	}
 	return out
 }
 
-// Status returns every key in use, as far as this replica knows.
+// Status answers "federator ca status": the rotation settings, and every key in use as far as this replica knows.
 func (r *Rotator) Status() *pb.CAStatusResponse {
 	plan := r.Certs.Plan()
 	l := plan.Policy.Lifetimes()
 	out := &pb.CAStatusResponse{
 		TrustDomain: r.Members.TrustDomain, AuthorityRegion: r.authority(), Paused: plan.Policy.Paused, Progress: r.progress.Load(), Notes: r.notes(plan),
 		Settings: &pb.CASettings{
-			Root: durationpb.New(l.Root), Intermediate: durationpb.New(l.Intermediate), Every: durationpb.New(l.Every), Leaf: durationpb.New(plan.Policy.Leaf(r.Certs.LeafLifetime)),
+			Root: durationpb.New(l.Root), Intermediate: durationpb.New(l.Intermediate), Every: durationpb.New(l.Every),
+			Leaf:     durationpb.New(plan.Policy.Leaf(r.Certs.LeafLifetime)),
 			Workload: durationpb.New(min(plan.Policy.WorkloadLimit(), cmp.Or(plan.Policy.Set.Workload, r.Certs.WorkloadLifetime, l.Workload))),
 			Refresh:  durationpb.New(l.Refresh), Issuer: plan.Policy.Issuer,
 		},
@@ -70,11 +71,12 @@ func (r *Rotator) Status() *pb.CAStatusResponse {
 	}
 	chain, _ := identity.ParseCertificates(r.Certs.Source.Chain()) // the source has parsed it
 	self := r.Members.Self
+	owners := []string{self.Region + "/" + self.Name, self.Region, ""} // of the leaf, the intermediate and the root
 	for i, c := range slices.Backward(chain) {
 		k := rotation.KeyOf(c, identity.CertKeyID(chain[min(i+1, len(chain)-1)]))
 		if i == 0 || plan.Version == 0 { // the plan lists the CAs, if there is a plan, but never the leaf
 			k.Phase, k.Since = rotation.Active, c.NotAfter.Add(-identity.Life(c))
-			out.Keys = append(out.Keys, keyToPB(chainLevels[i], []string{self.Region + "/" + self.Name, self.Region, ""}[i], &k))
+			out.Keys = append(out.Keys, keyToPB(chainLevels[i], owners[i], &k))
 		}
 	}
 	return out
@@ -110,7 +112,8 @@ func (r *Rotator) notes(plan *rotation.Plan) (notes []string) {
 func (r *Rotator) Fault() error {
 	plan := r.Certs.Plan()
 	held, _, _ := r.Keystore.CA(keystore.SecretRoot)
-	if plan.Authority == r.Members.Self.Region && r.Region.IsLeader() && held.KeyFor(plan.Root.Active().ID) == nil && time.Since(r.progress.Load().GetTime().AsTime()) > validFor {
+	leadsAuthority := plan.Authority == r.Members.Self.Region && r.Region.IsLeader()
+	if leadsAuthority && held.KeyFor(plan.Root.Active().ID) == nil && time.Since(r.progress.Load().GetTime().AsTime()) > validFor {
 		return errRootReplaced
 	}
 	return nil

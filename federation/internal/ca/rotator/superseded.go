@@ -16,8 +16,9 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// HandOverSuperseded sends the superseded trust lists that this replica keeps to the authority region, whose leader repeats their
-// decisions. Every replica runs it. It needs no valid certificate, because the current list may lack this region's CA.
+// HandOverSuperseded sends the authority region the trust lists that a takeover has replaced, and whose revocations or new
+// regions the current list lacks. That region's leader applies them again. Every replica runs it. It needs no valid certificate,
+// because the current list may lack this region's CA.
 func (r *Rotator) HandOverSuperseded(ctx context.Context) error {
 	pending, err := r.Certs.Superseded.Review()
 	if len(pending) == 0 {
@@ -38,7 +39,7 @@ func (r *Rotator) HandOverSuperseded(ctx context.Context) error {
 					ListSequence:   r.Certs.Verifier.List().Sequence,
 					LineageVersion: r.Certs.Plan().Version,
 				}}
-				// Check reports a list that stays pending.
+				// The error is dropped, because "federator check" reports a list that stays pending.
 				trust, _ := (&enroll.Joiner{Now: time.Now}).Report(ctx, to.PeerAddress, r.Members.TrustDomain, to.Region, request)
 				r.Certs.Learn(trust)
 			}
@@ -48,8 +49,8 @@ func (r *Rotator) HandOverSuperseded(ctx context.Context) error {
 	return err
 }
 
-// repeat makes the decisions of a superseded list again. The plan comes last, because a taint in it also taints the root that
-// proves them.
+// repeat applies the decisions that were lost with a superseded list. It changes the rotation plan last: repeating a taint also
+// taints the root that signed that list, after which the list could not be verified for a retry.
 func (r *Rotator) repeat(ctx context.Context, loss superseded.Loss) error {
 	r.deciding.Lock()
 	defer r.deciding.Unlock()

@@ -13,11 +13,13 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// takeOver activates the spare root, and makes the local region the authority.
+// takeOver activates the spare root, and makes the local region the authority. The command line calls it twice: a dry run returns
+// the encrypted spare key, and the second call brings that key back, decrypted with the operator's recovery key.
 func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) (*pb.ChangeCAResponse, *rotation.Plan, error) {
 	c := req.GetChange()
 	r.exchangeWithAll(ctx) // other regions may have received a newer plan before the authority region was lost
-	self, stolen := r.Members.Self.Region, c.GetAction() == taint
+	self := r.Members.Self.Region
+	stolen := c.GetAction() == taint
 	switch former := r.authority(); {
 	case former == self && !stolen && r.Authority.HoldsRoot():
 		return nil, nil, failedPrecondition("region %s is the authority region already; if the root was stolen, run federator ca taint root", self)
@@ -48,7 +50,7 @@ func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) 
 		return &pb.ChangeCAResponse{Plan: effects, SealedSpare: sealed}, rev.plan, nil
 	}
 	// Omit the underlying errors, because they may quote the key.
-	if json.Unmarshal(c.GetSpareKey(), &rev.held) != nil || rev.useRoot(rev.plan.Root.Active()) != nil {
+	if json.Unmarshal(c.GetSpareKey(), &rev.rootSecret) != nil || rev.useRoot(rev.plan.Root.Active()) != nil {
 		return nil, nil, failedPrecondition("expected the key of the spare root %s, found another; run the command again", rev.plan.Root.Active().ID.Short())
 	}
 	rev.entries = entriesOf(req, effects)
@@ -59,7 +61,8 @@ func (r *Rotator) moveAuthority(ctx context.Context, rev *revision) (err error) 
 	if err := rev.root.Test(rev.now); err != nil {
 		return failedPrecondition("the spare root cannot sign: %v", err)
 	}
-	move, regions := &state.MoveAuthority{To: r.Members.Self.Region}, r.Members.Registry()
+	move := &state.MoveAuthority{To: r.Members.Self.Region}
+	regions := r.Members.Registry()
 	for _, region := range regions {
 		move.Registry = append(move.Registry, *region)
 	}

@@ -12,14 +12,14 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// request returns the certificate signing request for the next root. Its key stays the same until a
-// certificate is imported, which may take weeks.
-func (r *Rotator) request(ctx context.Context, req *pb.ForwardCAChangeRequest, rev *revision) (*pb.ChangeCAResponse, *rotation.Plan, error) {
+// rootCSR returns the request with which an upstream CA, such as a company's PKI, certifies the next root. Its key stays the same
+// until a certificate is imported, which may take weeks.
+func (r *Rotator) rootCSR(ctx context.Context, req *pb.ForwardCAChangeRequest, rev *revision) (*pb.ChangeCAResponse, *rotation.Plan, error) {
 	answer := &pb.ChangeCAResponse{}
-	key, err := identity.ParseKey(rev.held.Requested)
-	if err != nil {
+	key, err := identity.ParseKey(rev.rootSecret.Requested)
+	if err != nil { // no request is open
 		if key, err = identity.NewKey(); err == nil {
-			rev.held.Requested, err = identity.MarshalKey(key)
+			rev.rootSecret.Requested, err = identity.MarshalKey(key)
 		}
 		if err == nil {
 			answer.Plan = []string{"The key " + identity.PublicKeyID(key.Public()).Short() + " was created for the next root."}
@@ -34,10 +34,9 @@ func (r *Rotator) request(ctx context.Context, req *pb.ForwardCAChangeRequest, r
 	return answer, rev.plan, err
 }
 
-// importRoot makes the requested key the next root. Because it is a new root, the upstream CA may have
-// changed its subject.
+// importRoot makes the requested key the next root. Because it is a new root, the upstream CA may have changed its subject.
 func (d *draft) importRoot(certificates [][]byte) ([]string, error) {
-	key, err := identity.ParseKey(d.held.Requested)
+	key, err := identity.ParseKey(d.rootSecret.Requested)
 	if err != nil {
 		return nil, errors.New("expected an open request, found none: it was imported already, or cancelled by a taint or a takeover; see federator ca status, and federator ca csr for the next")
 	}
@@ -49,7 +48,8 @@ func (d *draft) importRoot(certificates [][]byte) ([]string, error) {
 	if err := d.nameSuccessor(&step, checked.Root); err != nil {
 		return nil, err
 	}
-	step.Key.Upstream, step.Key.UpstreamWarning, d.held.Requested = checked.Upstream, checked.Warning, nil
+	step.Key.Upstream, step.Key.UpstreamWarning = checked.Upstream, checked.Warning
+	d.rootSecret.Requested = nil
 	effects, err := d.plan.Import(step, d.now)
 	if err == nil && checked.Warning != "" {
 		effects = append(effects, constraintsNote(checked.Warning))

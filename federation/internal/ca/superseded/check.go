@@ -21,7 +21,8 @@ var (
 // repeatWithin is how long the authority region may take to repeat the decisions of a superseded list.
 const repeatWithin = 30 * time.Second
 
-// Snapshot is the content of a [Store].
+// Snapshot has the decisions of a former authority region that a takeover has dropped from the trust list. The new authority
+// region has yet to apply the Pending ones again, and will not apply the Overruled ones.
 type Snapshot struct {
 	Pending   []Pending
 	Overruled []Overruled

@@ -1,4 +1,4 @@
-// Package superseded keeps the decisions of a trust list that another list has replaced without knowing them.
+// Package superseded keeps revocations and admissions from being lost when a diverged trust list replaces another.
 //
 // Trust lists normally form one line, in which each has all revocations of its predecessors. A takeover during a partition
 // forks that line: the former authority region goes on to remove regions, revoke keys and admit regions, and the list of the
@@ -74,12 +74,12 @@ func Compare(old, current Trust, removed func(region string, epoch uint64) bool)
 func (l *Loss) addRevocation(r identity.Revocation, old identity.List, current Trust) {
 	history := current.Plan.Region(r.Region)
 	switch {
-	case history.Key(r.KeyID) == nil:
+	case history.Key(r.KeyID) == nil: // not a member's CA, but for example a replica's key
 		l.RevokedKeys = append(l.RevokedKeys, r)
-	case old.ListsRegion(r.Region, history.Epoch):
+	case old.ListsRegion(r.Region, history.Epoch): // the CA was revoked, and its region stayed a member
 		l.Tainted = append(l.Tainted, r.Region)
 	case r.Region == current.Plan.Authority:
-		// The holder of the recovery key has the last word. Without that region, nothing could sign a trust list.
+		// The old list removed the region that has since taken over. It must stay, or no region could sign a trust list.
 		l.Overruled = append(l.Overruled, r)
 		return
 	default:
@@ -88,7 +88,7 @@ func (l *Loss) addRevocation(r identity.Revocation, old identity.List, current T
 	l.Revocations = append(l.Revocations, r)
 }
 
-// compareCAs finds a taint that has not revoked its CA yet, and a rotation after which the region holds no listed key.
+// compareCAs records what the current plan lacks of a region's old CA history: the region itself, a taint, or a newer CA.
 func (l *Loss) compareCAs(old *rotation.KeyHistory, trust Trust) {
 	plan, active := trust.Plan, *old.Active()
 	current := plan.Region(old.Region)
@@ -108,7 +108,7 @@ func (l *Loss) compareCAs(old *rotation.KeyHistory, trust Trust) {
 		return
 	}
 	for _, k := range current.Listed() {
-		if was := old.Key(k.ID); was != nil && was.Tainted && !k.Tainted {
+		if oldKey := old.Key(k.ID); oldKey != nil && oldKey.Tainted && !k.Tainted {
 			l.Tainted = append(l.Tainted, old.Region)
 		}
 	}

@@ -58,7 +58,8 @@ type content struct {
 	Overruled []Overruled `json:"overruled,omitempty"`
 }
 
-// Store has the superseded lists of one replica. It is safe for concurrent use.
+// Store keeps the trust lists that lost against the current list, as after a takeover, but have decisions that it lacks. It
+// enforces their revocations until the authority region has repeated them. It is safe for concurrent use.
 type Store struct {
 	// Path is the file in which the lists outlast a restart.
 	Path     string
@@ -122,6 +123,7 @@ func (s *Store) Review() ([]Pending, error) {
 	return s.pending, err
 }
 
+// review drops the lists that have nothing left to repeat, enforces the revocations of the rest, and saves them.
 func (s *Store) review() error {
 	current := Trust{List: s.Verifier.List(), Plan: s.Plan()}
 	var kept []keptList

@@ -30,6 +30,7 @@ func (t *Trust) add(region string, ca identity.KeyID) {
 }
 
 // old is the list of a former authority region, and current that of the takeover. Compare returns what only old has decided.
+// Both start with east (index 0, the authority region) and south (index 1).
 func TestCompare(t *testing.T) {
 	revoked := func(region string, key identity.KeyID) []identity.Revocation {
 		return []identity.Revocation{{Region: region, KeyID: key}}
@@ -74,14 +75,14 @@ func TestCompare(t *testing.T) {
 			c.change(&old, &current)
 			got := Compare(old, current, func(region string, _ uint64) bool { return region == "removed" })
 			if diff := cmp.Diff(c.want, got, cmpopts.EquateEmpty()); diff != "" {
-				t.Error(diff)
+				t.Errorf("Compare (-want +got):\n%s", diff)
 			}
 		})
 	}
 }
 
-// A peer offers list 7 with a revocation that the current list 100 lacks. The store keeps it as pending only if its signer proves
-// it. A plan version above TakeoverLead means that a takeover has happened.
+// A peer offers list 7 with a revocation that the current list 100 lacks. The store keeps it as pending only if a trusted root
+// signed it. A plan version above TakeoverLead means that a takeover has happened.
 func TestStoreAcceptsOnlyListsOfTrustedRoots(t *testing.T) {
 	newRoot := func() *identity.Root { return must.Get(identity.NewRootFor("test.example", time.Hour, time.Now())) }
 	former, active, unknown := newRoot(), newRoot(), newRoot()
@@ -94,7 +95,7 @@ func TestStoreAcceptsOnlyListsOfTrustedRoots(t *testing.T) {
 		name        string
 		signer      *identity.Root
 		planVersion uint64
-		tainted     bool
+		tainted     bool // whether the former root is tainted
 		pending     int
 	}{
 		{name: "the former root after a takeover", signer: former, planVersion: rotation.TakeoverLead + 5, pending: 1},

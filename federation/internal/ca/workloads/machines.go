@@ -22,40 +22,41 @@ import (
 
 var errMachineRevoked = fmt.Errorf("%w: this machine was revoked", enroll.ErrMachineToken)
 
-// MachineSVID binds a token to the key of a machine, and certifies the keys of its workload from then on.
-func (w *Workloads) MachineSVID(ctx context.Context, a enroll.MachineAttempt) (*pb.MachineSVIDResponse, error) {
+// MachineSVID issues a workload certificate to a machine outside Kubernetes. The machine first presents a token's secret. A
+// single-use token is then bound to the machine's key. A group token gives each machine a ticket to present instead.
+func (w *Workloads) MachineSVID(ctx context.Context, attempt enroll.MachineAttempt) (*pb.MachineSVIDResponse, error) {
 	ca, voter := w.Certs.Signer()
 	if !voter {
 		return nil, fmt.Errorf("%w: this replica does not hold the region's certificate authority; try another replica", enroll.ErrUnavailable)
 	}
-	m, ticket, err := w.admit(ctx, a)
+	record, ticket, err := w.admit(ctx, attempt)
 	if err != nil {
 		return nil, err
 	}
-	answer := &pb.MachineSVIDResponse{Workload: m.Workload, Addresses: w.addresses(m.Scope.Cluster), Ticket: ticket}
-	if !m.Scope.IsZero() {
-		if answer.Scope, err = json.Marshal(m.Scope); err != nil {
+	answer := &pb.MachineSVIDResponse{Workload: record.Workload, Addresses: w.addresses(record.Scope.Cluster), Ticket: ticket}
+	if !record.Scope.IsZero() {
+		if answer.Scope, err = json.Marshal(record.Scope); err != nil {
 			return nil, err
 		}
 	}
-	if a.Request != nil {
-		namespace, account, _ := strings.Cut(m.Workload, "/")
+	if attempt.Request != nil {
+		namespace, account, _ := strings.Cut(record.Workload, "/")
 		id := identity.WorkloadID(w.Members.TrustDomain, namespace, account)
-		if err := a.Request.CheckWorkload(id); err != nil {
+		if err := attempt.Request.CheckWorkload(id); err != nil {
 			return nil, fmt.Errorf("%w: %w", enroll.ErrInvalid, err)
 		}
-		if answer.SvidChain, err = w.Certs.SignWorkload(ca, id, a.Request, 0); err != nil {
+		if answer.SvidChain, err = w.Certs.SignWorkload(ca, id, attempt.Request, 0); err != nil {
 			return nil, err
 		}
-		w.Certs.RecordIssued(rotation.Workloads, m.Workload, answer.GetSvidChain())
+		w.Certs.RecordIssued(rotation.Workloads, record.Workload, answer.GetSvidChain())
 		w.Log.Info("a machine got its certificate", "id", id.String(),
-			"token", a.TokenID, "key", machinetoken.ShortKey(a.Key), "peer", a.Origin)
+			"token", attempt.TokenID, "key", machinetoken.ShortKey(attempt.Key), "peer", attempt.Origin)
 	}
 	answer.TrustList = w.Certs.Verifier.Signed()
 	return answer, nil
 }
 
-// addresses returns those of the region's replicas in the order in which a machine should try them. A machine that
+// addresses returns the replicas' peer addresses in the order in which a machine should try them. A machine that
 // registers in a cluster begins with the replica that holds its leases, which saves it a redirect. Others begin with this replica.
 func (w *Workloads) addresses(cluster string) []string {
 	var leaseOwner string
@@ -108,14 +109,14 @@ func (w *Workloads) validToken(ctx context.Context, id string, accept func(m mac
 	if w.Provenance.IsTainted(provenance.Machine(id)) {
 		return machinetoken.Record{}, catalog.ObjectVersion{}, fmt.Errorf("%w: %w", enroll.ErrMachineToken, provenance.ErrTainted)
 	}
-	m, version := w.machine(id)
+	m, version := w.storedToken(id)
 	if m.Workload != "" && accept(m, false) {
 		return m, version, nil
 	}
 	if err := w.Region.CatchUp(ctx); err != nil {
 		return m, version, fmt.Errorf("%w: %w", enroll.ErrUnavailable, err)
 	}
-	m, version = w.machine(id)
+	m, version = w.storedToken(id)
 	if m.Workload != "" && accept(m, true) {
 		return m, version, nil
 	}
@@ -128,7 +129,8 @@ func (w *Workloads) validToken(ctx context.Context, id string, accept func(m mac
 // redeem a single-use token, or to refuse. Renewals work without one.
 func (w *Workloads) admit(ctx context.Context, a enroll.MachineAttempt) (m machinetoken.Record, ticket []byte, err error) {
 	m, version, err := w.validToken(ctx, a.TokenID, func(m machinetoken.Record, caughtUp bool) bool {
-		return m.Admits(a.Key, []byte(a.Ticket)) || (caughtUp || m.Group != nil) && a.Secret.Matches(m.SecretHash)
+		mayRedeem := caughtUp || m.Group != nil // a stale copy may not show that a single-use token is spent
+		return m.Admits(a.Key, []byte(a.Ticket)) || (mayRedeem && a.Secret.Matches(m.SecretHash))
 	})
 	switch {
 	case m.Revokes(a.Key):
@@ -154,15 +156,15 @@ func (w *Workloads) admit(ctx context.Context, a enroll.MachineAttempt) (m machi
 }
 
 // bind spends a single-use token on the machine's key.
-func (w *Workloads) bind(ctx context.Context, a enroll.MachineAttempt, m machinetoken.Record, version catalog.ObjectVersion) error {
-	m.Key, m.From = a.Key, a.Origin
-	spec, err := json.Marshal(m)
+func (w *Workloads) bind(ctx context.Context, attempt enroll.MachineAttempt, record machinetoken.Record, version catalog.ObjectVersion) error {
+	record.Key, record.From = attempt.Key, attempt.Origin
+	spec, err := json.Marshal(record)
 	if err != nil {
 		return err
 	}
 	meta := w.Region.Meta()
-	meta.From = a.Origin
-	_, err = w.Region.Propose(ctx, meta, &state.PutObject{ObjectKey: token.MachineKey(a.TokenID), Spec: spec, Seen: &version})
+	meta.From = attempt.Origin
+	_, err = w.Region.Propose(ctx, meta, &state.PutObject{ObjectKey: token.MachineKey(attempt.TokenID), Spec: spec, Seen: &version})
 	if errors.Is(err, state.ErrConflict) {
 		return fmt.Errorf("%w: the token was just used or revoked", enroll.ErrUnavailable)
 	} else if err != nil {
@@ -171,9 +173,9 @@ func (w *Workloads) bind(ctx context.Context, a enroll.MachineAttempt, m machine
 	return nil
 }
 
-// machine returns the zero value unless this region wrote the newest version of a token. After a restart, or
+// storedToken returns the zero value unless this region wrote the newest version of a token. After a restart, or
 // a revocation by another region, the catalog is more current than Raft.
-func (w *Workloads) machine(id string) (m machinetoken.Record, version catalog.ObjectVersion) {
+func (w *Workloads) storedToken(id string) (m machinetoken.Record, version catalog.ObjectVersion) {
 	key := token.MachineKey(id)
 	var newest *catalog.Object
 	w.Region.Read(func(s *state.State) { newest = s.Object(key) })

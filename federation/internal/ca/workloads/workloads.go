@@ -24,7 +24,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// Workloads handles those requests on one replica.
+// Workloads answers the requests of workloads and machines for JWT SVIDs, bundles and certificates on one replica.
 type Workloads struct {
 	Members *membership.Members
 	Region  *consensus.Region
@@ -49,8 +49,7 @@ func (w *Workloads) IssueJWT(ctx context.Context, req *pb.IssueJWTRequest) (*pb.
 	return answer, enroll.FromStatus(err)
 }
 
-// SignJWT signs a JWT SVID on this replica. The request carries its own proof, so the forwarding replica need
-// not be trusted.
+// SignJWT signs a JWT SVID on this replica. The request carries its own proof, so the forwarding replica need not be trusted.
 func (w *Workloads) SignJWT(req *pb.IssueJWTRequest) (*pb.IssueJWTResponse, error) {
 	ttl := cmp.Or(req.GetTtl().AsDuration(), jwtsvid.UsualTTL)
 	if ttl < jwtsvid.MinTTL || ttl > jwtsvid.MaxTTL {
@@ -104,21 +103,21 @@ func (w *Workloads) GetBundles(_ context.Context, req *pb.GetBundlesRequest) (*p
 }
 
 // Bundles returns the local and the federated bundles, unless the caller already has that version.
-func (w *Workloads) Bundles(known string) (*pb.GetBundlesResponse, error) {
+func (w *Workloads) Bundles(knownVersion string) (*pb.GetBundlesResponse, error) {
 	answer := &pb.GetBundlesResponse{Issuer: w.Certs.Plan().Policy.Issuer}
-	// The own trust domain comes first. It is wrapped like a foreign one, so that one loop encodes all.
-	own := bundle.Foreign{Name: w.Members.TrustDomain, Partner: bundle.Partner{Bundle: w.Certs.Bundle()}}
-	for _, d := range append([]bundle.Foreign{own}, bundle.ForeignOf(own.Name, w.Members.Catalog.Objects(), w.Members.Regions())...) {
+	// The local trust domain comes first. It is wrapped like a foreign one, so that one loop encodes all.
+	local := bundle.Foreign{Name: w.Members.TrustDomain, Partner: bundle.Partner{Bundle: w.Certs.Bundle()}}
+	for _, d := range append([]bundle.Foreign{local}, bundle.ForeignOf(local.Name, w.Members.Catalog.Objects(), w.Members.Regions())...) {
 		text, err := d.Bundle.MarshalJSON()
 		if err != nil {
 			return nil, err
 		}
 		answer.Bundles = append(answer.Bundles, &pb.DomainBundle{TrustDomain: d.Name, Bundle: text, Workloads: d.Workloads})
 	}
-	all, err := proto.Marshal(answer)
-	answer.Version = fmt.Sprintf("%.16x", sha256.Sum256(all))
-	if answer.GetVersion() == known {
-		return &pb.GetBundlesResponse{Version: known}, nil
+	encoded, err := proto.Marshal(answer)
+	answer.Version = fmt.Sprintf("%.16x", sha256.Sum256(encoded))
+	if answer.GetVersion() == knownVersion {
+		return &pb.GetBundlesResponse{Version: knownVersion}, nil
 	}
 	return answer, err
 }
