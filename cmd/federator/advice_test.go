@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// The web page offers commands that fix a problem. The tests of package diagnose write them to commands.txt. Each line has a word for
-// the command's effect, such as "destructive", and then the command.
+// Every command that the web page offers as the fix for a problem must be a valid command line. The tests of package diagnose
+// write these commands to commands.txt. Each line has the command's effect, such as "destructive", and then the command.
 func TestProblemCommandsParse(t *testing.T) {
 	listed, err := os.ReadFile("../../federation/internal/diagnose/testdata/commands.txt")
 	if err != nil {
@@ -16,7 +16,7 @@ func TestProblemCommandsParse(t *testing.T) {
 	count := 0
 	for line := range strings.Lines(string(listed)) {
 		_, command, _ := strings.Cut(line, " ")
-		if rest, isOurs := strings.CutPrefix(command, "federator "); isOurs {
+		if rest, isFederator := strings.CutPrefix(command, "federator "); isFederator {
 			count++
 			if err := (suggestion{args: shellWords(rest)}).parse(); err != nil {
 				t.Errorf("%s: %v", strings.TrimSpace(command), err)

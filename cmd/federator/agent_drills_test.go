@@ -14,7 +14,16 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// drillAt returns the fake agent's drill after a number of polls: pending after none, running after one, and then ended.
+// This file has fakeAgent's canned responses to the `federator drill` commands. testdata/drill-*.golden show the output.
+
+// The fake agent's drill reaches each state after this many polls with GetDrill.
+const (
+	drillPending = iota
+	drillRunning
+	drillEnded
+)
+
+// drillAt returns the fake agent's drill after a number of polls.
 func drillAt(polls int) *pb.DrillInfo {
 	d := &pb.DrillInfo{
 		Id: "us-west-20260102-0100-k3f9", Kind: "evacuate", Scope: "us-west", State: "pending", Phase: "pending", Reason: "practice",
@@ -22,8 +31,11 @@ func drillAt(polls int) *pb.DrillInfo {
 		Objective: lasting(5 * time.Second), Elapsed: lasting(0), Remaining: lasting(time.Minute),
 		Ballots: []*pb.DrillBallot{{Region: "eu-central", Vote: "silent"}, {Region: "us-west", Vote: "granted"}},
 	}
-	if polls > 0 {
-		d.State, d.Phase, d.Begun, d.SharePercent, d.Elapsed, d.Remaining = "running", "hold", atHour(1), 100, lasting(20*time.Second), lasting(40*time.Second)
+	if polls >= drillRunning {
+		d.State, d.Phase = "running", "hold"
+		d.Begun = atHour(1)
+		d.SharePercent = 100
+		d.Elapsed, d.Remaining = lasting(20*time.Second), lasting(40*time.Second)
 		d.Ballots[0] = &pb.DrillBallot{
 			Region:   "eu-central",
 			Vote:     "granted",
@@ -32,8 +44,12 @@ func drillAt(polls int) *pb.DrillInfo {
 		}
 		d.Ignored = "for 1 service(s), of which it would leave nothing that may serve: shop/ledger"
 	}
-	if polls > 1 {
-		d.State, d.Phase, d.Outcome, d.Ended, d.Remaining, d.Ignored = "ended", "over", "succeeded", atHour(2), nil, ""
+	if polls >= drillEnded {
+		d.State, d.Phase = "ended", "over"
+		d.Outcome = "succeeded"
+		d.Ended = atHour(2)
+		d.Remaining = nil
+		d.Ignored = ""
 	}
 	return d
 }
@@ -43,6 +59,7 @@ func (f *fakeAgent) PlanDrill(_ context.Context, r *pb.PlanDrillRequest) (*pb.Pl
 	if err := json.Unmarshal(r.GetSpec(), &d); err != nil {
 		return nil, err
 	}
+	// Loads are in millionths of the traffic: two thirds move from us-west to eu-central.
 	load := []drill.Load{{Place: "us-west", Drilled: true, Before: 666_667}, {Place: "eu-central", Before: 333_333, After: 1_000_000}}
 	p := drill.Plan{
 		Kind: d.Kind, Scope: d.Scope, Services: 3, Concerned: 3, Load: load, Assumptions: []string{"all is well"},
@@ -75,7 +92,7 @@ func (f *fakeAgent) PlanDrill(_ context.Context, r *pb.PlanDrillRequest) (*pb.Pl
 
 func (f *fakeAgent) StartDrill(_ context.Context, r *pb.StartDrillRequest) (*pb.DrillInfo, error) {
 	f.started = append(f.started, string(r.GetSpec()))
-	return drillAt(0), nil
+	return drillAt(drillPending), nil
 }
 
 func (f *fakeAgent) GetDrill(context.Context, *pb.GetDrillRequest) (*pb.DrillInfo, error) {
@@ -84,24 +101,26 @@ func (f *fakeAgent) GetDrill(context.Context, *pb.GetDrillRequest) (*pb.DrillInf
 		return nil, status.Error(codes.Unavailable, "restarting")
 	}
 	d := drillAt(f.polls)
-	if f.polls > 1 && f.aborts {
+	if f.polls >= drillEnded && f.aborts {
 		d.Outcome, d.Detail = "aborted", "alarm door: 503"
 	}
 	return d, nil
 }
 
 func (f *fakeAgent) StopDrill(context.Context, *pb.StopDrillRequest) (*pb.DrillInfo, error) {
-	return drillAt(2), nil
+	return drillAt(drillEnded), nil
 }
 
 func (f *fakeAgent) ExtendDrill(context.Context, *pb.ExtendDrillRequest) (*pb.DrillInfo, error) {
-	return drillAt(1), nil
+	return drillAt(drillRunning), nil
 }
 
 func (f *fakeAgent) ListDrills(context.Context, *pb.ListDrillsRequest) (*pb.ListDrillsResponse, error) {
-	practice := drillAt(2)
-	practice.Id, practice.Schedule, practice.Outcome, practice.Detail = "tuesdays-20260101T1000", "tuesdays", "aborted", "alarm door: 503"
-	return &pb.ListDrillsResponse{Drills: []*pb.DrillInfo{drillAt(1), practice}}, nil
+	scheduled := drillAt(drillEnded)
+	scheduled.Id = "tuesdays-20260101T1000"
+	scheduled.Schedule = "tuesdays"
+	scheduled.Outcome, scheduled.Detail = "aborted", "alarm door: 503"
+	return &pb.ListDrillsResponse{Drills: []*pb.DrillInfo{drillAt(drillRunning), scheduled}}, nil
 }
 
 func (f *fakeAgent) ReportDrill(_ context.Context, r *pb.ReportDrillRequest) (*pb.ReportDrillResponse, error) {
@@ -111,7 +130,7 @@ func (f *fakeAgent) ReportDrill(_ context.Context, r *pb.ReportDrillRequest) (*p
 	}
 	report := []byte("the report as " + r.GetFormat() + "\n")
 	if r.GetFormat() == "json" {
-		made := drill.Report{Regions: []drill.RegionReport{
+		content := drill.Report{Regions: []drill.RegionReport{
 			{Region: "eu-central", Samples: &catalog.DrillSamples{}},
 			{Region: "us-west", Samples: &catalog.DrillSamples{}},
 		}}
@@ -121,10 +140,10 @@ func (f *fakeAgent) ReportDrill(_ context.Context, r *pb.ReportDrillRequest) (*p
 			verdict = "unproven"
 		}
 		if samplesMissing {
-			made.Regions[1].Samples = nil
+			content.Regions[1].Samples = nil
 		}
 		var err error
-		if report, err = json.Marshal(made); err != nil {
+		if report, err = json.Marshal(content); err != nil {
 			return nil, err
 		}
 	}
@@ -168,7 +187,8 @@ func (f *fakeAgent) ApplySchedule(_ context.Context, r *pb.ApplyScheduleRequest)
 	return &pb.ApplyScheduleResponse{Action: "created", Warnings: []string{"it could not run"}}, nil
 }
 
-const scheduleOfTest = `{"region":"eu-central","days":["tue"],"at":["10:00"],"kind":"evacuate","scope":{"region":"us-west","service":{"namespace":"shop","name":"checkout"}},"shape":{"hold":"1m0s"}}`
+const scheduleOfTest = `{"region":"eu-central","days":["tue"],"at":["10:00"],"kind":"evacuate",` +
+	`"scope":{"region":"us-west","service":{"namespace":"shop","name":"checkout"}},"shape":{"hold":"1m0s"}}`
 
 func (f *fakeAgent) ListSchedules(context.Context, *pb.ListSchedulesRequest) (*pb.ListSchedulesResponse, error) {
 	return &pb.ListSchedulesResponse{Schedules: []*pb.ScheduleInfo{
@@ -190,5 +210,5 @@ func (f *fakeAgent) DeleteSchedule(context.Context, *pb.DeleteScheduleRequest) (
 }
 
 func (f *fakeAgent) RunSchedule(context.Context, *pb.RunScheduleRequest) (*pb.DrillInfo, error) {
-	return drillAt(0), nil
+	return drillAt(drillPending), nil
 }

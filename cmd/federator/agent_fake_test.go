@@ -17,20 +17,24 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// fakeAgent answers every call with one fixed answer.
+// fakeAgent implements the operator API with canned responses, so that tests can run commands without a real replica.
 type fakeAgent struct {
 	pb.UnimplementedOperatorServer
-	healthy         bool // check finds nothing
-	applied         []*pb.ApplyPolicyRequest
-	truncatesBackup bool     // backups are cut short
-	started         []string // specs of drills
-	polls           int      // how often the drill was polled
-	aborts          bool     // the drill is aborted
-	missesObjective bool     // the drill misses its objective
-	flaky           bool     // the agent is unavailable once
-	lateSamples     bool     // the drill's samples from us-west arrive late
-	noQueries       bool     // no client sent a query during the drill
-	reports         int      // how many reports were requested
+
+	// A test sets these fields to vary the responses.
+	healthy         bool // `check` and `drill plan` find no problem
+	truncatesBackup bool // backups lack their final checksum
+	aborts          bool // the drill is aborted
+	missesObjective bool // the drill misses its objective
+	flaky           bool // the second poll of the drill fails with Unavailable
+	lateSamples     bool // the drill's samples from us-west arrive late
+	noQueries       bool // no client sent a query during the drill
+
+	// The agent records the requests in these fields.
+	applied []*pb.ApplyPolicyRequest
+	started []string // the JSON spec of each drill that was started
+	polls   int      // calls of GetDrill
+	reports int      // calls of ReportDrill that asked for JSON
 }
 
 // serve runs a fake agent on a socket and returns its path.
@@ -75,7 +79,10 @@ func (f *fakeAgent) Status(context.Context, *pb.StatusRequest) (*pb.StatusRespon
 		Build: &pb.VersionResponse{Version: "v1", Protocol: 1}, Services: 2, Endpoints: 6,
 		Certificate: &pb.CertificateStatus{Id: "spiffe://acme.example/federator/us-west/us-west-0", NotAfter: atHour(12)},
 		Regions: []*pb.RegionStatus{
-			{Name: "us-west", Own: true, Authority: true, Epoch: 1, Seq: 7, Reach: "reachable", Freshness: "own", Replicas: 3, ReplicasAlive: 3, Leader: "us-west-0"},
+			{
+				Name: "us-west", Own: true, Authority: true, Epoch: 1, Seq: 7, Reach: "reachable", Freshness: "own",
+				Replicas: 3, ReplicasAlive: 3, Leader: "us-west-0",
+			},
 			{
 				Name:        "eu-central",
 				Epoch:       2,
@@ -101,7 +108,7 @@ func (f *fakeAgent) Status(context.Context, *pb.StatusRequest) (*pb.StatusRespon
 			Unhealthy:   1,
 			Refused:     1,
 		}},
-		Evacuations: []*pb.EvacuationInfo{evacuated("eu-central")}, Drills: []*pb.DrillInfo{drillAt(1)},
+		Evacuations: []*pb.EvacuationInfo{evacuated("eu-central")}, Drills: []*pb.DrillInfo{drillAt(drillRunning)},
 		Imports: &pb.ImportsStatus{
 			Holder:          "us-west-1",
 			UnansweredSince: atHour(2),
@@ -161,7 +168,10 @@ func (f *fakeAgent) Endpoints(_ context.Context, r *pb.EndpointsRequest) (*pb.En
 	if r.GetService() != "shop/checkout" {
 		return nil, status.Errorf(codes.NotFound, "no service %s; see federator services", r.GetService())
 	}
-	return &pb.EndpointsResponse{Endpoints: []*pb.EndpointInfo{{Id: "one", Address: "10.1.0.1", Region: "us-west", Zone: "a", Cluster: "west-1", Weight: 1, Health: "unhealthy", HealthFrom: "gossip", Stale: true, Since: atHour(4)}}}, nil
+	return &pb.EndpointsResponse{Endpoints: []*pb.EndpointInfo{{
+		Id: "one", Address: "10.1.0.1", Region: "us-west", Zone: "a", Cluster: "west-1", Weight: 1,
+		Health: "unhealthy", HealthFrom: "gossip", Stale: true, Since: atHour(4),
+	}}}, nil
 }
 
 func (f *fakeAgent) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveResponse, error) {
@@ -270,7 +280,7 @@ func (f *fakeAgent) Backup(_ *pb.BackupRequest, out grpc.ServerStreamingServer[p
 	return nil
 }
 
-func (a *fakeAgent) GetTrust(context.Context, *pb.GetTrustRequest) (*pb.GetTrustResponse, error) {
+func (f *fakeAgent) GetTrust(context.Context, *pb.GetTrustRequest) (*pb.GetTrustResponse, error) {
 	return &pb.GetTrustResponse{
 		TrustDomain: "acme.example",
 		Region:      "us-west",

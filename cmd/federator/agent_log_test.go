@@ -13,10 +13,12 @@ import (
 	"time"
 )
 
-// When journald restarts, a service's log loses its reader. systemd does not restart a service that SIGPIPE has ended.
+// When journald restarts, the pipe behind a service's stderr loses its reader. The agent must not die of SIGPIPE at its next log
+// line, because systemd would not restart it.
 func TestAgentSurvivesClosedLogPipe(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	if _, errOut, code := runCLI(t, "", initArgs(dir, filepath.Join(t.TempDir(), "key"), "--peer-address", unusedAddress(t), "--gossip-address", unusedAddress(t))...); code != exitOK {
+	args := initArgs(dir, filepath.Join(t.TempDir(), "key"), "--peer-address", unusedAddress(t), "--gossip-address", unusedAddress(t))
+	if _, errOut, code := runCLI(t, "", args...); code != exitOK {
 		t.Fatal(errOut)
 	}
 	program, err := os.Executable()
@@ -30,6 +32,7 @@ func TestAgentSurvivesClosedLogPipe(t *testing.T) {
 	defer log.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
+	// With asProgram as its first argument, the test binary runs as federator.
 	agent := exec.CommandContext(ctx, program, asProgram, "agent", "--data-dir", dir, "--http", "off")
 	agent.Stderr = writer
 	err = agent.Start()

@@ -2,34 +2,34 @@ package main
 
 import "github.com/spf13/cobra"
 
-// addAliases applies the naming conventions to all commands below cmd.
+// addAliases gives all commands below parent their alternative names, such as "ls" for "list".
 //
 // The verb that undoes something is "delete". Releases 0.1 and 0.2 also used "remove" and
 // "revoke", which stay as aliases, and the flag --remove, which stays as a hidden flag.
-func addAliases(cmd *cobra.Command) {
-	for _, c := range cmd.Commands() {
-		addAliases(c)
-		if old := c.Flags().Lookup("remove"); old != nil {
+func addAliases(parent *cobra.Command) {
+	for _, cmd := range parent.Commands() {
+		addAliases(cmd)
+		if old := cmd.Flags().Lookup("remove"); old != nil {
 			renamed := *old
 			renamed.Name = "delete"
 			old.Hidden = true
-			c.Flags().AddFlag(&renamed)
+			cmd.Flags().AddFlag(&renamed)
 		}
-		if !cmd.HasParent() { // top-level commands, such as "federator delete", get no aliases
+		if !parent.HasParent() { // top-level commands, such as "federator delete", get no aliases
 			continue
 		}
-		switch c.Name() {
+		switch cmd.Name() {
 		case "delete":
-			c.Aliases = append(c.Aliases, "remove", "rm")
-			if cmd.Name() == "token" {
-				c.Aliases = append(c.Aliases, "revoke")
+			cmd.Aliases = append(cmd.Aliases, "remove", "rm")
+			if parent.Name() == "token" {
+				cmd.Aliases = append(cmd.Aliases, "revoke")
 			}
 		case "list":
-			c.Aliases = append(c.Aliases, "ls")
+			cmd.Aliases = append(cmd.Aliases, "ls")
 		case "get":
-			c.SuggestFor = []string{"show", "describe"}
+			cmd.SuggestFor = []string{"show", "describe"}
 		case "check":
-			c.SuggestFor = []string{"validate", "lint"}
+			cmd.SuggestFor = []string{"validate", "lint"}
 		}
 	}
 }

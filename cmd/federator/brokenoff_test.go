@@ -24,7 +24,8 @@ func (s *stoppingAgent) Evacuate(ctx context.Context, _ *pb.EvacuateRequest) (*p
 	return nil, ctx.Err()
 }
 
-// The usual message "No agent answers" would wrongly imply that nothing was changed.
+// The agent stops after it has received a request to evacuate. The error must say that the request may have taken effect: the
+// usual "no agent answers" would wrongly imply that nothing was changed.
 func TestInterruptedCallReportsUnknownOutcome(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)

@@ -12,6 +12,8 @@ import (
 	"github.com/federator/federator/strictyaml"
 )
 
+// Each check command validates a file offline. A valid file passes, possibly with warnings, and an invalid file is a usage
+// error.
 func TestCheckFileNeedsNoAgent(t *testing.T) {
 	const policy = "kind: Policy\nname: default\nspec: {safety: {minRegions: \"1\"}}\n"
 	for _, tt := range []struct{ command, file, want string }{
@@ -61,17 +63,19 @@ func TestCheckFileNeedsNoAgent(t *testing.T) {
 	}
 }
 
+// The parser's error text lists only strictyaml.MaxErrors errors, but "services check" prints them all, as JSON and as text.
 func TestCheckFilePrintsEveryError(t *testing.T) {
-	n := 2 * strictyaml.MaxErrors // more than the text of an error lists
-	out, _, code := runCLI(t, "services:\n"+strings.Repeat("- x\n", n), "services", "check", "-f", "-", "-o", "json")
-	var v cli.FileReport
-	err := json.Unmarshal([]byte(out), &v)
-	listsAll := len(v.Mistakes) == n && v.Mistakes[n-1].Line == n+1 // line 1 is "services:"
-	if err != nil || code != exitUsage || v.Valid || !listsAll {
-		t.Errorf("exit code %d, %d mistakes, %v; expected %d", code, len(v.Mistakes), err, n)
+	wantErrors := 2 * strictyaml.MaxErrors
+	file := "services:\n" + strings.Repeat("- x\n", wantErrors) // each item is one error
+	out, _, code := runCLI(t, file, "services", "check", "-f", "-", "-o", "json")
+	var report cli.FileReport
+	err := json.Unmarshal([]byte(out), &report)
+	listsAll := len(report.Mistakes) == wantErrors && report.Mistakes[wantErrors-1].Line == wantErrors+1 // line 1 is "services:"
+	if err != nil || code != exitUsage || report.Valid || !listsAll {
+		t.Errorf("exit code %d, %d mistakes, %v; expected %d", code, len(report.Mistakes), err, wantErrors)
 	}
-	if _, errOut, _ := runCLI(t, "services:\n"+strings.Repeat("- x\n", n), "services", "check", "-f", "-"); strings.Count(errOut, "\n  line ") != n {
-		t.Errorf("expected %d lines, found\n%s", n, errOut)
+	if _, errOut, _ := runCLI(t, file, "services", "check", "-f", "-"); strings.Count(errOut, "\n  line ") != wantErrors {
+		t.Errorf("expected %d lines, found\n%s", wantErrors, errOut)
 	}
 }
 

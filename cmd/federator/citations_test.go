@@ -13,6 +13,8 @@ var (
 	citedCommand = regexp.MustCompile(`\bfederator ((?:[a-z][a-z-]* ?){1,3})`)
 )
 
+// Every "federator ..." in a code span or code block of the documentation must name an existing command. Only the changelog may
+// name a command that a newer command has superseded.
 func TestDocumentedCommandsExist(t *testing.T) {
 	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil || len(pages) == 0 {
@@ -22,15 +24,16 @@ func TestDocumentedCommandsExist(t *testing.T) {
 	for _, path := range append(pages, "../../README.md", "../../ARCHITECTURE.md", changelog) {
 		for _, snippet := range quotedCode.FindAllString(readPage(t, path), -1) {
 			snippet = strings.ReplaceAll(snippet, "-u federator ", "") // this is the user name in a sudo command
-			for _, m := range citedCommand.FindAllStringSubmatch(snippet, -1) {
-				cmd, rest, _ := lookupTree().Find(strings.Fields(m[1]))
+			for _, match := range citedCommand.FindAllStringSubmatch(snippet, -1) {
+				citation, subcommands := match[0], match[1]
+				cmd, rest, _ := lookupTree().Find(strings.Fields(subcommands))
 				unknownSubcommand := len(rest) > 0 && cmd.HasSubCommands()
 				switch {
-				case strings.HasPrefix(m[1], "help"): // cobra adds this command only when it runs
+				case strings.HasPrefix(subcommands, "help"): // cobra adds this command only when it runs
 				case !cmd.HasParent() || unknownSubcommand:
-					t.Errorf("%s names %q, which is no command", path, m[0])
+					t.Errorf("%s names %q, which is no command", path, citation)
 				case cmd.Annotations[supersededBy] != "" && path != changelog:
-					t.Errorf("%s names %q; show federator %s instead", path, m[0], cmd.Annotations[supersededBy])
+					t.Errorf("%s names %q; show federator %s instead", path, citation, cmd.Annotations[supersededBy])
 				}
 			}
 		}

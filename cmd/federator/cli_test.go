@@ -70,6 +70,7 @@ func TestCommandTextOutput(t *testing.T) {
 	}
 }
 
+// golden compares got with testdata/NAME.golden. If the name contains "json", got must also be valid JSON.
 func golden(t *testing.T, name, got string) {
 	t.Helper()
 	path := filepath.Join("testdata", name+".golden")
@@ -113,10 +114,11 @@ func TestExitCodes(t *testing.T) {
 	tests := []struct {
 		command, socket string
 		code            int
-		want            string
+		want            string // a part of stderr; "" if stderr must be empty
 	}{
 		{command: "check", socket: healthy, code: exitOK, want: ""},
 		{command: "endpoints a/b", socket: unhealthy, code: exitFailed, want: "federator: no service a/b; see federator services\n"},
+		// The fake agent does not implement this call.
 		{command: "token revoke 1", socket: unhealthy, code: exitFailed, want: "runs another version"},
 		{command: "bogus", socket: unhealthy, code: exitUsage, want: `unknown command "bogus"`},
 		{command: "token bogus", socket: unhealthy, code: exitUsage, want: `unknown command "bogus"`},
@@ -154,7 +156,8 @@ func TestExitCodes(t *testing.T) {
 	for _, tc := range tests {
 		t.Run(tc.command, func(t *testing.T) {
 			_, errOut, code := runCLI(t, "", append(strings.Fields(tc.command), "--socket", tc.socket)...)
-			if code != tc.code || !strings.Contains(errOut, tc.want) || tc.want == "" && errOut != "" {
+			unwantedOutput := tc.want == "" && errOut != ""
+			if code != tc.code || !strings.Contains(errOut, tc.want) || unwantedOutput {
 				t.Errorf("exit code %d, stderr %q; want %d, %q", code, errOut, tc.code, tc.want)
 			}
 		})
@@ -171,6 +174,7 @@ name: shop/refused
 spec: {regionOrder: [us-west]}
 `
 
+// The agent accepts shop/checkout with a warning, and then refuses shop/refused. The command fails, but reports both results.
 func TestPolicyApplyReportsWhatWasWrittenBeforeAFailure(t *testing.T) {
 	agent := &fakeAgent{}
 	out, errOut, code := runCLI(t, policies, "policy", "apply", "-f", "-", "--socket", serve(t, agent))
@@ -185,6 +189,7 @@ func TestPolicyApplyReportsWhatWasWrittenBeforeAFailure(t *testing.T) {
 	}
 }
 
+// The last document of the file has an unknown field, so not even the valid documents before it are sent to the agent.
 func TestPolicyApplyWithInvalidFileChangesNothing(t *testing.T) {
 	agent := &fakeAgent{}
 	_, errOut, code := runCLI(t, policies+"---\nkind: Policy\nname: x/y\nspec: {bogus: 1}\n", "policy", "apply", "-f", "-",
@@ -205,6 +210,7 @@ func TestFileErrorFromAgentIsNotAUsageError(t *testing.T) {
 
 func TestBackupIsKeptOnlyIfItIsComplete(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "backup")
+	// A stream that ends before its checksum leaves no file.
 	if _, errOut, code := runCLI(t, "", "backup", path, "--socket", serve(t, &fakeAgent{truncatesBackup: true})); code != exitFailed ||
 		!strings.Contains(errOut, "cut short") {
 		t.Errorf("exit code %d, stderr %q", code, errOut)
@@ -213,12 +219,14 @@ func TestBackupIsKeptOnlyIfItIsComplete(t *testing.T) {
 		t.Errorf("half a backup was kept: %v", err)
 	}
 	socket := serve(t, &fakeAgent{})
+	// A complete stream is saved. The fake agent's backup is the text "archive".
 	if out, errOut, code := runCLI(t, "", "backup", path, "--socket", socket); code != exitOK {
 		t.Errorf("exit code %d, %s%s", code, out, errOut)
 	}
 	if b, err := os.ReadFile(path); err != nil || string(b) != "archive" {
 		t.Errorf("got %q, %v", b, err)
 	}
+	// A second backup does not overwrite the first.
 	if _, errOut, code := runCLI(t, "", "backup", path, "--socket", socket); code != exitFailed || !strings.Contains(errOut, "exists") {
 		t.Errorf("an existing file was overwritten: exit code %d, %s", code, errOut)
 	}

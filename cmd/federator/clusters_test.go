@@ -13,18 +13,21 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/replica"
 )
 
-// kubeconfig writes a kubeconfig with two contexts whose API servers are unreachable.
+// kubeconfig writes a kubeconfig with the contexts us-west and EU. Their API server, 127.0.0.1:1, is unreachable.
 func kubeconfig(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "kubeconfig")
 	text := `{apiVersion: v1, kind: Config, current-context: us-west, users: [{name: u, user: {token: very-secret}}],
-clusters: [{name: c, cluster: {server: "https://127.0.0.1:1"}}], contexts: [{name: us-west, context: {cluster: c, user: u}}, {name: EU, context: {cluster: c, user: u}}]}`
+clusters: [{name: c, cluster: {server: "https://127.0.0.1:1"}}],
+contexts: [{name: us-west, context: {cluster: c, user: u}}, {name: EU, context: {cluster: c, user: u}}]}`
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return path
 }
 
+// Missing or conflicting flags are usage errors. A valid command line gets as far as the API server of the contexts us-west and
+// EU, 127.0.0.1:1, which is unreachable. No output may reveal the kubeconfig's token, "very-secret".
 func TestClusterAndMachineFlagValidation(t *testing.T) {
 	config := kubeconfig(t)
 	for _, test := range []struct {
@@ -120,37 +123,87 @@ func TestProblemNamesItsCluster(t *testing.T) {
 	}
 }
 
-// Without --context, a suggested command would run against the local agent. In the expected texts, @ stands for the added flags.
+// A problem that was found in the context west suggests commands, which without --context would run against the local agent.
+// AddContext inserts the flags that select the cluster. $FLAGS marks where they are expected.
 func TestSuggestedCommandsGetTheContextFlag(t *testing.T) {
-	for remedy, want := range map[string]string{
-		"if it is gone for good: federator region remove eu-central":                                                    "if it is gone for good: federator region remove @ eu-central",
-		"look at it: federator endpoints shop/checkout --region west":                                                   "look at it: federator endpoints @ shop/checkout --region west",
-		"to end it now: federator evacuate us-west --stop":                                                              "to end it now: federator evacuate @ us-west --stop",
-		"make it: federator drill gate create night --operators NAME":                                                   "make it: federator drill gate create @ night --operators NAME",
-		"federator drill schedule apply; or suspend it":                                                                 "federator drill schedule apply @; or suspend it",
-		"is the region a member? See federator status; the authority":                                                   "is the region a member? See federator status @; the authority",
-		"federator leave, and join anew":                                                                                "federator leave @, and join anew",
-		"federator unlink --from CLUSTER --uninstall, then federator join --to CLUSTER --install":                       "federator unlink @ --from CLUSTER --uninstall, then federator join @ --to CLUSTER --install",
-		"kubectl -n fed scale statefulset federator --replicas=3; behind load balancers federator install --replicas 3": "kubectl --context west -n fed scale statefulset federator --replicas=3; behind load balancers federator install @ --replicas 3",
-		"see who with kubectl get --show-managed-fields":                                                                "see who with kubectl --context west get --show-managed-fields",
+	for _, test := range []struct{ action, want string }{
+		{
+			action: "if it is gone for good: federator region remove eu-central",
+			want:   "if it is gone for good: federator region remove $FLAGS eu-central",
+		},
+		{
+			action: "look at it: federator endpoints shop/checkout --region west",
+			want:   "look at it: federator endpoints $FLAGS shop/checkout --region west",
+		},
+		{
+			action: "to end it now: federator evacuate us-west --stop",
+			want:   "to end it now: federator evacuate $FLAGS us-west --stop",
+		},
+		{
+			action: "make it: federator drill gate create night --operators NAME",
+			want:   "make it: federator drill gate create $FLAGS night --operators NAME",
+		},
+		{
+			action: "federator drill schedule apply; or suspend it",
+			want:   "federator drill schedule apply $FLAGS; or suspend it",
+		},
+		{
+			action: "is the region a member? See federator status; the authority",
+			want:   "is the region a member? See federator status $FLAGS; the authority",
+		},
+		{
+			action: "federator leave, and join anew",
+			want:   "federator leave $FLAGS, and join anew",
+		},
+		{
+			action: "federator unlink --from CLUSTER --uninstall, then federator join --to CLUSTER --install",
+			want:   "federator unlink $FLAGS --from CLUSTER --uninstall, then federator join $FLAGS --to CLUSTER --install",
+		},
+		{
+			action: "kubectl -n fed scale statefulset federator --replicas=3; behind load balancers federator install --replicas 3",
+			want: "kubectl --context west -n fed scale statefulset federator --replicas=3; " +
+				"behind load balancers federator install $FLAGS --replicas 3",
+		},
+		{
+			action: "see who with kubectl get --show-managed-fields",
+			want:   "see who with kubectl --context west get --show-managed-fields",
+		},
 		// These are unchanged: they are local commands, are not commands, or already have a context.
-		"run federator region recover on the one with the newest state":                                      "run federator region recover on the one with the newest state",
-		"apply them (federator install --context CLUSTER), then federator join --context CLUSTER --to OTHER": "apply them (federator install @), then federator join @ --to OTHER",
-		"apply the manifests of this release (federator manifests)":                                          "apply the manifests of this release (federator manifests)",
-		"see to what the service account of federator may do":                                                "see to what the service account of federator may do",
-		"see federator drill, which has more of them":                                                        "see federator drill, which has more of them",
-		"federator dns install --context west; kubectl --context west -n fed get":                            "federator dns install --context west; kubectl --context west -n fed get",
+		{
+			action: "run federator region recover on the one with the newest state",
+			want:   "run federator region recover on the one with the newest state",
+		},
+		{
+			action: "apply them (federator install --context CLUSTER), then federator join --context CLUSTER --to OTHER",
+			want:   "apply them (federator install $FLAGS), then federator join $FLAGS --to OTHER",
+		},
+		{
+			action: "apply the manifests of this release (federator manifests)",
+			want:   "apply the manifests of this release (federator manifests)",
+		},
+		{
+			action: "see to what the service account of federator may do",
+			want:   "see to what the service account of federator may do",
+		},
+		{
+			action: "see federator drill, which has more of them",
+			want:   "see federator drill, which has more of them",
+		},
+		{
+			action: "federator dns install --context west; kubectl --context west -n fed get",
+			want:   "federator dns install --context west; kubectl --context west -n fed get",
+		},
 	} {
 		for namespace, flags := range map[string]string{
 			laptop.DefaultNamespace: "--context west",
 			"fed":                   "--context west --federator-namespace fed",
 		} {
 			a := newApp(emptyEnv, cli.Stdio{})
-			p := &pb.Problem{Action: remedy}
+			p := &pb.Problem{Action: test.action}
 			root := a.root()
 			a.Connection.Namespace = namespace
 			replica.AddContext(root, "west", a.Connection.Namespace, p)
-			if want := strings.ReplaceAll(want, "@", flags); p.GetAction() != want {
+			if want := strings.ReplaceAll(test.want, "$FLAGS", flags); p.GetAction() != want {
 				t.Errorf("expected %q, found %q", want, p.GetAction())
 			}
 		}

@@ -17,6 +17,7 @@ func TestHelpSectionsCoverEveryCommand(t *testing.T) {
 	}
 }
 
+// Each alias resolves to its command, and the flag --delete sets the same value as the older --remove.
 func TestDeleteVerbAndItsAliases(t *testing.T) {
 	root := newApp(emptyEnv, cli.Stdio{}).root()
 	for typed, want := range map[string]string{
@@ -36,6 +37,8 @@ func TestDeleteVerbAndItsAliases(t *testing.T) {
 	}
 }
 
+// Commands that a user would guess from other tools, such as "region list" or "uninstall", exist and work. They run against
+// fakeAgent's canned responses, or against a kubeconfig whose API server, 127.0.0.1:1, is unreachable.
 func TestCommandsDoWhatTheirNamesSuggest(t *testing.T) {
 	socket := " --socket " + serve(t, &fakeAgent{})
 	config := " --kubeconfig " + kubeconfig(t)

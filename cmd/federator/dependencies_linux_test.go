@@ -232,8 +232,8 @@ func dependencyFaults() []dependencyFault {
 		{dependency: "other replicas", fault: "missing", when: running, inject: withPeer(syscall.SIGKILL), expect: serves},
 		{dependency: "other replicas", fault: "blocked", when: running, inject: withPeer(syscall.SIGSTOP), expect: serves},
 		{dependency: "kubeconfig", fault: "missing", when: atStart, inject: withoutKubeconfig, expect: exits, logs: "kubeconfig"},
-		{dependency: "API server", fault: "missing", when: atStart, inject: apiServer(false), expect: serves},
-		{dependency: "API server", fault: "blocked", when: atStart, inject: apiServer(true), expect: serves},
+		{dependency: "API server", fault: "missing", when: atStart, inject: apiServer(refusesConnections), expect: serves},
+		{dependency: "API server", fault: "blocked", when: atStart, inject: apiServer(acceptsAndHangs), expect: serves},
 	}
 }
 
@@ -254,7 +254,9 @@ var quickRows = []string{
 	"address_missing_with_its_routes_while_running", "resolver_blocked_at_start",
 }
 
-// Each row runs a real agent in namespaces of its own, which have no route to anything else.
+// For each row of dependencyFaults, the test breaks one dependency of a real agent, checks how the agent behaves, and checks
+// that it recovers after the repair. Each row runs this test again in a child process, in Linux namespaces without a route to
+// the outside.
 func TestAgentSurvivesFaultsOfItsDependencies(t *testing.T) {
 	if *faultRow != "" { // this is the child process that runIsolated started
 		for _, f := range dependencyFaults() {
@@ -286,6 +288,7 @@ func TestAgentSurvivesFaultsOfItsDependencies(t *testing.T) {
 	}
 }
 
+// run tests one fault in a sandbox, whose agent serves one service with the health-checked endpoints endpointA and endpointB.
 func (f dependencyFault) run(s *sandbox) {
 	s.start()
 	s.awaitReady()
@@ -317,6 +320,7 @@ func (f dependencyFault) run(s *sandbox) {
 	}
 }
 
+// checkDuring asserts f.expect while the fault lasts. Setting s.failing makes endpointB fail its health checks.
 func (f dependencyFault) checkDuring(s *sandbox) {
 	switch f.expect {
 	case serves:
@@ -337,7 +341,7 @@ func (f dependencyFault) checkDuring(s *sandbox) {
 		if strings.Contains(s.stderr.text(), "health=unhealthy") {
 			s.Fatal("a healthy endpoint was marked unhealthy")
 		}
-		if f.dependency != "address" {
+		if f.dependency != "address" { // without its address, the agent cannot be queried
 			s.awaitAnswer(endpointA, endpointB)
 		}
 	case waits:

@@ -45,6 +45,7 @@ func TestDrillCommandOutput(t *testing.T) {
 	}
 }
 
+// "drill start --wait" polls the agent until the drill ends, and derives its exit code from the outcome and the report.
 func TestDrillWaitFollowsToTheEnd(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -92,6 +93,7 @@ func TestDrillFlagsBuildTheSpec(t *testing.T) {
 	if code != exitOK {
 		t.Fatal(errOut)
 	}
+	// The agent receives the value of every flag in the JSON spec.
 	low, high := -1.0, 0.5
 	want, err := json.Marshal(catalog.Drill{
 		ID: "d1", Kind: catalog.DrillEvacuate, Reason: "why", Forced: true, Objective: catalog.Duration(2 * time.Second),
@@ -112,6 +114,7 @@ func TestDrillFlagsBuildTheSpec(t *testing.T) {
 	if len(agent.started) != 1 || agent.started[0] != string(want) {
 		t.Errorf("got %v, want %s", agent.started, want)
 	}
+	// An isolation does not get the default ramp, return and objective of an evacuation.
 	if _, errOut, code = runCLI(t, "", "drill", "start", "--isolate", "us-west", "--hold", "1m", "--socket", serve(t, agent)); code != exitOK {
 		t.Fatal(errOut)
 	}
@@ -163,9 +166,11 @@ func TestDrillPlanSucceedsWhenSafe(t *testing.T) {
 func TestDrillReportIsWrittenToAFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "report.html")
 	out, errOut, code := runCLI(t, "", "drill", "report", "d1", "-o", "html", "--file", path, "--socket", serve(t, &fakeAgent{}))
-	if b, err := os.ReadFile(path); err != nil || string(b) != "the report as html\n" || code != exitOK || out != "" ||
-		!strings.Contains(errOut, "(passed) is in "+path) {
-		t.Errorf("exit code %d, %v, %q, stderr %q", code, err, b, errOut)
+	if b, err := os.ReadFile(path); err != nil || string(b) != "the report as html\n" {
+		t.Errorf("the file has %q (%v); want the fake agent's report", b, err)
+	}
+	if code != exitOK || out != "" || !strings.Contains(errOut, "(passed) is in "+path) {
+		t.Errorf("exit code %d, stdout %q, stderr %q; want success, with only the verdict and the path on stderr", code, out, errOut)
 	}
 }
 
@@ -187,7 +192,9 @@ func TestScheduleApplyReportsWhatWasWrittenBeforeAFailure(t *testing.T) {
 		t.Errorf("exit code %d, %q, stderr %q", code, out, errOut)
 	}
 	// An invalid time of day is reported with its line.
-	if _, errOut, code = runCLI(t, strings.Replace(schedules, "10:00", "25:00", 1), "drill", "schedule", "apply", "-f", "-", "--socket", socket); code != exitFailed || !strings.Contains(errOut, "line 3") {
+	invalid := strings.Replace(schedules, "10:00", "25:00", 1)
+	_, errOut, code = runCLI(t, invalid, "drill", "schedule", "apply", "-f", "-", "--socket", socket)
+	if code != exitFailed || !strings.Contains(errOut, "line 3") {
 		t.Errorf("exit code %d, stderr %q", code, errOut)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
+// "egress bootstrap" prints an Envoy bootstrap and the commands that set the gateway up, or rejects an invalid flag. Unless a
+// case sets --ip, the gateway's address is 192.0.2.9.
 func TestEgressBootstrap(t *testing.T) {
 	socket, dir := serve(t, gatewayRegion{}), t.TempDir()
 	for _, c := range []struct {

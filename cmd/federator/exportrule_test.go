@@ -12,6 +12,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// contestedExport is the export that the fake agent reports as refused after any rule is applied, and as allowed again after any
+// rule is deleted.
 var contestedExport = &pb.RefusedExport{
 	Service:   "payments/api",
 	Cluster:   "eu-1",
@@ -52,19 +54,27 @@ func (f *fakeAgent) DeleteExportRule(_ context.Context, r *pb.DeleteExportRuleRe
 	return &pb.DeleteExportRuleResponse{GivesBack: []*pb.RefusedExport{contestedExport}}, nil
 }
 
+// CheckExport allows the cluster us-1, refuses eu-1, and knows no other cluster. Naming lists the rules that match the service.
 func (f *fakeAgent) CheckExport(_ context.Context, r *pb.CheckExportRequest) (*pb.CheckExportResponse, error) {
 	out := &pb.CheckExportResponse{Service: r.GetService(), Cluster: r.GetCluster(), Allowed: true}
 	switch r.GetCluster() {
 	case "us-1":
-		out.Region, out.Naming, out.Allowing = "us-west", []string{"default-deny", "payments"}, []string{"payments"}
+		out.Region = "us-west"
+		out.Naming = []string{"default-deny", "payments"}
+		out.Allowing = []string{"payments"}
 	case "eu-1":
-		out.Region, out.Naming, out.Allowed, out.Exported = "eu-central", []string{"payments"}, false, true
+		out.Region = "eu-central"
+		out.Naming = []string{"payments"}
+		out.Allowed = false
+		out.Exported = true
 	}
 	return out, nil
 }
 
 const rules = "kind: ExportRule\nname: payments\nspec: {services: [payments/*], clusters: [us-1]}\n"
 
+// Each export-rule command prints the fake agent's response as in its golden file, and as valid JSON with -o json. Only the
+// check of a refused export exits with a code other than 0.
 func TestExportRulesAreShownAndChanged(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	for _, tc := range []struct{ golden, command string }{
@@ -93,6 +103,8 @@ func TestExportRulesAreShownAndChanged(t *testing.T) {
 	}
 }
 
+// The fake agent claims that any rule would refuse an existing export, so "apply" needs --force. An invalid file is reported
+// with its line, and a missing flag or argument is a usage error.
 func TestExportRuleErrors(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	for _, tc := range []struct {

@@ -18,7 +18,8 @@ import (
 	"github.com/federator/federator/internal/test/must"
 )
 
-// injector starts a fault in a sandbox, and returns the function that ends it.
+// injector breaks one dependency of the agent that runs in a sandbox, for TestAgentSurvivesFaultsOfItsDependencies. It returns
+// the function that repairs the fault. Many repair functions first wait for proof that the fault has affected the agent.
 type injector = func(*sandbox) (repair func())
 
 // hide renames a file or directory, so that the agent does not find it.
@@ -65,16 +66,21 @@ func reloading(inject injector) injector {
 	}
 }
 
+// withoutNotifySocket deletes the socket on which the agent reports its readiness to systemd.
 func withoutNotifySocket(s *sandbox) func() {
 	must.OK(s, s.notify.Close())
 	must.OK(s, os.Remove("notify"))
 	return func() {
-		await.True(s, sandboxTimeout, "the agent is ready", func() bool { status, _ := s.get("/readyz"); return status == 200 })
+		await.True(s, sandboxTimeout, "the agent is ready", func() bool {
+			status, _ := s.get("/readyz")
+			return status == 200
+		})
 		s.listenForNotifications()
 		s.readNotifications()
 	}
 }
 
+// withFullNotifySocket replaces systemd's notification socket with a socket that is not read, and fills its queue.
 func withFullNotifySocket(s *sandbox) func() {
 	withoutNotifySocket(s)
 	s.listenForNotifications()
@@ -89,8 +95,8 @@ func withFullNotifySocket(s *sandbox) func() {
 	return s.readNotifications
 }
 
-// withoutDescriptors also edits the services file. The agent must read it later without another
-// event.
+// withoutDescriptors keeps the agent from opening files, and then edits the services file. After the repair, the agent must read
+// the file without a further change event.
 func withoutDescriptors(s *sandbox) func() {
 	var before unix.Rlimit
 	must.OK(s, unix.Prlimit(s.agent.Process.Pid, unix.RLIMIT_NOFILE, nil, &before))
@@ -105,6 +111,7 @@ func withoutDescriptors(s *sandbox) func() {
 	}
 }
 
+// withoutSourcePorts shrinks the ephemeral port range to one port and occupies it, so that health checks cannot connect.
 func withoutSourcePorts(s *sandbox) func() {
 	const setting = "/proc/sys/net/ipv4/ip_local_port_range" // of the sandbox's network namespace
 	release := takePort("20000")(s)
@@ -149,14 +156,15 @@ func withoutAddress(s *sandbox) func() {
 	}
 }
 
-// withAnotherAddress is what a rogue DHCP server does: the replica follows, and must come back.
+// withAnotherAddress replaces the machine's address, as a rogue DHCP server would. The replica must move to the new address, and
+// move back when its original address returns.
 func withAnotherAddress(s *sandbox) func() {
 	const temporary = "192.168.7.7"
 	s.ip("address del "+ownAddress+"/24 dev eth0", "address add "+temporary+"/24 dev eth0")
 	return func() {
 		await.True(s, sandboxTimeout, "the replica has moved", func() bool {
-			card, _ := os.ReadFile("data/replica.json")
-			return answer(temporary) != nil && strings.Contains(string(card), temporary)
+			stored, _ := os.ReadFile("data/replica.json")
+			return answer(temporary) != nil && strings.Contains(string(stored), temporary)
 		})
 		s.ip("address add " + ownAddress + "/24 dev eth0")
 	}
@@ -185,7 +193,7 @@ func answerLate(w mdns.ResponseWriter, query *mdns.Msg) {
 
 func neverAnswer(mdns.ResponseWriter, *mdns.Msg) {}
 
-// resolver gives the replica a host name, and a name server that behaves like the handler.
+// resolver gives the replica a host name, and starts a name server with the handler. With a nil handler, no name server runs.
 func resolver(handler mdns.HandlerFunc) injector {
 	return func(s *sandbox) func() {
 		s.write("resolv.conf", "nameserver 127.0.0.1\n")
@@ -195,9 +203,13 @@ func resolver(handler mdns.HandlerFunc) injector {
 		if err := unix.Mount("resolv.conf", "/etc/resolv.conf", "", unix.MS_BIND, ""); err != nil {
 			s.Skip("the sandbox cannot have its own resolv.conf:", err)
 		}
-		s.flags, s.memberHost = []string{"--peer-address", ownName + ":7443", "--gossip-address", ownName + ":7946"}, ownName
+		s.flags = []string{"--peer-address", ownName + ":7443", "--gossip-address", ownName + ":7946"}
+		s.memberHost = ownName
 		stop := serveNames(s, handler)
-		return func() { stop(); s.Cleanup(serveNames(s, answerNow)) }
+		return func() {
+			stop()
+			s.Cleanup(serveNames(s, answerNow))
+		}
 	}
 }
 
@@ -250,11 +262,18 @@ func withPeer(signal syscall.Signal) injector {
 	}
 }
 
+// The arguments of apiServer.
+const (
+	refusesConnections = false
+	acceptsAndHangs    = true
+)
+
 // apiServer points the agent at a Kubernetes API server that refuses connections, or that accepts
 // them and never answers. The repair proves that the agent keeps trying.
 func apiServer(accepts bool) injector {
 	return func(s *sandbox) func() {
-		s.write("kubeconfig", `{clusters: [{name: c, cluster: {server: "http://127.0.0.1:6443"}}], contexts: [{name: c, context: {cluster: c}}], current-context: c}`)
+		s.write("kubeconfig", `{clusters: [{name: c, cluster: {server: "http://127.0.0.1:6443"}}],
+contexts: [{name: c, context: {cluster: c}}], current-context: c}`)
 		s.write("config.yaml", "leafLifetime: 1m\nkubernetes: {enabled: true, kubeconfig: kubeconfig}\n")
 		release := func() {}
 		if accepts {
@@ -274,7 +293,7 @@ func apiServer(accepts bool) injector {
 }
 
 func withoutKubeconfig(s *sandbox) func() {
-	apiServer(false)(s)
+	apiServer(refusesConnections)(s)
 	return hide("kubeconfig")(s)
 }
 
@@ -286,6 +305,7 @@ const (
 	failingSyncs
 )
 
+// syncs makes the agent's calls of fsync slow, block or fail, depending on mode.
 func syncs(mode int32) injector {
 	return func(s *sandbox) func() {
 		if err := s.disk.err; err != nil {
@@ -299,7 +319,7 @@ func syncs(mode int32) injector {
 	}
 }
 
-// syncFilter stands in for the disk: it decides when and how the agent's calls of fsync and
+// syncFilter simulates the disk: it decides when and how the agent's calls of fsync and
 // fdatasync return. See seccomp_unotify(2).
 type syncFilter struct {
 	mode atomic.Int32
@@ -342,7 +362,7 @@ func (f *syncFilter) serve(ctx context.Context, fd uintptr) {
 		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, fd, unix.SECCOMP_IOCTL_NOTIF_RECV, uintptr(unsafe.Pointer(&call))); errno != 0 {
 			continue
 		}
-		response := struct { // the call succeeds without reaching the real disk
+		response := struct { // struct seccomp_notif_resp: the call returns without reaching the real disk
 			id, value    uint64
 			errno, flags int32
 		}{id: call[0], errno: -int32(f.outcome())}
@@ -350,6 +370,7 @@ func (f *syncFilter) serve(ctx context.Context, fd uintptr) {
 	}
 }
 
+// outcome delays one call as the mode requires, and returns its error number, or 0 for success.
 func (f *syncFilter) outcome() syscall.Errno {
 	mode := f.mode.Load()
 	if mode != normalSyncs {

@@ -25,10 +25,12 @@ func write(t *testing.T, name, text string) string {
 	return path
 }
 
+// Commands that read a file accept its path as an argument in place of --file. They require exactly one file.
 func TestFileArgumentReplacesFileFlag(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	policy := write(t, "policy.yaml", "kind: Policy\nname: shop/checkout\nspec: {regionOrder: [us-west]}\n")
-	schedule := write(t, "schedule.yaml", "kind: DrillSchedule\nname: tuesdays\nspec: {days: [Tue], at: [9:30], kind: evacuate, scope: {region: us-west}, shape: {hold: 1m}}\n")
+	schedule := write(t, "schedule.yaml", "kind: DrillSchedule\nname: tuesdays\n"+
+		"spec: {days: [Tue], at: [9:30], kind: evacuate, scope: {region: us-west}, shape: {hold: 1m}}\n")
 	rule := write(t, "rule.yaml", "kind: ExportRule\nname: payments\nspec: {services: [payments/*], clusters: [us-1]}\n")
 	services := write(t, "services.yaml", "services: []\n")
 	for _, command := range []string{
@@ -52,10 +54,11 @@ func TestFileArgumentReplacesFileFlag(t *testing.T) {
 	}
 }
 
+// --version succeeds with either format, and its text is that of the version command.
 func TestVersionFlag(t *testing.T) {
 	for _, format := range []string{"text", "json"} {
 		want, _, _ := runCLI(t, "", "version", "-o", format)
-		if out, errOut, code := runCLI(t, "", "--version", "-o", format); code != exitOK || format == "text" && out != want {
+		if out, errOut, code := runCLI(t, "", "--version", "-o", format); code != exitOK || (format == "text" && out != want) {
 			t.Errorf("exit code %d, %s%s; want %s", code, out, errOut, want)
 		}
 	}
@@ -85,12 +88,14 @@ func TestMisspelledCommandGetsASuggestion(t *testing.T) {
 	}
 }
 
+// "services list" prints the same as "services".
 func TestServicesListCommand(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	want, _, _ := runCLI(t, "", "services", "--socket", socket)
 	if out, errOut, code := runCLI(t, "", "services", "list", "--socket", socket); code != exitOK || out != want || out == "" {
 		t.Errorf("exit code %d, %s%s; want %s", code, out, errOut, want)
 	}
+	// "help" also finds a subcommand.
 	if out, errOut, code := runCLI(t, "", "help", "policy", "apply"); code != exitOK || !strings.Contains(out, "federator policy apply FILE") {
 		t.Errorf("exit code %d, %s%s", code, out, errOut)
 	}
@@ -127,6 +132,8 @@ func TestNumbersOutOfBoundsAreRefusedClearly(t *testing.T) {
 	}
 }
 
+// The fake agent has the schedule "tuesdays", at 10:00, and no schedule "mondays". "get" prints a file that passes "check", and
+// the JSON of "list" includes the spec in readable form.
 func TestScheduleGet(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	out, errOut, code := runCLI(t, "", "drill", "schedule", "get", "tuesdays", "--socket", socket)
@@ -155,8 +162,8 @@ func TestScheduleGet(t *testing.T) {
 	}
 }
 
-// An agent writes its process id into the lock of its data directory, and listens a moment
-// later.
+// A starting agent writes its process ID to the lock file of its data directory, and opens its socket a moment later. A command
+// that finds a recent lock of a live process waits for the socket. Here "sleep" is that process.
 func TestCommandWaitsForAnAgentThatIsStarting(t *testing.T) {
 	agent := exec.Command("sleep", "60")
 	if err := agent.Start(); err != nil {

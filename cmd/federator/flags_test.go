@@ -26,9 +26,12 @@ func newInertProgram(t *testing.T) *inertProgram {
 	p := &inertProgram{t: t}
 	p.app = newApp(emptyEnv, cli.Stdio{Out: &p.output, Err: &p.output})
 	p.root = p.app.root()
-	for all := []*cobra.Command{p.root}; len(all) > 0; all = append(all[1:], all[0].Commands()...) {
-		cmd := all[0]
-		cmd.Args, cmd.PreRunE = cobra.ArbitraryArgs, nil
+	queue := []*cobra.Command{p.root}
+	for len(queue) > 0 {
+		cmd := queue[0]
+		queue = append(queue[1:], cmd.Commands()...)
+		cmd.Args = cobra.ArbitraryArgs
+		cmd.PreRunE = nil
 		cmd.RunE = func(*cobra.Command, []string) error { return nil }
 		cmd.Annotations = map[string]string{usage.Service: "yes"} // so that it installs no signal handler
 	}
@@ -106,6 +109,8 @@ func TestRepeatedFlagCountsEachTimeOrIsRefused(t *testing.T) {
 	})
 }
 
+// An empty value often comes from an unset shell variable. Every flag must refuse it, unless the table of exceptions in
+// docs/commands.md says what it means.
 func TestEmptyValueIsRefusedOrDocumented(t *testing.T) {
 	manual, err := os.ReadFile("../../docs/commands.md")
 	if err != nil {
@@ -119,7 +124,9 @@ func TestEmptyValueIsRefusedOrDocumented(t *testing.T) {
 		for row := range strings.Lines(exceptions) {
 			forCommand := !strings.Contains(row, " of `") || strings.Contains(row, "`"+strings.Join(path, " ")+"`")
 			if forCommand && strings.Contains(row, "`--"+flag+"`") {
-				return strings.Contains(row, "warning") == strings.Contains(output, "warning: --"+flag+" is empty")
+				promisesWarning := strings.Contains(row, "warning")
+				warned := strings.Contains(output, "warning: --"+flag+" is empty")
+				return promisesWarning == warned
 			}
 		}
 		return false
@@ -160,31 +167,41 @@ func TestEmptyArgumentsAreRefused(t *testing.T) {
 	}
 }
 
-// Each case is a command line with "|" between its arguments, and the expected error, or "" if the line is accepted.
+// A command line is refused if pflag would silently drop or misread a part of it. Similar lines that lose nothing, such as a
+// flag that is repeated with the same value, are accepted.
 func TestCommandLineIsRefusedOnlyIfInputWouldBeLost(t *testing.T) {
-	for line, refusal := range map[string]string{
-		"services|apply|-f|a|-f|b":                                "--file can be given only once",
-		"policy|apply|--file|a|-fb":                               "--file can be given only once",
-		"-o|json|status|-o|yaml":                                  "--output can be given only once",
-		"mtls|require|shop/web|--allow|shop/a,":                   "has an empty entry",
-		"mtls|require|shop/web|--allow|shop/a\nshop/b":            "has several lines",
-		"mtls|require|shop/web|--redirect|a=b|--redirect|a=c":     "--redirect a can be given only once",
-		"mtls|require|shop/web|--redirect|a=b,a=c":                "--redirect a can be given only once",
-		"drill|start|--alarm-max|errors=1|--alarm-max|errors=2":   "--alarm-max errors can be given only once",
-		"evacuate|us-west|--reason|--stop":                        "is followed by the flag --stop",
-		"apply|--cluster|-R|config":                               "is followed by the flag -R",
-		"-o|json|status|--output=json":                            "",
-		"apply|-f|a|-f|b|--force|--force":                         "",
-		"apply|-f|-":                                              "",
-		"mtls|require|shop/web|--redirect|a=b|--redirect|c=b":     "",
-		"evacuate|us-west|--reason=--stop":                        "",
-		"evacuate|us-west|--reason|":                              "",
-		"resolve|shop/web|--header|x-empty=|--header|x-empty=too": "",
-		"__complete|status|":                                      "",
+	for _, test := range []struct {
+		args    []string
+		refusal string // a part of the error; empty if the command line is accepted
+	}{
+		{args: []string{"services", "apply", "-f", "a", "-f", "b"}, refusal: "--file can be given only once"},
+		{args: []string{"policy", "apply", "--file", "a", "-fb"}, refusal: "--file can be given only once"},
+		{args: []string{"-o", "json", "status", "-o", "yaml"}, refusal: "--output can be given only once"},
+		{args: []string{"mtls", "require", "shop/web", "--allow", "shop/a,"}, refusal: "has an empty entry"},
+		{args: []string{"mtls", "require", "shop/web", "--allow", "shop/a\nshop/b"}, refusal: "has several lines"},
+		{
+			args:    []string{"mtls", "require", "shop/web", "--redirect", "a=b", "--redirect", "a=c"},
+			refusal: "--redirect a can be given only once",
+		},
+		{args: []string{"mtls", "require", "shop/web", "--redirect", "a=b,a=c"}, refusal: "--redirect a can be given only once"},
+		{
+			args:    []string{"drill", "start", "--alarm-max", "errors=1", "--alarm-max", "errors=2"},
+			refusal: "--alarm-max errors can be given only once",
+		},
+		{args: []string{"evacuate", "us-west", "--reason", "--stop"}, refusal: "is followed by the flag --stop"},
+		{args: []string{"apply", "--cluster", "-R", "config"}, refusal: "is followed by the flag -R"},
+		{args: []string{"-o", "json", "status", "--output=json"}},
+		{args: []string{"apply", "-f", "a", "-f", "b", "--force", "--force"}},
+		{args: []string{"apply", "-f", "-"}},
+		{args: []string{"mtls", "require", "shop/web", "--redirect", "a=b", "--redirect", "c=b"}},
+		{args: []string{"evacuate", "us-west", "--reason=--stop"}},
+		{args: []string{"evacuate", "us-west", "--reason", ""}},
+		{args: []string{"resolve", "shop/web", "--header", "x-empty=", "--header", "x-empty=too"}},
+		{args: []string{"__complete", "status", ""}},
 	} {
-		output, refused := newInertProgram(t).run(strings.Split(line, "|")...)
-		if refused != (refusal != "") || !strings.Contains(output, refusal) {
-			t.Errorf("%q: expected %q, found %q", line, refusal, output)
+		output, refused := newInertProgram(t).run(test.args...)
+		if refused != (test.refusal != "") || !strings.Contains(output, test.refusal) {
+			t.Errorf("%q: expected %q, found %q", test.args, test.refusal, output)
 		}
 	}
 }

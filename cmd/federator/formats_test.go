@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 )
 
+// -o yaml and -o json must decode to the same data, whether the agent returns a list at once, in pages, or empty.
 func TestYAMLHoldsTheSameDataAsJSON(t *testing.T) {
 	agent, paging := serve(t, &fakeAgent{}), serve(t, &pagingAgent{})
 	for socket, commands := range map[string][]string{

@@ -16,7 +16,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// gatewayRegion is a region with two replicas, of which the second supports a given Raft protocol.
+// gatewayRegion is a fake agent of a region with the replicas a and b. Only a serves xDS. protocol is the newest Raft protocol
+// that b supports; gateways require catalog.NetworkProtocol of every replica.
 type gatewayRegion struct {
 	pb.UnimplementedOperatorServer
 	protocol uint32
@@ -35,11 +36,14 @@ func (r gatewayRegion) Members(context.Context, *pb.MembersRequest) (*pb.Members
 	}}, nil
 }
 
+// "gateway bootstrap" prints the Envoy bootstrap of an east-west gateway, by default at 192.0.2.9, and the next steps. Of the
+// fake region's replicas, a serves xDS at 192.0.2.1 and b does not answer. The command fails for a certificate that is not the
+// gateway's, for a replica that is too old, and for invalid addresses.
 func TestGatewayBootstrap(t *testing.T) {
 	current := serve(t, gatewayRegion{protocol: catalog.NetworkProtocol})
-	old := serve(t, gatewayRegion{protocol: catalog.NetworkProtocol - 1})
-	dir := t.TempDir()
-	workload := xdsserver.NewDomain(t, "acme.example").SVID("shop/frontend", time.Now())
+	withOldReplica := serve(t, gatewayRegion{protocol: catalog.NetworkProtocol - 1})
+	svidDir := t.TempDir()
+	otherWorkloadSVID := xdsserver.NewDomain(t, "acme.example").SVID("shop/frontend", time.Now())
 	for _, c := range []struct {
 		socket, flags string
 		code          int
@@ -67,18 +71,18 @@ func TestGatewayBootstrap(t *testing.T) {
 		},
 		{
 			socket: current,
-			flags:  "--svid " + workload,
+			flags:  "--svid " + otherWorkloadSVID,
 			code:   exitFailed,
 			want:   []string{"ns/shop/sa/frontend", "expected spiffe://acme.example/ns/federator-system/sa/federator-gateway"},
 		},
-		{socket: old, code: exitFailed, want: []string{"Raft protocol 10", "do not support: b;"}},
+		{socket: withOldReplica, code: exitFailed, want: []string{"Raft protocol 10", "do not support: b;"}},
 		{socket: current, flags: "--ip 0.0.0.0", code: exitUsage, want: []string{"gateway address"}},
 		{socket: current, flags: "--ip 192.0.2.9:7445", code: exitUsage, want: []string{"without a port"}},
 		{socket: current, flags: "--advertise gateway.example.com", code: exitUsage, want: []string{"expected HOST:PORT"}},
 		{socket: current, flags: "--admin 192.0.2.9:7448", code: exitUsage, want: []string{"expected a loopback address"}},
 		{socket: current, flags: "--admin 15000", code: exitUsage, want: []string{"choose another"}},
 	} {
-		args := withDefaults(strings.Fields("gateway bootstrap "+c.flags), "--socket", c.socket, "--ip", "192.0.2.9", "--svid", dir)
+		args := withDefaults(strings.Fields("gateway bootstrap "+c.flags), "--socket", c.socket, "--ip", "192.0.2.9", "--svid", svidDir)
 		out, errOut, code := runCLI(t, "", args...)
 		printsOnlyOnSuccess := (out != "") == (code == exitOK)
 		for _, want := range c.want {
@@ -87,11 +91,13 @@ func TestGatewayBootstrap(t *testing.T) {
 			}
 		}
 	}
-	if _, err := os.Stat(filepath.Join(dir, "envoy-svid.json")); err != nil {
+	// The command also writes the file that points Envoy at its certificate.
+	if _, err := os.Stat(filepath.Join(svidDir, "envoy-svid.json")); err != nil {
 		t.Error(err)
 	}
 }
 
+// "gateway drain" fails if the server at --admin answers with 404, and succeeds if it answers with 200, as Envoy does.
 func TestGatewayDrain(t *testing.T) {
 	var actsAsEnvoy atomic.Bool
 	admin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -10,7 +10,8 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 )
 
-// cancelOnHangup ends a command when its terminal is closed, unless nohup started it or it is a service, which handles SIGHUP itself.
+// cancelOnHangup cancels the command's context on SIGHUP, which a closing terminal sends. It does nothing under nohup, or for a
+// long-running command such as the agent, which handles SIGHUP itself.
 func cancelOnHangup(cmd *cobra.Command) {
 	if signal.Ignored(syscall.SIGHUP) || cmd.Annotations[usage.Service] != "" {
 		return

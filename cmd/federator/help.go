@@ -62,7 +62,8 @@ func groupCommands(root *cobra.Command) {
 			if !slices.Contains(strings.Fields(section.commands), c.Name()) {
 				continue
 			}
-			if c.GroupID = section.title; !root.ContainsGroup(c.GroupID) {
+			c.GroupID = section.title
+			if !root.ContainsGroup(c.GroupID) {
 				root.AddGroup(&cobra.Group{ID: c.GroupID, Title: section.title + ":"})
 			}
 		}
@@ -122,8 +123,7 @@ func explainFlagError(cmd *cobra.Command, err error) error {
 	return usage.Errorf("%w; see %s --help", usage.ExplainFlagError(err), cmd.CommandPath())
 }
 
-// unknownSubcommand returns a usage error if cmd is followed by a word that names none of its
-// subcommands.
+// unknownSubcommand returns a usage error if cmd is followed by a word that names none of its subcommands.
 func unknownSubcommand(cmd *cobra.Command) error {
 	if args := cmd.Flags().Args(); len(args) > 0 && cmd.HasAvailableSubCommands() {
 		return usage.Wrap(usage.UnknownCommand(cmd, args[0]))

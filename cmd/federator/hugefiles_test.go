@@ -16,7 +16,10 @@ func allocated(run func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
+// A file of very many tiny items, or of nested aliases, can make a YAML parser allocate far more than the size of the file.
+// Every command that reads such a file must refuse it without doing so.
 func TestFileReadersRefuseHugeInputInLittleMemory(t *testing.T) {
+	// fill returns about size bytes: item, repeated between before and after.
 	fill := func(size int, before, item, after string) string {
 		return before + strings.Repeat(item, (size-len(before)-len(after))/len(item)) + after
 	}
@@ -51,9 +54,9 @@ func TestFileReadersRefuseHugeInputInLittleMemory(t *testing.T) {
 	} {
 		for name, text := range files(size) {
 			var code int
-			bytes := allocated(func() { _, _, code = runCLI(t, text, strings.Fields(command)...) })
-			if most := uint64(16 * size); code == exitOK || bytes > most {
-				t.Errorf("%s, %s: expected a refusal within %d MiB, found the exit code %d and %d MiB", command, name, most>>20, code, bytes>>20)
+			used := allocated(func() { _, _, code = runCLI(t, text, strings.Fields(command)...) })
+			if limit := uint64(16 * size); code == exitOK || used > limit {
+				t.Errorf("%s, %s: expected a refusal within %d MiB, found the exit code %d and %d MiB", command, name, limit>>20, code, used>>20)
 			}
 		}
 	}

@@ -56,18 +56,20 @@ func checkKeyUnsealsRoot(t *testing.T, dir, keyFile string) {
 	t.Errorf("the key opens none of the %d secrets, and so not the root", len(founding.Secrets.Secrets))
 }
 
+// init creates the trust domain and the key file, and then cannot write to stdout. It must keep the key file, which the trust
+// domain needs, and must not reveal the key in the error.
 func TestInitKeepsRecoveryKeyWhenOutputFails(t *testing.T) {
 	for _, output := range []string{"json", "text"} {
 		t.Run(output, func(t *testing.T) {
 			dir, key := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "recovery.key")
-			var printed strings.Builder
-			code := run(t.Context(), initArgs(dir, key, "-o", output), func(string) string { return "" }, cli.Stdio{
+			var stderr strings.Builder
+			code := run(t.Context(), initArgs(dir, key, "-o", output), emptyEnv, cli.Stdio{
 				In:  strings.NewReader(""),
 				Out: fullDisk{},
-				Err: &printed,
+				Err: &stderr,
 			})
-			if code != exitFailed || !strings.Contains(printed.String(), "no space left") || strings.Contains(printed.String(), "AGE-SECRET-KEY") {
-				t.Errorf("expected the write error without the key, found %d, %q", code, printed.String())
+			if code != exitFailed || !strings.Contains(stderr.String(), "no space left") || strings.Contains(stderr.String(), "AGE-SECRET-KEY") {
+				t.Errorf("expected the write error without the key, found %d, %q", code, stderr.String())
 			}
 			checkKeyUnsealsRoot(t, dir, key)
 		})
@@ -80,41 +82,47 @@ func TestInitErrorIncludesUnsavedRecoveryKey(t *testing.T) {
 		t.Run(output, func(t *testing.T) {
 			args := initArgs(filepath.Join(t.TempDir(), "data"), "")
 			args = args[:len(args)-2] // drop --recovery-key-file and its value
-			var printed strings.Builder
-			code := run(t.Context(), append(args, "-o", output), func(string) string { return "" }, cli.Stdio{
+			var stderr strings.Builder
+			code := run(t.Context(), append(args, "-o", output), emptyEnv, cli.Stdio{
 				In:  strings.NewReader(""),
 				Out: fullDisk{},
-				Err: &printed,
+				Err: &stderr,
 			})
-			if code != exitFailed || !strings.Contains(printed.String(), "no space left") || !strings.Contains(printed.String(), "AGE-SECRET-KEY") {
-				t.Errorf("expected the error and the key, found %d, %q", code, printed.String())
+			if code != exitFailed || !strings.Contains(stderr.String(), "no space left") || !strings.Contains(stderr.String(), "AGE-SECRET-KEY") {
+				t.Errorf("expected the error and the key, found %d, %q", code, stderr.String())
 			}
 		})
 	}
 }
 
+// An init that creates no trust domain must leave no key file. Here init fails for an invalid region, then succeeds, and then
+// fails because the directory is in use.
 func TestInitFailureLeavesNoRecoveryKey(t *testing.T) {
-	dir, first, second := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "first.key"), filepath.Join(t.TempDir(), "second.key")
-	if _, errOut, code := runCLI(t, "", initArgs(dir, first, "--region", "US_West")...); code != exitFailed || !strings.Contains(errOut, "region") {
+	dir := filepath.Join(t.TempDir(), "data")
+	firstKey := filepath.Join(t.TempDir(), "first.key")
+	secondKey := filepath.Join(t.TempDir(), "second.key")
+	if _, errOut, code := runCLI(t, "", initArgs(dir, firstKey, "--region", "US_West")...); code != exitFailed ||
+		!strings.Contains(errOut, "region") {
 		t.Fatalf("expected the region to be refused, found %d, %q", code, errOut)
 	}
-	if _, err := os.Stat(first); !os.IsNotExist(err) {
+	if _, err := os.Stat(firstKey); !os.IsNotExist(err) {
 		t.Errorf("expected no key without a trust domain, found %v", err)
 	}
-	out, errOut, code := runCLI(t, "", initArgs(dir, first)...)
-	if code != exitOK || !strings.Contains(out, "the recovery key is in "+first) || strings.Contains(out, "AGE-SECRET-KEY") {
+	out, errOut, code := runCLI(t, "", initArgs(dir, firstKey)...)
+	if code != exitOK || !strings.Contains(out, "the recovery key is in "+firstKey) || strings.Contains(out, "AGE-SECRET-KEY") {
 		t.Fatalf("expected success, and the key's path but not the key, found %d, %q, %q", code, out, errOut)
 	}
-	checkKeyUnsealsRoot(t, dir, first)
-	if _, errOut, code := runCLI(t, "", initArgs(dir, second)...); code != exitFailed || !strings.Contains(errOut, "already holds replica") {
+	checkKeyUnsealsRoot(t, dir, firstKey)
+	if _, errOut, code := runCLI(t, "", initArgs(dir, secondKey)...); code != exitFailed || !strings.Contains(errOut, "already holds replica") {
 		t.Errorf("expected a second init of the directory to fail, found %d, %q", code, errOut)
 	}
-	if _, err := os.Stat(second); !os.IsNotExist(err) {
+	if _, err := os.Stat(secondKey); !os.IsNotExist(err) {
 		t.Errorf("expected no second key, found %v", err)
 	}
 }
 
-// An interrupted init leaves a recovery key behind, and possibly a trust domain that uses it.
+// An interrupted init leaves a key file behind, and possibly a trust domain that needs it. A retry must use that key, and a
+// retry that fails must delete neither the key nor the trust domain.
 func TestInitRetryReusesRecoveryKey(t *testing.T) {
 	dir, key := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "recovery.key")
 	recipient, err := replica.SaveRecoveryKey(key)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -50,12 +51,13 @@ func policyList() *pb.ListPoliciesResponse {
 
 func (a *pagingAgent) ListPolicies(_ context.Context, r *pb.ListPoliciesRequest) (*pb.ListPoliciesResponse, error) {
 	all := policyList()
-	at, next, err := entry(r.GetPage(), 4)
+	at, next, err := entry(r.GetPage(), len(all.Policies)+len(all.ClusterPolicies))
 	out := &pb.ListPoliciesResponse{NextPage: next}
-	if at < 2 {
+	if at < len(all.Policies) {
 		out.Policies = all.Policies[at : at+1]
 	} else {
-		out.ClusterPolicies = all.ClusterPolicies[at-2 : at-1]
+		at -= len(all.Policies)
+		out.ClusterPolicies = all.ClusterPolicies[at : at+1]
 	}
 	return out, err
 }
@@ -67,17 +69,18 @@ func (f *fakeAgent) ListPolicies(context.Context, *pb.ListPoliciesRequest) (*pb.
 // pager is an output that blocks for a while at the first write, like a pager.
 type pager struct {
 	bytes.Buffer
-	time time.Duration
+	delay time.Duration
 }
 
 func (p *pager) Write(b []byte) (int, error) {
-	time.Sleep(p.time)
-	p.time = 0
+	time.Sleep(p.delay)
+	p.delay = 0
 	return p.Buffer.Write(b)
 }
 
+// Printing the first page of a list blocks, as with "| less". That time must not count against --timeout for the second page.
 func TestListDoesNotTimeOutBehindSlowPager(t *testing.T) {
-	out := &pager{time: 2500 * time.Millisecond} // longer than --timeout
+	out := &pager{delay: 2500 * time.Millisecond} // longer than --timeout
 	errOut := &bytes.Buffer{}
 	args := []string{"services", "--timeout", "2s", "--socket", serve(t, &pagingAgent{})}
 	code := run(t.Context(), args, emptyEnv, cli.Stdio{In: strings.NewReader(""), Out: out, Err: errOut})
@@ -91,7 +94,7 @@ func column(text string, line int, word string) int {
 	return strings.Index(strings.Split(text, "\n")[line], word)
 }
 
-// Older agents do not support pages, and return the whole list at once.
+// A list prints the same whether the agent returns it one entry per page or, like older agents, all at once.
 func TestPagedListMatchesUnpagedList(t *testing.T) {
 	unpaged, paged := serve(t, &fakeAgent{}), serve(t, &pagingAgent{})
 	for _, args := range [][]string{{"services"}, {"services", "-o", "json"}, {"policy", "list"}, {"policy", "list", "-o", "json"}} {
@@ -102,12 +105,13 @@ func TestPagedListMatchesUnpagedList(t *testing.T) {
 		got, errOut, code := runCLI(t, "", append(args, "--socket", paged)...)
 		// The header is printed with the first page, and the headless service with the second.
 		isServicesTable := args[0] == "services" && len(args) == 1
-		if isServicesTable && column(got, 0, "KIND") != column(got, 2, "headless") {
+		const headerLine, secondServiceLine = 0, 2
+		if isServicesTable && column(got, headerLine, "KIND") != column(got, secondServiceLine, "headless") {
 			t.Errorf("the parts are not aligned:\n%s", got)
 		}
-		// A later page may need wider columns than the earlier ones.
+		// A later page may need wider columns than the earlier pages, so tables are compared without their padding.
 		padding := regexp.MustCompile(`(?m)  +(\S)`)
-		if isText := len(args) < 3; isText {
+		if !slices.Contains(args, "json") {
 			got, want = padding.ReplaceAllString(got, "  $1"), padding.ReplaceAllString(want, "  $1")
 		}
 		if code != exitOK || got != want {

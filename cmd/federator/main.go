@@ -12,7 +12,7 @@ import (
 )
 
 func main() {
-	if filepath.Base(os.Args[0]) == cni.PluginName { // a container runtime passes its plugins no arguments
+	if filepath.Base(os.Args[0]) == cni.PluginName { // the binary is also the CNI plugin, which gets no arguments
 		os.Exit(cni.RunPlugin(os.Getenv, os.Stdin, os.Stdout))
 	}
 	// Each command sets up its own handling of SIGHUP. Until then, the signal must not stop an agent.

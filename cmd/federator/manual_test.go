@@ -20,6 +20,7 @@ import (
 
 const commandsPage = "../../docs/commands.md"
 
+// The generated sections of docs/commands.md must match the help texts. Run the test with -update to rewrite them.
 func TestTheReferenceOfCommandsIsCurrent(t *testing.T) {
 	root := newApp(emptyEnv, cli.Stdio{}).root()
 	index := manual.Header("task", "commands")
@@ -41,7 +42,8 @@ func TestTheReferenceOfCommandsIsCurrent(t *testing.T) {
 		older += manual.Row("`"+s.command+"`", "`"+s.replacement+"`")
 	}
 	manual.Generated(t, commandsPage, "index", index, *update)
-	manual.Generated(t, commandsPage, "global flags", manual.Header("flag", "meaning")+strings.Join(flagRows(root.PersistentFlags()), ""), *update)
+	globalFlags := manual.Header("flag", "meaning") + strings.Join(flagRows(root.PersistentFlags()), "")
+	manual.Generated(t, commandsPage, "global flags", globalFlags, *update)
 	manual.Generated(t, commandsPage, "older commands", older, *update)
 	manual.Generated(t, commandsPage, "commands", reference.String(), *update)
 }
@@ -75,9 +77,11 @@ func describeCommand(w *strings.Builder, cmd *cobra.Command, firstCommandWith ma
 // describeFlags writes the table of a command's flags. For three or more that an earlier command has too, it refers to that command.
 func describeFlags(w *strings.Builder, cmd *cobra.Command, firstCommandWith map[string]string) {
 	rows := flagRows(cmd.NonInheritedFlags())
-	shared := map[string][]string{}
+	shared := map[string][]string{} // flag names, by the earlier command that documents them
 	for _, row := range rows {
-		shared[firstCommandWith[row]] = append(shared[firstCommandWith[row]], strings.Trim(strings.Fields(row)[1], ","))
+		earlier := firstCommandWith[row] // "" if no earlier command has this flag
+		flagName := strings.Trim(strings.Fields(row)[1], ",")
+		shared[earlier] = append(shared[earlier], flagName)
 	}
 	maps.DeleteFunc(shared, func(earlier string, names []string) bool { return earlier == "" || len(names) < 3 })
 	rows = slices.DeleteFunc(rows, func(row string) bool { return shared[firstCommandWith[row]] != nil })
@@ -126,7 +130,7 @@ var commandOrFlag = regexp.MustCompile(`"(federator [^"]*)"|\B(--[a-z][a-z0-9-]*
 // asMarkdown sets the commands and flags in a help text as code, and escapes what would be markup.
 func asMarkdown(text string) string {
 	return commandOrFlag.ReplaceAllStringFunc(text, func(found string) string {
-		if len(found) == 1 {
+		if found == "*" || found == "<" {
 			return `\` + found
 		}
 		return "`" + strings.Join(strings.Fields(strings.Trim(found, `"`)), " ") + "`"
@@ -150,7 +154,7 @@ func TestSupersededCommandIsHiddenAndNamesItsReplacement(t *testing.T) {
 	for _, s := range superseded {
 		words := strings.Fields(s.command)
 		cmd, _, _ := lookupTree().Find(words)
-		if cmd.CommandPath() != "federator "+s.command || !cmd.Hidden && !cmd.Parent().Hidden {
+		if cmd.CommandPath() != "federator "+s.command || (!cmd.Hidden && !cmd.Parent().Hidden) {
 			t.Errorf("expected the hidden command %s, found %s", s.command, cmd.CommandPath())
 		}
 		if help, _, _ := runCLI(t, "", append(words, "--help")...); !strings.Contains(help, "federator "+s.replacement) {

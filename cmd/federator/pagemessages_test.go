@@ -10,6 +10,8 @@ import (
 	"testing"
 )
 
+// This file extracts the federator commands that the web page shows from its scripts, so that tests can check that they parse.
+
 var (
 	// scriptToken matches a comment or a string of JavaScript. It may take a regular expression with a quote for the
 	// start of a string, so scriptMessages checks that it has missed no command.
@@ -61,6 +63,7 @@ func scriptMessages(path, script string) (all []message, err error) {
 		}
 		text := interpolation.ReplaceAllString(token[1:len(token)-1], unknown)
 		if strings.HasSuffix(script[:at[0]], "cli") {
+			// Join the lines, and turn a boolean "--force=${f}" into "--force".
 			text = strings.ReplaceAll(strings.Join(strings.Fields(text), " "), "="+unknown, "")
 			for flag, value := range formValues {
 				text = strings.ReplaceAll(text, flag+" "+unknown, flag+" "+value)
@@ -72,6 +75,8 @@ func scriptMessages(path, script string) (all []message, err error) {
 	return all, nil
 }
 
+// This tests the check itself: it must find invalid commands in JavaScript strings and templates, and ignore comments. The
+// invalid cases lack -n, or use the unknown flags --prot and --stolen.
 func TestPageSuggestionCheckFindsInvalidCommands(t *testing.T) {
 	for script, wantInvalid := range map[string]bool{
 		"command('federator export NAMESPACE/NAME --context CLUSTER')":             true,

@@ -33,6 +33,8 @@ func terminal(t *testing.T) (master, tty *os.File) {
 	return master, tty
 }
 
+// The fake agent fails the check "clocks". Its cross is red on a terminal, but plain in a pipe, with NO_COLOR, or with
+// TERM=dumb.
 func TestCheckIsInColourOnATerminalOnly(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	const redCross, plainCross = "\x1b[31m✗\x1b[0m clocks", "✗ clocks"
@@ -55,7 +57,9 @@ func TestCheckIsInColourOnATerminalOnly(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := string(shown[:n]); !strings.Contains(got, tt.want) || tt.want == plainCross && strings.Contains(got, "\x1b") {
+		got := string(shown[:n])
+		unwantedColour := tt.want == plainCross && strings.Contains(got, "\x1b")
+		if !strings.Contains(got, tt.want) || unwantedColour {
 			t.Errorf("%s=%s: expected %q, found %q", tt.variable, tt.value, tt.want, got)
 		}
 	}

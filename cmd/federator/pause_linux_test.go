@@ -19,9 +19,9 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
-// The agent is stopped between its keepalive pings and their acknowledgements, for longer than their timeout. When it
-// resumes, each connection's timer races with its reader, so the test uses many connections. The socket is served by
-// the same gRPC server as the peer port.
+// The agent sends keepalive pings, and is then paused for longer than their timeout. The acknowledgements arrive during the
+// pause, so the agent must keep the connections. When it resumes, each connection's expired timer races with its reader; many
+// connections make a lost race likely. The Unix socket has the same gRPC server as the peer port.
 func TestPausedAgentKeepsConnectionsWhosePingsWereAcknowledged(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -47,7 +47,8 @@ func TestPausedAgentKeepsConnectionsWhosePingsWereAcknowledged(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, client := range clients {
-		if err := client.WritePing(true, pings[i]); err != nil {
+		const ack = true
+		if err := client.WritePing(ack, pings[i]); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 )
 
+// "recovery-key FILE" writes a private age key to a new file, and prints only its public key, the recipient.
 func TestRecoveryKeyIsWrittenToANewFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "recovery.key")
 	out, errOut, code := runCLI(t, "", "recovery-key", path)
@@ -26,8 +27,8 @@ func TestRecoveryKeyIsWrittenToANewFile(t *testing.T) {
 	}
 	// init accepts the printed recipient, and then creates no recovery key of its own.
 	dir := filepath.Join(t.TempDir(), "data")
-	initOutput, errOut, code := runCLI(t, "", "init", "--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1", "--name", "a",
-		"--data-dir", dir, "--recovery-recipient", strings.TrimSpace(out))
+	initOutput, errOut, code := runCLI(t, "", "init", "--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1",
+		"--name", "a", "--data-dir", dir, "--recovery-recipient", strings.TrimSpace(out))
 	if code != exitOK || !strings.Contains(initOutput, strings.TrimSpace(out)) ||
 		!strings.Contains(initOutput, "stays on the machine that created it") || strings.Contains(initOutput, "RECOVERY KEY") {
 		t.Errorf("expected init to name the recipient and print no key, found %d, %q, %q", code, initOutput, errOut)
@@ -38,7 +39,7 @@ func TestInitTakesARecoveryKeyFileOrARecipient(t *testing.T) {
 	_, errOut, code := runCLI(t, "", "init", "--trust-domain", "a.example", "--region", "r", "--cluster", "c", "--recovery-recipient",
 		"age1x", "--recovery-key-file", "f")
 	if code != exitUsage || !strings.Contains(errOut, "exclude each other") {
-		t.Errorf("found %d, %q", code, errOut)
+		t.Errorf("expected a usage error that explains the flag, found %d, %q", code, errOut)
 	}
 }
 
@@ -46,7 +47,7 @@ func TestManifestsArePrintedForTheValues(t *testing.T) {
 	out, errOut, code := runCLI(t, "", "manifests", "--region", "eu-central", "--cluster", "central-1", "--image",
 		"registry.example/federator:v1", "--replicas", "5")
 	if code != exitOK || errOut != "" {
-		t.Fatalf("found %d, %q", code, errOut)
+		t.Fatalf("expected success, found %d, %q", code, errOut)
 	}
 	for _, line := range []string{
 		"region: eu-central",
@@ -60,12 +61,14 @@ func TestManifestsArePrintedForTheValues(t *testing.T) {
 		}
 	}
 	// Invalid values are usage errors.
-	if _, errOut, code := runCLI(t, "", "manifests", "--region", "r", "--cluster", "c", "--trust-domain", "acme.example", "--recovery-recipient", "age1..."); code != exitUsage || !strings.Contains(errOut, "--recovery-recipient: ") {
-		t.Errorf("found %d, %q", code, errOut)
+	_, errOut, code = runCLI(t, "", "manifests", "--region", "r", "--cluster", "c", "--trust-domain", "acme.example",
+		"--recovery-recipient", "age1...")
+	if code != exitUsage || !strings.Contains(errOut, "--recovery-recipient: ") {
+		t.Errorf("expected a usage error that explains the flag, found %d, %q", code, errOut)
 	}
 	if _, errOut, code := runCLI(t, "", "manifests", "--region", "r", "--cluster", "c", "--expose", "somehow"); code != exitUsage ||
 		!strings.Contains(errOut, "loadbalancer") {
-		t.Errorf("found %d, %q", code, errOut)
+		t.Errorf("expected a usage error that explains the flag, found %d, %q", code, errOut)
 	}
 }
 

@@ -9,7 +9,8 @@ import (
 	"github.com/federator/federator/internal/test/manual"
 )
 
-// The reference is generated here because this program links every package that declares a problem.
+// docs/problems.md must list every declared problem; -update rewrites it. The test is in this package because only the whole
+// program links every package that declares a problem.
 func TestTheReferenceOfProblemsIsCurrent(t *testing.T) {
 	const page = "../../docs/problems.md"
 	manual.Generated(t, page, "replicas", problemTable(problem.OfReplicas()), *update)

@@ -13,6 +13,8 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 )
 
+// Users' scripts rely on every command, alias and flag that was ever released. commands.txt lists them, and all must still
+// exist.
 func TestReleasedCommandsAndFlagsStillExist(t *testing.T) {
 	promises.List{
 		Path:   "../../test/promises/released/commands.txt",
@@ -25,9 +27,9 @@ func commandsAndFlags(c *cobra.Command, path string) []string {
 	lines := []string{path}
 	c.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
 		lines = append(lines, path+" --"+f.Name+": "+f.Value.Type())
-		for _, many := range []string{"Slice", "Array"} { // a repeatable flag also accepts a single value
-			if one, is := strings.CutSuffix(f.Value.Type(), many); is {
-				lines = append(lines, path+" --"+f.Name+": "+one)
+		for _, suffix := range []string{"Slice", "Array"} { // a repeatable flag also accepts a single value
+			if elementType, repeatable := strings.CutSuffix(f.Value.Type(), suffix); repeatable {
+				lines = append(lines, path+" --"+f.Name+": "+elementType)
 			}
 		}
 		if f.Shorthand != "" {
@@ -35,7 +37,8 @@ func commandsAndFlags(c *cobra.Command, path string) []string {
 		}
 	})
 	for _, sub := range c.Commands() {
-		// A laptop with an older release runs the hidden dial-stdio in pods of a newer one.
+		// Hidden commands may change, with two exceptions: superseded commands, and dial-stdio, which an older CLI runs
+		// inside the pods of a newer release.
 		if sub.Hidden && sub.Annotations[supersededBy] == "" && sub.Name() != "dial-stdio" {
 			continue
 		}

@@ -9,23 +9,43 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/replica"
 )
 
-// The user has checked the context eu. A command that must run in another region gets a placeholder, because the name of that region's
-// context is not known.
+// "check --context eu" adds that context to the commands that it suggests. A command that must run in another region gets a
+// placeholder instead, because the name of that region's context is not known.
 func TestRemedyForAnotherRegionDoesNotGetTheCheckedContext(t *testing.T) {
-	for remedy, want := range map[string]string{
-		"see federator status. To stop waiting, run in the authority region us-west: federator ca rotate root --without asia": "see federator status --context eu. To stop waiting, run in the authority region us-west: federator ca rotate --context CONTEXT-IN-US-WEST root --without asia",
-		"run in the authority region us-west: federator ca csr, and pass the answer to federator ca import":                   "run in the authority region us-west: federator ca csr --context CONTEXT-IN-US-WEST, and pass the answer to federator ca import --context CONTEXT-IN-US-WEST",
-		"run in region south: federator region trust set; then federator check":                                               "run in region south: federator region trust set --context CONTEXT-IN-SOUTH; then federator check --context eu",
-		"to rejoin, run in another region: federator token create":                                                            "to rejoin, run in another region: federator token create --context CONTEXT-IN-ANOTHER-REGION",
+	for _, test := range []struct{ action, want string }{
+		{
+			action: "see federator status. To stop waiting, run in the authority region us-west: federator ca rotate root --without asia",
+			want: "see federator status --context eu. " +
+				"To stop waiting, run in the authority region us-west: federator ca rotate --context CONTEXT-IN-US-WEST root --without asia",
+		},
+		{
+			action: "run in the authority region us-west: federator ca csr, and pass the answer to federator ca import",
+			want: "run in the authority region us-west: federator ca csr --context CONTEXT-IN-US-WEST, " +
+				"and pass the answer to federator ca import --context CONTEXT-IN-US-WEST",
+		},
+		{
+			action: "run in region south: federator region trust set; then federator check",
+			want:   "run in region south: federator region trust set --context CONTEXT-IN-SOUTH; then federator check --context eu",
+		},
+		{
+			action: "to rejoin, run in another region: federator token create",
+			want:   "to rejoin, run in another region: federator token create --context CONTEXT-IN-ANOTHER-REGION",
+		},
 		// This is the wording of release 0.2.
-		"Only to go on without it: federator ca rotate root --without asia, in region us-west": "Only to go on without it: federator ca rotate --context CONTEXT-IN-US-WEST root --without asia, in region us-west",
-		"it fails in region asia; look at it: federator endpoints shop/pay --region asia":      "it fails in region asia; look at it: federator endpoints --context eu shop/pay --region asia",
+		{
+			action: "Only to go on without it: federator ca rotate root --without asia, in region us-west",
+			want:   "Only to go on without it: federator ca rotate --context CONTEXT-IN-US-WEST root --without asia, in region us-west",
+		},
+		{
+			action: "it fails in region asia; look at it: federator endpoints shop/pay --region asia",
+			want:   "it fails in region asia; look at it: federator endpoints --context eu shop/pay --region asia",
+		},
 	} {
 		a := newApp(emptyEnv, cli.Stdio{})
-		p := &pb.Problem{Action: remedy}
+		p := &pb.Problem{Action: test.action}
 		replica.AddContext(a.root(), "eu", a.Connection.Namespace, p)
-		if p.GetAction() != want {
-			t.Errorf("expected %q, found %q", want, p.GetAction())
+		if p.GetAction() != test.want {
+			t.Errorf("expected %q, found %q", test.want, p.GetAction())
 		}
 	}
 }

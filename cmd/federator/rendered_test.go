@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// The output of "helm template" has kinds that federator does not know, omits namespaces, and writes large integers as 1e+06.
+// "validate" accepts it with -n and --skip-other-kinds, and otherwise suggests both flags.
 func TestRenderedChartIsValid(t *testing.T) {
 	const chart = `---
 # Source: shop/templates/deployment.yaml
@@ -29,6 +31,7 @@ spec:
 	}
 }
 
+// Each kubectl-style "get" prints the same as the equivalent "services" command.
 func TestGetShowsServices(t *testing.T) {
 	socket := " --socket " + serve(t, &fakeAgent{})
 	for get, same := range map[string]string{
@@ -43,6 +46,7 @@ func TestGetShowsServices(t *testing.T) {
 	}
 }
 
+// The commands for a single kind, such as "policy check", warn of a field that is set to an empty list.
 func TestKindCommandsWarnOfEmptyFields(t *testing.T) {
 	const policy = "kind: Policy\nname: shop/checkout\nspec: {failoverRegions: []}\n"
 	for _, command := range []string{"policy check -", "policy apply - --socket " + serve(t, &fakeAgent{})} {

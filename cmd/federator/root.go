@@ -55,9 +55,9 @@ func (a *app) executeWith(ctx context.Context, root *cobra.Command, args []strin
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
 	err := cmp.Or(root.ExecuteContext(ctx), a.helpErr)
-	if err != nil && err.Error() != "" {
+	if err != nil && err.Error() != "" { // an error without text, such as cli.ErrProblems, only sets the exit code
 		out := a.Err
-		if a.Queued.Load() { // a service must exit even if its log is blocked
+		if a.Queued.Load() { // a long-running command must exit even if its stderr is blocked
 			out = a.Logs
 		}
 		fmt.Fprintf(out, "federator: %v\n", err)
@@ -117,8 +117,8 @@ func (a *app) prepare(cmd *cobra.Command) error {
 		fmt.Fprintf(a.Err, "warning: %s\n", w)
 	}
 	formats := []string{output.Text, output.JSON, output.YAML}
-	if own := cmd.Annotations[usage.Formats]; own != "" {
-		formats = strings.Fields(own)
+	if supported := cmd.Annotations[usage.Formats]; supported != "" {
+		formats = strings.Fields(supported)
 	}
 	last := len(formats) - 1
 	if !slices.Contains(formats, a.Format) {

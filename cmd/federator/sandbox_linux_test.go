@@ -38,27 +38,27 @@ const (
 
 const sandboxTimeout = 90 * time.Second
 
-// runIsolated runs one row in new user, network, mount and PID namespaces. When the row ends, the
-// kernel ends every process that it has started.
+// runIsolated runs the named row of dependencyFaults in a child process with new user, network, mount and PID namespaces. When
+// the child exits, the kernel kills every process that it has started.
 func runIsolated(t *testing.T, name string) {
 	program, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	row := exec.CommandContext(t.Context(), program, "-test.run=^TestAgentSurvivesFaultsOfItsDependencies$",
+	child := exec.CommandContext(t.Context(), program, "-test.run=^TestAgentSurvivesFaultsOfItsDependencies$",
 		"-test.v", "-test.timeout=8m", "-fault="+name, "-agent="+*agentProgram)
-	row.Dir = t.TempDir()
-	row.Stdout, row.Stderr = &out, &out
-	row.SysProcAttr = &syscall.SysProcAttr{
+	child.Dir = t.TempDir()
+	child.Stdout, child.Stderr = &out, &out
+	child.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:  unix.CLONE_NEWUSER | unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID,
 		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
 		GidMappings: []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}},
 	}
-	if err := row.Start(); err != nil {
+	if err := child.Start(); err != nil {
 		t.Skip("this machine does not allow namespaces:", err)
 	}
-	switch err := row.Wait(); {
+	switch err := child.Wait(); {
 	case err != nil:
 		t.Fatalf("%v\n%s", err, &out)
 	case strings.Contains(out.String(), "--- SKIP"):
@@ -66,17 +66,18 @@ func runIsolated(t *testing.T, name string) {
 	}
 }
 
-// sandbox is an agent with everything that it depends on. Its files are in the working directory.
+// sandbox is the fixture of TestAgentSurvivesFaultsOfItsDependencies: a real agent process, and everything that it depends on,
+// in a form that the test can break. The agent serves shop/web. Its files are in the working directory.
 type sandbox struct {
 	*testing.T
 	stdout, stderr *outputPipe
 	disk           syncFilter
-	notify         *net.UnixConn // stands in for systemd
+	notify         *net.UnixConn // plays systemd's notification socket
 	notified       atomic.Bool   // READY=1 has arrived
-	failing        atomic.Bool
-	client         *http.Client // keeps its connection, so it works without free descriptors or ports
-	flags          []string     // more flags for the agent
-	memberHost     string       // the host that "federator members" must show
+	failing        atomic.Bool   // endpointB fails its health checks
+	client         *http.Client  // keeps its connection, so it works without free descriptors or ports
+	flags          []string      // more flags for the agent
+	memberHost     string        // the host that "federator members" must show
 	agent          *exec.Cmd
 	exited         chan error
 }
@@ -102,14 +103,18 @@ func newSandbox(t *testing.T) *sandbox {
 		}
 	})}
 	go func() { _ = server.Serve(endpoints) }()
-	t.Cleanup(func() { _ = server.Close(); s.client.CloseIdleConnections() })
+	t.Cleanup(func() {
+		_ = server.Close()
+		s.client.CloseIdleConnections()
+	})
 	must.OK(s, os.Mkdir("run", 0o700))
 	s.write("config.yaml", "leafLifetime: 1m\n")
 	s.writeServices(endpointA, endpointB)
 	s.listenForNotifications()
 	s.readNotifications()
 	s.federator("init", "--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1", "--name", "a", "--data-dir", "data",
-		"--recovery-key-file", "key", "--peer-address", ownAddress+":7443", "--gossip-address", ownAddress+":7946", "--dns-address", ownAddress+":53")
+		"--recovery-key-file", "key", "--peer-address", ownAddress+":7443", "--gossip-address", ownAddress+":7946",
+		"--dns-address", ownAddress+":53")
 	return s
 }
 
@@ -122,7 +127,10 @@ func (s *sandbox) tryIP(commands ...string) error {
 	return nil
 }
 
-func (s *sandbox) ip(commands ...string) { s.Helper(); must.OK(s, s.tryIP(commands...)) }
+func (s *sandbox) ip(commands ...string) {
+	s.Helper()
+	must.OK(s, s.tryIP(commands...))
+}
 
 func (s *sandbox) write(name, text string) {
 	must.OK(s, os.WriteFile(name+".tmp", []byte(text), 0o600))
@@ -163,7 +171,7 @@ func (s *sandbox) start() {
 	agent.Stdout, agent.Stderr = s.stdout.writer, s.stderr.writer
 	started, exited := make(chan error), make(chan error, 1)
 	go func() {
-		runtime.LockOSThread() // never unlocked: the filter stays on this thread, which ends here
+		runtime.LockOSThread() // never unlocked: the seccomp filter cannot be removed, so the thread must end with this goroutine
 		s.disk.install(s.Context())
 		err := agent.Start()
 		started <- err
@@ -192,13 +200,13 @@ func (s *sandbox) stop() {
 }
 
 func (s *sandbox) get(path string) (status int, body string) {
-	answer, err := s.client.Get("http://127.0.0.1:7480" + path)
+	response, err := s.client.Get("http://127.0.0.1:7480" + path)
 	if err != nil {
 		return 0, ""
 	}
-	defer answer.Body.Close()
-	text, _ := io.ReadAll(answer.Body)
-	return answer.StatusCode, string(text)
+	defer response.Body.Close()
+	text, _ := io.ReadAll(response.Body)
+	return response.StatusCode, string(text)
 }
 
 // metric sums the series of a metric that have one of the label values.
@@ -215,7 +223,10 @@ func (s *sandbox) metric(name string, values ...string) (sum float64) {
 
 func (s *sandbox) awaitReady() {
 	s.Helper()
-	await.True(s, sandboxTimeout, "the agent is ready", func() bool { status, _ := s.get("/readyz"); return status == http.StatusOK })
+	await.True(s, sandboxTimeout, "the agent is ready", func() bool {
+		status, _ := s.get("/readyz")
+		return status == http.StatusOK
+	})
 	await.True(s, sandboxTimeout, "systemd is told READY=1", s.notified.Load)
 }
 
@@ -226,8 +237,8 @@ func answer(server string) (addresses []string) {
 	if err != nil {
 		return nil
 	}
-	for _, memberHost := range reply.Answer {
-		if a, ok := memberHost.(*mdns.A); ok {
+	for _, record := range reply.Answer {
+		if a, ok := record.(*mdns.A); ok {
 			addresses = append(addresses, a.A.String())
 		}
 	}
@@ -282,13 +293,13 @@ func (s *sandbox) readNotifications() {
 	}(s.notify)
 }
 
-// outputPipe is the agent's standard output or standard error.
+// outputPipe is the agent's standard output or standard error. A goroutine collects the output, and a test can slow or stop it.
 type outputPipe struct {
 	reader, writer *os.File
-	closed         bool
-	paused         sync.Mutex
-	parked         atomic.Bool // the reader has stopped at paused
-	delay          atomic.Int64
+	closed         bool         // closeReader was called
+	paused         sync.Mutex   // fill holds it to stop the reading goroutine
+	parked         atomic.Bool  // the reading goroutine is waiting for paused
+	delay          atomic.Int64 // the time.Duration between two reads
 
 	mu   sync.Mutex
 	read []byte
@@ -312,6 +323,7 @@ func newOutputPipe(s *sandbox) *outputPipe {
 				p.paused.Lock()
 			}
 			p.mu.Lock()
+			// Zero bytes are the padding that fill and slowDown write.
 			p.read = append(p.read, bytes.ReplaceAll(chunk[:n], []byte{0}, nil)...)
 			p.mu.Unlock()
 			p.paused.Unlock()
@@ -345,7 +357,7 @@ func (p *outputPipe) fill(s *sandbox) (repair func()) {
 	must.OK(s, err)
 	defer unix.Close(fd)
 	await.True(s, sandboxTimeout, "the pipe is full", func() bool {
-		parked := p.parked.Load()
+		parked := p.parked.Load() // the pipe stays full only if reading had stopped before these writes
 		for err = nil; err == nil; {
 			_, err = unix.Write(fd, []byte{0})
 		}

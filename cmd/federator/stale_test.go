@@ -41,9 +41,13 @@ func serveStale(t *testing.T) string {
 	return socket
 }
 
+// A replica without a Raft leader marks its responses as stale. Every command that lists something still succeeds, and warns
+// exactly once, on stderr, so that its JSON stays valid.
 func TestListingsWarnOfStaleReplica(t *testing.T) {
 	socket := serveStale(t)
-	commands := []string{"status", "members", "services", "endpoints a/b", "resolve a/b", "audit", "evacuate", "xds clients", "ca status", "keyring status"}
+	commands := []string{
+		"status", "members", "services", "endpoints a/b", "resolve a/b", "audit", "evacuate", "xds clients", "ca status", "keyring status",
+	}
 	for _, cmd := range allCommands() {
 		if cmd.Name() == "list" {
 			commands = append(commands, strings.TrimPrefix(cmd.CommandPath(), "federator "))
@@ -62,7 +66,7 @@ func TestListingsWarnOfStaleReplica(t *testing.T) {
 	}
 }
 
-// allCommands returns every command of a new command line.
+// allCommands returns every command of a newly built command tree, the root first.
 func allCommands() []*cobra.Command {
 	all := []*cobra.Command{newApp(emptyEnv, cli.Stdio{}).root()}
 	for i := 0; i < len(all); i++ {

@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// In place of a file name, "-" means standard input or output, and never a file of that name. It is refused where the command
+// would have to read or write the stream more than once.
 func TestDashMeansStandardInputOrOutput(t *testing.T) {
 	socket := " --socket " + serve(t, &fakeAgent{})
 	config, err := os.ReadFile(kubeconfig(t))
@@ -20,6 +22,7 @@ func TestDashMeansStandardInputOrOutput(t *testing.T) {
 	if code != exitOK || !strings.HasPrefix(key, "AGE-SECRET-KEY-") || !strings.HasPrefix(recipient, "age1") {
 		t.Fatalf("recovery-key -: exit code %d, stderr %q", code, note)
 	}
+	// The fake agent's backup is the text "archive".
 	if out, errOut, code := runCLI(t, "", strings.Fields("backup -"+socket)...); code != exitOK || out != "archive" {
 		t.Errorf("backup -: exit code %d, stdout %q, stderr %q", code, out, errOut)
 	}
@@ -41,10 +44,11 @@ func TestDashMeansStandardInputOrOutput(t *testing.T) {
 		},
 		{stdin: key, command: "ca offline-root root --name Acme --key-file -", code: exitOK, want: "root.pem"},
 		{
-			stdin:   key,
-			command: "init --trust-domain a.example --region r --cluster c --name n --peer-address 127.0.0.1:7443 --recovery-key-file - --data-dir " + data,
-			code:    exitOK,
-			want:    recipient,
+			stdin: key,
+			command: "init --trust-domain a.example --region r --cluster c --name n --peer-address 127.0.0.1:7443 " +
+				"--recovery-key-file - --data-dir " + data,
+			code: exitOK,
+			want: recipient,
 		},
 		{stdin: key, command: "restore - --key-file -", code: exitUsage, want: "can be read only once"},
 		{command: "agent --services -", code: exitUsage, want: "--services cannot be standard input"},

@@ -13,6 +13,8 @@ import (
 	"testing"
 )
 
+// This file extracts the strings that mention a federator command from the Go source, for TestEverySuggestedCommandParses.
+
 // unknown stands for a part of a message that is computed at run time.
 const unknown = "\x00"
 
@@ -35,12 +37,14 @@ type message struct {
 func sourceMessages(t *testing.T) (all []message) {
 	t.Helper()
 	const root = "../.."
+	skippedDirs := []string{"test", "internal/test", "tools", "docs", "peering/pb"}
 	files := token.NewFileSet()
 	err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
-		switch relative, _ := filepath.Rel(root, path); {
+		relative, _ := filepath.Rel(root, path)
+		switch {
 		case err != nil:
 			return err
-		case e.IsDir() && path != root && (strings.HasPrefix(e.Name(), ".") || slices.Contains([]string{"test", "internal/test", "tools", "docs", "peering/pb"}, relative)):
+		case e.IsDir() && path != root && (strings.HasPrefix(e.Name(), ".") || slices.Contains(skippedDirs, relative)):
 			return filepath.SkipDir
 		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
 			return nil
@@ -104,6 +108,7 @@ func noteHelp(n ast.Node, kinds map[ast.Node]messageKind) {
 	case *ast.AssignStmt:
 		kinds[n.Rhs[0]] = fields[lastName(n.Lhs[0])]
 	case *ast.CallExpr:
+		// The last argument of pflag's StringVar, BoolVarP and so on is the flag's help.
 		if name := lastName(n.Fun); len(n.Args) > 0 && strings.HasSuffix(strings.TrimSuffix(name, "P"), "Var") {
 			kinds[n.Args[len(n.Args)-1]] = helpText
 		}
@@ -137,14 +142,14 @@ func isStringExpression(e ast.Expr) bool {
 // last two arguments are the subcommand and what follows --context.
 func buildsCommand(call *ast.CallExpr) bool {
 	name := lastName(call.Fun)
-	if name != "federator" && name != "Command" || len(call.Args) < 2 {
+	if (name != "federator" && name != "Command") || len(call.Args) < 2 {
 		return false
 	}
 	if selector, ok := call.Fun.(*ast.SelectorExpr); ok && lastName(selector.X) == "exec" {
 		return false
 	}
-	_, passedOn := call.Args[len(call.Args)-2].(*ast.Ident)
-	return !passedOn
+	_, subcommandIsVariable := call.Args[len(call.Args)-2].(*ast.Ident)
+	return !subcommandIsVariable
 }
 
 var formatVerb = regexp.MustCompile(`%(\[\d+\])?[-+#.0-9]*[sdqvwx]`)
@@ -152,9 +157,9 @@ var formatVerb = regexp.MustCompile(`%(\[\d+\])?[-+#.0-9]*[sdqvwx]`)
 // value returns the text of an expression, and its operands that were taken as unknown.
 func (r *stringReader) value(e ast.Expr) (text string, operands []ast.Expr) {
 	join := func(left ast.Expr, separator string, right ast.Expr) (string, []ast.Expr) {
-		l, leftOperands := r.value(left)
-		r, rightOperands := r.value(right)
-		return l + separator + r, append(leftOperands, rightOperands...)
+		leftText, leftOperands := r.value(left)
+		rightText, rightOperands := r.value(right)
+		return leftText + separator + rightText, append(leftOperands, rightOperands...)
 	}
 	switch e := e.(type) {
 	case *ast.BasicLit:

@@ -18,9 +18,9 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 )
 
-// An operator pastes what a message suggests. Write placeholders in capitals, as in
-// "federator leave NAME". A message that only refers to a command, as in `the token that
-// "federator token create" printed`, need not give its required flags and arguments.
+// Operators paste the commands that errors, help texts and the web page suggest, so each must be a valid command line. In a
+// message, write placeholders in capitals, as in "federator leave NAME". A message that only refers to a command, as in `the
+// token that "federator token create" printed`, may omit required flags and arguments.
 func TestEverySuggestedCommandParses(t *testing.T) {
 	count := 0
 	valid := map[string]bool{} // many messages suggest the same command
@@ -105,12 +105,15 @@ var (
 	referenceBefore = regexp.MustCompile("(^|\\b(by|of|from|for|that|what|whether|is|earlier|one)) ?[\"`]?$")
 	referenceAfter  = regexp.MustCompile("^[\"`]? (prints|printed|lists|made|makes|wrote|writes|runs|running|takes|keeps|says|shows|does|is|has)\\b")
 	// nounBefore, verbAfter and proseAfter recognize "federator" as the name of the product or of an object.
-	nounBefore = regexp.MustCompile(`(?i)\b(a|an|the|this|that|no|of|another|older|newer|which|install|upgrade|statefulset|clusterrole|rolebinding|configmap|service|budget|account|namespace|user) $`)
+	nounBefore = regexp.MustCompile(`(?i)\b(a|an|the|this|that|no|of|another|older|newer|which|` +
+		`install|upgrade|statefulset|clusterrole|rolebinding|configmap|service|budget|account|namespace|user) $`)
 	// verbAfter recognizes a sentence such as "federator checks only ...", unless commandBefore
 	// shows that it is a misspelled command.
 	verbAfter     = regexp.MustCompile(`^[a-z]+s\b`)
 	commandBefore = regexp.MustCompile("(?i)(\\b(run|see|with) |[\"`(])$")
-	proseAfter    = regexp.MustCompile(`^(a|an|the|in|on|at|to|for|from|with|without|as|and|or|but|if|that|which|there|here|first|again|also|only|then|now|still|never|always|itself|is|was|has|had|does|did|can|cannot|may|must|will|would|links|runs|run|reads|needs|uses|shows|lists|prints|says|supports|requires|accepts|\w+ed)$`)
+	proseAfter    = regexp.MustCompile(`^(a|an|the|in|on|at|to|for|from|with|without|as|and|or|but|if|that|which|there|here|first|` +
+		`again|also|only|then|now|still|never|always|itself|is|was|has|had|does|did|can|cannot|may|must|will|would|` +
+		`links|runs|run|reads|needs|uses|shows|lists|prints|says|supports|requires|accepts|\w+ed)$`)
 )
 
 // suggestionsIn finds the command lines in a message.
@@ -129,14 +132,16 @@ func suggestionsIn(m message) (all []suggestion) {
 		if end := commandEnd.FindStringIndex(rest); end != nil {
 			line = rest[:end[0]]
 		}
-		maybeNoun := nounBefore.MatchString(before) || verbAfter.MatchString(rest) && !commandBefore.MatchString(before)
+		isSubject := verbAfter.MatchString(rest) && !commandBefore.MatchString(before)
+		maybeNoun := nounBefore.MatchString(before) || isSubject
 		args, prose := commandWords(strings.Fields(line), maybeNoun)
 		if len(args) == 0 {
 			continue
 		}
 		after := strings.TrimRight(" "+strings.Join(prose, " "), " ") + rest[len(line):]
-		isReference := before != "" && referenceBefore.MatchString(before[max(0, len(before)-12):]) || referenceAfter.MatchString(after)
-		all = append(all, suggestion{args, m.kind == helpText || isReference})
+		justBefore := before[max(0, len(before)-12):] // long enough for any word of referenceBefore
+		isReference := (before != "" && referenceBefore.MatchString(justBefore)) || referenceAfter.MatchString(after)
+		all = append(all, suggestion{args: args, reference: m.kind == helpText || isReference})
 	}
 	return all
 }
@@ -153,21 +158,23 @@ func shellWords(script string) (words []string) {
 }
 
 // commandWords splits the words after "federator" into a command line and the prose that follows
-// it. Placeholders are replaced with valid values.
+// it. Placeholders are replaced with valid values. maybeNoun is set if "federator" may be the name of the product here,
+// so that an unknown first word is prose and not a misspelled command.
 func commandWords(words []string, maybeNoun bool) (args, prose []string) {
 	cmd := lookupTree()
 	for ; len(words) > 0; words = words[1:] {
 		word := words[0]
-		name, glued := strings.CutSuffix(word, unknown) // "ca csr" + where
-		below := slices.IndexFunc(cmd.Commands(), func(c *cobra.Command) bool { return c.Name() == name || c.HasAlias(name) })
+		name, hasComputedSuffix := strings.CutSuffix(word, unknown) // as in the expression "federator ca csr" + flags
+		subcommand := slices.IndexFunc(cmd.Commands(), func(c *cobra.Command) bool { return c.Name() == name || c.HasAlias(name) })
 		switch {
-		case below >= 0:
-			cmd, args = cmd.Commands()[below], append(args, name)
-			if glued {
+		case subcommand >= 0:
+			cmd = cmd.Commands()[subcommand]
+			args = append(args, name)
+			if hasComputedSuffix {
 				return args, nil
 			}
 		case len(args) == 0 && (maybeNoun || !plainWord.MatchString(word)), proseAfter.MatchString(word), word == "...":
-			return args, words
+			return args, words // the prose begins here
 		case strings.HasPrefix(word, "-") && word != "-":
 			args = append(args, strings.ReplaceAll(word, unknown, ""))
 			if f := flagNamed(cmd, word); f != nil && f.NoOptDefVal == "" && len(words) > 1 {
@@ -197,8 +204,13 @@ func valueFor(f *pflag.Flag, word string) string {
 	if !placeholder.MatchString(word) {
 		return word
 	}
-	return cmp.Or(map[string]string{"duration": "1h", "int": "1", "uint32": "1"}[f.Value.Type()],
-		strings.ToLower(strings.ReplaceAll(word, unknown, "VALUE")))
+	switch f.Value.Type() {
+	case "duration":
+		return "1h"
+	case "int", "uint32":
+		return "1"
+	}
+	return strings.ToLower(strings.ReplaceAll(word, unknown, "VALUE"))
 }
 
 // lookupTree is for finding commands and flags by name. Parsing changes a tree, and so needs a new one.
@@ -228,7 +240,7 @@ func (s suggestion) parse() error {
 		root.SetArgs(s.args)
 		err := root.Execute()
 		if last := len(s.args) - 1; err != nil && s.args[last] == "VALUE" && (suggestion{args: s.args[:last]}).parse() == nil {
-			return nil // the computed end of the command may be empty, or flags
+			return nil // the last word is computed at run time, and may be empty or a flag instead of an argument
 		}
 		return err
 	}

@@ -37,7 +37,7 @@ var superseded = []struct{ command, replacement string }{
 // supersededBy annotates a superseded command with its replacement.
 const supersededBy = "superseded-by"
 
-// hideSuperseded hides those commands, and lets their own help name the replacement.
+// hideSuperseded hides the superseded commands, and adds the replacement to the help of each.
 func hideSuperseded(root *cobra.Command) {
 	for _, s := range superseded {
 		cmd, _, _ := root.Find(strings.Fields(s.command)) // a test checks that these commands exist

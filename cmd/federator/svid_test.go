@@ -13,7 +13,7 @@ const somePin = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 func TestSVIDTrustIsPrintedAsConfigMap(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	out, errOut, code := runCLI(t, "", "svid", "trust", "--socket", socket)
-	if code != 0 {
+	if code != exitOK {
 		t.Fatal(errOut)
 	}
 	golden(t, "svid-trust", out)
@@ -23,6 +23,8 @@ func TestSVIDTrustIsPrintedAsConfigMap(t *testing.T) {
 	}
 }
 
+// "svid fetch" needs a valid trust domain, region, cluster and pin (the hash of a root) to authenticate the agent. If any of
+// them is missing or malformed, it stops with a usage error that names the command that prints them.
 func TestSVIDFetchSendsNothingWithoutTrustSettings(t *testing.T) {
 	for name, args := range map[string]string{
 		"nothing":        "",
@@ -40,11 +42,13 @@ func TestSVIDFetchSendsNothingWithoutTrustSettings(t *testing.T) {
 		}
 	}
 	if _, errOut, code := runCLI(t, "", "svid", "fetch"); code != exitUsage || !strings.Contains(errOut, "--out is missing") {
-		t.Errorf("%d, %s", code, errOut)
+		t.Errorf("expected a usage error about --out, found %d, %s", code, errOut)
 	}
 }
 
-// Nothing listens at the agent's address, so "connection refused" shows that the command tried to send the token.
+// A pod sends its service account token only if it is well-formed, current, and has federator's audience. Nothing listens at the
+// agent's address, so "connection refused" shows that the command tried to send the token. No error may reveal the token's
+// claims.
 func TestSVIDFetchDoesNotSendForeignToken(t *testing.T) {
 	inAnHour := time.Now().Add(time.Hour)
 	for name, tt := range map[string]struct{ token, wantError string }{
@@ -59,7 +63,7 @@ func TestSVIDFetchDoesNotSendForeignToken(t *testing.T) {
 		}
 		_, errOut, code := runCLI(t, "", "svid", "fetch", "--out", t.TempDir(), "--token-file", file, "--agent", "127.0.0.1:1",
 			"--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1", "--pin", somePin)
-		leaksClaims := len(tt.token) > 8 && strings.Contains(errOut, strings.Split(tt.token, ".")[1])
+		leaksClaims := tt.token != "" && strings.Contains(errOut, strings.Split(tt.token, ".")[1])
 		if code != exitFailed || !strings.Contains(errOut, tt.wantError) || leaksClaims {
 			t.Errorf("%s: expected an error with %q, found %d, %s", name, tt.wantError, code, errOut)
 		}
@@ -67,10 +71,11 @@ func TestSVIDFetchDoesNotSendForeignToken(t *testing.T) {
 	_, errOut, code := runCLI(t, "", "svid", "fetch", "--out", t.TempDir(), "--token-file", "/nowhere", "--agent", "127.0.0.1:1",
 		"--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1", "--pin", somePin)
 	if code != exitFailed || !strings.Contains(errOut, "serviceAccountToken of audience federator.acme.example") {
-		t.Errorf("no token: %d, %s", code, errOut)
+		t.Errorf("without a token file, expected advice on mounting one, found %d, %s", code, errOut)
 	}
 }
 
+// The socket "none" does not exist, so a usage error shows that the flags were checked before the command tried to connect.
 func TestSVIDFlagsAreValidatedBeforeAnyRequest(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for args, want := range map[string]string{

@@ -66,14 +66,14 @@ func svidFaults() []svidFault {
 		},
 		{item: "the replicas", state: "slow", atStart: "join", disturb: setValve(replica, valveSlow)},
 		{item: "the replicas", state: "blocked", atStart: "join pod", disturb: setValve(replica, valveBlocked), logs: retryMessage},
-		{item: "the first replica", state: "blocked for good", atStart: "join rejoin pod", disturb: blockFirstReplica},
+		{item: "the first replica", state: "blocked permanently", atStart: "join rejoin pod", disturb: blockFirstReplica},
 
 		{item: "the resolver", state: "missing", atStart: "pod", disturb: setValve(resolver, valveMissing), logs: retryMessage},
 		{item: "the resolver", state: "slow", atStart: "pod", disturb: setValve(resolver, valveSlow)},
 		{item: "the resolver", state: "blocked", atStart: "pod", disturb: setValve(resolver, valveBlocked), logs: retryMessage},
 		{
 			item:         "the resolver",
-			state:        "missing for good",
+			state:        "missing permanently",
 			whileRunning: "pod",
 			disturb:      permanently(setValve(resolver, valveMissing)),
 		},
@@ -163,18 +163,20 @@ func svidFaults() []svidFault {
 	}
 }
 
-// The cases spend their time waiting for retries and renewals, so they all run at once.
+// The long-running svid commands, such as "svid issue --renew", must not exit when a dependency fails, and must deliver a new
+// credential after the repair. Each row of svidFaults runs once for each of its commands, as a real process against a real
+// replica. The cases mostly wait for retries and renewals, so they all run at once.
 func TestSVIDCommandsRecoverFromEveryFault(t *testing.T) {
 	suite.Long.Require(t)
 	region := startSVIDRegion(t)
 	var cases sync.WaitGroup
 	defer cases.Wait()
-	for _, n := range svidFaults() {
-		for when, commands := range map[string]string{"at start": n.atStart, "while running": n.whileRunning} {
+	for _, fault := range svidFaults() {
+		for when, commands := range map[string]string{"at start": fault.atStart, "while running": fault.whileRunning} {
 			for command := range strings.FieldsSeq(commands) {
 				cases.Go(func() {
-					t.Run(fmt.Sprintf("%s, %s %s, %s", command, n.item, n.state, when), func(t *testing.T) {
-						n.try(region.newCase(t), command, when == "at start")
+					t.Run(fmt.Sprintf("%s, %s %s, %s", command, fault.item, fault.state, when), func(t *testing.T) {
+						fault.try(region.newCase(t), command, when == "at start")
 					})
 				})
 			}
@@ -184,27 +186,32 @@ func TestSVIDCommandsRecoverFromEveryFault(t *testing.T) {
 	cases.Go(func() { t.Run("a failed fetch of a foreign bundle is retried soon", region.foreignBundleIsRetried) })
 }
 
-func (n svidFault) try(c *svidCase, command string, atStart bool) {
+// try runs one command with the fault. A "result" identifies the latest output of the command, such as a serial number.
+func (f svidFault) try(c *svidCase, command string, atStart bool) {
 	args, result := c.command(command)
 	var repair func()
 	if atStart {
-		repair = n.disturb(c)
+		repair = f.disturb(c)
 	}
-	p := c.start(args...)
+	process := c.start(args...)
 	if !atStart {
-		p.until("the first result", func() bool { return result() != "" })
-		repair = n.disturb(c)
+		process.until("the first result", func() bool { return result() != "" })
+		repair = f.disturb(c)
 	}
-	p.until("the log to say "+n.logs, func() bool { return strings.Contains(c.log(), n.logs) })
-	var stale string
+	process.until("the log to say "+f.logs, func() bool { return strings.Contains(c.log(), f.logs) })
+	var beforeRepair string
 	if !atStart {
-		stale = result()
+		beforeRepair = result()
 	}
 	if repair != nil {
 		repair()
 	}
-	p.until("a new result", func() bool { found := result(); return found != "" && found != stale })
-	p.stop()
+	process.until("a new result", func() bool {
+		found := result()
+		return found != "" && found != beforeRepair
+	})
+	process.stop()
+	// The command runs under umask 077, but workloads of other users must reach its output.
 	for _, dir := range []string{"run", "run/out"} {
 		if info, err := os.Stat(c.path(dir)); err != nil || info.Mode().Perm() != 0o755 {
 			c.Errorf("expected %s to be open to other users, found %v, %v", dir, info, err)
@@ -212,26 +219,36 @@ func (n svidFault) try(c *svidCase, command string, atStart bool) {
 	}
 }
 
+// setValve puts the proxy (valve) in front of one dependency into a bad state. Slowness is not repaired: the command must cope.
 func setValve(pick func(*svidCase) *valve, state valveState) disturbance {
 	return func(c *svidCase) func() {
 		v := pick(c)
-		if v.set(state); state == valveSlow {
+		v.set(state)
+		if state == valveSlow {
 			return nil
 		}
 		return func() { v.set(valveOpen) }
 	}
 }
 
-// thenRemoveToken makes the recovery of "svid jwt" visible, whose token outlives the test.
+// thenRemoveToken deletes the JWT before the repair. The token is not due for renewal during the test, so "svid jwt" would
+// otherwise write nothing that shows its recovery.
 func thenRemoveToken(d disturbance) disturbance {
 	return func(c *svidCase) func() {
 		repair := d(c)
-		return func() { must.OK(c, os.RemoveAll(c.path("run/out/jwt"))); repair() }
+		return func() {
+			must.OK(c, os.RemoveAll(c.path("run/out/jwt")))
+			repair()
+		}
 	}
 }
 
+// permanently is d without its repair.
 func permanently(d disturbance) disturbance {
-	return func(c *svidCase) func() { d(c); return nil }
+	return func(c *svidCase) func() {
+		d(c)
+		return nil
+	}
 }
 
 // replaceFile moves a file or directory away, and has substitute create something in its place.
@@ -273,6 +290,7 @@ func closeOutput(c *svidCase) func() {
 	return nil
 }
 
+// fillOutput gives the command a full pipe as stdout and stderr, so that every write blocks.
 func fillOutput(c *svidCase) func() {
 	r, w, err := os.Pipe()
 	must.OK(c, err)

@@ -32,6 +32,8 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
+// This file is the fixture of TestSVIDCommandsRecoverFromEveryFault: one region, and a simulated machine for each case.
+
 // commandResolver makes TestAsCommand run as federator.
 var commandResolver = flag.String("resolver", "", "the `address` of the DNS server of a child process; the test sets it")
 
@@ -61,14 +63,15 @@ func startSVIDRegion(t *testing.T) *svidRegion {
 	c := r.newDir(t)
 	c.resolver = &valve{address: r.dns}
 	r.socket, r.workloadAPI = c.path("data/federator.sock"), c.path("api.sock")
-	if _, errOut, code := runCLI(t, "", initArgs(c.path("data"), c.path("key"), "--peer-address", r.peer, "--gossip-address", unusedAddress(t))...); code != exitOK {
+	args := initArgs(c.path("data"), c.path("key"), "--peer-address", r.peer, "--gossip-address", unusedAddress(t))
+	if _, errOut, code := runCLI(t, "", args...); code != exitOK {
 		t.Fatal(errOut)
 	}
 	agent := c.start("agent", "--data-dir", c.path("data"), "--http", "off")
 	agent.until("the replica", func() bool { return c.succeeds("ca", "set", "--workload", "10s", "--yes") })
 	agent.until("a voter", func() bool { return c.succeeds("svid", "issue", "shop/web", "--out", c.path("first")) })
 	var trust struct{ Pins []string }
-	must.OK(c, json.Unmarshal([]byte(c.ask("svid", "trust", "-o", "json")), &trust))
+	must.OK(c, json.Unmarshal([]byte(c.untilSuccess("svid", "trust", "-o", "json")), &trust))
 	r.pin = strings.Join(trust.Pins, ",") // the active and the spare root, in no particular order
 	c.start("svid", "serve", "-f", c.workloads(), "--socket", r.socket, "--listen", r.workloadAPI).
 		until("the Workload API", func() bool { return certificateAt(t, r.workloadAPI) != "" })
@@ -81,21 +84,22 @@ func startDNS(t *testing.T) string {
 		t.Fatal(err)
 	}
 	started := make(chan struct{})
-	server := &dns.Server{Listener: l, NotifyStartedFunc: func() { close(started) }, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
+	handler := dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
 		reply := new(dns.Msg).SetReply(query)
 		if q := query.Question[0]; q.Qtype == dns.TypeA {
 			reply.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: q.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.IPv4(127, 0, 0, 1)}}
 		}
 		reply.Authoritative = true
 		_ = w.WriteMsg(reply)
-	})}
+	})
+	server := &dns.Server{Listener: l, NotifyStartedFunc: func() { close(started) }, Handler: handler}
 	go func() { _ = server.ActivateAndServe() }()
 	<-started
 	t.Cleanup(func() { _ = server.Shutdown() })
 	return l.Addr().String()
 }
 
-// svidCase is the machine of one test case. It reaches the region through valves.
+// svidCase is the machine of one test case. It reaches the region through valves: proxies that the test can disrupt.
 type svidCase struct {
 	*testing.T
 	region *svidRegion
@@ -103,7 +107,7 @@ type svidCase struct {
 	output *os.File // stdout and stderr of its processes
 
 	agent, replica, resolver, workloadAPI *valve
-	// spare is listed before replica. It is missing unless a case blocks it.
+	// spare is a replica's address that commands are given before that of replica. It drops connections unless a case blocks it.
 	spare *valve
 }
 
@@ -126,7 +130,8 @@ func (r *svidRegion) newDir(t *testing.T) *svidCase {
 
 func (r *svidRegion) newCase(t *testing.T) *svidCase {
 	c := r.newDir(t)
-	c.agent, c.workloadAPI = newValve(t, "unix", c.path("agent.sock"), r.socket), newValve(t, "unix", c.path("api.sock"), r.workloadAPI)
+	c.agent = newValve(t, "unix", c.path("agent.sock"), r.socket)
+	c.workloadAPI = newValve(t, "unix", c.path("api.sock"), r.workloadAPI)
 	c.replica, c.spare = newValve(t, "tcp", "127.0.0.1:0", r.peer), newValve(t, "tcp", "127.0.0.1:0", r.peer)
 	c.resolver = newValve(t, "tcp", "127.0.0.1:0", r.dns)
 	c.spare.set(valveMissing)
@@ -158,8 +163,8 @@ func (c *svidCase) succeeds(args ...string) bool {
 	return code == exitOK
 }
 
-// ask repeats a command until it succeeds: on a busy machine the region may lose its leader.
-func (c *svidCase) ask(args ...string) string {
+// untilSuccess repeats a command until it succeeds, and returns its output. On a busy machine the region may lose its leader.
+func (c *svidCase) untilSuccess(args ...string) string {
 	var answer string
 	await.Until(c, svidTimeout, "federator "+args[0], func() error {
 		out, errOut, code := runCLI(c.T, "", append(args, "--socket", c.region.socket)...)
@@ -172,8 +177,8 @@ func (c *svidCase) ask(args ...string) string {
 	return answer
 }
 
-// command prepares a command line. Its result is empty while the command has produced nothing, and
-// changes with each renewal.
+// command prepares the svid command line with the given short name. The function result returns "" while the command has
+// produced nothing, and a different string after each renewal.
 func (c *svidCase) command(name string) (args []string, result func() string) {
 	out, socket := c.path("run/out"), c.path("run/out/api.sock")
 	issue := []string{"svid", "issue", "shop/web", "--renew", "--out", out, "--socket", c.agent.address}
@@ -186,7 +191,8 @@ func (c *svidCase) command(name string) (args []string, result func() string) {
 		return append(issue, "--reload", ". "+c.write("hook", "true")), c.renewals()
 	case "reload":
 		hook := c.write("hook", "echo reloading && echo >>"+c.path("reloads"))
-		return append(issue, "--reload", ". "+hook), func() string { return strings.TrimPrefix(c.read("reloads"), "\n") } // two or more
+		// Each reload appends a newline, so the result is empty until the second reload.
+		return append(issue, "--reload", ". "+hook), func() string { return strings.TrimPrefix(c.read("reloads"), "\n") }
 	case "serve":
 		return []string{"svid", "serve", "-f", c.workloads(), "--listen", socket, "--socket", c.agent.address}, served
 	case "serve-join":
@@ -201,9 +207,10 @@ func (c *svidCase) command(name string) (args []string, result func() string) {
 	case "jwt":
 		return []string{"svid", "jwt", "--renew", "--audience", "test", "--out", out + "/jwt", "--workload-api", c.workloadAPI.address}, c.tokenWritten
 	}
-	return append(fetch, c.podFlags()...), c.podAttempts
+	return append(fetch, c.podFlags()...), c.podAttempts // "pod"
 }
 
+// certificate returns the serial number of the certificate in the output directory, or "" if it or the bundle is missing.
 func (c *svidCase) certificate() string {
 	leaf, _ := svid.Load(c.path("run/out"), identity.WorkloadID("acme.example", "shop", "web"))
 	if leaf == nil || c.read("run/out/bundle.pem") == "" {
@@ -220,7 +227,7 @@ func (c *svidCase) tokenWritten() string {
 	return info.ModTime().String()
 }
 
-// renewals ignores the first certificate.
+// renewals is like certificate, but its function returns "" until the first certificate has been replaced.
 func (c *svidCase) renewals() func() string {
 	var first string
 	return func() string {
@@ -242,7 +249,7 @@ func certificateAt(t *testing.T, socket string) string {
 
 // machineToken writes a token whose addresses are the valves.
 func (c *svidCase) machineToken() string {
-	t, err := token.Parse(strings.TrimSpace(c.ask("svid", "token", "create", "shop/web")))
+	t, err := token.Parse(strings.TrimSpace(c.untilSuccess("svid", "token", "create", "shop/web")))
 	must.OK(c, err)
 	t.Addresses = []string{c.spare.address, c.replica.address}
 	text, err := t.Encode()
@@ -250,10 +257,10 @@ func (c *svidCase) machineToken() string {
 	return c.write("token", text)
 }
 
-// redeemedToken also redeems it, and leaves only the valves in the machine's state.
+// redeemedToken is like machineToken, but also joins with the token. The machine's saved state then lists only the valves.
 func (c *svidCase) redeemedToken() string {
 	file := c.machineToken()
-	c.ask("svid", "fetch", "--out", c.path("first"), "--state", c.path("run/state"), "--join", file)
+	c.untilSuccess("svid", "fetch", "--out", c.path("first"), "--state", c.path("run/state"), "--join", file)
 	var state map[string]any
 	must.OK(c, json.Unmarshal([]byte(c.read("run/state/machine.json")), &state))
 	state["addresses"] = []string{c.spare.address, c.replica.address}
@@ -263,8 +270,10 @@ func (c *svidCase) redeemedToken() string {
 	return file
 }
 
+// podToken returns a service account token of the pod shop/web-0, with an empty header and a dummy signature.
 func podToken(audience string, expires time.Time) string {
-	const claims = `{"aud":[%q],"exp":%d,"sub":"system:serviceaccount:shop:web","kubernetes.io":{"namespace":"shop","pod":{"name":"web-0","uid":"u"}}}`
+	const claims = `{"aud":[%q],"exp":%d,"sub":"system:serviceaccount:shop:web",` +
+		`"kubernetes.io":{"namespace":"shop","pod":{"name":"web-0","uid":"u"}}}`
 	return "e30." + base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, claims, audience, expires.Unix())) + ".c2ln"
 }
 
@@ -306,10 +315,13 @@ func (c *svidCase) start(args ...string) *svidProcess {
 	cmd.Stdout, cmd.Stderr = c.output, c.output
 	must.OK(c, cmd.Start())
 	p := &svidProcess{c, cmd, make(chan struct{})}
-	go func() { _ = cmd.Wait(); close(p.ended) }()
+	go func() {
+		_ = cmd.Wait()
+		close(p.ended)
+	}()
 	c.Cleanup(func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
-		if !p.ends(10 * time.Second) {
+		if !p.exitsWithin(10 * time.Second) {
 			_ = cmd.Process.Kill()
 		}
 		<-p.ended
@@ -317,11 +329,11 @@ func (c *svidCase) start(args ...string) *svidProcess {
 	return p
 }
 
-func (p *svidProcess) ends(within time.Duration) bool {
+func (p *svidProcess) exitsWithin(timeout time.Duration) bool {
 	select {
 	case <-p.ended:
 		return true
-	case <-time.After(within):
+	case <-time.After(timeout):
 		return false
 	}
 }
@@ -333,7 +345,7 @@ func (p *svidProcess) until(what string, done func() bool) {
 		if done() {
 			return true
 		}
-		if p.ends(100 * time.Millisecond) {
+		if p.exitsWithin(100 * time.Millisecond) {
 			p.Fatalf("waiting for %s: the command ended with %v", what, p.cmd.ProcessState)
 		}
 		return false
@@ -342,23 +354,27 @@ func (p *svidProcess) until(what string, done func() bool) {
 
 func (p *svidProcess) stop() {
 	must.OK(p, p.cmd.Process.Signal(syscall.SIGTERM))
-	if !p.ends(svidTimeout) {
+	if !p.exitsWithin(svidTimeout) {
 		p.Fatal("the command ignores SIGTERM")
 	} else if !p.cmd.ProcessState.Success() {
 		p.Errorf("expected a clean exit after SIGTERM, found %v", p.cmd.ProcessState)
 	}
 }
 
+// refusalsEndTheCommand checks that a command exits, even with --renew, after an error that no retry can fix.
 func (r *svidRegion) refusalsEndTheCommand(t *testing.T) {
 	c := r.newCase(t)
 	fetch := []string{"svid", "fetch", "--renew", "--out", c.path("out")}
 	pod := c.podFlags()
 	c.write("pod-token", podToken("https://kubernetes.default.svc", time.Now().Add(time.Hour)))
 	for want, args := range map[string][]string{
-		"it was used already":   append(fetch, "--state", c.path("other"), "--join", c.redeemedToken()),
-		"not sent to anybody":   append(fetch, pod...),
-		"is cut short":          append(fetch, "--state", c.path("other"), "--join", token.Prefix+"ab"),
-		"is not an identity of": {"svid", "jwt", "--renew", "--audience", "a", "--out", c.path("jwt"), "--workload-api", r.workloadAPI, "--id", "spiffe://acme.example/ns/a/sa/b"},
+		"it was used already": append(fetch, "--state", c.path("other"), "--join", c.redeemedToken()),
+		"not sent to anybody": append(fetch, pod...),
+		"is cut short":        append(fetch, "--state", c.path("other"), "--join", token.Prefix+"ab"),
+		"is not an identity of": {
+			"svid", "jwt", "--renew", "--audience", "a", "--out", c.path("jwt"), "--workload-api", r.workloadAPI,
+			"--id", "spiffe://acme.example/ns/a/sa/b",
+		},
 		"does not belong to the trust domain": {
 			"svid",
 			"issue",
@@ -370,12 +386,13 @@ func (r *svidRegion) refusalsEndTheCommand(t *testing.T) {
 			r.socket,
 		},
 	} {
-		if p := c.start(args...); !p.ends(svidTimeout) || p.cmd.ProcessState.Success() || !strings.Contains(c.log(), want) {
+		if p := c.start(args...); !p.exitsWithin(svidTimeout) || p.cmd.ProcessState.Success() || !strings.Contains(c.log(), want) {
 			t.Errorf("expected %v to fail with %q", args[:2], want)
 		}
 	}
 }
 
+// foreignBundleIsRetried fails two fetches of another trust domain's bundle. The leader must not wait 24 hours to try again.
 func (r *svidRegion) foreignBundleIsRetried(t *testing.T) {
 	c := r.newDir(t)
 	root, err := identity.NewRoot("partner.example", time.Now())
@@ -398,7 +415,7 @@ func (r *svidRegion) foreignBundleIsRetried(t *testing.T) {
 		_, _ = w.Write(document)
 	}))
 	defer endpoint.Close()
-	c.ask("trust-domain", "add", "partner.example", "--url", endpoint.URL, "--web-ca",
+	c.untilSuccess("trust-domain", "add", "partner.example", "--url", endpoint.URL, "--web-ca",
 		c.write("ca.pem", string(identity.PEM(endpoint.Certificate().Raw))))
 	select {
 	case <-recovered:

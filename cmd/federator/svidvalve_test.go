@@ -21,7 +21,7 @@ const (
 	valveBlocked            // connections are accepted and never answered
 )
 
-// valve is a proxy in front of a real server.
+// valve is a proxy in front of a real server. The tests of the svid commands use it to make the server missing, slow or blocked.
 type valve struct {
 	address string
 	state   atomic.Int32
@@ -36,7 +36,10 @@ func newValve(t *testing.T, network, address, target string) *valve {
 	}
 	v := &valve{address: l.Addr().String()}
 	var running sync.WaitGroup
-	t.Cleanup(func() { _ = l.Close(); running.Wait() })
+	t.Cleanup(func() {
+		_ = l.Close()
+		running.Wait()
+	})
 	running.Go(func() {
 		for {
 			conn, err := l.Accept()
@@ -50,16 +53,17 @@ func newValve(t *testing.T, network, address, target string) *valve {
 }
 
 func (v *valve) set(state valveState) {
-	// Both renames fail harmlessly for a TCP address.
-	if v.state.Store(int32(state)); state == valveMissing {
+	v.state.Store(int32(state))
+	// A Unix socket is hidden by renaming it. For a TCP address, both renames fail harmlessly.
+	if state == valveMissing {
 		_ = os.Rename(v.address, v.address+".gone")
 	} else {
 		_ = os.Rename(v.address+".gone", v.address)
 	}
 }
 
-func (v *valve) serve(t *testing.T, conn net.Conn, network, target string) {
-	defer conn.Close()
+func (v *valve) serve(t *testing.T, client net.Conn, network, target string) {
+	defer client.Close()
 	switch valveState(v.state.Load()) {
 	case valveMissing:
 		return
@@ -74,9 +78,12 @@ func (v *valve) serve(t *testing.T, conn net.Conn, network, target string) {
 		return
 	}
 	v.forwarded.Add(1)
-	var up sync.WaitGroup
-	up.Go(func() { _, _ = io.Copy(server, conn); _ = server.Close() })
-	_, _ = io.Copy(conn, server)
-	_ = conn.Close()
-	up.Wait()
+	var toServer sync.WaitGroup
+	toServer.Go(func() {
+		_, _ = io.Copy(server, client)
+		_ = server.Close()
+	})
+	_, _ = io.Copy(client, server)
+	_ = client.Close()
+	toServer.Wait()
 }

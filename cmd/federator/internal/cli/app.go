@@ -21,14 +21,14 @@ type App struct {
 	Stdio
 	Env    func(string) string
 	Logs   *logQueue   // standard error for output that must not block
-	Queued atomic.Bool // the command logs through Logs
+	Queued atomic.Bool // set once the command logs through Logs; its final error then goes there too
 
-	Format     string
-	Timeout    time.Duration
+	Format     string        // --output
+	Timeout    time.Duration // --timeout
 	Connection connect.Flags
 
-	stdinOpened atomic.Bool
-	warnedStale sync.Once // the warning about a replica that is not up to date is printed once
+	stdinOpened atomic.Bool // standard input can be read only once
+	warnedStale sync.Once   // the warning about a replica that is not up to date is printed once
 }
 
 // New returns an App that reads environment variables with env.
@@ -36,6 +36,5 @@ func New(env func(string) string, io Stdio) *App {
 	return &App{Stdio: io, Env: env, Logs: newLogQueue(io.Err)}
 }
 
-// ErrProblems means that a check found problems. Its text is empty, because the command has
-// already printed them.
+// ErrProblems means that a check found problems. Its text is empty, because the command has already printed them.
 var ErrProblems = errors.New("")

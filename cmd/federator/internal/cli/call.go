@@ -18,9 +18,9 @@ import (
 
 // Call connects to the agent, calls use within --timeout, and closes the connection.
 func (a *App) Call(ctx context.Context, use func(context.Context, pb.OperatorClient) error) error {
-	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
-	defer cancel()
-	return a.Dial(ctx, func(conn grpc.ClientConnInterface) error { return use(ctx, pb.NewOperatorClient(conn)) })
+	return a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		return use(ctx, pb.NewOperatorClient(conn))
+	})
 }
 
 // WithConn is like [App.Call], for the agent's other gRPC services.
@@ -30,7 +30,7 @@ func (a *App) WithConn(ctx context.Context, use func(context.Context, grpc.Clien
 	return a.Dial(ctx, func(conn grpc.ClientConnInterface) error { return use(ctx, conn) })
 }
 
-// Dial opens a connection to the agent for one use of any of its services.
+// Dial connects to the agent, calls use, and closes the connection. Unlike [App.Call], it sets no deadline.
 func (a *App) Dial(dialCtx context.Context, use func(grpc.ClientConnInterface) error) error {
 	if a.Timeout <= 0 {
 		return usage.Errorf("--timeout %s: expected a time such as 30s", a.Timeout)

@@ -57,7 +57,7 @@ func (a *App) CheckFile(path string, validator validator) error {
 		if err := a.PrintData(report); err != nil || report.Valid {
 			return err
 		}
-		return usage.Wrap(errors.New("")) // the report already lists the errors
+		return usage.Wrap(errors.New("")) // only sets the exit code: the report already lists the errors
 	}
 	if !report.Valid {
 		var b strings.Builder
@@ -75,17 +75,17 @@ func (a *App) CheckFile(path string, validator validator) error {
 
 // errorsOf returns all validation errors of a file, including those that the error's text omits.
 func errorsOf(err error) (out []problem) {
-	var ofServices file.Mistakes
-	var ofDocuments strictyaml.Mistakes
+	var servicesFileErrors file.Mistakes
+	var yamlErrors strictyaml.Mistakes
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &ofServices):
-		ofDocuments = strictyaml.Mistakes(ofServices)
-	case !errors.As(err, &ofDocuments):
+	case errors.As(err, &servicesFileErrors):
+		yamlErrors = strictyaml.Mistakes(servicesFileErrors)
+	case !errors.As(err, &yamlErrors):
 		return []problem{{Reason: err.Error()}}
 	}
-	for _, m := range ofDocuments {
+	for _, m := range yamlErrors {
 		out = append(out, problem(m))
 	}
 	return out

@@ -20,13 +20,13 @@ type Applied struct {
 }
 
 // PrintApplied prints one line for each applied document, followed by its warnings. plural is the key of the JSON list.
-func (a *App) PrintApplied(kind, plural string, done []Applied) error {
+func (a *App) PrintApplied(kind, plural string, results []Applied) error {
 	if a.MachineReadable() {
-		return a.PrintData(map[string]any{plural: done})
+		return a.PrintData(map[string]any{plural: results})
 	}
-	for _, one := range done {
-		fmt.Fprintf(a.Out, "%s %s %s\n", kind, one.Name, one.Action)
-		for _, w := range one.Warnings {
+	for _, result := range results {
+		fmt.Fprintf(a.Out, "%s %s %s\n", kind, result.Name, result.Action)
+		for _, w := range result.Warnings {
 			fmt.Fprintf(a.Out, "  warning: %s\n", w)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/federator/federator/internal/host/files"
 )
 
-// WriteEnvoySecrets writes the SDS files of an Envoy bootstrap, given by name, to dir.
+// WriteEnvoySecrets writes the SDS files that point Envoy at its certificates to dir. secrets maps file names to contents.
 func WriteEnvoySecrets(dir string, secrets map[string][]byte) error {
 	if err := files.MakePublicDir(dir); err != nil {
 		return err

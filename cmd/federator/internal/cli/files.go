@@ -28,7 +28,7 @@ var ErrTooBig = errors.New("the file is too big")
 // IsFile reports whether an argument names an existing file or standard input.
 func IsFile(arg string) bool {
 	info, err := os.Stat(arg)
-	return arg == StandardStream || err == nil && info.Mode().IsRegular()
+	return arg == StandardStream || (err == nil && info.Mode().IsRegular())
 }
 
 // Open opens a file for reading, or standard input for "-". A command can open standard input
@@ -63,9 +63,7 @@ func (a *App) ReadAtMost(path string, limit int) ([]byte, error) {
 	return b, nil
 }
 
-// ReadKey returns the age key in a file or on standard input, without the comments that
-// age-keygen writes. It returns "" if path is empty. A key is ASCII, so dropping all other bytes
-// removes a byte order mark and decodes UTF-16.
+// ReadKey returns the age key in a file or on standard input, without the comments of age-keygen, or "" if path is empty.
 func (a *App) ReadKey(path string) (string, error) {
 	if path == "" {
 		return "", nil
@@ -76,7 +74,9 @@ func (a *App) ReadKey(path string) (string, error) {
 	}
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, maxKeyFile))
+	// The file may have a byte order mark, or be UTF-16. A key is ASCII, so dropping NUL and non-ASCII bytes handles both.
 	text := string(slices.DeleteFunc(b, func(c byte) bool { return c == 0 || c > unicode.MaxASCII }))
 	lines := strings.FieldsFunc(text, func(c rune) bool { return c == '\n' || c == '\r' })
-	return strings.Join(slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "#") }), "\n"), err
+	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "#") })
+	return strings.Join(lines, "\n"), err
 }

@@ -12,10 +12,11 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// List returns a command that prints a list page by page, so that neither the agent nor the
-// command holds all of it in memory. request builds the request for the first page.
+// List returns a command that prints a list page by page, so that it is never all in memory. call is the RPC, such as
+// pb.OperatorClient.Services. request builds the request for the first page, and text prints one page as text.
 func List[Request pages.Request, Page output.Listing](a *App, use, short string, args cobra.PositionalArgs,
-	call func(pb.OperatorClient, context.Context, Request, ...grpc.CallOption) (Page, error), request func(args []string) Request, text func(*output.Printer, Page),
+	call func(pb.OperatorClient, context.Context, Request, ...grpc.CallOption) (Page, error),
+	request func(args []string) Request, text func(*output.Printer, Page),
 ) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Args: usage.Args(args),

@@ -10,7 +10,6 @@ import (
 )
 
 const (
-	// maxQueuedBytes limits the lines that wait for the destination.
 	maxQueuedBytes = 1 << 20
 	// stallTimeout is how long Flush waits for a destination that accepts nothing.
 	stallTimeout = 2 * time.Second
@@ -32,7 +31,7 @@ type logQueue struct {
 	size       int           // the bytes in lines
 	drained    chan struct{} // closed when the goroutine ends; nil while none runs
 	dropped    uint64
-	unreported uint64 // the dropped lines that onRecovery has not been told of
+	unreported uint64 // the lines dropped since the last call of onRecovery
 	onRecovery func(dropped uint64)
 }
 
@@ -68,8 +67,7 @@ func (w *logQueue) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// Dropped returns the number of lines that did not fit in the queue or that the destination
-// rejected with an error.
+// Dropped returns the number of lines that did not fit in the queue or that the destination rejected with an error.
 func (w *logQueue) Dropped() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -99,7 +97,6 @@ func (w *logQueue) Flush() {
 	}
 }
 
-// drain writes lines until the queue is empty.
 func (w *logQueue) drain() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -127,7 +124,8 @@ func (w *logQueue) drain() {
 // pop removes the oldest line. The caller holds w.mu.
 func (w *logQueue) pop() []byte {
 	line := w.lines[0]
-	w.lines[0], w.lines = nil, w.lines[1:]
+	w.lines[0] = nil // lets the line be garbage collected
+	w.lines = w.lines[1:]
 	w.size -= len(line)
 	return line
 }

@@ -30,9 +30,14 @@ func reportingWriter(d *destination) *logQueue {
 	return w
 }
 
+// Five lines take a second each, which in total exceeds stallTimeout. Flush keeps waiting, because the destination makes
+// progress.
 func TestFlushWaitsForASlowDestination(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &destination{before: func() error { time.Sleep(time.Second); return nil }}
+		d := &destination{before: func() error {
+			time.Sleep(time.Second)
+			return nil
+		}}
 		w := reportingWriter(d)
 		want := []string{"a", "b", "c", "d", "e"}
 		for _, line := range want {
@@ -45,10 +50,15 @@ func TestFlushWaitsForASlowDestination(t *testing.T) {
 	})
 }
 
+// While the destination blocks, the queue keeps the newest lines and Flush gives up. Afterwards, the recovery callback logs
+// "dropped N".
 func TestLogQueueDropsOldestLinesWhenBlocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		unblock := make(chan struct{})
-		d := &destination{before: func() error { <-unblock; return nil }}
+		d := &destination{before: func() error {
+			<-unblock
+			return nil
+		}}
 		w := reportingWriter(d)
 		fmt.Fprintln(w, "first")
 		synctest.Wait()
@@ -69,6 +79,7 @@ func TestLogQueueDropsOldestLinesWhenBlocked(t *testing.T) {
 	})
 }
 
+// A line whose write fails is dropped. After the next successful write, the recovery callback logs "dropped 1".
 func TestLogQueueReportsRejectedLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &destination{before: func() error { return syscall.ENOSPC }}

@@ -8,6 +8,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Text from other users, such as a drill's reason, must not control the terminal or forge a table row. Control characters become
+// "?", newlines and tabs in a cell become spaces, and letters outside ASCII stay.
 func TestOutputReplacesTerminalControlCharacters(t *testing.T) {
 	var out bytes.Buffer
 	a := &App{Stdio: Stdio{Out: &out}}

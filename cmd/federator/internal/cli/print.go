@@ -19,8 +19,7 @@ func IsTerminal(stream any) bool {
 	return ok && term.IsTerminal(int(file.Fd()))
 }
 
-// useColor reports whether the output goes to a terminal and the user has not turned colors off
-// (https://no-color.org).
+// useColor reports whether the output goes to a terminal and the user has not turned colors off (https://no-color.org).
 func (a *App) useColor() bool {
 	return IsTerminal(a.Out) && a.Env("NO_COLOR") == "" && a.Env("TERM") != "dumb"
 }
@@ -31,7 +30,7 @@ func (a *App) MachineReadable() bool { return a.Format == output.JSON || a.Forma
 // Print writes an agent's response in the format that the user asked for.
 func (a *App) Print(message proto.Message, text output.Show) error {
 	if page, ok := message.(output.Listing); ok && a.MachineReadable() {
-		return output.NewListEncoder(a.Out, a.Format).Write(page, true)
+		return output.NewListEncoder(a.Out, a.Format).Write(page, true) // the only page is the last page
 	}
 	if a.MachineReadable() {
 		data, err := output.MessageJSON(message)
@@ -95,7 +94,8 @@ func (a *App) Confirm(yes bool, question string) error {
 	fmt.Fprint(a.Err, question+" [y/N] ")
 	var answer string
 	_, err := fmt.Fscanln(a.In, &answer)
-	if err != nil || !strings.EqualFold(answer, "y") && !strings.EqualFold(answer, "yes") {
+	confirmed := strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes")
+	if err != nil || !confirmed {
 		return errors.New("nothing was changed; pass --yes to continue without confirmation")
 	}
 	return nil

@@ -43,7 +43,8 @@ func (a *app) reportBlockers(problems []*pb.Problem) error {
 		if p.GetSeverity() == "info" {
 			continue
 		}
-		fmt.Fprintf(a.Err, "%s: %s (%s)\n  expected: %s\n  found:    %s\n  do:       %s\n", strings.ToUpper(p.GetSeverity()), p.GetSubject(), p.GetCode(),
+		fmt.Fprintf(a.Err, "%s: %s (%s)\n  expected: %s\n  found:    %s\n  do:       %s\n",
+			strings.ToUpper(p.GetSeverity()), p.GetSubject(), p.GetCode(),
 			p.GetExpected(), p.GetFound(), strings.ReplaceAll(p.GetAction(), "\n", "\n            "))
 	}
 	if n := len(link.Severe(problems)); n > 0 {

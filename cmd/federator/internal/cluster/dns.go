@@ -80,7 +80,8 @@ func (a *app) dnsRemoveCmd() *cobra.Command {
 }
 
 // changeDNS shows the planned change, asks for confirmation, applies it, and waits for the DNS server to load it.
-func (a *app) changeDNS(ctx context.Context, d dnsFlags, plan func(context.Context, *laptop.Cluster, link.DNSFacts) (link.Change, error)) error {
+func (a *app) changeDNS(ctx context.Context, flags dnsFlags,
+	plan func(context.Context, *laptop.Cluster, link.DNSFacts) (link.Change, error)) error {
 	cluster, err := kubecontext.Cluster(&a.Connection)
 	if err != nil {
 		return err
@@ -99,10 +100,10 @@ func (a *app) changeDNS(ctx context.Context, d dnsFlags, plan func(context.Conte
 	}
 	result.Diff = change.Diff()
 	a.Say(strings.TrimRight(result.Diff, "\n"))
-	if d.dryRun {
+	if flags.dryRun {
 		return a.PrintResult(result, "")
 	}
-	if err := a.Confirm(d.yes, "Apply this change to "+cluster.Context+"?"); err != nil {
+	if err := a.Confirm(flags.yes, "Apply this change to "+cluster.Context+"?"); err != nil {
 		return err
 	}
 	beforeChange := link.ReadDNS(ctx, cluster, facts)
@@ -110,7 +111,7 @@ func (a *app) changeDNS(ctx context.Context, d dnsFlags, plan func(context.Conte
 		return fmt.Errorf("context %s: %w", cluster.Context, err)
 	}
 	result.Changed = true
-	ctx, cancel := context.WithTimeout(ctx, d.within)
+	ctx, cancel := context.WithTimeout(ctx, flags.within)
 	defer cancel()
 	err = link.AwaitDNS(ctx, cluster, beforeChange, a.Progress)
 	result.Read = err == nil
@@ -125,13 +126,11 @@ func (a *app) changeDNS(ctx context.Context, d dnsFlags, plan func(context.Conte
 
 // dnsChange is the JSON output of the dns commands.
 type dnsChange struct {
-	Context   string `json:"context"`
-	ConfigMap string `json:"configMap"`
-	Key       string `json:"key"`
-	// Diff is empty if there is nothing to change.
-	Diff    string `json:"diff"`
-	Changed bool   `json:"changed"`
-	// Read reports whether every CoreDNS pod was seen to load the change.
-	Read     bool     `json:"read"`
-	Warnings []string `json:"warnings"`
+	Context   string   `json:"context"`
+	ConfigMap string   `json:"configMap"`
+	Key       string   `json:"key"`
+	Diff      string   `json:"diff"` // empty if there is nothing to change
+	Changed   bool     `json:"changed"`
+	Read      bool     `json:"read"` // every CoreDNS pod was seen to load the change
+	Warnings  []string `json:"warnings"`
 }

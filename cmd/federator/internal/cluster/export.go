@@ -17,7 +17,8 @@ func (a *app) exportCmd() *cobra.Command {
 	var remove bool
 	var within time.Duration
 	cmd := &cobra.Command{
-		Use: "export SERVICE -n NAMESPACE --context CLUSTER", Short: "Export a Kubernetes Service to the federation", Args: usage.Args(cobra.ExactArgs(1)),
+		Use:   "export SERVICE -n NAMESPACE --context CLUSTER",
+		Short: "Export a Kubernetes Service to the federation", Args: usage.Args(cobra.ExactArgs(1)),
 		Long: `Create a ServiceExport for a Service, and wait until the export is accepted.
 
 The command reports why an export is not accepted: for example, the Service does not
@@ -47,15 +48,15 @@ func (a *app) export(ctx context.Context, namespace, name string) error {
 	if err != nil {
 		return err
 	}
-	r, err := link.Export(ctx, cluster, link.ZoneOf(ctx, cluster), namespace, name, a.Progress)
+	exported, err := link.Export(ctx, cluster, link.ZoneOf(ctx, cluster), namespace, name, a.Progress)
 	if err != nil {
 		return err
 	}
 	if a.MachineReadable() {
-		return a.PrintData(r)
+		return a.PrintData(exported)
 	}
-	fmt.Fprintf(a.Out, "%s is exported from %s, and is available as %s in every cluster\n", r.Service, r.Context, r.Name)
-	for _, n := range r.Notes {
+	fmt.Fprintf(a.Out, "%s is exported from %s, and is available as %s in every cluster\n", exported.Service, exported.Context, exported.Name)
+	for _, n := range exported.Notes {
 		fmt.Fprintln(a.Out, "note: "+n)
 	}
 	return nil
@@ -65,7 +66,8 @@ func (a *app) unexportCmd() *cobra.Command {
 	var namespace string
 	var within time.Duration
 	cmd := &cobra.Command{
-		Use: "unexport SERVICE -n NAMESPACE --context CLUSTER", Short: "Stop exporting a Kubernetes Service", Args: usage.Args(cobra.ExactArgs(1)),
+		Use:   "unexport SERVICE -n NAMESPACE --context CLUSTER",
+		Short: "Stop exporting a Kubernetes Service", Args: usage.Args(cobra.ExactArgs(1)),
 		Long:    `Delete the ServiceExport of a Service. The Service itself stays. This is the same as "export --delete".`,
 		Example: `  federator unexport checkout -n shop --context us-west`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -91,13 +93,9 @@ func (a *app) unexport(ctx context.Context, namespace, name string) error {
 		return err
 	}
 	service := namespace + "/" + name
-	if a.MachineReadable() {
-		return a.PrintData(map[string]any{"service": service, "context": cluster.Context, "removed": wasExported})
-	}
+	result := map[string]any{"service": service, "context": cluster.Context, "removed": wasExported}
 	if !wasExported {
-		_, err = fmt.Fprintf(a.Out, "%s was not exported from %s\n", service, cluster.Context)
-		return err
+		return a.PrintResult(result, service+" was not exported from "+cluster.Context)
 	}
-	_, err = fmt.Fprintf(a.Out, "%s is no longer exported from %s\n", service, cluster.Context)
-	return err
+	return a.PrintResult(result, service+" is no longer exported from "+cluster.Context)
 }

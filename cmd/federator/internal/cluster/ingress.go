@@ -12,39 +12,42 @@ import (
 	"github.com/federator/federator/kube/link"
 )
 
-func ingressFlags(f *pflag.FlagSet, s *ingress.Installation) {
-	f.BoolVar(&s.Enabled, "ingress", false, "run the Gateways of the class federator, with a controller that may read Secrets and create Deployments")
-	f.StringVar(&s.EnvoyImage, "ingress-envoy-image", "", "the image of those Gateways' Envoy, release 1.40 or later (default: Envoy's official image)")
+func ingressFlags(f *pflag.FlagSet, wanted *ingress.Installation) {
+	f.BoolVar(&wanted.Enabled, "ingress", false,
+		"run the Gateways of the class federator, with a controller that may read Secrets and create Deployments")
+	f.StringVar(&wanted.EnvoyImage, "ingress-envoy-image", "",
+		"the image of those Gateways' Envoy, release 1.40 or later (default: Envoy's official image)")
 }
 
-// withInstalledIngress returns s with the installed value for every flag that was not passed and still applies.
-func withInstalledIngress(s, installed ingress.Installation, given func(flag string) bool) ingress.Installation {
-	if !given("ingress") {
-		s.Enabled = installed.Enabled
+// withInstalledIngress fills in the installed value of each omitted flag, so that running install again keeps the settings.
+func withInstalledIngress(wanted, installed ingress.Installation, passed func(flag string) bool) ingress.Installation {
+	if !passed("ingress") {
+		wanted.Enabled = installed.Enabled
 	}
-	if s.Enabled && !given("ingress-envoy-image") {
-		s.EnvoyImage = installed.EnvoyImage
+	if wanted.Enabled && !passed("ingress-envoy-image") {
+		wanted.EnvoyImage = installed.EnvoyImage
 	}
-	return s
+	return wanted
 }
 
 // ingressPurposes returns the permissions that the user needs to change from the installed settings to the wanted ones.
 func ingressPurposes(wanted, installed ingress.Installation) []link.Purpose {
 	switch {
 	case wanted.Enabled:
-		return []link.Purpose{link.ToInstallGateway} // the same permissions: both are Deployments
+		return []link.Purpose{link.ToInstallGateway} // the controller is a Deployment, like an east-west gateway
 	case installed.Enabled:
 		return []link.Purpose{link.ToRemoveIngress}
 	}
 	return nil
 }
 
-// unchangedIngress returns the installed settings, or an error if the flags of join differ from them.
-func unchangedIngress(ctx context.Context, c *laptop.Cluster, s ingress.Installation, given func(string) bool) (ingress.Installation, error) {
-	current, err := components.Ingress(ctx, c.Core, c.Namespace)
-	if err == nil && withInstalledIngress(s, current, given) != current {
+// unchangedIngress returns the installed settings for join, which cannot change them. It fails if a passed flag differs.
+func unchangedIngress(ctx context.Context, c *laptop.Cluster, wanted ingress.Installation,
+	passed func(string) bool) (ingress.Installation, error) {
+	installed, err := components.Ingress(ctx, c.Core, c.Namespace)
+	if err == nil && withInstalledIngress(wanted, installed, passed) != installed {
 		err = usage.Errorf("%s is installed with other settings for ingress, and join cannot change them; pass these flags to %s",
 			c.Context, link.Command(c, "install", ""))
 	}
-	return current, err
+	return installed, err
 }

@@ -48,15 +48,15 @@ func (a *app) ingressControllerCmd() *cobra.Command {
 
 func (a *app) runIngressController(ctx context.Context, pod *identity.GatewayPod) error {
 	log := a.Logger(cli.Log{Level: "info", Format: "json"})
-	klog.SetSlogLogger(log) // redirect client-go's log
-	keeper, err := pod.Keeper(a.App, log, "")
+	klog.SetSlogLogger(log)                   // redirect client-go's log
+	keeper, err := pod.Keeper(a.App, log, "") // renews the pod's certificate, without a directory for it
 	if err != nil {
 		return err
 	}
 	region, cluster := pod.Place()
-	server := &secretreport.Server{TrustDomain: keeper.ID.TrustDomain, Region: region, Log: log}
+	secretServer := &secretreport.Server{TrustDomain: keeper.ID.TrustDomain, Region: region, Log: log}
 	config := provisioner.Config{
-		Namespace: keeper.ID.Namespace, Cluster: cluster, Report: server, Log: log,
+		Namespace: keeper.ID.Namespace, Cluster: cluster, Report: secretServer, Log: log,
 		EnvoyImage: cmp.Or(a.Env(ingress.EnvoyImageVariable), inject.DefaultEnvoyImage),
 		OpenShift:  a.Env(ingress.OpenShiftVariable) == "true",
 	}
@@ -70,34 +70,34 @@ func (a *app) runIngressController(ctx context.Context, pod *identity.GatewayPod
 	if err != nil {
 		return err
 	}
-	server.Authenticate = controller.Authenticate
+	secretServer.Authenticate = controller.Authenticate
 	keeper.Retryable = wait.AnyError
-	keeper.Take = func(own svid.Bundle) error {
-		server.SetCertificate(own)
+	keeper.Take = func(renewed svid.Bundle) error {
+		secretServer.SetCertificate(renewed)
 		return nil
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return keeper.Run(ctx) })
 	g.Go(func() error { return controller.Run(ctx) })
-	g.Go(func() error { return serveReport(ctx, server, log) })
+	g.Go(func() error { return serveReport(ctx, secretServer, log) })
 	return g.Wait()
 }
 
 // connectController fills in the clients of the pod's API server.
 func connectController(c *provisioner.Config) error {
-	access, err := kube.Connect(kube.Access{}, version.Build())
+	restConfig, err := kube.Connect(kube.Access{}, version.Build())
 	if err != nil {
 		return err
 	}
-	cluster, err := kube.New(access)
+	cluster, err := kube.New(restConfig)
 	if err != nil {
 		return err
 	}
 	c.API, c.Core = cluster, cluster.Core
-	if c.Dynamic, err = dynamic.NewForConfig(access); err != nil {
+	if c.Dynamic, err = dynamic.NewForConfig(restConfig); err != nil {
 		return err
 	}
-	noTimeout := rest.CopyConfig(access)
+	noTimeout := rest.CopyConfig(restConfig)
 	noTimeout.Timeout = 0
 	if c.Watches, err = kubernetes.NewForConfig(noTimeout); err != nil {
 		return err
@@ -120,7 +120,7 @@ func imageOf(ctx context.Context, client kubernetes.Interface, namespace, name s
 	return pod.Spec.Containers[max(i, 0)].Image, nil
 }
 
-// serveReport serves the Gateways' Secrets to the replicas. It listens only once all are loaded, because that makes the pod ready.
+// serveReport serves the Gateways' Secrets to the replicas. An open port makes the pod ready, so it waits for them first.
 func serveReport(ctx context.Context, server *secretreport.Server, log *slog.Logger) error {
 	if !server.Await(ctx) {
 		return nil

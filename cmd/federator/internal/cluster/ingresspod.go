@@ -56,7 +56,7 @@ func (a *app) ingressPodCmd() *cobra.Command {
 }
 
 func (a *app) initializeIngressPod(ctx context.Context, log *slog.Logger, pod *identity.GatewayPod) error {
-	keeper, err := pod.Keeper(a.App, log, ingressSVID)
+	keeper, err := pod.Keeper(a.App, log, ingressSVID) // fetches the certificate into that directory
 	if err != nil {
 		return err
 	}
@@ -69,21 +69,21 @@ func (a *app) initializeIngressPod(ctx context.Context, log *slog.Logger, pod *i
 		return usage.Errorf("FEDERATOR_XDS must be the HOST:PORT of the replicas' xDS server: %w", err)
 	}
 	region, _ := pod.Place()
-	b := &bootstrap.Config{
+	config := &bootstrap.Config{
 		TrustDomain: keeper.ID.TrustDomain,
 		Servers:     []*pb.XDSServer{{Address: xds}},
 		Node:        a.Env("POD_NAME"),
 		Locality:    catalog.Locality{Region: region},
 		SVID:        ingressSVID,
 	}
-	text, err := json.Marshal(bootstrap.LimitMemory(b.Ingress(node, ingressAdmin), a.Env(envoyprocess.MemoryLimitVariable)))
+	bootstrapJSON, err := json.Marshal(bootstrap.LimitMemory(config.Ingress(node, ingressAdmin), a.Env(envoyprocess.MemoryLimitVariable)))
 	if err != nil {
 		return err
 	}
 	err = errors.Join(
-		files.MakePublicDir(b.SVID),
-		cli.WriteEnvoySecrets(node.Secrets, b.EnvoySecrets()),
-		files.WriteIfChanged(filepath.Join(node.Secrets, provisioner.BootstrapFile), text, 0o644))
+		files.MakePublicDir(config.SVID),
+		cli.WriteEnvoySecrets(node.Secrets, config.EnvoySecrets()),
+		files.WriteIfChanged(filepath.Join(node.Secrets, provisioner.BootstrapFile), bootstrapJSON, 0o644))
 	if err != nil {
 		return err
 	}

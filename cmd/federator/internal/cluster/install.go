@@ -25,18 +25,15 @@ type installFlags struct {
 	keyFile string
 	dryRun  bool
 	within  time.Duration
-	// replicasPassed reports whether --replicas was passed. It then overrides other field managers.
-	replicasPassed bool
-	// skipScheduling skips the check for node, storage and quota capacity.
-	skipScheduling bool
-	// skipWebhook skips the test of whether the API server can reach the sidecars' webhook.
-	skipWebhook bool
-	// withSidecars and withIngress report whether the command line turns them on.
-	withSidecars, withIngress bool
+
+	replicasPassed            bool // --replicas was passed, and so overrides other field managers
+	skipScheduling            bool // do not check for node, storage and quota capacity
+	skipWebhook               bool // do not test whether the API server can reach the sidecars' webhook
+	withSidecars, withIngress bool // the command line turns the feature on
 }
 
 func (a *app) installCmd() *cobra.Command {
-	var i installFlags
+	var flags installFlags
 	cmd := &cobra.Command{
 		Use: "install --context CLUSTER", Short: "Install or upgrade federator in a Kubernetes cluster", Args: usage.Args(cobra.NoArgs),
 		Long: `Install federator in the cluster of a kubeconfig context, and wait until it is running.
@@ -66,27 +63,30 @@ given by --recovery-key-file. Only its public key is sent to the cluster.`,
 		Example: `  federator install --context us-west --trust-domain acme.example --recovery-key-file recovery.key
   federator join --context eu-central --to us-west --install`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.install(cmd.Context(), i, cmd.Flags().Changed)
+			return a.install(cmd.Context(), flags, cmd.Flags().Changed)
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&i.values.Region, "region", "", "the region, such as us-west (default: the installed value, else the context's name)")
-	f.StringVar(&i.values.Cluster, "cluster", "", "the cluster's name, one or two DNS labels (default: the installed value, else the region)")
-	f.StringVar(&i.values.TrustDomain, "trust-domain", "", "create a federation with this name, such as acme.example")
-	f.StringVar(&i.keyFile, "recovery-key-file", "", "with --trust-domain: the file of the recovery key; a missing file is created with mode 0600")
-	f.StringVar(&i.values.RecoveryRecipient, "recovery-recipient", "", "with --trust-domain: the public key of a recovery key that is stored elsewhere")
-	f.BoolVar(&i.values.ServiceMonitor, "service-monitor", false, "also create a ServiceMonitor for the Prometheus operator")
-	f.BoolVar(&i.dryRun, "dry-run", false, "run the preflight checks and show the changes, without applying them")
-	f.DurationVar(&i.within, "within", 10*time.Minute, "time limit for the whole command")
-	f.BoolVar(&i.skipScheduling, "skip-scheduling-check", false, skipSchedulingUsage)
-	f.BoolVar(&i.skipWebhook, "skip-webhook-check", false, skipWebhookUsage)
-	f.StringVar(&i.values.Network, "network", "", networkUsage)
-	podFlags(f, &i.values)
+	f.StringVar(&flags.values.Region, "region", "", "the region, such as us-west (default: the installed value, else the context's name)")
+	f.StringVar(&flags.values.Cluster, "cluster", "", "the cluster's name, one or two DNS labels (default: the installed value, else the region)")
+	f.StringVar(&flags.values.TrustDomain, "trust-domain", "", "create a federation with this name, such as acme.example")
+	f.StringVar(&flags.keyFile, "recovery-key-file", "",
+		"with --trust-domain: the file of the recovery key; a missing file is created with mode 0600")
+	f.StringVar(&flags.values.RecoveryRecipient, "recovery-recipient", "",
+		"with --trust-domain: the public key of a recovery key that is stored elsewhere")
+	f.BoolVar(&flags.values.ServiceMonitor, "service-monitor", false, "also create a ServiceMonitor for the Prometheus operator")
+	f.BoolVar(&flags.dryRun, "dry-run", false, "run the preflight checks and show the changes, without applying them")
+	f.DurationVar(&flags.within, "within", 10*time.Minute, "time limit for the whole command")
+	f.BoolVar(&flags.skipScheduling, "skip-scheduling-check", false, skipSchedulingUsage)
+	f.BoolVar(&flags.skipWebhook, "skip-webhook-check", false, skipWebhookUsage)
+	f.StringVar(&flags.values.Network, "network", "", networkUsage)
+	podFlags(f, &flags.values)
 	usage.DescribeDefaults(f, map[string]string{
 		"image": "the installed value, else " + version.Image(), "replicas": "the installed value, else 3",
 		"expose": "the installed value, else pod", "storage-class": "the installed value, else the cluster's default class",
-		"network": "the installed value", "gateway-replicas": "the installed value, else 2", "gateway-image": "the installed value, else Envoy's official image",
-		"ingress": "the installed value, else false", "ingress-envoy-image": "the installed value, else Envoy's official image",
+		"network": "the installed value", "gateway-replicas": "the installed value, else 2",
+		"gateway-image": "the installed value, else Envoy's official image",
+		"ingress":       "the installed value, else false", "ingress-envoy-image": "the installed value, else Envoy's official image",
 		"sidecars": "the installed value, else false", "sidecar-capture": "the installed value, else init",
 		"sidecar-webhook-port":         "the installed value, else 7448, or 10250 if the API server reaches only that port",
 		"sidecar-webhook-host-network": "the installed value, else false", "openshift": "the installed value, else true on OpenShift",
@@ -95,18 +95,20 @@ given by --recovery-key-file. Only its public key is sent to the cluster.`,
 	})
 	usage.Exclusive(cmd, "recovery-recipient", "recovery-key-file")
 	usage.Before(cmd, func() error {
-		hasRecoveryKey := i.keyFile != "" || i.values.RecoveryRecipient != ""
-		i.replicasPassed = cmd.Flags().Changed("replicas")
-		i.withSidecars, _ = cmd.Flags().GetBool("sidecars") // the flags exist
-		i.withIngress, _ = cmd.Flags().GetBool("ingress")
+		hasRecoveryKey := flags.keyFile != "" || flags.values.RecoveryRecipient != ""
+		flags.replicasPassed = cmd.Flags().Changed("replicas")
+		flags.withSidecars, _ = cmd.Flags().GetBool("sidecars") // the flags exist
+		flags.withIngress, _ = cmd.Flags().GetBool("ingress")
 		switch {
 		case len(a.Connection.Contexts) == 0:
 			return errors.New("--context is missing: the cluster to install in; see federator install --help")
-		case i.replicasPassed && i.values.Replicas == 0:
-			return fmt.Errorf("--replicas: expected 1 to 9, found 0; to pause it: kubectl --context %s -n %s scale statefulset federator --replicas=0", a.Connection.Contexts[0], a.Connection.Namespace)
-		case i.values.TrustDomain != "" && !hasRecoveryKey:
-			return errors.New("--trust-domain requires a recovery key: pass --recovery-key-file FILE and keep that file safe, or pass --recovery-recipient; see federator install --help")
-		case i.values.TrustDomain == "" && hasRecoveryKey:
+		case flags.replicasPassed && flags.values.Replicas == 0:
+			return fmt.Errorf("--replicas: expected 1 to 9, found 0; to pause it: kubectl --context %s -n %s scale statefulset federator --replicas=0",
+				a.Connection.Contexts[0], a.Connection.Namespace)
+		case flags.values.TrustDomain != "" && !hasRecoveryKey:
+			return errors.New("--trust-domain requires a recovery key: pass --recovery-key-file FILE and keep that file safe, " +
+				"or pass --recovery-recipient; see federator install --help")
+		case flags.values.TrustDomain == "" && hasRecoveryKey:
 			return errors.New("--trust-domain is missing: a recovery key is used only when the cluster creates a new federation; see federator install --help")
 		}
 		return nil
@@ -114,55 +116,56 @@ given by --recovery-key-file. Only its public key is sent to the cluster.`,
 	return cmd
 }
 
-func (a *app) install(ctx context.Context, i installFlags, given func(flag string) bool) error {
+func (a *app) install(ctx context.Context, flags installFlags, passed func(flag string) bool) error {
 	cluster, err := kubecontext.Cluster(&a.Connection)
 	if err != nil {
 		return err
 	}
-	i.values.Namespace = cluster.Namespace
-	if err := i.validate(); err != nil {
+	flags.values.Namespace = cluster.Namespace
+	if err := flags.validate(); err != nil {
 		return usage.Wrap(err)
 	}
-	facts, err := inspectBeforeInstall(ctx, cluster, &i, given)
-	if err := cmp.Or(a.reportBlockers(link.Obstacles(&facts)), err); err != nil {
+	facts, err := inspectBeforeInstall(ctx, cluster, &flags, passed)
+	if err := cmp.Or(a.reportBlockers(link.Obstacles(&facts)), err); err != nil { // blockers take precedence over the error
 		return err
 	}
-	v := withInstalledDefaults(i.values, &facts, given)
-	if v.Region, err = regionOf(v.Region, cluster); err != nil {
+	values := withInstalledDefaults(flags.values, &facts, passed)
+	if values.Region, err = regionOf(values.Region, cluster); err != nil {
 		return err
 	}
-	v.Cluster = cmp.Or(v.Cluster, v.Region)
-	if err := link.MayInstallNetwork(&facts, v.Network, v.Image); err != nil {
+	values.Cluster = cmp.Or(values.Cluster, values.Region)
+	if err := link.MayInstallNetwork(&facts, values.Network, values.Image); err != nil {
 		return err
 	}
-	if i.keyFile != "" {
-		if v.RecoveryRecipient, err = replica.RecipientIn(a.App, i.keyFile); err != nil {
+	if flags.keyFile != "" {
+		if values.RecoveryRecipient, err = replica.RecipientIn(a.App, flags.keyFile); err != nil {
 			return err
 		}
 	}
-	if err := link.MayInstall(&facts, v.Region, v.Cluster, v.TrustDomain, v.RecoveryRecipient); err != nil {
+	if err := link.MayInstall(&facts, values.Region, values.Cluster, values.TrustDomain, values.RecoveryRecipient); err != nil {
 		return err
 	}
-	if i.keyFile != "" && v.RecoveryRecipient == "" {
-		v.RecoveryRecipient = pendingRecipient
+	// A missing key file is created only after all checks have passed. Until then, the manifests have a placeholder.
+	if flags.keyFile != "" && values.RecoveryRecipient == "" {
+		values.RecoveryRecipient = pendingRecipient
 	}
-	if err := a.checkScheduling(ctx, cluster, &facts, v, i.skipScheduling); err != nil {
+	if err := a.checkScheduling(ctx, cluster, &facts, values, flags.skipScheduling); err != nil {
 		return err
 	}
-	if !i.dryRun && !i.skipWebhook {
-		limited, cancel := context.WithTimeout(ctx, i.within)
+	if !flags.dryRun && !flags.skipWebhook {
+		probeCtx, cancel := context.WithTimeout(ctx, flags.within)
 		defer cancel()
-		if v, err = a.withReachableWebhook(limited, cluster, v, !given("sidecar-webhook-port")); err != nil {
+		if values, err = a.withReachableWebhook(probeCtx, cluster, values, !passed("sidecar-webhook-port")); err != nil {
 			return err
 		}
 	}
-	if v.RecoveryRecipient == pendingRecipient && !i.dryRun {
-		if v.RecoveryRecipient, err = replica.SaveRecoveryKey(i.keyFile); err != nil {
+	if values.RecoveryRecipient == pendingRecipient && !flags.dryRun {
+		if values.RecoveryRecipient, err = replica.SaveRecoveryKey(flags.keyFile); err != nil {
 			return err
 		}
 	}
-	a.noteExposure(v.Expose, facts.Expose, v.Network)
-	return a.applyTo(ctx, cluster, v, i)
+	a.noteExposure(values.Expose, facts.Expose, values.Network)
+	return a.applyTo(ctx, cluster, values, flags)
 }
 
 const skipSchedulingUsage = "install even if the nodes, the storage or a quota appear to have no capacity for the replicas"
@@ -219,9 +222,9 @@ func validateNewTrustDomain(trustDomain, recipient string) error {
 }
 
 // withInstalledDefaults returns v with the installed value for every flag that was not passed.
-func withInstalledDefaults(v deploy.Values, f *link.Facts, given func(flag string) bool) deploy.Values {
-	if !f.Installed {
-		if !given("expose") && v.Network != "" {
+func withInstalledDefaults(v deploy.Values, facts *link.Facts, passed func(flag string) bool) deploy.Values {
+	if !facts.Installed {
+		if !passed("expose") && v.Network != "" {
 			v.Expose = "shared-loadbalancer"
 		}
 		return v
@@ -230,27 +233,27 @@ func withInstalledDefaults(v deploy.Values, f *link.Facts, given func(flag strin
 		value     *string
 		installed string
 	}{
-		"region": {&v.Region, f.Region}, "cluster": {&v.Cluster, f.Cluster}, "image": {&v.Image, f.Image},
-		"expose": {&v.Expose, f.Expose}, "storage-class": {&v.StorageClass, f.StorageClass},
+		"region": {&v.Region, facts.Region}, "cluster": {&v.Cluster, facts.Cluster}, "image": {&v.Image, facts.Image},
+		"expose": {&v.Expose, facts.Expose}, "storage-class": {&v.StorageClass, facts.StorageClass},
 	} {
-		if !given(flag) && field.installed != "" {
+		if !passed(flag) && field.installed != "" {
 			*field.value = field.installed
 		}
 	}
-	if !given("replicas") {
-		v.Replicas, v.Paused = f.Replicas, f.Replicas == 0
+	if !passed("replicas") {
+		v.Replicas, v.Paused = facts.Replicas, facts.Replicas == 0
 	}
-	if !given("ephemeral") {
-		v.Ephemeral = f.Ephemeral
+	if !passed("ephemeral") {
+		v.Ephemeral = facts.Ephemeral
 	}
-	if !given("service-monitor") {
-		v.ServiceMonitor = f.Monitored
+	if !passed("service-monitor") {
+		v.ServiceMonitor = facts.Monitored
 	}
-	return withInstalledNetwork(v, f, given)
+	return withInstalledNetwork(v, facts, passed)
 }
 
 // applyTo applies the manifests. In a dry run it prints the changes instead.
-func (a *app) applyTo(ctx context.Context, cluster *laptop.Cluster, v deploy.Values, i installFlags) error {
+func (a *app) applyTo(ctx context.Context, cluster *laptop.Cluster, v deploy.Values, flags installFlags) error {
 	manifests, err := deploy.Render(v)
 	if err != nil {
 		return usage.Wrap(err)
@@ -260,16 +263,17 @@ func (a *app) applyTo(ctx context.Context, cluster *laptop.Cluster, v deploy.Val
 		return err
 	}
 	if v.Paused {
-		a.Progress(cluster.Context + " stays paused, because its StatefulSet is scaled to zero; to start it: " + link.Command(cluster, "install", "--replicas 3"))
+		a.Progress(cluster.Context + " stays paused, because its StatefulSet is scaled to zero; to start it: " +
+			link.Command(cluster, "install", "--replicas 3"))
 	}
 	var forcedFields []string // applied even if another field manager owns them
-	if i.replicasPassed {
+	if flags.replicasPassed {
 		forcedFields = append(forcedFields, link.Scale)
 	}
-	if i.dryRun {
+	if flags.dryRun {
 		return a.printInstallPlan(ctx, cluster, manifests, forcedFields)
 	}
-	ctx, cancel := context.WithTimeout(ctx, i.within)
+	ctx, cancel := context.WithTimeout(ctx, flags.within)
 	defer cancel()
 	if err := link.Install(ctx, cluster, definitions, manifests, a.Progress, forcedFields...); err != nil {
 		return err
@@ -287,14 +291,13 @@ func (a *app) applyTo(ctx context.Context, cluster *laptop.Cluster, v deploy.Val
 	state := setupState{
 		alone:      v.TrustDomain != "" && len(facts.Agent.GetRegions()) <= 1,
 		inNetwork:  v.Network != "",
-		sidecars:   i.withSidecars,
-		ingress:    i.withIngress,
+		sidecars:   flags.withSidecars,
+		ingress:    flags.withIngress,
 		withoutDNS: firstWithoutDNS(ctx, cluster),
 	}
-	return a.printInstalled(cluster, v, i, facts, state)
+	return a.printInstalled(cluster, v, flags, facts, state)
 }
 
-// printInstallPlan prints what an installation would apply and delete.
 func (a *app) printInstallPlan(ctx context.Context, cluster *laptop.Cluster, manifests []byte, forcedFields []string) error {
 	objects, err := link.Changes(ctx, cluster, manifests, forcedFields...)
 	if err != nil {
@@ -314,29 +317,31 @@ func (a *app) printInstallPlan(ctx context.Context, cluster *laptop.Cluster, man
 	for _, step := range result.Steps {
 		a.Say("would " + step)
 	}
-	lastLine := ""
 	if len(result.Steps) == 0 {
-		lastLine = "would do nothing: the installation is up to date"
+		return a.PrintResult(result, "would do nothing: the installation is up to date")
 	}
-	return a.PrintResult(result, lastLine)
+	return a.PrintResult(result, "")
 }
 
-func (a *app) printInstalled(cluster *laptop.Cluster, v deploy.Values, i installFlags, facts link.Facts, state setupState) error {
+func (a *app) printInstalled(cluster *laptop.Cluster, v deploy.Values, flags installFlags, facts link.Facts, state setupState) error {
 	trustDomain := facts.Agent.GetTrustDomain()
 	paused := facts.Installed && facts.Replicas == 0
 	switch {
 	case a.MachineReadable():
-		fields := map[string]any{"context": cluster.Context, "region": v.Region, "cluster": v.Cluster, "trustDomain": trustDomain, "recoveryKeyFile": i.keyFile, "paused": paused}
+		fields := map[string]any{"context": cluster.Context, "region": v.Region, "cluster": v.Cluster, "trustDomain": trustDomain,
+			"recoveryKeyFile": flags.keyFile, "paused": paused}
 		if v.Network != "" {
 			fields["network"], fields["gateways"] = v.Network, facts.GatewayReplicas
 		}
 		return a.PrintData(fields)
 	case paused:
-		fmt.Fprintf(a.Out, "%s is installed as region %s, and paused: its StatefulSet is scaled to zero\nto start it: %s\nif the region was removed with unlink, its volumes are outdated; delete them first: %s\n",
+		fmt.Fprintf(a.Out, "%s is installed as region %s, and paused: its StatefulSet is scaled to zero\nto start it: %s\n"+
+			"if the region was removed with unlink, its volumes are outdated; delete them first: %s\n",
 			cluster.Context, v.Region, link.Command(cluster, "install", "--replicas 3"), link.Command(cluster, "unlink", "--from CLUSTER --uninstall"))
 		return nil
 	case trustDomain == "":
-		fmt.Fprintf(a.Out, "%s is installed as region %s, and is waiting to join a federation\nnext: %s\n", cluster.Context, v.Region, link.Command(cluster, "join", "--to CLUSTER"))
+		fmt.Fprintf(a.Out, "%s is installed as region %s, and is waiting to join a federation\nnext: %s\n",
+			cluster.Context, v.Region, link.Command(cluster, "join", "--to CLUSTER"))
 		return nil
 	}
 	inNetwork := ""
@@ -344,8 +349,8 @@ func (a *app) printInstalled(cluster *laptop.Cluster, v deploy.Values, i install
 		inNetwork = fmt.Sprintf(", in the network %s with %d gateway(s)", v.Network, facts.GatewayReplicas)
 	}
 	fmt.Fprintf(a.Out, "%s runs as region %s of %s%s\n", cluster.Context, v.Region, trustDomain, inNetwork)
-	if i.keyFile != "" {
-		fmt.Fprintf(a.Out, "the recovery key is in %s; store it safely, outside the clusters\n", i.keyFile)
+	if flags.keyFile != "" {
+		fmt.Fprintf(a.Out, "the recovery key is in %s; store it safely, outside the clusters\n", flags.keyFile)
 	}
 	fmt.Fprintln(a.Out, "next: "+nextStep(cluster, state))
 	return nil

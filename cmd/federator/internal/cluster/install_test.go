@@ -11,6 +11,8 @@ import (
 	"github.com/federator/federator/kube/link"
 )
 
+// Running install again must not reset a setting to the default of its flag. The last argument of withInstalledDefaults reports
+// which flags were passed.
 func TestOmittedFlagsKeepTheirInstalledValues(t *testing.T) {
 	installed := &link.Facts{
 		Installed: true, Region: "us-west", Cluster: "west-1", Image: "registry.example/federator:1", Expose: "hostport",
@@ -46,6 +48,8 @@ func TestOmittedFlagsKeepTheirInstalledValues(t *testing.T) {
 	}
 }
 
+// With -o json, stdout has only the JSON result, and the lines of Say move to stderr. As text, stdout has those lines and the
+// summary.
 func TestProgressGoesToStandardErrorWithJSONOutput(t *testing.T) {
 	for output, want := range map[string]struct{ stdout, stderr string }{
 		"text": {"would do it\nthe end\n", ""},
@@ -54,7 +58,7 @@ func TestProgressGoesToStandardErrorWithJSONOutput(t *testing.T) {
 		var out, errOut bytes.Buffer
 		a := &app{&cli.App{Stdio: cli.Stdio{Out: &out, Err: &errOut}, Format: output}}
 		a.Say("would do it")
-		if err := a.PrintResult(planResult{"us-west", []string{"do it"}, true}, "the end"); err != nil {
+		if err := a.PrintResult(planResult{Context: "us-west", Steps: []string{"do it"}, Done: true}, "the end"); err != nil {
 			t.Error(err)
 		}
 		if out.String() != want.stdout || errOut.String() != want.stderr {
@@ -63,6 +67,7 @@ func TestProgressGoesToStandardErrorWithJSONOutput(t *testing.T) {
 	}
 }
 
+// An installation with zero replicas is paused. It reports no trust domain, but must not be described as waiting to join.
 func TestPausedInstallationPrintsHowToStartIt(t *testing.T) {
 	for output, want := range map[string][]string{
 		"text": {
@@ -75,7 +80,7 @@ func TestPausedInstallationPrintsHowToStartIt(t *testing.T) {
 		var out bytes.Buffer
 		a := &app{&cli.App{Stdio: cli.Stdio{Out: &out}, Format: output}}
 		err := a.printInstalled(&laptop.Cluster{Context: "us-west", Namespace: "fed"}, deploy.Values{Region: "us-west", Paused: true},
-			installFlags{}, link.Facts{Installed: true}, setupState{})
+			installFlags{}, link.Facts{Installed: true, Replicas: 0}, setupState{})
 		for _, w := range want {
 			if err != nil || !strings.Contains(out.String(), w) || strings.Contains(out.String(), "waiting to join") {
 				t.Errorf("%s: expected %q, found %q, %v", output, w, out.String(), err)

@@ -15,7 +15,7 @@ import (
 
 func (a *app) joinCmd() *cobra.Command {
 	var options federation.JoinOptions
-	var clusters joinFlags
+	var clusterFlags joinFlags
 	cmd := &cobra.Command{
 		Use: "join TOKEN|FILE|- | join --context CLUSTER --to CLUSTER", Short: "Add a replica or a Kubernetes cluster to an existing federation",
 		Long: `With a TOKEN, add a replica on this machine and initialize its empty data directory.
@@ -36,16 +36,17 @@ Without --network, a new installation is in the network of --to.`,
   federator join --context eu-central --to us-west --install --network gcp-eu`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if a.Connection.Contexts != nil {
-				clusters.values.Region, clusters.values.Cluster, clusters.values.Network = options.Region, options.Cluster, options.Network
-				return a.joinClusters(cmd, clusters)
+				clusterFlags.values.Region, clusterFlags.values.Cluster = options.Region, options.Cluster
+				clusterFlags.values.Network = options.Network
+				return a.joinClusters(cmd, clusterFlags)
 			}
 			var err error
 			if options.Token, err = token.Load(args[0], a.In); err != nil {
 				return err
 			}
-			options.Try = true
+			options.Try = true // warn if the addresses of this replica are unreachable
 			options.Build = version.Build()
-			options.Progress = func(step string) { fmt.Fprintln(a.Err, step) }
+			options.Progress = a.Progress
 			options.Log = slog.New(slog.NewTextHandler(a.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))
 			result, err := federation.Join(cmd.Context(), options)
 			if err != nil {
@@ -57,7 +58,7 @@ Without --network, a new installation is in the network of --to.`,
 	cmd.Aliases = []string{"link"}
 	replica.LocalityFlags(cmd.Flags(), &options.Place, a.Env)
 	machineOnly := []string{"data-dir", "zone", "name", "peer-address", "gossip-address", "dns-address"}
-	clusterOnly := clusters.flags(cmd.Flags())
+	clusterOnly := clusterFlags.flags(cmd.Flags())
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		return a.checkJoinArgs(cmd, args, machineOnly, clusterOnly)
 	}

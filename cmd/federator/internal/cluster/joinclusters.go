@@ -68,30 +68,30 @@ func (j *joinFlags) flags(f *pflag.FlagSet) []string {
 	return names
 }
 
-func (a *app) joinClusters(cmd *cobra.Command, j joinFlags) error {
+func (a *app) joinClusters(cmd *cobra.Command, flags joinFlags) error {
 	ctx := cmd.Context()
 	joining, err := kubecontext.Cluster(&a.Connection)
 	if err != nil {
 		return err
 	}
-	to, err := kubecontext.Open(&a.Connection, j.to)
+	to, err := kubecontext.Open(&a.Connection, flags.to)
 	if err != nil {
 		return err
 	}
 	for _, name := range installOnly() {
-		if !j.install && cmd.Flags().Changed(name) {
+		if !flags.install && cmd.Flags().Changed(name) {
 			return usage.Errorf("--%s applies only to a new installation: --install is missing", name)
 		}
 	}
 	task := &link.Join{
-		Cluster: joining, To: to, Within: j.within, Now: time.Now, Progress: a.Progress, SkipSchedulingCheck: j.skipScheduling,
-		Wanted: link.Wanted{Install: j.install, Region: j.values.Region, Cluster: j.values.Cluster, Network: j.values.Network},
+		Cluster: joining, To: to, Within: flags.within, Now: time.Now, Progress: a.Progress, SkipSchedulingCheck: flags.skipScheduling,
+		Wanted: link.Wanted{Install: flags.install, Region: flags.values.Region, Cluster: flags.values.Cluster, Network: flags.values.Network},
 	}
-	if !j.skipNetwork {
+	if !flags.skipNetwork {
 		task.Report = func(problems []*pb.Problem) { _ = a.reportBlockers(problems) } // Run returns the error
 	}
-	if j.install {
-		if err := j.prepareInstall(ctx, cmd, task); err != nil {
+	if flags.install {
+		if err := flags.prepareInstall(ctx, cmd, task); err != nil {
 			return err
 		}
 	}
@@ -100,18 +100,16 @@ func (a *app) joinClusters(cmd *cobra.Command, j joinFlags) error {
 		return err
 	}
 	a.noteExposure(task.Wanted.Expose, "", task.Wanted.Network)
-	if j.dryRun {
-		for _, s := range steps {
-			a.Say("would " + s)
-		}
+	if flags.dryRun {
+		a.printSteps(steps, flags.dryRun)
 		lastLine := ""
 		if len(steps) == 0 {
 			lastLine = "would do nothing: the clusters are already linked"
 		}
 		return a.PrintResult(plannedSteps(joining.Context, steps), lastLine)
 	}
-	if task.Manifests != nil && !j.skipWebhook {
-		v, err := a.withReachableWebhook(ctx, joining, j.values, !cmd.Flags().Changed("sidecar-webhook-port"))
+	if task.Manifests != nil && !flags.skipWebhook {
+		v, err := a.withReachableWebhook(ctx, joining, flags.values, !cmd.Flags().Changed("sidecar-webhook-port"))
 		if err != nil {
 			return err
 		}
@@ -126,23 +124,23 @@ func (a *app) joinClusters(cmd *cobra.Command, j joinFlags) error {
 	return a.printLinked(result, nextStep(joining, setupState{withoutDNS: firstWithoutDNS(ctx, joining, to)}))
 }
 
-// prepareInstall adds the manifests to task, and keeps their values in j. An existing installation needs them only to change
-// its network, which is possible until it has joined.
+// prepareInstall renders the manifests for "join --install" into task, and keeps their values in j. If federator is already
+// installed, manifests are needed only for --network, because a cluster may change its network until it has joined.
 func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task *link.Join) (err error) {
-	existing, member := link.Installed(ctx, task.Cluster), link.Installed(ctx, task.To)
-	given := cmd.Flags().Changed
-	v := j.values
-	if !given("openshift") {
-		v.OpenShift = installed.OpenShift(ctx, task.Cluster.Core, task.Cluster.Namespace)
+	existing, member := link.Installed(ctx, task.Cluster), link.Installed(ctx, task.To) // the clusters of --context and --to
+	passed := cmd.Flags().Changed
+	values := j.values
+	if !passed("openshift") {
+		values.OpenShift = installed.OpenShift(ctx, task.Cluster.Core, task.Cluster.Namespace)
 	}
 	if existing.Installed {
-		if v.Sidecars, err = unchangedSidecars(ctx, task.Cluster, v.Sidecars, given); err != nil {
+		if values.Sidecars, err = unchangedSidecars(ctx, task.Cluster, values.Sidecars, passed); err != nil {
 			return err
 		}
-		if v.Ingress, err = unchangedIngress(ctx, task.Cluster, v.Ingress, given); err != nil {
+		if values.Ingress, err = unchangedIngress(ctx, task.Cluster, values.Ingress, passed); err != nil {
 			return err
 		}
-		if v.Egress, err = unchangedEgress(ctx, task.Cluster, v.Egress, given); err != nil {
+		if values.Egress, err = unchangedEgress(ctx, task.Cluster, values.Egress, passed); err != nil {
 			return err
 		}
 	} else if member.Installed {
@@ -153,48 +151,50 @@ func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task
 		// How the control plane reaches the webhook differs between clusters, so these are not copied.
 		memberSidecars.WebhookPort = 0
 		memberSidecars.HostNetwork = false
-		v.Sidecars = withInstalledSidecars(v.Sidecars, memberSidecars, given)
+		values.Sidecars = withInstalledSidecars(values.Sidecars, memberSidecars, passed)
 	}
-	if changesNetwork := v.Network != "" && v.Network != existing.Network; !existing.Installed || changesNetwork {
-		v = withDefaultsOfMember(v, &member, given)
-	} else if err := j.checkMatchesInstalled(cmd, &existing); err != nil || v.Network == "" {
+	changesNetwork := values.Network != "" && values.Network != existing.Network
+	if !existing.Installed || changesNetwork {
+		values = withDefaultsOfMember(values, &member, passed)
+	} else if err := j.checkMatchesInstalled(cmd, &existing); err != nil || values.Network == "" {
 		return err // nil if the installation can join as it is
 	}
 	if existing.Installed {
-		image := v.GatewayImage
-		if v = withInstalledDefaults(v, &existing, given); !v.NoGateway {
-			v.GatewayImage = cmp.Or(v.GatewayImage, image)
+		fallbackImage := values.GatewayImage
+		values = withInstalledDefaults(values, &existing, passed)
+		if !values.NoGateway {
+			values.GatewayImage = cmp.Or(values.GatewayImage, fallbackImage)
 		}
-		v.Region, v.Cluster = existing.Region, existing.Cluster // the preflight checks compare them with the flags
+		values.Region, values.Cluster = existing.Region, existing.Cluster // the preflight checks compare them with the flags
 	}
-	v.Namespace = task.Cluster.Namespace
-	if v.Region, err = regionOf(v.Region, task.Cluster); err != nil {
+	values.Namespace = task.Cluster.Namespace
+	if values.Region, err = regionOf(values.Region, task.Cluster); err != nil {
 		return err
 	}
-	v.Cluster = cmp.Or(v.Cluster, v.Region)
-	if task.Manifests, err = deploy.Render(v); err != nil {
+	values.Cluster = cmp.Or(values.Cluster, values.Region)
+	if task.Manifests, err = deploy.Render(values); err != nil {
 		return usage.Wrap(err)
 	}
-	j.values = v
-	w := &task.Wanted
-	w.Image, w.Expose, w.Network, w.NoGateway = v.Image, v.Expose, v.Network, v.NoGateway
-	w.Region, w.Cluster = cmp.Or(w.Region, v.Region), cmp.Or(w.Cluster, v.Cluster)
+	j.values = values
+	wanted := &task.Wanted
+	wanted.Image, wanted.Expose, wanted.Network, wanted.NoGateway = values.Image, values.Expose, values.Network, values.NoGateway
+	wanted.Region, wanted.Cluster = cmp.Or(wanted.Region, values.Region), cmp.Or(wanted.Cluster, values.Cluster)
 	task.Definitions, err = deploy.Definitions()
 	return err
 }
 
-// withDefaultsOfMember returns v with the images, the exposure and the network of a cluster in the
-// federation, for every flag that was not passed.
-func withDefaultsOfMember(v deploy.Values, member *link.Facts, given func(flag string) bool) deploy.Values {
-	if !given("image") {
+// withDefaultsOfMember fills in omitted flags with the images, exposure and network of member, the cluster of --to.
+func withDefaultsOfMember(v deploy.Values, member *link.Facts, passed func(flag string) bool) deploy.Values {
+	if !passed("image") {
 		v.Image = cmp.Or(member.Image, v.Image)
 	}
-	if !given("expose") && v.Network != "" {
+	if !passed("expose") && v.Network != "" {
 		v.Expose = "shared-loadbalancer"
-	} else if !given("expose") {
+	} else if !passed("expose") {
 		v.Expose = cmp.Or(member.Expose, v.Expose)
 	}
-	if v.Network = cmp.Or(v.Network, member.Network); v.Network != "" && !v.NoGateway {
+	v.Network = cmp.Or(v.Network, member.Network)
+	if v.Network != "" && !v.NoGateway {
 		v.GatewayImage = cmp.Or(v.GatewayImage, member.GatewayImage)
 	}
 	return v
@@ -208,16 +208,17 @@ func (j *joinFlags) checkMatchesInstalled(cmd *cobra.Command, existing *link.Fac
 		"gateway-replicas": {fmt.Sprint(j.values.GatewayReplicas), fmt.Sprint(existing.GatewayReplicas)},
 	} {
 		if cmd.Flags().Changed(flag) && values.passed != values.installed {
-			return usage.Errorf("%s is installed with --%s %s, and join cannot change that; run federator install --context %[1]s --%[2]s %[4]s", existing.Context, flag, cmp.Or(values.installed, `""`), values.passed)
+			return usage.Errorf("%s is installed with --%s %s, and join cannot change that; run federator install --context %[1]s --%[2]s %[4]s",
+				existing.Context, flag, cmp.Or(values.installed, `""`), values.passed)
 		}
 	}
 	return nil
 }
 
-// regionOf returns the given region, or the context's name if none was given.
-func regionOf(given string, c *laptop.Cluster) (string, error) {
-	if given != "" {
-		return given, nil
+// regionOf returns the value of --region, or the context's name if that is empty.
+func regionOf(regionFlag string, c *laptop.Cluster) (string, error) {
+	if regionFlag != "" {
+		return regionFlag, nil
 	}
 	if err := catalog.ValidateLabel("region", c.Context); err != nil {
 		return "", usage.Errorf("--region is missing, and the context's name %q is not a valid region name; pass --region", c.Context)
@@ -234,6 +235,16 @@ type planResult struct {
 
 func plannedSteps(context string, steps []string) planResult {
 	return planResult{Context: context, Steps: append([]string{}, steps...)} // JSON must have [] instead of null
+}
+
+func (a *app) printSteps(steps []string, dryRun bool) {
+	verb := "will "
+	if dryRun {
+		verb = "would "
+	}
+	for _, step := range steps {
+		a.Say(verb + step)
+	}
 }
 
 func (a *app) printLinked(r link.Result, next string) error {

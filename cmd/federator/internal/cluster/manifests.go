@@ -57,5 +57,6 @@ func podFlags(f *pflag.FlagSet, v *deploy.Values) {
 	f.StringVar(&v.Image, "image", version.Image(), "the container image")
 	f.StringVar(&v.StorageClass, "storage-class", "", "the storage class of the replicas' volumes (default: the cluster's default class)")
 	f.BoolVar(&v.Ephemeral, "ephemeral", false, "use no persistent volumes, for tests; the region is lost if all its pods are deleted")
-	f.StringVar(&v.Expose, "expose", "pod", "how other clusters reach the replicas: pod (pod IP), hostport (node IP), loadbalancer (two for each replica) or shared-loadbalancer (one for all); does not affect workloads")
+	f.StringVar(&v.Expose, "expose", "pod", "how other clusters reach the replicas: pod (pod IP), hostport (node IP), "+
+		"loadbalancer (two for each replica) or shared-loadbalancer (one for all); does not affect workloads")
 }

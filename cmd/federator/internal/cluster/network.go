@@ -19,7 +19,7 @@ func gatewayFlags(f *pflag.FlagSet, v *deploy.Values) {
 	f.StringVar(&v.GatewayImage, "gateway-image", "", "the image of the gateways' Envoy, release 1.40 or later (default: Envoy's official image)")
 }
 
-// gatewayCount is the value of --gateway-replicas. It tells an explicit 0 from the default.
+// gatewayCount is the value of --gateway-replicas. GatewayReplicas 0 means the default, so an explicit 0 sets NoGateway.
 type gatewayCount struct{ *deploy.Values }
 
 func (g gatewayCount) Type() string   { return "int" }
@@ -33,16 +33,17 @@ func (g gatewayCount) Set(text string) (err error) {
 
 // withInstalledNetwork returns v with the installed network and gateways for every flag that was not
 // passed. v.Expose must already have its installed value.
-func withInstalledNetwork(v deploy.Values, f *link.Facts, given func(flag string) bool) deploy.Values {
-	if !given("expose") && v.Network != "" && f.Network == "" && v.Expose == "pod" {
+func withInstalledNetwork(v deploy.Values, installed *link.Facts, passed func(flag string) bool) deploy.Values {
+	getsFirstNetwork := v.Network != "" && installed.Network == ""
+	if !passed("expose") && getsFirstNetwork && v.Expose == "pod" {
 		v.Expose = "shared-loadbalancer" // other networks cannot reach pod addresses
 	}
-	v.Network = cmp.Or(v.Network, f.Network)
-	if !given("gateway-replicas") {
-		v.GatewayReplicas, v.NoGateway = f.GatewayReplicas, f.NoGateway
+	v.Network = cmp.Or(v.Network, installed.Network)
+	if !passed("gateway-replicas") {
+		v.GatewayReplicas, v.NoGateway = installed.GatewayReplicas, installed.NoGateway
 	}
-	if !given("gateway-image") && !v.NoGateway {
-		v.GatewayImage = f.GatewayImage
+	if !passed("gateway-image") && !v.NoGateway {
+		v.GatewayImage = installed.GatewayImage
 	}
 	return v
 }
@@ -59,9 +60,11 @@ func installPurposes(ctx context.Context, c *laptop.Cluster, v deploy.Values) []
 func (a *app) noteExposure(expose, before, network string) {
 	switch {
 	case network == "" && expose != "" && expose != "pod":
-		a.Progress("note: --expose " + expose + " exposes only the replicas; workloads need routable pod networks to call other clusters, or gateways (--network)")
+		a.Progress("note: --expose " + expose + " exposes only the replicas; " +
+			"workloads need routable pod networks to call other clusters, or gateways (--network)")
 	case network != "" && expose == "pod":
-		a.Progress("note: with --expose pod, clusters in other networks must be able to reach the pod addresses of the replicas; if they cannot, pass --expose shared-loadbalancer")
+		a.Progress("note: with --expose pod, clusters in other networks must be able to reach the pod addresses of the replicas; " +
+			"if they cannot, pass --expose shared-loadbalancer")
 	case network != "" && before == "pod":
 		a.Progress("note: the replicas restart with --expose " + expose + ", so that clusters in other networks can reach them")
 	}

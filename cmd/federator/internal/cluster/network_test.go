@@ -12,7 +12,7 @@ import (
 )
 
 // parsed returns the values of the pod flags on a command line, and which flags it has.
-func parsed(t *testing.T, line string) (v deploy.Values, given func(string) bool) {
+func parsed(t *testing.T, line string) (v deploy.Values, passed func(string) bool) {
 	t.Helper()
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
 	f.StringVar(&v.Network, "network", "", "")
@@ -68,8 +68,8 @@ func TestInstallKeepsTheNetworkAndExposesTheReplicas(t *testing.T) {
 			want:      networkSettings{Network: "aws", Expose: "hostport", NoGateway: true},
 		},
 	} {
-		v, given := parsed(t, test.line)
-		if diff := cmp.Diff(test.want, networkValues(withInstalledDefaults(v, &test.installed, given))); diff != "" {
+		v, passed := parsed(t, test.line)
+		if diff := cmp.Diff(test.want, networkValues(withInstalledDefaults(v, &test.installed, passed))); diff != "" {
 			t.Errorf("%q over the network %q (-want +got):\n%s", test.line, test.installed.Network, diff)
 		}
 	}
@@ -83,8 +83,8 @@ func TestJoinTakesItsDefaultsFromTheMember(t *testing.T) {
 		"--gateway-replicas 0": {Network: "aws", Expose: "hostport", NoGateway: true},
 		"--network gcp":        {Network: "gcp", Expose: "shared-loadbalancer", GatewayImage: "envoy:1"},
 	} {
-		v, given := parsed(t, line)
-		if diff := cmp.Diff(want, networkValues(withDefaultsOfMember(v, member, given))); diff != "" {
+		v, passed := parsed(t, line)
+		if diff := cmp.Diff(want, networkValues(withDefaultsOfMember(v, member, passed))); diff != "" {
 			t.Errorf("%q (-want +got):\n%s", line, diff)
 		}
 	}

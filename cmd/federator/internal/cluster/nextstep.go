@@ -7,16 +7,12 @@ import (
 	"github.com/federator/federator/kube/link"
 )
 
-// setupState says how far the setup of a member cluster has come.
+// setupState is what install and join know about a cluster when they print their "next:" hint.
 type setupState struct {
-	// alone is set if the command has created the federation, which has no other cluster yet.
-	alone bool
-	// inNetwork is set if the cluster is in a named network.
-	inNetwork bool
-	// sidecars and ingress are set if the command line has turned them on.
-	sidecars, ingress bool
-	// withoutDNS is a cluster that does not forward the federation's zone, or nil.
-	withoutDNS *laptop.Cluster
+	alone             bool            // the command has created the federation, which has no other cluster yet
+	inNetwork         bool            // the cluster is in a named network
+	sidecars, ingress bool            // the command line has turned the feature on
+	withoutDNS        *laptop.Cluster // a cluster that does not forward the federation's zone, or nil
 }
 
 // nextStep returns what to do after a setup command has succeeded in the cluster.
@@ -40,9 +36,9 @@ func nextStep(cluster *laptop.Cluster, s setupState) string {
 func firstWithoutDNS(ctx context.Context, clusters ...*laptop.Cluster) *laptop.Cluster {
 	for _, cluster := range clusters {
 		facts := link.LookDNS(ctx, cluster)
-		installed, _ := facts.Has(link.DefaultZone)        // the markers are the same for every zone
+		hasRule, _ := facts.Has(link.DefaultZone)          // the rule is found by its marker comments, whatever its zone
 		hasKnownDNS := !facts.Missing || facts.Other != "" // CoreDNS, or another recognized server
-		if !installed && hasKnownDNS && facts.Problem == "" {
+		if !hasRule && hasKnownDNS && facts.Problem == "" {
 			return cluster
 		}
 	}

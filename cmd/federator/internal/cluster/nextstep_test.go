@@ -7,6 +7,8 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
+// After an install or a join in the cluster west, the hint names the first step that remains, in this order: join a second
+// cluster, label a namespace for sidecars, apply a Gateway, add the DNS forwarding rule, run check.
 func TestNextStepSkipsCompletedSteps(t *testing.T) {
 	west := &laptop.Cluster{Context: "west", Namespace: "federator-system"}
 	east := &laptop.Cluster{Context: "east", Namespace: "federator-system"}

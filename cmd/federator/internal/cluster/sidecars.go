@@ -16,38 +16,40 @@ import (
 
 func sidecarFlags(f *pflag.FlagSet, s *inject.Installation) {
 	f.BoolVar(&s.Enabled, "sidecars", false, "inject sidecars into the pods of namespaces with the label federator.dev/inject=enabled")
-	f.StringVar(&s.Capture, "sidecar-capture", "", "what redirects a pod's traffic to its sidecar: init (a container with NET_ADMIN) or cni (a DaemonSet) (default: init)")
+	f.StringVar(&s.Capture, "sidecar-capture", "",
+		"what redirects a pod's traffic to its sidecar: init (a container with NET_ADMIN) or cni (a DaemonSet) (default: init)")
 	f.StringVar(&s.EnvoyImage, "sidecar-envoy-image", "", "the image of the sidecars' Envoy, release 1.40 or later (default: Envoy's official image)")
 	f.StringVar(&s.CNIConfigDir, "cni-config-dir", "", "with --sidecar-capture cni: the nodes' directory of CNI configurations (default: /etc/cni/net.d)")
 	f.StringVar(&s.CNIBinaryDir, "cni-binary-dir", "", "with --sidecar-capture cni: the nodes' directory of CNI plugins (default: /opt/cni/bin)")
 	f.IntVar(&s.WebhookPort, "sidecar-webhook-port", 0, "the replicas' port that the API server calls; a private GKE cluster needs 10250 (default: 7448)")
-	f.BoolVar(&s.HostNetwork, "sidecar-webhook-host-network", false, "run the replicas on the host's network, one on each node, if the API server cannot reach pods")
+	f.BoolVar(&s.HostNetwork, "sidecar-webhook-host-network", false,
+		"run the replicas on the host's network, one on each node, if the API server cannot reach pods")
 }
 
-// withInstalledSidecars returns s with the installed value for every flag that was not passed and still applies.
-func withInstalledSidecars(s, installed inject.Installation, given func(flag string) bool) inject.Installation {
-	if !given("sidecars") {
-		s.Enabled = installed.Enabled
+// withInstalledSidecars fills in the installed value of each omitted flag, so that running install again keeps the settings.
+func withInstalledSidecars(wanted, installed inject.Installation, passed func(flag string) bool) inject.Installation {
+	if !passed("sidecars") {
+		wanted.Enabled = installed.Enabled
 	}
-	if s.Enabled && !given("sidecar-capture") {
-		s.Capture = installed.Capture
+	if wanted.Enabled && !passed("sidecar-capture") {
+		wanted.Capture = installed.Capture
 	}
-	if s.Enabled && !given("sidecar-envoy-image") {
-		s.EnvoyImage = installed.EnvoyImage
+	if wanted.Enabled && !passed("sidecar-envoy-image") {
+		wanted.EnvoyImage = installed.EnvoyImage
 	}
-	if s.Enabled && !given("sidecar-webhook-host-network") {
-		s.HostNetwork = installed.HostNetwork
+	if wanted.Enabled && !passed("sidecar-webhook-host-network") {
+		wanted.HostNetwork = installed.HostNetwork
 	}
-	if s.Enabled && !given("sidecar-webhook-port") && s.HostNetwork == installed.HostNetwork {
-		s.WebhookPort = installed.WebhookPort
+	if wanted.Enabled && !passed("sidecar-webhook-port") && wanted.HostNetwork == installed.HostNetwork {
+		wanted.WebhookPort = installed.WebhookPort
 	}
-	if s.UsesCNI() && !given("cni-config-dir") {
-		s.CNIConfigDir = installed.CNIConfigDir
+	if wanted.UsesCNI() && !passed("cni-config-dir") {
+		wanted.CNIConfigDir = installed.CNIConfigDir
 	}
-	if s.UsesCNI() && !given("cni-binary-dir") {
-		s.CNIBinaryDir = installed.CNIBinaryDir
+	if wanted.UsesCNI() && !passed("cni-binary-dir") {
+		wanted.CNIBinaryDir = installed.CNIBinaryDir
 	}
-	return s
+	return wanted
 }
 
 // sidecarPurposes returns the permissions that the user needs to change from the installed settings to the wanted ones.
@@ -64,29 +66,31 @@ func sidecarPurposes(wanted, installed inject.Installation) (purposes []link.Pur
 	return purposes
 }
 
-// inspectBeforeInstall returns the facts of a cluster, and completes the settings of the optional parts from the installed ones.
-func inspectBeforeInstall(ctx context.Context, c *laptop.Cluster, i *installFlags, given func(flag string) bool) (link.Facts, error) {
-	if !given("openshift") {
-		i.values.OpenShift = installed.OpenShift(ctx, c.Core, c.Namespace)
+// inspectBeforeInstall fills in the omitted flags of the optional components from their installed settings. It returns the
+// cluster's state, including whether the user has the permissions (link.Purpose) that the change requires.
+func inspectBeforeInstall(ctx context.Context, c *laptop.Cluster, flags *installFlags, passed func(flag string) bool) (link.Facts, error) {
+	if !passed("openshift") {
+		flags.values.OpenShift = installed.OpenShift(ctx, c.Core, c.Namespace)
 	}
-	current, err := components.Sidecars(ctx, c.Core, c.Namespace)
-	i.values.Sidecars = withInstalledSidecars(i.values.Sidecars, current, given)
-	purposes := append(installPurposes(ctx, c, i.values), sidecarPurposes(i.values.Sidecars, current)...)
+	sidecars, sidecarsErr := components.Sidecars(ctx, c.Core, c.Namespace)
+	flags.values.Sidecars = withInstalledSidecars(flags.values.Sidecars, sidecars, passed)
+	purposes := append(installPurposes(ctx, c, flags.values), sidecarPurposes(flags.values.Sidecars, sidecars)...)
 	ingress, ingressErr := components.Ingress(ctx, c.Core, c.Namespace)
-	i.values.Ingress = withInstalledIngress(i.values.Ingress, ingress, given)
-	purposes = append(purposes, ingressPurposes(i.values.Ingress, ingress)...)
+	flags.values.Ingress = withInstalledIngress(flags.values.Ingress, ingress, passed)
+	purposes = append(purposes, ingressPurposes(flags.values.Ingress, ingress)...)
 	egress, egressErr := components.Egress(ctx, c.Core, c.Namespace)
-	i.values.Egress = withInstalledEgress(i.values.Egress, egress, given)
-	if i.values.Egress.Enabled {
+	flags.values.Egress = withInstalledEgress(flags.values.Egress, egress, passed)
+	if flags.values.Egress.Enabled {
 		purposes = append(purposes, link.ToInstallGateway)
 	}
-	return link.Look(ctx, c, purposes...), cmp.Or(err, ingressErr, egressErr)
+	return link.Look(ctx, c, purposes...), cmp.Or(sidecarsErr, ingressErr, egressErr)
 }
 
-// unchangedSidecars returns the installed settings, or an error if the flags of join differ from them.
-func unchangedSidecars(ctx context.Context, c *laptop.Cluster, s inject.Installation, given func(string) bool) (inject.Installation, error) {
+// unchangedSidecars returns the installed settings for join, which cannot change them. It fails if a passed flag differs.
+func unchangedSidecars(ctx context.Context, c *laptop.Cluster, wanted inject.Installation,
+	passed func(string) bool) (inject.Installation, error) {
 	current, err := components.Sidecars(ctx, c.Core, c.Namespace)
-	if err == nil && withInstalledSidecars(s, current, given) != current {
+	if err == nil && withInstalledSidecars(wanted, current, passed) != current {
 		err = usage.Errorf("%s is installed with other settings for sidecars, and join cannot change them; pass these flags to %s",
 			c.Context, link.Command(c, "install", ""))
 	}

@@ -16,6 +16,8 @@ import (
 	"github.com/federator/federator/kube/link"
 )
 
+// A second install keeps each sidecar setting whose flag is omitted, but drops the settings that lose their meaning: all of them
+// when sidecars are turned off, and the CNI directory when an init container captures the traffic.
 func TestOmittedSidecarFlagsKeepTheInstalledValuesThatStillApply(t *testing.T) {
 	installed := inject.Installation{Enabled: true, Capture: "cni", EnvoyImage: "envoy:1", CNIBinaryDir: "/bin"}
 	for args, want := range map[string]inject.Installation{
@@ -50,6 +52,8 @@ func TestSidecarFlagsThatCannotApplyAreRefused(t *testing.T) {
 	}
 }
 
+// east joins west with --install. west has sidecars with a mirrored Envoy image, so the manifests of east get the injection
+// webhook and that image too, unless --sidecars=false is passed.
 func TestJoiningClusterGetsTheSidecarsOfTheMember(t *testing.T) {
 	const namespace = "federator-system"
 	member := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "federator"}}
@@ -57,7 +61,7 @@ func TestJoiningClusterGetsTheSidecarsOfTheMember(t *testing.T) {
 		{Name: inject.EnabledVariable, Value: "true"},
 		{Name: inject.EnvoyImageVariable, Value: "mirror.example/envoy:1"},
 	}}}
-	for args, want := range map[string]bool{"": true, "--sidecars=false": false} {
+	for args, wantSidecars := range map[string]bool{"": true, "--sidecars=false": false} {
 		var j joinFlags
 		cmd := &cobra.Command{}
 		j.flags(cmd.Flags())
@@ -72,8 +76,8 @@ func TestJoiningClusterGetsTheSidecarsOfTheMember(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, text := range []string{"kind: MutatingWebhookConfiguration", "mirror.example/envoy:1"} {
-			if strings.Contains(string(task.Manifests), text) != want {
-				t.Errorf("%q: expected %t for %q in the manifests", args, want, text)
+			if strings.Contains(string(task.Manifests), text) != wantSidecars {
+				t.Errorf("%q: expected %t for %q in the manifests", args, wantSidecars, text)
 			}
 		}
 	}

@@ -15,13 +15,15 @@ import (
 	"github.com/federator/federator/internal/kube/connectiontest"
 )
 
-// testConnectionCmd is what join runs in the pods of two clusters, to test whether they reach each other.
+// testConnectionCmd is what join runs in the pods of two clusters, to test whether they reach each other. Pod addresses may
+// overlap, so the other end must identify itself: a test listener by sending --word, a replica by a certificate under a --pin.
 func (a *app) testConnectionCmd() *cobra.Command {
 	var listen, word, region, zone string
 	var pinTexts []string
 	var pins identity.Pins
 	cmd := &cobra.Command{
-		Use: connectiontest.Command + " [HOST:PORT...]", Short: "Test a connection between two pods (used by join)", Hidden: true, Annotations: usage.WithLocal(nil),
+		Use: connectiontest.Command + " [HOST:PORT...]", Short: "Test a connection between two pods (used by join)",
+		Hidden: true, Annotations: usage.WithLocal(nil),
 		RunE: func(cmd *cobra.Command, addresses []string) error {
 			for _, text := range pinTexts {
 				pin, err := identity.ParseKeyID(text)
@@ -35,7 +37,7 @@ func (a *app) testConnectionCmd() *cobra.Command {
 			switch {
 			case zone != "":
 				return a.printOutcome(connectiontest.Resolved, connectiontest.Lookup(cmd.Context(), zone))
-			case hasWord == hasPins, listens == dials, listens && !hasWord: // exactly one of each pair is required
+			case hasWord == hasPins, listens == dials, listens && !hasWord: // both or neither of a pair, or a listener with --pin
 				return usage.Wrap(errors.New("expected --listen with --word, or addresses with either --word or --pin"))
 			case listens:
 				return a.answerConnections(cmd.Context(), listen, word)
@@ -70,7 +72,7 @@ func (a *app) printOutcome(result string, failure error) error {
 	return err
 }
 
-// answerConnections serves word until standard input ends. It also has a time limit, in case a proxy does not pass on that end.
+// answerConnections serves word until standard input ends. It also has a time limit, in case a proxy swallows the EOF.
 func (a *app) answerConnections(ctx context.Context, address, word string) error {
 	ctx, cancel := context.WithTimeout(ctx, connectiontest.Timeout+15*time.Second)
 	defer cancel()

@@ -41,10 +41,10 @@ func (a *app) testWebhookCmd() *cobra.Command {
 	}
 }
 
-// withReachableWebhook tests the webhook's port, if the values enable sidecars or move their webhook. It returns the values
-// with a port that the API server reaches. It chooses a different port only if anyPort is true. If the test cannot run, it
-// only prints a note.
-func (a *app) withReachableWebhook(ctx context.Context, c *laptop.Cluster, v deploy.Values, anyPort bool) (deploy.Values, error) {
+// withReachableWebhook tests whether the API server can reach the sidecars' webhook, if v enables or moves it. If not, and
+// mayChangePort is set, it tries the kubelet's port, which firewalls leave open. It returns v with the port that works. If the
+// test itself cannot run, it only prints a note.
+func (a *app) withReachableWebhook(ctx context.Context, c *laptop.Cluster, v deploy.Values, mayChangePort bool) (deploy.Values, error) {
 	current, err := components.Sidecars(ctx, c.Core, c.Namespace)
 	unchanged := current.Enabled && current.Port() == v.Sidecars.Port() && current.HostNetwork == v.Sidecars.HostNetwork
 	if err != nil || !v.Sidecars.Enabled || unchanged {
@@ -57,7 +57,7 @@ func (a *app) withReachableWebhook(ctx context.Context, c *laptop.Cluster, v dep
 		}
 		return v, ctx.Err()
 	}
-	if anyPort && !v.Sidecars.HostNetwork && v.Sidecars.Port() != inject.KubeletPort {
+	if mayChangePort && !v.Sidecars.HostNetwork && v.Sidecars.Port() != inject.KubeletPort {
 		v.Sidecars.WebhookPort = inject.KubeletPort
 		if a.probeWebhook(ctx, c, v) == nil {
 			a.Progress(fmt.Sprintf("the webhook uses port %d, because the API server cannot reach port %d", inject.KubeletPort, unreachable.Port))
@@ -71,7 +71,7 @@ func (a *app) withReachableWebhook(ctx context.Context, c *laptop.Cluster, v dep
 		c.Context, unreachable, c.Namespace)
 }
 
-// probeWebhook applies the namespace of the manifests, and runs the test in it with a pod like their replicas.
+// probeWebhook applies the namespace of the manifests, and runs the test in it with a pod modeled on the replicas.
 func (a *app) probeWebhook(ctx context.Context, c *laptop.Cluster, v deploy.Values) error {
 	if nodes, err := c.Core.CoreV1().Nodes().List(ctx, metav1.ListOptions{Limit: 1}); err == nil && len(nodes.Items) == 0 {
 		return errors.New("the cluster has no nodes")
@@ -97,7 +97,7 @@ func (a *app) probeWebhook(ctx context.Context, c *laptop.Cluster, v deploy.Valu
 	}
 	pod := wanted.Spec.Template.Spec
 	if set, err := c.Core.AppsV1().StatefulSets(c.Namespace).Get(ctx, wanted.Name, metav1.GetOptions{}); err == nil {
-		current := set.Spec.Template.Spec // install keeps what the user has added
+		current := set.Spec.Template.Spec // the user may have added these fields, and install keeps them
 		pod.Tolerations = current.Tolerations
 		pod.NodeSelector = current.NodeSelector
 		pod.ImagePullSecrets = current.ImagePullSecrets

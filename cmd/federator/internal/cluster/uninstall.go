@@ -12,11 +12,12 @@ import (
 )
 
 func (a *app) uninstallCmd() *cobra.Command {
-	u := &link.Unlink{Uninstall: true, Now: time.Now, Progress: a.Progress}
+	unlink := &link.Unlink{Uninstall: true, Now: time.Now, Progress: a.Progress} // holds the flags; runs only with --from
 	var from string
 	var yes, dryRun bool
 	cmd := &cobra.Command{
-		Use: "uninstall --context CLUSTER [--from CLUSTER]", Short: "Delete federator and its data from a Kubernetes cluster", Args: usage.Args(cobra.NoArgs),
+		Use:   "uninstall --context CLUSTER [--from CLUSTER]",
+		Short: "Delete federator and its data from a Kubernetes cluster", Args: usage.Args(cobra.NoArgs),
 		Long: `Delete federator from a Kubernetes cluster: its namespace, its disks, its imports and its
 CoreDNS forwarding rule. The CustomResourceDefinitions stay. The command shows its plan
 and asks for confirmation. It is safe to repeat.
@@ -27,23 +28,24 @@ deletes the trust domain's CA permanently.`,
 		Example: `  federator uninstall --context eu-central --from us-west
   federator uninstall --context us-west`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if u.Cluster, err = kubecontext.Cluster(&a.Connection); err != nil {
+			if unlink.Cluster, err = kubecontext.Cluster(&a.Connection); err != nil {
 				return err
 			}
 			if from == "" {
-				return a.uninstall(cmd.Context(), &link.Uninstall{Cluster: u.Cluster, Force: u.Force, Within: u.Within, Progress: a.Progress}, yes, dryRun)
+				task := &link.Uninstall{Cluster: unlink.Cluster, Force: unlink.Force, Within: unlink.Within, Progress: a.Progress}
+				return a.uninstall(cmd.Context(), task, yes, dryRun)
 			}
-			if u.From, err = kubecontext.Open(&a.Connection, from); err != nil {
+			if unlink.From, err = kubecontext.Open(&a.Connection, from); err != nil {
 				return err
 			}
-			return a.unlink(cmd.Context(), u, yes, dryRun)
+			return a.unlink(cmd.Context(), unlink, yes, dryRun)
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&from, "from", "", "context of a cluster that stays in the federation; required if there is one")
-	f.BoolVar(&u.Force, "force", false, "with --from, skip the drain; without it, uninstall even if no replica answers")
-	f.DurationVar(&u.Drain, "drain", 30*time.Second, "with --from, how long clients get to move to other regions")
-	f.DurationVar(&u.Within, "within", 10*time.Minute, "time limit for the whole command")
+	f.BoolVar(&unlink.Force, "force", false, "with --from, skip the drain; without it, uninstall even if no replica answers")
+	f.DurationVar(&unlink.Drain, "drain", 30*time.Second, "with --from, how long clients get to move to other regions")
+	f.DurationVar(&unlink.Within, "within", 10*time.Minute, "time limit for the whole command")
 	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&dryRun, "dry-run", false, "show the plan and change nothing")
 	a.RequireContext(cmd, "the cluster to uninstall from")
@@ -51,32 +53,26 @@ deletes the trust domain's CA permanently.`,
 }
 
 // uninstall shows the plan for a cluster that is not linked, asks for confirmation, and runs it.
-func (a *app) uninstall(ctx context.Context, u *link.Uninstall, yes, dryRun bool) error {
-	problems, steps, err := u.Plan(ctx)
+func (a *app) uninstall(ctx context.Context, task *link.Uninstall, yes, dryRun bool) error {
+	problems, steps, err := task.Plan(ctx)
 	if err == nil {
 		err = a.reportBlockers(problems)
 	}
 	if err != nil {
 		return err
 	}
-	name := u.Cluster.Context
+	name := task.Cluster.Context
 	if len(steps) == 0 {
 		return a.PrintResult(plannedSteps(name, steps), "federator is not installed in "+name)
 	}
-	verb := "will "
-	if dryRun {
-		verb = "would "
-	}
-	for _, step := range steps {
-		a.Say(verb + step)
-	}
+	a.printSteps(steps, dryRun)
 	if dryRun {
 		return a.PrintResult(plannedSteps(name, steps), "")
 	}
 	if err := a.Confirm(yes, "The data on those disks, including any CA keys, is lost permanently. Continue?"); err != nil {
 		return err
 	}
-	if err := u.Run(ctx); err != nil {
+	if err := task.Run(ctx); err != nil {
 		return err
 	}
 	return a.PrintResult(planResult{Context: name, Steps: steps, Done: true}, "uninstalled from "+name)

@@ -14,12 +14,13 @@ import (
 )
 
 func (a *app) unlinkCmd() *cobra.Command {
-	u := &link.Unlink{Now: time.Now, Progress: a.Progress}
+	unlink := &link.Unlink{Now: time.Now, Progress: a.Progress}
 	var from string
 	var yes, dryRun bool
 	cmd := &cobra.Command{
 		Annotations: map[string]string{usage.ContextAlternative: "region"},
-		Use:         "unlink (--context CLUSTER | --region REGION) --from CLUSTER", Short: "Remove a Kubernetes cluster from its federation", Args: usage.Args(cobra.NoArgs),
+		Use:         "unlink (--context CLUSTER | --region REGION) --from CLUSTER",
+		Short:       "Remove a Kubernetes cluster from its federation", Args: usage.Args(cobra.NoArgs),
 		Long: `Permanently remove a cluster's region from the federation. The command moves clients to
 other regions, stops the cluster's replicas, and removes the region through a cluster that
 stays (--from). It first shows its plan and the services that run only in that region.
@@ -34,32 +35,33 @@ If the cluster is deleted or unreachable, pass --region instead of --context.`,
   federator unlink --region eu-central --from us-west`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if len(a.Connection.Contexts) > 0 {
-				if u.Cluster, err = kubecontext.Cluster(&a.Connection); err != nil {
+				if unlink.Cluster, err = kubecontext.Cluster(&a.Connection); err != nil {
 					return err
 				}
 			}
-			if u.From, err = kubecontext.Open(&a.Connection, from); err != nil {
+			if unlink.From, err = kubecontext.Open(&a.Connection, from); err != nil {
 				return err
 			}
-			return a.unlink(cmd.Context(), u, yes, dryRun)
+			return a.unlink(cmd.Context(), unlink, yes, dryRun)
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&from, "from", "", "the context of a cluster that stays in the federation")
-	f.StringVar(&u.Region, "region", "", "the region to remove, if its cluster is deleted or unreachable")
-	f.BoolVar(&u.Uninstall, "uninstall", false, "also uninstall federator from the cluster, including its volumes")
-	f.BoolVar(&u.Force, "force", false, "skip draining, and remove the region even if its replicas still answer")
-	f.DurationVar(&u.Drain, "drain", 30*time.Second, "how long to wait for clients to move to other regions")
-	f.DurationVar(&u.Within, "within", 10*time.Minute, "time limit for the whole command")
+	f.StringVar(&unlink.Region, "region", "", "the region to remove, if its cluster is deleted or unreachable")
+	f.BoolVar(&unlink.Uninstall, "uninstall", false, "also uninstall federator from the cluster, including its volumes")
+	f.BoolVar(&unlink.Force, "force", false, "skip draining, and remove the region even if its replicas still answer")
+	f.DurationVar(&unlink.Drain, "drain", 30*time.Second, "how long to wait for clients to move to other regions")
+	f.DurationVar(&unlink.Within, "within", 10*time.Minute, "time limit for the whole command")
 	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&dryRun, "dry-run", false, "show the plan without changing anything")
 	usage.Before(cmd, func() error {
 		switch {
-		case len(a.Connection.Contexts) == 0 && u.Region == "":
+		case len(a.Connection.Contexts) == 0 && unlink.Region == "":
 			return errors.New("--context is missing: the cluster that leaves; if that cluster is unreachable, pass --region instead; see federator unlink --help")
 		case from == "":
-			return errors.New("--from is missing: the context of a cluster that stays in the federation; to remove the last cluster, run federator uninstall --context CLUSTER; see federator unlink --help")
-		case u.Uninstall && len(a.Connection.Contexts) == 0:
+			return errors.New("--from is missing: the context of a cluster that stays in the federation; " +
+				"to remove the last cluster, run federator uninstall --context CLUSTER; see federator unlink --help")
+		case unlink.Uninstall && len(a.Connection.Contexts) == 0:
 			return errors.New("--uninstall needs --context: the cluster to uninstall from; see federator unlink --help")
 		}
 		return nil
@@ -67,36 +69,29 @@ If the cluster is deleted or unreachable, pass --region instead of --context.`,
 	return cmd
 }
 
-// unlink shows the plan, asks for confirmation, and runs the plan.
-func (a *app) unlink(ctx context.Context, u *link.Unlink, yes, dryRun bool) error {
-	problems, steps, err := u.Plan(ctx)
+func (a *app) unlink(ctx context.Context, task *link.Unlink, yes, dryRun bool) error {
+	problems, steps, err := task.Plan(ctx)
 	if err != nil {
 		return err
 	}
 	if err := a.reportBlockers(problems); err != nil {
 		return err
 	}
-	leaving := u.Region
-	if u.Cluster != nil {
-		leaving = u.Cluster.Context
+	leaving := task.Region
+	if task.Cluster != nil {
+		leaving = task.Cluster.Context
 	}
 	if len(steps) == 0 {
-		return a.PrintResult(plannedSteps(leaving, steps), fmt.Sprintf("%s is not in the federation of %s; nothing to do", leaving, u.From.Context))
+		return a.PrintResult(plannedSteps(leaving, steps), fmt.Sprintf("%s is not in the federation of %s; nothing to do", leaving, task.From.Context))
 	}
-	verb := "will "
-	if dryRun {
-		verb = "would "
-	}
-	for _, s := range steps {
-		a.Say(verb + s)
-	}
+	a.printSteps(steps, dryRun)
 	if dryRun {
 		return a.PrintResult(plannedSteps(leaving, steps), "")
 	}
 	if err := a.Confirm(yes, "Continue?"); err != nil {
 		return err
 	}
-	if err := u.Run(ctx); err != nil {
+	if err := task.Run(ctx); err != nil {
 		return err
 	}
 	return a.PrintResult(planResult{Context: leaving, Steps: steps, Done: true}, leaving+" was removed from the federation")

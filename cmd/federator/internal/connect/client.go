@@ -31,7 +31,7 @@ type Flags struct {
 
 	Contexts       []string
 	Kubeconfig     string
-	KubeconfigData []byte
+	KubeconfigData []byte // standard input, with "--kubeconfig -"
 	Namespace      string
 
 	// ConnectInCluster connects through the API server of --context. The root command sets it, so that
@@ -45,14 +45,14 @@ type Conn interface {
 	Close() error
 }
 
-// defaultDataDir is where an agent keeps its data by default.
 const defaultDataDir = "/var/lib/federator"
 
 // Register adds the connection flags to a flag set.
 func (r *Flags) Register(flags *pflag.FlagSet, env func(string) string) {
 	flags.StringVar(&r.Socket, "socket", DefaultSocket(env), "path of the agent's socket (env FEDERATOR_SOCKET, else FEDERATOR_DATA_DIR/federator.sock)")
 	flags.StringVar(&r.address, "address", env("FEDERATOR_ADDRESS"), "HOST:PORT of a remote agent; requires --identity (env FEDERATOR_ADDRESS)")
-	flags.StringVar(&r.identity, "identity", env("FEDERATOR_IDENTITY"), "directory of an operator certificate, from \"federator operator create\" (env FEDERATOR_IDENTITY)")
+	flags.StringVar(&r.identity, "identity", env("FEDERATOR_IDENTITY"),
+		"directory of an operator certificate, from \"federator operator create\" (env FEDERATOR_IDENTITY)")
 	flags.StringArrayVar(&r.Contexts, "context", nil, "kubeconfig context of the cluster to connect to")
 	flags.StringVar(&r.Kubeconfig, "kubeconfig", "", "kubeconfig file for --context (default: KUBECONFIG, else ~/.kube/config)")
 	flags.StringVar(&r.Namespace, "federator-namespace", kubenames.DefaultNamespace, "namespace in which federator is installed")
@@ -71,10 +71,9 @@ func DefaultSocket(env func(string) string) string {
 	return filepath.Join(DataDirOf(env), "federator.sock")
 }
 
-// Connect returns a connection to the agent; it is made at the first call, unless it
-// goes through an API server.
+// Connect returns a connection to the agent. Except with --context, it dials only at the first RPC.
 func (r *Flags) Connect(ctx context.Context) (Conn, error) {
-	limit := grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer))
+	limit := grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponseBytes))
 	switch {
 	case len(r.Contexts) > 0:
 		return r.ConnectInCluster(ctx, r)
@@ -117,8 +116,7 @@ func (r *Flags) Validate(cmd *cobra.Command) error {
 	return nil
 }
 
-// maxAnswer bounds an agent's answer, in bytes.
-const maxAnswer = 64 << 20
+const maxResponseBytes = 64 << 20
 
 func (r *Flags) String() string {
 	if len(r.Contexts) > 0 {
@@ -133,6 +131,8 @@ func (r *Flags) String() string {
 // connectionLost is part of gRPC's error for a call that reached the agent and may have taken effect.
 const connectionLost = "error reading from server"
 
+const mayHaveTakenEffect = "If the command changes something, see whether it did before you repeat it"
+
 // Explain turns an RPC error into a message that says what to do next.
 func (r *Flags) Explain(err error) error {
 	s, ok := status.FromError(err)
@@ -144,18 +144,22 @@ func (r *Flags) Explain(err error) error {
 		rejected := r.certificateRejection(s.Message())
 		switch lost := strings.Contains(s.Message(), connectionLost); {
 		case lost && rejected != nil:
-			return fmt.Errorf("%w. The connection was lost before the response arrived. If the command changes something, see whether it did before you repeat it", rejected)
+			return fmt.Errorf("%w. The connection was lost before the response arrived. "+mayHaveTakenEffect, rejected)
 		case lost:
-			return fmt.Errorf("the connection to %s broke off before the response arrived (%s); the agent may have stopped. If the command changes something, see whether it did before you repeat it", r, s.Message())
+			return fmt.Errorf("the connection to %s broke off before the response arrived (%s); the agent may have stopped. "+mayHaveTakenEffect,
+				r, s.Message())
 		case rejected != nil:
 			return rejected
 		}
 		if len(r.Contexts) > 0 {
-			return fmt.Errorf("%w in %s (%s); see federator check --context %s", ErrUnreachable, r, dialError(s.Message()), strings.Join(r.Contexts, " --context "))
+			return fmt.Errorf("%w in %s (%s); see federator check --context %s",
+				ErrUnreachable, r, dialError(s.Message()), strings.Join(r.Contexts, " --context "))
 		}
-		return fmt.Errorf("%w on %s (%s); check that \"federator agent\" is running. To use another agent, pass --socket, --context, or --address with --identity", ErrUnreachable, r, dialError(s.Message()))
+		return fmt.Errorf("%w on %s (%s); check that \"federator agent\" is running. "+
+			"To use another agent, pass --socket, --context, or --address with --identity", ErrUnreachable, r, dialError(s.Message()))
 	case codes.DeadlineExceeded:
-		return fmt.Errorf("no answer from %s in time (%s); see \"federator status\", or pass a longer --timeout. If the command changes something, see whether it did before you repeat it", r, s.Message())
+		return fmt.Errorf("no answer from %s in time (%s); see \"federator status\", or pass a longer --timeout. "+mayHaveTakenEffect,
+			r, s.Message())
 	case codes.Unimplemented:
 		return fmt.Errorf("the agent does not support this command (%s) because it runs another version; see \"federator version --agent\"", s.Message())
 	case codes.InvalidArgument:
@@ -164,8 +168,7 @@ func (r *Flags) Explain(err error) error {
 	return errors.New(s.Message())
 }
 
-// ExplainFileError is like [Flags.Explain] for calls that send a file. An invalid file is not
-// a usage error.
+// ExplainFileError is like [Flags.Explain] for calls that send a file. An invalid file is not a usage error.
 func (r *Flags) ExplainFileError(err error) error {
 	err = r.Explain(err)
 	if usageErr, ok := errors.AsType[usage.Error](err); ok {

@@ -14,8 +14,7 @@ import (
 	"github.com/federator/federator/peering/port"
 )
 
-// diagnoseWithin bounds the search for the cause of a failed connection.
-const diagnoseWithin = 5 * time.Second
+const diagnosisTimeout = 5 * time.Second
 
 // certificateRejection returns why a running agent does not accept the operator's certificate. It returns nil
 // if no agent answers, or if the certificate is not the cause. A TLS alert carries no reason, so the
@@ -32,7 +31,7 @@ func (r *Flags) certificateRejection(failure string) error {
 	if err != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), diagnoseWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), diagnosisTimeout)
 	defer cancel()
 	verifier, err := verifierOfAgent(ctx, r.address, id.TrustDomain)
 	if err != nil {
@@ -42,12 +41,14 @@ func (r *Flags) certificateRejection(failure string) error {
 	if err == nil || !knowsRoot(verifier, source.Chain()) {
 		return nil
 	}
-	return fmt.Errorf("the agent at %s is running, but rejects the certificate of operator %q in %s: %s. An admin must issue a new certificate on the local socket of a replica or as another operator: federator operator create %[2]s --role ROLE --out DIR",
+	return fmt.Errorf("the agent at %s is running, but rejects the certificate of operator %q in %s: %s. "+
+		"An admin must issue a new certificate on the local socket of a replica or as another operator: "+
+		"federator operator create %[2]s --role ROLE --out DIR",
 		r.address, id.Name, r.identity, whyUntrusted(verifier.List(), source.Chain(), err))
 }
 
-// verifierOfAgent returns a verifier with the trust list that an agent presents. The list is not
-// authenticated, because the operator may know only a tainted root. It serves for messages only.
+// verifierOfAgent returns a verifier with the trust list (the current CAs) that an agent presents. The operator may know only a
+// root that is no longer trusted, so the list is not authenticated. It must be used only to word an error.
 func verifierOfAgent(ctx context.Context, address, trustDomain string) (*identity.Verifier, error) {
 	region, err := regionOfAgent(ctx, address)
 	if err != nil {
@@ -74,12 +75,14 @@ func verifierOfAgent(ctx context.Context, address, trustDomain string) (*identit
 // address belongs to another federation, and a new certificate would not help.
 func knowsRoot(v *identity.Verifier, chain [][]byte) bool {
 	root, err := identity.ParseCertificate(chain[len(chain)-1])
-	return err == nil && slices.Contains(slices.Concat(identity.KeyIDs(v.Roots()), v.Lineage().Retired, v.Lineage().Withdrawn), identity.CertKeyID(root))
+	return err == nil &&
+		slices.Contains(slices.Concat(identity.KeyIDs(v.Roots()), v.Lineage().Retired, v.Lineage().Withdrawn), identity.CertKeyID(root))
 }
 
 // regionOfAgent reads the region from the certificate that an agent presents. It sends no data.
 func regionOfAgent(ctx context.Context, address string) (string, error) {
-	conn, err := port.DialTLS(ctx, address, &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{port.Enroll}, InsecureSkipVerify: true}, diagnoseWithin)
+	config := &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{port.Enroll}, InsecureSkipVerify: true}
+	conn, err := port.DialTLS(ctx, address, config, diagnosisTimeout)
 	if err != nil {
 		return "", err
 	}

@@ -19,8 +19,7 @@ import (
 	"github.com/federator/federator/peering/port"
 )
 
-// trustListFile is the trust list in an operator's directory, next to the key
-// and the certificate.
+// trustListFile holds the signed list of the federation's CAs, in the directory of an operator's key and certificate.
 const trustListFile = "trust-list.json"
 
 // SaveOperator saves the certificate and the trust list in an operator's directory, which already holds the key.
@@ -53,7 +52,6 @@ func withRoot(chain, roots [][]byte) ([][]byte, error) {
 	return nil, errors.New("the agent's answer contains no root for the new certificate; try another agent")
 }
 
-// operatorCredentials loads an operator's TLS credentials from a directory.
 func operatorCredentials(ctx context.Context, dir, address string) (credentials.TransportCredentials, error) {
 	if _, err := os.Stat(filepath.Join(dir, trustListFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s holds no operator's certificate; create one with \"federator operator create NAME --role ROLE\"", dir)
@@ -67,7 +65,8 @@ func operatorCredentials(ctx context.Context, dir, address string) (credentials.
 		return nil, err
 	}
 	if !source.Valid(time.Now()) {
-		return nil, fmt.Errorf("the certificate of %s in %s expired at %s; create a new one with \"federator operator create NAME --role ROLE\"", id, dir, source.NotAfter().UTC().Format(time.RFC3339))
+		return nil, fmt.Errorf("the certificate of %s in %s expired at %s; create a new one with \"federator operator create NAME --role ROLE\"",
+			id, dir, source.NotAfter().UTC().Format(time.RFC3339))
 	}
 	verifier, err := identity.LoadVerifier(id.TrustDomain, filepath.Join(dir, trustListFile))
 	if err != nil {
@@ -86,8 +85,8 @@ func operatorCredentials(ctx context.Context, dir, address string) (credentials.
 	return credentials.NewTLS(config), nil
 }
 
-// followRotations fetches a newer trust list from an agent whose CA is unknown. It reports whether it got a list that a
-// known root or one of its successors has signed.
+// followRotations fetches the agent's trust list after its certificate failed verification, because the CA may have been
+// rotated. It reports whether it got a newer list that a known root, or a successor of that root, has signed.
 func followRotations(ctx context.Context, verifier *identity.Verifier, address string, cs tls.ConnectionState) bool {
 	if len(cs.PeerCertificates) < 2 {
 		return false

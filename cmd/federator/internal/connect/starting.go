@@ -1,23 +1,22 @@
 package connect
 
 import (
-	"time"
-
 	"context"
-	"github.com/federator/federator/internal/wait"
 	"net"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 // StartTime is how long an agent may take from its start until it listens.
 const StartTime = 5 * time.Second
 
-// AwaitStart waits for a local agent that is still starting, for example in a script. It returns
-// immediately if no agent is running.
+// AwaitStart waits for a local agent that a script has only just started. It returns immediately if no agent is running.
 func (r *Flags) AwaitStart(ctx context.Context) {
 	if len(r.Contexts) > 0 || r.address != "" {
 		return

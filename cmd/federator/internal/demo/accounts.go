@@ -50,11 +50,11 @@ func (l *Lab) startAccounts(ctx context.Context) error {
 
 func (l *Lab) serveAccounts(ctx context.Context, s site, listener net.Listener) error {
 	currentTLSConfig := func(*tls.ClientHelloInfo) (*tls.Config, error) { return mutualTLS(l.accountsSVID(s)) }
-	answer := func(w http.ResponseWriter, r *http.Request) {
+	handler := func(w http.ResponseWriter, r *http.Request) {
 		serveOrder(w, r)
 		fmt.Fprintf(w, "%s@%s/a, called with mTLS by %v\n", accountsService, s.region, r.TLS.PeerCertificates[0].URIs)
 	}
-	server := &http.Server{Handler: http.HandlerFunc(answer), ReadHeaderTimeout: extraWait, ErrorLog: log.New(io.Discard, "", 0)}
+	server := &http.Server{Handler: http.HandlerFunc(handler), ReadHeaderTimeout: extraWait, ErrorLog: log.New(io.Discard, "", 0)}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 	return server.Serve(tls.NewListener(listener, &tls.Config{GetConfigForClient: currentTLSConfig}))
 }

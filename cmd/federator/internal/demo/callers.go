@@ -28,8 +28,8 @@ const (
 	recentCalls = 40
 )
 
-// caller is the proxyless gRPC client of one region. It makes one call at a time, and outlives
-// its region, so that it shows a failover without any replica.
+// caller is the demo's proxyless gRPC client in one region. It makes one call at a time. It keeps running when its region is
+// stopped, which shows that a client fails over even without its xDS servers.
 type caller struct {
 	region string
 	conn   *grpc.ClientConn
@@ -50,7 +50,8 @@ func (l *Lab) startCallers(ctx context.Context) error {
 		var bootstrap []byte
 		err := l.await(ctx, "the identity and bootstrap of a gRPC client in "+s.region, func() (err error) {
 			if err = l.certify(ctx, s.region); err == nil {
-				bootstrap, err = l.Federator(ctx, "xds", "bootstrap", "--svid", l.svid(s.region), "--node", "demo", "--socket", l.replicasIn(s.region)[0].Socket)
+				bootstrap, err = l.Federator(ctx, "xds", "bootstrap", "--svid", l.svid(s.region), "--node", "demo",
+					"--socket", l.replicasIn(s.region)[0].Socket)
 			}
 			return err
 		})
@@ -83,7 +84,7 @@ func (l *Lab) certify(ctx context.Context, region string) (err error) {
 	return err
 }
 
-// keepCalling calls until ctx ends.
+// keepCalling runs every caller, and renews its certificate, until ctx ends.
 func (l *Lab) keepCalling(ctx context.Context) {
 	var calling sync.WaitGroup
 	defer calling.Wait()
@@ -113,7 +114,8 @@ func (c *caller) call(ctx context.Context, endpoints []*Endpoint) {
 		c.tally.failed++
 		c.tally.lastErr = err
 	}
-	if server.Addr == nil || err != nil && status.Code(err) != badVersionCode { // badVersionCode comes from a server that was reached
+	answered := err == nil || status.Code(err) == badVersionCode // a deliberately bad version answers with this error
+	if server.Addr == nil || !answered {
 		c.noteDestination(unanswered)
 	} else if i := slices.IndexFunc(endpoints, func(e *Endpoint) bool { return e.Address == server.Addr.String() }); i >= 0 {
 		c.noteDestination(endpoints[i].Region)
@@ -173,16 +175,15 @@ func (s *Story) awaitCallDestinations(ctx context.Context, what string, isExpect
 	return nil
 }
 
-// calls adds up the calls of all clients.
 func (s *Story) calls() (sum tally) {
 	for _, c := range s.callers {
 		_, all := c.snapshot()
-		sum = tally{sum.calls + all.calls, sum.failed + all.failed, cmp.Or(sum.lastErr, all.lastErr)}
+		sum = tally{calls: sum.calls + all.calls, failed: sum.failed + all.failed, lastErr: cmp.Or(sum.lastErr, all.lastErr)}
 	}
 	return sum
 }
 
-// since returns the measurement of the calls after an earlier tally. It tolerates a given number of failures.
+// since returns the measurement of the calls after an earlier tally. At most inFlight of them may have failed.
 func (t tally) since(earlier tally, what string, inFlight int) measurement {
 	calls, failed := t.calls-earlier.calls, t.failed-earlier.failed
 	m := measurement{what: what, note: fmt.Sprintf("%d of %d failed", failed, calls)}

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// largestRegion has three endpoints of [inventoryService], and the others have two. Each serves 100 requests a second.
-// Without this region the capacity is 400, which is below the peak demand. Without any other it is 500, which is enough.
+// largestRegion has three endpoints of [inventoryService], and other regions have two. An endpoint serves 100 requests a second.
+// Without this region the capacity is 400, which is below the peak demand of 440. Without any other region it is 500.
 const largestRegion = "eu-central"
 
 const inventoryPolicy = `apiVersion: federator.dev/v1alpha1
@@ -31,7 +31,7 @@ func (l *Lab) peakDemandFile() string  { return filepath.Join(l.dir, "peak.yaml"
 
 // declareCapacity gives [inventoryService] its capacity, unless an earlier run has done that.
 func (l *Lab) declareCapacity(ctx context.Context) error {
-	if _, err := os.Stat(l.peakDemandFile()); err == nil {
+	if _, err := os.Stat(l.peakDemandFile()); err == nil { // this file is written last
 		return nil
 	}
 	if err := os.WriteFile(l.usualDemandFile(), fmt.Appendf(nil, inventoryPolicy, 70, 60, 40), 0o600); err != nil { // 170 in total

@@ -8,25 +8,24 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// clientPause is how long a demo client waits before it asks again.
-const clientPause = 100 * time.Millisecond
+const dnsQueryInterval = 100 * time.Millisecond
 
 // runDNSClients queries every replica for the demo services until ctx ends. A drill needs such queries for its report.
 func (l *Lab) runDNSClients(ctx context.Context) {
-	var asking sync.WaitGroup
+	var clients sync.WaitGroup
 	for _, r := range l.Replicas {
 		for _, service := range []string{"checkout", "catalog"} {
-			asking.Go(func() {
+			clients.Go(func() {
 				for {
 					if l.serves(r.Name) {
 						_, _ = lookupA(ctx, r.DNS, dnsName(service, l)) // the result is not needed: the replica records it for the report
 					}
-					if !wait.For(ctx, clientPause) {
+					if !wait.For(ctx, dnsQueryInterval) {
 						return
 					}
 				}
 			})
 		}
 	}
-	asking.Wait()
+	clients.Wait()
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/miekg/dns"
 )
 
+// The demo's DNS clients must query a running replica for both services repeatedly. A local DNS server plays the replica.
 func TestDemoClientsAskForEveryServiceAllTheTime(t *testing.T) {
 	asked := make(chan string, 100)
 	listening := make(chan struct{})
@@ -39,7 +40,7 @@ func TestDemoClientsAskForEveryServiceAllTheTime(t *testing.T) {
 		starter: child.NewStarter(),
 	}
 	defer l.starter.Close()
-	// The clients query only replicas whose process runs, so any process must stand in for the agent.
+	// The clients query only replicas whose process runs, so "sleep" plays the agent's process.
 	agent, err := l.startProcess("us-west-0", filepath.Join(t.TempDir(), "log"), exec.Command("sleep", "1000"))
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +53,8 @@ func TestDemoClientsAskForEveryServiceAllTheTime(t *testing.T) {
 		defer close(ended)
 		l.runDNSClients(ctx)
 	}()
-	for count := map[string]int{}; count["checkout.shop.svc."+Zone+"."] < 3 || count["catalog.shop.svc."+Zone+"."] < 3; {
+	count := map[string]int{} // queries by name
+	for count["checkout.shop.svc."+Zone+"."] < 3 || count["catalog.shop.svc."+Zone+"."] < 3 {
 		select {
 		case name := <-asked:
 			count[name]++
@@ -75,12 +77,17 @@ func TestCommandsAreRecordedAndPrintedOnlyIfVerbose(t *testing.T) {
 		if err := l.recordCommand("federator %s", "status"); err != nil {
 			t.Fatal(err)
 		}
-		if b, err := os.ReadFile(filepath.Join(l.dir, "commands.txt")); err != nil || string(b) != "federator status\n" || out.String() != want {
-			t.Errorf("verbose %v: %v, the file has %q, %q was printed", verbose, err, b, out.String())
+		if b, err := os.ReadFile(filepath.Join(l.dir, "commands.txt")); err != nil || string(b) != "federator status\n" {
+			t.Errorf("verbose %v: commands.txt has %q (%v), want the command", verbose, b, err)
+		}
+		if out.String() != want {
+			t.Errorf("verbose %v: printed %q, want %q", verbose, out.String(), want)
 		}
 	}
 }
 
+// The error of a failed command quotes the redacted command line, and not the real arguments. "false" replaces the federator
+// binary.
 func TestCommandErrorOmitsToken(t *testing.T) {
 	fails, err := exec.LookPath("false")
 	if err != nil {

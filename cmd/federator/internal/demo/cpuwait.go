@@ -9,27 +9,27 @@ import (
 	"github.com/federator/federator/internal/host/cpuwait"
 )
 
-// excuseCPUStarvation sets m.cpuWait if a busy machine can explain a missed deadline. For example, a step that was one second late is
-// excused if a process waited at least that long for a CPU in the meantime.
+// excuseCPUStarvation keeps "dev --story" from failing only because the machine is busy. If a step was one second late, and a
+// process waited at least that long for a CPU in the meantime, it sets m.cpuWait, and the measurement passes.
 func (m *measurement) excuseCPUStarvation(waits cpuwait.Waits) {
 	if !m.onlyLate() {
 		return
 	}
 	due := cpuwait.Due{Since: m.since, Took: m.took, Bound: m.limit}
-	if due.Bound == 0 { // there is no deadline, and a timeout expired: the wait must explain half of the time
+	if due.Bound == 0 { // a timeout without a deadline is excused if half of its time was spent waiting for a CPU
 		due.Bound = due.Took / 2
 	}
 	_, m.cpuWait = due.Late(waits)
 }
 
-// runStep runs one step. After an excused delay, it waits for the federation to recover.
+// runStep runs one step of the scenario. If CPU starvation has delayed it, it waits for the federation to recover.
 func (s *Story) runStep(ctx context.Context, run func(context.Context) error, awaitRecovery func(context.Context) bool) error {
 	first := len(s.measurements)
 	if err := run(ctx); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(s.measurements[first:], func(m measurement) bool { return m.cpuWait > 0 }) {
-		awaitRecovery(ctx) // it records its own failure
+		awaitRecovery(ctx) // a failure is added to s.measurements
 	}
 	return cmp.Or(ctx.Err(), failures(s.measurements[first:]))
 }

@@ -18,74 +18,88 @@ import (
 
 const errTooLate = tooLate("30s have passed")
 
+// A measurement that missed its limit still passes if a process waited for a CPU (cpuWait) at least as long as the excess. That
+// excuses only lateness, and never a wrong answer or a refusal.
 func TestMissedDeadlineFailsUnlessCPUStarvationExplainsIt(t *testing.T) {
-	const s = time.Second
+	const sec = time.Second
 	for _, tt := range []struct {
 		name          string
-		f             measurement
+		m             measurement
 		cpuWait       time.Duration
-		ok            bool
+		wantOK        bool
 		wantExcusedBy time.Duration
 	}{
-		{name: "in time", f: measurement{took: s, limit: 2 * s}, cpuWait: 9 * s, ok: true, wantExcusedBy: 0},
-		{name: "late", f: measurement{took: 3 * s, limit: 2 * s}, cpuWait: 0, wantExcusedBy: 0},
-		{name: "late by more than the wait for a CPU", f: measurement{took: 4 * s, limit: 2 * s}, cpuWait: s, wantExcusedBy: 0},
-		{name: "late by as much as the wait for a CPU", f: measurement{took: 3 * s, limit: 2 * s}, cpuWait: s, ok: true, wantExcusedBy: s},
+		{name: "in time", m: measurement{took: sec, limit: 2 * sec}, cpuWait: 9 * sec, wantOK: true},
+		{name: "late", m: measurement{took: 3 * sec, limit: 2 * sec}, cpuWait: 0},
+		{name: "late by more than the wait for a CPU", m: measurement{took: 4 * sec, limit: 2 * sec}, cpuWait: sec},
 		{
-			name:          "a lookup without an answer",
-			f:             measurement{took: s, err: fmt.Errorf("1 of 12000 failed: %w", &net.DNSError{IsTimeout: true})},
-			cpuWait:       0,
-			wantExcusedBy: 0,
+			name:          "late by as much as the wait for a CPU",
+			m:             measurement{took: 3 * sec, limit: 2 * sec},
+			cpuWait:       sec,
+			wantOK:        true,
+			wantExcusedBy: sec,
+		},
+		{
+			name:    "a lookup without an answer",
+			m:       measurement{took: sec, err: fmt.Errorf("1 of 12000 failed: %w", &net.DNSError{IsTimeout: true})},
+			cpuWait: 0,
 		},
 		{
 			name:          "a lookup without an answer, during CPU starvation",
-			f:             measurement{took: s, err: errTooLate},
-			cpuWait:       s,
-			ok:            true,
-			wantExcusedBy: s,
+			m:             measurement{took: sec, err: errTooLate},
+			cpuWait:       sec,
+			wantOK:        true,
+			wantExcusedBy: sec,
 		},
-		{name: "a wrong answer is never excused", f: measurement{took: s, err: badAnswer("SERVFAIL")}, cpuWait: 9 * s, wantExcusedBy: 0},
+		{name: "a wrong answer is never excused", m: measurement{took: sec, err: badAnswer("SERVFAIL")}, cpuWait: 9 * sec},
 		{
-			name:          "a timeout whose last answer was wrong",
-			f:             measurement{took: 9 * s, limit: s, err: fmt.Errorf("%w; last: %w", errTooLate, badAnswer("SERVFAIL"))},
-			cpuWait:       9 * s,
-			wantExcusedBy: 0,
+			name:    "a timeout whose last answer was wrong",
+			m:       measurement{took: 9 * sec, limit: sec, err: fmt.Errorf("%w; last: %w", errTooLate, badAnswer("SERVFAIL"))},
+			cpuWait: 9 * sec,
 		},
-		{name: "a drill that was refused", f: measurement{took: 9 * s, err: refusal("no majority")}, cpuWait: 9 * s, wantExcusedBy: 0},
+		{name: "a drill that was refused", m: measurement{took: 9 * sec, err: refusal("no majority")}, cpuWait: 9 * sec},
 	} {
 		story := simulatedStory(t)
 		story.waits = func(from, to time.Time, _ ...string) time.Duration { return min(tt.cpuWait, to.Sub(from)) }
-		story.record(tt.f)
-		if f := story.measurements[0]; (failures(story.measurements) == nil) != tt.ok || f.cpuWait != tt.wantExcusedBy {
-			t.Errorf("%s: expected ok %t and %v, found %+v", tt.name, tt.ok, tt.wantExcusedBy, f)
+		story.record(tt.m)
+		if m := story.measurements[0]; (failures(story.measurements) == nil) != tt.wantOK || m.cpuWait != tt.wantExcusedBy {
+			t.Errorf("%s: expected ok %t and %v, found %+v", tt.name, tt.wantOK, tt.wantExcusedBy, m)
 		}
 	}
 }
 
+// A late step is excused if the wait for a CPU covers the delay. Such a stall may have disturbed the federation, so only in that
+// case does runStep wait for recovery. The durations are in arbitrary units.
 func TestRunStepWaitsForRecoveryAfterExcusedDelay(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
-		f          measurement
+		m          measurement
 		cpuWait    time.Duration
 		recoveries int
-		ok         bool
+		wantOK     bool
 	}{
-		{name: "in time", f: measurement{took: 1, limit: 2}, cpuWait: 1, recoveries: 0, ok: true},
-		{name: "late but excused", f: measurement{took: 3, limit: 2}, cpuWait: 1, recoveries: 1, ok: true},
-		{name: "late", f: measurement{took: 3, limit: 2}, cpuWait: 0, recoveries: 0, ok: false},
+		{name: "in time", m: measurement{took: 1, limit: 2}, cpuWait: 1, recoveries: 0, wantOK: true},
+		{name: "late but excused", m: measurement{took: 3, limit: 2}, cpuWait: 1, recoveries: 1, wantOK: true},
+		{name: "late", m: measurement{took: 3, limit: 2}, cpuWait: 0, recoveries: 0, wantOK: false},
 	} {
 		s := simulatedStory(t)
 		recoveries := 0
 		s.waits = func(time.Time, time.Time, ...string) time.Duration { return tt.cpuWait }
-		err := s.runStep(t.Context(), func(context.Context) error { s.record(tt.f); return nil },
-			func(context.Context) bool { recoveries++; return true })
-		if (err == nil) != tt.ok || recoveries != tt.recoveries {
-			t.Errorf("%s: healed %d times, found %v", tt.name, recoveries, err)
+		err := s.runStep(t.Context(), func(context.Context) error {
+			s.record(tt.m)
+			return nil
+		},
+			func(context.Context) bool {
+				recoveries++
+				return true
+			})
+		if (err == nil) != tt.wantOK || recoveries != tt.recoveries {
+			t.Errorf("%s: %d waits for recovery and error %v; want %d and ok %t", tt.name, recoveries, err, tt.recoveries, tt.wantOK)
 		}
 	}
 }
 
-// nameserver starts a DNS server whose responses the test provides. It does not respond if that is nil.
+// nameserver starts a DNS server whose responses the test provides. It does not respond if answer returns nil.
 func nameserver(t *testing.T, answer func(*dns.Msg) *dns.Msg) string {
 	t.Helper()
 	socket, err := net.ListenPacket("udp", "127.0.0.1:0")
@@ -109,6 +123,8 @@ func nameserver(t *testing.T, answer func(*dns.Msg) *dns.Msg) string {
 	return socket.LocalAddr().String()
 }
 
+// The first server drops its first query: a single lookupA times out, but resolve retries and gets the address. The second
+// server answers SERVFAIL, which resolve must return as a real failure.
 func TestResolveRetriesTimeoutsButNotBadAnswers(t *testing.T) {
 	s := simulatedStory(t)
 	var asked atomic.Int64
@@ -125,7 +141,7 @@ func TestResolveRetriesTimeoutsButNotBadAnswers(t *testing.T) {
 		return answer
 	})
 	if _, err := lookupA(t.Context(), silentAtFirst, dnsName("checkout", s.Lab)); !onlyLate(err) {
-		t.Errorf("expected a lookup without an answer to be slow, found %v", err)
+		t.Errorf("expected a lookup without an answer to time out, found %v", err)
 	}
 	asked.Store(0)
 	got, err := s.resolve(t.Context(), &Replica{Name: "a", DNS: silentAtFirst}, "checkout")
@@ -139,32 +155,35 @@ func TestResolveRetriesTimeoutsButNotBadAnswers(t *testing.T) {
 	})
 	_, err = s.resolve(t.Context(), &Replica{Name: "b", DNS: failing}, "checkout")
 	if err == nil || onlyLate(err) || !strings.Contains(err.Error(), "SERVFAIL") {
-		t.Errorf("expected SERVFAIL, which is not a matter of time, found %v", err)
+		t.Errorf("expected SERVFAIL, and not a timeout, found %v", err)
 	}
 }
 
 // CPU starvation can excuse timeouts, but never a wrong answer. So a measurement with both must report the wrong answer.
+// s.answer records a simulated lookup at the selected replicas; the victim is the region that the scenario breaks.
 func TestWorstPrefersBadAnswerToTimeouts(t *testing.T) {
 	s := simulatedStory(t)
 	start := time.Now()
+	// Measurement 0 has only timeouts.
 	s.answer("catalog", all, errTooLate)
 	s.recordNoFailedLookups(start, "only late")
-	recent := s.checkVictimStillServed(start, "only late")
+	servedWithTimeouts := s.checkVictimStillServed(start, "only late")
+	// Measurement 1 also has a SERVFAIL, followed by newer timeouts.
 	s.answer("catalog", only("asia-east-1"), badAnswer("SERVFAIL"))
 	s.answer("catalog", all, errTooLate)
 	s.recordNoFailedLookups(start, "a bad one")
-	if f := &s.measurements[0]; f.ok() || !f.onlyLate() {
-		t.Errorf("expected lookups that were late to be a matter of time, found %s", f.found())
+	if m := &s.measurements[0]; m.ok() || !m.onlyLate() {
+		t.Errorf("expected lookups that were late to fail as merely late, found %s", m.found())
 	}
-	if f := &s.measurements[1]; f.ok() || f.onlyLate() || !strings.Contains(f.found(), "asia-east-1: SERVFAIL") {
-		t.Errorf("expected the bad answer to count, found %s", f.found())
+	if m := &s.measurements[1]; m.ok() || m.onlyLate() || !strings.Contains(m.found(), "asia-east-1: SERVFAIL") {
+		t.Errorf("expected the bad answer to be reported as wrong, found %s", m.found())
 	}
-	if recent.ok() || !recent.onlyLate() {
-		t.Errorf("expected lookups that were late to be a matter of time, found %s", recent.found())
+	if servedWithTimeouts.ok() || !servedWithTimeouts.onlyLate() {
+		t.Errorf("expected lookups that were late to fail as merely late, found %s", servedWithTimeouts.found())
 	}
 	s.answer("catalog", only("eu-central-0"), nil, "127.10.2.11") // not an address of the victim
-	if f := s.checkVictimStillServed(start, "without"); f.ok() || f.onlyLate() {
-		t.Errorf("expected an answer without the victim to count, found %s", f.found())
+	if m := s.checkVictimStillServed(start, "without"); m.ok() || m.onlyLate() {
+		t.Errorf("expected an answer without the victim to be reported as wrong, found %s", m.found())
 	}
 }
 
@@ -181,6 +200,9 @@ func storyWithScript(t *testing.T, script string) *Story {
 	return s
 }
 
+// After a refused drill, the scenario waits for recovery and retries with a new ID, up to maxRefusals times.
+// Other errors are final.
+//
 // Each script replaces the program, so $2 is the subcommand of "federator drill". untilRecovered combines two scripts: the first runs
 // until the story has waited for recovery, which creates the file "healed", and the second after that.
 func TestRefusedDrillIsRetriedUnderAnotherName(t *testing.T) {
@@ -225,7 +247,7 @@ func TestRefusedDrillIsRetriedUnderAnotherName(t *testing.T) {
 			t.Errorf("%s: expected %q, found %v", tc.name, tc.wantErr, err)
 		}
 		if recoveries != tc.recoveries || s.drills != tc.recoveries+1 {
-			t.Errorf("%s: healed %d times, begun %d", tc.name, recoveries, s.drills)
+			t.Errorf("%s: %d waits for recovery and %d attempts; want %d and %d", tc.name, recoveries, s.drills, tc.recoveries, tc.recoveries+1)
 		}
 	}
 }
@@ -250,25 +272,25 @@ func TestDrillReportIsFinal(t *testing.T) {
 	}
 }
 
+// A drill's report passes only if the drill succeeded with at least one lookup. A failed report is "only late", which CPU
+// starvation can excuse, if some lookups were late and none failed.
 func TestDrillReportIsOnlySlowIfNoLookupFailed(t *testing.T) {
-	report := func(verdict, outcome string, lookups, failed, late uint64) *drillReport {
-		d := &drillReport{Verdict: verdict, Outcome: outcome}
-		d.Totals.Lookups, d.Totals.Failed, d.Totals.Late = lookups, failed, late
-		return d
-	}
 	for _, tc := range []struct {
-		d        *drillReport
-		ok, slow bool
+		verdict, outcome      string
+		lookups, failed, late uint64
+		wantOK, wantOnlyLate  bool
 	}{
-		{d: report("passed", "succeeded", 9, 0, 0), ok: true},
-		{d: report("failed", "succeeded", 9, 0, 1), slow: true}, // one late lookup
-		{d: report("failed", "aborted", 9, 0, 0)},
-		{d: report("failed", "succeeded", 9, 1, 1)}, // one lookup has failed too
-		{d: report("failed", "stopped", 9, 0, 0)},
-		{d: report("passed", "succeeded", 0, 0, 0)}, // without lookups, the report proves nothing
+		{verdict: "passed", outcome: "succeeded", lookups: 9, wantOK: true},
+		{verdict: "failed", outcome: "succeeded", lookups: 9, late: 1, wantOnlyLate: true},
+		{verdict: "failed", outcome: "aborted", lookups: 9},
+		{verdict: "failed", outcome: "succeeded", lookups: 9, failed: 1, late: 1},
+		{verdict: "failed", outcome: "stopped", lookups: 9},
+		{verdict: "passed", outcome: "succeeded", lookups: 0},
 	} {
-		if f := tc.d.measurement(); f.ok() != tc.ok || f.onlyLate() != tc.slow {
-			t.Errorf("%+v: ok %v, slow %v", tc.d, f.ok(), f.onlyLate())
+		report := &drillReport{Verdict: tc.verdict, Outcome: tc.outcome}
+		report.Totals.Lookups, report.Totals.Failed, report.Totals.Late = tc.lookups, tc.failed, tc.late
+		if m := report.measurement(); m.ok() != tc.wantOK || m.onlyLate() != tc.wantOnlyLate {
+			t.Errorf("%+v: got ok %v, only late %v", tc, m.ok(), m.onlyLate())
 		}
 	}
 }

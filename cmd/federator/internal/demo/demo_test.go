@@ -28,6 +28,8 @@ func testPlan() *Plan {
 	return NewPlan("/dir", ports)
 }
 
+// The demo's plan has the documented layout: three regions of three replicas, fixed DNS ports, no address twice, and the
+// endpoints of region k on 127.10.k.x, with shop/checkout in two zones.
 func TestPlanMatchesManifest(t *testing.T) {
 	p := testPlan()
 	const ( // regions times endpoints in each
@@ -63,11 +65,12 @@ func TestPlanMatchesManifest(t *testing.T) {
 			}
 		}
 		if len(zones) != 2 {
-			t.Errorf("shop/checkout in %s is in zones %v", s.region, zones)
+			t.Errorf("shop/checkout in %s is in zones %v, want two zones", s.region, zones)
 		}
 	}
 }
 
+// The services file that the demo generates for each region (site) must parse, with one set for each service of that region.
 func TestServicesFilesAreValid(t *testing.T) {
 	p := testPlan()
 	for _, s := range sites() {
@@ -80,7 +83,7 @@ func TestServicesFilesAreValid(t *testing.T) {
 		if s.region != "eu-central" {       // pay/payments
 			want++
 		}
-		if s.catalog {
+		if s.catalog { // shop/catalog
 			want++
 		}
 		if len(got.Sets) != want || len(got.Prefixes) != 2 {
@@ -182,7 +185,7 @@ func TestStopKillsProcessThatIgnoresSIGTERM(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for !strings.Contains(child.Tail(log, 1), "stubborn") {
+	for !strings.Contains(child.Tail(log, 1), "stubborn") { // wait until the trap is set
 		time.Sleep(5 * time.Millisecond)
 	}
 	stop([]*process{stubborn, graceful}, time.Second) // enough time for the process that obeys the signal
@@ -194,9 +197,10 @@ func TestStopKillsProcessThatIgnoresSIGTERM(t *testing.T) {
 	}
 }
 
+// A measurement passes if it has no error and, if it has a limit, took strictly less than that.
 func TestMeasurementPassesOrFails(t *testing.T) {
 	for _, tc := range []struct {
-		f  measurement
+		m  measurement
 		ok bool
 	}{
 		{measurement{took: time.Second, limit: 2 * time.Second}, true},
@@ -204,8 +208,8 @@ func TestMeasurementPassesOrFails(t *testing.T) {
 		{measurement{note: "all"}, true},
 		{measurement{err: io.EOF}, false},
 	} {
-		if tc.f.ok() != tc.ok {
-			t.Errorf("%+v: ok is %v", tc.f, !tc.ok)
+		if tc.m.ok() != tc.ok {
+			t.Errorf("%+v: ok is %v", tc.m, !tc.ok)
 		}
 	}
 }

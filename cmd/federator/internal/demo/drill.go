@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// The timings of the scenario's drill, which is kept short.
+// The timings of the drill in the scenario of "dev --story", which is kept short.
 const (
 	drillRamp      = 4 * time.Second
 	drillHold      = 10 * time.Second
@@ -50,7 +50,7 @@ type refusal string
 
 func (r refusal) Error() string { return "it did not begin: " + string(r) }
 
-// runDrillStep runs a drill on the victim and compares its report with the scenario's own lookups.
+// runDrillStep evacuates the victim region, us-west, in a drill, and compares the drill's report with the scenario's own lookups.
 func (s *Story) runDrillStep(ctx context.Context) error {
 	if !s.awaitRecovery(ctx) {
 		return ctx.Err()
@@ -76,26 +76,25 @@ func (s *Story) runDrillStep(ctx context.Context) error {
 		fromReport.cpuWait = cpuWait // a region that got no CPU looked lost, which excuses the abort
 	}
 	s.record(fromReport)
-	return s.keepReport(ctx, socket, report.id)
+	return s.saveHTMLReport(ctx, socket, report.id)
 }
 
 // drill runs a drill to its end, and retries if it is refused.
 func (s *Story) drill(ctx context.Context, socket string, awaitRecovery func(context.Context) bool) (*drillReport, error) {
-	for refusals := 0; ; {
+	for retries := 0; ; retries++ {
 		report, err := s.attemptDrill(ctx, socket)
 		var refused refusal
 		if !errors.As(err, &refused) {
 			return report, err
 		}
-		if refusals++; refusals > maxRefusals || !awaitRecovery(ctx) {
+		if retries >= maxRefusals || !awaitRecovery(ctx) {
 			return nil, err
 		}
 		s.progress("   %v; retrying", err)
 	}
 }
 
-// attemptDrill begins a drill and waits until it is over everywhere. It returns a
-// [refusal] if the drill did not begin.
+// attemptDrill starts a drill and waits until it is over everywhere. It returns a [refusal] if the drill did not begin.
 func (s *Story) attemptDrill(ctx context.Context, socket string) (*drillReport, error) {
 	s.drills++
 	id := fmt.Sprintf("story-%d", s.drills)
@@ -113,7 +112,7 @@ func (s *Story) attemptDrill(ctx context.Context, socket string) (*drillReport, 
 		report.id, report.start = id, start
 		return report, err
 	}
-	for _, r := range s.Replicas { // a replica that has not seen the end would refuse the next drill
+	for _, r := range s.Replicas { // the drill was refused; a replica that does not know that yet would refuse the retry
 		if _, err := s.awaitReport(ctx, r.Socket, id, func(d *drillReport) bool { return d.Outcome != "" }); err != nil {
 			return nil, err
 		}
@@ -134,7 +133,8 @@ func asRefusal(err error) error {
 // isFinal reports whether the report is final. Either the drill will never start, or it has ended and every region has sent its
 // samples, which takes about ten more seconds.
 func (d *drillReport) isFinal() bool {
-	return d.Outcome != "" && (d.Begun.IsZero() || d.Verdict != "unproven" && d.Verdict != "open")
+	hasVerdict := d.Verdict != "unproven" && d.Verdict != "open"
+	return d.Outcome != "" && (d.Begun.IsZero() || hasVerdict)
 }
 
 // awaitReport waits until a replica's report of a drill satisfies a condition.
@@ -179,14 +179,15 @@ func (s *Story) checkObjective(report *drillReport) measurement {
 		m.err = errNoLookups
 		m = m.until(report.Restored)
 	case late > 0:
-		m.err, m.limit = tooLate(fmt.Sprintf("%d of %d, the last after %v", late, asked, m.took.Round(time.Millisecond))), drillObjective
+		m.limit = drillObjective
+		m.err = tooLate(fmt.Sprintf("%d of %d, the last after %v", late, asked, m.took.Round(time.Millisecond)))
 	}
 	return m
 }
 
-// measurement converts the report's own result to a measurement.
 func (d *drillReport) measurement() measurement {
-	m := measurement{what: "the drill's own report", note: fmt.Sprintf("%s; %d lookups, %d failed, %d late", d.Verdict, d.Totals.Lookups, d.Totals.Failed, d.Totals.Late)}
+	m := measurement{what: "the drill's own report"}
+	m.note = fmt.Sprintf("%s; %d lookups, %d failed, %d late", d.Verdict, d.Totals.Lookups, d.Totals.Failed, d.Totals.Late)
 	if d.Verdict != "passed" || d.Outcome != "succeeded" || d.Totals.Lookups == 0 {
 		m.err = fmt.Errorf("%s, %s: %v", d.Outcome, m.note, d.Why)
 		if d.Totals.Failed == 0 && d.Totals.Late > 0 { // the report does not say how late, so assume twice the objective
@@ -197,8 +198,7 @@ func (d *drillReport) measurement() measurement {
 	return m
 }
 
-// keepReport saves the report as an HTML page.
-func (s *Story) keepReport(ctx context.Context, socket, id string) error {
+func (s *Story) saveHTMLReport(ctx context.Context, socket, id string) error {
 	path := filepath.Join(s.dir, "drill-report.html")
 	if _, err := s.Federator(ctx, "drill", "report", id, "-o", "html", "--file", path, "--socket", socket); err != nil {
 		return err

@@ -52,7 +52,7 @@ spec:
 `
 
 // StartGateway runs an ingress gateway in every region if Envoy is installed. The demo works without one, so a failure
-// only changes the guide.
+// only changes the guide, the list of commands to try that the demo prints.
 func (l *Lab) StartGateway(ctx context.Context) {
 	envoy, err := exec.LookPath(cmp.Or(os.Getenv("FEDERATOR_ENVOY"), "envoy"))
 	if err != nil {
@@ -67,9 +67,9 @@ func (l *Lab) StartGateway(ctx context.Context) {
 		l.gatewayProblem = fmt.Sprintf("\nThe ingress gateway did not start; it requires Envoy 1.40 or later: %v\n", err)
 		return
 	}
-	var fail []string
+	var failURLs []string
 	for _, e := range l.endpointsIn("us-west", "shop/checkout") {
-		fail = append(fail, e.FailURL)
+		failURLs = append(failURLs, e.FailURL)
 	}
 	l.gatewayGuide = fmt.Sprintf(`
 Send a request through the ingress gateway of us-west. Then fail that region's endpoints, and send another:
@@ -77,7 +77,7 @@ Send a request through the ingress gateway of us-west. Then fail that region's e
   curl -X POST %s
   federator get gateway shop/edge        # it is in %s
   federator top --gateway shop/edge --socket %s
-`, sites()[0].gatewayIP(), gatewayPort, strings.Join(fail, " "), l.gatewayFile("gateway.yaml"), l.replicasIn("us-west")[0].Socket)
+`, sites()[0].gatewayIP(), gatewayPort, strings.Join(failURLs, " "), l.gatewayFile("gateway.yaml"), l.replicasIn("us-west")[0].Socket)
 }
 
 // visitGateways sends requests through the Envoys that run, until ctx ends. They give "federator top" and the web page
@@ -115,7 +115,7 @@ func (l *Lab) gatewayFile(names ...string) string {
 	return filepath.Join(l.dir, "gateway", filepath.Join(names...))
 }
 
-// startGateway also starts [accountsService], which runs until ctx ends.
+// startGateway starts [accountsService], applies the Gateway and its route, and starts an Envoy in every region.
 func (l *Lab) startGateway(ctx context.Context, envoy string) error {
 	if err := l.startAccounts(ctx); err != nil {
 		return err
@@ -175,14 +175,6 @@ func (l *Lab) runEnvoy(ctx context.Context, s site, cmd *exec.Cmd) error {
 		if !p.Running() {
 			return fmt.Errorf("%w: %s", errEnded, child.Tail(log, 3))
 		}
-		answer, err := client.Get(fmt.Sprintf("http://%s:%d%s", s.gatewayIP(), ingress.StatusPort, ingress.ReadyPath))
-		if err != nil {
-			return err
-		}
-		_ = answer.Body.Close()
-		if answer.StatusCode != http.StatusOK {
-			return fmt.Errorf("%s says %s", ingress.ReadyPath, answer.Status)
-		}
-		return nil
+		return expectOK(client, fmt.Sprintf("%s:%d", s.gatewayIP(), ingress.StatusPort), ingress.ReadyPath)
 	})
 }

@@ -17,8 +17,7 @@ import (
 	"github.com/federator/federator/internal/xds/inprocess"
 )
 
-// The services that exist to be called by others. eu-central has no paymentsService, so that some
-// calls cross regions.
+// These services give the demo a call graph. eu-central has no paymentsService, so that some calls cross regions.
 const (
 	paymentsService  = "pay/payments"
 	inventoryService = "stock/inventory"
@@ -51,9 +50,9 @@ func (l *Lab) callDependencies(ctx context.Context, started func()) {
 	defer calling.Wait()
 	for _, s := range sites() {
 		calling.Go(func() {
-			once := sync.OnceFunc(started)
-			defer once()
-			if err := l.serveOrders(ctx, s, once); err != nil && ctx.Err() == nil {
+			reportStarted := sync.OnceFunc(started)
+			defer reportStarted()
+			if err := l.serveOrders(ctx, s, reportStarted); err != nil && ctx.Err() == nil {
 				l.Say("cannot serve %s in %s: %v", ordersService, s.region, err)
 			}
 		})
@@ -82,7 +81,7 @@ func (l *Lab) asWorkload(ctx context.Context, region, identity string, work func
 	svid := filepath.Join(l.dir, region, "svid-"+node)
 	l.retryInRegion(ctx, region, "svid", "issue", identity, "--out", svid)
 	bootstrap, ok := l.retryInRegion(ctx, region, "xds", "bootstrap", "--svid", svid, "--node", "demo-"+node)
-	if !ok {
+	if !ok { // ctx has ended
 		return nil
 	}
 	var renewing sync.WaitGroup
@@ -93,7 +92,6 @@ func (l *Lab) asWorkload(ctx context.Context, region, identity string, work func
 	return work(bootstrap)
 }
 
-// keepCertified renews the certificate in a directory until ctx ends.
 func (l *Lab) keepCertified(ctx context.Context, region, identity, dir string) {
 	for wait.For(ctx, time.Hour) {
 		l.retryInRegion(ctx, region, "svid", "issue", identity, "--out", dir)
@@ -108,7 +106,7 @@ func (l *Lab) retryInRegion(ctx context.Context, region string, args ...string) 
 				return out, true
 			}
 		}
-		if !wait.For(ctx, 5*time.Second) { // the region has been killed
+		if !wait.For(ctx, 5*time.Second) { // no replica answered; the user may have killed the region
 			return nil, false
 		}
 	}
@@ -124,7 +122,8 @@ func (d dependency) call(ctx context.Context, bootstrap []byte) error {
 		return err
 	}
 	namespace, name, _ := strings.Cut(d.service, "/")
-	conn, err := grpc.NewClient("xds:///"+name+"."+namespace, grpc.WithResolvers(resolver), grpc.WithTransportCredentials(credentials), grpc.WithNoProxy())
+	conn, err := grpc.NewClient("xds:///"+name+"."+namespace, grpc.WithResolvers(resolver), grpc.WithTransportCredentials(credentials),
+		grpc.WithNoProxy())
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// Guide saves all commands to try in guide.txt, and returns the first five with the address of the web page.
+// Guide returns what "federator dev" prints when it is ready: the web page and a few commands to try. It saves more in
+// guide.txt.
 func (l *Lab) Guide(pageURL string) string {
 	socket := l.replicasIn("asia-east")[0].Socket
 	endpoint := l.endpointsIn("us-west", "shop/checkout")[0]
@@ -81,9 +82,9 @@ func (l *Lab) replicaPIDs(region string) string {
 // alias returns advice to define a shell alias, or "" if "federator" in PATH is already this program.
 func (l *Lab) alias() string {
 	if found, err := exec.LookPath("federator"); err == nil {
-		a, err1 := os.Stat(found)
-		b, err2 := os.Stat(l.binary)
-		if err1 == nil && err2 == nil && os.SameFile(a, b) {
+		inPath, pathErr := os.Stat(found)
+		running, runningErr := os.Stat(l.binary)
+		if pathErr == nil && runningErr == nil && os.SameFile(inPath, running) {
 			return ""
 		}
 	}

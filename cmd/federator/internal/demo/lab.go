@@ -30,17 +30,16 @@ type Options struct {
 	Verbose bool
 }
 
-// Lab is a running federation on this machine.
+// Lab is the federation that "federator dev" runs on this machine. It owns the processes and their state directory.
 type Lab struct {
 	*Plan
-	dir       string
-	temporary bool
-	binary    string
-	starter   *child.Starter
-	began     time.Time
-	callers   []*caller
-	// gatewayGuide is set by [Lab.StartGateway].
-	gatewayGuide   string
+	dir            string
+	temporary      bool
+	binary         string
+	starter        *child.Starter
+	began          time.Time
+	callers        []*caller
+	gatewayGuide   string // the commands that try out the ingress gateway
 	gatewayProblem string // why no ingress gateway runs
 
 	mu           sync.Mutex // guards out and everything below
@@ -54,7 +53,8 @@ type Lab struct {
 // the Lab.
 func Open(opt Options) (*Lab, error) {
 	l := &Lab{
-		binary: opt.Binary, out: opt.Out, verbose: opt.Verbose, starter: child.NewStarter(), began: time.Now(), processes: map[string]*process{}, expectedDown: map[string]bool{},
+		binary: opt.Binary, out: opt.Out, verbose: opt.Verbose, starter: child.NewStarter(), began: time.Now(),
+		processes: map[string]*process{}, expectedDown: map[string]bool{},
 	}
 	if err := l.open(opt.Dir); err != nil {
 		l.Close()
@@ -85,8 +85,7 @@ func (l *Lab) open(dir string) (err error) {
 	return l.checkFree()
 }
 
-// maxSocketPath is how long the path of a unix socket may be, in bytes.
-const maxSocketPath = 104
+const maxSocketPath = 104 // bytes, for a Unix socket
 
 // loadPlan rebuilds the plan from the ports of an earlier run, because replicas keep the addresses that they joined with.
 func loadPlan(dir string) (*Plan, error) {
@@ -165,8 +164,7 @@ func (l *Lab) progress(format string, args ...any) {
 	l.Say("[%4.1fs] %s", time.Since(l.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// run runs a federator command to its end and returns what it printed. shown is the command line to record, or "" to record
-// nothing.
+// run runs a federator command to its end and returns its output. shown is the line for commands.txt, or "" for none.
 func (l *Lab) run(ctx context.Context, shown string, args ...string) ([]byte, error) {
 	if shown != "" {
 		if err := l.recordCommand("%s", shown); err != nil {
@@ -182,7 +180,7 @@ func (l *Lab) run(ctx context.Context, shown string, args ...string) ([]byte, er
 		return nil, fmt.Errorf("federator %s: %w", args[0], err)
 	}
 	if err := cmd.Wait(); err != nil {
-		if shown == "" { // otherwise use shown, which contains no token
+		if shown == "" { // the error prefers shown, because args may contain a token
 			shown = "federator " + strings.Join(args, " ")
 		}
 		return out.Bytes(), fmt.Errorf("%s: %w: %s", shown, err, strings.TrimSpace(errOut.String()+out.String()))

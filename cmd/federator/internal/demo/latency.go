@@ -15,8 +15,7 @@ import (
 // handlingTime is how long a demo server pretends to work on a call.
 const handlingTime = 8 * time.Millisecond
 
-// withLatency adds the server options that send each call's handling time to the client, which
-// passes it on in its load reports.
+// withLatency adds gRPC server options that delay each call and send its duration to the client (ORCA), for its load reports.
 func withLatency(options ...grpc.ServerOption) []grpc.ServerOption {
 	timed := func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 		start := time.Now()
@@ -31,8 +30,7 @@ func withLatency(options ...grpc.ServerOption) []grpc.ServerOption {
 // orderPath is the path that the demo's own requests through the gateway ask for.
 const orderPath = "/order"
 
-// serveOrder is slow now and then, as real servers are, so that the percentiles differ. It reports nothing: Envoy
-// measures it.
+// serveOrder only takes time. One request in 25 is slow, so that the latency percentiles that Envoy measures differ.
 func serveOrder(_ http.ResponseWriter, r *http.Request) {
 	work := handlingTime + rand.N(handlingTime)
 	if rand.N(25) == 0 {

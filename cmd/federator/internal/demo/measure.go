@@ -10,10 +10,11 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
+// This file has the measurements of "dev --story", which breaks one region, the victim, while a [Watch] records DNS answers.
+
 // extraWait is how long the scenario keeps waiting after a deadline, to measure the delay.
 const extraWait = 30 * time.Second
 
-// outside selects the replicas of the other regions.
 func (s *Story) outside(region string) func(*Replica) bool {
 	return func(r *Replica) bool { return r.Region != region }
 }
@@ -49,7 +50,8 @@ func (s *Story) measureRemoval(ctx context.Context, what string, start time.Time
 }
 
 // measureReturn records the time from start until every included replica has answered a lookup of service with the victim.
-func (s *Story) measureReturn(ctx context.Context, what string, start time.Time, limit time.Duration, service string, include func(*Replica) bool) error {
+func (s *Story) measureReturn(ctx context.Context, what string, start time.Time, limit time.Duration, service string,
+	include func(*Replica) bool) error {
 	wanted := dnsName(service, s.Lab)
 	for {
 		if !wait.For(ctx, 50*time.Millisecond) {
@@ -112,7 +114,6 @@ func (s *Story) checkVictimStillServed(t time.Time, what string) measurement {
 	return m
 }
 
-// recordNoFailedLookups records that no lookup has failed since t.
 func (s *Story) recordNoFailedLookups(t time.Time, what string) {
 	all := s.watch.since(t, func(*lookup) bool { return true })
 	m := measurement{what: what, note: fmt.Sprintf("all %d were answered", len(all))}
@@ -128,15 +129,17 @@ func (s *Story) recordNoFailedLookups(t time.Time, what string) {
 	s.record(m)
 }
 
-// worst returns the newest lookup that failed for another reason than a timeout, or else the newest one. The lookups must be
-// ordered newest first.
+// worst returns the newest failed lookup that was not a timeout, or else the newest. lookups must be ordered newest first.
 func worst(lookups []lookup) *lookup {
-	return &lookups[max(0, slices.IndexFunc(lookups, func(l lookup) bool { return !onlyLate(l.err) }))]
+	if i := slices.IndexFunc(lookups, func(l lookup) bool { return !onlyLate(l.err) }); i >= 0 {
+		return &lookups[i]
+	}
+	return &lookups[0]
 }
 
-// awaitAnswerEverywhere waits until every replica gives the expected answer for a name, and returns the time from start until the last
-// one did.
-func (s *Story) awaitAnswerEverywhere(ctx context.Context, start time.Time, name string, isExpected func(*Replica, []string) bool) (time.Duration, error) {
+// awaitAnswerEverywhere waits until every replica gives the expected answer for a name, and returns the time since start.
+func (s *Story) awaitAnswerEverywhere(ctx context.Context, start time.Time, name string,
+	isExpected func(*Replica, []string) bool) (time.Duration, error) {
 	ctx, cancel := withTimeLimit(ctx, extraWait)
 	defer cancel()
 	for _, r := range s.Replicas {
@@ -213,7 +216,8 @@ func (s *Story) awaitRecovery(ctx context.Context) bool {
 		err = s.awaitAllReachable(waiting)
 	}
 	if err != nil && ctx.Err() == nil {
-		s.record(measurement{what: "the federation has recovered", since: start, took: time.Since(start), limit: healWithin, err: s.withExitLogs(ctx, err)})
+		s.record(measurement{what: "the federation has recovered", since: start, took: time.Since(start), limit: healWithin,
+			err: s.withExitLogs(ctx, err)})
 	}
 	return err == nil
 }

@@ -12,7 +12,8 @@ import (
 
 // simulatedStory returns a Story without processes, whose lookups the test provides.
 func simulatedStory(t *testing.T) *Story {
-	l := &Lab{Plan: testPlan(), dir: t.TempDir(), out: io.Discard, began: time.Now(), processes: map[string]*process{}, expectedDown: map[string]bool{}}
+	l := &Lab{Plan: testPlan(), dir: t.TempDir(), out: io.Discard, began: time.Now(),
+		processes: map[string]*process{}, expectedDown: map[string]bool{}}
 	return &Story{Lab: l, watch: newWatch(l, time.Second), waits: func(time.Time, time.Time, ...string) time.Duration { return 0 }}
 }
 
@@ -22,7 +23,9 @@ func (s *Story) answer(service string, match func(*Replica) bool, err error, add
 	defer s.watch.mu.Unlock()
 	for _, r := range s.Replicas {
 		if match(r) {
-			s.watch.lookups = append(s.watch.lookups, lookup{time.Now(), time.Now(), r, dnsName(service, s.Lab), addresses, err})
+			s.watch.lookups = append(s.watch.lookups, lookup{
+				asked: time.Now(), answered: time.Now(), replica: r, name: dnsName(service, s.Lab), addresses: addresses, err: err,
+			})
 		}
 	}
 }
@@ -48,12 +51,14 @@ func TestMeasureRemovalUsesLastAnswerWithVictim(t *testing.T) {
 		if err := s.measureRemoval(t.Context(), "x", start, 5*time.Second, s.outside(victim)); err != nil {
 			t.Fatal(err)
 		}
-		if f := s.measurements[0]; f.took != 2*time.Second || !f.ok() {
-			t.Errorf("got %+v, want 2s", f)
+		if m := s.measurements[0]; m.took != 2*time.Second || !m.ok() {
+			t.Errorf("got %+v, want 2s", m)
 		}
 	})
 }
 
+// If DNS keeps returning an address of the broken region (the victim, 127.10.1.x), measureRemoval gives up and records a
+// failure.
 func TestMeasureRemovalTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := simulatedStory(t)
@@ -65,7 +70,7 @@ func TestMeasureRemovalTimesOut(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := failures(s.measurements); err == nil || !strings.Contains(err.Error(), "still there") {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want a failure that says that the address is still there", err)
 		}
 		time.Sleep(100 * time.Second) // let the remaining timers fire
 	})
@@ -83,12 +88,14 @@ func TestMeasureReturnWaitsForLastReplica(t *testing.T) {
 		if err := s.measureReturn(t.Context(), "x", start, 5*time.Second, "catalog", s.outside(victim)); err != nil {
 			t.Fatal(err)
 		}
-		if f := s.measurements[0]; f.took != time.Second || !f.ok() {
-			t.Errorf("got %+v, want 1s", f)
+		if m := s.measurements[0]; m.took != time.Second || !m.ok() {
+			t.Errorf("got %+v, want 1s", m)
 		}
 	})
 }
 
+// Every replica but asia-east-2 returns an address of the recovered region (the victim, 127.10.1.x) again. measureReturn times
+// out, and names that replica.
 func TestMeasureReturnNamesReplicaWithoutVictim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := simulatedStory(t)
@@ -98,30 +105,33 @@ func TestMeasureReturnNamesReplicaWithoutVictim(t *testing.T) {
 		}
 		if err := failures(s.measurements); err == nil || !strings.Contains(err.Error(), "asia-east-2") ||
 			strings.Contains(err.Error(), "asia-east-1") {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want a failure that names only asia-east-2", err)
 		}
 	})
 }
 
+// checkVictimStillServed passes only if there were lookups, and every answer had an address of us-west (the victim, 127.10.1.x).
 func TestStillSeenFailsOnOneAnswerWithoutVictim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := simulatedStory(t)
 		start := time.Now()
-		if f := s.checkVictimStillServed(start, "x"); f.ok() {
-			t.Error("no answer at all counts as seen")
+		if m := s.checkVictimStillServed(start, "x"); m.ok() {
+			t.Error("the check passed without any lookup")
 		}
 		s.answer("catalog", all, nil, "127.10.1.11")
-		if f := s.checkVictimStillServed(start, "x"); !f.ok() {
-			t.Errorf("got %+v", f)
+		if m := s.checkVictimStillServed(start, "x"); !m.ok() {
+			t.Errorf("got %+v, want the check to pass", m)
 		}
 		// The six replicas outside us-west have answered with its address. This seventh answer has none.
 		s.answer("catalog", only("eu-central-0"), nil, "127.10.2.11")
-		if f := s.checkVictimStillServed(start, "x"); f.ok() || !strings.Contains(f.found(), "1 of 7") {
-			t.Errorf("got %s", f.found())
+		if m := s.checkVictimStillServed(start, "x"); m.ok() || !strings.Contains(m.found(), "1 of 7") {
+			t.Errorf("got %s, want a failure for 1 of 7 answers", m.found())
 		}
 	})
 }
 
+// recordNoFailedLookups passes only if there were lookups since start, and none failed. s.answer records one simulated lookup at
+// each selected replica, of nine in all.
 func TestFailedLookupFailsTheMeasurement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := simulatedStory(t)

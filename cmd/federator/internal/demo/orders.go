@@ -28,7 +28,7 @@ Require mTLS for shop/orders, whose gRPC server follows xDS, and see who may cal
   federator resolve shop/orders --as shop/frontend
 `
 
-// ordersStartLimit is how long the guide waits for the servers of [ordersService].
+// ordersStartLimit is how long the demo waits for the servers of [ordersService] before it prints the commands to try.
 const ordersStartLimit = 30 * time.Second
 
 // awaitOrders waits until the server of each region has started, and says so if that takes too long.
@@ -50,12 +50,12 @@ func (l *Lab) awaitOrders(ctx context.Context, started <-chan struct{}) {
 // that starts or stops the server.
 func (l *Lab) serveOrders(ctx context.Context, s site, configured func()) error {
 	ip := fmt.Sprintf("127.10.%d.71", s.number)
-	_, port, _ := strings.Cut(l.endpointsIn(s.region, "")[0].Address, ":")
+	_, port, _ := strings.Cut(l.endpointsIn(s.region, "")[0].Address, ":") // all demo endpoints use the same port
 	path := filepath.Join(l.dir, s.region, "orders.yaml")
 	if err := os.WriteFile(path, staticService("orders", "grpc", port, ip), 0o600); err != nil {
 		return err
 	}
-	if _, ok := l.retryInRegion(ctx, s.region, "apply", "-f", path); !ok {
+	if _, ok := l.retryInRegion(ctx, s.region, "apply", "-f", path); !ok { // ctx has ended
 		return nil
 	}
 	return l.asWorkload(ctx, s.region, ordersService, func(bootstrap []byte) error {
@@ -71,7 +71,7 @@ func runOrdersServer(ctx context.Context, listener net.Listener, bootstrap []byt
 		return err
 	}
 	onChange := grpcxds.ServingModeCallback(func(net.Addr, grpcxds.ServingModeChangeArgs) { configured() })
-	withBootstrap := grpcxds.BootstrapContentsForTesting(inprocess.Bootstrap(bootstrap)) // each server in this process has its own
+	withBootstrap := grpcxds.BootstrapContentsForTesting(inprocess.Bootstrap(bootstrap)) // one process runs all three servers
 	server, err := grpcxds.NewGRPCServer(grpc.Creds(credentials), onChange, withBootstrap)
 	if err != nil {
 		return err

@@ -12,8 +12,8 @@ import (
 // while the process of the region's endpoints does. serve must return when its context ends.
 func (l *Lab) serveWithEndpoints(ctx context.Context, region, address string, serve func(context.Context, net.Listener) error) error {
 	for ctx.Err() == nil {
-		if p := l.process(region); p != nil && p.Running() {
-			if err := serveUntil(ctx, p.Gone, address, serve); err != nil {
+		if endpoints := l.process(region); endpoints != nil && endpoints.Running() {
+			if err := serveUntil(ctx, endpoints.Gone, address, serve); err != nil {
 				return err
 			}
 		}
@@ -22,7 +22,7 @@ func (l *Lab) serveWithEndpoints(ctx context.Context, region, address string, se
 	return nil
 }
 
-func serveUntil(ctx context.Context, gone <-chan struct{}, address string, serve func(context.Context, net.Listener) error) error {
+func serveUntil(ctx context.Context, stop <-chan struct{}, address string, serve func(context.Context, net.Listener) error) error {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return err
@@ -32,7 +32,7 @@ func serveUntil(ctx context.Context, gone <-chan struct{}, address string, serve
 	defer cancel()
 	go func() {
 		select {
-		case <-gone:
+		case <-stop:
 			cancel()
 		case <-ctx.Done():
 		}

@@ -21,8 +21,7 @@ const pageService = "shop/checkout"
 
 // Page serves the web page of a [Lab], and carries out what its demo buttons ask for.
 type Page struct {
-	// URL opens the page.
-	URL string
+	URL string // opens the page
 
 	lab    *Lab
 	client *http.Client
@@ -67,8 +66,7 @@ func (p *Page) Close() {
 
 var errStarting = errors.New("the demo is starting")
 
-// dial connects to a running replica, and to another one each time. The first is in eu-central,
-// because the guide kills us-west.
+// dial connects to the running replicas in turn. It starts with eu-central, because the demo suggests killing us-west.
 func (p *Page) dial(context.Context) (ui.Conn, error) {
 	if !p.ready.Load() {
 		return nil, errStarting
@@ -84,7 +82,7 @@ func (p *Page) dial(context.Context) (ui.Conn, error) {
 	return nil, errors.New("no replica of the demo is running; restore a region")
 }
 
-// processesOf names the processes of a region. That of its endpoints has the region's name.
+// processesOf names a region's processes: one for each replica, and one, named after the region, for all its demo endpoints.
 func (p *Page) processesOf(region string) []string {
 	names := []string{region}
 	for _, r := range p.lab.replicasIn(region) {

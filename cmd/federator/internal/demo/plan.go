@@ -12,8 +12,8 @@ const (
 	Zone        = "clusterset.local"
 
 	replicasPerRegion = 3
-	dnsBase           = 8600
-	xdsBase           = 8700
+	dnsBase           = 8600 // replica r of region k serves DNS on port dnsBase+10k+r
+	xdsBase           = 8700 // likewise for xDS
 )
 
 // site is one region of the demo. Its number counts from 1, and its endpoints have the addresses 127.10.NUMBER.x.
@@ -21,15 +21,14 @@ type site struct {
 	number  int
 	region  string
 	cluster string
-	// catalog is true if the region also runs shop/catalog.
-	catalog bool
+	catalog bool // the region also runs shop/catalog
 }
 
 func sites() []site {
 	return []site{
-		{1, "us-west", "west-1", true},
-		{2, "eu-central", "central-1", true},
-		{3, "asia-east", "east-1", false},
+		{number: 1, region: "us-west", cluster: "west-1", catalog: true},
+		{number: 2, region: "eu-central", cluster: "central-1", catalog: true},
+		{number: 3, region: "asia-east", cluster: "east-1", catalog: false},
 	}
 }
 
@@ -53,8 +52,7 @@ type Replica struct {
 	dir  string
 }
 
-// Endpoint is one demo endpoint, as dev.json describes it. PID is the process of
-// all endpoints of its region.
+// Endpoint is one demo endpoint, as dev.json describes it. One process, PID, serves all endpoints of a region.
 type Endpoint struct {
 	Service    string `json:"service"`
 	Region     string `json:"region"`
@@ -69,7 +67,6 @@ type Endpoint struct {
 	hostname string
 }
 
-// ip is the endpoint's address without the port.
 func (e *Endpoint) ip() string {
 	host, _, _ := strings.Cut(e.Address, ":")
 	return host
@@ -83,8 +80,8 @@ type Plan struct {
 	Endpoints   []*Endpoint `json:"endpoints"`
 }
 
-// NewPlan decides every name and address of a federation in dir. ports are free
-// ports: three for every replica, and last the one of all demo endpoints.
+// NewPlan assigns every name and address of a federation in dir. ports are free ports: three for each replica, followed by one
+// that all demo endpoints share.
 func NewPlan(dir string, ports []int) *Plan {
 	p := &Plan{TrustDomain: TrustDomain, Zone: Zone}
 	local := func(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
@@ -104,7 +101,6 @@ func NewPlan(dir string, ports []int) *Plan {
 	return p
 }
 
-// portsNeeded is how many free ports a plan takes.
 func portsNeeded() int { return 3*replicasPerRegion*len(sites()) + 1 }
 
 func (p *Plan) addEndpoints(s site, port int) {
@@ -119,8 +115,8 @@ func (p *Plan) addEndpoints(s site, port int) {
 		add("shop/checkout", lastOctet, "")
 	}
 	for _, v := range checkoutVersions() {
-		add(v.service, v.firstAddress, "")
-		add(v.service, v.firstAddress+1, "")
+		add(v.service, v.firstOctet, "")
+		add(v.service, v.firstOctet+1, "")
 	}
 	if s.catalog {
 		add("shop/catalog", 11, "")

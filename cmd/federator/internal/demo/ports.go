@@ -24,7 +24,6 @@ func freePorts(n int) ([]int, error) {
 	return ports, nil
 }
 
-// checkAddressFree returns an error if an address is taken for TCP or UDP.
 func checkAddressFree(address string) error {
 	tcp, err := net.Listen("tcp", address)
 	if err != nil {

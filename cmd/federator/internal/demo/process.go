@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/internal/host/child"
 )
 
-// process is an agent, or the endpoints of a region.
+// process is a child process of the demo: an agent, an Envoy, or the server of a region's demo endpoints.
 type process struct {
 	name string
 	*child.Process

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// badVersion passes its health checks, and fails every third gRPC call with badVersionCode.
+// badVersion lets the demo show a rollback. It passes its health checks, and fails every third gRPC call with badVersionCode.
 const (
 	badVersion     = "shop/checkout-bad"
 	badVersionCode = codes.Internal
@@ -21,16 +21,17 @@ const rolloutGuide = `Roll out a version that fails every third call, and watch 
   federator rollout report        # with --to shop/checkout-v2 the rollout finishes
 `
 
-// faultsOf returns the options of an endpoint's gRPC server. Its name is SERVICE@REGION/ZONE.
+// faultsOf returns the gRPC server options that make an endpoint of badVersion fail, or nil. name is SERVICE@REGION/ZONE.
 func faultsOf(name string) []grpc.ServerOption {
 	if !strings.HasPrefix(name, badVersion+"@") {
 		return nil
 	}
 	var calls atomic.Int64
-	return []grpc.ServerOption{grpc.ChainUnaryInterceptor(func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+	failEveryThird := func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 		if calls.Add(1)%3 == 0 {
 			return nil, status.Error(badVersionCode, "this version has a bug")
 		}
 		return handle(ctx, request)
-	})}
+	}
+	return []grpc.ServerOption{grpc.ChainUnaryInterceptor(failEveryThird)}
 }

@@ -49,9 +49,9 @@ func (l *Lab) Start(ctx context.Context) error {
 	if err := l.initFirst(ctx, first); err != nil {
 		return l.withExitLogs(ctx, err)
 	}
-	group, joining := errgroup.WithContext(ctx)
+	group, joinCtx := errgroup.WithContext(ctx)
 	for _, s := range sites() {
-		group.Go(func() error { return l.joinRegion(joining, first, l.replicasIn(s.region)) })
+		group.Go(func() error { return l.joinRegion(joinCtx, first, l.replicasIn(s.region)) })
 	}
 	if err := group.Wait(); err != nil {
 		return l.withExitLogs(ctx, err)
@@ -97,8 +97,7 @@ func (l *Lab) startEndpoints(region string) error {
 	return l.launch(region, filepath.Join(l.dir, region, "endpoints.log"), args...)
 }
 
-// resume starts the agents of an earlier run. All are started before any is
-// waited for, because a region needs several of them to be ready.
+// resume starts the agents of an earlier run without waiting for any, because none becomes ready without a Raft quorum.
 func (l *Lab) resume() error {
 	for _, r := range l.Replicas {
 		if !joined(r) {
@@ -167,7 +166,6 @@ func (l *Lab) join(ctx context.Context, issuer, r *Replica) error {
 	return l.startAgent(r)
 }
 
-// joined reports whether the replica's directory holds a replica already.
 func joined(r *Replica) bool {
 	_, err := os.Stat(filepath.Join(r.dir, "replica.json"))
 	return err == nil
@@ -197,16 +195,20 @@ func (l *Lab) awaitReady(ctx context.Context, r *Replica) error {
 		if !l.running(r.Name) {
 			return errEnded
 		}
-		answer, err := client.Get("http://" + r.HTTP + "/readyz")
-		if err != nil {
-			return err
-		}
-		_ = answer.Body.Close()
-		if answer.StatusCode != http.StatusOK {
-			return fmt.Errorf("/readyz says %s", answer.Status)
-		}
-		return nil
+		return expectOK(client, r.HTTP, "/readyz")
 	})
+}
+
+func expectOK(client *http.Client, address, path string) error {
+	response, err := client.Get("http://" + address + path)
+	if err != nil {
+		return err
+	}
+	_ = response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s says %s", path, response.Status)
+	}
+	return nil
 }
 
 var errEnded = errors.New("its process ended")
@@ -243,7 +245,7 @@ func (l *Lab) nearest(r *Replica, region string) []*Endpoint {
 	})
 }
 
-// await retries until it succeeds, ctx ends, or a watched process exits.
+// await retries until try succeeds, ctx ends, or try returns errEnded.
 func (l *Lab) await(ctx context.Context, what string, try func() error) error {
 	for {
 		err := try()

@@ -17,7 +17,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// victim is the region that the story breaks, and victimNumber is its number in [sites].
+// victim is the region that the steps of "dev --story" break, and victimNumber is its number in [sites].
 const (
 	victim       = "us-west"
 	victimNumber = 1
@@ -68,15 +68,17 @@ func (s *Story) failEndpoint(ctx context.Context) error {
 	if err := post(ctx, unhealthy.FailURL); err != nil {
 		return err
 	}
-	took, err := s.awaitAnswerEverywhere(ctx, start, regionalName, func(_ *Replica, a []string) bool { return !slices.Contains(a, unhealthy.ip()) && len(a) > 0 })
+	took, err := s.awaitAnswerEverywhere(ctx, start, regionalName, func(_ *Replica, addresses []string) bool {
+		return !slices.Contains(addresses, unhealthy.ip()) && len(addresses) > 0
+	})
 	s.record(measurement{what: "a failing endpoint leaves every region's answers", since: start, took: took, limit: healthChangeWithin, err: err})
 	start = time.Now()
 	if err := post(ctx, unhealthy.RecoverURL); err != nil {
 		return err
 	}
-	took, err = s.awaitAnswerEverywhere(ctx, start, regionalName, func(r *Replica, a []string) bool {
-		elsewhere := r.Region == victim && r.zone != unhealthy.Zone // this replica prefers the endpoints in its own zone
-		return slices.Contains(a, unhealthy.ip()) || elsewhere && len(a) > 0
+	took, err = s.awaitAnswerEverywhere(ctx, start, regionalName, func(r *Replica, addresses []string) bool {
+		inOtherZone := r.Region == victim && r.zone != unhealthy.Zone // this replica prefers the endpoints in its own zone
+		return slices.Contains(addresses, unhealthy.ip()) || (inOtherZone && len(addresses) > 0)
 	})
 	s.record(measurement{what: "a recovered endpoint is back in every region's answers", since: start, took: took, limit: regionBackWithin, err: err})
 	return nil
@@ -112,7 +114,8 @@ func (s *Story) killRegion(ctx context.Context) error {
 	if err := s.restart(s.replicasIn(victim), withEndpoints); err != nil {
 		return err
 	}
-	if err := s.measureReturn(ctx, "the region is back in the other regions' DNS answers", start, regionBackWithin, "catalog", s.outside(victim)); err != nil {
+	const what = "the region is back in the other regions' DNS answers"
+	if err := s.measureReturn(ctx, what, start, regionBackWithin, "catalog", s.outside(victim)); err != nil {
 		return err
 	}
 	s.awaitRecovery(ctx)
@@ -144,20 +147,20 @@ func (s *Story) killControlPlane(ctx context.Context) error {
 
 func (s *Story) killReplicas(ctx context.Context) error {
 	replicas := s.replicasIn("eu-central")
-	i, err := s.leader(ctx, replicas)
+	leader, err := s.leader(ctx, replicas)
 	if err != nil {
 		return err
 	}
-	for _, one := range []struct {
+	for _, target := range []struct {
 		what    string
 		replica *Replica
-	}{{"leader", replicas[i]}, {"follower", replicas[(i+1)%len(replicas)]}} {
-		start := s.kill([]*Replica{one.replica}, replicasOnly)
+	}{{"leader", replicas[leader]}, {"follower", replicas[(leader+1)%len(replicas)]}} {
+		start := s.kill([]*Replica{target.replica}, replicasOnly)
 		if !wait.For(ctx, 4*time.Second) {
 			return ctx.Err()
 		}
-		s.recordNoFailedLookups(start, fmt.Sprintf("DNS lookups at the other replicas while the %s %s is dead", one.what, one.replica.Name))
-		if err := s.restart([]*Replica{one.replica}, replicasOnly); err != nil {
+		s.recordNoFailedLookups(start, fmt.Sprintf("DNS lookups at the other replicas while the %s %s is dead", target.what, target.replica.Name))
+		if err := s.restart([]*Replica{target.replica}, replicasOnly); err != nil {
 			return err
 		}
 		if !s.awaitRecovery(ctx) {
@@ -232,7 +235,8 @@ func (s *Story) awaitVictimFresh(ctx context.Context, r *Replica, start time.Tim
 	})
 }
 
-func (s *Story) awaitVictimState(ctx context.Context, r *Replica, start time.Time, state string, matches func(reach, freshness string) bool) (time.Duration, error) {
+func (s *Story) awaitVictimState(ctx context.Context, r *Replica, start time.Time, state string,
+	matches func(reach, freshness string) bool) (time.Duration, error) {
 	ctx, cancel := withTimeLimit(ctx, 30*time.Second)
 	defer cancel()
 	err := s.await(ctx, fmt.Sprintf("%s to see %s %s", r.Name, victim, state), func() error {

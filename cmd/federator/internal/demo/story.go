@@ -30,19 +30,19 @@ type measurement struct {
 	what    string
 	since   time.Time
 	took    time.Duration
-	limit   time.Duration // 0 means that only err counts
-	note    string
+	limit   time.Duration // the deadline for took; 0 means none
+	note    string        // printed as the result, unless there is an error
 	err     error
 	cpuWait time.Duration // CPU starvation that excuses a missed deadline
 }
 
 func (m *measurement) ok() bool { return m.err == nil && (m.limit == 0 || m.took < m.limit) }
 
-// Story runs the failure scenario on a started Lab, and measures how the DNS answers change.
+// Story runs the failure scenario of "dev --story" on a started Lab, and measures how the DNS answers change.
 type Story struct {
 	*Lab
 	watch        *Watch
-	waits        cpuwait.Waits
+	waits        cpuwait.Waits // how long the processes waited for a CPU in a period
 	measurements []measurement
 	drills       int // number of drills started
 }
@@ -71,9 +71,8 @@ func RunStory(ctx context.Context, l *Lab) error {
 
 func dnsName(service string, l *Lab) string { return service + ".shop.svc." + l.Zone + "." }
 
-// runSteps runs the steps of the scenario until one fails.
 func (s *Story) runSteps(ctx context.Context) error {
-	for _, c := range []struct {
+	for _, step := range []struct {
 		title string
 		run   func(context.Context) error
 	}{
@@ -87,9 +86,9 @@ func (s *Story) runSteps(ctx context.Context) error {
 		{"at its peak, stock/inventory cannot lose eu-central, so that drill is refused", s.refuseDrill},
 		{"a drill rehearses the loss of us-west", s.runDrillStep},
 	} {
-		s.progress("== %s", c.title)
-		if err := s.runStep(ctx, c.run, s.awaitRecovery); err != nil {
-			return fmt.Errorf("%w: %s: %w", ErrStory, c.title, err)
+		s.progress("== %s", step.title)
+		if err := s.runStep(ctx, step.run, s.awaitRecovery); err != nil {
+			return fmt.Errorf("%w: %s: %w", ErrStory, step.title, err)
 		}
 	}
 	return ctx.Err()
@@ -156,8 +155,7 @@ func (s *Story) summarize() {
 	}
 }
 
-// catalogPolicy lets two regions share shop/catalog, so that its answers in other
-// regions show whether us-west serves.
+// catalogPolicy splits shop/catalog between two regions, so that the answers everywhere show whether us-west serves.
 const catalogPolicy = `apiVersion: federator.dev/v1alpha1
 kind: ResolutionPolicy
 metadata: {namespace: shop, name: catalog}

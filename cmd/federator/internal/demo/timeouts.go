@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// tooLate is the error for a missed deadline.
+// tooLate is the error for a missed deadline in the scenario of "dev --story".
 type tooLate string
 
 func (t tooLate) Error() string { return string(t) }
 
-// Timeout reports that the error is a timeout.
+// Timeout makes [onlyLate] treat the error like a network timeout.
 func (t tooLate) Timeout() bool { return true }
 
 // badAnswer is the error for a DNS response that is wrong, not merely late.

@@ -10,9 +10,8 @@ import (
 // checkoutVersion is another version of shop/checkout. It has two endpoints in every region, one in
 // each zone, and gets no traffic until a route sends it some.
 type checkoutVersion struct {
-	service string
-	// firstAddress is the last number of its first endpoint's address.
-	firstAddress int
+	service    string
+	firstOctet int // in region k, its endpoints are 127.10.k.firstOctet and the next address
 }
 
 func checkoutVersions() []checkoutVersion {
@@ -42,7 +41,7 @@ spec:
 `, port)
 }
 
-// writeCanaryRoute keeps the file of an earlier run, which the user may have edited.
+// writeCanaryRoute writes the route for the user to apply. It keeps the file of an earlier run, which the user may have edited.
 func (l *Lab) writeCanaryRoute() error {
 	if _, err := os.Stat(l.canaryFile()); err == nil {
 		return nil
@@ -56,5 +55,5 @@ func (l *Lab) canaryGuide() string {
   for i in $(seq 100); do %s %s | head -1; done | sort | uniq -c
   federator resolve shop/checkout --header x-canary=yes
   federator delete httproute shop/checkout
-`, l.canaryFile(), dig(l.Replicas[0]), strings.TrimSuffix(dnsName("checkout", l), "."))
+`, l.canaryFile(), dig(l.Replicas[0]), l.hostName("checkout"))
 }

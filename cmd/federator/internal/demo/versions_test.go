@@ -7,6 +7,7 @@ import (
 	"github.com/federator/federator/internal/wiring/builtin"
 )
 
+// The HTTPRoute that the demo writes for the user must pass the validation of "federator apply".
 func TestCanaryRouteIsValid(t *testing.T) {
 	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load("canary.yaml", []byte(testPlan().canaryRoute()), nil)

@@ -11,23 +11,22 @@ import (
 	"github.com/miekg/dns"
 )
 
-// lookupTimeout limits one lookup.
 const lookupTimeout = time.Second
 
 // lookupA looks up the IPv4 addresses of a name at one server, once.
 func lookupA(ctx context.Context, server, name string) ([]string, error) {
-	question := new(dns.Msg)
-	question.SetQuestion(name, dns.TypeA)
+	query := new(dns.Msg)
+	query.SetQuestion(name, dns.TypeA)
 	client := &dns.Client{Timeout: lookupTimeout}
-	answer, _, err := client.ExchangeContext(ctx, question, server)
+	response, _, err := client.ExchangeContext(ctx, query, server)
 	if err != nil {
 		return nil, err
 	}
-	if answer.Rcode != dns.RcodeSuccess {
-		return nil, badAnswer(fmt.Sprintf("%s answers %s for %s", server, dns.RcodeToString[answer.Rcode], name))
+	if response.Rcode != dns.RcodeSuccess {
+		return nil, badAnswer(fmt.Sprintf("%s answers %s for %s", server, dns.RcodeToString[response.Rcode], name))
 	}
 	var addresses []string
-	for _, rr := range answer.Answer {
+	for _, rr := range response.Answer {
 		if a, ok := rr.(*dns.A); ok {
 			addresses = append(addresses, a.A.String())
 		}
@@ -56,17 +55,16 @@ func networkOf(number int) *net.IPNet {
 	return &net.IPNet{IP: net.IPv4(127, 10, byte(number), 0).To4(), Mask: net.CIDRMask(24, 32)}
 }
 
-// Watch continuously queries every running replica for the same names, and records every answer.
+// Watch continuously queries every running replica for the same names, and records every answer for a [Story].
 type Watch struct {
 	lab   *Lab
 	names []string
-	pause time.Duration
+	pause time.Duration // the interval between queries for one name at one replica
 
 	mu      sync.Mutex
 	lookups []lookup
 }
 
-// newWatch asks for names at every replica, each name once per pause.
 func newWatch(l *Lab, pause time.Duration, names ...string) *Watch {
 	return &Watch{lab: l, pause: pause, names: names}
 }
@@ -124,7 +122,6 @@ func (w *Watch) since(t time.Time, match func(*lookup) bool) []lookup {
 	return found
 }
 
-// failed returns the lookups since t that brought no address.
 func (w *Watch) failed(t time.Time) []lookup {
 	return w.since(t, func(l *lookup) bool { return l.err != nil })
 }

@@ -17,7 +17,7 @@ type alarmFlags struct {
 	alarmMin, alarmMax      []string
 }
 
-// AddAlarmFlags gives a command the --alarm flags. The result parses them.
+// AddAlarmFlags gives a command the --alarm flags. Call the returned function to get the alarms once the flags are parsed.
 func AddAlarmFlags(cmd *cobra.Command) func() ([]catalog.Alarm, error) {
 	var f alarmFlags
 	flags := cmd.Flags()
@@ -31,27 +31,27 @@ func AddAlarmFlags(cmd *cobra.Command) func() ([]catalog.Alarm, error) {
 
 func (f *alarmFlags) alarms() ([]catalog.Alarm, error) {
 	var out []catalog.Alarm
-	for _, given := range f.alarmURLs {
-		name, url, ok := strings.Cut(given, "=")
+	for _, arg := range f.alarmURLs {
+		name, url, ok := strings.Cut(arg, "=")
 		if !ok {
-			return nil, fmt.Errorf("--alarm-url %q: expected NAME=URL", given)
+			return nil, fmt.Errorf("--alarm-url %q: expected NAME=URL", arg)
 		}
 		out = append(out, catalog.Alarm{Name: name, URL: url})
 	}
-	for _, given := range f.alarmQueries {
-		name, query, ok := strings.Cut(given, "=")
+	for _, arg := range f.alarmQueries {
+		name, query, ok := strings.Cut(arg, "=")
 		if !ok {
-			return nil, fmt.Errorf("--alarm-query %q: expected NAME=PROMQL", given)
+			return nil, fmt.Errorf("--alarm-query %q: expected NAME=PROMQL", arg)
 		}
 		out = append(out, catalog.Alarm{Name: name, Query: query, Prometheus: f.prometheus})
 	}
-	for _, given := range f.alarmMin {
-		if err := setBound(out, "--alarm-min", given, func(a *catalog.Alarm, v *float64) { a.Min = v }); err != nil {
+	for _, arg := range f.alarmMin {
+		if err := setBound(out, "--alarm-min", arg, func(a *catalog.Alarm, v *float64) { a.Min = v }); err != nil {
 			return nil, err
 		}
 	}
-	for _, given := range f.alarmMax {
-		if err := setBound(out, "--alarm-max", given, func(a *catalog.Alarm, v *float64) { a.Max = v }); err != nil {
+	for _, arg := range f.alarmMax {
+		if err := setBound(out, "--alarm-max", arg, func(a *catalog.Alarm, v *float64) { a.Max = v }); err != nil {
 			return nil, err
 		}
 	}
@@ -64,11 +64,11 @@ func (f *alarmFlags) alarms() ([]catalog.Alarm, error) {
 }
 
 // setBound parses NAME=NUMBER, and calls set for the query alarm of that name.
-func setBound(alarms []catalog.Alarm, flag, given string, set func(*catalog.Alarm, *float64)) error {
-	name, text, ok := strings.Cut(given, "=")
+func setBound(alarms []catalog.Alarm, flag, arg string, set func(*catalog.Alarm, *float64)) error {
+	name, text, ok := strings.Cut(arg, "=")
 	v, err := strconv.ParseFloat(text, 64)
 	if !ok || err != nil {
-		return fmt.Errorf("%s %q: expected NAME=NUMBER", flag, given)
+		return fmt.Errorf("%s %q: expected NAME=NUMBER", flag, arg)
 	}
 	for i := range alarms {
 		if alarms[i].Name == name && alarms[i].Query != "" {
@@ -76,5 +76,5 @@ func setBound(alarms []catalog.Alarm, flag, given string, set func(*catalog.Alar
 			return nil
 		}
 	}
-	return fmt.Errorf("%s %q: expected the name of an --alarm-query", flag, given)
+	return fmt.Errorf("%s %q: expected the name of an --alarm-query", flag, arg)
 }

@@ -52,10 +52,11 @@ func (f *scopeFlags) add(cmd *cobra.Command) {
 }
 
 func (f *scopeFlags) check() error {
-	if scopes := slices.DeleteFunc([]string{f.evacuate, f.isolate, f.fault}, func(s string) bool { return s == "" }); len(scopes) != 1 {
+	scopes := slices.DeleteFunc([]string{f.evacuate, f.isolate, f.fault}, func(s string) bool { return s == "" })
+	if len(scopes) != 1 {
 		return errors.New("the drill needs exactly one scope: pass either --evacuate REGION[/ZONE] or --isolate REGION or --fault REGION")
 	}
-	if f.fault == "" && f.effects.given() {
+	if f.fault == "" && f.effects.anySet() {
 		return errors.New("--delay, --abort and --percent require --fault REGION")
 	}
 	if f.fault != "" && (f.service == "" || f.cluster != "" || strings.Contains(f.fault, "/")) {
@@ -148,16 +149,14 @@ func (a *app) showPlan(r *pb.PlanDrillResponse) error {
 func printPlan(p *output.Printer, plan *drill.Plan) {
 	if plan.Kind == catalog.DrillFault {
 		p.Line("fault injection in %s: %s", plan.Scope, plan.Fault)
-		p.Gap()
-		printFindings(p, plan)
-		return
+	} else {
+		printLoads(p, plan, "drilled")
 	}
-	printLoads(p, plan, "drilled")
 	p.Gap()
 	printFindings(p, plan)
 }
 
-// printLoads prints where the traffic would go. verb says what happens to the scope.
+// printLoads prints where the traffic would go. verb labels the scope that loses it: "drilled" or "evacuated".
 func printLoads(p *output.Printer, plan *drill.Plan, verb string) {
 	p.Line("%s of %s: %d of %d services", kindNoun(string(plan.Kind)), plan.Scope, plan.Concerned, plan.Services)
 	if len(plan.Load) > 0 {
@@ -167,22 +166,23 @@ func printLoads(p *output.Printer, plan *drill.Plan, verb string) {
 			p.Row(localityLabel(l, plan.Scope, verb), percent(l.Before), percent(l.After), factorLabel(l))
 		}
 	}
-	for _, g := range plan.Groups {
+	const maxNamed = 6
+	for _, group := range plan.Groups {
 		p.Gap()
-		title := fmt.Sprintf("%d service(s): %s", g.Count, strings.Join(g.Services[:min(6, len(g.Services))], ", "))
-		if g.Count > 6 {
+		title := fmt.Sprintf("%d service(s): %s", group.Count, strings.Join(group.Services[:min(maxNamed, len(group.Services))], ", "))
+		if group.Count > maxNamed {
 			title += ", ..."
 		}
-		if g.SetAside {
+		if group.SetAside { // these services would ignore the drill
 			title += "; NOT " + strings.ToUpper(verb) + ", see the findings below"
 		}
 		p.Line("%s", title)
 		p.Row("  CLIENTS IN", "GO TO", "BEFORE", "DURING")
-		for _, c := range g.Clients {
+		for _, c := range group.Clients {
 			from := c.Region
 			for _, l := range c.Load {
 				p.Row("  "+from, localityLabel(l, plan.Scope, verb), percent(l.Before), percent(l.After)+clientNote(c))
-				from = ""
+				from = "" // only the first row names the region
 			}
 		}
 	}
@@ -264,7 +264,8 @@ func (a *app) drillExtendCmd() *cobra.Command {
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
 			r, err := agent.ExtendDrill(ctx, &pb.ExtendDrillRequest{Id: optionalArg(args), By: durationpb.New(by)})
 			return r, func(p *output.Printer) {
-				p.Line("drill %s now holds %s for %s in total, and ends in %s", r.GetId(), r.GetScope(), output.Rounded(r.GetHold()), output.Rounded(r.GetRemaining()))
+				p.Line("drill %s now holds %s for %s in total, and ends in %s",
+					r.GetId(), r.GetScope(), output.Rounded(r.GetHold()), output.Rounded(r.GetRemaining()))
 			}, err
 		})
 	cmd.Flags().DurationVar(&by, "by", 0, "the time to add; a drill can last at most 24h, and an isolation at most 10m")
@@ -279,7 +280,6 @@ func optionalArg(args []string) string {
 	return args[0]
 }
 
-// kindNoun returns the noun for a kind of drill, such as "evacuation".
 func kindNoun(kind string) string {
 	switch catalog.DrillKind(kind) {
 	case catalog.DrillEvacuate:

@@ -133,35 +133,36 @@ func (a *app) startEvacuation(ctx context.Context, conn grpc.ClientConnInterface
 	}
 	var plan *drill.Plan
 	if !a.MachineReadable() {
-		limited, cancel := context.WithTimeout(ctx, planTimeout)
-		plan, _, _ = planEvacuation(limited, client, request) // a missing plan must not block an evacuation
+		planCtx, cancel := context.WithTimeout(ctx, planTimeout)
+		plan, _, _ = planEvacuation(planCtx, client, request) // a missing plan must not block an evacuation
 		cancel()
 	}
-	var e *pb.EvacuationInfo
+	var started *pb.EvacuationInfo
 	var err error
 	if isWholeRegion(scope) && f.percent == 100 && f.ramp == 0 && f.returnTime == 0 { // agents of every release support this form
 		whole := &pb.EvacuateRequest{Region: scope.Region, Duration: request.Duration, Reason: f.reason, Force: f.force}
-		e, err = pb.NewOperatorClient(conn).Evacuate(ctx, whole)
+		started, err = pb.NewOperatorClient(conn).Evacuate(ctx, whole)
 	} else {
-		e, err = client.Start(ctx, request)
+		started, err = client.Start(ctx, request)
 	}
 	if err != nil {
 		return err
 	}
-	return a.Print(e, func(p *output.Printer) {
+	return a.Print(started, func(p *output.Printer) {
 		if plan != nil {
-			plan.Groups, plan.Unlisted = nil, 0 // --dry-run shows them
+			plan.Groups, plan.Unlisted = nil, 0 // only --dry-run lists the services
 			printEvacuationPlan(p, plan)
 			if f.percent < 100 && len(plan.Findings) > 0 {
 				p.Line("these findings are about moving all of the traffic, and not only %v %%", f.percent)
 			}
 			p.Gap()
 		}
-		showStarted(p, e)
+		showStarted(p, started)
 	})
 }
 
-func planEvacuation(ctx context.Context, client evacuationpb.EvacuationsClient, r *evacuationpb.StartRequest) (*drill.Plan, *evacuationpb.PlanResponse, error) {
+func planEvacuation(ctx context.Context, client evacuationpb.EvacuationsClient,
+	r *evacuationpb.StartRequest) (*drill.Plan, *evacuationpb.PlanResponse, error) {
 	response, err := client.Plan(ctx, r)
 	if err != nil {
 		return nil, nil, err
@@ -218,14 +219,15 @@ func printEvacuationPlan(p *output.Printer, plan *drill.Plan) {
 
 func (a *app) stopEvacuation(ctx context.Context, conn grpc.ClientConnInterface, scope catalog.Scope, returnTime time.Duration) error {
 	done := output.Line("%s is no longer evacuated", scope)
-	if isWholeRegion(scope) && returnTime == 0 {
+	if isWholeRegion(scope) && returnTime == 0 { // agents of every release support this form
 		r, err := pb.NewOperatorClient(conn).StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: scope.Region})
 		if err != nil {
 			return err
 		}
 		return a.Print(r, done)
 	}
-	r, err := evacuationpb.NewEvacuationsClient(conn).Stop(ctx, &evacuationpb.StopRequest{Scope: scopeMessage(scope), Return: durationpb.New(returnTime)})
+	request := &evacuationpb.StopRequest{Scope: scopeMessage(scope), Return: durationpb.New(returnTime)}
+	r, err := evacuationpb.NewEvacuationsClient(conn).Stop(ctx, request)
 	if err != nil {
 		return err
 	}

@@ -57,7 +57,8 @@ func (a *app) listHolds(ctx context.Context, conn grpc.ClientConnInterface) erro
 	return a.Print(r, func(p *output.Printer) {
 		p.Row("HELD", "STATE", "FAILED", "RETURNS", "CLIENTS IN", "SERVICES")
 		for _, h := range r.GetHolds() {
-			p.Row(h.GetLocality(), h.GetState(), output.Time(h.GetFailed()), output.Time(h.GetUntil()), strings.Join(h.GetClientRegions(), ","), heldServices(h))
+			p.Row(h.GetLocality(), h.GetState(), output.Time(h.GetFailed()), output.Time(h.GetUntil()),
+				strings.Join(h.GetClientRegions(), ","), heldServices(h))
 		}
 	})
 }

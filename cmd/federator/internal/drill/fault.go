@@ -26,8 +26,8 @@ func (f *faultFlags) add(cmd *cobra.Command) {
 	cmd.Flags().Float64Var(&f.percent, "percent", defaultFaultPercent, "with --fault: the percentage of requests to delay, and to abort")
 }
 
-// given reports whether any of the flags differs from its default.
-func (f *faultFlags) given() bool { return *f != faultFlags{percent: defaultFaultPercent} }
+// anySet reports whether any of the flags differs from its default.
+func (f *faultFlags) anySet() bool { return *f != faultFlags{percent: defaultFaultPercent} }
 
 func (f *faultFlags) parse() (*traffic.Fault, error) {
 	if f.delay == 0 && f.abort == "" {

@@ -62,7 +62,8 @@ func (a *app) gateListCmd() *cobra.Command {
 		func(p *output.Printer, r *pb.ListGatesResponse) {
 			p.Heading("GATE", "STATE", "UNTIL", "OPENED BY", "MAY BE OPENED BY", "POLICIES")
 			for _, g := range r.GetGates() {
-				p.Row(g.GetName(), gateState(g), output.Time(g.GetOpenUntil()), g.GetOpenedBy(), output.Remark(strings.Join(g.GetOperators(), ", ")), output.Remark(strings.Join(g.GetPolicies(), ", ")))
+				p.Row(g.GetName(), gateState(g), output.Time(g.GetOpenUntil()), g.GetOpenedBy(),
+					output.Remark(strings.Join(g.GetOperators(), ", ")), output.Remark(strings.Join(g.GetPolicies(), ", ")))
 			}
 		})
 }

@@ -35,7 +35,8 @@ func ShowDrills(p *output.Printer, drills []*pb.DrillInfo) {
 		if outcome != "" {
 			outcome = outcomeText(d)
 		}
-		p.Row(d.GetId(), d.GetKind(), d.GetScope(), d.GetState(), d.GetPhase(), output.Rounded(d.GetElapsed()), output.Rounded(d.GetRemaining()), output.Time(d.GetCreated()), by, output.Remark(outcome))
+		p.Row(d.GetId(), d.GetKind(), d.GetScope(), d.GetState(), d.GetPhase(),
+			output.Rounded(d.GetElapsed()), output.Rounded(d.GetRemaining()), output.Time(d.GetCreated()), by, output.Remark(outcome))
 	}
 }
 
@@ -60,7 +61,8 @@ func showDrill(p *output.Printer, d *pb.DrillInfo) {
 	if d.GetReason() != "" {
 		p.Line("reason\t%s", d.GetReason())
 	}
-	p.Line("shape\tramp %s, hold %s, return %s, objective %s", output.Rounded(d.GetRamp()), output.Rounded(d.GetHold()), output.Rounded(d.GetReturn()), cmp.Or(output.Rounded(d.GetObjective()), "none"))
+	p.Line("shape\tramp %s, hold %s, return %s, objective %s", output.Rounded(d.GetRamp()), output.Rounded(d.GetHold()),
+		output.Rounded(d.GetReturn()), cmp.Or(output.Rounded(d.GetObjective()), "none"))
 	if d.GetOutcome() != "" {
 		p.Line("ended\t%s", outcomeText(d))
 	} else {
@@ -85,8 +87,7 @@ func showDrill(p *output.Printer, d *pb.DrillInfo) {
 	}
 }
 
-// fetchReport returns a drill's report in the output format. Agents do not render YAML, so it is
-// converted from JSON here.
+// fetchReport returns a drill's report in the output format. Agents do not render YAML, so it is converted from JSON here.
 func (a *app) fetchReport(ctx context.Context, agent pb.OperatorClient, id string) (*pb.ReportDrillResponse, error) {
 	if a.Format != output.YAML {
 		return agent.ReportDrill(ctx, &pb.ReportDrillRequest{Id: id, Format: a.Format})

@@ -55,8 +55,7 @@ func (a *app) scheduleApplyCmd() *cobra.Command {
 	return cmd
 }
 
-// applySchedules writes schedules in order and stops at the first error. It prints the result of
-// every schedule that was written.
+// applySchedules writes schedules in order, stops at the first error, and prints the result of each that was written.
 func (a *app) applySchedules(ctx context.Context, agent pb.OperatorClient, schedules []schedulefile.Named, dryRun bool) error {
 	var done []cli.Applied
 	var failed error
@@ -110,8 +109,8 @@ func (a *app) scheduleGetCmd() *cobra.Command {
 	}
 }
 
-// printSchedule prints the service of a scope as NAMESPACE/NAME, as files have it. JSON output keeps
-// the released form, in which the service is an object.
+// printSchedule prints a schedule as a file that apply accepts, with scope.service as NAMESPACE/NAME. In JSON, that field stays
+// an object, because earlier releases printed it so.
 func (a *app) printSchedule(name string, spec []byte) (err error) {
 	if a.Format != output.JSON {
 		schedule := kinds.Object{Kind: builtin.Kinds().Named(kinds.KindDrillSchedule), Name: name, Spec: spec}

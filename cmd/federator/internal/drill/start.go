@@ -3,7 +3,6 @@ package drill
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"time"
 
@@ -80,7 +79,8 @@ func (f *startFlags) add(cmd *cobra.Command) {
 	flags.DurationVar(&f.ramp, "ramp", defaultRamp, "the time over which traffic moves away, in steps of 5 %; not for --isolate")
 	flags.DurationVar(&f.hold, "hold", defaultHold, "how long traffic stays away")
 	flags.DurationVar(&f.returnTime, "return", defaultReturn, "the time over which traffic moves back; not for --isolate")
-	flags.DurationVar(&f.objective, "objective", defaultObjective, "how long after the ramp answers may still contain the evacuated endpoints; 0 means no limit")
+	flags.DurationVar(&f.objective, "objective", defaultObjective,
+		"how long after the ramp answers may still contain the evacuated endpoints; 0 means no limit")
 	flags.Float64Var(&f.errorIncrease, "max-error-increase-percent", 100*calljudge.DefaultErrorIncrease.Fraction(),
 		"by how many points the error rate of a service may rise before the drill is aborted")
 	flags.Int32Var(&f.calls.MaxLatencyIncreasePercent, "max-latency-increase-percent", calljudge.DefaultLatencyIncrease,
@@ -104,11 +104,8 @@ func (f *startFlags) spec(cmd *cobra.Command) ([]byte, error) {
 			}
 		}
 		f.ramp, f.returnTime = 0, 0
-		if !cmd.Flags().Changed("objective") {
-			f.objective = 0
-		}
 	}
-	if d.Kind == catalog.DrillFault && !cmd.Flags().Changed("objective") {
+	if d.Kind != catalog.DrillEvacuate && !cmd.Flags().Changed("objective") { // only an evacuation has a default objective
 		f.objective = 0
 	}
 	d.ID = f.id
@@ -125,8 +122,8 @@ func (f *startFlags) spec(cmd *cobra.Command) ([]byte, error) {
 	return json.Marshal(d)
 }
 
-// callBudget returns a budget with only the flags that were passed, because replicas of earlier releases do not know these
-// fields.
+// callBudget returns how much worse calls may get during the drill. It sets only the fields whose flags were passed, because
+// replicas of earlier releases do not know them.
 func (f *startFlags) callBudget(cmd *cobra.Command) (budget catalog.CallBudget, err error) {
 	budget.RecordOnly = f.calls.RecordOnly
 	if cmd.Flags().Changed("max-error-increase-percent") {
@@ -135,7 +132,8 @@ func (f *startFlags) callBudget(cmd *cobra.Command) (budget catalog.CallBudget, 
 		}
 	}
 	if cmd.Flags().Changed("max-latency-increase-percent") {
-		if budget.MaxLatencyIncreasePercent = f.calls.MaxLatencyIncreasePercent; budget.MaxLatencyIncreasePercent < 1 {
+		budget.MaxLatencyIncreasePercent = f.calls.MaxLatencyIncreasePercent
+		if budget.MaxLatencyIncreasePercent < 1 {
 			return budget, fmt.Errorf("--max-latency-increase-percent: expected at least 1, found %d", budget.MaxLatencyIncreasePercent)
 		}
 	}
@@ -153,5 +151,3 @@ func (a *app) reportStart(ctx context.Context, d *pb.DrillInfo, wait bool) error
 	}
 	return a.follow(ctx, d)
 }
-
-var errDrill = errors.New("the drill did not complete")

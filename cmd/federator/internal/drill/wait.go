@@ -24,16 +24,17 @@ const (
 	samplesTimeout = 90 * time.Second
 )
 
-// follow prints a drill's progress until it ends. It returns an error unless the drill succeeded
-// and did not miss its objective.
+// follow implements --wait. It prints a drill's progress, and fails if the drill does not succeed or misses its objective.
 func (a *app) follow(ctx context.Context, d *pb.DrillInfo) error {
-	t := progressPrinter{printf: func(format string, args ...any) { fmt.Fprintf(a.Out, format+"\n", args...) }}
+	progress := progressPrinter{printf: func(format string, args ...any) { fmt.Fprintf(a.Out, format+"\n", args...) }}
 	if a.MachineReadable() {
-		t.printf = func(string, ...any) {}
+		progress.printf = func(string, ...any) {}
 	}
-	t.printf("drill %s: %s of %s; Ctrl-C leaves it running, \"federator drill stop %s\" ends it", d.GetId(), kindNoun(d.GetKind()), d.GetScope(), d.GetId())
+	progress.printf("drill %s: %s of %s; Ctrl-C leaves it running, \"federator drill stop %s\" ends it",
+		d.GetId(), kindNoun(d.GetKind()), d.GetScope(), d.GetId())
 	lastAnswer := time.Now()
-	for t.update(d); d.GetOutcome() == ""; t.update(d) {
+	progress.update(d)
+	for d.GetOutcome() == "" {
 		if !wait.For(ctx, pollInterval) {
 			return ctx.Err()
 		}
@@ -43,6 +44,7 @@ func (a *app) follow(ctx context.Context, d *pb.DrillInfo) error {
 		} else if time.Since(lastAnswer) > unreachableTimeout {
 			return err
 		}
+		progress.update(d)
 	}
 	if a.MachineReadable() {
 		if err := a.Print(d, nil); err != nil {
@@ -50,9 +52,9 @@ func (a *app) follow(ctx context.Context, d *pb.DrillInfo) error {
 		}
 	}
 	if d.GetOutcome() != "succeeded" {
-		return fmt.Errorf("%w: %s", errDrill, outcomeText(d))
+		return fmt.Errorf("the drill did not complete: %s", outcomeText(d))
 	}
-	return a.awaitObjective(ctx, d.GetId(), &t)
+	return a.awaitObjective(ctx, d.GetId(), &progress)
 }
 
 func (a *app) getDrill(ctx context.Context, id string) (d *pb.DrillInfo, err error) {
@@ -65,25 +67,25 @@ func (a *app) getDrill(ctx context.Context, id string) (d *pb.DrillInfo, err err
 
 // awaitObjective prints whether the traffic moved in time. That is known only when each region has sent its samples, which record
 // where its clients were sent during the drill. This takes about ten seconds.
-func (a *app) awaitObjective(ctx context.Context, id string, t *progressPrinter) error {
+func (a *app) awaitObjective(ctx context.Context, id string, progress *progressPrinter) error {
 	for deadline := time.Now().Add(samplesTimeout); ; {
 		verdict, why, missing, err := a.getVerdict(ctx, id)
 		mayChange := verdict == string(drill.Unproven) && len(missing) > 0
-		if err == nil && !mayChange || time.Now().After(deadline) {
+		if (err == nil && !mayChange) || time.Now().After(deadline) {
 			if err != nil {
 				return err
 			}
 			for _, reason := range why {
-				t.printf("  %s", reason)
+				progress.printf("  %s", reason)
 			}
-			t.printf("objective: %s; for details: federator drill report %s", verdict, id)
+			progress.printf("objective: %s; for details: federator drill report %s", verdict, id)
 			if verdict == string(drill.Failed) {
 				return cli.ErrProblems
 			}
 			return nil
 		}
 		if err == nil {
-			t.once("waiting for the samples of %s", strings.Join(missing, ", "))
+			progress.once("waiting for the samples of %s", strings.Join(missing, ", "))
 		}
 		if !wait.For(ctx, pollInterval) {
 			return ctx.Err()
@@ -118,44 +120,44 @@ type progressPrinter struct {
 }
 
 // once prints a line unless it was printed before.
-func (t *progressPrinter) once(format string, args ...any) {
+func (p *progressPrinter) once(format string, args ...any) {
 	line := fmt.Sprintf(format, args...)
-	if !slices.Contains(t.printed, line) {
-		t.printed = append(t.printed, line)
-		t.printf("%s", line)
+	if !slices.Contains(p.printed, line) {
+		p.printed = append(p.printed, line)
+		p.printf("%s", line)
 	}
 }
 
-func (t *progressPrinter) update(d *pb.DrillInfo) {
+func (p *progressPrinter) update(d *pb.DrillInfo) {
 	for _, b := range d.GetBallots() {
 		switch b.GetVote() {
 		case "granted":
-			t.once("  %s approved the drill", b.GetRegion())
+			p.once("  %s approved the drill", b.GetRegion())
 		case "refused":
-			t.once("  %s refused the drill: %s", b.GetRegion(), b.GetReason())
+			p.once("  %s refused the drill: %s", b.GetRegion(), b.GetReason())
 		}
 	}
-	if d.GetState() == "running" && d.GetPhase() != t.phase {
-		t.phase = d.GetPhase()
-		t.printf("%s: phase %s, %s remaining", output.Rounded(d.GetElapsed()), t.phase, cmp.Or(output.Rounded(d.GetRemaining()), "0s"))
+	if d.GetState() == "running" && d.GetPhase() != p.phase {
+		p.phase = d.GetPhase()
+		p.printf("%s: phase %s, %s remaining", output.Rounded(d.GetElapsed()), p.phase, cmp.Or(output.Rounded(d.GetRemaining()), "0s"))
 	}
 	for _, b := range d.GetBallots() {
 		for _, ack := range b.GetAcks() {
 			if ack.GetPhase() == "over" {
-				t.once("  %s: the drill is over", b.GetRegion())
+				p.once("  %s: the drill is over", b.GetRegion())
 			} else {
-				t.once("  %s: phase %s is in effect", b.GetRegion(), ack.GetPhase())
+				p.once("  %s: phase %s is in effect", b.GetRegion(), ack.GetPhase())
 			}
 		}
 		if b.GetEnd() != "" {
-			t.once("  %s is ending the drill: %s", b.GetRegion(), b.GetEnd())
+			p.once("  %s is ending the drill: %s", b.GetRegion(), b.GetEnd())
 		}
 	}
 	if d.GetIgnored() != "" {
-		t.once("  ignored %s", d.GetIgnored())
+		p.once("  ignored %s", d.GetIgnored())
 	}
 	if d.GetOutcome() != "" {
-		t.once("ended: %s", outcomeText(d))
+		p.once("ended: %s", outcomeText(d))
 	}
 }
 

@@ -62,23 +62,24 @@ func lostLocality(l *whatifpb.Loss) string {
 func printAnalysis(p *output.Printer, a *whatifpb.Analysis, detailed bool) {
 	const maxServices, maxNeeds = 5, 20
 	p.Row("LOSS OF", "RESULT", "SERVICES", "REQUESTS/S", "TRAFFIC MOVES TO", "FULLEST")
-	for _, l := range a.GetLosses() {
-		p.Row(lostLocality(l), l.GetVerdict(), fmt.Sprint(l.GetServices()), fmt.Sprintf("%.0f", l.GetRequestsPerSecond()), describeMoves(l), describeFullest(l))
+	for _, loss := range a.GetLosses() {
+		p.Row(lostLocality(loss), loss.GetVerdict(), fmt.Sprint(loss.GetServices()), fmt.Sprintf("%.0f", loss.GetRequestsPerSecond()),
+			describeMoves(loss), describeFullest(loss))
 	}
-	for _, l := range a.GetLosses() {
-		if detailed && len(l.GetDestinations()) > 0 {
+	for _, loss := range a.GetLosses() {
+		if detailed && len(loss.GetDestinations()) > 0 {
 			p.Gap()
-			printDestinations(p, l)
+			printDestinations(p, loss)
 		}
-		if !isHarmful(l) {
+		if !isHarmful(loss) {
 			continue
 		}
 		p.Gap()
-		p.Line("without %s:", lostLocality(l))
+		p.Line("without %s:", lostLocality(loss))
 		if detailed {
-			printHarm(p, l, len(l.GetBroken())+len(l.GetOverloaded()))
+			printHarm(p, loss, len(loss.GetBroken())+len(loss.GetOverloaded()))
 		} else {
-			printHarm(p, l, maxServices)
+			printHarm(p, loss, maxServices)
 		}
 	}
 	unmetNeeds := slices.DeleteFunc(slices.Clone(a.GetNeeds()), func(n *whatifpb.Need) bool { return n.GetAvailable() >= n.GetNeeded() })
@@ -110,7 +111,7 @@ func destinationName(l *whatifpb.Loss, d *whatifpb.Destination) string {
 func describeMoves(l *whatifpb.Loss) string {
 	var moves []string
 	for _, d := range l.GetDestinations() {
-		if d.GetSharePercent() >= 0.5 {
+		if d.GetSharePercent() >= 0.5 { // smaller shares round to 0 %
 			moves = append(moves, fmt.Sprintf("%s %.0f %%", destinationName(l, d), d.GetSharePercent()))
 		}
 	}
@@ -153,12 +154,13 @@ func printHarm(p *output.Printer, l *whatifpb.Loss, limit int) {
 		p.Line("  %s breaks: %s", b.GetService(), b.GetReason())
 	}
 	var services []string
-	fills := map[string][]whatif.Fill{}
+	fills := map[string][]whatif.Fill{} // each service's load and capacity in its overloaded regions
 	for _, o := range l.GetOverloaded() {
 		if fills[o.GetService()] == nil {
 			services = append(services, o.GetService())
 		}
-		fills[o.GetService()] = append(fills[o.GetService()], whatif.Fill{Region: o.GetRegion(), Requests: o.GetRequestsPerSecond(), Capacity: o.GetCapacityPerSecond()})
+		fill := whatif.Fill{Region: o.GetRegion(), Requests: o.GetRequestsPerSecond(), Capacity: o.GetCapacityPerSecond()}
+		fills[o.GetService()] = append(fills[o.GetService()], fill)
 	}
 	services = services[:min(len(services), limit)]
 	for _, service := range services {

@@ -30,7 +30,7 @@ It works only at the replicas of this region, on the port of publicDNS.updateLis
 // keysFunc makes one call, and returns its answer and a function that prints it as text.
 type keysFunc func(context.Context, acmepb.KeysClient, *acmepb.KeyRequest) (proto.Message, output.Show, error)
 
-// keysCmd returns a command that takes the name of a key, if its use line has an argument.
+// keysCmd returns a subcommand of acme-key. It takes a key as its argument if use has a second word, NAMESPACE/NAME.
 func (a *app) keysCmd(use, short string, call keysFunc) *cobra.Command {
 	run := func(cmd *cobra.Command, args []string) error {
 		request := &acmepb.KeyRequest{}

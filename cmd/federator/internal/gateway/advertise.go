@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/internal/ingress"
 )
 
-// advertise gives a node the addresses of --advertise. IPv4 comes first, because older replicas publish only the first.
+// advertise sets an ingress Envoy's public addresses from --advertise. IPv4 is first: older replicas publish only the first.
 func advertise(node *ingress.Node, flagValue string) error {
 	if flagValue == "" {
 		return nil
@@ -18,7 +18,7 @@ func advertise(node *ingress.Node, flagValue string) error {
 	if len(list) > 2 {
 		return usage.Errorf("--advertise: expected one address, or one of IPv4 and one of IPv6; found %d", len(list))
 	}
-	addresses := make([]netip.Addr, len(list), 2)
+	addresses := make([]netip.Addr, len(list))
 	for i, text := range list {
 		address, err := parseIP("advertise", strings.TrimSpace(text))
 		if err != nil {
@@ -27,8 +27,10 @@ func advertise(node *ingress.Node, flagValue string) error {
 		addresses[i] = address
 	}
 	slices.SortFunc(addresses, netip.Addr.Compare)
-	addresses = addresses[:2] // the second is the zero address if only one was passed
-	node.Advertise, node.AdvertiseSecond = addresses[0], addresses[1]
+	node.Advertise = addresses[0]
+	if len(addresses) == 2 {
+		node.AdvertiseSecond = addresses[1]
+	}
 	return nil
 }
 

@@ -80,7 +80,7 @@ func (flags *bootstrapFlags) gateway() (eastwestxds.Gateway, error) {
 }
 
 func (a *app) printBootstrap(ctx context.Context, flags *bootstrapFlags) error {
-	g, err := flags.gateway()
+	gateway, err := flags.gateway()
 	if err != nil {
 		return err
 	}
@@ -88,32 +88,30 @@ func (a *app) printBootstrap(ctx context.Context, flags *bootstrapFlags) error {
 	if err != nil {
 		return err
 	}
-	b := &bootstrap.Config{}
-	if b.SVID, err = filepath.Abs(flags.svid); err != nil {
+	config := &bootstrap.Config{}
+	if config.SVID, err = filepath.Abs(flags.svid); err != nil {
 		return err
 	}
-	secrets, err := filepath.Abs(cmp.Or(flags.secrets, flags.svid))
+	sdsDir, err := filepath.Abs(cmp.Or(flags.secrets, flags.svid))
 	if err != nil {
 		return err
 	}
-	id, err := a.findReplicas(ctx, b)
+	id, err := a.findReplicas(ctx, config)
 	if err != nil {
 		return err
 	}
-	if err := a.checkCertificate(b.SVID, id); err != nil {
+	if err := a.prepareDirs(config, sdsDir, id); err != nil {
 		return err
 	}
-	_ = files.MakePublicDir(b.SVID) // Envoy watches it, and exits with a clear error if it is missing
-	if err := a.SaveEnvoySecrets(secrets, b.EnvoySecrets()); err != nil {
-		return err
-	}
-	a.Progress("Save the bootstrap as envoy.yaml, and start Envoy 1.40 or later with:\n  envoy -c envoy.yaml " + strings.Join(envoyprocess.GatewayFlags(), " "))
+	a.Progress("Save the bootstrap as envoy.yaml, and start Envoy 1.40 or later with:\n  envoy -c envoy.yaml " +
+		strings.Join(envoyprocess.GatewayFlags(), " "))
 	a.Progress(fmt.Sprintf("Allow TCP from the gateways of other networks to %s, and from this network to ports %d, %d and %d-%d of %s.",
-		strings.Join(g.Advertise, " and "), catalog.GatewayProbePort, catalog.GatewayStatusPort, catalog.FirstLanePort, catalog.LastLanePort, g.Address))
-	if g.Address.IsLoopback() || slices.ContainsFunc(g.Advertise, isLoopback) {
+		strings.Join(gateway.Advertise, " and "), catalog.GatewayProbePort, catalog.GatewayStatusPort,
+		catalog.FirstLanePort, catalog.LastLanePort, gateway.Address))
+	if gateway.Address.IsLoopback() || slices.ContainsFunc(gateway.Advertise, isLoopback) {
 		a.Progress("warning: other machines cannot reach a loopback address; check --ip and --advertise")
 	}
-	return a.printEnvoyConfig(b.Gateway(g, secrets, admin))
+	return a.printEnvoyConfig(config.Gateway(gateway, sdsDir, admin))
 }
 
 // printEnvoyConfig prints a bootstrap as YAML, unless the user asked for JSON.
@@ -134,8 +132,7 @@ func isLoopback(address string) bool {
 	return err == nil && at.Addr().IsLoopback()
 }
 
-// findReplicas adds the xDS servers of the agent's region to b, and returns the identity that they
-// require of a gateway.
+// findReplicas adds the xDS servers of the agent's region to b, and returns the identity that they require of a gateway.
 func (a *app) findReplicas(ctx context.Context, b *bootstrap.Config) (identity.ID, error) {
 	var servers *pb.ListXDSServersResponse
 	var members *pb.MembersResponse
@@ -161,11 +158,11 @@ func (a *app) findReplicas(ctx context.Context, b *bootstrap.Config) (identity.I
 	}
 	// Replicas in other clusters of the region can have another namespace, and would refuse the gateway.
 	b.Servers = slices.DeleteFunc(b.Servers, func(s *pb.XDSServer) bool {
-		other := s.GetGatewayIdentity() != id.String()
-		if other {
+		wouldRefuse := s.GetGatewayIdentity() != id.String()
+		if wouldRefuse {
 			a.Progress(output.Sanitize("Left out: replica " + s.GetReplica() + " requires another identity of its gateways"))
 		}
-		return other
+		return wouldRefuse
 	})
 	return id, nil
 }
@@ -181,7 +178,9 @@ func (a *app) addServers(b *bootstrap.Config, servers *pb.ListXDSServersResponse
 		}
 	}
 	if len(b.Servers) == 0 {
-		return fmt.Errorf("a gateway gets its configuration by xDS, which no replica of region %s serves; start the agents with --xds-port (listen.xdsPort), which defaults to 7444 only if the peer port is 7443", servers.GetRegion())
+		return fmt.Errorf("a gateway gets its configuration by xDS, which no replica of region %s serves; "+
+			"start the agents with --xds-port (listen.xdsPort), which defaults to 7444 only if the peer port is 7443",
+			servers.GetRegion())
 	}
 	return nil
 }
@@ -195,15 +194,16 @@ func replicasWithoutGatewaySupport(members *pb.MembersResponse) (names []string)
 	return names
 }
 
-// checkCertificate fails if the directory holds the certificate of another identity. The certificate
-// may be missing or unreadable, because Envoy can run on another machine or as another user.
-func (a *app) checkCertificate(dir string, id identity.ID) error {
-	issue := fmt.Sprintf("federator svid issue %s/%s --renew --out %s", id.Namespace, id.Name, output.ShellQuote(dir))
-	switch leaf, err := svid.Load(dir, id); {
+// prepareDirs creates the certificate's directory and writes the SDS files. It fails if it finds a certificate that is not for
+// id. The certificate may be missing or unreadable, because Envoy can run on another machine or as another user.
+func (a *app) prepareDirs(config *bootstrap.Config, sdsDir string, id identity.ID) error {
+	issue := fmt.Sprintf("federator svid issue %s/%s --renew --out %s", id.Namespace, id.Name, output.ShellQuote(config.SVID))
+	switch leaf, err := svid.Load(config.SVID, id); {
 	case err != nil && !errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w; give the gateway a directory of its own, and run: federator svid issue %s/%s --renew --out DIR", err, id.Namespace, id.Name)
 	case leaf == nil:
 		a.Progress("The gateway needs its certificate where it runs:\n  " + issue)
 	}
-	return nil
+	_ = files.MakePublicDir(config.SVID) // Envoy watches it, and exits with a clear error if it is missing
+	return a.SaveEnvoySecrets(sdsDir, config.EnvoySecrets())
 }

@@ -35,7 +35,8 @@ gateways. The command returns after --wait. The gateway drains until Envoy is re
 			if !wait.For(cmd.Context(), pause) {
 				return fmt.Errorf("stopped waiting, and the gateway keeps draining: %w", cmd.Context().Err())
 			}
-			return a.PrintResult(map[string]bool{"draining": true}, "You can stop Envoy now. If federator status shows no other ready gateway, that cuts off this network.")
+			return a.PrintResult(map[string]bool{"draining": true},
+				"You can stop Envoy now. If federator status shows no other ready gateway, that cuts off this network.")
 		},
 	}
 	cmd.Flags().StringVar(&admin, "admin", tunnel.DefaultAdmin, "the loopback [IP:]PORT of Envoy's admin interface")

@@ -18,7 +18,6 @@ import (
 	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/egressgateway/egressxds"
-	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/peering/pb"
 )
@@ -89,8 +88,8 @@ func (a *app) printEgressBootstrap(ctx context.Context, flags *egressFlags) erro
 	if err != nil {
 		return err
 	}
-	b := &bootstrap.Config{Node: "egress@" + node.Address.String()}
-	if b.SVID, err = filepath.Abs(flags.svid); err != nil {
+	config := &bootstrap.Config{Node: "egress@" + node.Address.String()}
+	if config.SVID, err = filepath.Abs(flags.svid); err != nil {
 		return err
 	}
 	err = a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) error {
@@ -98,25 +97,21 @@ func (a *app) printEgressBootstrap(ctx context.Context, flags *egressFlags) erro
 		if err != nil {
 			return err
 		}
-		return a.addServers(b, servers)
+		return a.addServers(config, servers)
 	})
 	if err != nil {
 		return err
 	}
-	if err := a.checkCertificate(b.SVID, identity.WorkloadID(b.TrustDomain, service.Namespace, service.Name)); err != nil {
+	if err := a.prepareDirs(config, node.Secrets, identity.WorkloadID(config.TrustDomain, service.Namespace, service.Name)); err != nil {
 		return err
 	}
-	_ = files.MakePublicDir(b.SVID) // Envoy watches it, and exits with a clear error if it is missing
-	if err := a.SaveEnvoySecrets(node.Secrets, b.EnvoySecrets()); err != nil {
-		return err
-	}
-	own := netip.PrefixFrom(node.Address, node.Address.BitLen())
+	hostPrefix := netip.PrefixFrom(node.Address, node.Address.BitLen())
 	a.Progress(fmt.Sprintf("Create a token for the gateway's machine, and copy it there:\n"+
-		"  federator svid token create %s --service %[1]s --cidr %s > egress.token", service, own))
+		"  federator svid token create %s --service %[1]s --cidr %s > egress.token", service, hostPrefix))
 	run := fmt.Sprintf("--join egress.token --service %s --ip %s --port tunnel=%d --check http:%d%s -- envoy -c envoy.yaml",
 		service, node.Address, gateway.TunnelPort, gateway.StatusPort, tunnel.ReadyPath)
 	words := append([]string{"federator", "run", run}, envoyprocess.GatewayFlags()...)
 	a.Progress("Save the bootstrap as envoy.yaml. Start Envoy 1.40 or later, and register it, with:\n  " + strings.Join(words, " "))
 	a.Progress(fmt.Sprintf("Allow TCP from the sidecars to %s.", netip.AddrPortFrom(node.Address, gateway.TunnelPort)))
-	return a.printEnvoyConfig(b.Egress(node, admin))
+	return a.printEnvoyConfig(config.Egress(node, admin))
 }

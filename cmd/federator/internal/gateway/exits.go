@@ -38,7 +38,7 @@ The list covers every region, so it stays valid after a failover. With -o json, 
 address also has its gateway and its region.`,
 		Example: `  federator egress addresses partners`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			exits, err := a.listExits(cmd.Context(), strings.Join(args, ""))
+			exits, err := a.listExits(cmd.Context(), strings.Join(args, "")) // without an argument, the empty name selects all
 			if err != nil {
 				return err
 			}
@@ -54,15 +54,14 @@ address also has its gateway and its region.`,
 }
 
 func (a *app) listExits(ctx context.Context, name string) (exits []exit, err error) {
-	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
-	defer cancel()
 	var objects []*kindspb.Object
-	err = a.Dial(ctx, func(conn grpc.ClientConnInterface) error {
-		objects = nil
-		for request := (&kindspb.ListRequest{Kind: gateway.Kind, Name: name, FromClusters: true}); ; {
+	err = a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		request := &kindspb.ListRequest{Kind: gateway.Kind, Name: name, FromClusters: true}
+		for {
 			page, err := kindspb.NewObjectsClient(conn).List(ctx, request)
 			objects = append(objects, page.GetObjects()...)
-			if request.After = page.GetNextPage(); request.After == "" {
+			request.After = page.GetNextPage()
+			if request.After == "" { // the last page, or an error
 				return err
 			}
 		}
@@ -80,7 +79,7 @@ func (a *app) listExits(ctx context.Context, name string) (exits []exit, err err
 		}
 		for _, region := range slices.Sorted(maps.Keys(g.Exits)) {
 			for _, network := range g.Exits[region] {
-				// Several clusters may define the gateway, and any of their definitions can come to take effect.
+				// Several clusters may define the gateway, and any definition may become the active one, so list them all.
 				if e := (exit{Gateway: g.Name, Region: region, Address: gateway.Written(network)}); !slices.Contains(exits, e) {
 					exits = append(exits, e)
 				}

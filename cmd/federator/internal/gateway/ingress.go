@@ -29,7 +29,7 @@ import (
 const (
 	defaultCertificates = "/etc/federator/certificates"
 	adminSocketName     = "envoy-admin.sock"
-	maxSocketPath       = 107
+	maxSocketPath       = 107 // the limit of Linux for a Unix socket
 )
 
 func (a *app) ingressCmd() *cobra.Command {
@@ -131,18 +131,14 @@ func (a *app) printIngressBootstrap(ctx context.Context, fullName string, flags 
 	if err != nil {
 		return err
 	}
-	b := &bootstrap.Config{Node: fullName + "@" + node.Address.String(), Locality: catalog.Locality{Zone: flags.zone}}
-	if b.SVID, err = filepath.Abs(flags.svid); err != nil {
+	config := &bootstrap.Config{Node: fullName + "@" + node.Address.String(), Locality: catalog.Locality{Zone: flags.zone}}
+	if config.SVID, err = filepath.Abs(flags.svid); err != nil {
 		return err
 	}
-	if err := a.findIngressReplicas(ctx, fullName, b); err != nil {
+	if err := a.findIngressReplicas(ctx, fullName, config); err != nil {
 		return err
 	}
-	if err := a.checkCertificate(b.SVID, identity.WorkloadID(b.TrustDomain, namespace, account)); err != nil {
-		return err
-	}
-	_ = files.MakePublicDir(b.SVID) // Envoy watches it, and exits with a clear error if it is missing
-	if err := a.SaveEnvoySecrets(node.Secrets, b.EnvoySecrets()); err != nil {
+	if err := a.prepareDirs(config, node.Secrets, identity.WorkloadID(config.TrustDomain, namespace, account)); err != nil {
 		return err
 	}
 	a.Progress("Save the bootstrap as envoy.yaml, and start Envoy 1.40 or later with:\n  envoy -c envoy.yaml " +
@@ -152,18 +148,16 @@ func (a *app) printIngressBootstrap(ctx context.Context, fullName string, flags 
 	for _, warning := range unservedAddresses(&node) {
 		a.Progress(warning)
 	}
-	if node.Secrets != b.SVID && strings.HasPrefix(node.Secrets, "/run/") {
+	if node.Secrets != config.SVID && strings.HasPrefix(node.Secrets, "/run/") {
 		a.Progress("warning: a reboot empties " + node.Secrets + ", and Envoy then does not start; leave out --sds-dir, or choose another one")
 	}
-	return a.printEnvoyConfig(b.Ingress(node, filepath.Join(node.Secrets, adminSocketName)))
+	return a.printEnvoyConfig(config.Ingress(node, filepath.Join(node.Secrets, adminSocketName)))
 }
 
 // findIngressReplicas adds the region and its xDS servers to b, and warns if they do not know the Gateway.
 func (a *app) findIngressReplicas(ctx context.Context, gateway string, b *bootstrap.Config) error {
-	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
-	defer cancel()
 	var servers *pb.ListXDSServersResponse
-	err := a.Dial(ctx, func(conn grpc.ClientConnInterface) (err error) {
+	err := a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
 		servers, err = pb.NewOperatorClient(conn).ListXDSServers(ctx, &pb.ListXDSServersRequest{})
 		if err == nil {
 			a.WarnOfUnknownGateway(ctx, conn, gateway)

@@ -76,7 +76,7 @@ func (a *app) initializePod(ctx context.Context, log *slog.Logger, pod *identity
 	})
 }
 
-// writePodBootstrap writes the files with which Envoy starts.
+// writePodBootstrap writes the files with which the Envoy of an east-west gateway starts.
 func writePodBootstrap(env func(string) string, trustDomain, dir string) error {
 	g, err := podGateway(env)
 	if err != nil {
