@@ -23,8 +23,9 @@ import (
 func (a *app) caCmd() *cobra.Command {
 	cmd := usage.Parent("ca", "Inspect, rotate and recover the certificate authorities")
 	cmd.AddCommand(a.caStatusCmd(), a.caRotateCmd(), a.caTaintCmd(), a.caKeepCmd(), a.caTakeoverCmd(), a.caRecipientCmd(), a.caSetCmd(),
-		a.caSwitchCmd("pause", "Pause rotations, except for keys that are tainted or about to expire", "rotations are paused, except for keys that are tainted or in the last third of their lifetime"),
-		a.caSwitchCmd("resume", "Resume paused rotations", "rotations are resumed"))
+		a.caPauseOrResumeCmd("pause", "Pause rotations, except for keys that are tainted or about to expire",
+			"rotations are paused, except for keys that are tainted or in the last third of their lifetime"),
+		a.caPauseOrResumeCmd("resume", "Resume paused rotations", "rotations are resumed"))
 	cmd.AddCommand(a.upstreamCommands()...)
 	return cmd
 }
@@ -51,7 +52,7 @@ func (a *app) caChange(use, short string, levels ...string) *caChange {
 		})
 	}
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		c.request.Level = strings.Join(args, "")
+		c.request.Level = strings.Join(args, "") // there is at most one argument
 		return a.changeCA(cmd.Context(), c)
 	}
 	c.Flags().BoolVar(&c.confirmed, "yes", false, "do not ask for confirmation")
@@ -84,12 +85,12 @@ func (a *app) changeCA(ctx context.Context, c *caChange) error {
 		defer clear(key)
 		c.request.SpareKey = key
 	}
-	plan := output.Line("%s", strings.Join(answer.GetPlan(), "\n"))
-	answer.SealedSpare = nil
+	plan := strings.Join(answer.GetPlan(), "\n")
+	answer.SealedSpare = nil // keeps the encrypted key out of JSON output
 	if planOnly {
-		return a.Print(answer, plan)
+		return a.Print(answer, output.Line("%s", plan))
 	}
-	fmt.Fprintln(output.SafeWriter(a.Err), strings.Join(answer.GetPlan(), "\n"))
+	fmt.Fprintln(output.SafeWriter(a.Err), plan)
 	if err := a.Confirm(c.confirmed, "Continue?"); err != nil {
 		return err
 	}
@@ -215,18 +216,18 @@ must be at least six times that of the level below it.`
 }
 
 // daysDuration is a duration flag that also accepts days, as in 1d12h.
-type daysDuration struct{ to **durationpb.Duration }
+type daysDuration struct{ target **durationpb.Duration }
 
-func (l daysDuration) Type() string { return "lifetime" }
+func (f daysDuration) Type() string { return "lifetime" }
 
-func (l daysDuration) String() string {
-	if *l.to == nil {
+func (f daysDuration) String() string {
+	if *f.target == nil {
 		return ""
 	}
-	return brief.Span((*l.to).AsDuration())
+	return brief.Span((*f.target).AsDuration())
 }
 
-func (l daysDuration) Set(text string) error {
+func (f daysDuration) Set(text string) error {
 	days, rest, ok := strings.Cut(text, "d")
 	if !ok {
 		days, rest = "0", text
@@ -235,14 +236,15 @@ func (l daysDuration) Set(text string) error {
 	}
 	n, daysErr := strconv.ParseUint(days, 10, 15) // 15 bits of days fit in a time.Duration
 	d, err := time.ParseDuration(rest)
-	if d += time.Duration(n) * brief.Day; daysErr != nil || err != nil || d < 0 {
+	d += time.Duration(n) * brief.Day
+	if daysErr != nil || err != nil || d < 0 {
 		return errors.New("expected a duration such as 365d, 36h or 1d12h")
 	}
-	*l.to = durationpb.New(d)
+	*f.target = durationpb.New(d)
 	return nil
 }
 
-func (a *app) caSwitchCmd(action, short, done string) *cobra.Command {
+func (a *app) caPauseOrResumeCmd(action, short, done string) *cobra.Command {
 	return a.Ask(action, short, cobra.NoArgs, func(ctx context.Context, agent pb.OperatorClient, _ []string) (proto.Message, output.Show, error) {
 		r, err := agent.ChangeCA(ctx, &pb.ChangeCARequest{Action: action})
 		return r, output.Line("%s", done), err

@@ -34,13 +34,14 @@ func showCAs(p *output.Printer, r *pb.CAStatusResponse, now time.Time) {
 	p.Row("CERTIFICATE", "KEY", "PHASE", "EXPIRES IN", "REPLACED IN")
 	for _, k := range r.GetKeys() {
 		if !slices.ContainsFunc(r.GetKeys(), func(issuer *pb.CAKey) bool { return issued(issuer, k) }) {
-			showTree(p, r.GetKeys(), k, "", "", now)
+			showTree(p, r.GetKeys(), k, "", "", now) // k has no issuer, so it starts a tree
 		}
 	}
 	p.Gap()
 	s := r.GetSettings()
 	span := func(d *durationpb.Duration) string { return brief.Span(d.AsDuration()) }
-	p.Line("lifetimes: root %s, CA %s (replaced every %s), replica %s, workload %s", span(s.GetRoot()), span(s.GetIntermediate()), span(s.GetEvery()), span(s.GetLeaf()), span(s.GetWorkload()))
+	p.Line("lifetimes: root %s, CA %s (replaced every %s), replica %s, workload %s",
+		span(s.GetRoot()), span(s.GetIntermediate()), span(s.GetEvery()), span(s.GetLeaf()), span(s.GetWorkload()))
 	if s.GetWorkload().AsDuration() < time.Hour {
 		p.Line("pods with a certificate from the kubelet get at least 1h, the shortest lifetime that Kubernetes accepts")
 	}
@@ -71,6 +72,7 @@ func issued(issuer, k *pb.CAKey) bool {
 	return hasIssuer && issuer.GetLevel() == issuerLevel && k.GetIssuer() == issuer.GetId()
 }
 
+// showTree prints k and the keys that it issued. branch is the prefix of k's row, and indent that of the rows below it.
 func showTree(p *output.Printer, all []*pb.CAKey, k *pb.CAKey, branch, indent string, now time.Time) {
 	labels := map[string]string{"spare": "spare root", "intermediate": "CA of ", "leaf": "replica ", "jwt": "JWT key of "}
 	name := cmp.Or(labels[k.GetLevel()], k.GetLevel()) + k.GetOf()

@@ -35,7 +35,7 @@ func (a *app) caCSRCmd() *cobra.Command {
 			r, err := agent.ChangeCA(ctx, &pb.ChangeCARequest{Action: "csr"})
 			return r, func(p *output.Printer) {
 				text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: r.GetRequest()})
-				p.Line("%s", text[:len(text)-1])
+				p.Line("%s", text[:len(text)-1]) // without the final newline
 				a.Progress("Ask for " + upstreamca.Wanted + ". Then import the certificate and its chain with: federator ca import FILE")
 			}, err
 		})
@@ -72,7 +72,7 @@ is not usable, the error says what to request instead.`
 
 func (a *app) caOfflineRootCmd() *cobra.Command {
 	var name, keyFile string
-	life := durationpb.New(20 * 365 * brief.Day)
+	lifetime := durationpb.New(20 * 365 * brief.Day)
 	cmd := &cobra.Command{
 		Use: "offline-root DIR", Short: "Create an offline root to use as the upstream CA", Args: usage.Args(cobra.ExactArgs(1)),
 		Long: `Write root.pem and its private key to a directory. The private key is encrypted with a key
@@ -81,10 +81,10 @@ from "federator recovery-key". The command does not need an agent.`,
   federator ca offline-root root --name "Acme Root" --key-file offline.key`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			key, err := a.readSealKey(keyFile)
-			if err == nil {
-				err = upstreamca.NewOffline(args[0], name, key.Recipient(), life.AsDuration(), time.Now())
-			}
 			if err != nil {
+				return err
+			}
+			if err := upstreamca.NewOffline(args[0], name, key.Recipient(), lifetime.AsDuration(), time.Now()); err != nil {
 				return err
 			}
 			file := filepath.Join(args[0], upstreamca.RootFile)
@@ -93,14 +93,14 @@ from "federator recovery-key". The command does not need an agent.`,
 	}
 	cmd.Flags().StringVar(&name, "name", "", "the root's common name")
 	cmd.Flags().StringVar(&keyFile, "key-file", "", "a key file from \"recovery-key\", used to encrypt the root's key")
-	cmd.Flags().Var(daysDuration{&life}, "lifetime", "the root's lifetime")
+	cmd.Flags().Var(daysDuration{&lifetime}, "lifetime", "the root's lifetime")
 	usage.Required(cmd, "name", "key-file")
 	return cmd
 }
 
 func (a *app) caSignCmd() *cobra.Command {
 	var dir, keyFile, socket string
-	life := durationpb.New(365 * brief.Day)
+	lifetime := durationpb.New(365 * brief.Day)
 	cmd := &cobra.Command{
 		Use: "sign REQUEST", Short: `Sign the request from "ca csr" with an offline root or an HSM key`, Args: usage.Args(cobra.ExactArgs(1)),
 		Long: `Sign the request from "federator ca csr", and print the certificate with its chain.
@@ -119,7 +119,7 @@ Pass the output to "federator ca import". The command does not need an agent.`,
 			if err != nil {
 				return err
 			}
-			chain, err := ca.Sign(request, life.AsDuration(), time.Now())
+			chain, err := ca.Sign(request, lifetime.AsDuration(), time.Now())
 			if err != nil {
 				return err
 			}
@@ -131,7 +131,7 @@ Pass the output to "federator ca import". The command does not need an agent.`,
 	cmd.Flags().StringVar(&dir, "root", "", `the directory that "ca offline-root" created`)
 	cmd.Flags().StringVar(&keyFile, "key-file", "", "the key file that decrypts the offline root's key")
 	cmd.Flags().StringVar(&socket, "signer", "", "the socket of federator-pkcs11; replaces --root and --key-file")
-	cmd.Flags().Var(daysDuration{&life}, "lifetime", "the certificate's lifetime")
+	cmd.Flags().Var(daysDuration{&lifetime}, "lifetime", "the certificate's lifetime")
 	return cmd
 }
 

@@ -42,7 +42,7 @@ func (g *GatewayPod) UseOrdinaryAudience() { g.trust.audience = "" }
 // Place returns the region and the cluster of the pod.
 func (g *GatewayPod) Place() (region, cluster string) { return g.trust.region, g.trust.cluster }
 
-// Keeper returns the keeper of the certificate in dir. It does not contact a replica.
+// Keeper returns a keeper, which writes the pod's certificate to dir and renews it. No replica is contacted until it runs.
 func (g *GatewayPod) Keeper(a *cli.App, log *slog.Logger, dir string) (*svid.Keeper, error) {
 	f, id, err := g.trust.fetcher()
 	if err != nil {
@@ -52,14 +52,13 @@ func (g *GatewayPod) Keeper(a *cli.App, log *slog.Logger, dir string) (*svid.Kee
 		f.reloadPins(g.pinsFile)
 		return f.certify(ctx, key)
 	}
-	client := workloadClient{id, certify, f.replicas, func() { f.failures.Add(1) }, a.Timeout}
 	k := newKeeper(log)
-	k.Dir, k.ID, k.Fetch = dir, id, client.fetch
+	k.Dir, k.ID, k.Fetch = dir, id, f.client(id, certify, a.Timeout).fetch
 	return k, nil
 }
 
-// reloadPins replaces the pins if the file has others. A pod can follow a planned root rotation by
-// itself, but not the replacement of a tainted root. A missing or invalid file changes nothing.
+// reloadPins adopts the pins in the file if they differ from the configured ones. A pod learns of a planned root rotation from
+// the replicas, but needs the file after a stolen root was replaced. A missing or invalid file changes nothing.
 func (f *fetcher) reloadPins(path string) {
 	text, err := files.Read(path, maxPinsFile)
 	if err != nil {
@@ -82,15 +81,15 @@ func (f *fetcher) reloadPins(path string) {
 // drainTimeout limits how long a terminating pod tries to reach its Envoy, which may never have started.
 const drainTimeout = 5 * time.Second
 
-// Run renews the certificate in dir until ctx ends, and then starts draining. It waits instead of
-// failing, because a container that exits takes a working Envoy out of its load balancer.
+// Run renews the certificate in dir until ctx ends, and then calls drain. It retries after errors instead of exiting, because a
+// container that exits makes the pod unready, which takes a working Envoy out of its load balancer.
 func (g *GatewayPod) Run(ctx context.Context, a *cli.App, log *slog.Logger, dir string, drain func(context.Context) error) error {
 	var keeper *svid.Keeper
 	err := wait.Retry(ctx, log, "read the pod's token", wait.AnyError, func() (err error) {
 		keeper, err = g.Keeper(a, log, dir)
 		return err
 	})
-	if err == nil {
+	if err == nil { // otherwise ctx ended before the token was read
 		keeper.Retryable = wait.AnyError
 		if err := keeper.Run(ctx); err != nil {
 			return err

@@ -21,8 +21,10 @@ func TestGatewayFollowsChangedPins(t *testing.T) {
 		text string
 		want []identity.KeyID
 	}{
-		{"", learned}, {"garbage", learned}, {configured[0].String(), learned},
-		{replaced[0].String() + "," + replaced[1].String() + "\n", replaced},
+		{text: "", want: learned},
+		{text: "garbage", want: learned},
+		{text: configured[0].String(), want: learned},
+		{text: replaced[0].String() + "," + replaced[1].String() + "\n", want: replaced},
 	} {
 		if err := os.WriteFile(path, []byte(test.text), 0o600); err != nil {
 			t.Fatal(err)

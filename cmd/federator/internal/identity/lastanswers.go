@@ -6,7 +6,8 @@ import (
 	"sync"
 )
 
-// lastAnswers looks up host names. While the lookup of a name fails, it returns the addresses that this name last had.
+// lastAnswers resolves the replicas' host names for a pod. If a lookup fails, it returns the name's previous addresses, so that
+// certificates are still renewed during a DNS outage.
 type lastAnswers struct {
 	lookup func(ctx context.Context, host string) ([]string, error)
 

@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// A pod finds the replicas by the names a.test and b.test. Each step sets the resolver's answers, and a name that stops resolving
+// must keep its previous address.
 func TestLastAnswersSurviveFailedLookups(t *testing.T) {
 	var answers map[string][]string
 	lookup := func(_ context.Context, host string) ([]string, error) {
@@ -16,7 +18,7 @@ func TestLastAnswersSurviveFailedLookups(t *testing.T) {
 		return nil, errors.New("the resolver does not answer")
 	}
 	f := &fetcher{podTrust: podTrust{agents: []string{"a.test:1", "b.test:1"}}, names: newLastAnswers(lookup)}
-	f.learned.Store(&f.pins)
+	f.learned.Store(&f.pins) // replicas dereferences this pointer
 	for _, step := range []struct {
 		what    string
 		answers map[string][]string
@@ -42,7 +44,8 @@ func TestLastAnswersSurviveFailedLookups(t *testing.T) {
 	} {
 		answers = step.answers
 		got, err := f.replicas(t.Context())
-		if (err != nil) != (step.want == nil) || !slices.Equal(got.Addresses, step.want) {
+		wantErr := step.want == nil
+		if (err != nil) != wantErr || !slices.Equal(got.Addresses, step.want) {
 			t.Errorf("%s: expected %v, found %v, %v", step.what, step.want, got.Addresses, err)
 		}
 	}

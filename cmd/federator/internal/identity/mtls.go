@@ -88,12 +88,7 @@ func showMTLSList(p *output.Printer, r *pb.ListMTLSResponse) {
 
 func showRequired(p *output.Printer, m *pb.MTLSInfo) {
 	mtlsTable(p, m)
-	for i, warning := range m.GetWarnings() {
-		if i == 0 {
-			p.Gap()
-		}
-		p.Line("warning: %s", warning)
-	}
+	output.ShowWarningsAfterGap(p, m.GetWarnings())
 }
 
 func mtlsTable(p *output.Printer, policies ...*pb.MTLSInfo) {
@@ -106,7 +101,9 @@ func mtlsTable(p *output.Printer, policies ...*pb.MTLSInfo) {
 		for _, from := range slices.Sorted(maps.Keys(m.GetRedirect())) {
 			redirects = append(redirects, output.Count(from)+"="+output.Count(m.GetRedirect()[from]))
 		}
-		p.Row(m.GetService(), cmp.Or(strings.Join(ports, ","), "all"), strings.Join(redirects, ","), cmp.Or(strings.Join(m.GetCallers(), ","), "every workload"), strings.Join(m.GetLacking(), ","), mtlsSources(m))
+		callers := cmp.Or(strings.Join(m.GetCallers(), ","), "every workload")
+		p.Row(m.GetService(), cmp.Or(strings.Join(ports, ","), "all"), strings.Join(redirects, ","), callers,
+			strings.Join(m.GetLacking(), ","), mtlsSources(m))
 	}
 }
 

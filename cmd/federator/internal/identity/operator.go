@@ -1,11 +1,9 @@
 package identity
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -43,9 +41,13 @@ func (a *app) operatorCreateCmd() *cobra.Command {
 				_ = os.RemoveAll(dir) // best effort; the enrolment error is reported
 				return nil, nil, err
 			}
+			address := "HOST:PORT"
+			if all := r.GetAddresses(); len(all) > 0 && all[0] != "" {
+				address = all[0]
+			}
 			return r, func(p *output.Printer) {
 				p.Line("%s may act as %s until %s; its certificate is in %s", r.GetId(), role, output.Time(r.GetNotAfter()), dir)
-				p.Line("use it with: federator status --identity %s --address %s", dir, cmp.Or(strings.Join(r.GetAddresses()[:min(1, len(r.GetAddresses()))], ""), "HOST:PORT"))
+				p.Line("use it with: federator status --identity %s --address %s", dir, address)
 			}, nil
 		})
 	cmd.Example = "  federator operator create ann --role operator --ttl 12h"
@@ -57,8 +59,7 @@ func (a *app) operatorCreateCmd() *cobra.Command {
 	return cmd
 }
 
-// enrolOperator generates a key, gets a certificate for it, and saves both in dir. The key
-// never leaves this machine.
+// enrolOperator generates a key, gets a certificate for it, and saves both in dir. The key never leaves this machine.
 func enrolOperator(ctx context.Context, agent pb.OperatorClient, name, role string, ttl time.Duration, dir string) (*pb.CreateOperatorResponse, error) {
 	source, err := identity.OpenSource(dir)
 	if err != nil {

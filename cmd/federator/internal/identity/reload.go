@@ -20,7 +20,7 @@ const (
 	maxPIDFileBytes = 64
 )
 
-// runReloadCommand runs a command line in the shell. If it takes too long, it is killed with its children.
+// runReloadCommand runs the shell command of --reload after a new certificate. A timeout kills it with its children.
 func runReloadCommand(ctx context.Context, line string, output io.Writer) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, reloadTimeout, fmt.Errorf("expected it to finish within %s", reloadTimeout))
 	defer cancel()
@@ -39,9 +39,9 @@ func runReloadCommand(ctx context.Context, line string, output io.Writer) error 
 	return nil
 }
 
-// asFile returns a pipe that is copied to output. A server that the command starts inherits that file, and would die of
-// SIGPIPE if its reader went away. So the copying goes on until the last process has closed the file, and flush waits only a
-// second for that.
+// asFile returns output if it is a file, and otherwise a pipe that is copied to output. A daemon that the reload command starts
+// inherits the pipe, and would die of SIGPIPE without a reader. So copying continues until every process has closed the pipe.
+// flush closes this process's end, and waits at most a second for the copying to finish.
 func asFile(output io.Writer) (file *os.File, flush func(), err error) {
 	if file, ok := output.(*os.File); ok {
 		return file, func() {}, nil

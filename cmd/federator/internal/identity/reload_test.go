@@ -14,14 +14,16 @@ import (
 	"testing"
 )
 
-// An expected 0 means an error. 5000000 is above the largest PID of Linux, so it is never that of this test.
 func TestProcessIDAcceptsOnlyAnotherProcess(t *testing.T) {
-	for text, want := range map[string]int{
-		"5000000": 5000000, "\ufeff 5000000 \r\n": 5000000, "5000000\n/var/lib/postgresql\n5432\n": 5000000,
-		"": 0, "0": 0, "1": 0, "-1": 0, "4294967295": 0, "nginx": 0, fmt.Sprint(os.Getpid()): 0,
-	} {
-		if got, err := processID(text); got != want || (err == nil) != (want > 0) {
+	const want = 5000000 // above the largest PID of Linux, so never the PID of this test
+	for _, text := range []string{"5000000", "\ufeff 5000000 \r\n", "5000000\n/var/lib/postgresql\n5432\n"} {
+		if got, err := processID(text); got != want || err != nil {
 			t.Errorf("%q: expected %d, found %d, %v", text, want, got, err)
+		}
+	}
+	for _, text := range []string{"", "0", "1", "-1", "4294967295", "nginx", fmt.Sprint(os.Getpid())} {
+		if got, err := processID(text); got != 0 || err == nil {
+			t.Errorf("%q: expected an error, found %d, %v", text, got, err)
 		}
 	}
 }
@@ -31,7 +33,7 @@ func TestHangUpSignalsTheProcessInThePIDFile(t *testing.T) {
 	if err := hangUp(path); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("expected an error about the missing file, found %v", err)
 	}
-	// Under nohup a child would inherit that the signal is ignored.
+	// Under nohup, SIGHUP is ignored, and the child would inherit that. With a handler here, the child gets the default action.
 	_, stop := signal.NotifyContext(t.Context(), syscall.SIGHUP)
 	defer stop()
 	server := exec.CommandContext(t.Context(), "sleep", "60")
@@ -48,12 +50,14 @@ func TestHangUpSignalsTheProcessInThePIDFile(t *testing.T) {
 
 func TestReloadCommandFailureIsReported(t *testing.T) {
 	var output strings.Builder
-	if err := runReloadCommand(t.Context(), "echo no such unit >&2; exit 3", &output); !strings.Contains(fmt.Sprint(err), "exit status 3") ||
-		output.String() != "no such unit\n" {
+	err := runReloadCommand(t.Context(), "echo no such unit >&2; exit 3", &output)
+	if !strings.Contains(fmt.Sprint(err), "exit status 3") || output.String() != "no such unit\n" {
 		t.Errorf("expected the exit status and the output, found %v and %q", err, &output)
 	}
 }
 
+// The command starts a child, and is then canceled. The child's output and the command's error go to the same pipe. A child that
+// outlived the command would keep the pipe open, and print "survived".
 func TestReloadCommandIsKilledWithItsChildren(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -65,7 +69,7 @@ func TestReloadCommandIsKilledWithItsChildren(t *testing.T) {
 		defer w.Close()
 		fmt.Fprint(w, errors.Unwrap(runReloadCommand(ctx, "(echo; sleep 60; echo survived) & wait", w)))
 	}()
-	_, _ = r.Read(make([]byte, 1)) // the child runs
+	_, _ = r.Read(make([]byte, 1)) // the empty line shows that the child has started
 	cancel()
 	if rest, err := io.ReadAll(r); string(rest) != context.Canceled.Error() {
 		t.Errorf("expected only the cancellation error, and no output of the child, found %q, %v", rest, err)
@@ -80,7 +84,10 @@ func TestReloadCommandKeepsOutputOpenForItsDaemon(t *testing.T) {
 		t.Fatal(err)
 	}
 	r, w := io.Pipe()
-	if err := errors.Join(runReloadCommand(t.Context(), "(read line <"+fifo+"; echo $line) &", w), os.WriteFile(fifo, []byte("alive\n"), 0o600)); err != nil {
+	if err := runReloadCommand(t.Context(), "(read line <"+fifo+"; echo $line) &", w); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(fifo, []byte("alive\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var output string

@@ -23,7 +23,7 @@ func (s *SidecarPod) Flags(f *pflag.FlagSet, env func(string) string) { s.trust.
 // Place returns the pod's trust domain and region.
 func (s *SidecarPod) Place() (trustDomain, region string) { return s.trust.trustDomain, s.trust.region }
 
-// Keeper returns the keeper of the certificate in dir. It does not contact a replica.
+// Keeper returns a keeper, which writes the pod's certificate to dir and renews it. No replica is contacted until it runs.
 //
 // A pod's environment never changes, so the keeper saves the pins (hashes of the root keys) of each response in pinsFile.
 // A container that restarts then continues from the newest roots.
@@ -47,8 +47,7 @@ func (s *SidecarPod) Keeper(a *cli.App, log *slog.Logger, dir, pinsFile string) 
 		}
 		return got, nil
 	}
-	client := workloadClient{id, certify, f.replicas, func() { f.failures.Add(1) }, a.Timeout}
 	k := newKeeper(log)
-	k.Dir, k.ID, k.Fetch = dir, id, client.fetch
+	k.Dir, k.ID, k.Fetch = dir, id, f.client(id, certify, a.Timeout).fetch
 	return k, nil
 }

@@ -42,7 +42,7 @@ func (a *app) svidCmd() *cobra.Command {
 type podTrust struct {
 	trustDomain, region, cluster string
 	pins, agents                 []string
-	token                        string
+	tokenFile                    string
 	// audience replaces the token audience of the trust domain, if it is set.
 	audience string
 }
@@ -53,7 +53,7 @@ func (p *podTrust) flags(f *pflag.FlagSet, env func(string) string) {
 	f.StringVar(&p.cluster, "cluster", env("FEDERATOR_CLUSTER"), "the pod's cluster (env FEDERATOR_CLUSTER)")
 	f.StringSliceVar(&p.pins, "pin", splitCommas(env("FEDERATOR_PINS")), "the SHA-256 hash of a root's public key, in hex, repeatable (env FEDERATOR_PINS, comma-separated)")
 	f.StringSliceVar(&p.agents, "agent", splitCommas(cmp.Or(env("FEDERATOR_AGENTS"), "federator-peers.federator-system.svc:7443")), "HOST:PORT of replicas of the pod's cluster, repeatable (env FEDERATOR_AGENTS, comma-separated)")
-	f.StringVar(&p.token, "token-file", "/var/run/secrets/federator/token", "the pod's projected token; it is read again for each request")
+	f.StringVar(&p.tokenFile, "token-file", "/var/run/secrets/federator/token", "the pod's projected token; it is read again for each request")
 }
 
 func splitCommas(text string) []string {
@@ -85,11 +85,10 @@ func (p *podTrust) check() (pins []identity.KeyID, err error) {
 	return pins, nil
 }
 
-// readToken reads the pod's token, checks that its claims make it safe to send, and returns it
-// with the pod's identity.
+// readToken reads the pod's token, checks that its claims make it safe to send, and returns it with the pod's identity.
 func (p *podTrust) readToken(now time.Time) (string, identity.ID, error) {
 	audience := cmp.Or(p.audience, podtoken.Audience(p.trustDomain))
-	b, err := files.Read(p.token, podtoken.MaxToken+2) // allows for a final CR LF
+	b, err := files.Read(p.tokenFile, podtoken.MaxToken+2) // allows for a final CR LF
 	if err != nil {
 		return "", identity.ID{}, fmt.Errorf("the pod's token: %w; mount a projected volume with a serviceAccountToken of audience %s, and pass its path with --token-file", err, audience)
 	}
@@ -102,7 +101,7 @@ func (p *podTrust) readToken(now time.Time) (string, identity.ID, error) {
 		}
 	}
 	if err != nil {
-		return "", identity.ID{}, fmt.Errorf("the pod's token %s: %w", p.token, err)
+		return "", identity.ID{}, fmt.Errorf("the pod's token %s: %w", p.tokenFile, err)
 	}
 	return token, identity.WorkloadID(p.trustDomain, claims.Namespace, claims.ServiceAccount), nil
 }
@@ -131,7 +130,7 @@ On a machine, pass --state, and --join with a token from "federator svid token c
 			if err != nil {
 				return err
 			}
-			client, machine, err := a.authenticate(cmd.Context(), auth, startup{keeper.Log, output.renew})
+			client, machine, err := a.authenticate(cmd.Context(), auth, startup{log: keeper.Log, longRunning: output.renew})
 			if err != nil {
 				return ignoreStop(cmd.Context(), output.renew, err)
 			}
@@ -151,11 +150,11 @@ On a machine, pass --state, and --join with a token from "federator svid token c
 // fetcher requests certificates from the replicas of the pod's cluster.
 type fetcher struct {
 	podTrust
-	// pins are the configured pins. learned holds the pins from the last response.
+	// pins are the configured hashes of the root keys. learned holds those of the last response, which follow rotations.
 	pins    []identity.KeyID
 	learned atomic.Pointer[[]identity.KeyID]
 	names   *lastAnswers
-	// failures selects the address that is tried first.
+	// failures counts failed requests. The address list is rotated by this number, so that a retry starts elsewhere.
 	failures atomic.Uint32
 }
 

@@ -51,6 +51,12 @@ type workloadClient struct {
 	timeout time.Duration
 }
 
+func (f *fetcher) client(
+	id identity.ID, certify func(context.Context, crypto.Signer) (*enroll.SVID, error), timeout time.Duration,
+) workloadClient {
+	return workloadClient{id: id, certify: certify, replicas: f.replicas, rotate: func() { f.failures.Add(1) }, timeout: timeout}
+}
+
 // followReplicas keeps a machine's list of replica addresses up to date, until the returned function is called.
 func followReplicas(ctx context.Context, m *machinetoken.Machine, log *slog.Logger) (stop func()) {
 	if m == nil {
@@ -76,11 +82,11 @@ func (a *app) authenticate(ctx context.Context, p authFlags, start startup) (cli
 			return client, nil, err
 		}
 		replicas := func(context.Context) (enroll.Replicas, error) { return m.Replicas(), nil }
-		return workloadClient{m.ID, m.Fetch, replicas, m.Rotate, a.Timeout}, m, nil
+		return workloadClient{id: m.ID, certify: m.Fetch, replicas: replicas, rotate: m.Rotate, timeout: a.Timeout}, m, nil
 	}
 	err = start.await(ctx, "read the pod's token", func() error {
 		f, id, err := p.fetcher()
-		client = workloadClient{id, f.certify, f.replicas, func() { f.failures.Add(1) }, a.Timeout}
+		client = f.client(id, f.certify, a.Timeout)
 		return err
 	})
 	return client, nil, err
@@ -97,13 +103,14 @@ func (a *app) authenticateMachine(ctx context.Context, p authFlags, start startu
 		if joinToken != nil { // this is a retry, so begin with another replica
 			joinToken.Addresses = rotated(joinToken.Addresses, 1)
 		} else if p.join != "" {
-			if joinToken, loadErr = a.loadMachineToken(p.join); loadErr != nil && !errors.As(loadErr, new(pendingFileError)) {
+			joinToken, loadErr = a.loadMachineToken(p.join)
+			if loadErr != nil && !errors.As(loadErr, new(pendingFileError)) {
 				return loadErr
 			}
 		}
 		ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 		defer cancel()
-		// A token file that was deleted after its use is not an error.
+		// The token file may be deleted after its use, so loadErr is reported only if the state directory has no token either.
 		if m, err = machinetoken.OpenMachine(ctx, p.state, joinToken, newJoiner()); errors.Is(err, machinetoken.ErrNoToken) {
 			return cmp.Or(loadErr, error(pendingFileError{usage.Errorf("--state %w; check the directory's path, or pass --join with a token from \"federator svid token create\"", err)}))
 		}
@@ -138,26 +145,29 @@ func rotated(addresses []string, n uint32) []string {
 	return slices.Concat(addresses[n:], addresses[:n])
 }
 
-func (p workloadClient) fetch(ctx context.Context, key crypto.Signer) (svid.Fetched, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.timeout)
+func (c workloadClient) fetch(ctx context.Context, key crypto.Signer) (svid.Fetched, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	got, err := p.certify(ctx, key)
+	got, err := c.certify(ctx, key)
 	if err != nil {
-		p.rotate()
+		c.rotate()
 		return svid.Fetched{}, err
 	}
 	return svid.Fetched{Chain: got.Chain, Leaf: got.Leaf, Roots: got.Roots, Upstream: got.Upstream, From: got.Address}, nil
 }
 
-func (p workloadClient) agent() workloadapi.Agent {
-	return workloadapi.Agent{IssueJWT: callReplicas(p, pb.EnrollmentClient.FetchJWT), GetBundles: callReplicas(p, pb.EnrollmentClient.FetchBundles)}
+func (c workloadClient) agent() workloadapi.Agent {
+	return workloadapi.Agent{
+		IssueJWT:   callReplicas(c, pb.EnrollmentClient.FetchJWT),
+		GetBundles: callReplicas(c, pb.EnrollmentClient.FetchBundles),
+	}
 }
 
-func callReplicas[Req, Resp any](p workloadClient, call method[pb.EnrollmentClient, Req, Resp]) func(context.Context, Req) (Resp, error) {
+func callReplicas[Req, Resp any](c workloadClient, call method[pb.EnrollmentClient, Req, Resp]) func(context.Context, Req) (Resp, error) {
 	return func(ctx context.Context, request Req) (answer Resp, err error) {
-		ctx, cancel := context.WithTimeout(ctx, p.timeout)
+		ctx, cancel := context.WithTimeout(ctx, c.timeout)
 		defer cancel()
-		replicas, err := p.replicas(ctx)
+		replicas, err := c.replicas(ctx)
 		if err != nil {
 			return answer, err
 		}
@@ -166,7 +176,7 @@ func callReplicas[Req, Resp any](p workloadClient, call method[pb.EnrollmentClie
 			return err
 		})
 		if err != nil {
-			p.rotate()
+			c.rotate()
 		}
 		return answer, err
 	}

@@ -29,9 +29,9 @@ type svidFiles struct {
 	renew, pkcs12               bool
 }
 
-func (s *svidFiles) flags(cmd *cobra.Command, dir string) {
+func (s *svidFiles) flags(cmd *cobra.Command, defaultDir string) {
 	f := cmd.Flags()
-	f.StringVar(&s.dir, "out", dir, "the directory to write to")
+	f.StringVar(&s.dir, "out", defaultDir, "the directory to write to")
 	f.BoolVar(&s.renew, "renew", false, "keep running, wait for the replicas, and renew each certificate halfway through its lifetime")
 	f.BoolVar(&s.pkcs12, "pkcs12", false, "also write svid.p12 and bundle.p12 for the JVM, with the password "+svid.StorePassword)
 	f.StringVar(&s.owner, "owner", "", "the user name or ID that owns the key file; requires root")
@@ -98,8 +98,8 @@ func (a *app) keepSVID(ctx context.Context, k *svid.Keeper, renew bool) error {
 	return a.printSVID(k.ID.String(), k.Dir, got)
 }
 
-// restoreEnvoySecrets adds the SDS files that a bootstrap expects beside the certificate, because a reboot removes both
-// from /run. Existing files stay, since Envoy may know the directory by another path.
+// restoreEnvoySecrets writes the missing SDS files, through which Envoy finds the certificate in dir. A reboot deletes them if
+// dir is in /run. Existing files are kept, because they may name dir by the path at which Envoy sees it.
 func restoreEnvoySecrets(dir string) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

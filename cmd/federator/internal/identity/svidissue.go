@@ -32,7 +32,7 @@ spiffe://TRUST-DOMAIN/ns/NAMESPACE/sa/ACCOUNT. The command writes the same files
 			if err != nil {
 				return err
 			}
-			if keeper.ID, err = a.workloadID(cmd.Context(), args[0], startup{keeper.Log, files.renew}); err != nil {
+			if keeper.ID, err = a.workloadID(cmd.Context(), args[0], startup{log: keeper.Log, longRunning: files.renew}); err != nil {
 				return ignoreStop(cmd.Context(), files.renew, err)
 			}
 			keeper.Fetch = func(ctx context.Context, key crypto.Signer) (svid.Fetched, error) {
@@ -47,7 +47,7 @@ spiffe://TRUST-DOMAIN/ns/NAMESPACE/sa/ACCOUNT. The command writes the same files
 	return cmd
 }
 
-// workloadID completes an identity with the agent's trust domain.
+// workloadID turns NAMESPACE/ACCOUNT into a SPIFFE ID. It asks the agent for the trust domain.
 func (a *app) workloadID(ctx context.Context, name string, start startup) (id identity.ID, err error) {
 	if err := catalog.ValidateIdentities(name); err != nil {
 		return id, usage.Wrap(err)

@@ -87,6 +87,7 @@ socket's directory gets the pod's identity.`,
 	return cmd
 }
 
+// svidSource chooses the credential: a machine token, else the admin role if there is a workloads file, else the pod's token.
 func (a *app) svidSource(ctx context.Context, auth authFlags, file string, start startup) (s svidSource, err error) {
 	if file != "" {
 		text, err := a.ReadFile(file)
@@ -98,10 +99,9 @@ func (a *app) svidSource(ctx context.Context, auth authFlags, file string, start
 		}
 	}
 	switch {
-	case auth.onMachine(): // a machine token takes precedence over the admin role
-	case file != "":
+	case !auth.onMachine() && file != "":
 		return a.adminSource(ctx, s.entries, start)
-	case auth.trustDomain == "" && len(auth.pins) == 0:
+	case !auth.onMachine() && auth.trustDomain == "" && len(auth.pins) == 0:
 		return s, usage.Errorf("no identity to serve: expected --file or --state on a machine, or in a pod the environment that \"federator svid trust\" prints")
 	}
 	client, machine, err := a.authenticate(ctx, auth, start)
@@ -109,7 +109,7 @@ func (a *app) svidSource(ctx context.Context, auth authFlags, file string, start
 		return s, err
 	}
 	entry := workloadapi.Entry{Namespace: client.id.Namespace, Account: client.id.Name}
-	if auth.onMachine() { // any local user can connect to the socket
+	if auth.onMachine() { // any local user can connect to the socket, so serve only this process's user
 		entry.UIDs = []int{os.Geteuid()}
 	}
 	if file == "" {

@@ -42,8 +42,8 @@ func retryable(err error) bool {
 			return false
 		}
 	}
-	isFinal := errors.As(err, new(usage.Error)) || errors.As(err, new(permanentError))
-	return !isFinal || errors.As(err, new(pendingFileError))
+	isPermanent := errors.As(err, new(usage.Error)) || errors.As(err, new(permanentError))
+	return !isPermanent || errors.As(err, new(pendingFileError))
 }
 
 // markPermanent turns the agent's answer that the caller lacks a permission into a [permanentError].

@@ -38,7 +38,7 @@ func (a *app) svidTokenDeleteCmd() *cobra.Command {
 	const short = "Revoke a token, or one machine of a group, so that it can no longer register or renew certificates"
 	cmd := a.Ask("delete ID[/KEY]", short, cobra.ExactArgs(1),
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-			target := strings.TrimPrefix(args[0], "machine/") // as in the origin of an endpoint
+			target := strings.TrimPrefix(args[0], "machine/") // "federator endpoints" prints the ID with this prefix
 			r, err := agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: target})
 			if id, key, isMachine := strings.Cut(target, "/"); isMachine {
 				return r, output.Line("the key %s is revoked; its machine's current certificate stays valid until it expires. "+
@@ -65,7 +65,7 @@ func (a *app) svidTokenCreateCmd() *cobra.Command {
 			info := r.GetInfo()
 			servicesIgnored := len(request.GetServices()) > 0 && len(info.GetServices()) == 0 // an older agent drops unknown fields
 			if err == nil && (servicesIgnored || request.GetMachines() != info.GetMachines()) {
-				_, _ = agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: info.GetId()}) // its secret is never shown
+				_, _ = agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: info.GetId()}) // best effort: nobody learns its secret
 				return nil, nil, errors.New("the agent runs an older release, in which machines cannot register; upgrade all replicas first")
 			}
 			return r, output.Line("%s", r.GetToken()), err

@@ -48,7 +48,8 @@ func (a *app) tokenListCmd() *cobra.Command {
 				if t.GetCluster() != "" {
 					scope += "/" + t.GetCluster()
 				}
-				p.Row(t.GetId(), t.GetState(), output.Time(t.GetExpires()), output.Time(t.GetCreated()), t.GetCreatedBy(), cmp.Or(scope, "any"), t.GetUsedBy(), t.GetDescription())
+				p.Row(t.GetId(), t.GetState(), output.Time(t.GetExpires()), output.Time(t.GetCreated()), t.GetCreatedBy(),
+					cmp.Or(scope, "any"), t.GetUsedBy(), t.GetDescription())
 			}
 		})
 }

@@ -33,8 +33,7 @@ func (a *app) trustDomainCmd() *cobra.Command {
 	return cmd
 }
 
-// domainName returns the name of a trust domain that is given by name or by SPIFFE ID.
-func domainName(written string) string { return strings.TrimPrefix(written, "spiffe://") }
+func domainName(nameOrID string) string { return strings.TrimPrefix(nameOrID, "spiffe://") }
 
 func (a *app) trustDomainAddCmd() *cobra.Command {
 	var bundleFile, webCA string
@@ -42,15 +41,11 @@ func (a *app) trustDomainAddCmd() *cobra.Command {
 	cmd := a.Ask("add NAME", "Trust a foreign trust domain, and distribute its bundle to workloads", cobra.ExactArgs(1),
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (_ proto.Message, _ output.Show, err error) {
 			request.Name = domainName(args[0])
-			for content, file := range map[*[]byte]string{&request.Bundle: bundleFile, &request.WebRoots: webCA} {
-				if file == "" {
-					continue
-				}
-				if *content, err = a.ReadAtMost(file, bundle.MaxDocument); err != nil {
-					return nil, nil, err
-				} else if len(*content) == 0 {
-					return nil, nil, fmt.Errorf("%s: expected certificates or a bundle, found an empty file", file)
-				}
+			if request.Bundle, err = a.readOptionalBundle(bundleFile); err != nil {
+				return nil, nil, err
+			}
+			if request.WebRoots, err = a.readOptionalBundle(webCA); err != nil {
+				return nil, nil, err
 			}
 			r, err := agent.PutTrustDomain(ctx, request)
 			return r, func(p *output.Printer) { trustDomainTable(p, r) }, err
@@ -73,10 +68,22 @@ Running the command again replaces all settings of the trust domain, and keeps o
 	return cmd
 }
 
+func (a *app) readOptionalBundle(file string) ([]byte, error) {
+	if file == "" {
+		return nil, nil
+	}
+	content, err := a.ReadAtMost(file, bundle.MaxDocument)
+	if err == nil && len(content) == 0 {
+		return nil, fmt.Errorf("%s: expected certificates or a bundle, found an empty file", file)
+	}
+	return content, err
+}
+
 func trustDomainTable(p *output.Printer, all ...*pb.TrustDomainInfo) {
 	p.Heading("TRUST DOMAIN", "PROFILE", "URL", "ROOTS", "JWT KEYS", "FOR", "FAILING SINCE")
 	for _, d := range all {
-		p.Row(d.GetName(), d.GetProfile(), d.GetUrl(), output.Count(d.GetRoots()), output.Count(d.GetJwtKeys()), cmp.Or(strings.Join(d.GetWorkloads(), ","), "every workload"), output.Time(d.GetFailingSince()))
+		p.Row(d.GetName(), d.GetProfile(), d.GetUrl(), output.Count(d.GetRoots()), output.Count(d.GetJwtKeys()),
+			cmp.Or(strings.Join(d.GetWorkloads(), ","), "every workload"), output.Time(d.GetFailingSince()))
 	}
 }
 
@@ -104,6 +111,7 @@ func (a *app) trustDomainBundleCmd() *cobra.Command {
 	return cmd
 }
 
+// bundleAs formats the bundle of a trust domain. An empty name selects the federation's own bundle, which is the first in r.
 func bundleAs(r *pb.GetBundlesResponse, name, format string) ([]byte, error) {
 	i := slices.IndexFunc(r.GetBundles(), func(d *pb.DomainBundle) bool { return name == "" || d.GetTrustDomain() == name })
 	if i < 0 {
@@ -114,7 +122,7 @@ func bundleAs(r *pb.GetBundlesResponse, name, format string) ([]byte, error) {
 		return r.GetBundles()[i].GetBundle(), err
 	case format == "pem":
 		return identity.PEM(identity.DER(b.Roots)...), nil
-	case format == "keys" && i == 0: // the federation's own bundle is the first
+	case format == "keys" && i == 0:
 		return b.OpenIDKeys()
 	case format == "openid-configuration" && i == 0:
 		return bundle.Discovery(r.GetIssuer())

@@ -29,7 +29,7 @@ func (e ExitError) Error() string {
 	return e.Cause.Error()
 }
 
-// exitWith returns nil for the exit code 0.
+// exitWith turns a program's nonzero exit code into an ExitError. An err that is not nil takes precedence.
 func exitWith(code int, err error) error {
 	if err != nil || code == 0 {
 		return err

@@ -22,11 +22,11 @@ const (
 	// joinVariable and stateVariable hold the defaults of --join and --state.
 	joinVariable, stateVariable = "FEDERATOR_JOIN", "FEDERATOR_STATE"
 
-	defaultToken = "/etc/federator/machine.token"
-	defaultState = "/var/lib/federator-machine"
+	defaultTokenFile = "/etc/federator/machine.token"
+	defaultStateDir  = "/var/lib/federator-machine"
 )
 
-// serviceFlagNames define a service on the command line.
+// serviceFlagNames are the flags that define a service, as an alternative to --file.
 var serviceFlagNames = []string{"service", "port", "check", "check-interval", "check-timeout", "ip", "zone", "weight"}
 
 // sharedFlags are the flags that run and register have in common.
@@ -35,7 +35,7 @@ type sharedFlags struct {
 	file        string
 	join, state string
 	agents      []string
-	drain       time.Duration // negative for the default
+	drain       time.Duration // negative unless --drain was passed
 	log         cli.Log
 }
 
@@ -51,9 +51,9 @@ func (f *sharedFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.service.Weight, "weight", "", "the endpoint's share of its zone's traffic, 1 to 65535 (default: 1)")
 	flags.StringVarP(&f.file, "file", "f", "", "a registration file, instead of --service and its flags")
 	flags.StringVar(&f.join, "join", "",
-		`the file with the token from "svid token create", or - for standard input (default: $`+joinVariable+", else "+defaultToken+")")
+		`the file with the token from "svid token create", or - for standard input (default: $`+joinVariable+", else "+defaultTokenFile+")")
 	flags.StringVar(&f.state, "state", "",
-		"the directory that stores the machine's key (default: $"+stateVariable+", else one below "+defaultState+" or ~/.local/state)")
+		"the directory that stores the machine's key (default: $"+stateVariable+", else one below "+defaultStateDir+" or ~/.local/state)")
 	flags.StringSliceVar(&f.agents, "agent", nil, "HOST:PORT of a replica to try before those in the token; repeatable")
 	flags.DurationVar(&f.drain, "drain", -1, "how long clients get to move after the endpoint is withdrawn")
 	flags.StringVar(&f.log.Level, "log-level", "", "debug, info, warn or error (default: info, or warn without a service)")

@@ -17,10 +17,10 @@ const (
 	daemonStart = 10 * time.Second
 )
 
-// follow passes signals on until all processes of the program have exited and its endpoint is withdrawn. It returns an
-// error if it stopped the program because the replicas refused it.
+// follow is the main loop of "federator run". It forwards signals until the program's processes have exited and its endpoint is
+// withdrawn. It returns an error if it stopped the program because the replicas refused the registration.
 func (f *runFlags) follow(ctx context.Context, s *session, p *program.Program, signals <-chan os.Signal) (refusal error) {
-	// A program that only calls others has nothing to withdraw, and may use Ctrl-C to cancel a query.
+	// A program without services, such as psql, has no endpoint to withdraw, and may use Ctrl-C to cancel a query.
 	interactive := len(s.services) == 0 && p.OnTerminal()
 	var stopWith os.Signal
 	for stopWith == nil {
@@ -31,7 +31,8 @@ func (f *runFlags) follow(ctx context.Context, s *session, p *program.Program, s
 		case refusal = <-s.refused:
 			stopWith = syscall.SIGTERM
 		case signal := <-signals:
-			if program.IsStop(signal) && (signal != syscall.SIGINT || !interactive) {
+			cancelsQuery := interactive && signal == syscall.SIGINT
+			if program.IsStop(signal) && !cancelsQuery {
 				stopWith = signal
 			} else {
 				p.Signal(signal)
@@ -40,7 +41,7 @@ func (f *runFlags) follow(ctx context.Context, s *session, p *program.Program, s
 	}
 	drain := f.drain
 	if refusal != nil {
-		drain = 0
+		drain = noDrain
 	}
 	if f.stopSignal != 0 {
 		stopWith = f.stopSignal
@@ -52,19 +53,19 @@ func (f *runFlags) follow(ctx context.Context, s *session, p *program.Program, s
 
 // afterExit cleans up after a program that has ended by itself.
 func (f *runFlags) afterExit(ctx context.Context, s *session, p *program.Program, signals <-chan os.Signal) {
-	hasOthers := p.SignalOthers(syscall.SIGTERM)
-	// Only with --mesh does a cgroup reveal a daemon that has detached. Otherwise an early exit is the only sign of one.
+	hasLeftovers := p.SignalOthers(syscall.SIGTERM)
+	// With --mesh, the leftovers include a detached daemon, found by its cgroup. Without, only an early exit hints at a daemon.
 	exitedEarly := len(s.services) > 0 && time.Since(s.config.Checks.Since) < daemonStart
-	if p.Exit().Code() == 0 && (hasOthers || exitedEarly && !f.mesh.wanted) {
+	if p.Exit().Code() == 0 && (hasLeftovers || exitedEarly && !f.mesh.enabled) {
 		s.log.Warn("the program has exited, which ends this command; if it starts a daemon, make that stay in the foreground")
 	}
 	withdrawing, cancel := context.WithTimeout(ctx, crashTimeout)
 	defer cancel()
 	s.crash = p.Exit().Crash()
-	s.withdraw(withdrawing, 0)
+	s.withdraw(withdrawing, noDrain)
 	stopping, cancel := context.WithTimeout(ctx, f.stopTimeout)
 	defer cancel()
-	awaitOthers(stopping, s, p, signals)
+	awaitLeftovers(stopping, s, p, signals)
 }
 
 // stop signals the program and then its other processes, such as the server behind a wrapper script. All share one timeout.
@@ -77,7 +78,7 @@ func (f *runFlags) stop(ctx context.Context, s *session, p *program.Program, sto
 		case <-p.Done():
 			if timeout != nil { // otherwise all processes were already killed
 				p.SignalOthers(cmp.Or(f.stopSignal, syscall.SIGTERM))
-				awaitOthers(ctx, s, p, signals)
+				awaitLeftovers(ctx, s, p, signals)
 			}
 			return
 		case signal := <-signals:
@@ -90,8 +91,8 @@ func (f *runFlags) stop(ctx context.Context, s *session, p *program.Program, sto
 	}
 }
 
-// awaitOthers waits for the processes that the program has left behind. It kills them when ctx ends, or at a stop signal.
-func awaitOthers(ctx context.Context, s *session, p *program.Program, signals <-chan os.Signal) {
+// awaitLeftovers waits for the processes that the program has left behind. It kills them when ctx ends, or at a stop signal.
+func awaitLeftovers(ctx context.Context, s *session, p *program.Program, signals <-chan os.Signal) {
 	ctx, stop := untilStopSignal(ctx, signals)
 	defer stop()
 	if !p.AwaitOthers(ctx) {

@@ -18,8 +18,9 @@ import (
 	"github.com/federator/federator/internal/sidecar/capture"
 )
 
+// meshFlags are the flags of "federator run --mesh", which starts an Envoy sidecar beside the program.
 type meshFlags struct {
-	wanted  bool
+	enabled bool
 	options mesh.Options
 	// These are parsed into options.
 	metrics, excludedPorts, excludedNetworks string
@@ -33,7 +34,7 @@ var meshFlagNames = []string{
 
 func (f *meshFlags) register(cmd *cobra.Command, env func(string) string) {
 	flags := cmd.Flags()
-	flags.BoolVar(&f.wanted, "mesh", false, "also start Envoy, and capture the program's traffic; requires root on Linux")
+	flags.BoolVar(&f.enabled, "mesh", false, "also start Envoy, and capture the program's traffic; requires root on Linux")
 	flags.BoolVar(&f.options.Loopback, "loopback", false, "the program listens only on 127.0.0.1; deliver its calls and its checks there")
 	flags.StringVar(&f.options.Envoy, "envoy", cmp.Or(env("FEDERATOR_ENVOY"), "envoy"), "the Envoy program for --mesh")
 	usage.DescribeDefaults(flags, map[string]string{"envoy": "$FEDERATOR_ENVOY, else envoy"})
@@ -48,7 +49,7 @@ func (f *meshFlags) register(cmd *cobra.Command, env func(string) string) {
 }
 
 func (f *meshFlags) parse(cmd *cobra.Command) (err error) {
-	if i := slices.IndexFunc(meshFlagNames, cmd.Flags().Changed); i >= 0 && !f.wanted {
+	if i := slices.IndexFunc(meshFlagNames, cmd.Flags().Changed); i >= 0 && !f.enabled {
 		return fmt.Errorf("--%s needs --mesh", meshFlagNames[i])
 	}
 	if n := f.options.Concurrency; n < 1 || n > mesh.MaxConcurrency {
@@ -85,9 +86,9 @@ func (f *meshFlags) parseClientCertificates() error {
 	return nil
 }
 
-// preflight fails if this machine cannot run a sidecar.
+// preflight copies the program's service into the options, and fails if this machine cannot run a sidecar.
 func (f *meshFlags) preflight(services []definition.Service) error {
-	if !f.wanted {
+	if !f.enabled {
 		return nil
 	}
 	if f.options.Loopback && len(services) == 0 {

@@ -80,7 +80,7 @@ func (a *app) register(ctx context.Context, f *registerFlags) error {
 		s.withdraw(context.WithoutCancel(ctx), f.drain)
 		return nil
 	case err := <-s.refused:
-		s.withdraw(ctx, 0)
+		s.withdraw(ctx, noDrain)
 		return err
 	}
 }

@@ -30,7 +30,7 @@ type runFlags struct {
 	mesh        meshFlags
 	user        string
 	stopName    string
-	stopSignal  syscall.Signal // zero for the signal that was received
+	stopSignal  syscall.Signal // parsed from stopName; zero forwards the received signal
 	stopTimeout time.Duration
 }
 
@@ -59,13 +59,13 @@ are down.`,
 	flags.StringVar(&f.user, "user", "", "start the program and its check commands as USER[:GROUP]; requires root")
 	flags.StringVar(&f.stopName, "stop-signal", "", "the signal that stops the program, such as QUIT (default: the one received)")
 	flags.DurationVar(&f.stopTimeout, "stop-timeout", 30*time.Second, "how long the program may take to stop before it is killed")
-	usage.Within(cmd, "stop-timeout", &f.stopTimeout, time.Millisecond, 0)
+	usage.Within(cmd, "stop-timeout", &f.stopTimeout, time.Millisecond, 0) // no upper limit
 	usage.Before(cmd, func() error {
 		f.stopSignal = unix.SignalNum("SIG" + strings.TrimPrefix(strings.ToUpper(f.stopName), "SIG"))
 		switch {
 		case f.stopName != "" && f.stopSignal == 0:
 			return fmt.Errorf("--stop-signal %q: expected the name of a signal, such as TERM or QUIT", f.stopName)
-		case !f.definesService() && !f.mesh.wanted:
+		case !f.definesService() && !f.mesh.enabled:
 			return fmt.Errorf("expected --service, --file or --mesh; see %s --help", cmd.CommandPath())
 		}
 		return nil
@@ -89,7 +89,7 @@ func (a *app) run(ctx context.Context, f *runFlags, args []string) error {
 	exit, err := a.supervise(ctx, f, args)
 	if err == nil {
 		a.Logs.Flush()
-		exit.Repeat()
+		exit.Repeat() // if a stop signal killed the program, this process dies of the same signal
 	}
 	return exitWith(exit.Code(), err)
 }
@@ -111,7 +111,7 @@ func (a *app) supervise(ctx context.Context, f *runFlags, args []string) (progra
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = a.In, a.Out, a.Err
 	options := program.Options{Start: (*exec.Cmd).Start, Keyboard: f.keyboard(), Orphaned: syscall.SIGTERM}
 	var sidecar *mesh.Sidecar
-	if !f.mesh.wanted {
+	if !f.mesh.enabled {
 		err = s.verify(ctx)
 	} else if sidecar, err = f.mesh.start(ctx, s); err == nil {
 		defer stopSidecar(sidecar, s.log)
@@ -119,7 +119,7 @@ func (a *app) supervise(ctx context.Context, f *runFlags, args []string) (progra
 		options.Processes = sidecar.Processes
 		options.Orphaned = syscall.SIGKILL // like Envoy, the program must not outlive the enforcement of its policies
 	}
-	if ctx.Err() != nil {
+	if ctx.Err() != nil { // the command was stopped before the program started
 		return program.Exit{Signal: syscall.SIGTERM}, nil
 	}
 	if err != nil {
@@ -152,8 +152,8 @@ func (f *runFlags) keyboard() program.Keyboard {
 	return program.WhenUsed
 }
 
-// flush waits for the sidecar to deliver what the program has sent. A program that has failed keeps its exit code, and gets
-// a shorter timeout, because it has often given up on a receiver itself.
+// flush waits for the sidecar to deliver the data that the exited program has sent. If the program failed, its exit code is kept,
+// and the wait is shorter, because the cause is often a receiver that does not respond.
 func (f *runFlags) flush(ctx context.Context, sidecar *mesh.Sidecar, exit program.Exit, signals <-chan os.Signal) error {
 	ctx, stop := untilStopSignal(ctx, signals)
 	defer stop()

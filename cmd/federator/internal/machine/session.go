@@ -27,6 +27,7 @@ const (
 	drainMargin = time.Second
 	// maxDefaultDrain keeps a long TTL from outlasting a service manager's stop timeout.
 	maxDefaultDrain = 30 * time.Second
+	noDrain         = 0
 	// refreshInterval is the least time between two requests for the region's roots.
 	refreshInterval = 2 * time.Hour
 )
@@ -34,10 +35,10 @@ const (
 // session is the registration of one command, from redeeming the token to withdrawing the endpoints.
 type session struct {
 	enrollment registrar.Enrollment
-	// config lacks the fields that depend on the machine.
+	// config is completed by register, once the token is redeemed.
 	config   registrar.Config
 	services []definition.Service
-	// directory replaces services if it is set. The command then does not depend on any one of its services.
+	// directory (--dir) replaces services if it is set. A failing or refused service then neither delays nor ends the command.
 	directory         *definition.Directory
 	log               *slog.Logger
 	manager           *systemd.Manager
@@ -48,7 +49,7 @@ type session struct {
 	// refused gets the reason if the replicas refuse the machine before it has ever been registered.
 	refused chan error
 
-	// These are set by start, and by its goroutine until stopChecks returns.
+	// start and its goroutine write these without a lock. Call stopChecks before reading the other three.
 	stopChecks, stopLeases func()
 	leases                 *lease.Client
 	registered             bool
@@ -126,7 +127,11 @@ func (s *session) start(ctx context.Context) {
 		s.report(registrar.Status{})
 		return
 	}
-	s.report(registrar.Status{Unpublished: "a replica", Failing: s.failingAtFirst()})
+	waitingFor := registrar.Status{Unpublished: "a replica"}
+	if s.machine != nil { // checks cannot run before the token is redeemed, so readiness must not wait for them
+		waitingFor.Failing = []string{"the checks"}
+	}
+	s.report(waitingFor)
 	readyTimer := time.AfterFunc(replicaTimeout, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -138,15 +143,6 @@ func (s *session) start(ctx context.Context) {
 		readyTimer.Stop()
 		stop()
 	}
-}
-
-// failingAtFirst returns what readiness waits for before the first check has run. It is empty without a credential, because
-// the checks then have no address.
-func (s *session) failingAtFirst() []string {
-	if s.machine == nil {
-		return nil
-	}
-	return []string{"the checks"}
 }
 
 // inBackground runs a function until the returned one is called, which also waits for it.
@@ -186,7 +182,7 @@ func (s *session) register(ctx, checking context.Context) {
 	s.registered = r.Run(checking)
 }
 
-// refreshPins keeps the stored pins current, so that the machine needs no long chain of roots at its next start.
+// refreshPins keeps the stored root key hashes current, so that the next start need not verify a long series of rotations.
 func (s *session) refreshPins(ctx context.Context) {
 	for wait.For(ctx, refreshInterval+rand.N(refreshInterval)) {
 		if err := s.machine.Refresh(ctx); err != nil {
@@ -206,7 +202,8 @@ func (s *session) report(status registrar.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status = status
-	s.everPublished = s.everPublished || len(status.Failing) == 0 && status.Unpublished == ""
+	published := len(status.Failing) == 0 && status.Unpublished == ""
+	s.everPublished = s.everPublished || published
 	if status.Refused != nil && !s.everPublished && s.directory == nil {
 		s.refuse(status.Refused)
 	}
@@ -214,7 +211,7 @@ func (s *session) report(status registrar.Status) {
 }
 
 // notifyManager reports the status to systemd. The service is ready when its endpoint is published. An outage of the
-// replicas must not fail its start, so passing checks are enough after a while. The caller must hold the lock.
+// replicas must not fail its start, so passing checks are enough after replicaTimeout. The caller must hold the lock.
 func (s *session) notifyManager() {
 	if s.ended {
 		return
@@ -235,8 +232,7 @@ func (s *session) notifyManager() {
 	}
 }
 
-// withdraw ends the registration, and then waits for the drain time unless ctx ends. A negative drain time selects the
-// default.
+// withdraw ends the registration, and waits for the drain time or until ctx ends. A negative drain selects the default.
 func (s *session) withdraw(ctx context.Context, drain time.Duration) {
 	s.mu.Lock()
 	s.ended = true
@@ -256,7 +252,8 @@ func (s *session) withdraw(ctx context.Context, drain time.Duration) {
 	limited, cancel := context.WithTimeout(ctx, replicaTimeout)
 	defer cancel()
 	err := errors.Join(s.leases.Set(nil), s.leases.Wait(limited))
-	if status, _ := s.leases.Status(); drain < 0 {
+	if drain < 0 {
+		status, _ := s.leases.Status()
 		drain = min(status.TTL+drainMargin, maxDefaultDrain)
 	}
 	switch {

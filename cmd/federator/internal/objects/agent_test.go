@@ -29,7 +29,8 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-// agent is a region of one replica, us-west/a in cluster west-1, with a real Raft log.
+// agent is the server against which the tests run commands: replica a, alone in region us-west and cluster west-1, with a real
+// Raft log. It serves only the Objects API, and allows every caller.
 type agent struct {
 	t      *testing.T
 	kinds  kinds.Registry
@@ -132,7 +133,7 @@ func (a *agent) run(stdin, line string) (string, error) {
 	root.PersistentFlags().StringVarP(&app.Format, "output", "o", "text", "")
 	app.Connection.Register(root.PersistentFlags(), env)
 	root.AddCommand(commands{app, a.kinds}.all()...)
-	root.AddCommand(&cobra.Command{Use: "token"})
+	root.AddCommand(&cobra.Command{Use: "token"}) // a command whose name is not a kind
 	root.SetArgs(strings.Fields(line))
 	err := root.ExecuteContext(a.t.Context())
 	return out.String(), err

@@ -67,7 +67,7 @@ func (c commands) change(ctx context.Context, method changeMethod, request *kind
 		if o.File != "" {
 			sent.Origin = strings.ToValidUTF8(fmt.Sprintf("%s:%d", o.File, o.Line), "?")
 		}
-		if o.Ended != "" {
+		if o.Ended != "" { // a Rollout that "get" printed after its end, and that must not start again
 			sent.Status = &kindspb.Status{Reason: o.Ended}
 		}
 		request.Objects = append(request.Objects, sent)
@@ -103,7 +103,10 @@ func (c commands) printChanges(response *kindspb.ChangeResponse, dryRun bool) er
 		if err != nil {
 			return err
 		}
-		r := changeReport{k.Name, change.GetName(), change.GetCluster(), change.GetAction(), change.GetWarnings(), diff}
+		r := changeReport{
+			Kind: k.Name, Name: change.GetName(), Cluster: change.GetCluster(),
+			Action: change.GetAction(), Warnings: change.GetWarnings(), Diff: diff,
+		}
 		reports = append(reports, r)
 		fmt.Fprintf(&text, "%s %s", k.Ref(r.Name), r.Action)
 		if r.Cluster != "" {

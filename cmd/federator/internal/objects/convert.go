@@ -51,9 +51,9 @@ Security policies that cannot be converted make the result refuse more requests,
 	return usage.RunsLocally(cmd)
 }
 
-func (c commands) readAll(f fileFlags, more []string) (files []istio.File, err error) {
-	given := slices.Concat(f.paths, more)
-	if len(given) == 0 {
+func (c commands) readAll(f fileFlags, argPaths []string) (files []istio.File, err error) {
+	paths := slices.Concat(f.paths, argPaths)
+	if len(paths) == 0 {
 		return nil, errNoFile
 	}
 	if err := catalog.ValidateLabel("--namespace", f.namespace); err != nil {
@@ -61,7 +61,7 @@ func (c commands) readAll(f fileFlags, more []string) (files []istio.File, err e
 	}
 	size := 0
 	seen := map[string]bool{}
-	for _, path := range given {
+	for _, path := range paths {
 		names, err := expandPath(path, f.recursive)
 		if err != nil {
 			return nil, fmt.Errorf("%s", unreadable(path, err))

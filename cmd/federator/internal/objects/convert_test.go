@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
@@ -13,30 +12,32 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 )
 
+// Each case converts a directory with a strict PeerAuthentication in a.yaml, and secondFile in b.yaml. The error selects the exit
+// code: ErrProblems if the conversion changes behavior, and a usage error for invalid input.
 func TestConvertExitCodeReportsDifferences(t *testing.T) {
 	const strict = "{apiVersion: security.istio.io/v1, kind: PeerAuthentication, metadata: {name: a}, spec: {mtls: {mode: STRICT}}}\n"
 	const filter = "{apiVersion: networking.istio.io/v1alpha3, kind: EnvoyFilter, metadata: {name: b}}\n"
 	isUsage := func(err error) bool { return errors.As(err, &usage.Error{}) }
 	isProblems := func(err error) bool { return errors.Is(err, cli.ErrProblems) }
 	for name, c := range map[string]struct {
-		secondFile, format string
-		isWantedErr        func(error) bool
-		out, remarks       string
+		secondFile, format     string
+		isWantedErr            func(error) bool
+		wantStdout, wantStderr string
 	}{
 		"everything is converted": {
 			format:      output.Text,
 			isWantedErr: func(err error) bool { return err == nil },
-			out:         "namespace: shop",
-			remarks:     "after the last caller has moved",
+			wantStdout:  "namespace: shop",
+			wantStderr:  "after the last caller has moved",
 		},
 		"an EnvoyFilter cannot be converted": {
 			secondFile:  filter,
 			format:      output.YAML,
 			isWantedErr: isProblems,
-			out:         "kind: NamespacePolicy",
-			remarks:     "b.yaml:1: warning: EnvoyFilter shop/b: not converted",
+			wantStdout:  "kind: NamespacePolicy",
+			wantStderr:  "b.yaml:1: warning: EnvoyFilter shop/b: not converted",
 		},
-		"as JSON":    {secondFile: filter, format: output.JSON, isWantedErr: isProblems, out: `"changesBehavior": true`},
+		"as JSON":    {secondFile: filter, format: output.JSON, isWantedErr: isProblems, wantStdout: `"changesBehavior": true`},
 		"unreadable": {secondFile: "a: [", format: output.Text, isWantedErr: isUsage},
 	} {
 		dir := t.TempDir()
@@ -51,11 +52,13 @@ func TestConvertExitCodeReportsDifferences(t *testing.T) {
 		cmd.SilenceUsage = true
 		cmd.SetArgs([]string{"-n", "shop", "-f", dir})
 		err := cmd.Execute()
-		if !c.isWantedErr(err) || !strings.Contains(out.String(), c.out) || !strings.Contains(remarks.String(), c.remarks) {
-			t.Errorf("%s: got %v\n%s%s", name, err, &out, &remarks)
+		if !c.isWantedErr(err) {
+			t.Errorf("%s: got the wrong kind of error: %v", name, err)
 		}
+		contains(t, name, out.String(), []string{c.wantStdout})
+		contains(t, name, remarks.String(), []string{c.wantStderr})
 		if isUsage(err) && out.Len() > 0 {
-			t.Errorf("%s: printed %s", name, &out)
+			t.Errorf("%s: printed %s, want no output for invalid input", name, &out)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (c commands) toDelete(files fileFlags, args []string) ([]kinds.Object, erro
 		return nil, usage.Errorf("expected KIND NAME or -f FILE; see federator delete --help")
 	}
 	objects, err := selection{files.namespace, files.cluster}.parse(c.kinds, args)
-	if err == nil && objects[0].Name == "" {
+	if err == nil && objects[0].Name == "" { // the only argument is a kind
 		return nil, usage.Errorf("expected a name after %s; list the names with: federator get %s", args[0], objects[0].Kind.Plural)
 	}
 	return objects, err

@@ -20,7 +20,7 @@ func (a *agent) store(kind catalog.ObjectKind, name string, value any) {
 	spec, err := json.Marshal(value)
 	must.OK(a.t, err)
 	var cmd state.Command = &state.PutObject{ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: spec}
-	if kind != "rollout" {
+	if kind != "rollout" { // runs, ballots and active backends are stored per region, by another command
 		key := catalog.ObjectKey{Kind: kind, Name: canary.ObjectName(name, "us-west")}
 		cmd = &state.PutRollout{Rollout: name, Writes: []state.RolloutWrite{{ObjectKey: key, Spec: spec}}}
 	}
@@ -43,7 +43,7 @@ func TestRolloutsThatHadEndedStayEndedInAnotherFederation(t *testing.T) {
 	spec := func(service string) canary.Spec {
 		return canary.Spec{Strategy: canary.Strategy{Service: service, To: service + "-v2"}}
 	}
-	// The rollout of web was aborted, that of cart has finished, and so has that of pay, which has no Rollout object.
+	// The rollout of web was aborted.
 	aborted := canary.Rollout{
 		ID: "web-1", Service: inShop("web"), From: inShop("web"), Sequence: 1, Spec: spec("web").WithDefaults(),
 		Members: []string{"us-west"}, Region: "us-west",
@@ -54,11 +54,15 @@ func TestRolloutsThatHadEndedStayEndedInAnotherFederation(t *testing.T) {
 	old.store(catalog.KindRolloutBallot, "web-1", canary.Ballot{
 		Rollout: "web-1", Region: "us-west", Service: inShop("web"), Sequence: 1, Abort: &canary.Abort{State: canary.Aborted},
 	})
+
+	// The rollouts of cart and pay have finished. Only cart has a Rollout object.
 	old.store("rollout", "shop/cart", spec("cart"))
 	for _, service := range []string{"cart", "pay"} {
 		active := canary.Active{Service: inShop(service), Backend: inShop(service + "-v2"), Rollout: service + "-3", Sequence: 3}
 		old.store(catalog.KindActiveBackend, "shop/"+service, active)
 	}
+
+	// Copy all objects to a new federation.
 	for _, format := range []string{"yaml", "json"} {
 		exported := old.succeeds("", "get all -o "+format)
 		next := newAgent(t, builtin.Kinds())
@@ -79,11 +83,13 @@ func TestRolloutsThatHadEndedStayEndedInAnotherFederation(t *testing.T) {
 		third := newAgent(t, builtin.Kinds()) // a copy of the copy keeps the results too
 		third.succeeds(next.succeeds("", "get all -o "+format), "apply -f -", "no rollout starts", "activebackend/shop/cart created")
 	}
+
+	// An existing active backend can be neither replaced nor deleted.
 	old.succeeds(document("ActiveBackend", "shop/pay", "{backend: pay-v1}"), "apply -f -", "unchanged", "shop/pay-v2 keeps answering")
 	old.fails("", "delete activebackend shop/pay", "cannot be deleted")
 }
 
-// The export replaces the fault's duration with its end time. Otherwise the hour would start again when the copy is applied.
+// "get" replaces an injected fault's duration with its end time. Otherwise the hour would start again when the copy is applied.
 func TestExportedFaultEndsWhenItsOriginalDoes(t *testing.T) {
 	old, next := newAgent(t, builtin.Kinds()), newAgent(t, builtin.Kinds())
 	before := time.Now()
@@ -96,7 +102,11 @@ func TestExportedFaultEndsWhenItsOriginalDoes(t *testing.T) {
 		must.OK(t, json.Unmarshal(st.Object(catalog.ObjectKey{Kind: "trafficpolicy", Name: "shop/chaos"}).Spec, &stored))
 	})
 	f := stored.Fault
-	if f.Duration != nil || f.ExpiresAt.Before(before.Add(time.Hour-time.Second)) || f.ExpiresAt.After(after.Add(time.Hour+time.Second)) {
+	if f.Duration != nil {
+		t.Errorf("expected no duration, found %+v", f)
+	}
+	earliest, latest := before.Add(time.Hour-time.Second), after.Add(time.Hour+time.Second) // allows for rounding to seconds
+	if f.ExpiresAt.Before(earliest) || f.ExpiresAt.After(latest) {
 		t.Errorf("expected the fault to end an hour after %s, found %+v", before, f)
 	}
 }

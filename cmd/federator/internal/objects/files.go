@@ -25,6 +25,7 @@ const maxReported = 100
 
 var errNoFile = errors.New("no file was given; pass -f FILE, -f DIRECTORY, or -f - for standard input")
 
+// fileFlags select the files of objects that apply, delete, validate and convert read.
 type fileFlags struct {
 	paths          []string
 	recursive      bool
@@ -42,11 +43,10 @@ func (f *fileFlags) register(cmd *cobra.Command) {
 	flags.BoolVar(&f.skipOtherKinds, "skip-other-kinds", false, "skip the objects that only Kubernetes stores, such as the Deployments of a rendered chart")
 }
 
-// load reads and validates the files. more are paths that were given as arguments, for example
-// by the shell's expansion of "-f *.yaml".
-func (c commands) load(f fileFlags, more []string) (*kinds.Loader, error) {
-	given := slices.Concat(f.paths, more)
-	if len(given) == 0 {
+// load reads and validates the files. argPaths are the arguments, such as those that the shell makes of "-f *.yaml".
+func (c commands) load(f fileFlags, argPaths []string) (*kinds.Loader, error) {
+	paths := slices.Concat(f.paths, argPaths)
+	if len(paths) == 0 {
 		return nil, usage.Wrap(errNoFile)
 	}
 	if f.namespace != "" {
@@ -56,7 +56,7 @@ func (c commands) load(f fileFlags, more []string) (*kinds.Loader, error) {
 	}
 	loader := &kinds.Loader{Kinds: c.kinds, Cluster: f.cluster, Namespace: f.namespace, SkipOthers: f.skipOtherKinds}
 	seen := map[string]bool{}
-	for _, path := range given {
+	for _, path := range paths {
 		files, err := expandPath(path, f.recursive)
 		if err != nil {
 			loader.Mistakes = append(loader.Mistakes, unreadable(path, err))
@@ -72,14 +72,14 @@ func (c commands) load(f fileFlags, more []string) (*kinds.Loader, error) {
 		fmt.Fprintf(output.SafeWriter(c.Err), "skipped %d of the objects: %s\n", loader.Skipped, strings.Join(loader.SkippedKinds, ", "))
 	}
 	if len(loader.Objects) == 0 && len(loader.Mistakes) == 0 {
-		loader.Mistakes = []kinds.Problem{{File: strings.Join(given, ", "), Reason: "expected at least one object, found none"}}
+		loader.Mistakes = []kinds.Problem{{File: strings.Join(paths, ", "), Reason: "expected at least one object, found none"}}
 	}
 	return loader, nil
 }
 
 func (c commands) loadFile(loader *kinds.Loader, path string) {
 	name := path
-	if path == "-" {
+	if path == cli.StandardStream {
 		name = "standard input"
 	}
 	data, err := c.ReadAtMost(path, kinds.MaxBytes)
@@ -103,8 +103,8 @@ func unreadable(path string, err error) kinds.Problem {
 
 // expandPath returns the YAML and JSON files of a directory, or else the path itself.
 func expandPath(path string, recursive bool) ([]string, error) {
-	if info, err := os.Stat(path); path == "-" || err != nil || !info.IsDir() {
-		return []string{path}, nil // reading it reports the error
+	if info, err := os.Stat(path); path == cli.StandardStream || err != nil || !info.IsDir() {
+		return []string{path}, nil // if Stat failed, reading the file reports the error
 	}
 	files, err := filesIn(path, recursive)
 	if err == nil && len(files) == 0 {
@@ -117,14 +117,13 @@ func expandPath(path string, recursive bool) ([]string, error) {
 	return files, err
 }
 
-// filesIn skips hidden entries, such as .git and the lock files of editors.
 func filesIn(dir string, recursive bool) (files []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, entry := range entries {
 		switch path := filepath.Join(dir, entry.Name()); {
-		case strings.HasPrefix(entry.Name(), "."):
+		case strings.HasPrefix(entry.Name(), "."): // hidden, such as .git and the lock files of editors
 		case entry.IsDir() && recursive:
-			below, belowErr := filesIn(path, true)
+			below, belowErr := filesIn(path, recursive)
 			files = append(files, below...)
 			err = cmp.Or(err, belowErr)
 		case !entry.IsDir() && slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(path))):
@@ -145,9 +144,9 @@ func formatProblems(problems []kinds.Problem) string {
 	return output.Sanitize(b.String())
 }
 
-// loadValid is like load, for commands that change objects. It prints the warnings.
-func (c commands) loadValid(f fileFlags, more []string) ([]kinds.Object, error) {
-	loader, err := c.load(f, more)
+// loadValid is like load, but fails if any object is invalid. It prints the warnings.
+func (c commands) loadValid(f fileFlags, argPaths []string) ([]kinds.Object, error) {
+	loader, err := c.load(f, argPaths)
 	if err != nil {
 		return nil, err
 	}

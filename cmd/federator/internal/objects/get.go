@@ -51,7 +51,8 @@ only with --from-clusters.
 			}); err != nil {
 				return err
 			}
-			return c.printObjects(found, len(wanted) == 1 && wanted[0].Name != "")
+			namedOne := len(wanted) == 1 && wanted[0].Name != ""
+			return c.printObjects(found, namedOne)
 		},
 	}
 	flags := cmd.Flags()
@@ -94,7 +95,7 @@ type fetched struct {
 
 // MarshalJSON adds the status to the object's document.
 func (f fetched) MarshalJSON() ([]byte, error) {
-	f.Ended = "" // the whole status follows
+	f.Ended = "" // otherwise the document would have a status of its own, besides the one added below
 	document, err := f.Object.MarshalJSON()
 	if err != nil || f.status == nil {
 		return document, err
@@ -110,12 +111,12 @@ func (c commands) fetch(ctx context.Context, agent kindspb.ObjectsClient, wanted
 		request := &kindspb.ListRequest{Kind: w.Kind.Name, Name: w.Name, Cluster: w.Cluster, Consistent: consistent, FromClusters: fromClusters}
 		for more := true; more; more = request.GetAfter() != "" {
 			page, err := agent.List(ctx, request)
-			maySkip := len(wanted) > 1 && rpc.Reason(err) == "UNKNOWN_KIND" // as for "get all" at an older agent
-			if maySkip && w.Kind.Name == rollout.KindActiveBackend {
+			oldAgentLacksKind := len(wanted) > 1 && rpc.Reason(err) == "UNKNOWN_KIND" // not fatal for "get all"
+			if oldAgentLacksKind && w.Kind.Name == rollout.KindActiveBackend {
 				fmt.Fprintln(c.Err, "warning: the agent is too old to list the results of rollouts; another federation would start them all again")
 				break
 			}
-			if maySkip && w.Kind.Protocol == traffic.IngressProtocol {
+			if oldAgentLacksKind && w.Kind.Protocol == traffic.IngressProtocol {
 				break // no object of the kind can be written while such an agent runs
 			}
 			if err != nil {
@@ -123,7 +124,8 @@ func (c commands) fetch(ctx context.Context, agent kindspb.ObjectsClient, wanted
 			}
 			for _, o := range page.GetObjects() {
 				if namespace == "" || w.Name != "" || strings.HasPrefix(o.GetName(), namespace+"/") {
-					found = append(found, fetched{kinds.Object{Kind: w.Kind, Name: o.GetName(), Cluster: o.GetCluster(), Spec: o.GetSpec()}, o.GetRevision(), o.GetStatus()})
+					object := kinds.Object{Kind: w.Kind, Name: o.GetName(), Cluster: o.GetCluster(), Spec: o.GetSpec()}
+					found = append(found, fetched{Object: object, revision: o.GetRevision(), status: o.GetStatus()})
 				}
 			}
 			request.After = page.GetNextPage()
@@ -132,9 +134,8 @@ func (c commands) fetch(ctx context.Context, agent kindspb.ObjectsClient, wanted
 	return found, nil
 }
 
-// printObjects prints a table, a stream of YAML documents, or JSON. The JSON is a List, unless
-// the command line named a single object.
-func (c commands) printObjects(found []fetched, single bool) error {
+// printObjects prints tables, YAML documents or JSON. The JSON is a List, unless the command line named one object.
+func (c commands) printObjects(found []fetched, namedOne bool) error {
 	for i, o := range found {
 		var err error
 		if found[i].Object, err = o.Exported(o.revision.GetWritten().AsTime(), o.status.GetReason()); err != nil {
@@ -142,7 +143,7 @@ func (c commands) printObjects(found []fetched, single bool) error {
 		}
 	}
 	switch {
-	case c.Format == output.JSON && single && len(found) == 1:
+	case c.Format == output.JSON && namedOne && len(found) == 1:
 		return c.PrintData(found[0])
 	case c.Format == output.JSON:
 		return c.PrintData(map[string]any{"apiVersion": "v1", "kind": "List", "items": append([]fetched{}, found...)})
@@ -166,7 +167,7 @@ func (c commands) printObjects(found []fetched, single bool) error {
 // printTables prints one table for each kind. With several kinds, the names include the kind.
 func (c commands) printTables(found []fetched) error {
 	p := output.NewPrinter(c.Out)
-	severalKinds := found[0].Kind != found[len(found)-1].Kind
+	severalKinds := found[0].Kind != found[len(found)-1].Kind // found is grouped by kind
 	withCluster, withStatus := map[*kinds.Kind]bool{}, map[*kinds.Kind]bool{}
 	for _, o := range found {
 		withCluster[o.Kind] = withCluster[o.Kind] || o.Kind.PerCluster || o.Cluster != ""

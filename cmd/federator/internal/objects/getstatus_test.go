@@ -13,7 +13,7 @@ import (
 // A policy with a cluster was read from Kubernetes, and only kubectl may change it. So apply accepts the output of get only for a
 // policy without a cluster.
 func TestGetJSONIncludesStatusAndOnlyOperatorObjectsCanBeApplied(t *testing.T) {
-	for cluster, applies := range map[string]bool{"": true, "west-1": false} {
+	for cluster, wantAccepted := range map[string]bool{"": true, "west-1": false} {
 		data, err := json.Marshal(fetched{
 			Object: kinds.Object{Kind: builtin.Kinds().Named("AccessPolicy"), Name: "shop/p", Cluster: cluster, Spec: []byte(`{"defaultDeny":true}`)},
 			status: &kindspb.Status{Reason: "TargetNotFound", Problems: []string{"why"}},
@@ -23,8 +23,8 @@ func TestGetJSONIncludesStatusAndOnlyOperatorObjectsCanBeApplied(t *testing.T) {
 		}
 		loader := &kinds.Loader{Kinds: builtin.Kinds()}
 		loader.Load("f", data, nil)
-		if (len(loader.Mistakes) == 0) != applies {
-			t.Errorf("%s has the mistakes %v, want it to be accepted: %t", data, loader.Mistakes, applies)
+		if accepted := len(loader.Mistakes) == 0; accepted != wantAccepted {
+			t.Errorf("%s has the errors %v, want it to be accepted: %t", data, loader.Mistakes, wantAccepted)
 		}
 	}
 }

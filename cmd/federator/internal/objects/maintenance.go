@@ -76,7 +76,7 @@ duration, repeat the command.`,
 	return cmd
 }
 
-// maintenanceObjects returns an object for each endpoint. The same selection always has the same name.
+// maintenanceObjects returns an object for each endpoint. The name is deterministic, so a repeated command replaces it.
 func (c commands) maintenanceObjects(spec maintenance.Spec, endpoints []string) (objects []kinds.Object, err error) {
 	kind := c.kinds.Named(maintenancerun.KindName)
 	for _, endpoint := range endpoints {
@@ -157,7 +157,9 @@ func (c commands) maintenanceEntries(ctx context.Context) (entries []maintenance
 func entriesToStop(entries []maintenance.Entry, s maintenance.Spec) (names []string, err error) {
 	cluster := ""
 	for _, e := range entries {
-		if e.Endpoint != s.Endpoint || s.Service != "" && e.Service != s.Service || s.Cluster != "" && e.Cluster != s.Cluster {
+		otherService := s.Service != "" && e.Service != s.Service
+		otherCluster := s.Cluster != "" && e.Cluster != s.Cluster
+		if e.Endpoint != s.Endpoint || otherService || otherCluster {
 			continue
 		}
 		if cluster != "" && e.Cluster != cluster {

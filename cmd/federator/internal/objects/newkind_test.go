@@ -18,7 +18,9 @@ func TestNewPolicyKindIsAppliedListedAndValidated(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
 	a.fails(cachePolicy("checkout", "0"), "apply -f -", "seconds: expected at least 1")
 	a.fails(document("CachePolicy", "shop/a", "{seconds: 1}"), "apply -f -", "targetRefs")
-	a.succeeds(checkout+cachePolicy("checkout", "73")+cachePolicy("missing", "1"), "apply -f -", "cachepolicy/shop/checkout created")
+
+	// The service checkout exists, and the service "missing" does not.
+	a.succeeds(checkoutService+cachePolicy("checkout", "73")+cachePolicy("missing", "1"), "apply -f -", "cachepolicy/shop/checkout created")
 	a.succeeds("", "get cachepolicies shop/checkout", "SECONDS", "73", "Accepted")
 	a.succeeds("", "get cachepolicy shop/missing", "TargetNotFound")
 	a.succeeds("", "get cachepolicy shop/checkout -o yaml", "kind: CachePolicy\n", "seconds: 73\n")
@@ -44,7 +46,7 @@ func TestNewPolicyKindWaitsForItsProtocol(t *testing.T) {
 	put.Kind, put.Name = "cachepolicy", "shop/checkout"
 	_, err := a.Propose(t.Context(), state.Meta{Actor: "test"}, put)
 	if err == nil {
-		t.Fatal("the object was stored")
+		t.Fatal("the object was stored, want it to be refused")
 	}
 	contains(t, "the proposal", err.Error(), []string{"protocol"})
 }

@@ -38,7 +38,6 @@ func (c commands) all() []*cobra.Command {
 var errOldAgent = errors.New(`the agent does not support "apply", "get" and "delete", because it runs release 0.2 or older. ` +
 	"Upgrade the agent. Until then, the commands of that release still work")
 
-// call connects to the agent, runs a function and closes the connection.
 func (c commands) call(ctx context.Context, use func(context.Context, kindspb.ObjectsClient) error) error {
 	return c.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		err := use(ctx, kindspb.NewObjectsClient(conn))
@@ -49,7 +48,6 @@ func (c commands) call(ctx context.Context, use func(context.Context, kindspb.Ob
 	})
 }
 
-// kindsHelp lists the kinds for a help text.
 func (c commands) kindsHelp() string {
 	var b strings.Builder
 	b.WriteString("Kinds, and their names on the command line:")
@@ -59,8 +57,7 @@ func (c commands) kindsHelp() string {
 	return b.String()
 }
 
-// withCommandHint adds a hint to the error for a word that is not a kind but has a command of its own, such as "services" or
-// "tokens".
+// withCommandHint extends the error for an unknown kind that is the name of a command, as in "get tokens".
 func withCommandHint(cmd *cobra.Command, args []string, err error) error {
 	for _, other := range cmd.Root().Commands() {
 		if errors.Is(err, kinds.ErrUnknown) && strings.TrimSuffix(args[0], "s") == strings.TrimSuffix(other.Name(), "s") {
@@ -73,7 +70,7 @@ func withCommandHint(cmd *cobra.Command, args []string, err error) error {
 // selection holds the flags that qualify the names on a command line.
 type selection struct{ namespace, cluster string }
 
-// parse reads "KIND [NAME...]" or "KIND/NAME...". An object without a name stands for its kind.
+// parse reads "KIND [NAME...]" or "KIND/NAME...". For a KIND alone, it returns one object with an empty name.
 func (s selection) parse(registry kinds.Registry, args []string) (objects []kinds.Object, err error) {
 	add := func(kind, name string) error {
 		k, err := registry.Lookup(kind)
@@ -90,7 +87,7 @@ func (s selection) parse(registry kinds.Registry, args []string) (objects []kind
 		err = add(args[0], "")
 		return objects, err
 	}
-	kind := ""
+	kind := "" // stays empty if each argument is KIND/NAME
 	if !strings.Contains(args[0], "/") {
 		kind, args = args[0], args[1:]
 	}

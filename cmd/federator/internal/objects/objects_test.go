@@ -30,13 +30,14 @@ func document(kind, name, spec string) string {
 	return fmt.Sprintf("---\napiVersion: federator.dev/v1alpha1\nkind: %s\nmetadata: {name: %s}\nspec: %s\n", kind, name, spec)
 }
 
-var checkout = document("StaticService", "shop/checkout",
+var checkoutService = document("StaticService", "shop/checkout",
 	`{identities: [shop/checkout], ports: [{name: plain, port: 80}, {name: tls, port: 443}], endpoints: [{address: 10.1.0.1}]}`)
 
 type greeting struct {
 	Text string `json:"text"`
 }
 
+// greetingKind declares Greeting, a kind for tests that requires this version of the Raft protocol.
 func greetingKind(protocol int) *kinds.Kind {
 	return kinds.Declare(kinds.Declaration[greeting]{
 		Info: kinds.Info{Name: "Greeting", Plural: "greetings", Namespaced: true, Role: catalog.RoleOperator, Protocol: protocol},
@@ -50,6 +51,7 @@ func greetingKind(protocol int) *kinds.Kind {
 	})
 }
 
+// Greeting exists only as a declaration in this file. That must be enough for validate, apply, get and delete.
 func TestNewKindNeedsOnlyItsDeclaration(t *testing.T) {
 	a := newAgent(t, append(builtin.Kinds(), greetingKind(state.Protocol)))
 	hello, goodbye := document("Greeting", "shop/door", "{text: hello}"), document("Greeting", "shop/door", "{text: goodbye}")
@@ -77,7 +79,7 @@ func TestNewKindNeedsOnlyItsDeclaration(t *testing.T) {
 
 // everyKind returns objects of all built-in kinds that use most of their fields.
 func everyKind(a *agent) string {
-	return earlierKinds(a) +
+	return kindsOfProtocol15(a) +
 		document("DNSRecord", "pay", `{name: _acme-challenge.pay.app.example.com, cname: pay.acme.example.net}`) +
 		document("NamespacePolicy", "bank/strict", `{mtls: {mode: Strict, exempt: [{service: front, ports: [80]}]}}`) +
 		document("FederationPolicy", "baseline", `{regions: [us-west], exceptNamespaces: [shop], mtls: {mode: Strict}, access: {defaultDeny: true},
@@ -85,10 +87,11 @@ func everyKind(a *agent) string {
 		document("EgressGateway", "exit", `{namespaces: [shop], regions: [{name: us-west, exitAddresses: [203.0.113.7]}], failover: true}`)
 }
 
-// earlierKinds returns objects of the kinds that replicas of protocol 15 know.
-func earlierKinds(a *agent) string {
+// kindsOfProtocol15 returns objects of the kinds that replicas of protocol 15 know.
+func kindsOfProtocol15(a *agent) string {
 	pem := string(identity.PEM(a.root.Certificate.Raw))
-	return document("MTLSPolicy", "shop/checkout", `{ports: [tls], redirect: {plain: tls}, callers: [shop/web, "billing/*"]}`) + checkout +
+	return document("MTLSPolicy", "shop/checkout", `{ports: [tls], redirect: {plain: tls}, callers: [shop/web, "billing/*"]}`) +
+		checkoutService +
 		document("StaticService", "shop/web", fmt.Sprintf(`{ports: [{name: web, port: 443, appProtocol: http}], check: {https: {path: /up, status: 200-299,
   headers: {X-Probe: "a: b"}, serverName: web.example, ca: %q}, interval: 3s}, endpoints: [{address: "2001:db8::1", zone: "1", weight: 5, id: "no", ports: {web: 8443}}]}`, pem)) +
 		document("StaticService", "shop/db", `{headless: true, endpoints: [{address: 10.1.0.2, hostname: db-0}]}`) +
@@ -139,6 +142,7 @@ func gatewayDocument(kind, name, spec string) string {
 	return strings.Replace(document(kind, name, spec), kinds.APIVersion, "gateway.networking.k8s.io/v1", 1)
 }
 
+// The output of "get all" must be valid input for apply and delete, and lose nothing, for every built-in kind.
 func TestGetOutputRecreatesEveryKind(t *testing.T) {
 	a, b := newAgent(t, builtin.Kinds()), newAgent(t, builtin.Kinds())
 	input := everyKind(a)
@@ -155,6 +159,7 @@ func TestGetOutputRecreatesEveryKind(t *testing.T) {
 		contains(t, "get all -o yaml", printed, []string{"kind: " + k.Name + "\n"})
 		a.succeeds("", "get "+k.Plural, append([]string{"NAME"}, k.Headings...)...)
 	}
+	// Applying the input again, or the output in either format, writes nothing.
 	for _, again := range []string{input, printed, a.succeeds("", "get all -o json")} {
 		if out := a.succeeds(again, "apply -f -"); strings.Count(out, " unchanged") != strings.Count(input, "apiVersion") {
 			t.Errorf("expected every object to be unchanged, found:\n%s", out)
@@ -163,11 +168,13 @@ func TestGetOutputRecreatesEveryKind(t *testing.T) {
 	if diff := cmp.Diff(auditBefore, a.audit()); diff != "" {
 		t.Errorf("applying the same objects wrote something:\n%s", diff)
 	}
+	// The output recreates the objects in an empty federation.
 	b.succeeds(printed, "apply -f -")
 	if diff := cmp.Diff(printed, b.succeeds("", "get all -o yaml")); diff != "" {
 		t.Errorf("the copy in another federation differs:\n%s", diff)
 	}
 
+	// It also deletes them, except for the RegionTrust.
 	b.fails(printed, "delete -f -", "a RegionTrust cannot be deleted")
 	_, deletable, _ := strings.Cut(printed, "---\n") // the RegionTrust is the first document
 	b.succeeds(deletable, "delete -f -")
@@ -178,39 +185,45 @@ func TestGetOutputRecreatesEveryKind(t *testing.T) {
 	b.succeeds(deletable, "delete --ignore-not-found -f -")
 }
 
+// If one document is refused, apply writes none. The agent is replica us-west/a in cluster west-1, and is too old for the kind
+// Greeting. Every write leaves an audit entry, so an unchanged audit log shows that nothing was written.
 func TestApplyWritesNothingUnlessAllObjectsAreValid(t *testing.T) {
 	a := newAgent(t, append(builtin.Kinds(), greetingKind(state.Protocol+1)))
-	a.succeeds(checkout+document("MTLSPolicy", "shop/checkout", "{callers: [shop/web]}"), "apply -f -")
+	a.succeeds(checkoutService+document("MTLSPolicy", "shop/checkout", "{callers: [shop/web]}"), "apply -f -")
 	before := a.audit()
 	valid := document("RegionTrust", "us-west", "{all: true}") // precedes each bad document, and must not be written either
 	loosening := document("MTLSPolicy", "shop/checkout", "{}") // drops the list of callers
-	refusing := document("ExportRule", "shop", `{services: ["shop/*"], clusters: []}`)
+	exportBan := document("ExportRule", "shop", `{services: ["shop/*"], clusters: []}`)
 	for bad, want := range map[string]string{
-		document("DrillGate", "g", "{operator: [a]}"):      "standard input:10: spec.operator: unknown field",
-		document("MTLSPolicy", "shop/nothing", "{}"):       "standard input:7: mtlspolicy/shop/nothing: service shop/nothing",
-		document("RegionTrust", "eu", "{all: true}"):       "only region eu",
-		document("Greeting", "shop/door", "{text: hello}"): "upgrade us-west/a first",
-		strings.Replace(checkout, "}", ", cluster: x}", 1): "cluster x",
-		refusing:  "--force",
+		document("DrillGate", "g", "{operator: [a]}"):             "standard input:10: spec.operator: unknown field",
+		document("MTLSPolicy", "shop/nothing", "{}"):              "standard input:7: mtlspolicy/shop/nothing: service shop/nothing",
+		document("RegionTrust", "eu", "{all: true}"):              "only region eu",
+		document("Greeting", "shop/door", "{text: hello}"):        "upgrade us-west/a first",
+		strings.Replace(checkoutService, "}", ", cluster: x}", 1): "cluster x",
+		exportBan: "--force",
 		loosening: "--loosen",
 	} {
 		a.fails(valid+bad, "apply -f -", want)
 	}
+	// Dry runs and a failed delete write nothing either.
 	a.succeeds(everyKind(a), "apply --dry-run --loosen -f -", "drillgate/freeze created (dry run)")
-	a.succeeds(refusing, "apply --dry-run -f -", "west-1 may no longer export shop/checkout", "requires --force")
+	a.succeeds(exportBan, "apply --dry-run -f -", "west-1 may no longer export shop/checkout", "requires --force")
 	a.succeeds("", "delete --dry-run mtls shop/checkout", "deleted (dry run)", "\n-kind: MTLSPolicy\n")
 	a.fails("", "delete mtls shop/checkout shop/nothing", "does not exist")
 	if diff := cmp.Diff(before, a.audit()); diff != "" {
 		t.Errorf("something was written:\n%s", diff)
 	}
 
+	// With the flags that the errors name, the changes are accepted.
 	a.succeeds(loosening, "apply --loosen -f -", "mtlspolicy/shop/checkout changed")
-	a.succeeds(refusing, "apply --force -f -", "exportrule/shop created")
+	a.succeeds(exportBan, "apply --force -f -", "exportrule/shop created")
 	if len(a.audit()) != len(before)+3 {
 		t.Errorf("expected audit entries for two writes and for the use of --force, found %q", a.audit())
 	}
 }
 
+// A DrillGate of the operator alice is open for an hour. A document cannot express that, so applying the same operators must keep
+// the stored openUntil.
 func TestApplyingAnUnchangedGateLeavesItOpen(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
 	key := catalog.ObjectKey{Kind: catalog.KindGate, Name: "freeze"}
@@ -221,16 +234,16 @@ func TestApplyingAnUnchangedGateLeavesItOpen(t *testing.T) {
 		a.succeeds(document("DrillGate", "freeze", "{operators: ["+operators+"]}"), "apply -f -")
 		wantOpen := operators == "alice" // a change of the operators closes the gate
 		if spec := string(a.server.Catalog.Object(key).Spec); strings.Contains(spec, "openUntil") != wantOpen {
-			t.Errorf("after applying the operator %s, the gate is %s", operators, spec)
+			t.Errorf("after applying the operator %s, the gate is %s; want open: %t", operators, spec, wantOpen)
 		}
 	}
 }
 
 func TestDirectoriesAndSeveralFilesAreRead(t *testing.T) {
-	a := &agent{t: t, kinds: builtin.Kinds()}
+	a := &agent{t: t, kinds: builtin.Kinds()} // these commands need no server
 	dir := t.TempDir()
 	for name, content := range map[string]string{
-		"a.yaml": checkout, "b.YML": document("DrillGate", "b", "{operators: [a]}"),
+		"a.yaml": checkoutService, "b.YML": document("DrillGate", "b", "{operators: [a]}"),
 		"sub/c.json": `{"kind": "Policy", "name": "default", "spec": {}}`,
 		"empty.yaml": "# nothing\n", "README.md": "text", ".hidden.yaml": "{", "none/x.txt": "",
 	} {
@@ -238,12 +251,15 @@ func TestDirectoriesAndSeveralFilesAreRead(t *testing.T) {
 		must.OK(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	}
 	t.Chdir(dir)
+	// a.yaml, b.YML and sub/c.json have one object each. The other files add none, and no file is read twice.
 	for line, objects := range map[string]int{"-f .": 2, "-R -f .": 3, "-f a.yaml -f sub": 2, "-f a.yaml b.YML": 2, "-f . -f a.yaml": 2} {
 		if out := a.succeeds("", "validate "+line); strings.Count(out, "is valid") != objects {
 			t.Errorf("%s: expected %d objects, found:\n%s", line, objects, out)
 		}
 	}
-	a.fails(checkout, "validate -f a.yaml -f -", "standard input:2: staticservice/shop/checkout is defined twice; the first definition is at a.yaml:2")
+	// Invalid input and invalid command lines are explained.
+	a.fails(checkoutService, "validate -f a.yaml -f -",
+		"standard input:2: staticservice/shop/checkout is defined twice; the first definition is at a.yaml:2")
 	a.fails("", "validate -f none -f missing.yaml", "none: the directory has no", "missing.yaml: no such file")
 	a.fails("", "validate -f empty.yaml", "at least one object")
 	a.fails(strings.Repeat("#", kinds.MaxBytes+1), "validate -f -", "larger than")
@@ -256,12 +272,13 @@ func TestDirectoriesAndSeveralFilesAreRead(t *testing.T) {
 
 func TestListLongerThanOnePageIsComplete(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
-	const services = 300 // each & below becomes 1,000 bytes, so the list has about 1.2 MB
+	const services = 300 // with four headers of 1,000 bytes each, the list has about 1.2 MB
+	headers := fmt.Sprintf("{A: %[1]s, B: %[1]s, C: %[1]s, D: %[1]s}", strings.Repeat("x", 1000))
 	input := "services:\n"
 	for i := range services {
-		input += fmt.Sprintf("- {name: shop/s%d, ports: [{port: 80}], check: {http: {headers: {A: &, B: &, C: &, D: &}}}}\n", i)
+		input += fmt.Sprintf("- {name: shop/s%d, ports: [{port: 80}], check: {http: {headers: %s}}}\n", i, headers)
 	}
-	a.succeeds(strings.ReplaceAll(input, "&", strings.Repeat("x", 1000)), "apply -f -")
+	a.succeeds(input, "apply -f -")
 	if n := strings.Count(a.succeeds("", "get staticservices"), "shop/s"); n != services {
 		t.Errorf("expected %d services, found %d", services, n)
 	}
@@ -271,7 +288,7 @@ func TestAgentOfRelease02IsRecognised(t *testing.T) {
 	a := &agent{t: t, kinds: builtin.Kinds()}
 	a.serve(grpc.NewServer()) // like release 0.2, this server lacks the Objects service
 	for _, line := range []string{"apply -f -", "get policies", "delete policy default"} {
-		a.fails(checkout, line, "release 0.2 or older", "Upgrade the agent")
+		a.fails(checkoutService, line, "release 0.2 or older", "Upgrade the agent")
 	}
 }
 

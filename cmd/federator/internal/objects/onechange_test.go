@@ -18,9 +18,10 @@ import (
 // batchProtocol is the first Raft protocol that writes several objects as one change.
 const batchProtocol = 16
 
-// changeCount returns how many changes other regions have seen.
+// changeCount returns the number of changes in the stream that the region replicates to other regions.
 func (a *agent) changeCount() uint64 { return a.node.Own().Version.Seq }
 
+// All objects of one command are written atomically, so other regions never see a part of them.
 func TestApplyAndDeleteMakeOneChange(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
 	trust := document("RegionTrust", "us-west", `{regions: []}`) // this kind cannot be deleted
@@ -35,11 +36,13 @@ func TestApplyAndDeleteMakeOneChange(t *testing.T) {
 	}
 }
 
+// Validation looks at the state after the whole command, and not at each object alone.
 func TestObjectsAreCheckedAgainstTheOthersOfTheirCommand(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
 	before := a.changeCount()
+	// The policy names a port that the service in the same input lacks.
 	for _, line := range []string{"apply -f -", "apply --dry-run -f -"} {
-		a.fails(checkout+document("MTLSPolicy", "shop/checkout", "{ports: [nothing]}"), line, `port "nothing"`)
+		a.fails(checkoutService+document("MTLSPolicy", "shop/checkout", "{ports: [nothing]}"), line, `port "nothing"`)
 	}
 	if a.changeCount() != before {
 		t.Error("the service was written without its policy")
@@ -48,9 +51,9 @@ func TestObjectsAreCheckedAgainstTheOthersOfTheirCommand(t *testing.T) {
 	rule := func(name, clusters string) string {
 		return document("ExportRule", name, `{services: ["shop/*"], clusters: [`+clusters+`]}`)
 	}
-	// Rule c allows no cluster, so the export depends on a or b. Deleting either is harmless, but deleting both refuses it, unless c goes
-	// too.
-	a.succeeds(checkout+rule("a", "west-1")+rule("b", "west-1")+rule("c", ""), "apply -f -")
+	// The agent's cluster west-1 exports checkout. Rules a and b allow that, and c allows no cluster. Deleting a and b together
+	// would leave only c, which forbids the export. Without any rule, the export is allowed.
+	a.succeeds(checkoutService+rule("a", "west-1")+rule("b", "west-1")+rule("c", ""), "apply -f -")
 	before = a.changeCount()
 	a.fails("", "delete exportrules a b", "would refuse")
 	if a.changeCount() != before {
@@ -72,16 +75,18 @@ func (p refusingProposer) Propose(ctx context.Context, meta state.Meta, cmd stat
 	return p.agent.Propose(ctx, meta, cmd)
 }
 
+// The proposer fails every command that contains a ResolutionPolicy. The service in the same input must not be stored either.
 func TestWriteThatRaftRefusesChangesNothing(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
 	before := a.changeCount()
 	a.server.Proposer = refusingProposer{a, catalog.KindPolicy}
-	a.fails(checkout+document("ResolutionPolicy", "default", "{}"), "apply -f -", "the disk is full", "none of them has changed")
+	a.fails(checkoutService+document("ResolutionPolicy", "default", "{}"), "apply -f -", "the disk is full", "none of them has changed")
 	if a.changeCount() != before {
 		t.Error("the service was written without the policy")
 	}
 }
 
+// If a replica is too old for atomic batches, apply writes the objects one by one, and warns about that.
 func TestOlderReplicasGetOneObjectAtATime(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
 	older := a.server.Self
@@ -89,9 +94,9 @@ func TestOlderReplicasGetOneObjectAtATime(t *testing.T) {
 	_, err := a.Propose(t.Context(), state.Meta{Actor: "test"}, &state.UpdateReplica{Replica: older})
 	must.OK(t, err)
 	const warning = "warning: this is not one change"
-	a.succeeds(earlierKinds(a), "apply --dry-run -f -", warning, "protocol 16")
-	a.succeeds(earlierKinds(a), "apply -f -", warning)
-	if out := a.succeeds(earlierKinds(a), "apply -f -"); strings.Contains(out, " created") || strings.Contains(out, warning) {
+	a.succeeds(kindsOfProtocol15(a), "apply --dry-run -f -", warning, "protocol 16")
+	a.succeeds(kindsOfProtocol15(a), "apply -f -", warning)
+	if out := a.succeeds(kindsOfProtocol15(a), "apply -f -"); strings.Contains(out, " created") || strings.Contains(out, warning) {
 		t.Errorf("expected every object to be unchanged, found:\n%s", out)
 	}
 }
@@ -100,11 +105,11 @@ func TestOlderReplicasGetOneObjectAtATime(t *testing.T) {
 // which would prevent a downgrade.
 func TestApplyOfOneObjectAllowsDowngrade(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
-	a.succeeds(checkout, "apply -f -")
-	a.succeeds(checkout+document("ResolutionPolicy", "default", "{}"), "apply -f -")
+	a.succeeds(checkoutService, "apply -f -")
+	a.succeeds(checkoutService+document("ResolutionPolicy", "default", "{}"), "apply -f -")
 	a.node.Read(func(st *state.State) {
 		if st.About().Protocol >= batchProtocol {
-			t.Errorf("protocol %d is in force", st.About().Protocol)
+			t.Errorf("protocol %d is in force, want less than %d", st.About().Protocol, batchProtocol)
 		}
 	})
 }
@@ -127,6 +132,7 @@ func TestChangeAboveSizeLimit(t *testing.T) {
 		t.Error("something was written")
 	}
 
+	// 250 services of 250 endpoints are too large for one change too, but are accepted.
 	services.WriteString("services:\n")
 	for i := range 250 {
 		fmt.Fprintf(&services, "- {name: shop/s%d, ports: [{port: 80}], endpoints: [", i)

@@ -7,7 +7,7 @@ import (
 	"github.com/federator/federator/internal/api/kindspb"
 )
 
-// previewReport is the JSON form of a [kindspb.Preview].
+// previewReport is the JSON form of a [kindspb.Preview]: the recent calls that a change of policies would refuse.
 type previewReport struct {
 	Calls      []refusedCall `json:"calls"`
 	MoreCalls  bool          `json:"moreCalls,omitempty"`
@@ -31,17 +31,17 @@ func reportOfPreview(p *kindspb.Preview) previewReport {
 	r := previewReport{[]refusedCall{}, p.GetMoreCalls(), p.GetProblems(), p.GetUnknown(), p.GetNeedsForce()}
 	for _, c := range p.GetCalls() {
 		r.Calls = append(r.Calls, refusedCall{
-			c.GetCaller(), c.GetRegion(), c.GetService(), c.GetCluster(), c.GetPerSecond(), c.GetUnit(), c.GetReason(), c.GetCondition(),
+			Caller: c.GetCaller(), Region: c.GetRegion(), Service: c.GetService(), Cluster: c.GetCluster(),
+			PerSecond: c.GetPerSecond(), Unit: c.GetUnit(), Reason: c.GetReason(), Condition: c.GetCondition(),
 		})
 	}
 	return r
 }
 
-// writePreview prints which of the recent calls a dry run would refuse.
 func writePreview(text *strings.Builder, p *kindspb.Preview) {
 	var certain, possible []string
 	for _, c := range p.GetCalls() {
-		if c.GetCondition() == "" {
+		if c.GetCondition() == "" { // the refusal is unconditional
 			certain = append(certain, c.Describe())
 		} else {
 			possible = append(possible, c.Describe())

@@ -19,8 +19,7 @@ const (
 	YAML = "yaml"
 )
 
-// Encode returns v as YAML if format is [YAML], and as indented JSON otherwise. Both
-// formats use the field names of [json.Marshal].
+// Encode returns v as YAML if format is [YAML], and otherwise as indented JSON. Both use the field names of [json.Marshal].
 func Encode(v any, format string) ([]byte, error) {
 	data, err := json.Marshal(v)
 	if err != nil {
@@ -48,19 +47,17 @@ func escapeForYAML(data []byte) []byte {
 	return out
 }
 
-// MessageJSON returns an agent's response as JSON, including the fields that are unset.
-// It fills in the message's spec_json fields.
+// MessageJSON returns an agent's response as JSON, including unset fields. It fills in the message's spec_json fields.
 func MessageJSON(message proto.Message) (json.RawMessage, error) {
 	expandSpecs(message.ProtoReflect())
 	return protojson.MarshalOptions{EmitUnpopulated: true}.Marshal(message)
 }
 
-// expandSpecs copies every spec field, which JSON shows as base64, to the readable spec_json
-// field beside it.
+// expandSpecs copies every spec field, which JSON shows as base64, to the readable spec_json field beside it.
 func expandSpecs(m protoreflect.Message) {
 	m.Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
-		case field.Message() == nil || field.IsMap():
+		case field.Message() == nil || field.IsMap(): // scalars and maps are not searched
 		case field.IsList():
 			for i := range v.List().Len() {
 				expandSpecs(v.List().Get(i).Message())

@@ -28,3 +28,11 @@ func ShowWarnings(p *Printer, warnings []string) {
 		p.Line("warning: %s", w)
 	}
 }
+
+// ShowWarningsAfterGap is like [ShowWarnings], but first prints an empty line if there are any.
+func ShowWarningsAfterGap(p *Printer, warnings []string) {
+	if len(warnings) > 0 {
+		p.Gap()
+	}
+	ShowWarnings(p, warnings)
+}

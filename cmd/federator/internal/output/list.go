@@ -19,9 +19,8 @@ type Listing interface {
 	pages.Answer
 }
 
-// ListEncoder writes the pages of a list as one JSON or YAML object, without holding more
-// than one page in memory. The object is the first page, with the entries of later pages
-// appended to its lists.
+// ListEncoder writes the pages of a list as one JSON or YAML object, with only one page in memory. The object is the first page,
+// with the entries of later pages appended to its lists.
 type ListEncoder struct {
 	out     io.Writer
 	yaml    bool
@@ -63,7 +62,7 @@ func (e *ListEncoder) Write(page proto.Message, last bool) error {
 			e.writeEntry(entry)
 		}
 		if !last && !hasEntries(fields[e.field+1:]) {
-			return e.err // the next page may continue this list
+			return e.err // no later list has begun, so the next page may continue this one
 		}
 		e.closeList()
 	}
@@ -162,8 +161,9 @@ func jsonFields(page proto.Message) ([]jsonField, error) {
 		return nil, err
 	}
 	var out []jsonField
-	for described, i := page.ProtoReflect().Descriptor().Fields(), 0; i < described.Len(); i++ {
-		d := described.Get(i)
+	descriptors := page.ProtoReflect().Descriptor().Fields()
+	for i := range descriptors.Len() {
+		d := descriptors.Get(i)
 		if d.Name() == "next_page" {
 			continue
 		}

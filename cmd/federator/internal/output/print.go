@@ -14,10 +14,10 @@ import (
 
 // Printer writes aligned text and tables.
 type Printer struct {
-	w *tabwriter.Writer
-	// Table is the heading of the current table. To align its pages, widths holds the column
-	// widths so far, and flushedWidths the widths at the last flush.
-	Table                 string
+	w     *tabwriter.Writer
+	Table string // the heading of the current table
+	// A paged list is flushed after each page, and tabwriter then forgets its column widths. So widths tracks the widest
+	// cell of each column, and Row pads the cells of later pages to flushedWidths, the widths at the last flush.
 	widths, flushedWidths []int
 	// remarks are the footnotes of the current table. printedRemarks counts those printed earlier.
 	remarks        []string
@@ -29,22 +29,20 @@ func NewPrinter(out io.Writer) *Printer {
 	return &Printer{w: tabwriter.NewWriter(SafeWriter(out), 0, 0, 2, ' ', 0)}
 }
 
-// Remark is a cell whose text may be long, such as an error. The table shows its beginning,
-// and a footnote shows all of it.
+// Remark is a cell whose text may be long, such as an error. The table shows its beginning, and a footnote all of it.
 type Remark string
 
-// remarkWidth is the maximum width of a remark in a table.
-const remarkWidth = 48
+const maxRemarkWidth = 48
 
 // abridged returns the text for a remark's cell, and adds a footnote if that is shortened.
 func (p *Printer) abridged(r Remark) string {
 	text := cell(string(r))
 	letters := []rune(text)
-	if len(letters) <= remarkWidth {
+	if len(letters) <= maxRemarkWidth {
 		return text
 	}
 	p.remarks = append(p.remarks, text)
-	beginning := string(letters[:remarkWidth-10]) // leave room for "... [N]"
+	beginning := string(letters[:maxRemarkWidth-10]) // leave room for "... [N]"
 	if end := strings.LastIndexByte(beginning, ' '); end > 0 {
 		beginning = beginning[:end]
 	}

@@ -30,19 +30,18 @@ const maxRedirects, maxBody = 10, 10 << 10
 
 type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
 
-// prober performs the probes and hooks that the pod declares, as the kubelet would. Anybody can reach its
-// port, so it takes only the User-Agent from a request, and returns only the status of a response.
+// prober performs the pod's probes and hooks on behalf of the kubelet, which injection has pointed at this agent. Its port is not
+// authenticated, so it forwards only the User-Agent of a request, and returns only the status of a response.
 type prober struct {
-	actions map[string]inject.Action
-	pod     netip.Addr
-	dial    dialFunc
-	log     *slog.Logger
-	// failures limits the log lines about failed probes.
-	failures *rate.Limiter
+	actions     map[string]inject.Action
+	pod         netip.Addr
+	dial        dialFunc
+	log         *slog.Logger
+	failureLogs *rate.Limiter
 }
 
 func newProber(actions map[string]inject.Action, pod netip.Addr, dial dialFunc, log *slog.Logger) *prober {
-	return &prober{actions: actions, pod: pod, dial: dial, log: log, failures: rate.NewLimiter(rate.Every(10*time.Second), 10)}
+	return &prober{actions: actions, pod: pod, dial: dial, log: log, failureLogs: rate.NewLimiter(rate.Every(10*time.Second), 10)}
 }
 
 func (p *prober) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -56,7 +55,7 @@ func (p *prober) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(status)
 		return
 	}
-	if p.failures.Allow() {
+	if p.failureLogs.Allow() {
 		p.log.Warn("a probe or hook of the program failed", "name", probeName(r.URL.Path), "port", action.Port, "error", err)
 	}
 	if action.Hook {
@@ -65,7 +64,7 @@ func (p *prober) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusServiceUnavailable)
 }
 
-// probeName returns the container and the kind at the end of a path, without the secret of a hook.
+// probeName returns the last two parts of a path: the container and the kind of probe. A hook's path has a secret before them.
 func probeName(path string) string {
 	parts := strings.Split(path, "/")
 	return strings.Join(parts[max(0, len(parts)-2):], "/")
@@ -145,7 +144,7 @@ func (p *prober) httpGet(ctx context.Context, address string, get corev1.HTTPGet
 	return response.StatusCode, nil
 }
 
-// kubeletTLSConfig is the kubelet's TLS configuration. It does not verify the certificate of a pod.
+// kubeletTLSConfig does not verify the pod's certificate, just like the kubelet.
 func kubeletTLSConfig() *tls.Config { return &tls.Config{InsecureSkipVerify: true} }
 
 func headersOf(get corev1.HTTPGetAction, userAgent string) http.Header {
@@ -158,7 +157,7 @@ func headersOf(get corev1.HTTPGetAction, userAgent string) http.Header {
 			headers.Set(name, value)
 		}
 	}
-	if headers.Get("Accept") == "" {
+	if headers.Get("Accept") == "" { // a probe declares an empty value to omit the header
 		headers.Del("Accept")
 	}
 	return headers

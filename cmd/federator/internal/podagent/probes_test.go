@@ -26,13 +26,13 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-// program is the pod's HTTP server. It answers /is?PROTOCOL,HOST,USER-AGENT,ACCEPT,AUTHORIZATION with 200 only if the request has
+// program is the pod's HTTP server. It answers /expect?PROTOCOL,HOST,USER-AGENT,ACCEPT,AUTHORIZATION with 200 only if the request has
 // these values. Unknown paths fail with 500.
 func program(w http.ResponseWriter, r *http.Request) {
 	host, _, _ := strings.Cut(r.Host, ":")
 	found := fmt.Sprintf("%s,%s,%s,%s,%s", r.Proto, host, r.UserAgent(), r.Header.Get("Accept"), r.Header.Get("Authorization"))
 	switch r.URL.Path {
-	case "/is":
+	case "/expect":
 		if found != r.URL.RawQuery {
 			http.Error(w, found, http.StatusTeapot)
 		}
@@ -58,7 +58,10 @@ func listen(t *testing.T) (net.Listener, uint16) {
 
 func portOf(l net.Listener) uint16 { return l.Addr().(*net.TCPAddr).AddrPort().Port() }
 
-// ask requests a path as the kubelet does, and returns the status, or 0 if the connection failed.
+const noResponse = 0
+
+// ask requests a path as the kubelet does, with the User-Agent "kube" and an Authorization header that must not be forwarded.
+// It returns the status, or noResponse if the connection failed.
 func ask(t *testing.T, handler http.Handler, path string) int {
 	agent := httptest.NewServer(handler)
 	defer agent.Close()
@@ -67,7 +70,7 @@ func ask(t *testing.T, handler http.Handler, path string) int {
 	request.Header.Set("Authorization", "of-the-caller")
 	response, err := agent.Client().Do(request)
 	if err != nil {
-		return 0
+		return noResponse
 	}
 	defer response.Body.Close()
 	if response.ContentLength != 0 && response.StatusCode != http.StatusNotFound {
@@ -76,6 +79,8 @@ func ask(t *testing.T, handler http.Handler, path string) int {
 	return response.StatusCode
 }
 
+// Each case declares one probe or hook against a real server, and checks the status that the agent returns to the kubelet. An
+// HTTP probe gets the program's status, and every other failure of a probe becomes 503.
 func TestProbesAndHooksArePerformedAsByTheKubelet(t *testing.T) {
 	plain := httptest.NewUnstartedServer(http.HandlerFunc(program))
 	plain.Config.Protocols = new(http.Protocols)
@@ -99,10 +104,11 @@ func TestProbesAndHooksArePerformedAsByTheKubelet(t *testing.T) {
 		port   uint16
 		want   int
 	}{
-		{`httpGet: {path: "/is?HTTP/1.1,127.0.0.1,kube,*/*,"}`, httpPort, 200},
-		{`httpGet: {path: "is?HTTP/1.1,127.0.0.1,kube,*/*,", scheme: HTTPS}`, httpsPort, 200},
-		{`httpGet: {path: "/is?HTTP/2.0,127.0.0.1,kube,*/*,", protocol: HTTP2}`, httpPort, 200},
-		{`httpGet: {path: "/is?HTTP/1.1,shop,mine,,key", httpHeaders: [
+		// The query lists what the program must receive: the protocol, Host, User-Agent, Accept and Authorization.
+		{`httpGet: {path: "/expect?HTTP/1.1,127.0.0.1,kube,*/*,"}`, httpPort, 200},
+		{`httpGet: {path: "expect?HTTP/1.1,127.0.0.1,kube,*/*,", scheme: HTTPS}`, httpsPort, 200},
+		{`httpGet: {path: "/expect?HTTP/2.0,127.0.0.1,kube,*/*,", protocol: HTTP2}`, httpPort, 200},
+		{`httpGet: {path: "/expect?HTTP/1.1,shop,mine,,key", httpHeaders: [
   {name: host, value: shop}, {name: User-Agent, value: mine}, {name: Accept, value: ""}, {name: Authorization, value: key}]}`, httpPort, 200},
 		{`httpGet: {path: /moved}`, httpPort, 500}, // a redirect on the same host is followed
 		{`httpGet: {path: /away}`, httpPort, 302},  // a redirect to another host is not
@@ -117,7 +123,7 @@ func TestProbesAndHooksArePerformedAsByTheKubelet(t *testing.T) {
 		{`grpc: {mode: TLS}`, rpcPort, 503},
 		{`hook: true, httpGet: {path: /broken}`, httpPort, 200}, // for a hook, any response is a success
 		{`hook: true, httpGet: {scheme: HTTPS}`, httpPort, 200}, // a hook is repeated in plaintext
-		{`hook: true, httpGet: {}`, closedPort, 0},              // only a broken connection fails a hook
+		{`hook: true, httpGet: {}`, closedPort, noResponse},     // only a broken connection fails a hook
 	} {
 		action := inject.Action{Port: test.port, TimeoutSeconds: 60}
 		if err := yaml.UnmarshalStrict([]byte("{"+test.action+"}"), &action); err != nil {
@@ -128,12 +134,14 @@ func TestProbesAndHooksArePerformedAsByTheKubelet(t *testing.T) {
 		if got := ask(t, p, "/declared?path=/other"); got != test.want {
 			t.Errorf("%s: got %d, want %d", test.action, got, test.want)
 		}
-		if got := ask(t, p, "/is"); got != http.StatusNotFound {
-			t.Errorf("a path that is not declared: got %d", got)
+		if got := ask(t, p, "/expect"); got != http.StatusNotFound {
+			t.Errorf("a path that is not declared: got %d, want 404", got)
 		}
 	}
 }
 
+// The hook that delays the pod's containers must fail until three conditions hold. The test meets them one by one, with an HTTP
+// server in place of Envoy's admin socket.
 func TestPodStartsOnlyWithCaptureACertificateAndAReadyEnvoy(t *testing.T) {
 	dir, err := os.MkdirTemp("", "sidecar") // t.TempDir is too long for a socket
 	if err != nil {
@@ -147,7 +155,7 @@ func TestPodStartsOnlyWithCaptureACertificateAndAReadyEnvoy(t *testing.T) {
 			t.Fatalf("got %v, want %q", err, reason)
 		}
 		s.timeout = time.Millisecond
-		if got := ask(t, routes(s, nil), inject.StartedPath); got != 0 {
+		if got := ask(t, routes(s, nil), inject.StartedPath); got != noResponse {
 			t.Fatalf("the hook got the status %d, which the kubelet takes for success", got)
 		}
 	}
@@ -172,10 +180,11 @@ func TestPodStartsOnlyWithCaptureACertificateAndAReadyEnvoy(t *testing.T) {
 	defer envoy.Close()
 	expectWaitingFor("503")
 	s.timeout = time.Minute
-	for _, live := range []bool{true, false} { // a restart of Envoy does not block the kubelet
+	// The hook succeeds once Envoy is ready, and keeps succeeding if Envoy later restarts.
+	for _, live := range []bool{true, false} {
 		ready.Store(live)
 		if got := ask(t, routes(s, nil), inject.StartedPath); got != http.StatusOK {
-			t.Errorf("Envoy is ready: %t; got %d", live, got)
+			t.Errorf("Envoy is ready: %t; got %d, want 200", live, got)
 		}
 	}
 }

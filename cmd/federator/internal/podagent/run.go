@@ -96,7 +96,7 @@ func (a *app) run(ctx context.Context, pod *identity.SidecarPod) error {
 	return g.Wait()
 }
 
-// installCapture writes the rules, and then becomes [sidecar.User], which ends the capabilities of the process.
+// installCapture writes the rules, and then becomes [sidecar.User], which drops the capabilities of the process.
 func installCapture(excluded capture.Config) error {
 	if err := capture.Install(excluded); err != nil {
 		return err
@@ -120,7 +120,6 @@ func podNode(env func(string) string, dir string) (sidecar.Node, error) {
 	return node, node.Validate()
 }
 
-// writeBootstrap writes the files with which Envoy starts.
 func writeBootstrap(pod *identity.SidecarPod, node sidecar.Node, xds, memoryLimit string) error {
 	if _, _, err := net.SplitHostPort(xds); err != nil {
 		return usage.Errorf("FEDERATOR_XDS must be the HOST:PORT of the replicas' xDS server: %w", err)

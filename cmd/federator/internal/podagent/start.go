@@ -30,7 +30,8 @@ const (
 	pollEvery = 20 * time.Millisecond
 )
 
-// startGate tells the kubelet when the next container of the pod may start.
+// startGate answers the postStart hooks of the injected containers. The kubelet starts the next container only after a hook has
+// returned, so the gate holds back Envoy until its files exist, and the program until Envoy is ready.
 type startGate struct {
 	dir      string
 	log      *slog.Logger
@@ -51,7 +52,7 @@ func newStartGate(dir string, log *slog.Logger) *startGate {
 	return &startGate{dir: dir, log: log, timeout: startWait, admin: admin}
 }
 
-// awaitCapture waits without a limit, because a container that exits counts against the backoff limit of a Job.
+// awaitCapture waits for the capture rules. It never times out, because an exit counts against the backoff limit of a Job.
 func (s *startGate) awaitCapture(ctx context.Context) error {
 	slow := time.AfterFunc(5*time.Second, func() {
 		s.log.Warn("the pod's connections are not captured yet, so its containers cannot start; check the federator CNI pod on this node")
@@ -65,7 +66,7 @@ func (s *startGate) awaitCapture(ctx context.Context) error {
 		s.logGaps(ctx)
 	}
 	s.captured.Store(err == nil)
-	if s.waitReason(ctx) == nil { // only the agent has restarted
+	if s.waitReason(ctx) == nil { // Envoy is already ready, so this agent has restarted in a running pod
 		s.started.Store(true)
 	}
 	return err

@@ -20,12 +20,12 @@ const (
 	flushTimeout = 30 * time.Second
 )
 
-// stopGate tells the kubelet when Envoy may be stopped.
+// stopGate answers the preStop hook that keeps Envoy running until it has delivered the program's last data.
 type stopGate struct {
 	log     *slog.Logger
 	admin   *http.Client
 	sockets func() ([]sockets.TCP, error)
-	// user runs this process and Envoy.
+	// user is the UID of this process and of Envoy. Sockets of other users belong to the program.
 	user uint32
 	// oneAtATime limits the work that other callers of the agent's port can cause.
 	oneAtATime chan struct{}
@@ -57,7 +57,7 @@ func (s *stopGate) serveFlushed(_ http.ResponseWriter, r *http.Request) {
 }
 
 func (s *stopGate) programHasSockets() bool {
-	all, _ := s.sockets() // the flush reports a failure
+	all, _ := s.sockets() // after an error, serveFlushed lists them again and reports it
 	return slices.ContainsFunc(all, func(c sockets.TCP) bool { return c.Open && c.User != s.user })
 }
 

@@ -17,14 +17,16 @@ import (
 // flushTimeout, but the hook keeps waiting while the count of moved bytes grows.
 func TestEnvoyIsStoppedOnceTheProgramHasEndedAndItsDataIsDelivered(t *testing.T) {
 	const programEnds, delivered = 10 * time.Second, 50 * time.Second
+	const programUser = 1000
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		s := newStopGate(&http.Client{Transport: http.NewFileTransport(http.Dir(t.TempDir()))}, slog.New(slog.DiscardHandler))
+		adminWithoutStats := &http.Client{Transport: http.NewFileTransport(http.Dir(t.TempDir()))} // always answers 404
+		s := newStopGate(adminWithoutStats, slog.New(slog.DiscardHandler))
 		s.user = sidecar.User
 		s.sockets = func() ([]sockets.TCP, error) {
 			switch passed := time.Since(began); {
 			case passed < programEnds:
-				return []sockets.TCP{{State: sockets.Listen, Open: true, User: 1000}}, nil
+				return []sockets.TCP{{State: sockets.Listen, Open: true, User: programUser}}, nil
 			case passed < delivered:
 				return []sockets.TCP{{State: sockets.Established, Open: true, User: sidecar.User, Unsent: 1 << 20, Moved: uint64(passed)}}, nil
 			}

@@ -49,27 +49,26 @@ logs which changes require a restart.`,
 	return cmd
 }
 
-// effectiveConfig is the file, overridden by the flags that were given, with
-// defaults for the rest.
-func effectiveConfig(config, flags federation.Config, given *pflag.FlagSet) (federation.Config, error) {
-	override(given, "peer-address", &config.Advertise.Peer, flags.Advertise.Peer)
-	override(given, "gossip-address", &config.Advertise.Gossip, flags.Advertise.Gossip)
-	override(given, "dns-address", &config.Advertise.DNS, flags.Advertise.DNS)
-	override(given, "xds-address", &config.Advertise.XDS, flags.Advertise.XDS)
-	override(given, "siblings", &config.Advertise.Siblings, flags.Advertise.Siblings)
-	override(given, "data-dir", &config.DataDir, flags.DataDir)
-	override(given, "services", &config.Services, flags.Services)
-	override(given, "zone-name", &config.Zone, flags.Zone)
-	override(given, "dns", &config.Listen.DNS, flags.Listen.DNS)
-	override(given, "listen-peer", &config.Listen.Peer, flags.Listen.Peer)
-	override(given, "listen-gossip", &config.Listen.Gossip, flags.Listen.Gossip)
-	override(given, "http", &config.Listen.HTTP, flags.Listen.HTTP)
-	override(given, "xds-port", &config.Listen.XDSPort, flags.Listen.XDSPort)
-	override(given, "socket", &config.Listen.Socket, given.Lookup("socket").Value.String())
-	override(given, "log-level", &config.Log.Level, flags.Log.Level)
-	override(given, "log-format", &config.Log.Format, flags.Log.Format)
-	overrideSidecars(&config.Kubernetes.Sidecars, flags.Kubernetes.Sidecars, given)
-	if flags.Kubernetes.Ingress.Enabled || given.Changed("ingress") { // an environment variable can enable it without the flag
+// effectiveConfig overrides the file's config with the flags that were passed, and fills in the defaults.
+func effectiveConfig(config, flags federation.Config, flagSet *pflag.FlagSet) (federation.Config, error) {
+	override(flagSet, "peer-address", &config.Advertise.Peer, flags.Advertise.Peer)
+	override(flagSet, "gossip-address", &config.Advertise.Gossip, flags.Advertise.Gossip)
+	override(flagSet, "dns-address", &config.Advertise.DNS, flags.Advertise.DNS)
+	override(flagSet, "xds-address", &config.Advertise.XDS, flags.Advertise.XDS)
+	override(flagSet, "siblings", &config.Advertise.Siblings, flags.Advertise.Siblings)
+	override(flagSet, "data-dir", &config.DataDir, flags.DataDir)
+	override(flagSet, "services", &config.Services, flags.Services)
+	override(flagSet, "zone-name", &config.Zone, flags.Zone)
+	override(flagSet, "dns", &config.Listen.DNS, flags.Listen.DNS)
+	override(flagSet, "listen-peer", &config.Listen.Peer, flags.Listen.Peer)
+	override(flagSet, "listen-gossip", &config.Listen.Gossip, flags.Listen.Gossip)
+	override(flagSet, "http", &config.Listen.HTTP, flags.Listen.HTTP)
+	override(flagSet, "xds-port", &config.Listen.XDSPort, flags.Listen.XDSPort)
+	override(flagSet, "socket", &config.Listen.Socket, flagSet.Lookup("socket").Value.String())
+	override(flagSet, "log-level", &config.Log.Level, flags.Log.Level)
+	override(flagSet, "log-format", &config.Log.Format, flags.Log.Format)
+	overrideSidecars(&config.Kubernetes.Sidecars, flags.Kubernetes.Sidecars, flagSet)
+	if flags.Kubernetes.Ingress.Enabled || flagSet.Changed("ingress") { // an environment variable can enable it without the flag
 		config.Kubernetes.Ingress = flags.Kubernetes.Ingress
 	}
 	config.DataDir = cmp.Or(config.DataDir, flags.DataDir)
@@ -80,8 +79,8 @@ func effectiveConfig(config, flags federation.Config, given *pflag.FlagSet) (fed
 	return config, nil
 }
 
-func override[T any](given *pflag.FlagSet, flag string, field *T, value T) {
-	if given.Changed(flag) {
+func override[T any](flagSet *pflag.FlagSet, flag string, field *T, value T) {
+	if flagSet.Changed(flag) {
 		*field = value
 	}
 }

@@ -29,7 +29,7 @@ func (a *app) auditCmd() *cobra.Command {
 			}
 		})
 	cmd.Flags().DurationVar(&since, "since", 0, "show only entries newer than this, for example 24h")
-	usage.Within(cmd, "since", &since, 0, 0)
+	usage.Within(cmd, "since", &since, 0, 0) // not negative, and no upper limit
 	cmd.Flags().Uint32Var(&request.Limit, "limit", 100, "maximum number of entries, newest first (up to 10000)")
 	cmd.Flags().StringVar(&request.Actor, "actor", "", "show only changes by this SPIFFE ID or uid")
 	cmd.Flags().BoolVar(&request.Tainted, "tainted", false, "show only changes made with a tainted credential, and the revocations of such credentials")

@@ -62,10 +62,9 @@ new machine. That needs no agent, and changes nothing. With --key-file, also dec
 	return cmd
 }
 
-// writeBackup writes a backup to a file and prints a summary, or writes only the backup to
-// standard output.
+// writeBackup writes a backup to a file and prints a summary, or writes only the backup to standard output.
 func (a *app) writeBackup(next func() (*pb.BackupResponse, error), path string) error {
-	var header []byte // the first line
+	var header []byte // collects the backup's first line, a JSON header
 	receive := func() (*pb.BackupResponse, error) {
 		part, err := next()
 		if !bytes.Contains(header, []byte("\n")) && len(header) < maxBackupHeader {
@@ -135,8 +134,7 @@ func (a *app) verifyBackup(path, keyFile string) error {
 		path, m.Region, m.TrustDomain, m.Taken.Format(time.RFC3339), keyNote))
 }
 
-// saveBackup writes the parts of a backup to a new file, which it removes again
-// unless the backup is complete.
+// saveBackup writes the parts of a backup to a new file, which it removes again unless the backup is complete.
 func saveBackup(next func() (*pb.BackupResponse, error), path string) (*pb.Region, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -173,7 +171,7 @@ func copyBackup(next func() (*pb.BackupResponse, error), w io.Writer) (*pb.Regio
 		if _, err := io.MultiWriter(w, digest).Write(part.GetData()); err != nil {
 			return nil, err
 		}
-		if len(part.GetSha256()) > 0 {
+		if len(part.GetSha256()) > 0 { // only the last part has the digest
 			return region, checkDigest(part.GetSha256(), digest)
 		}
 	}

@@ -175,7 +175,7 @@ func showProblem(p *output.Printer, indent string, problem *pb.Problem) {
 	}
 }
 
-// showEffects lists the effects of a problem. Their own remedies would mislead, so only verbose shows those.
+// showEffects lists the effects of a problem. The fix belongs at the cause, so only verbose shows their own advice.
 func showEffects(p *output.Printer, effects []*pb.Problem, verbose bool) {
 	if len(effects) > 0 {
 		p.Line("  this has probably caused:")
@@ -189,9 +189,8 @@ func showEffects(p *output.Printer, effects []*pb.Problem, verbose bool) {
 	}
 }
 
-// showHealth prints the health, with the reasons that are not among the problems above. It returns the text to print if
-// there are no problems.
-func showHealth(p *output.Printer, found *pb.CheckResponse) string {
+// showHealth prints the health, with those of its reasons that are not listed as problems.
+func showHealth(p *output.Printer, found *pb.CheckResponse) (noProblemsText string) {
 	if found.GetHealth() == "" || found.GetHealth() == "healthy" {
 		return "all is well"
 	}
@@ -205,15 +204,16 @@ func showHealth(p *output.Printer, found *pb.CheckResponse) string {
 	if found.GetHealth() == "unknown" {
 		return "no problems"
 	}
-	// An endpoint has failed since the checks ran, or the agent runs an earlier release.
+	// Bad health without a problem means that an endpoint failed after the checks ran, or that the agent is an older release.
 	return "to see which endpoints fail, run: federator endpoints NAMESPACE/NAME"
 }
 
 // addHealth merges the health and the problems of one cluster into all. The worst health wins.
 func addHealth(all, found *pb.CheckResponse) {
+	healthBySeverity := map[string]string{"error": "unhealthy", "warning": "degraded"}
 	levels := []string{all.GetHealth(), found.GetHealth()}
 	for _, p := range found.GetProblems() {
-		levels = append(levels, map[string]string{"error": "unhealthy", "warning": "degraded"}[p.GetSeverity()])
+		levels = append(levels, healthBySeverity[p.GetSeverity()])
 	}
 	order := []string{"", "healthy", "unknown", "degraded", "unhealthy"}
 	all.Health = slices.MaxFunc(levels, func(a, b string) int { return cmp.Compare(slices.Index(order, a), slices.Index(order, b)) })
@@ -224,7 +224,7 @@ func addHealth(all, found *pb.CheckResponse) {
 	}
 }
 
-// seenBy lists the replicas that found a problem. The list is empty if all of them did.
+// seenBy formats the replicas that found a problem. The agent names none if all replicas found it.
 func seenBy(replicas []string) string {
 	switch len(replicas) {
 	case 0:

@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// "check --verbose" marks each check by the most severe of its own problems. Problems of other checks do not matter.
 func TestCheckStatusMarks(t *testing.T) {
 	problem := func(severity, check string) *pb.Problem {
 		return &pb.Problem{Severity: severity, Check: check, Code: "x", Subject: "y"}
@@ -31,10 +32,9 @@ func TestCheckStatusMarks(t *testing.T) {
 }
 
 func TestCheckNamesTheReplicasThatFoundAProblem(t *testing.T) {
-	var out strings.Builder
-	p := output.NewPrinter(&out)
-	showProblems(p, &pb.CheckResponse{Problems: []*pb.Problem{{Severity: "error", Code: "xds-refused", Replicas: []string{"b"}}}}, false)
-	if err := p.End(); err != nil || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), "seen by: replica b") {
-		t.Errorf("expected the replica, found %q, %v", out.String(), err)
+	got := shownProblems(t, &pb.CheckResponse{Problems: []*pb.Problem{{Severity: "error", Code: "xds-refused", Replicas: []string{"b"}}}})
+	withoutPadding := strings.Join(strings.Fields(got), " ")
+	if want := "seen by: replica b"; !strings.Contains(withoutPadding, want) {
+		t.Errorf("expected %q, found %q", want, got)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// probeFlags are the flags of "federator check --probe", which tests real calls between clusters from temporary pods.
 type probeFlags struct {
 	enabled bool
 	probe.Options
@@ -45,7 +46,7 @@ func (p *probeFlags) validate(f *pflag.FlagSet, contexts []string) error {
 	return nil
 }
 
-// runProbe adds the findings of a probe of the clusters.
+// runProbe probes the clusters, and adds the findings to all.
 func (a *app) runProbe(ctx context.Context, clusters []*laptop.Cluster, options probe.Options, all *pb.CheckResponse) error {
 	limited, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()

@@ -1,5 +1,4 @@
-// Package replica implements the commands that
-// create, run and inspect replicas and regions.
+// Package replica implements the commands that create, run and inspect replicas and regions.
 package replica
 
 import (

@@ -57,7 +57,7 @@ func bundleParts(conn grpc.ClientConnInterface, profile time.Duration) []bundleP
 		contentPart("profiles/goroutine.pprof", support.GetProfile, &supportpb.ProfileRequest{Name: "goroutine"}),
 	}
 	for _, kind := range builtin.Kinds() {
-		if !kind.PerCluster { // services.json summarizes those, and their health checks may hold credentials
+		if !kind.PerCluster { // services.json summarizes the static services, and their health checks may hold credentials
 			parts = append(parts, objectsPart(kindspb.NewObjectsClient(conn), kind))
 		}
 	}

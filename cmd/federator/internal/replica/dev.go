@@ -78,8 +78,7 @@ func (a *app) dev(ctx context.Context, options demo.Options, story bool) error {
 	return nil
 }
 
-// endWithGoRun stops the demo when the "go run" that started it exits, because "go run"
-// forwards no signal except Ctrl-C.
+// endWithGoRun stops the demo when the "go run" that started it exits, because "go run" forwards no signal except Ctrl-C.
 func endWithGoRun(ctx context.Context, end func()) {
 	parent := os.Getppid()
 	comm, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", parent))

@@ -20,6 +20,8 @@ func shownProblems(t *testing.T, found *pb.CheckResponse) string {
 	return text.String()
 }
 
+// A paused replica has made its region look isolated. That error must appear beneath its cause, without its own advice. CausedBy
+// refers to the cause by its label, so the link must survive AddContext, which prefixes the subjects.
 func TestShowProblemsListsEffectsBeneathTheirCause(t *testing.T) {
 	found := &pb.CheckResponse{Problems: []*pb.Problem{
 		{Severity: "error", Code: "isolated", Subject: "region west", Found: "no answer", Action: "open the firewall",
@@ -45,6 +47,7 @@ WARNING: context us: replica west-0 (disk-low)
 	}
 }
 
+// The agent reports degraded health, but no problem. The summary must not claim that there are none.
 func TestShowProblemsNeverReportsNoneWhileDegraded(t *testing.T) {
 	got := shownProblems(t, &pb.CheckResponse{
 		Health:        "degraded",

@@ -6,6 +6,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Each step merges the result of one more cluster. "unknown" is better than "degraded", and an error makes the total unhealthy.
 func TestAddHealthKeepsTheWorst(t *testing.T) {
 	all := &pb.CheckResponse{}
 	for _, step := range []struct {

@@ -67,7 +67,7 @@ func (a *app) createTrustDomain(options federation.InitOptions, keyFile string) 
 	createdKey := false
 	if keyFile != "" {
 		recipient, err := RecipientIn(a.App, keyFile)
-		if err == nil && recipient == "" {
+		if err == nil && recipient == "" { // the file does not exist
 			recipient, err = SaveRecoveryKey(keyFile)
 			createdKey = err == nil
 		}
@@ -78,7 +78,8 @@ func (a *app) createTrustDomain(options federation.InitOptions, keyFile string) 
 	}
 	result, err := federation.Init(options)
 	if err != nil {
-		if createdKey && (hadReplica || !federation.HasReplica(options.DataDir)) {
+		createdReplica := !hadReplica && federation.HasReplica(options.DataDir)
+		if createdKey && !createdReplica {
 			err = errors.Join(err, os.Remove(keyFile))
 		}
 		return err
@@ -103,7 +104,7 @@ func (a *app) printCreated(options federation.InitOptions, result federation.Ini
 	switch {
 	case keyFile != "" && keyFile != cli.StandardStream:
 		keyNote = fmt.Sprintf("the recovery key is in %s; keep it away from these machines\n", keyFile)
-	case result.RecoveryKey == "":
+	case result.RecoveryKey == "": // Init got only the public key
 		keyNote = "the recovery key stays on the machine that created it\n"
 	default:
 		keyNote = fmt.Sprintf("\nRECOVERY KEY, shown only now: %s\nKeep it away from these machines.\n\n", result.RecoveryKey)

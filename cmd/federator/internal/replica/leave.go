@@ -23,7 +23,8 @@ func (a *app) leaveCmd() *cobra.Command {
 			r, err := agent.Leave(ctx, request)
 			return r, func(p *output.Printer) {
 				output.ShowWarnings(p, r.GetWarnings())
-				p.Line("%s has left; the voters of its region are now: %s", cmp.Or(request.GetName(), "the replica"), cmp.Or(strings.Join(r.GetVoters(), ", "), "none"))
+				p.Line("%s has left; the voters of its region are now: %s",
+					cmp.Or(request.GetName(), "the replica"), cmp.Or(strings.Join(r.GetVoters(), ", "), "none"))
 			}, err
 		})
 	cmd.Flags().BoolVar(&request.Force, "force", false, "remove it even if the region loses its quorum or its last replica")

@@ -15,12 +15,13 @@ func (a *app) membersCmd() *cobra.Command {
 		func(p *output.Printer, r *pb.MembersResponse) {
 			p.Heading("REGION", "NAME", "CLUSTER", "ZONE", "ROLE", "STATE", "RTT", "PEER", "GOSSIP", "DNS", "VERSION")
 			for _, m := range r.GetMembers() {
-				name := m.GetReplica().GetName()
+				replica := m.GetReplica()
+				name := replica.GetName()
 				if m.GetSelf() {
 					name += " *"
 				}
-				p.Row(m.GetReplica().GetRegion(), name, m.GetReplica().GetCluster(), m.GetReplica().GetZone(), m.GetRole(), m.GetState(), output.Rounded(m.GetRtt()),
-					m.GetReplica().GetPeerAddress(), m.GetReplica().GetGossipAddress(), m.GetReplica().GetDnsAddress(), m.GetReplica().GetBuild())
+				p.Row(replica.GetRegion(), name, replica.GetCluster(), replica.GetZone(), m.GetRole(), m.GetState(), output.Rounded(m.GetRtt()),
+					replica.GetPeerAddress(), replica.GetGossipAddress(), replica.GetDnsAddress(), replica.GetBuild())
 			}
 		})
 	cmd.Flags().StringVar(&region, "region", "", "show only this region")

@@ -64,7 +64,7 @@ NODE_NAME from the downward API. "federator manifests" prints a complete example
 			options.Log, level = a.LeveledLogger(cli.Log(options.Config.Log))
 			klog.SetSlogLogger(options.Log) // redirect client-go's log
 			options.Rights = kube.NewRights(options.Log)
-			if config, err = options.Rights.Watch(config); err != nil {
+			if config, err = options.Rights.Watch(config); err != nil { // observes which requests the API server forbids
 				return err
 			}
 			if options.Pod.Core, err = kubernetes.NewForConfig(config); err != nil {
@@ -135,15 +135,14 @@ func (a *agentFlags) register(f *pflag.FlagSet, shared *cli.App) {
 	f.StringVar(&c.Log.Format, "log-format", "text", "log format: text or json")
 }
 
-func (a *agentFlags) config(given *pflag.FlagSet) (federation.Config, error) {
+func (a *agentFlags) config(flagSet *pflag.FlagSet) (federation.Config, error) {
 	fromFile, err := a.loadFile()
 	if err != nil {
 		return fromFile, err
 	}
-	return effectiveConfig(fromFile, a.values, given)
+	return effectiveConfig(fromFile, a.values, flagSet)
 }
 
-// loadFile reads the file of --config, if there is one.
 func (a *agentFlags) loadFile() (federation.Config, error) {
 	switch a.file {
 	case "":
@@ -159,6 +158,6 @@ func (a *agentFlags) loadFile() (federation.Config, error) {
 }
 
 // reloader returns a reloader that reads the same file and flags again. config is the configuration in use.
-func (a *agentFlags) reloader(given *pflag.FlagSet, config federation.Config, log *slog.Logger, level *slog.LevelVar) *reloader {
-	return &reloader{read: func() (federation.Config, error) { return a.config(given) }, current: config, file: a.file, log: log, level: level}
+func (a *agentFlags) reloader(flagSet *pflag.FlagSet, config federation.Config, log *slog.Logger, level *slog.LevelVar) *reloader {
+	return &reloader{read: func() (federation.Config, error) { return a.config(flagSet) }, current: config, file: a.file, log: log, level: level}
 }

@@ -16,7 +16,7 @@ import (
 )
 
 func (a *app) recoveryKeyCmd() *cobra.Command {
-	cmd := &cobra.Command{
+	return &cobra.Command{
 		Use: "recovery-key FILE", Short: "Create a recovery key for a future trust domain", Args: usage.Args(cobra.ExactArgs(1)),
 		Long: `Create a recovery key in a new file (mode 0600), and print its public key: the recovery
 recipient. Pass the recipient to init or install, so that the private key never leaves
@@ -39,7 +39,6 @@ standard error.`,
 			return err
 		},
 	}
-	return cmd
 }
 
 // printNewRecoveryKey writes a new key to standard output and its public key to standard error.
@@ -52,31 +51,21 @@ func (a *app) printNewRecoveryKey() error {
 	return a.PrintResult(map[string]any{"recoveryRecipient": recipient, "recoveryKey": key}, key)
 }
 
-// SaveRecoveryKey makes a key in a new file, which is removed again unless it
-// holds the whole key.
+// SaveRecoveryKey writes a new key to a new file, and returns its public key. It removes the file if the write fails.
 func SaveRecoveryKey(path string) (recipient string, err error) {
 	key, recipient, err := federation.NewRecoveryKey()
 	if err != nil {
 		return "", err
 	}
-	file, err := newKeyFile(path)
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
-		return "", err
+		return "", fmt.Errorf("recovery key file: %w", err)
 	}
 	_, err = fmt.Fprintln(file, key)
 	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return "", errors.Join(fmt.Errorf("recovery key file: %w", err), os.Remove(path))
 	}
 	return recipient, nil
-}
-
-// newKeyFile creates a file that only its owner can read. It fails if the file exists.
-func newKeyFile(path string) (*os.File, error) {
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("recovery key file: %w", err)
-	}
-	return file, nil
 }
 
 // RecipientIn returns the public key of the recovery key in a file or on standard input.

@@ -9,17 +9,19 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 )
 
+// init reuses an existing key file. So RecipientIn must distinguish a missing file, a saved key and other content, which may be a
+// secret.
 func TestRecoveryKeyFileIsReused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "recovery.key")
 	if none, err := RecipientIn(&cli.App{}, path); err != nil || none != "" {
 		t.Errorf("expected no recipient and no error for a missing file, found %q, %v", none, err)
 	}
-	made, err := SaveRecoveryKey(path)
+	saved, err := SaveRecoveryKey(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again, err := RecipientIn(&cli.App{}, path); err != nil || again != made || !strings.HasPrefix(made, "age1") {
-		t.Errorf("expected %q, found %q, %v", made, again, err)
+	if loaded, err := RecipientIn(&cli.App{}, path); err != nil || loaded != saved || !strings.HasPrefix(saved, "age1") {
+		t.Errorf("expected %q, found %q, %v", saved, loaded, err)
 	}
 	if err := os.WriteFile(path, []byte("something else"), 0o600); err != nil {
 		t.Fatal(err)

@@ -19,8 +19,8 @@ var (
 	urlParts = regexp.MustCompile(`(?s)^("?` + scheme + `)(?:[^/?#]*@)?((?:\[[^\]]*\]|[\w.-]*)(?::\d+)?)(.*)`)
 )
 
-// redactJSON returns an indented copy of a document without the values of headers and query parameters,
-// and with every URL cut after its host. SPIFFE IDs are kept.
+// redactJSON removes secrets from a document for a support bundle: the values of headers and query parameters, and everything
+// after the host of a URL. SPIFFE IDs are kept. The result is indented.
 func redactJSON(document []byte) ([]byte, error) {
 	var value any
 	decoder := json.NewDecoder(bytes.NewReader(document))
@@ -28,12 +28,12 @@ func redactJSON(document []byte) ([]byte, error) {
 	if err := decoder.Decode(&value); err != nil {
 		return nil, err
 	}
-	out, err := json.MarshalIndent(walk(value, ""), "", "  ")
+	out, err := json.MarshalIndent(redactValue(value, ""), "", "  ")
 	return append(out, '\n'), err
 }
 
-// walk redacts a value in place. key is the name of the field that holds it.
-func walk(value any, key string) any {
+// redactValue redacts a value in place. key is the name of the field that holds it.
+func redactValue(value any, key string) any {
 	switch v := value.(type) {
 	case map[string]any:
 		for name, field := range v {
@@ -42,15 +42,15 @@ func walk(value any, key string) any {
 			if _, isText := field.(string); isText && mayBeSecret {
 				v[name] = redactionMark
 			} else {
-				v[name] = walk(field, name)
+				v[name] = redactValue(field, name)
 			}
 		}
 	case []any:
 		for i := range v {
-			v[i] = walk(v[i], key)
+			v[i] = redactValue(v[i], key)
 		}
 	case string:
-		if key == "url" || key == "prometheus" {
+		if key == "url" || key == "prometheus" { // the whole value is one URL, even if it has spaces
 			return cutURL(v)
 		}
 		return redactText(v)

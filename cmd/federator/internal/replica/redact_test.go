@@ -9,6 +9,7 @@ import (
 	"testing"
 )
 
+// Header values, passwords, and the paths and queries of URLs are removed. Header names, SPIFFE IDs and 64-bit numbers survive.
 func TestRedactJSON(t *testing.T) {
 	for document, want := range map[string]string{
 		`{"set":[{"name":"authorization","value":"Bearer s"}]}`:  `{"set":[{"name":"authorization","value":"REDACTED"}]}`,
@@ -26,7 +27,8 @@ func TestRedactJSON(t *testing.T) {
 	}
 }
 
-// An alarm's URL appears in its object, and in the error that ends a drill.
+// A drill's alarm can have a secret at the end of its URL. A support bundle has that URL in fields of its own, and quoted in an
+// HTTP error. The secret must vanish from both, whatever lies between the host and the secret.
 func FuzzNothingAfterTheHostOfAURLRemains(f *testing.F) {
 	for _, middle := range []string{
 		"/hook/",

@@ -43,8 +43,9 @@ func (a *app) regionTrustSetCmd() *cobra.Command {
 	var none bool
 	request := &pb.SetRegionTrustRequest{}
 	exactlyOneChoice := func(_ *cobra.Command, args []string) error {
-		hasNames, hasFlag := len(args) > 0, request.GetAll() || none
-		if hasNames == hasFlag || request.GetAll() && none {
+		onlyNames := len(args) > 0 && !request.GetAll() && !none
+		onlyOneFlag := len(args) == 0 && request.GetAll() != none
+		if !onlyNames && !onlyOneFlag {
 			return errors.New("expected names of regions, --all or --none; pass exactly one of the three")
 		}
 		return nil
@@ -52,7 +53,7 @@ func (a *app) regionTrustSetCmd() *cobra.Command {
 	cmd := a.Ask("set [REGION...]", "Set the regions that this region trusts", exactlyOneChoice,
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
 			request.Regions = strings.FieldsFunc(strings.Join(args, " "), func(r rune) bool { return r == ',' || r == ' ' })
-			if len(args) > 0 && len(request.GetRegions()) == 0 { // an empty variable must not mean --none
+			if len(args) > 0 && len(request.GetRegions()) == 0 { // an empty shell variable must not mean --none
 				return nil, nil, usage.Errorf("expected names of regions, found empty text; to trust no other region, pass --none")
 			}
 			r, err := agent.SetRegionTrust(ctx, request)

@@ -16,7 +16,7 @@ import (
 // reloader reloads a replica's configuration on SIGHUP.
 type reloader struct {
 	read    func() (federation.Config, error)
-	current federation.Config // the configuration that was read last
+	current federation.Config // the configuration in effect
 	file    string            // empty if there is no config file
 	level   *slog.LevelVar
 	log     *slog.Logger
@@ -70,7 +70,8 @@ func (r *reloader) reload() {
 	if len(needsRestart) > 0 {
 		level = slog.LevelWarn
 	}
-	r.log.Log(context.Background(), level, "SIGHUP: read again", "config", r.file, "services", next.Services, "changed", fmt.Sprint(applied), "needsRestart", fmt.Sprint(needsRestart))
+	r.log.Log(context.Background(), level, "SIGHUP: read again", "config", r.file, "services", next.Services,
+		"changed", fmt.Sprint(applied), "needsRestart", fmt.Sprint(needsRestart))
 	// Record only the fields that take effect now, so that the next reload again reports the changes that need a restart.
 	r.current.Log.Level, r.current.DNS.TrustedECS, r.current.DNS.Resolvers = next.Log.Level, next.DNS.TrustedECS, next.DNS.Resolvers
 }

@@ -22,8 +22,8 @@ func AddContext(root *cobra.Command, context, installNamespace string, p *pb.Pro
 	if p.GetCausedBy() != "" { // CausedBy begins with a subject, which needs the same prefix
 		p.CausedBy = "context " + context + ": " + p.GetCausedBy()
 	}
-	flags := " --context " + context
-	p.Action = regexp.MustCompile(`\bkubectl (-n|get) `).ReplaceAllString(p.GetAction(), "kubectl"+strings.ReplaceAll(flags, "$", "$$")+" $1 ")
+	kubectl := "kubectl --context " + strings.ReplaceAll(context, "$", "$$") // $ is special in a replacement
+	p.Action = regexp.MustCompile(`\bkubectl (-n|get) `).ReplaceAllString(p.GetAction(), kubectl+" $1 ")
 	namespace := ""
 	if installNamespace != "" && installNamespace != laptop.DefaultNamespace {
 		namespace = " --federator-namespace " + installNamespace
@@ -36,10 +36,9 @@ func AddContext(root *cobra.Command, context, installNamespace string, p *pb.Pro
 }
 
 var (
-	// clauses splits a remedy after each semicolon and sentence.
+	// clauses splits a remedy (a problem's Action) after each semicolon and sentence.
 	clauses = regexp.MustCompile(`(?s).+?(?:[;.] |$)`)
-	// otherRegion matches how a replica says that a command is for another region. The last form
-	// is that of release 0.2.
+	// otherRegion matches "in region NAME: federator ..." and its variants. Release 0.2 wrote "federator ..., in region NAME".
 	otherRegion = regexp.MustCompile(`\bin (?:(?:the authority )?region ([a-z0-9-]+)|another region): federator |federator .*, in region ([a-z0-9-]+)(?:; )?$`)
 )
 
@@ -57,11 +56,12 @@ func contextFor(clause, checked string) string {
 // no context or the placeholder CLUSTER. Other text is unchanged.
 func insertFlags(root *cobra.Command, text, flags string) string {
 	var out strings.Builder
-	copied := 0
+	copied := 0 // text before this offset is already in out
 	for _, at := range regexp.MustCompile(`\bfederator((?: [a-z][a-z-]*)+)`).FindAllStringSubmatchIndex(text, -1) {
-		cmd, end := commandIn(root, text[at[2]:at[3]]) // the words after "federator"
-		end += at[2]
-		rest := regexp.MustCompile(`^ --context CLUSTER([ ),;]|$)`).ReplaceAllString(text[end:], "$1")
+		wordsStart, wordsEnd := at[2], at[3] // the words after "federator"
+		cmd, length := commandIn(root, text[wordsStart:wordsEnd])
+		end := wordsStart + length
+		rest := regexp.MustCompile(`^ --context CLUSTER([ ),;]|$)`).ReplaceAllString(text[end:], "$1") // drops the placeholder
 		if cmd.HasSubCommands() || cmd.Annotations[usage.Local] != "" || strings.HasPrefix(rest, " --context ") {
 			continue
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/internal/sidecar/inject"
 )
 
-// sidecarFlags adds the flags for kubernetes.sidecars. Each has a variable, which a manifest can add without
+// sidecarFlags adds the flags for kubernetes.sidecars. Each defaults to an environment variable, which a manifest can add without
 // replacing the config file or the arguments.
 func sidecarFlags(f *pflag.FlagSet, o *inject.Options, env func(string) string) {
 	f.BoolVar(&o.Enabled, "sidecars", env("FEDERATOR_SIDECARS") == "true", "inject and serve transparent sidecars (env FEDERATOR_SIDECARS=true)")
@@ -24,9 +24,9 @@ func sidecarFlags(f *pflag.FlagSet, o *inject.Options, env func(string) string) 
 		"the port of the admission webhook (env FEDERATOR_SIDECAR_WEBHOOK_PORT; default: 7448)")
 }
 
-// overrideSidecars applies those flags and variables to the settings from the config file.
-func overrideSidecars(config *inject.Options, flags inject.Options, given *pflag.FlagSet) {
-	if flags.Enabled || given.Changed("sidecars") {
+// overrideSidecars applies the values of sidecarFlags to the settings from the config file.
+func overrideSidecars(config *inject.Options, flags inject.Options, flagSet *pflag.FlagSet) {
+	if flags.Enabled || flagSet.Changed("sidecars") {
 		config.Enabled = flags.Enabled
 	}
 	config.Image = cmp.Or(flags.Image, config.Image)

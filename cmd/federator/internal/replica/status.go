@@ -46,7 +46,8 @@ func showStatus(p *output.Printer, s *pb.StatusResponse) {
 		p.Line("isolated\tYES: every other region is unreachable, so the fault is probably in this region")
 	}
 	raft := s.GetRaft()
-	p.Line("raft\t%s, leader %s, term %d, applied %d of %d", raft.GetState(), cmp.Or(raft.GetLeader(), "none"), raft.GetTerm(), raft.GetAppliedIndex(), raft.GetCommitIndex())
+	p.Line("raft\t%s, leader %s, term %d, applied %d of %d",
+		raft.GetState(), cmp.Or(raft.GetLeader(), "none"), raft.GetTerm(), raft.GetAppliedIndex(), raft.GetCommitIndex())
 	if raft.GetHalted() != "" {
 		p.Line("halted\t%s", raft.GetHalted())
 	}
@@ -75,7 +76,7 @@ func showStatus(p *output.Printer, s *pb.StatusResponse) {
 	}
 }
 
-// importsNote summarizes the state of the cluster's ServiceImports.
+// importsNote summarizes the state of the cluster's ServiceImports, which one replica at a time writes.
 func importsNote(i *pb.ImportsStatus) string {
 	note := "written by " + cmp.Or(i.GetHolder(), "nobody")
 	if i.GetWriter() {
@@ -105,7 +106,8 @@ func showRegions(p *output.Printer, regions []*pb.RegionStatus) {
 	for _, r := range regions {
 		replicas := output.Count(r.GetReplicasAlive()) + "/" + output.Count(r.GetReplicas())
 		version := output.Count(r.GetEpoch()) + "." + output.Count(r.GetSeq())
-		row(r.GetName(), r.GetNetwork(), r.GetReach(), r.GetFreshness(), output.Rounded(r.GetDataAge()), r.GetLag(), version, replicas, r.GetLeader(), output.Rounded(r.GetRtt()), output.Remark(regionNote(r)))
+		row(r.GetName(), r.GetNetwork(), r.GetReach(), r.GetFreshness(), output.Rounded(r.GetDataAge()), r.GetLag(),
+			version, replicas, r.GetLeader(), output.Rounded(r.GetRtt()), output.Remark(regionNote(r)))
 	}
 }
 
@@ -118,7 +120,7 @@ func regionNote(r *pb.RegionStatus) string {
 	}
 	add(r.GetOwn(), "own")
 	add(r.GetAuthority(), "authority")
-	add(r.GetRemoved() && r.GetReach() != "removed", "removed") // from release 0.5 or earlier
+	add(r.GetRemoved() && r.GetReach() != "removed", "removed") // agents up to release 0.5 do not show this in REACH
 	add(r.GetHealth() != "" && r.GetHealth() != "healthy", "health "+r.GetHealth())
 	add(r.GetEvacuated(), "evacuated")
 	add(r.GetRelayedBy() != "", "data relayed by another replica of "+r.GetRelayedBy())

@@ -26,14 +26,18 @@ func TestStatusPrintsNetworks(t *testing.T) {
 	if err := p.End(); err != nil {
 		t.Fatal(err)
 	}
-	words := strings.Join(strings.Fields(out.String()), " ")
+	withoutPadding := strings.Join(strings.Fields(out.String()), " ")
 	for _, want := range []string{
 		"network aws lanes 6 open, 1 opening, 0 released, limit 11264; 2 MISSING",
-		"REGION NETWORK REACH", "east aws reachable",
-		"a east aws ready 10.0.0.1 lb.example:7445 -", "b east aws unreachable 10.0.0.2 pending connection refused",
+		"REGION NETWORK REACH",
+		"east aws reachable",
+		// The gateways: name, region, network, state, address, advertised addresses and error. An empty cell is "-".
+		"a east aws ready 10.0.0.1 lb.example:7445 -",
+		"b east aws unreachable 10.0.0.2 pending connection refused",
+		// The path: region, network, state, since when, number of local gateways and error.
 		"eu gcp down - 0 status 503",
 	} {
-		if !strings.Contains(words, want) {
+		if !strings.Contains(withoutPadding, want) {
 			t.Errorf("expected %q in:\n%s", want, &out)
 		}
 	}

@@ -47,8 +47,7 @@ reach the port uses your role, so do not share it.`,
 	return cmd
 }
 
-// checkAgentServesUI reports wrong connection flags and an old agent in the terminal, before the
-// user opens a browser.
+// checkAgentServesUI reports wrong connection flags and an old agent in the terminal, before the user opens a browser.
 func (a *app) checkAgentServesUI(ctx context.Context) error {
 	return a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		stream, err := livepb.NewLiveClient(conn).WatchServices(ctx, &livepb.ServicesRequest{Limit: 1})

@@ -31,17 +31,16 @@ to the stable version.
 
 ROLLOUT is the ID of a rollout, or NAMESPACE/NAME for the latest one of a service.`
 	cmd.AddCommand(a.planCmd(), a.startCmd(), a.statusCmd(), a.listCmd(),
-		a.controlCmd("pause", "Hold a rollout at its current step; it still rolls back on errors", nil),
-		a.controlCmd("resume", "Continue a paused rollout", nil),
+		a.controlCmd(&rolloutpb.CommandRequest{Verb: "pause"}, "Hold a rollout at its current step; it still rolls back on errors"),
+		a.controlCmd(&rolloutpb.CommandRequest{Verb: "resume"}, "Continue a paused rollout"),
 		a.promoteCmd(),
-		a.controlCmd("abort", "Return all regions to the stable version", nil),
+		a.controlCmd(&rolloutpb.CommandRequest{Verb: "abort"}, "Return all regions to the stable version"),
 		a.reportCmd())
 	return []*cobra.Command{cmd}
 }
 
 var errOldAgent = errors.New("the agent does not support rollouts, because it runs release 0.2 or older; upgrade all replicas first")
 
-// call connects to the agent, runs a function and closes the connection.
 func (a *app) call(ctx context.Context, use func(context.Context, rolloutpb.RolloutsClient) error) error {
 	return a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		err := use(ctx, rolloutpb.NewRolloutsClient(conn))
@@ -63,7 +62,6 @@ func (a *app) get(ctx context.Context, rollout string) (s canary.Status, err err
 	return s, err
 }
 
-// show prints data as JSON or YAML, or else as text.
 func (a *app) show(data any, text output.Show) error {
 	if a.MachineReadable() {
 		return a.PrintData(data)
@@ -115,11 +113,10 @@ func (a *app) listCmd() *cobra.Command {
 	}
 }
 
-// controlCmd returns a command that steers a rollout. addFlags may add flags that fill in the request.
-func (a *app) controlCmd(verb, short string, addFlags func(*cobra.Command, *rolloutpb.CommandRequest)) *cobra.Command {
-	request := &rolloutpb.CommandRequest{Verb: verb}
+// controlCmd returns a command that is named after the request's verb, and sends the request.
+func (a *app) controlCmd(request *rolloutpb.CommandRequest, short string) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: verb + " [ROLLOUT]", Short: short, Args: usage.Args(cobra.MaximumNArgs(1)),
+		Use: request.GetVerb() + " [ROLLOUT]", Short: short, Args: usage.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.Rollout = optionalArg(args)
 			return a.call(cmd.Context(), func(ctx context.Context, agent rolloutpb.RolloutsClient) error {
@@ -139,21 +136,19 @@ func (a *app) controlCmd(verb, short string, addFlags func(*cobra.Command, *roll
 		},
 	}
 	cmd.Flags().StringVar(&request.Reason, "reason", "", "the reason, for the audit trail")
-	if addFlags != nil {
-		addFlags(cmd, request)
-	}
 	return cmd
 }
 
 func (a *app) promoteCmd() *cobra.Command {
-	return a.controlCmd("promote", "Skip the current step, or go on without a region", func(cmd *cobra.Command, request *rolloutpb.CommandRequest) {
-		cmd.Long = `Skip the current step without waiting for its evidence.
+	request := &rolloutpb.CommandRequest{Verb: "promote"}
+	cmd := a.controlCmd(request, "Skip the current step, or go on without a region")
+	cmd.Long = `Skip the current step without waiting for its evidence.
 
 With --without, no step is skipped. The rollout stops waiting for the region's steps and for its
 final vote. If that region is cut off and has rolled back by itself, it is overruled, and switches
 to the new version when it returns.`
-		cmd.Example = "  federator rollout promote shop/checkout\n  federator rollout promote shop/checkout --without eu-central"
-		cmd.Flags().BoolVar(&request.Full, "full", false, "skip all remaining steps, and finish")
-		cmd.Flags().StringSliceVar(&request.Without, "without", nil, "stop waiting for this REGION; repeatable")
-	})
+	cmd.Example = "  federator rollout promote shop/checkout\n  federator rollout promote shop/checkout --without eu-central"
+	cmd.Flags().BoolVar(&request.Full, "full", false, "skip all remaining steps, and finish")
+	cmd.Flags().StringSliceVar(&request.Without, "without", nil, "stop waiting for this REGION; repeatable")
+	return cmd
 }

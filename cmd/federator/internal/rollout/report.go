@@ -82,7 +82,8 @@ func stepRows(s canary.Status) (rows []stepRow) {
 
 // notes returns the labels and texts that the report adds to those of [facts].
 func notes(s canary.Status, rows []stepRow) [][2]string {
-	all := [][2]string{{"cost", fmt.Sprintf("%s answered %d requests; %d failed, %d more than at the stable version's error rate", s.To(), s.Cost.Requests, s.Cost.Errors, s.Cost.ExtraErrors)}}
+	all := [][2]string{{"cost", fmt.Sprintf("%s answered %d requests; %d failed, %d more than at the stable version's error rate",
+		s.To(), s.Cost.Requests, s.Cost.Errors, s.Cost.ExtraErrors)}}
 	if !slices.ContainsFunc(rows, func(r stepRow) bool { return r.Evidence.Canary.Latency+r.Evidence.Canary.P99 > 0 }) {
 		all = append(all, [2]string{"latency", "not measured; it needs callers behind Envoy, ORCA in the servers, or --latency-query"})
 	}
@@ -116,9 +117,8 @@ func writeReport(w io.Writer, s canary.Status, format string) error {
 
 // writeHTML writes a self-contained page without scripts. The template escapes all text.
 func writeHTML(w io.Writer, s canary.Status, rows []stepRow) error {
-	cssClass := func(result any) string {
-		return cmp.Or(map[string]string{"finished": "passed", "passed": "passed", "failed": "failed", "rolled-back": "failed", "refused": "failed"}[fmt.Sprint(result)], "open")
-	}
+	classes := map[string]string{"finished": "passed", "passed": "passed", "failed": "failed", "rolled-back": "failed", "refused": "failed"}
+	cssClass := func(stateOrVerdict any) string { return cmp.Or(classes[fmt.Sprint(stateOrVerdict)], "open") }
 	t, err := template.New("report").Funcs(template.FuncMap{"class": cssClass}).Parse(page + reportpage.Style)
 	if err != nil {
 		return err
@@ -128,6 +128,7 @@ func writeHTML(w io.Writer, s canary.Status, rows []stepRow) error {
 		log = append(log, [3]string{sinceStart(s, e.at), e.region, e.text})
 	}
 	return t.Execute(w, map[string]any{
-		"Status": s, "Title": "Rollout of " + describe(&s.Rollout), "Outcome": outcome(s), "Facts": append(facts(s), notes(s, rows)...), "Rows": rows, "Log": log,
+		"Status": s, "Title": "Rollout of " + describe(&s.Rollout), "Outcome": outcome(s),
+		"Facts": append(facts(s), notes(s, rows)...), "Rows": rows, "Log": log,
 	})
 }

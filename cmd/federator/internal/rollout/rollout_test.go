@@ -49,6 +49,8 @@ func TestProgressShowsTheEvidenceThatExplainsAVerdict(t *testing.T) {
 	}
 }
 
+// The reason of a rollout is text from a user. It must inject neither a script into the HTML report, nor an escape sequence into
+// the terminal.
 func TestReportsEscapeUserText(t *testing.T) {
 	abort := &canary.Abort{State: canary.RolledBack, Region: "a", Reason: "<script>\x1b[2J"}
 	steps := []canary.Step{{
@@ -66,9 +68,14 @@ func TestReportsEscapeUserText(t *testing.T) {
 	for format, forbidden := range map[string]string{"html": "<script>", "text": "\x1b"} {
 		var out strings.Builder
 		err := writeReport(&out, v.Status(), format)
-		if got := out.String(); err != nil || strings.Contains(got, forbidden) ||
-			!strings.Contains(got, "answered 120 requests; 12 failed") || !strings.Contains(got, "10.0 %") {
-			t.Errorf("%s: expected the measurements without %q, found %v and\n%s", format, forbidden, err, got)
+		got := out.String()
+		if err != nil || strings.Contains(got, forbidden) {
+			t.Errorf("%s: expected a report without %q, found %v and\n%s", format, forbidden, err, got)
+		}
+		for _, want := range []string{"answered 120 requests; 12 failed", "10.0 %"} {
+			if !strings.Contains(got, want) {
+				t.Errorf("%s: expected %q, found\n%s", format, want, got)
+			}
 		}
 	}
 }

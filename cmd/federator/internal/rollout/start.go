@@ -20,14 +20,15 @@ import (
 	"github.com/federator/federator/internal/policy/canary"
 )
 
+// specFlags are the flags that describe a rollout, for "rollout plan" and "rollout start".
 type specFlags struct {
-	spec                canary.Spec
-	blueGreen           bool
-	maxErrors, increase float64
-	latency             canary.LatencyQuery
-	without             []string
-	reason              string
-	alarms              func() ([]catalog.Alarm, error)
+	spec                   canary.Spec
+	blueGreen              bool
+	maxErrors, maxIncrease float64
+	latency                canary.LatencyQuery
+	without                []string
+	reason                 string
+	alarms                 func() ([]catalog.Alarm, error)
 }
 
 func (f *specFlags) add(cmd *cobra.Command) {
@@ -45,7 +46,7 @@ func (f *specFlags) add(cmd *cobra.Command) {
 	flags.Int32Var(&s.Analysis.MinRequests, "min-requests", defaults.Analysis.MinRequests, "how many requests the new version must answer in each region and step")
 	flags.Int32Var(&s.Analysis.MinHealthyPercent, "min-healthy-percent", defaults.Analysis.MinHealthyPercent, "the share of the new version's endpoints that must be healthy")
 	flags.Float64Var(&f.maxErrors, "max-error-percent", float64(defaults.Analysis.MaxErrorPercent)/100, "the highest error rate of the new version")
-	flags.Float64Var(&f.increase, "max-error-increase-percent", float64(defaults.Analysis.MaxErrorIncreasePercent)/100, "by how many points the error rate may exceed the stable version's")
+	flags.Float64Var(&f.maxIncrease, "max-error-increase-percent", float64(defaults.Analysis.MaxErrorIncreasePercent)/100, "by how many points the error rate may exceed the stable version's")
 	flags.DurationVar((*time.Duration)(&s.Analysis.MaxLatency), "max-latency", 0, "the highest latency of the new version (default: no limit)")
 	flags.Int32Var(&s.Analysis.MaxLatencyIncreasePercent, "max-latency-increase-percent", 0, "by how much the new version may be slower (default: 100, where latency is measured)")
 	flags.StringVar(&f.latency.Query, "latency-query", "", "PromQL for the latency of $version in seconds; may use $namespace and $region")
@@ -81,7 +82,7 @@ func (f *specFlags) request(service string) (*rolloutpb.StartRequest, error) {
 	if s.Analysis.MaxErrorPercent, err = canary.ParsePercent(f.maxErrors); err != nil {
 		return nil, fmt.Errorf("--max-error-percent: %w", err)
 	}
-	if s.Analysis.MaxErrorIncreasePercent, err = canary.ParsePercent(f.increase); err != nil {
+	if s.Analysis.MaxErrorIncreasePercent, err = canary.ParsePercent(f.maxIncrease); err != nil {
 		return nil, fmt.Errorf("--max-error-increase-percent: %w", err)
 	}
 	alarms, err := f.alarms()
@@ -152,15 +153,16 @@ With --wait, the exit code is 0 if the rollout finished, 3 if it was rolled back
 			for _, warning := range plan.Warnings {
 				a.Progress("warning: " + output.Sanitize(warning))
 			}
-			if plan.Unneeded != "" {
+			started := plan.Unneeded == "" // Unneeded is the reason why no rollout was started
+			if !started {
 				a.Say("nothing was started: " + plan.Unneeded)
 			}
 			switch v := plan.Existing; { // the new rollout, or the earlier one that made it unnecessary
 			case v == nil:
 				return a.PrintResult(plan, "")
-			case wait && (plan.Unneeded == "" || !v.State.Ended()):
+			case wait && (started || !v.State.Ended()):
 				return a.follow(cmd.Context(), v.Status())
-			case plan.Unneeded != "":
+			case !started:
 				return a.PrintResult(v.Status(), "")
 			default:
 				return a.show(v.Status(), output.Line("rollout %s has started: %s\nwatch it: federator rollout status %s\nend it:   federator rollout abort %s", v.ID, describe(&v.Rollout), v.ID, v.ID))

@@ -30,7 +30,8 @@ func describeSteps(s canary.Spec) string {
 
 func describeLimits(s canary.Spec) string {
 	a := s.Analysis
-	text := fmt.Sprintf("%d requests a step; errors up to %g %%, and %g points above the stable version", a.MinRequests, float64(a.MaxErrorPercent)/100, float64(a.MaxErrorIncreasePercent)/100)
+	text := fmt.Sprintf("%d requests a step; errors up to %g %%, and %g points above the stable version",
+		a.MinRequests, float64(a.MaxErrorPercent)/100, float64(a.MaxErrorIncreasePercent)/100) // stored in hundredths of a percent
 	if a.MaxLatency > 0 {
 		text += "; latency up to " + a.MaxLatency.String()
 	}
@@ -40,7 +41,6 @@ func describeLimits(s canary.Spec) string {
 	return text
 }
 
-// outcome describes the state of a rollout in a sentence.
 func outcome(s canary.Status) string {
 	switch {
 	case s.State == canary.Finished:
@@ -55,6 +55,7 @@ func outcome(s canary.Status) string {
 	return string(s.State)
 }
 
+// confirmation returns the message for a successful pause, abort, resume or promote.
 func confirmation(r *rolloutpb.CommandRequest, s canary.Status) string {
 	text := "rollout " + s.ID
 	switch {
@@ -87,7 +88,7 @@ func errorRate(m canary.Measurement) string {
 	return fmt.Sprintf("%.1f %%", 100*m.ErrorRate)
 }
 
-// latency shows the mean or the result of a query, and the 99th percentile, as far as they are known.
+// latency shows the mean latency (or the result of --latency-query) and the 99th percentile, each if it was measured.
 func latency(m canary.Measurement) string {
 	var parts []string
 	if m.Latency > 0 {
@@ -109,7 +110,7 @@ func facts(s canary.Status) [][2]string {
 		{"reason", s.Reason}, {"steps", describeSteps(s.Spec)}, {"limits", describeLimits(s.Spec)},
 		{"without", strings.Join(s.Without, ", ")}, {"state", outcome(s)},
 	}
-	for _, b := range s.Ballots {
+	for _, b := range s.Ballots { // a ballot is one region's record of the rollout
 		if s.State == canary.Finished && b.Abort != nil {
 			all = append(all, [2]string{"overruled", fmt.Sprintf("%s had rolled back while it was left out: %s", b.Region, b.Abort.Reason)})
 		}
@@ -135,7 +136,8 @@ func showStatus(p *output.Printer, s canary.Status) {
 			p.Row(b.Region, "", share, "", "", "", "", output.Remark(waiting))
 		} else {
 			e := step.Evidence
-			p.Row(b.Region, fmt.Sprintf("%d/%d", step.Number, len(s.Spec.Steps)), share, string(step.Verdict), e.Canary.Requests, errorRate(e.Canary), errorRate(e.Stable), output.Remark(waiting))
+			p.Row(b.Region, fmt.Sprintf("%d/%d", step.Number, len(s.Spec.Steps)), share, string(step.Verdict),
+				e.Canary.Requests, errorRate(e.Canary), errorRate(e.Stable), output.Remark(waiting))
 		}
 	}
 }
@@ -160,8 +162,8 @@ func showList(p *output.Printer, all []canary.Summary) {
 // expectedDuration is how long the steps take in a region with a steady rate of requests.
 func expectedDuration(s canary.Spec, perSecond float64) (total time.Duration) {
 	for _, percent := range s.Steps {
-		seconds := float64(s.Analysis.MinRequests) * 100 / float64(percent) / perSecond
-		total += max(time.Duration(s.Interval), time.Duration(min(seconds, 1e8)*float64(time.Second))) // 1e8 prevents an overflow
+		secondsForMinRequests := float64(s.Analysis.MinRequests) * 100 / float64(percent) / perSecond
+		total += max(time.Duration(s.Interval), time.Duration(min(secondsForMinRequests, 1e8)*float64(time.Second))) // 1e8 avoids overflow
 	}
 	return total.Round(time.Second)
 }

@@ -54,7 +54,7 @@ func (a *app) follow(ctx context.Context, s canary.Status) error {
 }
 
 type event struct {
-	// key is the same for two reports of one event.
+	// key identifies the event across polls, so that it is printed only once.
 	key          string
 	at           time.Time
 	region, text string
@@ -62,7 +62,7 @@ type event struct {
 
 // progress returns the events so far, oldest first. Routine waits, for the interval or for other regions, are left out.
 func progress(s canary.Status) (all []event) {
-	for _, b := range s.Ballots {
+	for _, b := range s.Ballots { // a ballot is one region's record of the rollout
 		add := func(key any, at time.Time, text string) {
 			all = append(all, event{fmt.Sprint(b.Region, key, at.UnixNano()), at, b.Region, text})
 		}
@@ -72,8 +72,9 @@ func progress(s canary.Status) (all []event) {
 				all = append(all, event{fmt.Sprint(b.Region, step.Number), step.Decided, b.Region, describeVerdict(step)})
 			}
 		}
-		if code := b.Hold.Code; code != "" && code != canary.HoldInterval && code != canary.HoldRegions && !s.State.Ended() {
-			add(code, b.Hold.Since, "holds: "+b.Hold.Message)
+		isRoutine := b.Hold.Code == canary.HoldInterval || b.Hold.Code == canary.HoldRegions
+		if b.Hold.Code != "" && !isRoutine && !s.State.Ended() {
+			add(b.Hold.Code, b.Hold.Since, "holds: "+b.Hold.Message)
 		}
 		if b.Final != nil {
 			add("final", b.Final.At, "voted to finish")

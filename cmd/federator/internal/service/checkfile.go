@@ -11,12 +11,11 @@ import (
 )
 
 func (a *app) servicesCheckCmd() *cobra.Command {
-	return a.CheckFileCmd("services", func(path string, data []byte) (string, []string, error) {
+	return a.CheckFileCmd("services", func(path string, data []byte) (summary string, warnings []string, err error) {
 		s, err := file.ParseWith(data, "", file.Beside(path))
 		if err != nil {
 			return "", nil, err
 		}
-		var warnings []string
 		if s.Silent {
 			warnings = append(warnings, `there is no "services:" key, so previously published services stay; use "services: []" to withdraw them`)
 		}
@@ -44,7 +43,8 @@ func localEndpointWarnings(sets []catalog.EndpointSet) (warnings []string) {
 			if !e.Address.IsLoopback() && !e.Address.IsLinkLocalUnicast() {
 				continue
 			}
-			if found++; found <= maxListed {
+			found++
+			if found <= maxListed {
 				warnings = append(warnings, fmt.Sprintf("service %s: endpoint %s is reachable only from its own machine or link", set.Service, e.Address))
 			}
 		}

@@ -1,5 +1,4 @@
-// Package service implements the commands that
-// publish and look up services, set routing policies and configure xDS clients.
+// Package service implements the commands that publish and look up services, set routing policies and configure xDS clients.
 package service
 
 import (

@@ -77,12 +77,7 @@ func showCall(p *output.Printer, r *routespb.ExplainCallResponse) {
 		p.Line("exit\t%s", r.GetExit())
 	}
 	showRouting(p, routing)
-	for i, warning := range r.GetWarnings() {
-		if i == 0 {
-			p.Gap()
-		}
-		p.Line("warning: %s", warning)
-	}
+	output.ShowWarningsAfterGap(p, r.GetWarnings())
 }
 
 func fromMachine(r *routespb.ExplainCallResponse) bool {

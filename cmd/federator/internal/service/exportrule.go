@@ -199,14 +199,14 @@ With a file: validate its export rules offline. The exit code is 2 if it is inva
 }
 
 func showExportCheck(p *output.Printer, r *pb.CheckExportResponse) {
-	naming, allowing := strings.Join(r.GetNaming(), ", "), strings.Join(r.GetAllowing(), ", ")
+	matching, allowing := strings.Join(r.GetNaming(), ", "), strings.Join(r.GetAllowing(), ", ")
 	switch {
-	case naming == "":
+	case matching == "":
 		p.Line("allowed: no export rule names %s", r.GetService())
 	case r.GetAllowed():
-		p.Line("allowed by %s, of the rules that name %s: %s", allowing, r.GetService(), naming)
+		p.Line("allowed by %s, of the rules that name %s: %s", allowing, r.GetService(), matching)
 	default:
-		p.Line("REFUSED: none of the rules that name %s allows cluster %s: %s", r.GetService(), r.GetCluster(), naming)
+		p.Line("REFUSED: none of the rules that name %s allows cluster %s: %s", r.GetService(), r.GetCluster(), matching)
 	}
 	if r.GetRegion() == "" {
 		p.Line("cluster %s is not known yet; rules that allow its region were not considered", r.GetCluster())

@@ -29,6 +29,7 @@ import (
 
 const envoyImage = inject.DefaultEnvoyImage
 
+// meshFlags are the flags of "federator mesh", which patches a Kubernetes workload for proxyless gRPC or an explicit Envoy.
 type meshFlags struct {
 	bootstrapFlags
 	namespace, image string
@@ -109,10 +110,9 @@ func (f *meshFlags) register(cmd *cobra.Command) {
 	usage.Exclusive(cmd, "envoy", "container")
 }
 
-// parseSidecar checks the flags that describe the sidecar.
 func (f *meshFlags) parseSidecar(cmd *cobra.Command) error {
 	for _, name := range []string{"image", "sidecar-cpu", "sidecar-memory"} {
-		if cmd.Flags().Lookup(name).Value.String() != "" && !f.envoy.wanted && !f.needsRelay() {
+		if cmd.Flags().Lookup(name).Value.String() != "" && !f.envoy.enabled && !f.needsRelay() {
 			return fmt.Errorf("--%s is for a sidecar: also pass --envoy, or --language java or node", name)
 		}
 	}
@@ -131,7 +131,7 @@ func (f *meshFlags) parseSidecar(cmd *cobra.Command) error {
 }
 
 func (a *app) mesh(ctx context.Context, cluster *laptop.Cluster, w *podpatch.Workload, flags *meshFlags) error {
-	if err := w.Signable(ctx); err != nil {
+	if err := w.Signable(ctx); err != nil { // the cluster must support pod certificates
 		return err
 	}
 	flags.node = w.Name
@@ -184,10 +184,10 @@ func (a *app) mesh(ctx context.Context, cluster *laptop.Cluster, w *podpatch.Wor
 
 // addition returns what to add to the pods for this kind of client.
 func (f *meshFlags) addition(ctx context.Context, cluster *laptop.Cluster, b *bootstrap.Config) (*podpatch.Addition, error) {
-	out := &podpatch.Addition{Files: map[string]string{}, GRPC: !f.envoy.wanted, Containers: f.containers, Image: f.image, Resources: f.resources}
+	out := &podpatch.Addition{Files: map[string]string{}, GRPC: !f.envoy.enabled, Containers: f.containers, Image: f.image, Resources: f.resources}
 	document := b.GRPC()
 	switch {
-	case f.envoy.wanted:
+	case f.envoy.enabled:
 		proxy, admin, err := f.envoy.proxy(b.SVID)
 		if err != nil {
 			return nil, usage.Wrap(err)
@@ -197,9 +197,9 @@ func (f *meshFlags) addition(ctx context.Context, cluster *laptop.Cluster, b *bo
 		for name, text := range b.EnvoySecrets() {
 			out.Files[name] = string(text)
 		}
-		// By default Envoy starts one worker, with its own connections, for each core of the node.
 		document = b.Envoy(proxy, admin)
 		out.Image = cmp.Or(f.image, envoyImage)
+		// By default Envoy starts one worker, with its own connections, for each core of the node.
 		out.Args = append([]string{"-c", podpatch.BootstrapPath, "--concurrency", "2"}, envoyprocess.Flags()...)
 	case f.needsRelay():
 		document = b.GRPCByRelay(netip.MustParseAddrPort(defaultRelay))
@@ -244,6 +244,7 @@ func (a *app) unmesh(ctx context.Context, w *podpatch.Workload) error {
 	changed, err := w.Remove(ctx, a.Progress)
 	switch {
 	case err != nil:
+		return err
 	case a.MachineReadable():
 		err = a.PrintData(map[string]any{"workload": w.String(), "changed": changed})
 	case changed:

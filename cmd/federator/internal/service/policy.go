@@ -74,7 +74,8 @@ func (a *app) policyListCmd() *cobra.Command {
 			return &pb.ListPoliciesRequest{Consistent: consistent, Page: &pb.Page{}}
 		},
 		func(p *output.Printer, r *pb.ListPoliciesResponse) {
-			if len(r.GetPolicies()) > 0 || p.Table == "" { // otherwise the table of cluster policies continues
+			// A later page may hold only the policies from Kubernetes clusters, whose table must then continue.
+			if isFirstPage := p.Table == ""; isFirstPage || len(r.GetPolicies()) > 0 {
 				p.Heading("POLICY", "GENERATION", "WRITTEN", "IN", "BY", "SPEC")
 			}
 			for _, policy := range r.GetPolicies() {
@@ -96,11 +97,12 @@ func printClusterPolicies(p *output.Printer, policies []*pb.ClusterPolicyInfo) {
 	}
 	p.Heading("OF CLUSTER", "RESOLUTIONPOLICY", "SERVICE", "CREATED", "STANDING", "SPEC")
 	for _, c := range policies {
-		standing := c.GetStanding() // whether the policy is in effect
+		status := c.GetStanding() // whether the policy is in effect, or loses to another policy or to export rules
 		if because := c.GetWinner() + strings.Join(c.GetRules(), ", "); because != "" {
-			standing += ": " + because
+			status += ": " + because
 		}
-		p.Row(c.GetCluster(), c.GetNamespace()+"/"+c.GetName(), c.GetService(), output.Time(c.GetCreated()), standing, output.Remark(cmp.Or(string(c.GetSpec()), "(long: see kubectl)")))
+		p.Row(c.GetCluster(), c.GetNamespace()+"/"+c.GetName(), c.GetService(), output.Time(c.GetCreated()), status,
+			output.Remark(cmp.Or(string(c.GetSpec()), "(long: see kubectl)")))
 	}
 }
 

@@ -69,7 +69,7 @@ func showResolution(p *output.Printer, r *pb.ResolveResponse) {
 	p.Line("DNS answers: %s", cmp.Or(strings.Join(r.GetDnsAnswers(), " "), "nothing"))
 }
 
-// omitted returns the omissions, except those of endpoints, which the address table shows.
+// omitted returns what was left out of the answer. It skips the listed localities, whose endpoints the address table explains.
 func omitted(r *pb.ResolveResponse) []*pb.Omission {
 	var listed []string
 	for _, priority := range r.GetPriorities() {

@@ -22,7 +22,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// addRequestFlags adds the flags that make resolve explain one request.
+// addRequestFlags adds the flags that describe a request to "federator resolve", and wraps its RunE to handle them and URLs.
 func (a *app) addRequestFlags(cmd *cobra.Command, resolve *pb.ResolveRequest) {
 	request := &routespb.ExplainRequest{Resolve: resolve}
 	var headers, query []string
@@ -159,7 +159,6 @@ func showFilters(p *output.Printer, filters []*routespb.Filter) {
 	}
 }
 
-// showRouting prints the tables of the matches, backends, localities and policies.
 func showRouting(p *output.Printer, r *routespb.ExplainResponse) {
 	res := r.GetResolution()
 	showMatches(p, r.GetMatches())
@@ -183,9 +182,10 @@ func ruleName(m *routespb.Match) string {
 }
 
 func describeOutcome(r *routespb.ExplainResponse) string {
+	const grpcFailure = "the call fails with UNAVAILABLE"
 	failure := func(httpStatus int) string {
 		if r.GetGrpc() {
-			return "the call fails with UNAVAILABLE"
+			return grpcFailure
 		}
 		return fmt.Sprint("the request fails with status ", httpStatus)
 	}
@@ -193,7 +193,7 @@ func describeOutcome(r *routespb.ExplainResponse) string {
 	if len(matches) == 0 {
 		return "none, so the service's default endpoints get the request"
 	}
-	last := matches[len(matches)-1]
+	last := matches[len(matches)-1] // rules are listed up to the first that matches
 	rule := fmt.Sprintf("rule %s of %s", ruleName(last), last.GetRoute().Ref())
 	switch outcome := r.GetOutcome(); {
 	case outcome == routespb.OutcomeNoMatch:
@@ -201,7 +201,7 @@ func describeOutcome(r *routespb.ExplainResponse) string {
 	case outcome == routespb.OutcomeNoBackend:
 		return rule + ", which has no usable backend, so " + failure(500)
 	case outcome == routespb.OutcomeRedirect && r.GetGrpc():
-		return rule + ", which redirects, so " + failure(0) // a gRPC failure has no HTTP status
+		return rule + ", which redirects, so " + grpcFailure
 	}
 	return rule
 }
@@ -240,7 +240,7 @@ func versionName(v *pb.ResolvedVersion) string {
 	return v.GetService() + " in " + v.GetCluster()
 }
 
-// showVersions lists the backends. The weight is a share of their split, which may be one cluster's.
+// showVersions lists the backends of a traffic split, with the configured weight and the resulting share of each.
 func showVersions(p *output.Printer, versions []*pb.ResolvedVersion) {
 	p.Row("BACKEND", "WEIGHT", "SHARE", "WHY")
 	for _, v := range versions {

@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// explainURL explains what the ingress gateways do with a request for a URL.
+// explainURL implements "federator resolve URL": it explains what the ingress gateways do with a request for the URL.
 func (a *app) explainURL(ctx context.Context, flags *pflag.FlagSet, request *routespb.ExplainURLRequest) error {
 	for _, name := range []string{"path", "query", "grpc-method", "port", "as", "cluster", "client-address"} {
 		if flags.Changed(name) {
@@ -33,12 +33,7 @@ func showURL(p *output.Printer, r *routespb.ExplainURLResponse) {
 		}
 		showGatewayRequest(p, g)
 	}
-	for i, warning := range r.GetWarnings() {
-		if i == 0 {
-			p.Gap()
-		}
-		p.Line("warning: %s", warning)
-	}
+	output.ShowWarningsAfterGap(p, r.GetWarnings())
 }
 
 func showGatewayRequest(p *output.Printer, g *routespb.GatewayRequest) {
@@ -82,7 +77,7 @@ func describeGatewayOutcome(g *routespb.GatewayRequest, isHTTP bool) string {
 	if len(matches) == 0 {
 		return "none has this host name, so " + failure
 	}
-	last := matches[len(matches)-1]
+	last := matches[len(matches)-1] // rules are listed up to the first that matches
 	rule := fmt.Sprintf("rule %s of %s", ruleName(last), last.GetRoute().Ref())
 	switch outcome {
 	case routespb.OutcomeNoMatch:

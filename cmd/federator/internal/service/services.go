@@ -51,7 +51,8 @@ func showServices(p *output.Printer, services []*pb.ServiceSummary) {
 		if n := s.GetInMaintenance(); n > 0 {
 			notes = append([]string{fmt.Sprintf("%d more in maintenance", n)}, notes...)
 		}
-		p.Row(s.GetName(), serviceKind(s), output.Remark(output.PortList(s.GetPorts())), healthy, strings.Join(where, " "), s.GetPolicy(), output.Remark(strings.Join(notes, "; ")))
+		p.Row(s.GetName(), serviceKind(s), output.Remark(output.PortList(s.GetPorts())), healthy,
+			strings.Join(where, " "), s.GetPolicy(), output.Remark(strings.Join(notes, "; ")))
 	}
 }
 
@@ -84,8 +85,7 @@ func (a *app) servicesApplyCmd() *cobra.Command {
 	return cmd
 }
 
-// referencedFiles reads the files that a services file refers to. It ignores errors, which the
-// agent reports.
+// referencedFiles reads the files that a services file refers to. It ignores errors, which the agent reports.
 func referencedFiles(document []byte, path string) map[string][]byte {
 	contents := map[string][]byte{}
 	read := file.Beside(path)

@@ -23,7 +23,6 @@ func (a *app) servicesGetCmd() *cobra.Command {
 		})
 }
 
-// findService looks for a service in the list of its namespace.
 func findService(ctx context.Context, agent pb.OperatorClient, name string) (found *pb.ServiceSummary, err error) {
 	namespace, _, ok := strings.Cut(name, "/")
 	if !ok || namespace == "" {

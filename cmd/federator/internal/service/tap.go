@@ -48,7 +48,7 @@ With --output json, each request is one line of JSON.`,
 			dialCtx, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
 			defer cancel()
 			return a.Dial(dialCtx, func(conn grpc.ClientConnInterface) error {
-				printer := &tapPrinter{app: a, request: request}
+				printer := &tapPrinter{app: a, request: request, announcedPercent: 100}
 				return printer.run(cmd.Context(), tappb.NewTapClient(conn))
 			})
 		},
@@ -67,11 +67,10 @@ With --output json, each request is one line of JSON.`,
 // tapPrinter writes requests to standard output, and everything else to standard error.
 type tapPrinter struct {
 	*app
-	request        *tappb.WatchRequest
-	start          *tappb.Start
-	shown, omitted uint64
-	// sampled is the sampling rate that the user was last told, in percent.
-	sampled float64
+	request          *tappb.WatchRequest
+	start            *tappb.Start
+	shown, omitted   uint64
+	announcedPercent float64 // the sampling rate that was last printed
 }
 
 func (p *tapPrinter) run(ctx context.Context, client tappb.TapClient) error {
@@ -101,9 +100,9 @@ func (p *tapPrinter) print(r *tappb.WatchResponse) error {
 	for _, gap := range r.GetGaps() {
 		p.Progress("warning: " + gap)
 	}
-	if percent := r.GetSamplePercent(); percent > 0 && percent <= cmp.Or(p.sampled, 100)/2 { // report it each time that it has halved
+	if percent := r.GetSamplePercent(); percent > 0 && percent <= p.announcedPercent/2 { // the rate has at least halved
 		p.Progress(fmt.Sprintf("the traffic is heavy, so Envoys report only %.2g %% of the requests", percent))
-		p.sampled = percent
+		p.announcedPercent = percent
 	}
 	p.omitted += r.GetOmitted()
 	for _, request := range r.GetRequests() {
@@ -133,7 +132,7 @@ func (p *tapPrinter) printStart(start *tappb.Start) {
 
 func (p *tapPrinter) printEnd() {
 	switch {
-	case p.start == nil:
+	case p.start == nil: // the tap never began
 	case p.shown == 0:
 		p.Progress(fmt.Sprintf("no matching request was seen; \"federator top %s\" shows who calls the service", p.request.GetService()))
 	case p.omitted > 0:
@@ -199,7 +198,7 @@ func tapLine(r *tappb.Request, withService bool) string {
 	if len(notes) > 0 {
 		text += "  (" + strings.Join(notes, "; ") + ")"
 	}
-	safe := func(s string) string { return output.Sanitize(strings.Join(strings.Split(s, "\n"), " ")) }
+	safe := func(s string) string { return output.Sanitize(strings.ReplaceAll(s, "\n", " ")) }
 	return fmt.Sprintf(tapColumns,
 		r.GetTime().AsTime().Local().Format("15:04:05.000"),
 		safe(r.GetSide()),

@@ -166,7 +166,7 @@ const (
 	topMargin = 15
 )
 
-// watchTop redraws the table every second until ctx ends. It outlasts a restart of the agent.
+// watchTop redraws the table every second until ctx ends. It retries after errors, such as a restart of the agent.
 func (a *app) watchTop(ctx context.Context, conn grpc.ClientConnInterface, request *loadpb.TopRequest, view topView) error {
 	fmt.Fprint(a.Out, enterScreen)
 	defer fmt.Fprint(a.Out, leaveScreen)
@@ -177,7 +177,7 @@ func (a *app) watchTop(ctx context.Context, conn grpc.ClientConnInterface, reque
 		p := output.NewPrinter(&frame)
 		r, err := a.askTop(ctx, conn, request)
 		covered := request.GetWindow().AsDuration()
-		if periods := r.GetPeriods(); len(periods) > 0 && periods[0].GetReason() != "" {
+		if periods := r.GetPeriods(); len(periods) > 0 && periods[0].GetReason() != "" { // a reason is set if the window is not covered
 			covered = periods[0].GetCovered().AsDuration()
 		}
 		p.Line("%s  average of %s  Ctrl-C quits\n", time.Now().Format(time.TimeOnly), output.Duration(covered))

@@ -8,6 +8,8 @@ import (
 	"github.com/federator/federator/internal/api/loadpb"
 )
 
+// The agent of region west answers with incomplete data: rows were cut off, a replica and a region are missing, one caller is
+// unnamed, and no row has status classes. Each of these gets a note below the table.
 func TestTopReportsMissingData(t *testing.T) {
 	var out strings.Builder
 	p := output.NewPrinter(&out)
@@ -42,6 +44,8 @@ Not included: region south is old
 	}
 }
 
+// The response has two rows from Envoys, one from a proxyless client, and one of TCP connections, which gets its own table. With
+// the default grouping, the output must fit a terminal, with and without --statuses.
 func TestTopShowsGoldenSignalsWithin120Columns(t *testing.T) {
 	key := func(service, kind, caller string) *loadpb.Key {
 		id := "spiffe://x/ns/shop/sa/" + caller
@@ -67,7 +71,7 @@ func TestTopShowsGoldenSignalsWithin120Columns(t *testing.T) {
 			}},
 		},
 	}
-	const rest = `
+	const tcpTableAndNotes = `
 SERVICE  CALLER         FROM        TO          OPEN  CONNECTS/S  FAILURES/S  SENT/S  RECEIVED/S  TLS
 shop/db  shop/checkout  eu-central  eu-central  8.0   2.0         0.5         1.0kB   25MB        all
 
@@ -75,28 +79,37 @@ Proxyless gRPC clients, and Envoys with an older bootstrap, report no percentile
 Not included: region south dropped 12.0 requests and connections a second at its limits, for any service
 Only load reports are included: region north is old
 `
-	// The key is the value of --statuses. 99.99 % of TLS must not be rounded to "all", and traffic of unknown encryption is ignored.
-	for statuses, want := range map[bool]string{
-		false: `SERVICE               CALLER          FROM        TO          REQUESTS/S  ERRORS/S  ERROR RATE  P50    P95    P99   TLS
+	// 99.99 % of TLS must not be rounded to "all", and traffic of unknown encryption is ignored.
+	for _, test := range []struct {
+		statuses bool // the flag --statuses
+		want     string
+	}{
+		{
+			statuses: false,
+			want: `SERVICE               CALLER          FROM        TO          REQUESTS/S  ERRORS/S  ERROR RATE  P50    P95    P99   TLS
 shop/checkout         shop/frontend   eu-central  eu-central  200.0       3.0       1.5%        4.1ms  207ms  1.3s  99%
 shop/checkout(local)  shop/frontend   eu-central  eu-central  200.0       3.0       1.5%        4.1ms  207ms  1.3s  none
 shop/checkout         shop/proxyless  eu-central  eu-central  5.0         0.0       0.0%        -      -      -     -
 `,
-		true: `SERVICE               CALLER          FROM        TO          REQUESTS/S  2XX    3XX   4XX   5XX   NO RESP  GRPC ERR
+		},
+		{
+			statuses: true,
+			want: `SERVICE               CALLER          FROM        TO          REQUESTS/S  2XX    3XX   4XX   5XX   NO RESP  GRPC ERR
 shop/checkout         shop/frontend   eu-central  eu-central  200.0       94.0%  0.0%  5.0%  0.5%  0.5%     0.5%
 shop/checkout(local)  shop/frontend   eu-central  eu-central  200.0       94.0%  0.0%  5.0%  0.5%  0.5%     0.5%
 shop/checkout         shop/proxyless  eu-central  eu-central  5.0         -      -     -     -     -        -
 `,
+		},
 	} {
 		var out strings.Builder
 		p := output.NewPrinter(&out)
-		topView{by: []string{"service", "caller", "client-region", "region"}, statuses: statuses}.show(p, answer)
-		if err := p.End(); err != nil || out.String() != want+rest {
-			t.Errorf("expected\n%s\nfound %v\n%s", want+rest, err, out.String())
+		topView{by: []string{"service", "caller", "client-region", "region"}, statuses: test.statuses}.show(p, answer)
+		if err := p.End(); err != nil || out.String() != test.want+tcpTableAndNotes {
+			t.Errorf("expected\n%s\nfound %v\n%s", test.want+tcpTableAndNotes, err, out.String())
 		}
 		for line := range strings.SplitSeq(out.String(), "\n") {
 			if len(line) > 120 {
-				t.Errorf("found a line of %d columns: %s", len(line), line)
+				t.Errorf("found a line of %d columns, want at most 120: %s", len(line), line)
 			}
 		}
 	}
@@ -112,20 +125,29 @@ func TestTopShowsRefusalsAndBrokenResponsesApart(t *testing.T) {
 		Causes: []*loadpb.TopRow{{Key: key, RequestsPerSecond: 7}},
 	}
 	const note = "\nRefused: 7.0/s from shop/web to shop/api: denied by an access policy (the rule)\n"
-	// Of ten requests a second, the two broken ones are errors and the seven refused ones are not. The key is the value of --statuses.
-	for statuses, want := range map[bool]string{
-		false: `SERVICE   REQUESTS/S  ERRORS/S  ERROR RATE  REFUSED/S  P50  P95  P99  TLS
+	// Of ten requests a second, the two broken ones are errors and the seven refused ones are not.
+	for _, test := range []struct {
+		statuses bool // the flag --statuses
+		want     string
+	}{
+		{
+			statuses: false,
+			want: `SERVICE   REQUESTS/S  ERRORS/S  ERROR RATE  REFUSED/S  P50  P95  P99  TLS
 shop/api  10.0        2.0       20.0%       7.0        -    -    -    -
 `,
-		true: `SERVICE   REQUESTS/S  2XX    3XX   4XX   5XX   NO RESP  GRPC ERR  BROKE OFF  REFUSED
+		},
+		{
+			statuses: true,
+			want: `SERVICE   REQUESTS/S  2XX    3XX   4XX   5XX   NO RESP  GRPC ERR  BROKE OFF  REFUSED
 shop/api  10.0        10.0%  0.0%  0.0%  0.0%  0.0%     0.0%      20.0%      70.0%
 `,
+		},
 	} {
 		var out strings.Builder
 		p := output.NewPrinter(&out)
-		topView{by: []string{"service"}, statuses: statuses}.show(p, answer)
-		if err := p.End(); err != nil || out.String() != want+note {
-			t.Errorf("expected\n%s\nfound %v\n%s", want+note, err, out.String())
+		topView{by: []string{"service"}, statuses: test.statuses}.show(p, answer)
+		if err := p.End(); err != nil || out.String() != test.want+note {
+			t.Errorf("expected\n%s\nfound %v\n%s", test.want+note, err, out.String())
 		}
 	}
 }

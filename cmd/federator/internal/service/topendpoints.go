@@ -26,7 +26,7 @@ const byEndpoint = "endpoint"
 // firstCountsWithin covers two load reports. The first shows that an Envoy calls the service, and only the second counts by endpoint.
 const firstCountsWithin = 7 * time.Second
 
-// topEndpoints prints the requests to each endpoint of a service once.
+// topEndpoints implements "top --by endpoint". Its first query makes the Envoys start counting, so it may wait and ask again.
 func (a *app) topEndpoints(cmd *cobra.Command, request *loadpb.TopRequest) error {
 	service := request.GetFilter().GetService()
 	if _, err := catalog.ParseServiceName(service); err != nil {

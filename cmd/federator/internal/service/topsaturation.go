@@ -14,7 +14,7 @@ import (
 // saturationBy is the default grouping of --saturation. It omits "region", because one circuit breaker covers all regions.
 var saturationBy = []string{"service", "caller", "client-region"}
 
-var saturationFigures = columnGroup{
+var saturationColumns = columnGroup{
 	[]any{"OPEN", "WAITING", "LONGEST", "QUEUED", "CONNS", "BREAKER", "LIMIT", "OVERFLOWS/S", "RETRIES/S", "EJECTED"},
 	saturationCells,
 }
@@ -44,7 +44,7 @@ func saturationCells(r *loadpb.TopRow) []any {
 	}
 }
 
-// breakerCell formats the usage of a circuit breaker. It never rounds up to 100 %.
+// breakerCell formats the usage of a circuit breaker. It rounds down, so 100 % means full. 1e-9 absorbs floating-point errors.
 func breakerCell(b *loadpb.BreakerUse) string {
 	return fmt.Sprintf("%.0f%%", math.Floor(b.GetPercent()+1e-9))
 }
@@ -53,9 +53,8 @@ func waitCell(s *loadpb.Saturation) string {
 	return (time.Duration(s.GetLongestWaitSeconds()) * time.Second).String()
 }
 
-// showSaturation prints the table of --saturation.
 func (v topView) showSaturation(p *output.Printer, r *loadpb.TopResponse) {
-	v.showTable(p, r.GetRows(), saturationFigures)
+	v.showTable(p, r.GetRows(), saturationColumns)
 	p.Gap()
 	if r.GetOmitted() > 0 {
 		p.Line("%d rows with less saturation are not shown.", r.GetOmitted())
@@ -94,9 +93,10 @@ func (v topView) saturationNotes(r *loadpb.TopResponse) (notes []string) {
 	if v.saturation {
 		return notes
 	}
-	if slices.ContainsFunc(r.GetRows(), func(row *loadpb.TopRow) bool {
+	onlyOpenRequests := func(row *loadpb.TopRow) bool {
 		return row.GetRequestsPerSecond() == 0 && row.GetSaturation().GetWaitingRequests() > 0 && !hasNote[row.GetKey().GetService()]
-	}) {
+	}
+	if slices.ContainsFunc(r.GetRows(), onlyOpenRequests) {
 		notes = append(notes, "A row without finished requests has some that are still open, such as streams or long polls.")
 	}
 	if len(notes) > 0 {

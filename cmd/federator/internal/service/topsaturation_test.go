@@ -11,6 +11,8 @@ import (
 	"github.com/federator/federator/internal/api/loadpb"
 )
 
+// Requests to shop/web hang, shop/api has a nearly full circuit breaker, and shop/old reports no saturation. Region east covers
+// only a part of the window. The notes always appear, and --saturation also has a table of its own.
 func TestTopShowsSaturationAndShortPeriods(t *testing.T) {
 	hanging := &loadpb.TopRow{Key: &loadpb.Key{Service: "shop/web"}, Saturation: &loadpb.Saturation{
 		OpenRequests: 100, WaitingRequests: 100, HangingRequests: 100, LongestWaitSeconds: 75.5,
@@ -28,10 +30,18 @@ func TestTopShowsSaturationAndShortPeriods(t *testing.T) {
 shop/api: a client has used 99% of circuitBreaker.maxConnections; a client has ejected 1 of its endpoints.
 `
 	const period = "Only the last 10s of region east are included: it is old.\n"
-	// The output without --saturation (false) ends in the notes. With it (true), it has a table of its own.
-	for saturation, want := range map[bool]string{
-		false: notes + "Pass --saturation to see open requests, circuit breakers and ejections.\n" + period,
-		true: `SERVICE   OPEN   WAITING  LONGEST  QUEUED  CONNS  BREAKER  LIMIT                OVERFLOWS/S  RETRIES/S  EJECTED
+	// Only the end of the output is compared.
+	for _, test := range []struct {
+		saturation bool // the flag --saturation
+		want       string
+	}{
+		{
+			saturation: false,
+			want:       notes + "Pass --saturation to see open requests, circuit breakers and ejections.\n" + period,
+		},
+		{
+			saturation: true,
+			want: `SERVICE   OPEN   WAITING  LONGEST  QUEUED  CONNS  BREAKER  LIMIT                OVERFLOWS/S  RETRIES/S  EJECTED
 shop/web  100.0  100.0    1m15s    -       -      -        -                    0.0          -          -
 shop/api  9.0    0.0      0s       0.0     10.0   99%      maxConnections=1000  0.0          0.5        1
 shop/old  -      -        -        -       -      -        -                    -            -          -
@@ -39,12 +49,13 @@ shop/old  -      -        -        -       -      -        -                    
 LONGEST, BREAKER and EJECTED are the peaks of one client. The other columns are means, summed over the clients.
 Saturation is unknown where a replica runs an earlier release.
 ` + notes + period,
+		},
 	} {
 		var out strings.Builder
 		p := output.NewPrinter(&out)
-		topView{by: []string{"service"}, saturation: saturation}.show(p, answer)
-		if err := p.End(); err != nil || !strings.HasSuffix(out.String(), want) {
-			t.Errorf("expected\n%s\nfound %v\n%s", want, err, out.String())
+		topView{by: []string{"service"}, saturation: test.saturation}.show(p, answer)
+		if err := p.End(); err != nil || !strings.HasSuffix(out.String(), test.want) {
+			t.Errorf("expected\n%s\nfound %v\n%s", test.want, err, out.String())
 		}
 	}
 }

@@ -43,7 +43,7 @@ func withKind(name string, k *loadpb.Key) string {
 }
 
 func versionCell(k *loadpb.Key) string {
-	if k.GetService() == "" {
+	if k.GetService() == "" { // without a SERVICE column, this cell carries the mark
 		return withKind(k.GetVersion(), k)
 	}
 	return k.GetVersion()
@@ -69,25 +69,25 @@ type columnGroup struct {
 }
 
 var (
-	requestFigures = columnGroup{[]any{"REQUESTS/S", "ERRORS/S", "ERROR RATE"}, func(r *loadpb.TopRow) []any {
+	requestColumns = columnGroup{[]any{"REQUESTS/S", "ERRORS/S", "ERROR RATE"}, func(r *loadpb.TopRow) []any {
 		return []any{rateCell(r.GetRequestsPerSecond()), rateCell(r.GetErrorsPerSecond()), percentCell(r.GetErrorPercent())}
 	}}
-	meanFigures = columnGroup{[]any{"LATENCY"}, func(r *loadpb.TopRow) []any {
+	meanLatencyColumns = columnGroup{[]any{"LATENCY"}, func(r *loadpb.TopRow) []any {
 		if r.LatencySeconds == nil {
 			return []any{""}
 		}
 		return []any{fmt.Sprintf("%.1fms", 1000*r.GetLatencySeconds())}
 	}}
-	percentileFigures = columnGroup{[]any{"P50", "P95", "P99", "TLS"}, func(r *loadpb.TopRow) []any {
+	percentileColumns = columnGroup{[]any{"P50", "P95", "P99", "TLS"}, func(r *loadpb.TopRow) []any {
 		p := r.GetPercentiles()
 		return []any{latencyCell(p.GetP50Seconds()), latencyCell(p.GetP95Seconds()), latencyCell(p.GetP99Seconds()), tlsCell(r.GetEncryption())}
 	}}
-	statusFigures = columnGroup{[]any{"REQUESTS/S", "2XX", "3XX", "4XX", "5XX", "NO RESP", "GRPC ERR"}, statusCells}
-	tcpFigures    = columnGroup{[]any{"OPEN", "CONNECTS/S", "FAILURES/S"}, func(r *loadpb.TopRow) []any {
+	statusColumns = columnGroup{[]any{"REQUESTS/S", "2XX", "3XX", "4XX", "5XX", "NO RESP", "GRPC ERR"}, statusCells}
+	tcpColumns    = columnGroup{[]any{"OPEN", "CONNECTS/S", "FAILURES/S"}, func(r *loadpb.TopRow) []any {
 		t := r.GetTcp()
 		return []any{rateCell(t.GetOpenConnections()), rateCell(t.GetConnectionsPerSecond()), rateCell(t.GetFailuresPerSecond())}
 	}}
-	byteFigures = columnGroup{[]any{"SENT/S", "RECEIVED/S", "TLS"}, func(r *loadpb.TopRow) []any {
+	byteColumns = columnGroup{[]any{"SENT/S", "RECEIVED/S", "TLS"}, func(r *loadpb.TopRow) []any {
 		t := r.GetTcp()
 		return []any{bytesCell(t.GetSentBytesPerSecond()), bytesCell(t.GetReceivedBytesPerSecond()), tlsCell(t.GetEncryption())}
 	}}
@@ -112,9 +112,9 @@ func shareCell(s *loadpb.StatusRates, rate float64) string {
 	return percentCell(100 * rate / known)
 }
 
-// statusFiguresOf returns the columns of --statuses. The rare classes appear only if a row has them.
-func statusFiguresOf(rows []*loadpb.TopRow) []columnGroup {
-	all := []columnGroup{statusFigures}
+// statusColumnsOf returns the columns of --statuses. The rare classes appear only if a row has them.
+func statusColumnsOf(rows []*loadpb.TopRow) []columnGroup {
+	all := []columnGroup{statusColumns}
 	add := func(heading string, rate func(*loadpb.StatusRates) float64) {
 		if slices.ContainsFunc(rows, func(r *loadpb.TopRow) bool { return rate(r.GetStatuses()) > 0 }) {
 			all = append(all, columnGroup{[]any{heading}, func(r *loadpb.TopRow) []any {
@@ -128,8 +128,8 @@ func statusFiguresOf(rows []*loadpb.TopRow) []columnGroup {
 	return all
 }
 
-// refusedFigures returns the column of refusals, which is empty unless a row has some.
-func refusedFigures(rows []*loadpb.TopRow, rate func(*loadpb.TopRow) float64) columnGroup {
+// refusedColumns returns the column of refusals, which is empty unless a row has some.
+func refusedColumns(rows []*loadpb.TopRow, rate func(*loadpb.TopRow) float64) columnGroup {
 	if !slices.ContainsFunc(rows, func(r *loadpb.TopRow) bool { return rate(r) > 0 }) {
 		return columnGroup{cells: func(*loadpb.TopRow) []any { return nil }}
 	}
@@ -151,7 +151,7 @@ func causeNotes(causes []*loadpb.TopRow) (notes []string) {
 		if cause.IsUnfinished() {
 			note = "Unfinished: "
 		}
-		note += rateCell(max(0.1, row.GetRequestsPerSecond()+row.GetTcp().GetConnectionsPerSecond())) + "/s"
+		note += rateCell(max(0.1, row.GetRequestsPerSecond()+row.GetTcp().GetConnectionsPerSecond())) + "/s" // never shown as 0.0
 		if k.GetCaller() != "" {
 			note += " from " + shortIdentity(k.GetCaller())
 		}
@@ -196,8 +196,7 @@ func bytesCell(bytes float64) string {
 	return fmt.Sprintf("%.0f%s", bytes, units[0])
 }
 
-// tlsCell says how much of the traffic whose encryption is known was encrypted. A share is never
-// rounded to all or none.
+// tlsCell formats the encrypted share of the traffic whose encryption is known. It never rounds to "all" or "none".
 func tlsCell(e *loadpb.Encryption) string {
 	encrypted, plaintext := e.GetEncryptedPercent(), e.GetPlaintextPercent()
 	switch {
@@ -225,7 +224,7 @@ func (v topView) show(p *output.Printer, r *loadpb.TopResponse) {
 		v.showRows(p, r)
 	case r.GetEmpty() != nil:
 		p.Line("%s", strings.ReplaceAll(r.GetEmpty().GetMessage(), ". ", ".\n"))
-	default: // an earlier release
+	default: // an older agent does not say why there are no rows
 		p.Line("No matching requests were reported. Only gRPC and Envoy clients report; see \"federator xds clients\".")
 	}
 	for _, note := range v.closingNotes(r) {
@@ -264,18 +263,18 @@ func (v topView) showRows(p *output.Printer, r *loadpb.TopResponse) {
 			anyPartialStatuses = anyPartialStatuses || row.GetStatuses().GetUnknown() > 0
 		}
 	}
-	refused := refusedFigures(requests, (*loadpb.TopRow).GetRefusedPerSecond)
+	refused := refusedColumns(requests, (*loadpb.TopRow).GetRefusedPerSecond)
 	switch {
 	case v.statuses:
-		v.showTable(p, requests, statusFiguresOf(requests)...)
+		v.showTable(p, requests, statusColumnsOf(requests)...)
 	case !anyStatuses:
-		v.showTable(p, requests, requestFigures, meanFigures)
+		v.showTable(p, requests, requestColumns, meanLatencyColumns)
 	case anyMean:
-		v.showTable(p, requests, requestFigures, refused, meanFigures, percentileFigures)
+		v.showTable(p, requests, requestColumns, refused, meanLatencyColumns, percentileColumns)
 	default:
-		v.showTable(p, requests, requestFigures, refused, percentileFigures)
+		v.showTable(p, requests, requestColumns, refused, percentileColumns)
 	}
-	v.showTable(p, connections, tcpFigures, refusedFigures(connections, refusedConnections), byteFigures)
+	v.showTable(p, connections, tcpColumns, refusedColumns(connections, refusedConnections), byteColumns)
 
 	notes := causeNotes(r.GetCauses())
 	if r.GetOmitted() > 0 {
@@ -299,7 +298,7 @@ func (v topView) showRows(p *output.Printer, r *loadpb.TopResponse) {
 	}
 }
 
-func (v topView) showTable(p *output.Printer, rows []*loadpb.TopRow, all ...columnGroup) {
+func (v topView) showTable(p *output.Printer, rows []*loadpb.TopRow, groups ...columnGroup) {
 	if len(rows) == 0 {
 		return
 	}
@@ -308,7 +307,7 @@ func (v topView) showTable(p *output.Printer, rows []*loadpb.TopRow, all ...colu
 	for _, c := range columns {
 		headings = append(headings, c.heading)
 	}
-	for _, f := range all {
+	for _, f := range groups {
 		headings = append(headings, f.headings...)
 	}
 	p.Heading(headings...)
@@ -317,7 +316,7 @@ func (v topView) showTable(p *output.Printer, rows []*loadpb.TopRow, all ...colu
 		for _, c := range columns {
 			cells = append(cells, c.cell(row.GetKey()))
 		}
-		for _, f := range all {
+		for _, f := range groups {
 			cells = append(cells, f.cells(row)...)
 		}
 		p.Row(cells...)

@@ -21,7 +21,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// defaultRelay is where Java and Node look for their relay.
+// defaultRelay is the address of "xds relay", which adds the client certificate for the gRPC libraries of Java and Node.
 const defaultRelay = "127.0.0.1:15010"
 
 func (a *app) xdsCmd() *cobra.Command {
@@ -77,7 +77,7 @@ func describeSubscriptions(c *pb.XDSClient) (resourceCounts, state string) {
 
 func (a *app) xdsConfigCmd() *cobra.Command {
 	request := &pb.XDSConfigRequest{}
-	var summary bool
+	var summarize bool
 	cmd := &cobra.Command{
 		Use: "config", Short: "Show the xDS resources that a client receives", Args: usage.Args(cobra.NoArgs),
 		Example: `  federator xds config --for shop/frontend --summary
@@ -88,7 +88,7 @@ func (a *app) xdsConfigCmd() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if summary {
+				if summarize {
 					return a.printXDSSummary(r)
 				}
 				var clients []bootstrap.Document
@@ -105,7 +105,7 @@ func (a *app) xdsConfigCmd() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&request.Client, "for", "", "the client's ID, identity, node or address, as \"xds clients\" lists them")
 	cmd.Flags().StringVar(&request.Name, "name", "", "show only resources whose name contains this text")
-	cmd.Flags().BoolVar(&summary, "summary", false, "print a table with one line for each resource")
+	cmd.Flags().BoolVar(&summarize, "summary", false, "print a table with one line for each resource")
 	usage.Required(cmd, "for")
 	return cmd
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/peering/svid"
 )
 
+// bootstrapFlags describe an xDS client, for "xds bootstrap" and "mesh".
 type bootstrapFlags struct {
 	svid, node, from string
 	language, relay  string
@@ -46,7 +47,7 @@ Pass --language for all of these.`,
 			switch {
 			case err != nil:
 				return err
-			case flags.envoy.wanted:
+			case flags.envoy.enabled:
 				return a.printEnvoy(b, &flags.envoy)
 			}
 			return a.printGRPC(b, &flags)
@@ -91,7 +92,8 @@ func (a *app) bootstrap(ctx context.Context, flags *bootstrapFlags) (*bootstrap.
 		return nil, err
 	}
 	b := &bootstrap.Config{TrustDomain: r.GetTrustDomain(), Node: cmp.Or(flags.node, "workload"), Language: flags.language}
-	if b.Locality, err = catalog.ParseLocality(flags.from); flags.from != "" && (err != nil || !slices.Contains(r.GetRegions(), b.Locality.Region)) {
+	b.Locality, err = catalog.ParseLocality(flags.from)
+	if flags.from != "" && (err != nil || !slices.Contains(r.GetRegions(), b.Locality.Region)) {
 		return nil, usage.Errorf("--from %q: expected REGION[/ZONE] with one of %s", flags.from, strings.Join(r.GetRegions(), ", "))
 	}
 	for _, s := range r.GetServers() {
@@ -128,7 +130,8 @@ func (a *app) printGRPC(b *bootstrap.Config, flags *bootstrapFlags) error {
 	if !at.Addr().IsLoopback() {
 		return usage.Errorf("--relay %s: expected a loopback address, because the connection to the relay is in plaintext", at)
 	}
-	a.Progress(fmt.Sprintf("Run beside the workload:\n  federator xds relay --listen %s --svid %s --server %s", output.ShellQuote(at.String()), output.ShellQuote(b.SVID), output.ShellQuote(strings.Join(b.Addresses(), ","))))
+	a.Progress(fmt.Sprintf("Run beside the workload:\n  federator xds relay --listen %s --svid %s --server %s",
+		output.ShellQuote(at.String()), output.ShellQuote(b.SVID), output.ShellQuote(strings.Join(b.Addresses(), ","))))
 	if flags.language == "node" {
 		a.Progress("A Node server accepts mTLS only with GRPC_XDS_EXPERIMENTAL_RBAC=true; without it, it cannot enforce who may call.")
 	}

@@ -20,16 +20,16 @@ import (
 
 // envoyFlags are the flags of "xds bootstrap --envoy".
 type envoyFlags struct {
-	wanted                 bool
+	enabled                bool
 	listen, admin, secrets string
-	// metrics holds its default before the flags are registered. adminSocket is empty outside pods.
+	// "federator mesh" presets these for pods, before it registers the flags. metrics then becomes the default of --metrics.
 	metrics, adminSocket     string
 	services, forward, serve []string
 }
 
 func (e *envoyFlags) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.BoolVar(&e.wanted, "envoy", false, "configure Envoy instead of gRPC")
+	f.BoolVar(&e.enabled, "envoy", false, "configure Envoy instead of gRPC")
 	f.StringVar(&e.listen, "listen", "127.0.0.1:15001", "Envoy's [IP:]PORT for HTTP and gRPC to any service, or off")
 	f.StringSliceVar(&e.services, "service", nil, "only this NAMESPACE/NAME or NAMESPACE/* behind --listen, repeatable (default: all)")
 	f.StringSliceVar(&e.forward, "forward", nil, "a TCP port of Envoy for one service: [IP:]PORT=NAME.NAMESPACE[:PORT], repeatable")
@@ -38,7 +38,7 @@ func (e *envoyFlags) flags(cmd *cobra.Command) {
 	f.StringVar(&e.metrics, "metrics", cmp.Or(e.metrics, "off"), "[IP:]PORT at which Envoy serves only "+envoy.MetricsPath+", or off")
 	usage.Before(cmd, func() error {
 		for _, name := range []string{"listen", "service", "forward", "serve", "admin", "metrics", "sds-dir"} {
-			if f.Changed(name) && !e.wanted {
+			if f.Changed(name) && !e.enabled {
 				return fmt.Errorf("--%s is for Envoy: also pass --envoy", name)
 			}
 		}
@@ -78,7 +78,7 @@ func (e *envoyFlags) proxy(svid string) (p envoy.Proxy, admin netip.AddrPort, er
 	if e.metrics != "off" {
 		p.Metrics.Listen = address("--metrics", e.metrics)
 	}
-	if e.metrics != "off" && e.admin == "off" {
+	if e.metrics != "off" && e.admin == "off" { // metrics come from the admin interface, so it needs a socket
 		p.Metrics.AdminSocket = cmp.Or(e.adminSocket, filepath.Join(p.Secrets, fmt.Sprintf("envoy-admin-%d.sock", p.Metrics.Listen.Port())))
 	}
 	if err := errors.Join(append(errs, err)...); err != nil {
@@ -98,7 +98,7 @@ func (a *app) printEnvoy(b *bootstrap.Config, flags *envoyFlags) error {
 	if err := a.SaveEnvoySecrets(proxy.Secrets, b.EnvoySecrets()); err != nil {
 		return err
 	}
-	if len(a.Connection.Contexts) == 0 {
+	if len(a.Connection.Contexts) == 0 { // without --context, Envoy runs on this machine
 		_ = files.MakePublicDir(b.SVID) // Envoy watches it, and exits with a clear error if it is missing
 	}
 	if socket := proxy.Metrics.AdminSocket; socket != "" {

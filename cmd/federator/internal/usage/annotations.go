@@ -6,8 +6,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Service annotates a long-running command. SIGHUP reloads its configuration instead of
-// stopping it.
+// Service annotates a long-running command. SIGHUP reloads its configuration instead of stopping it.
 const Service = "service"
 
 // RunsLocally marks cmd as a command that works on this machine, and returns it.
@@ -23,8 +22,7 @@ func WithLocal(annotations map[string]string) map[string]string {
 	return out
 }
 
-// Formats annotates a command with the values of --output that it accepts, if they differ
-// from text, json and yaml.
+// Formats annotates a command with the values of --output that it accepts, if they differ from text, json and yaml.
 const Formats = "formats"
 
 // Local annotates a command that works on this machine and asks no agent.

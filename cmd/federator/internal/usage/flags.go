@@ -38,8 +38,7 @@ func Exclusive(cmd *cobra.Command, one, other string) {
 	})
 }
 
-// Before adds a validation that runs after the existing ones, before the command. Its error
-// becomes a usage error.
+// Before adds a validation that runs after the existing ones, before the command. Its error becomes a usage error.
 func Before(cmd *cobra.Command, check func() error) {
 	earlier := cmd.PreRunE
 	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
@@ -68,8 +67,7 @@ func DescribeDefaults(f *pflag.FlagSet, descriptions map[string]string) {
 	}
 }
 
-// FromFile adds a required --file flag. The file may also be the argument: "apply FILE" is
-// "apply -f FILE".
+// FromFile adds a required --file flag. The file may also be the argument: "apply FILE" is "apply -f FILE".
 func FromFile(cmd *cobra.Command, path *string) {
 	cmd.Args = Args(cobra.MaximumNArgs(1))
 	cmd.Flags().StringVarP(path, "file", "f", "", "file to read, or - for standard input (required, unless given as the argument)")
@@ -87,12 +85,13 @@ func FromFile(cmd *cobra.Command, path *string) {
 	})
 }
 
-// Within limits a duration flag to a range, if the flag is set. The API treats zero as the
-// default, so an explicit zero must be rejected here. If most is 0, there is no upper limit.
+// Within limits a duration flag to a range, if the flag is set. If most is 0, there is no upper limit. The agent cannot do this
+// check alone, because it reads an explicit zero as a request for the default.
 func Within(cmd *cobra.Command, name string, value *time.Duration, least, most time.Duration) {
 	Before(cmd, func() error {
+		inRange := *value >= least && (most == 0 || *value <= most)
 		switch {
-		case !cmd.Flags().Changed(name) || *value >= least && (most == 0 || *value <= most):
+		case !cmd.Flags().Changed(name) || inRange:
 			return nil
 		case most == 0:
 			return fmt.Errorf("--%s %s: expected %s or more; see %s --help", name, *value, output.Duration(least), cmd.CommandPath())

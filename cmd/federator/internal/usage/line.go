@@ -9,8 +9,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// isFreeText reports whether a flag holds free text, which may be empty.
-func isFreeText(flag string) bool { return flag == "reason" || flag == "description" }
+func mayBeEmpty(flag string) bool { return flag == "reason" || flag == "description" }
 
 // emptyMeansNone reports whether an empty value turns an optional setting of a replica off. Service
 // units and provisioning scripts pass these flags from variables that may be unset on purpose.
@@ -34,12 +33,9 @@ func isRepeatable(f *pflag.Flag) bool {
 	return isList || isKeyed(f)
 }
 
-// CheckLine refuses a command line that the flag parser has accepted, but not read as its author
-// meant it. The parser keeps only the last value of a repeated flag. An unset shell variable gives
-// an empty value, which most commands would take for the default, or else no word at all, so that
-// the flag takes the next flag as its value.
-//
-// args is the whole command line, which cmd has already parsed.
+// CheckLine refuses a command line that parses, but probably contains an accident. A repeated flag would lose its first value.
+// With an unset shell variable, --region "$R" would select the default, and --region $R would consume the next flag. args is the
+// whole command line, which cmd has already parsed.
 func CheckLine(cmd *cobra.Command, args []string) (warnings []string, err error) {
 	if cmd.DisableFlagParsing { // shell completion passes the empty word at the cursor
 		return nil, nil
@@ -56,7 +52,6 @@ func CheckLine(cmd *cobra.Command, args []string) (warnings []string, err error)
 	return l.warnings, nil
 }
 
-// line is a command line that is being checked.
 type line struct {
 	cmd      *cobra.Command
 	args     []string
@@ -76,7 +71,7 @@ func (l *line) check(f *pflag.Flag, value string) error {
 	switch {
 	case value == "" && emptyMeansNone(l.cmd, f.Name):
 		l.warnings = append(l.warnings, fmt.Sprintf("--%s is empty, which means none", f.Name))
-	case isBlank(value) && !isFreeText(f.Name):
+	case isBlank(value) && !mayBeEmpty(f.Name):
 		return fmt.Errorf("--%s is empty, perhaps because a shell variable is not set; pass a value, or remove the flag", f.Name)
 	case len(items) > 1 && slices.ContainsFunc(items, isBlank):
 		return fmt.Errorf("--%s %q has an empty entry, perhaps because a shell variable is not set", f.Name, value)
