@@ -34,14 +34,16 @@ const objectsWithCredentials = `
   targetRefs: [{kind: Service, name: web}], rateLimits: [{requests: 1, unit: Hour, header: {name: x-key, value: s3cret}}]}}
 `
 
+// Header values in objects may be credentials; here they are all "s3cret". An admin can read them. The operator vera, who has
+// the viewer role, must see the objects (all named web) without those values.
 func TestViewerCannotReadHeaderValues(t *testing.T) {
 	t.Parallel()
-	a := startFirstReplica(t, "us-west", "a", "")
-	admin := newViewer(t, a)
+	a := startFirstReplica(t, "us-west", "a", noServices)
+	admin := newSocketClient(t, a)
 	admin.apply(objectsWithCredentials)
-	source := got(identity.NewSource())(t)
-	csr := got(source.Request(identity.OperatorID("test.example", "vera"), nil, nil))(t)
-	created := got(a.local(t).CreateOperator(t.Context(), &pb.CreateOperatorRequest{Name: "vera", Role: "viewer", Csr: csr}))(t)
+	source := must(identity.NewSource())(t)
+	csr := must(source.Request(identity.OperatorID("test.example", "vera"), nil, nil))(t)
+	created := must(a.localOperator(t).CreateOperator(t.Context(), &pb.CreateOperatorRequest{Name: "vera", Role: "viewer", Csr: csr}))(t)
 	if err := source.Replace(created.GetChain()); err != nil {
 		t.Fatal(err)
 	}
@@ -66,17 +68,18 @@ func TestViewerCannotReadHeaderValues(t *testing.T) {
 		}
 	}
 	for name, read := range reads {
-		await.Until(t, patience, "an admin to read the value with "+name, func() error {
-			return containsAll(prototext.Format(got(read(admin.conn))(t)), "s3cret")
+		await.Until(t, waitTimeout, "an admin to read the value with "+name, func() error {
+			return containsAll(prototext.Format(must(read(admin.conn))(t)), "s3cret")
 		})
-		if text := prototext.Format(got(read(vera))(t)); strings.Contains(text, "s3cret") || !strings.Contains(text, "web") {
-			t.Errorf("%s shows a viewer:\n%s", name, text)
+		if text := prototext.Format(must(read(vera))(t)); strings.Contains(text, "s3cret") || !strings.Contains(text, "web") {
+			t.Errorf("%s: want the object web without s3cret, but the viewer got:\n%s", name, text)
 		}
 	}
 
-	objects := got(kindspb.NewObjectsClient(vera).List(t.Context(), &kindspb.ListRequest{Kind: "HTTPRoute"}))(t).GetObjects()
+	// Applying a viewer's copy must be refused, because it would replace the real values with placeholders.
+	objects := must(kindspb.NewObjectsClient(vera).List(t.Context(), &kindspb.ListRequest{Kind: "HTTPRoute"}))(t).GetObjects()
 	_, err := kindspb.NewObjectsClient(admin.conn).Apply(t.Context(), &kindspb.ChangeRequest{Objects: objects})
-	refusedWith(t, err, "which a viewer gets instead of the real one")
+	expectRefusal(t, err, "which a viewer gets instead of the real one")
 }
 
 // A leader may fail between two writes. Writing the audit entry first ensures that no change lacks one.
@@ -84,8 +87,8 @@ func TestAuditEntryOfARotationPrecedesItsChange(t *testing.T) {
 	t.Parallel()
 	a, _ := initAt(t, time.Now())
 	a.awaitAuditEntry(t, "ca-activate") // the last step of a new region
-	await.Until(t, 2*patience, "a pause", func() error {
-		_, err := a.local(t).ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "pause"})
+	await.Until(t, 2*waitTimeout, "a pause", func() error {
+		_, err := a.localOperator(t).ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "pause"})
 		return err
 	})
 	var trail string

@@ -25,8 +25,9 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-// backupHead returns the first line of a backup, which has the region's keys, encrypted to the recovery key and the recipients. If
-// the keys cannot be included, that is an error only if recipients were passed. Otherwise the header records the reason.
+// backupHead returns the first line of the file that "federator backup" writes: a [backupHeader] with the region's keys,
+// encrypted to the recovery key and to recipients, the age public keys from --recipient. If the keys cannot be included, that
+// is an error only if recipients were passed. Otherwise the header records the reason.
 func (r *Replica) backupHead(recipients []string) ([]byte, error) {
 	head := backupHeader{
 		Format: backupFormat, TrustDomain: r.info.TrustDomain, Authority: r.members.Authority(),
@@ -52,18 +53,18 @@ func (r *Replica) backupHead(recipients []string) ([]byte, error) {
 var errNoRecoveryRecipient = errors.New("this replica does not know the recovery key's recipient, " +
 	"because the authority region runs release 0.5 or earlier, or has not been reachable since its upgrade")
 
-// recoveryRecipient returns the public half of the recovery key, or "". The root's secret has it in the
-// authority region, which publishes it to the other regions in the signed plan.
+// recoveryRecipient returns the public half of the recovery key, or "" if it is unknown. The authority region stores it
+// with the root CA, and the other regions read it from the signed rotation plan.
 func (r *Replica) recoveryRecipient() string {
 	root, _, _ := r.keystore.CA(keystore.SecretRoot)
 	return cmp.Or(root.Recovery, r.certs.Plan().Recovery)
 }
 
-// sealKeys encrypts the region's keys to the recovery key and to more recipients, and returns all of these.
-func (r *Replica) sealKeys(more []string) (sealed []byte, recipients []string, err error) {
-	recipients = more
-	if recovery := r.recoveryRecipient(); recovery != "" && !slices.Contains(more, recovery) {
-		recipients = append([]string{recovery}, more...)
+// sealKeys encrypts the region's keys to the recovery key and to the extra recipients. It returns all recipients used.
+func (r *Replica) sealKeys(extra []string) (sealed []byte, recipients []string, err error) {
+	recipients = extra
+	if recovery := r.recoveryRecipient(); recovery != "" && !slices.Contains(extra, recovery) {
+		recipients = append([]string{recovery}, extra...)
 	}
 	if len(recipients) == 0 {
 		return nil, nil, errNoRecoveryRecipient
@@ -76,7 +77,7 @@ func (r *Replica) sealKeys(more []string) (sealed []byte, recipients []string, e
 	return sealed, recipients, err
 }
 
-// keysFromVoter is sealKeys for a standby, which does not hold the region's CA.
+// keysFromVoter asks a Raft voter to run sealKeys. A standby (non-voter) must do so, because it does not hold the region's CA.
 func (r *Replica) keysFromVoter() (sealed []byte, recipients []string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -90,7 +91,7 @@ func (r *Replica) keysFromVoter() (sealed []byte, recipients []string, err error
 	return answer.GetSealedKeys(), []string{answer.GetRecoveryRecipient()}, nil
 }
 
-// recoveryServer implements [regionpb.RecoveryServer].
+// recoveryServer serves the public recovery key, and the encrypted keys for a backup that a standby writes.
 type recoveryServer struct {
 	regionpb.UnimplementedRecoveryServer
 	r *Replica
@@ -109,7 +110,7 @@ func (s *recoveryServer) GetRecipient(context.Context, *regionpb.GetRecipientReq
 	return &regionpb.GetRecipientResponse{RecoveryRecipient: recipient}, nil
 }
 
-// SealKeys encrypts the region's keys to the recovery key. The caller cannot name a recipient, so it learns nothing.
+// SealKeys encrypts the region's keys to the recovery key. The caller cannot name a recipient, so it cannot read them.
 func (s *recoveryServer) SealKeys(ctx context.Context, _ *regionpb.SealKeysRequest) (*regionpb.SealKeysResponse, error) {
 	if caller, _ := rpc.PeerID(ctx); !s.r.region.Registered(caller.Name) {
 		return nil, s.r.region.NotRegistered(caller.Name)

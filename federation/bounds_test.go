@@ -22,6 +22,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// federation returns a client with which this agent calls the Federation service of another agent.
 func (a *agent) federation(t *testing.T, to *agent) pb.FederationClient {
 	t.Helper()
 	c, err := a.peers.Client(to.info.Replica)
@@ -38,22 +39,25 @@ func timeoutContext(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
+// A replica of asia-east sends the authority region us-west requests that exceed its permissions. Each must be refused, and
+// leave the registry of regions unchanged. A seed is the record of a replica through which a region can be contacted.
 func TestReplicaCannotActForOtherRegion(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
-	eu := west.admit(t, "eu-central", "a", "")
-	asia := west.admit(t, "asia-east", "a", "")
-	await.True(t, patience, "us-west and asia-east hear eu-central", func() bool {
+	west := startFirstReplica(t, "us-west", "a", noServices)
+	eu := west.admit(t, "eu-central", "a", noServices)
+	asia := west.admit(t, "asia-east", "a", noServices)
+	await.True(t, waitTimeout, "us-west and asia-east hear eu-central", func() bool {
 		return west.reach.answers("eu-central") && asia.reach.answers("eu-central")
 	})
-	ctx, c := timeoutContext(t, patience), asia.federation(t, west)
+	ctx := timeoutContext(t, waitTimeout)
+	c := asia.federation(t, west)
 	seedOf := func(a *agent) *pb.Replica {
 		seed := enroll.ReplicaToWire(&a.info.Replica)
 		seed.PublicKey = a.info.Replica.PublicKey
 		return seed
 	}
-	before := west.region.Record("asia-east").Epoch
+	epochBefore := west.region.Record("asia-east").Epoch
 	for name, try := range map[string]func() error{
 		"a token of another region": func() error {
 			_, err := c.AdmitReplica(ctx, &pb.AdmitReplicaRequest{Replica: seedOf(eu), IssuingRegion: "eu-central", TokenId: "x"})
@@ -78,6 +82,7 @@ func TestReplicaCannotActForOtherRegion(t *testing.T) {
 	} {
 		err := try()
 		code := status.Code(err)
+		// Internal and Unavailable are failures, not refusals. The misuse of a token must get exactly PermissionDenied.
 		refused := code != codes.OK && code != codes.Internal && code != codes.Unavailable
 		if strings.Contains(name, "token") {
 			refused = code == codes.PermissionDenied
@@ -86,15 +91,15 @@ func TestReplicaCannotActForOtherRegion(t *testing.T) {
 			t.Errorf("%s: expected a refusal, found %v", name, err)
 		}
 	}
-	if r := west.region.Record("eu-central"); r.Removed || west.region.Record("asia-east").Epoch != before {
+	if r := west.region.Record("eu-central"); r.Removed || west.region.Record("asia-east").Epoch != epochBefore {
 		t.Errorf("the registry changed: %+v", r)
 	}
 }
 
-// A refused registration of a region must leave no state behind.
+// Registering us-west again, with another CA key and a new cluster name, is refused. The registry must not keep that name.
 func TestRegisterRegionWithOtherKeyClaimsNoCluster(t *testing.T) {
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", noServices)
 	key, err := identity.NewKey()
 	if err != nil {
 		t.Fatal(err)
@@ -105,7 +110,7 @@ func TestRegisterRegionWithOtherKeyClaimsNoCluster(t *testing.T) {
 	}
 	founder := west.info.Replica
 	founder.Cluster = "stolen"
-	if _, err := west.authority.Register(timeoutContext(t, patience), west.region.Meta(), founder, csr); err == nil {
+	if _, err := west.authority.Register(timeoutContext(t, waitTimeout), west.region.Meta(), founder, csr); err == nil {
 		t.Error("us-west got another certificate authority")
 	}
 	if slices.Contains(west.region.Record("us-west").Clusters, "stolen") {
@@ -113,13 +118,14 @@ func TestRegisterRegionWithOtherKeyClaimsNoCluster(t *testing.T) {
 	}
 }
 
-// A region can claim any key as its own, so its revocation must apply only to that region.
+// A region can claim any key as its own, so a revocation must name the region and apply only there. Revoking a key twice must
+// add only one entry to the trust list.
 func TestRevocationIsScopedToRegionAndIdempotent(t *testing.T) {
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", noServices)
 	key := identity.KeyID{1}
 	for range 2 {
-		if err := west.authority.RevokeKey(timeoutContext(t, patience), "us-west", key, "test", west.region.Meta()); err != nil {
+		if err := west.authority.RevokeKey(timeoutContext(t, waitTimeout), "us-west", key, "test", west.region.Meta()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -131,26 +137,26 @@ func TestRevocationIsScopedToRegionAndIdempotent(t *testing.T) {
 	}
 }
 
-// A certificate is issued for the replica's record, not for what its request claims.
+// AdmitHere signs a certificate only if the name and the key are those of a replica in the Raft state.
 func TestAdmissionCertifiesOnlyRecordedKey(t *testing.T) {
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", noServices)
 	csr, err := west.keys.Source.Request(identity.ReplicaID("test.example", "us-west", "a"), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	self := west.info.Replica
-	for name, other := range map[string]func(*catalog.Replica){
+	for name, tamper := range map[string]func(*catalog.Replica){
 		"a name that nobody has": func(r *catalog.Replica) { r.Name = "ghost" },
 		"another key":            func(r *catalog.Replica) { r.PublicKey = []byte("x") },
 	} {
 		r := self
-		other(&r)
-		if _, err := west.admission.AdmitHere(timeoutContext(t, patience), r, csr); err == nil {
+		tamper(&r)
+		if _, err := west.admission.AdmitHere(timeoutContext(t, waitTimeout), r, csr); err == nil {
 			t.Errorf("%s: a certificate was signed", name)
 		}
 	}
-	if _, err := west.admission.AdmitHere(timeoutContext(t, patience), self, csr); err != nil {
+	if _, err := west.admission.AdmitHere(timeoutContext(t, waitTimeout), self, csr); err != nil {
 		t.Error(err)
 	}
 }
@@ -158,9 +164,9 @@ func TestAdmissionCertifiesOnlyRecordedKey(t *testing.T) {
 // A replica that was removed gets no certificate, proof or gossip key any more.
 func TestRemovedReplicaGetsNoSecrets(t *testing.T) {
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
-	b := west.admit(t, "us-west", "b", "")
-	ctx := timeoutContext(t, patience)
+	west := startFirstReplica(t, "us-west", "a", noServices)
+	b := west.admit(t, "us-west", "b", noServices)
+	ctx := timeoutContext(t, waitTimeout)
 	if _, err := west.region.Propose(ctx, west.region.Meta(), &state.RemoveReplica{Name: "b"}); err != nil {
 		t.Fatal(err)
 	}
@@ -190,9 +196,9 @@ func TestRemovedReplicaGetsNoSecrets(t *testing.T) {
 // Two replicas that each believe that the other leads must not forward a call in a loop.
 func TestForwardedCallIsNotForwardedAgain(t *testing.T) {
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
-	b := west.admit(t, "us-west", "b", "")
-	await.True(t, patience, "b follows", func() bool { leader, ok := b.region.Leader(); return ok && leader == west.info.Replica.RaftID() })
+	west := startFirstReplica(t, "us-west", "a", noServices)
+	b := west.admit(t, "us-west", "b", noServices)
+	await.True(t, waitTimeout, "b follows", func() bool { leader, ok := b.region.Leader(); return ok && leader == west.info.Replica.RaftID() })
 	calls := 0
 	call := func(context.Context, *grpc.ClientConn) (int, error) { calls++; return calls, nil }
 	if _, err := consensus.OnLeader(context.Background(), b.region, call); err != nil || calls != 1 {

@@ -21,8 +21,7 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-// This file has the gRPC methods that other replicas call. Each method authorizes the caller and then calls
-// the package that implements it.
+// This file has the gRPC methods that other replicas call. Each authorizes the caller, and then calls a component.
 
 // federationServer serves the replicas of all regions.
 type federationServer struct {
@@ -44,15 +43,17 @@ func (f *federationServer) caller(ctx context.Context) (identity.ID, error) {
 	return id, nil
 }
 
-// trustedCaller returns the caller if the local region trusts the caller's region. The remedy goes into the error.
+// trustedCaller returns the caller if the local region trusts the caller's region. Otherwise the error tells the user
+// to carry out the remedy, such as "create a token", in a trusted region.
 func (f *federationServer) trustedCaller(ctx context.Context, remedy string) (identity.ID, error) {
 	id, err := f.caller(ctx)
 	self := f.r.info.Replica.Region
-	switch trust, known := f.r.catalog.RegionTrust(self); {
+	trust, known := f.r.catalog.RegionTrust(self)
+	switch {
 	case err != nil, id.Region == self, trust.Has(id.Region):
 		return id, err
 	case !known:
-		return toWire(id, fmt.Errorf("%w: this replica does not have the state of its region yet", enroll.ErrUnavailable))
+		return withGRPCError(id, fmt.Errorf("%w: this replica does not have the state of its region yet", enroll.ErrUnavailable))
 	}
 	return id, rpc.Error(codes.PermissionDenied, enroll.Code(enroll.ErrRestricted),
 		fmt.Sprintf("region %s must approve this, and does not trust region %s; %s in %[1]s, or in a region that it trusts; list those with: federator region trust list", self, id.Region, remedy))
@@ -79,7 +80,7 @@ func (f *federationServer) RegisterRegion(ctx context.Context, req *pb.RegisterR
 	if !f.r.authority.HoldsRoot() {
 		return forwardToLeader(ctx, f.r.region, pb.FederationClient.RegisterRegion, req)
 	}
-	return toWire(f.r.authority.RegisterFor(ctx, id, req))
+	return withGRPCError(f.r.authority.RegisterFor(ctx, id, req))
 }
 
 // NextEpoch issues a new epoch to the caller's region.
@@ -88,11 +89,10 @@ func (f *federationServer) NextEpoch(ctx context.Context, req *pb.NextEpochReque
 	if err != nil {
 		return nil, err
 	}
-	return toWire(f.r.authority.NextEpoch(ctx, id, req))
+	return withGRPCError(f.r.authority.NextEpoch(ctx, id, req))
 }
 
-// authorizeRegion accepts a caller that acts for its own region, and a local replica that forwards such a call to
-// its leader.
+// authorizeRegion accepts a caller that acts for its own region, and a local replica that forwards such a call.
 func (f *federationServer) authorizeRegion(ctx context.Context, region string) (identity.ID, error) {
 	id, err := f.caller(ctx)
 	forwarded := id.Region == f.r.info.Replica.Region && consensus.Forwarded(ctx)
@@ -108,7 +108,7 @@ func (f *federationServer) ClaimCluster(ctx context.Context, req *pb.ClaimCluste
 	if err != nil {
 		return nil, err
 	}
-	return toWire(f.r.authority.ClaimFor(ctx, id, req))
+	return withGRPCError(f.r.authority.ClaimFor(ctx, id, req))
 }
 
 // RemoveRegion starts the vote on a removal that an operator of the caller's region requested.
@@ -120,7 +120,7 @@ func (f *federationServer) RemoveRegion(ctx context.Context, req *pb.RemoveRegio
 	if !f.r.authority.HoldsRoot() {
 		return forwardToLeader(ctx, f.r.region, pb.FederationClient.RemoveRegion, req)
 	}
-	return toWire(f.r.authority.RemoveFor(ctx, id, req))
+	return withGRPCError(f.r.authority.RemoveFor(ctx, id, req))
 }
 
 // VoteOnRemoval returns this region's vote on the removal of another region.
@@ -133,8 +133,7 @@ func (f *federationServer) VoteOnRemoval(ctx context.Context, req *pb.VoteOnRemo
 
 // GetKeyring seals the gossip keys to replicas of the caller's region.
 func (f *federationServer) GetKeyring(ctx context.Context, req *pb.GetKeyringRequest) (*pb.GetKeyringResponse, error) {
-	_, err := f.caller(ctx)
-	if err != nil {
+	if _, err := f.caller(ctx); err != nil {
 		return nil, err
 	}
 	return f.r.rotator.SealFor(req)
@@ -163,13 +162,13 @@ func (f *federationServer) AdmitReplica(ctx context.Context, req *pb.AdmitReplic
 	if err != nil {
 		return nil, err
 	}
-	return toWire(f.r.admission.AdmitFor(ctx, id, req))
+	return withGRPCError(f.r.admission.AdmitFor(ctx, id, req))
 }
 
 // CheckAdmission tells a region that redeems a token why this region would refuse the replica.
 func (f *federationServer) CheckAdmission(ctx context.Context, req *pb.CheckAdmissionRequest) (*pb.CheckAdmissionResponse, error) {
 	switch _, err := f.trustedCaller(ctx, createTokenRemedy); {
-	case rpc.Reason(err) == enroll.Code(enroll.ErrRestricted): // older builds would try again after an error
+	case rpc.Reason(err) == enroll.Code(enroll.ErrRestricted): // sent as a response, because older builds retry errors
 		return &pb.CheckAdmissionResponse{Code: rpc.Reason(err), Message: status.Convert(err).Message()}, nil
 	case err != nil:
 		return nil, err
@@ -186,7 +185,7 @@ func (f *federationServer) Revoke(ctx context.Context, req *pb.RevokeRequest) (*
 	if !f.r.authority.HoldsRoot() {
 		return forwardToLeader(ctx, f.r.region, pb.FederationClient.Revoke, req)
 	}
-	return toWire(f.r.authority.RevokeFor(ctx, id, req))
+	return withGRPCError(f.r.authority.RevokeFor(ctx, id, req))
 }
 
 // Report receives a region's acknowledgements of key rotations.
@@ -194,7 +193,7 @@ func (f *federationServer) Report(ctx context.Context, req *pb.ReportRequest) (*
 	if _, err := f.caller(ctx); err != nil {
 		return nil, err
 	}
-	return toWire(f.r.rotator.Reported(ctx, req))
+	return withGRPCError(f.r.rotator.Reported(ctx, req))
 }
 
 // ForwardCAChange applies a change of the CAs that an operator of the caller's region requested.
@@ -206,7 +205,7 @@ func (f *federationServer) ForwardCAChange(ctx context.Context, req *pb.ForwardC
 	if id.Region != f.r.info.Replica.Region {
 		req.Actor = registry.OnBehalf(id, req.GetActor())
 	}
-	return toWire(f.r.rotator.Decide(ctx, req))
+	return withGRPCError(f.r.rotator.Decide(ctx, req))
 }
 
 // siblingsServer serves the other replicas of the local region.
@@ -224,7 +223,7 @@ func (s *siblingsServer) registeredCaller(ctx context.Context) (identity.ID, err
 	return id, nil
 }
 
-// Propose applies a forwarded command, if this replica is the leader.
+// Propose applies a forwarded command. A follower only replies that it is not the leader, so it does not check the caller.
 func (s *siblingsServer) Propose(ctx context.Context, req *pb.ProposeRequest) (*pb.ProposeResponse, error) {
 	if _, err := s.registeredCaller(ctx); err != nil && s.r.region.IsLeader() {
 		return nil, err
@@ -255,7 +254,7 @@ func (s *siblingsServer) Sign(ctx context.Context, req *pb.SignRequest) (*pb.Sig
 		return nil, err
 	}
 	chain, err := s.r.certs.SignEnrolled(req.GetCsr())
-	return toWire(&pb.SignResponse{SvidChain: chain, TrustList: s.r.verifier.Signed()}, err)
+	return withGRPCError(&pb.SignResponse{SvidChain: chain, TrustList: s.r.verifier.Signed()}, err)
 }
 
 // Announce records a replica's log index and addresses, and returns the region's progress. A replica that was
@@ -267,7 +266,7 @@ func (s *siblingsServer) Announce(ctx context.Context, req *pb.AnnounceRequest) 
 	if answer.GetLeader() == "" && addresses.ValidateHostPort("peer address", req.GetPeerAddress()) == nil {
 		s.r.peers.AlsoTry(id.Region, id.Name, req.GetPeerAddress())
 	}
-	if !answer.GetUnknown() {
+	if !answer.GetUnknown() { // tell a member whether this replica could connect to the announced addresses
 		answer.Trial = s.r.addrs.Trials.Hear(id.Name, req.GetPeerAddress(), req.GetGossipAddress(), time.Now())
 	}
 	return answer, nil
@@ -279,7 +278,7 @@ func (s *siblingsServer) Acknowledge(ctx context.Context, req *pb.AcknowledgeReq
 	if err != nil {
 		return nil, err
 	}
-	return toWire(s.r.rotator.Acknowledged(id.Name, req))
+	return withGRPCError(s.r.rotator.Acknowledged(id.Name, req))
 }
 
 // Samples returns this replica's DNS statistics around a drill.
@@ -320,7 +319,7 @@ func (s *siblingsServer) SignWorkload(ctx context.Context, req *pb.SignWorkloadR
 	if err != nil {
 		return nil, err
 	}
-	return toWire(s.r.admission.SignFor(id, req))
+	return withGRPCError(s.r.admission.SignFor(id, req))
 }
 
 // SignJWT signs a JWT SVID that a workload requested from the caller.
@@ -328,18 +327,18 @@ func (s *siblingsServer) SignJWT(ctx context.Context, req *pb.IssueJWTRequest) (
 	if _, err := s.registeredCaller(ctx); err != nil {
 		return nil, err
 	}
-	return toWire(s.r.workloads.SignJWT(req))
+	return withGRPCError(s.r.workloads.SignJWT(req))
 }
 
-// forwardToLeader forwards a call to the leader if it requires a key that only voters hold.
-func forwardToLeader[Q, A any](ctx context.Context, region *consensus.Region, method func(pb.FederationClient, context.Context, Q, ...grpc.CallOption) (A, error), req Q) (A, error) {
-	return consensus.OnLeader(ctx, region, func(ctx context.Context, c *grpc.ClientConn) (A, error) {
+// forwardToLeader repeats a call on the leader. The callers use it when this replica lacks the root key, which only voters hold.
+func forwardToLeader[Req, Resp any](ctx context.Context, region *consensus.Region,
+	method func(pb.FederationClient, context.Context, Req, ...grpc.CallOption) (Resp, error), req Req) (Resp, error) {
+	return consensus.OnLeader(ctx, region, func(ctx context.Context, c *grpc.ClientConn) (Resp, error) {
 		return method(pb.NewFederationClient(c), ctx, req)
 	})
 }
 
-// toWire converts the error of a response to its gRPC form.
-func toWire[A any](answer A, err error) (A, error) {
+func withGRPCError[Resp any](answer Resp, err error) (Resp, error) {
 	if err != nil {
 		err = consensus.WireError(err)
 	}

@@ -16,11 +16,11 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-// awaitProblem waits until check on the agent lists a problem whose text contains all the words.
+// awaitProblem waits until "federator check" on the agent lists a problem with this code whose text has all the substrings.
 func (a *agent) awaitProblem(t *testing.T, code string, substrings ...string) {
 	t.Helper()
-	await.Until(t, 2*patience, "check on "+a.info.Replica.Name+" to report "+code, func() error {
-		found := got(a.operatorServer().Check(t.Context(), nil))(t).GetProblems()
+	await.Until(t, 2*waitTimeout, "check on "+a.info.Replica.Name+" to report "+code, func() error {
+		found := must(a.operatorServer().Check(t.Context(), nil))(t).GetProblems()
 		for _, p := range found {
 			text := p.GetSubject() + ": " + p.GetFound()
 			if p.GetCode() == code && !slices.ContainsFunc(substrings, func(w string) bool { return !strings.Contains(text, w) }) {
@@ -31,16 +31,17 @@ func (a *agent) awaitProblem(t *testing.T, code string, substrings ...string) {
 	})
 }
 
-// awaitStaleWarning waits until a listing on the agent's socket is marked as stale with these words,
-// or is not marked if there are none.
+// awaitStaleWarning waits until a listing on the agent's socket has a warning about stale data that contains text. If text is
+// empty, it waits until there is no warning.
 func (a *agent) awaitStaleWarning(t *testing.T, text string) {
 	t.Helper()
-	conn := got(rpc.LocalClient(a.cfg.Listen.Socket))(t)
+	conn := must(rpc.LocalClient(a.cfg.Listen.Socket))(t)
 	defer conn.Close()
-	await.Until(t, 2*patience, fmt.Sprintf("a listing with the warning %q", text), func() error {
+	await.Until(t, 2*waitTimeout, fmt.Sprintf("a listing with the warning %q", text), func() error {
 		var header metadata.MD
 		_, err := pb.NewOperatorClient(conn).ListTokens(t.Context(), &pb.ListTokensRequest{}, grpc.Header(&header))
-		if warning := strings.Join(header.Get(rpc.StaleHeader), ""); err == nil && (!strings.Contains(warning, text) || text == "" && warning != "") {
+		if warning := strings.Join(header.Get(rpc.StaleHeader), ""); err == nil &&
+			(!strings.Contains(warning, text) || text == "" && warning != "") {
 			err = fmt.Errorf("found %q", warning)
 		}
 		return err
@@ -58,23 +59,23 @@ func TestCheckSharesLocalProblemsAcrossReplicas(t *testing.T) {
 		}
 	}
 	files := []string{writeServices(t, "127.0.0.11"), writeServices(t, "127.0.0.11")}
-	common := string(got(os.ReadFile(files[0]))(t))
+	common := string(must(os.ReadFile(files[0]))(t))
 	rewrite(files[0], common+"  - name: shop/cart\n    ports: [{name: http, port: 80}]\n    endpoints: [{address: 127.0.0.12}]\n")
 	a := startFirstReplica(t, "us-west", "a", files[0])
-	await.True(t, patience, "shop/cart is published", func() bool { return len(backends(a, "shop/cart")) == 1 })
-	b, c := a.admit(t, "us-west", "b", files[1]), a.admit(t, "us-west", "c", "")
+	await.True(t, waitTimeout, "shop/cart is published", func() bool { return len(backendRegions(a, "shop/cart")) == 1 })
+	b, c := a.admit(t, "us-west", "b", files[1]), a.admit(t, "us-west", "c", noServices)
 	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
-	for _, asked := range []*agent{a, b, c} {
-		// On a busy machine b may have taken over already; then the file of a is the one that differs.
-		asked.awaitProblem(t, "services-file-differs", "shop/cart")
-		asked.awaitProblem(t, "services-file-differs", "replica c", "has none")
-		asked.awaitStaleWarning(t, "")
+	for _, replica := range []*agent{a, b, c} {
+		// On a busy machine b may be the replica that publishes; then the file of a is the one that differs.
+		replica.awaitProblem(t, "services-file-differs", "shop/cart")
+		replica.awaitProblem(t, "services-file-differs", "replica c", "has none")
+		replica.awaitStaleWarning(t, "") // no warning
 	}
 
 	_ = a.stop()
 	c.awaitProblem(t, "replica-unchecked", "replica a", "not checked")
-	await.Until(t, 2*patience, "the withdrawal to be audited", func() error {
-		entries := got(c.operatorServer().ListAudit(t.Context(), &pb.ListAuditRequest{}))(t).GetEntries()
+	await.Until(t, 2*waitTimeout, "the withdrawal to be audited", func() error {
+		entries := must(c.operatorServer().ListAudit(t.Context(), &pb.ListAuditRequest{}))(t).GetEntries()
 		if !slices.ContainsFunc(entries, func(e *pb.AuditEntry) bool {
 			return e.GetAction() == "withdraw-services" && strings.Contains(e.GetDetail(), "replica b withdraws shop/cart")
 		}) {

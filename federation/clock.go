@@ -22,7 +22,8 @@ func (r *Replica) openClock() {
 	})
 }
 
-// clockSkew returns how far another replica's clock is ahead. It uses heartbeats, which need no certificate.
+// clockSkew returns how far another replica's clock is ahead. It uses gossip heartbeats, which still arrive when
+// the skew makes certificates look invalid and TLS handshakes fail.
 func (r *Replica) clockSkew(id identity.ID) (skew time.Duration, measured bool) {
 	if g := r.gossipOnceOpen.Load(); g != nil {
 		skew, measured = g.Skew()[id.Region+"/"+id.Name]

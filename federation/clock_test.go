@@ -26,35 +26,37 @@ func (c *wrongClock) start(t *testing.T, p Place) *agent {
 	return startReplica(t, p, Config{}, c.now)
 }
 
-// issuesValidCertificates checks that a workload gets a certificate that its bundle accepts now.
-func (a *agent) issuesValidCertificates(t *testing.T) {
+// awaitValidCertificate checks that a workload gets a certificate that its bundle accepts now.
+func (a *agent) awaitValidCertificate(t *testing.T) {
 	t.Helper()
-	await.Until(t, 2*patience, "a valid certificate", func() error {
+	await.Until(t, 2*waitTimeout, "a valid certificate", func() error {
 		return errors.Join(checkMutualTrust(a), verifyWithBundle(t, a, a.svid(t, "checkout").GetChain()))
 	})
 }
 
+// The clock of west jumps 15 days ahead, and the heartbeats of two other regions contradict it. west must not act on that
+// time: it creates no CA, dates no command in the future, and deletes no token as expired.
 func TestClockAheadCausesNoIrreversibleChange(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	p := newPlace(t, "west", "a")
 	clock := &wrongClock{}
-	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
+	must(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
 	west := clock.start(t, p)
-	awaitSettled(t, west)
-	east, south := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", "")
-	awaitSettled(t, west, east, south)
-	await.True(t, patience, "heartbeats of both regions", func() bool { return len(west.gossip.Skew()) == 2 })
-	open := west.invite(t)
+	awaitRotationsDone(t, west)
+	east, south := west.admit(t, "east", "a", noServices), west.admit(t, "south", "a", noServices)
+	awaitRotationsDone(t, west, east, south)
+	await.True(t, waitTimeout, "heartbeats of both regions", func() bool { return len(west.gossip.Skew()) == 2 })
+	earlierToken := west.joinToken(t)
 
 	// Rotations are due by this clock, and the token has long expired.
 	clock.set(15 * brief.Day)
-	west.invite(t) // creating a token also deletes long-expired ones
-	west.issuesValidCertificates(t)
+	west.joinToken(t) // creating a token also deletes long-expired ones
+	west.awaitValidCertificate(t)
 	west.rotate(t, "intermediate")
 	west.awaitProblemText(t, "do not confirm the clock")
-	if line := west.certs.Plan().Region("west"); len(line.Keys) != 1 {
-		t.Errorf("expected no new CA while the clock is contradicted, found %v", line.Keys)
+	if history := west.certs.Plan().Region("west"); len(history.Keys) != 1 {
+		t.Errorf("expected no new CA while the clock is contradicted, found %v", history.Keys)
 	}
 	west.region.Read(func(s *state.State) {
 		for _, entry := range s.Audit(0) {
@@ -64,51 +66,54 @@ func TestClockAheadCausesNoIrreversibleChange(t *testing.T) {
 		}
 	})
 
+	// With the clock corrected, the requested rotation proceeds, and the token still works.
 	clock.set(0)
-	await.True(t, patience, "the rotation continues", func() bool { return len(west.certs.Plan().Region("west").In(rotation.Old)) == 1 })
-	west.issuesValidCertificates(t)
+	await.True(t, waitTimeout, "the rotation continues", func() bool { return len(west.certs.Plan().Region("west").In(rotation.Old)) == 1 })
+	west.awaitValidCertificate(t)
 	joiner := newPlace(t, "north", "a")
-	await.Until(t, 2*patience, "a join by the earlier token", func() error {
-		_, err := Join(t.Context(), JoinOptions{Place: joiner, Token: open})
+	await.Until(t, 2*waitTimeout, "a join by the earlier token", func() error {
+		_, err := Join(t.Context(), JoinOptions{Place: joiner, Token: earlierToken})
 		return err
 	})
 }
 
+// A CA that was created while the clock was ahead is not valid yet once the clock is right. The replica must repair that by
+// itself.
 func TestCAsThatAreNotValidYetAreRepaired(t *testing.T) {
 	t.Parallel()
-	repaired := func(t *testing.T, a *agent) {
+	awaitRepair := func(t *testing.T, a *agent) {
 		t.Helper()
-		await.Until(t, 2*patience, "all keys to be valid and due in time", func() error {
-			for _, line := range a.certs.Plan().Histories() {
-				for _, k := range line.In(rotation.Active) {
+		await.Until(t, 2*waitTimeout, "all keys to be valid and due in time", func() error {
+			for _, history := range a.certs.Plan().Histories() {
+				for _, k := range history.In(rotation.Active) {
 					if k.NotValidYet(time.Now()) || time.Until(k.Since) > identity.Backdate {
-						return fmt.Errorf("the %s is active since %s", line.Level, k.Since)
+						return fmt.Errorf("the %s is active since %s", history.Level, k.Since)
 					}
 				}
 			}
 			return nil
 		})
-		a.issuesValidCertificates(t)
+		a.awaitValidCertificate(t)
 	}
 	t.Run("after init with a clock that was ahead", func(t *testing.T) {
 		t.Parallel()
 		west, _ := initAt(t, time.Now().Add(2*time.Hour))
-		repaired(t, west)
-		awaitSettled(t, west, west.admit(t, "east", "a", ""))
+		awaitRepair(t, west)
+		awaitRotationsDone(t, west, west.admit(t, "east", "a", noServices))
 	})
 	t.Run("after a rotation by a clock that no other replica could contradict", func(t *testing.T) {
 		t.Parallel()
 		p := newPlace(t, "west", "a")
 		clock := &wrongClock{}
-		got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
+		must(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
 		clock.set(15 * brief.Day)
 		west := clock.start(t, p)
 		west.changeCA(t, &pb.ChangeCARequest{Action: "rotate", Level: "root", WithoutWorkloads: true})
-		await.True(t, 2*patience, "a root and a CA from the future", func() bool {
+		await.True(t, 2*waitTimeout, "a root and a CA from the future", func() bool {
 			ca, ok := west.certs.Signer()
 			return ok && time.Now().Before(ca.Certificate.NotBefore) && time.Now().Before(ca.Root.NotBefore)
 		})
 		clock.set(0)
-		repaired(t, west)
+		awaitRepair(t, west)
 	})
 }

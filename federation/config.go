@@ -101,7 +101,6 @@ type Advertise struct {
 	XDS string `json:"xds,omitempty"`
 }
 
-// validate reports every invalid field.
 func (a Advertise) validate() error {
 	var errs []error
 	for name, address := range map[string]string{"advertise.peer": a.Peer, "advertise.gossip": a.Gossip} {
@@ -198,8 +197,7 @@ type Log struct {
 	Format string `json:"format,omitempty"`
 }
 
-// maxConfig limits the configuration file, in bytes.
-const maxConfig = 1 << 20
+const maxConfigBytes = 1 << 20
 
 // LoadConfig reads a configuration file. Unknown keys are errors. The result is
 // not yet validated, so that flags can still override it.
@@ -209,8 +207,8 @@ func LoadConfig(path string) (Config, error) {
 	if err != nil {
 		return c, fmt.Errorf("config file: %w", err)
 	}
-	if info.Size() > maxConfig {
-		return c, fmt.Errorf("config file %s has %d bytes: expected at most %d", path, info.Size(), maxConfig)
+	if info.Size() > maxConfigBytes {
+		return c, fmt.Errorf("config file %s has %d bytes: expected at most %d", path, info.Size(), maxConfigBytes)
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -327,8 +325,8 @@ func validateReachable(name, addr string) error {
 	host, port, _ := net.SplitHostPort(addr)
 	ip := net.ParseIP(host)
 	// A link-local IPv6 address needs an interface name, which differs between machines.
-	nowhere := ip.IsUnspecified() || ip.IsMulticast() || ip.Equal(net.IPv4bcast) || ip.To4() == nil && ip.IsLinkLocalUnicast()
-	if host == "" || port == "0" || nowhere {
+	unreachable := ip.IsUnspecified() || ip.IsMulticast() || ip.Equal(net.IPv4bcast) || (ip.To4() == nil && ip.IsLinkLocalUnicast())
+	if host == "" || port == "0" || unreachable {
 		return fmt.Errorf("%s %q: expected HOST:PORT at which other replicas reach this one, for example 10.0.0.5:7443; other replicas cannot connect to this address", name, addr)
 	}
 	return nil

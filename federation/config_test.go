@@ -31,7 +31,7 @@ func TestLoadConfigAcceptsBlankFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		if c, err := LoadConfig(path); err != nil || !reflect.DeepEqual(c, Config{}) {
-			t.Errorf("%q: found %+v, %v", text, c, err)
+			t.Errorf("%q: expected the zero Config, found %+v, %v", text, c, err)
 		}
 	}
 }

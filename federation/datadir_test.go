@@ -40,23 +40,24 @@ func TestDataDirLockIsReleasedDespiteInheritedDescriptor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	other, err := unix.Dup(int(lock.Fd())) // a child process holds such a copy until its exec
+	inherited, err := unix.Dup(int(lock.Fd())) // a child process holds such a copy until its exec
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer unix.Close(other)
+	defer unix.Close(inherited)
 	if err := lock.Close(); err != nil {
 		t.Fatal(err)
 	}
 	again, err := dir.Lock()
 	if err != nil {
-		t.Fatalf("expected it to be free: %v", err)
+		t.Fatalf("expected the lock to be free: %v", err)
 	}
 	_ = again.Close()
 }
 
+// A complete restore must not be overwritten, but an interrupted one can be run again, and the replica then starts.
 func TestRestoreCanBeRepeatedAfterInterruption(t *testing.T) {
-	west := startFirstReplica(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", noServices)
 	key, err := identity.NewSealKey()
 	if err != nil {
 		t.Fatal(err)
@@ -96,15 +97,15 @@ func TestRestoreCanBeRepeatedAfterInterruption(t *testing.T) {
 		}
 	}
 	_ = west.stop()
-	start(t, p, "")
+	start(t, p, noServices)
 }
 
 // A replica that is stopped right after it has left must already have recorded that in its data directory.
 func TestLeaveMarksInterruptedReplica(t *testing.T) {
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
-	b := west.admit(t, "us-west", "b", "")
-	b.departure.left()
+	west := startFirstReplica(t, "us-west", "a", noServices)
+	b := west.admit(t, "us-west", "b", noServices)
+	b.departure.finishLeaving()
 	if err := b.stop(); err != nil && !errors.Is(err, ErrLeft) {
 		t.Fatal(err)
 	}
@@ -117,7 +118,7 @@ func TestLeaveMarksInterruptedReplica(t *testing.T) {
 // of its own.
 func TestJoinDiscardsInterruptedInit(t *testing.T) {
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", noServices)
 	p := newPlace(t, "us-west", "b")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "other.example"}); err != nil {
 		t.Fatal(err)
@@ -126,7 +127,7 @@ func TestJoinDiscardsInterruptedInit(t *testing.T) {
 	if err := os.Remove(dir.ReplicaFile()); err != nil { // init writes this file last
 		t.Fatal(err)
 	}
-	if _, err := Join(t.Context(), JoinOptions{Place: p, Token: west.invite(t)}); err != nil {
+	if _, err := Join(t.Context(), JoinOptions{Place: p, Token: west.joinToken(t)}); err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range []string{dir.FoundingFile(), dir.SealedCA()} {
@@ -134,8 +135,8 @@ func TestJoinDiscardsInterruptedInit(t *testing.T) {
 			t.Errorf("expected %s to be gone, found %v", path, err)
 		}
 	}
-	b := start(t, p, "")
-	await.True(t, patience, "b follows a and knows the region", func() bool {
+	b := start(t, p, noServices)
+	await.True(t, waitTimeout, "b follows a and knows the region", func() bool {
 		leader, ok := b.region.Leader()
 		return ok && leader == west.info.Replica.RaftID() && b.region.Registered("a") && b.region.Registered("b") && b.region.About().Epoch == 1
 	})

@@ -14,7 +14,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// Loopback has no distances, so the test writes some for a region, as its leader does.
+// Every replica must rank the regions for a client in us-west by the round-trip times (distances) that us-west has published.
+// On loopback all of them are about zero, so the test publishes its own values, in both orders.
 func TestResolveRanksByClientRegionDistances(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -23,7 +24,7 @@ func TestResolveRanksByClientRegionDistances(t *testing.T) {
 	asia := west.admit(t, "asia-east", "a", writeServices(t, "127.0.0.31"))
 	all := []*agent{west, eu, asia}
 	for _, a := range all {
-		await.True(t, longTimeout, a.info.Replica.Region+" knows what every region has published of both others", func() bool {
+		await.True(t, longTimeout, a.info.Replica.Region+" has each region's distances to the two other regions", func() bool {
 			complete := func(o *catalog.Object) bool { return len(o.Distances()) == 2 }
 			return len(slices.DeleteFunc(a.catalog.Objects(), func(o *catalog.Object) bool { return !complete(o) })) == 3
 		})
@@ -32,20 +33,21 @@ func TestResolveRanksByClientRegionDistances(t *testing.T) {
 		publishDistances(t, west, order)
 		for _, a := range all {
 			want := append([]string{"us-west"}, order...)
-			await.True(t, patience, "replica of "+a.info.Replica.Region+" sends clients of us-west on to "+order[0], func() bool {
+			await.True(t, waitTimeout, "replica of "+a.info.Replica.Region+" sends clients of us-west on to "+order[0], func() bool {
 				return slices.Equal(ranked(a, "us-west"), want)
 			})
 		}
 	}
 }
 
+// publishDistances publishes round-trip times of 50 ms, 100 ms and so on from the agent's region to the regions in order.
 func publishDistances(t *testing.T, a *agent, order []string) {
 	t.Helper()
 	d := catalog.Distances{RTT: map[string]catalog.Duration{}}
 	for i, region := range order {
 		d.RTT[region] = catalog.Duration((i + 1) * int(50*time.Millisecond))
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	key := catalog.ObjectKey{Kind: catalog.KindDistances, Name: a.info.Replica.Region}
 	spec, err := json.Marshal(d)

@@ -30,19 +30,21 @@ func occupy(t *testing.T, address string) (freePort func()) {
 	return freePort
 }
 
+// Another program has the DNS port. The replica must name that process, keep running health checks, and start DNS once the
+// port is free.
 func TestDNSPortInUseDoesNotStopHealthChecks(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	p := newPlace(t, "us-west", "a")
 	p.DNSAddress = freeAddress(t)
 	freePort := occupy(t, p.DNSAddress)
-	checked, err := net.Listen("tcp", "127.0.0.11:0")
+	endpoint, err := net.Listen("tcp", "127.0.0.11:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer checked.Close()
+	defer endpoint.Close()
 	services := filepath.Join(t.TempDir(), "services.yaml")
-	text := fmt.Sprintf("services:\n  - name: shop/checkout\n    ports: [{name: http, port: %d}]\n    check: {tcp: {}, interval: 1s}\n    endpoints: [{address: 127.0.0.11}]\n", checked.Addr().(*net.TCPAddr).Port)
+	text := fmt.Sprintf("services:\n  - name: shop/checkout\n    ports: [{name: http, port: %d}]\n    check: {tcp: {}, interval: 1s}\n    endpoints: [{address: 127.0.0.11}]\n", endpoint.Addr().(*net.TCPAddr).Port)
 	if err := os.WriteFile(services, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -57,18 +59,19 @@ func TestDNSPortInUseDoesNotStopHealthChecks(t *testing.T) {
 		}
 		return s.Backends[0].Health[0]
 	}
-	await.True(t, patience, "the replica says who has the port", func() bool {
+	await.True(t, waitTimeout, "the replica says who has the port", func() bool {
 		waits := strings.Join(a.ready.WaitingFor(), "; ")
-		return strings.Contains(waits, "DNS to listen at "+p.DNSAddress+": the port is taken by ") && strings.Contains(waits, fmt.Sprintf("(process %d of user ", os.Getpid())) &&
+		return strings.Contains(waits, "DNS to listen at "+p.DNSAddress+": the port is taken by ") &&
+			strings.Contains(waits, fmt.Sprintf("(process %d of user ", os.Getpid())) &&
 			strings.Contains(a.logged(t), "DNS cannot listen; retrying while everything else runs")
 	})
-	await.True(t, patience, "the endpoint is found healthy", func() bool { return health() == catalog.Healthy })
-	checked.Close()
-	await.True(t, patience, "the endpoint is found dead", func() bool { return health() == catalog.Unhealthy })
+	await.True(t, waitTimeout, "the endpoint is found healthy", func() bool { return health() == catalog.Healthy })
+	endpoint.Close()
+	await.True(t, waitTimeout, "the endpoint is found dead", func() bool { return health() == catalog.Unhealthy })
 
 	freePort()
-	await.True(t, patience, "the replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
-	await.True(t, patience, "DNS answers", func() bool { return dnsAnswersWith(t, p.DNSAddress, "127.0.0.11") })
+	await.True(t, waitTimeout, "the replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
+	await.True(t, waitTimeout, "DNS answers", func() bool { return dnsAnswersWith(t, p.DNSAddress, "127.0.0.11") })
 }
 
 // The machine does not have the advertised address, so DNS listens on all addresses. The machine's resolver already uses the port
@@ -86,12 +89,13 @@ func TestDNSListensBesideLocalResolver(t *testing.T) {
 	a.config.Listen.HTTP, a.config.Listen.Socket = freeAddress(t), filepath.Join(t.TempDir(), "s")
 	a.config = a.config.WithDefaults()
 	a.start(machineWith("127.0.0.33/32"))
-	await.True(t, patience, "the replica is ready", func() bool { ready, _ := a.readiness(); return ready })
-	await.True(t, patience, "DNS answers at the address of the machine", func() bool {
+	await.True(t, waitTimeout, "the replica is ready", func() bool { ready, _ := a.readiness(); return ready })
+	await.True(t, waitTimeout, "DNS answers at the address of the machine", func() bool {
 		return dnsAnswersWith(t, net.JoinHostPort("127.0.0.33", port), "127.0.0.11")
 	})
 }
 
+// Another program has the port for /readyz and /metrics. DNS must answer anyway, and HTTP must start once the port is free.
 func TestHTTPPortInUseDoesNotStopDNS(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, "us-west", "a")
@@ -104,11 +108,12 @@ func TestHTTPPortInUseDoesNotStopDNS(t *testing.T) {
 	a.config = a.config.WithDefaults()
 	freePort := occupy(t, a.config.Listen.HTTP)
 	a.start(machineWith("127.0.0.1/8"))
-	await.True(t, patience, "DNS answers", func() bool { return dnsAnswersWith(t, p.DNSAddress, "127.0.0.11") })
+	await.True(t, waitTimeout, "DNS answers", func() bool { return dnsAnswersWith(t, p.DNSAddress, "127.0.0.11") })
 	freePort()
-	await.True(t, patience, "HTTP says that it is ready", func() bool { ready, _ := a.readiness(); return ready })
+	await.True(t, waitTimeout, "HTTP says that it is ready", func() bool { ready, _ := a.readiness(); return ready })
 }
 
+// If the peer or gossip port is taken, the error must name the address, the process that has it, and the flag that changes it.
 // Docker Swarm, for example, uses the default gossip port.
 func TestPortInUseErrorNamesProcess(t *testing.T) {
 	t.Parallel()
@@ -124,7 +129,7 @@ func TestPortInUseErrorNamesProcess(t *testing.T) {
 		freePort()
 		for _, want := range []string{address, fmt.Sprintf("(process %d of user ", os.Getpid()), flag} {
 			if err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("%s is taken: expected to hear of %q, found %v", address, want, err)
+				t.Errorf("%s is taken: expected an error with %q, found %v", address, want, err)
 			}
 		}
 	}

@@ -8,6 +8,5 @@
 // To read the code, start with replica.go. storage.go, identity.go and open.go build the components, and
 // run.go runs them. calls.go has the gRPC methods for other replicas, and lead.go has the leader's tasks.
 //
-// Here and in the components, a sibling is another replica in the same region, as in the gRPC service
-// Siblings.
+// Here and in the components, a sibling is another replica in the same region, as in the gRPC service Siblings.
 package federation

@@ -42,30 +42,33 @@ func checkedServices(t *testing.T, l net.Listener) string {
 
 func newThreeRegions(t *testing.T) threeRegions {
 	t.Helper()
-	p := threeRegions{west: startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))}
+	fed := threeRegions{west: startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))}
 	var err error
-	if p.workload, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+	if fed.workload, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = p.workload.Close() })
-	p.eu = p.west.admit(t, "eu-central", "a", checkedServices(t, p.workload))
-	p.asia = p.west.admit(t, "asia-east", "a", writeServices(t, "127.0.0.31"))
-	for _, a := range p.all() {
-		await.True(t, patience, a.info.Replica.Region+" knows all three, and their releases", func() bool {
+	t.Cleanup(func() { _ = fed.workload.Close() })
+	fed.eu = fed.west.admit(t, "eu-central", "a", checkedServices(t, fed.workload))
+	fed.asia = fed.west.admit(t, "asia-east", "a", writeServices(t, "127.0.0.31"))
+	for _, a := range fed.all() {
+		await.True(t, waitTimeout, a.info.Replica.Region+" knows all three, and their releases", func() bool {
 			w := a.drills.World(time.Now())
 			reach := a.catalog.Conditions().Reach
-			ok := len(backends(a, "shop/checkout")) == 3 && len(w.Members) == 3 && !w.Older["us-west"] && !w.Older["eu-central"] && !w.Older["asia-east"]
+			ok := len(backendRegions(a, "shop/checkout")) == 3 && len(w.Members) == 3 && !w.Older["us-west"] && !w.Older["eu-central"] &&
+				!w.Older["asia-east"]
 			for _, region := range w.Members {
 				ok = ok && reach[region] == catalog.Reachable && len(a.members.Of(region)) > 0
 			}
 			return ok
 		})
 	}
-	return p
+	return fed
 }
 
-func (p threeRegions) all() []*agent { return []*agent{p.west, p.eu, p.asia} }
+func (fed threeRegions) all() []*agent { return []*agent{fed.west, fed.eu, fed.asia} }
 
+// drillFor returns a drill, coordinated by the agent's region, that keeps traffic away from the region scope for the time
+// hold.
 func drillFor(a *agent, id, scope string, hold time.Duration) catalog.Drill {
 	return catalog.Drill{
 		ID: id, Kind: catalog.DrillEvacuate, Scope: catalog.Scope{Region: scope}, Region: a.info.Replica.Region,
@@ -80,6 +83,7 @@ func (a *agent) startDrill(t *testing.T, d catalog.Drill) {
 	}
 }
 
+// view returns the state of a drill in the agent's catalog.
 func (a *agent) view(id string) *catalog.DrillView {
 	v, _ := a.catalog.Drill(id)
 	return &v
@@ -89,9 +93,9 @@ func (a *agent) view(id string) *catalog.DrillView {
 const untilStopped = 10 * time.Minute
 
 // awaitEverywhere waits until ok accepts every region's view of the drill.
-func (p threeRegions) awaitEverywhere(t *testing.T, within time.Duration, id, what string, ok func(*agent, *catalog.DrillView) bool) {
+func (fed threeRegions) awaitEverywhere(t *testing.T, within time.Duration, id, what string, ok func(*agent, *catalog.DrillView) bool) {
 	t.Helper()
-	for _, a := range p.all() {
+	for _, a := range fed.all() {
 		await.True(t, within, a.info.Replica.Region+": "+what, func() bool { return ok(a, a.view(id)) })
 	}
 }
@@ -117,9 +121,9 @@ func awaitDuringDrill(t *testing.T, id string, agents []*agent, ok func(*agent, 
 const longTimeout = 3 * time.Minute
 
 // awaitSettled waits until a drill has ended everywhere and every region has released its vote.
-func (p threeRegions) awaitSettled(t *testing.T, id string) {
+func (fed threeRegions) awaitSettled(t *testing.T, id string) {
 	t.Helper()
-	p.awaitEverywhere(t, longTimeout, id, "it has ended, and every vote is free", func(a *agent, v *catalog.DrillView) bool {
+	fed.awaitEverywhere(t, longTimeout, id, "it has ended, and every vote is free", func(a *agent, v *catalog.DrillView) bool {
 		free := true
 		for _, b := range v.Ballots {
 			free = free && (b.Released || !b.Granted)
@@ -131,57 +135,60 @@ func (p threeRegions) awaitSettled(t *testing.T, id string) {
 // isHolding reports whether a drill has moved all traffic away from its scope.
 func isHolding(a *agent, v *catalog.DrillView) bool {
 	drills := a.catalog.Conditions().Drills
-	return v.Phase == catalog.PhaseHold && len(drills) == 1 && drills[0].ID == v.ID && drills[0].Share == 1_000_000
+	return v.Phase == catalog.PhaseHold && len(drills) == 1 && drills[0].ID == v.ID && drills[0].Share == 1_000_000 // parts per million
 }
 
+// ended returns a condition that holds once a drill has been recorded with this outcome, and no longer affects traffic.
 func ended(outcome catalog.DrillOutcome) func(*agent, *catalog.DrillView) bool {
 	return func(a *agent, v *catalog.DrillView) bool {
 		return v.Recorded == catalog.DrillEnded && v.Outcome == outcome && len(a.catalog.Conditions().Drills) == 0
 	}
 }
 
+// The drills of this test run one after another in the same federation. The first runs to its end, and the subtests cover the
+// other ways in which a drill can end.
 func TestDrillAcrossThreeRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	p := newThreeRegions(t)
-	retryIfTooSlow(t, "first", 5*time.Second, p.runToEnd)
+	fed := newThreeRegions(t)
+	retryIfTooSlow(t, "first", 5*time.Second, fed.runToEnd)
 	t.Run("another may follow, and any region stops it", func(t *testing.T) {
-		p.eu.startDrill(t, drillFor(p.eu, "second", "us-west", untilStopped))
-		p.awaitEverywhere(t, patience, "second", "it runs, and has every vote", func(a *agent, v *catalog.DrillView) bool {
+		fed.eu.startDrill(t, drillFor(fed.eu, "second", "us-west", untilStopped))
+		fed.awaitEverywhere(t, waitTimeout, "second", "it runs, and has every vote", func(a *agent, v *catalog.DrillView) bool {
 			b := v.Ballot("asia-east")
 			return isHolding(a, v) && b != nil && b.Granted
 		})
-		err := p.asia.drills.Propose(t.Context(), &state.StartDrill{Drill: drillFor(p.asia, "third", "eu-central", untilStopped)})
+		err := fed.asia.drills.Propose(t.Context(), &state.StartDrill{Drill: drillFor(fed.asia, "third", "eu-central", untilStopped)})
 		if !errors.Is(err, state.ErrConflict) || !strings.Contains(err.Error(), "second") {
 			t.Fatalf("expected a refusal that names the other drill, found %v", err)
 		}
-		if err := p.asia.drills.Propose(t.Context(), &state.MarkBallot{Drill: "second", End: &catalog.DrillEnd{
+		if err := fed.asia.drills.Propose(t.Context(), &state.MarkBallot{Drill: "second", End: &catalog.DrillEnd{
 			Outcome: catalog.OutcomeStopped, Reason: "enough", Actor: "tester", At: time.Now(),
 		}}); err != nil {
 			t.Fatal(err)
 		}
-		p.awaitEverywhere(t, patience, "second", "it is stopped", ended(catalog.OutcomeStopped))
+		fed.awaitEverywhere(t, waitTimeout, "second", "it is stopped", ended(catalog.OutcomeStopped))
 	})
-	t.Run("a drill is extended", func(t *testing.T) { retryIfTooSlow(t, "longer", 4*time.Second, p.extend) })
-	t.Run("a real failure ends it everywhere", func(t *testing.T) { p.abortOnFailure(t) })
-	t.Run("without a majority it is refused, and says why", func(t *testing.T) { p.refuse(t) })
+	t.Run("a drill is extended", func(t *testing.T) { retryIfTooSlow(t, "longer", 4*time.Second, fed.extend) })
+	t.Run("a real failure ends it everywhere", func(t *testing.T) { fed.abortOnFailure(t) })
+	t.Run("without a majority it is refused, and says why", func(t *testing.T) { fed.refuse(t) })
 }
 
-// runToEnd runs a drill from start to end.
-func (p threeRegions) runToEnd(t *testing.T, id string, hold time.Duration) (why string) {
+// runToEnd runs a drill from start to end. Like every scenario for retryIfTooSlow, it returns what went wrong, or "".
+func (fed threeRegions) runToEnd(t *testing.T, id string, hold time.Duration) (failure string) {
 	begun := time.Now()
-	d := drillFor(p.west, id, "us-west", hold)
+	d := drillFor(fed.west, id, "us-west", hold)
 	d.Shape.Ramp = catalog.Duration(time.Second)
-	p.west.startDrill(t, d)
-	seen := awaitDuringDrill(t, id, p.all(), isHolding)
+	fed.west.startDrill(t, d)
+	seen := awaitDuringDrill(t, id, fed.all(), isHolding)
 	t.Logf("held everywhere: %v, %s after the start, of which the ramp takes 1s", seen, time.Since(begun))
-	p.awaitSettled(t, id)
-	if v := p.asia.view(id); !seen || v.Outcome != catalog.OutcomeSucceeded {
+	fed.awaitSettled(t, id)
+	if v := fed.asia.view(id); !seen || v.Outcome != catalog.OutcomeSucceeded {
 		return fmt.Sprintf("its traffic was seen to have left everywhere: %v; it %s: %s", seen, v.Outcome, v.Detail)
 	}
-	p.awaitEverywhere(t, patience, id, "it has succeeded", ended(catalog.OutcomeSucceeded))
-	for _, a := range p.all() {
-		err := await.Poll(t.Context(), patience, func() error {
+	fed.awaitEverywhere(t, waitTimeout, id, "it has succeeded", ended(catalog.OutcomeSucceeded))
+	for _, a := range fed.all() {
+		err := await.Poll(t.Context(), waitTimeout, func() error {
 			v := a.view(id)
 			ok := len(v.Ballots) == 3
 			for _, b := range v.Ballots {
@@ -199,128 +206,137 @@ func (p threeRegions) runToEnd(t *testing.T, id string, hold time.Duration) (why
 	return ""
 }
 
-// extend runs a drill and extends its hold.
-func (p threeRegions) extend(t *testing.T, id string, hold time.Duration) (why string) {
-	p.eu.startDrill(t, drillFor(p.eu, id, "us-west", hold))
-	seen := awaitDuringDrill(t, id, p.all(), isHolding)
-	err := p.west.drills.Propose(t.Context(), &state.MarkBallot{Drill: id, Extend: catalog.Duration(3 * time.Second)})
-	p.awaitSettled(t, id)
-	v := p.asia.view(id)
+// extend runs a drill and extends its hold by 3s. The drill must then take at least 2s longer than its original hold.
+func (fed threeRegions) extend(t *testing.T, id string, hold time.Duration) (failure string) {
+	fed.eu.startDrill(t, drillFor(fed.eu, id, "us-west", hold))
+	seen := awaitDuringDrill(t, id, fed.all(), isHolding)
+	err := fed.west.drills.Propose(t.Context(), &state.MarkBallot{Drill: id, Extend: catalog.Duration(3 * time.Second)})
+	fed.awaitSettled(t, id)
+	v := fed.asia.view(id)
 	if took := v.Ended.Sub(v.Begun); !seen || err != nil || took < hold+2*time.Second || v.Outcome != catalog.OutcomeSucceeded {
 		return fmt.Sprintf("seen to run everywhere: %v; extended by 3s: %v; it took %s and %s: %s", seen, err, took, v.Outcome, v.Detail)
 	}
 	return ""
 }
 
-// abortOnFailure makes the remaining endpoints fail during a drill.
-func (p threeRegions) abortOnFailure(t *testing.T) {
+// abortOnFailure drains us-west, and then fails the endpoint of eu-central. One of three endpoints is left, which is below the
+// policy's minimum of 60 %, so every region must abort the drill.
+func (fed threeRegions) abortOnFailure(t *testing.T) {
 	policy := state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy},
 		Spec: []byte(`{"safety":{"minEndpointsPercent":60}}`)}
-	if err := p.west.drills.Propose(t.Context(), &policy); err != nil {
+	if err := fed.west.drills.Propose(t.Context(), &policy); err != nil {
 		t.Fatal(err)
 	}
-	p.west.startDrill(t, drillFor(p.west, "failing", "us-west", untilStopped))
-	p.awaitEverywhere(t, 30*time.Second, "failing", "it runs", isHolding)
+	fed.west.startDrill(t, drillFor(fed.west, "failing", "us-west", untilStopped))
+	fed.awaitEverywhere(t, 30*time.Second, "failing", "it runs", isHolding)
 	died := time.Now()
-	_ = p.workload.Close()
-	p.awaitEverywhere(t, 30*time.Second, "failing", "it is aborted", ended(catalog.OutcomeAborted))
+	_ = fed.workload.Close()
+	fed.awaitEverywhere(t, 30*time.Second, "failing", "it is aborted", ended(catalog.OutcomeAborted))
 	t.Logf("aborted everywhere %s after the endpoint died, which two checks 200ms apart have to find", time.Since(died))
-	if v := p.asia.view("failing"); !strings.Contains(v.Detail, "shop/checkout") {
+	if v := fed.asia.view("failing"); !strings.Contains(v.Detail, "shop/checkout") {
 		t.Fatalf("the reason does not name the service: %q", v.Detail)
 	}
 }
 
-// refuse starts a drill that the other regions find unsafe.
-func (p threeRegions) refuse(t *testing.T) {
-	policy := state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy}, Spec: []byte(`{"safety":{"minRegions":3}}`)}
-	if err := p.west.drills.Propose(t.Context(), &policy); err != nil {
+// refuse requires three serving regions, and starts a drill that would leave fewer. The other regions must vote against it.
+func (fed threeRegions) refuse(t *testing.T) {
+	policy := state.PutObject{
+		ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy},
+		Spec:      []byte(`{"safety":{"minRegions":3}}`),
+	}
+	if err := fed.west.drills.Propose(t.Context(), &policy); err != nil {
 		t.Fatal(err)
 	}
-	for _, a := range p.all() {
-		await.True(t, patience, a.info.Replica.Region+" knows the policy", func() bool {
+	for _, a := range fed.all() {
+		await.True(t, waitTimeout, a.info.Replica.Region+" knows the policy", func() bool {
 			safety := a.catalog.Conditions().Policies[catalog.DefaultPolicy].Safety
 			return safety != nil && safety.MinRegions == 3
 		})
 	}
-	p.west.startDrill(t, drillFor(p.west, "unsafe", "us-west", untilStopped))
-	p.awaitEverywhere(t, 30*time.Second, "unsafe", "it is refused", ended(catalog.OutcomeRefused))
+	fed.west.startDrill(t, drillFor(fed.west, "unsafe", "us-west", untilStopped))
+	fed.awaitEverywhere(t, 30*time.Second, "unsafe", "it is refused", ended(catalog.OutcomeRefused))
 	for _, want := range []string{"1 of 3 regions granted it", "region eu-central refuses", "region asia-east refuses", "shop/checkout"} {
-		if v := p.eu.view("unsafe"); !strings.Contains(v.Detail, want) {
+		if v := fed.eu.view("unsafe"); !strings.Contains(v.Detail, want) {
 			t.Errorf("expected %q in %q", want, v.Detail)
 		}
 	}
-	await.True(t, patience, "us-west releases its vote", func() bool {
-		b := p.west.view("unsafe").Ballot("us-west")
+	await.True(t, waitTimeout, "us-west releases its vote", func() bool {
+		b := fed.west.view("unsafe").Ballot("us-west")
 		return b != nil && b.Released
 	})
 }
 
+// The region that started a drill (its coordinator) stops, and a second region restarts. The running regions must end the
+// drill by their own countdowns, and the coordinator must record the end when it returns.
 func TestDrillOutlivesItsCoordinatorAndARestart(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	retryIfTooSlow(t, "long", 20*time.Second, func(t *testing.T, id string, hold time.Duration) (why string) {
-		p := newThreeRegions(t)
+	retryIfTooSlow(t, "long", 20*time.Second, func(t *testing.T, id string, hold time.Duration) (failure string) {
+		fed := newThreeRegions(t)
 		defer func() {
-			for _, a := range p.all() {
+			for _, a := range fed.all() {
 				_ = a.stop()
 			}
 		}()
-		return p.outlive(t, id, hold)
+		return fed.outlive(t, id, hold)
 	})
 }
 
 // outlive stops the coordinator of a drill for a while, and restarts another region.
-func (p *threeRegions) outlive(t *testing.T, id string, hold time.Duration) (why string) {
-	p.west.startDrill(t, drillFor(p.west, id, "us-west", hold))
-	if !awaitDuringDrill(t, id, p.all(), isHolding) {
+func (fed *threeRegions) outlive(t *testing.T, id string, hold time.Duration) (failure string) {
+	fed.west.startDrill(t, drillFor(fed.west, id, "us-west", hold))
+	if !awaitDuringDrill(t, id, fed.all(), isHolding) {
 		return "it was not seen to run everywhere"
 	}
-	_ = p.west.stop()
-	if !awaitDuringDrill(t, id, []*agent{p.eu}, func(_ *agent, v *catalog.DrillView) bool {
+	_ = fed.west.stop()
+	if !awaitDuringDrill(t, id, []*agent{fed.eu}, func(_ *agent, v *catalog.DrillView) bool {
 		b := v.Ballot("eu-central")
 		return b != nil && b.Elapsed >= catalog.Duration(10*time.Second)
 	}) {
-		return "eu-central did not write down how far it was"
+		return "eu-central did not record 10s of progress in its ballot"
 	}
-	at, services := Place{DataDir: p.eu.cfg.DataDir}, p.eu.cfg.Services
-	_ = p.eu.stop()
-	p.eu = start(t, at, services)
-	if v := p.eu.view(id); v.State != catalog.DrillRunning || v.Elapsed < 10*time.Second {
-		why = fmt.Sprintf("the restarted replica did not go on counting: %s after %s", v.State, v.Elapsed)
+	place, services := Place{DataDir: fed.eu.cfg.DataDir}, fed.eu.cfg.Services
+	_ = fed.eu.stop()
+	fed.eu = start(t, place, services)
+	if v := fed.eu.view(id); v.State != catalog.DrillRunning || v.Elapsed < 10*time.Second {
+		failure = fmt.Sprintf("the restarted replica did not go on counting: %s after %s", v.State, v.Elapsed)
 		if v.State == catalog.DrillRunning {
-			t.Error(why)
+			t.Error(failure)
 		}
-		return why
+		return failure
 	}
-	for _, a := range []*agent{p.eu, p.asia} {
+	for _, a := range []*agent{fed.eu, fed.asia} {
 		await.True(t, longTimeout, a.info.Replica.Region+" restores by its own countdown", func() bool {
 			v := a.view(id)
-			return v.State == catalog.DrillEnded && v.Recorded == catalog.DrillRunning && v.Outcome == catalog.OutcomeSucceeded && len(a.catalog.Conditions().Drills) == 0
+			return v.State == catalog.DrillEnded && v.Recorded == catalog.DrillRunning && v.Outcome == catalog.OutcomeSucceeded &&
+				len(a.catalog.Conditions().Drills) == 0
 		})
 	}
-	await.True(t, patience, "their votes are free again", func() bool {
-		b := p.asia.view(id).Ballot("asia-east")
+	await.True(t, waitTimeout, "their votes are free again", func() bool {
+		b := fed.asia.view(id).Ballot("asia-east")
 		return b != nil && b.Released
 	})
-	p.west = start(t, Place{DataDir: p.west.cfg.DataDir}, p.west.cfg.Services)
-	await.True(t, patience, "the coordinator is back and writes its end", func() bool {
-		return p.west.view(id).Recorded == catalog.DrillEnded && p.asia.view(id).Recorded == catalog.DrillEnded
+	fed.west = start(t, Place{DataDir: fed.west.cfg.DataDir}, fed.west.cfg.Services)
+	await.True(t, waitTimeout, "the coordinator is back and writes its end", func() bool {
+		return fed.west.view(id).Recorded == catalog.DrillEnded && fed.asia.view(id).Recorded == catalog.DrillEnded
 	})
 	return ""
 }
 
+// The Raft leader of the coordinating region changes during a drill. The drill must still run for its full hold, and succeed.
 func TestDrillSurvivesLeaderChange(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
-	b := west.admit(t, "us-west", "b", "")
-	c := west.admit(t, "us-west", "c", "")
+	b := west.admit(t, "us-west", "b", noServices)
+	c := west.admit(t, "us-west", "c", noServices)
 	eu := b.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
 	all := []*agent{west, b, c}
 	await.True(t, longTimeout, "three voters, and everybody knows both", func() bool {
-		return voters(west) == 3 && len(backends(west, "shop/checkout")) == 2 && len(backends(eu, "shop/checkout")) == 2 && len(b.members.Of("eu-central")) == 1
+		return voters(west) == 3 && len(backendRegions(west, "shop/checkout")) == 2 && len(backendRegions(eu, "shop/checkout")) == 2 &&
+			len(b.members.Of("eu-central")) == 1
 	})
-	retryIfTooSlow(t, "handed-over", 6*time.Second, func(t *testing.T, id string, hold time.Duration) (why string) {
+	retryIfTooSlow(t, "handed-over", 6*time.Second, func(t *testing.T, id string, hold time.Duration) (failure string) {
 		west.startDrill(t, drillFor(west, id, "eu-central", hold))
 		ran := awaitDuringDrill(t, id, []*agent{eu}, func(_ *agent, v *catalog.DrillView) bool { return v.State == catalog.DrillRunning })
 		handOver(t, all)
@@ -338,31 +354,33 @@ func TestDrillSurvivesLeaderChange(t *testing.T) {
 	})
 }
 
+// An isolation drill cuts eu-central off from the other regions. The isolation must survive a restart of eu-central, and end
+// by itself after the hold, when all regions reconnect.
 func TestIsolationDrillCutsOffAndEnds(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	p := newThreeRegions(t)
-	retryIfTooSlow(t, "alone", 20*time.Second, func(t *testing.T, id string, hold time.Duration) (why string) {
-		d := drillFor(p.west, id, "eu-central", hold)
+	fed := newThreeRegions(t)
+	retryIfTooSlow(t, "alone", 20*time.Second, func(t *testing.T, id string, hold time.Duration) (failure string) {
+		d := drillFor(fed.west, id, "eu-central", hold)
 		d.Kind = catalog.DrillIsolate
-		p.west.startDrill(t, d)
-		why = p.checkIsolated(t, id)
-		await.True(t, longTimeout, "the isolation to end", func() bool { return p.eu.catalog.Conditions().CutOff == "" })
-		p.awaitSettled(t, id)
-		p.awaitReconnected(t)
-		if v := p.asia.view(id); why != "" || v.Outcome != catalog.OutcomeSucceeded {
-			return fmt.Sprintf("%s; it %s: %s", why, v.Outcome, v.Detail)
+		fed.west.startDrill(t, d)
+		failure = fed.checkIsolated(t, id)
+		await.True(t, longTimeout, "the isolation to end", func() bool { return fed.eu.catalog.Conditions().CutOff == "" })
+		fed.awaitSettled(t, id)
+		fed.awaitReconnected(t)
+		if v := fed.asia.view(id); failure != "" || v.Outcome != catalog.OutcomeSucceeded {
+			return fmt.Sprintf("%s; it %s: %s", failure, v.Outcome, v.Detail)
 		}
-		p.awaitEverywhere(t, patience, id, "it has succeeded", ended(catalog.OutcomeSucceeded))
+		fed.awaitEverywhere(t, waitTimeout, id, "it has succeeded", ended(catalog.OutcomeSucceeded))
 		return ""
 	})
 }
 
 // awaitReconnected waits until every region sees all others.
-func (p *threeRegions) awaitReconnected(t *testing.T) {
+func (fed *threeRegions) awaitReconnected(t *testing.T) {
 	t.Helper()
-	for _, a := range p.all() {
-		await.True(t, patience, a.info.Replica.Region+" sees all others again", func() bool {
+	for _, a := range fed.all() {
+		await.True(t, waitTimeout, a.info.Replica.Region+" sees all others again", func() bool {
 			ok := !a.catalog.Conditions().Isolated
 			for _, reach := range a.catalog.Conditions().Reach {
 				ok = ok && reach == catalog.Reachable
@@ -373,37 +391,37 @@ func (p *threeRegions) awaitReconnected(t *testing.T) {
 }
 
 // checkIsolated checks the state while eu-central is cut off, and restarts that region.
-func (p *threeRegions) checkIsolated(t *testing.T, id string) (why string) {
+func (fed *threeRegions) checkIsolated(t *testing.T, id string) (failure string) {
 	conditions := func(a *agent) *catalog.Conditions { return a.catalog.Conditions() }
 	for _, step := range []struct {
 		what string
 		is   func() bool
 	}{
-		{"the region to be cut off", func() bool { return conditions(p.eu).CutOff == id }},
-		{"it notices that it is alone, and serves what it has first", func() bool { return conditions(p.eu).Isolated }},
+		{"the region to be cut off", func() bool { return conditions(fed.eu).CutOff == id }},
+		{"it notices that it is alone, and serves what it has first", func() bool { return conditions(fed.eu).Isolated }},
 		{"the others notice that it is silent", func() bool {
-			return conditions(p.west).Reach["eu-central"] != catalog.Reachable && conditions(p.asia).Reach["eu-central"] != catalog.Reachable
+			return conditions(fed.west).Reach["eu-central"] != catalog.Reachable && conditions(fed.asia).Reach["eu-central"] != catalog.Reachable
 		}},
 		{"no other region is cut off, too", func() bool {
-			return conditions(p.west).CutOff == "" && !conditions(p.west).Isolated && conditions(p.asia).Reach["us-west"] == catalog.Reachable
+			return conditions(fed.west).CutOff == "" && !conditions(fed.west).Isolated && conditions(fed.asia).Reach["us-west"] == catalog.Reachable
 		}},
 	} {
-		if !awaitDuringDrill(t, id, []*agent{p.eu}, func(*agent, *catalog.DrillView) bool { return step.is() }) {
-			return "not before its end: " + step.what
+		if !awaitDuringDrill(t, id, []*agent{fed.eu}, func(*agent, *catalog.DrillView) bool { return step.is() }) {
+			return "the drill ended before this step: " + step.what
 		}
 	}
 	outsider := enroll.Admission{Replica: catalog.Replica{Name: "stranger", Region: "us-west"}}
-	if err := p.eu.admission.Redeem(t.Context(), outsider); !errors.Is(err, enroll.ErrUnavailable) || !strings.Contains(err.Error(), id) {
-		why = fmt.Sprintf("a token of the region that is cut off let somebody into another: %v", err)
-		if conditions(p.eu).CutOff == id {
-			t.Error(why)
+	if err := fed.eu.admission.Redeem(t.Context(), outsider); !errors.Is(err, enroll.ErrUnavailable) || !strings.Contains(err.Error(), id) {
+		failure = fmt.Sprintf("a token of the region that is cut off let somebody into another: %v", err)
+		if conditions(fed.eu).CutOff == id {
+			t.Error(failure)
 		}
-		return why
+		return failure
 	}
-	at, services := Place{DataDir: p.eu.cfg.DataDir}, p.eu.cfg.Services
-	_ = p.eu.stop()
-	p.eu = start(t, at, services)
-	if conditions(p.eu).CutOff != id {
+	place, services := Place{DataDir: fed.eu.cfg.DataDir}, fed.eu.cfg.Services
+	_ = fed.eu.stop()
+	fed.eu = start(t, place, services)
+	if conditions(fed.eu).CutOff != id {
 		return "a restart ended the isolation"
 	}
 	return ""

@@ -15,7 +15,8 @@ import (
 
 var emergencySeeds = flag.Uint64("seeds", 0, "how many seeds TestEmergencies plays, from FEDERATOR_SEED on")
 
-// TestEmergencies draws faults and what operators do about them. See siminvariants_test.go for what must hold.
+// TestEmergencies applies random faults and operator commands to a simulated federation of three regions. Once the faults have
+// ended, all replicas must agree, and no acknowledged command may be lost without a report; see siminvariants_test.go.
 //
 // A seed fixes the faults and commands, but not the replicas' own random timers, so a failure may need a few runs to recur:
 //
@@ -27,10 +28,11 @@ func TestEmergencies(t *testing.T) {
 		count = 1
 	}
 	t.Setenv("GOGC", "100") // or each replica would adjust the collector of this process
-	first := got(strconv.ParseUint(cmp.Or(os.Getenv("FEDERATOR_SEED"), "1"), 10, 64))(t)
+	firstSeed := must(strconv.ParseUint(cmp.Or(os.Getenv("FEDERATOR_SEED"), "1"), 10, 64))(t)
 	for i := range cmp.Or(*emergencySeeds, count) {
-		t.Run(fmt.Sprint("seed ", first+i), func(t *testing.T) {
-			random := rand.New(rand.NewPCG(first+i, 0))
+		t.Run(fmt.Sprint("seed ", firstSeed+i), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(firstSeed+i, 0))
+			// Each region has one replica. In a third of the seeds, one region has three.
 			replicas := []int{1, 1, 1}
 			if random.IntN(3) == 0 {
 				replicas[random.IntN(len(replicas))] = 3
@@ -40,15 +42,17 @@ func TestEmergencies(t *testing.T) {
 	}
 }
 
-// emergency draws the steps of one seed.
+// emergency generates the random steps of one seed. Changing the order or number of draws changes what each seed does.
 type emergency struct {
 	*simFederation
 	random *rand.Rand
-	moved  bool
+	moved  bool // a restore at a new address has been drawn
 }
 
 func pickOne[T any](random *rand.Rand, from []T) T { return from[random.IntN(len(from))] }
 
+// play takes backups, runs a few commands, injects a first fault, and then takes ten random steps: 20 % faults, 40 % everyday
+// commands and 40 % emergency commands.
 func (e *emergency) play() {
 	e.ledger.mayOverrule = true
 	e.applyPolicy(e.anyNode(), "shop/a")
@@ -72,18 +76,19 @@ func (e *emergency) play() {
 		}
 		e.wait(time.Duration(e.random.IntN(2000)) * time.Millisecond)
 	}
+	// In some seeds, the faults last long enough for timeouts to expire.
 	switch draw := e.random.IntN(100); {
 	case draw == 0:
 		e.wait(11 * time.Minute) // longer than every timer of replication, gossip and Raft
 	case draw < 15:
-		e.wait(40 * time.Second) // longer than gossip's
+		e.wait(40 * time.Second) // longer than the timers of gossip
 	}
 }
 
-// anyNode returns a running replica. The last one never crashes.
+// anyNode returns a random running replica. There always is one, because fault does not crash the last.
 func (e *emergency) anyNode() *simNode { return pickOne(e.random, e.running()) }
 
-// authorityNode returns a replica that takes its own region for the authority, if one runs.
+// authorityNode tries to find a running replica that believes its region to be the authority region, and else returns any.
 func (e *emergency) authorityNode() *simNode {
 	for range 20 {
 		if n := e.anyNode(); n.authority.IsOurs() {
@@ -93,6 +98,7 @@ func (e *emergency) authorityNode() *simNode {
 	return e.anyNode()
 }
 
+// fault injects one random fault. Here and below, repeated values and case labels make a choice more likely.
 func (e *emergency) fault() {
 	n, other := e.anyNode(), e.anyNode()
 	loss := pickOne(e.random, []packetLoss{allPackets, allPackets, allPackets, onlyTCP, onlyUDP, largePackets})
@@ -111,7 +117,8 @@ func (e *emergency) fault() {
 			e.cut(loss, other.home.number, n.home.number)
 		}
 	case 7:
-		e.isolate(loss, n, e.random.IntN(2) == 0)
+		fromAllRegions := e.random.IntN(2) == 0
+		e.isolate(loss, n, fromAllRegions)
 	case 8:
 		if len(e.running()) > 1 {
 			e.crash(n)
@@ -130,7 +137,8 @@ func (e *emergency) fault() {
 }
 
 func (e *emergency) everydayCommand() {
-	n, service := e.anyNode(), pickOne(e.random, []string{"shop/a", "shop/a", "shop/b"})
+	n := e.anyNode()
+	service := pickOne(e.random, []string{"shop/a", "shop/a", "shop/b"})
 	switch e.random.IntN(10) {
 	case 0, 1, 2:
 		e.applyPolicy(n, service)
@@ -160,13 +168,14 @@ func (e *emergency) emergencyCommand() {
 	case 8:
 		_ = e.rotateCA(e.authorityNode(), n.home.name)
 	case 9:
-		_ = e.rotateCA(e.authorityNode(), "")
+		_ = e.rotateCA(e.authorityNode(), "") // the root
 	case 10:
 		_ = e.revoke(n)
 	case 11:
 		_ = e.joinRegion(n)
 	case 12:
-		e.restore(n.home, !e.moved) // regions cannot find each other if all of them move
+		atNewAddress := !e.moved // at most once, because regions cannot find each other if all of them move
+		e.restore(n.home, atNewAddress)
 		e.moved = true
 	case 13:
 		e.recoverRegion(n)

@@ -25,10 +25,10 @@ import (
 type percentByRegion map[string]uint32
 
 // awaitShares waits until every replica sends the clients in eu-central to shop/checkout as expected.
-func (p threeRegions) awaitShares(t *testing.T, what string, want percentByRegion) {
+func (fed threeRegions) awaitShares(t *testing.T, what string, want percentByRegion) {
 	t.Helper()
-	for _, a := range p.all() {
-		await.Until(t, patience, a.info.Replica.Region+": "+what, func() error {
+	for _, a := range fed.all() {
+		await.Until(t, waitTimeout, a.info.Replica.Region+": "+what, func() error {
 			in := locality.Input{
 				Service:    a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "checkout"}),
 				Conditions: a.catalog.Conditions(),
@@ -50,24 +50,29 @@ func (p threeRegions) awaitShares(t *testing.T, what string, want percentByRegio
 	}
 }
 
-func checkoutPolicy(more string) string {
+func checkoutPolicy(extraFields string) string {
 	return "{apiVersion: federator.dev/v1alpha1, kind: ResolutionPolicy, metadata: {namespace: shop, name: checkout}, " +
-		"spec: {service: checkout, regionOrder: [us-west, asia-east]" + more + "}}"
+		"spec: {service: checkout, regionOrder: [us-west, asia-east]" + extraFields + "}}"
 }
 
+// Each region has one endpoint of shop/checkout, in zone a. The subtests move the traffic of eu-central's clients to us-west,
+// which the policy ranks first, and back.
 func TestEvacuationAndFailbackInThreeRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	p := newThreeRegions(t)
-	newViewer(t, p.west).apply(checkoutPolicy(""))
-	p.awaitShares(t, "the clients stay at home", percentByRegion{"eu-central": 100})
-	t.Run("scoped evacuation", p.scopedEvacuation)
-	t.Run("failback", p.failback)
+	fed := newThreeRegions(t)
+	newSocketClient(t, fed.west).apply(checkoutPolicy(""))
+	fed.awaitShares(t, "the clients stay in their region", percentByRegion{"eu-central": 100})
+	t.Run("scoped evacuation", fed.scopedEvacuation)
+	t.Run("failback", fed.failback)
 }
 
-func (p threeRegions) scopedEvacuation(t *testing.T) {
-	conn, ctx := newViewer(t, p.asia).conn, t.Context()
-	client, older := evacuationpb.NewEvacuationsClient(conn), pb.NewOperatorClient(conn)
+// scopedEvacuation evacuates a percentage of a zone and of a region. It mixes in calls of the older API, which knows only
+// whole regions.
+func (fed threeRegions) scopedEvacuation(t *testing.T) {
+	ctx := t.Context()
+	conn := newSocketClient(t, fed.asia).conn
+	client, legacyClient := evacuationpb.NewEvacuationsClient(conn), pb.NewOperatorClient(conn)
 	request := func(scope *evacuationpb.Scope, percent uint32) *evacuationpb.StartRequest {
 		return &evacuationpb.StartRequest{Scope: scope, Percent: percent, Duration: durationpb.New(time.Hour)}
 	}
@@ -92,63 +97,68 @@ func (p threeRegions) scopedEvacuation(t *testing.T) {
 	}
 
 	var plan drill.Plan
-	if err := json.Unmarshal(got(client.Plan(ctx, request(zone, 25)))(t).GetPlan(), &plan); err != nil {
+	if err := json.Unmarshal(must(client.Plan(ctx, request(zone, 25)))(t).GetPlan(), &plan); err != nil {
 		t.Fatal(err)
 	}
 	// The zone has one of three endpoints. Three quarters of that third are 25 %, or 250,000 parts per million.
-	if l := plan.Load[0]; !l.Drilled || l.After/100 != 2500 || len(p.asia.catalog.ScopedEvacuations()) > 0 {
+	if l := plan.Load[0]; !l.Drilled || l.After/100 != 2500 || len(fed.asia.catalog.ScopedEvacuations()) > 0 {
 		t.Errorf("got the plan %+v, want the zone to keep three quarters, and no evacuation", plan.Load)
 	}
 
-	got(client.Start(ctx, request(zone, 25)))(t)
-	p.awaitShares(t, "a quarter leaves the zone", percentByRegion{"eu-central": 75, "us-west": 25})
-	if listed := got(older.ListEvacuations(ctx, &pb.ListEvacuationsRequest{}))(t); len(listed.GetEvacuations()) > 0 {
+	must(client.Start(ctx, request(zone, 25)))(t)
+	fed.awaitShares(t, "a quarter leaves the zone", percentByRegion{"eu-central": 75, "us-west": 25})
+	if listed := must(legacyClient.ListEvacuations(ctx, &pb.ListEvacuationsRequest{}))(t); len(listed.GetEvacuations()) > 0 {
 		t.Errorf("an older client would take this for the evacuation of a region: %v", listed)
 	}
-	if listed := got(client.List(ctx, &evacuationpb.ListRequest{}))(t).GetScopedEvacuations(); len(listed) != 1 || listed[0].GetScope().GetMovedPercent() != 25 {
-		t.Errorf("got the list %v", listed)
+	if listed := must(client.List(ctx, &evacuationpb.ListRequest{}))(t).GetScopedEvacuations(); len(listed) != 1 ||
+		listed[0].GetScope().GetMovedPercent() != 25 {
+		t.Errorf("got the list %v, want one evacuation of 25 %%", listed)
 	}
-	got(client.Stop(ctx, &evacuationpb.StopRequest{Scope: zone}))(t)
+	must(client.Stop(ctx, &evacuationpb.StopRequest{Scope: zone}))(t)
 
-	got(older.Evacuate(ctx, &pb.EvacuateRequest{Region: "eu-central", Duration: durationpb.New(time.Hour)}))(t)
-	got(client.Start(ctx, request(region, 40)))(t)
-	p.awaitShares(t, "a partial evacuation replaces the whole one", percentByRegion{"eu-central": 60, "us-west": 40})
-	got(client.Stop(ctx, &evacuationpb.StopRequest{Scope: region, Return: durationpb.New(24 * time.Hour)}))(t)
-	p.awaitShares(t, "the return begins", percentByRegion{"eu-central": 62, "us-west": 38})
-	got(older.StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: "eu-central"}))(t)
-	p.awaitShares(t, "the traffic is back", percentByRegion{"eu-central": 100})
+	must(legacyClient.Evacuate(ctx, &pb.EvacuateRequest{Region: "eu-central", Duration: durationpb.New(time.Hour)}))(t)
+	must(client.Start(ctx, request(region, 40)))(t)
+	fed.awaitShares(t, "a partial evacuation replaces the whole one", percentByRegion{"eu-central": 60, "us-west": 40})
+	must(client.Stop(ctx, &evacuationpb.StopRequest{Scope: region, Return: durationpb.New(24 * time.Hour)}))(t)
+	fed.awaitShares(t, "the return begins", percentByRegion{"eu-central": 62, "us-west": 38})
+	must(legacyClient.StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: "eu-central"}))(t)
+	fed.awaitShares(t, "the traffic is back", percentByRegion{"eu-central": 100})
 }
 
-func (p threeRegions) failback(t *testing.T) {
-	west := newViewer(t, p.west)
-	client, ctx := evacuationpb.NewFailbackClient(west.conn), t.Context()
+// failback fails and recovers the endpoint of eu-central. The traffic must stay away (a hold) until an operator releases it,
+// or until the policy's delay has passed.
+func (fed threeRegions) failback(t *testing.T) {
+	west := newSocketClient(t, fed.west)
+	ctx := t.Context()
+	client := evacuationpb.NewFailbackClient(west.conn)
 	awaitHold := func(state string) {
 		t.Helper()
-		await.Until(t, patience, "all regions hold the zone: "+state, func() error {
-			holds := got(client.ListHolds(ctx, &evacuationpb.ListHoldsRequest{}))(t).GetHolds()
-			if len(holds) != 1 || holds[0].GetLocality() != "eu-central/a" || holds[0].GetState() != state || len(holds[0].GetClientRegions()) != 3 {
+		await.Until(t, waitTimeout, "all regions hold the zone: "+state, func() error {
+			holds := must(client.ListHolds(ctx, &evacuationpb.ListHoldsRequest{}))(t).GetHolds()
+			if len(holds) != 1 || holds[0].GetLocality() != "eu-central/a" || holds[0].GetState() != state ||
+				len(holds[0].GetClientRegions()) != 3 {
 				return fmt.Errorf("got %v", holds)
 			}
 			return nil
 		})
 	}
-	flap := func(state string) {
+	failAndRecover := func(state string) {
 		t.Helper()
-		_ = p.workload.Close()
+		_ = fed.workload.Close()
 		awaitHold("failing")
-		p.workload = got(net.Listen("tcp", p.workload.Addr().String()))(t)
+		fed.workload = must(net.Listen("tcp", fed.workload.Addr().String()))(t)
 		awaitHold(state)
-		p.awaitShares(t, "the traffic stays away", percentByRegion{"us-west": 100})
+		fed.awaitShares(t, "the traffic stays away", percentByRegion{"us-west": 100})
 	}
-	defer func() { _ = p.workload.Close() }()
+	defer func() { _ = fed.workload.Close() }()
 
 	west.apply(checkoutPolicy(", failback: {manual: true}"))
-	flap("manual")
-	got(client.Release(ctx, &evacuationpb.Scope{Region: "eu-central"}))(t)
-	p.awaitShares(t, "the operator has released it", percentByRegion{"eu-central": 100})
+	failAndRecover("manual")
+	must(client.Release(ctx, &evacuationpb.Scope{Region: "eu-central"}))(t)
+	fed.awaitShares(t, "the operator has released it", percentByRegion{"eu-central": 100})
 
 	west.apply(checkoutPolicy(", failback: {after: 1h}"))
-	flap("delayed")
+	failAndRecover("delayed")
 	west.apply(checkoutPolicy(", failback: {after: 1s}"))
-	p.awaitShares(t, "the delay is over", percentByRegion{"eu-central": 100})
+	fed.awaitShares(t, "the delay is over", percentByRegion{"eu-central": 100})
 }

@@ -37,13 +37,13 @@ import (
 	"github.com/federator/federator/peering/port"
 )
 
-// listFeatures connects the features to the replica. A new feature adds one entry here. Check and
-// status keep this order.
+// listFeatures builds every feature from the replica's components. A new feature adds one entry here.
+// "federator check" and "federator status" report on the features in this order.
 func (r *Replica) listFeatures() []feature.Feature {
 	region := r.info.Replica.Region
 	callers := provenance.Callers{Replica: r.info.Replica.Name, Tracker: r.provenance}
 	appliedHosts := hostendpoints.NewApplied(r.info.Replica, r.catalog, r.region, lookup.System, r.log)
-	examine := func(ctx context.Context) error { return r.health.Run(ctx, r.operatorServer().Examine) }
+	monitorHealth := func(ctx context.Context) error { return r.health.Run(ctx, r.operatorServer().Examine) }
 	store := &objectapi.Store{
 		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Started: r.started, Now: r.clock.Now,
 		Catalog: r.catalog, Known: r.members, Raft: r.region, Proposer: r.region, Meta: callers.Meta,
@@ -83,7 +83,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.egressGrants().Feature(),
 		maintenancerun.Feature(r.catalog, r.region, r.clock.Now),
 		(&leadership.Service{Self: r.info.Replica, Region: r.region, Alive: r.gossip.Alive, Meta: callers.Meta}).Feature(),
-		(&largepackets.Detector{Suspects: r.heardWithoutTCP}).Feature(),
+		(&largepackets.Detector{Suspects: r.reachableOnlyByUDP}).Feature(),
 		(&recoveryServer{r: r}).feature(),
 		r.xds.Feature(),
 		r.contentChecks(),
@@ -91,7 +91,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		feature.Feature{Snapshot: r.certs.Superseded.Snapshot},
 		feature.Feature{Snapshot: func() feature.Snapshot { return &r.probeFault.checks }},
 		xdsclients.Region{Raft: r.region, Proposer: r.region, XDS: r.xds}.Feature(r.region.Meta, r.clock.Now),
-		feature.Feature{Run: []func(context.Context) error{examine}},
+		feature.Feature{Run: []func(context.Context) error{monitorHealth}},
 	)
 }
 

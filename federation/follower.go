@@ -15,29 +15,28 @@ import (
 	"github.com/federator/federator/peering/replication"
 )
 
-// follower keeps the catalog current with the local region's Raft state, and with the list of regions.
+// follower copies the local region's Raft state into the catalog, and tells the importer, which replicates the other regions,
+// where their replicas are. Every replica has one, whatever its role in Raft.
 type follower struct {
 	region  *consensus.Region
 	members *membership.Members
 	catalog *catalog.Catalog
-	tee     *replication.Tee
+	tee     *replication.Tee // writes to the catalog, to the feed for other replicas, and to the cache on disk
 	log     *slog.Logger
 
 	// loaded is called when the catalog has the local region, and membersChanged when a replica or region may have changed.
 	loaded, membersChanged func()
-	// changed tells the importer that the result of imports has changed.
-	changed chan struct{}
+	// importsChanged tells the importer to call [follower.imports] again.
+	importsChanged chan struct{}
 
 	// rollback notices that the Raft state is older than what the region has published.
 	rollback *rollback.Detector
-	// repair asks for the catalog's copy of the local region to be replaced.
+	// repair asks for the catalog's copy of the local region to be rebuilt from the Raft state.
 	repair chan struct{}
 }
 
-// run copies the local region's Raft state into the catalog, and notifies the importer and the
-// monitor of gateways when their inputs change.
 func (f *follower) run(ctx context.Context) error {
-	changed, stop := f.region.Subscribe()
+	raftChanged, stop := f.region.Subscribe()
 	defer stop()
 	watch := f.catalog.Watch()
 	defer watch.Close()
@@ -56,17 +55,17 @@ func (f *follower) run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-changed:
+		case <-raftChanged:
 			checkMembers = false // if pull changes the members, the catalog's watch fires next
 		case <-watch.Changed():
 			watch.Take()
 			before := conditions
-			conditions = f.catalog.Conditions() // a change of a replica or region replaces them
+			conditions = f.catalog.Conditions() // the pointer changes whenever a replica or region does
 			checkMembers = conditions != before
 		case <-f.repair:
-			own := f.region.Own()
-			own.Repair = true
-			if err := f.tee.Reset(own); err != nil {
+			snapshot := f.region.Own()
+			snapshot.Repair = true
+			if err := f.tee.Reset(snapshot); err != nil {
 				f.log.Error("could not apply the region's state to the catalog", "error", err)
 			}
 			checkMembers = true
@@ -79,7 +78,7 @@ func (f *follower) run(ctx context.Context) error {
 
 // knownMembers is what the importer was last told about.
 type knownMembers struct {
-	// regions may have no known replica. A region that takes over after this replica has forgotten it is then imported through a relay.
+	// regions is compared too, because a region can appear without a known replica. It is then imported through a relay.
 	regions  []string
 	replicas []catalog.Replica
 }
@@ -88,18 +87,18 @@ type knownMembers struct {
 func (f *follower) followMembers(known knownMembers) knownMembers {
 	f.forgetRemovedRegions()
 	f.region.NoteAddresses()
-	now := knownMembers{regions: f.members.Others(), replicas: f.members.All()}
-	if !slices.Equal(now.regions, known.regions) || !slices.EqualFunc(now.replicas, known.replicas, membership.SameAddress) {
-		wait.Wake(f.changed)
+	current := knownMembers{regions: f.members.Others(), replicas: f.members.All()}
+	if !slices.Equal(current.regions, known.regions) || !slices.EqualFunc(current.replicas, known.replicas, membership.SameAddress) {
+		wait.Wake(f.importsChanged)
 	}
-	return now
+	return current
 }
 
 func (f *follower) forgetRemovedRegions() {
 	for _, region := range f.members.Registry() {
-		held := f.catalog.Version(region.Name)
-		if region.Removed && region.Name != f.members.Self.Region && held != (catalog.Version{}) && held.Epoch <= region.Epoch {
-			f.log.Info("forgetting a removed region", "peer", region.Name, "epoch", held.Epoch)
+		inCatalog := f.catalog.Version(region.Name)
+		if region.Removed && region.Name != f.members.Self.Region && inCatalog != (catalog.Version{}) && inCatalog.Epoch <= region.Epoch {
+			f.log.Info("forgetting a removed region", "peer", region.Name, "epoch", inCatalog.Epoch)
 			f.tee.Forget(region.Name)
 		}
 	}
@@ -108,16 +107,16 @@ func (f *follower) forgetRemovedRegions() {
 // pull applies the local region's changes since the catalog's version.
 func (f *follower) pull() error {
 	region := f.members.Self.Region
-	held := f.catalog.Version(region)
-	var stored catalog.Version
-	f.region.Read(func(s *state.State) { stored = s.Version() })
-	if deltas, ok := f.region.DeltasSince(held); ok {
+	inCatalog := f.catalog.Version(region)
+	var inRaft catalog.Version
+	f.region.Read(func(s *state.State) { inRaft = s.Version() })
+	if deltas, ok := f.region.DeltasSince(inCatalog); ok {
 		for _, d := range deltas {
 			if err := f.tee.Apply(d); err != nil {
 				return err
 			}
 		}
-	} else if stored.Compare(held) > 0 { // during the replay of the log, the cached catalog is newer
+	} else if inRaft.Compare(inCatalog) > 0 { // during the replay of the log, the cached catalog is newer
 		if err := f.tee.Reset(f.region.Own()); err != nil {
 			return err
 		}
@@ -140,9 +139,9 @@ func (f *follower) catchUp(ctx context.Context) error {
 	if err := f.region.CatchUp(ctx); err != nil {
 		return err
 	}
-	var agreed catalog.Version
-	f.region.Read(func(s *state.State) { agreed = s.Version() })
-	for f.catalog.Version(f.members.Self.Region).Compare(agreed) < 0 {
+	var committed catalog.Version
+	f.region.Read(func(s *state.State) { committed = s.Version() })
+	for f.catalog.Version(f.members.Self.Region).Compare(committed) < 0 {
 		if !wait.For(ctx, 10*time.Millisecond) {
 			return ctx.Err()
 		}

@@ -9,13 +9,14 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
-// The other regions must find an authority region that was restored on another machine.
+// The authority region us-west is restored as replica z, with addresses that eu-central has never seen. The restore raises its
+// epoch from 1 to 2, so eu-central has found it once it has that epoch.
 func TestRestoredAuthorityIsFoundUnderANewName(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
-	eu := west.admit(t, "eu-central", "a", "")
-	await.True(t, patience, "eu knows west", func() bool { return eu.members.AllImported() })
+	west := startFirstReplica(t, "us-west", "a", noServices)
+	eu := west.admit(t, "eu-central", "a", noServices)
+	await.True(t, waitTimeout, "eu knows west", func() bool { return eu.members.AllImported() })
 	key, err := identity.NewSealKey()
 	if err != nil {
 		t.Fatal(err)
@@ -31,6 +32,6 @@ func TestRestoredAuthorityIsFoundUnderANewName(t *testing.T) {
 	if _, err := Restore(RestoreOptions{Place: p, Archive: f, Key: key.Secret()}); err != nil {
 		t.Fatal(err)
 	}
-	start(t, p, "")
-	await.True(t, patience, "eu takes the restored authority's epoch", func() bool { return eu.catalog.Version("us-west").Epoch == 2 })
+	start(t, p, noServices)
+	await.True(t, waitTimeout, "eu takes the restored authority's epoch", func() bool { return eu.catalog.Version("us-west").Epoch == 2 })
 }

@@ -31,70 +31,71 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-// viewer reads the views of an agent over its socket, as the web page and the command line do.
-type viewer struct {
+// socketClient reads an agent's live views and applies objects over its Unix socket, as the web page and the command line do.
+type socketClient struct {
 	t    *testing.T
 	conn *grpc.ClientConn
 	livepb.LiveClient
 }
 
-func newViewer(t *testing.T, a *agent) viewer {
-	conn := got(rpc.LocalClient(a.cfg.Listen.Socket))(t)
+func newSocketClient(t *testing.T, a *agent) socketClient {
+	conn := must(rpc.LocalClient(a.cfg.Listen.Socket))(t)
 	t.Cleanup(func() { _ = conn.Close() })
-	return viewer{t, conn, livepb.NewLiveClient(conn)}
+	return socketClient{t, conn, livepb.NewLiveClient(conn)}
 }
 
 // firstMessage returns the first message of a stream.
 func firstMessage[Request, View any](
-	v viewer, watch func(context.Context, *Request, ...grpc.CallOption) (grpc.ServerStreamingClient[View], error), r *Request,
+	client socketClient, watch func(context.Context, *Request, ...grpc.CallOption) (grpc.ServerStreamingClient[View], error), r *Request,
 ) *View {
-	v.t.Helper()
-	ctx, cancel := context.WithCancel(v.t.Context())
+	client.t.Helper()
+	ctx, cancel := context.WithCancel(client.t.Context())
 	defer cancel()
-	return got(got(watch(ctx, r))(v.t).Recv())(v.t)
+	return must(must(watch(ctx, r))(client.t).Recv())(client.t)
 }
 
-func (v viewer) apply(documents string) {
-	v.t.Helper()
+func (client socketClient) apply(documents string) {
+	client.t.Helper()
 	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load("objects.yaml", []byte(documents), func(string) ([]byte, error) { return nil, fs.ErrNotExist })
 	if len(l.Mistakes) > 0 {
-		v.t.Fatal(l.Mistakes)
+		client.t.Fatal(l.Mistakes)
 	}
 	request := &kindspb.ChangeRequest{Force: true}
 	for _, o := range l.Objects {
 		request.Objects = append(request.Objects, &kindspb.Object{Kind: o.Kind.Name, Name: o.Name, Spec: o.Spec})
 	}
-	await.Until(v.t, 2*patience, "the objects to be applied", func() error {
-		_, err := kindspb.NewObjectsClient(v.conn).Apply(v.t.Context(), request)
+	await.Until(client.t, 2*waitTimeout, "the objects to be applied", func() error {
+		_, err := kindspb.NewObjectsClient(client.conn).Apply(client.t.Context(), request)
 		return err
 	})
 }
 
-func (v viewer) checkout() *livepb.Service {
-	return firstMessage(v, v.WatchService, &livepb.ServiceRequest{Resolve: &pb.ResolveRequest{Service: "shop/checkout"}})
+func (client socketClient) checkout() *livepb.Service {
+	return firstMessage(client, client.WatchService, &livepb.ServiceRequest{Resolve: &pb.ResolveRequest{Service: "shop/checkout"}})
 }
 
-// agree waits until every view gives the federation and shop/checkout this level. check comes last, so that the other
-// views must have found out by themselves.
-func (v viewer) agree(want string) {
-	v.t.Helper()
-	agent, ctx := pb.NewOperatorClient(v.conn), v.t.Context()
-	await.Until(v.t, 2*patience, "every view to say "+want, func() error {
-		nodes := firstMessage(v, v.WatchHealth, &livepb.HealthRequest{Services: []string{"shop/checkout"}})
-		overview := firstMessage(v, v.WatchOverview, &livepb.OverviewRequest{})
+// awaitHealth waits until every view shows this health level for the federation and for shop/checkout. It calls Check last, so
+// that the other views cannot rely on its result.
+func (client socketClient) awaitHealth(want string) {
+	client.t.Helper()
+	agent, ctx := pb.NewOperatorClient(client.conn), client.t.Context()
+	await.Until(client.t, 2*waitTimeout, "every view to say "+want, func() error {
+		nodes := firstMessage(client, client.WatchHealth, &livepb.HealthRequest{Services: []string{"shop/checkout"}})
+		overview := firstMessage(client, client.WatchOverview, &livepb.OverviewRequest{})
 		levels := []string{
-			got(agent.Status(ctx, &pb.StatusRequest{}))(v.t).GetHealth(),
+			must(agent.Status(ctx, &pb.StatusRequest{}))(client.t).GetHealth(),
 			overview.GetHealth().GetLevel(),
-			firstMessage(v, v.WatchProblems, &livepb.ProblemsRequest{}).GetHealth().GetLevel(),
-			v.checkout().GetSummary().GetHealth().GetLevel(),
+			firstMessage(client, client.WatchProblems, &livepb.ProblemsRequest{}).GetHealth().GetLevel(),
+			client.checkout().GetSummary().GetHealth().GetLevel(),
 			nodes.GetServices()["shop/checkout"].GetHealth().GetLevel(),
 		}
-		for _, row := range firstMessage(v, v.WatchServices, &livepb.ServicesRequest{}).GetServices() {
+		for _, row := range firstMessage(client, client.WatchServices, &livepb.ServicesRequest{}).GetServices() {
 			levels = append(levels, row.GetHealth().GetLevel())
 		}
-		if slices.Equal(levels, slices.Repeat([]string{want}, 6)) {
-			levels = []string{got(agent.Check(ctx, &pb.CheckRequest{}))(v.t).GetHealth()}
+		const views = 6 // the five above, and the only row in the list of services
+		if slices.Equal(levels, slices.Repeat([]string{want}, views)) {
+			levels = []string{must(agent.Check(ctx, &pb.CheckRequest{}))(client.t).GetHealth()}
 		}
 		if !slices.Equal(levels, []string{want}) {
 			return fmt.Errorf("found %q: %v", levels, overview.GetHealth())
@@ -114,6 +115,8 @@ spec:
 `
 }
 
+// status, check and the views of the web page must all show the same health. The test reads them on replica b, which must also
+// show what clients have reported to replica a.
 func TestHealthAgreesAcrossViews(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -121,27 +124,30 @@ func TestHealthAgreesAcrossViews(t *testing.T) {
 	a := startFirstReplica(t, "us-west", "a", services)
 	b := a.admit(t, "us-west", "b", services)
 	a.admit(t, "us-west", "c", services)
-	v := newViewer(t, b)
-	v.agree("healthy")
+	client := newSocketClient(t, b)
+	client.awaitHealth("healthy")
 
-	v.apply(routeTo("chekout"))
-	v.agree("unhealthy")
+	// A route to a misspelled backend makes the service unhealthy.
+	client.apply(routeTo("chekout"))
+	client.awaitHealth("unhealthy")
 	// During an election, the missing leader comes first.
-	await.Until(t, 2*patience, "the route to be the first reason and the first problem", func() error {
-		overview := firstMessage(v, v.WatchOverview, &livepb.OverviewRequest{})
+	await.Until(t, 2*waitTimeout, "the route to be the first reason and the first problem", func() error {
+		overview := firstMessage(client, client.WatchOverview, &livepb.OverviewRequest{})
 		reason := overview.GetHealth().GetReasons()[0]
-		if reason.GetCode() != "route-without-backend" || reason.GetService() != "shop/checkout" || overview.GetServicesByLevel()["unhealthy"] != 1 {
+		if reason.GetCode() != "route-without-backend" || reason.GetService() != "shop/checkout" ||
+			overview.GetServicesByLevel()["unhealthy"] != 1 {
 			return fmt.Errorf("found %v and %v", reason, overview.GetServicesByLevel())
 		}
-		commands := firstMessage(v, v.WatchProblems, &livepb.ProblemsRequest{}).GetProblems()[0].GetCommands()
+		commands := firstMessage(client, client.WatchProblems, &livepb.ProblemsRequest{}).GetProblems()[0].GetCommands()
 		if len(commands) != 1 || commands[0].GetLine() != "federator get httproute shop/canary -o yaml" {
 			return fmt.Errorf("found the commands %v", commands)
 		}
 		return nil
 	})
-	v.apply(routeTo("checkout"))
-	v.agree("healthy")
+	client.apply(routeTo("checkout"))
+	client.awaitHealth("healthy")
 
+	// A client reports that 10 of its 100 plaintext calls failed.
 	checkout := catalog.ServiceName{Namespace: "shop", Name: "checkout"}
 	row := signals.Row{
 		Key: signals.Key{
@@ -149,9 +155,9 @@ func TestHealthAgreesAcrossViews(t *testing.T) {
 		},
 		Counts: signals.Counts{Status2xx: 90, Status5xx: 10, Errors: 10},
 	}
-	await.Until(t, 2*patience, "failing calls in plaintext to be shown", func() error {
+	await.Until(t, 2*waitTimeout, "failing calls in plaintext to be shown", func() error {
 		a.load.ReceiveGolden(signals.Report{Caller: "spiffe://test.example/ns/shop/sa/web", ClientRegion: "us-west", Rows: []signals.Row{row}})
-		summary, calls := v.checkout().GetSummary(), firstMessage(v, v.WatchCoverage, &livepb.CoverageRequest{}).GetPlaintext()
+		summary, calls := client.checkout().GetSummary(), firstMessage(client, client.WatchCoverage, &livepb.CoverageRequest{}).GetPlaintext()
 		found := fmt.Sprintf("%s %.1f", summary.GetHealth().GetLevel(), summary.GetTraffic().GetErrorRate())
 		if found != "degraded 0.1" || len(calls) != 1 || calls[0].GetCaller() != "shop/web" {
 			return fmt.Errorf("found %v and %v", summary, calls)
@@ -159,11 +165,12 @@ func TestHealthAgreesAcrossViews(t *testing.T) {
 		return nil
 	})
 
+	// Replica a learns of a plaintext caller that has no identity, only an address.
 	a.xds.Plaintext.Record(checkout, plaintext.Caller{
 		Source: plaintext.Source{Address: netip.MustParseAddr("127.0.0.99")}, Port: 80, LastSeen: time.Now(), SentData: true,
 	})
-	await.Until(t, 2*patience, "a caller that another replica knows to be shown", func() error {
-		coverage := firstMessage(v, v.WatchCoverage, &livepb.CoverageRequest{})
+	await.Until(t, 2*waitTimeout, "a caller that another replica knows to be shown", func() error {
+		coverage := firstMessage(client, client.WatchCoverage, &livepb.CoverageRequest{})
 		if callers := coverage.GetCallers(); len(callers) != 1 || callers[0].GetCaller() != "127.0.0.99" || coverage.GetTotalServices() != 1 {
 			return fmt.Errorf("found %v", coverage)
 		}
@@ -226,19 +233,23 @@ metadata: {name: kernel}
 spec: {endpoint: 127.0.0.11, reason: a new kernel}
 `
 
+// Every header and query value in objectsWithSecrets is "s3cret". Each view of the web page must show its objects, with
+// "(hidden)" in place of those values. The catalog must keep the real values.
 func TestViewsHideHeaderValues(t *testing.T) {
 	t.Parallel()
 	a := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
-	v := newViewer(t, a)
-	v.apply(objectsWithSecrets)
+	client := newSocketClient(t, a)
+	client.apply(objectsWithSecrets)
+	// These automatic audit entries are newer than the operator's change, for the check of the audit view below.
 	for range 5 {
-		got(a.region.Propose(t.Context(), a.region.Meta(), &state.Audit{Action: "routine", Target: "x"}))(t)
+		must(a.region.Propose(t.Context(), a.region.Meta(), &state.Audit{Action: "routine", Target: "x"}))(t)
 	}
-	shows := func(view func() proto.Message, wanted ...string) {
+	// awaitView waits until the JSON of a view has all wanted substrings, and fails if it ever has the secret.
+	awaitView := func(view func() proto.Message, wanted ...string) {
 		t.Helper()
-		await.Until(t, 2*patience, fmt.Sprintf("a view with %q", wanted), func() error {
+		await.Until(t, 2*waitTimeout, fmt.Sprintf("a view with %q", wanted), func() error {
 			var compact bytes.Buffer // protojson varies its spacing on purpose
-			if err := json.Compact(&compact, got(protojson.Marshal(view()))(t)); err != nil {
+			if err := json.Compact(&compact, must(protojson.Marshal(view()))(t)); err != nil {
 				t.Fatal(err)
 			}
 			text := compact.String()
@@ -251,30 +262,34 @@ func TestViewsHideHeaderValues(t *testing.T) {
 			return nil
 		})
 	}
-	shows(func() proto.Message { return v.checkout() },
+	awaitView(func() proto.Message { return client.checkout() },
 		"header x-b matches (hidden)", "query parameter key is (hidden)", "header authorization: (hidden)", "x-c: (hidden)", "x-d: (hidden)",
 		`"[0].header.value","value":"(hidden)"`, `"value":"1000000"`, `"action":"deny","paths":["/admin/*"]`,
 		"checkout.shop.svc.clusterset.local", "checkout.shop.svc.us-west.region.clusterset.local", `"inMaintenance":1`)
-	shows(func() proto.Message { return firstMessage(v, v.WatchIngress, &livepb.IngressRequest{}) },
+	awaitView(func() proto.Message { return firstMessage(client, client.WatchIngress, &livepb.IngressRequest{}) },
 		`"name":"shop/edge","health":{"level":"unhealthy"`, `"host is shop.example.com","header x-a is (hidden)"`,
 		`"problems":[{"problem":{"severity":"error","code":"ingress-without-backend"`)
-	shows(func() proto.Message { return firstMessage(v, v.WatchExternal, &livepb.ExternalRequest{}) },
+	awaitView(func() proto.Message { return firstMessage(client, client.WatchExternal, &livepb.ExternalRequest{}) },
 		`"name":"shop/payments","health":{"level":"unknown"`, "443 TLS")
-	shows(func() proto.Message { return firstMessage(v, v.WatchMaintenance, &livepb.MaintenanceRequest{}) },
+	awaitView(func() proto.Message {
+		return firstMessage(client, client.WatchMaintenance, &livepb.MaintenanceRequest{})
+	},
 		"a new kernel", `"endpoints":1,"services":["shop/checkout"]`)
-	shows(func() proto.Message { return firstMessage(v, v.WatchProblems, &livepb.ProblemsRequest{}) },
+	awaitView(func() proto.Message { return firstMessage(client, client.WatchProblems, &livepb.ProblemsRequest{}) },
 		`[{"line":"federator get maintenance kernel"},{"line":"federator delete maintenance kernel","destructive":true}]`)
-	shows(func() proto.Message { return firstMessage(v, v.WatchOverview, &livepb.OverviewRequest{}) }, `"maintenanceEntries":1`)
-	shows(func() proto.Message { return firstMessage(v, v.WatchAudit, &livepb.AuditRequest{}) }, "httproute/shop/inside", "trafficpolicy/shop/limits")
+	awaitView(func() proto.Message { return firstMessage(client, client.WatchOverview, &livepb.OverviewRequest{}) }, `"maintenanceEntries":1`)
+	awaitView(func() proto.Message { return firstMessage(client, client.WatchAudit, &livepb.AuditRequest{}) },
+		"httproute/shop/inside", "trafficpolicy/shop/limits")
 
-	audit := firstMessage(v, v.WatchAudit, &livepb.AuditRequest{Limit: 1})
+	audit := firstMessage(client, client.WatchAudit, &livepb.AuditRequest{Limit: 1})
 	if people := audit.GetByPeople(); len(people) != 1 || !strings.HasPrefix(people[0].GetActor(), fmt.Sprint("uid:", os.Getuid())) {
 		t.Errorf("expected the operator's change although automatic ones are newer, found %v", audit)
 	}
 	if automatic := audit.GetAutomatic(); len(automatic) != 1 || !automatic[0].GetAutomatic() {
 		t.Errorf("expected an automatic change, found %v", audit)
 	}
-	if rule := a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "checkout"}).Traffic.Rules[0]; rule.Match.Query[0].Value != "s3cret" {
+	if rule := a.catalog.Service(catalog.ServiceName{Namespace: "shop",
+		Name: "checkout"}).Traffic.Rules[0]; rule.Match.Query[0].Value != "s3cret" {
 		t.Errorf("hiding has changed the catalog: %+v", rule)
 	}
 }

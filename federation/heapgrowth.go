@@ -34,22 +34,22 @@ func gcPercent(live uint64) int {
 	return max(minGCPercent, int(10*largeHeap/live)*10) // largeHeap in percent of live, rounded down to a multiple of 10
 }
 
-// bursts finds the end of a burst of work, such as a restart or a resync. The runtime would keep its garbage for minutes,
-// and then keep the free memory for a heap that no longer grows.
-type bursts struct {
-	// polled and released are the bytes that the process had allocated at the last poll and at the last release.
-	polled, released uint64
-	releasedAt       time.Time
+// burstDetector finds the end of a burst of work, such as a restart or a resync, so that its memory can be returned to the
+// system. Once the process is idle, Go would not collect the garbage for minutes, and would then keep the freed memory.
+type burstDetector struct {
+	allocatedAtPoll, allocatedAtRelease uint64 // total bytes, at the last poll and at the last release
+	releasedAt                          time.Time
 }
 
 // releaseDue takes the bytes that the process has allocated in its life, and reports whether to return free memory now.
-func (b *bursts) releaseDue(allocated uint64, now time.Time) bool {
-	quiet := allocated-b.polled < quietBytes
-	b.polled = allocated
-	if !quiet || allocated-b.released < burstBytes || now.Sub(b.releasedAt) < releasePause {
+func (b *burstDetector) releaseDue(allocated uint64, now time.Time) bool {
+	quiet := allocated-b.allocatedAtPoll < quietBytes
+	b.allocatedAtPoll = allocated
+	hadBurst := allocated-b.allocatedAtRelease >= burstBytes
+	if !quiet || !hadBurst || now.Sub(b.releasedAt) < releasePause {
 		return false
 	}
-	b.released, b.releasedAt = allocated, now
+	b.allocatedAtRelease, b.releasedAt = allocated, now
 	return true
 }
 
@@ -68,11 +68,11 @@ func limitHeapGrowth(ctx context.Context) error {
 	}
 	defer set(defaultGCPercent)
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
-	var work bursts
+	var bursts burstDetector
 	for wait.Poll(ctx, time.Second) {
 		metrics.Read(samples)
 		set(gcPercent(samples[0].Value.Uint64()))
-		if work.releaseDue(samples[1].Value.Uint64(), time.Now()) {
+		if bursts.releaseDue(samples[1].Value.Uint64(), time.Now()) {
 			debug.FreeOSMemory()
 		}
 	}

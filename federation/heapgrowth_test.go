@@ -17,7 +17,7 @@ func TestGCPercent(t *testing.T) {
 // Each step allocates and then polls. A release is due at the first quiet poll (under 1 MiB) after a burst (64 MiB or more), and at
 // most once in releasePause.
 func TestMemoryIsReleasedOnceAfterABurst(t *testing.T) {
-	var work bursts
+	var work burstDetector
 	var allocated uint64
 	now := time.Now()
 	for _, step := range []struct {

@@ -8,6 +8,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// proposeEncoded forwards an encoded Raft command over c, as a follower does. It returns the response's error code, or "" if
+// it has none.
 func proposeEncoded(ctx context.Context, c *grpc.ClientConn, encoded []byte) (string, error) {
 	a, err := pb.NewSiblingsClient(c).Propose(ctx, &pb.ProposeRequest{Command: encoded})
 	return a.GetCode(), err

@@ -31,61 +31,80 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
+// An anonymous client and the enrolled replica b send invalid certificate requests, a used token and forged reports. The
+// replica must refuse each, and write the reason to the audit trail. The keys of the tables are substrings of the expected
+// reasons.
 func TestHostileRequestsAreRefusedAndAudited(t *testing.T) {
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	sibling, used := newPlace(t, "west", "b"), west.invite(t)
-	await.Until(t, 2*patience, "a join", func() error { _, err := Join(t.Context(), JoinOptions{Place: sibling, Token: used}); return err })
-	b := start(t, sibling, "")
+	sibling := newPlace(t, "west", "b")
+	usedToken := west.joinToken(t)
+	await.Until(t, 2*waitTimeout, "a join", func() error {
+		_,
+			err := Join(t.Context(), JoinOptions{Place: sibling, Token: usedToken})
+		return err
+	})
+	b := start(t, sibling, noServices)
 	connect := func(config *tls.Config) *grpc.ClientConn {
-		c := got(rpc.Client(func(ctx context.Context) (net.Conn, error) {
-			return port.DialTLS(ctx, west.info.Replica.PeerAddress, config, patience)
+		c := must(rpc.Client(func(ctx context.Context) (net.Conn, error) {
+			return port.DialTLS(ctx, west.info.Replica.PeerAddress, config, waitTimeout)
 		}))(t)
 		t.Cleanup(func() { _ = c.Close() })
 		return c
 	}
 	td := west.info.TrustDomain
-	outsider := pb.NewEnrollmentClient(connect(identity.Pins{TrustDomain: td, Roots: used.Pins}.ClientTLS(port.Enroll)))
+	outsider := pb.NewEnrollmentClient(connect(identity.Pins{TrustDomain: td, Roots: usedToken.Pins}.ClientTLS(port.Enroll)))
 	siblings := pb.NewSiblingsClient(connect(b.tls().Client(port.GRPC, identity.AllowReplica(td))))
 	request := func(key crypto.Signer, region, name string, template x509.CertificateRequest) []byte {
 		template.URIs = append(template.URIs, identity.ReplicaID(td, region, name).URL())
-		return got(x509.CreateCertificateRequest(rand.Reader, &template, key))(t)
+		return must(x509.CreateCertificateRequest(rand.Reader, &template, key))(t)
 	}
-	refused := func(reason string, err error) {
+	expectAuditedRefusal := func(reason string, err error) {
 		t.Helper()
 		if !strings.Contains(fmt.Sprint(err), reason) {
 			t.Fatalf("expected a refusal that says %q, found %v", reason, err)
 		}
 		west.awaitAuditEntry(t, reason)
 	}
-	own, plain := b.keys.Source.Signer(), x509.CertificateRequest{}
-	isCA := pkix.Extension{Id: asn1.ObjectIdentifier{2, 5, 29, 19}, Value: got(asn1.Marshal(struct{ CA bool }{true}))(t)}
+	keyOfB := b.keys.Source.Signer()
+	plain := x509.CertificateRequest{}
+	// 2.5.29.19 is the basic constraints extension.
+	isCA := pkix.Extension{Id: asn1.ObjectIdentifier{2, 5, 29, 19}, Value: must(asn1.Marshal(struct{ CA bool }{true}))(t)}
 	for reason, csr := range map[string][]byte{
-		"found 2 names":     request(own, "west", "b", x509.CertificateRequest{DNSNames: []string{"b.example", "bank.example"}}),
-		"at most one URI":   request(own, "west", "b", x509.CertificateRequest{URIs: []*url.URL{identity.OperatorID(td, "root").URL()}}),
-		"CA:true":           request(own, "west", "b", x509.CertificateRequest{ExtraExtensions: []pkix.Extension{isCA}}),
-		"*rsa.PublicKey":    request(got(rsa.GenerateKey(rand.Reader, 1024))(t), "west", "b", plain),
-		"*ecdsa.PublicKey":  request(got(ecdsa.GenerateKey(elliptic.P224(), rand.Reader))(t), "west", "b", plain),
-		"/federator/east/b": request(own, "east", "b", plain),
+		"found 2 names":     request(keyOfB, "west", "b", x509.CertificateRequest{DNSNames: []string{"b.example", "bank.example"}}),
+		"at most one URI":   request(keyOfB, "west", "b", x509.CertificateRequest{URIs: []*url.URL{identity.OperatorID(td, "root").URL()}}),
+		"CA:true":           request(keyOfB, "west", "b", x509.CertificateRequest{ExtraExtensions: []pkix.Extension{isCA}}),
+		"*rsa.PublicKey":    request(must(rsa.GenerateKey(rand.Reader, 1024))(t), "west", "b", plain),
+		"*ecdsa.PublicKey":  request(must(ecdsa.GenerateKey(elliptic.P224(), rand.Reader))(t), "west", "b", plain),
+		"/federator/east/b": request(keyOfB, "east", "b", plain),
 		"20971":             make([]byte, 2<<20), // the error names the message's size, a little over 2097152 bytes
 	} {
 		_, err := outsider.Renew(t.Context(), &pb.RenewRequest{Region: "west", Name: "b", Csr: csr})
-		refused(reason, err)
+		expectAuditedRefusal(reason, err)
 		_, err = siblings.Sign(t.Context(), &pb.SignRequest{Csr: csr})
-		refused(reason, err)
+		expectAuditedRefusal(reason, err)
 	}
-	_, err := Join(t.Context(), JoinOptions{Place: newPlace(t, "west", "c"), Token: used})
-	refused("the token was used already", err)
+	_, err := Join(t.Context(), JoinOptions{Place: newPlace(t, "west", "c"), Token: usedToken})
+	expectAuditedRefusal("the token was used already", err)
 
 	// A replica's own key must not be accepted in place of its region's CA.
-	for reason, signer := range map[string][]byte{"expected the signature of its CA": b.keys.Source.Chain()[1], "is no CA of region": b.keys.Source.Chain()[0]} {
-		report := got(json.Marshal(rotation.Report{Region: "west", Time: time.Now(), Signer: signer}))(t)
-		_, err = outsider.Report(t.Context(), &pb.ReportRequest{Report: report, CaSignature: got(identity.RegionReport.Sign(report, own))(t)})
-		refused(reason, err)
+	for reason, signer := range map[string][]byte{
+		"expected the signature of its CA": b.keys.Source.Chain()[1],
+		"is no CA of region":               b.keys.Source.Chain()[0],
+	} {
+		report := must(json.Marshal(rotation.Report{Region: "west", Time: time.Now(), Signer: signer}))(t)
+		_, err = outsider.Report(t.Context(), &pb.ReportRequest{Report: report, CaSignature: must(identity.RegionReport.Sign(report, keyOfB))(t)})
+		expectAuditedRefusal(reason, err)
 	}
-	next := got(identity.NewKey())(t)
-	spki := got(identity.MarshalPublic(next.Public()))(t)
-	if err := west.region.Write(t.Context(), &state.ReplaceKey{Name: "a", PublicKey: spki, Proof: got(identity.NextKey.Sign(spki, own))(t)}); !errors.Is(err, state.ErrInvalid) {
+	// Replica b tries to replace the key of replica a, with a proof that b has signed.
+	next := must(identity.NewKey())(t)
+	spki := must(identity.MarshalPublic(next.Public()))(t)
+	replacement := &state.ReplaceKey{
+		Name:      "a",
+		PublicKey: spki,
+		Proof:     must(identity.NextKey.Sign(spki, keyOfB))(t),
+	}
+	if err := west.region.Write(t.Context(), replacement); !errors.Is(err, state.ErrInvalid) {
 		t.Errorf("expected that a sibling cannot replace another's key, found %v", err)
 	}
 }

@@ -37,11 +37,11 @@ func TestStartWithUnresolvableHostName(t *testing.T) {
 				t.Fatal(err)
 			}
 			a := startWith(t, p, cfg)
-			await.True(t, patience, "the replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
-			await.True(t, patience, "the service is known", func() bool {
+			await.True(t, waitTimeout, "the replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
+			await.True(t, waitTimeout, "the service is known", func() bool {
 				return a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "checkout"}) != nil
 			})
-			await.True(t, patience, "DNS answers", func() bool { return dnsAnswersWith(t, dnsAddress, "127.0.0.11") })
+			await.True(t, waitTimeout, "DNS answers", func() bool { return dnsAnswersWith(t, dnsAddress, "127.0.0.11") })
 		})
 	}
 }
@@ -74,41 +74,43 @@ func dnsAnswersWith(t *testing.T, server, want string) bool {
 	return ok && fmt.Sprint(a.A) == want
 }
 
+// locate completes the addresses that the operator omitted, with the host of the other address, or else with the machine's
+// address on eth0 rather than on the Docker bridge. wantNote is a substring of the explanation that is printed.
 func TestLocateChoosesDefaultAddresses(t *testing.T) {
 	look := func() (interfaces.Machine, error) {
 		m := machineWith("172.17.0.1/16", "10.0.0.5/24")
 		m.Addresses[0].Link = "docker0"
 		return m, nil
 	}
-	for name, tt := range map[string]struct{ peer, gossip, wantPeer, wantGossip, why string }{
-		"none given":       {peer: "", wantPeer: "10.0.0.5:7443", wantGossip: "10.0.0.5:7946", why: "eth0"},
-		"the peer address": {peer: "192.0.2.7:443", wantPeer: "192.0.2.7:443", wantGossip: "192.0.2.7:7946", why: "as given"},
+	for name, tt := range map[string]struct{ peer, gossip, wantPeer, wantGossip, wantNote string }{
+		"none given":       {peer: "", wantPeer: "10.0.0.5:7443", wantGossip: "10.0.0.5:7946", wantNote: "eth0"},
+		"the peer address": {peer: "192.0.2.7:443", wantPeer: "192.0.2.7:443", wantGossip: "192.0.2.7:7946", wantNote: "as given"},
 		"the gossip address": {
 			peer:       "",
 			gossip:     "192.0.2.7:99",
 			wantPeer:   "192.0.2.7:7443",
 			wantGossip: "192.0.2.7:99",
-			why:        "as given",
+			wantNote:   "as given",
 		},
 		"this machine itself": {
 			peer:       "127.0.0.1:443",
 			wantPeer:   "127.0.0.1:443",
 			wantGossip: "127.0.0.1:7946",
-			why:        "on other machines cannot reach a loopback address",
+			wantNote:   "on other machines cannot reach a loopback address",
 		},
-		"a name": {peer: "a.invalid:443", wantPeer: "a.invalid:443", wantGossip: "a.invalid:7946", why: "cannot look up"},
-		"both, in two places": {
+		"a name": {peer: "a.invalid:443", wantPeer: "a.invalid:443", wantGossip: "a.invalid:7946", wantNote: "cannot look up"},
+		"both, with different hosts": {
 			peer:       "192.0.2.7:443",
 			gossip:     "192.0.2.8:99",
 			wantPeer:   "192.0.2.7:443",
 			wantGossip: "192.0.2.8:99",
-			why:        "as given",
+			wantNote:   "as given",
 		},
 	} {
 		p := Place{PeerAddress: tt.peer, GossipAddress: tt.gossip}
 		p.locate(look)
-		if p.PeerAddress != tt.wantPeer || p.GossipAddress != tt.wantGossip || !strings.Contains(p.addresses(), tt.why) {
-			t.Errorf("%s: found %s", name, p.addresses())
+		if p.PeerAddress != tt.wantPeer || p.GossipAddress != tt.wantGossip || !strings.Contains(p.addresses(), tt.wantNote) {
+			t.Errorf("%s: expected %+v, found %s", name, tt, p.addresses())
 		}
 	}
 }
@@ -116,15 +118,16 @@ func TestLocateChoosesDefaultAddresses(t *testing.T) {
 func TestUnreachableAdvertisedAddressIsRejected(t *testing.T) {
 	for address, ok := range map[string]bool{
 		"10.0.0.5:7443": true, "a.invalid:7443": true, "127.0.0.1:7443": true, "[2001:db8::5]:7443": true,
-		"0.0.0.0:7443": false, "[::]:7443": false, ":7443": false, "224.0.0.1:7443": false, "255.255.255.255:7443": false, "[fe80::5]:7443": false, "10.0.0.5:0": false, "10.0.0.5": false,
+		"0.0.0.0:7443": false, "[::]:7443": false, ":7443": false, "224.0.0.1:7443": false, "255.255.255.255:7443": false,
+		"[fe80::5]:7443": false, "10.0.0.5:0": false, "10.0.0.5": false,
 	} {
 		p := Place{DataDir: t.TempDir(), Region: "us-west", Cluster: "west-1", Name: "a", PeerAddress: address}
 		_, err := Init(InitOptions{Place: p, TrustDomain: "test.example"})
 		if (err == nil) != ok {
-			t.Errorf("init with the peer address %s: found %v", address, err)
+			t.Errorf("init with the peer address %s: found %v, want valid: %t", address, err, ok)
 		}
 		if err := (Advertise{Gossip: address}).validate(); (err == nil) != ok {
-			t.Errorf("advertise.gossip %s: found %v", address, err)
+			t.Errorf("advertise.gossip %s: found %v, want valid: %t", address, err, ok)
 		}
 	}
 }

@@ -55,24 +55,28 @@ func (r *Replica) openIdentity() (err error) {
 	r.openClock()
 	r.guard = identity.NewGuard(r.verifier)
 	r.peers = membership.NewPeers(r.info.TrustDomain, &port.Dialer{Guard: r.guard, Gate: &port.Gate{}, TLS: r.tls()}, r.members.InnerAddress)
-	if gossip.TCPOnly(r.info.Replica.GossipAddress) { // the quorum must not depend on a load balancer that all replicas share
+	if gossip.TCPOnly(r.info.Replica.GossipAddress) {
+		// The advertised address may be a load balancer that all replicas share. Bypass it, so that the quorum does not depend on it.
 		r.peers.Only = r.members.PodAddresses
 	}
 	r.addrs.Members, r.addrs.Peers, r.addrs.Log = r.members, r.peers, r.log
 	r.region = consensus.New(r.members, r.peers, r.log)
-	r.departure = &departure{dir: r.dir, region: r.region, members: r.members, log: r.log, leaving: make(chan struct{})}
+	r.departure = &departure{dir: r.dir, region: r.region, members: r.members, log: r.log, hasLeft: make(chan struct{})}
 	r.ready = &readiness.Readiness{Region: r.region, Where: &r.addrs, Log: r.log}
 	r.certs = &issuer.Issuer{
-		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Source: r.keys.Source, Verifier: r.verifier, Dir: r.dir, Clock: r.clock,
-		Founded: r.founded, Log: r.log, LeafLifetime: time.Duration(r.cfg.LeafLifetime), WorkloadLifetime: time.Duration(r.cfg.Kubernetes.SVIDLifetime),
+		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Source: r.keys.Source, Verifier: r.verifier,
+		Dir: r.dir, Clock: r.clock, Founded: r.founded, Log: r.log,
+		LeafLifetime: time.Duration(r.cfg.LeafLifetime), WorkloadLifetime: time.Duration(r.cfg.Kubernetes.SVIDLifetime),
 		SharedName: r.names.xds, XDSAddress: r.names.xdsAddress, WebhookName: r.names.webhook,
 		GatewayNamespace: r.names.namespace, GatewayLifetime: r.cfg.Kubernetes.Sidecars.Lifetime(),
 	}
 	r.authority = &registry.Registry{
-		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Verifier: r.verifier, Certs: r.certs, Answers: r.reach.answers, Silent: r.reach.silent, Log: r.log,
+		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Verifier: r.verifier, Certs: r.certs,
+		Answers: r.reach.answers, Silent: r.reach.silent, Log: r.log,
 	}
 	r.rotator = &rotator.Rotator{
-		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Certs: r.certs, Authority: r.authority, Seal: r.keys.Seal, Founded: r.founded, Log: r.log,
+		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Certs: r.certs, Authority: r.authority,
+		Seal: r.keys.Seal, Founded: r.founded, Log: r.log,
 	}
 	r.provenance = &provenance.Tracker{Members: r.members, Region: r.region, Plan: r.certs.Plan, Now: r.certs.Clock.Now}
 	r.rotator.DescribeRevocations = r.provenance.Describe

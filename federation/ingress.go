@@ -20,7 +20,7 @@ import (
 	"github.com/federator/federator/internal/wiring/xds"
 )
 
-// openIngress creates the store of the Gateways that this replica serves, and its part in public DNS.
+// openIngress creates the store of the Gateways that this replica serves, and the zone that publishes them in public DNS.
 func (r *Replica) openIngress() error {
 	cluster := "" // stays empty if this replica does not serve its Kubernetes cluster's Gateways
 	if r.cfg.Kubernetes.Ingress.Enabled {
@@ -37,7 +37,7 @@ func (r *Replica) openIngress() error {
 	return nil
 }
 
-// ingressFeatures connects the checks of Gateways, regional rate limits, the reports on key sets and ACME challenges.
+// ingressFeatures connects the checks of Gateways, regional rate limits, the reports on JWKS, and ACME challenges.
 func (r *Replica) ingressFeatures() []feature.Feature {
 	gateways := &ingresscheck.Gateways{Follower: r.ingress, Faults: r.xds.IngressFaults}
 	expiries := &ingresscheck.ExpiryWatch{
@@ -48,13 +48,13 @@ func (r *Replica) ingressFeatures() []feature.Feature {
 		Raft:    r.region,
 		Log:     r.log,
 	}
-	isDead := func(s catalog.Replica) bool { return s.Cluster == r.info.Replica.Cluster && !r.gossip.Alive(s.Name) }
+	isDeadInCluster := func(s catalog.Replica) bool { return s.Cluster == r.info.Replica.Cluster && !r.gossip.Alive(s.Name) }
 	envoys := &ingresscheck.EnvoyWatch{
 		Self:     r.info.Replica,
 		Catalog:  r.catalog,
 		Store:    r.ingress.Store,
 		Envoys:   r.publicZone.Replicas.Envoys,
-		AllAlive: func() bool { return !slices.ContainsFunc(r.members.Siblings(), isDead) },
+		AllAlive: func() bool { return !slices.ContainsFunc(r.members.Siblings(), isDeadInCluster) },
 		Raft:     r.region,
 		Log:      r.log,
 	}
@@ -66,7 +66,7 @@ func (r *Replica) ingressFeatures() []feature.Feature {
 		Caller:       xds.CallerOf,
 		Metrics:      r.metrics,
 	})
-	siblings := func() (conns []grpc.ClientConnInterface) {
+	connectSiblings := func() (conns []grpc.ClientConnInterface) {
 		for _, sibling := range r.members.Siblings() {
 			if conn, err := r.peers.Client(sibling); err == nil {
 				conns = append(conns, conn)
@@ -74,7 +74,7 @@ func (r *Replica) ingressFeatures() []feature.Feature {
 		}
 		return conns
 	}
-	keySets := ingresscheck.KeySetConfig{Gateway: r.ingress.Store.Gateway, Siblings: siblings, Caller: xds.CallerOf}
+	keySets := ingresscheck.KeySetConfig{Gateway: r.ingress.Store.Gateway, Siblings: connectSiblings, Caller: xds.CallerOf}
 	challenges := acme.New(acme.Config{
 		Self:            r.info.Replica,
 		Zone:            r.cfg.PublicDNS,
@@ -104,7 +104,7 @@ func (r *Replica) openPublicDNS() (err error) {
 	if len(r.cfg.PublicDNS.Listen) == 0 {
 		return nil
 	}
-	refused := func(refusals []dns.Refusal) {
+	reportBindErrors := func(refusals []dns.Refusal) {
 		var obstacles []string
 		for _, refusal := range refusals {
 			obstacle := addresses.Obstacle("public DNS", refusal.Address.String(), "choose another address", refusal.Err, interfaces.HolderOf)
@@ -114,7 +114,7 @@ func (r *Replica) openPublicDNS() (err error) {
 	}
 	base := dns.Config{
 		Own:        catalog.Locality{Region: r.info.Replica.Region},
-		Refused:    refused,
+		Refused:    reportBindErrors,
 		Logger:     r.log.With("zone", r.cfg.PublicDNS.Zone),
 		Registerer: r.metrics,
 	}

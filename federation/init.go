@@ -69,9 +69,8 @@ type InitResult struct {
 
 // Init creates a trust domain, its first region and that region's first replica.
 func Init(o InitOptions) (InitResult, error) {
-	now := time.Now
-	if o.Now != nil {
-		now = o.Now
+	if o.Now == nil {
+		o.Now = time.Now
 	}
 	if err := identity.ValidateTrustDomain(o.TrustDomain); err != nil {
 		return InitResult{}, err
@@ -89,34 +88,34 @@ func Init(o InitOptions) (InitResult, error) {
 	if err != nil {
 		return InitResult{}, err
 	}
-	domain, err := newDomain(o.TrustDomain, replica, recipient, now())
+	domain, err := newInitialKeys(o.TrustDomain, replica, recipient, o.Now())
 	if err != nil {
 		return InitResult{}, err
 	}
-	f := datadir.Founding{
+	founding := datadir.Founding{
 		Found: state.Found{TrustDomain: o.TrustDomain, Region: replica.Region, Epoch: 1, Authority: true,
 			Founder: identity.SPKIKeyID(replica.PublicKey).String(), Replica: replica, Intermediate: domain.ca.Certificate.Raw},
 		Secrets: domain.secrets,
-		Trust:   &state.PutTrust{List: domain.list},
+		Trust:   &state.PutTrust{List: domain.trustList},
 	}
-	if err := keys.Certify(domain.ca, replica, now()); err != nil {
+	if err := keys.Certify(domain.ca, replica, o.Now()); err != nil {
 		return InitResult{}, err
 	}
 	info := datadir.ReplicaInfo{Format: datadir.Format, TrustDomain: o.TrustDomain, Authority: replica.Region, Replica: replica}
-	if err := dir.Settle(info, &f, domain.list, domain.lineage, nil); err != nil {
+	if err := dir.Settle(info, &founding, domain.trustList, domain.lineage, nil); err != nil {
 		return InitResult{}, err
 	}
-	return InitResult{Replica: replica, Addresses: o.addresses(), RecoveryKey: key, RecoveryRecipient: recipient, RootPin: identity.CertKeyID(domain.ca.Root).String()}, nil
+	return InitResult{Replica: replica, Addresses: o.addresses(), RecoveryKey: key,
+		RecoveryRecipient: recipient, RootPin: identity.CertKeyID(domain.ca.Root).String()}, nil
 }
 
-// domain holds the initial keys of a trust domain.
-type domain struct {
-	ca            *identity.Intermediate
-	secrets       *state.PutSecrets
-	list, lineage []byte
+type initialKeys struct {
+	ca                 *identity.Intermediate
+	secrets            *state.PutSecrets
+	trustList, lineage []byte // both signed by the root
 }
 
-func newDomain(name string, first catalog.Replica, recovery string, now time.Time) (d domain, err error) {
+func newInitialKeys(name string, first catalog.Replica, recovery string, now time.Time) (d initialKeys, err error) {
 	lifetimes := rotation.Policy{}.Lifetimes()
 	root, err := identity.NewRootFor(name, lifetimes.Root, now)
 	if err != nil {
@@ -134,7 +133,8 @@ func newDomain(name string, first catalog.Replica, recovery string, now time.Tim
 	}
 	d.secrets.Secrets = append(d.secrets.Secrets, rotationSecrets...)
 	d.lineage = rotationSecrets[0].Blob // rotator.First returns the lineage first
-	d.list, err = root.SignList(registry.DesiredList(name, identity.List{}, []*catalog.Region{{Name: first.Region, Intermediate: d.ca.Certificate.Raw}}, plan, now))
+	regions := []*catalog.Region{{Name: first.Region, Intermediate: d.ca.Certificate.Raw}}
+	d.trustList, err = root.SignList(registry.DesiredList(name, identity.List{}, regions, plan, now))
 	return d, err
 }
 
@@ -190,7 +190,7 @@ func (p *Place) prepare() (datadir.Dir, catalog.Replica, datadir.Keys, error) {
 	}, keys, nil
 }
 
-// storedNetwork returns the value of [catalog.Replica.Network] for the name of a network.
+// storedNetwork returns the value of [catalog.Replica.Network] for the name of a network. The default network is stored as "".
 func storedNetwork(name string) string {
 	if name == catalog.DefaultNetwork {
 		return ""

@@ -30,9 +30,10 @@ import (
 // These tests verify the threat model of TRUST.md. The intruder controls the only voter of south, so it has that region's keys and
 // can run any Raft command there.
 
+// awaitSigning waits until every agent knows that each of the agents' regions signs its objects.
 func awaitSigning(t *testing.T, all ...*agent) {
 	t.Helper()
-	await.True(t, patience, "all know that all sign", func() bool {
+	await.True(t, waitTimeout, "every region is known to sign its objects", func() bool {
 		for _, a := range all {
 			for _, b := range all {
 				if !a.catalog.Signs(b.info.Replica.Region) {
@@ -62,96 +63,109 @@ const adminRole = `{"role":"admin"}`
 // putObject writes an object in the agent's region, and waits until the others have adopted it. An empty spec deletes it.
 func (a *agent) putObject(t *testing.T, key catalog.ObjectKey, spec string, others ...*agent) {
 	t.Helper()
-	version := got(state.Value[catalog.ObjectVersion](got(a.region.Propose(timeoutContext(t, patience), a.region.Meta(),
+	version := must(state.Value[catalog.ObjectVersion](must(a.region.Propose(timeoutContext(t, waitTimeout), a.region.Meta(),
 		&state.PutObject{ObjectKey: key, Spec: json.RawMessage(spec), Deleted: spec == ""}))(t)))(t)
 	for _, b := range others {
-		await.True(t, patience, b.info.Replica.Region+" adopts "+key.String(), func() bool {
+		await.True(t, waitTimeout, b.info.Replica.Region+" adopts "+key.String(), func() bool {
 			o := b.storedObject(key)
 			return o != nil && o.Version == version
 		})
 	}
 }
 
+// objectAttributedTo returns an object that claims to be written by a region, with a generation above any genuine one. An
+// empty spec makes it a deletion.
 func objectAttributedTo(region string, key catalog.ObjectKey, spec string) catalog.Object {
-	return catalog.Object{ObjectKey: key, Spec: json.RawMessage(spec), Deleted: spec == "", Version: catalog.ObjectVersion{Generation: 1 << 50, HLC: time.Now().UnixNano(), Region: region}}
+	return catalog.Object{
+		ObjectKey: key,
+		Spec:      json.RawMessage(spec),
+		Deleted:   spec == "",
+		Version:   catalog.ObjectVersion{Generation: 1 << 50, HLC: time.Now().UnixNano(), Region: region},
+	}
 }
 
 // expectForgeryRejected publishes forged objects, and fails the test if the victim accepts one. A genuine write after them proves that the victim
 // has processed them.
 func (a *agent) expectForgeryRejected(t *testing.T, victim *agent, objects ...catalog.Object) {
 	t.Helper()
-	got(a.region.Propose(timeoutContext(t, patience), a.region.Meta(), &state.MergeObjects{Objects: objects}))(t)
+	must(a.region.Propose(timeoutContext(t, waitTimeout), a.region.Meta(), &state.MergeObjects{Objects: objects}))(t)
 	a.putObject(t, policyKey("behind"), `{}`, victim)
 	for _, o := range objects {
-		for _, there := range []*catalog.Object{victim.catalog.Object(o.ObjectKey), victim.storedObject(o.ObjectKey)} {
-			if there != nil && there.Version == o.Version {
-				t.Errorf("%s in the name of %s counts in %s", o.ObjectKey, o.Version.Region, victim.info.Replica.Region)
+		for _, accepted := range []*catalog.Object{victim.catalog.Object(o.ObjectKey), victim.storedObject(o.ObjectKey)} {
+			if accepted != nil && accepted.Version == o.Version {
+				t.Errorf("%s in the name of %s was accepted in %s", o.ObjectKey, o.Version.Region, victim.info.Replica.Region)
 			}
 		}
 	}
 }
 
-// callsAs issues itself an operator's certificate, and makes a call that requires the admin role.
+// callsAs signs a certificate for the named operator with this agent's CA, and uses it for an admin's call to the agent at.
 func (a *agent) callsAs(t *testing.T, name string, at *agent) error {
 	t.Helper()
 	ca, _ := a.keystore.Signer()
-	source := got(identity.NewSource())(t)
-	if err := source.Replace(got(ca.SignOperator(identity.OperatorRequest{Name: name, PublicKey: source.Signer().Public()}, time.Now()))(t)); err != nil {
+	source := must(identity.NewSource())(t)
+	if err := source.Replace(must(ca.SignOperator(identity.OperatorRequest{Name: name, PublicKey: source.Signer().Public()},
+		time.Now()))(t)); err != nil {
 		t.Fatal(err)
 	}
 	config := identity.TLS{Source: source, Verifier: a.verifier, Now: time.Now}.Client(port.GRPC, identity.AllowReplica(a.info.TrustDomain))
-	c := got(grpc.NewClient(at.info.Replica.PeerAddress, grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithNoProxy()))(t)
+	c := must(grpc.NewClient(at.info.Replica.PeerAddress, grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithNoProxy()))(t)
 	defer c.Close()
-	_, err := pb.NewOperatorClient(c).CreateToken(timeoutContext(t, patience), &pb.CreateTokenRequest{})
+	_, err := pb.NewOperatorClient(c).CreateToken(timeoutContext(t, waitTimeout), &pb.CreateTokenRequest{})
 	return err
 }
 
 // admitsWithoutToken asks a region to admit a replica that has no token.
 func (a *agent) admitsWithoutToken(t *testing.T, to *agent, name string) error {
 	t.Helper()
-	region, source := to.info.Replica.Region, got(identity.NewSource())(t)
+	region, source := to.info.Replica.Region, must(identity.NewSource())(t)
 	replica := to.info.Replica
 	replica.Name, replica.DiskID, replica.PeerAddress, replica.GossipAddress = name, "d"+replica.DiskID[1:], freeAddress(t), freeAddress(t)
-	_, err := a.federation(t, to).AdmitReplica(timeoutContext(t, patience), &pb.AdmitReplicaRequest{
-		Csr: got(source.Request(identity.ReplicaID(a.info.TrustDomain, region, name), nil, nil))(t), Replica: enroll.ReplicaToWire(&replica), IssuingRegion: a.info.Replica.Region, TokenId: "none",
+	_, err := a.federation(t, to).AdmitReplica(timeoutContext(t, waitTimeout), &pb.AdmitReplicaRequest{
+		Csr:     must(source.Request(identity.ReplicaID(a.info.TrustDomain, region, name), nil, nil))(t),
+		Replica: enroll.ReplicaToWire(&replica), IssuingRegion: a.info.Replica.Region, TokenId: "none",
 	})
 	return err
 }
 
 func (a *agent) expectInvitationRefused(t *testing.T, region string) {
 	t.Helper()
-	if _, err := Join(timeoutContext(t, patience), JoinOptions{Place: newPlace(t, region, "y"), Token: a.invite(t)}); !errors.Is(err, enroll.ErrRestricted) {
+	if _, err := Join(timeoutContext(t, waitTimeout),
+		JoinOptions{Place: newPlace(t, region, "y"), Token: a.joinToken(t)}); !errors.Is(err, enroll.ErrRestricted) {
 		t.Errorf("a token of %s for %s: expected a refusal, found %v", a.info.Replica.Region, region, err)
 	}
 }
 
+// trustOnly makes the agent's region trust no other regions than these.
 func (a *agent) trustOnly(t *testing.T, regions ...string) {
 	t.Helper()
-	got(a.operatorServer().SetRegionTrust(timeoutContext(t, patience), &pb.SetRegionTrustRequest{Regions: regions, Force: true}))(t)
-	await.True(t, patience, "the list is in force", func() bool {
+	must(a.operatorServer().SetRegionTrust(timeoutContext(t, waitTimeout), &pb.SetRegionTrustRequest{Regions: regions, Force: true}))(t)
+	await.True(t, waitTimeout, "the list is in force", func() bool {
 		trust, _ := a.catalog.RegionTrust(a.info.Replica.Region)
 		return !trust.All
 	})
 }
 
-func refusedWith(t *testing.T, err error, text string) {
+func expectRefusal(t *testing.T, err error, text string) {
 	t.Helper()
 	if !strings.Contains(fmt.Sprint(err), text) {
 		t.Errorf("expected a refusal with %q, found %v", text, err)
 	}
 }
 
+// An intruder controls the region south. Each subtest's name states what the intruder can or cannot do. The subtests share one
+// federation, and run in order. At first, all regions trust each other.
 func TestIntruder(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	east, south := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", "")
+	east, south := west.admit(t, "east", "a", noServices), west.admit(t, "south", "a", noServices)
 	awaitSigning(t, west, east, south)
 	east.putObject(t, operatorKey("ada"), adminRole, west, south)
 
 	t.Run("is-admin-where-trusted", func(t *testing.T) {
 		south.putObject(t, operatorKey("eve"), adminRole, west)
-		await.Until(t, 2*patience, "its own operator, and another's", func() error {
+		await.Until(t, 2*waitTimeout, "its own operator, and another's", func() error {
 			return errors.Join(south.callsAs(t, "eve", west), south.callsAs(t, "ada", west))
 		})
 	})
@@ -164,28 +178,32 @@ func TestIntruder(t *testing.T) {
 	t.Run("writes-in-no-other-name", func(t *testing.T) {
 		ballot := catalog.ObjectKey{Kind: catalog.KindBallot, Name: catalog.BallotName("d", "east")}
 		for _, victim := range []*agent{west, east} {
-			south.expectForgeryRejected(t, victim, objectAttributedTo("east", ballot, `{"drill":"d","region":"east","granted":true}`), objectAttributedTo("east", token.MachineKey("m"), `{}`))
+			south.expectForgeryRejected(t, victim, objectAttributedTo("east", ballot, `{"drill":"d","region":"east","granted":true}`),
+				objectAttributedTo("east", token.MachineKey("m"), `{}`))
 		}
 		west.awaitProblemText(t, "machine/m of east")
 	})
 
+	// From here on, west and east trust only each other. In between, check warns that east still trusts south.
 	west.trustOnly(t, "east")
 	west.awaitProblemText(t, "it trusts south")
 	east.trustOnly(t, "west")
 
 	t.Run("joins-nowhere-else", func(t *testing.T) {
-		refusedWith(t, south.admitsWithoutToken(t, west, "y"), "does not trust region south")
-		_, err := south.federation(t, west).RegisterRegion(timeoutContext(t, patience), &pb.RegisterRegionRequest{Region: "mars", IssuingRegion: "south"})
-		refusedWith(t, err, "does not trust region south")
+		expectRefusal(t, south.admitsWithoutToken(t, west, "y"), "does not trust region south")
+		_, err := south.federation(t, west).RegisterRegion(timeoutContext(t, waitTimeout),
+			&pb.RegisterRegionRequest{Region: "mars", IssuingRegion: "south"})
+		expectRefusal(t, err, "does not trust region south")
 		south.expectInvitationRefused(t, "east")
 		south.expectInvitationRefused(t, "mars")
 		east.join(t, newPlace(t, "west", "z"))
 	})
 	t.Run("is-admin-nowhere-else", func(t *testing.T) {
-		refusedWith(t, south.callsAs(t, "ada", west), "does not trust region south")
-		refusedWith(t, east.callsAs(t, "eve", west), "has no role")
-		await.True(t, patience, "what was adopted before is dropped", func() bool { return west.storedObject(operatorKey("eve")) == nil })
-		south.expectForgeryRejected(t, west, objectAttributedTo("south", operatorKey("ada"), ""), objectAttributedTo("east", operatorKey("mallory"), adminRole))
+		expectRefusal(t, south.callsAs(t, "ada", west), "does not trust region south")
+		expectRefusal(t, east.callsAs(t, "eve", west), "has no role")
+		await.True(t, waitTimeout, "what was adopted before is dropped", func() bool { return west.storedObject(operatorKey("eve")) == nil })
+		south.expectForgeryRejected(t, west, objectAttributedTo("south", operatorKey("ada"), ""),
+			objectAttributedTo("east", operatorKey("mallory"), adminRole))
 		if err := east.callsAs(t, "ada", west); err != nil {
 			t.Error(err)
 		}
@@ -194,16 +212,19 @@ func TestIntruder(t *testing.T) {
 	t.Run("hides-no-deletion", func(t *testing.T) {
 		west.putObject(t, operatorKey("bob"), adminRole)
 		west.putObject(t, operatorKey("bob"), "", south)
+		// south forges the acknowledgement of the region "away", which could get the tombstone dropped before that region has it.
 		tombstone := *south.storedObject(operatorKey("bob"))
 		tombstone.Acks = append(slices.Clone(tombstone.Acks), "away")
-		got(south.region.Propose(timeoutContext(t, patience), south.region.Meta(), &state.MergeObjects{Objects: []catalog.Object{tombstone}}))(t)
+		must(south.region.Propose(timeoutContext(t, waitTimeout), south.region.Meta(),
+			&state.MergeObjects{Objects: []catalog.Object{tombstone}}))(t)
 		south.putObject(t, policyKey("behind"), `{}`, west)
 		if acks := west.storedObject(tombstone.ObjectKey).Acks; slices.Contains(acks, "away") || !slices.Contains(acks, "south") {
 			t.Errorf("expected south to acknowledge for itself only, found %v", acks)
 		}
 	})
 	t.Run("adds-no-trust-domain", func(t *testing.T) {
-		south.expectForgeryRejected(t, west, objectAttributedTo("south", catalog.ObjectKey{Kind: bundle.KindTrustDomain, Name: "evil.example"}, `{}`),
+		south.expectForgeryRejected(t, west, objectAttributedTo("south",
+			catalog.ObjectKey{Kind: bundle.KindTrustDomain, Name: "evil.example"}, `{}`),
 			objectAttributedTo("south", bundle.FetchedKey("partner.example", "south"), `{}`))
 	})
 	t.Run("widens-no-trust", func(t *testing.T) {
@@ -216,6 +237,7 @@ func TestIntruder(t *testing.T) {
 			t.Error("west trusts south")
 		}
 	})
+	// The last two subtests show what even an untrusted region can still do.
 	t.Run("steers-traffic", func(t *testing.T) {
 		south.putObject(t, policyKey("checkout"), `{"regionOrder":["south"]}`, west)
 		if order := west.catalog.Conditions().Policies["shop/checkout"].RegionOrder; len(order) != 1 {
@@ -234,14 +256,14 @@ func TestIntruderCannotRemoveRegion(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	east, south := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", "")
+	east, south := west.admit(t, "east", "a", noServices), west.admit(t, "south", "a", noServices)
 	awaitSigning(t, west, east, south)
 	remove := func(by *agent) error {
-		_, err := by.authority.Remove(timeoutContext(t, patience), "east", "tester", "test", true)
+		_, err := by.authority.Remove(timeoutContext(t, waitTimeout), "east", "tester", "test", withForce)
 		return err
 	}
 	// A region that is slow to start counts as silent until its heartbeats arrive.
-	await.True(t, patience, "west has heartbeats from both", func() bool {
+	await.True(t, waitTimeout, "west has heartbeats from both", func() bool {
 		silent, _ := west.gossip.Reach()
 		return len(silent) == 2 && !silent["east"] && !silent["south"]
 	})
@@ -250,11 +272,11 @@ func TestIntruderCannotRemoveRegion(t *testing.T) {
 		t.Errorf("expected a refusal that begins with %q, found %v", refusal, err)
 	}
 	west.trustOnly(t)
-	refusedWith(t, remove(south), "does not trust region south")
+	expectRefusal(t, remove(south), "does not trust region south")
 	if west.region.Record("east").Removed {
 		t.Fatal("east is removed")
 	}
-	await.Until(t, 2*patience, "a removal that both have confirmed", func() error { return remove(west) })
+	await.Until(t, 2*waitTimeout, "a removal that both have confirmed", func() error { return remove(west) })
 }
 
 // Removing a region needs a majority of the other regions. If too few of them are reachable to vote, it needs force.
@@ -262,18 +284,20 @@ func TestRemoveRegionWithUnreachableRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	east, south, north := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", ""), west.admit(t, "north", "a", "")
+	east, south, north := west.admit(t, "east", "a", noServices), west.admit(t, "south", "a", noServices),
+		west.admit(t, "north", "a", noServices)
 	awaitSigning(t, west, east, south, north)
 	remove := func(by *agent, region string, force bool) error {
-		_, err := by.authority.Remove(timeoutContext(t, patience), region, "tester", "test", force)
+		_, err := by.authority.Remove(timeoutContext(t, waitTimeout), region, "tester", "test", force)
 		return err
 	}
 	_, _ = south.stop(), north.stop()
-	await.Until(t, 2*patience, "two of three that agree by themselves", func() error { return remove(east, "north", false) })
+	await.Until(t, 2*waitTimeout, "west and east, two of three other regions, to agree without force",
+		func() error { return remove(east, "north", withoutForce) })
 	_ = east.stop()
-	await.True(t, patience, "both are silent", func() bool { return west.reach.silent("east") && west.reach.silent("south") })
-	refusedWith(t, remove(west, "south", false), "east cannot be reached")
-	await.Until(t, 2*patience, "a removal without the silent one", func() error { return remove(west, "south", true) })
+	await.True(t, waitTimeout, "both are silent", func() bool { return west.reach.silent("east") && west.reach.silent("south") })
+	expectRefusal(t, remove(west, "south", withoutForce), "east cannot be reached")
+	await.Until(t, 2*waitTimeout, "a removal without the silent one", func() error { return remove(west, "south", withForce) })
 }
 
 // A region signs its objects with its CA. The signatures stay valid after a routine rotation. After a taint, which declares the CA
@@ -282,58 +306,66 @@ func TestSignatureOutlivesItsCAUntilATaint(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	east := west.admit(t, "east", "a", "")
-	awaitSettled(t, west, east)
+	east := west.admit(t, "east", "a", noServices)
+	awaitRotationsDone(t, west, east)
 	awaitSigning(t, west, east)
 	east.putObject(t, policyKey("genuine"), `{"regionOrder":["<east>"]}`, west)
 	stolen, _ := east.keystore.Signer()
-	// reports whether west accepts the object when a third region forwards it
-	counts := func(o *catalog.Object) bool { return o != nil && west.catalog.Verdict("south", o) == catalog.Counts }
-	first := west.catalog.Object(catalog.SignatureKey("east", 0))
+	// isAccepted reports whether west accepts the object when a third region forwards it
+	isAccepted := func(o *catalog.Object) bool { return o != nil && west.catalog.Verdict("south", o) == catalog.Counts }
+	firstSignature := west.catalog.Object(catalog.SignatureKey("east", 0))
 	west.rotate(t, "intermediate")
-	awaitSettled(t, west, east)
-	if west.verifier.List().Lists(stolen.KeyID()) || !counts(first) {
-		t.Fatal("expected the first CA to be gone, and its signature to count")
+	awaitRotationsDone(t, west, east)
+	if west.verifier.List().Lists(stolen.KeyID()) || !isAccepted(firstSignature) {
+		t.Fatal("expected the first CA to be gone, and its signature to stay valid")
 	}
 
 	// A thief signs in the name of east, and another region passes that on.
 	forged := objectAttributedTo("east", policyKey("forged"), `{}`)
-	loot := []catalog.Object{forged}
+	forgeries := []catalog.Object{forged}
 	for part, digests := range catalog.Digests("east", []*catalog.Object{&forged}) {
 		if len(digests) > 0 {
-			o, s := objectAttributedTo("east", catalog.SignatureKey("east", part), "{}"), catalog.Signature{Epoch: 1, Digests: digests, Key: stolen.Certificate.RawSubjectPublicKeyInfo}
-			s.Value = got(identity.RegionObjects.Sign(s.Message(&o), stolen.Signer()))(t)
-			o.Spec = got(json.Marshal(s))(t)
-			loot = append(loot, o)
+			o, s := objectAttributedTo("east", catalog.SignatureKey("east", part), "{}"), catalog.Signature{
+				Epoch:   1,
+				Digests: digests,
+				Key:     stolen.Certificate.RawSubjectPublicKeyInfo,
+			}
+			s.Value = must(identity.RegionObjects.Sign(s.Message(&o), stolen.Signer()))(t)
+			o.Spec = must(json.Marshal(s))(t)
+			forgeries = append(forgeries, o)
 		}
 	}
-	got(west.region.Propose(timeoutContext(t, patience), west.region.Meta(), &state.MergeObjects{Objects: loot}))(t)
+	must(west.region.Propose(timeoutContext(t, waitTimeout), west.region.Meta(), &state.MergeObjects{Objects: forgeries}))(t)
 	west.putObject(t, policyKey("behind"), `{}`, east)
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
-	awaitSettled(t, west, east)
-	await.True(t, patience, "the thief's policy is gone, and that of east is signed again", func() bool {
+	awaitRotationsDone(t, west, east)
+	await.True(t, waitTimeout, "the thief's policy is gone, and that of east is signed again", func() bool {
 		if west.catalog.Object(policyKey("genuine")) == nil {
 			t.Fatal("the policy of east was out of force meanwhile")
 		}
-		return !counts(first) && west.storedObject(forged.ObjectKey) == nil && east.storedObject(forged.ObjectKey) == nil && counts(west.storedObject(policyKey("genuine")))
+		return !isAccepted(firstSignature) && west.storedObject(forged.ObjectKey) == nil && east.storedObject(forged.ObjectKey) == nil &&
+			isAccepted(west.storedObject(policyKey("genuine")))
 	})
 
-	await.True(t, patience, "west holds all signatures of east", func() bool {
+	// The objects of a removed region stay valid, even for a region that joins later, until its CA is tainted.
+	await.True(t, waitTimeout, "west holds all signatures of east", func() bool {
 		var adopt []catalog.Object
 		copies := west.members.ObjectsOf("east")
 		west.region.Read(func(s *state.State) { adopt, _ = s.Adoptable(copies, nil, time.Now()) })
 		return len(adopt) == 0
 	})
 	_ = east.stop()
-	await.Until(t, 2*patience, "the removal", func() error {
-		_, err := west.authority.Remove(t.Context(), "east", "tester", "test", true)
+	await.Until(t, 2*waitTimeout, "the removal", func() error {
+		_, err := west.authority.Remove(t.Context(), "east", "tester", "test", withForce)
 		return err
 	})
-	south := west.admit(t, "south", "a", "")
-	await.True(t, patience, "a region that never met east has its policy", func() bool { return south.storedObject(policyKey("genuine")) != nil })
+	south := west.admit(t, "south", "a", noServices)
+	await.True(t, waitTimeout, "a region that never met east has its policy",
+		func() bool { return south.storedObject(policyKey("genuine")) != nil })
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
-	await.True(t, patience, "the taint of a removed region drops it", func() bool {
-		return west.storedObject(policyKey("genuine")) == nil && south.storedObject(policyKey("genuine")) == nil && south.catalog.Object(policyKey("genuine")) == nil
+	await.True(t, waitTimeout, "the taint of a removed region drops it", func() bool {
+		return west.storedObject(policyKey("genuine")) == nil && south.storedObject(policyKey("genuine")) == nil &&
+			south.catalog.Object(policyKey("genuine")) == nil
 	})
 }
 
@@ -342,17 +374,17 @@ func TestRestoreRecoversObjectsAndRegionTrust(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, recovery := initAt(t, time.Now())
-	east := west.admit(t, "east", "a", "")
+	east := west.admit(t, "east", "a", noServices)
 	awaitSigning(t, west, east)
-	backup := got(os.ReadFile(east.backup(t, recovery.Recipient())))(t)
+	backup := must(os.ReadFile(east.backup(t, recovery.Recipient())))(t)
 	east.trustOnly(t)
 	east.putObject(t, policyKey("later"), `{}`, west)
 	_ = east.stop()
 
 	p := newPlace(t, "east", "z")
-	got(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
-	east = start(t, p, "")
-	await.True(t, patience, "it signs in its new epoch", func() bool {
+	must(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
+	east = start(t, p, noServices)
+	await.True(t, waitTimeout, "it signs in its new epoch", func() bool {
 		return west.catalog.Version("east").Epoch == 2 && west.catalog.Signs("east")
 	})
 	if east.storedObject(policyKey("later")) == nil || east.catalog.Trusts("west") {

@@ -78,7 +78,7 @@ func Join(ctx context.Context, o JoinOptions) (JoinResult, error) {
 	if trial != nil {
 		defer trial.Close()
 	}
-	replica.Network = o.Network // the request distinguishes "default" from an empty name
+	replica.Network = o.Network // prepare turned "default" into "", which in a request means "the region's network"
 	joiner := &enroll.Joiner{Now: o.Now, Progress: o.Progress}
 	admitted, err := joiner.Join(ctx, o.Token, enroll.Request{
 		Replica: replica, Key: keys.Source.Signer(), IntermediateKey: caKey, DNSNames: names, IPs: ips, Trial: trial,
@@ -87,12 +87,13 @@ func Join(ctx context.Context, o JoinOptions) (JoinResult, error) {
 		return JoinResult{}, err
 	}
 	replica.Network = admitted.Network
-	f, err := storeAdmission(admitted, replica, keys, caKey, o.Now())
+	founding, err := storeAdmission(admitted, replica, keys, caKey, o.Now())
 	if err != nil {
 		return JoinResult{}, fmt.Errorf("read the join response for %s: %w", admitted.Address, err)
 	}
-	info := datadir.ReplicaInfo{Format: datadir.Format, TrustDomain: admitted.TrustDomain, Authority: admitted.AuthorityRegion, Replica: replica, Seeds: admitted.Directory}
-	if err := dir.Settle(info, f, admitted.TrustList, admitted.Lineage, admitted.SealedKeyring); err != nil {
+	info := datadir.ReplicaInfo{Format: datadir.Format, TrustDomain: admitted.TrustDomain, Authority: admitted.AuthorityRegion,
+		Replica: replica, Seeds: admitted.Directory}
+	if err := dir.Settle(info, founding, admitted.TrustList, admitted.Lineage, admitted.SealedKeyring); err != nil {
 		return JoinResult{}, err
 	}
 	if err := dir.RemoveFoundingKey(); err != nil {
@@ -106,19 +107,20 @@ func Join(ctx context.Context, o JoinOptions) (JoinResult, error) {
 		Founding: admitted.Founding, Warnings: warnings}, nil
 }
 
-// joinedAlready detects an earlier join that succeeded, but whose response was lost.
+// joinedAlready reports whether the data directory already holds the replica that the options describe.
 func (o *JoinOptions) joinedAlready() (JoinResult, bool) {
 	info, err := datadir.Dir(o.DataDir).ReplicaInfo()
 	if err != nil {
 		return JoinResult{}, false
 	}
 	conflicts := func(passed, stored string) bool { return passed != "" && passed != stored }
-	differs := conflicts(o.PeerAddress, info.Replica.PeerAddress) || conflicts(o.GossipAddress, info.Replica.GossipAddress) ||
+	addressesDiffer := conflicts(o.PeerAddress, info.Replica.PeerAddress) || conflicts(o.GossipAddress, info.Replica.GossipAddress) ||
 		conflicts(o.Network, info.Replica.NetworkName())
 	o.fillDefaults()
-	same := !differs && info.TrustDomain == o.Token.TrustDomain && info.Replica.Region == o.Region && info.Replica.Name == o.Name && info.Replica.Cluster == o.Cluster
+	sameIdentity := info.TrustDomain == o.Token.TrustDomain &&
+		info.Replica.Region == o.Region && info.Replica.Name == o.Name && info.Replica.Cluster == o.Cluster
 	return JoinResult{Replica: info.Replica, TrustDomain: info.TrustDomain,
-		Warnings: []string{"this data directory has joined already; nothing was changed"}}, same
+		Warnings: []string{"this data directory has joined already; nothing was changed"}}, sameIdentity && !addressesDiffer
 }
 
 // storeAdmission stores the replica's certificate. For the first replica of a region, it also returns the region's initial state.
@@ -148,7 +150,7 @@ func storeAdmission(a *enroll.Result, replica catalog.Replica, keys datadir.Keys
 	}, nil
 }
 
-// loadIntermediate loads an intermediate CA with the root that signed it.
+// loadIntermediate loads an intermediate CA with whichever of the roots signed it.
 func loadIntermediate(cert []byte, roots [][]byte, key []byte) (*identity.Intermediate, error) {
 	err := errors.New("the join response has the region's certificate, but no root certificate")
 	for _, root := range roots {

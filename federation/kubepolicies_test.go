@@ -19,59 +19,69 @@ func intentsOf(a *agent) kubecluster.Intents {
 	return kubecluster.Intents{Region: a.region, Members: a.members, Runner: a.drills, Catalog: a.catalog}
 }
 
+// The region stores policies and routes from its own Kubernetes cluster, and from a cluster gone-1 that it does not have.
+// RetirePolicies must delete the objects of gone-1, of every kind, and keep the rest.
 func TestPoliciesOfRemovedClusterAreDeleted(t *testing.T) {
 	t.Parallel()
-	a := startFirstReplica(t, "west", "west-0", "")
+	a := startFirstReplica(t, "west", "west-0", noServices)
 	ctx, cancel := context.WithTimeout(t.Context(), longTimeout)
 	defer cancel()
-	mine := catalog.PolicyOrigin{Cluster: a.info.Replica.Cluster, Namespace: "shop", Name: "mine"}
-	gone := catalog.PolicyOrigin{Cluster: "gone-1", Namespace: "shop", Name: "old"}
+	ownCluster := catalog.PolicyOrigin{Cluster: a.info.Replica.Cluster, Namespace: "shop", Name: "mine"}
+	removedCluster := catalog.PolicyOrigin{Cluster: "gone-1", Namespace: "shop", Name: "old"}
 	policy := &catalog.ClusterPolicy{Service: "checkout", CreatedAt: time.Now()}
-	for _, origin := range []catalog.PolicyOrigin{mine, gone} {
+	for _, origin := range []catalog.PolicyOrigin{ownCluster, removedCluster} {
 		if err := intentsOf(a).PutPolicy(ctx, origin, policy, catalog.ObjectVersion{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	var others []catalog.ObjectKey
-	for _, kind := range []catalog.ObjectKind{"clusterhttproute", "clusterreferencegrant", "clustertrafficpolicy", catalog.KindClusterAccessPolicy, catalog.KindClusterMTLS} {
-		for _, origin := range []catalog.PolicyOrigin{mine, gone} {
-			others = append(others, catalog.ObjectKey{Kind: kind, Name: origin.String()})
-			if err := a.region.Write(ctx, &state.PutObject{ObjectKey: others[len(others)-1], Spec: []byte("{}")}); err != nil {
+	var otherKinds []catalog.ObjectKey
+	for _, kind := range []catalog.ObjectKind{"clusterhttproute", "clusterreferencegrant", "clustertrafficpolicy",
+		catalog.KindClusterAccessPolicy, catalog.KindClusterMTLS} {
+		for _, origin := range []catalog.PolicyOrigin{ownCluster, removedCluster} {
+			otherKinds = append(otherKinds, catalog.ObjectKey{Kind: kind, Name: origin.String()})
+			if err := a.region.Write(ctx, &state.PutObject{ObjectKey: otherKinds[len(otherKinds)-1], Spec: []byte("{}")}); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	await.True(t, patience, "the other kinds are known", func() bool { return a.catalog.Object(others[len(others)-1]) != nil })
-	await.True(t, patience, "both are known, and one is of no cluster of the region", func() bool {
+	await.True(t, waitTimeout, "the other kinds are known", func() bool { return a.catalog.Object(otherKinds[len(otherKinds)-1]) != nil })
+	await.True(t, waitTimeout, "the catalog ignores the policy of the removed cluster", func() bool {
 		s := a.catalog.ClusterPolicies()
-		if len(s) == 1 && s[0].PolicyOrigin == mine {
-			return true // the leader's own task has deleted the other, which was written before the kinds above
+		if len(s) == 1 && s[0].PolicyOrigin == ownCluster {
+			return true // the leader's periodic task has already deleted the policy of gone-1
 		}
-		return len(s) == 2 && s[0].PolicyOrigin == gone && s[0].Standing == catalog.StandsForeign && s[1].Standing == catalog.StandsInForce
+		return len(s) == 2 && s[0].PolicyOrigin == removedCluster && s[0].Standing == catalog.StandsForeign &&
+			s[1].Standing == catalog.StandsInForce
 	})
 	if err := (&objects.Reconciler{Members: a.members, Region: a.region, Log: a.log}).RetirePolicies(ctx); err != nil {
 		t.Fatal(err)
 	}
-	await.True(t, patience, "only that one is deleted", func() bool {
+	await.True(t, waitTimeout, "only the objects of the removed cluster are deleted", func() bool {
 		s := a.catalog.ClusterPolicies()
 		wrong := func(key catalog.ObjectKey) bool {
 			o := a.catalog.Object(key)
-			return (o == nil || o.Deleted) != (key.Name == gone.String())
+			deleted := o == nil || o.Deleted
+			wantDeleted := key.Name == removedCluster.String()
+			return deleted != wantDeleted
 		}
-		return len(s) == 1 && s[0].PolicyOrigin == mine && !slices.ContainsFunc(others, wrong)
+		return len(s) == 1 && s[0].PolicyOrigin == ownCluster && !slices.ContainsFunc(otherKinds, wrong)
 	})
 }
 
 // PutPolicy takes the version that its caller has seen. It refuses an outdated one, and otherwise writes the next generation.
 func TestPutPolicyReplacesObservedVersion(t *testing.T) {
-	a := startFirstReplica(t, "west", "west-0", "")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	a := startFirstReplica(t, "west", "west-0", noServices)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	origin := catalog.PolicyOrigin{Cluster: a.info.Replica.Cluster, Namespace: "shop", Name: "mine"}
 	write := func(seen catalog.ObjectVersion, order ...string) error {
-		return intentsOf(a).PutPolicy(ctx, origin, &catalog.ClusterPolicy{Service: "checkout", CreatedAt: time.Now(), Policy: catalog.Policy{RegionOrder: order}}, seen)
+		return intentsOf(a).PutPolicy(ctx, origin, &catalog.ClusterPolicy{
+			Service:   "checkout",
+			CreatedAt: time.Now(),
+			Policy:    catalog.Policy{RegionOrder: order},
+		}, seen)
 	}
-	held := func() (v catalog.ObjectVersion) {
+	storedVersion := func() (v catalog.ObjectVersion) {
 		a.region.Read(func(s *state.State) {
 			if o := s.Object(origin.Key()); o != nil {
 				v = o.Version
@@ -82,19 +92,28 @@ func TestPutPolicyReplacesObservedVersion(t *testing.T) {
 	if err := write(catalog.ObjectVersion{}, "one"); err != nil {
 		t.Fatal(err)
 	}
-	first := held()
+	first := storedVersion()
 	if err := write(catalog.ObjectVersion{}, "by a writer that knows of none"); !errors.Is(err, state.ErrConflict) {
 		t.Errorf("expected a conflict, found %v", err)
 	}
 
-	// The region was restored from a backup, and another still holds what it wrote last.
+	// As if west had been restored from a backup, east holds a newer version of the policy that west once wrote.
 	spec, err := json.Marshal(catalog.ClusterPolicy{Service: "checkout", CreatedAt: time.Now()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	// Any generation above the local one would do.
-	last := catalog.Object{ObjectKey: origin.Key(), Spec: spec, Version: catalog.ObjectVersion{Generation: first.Generation + 6, HLC: first.HLC + 1, Region: "west"}, Actor: "test"}
-	err = a.catalog.Reset(catalog.Snapshot{Region: "east", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{{Object: &last}}}, time.Now())
+	last := catalog.Object{
+		ObjectKey: origin.Key(),
+		Spec:      spec,
+		Version:   catalog.ObjectVersion{Generation: first.Generation + 6, HLC: first.HLC + 1, Region: "west"},
+		Actor:     "test",
+	}
+	err = a.catalog.Reset(catalog.Snapshot{
+		Region:  "east",
+		Version: catalog.Version{Epoch: 1, Seq: 1},
+		Records: []catalog.Record{{Object: &last}},
+	}, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +127,7 @@ func TestPutPolicyReplacesObservedVersion(t *testing.T) {
 	if err := write(seen, "two"); err != nil {
 		t.Fatal(err)
 	}
-	if now := held(); now.Generation != last.Version.Generation+1 {
+	if now := storedVersion(); now.Generation != last.Version.Generation+1 {
 		t.Errorf("expected the write to follow %v, found %v", last.Version, now)
 	}
 }

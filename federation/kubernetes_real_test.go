@@ -16,39 +16,44 @@ import (
 	kubeimports "github.com/federator/federator/kube/imports"
 )
 
+// Of three replicas, the one that holds the Kubernetes Lease writes to the cluster. When that replica is removed from the
+// region but keeps running, it must give the Lease up to another replica.
 func TestRemovedWriterReleasesLeaseOnARealAPIServer(t *testing.T) {
 	c := newKubeFederation(t, 3, "us-west")
 	removed := c.writer("us-west")
-	var other *agent
-	await.True(t, patience, "another replica than the writer leads the region", func() bool {
+	var leader *agent
+	await.True(t, waitTimeout, "another replica than the writer leads the region", func() bool {
 		if removed.region.IsLeader() {
 			_ = removed.region.TransferLeadership() // fails if there is no other voter yet
 		}
 		for _, a := range c.agents["us-west"] {
 			if a != removed && a.region.IsLeader() {
-				other = a
+				leader = a
 			}
 		}
-		return other != nil
+		return leader != nil
 	})
-	if _, err := other.region.Propose(timeoutContext(t, patience), other.region.Meta(), &state.RemoveReplica{Name: removed.info.Replica.Name}); err != nil {
+	if _, err := leader.region.Propose(timeoutContext(t, waitTimeout), leader.region.Meta(),
+		&state.RemoveReplica{Name: removed.info.Replica.Name}); err != nil {
 		t.Fatal(err)
 	}
-	found := ""
+	lastSeen := ""
 	defer func() {
 		if t.Failed() {
-			t.Log(found)
+			t.Log(lastSeen)
 		}
 	}()
 	await.True(t, time.Minute, "another replica writes and holds the Lease, and the removed one knows", func() bool {
-		lease, err := c.world.Cluster("us-west").Clients.Core.CoordinationV1().Leases(kubecluster.DefaultNamespace).Get(t.Context(), kubeimports.LeaseName, metav1.GetOptions{})
+		lease, err := c.world.Cluster("us-west").Clients.Core.CoordinationV1().Leases(kubecluster.DefaultNamespace).Get(t.Context(),
+			kubeimports.LeaseName, metav1.GetOptions{})
 		if err != nil {
-			found = err.Error()
+			lastSeen = err.Error()
 			return false
 		}
 		writer, status := c.writer("us-west"), removed.kube.Writer.Status()
-		found = fmt.Sprintf("the Lease is held by %q, the removed replica says %+v", holderOf(lease), status)
-		return writer != nil && writer != removed && holderOf(lease) == writer.info.Replica.Name && status.Holder == holderOf(lease) && !status.Writer
+		lastSeen = fmt.Sprintf("the Lease is held by %q, the removed replica says %+v", holderOf(lease), status)
+		return writer != nil && writer != removed && holderOf(lease) == writer.info.Replica.Name && status.Holder == holderOf(lease) &&
+			!status.Writer
 	})
 }
 

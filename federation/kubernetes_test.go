@@ -45,10 +45,12 @@ func TestKubernetesSectionIsValidated(t *testing.T) {
 	}
 }
 
+// The limits of imports and of policies and drills must add up to at most 200 writes per second to the API server.
 func TestKubernetesWriteRateIsLimited(t *testing.T) {
 	// Each package tests that it keeps to its own limit.
 	if sum := kubeimports.MostWritesPerSecond + intents.MostWritesPerSecond; sum > 200 {
-		t.Errorf("imports %d, policies and drills %d: expected 200 in all, found %d", kubeimports.MostWritesPerSecond, intents.MostWritesPerSecond, sum)
+		t.Errorf("imports %d, policies and drills %d: expected 200 in all, found %d", kubeimports.MostWritesPerSecond,
+			intents.MostWritesPerSecond, sum)
 	}
 }
 
@@ -69,6 +71,8 @@ users: [{name: u, user: {token: t}}]
 	return path
 }
 
+// A replica whose API server is down must still become ready, publish its services file, and report the outage in the
+// cluster's record.
 func TestStartWithUnreachableAPIServer(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -78,7 +82,8 @@ func TestStartWithUnreachableAPIServer(t *testing.T) {
 	closedAddress := l.Addr().String()
 	_ = l.Close()
 	services := filepath.Join(t.TempDir(), "services.yaml")
-	if err := os.WriteFile(services, []byte("services: [{name: shop/web, ports: [{port: 80}], endpoints: [{address: 10.0.0.1}]}]"), 0o600); err != nil {
+	if err := os.WriteFile(services, []byte("services: [{name: shop/web, ports: [{port: 80}], endpoints: [{address: 10.0.0.1}]}]"),
+		0o600); err != nil {
 		t.Fatal(err)
 	}
 	p := newPlace(t, "west", "west-0")
@@ -86,10 +91,10 @@ func TestStartWithUnreachableAPIServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := startWith(t, p, Config{Services: services, Kubernetes: Kubernetes{Enabled: true, Kubeconfig: kubeconfigOf(t, closedAddress)}})
-	await.True(t, patience, "the service of the file beside it is there", func() bool {
+	await.True(t, waitTimeout, "the service of the services file is published", func() bool {
 		return a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "web"}) != nil
 	})
-	await.True(t, patience, "the cluster's record says what is missing, and since when", func() bool {
+	await.True(t, waitTimeout, "the cluster's record says what is missing, and since when", func() bool {
 		var reported bool
 		a.catalog.Records("west", catalog.RecordCluster, func(r *catalog.Record) bool {
 			reported = strings.Contains(r.Cluster.SourceError, closedAddress) && !r.Cluster.StaleSince.IsZero()
@@ -98,15 +103,17 @@ func TestStartWithUnreachableAPIServer(t *testing.T) {
 		return reported
 	})
 	if waiting := a.ready.WaitingFor(); len(waiting) != 0 {
-		t.Errorf("it waits for %q", waiting)
+		t.Errorf("expected the replica to be ready, but it waits for %q", waiting)
 	}
 	// The federation's ID is the trust domain, a slash and 16 characters.
-	if id := a.kube.Foundation(); !strings.HasPrefix(id, "test.example/") || len(id) != len("test.example/")+16 || strings.ContainsAny(id, " =!") {
+	if id := a.kube.Foundation(); !strings.HasPrefix(id, "test.example/") || len(id) != len("test.example/")+16 ||
+		strings.ContainsAny(id, " =!") {
 		t.Errorf("the federation is identified by %q", id)
 	}
 }
 
-// One of three voters restarts alone. It has no snapshot yet, so its Raft state is empty until there is a leader.
+// One of three voters restarts alone. It has no snapshot yet, so its Raft state is empty until there is a leader. It must
+// still load from disk what Kubernetes imports need: the catalog, and the federation's ID (Foundation).
 func TestImportsDoNotWaitForALeader(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -121,19 +128,19 @@ func TestImportsDoNotWaitForALeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := startWith(t, p, cfg)
-	await.True(t, patience, "the region is founded", func() bool { return a.kube.Foundation() != "" && a.keystore.Keyring().Version > 0 })
-	others := []*agent{a.admit(t, "west", "west-1", ""), a.admit(t, "west", "west-2", "")}
+	await.True(t, waitTimeout, "the region is founded", func() bool { return a.kube.Foundation() != "" && a.keystore.Keyring().Version > 0 })
+	others := []*agent{a.admit(t, "west", "west-1", noServices), a.admit(t, "west", "west-2", noServices)}
 	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
 	id := a.kube.Foundation()
 	for _, one := range append(others, a) {
 		_ = one.stop()
 	}
 	a = startWith(t, p, cfg)
-	await.True(t, patience, "the catalog and the federation's identity to be loaded", func() bool {
+	await.True(t, waitTimeout, "the catalog and the federation's identity to be loaded", func() bool {
 		return a.ready.Loaded() && a.kube.Foundation() != ""
 	})
-	if _, led := a.region.Leader(); led || a.kube.Foundation() != id || id == "" {
-		t.Errorf("expected %q without a leader, found %q, and %v", id, a.kube.Foundation(), led)
+	if _, hasLeader := a.region.Leader(); hasLeader || a.kube.Foundation() != id || id == "" {
+		t.Errorf("expected %q without a leader, found %q; has a leader: %v", id, a.kube.Foundation(), hasLeader)
 	}
 	t.Logf("the region's own state is of epoch %d", a.region.About().Epoch)
 }

@@ -34,8 +34,8 @@ func (r *Replica) lead(ctx context.Context) {
 	revision := &objectRevision{watch: watch}
 	inputs := func() objectInputs { return objectInputs{revision.current(), r.region.About()} }
 
-	var duties sync.WaitGroup
-	defer duties.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	voters := state.VoterHooks{
 		Alive:        func(c catalog.Replica) bool { return r.gossip.Alive(c.Name) },
 		Applied:      r.region.AppliedBy,
@@ -43,25 +43,26 @@ func (r *Replica) lead(ctx context.Context) {
 		Leaving:      r.provenance.IsDeparting,
 		CleanUpAfter: time.Duration(r.cfg.Raft.DeadServerAfter),
 	}
-	duties.Go(func() { _ = r.region.MaintainVoters(ctx, voters) })
+	wg.Go(func() { _ = r.region.MaintainVoters(ctx, voters) })
 	tasks := r.leaderTasks(revision, inputs)
 	for _, f := range r.features {
 		tasks = append(tasks, f.Tasks...)
 		if f.Lead != nil {
-			duties.Go(func() { f.Lead(ctx) })
+			wg.Go(func() { f.Lead(ctx) })
 		}
 	}
 	for _, task := range tasks {
 		if task.OnlyAfterChange {
 			task.Do = onChange(inputs, withoutDeadline(task.Do))
 		}
-		duties.Go(func() { task.Repeat(ctx, r.log) })
+		wg.Go(func() { task.Repeat(ctx, r.log) })
 	}
 }
 
-// leaderTasks returns the tasks of the core for one term. Those that visit all objects do so only after a change.
+// leaderTasks returns the leader's tasks that belong to no feature. An object is what "federator apply" stores, such as a route.
+// Visiting all objects is expensive, so onChange and OnlyAfterChange skip a task while its inputs stay the same.
 func (r *Replica) leaderTasks(revision *objectRevision, inputs func() objectInputs) []feature.Task {
-	shared := &objects.Reconciler{
+	reconciler := &objects.Reconciler{
 		Members:   r.members,
 		Region:    r.region,
 		Synced:    r.importer.Synced,
@@ -69,19 +70,19 @@ func (r *Replica) leaderTasks(revision *objectRevision, inputs func() objectInpu
 		Signer:    r.certs.UntaintedSigner,
 		Log:       r.log,
 	}
-	foreign := &federatedbundles.Fetcher{Members: r.members, Region: r.region, Certs: r.certs, Log: r.log}
-	grantLeases := func(ctx context.Context) error {
+	foreignBundles := &federatedbundles.Fetcher{Members: r.members, Region: r.region, Certs: r.certs, Log: r.log}
+	grantLeases := func(ctx context.Context) error { // a lease names the replica that publishes a cluster's services
 		canOwn := func(name string) bool { return r.gossip.Alive(name) && !r.region.HasHungDisk(name) }
 		return publisher.GrantLeases(ctx, r.region, r.members.Of(r.info.Replica.Region), canOwn)
 	}
 	return []feature.Task{
-		{Name: "copy the objects of other regions", Every: taskEvery, Do: onChange(inputs, shared.Adopt)},
-		{Name: "sign the region's objects", Every: objects.SignEvery, Do: shared.Sign(revision.current)},
-		{Name: "drop objects that are no longer trusted", Every: taskEvery, OnlyAfterChange: true, Do: shared.DropUntrusted},
-		{Name: "publish the latencies to other regions", Every: objects.DistancesEvery, Do: shared.PublishDistances()},
-		{Name: "delete the latencies of removed regions", Every: taskEvery, OnlyAfterChange: true, Do: shared.ForgetDistances},
-		{Name: "refresh the bundles of other trust domains", Every: taskEvery, Do: onChange(inputs, foreign.Refresh)},
-		{Name: "delete the policies of removed clusters", Every: feature.RetireEvery, OnlyAfterChange: true, Do: shared.RetirePolicies},
+		{Name: "copy the objects of other regions", Every: taskEvery, Do: onChange(inputs, reconciler.Adopt)},
+		{Name: "sign the region's objects", Every: objects.SignEvery, Do: reconciler.Sign(revision.current)},
+		{Name: "drop objects that are no longer trusted", Every: taskEvery, OnlyAfterChange: true, Do: reconciler.DropUntrusted},
+		{Name: "publish the latencies to other regions", Every: objects.DistancesEvery, Do: reconciler.PublishDistances()},
+		{Name: "delete the latencies of removed regions", Every: taskEvery, OnlyAfterChange: true, Do: reconciler.ForgetDistances},
+		{Name: "refresh the bundles of other trust domains", Every: taskEvery, Do: onChange(inputs, foreignBundles.Refresh)},
+		{Name: "delete the policies of removed clusters", Every: feature.RetireEvery, OnlyAfterChange: true, Do: reconciler.RetirePolicies},
 		{Name: "grant leases", Every: leaseEvery, Do: grantLeases},
 		{Name: "seal the region's secrets", Every: taskEvery, Do: r.rotator.Reseal},
 		{Name: "publish the trust list", Every: taskEvery, Do: r.authority.PublishTrust},

@@ -21,19 +21,20 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// test/leases has the cases that wait for leases to end.
+// A machine redeems a token that allows it to register shop/cart, and then registers over the lease protocol of a real
+// replica. test/leases has the cases in which leases expire.
 func TestReplicaServesMachines(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
 	redeem := func(request *pb.CreateMachineTokenRequest) *machines.Machine {
 		request.Workload = "shop/web"
-		created := got(token.Parse(got(west.local(t).CreateMachineToken(t.Context(), request))(t).GetToken()))(t)
-		return got(machines.Redeem(t.Context(), created, netip.MustParseAddr("127.0.0.1"), 0))(t)
+		created := must(token.Parse(must(west.localOperator(t).CreateMachineToken(t.Context(), request))(t).GetToken()))(t)
+		return must(machines.Redeem(t.Context(), created, netip.MustParseAddr("127.0.0.1"), 0))(t)
 	}
-	m := redeem(&pb.CreateMachineTokenRequest{Services: []string{"shop/cart"}, Cidrs: []string{"127.0.0.1"}})
-	register := func(m *machines.Machine, registrations ...lease.Registration) (*machines.Process, error) {
-		p := got(m.Start(registrations...))(t)
+	machine := redeem(&pb.CreateMachineTokenRequest{Services: []string{"shop/cart"}, Cidrs: []string{"127.0.0.1"}})
+	register := func(machine *machines.Machine, registrations ...lease.Registration) (*machines.Process, error) {
+		p := must(machine.Start(registrations...))(t)
 		t.Cleanup(p.Kill)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -41,30 +42,32 @@ func TestReplicaServesMachines(t *testing.T) {
 	}
 
 	t.Run("a registration and its withdrawal are published before they are confirmed", func(t *testing.T) {
-		cart := m.Registration("shop/cart")
+		cart := machine.Registration("shop/cart")
 		key := catalog.SetKey{Cluster: west.info.Replica.Cluster, Service: cart.Service}
-		p, err := register(m, cart)
+		p, err := register(machine, cart)
 		if set := west.catalog.Set(west.info.Replica.Region, key); err != nil || set == nil || set.Endpoints[0].ID != "127.0.0.1:8080" {
-			t.Fatalf("found %+v, %v", set, err)
+			t.Fatalf("expected the endpoint 127.0.0.1:8080, found %+v, %v", set, err)
 		}
 		if err := errors.Join(p.Set(nil), p.Wait(t.Context())); err != nil || west.catalog.Set(west.info.Replica.Region, key) != nil {
 			t.Fatalf("it is still published: %v", err)
 		}
 	})
-	t.Run("a token decides", func(t *testing.T) {
-		_, other := register(m, m.Registration("shop/bank"))
-		_, unscoped := register(redeem(&pb.CreateMachineTokenRequest{}), m.Registration("shop/cart"))
-		if !strings.Contains(fmt.Sprint(other), "but not shop/bank") || !strings.Contains(fmt.Sprint(unscoped), "no permission to register") {
-			t.Errorf("found %v, and %v", other, unscoped)
+	t.Run("a machine can register only the services of its token", func(t *testing.T) {
+		_, otherServiceErr := register(machine, machine.Registration("shop/bank"))
+		_, unscopedErr := register(redeem(&pb.CreateMachineTokenRequest{}), machine.Registration("shop/cart"))
+		if !strings.Contains(fmt.Sprint(otherServiceErr), "but not shop/bank") ||
+			!strings.Contains(fmt.Sprint(unscopedErr), "no permission to register") {
+			t.Errorf("expected two refusals, found %v, and %v", otherServiceErr, unscopedErr)
 		}
 	})
 
+	// dial opens a connection, and returns the first message for it, which proves the machine's identity.
 	dial := func(t *testing.T) (*tls.Conn, lease.Hello) {
-		replicas := m.Replicas()
+		replicas := machine.Replicas()
 		config := identity.Pins{TrustDomain: replicas.TrustDomain, Roots: replicas.Pins}.ClientTLS(lease.ALPN)
-		conn := got(port.DialTLS(t.Context(), replicas.Addresses[0], config, time.Minute))(t)
+		conn := must(port.DialTLS(t.Context(), replicas.Addresses[0], config, time.Minute))(t)
 		t.Cleanup(func() { _ = conn.Close() })
-		return conn, lease.Hello{Proof: got(m.Prove(got(lease.Challenge(conn.ConnectionState()))(t)))(t)}
+		return conn, lease.Hello{Proof: must(machine.Prove(must(lease.Challenge(conn.ConnectionState()))(t)))(t)}
 	}
 	// refusal sends the messages, and returns the reason with which the replica ends the connection.
 	refusal := func(conn io.ReadWriter, messages ...any) string {
@@ -84,15 +87,15 @@ func TestReplicaServesMachines(t *testing.T) {
 		_, hello := dial(t)
 		conn, _ := dial(t)
 		if reason := refusal(conn, hello); !strings.Contains(reason, "the signature of the machine's key") {
-			t.Error(reason)
+			t.Errorf("the connection ended for the wrong reason: %s", reason)
 		}
 	})
-	t.Run("the replica validates what the client should have", func(t *testing.T) {
+	t.Run("the replica does not rely on the client's validation", func(t *testing.T) {
 		conn, hello := dial(t)
-		wrong := m.Registration("shop/cart")
+		wrong := machine.Registration("shop/cart")
 		wrong.Zone = "not a label"
 		if reason := refusal(conn, hello, lease.Update{Seq: 1, Registrations: []lease.Registration{wrong}}); !strings.Contains(reason, "zone") {
-			t.Error(reason)
+			t.Errorf("the connection ended for the wrong reason: %s", reason)
 		}
 	})
 }

@@ -16,33 +16,32 @@ import (
 // ErrLeft ends the run of a replica that has left its region.
 var ErrLeft = errors.New("this replica has left its region")
 
-// leaveWithin limits how long a leaving replica keeps serving Raft. The other replicas may need its vote
+// removalTimeout limits how long a leaving replica keeps serving Raft. The other replicas may need its vote
 // until they have committed its removal.
-const leaveWithin = 30 * time.Second
+const removalTimeout = 30 * time.Second
 
-// departure follows the end of this replica's membership: it leaves its region, or is removed from it.
+// departure stops this replica after an operator has told it to leave its region, and reports whether it was removed.
 type departure struct {
 	dir     datadir.Dir
 	region  *consensus.Region
 	members *membership.Members
 	log     *slog.Logger
 
-	leaving  chan struct{} // closed when the replica has left
+	hasLeft  chan struct{} // closed when the replica has left
 	leftOnce sync.Once
 }
 
-// markLeft records in the data directory that the replica is no longer a member.
 func (d *departure) markLeft() {
 	if err := d.dir.MarkLeft(); err != nil { // stopAfterLeaving tries again
 		d.log.Error("could not record in the data directory that this replica has left; do not start it again", "error", err)
 	}
 }
 
-// left marks the data directory, and signals stopAfterLeaving to end the run.
-func (d *departure) left() {
+// finishLeaving marks the data directory, and signals stopAfterLeaving to end the run.
+func (d *departure) finishLeaving() {
 	d.leftOnce.Do(func() {
 		d.markLeft()
-		close(d.leaving)
+		close(d.hasLeft)
 	})
 }
 
@@ -51,9 +50,9 @@ func (d *departure) stopAfterLeaving(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return nil
-	case <-d.leaving:
+	case <-d.hasLeft:
 	}
-	for end := time.Now().Add(leaveWithin); time.Now().Before(end) && !d.removalCommitted(); {
+	for end := time.Now().Add(removalTimeout); time.Now().Before(end) && !d.removalCommitted(); {
 		if !wait.For(ctx, consensus.AnnounceEvery) {
 			break
 		}
@@ -84,7 +83,7 @@ const (
 // authentication. A removed region forgets the other regions, and serves only its own clients until it joins
 // again.
 func (r *Replica) followRemoval(ctx context.Context) error {
-	removed := false
+	forgotOthers := false
 	for wait.Poll(ctx, askTrustEvery) {
 		if _, hasLeader := r.region.Leader(); !hasLeader {
 			r.certs.AskTrust(ctx, r.info.Replica.Region)
@@ -92,11 +91,11 @@ func (r *Replica) followRemoval(ctx context.Context) error {
 		for _, link := range r.importer.Status() {
 			if !link.Synced && time.Since(link.LastEvent) > askTrustAfter && !r.certs.IsRevoked() {
 				r.certs.AskTrust(ctx, link.Region)
-				r.members.Locate(ctx, r.peers, link.Region, r.importer.Synced)
+				r.members.Locate(ctx, r.peers, link.Region, r.importer.Synced) // the region may have been restored at other addresses
 			}
 		}
-		if r.certs.IsRevoked() && !removed {
-			removed = true
+		if r.certs.IsRevoked() && !forgotOthers {
+			forgotOthers = true
 			r.log.Error("this region was removed from the federation and serves only its own clients; to rejoin, empty the data directories and join with a new token")
 			for _, region := range r.members.Others() {
 				r.tee.Forget(region)

@@ -24,15 +24,15 @@ func voterNames(a *agent) (names []string) {
 // awaitQuorum waits until a replica's region has a quorum.
 func awaitQuorum(t *testing.T, a *agent) {
 	t.Helper()
-	await.Until(t, patience, "a write", func() error { return a.region.Write(t.Context(), &state.Audit{Action: "test", Target: "quorum"}) })
+	await.Until(t, waitTimeout, "a write", func() error { return a.region.Write(t.Context(), &state.Audit{Action: "test", Target: "quorum"}) })
 }
 
 // startRegion returns running replicas, the leader first, once all of them know their region's voters.
 func startRegion(t *testing.T, voters int, names ...string) []*agent {
 	t.Helper()
-	all := []*agent{startFirstReplica(t, "west", names[0], "")}
+	all := []*agent{startFirstReplica(t, "west", names[0], noServices)}
 	for _, name := range names[1:] {
-		all = append(all, all[0].admit(t, "west", name, ""))
+		all = append(all, all[0].admit(t, "west", name, noServices))
 	}
 	lags := func(a *agent) bool {
 		isSilent := func(s catalog.Replica) bool { return !a.gossip.Alive(s.Name) }
@@ -40,7 +40,7 @@ func startRegion(t *testing.T, voters int, names ...string) []*agent {
 		return len(voterNames(a)) != voters || len(a.region.Replicas()) != len(all) || len(siblings) != len(all)-1 ||
 			slices.ContainsFunc(siblings, isSilent)
 	}
-	await.True(t, patience, "all replicas to take part", func() bool {
+	await.True(t, waitTimeout, "all replicas to take part", func() bool {
 		leader := slices.IndexFunc(all, func(a *agent) bool { return a.region.IsLeader() })
 		if leader < 0 || slices.ContainsFunc(all, lags) {
 			return false
@@ -51,12 +51,13 @@ func startRegion(t *testing.T, voters int, names ...string) []*agent {
 	return all
 }
 
+// When the leader leaves, the remaining replicas must keep a quorum, even if the leader was the only voter.
 func TestLeaveOfLeaderHandsOver(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		replicas []string
 		voters   int
-		// asked is the index of the replica that runs the command.
+		// asked is the index of the replica that runs the command. The leader has index 0.
 		asked int
 	}{
 		"the only voter":                   {replicas: []string{"a", "b"}, voters: 1, asked: 0},
@@ -67,9 +68,9 @@ func TestLeaveOfLeaderHandsOver(t *testing.T) {
 			t.Parallel()
 			all := startRegion(t, test.voters, test.replicas...)
 			leader := all[0].info.Replica.Name
-			answer := got(all[test.asked].local(t).Leave(t.Context(), &pb.LeaveRequest{Name: leader}))(t)
+			answer := must(all[test.asked].localOperator(t).Leave(t.Context(), &pb.LeaveRequest{Name: leader}))(t)
 			if slices.Contains(answer.GetVoters(), leader) || len(answer.GetWarnings()) > 0 {
-				t.Fatalf("found %v", answer)
+				t.Fatalf("expected voters without %s and no warnings, found %v", leader, answer)
 			}
 			_ = all[0].stop() // it may have ended by itself
 			awaitQuorum(t, all[1])
@@ -77,8 +78,8 @@ func TestLeaveOfLeaderHandsOver(t *testing.T) {
 	}
 }
 
-// The quorum needs every running voter here, as it does while a region grows from one voter to three. The voter
-// that moves has the shorter log, so only the other one can be elected.
+// Of three voters, one is down and one restarts at a new address. Storing that address needs a quorum, which needs the moved
+// voter, so the former leader must use the address before it is stored.
 func TestVoterNeededForQuorumIsFoundAtNewAddress(t *testing.T) {
 	t.Parallel()
 	all := startRegion(t, 3, "a", "b", "c")
@@ -86,13 +87,14 @@ func TestVoterNeededForQuorumIsFoundAtNewAddress(t *testing.T) {
 	if err := errors.Join(all[2].stop(), mover.stop()); err != nil {
 		t.Fatal(err)
 	}
+	// This uncommitted entry gives the former leader the longer log, so that the moved voter cannot be elected.
 	_ = leader.region.Write(timeoutContext(t, 100*time.Millisecond), &state.Audit{Action: "test", Target: "uncommitted"})
-	await.True(t, patience, "the leader to step down", func() bool { return !leader.region.IsLeader() })
+	await.True(t, waitTimeout, "the leader to step down", func() bool { return !leader.region.IsLeader() })
 
 	moved := Advertise{Peer: freeAddress(t), Gossip: freeAddress(t)}
 	startWith(t, Place{DataDir: mover.cfg.DataDir}, Config{Advertise: moved})
 	awaitQuorum(t, leader)
-	await.True(t, patience, "the new address to be on record", func() bool {
+	await.True(t, waitTimeout, "the new address to be on record", func() bool {
 		return slices.ContainsFunc(leader.members.Siblings(), func(r catalog.Replica) bool { return r.PeerAddress == moved.Peer })
 	})
 }

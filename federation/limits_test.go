@@ -39,10 +39,11 @@ func reportsLimit(t *testing.T, a *agent, subject string) bool {
 	return false
 }
 
-// The regions and policies are stored as an earlier release would have stored them, without a limit.
+// A federation has more regions and policies than the limits allow, as an earlier release could store them. New regions and
+// policies must be refused. Replicas can still join, and existing policies can be changed and deleted.
 func TestLimitsRefuseOnlyGrowth(t *testing.T) {
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", noServices)
 	for i := range limits.MaxRegions {
 		mustWrite(t, west, &state.RegisterRegion{Region: fmt.Sprint("region-", i), Founder: strings.Repeat("0", 64)})
 	}
@@ -54,16 +55,16 @@ func TestLimitsRefuseOnlyGrowth(t *testing.T) {
 		})
 	}
 	mustWrite(t, west, stored)
-	await.True(t, patience, "the catalog has every policy", func() bool {
+	await.True(t, waitTimeout, "the catalog has every policy", func() bool {
 		return len(west.catalog.Conditions().Policies) == len(stored.Objects)
 	})
 	if !reportsLimit(t, west, "regions of the federation") || !reportsLimit(t, west, "routes and policies of the federation") {
 		t.Error("check does not report both limits")
 	}
 
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	invitation := west.invite(t)
+	invitation := west.joinToken(t)
 	_, err := Join(ctx, JoinOptions{Place: newPlace(t, "eu-central", "a"), Token: invitation, Progress: func(string) {}})
 	if !errors.Is(err, enroll.ErrLimit) || !strings.Contains(err.Error(), "at most 120 regions in a federation") {
 		t.Errorf("a new region got %v, want the limit of regions", err)
@@ -80,10 +81,12 @@ func TestLimitsRefuseOnlyGrowth(t *testing.T) {
 	mustWrite(t, west, &state.PutObject{ObjectKey: stored.Objects[1].ObjectKey, Deleted: true})
 }
 
+// Another region has nearly all endpoints that the federation may have. An applied service may reach the limit but not exceed
+// it. Beyond the limit, a service may still shrink.
 func TestApplyingServicesStopsAtTheLimitOfEndpoints(t *testing.T) {
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
-	apply := func(endpoints int) error {
+	west := startFirstReplica(t, "us-west", "a", noServices)
+	applyEndpoints := func(endpoints int) error {
 		document := "services:\n  - name: shop/checkout\n    ports: [{name: http, port: 80}]\n    endpoints:\n"
 		for i := range endpoints {
 			document += fmt.Sprintf("      - {address: 127.0.0.%d}\n", i+1)
@@ -91,9 +94,13 @@ func TestApplyingServicesStopsAtTheLimitOfEndpoints(t *testing.T) {
 		_, err := west.operatorServer().ApplyServices(t.Context(), &pb.ApplyServicesRequest{Document: []byte(document)})
 		return err
 	}
-	// The registry gives this region no cluster, so its sets count without being merged into services.
-	imported := func(seq uint64, endpoints int) {
-		set := &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: "eu-1", Service: catalog.ServiceName{Namespace: "shop", Name: fmt.Sprint("s", seq)}}, Endpoints: make([]catalog.Endpoint, 10_000)}
+	// importEndpoints replaces the copy of the region eu with one that has so many endpoints, in sets of up to 10,000. eu is not in
+	// the registry, so they count toward the limit without being merged into services.
+	importEndpoints := func(seq uint64, endpoints int) {
+		set := &catalog.EndpointSet{
+			SetKey:    catalog.SetKey{Cluster: "eu-1", Service: catalog.ServiceName{Namespace: "shop", Name: fmt.Sprint("s", seq)}},
+			Endpoints: make([]catalog.Endpoint, 10_000),
+		}
 		snapshot := catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: seq}}
 		for ; endpoints > 0; endpoints -= len(set.Endpoints) {
 			next := *set
@@ -104,15 +111,15 @@ func TestApplyingServicesStopsAtTheLimitOfEndpoints(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	imported(1, limits.MaxEndpoints-3) // leaves room for three endpoints
-	if err := apply(4); rpc.Reason(err) != "LIMIT_REACHED" || !strings.Contains(err.Error(), "at most 1,200,000 endpoints") {
+	importEndpoints(1, limits.MaxEndpoints-3) // leaves room for three endpoints
+	if err := applyEndpoints(4); rpc.Reason(err) != "LIMIT_REACHED" || !strings.Contains(err.Error(), "at most 1,200,000 endpoints") {
 		t.Errorf("one endpoint too many got %v, want the limit", err)
 	}
-	if err := apply(3); err != nil {
+	if err := applyEndpoints(3); err != nil {
 		t.Errorf("the last endpoints were refused: %v", err)
 	}
-	imported(2, limits.MaxEndpoints+100)
-	if err := apply(2); err != nil {
+	importEndpoints(2, limits.MaxEndpoints+100)
+	if err := applyEndpoints(2); err != nil {
 		t.Errorf("a smaller service was refused beyond the limit: %v", err)
 	}
 }

@@ -18,18 +18,18 @@ const (
 	gossipPort = "7946"
 )
 
-// locate chooses the addresses of a new replica that were not passed. It records the reasons for the
-// operator, because advertised addresses are rarely reviewed later.
-func (p *Place) locate(look func() (interfaces.Machine, error)) {
+// locate fills in the peer and gossip addresses that were not passed to init or join. It records in p.why how it chose the
+// host, so that the command can print the reason, and the operator notices a wrong choice.
+func (p *Place) locate(listInterfaces func() (interfaces.Machine, error)) {
 	host, why := "", "as given"
-	for _, given := range []string{p.PeerAddress, p.GossipAddress} { // an address that was passed supplies the host for the other one
+	for _, passed := range []string{p.PeerAddress, p.GossipAddress} { // an address that was passed supplies the host for the other one
 		if host == "" {
-			host, _, _ = net.SplitHostPort(given)
+			host, _, _ = net.SplitHostPort(passed)
 		}
 	}
 	if host == "" && p.PeerAddress == "" {
-		m, _ := look()
-		choice := m.Choose(netip.Addr{})
+		machine, _ := listInterfaces()
+		choice := machine.Choose(netip.Addr{})
 		host, why = choice.String(), choice.Why
 	}
 	p.PeerAddress = cmp.Or(p.PeerAddress, net.JoinHostPort(host, peerPort))
@@ -37,7 +37,7 @@ func (p *Place) locate(look func() (interfaces.Machine, error)) {
 	p.why = why
 }
 
-// addresses describes the advertised addresses, and why they were chosen.
+// addresses describes the advertised addresses, and why they were chosen. It adds a warning if they look unreachable.
 func (p *Place) addresses() string {
 	text := fmt.Sprintf("%s (TCP) and %s (UDP): %s", p.PeerAddress, p.GossipAddress, p.why)
 	if gossip.TCPOnly(p.GossipAddress) {

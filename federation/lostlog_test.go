@@ -19,9 +19,10 @@ import (
 func TestLostLogRejoinsAsNewMember(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	a := startFirstReplica(t, "us-west", "a", "")
-	b, c := a.admit(t, "us-west", "b", ""), a.admit(t, "us-west", "c", "")
+	a := startFirstReplica(t, "us-west", "a", noServices)
+	b, c := a.admit(t, "us-west", "b", noServices), a.admit(t, "us-west", "c", noServices)
 	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
+	// b loses the content of its log file, and then c loses its whole Raft directory.
 	for i, lose := range []func(log string) error{
 		func(log string) error { return os.Truncate(log, 0) },
 		func(log string) error { return os.RemoveAll(filepath.Dir(log)) },
@@ -32,7 +33,7 @@ func TestLostLogRejoinsAsNewMember(t *testing.T) {
 		if err := errors.Join(lost.stop(), lose(lost.dir.Path("raft", "raft.db"))); err != nil {
 			t.Fatal(err)
 		}
-		back := start(t, p, "")
+		restarted := start(t, p, noServices)
 		await.True(t, longTimeout, "it votes under another id, and the old one is gone", func() bool {
 			ids := []string{}
 			for _, s := range a.region.Servers() {
@@ -40,21 +41,22 @@ func TestLostLogRejoinsAsNewMember(t *testing.T) {
 					ids = append(ids, s.ID)
 				}
 			}
-			return len(ids) == 3 && slices.Contains(ids, back.info.Replica.RaftID()) && !slices.Contains(ids, old.RaftID())
+			return len(ids) == 3 && slices.Contains(ids, restarted.info.Replica.RaftID()) && !slices.Contains(ids, old.RaftID())
 		})
-		if now := back.info.Replica; now.Name != old.Name || now.DiskID == old.DiskID {
+		if now := restarted.info.Replica; now.Name != old.Name || now.DiskID == old.DiskID {
 			t.Errorf("expected the same name and another disk, found %s, before %s", now.RaftID(), old.RaftID())
 		}
-		await.True(t, patience, "it has the state, and nothing is left to do", func() bool {
-			_, err := os.Stat(back.dir.RejoinMark())
-			return errors.Is(err, os.ErrNotExist) && back.region.Self() != nil
+		await.True(t, waitTimeout, "the replica has the Raft state, and has removed its rejoin mark", func() bool {
+			_, err := os.Stat(restarted.dir.RejoinMark())
+			return errors.Is(err, os.ErrNotExist) && restarted.region.Self() != nil
 		})
 	}
 }
 
-// No other replica has a copy of the log.
+// The only replica of a region has lost its Raft log, so no copy exists to rejoin from. It must fail with advice, and change
+// nothing.
 func TestLostLogOfOnlyReplicaDoesNotRejoin(t *testing.T) {
-	a := startFirstReplica(t, "us-west", "a", "")
+	a := startFirstReplica(t, "us-west", "a", noServices)
 	if err := errors.Join(a.stop(), os.Truncate(a.dir.Path("raft", "raft.db"), 0)); err != nil {
 		t.Fatal(err)
 	}
@@ -71,18 +73,18 @@ func TestLostLogOfOnlyReplicaDoesNotRejoin(t *testing.T) {
 // A first start on a full disk leaves a raft.db that is empty or has one page of zeros. The next start must still create the region.
 func TestFirstStartOnAFullDiskIsTriedAgain(t *testing.T) {
 	t.Parallel()
-	for name, left := range map[string]int{"nothing": 0, "a page": 4096} {
+	for name, logSize := range map[string]int{"nothing": 0, "a page": 4096} {
 		t.Run(name, func(t *testing.T) {
 			p := newPlace(t, "us-west", "a")
 			if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 				t.Fatal(err)
 			}
 			log := datadir.Dir(p.DataDir).Path("raft", "raft.db")
-			if err := errors.Join(os.MkdirAll(filepath.Dir(log), 0o700), os.WriteFile(log, make([]byte, left), 0o600)); err != nil {
+			if err := errors.Join(os.MkdirAll(filepath.Dir(log), 0o700), os.WriteFile(log, make([]byte, logSize), 0o600)); err != nil {
 				t.Fatal(err)
 			}
-			a := start(t, p, "")
-			await.True(t, patience, "the region is founded", func() bool { return a.region.Self() != nil })
+			a := start(t, p, noServices)
+			await.True(t, waitTimeout, "the region is founded", func() bool { return a.region.Self() != nil })
 		})
 	}
 }

@@ -17,32 +17,34 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
+// A group token admits several machines. Each gets a ticket, and the stored token does not change. Expiry stops only new
+// machines, whereas revocation also stops the admitted ones.
 func TestGroupTokenAdmitsMachinesUntilExpiry(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, "west", "a")
 	clock := &wrongClock{}
-	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
+	must(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
 	west := clock.start(t, p)
-	awaitSettled(t, west)
-	operator := west.local(t)
+	awaitRotationsDone(t, west)
+	operator := west.localOperator(t)
 	request := &pb.CreateMachineTokenRequest{
 		Workload: "shop/db", Services: []string{"shop/db"}, Cidrs: []string{"10.0.0.0/8"}, Machines: 5, Ttl: durationpb.New(time.Minute),
 	}
-	group := got(token.Parse(got(operator.CreateMachineToken(t.Context(), request))(t).GetToken()))(t)
+	group := must(token.Parse(must(operator.CreateMachineToken(t.Context(), request))(t).GetToken()))(t)
 	stored := func() (text string) {
 		west.region.Read(func(s *state.State) { text = fmt.Sprint(s.Object(token.MachineKey(group.ID))) })
 		return text
 	}
 	before := stored()
 	joiner := &enroll.Joiner{Now: time.Now}
-	first := got(joiner.Redeem(t.Context(), group, got(identity.NewKey())(t)))(t)
-	second := got(joiner.Redeem(t.Context(), group, got(identity.NewKey())(t)))(t)
+	first := must(joiner.Redeem(t.Context(), group, must(identity.NewKey())(t)))(t)
+	second := must(joiner.Redeem(t.Context(), group, must(identity.NewKey())(t)))(t)
 	if after := stored(); after != before {
 		t.Errorf("expected the token to stay %s, found %s", before, after)
 	}
 	authenticate := func(m enroll.Machine) (machinetoken.Grant, error) {
 		challenge := []byte("a challenge of a replica")
-		return west.workloads.Authenticate(t.Context(), got(machinetoken.Prove(m, challenge))(t), challenge)
+		return west.workloads.Authenticate(t.Context(), must(machinetoken.Prove(m, challenge))(t), challenge)
 	}
 	refused := func(err error, substring string) {
 		t.Helper()
@@ -52,56 +54,61 @@ func TestGroupTokenAdmitsMachinesUntilExpiry(t *testing.T) {
 	}
 
 	clock.set(2 * time.Minute) // past the token's TTL: new machines are refused, and admitted ones keep working
-	_, err := joiner.Redeem(t.Context(), group, got(identity.NewKey())(t))
+	_, err := joiner.Redeem(t.Context(), group, must(identity.NewKey())(t))
 	refused(err, "it expired")
-	if grant := got(authenticate(first))(t); grant.Machines != 5 || grant.Cluster != "west-1" {
+	if grant := must(authenticate(first))(t); grant.Machines != 5 || grant.Cluster != "west-1" {
 		t.Errorf("expected 5 machines in the replica's cluster, found %+v", grant)
 	}
-	got(joiner.MachineSVID(t.Context(), &second, identity.WorkloadID("test.example", "shop", "db"), got(identity.NewKey())(t)))(t)
+	must(joiner.MachineSVID(t.Context(), &second, identity.WorkloadID("test.example", "shop", "db"), must(identity.NewKey())(t)))(t)
 	second.Ticket = first.Ticket // a ticket is bound to one machine's key
 	_, err = authenticate(second)
 	refused(err, "for this machine")
-	audit := fmt.Sprint(got(operator.ListAudit(t.Context(), &pb.ListAuditRequest{}))(t))
+	audit := fmt.Sprint(must(operator.ListAudit(t.Context(), &pb.ListAuditRequest{}))(t))
 	if !strings.Contains(audit, "ticketKey") || strings.Contains(audit, "salt") {
 		t.Errorf("expected the token in the audit trail, without its salt, found %s", audit)
 	}
 
-	got(operator.RevokeMachineToken(t.Context(), &pb.RevokeTokenRequest{Id: group.ID}))(t)
+	must(operator.RevokeMachineToken(t.Context(), &pb.RevokeTokenRequest{Id: group.ID}))(t)
 	_, err = authenticate(first)
 	refused(err, "revoked")
 	refused(west.workloads.CheckToken(t.Context(), group.ID), "revoked")
 
+	// A token cannot be created for a cluster outside the region.
 	request.Cluster = "east-1"
 	_, err = operator.CreateMachineToken(t.Context(), request)
-	refusedWith(t, err, "cluster east-1 has no replica in region west")
+	expectRefusal(t, err, "cluster east-1 has no replica in region west")
 }
 
+// Three machines share a group token, and are revoked one by one, as TOKEN/KEY. Before each step, exactly the machines that
+// were revoked so far must be refused a certificate.
 func TestGroupTokenRevokesSingleMachine(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, "west", "a")
-	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
+	must(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
 	west := new(wrongClock).start(t, p)
-	awaitSettled(t, west)
-	operator := west.local(t)
+	awaitRotationsDone(t, west)
+	operator := west.localOperator(t)
 	create := func(machines uint32) token.Token {
 		request := &pb.CreateMachineTokenRequest{Workload: "shop/web", Machines: machines}
-		return got(token.Parse(got(operator.CreateMachineToken(t.Context(), request))(t).GetToken()))(t)
+		return must(token.Parse(must(operator.CreateMachineToken(t.Context(), request))(t).GetToken()))(t)
 	}
-	group, joiner := create(10), &enroll.Joiner{Now: time.Now}
+	group := create(10)
+	joiner := &enroll.Joiner{Now: time.Now}
 	var machines []enroll.Machine
 	for range 3 {
-		machines = append(machines, got(joiner.Redeem(t.Context(), group, got(identity.NewKey())(t)))(t))
+		machines = append(machines, must(joiner.Redeem(t.Context(), group, must(identity.NewKey())(t)))(t))
 	}
 	revoke := func(id string, m enroll.Machine) error {
-		key := identity.SPKIKeyID(got(identity.MarshalPublic(m.Key.Public()))(t))
+		key := identity.SPKIKeyID(must(identity.MarshalPublic(m.Key.Public()))(t))
 		_, err := operator.RevokeMachineToken(t.Context(), &pb.RevokeTokenRequest{Id: id + "/" + key.String()})
 		return err
 	}
 	for revoked := range len(machines) {
 		for i, m := range machines {
-			_, err := joiner.MachineSVID(t.Context(), &m, identity.WorkloadID("test.example", "shop", "web"), got(identity.NewKey())(t))
+			_, err := joiner.MachineSVID(t.Context(), &m, identity.WorkloadID("test.example", "shop", "web"), must(identity.NewKey())(t))
 			isRevoked := errors.Is(err, enroll.ErrMachineToken) && strings.Contains(err.Error(), "this machine was revoked")
-			if i < revoked && !isRevoked || i >= revoked && err != nil {
+			wantRevoked := i < revoked
+			if (wantRevoked && !isRevoked) || (!wantRevoked && err != nil) {
 				t.Errorf("with %d machines revoked, machine %d got %v", revoked, i, err)
 			}
 		}
@@ -109,8 +116,9 @@ func TestGroupTokenRevokesSingleMachine(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := joiner.Redeem(t.Context(), group, got(identity.NewKey())(t)); !errors.Is(err, enroll.ErrMachineToken) {
+	if _, err := joiner.Redeem(t.Context(), group, must(identity.NewKey())(t)); !errors.Is(err, enroll.ErrMachineToken) {
 		t.Errorf("expected that a revoked machine cannot return with another key, found %v", err)
 	}
-	refusedWith(t, revoke(create(0).ID, machines[0]), "not for a group")
+	singleMachineToken := create(0)
+	expectRefusal(t, revoke(singleMachineToken.ID, machines[0]), "not for a group")
 }

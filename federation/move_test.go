@@ -79,11 +79,13 @@ func recordOf(a *agent, name string) (record *catalog.Replica) {
 	return record
 }
 
+// The machine of replica c moves from 127.0.0.3 to 127.0.0.33. While c cannot be reached at the new address, all replicas must
+// report the problem. Once it can, the region must record that address.
 func TestMovedReplicaIsFoundAtNewAddress(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	a := startFirstReplica(t, "us-west", "a", "")
-	b := a.admit(t, "us-west", "b", "")
+	a := startFirstReplica(t, "us-west", "a", noServices)
+	b := a.admit(t, "us-west", "b", noServices)
 	p := newPlace(t, "us-west", "c")
 	withHost := func(host, address string) string { return strings.Replace(address, "127.0.0.1", host, 1) }
 	peer, gossip := p.PeerAddress, p.GossipAddress
@@ -96,22 +98,22 @@ func TestMovedReplicaIsFoundAtNewAddress(t *testing.T) {
 
 	c.start(machineWith("127.0.0.3/32"))
 	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
-	await.True(t, patience, "c is ready", ready)
-	await.True(t, patience, "c has noted where it is", func() bool {
+	await.True(t, waitTimeout, "c is ready", ready)
+	await.True(t, waitTimeout, "c has stored its machine's address", func() bool {
 		_, err := os.Stat(datadir.Dir(p.DataDir).HomesFile())
 		return err == nil
 	})
 	c.stop()
 
-	// The replica restarts at .33, where it is not reachable yet.
+	// The replica restarts and advertises .33, but listens only on .34, so it is not reachable yet.
 	c.config.Listen.Peer, c.config.Listen.Gossip = withHost("127.0.0.34", peer), withHost("127.0.0.34", gossip)
 	c.start(machineWith("127.0.0.33/32", "127.0.0.34/32"))
-	await.True(t, patience, "c to report that its recorded address is outdated", func() bool {
+	await.True(t, waitTimeout, "c to report that its recorded address is outdated", func() bool {
 		ready, waits := c.readiness()
 		return !ready && strings.Contains(waits, "to reach it at 127.0.0.33:") && strings.Contains(waits, "looks for it at 127.0.0.3,")
 	})
 	for _, sibling := range []*agent{a, b} {
-		await.True(t, patience, "the check of "+sibling.info.Replica.Name+" finds it", func() bool {
+		await.True(t, waitTimeout, "the check of "+sibling.info.Replica.Name+" finds it", func() bool {
 			found, err := sibling.operatorServer().Check(t.Context(), &pb.CheckRequest{})
 			return err == nil && slices.ContainsFunc(found.GetProblems(), func(p *pb.Problem) bool {
 				return p.GetCode() == "address-unreached" && p.GetSubject() == "replica c"
@@ -120,6 +122,7 @@ func TestMovedReplicaIsFoundAtNewAddress(t *testing.T) {
 	}
 	c.stop()
 
+	// Now the replica listens at the address that it advertises.
 	c.config.Listen.Peer, c.config.Listen.Gossip = withHost("127.0.0.33", peer), withHost("127.0.0.33", gossip)
 	c.start(machineWith("127.0.0.33/32"))
 	await.True(t, longTimeout, "the region knows where c is now", func() bool {
@@ -133,7 +136,7 @@ func TestMovedReplicaIsFoundAtNewAddress(t *testing.T) {
 func TestClonedReplicaDoesNotReplaceOriginal(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	a := startFirstReplica(t, "us-west", "a", "")
+	a := startFirstReplica(t, "us-west", "a", noServices)
 	p := newPlace(t, "us-west", "b")
 	withHost := func(host, address string) string { return strings.Replace(address, "127.0.0.1", host, 1) }
 	peer, gossip := p.PeerAddress, p.GossipAddress
@@ -148,8 +151,8 @@ func TestClonedReplicaDoesNotReplaceOriginal(t *testing.T) {
 		return w
 	}
 	b := startAt(p.DataDir, "127.0.0.5")
-	await.True(t, patience, "b is ready", func() bool { ready, _ := b.readiness(); return ready })
-	await.True(t, patience, "b has noted where it is", func() bool {
+	await.True(t, waitTimeout, "b is ready", func() bool { ready, _ := b.readiness(); return ready })
+	await.True(t, waitTimeout, "b has stored its machine's address", func() bool {
 		_, err := os.Stat(datadir.Dir(p.DataDir).HomesFile())
 		return err == nil
 	})
@@ -159,9 +162,9 @@ func TestClonedReplicaDoesNotReplaceOriginal(t *testing.T) {
 		t.Fatal(err)
 	}
 	b = startAt(p.DataDir, "127.0.0.5")
-	await.True(t, patience, "b is back", func() bool { ready, _ := b.readiness(); return ready })
+	await.True(t, waitTimeout, "b is back", func() bool { ready, _ := b.readiness(); return ready })
 	clone := startAt(copied, "127.0.0.35")
-	await.True(t, patience, "the clone to report the duplicate", func() bool {
+	await.True(t, waitTimeout, "the clone to report the duplicate", func() bool {
 		ready, waits := clone.readiness()
 		return !ready && strings.Contains(waits, "another machine runs the same replica at 127.0.0.5")
 	})
@@ -170,7 +173,8 @@ func TestClonedReplicaDoesNotReplaceOriginal(t *testing.T) {
 	}
 }
 
-// Other replicas follow the host name to the machine's new address, so the replica must listen there.
+// A replica advertises a host name, and its machine gets a new address. Other replicas follow the name, so the replica must
+// restart within the process to bind its ports again.
 func TestNamedReplicaRebindsAfterMove(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -189,10 +193,10 @@ func TestNamedReplicaRebindsAfterMove(t *testing.T) {
 		output, _ := os.ReadFile(logFile.Name())
 		return strings.Count(string(output), "replica starts")
 	}
-	var looks atomic.Int64
+	var polls atomic.Int64
 	var moved atomic.Bool
 	look := func() (interfaces.Machine, error) {
-		looks.Add(1)
+		polls.Add(1)
 		if moved.Load() {
 			return machineWith("127.0.0.33/32"), nil
 		}
@@ -211,9 +215,10 @@ func TestNamedReplicaRebindsAfterMove(t *testing.T) {
 			t.Errorf("the replica ended with %v", err)
 		}
 	}()
-	await.True(t, patience, "it runs", func() bool { return starts() == 1 })
-	before := looks.Load()
-	await.True(t, patience, "the replica to record its address", func() bool { return looks.Load() >= before+6 })
+	await.True(t, waitTimeout, "it runs", func() bool { return starts() == 1 })
+	// The replica polls the machine's addresses. Let a few polls pass, so that it has seen the old address.
+	before := polls.Load()
+	await.True(t, waitTimeout, "the replica to record its address", func() bool { return polls.Load() >= before+6 })
 	moved.Store(true)
-	await.True(t, patience, "it starts again", func() bool { return starts() == 2 })
+	await.True(t, waitTimeout, "it starts again", func() bool { return starts() == 2 })
 }

@@ -24,7 +24,7 @@ func newPlaceIn(t *testing.T, network, region, name string) Place {
 
 // tryJoin repeats a join while the region cannot decide.
 func tryJoin(t *testing.T, tok token.Token, p Place) (JoinResult, error) {
-	ctx := timeoutContext(t, patience)
+	ctx := timeoutContext(t, waitTimeout)
 	for {
 		result, err := Join(ctx, JoinOptions{Place: p, Token: tok})
 		if ctx.Err() != nil || !errors.Is(err, enroll.ErrUnavailable) {
@@ -42,67 +42,78 @@ func firstSlot(a *agent, region string) uint8 {
 	return set.Endpoints[0].Slot
 }
 
-// A slot is the number by which gateways address an endpoint. Endpoints get one, starting at 1, only once a second network exists.
+// The region east joins in a second network, gcp. Its later replicas and a restore must inherit that network, and cannot
+// choose another. A slot is the number by which gateways address an endpoint. Endpoints get one, from 1, only once a second
+// network exists.
 func TestSecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := startFirstReplica(t, "west", "a", writeServices(t, "127.0.0.11"))
-	await.True(t, patience, "west publishes its service", func() bool { return len(backends(west, "shop/checkout")) == 1 })
+	await.True(t, waitTimeout, "west publishes its service", func() bool { return len(backendRegions(west, "shop/checkout")) == 1 })
 	if slot, about := firstSlot(west, "west"), west.region.About(); slot != 0 || about.Protocol >= state.NetworkProtocol {
 		t.Fatalf("a federation with one network has the slot %d and protocol %d", slot, about.Protocol)
 	}
 
 	p := newPlaceIn(t, "gcp", "east", "a")
-	joined := got(tryJoin(t, west.invite(t), p))(t)
+	joined := must(tryJoin(t, west.joinToken(t), p))(t)
 	if warnings := strings.Join(joined.Warnings, "\n"); !strings.Contains(warnings, "federator install --context CONTEXT --network default") {
 		t.Errorf("expected to be told how to add a gateway to the first network, found %q", warnings)
 	}
 	east := start(t, p, writeServices(t, "127.0.0.11"))
-	await.True(t, patience, "each region has the other's slots", func() bool {
+	await.True(t, waitTimeout, "each region has the other's slots", func() bool {
 		return firstSlot(east, "west") == 1 && firstSlot(west, "east") == 1
 	})
 	if protocol := west.region.About().Protocol; protocol != state.NetworkProtocol {
 		t.Errorf("the first region has protocol %d in force, expected %d", protocol, state.NetworkProtocol)
 	}
 
-	await.True(t, patience, "east has its keys", func() bool { _, err := east.keystore.Export(); return err == nil })
-	key := got(identity.NewSealKey())(t)
-	backup := got(os.ReadFile(east.backup(t, key.Recipient())))(t)
+	await.True(t, waitTimeout, "east has its keys", func() bool { _, err := east.keystore.Export(); return err == nil })
+	key := must(identity.NewSealKey())(t)
+	backup := must(os.ReadFile(east.backup(t, key.Recipient())))(t)
+	// Replicas b and c join east, with a token of each region.
 	for name, issuer := range map[string]*agent{"b": east, "c": west} {
-		tok := issuer.invite(t)
-		if _, err := tryJoin(t, tok, newPlaceIn(t, "default", "east", name)); !errors.Is(err, enroll.ErrInvalid) || !strings.Contains(err.Error(), "region east is in network gcp") {
+		tok := issuer.joinToken(t)
+		if _, err := tryJoin(t, tok, newPlaceIn(t, "default", "east", name)); !errors.Is(err, enroll.ErrInvalid) ||
+			!strings.Contains(err.Error(), "region east is in network gcp") {
 			t.Errorf("replica %s: expected another network to be refused, found %v", name, err)
 		}
-		if r := got(tryJoin(t, tok, newPlace(t, "east", name)))(t).Replica; r.Network != "gcp" {
+		if r := must(tryJoin(t, tok, newPlace(t, "east", name)))(t).Replica; r.Network != "gcp" {
 			t.Errorf("replica %s is in network %q, expected that of its region", name, r.Network)
 		}
 	}
 
 	_ = east.stop()
-	if _, err := Restore(RestoreOptions{Place: newPlaceIn(t, "aws", "east", "z"), Archive: bytes.NewReader(backup), Key: key.Secret()}); err == nil || !strings.Contains(err.Error(), "in network gcp") {
+	intoOtherNetwork := RestoreOptions{
+		Place:   newPlaceIn(t, "aws", "east", "z"),
+		Archive: bytes.NewReader(backup),
+		Key:     key.Secret(),
+	}
+	if _, err := Restore(intoOtherNetwork); err == nil || !strings.Contains(err.Error(), "in network gcp") {
 		t.Errorf("expected a restore into another network to be refused, found %v", err)
 	}
 	p = newPlace(t, "east", "z")
-	got(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: key.Secret()}))(t)
+	must(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: key.Secret()}))(t)
 	start(t, p, writeServices(t, "127.0.0.11"))
-	await.True(t, patience, "west has the restored region", func() bool { return west.catalog.Version("east").Epoch == 2 })
+	await.True(t, waitTimeout, "west has the restored region", func() bool { return west.catalog.Version("east").Epoch == 2 })
 	if network := west.catalog.Conditions().Topology.NetworkOf("east"); network != "gcp" || firstSlot(west, "east") != 1 {
 		t.Errorf("the restored region is in network %s with slot %d, expected gcp and 1", network, firstSlot(west, "east"))
 	}
 }
 
+// The only network is aws. A region that joins without --network would create a second one by accident, so it must be refused.
 func TestNewRegionMustNameItsNetworkIfThereIsNoDefault(t *testing.T) {
 	t.Parallel()
 	p := newPlaceIn(t, "aws", "west", "a")
-	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
-	west := start(t, p, "")
-	await.True(t, patience, "the region is founded", func() bool { return west.keystore.Keyring().Version > 0 })
-	tok := west.invite(t)
-	if _, err := tryJoin(t, tok, newPlace(t, "east", "a")); !errors.Is(err, enroll.ErrInvalid) || !strings.Contains(err.Error(), "--network with an existing network (aws)") {
+	must(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
+	west := start(t, p, noServices)
+	await.True(t, waitTimeout, "the region is founded", func() bool { return west.keystore.Keyring().Version > 0 })
+	tok := west.joinToken(t)
+	if _, err := tryJoin(t, tok, newPlace(t, "east", "a")); !errors.Is(err, enroll.ErrInvalid) ||
+		!strings.Contains(err.Error(), "--network with an existing network (aws)") {
 		t.Errorf("expected the flag and the networks to be named, found %v", err)
 	}
 	p = newPlaceIn(t, "aws", "east", "a")
-	if joined := got(tryJoin(t, tok, p))(t); joined.Replica.Network != "aws" || len(joined.Warnings) > 0 {
+	if joined := must(tryJoin(t, tok, p))(t); joined.Replica.Network != "aws" || len(joined.Warnings) > 0 {
 		t.Errorf("expected network aws and no warning, found %+v", joined)
 	}
 	p.Network = "gcp"

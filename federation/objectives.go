@@ -21,7 +21,7 @@ func (r *Replica) objectives() map[catalog.ServiceName]*traffic.Objective {
 	return all
 }
 
-// traffic returns the recent traffic to each destination, with what its policies expect.
+// traffic returns the recent traffic to each destination, with the expectations by which its health is judged.
 func (r *Replica) traffic() map[health.Destination]health.Traffic {
 	return r.load.Store.TrafficAgainst(func(name catalog.ServiceName) (expected health.Expectation) {
 		if s := r.catalog.Service(name); s != nil {
@@ -29,7 +29,7 @@ func (r *Replica) traffic() map[health.Destination]health.Traffic {
 			expected.Servers = health.Servers{Service: s, Conditions: r.catalog.Conditions(), TrustDomain: r.info.TrustDomain}
 		}
 		if local := r.kube.Directory(); local != nil && expected.Objective == nil {
-			if s := local.Service(name, ""); s != nil {
+			if s := local.Service(name, ""); s != nil { // "": not as the callers of a particular namespace see it
 				expected.Objective = s.Traffic.ServiceObjective()
 			}
 		}

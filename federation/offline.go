@@ -39,14 +39,14 @@ func recoverRegion(path string, skipRunningCheck bool) (catalog.Replica, error) 
 		return catalog.Replica{}, err
 	}
 	defer lock.Close()
-	if err := dir.Restored(); err != nil {
+	if err := dir.Restored(); err != nil { // fails if a restore was interrupted
 		return catalog.Replica{}, err
 	}
 	if _, err := os.Stat(dir.SealedCA()); err != nil {
 		return catalog.Replica{}, fmt.Errorf("replica %s does not hold the certificate authority of region %s, because it was not a voter; recover the region on a former voter, which has the file %s",
 			info.Replica.Name, info.Replica.Region, dir.SealedCA())
 	}
-	options := state.OfflineOptions{RaftID: info.Replica.RaftID(), Note: offlineNote("recover", info.Replica)}
+	options := state.OfflineOptions{RaftID: info.Replica.RaftID(), Note: offlineAuditEntry("recover", info.Replica)}
 	if skipRunningCheck {
 		_, err = state.Recover(dir.Raft(), options)
 		return info.Replica, err
@@ -69,16 +69,15 @@ func runningCheck(dir datadir.Dir, trustDomain string) (func(*catalog.Replica) b
 	if err != nil {
 		return nil, err
 	}
-	own := identity.TLS{Source: source, Verifier: verifier, Now: time.Now}
+	localTLS := identity.TLS{Source: source, Verifier: verifier, Now: time.Now}
 	return func(r *catalog.Replica) bool {
-		only := identity.AllowID(identity.ReplicaID(trustDomain, r.Region, r.Name))
-		c, err := port.DialTLS(context.Background(), r.PeerAddress, own.Client(port.GRPC, only), 2*time.Second)
+		expectedPeer := identity.AllowID(identity.ReplicaID(trustDomain, r.Region, r.Name))
+		c, err := port.DialTLS(context.Background(), r.PeerAddress, localTLS.Client(port.GRPC, expectedPeer), 2*time.Second)
 		return err == nil && c.Close() == nil
 	}, nil
 }
 
-// offlineNote builds the audit information for an offline change of the region.
-func offlineNote(action string, replica catalog.Replica) state.AuditEntry {
+func offlineAuditEntry(action string, replica catalog.Replica) state.AuditEntry {
 	host, _ := os.Hostname()
 	return state.AuditEntry{
 		Time: time.Now().UTC(), Actor: fmt.Sprintf("uid:%d@%s", os.Getuid(), replica.Name), From: "offline on " + host,
@@ -99,16 +98,15 @@ type backupHeader struct {
 	Keys       []byte   `json:"keys,omitempty"`
 	Recipients []string `json:"recipients,omitempty"`
 	WhyNoKeys  string   `json:"whyNoKeys,omitempty"`
-	// TrustList, Lineage and Seeds are what a replica needs to find the others.
+	// TrustList, Lineage and Seeds are what a replica needs to find and authenticate the other replicas.
 	TrustList []byte            `json:"trustList"`
 	Lineage   []byte            `json:"lineage,omitempty"`
 	Seeds     []catalog.Replica `json:"seeds,omitempty"`
 }
 
 const (
-	backupFormat = 1
-	// maxBackupHeader limits the first line, in bytes.
-	maxBackupHeader = 8 << 20
+	backupFormat    = 1
+	maxBackupHeader = 8 << 20 // bytes
 )
 
 // RestoreOptions are the input of [Restore].
@@ -183,14 +181,14 @@ func reportRunning(dir datadir.Dir, head backupHeader, report func(catalog.Repli
 		return // the restore has succeeded, and the agent reports this error when it starts
 	}
 	siblings := slices.DeleteFunc(slices.Clone(head.Seeds), func(r catalog.Replica) bool { return r.Region != head.Region })
-	runs := make([]bool, len(siblings))
-	var asked sync.WaitGroup
+	running := make([]bool, len(siblings))
+	var wg sync.WaitGroup
 	for i := range siblings {
-		asked.Go(func() { runs[i] = isRunning(&siblings[i]) })
+		wg.Go(func() { running[i] = isRunning(&siblings[i]) })
 	}
-	asked.Wait()
+	wg.Wait()
 	for i, r := range siblings {
-		if runs[i] {
+		if running[i] {
 			report(r)
 		}
 	}
@@ -234,7 +232,8 @@ func restoreState(dir datadir.Dir, replica catalog.Replica, head backupHeader, a
 	if err := os.MkdirAll(dir.Raft(), 0o700); err != nil {
 		return err
 	}
-	_, err := state.Restore(dir.Raft(), archive, state.OfflineOptions{RaftID: replica.RaftID(), Replica: &replica, Note: offlineNote("restore", replica)})
+	options := state.OfflineOptions{RaftID: replica.RaftID(), Replica: &replica, Note: offlineAuditEntry("restore", replica)}
+	_, err := state.Restore(dir.Raft(), archive, options)
 	return err
 }
 
@@ -249,7 +248,7 @@ func (o *RestoreOptions) restoreToEmpty(head backupHeader, archive io.Reader) (c
 	if o.Key == "" {
 		return catalog.Replica{}, errors.New("restoring on a new machine requires the recovery key, or the key of another recipient of the backup; pass its file with --key-file")
 	}
-	keys, ca, err := head.openKeys(o.Key)
+	regionKeys, ca, err := head.openKeys(o.Key)
 	if err != nil {
 		return catalog.Replica{}, err
 	}
@@ -264,16 +263,16 @@ func (o *RestoreOptions) restoreToEmpty(head backupHeader, archive io.Reader) (c
 		return catalog.Replica{}, err
 	}
 	defer lock.Close()
-	dir, replica, own, err := o.prepare()
+	dir, replica, replicaKeys, err := o.prepare()
 	if err != nil {
 		return catalog.Replica{}, err
 	}
-	// An expired CA issues an expired certificate. The authority region renews both.
+	// If the backup's CA has expired, backdate the certificate to the CA's expiry. The authority region renews both later.
 	issuedAt := slices.MinFunc([]time.Time{o.Now(), ca.Certificate.NotAfter}, time.Time.Compare)
-	if err := own.Certify(ca, replica, issuedAt); err != nil {
+	if err := replicaKeys.Certify(ca, replica, issuedAt); err != nil {
 		return catalog.Replica{}, err
 	}
-	secrets, err := keys.Secrets(ca, replica.Recipient)
+	secrets, err := regionKeys.Secrets(ca, replica.Recipient)
 	if err != nil {
 		return catalog.Replica{}, err
 	}

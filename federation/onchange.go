@@ -9,8 +9,8 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
-// objectRevision counts the changes of everything in the catalog except services and their health:
-// objects, signers, regions, replicas and reachability. It is safe for concurrent use.
+// objectRevision lets the leader skip its tasks on stored objects, such as routes, while nothing changes. It counts the changes
+// of objects, signers, regions, replicas and reachability, but not of services and their health. It is safe for concurrent use.
 type objectRevision struct {
 	watch *catalog.Watch
 
@@ -18,7 +18,6 @@ type objectRevision struct {
 	count uint64
 }
 
-// current returns a number that increases after every such change.
 func (r *objectRevision) current() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -35,10 +34,10 @@ func (r *objectRevision) current() uint64 {
 // objectInputs summarizes what the leader's tasks on objects depend on, apart from time.
 type objectInputs struct {
 	revision uint64
-	about    state.About
+	about    state.About // the region's metadata, such as its epoch
 }
 
-// objectTask is a task that visits all objects. It returns when it has to run again even if its
+// objectTask is a task that visits all objects. It returns the time at which it has to run again even if its
 // inputs stay the same, or the zero time for never.
 type objectTask func(context.Context) (deadline time.Time, err error)
 
@@ -49,16 +48,17 @@ func withoutDeadline(task func(context.Context) error) objectTask {
 
 // onChange returns a function that runs a task only if its inputs have changed, its deadline has passed, or its last run failed.
 func onChange(inputs func() objectInputs, task objectTask) func(context.Context) error {
-	var seen objectInputs
+	var previous objectInputs
 	var deadline time.Time
 	succeeded := false
 	return func(ctx context.Context) (err error) {
 		current := inputs()
-		if succeeded && current == seen && (deadline.IsZero() || time.Now().Before(deadline)) {
+		due := !deadline.IsZero() && !time.Now().Before(deadline)
+		if succeeded && current == previous && !due {
 			return nil
 		}
 		deadline, err = task(ctx)
-		seen = current
+		previous = current
 		succeeded = err == nil
 		return err
 	}

@@ -11,50 +11,60 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// Each step makes a change, polls three times, and wantIncrease how often the task ran. The task returns deadline and failure.
 func TestOnChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var inputs objectInputs
-		var again time.Time
+		var deadline time.Time
 		var failure error
 		runs := 0
 		poll := onChange(func() objectInputs { return inputs }, func(context.Context) (time.Time, error) {
 			runs++
-			return again, failure
+			return deadline, failure
 		})
 		for _, step := range []struct {
-			name   string
-			change func()
-			want   int
+			name     string
+			change   func()
+			wantRuns int
 		}{
 			{"at the start", func() {}, 1},
 			{"without a change", func() { time.Sleep(time.Hour) }, 0},
 			{"after an object changed", func() { inputs.revision++ }, 1},
 			{"after a new epoch", func() { inputs.about.Epoch++ }, 1},
 			{"while it fails", func() { inputs.revision++; failure = errors.New("no quorum") }, 3},
-			{"until it succeeds", func() { failure, again = nil, time.Now().Add(time.Minute) }, 1},
+			{"until it succeeds", func() { failure, deadline = nil, time.Now().Add(time.Minute) }, 1},
 			{"before its deadline", func() { time.Sleep(time.Minute - 1) }, 0},
-			{"at its deadline", func() { time.Sleep(time.Nanosecond); again = time.Time{} }, 1},
+			{"at its deadline", func() { time.Sleep(time.Nanosecond); deadline = time.Time{} }, 1},
 		} {
 			step.change()
 			runs = 0
 			for range 3 {
 				_ = poll(t.Context())
 			}
-			if runs != step.want {
-				t.Errorf("%s: the task ran %d times in three polls, want %d", step.name, runs, step.want)
+			if runs != step.wantRuns {
+				t.Errorf("%s: the task ran %d times in three polls, want %d", step.name, runs, step.wantRuns)
 			}
 		}
 	})
 }
 
+// The revision must increase when an object such as a policy changes, but not for the far more frequent changes of endpoints
+// and health.
 func TestObjectRevisionIgnoresServicesAndHealth(t *testing.T) {
 	c := catalog.New("west", "west")
 	key := catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "shop", Name: "cart"}}
 	set := func(address string) catalog.Record {
-		return catalog.Record{Set: &catalog.EndpointSet{SetKey: key, Endpoints: []catalog.Endpoint{{ID: "a", Address: netip.MustParseAddr(address), Weight: 1}}}}
+		return catalog.Record{Set: &catalog.EndpointSet{
+			SetKey:    key,
+			Endpoints: []catalog.Endpoint{{ID: "a", Address: netip.MustParseAddr(address), Weight: 1}},
+		}}
 	}
 	object := func(kind catalog.ObjectKind, name string) catalog.Record {
-		return catalog.Record{Object: &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: []byte("{}"), Version: catalog.ObjectVersion{Generation: 1, Region: "west"}}}
+		return catalog.Record{Object: &catalog.Object{
+			ObjectKey: catalog.ObjectKey{Kind: kind, Name: name},
+			Spec:      []byte("{}"),
+			Version:   catalog.ObjectVersion{Generation: 1, Region: "west"},
+		}}
 	}
 	version := catalog.Version{Epoch: 1, Seq: 1}
 	if err := c.Reset(catalog.Snapshot{Region: "west", Version: version, Records: []catalog.Record{set("10.0.0.1")}}, time.Now()); err != nil {
@@ -63,8 +73,8 @@ func TestObjectRevisionIgnoresServicesAndHealth(t *testing.T) {
 	revision := &objectRevision{watch: c.Watch()}
 	defer revision.watch.Close()
 	for _, step := range []struct {
-		record catalog.Record
-		counts bool
+		record       catalog.Record
+		wantIncrease bool
 	}{
 		{set("10.0.0.2"), false},
 		{catalog.Record{Health: &catalog.HealthTable{SetKey: key, Health: map[string]catalog.Health{"a": catalog.Unhealthy}}}, false},
@@ -76,8 +86,8 @@ func TestObjectRevisionIgnoresServicesAndHealth(t *testing.T) {
 		if err := c.Apply(catalog.Delta{Region: "west", Version: version, Upserts: []catalog.Record{step.record}}, time.Now()); err != nil {
 			t.Fatal(err)
 		}
-		if got := revision.current() > before; got != step.counts {
-			t.Errorf("%s: the revision increased: %t, want %t", step.record.Key(), got, step.counts)
+		if got := revision.current() > before; got != step.wantIncrease {
+			t.Errorf("%s: the revision increased: %t, want %t", step.record.Key(), got, step.wantIncrease)
 		}
 	}
 }

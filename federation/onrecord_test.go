@@ -11,14 +11,15 @@ import (
 	"github.com/federator/federator/peering/enroll"
 )
 
-// A voter that has just started does not know its region's members yet. It must not report a replica as unknown, because an
-// operator might then delete that replica's data directory.
+// A replica that never joined asks each voter for a certificate. Only the leader may answer that it is unknown, because an
+// operator might then delete its data directory. A follower may have an outdated list of members, and must answer
+// "unavailable".
 func TestUnknownReplicaIsReportedOnlyByLeader(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	a := startFirstReplica(t, "us-west", "a", "")
-	replicas := []*agent{a, a.admit(t, "us-west", "b", ""), a.admit(t, "us-west", "c", "")}
-	await.True(t, longTimeout, "three voters with the authority", func() bool {
+	a := startFirstReplica(t, "us-west", "a", noServices)
+	replicas := []*agent{a, a.admit(t, "us-west", "b", noServices), a.admit(t, "us-west", "c", noServices)}
+	await.True(t, longTimeout, "three voters that hold the region's CA", func() bool {
 		for _, r := range replicas {
 			if _, ok := r.keystore.Signer(); !ok || voters(r) != 3 {
 				return false
@@ -35,9 +36,10 @@ func TestUnknownReplicaIsReportedOnlyByLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range replicas {
-		await.True(t, patience, "a response from "+r.info.Replica.Name, func() bool {
+		await.True(t, waitTimeout, "a response from "+r.info.Replica.Name, func() bool {
 			leads := r.region.IsLeader()
 			_, err := r.certs.SignEnrolled(csr)
+			// Try again if the leader changed during the call.
 			if leads != r.region.IsLeader() {
 				return false
 			}
@@ -52,10 +54,10 @@ func TestUnknownReplicaIsReportedOnlyByLeader(t *testing.T) {
 // A standby is not the leader and does not hold the region's CA, so it asks other replicas to sign.
 func TestStandbyAdmitsReplica(t *testing.T) {
 	t.Parallel()
-	a := startFirstReplica(t, "us-west", "a", "")
-	b := a.admit(t, "us-west", "b", "")
-	await.True(t, patience, "b has the gossip keys", func() bool { return b.keystore.Keyring().Version > 0 })
-	c := b.admit(t, "us-west", "c", "")
+	a := startFirstReplica(t, "us-west", "a", noServices)
+	b := a.admit(t, "us-west", "b", noServices)
+	await.True(t, waitTimeout, "b has the gossip keys", func() bool { return b.keystore.Keyring().Version > 0 })
+	c := b.admit(t, "us-west", "c", noServices)
 	await.True(t, longTimeout, "all know each other", func() bool {
 		return len(a.members.Siblings()) == 2 && len(b.members.Siblings()) == 2 && len(c.members.Siblings()) == 2
 	})

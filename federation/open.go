@@ -47,14 +47,15 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
-// openPort starts to listen for other replicas.
+// openPort listens on the mTLS peer port. Like the other open methods here, it is one step of [Replica.open].
 func (r *Replica) openPort(ctx context.Context) (err error) {
 	address, err := r.addrs.ListenAddress(ctx, r.cfg.Listen.Peer, r.info.Replica.PeerAddress)
 	if err != nil {
 		return err
 	}
 	r.peers.Network = sockets.From(ctx)
-	r.port, err = port.ListenContext(ctx, port.Options{Address: address, TLS: r.tls(), Protocols: r.protocols(), Guard: r.guard, Gate: r.peers.Dialer.Gate, Log: r.log, Metrics: r.metrics})
+	r.port, err = port.ListenContext(ctx, port.Options{Address: address, TLS: r.tls(), Protocols: r.protocols(),
+		Guard: r.guard, Gate: r.peers.Dialer.Gate, Log: r.log, Metrics: r.metrics})
 	if err != nil {
 		return addresses.Occupied(err, interfaces.HolderOf)
 	}
@@ -68,7 +69,7 @@ func (r *Replica) openImports() (err error) {
 		Region: self.Region, Sink: r.tee, Dial: r.peers.Dial,
 		PeerAddress: self.PeerAddress, GossipAddress: self.GossipAddress, Protocol: state.Protocol,
 		Epoch:     func() uint64 { return r.catalog.Version(self.Region).Epoch },
-		Directory: r.follower.imports, Changed: r.follower.changed, Removed: r.members.Removed,
+		Directory: r.follower.imports, Changed: r.follower.importsChanged, Removed: r.members.Removed,
 		Logger: r.log.WithGroup("link"), Registerer: r.metrics,
 	})
 	return err
@@ -122,8 +123,8 @@ func peerReplica(c net.Conn) (region, name string, ok bool) {
 	return id.Region, id.Name, ok
 }
 
-// openHealth builds the health checks, the sources of the cluster's services, and the publisher that writes both to Raft.
-func (r *Replica) openHealth() error {
+// openPublisher builds the health checks, the sources of the cluster's services, and the publisher that writes both to Raft.
+func (r *Replica) openPublisher() error {
 	// Go loads the system's CAs once, and caches a failure. Load them now, because no file descriptor may be
 	// free at the first TLS health check.
 	_, _ = x509.SystemCertPool()
@@ -155,9 +156,11 @@ func (r *Replica) openHealth() error {
 	if k := r.cfg.Kubernetes; k.Enabled {
 		var err error
 		r.kube, err = kubecluster.Open(kubecluster.Config{
-			Access: kube.Access{Kubeconfig: k.Kubeconfig, Context: k.Context}, Namespace: k.Namespace, Rights: cmp.Or(r.pod, &Pod{}).Rights, Sidecars: k.Sidecars.Enabled,
+			Access: kube.Access{Kubeconfig: k.Kubeconfig, Context: k.Context}, Namespace: k.Namespace,
+			Rights: cmp.Or(r.pod, &Pod{}).Rights, Sidecars: k.Sidecars.Enabled,
 			Ingress: r.ingress.Store, External: r.external, TLS: r.tls(), Resolvers: r.cfg.DNS.ClusterResolvers,
-			Region: r.region, Members: r.members, Drills: r.drills, Rollouts: r.rollouts, Catalog: r.catalog, Loaded: r.ready.Loaded, PathsKnown: r.gateways.Settled, FoundationFile: r.dir.FoundationFile(), Log: r.log, Metrics: r.metrics,
+			Region: r.region, Members: r.members, Drills: r.drills, Rollouts: r.rollouts, Catalog: r.catalog, Loaded: r.ready.Loaded,
+			PathsKnown: r.gateways.Settled, FoundationFile: r.dir.FoundationFile(), Log: r.log, Metrics: r.metrics,
 		})
 		if err != nil {
 			return err
@@ -180,11 +183,11 @@ func (r *Replica) openXDS() error {
 		Server: xds.New(xds.Config{
 			Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics,
 			Reported:         r.countLoad,
-			GatewayNamespace: r.names.namespace, Local: r.kube.Directory(), Ingress: r.ingress.Store, External: r.external, Signals: r.load.ReceiveGolden,
-			SyncIngress: r.ingress.Sync, PodZone: r.kube.PodZone,
+			GatewayNamespace: r.names.namespace, Local: r.kube.Directory(), Ingress: r.ingress.Store, External: r.external,
+			Signals: r.load.ReceiveGolden, SyncIngress: r.ingress.Sync, PodZone: r.kube.PodZone,
 		}),
-		Members: r.members, Peers: r.peers, TLS: r.tls(), Guard: r.guard, Host: host, Number: r.names.xdsPort, SharedName: r.names.xds, InPod: r.pod != nil,
-		Advertised: r.names.xdsAddress, Removed: r.departure.isRemoved,
+		Members: r.members, Peers: r.peers, TLS: r.tls(), Guard: r.guard, Host: host, Number: r.names.xdsPort,
+		SharedName: r.names.xds, InPod: r.pod != nil, Advertised: r.names.xdsAddress, Removed: r.departure.isRemoved,
 	}
 	if r.kube != nil {
 		r.xds.Refused = r.kube.TellRefusal
@@ -197,7 +200,8 @@ func (r *Replica) openXDS() error {
 const callWorkers = 24
 
 func (r *Replica) openServers() (err error) {
-	access := &rpc.Access{TrustDomain: r.info.TrustDomain, Region: r.info.Replica.Region, Role: r.members.OperatorRole, Trusts: r.catalog.Trusts, Revoked: r.provenance.CheckPeer, Refused: r.refusals.Note, Log: r.log}
+	access := &rpc.Access{TrustDomain: r.info.TrustDomain, Region: r.info.Replica.Region, Role: r.members.OperatorRole,
+		Trusts: r.catalog.Trusts, Revoked: r.provenance.CheckPeer, Refused: r.refusals.Note, Log: r.log}
 	intercept := grpc.ChainUnaryInterceptor(r.region.MarkStaleReads, hide.FromViewers(access.RequireRole))
 	options := []grpc.ServerOption{grpc.NumStreamWorkers(callWorkers), intercept, grpc.ChainStreamInterceptor(onSchedule(&r.schedule))}
 	if r.servers, err = rpc.NewServersWith(access, r.metrics, options...); err != nil {
@@ -205,7 +209,7 @@ func (r *Replica) openServers() (err error) {
 	}
 	server, err := replication.NewServer(replication.ServerConfig{
 		Region: r.info.Replica.Region, Replica: r.info.Replica.Name,
-		Exports: exports{Feed: r.tee.Feed, name: r.info.Replica.Region, region: r.region, rollback: r.follower.rollback},
+		Exports: exports{Feed: r.tee.Feed, localRegion: r.info.Replica.Region, region: r.region, rollback: r.follower.rollback},
 		Caller:  replicationCaller, Removed: r.members.Removed, Heard: func(c replication.Caller, peerAddress, gossipAddress string) {
 			r.members.Heard(catalog.Replica{Name: c.Replica, Region: c.Region, PeerAddress: peerAddress, GossipAddress: gossipAddress})
 		},
@@ -233,21 +237,21 @@ func (r *Replica) openServers() (err error) {
 	operators := r.operatorServer()
 	pb.RegisterOperatorServer(r.servers.Main, operators)
 	kindspb.RegisterObjectsServer(r.servers.Main, operators.Objects(builtin.Kinds(), access.RequireRole))
-	config, _ := json.Marshal(r.cfg) // it has only plain values
+	config, _ := json.Marshal(r.cfg) // cannot fail: Config has only plain values
 	supportpb.RegisterSupportServer(r.servers.Main, &supportServer{Config: config, Metrics: r.metrics})
 	routespb.RegisterRoutesServer(r.servers.Main, operators.RoutesServer())
 	r.openLive(operators, access)
-	anonymous := enroll.NewServer(r.admission, time.Now, r.log.WithGroup("join"))
-	anonymous.Reports, anonymous.Workloads = r.rotator.Reported, r.workloads
-	anonymous.XDSAddress = r.xds.AddressForMachines()
-	pb.RegisterEnrollmentServer(r.servers.Enroll, anonymous)
+	enrollment := enroll.NewServer(r.admission, time.Now, r.log.WithGroup("join"))
+	enrollment.Reports, enrollment.Workloads = r.rotator.Reported, r.workloads
+	enrollment.XDSAddress = r.xds.AddressForMachines()
+	pb.RegisterEnrollmentServer(r.servers.Enroll, enrollment)
 	return nil
 }
 
 func (r *Replica) openAdmission() error {
 	r.admission = &admission.Admission{
-		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Verifier: r.verifier, Certs: r.certs, Authority: r.authority, Gossip: r.gossip, Provenance: r.provenance, Log: r.log,
-		Ingress: r.cfg.Kubernetes.Ingress.Enabled,
+		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Verifier: r.verifier, Certs: r.certs,
+		Authority: r.authority, Gossip: r.gossip, Provenance: r.provenance, Log: r.log, Ingress: r.cfg.Kubernetes.Ingress.Enabled,
 	}
 	if r.kube == nil {
 		return nil
@@ -277,9 +281,9 @@ func (r *Replica) openListeners(ctx context.Context) (err error) {
 	if err := r.openPublicDNS(); err != nil {
 		return err
 	}
-	var servers drillrun.Tallies
+	var dnsServers drillrun.Tallies
 	if r.publicDNS != nil {
-		servers = append(servers, r.publicDNS)
+		dnsServers = append(dnsServers, r.publicDNS)
 	}
 	listen := r.cfg.Listen.DNS
 	if len(listen) == 0 && r.info.Replica.DNSAddress != "" {
@@ -290,12 +294,13 @@ func (r *Replica) openListeners(ctx context.Context) (err error) {
 		listen = []string{address}
 	}
 	if len(listen) == 0 {
-		r.drills.Sampler = drillrun.NewSampler(servers, r.catalog, r.load.Store)
+		r.drills.Sampler = drillrun.NewSampler(dnsServers, r.catalog, r.load.Store)
 		return nil
 	}
 	config := dns.Config{
 		Zone: r.cfg.Zone, Own: catalog.Locality{Region: r.info.Replica.Region, Zone: r.info.Replica.Zone},
-		Listen: listen, Announced: r.addrs.AnnouncedDNS(ctx), TTL: time.Duration(*r.cfg.DNS.TTL), TrustedECS: r.cfg.DNS.TrustedECS, Resolvers: r.cfg.DNS.Resolvers,
+		Listen: listen, Announced: r.addrs.AnnouncedDNS(ctx), TTL: time.Duration(*r.cfg.DNS.TTL),
+		TrustedECS: r.cfg.DNS.TrustedECS, Resolvers: r.cfg.DNS.Resolvers,
 		Machine: r.addrs.OwnAddresses, Refused: r.ready.SetDNSRefusals, LocalCluster: r.info.Replica.Cluster,
 		Logger: r.log, Registerer: r.metrics,
 	}
@@ -303,13 +308,13 @@ func (r *Replica) openListeners(ctx context.Context) (err error) {
 		config.Cluster, config.VIPs = r.info.Replica.Cluster, r.kube.VIPs
 		config.PodZone = r.kube.PodZone
 	}
-	if r.xds.Number != 0 && r.pod == nil {
+	if r.xds.Number != 0 && r.pod == nil { // Number is the xDS port; in Kubernetes, a Service lists the xDS servers
 		config.XDS = r.xds.Replicas
 	}
 	r.dns, err = dns.New(config, r.catalog)
 	if err == nil {
 		r.ready.DNS = r.dns
-		r.drills.Sampler = drillrun.NewSampler(append(servers, r.dns), r.catalog, r.load.Store)
+		r.drills.Sampler = drillrun.NewSampler(append(dnsServers, r.dns), r.catalog, r.load.Store)
 	}
 	return err
 }
@@ -325,7 +330,7 @@ func (r *Replica) protocols() map[string]identity.Authoriser {
 }
 
 // openLeases adds the machines that register themselves to the sources of a publisher.
-func (r *Replica) openLeases(c *publisher.Config, checkOnce func(context.Context, probe.Target) error) error {
+func (r *Replica) openLeases(c *publisher.Config, checkOnce checkFunc) error {
 	r.leases = leases.New(leases.Config{
 		Self:      r.info.Replica,
 		Catalog:   r.catalog,

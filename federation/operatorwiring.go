@@ -17,17 +17,17 @@ import (
 	"github.com/federator/federator/internal/ui/live"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/locality"
-	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )
 
-// operatorServer builds the server behind the command line.
+// operatorServer builds the operator API, which the command line calls, from the replica's components.
 func (r *Replica) operatorServer() *operator.Server {
 	c := operator.Config{
 		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Authority: r.info.Authority,
 		Zone: r.cfg.Zone, DNS: len(r.cfg.Listen.DNS) > 0 || r.info.Replica.DNSAddress != "", Started: r.started,
 
-		Known: r.members, Catalog: r.catalog, Raft: r.region, Proposer: r.region, Gossip: r.gossip, Trust: r.verifier, XDS: r.xds, Rotations: r.rotator, Workloads: r.workloads,
+		Known: r.members, Catalog: r.catalog, Raft: r.region, Proposer: r.region, Gossip: r.gossip, Trust: r.verifier,
+		XDS: r.xds, Rotations: r.rotator, Workloads: r.workloads,
 		RecentCalls:     r.recentCalls,
 		MeasuredTraffic: r.drills.MeasuredTraffic,
 		CallGraph:       r.drills.Calls.Graph,
@@ -37,8 +37,10 @@ func (r *Replica) operatorServer() *operator.Server {
 		Renewal: r.certs.Renewer.State, Chain: r.keys.Source.Chain, Signer: r.certs.Signer, LockedOut: r.keystore.Locked,
 		Attesting: r.admission.Attesting(), Upstream: r.verifier.Upstream, Provenance: r.provenance, DialEndpoint: new(net.Dialer).DialContext,
 
-		BackupHead: r.backupHead, RemoveRegion: r.authority.Remove, Revoke: r.authority.Revoke, Keyring: r.rotator.KeyringStatus, RotateKeyring: r.rotateKeyring,
-		Diagnostics: &diagnose.Diagnostics{Members: r.members, Peers: r.peers, Alive: r.gossip.Alive, Publisher: r.publisher, Panics: &r.panics, Features: r.features},
+		BackupHead: r.backupHead, RemoveRegion: r.authority.Remove, Revoke: r.authority.Revoke,
+		Keyring: r.rotator.KeyringStatus, RotateKeyring: r.rotateKeyring,
+		Diagnostics: &diagnose.Diagnostics{Members: r.members, Peers: r.peers, Alive: r.gossip.Alive, Publisher: r.publisher,
+			Panics: &r.panics, Features: r.features},
 
 		Health:   r.health,
 		Traffic:  r.traffic,
@@ -47,11 +49,11 @@ func (r *Replica) operatorServer() *operator.Server {
 		External: r.external,
 		Ingress:  &ingresscheck.Gateways{Follower: r.ingress, Local: r.kube.Directory(), Faults: r.xds.IngressFaults},
 
-		MarkLeft: r.departure.markLeft, Left: r.departure.left,
+		MarkLeft: r.departure.markLeft, Left: r.departure.finishLeaving,
 		Now: r.clock.Now, Log: r.log,
 	}
 	c.Ramp = func(service catalog.ServiceName) locality.Factors {
-		if r.dns == nil { // it is opened later, if at all
+		if r.dns == nil { // checked at each call, because the DNS server is optional and is opened after this server
 			return r.xds.Ramp(service)
 		}
 		return r.dns.Ramp(service)
@@ -85,8 +87,7 @@ func (r *Replica) rotateKeyring(ctx context.Context, without []string) error {
 }
 
 // missingPermissions returns the permissions that the Kubernetes API server denies to this replica.
-func missingPermissions(rights *kube.Rights) []operator.MissingRight {
-	var out []operator.MissingRight
+func missingPermissions(rights *kube.Rights) (out []operator.MissingRight) {
 	for _, d := range rights.Denied() {
 		out = append(out, operator.MissingRight{Right: d.Right(), Where: strings.Trim(d.Namespace+"/"+d.Name, "/"), Role: d.Role(), Since: d.Since})
 	}
@@ -102,17 +103,17 @@ func (r *Replica) unreached() (out []operator.Unreached) {
 		}
 	}
 	self := r.info.Replica.Name
-	for sibling, f := range r.addrs.Findings(time.Now()) {
+	for sibling, f := range r.addrs.Findings(time.Now()) { // other replicas' connections to this one
 		add(self, sibling, f.GetPeerAddress(), f.GetPeerError())
 		add(self, sibling, f.GetGossipAddress(), f.GetGossipError())
 	}
 	records := r.members.Siblings()
-	for _, one := range r.addrs.Trials.List() {
-		add(one.Replica, self, one.Peer, one.PeerErr)
-		add(one.Replica, self, one.Gossip, one.GossipErr)
-		i := slices.IndexFunc(records, func(s catalog.Replica) bool { return s.Name == one.Replica })
-		if i >= 0 && records[i].PeerAddress != one.Peer {
-			add(one.Replica, self, records[i].PeerAddress, "it advertises the address "+one.Peer+" now")
+	for _, trial := range r.addrs.Trials.List() { // this replica's connections to the other ones
+		add(trial.Replica, self, trial.Peer, trial.PeerErr)
+		add(trial.Replica, self, trial.Gossip, trial.GossipErr)
+		i := slices.IndexFunc(records, func(s catalog.Replica) bool { return s.Name == trial.Replica })
+		if i >= 0 && records[i].PeerAddress != trial.Peer {
+			add(trial.Replica, self, records[i].PeerAddress, "it advertises the address "+trial.Peer+" now")
 		}
 	}
 	slices.SortFunc(out, operator.Unreached.Compare)
@@ -126,9 +127,7 @@ func (r *Replica) openLive(operators *operator.Server, access *rpc.Access) {
 		Ramp: operators.Ramp, RequireRole: access.RequireRole, StaleReason: r.region.StaleReason,
 		Zone: r.cfg.Zone, Health: r.health, Ingress: r.ingress.Store, External: r.external, Plaintext: r.load.PlaintextCalls,
 		PlaintextCallers: r.plaintextSurveyor().Callers,
-		XDSServers: func(ctx context.Context) []*pb.XDSServer {
-			return r.xds.RegionStatus(ctx, &pb.XDSStatusRequest{Clients: true})
-		},
+		XDSServers:       r.xdsServersWithClients,
 	}
 	if r.kube != nil && r.cfg.Kubernetes.Sidecars.Enabled {
 		c.Pods = r.kube.Local.Catalog

@@ -11,26 +11,28 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
-// probeFaultFor is how long "federator check" keeps reporting a health check that could not run.
-const probeFaultFor = 30 * time.Second
+// probeFaultRetention is how long "federator check" keeps reporting a health check that could not run.
+const probeFaultRetention = 30 * time.Second
 
-// probeFault records when health checks fail because of this machine, for example because it is offline.
+// checkFunc makes one health check of an endpoint.
+type checkFunc = func(context.Context, probe.Target) error
+
+// probeFault records, for "federator check", when health checks fail because of this machine, for example because it is offline.
 type probeFault struct {
 	mu          sync.Mutex
-	first, last time.Time
+	first, last time.Time // of the current series of such failures
 	err         error
-	// checks has the errors for which the endpoints are to blame.
-	checks diagnose.HealthChecks
+	checks      diagnose.HealthChecks // the other failures, which the endpoints caused
 }
 
-// watch wraps the function that makes one health check, and records its errors.
-func (f *probeFault) watch(checkOnce func(context.Context, probe.Target) error) func(context.Context, probe.Target) error {
+// watch wraps checkOnce, and records its errors.
+func (f *probeFault) watch(checkOnce checkFunc) checkFunc {
 	return func(ctx context.Context, t probe.Target) error {
 		err := checkOnce(ctx, t)
 		if probe.IsInconclusive(err) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			if time.Since(f.last) > probeFaultFor {
+			if time.Since(f.last) > probeFaultRetention {
 				f.first = time.Now()
 			}
 			f.last, f.err = time.Now(), err
@@ -43,7 +45,7 @@ func (f *probeFault) watch(checkOnce func(context.Context, probe.Target) error) 
 
 // ignoreInterrupted makes a failed health check inconclusive if the machine lost its address while the
 // check was in flight. Its connection then times out, although the endpoint may be healthy.
-func ignoreInterrupted(checkOnce func(context.Context, probe.Target) error, addressLost func() bool) func(context.Context, probe.Target) error {
+func ignoreInterrupted(checkOnce checkFunc, addressLost func() bool) checkFunc {
 	return func(ctx context.Context, t probe.Target) error {
 		lostBefore := addressLost()
 		err := checkOnce(ctx, t)
@@ -58,7 +60,7 @@ func ignoreInterrupted(checkOnce func(context.Context, probe.Target) error, addr
 func (f *probeFault) current() (since time.Time, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if time.Since(f.last) > probeFaultFor {
+	if time.Since(f.last) > probeFaultRetention {
 		return time.Time{}, nil
 	}
 	return f.first, f.err

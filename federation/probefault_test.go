@@ -8,11 +8,13 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
+// A health check times out. That says nothing about the endpoint if the replica's machine lost its own address during the
+// check.
 func TestHealthCheckIsInconclusiveIfTheAddressIsLostDuringIt(t *testing.T) {
 	for _, c := range []struct{ lostBefore, lostAfter, inconclusive bool }{
 		{lostBefore: false, inconclusive: false},
 		{lostBefore: false, lostAfter: true, inconclusive: true},
-		{lostBefore: true, lostAfter: true, inconclusive: false}, // it went out over another interface
+		{lostBefore: true, lostAfter: true, inconclusive: false}, // the check was sent over another interface
 	} {
 		lost := c.lostBefore
 		timesOut := func(context.Context, probe.Target) error {

@@ -28,19 +28,18 @@ type Process struct {
 	Metrics prometheus.Collector
 }
 
-// reloadable lists the configuration fields that can change without a restart. The process applies the log fields
-// itself.
+// reloadable lists the configuration fields that can change without a restart. The process applies log.level itself.
 var reloadable = []string{"dns.resolvers", "dns.trustedECS", "log.level"}
 
 // Changed returns the fields that differ between two configurations, which must have their defaults. It
 // separates the fields that can be reloaded from those that require a restart of the process.
 func Changed(before, after Config) (live, restart []string) {
-	was, is := fields(before), fields(after)
-	all := maps.Clone(was)
-	maps.Copy(all, is)
+	oldValues, newValues := fields(before), fields(after)
+	all := maps.Clone(oldValues)
+	maps.Copy(all, newValues)
 	for _, field := range slices.Sorted(maps.Keys(all)) {
 		switch {
-		case reflect.DeepEqual(was[field], is[field]):
+		case reflect.DeepEqual(oldValues[field], newValues[field]): // unchanged
 		case slices.Contains(reloadable, field):
 			live = append(live, field)
 		default:
@@ -53,10 +52,7 @@ func Changed(before, after Config) (live, restart []string) {
 // fields returns the values of a configuration by name, such as dns.ttl.
 func fields(c Config) map[string]any {
 	out := map[string]any{}
-	text, err := json.Marshal(c)
-	if err != nil {
-		return out // cannot happen, because the configuration was parsed from text
-	}
+	text, _ := json.Marshal(c) // cannot fail: Config has only plain values
 	var flatten func(prefix string, value any)
 	flatten = func(prefix string, value any) {
 		group, ok := value.(map[string]any)
@@ -84,7 +80,7 @@ func (r *Replica) applyReloads(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case c := <-r.process.Reload:
-			// Nothing else reads these two fields until the replica's next run.
+			// No lock is needed: nothing reads these two fields until the replica restarts within the process.
 			r.cfg.DNS.TrustedECS, r.cfg.DNS.Resolvers = c.DNS.TrustedECS, c.DNS.Resolvers
 			if r.dns != nil {
 				r.dns.SetResolvers(c.DNS.TrustedECS, c.DNS.Resolvers)

@@ -9,6 +9,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// Changed lists the fields that differ, in either direction: those that a reload applies (live), and those that need a
+// restart.
 func TestChangedSeparatesReloadableFields(t *testing.T) {
 	ttl := catalog.Duration(time.Minute)
 	network := []netip.Prefix{netip.MustParsePrefix("10.1.9.0/28")}
@@ -16,11 +18,18 @@ func TestChangedSeparatesReloadableFields(t *testing.T) {
 		change        func(*Config)
 		live, restart []string
 	}{
-		"nothing":   {func(*Config) {}, nil, nil},
-		"the level": {func(c *Config) { c.Log.Level = "debug" }, []string{"log.level"}, nil},
-		"resolvers": {func(c *Config) { c.DNS.Resolvers, c.DNS.TrustedECS = network, network }, []string{"dns.resolvers", "dns.trustedECS"}, nil},
-		"both":      {func(c *Config) { c.Log.Level, c.DNS.TTL, c.Services = "debug", &ttl, "x" }, []string{"log.level"}, []string{"dns.ttl", "services"}},
-		"addresses": {func(c *Config) { c.Listen.DNS = []string{":53"} }, nil, []string{"listen.dns"}},
+		"nothing":   {change: func(*Config) {}},
+		"the level": {change: func(c *Config) { c.Log.Level = "debug" }, live: []string{"log.level"}},
+		"resolvers": {
+			change: func(c *Config) { c.DNS.Resolvers, c.DNS.TrustedECS = network, network },
+			live:   []string{"dns.resolvers", "dns.trustedECS"},
+		},
+		"both": {
+			change:  func(c *Config) { c.Log.Level, c.DNS.TTL, c.Services = "debug", &ttl, "x" },
+			live:    []string{"log.level"},
+			restart: []string{"dns.ttl", "services"},
+		},
+		"addresses": {change: func(c *Config) { c.Listen.DNS = []string{":53"} }, restart: []string{"listen.dns"}},
 	} {
 		before := Config{DataDir: "/d"}.WithDefaults()
 		after := before

@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/peering/replication"
 )
 
-// reach is what heartbeats and replication streams say about other regions. It is filled when gossip opens.
+// reach tells the components which other regions are reachable, from heartbeats and replication streams. openGossip fills it.
 type reach struct {
 	members  *membership.Members
 	gossip   *gossip.Gossip
@@ -20,7 +20,7 @@ type reach struct {
 // Reach reports whether each other region is unreachable, and whether all of them are.
 func (r *reach) Reach() (silent map[string]bool, isolated bool) { return r.gossip.Reach() }
 
-// RTTs returns the round-trip times that have been measured.
+// RTTs returns the round-trip time to each other region, where one has been measured.
 func (r *reach) RTTs() map[string]time.Duration {
 	out := map[string]time.Duration{}
 	for _, region := range r.members.Others() {
@@ -51,25 +51,26 @@ func (r *reach) silent(region string) bool {
 // streamIdle is how long a working replication stream can be without an event.
 const streamIdle = 5 * time.Second
 
-// heardWithoutTCP returns the replicas that answer heartbeats, while replication or Raft does not work with their region.
-func (r *Replica) heardWithoutTCP() []catalog.Replica {
+// reachableOnlyByUDP returns the replicas that answer heartbeats, while replication or Raft does not work with their region.
+// Heartbeats are small, so the cause may be a network that drops large packets.
+func (r *Replica) reachableOnlyByUDP() []catalog.Replica {
 	_, getsNoChanges, _ := r.region.Standing()
 	_, hasLeader := r.region.Leader()
-	broken := map[string]bool{}
-	if (getsNoChanges || !hasLeader) && r.region.DiskHung() == nil {
-		broken[r.info.Replica.Region] = true
+	tcpBroken := map[string]bool{}
+	if (getsNoChanges || !hasLeader) && r.region.DiskHung() == nil { // a hung disk stalls Raft even if the network works
+		tcpBroken[r.info.Replica.Region] = true
 	}
 	for _, link := range r.importer.Status() {
 		if time.Since(link.LastEvent) > streamIdle {
-			broken[link.Region] = true
+			tcpBroken[link.Region] = true
 		}
 	}
-	if len(broken) == 0 {
+	if len(tcpBroken) == 0 {
 		return nil
 	}
 	onlyUDPWorks := map[gossip.NodeName]bool{}
 	for _, m := range r.gossip.Members() {
-		onlyUDPWorks[gossip.NodeName{Region: m.Region, Name: m.Name}] = broken[m.Region] && m.State == gossip.MemberAlive
+		onlyUDPWorks[gossip.NodeName{Region: m.Region, Name: m.Name}] = tcpBroken[m.Region] && m.State == gossip.MemberAlive
 	}
 	return slices.DeleteFunc(slices.Clone(r.members.All()), func(s catalog.Replica) bool {
 		return !onlyUDPWorks[gossip.NodeName{Region: s.Region, Name: s.Name}]

@@ -36,17 +36,19 @@ func (a *agent) writeCounter(ctx context.Context, n int64) error {
 func (a *agent) readCounter() (n int64) {
 	a.region.Read(func(s *state.State) {
 		if o := s.Object(counterKey()); o != nil {
-			_ = json.Unmarshal(o.Spec, &n) // put wrote it
+			_ = json.Unmarshal(o.Spec, &n) // writeCounter wrote it
 		}
 	})
 	return n
 }
 
+// After CatchUp, a read on any replica must include every acknowledged write, even across changes of the leader. Without a
+// quorum, CatchUp must fail with an explanation before its deadline.
 func TestCatchUpMakesReadsLinearizable(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	a := startFirstReplica(t, "us-west", "a", "")
-	all := []*agent{a, a.admit(t, "us-west", "b", ""), a.admit(t, "us-west", "c", "")}
+	a := startFirstReplica(t, "us-west", "a", noServices)
+	all := []*agent{a, a.admit(t, "us-west", "b", noServices), a.admit(t, "us-west", "c", noServices)}
 	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
@@ -63,6 +65,7 @@ func TestCatchUpMakesReadsLinearizable(t *testing.T) {
 	if err := all[1].region.CatchUp(ctx); err != nil || all[1].readCounter() != 1000 {
 		t.Errorf("expected the newest number on the other replica, found %d, %v", all[1].readCounter(), err)
 	}
+	// Only one of three voters remains.
 	_ = all[0].stop()
 	retryIfTooSlow(t, "", 3*time.Second, func(t *testing.T, _ string, limit time.Duration) (why string) {
 		short, cancel := context.WithTimeout(t.Context(), limit)
@@ -103,6 +106,7 @@ func readWhileTheLeaderChanges(ctx context.Context, t *testing.T, all []*agent) 
 		})
 	}
 	leaders := map[string]bool{}
+	// Write at least 60 times, and until the leader has changed. Every tenth write transfers the leadership.
 	for i := int64(1); i <= 60 || len(leaders) < 2 && ctx.Err() == nil; i++ {
 		if err := all[i%3].writeCounter(ctx, i); err != nil {
 			t.Errorf("write %d: %v", i, err)
@@ -121,7 +125,7 @@ func readWhileTheLeaderChanges(ctx context.Context, t *testing.T, all []*agent) 
 	close(done)
 	readers.Wait()
 	if reads.Load() < 10 {
-		t.Errorf("only %d reads", reads.Load())
+		t.Errorf("got %d reads, want at least 10", reads.Load())
 	}
 	return leaders
 }

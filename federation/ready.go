@@ -61,14 +61,15 @@ func (r *Replica) serveClients(ctx context.Context) error {
 // xdsStartupWait is how long xDS waits for the latest state of the region, which may have no leader.
 const xdsStartupWait = 15 * time.Second
 
-// serveXDS starts xDS, and waits longer for current state than DNS does. Its clients keep their configuration
-// meanwhile, whereas an outdated replica would remove services and mTLS policies from them.
+// serveXDS starts xDS, and waits longer for current state than DNS does. Waiting is safe, because xDS clients keep their last
+// configuration. Serving outdated state would remove services and mTLS policies from them.
 func (r *Replica) serveXDS(ctx context.Context) error {
-	if r.xds.Number == 0 {
+	if r.xds.Number == 0 { // no xDS port
 		return nil
 	}
 	startupCtx, cancel := context.WithTimeout(ctx, xdsStartupWait)
 	defer cancel()
+	// Poll for three things in turn: the local region, the other regions, and the paths through the east-west gateways.
 	for r.follower.catchUp(startupCtx) != nil && wait.For(startupCtx, time.Second) {
 	}
 	for !r.members.AllImported() && wait.For(startupCtx, 20*time.Millisecond) {
@@ -82,10 +83,10 @@ func (r *Replica) serveXDS(ctx context.Context) error {
 // sourceKnown reports whether the services of the local cluster are loaded, if the replica has a source. After
 // a restart the stored services suffice, and DNS does not wait until the source is read again.
 func (r *Replica) sourceKnown() bool {
-	self := r.info.Replica
 	var set *catalog.EndpointSet
-	r.region.Read(func(s *state.State) { set = s.AnySet(self.Cluster) })
-	return r.publisher.IsEmpty() || set != nil && r.catalog.Set(self.Region, set.SetKey) != nil && !r.publisher.IsFilling()
+	r.region.Read(func(s *state.State) { set = s.AnySet(r.info.Replica.Cluster) })
+	inCatalog := set != nil && r.catalog.Set(r.info.Replica.Region, set.SetKey) != nil
+	return r.publisher.IsEmpty() || (inCatalog && !r.publisher.IsFilling()) // IsFilling: only some are written so far
 }
 
 // vipsKnown reports whether the clusterset IPs and the pods of the local Kubernetes cluster are loaded, if there is one.

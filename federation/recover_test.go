@@ -13,27 +13,32 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
-// A federation of one region that is recovered keeps its policies and operators.
+// A recovery marks a region's objects as possibly outdated (ObjectsSuspect). If there is no other region to compare them with,
+// the region must keep them.
 func TestRecoveredOnlyRegionKeepsItsObjects(t *testing.T) {
 	p := newPlace(t, "us-west", "a")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
 	}
-	west := start(t, p, "")
-	await.True(t, patience, "founded", func() bool { return west.keystore.Keyring().Version > 0 })
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	west := start(t, p, noServices)
+	await.True(t, waitTimeout, "founded", func() bool { return west.keystore.Keyring().Version > 0 })
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	key := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: "default"}
-	if _, err := west.region.Propose(ctx, west.region.Meta(), &state.PutObject{ObjectKey: key, Spec: []byte(`{"panicThresholdPercent":0}`)}); err != nil {
+	policy := &state.PutObject{
+		ObjectKey: key,
+		Spec:      []byte(`{"panicThresholdPercent":0}`),
+	}
+	if _, err := west.region.Propose(ctx, west.region.Meta(), policy); err != nil {
 		t.Fatal(err)
 	}
 	_ = west.stop()
 	if _, err := RecoverRegion(p.DataDir); err != nil {
 		t.Fatal(err)
 	}
-	west = start(t, p, "")
+	west = start(t, p, noServices)
 	var about state.About
-	await.True(t, patience, "the new epoch, and the objects are no longer suspect", func() bool {
+	await.True(t, waitTimeout, "the new epoch, and the objects are no longer suspect", func() bool {
 		west.region.Read(func(s *state.State) { about = s.About() })
 		return about.Epoch > 1 && !about.NeedsEpoch && !about.ObjectsSuspect
 	})
@@ -44,20 +49,21 @@ func TestRecoveredOnlyRegionKeepsItsObjects(t *testing.T) {
 	}
 }
 
-// An authority region that is restored must not fall behind the list that others hold.
+// The authority region is restored from a backup with an outdated trust list, which has one intermediate CA for each region.
+// It must continue from the newer list that eu-central holds, or eu-central would ignore the lists that it publishes later.
 func TestRestoredAuthorityPublishesNewerTrustList(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
-	eu := west.admit(t, "eu-central", "a", "")
-	await.True(t, patience, "eu trusts", func() bool { return eu.members.AllImported() })
+	west := startFirstReplica(t, "us-west", "a", noServices)
+	eu := west.admit(t, "eu-central", "a", noServices)
+	await.True(t, waitTimeout, "eu-central has replicated us-west", func() bool { return eu.members.AllImported() })
 	key, err := identity.NewSealKey()
 	if err != nil {
 		t.Fatal(err)
 	}
 	path := west.backup(t, key.Recipient())
-	west.admit(t, "asia-east", "a", "") // after the backup
-	await.True(t, patience, "eu trusts asia-east", func() bool { return len(eu.verifier.List().Intermediates) == 3 })
+	west.admit(t, "asia-east", "a", noServices) // after the backup
+	await.True(t, waitTimeout, "eu trusts asia-east", func() bool { return len(eu.verifier.List().Intermediates) == 3 })
 	before := eu.verifier.List()
 	_ = west.stop()
 	b, err := os.ReadFile(path)
@@ -69,23 +75,23 @@ func TestRestoredAuthorityPublishesNewerTrustList(t *testing.T) {
 	if _, err := Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(b), Key: key.Secret()}); err != nil {
 		t.Fatal(err)
 	}
-	again := start(t, p, "")
+	restored := start(t, p, noServices)
 	var about state.About
-	await.True(t, patience, "a new epoch", func() bool {
-		again.region.Read(func(s *state.State) { about = s.About() })
+	await.True(t, waitTimeout, "a new epoch", func() bool {
+		restored.region.Read(func(s *state.State) { about = s.About() })
 		return about.Epoch > 1 && !about.NeedsEpoch
 	})
 	published := func() (list identity.List) {
 		var signed []byte
-		again.region.Read(func(s *state.State) { signed, _ = s.Trust() })
+		restored.region.Read(func(s *state.State) { signed, _ = s.Trust() })
 		list, _ = identity.ReadList(signed)
 		return list
 	}
-	await.True(t, patience, "a trust list at least as new as that of the other regions", func() bool {
+	await.True(t, waitTimeout, "a trust list at least as new as that of the other regions", func() bool {
 		return published().Sequence >= before.Sequence
 	})
-	again.join(t, newPlace(t, "mars", "a"))
-	await.True(t, patience, "eu takes the list with one more region", func() bool {
+	restored.join(t, newPlace(t, "mars", "a"))
+	await.True(t, waitTimeout, "eu takes the list with one more region", func() bool {
 		list := eu.verifier.List()
 		return len(list.Intermediates) == 4 && list.Sequence > before.Sequence
 	})

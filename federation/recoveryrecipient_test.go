@@ -13,6 +13,8 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
+// Init gets only the public half (the recipient) of a recovery key. The private half must decrypt the root and the spare root,
+// but no other secret, and must not be in the data directory.
 func TestInitWithRecoveryRecipient(t *testing.T) {
 	secret, recipient, err := NewRecoveryKey()
 	if err != nil {
@@ -24,9 +26,10 @@ func TestInitWithRecoveryRecipient(t *testing.T) {
 		t.Fatal(err)
 	}
 	if result.RecoveryKey != "" || result.RecoveryRecipient != recipient {
-		t.Errorf("expected no key and the recipient that was given, found %d bytes of a key and %q", len(result.RecoveryKey), result.RecoveryRecipient)
+		t.Errorf("expected no key and the recipient that was given, found %d bytes of a key and %q", len(result.RecoveryKey),
+			result.RecoveryRecipient)
 	}
-	f, err := datadir.Dir(p.DataDir).Founding()
+	founding, err := datadir.Dir(p.DataDir).Founding()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,15 +38,16 @@ func TestInitWithRecoveryRecipient(t *testing.T) {
 		t.Fatal(err)
 	}
 	opened := 0
-	for _, s := range f.Secrets.Secrets {
-		if _, err := identity.Unseal(s.Blob, key); (err == nil) != (s.Name == keystore.SecretRoot || strings.HasPrefix(s.Name, keystore.SecretSpare)) {
+	for _, s := range founding.Secrets.Secrets {
+		isRoot := s.Name == keystore.SecretRoot || strings.HasPrefix(s.Name, keystore.SecretSpare)
+		if _, err := identity.Unseal(s.Blob, key); (err == nil) != isRoot {
 			t.Errorf("%s: expected the recovery key to open the roots and nothing else, found %v", s.Name, err)
 		} else if err == nil {
 			opened++
 		}
 	}
 	if opened != 2 {
-		t.Errorf("expected the root and the spare among %d secrets, found %d", len(f.Secrets.Secrets), opened)
+		t.Errorf("expected the root and the spare among %d secrets, found %d", len(founding.Secrets.Secrets), opened)
 	}
 	_ = filepath.Walk(p.DataDir, func(path string, info os.FileInfo, err error) error {
 		if err == nil && info.Mode().IsRegular() {
@@ -54,8 +58,8 @@ func TestInitWithRecoveryRecipient(t *testing.T) {
 		return nil
 	})
 
-	a := start(t, p, "") // the root must still be usable
-	await.True(t, patience, "the founder to hold the root", func() bool { return a.authority.HoldsRoot() && len(a.region.Secrets()) > 0 })
+	a := start(t, p, noServices) // the root must still be usable
+	await.True(t, waitTimeout, "the founder to hold the root", func() bool { return a.authority.HoldsRoot() && len(a.region.Secrets()) > 0 })
 	a.region.Read(func(s *state.State) {
 		found, ok := s.Secret(keystore.SecretRoot)
 		if !ok {
@@ -71,7 +75,7 @@ func TestInitRejectsInvalidRecoveryRecipient(t *testing.T) {
 	p := newPlace(t, "us-west", "a")
 	_, err := Init(InitOptions{Place: p, TrustDomain: "test.example", RecoveryRecipient: "age1nonsense"})
 	if err == nil || !strings.Contains(err.Error(), "federator recovery-key") {
-		t.Errorf("expected to be told how to make one, found %v", err)
+		t.Errorf("expected an error that names federator recovery-key, found %v", err)
 	}
 	if left, err := os.ReadDir(p.DataDir); err != nil || len(left) > 0 {
 		t.Errorf("expected an empty directory, found %v, %v", left, err)

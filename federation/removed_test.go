@@ -9,17 +9,18 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
-// A replica that was removed must not decide for its region any more.
+// Replica b is removed, but still has a valid certificate. The leader must refuse a Raft command that b forwards.
 func TestRemovedReplicaProposesNothing(t *testing.T) {
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
-	b := west.admit(t, "us-west", "b", "")
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	west := startFirstReplica(t, "us-west", "a", noServices)
+	b := west.admit(t, "us-west", "b", noServices)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if _, err := west.region.Propose(ctx, west.region.Meta(), &state.RemoveReplica{Name: "b"}); err != nil {
 		t.Fatal(err)
 	}
-	env, err := state.NewEnvelope(state.Meta{ID: state.NewID(), Actor: "uid:0@a", Time: time.Now()}, &state.Audit{Action: "forged", Target: "x"})
+	env, err := state.NewEnvelope(state.Meta{ID: state.NewID(), Actor: "uid:0@a", Time: time.Now()},
+		&state.Audit{Action: "forged", Target: "x"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,13 +42,13 @@ func TestRemovedReplicaProposesNothing(t *testing.T) {
 // A removed or halted replica has outdated data. It must not write to its cluster, or keep current replicas from doing so.
 func TestRemovedOrHaltedReplicaMayNotWriteToCluster(t *testing.T) {
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
-	b := west.admit(t, "us-west", "b", "")
-	await.True(t, patience, "both may write", func() bool { return west.region.MayWrite() && b.region.MayWrite() })
-	if _, err := west.region.Propose(timeoutContext(t, patience), west.region.Meta(), &state.RemoveReplica{Name: "b"}); err != nil {
+	west := startFirstReplica(t, "us-west", "a", noServices)
+	b := west.admit(t, "us-west", "b", noServices)
+	await.True(t, waitTimeout, "both may write", func() bool { return west.region.MayWrite() && b.region.MayWrite() })
+	if _, err := west.region.Propose(timeoutContext(t, waitTimeout), west.region.Meta(), &state.RemoveReplica{Name: "b"}); err != nil {
 		t.Fatal(err)
 	}
-	await.True(t, patience, "the removed replica may not write", func() bool { return !b.region.MayWrite() })
+	await.True(t, waitTimeout, "the removed replica may not write", func() bool { return !b.region.MayWrite() })
 	if !west.region.MayWrite() {
 		t.Error("the other replica is a member: expected that it may write")
 	}

@@ -79,8 +79,8 @@ type Replica struct {
 	keystore  *keystore.Store
 	certs     *issuer.Issuer
 	rotator   *rotator.Rotator
-	refusals  *admission.Refusals
-	authority *registry.Registry
+	refusals  *admission.Refusals // audits refused requests for certificates
+	authority *registry.Registry  // the registry of regions, which the authority region keeps
 	admission *admission.Admission
 	workloads *workloads.Workloads
 
@@ -90,31 +90,31 @@ type Replica struct {
 	catalog        *catalog.Catalog
 	members        *membership.Members
 	cache          *replication.Cache
-	tee            *replication.Tee
+	tee            *replication.Tee // writes records to the catalog, to the feed for other replicas, and to the cache
 	guard          *identity.Guard
 	port           *port.Port
 	socket         localSocket
 	http           net.Listener
 	peers          *membership.Peers
-	region         *consensus.Region
+	region         *consensus.Region // the local region's Raft group
 	departure      *departure
-	follower       *follower
+	follower       *follower // copies the Raft state into the catalog
 	reach          reach
-	importer       *replication.Importer
+	importer       *replication.Importer // replicates the other regions
 	gossip         *gossip.Gossip
 	gossipOnceOpen atomic.Pointer[gossip.Gossip] // gossip, for TLS handshakes; atomic because Raft dials before gossip is open
 	observer       *reachability.Observer
-	publisher      *publisher.Publisher
+	publisher      *publisher.Publisher  // writes the local cluster's services and their health to Raft
 	services       *file.Source          // nil without a services file
 	fileHosts      *hostendpoints.Source // resolves the host names of services
 	kube           *kubecluster.Cluster  // nil without Kubernetes
 	pod            *Pod                  // nil outside a pod
 	process        Process
-	moved          Advertise // set by the process, for the next run
+	moved          Advertise // new addresses from Process.Moved, for the next run
 	dns            *dns.Server
 	xds            *xdsserver.Server
 	servers        *rpc.Servers
-	founding       *datadir.Founding
+	founding       *datadir.Founding // the initial state of a new or restored region; otherwise nil
 
 	probeFault probeFault
 	health     *health.Monitor
@@ -136,12 +136,11 @@ type Replica struct {
 	publicZone *publicdns.Zone
 	publicDNS  *dns.Server // nil unless the replica serves that zone
 
-	founded chan struct{} // closed when the founding commands are written, if any
+	founded chan struct{} // closed once founding is committed to Raft, or at the start if it is nil
 }
 
 // Pod describes the StatefulSet pod that a replica runs in.
 type Pod struct {
-	// Namespace and StatefulSet are those of the pod.
 	Namespace, StatefulSet string
 	// Rights holds what is already known about this process's Kubernetes permissions, or is nil. The caller
 	// that created it must run it.
@@ -165,7 +164,8 @@ func RunIn(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, process 
 
 // keepRunning runs the replica, and restarts it when the machine's address changes, because the listeners and
 // the advertised addresses depend on that address.
-func keepRunning(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, process Process, look func() (interfaces.Machine, error)) error {
+func keepRunning(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, process Process,
+	look func() (interfaces.Machine, error)) error {
 	previous := &addresses.Tracker{}
 	for {
 		r := &Replica{cfg: cfg, pod: pod, process: process, dir: datadir.Dir(cfg.DataDir), started: time.Now(), founded: make(chan struct{})}
@@ -200,7 +200,7 @@ func (r *Replica) open(ctx context.Context, log *slog.Logger) error {
 		func() error { return r.openPort(ctx) },
 		r.openStorage, r.openImports,
 		func() error { return r.openGossip(ctx) },
-		r.openIngress, r.openFeatures, r.openHealth, r.openXDS, r.openServers,
+		r.openIngress, r.openFeatures, r.openPublisher, r.openXDS, r.openServers,
 		func() error { return r.openListeners(ctx) },
 	)
 }

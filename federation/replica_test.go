@@ -26,7 +26,8 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// agent is a replica that runs within the test.
+// agent is a real replica that runs within the test, on loopback addresses. Most tests create one with startFirstReplica, and
+// add more replicas and regions with admit.
 type agent struct {
 	*Replica
 	stop    func() error
@@ -54,13 +55,13 @@ func newPlace(t *testing.T, region, name string) Place {
 
 // Replicas use ports below the ephemeral range. Otherwise an outgoing connection could take a port before its replica starts, or
 // while it is down.
-const firstPort, ports = 10_000, 7_000
+const firstPort, portCount = 10_000, 7_000
 
 // lastPort cycles through the range from a random start, so that a test does not get a port that a parallel test has reserved but
 // is not using.
 var lastPort = func() *atomic.Uint32 {
 	var n atomic.Uint32
-	n.Store(mathrand.Uint32N(ports))
+	n.Store(mathrand.Uint32N(portCount))
 	return &n
 }()
 
@@ -68,7 +69,7 @@ var lastPort = func() *atomic.Uint32 {
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	for range 1000 {
-		address := fmt.Sprintf("127.0.0.1:%d", firstPort+lastPort.Add(1)%ports)
+		address := fmt.Sprintf("127.0.0.1:%d", firstPort+lastPort.Add(1)%portCount)
 		tcp, err := net.Listen("tcp", address)
 		if err != nil {
 			continue
@@ -106,7 +107,7 @@ func startReplica(t *testing.T, p Place, cfg Config, wallClock func() time.Time)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = logFile.Close() }) // after the replica's end, which is a later cleanup
+	t.Cleanup(func() { _ = logFile.Close() }) // cleanups run in reverse order, so the replica stops first
 	log := slog.New(slog.NewMultiHandler(
 		slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}), slog.NewTextHandler(logFile, nil)))
 	socket := filepath.Join(t.TempDir(), "s")
@@ -140,8 +141,8 @@ func startReplica(t *testing.T, p Place, cfg Config, wallClock func() time.Time)
 	return a
 }
 
-// invite makes a join token of the agent's region.
-func (a *agent) invite(t *testing.T) token.Token {
+// joinToken makes a join token of the agent's region.
+func (a *agent) joinToken(t *testing.T) token.Token {
 	t.Helper()
 	tok := token.Token{
 		TrustDomain: a.info.TrustDomain, Region: a.info.Replica.Region,
@@ -155,7 +156,7 @@ func (a *agent) invite(t *testing.T) token.Token {
 		t.Fatal(err)
 	}
 	hash := tok.Secret.Hash()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	_, err = a.region.Propose(ctx, a.region.Meta(), &state.CreateToken{
 		ID: tok.ID, Hash: hash[:], Purpose: operator.JoinPurpose{}.String(), Expires: tok.Expires,
@@ -179,9 +180,9 @@ func (a *agent) admit(t *testing.T, region, name, services string) *agent {
 // it elects; calling it again is safe.
 func (a *agent) join(t *testing.T, p Place) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
-	tok := a.invite(t)
+	tok := a.joinToken(t)
 	for {
 		_, err := Join(ctx, JoinOptions{Place: p, Token: tok, Progress: func(s string) { t.Log(p.Region, p.Name, s) }})
 		switch {
@@ -194,7 +195,7 @@ func (a *agent) join(t *testing.T, p Place) {
 	}
 }
 
-// startFirstReplica creates the trust domain test.example and runs its first replica. services is a services file, or "".
+// startFirstReplica creates the trust domain test.example and runs its first replica. services is the path of a services file.
 func startFirstReplica(t *testing.T, region, name, services string) *agent {
 	t.Helper()
 	p := newPlace(t, region, name)
@@ -202,11 +203,17 @@ func startFirstReplica(t *testing.T, region, name, services string) *agent {
 		t.Fatal(err)
 	}
 	a := start(t, p, services)
-	await.True(t, patience, "the first replica leads and has founded its region", func() bool {
+	await.True(t, waitTimeout, "the first replica leads and has founded its region", func() bool {
 		return a.catalog.Version(region) != (catalog.Version{}) && a.keystore.Keyring().Version > 0
 	})
 	return a
 }
+
+// noServices, in place of the path of a services file, starts a replica that publishes no services.
+const noServices = ""
+
+// Values for the force argument of a region's removal. With force, the local region agrees to remove a region that is reachable.
+const withForce, withoutForce = true, false
 
 // writeServices writes a services file in which shop/checkout has one endpoint, and returns its path.
 func writeServices(t *testing.T, address string) string {
@@ -219,6 +226,7 @@ func writeServices(t *testing.T, address string) string {
 	return path
 }
 
+// Both regions export shop/checkout. After eu-central has joined, all four replicas must have the backends of both regions.
 func TestJoinReplicatesServicesBetweenRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -229,15 +237,15 @@ func TestJoinReplicatesServicesBetweenRegions(t *testing.T) {
 	await.True(t, longTimeout, "three voters", func() bool { return voters(west) == 3 })
 	eu := westB.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
 	for _, a := range []*agent{west, westB, westC, eu} {
-		await.True(t, patience, a.info.Replica.Region+"/"+a.info.Replica.Name+" knows both regions' endpoints", func() bool {
+		await.True(t, waitTimeout, a.info.Replica.Region+"/"+a.info.Replica.Name+" knows both regions' endpoints", func() bool {
 			s := a.catalog.Service(checkout)
 			return s != nil && len(s.Backends) == 2
 		})
 	}
-	await.True(t, patience, "nobody is silent", func() bool {
+	await.True(t, waitTimeout, "eu-central has heartbeats from us-west", func() bool {
 		silent, _ := eu.gossip.Reach()
-		is, known := silent["us-west"]
-		return known && !is
+		isSilent, known := silent["us-west"]
+		return known && !isSilent
 	})
 }
 
@@ -263,7 +271,8 @@ func (a *agent) backup(t *testing.T, recipients ...string) string {
 	return path
 }
 
-func backends(a *agent, name string) (regions []string) {
+// backendRegions returns the region of each backend that the agent's catalog has for a service.
+func backendRegions(a *agent, name string) (regions []string) {
 	n, _ := catalog.ParseServiceName(name)
 	if s := a.catalog.Service(n); s != nil {
 		for _, b := range s.Backends {
@@ -273,12 +282,14 @@ func backends(a *agent, name string) (regions []string) {
 	return regions
 }
 
+// eu-central is restored from a backup into an empty data directory. The region moves from epoch 1 to epoch 2, so that us-west
+// replaces its copy with the restored state.
 func TestRegionIsRestoredOnANewMachineUnderAHigherEpoch(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	eu := west.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
-	await.True(t, patience, "us-west knows eu-central's endpoints", func() bool { return len(backends(west, "shop/checkout")) == 2 })
+	await.True(t, waitTimeout, "us-west knows eu-central's endpoints", func() bool { return len(backendRegions(west, "shop/checkout")) == 2 })
 	key, err := identity.NewSealKey()
 	if err != nil {
 		t.Fatal(err)
@@ -296,29 +307,31 @@ func TestRegionIsRestoredOnANewMachineUnderAHigherEpoch(t *testing.T) {
 		}
 		return running
 	}
+	// A restore while the original replica is running must report that replica.
 	if got := restore(newPlace(t, "eu-central", "early")); !slices.Equal(got, []string{"eu-central/a"}) {
-		t.Errorf("told that %q run, expected eu-central/a, whose region goes on", got)
+		t.Errorf("Restore reported %q as running, want eu-central/a", got)
 	}
 	_ = eu.stop()
 	p := newPlace(t, "eu-central", "z")
 	if got := restore(p); len(got) != 0 {
-		t.Errorf("told that %q run after all of them were stopped", got)
+		t.Errorf("Restore reported %q as running, want none", got)
 	}
 	restored := start(t, p, writeServices(t, "127.0.0.22"))
-	await.True(t, patience, "us-west takes the restored region's new epoch", func() bool {
-		return west.catalog.Version("eu-central").Epoch == 2 && len(backends(west, "shop/checkout")) == 2
+	await.True(t, waitTimeout, "us-west takes the restored region's new epoch", func() bool {
+		return west.catalog.Version("eu-central").Epoch == 2 && len(backendRegions(west, "shop/checkout")) == 2
 	})
 	checkout := catalog.ServiceName{Namespace: "shop", Name: "checkout"}
-	await.True(t, patience, "the endpoints of the new machine's services file", func() bool {
+	await.True(t, waitTimeout, "the endpoints of the new machine's services file", func() bool {
 		s := west.catalog.Service(checkout)
 		return s != nil && len(s.Backends) == 2 && s.Backends[0].Set.Endpoints[0].Address.String() == "127.0.0.22"
 	})
 	if got := restored.members.Of("eu-central"); len(got) != 1 || got[0].Name != "z" {
 		t.Fatalf("the restored region has one replica, z; found %v", got)
 	}
-	restored.admit(t, "eu-central", "y", "")
+	restored.admit(t, "eu-central", "y", noServices)
 }
 
+// After "region recover", eu-central must move from epoch 1 to epoch 2, and us-west must still have its services.
 func TestRecoverRegionContinuesWithOneReplica(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -326,64 +339,66 @@ func TestRecoverRegionContinuesWithOneReplica(t *testing.T) {
 	p := newPlace(t, "eu-central", "a")
 	west.join(t, p)
 	eu := start(t, p, writeServices(t, "127.0.0.21"))
-	await.True(t, patience, "us-west knows eu-central's endpoints", func() bool { return len(backends(west, "shop/checkout")) == 2 })
+	await.True(t, waitTimeout, "us-west knows eu-central's endpoints", func() bool { return len(backendRegions(west, "shop/checkout")) == 2 })
 	_ = eu.stop()
 	if _, err := RecoverRegion(p.DataDir); err != nil {
 		t.Fatal(err)
 	}
 	start(t, p, writeServices(t, "127.0.0.21"))
-	await.True(t, patience, "us-west takes the recovered region's new epoch", func() bool {
-		return west.catalog.Version("eu-central").Epoch == 2 && len(backends(west, "shop/checkout")) == 2
+	await.True(t, waitTimeout, "us-west takes the recovered region's new epoch", func() bool {
+		return west.catalog.Version("eu-central").Epoch == 2 && len(backendRegions(west, "shop/checkout")) == 2
 	})
 }
 
+// Removing a reachable region requires force. Afterwards, each of the two regions must drop the other's endpoints.
 func TestRemovedRegionIsForgottenAndLearnsIt(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	eu := west.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
-	await.True(t, patience, "both regions to know each other", func() bool {
-		return len(backends(west, "shop/checkout")) == 2 && len(backends(eu, "shop/checkout")) == 2
+	await.True(t, waitTimeout, "both regions to know each other", func() bool {
+		return len(backendRegions(west, "shop/checkout")) == 2 && len(backendRegions(eu, "shop/checkout")) == 2
 	})
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
-	await.True(t, patience, "gossip hears eu-central", func() bool {
+	await.True(t, waitTimeout, "gossip hears eu-central", func() bool {
 		silent, _ := west.gossip.Reach()
-		is, known := silent["eu-central"]
-		return known && !is
+		isSilent, known := silent["eu-central"]
+		return known && !isSilent
 	})
-	if _, err := west.authority.Remove(ctx, "eu-central", "tester", "test", false); err == nil {
+	if _, err := west.authority.Remove(ctx, "eu-central", "tester", "test", withoutForce); err == nil {
 		t.Fatal("a region whose replicas answer must not be removed without force")
 	}
-	if _, err := west.authority.Remove(ctx, "eu-central", "tester", "test", true); err != nil {
+	if _, err := west.authority.Remove(ctx, "eu-central", "tester", "test", withForce); err != nil {
 		t.Fatal(err)
 	}
-	await.True(t, patience, "us-west forgets eu-central", func() bool { return len(backends(west, "shop/checkout")) == 1 })
-	await.True(t, patience, "eu-central learns that it was removed and serves its own clients only", func() bool {
-		got := backends(eu, "shop/checkout")
+	await.True(t, waitTimeout, "us-west forgets eu-central", func() bool { return len(backendRegions(west, "shop/checkout")) == 1 })
+	await.True(t, waitTimeout, "eu-central learns that it was removed and serves its own clients only", func() bool {
+		got := backendRegions(eu, "shop/checkout")
 		return eu.certs.IsRevoked() && len(got) == 1 && got[0] == "eu-central"
 	})
 }
 
+// A rotation that starts in us-west must replace the gossip key in both regions, which must stay reachable.
 func TestGossipKeyIsRotatedEverywhere(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
-	eu := west.admit(t, "eu-central", "a", "")
-	await.True(t, patience, "they know each other", func() bool { return west.members.AllImported() && eu.members.AllImported() })
+	west := startFirstReplica(t, "us-west", "a", noServices)
+	eu := west.admit(t, "eu-central", "a", noServices)
+	await.True(t, waitTimeout, "they know each other", func() bool { return west.members.AllImported() && eu.members.AllImported() })
 	old := west.keystore.Ring.List()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := west.rotator.RotateKeyring(ctx, nil); err != nil {
 		t.Fatal(err)
 	}
 	for _, a := range []*agent{west, eu} {
-		await.True(t, patience, a.info.Replica.Region+" holds only the new key", func() bool {
+		await.True(t, waitTimeout, a.info.Replica.Region+" holds only the new key", func() bool {
 			now := a.keystore.Ring.List()
 			return len(now) == 1 && now[0] != old[0]
 		})
 	}
-	await.True(t, patience, "the regions have not lost sight of each other", func() bool {
+	await.True(t, waitTimeout, "the regions have not lost sight of each other", func() bool {
 		silent, _ := eu.gossip.Reach()
 		return !silent["us-west"]
 	})
@@ -394,14 +409,14 @@ func TestRecoverRegionIsAudited(t *testing.T) {
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
 	}
-	a := start(t, p, "")
-	await.True(t, patience, "the region is founded", func() bool { return a.keystore.Keyring().Version > 0 })
+	a := start(t, p, noServices)
+	await.True(t, waitTimeout, "the region is founded", func() bool { return a.keystore.Keyring().Version > 0 })
 	_ = a.stop()
 	if _, err := RecoverRegion(p.DataDir); err != nil {
 		t.Fatal(err)
 	}
-	a = start(t, p, "")
-	await.True(t, patience, "the trail says who recovered it", func() bool {
+	a = start(t, p, noServices)
+	await.True(t, waitTimeout, "the trail says who recovered it", func() bool {
 		found := false
 		a.region.Read(func(s *state.State) {
 			for _, e := range s.Audit(0) {

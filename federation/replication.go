@@ -14,30 +14,31 @@ import (
 	"github.com/federator/federator/peering/replication"
 )
 
-// exports is the state that this replica streams to others: the local region while it may publish, and the
-// imported regions unchanged.
+// exports is the state that the replication server streams to other replicas. It is the feed of all regions, except that it
+// hides the local region while that may not publish.
 type exports struct {
 	*replication.Feed
-	name     string
-	region   *consensus.Region
-	rollback *rollback.Detector
+	localRegion string
+	region      *consensus.Region
+	rollback    *rollback.Detector
 }
 
-// publishes is false while the local region waits for an epoch, or after other replicas have continued it without this one.
+// publishes is false while the local region waits for a new epoch from the authority region, as after a restore. It is also
+// false if other replicas have continued the region without this one, whose copy is then obsolete.
 func (e exports) publishes() (ok bool) {
 	e.region.Read(func(s *state.State) { ok = s.Publishes() })
 	return ok && !e.rollback.IsSuperseded()
 }
 
 func (e exports) Version(region string) catalog.Version {
-	if region == e.name && !e.publishes() {
+	if region == e.localRegion && !e.publishes() {
 		return catalog.Version{}
 	}
 	return e.Feed.Version(region)
 }
 
 func (e exports) Snapshot(region string) (catalog.Snapshot, bool) {
-	if region == e.name && !e.publishes() {
+	if region == e.localRegion && !e.publishes() {
 		return catalog.Snapshot{}, false
 	}
 	return e.Feed.Snapshot(region)
@@ -68,14 +69,14 @@ func (r *Replica) holdHealth(context.Context) error {
 	return nil
 }
 
-// contentChecks verifies that equal versions of a region have equal content.
+// contentChecks is the feature that compares digests, to verify that copies of a region at the same version are equal.
 func (r *Replica) contentChecks() feature.Feature {
-	d := r.follower.rollback
+	detector := r.follower.rollback
 	verifyCache := func(ctx context.Context) error {
-		return d.VerifyCache(ctx, r.tee.Feed, func() { wait.Wake(r.follower.repair) })
+		return detector.VerifyCache(ctx, r.tee.Feed, func() { wait.Wake(r.follower.repair) })
 	}
 	return feature.Feature{
 		Run:      []func(context.Context) error{r.tee.Feed.KeepDigests, verifyCache},
-		Snapshot: func() feature.Snapshot { return d.Snapshot(r.importer.Status()) },
+		Snapshot: func() feature.Snapshot { return detector.Snapshot(r.importer.Status()) },
 	}
 }

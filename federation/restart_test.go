@@ -18,7 +18,7 @@ var restartedSet = catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceNam
 func startWithSnapshot(t *testing.T) *agent {
 	t.Helper()
 	a := startFirstReplica(t, "west", "a", writeServices(t, "10.0.0.1"))
-	await.True(t, patience, "the service is published", func() bool { return a.catalog.Set("west", restartedSet) != nil })
+	await.True(t, waitTimeout, "the service is published", func() bool { return a.catalog.Set("west", restartedSet) != nil })
 	if err := a.region.Snapshot(); err != nil {
 		t.Fatal(err)
 	}
@@ -54,6 +54,7 @@ func TestRestartSharesSetsWithRaftState(t *testing.T) {
 	}
 }
 
+// DNS waits at startup for sourceKnown. After a restart, the stored services must satisfy it before the services file is read.
 func TestRestartDoesNotWaitForServicesFile(t *testing.T) {
 	t.Parallel()
 	r := reopen(t, startWithSnapshot(t))

@@ -25,9 +25,12 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// local returns a client of the agent's socket.
-func (a *agent) local(t *testing.T) pb.OperatorClient {
-	conn := got(grpc.NewClient("unix:"+a.cfg.Listen.Socket, grpc.WithTransportCredentials(insecure.NewCredentials())))(t)
+// This file has the clients for revocation_test.go. Each keeps one connection and never reconnects, so that a test sees
+// whether a revocation affects connections that are already open.
+
+// localOperator returns a client of the agent's socket.
+func (a *agent) localOperator(t *testing.T) pb.OperatorClient {
+	conn := must(grpc.NewClient("unix:"+a.cfg.Listen.Socket, grpc.WithTransportCredentials(insecure.NewCredentials())))(t)
 	t.Cleanup(func() { _ = conn.Close() })
 	return pb.NewOperatorClient(conn)
 }
@@ -43,18 +46,19 @@ func dialOnce(t *testing.T, source *identity.Source, to *agent, firstCall func(*
 		return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 	}
 	config := identity.TLS{Source: source, Verifier: to.verifier, Now: time.Now}.Client(port.GRPC, identity.AllowReplica(to.info.TrustDomain))
-	conn := got(grpc.NewClient("passthrough:///"+to.info.Replica.PeerAddress, grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithContextDialer(dial)))(t)
+	conn := must(grpc.NewClient("passthrough:///"+to.info.Replica.PeerAddress,
+		grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithContextDialer(dial)))(t)
 	t.Cleanup(func() { _ = conn.Close() })
-	await.Until(t, 2*patience, "the first call", func() error { return firstCall(conn) })
+	await.Until(t, 2*waitTimeout, "the first call", func() error { return firstCall(conn) })
 	connected.Store(true)
 }
 
 // createOperator creates an admin and returns its certificate and key.
 func createOperator(t *testing.T, by pb.OperatorClient, name string) *identity.Source {
 	t.Helper()
-	source := got(identity.NewSource())(t)
-	csr := got(source.Request(identity.OperatorID("test.example", name), nil, nil))(t)
-	await.Until(t, 2*patience, "creating operator "+name, func() error {
+	source := must(identity.NewSource())(t)
+	csr := must(source.Request(identity.OperatorID("test.example", name), nil, nil))(t)
+	await.Until(t, 2*waitTimeout, "creating operator "+name, func() error {
 		answer, err := by.CreateOperator(t.Context(), &pb.CreateOperatorRequest{Name: name, Role: "admin", Csr: csr, Follows: true})
 		if err != nil {
 			return err
@@ -74,21 +78,22 @@ func connectOperator(t *testing.T, source *identity.Source, to *agent) *operator
 	return c
 }
 
+// call makes a read-only call, to find out whether the operator still has access.
 func (c *operatorClient) call(t *testing.T) error {
-	_, err := c.ListTokens(timeoutContext(t, patience), &pb.ListTokensRequest{})
+	_, err := c.ListTokens(timeoutContext(t, waitTimeout), &pb.ListTokensRequest{})
 	return err
 }
 
 func (c *operatorClient) awaitDenial(t *testing.T, reason string) {
 	t.Helper()
-	await.Until(t, 2*patience, "a denial", func() error {
+	await.Until(t, 2*waitTimeout, "a denial", func() error {
 		return containsAll(fmt.Sprint(c.call(t)), codes.PermissionDenied.String(), reason)
 	})
 }
 
 func (c *operatorClient) awaitDisconnect(t *testing.T) {
 	t.Helper()
-	await.True(t, patience, "the operator's connection is closed", func() bool { return status.Code(c.call(t)) == codes.Unavailable })
+	await.True(t, waitTimeout, "the operator's connection is closed", func() bool { return status.Code(c.call(t)) == codes.Unavailable })
 }
 
 // replicaClient has a replica's certificate, and an open replication stream.
@@ -103,8 +108,8 @@ func connectReplica(t *testing.T, source *identity.Source, to *agent) *replicaCl
 	dialOnce(t, source, to, func(conn *grpc.ClientConn) error { c.conn = conn; return c.call(t) })
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
-	stream := got(pb.NewReplicationClient(c.conn).Watch(ctx, &pb.WatchRequest{Region: to.info.Replica.Region, CallerEpoch: 1}))(t)
-	got(stream.Recv())(t)
+	stream := must(pb.NewReplicationClient(c.conn).Watch(ctx, &pb.WatchRequest{Region: to.info.Replica.Region, CallerEpoch: 1}))(t)
+	must(stream.Recv())(t)
 	go func() {
 		for {
 			if _, err := stream.Recv(); err != nil {
@@ -117,16 +122,17 @@ func connectReplica(t *testing.T, source *identity.Source, to *agent) *replicaCl
 }
 
 func (c *replicaClient) call(t *testing.T) error {
-	_, err := pb.NewFederationClient(c.conn).GetDirectory(timeoutContext(t, patience), &pb.GetDirectoryRequest{})
+	_, err := pb.NewFederationClient(c.conn).GetDirectory(timeoutContext(t, waitTimeout), &pb.GetDirectoryRequest{})
 	return err
 }
 
+// streamEnds waits until the server ends the replication stream, and returns the stream's error.
 func (c *replicaClient) streamEnds(t *testing.T) error {
 	t.Helper()
 	select {
 	case err := <-c.ended:
 		return err
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("the replication stream is still open")
 		return nil
 	}
@@ -135,12 +141,12 @@ func (c *replicaClient) streamEnds(t *testing.T) error {
 func (c *replicaClient) awaitDisconnect(t *testing.T) {
 	t.Helper()
 	_ = c.streamEnds(t)
-	await.True(t, patience, "the replica's connection is closed", func() bool { return status.Code(c.call(t)) == codes.Unavailable })
+	await.True(t, waitTimeout, "the replica's connection is closed", func() bool { return status.Code(c.call(t)) == codes.Unavailable })
 }
 
 func newJoinToken(t *testing.T, by pb.OperatorClient) (join token.Token) {
 	t.Helper()
-	await.Until(t, 2*patience, "creating a join token", func() error {
+	await.Until(t, 2*waitTimeout, "creating a join token", func() error {
 		answer, err := by.CreateToken(t.Context(), &pb.CreateTokenRequest{})
 		if err == nil {
 			join, err = token.Parse(answer.GetToken())
@@ -153,7 +159,7 @@ func newJoinToken(t *testing.T, by pb.OperatorClient) (join token.Token) {
 func joinWith(t *testing.T, join token.Token, region, name string) Place {
 	t.Helper()
 	p := newPlace(t, region, name)
-	await.Until(t, 2*patience, "the join of "+name, func() error {
+	await.Until(t, 2*waitTimeout, "the join of "+name, func() error {
 		_, err := Join(t.Context(), JoinOptions{Place: p, Token: join})
 		return err
 	})
@@ -163,15 +169,15 @@ func joinWith(t *testing.T, join token.Token, region, name string) Place {
 // enrol joins a replica without starting it, and returns its certificate and key.
 func enrol(t *testing.T, join token.Token, region, name string) *identity.Source {
 	t.Helper()
-	return got(identity.OpenSource(datadir.Dir(joinWith(t, join, region, name).DataDir).IdentityDir()))(t)
+	return must(identity.OpenSource(datadir.Dir(joinWith(t, join, region, name).DataDir).IdentityDir()))(t)
 }
 
 func enrolAndStart(t *testing.T, join token.Token, region, name string) *agent {
 	t.Helper()
-	return start(t, joinWith(t, join, region, name), "")
+	return start(t, joinWith(t, join, region, name), noServices)
 }
 
-func joinFails(t *testing.T, join token.Token) {
+func expectJoinTokenRevoked(t *testing.T, join token.Token) {
 	t.Helper()
 	if _, err := Join(t.Context(), JoinOptions{Place: newPlace(t, join.Region, "late"), Token: join}); !errors.Is(err, enroll.ErrUnknownToken) {
 		t.Errorf("expected the join token to be revoked, found %v", err)
@@ -180,31 +186,31 @@ func joinFails(t *testing.T, join token.Token) {
 
 func createMachineToken(t *testing.T, by pb.OperatorClient) enroll.MachineAttempt {
 	t.Helper()
-	created := got(token.Parse(got(by.CreateMachineToken(t.Context(), &pb.CreateMachineTokenRequest{Workload: "shop/db"}))(t).GetToken()))(t)
-	return enroll.MachineAttempt{TokenID: created.ID, Secret: created.Secret, Key: identity.PublicKeyID(got(identity.NewKey())(t).Public())}
+	created := must(token.Parse(must(by.CreateMachineToken(t.Context(), &pb.CreateMachineTokenRequest{Workload: "shop/db"}))(t).GetToken()))(t)
+	return enroll.MachineAttempt{TokenID: created.ID, Secret: created.Secret, Key: identity.PublicKeyID(must(identity.NewKey())(t).Public())}
 }
 
 // redeemMachine creates and redeems a machine token, and returns the request that renews with it.
 func redeemMachine(t *testing.T, by pb.OperatorClient, at *agent) enroll.MachineAttempt {
 	t.Helper()
 	attempt := createMachineToken(t, by)
-	got(at.workloads.MachineSVID(t.Context(), attempt))(t)
+	must(at.workloads.MachineSVID(t.Context(), attempt))(t)
 	attempt.Secret = token.Secret{}
 	return attempt
 }
 
-func machineFails(t *testing.T, at *agent, attempt enroll.MachineAttempt) {
+func expectMachineTokenRevoked(t *testing.T, at *agent, attempt enroll.MachineAttempt) {
 	t.Helper()
 	if _, err := at.workloads.MachineSVID(t.Context(), attempt); !errors.Is(err, enroll.ErrMachineToken) {
 		t.Errorf("expected the machine token to be revoked, found %v", err)
 	}
 }
 
-// awaitRemedy waits until check reports a problem whose remedy has some words.
+// awaitRemedy waits until "federator check" reports a problem with this code whose suggested action contains text.
 func (a *agent) awaitRemedy(t *testing.T, code, text string) {
 	t.Helper()
-	await.Until(t, 2*patience, "check to report "+code, func() error {
-		found := got(a.operatorServer().Check(t.Context(), &pb.CheckRequest{}))(t).GetProblems()
+	await.Until(t, 2*waitTimeout, "check to report "+code, func() error {
+		found := must(a.operatorServer().Check(t.Context(), &pb.CheckRequest{}))(t).GetProblems()
 		for _, p := range found {
 			if p.GetCode() == code && strings.Contains(p.GetAction(), text) {
 				return nil

@@ -26,58 +26,61 @@ import (
 // These tests prove "How fast access ends" in docs/security.md. Every client uses one connection,
 // which it opened while its credential was valid, and cannot open another.
 
+// Deleting an operator, a token, a replica or a region must end its access, even on open connections. Creating the same name
+// again must not restore the access of the old certificate.
 func TestRemovalEndsAccessOnOpenConnections(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	east := west.admit(t, "east", "a", "")
+	east := west.admit(t, "east", "a", noServices)
 	awaitSigning(t, west, east)
 
 	t.Run("operator", func(t *testing.T) {
-		certificate := createOperator(t, west.local(t), "ada")
-		ada, renewed := connectOperator(t, certificate, east), connectOperator(t, createOperator(t, east.local(t), "ada"), east)
+		certificate := createOperator(t, west.localOperator(t), "ada")
+		ada, renewed := connectOperator(t, certificate, east), connectOperator(t, createOperator(t, east.localOperator(t), "ada"), east)
 		if err := errors.Join(ada.call(t), renewed.call(t)); err != nil {
 			t.Fatalf("a renewal must leave the earlier certificate valid: %v", err)
 		}
-		await.Until(t, 2*patience, "the deletion", func() error {
-			_, err := east.local(t).DeleteOperator(t.Context(), &pb.DeleteOperatorRequest{Name: "ada"})
+		await.Until(t, 2*waitTimeout, "the deletion", func() error {
+			_, err := east.localOperator(t).DeleteOperator(t.Context(), &pb.DeleteOperatorRequest{Name: "ada"})
 			return err
 		})
 		ada.awaitDenial(t, "has no role")
-		connectOperator(t, createOperator(t, east.local(t), "ada"), east)
+		connectOperator(t, createOperator(t, east.localOperator(t), "ada"), east)
 		ada.awaitDenial(t, "was deleted and created again")
 	})
 	t.Run("tokens", func(t *testing.T) {
-		join, machine := newJoinToken(t, east.local(t)), redeemMachine(t, east.local(t), east)
-		got(east.local(t).RevokeToken(t.Context(), &pb.RevokeTokenRequest{Id: join.ID}))(t)
-		got(east.local(t).RevokeMachineToken(t.Context(), &pb.RevokeTokenRequest{Id: machine.TokenID}))(t)
-		joinFails(t, join)
-		machineFails(t, east, machine)
+		join, machine := newJoinToken(t, east.localOperator(t)), redeemMachine(t, east.localOperator(t), east)
+		must(east.localOperator(t).RevokeToken(t.Context(), &pb.RevokeTokenRequest{Id: join.ID}))(t)
+		must(east.localOperator(t).RevokeMachineToken(t.Context(), &pb.RevokeTokenRequest{Id: machine.TokenID}))(t)
+		expectJoinTokenRevoked(t, join)
+		expectMachineTokenRevoked(t, east, machine)
 	})
 	t.Run("replica", func(t *testing.T) {
-		gone := enrol(t, newJoinToken(t, east.local(t)), "east", "gone")
-		foreign, sibling := connectReplica(t, gone, west), connectReplica(t, gone, east)
-		got(east.local(t).Leave(t.Context(), &pb.LeaveRequest{Name: "gone"}))(t)
-		for _, c := range []*replicaClient{foreign, sibling} {
+		gone := enrol(t, newJoinToken(t, east.localOperator(t)), "east", "gone")
+		toOtherRegion, toOwnRegion := connectReplica(t, gone, west), connectReplica(t, gone, east)
+		must(east.localOperator(t).Leave(t.Context(), &pb.LeaveRequest{Name: "gone"}))(t)
+		for _, c := range []*replicaClient{toOtherRegion, toOwnRegion} {
 			if err := c.streamEnds(t); status.Code(err) != codes.PermissionDenied {
 				t.Errorf("expected the stream to be denied, found %v", err)
 			}
-			refusedWith(t, c.call(t), "was removed from region east")
+			expectRefusal(t, c.call(t), "was removed from region east")
 		}
-		successor := connectReplica(t, enrol(t, newJoinToken(t, east.local(t)), "east", "gone"), east)
-		_, err := pb.NewSiblingsClient(sibling.conn).ReadIndex(timeoutContext(t, patience), &pb.ReadIndexRequest{})
-		refusedWith(t, err, "was removed from region east") // although its name is registered again
+		successor := connectReplica(t, enrol(t, newJoinToken(t, east.localOperator(t)), "east", "gone"), east)
+		_, err := pb.NewSiblingsClient(toOwnRegion.conn).ReadIndex(timeoutContext(t, waitTimeout), &pb.ReadIndexRequest{})
+		expectRefusal(t, err, "was removed from region east") // although its name is registered again
 
-		join, machine := newJoinToken(t, east.local(t)), createMachineToken(t, east.local(t))
-		got(east.local(t).Leave(t.Context(), &pb.LeaveRequest{Name: "gone", Compromised: true}))(t)
+		// Removing a replica as compromised also closes its connections, and revokes the region's unused tokens.
+		join, machine := newJoinToken(t, east.localOperator(t)), createMachineToken(t, east.localOperator(t))
+		must(east.localOperator(t).Leave(t.Context(), &pb.LeaveRequest{Name: "gone", Compromised: true}))(t)
 		successor.awaitDisconnect(t)
-		joinFails(t, join)
-		machineFails(t, east, machine)
+		expectJoinTokenRevoked(t, join)
+		expectMachineTokenRevoked(t, east, machine)
 	})
 	t.Run("region", func(t *testing.T) {
-		bob, replica := connectOperator(t, createOperator(t, east.local(t), "bob"), west), connectReplica(t, east.keys.Source, west)
-		await.Until(t, 2*patience, "the removal", func() error {
-			_, err := west.authority.Remove(t.Context(), "east", "tester", "test", true)
+		bob, replica := connectOperator(t, createOperator(t, east.localOperator(t), "bob"), west), connectReplica(t, east.keys.Source, west)
+		await.Until(t, 2*waitTimeout, "the removal", func() error {
+			_, err := west.authority.Remove(t.Context(), "east", "tester", "test", withForce)
 			return err
 		})
 		replica.awaitDisconnect(t)
@@ -91,87 +94,91 @@ func TestTaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	east := west.admit(t, "east", "a", "")
-	awaitSettled(t, west, east)
+	east := west.admit(t, "east", "a", noServices)
+	awaitRotationsDone(t, west, east)
 	awaitSigning(t, west, east)
 	// Only ada has a certificate of the CA of west. Everything else is under the CA of east.
-	ada := connectOperator(t, createOperator(t, west.local(t), "ada"), east)
-	carol := connectOperator(t, createOperator(t, east.local(t), "carol"), east)
+	ada := connectOperator(t, createOperator(t, west.localOperator(t), "ada"), east)
+	carol := connectOperator(t, createOperator(t, east.localOperator(t), "carol"), east)
 	bob, ci := connectOperator(t, createOperator(t, ada, "bob"), east), connectOperator(t, createOperator(t, ada, "ci"), east)
 	bobsMachine, carolsMachine := redeemMachine(t, bob, east), redeemMachine(t, carol, east)
 	standby := enrolAndStart(t, newJoinToken(t, bob), "west", "x")
-	atStandby := connectReplica(t, standby.keys.Source, east)
-	await.True(t, patience, "the standby knows who admitted it", func() bool { return len(standby.provenance.OfCaller(t.Context())) == 2 })
+	standbyToEast := connectReplica(t, standby.keys.Source, east)
+	await.True(t, waitTimeout, "the standby knows who admitted it", func() bool { return len(standby.provenance.OfCaller(t.Context())) == 2 })
 	// This region never starts, so the taint waits for it.
-	enrol(t, newJoinToken(t, standby.local(t)), "south", "a")
+	enrol(t, newJoinToken(t, standby.localOperator(t)), "south", "a")
+	// The thief uses the CA of west to forge a certificate for replica a.
 	stolen, _ := west.keystore.Signer()
-	forged := got(identity.NewSource())(t)
-	if err := forged.Replace(got(stolen.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: forged.Signer().Public()}, time.Now()))(t)); err != nil {
+	forged := must(identity.NewSource())(t)
+	if err := forged.Replace(must(stolen.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: forged.Signer().Public()},
+		time.Now()))(t)); err != nil {
 		t.Fatal(err)
 	}
-	atEast, atWest := connectReplica(t, forged, east), connectReplica(t, forged, west)
+	forgedToEast, forgedToWest := connectReplica(t, forged, east), connectReplica(t, forged, west)
 
-	got(carol.ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"operator/ci"}}))(t)
-	// has no effect, because ada is tainted too
-	got(ada.ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"operator/bob"}}))(t)
+	must(carol.ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"operator/ci"}}))(t)
+	// This request has no effect, because ada is tainted too
+	must(ada.ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"operator/bob"}}))(t)
 	taint := &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "west", DryRun: true}
-	await.Until(t, 2*patience, "a plan that names the credentials and the risk", func() error {
+	await.Until(t, 2*waitTimeout, "a plan that names the credentials and the risk", func() error {
 		return containsAll(strings.Join(west.changeCA(t, taint).GetPlan(), "\n"), "still trust the stolen CA", "--region west --without south",
 			"revoked: machine/"+bobsMachine.TokenID+", operator/bob, replica/south/a", "replica/west/x.")
 	})
 	taint.DryRun = false
 	west.changeCA(t, taint)
-	await.True(t, patience, "east knows of the taint", func() bool { return len(east.certs.Plan().Thefts) > 0 })
+	await.True(t, waitTimeout, "east knows of the taint", func() bool { return len(east.certs.Plan().Thefts) > 0 })
 
-	t.Run("while it waits", func(t *testing.T) {
+	t.Run("while the taint waits for south", func(t *testing.T) {
 		east.awaitRemedy(t, "taint-waits", "in the authority region west: federator ca rotate intermediate --region west --without south")
 		for name, err := range createCredentials(t, ada) {
 			if !strings.Contains(fmt.Sprint(err), "cannot create credentials") {
 				t.Errorf("%s: expected a refusal, found %v", name, err)
 			}
 		}
-		got(ada.ApplyPolicy(t.Context(), &pb.ApplyPolicyRequest{Name: "shop/checkout", Spec: []byte(`{"regionOrder":["east"]}`)}))(t)
-		refusedWith(t, atWest.call(t), "is not on record")
-		_, err := pb.NewFederationClient(atEast.conn).AdmitReplica(t.Context(), &pb.AdmitReplicaRequest{IssuingRegion: "west"})
-		refusedWith(t, err, "is tainted")
+		must(ada.ApplyPolicy(t.Context(), &pb.ApplyPolicyRequest{Name: "shop/checkout", Spec: []byte(`{"regionOrder":["east"]}`)}))(t)
+		expectRefusal(t, forgedToWest.call(t), "is not on record")
+		_, err := pb.NewFederationClient(forgedToEast.conn).AdmitReplica(t.Context(), &pb.AdmitReplicaRequest{IssuingRegion: "west"})
+		expectRefusal(t, err, "is tainted")
 	})
 	t.Run("descendants", func(t *testing.T) {
 		if err := bob.call(t); status.Code(err) != codes.PermissionDenied {
 			t.Errorf("expected bob to be denied, found %v", err)
 		}
-		machineFails(t, east, bobsMachine)
-		atStandby.awaitDisconnect(t)
-		await.True(t, patience, "the standby is removed", func() bool { return !west.region.Registered("x") })
+		expectMachineTokenRevoked(t, east, bobsMachine)
+		standbyToEast.awaitDisconnect(t)
+		await.True(t, waitTimeout, "the standby is removed", func() bool { return !west.region.Registered("x") })
 		east.awaitAuditEntry(t, "operator/bob revoke-tainted")
-		await.True(t, patience, "bob is deleted", func() bool { return !east.provenance.Exists(provenance.Operator("bob")) })
-		connectOperator(t, createOperator(t, east.local(t), "bob"), east)
+		await.True(t, waitTimeout, "bob is deleted", func() bool { return !east.provenance.Exists(provenance.Operator("bob")) })
+		connectOperator(t, createOperator(t, east.localOperator(t), "bob"), east)
 		bob.awaitDenial(t, "was deleted and created again")
 		east.awaitRemedy(t, "tainted-replica", "federator ca keep replica/south/a")
-		got(west.local(t).ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"replica/south/a"}}))(t)
-		await.True(t, patience, "the kept replica is no problem", func() bool { return len(east.provenance.Findings().Replicas) == 0 })
+		must(west.localOperator(t).ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"replica/south/a"}}))(t)
+		await.True(t, waitTimeout, "the kept replica is no problem", func() bool { return len(east.provenance.Findings().Replicas) == 0 })
 	})
-	t.Run("once it is revoked", func(t *testing.T) {
+	t.Run("once the CA is revoked", func(t *testing.T) {
 		west.changeCA(t, &pb.ChangeCARequest{Action: "rotate", Level: "intermediate", Region: "west", Without: []string{"south"}})
-		atEast.awaitDisconnect(t)
+		forgedToEast.awaitDisconnect(t)
 		ada.awaitDisconnect(t)
-		await.True(t, patience, "the root is replaced too", func() bool { return verifyWithBundle(t, east, forged.Chain()) != nil })
+		await.True(t, waitTimeout, "the root is replaced too", func() bool { return verifyWithBundle(t, east, forged.Chain()) != nil })
 		_, err := east.workloads.MachineSVID(t.Context(), carolsMachine)
 		if err := errors.Join(err, carol.call(t), ci.call(t)); err != nil {
 			t.Errorf("expected untainted and kept credentials to work, found %v", err)
 		}
 		east.awaitRemedy(t, "tainted-changes", "federator audit --tainted")
-		review := fmt.Sprint(got(carol.ListAudit(t.Context(), &pb.ListAuditRequest{Tainted: true}))(t).GetEntries())
-		if err := containsAll(review, "policy/shop/checkout", "create-token", "revoke-tainted"); err != nil || strings.Contains(review, "operator/carol") || strings.Contains(review, "; credentials") {
+		review := fmt.Sprint(must(carol.ListAudit(t.Context(), &pb.ListAuditRequest{Tainted: true}))(t).GetEntries())
+		if err := containsAll(review, "policy/shop/checkout", "create-token", "revoke-tainted"); err != nil ||
+			strings.Contains(review, "operator/carol") || strings.Contains(review, "; credentials") {
 			t.Errorf("expected the changes of ada and bob only, found %s", review)
 		}
 	})
 }
 
-// A region that has not heard of a taint still creates tokens for the stolen CA's operators.
+// A region that does not know yet that a CA was declared stolen (tainted) still creates tokens for that CA's operators. Once
+// it knows, it must refuse such a token, although the token is newer than the taint.
 func TestTokenCreatedAfterATaintDoesNotOutliveItsCreator(t *testing.T) {
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	ada := connectOperator(t, createOperator(t, west.local(t), "ada"), west)
+	ada := connectOperator(t, createOperator(t, west.localOperator(t), "ada"), west)
 	join := newJoinToken(t, ada)
 	plan := west.certs.Plan().Successor()
 	plan.Taint(rotation.Order{Level: rotation.Intermediate, Region: "west"}, time.Now().Add(-time.Minute))
@@ -185,10 +192,12 @@ func TestTokenCreatedAfterATaintDoesNotOutliveItsCreator(t *testing.T) {
 	}
 }
 
+// The CA of the operator ada is declared stolen (tainted), so bob, whom she created, must be revoked. The first attempt is
+// canceled. After the retries, the audit trail must have the revocation exactly once.
 func TestRevocationThatIsInterruptedIsInTheAuditTrail(t *testing.T) {
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	ada := connectOperator(t, createOperator(t, west.local(t), "ada"), west)
+	ada := connectOperator(t, createOperator(t, west.localOperator(t), "ada"), west)
 	createOperator(t, ada, "bob")
 	// Only this test's revoker knows of the taint.
 	plan := west.certs.Plan().Successor()
@@ -197,7 +206,7 @@ func TestRevocationThatIsInterruptedIsInTheAuditTrail(t *testing.T) {
 	tracker.Plan = func() *rotation.Plan { return plan }
 
 	revoker := provenance.Revoker{Tracker: &tracker, Log: slog.New(slog.DiscardHandler)}
-	await.True(t, patience, "bob is tainted", func() bool {
+	await.True(t, waitTimeout, "bob is tainted", func() bool {
 		return west.region.IsCurrent() && strings.Contains(fmt.Sprint(tracker.Describe(plan)), "operator/bob")
 	})
 
@@ -205,7 +214,7 @@ func TestRevocationThatIsInterruptedIsInTheAuditTrail(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	t.Logf("the interrupted run: %v", revoker.Reconcile(ended))
-	await.Until(t, 2*patience, "the deletion of bob", func() error {
+	await.Until(t, 2*waitTimeout, "the deletion of bob", func() error {
 		err := revoker.Reconcile(t.Context())
 		if tracker.Exists(provenance.Operator("bob")) {
 			return errors.Join(errors.New("bob exists"), err)
@@ -225,18 +234,18 @@ func TestTaintedVoterIsRemovedAndTaintsItsOwnRegion(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	east, b := west.admit(t, "east", "a", ""), west.admit(t, "west", "b", "")
+	east, b := west.admit(t, "east", "a", noServices), west.admit(t, "west", "b", noServices)
 	awaitSigning(t, west, east)
-	ada := connectOperator(t, createOperator(t, east.local(t), "ada"), west)
+	ada := connectOperator(t, createOperator(t, east.localOperator(t), "ada"), west)
 	voter := enrolAndStart(t, newJoinToken(t, ada), "west", "x")
 	await.True(t, longTimeout, "three voters", func() bool { return voters(west) == 3 && voter.keystore.HoldsCA() })
 	ca, _ := voter.keystore.Signer()
-	open := connectReplica(t, voter.keys.Source, east)
+	voterToEast := connectReplica(t, voter.keys.Source, east)
 
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
-	open.awaitDisconnect(t)
+	voterToEast.awaitDisconnect(t)
 	for _, a := range []*agent{west, b, east} {
-		await.True(t, 2*patience, "the CA that the voter held is revoked", func() bool {
+		await.True(t, 2*waitTimeout, "the CA that the voter held is revoked", func() bool {
 			return slices.ContainsFunc(a.verifier.List().Revoked, func(r identity.Revocation) bool { return r.KeyID == ca.KeyID() })
 		})
 	}
@@ -247,11 +256,16 @@ func TestTaintedVoterIsRemovedAndTaintsItsOwnRegion(t *testing.T) {
 
 // createCredentials tries every call that creates a credential.
 func createCredentials(t *testing.T, c *operatorClient) map[string]error {
-	ctx, key, errs := t.Context(), got(identity.NewKey())(t), map[string]error{}
+	ctx, key, errs := t.Context(), must(identity.NewKey())(t), map[string]error{}
 	_, errs["join token"] = c.CreateToken(ctx, &pb.CreateTokenRequest{})
 	_, errs["machine token"] = c.CreateMachineToken(ctx, &pb.CreateMachineTokenRequest{Workload: "shop/db"})
-	_, errs["operator"] = c.CreateOperator(ctx, &pb.CreateOperatorRequest{Name: "eve", Role: "admin", Csr: got(identity.NewRequest(key, identity.ID{}, nil, nil))(t)})
-	_, errs["workload"] = c.SignSVID(ctx, &pb.SignSVIDRequest{Csr: got(identity.NewRequest(key, identity.WorkloadID("test.example", "shop", "db"), nil, nil))(t)})
+	_, errs["operator"] = c.CreateOperator(ctx, &pb.CreateOperatorRequest{
+		Name: "eve",
+		Role: "admin",
+		Csr:  must(identity.NewRequest(key, identity.ID{}, nil, nil))(t),
+	})
+	_, errs["workload"] = c.SignSVID(ctx, &pb.SignSVIDRequest{Csr: must(identity.NewRequest(key,
+		identity.WorkloadID("test.example", "shop", "db"), nil, nil))(t)})
 	_, errs["trust domain"] = c.PutTrustDomain(ctx, &pb.PutTrustDomainRequest{Name: "other.example"})
 	_, errs["keep"] = c.ChangeCA(ctx, &pb.ChangeCARequest{Action: "keep", Credentials: []string{"replica/south/a"}})
 	return errs

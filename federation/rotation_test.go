@@ -22,18 +22,24 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// initAt creates a trust domain at the given time, and returns its running first replica and its recovery key.
+// initAt creates a trust domain at the given time. It returns the running replica a of the authority region west, and the
+// recovery key.
 func initAt(t *testing.T, at time.Time) (*agent, *identity.SealKey) {
 	t.Helper()
-	p, recovery := newPlace(t, "west", "a"), got(identity.NewSealKey())(t)
-	got(Init(InitOptions{Place: p, TrustDomain: "test.example", RecoveryRecipient: recovery.Recipient(), Now: func() time.Time { return at }}))(t)
-	a := start(t, p, "")
-	awaitSettled(t, a)
+	p, recovery := newPlace(t, "west", "a"), must(identity.NewSealKey())(t)
+	must(Init(InitOptions{
+		Place:             p,
+		TrustDomain:       "test.example",
+		RecoveryRecipient: recovery.Recipient(),
+		Now:               func() time.Time { return at },
+	}))(t)
+	a := start(t, p, noServices)
+	awaitRotationsDone(t, a)
 	return a, recovery
 }
 
-// got(call())(t) returns the result of the call, and fails the test if the call returned an error.
-func got[T any](v T, err error) func(*testing.T) T {
+// must(call())(t) returns the result of the call, and fails the test if the call returned an error.
+func must[T any](v T, err error) func(*testing.T) T {
 	return func(t *testing.T) T {
 		t.Helper()
 		if err != nil {
@@ -45,18 +51,20 @@ func got[T any](v T, err error) func(*testing.T) T {
 
 func (a *agent) restarted(t *testing.T) *agent {
 	_ = a.stop()
-	return start(t, Place{DataDir: string(a.dir)}, "")
+	return start(t, Place{DataDir: string(a.dir)}, noServices)
 }
 
 func (a *agent) changeCA(t *testing.T, c *pb.ChangeCARequest) (answer *pb.ChangeCAResponse) {
 	t.Helper()
-	await.Until(t, 2*patience, c.GetAction(), func() (err error) {
+	await.Until(t, 2*waitTimeout, c.GetAction(), func() (err error) {
 		answer, err = a.rotator.Change(t.Context(), c, "tester", "test")
 		return err
 	})
 	return answer
 }
 
+// rotate starts a rotation of the keys of a level, such as "root". It does not wait for acknowledgements from the regions in
+// without.
 func (a *agent) rotate(t *testing.T, level string, without ...string) {
 	t.Helper()
 	a.changeCA(t, &pb.ChangeCARequest{Action: "rotate", Level: level, Without: without})
@@ -66,17 +74,18 @@ func (a *agent) rotate(t *testing.T, level string, without ...string) {
 func (a *agent) useSpare(t *testing.T, c *pb.ChangeCARequest, recovery *identity.SealKey) {
 	t.Helper()
 	c.DryRun = true
-	c.SpareKey = got(identity.Unseal(a.changeCA(t, c).GetSealedSpare(), recovery))(t)
+	c.SpareKey = must(identity.Unseal(a.changeCA(t, c).GetSealedSpare(), recovery))(t)
 	c.DryRun = false
 	a.changeCA(t, c)
 }
 
 func (a *agent) root() identity.KeyID { return a.certs.Plan().Root.Active().ID }
 
+// awaitProblemText waits until "federator check" on the agent reports a problem that contains text.
 func (a *agent) awaitProblemText(t *testing.T, text string) {
 	t.Helper()
-	await.Until(t, 2*patience, "check to say "+text, func() error {
-		found := got(a.operatorServer().Check(t.Context(), nil))(t).GetProblems()
+	await.Until(t, 2*waitTimeout, "check to say "+text, func() error {
+		found := must(a.operatorServer().Check(t.Context(), nil))(t).GetProblems()
 		if !slices.ContainsFunc(found, func(p *pb.Problem) bool { return strings.Contains(p.GetFound(), text) }) {
 			return fmt.Errorf("found %v", found)
 		}
@@ -84,15 +93,16 @@ func (a *agent) awaitProblemText(t *testing.T, text string) {
 	})
 }
 
-// awaitSettled waits until no rotation of the root or of the agents' CAs is under way, and the agents trust each other.
-func awaitSettled(t *testing.T, all ...*agent) {
+// awaitRotationsDone waits until no rotation of the root or of the agents' CAs is under way, and the agents trust each other.
+func awaitRotationsDone(t *testing.T, all ...*agent) {
 	t.Helper()
-	await.Until(t, 2*patience, "the rotations to end", func() error {
+	await.Until(t, 2*waitTimeout, "the rotations to end", func() error {
 		for _, a := range all {
 			plan := a.certs.Plan()
-			own := plan.Region(a.info.Replica.Region)
-			if own == nil || !own.Settled() || !plan.Root.Settled() || a.certs.Ack().Rekey < own.Rekey || plan.Version != all[0].certs.Plan().Version ||
-				!bytes.Equal(a.keys.Source.Chain()[1], own.Active().Certificate) || a.rotator.Status().GetProgress() == nil {
+			history := plan.Region(a.info.Replica.Region)
+			if history == nil || !history.Settled() || !plan.Root.Settled() || a.certs.Ack().Rekey < history.Rekey ||
+				plan.Version != all[0].certs.Plan().Version ||
+				!bytes.Equal(a.keys.Source.Chain()[1], history.Active().Certificate) || a.rotator.Status().GetProgress() == nil {
 				return fmt.Errorf("%s/%s has %v", a.info.Replica.Region, a.info.Replica.Name, a.rotator.Status())
 			}
 			if err := listFollows(plan, a.verifier.List()); err != nil {
@@ -127,10 +137,11 @@ func checkMutualTrust(all ...*agent) error {
 	return nil
 }
 
+// svid returns a new workload certificate for a service account in the namespace shop.
 func (a *agent) svid(t *testing.T, account string) (answer *pb.SignSVIDResponse) {
 	t.Helper()
-	csr := got(identity.NewRequest(got(identity.NewKey())(t), identity.WorkloadID(a.info.TrustDomain, "shop", account), nil, nil))(t)
-	await.Until(t, 2*patience, "an SVID", func() (err error) {
+	csr := must(identity.NewRequest(must(identity.NewKey())(t), identity.WorkloadID(a.info.TrustDomain, "shop", account), nil, nil))(t)
+	await.Until(t, 2*waitTimeout, "an SVID", func() (err error) {
 		answer, err = a.operatorServer().SignSVID(t.Context(), &pb.SignSVIDRequest{Csr: csr, Ttl: durationpb.New(time.Hour)})
 		return err
 	})
@@ -142,13 +153,13 @@ func verifyWithBundle(t *testing.T, a *agent, chain [][]byte) error {
 	o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
 	o.Roots.AppendCertsFromPEM(identity.PEM(identity.DER(a.verifier.Bundle())...))
 	o.Intermediates.AppendCertsFromPEM(identity.PEM(chain[1]))
-	_, err := got(identity.ParseCertificate(chain[0]))(t).Verify(o)
+	_, err := must(identity.ParseCertificate(chain[0]))(t).Verify(o)
 	return err
 }
 
 func (a *agent) awaitAuditEntry(t *testing.T, text string) {
 	t.Helper()
-	err := await.Poll(t.Context(), patience, func() error {
+	err := await.Poll(t.Context(), waitTimeout, func() error {
 		var trail string
 		a.region.Read(func(s *state.State) { trail = fmt.Sprint(s.Audit(0)) })
 		if !strings.Contains(trail, text) {
@@ -161,134 +172,145 @@ func (a *agent) awaitAuditEntry(t *testing.T, text string) {
 	}
 }
 
+// A root rotation waits for stopped replicas, and check names them. If the operator skips them, they must catch up when they
+// return, even two roots later. A token that pins the first root must still work.
 func TestRotationNamesLaggingReplicasWhichCatchUp(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	standby, east := west.admit(t, "west", "b", ""), west.admit(t, "east", "a", "")
-	awaitSettled(t, west, standby, east)
-	first := west.root()
-	oldToken := west.invite(t)
+	standby, east := west.admit(t, "west", "b", noServices), west.admit(t, "east", "a", noServices)
+	awaitRotationsDone(t, west, standby, east)
+	firstRoot := west.root()
+	oldToken := west.joinToken(t)
 	oldKey := standby.keys.Source.Signer()
-	oldToken.Pins = []identity.KeyID{first}
+	oldToken.Pins = []identity.KeyID{firstRoot}
 	_, _ = standby.stop(), east.stop()
 
 	west.rotate(t, "root")
 	west.awaitProblemText(t, "root: region east has not acknowledged")
 	west.awaitProblemText(t, "root: replica b in west has not acknowledged")
-	if west.root() != first {
-		t.Fatal("the new root signs although two have not acknowledged it")
+	if west.root() != firstRoot {
+		t.Fatal("the new root signs although the stopped replicas have not acknowledged it")
 	}
+	// Rotate the CA of west, and the root twice, without waiting for the stopped replicas.
 	west.changeCA(t, &pb.ChangeCARequest{Action: "rotate", Level: "intermediate", Region: "west", Without: []string{"east", "west"}})
 	for range 2 {
 		west.rotate(t, "root", "east", "west")
-		awaitSettled(t, west)
+		awaitRotationsDone(t, west)
 	}
 	if n := len(west.certs.Plan().Root.In(rotation.Removed)); n != 2 {
 		t.Fatalf("expected two former roots, found %d", n)
 	}
 	standby, east = standby.restarted(t), east.restarted(t)
-	awaitSettled(t, west, standby, east)
+	awaitRotationsDone(t, west, standby, east)
 	if identity.PublicKeyID(oldKey.Public()) == identity.CertKeyID(standby.keys.Source.Leaf()) {
 		t.Error("the standby has kept its key")
 	}
-	awaitSettled(t, west.restarted(t), standby.restarted(t), east) // their keys now differ from those in replica.json
+	awaitRotationsDone(t, west.restarted(t), standby.restarted(t), east) // their keys now differ from those in replica.json
 	p := newPlace(t, "south", "a")
-	await.Until(t, 2*patience, "a join by the pin of the first root", func() error {
+	await.Until(t, 2*waitTimeout, "a join by the pin of the first root", func() error {
 		_, err := Join(t.Context(), JoinOptions{Place: p, Token: oldToken})
 		return err
 	})
 }
 
+// A voter of east, which holds that region's CA, is removed as compromised. The CA, the root, the gossip key, the voter's
+// earlier key and unused tokens must all become invalid. Workloads of west must keep working.
 func TestCompromisedVoterTaintsCAAndRoot(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	east := west.admit(t, "east", "a", "")
-	awaitSettled(t, west, east)
-	b, stolen := east.admit(t, "east", "b", ""), east.admit(t, "east", "c", "")
+	east := west.admit(t, "east", "a", noServices)
+	awaitRotationsDone(t, west, east)
+	b, stolen := east.admit(t, "east", "b", noServices), east.admit(t, "east", "c", noServices)
 	await.True(t, longTimeout, "three voters", func() bool { return voters(east) == 3 && stolen.keystore.HoldsCA() })
-	former := identity.CertKeyID(stolen.keys.Source.Leaf())
+	formerKey := identity.CertKeyID(stolen.keys.Source.Leaf())
 	east.rotate(t, "leaf")
-	awaitSettled(t, west, east, b, stolen)
-	// The workloads get their certificates once the next root is published, so that it need not wait.
+	awaitRotationsDone(t, west, east, b, stolen)
+	// The workloads get their certificates once the next root is published, so that the rotation need not wait for them.
 	west.changeCA(t, &pb.ChangeCARequest{Action: "pause"})
 	west.rotate(t, "root")
-	await.True(t, patience, "the next root", func() bool { return len(east.verifier.Roots()) == 3 })
-	untouched, hit := west.svid(t, "checkout").GetChain(), east.svid(t, "cart").GetChain()
-	first := west.root()
+	await.True(t, waitTimeout, "the next root", func() bool { return len(east.verifier.Roots()) == 3 }) // active, spare and next
+	westWorkload, eastWorkload := west.svid(t, "checkout").GetChain(), east.svid(t, "cart").GetChain()
+	firstRoot := west.root()
 	ring := west.keystore.Ring.List()
-	open := west.invite(t) // a token that stays unused
+	unusedToken := west.joinToken(t)
 	ca, _ := stolen.keystore.Signer()
-	forged := got(ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: got(identity.NewKey())(t).Public()}, time.Now()))(t)
+	forged := must(ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: must(identity.NewKey())(t).Public()}, time.Now()))(t)
 	_ = stolen.stop()
 
-	await.Until(t, 2*patience, "leave", func() error {
+	await.Until(t, 2*waitTimeout, "leave", func() error {
 		_, err := east.operatorServer().Leave(t.Context(), &pb.LeaveRequest{Name: "c", Compromised: true, Force: true})
 		return err
 	})
 	for _, a := range []*agent{west, east, b} {
-		await.True(t, 2*patience, "the stolen CA and gossip key are worthless", func() bool {
+		await.True(t, 2*waitTimeout, "the stolen CA and gossip key are worthless", func() bool {
 			_, err := a.verifier.VerifyTrust(forged)
 			return err != nil && verifyWithBundle(t, a, forged) != nil && !slices.Contains(a.keystore.Ring.List(), ring[0])
 		})
-		if err := verifyWithBundle(t, a, untouched); err != nil || verifyWithBundle(t, a, hit) == nil || a.certs.IsRevoked() {
-			t.Errorf("expected the workload of west to count, that of east not, and east to stay a member; found %v", err)
+		if err := verifyWithBundle(t, a, westWorkload); err != nil || verifyWithBundle(t, a, eastWorkload) == nil || a.certs.IsRevoked() {
+			t.Errorf("expected the workload of west to be trusted, that of east not, and east to stay a member; found %v", err)
 		}
 	}
-	await.Until(t, 2*patience, "the replicas to trust each other", func() error { return checkMutualTrust(west, east, b) })
-	if !slices.ContainsFunc(west.verifier.List().Revoked, func(r identity.Revocation) bool { return r.KeyID == former }) {
-		t.Error("the key that it had before is not revoked")
+	await.Until(t, 2*waitTimeout, "the replicas to trust each other", func() error { return checkMutualTrust(west, east, b) })
+	if !slices.ContainsFunc(west.verifier.List().Revoked, func(r identity.Revocation) bool { return r.KeyID == formerKey }) {
+		t.Error("the stolen voter's earlier key is not revoked")
 	}
 	east.awaitProblemText(t, "workloads (shop/cart) in east")
 	west.awaitAuditEntry(t, "ca-taint")
-	if _, err := Join(t.Context(), JoinOptions{Place: newPlace(t, "west", "x"), Token: open}); !errors.Is(err, enroll.ErrUnknownToken) {
+	if _, err := Join(t.Context(), JoinOptions{Place: newPlace(t, "west", "x"), Token: unusedToken}); !errors.Is(err, enroll.ErrUnknownToken) {
 		t.Errorf("expected the open token to be revoked, found %v", err)
 	}
-	open.Pins = []identity.KeyID{first}
-	if _, err := Join(t.Context(), JoinOptions{Place: newPlace(t, "west", "x"), Token: open}); !errors.Is(err, enroll.ErrWrongPin) || !strings.Contains(err.Error(), "tainted") {
-		t.Errorf("expected the old pin to lead nowhere, found %v", err)
+	unusedToken.Pins = []identity.KeyID{firstRoot}
+	if _, err := Join(t.Context(), JoinOptions{Place: newPlace(t, "west", "x"), Token: unusedToken}); !errors.Is(err, enroll.ErrWrongPin) ||
+		!strings.Contains(err.Error(), "tainted") {
+		t.Errorf("expected the old pin to be refused as tainted, found %v", err)
 	}
 }
 
+// Check must name the pods that a new root would break: those whose older build sends no pins of roots, and those that pin
+// only a root that has been replaced.
 func TestPodsThatCannotFollowTheRootAreNamed(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	first := west.root()
+	firstRoot := west.root()
 	pods := (&apiServer{}).attachTo(west)
 	fetch := newSVIDRequest(t, validPodToken, identity.ID{})
-	got(pods.IssueSVID(t.Context(), fetch))(t) // without pins, as older builds ask
+	must(pods.IssueSVID(t.Context(), fetch))(t) // without pins, as older builds ask
 	west = west.restarted(t)
 	west.rotate(t, "root")
 	west.awaitProblemText(t, "root: workloads with an older federator (shop/web) in west")
 
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "west", WithoutWorkloads: true})
-	awaitSettled(t, west)
-	fetch.Pins = []identity.KeyID{first}
-	got((&apiServer{}).attachTo(west).IssueSVID(t.Context(), fetch))(t)
+	awaitRotationsDone(t, west)
+	fetch.Pins = []identity.KeyID{firstRoot}
+	must((&apiServer{}).attachTo(west).IssueSVID(t.Context(), fetch))(t)
 	west.awaitProblemText(t, "workloads with an old pin (shop/web) in west")
 }
 
+// The authority region declares the root stolen (tainted), and replaces it with the spare. Every region must then refuse a
+// trust list that the stolen root has signed, however high its sequence number. Existing certificates must keep working.
 func TestStolenRootSignsNothingAfterItsTaint(t *testing.T) {
 	t.Parallel()
 	west, recovery := initAt(t, time.Now())
-	east := west.admit(t, "east", "a", "")
-	awaitSettled(t, west, east)
+	east := west.admit(t, "east", "a", noServices)
+	awaitRotationsDone(t, west, east)
 	workload := east.svid(t, "cart").GetChain()
 	stolen, _ := west.keystore.Root()
-	if _, err := east.rotator.Change(t.Context(), &pb.ChangeCARequest{Action: "taint", Level: "root"}, "", ""); !strings.Contains(fmt.Sprint(err), "authority region west") {
+	if _, err := east.rotator.Change(t.Context(), &pb.ChangeCARequest{Action: "taint", Level: "root"}, "",
+		""); !strings.Contains(fmt.Sprint(err), "authority region west") {
 		t.Errorf("expected another region to be refused, found %v", err)
 	}
 	west.useSpare(t, &pb.ChangeCARequest{Action: "taint", Level: "root"}, recovery)
 	for _, a := range []*agent{west, east} {
-		await.True(t, patience, "it has left the bundle", func() bool {
+		await.True(t, waitTimeout, "it has left the bundle", func() bool {
 			return !slices.Contains(identity.KeyIDs(a.verifier.Bundle()), stolen.KeyID())
 		})
 		list := a.verifier.List()
 		list.Sequence += 1 << 40
-		lineage := got(stolen.SignLineage(identity.Lineage{Version: 1 << 40}))(t)
-		if changed, err := a.verifier.Learn(got(stolen.SignList(list))(t), lineage); changed || !errors.Is(err, identity.ErrUntrustedList) {
+		lineage := must(stolen.SignLineage(identity.Lineage{Version: 1 << 40}))(t)
+		if changed, err := a.verifier.Learn(must(stolen.SignList(list))(t), lineage); changed || !errors.Is(err, identity.ErrUntrustedList) {
 			t.Errorf("expected the thief's list to be refused, found %v, %v", changed, err)
 		}
 		if err := errors.Join(verifyWithBundle(t, a, workload), checkMutualTrust(west, east)); err != nil {
@@ -297,15 +319,17 @@ func TestStolenRootSignsNothingAfterItsTaint(t *testing.T) {
 	}
 }
 
+// east can take over as the authority region once west is down, and no service may disappear meanwhile. When west returns, it
+// must become an ordinary region, without the root's key.
 func TestTakeoverDemotesFormerAuthority(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, recovery := initAt(t, time.Now())
-	east, south := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", writeServices(t, "127.0.0.31"))
-	awaitSettled(t, west, east, south)
-	await.Until(t, 2*patience, "a refusal while the authority answers", func() error {
+	east, south := west.admit(t, "east", "a", noServices), west.admit(t, "south", "a", writeServices(t, "127.0.0.31"))
+	awaitRotationsDone(t, west, east, south)
+	await.Until(t, 2*waitTimeout, "a refusal while the authority answers", func() error {
 		_, err := east.rotator.Change(t.Context(), &pb.ChangeCARequest{Action: "takeover", DryRun: true}, "", "")
-		if !strings.Contains(fmt.Sprint(err), "still answers") || len(backends(east, "shop/checkout")) == 0 {
+		if !strings.Contains(fmt.Sprint(err), "still answers") || len(backendRegions(east, "shop/checkout")) == 0 {
 			return fmt.Errorf("found %v", err)
 		}
 		return nil
@@ -314,47 +338,50 @@ func TestTakeoverDemotesFormerAuthority(t *testing.T) {
 	spare := west.certs.Plan().Spare.Active().ID
 	_ = west.stop()
 	east.useSpare(t, &pb.ChangeCARequest{Action: "takeover"}, recovery)
-	await.True(t, patience, "south follows", func() bool {
-		if len(backends(east, "shop/checkout"))+len(backends(south, "shop/checkout")) != 2 {
+	await.True(t, waitTimeout, "south follows", func() bool {
+		if len(backendRegions(east, "shop/checkout"))+len(backendRegions(south, "shop/checkout")) != 2 {
 			t.Fatal("a service was gone meanwhile")
 		}
 		return south.members.Authority() == "east" && south.root() == spare
 	})
-	north := south.admit(t, "north", "a", "") // adding a region requires a working authority region
+	north := south.admit(t, "north", "a", noServices) // adding a region requires a working authority region
 
 	west = west.restarted(t)
-	awaitSettled(t, east, south.restarted(t), north, west)
-	await.True(t, patience, "west is an ordinary region, and there is a new spare", func() bool {
+	awaitRotationsDone(t, east, south.restarted(t), north, west)
+	await.True(t, waitTimeout, "west is an ordinary region, and there is a new spare", func() bool {
 		_, holds := west.keystore.Root()
 		return !holds && !west.region.About().Authority && len(west.members.Regions()) == 4 && east.certs.Plan().Spare.Active() != nil
 	})
 }
 
+// The CAs and the gossip key are rotated after a region's backup. The restored region has only outdated keys, and must still
+// reconnect to the other region.
 func TestRestoreFromBackupOlderThanCA(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
+	// lost is the index, in all, of the region that is restored.
 	for lost, name := range []string{"the authority region", "another region"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			west, recovery := initAt(t, time.Now())
-			all := []*agent{west, west.admit(t, "east", "a", "")}
-			awaitSettled(t, all...)
+			all := []*agent{west, west.admit(t, "east", "a", noServices)}
+			awaitRotationsDone(t, all...)
 			region, other := all[lost].info.Replica.Region, all[1-lost]
-			backup := got(os.ReadFile(all[lost].backup(t, recovery.Recipient())))(t)
+			backup := must(os.ReadFile(all[lost].backup(t, recovery.Recipient())))(t)
 			west.rotate(t, "intermediate")
 			west.rotate(t, "gossip")
-			awaitSettled(t, all...)
+			awaitRotationsDone(t, all...)
 			// The keyring starts at version 1, and a rotation has three steps: add the new key, use it, and drop the old one.
-			await.True(t, patience, "another gossip key", func() bool { return other.keystore.Keyring().Version == 4 })
+			await.True(t, waitTimeout, "another gossip key", func() bool { return other.keystore.Keyring().Version == 4 })
 			_ = all[lost].stop()
 
 			p := newPlace(t, region, "z")
-			got(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
-			all[lost] = start(t, p, "")
-			await.True(t, 2*patience, "it is heard again", func() bool {
+			must(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
+			all[lost] = start(t, p, noServices)
+			await.True(t, 2*waitTimeout, "the other region has the restored region's epoch, and the same gossip keys", func() bool {
 				return other.catalog.Version(region).Epoch == 2 && slices.Equal(all[0].keystore.Ring.List(), all[1].keystore.Ring.List())
 			})
-			awaitSettled(t, all...)
+			awaitRotationsDone(t, all...)
 			all[0].awaitAuditEntry(t, "ca-revive")
 		})
 	}
@@ -365,21 +392,21 @@ func TestTakeoverAfterRestoreFromBeforeRootRotation(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, recovery := initAt(t, time.Now())
-	east := west.admit(t, "east", "a", "")
-	awaitSettled(t, west, east)
-	backup := got(os.ReadFile(west.backup(t, recovery.Recipient())))(t)
-	south := west.admit(t, "south", "a", "")
+	east := west.admit(t, "east", "a", noServices)
+	awaitRotationsDone(t, west, east)
+	backup := must(os.ReadFile(west.backup(t, recovery.Recipient())))(t)
+	south := west.admit(t, "south", "a", noServices)
 	west.rotate(t, "root")
-	awaitSettled(t, west, east, south)
+	awaitRotationsDone(t, west, east, south)
 	_ = west.stop()
 
 	p := newPlace(t, "west", "z")
-	got(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
-	west = start(t, p, "")
+	must(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
+	west = start(t, p, noServices)
 	west.awaitProblemText(t, "an older one, or none")
 	west.useSpare(t, &pb.ChangeCARequest{Action: "takeover"}, recovery)
-	await.True(t, 2*patience, "it knows the region that came after the backup", func() bool { return west.region.Record("south") != nil })
-	awaitSettled(t, west, east, south)
+	await.True(t, 2*waitTimeout, "it knows the region that came after the backup", func() bool { return west.region.Record("south") != nil })
+	awaitRotationsDone(t, west, east, south)
 }
 
 // Only the Raft log is lost. The data directory keeps keys that are newer than the backup, and the region must work with them.
@@ -387,19 +414,19 @@ func TestOldBackupIsRestoredBesideNewerKeys(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	backup := got(os.ReadFile(west.backup(t)))(t)
+	backup := must(os.ReadFile(west.backup(t)))(t)
 	for range 2 {
 		west.rotate(t, "root")
 		west.rotate(t, "intermediate")
-		awaitSettled(t, west)
+		awaitRotationsDone(t, west)
 		if err := errors.Join(west.stop(), os.RemoveAll(west.dir.Raft())); err != nil {
 			t.Fatal(err)
 		}
-		got(Restore(RestoreOptions{Place: Place{DataDir: string(west.dir)}, Archive: bytes.NewReader(backup)}))(t)
+		must(Restore(RestoreOptions{Place: Place{DataDir: string(west.dir)}, Archive: bytes.NewReader(backup)}))(t)
 		west = west.restarted(t)
-		awaitSettled(t, west)
+		awaitRotationsDone(t, west)
 	}
-	awaitSettled(t, west, west.admit(t, "west", "b", ""))
+	awaitRotationsDone(t, west, west.admit(t, "west", "b", noServices))
 }
 
 // The trust domain was created so many days ago that the region's CA, or the root as well, has expired before the first start.
@@ -410,7 +437,7 @@ func TestStartRecoversFromExpiredCAs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			west, _ := initAt(t, time.Now().AddDate(0, 0, -days))
-			awaitSettled(t, west, west.admit(t, "east", "a", ""))
+			awaitRotationsDone(t, west, west.admit(t, "east", "a", noServices))
 			west.awaitAuditEntry(t, "CA of west ca-activate")
 		})
 	}

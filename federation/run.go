@@ -45,7 +45,7 @@ func (r *Replica) run(ctx context.Context) error {
 	return err
 }
 
-// tasks returns what every replica repeats.
+// tasks returns the periodic tasks that every replica runs, whether or not it is the leader.
 func (r *Replica) tasks() []feature.Task {
 	revoker := &provenance.Revoker{
 		Tracker:     r.provenance,
@@ -58,9 +58,9 @@ func (r *Replica) tasks() []feature.Task {
 	}
 	tasks := []feature.Task{
 		{Name: "follow the rotations", Every: rotator.Tick, Do: r.rotator.Follow()},
-		// This cannot be left to the leader, whose own credential may be tainted.
+		// Every replica does this, because the leader's own credential may be tainted (treated as compromised).
 		{Name: "revoke what tainted credentials created", Every: taskEvery, Do: revoker.Reconcile},
-		// This registers what joined after the backup from which the authority region was restored.
+		// If the authority region was restored from a backup, this registers what joined after that backup.
 		{Name: "complete the registry of regions", Every: askTrustEvery, Do: r.authority.Reconcile},
 		{Name: "hand over a superseded trust list", Every: taskEvery, Do: r.rotator.HandOverSuperseded},
 		{Name: "compare the region's data with what it has published", Every: taskEvery, Do: r.follower.rollback.Examine},
@@ -81,12 +81,12 @@ func (r *Replica) loops() []func(context.Context) error {
 			return at
 		},
 		Tried:  func(sibling string, found *pb.AddressTrial) { r.addrs.Note(sibling, found, time.Now()) },
-		Behind: func(lost bool) { r.catalog.SetBehind(lost || r.addrs.Away(0, time.Now())) },
+		Behind: func(getsNoChanges bool) { r.catalog.SetBehind(getsNoChanges || r.addrs.Away(0, time.Now())) },
 	}
 	loops := []func(context.Context) error{
 		// Connections and membership.
-		r.port.Run, r.serve, r.runGossip, r.createRegion, r.rejoin, r.departure.stopAfterLeaving, r.followRemoval, r.region.KeepRecord,
-		r.addrs.TryAddresses, r.addrs.FollowAddress, r.addrs.Rebind,
+		r.port.Run, r.serveGRPC, r.runGossip, r.createRegion, r.rejoin,
+		r.departure.stopAfterLeaving, r.followRemoval, r.region.KeepRecord, r.addrs.TryAddresses, r.addrs.FollowAddress, r.addrs.Rebind,
 		func(ctx context.Context) error { return r.region.Announce(ctx, announce) },
 		func(ctx context.Context) error { return r.region.WhileLeader(ctx, r.lead) },
 		// Certificates.
@@ -116,15 +116,15 @@ func (r *Replica) loops() []func(context.Context) error {
 	return loops
 }
 
-// leaveTimeout limits how long a stopping replica announces that over gossip.
+// leaveTimeout limits how long a stopping replica tries to announce over gossip that it leaves.
 const leaveTimeout = 500 * time.Millisecond
 
 // runGossip runs gossip until ctx ends, and then announces that this replica leaves. The replica may return
 // at another address, as a pod does. memberlist accepts a new address only after a leave, or after it has
 // declared the member dead, which takes half a minute.
 func (r *Replica) runGossip(ctx context.Context) error {
-	gossipCtx, end := context.WithCancel(context.WithoutCancel(ctx))
-	defer end()
+	gossipCtx, stopGossip := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopGossip()
 	ended := make(chan error, 1)
 	go func() { ended <- r.gossip.Run(gossipCtx) }()
 	select {
@@ -132,21 +132,20 @@ func (r *Replica) runGossip(ctx context.Context) error {
 		return err
 	case <-ctx.Done():
 	}
-	short, cancel := context.WithTimeout(gossipCtx, leaveTimeout)
+	leaveCtx, cancel := context.WithTimeout(gossipCtx, leaveTimeout)
 	defer cancel()
-	if err := r.gossip.Leave(short); err != nil {
+	if err := r.gossip.Leave(leaveCtx); err != nil {
 		r.log.Debug("could not tell all replicas that this replica stops", "error", err)
 	}
-	end()
+	stopGossip()
 	return <-ended
 }
 
-// serve answers gRPC on the port and on the socket.
-func (r *Replica) serve(ctx context.Context) error {
+func (r *Replica) serveGRPC(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return rpc.Serve(ctx, r.servers.Main, time.Second, r.port.Listener(port.GRPC)) })
 	g.Go(func() error {
-		r.socket.keep(ctx, func(l net.Listener) {
+		r.socket.keepOpen(ctx, func(l net.Listener) {
 			g.Go(func() error {
 				_ = r.servers.Main.Serve(l) // it ends with the server, or when l is replaced
 				return nil

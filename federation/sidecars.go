@@ -30,7 +30,7 @@ func (r *Replica) injection() feature.Feature {
 		TrustDomain: r.info.TrustDomain, Region: self.Region, Cluster: self.Cluster, Release: self.Build, TLS: r.tls(), Log: r.log,
 	}
 	if r.pod != nil {
-		host, _ := os.Hostname() // it is that of the node if the pod uses the host's network
+		host, _ := os.Hostname() // only a fallback: with hostNetwork, this is the node's name and not the pod's
 		server.Pod = cmp.Or(os.Getenv("POD_NAME"), host)
 	}
 	serve := func(ctx context.Context) error {
@@ -46,22 +46,19 @@ func (r *Replica) injection() feature.Feature {
 
 // previewer evaluates a proposed change against the calls that this replica has seen, for "federator apply" on another replica.
 func (r *Replica) previewer() *preview.Previewer {
-	clients := func(ctx context.Context) []*pb.XDSServer {
-		return r.xds.RegionStatus(ctx, &pb.XDSStatusRequest{Clients: true})
-	}
-	return &preview.Previewer{Surveyor: r.plaintextSurveyor(), TrustDomain: r.info.TrustDomain, XDSClients: clients}
+	return &preview.Previewer{Surveyor: r.plaintextSurveyor(), TrustDomain: r.info.TrustDomain, XDSClients: r.xdsServersWithClients}
 }
 
-// plaintextSurveyor connects "federator mtls require" to the reports that sidecars send to the xDS port.
+func (r *Replica) xdsServersWithClients(ctx context.Context) []*pb.XDSServer {
+	return r.xds.RegionStatus(ctx, &pb.XDSStatusRequest{Clients: true})
+}
+
+// plaintextSurveyor connects "federator mtls require" to the reports of plaintext calls that sidecars send to the xDS port.
 func (r *Replica) plaintextSurveyor() *strictmtls.Surveyor {
 	s := &strictmtls.Surveyor{Members: r.members, Catalog: r.catalog, Connect: r.peers.Client, Log: &r.xds.Plaintext.Table}
 	s.Load = r.load.Store
 	if r.xds.Local != nil {
-		s.Cluster = &strictmtls.Cluster{
-			Directory: r.xds.Local,
-			Namespace: r.names.namespace,
-			Describe:  r.kube.DescribePod,
-		}
+		s.Cluster = &strictmtls.Cluster{Directory: r.xds.Local, Namespace: r.names.namespace, Describe: r.kube.DescribePod}
 	}
 	return s
 }

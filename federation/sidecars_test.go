@@ -21,7 +21,7 @@ import (
 func TestSidecarsAndGatewaysOutlastTheReplicasByTwelveHours(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", noServices)
 	standby := west.admitInto(t, "us-west-2", "b")
 	leafOf := func(chain [][]byte, err error) *x509.Certificate {
 		t.Helper()
@@ -34,11 +34,11 @@ func TestSidecarsAndGatewaysOutlastTheReplicasByTwelveHours(t *testing.T) {
 		}
 		return leaf
 	}
-	expect := func(who string, leaf *x509.Certificate, long bool) {
+	expectLifetime := func(who string, leaf *x509.Certificate, wantLongLived bool) {
 		t.Helper()
 		left := leaf.NotAfter.Sub(identity.RenewAt(leaf, 0))
-		if isLong := left >= 12*time.Hour; isLong != long {
-			t.Errorf("%s: %s are left when the certificate is renewed; want at least 12h: %t", who, left, long)
+		if isLong := left >= 12*time.Hour; isLong != wantLongLived {
+			t.Errorf("%s: %s are left when the certificate is renewed; want at least 12h: %t", who, left, wantLongLived)
 		}
 	}
 	for name, replica := range map[string]*agent{"a voter": west, "a standby": standby} {
@@ -50,15 +50,18 @@ func TestSidecarsAndGatewaysOutlastTheReplicasByTwelveHours(t *testing.T) {
 			admission := (&apiServer{pods: []runtime.Object{pod}}).attachTo(replica)
 			admission.Sidecars.Enabled = true
 			answer, err := admission.IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{}))
-			expect(name, leafOf(answer.GetSvidChain(), err), injected)
+			expectLifetime(name, leafOf(answer.GetSvidChain(), err), injected)
 		}
 	}
+	// The gateways' service account gets a long-lived certificate only in federator's own namespace.
 	ca, _ := west.certs.Signer()
-	for namespace, long := range map[string]bool{"federator-system": true, "shop": false} {
+	for namespace, wantLongLived := range map[string]bool{"federator-system": true, "shop": false} {
 		id := identity.WorkloadID("test.example", namespace, catalog.GatewayAccount)
-		expect("a gateway in "+namespace, leafOf(west.certs.SignWorkload(ca, id, newSVIDRequest(t, "", identity.ID{}).Request, 0)), long)
+		expectLifetime("a gateway in "+namespace, leafOf(west.certs.SignWorkload(ca, id, newSVIDRequest(t, "", identity.ID{}).Request,
+			0)), wantLongLived)
 	}
 
+	// A standby also serves xDS and the injection webhook, so its own certificate needs both DNS names.
 	names := []string{"federator-peers.federator-system.svc", inject.ServerName("federator-system")}
 	csr, err := standby.keys.Source.Request(identity.ID{}, names, nil)
 	if err != nil {

@@ -34,12 +34,12 @@ func (r *Replica) taps(meta func(context.Context) state.Meta) feature.Feature {
 	return server.Feature()
 }
 
-// countLoad takes the load report of one of this replica's clients.
+// countLoad adds an xDS client's load report to the traffic statistics, and to the demand of the client's zone.
 func (r *Replica) countLoad(report lrs.Report) {
 	report.CountIn(r.load)
 	r.demand.Count(catalog.Locality{Region: report.ClientRegion, Zone: report.ClientZone}, func(yield func(demand.Load) bool) {
 		for _, l := range report.Loads {
-			if l.Mirrored || l.Local || l.External {
+			if l.Mirrored || l.Local || l.External { // demand covers only real requests to federated services
 				continue
 			}
 			if !yield(demand.Load{Service: l.Service, Version: l.Version, Requests: l.Requests, Period: l.Period, Overlap: l.Overlap}) {
@@ -67,9 +67,9 @@ func (n serviceNames) RoutedTo(backend catalog.ServiceName) []catalog.ServiceNam
 	return n.r.catalog.RoutedTo(backend)
 }
 
-// recentCalls says who has called which service, according to the region's load reports.
+// recentCalls returns which caller has called which service, according to the region's load reports.
 func (r *Replica) recentCalls() []diagnose.Call {
-	rows := r.load.Store.Read(loadreport.Last(catalog.ServiceName{}, loadreport.Retention)).Rows
+	rows := r.load.Store.Read(loadreport.Last(catalog.ServiceName{}, loadreport.Retention)).Rows // the zero name selects all services
 	return slices.Collect(maps.Keys(loadreport.GroupBy(rows, func(k loadreport.Key) diagnose.Call {
 		return diagnose.Call{Caller: k.Caller, Service: k.Service, Cluster: k.Cluster}
 	})))

@@ -17,7 +17,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// simLedger records what the replicas have acknowledged to operators.
+// simLedger records the operator commands that the replicas of a simulated federation have acknowledged. This file runs those
+// commands, and siminvariants_test.go checks at the end that none was silently lost.
 type simLedger struct {
 	commands    int
 	services    []addedService
@@ -38,14 +39,14 @@ type simLedger struct {
 	mayOverrule bool
 }
 
-// receipt says where a command was acknowledged.
+// receipt records which region acknowledged a command, and how often its data had been replaced with older data by then.
 type receipt struct {
 	region  *simRegion
 	rewinds int
 }
 
-// stands is false if the operator has since replaced the region's data with older data, which may lack the command.
-func (r receipt) stands() bool { return r.rewinds == r.region.rewinds }
+// stillBinding is false if the operator has since replaced the region's data with older data, which may lack the command.
+func (r receipt) stillBinding() bool { return r.rewinds == r.region.rewinds }
 
 type addedService struct {
 	receipt
@@ -119,6 +120,7 @@ func (f *simFederation) writeObject(n *simNode, key catalog.ObjectKey, what stri
 			versions = append(versions, *current)
 		}
 	})
+	// The write is the newest version from this region. It replaced the newest version of the generation before.
 	write := objectWrite{receipt: acked}
 	for _, o := range versions {
 		if o.Version.Region == n.home.name && o.Version.Compare(write.object.Version) > 0 {
@@ -141,7 +143,7 @@ func (l *simLedger) noteUncertain(key catalog.ObjectKey) {
 }
 
 func (f *simFederation) applyPolicy(n *simNode, service string) {
-	spec := fmt.Appendf(nil, `{"overprovisioningPercent": %d}`, 101+f.ledger.commands)
+	spec := fmt.Appendf(nil, `{"overprovisioningPercent": %d}`, 101+f.ledger.commands) // differs for every command
 	f.writeObject(n, catalog.ObjectKey{Kind: catalog.KindPolicy, Name: service}, "apply", func(ctx context.Context, s *operator.Server) error {
 		_, err := s.ApplyPolicy(ctx, &pb.ApplyPolicyRequest{Name: service, Spec: spec})
 		return err
@@ -156,17 +158,19 @@ func (f *simFederation) deletePolicy(n *simNode, service string) {
 }
 
 func (f *simFederation) evacuate(n *simNode, region string) {
-	f.writeObject(n, catalog.ObjectKey{Kind: catalog.KindEvacuation, Name: region}, "start", func(ctx context.Context, s *operator.Server) error {
-		_, err := s.Evacuate(ctx, &pb.EvacuateRequest{Region: region, Duration: durationpb.New(2 * time.Hour)})
-		return err
-	})
+	f.writeObject(n, catalog.ObjectKey{Kind: catalog.KindEvacuation, Name: region}, "start",
+		func(ctx context.Context, s *operator.Server) error {
+			_, err := s.Evacuate(ctx, &pb.EvacuateRequest{Region: region, Duration: durationpb.New(2 * time.Hour)})
+			return err
+		})
 }
 
 func (f *simFederation) stopEvacuation(n *simNode, region string) {
-	f.writeObject(n, catalog.ObjectKey{Kind: catalog.KindEvacuation, Name: region}, "stop", func(ctx context.Context, s *operator.Server) error {
-		_, err := s.StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: region})
-		return err
-	})
+	f.writeObject(n, catalog.ObjectKey{Kind: catalog.KindEvacuation, Name: region}, "stop",
+		func(ctx context.Context, s *operator.Server) error {
+			_, err := s.StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: region})
+			return err
+		})
 }
 
 // unreachable returns the regions that an operator at the replica would tell a rotation to skip.
@@ -191,10 +195,11 @@ func (f *simFederation) rotateCA(n *simNode, region string) error {
 		f.discardCopiesOfAuthority(n)
 	}
 	f.ledger.keysChanged = true
-	_, err := f.command(n, fmt.Sprint("ca rotate ", request.Level, " ", region, " --without ", request.Without), func(ctx context.Context, s *operator.Server) error {
-		_, err := s.ChangeCA(ctx, request)
-		return err
-	})
+	_, err := f.command(n, fmt.Sprint("ca rotate ", request.Level, " ", region, " --without ", request.Without),
+		func(ctx context.Context, s *operator.Server) error {
+			_, err := s.ChangeCA(ctx, request)
+			return err
+		})
 	return err
 }
 
@@ -207,7 +212,7 @@ func (f *simFederation) takeOver(n *simNode) error {
 		if err != nil {
 			return err
 		}
-		request.DryRun, request.SpareKey = false, got(identity.Unseal(plan.GetSealedSpare(), f.recoveryKey))(f.t)
+		request.DryRun, request.SpareKey = false, must(identity.Unseal(plan.GetSealedSpare(), f.recoveryKey))(f.t)
 		_, err = s.ChangeCA(ctx, request)
 		return err
 	})
@@ -226,7 +231,8 @@ func (f *simFederation) deleteRegion(n *simNode, region *simRegion) error {
 	return err
 }
 
-// authorityReceipt names the region that has stored a decision which the replica requested.
+// authorityReceipt returns a receipt of the authority region, which stores removals and revocations wherever they were
+// requested.
 func (f *simFederation) authorityReceipt(n *simNode, acked receipt) receipt {
 	for _, region := range f.regions {
 		if region.name == n.members.Authority() {
@@ -240,7 +246,7 @@ func (f *simFederation) authorityReceipt(n *simNode, acked receipt) receipt {
 func (f *simFederation) revoke(n *simNode) error {
 	i := slices.IndexFunc(n.home.running(), func(other *simNode) bool { return other != n })
 	if i < 0 || len(n.home.nodes) < 3 {
-		return os.ErrNotExist
+		return os.ErrNotExist // the region has no replica to spare
 	}
 	stolen := n.home.running()[i]
 	f.ledger.keysChanged = true
@@ -328,13 +334,14 @@ func (f *simFederation) deleteUnregisteredRegions() {
 	}
 }
 
-// canBeRestored is false while keys change that a backup must have. The manual says to take a new backup after that.
+// canBeRestored reports whether a backup of n would have the keys that a restore needs. During a root rotation it would not.
 func (f *simFederation) canBeRestored(n *simNode) bool {
 	plan := n.certs.Plan()
 	_, holdsCA := n.keystore.Signer()
 	return holdsCA && plan.Root.Settled() && n.region.About().Epoch > 0
 }
 
+// discardCopiesOfAuthority forgets the authority region's backup and disk copy, which a new root makes obsolete.
 func (f *simFederation) discardCopiesOfAuthority(n *simNode) {
 	authority := f.authorityReceipt(n, receipt{region: n.home}).region
 	authority.backup, authority.diskCopy = nil, nil
@@ -344,14 +351,14 @@ func (f *simFederation) takeBackup(n *simNode) {
 	if !f.canBeRestored(n) {
 		return
 	}
-	file := got(os.CreateTemp(f.dir, "backup"))(f.t)
+	file := must(os.CreateTemp(f.dir, "backup"))(f.t)
 	defer file.Close()
 	_, err := f.command(n, "backup", func(ctx context.Context, _ *operator.Server) error {
 		head, err := n.backupHead([]string{f.recoveryKey.Recipient()})
 		if err != nil {
 			return err
 		}
-		got(file.Write(head))(f.t)
+		must(file.Write(head))(f.t)
 		_, err = n.region.Backup(ctx, file)
 		return err
 	})
@@ -374,9 +381,9 @@ func (f *simFederation) restore(region *simRegion, newAddress bool) {
 		n.addr, n.place.PeerAddress, n.place.GossipAddress = former.addr, former.place.PeerAddress, former.place.GossipAddress
 	}
 	f.logf("command at %s: restore at %s", n, n.addr)
-	archive := got(os.Open(region.backup.path))(f.t)
+	archive := must(os.Open(region.backup.path))(f.t)
 	defer archive.Close()
-	got(Restore(RestoreOptions{Place: n.place, Archive: archive, Key: f.recoveryKey.Secret()}))(f.t)
+	must(Restore(RestoreOptions{Place: n.place, Archive: archive, Key: f.recoveryKey.Secret()}))(f.t)
 	region.nodes = []*simNode{n}
 	f.noteRewind(region)
 	f.start(n)

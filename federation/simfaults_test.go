@@ -8,6 +8,8 @@ import (
 	"github.com/federator/federator/internal/test/virtualnet"
 )
 
+// This file has the faults that tests inject into a simFederation: broken networks, crashes, bad disks and wrong clocks.
+
 // packetLoss is what a broken path drops.
 type packetLoss string
 
@@ -19,7 +21,15 @@ const (
 )
 
 func (l packetLoss) drops(p virtualnet.Packet) bool {
-	return l == allPackets || l == onlyTCP && !p.UDP || l == onlyUDP && p.UDP || l == largePackets && p.Size > 1200
+	switch l {
+	case onlyTCP:
+		return !p.UDP
+	case onlyUDP:
+		return p.UDP
+	case largePackets:
+		return p.Size > 1200
+	}
+	return l == allPackets
 }
 
 // addFilter breaks the paths that selected accepts, until the next heal.
@@ -49,8 +59,9 @@ func (f *simFederation) cut(loss packetLoss, a, b byte) {
 func (f *simFederation) isolate(loss packetLoss, n *simNode, fromAll bool) {
 	f.logf("fault: %s are lost between %s and its region's replicas; also to other regions: %t", loss, n, fromAll)
 	f.addFilter(loss, func(from, to netip.Addr) bool {
-		endpoint := from.As4()[3] > 200 || to.As4()[3] > 200
-		return (from == n.addr) != (to == n.addr) && !endpoint && (fromAll || regionNumber(from) == regionNumber(to))
+		isHealthCheck := from.As4()[3] >= firstEndpointHost || to.As4()[3] >= firstEndpointHost
+		entersOrLeaves := (from == n.addr) != (to == n.addr)
+		return entersOrLeaves && !isHealthCheck && (fromAll || regionNumber(from) == regionNumber(to))
 	})
 }
 
@@ -70,7 +81,7 @@ func (f *simFederation) slowDisk(n *simNode, latency time.Duration) {
 	n.disk.latency.Store(int64(latency))
 }
 
-// hangDisk stops a machine's disk. If the rest of its region is intact, that must accept writes again after ten seconds.
+// hangDisk stops a machine's disk. If the rest of its region is intact, the region must accept a write within ten seconds.
 func (f *simFederation) hangDisk(n *simNode) {
 	f.logf("fault: the disk of %s hangs", n)
 	intact := f.othersAreIntact(n)
@@ -78,7 +89,8 @@ func (f *simFederation) hangDisk(n *simNode) {
 	if !intact {
 		return
 	}
-	began, other := time.Now(), n.home.nodes[(slices.Index(n.home.nodes, n)+1)%3]
+	began := time.Now()
+	other := n.home.nodes[(slices.Index(n.home.nodes, n)+1)%3]
 	if err := f.addService(other); err != nil || time.Since(began) > 10*time.Second {
 		f.t.Errorf("with a hung disk under %s, a write at %s took %s: %v", n, other, time.Since(began), err)
 	}
@@ -101,7 +113,7 @@ func (f *simFederation) setClock(n *simNode, ahead time.Duration) {
 // failEndpoint permanently stops one endpoint of shop/web, unless it is the region's last.
 func (f *simFederation) failEndpoint(region *simRegion) {
 	if i := len(region.failed); i+1 < len(region.listeners) {
-		addr := region.address(201 + byte(i))
+		addr := region.address(firstEndpointHost + byte(i))
 		f.logf("fault: the endpoint %s fails", addr)
 		_ = region.listeners[i].Close()
 		region.failed[addr] = true
@@ -124,10 +136,14 @@ func (f *simFederation) takeDiskCopy(n *simNode) {
 	}
 }
 
-// putBackDiskCopy follows the runbook. In a region with several replicas, that requires the others to be intact.
+// putBackDiskCopy replaces a replica's data directory with its earlier copy. It does nothing unless the runbook allows that:
+// the replica is still a member, the region has the same size, and any other replicas are intact.
 func (f *simFederation) putBackDiskCopy(region *simRegion) {
 	saved := region.diskCopy
-	if saved == nil || !slices.Contains(region.nodes, saved.of) || saved.replicas != len(region.nodes) || saved.replicas > 1 && !f.othersAreIntact(saved.of) {
+	if saved == nil || !slices.Contains(region.nodes, saved.of) || saved.replicas != len(region.nodes) {
+		return
+	}
+	if saved.replicas > 1 && !f.othersAreIntact(saved.of) {
 		return
 	}
 	f.logf("fault: the data directory of %s is put back from its copy", saved.of)

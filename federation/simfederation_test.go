@@ -53,7 +53,7 @@ type simRegion struct {
 	// nodes are the region's current machines. created also counts those that were discarded.
 	nodes   []*simNode
 	created byte
-	// listeners are the endpoints of shop/web that still run.
+	// listeners are the endpoints of shop/web. failed has the addresses of those that were closed.
 	listeners []net.Listener
 	failed    map[netip.Addr]bool
 	backup    *simCopy
@@ -158,9 +158,9 @@ func (f *simFederation) must(err error) {
 }
 
 func (f *simFederation) create(replicas []int) {
-	f.recoveryKey = got(identity.NewSealKey())(f.t)
+	f.recoveryKey = must(identity.NewSealKey())(f.t)
 	first := f.newNode(f.newRegion())
-	got(Init(InitOptions{Place: first.place, TrustDomain: "test.example", RecoveryRecipient: f.recoveryKey.Recipient()}))(f.t)
+	must(Init(InitOptions{Place: first.place, TrustDomain: "test.example", RecoveryRecipient: f.recoveryKey.Recipient()}))(f.t)
 	first.home.nodes = []*simNode{first}
 	f.start(first)
 	for i, count := range replicas {
@@ -227,7 +227,7 @@ func (f *simFederation) join(through *simNode, region *simRegion) error {
 	n := f.newNode(region)
 	host := f.network.Host(n.addr)
 	defer host.Kill()
-	if _, err := Join(sockets.With(ctx, host), JoinOptions{Place: n.place, Token: got(token.Parse(created.GetToken()))(f.t)}); err != nil {
+	if _, err := Join(sockets.With(ctx, host), JoinOptions{Place: n.place, Token: must(token.Parse(created.GetToken()))(f.t)}); err != nil {
 		return err
 	}
 	region.nodes = append(region.nodes, n)
@@ -238,15 +238,19 @@ func (f *simFederation) join(through *simNode, region *simRegion) error {
 // webEndpoints is how many endpoints shop/web has in each region.
 const webEndpoints = 4
 
+// firstEndpointHost is the last byte of the address of a region's first endpoint.
+const firstEndpointHost = 201
+
 var webService = catalog.ServiceName{Namespace: "shop", Name: "web"}
 
+// publishWeb starts a region's endpoints of shop/web, and applies the service with a TCP health check. It can be retried.
 func (f *simFederation) publishWeb(region *simRegion) error {
 	document := "services:\n- name: shop/web\n  ports: [{name: http, port: 80}]\n  check: {tcp: {port: http}}\n  endpoints:\n"
 	for i := range byte(webEndpoints) {
-		addr := region.address(201 + i)
+		addr := region.address(firstEndpointHost + i)
 		document += fmt.Sprintf("  - {address: %s}\n", addr)
 		if len(region.listeners) < webEndpoints {
-			l := got(f.network.Host(addr).Listen("tcp", addr.String()+":80"))(f.t)
+			l := must(f.network.Host(addr).Listen("tcp", addr.String()+":80"))(f.t)
 			region.listeners = append(region.listeners, l)
 			go func() {
 				for c, err := l.Accept(); err == nil; c, err = l.Accept() {
@@ -261,7 +265,7 @@ func (f *simFederation) publishWeb(region *simRegion) error {
 	return err
 }
 
-// commandContext is that of a command on a replica's socket.
+// commandContext returns a context in which the operator API treats a call as coming from the replica's Unix socket.
 func commandContext() (context.Context, context.CancelFunc) {
 	ctx := peer.NewContext(context.Background(), &peer.Peer{AuthInfo: rpc.Peer{Local: &rpc.Local{}}})
 	return context.WithTimeout(ctx, 12*time.Second)
@@ -308,7 +312,7 @@ func (f *simFederation) start(n *simNode) {
 // copyDisk returns a copy of a machine's data directory at one instant, like a snapshot of a virtual machine.
 func (f *simFederation) copyDisk(n *simNode) string {
 	synctest.Wait()
-	dir := got(os.MkdirTemp(f.dir, "copy"))(f.t)
+	dir := must(os.MkdirTemp(f.dir, "copy"))(f.t)
 	f.must(copyTree(n.place.DataDir, dir))
 	return dir
 }

@@ -18,6 +18,9 @@ import (
 	"github.com/federator/federator/peering/replication"
 )
 
+// This file has the invariants of a simFederation. After all faults have ended, the replicas must agree (disagreement), and
+// every acknowledged command must be in effect or reported as lost (checkAgainstLedger).
+
 // wait lets time pass, and meanwhile requires that no replica returns to older health.
 func (f *simFederation) wait(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
@@ -38,6 +41,7 @@ func (f *simFederation) requireNoOlderHealth(n *simNode) {
 		for i, e := range b.Set.Endpoints {
 			switch {
 			case !f.regions[regionNumber(e.Address)-1].failed[e.Address], slices.Contains(f.ledger.rewound, e.Address):
+				// The endpoint is running, or an operator has restored older health on purpose.
 			case b.Health[i] == catalog.Unhealthy:
 				// The probes of a region that is out fail for all endpoints, and so say nothing about this one.
 				if slices.Contains(b.Health, catalog.Healthy) {
@@ -54,8 +58,9 @@ func (f *simFederation) requireNoOlderHealth(n *simNode) {
 
 // awaitAgreement waits until all invariants hold.
 func (f *simFederation) awaitAgreement() {
-	// What a wrong clock has dated in the future waits for that time.
-	healed, agreeWithin := time.Now(), 90*time.Second+f.maxClockError
+	// A change that a wrong clock has dated in the future takes effect only then, so allow for the largest clock error.
+	healed := time.Now()
+	agreeWithin := 90*time.Second + f.maxClockError
 	var err error
 	for time.Since(healed) < agreeWithin {
 		f.wait(2 * time.Second)
@@ -65,7 +70,7 @@ func (f *simFederation) awaitAgreement() {
 			f.deleteUnregisteredRegions()
 		}
 		if err = f.disagreement(); err == nil {
-			err = f.unkeptPromise()
+			err = f.checkAgainstLedger()
 		}
 		if err == nil {
 			f.logf("the regions agree")
@@ -85,7 +90,8 @@ func (f *simFederation) awaitAgreement() {
 // authority returns a replica of the region that has taken over last.
 func (f *simFederation) authority() (*simNode, error) {
 	newest := slices.MaxFunc(f.running(), func(a, b *simNode) int {
-		return cmp.Or(cmp.Compare(a.certs.Plan().Version, b.certs.Plan().Version), bytes.Compare(a.verifier.SignedLineage(), b.verifier.SignedLineage()))
+		return cmp.Or(cmp.Compare(a.certs.Plan().Version, b.certs.Plan().Version),
+			bytes.Compare(a.verifier.SignedLineage(), b.verifier.SignedLineage()))
 	})
 	for _, region := range f.regions {
 		if leader := region.leader(); leader != nil && region.name == newest.certs.Plan().Authority && leader.authority.IsOurs() {
@@ -132,9 +138,11 @@ func sameKeys(n, authority *simNode) error {
 	about := n.region.About()
 	switch {
 	case n.members.Authority() != authority.home.name || about.Authority != (n.home == authority.home):
-		return fmt.Errorf("its authority region is %s, want %s; it acts as the authority: %t", n.members.Authority(), authority.home.name, about.Authority)
+		return fmt.Errorf("its authority region is %s, want %s; it acts as the authority: %t", n.members.Authority(),
+			authority.home.name, about.Authority)
 	case !bytes.Equal(n.verifier.Signed(), authority.verifier.Signed()):
-		return fmt.Errorf("it has the trust list %d, and the authority another of sequence %d", n.verifier.List().Sequence, authority.verifier.List().Sequence)
+		return fmt.Errorf("it has the trust list %d, and the authority another of sequence %d", n.verifier.List().Sequence,
+			authority.verifier.List().Sequence)
 	case len(n.keystore.Ring.List()) != 1 || !slices.Equal(n.keystore.Ring.List(), authority.keystore.Ring.List()):
 		return fmt.Errorf("it has the gossip keys %v, and the authority %v", n.keystore.Ring.List(), authority.keystore.Ring.List())
 	case about.NeedsEpoch || about.ObjectsSuspect:
@@ -209,7 +217,7 @@ func sameObjects(n, authority *simNode) error {
 func (f *simFederation) problems(n *simNode) []*pb.Problem {
 	ctx, cancel := commandContext()
 	defer cancel()
-	return got(n.operatorServer().Check(ctx, &pb.CheckRequest{}))(f.t).GetProblems()
+	return must(n.operatorServer().Check(ctx, &pb.CheckRequest{}))(f.t).GetProblems()
 }
 
 // simReports has what check reports in each region.
@@ -226,8 +234,8 @@ func (r simReports) firstError(region *simRegion) *pb.Problem {
 	return nil
 }
 
-// unkeptPromise compares a federation whose replicas agree with the ledger, and with the output of check.
-func (f *simFederation) unkeptPromise() error {
+// checkAgainstLedger compares a federation whose replicas agree with the ledger, and with the output of check.
+func (f *simFederation) checkAgainstLedger() error {
 	reports := simReports{}
 	for _, region := range f.regions {
 		if len(region.nodes) > 0 {
@@ -249,12 +257,13 @@ func (f *simFederation) unkeptPromise() error {
 			return fmt.Errorf("%s is no member, but its check reports no error", region.name)
 		}
 	}
-	return errors.Join(f.lostService(authority, members), f.lostWrite(authority, members, reports), f.undoneRemoval(authority, members, reports))
+	return errors.Join(f.lostService(authority, members), f.lostWrite(authority, members, reports),
+		f.undoneRemoval(authority, members, reports))
 }
 
 func (f *simFederation) lostService(authority *simNode, members []*simRegion) error {
 	for _, added := range f.ledger.services {
-		if added.stands() && slices.Contains(members, added.region) && len(backendsOf(authority, added.name)) == 0 {
+		if added.stillBinding() && slices.Contains(members, added.region) && len(backendsOf(authority, added.name)) == 0 {
 			return fmt.Errorf("the service %s of %s is lost", added.name, added.region.name)
 		}
 	}
@@ -264,7 +273,8 @@ func (f *simFederation) lostService(authority *simNode, members []*simRegion) er
 // lostWrite requires that every write is in effect, was edited by a writer that had it, or is reported in its own region. It
 // also requires that no other write is reported.
 func (f *simFederation) lostWrite(authority *simNode, members []*simRegion, reports simReports) error {
-	lost, unknown := map[catalog.ObjectKey]bool{}, maps.Clone(f.ledger.uncertain)
+	mayBeLost := map[catalog.ObjectKey]bool{} // the objects for which check may report a lost write
+	uncertain := maps.Clone(f.ledger.uncertain)
 	for _, w := range f.ledger.writes {
 		key, current := w.object.ObjectKey, authority.catalog.Object(w.object.ObjectKey)
 		edited := slices.ContainsFunc(f.ledger.writes, func(later objectWrite) bool {
@@ -273,32 +283,35 @@ func (f *simFederation) lostWrite(authority *simNode, members []*simRegion, repo
 		deleted := current == nil || current.Deleted
 		// A removed region cannot be asked which writes it has edited, so their loss is assumed, even if it returns by a takeover.
 		if slices.ContainsFunc(f.ledger.removals, func(r regionRemoval) bool { return r.removed == w.region }) {
-			lost[key] = true
+			mayBeLost[key] = true
 		}
 		switch {
-		case !w.stands() || !slices.Contains(members, w.region) || unknown[key]:
-			lost[key] = true
+		case !w.stillBinding() || !slices.Contains(members, w.region) || uncertain[key]:
+			mayBeLost[key] = true
 		case edited || current != nil && current.Version == w.object.Version:
+			// The write was replaced on purpose, or is in effect.
 		case deleted && w.object.Deleted:
-			lost[key] = true // it has the intended result, and may have lost to another write before
+			mayBeLost[key] = true // it has the intended result, and may have lost to another write before
 		case !reports.has(w.region, "write-lost", key.String()):
 			return fmt.Errorf("the write %v of %s is lost, and check in %s does not say so", w.object.Version, key, w.region.name)
 		default:
-			lost[key] = true
+			mayBeLost[key] = true
 		}
 	}
 	for _, w := range f.ledger.writes {
-		if key := w.object.ObjectKey; !lost[key] && reports.has(w.region, "write-lost", key.String()) {
+		if key := w.object.ObjectKey; !mayBeLost[key] && reports.has(w.region, "write-lost", key.String()) {
 			return fmt.Errorf("check in %s reports a lost write of %s, but none was lost", w.region.name, key)
 		}
 	}
 	return nil
 }
 
+// undoneRemoval returns an error if a removed region or a revoked key is trusted again, unless check reports that a takeover
+// did that.
 func (f *simFederation) undoneRemoval(authority *simNode, members []*simRegion, reports simReports) error {
 	overruled := func(in *simRegion) bool { return f.ledger.mayOverrule && reports.has(in, "revocation-overruled", "") }
 	for _, r := range f.ledger.removals {
-		if !r.stands() || !slices.Contains(members, r.removed) || !slices.Contains(members, r.region) {
+		if !r.stillBinding() || !slices.Contains(members, r.removed) || !slices.Contains(members, r.region) {
 			continue
 		}
 		if !overruled(r.region) {
@@ -306,7 +319,8 @@ func (f *simFederation) undoneRemoval(authority *simNode, members []*simRegion, 
 		}
 	}
 	for _, r := range f.ledger.revocations {
-		if _, err := authority.verifier.VerifyTrust(r.chain); err == nil && r.stands() && slices.Contains(members, r.region) && !overruled(r.region) {
+		if _, err := authority.verifier.VerifyTrust(r.chain); err == nil && r.stillBinding() && slices.Contains(members, r.region) &&
+			!overruled(r.region) {
 			return errors.New("a replica whose key was revoked is trusted again")
 		}
 	}

@@ -14,8 +14,7 @@ import (
 	"github.com/federator/federator/peering/port"
 )
 
-// socketEvery is how often the replica checks that its socket exists.
-const socketEvery = 2 * time.Second
+const socketCheckInterval = 2 * time.Second
 
 // localSocket is the Unix socket for the command line.
 type localSocket struct {
@@ -24,7 +23,7 @@ type localSocket struct {
 	listener net.Listener // nil while it cannot be opened
 }
 
-// open opens the socket. It only logs system errors, such as a full disk, so that DNS still starts; keep tries again.
+// open listens. It only logs system errors, such as a full disk, so that DNS still starts; keepOpen tries again.
 func (s *localSocket) open() (err error) {
 	s.listener, err = port.ListenLocal(s.path)
 	if errno := syscall.Errno(0); errors.As(err, &errno) {
@@ -34,13 +33,13 @@ func (s *localSocket) open() (err error) {
 	return err
 }
 
-// keep opens the socket again whenever it is missing, for example after a cleanup of /run
-// or /tmp. It closes the listeners that it replaces.
-func (s *localSocket) keep(ctx context.Context, serve func(net.Listener)) {
+// keepOpen opens the socket again whenever it is missing, for example after a cleanup of /run or /tmp. It passes each
+// listener to serve, which must not block, and closes the listeners that it replaces.
+func (s *localSocket) keepOpen(ctx context.Context, serve func(net.Listener)) {
 	if s.listener != nil {
 		serve(s.listener)
 	}
-	for wait.Poll(ctx, socketEvery) {
+	for wait.Poll(ctx, socketCheckInterval) {
 		if s.listener != nil {
 			if _, err := os.Lstat(s.path); !errors.Is(err, fs.ErrNotExist) {
 				continue

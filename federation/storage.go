@@ -34,7 +34,7 @@ func (r *Replica) openDirectory(log *slog.Logger) (err error) {
 	if r.lock, err = r.dir.Lock(); err != nil {
 		return err
 	}
-	if err := r.dir.Restored(); err != nil {
+	if err := r.dir.Restored(); err != nil { // fails if a restore was interrupted
 		return err
 	}
 	if err := errors.Join(r.dir.FollowKey(&r.info.Replica), r.dir.AdoptDiskID(&r.info)); err != nil {
@@ -53,7 +53,7 @@ func (r *Replica) openDirectory(log *slog.Logger) (err error) {
 		r.addrs.At = r.info.Replica
 	}
 	if !r.addrs.Configured {
-		_, _ = r.addrs.LocateSelf() // repeated every second
+		_, _ = r.addrs.LocateSelf() // an error can be ignored, because the tracker tries again every second
 	}
 	if err := os.MkdirAll(r.dir.Raft(), 0o700); err != nil {
 		return err
@@ -70,7 +70,7 @@ func (r *Replica) openDirectory(log *slog.Logger) (err error) {
 // openStorage starts Raft and loads the cached catalog. At a restart it loads the catalog while Raft waits for
 // its first election. Reading both at once would only delay that election, because the cache is read on all cores.
 func (r *Replica) openStorage() error {
-	if !state.Used(r.dir.Raft()) { // no log: a cached catalog would show that it was lost, so load the cache first
+	if !state.Used(r.dir.Raft()) { // without a Raft log, only a cached catalog tells a lost log from a first start
 		return inOrder(r.openCache, r.openCatalog, r.renewMembership, r.openRaft)
 	}
 	release := r.region.HoldConnections()
@@ -88,13 +88,12 @@ func inOrder(steps ...func() error) error {
 	return nil
 }
 
-// openCache reads the cached catalog of the previous run.
 func (r *Replica) openCache() (err error) {
 	r.cache, err = replication.OpenCache(r.dir.Imports(), replication.CacheConfig{Logger: r.log})
 	return err
 }
 
-// openCatalog fills the catalog from the cache.
+// openCatalog builds the drill runner and the follower, and fills the catalog from the cache of the previous run.
 func (r *Replica) openCatalog() (err error) {
 	feed := replication.NewFeed(r.catalog)
 	feed.Local = r.info.Replica.Region
@@ -103,7 +102,7 @@ func (r *Replica) openCatalog() (err error) {
 	if r.drills.Metrics, err = drillrun.NewMetrics(r.metrics); err != nil {
 		return err
 	}
-	if err := r.metrics.Register(refusedExports(r.catalog)); err != nil {
+	if err := r.metrics.Register(refusedExportsGauge(r.catalog)); err != nil {
 		return err
 	}
 	r.tee = &replication.Tee{View: r.catalog, Feed: feed, Cache: r.cache, Now: time.Now}
@@ -115,7 +114,7 @@ func (r *Replica) openCatalog() (err error) {
 		log:            r.log,
 		loaded:         r.ready.SetLoaded,
 		membersChanged: func() { r.gateways.Notify() },
-		changed:        make(chan struct{}, 1),
+		importsChanged: make(chan struct{}, 1),
 		rollback:       &rollback.Detector{Region: r.region, Members: r.members, Peers: r.peers, Started: r.clock.Now(), Log: r.log},
 		repair:         make(chan struct{}, 1),
 	}
@@ -127,12 +126,12 @@ func (r *Replica) openCatalog() (err error) {
 	if regions > 0 {
 		r.log.Info("loaded the cached state of the federation", "regions", regions)
 	}
-	r.drills.CutOff("") // an isolation drill may still be running
+	r.drills.CutOff("") // blocks the other regions again if the cache shows a running isolation drill
 	return nil
 }
 
-// sharingView loads cached regions into the catalog. The local region shares its endpoint sets with the Raft
-// state, as it does when it is not loaded from the cache.
+// sharingView loads cached regions into the catalog. For the local region it reuses the equal endpoint sets of the Raft
+// state, so that they are not in memory twice.
 type sharingView struct {
 	*catalog.Catalog
 	r *Replica
@@ -146,21 +145,19 @@ func (v sharingView) Reset(s catalog.Snapshot, now time.Time) error {
 	return v.Catalog.Reset(s, now)
 }
 
-// refusedExports returns a gauge of the exports that export rules refuse.
-func refusedExports(c *catalog.Catalog) prometheus.Collector {
+func refusedExportsGauge(c *catalog.Catalog) prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "federator_catalog_refused_exports",
 		Help: "Exports that export rules deny, counted for each service and cluster. federator check lists them.",
 	}, func() float64 { return float64(len(c.Refusals())) })
 }
 
-// snapshotEvery is how often Raft checks whether a snapshot is due.
-const snapshotEvery = 10 * time.Second
+const snapshotCheckInterval = 10 * time.Second
 
 func (r *Replica) openRaft() (err error) {
 	err = r.region.Open(state.Options{
 		Dir: r.dir.Raft(), Clock: r.clock.Now, Logger: r.log, Registerer: r.metrics,
-		SnapshotThreshold: r.cfg.Raft.SnapshotThreshold, SnapshotInterval: snapshotEvery, TrailingLogs: r.cfg.Raft.SnapshotThreshold,
+		SnapshotThreshold: r.cfg.Raft.SnapshotThreshold, SnapshotInterval: snapshotCheckInterval, TrailingLogs: r.cfg.Raft.SnapshotThreshold,
 		Bootstrap: r.founding != nil && !r.founding.Restored, BeforeWrite: r.beforeWrite,
 	}, r.port.Listener(port.Raft))
 	if err != nil {
@@ -189,7 +186,7 @@ func (r *Replica) renewMembership() error {
 	return nil
 }
 
-// rejoin asks the region to admit this replica under its new disk ID, if it has one.
+// rejoin asks the region to admit this replica under its new disk ID, if renewMembership has given it one.
 func (r *Replica) rejoin(ctx context.Context) error {
 	if _, err := os.Stat(r.dir.RejoinMark()); errors.Is(err, fs.ErrNotExist) {
 		return nil

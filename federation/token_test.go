@@ -9,9 +9,9 @@ import (
 	"github.com/federator/federator/peering/enroll"
 )
 
-// A token admits one replica. The same key may retry that join, but cannot use the token for another.
+// A token admits one replica. Even with the same key, it cannot be used again for another name or another region.
 func TestUsedTokenAllowsOnlyRetry(t *testing.T) {
-	west := startFirstReplica(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", noServices)
 	p := newPlace(t, "us-west", "b")
 	dir, replica, keys, err := p.prepare()
 	if err != nil {
@@ -21,14 +21,20 @@ func TestUsedTokenAllowsOnlyRetry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
-	tok := west.invite(t)
+	tok := west.joinToken(t)
 	joiner := &enroll.Joiner{Now: time.Now}
 	join := func(region, name, cluster string) error {
 		replica.Region, replica.Name, replica.Cluster = region, name, cluster
 		names, ips := identity.NamesAt(replica.PeerAddress)
-		res, err := joiner.Join(ctx, tok, enroll.Request{Replica: replica, Key: keys.Source.Signer(), IntermediateKey: caKey, DNSNames: names, IPs: ips})
+		res, err := joiner.Join(ctx, tok, enroll.Request{
+			Replica:         replica,
+			Key:             keys.Source.Signer(),
+			IntermediateKey: caKey,
+			DNSNames:        names,
+			IPs:             ips,
+		})
 		if err == nil && len(res.Chain) > 0 {
 			if id, err := west.verifier.VerifyChain(res.Chain, time.Now()); err == nil {
 				t.Log("a certificate of ", id)

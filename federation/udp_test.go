@@ -18,6 +18,8 @@ func configWithBlockedUDP(t *testing.T) Config {
 	return cfg
 }
 
+// No replica receives UDP. The federation must still form over TCP. join and check must report the blocked UDP, and check must
+// not mistake it for the loss of a replica or a region.
 func TestBlockedUDPIsToleratedAndReported(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -26,13 +28,13 @@ func TestBlockedUDPIsToleratedAndReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := startWith(t, p, configWithBlockedUDP(t))
-	await.True(t, patience, "the first replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
+	await.True(t, waitTimeout, "the first replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 
 	all := []*agent{a}
 	for _, name := range []string{"us-west b", "us-west c", "eu-central a"} {
 		region, name, _ := strings.Cut(name, " ")
 		p := newPlace(t, region, name)
-		result, err := Join(t.Context(), JoinOptions{Place: p, Token: a.invite(t), Try: true})
+		result, err := Join(t.Context(), JoinOptions{Place: p, Token: a.joinToken(t), Try: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -43,39 +45,41 @@ func TestBlockedUDPIsToleratedAndReported(t *testing.T) {
 		if slices.ContainsFunc(result.Warnings, func(w string) bool { return strings.Contains(w, "to this machine does not") }) {
 			t.Errorf("expected join to find that UDP arrives here, found %q", result.Warnings)
 		}
-		one := startWith(t, p, configWithBlockedUDP(t))
-		await.True(t, longTimeout, region+"/"+name+" is ready", func() bool { return len(one.ready.WaitingFor()) == 0 })
-		all = append(all, one)
+		replica := startWith(t, p, configWithBlockedUDP(t))
+		await.True(t, longTimeout, region+"/"+name+" is ready", func() bool { return len(replica.ready.WaitingFor()) == 0 })
+		all = append(all, replica)
 	}
 	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
 	eu := all[3]
-	await.True(t, patience, "the regions measure how far they are apart", func() bool {
+	await.True(t, waitTimeout, "the regions measure how far they are apart", func() bool {
 		return a.gossip.RTT("eu-central") > 0 && eu.gossip.RTT("us-west") > 0
 	})
-	for _, one := range all {
-		who := one.info.Replica.Region + "/" + one.info.Replica.Name
+	for _, replica := range all {
+		who := replica.info.Replica.Region + "/" + replica.info.Replica.Name
 		var problems []string
 		ok := func() bool {
-			found, err := one.operatorServer().Check(t.Context(), &pb.CheckRequest{})
-			directions, losses := 0, 0
+			found, err := replica.operatorServer().Check(t.Context(), &pb.CheckRequest{})
+			blockedDirections, falseAlarms := 0, 0
 			problems = nil
 			for _, p := range found.GetProblems() {
 				problems = append(problems, p.GetCode()+": "+p.GetFound())
 				switch {
-				case p.GetCode() == "udp-blocked" && p.GetSubject() == "replica "+one.info.Replica.Name:
-					directions++
-				case strings.Contains(p.GetAction(), "region recover"), slices.Contains([]string{"replica-dead", "quorum-lost", "region-silent", "region-out", "isolated"}, p.GetCode()):
-					losses++
+				case p.GetCode() == "udp-blocked" && p.GetSubject() == "replica "+replica.info.Replica.Name:
+					blockedDirections++
+				case strings.Contains(p.GetAction(), "region recover"),
+					slices.Contains([]string{"replica-dead", "quorum-lost", "region-silent", "region-out", "isolated"}, p.GetCode()):
+					falseAlarms++
 				}
 			}
-			return err == nil && directions == 2 && losses == 0
+			return err == nil && blockedDirections == 2 && falseAlarms == 0
 		}
-		await.True(t, patience, "the check of "+who+" names UDP, both ways, and takes nothing for lost", ok)
+		await.True(t, waitTimeout, "the check of "+who+" reports blocked UDP in both directions, and no outage", ok)
 		t.Log(who, problems)
 	}
 }
 
-// The join tests the connectivity of a replica that advertises a host name too.
+// A join also tests connectivity if the new replica advertises a host name. Only UDP to the first replica is blocked, so that
+// must be the only warning about connectivity. Such warnings mention TCP.
 func TestJoinTestsHostNameAddress(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, "us-west", "a")
@@ -83,10 +87,10 @@ func TestJoinTestsHostNameAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := startWith(t, p, configWithBlockedUDP(t))
-	await.True(t, patience, "the first replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
+	await.True(t, waitTimeout, "the first replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 	b := newPlace(t, "us-west", "b")
 	b.PeerAddress, b.GossipAddress = "localhost"+wildcardAddress(t, b.PeerAddress), "localhost"+wildcardAddress(t, b.GossipAddress)
-	result, err := Join(t.Context(), JoinOptions{Place: b, Token: a.invite(t), Try: true})
+	result, err := Join(t.Context(), JoinOptions{Place: b, Token: a.joinToken(t), Try: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -40,26 +40,27 @@ func podToken(good bool) string {
 	return "e30." + base64.RawURLEncoding.EncodeToString([]byte(`{"sub":"system:serviceaccount:shop:web"}`)) + "." + signature
 }
 
-// apiServer reviews tokens for a trust domain, as long as it is up.
+// apiServer is a fake Kubernetes API server that answers TokenReviews. It accepts only validPodToken.
 type apiServer struct {
-	mu    sync.Mutex
-	asked int
-	down  bool
-	pods  []runtime.Object
+	mu      sync.Mutex
+	reviews int
+	down    bool
+	pods    []runtime.Object
 }
 
-// attesting is the admission of a replica whose cluster has an API server.
+// attesting is the component that issues a replica's pod certificates (SVIDs), with its metrics.
 type attesting struct {
 	*admission.Admission
 	metrics *prometheus.Registry
 }
 
+// attachTo returns a copy of the agent's admission that verifies the tokens of pods with this API server.
 func (s *apiServer) attachTo(a *agent) attesting {
 	core := fake.NewSimpleClientset(s.pods...)
 	core.PrependReactor("create", "tokenreviews", func(action kubetesting.Action) (bool, runtime.Object, error) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.asked++
+		s.reviews++
 		if s.down {
 			return true, nil, errors.New("connection refused")
 		}
@@ -72,14 +73,17 @@ func (s *apiServer) attachTo(a *agent) attesting {
 			Authenticated: true, Audiences: review.Spec.Audiences,
 			User: authentication.UserInfo{
 				Username: "system:serviceaccount:shop:web", Groups: []string{"system:serviceaccounts", "system:serviceaccounts:shop"},
-				Extra: map[string]authentication.ExtraValue{"authentication.kubernetes.io/pod-name": {"web-0"}, "authentication.kubernetes.io/pod-uid": {"u1"}},
+				Extra: map[string]authentication.ExtraValue{
+					"authentication.kubernetes.io/pod-name": {"web-0"},
+					"authentication.kubernetes.io/pod-uid":  {"u1"},
+				},
 			},
 		}
 		return true, review, nil
 	})
-	with := *a.admission
-	out := attesting{&with, prometheus.NewRegistry()}
-	if err := with.Attest(core, out.metrics); err != nil {
+	copied := *a.admission
+	out := attesting{&copied, prometheus.NewRegistry()}
+	if err := copied.Attest(core, out.metrics); err != nil {
 		panic(err) // the registry is new
 	}
 	return out
@@ -124,16 +128,19 @@ func (a *agent) admitInto(t *testing.T, cluster, name string) *agent {
 	p := newPlace(t, a.info.Replica.Region, name)
 	p.Cluster = cluster
 	a.join(t, p)
-	b := start(t, p, "")
-	await.True(t, patience, "the region knows the replica and the replica the region", func() bool {
-		return a.region.Registered(name) && b.region.Registered(name) && len(b.members.Siblings()) > 0 && b.admission.VotersIn(a.info.Replica.Cluster) != nil
+	b := start(t, p, noServices)
+	await.True(t, waitTimeout, "the region knows the replica and the replica the region", func() bool {
+		return a.region.Registered(name) && b.region.Registered(name) && len(b.members.Siblings()) > 0 &&
+			b.admission.VotersIn(a.info.Replica.Cluster) != nil
 	})
 	return b
 }
 
+// A pod of shop/web gets a certificate for its own SPIFFE ID, whether its request names that ID or none. The log must identify
+// the pod, and must not contain its token.
 func TestIssueSVIDCertifiesAndLogsPod(t *testing.T) {
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", noServices)
 	api := &apiServer{}
 	s := api.attachTo(west)
 	web := identity.WorkloadID("test.example", "shop", "web")
@@ -160,8 +167,10 @@ func TestIssueSVIDCertifiesAndLogsPod(t *testing.T) {
 	}
 }
 
+// validPodToken belongs to the service account shop/web. A request with another token, or for another identity, must be
+// refused.
 func TestIssueSVIDRejectsUnattestedRequests(t *testing.T) {
-	west := startFirstReplica(t, "us-west", "a", "")
+	west := startFirstReplica(t, "us-west", "a", noServices)
 	api := &apiServer{}
 	s := api.attachTo(west)
 	for name, tt := range map[string]struct {
@@ -184,66 +193,91 @@ func TestIssueSVIDRejectsUnattestedRequests(t *testing.T) {
 		t.Errorf("%v are counted as refused, want 6, one for each case", n)
 	}
 	api.down = true
-	if _, err := s.IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{})); !errors.Is(err, enroll.ErrUnavailable) || !strings.Contains(err.Error(), "us-west-1") {
-		t.Errorf("an API server that is away: %v", err)
+	if _, err := s.IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{})); !errors.Is(err, enroll.ErrUnavailable) ||
+		!strings.Contains(err.Error(), "us-west-1") {
+		t.Errorf("an API server that is down: expected ErrUnavailable with the cluster's name, found %v", err)
 	}
 	if n := s.counted(t, "unanswered"); n != 1 {
 		t.Errorf("%v are counted as unanswered, want 1", n)
 	}
 	if _, err := west.admission.IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{})); !errors.Is(err, enroll.ErrNoCluster) {
-		t.Errorf("a replica without Kubernetes: %v", err)
+		t.Errorf("a replica without Kubernetes: expected ErrNoCluster, found %v", err)
 	}
 }
 
-// Of two replicas one is a voter, and the other a standby without the region's CA.
+// A standby (non-voter) does not hold the region's CA. If its cluster has no voter, it verifies pods itself, and a voter signs
+// for it. If its cluster has a voter, it must refer pods to that voter.
 func TestStandbyAttestsOnlyInClusterWithoutVoter(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	t.Run("in a cluster of its own", func(t *testing.T) {
-		west := startFirstReplica(t, "us-west", "a", "")
-		far := west.admitInto(t, "us-west-2", "b")
-		answer, err := (&apiServer{}).attachTo(far).IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{}))
+		west := startFirstReplica(t, "us-west", "a", noServices)
+		standby := west.admitInto(t, "us-west-2", "b")
+		answer, err := (&apiServer{}).attachTo(standby).IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{}))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if id, err := far.verifier.VerifyChain(answer.GetSvidChain(), time.Now()); err != nil || id != identity.WorkloadID("test.example", "shop", "web") {
-			t.Errorf("found %s, %v", id, err)
+		if id, err := standby.verifier.VerifyChain(answer.GetSvidChain(), time.Now()); err != nil ||
+			id != identity.WorkloadID("test.example", "shop", "web") {
+			t.Errorf("expected a certificate of shop/web, found %s, %v", id, err)
 		}
 		kubelet := newSVIDRequest(t, "", identity.ID{}).Request
-		chain, err := far.admission.SignPod(t.Context(), identity.WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: kubelet.PublicKey, TTL: identity.PodTTL}, "web-0", "u1")
-		if id, _ := far.verifier.VerifyChain(chain, time.Now().Add(7*time.Hour)); id.Name != "web" || !far.admission.SignsForPods() {
+		chain, err := standby.admission.SignPod(t.Context(), identity.WorkloadRequest{
+			Namespace:      "shop",
+			ServiceAccount: "web",
+			PublicKey:      kubelet.PublicKey,
+			TTL:            identity.PodTTL,
+		}, "web-0", "u1")
+		if id, _ := standby.verifier.VerifyChain(chain, time.Now().Add(7*time.Hour)); id.Name != "web" || !standby.admission.SignsForPods() {
 			t.Errorf("expected a pod certificate of eight hours, found %s, %v", id, err)
 		}
+		// The voter still validates what the standby asks it to sign.
 		for name, req := range map[string]*pb.SignWorkloadRequest{
-			"a day":       {KubeletKey: kubelet.SPKI, LifetimeSeconds: 86400, Namespace: "shop", ServiceAccount: "web"},
-			"no key":      {KubeletKey: []byte("x"), LifetimeSeconds: 3600, Namespace: "shop", ServiceAccount: "web"},
-			"no account":  {Csr: newSVIDRequest(t, "", identity.ID{}).CSR, Namespace: "shop"},
-			"a path":      {Csr: newSVIDRequest(t, "", identity.ID{}).CSR, Namespace: "shop", ServiceAccount: "web/../../../federator/us-west/a"},
-			"no request":  {Namespace: "shop", ServiceAccount: "web"},
-			"a replica's": {Csr: newSVIDRequest(t, "", identity.ReplicaID("test.example", "us-west", "a")).CSR, Namespace: "shop", ServiceAccount: "web"},
+			"too long a lifetime": {KubeletKey: kubelet.SPKI, LifetimeSeconds: 86400, Namespace: "shop", ServiceAccount: "web"},
+			"no key":              {KubeletKey: []byte("x"), LifetimeSeconds: 3600, Namespace: "shop", ServiceAccount: "web"},
+			"no account":          {Csr: newSVIDRequest(t, "", identity.ID{}).CSR, Namespace: "shop"},
+			"a path as the account": {
+				Csr:            newSVIDRequest(t, "", identity.ID{}).CSR,
+				Namespace:      "shop",
+				ServiceAccount: "web/../../../federator/us-west/a",
+			},
+			"no request": {Namespace: "shop", ServiceAccount: "web"},
+			"a replica's ID": {
+				Csr:            newSVIDRequest(t, "", identity.ReplicaID("test.example", "us-west", "a")).CSR,
+				Namespace:      "shop",
+				ServiceAccount: "web",
+			},
 		} {
-			if _, err := far.siblingsClient(t, west).SignWorkload(t.Context(), req); !errors.Is(enroll.FromStatus(err), enroll.ErrInvalid) {
-				t.Errorf("%s: %v", name, err)
+			if _, err := standby.siblingsClient(t, west).SignWorkload(t.Context(), req); !errors.Is(enroll.FromStatus(err), enroll.ErrInvalid) {
+				t.Errorf("%s: expected ErrInvalid, found %v", name, err)
 			}
 		}
-		if _, err := west.region.Propose(timeoutContext(t, patience), west.region.Meta(), &state.RemoveReplica{Name: "b"}); err != nil {
+		if _, err := west.region.Propose(timeoutContext(t, waitTimeout), west.region.Meta(), &state.RemoveReplica{Name: "b"}); err != nil {
 			t.Fatal(err)
 		}
-		_, err = far.siblingsClient(t, west).SignWorkload(t.Context(), &pb.SignWorkloadRequest{Csr: newSVIDRequest(t, "", identity.ID{}).CSR, Namespace: "shop", ServiceAccount: "web"})
+		_, err = standby.siblingsClient(t, west).SignWorkload(t.Context(), &pb.SignWorkloadRequest{
+			Csr:            newSVIDRequest(t, "", identity.ID{}).CSR,
+			Namespace:      "shop",
+			ServiceAccount: "web",
+		})
 		if status.Code(err) != codes.PermissionDenied {
-			t.Errorf("a replica that was removed: %v", err)
+			t.Errorf("a replica that was removed: expected PermissionDenied, found %v", err)
 		}
 	})
 	t.Run("beside a voter", func(t *testing.T) {
-		west := startFirstReplica(t, "us-west", "a", "")
-		near := west.admitInto(t, "us-west-1", "b")
+		west := startFirstReplica(t, "us-west", "a", noServices)
+		standby := west.admitInto(t, "us-west-1", "b")
 		api := &apiServer{}
-		_, err := api.attachTo(near).IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{}))
-		if !errors.Is(err, enroll.ErrUnavailable) || !strings.Contains(err.Error(), "in its cluster a does") || api.asked != 0 {
-			t.Errorf("expected to be sent to the voter without a look at the token, found %v after %d reviews", err, api.asked)
+		_, err := api.attachTo(standby).IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{}))
+		if !errors.Is(err, enroll.ErrUnavailable) || !strings.Contains(err.Error(), "in its cluster a does") || api.reviews != 0 {
+			t.Errorf("expected to be sent to the voter without a look at the token, found %v after %d reviews", err, api.reviews)
 		}
-		_, err = near.siblingsClient(t, west).SignWorkload(t.Context(), &pb.SignWorkloadRequest{Csr: newSVIDRequest(t, "", identity.ID{}).CSR, Namespace: "shop", ServiceAccount: "web"})
-		if !errors.Is(enroll.FromStatus(err), enroll.ErrNotAttested) || near.admission.SignsForPods() {
+		_, err = standby.siblingsClient(t, west).SignWorkload(t.Context(), &pb.SignWorkloadRequest{
+			Csr:            newSVIDRequest(t, "", identity.ID{}).CSR,
+			Namespace:      "shop",
+			ServiceAccount: "web",
+		})
+		if !errors.Is(enroll.FromStatus(err), enroll.ErrNotAttested) || standby.admission.SignsForPods() {
 			t.Errorf("expected its attestation to be refused, found %v", err)
 		}
 	})
@@ -259,13 +293,18 @@ func (a *agent) siblingsClient(t *testing.T, to *agent) pb.SiblingsClient {
 	return pb.NewSiblingsClient(c)
 }
 
+// A voter signs pod certificates only for replicas of its own region.
 func TestSignWorkloadRejectsOtherRegions(t *testing.T) {
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", "")
-	eu := west.admit(t, "eu-central", "a", "")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	west := startFirstReplica(t, "us-west", "a", noServices)
+	eu := west.admit(t, "eu-central", "a", noServices)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	_, err := eu.siblingsClient(t, west).SignWorkload(ctx, &pb.SignWorkloadRequest{Csr: newSVIDRequest(t, "", identity.ID{}).CSR, Namespace: "shop", ServiceAccount: "web"})
+	_, err := eu.siblingsClient(t, west).SignWorkload(ctx, &pb.SignWorkloadRequest{
+		Csr:            newSVIDRequest(t, "", identity.ID{}).CSR,
+		Namespace:      "shop",
+		ServiceAccount: "web",
+	})
 	if status.Code(err) != codes.PermissionDenied {
 		t.Errorf("expected PermissionDenied, found %v", err)
 	}

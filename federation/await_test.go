@@ -9,23 +9,23 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
-// patience is the timeout for conditions that normally take milliseconds or seconds. It is generous, because a loaded machine can
-// pause the test.
-const patience = time.Minute
+// waitTimeout is the timeout for conditions that normally take milliseconds or seconds. It is generous, because a loaded machine
+// can pause the test.
+const waitTimeout = time.Minute
 
 // retryIfTooSlow runs a scenario that must finish within a duration, such as the hold of a drill. If the machine was too slow for that,
 // try returns the reason, and is repeated with twice the duration. A real bug fails every attempt.
-func retryIfTooSlow(t *testing.T, name string, d time.Duration, try func(t *testing.T, name string, d time.Duration) (why string)) {
+func retryIfTooSlow(t *testing.T, name string, d time.Duration, try func(t *testing.T, name string, d time.Duration) (failure string)) {
 	t.Helper()
 	for n := range 3 {
-		why := try(t, fmt.Sprintf("%s-%d", name, n), d)
-		if why == "" {
+		failure := try(t, fmt.Sprintf("%s-%d", name, n), d)
+		if failure == "" {
 			return
 		}
-		t.Logf("with %s: %s", d, why)
+		t.Logf("with %s: %s", d, failure)
 		d *= 2
 	}
-	t.Fatal("not in time with twice as long, either, nor with four times")
+	t.Fatal("the scenario failed all three attempts; the log above has the reasons")
 }
 
 // voters is how many replicas vote, as far as the agent knows.
@@ -41,7 +41,7 @@ func voters(a *agent) (count int) {
 // awaitLeader waits for a leader among the agents, and returns its index.
 func awaitLeader(t *testing.T, all []*agent) (at int) {
 	t.Helper()
-	await.True(t, patience, "somebody leads", func() bool {
+	await.True(t, waitTimeout, "somebody leads", func() bool {
 		at = slices.IndexFunc(all, func(a *agent) bool { return a.region.IsLeader() })
 		return at >= 0
 	})
@@ -53,7 +53,7 @@ func awaitLeader(t *testing.T, all []*agent) (at int) {
 func handOver(t *testing.T, all []*agent) {
 	t.Helper()
 	first := awaitLeader(t, all)
-	await.True(t, patience, "another replica leads", func() bool {
+	await.True(t, waitTimeout, "another replica leads", func() bool {
 		now := awaitLeader(t, all)
 		if now == first {
 			_ = all[first].region.TransferLeadership()
