@@ -288,8 +288,8 @@ func TestViewsHideHeaderValues(t *testing.T) {
 	if automatic := audit.GetAutomatic(); len(automatic) != 1 || !automatic[0].GetAutomatic() {
 		t.Errorf("expected an automatic change, found %v", audit)
 	}
-	if rule := a.catalog.Service(catalog.ServiceName{Namespace: "shop",
-		Name: "checkout"}).Traffic.Rules[0]; rule.Match.Query[0].Value != "s3cret" {
+	rule := a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "checkout"}).Traffic.Rules[0]
+	if rule.Match.Query[0].Value != "s3cret" {
 		t.Errorf("hiding has changed the catalog: %+v", rule)
 	}
 }

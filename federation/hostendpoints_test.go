@@ -36,8 +36,8 @@ func TestHostNameEndpointsFailOverAndSurviveResolverOutage(t *testing.T) {
 	services := func(host string, database net.Listener, more ...string) string {
 		path := filepath.Join(t.TempDir(), "services.yaml")
 		const text = "services:\n- {name: shop/db, ports: [{port: %d}], check: {tcp: {}, interval: 200ms}, endpoints: [{address: %s}]}\n%s\n"
-		if err := os.WriteFile(path, fmt.Appendf(nil, text, database.Addr().(*net.TCPAddr).Port, host, strings.Join(more, "\n")),
-			0o600); err != nil {
+		content := fmt.Appendf(nil, text, database.Addr().(*net.TCPAddr).Port, host, strings.Join(more, "\n"))
+		if err := os.WriteFile(path, content, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return path

@@ -40,8 +40,7 @@ func TestHostileRequestsAreRefusedAndAudited(t *testing.T) {
 	sibling := newPlace(t, "west", "b")
 	usedToken := west.joinToken(t)
 	await.Until(t, 2*waitTimeout, "a join", func() error {
-		_,
-			err := Join(t.Context(), JoinOptions{Place: sibling, Token: usedToken})
+		_, err := Join(t.Context(), JoinOptions{Place: sibling, Token: usedToken})
 		return err
 	})
 	b := start(t, sibling, noServices)

@@ -334,9 +334,9 @@ func TestDrillOnRealAPIServers(t *testing.T) {
 
 	// A drill of an unknown region fails.
 	fed.createDrill("nowhere", "mars", "1m")
-	if d := fed.awaitDrill("nowhere", "Over failed, Started=False Unsafe, Complete=True Over"); !strings.Contains(d.Status.Detail,
-		"there is no region mars; the regions are eu-central, us-west") {
-		t.Errorf("the drill failed for the wrong reason: %s", d.Status.Detail)
+	nowhere := fed.awaitDrill("nowhere", "Over failed, Started=False Unsafe, Complete=True Over")
+	if !strings.Contains(nowhere.Status.Detail, "there is no region mars; the regions are eu-central, us-west") {
+		t.Errorf("the drill failed for the wrong reason: %s", nowhere.Status.Detail)
 	}
 	fed.expectEventPrefix("us-west", v1alpha1.KindDrill, "nowhere", v1alpha1.ReasonUnsafe,
 		"Warning the drill cannot start: there is no region mars")

@@ -104,8 +104,8 @@ func (a *agent) callsAs(t *testing.T, name string, at *agent) error {
 	t.Helper()
 	ca, _ := a.keystore.Signer()
 	source := must(identity.NewSource())(t)
-	if err := source.Replace(must(ca.SignOperator(identity.OperatorRequest{Name: name, PublicKey: source.Signer().Public()},
-		time.Now()))(t)); err != nil {
+	chain := must(ca.SignOperator(identity.OperatorRequest{Name: name, PublicKey: source.Signer().Public()}, time.Now()))(t)
+	if err := source.Replace(chain); err != nil {
 		t.Fatal(err)
 	}
 	config := identity.TLS{Source: source, Verifier: a.verifier, Now: time.Now}.Client(port.GRPC, identity.AllowReplica(a.info.TrustDomain))
@@ -130,8 +130,8 @@ func (a *agent) admitsWithoutToken(t *testing.T, to *agent, name string) error {
 
 func (a *agent) expectInvitationRefused(t *testing.T, region string) {
 	t.Helper()
-	if _, err := Join(timeoutContext(t, waitTimeout),
-		JoinOptions{Place: newPlace(t, region, "y"), Token: a.joinToken(t)}); !errors.Is(err, enroll.ErrRestricted) {
+	_, err := Join(timeoutContext(t, waitTimeout), JoinOptions{Place: newPlace(t, region, "y"), Token: a.joinToken(t)})
+	if !errors.Is(err, enroll.ErrRestricted) {
 		t.Errorf("a token of %s for %s: expected a refusal, found %v", a.info.Replica.Region, region, err)
 	}
 }
@@ -223,8 +223,8 @@ func TestIntruder(t *testing.T) {
 		}
 	})
 	t.Run("adds-no-trust-domain", func(t *testing.T) {
-		south.expectForgeryRejected(t, west, objectAttributedTo("south",
-			catalog.ObjectKey{Kind: bundle.KindTrustDomain, Name: "evil.example"}, `{}`),
+		south.expectForgeryRejected(t, west,
+			objectAttributedTo("south", catalog.ObjectKey{Kind: bundle.KindTrustDomain, Name: "evil.example"}, `{}`),
 			objectAttributedTo("south", bundle.FetchedKey("partner.example", "south"), `{}`))
 	})
 	t.Run("widens-no-trust", func(t *testing.T) {
@@ -284,8 +284,9 @@ func TestRemoveRegionWithUnreachableRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	east, south, north := west.admit(t, "east", "a", noServices), west.admit(t, "south", "a", noServices),
-		west.admit(t, "north", "a", noServices)
+	east := west.admit(t, "east", "a", noServices)
+	south := west.admit(t, "south", "a", noServices)
+	north := west.admit(t, "north", "a", noServices)
 	awaitSigning(t, west, east, south, north)
 	remove := func(by *agent, region string, force bool) error {
 		_, err := by.authority.Remove(timeoutContext(t, waitTimeout), region, "tester", "test", force)

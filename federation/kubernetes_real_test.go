@@ -33,8 +33,8 @@ func TestRemovedWriterReleasesLeaseOnARealAPIServer(t *testing.T) {
 		}
 		return leader != nil
 	})
-	if _, err := leader.region.Propose(timeoutContext(t, waitTimeout), leader.region.Meta(),
-		&state.RemoveReplica{Name: removed.info.Replica.Name}); err != nil {
+	removal := &state.RemoveReplica{Name: removed.info.Replica.Name}
+	if _, err := leader.region.Propose(timeoutContext(t, waitTimeout), leader.region.Meta(), removal); err != nil {
 		t.Fatal(err)
 	}
 	lastSeen := ""

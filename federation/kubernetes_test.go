@@ -82,8 +82,8 @@ func TestStartWithUnreachableAPIServer(t *testing.T) {
 	closedAddress := l.Addr().String()
 	_ = l.Close()
 	services := filepath.Join(t.TempDir(), "services.yaml")
-	if err := os.WriteFile(services, []byte("services: [{name: shop/web, ports: [{port: 80}], endpoints: [{address: 10.0.0.1}]}]"),
-		0o600); err != nil {
+	content := []byte("services: [{name: shop/web, ports: [{port: 80}], endpoints: [{address: 10.0.0.1}]}]")
+	if err := os.WriteFile(services, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	p := newPlace(t, "west", "west-0")

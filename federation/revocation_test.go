@@ -110,8 +110,8 @@ func TestTaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 	// The thief uses the CA of west to forge a certificate for replica a.
 	stolen, _ := west.keystore.Signer()
 	forged := must(identity.NewSource())(t)
-	if err := forged.Replace(must(stolen.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: forged.Signer().Public()},
-		time.Now()))(t)); err != nil {
+	chain := must(stolen.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: forged.Signer().Public()}, time.Now()))(t)
+	if err := forged.Replace(chain); err != nil {
 		t.Fatal(err)
 	}
 	forgedToEast, forgedToWest := connectReplica(t, forged, east), connectReplica(t, forged, west)
@@ -264,8 +264,8 @@ func createCredentials(t *testing.T, c *operatorClient) map[string]error {
 		Role: "admin",
 		Csr:  must(identity.NewRequest(key, identity.ID{}, nil, nil))(t),
 	})
-	_, errs["workload"] = c.SignSVID(ctx, &pb.SignSVIDRequest{Csr: must(identity.NewRequest(key,
-		identity.WorkloadID("test.example", "shop", "db"), nil, nil))(t)})
+	workload := identity.WorkloadID("test.example", "shop", "db")
+	_, errs["workload"] = c.SignSVID(ctx, &pb.SignSVIDRequest{Csr: must(identity.NewRequest(key, workload, nil, nil))(t)})
 	_, errs["trust domain"] = c.PutTrustDomain(ctx, &pb.PutTrustDomainRequest{Name: "other.example"})
 	_, errs["keep"] = c.ChangeCA(ctx, &pb.ChangeCARequest{Action: "keep", Credentials: []string{"replica/south/a"}})
 	return errs

@@ -298,8 +298,8 @@ func TestStolenRootSignsNothingAfterItsTaint(t *testing.T) {
 	awaitRotationsDone(t, west, east)
 	workload := east.svid(t, "cart").GetChain()
 	stolen, _ := west.keystore.Root()
-	if _, err := east.rotator.Change(t.Context(), &pb.ChangeCARequest{Action: "taint", Level: "root"}, "",
-		""); !strings.Contains(fmt.Sprint(err), "authority region west") {
+	_, err := east.rotator.Change(t.Context(), &pb.ChangeCARequest{Action: "taint", Level: "root"}, "", "")
+	if !strings.Contains(fmt.Sprint(err), "authority region west") {
 		t.Errorf("expected another region to be refused, found %v", err)
 	}
 	west.useSpare(t, &pb.ChangeCARequest{Action: "taint", Level: "root"}, recovery)

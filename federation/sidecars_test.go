@@ -57,8 +57,8 @@ func TestSidecarsAndGatewaysOutlastTheReplicasByTwelveHours(t *testing.T) {
 	ca, _ := west.certs.Signer()
 	for namespace, wantLongLived := range map[string]bool{"federator-system": true, "shop": false} {
 		id := identity.WorkloadID("test.example", namespace, catalog.GatewayAccount)
-		expectLifetime("a gateway in "+namespace, leafOf(west.certs.SignWorkload(ca, id, newSVIDRequest(t, "", identity.ID{}).Request,
-			0)), wantLongLived)
+		request := newSVIDRequest(t, "", identity.ID{}).Request
+		expectLifetime("a gateway in "+namespace, leafOf(west.certs.SignWorkload(ca, id, request, 0)), wantLongLived)
 	}
 
 	// A standby also serves xDS and the injection webhook, so its own certificate needs both DNS names.
