@@ -128,7 +128,7 @@ manual: ## the generated parts of docs/: commands, fields, problems and metrics;
 	go test ./docs ./cmd/federator -run TheReference -update
 
 figures: ## all figures of the README; takes about an hour
-	@$(MAKE) --no-print-directory -j1 lab verdicts bench-report RUNS=5 ONLY='DNSServers|SidecarRequests|Capacity'
+	@$(MAKE) --no-print-directory -j1 lab verdicts bench-report RUNS=5 ONLY='DNSServers|SidecarRequests|SidecarMemory|Capacity'
 
 screenshot: tools ## docs/overview.png, from federator dev; needs Chromium, the ports of dev, and the font Inter to look the same
 	go test -tags e2e -count=1 -run Screenshot ./test/ui -screenshot $(CURDIR)/docs/overview.png

@@ -62,9 +62,13 @@ func regionLoss(p *page) []string {
 func falseAlarms(p *page) []string {
 	minutes := p.parts(p.cell("^time without a region failure", lossColumn), `^(\d+)\.\d min$`)[0]
 	stalled := p.parts(p.cell("^alarms caused by stalls", lossColumn), `^(\d+)`)[0]
+	alarms := p.cell("^false alarms$", lossColumn)
+	if stalled != "0" {
+		alarms += fmt.Sprintf(", not counting %s alarms attributed to stalls of the network simulator", stalled)
+	}
 	return []string{
 		fmt.Sprintf("[How many false alarms](docs/performance.md#region-failure-detection) in %s minutes of that loss?", minutes),
-		fmt.Sprintf("%s, not counting %s alarms attributed to stalls of the network simulator", p.cell("^false alarms$", lossColumn), stalled),
+		alarms,
 		"live members that memberlist declared dead: " + memberlist(p, "^live members declared dead", `^(\d+); `),
 	}
 }
@@ -102,10 +106,11 @@ func dnsCPU(p *page) []string {
 }
 
 func sidecarCost(p *page) string {
-	return fmt.Sprintf("Two [sidecars](docs/performance.md#sidecars) add %s of CPU and %s of latency to an HTTP request, and each needs %s.",
+	return fmt.Sprintf("Two [sidecars](docs/performance.md#sidecars) add %s of CPU and %s of latency to an HTTP request, "+
+		"and each needs %s of memory for Envoy, plus that of its agent.",
 		medianOfRuns(p, "^CPU of two sidecars for one HTTP request$"),
 		medianOfRuns(p, "the latency that they add at the 50th percentile$"),
-		strings.Replace(p.cell("^Private resident memory$", "result"), ", ", " and ", 1))
+		medianOfRuns(p, "^The part of it that other Envoys on the node do not share$"))
 }
 
 func number(p *page, text string) float64 {

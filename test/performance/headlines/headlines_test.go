@@ -38,10 +38,7 @@ Measured on 2026-01-02 with 8 cores (Some(R) CPU) and 4 GiB of memory.
 | Failed requests: gRPC | 2 % (every run) | 12 % (without a capacity) | |
 | Failed requests: DNS, with a query for each request | 3 % (every run) | 13 % (without a capacity) | |
 | Failed requests: DNS, keeping one address | 4 % (3 % to 5 %) | 14 % (without a capacity) | |
-
-| what | result |
-|---|---|
-| Private resident memory | 5 MiB for Envoy, 6 MiB for the agent |
+| The part of it that other Envoys on the node do not share | 5 MiB (4 MiB to 6 MiB) | 7 MiB (among 100 services) | |
 
 |  | 300 ms jitter | 20 % loss |
 |---|---|---|
@@ -76,7 +73,7 @@ func TestEachFigureComesFromItsRowAndColumn(t *testing.T) {
 		"| 3 in 2 scenarios |",
 		"| 3 µs (2 µs to 4 µs) | CoreDNS from its cache: 6 µs; NSD: 2 µs |",
 		"add 9 µs (8 µs to 12 µs) of CPU and 3 ms (1 ms to 5 ms) of latency",
-		"each needs 5 MiB for Envoy and 6 MiB for the agent.",
+		"each needs 5 MiB (4 MiB to 6 MiB) of memory for Envoy",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("expected %q in:\n%s", want, text)
@@ -86,7 +83,7 @@ func TestEachFigureComesFromItsRowAndColumn(t *testing.T) {
 
 func TestAFigureThatCannotBeReadIsAnError(t *testing.T) {
 	for name, change := range map[string]*strings.Replacer{
-		"a renamed row":                strings.NewReplacer("Private resident", "Own"),
+		"a renamed row":                strings.NewReplacer("The part of it", "The memory"),
 		"a range that is not recorded": strings.NewReplacer(" (8 µs to 12 µs)", ""),
 		"a renamed column":             strings.NewReplacer("20 % loss", "30 % loss"),
 		"an ambiguous row":             strings.NewReplacer("| region failures |", "| false alarms | 1 | 1 |\n| region failures |"),
