@@ -3,6 +3,7 @@ package link
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,15 +26,17 @@ var (
 		"No replica or gateway uses a LoadBalancer Service.")
 )
 
-// balancerFacts compare the replicas' load balancers with those that the installation needs. [Facts] documents the fields.
+// balancerFacts compare the replicas' LoadBalancer Services with those that the installation needs, for check and join.
 type balancerFacts struct {
 	at       installed.Target
 	expose   pod.Exposure
 	replicas int
 	pods     []Pod
 
-	addresses, lacks                   map[string]string
-	missing, withoutSharedPort, unused []string
+	addresses         map[string]string // by Service name; "" while the Service has no address
+	lacks             map[string]string // for each Service without an address, the end of "its load balancer has yet to ..."
+	missing, unused   []string          // names of Services
+	withoutSharedPort []string          // the pods for which the shared Service has no port
 }
 
 func (f *Facts) balancers() *balancerFacts {
@@ -50,11 +53,11 @@ func (f *Facts) balancers() *balancerFacts {
 	}
 }
 
-// lookAtOwn reads the addresses of the pods' own load balancers.
+// lookAtOwn reads the Services of --expose loadbalancer: for each pod, one for its peer port and one for its gossip.
 func (b *balancerFacts) lookAtOwn(ctx context.Context, c *laptop.Cluster) {
 	b.addresses = map[string]string{}
 	b.lacks = map[string]string{}
-	look := func(name string, protocol corev1.Protocol) *corev1.Service {
+	record := func(name string, protocol corev1.Protocol) *corev1.Service {
 		s, err := c.Core.CoreV1().Services(c.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			b.missing = append(b.missing, name)
@@ -71,13 +74,13 @@ func (b *balancerFacts) lookAtOwn(ctx context.Context, c *laptop.Cluster) {
 	}
 	for n := range b.replicas {
 		name := fmt.Sprintf("federator-%d", n)
-		if s := look(name, corev1.ProtocolTCP); s == nil || !pod.Passes(s, corev1.ProtocolUDP) { // release 0.1 has one Service for both protocols
-			look(pod.GossipService(name), corev1.ProtocolUDP)
+		peer := record(name, corev1.ProtocolTCP)
+		if peer == nil || !pod.Passes(peer, corev1.ProtocolUDP) { // in release 0.1, this Service also carries the gossip
+			record(pod.GossipService(name), corev1.ProtocolUDP)
 		}
 	}
 }
 
-// lookAtShared reads the Service of --expose shared-loadbalancer.
 func (b *balancerFacts) lookAtShared(ctx context.Context, c *laptop.Cluster) {
 	if b.expose != pod.BySharedLoadBalancer || b.replicas == 0 {
 		return
@@ -101,8 +104,8 @@ func (b *balancerFacts) lookAtShared(ctx context.Context, c *laptop.Cluster) {
 	}
 }
 
-// sharedGap says what the Service of --expose shared-loadbalancer lacks, or returns "".
-func (b *balancerFacts) sharedGap() string {
+// sharedServiceDefect says what the Service of --expose shared-loadbalancer lacks, or returns "".
+func (b *balancerFacts) sharedServiceDefect() string {
 	switch {
 	case b.expose != pod.BySharedLoadBalancer:
 	case len(b.missing) > 0:
@@ -113,7 +116,6 @@ func (b *balancerFacts) sharedGap() string {
 	return ""
 }
 
-// usesSharedBalancer reports whether the installation or one of its running pods uses the shared load balancer.
 func (b *balancerFacts) usesSharedBalancer() bool {
 	return b.expose == pod.BySharedLoadBalancer || slices.ContainsFunc(b.pods, func(p Pod) bool { return p.sharesBalancer })
 }
@@ -134,7 +136,8 @@ func (b *balancerFacts) lookAtUnused(ctx context.Context, c *laptop.Cluster) (un
 		}
 		ordinal, _ := strconv.Atoi(match[1]) // the pattern matches only digits
 		inUse := slices.ContainsFunc(b.pods, func(p Pod) bool { return p.hasOwnBalancers && laptop.Ordinal(p.Name) == ordinal })
-		if wanted := b.expose == pod.ByLoadBalancer && (b.replicas == 0 || ordinal < b.replicas); !wanted && !inUse {
+		wanted := b.expose == pod.ByLoadBalancer && (b.replicas == 0 || ordinal < b.replicas) // a paused installation keeps all
+		if !wanted && !inUse {
 			unused = append(unused, s.Name)
 		}
 	}
@@ -145,10 +148,10 @@ func (b *balancerFacts) lookAtUnused(ctx context.Context, c *laptop.Cluster) (un
 func (b *balancerFacts) examine(l *problemList) {
 	switch {
 	case !b.expose.UsesLoadBalancer():
-	case b.sharedGap() != "":
+	case b.sharedServiceDefect() != "":
 		l.noteIn(checksAddresses, severe, codeNoBalancer,
 			fmt.Sprintf("the Service %s of type LoadBalancer, with a port for each of %d pods", pod.SharedService, b.replicas),
-			b.sharedGap(), b.at.Reinstall())
+			b.sharedServiceDefect(), b.at.Reinstall())
 	case b.expose == pod.ByLoadBalancer && (len(b.addresses) < b.replicas || len(b.missing) > 0):
 		found := fmt.Sprint(len(b.addresses))
 		if len(b.missing) > 0 {
@@ -157,13 +160,13 @@ func (b *balancerFacts) examine(l *problemList) {
 		l.noteIn(checksAddresses, severe, codeNoBalancer, fmt.Sprintf("Services of type LoadBalancer for each of %d pods", b.replicas),
 			found, b.at.Reinstall())
 	default:
-		for _, name := range sorted(b.addresses) {
+		for _, name := range slices.Sorted(maps.Keys(b.addresses)) {
 			if b.addresses[name] == "" {
-				is := "none yet"
+				found := "none yet"
 				if lacks := b.lacks[name]; lacks != "" {
-					is = "its load balancer has yet to " + lacks
+					found = "its load balancer has yet to " + lacks
 				}
-				l.noteIn(checksAddresses, severe, codeBalancerPending, "Service "+name+" with an external address", is,
+				l.noteIn(checksAddresses, severe, codeBalancerPending, "Service "+name+" with an external address", found,
 					"see "+b.at.KubectlInNamespace("describe service "+name)+"; a cluster without a load balancer controller needs "+
 						b.at.ExposeSetting("hostport")+" or pod")
 			}
@@ -179,7 +182,7 @@ func (b *balancerFacts) examineUnused(l *problemList) {
 	}
 }
 
-// awaitsOldSharedBalancer reports whether the pod was started for a shared load balancer that is no longer wanted.
-func (p *Pod) awaitsOldSharedBalancer(expose string) bool {
-	return p.sharesBalancer && expose != string(pod.BySharedLoadBalancer)
+// usesOldBalancer reports whether the pod was started for a kind of load balancer that the mode expose does not have.
+func (p *Pod) usesOldBalancer(expose string) bool {
+	return (p.hasOwnBalancers && expose != string(pod.ByLoadBalancer)) || (p.sharesBalancer && expose != string(pod.BySharedLoadBalancer))
 }

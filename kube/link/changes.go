@@ -21,7 +21,7 @@ import (
 // Changes returns the objects in the manifests that [Install] would create or change. It uses a
 // server-side dry run. forcedFields has the same meaning as for Install.
 func Changes(ctx context.Context, c *laptop.Cluster, manifests []byte, forcedFields ...string) ([]unstructured.Unstructured, error) {
-	objects, err := inOrder(manifests)
+	objects, err := objectsInApplyOrder(manifests)
 	if err != nil {
 		return nil, err
 	}
@@ -48,12 +48,12 @@ func Changes(ctx context.Context, c *laptop.Cluster, manifests []byte, forcedFie
 	return out, nil
 }
 
-// wouldChange compares an object with the result of a dry run. A controller may write to it between the two, so a difference
-// counts only if the object is still the same afterwards, or after several tries.
+// wouldChange compares the stored object with the result of a dry run. A controller that writes between the two requests would
+// cause a false difference, so the comparison is repeated, a few times at most, while the resourceVersion changes.
 func wouldChange(ctx context.Context, resource dynamic.ResourceInterface, o *unstructured.Unstructured, forcedFields []string) (bool, error) {
 	const tries = 5
 	dryRun := metav1.ApplyOptions{FieldManager: fieldManager, DryRun: []string{metav1.DryRunAll}}
-	var compared string
+	var comparedVersion string
 	for try := range tries {
 		current, err := resource.Get(ctx, o.GetName(), metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
@@ -62,7 +62,7 @@ func wouldChange(ctx context.Context, resource dynamic.ResourceInterface, o *uns
 		if err != nil {
 			return false, err
 		}
-		if try > 0 && current.GetResourceVersion() == compared {
+		if try > 0 && current.GetResourceVersion() == comparedVersion {
 			break
 		}
 		applied, err := applyObject(ctx, resource, o, dryRun, forcedFields)
@@ -72,13 +72,12 @@ func wouldChange(ctx context.Context, resource dynamic.ResourceInterface, o *uns
 		if reflect.DeepEqual(withoutServerFields(current), withoutServerFields(applied)) {
 			return false, nil
 		}
-		compared = current.GetResourceVersion()
+		comparedVersion = current.GetResourceVersion()
 	}
 	return true, nil
 }
 
-// withoutServerFields returns a copy of an object without the metadata that the API server updates on every
-// write.
+// withoutServerFields returns a copy of an object without the metadata that the API server updates on every write.
 func withoutServerFields(o *unstructured.Unstructured) map[string]any {
 	o = o.DeepCopy()
 	for _, field := range []string{"managedFields", "resourceVersion", "generation"} {
@@ -87,12 +86,19 @@ func withoutServerFields(o *unstructured.Unstructured) map[string]any {
 	return o.Object
 }
 
-// inOrder parses manifests and sorts the StatefulSet last. Its existence then proves that
+// objectsInApplyOrder parses manifests and sorts the StatefulSet last. Its existence then proves that
 // everything else was applied, even after an interrupted command.
-func inOrder(manifests []byte) ([]unstructured.Unstructured, error) {
+func objectsInApplyOrder(manifests []byte) ([]unstructured.Unstructured, error) {
 	objects, err := Objects(manifests)
 	slices.SortStableFunc(objects, func(a, b unstructured.Unstructured) int {
 		return cmp.Compare(applyRank(&a), applyRank(&b))
 	})
 	return objects, err
+}
+
+func applyRank(o *unstructured.Unstructured) int {
+	if o.GetKind() == "StatefulSet" {
+		return 1
+	}
+	return 0
 }

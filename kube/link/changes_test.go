@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,18 +16,20 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
-const changing = `{apiVersion: v1, kind: ConfigMap, metadata: {name: stays, namespace: shop}, data: {a: "1"}}
+const fiveManifests = `{apiVersion: v1, kind: ConfigMap, metadata: {name: unchanged, namespace: shop}, data: {a: "1"}}
 ---
 {apiVersion: v1, kind: ConfigMap, metadata: {name: busy, namespace: shop}, data: {a: "1"}}
 ---
-{apiVersion: v1, kind: ConfigMap, metadata: {name: changes, namespace: shop}, data: {a: "2"}}
+{apiVersion: v1, kind: ConfigMap, metadata: {name: modified, namespace: shop}, data: {a: "2"}}
 ---
-{apiVersion: v1, kind: ConfigMap, metadata: {name: comes, namespace: shop}, data: {a: "1"}}
+{apiVersion: v1, kind: ConfigMap, metadata: {name: new, namespace: shop}, data: {a: "1"}}
 ---
-{apiVersion: monitoring.coreos.com/v1, kind: ServiceMonitor, metadata: {name: unknown, namespace: shop}}
+{apiVersion: monitoring.coreos.com/v1, kind: ServiceMonitor, metadata: {name: unknown-kind, namespace: shop}}
 `
 
-// The cluster has stays, busy and changes, each with a=1. It lacks the ConfigMap comes, and the kind of unknown.
+// The cluster has the ConfigMaps "unchanged", "busy" and "modified", each with a=1. The manifests set a=2 in "modified", and add
+// the ConfigMap "new" and an object of an unknown kind. A controller writes to "busy" during the dry run, which must not be
+// reported as a change.
 func TestDryRunListsWhatChangesAndWritesNothing(t *testing.T) {
 	existing := func(name string) runtime.Object {
 		return &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "ConfigMap",
@@ -40,7 +41,7 @@ func TestDryRunListsWhatChangesAndWritesNothing(t *testing.T) {
 		GroupVersion: "v1",
 		APIResources: []metav1.APIResource{{Name: "configmaps", Kind: "ConfigMap", Namespaced: true}},
 	}}
-	client := dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), existing("stays"), existing("busy"), existing("changes"))
+	client := dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), existing("unchanged"), existing("busy"), existing("modified"))
 	// Like an API server, respond to an apply with the existing object merged with the patch.
 	client.PrependReactor("patch", "configmaps", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		patch := a.(clienttesting.PatchActionImpl)
@@ -51,19 +52,19 @@ func TestDryRunListsWhatChangesAndWritesNothing(t *testing.T) {
 		if err := json.Unmarshal(patch.Patch, &sent.Object); err != nil {
 			return true, nil, err
 		}
-		becomes := existing(patch.Name).(*unstructured.Unstructured)
+		result := existing(patch.Name).(*unstructured.Unstructured)
 		if patch.Name == "busy" { // a controller has written to it since it was read
-			becomes.SetAnnotations(map[string]string{"revision": "1"})
-			becomes.SetResourceVersion("8")
-			if err := client.Tracker().Update(patch.Resource, becomes, "shop"); err != nil {
+			result.SetAnnotations(map[string]string{"revision": "1"})
+			result.SetResourceVersion("8")
+			if err := client.Tracker().Update(patch.Resource, result, "shop"); err != nil {
 				return true, nil, err
 			}
 		}
-		maps.Copy(becomes.Object["data"].(map[string]any), sent.Object["data"].(map[string]any))
-		becomes.SetResourceVersion("8")
-		return true, becomes, nil
+		maps.Copy(result.Object["data"].(map[string]any), sent.Object["data"].(map[string]any))
+		result.SetResourceVersion("8")
+		return true, result, nil
 	})
-	found, err := Changes(t.Context(), &laptop.Cluster{Context: "us-west", Core: core, Dynamic: client}, []byte(changing))
+	found, err := Changes(t.Context(), &laptop.Cluster{Context: "us-west", Core: core, Dynamic: client}, []byte(fiveManifests))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +72,7 @@ func TestDryRunListsWhatChangesAndWritesNothing(t *testing.T) {
 	for _, o := range found {
 		names = append(names, o.GetName())
 	}
-	if got := strings.Join(names, " "); got != "changes comes unknown" {
-		t.Errorf("expected what changes, comes or is not known yet, found %s", got)
+	if want := []string{"modified", "new", "unknown-kind"}; !slices.Equal(names, want) {
+		t.Errorf("got the changes %q, want %q", names, want)
 	}
 }

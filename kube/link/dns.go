@@ -18,29 +18,26 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// LookDNS collects the facts about a cluster's DNS.
-func LookDNS(ctx context.Context, c *laptop.Cluster) DNSFacts { return lookDNS(ctx, c) }
-
 // managedBy is the recommended Kubernetes label for the objects that the command line creates.
 const managedBy = "app.kubernetes.io/managed-by"
 
-// ChangeDNS applies a change. It fails if the ConfigMap was modified after the change was
-// planned.
+// ChangeDNS applies a change from [PlanDNS] or [PlanNoDNS]. It fails if the ConfigMap was modified after the planning.
 func ChangeDNS(ctx context.Context, c *laptop.Cluster, change Change) error {
-	system, at := c.Core.CoreV1().ConfigMaps(metav1.NamespaceSystem), installed.TargetOf(c)
-	if change.edit != nil {
-		return refusal(at, change.edit.Apply(ctx, c.Dynamic, fieldManager), change.rights()[1]) // the permission to write
+	configMaps := c.Core.CoreV1().ConfigMaps(metav1.NamespaceSystem)
+	at := installed.TargetOf(c)
+	if change.edit != nil { // kube-dns, OpenShift or RKE2, where the rule is not in a Corefile
+		return explainDenial(at, change.edit.Apply(ctx, c.Dynamic, fieldManager), change.rights()[1]) // the permission to write
 	}
 	if change.Create {
-		_, err := system.Create(ctx, &corev1.ConfigMap{
+		_, err := configMaps.Create(ctx, &corev1.ConfigMap{
 			ObjectMeta: metav1.ObjectMeta{Name: change.ConfigMap, Labels: map[string]string{managedBy: "federator"}},
 			Data:       map[string]string{change.Key: change.After},
 		}, metav1.CreateOptions{FieldManager: fieldManager})
-		return refusal(at, err, inSystem("create"))
+		return explainDenial(at, err, onSystemConfigMaps("create"))
 	}
-	found, err := system.Get(ctx, change.ConfigMap, metav1.GetOptions{})
+	found, err := configMaps.Get(ctx, change.ConfigMap, metav1.GetOptions{})
 	if err != nil {
-		return refusal(at, err, inSystem("get"))
+		return explainDenial(at, err, onSystemConfigMaps("get"))
 	}
 	if found.Data[change.Key] != change.Before {
 		return fmt.Errorf("ConfigMap kube-system/%s was changed meanwhile by another client; nothing was changed by this command, so run it again", change.ConfigMap)
@@ -48,8 +45,9 @@ func ChangeDNS(ctx context.Context, c *laptop.Cluster, change Change) error {
 	if change.Delete {
 		delete(found.Data, change.Key)
 		if len(found.Data)+len(found.BinaryData) == 0 && found.Labels[managedBy] == "federator" {
-			err := system.Delete(ctx, change.ConfigMap, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &found.UID, ResourceVersion: &found.ResourceVersion}})
-			return refusal(at, err, inSystem("delete"))
+			unchanged := &metav1.Preconditions{UID: &found.UID, ResourceVersion: &found.ResourceVersion}
+			err := configMaps.Delete(ctx, change.ConfigMap, metav1.DeleteOptions{Preconditions: unchanged})
+			return explainDenial(at, err, onSystemConfigMaps("delete"))
 		}
 	} else {
 		if found.Data == nil {
@@ -57,26 +55,23 @@ func ChangeDNS(ctx context.Context, c *laptop.Cluster, change Change) error {
 		}
 		found.Data[change.Key] = change.After
 	}
-	// The update carries the resourceVersion that was read, so that a concurrent change is not
-	// lost.
-	_, err = system.Update(ctx, found, metav1.UpdateOptions{FieldManager: fieldManager})
-	return refusal(at, err, inSystem("update"))
+	// The update carries the resourceVersion that was read, so that a concurrent change is not lost.
+	_, err = configMaps.Update(ctx, found, metav1.UpdateOptions{FieldManager: fieldManager})
+	return explainDenial(at, err, onSystemConfigMaps("update"))
 }
 
 // ErrUnseen means that the reload of the cluster's DNS cannot be observed.
 var ErrUnseen = errors.New("cannot verify that the cluster's DNS has reloaded its configuration; a reload takes up to two minutes")
 
-// Reading records the CoreDNS pods' reload counts before a change.
+// Reading records how often each CoreDNS pod had reloaded before a change, so that [AwaitDNS] can detect the next reload.
 type Reading struct {
 	since        metav1.Time
-	done         map[string]int // the number of reloads in each pod's log
+	reloads      map[string]int // the number of reloads in each pod's log
 	logsReadable bool
-	// ofAddOn is true for a DNS server whose reloads are not in its log.
-	ofAddOn bool
+	ofAddOn      bool // the DNS is that of kube-dns, OpenShift or RKE2, so AwaitDNS tries lookups instead of reading logs
 }
 
-// ReadDNS records the CoreDNS pods' reload counts. Call it before the change, with the facts
-// from before the change.
+// ReadDNS records the CoreDNS pods' reload counts. Call it before the change, with the facts from before the change.
 func ReadDNS(ctx context.Context, c *laptop.Cluster, f DNSFacts) Reading {
 	if f.addOn != nil {
 		return Reading{ofAddOn: true}
@@ -90,19 +85,17 @@ func ReadDNS(ctx context.Context, c *laptop.Cluster, f DNSFacts) Reading {
 		return Reading{}
 	}
 	r := Reading{since: metav1.NewTime(date.Add(-time.Minute))}
-	r.done, err = r.countReloads(ctx, c)
-	r.logsReadable = err == nil && len(r.done) > 0
+	r.reloads, err = r.countReloads(ctx, c)
+	r.logsReadable = err == nil && len(r.reloads) > 0
 	return r
 }
 
-// errRefused means that CoreDNS failed to load a change.
 var errRefused = errors.New("CoreDNS rejected the change and keeps its previous configuration")
 
-// maxLog limits how many bytes of a CoreDNS pod's log are read.
 const maxLog = 8 << 20
 
-// countReloads counts the successful reloads in each pod's log. A failed reload after the last
-// successful one is an error.
+// countReloads counts the successful reloads in each pod's log. A failed reload after the last successful one is an error,
+// except in the call from ReadDNS, which precedes the change and has not set logsReadable yet.
 func (r *Reading) countReloads(ctx context.Context, c *laptop.Cluster) (map[string]int, error) {
 	pods, err := c.Core.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{LabelSelector: dnsSelector})
 	if err != nil {
@@ -110,16 +103,18 @@ func (r *Reading) countReloads(ctx context.Context, c *laptop.Cluster) (map[stri
 	}
 	out := map[string]int{}
 	for _, p := range pods.Items {
-		log, err := c.Core.CoreV1().Pods(metav1.NamespaceSystem).GetLogs(p.Name, &corev1.PodLogOptions{SinceTime: &r.since, LimitBytes: new(int64(maxLog))}).DoRaw(ctx)
+		options := &corev1.PodLogOptions{SinceTime: &r.since, LimitBytes: new(int64(maxLog))}
+		log, err := c.Core.CoreV1().Pods(metav1.NamespaceSystem).GetLogs(p.Name, options).DoRaw(ctx)
 		switch {
 		case err != nil:
 			return nil, err
 		case len(log) >= maxLog: // with query logging, the reload may be beyond the limit
 			return nil, fmt.Errorf("the log of pod %s since %s has more than %d bytes", p.Name, r.since.UTC().Format(time.RFC3339), maxLog)
 		}
-		good := []byte("Reloading complete")
-		out[p.Name] = bytes.Count(log, good)
-		if rest := log[max(0, bytes.LastIndex(log, good)):]; r.logsReadable && bytes.Contains(rest, []byte("Corefile changed but reload failed")) {
+		success := []byte("Reloading complete")
+		out[p.Name] = bytes.Count(log, success)
+		sinceSuccess := log[max(0, bytes.LastIndex(log, success)):]
+		if r.logsReadable && bytes.Contains(sinceSuccess, []byte("Corefile changed but reload failed")) {
 			at := installed.TargetOf(c)
 			return nil, fmt.Errorf("%w: see %s; to undo the change, run %s", errRefused, at.Kubectl("-n kube-system logs "+p.Name), at.Federator("dns remove", ""))
 		}
@@ -146,7 +141,7 @@ func AwaitDNS(ctx context.Context, c *laptop.Cluster, r Reading, progress func(s
 		}
 		done := 0
 		for pod, n := range counts {
-			if before, known := r.done[pod]; !known || n > before { // a new pod has loaded the change at its start
+			if before, known := r.reloads[pod]; !known || n > before { // a new pod has loaded the change at its start
 				done++
 			}
 		}
@@ -160,9 +155,8 @@ func AwaitDNS(ctx context.Context, c *laptop.Cluster, r Reading, progress func(s
 // lookupsInARow is how many lookups must succeed, because each reaches only one of the DNS pods.
 const lookupsInARow = 5
 
-// awaitLookups waits until a replica's pod can resolve the zone that federator's rule forwards.
 func awaitLookups(ctx context.Context, c *laptop.Cluster, progress func(string)) error {
-	addOn := lookDNS(ctx, c).addOn
+	addOn := LookDNS(ctx, c).addOn
 	pods, _ := c.Pods(ctx) // the ready ones come first
 	if addOn == nil || addOn.Zone == "" || len(pods) == 0 || !laptop.Ready(&pods[0]) {
 		return ErrUnseen

@@ -10,11 +10,16 @@ import (
 
 const plainCorefile = ".:53 {\n    errors\n    reload\n}\n"
 
+// PlanDNS adds the forwarding rule to the Corefile, or to coredns-custom if a provider manages the Corefile and imports that
+// ConfigMap. Once the change is applied, a second plan is empty, and PlanNoDNS restores the original text.
 func TestPlanDNS(t *testing.T) {
-	here := []netip.Addr{netip.MustParseAddr("10.96.0.9"), netip.MustParseAddr("fd00::9")}
+	target := installed.Target{Context: "west", Namespace: "fed"}
+	serviceIPs := []netip.Addr{netip.MustParseAddr("10.96.0.9"), netip.MustParseAddr("fd00::9")}
 	provider := plainCorefile + "import custom/*.server\n"
 	for name, test := range map[string]struct {
-		facts          DNSFacts
+		facts DNSFacts
+
+		// The expected result. err and warning are substrings, and empty if none is expected.
 		configMap, key string
 		create         bool
 		err, warning   string
@@ -82,10 +87,11 @@ func TestPlanDNS(t *testing.T) {
 			key:       "Corefile",
 			warning:   "without a cache",
 		},
-		"something else": {facts: DNSFacts{Missing: true}, err: "no ConfigMap kube-system/coredns"},
-		"unreadable":     {facts: DNSFacts{Problem: "forbidden"}, err: "forbidden"},
+		"an unknown DNS server": {facts: DNSFacts{Missing: true}, err: "no ConfigMap kube-system/coredns"},
+		"unreadable":            {facts: DNSFacts{Problem: "forbidden"}, err: "forbidden"},
 	} {
-		test.facts.Service, test.facts.at = here, installed.Target{Context: "west", Namespace: "fed"}
+		test.facts.Service = serviceIPs
+		test.facts.at = target
 		c, err := PlanDNS(test.facts, DefaultZone)
 		if test.err != "" {
 			if err == nil || !strings.Contains(err.Error(), test.err) {
@@ -97,30 +103,39 @@ func TestPlanDNS(t *testing.T) {
 		if test.port != "" && !strings.Contains(c.After, "clusterset.local:"+test.port+" {") {
 			t.Errorf("%s: expected the port %s, found\n%s", name, test.port, c.After)
 		}
-		if err != nil || c.ConfigMap != test.configMap || c.Key != test.key || c.Create != test.create ||
-			!strings.Contains(c.Diff(), "+     forward . 10.96.0.9 fd00::9\n") ||
-			!strings.Contains(strings.Join(c.Warnings, "\n"), test.warning) || (len(c.Warnings) > 0) != (test.warning != "") {
-			t.Errorf("%s: expected %s/%s, create %v, warning %q, found %v, %+v", name, test.configMap, test.key, test.create, test.warning, err, c)
+		if err != nil || c.ConfigMap != test.configMap || c.Key != test.key || c.Create != test.create {
+			t.Errorf("%s: got %+v, %v, want a change of %s/%s with Create=%t", name, c, err, test.configMap, test.key, test.create)
 			continue
 		}
-		done := test.facts
-		if c.ConfigMap == customName {
-			done.HasCustom, done.Custom = true, map[string]string{c.Key: c.After}
-		} else {
-			done.Corefile = c.After
+		if want := "+     forward . 10.96.0.9 fd00::9\n"; !strings.Contains(c.Diff(), want) {
+			t.Errorf("%s: want %q in the diff:\n%s", name, want, c.Diff())
 		}
-		if again, err := PlanDNS(done, DefaultZone); err != nil || !again.None() {
+		wantWarning := test.warning != ""
+		if (len(c.Warnings) > 0) != wantWarning || !strings.Contains(strings.Join(c.Warnings, "\n"), test.warning) {
+			t.Errorf("%s: got the warnings %q, want %q", name, c.Warnings, test.warning)
+		}
+
+		// Apply the change to the facts, and plan again.
+		applied := test.facts
+		if c.ConfigMap == customName {
+			applied.HasCustom = true
+			applied.Custom = map[string]string{c.Key: c.After}
+		} else {
+			applied.Corefile = c.After
+		}
+		if again, err := PlanDNS(applied, DefaultZone); err != nil || !again.None() {
 			t.Errorf("%s: expected no change a second time, found %v, %+v", name, err, again)
 		}
-		out, err := PlanNoDNS(done)
+		out, err := PlanNoDNS(applied)
 		if err != nil || out.After != c.Before || out.Delete != (c.ConfigMap == customName) {
 			t.Errorf("%s: expected the removal to restore the text, found %v, %+v", name, err, out)
 		}
 	}
-	if _, err := PlanDNS(DNSFacts{at: installed.Target{Context: "west", Namespace: "fed"}, Corefile: plainCorefile}, DefaultZone); err == nil || !strings.Contains(err.Error(), "federator install --context west --federator-namespace fed") {
-		t.Errorf("without a Service: %v", err)
+	_, err := PlanDNS(DNSFacts{at: target, Corefile: plainCorefile}, DefaultZone)
+	if err == nil || !strings.Contains(err.Error(), "federator install --context west --federator-namespace fed") {
+		t.Errorf("without a Service: got %v, want the advice to install federator", err)
 	}
 	if c, err := PlanNoDNS(DNSFacts{Corefile: plainCorefile}); err != nil || !c.None() {
-		t.Errorf("nothing to take out: %v, %+v", err, c)
+		t.Errorf("removing a rule that does not exist: got %v, %+v, want no change", err, c)
 	}
 }

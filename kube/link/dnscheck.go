@@ -60,10 +60,10 @@ const cloudDNSAdvice = `the cluster uses Cloud DNS, which cannot reach a cluster
 // maxLogsRead is the number of CoreDNS pods whose logs check reads. All of them load the same Corefile.
 const maxLogsRead = 3
 
-// lookAtEffect checks whether the configuration has taken effect. served is the zone of the replicas, or "".
-func (f *DNSFacts) lookAtEffect(ctx context.Context, c *laptop.Cluster, replicas []Pod, served string) {
-	if i := slices.IndexFunc(replicas, func(p Pod) bool { return p.Ready }); i >= 0 && served != "" {
-		f.lookup = tryLookup(ctx, c, replicas[i].Name, strings.TrimSuffix(served, "."))
+// lookAtEffect checks whether the DNS configuration works. servedZone is the zone of the replicas, or "" if none responds.
+func (f *DNSFacts) lookAtEffect(ctx context.Context, c *laptop.Cluster, replicas []Pod, servedZone string) {
+	if i := slices.IndexFunc(replicas, func(p Pod) bool { return p.Ready }); i >= 0 && servedZone != "" {
+		f.lookup = tryLookup(ctx, c, replicas[i].Name, strings.TrimSuffix(servedZone, "."))
 	}
 	options := &corev1.PodLogOptions{TailLines: new(int64(200)), LimitBytes: new(int64(256 << 10))}
 	for _, name := range f.pods[:min(len(f.pods), maxLogsRead)] {
@@ -75,9 +75,9 @@ func (f *DNSFacts) lookAtEffect(ctx context.Context, c *laptop.Cluster, replicas
 	}
 }
 
-// examine reports whether pods can resolve the zone. served is the zone of the replicas, or "".
-func (f *DNSFacts) examine(l *problemList, at installed.Target, served string) {
-	zone := cmp.Or(strings.TrimSuffix(served, "."), DefaultZone)
+// examine reports whether pods can resolve the zone. servedZone is the zone of the replicas, or "" if none responds.
+func (f *DNSFacts) examine(l *problemList, at installed.Target, servedZone string) {
+	zone := cmp.Or(strings.TrimSuffix(servedZone, "."), DefaultZone)
 	install := "run " + at.Federator("dns install", "")
 	expected := "the cluster's DNS to forward " + zone + " to federator"
 	note := func(severity, found, action string) {
@@ -86,26 +86,27 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, served string) {
 	if f.examineCorefile(l, at, zone) {
 		return
 	}
-	servers, hasRule, unreadable := f.servers(zone)
-	misdirected := hasRule && len(servers) > 0 && len(f.Service) > 0 && !clusterdns.SameServers(servers, f.Service)
-	hasOwnRule, upToDate := f.Has(zone)
+	servers, hasAnyRule, configErr := f.servers(zone)
+	misdirected := hasAnyRule && len(servers) > 0 && len(f.Service) > 0 && !clusterdns.SameServers(servers, f.Service)
+	hasFederatorRule, upToDate := f.Has(zone)
+	outdated := hasFederatorRule && !upToDate && f.Unseen == "" // Unseen is set if the rule's target Service is unreadable
 	switch {
 	case f.lookup.usesCloudDNS():
 		note(severe, f.lookup.failure, cloudDNSAdvice)
-	case unreadable != nil && f.lookup.failure != "":
-		note(severe, f.lookup.failure, unreadable.Error())
-	case unreadable != nil && !f.lookup.resolved:
-		l.noteIn(checksDNS, warning, codeDNSUnknown, expected, "that cannot be verified: "+unreadable.Error(),
+	case configErr != nil && f.lookup.failure != "":
+		note(severe, f.lookup.failure, configErr.Error())
+	case configErr != nil && !f.lookup.resolved:
+		l.noteIn(checksDNS, warning, codeDNSUnknown, expected, "that cannot be verified: "+configErr.Error(),
 			"in a pod, run: nslookup -type=TXT dns-version."+zone)
-	case unreadable != nil: // names resolve, so the configuration does not matter
-	case !hasRule && !f.lookup.resolved:
+	case configErr != nil: // names resolve, so the configuration does not matter
+	case !hasAnyRule && !f.lookup.resolved:
 		note(severe, "no forwarding rule, so pods cannot resolve the names of exported services",
 			install+"\n"+`if you have done that before, the provider has reverted the rule; see "Cluster DNS" in docs/dns.md`)
-	case !hasRule && !f.NodeLocal:
+	case !hasAnyRule && !f.NodeLocal:
 		note(warning, "no forwarding rule; names still resolve, either until the DNS server reloads, or through a resolver outside the cluster", install)
-	case misdirected && (hasOwnRule || !f.lookup.resolved):
+	case misdirected && (hasFederatorRule || !f.lookup.resolved):
 		action := install + " again"
-		if !hasOwnRule {
+		if !hasFederatorRule {
 			action = "correct that rule, or remove it and " + install
 		}
 		note(severe, fmt.Sprintf("it forwards the zone to %s, but the Service federator-dns is at %s", strings.Join(servers, " "), joinAddresses(f.Service)), action)
@@ -113,24 +114,24 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, served string) {
 		steps := append(f.warnings(zone), "a new rule takes effect within two minutes; otherwise check that no NetworkPolicy or firewall "+
 			"blocks port 53 from the DNS pods to the replicas, and "+`see "Cluster DNS" in docs/dns.md`)
 		note(severe, "there is a forwarding rule, but "+f.lookup.failure, strings.Join(steps, "\n"))
-	case hasOwnRule && !upToDate && f.Unseen == "" && f.lacksCache(zone):
+	case outdated && f.lacksCache(zone):
 		l.noteIn(checksDNS, info, codeDNSZone, "a forwarding rule that keeps answering while the replicas are down",
 			"the rule of an earlier release, which has no cache", install+" again")
-	case hasOwnRule && !upToDate && f.Unseen == "" && hasRule:
+	case outdated && hasAnyRule:
 		note(warning, "a forwarding rule that differs from the one that federator writes", install+" again")
 	case f.needsNodeLocalRule() && !f.lookup.resolved:
 		l.noteIn(checksDNS, info, codeDNSNodeLocal, "pods that send their DNS queries to CoreDNS", "pods send their queries to NodeLocal DNSCache", f.warnings(zone)[0])
 	}
 }
 
-// examineCorefile reports a Corefile that CoreDNS cannot load, and returns whether it did.
+// examineCorefile reports a Corefile that CoreDNS cannot load, and returns true if it has reported one.
 func (f *DNSFacts) examineCorefile(l *problemList, at installed.Target, zone string) bool {
 	const effect = "; CoreDNS will fail when it restarts, and then no name resolves"
 	found := ""
 	action := "correct the Corefile; " + at.Federator("dns delete", "") + " removes federator's rule from it"
-	_, invalid := corefile.Parse(f.Corefile)
-	if invalid == nil {
-		_, invalid = corefile.Parse(f.Custom[customKey])
+	_, parseErr := corefile.Parse(f.Corefile)
+	if parseErr == nil {
+		_, parseErr = corefile.Parse(f.Custom[customKey])
 	}
 	switch {
 	case f.oldCoreDNS != "" && f.addOn == nil && strings.Contains(f.markedBlock(), "serve_stale"):
@@ -138,8 +139,8 @@ func (f *DNSFacts) examineCorefile(l *problemList, at installed.Target, zone str
 		action = "run " + at.Federator("dns install", "") + " again, which writes a rule for this version, or upgrade CoreDNS to 1.9.4 or later"
 	case f.rejection != "":
 		found = f.rejection
-	case invalid != nil:
-		found = "the Corefile is invalid: " + invalid.Error()
+	case parseErr != nil:
+		found = "the Corefile is invalid: " + parseErr.Error()
 	default:
 		return false
 	}
@@ -156,7 +157,7 @@ func (f *DNSFacts) markedBlock() string {
 
 // servers returns where the cluster's DNS forwards the zone, whoever wrote the rule.
 func (f *DNSFacts) servers(zone string) (servers []string, found bool, err error) {
-	if err := f.usable(); err != nil {
+	if err := f.checkEditable(); err != nil {
 		return nil, false, err
 	}
 	if f.addOn != nil {

@@ -2,7 +2,6 @@ package link
 
 import (
 	"net/netip"
-	"slices"
 	"strings"
 	"testing"
 
@@ -11,6 +10,8 @@ import (
 	"github.com/federator/federator/kube/corefile"
 )
 
+// check judges a cluster's DNS by its configuration, and by a test lookup in a pod. A zero lookup was not tried. A correct rule
+// forwards the zone to federator's Service, at 10.96.0.9.
 func TestCheckReportsTheDNSOfEveryCluster(t *testing.T) {
 	service := []netip.Addr{netip.MustParseAddr("10.96.0.9")}
 	withRule, err := corefile.Add(plainCorefile, corefile.Stub{Zone: DefaultZone, To: service})
@@ -26,8 +27,9 @@ func TestCheckReportsTheDNSOfEveryCluster(t *testing.T) {
 	}
 	stub := func(address string) string { return `{"clusterset.local": ["` + address + `"]}` }
 	for name, test := range map[string]struct {
-		facts             DNSFacts
-		code, wantMessage string
+		facts       DNSFacts
+		code        string // the severity and code of the expected problem, or "" for none
+		wantMessage string // a part of its finding or of its action
 	}{
 		"CoreDNS works":          {facts: DNSFacts{Corefile: withRule, lookup: works}},
 		"a rule without markers": {facts: DNSFacts{Corefile: plainCorefile + "clusterset.local {\n forward . 10.96.0.9:53\n}\n"}},
@@ -51,13 +53,13 @@ func TestCheckReportsTheDNSOfEveryCluster(t *testing.T) {
 			code:        "error dns-zone",
 			wantMessage: "no such host",
 		},
-		"a node's cache lacks it": {
+		"NodeLocal DNSCache lacks the zone": {
 			facts:       DNSFacts{Corefile: withRule, NodeLocal: true, lookup: fails},
 			code:        "error dns-zone",
 			wantMessage: "NodeLocal DNSCache",
 		},
-		"a node's cache has it": {facts: DNSFacts{Corefile: withRule, NodeLocal: true, lookup: works}},
-		"too new for CoreDNS": {
+		"NodeLocal DNSCache has the zone": {facts: DNSFacts{Corefile: withRule, NodeLocal: true, lookup: works}},
+		"a rule that is too new for CoreDNS": {
 			facts:       DNSFacts{Corefile: withRule, oldCoreDNS: "1.9.3", lookup: works},
 			code:        "error dns-corefile",
 			wantMessage: "CoreDNS 1.9.3 cannot parse",
@@ -113,7 +115,7 @@ func TestCheckReportsTheDNSOfEveryCluster(t *testing.T) {
 			continue
 		}
 		for _, p := range l.problems {
-			if !slices.ContainsFunc([]string{p.GetFound(), p.GetAction()}, func(text string) bool { return strings.Contains(text, test.wantMessage) }) {
+			if !strings.Contains(p.GetFound(), test.wantMessage) && !strings.Contains(p.GetAction(), test.wantMessage) {
 				t.Errorf("%s: %v does not say %q", name, p, test.wantMessage)
 			}
 		}

@@ -30,12 +30,11 @@ const (
 	customName  = "coredns-custom"
 	customKey   = "federator.server"
 	dnsSelector = "k8s-app=kube-dns"
-	// DefaultZone is the zone that federator answers unless its configuration says
-	// otherwise.
+	// DefaultZone is the zone that federator answers unless its configuration says otherwise.
 	DefaultZone = "clusterset.local"
 )
 
-// DNSFacts describe a cluster's DNS configuration.
+// DNSFacts describe a cluster's DNS, for the commands that add, remove and check the rule that forwards a zone to federator.
 type DNSFacts struct {
 	at installed.Target
 	// Problem says why the configuration cannot be read. The other fields are then empty.
@@ -44,8 +43,7 @@ type DNSFacts struct {
 	// distribution that was found instead, if any.
 	Missing bool
 	Other   string
-	// Corefile is the configuration. Custom is the content of the ConfigMap coredns-custom, and
-	// HasCustom is true if that exists.
+	// Corefile is the configuration. Custom is the content of the ConfigMap coredns-custom, and HasCustom is true if that exists.
 	Corefile  string
 	Custom    map[string]string
 	HasCustom bool
@@ -59,17 +57,18 @@ type DNSFacts struct {
 	Service []netip.Addr
 	Unseen  string
 
-	// addOn is the configuration of Other. On RKE2, Corefile is what Helm has rendered from it.
+	// addOn is the configuration of the DNS server that Other names, or nil. On RKE2, Helm renders the Corefile from it.
 	addOn *clusterdns.AddOn
 	// pods are the CoreDNS pods. oldCoreDNS is their version, if that is too old for the rule's cache.
 	pods       []string
 	oldCoreDNS string
-	// Only check fills these. rejection says why CoreDNS has not loaded its Corefile.
+	// Only the check command fills these two. rejection says why CoreDNS has not loaded its Corefile.
 	lookup    lookup
 	rejection string
 }
 
-func lookDNS(ctx context.Context, c *laptop.Cluster) DNSFacts {
+// LookDNS collects the facts about a cluster's DNS.
+func LookDNS(ctx context.Context, c *laptop.Cluster) DNSFacts {
 	f := DNSFacts{at: installed.TargetOf(c)}
 	system := c.Core.CoreV1().ConfigMaps(metav1.NamespaceSystem)
 	found, err := system.Get(ctx, dnsName, metav1.GetOptions{})
@@ -80,7 +79,7 @@ func lookDNS(ctx context.Context, c *laptop.Cluster) DNSFacts {
 			return DNSFacts{at: f.at, Problem: err.Error()}
 		}
 	case err != nil:
-		f.Problem = refusal(f.at, err, inSystem("get")).Error()
+		f.Problem = explainDenial(f.at, err, onSystemConfigMaps("get")).Error()
 		return f
 	default:
 		f.Corefile = found.Data[dnsKey]
@@ -102,7 +101,7 @@ func lookDNS(ctx context.Context, c *laptop.Cluster) DNSFacts {
 	case err == nil:
 		f.Service = addressesOf(s)
 	case !apierrors.IsNotFound(err):
-		f.Unseen = refusal(f.at, err, Right{Verb: "get", Resource: "services", Namespace: c.Namespace}).Error()
+		f.Unseen = explainDenial(f.at, err, Right{Verb: "get", Resource: "services", Namespace: c.Namespace}).Error()
 	}
 	return f
 }
@@ -121,7 +120,7 @@ func (f *DNSFacts) lookAtAddOn(ctx context.Context, c *laptop.Cluster) error {
 	}
 	addOn, err := clusterdns.Read(ctx, c.Dynamic, kind)
 	if err != nil {
-		return refusal(f.at, err, onAddOn(kind, "get"))
+		return explainDenial(f.at, err, onAddOn(kind, "get"))
 	}
 	if addOn.Exists || isRKE2 {
 		f.addOn = addOn
@@ -132,7 +131,8 @@ func (f *DNSFacts) lookAtAddOn(ctx context.Context, c *laptop.Cluster) error {
 
 // serves reports whether the API server has a resource. That requires no permission.
 func serves(ctx context.Context, c *laptop.Cluster, r schema.GroupVersionResource) bool {
-	list, err := discovery.ToDiscoveryInterfaceWithContext(c.Core.Discovery()).ServerResourcesForGroupVersionWithContext(ctx, r.GroupVersion().String())
+	client := discovery.ToDiscoveryInterfaceWithContext(c.Core.Discovery())
+	list, err := client.ServerResourcesForGroupVersionWithContext(ctx, r.GroupVersion().String())
 	return err == nil && slices.ContainsFunc(list.APIResources, func(a metav1.APIResource) bool { return a.Name == r.Resource })
 }
 
@@ -140,7 +140,6 @@ func onAddOn(k *clusterdns.Kind, verb string) Right {
 	return Right{Verb: verb, Group: k.Resource.Group, Resource: k.Resource.Resource, Namespace: k.Namespace}
 }
 
-// lookAtCoreDNS finds the pods and the version of CoreDNS, if the user has the permission.
 func (f *DNSFacts) lookAtCoreDNS(ctx context.Context, c *laptop.Cluster) {
 	var containers []corev1.Container
 	if d, err := c.Core.AppsV1().Deployments(metav1.NamespaceSystem).Get(ctx, dnsName, metav1.GetOptions{}); err == nil {
@@ -169,12 +168,12 @@ func addressesOf(s *corev1.Service) []netip.Addr {
 	return out
 }
 
-// Has reports whether the forwarding rule is installed, and whether it has the current
-// addresses.
-func (f *DNSFacts) Has(zone string) (installed, right bool) {
+// Has reports whether the forwarding rule is installed, and whether it has the current addresses.
+func (f *DNSFacts) Has(zone string) (installed, upToDate bool) {
 	if f.addOn != nil {
 		servers, found, _ := f.addOn.Servers(cmp.Or(f.addOn.Zone, zone)) // an invalid text has no rule
-		return found && f.addOn.Zone != "", found && f.addOn.Zone == zone && clusterdns.SameServers(servers, f.Service)
+		installed = found && f.addOn.Zone != ""
+		return installed, found && f.addOn.Zone == zone && clusterdns.SameServers(servers, f.Service)
 	}
 	text := f.editedText()
 	if !corefile.Marked(text) {
@@ -184,7 +183,7 @@ func (f *DNSFacts) Has(zone string) (installed, right bool) {
 	return true, err == nil && want == text
 }
 
-// editedText returns the text that has the marked block, if there is one.
+// editedText returns the text in which federator's rule belongs: its key of coredns-custom, or the Corefile.
 func (f *DNSFacts) editedText() string {
 	if f.Includes != "" {
 		return f.Custom[customKey]
@@ -192,7 +191,7 @@ func (f *DNSFacts) editedText() string {
 	return f.Corefile
 }
 
-// addRule adds the marked block to a text. An old CoreDNS gets the block without its cache.
+// addRule adds federator's server block to a text. An old CoreDNS gets the block without the cache plugin.
 func (f *DNSFacts) addRule(text, zone string) (string, error) {
 	stub := f.stub(zone)
 	added, err := corefile.Add(text, stub)
@@ -232,7 +231,6 @@ type Change struct {
 	edit *clusterdns.Edit // nil for a Corefile
 }
 
-// changeOf returns the change for the edit of an add-on.
 func changeOf(e *clusterdns.Edit, err error) (Change, error) {
 	if err != nil {
 		return Change{}, fmt.Errorf("%w; nothing was changed", err)
@@ -258,7 +256,7 @@ func (c *Change) Diff() string {
 
 // PlanDNS returns the change that adds the forwarding rule.
 func PlanDNS(f DNSFacts, zone string) (Change, error) {
-	if err := f.usable(); err != nil {
+	if err := f.checkEditable(); err != nil {
 		return Change{}, err
 	}
 	if f.Unseen != "" {
@@ -304,8 +302,7 @@ func (f *DNSFacts) hasStaleRule(zone string) bool {
 	return strings.Contains(f.Corefile, f.stub(zone).Block())
 }
 
-// checkZoneUnused returns an error if a provider's Corefile or another custom block already serves the
-// zone.
+// checkZoneUnused returns an error if a provider's Corefile or another custom block already serves the zone.
 func (f *DNSFacts) checkZoneUnused(zone string) error {
 	if err := corefile.Taken(f.Corefile, zone); err != nil {
 		return fmt.Errorf("ConfigMap kube-system/%s: %w; nothing was changed", dnsName, err)
@@ -353,7 +350,7 @@ func joinAddresses(addresses []netip.Addr) string {
 	return strings.Join(texts, " ")
 }
 
-func (f *DNSFacts) usable() error {
+func (f *DNSFacts) checkEditable() error {
 	switch {
 	case f.Problem != "":
 		return fmt.Errorf("the cluster's DNS cannot be looked at: %s", f.Problem)
@@ -366,7 +363,7 @@ func (f *DNSFacts) usable() error {
 
 // PlanNoDNS returns the change that removes the forwarding rule.
 func PlanNoDNS(f DNSFacts) (Change, error) {
-	if err := f.usable(); err != nil {
+	if err := f.checkEditable(); err != nil {
 		return Change{}, err
 	}
 	if f.addOn != nil {

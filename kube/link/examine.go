@@ -56,25 +56,22 @@ var (
 		"The PodDisruptionBudget is missing, so a node drain can break the quorum.")
 )
 
-// The requirements for a cluster.
 const (
 	oldestMinor = 31 // the rules of the CRDs use the IP functions of CEL
 	// mcsVersion is the version of the Multi-Cluster Services API that federator uses.
 	mcsVersion = "v1beta1"
-	// clockError and clockWarning are the thresholds for clock skew. Tokens and certificates
-	// are rejected beyond clockError.
+	// clockError and clockWarning are the thresholds for clock skew. Tokens and certificates are rejected beyond clockError.
 	clockError   = 5 * time.Minute
 	clockWarning = 10 * time.Second
 )
 
-// The severities of problems.
 const (
 	severe  = feature.Error
 	warning = feature.Warning
 	info    = feature.Info
 )
 
-// The examinations of the cluster and of the replicas. Features name their own.
+// The names of the checks, as the check command prints them. Features define further names in their own packages.
 const (
 	checksAPIServer = "API server"
 	checksVersion   = "Kubernetes version"
@@ -89,8 +86,9 @@ const (
 	checksRoutes    = "routes and policies"
 )
 
+// problemList collects problems for the user. Each says what was expected, what was found, and which action fixes it.
 type problemList struct {
-	subject  string
+	subject  string // what all the problems are about, such as "context east"
 	problems []*pb.Problem
 }
 
@@ -116,7 +114,7 @@ func (l *problemList) examine(f *Facts, snapshots ...installed.Snapshot) {
 	}
 }
 
-// noteIn adds a problem of the named examination.
+// noteIn adds a problem that the named check has found.
 func (l *problemList) noteIn(check, severity string, code problem.Code, expected, found, action string) {
 	e := feature.Examination{Name: check}
 	e.Note(severity, code, expected, found, action)
@@ -155,7 +153,9 @@ func Examine(f *Facts) []*pb.Problem {
 		f.noteOtherNamespace(l)
 		return l.problems
 	default:
-		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none", "to join a federation: "+f.at().Federator("join", "--to CLUSTER --install")+"\nto create a federation: "+f.at().Federator("install", "--trust-domain NAME --recovery-key-file FILE"))
+		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none",
+			"to join a federation: "+f.at().Federator("join", "--to CLUSTER --install")+
+				"\nto create a federation: "+f.at().Federator("install", "--trust-domain NAME --recovery-key-file FILE"))
 		return l.problems
 	}
 	f.examineOwnDefinitions(l)
@@ -179,11 +179,8 @@ func Examine(f *Facts) []*pb.Problem {
 func Obstacles(f *Facts) []*pb.Problem {
 	l := &problemList{subject: "context " + f.Context}
 	f.examineBasics(l)
-	for _, versions := range f.Definitions {
-		if !slices.Contains(versions, mcsVersion) { // a missing CRD is no obstacle, because the installation creates it
-			f.examineMCSDefinitions(l)
-			break
-		}
+	if f.hasOutdatedMCSDefinition() { // a missing CRD is no obstacle, because the installation creates it
+		f.examineMCSDefinitions(l)
 	}
 	if f.Unreachable == "" && f.Elsewhere != "" {
 		f.noteOtherNamespace(l)
@@ -208,7 +205,8 @@ func (f *Facts) AdaptAdvice(problems []*pb.Problem) { f.at().AdaptAdvice(problem
 // noteOtherNamespace reports an installation in another namespace. A second one would overwrite the
 // first one's ClusterRoleBinding.
 func (f *Facts) noteOtherNamespace(l *problemList) {
-	l.note(severe, codeOtherNamespace, "federator in namespace "+f.Namespace+", or nowhere in the cluster", "the ClusterRoleBinding federator belongs to an installation in namespace "+f.Elsewhere,
+	l.note(severe, codeOtherNamespace, "federator in namespace "+f.Namespace+", or nowhere in the cluster",
+		"the ClusterRoleBinding federator belongs to an installation in namespace "+f.Elsewhere,
 		"pass --federator-namespace "+f.Elsewhere+"; see whether it runs: "+f.at().Kubectl("-n "+f.Elsewhere+" get pods")+
 			"; if that installation no longer exists: "+f.at().Kubectl("delete clusterrolebinding federator"))
 }
@@ -216,7 +214,8 @@ func (f *Facts) noteOtherNamespace(l *problemList) {
 // examineBasics reports the problems that affect every operation.
 func (f *Facts) examineBasics(l *problemList) {
 	if f.Unreachable != "" {
-		l.noteIn(checksAPIServer, severe, codeAPIUnreachable, "an API server that answers", f.Unreachable, "see kubectl --context "+f.Context+" get --raw /readyz; check your network or VPN, and that the context's credentials are still valid")
+		l.noteIn(checksAPIServer, severe, codeAPIUnreachable, "an API server that answers", f.Unreachable,
+			"see kubectl --context "+f.Context+" get --raw /readyz; check your network or VPN, and that the context's credentials are still valid")
 		return
 	}
 	if f.Minor < oldestMinor {
@@ -227,44 +226,58 @@ func (f *Facts) examineBasics(l *problemList) {
 		for i, r := range f.Denied {
 			texts[i] = r.String()
 		}
-		l.noteIn(checksRights, severe, codeRights, "to be allowed to "+strings.Join(texts, ", to "), "the user of the context is not allowed to", "use an administrator's context; see kubectl --context "+f.Context+" auth can-i "+texts[0])
+		l.noteIn(checksRights, severe, codeRights, "to be allowed to "+strings.Join(texts, ", to "),
+			"the user of the context is not allowed to", "use an administrator's context; see kubectl --context "+f.Context+" auth can-i "+texts[0])
 	}
 	if f.Unknown != "" {
-		l.noteIn(checksRights, warning, codeRightsUnknown, "a successful check of the user's permissions", f.Unknown, "continue; a missing permission is reported when it is needed")
+		l.noteIn(checksRights, warning, codeRightsUnknown, "a successful check of the user's permissions",
+			f.Unknown, "continue; a missing permission is reported when it is needed")
 	}
-	if by := f.Ahead.Abs(); f.HasClock && by > clockWarning {
+	if skew := f.Ahead.Abs(); f.HasClock && skew > clockWarning {
 		severity := warning
-		if by > clockError {
+		if skew > clockError {
 			severity = severe
 		}
-		l.noteIn(checksClock, severity, codeClock, "the API server's clock to match this machine's within "+clockWarning.String(), ahead(f.Ahead), "find out which clock is wrong, and synchronize it with NTP")
+		l.noteIn(checksClock, severity, codeClock, "the API server's clock to match this machine's within "+clockWarning.String(),
+			formatSkew(f.Ahead), "find out which clock is wrong, and synchronize it with NTP")
 	}
 	if f.Ending {
-		l.note(severe, codeNamespaceEnding, "namespace "+f.Namespace, "it is being deleted", "wait until it is gone; if the deletion is stuck, see "+f.at().Kubectl("get namespace "+f.Namespace+" -o yaml"))
+		l.note(severe, codeNamespaceEnding, "namespace "+f.Namespace, "it is being deleted",
+			"wait until it is gone; if the deletion is stuck, see "+f.at().Kubectl("get namespace "+f.Namespace+" -o yaml"))
 	}
 }
 
-func ahead(d time.Duration) string {
+func formatSkew(d time.Duration) string {
 	if d < 0 {
 		return (-d).Round(time.Second).String() + " behind"
 	}
 	return d.Round(time.Second).String() + " ahead"
 }
 
-// examineMCSDefinitions reports missing or outdated CRDs of the Multi-Cluster Services API.
+func (f *Facts) hasOutdatedMCSDefinition() bool {
+	for _, versions := range f.Definitions {
+		if !slices.Contains(versions, mcsVersion) {
+			return true
+		}
+	}
+	return false
+}
+
 func (f *Facts) examineMCSDefinitions(l *problemList) {
 	for _, plural := range []string{"serviceexports", "serviceimports"} {
 		versions, ok := f.Definitions[plural]
 		switch name := plural + ".multicluster.x-k8s.io"; {
 		case !ok:
-			l.noteIn(checksMCS, severe, codeCRDsMissing, "the CustomResourceDefinition "+name, "none", f.at().ViaChart("crds.multiCluster=true", f.at().Federator("install", "")+" installs it, or "+f.at().Kubectl("apply -k deploy/clusters/crds")))
+			l.noteIn(checksMCS, severe, codeCRDsMissing, "the CustomResourceDefinition "+name, "none",
+				f.at().ViaChart("crds.multiCluster=true",
+					f.at().Federator("install", "")+" installs it, or "+f.at().Kubectl("apply -k deploy/clusters/crds")))
 		case !slices.Contains(versions, mcsVersion):
-			l.noteIn(checksMCS, severe, codeCRDsVersion, name+" served as "+mcsVersion, strings.Join(versions, ", "), "upgrade the CRD from deploy/clusters/crds, after checking that the software that installed it supports the new version")
+			l.noteIn(checksMCS, severe, codeCRDsVersion, name+" served as "+mcsVersion, strings.Join(versions, ", "),
+				"upgrade the CRD from deploy/clusters/crds, after checking that the software that installed it supports the new version")
 		}
 	}
 }
 
-// examineOwnDefinitions reports missing CRDs of federator's own kinds.
 func (f *Facts) examineOwnDefinitions(l *problemList) {
 	var missing []string
 	for _, plural := range ownKinds() {
@@ -273,15 +286,16 @@ func (f *Facts) examineOwnDefinitions(l *problemList) {
 		}
 	}
 	if len(missing) > 0 {
-		l.noteIn(checksOwnCRDs, info, codeOwnCRDs, "the CustomResourceDefinitions of "+v1alpha1.GroupVersion().String(), "no "+strings.Join(missing, " and no ")+", so users cannot create these objects",
+		l.noteIn(checksOwnCRDs, info, codeOwnCRDs, "the CustomResourceDefinitions of "+v1alpha1.GroupVersion().String(),
+			"no "+strings.Join(missing, " and no ")+", so users cannot create these objects",
 			f.at().ViaChart("crds.federator=true", f.at().Federator("install", "")+" installs them, or "+f.at().Kubectl("apply -k deploy/clusters/crds")))
 	}
 }
 
-// examinePods reports the pods that are not ready, with the cause.
 func (f *Facts) examinePods(l *problemList) {
 	if f.Region == "" || f.Cluster == "" {
-		l.note(severe, codeNoConfig, "ConfigMap federator with region and cluster", fmt.Sprintf("region %q, cluster %q", f.Region, f.Cluster), f.at().ViaChart("", f.at().Federator("install", "--region REGION")))
+		l.note(severe, codeNoConfig, "ConfigMap federator with region and cluster",
+			fmt.Sprintf("region %q, cluster %q", f.Region, f.Cluster), f.at().ViaChart("", f.at().Federator("install", "--region REGION")))
 	}
 	if f.Ready < f.Replicas {
 		severity := warning
@@ -302,13 +316,15 @@ func (f *Facts) examinePods(l *problemList) {
 		l.noteIn(checksPods, warning, codePaused, "at least one pod", "the StatefulSet is scaled to zero", f.at().Resume())
 	}
 	for _, p := range f.Pods {
-		p.Says = cmp.Or(p.warning, p.Says)
-		if is := p.waitingFor(); is != "" && !p.Ready {
-			l.noteIn(checksPods, severe, codePod, "pod "+p.Name+" ready", is, "see "+f.at().KubectlInNamespace("describe pod "+p.Name)+" and "+f.at().KubectlInNamespace("logs "+p.Name))
+		p.Says = cmp.Or(p.warning, p.Says) // show also the log warnings that progress messages omit
+		if cause := p.waitingFor(); cause != "" && !p.Ready {
+			l.noteIn(checksPods, severe, codePod, "pod "+p.Name+" ready", cause,
+				"see "+f.at().KubectlInNamespace("describe pod "+p.Name)+" and "+f.at().KubectlInNamespace("logs "+p.Name))
 		}
 	}
 	if f.Agent == nil && f.Silent != "" {
-		l.noteIn(checksPods, severe, codeAgentSilent, "a replica that answers", f.Silent, "see the problems of the pods above; connecting to a replica requires the permission to create pods/exec")
+		l.noteIn(checksPods, severe, codeAgentSilent, "a replica that answers", f.Silent,
+			"see the problems of the pods above; connecting to a replica requires the permission to create pods/exec")
 	}
 }
 
@@ -320,8 +336,7 @@ func (p *Pod) waitingFor() string {
 	return cmp.Or(p.Trouble, p.Says)
 }
 
-// Command returns a federator command for a cluster, to suggest to the user. more follows the
-// flags.
+// Command returns a federator command for a cluster, to suggest to the user. more follows the flags.
 func Command(c *laptop.Cluster, command, more string) string {
 	return installed.TargetOf(c).Federator(command, more)
 }

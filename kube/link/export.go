@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
@@ -35,20 +36,21 @@ func Export(ctx context.Context, c *laptop.Cluster, zone, namespace, name string
 		return Exported{}, err
 	}
 	out := Exported{Service: namespace + "/" + name, Context: c.Context, Name: name + "." + namespace + ".svc." + zone}
-	client, at := c.MCS.MulticlusterV1beta1().ServiceExports(namespace), installed.TargetOf(c)
+	client := c.MCS.MulticlusterV1beta1().ServiceExports(namespace)
 	_, err := client.Create(ctx, &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{FieldManager: fieldManager})
 	switch {
 	case apierrors.IsAlreadyExists(err):
 		out.Already = true
 	case apierrors.IsNotFound(err):
-		return out, fmt.Errorf("context %s lacks the ServiceExport CRD or the namespace %s; to install the CRD, run %s", c.Context, namespace, at.Federator("install", ""))
+		return out, fmt.Errorf("context %s lacks the ServiceExport CRD or the namespace %s; to install the CRD, run %s",
+			c.Context, namespace, installed.TargetOf(c).Federator("install", ""))
 	case err != nil:
-		return out, fmt.Errorf("context %s: ServiceExport %s/%s: %w", c.Context, namespace, name, refusal(at, err, onExports("create", namespace)))
+		return out, exportError(c, "create", namespace, name, err)
 	}
 	err = poll(ctx, func(ctx context.Context) (string, error) {
 		export, err := client.Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
-			return "", fmt.Errorf("context %s: ServiceExport %s/%s: %w", c.Context, namespace, name, refusal(at, err, onExports("get", namespace)))
+			return "", exportError(c, "get", namespace, name, err)
 		}
 		waiting, err := exportProgress(export)
 		out.Notes = notes(export)
@@ -57,7 +59,6 @@ func Export(ctx context.Context, c *laptop.Cluster, zone, namespace, name string
 	return out, err
 }
 
-// exportable says why a Service cannot be exported, before anything is written.
 func exportable(ctx context.Context, c *laptop.Cluster, namespace, name string) error {
 	s, err := c.Core.CoreV1().Services(namespace).Get(ctx, name, metav1.GetOptions{})
 	switch {
@@ -65,25 +66,17 @@ func exportable(ctx context.Context, c *laptop.Cluster, namespace, name string) 
 		return fmt.Errorf("context %s has no Service %s/%s; see kubectl --context %[1]s -n %[2]s get services", c.Context, namespace, name)
 	case err != nil:
 		wanted := Right{Verb: "get", Resource: "services", Namespace: namespace}
-		return fmt.Errorf("context %s: Service %s/%s: %w", c.Context, namespace, name, refusal(installed.TargetOf(c), err, wanted))
+		return fmt.Errorf("context %s: Service %s/%s: %w", c.Context, namespace, name, explainDenial(installed.TargetOf(c), err, wanted))
 	case s.Spec.Type == corev1.ServiceTypeExternalName:
 		return fmt.Errorf("context %s: Service %s/%s is of type ExternalName, which has no endpoints to export", c.Context, namespace, name)
 	}
 	return nil
 }
 
-func conditionOf(export *mcsv1beta1.ServiceExport, kind string) *metav1.Condition {
-	i := slices.IndexFunc(export.Status.Conditions, func(c metav1.Condition) bool { return c.Type == kind })
-	if i < 0 {
-		return nil
-	}
-	return &export.Status.Conditions[i]
-}
-
 // exportProgress returns what an export is waiting for, or why it failed.
 func exportProgress(export *mcsv1beta1.ServiceExport) (waiting string, err error) {
-	valid := conditionOf(export, string(mcsv1beta1.ServiceExportConditionValid))
-	ready := conditionOf(export, string(mcsv1beta1.ServiceExportConditionReady))
+	valid := meta.FindStatusCondition(export.Status.Conditions, string(mcsv1beta1.ServiceExportConditionValid))
+	ready := meta.FindStatusCondition(export.Status.Conditions, string(mcsv1beta1.ServiceExportConditionReady))
 	switch {
 	case export.DeletionTimestamp != nil:
 		return "", fmt.Errorf("the ServiceExport is being deleted; try again when it is gone")
@@ -102,26 +95,27 @@ func exportProgress(export *mcsv1beta1.ServiceExport) (waiting string, err error
 // notes returns the conflicts and omissions of an accepted export.
 func notes(export *mcsv1beta1.ServiceExport) []string {
 	out := []string{}
-	if c := conditionOf(export, string(mcsv1beta1.ServiceExportConditionConflict)); c != nil && c.Status == metav1.ConditionTrue {
-		out = append(out, "conflict: "+c.Message)
+	conflict := meta.FindStatusCondition(export.Status.Conditions, string(mcsv1beta1.ServiceExportConditionConflict))
+	if conflict != nil && conflict.Status == metav1.ConditionTrue {
+		out = append(out, "conflict: "+conflict.Message)
 	}
-	withoutOmissions := []string{"", exports.Whole, imports.Exportable}
-	if c := conditionOf(export, string(mcsv1beta1.ServiceExportConditionValid)); c != nil && !slices.Contains(withoutOmissions, c.Message) {
-		out = append(out, c.Message)
+	valid := meta.FindStatusCondition(export.Status.Conditions, string(mcsv1beta1.ServiceExportConditionValid))
+	routineMessages := []string{"", exports.Whole, imports.Exportable} // any other message lists omitted parts of the Service
+	if valid != nil && !slices.Contains(routineMessages, valid.Message) {
+		out = append(out, valid.Message)
 	}
 	return out
 }
 
-// Unexport deletes a Service's ServiceExport and waits until it is gone. It reports whether one
-// existed.
+// Unexport deletes a Service's ServiceExport and waits until it is gone. It reports whether one existed.
 func Unexport(ctx context.Context, c *laptop.Cluster, namespace, name string, progress func(string)) (bool, error) {
-	client, at := c.MCS.MulticlusterV1beta1().ServiceExports(namespace), installed.TargetOf(c)
+	client := c.MCS.MulticlusterV1beta1().ServiceExports(namespace)
 	err := client.Delete(ctx, name, metav1.DeleteOptions{})
 	if apierrors.IsNotFound(err) {
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("context %s: ServiceExport %s/%s: %w", c.Context, namespace, name, refusal(at, err, onExports("delete", namespace)))
+		return false, exportError(c, "delete", namespace, name, err)
 	}
 	return true, poll(ctx, func(ctx context.Context) (string, error) {
 		_, err := client.Get(ctx, name, metav1.GetOptions{})
@@ -129,13 +123,18 @@ func Unexport(ctx context.Context, c *laptop.Cluster, namespace, name string, pr
 		case apierrors.IsNotFound(err):
 			return "", nil
 		case err != nil:
-			return "", fmt.Errorf("context %s: ServiceExport %s/%s was deleted, but the deletion cannot be verified: %w", c.Context, namespace, name, refusal(at, err, onExports("get", namespace)))
+			return "", fmt.Errorf("context %s: ServiceExport %s/%s was deleted, but the deletion cannot be verified: %w",
+				c.Context, namespace, name, explainDenial(installed.TargetOf(c), err, rightOnExports("get", namespace)))
 		}
 		return "the ServiceExport to be deleted; a finalizer is delaying it", nil
 	}, progress)
 }
 
-// onExports returns a permission on the ServiceExports of a namespace.
-func onExports(verb, namespace string) Right {
+func rightOnExports(verb, namespace string) Right {
 	return Right{Verb: verb, Group: mcsv1beta1.GroupName, Resource: mcsv1beta1.ServiceExportPluralName, Namespace: namespace}
+}
+
+func exportError(c *laptop.Cluster, verb, namespace, name string, err error) error {
+	err = explainDenial(installed.TargetOf(c), err, rightOnExports(verb, namespace))
+	return fmt.Errorf("context %s: ServiceExport %s/%s: %w", c.Context, namespace, name, err)
 }

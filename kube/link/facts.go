@@ -13,15 +13,13 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// Facts are a snapshot of a cluster's state.
+// Facts are a snapshot of a cluster's state. [Look] collects them, and the commands derive problems and next steps from them.
 type Facts struct {
 	// Context is the kubeconfig context of the cluster, and Namespace is federator's namespace there.
 	Context, Namespace string
-	// Unreachable says why the API server did not respond, or stopped responding. The other
-	// fields may then be incomplete.
+	// Unreachable says why the API server did not respond, or stopped responding. The other fields may then be incomplete.
 	Unreachable string
-	// ID identifies the cluster independently of the context. It is "" if the user may not read
-	// it.
+	// ID identifies the cluster independently of the context. It is "" if the user may not read it.
 	ID string
 	// Server is the version of the API server, such as v1.34.4; Minor is 34 then.
 	Server string
@@ -35,8 +33,7 @@ type Facts struct {
 	Definitions map[string][]string
 	// Own is the same for federator's own CRDs.
 	Own map[string][]string
-	// Denied lists the required permissions that the user lacks. Unknown says why they could
-	// not be checked.
+	// Denied lists the required permissions that the user lacks. Unknown says why they could not be checked.
 	Denied  []Right
 	Unknown string
 
@@ -78,19 +75,18 @@ type Facts struct {
 	Secret *JoinSecret
 	// Waits is true if the first pod says that it waits for a token.
 	Waits bool
-	// Ran is true if a replica has run here as a member, or if that cannot be determined.
+	// Ran is true if a replica has ever run here as a member of a federation, or if that cannot be determined.
 	Ran bool
 	// Networks are the nodes' pod CIDRs, and Nodes their addresses. Both are empty if the user may not list nodes.
 	Networks []netip.Prefix
 	Nodes    []netip.Addr
-	// Balancers maps the name of each LoadBalancer Service to its address, or to "" if it has
-	// none yet.
+	// Balancers maps the name of each LoadBalancer Service to its address, or to "" if it has none yet.
 	Balancers map[string]string
 	// BalancerLacks says, for each Service without an address, what is pending and why.
 	BalancerLacks map[string]string
 	// NoBalancer lists the pods' Services that are missing.
 	NoBalancer []string
-	// DNS is what is known of the cluster's own DNS.
+	// DNS describes the cluster's DNS server.
 	DNS DNSFacts
 
 	// Agent is a replica's status. It is nil if no replica responds, and Silent then says why.
@@ -108,16 +104,15 @@ type Facts struct {
 	sidecarSettings   inject.Installation
 	gateway           gatewayFacts
 	ingress           provisioner.Snapshot
-	// features has what check examines in each feature. A feature adds no field of its own.
+	// features are the snapshots of features, such as sidecars, that the check command examines.
 	features []installed.Snapshot
-	// injected and dependents are the workloads that need the replicas. They are nil unless the purpose would harm them.
+	// injected and dependents are the workloads that need the replicas. Look reads them only before a removal.
 	injected, dependents installed.Snapshot
 	// foundingExpired is true if the installation asks for a new trust domain, but only until a time that has passed.
 	foundingExpired bool
 	// kept are the replicas' volumes, if their StatefulSet is gone.
 	kept []corev1.PersistentVolumeClaim
-	// passesNetwork is true if the StatefulSet passes the network to its replicas. templateNetwork
-	// is the annotation of its pod template.
+	// passesNetwork is true if the StatefulSet's pod template has --network. templateNetwork is its networkAnnotation.
 	passesNetwork   bool
 	templateNetwork string
 }
@@ -143,15 +138,14 @@ type Pod struct {
 	hasOwnBalancers bool
 	// sharesBalancer is true if the pod was configured to use the shared load balancer.
 	sharesBalancer bool
-	// network is the network for which it was started, if its template says so.
+	// network is the pod's networkAnnotation: the network for which the pod was started.
 	network string
 }
 
 // JoinSecret describes a Secret with a join token. It does not contain the token.
 type JoinSecret struct {
 	UID string
-	// TrustDomain is the token's trust domain. It is set only on Secrets that this package
-	// created.
+	// TrustDomain is the token's trust domain. It is set only on Secrets that this package created.
 	TrustDomain string
 	// Expose is the --expose mode of the replicas that the token names.
 	Expose  string
@@ -185,9 +179,8 @@ func (f *Facts) at() installed.Target {
 	return installed.Target{Context: f.Context, Namespace: f.Namespace, Helm: f.helm, HelmRelease: f.helmRelease}
 }
 
-// now converts a local time to the API server's clock, if the offset is known. The replicas'
-// clocks are close to that clock.
-func (f *Facts) now(here time.Time) time.Time { return here.Add(f.Ahead) }
+// now converts a local time to the API server's clock, if the offset is known. The replicas' clocks are close to that clock.
+func (f *Facts) now(local time.Time) time.Time { return local.Add(f.Ahead) }
 
 // trustDomain returns the trust domain of the cluster's replicas, or "" if none responds.
 func (f *Facts) trustDomain() string { return f.Agent.GetTrustDomain() }

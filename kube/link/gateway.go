@@ -30,11 +30,11 @@ const (
 	envoyContainer  = "envoy"
 )
 
-// gatewayFacts describe the Deployment of the gateways, its pods and its load balancer.
+// gatewayFacts describe a cluster's east-west gateways, which install and join wait for, and which check examines.
 type gatewayFacts struct {
 	installed bool
 	installed.Rollout
-	hostPort bool
+	hostPort bool // the gateways listen on ports of their nodes, and need no load balancer
 	// hasBalancer is true if the Service exists. balancerLacks is "" once it has an address.
 	hasBalancer   bool
 	balancerLacks string
@@ -42,7 +42,6 @@ type gatewayFacts struct {
 	unready []Pod
 }
 
-// lookAtGateway reads the Deployment and the Service of the gateways.
 func (f *Facts) lookAtGateway(ctx context.Context, c *laptop.Cluster) {
 	d, err := c.Core.AppsV1().Deployments(c.Namespace).Get(ctx, gatewayName, metav1.GetOptions{})
 	f.NoGateway = apierrors.IsNotFound(err) && f.networkApplied()
@@ -63,7 +62,6 @@ func (g *gatewayFacts) lookAtBalancer(ctx context.Context, c *laptop.Cluster) {
 	}
 }
 
-// readDeployment returns the wanted number of gateways and their image.
 func (g *gatewayFacts) readDeployment(d *appsv1.Deployment) (replicas int, image string) {
 	g.installed = true
 	g.Rollout = installed.RolloutOf(d)
@@ -88,11 +86,11 @@ func (g *gatewayFacts) lookAtPods(ctx context.Context, c *laptop.Cluster) {
 	for i := range list.Items {
 		p := &list.Items[i]
 		if laptop.Ready(p) || !installed.IsActive(p) {
-			continue // the Deployment has replaced an evicted pod
+			continue // an inactive pod, such as an evicted one, is replaced by the Deployment
 		}
 		unready := Pod{Name: p.Name, Trouble: gatewayProblem(installed.TargetOf(c), p)}
-		if s := p.Status.InitContainerStatuses; len(s) > 0 && s[0].State.Running != nil {
-			options := &corev1.PodLogOptions{Container: s[0].Name, TailLines: new(int64(10)), LimitBytes: new(int64(64 << 10))}
+		if inits := p.Status.InitContainerStatuses; len(inits) > 0 && inits[0].State.Running != nil {
+			options := &corev1.PodLogOptions{Container: inits[0].Name, TailLines: new(int64(10)), LimitBytes: new(int64(64 << 10))}
 			log, _ := c.Core.CoreV1().Pods(c.Namespace).GetLogs(p.Name, options).DoRaw(ctx) // the log is optional
 			unready.Says = lastStatus(log)
 		}
@@ -100,7 +98,6 @@ func (g *gatewayFacts) lookAtPods(ctx context.Context, c *laptop.Cluster) {
 	}
 }
 
-// gatewayProblem returns the reason that Kubernetes gives for a gateway that is not ready.
 func gatewayProblem(at installed.Target, p *corev1.Pod) string {
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		switch w := c.State.Waiting; {
@@ -115,12 +112,12 @@ func gatewayProblem(at installed.Target, p *corev1.Pod) string {
 			return "container " + c.Name + ": " + text
 		}
 	}
-	switch s := p.Status.InitContainerStatuses; {
-	case len(s) > 0 && s[0].State.Running != nil:
+	switch inits := p.Status.InitContainerStatuses; {
+	case len(inits) > 0 && inits[0].State.Running != nil:
 		return "it waits for its certificate"
 	case p.Status.Phase == corev1.PodRunning:
 		return "Envoy waits for its configuration from the replicas"
-	case len(s) > 0:
+	case len(inits) > 0:
 		return "it is starting"
 	}
 	return installed.PodTrouble(at, p)
@@ -147,7 +144,7 @@ func (g *gatewayFacts) awaited(replicas int) string {
 }
 
 // examine reports gateways that do not run, and a load balancer that is missing or has no address.
-func (g *gatewayFacts) examine(l *problemList, replicas int, advice installed.Target) {
+func (g *gatewayFacts) examine(l *problemList, replicas int, at installed.Target) {
 	if !g.installed {
 		return
 	}
@@ -157,48 +154,51 @@ func (g *gatewayFacts) examine(l *problemList, replicas int, advice installed.Ta
 	}
 	switch {
 	case replicas == 0:
-		l.noteIn(checksPods, warning, codeGatewayPod, "at least one gateway", "Deployment "+gatewayName+" is scaled to zero", advice.ViaChart("", advice.Federator("install", "--gateway-replicas 2")))
+		l.noteIn(checksPods, warning, codeGatewayPod, "at least one gateway", "Deployment "+gatewayName+" is scaled to zero",
+			at.ViaChart("", at.Federator("install", "--gateway-replicas 2")))
 	case g.Refusal != "":
-		l.noteIn(checksPods, severity, codeGatewayPod, fmt.Sprintf("%d pods of Deployment %s", replicas, gatewayName), g.Refusal, "see "+advice.KubectlInNamespace("describe deployment "+gatewayName))
+		l.noteIn(checksPods, severity, codeGatewayPod, fmt.Sprintf("%d pods of Deployment %s", replicas, gatewayName),
+			g.Refusal, "see "+at.KubectlInNamespace("describe deployment "+gatewayName))
 	}
 	for _, p := range g.unready {
 		l.noteIn(checksPods, severity, codeGatewayPod, "pod "+p.Name+" ready", cmp.Or(p.waitingFor(), "it is not ready"),
-			"see "+advice.KubectlInNamespace("describe pod "+p.Name)+" and "+advice.KubectlInNamespace("logs "+p.Name+" --all-containers"))
+			"see "+at.KubectlInNamespace("describe pod "+p.Name)+" and "+at.KubectlInNamespace("logs "+p.Name+" --all-containers"))
 	}
 	switch {
 	case g.hostPort: // needs no load balancer
 	case !g.hasBalancer:
-		l.noteIn(checksAddresses, severe, codeNoBalancer, "Service "+gatewayName+" of type LoadBalancer", "none, so other networks cannot reach the gateways", advice.Reinstall())
+		l.noteIn(checksAddresses, severe, codeNoBalancer, "Service "+gatewayName+" of type LoadBalancer", "none, so other networks cannot reach the gateways", at.Reinstall())
 	case g.balancerLacks != "":
 		l.noteIn(checksAddresses, severe, codeBalancerPending, "Service "+gatewayName+" with an external address", "its load balancer has yet to "+g.balancerLacks,
-			"see "+advice.KubectlInNamespace("describe service "+gatewayName)+"; a cluster without a load balancer controller needs "+advice.ExposeSetting("hostport"))
+			"see "+at.KubectlInNamespace("describe service "+gatewayName)+"; a cluster without a load balancer controller needs "+at.ExposeSetting("hostport"))
 	}
 }
 
 // hasUnusedBalancer finds a load balancer that the gateways no longer use, whoever applied it. omitted
 // is true if the cluster was installed without gateways.
 func (g *gatewayFacts) hasUnusedBalancer(ctx context.Context, c *laptop.Cluster, omitted bool) bool {
-	if unused := omitted || g.hostPort && g.Finished; !unused {
+	movedToHostPorts := g.hostPort && g.Finished
+	if !omitted && !movedToHostPorts {
 		return false
 	}
 	s, err := c.Core.CoreV1().Services(c.Namespace).Get(ctx, gatewayName, metav1.GetOptions{})
 	return err == nil && s.Spec.Type == corev1.ServiceTypeLoadBalancer && s.DeletionTimestamp == nil
 }
 
-// stopGateways scales the gateways of a cluster that leaves to zero. A failure is only reported,
-// because gateways without replicas get no traffic once the region is removed.
+// stopGateways scales the gateways of a cluster that leaves the federation to zero. A failure is only reported, because the
+// gateways get no traffic anyway once their region is removed.
 func stopGateways(ctx context.Context, c *laptop.Cluster, progress func(string)) {
 	if Installed(ctx, c).GatewayReplicas == 0 {
 		return
 	}
 	progress("stopping the gateways of " + c.Context)
-	_, err := c.Core.AppsV1().Deployments(c.Namespace).Patch(ctx, gatewayName, types.MergePatchType, []byte(`{"spec":{"replicas":0}}`), metav1.PatchOptions{FieldManager: fieldManager})
+	_, err := c.Core.AppsV1().Deployments(c.Namespace).Patch(ctx, gatewayName, types.MergePatchType,
+		[]byte(`{"spec":{"replicas":0}}`), metav1.PatchOptions{FieldManager: fieldManager})
 	if err != nil {
 		progress("the gateways keep running: " + err.Error() + "; to stop them: " + installed.TargetOf(c).KubectlInNamespace("scale deployment "+gatewayName+" --replicas=0"))
 	}
 }
 
-// awaitDrained waits until the pods of a deleted Deployment of gateways are gone.
 func awaitDrained(ctx context.Context, c *laptop.Cluster, progress func(string)) error {
 	return poll(ctx, func(ctx context.Context) (string, error) {
 		list, err := c.Core.CoreV1().Pods(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: gatewaySelector})

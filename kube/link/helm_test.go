@@ -12,6 +12,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Helm annotates the StatefulSet with its release. A GitOps tool that applies the rendered chart leaves only Helm's label. Each
+// key is the advice that uninstall must give for that metadata.
 func TestHelmInstallationIsRecognizedWithAndWithoutARelease(t *testing.T) {
 	helm := map[string]string{managedBy: "Helm"}
 	for want, meta := range map[string]metav1.ObjectMeta{
@@ -21,7 +23,8 @@ func TestHelmInstallationIsRecognizedWithAndWithoutARelease(t *testing.T) {
 		f := Facts{Context: "west"}
 		f.readStatefulSet(&appsv1.StatefulSet{ObjectMeta: meta})
 		var l problemList
-		if l.add(f.at().ExamineUninstall()); len(l.problems) != 1 || !strings.Contains(l.problems[0].GetAction(), want) {
+		l.add(f.at().ExamineUninstall())
+		if len(l.problems) != 1 || !strings.Contains(l.problems[0].GetAction(), want) {
 			t.Errorf("got %v, want a fix with %q", l.problems, want)
 		}
 	}
@@ -45,7 +48,7 @@ func TestCommandsLeaveAHelmInstallationToHelm(t *testing.T) {
 			"unlink":            {codes(unlink.problems()), "warning helm"},
 		} {
 			if slices.Contains(test.got, test.want) != helm {
-				t.Errorf("%s, with Helm %t: got %q", command, helm, test.got)
+				t.Errorf("%s, with Helm %t: got %q, want %q only with Helm", command, helm, test.got, test.want)
 			}
 		}
 	}
@@ -56,10 +59,14 @@ func TestCheckSuggestsHelmToRepairAHelmInstallation(t *testing.T) {
 	f.helm = true
 	before := len(Examine(f))
 	// Break five things, each of which is normally repaired with federator install.
-	f.Disruptions, f.Definitions, f.Own, f.Region, f.Expose = false, nil, nil, "", "loadbalancer"
+	f.Disruptions = false
+	f.Definitions = nil
+	f.Own = nil
+	f.Region = ""
+	f.Expose = "loadbalancer"
 	problems := Examine(f)
 	if before != 0 || len(problems) < 5 {
-		t.Fatalf("got %d problems for an intact installation, and %q for a broken one", before, codes(problems))
+		t.Fatalf("got %d problems for an intact installation, and %q for a broken one; want 0 and at least 5", before, codes(problems))
 	}
 	for _, p := range problems {
 		if !strings.Contains(p.GetAction(), "helm upgrade") {
@@ -87,21 +94,39 @@ func expectHelmAdvice(t *testing.T, name string, problems []*pb.Problem) {
 	}
 }
 
+// Replicas suggest kubectl and federator commands, which would conflict with Helm. AdaptAdvice rewrites such advice for a Helm
+// installation, and leaves it unchanged for any other.
 func TestAdviceOfReplicasIsAdaptedToHelm(t *testing.T) {
-	for advice, want := range map[string]string{
-		"kubectl -n fed scale statefulset federator --replicas=3; if the replicas are behind load balancers, run federator install --context CLUSTER --replicas 3 instead": "set replicas=3 in the chart's values",
-		"apply the manifests of this release again (federator install --context CLUSTER); the replica needs no restart":                                                    "(run helm upgrade",
-		`start the gateway's Envoys with "federator install --context CLUSTER --egress-gateway" or "federator egress bootstrap --ip IP"; inspect`:                          "set egressGateway.enabled=true in the chart's values, and run helm upgrade or sync your GitOps application; inspect",
-		"On Kubernetes, run federator install --context CONTEXT --network aws; on a machine, run Envoy":                                                                    "run helm upgrade with the values network=aws",
+	for _, test := range []struct{ advice, want string }{
+		{
+			advice: "kubectl -n fed scale statefulset federator --replicas=3; " +
+				"if the replicas are behind load balancers, run federator install --context CLUSTER --replicas 3 instead",
+			want: "set replicas=3 in the chart's values",
+		},
+		{
+			advice: "apply the manifests of this release again (federator install --context CLUSTER); the replica needs no restart",
+			want:   "(run helm upgrade",
+		},
+		{
+			advice: `start the gateway's Envoys with "federator install --context CLUSTER --egress-gateway" ` +
+				`or "federator egress bootstrap --ip IP"; inspect`,
+			want: "set egressGateway.enabled=true in the chart's values, " +
+				"and run helm upgrade or sync your GitOps application; inspect",
+		},
+		{
+			advice: "On Kubernetes, run federator install --context CONTEXT --network aws; on a machine, run Envoy",
+			want:   "run helm upgrade with the values network=aws",
+		},
 	} {
-		problems := []*pb.Problem{{Action: advice}}
-		if member("west").AdaptAdvice(problems); problems[0].GetAction() != advice {
-			t.Errorf("without Helm, found %q", problems[0].GetAction())
+		problems := []*pb.Problem{{Action: test.advice}}
+		member("west").AdaptAdvice(problems)
+		if problems[0].GetAction() != test.advice {
+			t.Errorf("without Helm: got %q, want the advice unchanged", problems[0].GetAction())
 		}
 		withHelm(member("west")).AdaptAdvice(problems)
-		if found := problems[0].GetAction(); !strings.Contains(found, want) || strings.Contains(found, "kubectl") ||
+		if found := problems[0].GetAction(); !strings.Contains(found, test.want) || strings.Contains(found, "kubectl") ||
 			strings.Contains(found, "CLUSTER") {
-			t.Errorf("expected %q, found %q", want, found)
+			t.Errorf("got %q, want %q without kubectl or CLUSTER", found, test.want)
 		}
 	}
 }
@@ -115,10 +140,10 @@ func TestRebuiltFirstClusterMayJoinAfterCreateBefore(t *testing.T) {
 		f.lookAtReplicas(t.Context(), clusterOf(t, metadata+"federator-waiting-federator-0}}",
 			metadata+"federator-init}, data: {trustDomain: acme.example, createBefore: '"+createBefore+"'}}"))
 		if got := problemsText(Preflight(f, member("a"), Wanted{})); strings.Contains(got, "founds-itself") != createsTrustDomain {
-			t.Errorf("%s: join says %s", createBefore, got)
+			t.Errorf("%s: join says %s; want founds-itself: %t", createBefore, got, createsTrustDomain)
 		}
 		if got := problemsText(Examine(f)); strings.Contains(got, "createBefore has passed") == createsTrustDomain {
-			t.Errorf("%s: check says %s", createBefore, got)
+			t.Errorf("%s: check says %s; want the expiry reported: %t", createBefore, got, !createsTrustDomain)
 		}
 	}
 }

@@ -17,51 +17,83 @@ import (
 func clusterWithGateways(t *testing.T) *laptop.Cluster {
 	c, client := clusterWithRoutes(t)
 	const written = `managedFields: [{manager: federator-ingress, subresource: status, operation: Update}]`
-	for _, o := range [][2]string{
+	for _, o := range []struct{ resource, manifest string }{
 		{"gatewayclasses", `{kind: GatewayClass, metadata: {name: public}, spec: {controllerName: federator.dev/gateway}}`},
 		{"gateways", `{kind: Gateway, metadata: {namespace: shop, name: web, ` + written + `}, spec: {gatewayClassName: public}, status: {
   conditions: [{type: Accepted, status: "False", observedGeneration: 1}],
   listeners: [{name: https, conditions: [{type: ResolvedRefs, status: "False", reason: InvalidCertificateRef}]}]}}`},
-		{"gateways", `{kind: Gateway, metadata: {namespace: shop, name: theirs}, spec: {gatewayClassName: istio}, status: {
+		{"gateways", `{kind: Gateway, metadata: {namespace: shop, name: of-istio}, spec: {gatewayClassName: istio}, status: {
   conditions: [{type: Accepted, status: "False", observedGeneration: 1}]}}`},
 		{"backendtlspolicies", `{kind: BackendTLSPolicy, metadata: {namespace: shop, name: web, ` + written + `}, status: {ancestors: [
   {controllerName: federator.dev/gateway, conditions: [{type: Accepted, status: "True", observedGeneration: 1}]}, {controllerName: istio.io/gateway}]}}`},
 	} {
 		object := &unstructured.Unstructured{}
-		if err := yaml.Unmarshal([]byte(o[1]), &object.Object); err != nil {
+		if err := yaml.Unmarshal([]byte(o.manifest), &object.Object); err != nil {
 			t.Fatal(err)
 		}
 		object.SetAPIVersion("gateway.networking.k8s.io/v1")
-		if _, err := client.Resource(gatewayResource(o[0])).Namespace(object.GetNamespace()).Create(t.Context(), object, metav1.CreateOptions{}); err != nil {
+		if _, err := client.Resource(gatewayResource(o.resource)).Namespace(object.GetNamespace()).Create(t.Context(), object, metav1.CreateOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return c
 }
 
+// The cluster has federator's Gateway shop/web, whose https listener has an invalid certificate, and a rejected Gateway of
+// Istio. For each state of the ingress controller, check must name the cause, and never mention Istio's Gateway.
 func TestCheckReportsWhatKeepsGatewaysFromRunning(t *testing.T) {
-	// Each key is the expected severity and code, and after the colon a part of the problem's text.
-	for want, facts := range map[string]provisioner.Snapshot{
-		"warning ingress-disabled: shop/web":                                    {},
-		"warning gateway-not-programmed: listener https: InvalidCertificateRef": {Enabled: true},
-		"error ingress-controller: no ready pod":                                {Enabled: true, ControllerLacks: "it has no ready pod"},
-		"error ingress-crds: EdgePolicy":                                        {Enabled: true, MissingKinds: []string{"edgepolicies"}},
-		"warning ingress-crds: gateways":                                        {Enabled: true, MissingKinds: []string{"gateways"}},
-		"info ingress-crds: tcproutes":                                          {Enabled: true, MissingKinds: []string{"tcproutes"}},
+	for _, test := range []struct {
+		ingress            provisioner.Snapshot
+		wantCode, wantText string
+	}{
+		{
+			ingress:  provisioner.Snapshot{},
+			wantCode: "warning ingress-disabled",
+			wantText: "shop/web",
+		},
+		{
+			ingress:  provisioner.Snapshot{Enabled: true},
+			wantCode: "warning gateway-not-programmed",
+			wantText: "listener https: InvalidCertificateRef",
+		},
+		{
+			ingress:  provisioner.Snapshot{Enabled: true, ControllerLacks: "it has no ready pod"},
+			wantCode: "error ingress-controller",
+			wantText: "no ready pod",
+		},
+		{
+			ingress:  provisioner.Snapshot{Enabled: true, MissingKinds: []string{"edgepolicies"}},
+			wantCode: "error ingress-crds",
+			wantText: "EdgePolicy",
+		},
+		{
+			ingress:  provisioner.Snapshot{Enabled: true, MissingKinds: []string{"gateways"}},
+			wantCode: "warning ingress-crds",
+			wantText: "gateways",
+		},
+		{
+			ingress:  provisioner.Snapshot{Enabled: true, MissingKinds: []string{"tcproutes"}},
+			wantCode: "info ingress-crds",
+			wantText: "tcproutes",
+		},
 	} {
 		f := member("a")
-		f.ingress = facts
+		f.ingress = test.ingress
 		f.ingress.LookAtGateways(t.Context(), clusterWithGateways(t))
 		problems := Examine(f)
-		code, text, _ := strings.Cut(want, ": ")
-		i := slices.Index(codes(problems), code)
-		if i < 0 || !strings.Contains(problems[i].GetExpected()+problems[i].GetFound(), text) || strings.Contains(problemsText(problems), "theirs") {
-			t.Errorf("expected %s, found %v", want, problems)
+		i := slices.Index(codes(problems), test.wantCode)
+		if i < 0 || !strings.Contains(problems[i].GetExpected()+problems[i].GetFound(), test.wantText) {
+			t.Errorf("got %v, want %s with %q", problems, test.wantCode, test.wantText)
 		}
-		expectHelmAdvice(t, want, Examine(withHelm(f)))
+		if strings.Contains(problemsText(problems), "of-istio") {
+			t.Errorf("got %v, want nothing about Istio's Gateway", problems)
+		}
+		expectHelmAdvice(t, test.wantCode, Examine(withHelm(f)))
 	}
 }
 
+// federator has written a status on a route, a Gateway and a BackendTLSPolicy. Uninstalling removes all three, but keeps Istio's
+// entry in the policy's status.
 func TestUninstallRemovesOnlyTheStatusesOfOurGateways(t *testing.T) {
 	c := clusterWithGateways(t)
 	written, err := writtenStatuses(t.Context(), c)

@@ -29,6 +29,7 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
+// webhookObject returns the injector's webhook configuration, with a failurePolicy and a CA certificate that expires as given.
 func webhookObject(t *testing.T, policy string, expires time.Time) string {
 	public, private, _ := ed25519.GenerateKey(nil)
 	root := &x509.Certificate{NotAfter: expires}
@@ -45,6 +46,7 @@ func labelledNamespace(name, more string) string {
 	return "{apiVersion: v1, kind: Namespace, metadata: {name: " + name + ", labels: {federator.dev/inject: enabled, " + more + "}}}"
 }
 
+// injectedPod returns the pod shop/db-0 of the StatefulSet db, with a sidecar of the given release.
 func injectedPod(release string, ready bool) string {
 	return fmt.Sprintf(`{apiVersion: v1, kind: Pod, metadata: {name: db-0, namespace: shop, labels: {app: db, federator.dev/injected: "true"},
 		annotations: {federator.dev/sidecar-release: %s}, ownerReferences: [{kind: StatefulSet, name: db, controller: true}]},
@@ -53,8 +55,11 @@ func injectedPod(release string, ready bool) string {
 		initContainerStatuses: [{name: federator-proxy, ready: %t}]}}`, release, ready)
 }
 
+// Each case is a cluster with the given objects, in which check must find exactly one problem with sidecars, or none. The
+// namespace shop is labelled for injection. The replicas run the release "new", and their Service for sidecars is at 10.96.0.9.
 func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
-	webhook, shop := webhookObject(t, "Fail", time.Now().Add(time.Hour)), labelledNamespace("shop", "")
+	webhook := webhookObject(t, "Fail", time.Now().Add(time.Hour))
+	shop := labelledNamespace("shop", "")
 	restricted := labelledNamespace("shop", "pod-security.kubernetes.io/enforce: restricted")
 	pod := func(metadata, rest string) string {
 		return "{apiVersion: v1, kind: Pod, metadata: {name: web-1, namespace: shop, " + metadata + "}, " + rest + "}"
@@ -65,7 +70,7 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 	cilium := func(data string) string {
 		return "{apiVersion: v1, kind: ConfigMap, metadata: {name: cilium-config, namespace: kube-system}, data: {" + data + "}}"
 	}
-	daemons := func(ready int) string {
+	cniWithReadyPods := func(ready int) string {
 		return fmt.Sprintf("{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: federator-cni, namespace: kube-system}, "+
 			"status: {desiredNumberScheduled: 2, numberReady: %d}}", ready)
 	}
@@ -75,33 +80,46 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 	}
 	healthy := injectedPod("new", true)
 	injectedWith := func(variable, value string) string {
-		return strings.Replace(healthy, "{name: federator-agent}", "{name: federator-agent, env: [{name: "+variable+", value: '"+value+"'}]}", 1)
+		return strings.Replace(healthy, "{name: federator-agent}",
+			"{name: federator-agent, env: [{name: "+variable+", value: '"+value+"'}]}", 1)
 	}
-	replicas := "{apiVersion: v1, kind: Service, metadata: {name: federator-sidecars, namespace: federator-system}, spec: {clusterIP: 10.96.0.9}}"
+	replicas := "{apiVersion: v1, kind: Service, metadata: {name: federator-sidecars, namespace: federator-system}, spec: " +
+		"{clusterIP: 10.96.0.9}}"
 	earlier := "{apiVersion: v1, kind: Service, spec: {clusterIP: 10.96.0.5}, " +
 		"metadata: {name: copy, namespace: federator-system, labels: {federator.dev/earlier-address: 'true'}}}"
-	for i, c := range []struct {
+	for name, c := range map[string]struct {
 		capture    string // "" disables sidecars
 		objects    []string
 		code, text string // the only expected problem and a part of its text; empty for none
 	}{
-		{},
-		{objects: []string{shop}, code: "sidecars-disabled", text: "--sidecars"},
-		{capture: "init", objects: []string{webhook, shop, healthy}},
-		{capture: "init", code: "webhook", text: "new pods get no sidecar"},
-		{
+		"sidecars are disabled and unused": {},
+		"a labelled namespace although sidecars are disabled": {
+			objects: []string{shop},
+			code:    "sidecars-disabled",
+			text:    "--sidecars",
+		},
+		"a healthy sidecar": {
+			capture: "init",
+			objects: []string{webhook, shop, healthy},
+		},
+		"no webhook": {
+			capture: "init",
+			code:    "webhook",
+			text:    "new pods get no sidecar",
+		},
+		"the webhook's CA has expired": {
 			capture: "init",
 			objects: []string{webhookObject(t, "Fail", time.Now().Add(-time.Hour))},
 			code:    "webhook",
 			text:    "caBundle",
 		},
-		{
+		"the webhook fails open": {
 			capture: "init",
 			objects: []string{webhookObject(t, "Ignore", time.Now().Add(time.Hour))},
 			code:    "webhook",
 			text:    "/webhooks/0/failurePolicy",
 		},
-		{
+		"a Deployment's pod has no sidecar": {
 			capture: "init",
 			objects: []string{
 				webhook,
@@ -111,101 +129,157 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 			code: "sidecar-missing",
 			text: "kubectl --context a -n shop rollout restart deployment/web",
 		},
-		{
+		"a labelled pod has no sidecar": {
 			capture: "init",
 			objects: []string{webhook, pod("labels: {federator.dev/inject: enabled}", "")},
 			code:    "sidecar-missing",
 			text:    "delete and recreate pod web-1",
 		},
-		{
+		"a pod is marked as injected but has no sidecar": {
 			capture: "init",
 			objects: []string{webhook, shop, pod(`labels: {federator.dev/injected: "true"}`, "")},
 			code:    "sidecar-missing",
 			text:    "web-1",
 		},
-		{
+		"a namespace label with an invalid value": {
 			capture: "init",
 			objects: []string{webhook, strings.Replace(shop, "enabled", "'true'", 1)},
 			code:    "sidecar-label",
 			text:    "namespace shop",
 		},
-		{capture: "init", objects: []string{webhook, strings.Replace(shop, "enabled", "disabled", 1)}},
-		{
+		"a namespace opts out": {
+			capture: "init",
+			objects: []string{webhook, strings.Replace(shop, "enabled", "disabled", 1)},
+		},
+		"a pod label with an invalid value": {
 			capture: "init",
 			objects: []string{webhook, pod("labels: {federator.dev/inject: 'true'}", "")},
 			code:    "sidecar-label",
 			text:    "pod shop/web-1",
 		},
-		{
+		"the webhook refuses a Deployment's pods": {
 			capture: "init",
 			objects: []string{webhook, failing("pods.inject.federator.dev denied the request")},
 			code:    "sidecar-refused",
 			text:    "denied the request",
 		},
-		{capture: "init", objects: []string{webhook, failing("exceeded quota")}},
-		{capture: "init", objects: []string{webhook, pod("", "")}},
-		{capture: "init", objects: []string{webhook, shop, pod("labels: {federator.dev/inject: disabled}", "")}},
-		{capture: "init", objects: []string{webhook, shop, pod("", "spec: {hostNetwork: true}")}},
-		{capture: "init", objects: []string{webhook, shop, pod("", "status: {phase: Succeeded}")}},
-		{
+		"a Deployment fails for another reason": {
+			capture: "init",
+			objects: []string{webhook, failing("exceeded quota")},
+		},
+		"a pod in an unlabelled namespace": {
+			capture: "init",
+			objects: []string{webhook, pod("", "")},
+		},
+		"a pod opts out": {
+			capture: "init",
+			objects: []string{webhook, shop, pod("labels: {federator.dev/inject: disabled}", "")},
+		},
+		"a pod on the host network": {
+			capture: "init",
+			objects: []string{webhook, shop, pod("", "spec: {hostNetwork: true}")},
+		},
+		"a finished pod": {
+			capture: "init",
+			objects: []string{webhook, shop, pod("", "status: {phase: Succeeded}")},
+		},
+		"a sidecar of an old release": {
 			capture: "init",
 			objects: []string{webhook, injectedPod("old", true)},
 			code:    "sidecar-old",
 			text:    "rollout restart statefulset/db",
 		},
-		{capture: "init", objects: []string{webhook, replicas, injectedWith("FEDERATOR_XDS", "10.96.0.9:7444")}},
-		{
+		"a sidecar uses the current xDS address": {
+			capture: "init",
+			objects: []string{webhook, replicas, injectedWith("FEDERATOR_XDS", "10.96.0.9:7444")},
+		},
+		"a sidecar uses an xDS address that is gone": {
 			capture: "init",
 			objects: []string{webhook, replicas, injectedWith("FEDERATOR_XDS", "10.96.0.5:7444")},
 			code:    "sidecar-stranded",
 			text:    "restart statefulset/db",
 		},
-		{capture: "init", objects: []string{webhook, replicas, earlier, injectedWith("FEDERATOR_XDS", "10.96.0.5:7444")}},
-		{objects: []string{healthy}, code: "sidecar-stranded", text: "serves no sidecars"},
-		{
+		"a sidecar uses an earlier xDS address that still has a Service": {
+			capture: "init",
+			objects: []string{webhook, replicas, earlier, injectedWith("FEDERATOR_XDS", "10.96.0.5:7444")},
+		},
+		"a sidecar although sidecars are disabled": {
+			objects: []string{healthy},
+			code:    "sidecar-stranded",
+			text:    "serves no sidecars",
+		},
+		"a sidecar for another cluster name": {
 			capture: "init",
 			objects: []string{webhook, replicas, injectedWith("FEDERATOR_CLUSTER", "elsewhere")},
 			code:    "sidecar-stranded",
 			text:    `cluster "elsewhere"`,
 		},
-		{
+		"a sidecar is not ready": {
 			capture: "init",
 			objects: []string{webhook, injectedPod("new", false)},
 			code:    "sidecar",
 			text:    "logs db-0 -c federator-agent",
 		},
-		{
+		"a port declares no protocol": {
 			capture: "init",
 			objects: []string{webhook, healthy, service("db", "ports: [{name: http, port: 80}, {name: web, port: 81}]")},
 			code:    "port-protocol",
 			text:    "on shop/db:81;",
 		},
-		{
+		"all ports declare a protocol": {
 			capture: "init",
 			objects: []string{webhook, healthy, service("db", "ports: [{name: https}, {appProtocol: x}, {protocol: UDP}, {name: tcp-a}]")},
 		},
-		{capture: "init", objects: []string{webhook, healthy, service("db", "clusterIP: None, ports: [{port: 81}]")}},
-		{capture: "init", objects: []string{webhook, healthy, service("other", "ports: [{port: 81}]")}},
-		{
+		"a headless Service needs no protocol": {
+			capture: "init",
+			objects: []string{webhook, healthy, service("db", "clusterIP: None, ports: [{port: 81}]")},
+		},
+		"a Service without sidecars needs no protocol": {
+			capture: "init",
+			objects: []string{webhook, healthy, service("other", "ports: [{port: 81}]")},
+		},
+		"Cilium balances at the pods' sockets": {
 			capture: "init",
 			objects: []string{webhook, cilium(`kube-proxy-replacement: "true"`)},
 			code:    "network-plugin",
 			text:    "socketLB.hostNamespaceOnly=true",
 		},
-		{capture: "init", objects: []string{webhook, cilium(`kube-proxy-replacement: "true", bpf-lb-sock-hostns-only: "true"`)}},
-		{capture: "init", objects: []string{webhook, restricted}, code: "pod-security", text: "--sidecar-capture cni"},
-		{
+		"Cilium balances only at the host's sockets": {
+			capture: "init",
+			objects: []string{webhook, cilium(`kube-proxy-replacement: "true", bpf-lb-sock-hostns-only: "true"`)},
+		},
+		"Pod Security forbids the init container": {
+			capture: "init",
+			objects: []string{webhook, restricted},
+			code:    "pod-security",
+			text:    "--sidecar-capture cni",
+		},
+		"OpenShift forbids the init container": {
 			capture: "init",
 			objects: []string{webhook, strings.Replace(shop, "labels:", "annotations: {openshift.io/sa.scc.uid-range: 5000/1000}, labels:", 1)},
 			code:    "pod-security",
 			text:    "OpenShift",
 		},
-		{capture: "cni", objects: []string{webhook, restricted, daemons(2)}},
-		{capture: "cni", objects: []string{webhook, daemons(1)}, code: "cni", text: "1 of 2 are ready"},
-		{capture: "cni", objects: []string{webhook}, code: "cni", text: "no such DaemonSet"},
+		"the CNI plugin works in a restricted namespace": {
+			capture: "cni",
+			objects: []string{webhook, restricted, cniWithReadyPods(2)},
+		},
+		"the CNI plugin is not ready on a node": {
+			capture: "cni",
+			objects: []string{webhook, cniWithReadyPods(1)},
+			code:    "cni",
+			text:    "1 of 2 are ready",
+		},
+		"the CNI plugin is missing": {
+			capture: "cni",
+			objects: []string{webhook},
+			code:    "cni",
+			text:    "no such DaemonSet",
+		},
 	} {
 		f := member("a")
-		f.Agent.Self.Build, f.Current = "new", f.Replicas
+		f.Agent.Self.Build = "new"
+		f.Current = f.Replicas
 		settings := inject.Installation{Enabled: c.capture != "", Capture: c.capture}
 		cluster := clusterOf(t, c.objects...)
 		cluster.Dynamic = dynamicfake.NewSimpleDynamicClient(runtime.NewScheme())
@@ -215,7 +289,7 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 			continue
 		}
 		if len(problems) != 1 || problems[0].GetCode() != c.code || !strings.Contains(problemsText(problems), c.text) {
-			t.Errorf("case %d: want %q with %q, got %s", i, c.code, c.text, problemsText(problems))
+			t.Errorf("%s: want %q with %q, got %s", name, c.code, c.text, problemsText(problems))
 		}
 	}
 }
@@ -227,7 +301,8 @@ func TestCalicosConnectTimeLoadBalancerIsFound(t *testing.T) {
 		"bpfEnabled: false": false,
 		"bpfEnabled: true, bpfConnectTimeLoadBalancing: Disabled": false,
 	} {
-		felix, err := Objects([]byte("---\n{apiVersion: crd.projectcalico.org/v1, kind: FelixConfiguration, metadata: {name: default}, spec: {" + spec + "}}"))
+		felix, err := Objects([]byte("---\n{apiVersion: crd.projectcalico.org/v1, kind: FelixConfiguration, metadata: {name: " +
+			"default}, spec: {" + spec + "}}"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -241,6 +316,8 @@ func TestCalicosConnectTimeLoadBalancerIsFound(t *testing.T) {
 	}
 }
 
+// One pod in shop has a sidecar. Both an installation without sidecars and an uninstallation must say how to detach that pod.
+// The webhook is deleted first, because it would block new pods once no replica serves it.
 func TestRemovingSidecarsWarnsOfTheirPodsAndDeletesTheWebhookFirst(t *testing.T) {
 	c := clusterOf(t, webhookObject(t, "Fail", time.Now()), labelledNamespace("shop", ""), labelledNamespace("kube-system", ""),
 		injectedPod("new", true), "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: federator-sidecars}}")
@@ -253,6 +330,7 @@ func TestRemovingSidecarsWarnsOfTheirPodsAndDeletesTheWebhookFirst(t *testing.T)
 			}
 		}
 	}
+	// These objects lack the field manager of install, so install must not prune them.
 	if unwanted, err := unwantedOptional(t.Context(), c, nil); err != nil || len(unwanted) > 0 {
 		t.Errorf("install would delete what it did not apply: %v, %v", unwanted, err)
 	}
@@ -286,7 +364,7 @@ func TestCheckReportsAWebhookThatTheAPIServerCannotCall(t *testing.T) {
 		f.features = []installed.Snapshot{sidecarcheck.LookAtInjection(t.Context(), cluster, inject.Installation{Enabled: true}, time.Now())}
 		problems := Examine(f)
 		if slices.Contains(codes(problems), "error webhook") != (want != "") || !strings.Contains(problemsText(problems), want) {
-			t.Errorf("%s: got %s", refusal, problemsText(problems))
+			t.Errorf("%s: got %s, want the advice %q (no webhook error if empty)", refusal, problemsText(problems), want)
 		}
 	}
 }
@@ -319,8 +397,11 @@ func TestCheckReportsTheGapsThatAnAgentHasLogged(t *testing.T) {
 	f.features = []installed.Snapshot{sidecarcheck.LookAtInjection(t.Context(), cluster, inject.Installation{Enabled: true}, time.Now())}
 	got := problemsText(Examine(f))
 	for _, want := range []string{"warning capture-incomplete", "does not try another pod", "nft_socket on node talos-1\n"} {
-		if !strings.Contains(got, want) || strings.Contains(got, "text of the pod") {
+		if !strings.Contains(got, want) {
 			t.Errorf("want %q in %s", want, got)
 		}
+	}
+	if strings.Contains(got, "text of the pod") {
+		t.Errorf("check repeats text from the pod's log: %s", got)
 	}
 }

@@ -28,14 +28,12 @@ import (
 // fieldManager is the name under which the command line writes.
 const fieldManager = "federator"
 
-// Install applies CRDs and then manifests, both in YAML, with server-side apply. It is
-// idempotent. It updates federator's own CRDs, but only creates other CRDs, because an existing
-// one has another owner.
+// Install applies CRDs and then manifests, both in YAML, with server-side apply. It is idempotent. It updates federator's own
+// CRDs, but only creates other CRDs, because an existing one has another owner.
 //
-// A field that another manager has changed is a conflict, and returns an error. There are three
-// exceptions: an edited agent configuration is kept, the StatefulSet fields in forcedFields, such
-// as [Scale], are overwritten because the user passed them explicitly, and so are the webhook's
-// selectors if AKS has edited them.
+// A field that another manager has changed is a conflict, and returns an error. There are three exceptions: an edited agent
+// configuration is kept, the StatefulSet fields in forcedFields, such as [Scale], are overwritten because the user passed them
+// explicitly, and so are the webhook's selectors if AKS has edited them.
 func Install(ctx context.Context, c *laptop.Cluster, crds, manifests []byte, progress func(string), forcedFields ...string) error {
 	kinds, err := Objects(crds)
 	if err != nil {
@@ -46,7 +44,7 @@ func Install(ctx context.Context, c *laptop.Cluster, crds, manifests []byte, pro
 			return err
 		}
 	}
-	objects, err := inOrder(manifests)
+	objects, err := objectsInApplyOrder(manifests)
 	if err != nil {
 		return err
 	}
@@ -60,12 +58,12 @@ func Install(ctx context.Context, c *laptop.Cluster, crds, manifests []byte, pro
 	mapper := restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(c.Core.Discovery()))
 	for i := range objects {
 		o := &objects[i]
-		configured := hasSettings(o)
+		hadAgentConfig := hasAgentConfig(o)
 		resource, err := resourceOf(c, mapper, o)
 		if err == nil {
 			_, err = applyObject(ctx, resource, o, metav1.ApplyOptions{FieldManager: fieldManager}, forcedFields)
 		}
-		if configured && !hasSettings(o) {
+		if hadAgentConfig && !hasAgentConfig(o) { // applyObject has dropped the key after a conflict
 			progress(agentConfigKey + " of ConfigMap " + o.GetName() + " was edited by another field manager, and is left unchanged")
 		}
 		if err != nil {
@@ -79,7 +77,6 @@ func Install(ctx context.Context, c *laptop.Cluster, crds, manifests []byte, pro
 // Scale is the field of the StatefulSet that kubectl scale and unlink change, too.
 const Scale = ".spec.replicas"
 
-// conflictsOnlyOn reports whether err is an apply conflict on the given fields only.
 func conflictsOnlyOn(err error, fields []string) bool {
 	return everyConflict(err, func(cause metav1.StatusCause) bool { return slices.Contains(fields, cause.Field) })
 }
@@ -92,7 +89,6 @@ func conflictsOnlyWithAKS(err error) bool {
 	})
 }
 
-// everyConflict reports whether err is an apply conflict, all of whose causes are expected.
 func everyConflict(err error, expected func(metav1.StatusCause) bool) bool {
 	var refused apierrors.APIStatus
 	if !apierrors.IsConflict(err) || !errors.As(err, &refused) || refused.Status().Details == nil || len(refused.Status().Details.Causes) == 0 {
@@ -106,24 +102,16 @@ func everyConflict(err error, expected func(metav1.StatusCause) bool) bool {
 // agentConfigKey is the ConfigMap key of the agent's configuration, which users may edit.
 const agentConfigKey = "agent.yaml"
 
-// hasSettings reports whether an object holds the agent's configuration.
-func hasSettings(o *unstructured.Unstructured) bool {
+func hasAgentConfig(o *unstructured.Unstructured) bool {
 	_, has, err := unstructured.NestedString(o.Object, "data", agentConfigKey)
 	return o.GetKind() == "ConfigMap" && has && err == nil
 }
 
-func applyRank(o *unstructured.Unstructured) int {
-	if o.GetKind() == "StatefulSet" {
-		return 1
-	}
-	return 0
-}
-
-// withAdvice adds a suggested fix to an API server's error.
 func withAdvice(err error, kind string) error {
 	switch {
 	case apierrors.IsConflict(err):
-		return fmt.Errorf("%w; another field manager has changed these fields: revert that change, or overwrite it by piping the output of federator manifests into kubectl apply --server-side --force-conflicts", err)
+		return fmt.Errorf("%w; another field manager has changed these fields: revert that change, "+
+			"or overwrite it by piping the output of federator manifests into kubectl apply --server-side --force-conflicts", err)
 	case meta.IsNoMatchError(err) && kind == "ServiceMonitor":
 		return fmt.Errorf("%w; install the Prometheus operator first, or omit --service-monitor", err)
 	case apierrors.IsInvalid(err) && kind == "StatefulSet":
@@ -132,8 +120,7 @@ func withAdvice(err error, kind string) error {
 	return err
 }
 
-// installCRD creates a missing CRD, or updates one of federator's own, and waits until it is
-// established.
+// installCRD creates a missing CRD, or updates one of federator's own, and waits until it is established.
 func installCRD(ctx context.Context, c *laptop.Cluster, crd unstructured.Unstructured, progress func(string)) (err error) {
 	resource := c.Dynamic.Resource(installed.Definitions())
 	if strings.HasSuffix(crd.GetName(), "."+v1alpha1.Group) {
@@ -174,21 +161,22 @@ func resourceOf(c *laptop.Cluster, mapper meta.RESTMapper, o *unstructured.Unstr
 
 // applyObject applies one object and returns the result. After a conflict, it retries without the
 // agent configuration, or with force if only forcedFields, or the edits of AKS, conflict.
-func applyObject(ctx context.Context, resource dynamic.ResourceInterface, o *unstructured.Unstructured, how metav1.ApplyOptions, forcedFields []string) (*unstructured.Unstructured, error) {
-	is, err := resource.Apply(ctx, o.GetName(), o, how)
+func applyObject(ctx context.Context, resource dynamic.ResourceInterface, o *unstructured.Unstructured,
+	options metav1.ApplyOptions, forcedFields []string) (*unstructured.Unstructured, error) {
+	applied, err := resource.Apply(ctx, o.GetName(), o, options)
 	switch {
-	case apierrors.IsConflict(err) && hasSettings(o):
+	case apierrors.IsConflict(err) && hasAgentConfig(o):
 		unstructured.RemoveNestedField(o.Object, "data", agentConfigKey)
 	case o.GetKind() == "StatefulSet" && conflictsOnlyOn(err, forcedFields):
-		how.Force = true
-	case o.GetKind() == "Deployment" && conflictsOnlyOn(err, []string{Scale}): // the number was passed, or read from the cluster
-		how.Force = true
+		options.Force = true
+	case o.GetKind() == "Deployment" && conflictsOnlyOn(err, []string{Scale}): // the count comes from a flag, or from the cluster
+		options.Force = true
 	case o.GetKind() == "MutatingWebhookConfiguration" && conflictsOnlyWithAKS(err):
-		how.Force = true
+		options.Force = true
 	default:
-		return is, err
+		return applied, err
 	}
-	return resource.Apply(ctx, o.GetName(), o, how)
+	return resource.Apply(ctx, o.GetName(), o, options)
 }
 
 // Objects reads the objects of a YAML text.
@@ -210,38 +198,40 @@ func Objects(text []byte) ([]unstructured.Unstructured, error) {
 	}
 }
 
-// MayInstall returns an error if the cluster already has an installation with another region,
-// cluster name or trust domain. trustDomain is "" unless one is to be created. recipient is the
-// public recovery key, or "" if the key does not exist yet.
+// MayInstall returns an error if the cluster already has an installation with another region, cluster name or trust domain.
+// trustDomain is "" unless one is to be created. recipient is the public recovery key, or "" if the key does not exist yet.
 func MayInstall(f *Facts, region, cluster, trustDomain, recipient string) error {
+	changesNames := f.Installed && f.Region != "" && (f.Region != region || f.Cluster != cluster)
+	runsWithNewNames := f.Agent.GetSelf().GetRegion() == region && f.Agent.GetSelf().GetCluster() == cluster
+	trustDomainUnknown := f.Installed && f.Founding == "" && f.Agent == nil
 	switch {
-	case f.Installed && f.Region != "" && (f.Region != region || f.Cluster != cluster) && !f.runsAs(region, cluster):
-		return fmt.Errorf("context %s is installed as region %s, cluster %s, which cannot become region %s, cluster %s; remove it first (%s)", f.Context, f.Region, f.Cluster, region, cluster, f.at().Federator("unlink", "--from CLUSTER --uninstall"))
+	case changesNames && !runsWithNewNames:
+		return fmt.Errorf("context %s is installed as region %s, cluster %s, which cannot become region %s, cluster %s; "+
+			"remove it first (%s)", f.Context, f.Region, f.Cluster, region, cluster, f.at().Federator("unlink", "--from CLUSTER --uninstall"))
 	case trustDomain == "":
 		return nil
 	case f.holdsKeptReplicas():
-		return fmt.Errorf("context %s still has the volumes of an earlier installation, which would resume its federation instead of creating %s; to resume it, omit --trust-domain and the key; otherwise %s",
+		return fmt.Errorf("context %s still has the volumes of an earlier installation, "+
+			"which would resume its federation instead of creating %s; to resume it, omit --trust-domain and the key; otherwise %s",
 			f.Context, trustDomain, f.at().DiscardVolumes())
 	case f.Agent != nil && f.trustDomain() != trustDomain:
 		return fmt.Errorf("context %s is a member of %s, so it cannot create the trust domain %s", f.Context, f.trustDomain(), trustDomain)
 	case f.Founding != "" && f.Founding != trustDomain:
 		return fmt.Errorf("context %s is configured to create the trust domain %s, not %s", f.Context, f.Founding, trustDomain)
-	case f.Installed && f.Founding == "" && f.Agent == nil && f.Secret != nil:
+	case trustDomainUnknown && f.Secret != nil:
 		return fmt.Errorf("context %s is joining a federation, so it cannot create the trust domain %s", f.Context, trustDomain)
-	case f.Installed && f.Founding == "" && f.Agent == nil && f.mayBeMember():
-		return fmt.Errorf("context %s: the replicas do not respond (%s), so they may already belong to a trust domain, and %s would be a second one; find the cause with %s, and start them with %s; to discard the installation and its data instead, remove the cluster (%s, or, if it is the only cluster, kubectl delete namespace %s)",
-			f.Context, cmp.Or(f.Silent, "the cause is unknown"), trustDomain, f.at().Federator("check", ""), f.at().Federator("install", "without --trust-domain and the key"), f.at().Federator("unlink", "--from CLUSTER --uninstall"), f.Namespace)
+	case trustDomainUnknown && f.mayBeMember():
+		return fmt.Errorf("context %s: the replicas do not respond (%s), so they may already belong to a trust domain, "+
+			"and %s would be a second one; find the cause with %s, and start them with %s; "+
+			"to discard the installation and its data instead, remove the cluster (%s, or, if it is the only cluster, kubectl delete namespace %s)",
+			f.Context, cmp.Or(f.Silent, "the cause is unknown"), trustDomain, f.at().Federator("check", ""),
+			f.at().Federator("install", "without --trust-domain and the key"), f.at().Federator("unlink", "--from CLUSTER --uninstall"), f.Namespace)
 	case f.Founding != "" && recipient != strings.TrimSpace(f.Recipient):
-		return f.otherKey(recipient)
+		return f.wrongKeyError(recipient)
 	case f.Founding == "" && f.Agent != nil:
 		return fmt.Errorf("context %s has already joined %s, which another cluster created; omit --trust-domain and the recovery key", f.Context, trustDomain)
 	}
 	return nil
-}
-
-// runsAs reports whether the replicas have these names, whatever their installation says.
-func (f *Facts) runsAs(region, cluster string) bool {
-	return f.Agent.GetSelf().GetRegion() == region && f.Agent.GetSelf().GetCluster() == cluster
 }
 
 // mayBeMember reports whether unresponsive replicas may belong to a trust domain. If a member
@@ -256,16 +246,17 @@ func (f *Facts) mayBeMember() bool {
 	return f.Ran && waiting < max(f.Replicas, 1)
 }
 
-// otherKey returns the error for a recovery key that differs from the trust domain's.
-func (f *Facts) otherKey(recipient string) error {
-	is, instead := "the key for "+recipient, "omit --trust-domain and the key to keep the existing one"
+func (f *Facts) wrongKeyError(recipient string) error {
+	found := "the key for " + recipient
+	instead := "omit --trust-domain and the key to keep the existing one"
 	if recipient == "" {
-		is = "no such file"
+		found = "no such file"
 	}
 	if !f.Founded {
 		instead = "if the trust domain has not been created yet, start over: " + f.at().KubectlInNamespace("delete configmap "+pod.InitName)
 	}
-	return fmt.Errorf("context %s: expected the recovery key of %s, whose public key is %s, found %s; pass the original key, or %s", f.Context, f.Founding, strings.TrimSpace(f.Recipient), is, instead)
+	return fmt.Errorf("context %s: expected the recovery key of %s, whose public key is %s, found %s; pass the original key, or %s",
+		f.Context, f.Founding, strings.TrimSpace(f.Recipient), found, instead)
 }
 
 // AwaitInstalled waits until all replicas are ready. If the cluster has not joined a
@@ -306,7 +297,7 @@ func (f *Facts) awaited() string {
 		return ""
 	case slices.ContainsFunc(f.Pods, f.staleNetwork):
 		return "the pods to restart in the network " + f.networkName()
-	case f.Agent == nil && f.Founding == "" && f.Waits:
+	case f.Agent == nil && f.Founding == "" && f.Waits: // nothing more happens until join provides a token
 		return ""
 	case f.Agent != nil && f.Agent.GetReady() && f.Ready >= f.Replicas && f.Current >= f.Replicas:
 		return cmp.Or(f.gateway.awaited(f.GatewayReplicas), f.ingress.Awaited())
@@ -318,17 +309,15 @@ func (f *Facts) awaited() string {
 	return message + parenthesized(podList(f.Pods).firstStuck())
 }
 
-// stalePods returns the stuck pods of an older revision. A StatefulSet's rolling update waits
-// for each pod to become ready, and no pod is ready before the first one has joined. A pod with
-// a wrong image, or one that waits for a load balancer that is no longer wanted, would
-// therefore block the update permanently.
+// stalePods returns the stuck pods of an older revision. A StatefulSet's rolling update waits for each pod to become ready, and
+// no pod is ready before the first one has joined. A pod with a wrong image, or one that waits for a load balancer that is no
+// longer wanted, would therefore block the update permanently.
 func (f *Facts) stalePods() []Pod {
 	if f.Revision == "" {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(f.Pods), func(p Pod) bool {
-		oldBalancer := (p.hasOwnBalancers && f.Expose != string(pod.ByLoadBalancer) || p.awaitsOldSharedBalancer(f.Expose)) && f.Ready == 0
-		stuck := p.Trouble != "" || oldBalancer || f.staleNetwork(p)
+		stuck := p.Trouble != "" || (p.usesOldBalancer(f.Expose) && f.Ready == 0) || f.staleNetwork(p)
 		return p.Ready || !stuck || p.Trouble == installed.Terminating || p.Revision == f.Revision
 	})
 }
@@ -336,10 +325,7 @@ func (f *Facts) stalePods() []Pod {
 // replace deletes a pod, so that its StatefulSet recreates it.
 func replace(ctx context.Context, c *laptop.Cluster, p Pod) error {
 	err := c.Core.CoreV1().Pods(c.Namespace).Delete(ctx, p.Name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(p.UID)})
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // the pod was already deleted or replaced
-		return fmt.Errorf("delete pod %s in %s: %w", p.Name, c.Context, err)
-	}
-	return nil
+	return deleteError("pod "+p.Name+" in "+c.Context, err)
 }
 
 func parenthesized(s string) string {

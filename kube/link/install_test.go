@@ -12,21 +12,33 @@ import (
 	"github.com/federator/federator/internal/kube/installed"
 )
 
+// Each case changes a healthy member with three ready, up-to-date replicas, and checks what install then waits for.
 func TestInstallationProgress(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*Facts)
 		want   string // a part of what install waits for, or "" if it is done
 	}{
-		"running":                       {func(*Facts) {}, ""},
-		"waiting for a token":           {func(f *Facts) { *f = *waitingCluster("b") }, ""},
-		"paused":                        {func(f *Facts) { *f = *cluster("b"); f.Replicas, f.Ready = 0, 0 }, ""},
-		"paused, with terminating pods": {func(f *Facts) { *f = *cluster("b"); f.Replicas, f.Pods = 0, []Pod{{Trouble: installed.Terminating}} }, ""},
-		"deleted":                       {func(f *Facts) { *f = Facts{} }, "replicas to be ready"},
-		"API server unreachable":        {func(f *Facts) { *f = Facts{Unreachable: "refused"} }, "the API server: refused"},
-		"a pod is missing":              {func(f *Facts) { f.Ready = 2 }, "2 are"},
-		"a pod has the old revision":    {func(f *Facts) { f.Current, f.Revision = 2, "r2" }, "1 still have the previous configuration"},
-		"no replica is ready":           {func(f *Facts) { f.Agent.Ready = false }, "replicas to be ready"},
-		"trust domain not created yet":  {func(f *Facts) { *f = *waitingCluster("b"); f.Founding = "acme.example" }, "replicas to be ready"},
+		"running":             {func(*Facts) {}, ""},
+		"waiting for a token": {func(f *Facts) { *f = *waitingCluster("b") }, ""},
+		"paused": {func(f *Facts) {
+			*f = *cluster("b")
+			f.Replicas = 0
+			f.Ready = 0
+		}, ""},
+		"paused, with terminating pods": {func(f *Facts) {
+			*f = *cluster("b")
+			f.Replicas = 0
+			f.Pods = []Pod{{Trouble: installed.Terminating}}
+		}, ""},
+		"deleted":                    {func(f *Facts) { *f = Facts{} }, "replicas to be ready"},
+		"API server unreachable":     {func(f *Facts) { *f = Facts{Unreachable: "refused"} }, "the API server: refused"},
+		"a pod is missing":           {func(f *Facts) { f.Ready = 2 }, "2 are"},
+		"a pod has the old revision": {func(f *Facts) { f.Current, f.Revision = 2, "r2" }, "1 still have the previous configuration"},
+		"no replica is ready":        {func(f *Facts) { f.Agent.Ready = false }, "replicas to be ready"},
+		"trust domain not created yet": {func(f *Facts) {
+			*f = *waitingCluster("b")
+			f.Founding = "acme.example"
+		}, "replicas to be ready"},
 	} {
 		f := member("b")
 		f.Current = 3
@@ -50,7 +62,7 @@ func TestInstallForcesOnlyExplicitFields(t *testing.T) {
 	for name, test := range map[string]struct {
 		err      error
 		explicit []string
-		want     bool
+		want     bool // whether the apply is repeated with force
 	}{
 		"replicas passed explicitly":  {conflict(replicas), []string{replicas}, true},
 		"two managers of that field":  {conflict(replicas, replicas), []string{replicas}, true},
@@ -65,7 +77,7 @@ func TestInstallForcesOnlyExplicitFields(t *testing.T) {
 		},
 	} {
 		if found := conflictsOnlyOn(test.err, test.explicit); found != test.want {
-			t.Errorf("%s: expected %v", name, test.want)
+			t.Errorf("%s: conflictsOnlyOn = %t, want %t", name, found, test.want)
 		}
 	}
 }

@@ -14,7 +14,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
@@ -23,7 +22,7 @@ import (
 
 // Join joins a cluster to the federation of another.
 type Join struct {
-	Cluster, To *laptop.Cluster
+	Cluster, To *laptop.Cluster // Cluster joins, and To is already a member
 	Wanted      Wanted
 	// Manifests and Definitions are applied if federator must be installed; see [Install].
 	Manifests, Definitions []byte
@@ -39,7 +38,7 @@ type Join struct {
 	// a token. Run passes the problems to Report, and stops if one is an error.
 	Report func([]*pb.Problem)
 
-	tested bool
+	tested bool // the connection test has run
 }
 
 // tokenLife is the lifetime of a join token. It allows time for pulling the image.
@@ -58,11 +57,11 @@ type Result struct {
 	Regions []string `json:"regions"`
 }
 
-// Plan returns the problems of both clusters and, if none is an error, the steps that Run would
-// take. It changes nothing.
+// Plan returns the problems of both clusters and, if none is an error, the steps that Run would take. It changes nothing.
 func (j *Join) Plan(ctx context.Context) (problems []*pb.Problem, steps []string) {
 	purposes := []Purpose{ToJoin}
-	if is := Installed(ctx, j.Cluster); j.Wanted.Install && !is.Installed || j.Wanted.changesNetwork(&is) {
+	existing := Installed(ctx, j.Cluster)
+	if (j.Wanted.Install && !existing.Installed) || j.Wanted.changesNetwork(&existing) {
 		purposes = append(purposes, ToInstall)
 		if j.Wanted.Network != "" {
 			purposes = append(purposes, ToInstallGateway)
@@ -87,50 +86,51 @@ func (j *Join) Plan(ctx context.Context) (problems []*pb.Problem, steps []string
 	if len(Severe(problems)) > 0 {
 		return problems, nil
 	}
-	is := j.Wanted.target(&joining)
+	target := j.Wanted.target(&joining)
 	if s, _ := next(&joining, &to, j.Wanted, to.now(j.Now())); s == stepDone {
 		return problems, nil
 	}
 	installs := !joining.Installed || j.Wanted.changesNetwork(&joining)
 	if installs {
-		steps = append(steps, fmt.Sprintf("install federator in %s as region %s, cluster %s (image %s, replicas reached by %s)", j.Cluster.Context, is.Region, is.Cluster, is.Image, is.Expose))
+		steps = append(steps, fmt.Sprintf("install federator in %s as region %s, cluster %s (image %s, replicas reached by %s)",
+			j.Cluster.Context, target.Region, target.Cluster, target.Image, target.Expose))
 	}
-	if installs && is.Network != "" && !is.NoGateway {
-		steps = append(steps, fmt.Sprintf("install the gateways of the network %s in %s, and wait until they are ready", is.Network, j.Cluster.Context))
+	if installs && target.Network != "" && !target.NoGateway {
+		steps = append(steps, fmt.Sprintf("install the gateways of the network %s in %s, and wait until they are ready", target.Network, j.Cluster.Context))
 	}
 	if joining.Agent == nil {
 		steps = append(steps,
-			fmt.Sprintf("create a single-use join token in %s for region %s and cluster %s, valid for %s", j.To.Context, is.Region, is.Cluster, tokenLife),
-			fmt.Sprintf("store the token in the Secret %s/%s of %s, which pod %s deletes once it has joined", j.Cluster.Namespace, secretName(), j.Cluster.Context, firstPod))
+			fmt.Sprintf("create a single-use join token in %s for region %s and cluster %s, valid for %s", j.To.Context, target.Region, target.Cluster, tokenLife),
+			fmt.Sprintf("store the token in the Secret %s/%s of %s, which pod %s deletes once it has joined",
+				j.Cluster.Namespace, joinSecretName(), j.Cluster.Context, firstPod))
 	}
 	return problems, append(steps, fmt.Sprintf("wait until region %s and region %s of %s have each other's data",
-		is.Region, to.Agent.GetSelf().GetRegion(), to.trustDomain()))
+		target.Region, to.Agent.GetSelf().GetRegion(), to.trustDomain()))
 }
 
-// Run performs the join, skipping finished steps. Call Plan first: Run does not report
-// problems, but waits for them to be fixed.
+// Run performs the join, skipping finished steps. Call Plan first: Run does not report problems, but waits for them to be fixed.
 func (j *Join) Run(ctx context.Context) (Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(j.Within, 10*time.Minute))
 	defer cancel()
 	var joining, to Facts
-	wasLinked := true
+	wasLinked := true // until a step turns out to be needed
 	err := poll(ctx, func(ctx context.Context) (string, error) {
 		joining, to = Again(ctx, j.Cluster), Again(ctx, j.To)
 		if err := joining.overriddenByVolumes(); err != nil && !wasLinked {
 			return "", err
 		}
-		what, why := next(&joining, &to, j.Wanted, to.now(j.Now()))
-		if what == stepDone {
+		nextStep, awaited := next(&joining, &to, j.Wanted, to.now(j.Now()))
+		if nextStep == stepDone {
 			return "", nil
 		}
 		wasLinked = false
-		if what == stepWait {
+		if nextStep == stepWait {
 			if a, b := joining.trustDomain(), to.trustDomain(); a != "" && b != "" && a != b {
 				return "", fmt.Errorf("expected one federation, found two: %s in %s and %s in %s", a, joining.Context, b, to.Context)
 			}
-			return why, nil
+			return awaited, nil
 		}
-		return pollAgain, j.do(ctx, what, &joining, &to)
+		return pollAgain, j.do(ctx, nextStep, &joining, &to)
 	}, j.Progress)
 	if err != nil {
 		return Result{}, err
@@ -147,20 +147,22 @@ func (j *Join) Run(ctx context.Context) (Result, error) {
 	return r, nil
 }
 
-func (j *Join) do(ctx context.Context, what step, joining, to *Facts) error {
-	switch what {
+func (j *Join) do(ctx context.Context, nextStep step, joining, to *Facts) error {
+	switch nextStep {
 	case stepInstall:
 		j.Progress("installing federator in " + j.Cluster.Context)
 		return Install(ctx, j.Cluster, j.Definitions, j.Manifests, func(string) {})
-	case stepReplace:
+	case stepDeleteToken:
 		j.Progress("the token in " + j.Cluster.Context + " is no longer valid; deleting it")
-		return j.withdraw(ctx, joining.Secret)
+		return j.deleteJoinSecret(ctx, joining.Secret)
 	case stepRestart:
 		return replaceStalePods(ctx, j.Cluster, joining, j.Progress)
 	case stepInvite:
 		if problems := j.testPodTraffic(ctx, joining, to); len(problems) > 0 {
-			if j.Report(problems); len(Severe(problems)) > 0 {
-				return fmt.Errorf("the pods of %s and %s cannot connect to each other; federator is installed in %[1]s, but the federation was not changed", j.Cluster.Context, j.To.Context)
+			j.Report(problems)
+			if len(Severe(problems)) > 0 {
+				return fmt.Errorf("the pods of %s and %s cannot connect to each other; "+
+					"federator is installed in %[1]s, but the federation was not changed", j.Cluster.Context, j.To.Context)
 			}
 		}
 		return j.invite(ctx, joining, to)
@@ -168,14 +170,10 @@ func (j *Join) do(ctx context.Context, what step, joining, to *Facts) error {
 	return nil
 }
 
-// withdraw deletes a Secret whose token is no longer valid.
-func (j *Join) withdraw(ctx context.Context, s *JoinSecret) error {
-	uid := types.UID(s.UID)
-	err := j.Cluster.Core.CoreV1().Secrets(j.Cluster.Namespace).Delete(ctx, secretName(), metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}})
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // the Secret was already deleted or replaced
-		return fmt.Errorf("delete Secret %s in %s: %w", secretName(), j.Cluster.Context, err)
-	}
-	return nil
+func (j *Join) deleteJoinSecret(ctx context.Context, s *JoinSecret) error {
+	options := metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(s.UID)}
+	err := j.Cluster.Core.CoreV1().Secrets(j.Cluster.Namespace).Delete(ctx, joinSecretName(), options)
+	return deleteError("Secret "+joinSecretName()+" in "+j.Cluster.Context, err)
 }
 
 // invite creates a token in one cluster and stores it in the other. If the Secret is definitely
@@ -187,7 +185,7 @@ func (j *Join) invite(ctx context.Context, joining, to *Facts) error {
 	}
 	defer agent.Close()
 	client := pb.NewOperatorClient(agent)
-	made, err := client.CreateToken(ctx, &pb.CreateTokenRequest{
+	token, err := client.CreateToken(ctx, &pb.CreateTokenRequest{
 		Region: joining.Region, Cluster: joining.Cluster, Ttl: durationpb.New(tokenLife),
 		Description: "for federator join --context " + strings.Map(printableASCII, j.Cluster.Context),
 	})
@@ -195,30 +193,31 @@ func (j *Join) invite(ctx context.Context, joining, to *Facts) error {
 		return fmt.Errorf("create a join token in %s: %w", j.To.Context, err)
 	}
 	_, err = j.Cluster.Core.CoreV1().Secrets(j.Cluster.Namespace).Create(ctx, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: secretName(), Annotations: map[string]string{
-			pod.ExpiresAnnotation: made.GetInfo().GetExpires().AsTime().UTC().Format(time.RFC3339), trustDomainAnnotation: to.trustDomain(), exposeAnnotation: to.Expose,
+		ObjectMeta: metav1.ObjectMeta{Name: joinSecretName(), Annotations: map[string]string{
+			pod.ExpiresAnnotation: token.GetInfo().GetExpires().AsTime().UTC().Format(time.RFC3339),
+			trustDomainAnnotation: to.trustDomain(),
+			exposeAnnotation:      to.Expose,
 		}, Labels: map[string]string{managedBy: fieldManager}},
-		Data: map[string][]byte{pod.TokenKey: []byte(made.GetToken())},
+		Data: map[string][]byte{pod.TokenKey: []byte(token.GetToken())},
 	}, metav1.CreateOptions{FieldManager: fieldManager})
 	if refused(err) {
 		revoking, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookTimeout)
 		defer cancel()
-		if _, rerr := client.RevokeToken(revoking, &pb.RevokeTokenRequest{Id: made.GetInfo().GetId()}); rerr != nil {
-			j.Progress(fmt.Sprintf("the token %s could not be revoked: %v; it expires in %s", made.GetInfo().GetId(), rerr, tokenLife))
+		if _, rerr := client.RevokeToken(revoking, &pb.RevokeTokenRequest{Id: token.GetInfo().GetId()}); rerr != nil {
+			j.Progress(fmt.Sprintf("the token %s could not be revoked: %v; it expires in %s", token.GetInfo().GetId(), rerr, tokenLife))
 		}
 	}
 	switch {
 	case apierrors.IsAlreadyExists(err):
 		return nil // another command created it; the next iteration uses that token
 	case err != nil:
-		return fmt.Errorf("context %s: Secret %s: %w", j.Cluster.Context, secretName(), err)
+		return fmt.Errorf("context %s: Secret %s: %w", j.Cluster.Context, joinSecretName(), err)
 	}
-	j.Progress(fmt.Sprintf("made a token in %s (%s) and put it in %s", j.To.Context, made.GetInfo().GetId(), j.Cluster.Context))
+	j.Progress(fmt.Sprintf("made a token in %s (%s) and put it in %s", j.To.Context, token.GetInfo().GetId(), j.Cluster.Context))
 	return nil
 }
 
-// refused reports whether an API server definitely rejected a write. After any other error the
-// write may have succeeded.
+// refused reports whether an API server definitely rejected a write. After any other error the write may have succeeded.
 func refused(err error) bool {
 	var status apierrors.APIStatus
 	return errors.As(err, &status) && status.Status().Code >= 400 && status.Status().Code < 500

@@ -18,14 +18,12 @@ var codeKeptVolumes = problem.DeclareForCluster("kept-volumes", problem.Error|pr
 	"The [volumes of an earlier installation](kubernetes.md#volumes-of-an-earlier-installation) will be resumed, or they "+
 		"override its settings.")
 
-// Volumes outlive their StatefulSet, for example after helm uninstall. A replica on such a volume keeps its trust
-// domain, region, cluster and network, whatever the new installation says.
-
-// keptVolumes returns the claims of an installation whose StatefulSet is gone.
+// keptVolumes returns the claims that have outlived their StatefulSet, for example after helm uninstall. A replica that starts
+// on such a volume keeps its trust domain, region, cluster and network, whatever the new installation says.
 func keptVolumes(ctx context.Context, c *laptop.Cluster) (kept []corev1.PersistentVolumeClaim) {
 	list, err := c.Core.CoreV1().PersistentVolumeClaims(c.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil // the running replicas are compared with the installation too
+		return nil // conflictWithVolumes still finds a conflict once the replicas run
 	}
 	for _, claim := range list.Items {
 		if name, ok := strings.CutPrefix(claim.Name, claimPrefix); ok && laptop.Ordinal(name) >= 0 && claim.DeletionTimestamp == nil {
@@ -35,10 +33,9 @@ func keptVolumes(ctx context.Context, c *laptop.Cluster) (kept []corev1.Persiste
 	return kept
 }
 
-// holdsKeptReplicas reports whether kept volumes would resume a region.
+// holdsKeptReplicas reports whether kept volumes may hold the data of a region, which a new installation would resume.
 func (f *Facts) holdsKeptReplicas() bool { return len(f.kept) > 0 && f.Ran }
 
-// warnOfKeptVolumes says that an installation will not be a new one.
 func (f *Facts) warnOfKeptVolumes(l *problemList) {
 	if f.holdsKeptReplicas() {
 		l.note(warning, codeKeptVolumes, "no volumes of an earlier installation", "the volume "+f.kept[0].Name+", whose region will be resumed",
@@ -47,17 +44,18 @@ func (f *Facts) warnOfKeptVolumes(l *problemList) {
 }
 
 // examineKeptVolumes reports that kept volumes have another class than the requested one, or would be left unused.
-func (f *Facts) examineKeptVolumes(l *problemList, claims []corev1.PersistentVolumeClaim) {
+func (f *Facts) examineKeptVolumes(l *problemList, requested []corev1.PersistentVolumeClaim) {
 	for _, kept := range f.kept {
-		class := valueOf(kept.Spec.StorageClassName)
+		keptClass := valueOf(kept.Spec.StorageClassName)
 		switch {
-		case len(claims) == 0 && f.Ran:
+		case len(requested) == 0 && f.Ran:
 			l.note(severe, codeKeptVolumes, "no volumes of an earlier installation", "the volume "+kept.Name+", which --ephemeral would leave unused",
 				"omit --ephemeral to resume its region, or "+f.at().DiscardVolumes())
 			return
-		case len(claims) > 0 && cmp.Or(valueOf(claims[0].Spec.StorageClassName), class) != class:
-			l.note(severe, codeKeptVolumes, "volumes of the class "+valueOf(claims[0].Spec.StorageClassName),
-				fmt.Sprintf("the volume %s of an earlier installation, of the class %q", kept.Name, class), "omit --storage-class to use it, or "+f.at().DiscardVolumes())
+		case len(requested) > 0 && cmp.Or(valueOf(requested[0].Spec.StorageClassName), keptClass) != keptClass: // "" accepts any
+			l.note(severe, codeKeptVolumes, "volumes of the class "+valueOf(requested[0].Spec.StorageClassName),
+				fmt.Sprintf("the volume %s of an earlier installation, of the class %q", kept.Name, keptClass),
+				"omit --storage-class to use it, or "+f.at().DiscardVolumes())
 			return
 		}
 	}
@@ -104,7 +102,8 @@ func (f *Facts) conflictWithVolumes() (found, action string) {
 		flags = append(flags, "--"+name+" "+values[i])
 	}
 	keep := f.at().ViaChart(strings.Join(settings, " and "), "run "+f.at().Federator("install", strings.Join(flags, " ")))
-	return "the volumes hold a replica of " + strings.Join(facts, ", ") + ", which the installation cannot change", "to keep it, " + keep + "; otherwise " + f.at().DiscardVolumes()
+	return "the volumes hold a replica of " + strings.Join(facts, ", ") + ", which the installation cannot change",
+		"to keep it, " + keep + "; otherwise " + f.at().DiscardVolumes()
 }
 
 // overriddenByVolumes returns an error if the running replicas are not those that the installation describes.

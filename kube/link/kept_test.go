@@ -28,12 +28,13 @@ func afterHelmUninstall(t *testing.T) *Facts {
 // helm uninstall leaves a volume of the class "slow", on which a replica would resume its old region. An installation that
 // asks for a new trust domain or for other storage is refused. One that resumes the region gets a warning.
 func TestKeptVolumesAreNotTakenForANewInstallation(t *testing.T) {
+	const region, clusterName, noTrustDomain, noKey = "a", "a", "", ""
 	f := afterHelmUninstall(t)
-	if err := MayInstall(f, "a", "a", "new.example", ""); err == nil || !strings.Contains(err.Error(), "federator uninstall --context c --force") {
-		t.Errorf("a new trust domain got the error %v", err)
+	if err := MayInstall(f, region, clusterName, "new.example", noKey); err == nil || !strings.Contains(err.Error(), "federator uninstall --context c --force") {
+		t.Errorf("a new trust domain: got %v, want the advice to uninstall first", err)
 	}
-	if err := MayInstall(f, "a", "a", "", ""); err != nil || !strings.Contains(strings.Join(codes(Obstacles(f)), ","), "warning kept-volumes") {
-		t.Errorf("resuming got the error %v and the problems %q", err, codes(Obstacles(f)))
+	if err := MayInstall(f, region, clusterName, noTrustDomain, noKey); err != nil || !strings.Contains(strings.Join(codes(Obstacles(f)), ","), "warning kept-volumes") {
+		t.Errorf("resuming: got %v and %q, want no error and a kept-volumes warning", err, codes(Obstacles(f)))
 	}
 	claims := func(class *string) []corev1.PersistentVolumeClaim {
 		return []corev1.PersistentVolumeClaim{{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: class}}}
@@ -43,17 +44,18 @@ func TestKeptVolumesAreNotTakenForANewInstallation(t *testing.T) {
 		refused bool
 	}{
 		"the default class": {claims(nil), false},
-		"the same":          {claims(new("slow")), false},
-		"another":           {claims(new("fast")), true},
+		"the same class":    {claims(new("slow")), false},
+		"another class":     {claims(new("fast")), true},
 		"--ephemeral":       {nil, true},
 	} {
 		var l problemList
-		if f.examineKeptVolumes(&l, tt.claims); (len(l.problems) > 0) != tt.refused {
-			t.Errorf("%s: found %v", name, l.problems)
+		f.examineKeptVolumes(&l, tt.claims)
+		if (len(l.problems) > 0) != tt.refused {
+			t.Errorf("%s: got %v, want a refusal: %t", name, l.problems, tt.refused)
 		}
 	}
-	f.Ran = false
-	if MayInstall(f, "a", "a", "new.example", "") != nil {
+	f.Ran = false // no replica has ever joined on these volumes
+	if MayInstall(f, region, clusterName, "new.example", noKey) != nil {
 		t.Error("the empty volumes of pods that never joined were refused")
 	}
 }
@@ -65,7 +67,9 @@ func TestSettingsThatVolumesOverrideAreReported(t *testing.T) {
 		"new.example was not created": func(f *Facts) { f.Founding = "new.example" },
 		"--region a --cluster a-1":    func(f *Facts) { f.Region, f.Cluster = "b", "b" },
 		"--network old": func(f *Facts) {
-			f.Network, f.NoGateway, f.Agent.Topology = "new", true, &pb.TopologyStatus{Network: "old"}
+			f.Network = "new"
+			f.NoGateway = true
+			f.Agent.Topology = &pb.TopologyStatus{Network: "old"}
 			f.Agent.Self.Network = "old"
 		},
 	} {
@@ -78,16 +82,19 @@ func TestSettingsThatVolumesOverrideAreReported(t *testing.T) {
 			!strings.Contains(strings.Join(codes(Examine(f)), ","), "kept-volumes") {
 			t.Errorf("expected %q, found %v and the problems %q", want, err, codes(Examine(f)))
 		}
+		// Installing again with the names on the volumes, and without a trust domain, must be allowed.
 		if err := MayInstall(f, "a", "a-1", "", ""); err != nil {
 			t.Errorf("%s: the remedy is refused: %v", want, err)
 		}
 	}
 }
 
-// A replica that has just joined knows its network before its catalog does.
+// A replica that has just joined reports its network gcp in Self, while Topology, which comes from its catalog, still says
+// "default". That must not be mistaken for old volumes that override the configured network.
 func TestReplicaThatHasNotPublishedItsNetworkAgreesWithItsInstallation(t *testing.T) {
 	f := member("a")
-	f.Network, f.Agent.Self.Network = "gcp", "gcp"
+	f.Network = "gcp"
+	f.Agent.Self.Network = "gcp"
 	f.Agent.Topology = &pb.TopologyStatus{Network: "default"}
 	if err := f.overriddenByVolumes(); err != nil {
 		t.Error(err)

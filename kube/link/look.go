@@ -35,7 +35,6 @@ const (
 	exposeAnnotation      = "federator.dev/expose"
 )
 
-// lookTimeout limits the collection of one cluster's facts.
 const lookTimeout = 30 * time.Second
 
 // Look collects the facts of a cluster, including the permissions that the user lacks for the
@@ -47,7 +46,7 @@ func Look(ctx context.Context, c *laptop.Cluster, purposes ...Purpose) Facts {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
-	f.DNS = lookDNS(ctx, c)
+	f.DNS = LookDNS(ctx, c)
 	f.lookAtInstallation(ctx, c)
 	if f.sidecarSettings.Enabled && slices.Contains(purposes, ToUninstall) {
 		purposes = append(slices.Clone(purposes), ToRemoveSidecars)
@@ -55,7 +54,7 @@ func Look(ctx context.Context, c *laptop.Cluster, purposes ...Purpose) Facts {
 	if f.ingress.Enabled && slices.Contains(purposes, ToUninstall) {
 		purposes = append(slices.Clone(purposes), ToRemoveIngress)
 	}
-	missing, err := denied(ctx, c, wanted(c.Namespace, purposes, &f.DNS))
+	missing, err := denied(ctx, c, needsWithDNS(c.Namespace, purposes, &f.DNS))
 	f.Denied = missing
 	if err != nil {
 		f.Unknown = err.Error()
@@ -94,7 +93,7 @@ func Look(ctx context.Context, c *laptop.Cluster, purposes ...Purpose) Facts {
 	return f
 }
 
-// Again collects only the facts that change during a join.
+// Again is a cheaper [Look] for polling. It collects only the facts that change during a join.
 func Again(ctx context.Context, c *laptop.Cluster) Facts {
 	f, ok := reach(ctx, c)
 	if !ok {
@@ -130,7 +129,6 @@ func reach(ctx context.Context, c *laptop.Cluster) (Facts, bool) {
 	return f, true
 }
 
-// dateOf returns the API server's time, from its Date header.
 func dateOf(ctx context.Context, config *rest.Config) (time.Time, error) {
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
@@ -157,7 +155,6 @@ func (f *Facts) lookAtCRDs(ctx context.Context, c *laptop.Cluster) {
 	f.Own = installed.Served(ctx, c, v1alpha1.Group, v1alpha1.Version, ownKinds()...)
 }
 
-// ownKinds are the plural names of federator's own kinds.
 func ownKinds() []string {
 	plurals := []string{"resolutionpolicies", "drills"} // the kinds of package intents
 	for _, r := range objectsync.Resources() {
@@ -168,7 +165,6 @@ func ownKinds() []string {
 	return plurals
 }
 
-// lookAtNodes reads the nodes' pod CIDRs and addresses, if the user may list nodes.
 func (f *Facts) lookAtNodes(ctx context.Context, c *laptop.Cluster) {
 	nodes, err := c.Core.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -199,7 +195,6 @@ func (f *Facts) dropUnusedNetworks() {
 	}
 }
 
-// lookAtInstallation reads the objects of an existing installation.
 func (f *Facts) lookAtInstallation(ctx context.Context, c *laptop.Cluster) {
 	if ns, err := c.Core.CoreV1().Namespaces().Get(ctx, c.Namespace, metav1.GetOptions{}); err == nil {
 		f.HasNamespace, f.Ending = true, ns.DeletionTimestamp != nil
@@ -233,9 +228,8 @@ func (f *Facts) lookAtInstallation(ctx context.Context, c *laptop.Cluster) {
 	f.withoutSharedPort = b.withoutSharedPort
 }
 
-// exists reports whether a Get found its object. NotFound and Forbidden count as absent. Any other
-// error marks the API server as unreachable, so that the caller does not assume that the object
-// is absent.
+// exists reports whether a Get found its object. NotFound and Forbidden count as absent. Any other error marks the API server as
+// unreachable, so that the caller does not assume that the object is absent.
 func (f *Facts) exists(err error) bool {
 	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsForbidden(err) && f.Unreachable == "" {
 		f.Unreachable = err.Error()
@@ -244,8 +238,10 @@ func (f *Facts) exists(err error) bool {
 }
 
 func (f *Facts) readStatefulSet(set *appsv1.StatefulSet) {
-	f.Installed, f.Ready, f.Replicas = true, int(set.Status.ReadyReplicas), 1
+	f.Installed = true
+	f.Ready = int(set.Status.ReadyReplicas)
 	f.helm, f.helmRelease = set.Labels[managedBy] == "Helm", set.Annotations["meta.helm.sh/release-name"]
+	f.Replicas = 1 // the default of Kubernetes
 	if set.Spec.Replicas != nil {
 		f.Replicas = int(*set.Spec.Replicas)
 	}
@@ -267,8 +263,7 @@ func (f *Facts) readStatefulSet(set *appsv1.StatefulSet) {
 	}
 }
 
-// elsewhere returns the namespace of another installation, from the cluster's one
-// ClusterRoleBinding, or "".
+// elsewhere returns the namespace of another installation, from the cluster's one ClusterRoleBinding, or "".
 func elsewhere(ctx context.Context, c *laptop.Cluster) string {
 	binding, err := c.Core.RbacV1().ClusterRoleBindings().Get(ctx, "federator", metav1.GetOptions{})
 	if err != nil {
@@ -282,10 +277,10 @@ func elsewhere(ctx context.Context, c *laptop.Cluster) string {
 	return ""
 }
 
-// lookAtReplicas collects the pods, the join token and a replica's status.
 func (f *Facts) lookAtReplicas(ctx context.Context, c *laptop.Cluster) {
 	if init, err := c.Core.CoreV1().ConfigMaps(c.Namespace).Get(ctx, pod.InitName, metav1.GetOptions{}); f.exists(err) {
-		f.Founding, f.Recipient, f.Founded = init.Data[pod.TrustDomainKey], init.Data[pod.RecipientKey], init.Annotations[pod.FoundedAnnotation] != ""
+		f.Founding, f.Recipient = init.Data[pod.TrustDomainKey], init.Data[pod.RecipientKey]
+		f.Founded = init.Annotations[pod.FoundedAnnotation] != ""
 		// An invalid time is ignored here, because the first pod reports it.
 		if expired, _ := kubenames.FoundingExpired(init.Data, f.now(time.Now())); expired && !f.Founded {
 			f.Founding, f.Recipient = "", ""
@@ -299,7 +294,7 @@ func (f *Facts) lookAtReplicas(ctx context.Context, c *laptop.Cluster) {
 		expires, _ := time.Parse(time.RFC3339, s.Annotations[pod.ExpiresAnnotation]) // zero if the annotation is missing
 		f.Secret = &JoinSecret{UID: string(s.UID), TrustDomain: s.Annotations[trustDomainAnnotation], Expose: s.Annotations[exposeAnnotation], Expires: expires}
 	}
-	f.ran(ctx, c)
+	f.lookAtLease(ctx, c)
 	f.gateway.lookAtPods(ctx, c)
 	f.ingress.LookAtController(ctx, c)
 	pods, err := c.Pods(ctx)
@@ -313,8 +308,8 @@ func (f *Facts) lookAtReplicas(ctx context.Context, c *laptop.Cluster) {
 	f.askReplica(ctx, c)
 }
 
-// ran checks whether a member has run here. A member creates the Lease, which outlives it.
-func (f *Facts) ran(ctx context.Context, c *laptop.Cluster) {
+// lookAtLease sets Ran. A replica that has joined creates the Lease, which remains when the replica is gone.
+func (f *Facts) lookAtLease(ctx context.Context, c *laptop.Cluster) {
 	_, err := c.Core.CoordinationV1().Leases(c.Namespace).Get(ctx, imports.LeaseName, metav1.GetOptions{})
 	f.Ran = f.exists(err) || !apierrors.IsNotFound(err)
 }
@@ -331,22 +326,25 @@ func (f *Facts) askReplica(ctx context.Context, c *laptop.Cluster) {
 	}
 }
 
-// podOf describes a pod. If it is not ready, podOf also reads its log and checks whether it is
-// waiting for a token.
+// podOf describes a pod. If it is not ready, podOf also reads its log and checks whether it is waiting for a token.
 func podOf(ctx context.Context, c *laptop.Cluster, p *corev1.Pod) Pod {
 	out := Pod{
-		Name: p.Name, UID: string(p.UID), Ready: laptop.Ready(p), Running: p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil,
-		Revision: p.Labels[appsv1.ControllerRevisionHashLabelKey], Trouble: installed.PodTrouble(installed.TargetOf(c), p),
+		Name:            p.Name,
+		UID:             string(p.UID),
+		Ready:           laptop.Ready(p),
+		Running:         p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil,
+		Revision:        p.Labels[appsv1.ControllerRevisionHashLabelKey],
+		Trouble:         installed.PodTrouble(installed.TargetOf(c), p),
 		hasOwnBalancers: p.Annotations[exposeAnnotation] == string(pod.ByLoadBalancer),
-
-		sharesBalancer: p.Annotations[exposeAnnotation] == string(pod.BySharedLoadBalancer),
+		sharesBalancer:  p.Annotations[exposeAnnotation] == string(pod.BySharedLoadBalancer),
+		network:         p.Annotations[networkAnnotation],
 	}
-	out.network = p.Annotations[networkAnnotation]
 	out.Address, _ = netip.ParseAddr(p.Status.PodIP) // a new pod has no address yet
 	if out.Ready || !out.Running {
 		return out
 	}
-	log, err := c.Core.CoreV1().Pods(c.Namespace).GetLogs(p.Name, &corev1.PodLogOptions{TailLines: new(int64(50)), LimitBytes: new(int64(256 << 10))}).DoRaw(ctx)
+	options := &corev1.PodLogOptions{TailLines: new(int64(50)), LimitBytes: new(int64(256 << 10))}
+	log, err := c.Core.CoreV1().Pods(c.Namespace).GetLogs(p.Name, options).DoRaw(ctx)
 	if err == nil {
 		out.readLog(log, time.Since(p.CreationTimestamp.Time))
 	}
@@ -355,12 +353,11 @@ func podOf(ctx context.Context, c *laptop.Cluster, p *corev1.Pod) Pod {
 	return out
 }
 
-// minorOf parses the minor version of an API server, which some providers write as "34+". Any other major version than 1
-// counts as newer.
+// minorOf parses the minor version of an API server, which some providers write as "34+".
 func minorOf(major, minor string) int {
 	n, err := strconv.Atoi(strings.TrimRight(minor, "+"))
 	if err != nil || major != "1" {
-		return 1000
+		return 1000 // an unknown version passes every check for a minimum
 	}
 	return n
 }

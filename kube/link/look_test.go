@@ -49,12 +49,27 @@ func installedIn(namespace string) (*laptop.Cluster, *fake.Clientset) {
 	return &laptop.Cluster{Context: "c", Namespace: laptop.DefaultNamespace, Core: core}, core
 }
 
+// Installed reads the settings from the StatefulSet and the ConfigMap that installedIn creates. An installation in another
+// namespace is not found there, but elsewhere names its namespace.
 func TestLookFindsInstallation(t *testing.T) {
 	c, _ := installedIn(laptop.DefaultNamespace)
 	f := Installed(t.Context(), c)
-	if !f.Installed || f.Image != "registry.example/federator:1" || f.Replicas != 5 || f.Ready != 4 || f.Revision != "r2" ||
-		f.Current != 2 || f.StorageClass != "fast" || f.Ephemeral || f.Monitored || f.Region != "us-west" || f.Expose != "hostport" {
-		t.Errorf("expected the values that installedIn sets, found %+v", f)
+	for field, value := range map[string]struct{ got, want any }{
+		"Installed":    {f.Installed, true},
+		"Image":        {f.Image, "registry.example/federator:1"},
+		"Replicas":     {f.Replicas, 5},
+		"Ready":        {f.Ready, 4},
+		"Revision":     {f.Revision, "r2"},
+		"Current":      {f.Current, 2},
+		"StorageClass": {f.StorageClass, "fast"},
+		"Ephemeral":    {f.Ephemeral, false},
+		"Monitored":    {f.Monitored, false},
+		"Region":       {f.Region, "us-west"},
+		"Expose":       {f.Expose, "hostport"},
+	} {
+		if value.got != value.want {
+			t.Errorf("%s = %v, want %v", field, value.got, value.want)
+		}
 	}
 	if found := elsewhere(t.Context(), c); found != "" {
 		t.Errorf("expected no installation in another namespace, found %q", found)
@@ -64,10 +79,12 @@ func TestLookFindsInstallation(t *testing.T) {
 		t.Errorf("expected no installation in the default namespace, found %+v", f)
 	}
 	if found := elsewhere(t.Context(), c); found != "fed" {
-		t.Errorf("expected to hear of the namespace fed, found %q", found)
+		t.Errorf("expected an installation in the namespace fed, found %q", found)
 	}
 }
 
+// With --expose loadbalancer, each pod needs a load balancer for TCP, and one for gossip over UDP. A third pod is added, whose
+// gossip Service is first missing, and then has no address.
 func TestLookFindsLoadBalancersOfEachPod(t *testing.T) {
 	c, core := installedIn(laptop.DefaultNamespace)
 	add := func(name, address string, protocols ...corev1.Protocol) {
@@ -105,15 +122,17 @@ func TestLookFindsLoadBalancersOfEachPod(t *testing.T) {
 	f.Replicas = 3
 	add("federator-2", "192.0.2.4", corev1.ProtocolTCP)
 	if message := problems(); !strings.HasPrefix(message, "no-balancer: ") || !strings.Contains(message, "federator-2-gossip") {
-		t.Errorf("a Service for gossip is missing: found %q", message)
+		t.Errorf("a Service for gossip is missing: got %q, want no-balancer with its name", message)
 	}
 	add("federator-2-gossip", "", corev1.ProtocolUDP)
 	if message := problems(); !strings.HasPrefix(message, "balancer-pending: Service federator-2-gossip") ||
 		!strings.Contains(message, "get an address (LoadBalancerPortsError NoPool)") {
-		t.Errorf("a Service without an address: found %q", message)
+		t.Errorf("a Service without an address: got %q, want balancer-pending with the reason", message)
 	}
 }
 
+// Reading the StatefulSet fails. Only NotFound and Forbidden mean "not installed". Other errors must mark the cluster as
+// unreachable, or a command would act as if it were empty.
 func TestLookDoesNotTreatErrorsAsAbsence(t *testing.T) {
 	for name, test := range map[string]struct {
 		err             error
@@ -127,7 +146,7 @@ func TestLookDoesNotTreatErrorsAsAbsence(t *testing.T) {
 		c, core := installedIn(laptop.DefaultNamespace)
 		core.PrependReactor("get", "statefulsets", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, test.err })
 		if f := Installed(t.Context(), c); f.Installed || (f.Unreachable != "") != test.wantUnreachable {
-			t.Errorf("%s: found %+v", name, f)
+			t.Errorf("%s: got %+v, want no installation, and unreachable: %t", name, f, test.wantUnreachable)
 		}
 	}
 }
@@ -137,7 +156,7 @@ func TestLookFindsFormerMemberAndWaitingPods(t *testing.T) {
 	c, core := installedIn(laptop.DefaultNamespace)
 	ran := func() bool {
 		f := Facts{}
-		f.ran(t.Context(), c)
+		f.lookAtLease(t.Context(), c)
 		return f.Ran
 	}
 	if ran() {
@@ -157,7 +176,8 @@ func TestLookFindsFormerMemberAndWaitingPods(t *testing.T) {
 	}
 	for name, uid := range map[string]types.UID{"federator-1": "uid of federator-1", "federator-2": "uid of an earlier pod"} {
 		if err := core.Tracker().Add(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
-			Name: "federator-waiting-" + name, Namespace: c.Namespace, OwnerReferences: []metav1.OwnerReference{{Kind: "Pod", Name: name, UID: uid}},
+			Name: "federator-waiting-" + name, Namespace: c.Namespace,
+			OwnerReferences: []metav1.OwnerReference{{Kind: "Pod", Name: name, UID: uid}},
 		}}); err != nil {
 			t.Fatal(err)
 		}
@@ -169,7 +189,7 @@ func TestLookFindsFormerMemberAndWaitingPods(t *testing.T) {
 			Status:     corev1.PodStatus{Phase: corev1.PodRunning},
 		}
 		if found := podOf(t.Context(), c, p); found.Waits != waits || !found.Running {
-			t.Errorf("found %+v", found)
+			t.Errorf("got %+v, want a running pod with Waits=%t", found, waits)
 		}
 	}
 }
@@ -206,7 +226,7 @@ func TestClockSkewIgnoresSlowFirstRequest(t *testing.T) {
 	}
 	f, ok := reach(t.Context(), c)
 	if !ok || f.Minor != 34 || !f.HasClock {
-		t.Fatalf("found %+v", f)
+		t.Fatalf("got %+v, want minor version 34 and a known clock", f)
 	}
 	// The error is at most the duration of the later requests. The Date header has whole seconds, so the clock can appear
 	// another second behind.
@@ -233,10 +253,14 @@ func TestStalePodsAreReplaced(t *testing.T) {
 	if len(f.stalePods()) > 0 {
 		t.Errorf("without a known revision: expected no stale pods, found %+v", f.stalePods())
 	}
+
+	// The progress message counts the pods that still have the old revision.
 	f = &Facts{Replicas: 3, Ready: 3, Current: 1, Revision: "r2"}
 	if found := f.awaited(); found != "all 3 replicas to be ready: 3 are, and 2 still have the previous configuration" {
-		t.Errorf("found %q", found)
+		t.Errorf("got %q, want it to count 2 pods with the previous configuration", found)
 	}
+
+	// Replacing a pod deletes it, so install must ask for that permission.
 	c, core := installedIn(laptop.DefaultNamespace)
 	if err := core.Tracker().Add(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "federator-0", Namespace: c.Namespace, UID: "u"}}); err != nil {
 		t.Fatal(err)
@@ -250,10 +274,11 @@ func TestStalePodsAreReplaced(t *testing.T) {
 		t.Errorf("expected the pod to be deleted, found %v, %v", left, err)
 	}
 	if !slices.Contains(Needs("n", ToInstall), Right{Verb: "delete", Resource: "pods", Namespace: "n"}) {
-		t.Error("the missing permission is not reported")
+		t.Error("install does not require the permission to delete pods")
 	}
 }
 
+// The facts list only the served versions of each CRD, and have no entry for a missing CRD.
 func TestLookFindsServedCRDs(t *testing.T) {
 	crd := func(name string, versions ...any) *unstructured.Unstructured {
 		return &unstructured.Unstructured{Object: map[string]any{
@@ -264,8 +289,8 @@ func TestLookFindsServedCRDs(t *testing.T) {
 	version := func(name string, served bool) any { return map[string]any{"name": name, "served": served} }
 	kinds := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(),
 		map[schema.GroupVersionResource]string{installed.Definitions(): "CustomResourceDefinitionList"},
-		crd("serviceexports.multicluster.x-k8s.io", version("v1alpha1", true), version("v1beta1", true)), crd("drills.federator.dev",
-			version("v1alpha0", true), version("v1alpha1", false)))
+		crd("serviceexports.multicluster.x-k8s.io", version("v1alpha1", true), version("v1beta1", true)),
+		crd("drills.federator.dev", version("v1alpha0", true), version("v1alpha1", false)))
 	kinds.PrependReactor("get", "customresourcedefinitions", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		if name := a.(clienttesting.GetAction).GetName(); name == "resolutionpolicies.federator.dev" {
 			return true, nil, apierrors.NewForbidden(installed.Definitions().GroupResource(), name, nil)
@@ -283,8 +308,10 @@ func TestLookFindsServedCRDs(t *testing.T) {
 	}
 }
 
+// withAdvice wraps an error of an apply, and adds the advice in the key.
 func TestAPIServerErrorsGetAdvice(t *testing.T) {
-	set, monitor := schema.GroupKind{Group: "apps", Kind: "StatefulSet"}, schema.GroupKind{Group: "monitoring.coreos.com", Kind: "ServiceMonitor"}
+	set := schema.GroupKind{Group: "apps", Kind: "StatefulSet"}
+	monitor := schema.GroupKind{Group: "monitoring.coreos.com", Kind: "ServiceMonitor"}
 	for want, err := range map[string]error{
 		"another field manager has changed these fields": apierrors.NewConflict(appsv1.Resource("statefulsets"), "federator", errors.New("x")),
 		"including its volume claim templates":           apierrors.NewInvalid(set, "federator", nil),

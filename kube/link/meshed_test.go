@@ -32,7 +32,8 @@ func fakeCluster(t *testing.T) (*laptop.Cluster, *fake.Clientset) {
 	c, core := installedIn(laptop.DefaultNamespace)
 	c.Config = &rest.Config{Host: empty.URL, QPS: -1}
 	c.Core = withDiscovery{core, discovery.NewDiscoveryClientForConfigOrDie(c.Config)}
-	c.MCS, c.Dynamic = mcsfake.NewSimpleClientset(), dynamic.NewForConfigOrDie(c.Config)
+	c.MCS = mcsfake.NewSimpleClientset()
+	c.Dynamic = dynamic.NewForConfigOrDie(c.Config)
 	add(t, core, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: c.Namespace}})
 	return c, core
 }
@@ -45,7 +46,7 @@ func add(t *testing.T, core *fake.Clientset, objects ...runtime.Object) {
 	}
 }
 
-// lease is what remains when a member has run.
+// lease returns the Lease that shows that a replica has once run in the cluster as a member of a federation.
 func lease(namespace string) runtime.Object {
 	return &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: imports.LeaseName, Namespace: namespace}}
 }
@@ -83,17 +84,20 @@ federator mesh statefulset/db -n shop --context c --delete
 remove federator's volume and containers from the manifest of daemonset ops/logs
 remove federator's volume and containers from the manifest of cronjob ops/report`
 	if found := problems[len(problems)-1]; found.GetCode() != "meshed" || found.GetAction() != want {
-		t.Errorf("found %v", problems)
+		t.Errorf("got %v, want the last problem to be meshed, with the action %q", problems, want)
 	}
 	if !strings.Contains(steps[len(steps)-1], "delete the CA") {
-		t.Errorf("found the steps %q", steps)
+		t.Errorf("got the steps %q, want the last to delete the CA", steps)
 	}
 	if loss := member("west").lostCA(); !strings.Contains(loss, "the CA of acme.example") {
-		t.Errorf("found %q for the last cluster", loss)
+		t.Errorf("with a responding replica: got %q, want the trust domain named", loss)
 	}
+
+	// unlink warns of the same workloads.
 	leaving := member("east", "west")
 	leaving.dependents = Look(t.Context(), c, ToUnlink).dependents
-	if found := codes((&unlinkState{region: "east", from: member("west", "east"), cluster: leaving}).problems()); strings.Join(found, ",") != "warning meshed" {
-		t.Errorf("unlink reports %q", found)
+	unlink := &unlinkState{region: "east", from: member("west", "east"), cluster: leaving}
+	if found := codes(unlink.problems()); strings.Join(found, ",") != "warning meshed" {
+		t.Errorf("unlink reports %q, want only the warning meshed", found)
 	}
 }

@@ -22,11 +22,10 @@ var (
 		"The clusters are in different networks, but the replicas of one use `--expose pod`.")
 )
 
-// networkAnnotation holds the network in the pod template of the replicas. Manifests that were
-// built with kustomize lack it.
+// networkAnnotation holds the network in the pod template of the replicas. Manifests that were built with kustomize lack it.
 const networkAnnotation = "federator.dev/network"
 
-// networkName returns the name of the cluster's network. A running replica knows it best.
+// networkName returns the name of the cluster's network. A running replica's status overrides the ConfigMap.
 func (f *Facts) networkName() string {
 	if f.Agent != nil {
 		return cmp.Or(f.Agent.GetTopology().GetNetwork(), catalog.DefaultNetwork)
@@ -37,7 +36,8 @@ func (f *Facts) networkName() string {
 // networkApplied reports whether the StatefulSet agrees with the network in the ConfigMap. It does
 // not after an interrupted installation, because the StatefulSet is applied last.
 func (f *Facts) networkApplied() bool {
-	return f.Network == "" || f.passesNetwork && cmp.Or(f.templateNetwork, f.Network) == f.Network
+	annotationAgrees := f.templateNetwork == "" || f.templateNetwork == f.Network
+	return f.Network == "" || (f.passesNetwork && annotationAgrees)
 }
 
 // hasJoined reports whether the cluster's replicas belong to a federation, or may belong to one.
@@ -46,13 +46,14 @@ func (f *Facts) hasJoined() bool { return f.Agent != nil || f.Founded || f.mayBe
 // MayInstallNetwork returns an error if the cluster cannot be installed with the network and the
 // image: it has joined in another network, or its release does not support networks.
 func MayInstallNetwork(f *Facts, network, image string) error {
-	is := f.networkName()
+	current := f.networkName()
 	switch protocol := int(f.Agent.GetBuild().GetMaxProtocol()); {
 	case !f.Installed || network == "":
 		return nil
-	case network != is && f.hasJoined():
-		return fmt.Errorf("context %s has joined in the network %s, and a region cannot change its network; pass --network %[2]s, or remove the cluster (%s) and join it again with --network %s",
-			f.Context, is, f.at().Federator("unlink", "--from CLUSTER --uninstall"), network)
+	case network != current && f.hasJoined():
+		return fmt.Errorf("context %s has joined in the network %s, and a region cannot change its network; "+
+			"pass --network %[2]s, or remove the cluster (%s) and join it again with --network %s",
+			f.Context, current, f.at().Federator("unlink", "--from CLUSTER --uninstall"), network)
 	case protocol > 0 && protocol < catalog.NetworkProtocol && image == f.Image:
 		return fmt.Errorf("context %s runs the image %s, which does not support networks; also pass --image with the current release", f.Context, f.Image)
 	}
@@ -62,12 +63,14 @@ func MayInstallNetwork(f *Facts, network, image string) error {
 // changesNetwork reports whether a join has to install the cluster again, to put it into the
 // requested network. That is possible until it has joined.
 func (w Wanted) changesNetwork(f *Facts) bool {
-	return w.Install && w.Network != "" && f.Installed && !f.helm && !f.hasJoined() && (f.Network != w.Network || !f.networkApplied())
+	differs := w.Network != "" && (f.Network != w.Network || !f.networkApplied())
+	return differs && w.Install && f.Installed && !f.helm && !f.hasJoined()
 }
 
 // staleNetwork reports whether a pod that has not joined was started for another network.
 func (f *Facts) staleNetwork(p Pod) bool {
-	return f.Agent == nil && f.Ready == 0 && p.network != f.Network && (f.Revision == "" || p.Revision != f.Revision)
+	hasLatestRevision := f.Revision != "" && p.Revision == f.Revision
+	return f.Agent == nil && f.Ready == 0 && p.network != f.Network && !hasLatestRevision
 }
 
 // networkOf returns the name of the network in which a cluster is or will be.
@@ -92,35 +95,39 @@ func examineNetworks(l *problemList, joining, to *Facts, w Wanted) {
 	if to.Agent == nil || network == to.networkName() {
 		return
 	}
-	is := w.target(joining)
-	gateway := is.Network != "" && !is.NoGateway
-	joining.examineNetworkAccess(l, to.Agent, network, is, gateway)
-	other := problemList{subject: "context " + to.Context}
+	target := w.target(joining)
+	hasGateway := target.Network != "" && !target.NoGateway
+	joining.examineNetworkAccess(l, to.Agent, network, target, hasGateway)
+	ofMember := problemList{subject: "context " + to.Context}
 	if protocol := int(to.Agent.GetBuild().GetMaxProtocol()); protocol > 0 && protocol < catalog.NetworkProtocol {
-		other.note(severe, codeProtocol, "a release that supports networks in every cluster", "it runs "+to.Image, "upgrade all clusters first: "+to.at().ViaChart("image.tag=VERSION", to.at().Federator("install", "--image IMAGE")))
+		ofMember.note(severe, codeProtocol, "a release that supports networks in every cluster", "it runs "+to.Image,
+			"upgrade all clusters first: "+to.at().ViaChart("image.tag=VERSION", to.at().Federator("install", "--image IMAGE")))
 	}
-	to.examineNetworkAccess(&other, to.Agent, to.networkName(), Wanted{}.target(to), to.gateway.installed)
-	to.gateway.examine(&other, to.GatewayReplicas, to.at())
-	l.problems = append(l.problems, other.problems...)
+	to.examineNetworkAccess(&ofMember, to.Agent, to.networkName(), Wanted{}.target(to), to.gateway.installed)
+	to.gateway.examine(&ofMember, to.GatewayReplicas, to.at())
+	l.problems = append(l.problems, ofMember.problems...)
 }
 
 // examineNetworkAccess reports that other networks could not reach a cluster's workloads or replicas.
-func (f *Facts) examineNetworkAccess(l *problemList, federation *pb.StatusResponse, network string, is Wanted, gateway bool) {
-	gateway = gateway || slices.ContainsFunc(federation.GetTopology().GetGateways(), func(g *pb.GatewayStatus) bool { return g.GetNetwork() == network })
-	byPod := cmp.Or(is.Expose, string(pod.ByPod)) == string(pod.ByPod)
+func (f *Facts) examineNetworkAccess(l *problemList, federation *pb.StatusResponse, network string, target Wanted, hasGateway bool) {
+	inNetwork := func(g *pb.GatewayStatus) bool { return g.GetNetwork() == network }
+	hasGateway = hasGateway || slices.ContainsFunc(federation.GetTopology().GetGateways(), inNetwork) // any region's will do
+	byPod := target.Expose == "" || target.Expose == string(pod.ByPod)
 	switch {
-	case !gateway && !f.Installed:
-		l.note(severe, codeNoGateway, "a gateway in the network "+network, "none, so its workloads could not call or be called from other networks", "pass --network "+network+", and omit --gateway-replicas 0")
-	case !gateway:
-		l.note(severe, codeNoGateway, "a gateway in the network "+network, "none, so its workloads could not call or be called from other networks", "add one: "+f.addGateway(network))
+	case !hasGateway && !f.Installed:
+		l.note(severe, codeNoGateway, "a gateway in the network "+network,
+			"none, so its workloads could not call or be called from other networks", "pass --network "+network+", and omit --gateway-replicas 0")
+	case !hasGateway:
+		l.note(severe, codeNoGateway, "a gateway in the network "+network,
+			"none, so its workloads could not call or be called from other networks", "add one: "+f.addGatewayCommand(network))
 	case byPod:
 		l.note(warning, codePodAddresses, "replicas that other networks can reach", "they are exposed at their pod addresses (--expose pod)",
-			"no action is needed if other networks can reach those; otherwise "+f.at().ViaChart("expose=shared-loadbalancer", "run "+f.at().Federator("install", "--expose shared-loadbalancer")))
+			"no action is needed if other networks can reach those; otherwise "+
+				f.at().ViaChart("expose=shared-loadbalancer", "run "+f.at().Federator("install", "--expose shared-loadbalancer")))
 	}
 }
 
-// addGateway returns the command that adds gateways to an installation.
-func (f *Facts) addGateway(network string) string {
+func (f *Facts) addGatewayCommand(network string) string {
 	if f.NoGateway {
 		return f.at().ViaChart("gateway.replicas=2", f.at().Federator("install", "--gateway-replicas 2"))
 	}
@@ -152,7 +159,7 @@ func pathProgress(joining, to *Facts) string {
 	return ""
 }
 
-// strandedRegions returns the network of a region, and its other regions if they have no gateways but that region's.
+// strandedRegions returns the regions that would lose their last gateway if the given region left, and their network.
 func strandedRegions(t *pb.TopologyStatus, region string) (network string, stranded []string) {
 	i := slices.IndexFunc(t.GetGateways(), func(g *pb.GatewayStatus) bool { return g.GetRegion() == region })
 	if i < 0 || len(t.GetNetworks()) < 2 {

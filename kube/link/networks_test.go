@@ -16,7 +16,10 @@ import (
 
 // inNetwork gives a cluster a network and two ready gateways.
 func inNetwork(f *Facts, network string) *Facts {
-	f.Network, f.passesNetwork, f.templateNetwork, f.GatewayReplicas = network, true, network, 2
+	f.Network = network
+	f.passesNetwork = true
+	f.templateNetwork = network
+	f.GatewayReplicas = 2
 	f.gateway = gatewayFacts{installed: true, Rollout: installed.Rollout{Available: 2, Finished: true}, hasBalancer: true}
 	for i := range f.Pods {
 		f.Pods[i].network = network
@@ -28,6 +31,8 @@ func inNetwork(f *Facts, network string) *Facts {
 	return f
 }
 
+// Cluster b, in the network gcp, is about to join the member a, in aws. Both have ready gateways, so nothing is wrong until a
+// case changes that. want lists the problems, and action is a part of the first one's advice.
 func TestPreflightOfNetworks(t *testing.T) {
 	podCIDR := []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}
 	for name, test := range map[string]struct {
@@ -40,7 +45,11 @@ func TestPreflightOfNetworks(t *testing.T) {
 			want:   nil,
 		},
 		"one network with one pod CIDR": {
-			change: func(j, to *Facts, _ *Wanted) { inNetwork(j, "aws").Networks, to.Networks = podCIDR, podCIDR },
+			change: func(j, to *Facts, _ *Wanted) {
+				inNetwork(j, "aws")
+				j.Networks = podCIDR
+				to.Networks = podCIDR
+			},
 			want:   []string{"warning pods-overlap"},
 			action: "federator join --context b --to a --install --network NAME",
 		},
@@ -52,7 +61,7 @@ func TestPreflightOfNetworks(t *testing.T) {
 			want:   []string{"error no-gateway"},
 			action: "federator install --context a --network default",
 		},
-		"it uses another region's gateways": {
+		"the member uses another region's gateways": {
 			change: func(_, to *Facts, _ *Wanted) { to.gateway, to.NoGateway = gatewayFacts{}, true },
 			want:   nil,
 		},
@@ -89,13 +98,17 @@ func TestPreflightOfNetworks(t *testing.T) {
 		},
 		"another network, after joining": {
 			change: func(j, _ *Facts, w *Wanted) {
-				*j, w.Network, w.Install = *inNetwork(member("b", "a"), "gcp"), "other", true
+				*j = *inNetwork(member("b", "a"), "gcp")
+				w.Network = "other"
+				w.Install = true
 			},
 			want:   []string{"error network"},
 			action: "cannot change its network",
 		},
 	} {
-		joining, to, w := inNetwork(waitingCluster("b"), "gcp"), inNetwork(member("a"), "aws"), Wanted{}
+		joining := inNetwork(waitingCluster("b"), "gcp")
+		to := inNetwork(member("a"), "aws")
+		w := Wanted{}
 		to.Agent.Build.MaxProtocol = catalog.NetworkProtocol
 		test.change(joining, to, &w)
 		problems := Preflight(joining, to, w)
@@ -108,16 +121,18 @@ func TestPreflightOfNetworks(t *testing.T) {
 // A cluster that was installed for the network aws joins with --network gcp. A region keeps the network in which it joins, so the
 // token must wait until the ConfigMap, the StatefulSet and finally the pod all have gcp.
 func TestJoinGivesNoTokenToPodOfAnotherNetwork(t *testing.T) {
-	joining, to := inNetwork(waitingCluster("b"), "aws"), inNetwork(member("a"), "aws")
-	joining.Revision, joining.Pods[0].Revision = "1", "1"
+	joining := inNetwork(waitingCluster("b"), "aws")
+	to := inNetwork(member("a"), "aws")
+	joining.Revision = "1"
+	joining.Pods[0].Revision = "1"
 	for i, stage := range []struct {
 		change func()
 		want   step
 	}{
 		{func() {}, stepInstall},
-		{func() { joining.Network = "gcp" }, stepInstall}, // interrupted before the StatefulSet was applied
-		{func() { joining.templateNetwork, joining.Revision = "gcp", "" }, stepWait},
-		{func() { joining.Revision = "2" }, stepRestart},
+		{func() { joining.Network = "gcp" }, stepInstall},                            // interrupted before the StatefulSet was applied
+		{func() { joining.templateNetwork, joining.Revision = "gcp", "" }, stepWait}, // the StatefulSet's new revision is not known yet
+		{func() { joining.Revision = "2" }, stepRestart},                             // the pod still has revision 1
 		{func() { joining.Pods[0].Trouble = installed.Terminating }, stepWait},
 		{func() { joining.Pods[0] = Pod{Name: firstPod, Revision: "2", Running: true, network: "gcp"} }, stepInvite},
 	} {
@@ -128,6 +143,8 @@ func TestJoinGivesNoTokenToPodOfAnotherNetwork(t *testing.T) {
 	}
 }
 
+// Cluster b has joined a across two networks. The join is done only when its gateways are ready, and the paths in both
+// directions are up. Each key is a part of what the join waits for, or "" if it is done.
 func TestJoinWaitsForTheGatewaysAndBothPaths(t *testing.T) {
 	down := func(region string) []*pb.PathStatus {
 		return []*pb.PathStatus{{Region: region, State: "down", RemoteAddresses: []string{"lb.example:7445"}}}
@@ -140,7 +157,8 @@ func TestJoinWaitsForTheGatewaysAndBothPaths(t *testing.T) {
 		"must be able to connect to lb.example:74": func(_, to *Facts) { to.Agent.Topology.Paths = down("b") },
 		"": func(_, to *Facts) { to.Agent.Topology.Paths = down("c") }, // a third region's path does not delay the join
 	} {
-		joining, to := inNetwork(member("b", "a"), "gcp"), inNetwork(member("a", "b"), "aws")
+		joining := inNetwork(member("b", "a"), "gcp")
+		to := inNetwork(member("a", "b"), "aws")
 		change(joining, to)
 		if got, why := next(joining, to, Wanted{}, now); (got == stepDone) != (want == "") || !strings.Contains(why, want) {
 			t.Errorf("got step %d (%s), want to wait for %q", got, why, want)
@@ -152,13 +170,14 @@ func TestJoinWaitsForTheGatewaysAndBothPaths(t *testing.T) {
 // or if the user has named a network. Otherwise earlier releases allowed the join, so it is only a warning.
 func TestBlockedPodsStopOnlyJoinsThatCouldNotSucceedBefore(t *testing.T) {
 	for name, test := range map[string]struct {
-		traffic       podTraffic
-		network, peer string
-		want          []string
+		traffic podTraffic
+		network string // the --network of the joining cluster
+		peer    string // the address that the member's replica advertises
+		want    []string
 	}{
 		"connected": {traffic: podTraffic{}, network: "aws", peer: "10.0.0.1:7443", want: nil},
 		"replicas behind load balancer": {
-			traffic: podTraffic{"timeout", "timeout"},
+			traffic: podTraffic{outbound: "timeout", inbound: "timeout"},
 			peer:    "192.0.2.1:7443",
 			want:    []string{"warning pods-unreachable"},
 		},
@@ -174,8 +193,12 @@ func TestBlockedPodsStopOnlyJoinsThatCouldNotSucceedBefore(t *testing.T) {
 			want:    []string{"error pods-unreachable"},
 		},
 	} {
-		joining, to, l := waitingCluster("b"), member("a"), &problemList{}
-		joining.Network, to.Agent.Self.PeerAddress, to.Pods = test.network, test.peer, []Pod{{Address: netip.MustParseAddr("10.0.0.1")}}
+		joining := waitingCluster("b")
+		to := member("a")
+		l := &problemList{}
+		joining.Network = test.network
+		to.Agent.Self.PeerAddress = test.peer
+		to.Pods = []Pod{{Address: netip.MustParseAddr("10.0.0.1")}}
 		test.traffic.examine(l, joining, to)
 		if !slices.Equal(codes(l.problems), test.want) || len(l.problems) > 0 && !strings.Contains(l.problems[0].GetAction(), "--network NAME") {
 			t.Errorf("%s: got %v, want %v", name, l.problems, test.want)
@@ -186,8 +209,9 @@ func TestBlockedPodsStopOnlyJoinsThatCouldNotSucceedBefore(t *testing.T) {
 // The clusters run the image federator:1, which does not support networks. A member without a network is in "default".
 func TestNetworkOfAMemberCannotChange(t *testing.T) {
 	for _, test := range []struct {
-		f                    *Facts
-		network, image, want string
+		f              *Facts
+		network, image string // what install is asked for
+		want           string // a part of the printed error
 	}{
 		{f: member("a"), network: "default", image: "federator:2", want: "<nil>"},
 		{f: member("a"), network: "default", image: "federator:1", want: "does not support networks"},
@@ -201,6 +225,7 @@ func TestNetworkOfAMemberCannotChange(t *testing.T) {
 	}
 }
 
+// No east-west gateway is available. Each key is a part of the explanation that check must give for that status of the pod.
 func TestCheckExplainsWhyAGatewayIsNotReady(t *testing.T) {
 	waits := func(name, reason, message string) []corev1.ContainerStatus {
 		return []corev1.ContainerStatus{{
@@ -214,13 +239,17 @@ func TestCheckExplainsWhyAGatewayIsNotReady(t *testing.T) {
 			InitContainerStatuses: waits("bootstrap", "ErrImagePull", ""),
 			ContainerStatuses:     waits("envoy", "PodInitializing", ""),
 		},
-		"logs gw -c envoy --previous":       {ContainerStatuses: waits("envoy", "CrashLoopBackOff", "")},
-		"it waits for the replicas to join": {InitContainerStatuses: waits("bootstrap", "CreateContainerConfigError", `configmap "federator-gateway-trust" not found`)},
-		"waits for its configuration":       {Phase: corev1.PodRunning},
+		"logs gw -c envoy --previous": {ContainerStatuses: waits("envoy", "CrashLoopBackOff", "")},
+		"it waits for the replicas to join": {
+			InitContainerStatuses: waits("bootstrap", "CreateContainerConfigError", `configmap "federator-gateway-trust" not found`),
+		},
+		"waits for its configuration": {Phase: corev1.PodRunning},
 	} {
-		f, p := inNetwork(member("a"), "aws"), &corev1.Pod{Status: status}
+		f := inNetwork(member("a"), "aws")
+		p := &corev1.Pod{Status: status}
 		p.Name = "gw"
-		f.gateway.Available, f.gateway.unready = 0, []Pod{{Name: p.Name, Trouble: gatewayProblem(f.at(), p)}}
+		f.gateway.Available = 0
+		f.gateway.unready = []Pod{{Name: p.Name, Trouble: gatewayProblem(f.at(), p)}}
 		problems := Examine(f)
 		if !slices.Equal(codes(problems), []string{"error gateway-pod"}) || !strings.Contains(problems[0].GetFound(), want) {
 			t.Errorf("got %v, want an error with %q", problems, want)

@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// step is what [Join.Run] does next to link two clusters.
 type step int
 
 const (
@@ -22,8 +23,8 @@ const (
 	stepInstall
 	// stepInvite creates a token in one cluster and stores it in the other.
 	stepInvite
-	// stepReplace deletes a token that is no longer valid. stepInvite follows.
-	stepReplace
+	// stepDeleteToken deletes a token that is no longer valid. stepInvite follows.
+	stepDeleteToken
 	// stepRestart deletes the pods that were started for another network, before they get a token.
 	stepRestart
 )
@@ -31,7 +32,7 @@ const (
 // minTokenLife is the remaining lifetime below which an existing token is replaced.
 const minTokenLife = time.Minute
 
-// next returns the next step, with its reason or what it is waiting for.
+// next returns the next step to join a cluster to the federation of the cluster "to", and its reason or what it waits for.
 func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 	switch {
 	case joining.Unreachable != "":
@@ -57,18 +58,20 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 		return stepWait, "two federations: " + joining.trustDomain() + " and " + to.trustDomain()
 	}
 	if s := joining.Secret; s != nil {
-		switch {
-		case s.TrustDomain == "": // this command did not create the Secret, so it must not replace it
-		case to.Agent != nil && (s.TrustDomain != to.trustDomain() || s.Expose != to.Expose), s.Expires.Sub(now) < minTokenLife && joining.Waits:
-			return stepReplace, "the token in " + joining.Context + " is no longer valid"
+		createdByJoin := s.TrustDomain != "" // a Secret that the user has created is never replaced
+		outdated := to.Agent != nil && (s.TrustDomain != to.trustDomain() || s.Expose != to.Expose)
+		expiresUnused := s.Expires.Sub(now) < minTokenLife && joining.Waits
+		if createdByJoin && (outdated || expiresUnused) {
+			return stepDeleteToken, "the token in " + joining.Context + " is no longer valid"
 		}
 		message := podList(joining.Pods).firstPodStatus()
-		if message == "" || strings.Contains(message, secretName()) { // the pod has not noticed the Secret yet
+		if message == "" || strings.Contains(message, joinSecretName()) { // the pod has not noticed the Secret yet
 			message = "it has a token"
 		}
 		if strings.Contains(message, enroll.ErrUnreachable.Error()) {
 			message += fmt.Sprintf("; the replicas of %s use --expose %s; if %s cannot reach those addresses, %s (or loadbalancer), and use the same mode in both clusters",
-				to.Context, cmp.Or(to.Expose, string(pod.ByPod)), joining.Context, to.at().ViaChart("expose=hostport", "run "+to.at().Federator("install", "--expose hostport")))
+				to.Context, cmp.Or(to.Expose, string(pod.ByPod)), joining.Context,
+				to.at().ViaChart("expose=hostport", "run "+to.at().Federator("install", "--expose hostport")))
 			if joining.networkName() == to.networkName() {
 				message += "; if the pods of the clusters cannot reach each other at all, join with --network"
 			}
@@ -76,7 +79,8 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 		return stepWait, fmt.Sprintf("%s: pod %s to join: %s", joining.Context, firstPod, message)
 	}
 	switch first := podList(joining.Pods).first(); {
-	// The pod can ask for a token before its kubelet has reported its address, which the test of the network needs.
+	// The pod can ask for a token before its status has an address. Wait until it runs, because testPodTraffic needs that
+	// address.
 	case joining.Waits && to.Agent != nil && (first == nil || first.Running):
 		return stepInvite, "pod " + firstPod + " of " + joining.Context + " waits for a token"
 	case to.Agent == nil:
@@ -85,8 +89,7 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 	return stepWait, fmt.Sprintf("%s: pod %s to start: %s", joining.Context, firstPod, cmp.Or(podList(joining.Pods).firstPodStatus(), "it has not reported a status yet"))
 }
 
-// linkProgress returns what two members of a federation are still waiting for, or "" if each has the
-// other's data.
+// linkProgress returns what two members of a federation are still waiting for, or "" if each has the other's data.
 func linkProgress(joining, to *Facts) string {
 	for _, side := range [][2]*Facts{{joining, to}, {to, joining}} {
 		here, there := side[0], side[1]
@@ -119,5 +122,4 @@ func replicationProgress(r *pb.RegionStatus) string {
 	return ""
 }
 
-// secretName returns the name of the Secret that holds the first pod's token.
-func secretName() string { return pod.JoinSecret(firstPod) }
+func joinSecretName() string { return pod.JoinSecret(firstPod) }

@@ -18,15 +18,17 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Cluster b joins the federation of cluster a, whose replicas use --expose hostport. Each case is a state on the way, and the
+// step that join takes next. member("b", "a") is a healthy region b that knows region a, as Regions[1].
 func TestJoinNextStep(t *testing.T) {
-	ours := func(expires time.Duration) *JoinSecret {
+	tokenValidFor := func(expires time.Duration) *JoinSecret {
 		return &JoinSecret{TrustDomain: "acme.example", Expose: "hostport", Expires: now.Add(expires)}
 	}
 	for name, test := range map[string]struct {
 		joining, to *Facts
 		wanted      Wanted
 		want        step
-		why         string
+		why         string // a part of the reason
 	}{
 		"nothing is installed": {
 			joining: &Facts{Context: "b"},
@@ -35,24 +37,23 @@ func TestJoinNextStep(t *testing.T) {
 			want:    stepInstall,
 			why:     "not installed",
 		},
-		"it was deleted meanwhile": {
+		"the installation was deleted during the join": {
 			joining: &Facts{Context: "b"},
 			to:      member("a"),
-			wanted:  Wanted{},
 			want:    stepWait,
 			why:     "the pod does not exist",
 		},
 		"the pod has not started": {
 			joining: func() *Facts {
 				f := waitingCluster("b")
-				f.Waits, f.Pods[0].Says = false, ""
+				f.Waits = false
+				f.Pods[0].Says = ""
 				f.Pods[0].Trouble = "ImagePullBackOff"
 				return f
 			}(),
-			to:     member("a"),
-			wanted: Wanted{},
-			want:   stepWait,
-			why:    "ImagePullBackOff",
+			to:   member("a"),
+			want: stepWait,
+			why:  "ImagePullBackOff",
 		},
 		"the pod waits before its kubelet has reported it": {
 			joining: func() *Facts {
@@ -60,68 +61,80 @@ func TestJoinNextStep(t *testing.T) {
 				f.Pods[0] = Pod{Name: firstPod, Trouble: "ContainerCreating"}
 				return f
 			}(),
-			to:     member("a"),
-			wanted: Wanted{},
-			want:   stepWait,
-			why:    "ContainerCreating",
+			to:   member("a"),
+			want: stepWait,
+			why:  "ContainerCreating",
 		},
 		"the pod waits": {
 			joining: waitingCluster("b"),
 			to:      member("a"),
-			wanted:  Wanted{},
 			want:    stepInvite,
 			why:     "waits for a token",
 		},
 		"the pod waits, but no replica can invite it": {
 			joining: waitingCluster("b"),
-			to:      func() *Facts { f := cluster("a"); f.Silent = "gone"; return f }(),
-			wanted:  Wanted{},
-			want:    stepWait,
-			why:     "a: a replica that answers: gone",
+			to: func() *Facts {
+				f := cluster("a")
+				f.Silent = "gone"
+				return f
+			}(),
+			want: stepWait,
+			why:  "a: a replica that answers: gone",
 		},
 		"the pod has a token": {
 			joining: func() *Facts {
 				f := waitingCluster("b")
-				f.Secret = ours(time.Hour)
+				f.Secret = tokenValidFor(time.Hour)
 				f.Pods[0].Says = "another try: refused"
 				return f
 			}(),
-			to:     member("a"),
-			wanted: Wanted{},
-			want:   stepWait,
-			why:    "another try: refused",
+			to:   member("a"),
+			want: stepWait,
+			why:  "another try: refused",
 		},
 		"the token is about to expire": {
-			joining: func() *Facts { f := waitingCluster("b"); f.Secret = ours(30 * time.Second); return f }(),
-			to:      member("a"),
-			wanted:  Wanted{},
-			want:    stepReplace,
-			why:     "no longer valid",
-		},
-		"the token expires while it is used": {
-			joining: func() *Facts { f := waitingCluster("b"); f.Secret, f.Waits = ours(0), false; return f }(),
-			to:      member("a"),
-			wanted:  Wanted{},
-			want:    stepWait,
-			why:     "to join",
-		},
-		"it cannot reach the address": {
 			joining: func() *Facts {
 				f := waitingCluster("b")
-				f.Secret, f.Pods[0].Says = ours(time.Hour), "could not become a member; trying again: "+enroll.ErrUnreachable.Error()+" (timeout)"
+				f.Secret = tokenValidFor(30 * time.Second)
 				return f
 			}(),
-			to:     member("a"),
-			wanted: Wanted{},
-			want:   stepWait,
-			why:    "the replicas of a use --expose hostport; if b cannot reach those addresses, run federator install --context a --expose hostport (or loadbalancer)",
+			to:   member("a"),
+			want: stepDeleteToken,
+			why:  "no longer valid",
+		},
+		"the token expires while it is used": {
+			joining: func() *Facts {
+				f := waitingCluster("b")
+				f.Secret = tokenValidFor(0)
+				f.Waits = false
+				return f
+			}(),
+			to:   member("a"),
+			want: stepWait,
+			why:  "to join",
+		},
+		"the pod cannot reach the replicas of a": {
+			joining: func() *Facts {
+				f := waitingCluster("b")
+				f.Secret = tokenValidFor(time.Hour)
+				f.Pods[0].Says = "could not become a member; trying again: " + enroll.ErrUnreachable.Error() + " (timeout)"
+				return f
+			}(),
+			to:   member("a"),
+			want: stepWait,
+			why: "the replicas of a use --expose hostport; if b cannot reach those addresses, " +
+				"run federator install --context a --expose hostport (or loadbalancer)",
 		},
 		"the token names the addresses of another --expose mode": {
-			joining: func() *Facts { f := waitingCluster("b"); f.Secret = ours(time.Hour); f.Secret.Expose = "pod"; return f }(),
-			to:      member("a"),
-			wanted:  Wanted{},
-			want:    stepReplace,
-			why:     "no longer valid",
+			joining: func() *Facts {
+				f := waitingCluster("b")
+				f.Secret = tokenValidFor(time.Hour)
+				f.Secret.Expose = "pod"
+				return f
+			}(),
+			to:   member("a"),
+			want: stepDeleteToken,
+			why:  "no longer valid",
 		},
 		"the token is of another federation": {
 			joining: func() *Facts {
@@ -129,75 +142,83 @@ func TestJoinNextStep(t *testing.T) {
 				f.Secret = &JoinSecret{TrustDomain: "other", Expires: now.Add(time.Hour)}
 				return f
 			}(),
-			to:     member("a"),
-			wanted: Wanted{},
-			want:   stepReplace,
+			to:   member("a"),
+			want: stepDeleteToken,
 		},
 		"a token from another source": {
-			joining: func() *Facts { f := waitingCluster("b"); f.Secret = &JoinSecret{}; return f }(),
-			to:      member("a"),
-			wanted:  Wanted{},
-			want:    stepWait,
+			joining: func() *Facts {
+				f := waitingCluster("b")
+				f.Secret = &JoinSecret{}
+				return f
+			}(),
+			to:   member("a"),
+			want: stepWait,
 		},
-		"it does not know the other": {
+		"b does not know region a yet": {
 			joining: member("b"),
 			to:      member("a", "b"),
-			wanted:  Wanted{},
 			want:    stepWait,
 			why:     "b: the record of region a",
 		},
-		"the other does not know it": {
+		"a does not know region b yet": {
 			joining: member("b", "a"),
 			to:      member("a"),
-			wanted:  Wanted{},
 			want:    stepWait,
 			why:     "a: the record of region b",
 		},
-		"its data has not arrived": {
+		"the data of b has not arrived in a": {
 			joining: member("b", "a"),
-			to:      func() *Facts { f := member("a", "b"); f.Agent.Regions[1].Freshness = "lost"; return f }(),
-			wanted:  Wanted{},
-			want:    stepWait,
-			why:     "a: region b: its data to arrive (lost)",
+			to: func() *Facts {
+				f := member("a", "b")
+				f.Agent.Regions[1].Freshness = "lost"
+				return f
+			}(),
+			want: stepWait,
+			why:  "a: region b: its data to arrive (lost)",
 		},
 		"the stream fails": {
 			joining: member("b", "a"),
 			to: func() *Facts {
 				f := member("a", "b")
-				f.Agent.Regions[1].Freshness, f.Agent.Regions[1].StreamError = "lost", "connection refused"
+				f.Agent.Regions[1].Freshness = "lost"
+				f.Agent.Regions[1].StreamError = "connection refused"
 				return f
 			}(),
-			wanted: Wanted{},
-			want:   stepWait,
-			why:    "connection refused",
+			want: stepWait,
+			why:  "connection refused",
 		},
-		"it is not reachable": {
+		"a cannot reach b": {
 			joining: member("b", "a"),
-			to:      func() *Facts { f := member("a", "b"); f.Agent.Regions[1].Reach = "silent"; return f }(),
-			wanted:  Wanted{},
-			want:    stepWait,
-			why:     "to be reachable (silent)",
+			to: func() *Facts {
+				f := member("a", "b")
+				f.Agent.Regions[1].Reach = "silent"
+				return f
+			}(),
+			want: stepWait,
+			why:  "to be reachable (silent)",
 		},
-		"it is not ready": {
+		"the replica of b is not ready": {
 			joining: func() *Facts {
 				f := member("b", "a")
 				f.Agent.Ready = false
 				f.Agent.WaitingFor = []string{"raft"}
 				return f
 			}(),
-			to:     member("a", "b"),
-			wanted: Wanted{},
-			want:   stepWait,
-			why:    "raft",
+			to:   member("a", "b"),
+			want: stepWait,
+			why:  "raft",
 		},
 		"one replica is missing": {
-			joining: func() *Facts { f := member("b", "a"); f.Ready = 2; return f }(),
-			to:      member("a", "b"),
-			wanted:  Wanted{},
-			want:    stepWait,
-			why:     "2 of 3",
+			joining: func() *Facts {
+				f := member("b", "a")
+				f.Ready = 2
+				return f
+			}(),
+			to:   member("a", "b"),
+			want: stepWait,
+			why:  "2 of 3",
 		},
-		"they are linked": {joining: member("b", "a"), to: member("a", "b"), wanted: Wanted{}, want: stepDone},
+		"they are linked": {joining: member("b", "a"), to: member("a", "b"), want: stepDone},
 		"an API server is unreachable": {
 			joining: &Facts{Context: "b", Unreachable: "timeout"},
 			to:      member("a"),
@@ -208,31 +229,40 @@ func TestJoinNextStep(t *testing.T) {
 		"the other API server is unreachable": {
 			joining: member("b", "a"),
 			to:      &Facts{Context: "a", Unreachable: "timeout"},
-			wanted:  Wanted{},
 			want:    stepWait,
 			why:     "timeout",
 		},
 	} {
-		what, why := next(test.joining, test.to, test.wanted, now)
-		if what != test.want || !strings.Contains(why, test.why) || what == stepDone && why != "" {
-			t.Errorf("%s: expected %d, %q, found %d, %q", name, test.want, test.why, what, why)
+		got, why := next(test.joining, test.to, test.wanted, now)
+		if got != test.want || !strings.Contains(why, test.why) || (got == stepDone && why != "") {
+			t.Errorf("%s: expected %d, %q, found %d, %q", name, test.want, test.why, got, why)
 		}
 	}
 }
 
-// Region b is removed, as seen from region a. Clients get 30 s to leave after the evacuation starts.
+// Region b is removed, as seen from region a: unlink evacuates b, gives clients 30 s to leave, stops its pods, waits until it is
+// unreachable, and removes it. member("a", "b") is a healthy region a that knows b. cluster("b") is an installation whose
+// replicas do not respond.
 func TestUnlinkNextStep(t *testing.T) {
 	evacuated := func(f *Facts, ago time.Duration) *Facts {
 		f.Agent.Evacuations = []*pb.EvacuationInfo{{Region: "b", Started: timestamppb.New(now.Add(-ago))}}
 		return f
 	}
-	silent := func(f *Facts) *Facts { f.Agent.Regions[1].Reach = "silent"; return f }
+	withUnreachableB := func(f *Facts) *Facts {
+		f.Agent.Regions[1].Reach = "silent"
+		return f
+	}
 	removed := func() *Facts {
 		f := member("a")
 		f.Agent.Regions = append(f.Agent.Regions, &pb.RegionStatus{Name: "b", Removed: true})
 		return f
 	}
-	stopped := func() *Facts { f := cluster("b"); f.Replicas, f.Ready = 0, 0; return f }
+	stopped := func() *Facts {
+		f := cluster("b")
+		f.Replicas = 0
+		f.Ready = 0
+		return f
+	}
 	for name, test := range map[string]struct {
 		state unlinkState
 		want  unlinkStep
@@ -249,8 +279,12 @@ func TestUnlinkNextStep(t *testing.T) {
 		"--force skips the drain": {state: unlinkState{from: member("a", "b"), cluster: member("b", "a"), force: true}, want: unlinkStop},
 		"the pods are ending": {
 			state: unlinkState{
-				from:    evacuated(member("a", "b"), time.Minute),
-				cluster: func() *Facts { f := stopped(); f.Pods = []Pod{{}}; return f }(),
+				from: evacuated(member("a", "b"), time.Minute),
+				cluster: func() *Facts {
+					f := stopped()
+					f.Pods = []Pod{{}}
+					return f
+				}(),
 			},
 			want: unlinkWait,
 		},
@@ -259,12 +293,15 @@ func TestUnlinkNextStep(t *testing.T) {
 			want:  unlinkWait,
 		},
 		"the region is unreachable": {
-			state: unlinkState{from: silent(evacuated(member("a", "b"), time.Minute)), cluster: stopped()},
+			state: unlinkState{from: withUnreachableB(evacuated(member("a", "b"), time.Minute)), cluster: stopped()},
 			want:  unlinkRemove,
 		},
-		"the cluster is gone":                              {state: unlinkState{from: silent(member("a", "b"))}, want: unlinkRemove},
-		"the cluster is gone, but its region is reachable": {state: unlinkState{from: evacuated(member("a", "b"), time.Minute)}, want: unlinkWait},
-		"its evacuation goes on": {
+		"the cluster is gone": {state: unlinkState{from: withUnreachableB(member("a", "b"))}, want: unlinkRemove},
+		"the cluster is gone, but its region is reachable": {
+			state: unlinkState{from: evacuated(member("a", "b"), time.Minute)},
+			want:  unlinkWait,
+		},
+		"removed, but still evacuated": {
 			state: unlinkState{from: evacuated(removed(), time.Minute), cluster: stopped()},
 			want:  unlinkEndEvacuation,
 		},
@@ -272,7 +309,7 @@ func TestUnlinkNextStep(t *testing.T) {
 		"removed, but still running": {state: unlinkState{from: removed(), cluster: cluster("b")}, want: unlinkStop},
 		"never a member":             {state: unlinkState{from: member("a"), cluster: cluster("b")}, want: unlinkDone},
 		"to be uninstalled": {
-			state: unlinkState{from: removed(), cluster: stopped(), uninstall: true, left: []string{"x"}},
+			state: unlinkState{from: removed(), cluster: stopped(), uninstall: true, remainingObjects: []string{"x"}},
 			want:  unlinkUninstall,
 		},
 		"it is being uninstalled": {
@@ -281,7 +318,7 @@ func TestUnlinkNextStep(t *testing.T) {
 		},
 		"it is uninstalled": {state: unlinkState{from: removed(), cluster: &Facts{}, uninstall: true}, want: unlinkDone},
 		"its API server is unreachable": {
-			state: unlinkState{from: silent(member("a", "b")), cluster: &Facts{Context: "b", Unreachable: "timeout"}},
+			state: unlinkState{from: withUnreachableB(member("a", "b")), cluster: &Facts{Context: "b", Unreachable: "timeout"}},
 			want:  unlinkWait,
 		},
 		"removed, with an unreachable API server": {
@@ -290,81 +327,113 @@ func TestUnlinkNextStep(t *testing.T) {
 		},
 		"no replica responds": {state: unlinkState{from: cluster("a"), cluster: stopped()}, want: unlinkWait},
 	} {
-		test.state.region, test.state.drain, test.state.now = "b", 30*time.Second, now
-		if what, why := test.state.next(); what != test.want {
-			t.Errorf("%s: expected %d, found %d, %q", name, test.want, what, why)
+		test.state.region = "b"
+		test.state.drain = 30 * time.Second
+		test.state.now = now
+		if got, why := test.state.next(); got != test.want {
+			t.Errorf("%s: expected %d, found %d, %q", name, test.want, got, why)
 		}
-		if steps := strings.Join(test.state.steps(), "; "); test.want == unlinkStop && !strings.Contains(steps, "scale the StatefulSet") ||
-			test.want == unlinkDone && steps != "" {
-			t.Errorf("%s: what is announced is not what is done: %q", name, steps)
+		// The plan that the user confirms must agree with the step.
+		plan := strings.Join(test.state.steps(), "; ")
+		if test.want == unlinkStop && !strings.Contains(plan, "scale the StatefulSet") {
+			t.Errorf("%s: got the plan %q, want it to scale the StatefulSet", name, plan)
+		}
+		if test.want == unlinkDone && plan != "" {
+			t.Errorf("%s: got the plan %q, want an empty one", name, plan)
 		}
 	}
 }
 
+// Region b is to be removed. from is the cluster that stays, and cluster is the one that leaves, or nil if it is gone.
+// member("a", "b") is a healthy region a that knows region b, as Regions[1].
 func TestUnlinkProblems(t *testing.T) {
 	for name, test := range map[string]struct {
-		l    unlinkState
-		want []string
+		state unlinkState
+		want  []string
 	}{
-		"nothing":             {l: unlinkState{from: member("a", "b"), cluster: member("b", "a")}, want: nil},
-		"no replica responds": {l: unlinkState{from: cluster("a")}, want: []string{"error agent-silent"}},
+		"no problem":          {state: unlinkState{from: member("a", "b"), cluster: member("b", "a")}, want: nil},
+		"no replica responds": {state: unlinkState{from: cluster("a")}, want: []string{"error agent-silent"}},
 		"both contexts are one cluster": {
-			l:    unlinkState{from: member("a", "b"), cluster: func() *Facts { f := member("b", "a"); f.ID = "id-a"; return f }()},
+			state: unlinkState{from: member("a", "b"), cluster: func() *Facts {
+				f := member("b", "a")
+				f.ID = "id-a"
+				return f
+			}()},
 			want: []string{"error same-cluster"},
 		},
 		"another federation": {
-			l:    unlinkState{from: member("a", "b"), cluster: func() *Facts { f := member("b"); f.Agent.TrustDomain = "other"; return f }()},
+			state: unlinkState{from: member("a", "b"), cluster: func() *Facts {
+				f := member("b")
+				f.Agent.TrustDomain = "other"
+				return f
+			}()},
 			want: []string{"error other-federation"},
 		},
-		"the authority": {
-			l:    unlinkState{from: func() *Facts { f := member("a", "b"); f.Agent.Regions[1].Authority = true; return f }()},
+		"b is the authority region": {
+			state: unlinkState{from: func() *Facts {
+				f := member("a", "b")
+				f.Agent.Regions[1].Authority = true
+				return f
+			}()},
 			want: []string{"error authority"},
 		},
-		"its own region": {l: unlinkState{from: member("b", "a")}, want: []string{"error own-region"}},
+		"--from is in region b": {state: unlinkState{from: member("b", "a")}, want: []string{"error own-region"}},
 		"the region runs in another cluster": {
-			l:    unlinkState{from: member("a", "b"), cluster: waitingCluster("b")},
-			want: []string{"error region-taken"},
+			state: unlinkState{from: member("a", "b"), cluster: waitingCluster("b")},
+			want:  []string{"error region-taken"},
 		},
 		"the cluster has lost its disks": {
-			l: unlinkState{
-				from:    func() *Facts { f := member("a", "b"); f.Agent.Regions[1].Reach = "silent"; return f }(),
+			state: unlinkState{
+				from: func() *Facts {
+					f := member("a", "b")
+					f.Agent.Regions[1].Reach = "silent"
+					return f
+				}(),
 				cluster: waitingCluster("b"),
 			},
 			want: nil,
 		},
 		"a foreign namespace": {
-			l: unlinkState{
+			state: unlinkState{
 				from:      member("a"),
 				uninstall: true,
-				cluster:   func() *Facts { f := cluster("b"); f.HasNamespace, f.Installed = true, false; return f }(),
+				cluster: func() *Facts {
+					f := cluster("b")
+					f.HasNamespace = true
+					f.Installed = false
+					return f
+				}(),
 			},
 			want: []string{"error not-installed"},
 		},
 		"replicas in another cluster": {
-			l:    unlinkState{from: member("a", "b"), others: []string{"x of cluster y"}},
-			want: []string{"error others"},
+			state: unlinkState{from: member("a", "b"), replicasElsewhere: []string{"x of cluster y"}},
+			want:  []string{"error others"},
 		},
 		"services only there": {
-			l:    unlinkState{from: member("a", "b"), only: []string{"shop/checkout"}},
-			want: []string{"warning only-there"},
+			state: unlinkState{from: member("a", "b"), servedOnlyHere: []string{"shop/checkout"}},
+			want:  []string{"warning only-there"},
 		},
 	} {
-		test.l.region = "b"
-		if found := codes(test.l.problems()); !slices.Equal(found, test.want) {
+		test.state.region = "b"
+		if found := codes(test.state.problems()); !slices.Equal(found, test.want) {
 			t.Errorf("%s: expected %v, found %v", name, test.want, found)
 		}
 	}
+
+	// The warning only-there lists the services whose healthy endpoints are all in b.
 	only := servedOnlyIn("b", []*pb.ServiceSummary{
 		{Name: "both", Backends: []*pb.BackendSummary{{Region: "a", Healthy: 1}, {Region: "b", Healthy: 1}}},
-		{Name: "there", Backends: []*pb.BackendSummary{{Region: "a", Endpoints: 1}, {Region: "b", Healthy: 1}}},
+		{Name: "only-in-b", Backends: []*pb.BackendSummary{{Region: "a", Endpoints: 1}, {Region: "b", Healthy: 1}}},
 		{Name: "nowhere", Backends: []*pb.BackendSummary{{Region: "b", Endpoints: 1}}},
-		{Name: "here", Backends: []*pb.BackendSummary{{Region: "a", Healthy: 1}}},
+		{Name: "only-in-a", Backends: []*pb.BackendSummary{{Region: "a", Healthy: 1}}},
 	})
-	if !slices.Equal(only, []string{"there"}) {
+	if !slices.Equal(only, []string{"only-in-b"}) {
 		t.Errorf("expected only the service without a healthy endpoint outside b, found %v", only)
 	}
 }
 
+// The export command reads the ServiceExport's conditions to decide whether to keep waiting, to fail, or to finish.
 func TestExportProgress(t *testing.T) {
 	condition := func(kind mcsv1beta1.ServiceExportConditionType, status metav1.ConditionStatus, reason, message string) metav1.Condition {
 		return metav1.Condition{Type: string(kind), Status: status, Reason: reason, Message: message}
@@ -372,7 +441,7 @@ func TestExportProgress(t *testing.T) {
 	valid := condition(mcsv1beta1.ServiceExportConditionValid, metav1.ConditionTrue, "Valid", "")
 	for name, test := range map[string]struct {
 		conditions   []metav1.Condition
-		waiting, err string
+		waiting, err string // parts of the results; "" means that there must be none
 	}{
 		"no status yet": {waiting: "to process"},
 		"pending": {
@@ -387,8 +456,9 @@ func TestExportProgress(t *testing.T) {
 			err: "rule shop refuses it (ExportRefused)",
 		},
 		"invalid": {
-			conditions: []metav1.Condition{condition(mcsv1beta1.ServiceExportConditionValid, metav1.ConditionFalse, "NoService", "there is none")},
-			err:        "there is none (NoService)",
+			conditions: []metav1.Condition{condition(mcsv1beta1.ServiceExportConditionValid,
+				metav1.ConditionFalse, "NoService", "there is none")},
+			err: "there is none (NoService)",
 		},
 		"accepted": {
 			conditions: []metav1.Condition{valid, condition(mcsv1beta1.ServiceExportConditionReady, metav1.ConditionTrue, "Exported", "")},
@@ -399,9 +469,11 @@ func TestExportProgress(t *testing.T) {
 		if err != nil {
 			text = err.Error()
 		}
-		if !strings.Contains(waiting, test.waiting) || (waiting == "") != (test.waiting == "") || !strings.Contains(text, test.err) ||
-			(text == "") != (test.err == "") {
-			t.Errorf("%s: expected %q, %q, found %q, %q", name, test.waiting, test.err, waiting, text)
+		if !strings.Contains(waiting, test.waiting) || (waiting == "") != (test.waiting == "") {
+			t.Errorf("%s: waits for %q, want %q", name, waiting, test.waiting)
+		}
+		if !strings.Contains(text, test.err) || (text == "") != (test.err == "") {
+			t.Errorf("%s: got the error %q, want %q", name, text, test.err)
 		}
 	}
 }
@@ -414,36 +486,41 @@ func TestExportNotes(t *testing.T) {
 		Message: "the oldest decides",
 	}
 	// The message of the Valid condition becomes a note, unless it only says that the whole Service is exported.
-	for message, noted := range map[string]bool{
-		"":                            false,
-		"the Service is exported":     false,
-		"the Service can be exported": false,
-		"the Service is exported; 1 EndpointSlice(s) of type FQDN are left out: an endpoint needs an address":                                                                true,
-		"the Service is exported; 2 endpoint(s) are left out: their address is not a routable unicast address":                                                               true,
-		"the Service is exported; it has 10001 endpoints, expected at most 10000: those with the highest addresses are left out":                                             true,
-		"the Service is exported; 1 appProtocol(s) of more than 253 bytes are left out":                                                                                      true,
-		"the Service is exported; 1 endpoint(s) do not listen on every port of the Service":                                                                                  true,
-		`the Service is exported; not exported: label "app.kubernetes.io/name" (its domain is reserved)`:                                                                     true,
-		"the Service is exported; internalTrafficPolicy Local is recorded in the ServiceImports but not enforced: the clusterset IP also routes to endpoints on other nodes": true,
-		"what a later build has to say": true,
+	for _, test := range []struct {
+		message string
+		noted   bool
+	}{
+		{"", false},
+		{"the Service is exported", false},
+		{"the Service can be exported", false},
+		{"the Service is exported; 1 EndpointSlice(s) of type FQDN are left out: an endpoint needs an address", true},
+		{"the Service is exported; 2 endpoint(s) are left out: their address is not a routable unicast address", true},
+		{"the Service is exported; it has 10001 endpoints, expected at most 10000: those with the highest addresses are left out", true},
+		{"the Service is exported; 1 appProtocol(s) of more than 253 bytes are left out", true},
+		{"the Service is exported; 1 endpoint(s) do not listen on every port of the Service", true},
+		{`the Service is exported; not exported: label "app.kubernetes.io/name" (its domain is reserved)`, true},
+		{"the Service is exported; internalTrafficPolicy Local is recorded in the ServiceImports but not enforced: " +
+			"the clusterset IP also routes to endpoints on other nodes", true},
+		{"an unknown message of a later release", true},
 	} {
 		valid := metav1.Condition{
 			Type:    string(mcsv1beta1.ServiceExportConditionValid),
 			Status:  metav1.ConditionTrue,
 			Reason:  "Valid",
-			Message: message,
+			Message: test.message,
 		}
 		want := []string{"conflict: the oldest decides"}
-		if noted {
-			want = append(want, message)
+		if test.noted {
+			want = append(want, test.message)
 		}
 		export := &mcsv1beta1.ServiceExport{Status: mcsv1beta1.ServiceExportStatus{Conditions: []metav1.Condition{conflict, valid}}}
 		if found := notes(export); !slices.Equal(found, want) {
-			t.Errorf("%q: expected %q, found %q", message, want, found)
+			t.Errorf("%q: expected %q, found %q", test.message, want, found)
 		}
 	}
 }
 
+// Commands explain why a replica's pod is not ready. Each key is a part of the explanation for that pod status.
 func TestPodFailureReasons(t *testing.T) {
 	west := installed.Target{Context: "west", Namespace: "fed"}
 	waiting := func(reason, message string) corev1.PodStatus {
@@ -458,7 +535,9 @@ func TestPodFailureReasons(t *testing.T) {
 			Status:  corev1.ConditionFalse,
 			Message: "no nodes",
 		}}},
-		"exit code 3":            {ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 3}}}}},
+		"exit code 3": {
+			ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 3}}}},
+		},
 		"no node has started it": {Phase: corev1.PodPending},
 	} {
 		if found := installed.PodTrouble(west, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "federator-1"}, Status: status}); !strings.Contains(found, want) {
@@ -468,6 +547,8 @@ func TestPodFailureReasons(t *testing.T) {
 	if found := installed.PodTrouble(west, &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodRunning}}); found != "" {
 		t.Errorf("expected no trouble for a running pod, found %q", found)
 	}
+
+	// For a running pod, the cause is the last line of its log that is a warning, a "waiting" message or a fatal error.
 	log := `{"level":"INFO","msg":"waiting","for":"the Secret"}
 {"level":"WARN","msg":"could not become a member; trying again","error":"connection refused","in":1}
 {"level":"INFO","msg":"something"}
@@ -483,6 +564,8 @@ func TestPodFailureReasons(t *testing.T) {
 	}
 }
 
+// join stores a new token in a Secret, and revokes the token if refused reports that the write failed. After a timeout or a lost
+// response the Secret may exist, so the token must stay valid.
 func TestTokenIsRevokedOnlyIfItsSecretWasDefinitelyRejected(t *testing.T) {
 	secrets := corev1.Resource("secrets")
 	for name, test := range map[string]struct {
@@ -496,7 +579,7 @@ func TestTokenIsRevokedOnlyIfItsSecretWasDefinitelyRejected(t *testing.T) {
 		"created":             {nil, false},
 	} {
 		if found := refused(test.err); found != test.want {
-			t.Errorf("%s: found %v", name, found)
+			t.Errorf("%s: refused = %t, want %t", name, found, test.want)
 		}
 	}
 }

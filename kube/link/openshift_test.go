@@ -12,26 +12,30 @@ import (
 	"github.com/federator/federator/internal/kube/installed"
 )
 
-// OpenShift normally rejects pods with a fixed user ID, so its manifests omit the ID. An installation that works keeps its form.
+// OpenShift normally rejects pods with a fixed user ID. installed.OpenShift decides whether the manifests omit that ID. An
+// existing installation that has pods keeps its choice, whatever the cluster is.
 func TestOpenShiftIsDetectedUnlessPodsRunWithFixedIDs(t *testing.T) {
-	replicas := func(user *int64, pods int32) []runtime.Object {
+	const noPods, threePods = 0, 3
+	fixedID := new(int64(65532))
+	statefulSet := func(user *int64, pods int32) []runtime.Object {
 		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "federator", Namespace: "fed"}}
 		set.Spec.Template.Spec.SecurityContext = &corev1.PodSecurityContext{RunAsUser: user}
 		set.Status.Replicas = pods
 		return []runtime.Object{set}
 	}
 	for name, c := range map[string]struct {
-		objects      []runtime.Object
-		served, want bool // served: the cluster has OpenShift's security API
+		objects         []runtime.Object
+		hasOpenShiftAPI bool
+		want            bool
 	}{
-		"not OpenShift":                {served: false, want: false},
-		"a new installation":           {served: true, want: true},
-		"a fixed ID was rejected":      {objects: replicas(new(int64(65532)), 0), served: true, want: true},
-		"a fixed ID was admitted":      {objects: replicas(new(int64(65532)), 3), served: true, want: false},
-		"installed without a fixed ID": {objects: replicas(nil, 3), served: false, want: true},
+		"not OpenShift":                {hasOpenShiftAPI: false, want: false},
+		"a new installation":           {hasOpenShiftAPI: true, want: true},
+		"a fixed ID was rejected":      {objects: statefulSet(fixedID, noPods), hasOpenShiftAPI: true, want: true},
+		"a fixed ID was admitted":      {objects: statefulSet(fixedID, threePods), hasOpenShiftAPI: true, want: false},
+		"installed without a fixed ID": {objects: statefulSet(nil, threePods), hasOpenShiftAPI: false, want: true},
 	} {
 		client := fake.NewSimpleClientset(c.objects...)
-		if c.served {
+		if c.hasOpenShiftAPI {
 			client.Resources = []*metav1.APIResourceList{{GroupVersion: "security.openshift.io/v1"}}
 		}
 		if got := installed.OpenShift(t.Context(), client, "fed"); got != c.want {

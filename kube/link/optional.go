@@ -29,15 +29,20 @@ func optionalObjects(ctx context.Context, c *laptop.Cluster) ([]components.Objec
 func unwantedOptional(ctx context.Context, c *laptop.Cluster, wanted []unstructured.Unstructured) ([]components.Object, error) {
 	objects, err := optionalObjects(ctx, c)
 	return slices.DeleteFunc(objects, func(o components.Object) bool {
-		ours := slices.ContainsFunc(o.GetManagedFields(), func(m metav1.ManagedFieldsEntry) bool { return m.Manager == fieldManager })
-		return !ours || slices.ContainsFunc(wanted, func(w unstructured.Unstructured) bool {
-			return w.GetKind() == o.Kind && w.GetName() == o.Name
-		})
+		return !appliedByInstall(o.GetManagedFields()) || containsObject(wanted, o.Kind, o.Name)
 	}), err
 }
 
-// deleteWebhook deletes the webhook configuration, if it is among the objects. That must precede the end of the
-// replicas that serve it, or no pod could be created in the labelled namespaces.
+func appliedByInstall(fields []metav1.ManagedFieldsEntry) bool {
+	return slices.ContainsFunc(fields, func(m metav1.ManagedFieldsEntry) bool { return m.Manager == fieldManager })
+}
+
+func containsObject(objects []unstructured.Unstructured, kind, name string) bool {
+	return slices.ContainsFunc(objects, func(o unstructured.Unstructured) bool { return o.GetKind() == kind && o.GetName() == name })
+}
+
+// deleteWebhook deletes the sidecar injector's webhook configuration, if it is among the objects. Call it before the replicas
+// stop serving the webhook. Otherwise no pod could be created in the namespaces that are labelled for injection.
 func deleteWebhook(ctx context.Context, objects []components.Object, progress func(string)) error {
 	for _, o := range objects {
 		if o.IsWebhook() {
@@ -48,7 +53,6 @@ func deleteWebhook(ctx context.Context, objects []components.Object, progress fu
 	return nil
 }
 
-// uninstallOptional deletes all objects for sidecars, ingress and egress, the webhook configuration first.
 func uninstallOptional(ctx context.Context, c *laptop.Cluster, progress func(string)) error {
 	objects, err := optionalObjects(ctx, c)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// logEntry is a line of a replica's log, which is JSON and has no secrets.
+// logEntry is a line of a replica's JSON log. Commands quote the log, which has no secrets, to say why a pod is not ready.
 type logEntry struct {
 	Level   string `json:"level"`
 	Message string `json:"msg"`
@@ -15,8 +15,7 @@ type logEntry struct {
 	Error   string `json:"error"`
 }
 
-// warns reports whether the line is a warning or an error. Lines about problems do not count, because they describe the
-// federation and not this pod.
+// warns reports whether the line is a warning or an error about this pod. "problem ..." lines are about the federation.
 func (e *logEntry) warns() bool {
 	return (e.Level == "WARN" || e.Level == "ERROR") && !strings.HasPrefix(e.Message, "problem ")
 }
@@ -35,7 +34,7 @@ func (p *Pod) readLog(log []byte, age time.Duration) {
 	p.Says = lastStatus(log)
 	p.warning = lastMatch(log, (*logEntry).warns)
 	if age < startupGrace {
-		p.Says = lastMatch(log, func(*logEntry) bool { return false })
+		p.Says = lastMatch(log, func(*logEntry) bool { return false }) // only fatal errors and "waiting" messages
 	}
 }
 
@@ -44,13 +43,13 @@ func lastStatus(log []byte) string {
 	return lastMatch(log, func(e *logEntry) bool { return e.warns() && !e.normalAtStart() })
 }
 
-// lastMatch is the last line of a log that is a fatal error, says what the replica waits for, or matches.
+// lastMatch returns the text of the last line that is a fatal error, is a "waiting" message, or satisfies matches.
 func lastMatch(log []byte, matches func(*logEntry) bool) string {
 	last := ""
 	for line := range bytes.Lines(log) {
 		var entry logEntry
 		switch {
-		case json.Unmarshal(line, &entry) != nil:
+		case json.Unmarshal(line, &entry) != nil: // a fatal error is printed as plain text
 			if text := strings.TrimSpace(string(line)); strings.HasPrefix(text, "federator: ") {
 				last = strings.TrimPrefix(text, "federator: ")
 			}
@@ -65,7 +64,6 @@ func lastMatch(log []byte, matches func(*logEntry) bool) string {
 
 type podList []Pod
 
-// first returns the pod with ordinal 0, or nil.
 func (pods podList) first() *Pod {
 	for i := range pods {
 		if pods[i].Name == firstPod {
@@ -82,11 +80,10 @@ func (pods podList) firstPodStatus() string {
 	return "the pod does not exist yet"
 }
 
-// firstStuck describes the first pod that is waiting for something.
 func (pods podList) firstStuck() string {
 	for _, p := range pods {
-		if is := p.waitingFor(); is != "" {
-			return "pod " + p.Name + ": " + is
+		if cause := p.waitingFor(); cause != "" {
+			return "pod " + p.Name + ": " + cause
 		}
 	}
 	return ""

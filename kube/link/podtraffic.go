@@ -32,16 +32,14 @@ type podTraffic struct {
 	outbound, inbound string
 }
 
-// testPodTraffic connects the pods of two clusters that would share a network, by their pod
-// addresses. It runs once, and only while the first pod of the joining cluster waits for a token,
-// because that pod's peer port is then free.
+// testPodTraffic connects the pods of two clusters that would share a network, by their pod addresses. It runs once, and only
+// while the first pod of the joining cluster waits for a token, because that pod's peer port is then free.
 func (j *Join) testPodTraffic(ctx context.Context, joining, to *Facts) []*pb.Problem {
 	first := podList(joining.Pods).first()
 	ready := slices.DeleteFunc(slices.Clone(to.Pods), func(p Pod) bool { return !p.Ready || !p.Address.IsValid() })
-	switch {
-	case j.Report == nil || j.tested || j.Wanted.changesNetwork(joining) || joining.networkName() != to.networkName():
-		return nil
-	case first == nil || !first.Running || !first.Address.IsValid() || !joining.Waits || joining.Secret != nil || len(ready) == 0:
+	sameNetwork := !j.Wanted.changesNetwork(joining) && joining.networkName() == to.networkName()
+	firstAwaitsToken := first != nil && first.Running && first.Address.IsValid() && joining.Waits && joining.Secret == nil
+	if j.Report == nil || j.tested || !sameNetwork || !firstAwaitsToken || len(ready) == 0 {
 		return nil
 	}
 	j.tested = true
@@ -58,7 +56,7 @@ func (j *Join) testPodTraffic(ctx context.Context, joining, to *Facts) []*pb.Pro
 }
 
 // connectToMember has the joining cluster's first pod connect to a replica of the member. The
-// replica's certificate tells it from an unrelated pod with the same address.
+// replica's certificate distinguishes it from an unrelated pod with the same address.
 func (j *Join) connectToMember(ctx context.Context, replicas []Pod) string {
 	agent, err := j.To.Agent(ctx)
 	if err != nil {
@@ -77,23 +75,23 @@ func (j *Join) connectToMember(ctx context.Context, replicas []Pod) string {
 }
 
 // connectToJoining has a pod of the member connect to the joining cluster's first pod. That pod
-// answers with a random word, which an unrelated pod with the same address does not know.
+// answers with a random nonce, which an unrelated pod with the same address does not know.
 func (j *Join) connectToJoining(ctx context.Context, from Pod, address netip.Addr) string {
-	word := rand.Text()
+	nonce := rand.Text()
 	stdin, stop := io.Pipe()
 	output, stdout := io.Pipe()
 	var listener sync.WaitGroup
-	defer listener.Wait() // the replica needs the port next
+	defer listener.Wait() // the listener must free the peer port before the replica joins
 	defer stop.Close()
 	defer output.Close()
 	listener.Go(func() {
-		argv := []string{"/federator", connectiontest.Command, "--word", word, "--listen", ":" + pod.PeerPort}
+		argv := []string{"/federator", connectiontest.Command, "--word", nonce, "--listen", ":" + pod.PeerPort}
 		_ = stdout.CloseWithError(j.Cluster.Exec(ctx, firstPod, argv, laptop.Stdio{In: stdin, Out: stdout}))
 	})
 	if firstLine(output) != connectiontest.Listening {
 		return ""
 	}
-	return dialFrom(ctx, j.To, from.Name, "--word", word, net.JoinHostPort(address.String(), pod.PeerPort))
+	return dialFrom(ctx, j.To, from.Name, "--word", nonce, net.JoinHostPort(address.String(), pod.PeerPort))
 }
 
 // dialFrom runs the test in a pod, and returns why its connection failed. The result is "" if the
@@ -117,7 +115,6 @@ func testFrom(ctx context.Context, c *laptop.Cluster, name string, args ...strin
 	return firstLine(output)
 }
 
-// firstLine returns the first line of a program's output, up to 1 KiB.
 func firstLine(output io.Reader) string {
 	line, _ := bufio.NewReader(io.LimitReader(output, 1<<10)).ReadString('\n') // a failed program prints none
 	return strings.TrimSpace(line)
@@ -137,22 +134,25 @@ func (t podTraffic) examine(l *problemList, joining, to *Facts) {
 		return
 	}
 	host, _, _ := net.SplitHostPort(to.Agent.GetSelf().GetPeerAddress())
-	cannotJoin := t.outbound != "" && slices.ContainsFunc(to.Pods, func(p Pod) bool { return p.Address.String() == host })
+	memberAdvertisesPodIP := slices.ContainsFunc(to.Pods, func(p Pod) bool { return p.Address.String() == host })
+	cannotJoin := t.outbound != "" && memberAdvertisesPodIP
 	action := separateNetworks(joining, to)
 	if cannotJoin || joining.Network != "" {
 		action += "\nif only a firewall blocks the test, open TCP port " + pod.PeerPort + " between the pods, or pass --skip-network-check"
-		l.note(severe, codePodsUnreachable, "pods that can connect to each other, because both clusters would be in the network "+to.networkName(), strings.Join(found, "; "), action)
+		l.note(severe, codePodsUnreachable, "pods that can connect to each other, because both clusters would be in the network "+
+			to.networkName(), strings.Join(found, "; "), action)
 		return
 	}
 	action += "\nthis join continues, and a region cannot change its network afterwards: first run " + joining.at().Federator("unlink", "--from "+to.Context+" --uninstall")
-	l.note(warning, codePodsUnreachable, "pods that can connect to each other, because both clusters are in the network "+to.networkName(), strings.Join(found, "; "), action)
+	l.note(warning, codePodsUnreachable, "pods that can connect to each other, because both clusters are in the network "+to.networkName(),
+		strings.Join(found, "; "), action)
 }
 
 // separateNetworks is the remedy for clusters whose pods cannot reach each other.
 func separateNetworks(joining, to *Facts) string {
 	steps := "put " + joining.Context + " into a network of its own, so that workloads connect through gateways:"
 	if !to.gateway.installed && len(to.Agent.GetTopology().GetGateways()) == 0 {
-		steps += "\n  " + to.addGateway(to.networkName())
+		steps += "\n  " + to.addGatewayCommand(to.networkName())
 	}
 	return steps + "\n  " + joining.at().ViaChart("network=NAME", joining.at().Federator("join", "--to "+to.Context+" --install --network NAME"))
 }

@@ -10,7 +10,7 @@ import (
 
 const pollInterval = time.Second
 
-// pollAgain is returned after a step, to continue without a progress message.
+// pollAgain is what the callback of poll returns to be called again without a progress message.
 const pollAgain = "the next look"
 
 // poll calls look until it returns "" or an error, or ctx ends. look returns a phrase that

@@ -3,7 +3,6 @@ package link
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -43,15 +42,12 @@ var (
 		"The clusters run incompatible releases.")
 )
 
-func sorted(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
-
 // Wanted holds the requested settings of the joining cluster.
 type Wanted struct {
 	// Install installs federator if it is missing, with Image and Expose.
 	Install       bool
 	Image, Expose string
-	// Region and Cluster are the names to install. For an existing installation they must be
-	// empty or match.
+	// Region and Cluster are the names to install. For an existing installation they must be empty or match.
 	Region, Cluster string
 	// Network is the network to install, and NoGateway omits its gateways. A cluster that has
 	// joined must already be in that network, unless Network is empty.
@@ -88,7 +84,8 @@ func Preflight(joining, to *Facts, w Wanted) []*pb.Problem {
 	examineNetworks(l, joining, to, w)
 	examineReachability(l, joining, to, w.target(joining), w.networkOf(joining) == to.networkName())
 	if apart := joining.Ahead - to.Ahead; joining.HasClock && to.HasClock && apart.Abs() > clockError {
-		l.note(severe, codeClocksApart, "the clocks of the two clusters to match within "+clockError.String(), ahead(apart)+", compared with "+to.Context, "synchronize the clocks with NTP; until then the join is refused")
+		l.note(severe, codeClocksApart, "the clocks of the two clusters to match within "+clockError.String(),
+			formatSkew(apart)+", compared with "+to.Context, "synchronize the clocks with NTP; until then the join is refused")
 	}
 	return l.problems
 }
@@ -97,7 +94,8 @@ func Preflight(joining, to *Facts, w Wanted) []*pb.Problem {
 func (f *Facts) examineInviter(l *problemList) {
 	switch {
 	case !f.Installed:
-		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none", "create the federation there first: "+f.at().Federator("install", "--trust-domain NAME --recovery-key-file FILE"))
+		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none",
+			"create the federation there first: "+f.at().Federator("install", "--trust-domain NAME --recovery-key-file FILE"))
 	case f.Agent == nil:
 		l.noteIn(checksPods, severe, codeAgentSilent, "a replica that answers", cmp.Or(podList(f.Pods).firstStuck(), f.Silent), f.at().Federator("check", ""))
 	case !f.Agent.GetReady():
@@ -109,76 +107,82 @@ func (f *Facts) examineInviter(l *problemList) {
 	}
 }
 
-// examineJoiner reports why a cluster cannot join.
 func (f *Facts) examineJoiner(l *problemList, to *Facts, w Wanted) {
-	if !w.Install || f.Installed {
+	willInstallCRDs := w.Install && !f.Installed
+	if !willInstallCRDs || f.hasOutdatedMCSDefinition() {
 		f.examineMCSDefinitions(l)
-	} else {
-		for _, v := range f.Definitions {
-			if !slices.Contains(v, mcsVersion) {
-				f.examineMCSDefinitions(l)
-				break
-			}
-		}
 	}
-	switch other := f.trustDomain(); {
+	pausedWithData := f.Replicas == 0 && f.Ran && !f.Ephemeral
+	switch memberOf := f.trustDomain(); { // "" if no replica of the joining cluster responds
 	case !f.Installed && !w.Install:
-		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none", "pass --install, or install it yourself:\n  "+f.at().Federator("install", "--region "+cmp.Or(w.Region, "REGION"))+"\n  "+f.at().Federator("join", "--to "+to.Context))
+		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none",
+			"pass --install, or install it yourself:\n  "+f.at().Federator("install", "--region "+cmp.Or(w.Region, "REGION"))+
+				"\n  "+f.at().Federator("join", "--to "+to.Context))
 	case !f.Installed && f.Elsewhere != "":
 		f.noteOtherNamespace(l)
 	case !f.Installed:
 		f.warnOfKeptVolumes(l)
-	case other != "" && to.trustDomain() != "" && other != to.trustDomain():
-		l.note(severe, codeOtherFederation, "a cluster that is in no federation, or in "+to.trustDomain(), "it is a member of "+other, "a cluster can belong to only one federation; remove it from that one first: "+f.at().Removal("CLUSTER")+", where CLUSTER is another cluster of "+other)
-	case (other != "" || f.Replicas == 0 && f.Ran && !f.Ephemeral) && to.removed(f.Region):
-		l.note(severe, codeRegionRemoved, "a region of "+to.trustDomain(), "region "+f.Region+" was removed from it, and this cluster's disks still hold that region's data", f.at().Removal(to.Context)+", then install it and join again")
-	case other == "" && f.Founding != "" && !f.Founded:
-		l.note(severe, codeFoundsItself, "a cluster that is waiting to join", "its ConfigMap "+pod.InitName+" tells it to create the trust domain "+f.Founding, f.at().DropFounding())
-	case other == "" && f.Replicas == 0:
+	case memberOf != "" && to.trustDomain() != "" && memberOf != to.trustDomain():
+		l.note(severe, codeOtherFederation, "a cluster that is in no federation, or in "+to.trustDomain(), "it is a member of "+memberOf,
+			"a cluster can belong to only one federation; remove it from that one first: "+
+				f.at().Removal("CLUSTER")+", where CLUSTER is another cluster of "+memberOf)
+	case (memberOf != "" || pausedWithData) && to.removed(f.Region):
+		l.note(severe, codeRegionRemoved, "a region of "+to.trustDomain(),
+			"region "+f.Region+" was removed from it, and this cluster's disks still hold that region's data",
+			f.at().Removal(to.Context)+", then install it and join again")
+	case memberOf == "" && f.Founding != "" && !f.Founded:
+		l.note(severe, codeFoundsItself, "a cluster that is waiting to join",
+			"its ConfigMap "+pod.InitName+" tells it to create the trust domain "+f.Founding, f.at().DropFounding())
+	case memberOf == "" && f.Replicas == 0:
 		l.noteIn(checksPods, severe, codePaused, "at least one pod", "the StatefulSet is scaled to zero", f.at().Resume())
-	case other == "" && f.Secret != nil && f.Secret.TrustDomain == "":
-		l.note(severe, codeOtherToken, "no Secret "+pod.JoinSecret(firstPod), "the Secret exists, and this command did not create it", "if nobody else is joining this cluster: "+f.at().KubectlInNamespace("delete secret "+pod.JoinSecret(firstPod)))
+	case memberOf == "" && f.Secret != nil && f.Secret.TrustDomain == "":
+		l.note(severe, codeOtherToken, "no Secret "+pod.JoinSecret(firstPod), "the Secret exists, and this command did not create it",
+			"if nobody else is joining this cluster: "+f.at().KubectlInNamespace("delete secret "+pod.JoinSecret(firstPod)))
 	}
 	if image := w.target(f).Image; to.Image != "" && image != "" && image != to.Image {
 		l.note(warning, codeImage, "the image of "+to.Context+": "+to.Image, image, "no action is needed during an upgrade; otherwise install the same image")
 	}
-	if a, b := f.Agent.GetBuild(), to.Agent.GetBuild(); a.GetMaxProtocol() > 0 && b.GetMaxProtocol() > 0 && (a.GetMaxProtocol() < b.GetMinProtocol() || b.GetMaxProtocol() < a.GetMinProtocol()) {
-		l.note(severe, codeProtocol, fmt.Sprintf("a release that supports protocols %d to %d", b.GetMinProtocol(), b.GetMaxProtocol()), fmt.Sprintf("%d to %d", a.GetMinProtocol(), a.GetMaxProtocol()), "run the same image in both clusters")
+	joiner, member := f.Agent.GetBuild(), to.Agent.GetBuild()
+	bothKnown := joiner.GetMaxProtocol() > 0 && member.GetMaxProtocol() > 0
+	if bothKnown && (joiner.GetMaxProtocol() < member.GetMinProtocol() || member.GetMaxProtocol() < joiner.GetMinProtocol()) {
+		l.note(severe, codeProtocol,
+			fmt.Sprintf("a release that supports protocols %d to %d", member.GetMinProtocol(), member.GetMaxProtocol()),
+			fmt.Sprintf("%d to %d", joiner.GetMinProtocol(), joiner.GetMaxProtocol()), "run the same image in both clusters")
 	}
 }
 
-// examineNames reports missing and conflicting region and cluster names.
 func examineNames(l *problemList, joining, to *Facts, w Wanted) {
-	is := w.target(joining)
-	if is.Region == "" || is.Cluster == "" {
+	target := w.target(joining)
+	if target.Region == "" || target.Cluster == "" {
 		if joining.Installed || w.Install {
-			l.note(severe, codeNoConfig, "a region and a cluster", fmt.Sprintf("region %q, cluster %q", is.Region, is.Cluster), joining.at().ViaChart("", joining.at().Federator("install", "--region REGION")))
+			l.note(severe, codeNoConfig, "a region and a cluster", fmt.Sprintf("region %q, cluster %q", target.Region, target.Cluster),
+				joining.at().ViaChart("", joining.at().Federator("install", "--region REGION")))
 		}
 		return
 	}
-	if w.Region != "" && is.Region != w.Region {
-		l.note(severe, codeRegion, "region "+w.Region, "it is installed as "+is.Region, "omit --region, or uninstall the cluster and install it again")
+	if w.Region != "" && target.Region != w.Region {
+		l.note(severe, codeRegion, "region "+w.Region, "it is installed as "+target.Region, "omit --region, or uninstall the cluster and install it again")
 	}
-	if w.Cluster != "" && is.Cluster != w.Cluster {
-		l.note(severe, codeClusterName, "cluster "+w.Cluster, "it is installed as "+is.Cluster, "omit --cluster, or uninstall the cluster and install it again")
+	if w.Cluster != "" && target.Cluster != w.Cluster {
+		l.note(severe, codeClusterName, "cluster "+w.Cluster, "it is installed as "+target.Cluster, "omit --cluster, or uninstall the cluster and install it again")
 	}
 	if joining.Agent != nil || to.Agent == nil {
 		return
 	}
-	// Replicas have the names of their pods, which are the same in every cluster: two
-	// clusters cannot be one region.
-	if r := to.region(is.Region); r != nil {
+	// Two clusters cannot share a region: replicas are named after their pods, whose names are the same in every cluster.
+	if r := to.region(target.Region); r != nil {
 		l.note(severe, codeRegionTaken, "a region name that is not in use in "+to.trustDomain(), fmt.Sprintf("region %s exists and is %s", r.GetName(), r.GetReach()),
-			fmt.Sprintf("install this cluster with another --region; or, if this cluster was rebuilt and the region is its old one, remove the region first: federator unlink --region %s --from %s", r.GetName(), to.Context))
+			fmt.Sprintf("install this cluster with another --region; or, if this cluster was rebuilt and the region is its old one, "+
+				"remove the region first: federator unlink --region %s --from %s", r.GetName(), to.Context))
 	}
 	for _, c := range to.Agent.GetClusters() {
-		if c.GetName() == is.Cluster && c.GetRegion() != is.Region && to.region(c.GetRegion()) != nil {
-			l.note(severe, codeClusterTaken, "a cluster name that is not in use", "cluster "+c.GetName()+" exists in region "+c.GetRegion(), "install it with another --cluster")
+		if c.GetName() == target.Cluster && c.GetRegion() != target.Region && to.region(c.GetRegion()) != nil {
+			l.note(severe, codeClusterTaken, "a cluster name that is not in use",
+				"cluster "+c.GetName()+" exists in region "+c.GetRegion(), "install it with another --cluster")
 		}
 	}
 }
 
-// overlapRemedy is the fix for overlapping addresses. sameNetwork says whether the clusters would share a network.
 func overlapRemedy(joining, to *Facts, sameNetwork bool) string {
 	if sameNetwork {
 		return "without gateways, workloads need routable pod networks that do not overlap; " + separateNetworks(joining, to)
@@ -186,10 +190,9 @@ func overlapRemedy(joining, to *Facts, sameNetwork bool) string {
 	return "install both clusters with " + joining.at().ExposeSetting("shared-loadbalancer") + ", so that their replicas can reach each other"
 }
 
-// examineReachability reports overlapping addresses and missing load balancers.
-func examineReachability(l *problemList, joining, to *Facts, is Wanted, sameNetwork bool) {
+func examineReachability(l *problemList, joining, to *Facts, target Wanted, sameNetwork bool) {
 	remedy := overlapRemedy(joining, to, sameNetwork)
-	expose := cmp.Or(is.Expose, string(pod.ByPod))
+	expose := cmp.Or(target.Expose, string(pod.ByPod))
 	if expose == string(pod.ByPod) || to.Expose == string(pod.ByPod) {
 		examinePodNetworks(l, joining, to, expose, remedy)
 	} else if n, ok := overlap(joining.Networks, to.Networks); ok && sameNetwork {
@@ -199,19 +202,19 @@ func examineReachability(l *problemList, joining, to *Facts, is Wanted, sameNetw
 	if expose == string(pod.ByHostPort) && to.Expose == string(pod.ByHostPort) {
 		for _, a := range joining.Nodes {
 			if slices.Contains(to.Nodes, a) {
-				l.note(severe, codeNodesOverlap, "node addresses that differ between the clusters", a.String()+" is a node of both clusters", "use "+joining.at().ExposeSetting("shared-loadbalancer")+" instead of hostport; "+remedy)
+				l.note(severe, codeNodesOverlap, "node addresses that differ between the clusters", a.String()+
+					" is a node of both clusters", "use "+joining.at().ExposeSetting("shared-loadbalancer")+" instead of hostport; "+remedy)
 				return
 			}
 		}
 	}
-	other := problemList{subject: "context " + to.Context}
-	to.balancers().examine(&other)
-	l.problems = append(l.problems, other.problems...)
+	ofMember := problemList{subject: "context " + to.Context}
+	to.balancers().examine(&ofMember)
+	l.problems = append(l.problems, ofMember.problems...)
 }
 
-// examinePodNetworks reports overlapping pod networks. A replica's actual address in the other
-// cluster's network is an error. Overlapping CIDRs are only a warning, because they may be
-// unused.
+// examinePodNetworks reports overlapping pod networks. A replica's actual address in the other cluster's network is an error.
+// Overlapping CIDRs are only a warning, because they may be unused.
 func examinePodNetworks(l *problemList, joining, to *Facts, expose, remedy string) {
 	exposed := map[*Facts]string{joining: expose, to: to.Expose}
 	for _, pair := range [][2]*Facts{{joining, to}, {to, joining}} {
@@ -226,7 +229,8 @@ func examinePodNetworks(l *problemList, joining, to *Facts, expose, remedy strin
 		}
 	}
 	if n, ok := overlap(joining.Networks, to.Networks); ok {
-		l.note(warning, codePodsOverlap, "pod networks that do not overlap, since pods are reached at their own addresses (--expose pod)", n.String()+" is in both clusters", remedy)
+		l.note(warning, codePodsOverlap, "pod networks that do not overlap, since pods are reached at their own addresses (--expose pod)",
+			n.String()+" is in both clusters", remedy)
 	}
 }
 

@@ -12,7 +12,8 @@ import (
 
 var now = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 
-// cluster returns the facts of a healthy installation.
+// cluster returns the facts of an installation with three ready pods, but without a replica's status. Its region is NAME, and
+// its cluster NAME-1.
 func cluster(name string) *Facts {
 	return &Facts{
 		Context: name, Namespace: "federator-system", ID: "id-" + name, Server: "v1.34.4", Minor: 34, HasClock: true,
@@ -55,11 +56,14 @@ func member(name string, others ...string) *Facts {
 // waitingCluster returns the facts of a cluster whose first pod waits for a token.
 func waitingCluster(name string) *Facts {
 	f := cluster(name)
-	f.Ready, f.Waits, f.Silent = 0, true, "no agent answers on the socket"
+	f.Ready = 0
+	f.Waits = true
+	f.Silent = "no agent answers on the socket"
 	f.Pods = []Pod{{Name: firstPod, Running: true, Says: "the Secret with a token"}}
 	return f
 }
 
+// codes returns the severity and the code of each problem, such as "error paused".
 func codes(problems []*pb.Problem) []string {
 	out := []string{}
 	for _, p := range problems {
@@ -68,13 +72,16 @@ func codes(problems []*pb.Problem) []string {
 	return out
 }
 
+// Cluster b (j) is installed and waits for a token, and cluster a (to) is a healthy member of acme.example. Both use --expose
+// hostport. Each case changes something, and lists the severity and code of each problem that join must report.
 func TestPreflightProblems(t *testing.T) {
-	prefix, address := netip.MustParsePrefix, netip.MustParseAddr
+	prefix := netip.MustParsePrefix
+	address := netip.MustParseAddr
 	for name, test := range map[string]struct {
 		change func(joining, to *Facts, w *Wanted)
 		want   []string
 	}{
-		"nothing": {change: func(*Facts, *Facts, *Wanted) {}, want: nil},
+		"no problem": {change: func(*Facts, *Facts, *Wanted) {}, want: nil},
 		"the joining API server is unreachable": {
 			change: func(j, _ *Facts, _ *Wanted) { j.Unreachable = "refused" },
 			want:   []string{"error api-unreachable"},
@@ -97,7 +104,7 @@ func TestPreflightProblems(t *testing.T) {
 			change: func(j, to *Facts, _ *Wanted) { j.Ahead, to.Ahead = 3*time.Minute, -3*time.Minute },
 			want:   []string{"warning clock", "warning clock", "error clocks-apart"},
 		},
-		"a namespace that ends": {
+		"the namespace is being deleted": {
 			change: func(j, _ *Facts, _ *Wanted) { j.Ending = true },
 			want:   []string{"error namespace-ending"},
 		},
@@ -112,11 +119,13 @@ func TestPreflightProblems(t *testing.T) {
 		},
 		"installed in another namespace": {
 			change: func(j, _ *Facts, w *Wanted) {
-				j.Installed, j.Elsewhere, *w = false, "fed", Wanted{Install: true, Region: "b", Cluster: "b"}
+				j.Installed = false
+				j.Elsewhere = "fed"
+				*w = Wanted{Install: true, Region: "b", Cluster: "b"}
 			},
 			want: []string{"error other-namespace"},
 		},
-		"nothing to join": {
+		"the member has no installation": {
 			change: func(_, to *Facts, _ *Wanted) { to.Installed, to.Agent = false, nil },
 			want:   []string{"error not-installed"},
 		},
@@ -128,7 +137,10 @@ func TestPreflightProblems(t *testing.T) {
 			change: func(_, to *Facts, _ *Wanted) { to.Agent.Ready = false },
 			want:   []string{"error agent-not-ready"},
 		},
-		"it is cut off":                     {change: func(_, to *Facts, _ *Wanted) { to.Agent.Isolated = true }, want: []string{"error isolated"}},
+		"the member reaches no other region": {
+			change: func(_, to *Facts, _ *Wanted) { to.Agent.Isolated = true },
+			want:   []string{"error isolated"},
+		},
 		"one replica of the member is down": {change: func(_, to *Facts, _ *Wanted) { to.Ready = 2 }, want: []string{"warning replicas"}},
 		"not installed": {
 			change: func(j, _ *Facts, _ *Wanted) { *j = Facts{Context: "b", ID: "b", Minor: 34} },
@@ -136,7 +148,8 @@ func TestPreflightProblems(t *testing.T) {
 		},
 		"to be installed": {
 			change: func(j, _ *Facts, w *Wanted) {
-				*j, *w = Facts{Context: "b", ID: "b", Minor: 34}, Wanted{Install: true, Region: "b", Cluster: "b"}
+				*j = Facts{Context: "b", ID: "b", Minor: 34}
+				*w = Wanted{Install: true, Region: "b", Cluster: "b"}
 			},
 			want: nil,
 		},
@@ -153,13 +166,17 @@ func TestPreflightProblems(t *testing.T) {
 		},
 		"to be installed, with a taken region name": {
 			change: func(j, _ *Facts, w *Wanted) {
-				*j, *w = Facts{Context: "b", ID: "b", Minor: 34}, Wanted{Install: true, Region: "a", Cluster: "b"}
+				*j = Facts{Context: "b", ID: "b", Minor: 34}
+				*w = Wanted{Install: true, Region: "a", Cluster: "b"}
 			},
 			want: []string{"error region-taken"},
 		},
 		"another federation": {
-			change: func(j, _ *Facts, _ *Wanted) { *j = *member("b"); j.Agent.TrustDomain = "other.example" },
-			want:   []string{"error other-federation"},
+			change: func(j, _ *Facts, _ *Wanted) {
+				*j = *member("b")
+				j.Agent.TrustDomain = "other.example"
+			},
+			want: []string{"error other-federation"},
 		},
 		"creates its own trust domain": {
 			change: func(j, _ *Facts, _ *Wanted) { j.Founding = "other.example" },
@@ -170,8 +187,14 @@ func TestPreflightProblems(t *testing.T) {
 			change: func(j, _ *Facts, _ *Wanted) { j.Secret = &JoinSecret{} },
 			want:   []string{"error other-token"},
 		},
-		"our token":     {change: func(j, _ *Facts, _ *Wanted) { j.Secret = &JoinSecret{TrustDomain: "acme.example"} }, want: nil},
-		"another image": {change: func(j, _ *Facts, _ *Wanted) { j.Image = "federator:2" }, want: []string{"warning image"}},
+		"a token from an earlier run of join": {
+			change: func(j, _ *Facts, _ *Wanted) { j.Secret = &JoinSecret{TrustDomain: "acme.example"} },
+			want:   nil,
+		},
+		"another image": {
+			change: func(j, _ *Facts, _ *Wanted) { j.Image = "federator:2" },
+			want:   []string{"warning image"},
+		},
 		"another protocol": {
 			change: func(j, to *Facts, _ *Wanted) {
 				*j = *member("b", "a")
@@ -203,7 +226,8 @@ func TestPreflightProblems(t *testing.T) {
 		"a region that was removed, and paused": {
 			change: func(j, to *Facts, _ *Wanted) {
 				*j = *cluster("b")
-				j.Replicas, j.Ran = 0, true
+				j.Replicas = 0
+				j.Ran = true
 				to.Agent.Regions = append(to.Agent.Regions, &pb.RegionStatus{Name: "b", Removed: true})
 			},
 			want: []string{"error region-removed"},
@@ -219,38 +243,49 @@ func TestPreflightProblems(t *testing.T) {
 		"a region that was removed, without disks": {
 			change: func(j, to *Facts, _ *Wanted) {
 				*j = *cluster("b")
-				j.Replicas, j.Ran, j.Ephemeral = 0, true, true
+				j.Replicas = 0
+				j.Ran = true
+				j.Ephemeral = true
 				to.Agent.Regions = append(to.Agent.Regions, &pb.RegionStatus{Name: "b", Removed: true})
 			},
 			want: []string{"error paused"},
 		},
 		"overlapping node addresses": {
 			change: func(j, to *Facts, _ *Wanted) {
-				j.Nodes, to.Nodes = []netip.Addr{address("10.0.0.1")}, []netip.Addr{address("10.0.0.1")}
+				j.Nodes = []netip.Addr{address("10.0.0.1")}
+				to.Nodes = []netip.Addr{address("10.0.0.1")}
 			},
 			want: []string{"error nodes-overlap"},
 		},
 		"overlapping pod networks": {
 			change: func(j, to *Facts, _ *Wanted) {
-				j.Expose, j.Networks, to.Networks = "pod", []netip.Prefix{prefix("10.244.0.0/24")}, []netip.Prefix{prefix("10.244.0.0/16")}
+				j.Expose = "pod"
+				j.Networks = []netip.Prefix{prefix("10.244.0.0/24")}
+				to.Networks = []netip.Prefix{prefix("10.244.0.0/16")}
 			},
 			want: []string{"warning pods-overlap"},
 		},
 		"pod networks that only the workloads need": {
 			change: func(j, to *Facts, _ *Wanted) {
-				j.Networks, to.Networks = []netip.Prefix{prefix("10.244.0.0/24")}, []netip.Prefix{prefix("10.244.0.0/16")}
+				j.Networks = []netip.Prefix{prefix("10.244.0.0/24")}
+				to.Networks = []netip.Prefix{prefix("10.244.0.0/16")}
 			},
 			want: []string{"warning pods-overlap"},
 		},
 		"a pod in the other's network": {
 			change: func(j, to *Facts, _ *Wanted) {
-				to.Expose, to.Pods, j.Networks = "pod", []Pod{{Name: firstPod, Address: address("10.244.0.7")}}, []netip.Prefix{prefix("10.244.0.0/24")}
+				to.Expose = "pod"
+				to.Pods = []Pod{{Name: firstPod, Address: address("10.244.0.7")}}
+				j.Networks = []netip.Prefix{prefix("10.244.0.0/24")}
 			},
 			want: []string{"error pods-overlap"},
 		},
 		"a balancer without an address": {
 			change: func(_, to *Facts, _ *Wanted) {
-				to.Expose, to.Replicas, to.Ready, to.Balancers = "loadbalancer", 1, 1, map[string]string{firstPod: ""}
+				to.Expose = "loadbalancer"
+				to.Replicas = 1
+				to.Ready = 1
+				to.Balancers = map[string]string{firstPod: ""}
 			},
 			want: []string{"error balancer-pending"},
 		},
@@ -259,7 +294,9 @@ func TestPreflightProblems(t *testing.T) {
 			want:   []string{"error no-balancer"},
 		},
 	} {
-		joining, to, w := waitingCluster("b"), member("a"), Wanted{}
+		joining := waitingCluster("b")
+		to := member("a")
+		w := Wanted{}
 		test.change(joining, to, &w)
 		problems := Preflight(joining, to, w)
 		if joining.Installed && to.Installed {
@@ -273,19 +310,21 @@ func TestPreflightProblems(t *testing.T) {
 				t.Errorf("%s: the problem is incomplete: %v", name, p)
 			}
 			if strings.HasSuffix(p.GetCode(), "-overlap") && !strings.Contains(p.GetAction(), "workloads need routable pod networks") {
-				t.Errorf("%s: expected no promise that --expose connects workloads, found %q", name, p.GetAction())
+				t.Errorf("%s: expected the advice that workloads need routable pod networks, found %q", name, p.GetAction())
 			}
 		}
 	}
 }
 
+// Each case changes a healthy member with three replicas, and lists the severity and code of each problem that check must
+// report.
 func TestExamineProblems(t *testing.T) {
 	coreDNS := DNSFacts{Corefile: ".:53 {\n errors\n reload\n}\n", Service: []netip.Addr{netip.MustParseAddr("10.96.0.9")}}
 	for name, test := range map[string]struct {
 		change func(*Facts)
 		want   []string
 	}{
-		"nothing":             {change: func(*Facts) {}, want: nil},
+		"no problem":          {change: func(*Facts) {}, want: nil},
 		"it is not installed": {change: func(f *Facts) { f.Installed = false }, want: []string{"error not-installed"}},
 		"installed in another namespace": {
 			change: func(f *Facts) { f.Installed, f.Elsewhere = false, "fed" },
@@ -297,13 +336,20 @@ func TestExamineProblems(t *testing.T) {
 		},
 		"no pod is ready": {
 			change: func(f *Facts) {
-				f.Ready, f.Agent, f.Silent, f.Pods = 0, nil, "no agent answers", []Pod{{Name: firstPod, Says: "a token"}}
+				f.Ready = 0
+				f.Agent = nil
+				f.Silent = "no agent answers"
+				f.Pods = []Pod{{Name: firstPod, Says: "a token"}}
 			},
 			want: []string{"error replicas", "error pod", "error agent-silent"},
 		},
 		"no pod is made": {
-			change: func(f *Facts) { f.Ready, f.Agent, f.Silent = 0, nil, "no pods" },
-			want:   []string{"error replicas", "error agent-silent"},
+			change: func(f *Facts) {
+				f.Ready = 0
+				f.Agent = nil
+				f.Silent = "no pods"
+			},
+			want: []string{"error replicas", "error agent-silent"},
 		},
 		"scaled to zero": {change: func(f *Facts) { f.Replicas, f.Ready = 0, 0 }, want: []string{"warning paused"}},
 		"no names":       {change: func(f *Facts) { f.Cluster = "" }, want: []string{"error no-config"}},
@@ -311,13 +357,16 @@ func TestExamineProblems(t *testing.T) {
 			change: func(f *Facts) { f.Definitions, f.Own = nil, nil },
 			want:   []string{"error crds-missing", "error crds-missing", "info own-crds"},
 		},
-		"no CRDs of its own":            {change: func(f *Facts) { f.Own = nil }, want: []string{"info own-crds"}},
-		"one CRD is missing":            {change: func(f *Facts) { delete(f.Own, "drills") }, want: []string{"info own-crds"}},
-		"one CRD is outdated":           {change: func(f *Facts) { f.Own["drills"] = []string{"v1alpha0"} }, want: []string{"info own-crds"}},
+		"federator's own CRDs are missing": {change: func(f *Facts) { f.Own = nil }, want: []string{"info own-crds"}},
+		"one CRD is missing":               {change: func(f *Facts) { delete(f.Own, "drills") }, want: []string{"info own-crds"}},
+		"one CRD is outdated": {
+			change: func(f *Facts) { f.Own["drills"] = []string{"v1alpha0"} },
+			want:   []string{"info own-crds"},
+		},
 		"neither CRDs nor installation": {change: func(f *Facts) { f.Installed, f.Own = false, nil }, want: []string{"error not-installed"}},
 		"no disruption budget":          {change: func(f *Facts) { f.Disruptions = false }, want: []string{"warning no-disruption-budget"}},
 		"no zone in its DNS":            {change: func(f *Facts) { f.DNS = coreDNS }, want: []string{"error dns-zone"}},
-		"the zone leads elsewhere": {
+		"the zone is forwarded to a wrong address": {
 			change: func(f *Facts) {
 				f.DNS = coreDNS
 				f.DNS.Corefile += "# BEGIN federator.dev\nclusterset.local:53 {\n    errors\n    forward . 10.96.0.8\n}\n# END federator.dev\n"
@@ -327,7 +376,8 @@ func TestExamineProblems(t *testing.T) {
 		"the Service federator-dns is unreadable": {
 			change: func(f *Facts) {
 				f.DNS = coreDNS
-				f.DNS.Service, f.DNS.Unseen = nil, "forbidden"
+				f.DNS.Service = nil
+				f.DNS.Unseen = "forbidden"
 				f.DNS.Corefile += "# BEGIN federator.dev\nclusterset.local:53 {\n    errors\n    forward . 10.96.0.8\n}\n# END federator.dev\n"
 			},
 			want: nil,
@@ -340,7 +390,7 @@ func TestExamineProblems(t *testing.T) {
 			},
 			want: []string{"info dns-node-local"},
 		},
-		"the rule serves no stale answers": {
+		"the rule of an earlier release has no cache": {
 			change: func(f *Facts) {
 				f.DNS = coreDNS
 				f.DNS.Corefile += "# BEGIN federator.dev\nclusterset.local:53 {\n    errors\n    forward . 10.96.0.9\n}\n# END federator.dev\n"
@@ -366,26 +416,45 @@ func TestExamineProblems(t *testing.T) {
 	}
 }
 
+// install is run for region a and cluster a-1. Unless a case changes it, the cluster already runs under these names, as a member
+// of acme.example that another cluster created. install must never rename it, or create a second trust domain on disks that may
+// hold one.
 func TestMayInstallRefusesConflictingInstallation(t *testing.T) {
-	silent := func(f *Facts, pods ...Pod) {
-		f.Agent, f.Silent, f.Ready, f.Replicas, f.Ran, f.Pods = nil, "no agent answers on the socket", 0, 3, true, pods
+	// unresponsive makes it a cluster that has joined (Ran), but none of whose three replicas responds.
+	unresponsive := func(f *Facts, pods ...Pod) {
+		f.Agent = nil
+		f.Silent = "no agent answers on the socket"
+		f.Ready = 0
+		f.Replicas = 3
+		f.Ran = true
+		f.Pods = pods
 	}
+	// A pod waits for a token if its disk is empty.
 	waits := Pod{Running: true, Waits: true}
-	founded := func(f *Facts) { f.Founding, f.Founded, f.Recipient = "acme.example", true, "age1a\n" }
+	// founded makes it the cluster that created acme.example, with the recovery key age1a.
+	founded := func(f *Facts) {
+		f.Founding = "acme.example"
+		f.Founded = true
+		f.Recipient = "age1a\n"
+	}
 	for name, test := range map[string]struct {
 		change     func(*Facts)
 		trust, key string // the trust domain to create, and its public recovery key
 		want       string // a part of the error, or "" if the installation is allowed
 	}{
-		"the same again":           {change: founded, trust: "acme.example", key: "age1a", want: ""},
-		"the same, as a member":    {change: func(*Facts) {}, want: ""},
-		"the founder, as a member": {change: founded, want: ""},
-		"nothing is there":         {change: func(f *Facts) { *f = Facts{} }, trust: "acme.example", want: ""},
+		"the creating command is repeated":    {change: founded, trust: "acme.example", key: "age1a", want: ""},
+		"a member, without --trust-domain":    {change: func(*Facts) {}, want: ""},
+		"the creator, without --trust-domain": {change: founded, want: ""},
+		"an empty cluster":                    {change: func(f *Facts) { *f = Facts{} }, trust: "acme.example", want: ""},
 		"creates the same trust domain again": {
-			change: func(f *Facts) { founded(f); f.Agent, f.Founded = nil, false },
-			trust:  "acme.example",
-			key:    "age1a",
-			want:   "",
+			change: func(f *Facts) {
+				founded(f)
+				f.Agent = nil
+				f.Founded = false
+			},
+			trust: "acme.example",
+			key:   "age1a",
+			want:  "",
 		},
 		"another region": {change: func(f *Facts) { f.Region, f.Agent.Self.Region = "b", "b" }, want: "cannot become region a"},
 		"another cluster": {
@@ -404,61 +473,76 @@ func TestMayInstallRefusesConflictingInstallation(t *testing.T) {
 			want:   "is joining a federation",
 		},
 		"it has joined": {change: func(*Facts) {}, trust: "acme.example", key: "age1a", want: "which another cluster created"},
-		"it has joined, and is silent": {
-			change: func(f *Facts) { silent(f, Pod{}, Pod{Running: true}) },
+		"it has joined, and does not respond": {
+			change: func(f *Facts) { unresponsive(f, Pod{}, Pod{Running: true}) },
 			trust:  "acme.example",
 			key:    "age1a",
 			want:   "may already belong to a trust domain",
 		},
-		"it has joined, and its images are gone": {
-			change: func(f *Facts) { silent(f, Pod{}, Pod{}, Pod{}) },
+		"it has joined, and no pod runs": {
+			change: func(f *Facts) { unresponsive(f, Pod{}, Pod{}, Pod{}) },
 			trust:  "acme.example",
 			key:    "age1a",
 			want:   "may already belong to a trust domain",
 		},
 		"it has joined, and is paused": {
-			change: func(f *Facts) { silent(f); f.Replicas = 0 },
-			trust:  "acme.example",
-			key:    "age1a",
-			want:   "may already belong to a trust domain",
+			change: func(f *Facts) {
+				unresponsive(f)
+				f.Replicas = 0
+			},
+			trust: "acme.example",
+			key:   "age1a",
+			want:  "may already belong to a trust domain",
 		},
 		"it has joined, and the first disk is lost": {
-			change: func(f *Facts) { silent(f, Pod{Running: true, Waits: true}, Pod{}) },
+			change: func(f *Facts) { unresponsive(f, Pod{Running: true, Waits: true}, Pod{}) },
 			trust:  "acme.example",
 			key:    "age1a",
 			want:   "may already belong to a trust domain",
 		},
 		"it has joined, and all disks are lost": {
-			change: func(f *Facts) { silent(f, waits, waits, waits) },
+			change: func(f *Facts) { unresponsive(f, waits, waits, waits) },
 			trust:  "acme.example",
 			key:    "age1a",
 			want:   "",
 		},
-		"it looks for its address, and never ran": {
-			change: func(f *Facts) { silent(f, Pod{Running: true}, Pod{Running: true}); f.Ran = false },
-			trust:  "acme.example",
-			key:    "age1a",
-			want:   "",
+		"it never joined, and its pods are starting": {
+			change: func(f *Facts) {
+				unresponsive(f, Pod{Running: true}, Pod{Running: true})
+				f.Ran = false
+			},
+			trust: "acme.example",
+			key:   "age1a",
+			want:  "",
 		},
 		"it has never run": {
-			change: func(f *Facts) { silent(f, Pod{}, Pod{}, Pod{}); f.Ran = false },
-			trust:  "acme.example",
-			key:    "age1a",
-			want:   "",
+			change: func(f *Facts) {
+				unresponsive(f, Pod{}, Pod{}, Pod{})
+				f.Ran = false
+			},
+			trust: "acme.example",
+			key:   "age1a",
+			want:  "",
 		},
 		"its pods are not there yet": {
-			change: func(f *Facts) { silent(f); f.Ran = false },
-			trust:  "acme.example",
-			key:    "age1a",
-			want:   "",
+			change: func(f *Facts) {
+				unresponsive(f)
+				f.Ran = false
+			},
+			trust: "acme.example",
+			key:   "age1a",
+			want:  "",
 		},
-		"it waits, on the only node that there is": {
-			change: func(f *Facts) { silent(f, waits, Pod{}, Pod{}); f.Ran = false },
-			trust:  "acme.example",
-			key:    "age1a",
-			want:   "",
+		"it never joined, and only the first pod runs": {
+			change: func(f *Facts) {
+				unresponsive(f, waits, Pod{}, Pod{})
+				f.Ran = false
+			},
+			trust: "acme.example",
+			key:   "age1a",
+			want:  "",
 		},
-		"unresponsive, and creates no trust domain": {change: func(f *Facts) { silent(f, Pod{Running: true}) }, want: ""},
+		"unresponsive, and creates no trust domain": {change: func(f *Facts) { unresponsive(f, Pod{Running: true}) }, want: ""},
 		"the key is lost": {change: founded, trust: "acme.example", want: "whose public key is age1a, found no such file"},
 		"another key": {
 			change: founded,
@@ -467,15 +551,19 @@ func TestMayInstallRefusesConflictingInstallation(t *testing.T) {
 			want:   "found the key for age1b; pass the original key, or omit --trust-domain and the key",
 		},
 		"the key is lost before the trust domain is created": {
-			change: func(f *Facts) { founded(f); f.Agent, f.Founded = nil, false },
-			trust:  "acme.example",
-			want:   "delete configmap federator-init",
+			change: func(f *Facts) {
+				founded(f)
+				f.Agent = nil
+				f.Founded = false
+			},
+			trust: "acme.example",
+			want:  "delete configmap federator-init",
 		},
 	} {
 		f := member("a")
 		test.change(f)
 		err := MayInstall(f, "a", "a-1", test.trust, test.key)
-		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+		if (err == nil) != (test.want == "") || (err != nil && !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%s: expected %q, found %v", name, test.want, err)
 		}
 	}

@@ -56,7 +56,7 @@ func gatewayKinds() (kinds []optionalKind) {
 type Leftover struct {
 	resource schema.GroupVersionResource
 	object   *unstructured.Unstructured
-	// optional is set in place of the others for an object of sidecars or ingress, which need not be in federator's namespace.
+	// optional is set instead of the fields above for an object of sidecars, ingress or egress, in any namespace.
 	optional *components.Object
 }
 
@@ -98,7 +98,7 @@ func Leftovers(ctx context.Context, c *laptop.Cluster, manifests []byte) ([]Left
 	}
 	for _, kind := range kinds {
 		list, err := c.Dynamic.Resource(kind.resource).Namespace(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: selector})
-		if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // check reports the load balancers that stay
+		if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // the check command reports unused load balancers later
 			continue
 		}
 		if err != nil {
@@ -106,11 +106,9 @@ func Leftovers(ctx context.Context, c *laptop.Cluster, manifests []byte) ([]Left
 		}
 		for i := range list.Items {
 			o := &list.Items[i]
-			needed := keepsBalancers && o.GetKind() == "Service" && o.GetName() != gatewayName || slices.ContainsFunc(wanted, func(w unstructured.Unstructured) bool {
-				return w.GetKind() == o.GetKind() && w.GetName() == o.GetName()
-			})
-			ours := slices.ContainsFunc(o.GetManagedFields(), func(m metav1.ManagedFieldsEntry) bool { return m.Manager == fieldManager })
-			if !needed && ours && kind.names.MatchString(o.GetName()) && o.GetDeletionTimestamp() == nil {
+			keptBalancer := keepsBalancers && o.GetKind() == "Service" && o.GetName() != gatewayName
+			needed := keptBalancer || containsObject(wanted, o.GetKind(), o.GetName())
+			if !needed && appliedByInstall(o.GetManagedFields()) && kind.names.MatchString(o.GetName()) && o.GetDeletionTimestamp() == nil {
 				out = append(out, Leftover{resource: kind.resource, object: o})
 			}
 		}
@@ -146,7 +144,8 @@ func Prune(ctx context.Context, c *laptop.Cluster, manifests []byte, progress fu
 		}
 	}
 	if disks := unusedDisks(ctx, c); len(disks) > 0 {
-		progress("note: the disks of replicas that were scaled away are kept; to delete them: " + installed.TargetOf(c).KubectlInNamespace("delete pvc "+strings.Join(disks, " ")))
+		progress("note: the disks of replicas that were scaled away are kept; to delete them: " +
+			installed.TargetOf(c).KubectlInNamespace("delete pvc "+strings.Join(disks, " ")))
 	}
 	return nil
 }
@@ -161,14 +160,14 @@ func balancersInUse(ctx context.Context, c *laptop.Cluster, progress func(string
 		return "", err
 	}
 	for _, p := range f.Pods {
-		if p.hasOwnBalancers && (f.Expose != string(pod.ByLoadBalancer) || laptop.Ordinal(p.Name) >= f.Replicas) || p.awaitsOldSharedBalancer(f.Expose) {
+		scaledAway := laptop.Ordinal(p.Name) >= f.Replicas
+		if p.usesOldBalancer(f.Expose) || (p.hasOwnBalancers && scaledAway) {
 			return "pod " + p.Name + " to stop using its load balancers", nil
 		}
 	}
 	return "", nil
 }
 
-// unusedDisks names the PersistentVolumeClaims beyond the number of replicas.
 func unusedDisks(ctx context.Context, c *laptop.Cluster) (names []string) {
 	claims, err := c.Core.CoreV1().PersistentVolumeClaims(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: laptop.Selector})
 	replicas := Installed(ctx, c).Replicas

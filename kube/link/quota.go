@@ -14,9 +14,9 @@ import (
 	"github.com/federator/federator/kube/pod"
 )
 
-const oneObject = 1000 // quota usage is counted in thousandths
+const oneObject = 1000 // one pod or Service in the milli-units of Quantity.MilliValue, in which all usage is counted
 
-// examineQuotas reports a ResourceQuota that refuses the pods or load balancers that are to be added.
+// examineQuotas reports, before an installation, a ResourceQuota that would refuse its new pods or load balancers.
 func (t *installTarget) examineQuotas(ctx context.Context, c *laptop.Cluster, l *problemList, f *Facts) {
 	quotas, err := c.Core.CoreV1().ResourceQuotas(c.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -28,22 +28,24 @@ func (t *installTarget) examineQuotas(ctx context.Context, c *laptop.Cluster, l 
 			continue // a scoped quota may not apply to these pods
 		}
 		if _, limited := q.Spec.Hard[corev1.ResourceLimitsCPU]; limited && !f.Installed && !hasLimitRange(ctx, c) {
-			l.note(severe, codeQuota, "ResourceQuota "+q.Name+" to allow pods without a CPU limit", "it limits limits.cpu, and the namespace has no LimitRange with a default",
+			l.note(severe, codeQuota, "ResourceQuota "+q.Name+" to allow pods without a CPU limit",
+				"it limits limits.cpu, and the namespace has no LimitRange with a default",
 				"create such a LimitRange, or remove that limit: "+f.at().KubectlInNamespace("edit resourcequota "+q.Name)+skipCheckHint)
 		}
-		var short []string
+		var exceeded []string
 		for _, name := range slices.Sorted(maps.Keys(needed)) {
 			hard, limited := q.Spec.Hard[name]
-			if used := q.Status.Used[name]; limited && needed[name] > 0 && hard.MilliValue()-used.MilliValue() < needed[name] {
-				short = append(short, fmt.Sprintf("%s (%s of %s used)", name, &used, &hard))
+			used := q.Status.Used[name]
+			if limited && needed[name] > 0 && hard.MilliValue()-used.MilliValue() < needed[name] {
+				exceeded = append(exceeded, fmt.Sprintf("%s (%s of %s used)", name, &used, &hard))
 			}
 		}
-		if len(short) > 0 {
+		if len(exceeded) > 0 {
 			expected := fmt.Sprintf("ResourceQuota %s to allow %d replicas", q.Name, t.replicas)
 			if t.gateways > 0 {
 				expected += fmt.Sprintf(" and %d gateways", t.gateways)
 			}
-			l.note(severe, codeQuota, expected, "too little "+strings.Join(short, ", "),
+			l.note(severe, codeQuota, expected, "too little "+strings.Join(exceeded, ", "),
 				"raise it: "+f.at().KubectlInNamespace("edit resourcequota "+q.Name)+skipCheckHint)
 		}
 	}
@@ -59,10 +61,10 @@ func (t *installTarget) quotaUsage(f *Facts) map[corev1.ResourceName]int64 {
 	spec := &t.set.Spec.Template.Spec
 	pods := int64(t.replicas - len(f.Pods))
 	needed := map[corev1.ResourceName]int64{corev1.ResourceLimitsMemory: pods * spec.Containers[0].Resources.Limits.Memory().MilliValue()}
-	for name, each := range requestsOf(spec) {
-		needed[name], needed["requests."+name] = pods*each, pods*each
+	for name, perPod := range requestsOf(spec) {
+		needed[name], needed["requests."+name] = pods*perPod, pods*perPod
 	}
-	if t.expose == string(pod.BySharedLoadBalancer) && !f.balancers().usesSharedBalancer() { // it does not exist yet
+	if t.expose == string(pod.BySharedLoadBalancer) && !f.balancers().usesSharedBalancer() { // the shared Service is new
 		needed[corev1.ResourceServicesLoadBalancers] = oneObject
 	}
 	if t.expose == string(pod.ByLoadBalancer) {

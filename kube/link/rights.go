@@ -54,8 +54,8 @@ func Needs(namespace string, purposes ...Purpose) []Right {
 	return out
 }
 
-// wanted is like Needs, and adds the permissions to remove an existing DNS forwarding rule.
-func wanted(namespace string, purposes []Purpose, dns *DNSFacts) []Right {
+// needsWithDNS is like Needs, and adds the permissions to remove an existing DNS forwarding rule.
+func needsWithDNS(namespace string, purposes []Purpose, dns *DNSFacts) []Right {
 	out := Needs(namespace, purposes...)
 	if slices.Contains(purposes, ToUninstall) {
 		if change, err := PlanNoDNS(*dns); err == nil && !change.None() { // otherwise the DNS configuration is not touched
@@ -65,8 +65,7 @@ func wanted(namespace string, purposes []Purpose, dns *DNSFacts) []Right {
 	return out
 }
 
-// inSystem returns a permission on the ConfigMaps in kube-system.
-func inSystem(verb string) Right {
+func onSystemConfigMaps(verb string) Right {
 	return Right{Verb: verb, Resource: "configmaps", Namespace: metav1.NamespaceSystem}
 }
 
@@ -78,35 +77,34 @@ func (c *Change) rights() []Right {
 	case c.edit != nil:
 		return []Right{onAddOn(c.edit.Kind, "get"), onAddOn(c.edit.Kind, "update")}
 	case c.Create:
-		return []Right{inSystem("get"), inSystem("create")}
+		return []Right{onSystemConfigMaps("get"), onSystemConfigMaps("create")}
 	case c.Delete: // deleting the last key also deletes the ConfigMap
-		return []Right{inSystem("get"), inSystem("update"), inSystem("delete")}
+		return []Right{onSystemConfigMaps("get"), onSystemConfigMaps("update"), onSystemConfigMaps("delete")}
 	}
-	return []Right{inSystem("get"), inSystem("update")}
+	return []Right{onSystemConfigMaps("get"), onSystemConfigMaps("update")}
 }
 
 func needs(p Purpose, namespace string) []Right {
+	const rbac = "rbac.authorization.k8s.io"
 	namespaced := func(group, resource string, verbs ...string) []Right {
 		return rights(namespace, group, resource, verbs)
 	}
 	clusterWide := func(group, resource string, verbs ...string) []Right { return rights("", group, resource, verbs) }
+	apply := func(group, resource string) []Right { return namespaced(group, resource, "create", "patch") }
 	ask := slices.Concat(namespaced("apps", "statefulsets", "get"), namespaced("", "configmaps", "get"), namespaced("", "pods", "list"),
 		[]Right{{Verb: "create", Resource: "pods", Subresource: "exec", Namespace: namespace}})
 	switch p {
 	case ToJoin:
 		return slices.Concat(ask, namespaced("", "secrets", "get", "create", "delete"))
 	case ToInstall:
-		out := slices.Concat(ask, clusterWide("", "namespaces", "get", "create", "patch"))
-		for _, kind := range [][2]string{{"rbac.authorization.k8s.io", "clusterroles"}, {"rbac.authorization.k8s.io", "clusterrolebindings"}, {"apiextensions.k8s.io", "customresourcedefinitions"}} {
-			out = append(out, clusterWide(kind[0], kind[1], "get", "create", "patch")...)
-		}
-		for _, kind := range [][2]string{
-			{"", "serviceaccounts"}, {"", "services"}, {"", "configmaps"}, {"apps", "statefulsets"}, {"policy", "poddisruptionbudgets"},
-			{"networking.k8s.io", "networkpolicies"}, {"rbac.authorization.k8s.io", "roles"}, {"rbac.authorization.k8s.io", "rolebindings"},
-		} {
-			out = append(out, namespaced(kind[0], kind[1], "create", "patch")...)
-		}
-		return slices.Concat(out, namespaced("", "pods", "delete"), namespaced("coordination.k8s.io", "leases", "get"))
+		return slices.Concat(ask,
+			clusterWide("", "namespaces", "get", "create", "patch"),
+			clusterWide(rbac, "clusterroles", "get", "create", "patch"), clusterWide(rbac, "clusterrolebindings", "get", "create", "patch"),
+			clusterWide("apiextensions.k8s.io", "customresourcedefinitions", "get", "create", "patch"),
+			apply("", "serviceaccounts"), apply("", "services"), apply("", "configmaps"), apply("apps", "statefulsets"),
+			apply("policy", "poddisruptionbudgets"), apply("networking.k8s.io", "networkpolicies"),
+			apply(rbac, "roles"), apply(rbac, "rolebindings"),
+			namespaced("", "pods", "delete"), namespaced("coordination.k8s.io", "leases", "get"))
 	case ToInstallGateway:
 		return slices.Concat(namespaced("apps", "deployments", "get", "create", "patch"), namespaced("", "services", "get"))
 	case ToInstallSidecars:
@@ -116,19 +114,18 @@ func needs(p Purpose, namespace string) []Right {
 			rights(metav1.NamespaceSystem, "", "serviceaccounts", []string{"create", "patch"}))
 	case ToRemoveSidecars:
 		return slices.Concat(clusterWide("admissionregistration.k8s.io", "mutatingwebhookconfigurations", "get", "delete"),
-			clusterWide("rbac.authorization.k8s.io", "clusterroles", "delete"), clusterWide("rbac.authorization.k8s.io", "clusterrolebindings", "delete"))
+			clusterWide(rbac, "clusterroles", "delete"), clusterWide(rbac, "clusterrolebindings", "delete"))
 	case ToRemoveIngress:
-		const rbac = "rbac.authorization.k8s.io"
 		return slices.Concat(namespaced("apps", "deployments", "get", "delete"),
 			clusterWide(rbac, "clusterroles", "get", "delete"), clusterWide(rbac, "clusterrolebindings", "get", "delete"))
 	case ToUnlink:
 		return slices.Concat(ask, namespaced("apps", "statefulsets", "patch"))
 	case ToUninstall:
-		return slices.Concat(ask, namespaced("apps", "statefulsets", "patch"), clusterWide("", "namespaces", "delete"), []Right{inSystem("get")},
-			clusterWide("rbac.authorization.k8s.io", "clusterroles", "delete"), clusterWide("rbac.authorization.k8s.io", "clusterrolebindings", "delete"),
+		return slices.Concat(ask, namespaced("apps", "statefulsets", "patch"), clusterWide("", "namespaces", "delete"), []Right{onSystemConfigMaps("get")},
+			clusterWide(rbac, "clusterroles", "delete"), clusterWide(rbac, "clusterrolebindings", "delete"),
 			clusterWide("multicluster.x-k8s.io", "serviceimports", "list", "delete"),
-			clusterWide("multicluster.x-k8s.io", "serviceexports", "list"), statuses("multicluster.x-k8s.io", "serviceexports"),
-			clusterWide("federator.dev", "resolutionpolicies", "list"), statuses("federator.dev", "resolutionpolicies"))
+			clusterWide("multicluster.x-k8s.io", "serviceexports", "list"), rightToPatchStatus("multicluster.x-k8s.io", "serviceexports"),
+			clusterWide("federator.dev", "resolutionpolicies", "list"), rightToPatchStatus("federator.dev", "resolutionpolicies"))
 	}
 	return ask
 }
@@ -141,12 +138,10 @@ func rights(namespace, group, resource string, verbs []string) []Right {
 	return out
 }
 
-// statuses returns the permission to patch a kind's status.
-func statuses(group, resource string) []Right {
+func rightToPatchStatus(group, resource string) []Right {
 	return []Right{{Verb: "patch", Group: group, Resource: resource, Subresource: "status"}}
 }
 
-// denied returns the wanted permissions that the user lacks.
 func denied(ctx context.Context, c *laptop.Cluster, wanted []Right) ([]Right, error) {
 	var out []Right
 	for _, r := range wanted {
@@ -165,9 +160,9 @@ func denied(ctx context.Context, c *laptop.Cluster, wanted []Right) ([]Right, er
 	return out, nil
 }
 
-// refusal adds the missing permission and a fix to an RBAC denial. It returns other errors
+// explainDenial adds the missing permission and a fix to an RBAC denial. It returns other errors
 // unchanged, including 403 responses from quotas, admission and terminating namespaces.
-func refusal(at installed.Target, err error, wanted Right) error {
+func explainDenial(at installed.Target, err error, wanted Right) error {
 	if !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), " cannot ") {
 		return err
 	}

@@ -30,7 +30,8 @@ func dnsWithRule(t *testing.T, f DNSFacts) DNSFacts {
 		t.Fatal(err)
 	}
 	if change.ConfigMap == customName {
-		f.HasCustom, f.Custom = true, map[string]string{change.Key: change.After}
+		f.HasCustom = true
+		f.Custom = map[string]string{change.Key: change.After}
 	} else {
 		f.Corefile = change.After
 	}
@@ -44,7 +45,7 @@ func TestUninstallChecksDNSPermissionsFirst(t *testing.T) {
 	mixed.Custom["mine.server"] = "example.org {\n errors\n}\n"
 	for name, test := range map[string]struct {
 		f    DNSFacts
-		want []string
+		want []string // the verbs that uninstall needs on the ConfigMaps of kube-system
 	}{
 		"the zone is in the Corefile":       {dnsWithRule(t, DNSFacts{Corefile: plainCorefile}), []string{"get", "update"}},
 		"it is in the provider's ConfigMap": {dnsWithRule(t, provider), []string{"get", "update", "delete"}},
@@ -55,7 +56,7 @@ func TestUninstallChecksDNSPermissionsFirst(t *testing.T) {
 	} {
 		verbs := func(purposes ...Purpose) []string {
 			var out []string
-			for _, r := range wanted("federator-system", purposes, &test.f) {
+			for _, r := range needsWithDNS("federator-system", purposes, &test.f) {
 				if r.Resource == "configmaps" && r.Namespace == metav1.NamespaceSystem {
 					out = append(out, r.Verb)
 				}
@@ -80,37 +81,38 @@ func TestDNSChangeNeedsExactlyTheListedPermissions(t *testing.T) {
 			Data:       map[string]string{dnsKey: f.Corefile},
 		})
 		c := &laptop.Cluster{Context: "c", Namespace: laptop.DefaultNamespace, Core: core}
-		done := dnsWithRule(t, f)
-		f.Service = done.Service
-		in, err := PlanDNS(f, DefaultZone)
+		withRule := dnsWithRule(t, f)
+		f.Service = withRule.Service
+		addition, err := PlanDNS(f, DefaultZone)
 		if err != nil {
 			t.Fatal(err)
 		}
-		out, err := PlanNoDNS(done)
+		removal, err := PlanNoDNS(withRule)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, change := range []Change{in, out} {
+		for _, change := range []Change{addition, removal} {
 			core.ClearActions()
 			if err := ChangeDNS(t.Context(), c, change); err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
-			asked, listed := []string{}, []string{}
+			used := []string{}
+			listed := []string{}
 			for _, a := range core.Actions() {
-				if !slices.Contains(asked, a.GetVerb()) {
-					asked = append(asked, a.GetVerb())
+				if !slices.Contains(used, a.GetVerb()) {
+					used = append(used, a.GetVerb())
 				}
 			}
 			for _, r := range change.rights() {
 				listed = append(listed, r.Verb)
 			}
-			for _, verb := range asked {
+			for _, verb := range used {
 				if !slices.Contains(listed, verb) {
-					t.Errorf("%s: it does %q, listed are %q", name, asked, listed)
+					t.Errorf("%s: the change uses the verbs %q, but lists only %q", name, used, listed)
 				}
 			}
-			if len(listed) > len(asked)+1 { // removing a key needs either delete or update, and both are listed
-				t.Errorf("%s: listed are %q, it does %q", name, listed, asked)
+			if len(listed) > len(used)+1 { // removing a key needs either delete or update, and both are listed
+				t.Errorf("%s: the change lists the verbs %q, but uses only %q", name, listed, used)
 			}
 		}
 	}
@@ -124,6 +126,8 @@ func forbid(f *clienttesting.Fake, verb, group, resource string) {
 	})
 }
 
+// In each case the API server forbids one verb on one resource. The operation's error must name the missing permission (right),
+// quote the API server, and give the kubectl command that checks the permission.
 func TestPermissionErrorsNameCauseAndFix(t *testing.T) {
 	const system = "configmaps -n kube-system"
 	change := func(change Change) func(context.Context, *laptop.Cluster) error {
@@ -133,7 +137,7 @@ func TestPermissionErrorsNameCauseAndFix(t *testing.T) {
 		_, err := PlanDNS(LookDNS(ctx, c), DefaultZone)
 		return err
 	}
-	unplan := func(ctx context.Context, c *laptop.Cluster) error {
+	planRemoval := func(ctx context.Context, c *laptop.Cluster) error {
 		_, err := PlanNoDNS(LookDNS(ctx, c))
 		return err
 	}
@@ -152,7 +156,7 @@ func TestPermissionErrorsNameCauseAndFix(t *testing.T) {
 		right          string
 	}{
 		"dns install: read the Corefile": {verb: "get", resource: "configmaps", do: plan, right: "get " + system},
-		"dns delete: read the Corefile":  {verb: "get", resource: "configmaps", do: unplan, right: "get " + system},
+		"dns delete: read the Corefile":  {verb: "get", resource: "configmaps", do: planRemoval, right: "get " + system},
 		"dns install: read the Service":  {verb: "get", resource: "services", do: plan, right: "get services -n fed"},
 		"update the Corefile": {
 			verb:     "update",
@@ -196,16 +200,16 @@ func TestPermissionErrorsNameCauseAndFix(t *testing.T) {
 			}},
 			&corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "checkout", Namespace: "shop"}},
 		)
-		custom := mcsfake.NewSimpleClientset()
+		mcs := mcsfake.NewSimpleClientset()
 		if strings.HasPrefix(name, "unexport") {
-			custom = mcsfake.NewSimpleClientset(&mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Name: "checkout", Namespace: "shop"}})
+			mcs = mcsfake.NewSimpleClientset(&mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Name: "checkout", Namespace: "shop"}})
 		}
 		if test.resource == "serviceexports" {
-			forbid(&custom.Fake, test.verb, mcsv1beta1.GroupName, test.resource)
+			forbid(&mcs.Fake, test.verb, mcsv1beta1.GroupName, test.resource)
 		} else {
 			forbid(&core.Fake, test.verb, "", test.resource)
 		}
-		err := test.do(t.Context(), &laptop.Cluster{Context: "west", Namespace: "fed", Core: core, MCS: custom})
+		err := test.do(t.Context(), &laptop.Cluster{Context: "west", Namespace: "fed", Core: core, MCS: mcs})
 		for _, want := range []string{
 			"expected to be allowed to " + test.right + ", found",
 			`User "vera" cannot ` + test.verb,
@@ -216,8 +220,10 @@ func TestPermissionErrorsNameCauseAndFix(t *testing.T) {
 			}
 		}
 	}
+
+	// A quota also responds with 403 Forbidden.
 	quota := apierrors.NewForbidden(corev1.Resource("configmaps"), "x", errors.New("exceeded quota"))
-	if found := refusal(installed.Target{}, quota, Right{}); found != error(quota) {
+	if found := explainDenial(installed.Target{}, quota, Right{}); found != error(quota) {
 		t.Errorf("a quota error must not be reported as a missing permission, found %v", found)
 	}
 }

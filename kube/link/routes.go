@@ -33,13 +33,12 @@ var (
 		"The status of an AccessPolicy or an EgressPolicy says that a [final default](access.md#defaults) overrules one of its rules.")
 )
 
-// routeFacts holds the status of a cluster's routes and their policies.
+// routeFacts are what the check command finds in the statuses of a cluster's routes and policies.
 type routeFacts struct {
 	// withoutAPI are the ServiceExports that opt in to routes, if the Gateway API is not installed.
 	withoutAPI []string
 	rejected   []rejectedObject
-	// overruled are objects that were accepted, but that another object overrules. The replicas check them only if they
-	// apply to an exported service.
+	// overruled are accepted policies that another policy overrules. The replicas report only those of exported services.
 	overruled []rejectedObject
 }
 
@@ -89,9 +88,10 @@ func sharedList(o *unstructured.Unstructured) string {
 // parentStatuses divides the entries of an object's [sharedList] into federator's and those of other controllers.
 func parentStatuses(route *unstructured.Unstructured) (own []map[string]any, others []any) {
 	entries, _, _ := unstructured.NestedSlice(route.Object, "status", sharedList(route))
-	others = []any{} // the field is required
+	others = []any{} // not nil, because the CRD requires the list when it is written back
 	for _, entry := range entries {
-		if m, ok := entry.(map[string]any); ok && (m["controllerName"] == objectsync.ControllerName || m["controllerName"] == ingress.ControllerName) {
+		m, _ := entry.(map[string]any)
+		if m["controllerName"] == objectsync.ControllerName || m["controllerName"] == ingress.ControllerName {
 			own = append(own, m)
 		} else {
 			others = append(others, entry)
@@ -102,13 +102,13 @@ func parentStatuses(route *unstructured.Unstructured) (own []map[string]any, oth
 
 // ownConditions returns the conditions that federator wrote on a route or a policy.
 func ownConditions(o *unstructured.Unstructured) (all []any) {
-	ofIngress := slices.ContainsFunc(o.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool {
+	writtenByIngress := slices.ContainsFunc(o.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool {
 		return f.Manager == ingress.FieldManager && f.Subresource == "status"
 	})
-	if o.GroupVersionKind().Group != objectsync.GatewayGroup || ofIngress {
+	if o.GroupVersionKind().Group != objectsync.GatewayGroup || writtenByIngress {
 		all, _, _ = unstructured.NestedSlice(o.Object, "status", "conditions")
 	}
-	if ofIngress { // skip the CRD's default conditions, which have no generation
+	if writtenByIngress { // skip the CRD's default conditions, which have no generation
 		all = slices.DeleteFunc(all, func(c any) bool {
 			condition, _ := c.(map[string]any)
 			return condition["observedGeneration"] == nil
@@ -124,12 +124,13 @@ func ownConditions(o *unstructured.Unstructured) (all []any) {
 
 func lookAtRoutes(ctx context.Context, c *laptop.Cluster) (f routeFacts) {
 	for _, s := range routingStatuses(ctx, c) {
-		if s.resource == gatewayResource("gateways") { // see provisioner.Snapshot
+		if s.resource == gatewayResource("gateways") { // provisioner.Snapshot reports the problems of Gateways
 			continue
 		}
 		for _, condition := range ownConditions(s.object) {
 			m, _ := condition.(map[string]any)
-			o := rejectedObject{s.resource.GroupResource().String(), s.object.GetNamespace(), s.object.GetName(), fmt.Sprintf("%v: %.300v", m["reason"], m["message"])}
+			why := fmt.Sprintf("%v: %.300v", m["reason"], m["message"])
+			o := rejectedObject{s.resource.GroupResource().String(), s.object.GetNamespace(), s.object.GetName(), why}
 			if m["type"] == "Accepted" && m["status"] == "False" {
 				f.rejected = append(f.rejected, o)
 				break
@@ -141,7 +142,7 @@ func lookAtRoutes(ctx context.Context, c *laptop.Cluster) (f routeFacts) {
 		}
 	}
 	if _, err := c.Dynamic.Resource(gatewayResource("httproutes")).List(ctx, metav1.ListOptions{Limit: 1}); !apierrors.IsNotFound(err) {
-		return f
+		return f // only NotFound shows that the Gateway API is missing
 	}
 	serviceExports := schema.GroupVersionResource{Group: mcsv1beta1.GroupName, Version: mcsVersion, Resource: mcsv1beta1.ServiceExportPluralName}
 	if list, err := c.Dynamic.Resource(serviceExports).List(ctx, metav1.ListOptions{}); err == nil {
@@ -154,24 +155,24 @@ func lookAtRoutes(ctx context.Context, c *laptop.Cluster) (f routeFacts) {
 	return f
 }
 
-// Examine reports what the replicas cannot see: an invalid object never reaches the federation.
+// Examine reports these problems. The replicas' own checks cannot, because a rejected object never reaches the federation.
 func (f routeFacts) Examine(facts *installed.Facts) []feature.Examination {
 	e := feature.Examination{Name: checksRoutes}
 	if names := f.withoutAPI; len(names) > 0 {
-		e.Note(warning, codeGatewayCRDs, "the CustomResourceDefinitions of the Gateway API", "none, although these ServiceExports opt in to routes: "+brief.List(names, installed.MaxNamed),
+		e.Note(warning, codeGatewayCRDs, "the CustomResourceDefinitions of the Gateway API",
+			"none, although these ServiceExports opt in to routes: "+brief.List(names, installed.MaxNamed),
 			"install the Gateway API's standard channel, version 1.1 or later (docs/routes.md)")
 	}
-	const most = 20
-	rejected := f.rejected
-	for _, o := range rejected[:min(len(rejected), most)] {
+	const maxReported = 20
+	for _, o := range f.rejected[:min(len(f.rejected), maxReported)] {
 		kind, _, _ := strings.Cut(o.resource, ".")
 		e.Note(warning, codeNotAccepted, fmt.Sprintf("%s/%s/%s to be accepted", kind, o.namespace, o.name), o.why,
 			"correct the object; see "+facts.Kubectl(fmt.Sprintf("-n %s describe %s %s", o.namespace, o.resource, o.name)))
 	}
-	if more := len(rejected) - most; more > 0 {
+	if more := len(f.rejected) - maxReported; more > 0 {
 		e.Note(warning, codeNotAccepted, "all routes and policies to be accepted", fmt.Sprintf("%d more that are not", more), "correct those above, and run the check again")
 	}
-	for _, o := range f.overruled[:min(len(f.overruled), most)] {
+	for _, o := range f.overruled[:min(len(f.overruled), maxReported)] {
 		kind, _, _ := strings.Cut(o.resource, ".")
 		e.Note(warning, codeOverruled, fmt.Sprintf("all rules of %s/%s/%s to apply", kind, o.namespace, o.name), o.why,
 			"remove the rule, or ask an admin to allow those calls; see "+facts.Kubectl(fmt.Sprintf("-n %s describe %s %s", o.namespace, o.resource, o.name)))

@@ -22,12 +22,16 @@ import (
 // only Istio rejects.
 func clusterWithRoutes(t *testing.T) (*laptop.Cluster, *dynamicfake.FakeDynamicClient) {
 	const istio = `{controllerName: istio.io/mesh, conditions: [{type: Accepted, status: "False"}]}`
-	const ours = `{controllerName: federator.dev/mesh, conditions: [{type: Accepted, status: "False", reason: UnsupportedValue, message: bad regex}]}`
+	const ours = `{controllerName: federator.dev/mesh, conditions: [{type: Accepted, status: "False", reason: UnsupportedValue, ` +
+		`message: bad regex}]}`
 	var objects []runtime.Object
 	for _, text := range []string{
-		`{apiVersion: multicluster.x-k8s.io/v1beta1, kind: ServiceExport, metadata: {namespace: shop, name: web, annotations: {federator.dev/routes: "true"}}}`,
-		`{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {namespace: shop, name: both}, status: {parents: [` + ours + `, ` + istio + `]}}`,
-		`{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {namespace: shop, name: theirs}, status: {parents: [` + istio + `]}}`,
+		`{apiVersion: multicluster.x-k8s.io/v1beta1, kind: ServiceExport, metadata: {namespace: shop, name: web, annotations: ` +
+			`{federator.dev/routes: "true"}}}`,
+		`{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {namespace: shop, name: both}, status: {parents: [` +
+			ours + `, ` + istio + `]}}`,
+		`{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {namespace: shop, name: theirs}, status: {parents: [` +
+			istio + `]}}`,
 	} {
 		o := &unstructured.Unstructured{}
 		if err := yaml.Unmarshal([]byte(text), &o.Object); err != nil {
@@ -49,6 +53,8 @@ func clusterWithRoutes(t *testing.T) (*laptop.Cluster, *dynamicfake.FakeDynamicC
 	return &laptop.Cluster{Dynamic: client}, client
 }
 
+// The cluster has a route that federator rejects for a bad regex, and one that only Istio rejects. check reports only the first.
+// Once the HTTPRoute CRD is gone, it reports the ServiceExport shop/web instead, which opts in to routes.
 func TestCheckReportsRejectedRoutesAndAMissingGatewayAPI(t *testing.T) {
 	c, client := clusterWithRoutes(t)
 	expect := func(code, found string) {
@@ -66,6 +72,8 @@ func TestCheckReportsRejectedRoutesAndAMissingGatewayAPI(t *testing.T) {
 	expect("gateway-crds", "shop/web")
 }
 
+// An AccessPolicy is accepted, but its status warns that a rule has no effect. check reports that after the rejected route that
+// clusterWithRoutes always has.
 func TestCheckReportsAnOverruledAccessPolicy(t *testing.T) {
 	c, client := clusterWithRoutes(t)
 	policy := &unstructured.Unstructured{}
@@ -84,6 +92,7 @@ func TestCheckReportsAnOverruledAccessPolicy(t *testing.T) {
 	}
 }
 
+// The status of the route "both" has one entry of federator and one of Istio. Only Istio's must remain.
 func TestUninstallRemovesOnlyOurEntriesFromTheStatusOfARoute(t *testing.T) {
 	c, client := clusterWithRoutes(t)
 	written, err := writtenStatuses(t.Context(), c)

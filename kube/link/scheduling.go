@@ -18,14 +18,25 @@ import (
 
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
 	"github.com/federator/federator/peering/pb"
 )
 
+var (
+	codeNodes = problem.DeclareForCluster("nodes", problem.Error|problem.Warning, "Too few nodes have room",
+		"The pods [would never start](#scheduling-checks), because too few nodes can run them.")
+	codeStorage = problem.DeclareForCluster("storage", problem.Error, "No storage is available",
+		"The pods [would never start](#scheduling-checks), because they get no volumes.")
+	codeQuota = problem.DeclareForCluster("quota", problem.Error, "Quota would reject the pods",
+		"The pods [would never start](#scheduling-checks), because of a ResourceQuota.")
+	codeNoPrometheusOperator = problem.DeclareForCluster("no-prometheus-operator", problem.Error, "Prometheus Operator is missing",
+		"`--service-monitor` was passed, but the cluster has no ServiceMonitor kind.")
+)
+
 const (
-	// maxNodesExamined bounds the nodes whose pods are listed. If those have no room, the others
-	// are assumed to have some.
+	// maxNodesExamined limits the nodes whose pods are listed. Further nodes are assumed to be empty.
 	maxNodesExamined = 50
 
 	skipCheckHint = "; to install anyway, pass --skip-scheduling-check"
@@ -83,14 +94,15 @@ func Unschedulable(ctx context.Context, c *laptop.Cluster, f *Facts, manifests [
 	l := &problemList{subject: "context " + f.Context}
 	t.examineMonitor(c, l)
 	f.examineKeptVolumes(l, t.set.Spec.VolumeClaimTemplates)
-	if t.replicas == 0 || f.Expose == t.expose && f.Ready >= t.replicas && !t.addsGateway(f) { // no new pod is needed
+	allPodsRun := f.Expose == t.expose && f.Ready >= t.replicas && !t.addsGateway(f)
+	if t.replicas == 0 || allPodsRun {
 		return l.problems, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	if set, err := c.Core.AppsV1().StatefulSets(c.Namespace).Get(ctx, "federator", metav1.GetOptions{}); err == nil {
-		is, spec := &set.Spec.Template.Spec, &t.set.Spec.Template.Spec // install keeps what the user has added
-		spec.Tolerations, spec.NodeSelector = is.Tolerations, is.NodeSelector
+		existing, spec := &set.Spec.Template.Spec, &t.set.Spec.Template.Spec // install keeps what the user has added
+		spec.Tolerations, spec.NodeSelector = existing.Tolerations, existing.NodeSelector
 	}
 	nodes, err := c.Core.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err == nil && len(nodes.Items) == 0 {
@@ -101,7 +113,8 @@ func Unschedulable(ctx context.Context, c *laptop.Cluster, f *Facts, manifests [
 		t.examineNodes(ctx, c, l, nodes.Items)
 		t.examineGatewayNodes(ctx, c, l, nodes.Items)
 		if pod.Exposure(t.expose).UsesLoadBalancer() && !mayHaveBalancers(ctx, c, nodes.Items) {
-			l.noteIn(checksAddresses, warning, codeBalancerPending, "a controller for Services of type LoadBalancer", "no sign of one: no node belongs to a cloud provider, and no such Service has an address",
+			l.noteIn(checksAddresses, warning, codeBalancerPending, "a controller for Services of type LoadBalancer",
+				"no sign of one: no node belongs to a cloud provider, and no such Service has an address",
 				"no action is needed if one is installed; otherwise the replicas never start: install one, such as MetalLB, or use --expose hostport or pod")
 		}
 	}
@@ -110,18 +123,17 @@ func Unschedulable(ctx context.Context, c *laptop.Cluster, f *Facts, manifests [
 	return l.problems, nil
 }
 
-// examineMonitor reports a ServiceMonitor that cannot be applied, which would stop the installation
-// before its StatefulSet.
+// examineMonitor reports a ServiceMonitor that cannot be applied, which would stop the installation before its StatefulSet.
 func (t *installTarget) examineMonitor(c *laptop.Cluster, l *problemList) {
 	if t.monitor == "" {
 		return
 	}
 	if _, err := c.Core.Discovery().ServerResourcesForGroupVersion(t.monitor); apierrors.IsNotFound(err) {
-		l.note(severe, codeNoPrometheusOperator, "the API "+t.monitor+", for the ServiceMonitor", "the cluster does not serve it", "install the Prometheus operator first, or pass --service-monitor=false")
+		l.note(severe, codeNoPrometheusOperator, "the API "+t.monitor+", for the ServiceMonitor", "the cluster does not serve it",
+			"install the Prometheus operator first, or pass --service-monitor=false")
 	}
 }
 
-// examineNodes reports that the nodes have room for fewer replicas than are wanted.
 func (t *installTarget) examineNodes(ctx context.Context, c *laptop.Cluster, l *problemList, nodes []corev1.Node) {
 	spec := &t.set.Spec.Template.Spec
 	room, examined := 0, 0
@@ -130,7 +142,8 @@ func (t *installTarget) examineNodes(ctx context.Context, c *laptop.Cluster, l *
 		fit, reason := 0, whyUnschedulableOn(&nodes[i], spec)
 		if reason == "" {
 			var others []corev1.Pod
-			if examined++; examined <= maxNodesExamined {
+			examined++
+			if examined <= maxNodesExamined {
 				others = podsOn(ctx, c, nodes[i].Name)
 			}
 			fit, reason = roomOn(&nodes[i], others, spec, t.replicas)
@@ -166,7 +179,8 @@ func whyUnschedulableOn(n *corev1.Node, spec *corev1.PodSpec) string {
 	}
 	for _, taint := range n.Spec.Taints {
 		tolerated := slices.ContainsFunc(spec.Tolerations, func(t corev1.Toleration) bool {
-			return (t.Effect == "" || t.Effect == taint.Effect) && (t.Key == "" || t.Key == taint.Key) && (t.Operator == corev1.TolerationOpExists || t.Value == taint.Value)
+			applies := (t.Effect == "" || t.Effect == taint.Effect) && (t.Key == "" || t.Key == taint.Key)
+			return applies && (t.Operator == corev1.TolerationOpExists || t.Value == taint.Value)
 		})
 		if !tolerated && taint.Effect != corev1.TaintEffectPreferNoSchedule {
 			return "has the taint " + taint.ToString()
@@ -176,12 +190,13 @@ func whyUnschedulableOn(n *corev1.Node, spec *corev1.PodSpec) string {
 }
 
 // podsOn returns the pods that will keep using a node's resources. It leaves out federator's own pods, pods that are ending,
-// and pods that federator's would preempt.
+// and pods that federator's would preempt. After an error, it returns the pods that were read so far.
 func podsOn(ctx context.Context, c *laptop.Cluster, node string) (pods []corev1.Pod) {
-	_ = installed.EachPod(ctx, c, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node}, func(p *corev1.Pod) { // after an error, the node counts as empty
+	_ = installed.EachPod(ctx, c, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node}, func(p *corev1.Pod) {
 		own := p.Namespace == c.Namespace && laptop.Ordinal(p.Name) >= 0
-		leaves := p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed || p.Spec.Priority != nil && *p.Spec.Priority < 0
-		if p.Spec.NodeName == node && !own && !leaves {
+		ending := p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
+		preemptible := p.Spec.Priority != nil && *p.Spec.Priority < 0
+		if p.Spec.NodeName == node && !own && !ending && !preemptible {
 			pods = append(pods, *p)
 		}
 	})
@@ -199,15 +214,15 @@ func roomOn(n *corev1.Node, others []corev1.Pod, spec *corev1.PodSpec, wanted in
 			}
 		}
 	}
-	each := requestsOf(spec)
-	for _, name := range slices.Sorted(maps.Keys(each)) {
+	perPod := requestsOf(spec)
+	for _, name := range slices.Sorted(maps.Keys(perPod)) {
 		allocatable, known := n.Status.Allocatable[name]
 		free := allocatable.MilliValue()
 		for _, other := range others {
 			free -= requestsOf(&other.Spec)[name]
 		}
-		if n := int(max(0, free) / each[name]); known && n < fit {
-			fit, reason = n, fmt.Sprintf("has free %s for %d", name, n)
+		if count := int(max(0, free) / perPod[name]); known && count < fit {
+			fit, reason = count, fmt.Sprintf("has free %s for %d", name, count)
 		}
 	}
 	return fit, reason
@@ -248,11 +263,12 @@ func autoscales(ctx context.Context, c *laptop.Cluster, nodes []corev1.Node) boo
 
 // mayHaveBalancers is false if nothing shows that Services of type LoadBalancer get an address.
 func mayHaveBalancers(ctx context.Context, c *laptop.Cluster, nodes []corev1.Node) bool {
-	if slices.ContainsFunc(nodes, func(n corev1.Node) bool {
-		return n.Spec.ProviderID != "" && !strings.HasPrefix(n.Spec.ProviderID, "kind:")
-	}) {
-		return true
+	for _, n := range nodes {
+		if n.Spec.ProviderID != "" && !strings.HasPrefix(n.Spec.ProviderID, "kind:") {
+			return true // the node belongs to a cloud provider
+		}
 	}
 	list, err := c.Core.CoreV1().Services(metav1.NamespaceAll).List(ctx, metav1.ListOptions{Limit: installed.PageSize})
-	return err != nil || list.Continue != "" || slices.ContainsFunc(list.Items, func(s corev1.Service) bool { return len(s.Status.LoadBalancer.Ingress) > 0 })
+	hasAddress := func(s corev1.Service) bool { return len(s.Status.LoadBalancer.Ingress) > 0 }
+	return err != nil || list.Continue != "" || slices.ContainsFunc(list.Items, hasAddress)
 }

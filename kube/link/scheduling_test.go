@@ -36,21 +36,39 @@ func problemsText(problems []*pb.Problem) (text string) {
 }
 
 func nodeYAML(name, spec string) string {
-	return "{apiVersion: v1, kind: Node, metadata: {name: " + name + ", labels: {kubernetes.io/os: linux}}, spec: {" + spec + "}, status: {allocatable: {cpu: 1, memory: 4Gi, pods: 110}}}"
+	return "{apiVersion: v1, kind: Node, metadata: {name: " + name + ", labels: {kubernetes.io/os: linux}}, spec: {" +
+		spec + "}, status: {allocatable: {cpu: 1, memory: 4Gi, pods: 110}}}"
 }
 
+// Each case renders the manifests, with three replicas by default, and checks them against a cluster with the given objects. The
+// nodes a, b and c have 1 CPU and 4 GiB each.
 func TestInstallationThatCannotBeScheduledIsRefused(t *testing.T) {
-	const (
-		class     = "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: ssd, annotations: {storageclass.kubernetes.io/is-default-class: 'true'}}, provisioner: "
-		ssd       = class + "csi.example}"
-		byHand    = class + "kubernetes.io/no-provisioner}"
-		volume    = "{apiVersion: v1, kind: PersistentVolume, metadata: {name: v}, spec: {storageClassName: ssd, capacity: {storage: 10Gi}"
-		neighbour = "{apiVersion: v1, kind: Pod, metadata: {name: other, namespace: shop}, spec: {nodeName: a, containers: [{name: c, "
-		quota     = "{apiVersion: v1, kind: ResourceQuota, metadata: {name: q, namespace: federator-system}, spec: {hard: "
-		tolerant  = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: federator, namespace: federator-system}, spec: {template: {spec: {tolerations: [{key: gpu, operator: Exists}]}}}}"
-	)
-	a, b, c, tainted := nodeYAML("a", ""), nodeYAML("b", ""), nodeYAML("c", ""), nodeYAML("a", "taints: [{key: gpu, effect: NoSchedule}]")
-	hostport, one, balanced := deploy.Values{Expose: "hostport"}, deploy.Values{Replicas: 1}, deploy.Values{Expose: "loadbalancer"}
+	defaultClass := func(provisioner string) string {
+		return "{apiVersion: storage.k8s.io/v1, kind: StorageClass, " +
+			"metadata: {name: ssd, annotations: {storageclass.kubernetes.io/is-default-class: 'true'}}, provisioner: " + provisioner + "}"
+	}
+	volume := func(moreSpec string) string {
+		return "{apiVersion: v1, kind: PersistentVolume, metadata: {name: v}, " +
+			"spec: {storageClassName: ssd, capacity: {storage: 10Gi}" + moreSpec + "}}"
+	}
+	podOnA := func(container string) string {
+		return "{apiVersion: v1, kind: Pod, metadata: {name: other, namespace: shop}, " +
+			"spec: {nodeName: a, containers: [{name: c, " + container + "}]}}"
+	}
+	quota := func(hard string) string {
+		return "{apiVersion: v1, kind: ResourceQuota, metadata: {name: q, namespace: federator-system}, spec: {hard: " + hard + "}}"
+	}
+	const tolerant = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: federator, namespace: federator-system}, " +
+		"spec: {template: {spec: {tolerations: [{key: gpu, operator: Exists}]}}}}"
+	ssd := defaultClass("csi.example")
+	staticClass := defaultClass("kubernetes.io/no-provisioner")
+	a := nodeYAML("a", "")
+	b := nodeYAML("b", "")
+	c := nodeYAML("c", "")
+	tainted := nodeYAML("a", "taints: [{key: gpu, effect: NoSchedule}]")
+	hostport := deploy.Values{Expose: "hostport"}
+	oneReplica := deploy.Values{Replicas: 1}
+	balanced := deploy.Values{Expose: "loadbalancer"}
 	for name, tt := range map[string]struct {
 		values  deploy.Values
 		objects []string
@@ -70,7 +88,7 @@ func TestInstallationThatCannotBeScheduledIsRefused(t *testing.T) {
 		},
 		"a host port that is taken": {
 			values:  hostport,
-			objects: []string{ssd, a, b, c, neighbour + "ports: [{hostPort: 7946, protocol: UDP}]}]}}"},
+			objects: []string{ssd, a, b, c, podOnA("ports: [{hostPort: 7946, protocol: UDP}]")},
 			want:    "7946/UDP to pod shop/other",
 		},
 		"an autoscaler": {
@@ -78,17 +96,21 @@ func TestInstallationThatCannotBeScheduledIsRefused(t *testing.T) {
 			objects: []string{ssd, a, "{apiVersion: v1, kind: ConfigMap, metadata: {name: cluster-autoscaler-status, namespace: kube-system}}"},
 			want:    "warning nodes",
 		},
-		"a taint":                   {values: one, objects: []string{ssd, tainted}, want: "error nodes: room for 0: a has the taint gpu:NoSchedule"},
-		"a taint that is tolerated": {values: one, objects: []string{ssd, tainted, tolerant}, want: ""},
+		"a taint": {
+			values:  oneReplica,
+			objects: []string{ssd, tainted},
+			want:    "error nodes: room for 0: a has the taint gpu:NoSchedule",
+		},
+		"a taint that is tolerated": {values: oneReplica, objects: []string{ssd, tainted, tolerant}, want: ""},
 		"Windows": {
-			values:  one,
+			values:  oneReplica,
 			objects: []string{ssd, strings.Replace(a, "linux", "windows", 1)},
 			want:    "lacks the labels kubernetes.io/os=linux",
 		},
-		"a full node": {objects: []string{ssd, a, neighbour + "resources: {requests: {cpu: 850m}}}]}}"}, want: "a has free cpu for 1"},
+		"a full node": {objects: []string{ssd, a, podOnA("resources: {requests: {cpu: 850m}}")}, want: "a has free cpu for 1"},
 		"no nodes":    {want: "warning nodes"},
 		"no default storage class": {
-			values:  one,
+			values:  oneReplica,
 			objects: []string{a},
 			want:    "error storage: the cluster has no default StorageClass",
 		},
@@ -98,25 +120,25 @@ func TestInstallationThatCannotBeScheduledIsRefused(t *testing.T) {
 			objects: []string{ssd, a},
 			want:    "no StorageClass sdd; pass --storage-class with one of ssd",
 		},
-		"too few volumes": {objects: []string{byHand, a, volume + "}}"}, want: "2 too few"},
-		"enough volumes":  {values: one, objects: []string{byHand, a, volume + "}}"}, want: ""},
-		"a volume that is its own": {
-			values:  one,
-			objects: []string{byHand, a, volume + ", claimRef: {namespace: federator-system, name: data-federator-0}}}"},
+		"too few volumes": {objects: []string{staticClass, a, volume("")}, want: "2 too few"},
+		"enough volumes":  {values: oneReplica, objects: []string{staticClass, a, volume("")}, want: ""},
+		"a volume that the replica has already claimed": {
+			values:  oneReplica,
+			objects: []string{staticClass, a, volume(", claimRef: {namespace: federator-system, name: data-federator-0}")},
 			want:    "",
 		},
 		"a quota": {
-			objects: []string{ssd, a, quota + "{limits.memory: 4Gi, pods: 3}}}"},
+			objects: []string{ssd, a, quota("{limits.memory: 4Gi, pods: 3}")},
 			want:    "error quota: too little limits.memory (0 of 4Gi used);",
 		},
 		"a quota that demands limits": {
-			values:  one,
-			objects: []string{ssd, a, quota + "{limits.cpu: 4}}}"},
+			values:  oneReplica,
+			objects: []string{ssd, a, quota("{limits.cpu: 4}")},
 			want:    "error quota: it limits limits.cpu",
 		},
 		"a quota of load balancers": {
 			values:  balanced,
-			objects: []string{ssd, nodeYAML("a", "providerID: gce://a"), quota + "{services.loadbalancers: 3}}}"},
+			objects: []string{ssd, nodeYAML("a", "providerID: gce://a"), quota("{services.loadbalancers: 3}")},
 			want:    "services.loadbalancers",
 		},
 		"no load balancer controller": {values: balanced, objects: []string{ssd, a}, want: "warning balancer-pending"},
@@ -127,13 +149,18 @@ func TestInstallationThatCannotBeScheduledIsRefused(t *testing.T) {
 		},
 		"a paused installation": {values: deploy.Values{Paused: true}, objects: []string{tainted}, want: ""},
 	} {
-		tt.values.Region, tt.values.Cluster = "r", "c"
+		tt.values.Region = "r"
+		tt.values.Cluster = "c"
 		manifests, err := deploy.Render(tt.values)
 		if err != nil {
 			t.Fatal(err)
 		}
 		problems, err := Unschedulable(t.Context(), clusterOf(t, tt.objects...), &Facts{Context: "c"}, manifests)
-		if found := problemsText(problems); err != nil || !strings.Contains(found, tt.want) || len(problems) != min(1, len(tt.want)) {
+		wantCount := 0
+		if tt.want != "" {
+			wantCount = 1
+		}
+		if found := problemsText(problems); err != nil || !strings.Contains(found, tt.want) || len(problems) != wantCount {
 			t.Errorf("%s: expected %q, found %q, %v", name, tt.want, found, err)
 		}
 	}

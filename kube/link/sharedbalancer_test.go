@@ -6,15 +6,20 @@ import (
 	"testing"
 )
 
+// With --expose shared-loadbalancer, one Service needs an address and a port for each replica. Here it has ports for two. In
+// another mode, check advises deleting the Service, unless an old pod still uses it.
 func TestProblemsOfTheSharedLoadBalancerAreReported(t *testing.T) {
-	const service = `{apiVersion: v1, kind: Service, metadata: {name: federator-replicas, namespace: federator-system, labels: {app.kubernetes.io/name: federator}},
-  spec: {type: LoadBalancer, ports: [{name: federator-0, port: 7450}, {name: federator-1, port: 7451}]}, status: {loadBalancer: {ingress: [%s]}}}`
-	ready, pending := []string{fmt.Sprintf(service, "{hostname: lb.example}")}, []string{fmt.Sprintf(service, "")}
+	const service = `{apiVersion: v1, kind: Service,
+  metadata: {name: federator-replicas, namespace: federator-system, labels: {app.kubernetes.io/name: federator}},
+  spec: {type: LoadBalancer, ports: [{name: federator-0, port: 7450}, {name: federator-1, port: 7451}]},
+  status: {loadBalancer: {ingress: [%s]}}}`
+	ready := []string{fmt.Sprintf(service, "{hostname: lb.example}")}
+	pending := []string{fmt.Sprintf(service, "")}
 	const shared = "shared-loadbalancer"
 	for name, c := range map[string]struct {
 		facts   Facts
 		objects []string
-		want    string
+		want    string // a part of the problems, or "" for none
 	}{
 		"complete":            {Facts{Expose: shared, Replicas: 2}, ready, ""},
 		"paused":              {Facts{Expose: shared}, nil, ""},
@@ -31,7 +36,7 @@ func TestProblemsOfTheSharedLoadBalancerAreReported(t *testing.T) {
 		b.unused = b.lookAtUnused(t.Context(), cluster)
 		b.examine(&l)
 		b.examineUnused(&l)
-		if got := problemsText(l.problems); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if got := problemsText(l.problems); !strings.Contains(got, c.want) || (c.want == "" && got != "") {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

@@ -27,16 +27,25 @@ func TestSidecarThatDoesNotRunIsReported(t *testing.T) {
 		"state: {running: {startedAt: '2020-01-01T00:00:00Z'}}, ready: true": "",
 		"state: {waiting: {reason: PodInitializing}}":                        "",
 	} {
+		// The pending pod must be found with and without the label.
 		for _, labels := range []string{"federator.dev/sidecar: 'true'", ""} {
 			f := member("a")
-			cluster := clusterOf(t, "{apiVersion: v1, kind: Pod, metadata: {name: web-1, namespace: shop, labels: {"+labels+"}}, status: {phase: Pending, initContainerStatuses: ["+
+			cluster := clusterOf(t, "{apiVersion: v1, kind: Pod, metadata: {name: web-1, namespace: shop, labels: {"+
+				labels+"}}, status: {phase: Pending, initContainerStatuses: ["+
 				"{name: migrate, state: {terminated: {exitCode: 0}}}, {name: federator, "+status+"}]}}")
 			cluster.Context = f.Context
 			f.features = []installed.Snapshot{sidecarcheck.LookAtMeshed(t.Context(), cluster, time.Now())}
 			problems := Examine(f)
-			if found := problemsText(problems); !strings.Contains(found, want) || len(problems) != min(1, len(want)) ||
-				want != "" && !strings.Contains(found, "pod web-1 of namespace shop") {
-				t.Errorf("%s: expected %q, found %q", status, want, found)
+			found := problemsText(problems)
+			switch {
+			case want == "":
+				if len(problems) > 0 {
+					t.Errorf("%s: got %q, want no problem", status, found)
+				}
+			case len(problems) != 1 || !strings.Contains(found, want):
+				t.Errorf("%s: got %q, want one problem with %q", status, found, want)
+			case !strings.Contains(found, "pod web-1 of namespace shop"):
+				t.Errorf("%s: got %q, want the pod's name", status, found)
 			}
 		}
 	}
@@ -55,10 +64,11 @@ func TestWarningsOfAHealthyStartAreNotShownAsProgress(t *testing.T) {
 		{"could not become a member; trying again", time.Hour, true},
 	} {
 		f := member("a")
-		f.Ready, f.Pods = 2, []Pod{{Name: firstPod, Running: true}}
+		f.Ready = 2
+		f.Pods = []Pod{{Name: firstPod, Running: true}}
 		f.Pods[0].readLog([]byte(`{"level":"WARN","msg":"`+tt.message+`"}`), tt.age)
 		if progress := f.awaited(); strings.Contains(progress, tt.message) != tt.shown {
-			t.Errorf("after %s: found the progress %q", tt.age, progress)
+			t.Errorf("after %s: got the progress %q, want %q shown: %t", tt.age, progress, tt.message, tt.shown)
 		}
 		if found := problemsText(Examine(f)); !strings.Contains(found, "error pod: "+tt.message) {
 			t.Errorf("expected check to show every warning of a pod that is not ready, found %q", found)
@@ -66,10 +76,13 @@ func TestWarningsOfAHealthyStartAreNotShownAsProgress(t *testing.T) {
 	}
 }
 
+// The cluster has load balancers for the pods 0 and 1, and one for DNS, which is never reported. check advises deleting a pod's
+// load balancer if neither the installation nor a running pod needs it.
 func TestLoadBalancersThatNoPodUsesAreReported(t *testing.T) {
 	var services []string
 	for _, name := range []string{"federator-0", "federator-1-gossip", "federator-dns"} {
-		services = append(services, "{apiVersion: v1, kind: Service, metadata: {name: "+name+", namespace: federator-system, labels: {app.kubernetes.io/name: federator}}, spec: {type: LoadBalancer}}")
+		services = append(services, "{apiVersion: v1, kind: Service, metadata: {name: "+name+
+			", namespace: federator-system, labels: {app.kubernetes.io/name: federator}}, spec: {type: LoadBalancer}}")
 	}
 	for _, tt := range []struct {
 		facts Facts
@@ -84,7 +97,7 @@ func TestLoadBalancersThatNoPodUsesAreReported(t *testing.T) {
 		var l problemList
 		tt.facts.unusedBalancers = tt.facts.balancers().lookAtUnused(t.Context(), clusterOf(t, services...))
 		tt.facts.balancers().examineUnused(&l)
-		if found := problemsText(l.problems); !strings.Contains(found, tt.want) || tt.want == "" && found != "" {
+		if found := problemsText(l.problems); !strings.Contains(found, tt.want) || (tt.want == "" && found != "") {
 			t.Errorf("%s with %d replicas: expected %q, found %q", tt.facts.Expose, tt.facts.Replicas, tt.want, found)
 		}
 	}

@@ -18,15 +18,13 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
-// writtenStatus is a status that federator wrote on a user's object, such as a ServiceExport. It would
-// become stale after an uninstallation.
+// writtenStatus is a status that federator wrote on a user's object. Uninstalling removes it, because it would become stale.
 type writtenStatus struct {
 	resource schema.GroupVersionResource
 	object   *unstructured.Unstructured
 }
 
-// writtenStatuses finds the statuses that federator wrote in a cluster. It skips Drills, whose status is
-// a historical record.
+// writtenStatuses finds the statuses that federator wrote in a cluster. It skips Drills, whose status is a historical record.
 func writtenStatuses(ctx context.Context, c *laptop.Cluster) ([]writtenStatus, error) {
 	var out []writtenStatus
 	for _, resource := range []schema.GroupVersionResource{
@@ -49,33 +47,34 @@ func writtenStatuses(ctx context.Context, c *laptop.Cluster) ([]writtenStatus, e
 	return append(out, routingStatuses(ctx, c)...), nil
 }
 
-// isOwnStatus reports whether a managed-fields entry is a status that federator wrote.
 func isOwnStatus(f metav1.ManagedFieldsEntry) bool {
 	return f.Manager == imports.FieldManager && f.Subresource == "status" && f.FieldsV1 != nil && len(f.FieldsV1.GetRawBytes()) > len(`{}`)
 }
 
-// withdraw removes the status. On a ServiceExport it uses an empty apply, which removes only
-// federator's conditions.
-func (x writtenStatus) withdraw(ctx context.Context, c *laptop.Cluster) error {
-	name := x.object.GetName()
+// withdraw removes the status. On a ServiceExport it uses an empty apply, which removes only federator's conditions.
+func (s writtenStatus) withdraw(ctx context.Context, c *laptop.Cluster) error {
+	name := s.object.GetName()
 	patchType := types.MergePatchType
 	patch := map[string]any{"status": nil}
 	options := metav1.PatchOptions{FieldManager: fieldManager}
-	if x.resource.Resource == mcsv1beta1.ServiceExportPluralName {
-		patchType, options.Force = types.ApplyPatchType, new(true)
-		patch = map[string]any{"apiVersion": x.object.GetAPIVersion(), "kind": x.object.GetKind(), "metadata": map[string]any{"name": name, "uid": x.object.GetUID()}}
+	if s.resource.Resource == mcsv1beta1.ServiceExportPluralName {
+		patchType = types.ApplyPatchType
+		options.Force = new(true)
+		metadata := map[string]any{"name": name, "uid": s.object.GetUID()}
+		patch = map[string]any{"apiVersion": s.object.GetAPIVersion(), "kind": s.object.GetKind(), "metadata": metadata}
 	}
-	if list := sharedList(x.object); list != "" { // other controllers' entries stay
-		_, others := parentStatuses(x.object)
-		patch = map[string]any{"metadata": map[string]any{"resourceVersion": x.object.GetResourceVersion()}, "status": map[string]any{list: others}}
+	if list := sharedList(s.object); list != "" { // a route or policy of the Gateway API: keep other controllers' entries
+		_, others := parentStatuses(s.object)
+		metadata := map[string]any{"resourceVersion": s.object.GetResourceVersion()}
+		patch = map[string]any{"metadata": metadata, "status": map[string]any{list: others}}
 	}
 	body, err := json.Marshal(patch)
 	if err != nil {
 		return err
 	}
-	_, err = c.Dynamic.Resource(x.resource).Namespace(x.object.GetNamespace()).Patch(ctx, name, patchType, body, options, "status")
+	_, err = c.Dynamic.Resource(s.resource).Namespace(s.object.GetNamespace()).Patch(ctx, name, patchType, body, options, "status")
 	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // the object was already deleted or replaced
-		return fmt.Errorf("the status of %s %s/%s in %s: %w", x.object.GetKind(), x.object.GetNamespace(), name, c.Context, err)
+		return fmt.Errorf("the status of %s %s/%s in %s: %w", s.object.GetKind(), s.object.GetNamespace(), name, c.Context, err)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ const (
 	noProvisioner = "kubernetes.io/no-provisioner"
 )
 
-// examineStorage reports that the replicas' disks can be neither provisioned nor found.
+// examineStorage reports, before an installation, that the replicas' disks can be neither provisioned nor found.
 func (t *installTarget) examineStorage(ctx context.Context, c *laptop.Cluster, l *problemList) {
 	if len(t.set.Spec.VolumeClaimTemplates) == 0 {
 		return
@@ -58,7 +58,7 @@ func (t *installTarget) examineStorage(ctx context.Context, c *laptop.Cluster, l
 	l.note(severe, codeStorage, fmt.Sprintf("a disk for each of %d replicas", t.replicas), found, action+skipCheckHint)
 }
 
-// classOf returns the class that a claim gets. The name is empty if there is no default class.
+// classOf returns the class that a claim gets. A missing class is nil, and a missing default class also has no name.
 func classOf(claim *corev1.PersistentVolumeClaimSpec, classes []storagev1.StorageClass) (string, *storagev1.StorageClass) {
 	i := slices.IndexFunc(classes, func(c storagev1.StorageClass) bool {
 		if claim.StorageClassName != nil {
@@ -85,12 +85,13 @@ func (t *installTarget) missingVolumes(ctx context.Context, c *laptop.Cluster, c
 	for _, v := range volumes.Items {
 		ref := v.Spec.ClaimRef
 		fits := v.Spec.StorageClassName == class && v.Spec.Capacity.Storage().Cmp(*claim.Resources.Requests.Storage()) >= 0
-		if ref == nil && fits {
+		claimedByReplica := false
+		if ref != nil && ref.Namespace == c.Namespace && v.Status.Phase != corev1.VolumeReleased {
+			ordinal := laptop.Ordinal(strings.TrimPrefix(ref.Name, claimPrefix))
+			claimedByReplica = ordinal >= 0 && ordinal < t.replicas
+		}
+		if claimedByReplica || (ref == nil && fits) {
 			missing--
-		} else if ref != nil && ref.Namespace == c.Namespace && v.Status.Phase != corev1.VolumeReleased {
-			if n := laptop.Ordinal(strings.TrimPrefix(ref.Name, claimPrefix)); n >= 0 && n < t.replicas {
-				missing--
-			}
 		}
 	}
 	return missing, true

@@ -28,15 +28,15 @@ type Uninstall struct {
 	Progress func(string)
 }
 
-// Plan returns the problems that prevent uninstalling, and the steps that Run would take.
-// It changes nothing.
+// Plan returns the problems that prevent uninstalling, and the steps that Run would take. It changes nothing.
 func (u *Uninstall) Plan(ctx context.Context) (problems []*pb.Problem, steps []string, err error) {
 	facts := Look(ctx, u.Cluster, ToUninstall)
-	l := &unlinkState{region: facts.Region, from: &facts, cluster: &facts}
-	if err := (&Unlink{From: u.Cluster}).queryRegion(ctx, l, true); err != nil {
+	// Borrow the query of Unlink to find replicas of this region in other clusters. Here the cluster asks its own replicas.
+	state := &unlinkState{region: facts.Region, from: &facts, cluster: &facts}
+	if err := (&Unlink{From: u.Cluster}).queryRegion(ctx, state); err != nil {
 		return nil, nil, err
 	}
-	problems = u.blockers(&facts, l.others)
+	problems = u.blockers(&facts, state.replicasElsewhere)
 	if facts.Unreachable != "" {
 		return problems, nil, nil
 	}
@@ -52,7 +52,7 @@ func (u *Uninstall) Plan(ctx context.Context) (problems []*pb.Problem, steps []s
 	return problems, steps, nil
 }
 
-// lostCA describes what a federation loses with this cluster, or returns "" if it has none.
+// lostCA returns the step of the plan that warns of deleting the CA keys, or "" if the cluster has none.
 func (f *Facts) lostCA() string {
 	const consequence = "no certificate can be issued or renewed afterwards, unless you restore a backup"
 	switch {
@@ -64,8 +64,7 @@ func (f *Facts) lostCA() string {
 	return ""
 }
 
-// blockers returns the reasons not to uninstall. outside names the region's replicas that run in
-// other clusters.
+// blockers returns the reasons not to uninstall. outside names the region's replicas that run in other clusters.
 func (u *Uninstall) blockers(f *Facts, outside []string) []*pb.Problem {
 	const expected = "a cluster that is not linked to others"
 	out := &problemList{subject: "context " + f.Context}
@@ -88,7 +87,8 @@ func (u *Uninstall) blockers(f *Facts, outside []string) []*pb.Problem {
 		out.note(severe, codeLinked, expected, "its federation also has the regions "+brief.List(linked, installed.MaxNamed),
 			"pass --from with the context of a cluster that stays; to remove the whole federation, uninstall the authority region last")
 	case len(outside) > 0:
-		out.note(severe, codeOthers, expected, "its region also has the replicas "+brief.List(outside, installed.MaxNamed), "remove those replicas first with federator leave NAME")
+		out.note(severe, codeOthers, expected, "its region also has the replicas "+brief.List(outside, installed.MaxNamed),
+			"remove those replicas first with federator leave NAME")
 	case f.Installed && f.Agent == nil && !neverJoined && !u.Force:
 		out.note(severe, codeLinked, expected, strings.TrimSuffix("no replica answers, so it may be linked: "+f.Silent, ": "),
 			"pass --from with the context of a cluster that stays, or --force if there is none")
@@ -102,7 +102,7 @@ func (u *Uninstall) blockers(f *Facts, outside []string) []*pb.Problem {
 func (u *Uninstall) Run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(u.Within, 10*time.Minute))
 	defer cancel()
-	steps := &Unlink{Cluster: u.Cluster, Uninstall: true, Progress: u.Progress}
+	unlink := &Unlink{Cluster: u.Cluster, Uninstall: true, Progress: u.Progress} // only its steps that stop and delete are used
 	return poll(ctx, func(ctx context.Context) (string, error) {
 		switch f := Again(ctx, u.Cluster); {
 		case f.Unreachable != "":
@@ -110,17 +110,16 @@ func (u *Uninstall) Run(ctx context.Context) error {
 		case f.Ending:
 			return "namespace " + f.Namespace + " to be deleted", nil
 		case f.Installed && f.Replicas > 0:
-			return pollAgain, steps.do(ctx, unlinkStop, nil)
+			return pollAgain, unlink.do(ctx, unlinkStop, nil)
 		case len(f.Pods) > 0: // a running replica would create the imports again
 			return "the pods of federator to stop", nil
 		case len(installedObjects(ctx, u.Cluster, &f)) > 0:
-			return pollAgain, steps.uninstall(ctx)
+			return pollAgain, unlink.uninstall(ctx)
 		}
 		return "", nil
 	}, u.Progress)
 }
 
-// mayBeForeignNamespace reports whether the namespace exists without federator's StatefulSet.
 func (f *Facts) mayBeForeignNamespace() bool { return f.HasNamespace && !f.Ending && !f.Installed }
 
 func (l *problemList) noteForeignNamespace(f *Facts) {

@@ -11,13 +11,18 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
+// uninstall refuses a cluster that is linked to others, or might be. --force overrides only the doubt. member("west", "east") is
+// a region west that knows east, and cluster("west") is an installation whose replicas do not respond.
 func TestUninstallRefusesAClusterThatMayBeLinked(t *testing.T) {
-	with := func(f *Facts, change func(*Facts)) *Facts { change(f); return f }
+	with := func(f *Facts, change func(*Facts)) *Facts {
+		change(f)
+		return f
+	}
 	for name, test := range map[string]struct {
 		facts   *Facts
-		outside []string
+		outside []string // the region's replicas in other clusters
 		force   bool
-		want    string
+		want    string // the severity and code of the problem, or "" for none
 	}{
 		"the only region":            {facts: member("west")},
 		"the others were removed":    {facts: with(member("west", "east"), func(f *Facts) { f.Agent.Regions[1].Removed = true })},
@@ -60,7 +65,8 @@ func TestUninstallStopsTheReplicasAndThenDeletesTheNamespace(t *testing.T) {
 			writes = append(writes, verb+" "+action.GetResource().Resource)
 		}
 	}
-	if want := []string{"patch statefulsets", "delete namespaces", "delete clusterrolebindings", "delete clusterroles"}; !slices.Equal(slices.Compact(writes), want) {
+	want := []string{"patch statefulsets", "delete namespaces", "delete clusterrolebindings", "delete clusterroles"}
+	if !slices.Equal(slices.Compact(writes), want) {
 		t.Errorf("got %q, want %q", writes, want)
 	}
 	if _, err := core.CoreV1().Namespaces().Get(t.Context(), c.Namespace, metav1.GetOptions{}); !apierrors.IsNotFound(err) {

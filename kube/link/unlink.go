@@ -41,74 +41,75 @@ type Unlink struct {
 	Now      func() time.Time
 }
 
-// Plan returns the problems of both clusters, and the steps that Run would take. It changes
-// nothing.
+// Plan returns the problems of both clusters, and the steps that Run would take. It changes nothing.
 func (u *Unlink) Plan(ctx context.Context) (problems []*pb.Problem, steps []string, err error) {
-	l, err := u.look(ctx, true)
+	state, err := u.look(ctx, true)
 	if err != nil {
 		return nil, nil, err
 	}
-	return l.problems(), l.steps(), nil
+	return state.problems(), state.steps(), nil
 }
 
 // look collects the state of both clusters. forPlan adds the checks that only Plan needs.
 func (u *Unlink) look(ctx context.Context, forPlan bool) (*unlinkState, error) {
-	see := func(c *laptop.Cluster, p Purpose) Facts {
+	factsOf := func(c *laptop.Cluster, p Purpose) Facts {
 		if forPlan {
 			return Look(ctx, c, p)
 		}
 		return Again(ctx, c)
 	}
-	from := see(u.From, ToAsk)
-	l := &unlinkState{region: u.Region, from: &from, drain: cmp.Or(u.Drain, 30*time.Second), uninstall: u.Uninstall, force: u.Force, now: from.now(u.Now())}
+	from := factsOf(u.From, ToAsk)
+	state := &unlinkState{region: u.Region, from: &from, drain: cmp.Or(u.Drain, 30*time.Second), uninstall: u.Uninstall, force: u.Force, now: from.now(u.Now())}
 	if u.Cluster != nil {
 		purpose := ToUnlink
 		if u.Uninstall {
 			purpose = ToUninstall
 		}
-		c := see(u.Cluster, purpose)
-		l.cluster = &c
-		l.region = cmp.Or(c.Region, u.Region)
+		c := factsOf(u.Cluster, purpose)
+		state.cluster = &c
+		state.region = cmp.Or(c.Region, u.Region)
 		if u.Region != "" && c.Region != "" && c.Region != u.Region {
 			return nil, fmt.Errorf("context %s is region %s, but --region is %s; pass only one of --context and --region", c.Context, c.Region, u.Region)
 		}
 		if u.Uninstall && c.Unreachable == "" {
-			l.left = installedObjects(ctx, u.Cluster, &c)
+			state.remainingObjects = installedObjects(ctx, u.Cluster, &c)
 		}
 	}
-	if l.region == "" {
-		if l.cluster != nil && l.cluster.Unreachable == "" {
-			return l, nil // a cluster without an installation is not linked
+	if state.region == "" {
+		if state.cluster != nil && state.cluster.Unreachable == "" {
+			return state, nil // a cluster without an installation is not linked
 		}
 		return nil, errors.New("cannot determine the cluster's region; pass --region, and omit --context if the cluster no longer exists")
 	}
-	return l, u.queryRegion(ctx, l, forPlan)
+	if !forPlan {
+		return state, nil
+	}
+	return state, u.queryRegion(ctx, state)
 }
 
 // queryRegion asks a remaining replica for the services and members that depend on the region.
-func (u *Unlink) queryRegion(ctx context.Context, l *unlinkState, forPlan bool) error {
-	if l.from.Agent == nil || l.from.region(l.region) == nil || !forPlan {
+func (u *Unlink) queryRegion(ctx context.Context, state *unlinkState) error {
+	if state.from.Agent == nil || state.from.region(state.region) == nil {
 		return nil
 	}
 	return u.withAgent(ctx, func(client pb.OperatorClient) error {
 		err := pages.Each(ctx, &pb.ServicesRequest{Page: &pb.Page{}}, client.Services, func(part *pb.ServicesResponse, _ bool) error {
-			l.only = append(l.only, servedOnlyIn(l.region, part.GetServices())...)
+			state.servedOnlyHere = append(state.servedOnlyHere, servedOnlyIn(state.region, part.GetServices())...)
 			return nil
 		})
 		if err != nil {
 			return err
 		}
-		members, err := client.Members(ctx, &pb.MembersRequest{Region: l.region})
+		members, err := client.Members(ctx, &pb.MembersRequest{Region: state.region})
 		for _, m := range members.GetMembers() {
-			if r := m.GetReplica(); l.cluster != nil && l.cluster.Cluster != "" && r.GetCluster() != l.cluster.Cluster {
-				l.others = append(l.others, r.GetName()+" of cluster "+r.GetCluster())
+			if r := m.GetReplica(); state.cluster != nil && state.cluster.Cluster != "" && r.GetCluster() != state.cluster.Cluster {
+				state.replicasElsewhere = append(state.replicasElsewhere, r.GetName()+" of cluster "+r.GetCluster())
 			}
 		}
 		return err
 	})
 }
 
-// withAgent calls use with a client for a replica of the remaining cluster.
 func (u *Unlink) withAgent(ctx context.Context, use func(pb.OperatorClient) error) error {
 	agent, err := u.From.Agent(ctx)
 	if err != nil {
@@ -122,32 +123,33 @@ func (u *Unlink) Run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(u.Within, 10*time.Minute))
 	defer cancel()
 	return poll(ctx, func(ctx context.Context) (string, error) {
-		l, err := u.look(ctx, false)
+		state, err := u.look(ctx, false)
 		if err != nil {
 			return "", err
 		}
-		u.Region = cmp.Or(u.Region, l.region) // remember the region, which cannot be read after the uninstallation
-		what, why := l.next()
-		switch what {
+		u.Region = cmp.Or(u.Region, state.region) // remember the region, which cannot be read after the uninstallation
+		step, awaited := state.next()
+		switch step {
 		case unlinkDone:
 			return "", nil
 		case unlinkWait:
-			return why, nil
+			return awaited, nil
 		}
-		err = u.do(ctx, what, l)
-		if reason := reasonOf(err); reason == "STILL_ANSWERS" || reason == "NOT_AGREED" { // other regions notice the shutdown a little later
+		err = u.do(ctx, step, state)
+		// The removal is refused until the other regions have noticed that the replicas have stopped.
+		if reason := reasonOf(err); reason == "STILL_ANSWERS" || reason == "NOT_AGREED" {
 			return "the other regions to agree: " + status.Convert(err).Message(), nil
 		}
 		return pollAgain, err
 	}, u.Progress)
 }
 
-func (u *Unlink) do(ctx context.Context, what unlinkStep, l *unlinkState) error {
-	switch what {
+func (u *Unlink) do(ctx context.Context, step unlinkStep, state *unlinkState) error {
+	switch step {
 	case unlinkDrain:
-		u.Progress("evacuating region " + l.region)
+		u.Progress("evacuating region " + state.region)
 		return u.withAgent(ctx, func(client pb.OperatorClient) error {
-			e, err := client.Evacuate(ctx, &pb.EvacuateRequest{Region: l.region, Duration: durationpb.New(l.drain + time.Hour), Reason: "federator unlink"})
+			e, err := client.Evacuate(ctx, &pb.EvacuateRequest{Region: state.region, Duration: durationpb.New(state.drain + time.Hour), Reason: "federator unlink"})
 			if e.GetIgnored() != "" {
 				u.Progress("some services keep using the region until it is removed: " + e.GetIgnored())
 			}
@@ -165,14 +167,14 @@ func (u *Unlink) do(ctx context.Context, what unlinkStep, l *unlinkState) error 
 			[]byte(`{"spec":{"replicas":0}}`), metav1.PatchOptions{FieldManager: fieldManager})
 		return err
 	case unlinkRemove:
-		u.Progress("removing region " + l.region)
+		u.Progress("removing region " + state.region)
 		return u.withAgent(ctx, func(client pb.OperatorClient) error {
-			_, err := client.RemoveRegion(ctx, &pb.RemoveRegionRequest{Region: l.region, Epoch: l.from.region(l.region).GetEpoch(), Force: u.Force})
+			_, err := client.RemoveRegion(ctx, &pb.RemoveRegionRequest{Region: state.region, Epoch: state.from.region(state.region).GetEpoch(), Force: u.Force})
 			return err
 		})
 	case unlinkEndEvacuation:
 		return u.withAgent(ctx, func(client pb.OperatorClient) error {
-			_, err := client.StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: l.region})
+			_, err := client.StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: state.region})
 			return err
 		})
 	case unlinkUninstall:
@@ -181,7 +183,6 @@ func (u *Unlink) do(ctx context.Context, what unlinkStep, l *unlinkState) error 
 	return nil
 }
 
-// reasonOf is the reason that a replica gives with a refusal.
 func reasonOf(err error) string {
 	for _, d := range status.Convert(err).Details() {
 		if info, ok := d.(*errdetails.ErrorInfo); ok {
@@ -213,8 +214,7 @@ func installedObjects(ctx context.Context, c *laptop.Cluster, f *Facts) []string
 	if list, err := writtenStatuses(ctx, c); err == nil && len(list) > 0 {
 		out = append(out, fmt.Sprintf("the status of %d ServiceExports, routes and policies", len(list)))
 	}
-	dns := lookDNS(ctx, c)
-	if change, err := PlanNoDNS(dns); err == nil && !change.None() {
+	if change, err := PlanNoDNS(LookDNS(ctx, c)); err == nil && !change.None() {
 		out = append(out, "the zone in the cluster's DNS")
 	}
 	return out
@@ -227,7 +227,7 @@ func (u *Unlink) uninstall(ctx context.Context) error {
 	if err := uninstallOptional(ctx, c, u.Progress); err != nil {
 		return err
 	}
-	switch change, err := PlanNoDNS(lookDNS(ctx, c)); {
+	switch change, err := PlanNoDNS(LookDNS(ctx, c)); {
 	case err != nil:
 		u.Progress("the DNS of " + c.Context + " is left unchanged: " + err.Error())
 	case !change.None():
@@ -251,28 +251,29 @@ func (u *Unlink) uninstall(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, x := range statuses {
-		if err := x.withdraw(ctx, c); err != nil {
+	for _, written := range statuses {
+		if err := written.withdraw(ctx, c); err != nil {
 			return err
 		}
 	}
 	if api, err := podsigner.Discover(ctx, c.Core); err == nil {
-		if err := deleteError("ClusterTrustBundle "+podsigner.BundleName, c.Dynamic.Resource(api.Bundles).Delete(ctx, podsigner.BundleName, metav1.DeleteOptions{})); err != nil {
+		err := c.Dynamic.Resource(api.Bundles).Delete(ctx, podsigner.BundleName, metav1.DeleteOptions{})
+		if err := deleteError("ClusterTrustBundle "+podsigner.BundleName, err); err != nil {
 			u.Progress("the ClusterTrustBundle, which has only public certificates, remains in " + c.Context + ": " + err.Error())
 		}
 	}
 	u.Progress("deleting the namespace " + c.Namespace + " of " + c.Context)
+	roles := c.Core.RbacV1().ClusterRoles()
 	return errors.Join(
 		deleteError("namespace "+c.Namespace, c.Core.CoreV1().Namespaces().Delete(ctx, c.Namespace, metav1.DeleteOptions{})),
 		deleteError("ClusterRoleBinding federator", c.Core.RbacV1().ClusterRoleBindings().Delete(ctx, "federator", metav1.DeleteOptions{})),
-		deleteError("ClusterRole federator-exports", c.Core.RbacV1().ClusterRoles().Delete(ctx, "federator-exports", metav1.DeleteOptions{})),
-		deleteError("ClusterRole federator-policies", c.Core.RbacV1().ClusterRoles().Delete(ctx, "federator-policies", metav1.DeleteOptions{})),
-		deleteError("ClusterRole federator", c.Core.RbacV1().ClusterRoles().Delete(ctx, "federator", metav1.DeleteOptions{})),
+		deleteError("ClusterRole federator-exports", roles.Delete(ctx, "federator-exports", metav1.DeleteOptions{})),
+		deleteError("ClusterRole federator-policies", roles.Delete(ctx, "federator-policies", metav1.DeleteOptions{})),
+		deleteError("ClusterRole federator", roles.Delete(ctx, "federator", metav1.DeleteOptions{})),
 	)
 }
 
-// deleteError wraps the error of a deletion. It returns nil if the object is already gone or being
-// deleted.
+// deleteError wraps the error of a deletion. It returns nil if the object is already gone or being deleted.
 func deleteError(what string, err error) error {
 	if err == nil || apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 		return nil

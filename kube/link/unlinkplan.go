@@ -2,7 +2,6 @@ package link
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +22,7 @@ var (
 		"Some services have healthy endpoints only in the region that is being removed.")
 )
 
+// unlinkStep is what [Unlink.Run] does next to remove a region from the federation.
 type unlinkStep int
 
 const (
@@ -35,11 +35,10 @@ const (
 	unlinkStop
 	unlinkRemove
 	unlinkEndEvacuation
-	// unlinkUninstall deletes the installed objects.
 	unlinkUninstall
 )
 
-// unlinkState is the input for choosing the next step.
+// unlinkState is what [Unlink] knows about both clusters. Its methods derive the plan and the next step, without I/O.
 type unlinkState struct {
 	region string
 	// from is a remaining cluster. cluster is the one that leaves, or nil if it is unreachable or gone.
@@ -47,102 +46,109 @@ type unlinkState struct {
 	drain         time.Duration
 	uninstall     bool
 	force         bool
-	// others are the members of the region that are not in the cluster.
-	others []string
-	// only are the services that have healthy endpoints only in this region.
-	only []string
-	// left describes the installed objects that still exist.
-	left []string
-	now  time.Time
+
+	replicasElsewhere []string // the region's replicas outside the cluster that leaves
+	servedOnlyHere    []string // the services that have healthy endpoints only in this region
+	remainingObjects  []string // descriptions of the installed objects that still exist
+	now               time.Time
 }
 
 // problems returns the problems that prevent the removal, and warnings about it.
 func (l *unlinkState) problems() []*pb.Problem {
-	f := &problemList{subject: "context " + l.from.Context}
-	l.from.examineBasics(f)
+	out := &problemList{subject: "context " + l.from.Context}
+	l.from.examineBasics(out)
 	if l.from.Unreachable == "" {
-		l.from.examineInviter(f)
+		l.from.examineInviter(out)
 	}
 	if c := l.cluster; c != nil {
-		f.subject = "context " + c.Context
-		c.examineBasics(f)
-		if c.Unreachable != "" {
-			f.problems[len(f.problems)-1].Action += "; if the cluster no longer exists: federator unlink --region " + l.region + " --from " + l.from.Context
+		out.subject = "context " + c.Context
+		c.examineBasics(out)
+		if c.Unreachable != "" { // extend the problem that examineBasics has just added
+			out.problems[len(out.problems)-1].Action += "; if the cluster no longer exists: federator unlink --region " + l.region + " --from " + l.from.Context
 		}
 		if l.uninstall {
-			f.add(c.at().ExamineUninstall())
+			out.add(c.at().ExamineUninstall())
 		} else {
-			f.add(c.at().ExamineStop(c.Replicas))
+			out.add(c.at().ExamineStop(c.Replicas))
 		}
-		c.warnOfDependents(f)
+		c.warnOfDependents(out)
 		switch {
 		case c.ID != "" && c.ID == l.from.ID:
-			f.note(severe, codeSameCluster, "--from to name a cluster that stays in the federation", "it names the cluster that is being removed", "pass another cluster of the federation to --from")
+			out.note(severe, codeSameCluster, "--from to name a cluster that stays in the federation",
+				"it names the cluster that is being removed", "pass another cluster of the federation to --from")
 		case c.Agent != nil && l.from.Agent != nil && c.trustDomain() != l.from.trustDomain():
-			f.note(severe, codeOtherFederation, "a member of "+l.from.trustDomain(), "it is a member of "+c.trustDomain(), "pass a cluster of that federation to --from")
+			out.note(severe, codeOtherFederation, "a member of "+l.from.trustDomain(), "it is a member of "+c.trustDomain(), "pass a cluster of that federation to --from")
 		case l.uninstall && !l.force && c.mayBeForeignNamespace():
-			f.noteForeignNamespace(c)
+			out.noteForeignNamespace(c)
 		}
 	}
-	r := l.from.region(l.region)
-	f.subject = "region " + l.region
-	if c := l.cluster; c != nil && c.Agent == nil && c.Waits && r.GetReach() == "reachable" {
-		f.note(severe, codeRegionTaken, "the region to run in this cluster", "the pods of "+c.Context+" have not joined, but the region is reachable, so it runs in another cluster", "pass that cluster's context to --context")
+	region := l.from.region(l.region)
+	out.subject = "region " + l.region
+	if c := l.cluster; c != nil && c.Agent == nil && c.Waits && region.GetReach() == "reachable" {
+		out.note(severe, codeRegionTaken, "the region to run in this cluster", "the pods of "+c.Context+
+			" have not joined, but the region is reachable, so it runs in another cluster", "pass that cluster's context to --context")
 	}
 	switch {
-	case r.GetAuthority():
-		f.note(severe, codeAuthority, "a region other than the authority region", "it is the authority region, which admits and removes regions", "remove the other regions instead, or see docs/operations.md, \"The authority region is lost\"")
-	case r.GetOwn():
-		f.note(severe, codeOwnRegion, "--from to name a cluster in another region", "it names a cluster in region "+l.region+" itself", "pass a cluster that stays in the federation to --from")
+	case region.GetAuthority():
+		out.note(severe, codeAuthority, "a region other than the authority region",
+			"it is the authority region, which admits and removes regions",
+			"remove the other regions instead, or see docs/operations.md, \"The authority region is lost\"")
+	case region.GetOwn():
+		out.note(severe, codeOwnRegion, "--from to name a cluster in another region",
+			"it names a cluster in region "+l.region+" itself", "pass a cluster that stays in the federation to --from")
 	}
-	if len(l.others) > 0 {
-		f.note(severe, codeOthers, "a region with replicas only in this cluster", "it also has "+brief.List(l.others, installed.MaxNamed), "remove those replicas first, with federator leave")
+	if len(l.replicasElsewhere) > 0 {
+		out.note(severe, codeOthers, "a region with replicas only in this cluster",
+			"it also has "+brief.List(l.replicasElsewhere, installed.MaxNamed), "remove those replicas first, with federator leave")
 	}
 	if network, stranded := strandedRegions(l.from.Agent.GetTopology(), l.region); len(stranded) > 0 {
-		f.note(warning, codeNoGateway, "another gateway in the network "+network, "the regions "+brief.List(stranded, installed.MaxNamed)+" use only the gateways of this region",
-			"add gateways to one of them first, or they lose the other networks: federator install --context CLUSTER --network "+network+" --gateway-replicas 2, or with Helm the value gateway.replicas=2")
+		out.note(warning, codeNoGateway, "another gateway in the network "+network,
+			"the regions "+brief.List(stranded, installed.MaxNamed)+" use only the gateways of this region",
+			"add gateways to one of them first, or they lose the other networks: federator install --context CLUSTER --network "+
+				network+" --gateway-replicas 2, or with Helm the value gateway.replicas=2")
 	}
-	if len(l.only) > 0 {
-		f.note(warning, codeOnlyThere, "every service to have healthy endpoints in another region", fmt.Sprintf("%d are served there only: %s", len(l.only), brief.List(l.only, installed.MaxNamed)), "export them from another cluster first, or they will have no endpoints")
+	if len(l.servedOnlyHere) > 0 {
+		out.note(warning, codeOnlyThere, "every service to have healthy endpoints in another region",
+			fmt.Sprintf("%d are served there only: %s", len(l.servedOnlyHere), brief.List(l.servedOnlyHere, installed.MaxNamed)),
+			"export them from another cluster first, or they will have no endpoints")
 	}
-	return f.problems
+	return out.problems
 }
 
 // next returns the next step, with its reason or what it is waiting for.
 func (l *unlinkState) next() (unlinkStep, string) {
-	f, c := l.from, l.cluster
-	if f.Agent == nil {
-		return unlinkWait, f.Context + ": a replica that answers: " + f.Silent + f.Unreachable
+	from, leaving := l.from, l.cluster
+	if from.Agent == nil {
+		return unlinkWait, from.Context + ": a replica that answers: " + from.Silent + from.Unreachable
 	}
-	if c != nil && c.Unreachable != "" { // its state is unknown, so do not assume that it is empty
-		return unlinkWait, c.Context + ": the API server: " + c.Unreachable
+	if leaving != nil && leaving.Unreachable != "" { // its state is unknown, so do not assume that it is empty
+		return unlinkWait, leaving.Context + ": the API server: " + leaving.Unreachable
 	}
-	if r := f.region(l.region); r != nil {
+	if r := from.region(l.region); r != nil {
 		return l.nextForMember(r)
 	}
 	switch {
 	case l.evacuation() != nil:
 		return unlinkEndEvacuation, "region " + l.region + " was removed, but its evacuation is still active"
-	case c == nil:
+	case leaving == nil:
 		return unlinkDone, ""
-	case c.Installed && c.Replicas > 0 && f.removed(l.region):
+	case leaving.Installed && leaving.Replicas > 0 && from.removed(l.region):
 		return unlinkStop, "its pods still run"
-	case l.uninstall && len(l.left) > 0:
-		return unlinkUninstall, strings.Join(l.left, ", ") + " are still there"
-	case l.uninstall && c.Ending:
-		return unlinkWait, "namespace " + c.Namespace + " of " + c.Context + " to be deleted"
+	case l.uninstall && len(l.remainingObjects) > 0:
+		return unlinkUninstall, strings.Join(l.remainingObjects, ", ") + " are still there"
+	case l.uninstall && leaving.Ending:
+		return unlinkWait, "namespace " + leaving.Namespace + " of " + leaving.Context + " to be deleted"
 	}
 	return unlinkDone, ""
 }
 
-// nextForMember returns the next step for a region that is still a member.
 func (l *unlinkState) nextForMember(r *pb.RegionStatus) (unlinkStep, string) {
-	e := l.evacuation()
+	evacuation := l.evacuation()
 	runs := l.cluster != nil && l.cluster.Installed && (l.cluster.Replicas > 0 || len(l.cluster.Pods) > 0)
 	switch {
-	case e == nil && r.GetServices() > 0 && r.GetReach() == "reachable" && !l.force:
+	case evacuation == nil && r.GetServices() > 0 && r.GetReach() == "reachable" && !l.force:
 		return unlinkDrain, "clients are still sent to region " + l.region
-	case e != nil && l.now.Sub(e.GetStarted().AsTime()) < l.drain:
+	case evacuation != nil && l.now.Sub(evacuation.GetStarted().AsTime()) < l.drain:
 		return unlinkWait, fmt.Sprintf("clients to leave region %s (%s from the start of the evacuation)", l.region, l.drain)
 	case runs && l.cluster.Replicas > 0:
 		return unlinkStop, "its pods still run"
@@ -155,9 +161,10 @@ func (l *unlinkState) nextForMember(r *pb.RegionStatus) (unlinkStep, string) {
 }
 
 func (l *unlinkState) evacuation() *pb.EvacuationInfo {
-	all := l.from.Agent.GetEvacuations()
-	if i := slices.IndexFunc(all, func(e *pb.EvacuationInfo) bool { return e.GetRegion() == l.region }); i >= 0 {
-		return all[i]
+	for _, e := range l.from.Agent.GetEvacuations() {
+		if e.GetRegion() == l.region {
+			return e
+		}
 	}
 	return nil
 }
@@ -181,13 +188,12 @@ func (l *unlinkState) steps() []string {
 	if r != nil {
 		out = append(out, fmt.Sprintf("permanently remove region %s (epoch %d) from %s; it can return only by joining again", l.region, r.GetEpoch(), l.from.trustDomain()))
 	}
-	if l.uninstall && len(l.left) > 0 && l.cluster != nil {
-		out = append(out, fmt.Sprintf("permanently delete from %s: %s", l.cluster.Context, strings.Join(l.left, ", ")))
+	if l.uninstall && len(l.remainingObjects) > 0 && l.cluster != nil {
+		out = append(out, fmt.Sprintf("permanently delete from %s: %s", l.cluster.Context, strings.Join(l.remainingObjects, ", ")))
 	}
 	return out
 }
 
-// servedOnlyIn returns the services whose only healthy endpoints are in the region.
 func servedOnlyIn(region string, services []*pb.ServiceSummary) []string {
 	var out []string
 	for _, s := range services {

@@ -17,7 +17,7 @@ import (
 // Exposure is how replicas outside the cluster reach a pod.
 type Exposure string
 
-// The exposures.
+// The values of --expose.
 const (
 	// ByPod uses the pod's IP address, which requires routable pod networks.
 	ByPod Exposure = "pod"
@@ -54,7 +54,6 @@ type Pod struct {
 	Resolve func(ctx context.Context, host string) ([]string, error)
 }
 
-// pause waits for one polling interval. It fails when ctx ends.
 func (p *Pod) pause(ctx context.Context) error {
 	t := time.NewTimer(cmp.Or(p.Every, 2*time.Second))
 	defer t.Stop()
@@ -80,7 +79,7 @@ func (p *Pod) Zone(ctx context.Context) (string, error) {
 }
 
 // Address returns the host at which other replicas reach the pod over TCP. It may have to wait
-// for a load balancer, and reports that to waiting.
+// for a load balancer, and then calls waiting with a description of what is missing.
 func (p *Pod) Address(ctx context.Context, e Exposure, waiting func(string)) (string, error) {
 	return p.address(ctx, e, corev1.ProtocolTCP, waiting)
 }

@@ -50,7 +50,7 @@ type Founding struct{ TrustDomain, RecoveryRecipient string }
 
 // Founding returns the trust domain that this pod must create, or nil if it must join one. A
 // used ConfigMap is ignored, so that a pod that loses its disk does not create a second trust
-// domain with the same name. So is one whose key createBefore has passed.
+// domain with the same name. The ConfigMap is also ignored after the time in its key createBefore.
 func (p *Pod) Founding(ctx context.Context) (*Founding, error) {
 	if _, ordinal, err := p.Self.Ordinal(); err != nil || ordinal != 0 {
 		return nil, err
@@ -74,7 +74,8 @@ func (p *Pod) Founding(ctx context.Context) (*Founding, error) {
 	}
 	f := Founding{strings.TrimSpace(found.Data[TrustDomainKey]), strings.TrimSpace(found.Data[RecipientKey])}
 	if f.TrustDomain == "" || f.RecoveryRecipient == "" {
-		return nil, fmt.Errorf("ConfigMap %s: expected the keys %s and %s, found %d keys; create the recipient with federator recovery-key FILE", InitName, TrustDomainKey, RecipientKey, len(found.Data))
+		return nil, fmt.Errorf("ConfigMap %s: expected the keys %s and %s, found %d keys; "+
+			"create the recipient with federator recovery-key FILE", InitName, TrustDomainKey, RecipientKey, len(found.Data))
 	}
 	return &f, nil
 }
@@ -85,7 +86,7 @@ func (p *Pod) Founded(ctx context.Context) error {
 		return err
 	}
 	found, err := p.Core.CoreV1().ConfigMaps(p.Self.Namespace).Get(ctx, InitName, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) || err == nil && found.Annotations[FoundedAnnotation] != "" {
+	if apierrors.IsNotFound(err) || (err == nil && found.Annotations[FoundedAnnotation] != "") {
 		return nil
 	}
 	if err == nil {
@@ -102,19 +103,20 @@ func (p *Pod) Founded(ctx context.Context) error {
 // Waiting announces in a ConfigMap that this pod has an empty disk and is waiting for a token.
 // It replaces the ConfigMap of an earlier pod with the same name.
 func (p *Pod) Waiting(ctx context.Context) error {
+	configMaps := p.Core.CoreV1().ConfigMaps(p.Self.Namespace)
 	name := WaitingName(p.Self.Name)
-	configMap, err := p.Core.CoreV1().ConfigMaps(p.Self.Namespace).Get(ctx, name, metav1.GetOptions{})
+	configMap, err := configMaps.Get(ctx, name, metav1.GetOptions{})
 	if err == nil {
 		if len(configMap.OwnerReferences) == 1 && string(configMap.OwnerReferences[0].UID) == p.Self.UID {
 			return nil
 		}
-		if err := p.Core.CoreV1().ConfigMaps(p.Self.Namespace).Delete(ctx, name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
+		if err := configMaps.Delete(ctx, name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
 			return fmt.Errorf("delete ConfigMap %s of an earlier pod: %w", name, err)
 		}
 	} else if !apierrors.IsNotFound(err) {
 		return fmt.Errorf("ConfigMap %s: %w", name, err)
 	}
-	_, err = p.Core.CoreV1().ConfigMaps(p.Self.Namespace).Create(ctx, &corev1.ConfigMap{
+	_, err = configMaps.Create(ctx, &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
 			Name: name, Labels: map[string]string{WaitingLabel: "true"},
 			OwnerReferences: []metav1.OwnerReference{ownedBy(p.Self.Name, p.Self.UID)},
@@ -127,19 +129,16 @@ func (p *Pod) Waiting(ctx context.Context) error {
 	return nil
 }
 
-// ownedBy returns an owner reference, so that an object is deleted with its pod.
 func ownedBy(pod, uid string) metav1.OwnerReference {
 	return metav1.OwnerReference{APIVersion: "v1", Kind: "Pod", Name: pod, UID: types.UID(uid)}
 }
 
-// Admission is how a pod becomes a member: it either creates the trust domain or joins with a
-// token.
+// Admission is how a pod becomes a member: it either creates the trust domain or joins with a token.
 type Admission struct {
 	Founding *Founding
 	Token    string
-	// secret is the UID of the token's Secret if that may be replaced. It is "" for a Secret
-	// without [ExpiresAnnotation].
-	secret     types.UID
+	// secretUID is set if Discard may delete the token's Secret, which requires [ExpiresAnnotation].
+	secretUID  types.UID
 	secretName string
 }
 
@@ -165,7 +164,7 @@ func (p *Pod) Admit(ctx context.Context, waiting func(string)) (Admission, error
 	}
 }
 
-// admission checks once, and returns what is missing.
+// admission is one attempt of Admit. missing describes what the pod still waits for, or is "" if it is admitted.
 func (p *Pod) admission(ctx context.Context) (a Admission, missing string, err error) {
 	if a.Founding, err = p.Founding(ctx); err != nil || a.Founding != nil {
 		return a, "", err
@@ -175,7 +174,7 @@ func (p *Pod) admission(ctx context.Context) (a Admission, missing string, err e
 	}
 	name := JoinSecret(p.Self.Name)
 	secret, err := p.Core.CoreV1().Secrets(p.Self.Namespace).Get(ctx, name, metav1.GetOptions{})
-	// The pod's own Secret comes first: after the loss of a disk, the synced token is spent.
+	// The pod's own Secret comes first: after the loss of a disk, the single-use token in syncedSecret is already used.
 	if _, ordinal, _ := p.Self.Ordinal(); apierrors.IsNotFound(err) && ordinal == 0 {
 		if secret, err = p.Core.CoreV1().Secrets(p.Self.Namespace).Get(ctx, syncedSecret, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 			name = syncedSecret
@@ -183,7 +182,9 @@ func (p *Pod) admission(ctx context.Context) (a Admission, missing string, err e
 	}
 	switch {
 	case apierrors.IsNotFound(err):
-		return a, fmt.Sprintf("the Secret %s with a join token in its key %q; a running replica of this cluster creates it; for the first pod, run federator join --context CLUSTER --to CLUSTER, or store a token in the Secret %s, or create the ConfigMap %s to start a new trust domain, unless its createBefore has passed", name, TokenKey, syncedSecret, InitName), nil
+		return a, fmt.Sprintf("the Secret %s with a join token in its key %q; a running replica of this cluster creates it; "+
+			"for the first pod, run federator join --context CLUSTER --to CLUSTER, or store a token in the Secret %s, "+
+			"or create the ConfigMap %s to start a new trust domain, unless its createBefore has passed", name, TokenKey, syncedSecret, InitName), nil
 	case err != nil:
 		return a, "", fmt.Errorf("the Secret %s: %w", name, err)
 	case len(secret.Data[TokenKey]) == 0:
@@ -191,20 +192,19 @@ func (p *Pod) admission(ctx context.Context) (a Admission, missing string, err e
 	}
 	a.Token, a.secretName = strings.TrimSpace(string(secret.Data[TokenKey])), name
 	if name != syncedSecret && secret.Annotations[ExpiresAnnotation] != "" {
-		a.secret = secret.UID
+		a.secretUID = secret.UID
 	}
 	return a, "", nil
 }
 
-// Discard deletes the Secret of a rejected token, so that a new one is created. It keeps a
-// Secret without [ExpiresAnnotation].
+// Discard deletes the Secret of a rejected token, so that a new one is created. It keeps a Secret without [ExpiresAnnotation].
 func (p *Pod) Discard(ctx context.Context, a Admission) error {
-	if a.secret == "" {
+	if a.secretUID == "" {
 		return nil
 	}
 	name := JoinSecret(p.Self.Name)
-	only := metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(a.secret))}
-	return deleteError("Secret", name, p.Core.CoreV1().Secrets(p.Self.Namespace).Delete(ctx, name, only))
+	sameUID := metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(a.secretUID))}
+	return deleteError("Secret", name, p.Core.CoreV1().Secrets(p.Self.Namespace).Delete(ctx, name, sameUID))
 }
 
 // Settled deletes the used token and the waiting ConfigMap after the pod has joined.
@@ -214,7 +214,6 @@ func (p *Pod) Settled(ctx context.Context) error {
 	return errors.Join(deleteError("Secret", JoinSecret(p.Self.Name), err), deleteError("ConfigMap", WaitingName(p.Self.Name), configMapErr))
 }
 
-// deleteError wraps the error of a deletion. It returns nil if the object does not exist.
 func deleteError(kind, name string, err error) error {
 	if err == nil || apierrors.IsNotFound(err) {
 		return nil

@@ -15,9 +15,8 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
-// With load balancers, a pod has one Service for TCP and one for gossip over UDP, because some
-// providers reject both protocols in one Service. The two may share an address. The manifests
-// of release 0.1 have one Service for both.
+// With load balancers, a pod has one Service for TCP and one for gossip over UDP, because some providers reject both protocols in
+// one Service. The two may share an address. The manifests of release 0.1 have one Service for both.
 
 // GossipService is the name of the Service that leads to the gossip port of a pod.
 func GossipService(pod string) string { return pod + "-gossip" }
@@ -27,7 +26,7 @@ func Passes(s *corev1.Service, protocol corev1.Protocol) bool {
 	return slices.ContainsFunc(s.Spec.Ports, func(port corev1.ServicePort) bool { return port.Protocol == protocol })
 }
 
-// service finds the Service of the pod that passes a protocol.
+// service finds the Service of the pod that has a port of the protocol.
 func (p *Pod) service(ctx context.Context, protocol corev1.Protocol) (*corev1.Service, error) {
 	get := func(name string) (*corev1.Service, error) {
 		return p.Core.CoreV1().Services(p.Self.Namespace).Get(ctx, name, metav1.GetOptions{})
@@ -35,13 +34,13 @@ func (p *Pod) service(ctx context.Context, protocol corev1.Protocol) (*corev1.Se
 	if protocol != corev1.ProtocolUDP {
 		return get(p.Self.Name)
 	}
-	own, err := get(GossipService(p.Self.Name))
+	gossip, err := get(GossipService(p.Self.Name))
 	if apierrors.IsNotFound(err) {
-		if both, e := get(p.Self.Name); e == nil && Passes(both, protocol) {
+		if both, err := get(p.Self.Name); err == nil && Passes(both, protocol) {
 			return both, nil
 		}
 	}
-	return own, err
+	return gossip, err
 }
 
 // balancer waits until the pod's Service for a protocol has an external address.
@@ -75,10 +74,11 @@ func (p *Pod) balancerHost(ctx context.Context, service *corev1.Service, protoco
 	hosts, lacks := Outside(service, protocol)
 	switch {
 	case len(hosts) == 0:
-		return "", fmt.Sprintf("the load balancer of Service %s to %s; for the provider's Events, run kubectl -n %s describe service %s", service.Name, lacks, service.Namespace, service.Name)
+		return "", fmt.Sprintf("the load balancer of Service %s to %s; for the provider's Events, run kubectl -n %s describe service %s",
+			service.Name, lacks, service.Namespace, service.Name)
 	case slices.Contains(hosts, current):
 		return current, ""
-	case p.resolves(ctx, hosts[0]) != nil:
+	case p.checkResolvable(ctx, hosts[0]) != nil:
 		return "", fmt.Sprintf("the host name %s of the load balancer of Service %s to resolve", hosts[0], service.Name)
 	}
 	return hosts[0], ""
@@ -87,22 +87,22 @@ func (p *Pod) balancerHost(ctx context.Context, service *corev1.Service, protoco
 // Moved checks whether the pod's load balancers have addresses other than tcp and udp, which
 // are "" if unknown. It returns the new hosts, or "" for one that is unchanged or unreadable.
 func (p *Pod) Moved(ctx context.Context, tcp, udp string) (newTCP, newUDP string) {
-	look := func(protocol corev1.Protocol, had string) string {
+	newHost := func(protocol corev1.Protocol, current string) string {
 		service, err := p.service(ctx, protocol)
 		if err != nil {
 			return ""
 		}
 		hosts, _ := Outside(service, protocol)
-		if len(hosts) == 0 || slices.Contains(hosts, had) || p.resolves(ctx, hosts[0]) != nil {
+		if len(hosts) == 0 || slices.Contains(hosts, current) || p.checkResolvable(ctx, hosts[0]) != nil {
 			return ""
 		}
 		return hosts[0]
 	}
-	return look(corev1.ProtocolTCP, tcp), look(corev1.ProtocolUDP, udp)
+	return newHost(corev1.ProtocolTCP, tcp), newHost(corev1.ProtocolUDP, udp)
 }
 
-// resolves checks that a host name resolves, because gossip needs its IP address.
-func (p *Pod) resolves(ctx context.Context, host string) error {
+// checkResolvable checks that a host name resolves, because gossip needs its IP address.
+func (p *Pod) checkResolvable(ctx context.Context, host string) error {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return nil
 	}
@@ -115,24 +115,25 @@ func (p *Pod) resolves(ctx context.Context, host string) error {
 }
 
 // Outside returns the hosts at which a Service's load balancer accepts a protocol. If there are
-// none, lacks says what is pending, with the Service's failing conditions.
+// none, lacks completes the phrase "waiting for the load balancer to", with the Service's failing conditions.
 func Outside(s *corev1.Service, protocol corev1.Protocol) (hosts []string, lacks string) {
 	lacks = "get an address"
-	for _, i := range s.Status.LoadBalancer.Ingress {
-		if why := refused(i, protocol); why != "" {
+	for _, ingress := range s.Status.LoadBalancer.Ingress {
+		if why := portError(ingress, protocol); why != "" {
 			lacks = fmt.Sprintf("accept %s, which it reports as failed: %s", protocol, why)
 			continue
 		}
-		if a, err := netip.ParseAddr(i.IP); err == nil {
+		if a, err := netip.ParseAddr(ingress.IP); err == nil {
 			hosts = append(hosts, a.String())
-		} else if i.Hostname != "" {
-			hosts = append(hosts, i.Hostname)
+		} else if ingress.Hostname != "" {
+			hosts = append(hosts, ingress.Hostname)
 		}
 	}
 	var messages []string
 	for _, c := range s.Status.Conditions {
 		// A condition named ...Error reports a failure if it is true, and any other condition if it is false.
-		if isErrorType := strings.HasSuffix(c.Type, "Error"); isErrorType == (c.Status == metav1.ConditionTrue) && c.Status != metav1.ConditionUnknown {
+		isErrorType, isTrue := strings.HasSuffix(c.Type, "Error"), c.Status == metav1.ConditionTrue
+		if isErrorType == isTrue && c.Status != metav1.ConditionUnknown {
 			messages = append(messages, strings.TrimSuffix(fmt.Sprintf("%s %s: %s", c.Type, c.Reason, c.Message), ": "))
 		}
 	}
@@ -142,9 +143,8 @@ func Outside(s *corev1.Service, protocol corev1.Protocol) (hosts []string, lacks
 	return hosts, lacks
 }
 
-// refused returns the load balancer's error for a protocol, or "".
-func refused(i corev1.LoadBalancerIngress, protocol corev1.Protocol) string {
-	for _, port := range i.Ports {
+func portError(ingress corev1.LoadBalancerIngress, protocol corev1.Protocol) string {
+	for _, port := range ingress.Ports {
 		if port.Protocol == protocol && port.Error != nil {
 			return *port.Error
 		}

@@ -1,12 +1,10 @@
-// Package pod handles the Kubernetes side of a replica that runs in a StatefulSet: finding its
-// external addresses, joining its region, and leaving it. It does not depend on the replica.
-// Package inpod connects the two.
+// Package pod handles the Kubernetes side of a replica that runs in a StatefulSet: finding its external addresses, joining its
+// region, and leaving it. It does not depend on the replica. Package inpod connects the two.
 //
-// A pod with an empty disk creates the ConfigMap federator-waiting-POD, and waits for a join
-// token in the key "token" of the Secret federator-join-POD. Either a member of the same
-// cluster ([Inviter]) or an operator creates the Secret. The pod deletes both objects after
-// joining, even if it crashed in between, and Kubernetes deletes them with the pod. A pod gets
-// its Secret by name, and never lists or watches Secrets.
+// A pod with an empty disk creates the ConfigMap federator-waiting-POD, and waits for a join token in the key "token" of the
+// Secret federator-join-POD. Either a member of the same cluster ([Inviter]) or an operator creates the Secret. The pod deletes
+// both objects after joining, even if it crashed in between, and Kubernetes deletes them with the pod. A pod gets its Secret by
+// name, and never lists or watches Secrets.
 //
 // Without its own Secret, the pod with ordinal 0 uses the token in the Secret federator-join. That
 // Secret is for GitOps, and is never changed or deleted.

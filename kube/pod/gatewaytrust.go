@@ -10,12 +10,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// gatewayTrustName is the ConfigMap with which the gateways' pods find and verify the replicas.
+// gatewayTrustName is the ConfigMap with which the east-west gateways' pods find and verify the replicas.
 const gatewayTrustName = "federator-gateway-trust"
 
-// PublishGatewayTrust makes the ConfigMap federator-gateway-trust hold the given environment
-// variables. It writes only if they differ. The API server is the trusted channel: whoever may
-// change the ConfigMap may also change the replicas' configuration.
+// PublishGatewayTrust writes the gateways' environment variables, such as the pins of the roots, to the ConfigMap
+// federator-gateway-trust, if they differ. Gateways can trust that ConfigMap, because anyone who may change it could also change
+// the replicas' configuration.
 func (p *Pod) PublishGatewayTrust(ctx context.Context, data map[string]string) error {
 	config, err := p.Core.CoreV1().ConfigMaps(p.Self.Namespace).Get(ctx, gatewayTrustName, metav1.GetOptions{})
 	switch {

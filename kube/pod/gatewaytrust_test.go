@@ -10,7 +10,11 @@ import (
 func TestGatewayTrustIsWrittenOnlyWhenItChanges(t *testing.T) {
 	core := fake.NewClientset()
 	p := &Pod{Core: core, Self: Self{Namespace: "fed"}}
-	for _, test := range []struct{ pins, lastVerb string }{{"a", "create"}, {"a", "get"}, {"a,b", "update"}} {
+	for _, test := range []struct{ pins, lastVerb string }{
+		{pins: "a", lastVerb: "create"},
+		{pins: "a", lastVerb: "get"}, // unchanged, so the ConfigMap is only read
+		{pins: "a,b", lastVerb: "update"},
+	} {
 		if err := p.PublishGatewayTrust(t.Context(), map[string]string{"FEDERATOR_PINS": test.pins}); err != nil {
 			t.Fatal(err)
 		}

@@ -32,10 +32,9 @@ type Membership interface {
 	Remove(ctx context.Context, name string) error
 }
 
-// Inviter creates join tokens for the new pods of a StatefulSet, and removes the members whose
-// pods are permanently gone. Every replica runs one, but only the live member with the lowest
-// ordinal acts. If two act at once, only one token reaches the Secret, and the other expires
-// unused.
+// Inviter creates join tokens for the new pods of a StatefulSet, and removes the members whose pods are permanently gone. Every
+// replica runs one, but only the live member with the lowest ordinal acts. If two act at once, only one token reaches the Secret,
+// and the other expires unused.
 type Inviter struct {
 	Core       kubernetes.Interface
 	Self       Self
@@ -51,20 +50,17 @@ type Inviter struct {
 	unreachableSince map[string]time.Time // by member name
 }
 
-// defaultRemoveAfter is the default of [Inviter.Patience].
-const defaultRemoveAfter = time.Minute
-
 // Run reconciles the cluster's members with the pods of its StatefulSet until ctx ends.
 func (i *Inviter) Run(ctx context.Context) error {
 	pod := Pod{Every: cmp.Or(i.Every, 5*time.Second)} // used only for its pause
-	last := ""
+	lastLogged := ""
 	for pod.pause(ctx) == nil {
 		err := i.reconcile(ctx)
-		if message := fmt.Sprint(err); err != nil && message != last && ctx.Err() == nil {
+		if message := fmt.Sprint(err); err != nil && message != lastLogged && ctx.Err() == nil {
 			i.Log.Warn("could not reconcile the StatefulSet's pods with the region's members; retrying", "error", err)
-			last = message
+			lastLogged = message
 		} else if err == nil {
-			last = ""
+			lastLogged = ""
 		}
 	}
 	return nil
@@ -80,7 +76,7 @@ func (i *Inviter) reconcile(ctx context.Context) error {
 	if err != nil || actingMember(set, members) != i.Self.Name {
 		return err
 	}
-	s := planInput{set: set, members: members, now: i.Now(), unreachableSince: i.unreachableSince, removeAfter: cmp.Or(i.Patience, defaultRemoveAfter)}
+	s := planInput{set: set, members: members, now: i.Now(), unreachableSince: i.unreachableSince, removeAfter: cmp.Or(i.Patience, time.Minute)}
 	if s.replicas, err = replicasOf(ctx, i.Core, i.Self.Namespace, set); err != nil {
 		return err
 	}
@@ -94,7 +90,6 @@ func (i *Inviter) reconcile(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// trackUnreachable records since when each member has been unreachable.
 func (i *Inviter) trackUnreachable(members []Member) {
 	unreachable := map[string]time.Time{}
 	for _, m := range members {
@@ -117,15 +112,15 @@ func (i *Inviter) waiting(ctx context.Context, set string) ([]waiter, error) {
 	}
 	var out []waiter
 	for _, c := range list.Items {
-		of, ordinal, err := ordinalOf(c.Data["pod"])
-		if err != nil || of != set || c.Name != WaitingName(c.Data["pod"]) || len(c.OwnerReferences) != 1 {
-			continue // no pod has created this ConfigMap
+		itsSet, ordinal, err := ordinalOf(c.Data["pod"])
+		if err != nil || itsSet != set || c.Name != WaitingName(c.Data["pod"]) || len(c.OwnerReferences) != 1 {
+			continue // no pod of this StatefulSet has created this ConfigMap
 		}
 		w := waiter{pod: c.Data["pod"], uid: string(c.OwnerReferences[0].UID), ordinal: ordinal}
 		secret, err := i.Core.CoreV1().Secrets(i.Self.Namespace).Get(ctx, JoinSecret(w.pod), metav1.GetOptions{})
 		switch {
 		case err == nil:
-			w.secret = string(secret.UID)
+			w.secretUID = string(secret.UID)
 			w.invited = true
 			w.expires, _ = time.Parse(time.RFC3339, secret.Annotations[ExpiresAnnotation]) // zero if the annotation is missing
 		case !apierrors.IsNotFound(err):
@@ -137,16 +132,16 @@ func (i *Inviter) waiting(ctx context.Context, set string) ([]waiter, error) {
 }
 
 func (i *Inviter) do(ctx context.Context, s step) error {
-	switch s.what {
+	switch s.action {
 	case remove:
 		i.Log.Info("removing a replica from the region", "member", s.pod, "why", s.why)
 		if err := i.Membership.Remove(ctx, s.pod); err != nil {
 			return fmt.Errorf("remove %s (%s): %w", s.pod, s.why, err)
 		}
 		return nil
-	case withdraw:
-		only := metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(s.secret)}
-		err := i.Core.CoreV1().Secrets(i.Self.Namespace).Delete(ctx, JoinSecret(s.pod), only)
+	case deleteToken:
+		sameUID := metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(s.secretUID)}
+		err := i.Core.CoreV1().Secrets(i.Self.Namespace).Delete(ctx, JoinSecret(s.pod), sameUID)
 		return deleteError("Secret", JoinSecret(s.pod), err)
 	}
 	token, expires, err := i.Membership.Invite(ctx, s.pod)
@@ -167,12 +162,11 @@ func (i *Inviter) do(ctx context.Context, s step) error {
 	return nil
 }
 
-// replicasOf returns a StatefulSet's desired replicas, or -1 if it does not exist or is being
-// deleted.
+// replicasOf returns a StatefulSet's desired replicas, or -1 if it does not exist or is being deleted.
 func replicasOf(ctx context.Context, core kubernetes.Interface, namespace, set string) (int, error) {
 	s, err := core.AppsV1().StatefulSets(namespace).Get(ctx, set, metav1.GetOptions{})
 	switch {
-	case apierrors.IsNotFound(err) || err == nil && s.DeletionTimestamp != nil:
+	case apierrors.IsNotFound(err) || (err == nil && s.DeletionTimestamp != nil):
 		return -1, nil
 	case err != nil:
 		return -1, fmt.Errorf("StatefulSet %s: %w", set, err)
@@ -186,8 +180,8 @@ func replicasOf(ctx context.Context, core kubernetes.Interface, namespace, set s
 func actingMember(set string, members []Member) string {
 	first, lowest := "", 0
 	for _, m := range members {
-		of, ordinal, err := ordinalOf(m.Name)
-		if m.Alive && err == nil && of == set && (first == "" || ordinal < lowest) {
+		itsSet, ordinal, err := ordinalOf(m.Name)
+		if m.Alive && err == nil && itsSet == set && (first == "" || ordinal < lowest) {
 			first, lowest = m.Name, ordinal
 		}
 	}
@@ -195,8 +189,8 @@ func actingMember(set string, members []Member) string {
 }
 
 type planInput struct {
-	set              string
-	replicas         int // -1 if unknown
+	set              string // the name of the StatefulSet
+	replicas         int    // -1 if unknown
 	waiting          []waiter
 	members          []Member
 	now              time.Time
@@ -208,28 +202,27 @@ type planInput struct {
 type waiter struct {
 	pod, uid string
 	ordinal  int
-	// invited is true if the pod's Secret exists. secret is its UID, and expires is its expiry
-	// time if it has one.
-	invited bool
-	secret  string
-	expires time.Time
+	// invited is true if the pod's Secret exists. expires is zero if that Secret has no expiry time.
+	invited   bool
+	secretUID string
+	expires   time.Time
 }
 
 // step is an action for one pod.
 type step struct {
-	what   action
-	pod    string
-	uid    string
-	secret string
-	why    string
+	action    action
+	pod       string
+	uid       string // for invite: the pod's UID
+	secretUID string // for deleteToken
+	why       string // for remove
 }
 
 type action int
 
 const (
-	invite   action = iota // create a token
-	withdraw               // delete an expired token
-	remove                 // remove the member from the region
+	invite      action = iota // create a token
+	deleteToken               // delete an expired token
+	remove                    // remove the member from the region
 )
 
 // plan returns the steps to take.
@@ -247,7 +240,7 @@ func plan(s planInput) []step {
 	removing := false
 	removeIfLongUnreachable := func(name, why string) {
 		if since, ok := s.unreachableSince[name]; ok && s.now.Sub(since) >= s.removeAfter && !removing {
-			steps = append(steps, step{what: remove, pod: name, why: why})
+			steps = append(steps, step{action: remove, pod: name, why: why})
 			removing = true
 		}
 	}
@@ -256,16 +249,16 @@ func plan(s planInput) []step {
 		switch member := slices.ContainsFunc(s.members, func(m Member) bool { return m.Name == w.pod }); {
 		case member:
 			removeIfLongUnreachable(w.pod, "its pod has an empty disk and is waiting to join again")
-		case !wanted:
+		case !wanted: // the pod is being scaled away
 		case !w.invited:
-			steps = append(steps, step{what: invite, pod: w.pod, uid: w.uid})
+			steps = append(steps, step{action: invite, pod: w.pod, uid: w.uid})
 		case !w.expires.IsZero() && !s.now.Before(w.expires):
-			steps = append(steps, step{what: withdraw, pod: w.pod, secret: w.secret})
+			steps = append(steps, step{action: deleteToken, pod: w.pod, secretUID: w.secretUID})
 		}
 	}
 	for _, m := range s.members {
-		of, ordinal, err := ordinalOf(m.Name)
-		if err == nil && of == s.set && s.replicas > 0 && ordinal >= s.replicas {
+		itsSet, ordinal, err := ordinalOf(m.Name)
+		if err == nil && itsSet == s.set && s.replicas > 0 && ordinal >= s.replicas {
 			removeIfLongUnreachable(m.Name, fmt.Sprintf("StatefulSet %s was scaled to %d pods", s.set, s.replicas))
 		}
 	}

@@ -17,18 +17,22 @@ import (
 
 var noon = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 
+// plan invites waiting pods, and deletes expired tokens. It removes a member that has been unreachable for a minute, but only if
+// its pod was scaled away or waits for a token again, which means that it has lost its disk. The time is noon.
 func TestInviterPlan(t *testing.T) {
 	alive := func(names ...string) (out []Member) {
 		for _, n := range names {
-			out = append(out, Member{n, true})
+			out = append(out, Member{Name: n, Alive: true})
 		}
 		return out
 	}
-	w := func(n int) waiter { return waiter{pod: fmt.Sprintf("federator-%d", n), uid: "u", ordinal: n} }
+	waitingPod := func(n int) waiter { return waiter{pod: fmt.Sprintf("federator-%d", n), uid: "u", ordinal: n} }
 	invited := func(n int, expires time.Time) waiter {
-		x := w(n)
-		x.invited, x.secret, x.expires = true, "s", expires
-		return x
+		w := waitingPod(n)
+		w.invited = true
+		w.secretUID = "s"
+		w.expires = expires
+		return w
 	}
 	downForTwoMinutes := func(names ...string) map[string]time.Time {
 		out := map[string]time.Time{}
@@ -39,7 +43,7 @@ func TestInviterPlan(t *testing.T) {
 	}
 	dead := func(names ...string) (out []Member) {
 		for _, n := range names {
-			out = append(out, Member{n, false})
+			out = append(out, Member{Name: n, Alive: false})
 		}
 		return out
 	}
@@ -48,55 +52,55 @@ func TestInviterPlan(t *testing.T) {
 		want  []step
 	}{
 		"all are members": {input: planInput{replicas: 3, members: alive("federator-0", "federator-1", "federator-2")}, want: nil},
-		"two wait": {
-			input: planInput{replicas: 3, waiting: []waiter{w(1), w(2)}, members: alive("federator-0")},
-			want:  []step{{what: invite, pod: "federator-1", uid: "u"}, {what: invite, pod: "federator-2", uid: "u"}},
+		"two pods wait for a token": {
+			input: planInput{replicas: 3, waiting: []waiter{waitingPod(1), waitingPod(2)}, members: alive("federator-0")},
+			want:  []step{{action: invite, pod: "federator-1", uid: "u"}, {action: invite, pod: "federator-2", uid: "u"}},
 		},
 		"a pod has a token": {
-			input: planInput{replicas: 3, waiting: []waiter{invited(1, noon.Add(time.Second)), w(2)}, members: alive("federator-0")},
-			want:  []step{{what: invite, pod: "federator-2", uid: "u"}},
+			input: planInput{replicas: 3, waiting: []waiter{invited(1, noon.Add(time.Second)), waitingPod(2)}, members: alive("federator-0")},
+			want:  []step{{action: invite, pod: "federator-2", uid: "u"}},
 		},
 		"its token has expired": {
 			input: planInput{replicas: 3, waiting: []waiter{invited(1, noon)}, members: alive("federator-0")},
-			want:  []step{{what: withdraw, pod: "federator-1", secret: "s"}},
+			want:  []step{{action: deleteToken, pod: "federator-1", secretUID: "s"}},
 		},
 		"a token from another source is kept": {
 			input: planInput{replicas: 3, waiting: []waiter{invited(1, time.Time{})}, members: alive("federator-0")},
 			want:  nil,
 		},
 		"a pod that is being scaled away": {
-			input: planInput{replicas: 1, waiting: []waiter{w(1)}, members: alive("federator-0")},
+			input: planInput{replicas: 1, waiting: []waiter{waitingPod(1)}, members: alive("federator-0")},
 			want:  nil,
 		},
 		"the StatefulSet is missing": {
 			input: planInput{
 				replicas:         -1,
-				waiting:          []waiter{w(1)},
+				waiting:          []waiter{waitingPod(1)},
 				members:          append(alive("federator-0"), dead("federator-7")...),
 				unreachableSince: downForTwoMinutes("federator-7"),
 			},
-			want: []step{{what: invite, pod: "federator-1", uid: "u"}},
+			want: []step{{action: invite, pod: "federator-1", uid: "u"}},
 		},
 		"a lost disk": {
 			input: planInput{
 				replicas:         3,
-				waiting:          []waiter{w(1)},
+				waiting:          []waiter{waitingPod(1)},
 				members:          append(alive("federator-0", "federator-2"), dead("federator-1")...),
 				unreachableSince: downForTwoMinutes("federator-1"),
 			},
-			want: []step{{what: remove, pod: "federator-1", why: "its pod has an empty disk and is waiting to join again"}},
+			want: []step{{action: remove, pod: "federator-1", why: "its pod has an empty disk and is waiting to join again"}},
 		},
 		"a lost disk, unreachable only briefly": {
 			input: planInput{
 				replicas:         3,
-				waiting:          []waiter{w(1)},
+				waiting:          []waiter{waitingPod(1)},
 				members:          append(alive("federator-0"), dead("federator-1")...),
 				unreachableSince: map[string]time.Time{"federator-1": noon},
 			},
 			want: nil,
 		},
 		"a lost disk of a member that is still alive": {
-			input: planInput{replicas: 3, waiting: []waiter{w(1)}, members: alive("federator-0", "federator-1")},
+			input: planInput{replicas: 3, waiting: []waiter{waitingPod(1)}, members: alive("federator-0", "federator-1")},
 			want:  nil,
 		},
 		"scaled down by two dead members, of which one is removed at a time": {
@@ -105,17 +109,18 @@ func TestInviterPlan(t *testing.T) {
 				members:          append(alive("federator-0"), dead("federator-1", "federator-2")...),
 				unreachableSince: downForTwoMinutes("federator-1", "federator-2"),
 			},
-			want: []step{{what: remove, pod: "federator-1", why: "StatefulSet federator was scaled to 1 pods"}},
+			want: []step{{action: remove, pod: "federator-1", why: "StatefulSet federator was scaled to 1 pods"}},
 		},
-		"scaled to none, and started again": {
-			input: planInput{replicas: 0, members: append(alive("federator-0"), dead("federator-1")...), unreachableSince: downForTwoMinutes("federator-1")},
-			want:  nil,
+		"zero replicas pause the region and remove no member": {
+			input: planInput{replicas: 0, members: append(alive("federator-0"), dead("federator-1")...),
+				unreachableSince: downForTwoMinutes("federator-1")},
+			want: nil,
 		},
-		"scaled down, and they are leaving": {
+		"scaled down, and the live members leave by themselves": {
 			input: planInput{replicas: 1, members: alive("federator-0", "federator-1", "federator-2")},
 			want:  nil,
 		},
-		"a member without a pod": {
+		"members outside the StatefulSet are kept": {
 			input: planInput{
 				replicas:         1,
 				members:          append(alive("federator-0"), dead("host-7", "other-3")...),
@@ -123,12 +128,15 @@ func TestInviterPlan(t *testing.T) {
 			},
 			want: nil,
 		},
-		"a pod that died and comes back": {
-			input: planInput{replicas: 3, members: append(alive("federator-0"), dead("federator-1")...), unreachableSince: downForTwoMinutes("federator-1")},
-			want:  nil,
+		"an unreachable member within the replicas is kept": {
+			input: planInput{replicas: 3, members: append(alive("federator-0"), dead("federator-1")...),
+				unreachableSince: downForTwoMinutes("federator-1")},
+			want: nil,
 		},
 	} {
-		test.input.set, test.input.now, test.input.removeAfter = "federator", noon, time.Minute
+		test.input.set = "federator"
+		test.input.now = noon
+		test.input.removeAfter = time.Minute
 		if found := plan(test.input); !reflect.DeepEqual(found, test.want) {
 			t.Errorf("%s: expected %+v, found %+v", name, test.want, found)
 		}
@@ -184,13 +192,18 @@ func inviterOf(core kubernetes.Interface, pod string, r *fakeMembership, now *ti
 	}
 }
 
+// The members federator-0 and federator-2 both run an inviter, and federator-1 is new. It must get exactly one token once it
+// waits, a second when the first expires after an hour, and none after it has joined.
 func TestInviterInvitesOnceAndAgainAfterExpiry(t *testing.T) {
-	ctx, now := t.Context(), noon
-	p := podOf("federator-1", setOf(3))
-	r := &fakeMembership{members: []Member{{Name: "federator-0", Alive: true}, {Name: "federator-2", Alive: true}}}
-	first, second := inviterOf(p.Core, "federator-0", r, &now), inviterOf(p.Core, "federator-2", r, &now)
+	ctx := t.Context()
+	now := noon
+	p := podOf("federator-1", statefulSetWithReplicas(3))
+	region := &fakeMembership{members: []Member{{Name: "federator-0", Alive: true}, {Name: "federator-2", Alive: true}}}
+	first := inviterOf(p.Core, "federator-0", region, &now)
+	second := inviterOf(p.Core, "federator-2", region, &now)
 	reconcileBoth := func() {
 		t.Helper()
+		// Only first acts. It runs twice, because one pass deletes an expired token, and the next creates a new one.
 		for _, i := range []*Inviter{second, first, first} {
 			if err := i.reconcile(ctx); err != nil {
 				t.Fatal(err)
@@ -203,40 +216,41 @@ func TestInviterInvitesOnceAndAgainAfterExpiry(t *testing.T) {
 			return err.Error()
 		}
 		if len(secret.OwnerReferences) != 1 || secret.OwnerReferences[0].UID != "uid-federator-1" {
-			t.Errorf("expected the Secret to go with its pod, found %v", secret.OwnerReferences)
+			t.Errorf("expected the pod to own the Secret, found %v", secret.OwnerReferences)
 		}
 		return string(secret.Data[TokenKey])
 	}
 	reconcileBoth()
-	if r.tokens != 0 {
-		t.Fatalf("no pod waits, but %d tokens were created", r.tokens)
+	if region.tokens != 0 {
+		t.Fatalf("no pod waits, but %d tokens were created", region.tokens)
 	}
 	if err := p.Waiting(ctx); err != nil {
 		t.Fatal(err)
 	}
 	reconcileBoth()
-	if found := token(); found != "token 1 for federator-1" || r.tokens != 1 {
-		t.Fatalf("expected exactly one token, found %q, %d tokens", found, r.tokens)
+	if found := token(); found != "token 1 for federator-1" || region.tokens != 1 {
+		t.Fatalf("expected exactly one token, found %q, %d tokens", found, region.tokens)
 	}
 	now = now.Add(time.Hour)
 	reconcileBoth() // the expired token is replaced
-	if found := token(); found != "token 2 for federator-1" || r.tokens != 2 {
-		t.Fatalf("expected a second token, found %q, %d tokens", found, r.tokens)
+	if found := token(); found != "token 2 for federator-1" || region.tokens != 2 {
+		t.Fatalf("expected a second token, found %q, %d tokens", found, region.tokens)
 	}
 	if err := p.Settled(ctx); err != nil {
 		t.Fatal(err)
 	}
 	reconcileBoth()
-	if r.tokens != 2 {
-		t.Errorf("the pod has joined, and %d tokens were made", r.tokens)
+	if region.tokens != 2 {
+		t.Errorf("the pod has joined, and %d tokens were made", region.tokens)
 	}
 }
 
+// Another inviter has just created the pod's Secret. A second invitation must neither fail nor overwrite it.
 func TestInviterKeepsTokenOfRaceWinner(t *testing.T) {
 	now := noon
 	core := fake.NewClientset(&corev1.Secret{ObjectMeta: meta(JoinSecret("federator-1")), Data: map[string][]byte{TokenKey: []byte("other")}})
 	i := inviterOf(core, "federator-0", &fakeMembership{}, &now)
-	if err := i.do(t.Context(), step{what: invite, pod: "federator-1"}); err != nil {
+	if err := i.do(t.Context(), step{action: invite, pod: "federator-1"}); err != nil {
 		t.Fatal(err)
 	}
 	secret, err := core.CoreV1().Secrets(testNamespace).Get(t.Context(), JoinSecret("federator-1"), metav1.GetOptions{})
@@ -248,30 +262,32 @@ func TestInviterKeepsTokenOfRaceWinner(t *testing.T) {
 // federator-1 is down, and beyond the StatefulSet's one replica. Its removal is tried after a full minute of being unreachable.
 func TestInviterRemovesLostMemberUnlessRegionRefuses(t *testing.T) {
 	now := noon
-	core := fake.NewClientset(setOf(1))
-	r := &fakeMembership{members: []Member{{Name: "federator-0", Alive: true}, {Name: "federator-1", Alive: false}}, refuses: errors.New("no quorum would be left")}
-	i := inviterOf(core, "federator-0", r, &now)
+	core := fake.NewClientset(statefulSetWithReplicas(1))
+	region := &fakeMembership{members: []Member{{Name: "federator-0", Alive: true}, {Name: "federator-1", Alive: false}},
+		refuses: errors.New("no quorum would be left")}
+	i := inviterOf(core, "federator-0", region, &now)
 	for _, after := range []time.Duration{0, 59 * time.Second} {
 		now = noon.Add(after)
 		if err := i.reconcile(t.Context()); err != nil {
-			t.Errorf("after %v: %v", after, err)
+			t.Errorf("after %v: got %v, want no attempt to remove the member yet", after, err)
 		}
 	}
 	now = noon.Add(time.Minute)
-	if err := i.reconcile(t.Context()); !errors.Is(err, r.refuses) {
+	if err := i.reconcile(t.Context()); !errors.Is(err, region.refuses) {
 		t.Errorf("expected the region's refusal, found %v", err)
 	}
-	r.members[1].Alive = true // it was only slow
+	region.members[1].Alive = true // the member responds again, which resets its timeout
 	if err := i.reconcile(t.Context()); err != nil {
 		t.Error(err)
 	}
-	r.members[1].Alive, r.refuses = false, nil
-	if err := i.reconcile(t.Context()); err != nil || len(r.removed) > 0 {
-		t.Errorf("expected the timeout to restart, found %v, %v", r.removed, err)
+	region.members[1].Alive = false
+	region.refuses = nil
+	if err := i.reconcile(t.Context()); err != nil || len(region.removed) > 0 {
+		t.Errorf("expected the timeout to restart, found %v, %v", region.removed, err)
 	}
 	now = now.Add(time.Minute)
-	if err := i.reconcile(t.Context()); err != nil || len(r.removed) != 1 || r.removed[0] != "federator-1" {
-		t.Errorf("expected federator-1 to be taken out, found %v, %v", r.removed, err)
+	if err := i.reconcile(t.Context()); err != nil || len(region.removed) != 1 || region.removed[0] != "federator-1" {
+		t.Errorf("expected federator-1 to be removed, found %v, %v", region.removed, err)
 	}
 }
 
@@ -280,7 +296,7 @@ func TestInviterIgnoresForeignConfigMap(t *testing.T) {
 	now := noon
 	labels := map[string]string{WaitingLabel: "true"}
 	owner := []metav1.OwnerReference{ownedBy("federator-1", "u")}
-	core := fake.NewClientset(setOf(3),
+	core := fake.NewClientset(statefulSetWithReplicas(3),
 		&corev1.ConfigMap{
 			ObjectMeta: metav1.ObjectMeta{Name: "other", Namespace: testNamespace, Labels: labels, OwnerReferences: owner},
 			Data:       map[string]string{"pod": "federator-1"},
@@ -294,8 +310,8 @@ func TestInviterIgnoresForeignConfigMap(t *testing.T) {
 			Data:       map[string]string{"pod": "federator-2"},
 		},
 	)
-	r := &fakeMembership{members: []Member{{Name: "federator-0", Alive: true}}}
-	if err := inviterOf(core, "federator-0", r, &now).reconcile(t.Context()); err != nil || r.tokens > 0 {
-		t.Errorf("expected no token, found %d tokens, %v", r.tokens, err)
+	region := &fakeMembership{members: []Member{{Name: "federator-0", Alive: true}}}
+	if err := inviterOf(core, "federator-0", region, &now).reconcile(t.Context()); err != nil || region.tokens > 0 {
+		t.Errorf("expected no token, found %d tokens, %v", region.tokens, err)
 	}
 }

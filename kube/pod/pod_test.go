@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -33,7 +34,7 @@ func meta(name string) metav1.ObjectMeta {
 }
 
 func TestFromEnvironment(t *testing.T) {
-	whole := map[string]string{
+	validEnv := map[string]string{
 		"POD_NAME":      "federator-12",
 		"POD_NAMESPACE": testNamespace,
 		"POD_UID":       "u",
@@ -41,7 +42,7 @@ func TestFromEnvironment(t *testing.T) {
 		"POD_IP":        "fd00::7",
 		"HOST_IP":       "192.0.2.1",
 	}
-	self, err := FromEnvironment(func(k string) string { return whole[k] })
+	self, err := FromEnvironment(func(k string) string { return validEnv[k] })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +54,7 @@ func TestFromEnvironment(t *testing.T) {
 			if k == name {
 				return bad
 			}
-			return whole[k]
+			return validEnv[k]
 		})
 		if err == nil || !strings.Contains(err.Error(), "federator manifests") {
 			t.Errorf("%s=%q: expected an error with a remedy, found %v", name, bad, err)
@@ -64,10 +65,13 @@ func TestFromEnvironment(t *testing.T) {
 	}
 }
 
+// The ConfigMap federator-init tells the pod with ordinal 0 to create the trust domain. After Founded has marked the ConfigMap
+// as used, Founding returns nil, so that a pod that loses its disk creates no second trust domain.
 func TestFoundingIsOnlyForFirstPodAndOnlyOnce(t *testing.T) {
 	good := map[string]string{TrustDomainKey: "acme.example", RecipientKey: "age1xyz\n"}
 	withCreateBefore := func(end string) *corev1.ConfigMap {
-		return &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: map[string]string{TrustDomainKey: "a", RecipientKey: "b", "createBefore": end}}
+		return &corev1.ConfigMap{ObjectMeta: meta(InitName),
+			Data: map[string]string{TrustDomainKey: "a", RecipientKey: "b", "createBefore": end}}
 	}
 	for name, test := range map[string]struct {
 		pod       string
@@ -75,18 +79,23 @@ func TestFoundingIsOnlyForFirstPodAndOnlyOnce(t *testing.T) {
 		want      *Founding
 		wantError string
 	}{
-		"the first": {
+		"the first pod": {
 			pod:  "federator-0",
 			init: &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: good},
 			want: &Founding{"acme.example", "age1xyz"},
 		},
-		"the second":             {pod: "federator-1", init: &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: good}, want: nil},
-		"the tenth":              {pod: "federator-10", init: &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: good}, want: nil},
-		"before its time":        {pod: "federator-0", init: withCreateBefore("2999-01-01"), want: &Founding{"a", "b"}},
-		"rebuilt after its date": {pod: "federator-0", init: withCreateBefore("2001-01-01"), want: nil},
-		"rebuilt after its time": {pod: "federator-0", init: withCreateBefore("2001-01-01T12:00:00+02:00"), want: nil},
-		"with an invalid time":   {pod: "federator-0", init: withCreateBefore("tomorrow"), want: nil, wantError: "createBefore: expected a date"},
-		"nothing to found":       {pod: "federator-0", want: nil},
+		"the second pod":                {pod: "federator-1", init: &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: good}, want: nil},
+		"an ordinal that ends in 0":     {pod: "federator-10", init: &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: good}, want: nil},
+		"createBefore is in the future": {pod: "federator-0", init: withCreateBefore("2999-01-01"), want: &Founding{"a", "b"}},
+		"createBefore is a past date":   {pod: "federator-0", init: withCreateBefore("2001-01-01"), want: nil},
+		"createBefore is a past time":   {pod: "federator-0", init: withCreateBefore("2001-01-01T12:00:00+02:00"), want: nil},
+		"with an invalid time": {
+			pod:       "federator-0",
+			init:      withCreateBefore("tomorrow"),
+			want:      nil,
+			wantError: "createBefore: expected a date",
+		},
+		"no ConfigMap": {pod: "federator-0", want: nil},
 		"without a recovery key": {
 			pod:       "federator-0",
 			init:      &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: map[string]string{TrustDomainKey: "acme.example"}},
@@ -106,7 +115,7 @@ func TestFoundingIsOnlyForFirstPodAndOnlyOnce(t *testing.T) {
 			}
 			continue
 		}
-		if err != nil || (found == nil) != (test.want == nil) || found != nil && *found != *test.want {
+		if err != nil || !reflect.DeepEqual(found, test.want) {
 			t.Errorf("%s: expected %v, found %v, %v", name, test.want, found, err)
 		}
 		if err := p.Founded(t.Context()); err != nil {
@@ -118,10 +127,12 @@ func TestFoundingIsOnlyForFirstPodAndOnlyOnce(t *testing.T) {
 	}
 }
 
+// The pod's Secret appears empty after one minute, and gets its token after two. Meanwhile Admit reports what is missing, and
+// announces the wait in a ConfigMap. After the join, Settled deletes the Secret.
 func TestAdmitWaitsForTokenAndReportsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := podOf("federator-1")
-		var message []string
+		var reports []string
 		time.AfterFunc(time.Minute, func() {
 			secret := &corev1.Secret{ObjectMeta: meta("federator-join-federator-1")}
 			if _, err := p.Core.CoreV1().Secrets(testNamespace).Create(context.Background(), secret, metav1.CreateOptions{}); err != nil {
@@ -135,26 +146,27 @@ func TestAdmitWaitsForTokenAndReportsIt(t *testing.T) {
 			}
 		})
 		admission, err := p.Admit(t.Context(), func(what string) {
-			if len(message) == 0 || message[len(message)-1] != what {
-				message = append(message, what)
+			if len(reports) == 0 || reports[len(reports)-1] != what {
+				reports = append(reports, what)
 			}
 		})
 		if err != nil || admission.Token != "t0ken" || admission.Founding != nil {
-			t.Fatalf("found %+v, %v", admission, err)
+			t.Fatalf("got %+v, %v, want only the token t0ken", admission, err)
 		}
-		if len(message) != 2 || !strings.Contains(message[0], "Secret federator-join-federator-1") || !strings.Contains(message[1], `key "token"`) {
-			t.Errorf("expected to hear of the Secret, then of its key, found %q", message)
+		if len(reports) != 2 || !strings.Contains(reports[0], "Secret federator-join-federator-1") || !strings.Contains(reports[1], `key "token"`) {
+			t.Errorf("expected a report of the missing Secret, then of its missing key, found %q", reports)
 		}
 		waiting, err := p.Core.CoreV1().ConfigMaps(testNamespace).Get(t.Context(), "federator-waiting-federator-1", metav1.GetOptions{})
 		if err != nil || waiting.Labels[WaitingLabel] == "" || waiting.OwnerReferences[0].UID != "uid-federator-1" {
 			t.Errorf("expected a labelled ConfigMap that the pod owns, found %v, %v", waiting, err)
 		}
-		again := *p // a new pod with the same name
-		again.Self.UID = "another"
-		if err := again.Waiting(t.Context()); err != nil {
+		successor := *p // a new pod with the same name
+		successor.Self.UID = "another"
+		if err := successor.Waiting(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if waiting, err = p.Core.CoreV1().ConfigMaps(testNamespace).Get(t.Context(), "federator-waiting-federator-1", metav1.GetOptions{}); err != nil || waiting.OwnerReferences[0].UID != "another" {
+		waiting, err = p.Core.CoreV1().ConfigMaps(testNamespace).Get(t.Context(), "federator-waiting-federator-1", metav1.GetOptions{})
+		if err != nil || waiting.OwnerReferences[0].UID != "another" {
 			t.Errorf("expected the new pod to own the ConfigMap, found %v, %v", waiting, err)
 		}
 		for range 2 { // the second call finds nothing to delete
@@ -179,6 +191,7 @@ func TestAdmitStopsWhenCanceled(t *testing.T) {
 	})
 }
 
+// A pod advertises its own IP (10.0.0.7 in podOf), its node's (192.0.2.1), or the host of its load balancer, for which it waits.
 func TestAddressFollowsExposure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := podOf("federator-1")
@@ -235,16 +248,18 @@ func TestGossipMayHaveALoadBalancerOfItsOwn(t *testing.T) {
 		peer, gossip string
 	}{
 		"two addresses": {
-			services: []runtime.Object{balancerService("federator-1", tcp, "192.0.2.5"), balancerService("federator-1-gossip", udp, "192.0.2.6")},
-			peer:     "192.0.2.5",
-			gossip:   "192.0.2.6",
+			services: []runtime.Object{balancerService("federator-1", tcp, "192.0.2.5"),
+				balancerService("federator-1-gossip", udp, "192.0.2.6")},
+			peer:   "192.0.2.5",
+			gossip: "192.0.2.6",
 		},
 		"one address": {
-			services: []runtime.Object{balancerService("federator-1", tcp, "192.0.2.5"), balancerService("federator-1-gossip", udp, "192.0.2.5")},
-			peer:     "192.0.2.5",
-			gossip:   "192.0.2.5",
+			services: []runtime.Object{balancerService("federator-1", tcp, "192.0.2.5"),
+				balancerService("federator-1-gossip", udp, "192.0.2.5")},
+			peer:   "192.0.2.5",
+			gossip: "192.0.2.5",
 		},
-		"older manifests": {
+		"one Service for both protocols, as in release 0.1": {
 			services: []runtime.Object{balancerService("federator-1", slices.Concat(tcp, udp), "192.0.2.5")},
 			peer:     "192.0.2.5",
 			gossip:   "192.0.2.5",
@@ -258,14 +273,17 @@ func TestGossipMayHaveALoadBalancerOfItsOwn(t *testing.T) {
 			t.Errorf("%s: expected %s and %s, found %s and %s, %v, %v", name, test.peer, test.gossip, peer, gossip, err, err2)
 		}
 	}
+	// Without load balancers, both protocols use the same host.
 	for _, e := range []Exposure{ByPod, ByHostPort} {
 		peer, _ := podOf("federator-1").Address(t.Context(), e, nil)
 		if gossip, err := podOf("federator-1").GossipAddress(t.Context(), e, nil); gossip != peer || err != nil {
-			t.Errorf("%s: found %s and %s, %v", e, peer, gossip, err)
+			t.Errorf("%s: got %s and %s, %v, want the same host", e, peer, gossip, err)
 		}
 	}
 }
 
+// While a load balancer has no usable address, Address reports what it waits for, with any failure in the Service's status. The
+// test cancels the wait at the first report.
 func TestAddressReportsPendingLoadBalancer(t *testing.T) {
 	refusal := "MixedProtocol"
 	refused := balancerService("federator-1", tcp, "192.0.2.5")
@@ -279,7 +297,7 @@ func TestAddressReportsPendingLoadBalancer(t *testing.T) {
 		service *corev1.Service
 		want    string
 	}{
-		"nothing is known": {
+		"no conditions": {
 			service: balancerService("federator-1", tcp),
 			want:    "the load balancer of Service federator-1 to get an address",
 		},
@@ -291,7 +309,7 @@ func TestAddressReportsPendingLoadBalancer(t *testing.T) {
 			service: condition(corev1.LoadBalancerPortsError, metav1.ConditionFalse),
 			want:    "the load balancer of Service federator-1 to get an address",
 		},
-		"a demand that failed": {
+		"another controller's condition is false": {
 			service: condition("cilium.io/IPAMRequestSatisfied", metav1.ConditionFalse),
 			want:    "(cilium.io/IPAMRequestSatisfied Because: of this)",
 		},
@@ -299,7 +317,10 @@ func TestAddressReportsPendingLoadBalancer(t *testing.T) {
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		var message string
-		_, err := podOf("federator-1", test.service).Address(ctx, ByLoadBalancer, func(what string) { message = what; cancel() })
+		_, err := podOf("federator-1", test.service).Address(ctx, ByLoadBalancer, func(what string) {
+			message = what
+			cancel()
+		})
 		if err == nil || !strings.HasSuffix(message, test.want+"; for the provider's Events, run kubectl -n "+testNamespace+" describe service federator-1") {
 			t.Errorf("%s: expected to wait for %q, found %q, %v", name, test.want, message, err)
 		}
@@ -307,14 +328,20 @@ func TestAddressReportsPendingLoadBalancer(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var message string
 	_, _ = podOf("federator-1", balancerService("federator-1", tcp, "192.0.2.5")).GossipAddress(ctx, ByLoadBalancer,
-		func(what string) { message = what; cancel() })
+		func(what string) {
+			message = what
+			cancel()
+		})
 	if !strings.HasPrefix(message, "the Service federator-1-gossip of type LoadBalancer") {
-		t.Errorf("without a Service for gossip: found %q", message)
+		t.Errorf("without a Service for gossip: got %q, want to wait for that Service", message)
 	}
 }
 
+// Moved gets the addresses that the pod now advertises for TCP and UDP. It returns a new address only if the load balancer no
+// longer has the advertised one.
 func TestMovedOnlyWhenAddressIsLost(t *testing.T) {
-	p := podOf("federator-1", balancerService("federator-1", tcp, "192.0.2.8", "192.0.2.5"), balancerService("federator-1-gossip", udp, "192.0.2.6"))
+	p := podOf("federator-1", balancerService("federator-1", tcp, "192.0.2.8", "192.0.2.5"),
+		balancerService("federator-1-gossip", udp, "192.0.2.6"))
 	// An empty result means that the load balancer still has the current address.
 	for _, test := range []struct{ tcp, udp, wantTCP, wantUDP string }{
 		{tcp: "192.0.2.5", udp: "192.0.2.6"},
@@ -326,7 +353,7 @@ func TestMovedOnlyWhenAddressIsLost(t *testing.T) {
 		}
 	}
 	if peer, gossip := podOf("federator-1").Moved(t.Context(), "192.0.2.5", "192.0.2.6"); peer+gossip != "" {
-		t.Errorf("without Services: expected nothing to be known, found %q and %q", peer, gossip)
+		t.Errorf("without Services: expected no new address, found %q and %q", peer, gossip)
 	}
 }
 
@@ -342,33 +369,35 @@ func TestZoneComesFromNode(t *testing.T) {
 	}
 }
 
-// setOf returns a StatefulSet with the given number of replicas.
-func setOf(replicas int32) *appsv1.StatefulSet {
+// statefulSetWithReplicas returns a StatefulSet with the given number of replicas.
+func statefulSetWithReplicas(replicas int32) *appsv1.StatefulSet {
 	return &appsv1.StatefulSet{ObjectMeta: meta("federator"), Spec: appsv1.StatefulSetSpec{Replicas: &replicas}}
 }
 
+// A terminating pod is scaled down only if its ordinal is beyond a positive number of replicas.
 func TestScaledDownIsFalseForRestart(t *testing.T) {
-	deleted := setOf(0)
+	deleted := statefulSetWithReplicas(0)
 	now := metav1.Now()
-	deleted.DeletionTimestamp, deleted.Finalizers = &now, []string{"foregroundDeletion"}
-	unset := setOf(0)
+	deleted.DeletionTimestamp = &now
+	deleted.Finalizers = []string{"foregroundDeletion"}
+	unset := statefulSetWithReplicas(0)
 	unset.Spec.Replicas = nil
 	for name, test := range map[string]struct {
 		pod  string
 		set  *appsv1.StatefulSet
 		down bool
 	}{
-		"a restart":                        {"federator-2", setOf(3), false},
-		"from three to two":                {"federator-2", setOf(2), true},
-		"to none, which is a pause":        {"federator-1", setOf(0), false},
+		"a restart":                        {"federator-2", statefulSetWithReplicas(3), false},
+		"from three to two":                {"federator-2", statefulSetWithReplicas(2), true},
+		"to none, which is a pause":        {"federator-1", statefulSetWithReplicas(0), false},
 		"the StatefulSet is being deleted": {"federator-2", deleted, false},
-		"no number":                        {"federator-0", unset, false},
+		"spec.replicas is unset":           {"federator-0", unset, false},
 	} {
 		if down, err := podOf(test.pod, test.set).ScaledDown(t.Context()); down != test.down || err != nil {
 			t.Errorf("%s: expected %v, found %v, %v", name, test.down, down, err)
 		}
 	}
 	if down, err := podOf("federator-2").ScaledDown(t.Context()); down || err != nil {
-		t.Errorf("without a StatefulSet: found %v, %v", down, err)
+		t.Errorf("without a StatefulSet: got %v, %v, want false", down, err)
 	}
 }

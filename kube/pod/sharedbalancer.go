@@ -15,7 +15,7 @@ import (
 )
 
 // With a shared load balancer, one Service has a port for each pod, named like the pod. A selector
-// cannot lead each port to a different pod. The Service therefore has none, and each pod maintains
+// cannot route each port to a different pod. The Service therefore has none, and each pod maintains
 // an EndpointSlice that has only its own port. Kubernetes deletes the slice with the pod.
 
 // SharedService is the name of the Service of [BySharedLoadBalancer].
@@ -48,7 +48,7 @@ func (p *Pod) SharedAddress(ctx context.Context, waiting func(string)) (host, po
 // LookUpSharedAddress returns the pod's address at the shared load balancer, or what is missing
 // for it. If the load balancer has several hosts, it prefers the current one.
 func (p *Pod) LookUpSharedAddress(ctx context.Context, current string) (host, port, missing string) {
-	// The replicas may list Services anyway, so this requires no further permission.
+	// List instead of Get, because the replicas already have the permission to list Services.
 	list, err := p.Core.CoreV1().Services(p.Self.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + SharedService})
 	if err != nil {
 		return "", "", fmt.Sprintf("the API server, to read Service %s: %v", SharedService, err)
@@ -67,7 +67,7 @@ func (p *Pod) LookUpSharedAddress(ctx context.Context, current string) (host, po
 	return host, port, missing
 }
 
-// PublishEndpoint creates or corrects the EndpointSlice that leads the pod's port of the shared
+// PublishEndpoint creates or corrects the EndpointSlice that routes the pod's port of the shared
 // Service to the given port of the pod.
 func (p *Pod) PublishEndpoint(ctx context.Context, port int32) error {
 	want := p.endpointSlice(port)
@@ -86,7 +86,8 @@ func (p *Pod) PublishEndpoint(ctx context.Context, port int32) error {
 }
 
 func (p *Pod) endpointSlice(port int32) *discoveryv1.EndpointSlice {
-	self, family := p.Self, discoveryv1.AddressTypeIPv4
+	self := p.Self
+	family := discoveryv1.AddressTypeIPv4
 	if self.IP.Is6() {
 		family = discoveryv1.AddressTypeIPv6
 	}
@@ -94,7 +95,7 @@ func (p *Pod) endpointSlice(port int32) *discoveryv1.EndpointSlice {
 		ObjectMeta: metav1.ObjectMeta{
 			Name: self.Name + "-shared", Namespace: self.Namespace,
 			Labels:          map[string]string{discoveryv1.LabelServiceName: SharedService, discoveryv1.LabelManagedBy: "replica.federator.dev"},
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: self.Name, UID: types.UID(self.UID)}},
+			OwnerReferences: []metav1.OwnerReference{ownedBy(self.Name, self.UID)},
 		},
 		AddressType: family,
 		Ports:       []discoveryv1.EndpointPort{{Name: &self.Name, Protocol: new(corev1.ProtocolTCP), Port: &port}},

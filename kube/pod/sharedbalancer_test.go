@@ -12,6 +12,8 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 )
 
+// The shared Service has the ports 7450 for federator-0, and 7451 for federator-1. A pod keeps its current host while the load
+// balancer has it, and otherwise takes the first. No host name resolves.
 func TestPodFindsItsPortOfTheSharedLoadBalancer(t *testing.T) {
 	two := []corev1.LoadBalancerIngress{{IP: "192.0.2.5"}, {IP: "192.0.2.6"}}
 	for _, c := range []struct {
@@ -51,13 +53,15 @@ func TestPodWritesItsEndpointSliceOnlyWhenItDiffers(t *testing.T) {
 	if first, second := publish(), publish(); first != 1 || second != 0 {
 		t.Errorf("got %d and then %d writes, want 1 and 0", first, second)
 	}
-	p.Self.IP, p.Self.UID = netip.MustParseAddr("10.0.0.8"), "successor"
+	// A new pod with the same name must take the slice over.
+	p.Self.IP = netip.MustParseAddr("10.0.0.8")
+	p.Self.UID = "successor"
 	publish()
 	slice, err := p.Core.DiscoveryV1().EndpointSlices(testNamespace).Get(t.Context(), "federator-1-shared", metav1.GetOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if slice.Endpoints[0].Addresses[0] != "10.0.0.8" || slice.OwnerReferences[0].UID != "successor" || *slice.Ports[0].Name != "federator-1" {
-		t.Errorf("after the pod was replaced, got %v", slice)
+		t.Errorf("after the pod was replaced, got %v, want its new address and UID, and the port federator-1", slice)
 	}
 }

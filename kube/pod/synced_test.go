@@ -14,11 +14,12 @@ func tokenSecret(name, token string) *corev1.Secret {
 
 // A secret store syncs the Secret federator-join. Its token works once, so the pod's own Secret takes precedence.
 func TestSyncedTokenIsOnlyTheFirstPodsFallback(t *testing.T) {
-	synced, own := tokenSecret("federator-join", "synced\n"), tokenSecret("federator-join-federator-0", "own")
+	synced := tokenSecret("federator-join", "synced\n")
+	own := tokenSecret("federator-join-federator-0", "own")
 	for name, test := range map[string]struct {
 		pod           string
 		secrets       []runtime.Object
-		token, secret string
+		token, secret string // the expected token and its Secret; empty if the pod must keep waiting
 	}{
 		"a new cluster":       {pod: "federator-0", secrets: []runtime.Object{synced}, token: "synced", secret: synced.Name},
 		"after a lost disk":   {pod: "federator-0", secrets: []runtime.Object{synced, own}, token: "own", secret: own.Name},
@@ -27,11 +28,12 @@ func TestSyncedTokenIsOnlyTheFirstPodsFallback(t *testing.T) {
 	} {
 		a, missing, err := podOf(test.pod, test.secrets...).admission(t.Context())
 		if err != nil || a.Token != test.token || a.SecretName() != test.secret || (missing == "") != (test.token != "") {
-			t.Errorf("%s: got %+v, waiting for %q, error %v", name, a, missing, err)
+			t.Errorf("%s: got %+v, waiting for %q, error %v; want the token %q from %q", name, a, missing, err, test.token, test.secret)
 		}
 	}
 }
 
+// Discard and Settled delete a pod's own Secret. They must keep federator-join, which a controller syncs from a secret store.
 func TestSyncedSecretIsNeverDeleted(t *testing.T) {
 	p := podOf("federator-0", tokenSecret("federator-join", "synced"))
 	a, err := p.Admit(t.Context(), func(string) {})
