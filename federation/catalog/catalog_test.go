@@ -202,6 +202,28 @@ func TestEvacuationEndsDespiteClockSkew(t *testing.T) {
 	}
 }
 
+// An evacuation of 10 minutes is renewed after 5. The writer's clock is ahead, so only this replica's timers can end it.
+func TestRenewedEvacuationIgnoresEarlierTimer(t *testing.T) {
+	c := New("east", "east")
+	for generation := uint64(1); generation <= 2; generation++ {
+		o := &Object{ObjectKey: ObjectKey{KindEvacuation, "west"}, Version: ObjectVersion{generation, 1, "west"},
+			Spec: []byte(`{"region":"west","started":"2026-01-01T01:00:00Z","duration":"10m"}`)}
+		if err := resetWest(c, generation, Record{Object: o}); err != nil {
+			t.Fatal(err)
+		}
+		c.Advance(t0.Add(5 * time.Minute))
+	}
+	before := c.Conditions()
+	c.Advance(t0.Add(11 * time.Minute))
+	if c.Conditions() != before {
+		t.Error("the conditions were rebuilt, although nothing has changed")
+	}
+	c.Advance(t0.Add(15 * time.Minute))
+	if _, on := c.Conditions().Evacuations["west"]; on {
+		t.Error("the evacuation must end 10 minutes after its renewal")
+	}
+}
+
 func TestWatchReportsAllChanges(t *testing.T) {
 	c := New("west", "west")
 	w := c.Watch()

@@ -213,13 +213,14 @@ func (c *Catalog) Advance(now time.Time) {
 			dirty.conditions = true
 		}
 	}
+	for _, o := range c.objects.ofKind(KindEvacuation) {
+		if e, ok := c.cond.Evacuations[o.Name]; ok && !c.evacuating(o, e) {
+			dirty.conditions = true
+		}
+	}
 	for id, first := range c.seen {
 		if now.Sub(first) > maxEvacuation {
 			delete(c.seen, id)
-			continue
-		}
-		if e, ok := c.cond.Evacuations[id.Name]; ok && !now.Before(first.Add(time.Duration(e.Duration))) {
-			dirty.conditions = true
 		}
 	}
 	c.rebuildExisting(dirty)
