@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -24,11 +25,12 @@ const (
 	// collectFor is how long after a drill's end the regions' results are collected.
 	collectFor = 2 * time.Minute
 	// goneAfter is how long a drill must be missing from the federation before it counts as
-	// deleted. A new writer may lag.
-	goneAfter = time.Minute
+	// deleted. A replica that has just taken over the cluster may not have received the drill yet.
+	goneAfter  = time.Minute
+	maxOutcome = 32 // bytes of status.outcome
 )
 
-// Drills is the input for planning the local cluster's Drills.
+// Drills is the state from which [Drills.Plan] decides which drills a [Registrar] starts and stops, and what their statuses say.
 type Drills struct {
 	// Cluster and Region identify the local cluster.
 	Cluster, Region string
@@ -97,25 +99,26 @@ func DrillID(uid types.UID) string { return "kube-" + string(uid) }
 // Plan returns the actions for the current state.
 func (in *Drills) Plan() DrillPlan {
 	plan := DrillPlan{Missing: map[types.UID]time.Time{}, Notices: map[types.UID]Notice{}}
-	known := map[string]*catalog.DrillView{}
+	known := map[string]*catalog.DrillView{} // the drills that this cluster has started, by ID
 	for i := range in.Known {
-		if v := &in.Known[i]; strings.HasPrefix(v.Actor, catalog.FromKubernetes+in.Cluster+"/") {
-			known[v.ID] = v
+		if view := &in.Known[i]; strings.HasPrefix(view.Actor, catalog.FromKubernetes+in.Cluster+"/") {
+			known[view.ID] = view
 		}
 	}
-	for _, o := range slices.SortedStableFunc(slices.Values(in.Objects), func(a, b *v1alpha1.Drill) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) }) {
+	oldestFirst := func(a, b *v1alpha1.Drill) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) }
+	for _, o := range slices.SortedStableFunc(slices.Values(in.Objects), oldestFirst) {
 		if o.DeletionTimestamp != nil {
 			continue
 		}
-		v := known[DrillID(o.UID)]
+		view := known[DrillID(o.UID)]
 		delete(known, DrillID(o.UID))
-		if finished(o) {
+		if meta.IsStatusConditionTrue(o.Status.Conditions, v1alpha1.DrillComplete) { // the status is final
 			continue
 		}
 		next := o.DeepCopy()
-		if v != nil {
-			in.copyStatus(next, v)
-			in.stopIfRefused(v, &plan)
+		if view != nil {
+			in.copyStatus(next, view)
+			in.stopIfRefused(view, &plan)
 		} else {
 			in.planStart(next, &plan)
 		}
@@ -126,24 +129,22 @@ func (in *Drills) Plan() DrillPlan {
 			}
 		}
 	}
-	for id, v := range known { // the drills that have no Drill object
-		if in.Whole && v.State != catalog.DrillEnded && v.End == nil {
-			plan.Stops = append(plan.Stops, DrillStop{id, "the Drill " + strings.TrimPrefix(v.Actor, catalog.FromKubernetes) + " was deleted"})
+	for id, view := range known { // the drills that have no Drill object
+		if in.Whole && canBeStopped(view) {
+			plan.Stops = append(plan.Stops, DrillStop{id, "the Drill " + strings.TrimPrefix(view.Actor, catalog.FromKubernetes) + " was deleted"})
 		}
 	}
 	slices.SortFunc(plan.Stops, func(a, b DrillStop) int { return strings.Compare(a.ID, b.ID) })
 	return plan
 }
 
-// finished reports whether a Drill's status is final.
-func finished(o *v1alpha1.Drill) bool {
-	return slices.ContainsFunc(o.Status.Conditions, func(c metav1.Condition) bool {
-		return c.Type == v1alpha1.DrillComplete && c.Status == metav1.ConditionTrue
-	})
+// canBeStopped reports whether a drill has neither ended nor begun to end.
+func canBeStopped(view *catalog.DrillView) bool {
+	return view.State != catalog.DrillEnded && view.End == nil
 }
 
-// drill converts a Drill object to the federation's type.
-func (in *Drills) drill(o *v1alpha1.Drill) (catalog.Drill, error) {
+// toCatalogDrill converts a Drill object to the federation's type.
+func (in *Drills) toCatalogDrill(o *v1alpha1.Drill) (catalog.Drill, error) {
 	d := catalog.Drill{
 		ID: DrillID(o.UID), Kind: catalog.DrillEvacuate, Region: in.Region, Reason: o.Spec.Reason,
 		Actor: catalog.FromKubernetes + in.Cluster + "/" + o.Namespace + "/" + o.Name, State: catalog.DrillPending,
@@ -166,11 +167,11 @@ func (in *Drills) drill(o *v1alpha1.Drill) (catalog.Drill, error) {
 		if part.from == nil || *part.from == "" {
 			continue
 		}
-		v, err := duration(part.field, part.from)
+		parsed, err := parseDuration(part.field, part.from)
 		if err != nil {
 			return d, err
 		}
-		*part.to = *v
+		*part.to = *parsed
 	}
 	if o.Spec.Calls != nil {
 		d.Calls = catalog.CallBudget(*o.Spec.Calls)
@@ -182,38 +183,44 @@ func (in *Drills) drill(o *v1alpha1.Drill) (catalog.Drill, error) {
 }
 
 // planStart handles a Drill that the federation does not know. The status is set to Starting before
-// the drill starts, so that a later writer continues the start or finds the running drill.
+// the drill starts, so that a replica that takes over continues the start or finds the running drill.
 func (in *Drills) planStart(o *v1alpha1.Drill, plan *DrillPlan) {
-	d, err := in.drill(o)
+	d, err := in.toCatalogDrill(o)
 	rules := in.Refuses(d.Scope.Service)
 	late := in.Now.Sub(o.CreationTimestamp.Time) > startWithin
 	refusal := in.Refusals[o.UID]
 	switch phase := o.Status.Phase; {
-	case phase != "" && phase != v1alpha1.PhaseStarting:
+	case phase != "" && phase != v1alpha1.PhaseStarting: // the federation knew the drill earlier
 		in.markMissing(o, plan)
+	case refusal != nil && refusal.Reason == v1alpha1.ReasonExportRules:
+		in.markNotStarted(o, catalog.OutcomeRefused, refusal.Reason, refusal.Message)
 	case refusal != nil:
 		in.markNotStarted(o, catalog.OutcomeFailed, refusal.Reason, refusal.Message)
 	case err != nil:
 		in.markNotStarted(o, catalog.OutcomeFailed, v1alpha1.ReasonInvalid, err.Error())
 	case len(rules) > 0:
 		in.markNotStarted(o, catalog.OutcomeRefused, v1alpha1.ReasonExportRules, fmt.Sprintf(
-			"no export rule of the federation lets cluster %s export %s, so the cluster cannot run drills for it; rules that match the service: %s", in.Cluster, d.Scope.Service, strings.Join(rules, ", ")))
+			"no export rule of the federation lets cluster %s export %s, so the cluster cannot run drills for it; rules that match the service: %s",
+			in.Cluster, d.Scope.Service, strings.Join(rules, ", ")))
 	case late:
-		in.markNotStarted(o, catalog.OutcomeFailed, v1alpha1.ReasonMissed, fmt.Sprintf("the drill could not start within %s of its creation: %s", startWithin, cmp.Or(in.Stuck[o.UID], "no replica was available to start it")))
+		in.markNotStarted(o, catalog.OutcomeFailed, v1alpha1.ReasonMissed, fmt.Sprintf("the drill could not start within %s of its creation: %s",
+			startWithin, cmp.Or(in.Stuck[o.UID], "no replica was available to start it")))
 	default:
 		if phase == v1alpha1.PhaseStarting {
 			plan.Starts = append(plan.Starts, DrillStart{o.UID, d})
 		}
 		o.Status.ID, o.Status.Phase = d.ID, v1alpha1.PhaseStarting
 		o.Status.Detail = brief.Clip(in.Stuck[o.UID], maxMessage, "...")
-		in.setConditions(o, newCondition(v1alpha1.DrillStarted, false, string(v1alpha1.PhaseStarting), "the drill is being submitted to the federation"))
+		in.setConditions(o, falseCondition(v1alpha1.DrillStarted, string(v1alpha1.PhaseStarting), "the drill is being submitted to the federation"))
 	}
 }
 
 // markNotStarted sets the final status of a drill that cannot start.
 func (in *Drills) markNotStarted(o *v1alpha1.Drill, outcome catalog.DrillOutcome, reason, message string) {
-	o.Status.Phase, o.Status.Outcome, o.Status.Detail = v1alpha1.PhaseOver, string(outcome), brief.Clip(message, maxMessage, "...")
-	in.setConditions(o, newCondition(v1alpha1.DrillStarted, false, reason, message), newCondition(v1alpha1.DrillComplete, true, string(v1alpha1.PhaseOver), "the drill did not start"))
+	o.Status.Phase = v1alpha1.PhaseOver
+	o.Status.Outcome, o.Status.Detail = string(outcome), brief.Clip(message, maxMessage, "...")
+	in.setConditions(o, falseCondition(v1alpha1.DrillStarted, reason, message),
+		trueCondition(v1alpha1.DrillComplete, string(v1alpha1.PhaseOver), "the drill did not start"))
 }
 
 // markMissing handles a started drill that the federation no longer knows.
@@ -230,57 +237,59 @@ func (in *Drills) markMissing(o *v1alpha1.Drill, plan *DrillPlan) {
 		o.Status.Outcome, o.Status.Detail = "unknown", "the record of the drill was deleted: only a region's newest drills are kept"
 	}
 	o.Status.Phase = v1alpha1.PhaseOver
+	gone := trueCondition(v1alpha1.DrillComplete, v1alpha1.ReasonGone, "the federation no longer has a record of the drill")
 	kept := slices.DeleteFunc(slices.Clone(o.Status.Conditions), func(c metav1.Condition) bool { return c.Type != v1alpha1.DrillStarted })
-	in.setConditions(o, append(kept, newCondition(v1alpha1.DrillComplete, true, v1alpha1.ReasonGone, "the federation no longer has a record of the drill"))...)
+	in.setConditions(o, append(kept, gone)...)
 }
 
 // copyStatus copies the federation's view of a drill to the object's status.
-func (in *Drills) copyStatus(o *v1alpha1.Drill, v *catalog.DrillView) {
-	r := in.Report(v)
-	s := &o.Status
-	s.ID, s.Phase = v.ID, phaseOf(v)
-	s.Outcome, s.Detail, s.Verdict = brief.Clip(r.Outcome, 32, "..."), brief.Clip(r.Detail, maxMessage, "..."), r.Verdict
-	s.Lookups, s.FailedLookups = int64(r.Lookups), int64(r.Failed)
-	s.Begun, s.Ended = statusTime(r.Begun), statusTime(r.Ended)
-	s.Regions = r.Regions
-	if v.Recorded != catalog.DrillEnded { // the region has not recorded the outcome yet
-		s.Outcome, s.Detail, s.Ended = "", "", nil
+func (in *Drills) copyStatus(o *v1alpha1.Drill, view *catalog.DrillView) {
+	report := in.Report(view)
+	status := &o.Status
+	status.ID, status.Phase = view.ID, phaseOf(view)
+	status.Outcome, status.Detail = brief.Clip(report.Outcome, maxOutcome, "..."), brief.Clip(report.Detail, maxMessage, "...")
+	status.Verdict = report.Verdict
+	status.Lookups, status.FailedLookups = int64(report.Lookups), int64(report.Failed)
+	status.Begun, status.Ended = statusTime(report.Begun), statusTime(report.Ended)
+	status.Regions = report.Regions
+	if view.Recorded != catalog.DrillEnded { // the region has not recorded the outcome yet
+		status.Outcome, status.Detail, status.Ended = "", "", nil
 	}
-	started := newCondition(v1alpha1.DrillStarted, !v.Begun.IsZero(), string(s.Phase), "the regions have approved the drill")
-	if v.Begun.IsZero() {
-		started.Message = cmp.Or(r.Detail, "waiting for the regions to approve the drill")
+	started := trueCondition(v1alpha1.DrillStarted, string(status.Phase), "the regions have approved the drill")
+	if view.Begun.IsZero() {
+		started = falseCondition(v1alpha1.DrillStarted, string(status.Phase), cmp.Or(report.Detail, "waiting for the regions to approve the drill"))
 	}
-	complete := newCondition(v1alpha1.DrillComplete, false, string(s.Phase), "the drill has not ended")
-	if s.Phase == v1alpha1.PhaseOver {
-		complete = newCondition(v1alpha1.DrillComplete, false, v1alpha1.ReasonCollecting, "the drill has ended; collecting results from the regions")
-		if v.Recorded == catalog.DrillEnded && in.reportComplete(v, &r) {
-			complete = newCondition(v1alpha1.DrillComplete, true, string(v1alpha1.PhaseOver), "the drill has ended: "+r.Outcome)
+	complete := falseCondition(v1alpha1.DrillComplete, string(status.Phase), "the drill has not ended")
+	if status.Phase == v1alpha1.PhaseOver {
+		complete = falseCondition(v1alpha1.DrillComplete, v1alpha1.ReasonCollecting, "the drill has ended; collecting results from the regions")
+		if view.Recorded == catalog.DrillEnded && in.reportComplete(view, &report) {
+			complete = trueCondition(v1alpha1.DrillComplete, string(v1alpha1.PhaseOver), "the drill has ended: "+report.Outcome)
 		}
 	}
 	in.setConditions(o, started, complete)
 }
 
 // stopIfRefused stops a drill of a service that the cluster may no longer export.
-func (in *Drills) stopIfRefused(v *catalog.DrillView, plan *DrillPlan) {
-	if v.State == catalog.DrillEnded || v.End != nil {
-		return
-	}
-	if rules := in.Refuses(v.Scope.Service); len(rules) > 0 {
-		plan.Stops = append(plan.Stops, DrillStop{v.ID, fmt.Sprintf("no export rule lets cluster %s export %s any more; rules that match the service: %s", in.Cluster, v.Scope.Service, strings.Join(rules, ", "))})
+func (in *Drills) stopIfRefused(view *catalog.DrillView, plan *DrillPlan) {
+	if rules := in.Refuses(view.Scope.Service); len(rules) > 0 && canBeStopped(view) {
+		plan.Stops = append(plan.Stops, DrillStop{view.ID, fmt.Sprintf(
+			"no export rule lets cluster %s export %s any more; rules that match the service: %s",
+			in.Cluster, view.Scope.Service, strings.Join(rules, ", "))})
 	}
 }
 
 // reportComplete reports whether no more results are expected for a drill that has ended.
-func (in *Drills) reportComplete(v *catalog.DrillView, r *DrillReport) bool {
-	return v.Begun.IsZero() || r.Verdict == "passed" || in.Now.Sub(v.Ended) > collectFor
+func (in *Drills) reportComplete(view *catalog.DrillView, report *DrillReport) bool {
+	return view.Begun.IsZero() || report.Verdict == "passed" || in.Now.Sub(view.Ended) > collectFor
 }
 
 func (in *Drills) setConditions(o *v1alpha1.Drill, conditions ...metav1.Condition) {
-	setConditions(&o.Status.Conditions, conditions, []string{v1alpha1.DrillStarted, v1alpha1.DrillComplete}, o.Generation, metav1.NewTime(in.Now.Truncate(time.Second)))
+	ownTypes := []string{v1alpha1.DrillStarted, v1alpha1.DrillComplete}
+	setConditions(&o.Status.Conditions, conditions, ownTypes, o.Generation, metav1.NewTime(in.Now.Truncate(time.Second)))
 }
 
-func phaseOf(v *catalog.DrillView) v1alpha1.DrillPhase {
-	switch v.Phase {
+func phaseOf(view *catalog.DrillView) v1alpha1.DrillPhase {
+	switch view.Phase {
 	case catalog.PhasePending:
 		return v1alpha1.PhaseVoting
 	case catalog.PhaseRamp:
@@ -313,7 +322,7 @@ func setDrillFault(d *catalog.Drill, f *v1alpha1.DrillFault) error {
 	if f.Delay == "" {
 		return nil
 	}
-	delay, err := duration("fault.delay", &f.Delay)
+	delay, err := parseDuration("fault.delay", &f.Delay)
 	if err == nil {
 		d.Fault.Delay = &traffic.FaultDelay{FixedDelay: traffic.Duration(*delay), Percentage: float64(f.Percent)}
 	}

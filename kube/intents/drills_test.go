@@ -31,21 +31,39 @@ func testDrill(name string) *v1alpha1.Drill {
 	}
 }
 
+// drillA is the federation's ID of testDrill("a").
+const drillA = "kube-a-uid"
+
+// markRunning puts a drill of the federation in its phase Hold.
+func markRunning(v *catalog.DrillView, begun time.Time) {
+	v.State, v.Recorded = catalog.DrillRunning, catalog.DrillRunning
+	v.Phase = catalog.PhaseHold
+	v.Begun = begun
+}
+
+func markEnded(v *catalog.DrillView, outcome catalog.DrillOutcome, ended time.Time) {
+	v.State, v.Recorded = catalog.DrillEnded, catalog.DrillEnded
+	v.Phase = catalog.PhaseOver
+	v.Outcome = outcome
+	v.Ended = ended
+}
+
 // drillFixture holds the Drills of cluster w1 in region west, and the federation's drills.
 type drillFixture struct {
 	*testing.T
 	in      Drills
 	started map[string]int // the number of start requests for each drill ID
-	refusal *Refusal
-	stuck   bool
-	rules   []string
+	// These make starts fail: permanently, temporarily, or because export rules with these names refuse the service.
+	refusal       *Refusal
+	unreachable   bool
+	refusingRules []string
 }
 
 func newDrillFixture(t *testing.T, objects ...*v1alpha1.Drill) *drillFixture {
-	s := &drillFixture{T: t, started: map[string]int{}}
-	s.in = Drills{Cluster: "w1", Region: "west", Objects: objects, Whole: true, Now: t0.Add(time.Second),
+	f := &drillFixture{T: t, started: map[string]int{}}
+	f.in = Drills{Cluster: "w1", Region: "west", Objects: objects, Whole: true, Now: t0.Add(time.Second),
 		Refusals: map[types.UID]*Refusal{}, Stuck: map[types.UID]string{}, Missing: map[types.UID]time.Time{},
-		Refuses: func(catalog.ServiceName) []string { return s.rules },
+		Refuses: func(catalog.ServiceName) []string { return f.refusingRules },
 		Report: func(v *catalog.DrillView) DrillReport {
 			return DrillReport{
 				Outcome: string(v.Outcome),
@@ -56,7 +74,7 @@ func newDrillFixture(t *testing.T, objects ...*v1alpha1.Drill) *drillFixture {
 				Regions: []v1alpha1.DrillRegion{{Region: "west", Vote: "granted"}},
 			}
 		}}
-	return s
+	return f
 }
 
 // The values for the argument of step.
@@ -66,40 +84,42 @@ const (
 )
 
 // step plans once and executes the plan. With newWriter, the previous attempts are forgotten, as by a new Lease holder.
-func (s *drillFixture) step(newWriter bool) DrillPlan {
-	s.Helper()
+func (f *drillFixture) step(newWriter bool) DrillPlan {
+	f.Helper()
 	if newWriter {
-		s.in.Refusals, s.in.Stuck, s.in.Missing = map[types.UID]*Refusal{}, map[types.UID]string{}, map[types.UID]time.Time{}
+		f.in.Refusals, f.in.Stuck, f.in.Missing = map[types.UID]*Refusal{}, map[types.UID]string{}, map[types.UID]time.Time{}
 	}
-	plan := s.in.Plan()
-	s.in.Missing = plan.Missing
+	plan := f.in.Plan()
+	f.in.Missing = plan.Missing
 	for _, start := range plan.Starts {
-		s.started[start.Drill.ID]++
+		f.started[start.Drill.ID]++
 		switch {
-		case s.refusal != nil:
-			s.in.Refusals[start.UID] = s.refusal
-		case s.stuck:
-			s.in.Stuck[start.UID] = "no majority"
-		case s.view(start.Drill.ID) == nil:
-			s.in.Known = append(s.in.Known, catalog.DrillView{Drill: start.Drill, Recorded: catalog.DrillPending, Phase: catalog.PhasePending})
+		case f.refusal != nil:
+			f.in.Refusals[start.UID] = f.refusal
+		case f.unreachable:
+			f.in.Stuck[start.UID] = "no majority"
+		case f.view(start.Drill.ID) == nil:
+			f.in.Known = append(f.in.Known, catalog.DrillView{Drill: start.Drill, Recorded: catalog.DrillPending, Phase: catalog.PhasePending})
 		}
 	}
 	for _, stop := range plan.Stops {
-		v := s.view(stop.ID)
-		v.State, v.Recorded, v.Outcome, v.Detail, v.Phase = catalog.DrillEnded, catalog.DrillEnded, catalog.OutcomeStopped, stop.Reason, catalog.PhaseOver
-		v.End, v.Ended = &catalog.DrillEnd{}, s.in.Now
+		v := f.view(stop.ID)
+		markEnded(v, catalog.OutcomeStopped, f.in.Now)
+		v.Detail = stop.Reason
+		v.End = &catalog.DrillEnd{}
 	}
 	for _, next := range plan.Statuses {
-		at := slices.IndexFunc(s.in.Objects, func(o *v1alpha1.Drill) bool { return o.UID == next.UID })
-		s.in.Objects[at] = next
+		at := slices.IndexFunc(f.in.Objects, func(o *v1alpha1.Drill) bool { return o.UID == next.UID })
+		f.in.Objects[at] = next
 	}
 	return plan
 }
 
-func (s *drillFixture) view(id string) *catalog.DrillView {
-	for i := range s.in.Known {
-		if s.in.Known[i].ID == id {
-			return &s.in.Known[i]
+// view returns the federation's drill with an ID, or nil.
+func (f *drillFixture) view(id string) *catalog.DrillView {
+	for i := range f.in.Known {
+		if f.in.Known[i].ID == id {
+			return &f.in.Known[i]
 		}
 	}
 	return nil
@@ -112,102 +132,111 @@ type drillSummary struct {
 }
 
 // expectStatus checks the status of the only Drill.
-func (s *drillFixture) expectStatus(want drillSummary) {
-	s.Helper()
-	status := s.in.Objects[0].Status
+func (f *drillFixture) expectStatus(want drillSummary) {
+	f.Helper()
+	status := f.in.Objects[0].Status
 	got := drillSummary{Phase: string(status.Phase), Outcome: status.Outcome}
 	for _, c := range status.Conditions {
 		got.Conditions = append(got.Conditions, conditionSummary{Type: c.Type, Status: c.Status, Reason: c.Reason})
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
-		s.Errorf("status with the detail %q (-want +got):\n%s", status.Detail, diff)
+		f.Errorf("status with the detail %q (-want +got):\n%s", status.Detail, diff)
 	}
 }
 
+// The status follows a drill from its creation to its end. The drill starts only once, although the cluster's writer
+// (the replica that reconciles) changes several times.
 func TestDrillStartsOnceAndReportsProgress(t *testing.T) {
-	s := newDrillFixture(t, testDrill("a"))
-	if plan := s.step(sameWriter); len(plan.Starts) != 0 {
-		t.Error("expected its status to say that it is starting before it is started")
+	f := newDrillFixture(t, testDrill("a"))
+	if plan := f.step(sameWriter); len(plan.Starts) != 0 {
+		t.Error("expected no start before the status says Starting")
 	}
-	s.expectStatus(drillSummary{Phase: "Starting", Conditions: []conditionSummary{{Type: "Started", Status: "False", Reason: "Starting"}}})
-	s.step(afterWriterChange) // the drill has started, and the writer changes before it updates the status
-	s.step(afterWriterChange)
-	s.expectStatus(drillSummary{Phase: "Voting", Conditions: []conditionSummary{
+	f.expectStatus(drillSummary{Phase: "Starting", Conditions: []conditionSummary{{Type: "Started", Status: "False", Reason: "Starting"}}})
+	f.step(afterWriterChange) // the drill has started, and the writer changes before it updates the status
+	f.step(afterWriterChange)
+	f.expectStatus(drillSummary{Phase: "Voting", Conditions: []conditionSummary{
 		{Type: "Started", Status: "False", Reason: "Voting"},
 		{Type: "Complete", Status: "False", Reason: "Voting"},
 	}})
-	if n := s.started["kube-a-uid"]; n != 1 {
-		t.Errorf("expected one start, found %d of %v", n, s.started)
+	if n := f.started[drillA]; n != 1 {
+		t.Errorf("expected one start, found %d of %v", n, f.started)
 	}
-	v := s.view("kube-a-uid")
+	v := f.view(drillA)
 	if v.Actor != "kubernetes:w1/shop/a" || v.Scope.Service.String() != "shop/checkout" ||
 		v.Shape.Hold != catalog.Duration(time.Minute) || v.Objective != catalog.Duration(5*time.Second) || v.Forced {
 		t.Errorf("expected the actor, scope and times of the Drill object, found %+v", v.Drill)
 	}
-	v.State, v.Recorded, v.Phase, v.Begun = catalog.DrillRunning, catalog.DrillRunning, catalog.PhaseHold, t0.Add(3*time.Second)
-	s.step(sameWriter)
-	s.expectStatus(drillSummary{Phase: "Hold", Conditions: []conditionSummary{
+
+	// The regions approve the drill.
+	markRunning(v, t0.Add(3*time.Second))
+	f.step(sameWriter)
+	f.expectStatus(drillSummary{Phase: "Hold", Conditions: []conditionSummary{
 		{Type: "Started", Status: "True", Reason: "Hold"},
 		{Type: "Complete", Status: "False", Reason: "Hold"},
 	}})
-	if plan := s.step(afterWriterChange); len(plan.Statuses) != 0 {
+	if plan := f.step(afterWriterChange); len(plan.Statuses) != 0 {
 		t.Error("expected nothing to be written while nothing changes")
 	}
-	v.State, v.Recorded, v.Phase, v.Outcome, v.Ended = catalog.DrillEnded, catalog.DrillEnded, catalog.PhaseOver, catalog.OutcomeSucceeded, t0.Add(2*time.Minute)
-	s.in.Now = t0.Add(2*time.Minute + time.Second)
-	s.step(sameWriter)
-	s.expectStatus(drillSummary{Phase: "Over", Outcome: "succeeded", Conditions: []conditionSummary{
+
+	// The drill ends. It is complete only when the time for the regions' results has passed.
+	markEnded(v, catalog.OutcomeSucceeded, t0.Add(2*time.Minute))
+	f.in.Now = t0.Add(2*time.Minute + time.Second)
+	f.step(sameWriter)
+	f.expectStatus(drillSummary{Phase: "Over", Outcome: "succeeded", Conditions: []conditionSummary{
 		{Type: "Started", Status: "True", Reason: "Over"},
 		{Type: "Complete", Status: "False", Reason: "Collecting"},
 	}})
-	s.in.Now = v.Ended.Add(collectFor + time.Second)
-	s.step(sameWriter)
-	s.expectStatus(drillSummary{Phase: "Over", Outcome: "succeeded", Conditions: []conditionSummary{
+	f.in.Now = v.Ended.Add(collectFor + time.Second)
+	f.step(sameWriter)
+	f.expectStatus(drillSummary{Phase: "Over", Outcome: "succeeded", Conditions: []conditionSummary{
 		{Type: "Started", Status: "True", Reason: "Over"},
 		{Type: "Complete", Status: "True", Reason: "Over"},
 	}})
-	s.in.Known = nil
-	s.in.Now = s.in.Now.Add(24 * time.Hour)
-	if plan := s.step(afterWriterChange); len(plan.Statuses)+len(plan.Starts) != 0 {
+
+	// The federation drops the drill from its history.
+	f.in.Known = nil
+	f.in.Now = f.in.Now.Add(24 * time.Hour)
+	if plan := f.step(afterWriterChange); len(plan.Statuses)+len(plan.Starts) != 0 {
 		t.Error("expected a drill that is complete to stay as it is when the federation forgets it")
 	}
 }
 
+// A permanent obstacle gives a Drill its final status. The drill must not start later, when the obstacle is gone.
 func TestDrillThatCannotStartIsNotRetried(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*drillFixture)
 		want   drillSummary
 	}{
 		"its plan is unsafe": {
-			change: func(s *drillFixture) { s.refusal = &Refusal{v1alpha1.ReasonUnsafe, "nothing left"} },
+			change: func(f *drillFixture) { f.refusal = &Refusal{v1alpha1.ReasonUnsafe, "nothing left"} },
 			want: drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
 				{Type: "Started", Status: "False", Reason: "Unsafe"},
 				{Type: "Complete", Status: "True", Reason: "Over"},
 			}},
 		},
-		"another is in its way": {
-			change: func(s *drillFixture) { s.refusal = &Refusal{v1alpha1.ReasonTaken, "held"} },
+		"another drill has the same scope": {
+			change: func(f *drillFixture) { f.refusal = &Refusal{v1alpha1.ReasonTaken, "held"} },
 			want: drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
 				{Type: "Started", Status: "False", Reason: "Taken"},
 				{Type: "Complete", Status: "True", Reason: "Over"},
 			}},
 		},
-		"an export rule": {
-			change: func(s *drillFixture) { s.rules = []string{"payments"} },
+		"an export rule refuses the service": {
+			change: func(f *drillFixture) { f.refusingRules = []string{"payments"} },
 			want: drillSummary{Phase: "Over", Outcome: "refused", Conditions: []conditionSummary{
 				{Type: "Started", Status: "False", Reason: "ExportRules"},
 				{Type: "Complete", Status: "True", Reason: "Over"},
 			}},
 		},
 		"its shape is too long": {
-			change: func(s *drillFixture) { s.in.Objects[0].Spec.Shape.Hold = "25h" },
+			change: func(f *drillFixture) { f.in.Objects[0].Spec.Shape.Hold = "25h" },
 			want: drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
 				{Type: "Started", Status: "False", Reason: "Invalid"},
 				{Type: "Complete", Status: "True", Reason: "Over"},
 			}},
 		},
 		"no replica was available": {
-			change: func(s *drillFixture) { s.in.Now = t0.Add(startWithin + time.Second) },
+			change: func(f *drillFixture) { f.in.Now = t0.Add(startWithin + time.Second) },
 			want: drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
 				{Type: "Started", Status: "False", Reason: "Missed"},
 				{Type: "Complete", Status: "True", Reason: "Over"},
@@ -215,120 +244,162 @@ func TestDrillThatCannotStartIsNotRetried(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newDrillFixture(t, testDrill("a"))
-			c.change(s)
-			for range 4 {
-				s.step(sameWriter)
+			f := newDrillFixture(t, testDrill("a"))
+			c.change(f)
+			for range 4 { // more than enough to set Starting, try to start, and report the failure
+				f.step(sameWriter)
 			}
-			s.expectStatus(c.want)
-			starts := s.started["kube-a-uid"]
-			s.refusal, s.rules, s.in.Now = nil, nil, t0.Add(time.Minute) // nothing prevents the start any more
+			f.expectStatus(c.want)
+			starts := f.started[drillA]
+
+			// The obstacle disappears.
+			f.refusal, f.refusingRules = nil, nil
+			f.in.Now = t0.Add(time.Minute)
 			for range 4 {
-				s.step(afterWriterChange)
+				f.step(afterWriterChange)
 			}
-			s.expectStatus(c.want)
-			if s.started["kube-a-uid"] != starts || len(s.in.Known) > 0 {
-				t.Error("expected it to stay as it is")
+			f.expectStatus(c.want)
+			if f.started[drillA] != starts || len(f.in.Known) > 0 {
+				t.Error("expected no further start after the final status")
 			}
 		})
 	}
 }
 
+// A temporary failure ("no majority") leaves the Drill Starting, until it is older than startWithin.
 func TestDrillStartIsRetriedWhileFederationIsUnreachable(t *testing.T) {
-	s := newDrillFixture(t, testDrill("a"))
-	s.stuck = true
+	f := newDrillFixture(t, testDrill("a"))
+	f.unreachable = true
 	for range 3 {
-		s.step(sameWriter)
+		f.step(sameWriter)
 	}
-	s.expectStatus(drillSummary{Phase: "Starting", Conditions: []conditionSummary{{Type: "Started", Status: "False", Reason: "Starting"}}})
-	if got := s.in.Objects[0].Status.Detail; got != "no majority" {
+	f.expectStatus(drillSummary{Phase: "Starting", Conditions: []conditionSummary{{Type: "Started", Status: "False", Reason: "Starting"}}})
+	if got := f.in.Objects[0].Status.Detail; got != "no majority" {
 		t.Errorf("expected the reason in the status, found %q", got)
 	}
-	s.in.Now = t0.Add(startWithin + time.Second)
-	s.step(sameWriter)
-	s.expectStatus(drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
+	f.in.Now = t0.Add(startWithin + time.Second)
+	f.step(sameWriter)
+	f.expectStatus(drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
 		{Type: "Started", Status: "False", Reason: "Missed"},
 		{Type: "Complete", Status: "True", Reason: "Over"},
 	}})
-	if got := s.in.Objects[0].Status.Detail; !strings.Contains(got, "within 10m0s of its creation: no majority") {
+	if got := f.in.Objects[0].Status.Detail; !strings.Contains(got, "within 10m0s of its creation: no majority") {
 		t.Errorf("expected the time limit and the last error, found %q", got)
 	}
 }
 
+// A running drill is stopped only if this cluster started it, and its Drill object is certainly deleted.
 func TestDrillWhoseObjectIsDeletedEnds(t *testing.T) {
 	for name, c := range map[string]struct {
-		gone func(*drillFixture)
-		ends bool
+		change func(*drillFixture)
+		ends   bool
 	}{
-		"it is gone": {gone: func(s *drillFixture) { s.in.Objects = nil }, ends: true},
-		"a finalizer holds it": {
-			gone: func(s *drillFixture) { s.in.Objects[0].DeletionTimestamp = new(metav1.NewTime(t0)) },
-			ends: true,
+		"the object is deleted": {change: func(f *drillFixture) { f.in.Objects = nil }, ends: true},
+		"a finalizer delays the deletion": {
+			change: func(f *drillFixture) { f.in.Objects[0].DeletionTimestamp = new(metav1.NewTime(t0)) },
+			ends:   true,
 		},
-		"the API server is not read in full": {gone: func(s *drillFixture) { s.in.Objects, s.in.Whole = nil, false }, ends: false},
-		"it was recreated":                   {gone: func(s *drillFixture) { s.in.Objects[0].UID = "other" }, ends: true},
-		"it is another cluster's": {
-			gone: func(s *drillFixture) { s.in.Objects = nil; s.in.Known[0].Actor = "kubernetes:w10/shop/a" },
+		"the list of objects is incomplete": {change: func(f *drillFixture) { f.in.Objects, f.in.Whole = nil, false }, ends: false},
+		"the object was recreated":          {change: func(f *drillFixture) { f.in.Objects[0].UID = "other" }, ends: true},
+		"another cluster started the drill": {
+			change: func(f *drillFixture) {
+				f.in.Objects = nil
+				f.in.Known[0].Actor = "kubernetes:w10/shop/a"
+			},
 			ends: false,
 		},
-		"it is an operator's": {gone: func(s *drillFixture) { s.in.Objects = nil; s.in.Known[0].Actor = "unix:root" }, ends: false},
+		"an operator started the drill": {change: func(f *drillFixture) {
+			f.in.Objects = nil
+			f.in.Known[0].Actor = "unix:root"
+		}, ends: false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newDrillFixture(t, testDrill("a"))
+			f := newDrillFixture(t, testDrill("a"))
 			for range 3 { // set Starting, start the drill, and report Voting
-				s.step(sameWriter)
+				f.step(sameWriter)
 			}
-			v := s.view("kube-a-uid")
-			v.State, v.Recorded, v.Phase, v.Begun = catalog.DrillRunning, catalog.DrillRunning, catalog.PhaseHold, t0.Add(time.Second)
-			c.gone(s)
-			s.step(afterWriterChange)
-			if ended := s.view("kube-a-uid").State == catalog.DrillEnded; ended != c.ends {
-				t.Errorf("expected ended=%v, found %+v", c.ends, s.view("kube-a-uid"))
+			v := f.view(drillA)
+			markRunning(v, t0.Add(time.Second))
+			c.change(f)
+			f.step(afterWriterChange)
+			if ended := f.view(drillA).State == catalog.DrillEnded; ended != c.ends {
+				t.Errorf("expected ended=%v, found %+v", c.ends, f.view(drillA))
 			}
-			if plan := s.step(sameWriter); len(plan.Stops) != 0 && c.ends {
-				t.Error("expected it to be ended once")
+			if plan := f.step(sameWriter); len(plan.Stops) != 0 && c.ends {
+				t.Error("expected no second request to stop the drill")
 			}
 		})
 	}
 }
 
 func TestDrillOfAServiceThatTheClusterMayNoLongerExportEnds(t *testing.T) {
-	s := newDrillFixture(t, testDrill("a"))
+	f := newDrillFixture(t, testDrill("a"))
 	for range 3 { // set Starting, start the drill, and report Voting
-		s.step(sameWriter)
+		f.step(sameWriter)
 	}
-	v := s.view("kube-a-uid")
-	v.State, v.Recorded, v.Phase, v.Begun = catalog.DrillRunning, catalog.DrillRunning, catalog.PhaseHold, t0.Add(time.Second)
-	s.step(sameWriter)
-	s.rules = []string{"payments"}
-	if plan := s.step(sameWriter); len(plan.Stops) != 1 ||
+	v := f.view(drillA)
+	markRunning(v, t0.Add(time.Second))
+	f.step(sameWriter)
+	f.refusingRules = []string{"payments"}
+	if plan := f.step(sameWriter); len(plan.Stops) != 1 ||
 		!strings.Contains(plan.Stops[0].Reason, "cluster w1 export shop/checkout any more; rules that match the service: payments") {
-		t.Errorf("expected it to be ended, found %+v", plan.Stops)
+		t.Errorf("expected one stop that names the export rule, found %+v", plan.Stops)
 	}
-	if plan := s.step(sameWriter); len(plan.Stops) != 0 {
-		t.Error("expected it to be ended once")
+	if plan := f.step(sameWriter); len(plan.Stops) != 0 {
+		t.Error("expected no second request to stop the drill")
 	}
 }
 
+// The federation loses a drill that has started. After goneAfter the Drill ends with an unknown outcome.
 func TestDrillMissingFromFederationIsNotRestarted(t *testing.T) {
-	s := newDrillFixture(t, testDrill("a"))
+	f := newDrillFixture(t, testDrill("a"))
 	for range 3 { // set Starting, start the drill, and report Voting
-		s.step(sameWriter)
+		f.step(sameWriter)
 	}
-	s.in.Known = nil
-	s.step(afterWriterChange)
+	f.in.Known = nil
+	f.step(afterWriterChange)
 	// A new writer may lag, so the drill does not count as gone yet.
-	s.expectStatus(drillSummary{Phase: "Voting", Conditions: []conditionSummary{
+	f.expectStatus(drillSummary{Phase: "Voting", Conditions: []conditionSummary{
 		{Type: "Started", Status: "False", Reason: "Voting"},
 		{Type: "Complete", Status: "False", Reason: "Voting"},
 	}})
-	s.in.Now = s.in.Now.Add(goneAfter)
-	s.step(sameWriter)
-	s.expectStatus(drillSummary{Phase: "Over", Outcome: "unknown", Conditions: []conditionSummary{
+	f.in.Now = f.in.Now.Add(goneAfter)
+	f.step(sameWriter)
+	f.expectStatus(drillSummary{Phase: "Over", Outcome: "unknown", Conditions: []conditionSummary{
 		{Type: "Started", Status: "False", Reason: "Voting"},
 		{Type: "Complete", Status: "True", Reason: "Gone"},
 	}})
-	if s.started["kube-a-uid"] != 1 {
-		t.Errorf("expected one start, found %v", s.started)
+	if f.started[drillA] != 1 {
+		t.Errorf("expected one start, found %v", f.started)
+	}
+}
+
+func TestDrillsBeginInTheOrderOfTheirAge(t *testing.T) {
+	old, young := testDrill("z"), testDrill("a")
+	young.CreationTimestamp.Time = t0.Add(time.Second)
+	f := newDrillFixture(t, young, old)
+	f.step(sameWriter) // sets both to Starting
+	var order []types.UID
+	for _, start := range f.in.Plan().Starts {
+		order = append(order, start.UID)
+	}
+	if !slices.Equal(order, []types.UID{old.UID, young.UID}) {
+		t.Errorf("expected the oldest first, found %v", order)
+	}
+}
+
+// An export rule refuses a drill that is Starting, and is removed before the informer shows the final status.
+// That status may already be written, so the drill must not start.
+func TestRefusedDrillDoesNotStartWhileTheInformerLags(t *testing.T) {
+	f := newDrillFixture(t, testDrill("a"))
+	attempts := newDrillAttempts()
+	f.in.Refusals = attempts.refusals
+	f.step(sameWriter) // sets Starting
+	f.refusingRules = []string{"payments"}
+	refused := f.in.Plan()
+	attempts.remember(refused, f.in.Objects)
+	f.refusingRules = nil
+	if diff := cmp.Diff(refused, f.in.Plan()); diff != "" {
+		t.Errorf("the plan has changed (-want +got):\n%s", diff)
 	}
 }

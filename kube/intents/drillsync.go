@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kube/crdsync"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
@@ -23,111 +24,106 @@ const (
 	clusterStartBurst   = 20
 )
 
-// drillAttempts holds the results of attempts to start drills, by the object's UID.
+// drillAttempts is what the registrar remembers of each Drill from one plan to the next. [Drills] explains the fields.
 type drillAttempts struct {
-	refused map[types.UID]*Refusal
-	stuck   map[types.UID]string
-	missing map[types.UID]time.Time
+	refusals map[types.UID]*Refusal
+	stuck    map[types.UID]string
+	missing  map[types.UID]time.Time
 }
 
-// stepDrills reconciles the Drills once.
-func (r *Registrar) stepDrills(ctx context.Context) {
-	now := time.Now()
+func newDrillAttempts() drillAttempts {
+	return drillAttempts{refusals: map[types.UID]*Refusal{}, stuck: map[types.UID]string{}}
+}
+
+// reconcileDrills starts and stops the drills that the cluster's Drill objects declare, and queues their statuses.
+func (r *Registrar) reconcileDrills(ctx context.Context) (planning time.Duration) {
 	in := Drills{
-		Cluster: r.cfg.Cluster, Region: r.cfg.Region, Known: r.cfg.Federation.Drills(), Report: r.cfg.Federation.Report, Refuses: r.refuses,
-		Refusals: r.attempts.refused, Stuck: r.attempts.stuck, Missing: r.attempts.missing, Now: now,
+		Cluster: r.cfg.Cluster, Region: r.cfg.Region, Now: time.Now(),
+		Known: r.cfg.Federation.Drills(), Report: r.cfg.Federation.Report, Refuses: r.refusingRules,
+		Refusals: r.attempts.refusals, Stuck: r.attempts.stuck, Missing: r.attempts.missing,
 	}
-	in.Objects, in.Whole = read(r, v1alpha1.ResourceDrills, r.drills)
+	in.Objects, in.Whole = r.drills.list()
 	plan := in.Plan()
-	r.attempts.missing = plan.Missing
-	r.attempts.dropDeleted(in.Objects)
+	planning = time.Since(in.Now)
+	r.attempts.remember(plan, in.Objects)
 	for _, stop := range plan.Stops {
-		r.stop(ctx, stop)
+		r.stopDrill(ctx, stop)
 	}
 	for _, start := range plan.Starts {
-		r.start(ctx, start)
+		r.startDrill(ctx, start)
 	}
-	written := false
-	r.turn++
-	for _, next := range roundRobin(plan.Statuses, r.turn) {
-		if ctx.Err() != nil || !r.cfg.Leading() || !r.limit.Allow() {
-			return
-		}
-		ok := write(ctx, r, v1alpha1.KindDrill, r.drills, next, plan.Notices, func(ctx context.Context, o metav1.UpdateOptions) (*v1alpha1.Drill, error) {
-			return r.cfg.Kube.Federator.FederatorV1alpha1().Drills(next.Namespace).UpdateStatus(ctx, next, o)
-		})
-		written = written || ok
-	}
-	if written {
-		r.Look() // start the drills whose status is now Starting
-	}
+	r.drills.queueStatuses(in.Objects, plan.Statuses, plan.Notices, r.updateDrillStatus)
+	return planning
 }
 
-// refuses returns the export rules that forbid the cluster to export a service.
-func (r *Registrar) refuses(service catalog.ServiceName) []string {
+func (r *Registrar) updateDrillStatus(ctx context.Context, next *v1alpha1.Drill) (*v1alpha1.Drill, error) {
+	client := r.cfg.Kube.Federator.FederatorV1alpha1().Drills(next.Namespace)
+	return client.UpdateStatus(ctx, next, metav1.UpdateOptions{FieldManager: FieldManager})
+}
+
+// refusingRules returns the export rules that forbid the cluster to export a service.
+func (r *Registrar) refusingRules(service catalog.ServiceName) []string {
 	if v := r.cfg.Catalog.ExportRules().Verdict(r.cfg.Region, r.cfg.Cluster, service); v.Refused() {
 		return v.Naming
 	}
 	return nil
 }
 
-// dropDeleted drops the attempts for deleted objects.
-func (t *drillAttempts) dropDeleted(objects []*v1alpha1.Drill) {
+// remember keeps what the next plan must know of this one, and forgets the Drills that are not among the objects.
+func (a *drillAttempts) remember(plan DrillPlan, objects []*v1alpha1.Drill) {
+	a.missing = plan.Missing
+	// A refused drill must not start if the export rules change before the informer shows its final status.
+	for _, next := range plan.Statuses {
+		if plan.Notices[next.UID].Reason == v1alpha1.ReasonExportRules {
+			a.refusals[next.UID] = &Refusal{Reason: v1alpha1.ReasonExportRules, Message: next.Status.Detail}
+		}
+	}
 	exists := map[types.UID]bool{}
 	for _, o := range objects {
 		exists[o.UID] = true
 	}
-	maps.DeleteFunc(t.refused, func(uid types.UID, _ *Refusal) bool { return !exists[uid] })
-	maps.DeleteFunc(t.stuck, func(uid types.UID, _ string) bool { return !exists[uid] })
+	maps.DeleteFunc(a.refusals, func(uid types.UID, _ *Refusal) bool { return !exists[uid] })
+	maps.DeleteFunc(a.stuck, func(uid types.UID, _ string) bool { return !exists[uid] })
 }
 
-// wait records why a drill cannot start yet.
-func (t *drillAttempts) wait(uid types.UID, why string) {
-	if t.stuck == nil {
-		t.stuck = map[types.UID]string{}
-	}
-	t.stuck[uid] = why
-}
-
-func (r *Registrar) start(ctx context.Context, s DrillStart) {
-	namespace, now := s.Drill.Scope.Service.Namespace, time.Now()
+// startDrill submits a drill to the federation. It records a failure for the next plan.
+func (r *Registrar) startDrill(ctx context.Context, s DrillStart) {
+	namespace := s.Drill.Scope.Service.Namespace
 	if ctx.Err() != nil || !r.cfg.Leading() {
 		return
 	}
-	if !r.starts.Allows(namespace, now) {
-		r.attempts.wait(s.UID, fmt.Sprintf("too many drills were started in namespace %s or in the cluster; a namespace can start one every %s, after a burst of %d", namespace, namespaceStartEvery, namespaceStartBurst))
+	if !r.startLimit.Allows(namespace, time.Now()) {
+		r.attempts.stuck[s.UID] = fmt.Sprintf("too many drills were started in namespace %s or in the cluster; "+
+			"a namespace can start one every %s, after a burst of %d", namespace, namespaceStartEvery, namespaceStartBurst)
 		return
 	}
-	r.starts.Take(namespace, now)
-	limited, cancel := context.WithTimeout(ctx, recordTimeout)
+	r.startLimit.Take(namespace, time.Now())
+	limited, cancel := context.WithTimeout(ctx, crdsync.WriteTimeout)
 	defer cancel()
 	err := r.cfg.Federation.StartDrill(limited, s.Drill)
-	r.metrics.recorded(v1alpha1.KindDrill, err)
+	r.metrics.records.WithLabelValues(v1alpha1.KindDrill, crdsync.Result(err)).Inc()
 	log := r.cfg.Logger.With("drill", s.Drill.ID, "by", s.Drill.Actor)
 	delete(r.attempts.stuck, s.UID)
 	var refusal *Refusal
 	switch {
 	case ctx.Err() != nil:
 	case errors.As(err, &refusal):
-		if r.attempts.refused == nil {
-			r.attempts.refused = map[types.UID]*Refusal{}
-		}
-		r.attempts.refused[s.UID] = refusal
+		r.attempts.refusals[s.UID] = refusal
 		log.Info("a Drill was refused", "reason", refusal.Reason, "detail", refusal.Message)
-		r.Look()
+		r.Look() // the next plan puts the refusal in the status
 	case err != nil:
-		r.attempts.wait(s.UID, err.Error())
+		r.attempts.stuck[s.UID] = err.Error()
 		log.Warn("could not submit a Drill to the federation; retrying", "error", err)
 	default:
 		log.Info("submitted a Drill to the federation", "service", s.Drill.Scope.Service, "scope", s.Drill.Scope)
 	}
 }
 
-func (r *Registrar) stop(ctx context.Context, s DrillStop) {
+func (r *Registrar) stopDrill(ctx context.Context, s DrillStop) {
 	if ctx.Err() != nil || !r.cfg.Leading() {
 		return
 	}
-	limited, cancel := context.WithTimeout(ctx, recordTimeout)
+	limited, cancel := context.WithTimeout(ctx, crdsync.WriteTimeout)
 	defer cancel()
 	if err := r.cfg.Federation.StopDrill(limited, s.ID, s.Reason); err != nil && ctx.Err() == nil {
 		r.cfg.Logger.Warn("could not stop a drill; retrying", "drill", s.ID, "reason", s.Reason, "error", err)

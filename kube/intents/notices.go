@@ -16,8 +16,8 @@ import (
 // maxNotice bounds the message of an Event, in bytes, as the API does.
 const maxNotice = 1000
 
-// Notice is an Event for an object. It is recorded together with the status update that it
-// describes, so it appears once even if the writer changes.
+// Notice is a Kubernetes Event for an object. It is recorded together with the status update that it
+// describes, so it appears once even if another replica takes over the cluster.
 type Notice struct {
 	Warning bool
 	// Reason is one word in CamelCase, Message a sentence.
@@ -26,12 +26,14 @@ type Notice struct {
 
 // policyNotice returns the Event for a change of a policy's Ready condition, if there is one.
 func policyNotice(old, next *v1alpha1.ResolutionPolicy) (Notice, bool) {
-	now, changed := conditionChanged(v1alpha1.PolicyReady, old.Status.Conditions, next.Status.Conditions)
-	if !changed || now.Reason == v1alpha1.ReasonPending {
+	before := meta.FindStatusCondition(old.Status.Conditions, v1alpha1.PolicyReady)
+	ready := meta.FindStatusCondition(next.Status.Conditions, v1alpha1.PolicyReady) // every planned status has it
+	unchanged := before != nil && before.Status == ready.Status && before.Reason == ready.Reason
+	if unchanged || ready.Reason == v1alpha1.ReasonPending {
 		return Notice{}, false
 	}
-	n := Notice{Warning: now.Status != metav1.ConditionTrue, Reason: now.Reason, Message: brief.Clip(now.Message, maxNotice, "...")}
-	if conflict := meta.FindStatusCondition(next.Status.Conditions, v1alpha1.PolicyConflict); conflict != nil && conflict.Status == metav1.ConditionTrue {
+	n := Notice{Warning: ready.Status != metav1.ConditionTrue, Reason: ready.Reason, Message: brief.Clip(ready.Message, maxNotice, "...")}
+	if meta.IsStatusConditionTrue(next.Status.Conditions, v1alpha1.PolicyConflict) {
 		n.Reason = v1alpha1.PolicyConflict
 	}
 	return n, true
@@ -48,19 +50,24 @@ const (
 // drillNotice returns the Event for a change of a drill's status: it started, ended or cannot
 // start.
 func drillNotice(old, next *v1alpha1.Drill) (Notice, bool) {
-	s, was := &next.Status, &old.Status
-	started := meta.FindStatusCondition(s.Conditions, v1alpha1.DrillStarted)
+	hasStarted := func(d *v1alpha1.Drill) bool {
+		return meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.DrillStarted)
+	}
+	outcomeIsNew := next.Status.Outcome != "" && old.Status.Outcome == ""
 	switch {
-	case s.Phase == v1alpha1.PhaseOver && s.Outcome != "" && was.Outcome == "":
-		return endNotice(s, started), true
-	case started != nil && started.Status == metav1.ConditionTrue && !meta.IsStatusConditionTrue(was.Conditions, v1alpha1.DrillStarted):
-		return Notice{Reason: DrillStarted, Message: brief.Clip(fmt.Sprintf("drill %s moves the traffic of %s away from %s: %s", s.ID, next.Spec.Service, scopeText(&next.Spec.Scope), cmp.Or(next.Spec.Reason, "no reason given")), maxNotice, "...")}, true
+	case next.Status.Phase == v1alpha1.PhaseOver && outcomeIsNew:
+		return endNotice(&next.Status), true
+	case hasStarted(next) && !hasStarted(old):
+		message := fmt.Sprintf("drill %s moves the traffic of %s away from %s: %s",
+			next.Status.ID, next.Spec.Service, scopeText(&next.Spec.Scope), cmp.Or(next.Spec.Reason, "no reason given"))
+		return Notice{Reason: DrillStarted, Message: brief.Clip(message, maxNotice, "...")}, true
 	}
 	return Notice{}, false
 }
 
 // endNotice returns the Event for a drill that has ended or cannot start.
-func endNotice(s *v1alpha1.DrillStatus, started *metav1.Condition) Notice {
+func endNotice(s *v1alpha1.DrillStatus) Notice {
+	started := meta.FindStatusCondition(s.Conditions, v1alpha1.DrillStarted)
 	startFailures := []string{v1alpha1.ReasonUnsafe, v1alpha1.ReasonTaken, v1alpha1.ReasonExportRules, v1alpha1.ReasonMissed, v1alpha1.ReasonInvalid}
 	if started != nil && slices.Contains(startFailures, started.Reason) {
 		return Notice{Warning: true, Reason: started.Reason, Message: brief.Clip("the drill cannot start: "+s.Detail, maxNotice, "...")}
@@ -86,11 +93,4 @@ func scopeText(s *v1alpha1.DrillScope) string {
 		return fmt.Sprintf("cluster %s of region %s", s.Cluster, s.Region)
 	}
 	return fmt.Sprintf("region %s", s.Region)
-}
-
-// conditionChanged returns the current condition of a kind, or nil, and whether its status or reason
-// changed.
-func conditionChanged(kind string, old, now []metav1.Condition) (*metav1.Condition, bool) {
-	before, after := meta.FindStatusCondition(old, kind), meta.FindStatusCondition(now, kind)
-	return after, after != nil && (before == nil || before.Status != after.Status || before.Reason != after.Reason)
 }

@@ -12,24 +12,25 @@ import (
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
+// Each change of a policy's condition Ready causes one Event. The steps build on each other.
 func TestPolicyEvents(t *testing.T) {
-	elsewhere := PolicyPut{
+	olderPolicy := PolicyPut{
 		Origin: catalog.PolicyOrigin{Cluster: "e1", Namespace: "shop", Name: "theirs"},
 		Policy: catalog.ClusterPolicy{Service: "checkout", CreatedAt: t0},
 	}
-	p := testPolicy("mine", "checkout", 5, "west")
-	w := newWorld(t, p)
+	p := testPolicy("mine", "checkout", t0.Add(5*time.Minute), "west")
+	f := newPolicyFixture(t, p)
 	// reconcile executes the pending plans, and returns their Events.
 	reconcile := func() (events []Notice) {
 		for range 3 {
-			w.refresh()
-			plan := w.in.Plan()
+			f.refresh()
+			plan := f.in.Plan()
 			for _, put := range plan.Puts {
-				w.write("west", put, false)
+				f.put("west", put)
 			}
 			for _, s := range plan.Statuses {
 				events = append(events, plan.Notices[s.UID])
-				w.in.Objects = []*v1alpha1.ResolutionPolicy{s}
+				f.in.Objects = []*v1alpha1.ResolutionPolicy{s}
 			}
 		}
 		return events
@@ -46,8 +47,8 @@ func TestPolicyEvents(t *testing.T) {
 		},
 		{what: "nothing changes", change: func() {}, want: nil},
 		{
-			what:   "an older one comes",
-			change: func() { w.write("east", elsewhere, false) },
+			what:   "another cluster stores an older policy",
+			change: func() { f.put("east", olderPolicy) },
 			want: []Notice{{
 				Warning: true,
 				Reason:  "Conflict",
@@ -57,30 +58,31 @@ func TestPolicyEvents(t *testing.T) {
 		{
 			what: "an export rule refuses it",
 			change: func() {
-				w.rules.Refuses = func(_, cluster string, _ catalog.ServiceName) []string {
+				f.rules.Refuses = func(_, cluster string, _ catalog.ServiceName) []string {
 					return map[string][]string{"w1": {"payments"}}[cluster]
 				}
 			},
 			want: []Notice{{
 				Warning: true,
 				Reason:  "ExportRules",
-				Message: "no export rule of the federation lets cluster w1 export shop/checkout, so the cluster cannot set its policy; rules that match the service: payments",
+				Message: "no export rule of the federation lets cluster w1 export shop/checkout, " +
+					"so the cluster cannot set its policy; rules that match the service: payments",
 			}},
 		},
 		{
 			what: "both obstacles are removed",
 			change: func() {
-				w.rules.Refuses = func(string, string, catalog.ServiceName) []string { return nil }
-				w.write("east", elsewhere, true)
+				f.rules.Refuses = func(string, string, catalog.ServiceName) []string { return nil }
+				f.delete("east", olderPolicy)
 			},
 			want: []Notice{{Reason: "InForce", Message: "the policy is in effect for shop/checkout in every region"}},
 		},
 		{
 			what: "the policy becomes invalid",
 			change: func() {
-				next := w.in.Objects[0].DeepCopy()
+				next := f.in.Objects[0].DeepCopy()
 				next.Generation, next.Spec.RegionOrder = 2, v1alpha1.Labels{"West"}
-				w.in.Objects = []*v1alpha1.ResolutionPolicy{next}
+				f.in.Objects = []*v1alpha1.ResolutionPolicy{next}
 			},
 			want: []Notice{{Warning: true, Reason: "Invalid", Message: `regionOrder[0]: region "West": expected a DNS label`}},
 		},
@@ -95,67 +97,70 @@ func TestPolicyEvents(t *testing.T) {
 	}
 }
 
+// A drill causes one Event when it starts, and one when it ends or cannot start, even if another replica makes each plan.
 func TestDrillEvents(t *testing.T) {
-	over := func(s *drillFixture, outcome catalog.DrillOutcome, detail string) {
-		v := s.view("kube-a-uid")
-		v.State, v.Recorded, v.Phase, v.Outcome, v.Detail, v.Ended = catalog.DrillEnded, catalog.DrillEnded, catalog.PhaseOver, outcome, detail, t0.Add(2*time.Minute)
+	end := func(f *drillFixture, outcome catalog.DrillOutcome, detail string) {
+		v := f.view(drillA)
+		markEnded(v, outcome, t0.Add(2*time.Minute))
+		v.Detail = detail
 	}
-	run := func(s *drillFixture) {
-		v := s.view("kube-a-uid")
-		v.State, v.Recorded, v.Phase, v.Begun = catalog.DrillRunning, catalog.DrillRunning, catalog.PhaseHold, t0.Add(3*time.Second)
+	run := func(f *drillFixture) {
+		v := f.view(drillA)
+		markRunning(v, t0.Add(3*time.Second))
 	}
 	started := Notice{Reason: "DrillStarted", Message: "drill kube-a-uid moves the traffic of checkout away from region west: practice"}
 	for name, c := range map[string]struct {
-		first func(*drillFixture)
-		then  []func(*drillFixture)
-		want  []Notice
+		beforeStart func(*drillFixture)
+		afterStart  []func(*drillFixture)
+		want        []Notice
 	}{
 		"it runs to its end": {
-			then: []func(*drillFixture){run, func(s *drillFixture) { over(s, catalog.OutcomeSucceeded, "") }},
-			want: []Notice{started, {Reason: "DrillEnded", Message: "the drill has ended: succeeded"}},
+			afterStart: []func(*drillFixture){run, func(f *drillFixture) { end(f, catalog.OutcomeSucceeded, "") }},
+			want:       []Notice{started, {Reason: "DrillEnded", Message: "the drill has ended: succeeded"}},
 		},
 		"an alarm ends it": {
-			then: []func(*drillFixture){run, func(s *drillFixture) { over(s, catalog.OutcomeAborted, "errors") }},
-			want: []Notice{started, {Warning: true, Reason: "DrillEnded", Message: "the drill has ended: aborted, errors"}},
+			afterStart: []func(*drillFixture){run, func(f *drillFixture) { end(f, catalog.OutcomeAborted, "errors") }},
+			want:       []Notice{started, {Warning: true, Reason: "DrillEnded", Message: "the drill has ended: aborted, errors"}},
 		},
 		"the regions refuse it": {
-			then: []func(*drillFixture){func(s *drillFixture) { over(s, catalog.OutcomeRefused, "0 of 2 regions") }},
-			want: []Notice{{Warning: true, Reason: "DrillRefused", Message: "the drill has ended: refused, 0 of 2 regions"}},
+			afterStart: []func(*drillFixture){func(f *drillFixture) { end(f, catalog.OutcomeRefused, "0 of 2 regions") }},
+			want:       []Notice{{Warning: true, Reason: "DrillRefused", Message: "the drill has ended: refused, 0 of 2 regions"}},
 		},
 		"its plan is unsafe": {
-			first: func(s *drillFixture) { s.refusal = &Refusal{v1alpha1.ReasonUnsafe, "nothing left"} },
-			want:  []Notice{{Warning: true, Reason: "Unsafe", Message: "the drill cannot start: nothing left"}},
+			beforeStart: func(f *drillFixture) { f.refusal = &Refusal{v1alpha1.ReasonUnsafe, "nothing left"} },
+			want:        []Notice{{Warning: true, Reason: "Unsafe", Message: "the drill cannot start: nothing left"}},
 		},
-		"an export rule": {
-			first: func(s *drillFixture) { s.rules = []string{"payments"} },
+		"an export rule refuses the service": {
+			beforeStart: func(f *drillFixture) { f.refusingRules = []string{"payments"} },
 			want: []Notice{{
 				Warning: true,
 				Reason:  "ExportRules",
-				Message: "the drill cannot start: no export rule of the federation lets cluster w1 export shop/checkout, so the cluster cannot run drills for it; rules that match the service: payments",
+				Message: "the drill cannot start: no export rule of the federation lets cluster w1 export shop/checkout, " +
+					"so the cluster cannot run drills for it; rules that match the service: payments",
 			}},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newDrillFixture(t, testDrill("a"))
-			if c.first != nil {
-				c.first(s)
+			f := newDrillFixture(t, testDrill("a"))
+			if c.beforeStart != nil {
+				c.beforeStart(f)
 			}
 			var events []Notice
-			step := func() {
+			settle := func() {
 				for range 4 {
-					plan := s.step(afterWriterChange)
-					if s.refusal != nil && len(plan.Starts) > 0 { // only the writer that was refused can report it
-						plan = s.step(sameWriter)
+					plan := f.step(afterWriterChange)
+					if f.refusal != nil && len(plan.Starts) > 0 { // only the writer that was refused can report it
+						plan = f.step(sameWriter)
 					}
 					if n, ok := plan.Notices["a-uid"]; ok {
 						events = append(events, n)
 					}
 				}
 			}
-			step()
-			for _, then := range c.then {
-				then(s)
-				step()
+			settle()
+			for _, change := range c.afterStart {
+				change(f)
+				settle()
 			}
 			if diff := cmp.Diff(c.want, events); diff != "" {
 				t.Errorf("Events (-want +got):\n%s", diff)

@@ -23,7 +23,7 @@ const (
 	MaxPoliciesPerNamespace = 100
 )
 
-// Policies is the input for planning the local cluster's ResolutionPolicies.
+// Policies is the state from which [Policies.Plan] decides which ResolutionPolicies a [Registrar] writes to the federation.
 type Policies struct {
 	// Cluster and Region identify the local cluster.
 	Cluster, Region string
@@ -63,12 +63,12 @@ type PolicyPut struct {
 // Plan returns the writes for the current state.
 func (in *Policies) Plan() PolicyPlan {
 	plan := PolicyPlan{Standing: map[string]int{}, Notices: map[types.UID]Notice{}}
-	written := in.ours()
+	written := in.storedPolicies()
 	standings := map[catalog.PolicyOrigin]*catalog.PolicyStanding{}
 	for i := range in.Standings {
 		standings[in.Standings[i].PolicyOrigin] = &in.Standings[i]
 	}
-	wanted := map[catalog.PolicyOrigin]bool{}
+	keep := map[catalog.PolicyOrigin]bool{} // all other stored policies are deleted
 	exceedsLimit := in.overLimit()
 	for _, p := range in.Objects {
 		if p.DeletionTimestamp != nil {
@@ -76,11 +76,12 @@ func (in *Policies) Plan() PolicyPlan {
 		}
 		origin := in.origin(p)
 		policy, conditions := in.validate(p, exceedsLimit[p])
+		// If the object has fields of a newer release, its stored version stays, because that may keep traffic out of a region.
 		if p.Spec.Unreadable != "" && !exceedsLimit[p] {
-			wanted[origin] = true // the stored version stays, because it may keep traffic out of some regions
+			keep[origin] = true
 		}
 		if conditions == nil { // the policy is valid
-			wanted[origin] = true
+			keep[origin] = true
 			o := written[origin]
 			if !in.matches(o, &policy) {
 				plan.Puts = append(plan.Puts, PolicyPut{origin, policy, versionOf(o)})
@@ -91,8 +92,8 @@ func (in *Policies) Plan() PolicyPlan {
 			}
 			conditions = in.conditions(origin, &policy, standings[origin])
 		}
-		plan.Standing[conditions[0].Reason]++
-		if next := in.status(p, conditions); next != nil {
+		plan.Standing[conditions[0].Reason]++ // the first condition is always Ready
+		if next := in.withConditions(p, conditions); next != nil {
 			plan.Statuses = append(plan.Statuses, next)
 			if n, ok := policyNotice(p, next); ok {
 				plan.Notices[p.UID] = n
@@ -100,7 +101,7 @@ func (in *Policies) Plan() PolicyPlan {
 		}
 	}
 	for origin, o := range written {
-		if in.Whole && !wanted[origin] && !o.Deleted {
+		if in.Whole && !keep[origin] && !o.Deleted {
 			plan.Deletes = append(plan.Deletes, PolicyPut{Origin: origin, Seen: o.Version})
 		}
 	}
@@ -114,12 +115,13 @@ func (in *Policies) Plan() PolicyPlan {
 // why it is rejected.
 func (in *Policies) validate(p *v1alpha1.ResolutionPolicy, exceedsLimit bool) (catalog.ClusterPolicy, []metav1.Condition) {
 	if exceedsLimit {
-		return catalog.ClusterPolicy{}, []metav1.Condition{newCondition(v1alpha1.PolicyReady, false, v1alpha1.ReasonTooMany, fmt.Sprintf(
-			"only the oldest %d ResolutionPolicies of a namespace and %d of a cluster take effect; delete unused ones", MaxPoliciesPerNamespace, MaxPolicies))}
+		return catalog.ClusterPolicy{}, notReady(v1alpha1.ReasonTooMany, fmt.Sprintf(
+			"only the oldest %d ResolutionPolicies of a namespace and %d of a cluster take effect; delete unused ones",
+			MaxPoliciesPerNamespace, MaxPolicies))
 	}
 	policy, err := translate(p)
 	if err = cmp.Or(checkReadable(p.Spec.Unreadable), err, checkSize(in.origin(p), &policy)); err != nil {
-		return policy, []metav1.Condition{newCondition(v1alpha1.PolicyReady, false, v1alpha1.ReasonInvalid, err.Error())}
+		return policy, notReady(v1alpha1.ReasonInvalid, err.Error())
 	}
 	return policy, nil
 }
@@ -148,11 +150,12 @@ func (in *Policies) origin(p *v1alpha1.ResolutionPolicy) catalog.PolicyOrigin {
 	return catalog.PolicyOrigin{Cluster: in.Cluster, Namespace: p.Namespace, Name: p.Name}
 }
 
-// ours returns the federation's policies that came from this cluster.
-func (in *Policies) ours() map[catalog.PolicyOrigin]*catalog.Object {
+// storedPolicies returns the federation's policies that came from this cluster.
+func (in *Policies) storedPolicies() map[catalog.PolicyOrigin]*catalog.Object {
 	out := map[catalog.PolicyOrigin]*catalog.Object{}
 	for _, o := range in.Written {
-		if origin, err := catalog.ParsePolicyOrigin(o.Name); err == nil && o.Kind == catalog.KindClusterPolicy && origin.Cluster == in.Cluster {
+		origin, err := catalog.ParsePolicyOrigin(o.Name)
+		if err == nil && o.Kind == catalog.KindClusterPolicy && origin.Cluster == in.Cluster {
 			out[origin] = o
 		}
 	}
@@ -162,7 +165,7 @@ func (in *Policies) ours() map[catalog.PolicyOrigin]*catalog.Object {
 // overLimit returns the newest objects, which exceed the limits.
 func (in *Policies) overLimit() map[*v1alpha1.ResolutionPolicy]bool {
 	byAge := slices.SortedFunc(slices.Values(in.Objects), func(a, b *v1alpha1.ResolutionPolicy) int {
-		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name))
+		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), compareNames(a, b))
 	})
 	out := map[*v1alpha1.ResolutionPolicy]bool{}
 	all, perNamespace := 0, map[string]int{}
@@ -187,11 +190,11 @@ func (in *Policies) matches(o *catalog.Object, p *catalog.ClusterPolicy) bool {
 		return false
 	}
 	var have catalog.ClusterPolicy
-	return json.Unmarshal(o.Spec, &have) == nil && same(&have, p)
+	return json.Unmarshal(o.Spec, &have) == nil && samePolicy(&have, p)
 }
 
-// same compares two policies in their stored form.
-func same(a, b *catalog.ClusterPolicy) bool {
+// samePolicy compares two policies in their stored form.
+func samePolicy(a, b *catalog.ClusterPolicy) bool {
 	x, err1 := json.Marshal(a)
 	y, err2 := json.Marshal(b)
 	return err1 == nil && err2 == nil && string(x) == string(y)
@@ -204,66 +207,74 @@ func versionOf(o *catalog.Object) catalog.ObjectVersion {
 	return o.Version
 }
 
-// conditions returns the conditions of a submitted policy. s is nil if the catalog does not
-// have it yet.
+// conditions returns the conditions of a submitted policy. s says whether the stored version is in effect, and is nil
+// if the catalog has no version yet.
 func (in *Policies) conditions(origin catalog.PolicyOrigin, policy *catalog.ClusterPolicy, s *catalog.PolicyStanding) []metav1.Condition {
 	service := catalog.ServiceName{Namespace: origin.Namespace, Name: policy.Service}
-	if s == nil || !same(&s.ClusterPolicy, policy) {
+	if s == nil || !samePolicy(&s.ClusterPolicy, policy) {
 		why := cmp.Or(in.Stuck[origin], "the region has not stored the policy yet")
-		return []metav1.Condition{newCondition(v1alpha1.PolicyReady, false, v1alpha1.ReasonPending, why)}
+		return notReady(v1alpha1.ReasonPending, why)
 	}
-	allowed := newCondition(v1alpha1.PolicyRefused, false, v1alpha1.ReasonAllowed, "cluster "+in.Cluster+" may export the service")
-	behind := func(reason, why string) []metav1.Condition {
-		return []metav1.Condition{newCondition(v1alpha1.PolicyReady, false, reason, why), newCondition(v1alpha1.PolicyConflict, true, reason, why), allowed}
+	allowed := falseCondition(v1alpha1.PolicyRefused, v1alpha1.ReasonAllowed, "cluster "+in.Cluster+" may export the service")
+	overridden := func(reason, why string) []metav1.Condition {
+		return append(notReady(reason, why), trueCondition(v1alpha1.PolicyConflict, reason, why), allowed)
 	}
 	switch s.Standing {
 	case catalog.StandsInForce:
 		return []metav1.Condition{
-			newCondition(v1alpha1.PolicyReady, true, v1alpha1.ReasonInForce, fmt.Sprintf("the policy is in effect for %s in every region", service)),
-			newCondition(v1alpha1.PolicyConflict, false, v1alpha1.ReasonNoConflicts, "no other policy for the service takes precedence"), allowed,
+			trueCondition(v1alpha1.PolicyReady, v1alpha1.ReasonInForce, fmt.Sprintf("the policy is in effect for %s in every region", service)),
+			falseCondition(v1alpha1.PolicyConflict, v1alpha1.ReasonNoConflicts, "no other policy for the service takes precedence"), allowed,
 		}
 	case catalog.StandsBehindOlder:
-		return behind(v1alpha1.ReasonOlderPolicy, fmt.Sprintf("ResolutionPolicy %s/%s of cluster %s is older and takes precedence for %s", s.Winner.Namespace, s.Winner.Name, s.Winner.Cluster, service))
+		return overridden(v1alpha1.ReasonOlderPolicy, fmt.Sprintf("ResolutionPolicy %s/%s of cluster %s is older and takes precedence for %s",
+			s.Winner.Namespace, s.Winner.Name, s.Winner.Cluster, service))
 	case catalog.StandsBehindOperator:
-		return behind(v1alpha1.ReasonOperatorPolicy, fmt.Sprintf("an operator's policy for %s takes precedence: see federator get resolutionpolicy %s", service, service))
+		return overridden(v1alpha1.ReasonOperatorPolicy, fmt.Sprintf("an operator's policy for %s takes precedence: see federator get resolutionpolicy %s",
+			service, service))
 	case catalog.StandsRefused:
-		why := fmt.Sprintf("no export rule of the federation lets cluster %s export %s, so the cluster cannot set its policy; rules that match the service: %s", in.Cluster, service, strings.Join(s.Rules, ", "))
-		return []metav1.Condition{newCondition(v1alpha1.PolicyReady, false, v1alpha1.ReasonExportRules, why), newCondition(v1alpha1.PolicyRefused, true, v1alpha1.ReasonExportRules, why)}
+		why := fmt.Sprintf("no export rule of the federation lets cluster %s export %s, so the cluster cannot set its policy; "+
+			"rules that match the service: %s", in.Cluster, service, strings.Join(s.Rules, ", "))
+		return append(notReady(v1alpha1.ReasonExportRules, why), trueCondition(v1alpha1.PolicyRefused, v1alpha1.ReasonExportRules, why))
 	}
-	return []metav1.Condition{newCondition(v1alpha1.PolicyReady, false, v1alpha1.ReasonClusterNotJoined, fmt.Sprintf("cluster %s is not registered in region %s", in.Cluster, in.Region))}
+	return notReady(v1alpha1.ReasonClusterNotJoined, fmt.Sprintf("cluster %s is not registered in region %s", in.Cluster, in.Region))
 }
 
 // maxMessage bounds the message of a condition, in bytes. The API's own limit is 32 KiB.
 const maxMessage = 2048
 
-func newCondition(kind string, holds bool, reason, message string) metav1.Condition {
-	status := metav1.ConditionFalse
-	if holds {
-		status = metav1.ConditionTrue
-	}
-	return metav1.Condition{Type: kind, Status: status, Reason: reason, Message: brief.Clip(message, maxMessage, "...")}
+func trueCondition(conditionType, reason, message string) metav1.Condition {
+	return metav1.Condition{Type: conditionType, Status: metav1.ConditionTrue, Reason: reason, Message: brief.Clip(message, maxMessage, "...")}
 }
 
-// status returns a copy of the object with the conditions, or nil if it already has them. Other
+func falseCondition(conditionType, reason, message string) metav1.Condition {
+	return metav1.Condition{Type: conditionType, Status: metav1.ConditionFalse, Reason: reason, Message: brief.Clip(message, maxMessage, "...")}
+}
+
+func notReady(reason, message string) []metav1.Condition {
+	return []metav1.Condition{falseCondition(v1alpha1.PolicyReady, reason, message)}
+}
+
+// withConditions returns a copy of the object with the conditions, or nil if it already has them. Other
 // controllers' conditions are kept.
-func (in *Policies) status(p *v1alpha1.ResolutionPolicy, conditions []metav1.Condition) *v1alpha1.ResolutionPolicy {
+func (in *Policies) withConditions(p *v1alpha1.ResolutionPolicy, conditions []metav1.Condition) *v1alpha1.ResolutionPolicy {
 	next := p.DeepCopy()
-	setConditions(&next.Status.Conditions, conditions, []string{v1alpha1.PolicyReady, v1alpha1.PolicyConflict, v1alpha1.PolicyRefused}, p.Generation, in.Now)
+	ownTypes := []string{v1alpha1.PolicyReady, v1alpha1.PolicyConflict, v1alpha1.PolicyRefused}
+	setConditions(&next.Status.Conditions, conditions, ownTypes, p.Generation, in.Now)
 	if equality.Semantic.DeepEqual(next.Status, p.Status) {
 		return nil
 	}
 	return next
 }
 
-// setConditions replaces the conditions of the given kinds with want. A condition whose status is
+// setConditions replaces the conditions whose types are in ownTypes with want. A condition whose status is
 // unchanged keeps its transition time.
-func setConditions(have *[]metav1.Condition, want []metav1.Condition, kinds []string, generation int64, now metav1.Time) {
+func setConditions(have *[]metav1.Condition, want []metav1.Condition, ownTypes []string, generation int64, now metav1.Time) {
 	for _, w := range want {
 		w.ObservedGeneration, w.LastTransitionTime = generation, now
 		meta.SetStatusCondition(have, w)
 	}
-	for _, kind := range kinds {
-		if !slices.ContainsFunc(want, func(w metav1.Condition) bool { return w.Type == kind }) {
+	for _, kind := range ownTypes {
+		if meta.FindStatusCondition(want, kind) == nil {
 			meta.RemoveStatusCondition(have, kind)
 		}
 	}

@@ -13,50 +13,51 @@ import (
 // translate converts a ResolutionPolicy to the federation's type and validates it. The API
 // server has already applied the CRD's rules.
 func translate(p *v1alpha1.ResolutionPolicy) (catalog.ClusterPolicy, error) {
-	s := &p.Spec
-	ramp, err := duration("ramp", s.Ramp)
+	spec := &p.Spec
+	ramp, rampErr := parseDuration("ramp", spec.Ramp)
 	out := catalog.ClusterPolicy{
-		Service: string(s.Service), CreatedAt: p.CreationTimestamp.UTC(),
+		Service: string(spec.Service), CreatedAt: p.CreationTimestamp.UTC(),
 		Policy: catalog.Policy{
-			RegionOrder: names(s.RegionOrder), FixedOrder: s.FixedOrder, FailoverRegions: names(s.FailoverRegions),
-			OverprovisioningPercent: uint32(max(0, s.OverprovisioningPercent)), Ramp: ramp,
+			RegionOrder: toStrings(spec.RegionOrder), FixedOrder: spec.FixedOrder, FailoverRegions: toStrings(spec.FailoverRegions),
+			OverprovisioningPercent: uint32(max(0, spec.OverprovisioningPercent)), Ramp: ramp,
 		},
 	}
-	if t := s.PanicThresholdPercent; t != nil {
+	if t := spec.PanicThresholdPercent; t != nil {
 		out.Policy.PanicThresholdPercent = new(uint32(max(0, *t)))
 	}
-	for _, o := range s.RegionOrderFrom {
+	for _, o := range spec.RegionOrderFrom {
 		if out.Policy.RegionOrderFrom == nil {
 			out.Policy.RegionOrderFrom = map[string][]string{}
 		}
-		out.Policy.RegionOrderFrom[string(o.From)] = names(o.Order)
+		out.Policy.RegionOrderFrom[string(o.From)] = toStrings(o.Order)
 	}
-	for _, w := range s.Weights {
+	for _, w := range spec.Weights {
 		if out.Policy.Weights == nil {
 			out.Policy.Weights = map[string]uint32{}
 		}
 		out.Policy.Weights[string(w.Place)] = uint32(max(0, w.Weight))
 	}
-	if safety := s.Safety; safety != nil {
+	if safety := spec.Safety; safety != nil {
 		out.Policy.Safety = &catalog.Safety{
-			MinRegions: uint32(max(0, safety.MinRegions)), MinEndpointsPercent: uint32(max(0, safety.MinEndpointsPercent)), Gates: names(safety.Gates),
+			MinRegions: uint32(max(0, safety.MinRegions)), MinEndpointsPercent: uint32(max(0, safety.MinEndpointsPercent)),
+			Gates: toStrings(safety.Gates),
 		}
 	}
-	for _, group := range s.RegionGroups {
-		out.Policy.RegionGroups = append(out.Policy.RegionGroups, names(group))
+	for _, group := range spec.RegionGroups {
+		out.Policy.RegionGroups = append(out.Policy.RegionGroups, toStrings(group))
 	}
-	out.Policy.Capacity = capacity(s.Capacity)
+	out.Policy.Capacity = translateCapacity(spec.Capacity)
 	var spreadErr, failbackErr error
-	out.Policy.SpreadWithin, spreadErr = duration("spreadWithin", s.SpreadWithin)
-	if f := s.Failback; f != nil {
+	out.Policy.SpreadWithin, spreadErr = parseDuration("spreadWithin", spec.SpreadWithin)
+	if f := spec.Failback; f != nil {
 		out.Policy.Failback = &catalog.Failback{Manual: f.Manual}
-		out.Policy.Failback.After, failbackErr = duration("failback.after", f.After)
+		out.Policy.Failback.After, failbackErr = parseDuration("failback.after", f.After)
 	}
 	service := catalog.ServiceName{Namespace: p.Namespace, Name: out.Service}
-	return out, errors.Join(append(locality.ValidatePolicy(service.String(), out.Policy), err, spreadErr, failbackErr)...)
+	return out, errors.Join(append(locality.ValidatePolicy(service.String(), out.Policy), rampErr, spreadErr, failbackErr)...)
 }
 
-func capacity(c *v1alpha1.Capacity) *catalog.Capacity {
+func translateCapacity(c *v1alpha1.Capacity) *catalog.Capacity {
 	if c == nil {
 		return nil
 	}
@@ -70,7 +71,7 @@ func capacity(c *v1alpha1.Capacity) *catalog.Capacity {
 	return out
 }
 
-func names(labels v1alpha1.Labels) []string {
+func toStrings(labels v1alpha1.Labels) []string {
 	var out []string
 	for _, l := range labels {
 		out = append(out, string(l))
@@ -78,8 +79,8 @@ func names(labels v1alpha1.Labels) []string {
 	return out
 }
 
-// duration parses an optional duration.
-func duration(field string, d *v1alpha1.Duration) (*catalog.Duration, error) {
+// parseDuration parses an optional duration.
+func parseDuration(field string, d *v1alpha1.Duration) (*catalog.Duration, error) {
 	if d == nil {
 		return nil, nil
 	}

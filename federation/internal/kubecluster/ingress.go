@@ -28,7 +28,7 @@ func (k *Cluster) openIngress(api *objectsync.ClusterAPI) (err error) {
 		Log:        log,
 	}
 	k.gateways, err = kubesync.New(kubesync.Config{
-		API: api, CRD: api.CRD, Statuses: k.statuses, Core: k.API.CoreInformers, Cluster: k.self.Cluster, Store: k.Ingress,
+		API: api, CRD: api.CRD, Client: api.Interface, Core: k.API.CoreInformers, Cluster: k.self.Cluster, Store: k.Ingress,
 		Leading: k.Writer.Leading, ControllerFault: k.report.Fault, Log: log,
 	})
 	return err

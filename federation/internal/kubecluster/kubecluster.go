@@ -49,17 +49,16 @@ import (
 // Cluster is the connection to the replica's Kubernetes cluster.
 type Cluster struct {
 	Config
-	self     catalog.Replica
-	access   *rest.Config
-	API      *kube.Cluster
-	Signer   *podsigner.Signer
-	Exports  *kubeexports.Source
-	Writer   *kubeimports.Writer
-	intents  *intents.Registrar
-	objects  *objectsync.Syncer
-	statuses *objectsync.StatusWriter
-	VIPs     *kubeimports.VIPs
-	Pods     *podzones.Index
+	self    catalog.Replica
+	access  *rest.Config
+	API     *kube.Cluster
+	Signer  *podsigner.Signer
+	Exports *kubeexports.Source
+	Writer  *kubeimports.Writer
+	intents *intents.Registrar
+	objects *objectsync.Syncer
+	VIPs    *kubeimports.VIPs
+	Pods    *podzones.Index
 	// Local has all Services and pods of the cluster. It is nil unless sidecars or ingress are enabled.
 	Local *localsource.Source
 	// gateways and report are nil without ingress.
@@ -196,7 +195,6 @@ func (k *Cluster) Run(ctx context.Context) error {
 	for _, loop := range []func(context.Context) error{k.watch, k.writeImports, k.notifyWriter, k.notify, k.runIntents, k.runObjects, k.Signer.Run} {
 		g.Go(func() error { return loop(ctx) })
 	}
-	g.Go(func() error { return k.statuses.Run(ctx) })
 	if k.Local != nil {
 		g.Go(func() error { return k.Local.Run(ctx) })
 	}

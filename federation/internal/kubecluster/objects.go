@@ -24,9 +24,8 @@ func (k *Cluster) openObjects() error {
 		return err
 	}
 	api := &objectsync.ClusterAPI{Cluster: k.API, Interface: client}
-	k.statuses = objectsync.NewStatusWriter(client, k.Log.WithGroup("kube"))
 	config := objectsync.Config{
-		API: api, Statuses: k.statuses, Services: k.Exports,
+		API: api, Services: k.Exports,
 		Cluster: k.self.Cluster, Region: k.self.Region, TrustDomain: k.Members.TrustDomain, Catalog: k.Catalog,
 		Federation: objectStore{k.Members, Intents{Region: k.Region, Catalog: k.Catalog}}, Leading: k.Writer.Leading,
 		Rollouts: rolloutStarter{k}, External: k.External, Log: k.Log.WithGroup("kube"), Metrics: k.Metrics,

@@ -1,4 +1,5 @@
-// Package crdsync has the rules that kube/intents and objectsync share when they copy custom resources to the federation.
+// Package crdsync is what the controllers of custom resources (kube/intents, objectsync and kubesync) have in common.
+// [Loop] decides when to reconcile, [List] whether a missing object was deleted, and [StatusWriter] writes the statuses.
 package crdsync
 
 import (

@@ -17,7 +17,7 @@ type Limiter struct {
 	of    map[string]*rate.Limiter
 }
 
-// New takes the interval and burst for the cluster, and then those for each namespace.
+// New takes the interval and burst for the cluster, and then those for each namespace, where an interval of 0 is no limit.
 func New(allEvery time.Duration, allBurst int, every time.Duration, burst int) *Limiter {
 	return &Limiter{all: rate.NewLimiter(rate.Every(allEvery), allBurst), every: every, burst: burst, of: map[string]*rate.Limiter{}}
 }
@@ -35,15 +35,19 @@ func (a *Limiter) Take(namespace string, now time.Time) {
 }
 
 // Reserve records a change in a namespace, and returns how long it must wait for the namespace's
-// limit. [Limiter.ReserveCluster] then applies the cluster's limit.
+// limit. The caller applies the cluster's limit with [Limiter.ClusterDelay] and [Limiter.TakeCluster].
 func (a *Limiter) Reserve(namespace string, now time.Time) time.Duration {
 	return a.limiterOf(namespace, now).ReserveN(now, 1).DelayFrom(now)
 }
 
-// ReserveCluster records a change in the cluster, and returns how long it must wait for the cluster's limit.
-func (a *Limiter) ReserveCluster(now time.Time) time.Duration {
-	return a.all.ReserveN(now, 1).DelayFrom(now)
+// ClusterDelay returns how long the next change must wait for the cluster's limit.
+func (a *Limiter) ClusterDelay(now time.Time) time.Duration {
+	missing := max(0, 1-a.all.TokensAt(now))
+	return time.Duration(missing / float64(a.all.Limit()) * float64(time.Second))
 }
+
+// TakeCluster records a change in the cluster.
+func (a *Limiter) TakeCluster(now time.Time) { a.all.ReserveN(now, 1) }
 
 func (a *Limiter) limiterOf(namespace string, now time.Time) *rate.Limiter {
 	if a.of[namespace] == nil {

@@ -18,6 +18,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/informers"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -25,10 +26,10 @@ import (
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/kubefeed"
 	"github.com/federator/federator/internal/ingress/secretreport"
+	"github.com/federator/federator/internal/kube/crdsync"
 	"github.com/federator/federator/internal/kube/writelimit"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/wiring/objectsync"
 )
 
 // The rate of status updates, in the cluster and in one namespace.
@@ -43,8 +44,8 @@ type Config struct {
 	API kubefeed.API
 	// CRD is [objectsync.ClusterAPI.CRD].
 	CRD func(ctx context.Context, name string) (*metav1.ObjectMeta, error)
-	// Statuses is run by the caller.
-	Statuses *objectsync.StatusWriter
+	// Client writes the statuses.
+	Client dynamic.Interface
 	// Core is run by the caller.
 	Core    informers.SharedInformerFactory
 	Cluster string
@@ -62,7 +63,7 @@ type Syncer struct {
 	source   *compile.Source
 	feed     *kubefeed.Feed
 	gate     *gate
-	statuses objectsync.StatusSource
+	statuses *crdsync.StatusWriter
 
 	hasPolicies, ready atomic.Bool
 	// versions is the condition SupportedVersion, or nil before the CRDs have been read.
@@ -80,11 +81,8 @@ func New(c Config) (*Syncer, error) {
 		return err != nil
 	}
 	s.gate = newGate(controllerDown, func() bool { return s.feed.PoliciesAreStale() })
-	s.statuses = objectsync.StatusSource{
-		FieldManager: ingress.FieldManager,
-		Limit:        writelimit.New(clusterStatusEvery, statusBurst, namespaceStatusEvery, statusBurst),
-		Next:         s.nextStatus,
-	}
+	statusLimit := writelimit.New(clusterStatusEvery, statusBurst, namespaceStatusEvery, statusBurst)
+	s.statuses = crdsync.NewStatusWriter(statusLimit, c.Log, s.nextStatus)
 	core := c.Core.Core().V1()
 	configMaps := core.ConfigMaps().Informer()
 	err := configMaps.SetTransform(onlyAuthorities)
@@ -119,6 +117,7 @@ func onlyAuthorities(object any) (any, error) {
 func (s *Syncer) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
+	running.Go(func() { s.statuses.Run(ctx) })
 	running.Go(func() { s.feed.Run(ctx) })
 	running.Go(func() { s.followVersions(ctx) })
 	if !s.feed.Await(ctx) {
@@ -156,13 +155,14 @@ func (s *Syncer) followStatuses(ctx context.Context) {
 
 func (s *Syncer) queueStatuses(keys ...compile.Key) {
 	for _, key := range keys {
-		s.Statuses.Add(&s.statuses, key.Kind, key.Name)
+		s.statuses.Add(crdsync.Key{Kind: string(key.Kind), Namespace: key.Name.Namespace, Name: key.Name.Name})
 	}
 }
 
 // nextStatus returns nil if an object needs no update now.
-func (s *Syncer) nextStatus(kind traffic.Kind, name traffic.Name) *objectsync.StatusUpdate {
-	key := compile.Key{Kind: kind, Name: name}
+func (s *Syncer) nextStatus(queued crdsync.Key) *crdsync.StatusUpdate {
+	kind := traffic.Kind(queued.Kind)
+	key := compile.Key{Kind: kind, Name: traffic.Name{Namespace: queued.Namespace, Name: queued.Name}}
 	object := s.feed.Object(key)
 	if object == nil || !s.ready.Load() || !s.Leading() || !s.feed.InEffect(key, object) {
 		return nil
@@ -176,7 +176,9 @@ func (s *Syncer) nextStatus(kind traffic.Kind, name traffic.Name) *objectsync.St
 		return nil
 	}
 	i := slices.IndexFunc(s.feed.Kinds, func(k kubefeed.Kind) bool { return k.Name == kind })
-	return &objectsync.StatusUpdate{Resource: s.feed.Kinds[i].Resource, Object: object, Status: status}
+	return &crdsync.StatusUpdate{Kind: queued.Kind, Object: object, Status: status, Write: func(ctx context.Context) error {
+		return crdsync.WriteStatus(ctx, s.Client.Resource(s.feed.Kinds[i].Resource), ingress.FieldManager, object, status)
+	}}
 }
 
 func (s *Syncer) latest() secretreport.Report {

@@ -66,12 +66,10 @@ func starting(t *testing.T, missing []string, test func(*harness)) {
 		h.Apply("Gateway", "web", `{gatewayClassName: federator, listeners: [{name: http, protocol: HTTP, port: 80}]}`)
 		h.Apply("HTTPRoute", "web", routeToWeb)
 		core := informers.NewSharedInformerFactory(h.Core, 0)
-		statuses := objectsync.NewStatusWriter(h.Dynamic, slog.New(slog.DiscardHandler))
-		h.Start(statuses.Run)
 		var err error
 		h.syncer, err = New(Config{
 			CRD: h.crd,
-			API: h, Statuses: statuses, Core: core, Cluster: "west", Store: compile.New(compile.Config{Cluster: "west"}),
+			API: h, Client: h.Dynamic, Core: core, Cluster: "west", Store: compile.New(compile.Config{Cluster: "west"}),
 			Leading: func() bool { return !h.following.Load() }, ControllerFault: h.fault, Log: slog.New(slog.DiscardHandler),
 		})
 		h.Must(err)

@@ -220,21 +220,21 @@ func (c *converter) route(it *item, refs []gateway.ParentReference, result gatew
 		}
 		it.parents = append(it.parents, p)
 	}
-	var mistake *problem
+	var rejection *problem
 	switch {
 	case unreadable != nil: // a field of a newer Gateway API, which may narrow a match
-		mistake = invalid(unreadable)
+		rejection = invalid(unreadable)
 	case len(result.Errors) > 0:
-		mistake = invalid(result.Errors...)
+		rejection = invalid(result.Errors...)
 	}
 	if len(local.Parents) > 0 {
-		it.local = localRoute(it, local, result.Warnings, mistake)
+		it.local = localRoute(it, local, result.Warnings, rejection)
 	}
 	if len(route.Parents) == 0 {
 		return
 	}
-	if mistake != nil {
-		it.problem = mistake
+	if rejection != nil {
+		it.problem = rejection
 		return
 	}
 	it.spec = encode(it.created, route)

@@ -15,10 +15,8 @@
 // If sidecars are enabled, every replica also gives the objects to its local catalog (local.go). An
 // object that concerns no published service then stays in the cluster.
 //
-// The package also has what [Syncer] shares with the Kubernetes side of ingress: [ClusterAPI] keeps one informer for each
-// resource, and [StatusWriter] writes the statuses of both.
-//
-// ResolutionPolicies and Drills are left to kube/intents, whose typed plans and write rate are released API.
+// [ClusterAPI] keeps one informer for each resource, which [Syncer] shares with the Kubernetes side of ingress.
+// The loop and the status writer are those of package crdsync. kube/intents uses them for ResolutionPolicies and Drills.
 //
 // A second writer is harmless, because a write to the federation names the version that it
 // replaces, and a status update carries a resourceVersion.

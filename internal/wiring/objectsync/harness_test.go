@@ -112,7 +112,6 @@ func scenario(t *testing.T, initially conditions, test func(*harness)) {
 			config.External = h.external
 			config.Local, config.WithoutSidecars = h.local, initially.onlyIngress
 		}
-		config.Statuses = NewStatusWriter(h, config.Log)
 		s, err := New(config)
 		must.OK(h, err)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -120,7 +119,6 @@ func scenario(t *testing.T, initially conditions, test func(*harness)) {
 		defer running.Wait()
 		defer cancel()
 		running.Go(func() { s.Run(ctx) })
-		running.Go(func() { must.OK(h, config.Statuses.Run(ctx)) })
 		if h.local != nil {
 			running.Go(func() { h.local.Run(ctx) })
 		}

@@ -49,9 +49,9 @@ func localParent(result *gatewayapi.Result, ref int) *traffic.Parent {
 	return nil
 }
 
-func localRoute(it *item, route traffic.Route, warnings []error, mistake *problem) *localItem {
-	if mistake != nil {
-		return &localItem{problem: mistake}
+func localRoute(it *item, route traffic.Route, warnings []error, rejection *problem) *localItem {
+	if rejection != nil {
+		return &localItem{problem: rejection}
 	}
 	spec := encode(it.created, route)
 	decoded := traffic.Decode(traffic.Stored{Kind: string(it.kind.Kubernetes.CopiedAs), Name: it.key.Name, WrittenAt: time.Now(), Spec: spec})

@@ -3,13 +3,11 @@ package objectsync
 import (
 	"bytes"
 	"context"
-	"sync"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/kube/crdsync"
-	"github.com/federator/federator/internal/kube/writelimit"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/traffic"
 )
@@ -23,62 +21,24 @@ const (
 	statusBurst          = 10
 )
 
-// plannedStatuses holds the updates of the latest plan for the [StatusWriter].
-type plannedStatuses struct {
-	*Syncer
-	source StatusSource
-
-	mu     sync.Mutex
-	wanted map[statusKey]*StatusUpdate
+// queueStatuses hands the status updates of a plan to the status writer.
+func (s *Syncer) queueStatuses(planned []statusUpdate) {
+	var updates []*crdsync.StatusUpdate
+	for _, u := range planned {
+		write := func(ctx context.Context) error { return s.writeStatus(ctx, u) }
+		updates = append(updates, &crdsync.StatusUpdate{Kind: string(u.kind.name), Object: u.object, Status: u.status, Write: write})
+	}
+	s.statuses.Replace(updates)
 }
 
-func newPlannedStatuses(s *Syncer) *plannedStatuses {
-	p := &plannedStatuses{Syncer: s}
-	p.source = StatusSource{
-		FieldManager: fieldManager,
-		Limit:        writelimit.New(clusterStatusEvery, statusBurst, namespaceStatusEvery, statusBurst),
-		Next:         p.next,
-		Attempted:    p.attempted,
-	}
-	return p
-}
-
-// replace replaces all updates that are not written yet.
-func (p *plannedStatuses) replace(updates []statusUpdate) {
-	wanted := make(map[statusKey]*StatusUpdate, len(updates))
-	for _, u := range updates {
-		i, _ := p.watcher.informerOf(u.kind)
-		name := traffic.Name{Namespace: u.object.GetNamespace(), Name: u.object.GetName()}
-		wanted[statusKey{kind: u.kind.name, Name: name}] = &StatusUpdate{i.resource, u.object, u.status}
-	}
-	p.mu.Lock()
-	before := p.wanted
-	p.wanted = wanted
-	p.mu.Unlock()
-	for _, u := range updates { // in the order of the plan
-		p.Statuses.Add(&p.source, u.kind.name, traffic.Name{Namespace: u.object.GetNamespace(), Name: u.object.GetName()})
-	}
-	for key := range before {
-		if wanted[key] == nil { // so that the writer forgets it
-			p.Statuses.Add(&p.source, key.kind, key.Name)
-		}
-	}
-}
-
-func (p *plannedStatuses) next(kind traffic.Kind, name traffic.Name) *StatusUpdate {
-	if !p.Leading() {
-		return nil
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.wanted[statusKey{kind: kind, Name: name}]
-}
-
-func (p *plannedStatuses) attempted(ctx context.Context, kind traffic.Kind, u *StatusUpdate, err error) {
-	p.metrics.statuses.WithLabelValues(string(kind), crdsync.Result(err)).Inc()
+func (s *Syncer) writeStatus(ctx context.Context, u statusUpdate) error {
+	i, _ := s.watcher.informerOf(u.kind)
+	err := crdsync.WriteStatus(ctx, s.API.Resource(i.resource), fieldManager, u.object, u.status)
+	s.metrics.statuses.WithLabelValues(string(u.kind.name), crdsync.Result(err)).Inc()
 	if err == nil {
-		p.recordEvent(ctx, u)
+		s.recordEvent(ctx, u)
 	}
+	return err
 }
 
 // reasonConflicted means that another definition of an EgressGateway takes effect, and differs.

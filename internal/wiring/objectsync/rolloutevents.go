@@ -52,12 +52,12 @@ func rolloutEvent(object *unstructured.Unstructured, next *v1alpha1.RolloutStatu
 
 // recordEvent writes the Event for a status that has just been written, if it has one. A failure is not retried,
 // because the status says the same.
-func (s *Syncer) recordEvent(ctx context.Context, u *StatusUpdate) {
-	status, isRollout := u.Status.(*v1alpha1.RolloutStatus)
+func (s *Syncer) recordEvent(ctx context.Context, u statusUpdate) {
+	status, isRollout := u.status.(*v1alpha1.RolloutStatus)
 	if !isRollout {
 		return
 	}
-	event := rolloutEvent(u.Object, status, time.Now())
+	event := rolloutEvent(u.object, status, time.Now())
 	if event == nil {
 		return
 	}
@@ -67,6 +67,6 @@ func (s *Syncer) recordEvent(ctx context.Context, u *StatusUpdate) {
 		_, err = events.Create(ctx, &unstructured.Unstructured{Object: fields}, metav1.CreateOptions{FieldManager: fieldManager})
 	}
 	if err != nil && ctx.Err() == nil {
-		s.Log.Warn("could not record an Event of a Rollout", "object", event.Namespace+"/"+u.Object.GetName(), "error", err)
+		s.Log.Warn("could not record an Event of a Rollout", "object", event.Namespace+"/"+u.object.GetName(), "error", err)
 	}
 }

@@ -124,7 +124,7 @@ func (s *Syncer) startRollout(ctx context.Context, object *unstructured.Unstruct
 		status.Message = brief.Clip(invalid(err).message, maxMessage, "...")
 		return status
 	}
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, crdsync.WriteTimeout)
 	defer cancel()
 	plan, err := s.replaceRollout(ctx, object, strategy, s.rolloutOf(object, previous))
 	switch {

@@ -28,8 +28,6 @@ const (
 	namespaceChangeBurst = maxPerNamespace
 	// reportDelayAfter is how long a write waits before the status says why.
 	reportDelayAfter = 2 * time.Second
-	// writeTimeout limits one write to the federation or to the API server.
-	writeTimeout = 10 * time.Second
 	// writeFor is how long the writes of one plan may take. The next plan then lets rollbacks go first.
 	writeFor = 500 * time.Millisecond
 )
@@ -116,7 +114,7 @@ func (s *Syncer) execute(ctx context.Context, w write, lastReason string) string
 	if !rollback && !s.state.limit.Allows(w.namespace, time.Now()) {
 		return fmt.Sprintf("the objects in namespace %s or in the cluster change too often; a namespace can make one change every %s, after a burst of %d", w.namespace, namespaceChangeEvery, namespaceChangeBurst)
 	}
-	limited, cancel := context.WithTimeout(ctx, writeTimeout)
+	limited, cancel := context.WithTimeout(ctx, crdsync.WriteTimeout)
 	defer cancel()
 	done, err := s.put(limited, w)
 	switch {

@@ -17,19 +17,16 @@ import (
 	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/kube/crdsync"
+	"github.com/federator/federator/internal/kube/writelimit"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/wait"
 )
 
+// The intervals of the [crdsync.Loop].
 const (
-	// resyncInterval is how often the objects are reconciled without a change. It is also the
-	// retry interval.
 	resyncInterval = time.Second
-	// debounce is how long changes are batched, at least.
-	debounce = 20 * time.Millisecond
-	// idleFactor limits the share of a core that planning takes while changes keep coming.
-	idleFactor = 10
+	debounce       = 20 * time.Millisecond
 )
 
 // Federation is where the objects are stored.
@@ -58,7 +55,6 @@ type Services interface {
 // Config holds the dependencies of a [Syncer].
 type Config struct {
 	API      API
-	Statuses *StatusWriter
 	Services Services
 	// Cluster and Region are the replica's own.
 	Cluster, Region, TrustDomain string
@@ -82,7 +78,7 @@ type Syncer struct {
 	Config
 	kinds    []*kind
 	watcher  *watcher
-	statuses *plannedStatuses
+	statuses *crdsync.PlannedStatuses
 	metrics  metrics
 	wake     chan struct{}
 
@@ -98,7 +94,8 @@ type Syncer struct {
 // New returns a Syncer. It does not contact the API server.
 func New(c Config) (*Syncer, error) {
 	s := &Syncer{Config: c, kinds: storedKinds(), wake: make(chan struct{}, 1), state: newStoreState(), rollouts: newRolloutState(), metrics: newMetrics()}
-	s.statuses = newPlannedStatuses(s)
+	statusLimit := writelimit.New(clusterStatusEvery, statusBurst, namespaceStatusEvery, statusBurst)
+	s.statuses = crdsync.NewPlannedStatuses(statusLimit, c.Log, c.Leading)
 	routesWanted := c.Services.AnyOptedIn
 	if c.Local != nil {
 		s.kinds, routesWanted = localKinds(s.kinds, !c.WithoutSidecars), func() bool { return true }
@@ -122,38 +119,9 @@ func (s *Syncer) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { s.watcher.run(ctx) })
-	changes := s.Catalog.Watch()
-	defer changes.Close()
-	resync := time.NewTicker(resyncInterval)
-	defer resync.Stop()
-	for {
-		planning := s.reconcile(ctx)
-		if !s.awaitChange(ctx, changes, resync.C) || !wait.For(ctx, min(max(debounce, idleFactor*planning), resyncInterval)) {
-			return
-		}
-	}
-}
-
-// awaitChange returns false if ctx ends.
-func (s *Syncer) awaitChange(ctx context.Context, changes *catalog.Watch, resync <-chan time.Time) bool {
-	for {
-		select {
-		case <-ctx.Done():
-			return false
-		case <-s.wake:
-			return true
-		case <-resync:
-			return true
-		case <-changes.Changed():
-		}
-		changed := changes.Take()
-		for _, name := range changed.Services {
-			changed.All = changed.All || s.concern[name.Namespace]
-		}
-		if changed.All || changed.Conditions {
-			return true
-		}
-	}
+	running.Go(func() { s.statuses.Run(ctx) })
+	concerns := func(name catalog.ServiceName) bool { return s.concern[name.Namespace] }
+	crdsync.Loop{Catalog: s.Catalog, Wake: s.wake, Concerns: concerns, Debounce: debounce, Resync: resyncInterval, Reconcile: s.reconcile}.Run(ctx)
 }
 
 // reconcile makes a plan and executes it. It returns how long the planning took.
@@ -166,13 +134,13 @@ func (s *Syncer) reconcile(ctx context.Context) time.Duration {
 		s.concern[name.Namespace] = true
 	}
 	if !s.Leading() {
-		s.statuses.replace(nil)
+		s.queueStatuses(nil)
 		s.state.delays = nil
 		return planning
 	}
 	s.state.forget(s.stored)
 	s.store(ctx, p.writes)
-	s.statuses.replace(append(p.statuses, s.reconcileRollouts(ctx)...))
+	s.queueStatuses(append(p.statuses, s.reconcileRollouts(ctx)...))
 	return planning
 }
 
