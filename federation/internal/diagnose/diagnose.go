@@ -34,8 +34,6 @@ import (
 const (
 	// MaxReport limits the size of one replica's report, in bytes.
 	MaxReport = 256 << 10
-	// askTimeout limits how long check waits for the other replicas.
-	askTimeout = 5 * time.Second
 	// reconnectTimeout limits the part of that time that is spent on a connection that had failed.
 	reconnectTimeout = time.Second
 	// alivePoll is how often a pending request looks whether its replica has stopped answering heartbeats.
@@ -82,7 +80,7 @@ func (d *Diagnostics) AskRegion(ctx context.Context) []Report {
 		return ask(ctx, conn, func() bool { return d.Alive(replica.Name) })
 	}
 	reports := []Report{}
-	for _, reply := range membership.AskEach(ctx, d.Peers.Client, membership.Distinct(d.Members.Siblings()), askTimeout, check) {
+	for _, reply := range membership.AskEach(ctx, d.Peers.Client, membership.Distinct(d.Members.Siblings()), check) {
 		reports = append(reports, Report{Replica: reply.Replica.Name, Result: reply.Answer, Err: reply.Err})
 	}
 	return reports

@@ -17,11 +17,8 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-const (
-	askTimeout = 5 * time.Second
-	// maxAnswer limits the entries of a response, and leaves room for the rest of the message.
-	maxAnswer = rpc.MaxMessage * 7 / 8
-)
+// maxAnswer limits the entries of a response, and leaves room for the rest of the message.
+const maxAnswer = rpc.MaxMessage * 7 / 8
 
 // Status returns the state of this replica's xDS server.
 func (p *Server) Status(r *pb.XDSStatusRequest) *pb.XDSServer {
@@ -120,5 +117,5 @@ func askSiblings[C, Q, A any](
 	call := func(ctx context.Context, _ catalog.Replica, conn *grpc.ClientConn) (A, error) {
 		return method(newClient(conn), ctx, request)
 	}
-	return membership.AskEach(ctx, p.Peers.Client, membership.Distinct(p.Members.Siblings()), askTimeout, call)
+	return membership.AskEach(ctx, p.Peers.Client, membership.Distinct(p.Members.Siblings()), call)
 }

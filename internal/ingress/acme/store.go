@@ -72,7 +72,7 @@ func (s *Service) awaitReplicas(ctx context.Context, c zonerecords.Challenge) {
 	await := func(ctx context.Context, _ catalog.Replica, conn *grpc.ClientConn) (*acmepb.AwaitResponse, error) {
 		return acmepb.NewChallengesClient(conn).Await(ctx, &acmepb.AwaitRequest{Host: c.Host, Value: c.Value})
 	}
-	membership.AskEach(ctx, s.Connect, slices.DeleteFunc(slices.Clone(s.Replicas()), isSelf), spreadTimeout, await)
+	membership.AskEach(ctx, s.Connect, slices.DeleteFunc(slices.Clone(s.Replicas()), isSelf), await)
 	s.Table.Await(ctx, c)
 }
 

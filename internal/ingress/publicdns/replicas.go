@@ -16,7 +16,7 @@ import (
 	"github.com/federator/federator/internal/region/membership"
 )
 
-// askTimeout is short, because a dead replica must not delay the checks.
+// askTimeout is shorter than the default of [membership.AskEach], because a dead replica must not delay the gateways' health checks.
 const askTimeout = 500 * time.Millisecond
 
 // Replicas finds the Envoys that are connected to any replica of the cluster.
@@ -32,10 +32,12 @@ type Replicas struct {
 // Envoys asks all other replicas at once. One that does not answer serves no Envoy for long.
 func (r *Replicas) Envoys(ctx context.Context) []Connection {
 	envoys := r.Own()
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(r.All()), func(other catalog.Replica) bool {
 		return other.Region != r.Self.Region || other.Cluster != r.Self.Cluster || other.Name == r.Self.Name
 	})
-	for _, reply := range membership.AskEach(ctx, r.Connect, others, askTimeout, listEnvoys) {
+	for _, reply := range membership.AskEach(ctx, r.Connect, others, listEnvoys) {
 		envoys = append(envoys, reply.Answer...)
 	}
 	return envoys

@@ -34,8 +34,8 @@ func TestAskEachWaitsOnceForAllDeadReplicas(t *testing.T) {
 			{Replica: known[0], Err: refused},
 		}
 		start := time.Now()
-		got := AskEach(t.Context(), connect, Distinct(known), time.Second, call)
-		if diff := cmp.Diff(want, got, cmpopts.EquateErrors()); diff != "" || time.Since(start) != time.Second {
+		got := AskEach(t.Context(), connect, Distinct(known), call)
+		if diff := cmp.Diff(want, got, cmpopts.EquateErrors()); diff != "" || time.Since(start) != askEachTimeout {
 			t.Errorf("after %s, the replies differ (-want +got):\n%s", time.Since(start), diff)
 		}
 	})

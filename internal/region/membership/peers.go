@@ -254,13 +254,16 @@ type Reply[T any] struct {
 	Err     error
 }
 
+// askEachTimeout is long enough for a busy replica in another region, and short enough for a user who waits for a command.
+const askEachTimeout = 5 * time.Second
+
 // AskEach calls all replicas at once, and returns their replies in the same order. connect is normally [Peers.Client].
-// A dead replica delays the result by the whole timeout, so the timeout is as long as the caller can afford to wait.
+// A dead replica delays the result by [askEachTimeout]. A caller that cannot wait so long gives ctx an earlier deadline.
 func AskEach[T any](
-	ctx context.Context, connect func(catalog.Replica) (*grpc.ClientConn, error), replicas []catalog.Replica, timeout time.Duration,
+	ctx context.Context, connect func(catalog.Replica) (*grpc.ClientConn, error), replicas []catalog.Replica,
 	call func(context.Context, catalog.Replica, *grpc.ClientConn) (T, error),
 ) []Reply[T] {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, askEachTimeout)
 	defer cancel()
 	replies := make([]Reply[T], len(replicas))
 	var asking sync.WaitGroup

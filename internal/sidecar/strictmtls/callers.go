@@ -22,7 +22,7 @@ func (s *Surveyor) Callers(ctx context.Context) (callers []*plaintextpb.Caller, 
 	list := func(ctx context.Context, _ catalog.Replica, conn *grpc.ClientConn) (*plaintextpb.ListCallersResponse, error) {
 		return plaintextpb.NewPlaintextClient(conn).ListCallers(ctx, &plaintextpb.ListCallersRequest{})
 	}
-	replies := membership.AskEach(ctx, s.Connect, s.Members.Siblings(), askTimeout, list)
+	replies := membership.AskEach(ctx, s.Connect, s.Members.Siblings(), list)
 	own := s.ownCallers()
 	callers, more := own.GetCallers(), own.GetMoreCallers()
 	for _, reply := range replies {

@@ -24,7 +24,6 @@ const (
 	// MinWindow and MaxWindow bound that time.
 	MinWindow, MaxWindow = plaintext.MinWindow, plaintext.Retention
 
-	askTimeout = 4 * time.Second
 	// maxListed limits the callers and the pods in an answer and in a report.
 	maxListed = 20
 )
@@ -95,7 +94,7 @@ func AskAll[T any](
 		return other(ctx, conn)
 	}
 	replicas := append([]catalog.Replica{s.Members.Self}, s.Members.All()...)
-	return membership.AskEach(ctx, connect, membership.Distinct(replicas), askTimeout, call)
+	return membership.AskEach(ctx, connect, membership.Distinct(replicas), call)
 }
 
 // askAll surveys all clusters. exported is the service in the federation's catalog, or nil.
