@@ -48,8 +48,8 @@ func TestApplyAcceptsEveryExampleOfAnObject(t *testing.T) {
 				found++
 				loader := kinds.Loader{Kinds: builtin.Kinds()}
 				loader.Load(path, []byte(m[1]), keysOfAConsumer)
-				if len(loader.Mistakes) > 0 || len(loader.Objects) == 0 {
-					t.Errorf("%s: %v\n%s", path, loader.Mistakes, m[1])
+				if len(loader.Errors) > 0 || len(loader.Objects) == 0 {
+					t.Errorf("%s: %v\n%s", path, loader.Errors, m[1])
 				}
 			}
 		}

@@ -58,8 +58,8 @@ func (client socketClient) apply(documents string) {
 	client.t.Helper()
 	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load("objects.yaml", []byte(documents), func(string) ([]byte, error) { return nil, fs.ErrNotExist })
-	if len(l.Mistakes) > 0 {
-		client.t.Fatal(l.Mistakes)
+	if len(l.Errors) > 0 {
+		client.t.Fatal(l.Errors)
 	}
 	request := &kindspb.ChangeRequest{Force: true}
 	for _, o := range l.Objects {

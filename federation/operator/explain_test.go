@@ -32,8 +32,8 @@ func (f *fixture) changeRequest(documents string) *kindspb.ChangeRequest {
 	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	request := &kindspb.ChangeRequest{}
 	l.Load("f", []byte(documents), nil)
-	if len(l.Mistakes) > 0 {
-		f.t.Fatal(l.Mistakes)
+	if len(l.Errors) > 0 {
+		f.t.Fatal(l.Errors)
 	}
 	for _, o := range l.Objects {
 		request.Objects = append(request.Objects, &kindspb.Object{Kind: o.Kind.Name, Name: o.Name, Spec: o.Spec})

@@ -150,8 +150,8 @@ service {
 			if got := lines(t, out); got != tt.want {
 				t.Errorf("got\n%s\nexpected\n%s", got, tt.want)
 			}
-			if said := strings.Join(notes, "\n"); !strings.Contains(said, tt.note) || tt.note == "" && said != "" {
-				t.Errorf("notes %q, expected %q", said, tt.note)
+			if output := strings.Join(notes, "\n"); !strings.Contains(output, tt.note) || tt.note == "" && output != "" {
+				t.Errorf("notes %q, expected %q", output, tt.note)
 			}
 		})
 	}

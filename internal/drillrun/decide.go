@@ -104,11 +104,11 @@ func (w *world) count(v *catalog.DrillView) *action {
 	case len(w.Members)-len(refused) >= majority && !late:
 		return nil
 	}
-	said := append([]string{fmt.Sprintf("%d of %d regions granted it, %d are needed", granted, len(w.Members), majority)}, refused...)
+	reasons := append([]string{fmt.Sprintf("%d of %d regions granted it, %d are needed", granted, len(w.Members), majority)}, refused...)
 	if len(silent) > 0 {
-		said = append(said, "no word from "+strings.Join(silent, ", "))
+		reasons = append(reasons, "no word from "+strings.Join(silent, ", "))
 	}
-	return w.end(v, catalog.OutcomeRefused, strings.Join(said, "; "))
+	return w.end(v, catalog.OutcomeRefused, strings.Join(reasons, "; "))
 }
 
 // vote casts this region's vote on another region's drill. A region that missed the vote on a running drill
@@ -148,14 +148,14 @@ func breaking() []string {
 // findings describes the findings that block a drill. only lists the codes to consider (nil means all), apart
 // from the exceptions. A forced drill still requires open gates.
 func (w *world) findings(d catalog.Drill, only []string, except ...string) string {
-	var said []string
+	var reasons []string
 	for _, f := range w.judge(d) {
 		counts := f.Severity == drill.Blocks && (only == nil || slices.Contains(only, f.Code)) && !slices.Contains(except, f.Code)
 		if counts && (!d.Forced || f.Code == drill.GateClosed) {
-			said = append(said, f.String())
+			reasons = append(reasons, f.String())
 		}
 	}
-	return strings.Join(said, "; ")
+	return strings.Join(reasons, "; ")
 }
 
 // guard aborts a drill when a real failure occurs, or something with higher precedence. A region that is cut

@@ -65,20 +65,20 @@ func summarize(actions []action) string {
 		case *state.CastBallot:
 			out = append(out, c.Drill+map[bool]string{true: " grant", false: " refuse"}[c.Granted])
 		case *state.MarkBallot:
-			said := c.Drill + " mark"
+			summary := c.Drill + " mark"
 			if c.Ack != nil {
-				said += " " + string(c.Ack.Phase)
+				summary += " " + string(c.Ack.Phase)
 			}
 			if c.Elapsed > 0 {
-				said += " " + time.Duration(c.Elapsed).String()
+				summary += " " + time.Duration(c.Elapsed).String()
 			}
 			if c.End != nil {
-				said += " end " + string(c.End.Outcome)
+				summary += " end " + string(c.End.Outcome)
 			}
 			if c.Release {
-				said += " release"
+				summary += " release"
 			}
-			out = append(out, said)
+			out = append(out, summary)
 		}
 	}
 	return strings.Join(out, ", ")

@@ -54,7 +54,7 @@ func readDocument(d *kinds.Document) (p Policy) {
 	return p
 }
 
-// Validate returns the first mistake of a policy that an operator applies.
+// Validate returns the first problem of a policy that an operator applies.
 func (p *Policy) Validate() []error {
 	if _, err := p.exceptions(); err != nil {
 		return []error{err}

@@ -30,7 +30,7 @@ func TestAPIKeysInFilesAreStoredAsDigests(t *testing.T) {
 	files := map[string]string{"good": "acme=" + key, "bad": "acme " + key}
 	l := loadEdgePolicy("apiKeys: {sources: [{file: good, tier: gold}]}", files)
 	if len(l.Objects) != 1 {
-		t.Fatal(l.Mistakes)
+		t.Fatal(l.Errors)
 	}
 	if spec := string(l.Objects[0].Spec); !strings.Contains(spec, `[{"tier":"gold","digests":{"acme":"9f9f5111`) || strings.Contains(spec, key) {
 		t.Errorf("expected only a digest, found %s", spec)
@@ -42,7 +42,7 @@ func TestAPIKeysInFilesAreStoredAsDigests(t *testing.T) {
 		"{secret: a}":             "Secrets exist only in Kubernetes",
 	} {
 		l := loadEdgePolicy("apiKeys: {sources: ["+source+"]}", files)
-		if got := fmt.Sprint(l.Mistakes, l.Warnings); !strings.Contains(got, want) || strings.Contains(got, key) {
+		if got := fmt.Sprint(l.Errors, l.Warnings); !strings.Contains(got, want) || strings.Contains(got, key) {
 			t.Errorf("%s: expected %q without the key, found %s", source, want, got)
 		}
 	}
@@ -52,7 +52,7 @@ func TestAKeySetMayBeLongerThanOtherText(t *testing.T) {
 	keys := issuer.New("a").JWKS() + strings.Repeat(" ", 2000)
 	l := loadEdgePolicy(fmt.Sprintf("jwt: {providers: [{issuer: a, jwks: &keys {inline: %q}}, {issuer: b, jwks: *keys}]}", keys), nil)
 	if len(l.Objects) != 1 {
-		t.Fatal(l.Mistakes)
+		t.Fatal(l.Errors)
 	}
 	var p edgepolicy.Policy
 	if err := json.Unmarshal(l.Objects[0].Spec, &p); err != nil {

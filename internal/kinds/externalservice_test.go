@@ -24,7 +24,7 @@ func TestExternalServicesAreReadFromFiles(t *testing.T) {
 	ca := strings.Repeat(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})), 2)
 	l := load(fmt.Sprintf("ports: [{port: 80, protocol: HTTP, tls: {caCertificates: %q}}], timeouts: {request: 1s, connect: 2s}", ca))
 	if len(l.Objects) != 1 {
-		t.Fatal(l.Mistakes)
+		t.Fatal(l.Errors)
 	}
 	var spec external.Spec
 	if err := json.Unmarshal(l.Objects[0].Spec, &spec); err != nil || spec.Ports[0].TLS.CACertificates != ca || spec.Timeouts.Request == nil {
@@ -38,8 +38,8 @@ func TestExternalServicesAreReadFromFiles(t *testing.T) {
 		"ports: [{port: 80, protocol: UDP}]":                           "externalservice/shop/a: ports[0].protocol: expected HTTP, TLS or TCP",
 		"ports: [{port: 443, protocol: TLS}], timeouts: {request: 1s}": "has no effect, because no port has the protocol HTTP",
 	} {
-		if l := load(spec); !strings.Contains(fmt.Sprint(l.Mistakes, l.Warnings), want) {
-			t.Errorf("%s: got %v and %v, want %q", spec, l.Mistakes, l.Warnings, want)
+		if l := load(spec); !strings.Contains(fmt.Sprint(l.Errors, l.Warnings), want) {
+			t.Errorf("%s: got %v and %v, want %q", spec, l.Errors, l.Warnings, want)
 		}
 	}
 }

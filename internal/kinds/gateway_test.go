@@ -47,7 +47,7 @@ func TestMistakesInTheObjectsOfGateways(t *testing.T) {
 		{policy(""), "expected either caCertificateRefs or wellKnownCACertificates"},
 		{policy("caCertificateRefs: [{group: '', kind: Secret, name: ca}]"), "expected a ConfigMap"},
 	} {
-		if found := fmt.Sprint(load(c.text).Mistakes); !strings.Contains(found, c.want) {
+		if found := fmt.Sprint(load(c.text).Errors); !strings.Contains(found, c.want) {
 			t.Errorf("expected %q, found %s in:\n%s", c.want, found, c.text)
 		}
 	}
@@ -69,7 +69,7 @@ func TestOnlyWhatConcernsGatewaysRequiresTheirProtocol(t *testing.T) {
 	} {
 		l := load(text)
 		if len(l.Objects) != 1 || l.Objects[0].Kind.StoredAs.ProtocolFor(l.Objects[0].Spec) != want {
-			t.Errorf("expected protocol %d, found the mistakes %v or another one in:\n%s", want, l.Mistakes, text)
+			t.Errorf("expected protocol %d, found the errors %v or another one in:\n%s", want, l.Errors, text)
 		}
 	}
 }
@@ -85,8 +85,8 @@ func TestAChartsObjectsForGatewaysAreReadOnlyBesideOneOfOurClass(t *testing.T) {
 	} {
 		l := &kinds.Loader{Kinds: builtin.Kinds(), SkipOthers: true}
 		l.Load("f", []byte(text), nil)
-		if found := fmt.Sprint(l.Objects, l.Objects[0].Kind.StoredAs.ProtocolFor(l.Objects[0].Spec)); found != want || len(l.Mistakes) > 0 {
-			t.Errorf("expected %s, found %s and the mistakes %v", want, found, l.Mistakes)
+		if found := fmt.Sprint(l.Objects, l.Objects[0].Kind.StoredAs.ProtocolFor(l.Objects[0].Spec)); found != want || len(l.Errors) > 0 {
+			t.Errorf("expected %s, found %s and the errors %v", want, found, l.Errors)
 		}
 	}
 }
@@ -95,7 +95,7 @@ func TestWhatAGatewayOnAMachineIgnoresIsNotStored(t *testing.T) {
 	l := load(ingressDocument("Gateway", "gatewayClassName: federator, infrastructure: {labels: {ignored: a}}, "+
 		"listeners: [{name: a, port: 443, protocol: TLS, tls: {mode: Passthrough, options: {ignored: a}}}]"))
 	if len(l.Objects) != 1 || len(l.Warnings) != 2 || strings.Contains(string(l.Objects[0].Spec), "ignored") {
-		t.Errorf("expected two warnings, found %v and the mistakes %v", l.Warnings, l.Mistakes)
+		t.Errorf("expected two warnings, found %v and the errors %v", l.Warnings, l.Errors)
 	}
 }
 

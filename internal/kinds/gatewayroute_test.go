@@ -27,14 +27,14 @@ func TestOnlyGatewaysAcceptWhatIngress2gatewayWritesAndExternalAuth(t *testing.T
 	} {
 		l := load(onGateway(route))
 		if len(l.Objects) != 1 {
-			t.Fatalf("expected one route, found %v", l.Mistakes)
+			t.Fatalf("expected one route, found %v", l.Errors)
 		}
 		if found := kindindex.GatewayReferences("httproute", l.Objects[0].Spec); found != 17 {
 			t.Errorf("%s: expected protocol 17, found %d", route, found)
 		}
 		checkRoundTrip(t, onGateway(route))
 		for _, refused := range []string{route, strings.Replace(route, "parentRefs: [", "parentRefs: [{name: public}, ", 1)} {
-			if len(load(refused).Mistakes) == 0 {
+			if len(load(refused).Errors) == 0 {
 				t.Errorf("expected a mistake in %s", refused)
 			}
 		}
@@ -44,7 +44,7 @@ func TestOnlyGatewaysAcceptWhatIngress2gatewayWritesAndExternalAuth(t *testing.T
 func TestAnEmptyListOfResponseHeadersCausesAWarning(t *testing.T) {
 	l := load(onGateway(withFilter("{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: sso}, http: {}}}")))
 	if !strings.Contains(fmt.Sprint(l.Warnings), "without http.allowedResponseHeaders") {
-		t.Errorf("expected the warning, found %v and the mistakes %v", l.Warnings, l.Mistakes)
+		t.Errorf("expected the warning, found %v and the errors %v", l.Warnings, l.Errors)
 	}
 }
 

@@ -25,11 +25,11 @@ const (
 	// MaxObjects limits the number of objects.
 	MaxObjects = 5000
 
-	// maxMistakes is the number of mistakes after which the rest of a file is not read.
-	maxMistakes = 1000
+	// maxErrors is the number of errors after which the rest of a file is not read.
+	maxErrors = 1000
 )
 
-// Problem is a mistake in a file, or a warning about it.
+// Problem is an error in a file, or a warning about it.
 type Problem struct {
 	File string `json:"file"`
 	// Line counts from 1. It is 0 if the problem concerns the whole file.
@@ -46,23 +46,23 @@ func (p Problem) String() string {
 }
 
 // Loader reads and validates the objects of several files. Its objects must not be used if it has
-// found mistakes.
+// found errors.
 type Loader struct {
 	Kinds Registry
 	// Cluster is given to objects of [Info.PerCluster] kinds that name none.
 	Cluster string
 	// Namespace is given to objects of [Info.Namespaced] kinds that name none. If it is set, an
-	// object of another namespace is a mistake.
+	// object of another namespace is an error.
 	Namespace string
-	// SkipOthers skips the objects that only Kubernetes stores, which are otherwise mistakes.
+	// SkipOthers skips the objects that only Kubernetes stores, which are otherwise errors.
 	SkipOthers bool
 
 	// Skipped counts the skipped objects, and SkippedKinds describes the first of their kinds.
 	Skipped      int
 	SkippedKinds []string
 
-	Objects            []Object
-	Mistakes, Warnings []Problem
+	Objects          []Object
+	Errors, Warnings []Problem
 
 	seen map[string]Object
 	size int
@@ -87,7 +87,7 @@ func (l *Loader) Load(path string, data []byte, readFile file.ReadFile) {
 	roots := in.parse()
 	in.skipGateways = l.SkipOthers && !slices.ContainsFunc(roots, hasOwnGateway)
 	for _, root := range roots {
-		if len(in.mistakes) >= maxMistakes {
+		if len(in.mistakes) >= maxErrors {
 			break
 		}
 		if isServicesFile(root) {
@@ -100,7 +100,7 @@ func (l *Loader) Load(path string, data []byte, readFile file.ReadFile) {
 		in.mistakes = strictyaml.Explained(data, in.mistakes)
 	}
 	for _, m := range in.mistakes {
-		l.Mistakes = append(l.Mistakes, Problem{path, m.Line, m.Reason})
+		l.Errors = append(l.Errors, Problem{path, m.Line, m.Reason})
 	}
 }
 
@@ -155,7 +155,7 @@ func (in *input) documentOrList(root *yaml.Node) {
 		return
 	}
 	for _, item := range items {
-		if len(in.mistakes) < maxMistakes && !strictyaml.IsNull(item) {
+		if len(in.mistakes) < maxErrors && !strictyaml.IsNull(item) {
 			in.documentOrList(item)
 		}
 	}

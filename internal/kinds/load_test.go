@@ -30,8 +30,8 @@ func header(kind, metadata string) string {
 func specs(t *testing.T, text string) (out []string) {
 	t.Helper()
 	l := load(text)
-	if len(l.Mistakes) > 0 || len(l.Objects) == 0 {
-		t.Fatalf("expected objects, found the mistakes %v in:\n%s", l.Mistakes, text)
+	if len(l.Errors) > 0 || len(l.Objects) == 0 {
+		t.Fatalf("expected objects, found the errors %v in:\n%s", l.Errors, text)
 	}
 	for _, o := range l.Objects {
 		out = append(out, o.String()+" "+string(o.Spec))
@@ -44,8 +44,8 @@ var (
 	service = header("StaticService", "name: web, namespace: shop")
 )
 
-// mistakes maps a file to the beginning of its first mistake.
-var mistakes = map[string]string{
+// invalidFiles maps a file to the beginning of its first problem.
+var invalidFiles = map[string]string{
 	policy + "spec:\n  ramp: 1s\n  regionOdrer: [a]\n":                                  "f:6: spec.regionOdrer: unknown field",
 	policy + "spec:\n  ramp: 1s\n  overprovisioningPercent: 5\n":                        "f:6: resolutionpolicy/shop/checkout: ",
 	policy + "spec:\n  weights: [{place: a}]\n":                                         `f:5: spec.weights: expected one entry with a weight for "a"`,
@@ -71,9 +71,9 @@ var mistakes = map[string]string{
 }
 
 func TestAMistakeNamesItsFileAndLine(t *testing.T) {
-	for text, want := range mistakes {
-		if l := load(text); len(l.Mistakes) == 0 || !strings.HasPrefix(l.Mistakes[0].String(), want) {
-			t.Errorf("expected %q, found %q in:\n%s", want, l.Mistakes, text)
+	for text, want := range invalidFiles {
+		if l := load(text); len(l.Errors) == 0 || !strings.HasPrefix(l.Errors[0].String(), want) {
+			t.Errorf("expected %q, found %q in:\n%s", want, l.Errors, text)
 		}
 	}
 }
@@ -141,12 +141,12 @@ func TestTheNumberAndSizeOfObjectsAreLimited(t *testing.T) {
 	for i := range kinds.MaxObjects + 2 {
 		fmt.Fprintf(&many, "- {name: a/s%d, headless: true}\n", i)
 	}
-	if l := load("services:\n" + many.String()); len(l.Mistakes) != 1 || len(l.Objects) != kinds.MaxObjects {
-		t.Errorf("expected %d objects and one mistake, found %d and %v", kinds.MaxObjects, len(l.Objects), l.Mistakes)
+	if l := load("services:\n" + many.String()); len(l.Errors) != 1 || len(l.Objects) != kinds.MaxObjects {
+		t.Errorf("expected %d objects and one mistake, found %d and %v", kinds.MaxObjects, len(l.Objects), l.Errors)
 	}
 	large := header("MTLSPolicy", "name: a, namespace: b") + "spec: {callers: [" + strings.Repeat("a/b,", catalog.MaxSpec/4) + "]}"
-	if l := load(large); len(l.Mistakes) != 1 || !strings.Contains(l.Mistakes[0].Reason, "the limit is 65536") {
-		t.Errorf("expected the limit of a spec, found %v", l.Mistakes)
+	if l := load(large); len(l.Errors) != 1 || !strings.Contains(l.Errors[0].Reason, "the limit is 65536") {
+		t.Errorf("expected the limit of a spec, found %v", l.Errors)
 	}
 }
 
@@ -168,7 +168,7 @@ func TestNoTwoKindsShareAName(t *testing.T) {
 // FuzzLoad checks that the agent accepts every object that was loaded, and that it can be printed
 // and loaded again.
 func FuzzLoad(f *testing.F) {
-	for text := range mistakes {
+	for text := range invalidFiles {
 		f.Add(text)
 	}
 	f.Add(policy + "spec: {weights: [{place: a, weight: 1}], ramp: 1s}")

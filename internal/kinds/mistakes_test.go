@@ -18,8 +18,8 @@ func TestLikelyMistakesCauseWarnings(t *testing.T) {
 		httpRouteWith("matches: [{path: {value: /}}]", "backendRefs: [{name: a}]"):   "[]",
 		httpRouteWith("backendRefs: [{name: a, weight: 0}, {name: b, weight: 100}]"): "[]",
 	} {
-		if l := load(text); len(l.Mistakes) > 0 || !strings.Contains(fmt.Sprint(l.Warnings), want) {
-			t.Errorf("expected the warning %q, found %v and the mistakes %v in:\n%s", want, l.Warnings, l.Mistakes, text)
+		if l := load(text); len(l.Errors) > 0 || !strings.Contains(fmt.Sprint(l.Warnings), want) {
+			t.Errorf("expected the warning %q, found %v and the errors %v in:\n%s", want, l.Warnings, l.Errors, text)
 		}
 	}
 }
@@ -40,7 +40,7 @@ func TestObjectsOfIstioAreRefusedWithTheirReplacement(t *testing.T) {
 		annotated("true") + "spec: {defaultDeny: true, dryRun: true}\n": "[]",
 		annotated("false") + "spec: {defaultDeny: true}\n":              "[]",
 	} {
-		if found := fmt.Sprint(load(text).Mistakes); !strings.Contains(found, want) {
+		if found := fmt.Sprint(load(text).Errors); !strings.Contains(found, want) {
 			t.Errorf("expected %q, found %s in:\n%s", want, found, text)
 		}
 	}
@@ -59,7 +59,7 @@ func TestAPolicyDoesNotOpenWhenItsLastEntryIsCommentedOut(t *testing.T) {
 		access + "spec:\n  allow:\n  # - callers: [shop/web]\n":                 "spec.allow",
 		access + "spec:\n  allow:\n  - methods: [GET]\n    callers:\n":          "callers",
 	} {
-		if found := fmt.Sprint(load(text).Mistakes); !strings.Contains(found, want) {
+		if found := fmt.Sprint(load(text).Errors); !strings.Contains(found, want) {
 			t.Errorf("expected %q, found %s in:\n%s", want, found, text)
 		}
 	}

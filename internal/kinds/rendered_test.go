@@ -63,7 +63,7 @@ func TestFilesAreReadAsKubectlReadsThem(t *testing.T) {
 func TestObjectsMayShareAnInlineCA(t *testing.T) {
 	const item = "- {apiVersion: " + kinds.APIVersion + ", kind: StaticService, metadata: {name: %s, namespace: shop}, spec: %s}\n"
 	l := load("kind: List\nitems:\n" + fmt.Sprintf(item, "a", "&s {ports: [{port: 80}], check: {https: {ca: [wrong]}}}") + fmt.Sprintf(item, "b", "*s"))
-	if found := fmt.Sprint(l.Mistakes); strings.Count(found, "spec.check.ca: expected text, found a list") != 2 {
+	if found := fmt.Sprint(l.Errors); strings.Count(found, "spec.check.ca: expected text, found a list") != 2 {
 		t.Errorf("expected both objects to read the same field, found %s", found)
 	}
 }
@@ -90,7 +90,7 @@ func TestAnEmptyFieldDoesNotSilentlyTakeItsDefault(t *testing.T) {
 		service + "spec: {ports: [{port: 80}], endpoints: [], check: {tcp: }}":                "mistakes [], warnings []",
 	} {
 		l := load(text)
-		if found := fmt.Sprint("mistakes ", l.Mistakes, ", warnings ", l.Warnings); !strings.Contains(found, want) {
+		if found := fmt.Sprint("mistakes ", l.Errors, ", warnings ", l.Warnings); !strings.Contains(found, want) {
 			t.Errorf("expected %q, found %s in:\n%s", want, found, text)
 		}
 	}
@@ -110,7 +110,7 @@ func TestTheDefaultNamespace(t *testing.T) {
 	} {
 		l := &kinds.Loader{Kinds: builtin.Kinds(), Namespace: "shop"}
 		l.Load("f", []byte(text), nil)
-		if found := fmt.Sprint(l.Objects, l.Mistakes); !strings.Contains(found, want) {
+		if found := fmt.Sprint(l.Objects, l.Errors); !strings.Contains(found, want) {
 			t.Errorf("expected %q, found %s in:\n%s", want, found, text)
 		}
 	}
@@ -139,10 +139,10 @@ func TestOnlyObjectsForKubernetesAreSkipped(t *testing.T) {
 	} {
 		l := &kinds.Loader{Kinds: builtin.Kinds(), SkipOthers: true}
 		l.Load("f", []byte(text), nil)
-		if (l.Skipped == 1) != skipped || (len(l.Mistakes) == 0) != skipped {
-			t.Errorf("expected skipped to be %v, found %v and the mistakes %v in:\n%s", skipped, l.SkippedKinds, l.Mistakes, text)
+		if (l.Skipped == 1) != skipped || (len(l.Errors) == 0) != skipped {
+			t.Errorf("expected skipped to be %v, found %v and the errors %v in:\n%s", skipped, l.SkippedKinds, l.Errors, text)
 		}
-		if len(load(text).Mistakes) == 0 {
+		if len(load(text).Errors) == 0 {
 			t.Errorf("expected a mistake without the option in:\n%s", text)
 		}
 	}

@@ -122,8 +122,8 @@ func TestTheRulesOfFlaggerAndArgoRolloutsAreAccepted(t *testing.T) {
 	))
 }
 
-// routeMistakes maps a document to its first mistake, without the name of the object.
-var routeMistakes = map[string]string{
+// invalidRoutes maps a document to its first problem, without the name of the object.
+var invalidRoutes = map[string]string{
 	httpRouteWith("backendRefs:", "- {name: a}", "- {name: b, weight: -1}"):              "f:10: rules[0].backendRefs[1].weight: expected a number from 0",
 	httpRouteWith("backendRefs: [{name: a, weight: 10%}]"):                               "f:8: spec.rules[0].backendRefs[0].weight: expected a whole number",
 	httpRouteWith("backendRefs: [{name: a, port: 65536}]"):                               "f:8: rules[0].backendRefs[0].port: expected a number from 1",
@@ -177,9 +177,9 @@ func withoutName(p kinds.Problem) string {
 }
 
 func TestAnInvalidRouteIsReportedAtTheLineOfItsField(t *testing.T) {
-	for text, want := range routeMistakes {
-		if l := load(text); len(l.Mistakes) == 0 || !strings.HasPrefix(withoutName(l.Mistakes[0]), want) {
-			t.Errorf("expected %q, found %q in:\n%s", want, l.Mistakes, text)
+	for text, want := range invalidRoutes {
+		if l := load(text); len(l.Errors) == 0 || !strings.HasPrefix(withoutName(l.Errors[0]), want) {
+			t.Errorf("expected %q, found %q in:\n%s", want, l.Errors, text)
 		}
 	}
 }
@@ -190,8 +190,8 @@ func TestAnOversizedRouteIsRefused(t *testing.T) {
 		fmt.Fprintf(&headers, "{name: h%d, value: %s},", i, strings.Repeat("x", 4096))
 	}
 	l := load(httpRouteWith("matches: [{headers: [" + headers.String() + "]}]"))
-	if len(l.Mistakes) != 1 || l.Mistakes[0].Line != 7 || !strings.Contains(l.Mistakes[0].Reason, "divide its rules among several routes") {
-		t.Errorf("expected the limit of a route at line 7, found %v", l.Mistakes)
+	if len(l.Errors) != 1 || l.Errors[0].Line != 7 || !strings.Contains(l.Errors[0].Reason, "divide its rules among several routes") {
+		t.Errorf("expected the limit of a route at line 7, found %v", l.Errors)
 	}
 }
 
@@ -211,8 +211,8 @@ func TestSettingsWithoutEffectCauseWarnings(t *testing.T) {
 		"f:3: DNS, kube-proxy and TCP clients do not see requests, and ignore: path, header and method matches; mirrors",
 		"f:10: rules[0].backendRefs: no backend has a weight", "f:10: rules: every rule has matches",
 	}
-	if len(l.Mistakes) > 0 || len(l.Warnings) != len(want) {
-		t.Fatalf("expected %d warnings, found %v and the mistakes %v", len(want), l.Warnings, l.Mistakes)
+	if len(l.Errors) > 0 || len(l.Warnings) != len(want) {
+		t.Fatalf("expected %d warnings, found %v and the errors %v", len(want), l.Warnings, l.Errors)
 	}
 	for i, warning := range l.Warnings {
 		if !strings.HasPrefix(withoutName(warning), want[i]) {
@@ -230,7 +230,7 @@ func FuzzLoadRoute(f *testing.F) {
 	for _, text := range []string{fullHTTPRoute, fullGRPCRoute, fullGrant} {
 		f.Add(text)
 	}
-	for text := range routeMistakes {
+	for text := range invalidRoutes {
 		f.Add(text)
 	}
 	f.Fuzz(checkRoundTrip)
@@ -243,7 +243,7 @@ func TestAGatewayReadsAStoredRouteAsItReadsTheDocument(t *testing.T) {
 		l := load(text)
 		var stored traffic.Route
 		if len(l.Objects) != 1 || json.Unmarshal(l.Objects[0].Spec, &stored) != nil {
-			t.Fatalf("expected one route, found %v", l.Mistakes)
+			t.Fatalf("expected one route, found %v", l.Errors)
 		}
 		kind := traffic.Kind(l.Objects[0].Kind.Name)
 		want := gatewayapi.HTTPRouteOfGateway("shop", new(gatewayapi.HTTPRouteSpec("shop", &stored)))

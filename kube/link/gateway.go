@@ -120,7 +120,7 @@ func gatewayProblem(at installed.Target, p *corev1.Pod) string {
 	case len(inits) > 0:
 		return "it is starting"
 	}
-	return installed.PodTrouble(at, p)
+	return installed.PodProblem(at, p)
 }
 
 // awaited returns what the gateways are waiting for, or "" if they are ready or not installed.

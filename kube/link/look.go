@@ -334,7 +334,7 @@ func podOf(ctx context.Context, c *laptop.Cluster, p *corev1.Pod) Pod {
 		Ready:           laptop.Ready(p),
 		Running:         p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil,
 		Revision:        p.Labels[appsv1.ControllerRevisionHashLabelKey],
-		Trouble:         installed.PodTrouble(installed.TargetOf(c), p),
+		Trouble:         installed.PodProblem(installed.TargetOf(c), p),
 		hasOwnBalancers: p.Annotations[exposeAnnotation] == string(pod.ByLoadBalancer),
 		sharesBalancer:  p.Annotations[exposeAnnotation] == string(pod.BySharedLoadBalancer),
 		network:         p.Annotations[networkAnnotation],

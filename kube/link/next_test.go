@@ -540,11 +540,11 @@ func TestPodFailureReasons(t *testing.T) {
 		},
 		"no node has started it": {Phase: corev1.PodPending},
 	} {
-		if found := installed.PodTrouble(west, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "federator-1"}, Status: status}); !strings.Contains(found, want) {
+		if found := installed.PodProblem(west, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "federator-1"}, Status: status}); !strings.Contains(found, want) {
 			t.Errorf("expected %q, found %q", want, found)
 		}
 	}
-	if found := installed.PodTrouble(west, &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodRunning}}); found != "" {
+	if found := installed.PodProblem(west, &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodRunning}}); found != "" {
 		t.Errorf("expected no trouble for a running pod, found %q", found)
 	}
 

@@ -131,7 +131,7 @@ func (c *cluster) logs(ctx context.Context, lines int64) string {
 	var out strings.Builder
 	for _, p := range pods.Items {
 		fmt.Fprintf(&out, "--- %s %s (%s)\n", c.name, p.Name, p.Status.Phase)
-		text, err := c.said(ctx, namespace, p.Name, "", lines)
+		text, err := c.containerLog(ctx, namespace, p.Name, "", lines)
 		out.WriteString(text)
 		if err != nil {
 			fmt.Fprintln(&out, err)
@@ -140,8 +140,8 @@ func (c *cluster) logs(ctx context.Context, lines int64) string {
 	return out.String()
 }
 
-// said is what a container of a pod said last; the name of the only one may be empty.
-func (c *cluster) said(ctx context.Context, namespace, name, container string, lines int64) (string, error) {
+// containerLog returns the last lines of a container's log. container may be empty if the pod has only one.
+func (c *cluster) containerLog(ctx context.Context, namespace, name, container string, lines int64) (string, error) {
 	stream, err := c.Core.CoreV1().Pods(namespace).GetLogs(name, &corev1.PodLogOptions{Container: container, TailLines: &lines}).Stream(ctx)
 	if err != nil {
 		return "", err

@@ -77,16 +77,16 @@ func open(ctx context.Context, t *testing.T, options controlplane.Options) *fede
 
 // start starts the clusters, and loads the images. envoy is the path of that program.
 func (f *federation) start(ctx context.Context, options controlplane.Options, envoy string) error {
-	said := stopwatch()
+	logStep := stopwatch()
 	var tars []string
 	var work errgroup.Group
 	work.Go(func() (err error) {
-		defer said("the images are built")
+		defer logStep("the images are built")
 		tars, err = buildImages(ctx, f.binary, envoy)
 		return err
 	})
 	work.Go(func() (err error) {
-		defer said("the clusters have started")
+		defer logStep("the clusters have started")
 		f.world, err = controlplane.Start(ctx, options)
 		return err
 	})
@@ -100,7 +100,7 @@ func (f *federation) start(ctx context.Context, options controlplane.Options, en
 			name: c.Name, context: c.Name, config: c.Config, Cluster: c.Clients, dynamic: c.Dynamic, real: c,
 		})
 	}
-	defer said("the images are loaded")
+	defer logStep("the images are loaded")
 	return f.each(ctx, func(ctx context.Context, c *cluster) error {
 		for _, tar := range tars {
 			if err := c.real.Load(ctx, tar); err != nil {
@@ -174,7 +174,7 @@ const (
 // form installs federator, founds a trust domain, joins the clusters, and waits until
 // all replicas are ready and check finds nothing that needs doing.
 func (f *federation) form(ctx context.Context, lifetime certificates) error {
-	said := stopwatch()
+	logStep := stopwatch()
 	var later []string
 	if lifetime == shortCertificates {
 		later = []string{"federator-ingress"}
@@ -182,15 +182,15 @@ func (f *federation) form(ctx context.Context, lifetime certificates) error {
 	if err := f.each(ctx, func(ctx context.Context, c *cluster) error { return f.install(ctx, c, later...) }); err != nil {
 		return err
 	}
-	said("federator is installed")
+	logStep("federator is installed")
 	if err := f.found(ctx); err != nil {
 		return err
 	}
-	said("the trust domain is founded")
+	logStep("the trust domain is founded")
 	if err := f.each(ctx, f.join); err != nil {
 		return err
 	}
-	said("all clusters have a member")
+	logStep("all clusters have a member")
 	err := f.each(ctx, func(ctx context.Context, c *cluster) error {
 		err := controlplane.Until(ctx, 3*time.Minute, "all replicas to be ready", func(ctx context.Context) error { return c.areReady(ctx, replicas) })
 		if err != nil {
@@ -201,7 +201,7 @@ func (f *federation) form(ctx context.Context, lifetime certificates) error {
 	if err != nil {
 		return err
 	}
-	said("all replicas are ready")
+	logStep("all replicas are ready")
 	if lifetime == shortCertificates {
 		if err := f.startIngressWithShortCertificates(ctx); err != nil {
 			return err
@@ -219,7 +219,7 @@ func (f *federation) form(ctx context.Context, lifetime certificates) error {
 	if err := f.quiet(ctx); err != nil {
 		return err
 	}
-	said("check finds nothing")
+	logStep("check finds nothing")
 	return nil
 }
 

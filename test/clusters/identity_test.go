@@ -79,17 +79,17 @@ func (s *shop) certified(c *cluster) (address string) {
 		}
 		return nil
 	})
-	said, err := c.said(s.Context(), s.namespace, "checkout", "svid", 10)
+	output, err := c.containerLog(s.Context(), s.namespace, "checkout", "svid", 10)
 	want := s.spiffeID() + " is valid until "
-	if err != nil || !strings.Contains(said, want) {
-		s.Errorf("%s: expected the pod to say %q, found %q, %v", c.name, want, said, err)
+	if err != nil || !strings.Contains(output, want) {
+		s.Errorf("%s: expected the pod to say %q, found %q, %v", c.name, want, output, err)
 	}
 	// The sidecar can renew: with the token that the kubelet has put there, as the user of
 	// the pod, into the volume.
 	s.until(c, "the sidecar to renew the certificate", func(ctx context.Context) error {
-		said, err := c.execIn(ctx, s.namespace, "checkout", "svid-renew", "/federator", "svid", "fetch", "--out", "/run/svid")
-		if err == nil && !strings.Contains(said, want) {
-			err = fmt.Errorf("it said %q", said)
+		output, err := c.execIn(ctx, s.namespace, "checkout", "svid-renew", "/federator", "svid", "fetch", "--out", "/run/svid")
+		if err == nil && !strings.Contains(output, want) {
+			err = fmt.Errorf("it said %q", output)
 		}
 		return err
 	})
@@ -100,10 +100,10 @@ func (s *shop) certified(c *cluster) (address string) {
 func (s *shop) callsGoTo(c *cluster, address string) {
 	s.Helper()
 	eventually(s.T, 3*time.Minute, fmt.Sprintf("gRPC calls in %s to go to %v", c.name, address), func(ctx context.Context) error {
-		said, err := c.said(ctx, s.namespace, "checkout", "call", 5)
-		if strings.Count(said, address+":9000 as "+s.spiffeID()) == 5 {
+		output, err := c.containerLog(ctx, s.namespace, "checkout", "call", 5)
+		if strings.Count(output, address+":9000 as "+s.spiffeID()) == 5 {
 			return nil
 		}
-		return fmt.Errorf("found %q, %v", said, err)
+		return fmt.Errorf("found %q, %v", output, err)
 	})
 }

@@ -146,12 +146,12 @@ func (m *meshed) grpcClient(c *cluster) client {
 
 func (m *meshed) grpcPod(c *cluster, namespace, pod, container string) client {
 	return client{"gRPC", c, func() (calls []string) {
-		var said string
+		var output string
 		m.until(c, "the log of "+pod, func(ctx context.Context) (err error) {
-			said, err = c.said(ctx, namespace, pod, container, 100_000)
+			output, err = c.containerLog(ctx, namespace, pod, container, 100_000)
 			return err
 		})
-		for line := range strings.Lines(said) {
+		for line := range strings.Lines(output) {
 			at, _ := netip.ParseAddrPort(strings.TrimSuffix(line, " as "+m.spiffeID()+"\n"))
 			if i := slices.IndexFunc(m.clusters, func(c *cluster) bool { return c.real.Pods().Contains(at.Addr()) }); i >= 0 {
 				line = m.clusters[i].name

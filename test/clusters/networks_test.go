@@ -109,7 +109,7 @@ func (n twoNetworks) callWithCurl() {
 	eventually(n.T, 5*time.Minute, "curl to succeed in us-west", func(ctx context.Context) error {
 		p, err := n.west.Core.CoreV1().Pods(n.namespace).Get(ctx, "curl", metav1.GetOptions{})
 		if err == nil && p.Status.Phase != corev1.PodSucceeded {
-			log, _ := n.west.said(ctx, n.namespace, "curl", "", 1)
+			log, _ := n.west.containerLog(ctx, n.namespace, "curl", "", 1)
 			err = fmt.Errorf("its pod is %s: %s", p.Status.Phase, log)
 		}
 		return err

@@ -80,7 +80,7 @@ func (a *application) expectOnTheWire(name string, readable bool) {
 	awaitCapture := func(text string, before func(context.Context)) {
 		a.expectSoon("tcpdump to print "+text, func(ctx context.Context) (err error) {
 			before(ctx)
-			capture, err = a.said(ctx, a.legacy.namespace, name, "", 100_000)
+			capture, err = a.containerLog(ctx, a.legacy.namespace, name, "", 100_000)
 			if err == nil && !strings.Contains(capture, text) {
 				err = fmt.Errorf("it has printed %.300q", capture)
 			}

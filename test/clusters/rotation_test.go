@@ -34,9 +34,9 @@ func podsCallWhileEveryKeyRotates(t *testing.T, f *federation) {
 	status := func(pattern string) {
 		t.Helper()
 		eventually(t, 10*time.Minute, "ca status to say "+pattern, func(ctx context.Context) error {
-			if said := fetching.command(eu, "ca", "status"); !regexp.MustCompile(pattern).MatchString(said) {
+			if output := fetching.command(eu, "ca", "status"); !regexp.MustCompile(pattern).MatchString(output) {
 				wait.For(ctx, 3*time.Second)
-				return errors.New(said)
+				return errors.New(output)
 			}
 			return nil
 		})

@@ -166,7 +166,7 @@ func (s space) diagnosis(ctx context.Context) string {
 	for _, pod := range pods.Items {
 		fmt.Fprintf(&out, "--- %s %s is %s\n", s.name, pod.Name, stateOf(&pod))
 		for _, container := range []string{inject.AgentContainer, inject.ProxyContainer} {
-			text, _ := s.said(ctx, s.namespace, pod.Name, container, 4) // it may not have started
+			text, _ := s.containerLog(ctx, s.namespace, pod.Name, container, 4) // it may not have started
 			out.WriteString(text)
 		}
 	}

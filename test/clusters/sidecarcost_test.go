@@ -54,7 +54,7 @@ func (s podSuite) timeToStart(name, metadata, sidecars string) time.Duration {
 	_, err := s.Core.CoreV1().Pods(s.namespace).Create(s.Context(), pod, metav1.CreateOptions{})
 	must.OK(s.T, err)
 	s.succeeds(name)
-	out, err := s.said(s.Context(), s.namespace, name, "app", 10)
+	out, err := s.containerLog(s.Context(), s.namespace, name, "app", 10)
 	must.OK(s.T, err)
 	var started int64
 	_, err = fmt.Sscanf(out, "started %d", &started)

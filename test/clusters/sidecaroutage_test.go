@@ -63,7 +63,7 @@ func (s podSuite) replicasDown() {
 	_, err := s.Core.CoreV1().Pods(s.namespace).Patch(s.Context(), "late", "application/merge-patch+json", release, metav1.PatchOptions{})
 	must.OK(s.T, err)
 	eventually(s.T, 3*time.Minute, "the late pod to say what it waits for", func(ctx context.Context) error {
-		out, err := s.said(ctx, s.namespace, "late", inject.AgentContainer, 100)
+		out, err := s.containerLog(ctx, s.namespace, "late", inject.AgentContainer, 100)
 		if err == nil && !strings.Contains(out, "containers cannot start yet") {
 			err = fmt.Errorf("found %s", out)
 		}
@@ -88,7 +88,7 @@ func (s podSuite) scaleReplicas(n int32) {
 
 // certificateLeft returns how long the certificate of a pod's sidecar is still valid, by its agent's log.
 func (s podSuite) certificateLeft(pod string) time.Duration {
-	out, err := s.said(s.Context(), s.namespace, pod, inject.AgentContainer, 100)
+	out, err := s.containerLog(s.Context(), s.namespace, pod, inject.AgentContainer, 100)
 	must.OK(s.T, err)
 	var line struct{ Until time.Time }
 	for text := range strings.Lines(out) {

@@ -164,7 +164,7 @@ func (s podSuite) gets(pod, url, want string) {
 func (s podSuite) prints(pod string, lines ...string) {
 	s.Helper()
 	eventually(s.T, time.Minute, "the output of "+pod, func(ctx context.Context) error {
-		out, err := s.said(ctx, s.namespace, pod, "app", 100)
+		out, err := s.containerLog(ctx, s.namespace, pod, "app", 100)
 		for _, line := range lines {
 			if err == nil && !strings.Contains(out, line) {
 				err = fmt.Errorf("%q is not in:\n%s", line, out)
@@ -181,7 +181,7 @@ func (s podSuite) succeeds(name string) {
 		return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
 	})
 	if pod.Status.Phase != corev1.PodSucceeded || restarts(pod) > 0 {
-		out, err := s.said(s.Context(), s.namespace, name, "app", 10)
+		out, err := s.containerLog(s.Context(), s.namespace, name, "app", 10)
 		s.Errorf("pod %s is %s\n%s%v", name, stateOf(pod), out, err)
 	}
 }

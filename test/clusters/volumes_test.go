@@ -30,8 +30,8 @@ func volumesAlone(t *testing.T) {
 	west := m.cluster("us-west")
 	m.handshakes("without an SVID", "", false)
 	m.handshakes("with a foreign SVID", xdsserver.NewDomain(t, trustDomain).SVID(m.namespace+"/web", time.Now()), false)
-	if said := m.mesh(west, "checkout", "--apply"); !strings.Contains(said, "already") {
-		t.Errorf("expected a second run to change nothing, found %s", said)
+	if output := m.mesh(west, "checkout", "--apply"); !strings.Contains(output, "already") {
+		t.Errorf("expected a second run to change nothing, found %s", output)
 	}
 	for _, service := range m.services {
 		must.OK(t, west.MCS.MulticlusterV1beta1().ServiceExports(m.namespace).Delete(t.Context(), service, metav1.DeleteOptions{}))

@@ -22,8 +22,8 @@ import (
 func prints(f *fleet.Fleet, r *fleet.Replica, pattern string, args ...string) {
 	f.Helper()
 	await.Until(f, 3*time.Minute, fmt.Sprintf("%v on %s to say %s", args, r, pattern), func() error {
-		if said := r.CLI(args...); !regexp.MustCompile(pattern).MatchString(said.Out) {
-			return errors.New(said.Out + said.Err)
+		if result := r.CLI(args...); !regexp.MustCompile(pattern).MatchString(result.Out) {
+			return errors.New(result.Out + result.Err)
 		}
 		return nil
 	})

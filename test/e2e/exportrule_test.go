@@ -87,8 +87,8 @@ func TestAHijackOfAServiceIsStoppedByAnExportRuleInEveryRegion(t *testing.T) {
 	east.Start()
 	east.Ready()
 	other := "services:\n- name: payments/other\n  ports: [{name: http, port: 80}]\n  endpoints: [{address: 10.9.9.9}]\n"
-	if said := f.Pipe(other, "services", "apply", "-f", "-", "--socket", east.Sock).OK(t); !strings.Contains(said.Out, "refused by export rule payments") {
-		t.Errorf("expected the apply to warn, found %s", said.Out)
+	if result := f.Pipe(other, "services", "apply", "-f", "-", "--socket", east.Sock).OK(t); !strings.Contains(result.Out, "refused by export rule payments") {
+		t.Errorf("expected the apply to warn, found %s", result.Out)
 	}
 	f.Serve("east", fleet.ServicesFile(payments, wrong[:1]...))
 	for _, r := range all {
@@ -166,8 +166,8 @@ func keepsRule(f *fleet.Fleet, r *fleet.Replica, name string) error {
 	if err := os.RemoveAll(path); err != nil {
 		return err
 	}
-	if said := r.CLI("backup", path); said.Code != 0 {
-		return errors.New(said.Err)
+	if result := r.CLI("backup", path); result.Code != 0 {
+		return errors.New(result.Err)
 	}
 	b, err := os.ReadFile(path)
 	if err == nil && !strings.Contains(string(b), fmt.Sprintf(`"kind":%q,"name":%q`, "exportrule", name)) {

@@ -194,8 +194,8 @@ func TestOfTwoSimultaneousFoundersOneFoundsAndTheOtherIsToldOrJoins(t *testing.T
 			defer r.Ready()
 		default:
 			results[i].Fails(t, 1, "try again")
-			if said := results[i].Err; !strings.Contains(said, "created this region") && !strings.Contains(said, "region east must approve") {
-				t.Errorf("expected to be told that another founds the region, found %q", said)
+			if output := results[i].Err; !strings.Contains(output, "created this region") && !strings.Contains(output, "region east must approve") {
+				t.Errorf("expected to be told that another founds the region, found %q", output)
 			}
 		}
 	}

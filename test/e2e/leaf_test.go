@@ -77,8 +77,8 @@ func TestALeafRenewsAtHalfLifeWithoutADroppedStreamAndAnExpiredOneComesBack(t *t
 	if err != nil || !after.GetCertificate().GetNotAfter().AsTime().After(before.GetCertificate().GetNotAfter().AsTime()) {
 		t.Errorf("expected a newer certificate than %v, found %v, %v", before.GetCertificate(), after.GetCertificate(), err)
 	}
-	if said := all[0].Log(0)[logged:]; strings.Contains(said, "link broken") {
-		t.Errorf("a stream was dropped:\n%s", said)
+	if output := all[0].Log(0)[logged:]; strings.Contains(output, "link broken") {
+		t.Errorf("a stream was dropped:\n%s", output)
 	}
 	for _, r := range asleep { // longer than their certificates were good for
 		r.Start()

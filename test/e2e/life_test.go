@@ -27,8 +27,8 @@ func TestAReplicaThatLeavesIsGoneForGoodAndItsRegionGoesOn(t *testing.T) {
 	rest := without(all, leader)
 	stop := f.Watch(fleet.ServiceName(checkout), rest...)
 	leader.CLI("leave").OK(t)
-	if code, said, err := leader.Ended(leftWithin); err != nil || code != 0 && !strings.Contains(said, "left") {
-		t.Errorf("expected the agent to end and say that it left, found %d, %q, %v", code, said, err)
+	if code, output, err := leader.Ended(leftWithin); err != nil || code != 0 && !strings.Contains(output, "left") {
+		t.Errorf("expected the agent to end and say that it left, found %d, %q, %v", code, output, err)
 	}
 	for _, r := range rest {
 		await.Until(f, 10*time.Second, r.String()+" to forget the one that left", func() error {
@@ -44,8 +44,8 @@ func TestAReplicaThatLeavesIsGoneForGoodAndItsRegionGoesOn(t *testing.T) {
 	t.Logf("%d lookups meanwhile", stop())
 
 	leader.Start()
-	if code, said, err := leader.Ended(10 * time.Second); err != nil || code != 1 || !strings.Contains(said, "has left") || !strings.Contains(said, "new token") {
-		t.Errorf("expected to be told to join anew, found %d, %q, %v", code, said, err)
+	if code, output, err := leader.Ended(10 * time.Second); err != nil || code != 1 || !strings.Contains(output, "has left") || !strings.Contains(output, "new token") {
+		t.Errorf("expected to be told to join anew, found %d, %q, %v", code, output, err)
 	}
 	again := f.Join(rest[0], "west", leader.Name) // the name is free again
 	f.AnswersAll(10*time.Second, []*fleet.Replica{again}, checkout, "west", endpoints...)

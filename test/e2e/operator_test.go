@@ -40,8 +40,8 @@ func TestOperatorsActFromAfarWithinTheirRolesAndAreAudited(t *testing.T) {
 	for _, identity := range []string{viewer, operator, admin} {
 		await.Until(f, 10*time.Second, "the role to be known in both regions", func() error {
 			for _, r := range []*fleet.Replica{west, east} {
-				if said := as(identity, r, "status"); said.Code != 0 {
-					return errors.New(said.Err)
+				if result := as(identity, r, "status"); result.Code != 0 {
+					return errors.New(result.Err)
 				}
 			}
 			return nil
@@ -63,8 +63,8 @@ func TestOperatorsActFromAfarWithinTheirRolesAndAreAudited(t *testing.T) {
 
 	west.CLI("operator", "delete", "otto").OK(t)
 	await.Until(f, 10*time.Second, "the deleted operator to be refused", func() error {
-		if said := as(operator, east, "status"); said.Code != 1 {
-			return fmt.Errorf("expected a refusal, found %d %s", said.Code, said.Err)
+		if result := as(operator, east, "status"); result.Code != 1 {
+			return fmt.Errorf("expected a refusal, found %d %s", result.Code, result.Err)
 		}
 		return nil
 	})
@@ -129,11 +129,11 @@ func TestOtherUsersAreRefusedOnTheSocket(t *testing.T) {
 // late for a second is a finding, and no failure of the command.
 func spoken(t *testing.T, r *fleet.Replica, args ...string) fleet.Result {
 	t.Helper()
-	said := r.CLI(args...)
-	if args[0] == "check" && said.Code == 3 {
-		return said
+	result := r.CLI(args...)
+	if args[0] == "check" && result.Code == 3 {
+		return result
 	}
-	return said.OK(t)
+	return result.OK(t)
 }
 
 func TestEveryCommandThatReadsSpeaksJSONAndCheckSpeaksByItsExitCode(t *testing.T) {
@@ -180,12 +180,12 @@ func TestEveryCommandThatReadsSpeaksJSONAndCheckSpeaksByItsExitCode(t *testing.T
 		{&pb.VersionResponse{}, "version"},
 	} {
 		args := strings.Fields(tt.args)
-		said := spoken(t, west, append(args, "-o", "json")...)
-		if !json.Valid([]byte(said.Out)) {
-			t.Errorf("%s: expected JSON, found %q", tt.args, said.Out)
+		result := spoken(t, west, append(args, "-o", "json")...)
+		if !json.Valid([]byte(result.Out)) {
+			t.Errorf("%s: expected JSON, found %q", tt.args, result.Out)
 		}
 		if tt.answer != nil {
-			if err := protojson.Unmarshal([]byte(said.Out), tt.answer); err != nil {
+			if err := protojson.Unmarshal([]byte(result.Out), tt.answer); err != nil {
 				t.Errorf("%s: %v", tt.args, err)
 			}
 		}
@@ -219,8 +219,8 @@ func TestARegionSaysWhomItTrusts(t *testing.T) {
 	says := func(r *fleet.Replica, words string, args ...string) {
 		t.Helper()
 		await.Until(f, 20*time.Second, fmt.Sprint(args, " to say ", words), func() error {
-			if said := r.CLI(args...); !strings.Contains(strings.Join(strings.Fields(said.Out), " "), words) {
-				return fmt.Errorf("found %s%s", said.Out, said.Err)
+			if result := r.CLI(args...); !strings.Contains(strings.Join(strings.Fields(result.Out), " "), words) {
+				return fmt.Errorf("found %s%s", result.Out, result.Err)
 			}
 			return nil
 		})

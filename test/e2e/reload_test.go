@@ -18,8 +18,8 @@ import (
 
 // serviceManager is the socket at which systemd listens to the services it started.
 type serviceManager struct {
-	conn *net.UnixConn
-	said []string
+	conn     *net.UnixConn
+	messages []string
 }
 
 // newServiceManager has the agents that are started from now on tell it how far they are.
@@ -48,9 +48,9 @@ func (m *serviceManager) hears(f *fleet.Fleet, beginning string) {
 	for {
 		n, err := m.conn.Read(b)
 		if err != nil {
-			f.Fatalf("expected an agent to say %s, found %v; it said %q", beginning, err, m.said)
+			f.Fatalf("expected an agent to say %s, found %v; it said %q", beginning, err, m.messages)
 		}
-		m.said = append(m.said, string(b[:n]))
+		m.messages = append(m.messages, string(b[:n]))
 		if strings.HasPrefix(string(b[:n]), beginning) {
 			return
 		}
@@ -66,7 +66,7 @@ func TestSIGHUPHasAnAgentReadItsConfigurationAndServeOn(t *testing.T) {
 	west := f.Init("west")
 	manager.hears(f, "READY=1")
 	pid := west.PID()
-	hangup := func(said ...string) {
+	hangup := func(messages ...string) {
 		t.Helper()
 		before := len(west.Log(0))
 		if err := syscall.Kill(pid, syscall.SIGHUP); err != nil {
@@ -76,7 +76,7 @@ func TestSIGHUPHasAnAgentReadItsConfigurationAndServeOn(t *testing.T) {
 		manager.hears(f, "READY=1")
 		await.Until(f, 10*time.Second, "the log to say what was read", func() error {
 			log := west.Log(0)[before:]
-			for _, s := range said {
+			for _, s := range messages {
 				if !strings.Contains(log, s) {
 					return fmt.Errorf("expected %q, found %q", s, log)
 				}

@@ -24,8 +24,8 @@ func TestAnOperatorOfATaintedCAIsToldWhy(t *testing.T) {
 	west.CLI("ca", "keep", "operator/nobody").Fails(t, 1, "does not exist")
 	west.CLI("ca", "taint", "intermediate", "--region", "west", "--yes").OK(t)
 	await.Until(f, time.Minute, "the operator to be told of the taint", func() error {
-		if said := f.Run(append(remote, "status")...); said.Code != 1 || !strings.Contains(said.Err, "the CA of west was tainted") || !strings.Contains(said.Err, "federator operator create") {
-			return errors.New(said.Err)
+		if result := f.Run(append(remote, "status")...); result.Code != 1 || !strings.Contains(result.Err, "the CA of west was tainted") || !strings.Contains(result.Err, "federator operator create") {
+			return errors.New(result.Err)
 		}
 		return nil
 	})

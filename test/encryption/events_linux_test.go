@@ -26,8 +26,8 @@ const (
 	enough = 8
 )
 
-// scene is the only server of a strict service, and the calls that go on during each event.
-type scene struct {
+// fixture is the only server of a strict service, and the calls that go on during each event.
+type fixture struct {
 	*site
 	random *rand.Rand
 	server *server
@@ -39,23 +39,23 @@ type scene struct {
 
 type event struct {
 	name string
-	play func(*scene)
+	play func(*fixture)
 }
 
 func events() []event {
 	all := []event{
-		{"the server drains", (*scene).drain},
-		{"the server crashes", (*scene).crash},
-		{"the server is in maintenance", (*scene).maintain},
-		{"the rulesets are flushed", (*scene).flushRulesets},
-		{"the tables are flushed", (*scene).flushTables},
-		{"the rulesets are saved and loaded", (*scene).reloadRulesets},
-		{"connections are not tracked", (*scene).stopTracking},
-		{"source ports are used again", (*scene).reusePorts},
-		{"source ports of reset connections are used again", (*scene).reuseResetPorts},
+		{"the server drains", (*fixture).drain},
+		{"the server crashes", (*fixture).crash},
+		{"the server is in maintenance", (*fixture).maintain},
+		{"the rulesets are flushed", (*fixture).flushRulesets},
+		{"the tables are flushed", (*fixture).flushTables},
+		{"the rulesets are saved and loaded", (*fixture).reloadRulesets},
+		{"connections are not tracked", (*fixture).stopTracking},
+		{"source ports are used again", (*fixture).reusePorts},
+		{"source ports of reset connections are used again", (*fixture).reuseResetPorts},
 	}
 	if suite.Full.Selected() {
-		all = append(all, event{"a replica stops during a drain", (*scene).drainWithoutReplica}, event{"the lease ends", (*scene).endLease})
+		all = append(all, event{"a replica stops during a drain", (*fixture).drainWithoutReplica}, event{"the lease ends", (*fixture).endLease})
 	}
 	return all
 }
@@ -65,7 +65,7 @@ func (s *site) playEvents() {
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("FEDERATOR_SEED"), "1"), 10, 64)
 	s.Must(err)
 	s.Logf("FEDERATOR_SEED=%d", seed)
-	c := &scene{site: s, random: rand.New(rand.NewPCG(seed, 0))}
+	c := &fixture{site: s, random: rand.New(rand.NewPCG(seed, 0))}
 	m := s.Machine("west", "server")
 	check := fmt.Sprintf("command:curl -sf %s", m.URL(port)) // health checks must pass on a strict port
 	c.server = s.serve(m.As("shop/web"), service, []string{fmt.Sprint("http=", port)}, "--drain", "1h", "--check", "http:/", "--check", check,
@@ -82,7 +82,7 @@ func (s *site) playEvents() {
 }
 
 // during plays an event while every kind of caller calls. The server must then be as it was before.
-func (c *scene) during(e event) {
+func (c *fixture) during(e event) {
 	const interval = 50 * time.Millisecond
 	address := c.server.address(port)
 	var meshed []load.Call
@@ -108,7 +108,7 @@ func (c *scene) during(e event) {
 }
 
 // staysServed fails if a call to the server's address fails while something happens, or soon afterwards.
-func (c *scene) staysServed(happen func()) {
+func (c *fixture) staysServed(happen func()) {
 	c.Helper()
 	began := time.Now()
 	happen()
@@ -118,7 +118,7 @@ func (c *scene) staysServed(happen func()) {
 	}
 }
 
-func (c *scene) awaitWithdrawal() {
+func (c *fixture) awaitWithdrawal() {
 	c.Await("the endpoint to be withdrawn", func() error {
 		if found, _ := c.Replica("west").Lookup(fleet.PinnedName(service, "west")); slices.Contains(found, c.server.Machine.Address()) {
 			return errors.New("it is listed")
@@ -128,14 +128,14 @@ func (c *scene) awaitWithdrawal() {
 }
 
 // restart kills the server, and starts it again. Its port is called before it is registered.
-func (c *scene) restart() {
+func (c *fixture) restart() {
 	c.Must(c.server.web.Close())
 	c.server.Restart()
 	c.listen(c.server)
 	c.server.AwaitRegistration(service)
 }
 
-func (c *scene) drain() {
+func (c *fixture) drain() {
 	c.staysServed(func() {
 		c.server.Signal(syscall.SIGTERM)
 		c.awaitWithdrawal()
@@ -143,7 +143,7 @@ func (c *scene) drain() {
 	c.restart()
 }
 
-func (c *scene) drainWithoutReplica() {
+func (c *fixture) drainWithoutReplica() {
 	c.server.Signal(syscall.SIGTERM)
 	c.awaitWithdrawal()
 	replicas := c.Replicas("west")
@@ -155,20 +155,20 @@ func (c *scene) drainWithoutReplica() {
 	c.restart()
 }
 
-func (c *scene) crash() {
+func (c *fixture) crash() {
 	c.server.Kill()
 	c.plaintext.AwaitMore(enough)
 	c.restart()
 }
 
-func (c *scene) endLease() {
+func (c *fixture) endLease() {
 	c.server.Signal(syscall.SIGSTOP)
 	c.staysServed(c.awaitWithdrawal)
 	c.server.Signal(syscall.SIGCONT)
 	c.server.AwaitRegistration(service)
 }
 
-func (c *scene) maintain() {
+func (c *fixture) maintain() {
 	c.staysServed(func() {
 		c.Admin("west", "maintenance", "start", c.server.Machine.Address(), "--reason", "test", "--force")
 		c.awaitWithdrawal()
@@ -178,17 +178,17 @@ func (c *scene) maintain() {
 }
 
 // machines returns those of the caller and of the server.
-func (c *scene) machines() []*world.Machine {
+func (c *fixture) machines() []*world.Machine {
 	return []*world.Machine{c.caller.Machine, c.server.Machine}
 }
 
-func (c *scene) nft(m *world.Machine, args ...string) string {
+func (c *fixture) nft(m *world.Machine, args ...string) string {
 	c.Helper()
 	return m.Exec(append([]string{"nft"}, args...)...).OK(c).Out
 }
 
 // breakRules changes the rules of both machines, and waits until they are back.
-func (c *scene) breakRules(change func(*world.Machine)) {
+func (c *fixture) breakRules(change func(*world.Machine)) {
 	lines := func(m *world.Machine) int { return strings.Count(c.nft(m, "--terse", "list", "ruleset"), "\n") }
 	var before []int
 	c.staysServed(func() {
@@ -207,16 +207,16 @@ func (c *scene) breakRules(change func(*world.Machine)) {
 	}
 }
 
-func (c *scene) flushRulesets() {
+func (c *fixture) flushRulesets() {
 	c.breakRules(func(m *world.Machine) { c.nft(m, "flush", "ruleset") })
 }
 
-func (c *scene) flushTables() {
+func (c *fixture) flushTables() {
 	c.breakRules(func(m *world.Machine) { c.nft(m, "flush", "table", "inet", "federator_mesh_0") })
 }
 
 // reloadRulesets loads the saved rules on the same machine, and on one that stands for it after a boot.
-func (c *scene) reloadRulesets() {
+func (c *fixture) reloadRulesets() {
 	c.breakRules(func(m *world.Machine) {
 		saved := c.File("nftables.conf", "flush ruleset\n"+c.nft(m, "list", "ruleset"))
 		c.nft(c.NewMachine("west"), "-f", saved)
@@ -225,7 +225,7 @@ func (c *scene) reloadRulesets() {
 }
 
 // stopTracking exempts the port from connection tracking, first at the caller and then at the server.
-func (c *scene) stopTracking() {
+func (c *fixture) stopTracking() {
 	const rules = `add table inet raw
 		add chain inet raw output { type filter hook output priority raw; }
 		add chain inet raw prerouting { type filter hook prerouting priority raw; }
@@ -239,7 +239,7 @@ func (c *scene) stopTracking() {
 }
 
 // reusePorts leaves the caller so few source ports that its connections meet the remains of earlier ones.
-func (c *scene) reusePorts() {
+func (c *fixture) reusePorts() {
 	began := time.Now()
 	defer c.narrowPorts(c.caller.Machine)()
 	c.byAddress.AwaitMore(5 * enough)
@@ -250,7 +250,7 @@ func (c *scene) reusePorts() {
 
 // reuseResetPorts does that on both machines, while the strict port resets the plaintext calls of both. Linux takes a new
 // connection from the source port of such a call for the old one.
-func (c *scene) reuseResetPorts() {
+func (c *fixture) reuseResetPorts() {
 	for _, m := range c.machines() {
 		defer c.narrowPorts(m)()
 	}
@@ -259,7 +259,7 @@ func (c *scene) reuseResetPorts() {
 	reset.Stop()
 }
 
-func (c *scene) narrowPorts(m *world.Machine) (restore func()) {
+func (c *fixture) narrowPorts(m *world.Machine) (restore func()) {
 	const setting = "net.ipv4.ip_local_port_range"
 	before := strings.TrimSpace(m.Exec("sysctl", "-n", setting).OK(c).Out)
 	m.Exec("sysctl", "-w", setting+"=50000 50127").OK(c)

@@ -33,7 +33,6 @@ import (
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/must"
 )
@@ -52,7 +51,7 @@ func (w *workload) party() party {
 // handshake has each verify the other, as go-spiffe does.
 func handshake(client, server party) error {
 	here, there := net.Pipe()
-	_ = here.SetDeadline(time.Now().Add(patience))
+	_ = here.SetDeadline(time.Now().Add(2 * time.Minute))
 	served := make(chan error, 1)
 	go func() {
 		defer there.Close()
@@ -83,14 +82,14 @@ func TestTwoFederationsTrustEachOtherThroughRotationsAndAbsences(t *testing.T) {
 	acme.CLI("trust-domain", "add", "acme.example", "--url", "https://"+ours).Fails(t, 2, "federation's own trust domain")
 	s.federate(acme, partner, "partner.example", theirs)
 	s.federate(partner, acme, "acme.example", ours)
-	await.Until(s, patience, "both to trust each other", func() error {
+	s.Await("both to trust each other", func() error {
 		return errors.Join(speak(), web.judges(db.token("a")), db.judges(web.token("a")))
 	})
 
 	first := db.party().svid.Certificates[1].Issuer.String()
 	s.says(partner, "", "ca", "rotate", "root", "--yes")
 	calls := 0
-	await.Until(s, patience, "a workload beneath the next root", func() error {
+	s.Await("a workload beneath the next root", func() error {
 		must.OK(s, speak())
 		calls++
 		if db.party().svid.Certificates[1].Issuer.String() == first {
@@ -109,7 +108,7 @@ func TestTwoFederationsTrustEachOtherThroughRotationsAndAbsences(t *testing.T) {
 	acme.Start(config...)
 	s.says(acme, `bundle-stale(?s:.*)unknown authority(?s:.*)--bundle FILE`, "check")
 	s.federate(acme, partner, "partner.example", theirs)
-	await.Until(s, patience, "both to trust each other again", speak)
+	s.Await("both to trust each other again", speak)
 
 	acme.CLI("trust-domain", "delete", "partner.example").OK(t)
 	s.fails("no X.509 bundle", speak)
@@ -171,7 +170,7 @@ func TestATrustDomainOfAnotherMakeRotatesExpiresAndComesBack(t *testing.T) {
 	federates := func(o *otherMake) {
 		t.Helper()
 		serves.Store(o)
-		await.Until(s, patience, "both to trust each other", func() error {
+		s.Await("both to trust each other", func() error {
 			ours, err := federation.FetchBundle(t.Context(), spiffeid.RequireTrustDomainFromString("acme.example"), "https://"+address, federation.WithWebPKIRoots(webRoots))
 			if err != nil {
 				return err
@@ -196,7 +195,7 @@ func TestATrustDomainOfAnotherMakeRotatesExpiresAndComesBack(t *testing.T) {
 	serves.Store(newOtherMake(-30 * 24 * time.Hour))
 	s.says(east, "all roots have expired", "check")
 	federates(newOtherMake(time.Hour))
-	await.Until(s, patience, "check to be quiet", func() error {
+	s.Await("check to be quiet", func() error {
 		if problems, err := east.Problems(); err != nil || problems["bundle-stale"] != nil || problems["bundle-expires"] != nil {
 			return fmt.Errorf("found %v, %v", problems, err)
 		}

@@ -20,7 +20,6 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/spiffe/bundle"
 	tokens "github.com/federator/federator/internal/spiffe/jwtsvid"
-	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
@@ -44,7 +43,7 @@ func TestTokensAreGoodInEveryRegionThroughRotationsAndRestarts(t *testing.T) {
 	s.says(west, "", "ca", "set", "--issuer", "https://id.acme.example", "--yes")
 	s.says(east, "issuer of JWT SVIDs: https://id.acme.example\n", "ca", "status")
 	web, db := s.serve(west, "web"), s.serve(east, "db")
-	await.Until(s, patience, "the other region's token", func() error {
+	s.Await("the other region's token", func() error {
 		return errors.Join(web.judges(db.token("a")), db.judges(web.token("a")))
 	})
 	first := db.token("a")
@@ -64,7 +63,7 @@ func TestTokensAreGoodInEveryRegionThroughRotationsAndRestarts(t *testing.T) {
 
 	s.says(east, "", "ca", "rotate", "jwt", "--region", "east", "--yes")
 	n := 0
-	await.Until(s, patience, "a token of the next key", func() error {
+	s.Await("a token of the next key", func() error {
 		n++
 		token := db.token(fmt.Sprint("fresh-", n))
 		// Without asking again: the bundle that a client holds has each key before its first token.
@@ -85,10 +84,10 @@ func TestTokensAreGoodInEveryRegionThroughRotationsAndRestarts(t *testing.T) {
 		}
 		return err
 	}
-	await.Until(s, patience, "a token in the file", inFile)
+	s.Await("a token in the file", inFile)
 	s.says(west, "", "ca", "taint", "intermediate", "--region", "east", "--yes")
 	s.fails("no JWT authority", func() error { return web.judges(first) })
-	await.Until(s, patience, "tokens of a new key", func() error { return errors.Join(web.judges(db.token("a")), inFile()) })
+	s.Await("tokens of a new key", func() error { return errors.Join(web.judges(db.token("a")), inFile()) })
 }
 
 func TestAMachineHasTheOneIdentityOfItsTokenUntilThatIsRevoked(t *testing.T) {
@@ -104,8 +103,8 @@ func TestAMachineHasTheOneIdentityOfItsTokenUntilThatIsRevoked(t *testing.T) {
 	fetch("state").Fails(t, 2, "--join")
 	s.Place("west", "intruder").Join(token).Fails(t, 1, "does not know this token")
 	fetch("state", "--join", s.Write("replica-token", west.Token())).Fails(t, 1, "has no token")
-	if said := fetch("state", "--join", token).OK(t).Out; !strings.Contains(said, "spiffe://acme.example/ns/shop/sa/db") {
-		t.Errorf("found %q", said)
+	if output := fetch("state", "--join", token).OK(t).Out; !strings.Contains(output, "spiffe://acme.example/ns/shop/sa/db") {
+		t.Errorf("found %q", output)
 	}
 	fetch("state", "--join", token).OK(t)
 	fetch("thief", "--join", token).Fails(t, 1, "used already")
@@ -129,7 +128,7 @@ func TestAStandbyPassesARequestForATokenOn(t *testing.T) {
 	web := s.serve(west, "web")
 	web.token("a")
 	own := must.Get(web.FetchX509SVID(t.Context()))
-	await.Until(s, patience, "a token from the standby", func() error { return s.askToken(standby, own) })
+	s.Await("a token from the standby", func() error { return s.askToken(standby, own) })
 	s.says(west, "", "ca", "taint", "intermediate", "--region", "west", "--yes")
 	s.fails("has not proven itself", func() error { return s.askToken(standby, own) })
 }

@@ -12,40 +12,34 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/spiffe/go-spiffe/v2/svid/jwtsvid"
 	"github.com/spiffe/go-spiffe/v2/workloadapi"
 
-	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/parallel"
+	"github.com/federator/federator/test/internal/world"
 )
 
-const (
-	root     = "../.."
-	patience = 2 * time.Minute
-)
+const root = "../.."
 
 func TestMain(m *testing.M) {
 	parallel.Limit(8)
-	fleet.Main(m)
+	world.Main(m)
 }
 
 // site is the machines of one test.
 type site struct {
-	*fleet.Fleet
+	*world.World
 	t *testing.T
 }
 
 func newSite(t *testing.T) site {
 	t.Helper()
 	t.Parallel()
-	return site{fleet.New(t, fleet.Program(t)), t}
+	return site{world.OnLoopback(t), t}
 }
 
 func (s site) path(name string) string { return filepath.Join(s.Dir, name) }
@@ -53,20 +47,20 @@ func (s site) path(name string) string { return filepath.Join(s.Dir, name) }
 // says waits until a command prints something, and returns all that it printed.
 func (s site) says(r *fleet.Replica, pattern string, args ...string) string {
 	s.Helper()
-	var said fleet.Result
-	await.Until(s, patience, fmt.Sprintf("%v on %s to say %s", args, r, pattern), func() error {
-		if said = r.CLI(args...); said.Code != 0 && said.Code != 3 || !regexp.MustCompile(pattern).MatchString(said.Out) {
-			return errors.New(said.Out + said.Err)
+	var result fleet.Result
+	s.Await(fmt.Sprintf("%v on %s to say %s", args, r, pattern), func() error {
+		if result = r.CLI(args...); result.Code != 0 && result.Code != 3 || !regexp.MustCompile(pattern).MatchString(result.Out) {
+			return errors.New(result.Out + result.Err)
 		}
 		return nil
 	})
-	return said.Out
+	return result.Out
 }
 
 // fails waits until an error has some words.
 func (s site) fails(words string, try func() error) {
 	s.Helper()
-	await.Until(s, patience, "an error with "+words, func() error {
+	s.Await("an error with "+words, func() error {
 		if err := try(); !strings.Contains(fmt.Sprint(err), words) {
 			return fmt.Errorf("found %v", err)
 		}
@@ -92,24 +86,13 @@ func (s site) config(name, format string, args ...any) []string {
 	return []string{"--config", s.Write(name+".yaml", fmt.Sprintf(format, args...))}
 }
 
-func (s site) start(name string, cmd *exec.Cmd) *child.Process {
-	log := s.path(name + ".log")
-	process, err := child.Launch(s.Start, log, cmd)
-	must.OK(s, err)
-	s.Cleanup(func() {
-		if process.End(syscall.SIGTERM, 10*time.Second); s.Failed() {
-			s.Logf("%s:\n%s", name, child.Tail(log, 10))
-		}
-	})
-	return process
-}
+func (s site) start(name string, cmd *exec.Cmd) { s.Machine("workloads", name).Launch(name, cmd) }
 
 // workload is this process as a client of one svid serve, through go-spiffe.
 type workload struct {
 	*workloadapi.Client
-	site    site
-	socket  string
-	process *child.Process
+	site   site
+	socket string
 }
 
 // serve gives this process the identity shop/NAME by an admin's word, or as the flags say.
@@ -119,8 +102,8 @@ func (s site) serve(r *fleet.Replica, name string, flags ...string) *workload {
 	if len(flags) == 0 {
 		flags = []string{"--socket", r.Sock, "-f", s.Write(name+".yaml", fmt.Sprintf(`{kind: Workload, name: shop/%s, spec: {users: ["%d"]}}`, name, os.Geteuid()))}
 	}
-	w.process = s.start(name, s.Command(append([]string{"svid", "serve", "--listen", w.socket}, flags...)...))
-	await.Until(s, patience, "the socket of "+name, func() error { _, err := os.Stat(w.socket); return err })
+	s.start(name, s.Command(append([]string{"svid", "serve", "--listen", w.socket}, flags...)...))
+	s.Await("the socket of "+name, func() error { _, err := os.Stat(w.socket); return err })
 	w.Client = must.Get(workloadapi.New(s.Context(), workloadapi.WithAddr("unix://"+w.socket)))
 	s.Cleanup(func() { must.OK(s, w.Close()) })
 	return w
@@ -128,7 +111,7 @@ func (s site) serve(r *fleet.Replica, name string, flags ...string) *workload {
 
 func (w *workload) token(audience string) (token *jwtsvid.SVID) {
 	w.site.Helper()
-	await.Until(w.site, patience, "a token", func() (err error) {
+	w.site.Await("a token", func() (err error) {
 		token, err = w.FetchJWTSVID(w.site.Context(), jwtsvid.Params{Audience: audience})
 		return err
 	})

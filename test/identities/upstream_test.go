@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
@@ -36,7 +35,7 @@ func (s site) certify(request, by, name, extensions string) string {
 // beneath waits until the workloads of a replica lead to another CA, and to their own bundle, and to both.
 func (s site) beneath(r *fleet.Replica, ca string) {
 	s.Helper()
-	await.Until(s, patience, "a workload of "+r.String()+" beneath "+ca, func() error {
+	s.Await("a workload of "+r.String()+" beneath "+ca, func() error {
 		dir := s.issue(r, "probe")
 		own := filepath.Join(dir, "bundle.pem")
 		both := s.Write("both.pem", string(must.Get(os.ReadFile(ca)))+string(must.Get(os.ReadFile(own))))
@@ -76,7 +75,7 @@ func TestACompanysRootStandsAboveARunningFederation(t *testing.T) {
 	s.tool("openssl", "crl2pkcs7", "-nocrl", "-certfile", top, "-certfile", good, "-certfile", issuing, "-outform", "DER", "-out", "answer.p7b")
 	west.CLI("ca", "import", s.path("answer.p7b"), "--yes").OK(t)
 	calls := 0
-	await.Until(s, patience, "both workloads to send the company's chain", func() error {
+	s.Await("both workloads to send the company's chain", func() error {
 		client, server := web.party(), db.party()
 		must.OK(s, handshake(client, server))
 		calls++
@@ -152,7 +151,7 @@ func (h hsm) signer(name string) *exec.Cmd { return h.signerWith(name, "pin", na
 func (h hsm) startSigner(name string) {
 	h.Helper()
 	h.start(name+"-signer", h.signer(name))
-	await.Until(h, patience, "the socket of the signer "+name, func() error {
+	h.Await("the socket of the signer "+name, func() error {
 		_, err := os.Stat(h.path(name + ".sock"))
 		return err
 	})

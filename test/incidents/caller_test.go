@@ -38,7 +38,7 @@ type callerFault struct {
 	// sample is true for the rows that CI runs.
 	sample bool
 	// build starts the service, and returns the broken call.
-	build func(*callerScene) load.Call
+	build func(*callerFixture) load.Call
 	// causes are those that the views may give a broken call, and each call must have one. There are none if Envoy forwards the bytes
 	// unread. The views must then claim nothing.
 	causes []signals.Cause
@@ -48,9 +48,9 @@ type callerFault struct {
 	succeeds bool
 }
 
-// callerScene is a scene with what a row has drawn from the seed.
-type callerScene struct {
-	*scene
+// callerFixture is a fixture with what a row has drawn from the seed.
+type callerFixture struct {
+	*fixture
 	random *rand.Rand
 	// caller is an identity, and countedFor the service for which its broken calls count.
 	caller, countedFor string
@@ -67,7 +67,7 @@ type callerScene struct {
 func TestEveryFailureOfACallerIsCountedOnce(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
-	newStage(t, world.Region{Name: "west"}).playCallerFaults(t, callerFaults)
+	newTestbed(t, world.Region{Name: "west"}).playCallerFaults(t, callerFaults)
 }
 
 // sampleOfCallerFaults returns the rows that CI plays beside the incidents.
@@ -75,7 +75,7 @@ func sampleOfCallerFaults() []callerFault {
 	return slices.DeleteFunc(slices.Clone(callerFaults), func(row callerFault) bool { return !row.sample || suite.Full.Selected() })
 }
 
-func (s *stage) playCallerFaults(t *testing.T, rows []callerFault) {
+func (s *testbed) playCallerFaults(t *testing.T, rows []callerFault) {
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("FEDERATOR_SEED"), "1"), 10, 64)
 	if err != nil {
 		t.Errorf("FEDERATOR_SEED: %v", err)
@@ -86,15 +86,15 @@ func (s *stage) playCallerFaults(t *testing.T, rows []callerFault) {
 	for _, row := range rows {
 		names = append(names, row.name)
 	}
-	s.playAll(t, names, func(i int, s *scene) {
+	s.playAll(t, names, func(i int, s *fixture) {
 		ofRow := fnv.New64()
 		fmt.Fprint(ofRow, s.name)
 		random := rand.New(rand.NewPCG(seed, ofRow.Sum64()))
-		rows[i].play(&callerScene{scene: s, random: random, caller: caller, countedFor: s.service, around: func(calls func()) { calls() }})
+		rows[i].play(&callerFixture{fixture: s, random: random, caller: caller, countedFor: s.service, around: func(calls func()) { calls() }})
 	})
 }
 
-func (row callerFault) play(s *callerScene) {
+func (row callerFault) play(s *callerFixture) {
 	broken := row.build(s)
 	s.AwaitAnswer(s.healthy.Within(callTimeout), "ok")
 	s.awaitMarker()
@@ -121,26 +121,26 @@ func (row callerFault) play(s *callerScene) {
 		for _, r := range s.checks.since(began, s.about()) {
 			all = append(all, r.problems...)
 		}
-		said := ""
+		output := ""
 		for _, p := range all {
 			switch text := describe(p); {
 			case p.GetCode() != row.code:
 				s.Fatalf("check also says\n%s", text)
 			case says.MatchString(text) && strings.Contains(text, s.asked):
-				said = text
+				output = text
 			}
 		}
-		if said == "" && row.code != "" {
+		if output == "" && row.code != "" {
 			s.burst(broken) // a report ends with the failures, and a busy machine may have run no check in time
 			return fmt.Errorf("it says %v", all)
 		}
-		s.Log(said)
+		s.Log(output)
 		return nil
 	})
 }
 
 // burst makes enough calls for every problem about traffic.
-func (s *callerScene) burst(call load.Call) load.Outcomes {
+func (s *callerFixture) burst(call load.Call) load.Outcomes {
 	outcomes := make(load.Outcomes, 21+s.random.IntN(8))
 	s.around(func() {
 		var running sync.WaitGroup
@@ -162,19 +162,19 @@ func (s *callerScene) burst(call load.Call) load.Outcomes {
 }
 
 // about matches the problems of the row's service, and those of a caller of its own.
-func (s *callerScene) about() *regexp.Regexp {
+func (s *callerFixture) about() *regexp.Regexp {
 	return regexp.MustCompile(`^[^\n]*(shop/|/sa/)` + regexp.QuoteMeta(s.name) + `[^-a-z0-9]`)
 }
 
 // problems returns those about the row, including mere information.
-func (s *callerScene) problems() []*pb.Problem {
+func (s *callerFixture) problems() []*pb.Problem {
 	var answer pb.CheckResponse
 	s.Must(protojson.Unmarshal([]byte(s.replica.CLI("check", "-o", "json").Out), &answer))
 	return slices.DeleteFunc(answer.GetProblems(), func(p *pb.Problem) bool { return !s.about().MatchString(describe(p)) })
 }
 
 // awaitMarker makes a healthy call, and waits until top has it. Top then has all earlier calls of that Envoy too.
-func (s *callerScene) awaitMarker() {
+func (s *callerFixture) awaitMarker() {
 	s.Helper()
 	counted := func() (n uint64) {
 		for _, row := range s.top(s.service) {
@@ -197,7 +197,7 @@ func (s *callerScene) awaitMarker() {
 	}
 }
 
-func (s *callerScene) top(service string) []*loadpb.TopRow {
+func (s *callerFixture) top(service string) []*loadpb.TopRow {
 	s.Helper()
 	var top loadpb.TopResponse
 	s.Must(s.replica.Ask(&top, "top", service, "--caller", s.caller, "--once", "--window", wholeRow.String(), "--by", "service,cause,rule"))
@@ -223,7 +223,7 @@ func (c claims) minus(earlier claims) claims {
 }
 
 // views returns all that top and tap say against the calls of the row. A 4xx status that is attributed to the server has no cause.
-func (s *callerScene) views() claims {
+func (s *callerFixture) views() claims {
 	s.Helper()
 	found := claims{}
 	services := slices.Compact([]string{s.service, s.countedFor})
@@ -255,7 +255,7 @@ func (s *callerScene) views() claims {
 }
 
 // compare returns an error unless each view has a number of calls, with the causes of the row and on their side.
-func (row callerFault) compare(s *callerScene, found claims, want int) error {
+func (row callerFault) compare(s *callerFixture, found claims, want int) error {
 	time.Sleep(500 * time.Millisecond) // each try starts processes
 	counted := map[string]int{}
 	for c, n := range found {

@@ -26,10 +26,10 @@ func TestACallerWithoutAPathToTheReplicasIsNamed(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
 	w := world.Start(t, world.Region{Name: "west", Replicas: 3})
-	shared := &stage{World: w, replica: w.Replica("west")}
+	shared := &testbed{World: w, replica: w.Replica("west")}
 	shared.checks = startChecks(w, shared.replica)
 	const dropXDS = `table inet host { chain out { type filter hook output priority 0; %s tcp dport 7444 drop; }; }`
-	firewall := func(s *scene, p *world.Program, to string) (repair func()) {
+	firewall := func(s *fixture, p *world.Program, to string) (repair func()) {
 		p.Machine.Exec("nft", fmt.Sprintf(dropXDS, to)).OK(s)
 		return func() { p.Machine.Exec("nft", "delete table inet host").OK(s) }
 	}
@@ -38,11 +38,11 @@ func TestACallerWithoutAPathToTheReplicasIsNamed(t *testing.T) {
 		serves bool
 		// says is a pattern for the problem, or empty if there must be none.
 		says    string
-		breakIt func(*scene, *world.Program) (repair func())
+		breakIt func(*fixture, *world.Program) (repair func())
 	}{
-		{"cut-off", false, `without closing it.*If the machine is off`, func(s *scene, p *world.Program) func() { return firewall(s, p, "") }},
-		{"cut-off-server", true, `still registered`, func(s *scene, p *world.Program) func() { return firewall(s, p, "") }},
-		{"frozen", false, `has CPU`, func(s *scene, p *world.Program) func() {
+		{"cut-off", false, `without closing it.*If the machine is off`, func(s *fixture, p *world.Program) func() { return firewall(s, p, "") }},
+		{"cut-off-server", true, `still registered`, func(s *fixture, p *world.Program) func() { return firewall(s, p, "") }},
+		{"frozen", false, `has CPU`, func(s *fixture, p *world.Program) func() {
 			frozen := []int{p.PID(), s.envoyOf(p)}
 			signal := func(signal syscall.Signal) {
 				for _, pid := range frozen {
@@ -52,8 +52,8 @@ func TestACallerWithoutAPathToTheReplicasIsNamed(t *testing.T) {
 			signal(syscall.SIGSTOP)
 			return func() { signal(syscall.SIGCONT) }
 		}},
-		{"moves", true, "", func(s *scene, p *world.Program) func() { return firewall(s, p, "ip daddr "+s.replicaOf(p)) }},
-		{"moves-and-ends", false, "", func(s *scene, p *world.Program) func() {
+		{"moves", true, "", func(s *fixture, p *world.Program) func() { return firewall(s, p, "ip daddr "+s.replicaOf(p)) }},
+		{"moves-and-ends", false, "", func(s *fixture, p *world.Program) func() {
 			first := s.replicaOf(p)
 			repair := firewall(s, p, "ip daddr "+first)
 			s.Await("the sidecar to move", func() error {
@@ -65,11 +65,11 @@ func TestACallerWithoutAPathToTheReplicasIsNamed(t *testing.T) {
 			p.End(syscall.SIGTERM, s.Patience)
 			return repair
 		}},
-		{"ends", true, "", func(s *scene, p *world.Program) func() {
+		{"ends", true, "", func(s *fixture, p *world.Program) func() {
 			p.End(syscall.SIGTERM, s.Patience)
 			return func() {}
 		}},
-		{"dies", true, "", func(_ *scene, p *world.Program) func() {
+		{"dies", true, "", func(_ *fixture, p *world.Program) func() {
 			p.Machine.PowerOff()
 			return func() {}
 		}},
@@ -78,7 +78,7 @@ func TestACallerWithoutAPathToTheReplicasIsNamed(t *testing.T) {
 	for _, row := range rows {
 		names = append(names, row.name)
 	}
-	shared.playAll(t, names, func(i int, s *scene) {
+	shared.playAll(t, names, func(i int, s *fixture) {
 		row := rows[i]
 		var program *world.Program
 		if row.serves {
@@ -90,12 +90,12 @@ func TestACallerWithoutAPathToTheReplicasIsNamed(t *testing.T) {
 		about := regexp.MustCompile(`sidecar of \S+ \S+/sa/` + s.name + ` at ` + regexp.QuoteMeta(program.Machine.Address()) + `.*\(xds-client-lost\)`)
 		broken := time.Now()
 		repair := row.breakIt(s, program)
-		var said string
+		var output string
 		s.Await("check to report the sidecar, or the time for that to pass", func() error {
 			for _, r := range s.checks.since(broken, about) {
 				if len(r.problems) > 0 {
-					said = describe(r.problems[0])
-					s.Logf("after %.0f s, check says\n%s", r.began.Sub(broken).Seconds(), said)
+					output = describe(r.problems[0])
+					s.Logf("after %.0f s, check says\n%s", r.began.Sub(broken).Seconds(), output)
 					return nil
 				}
 				if r.began.Sub(broken) > lostWithin {
@@ -109,8 +109,8 @@ func TestACallerWithoutAPathToTheReplicasIsNamed(t *testing.T) {
 		if row.name == "dies" && strings.Contains(s.replica.CLI("endpoints", s.service).Out, program.Machine.Address()) {
 			s.Skip("the lease is held")
 		}
-		if (said == "") != (row.says == "") || !regexp.MustCompile("(?s)"+row.says).MatchString(said) {
-			s.Fatalf("expected a problem that says %q, found %q", row.says, said)
+		if (output == "") != (row.says == "") || !regexp.MustCompile("(?s)"+row.says).MatchString(output) {
+			s.Fatalf("expected a problem that says %q, found %q", row.says, output)
 		}
 		repaired := time.Now()
 		s.Await("the report to end", func() error { return s.checks.quiet(repaired, about) })
@@ -140,7 +140,7 @@ func TestARollingRestartOfTheReplicasLosesNoSidecar(t *testing.T) {
 }
 
 // replicaOf returns the address of the replica that has the latest stream of a program's sidecar.
-func (s *scene) replicaOf(p *world.Program) (address string) {
+func (s *fixture) replicaOf(p *world.Program) (address string) {
 	s.Helper()
 	var list pb.ListXDSClientsResponse
 	s.Must(s.replica.Ask(&list, "xds", "clients"))

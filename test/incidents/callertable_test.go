@@ -35,56 +35,56 @@ func causes(all ...signals.Cause) []signals.Cause { return all }
 var callerFaults = []callerFault{
 	// The name.
 	{name: "name-typo", sample: true, causes: causes(signals.UnknownName), code: "caller-fault", says: `did you mean shop/name-typo`,
-		build: asksFor(func(s *callerScene) string { return s.mistyped(s.name) + ".shop.svc.clusterset.local" })},
+		build: asksFor(func(s *callerFixture) string { return s.mistyped(s.name) + ".shop.svc.clusterset.local" })},
 	{name: "namespace-typo", causes: causes(signals.UnknownName), code: "caller-fault", says: `leads to no service`,
-		build: asksFor(func(s *callerScene) string { return s.name + "." + s.mistyped("shop") + ".svc.clusterset.local" })},
+		build: asksFor(func(s *callerFixture) string { return s.name + "." + s.mistyped("shop") + ".svc.clusterset.local" })},
 	{name: "no-namespace", causes: causes(signals.UnknownName), code: "caller-fault", says: `NAME.NAMESPACE`,
-		build: asksFor(func(s *callerScene) string { return s.name + ".svc.clusterset.local" })},
-	{name: "host-typo", causes: causes(signals.UnknownName), code: "caller-fault", says: `leads to no service`, build: func(s *callerScene) load.Call {
+		build: asksFor(func(s *callerFixture) string { return s.name + ".svc.clusterset.local" })},
+	{name: "host-typo", causes: causes(signals.UnknownName), code: "caller-fault", says: `leads to no service`, build: func(s *callerFixture) load.Call {
 		s.countedFor, s.asked = "shop/"+signals.UnknownNames, s.mistyped(s.name)+".shop"
 		return s.throughExplicitEnvoy()(s.asked)
 	}},
 
 	// The port.
 	{name: "wrong-port", sample: true, causes: causes(signals.UnknownPort), code: "caller-fault", says: `has the ports http=8080`,
-		build: func(s *callerScene) load.Call {
+		build: func(s *callerFixture) load.Call {
 			s.webServer(nil)
 			return s.frontend.Get(world.URL(s.service, s.wrongPort()))
 		}},
 	{name: "host-port", causes: causes(signals.UnknownPort), code: "caller-fault", says: `has the ports http=8080`,
-		build: func(s *callerScene) load.Call {
+		build: func(s *callerFixture) load.Call {
 			return s.throughExplicitEnvoy()(fmt.Sprint(s.name, ".shop:", s.wrongPort()))
 		}},
 
 	// The scheme.
 	{name: "tls-to-http", sample: true, causes: causes(signals.InvalidRequest), code: "caller-fault", says: `https:// for http://`,
-		build: func(s *callerScene) load.Call {
+		build: func(s *callerFixture) load.Call {
 			s.webServer(nil)
 			return s.frontend.Get("https://" + s.hostPort())
 		}},
-	{name: "http-to-tls", build: func(s *callerScene) load.Call {
+	{name: "http-to-tls", build: func(s *callerFixture) load.Call {
 		s.tlsServer()
 		return s.get("/")
 	}},
 
 	// The protocol.
 	{name: "redis-to-http", causes: causes(signals.InvalidRequest), code: "caller-fault", says: `own Envoy rejected`,
-		build: func(s *callerScene) load.Call {
+		build: func(s *callerFixture) load.Call {
 			s.webServer(nil)
 			return s.exchange("*1\r\n$4\r\nPING\r\n", "+PONG", callTimeout)
 		}},
 	{name: "bad-framing", causes: causes(signals.InvalidRequest), code: "caller-fault", says: `own Envoy rejected`,
-		build: func(s *callerScene) load.Call {
+		build: func(s *callerFixture) load.Call {
 			s.webServer(nil)
 			return s.exchange("POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: zip\r\n\r\n", "HTTP/1.1 200", callTimeout)
 		}},
 	{name: "grpc-to-http1", causes: causes(signals.WrongProtocol), code: "caller-fault", says: `HTTP/2 to port 8080, which declares http`,
-		build: func(s *callerScene) load.Call {
+		build: func(s *callerFixture) load.Call {
 			s.webServer(nil)
 			return s.grpcThroughSidecar()
 		}},
 	{name: "h2-to-http1", causes: causes(signals.WrongProtocol), code: "caller-fault", says: `HTTP/2 to port 8080, which declares http`,
-		build: func(s *callerScene) load.Call {
+		build: func(s *callerFixture) load.Call {
 			s.webServer(nil)
 			transport := &http.Transport{DialContext: s.frontend.DialContext, Protocols: new(http.Protocols)}
 			transport.Protocols.SetUnencryptedHTTP2(true)
@@ -92,40 +92,40 @@ var callerFaults = []callerFault{
 			return world.Request(&http.Client{Transport: transport}, http.MethodGet, "http://"+s.hostPort(), "")
 		}},
 	{name: "http1-to-grpc", causes: causes(signals.WrongProtocol), code: "caller-fault", says: `HTTP/1.1 to port 8080, which declares grpc`,
-		build: func(s *callerScene) load.Call {
+		build: func(s *callerFixture) load.Call {
 			s.grpcServer()
 			return s.get("/")
 		}},
-	{name: "http-to-tcp", build: func(s *callerScene) load.Call {
+	{name: "http-to-tcp", build: func(s *callerFixture) load.Call {
 		s.lineServer()
 		return s.get("/")
 	}},
 
 	// Who speaks first.
-	{name: "waits-at-http", causes: causes(signals.NobodySpoke), code: "caller-fault", says: `greeting`, build: func(s *callerScene) load.Call {
+	{name: "waits-at-http", causes: causes(signals.NobodySpoke), code: "caller-fault", says: `greeting`, build: func(s *callerFixture) load.Call {
 		s.webServer(nil)
 		return s.exchange("", "220", s.between(1500, 3000))
 	}},
-	{name: "waits-at-tcp", causes: causes(signals.NobodySpoke), code: "caller-fault", says: `greeting`, build: func(s *callerScene) load.Call {
+	{name: "waits-at-tcp", causes: causes(signals.NobodySpoke), code: "caller-fault", says: `greeting`, build: func(s *callerFixture) load.Call {
 		s.lineServer()
 		return s.exchange("", "220", s.between(1500, 3000))
 	}},
-	{name: "port-probe", succeeds: true, build: func(s *callerScene) load.Call {
+	{name: "port-probe", succeeds: true, build: func(s *callerFixture) load.Call {
 		s.webServer(nil)
 		return s.exchange("", "", callTimeout)
 	}},
 
 	// The deadline. On a busy machine a call may last longer than its deadline, or end before its headers.
 	{name: "impatient", causes: causes(signals.CallerLeft, signals.NoAnswer), code: "requests-failing", says: `caller left.*timeout is too short`,
-		build: func(s *callerScene) load.Call {
+		build: func(s *callerFixture) load.Call {
 			s.webServer(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 			return s.get("/slow").Within(s.between(300, 500))
 		}},
 	{name: "stream-expires", sample: true, causes: causes(signals.DeadlineExceeded, signals.NoAnswer), code: "requests-failing", says: `deadline expired`,
-		build: func(s *callerScene) load.Call { return watch(s.grpcServer(), true).Within(s.between(2000, 3000)) }},
+		build: func(s *callerFixture) load.Call { return watch(s.grpcServer(), true).Within(s.between(2000, 3000)) }},
 	{name: "stream-is-enough", succeeds: true, causes: causes(signals.Cancelled),
-		build: func(s *callerScene) load.Call { return watch(s.grpcServer(), false) }},
-	{name: "body-expires", causes: causes(signals.Cancelled), build: func(s *callerScene) load.Call {
+		build: func(s *callerFixture) load.Call { return watch(s.grpcServer(), false) }},
+	{name: "body-expires", causes: causes(signals.Cancelled), build: func(s *callerFixture) load.Call {
 		s.webServer(func(w http.ResponseWriter, r *http.Request) {
 			_ = http.NewResponseController(w).Flush() // the caller notices a failure
 			<-r.Context().Done()
@@ -135,7 +135,7 @@ var callerFaults = []callerFault{
 
 	// The CPU. The tap has only what Envoy saw.
 	{name: "paused-sidecar", causes: causes(signals.CallerProxy, signals.CallerLeft), code: "caller-fault", says: `paused`,
-		build: func(s *callerScene) load.Call {
+		build: func(s *callerFixture) load.Call {
 			s.webServer(nil)
 			program := s.ownCaller()
 			s.around = func(calls func()) {
@@ -151,24 +151,24 @@ var callerFaults = []callerFault{
 		}},
 }
 
-func (s *callerScene) between(least, most int) time.Duration {
+func (s *callerFixture) between(least, most int) time.Duration {
 	return time.Duration(least+s.random.IntN(most-least)) * time.Millisecond
 }
 
 // mistyped doubles a letter of a word.
-func (s *callerScene) mistyped(word string) string {
+func (s *callerFixture) mistyped(word string) string {
 	i := s.random.IntN(len(word))
 	return word[:i+1] + word[i:]
 }
 
-func (s *callerScene) wrongPort() int {
+func (s *callerFixture) wrongPort() int {
 	wrong := port + 1 + s.random.IntN(1000)
 	s.asked = fmt.Sprint("port ", wrong)
 	return wrong
 }
 
 // ownCaller starts a program with a sidecar that has the row's name, and makes it the caller.
-func (s *callerScene) ownCaller() *world.Program {
+func (s *callerFixture) ownCaller() *world.Program {
 	s.Helper()
 	program := s.machine().AsCaller(s.service).Program("--mesh")
 	s.stopAtTheEnd(program.Process)
@@ -177,7 +177,7 @@ func (s *callerScene) ownCaller() *world.Program {
 }
 
 // envoyOf returns the process of a program's sidecar.
-func (s *scene) envoyOf(p *world.Program) int {
+func (s *fixture) envoyOf(p *world.Program) int {
 	s.Helper()
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", p.PID()))
 	s.Must(err)
@@ -196,8 +196,8 @@ func (s *scene) envoyOf(p *world.Program) int {
 }
 
 // asksFor returns a row whose caller looks up a wrong name.
-func asksFor(name func(*callerScene) string) func(*callerScene) load.Call {
-	return func(s *callerScene) load.Call {
+func asksFor(name func(*callerFixture) string) func(*callerFixture) load.Call {
+	return func(s *callerFixture) load.Call {
 		s.webServer(nil)
 		s.countedFor, s.asked = "shop/"+signals.UnknownNames, name(s)
 		s.serial = true // Go shares a lookup between concurrent calls
@@ -206,7 +206,7 @@ func asksFor(name func(*callerScene) string) func(*callerScene) load.Call {
 }
 
 // throughExplicitEnvoy starts a web server and an Envoy with the row's name, and returns the calls of a host through it.
-func (s *callerScene) throughExplicitEnvoy() func(host string) load.Call {
+func (s *callerFixture) throughExplicitEnvoy() func(host string) load.Call {
 	s.Helper()
 	s.webServer(nil)
 	m := s.machine()
@@ -217,7 +217,7 @@ func (s *callerScene) throughExplicitEnvoy() func(host string) load.Call {
 }
 
 // listenAs starts the row's service, by chance with a sidecar, and returns the listener of its port.
-func (s *callerScene) listenAs(protocol string) net.Listener {
+func (s *callerFixture) listenAs(protocol string) net.Listener {
 	s.Helper()
 	m := s.machine()
 	listen := m.Listen
@@ -240,7 +240,7 @@ func (s *callerScene) listenAs(protocol string) net.Listener {
 	return listener
 }
 
-func (s *callerScene) serveHTTP1(listener net.Listener, slow http.HandlerFunc) {
+func (s *callerFixture) serveHTTP1(listener net.Listener, slow http.HandlerFunc) {
 	running := &http.Server{ReadHeaderTimeout: time.Minute, ErrorLog: log.New(io.Discard, "", 0)}
 	running.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -257,12 +257,12 @@ func (s *callerScene) serveHTTP1(listener net.Listener, slow http.HandlerFunc) {
 }
 
 // webServer speaks only HTTP/1. slow answers the path /slow.
-func (s *callerScene) webServer(slow http.HandlerFunc) {
+func (s *callerFixture) webServer(slow http.HandlerFunc) {
 	s.serveHTTP1(s.listenAs("http"), slow)
 	s.healthy = s.get("/")
 }
 
-func (s *callerScene) tlsServer() {
+func (s *callerFixture) tlsServer() {
 	example := httptest.NewUnstartedServer(nil)
 	example.StartTLS()
 	defer example.Close()
@@ -273,7 +273,7 @@ func (s *callerScene) tlsServer() {
 }
 
 // grpcServer speaks only gRPC. It returns a client.
-func (s *callerScene) grpcServer() healthpb.HealthClient {
+func (s *callerFixture) grpcServer() healthpb.HealthClient {
 	server := grpc.NewServer()
 	healthpb.RegisterHealthServer(server, health.NewServer())
 	listener := s.listenAs("grpc")
@@ -304,7 +304,7 @@ func watch(client healthpb.HealthClient, wantsMore bool) load.Call {
 }
 
 // lineServer answers the first line of each connection to a TCP port.
-func (s *callerScene) lineServer() {
+func (s *callerFixture) lineServer() {
 	listener := s.listenAs("tcp")
 	go func() {
 		for {
@@ -324,7 +324,7 @@ func (s *callerScene) lineServer() {
 }
 
 // exchange sends a text to the row's port, and expects the start of an answer in time.
-func (s *callerScene) exchange(request, answer string, within time.Duration) load.Call {
+func (s *callerFixture) exchange(request, answer string, within time.Duration) load.Call {
 	return func(ctx context.Context) (string, error) {
 		conn, err := s.frontend.DialContext(ctx, "tcp", s.hostPort())
 		if err != nil {

@@ -27,30 +27,30 @@ type situation struct {
 	name   string
 	sample bool
 	// play starts a service, and calls watch from when nothing may be reported. Its clients continue until the row ends.
-	play func(s *scene, watch func())
+	play func(s *fixture, watch func())
 }
 
 var situations = []situation{
-	{name: "many-404s", sample: true, play: func(s *scene, watch func()) {
+	{name: "many-404s", sample: true, play: func(s *fixture, watch func()) {
 		v := s.meshed("http")
 		s.healthyCalls(s.get("/"))
 		watch()
 		v.answers(oneIn(2, status(404)))()
 	}},
-	{name: "own-403s", play: func(s *scene, watch func()) {
+	{name: "own-403s", play: func(s *fixture, watch func()) {
 		v := s.meshed("http")
 		s.healthyCalls(s.get("/"))
 		watch()
 		v.answers(status(403))()
 	}},
-	{name: "early-leavers", sample: true, play: func(s *scene, watch func()) {
+	{name: "early-leavers", sample: true, play: func(s *fixture, watch func()) {
 		s.static(s.name, "http", "").answers(slow(100 * time.Millisecond))()
 		s.publish("edge", s.name)
 		s.healthyCalls(s.visit(s.edge, nil))
 		watch()
 		load.Start(s, 8*callInterval, s.visit(s.edge, nil).Within(50*time.Millisecond))
 	}},
-	{name: "scanner", sample: true, play: func(s *scene, watch func()) {
+	{name: "scanner", sample: true, play: func(s *fixture, watch func()) {
 		s.static(s.name, "http", "")
 		s.publish("edge", s.name)
 		login := issuer.New("https://login.example")
@@ -60,7 +60,7 @@ var situations = []situation{
 		watch()
 		load.Start(s, callInterval/2, s.visit(s.edge, nil), s.visitor.Get(s.edge.URL(gatewayPort)+"/wp-login.php"))
 	}},
-	{name: "sent-to-login", play: func(s *scene, watch func()) {
+	{name: "sent-to-login", play: func(s *fixture, watch func()) {
 		s.static(s.name+"-auth", "http", "").answers(func(w http.ResponseWriter, r *http.Request) {
 			switch r.Header.Get("Authorization") {
 			case "":
@@ -73,7 +73,7 @@ var situations = []situation{
 		watch()
 		load.Start(s, callInterval/2, s.visit(s.edge, nil), s.visit(s.edge, http.Header{"Authorization": {"wrong"}}))
 	}},
-	{name: "rolling-restart", sample: true, play: func(s *scene, watch func()) {
+	{name: "rolling-restart", sample: true, play: func(s *fixture, watch func()) {
 		servers := []*world.Process{s.process(s.machine(), "http:/", "--mesh"), s.process(s.machine(), "http:/", "--mesh")}
 		for _, p := range servers {
 			p.AwaitRegistration(s.service)
@@ -86,27 +86,27 @@ var situations = []situation{
 			p.AwaitRegistration(s.service)
 		}
 	}},
-	{name: "scale-to-zero", sample: true, play: func(s *scene, watch func()) {
+	{name: "scale-to-zero", sample: true, play: func(s *fixture, watch func()) {
 		p := s.process(s.machine(), "http:/", "--mesh")
 		p.AwaitRegistration(s.service)
 		s.healthyCalls(s.get("/")).Stop()
 		watch()
 		s.stop(p)
 	}},
-	{name: "slow-start", sample: true, play: func(s *scene, watch func()) {
+	{name: "slow-start", sample: true, play: func(s *fixture, watch func()) {
 		watch()
 		flags := registration(s.service, "http", "http:/", "--", "sleep", "600")
 		s.stopAtTheEnd(s.machine().As(s.service).Run(s.name, flags...))
 		s.list(s.name+"-listed", "http", s.machine(), "check: {http: {}, interval: 1s}")
 		s.Cleanup(func() { s.Admin("west", "delete", "staticservice", s.service+"-listed") })
 	}},
-	{name: "deleted-service", play: func(s *scene, watch func()) {
+	{name: "deleted-service", play: func(s *fixture, watch func()) {
 		s.static(s.name, "http", "check: {http: {}, timeout: 10s}")
 		s.healthyCalls(s.get("/")).Stop()
 		watch()
 		s.Admin("west", "delete", "staticservice", s.service)
 	}},
-	{name: "rolled-back", play: func(s *scene, watch func()) {
+	{name: "rolled-back", play: func(s *fixture, watch func()) {
 		s.static(s.name, "http", "")
 		s.static("rolled-back-v2", "http", "").answers(status(500))()
 		s.healthyCalls(s.get("/"))
@@ -117,7 +117,7 @@ var situations = []situation{
 		s.awaitQuiet(regexp.MustCompile(s.service), uncounted)
 		watch()
 	}},
-	{name: "long-stream", play: func(s *scene, watch func()) {
+	{name: "long-stream", play: func(s *fixture, watch func()) {
 		v := s.meshed("http")
 		s.AwaitAnswer(s.get("/"), "ok")
 		watch()
@@ -142,15 +142,15 @@ func TestAHealthySystemIsQuiet(t *testing.T) {
 	for _, row := range rows {
 		names = append(names, row.name)
 	}
-	stage := newStage(t, world.Region{Name: "west"})
+	testbed := newTestbed(t, world.Region{Name: "west"})
 	began := time.Now()
-	stage.playAll(t, names, func(i int, s *scene) {
+	testbed.playAll(t, names, func(i int, s *fixture) {
 		var watched time.Time
 		rows[i].play(s, func() { watched = time.Now() })
 		s.staysQuiet(watched, regexp.MustCompile(s.service))
 	})
 	// A problem or an alert need not name a row's service. Only the disk is beyond the test's control.
-	for _, r := range stage.checks.since(began, regexp.MustCompile("")) {
+	for _, r := range testbed.checks.since(began, regexp.MustCompile("")) {
 		for _, p := range r.problems {
 			ofDisk := p.GetCode() == "disk-low" || p.GetCode() == "disk-slow"
 			if !ofDisk && !mentioning("shop/rolled-back").MatchString(describe(p)) {
@@ -159,13 +159,13 @@ func TestAHealthySystemIsQuiet(t *testing.T) {
 		}
 	}
 	const others = `max_over_time(ALERTS{alertstate="firing", service!~"shop/rolled-back.*"}[1h])`
-	if fired, err := stage.prometheus.query(others); err != nil || len(fired) > 0 {
+	if fired, err := testbed.prometheus.query(others); err != nil || len(fired) > 0 {
 		t.Errorf("expected no alert, found %v and the error %v", fired, err)
 	}
 }
 
 // staysQuiet expects no problem about a subject from a time on until [calmFor] from now, and no alert at the end.
-func (s *scene) staysQuiet(since time.Time, about *regexp.Regexp) {
+func (s *fixture) staysQuiet(since time.Time, about *regexp.Regexp) {
 	s.Helper()
 	end := time.Now().Add(calmFor)
 	s.Await("the end of the calm period", func() error {
@@ -182,7 +182,7 @@ func (s *scene) staysQuiet(since time.Time, about *regexp.Regexp) {
 }
 
 // healthyCalls starts a client when its call succeeds.
-func (s *scene) healthyCalls(call load.Call) *load.Load {
+func (s *fixture) healthyCalls(call load.Call) *load.Load {
 	s.Helper()
 	s.AwaitAnswer(call.Within(callTimeout), "ok")
 	calls := s.startCalls(call)
@@ -191,7 +191,7 @@ func (s *scene) healthyCalls(call load.Call) *load.Load {
 }
 
 // stop ends a program as a service manager does.
-func (s *scene) stop(p *world.Process) {
+func (s *fixture) stop(p *world.Process) {
 	s.Helper()
 	p.Signal(syscall.SIGTERM)
 	s.Await("the program to end", func() error { return ended(p) })

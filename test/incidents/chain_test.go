@@ -33,7 +33,7 @@ type chain struct {
 const forwardWithin = 4 * time.Second
 
 // newChain starts the row's chain, with the stores on machines of a region. fields are those of their StaticService.
-func (s *scene) newChain(region, fields string) *chain {
+func (s *fixture) newChain(region, fields string) *chain {
 	s.Helper()
 	c := &chain{services: [3]string{s.service, s.service + "-middle", s.service + "-store"}}
 	var endpoints []string
@@ -62,8 +62,8 @@ func (s *scene) newChain(region, fields string) *chain {
 }
 
 // oneStore builds a row in which one endpoint at the end of a chain misbehaves.
-func oneStore(handler http.HandlerFunc) func(*scene) (load.Call, fault) {
-	return func(s *scene) (load.Call, fault) {
+func oneStore(handler http.HandlerFunc) func(*fixture) (load.Call, fault) {
+	return func(s *fixture) (load.Call, fault) {
 		c := s.newChain("west", "")
 		c.broken = c.stores[1]
 		return s.get("/"), c.broken.answers(handler)
@@ -71,8 +71,8 @@ func oneStore(handler http.HandlerFunc) func(*scene) (load.Call, fault) {
 }
 
 // everyStore builds a row in which all of them have a fault.
-func everyStore(fields string, faultOf func(*scene, *server) fault) func(*scene) (load.Call, fault) {
-	return func(s *scene) (load.Call, fault) {
+func everyStore(fields string, faultOf func(*fixture, *server) fault) func(*fixture) (load.Call, fault) {
+	return func(s *fixture) (load.Call, fault) {
 		c := s.newChain("west", fields)
 		return s.get("/"), func() func() {
 			var repairs []func()
@@ -94,7 +94,7 @@ func (c *chain) mentions() *regexp.Regexp {
 }
 
 // awaitCulprit expects check to blame the end of the chain in time, and the other commands to name a broken endpoint.
-func (s *scene) awaitCulprit(failed time.Time) {
+func (s *fixture) awaitCulprit(failed time.Time) {
 	s.Helper()
 	c := s.chain
 	var verdict error
@@ -149,7 +149,7 @@ func naming(m *world.Machine) *regexp.Regexp {
 }
 
 // awaitEndpointInViews expects top and the page to single out one of three endpoints, and tap to have only its requests.
-func (s *scene) awaitEndpointInViews(service string, broken *server) {
+func (s *fixture) awaitEndpointInViews(service string, broken *server) {
 	s.Helper()
 	address := fmt.Sprint(broken.machine.IP(), ":", port)
 	singlesOut := func(view string, r *loadpb.EndpointsResponse, err error) error {

@@ -24,15 +24,17 @@ import (
 )
 
 // get calls a path of the row's service through the sidecar of the frontend.
-func (s *scene) get(path string) load.Call { return s.frontend.Get(world.URL(s.service, port) + path) }
+func (s *fixture) get(path string) load.Call {
+	return s.frontend.Get(world.URL(s.service, port) + path)
+}
 
 // visit calls the row's host name at a gateway.
-func (s *scene) visit(gateway *world.Machine, header http.Header) load.Call {
+func (s *fixture) visit(gateway *world.Machine, header http.Header) load.Call {
 	return s.request(s.visitor, http.MethodGet, gateway.URL(gatewayPort), s.name+".example", header)
 }
 
 // request fails unless the status is 200, and a status of gRPC-Web is OK.
-func (s *scene) request(from fleet.Dialer, method, url, host string, header http.Header) load.Call {
+func (s *fixture) request(from fleet.Dialer, method, url, host string, header http.Header) load.Call {
 	transport := &http.Transport{DialContext: from.DialContext, DisableKeepAlives: true}
 	return world.Request(&http.Client{Transport: withHeader{transport, header}}, method, url, host)
 }
@@ -57,11 +59,11 @@ func (t withHeader) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-func (s *scene) hostPort() string { return strings.TrimPrefix(world.URL(s.service, port), "http://") }
+func (s *fixture) hostPort() string { return strings.TrimPrefix(world.URL(s.service, port), "http://") }
 
 // connect reads the greeting of the row's TCP service through the sidecar of the frontend. It lets the server close first,
 // because only then is the count of silent connections exact.
-func (s *scene) connect() load.Call {
+func (s *fixture) connect() load.Call {
 	return func(ctx context.Context) (string, error) {
 		conn, err := s.frontend.DialContext(ctx, "tcp", s.hostPort())
 		if err != nil {
@@ -78,13 +80,13 @@ func (s *scene) connect() load.Call {
 }
 
 // grpcThroughSidecar calls the row's service as an ordinary gRPC program does.
-func (s *scene) grpcThroughSidecar() load.Call {
+func (s *fixture) grpcThroughSidecar() load.Call {
 	s.Helper()
 	return s.grpcCall("passthrough:///"+s.hostPort(), s.frontend, grpc.WithTransportCredentials(insecure.NewCredentials()))
 }
 
 // proxyless calls the row's service with the xDS client of grpc-go, as shop/batch.
-func (s *scene) proxyless() load.Call {
+func (s *fixture) proxyless() load.Call {
 	s.Helper()
 	client := s.machine()
 	bootstrap := s.Admin("west", "xds", "bootstrap", "--svid", client.SVID("shop/batch"))
@@ -126,7 +128,7 @@ var proxylessClient = world.Role{Name: "proxyless-client", Run: func(args []stri
 	}))
 }}
 
-func (s *scene) grpcCall(target string, from fleet.Dialer, options ...grpc.DialOption) load.Call {
+func (s *fixture) grpcCall(target string, from fleet.Dialer, options ...grpc.DialOption) load.Call {
 	s.Helper()
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		return from.DialContext(ctx, "tcp", address)
@@ -145,7 +147,7 @@ func checkHealth(conn *grpc.ClientConn) load.Call {
 }
 
 // byDNS looks the row's service up and calls the first address, as a program without a sidecar does.
-func (s *scene) byDNS() load.Call {
+func (s *fixture) byDNS() load.Call {
 	return func(ctx context.Context) (string, error) {
 		addresses, err := fleet.LookupFrom(s.visitor, s.replica.DNS, fleet.ServiceName(s.service))
 		if err != nil || len(addresses) == 0 {

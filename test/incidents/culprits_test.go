@@ -26,7 +26,7 @@ func TestAnEndpointIsNamedAlthoughRetriesHideIt(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
 	names := []string{"one-panics", "one-babbles"}
-	newStage(t, world.Region{Name: "west"}).playAll(t, names, func(i int, s *scene) {
+	newTestbed(t, world.Region{Name: "west"}).playAll(t, names, func(i int, s *fixture) {
 		c := s.newChain("west", "")
 		broken := c.stores[1]
 		s.healthyCalls(s.get("/"))
@@ -50,8 +50,8 @@ func TestAnEndpointIsNamedAlthoughRetriesHideIt(t *testing.T) {
 const flapEvery = 15 * time.Second
 
 // flappers start three endpoints. They return one of them, and a function that takes it down and up again within [flapEvery].
-var flappers = map[string]func(*scene) (*world.Machine, func()){
-	"crash-loop": func(s *scene) (*world.Machine, func()) {
+var flappers = map[string]func(*fixture) (*world.Machine, func()){
+	"crash-loop": func(s *fixture) (*world.Machine, func()) {
 		var p *world.Process
 		for range 3 {
 			p = s.process(s.machine(), "http:/", "--drain", "0s")
@@ -62,7 +62,7 @@ var flappers = map[string]func(*scene) (*world.Machine, func()){
 			p.AwaitRegistration(s.service)
 		}
 	},
-	"flaky-check": func(s *scene) (*world.Machine, func()) {
+	"flaky-check": func(s *fixture) (*world.Machine, func()) {
 		v := s.newChain("west", "check: {http: {}, interval: 1s}").stores[1]
 		s.awaitEndpoint(s.service+"-store", v.machine, "healthy")
 		return v.machine, func() {
@@ -74,7 +74,7 @@ var flappers = map[string]func(*scene) (*world.Machine, func()){
 	},
 }
 
-func (s *scene) awaitEndpoint(service string, m *world.Machine, state string) {
+func (s *fixture) awaitEndpoint(service string, m *world.Machine, state string) {
 	s.Helper()
 	line := regexp.MustCompile(naming(m).String() + `.*\s` + state + `\s`)
 	s.Await("the endpoint to be "+state, func() error {
@@ -89,7 +89,7 @@ func TestAnEndpointThatFlapsIsNamedThroughout(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
 	names := []string{"crash-loop", "flaky-check"}
-	newStage(t, world.Region{Name: "west"}).playAll(t, names, func(_ int, s *scene) {
+	newTestbed(t, world.Region{Name: "west"}).playAll(t, names, func(_ int, s *fixture) {
 		about := regexp.MustCompile(s.service)
 		m, flap := flappers[s.name](s)
 		var known time.Time
@@ -148,8 +148,8 @@ func TestALostRegionIsOneFinding(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
 	// With a third region, west does not take itself for isolated.
-	stage := newStage(t, world.Region{Name: "west"}, world.Region{Name: "east"}, world.Region{Name: "north"})
-	stage.playAll(t, []string{"far-away"}, func(_ int, s *scene) {
+	testbed := newTestbed(t, world.Region{Name: "west"}, world.Region{Name: "east"}, world.Region{Name: "north"})
+	testbed.playAll(t, []string{"far-away"}, func(_ int, s *fixture) {
 		c := s.newChain("east", "check: {http: {}}")
 		s.healthyCalls(s.get("/"))
 		s.Replica("east").Kill()
@@ -170,8 +170,8 @@ func TestALostRegionIsOneFinding(t *testing.T) {
 func TestAnEndpointInAnotherNetworkIsNamedInBothRegions(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
-	stage := newStage(t, world.Region{Name: "west", Network: "west", Gateways: 1}, world.Region{Name: "east", Network: "east", Gateways: 1})
-	stage.playAll(t, []string{"overseas"}, func(_ int, s *scene) {
+	testbed := newTestbed(t, world.Region{Name: "west", Network: "west", Gateways: 1}, world.Region{Name: "east", Network: "east", Gateways: 1})
+	testbed.playAll(t, []string{"overseas"}, func(_ int, s *fixture) {
 		c := s.newChain("east", "")
 		c.broken = c.stores[1]
 		s.healthyCalls(s.get("/"))

@@ -10,7 +10,7 @@ import (
 )
 
 // throughEgressGateway gives the row an external service, and a gateway with one Envoy. admit names the gateway's only namespace.
-func (s *scene) throughEgressGateway() (call load.Call, envoy *world.Process, admit func(namespace string)) {
+func (s *fixture) throughEgressGateway() (call load.Call, envoy *world.Process, admit func(namespace string)) {
 	v, exit := &server{machine: s.machine()}, s.machine()
 	host, service := s.name+".example", "exits/"+s.name[len("exit-"):]
 	s.names.set(host, v.machine.Address())

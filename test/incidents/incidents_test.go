@@ -28,7 +28,7 @@ type incident struct {
 	// sample is true for the rows that CI runs.
 	sample bool
 	// build starts a healthy service. It returns the call of its client, and what will break it.
-	build func(*scene) (load.Call, fault)
+	build func(*fixture) (load.Call, fault)
 	// cause is a pattern for what check must have found. subject is what it must name, by default the service.
 	cause, subject string
 	// counted says how the failed calls are counted. It is zero if they pass nothing that reports traffic.
@@ -58,14 +58,14 @@ func playIncidents(t *testing.T, table []incident, ofCallers []callerFault, regi
 	for _, row := range rows {
 		names = append(names, row.name)
 	}
-	shared := newStage(t, regions...)
+	shared := newTestbed(t, regions...)
 	var beside sync.WaitGroup
 	defer beside.Wait()
 	beside.Go(func() { shared.playCallerFaults(t, ofCallers) })
-	shared.playAll(t, names, func(i int, s *scene) { rows[i].play(s) })
+	shared.playAll(t, names, func(i int, s *fixture) { rows[i].play(s) })
 }
 
-func (row incident) play(s *scene) {
+func (row incident) play(s *fixture) {
 	if row.counted == atTheGateway {
 		s.countingEdge.Lock()
 		defer s.countingEdge.Unlock()
@@ -83,7 +83,7 @@ func (row incident) play(s *scene) {
 
 	broken := time.Now()
 	repair := breakIt()
-	failed := s.awaitTrouble(calls, broken)
+	failed := s.awaitFirstFailure(calls, broken)
 	s.awaitCause(row, about, broken, failed)
 	if s.chain != nil {
 		s.awaitCulprit(failed)
@@ -105,8 +105,8 @@ func (row incident) play(s *scene) {
 	s.compareCounts(row, before, calls.Stop().Since(before.at))
 }
 
-// awaitTrouble returns when the first call failed. A call that hangs counts from when it began.
-func (s *scene) awaitTrouble(calls *load.Load, since time.Time) (at time.Time) {
+// awaitFirstFailure returns when the first call failed. A call that hangs counts from when it began.
+func (s *fixture) awaitFirstFailure(calls *load.Load, since time.Time) (at time.Time) {
 	s.Helper()
 	s.Await("a call to fail", func() error {
 		failures := calls.Outcomes().Since(since.Add(-callInterval)).Failures()
@@ -121,7 +121,7 @@ func (s *scene) awaitTrouble(calls *load.Load, since time.Time) (at time.Time) {
 }
 
 // awaitCause expects check to name the cause in time, with a next step.
-func (s *scene) awaitCause(row incident, about *regexp.Regexp, broken, failed time.Time) {
+func (s *fixture) awaitCause(row incident, about *regexp.Regexp, broken, failed time.Time) {
 	s.Helper()
 	cause := regexp.MustCompile("(?is)" + row.cause)
 	var results []checkResult
@@ -160,7 +160,7 @@ func (s *scene) awaitCause(row incident, about *regexp.Regexp, broken, failed ti
 }
 
 // awaitQuiet waits until no problem and no alert is about a subject, and returns the failures that are counted by then.
-func (s *scene) awaitQuiet(about *regexp.Regexp, counted counting) tally {
+func (s *fixture) awaitQuiet(about *regexp.Regexp, counted counting) tally {
 	s.Helper()
 	began := time.Now()
 	s.Await("check and the alerts to be quiet", func() error {

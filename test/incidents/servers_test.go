@@ -73,7 +73,7 @@ func (v *server) failsItsCheck() func() {
 }
 
 // serve serves a listener until the row ends, or the HTTP server is closed.
-func (s *scene) serve(v *server, listener net.Listener, err error) {
+func (s *fixture) serve(v *server, listener net.Listener, err error) {
 	s.Helper()
 	s.Must(err)
 	if v.grpc == nil {
@@ -89,12 +89,12 @@ func (s *scene) serve(v *server, listener net.Listener, err error) {
 }
 
 // meshed starts the row's service with a sidecar. Its port has the name of its protocol.
-func (s *scene) meshed(protocol string) *server {
+func (s *fixture) meshed(protocol string) *server {
 	s.Helper()
 	return s.meshedOn(s.machine(), s.service, protocol)
 }
 
-func (s *scene) meshedOn(m *world.Machine, service, protocol string) *server {
+func (s *fixture) meshedOn(m *world.Machine, service, protocol string) *server {
 	s.Helper()
 	v := &server{machine: m}
 	v.program = m.As(service).Program(registration(service, protocol, "http:"+healthPath, "--mesh")...)
@@ -111,21 +111,21 @@ func registration(service, protocol, check string, more ...string) []string {
 }
 
 // plain starts a server that nothing has registered.
-func (s *scene) plain() *server {
+func (s *fixture) plain() *server {
 	s.Helper()
 	v := &server{machine: s.machine()}
 	s.listen(v)
 	return v
 }
 
-func (s *scene) listen(v *server) {
+func (s *fixture) listen(v *server) {
 	s.Helper()
 	listener, err := v.machine.Listen("tcp", fmt.Sprint(v.machine.IP(), ":", port))
 	s.serve(v, listener, err)
 }
 
 // stops returns the fault of a plain server that closes its port.
-func (s *scene) stops(v *server) fault {
+func (s *fixture) stops(v *server) fault {
 	return func() func() {
 		s.Must(v.http.Close())
 		return func() { s.listen(v) }
@@ -133,14 +133,14 @@ func (s *scene) stops(v *server) fault {
 }
 
 // static starts a server without a sidecar, and lists it as the endpoint of a StaticService with more fields.
-func (s *scene) static(name, protocol, fields string) *server {
+func (s *fixture) static(name, protocol, fields string) *server {
 	s.Helper()
 	v := s.plain()
 	s.list(name, protocol, v.machine, fields)
 	return v
 }
 
-func (s *scene) list(name, protocol string, m *world.Machine, fields string) {
+func (s *fixture) list(name, protocol string, m *world.Machine, fields string) {
 	s.Helper()
 	s.applyNamed("StaticService", name, fmt.Sprintf("{ports: [{name: %s, port: %d}], endpoints: [{address: %s}], %s}", protocol, port, m.IP(), fields))
 }
@@ -161,7 +161,7 @@ var crashing = world.Role{Name: "crashing", Run: func([]string) error {
 var roles = []world.Role{crashing, proxylessClient}
 
 // process starts [crashing] as the row's service, and does not wait for it.
-func (s *scene) process(m *world.Machine, check string, flags ...string) *world.Process {
+func (s *fixture) process(m *world.Machine, check string, flags ...string) *world.Process {
 	s.Helper()
 	args := slices.Concat(registration(s.service, "http", check, flags...), []string{"--"}, world.Self(crashing))
 	p := m.As(s.service).Run(s.name, args...)
@@ -170,12 +170,12 @@ func (s *scene) process(m *world.Machine, check string, flags ...string) *world.
 }
 
 // stopAtTheEnd ends a program cleanly with its row, because check would report its death.
-func (s *scene) stopAtTheEnd(p *world.Process) {
+func (s *fixture) stopAtTheEnd(p *world.Process) {
 	s.Cleanup(func() { p.End(syscall.SIGTERM, s.Patience) })
 }
 
 // crashes returns the fault of a program that is killed.
-func (s *scene) crashes(p *world.Process) fault {
+func (s *fixture) crashes(p *world.Process) fault {
 	p.AwaitRegistration(s.service)
 	return func() func() {
 		_, _ = p.Machine.Get(p.Machine.URL(port) + "/crash")(s.Context()) // it gets no answer
@@ -194,7 +194,7 @@ func ended(p *world.Process) error {
 }
 
 // greeter is a TCP server with a sidecar, which speaks first. While it is full, it closes every connection instead.
-func (s *scene) greeter() (full *atomic.Bool) {
+func (s *fixture) greeter() (full *atomic.Bool) {
 	s.Helper()
 	program := s.machine().As(s.service).Program(registration(s.service, "tcp", "tcp", "--mesh")...)
 	listener, err := program.Listen("tcp", fmt.Sprint(":", port))
@@ -219,7 +219,7 @@ func (s *scene) greeter() (full *atomic.Bool) {
 }
 
 // selfSigned returns a certificate of a host, also in PEM.
-func (s *scene) selfSigned(host string, notAfter time.Time) (*tls.Certificate, string) {
+func (s *fixture) selfSigned(host string, notAfter time.Time) (*tls.Certificate, string) {
 	s.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	s.Must(err)
@@ -234,7 +234,7 @@ func (s *scene) selfSigned(host string, notAfter time.Time) (*tls.Certificate, s
 }
 
 // serveTLS serves a port with the current certificate. It closes each connection after one request, and resumes no session.
-func (s *scene) serveTLS(v *server, port int, clients tls.ClientAuthType, current func() (*tls.Certificate, error)) {
+func (s *fixture) serveTLS(v *server, port int, clients tls.ClientAuthType, current func() (*tls.Certificate, error)) {
 	s.Helper()
 	listener, err := v.machine.Listen("tcp", fmt.Sprint(v.machine.IP(), ":", port))
 	s.Must(err)

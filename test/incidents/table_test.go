@@ -21,7 +21,7 @@ import (
 // incidents are the rows. The slowest come first, so that the others run beside them.
 var incidents = []incident{
 	{name: "forgotten-renewal", cause: `expired`, counted: requests, foreseen: true, build: expiringCertificate},
-	{name: "power-cut", cause: `machine has died`, counted: connections, vanishes: true, build: func(s *scene) (load.Call, fault) {
+	{name: "power-cut", cause: `machine has died`, counted: connections, vanishes: true, build: func(s *fixture) (load.Call, fault) {
 		p := s.process(s.machine(), "http:/", "--mesh")
 		return s.get("/"), func() func() {
 			p.Machine.PowerOff()
@@ -36,13 +36,13 @@ var incidents = []incident{
 	{name: "one-bad-disk", sample: true, cause: `5xx`, counted: requests, build: oneStore(status(503))},
 	{name: "one-deadlock", cause: `5xx`, counted: requests, build: oneStore(slow(time.Hour))},
 	{name: "deep-errors", cause: `5xx`, counted: requests,
-		build: everyStore("", func(_ *scene, v *server) fault { return v.answers(status(500)) })},
+		build: everyStore("", func(_ *fixture, v *server) fault { return v.answers(status(500)) })},
 	{name: "deep-halves", cause: `5xx`, counted: requests,
-		build: everyStore("", func(_ *scene, v *server) fault { return v.answers(breaksOff) })},
-	{name: "deep-stopped", cause: `5xx`, counted: requests, build: everyStore("", (*scene).stops)},
+		build: everyStore("", func(_ *fixture, v *server) fault { return v.answers(breaksOff) })},
+	{name: "deep-stopped", cause: `5xx`, counted: requests, build: everyStore("", (*fixture).stops)},
 	{name: "deep-sick", cause: `5xx`, counted: requests,
-		build: everyStore("check: {http: {}, timeout: 10s}", func(_ *scene, v *server) fault { return v.failsItsCheck })},
-	{name: "deep-policy", cause: `5xx`, counted: requests, build: func(s *scene) (load.Call, fault) {
+		build: everyStore("check: {http: {}, timeout: 10s}", func(_ *fixture, v *server) fault { return v.failsItsCheck })},
+	{name: "deep-policy", cause: `5xx`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		s.newChain("west", "")
 		const spec = "{targetRefs: [{kind: Service, name: deep-policy-store}], fault: {abort: {httpStatus: 503, percentage: 50}, duration: 1h}}"
 		return s.get("/"), func() func() { return s.apply("TrafficPolicy", spec) }
@@ -55,18 +55,18 @@ var incidents = []incident{
 	{name: "panics", cause: `reset or closed`, counted: requests, build: misbehaving(raw(""))},
 	{name: "half-responses", sample: true, cause: `broke off`, counted: requests, build: misbehaving(breaksOff)},
 	{name: "not-http", cause: `protocol`, counted: requests, build: misbehaving(raw("-ERR unknown command 'GET'\r\n"))},
-	{name: "database-down", cause: `check.*503`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "database-down", cause: `check.*503`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		return s.get("/"), s.meshed("http").failsItsCheck
 	}},
-	{name: "segfault", sample: true, cause: `crashed`, counted: connections, vanishes: true, build: func(s *scene) (load.Call, fault) {
+	{name: "segfault", sample: true, cause: `crashed`, counted: connections, vanishes: true, build: func(s *fixture) (load.Call, fault) {
 		return s.get("/"), s.crashes(s.process(s.machine(), "http:/", "--mesh"))
 	}},
-	{name: "host-rules", cause: `connect timed out`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "host-rules", cause: `connect timed out`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		return s.get("/"), s.firewall(s.meshed("http").machine)
 	}},
 
 	// A policy or a route is wrong.
-	{name: "path-typo", sample: true, cause: `accesspolicy/shop/path-typo`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "path-typo", sample: true, cause: `accesspolicy/shop/path-typo`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		s.meshed("http")
 		return s.get("/orders/1"), s.policy("AccessPolicy", "allow: [{callers: [shop/frontend], paths: [/oders/*]}]")
 	}},
@@ -82,33 +82,33 @@ var incidents = []incident{
 		build: withPolicy("TrafficPolicy", "fault: {abort: {httpStatus: 503, percentage: 50}, duration: 1h}", nil)},
 	{name: "forgotten-notice", cause: `fixed error`, counted: requests,
 		build: withPolicy("TrafficPolicy", "fixedResponse: {status: 503, body: closed}", nil)},
-	{name: "behind-a-fallback", cause: `connection was refused`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "behind-a-fallback", cause: `connection was refused`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		v := s.static(s.name, "http", "")
 		s.policy("TrafficPolicy", "fixedResponse: {when: Unavailable, status: 503, body: sorry}")()
 		return s.get("/"), s.stops(v)
 	}},
-	{name: "backend-typo", cause: `nowhere`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "backend-typo", cause: `nowhere`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		s.meshed("http")
 		return s.get("/"), s.route("[{name: nowhere, port: 8080}]")
 	}},
-	{name: "port-typo", cause: `8081`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "port-typo", cause: `8081`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		s.static(s.name, "http", "")
 		s.static("port-target", "http", "")
 		return s.get("/"), s.route("[{name: port-target, port: 8081}]")
 	}},
-	{name: "canary", cause: `5xx.*canary-v2|canary-v2.*5xx`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "canary", cause: `5xx.*canary-v2|canary-v2.*5xx`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		s.static(s.name, "http", "")
 		s.static("canary-v2", "http", "").answers(status(500))()
 		return s.get("/"), s.route("[{name: canary, port: 8080, weight: 70}, {name: canary-v2, port: 8080, weight: 30}]")
 	}},
-	{name: "forgotten-caller", cause: `plaintext`, build: func(s *scene) (load.Call, fault) {
+	{name: "forgotten-caller", cause: `plaintext`, build: func(s *fixture) (load.Call, fault) {
 		v := s.meshed("http")
 		return s.visitor.Get(v.machine.URL(port)), func() func() {
 			s.Admin("west", "mtls", "require", s.service, "--force")
 			return func() { s.Admin("west", "mtls", "delete", s.service) }
 		}
 	}},
-	{name: "strict-namespace", cause: `namespacepolicy/audit/strict`, subject: "audit", build: func(s *scene) (load.Call, fault) {
+	{name: "strict-namespace", cause: `namespacepolicy/audit/strict`, subject: "audit", build: func(s *fixture) (load.Call, fault) {
 		v := s.meshedOn(s.machine(), "audit/"+s.name, "http")
 		return s.visitor.Get(v.machine.URL(port)), func() func() {
 			policy := "{apiVersion: federator.dev/v1alpha1, kind: NamespacePolicy, metadata: {name: strict, namespace: audit}, spec: {mtls: {mode: Strict}}}"
@@ -116,7 +116,7 @@ var incidents = []incident{
 			return func() { s.Admin("west", "delete", "namespacepolicy", "audit/strict") }
 		}
 	}},
-	{name: "renamed-account", cause: `identity|wrong name`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "renamed-account", cause: `identity|wrong name`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		var dir atomic.Pointer[string]
 		v := s.withMTLS(&dir)
 		right := dir.Load()
@@ -125,7 +125,7 @@ var incidents = []incident{
 			return func() { dir.Store(right) }
 		}
 	}},
-	{name: "mtls-deleted", cause: `does not require mTLS`, build: func(s *scene) (load.Call, fault) {
+	{name: "mtls-deleted", cause: `does not require mTLS`, build: func(s *fixture) (load.Call, fault) {
 		s.withMTLS(new(atomic.Pointer[string]))
 		return s.get("/"), func() func() {
 			s.Admin("west", "mtls", "delete", s.service)
@@ -134,62 +134,62 @@ var incidents = []incident{
 	}},
 
 	// TCP
-	{name: "too-many-clients", sample: true, cause: `closed it without`, counted: connections, build: func(s *scene) (load.Call, fault) {
+	{name: "too-many-clients", sample: true, cause: `closed it without`, counted: connections, build: func(s *fixture) (load.Call, fault) {
 		full := s.greeter()
 		return s.connect(), func() func() {
 			full.Store(true)
 			return func() { full.Store(false) }
 		}
 	}},
-	{name: "tcp-caller-typo", cause: `accesspolicy/shop/tcp-caller-typo`, counted: connections, build: func(s *scene) (load.Call, fault) {
+	{name: "tcp-caller-typo", cause: `accesspolicy/shop/tcp-caller-typo`, counted: connections, build: func(s *fixture) (load.Call, fault) {
 		s.greeter()
 		return s.connect(), s.policy("AccessPolicy", "allow: [{callers: [shop/fronted]}]")
 	}},
 	// A server that stops closes the connection of the call under way. To a TCP proxy that is an ordinary end.
-	{name: "tcp-stopped", cause: `connection was refused`, counted: connections, mayMiss: 1, build: func(s *scene) (load.Call, fault) {
+	{name: "tcp-stopped", cause: `connection was refused`, counted: connections, mayMiss: 1, build: func(s *fixture) (load.Call, fault) {
 		return s.get("/"), s.stops(s.static(s.name, "tcp", ""))
 	}},
 
 	// gRPC
-	{name: "rpc-internal", cause: `gRPC error`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "rpc-internal", cause: `gRPC error`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		v := s.meshed("grpc")
 		return s.grpcThroughSidecar(), v.answers(grpcStatus("13"))
 	}},
-	{name: "rpc-web", cause: `gRPC error`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "rpc-web", cause: `gRPC error`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		header := http.Header{"Content-Type": {"application/grpc-web+proto"}}
 		call := s.request(s.frontend, http.MethodPost, world.URL(s.service, port)+"/shop.Cart/Get", "", header)
 		return call, s.meshed("http").answers(grpcStatus("13"))
 	}},
-	{name: "proxyless-errors", sample: true, cause: `gRPC error`, counted: loadReports, build: func(s *scene) (load.Call, fault) {
+	{name: "proxyless-errors", sample: true, cause: `gRPC error`, counted: loadReports, build: func(s *fixture) (load.Call, fault) {
 		v := s.static(s.name, "grpc", "")
 		return s.proxyless(), v.answers(grpcStatus("13"))
 	}},
 	// The denial closes the client's connection, and gRPC does not report the calls that fail until it has a new one.
-	{name: "unlisted", cause: `accesspolicy/shop/unlisted`, counted: loadReports, mayMiss: 8, build: func(s *scene) (load.Call, fault) {
+	{name: "unlisted", cause: `accesspolicy/shop/unlisted`, counted: loadReports, mayMiss: 8, build: func(s *fixture) (load.Call, fault) {
 		s.meshed("grpc")
 		s.Admin("west", "mtls", "require", s.service, "--force")
 		return s.proxyless(), s.policy("AccessPolicy", "allow: [{callers: [shop/frontend]}]")
 	}},
-	{name: "method-typo", cause: `accesspolicy/shop/method-typo`, build: func(s *scene) (load.Call, fault) {
+	{name: "method-typo", cause: `accesspolicy/shop/method-typo`, build: func(s *fixture) (load.Call, fault) {
 		s.meshed("grpc")
 		s.Admin("west", "mtls", "require", s.service, "--force")
 		return s.proxyless(), s.policy("AccessPolicy", "allow: [{callers: [shop/batch], grpcMethods: [grpc.health.v1.Health/Chek]}]")
 	}},
 
 	// Ingress
-	{name: "gateway-killed", sample: true, cause: `Envoy`, build: func(s *scene) (load.Call, fault) {
+	{name: "gateway-killed", sample: true, cause: `Envoy`, build: func(s *fixture) (load.Call, fault) {
 		s.static("gateway-backend", "http", "")
 		s.Apply(gatewayObject(s.name))
 		s.publish(s.name, "gateway-backend")
 		envoy := s.machine().IngressGateway(world.Ingress{Gateway: s.service})
 		return s.visit(envoy.Machine, nil), kills(envoy)
 	}},
-	{name: "storefront", cause: `connection was refused`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "storefront", cause: `connection was refused`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		v := s.static(s.name, "http", "")
 		s.publish("edge", s.name)
 		return s.visit(s.edge, nil), s.stops(v)
 	}},
-	{name: "renamed-backend", cause: `elsewhere`, counted: atTheGateway, build: func(s *scene) (load.Call, fault) {
+	{name: "renamed-backend", cause: `elsewhere`, counted: atTheGateway, build: func(s *fixture) (load.Call, fault) {
 		s.static(s.name, "http", "")
 		s.publish("edge", s.name)
 		return s.visit(s.edge, nil), func() func() {
@@ -197,7 +197,7 @@ var incidents = []incident{
 			return func() { s.publish("edge", s.name) }
 		}
 	}},
-	{name: "login-down", cause: `cannot fetch`, build: func(s *scene) (load.Call, fault) {
+	{name: "login-down", cause: `cannot fetch`, build: func(s *fixture) (load.Call, fault) {
 		s.static(s.name, "http", "")
 		s.publish("edge", s.name)
 		login := issuer.New("https://login.example")
@@ -213,33 +213,33 @@ var incidents = []incident{
 			return func() { protect(inline) }
 		}
 	}},
-	{name: "processor-stopped", cause: `external processor`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "processor-stopped", cause: `external processor`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		s.stops(s.static(s.name+"-proc", "http", ""))()
 		return s.visitBeforeProcessor()
 	}},
-	{name: "processor-hangs", cause: `processor has not answered`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "processor-hangs", cause: `processor has not answered`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		s.static(s.name+"-proc", "http", "").answers(slow(time.Hour))()
 		return s.visitBeforeProcessor()
 	}},
-	{name: "checker-stopped", cause: `authorization server`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "checker-stopped", cause: `authorization server`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		v := s.static(s.name+"-auth", "http", "")
 		return s.visitWithCheck(), s.stops(v)
 	}},
-	{name: "checker-errors", cause: `authorization server`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "checker-errors", cause: `authorization server`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		v := s.static(s.name+"-auth", "http", "")
 		return s.visitWithCheck(), v.answers(status(500))
 	}},
-	{name: "checker-hangs", cause: `authorization server`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "checker-hangs", cause: `authorization server`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		v := s.static(s.name+"-auth", "http", "")
 		return s.visitWithCheck(), v.answers(slow(time.Hour))
 	}},
-	{name: "checker-closed", cause: `authorization server`, build: func(s *scene) (load.Call, fault) {
+	{name: "checker-closed", cause: `authorization server`, build: func(s *fixture) (load.Call, fault) {
 		s.meshedOn(s.machine(), s.service+"-auth", "http")
 		return s.visitWithCheck(), func() func() {
 			return s.apply("AccessPolicy", "{targetRefs: [{kind: Service, name: checker-closed-auth}], allow: [{callers: [shop/frontend]}]}")
 		}
 	}},
-	{name: "checker-deleted", cause: `checker-deleted-auth`, counted: atTheGateway, build: func(s *scene) (load.Call, fault) {
+	{name: "checker-deleted", cause: `checker-deleted-auth`, counted: atTheGateway, build: func(s *fixture) (load.Call, fault) {
 		v := s.static(s.name+"-auth", "http", "")
 		return s.visitWithCheck(), func() func() {
 			s.Admin("west", "delete", "staticservice", s.service+"-auth")
@@ -248,11 +248,11 @@ var incidents = []incident{
 	}},
 
 	// External services
-	{name: "partner-down", sample: true, cause: `connection was refused`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "partner-down", sample: true, cause: `connection was refused`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		v := s.plain()
 		return s.external(v, ""), s.stops(v)
 	}},
-	{name: "exit-power-cut", cause: `gateway has no working Envoy`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "exit-power-cut", cause: `gateway has no working Envoy`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		call, envoy, _ := s.throughEgressGateway()
 		return call, func() func() {
 			envoy.Machine.PowerOff()
@@ -262,18 +262,18 @@ var incidents = []incident{
 			}
 		}
 	}},
-	{name: "exit-closed", cause: `does not list the namespace shop`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "exit-closed", cause: `does not list the namespace shop`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		call, _, admit := s.throughEgressGateway()
 		return call, func() func() {
 			admit("bank")
 			return func() { admit("shop") }
 		}
 	}},
-	{name: "partner-errors", cause: `5xx`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "partner-errors", cause: `5xx`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		v := s.plain()
 		return s.external(v, ""), v.answers(status(503))
 	}},
-	{name: "partner-rehearsal", cause: `inject`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "partner-rehearsal", cause: `inject`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		v := s.plain()
 		return s.external(v, ""), func() func() {
 			declare := func(more string) {
@@ -284,7 +284,7 @@ var incidents = []incident{
 			return func() { declare("") }
 		}
 	}},
-	{name: "partner-new-ca", cause: `certificate`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "partner-new-ca", cause: `certificate`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		known, authority := s.selfSigned(s.name+".example", time.Now().Add(time.Hour))
 		unknown, _ := s.selfSigned(s.name+".example", time.Now().Add(2*time.Hour))
 		var current atomic.Pointer[tls.Certificate]
@@ -297,7 +297,7 @@ var incidents = []incident{
 		}
 	}},
 	{name: "egress-denied", cause: `egresspolicy/bank/outside`, subject: "bank", counted: toTheOutside,
-		build: func(s *scene) (load.Call, fault) {
+		build: func(s *fixture) (load.Call, fault) {
 			teller := s.machine().AsCaller("bank/teller").Program("--mesh")
 			return teller.Get(s.plain().machine.URL(port)), func() func() {
 				s.Enforce("{apiVersion: federator.dev/v1alpha1, kind: EgressPolicy, metadata: {name: outside, namespace: bank}, spec: {defaultDeny: true}}")
@@ -306,13 +306,13 @@ var incidents = []incident{
 		}},
 
 	// Clients that use only DNS
-	{name: "dns-sick", sample: true, cause: `check.*503`, build: func(s *scene) (load.Call, fault) {
+	{name: "dns-sick", sample: true, cause: `check.*503`, build: func(s *fixture) (load.Call, fault) {
 		return s.byDNS(), s.static(s.name, "http", "check: {http: {}, timeout: 10s}").failsItsCheck
 	}},
-	{name: "dns-segfault", cause: `crashed`, build: func(s *scene) (load.Call, fault) {
+	{name: "dns-segfault", cause: `crashed`, build: func(s *fixture) (load.Call, fault) {
 		return s.byDNS(), s.crashes(s.process(s.machine(), "http:/"))
 	}},
-	{name: "dns-check-typo", cause: `404`, build: func(s *scene) (load.Call, fault) {
+	{name: "dns-check-typo", cause: `404`, build: func(s *fixture) (load.Call, fault) {
 		old := s.process(s.machine(), "http:"+healthPath)
 		return s.byDNS(), func() func() {
 			wrong := s.process(s.machine(), "http:/helthz")
@@ -327,14 +327,14 @@ var incidents = []incident{
 
 // acrossNetworks has a world of its own, because a dead gateway cuts a region off from all services.
 var acrossNetworks = []incident{
-	{name: "other-network", cause: `no ready gateway`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "other-network", cause: `no ready gateway`, counted: requests, build: func(s *fixture) (load.Call, fault) {
 		s.meshedOn(s.NewMachine("east"), s.service, "http")
 		return s.get("/"), kills(s.NewMachine("east").EastWestGateway(world.Gateway{Name: "only"}))
 	}},
 }
 
 // visitWithCheck publishes the row's service behind the authorization server NAME-auth.
-func (s *scene) visitWithCheck() load.Call {
+func (s *fixture) visitWithCheck() load.Call {
 	s.static(s.name, "http", "")
 	const spec = "{targetRefs: [{kind: HTTPRoute, name: %s}], externalAuth: {protocol: HTTP, backendRef: {name: %[1]s-auth}, timeout: 3s, " +
 		"http: {allowedResponseHeaders: []}}}"
@@ -344,20 +344,20 @@ func (s *scene) visitWithCheck() load.Call {
 }
 
 // visitBeforeProcessor publishes the row's service. The fault gives its route the processor NAME-proc.
-func (s *scene) visitBeforeProcessor() (load.Call, fault) {
+func (s *fixture) visitBeforeProcessor() (load.Call, fault) {
 	s.static(s.name, "http", "")
 	s.publish("edge", s.name)
 	const spec = "{targetRefs: [{kind: HTTPRoute, name: %s}], externalProcessor: {backendRef: {name: %[1]s-proc}, timeout: 1s}}"
 	return s.visit(s.edge, nil), func() func() { return s.apply("EdgePolicy", fmt.Sprintf(spec, s.name)) }
 }
 
-func misbehaving(handler http.HandlerFunc) func(*scene) (load.Call, fault) {
-	return func(s *scene) (load.Call, fault) { return s.get("/"), s.meshed("http").answers(handler) }
+func misbehaving(handler http.HandlerFunc) func(*fixture) (load.Call, fault) {
+	return func(s *fixture) (load.Call, fault) { return s.get("/"), s.meshed("http").answers(handler) }
 }
 
 // withPolicy builds a row in which a policy breaks a healthy server, which may have a handler.
-func withPolicy(kind, fields string, handler http.HandlerFunc) func(*scene) (load.Call, fault) {
-	return func(s *scene) (load.Call, fault) {
+func withPolicy(kind, fields string, handler http.HandlerFunc) func(*fixture) (load.Call, fault) {
+	return func(s *fixture) (load.Call, fault) {
 		v := s.meshed("http")
 		if handler != nil {
 			v.answers(handler)()
@@ -374,7 +374,7 @@ func kills(p *world.Process) fault {
 }
 
 // firewall returns the fault of a rule on a machine that drops what other machines send to the service's port.
-func (s *scene) firewall(m *world.Machine) fault {
+func (s *fixture) firewall(m *world.Machine) fault {
 	return func() func() {
 		const rules = `table inet host { chain in { type filter hook prerouting priority -300; iifname != lo tcp dport %d drop; }; }`
 		m.Exec("nft", fmt.Sprintf(rules, port)).OK(s)
@@ -383,7 +383,7 @@ func (s *scene) firewall(m *world.Machine) fault {
 }
 
 // external declares a server as the row's external service, with more fields of its port, and returns a call of it.
-func (s *scene) external(v *server, fields string) load.Call {
+func (s *fixture) external(v *server, fields string) load.Call {
 	host := s.name + ".example"
 	s.names.set(host, v.machine.Address())
 	// At other addresses the sidecar waits one second for a request, and a busy machine can delay the client for longer.
@@ -393,7 +393,7 @@ func (s *scene) external(v *server, fields string) load.Call {
 }
 
 // withMTLS starts a program that requires mTLS itself, with the certificate files of a directory, which it sets.
-func (s *scene) withMTLS(dir *atomic.Pointer[string]) *server {
+func (s *fixture) withMTLS(dir *atomic.Pointer[string]) *server {
 	v := &server{machine: s.machine()}
 	dir.Store(new(v.machine.SVID(s.service)))
 	s.serveTLS(v, port, tls.RequireAnyClientCert, func() (*tls.Certificate, error) {
@@ -406,7 +406,7 @@ func (s *scene) withMTLS(dir *atomic.Pointer[string]) *server {
 }
 
 // expiringCertificate gives a server the shortest certificate that the CA issues, and nothing renews it.
-func expiringCertificate(s *scene) (load.Call, fault) {
+func expiringCertificate(s *fixture) (load.Call, fault) {
 	var dir atomic.Pointer[string]
 	s.withMTLS(&dir)
 	renewed := dir.Load()

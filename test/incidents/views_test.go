@@ -61,7 +61,7 @@ type tally struct {
 }
 
 // startCounting waits until the views have everything that happened before, and returns their counts. The client must be healthy.
-func (s *scene) startCounting(counted counting) (t tally) {
+func (s *fixture) startCounting(counted counting) (t tally) {
 	s.Helper()
 	if counted == uncounted || counted == toTheOutside {
 		return tally{at: time.Now()}
@@ -75,7 +75,7 @@ func (s *scene) startCounting(counted counting) (t tally) {
 }
 
 // awaitReports waits until the views have all calls that the client has made so far.
-func (s *scene) awaitReports(counted counting) {
+func (s *fixture) awaitReports(counted counting) {
 	s.Helper()
 	// Prometheus is the last to learn of a call. These many take longer than the period of a report.
 	const calls = 32
@@ -95,7 +95,7 @@ func (s *scene) awaitReports(counted counting) {
 }
 
 // compareCounts expects every view to show exactly the failures that the client has had since a tally.
-func (s *scene) compareCounts(row incident, before tally, outcomes load.Outcomes) {
+func (s *fixture) compareCounts(row incident, before tally, outcomes load.Outcomes) {
 	s.Helper()
 	want := len(outcomes.Failures())
 	for _, o := range outcomes.Failures() {
@@ -129,7 +129,7 @@ func (s *scene) compareCounts(row incident, before tally, outcomes load.Outcomes
 	})
 }
 
-func (s *scene) failedByView(counted counting) (map[string]int, error) {
+func (s *fixture) failedByView(counted counting) (map[string]int, error) {
 	service := counted.under(s.service)
 	var top loadpb.TopResponse
 	topErr := s.replica.Ask(&top, "top", service, "--once", "--window", wholeRow.String())
@@ -159,7 +159,7 @@ func failedStatuses(row *loadpb.TopRow) int {
 }
 
 // failedInMetrics adds the rises between the samples, so it misses what increase() would miss.
-func (s *scene) failedInMetrics(counted counting, service string) (failed int, err error) {
+func (s *fixture) failedInMetrics(counted counting, service string) (failed int, err error) {
 	names := []string{"traffic_errors", "traffic_refusals", "traffic_tcp_failures"}
 	if counted == loadReports {
 		names = []string{"load_errors"}

@@ -94,8 +94,8 @@ func TestALoginSurvivesTheLossOfItsRegion(t *testing.T) {
 	}
 	west, east := regions["west"], regions["east"]
 	objects := samples(t, "ingress.md", "### Serve HTTPS", "yaml")[0] + "---\n" + samples(t, "ingress.md", heading, "yaml")[0]
-	if said := awaitCommand(t, west.agent, "", "apply", "-f", f.Write("login.yaml", objects)); strings.Contains(said, "warning") {
-		t.Errorf("the manual's objects cause a warning: %s", said)
+	if output := awaitCommand(t, west.agent, "", "apply", "-f", f.Write("login.yaml", objects)); strings.Contains(output, "warning") {
+		t.Errorf("the manual's objects cause a warning: %s", output)
 	}
 	ca := ingresstest.NewAuthority(t)
 	pair := ca.Issue("api", "api.example.com")

@@ -73,8 +73,8 @@ func TestTheGuideFromIngressNginx(t *testing.T) {
 	first, second := &migratingRegion{agent: f.Replicas("east")[0]}, &migratingRegion{agent: f.Replicas("west")[0]}
 	apply := func(r *migratingRegion, objects string) {
 		t.Helper()
-		if said := awaitCommand(t, r.agent, "", "apply", "-f", f.Write("objects.yaml", objects)); strings.Contains(said, "warning") {
-			t.Errorf("the guide's objects cause a warning: %s", said)
+		if output := awaitCommand(t, r.agent, "", "apply", "-f", f.Write("objects.yaml", objects)); strings.Contains(output, "warning") {
+			t.Errorf("the guide's objects cause a warning: %s", output)
 		}
 	}
 	// apply warns until the gateways have reported their first requests.

@@ -193,7 +193,7 @@ func (e *exposed) content(t *testing.T) {
 
 	refused := e.agent.CLI("apply", "-f", e.Write("refused.yaml", route("auth", "auth",
 		"filters: [{type: ExtensionRef, extensionRef: {group: example.org, kind: Login, name: staff}}], "+toPages)))
-	if said := refused.Out + refused.Err; refused.Code == 0 || strings.Contains(said, "remove it") || !strings.Contains(said, "public") {
+	if printed := refused.Out + refused.Err; refused.Code == 0 || strings.Contains(printed, "remove it") || !strings.Contains(printed, "public") {
 		t.Errorf("expected a refusal that does not advise to remove the filter, found %+v", refused)
 	}
 }

@@ -90,8 +90,8 @@ func (g *routedGateway) route(n int) string {
 func (g *routedGateway) request(documents string) *kindspb.ChangeRequest {
 	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load("routes.yaml", []byte(documents), func(string) ([]byte, error) { return nil, fs.ErrNotExist })
-	if len(l.Mistakes) > 0 {
-		g.t.Fatal(l.Mistakes)
+	if len(l.Errors) > 0 {
+		g.t.Fatal(l.Errors)
 	}
 	request := &kindspb.ChangeRequest{}
 	for _, o := range l.Objects {

@@ -143,16 +143,18 @@ func TestWhatTheAPIServerSaysOfWhatUsersWrite(t *testing.T) {
 			"two kinds of failback":       {"{service: checkout, failback: {after: 1m, manual: true}}", "expected either after, or manual: true"},
 			"a gate twice":                {"{service: checkout, safety: {gates: [till, till]}}", "spec.safety.gates: Invalid value: expected each name once"},
 		} {
-			t.Run(name, func(t *testing.T) { said(t, try(ctx, west, v1alpha1.ResourceResolutionPolicies, head+c.spec), c.says) })
+			t.Run(name, func(t *testing.T) {
+				expectRejection(t, try(ctx, west, v1alpha1.ResourceResolutionPolicies, head+c.spec), c.says)
+			})
 		}
 		long := strings.Replace(head, "name: p", "name: "+strings.Repeat("p", 64), 1) + "{service: checkout}"
 		if err := try(ctx, west, v1alpha1.ResourceResolutionPolicies, long); err == nil || !strings.Contains(err.Error(), "metadata.name: expected at most 63 characters") {
 			t.Errorf("a long name: found %v", err)
 		}
 	})
-	t.Run("of drills", func(t *testing.T) { saidOfDrills(t, west) })
-	t.Run("of the examples in the manual", func(t *testing.T) { saidOfExamples(t, west) })
-	t.Run("to kubectl get", func(t *testing.T) { saidToKubectl(t, west) })
+	t.Run("of drills", func(t *testing.T) { checkDrillValidation(t, west) })
+	t.Run("of the examples in the manual", func(t *testing.T) { checkManualExamples(t, west) })
+	t.Run("to kubectl get", func(t *testing.T) { checkKubectlColumns(t, west) })
 	t.Run("of a change", func(t *testing.T) {
 		policies := west.Clients.Federator.FederatorV1alpha1().ResolutionPolicies("shop")
 		p := &v1alpha1.ResolutionPolicy{ObjectMeta: metav1.ObjectMeta{Name: "p"}, Spec: v1alpha1.ResolutionPolicySpec{Service: "checkout"}}
@@ -177,8 +179,8 @@ func TestWhatTheAPIServerSaysOfWhatUsersWrite(t *testing.T) {
 	})
 }
 
-// said fails unless the API server said this, or nothing.
-func said(t *testing.T, err error, want string) {
+// expectRejection fails unless the API server's error contains want. If want is empty, it expects no error.
+func expectRejection(t *testing.T, err error, want string) {
 	t.Helper()
 	text := strings.NewReplacer(`"array": `, "", `"string": `, "", `"object": `, "").Replace(fmt.Sprint(err))         // what rules are about
 	text += regexp.MustCompile(`Invalid value: "[^"]*": `).ReplaceAllString(text, "Invalid value: ")                  // 1.37 repeats it
@@ -188,7 +190,7 @@ func said(t *testing.T, err error, want string) {
 	}
 }
 
-func saidOfDrills(t *testing.T, c *controlplane.Cluster) {
+func checkDrillValidation(t *testing.T, c *controlplane.Cluster) {
 	const head = "apiVersion: federator.dev/v1alpha1\nkind: Drill\nmetadata: {name: d}\nspec: "
 	for name, one := range map[string]struct{ spec, says string }{
 		"the least":                 {"{service: checkout, scope: {region: us-west}, shape: {hold: 5m}}", ""},
@@ -212,7 +214,9 @@ func saidOfDrills(t *testing.T, c *controlplane.Cluster) {
 		"no budget at all":          {"{service: checkout, scope: {region: us-west}, shape: {hold: 5m}, calls: {maxErrorIncreasePercent: 0}}", "expected 0.01 to 100"},
 		"a cluster that cannot be":  {"{service: checkout, scope: {region: us-west, cluster: a.b.c}, shape: {hold: 5m}}", "spec.scope.cluster in body should match"},
 	} {
-		t.Run(name, func(t *testing.T) { said(t, try(t.Context(), c, v1alpha1.ResourceDrills, head+one.spec), one.says) })
+		t.Run(name, func(t *testing.T) {
+			expectRejection(t, try(t.Context(), c, v1alpha1.ResourceDrills, head+one.spec), one.says)
+		})
 	}
 	drills := c.Clients.Federator.FederatorV1alpha1().Drills("shop")
 	have, err := drills.Create(t.Context(), &v1alpha1.Drill{ObjectMeta: metav1.ObjectMeta{Name: "d"}, Spec: v1alpha1.DrillSpec{
@@ -225,18 +229,18 @@ func saidOfDrills(t *testing.T, c *controlplane.Cluster) {
 	changed := have.DeepCopy()
 	changed.Spec.Shape.Hold = "6m"
 	_, err = drills.Update(t.Context(), changed, metav1.UpdateOptions{})
-	said(t, err, "spec: Invalid value: a drill is what it was created as: delete it, which ends it, and create another")
+	expectRejection(t, err, "spec: Invalid value: a drill is what it was created as: delete it, which ends it, and create another")
 	labelled := have.DeepCopy()
 	labelled.Labels = map[string]string{"team": "shop"}
 	labelled, err = drills.Update(t.Context(), labelled, metav1.UpdateOptions{})
 	must.OK(t, err)
 	labelled.Status.Phase = "Dancing"
 	_, err = drills.UpdateStatus(t.Context(), labelled, metav1.UpdateOptions{})
-	said(t, err, `status.phase: Unsupported value: "Dancing"`)
+	expectRejection(t, err, `status.phase: Unsupported value: "Dancing"`)
 }
 
-// saidOfExamples has the API server look at what the manual tells users to write.
-func saidOfExamples(t *testing.T, c *controlplane.Cluster) {
+// checkManualExamples has the API server look at what the manual tells users to write.
+func checkManualExamples(t *testing.T, c *controlplane.Cluster) {
 	pages, err := filepath.Glob("../../docs/*.md")
 	must.OK(t, err)
 	tried := map[string]int{}
@@ -270,8 +274,8 @@ func saidOfExamples(t *testing.T, c *controlplane.Cluster) {
 // TrafficPolicy's fault, the URLs of a Rollout, and the default ResolutionPolicy, which has no service.
 var onlyForApply = regexp.MustCompile(`(?s)kind: TrafficPolicy.*\bduration:|kind: Rollout.*\b(alarms|latency):|kind: ResolutionPolicy\nmetadata: \{name: default\}`)
 
-// saidToKubectl compares the columns that kubectl get prints.
-func saidToKubectl(t *testing.T, c *controlplane.Cluster) {
+// checkKubectlColumns compares the columns that kubectl get prints.
+func checkKubectlColumns(t *testing.T, c *controlplane.Cluster) {
 	config := rest.CopyConfig(c.Config)
 	version := v1alpha1.GroupVersion()
 	config.GroupVersion, config.APIPath, config.NegotiatedSerializer = &version, "/apis", scheme.Codecs.WithoutConversion()

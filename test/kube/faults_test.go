@@ -28,7 +28,7 @@ var (
 
 // faults is three clusters, of which us-west has to bear something.
 type faults struct {
-	*stage
+	*testbed
 	w    *witness
 	gate *gate
 	// west are the agent and the clusterset IPs of us-west.
@@ -36,12 +36,12 @@ type faults struct {
 	ips  map[string]string
 }
 
-// The scenes of one story: each finds what the one before it left. All the time,
+// The steps of one story: each finds what the one before it left. All the time,
 // nobody in the other clusters is sent anywhere wrong.
 func TestImportsAndExportsOutliveTheirAPIServer(t *testing.T) {
 	regions := []string{"us-west", "eu-central", "asia-east"}
-	s := enact(t, map[string]int{"us-west": 1, "eu-central": 1, "asia-east": 1}, regions...)
-	f := &faults{stage: s, west: s.Replicas("us-west")[0], ips: map[string]string{}}
+	s := startTestbed(t, map[string]int{"us-west": 1, "eu-central": 1, "asia-east": 1}, regions...)
+	f := &faults{testbed: s, west: s.Replicas("us-west")[0], ips: map[string]string{}}
 	f.gate = s.through("us-west")
 	s.export("us-west", "checkout", "10.0.0.1", "10.0.0.2")
 	s.export("us-west", "stock", "10.0.0.5")
@@ -270,14 +270,14 @@ func (f *faults) stale(heard time.Time) {
 		if err != nil {
 			return err
 		}
-		said := status.GetImports().GetUnansweredSince().AsTime().Unix()
+		reportedSince := status.GetImports().GetUnansweredSince().AsTime().Unix()
 		for _, c := range status.GetClusters() {
 			if c.GetName() == "us-west-1" {
-				said = min(said, c.GetStaleSince().AsTime().Unix())
+				reportedSince = min(reportedSince, c.GetStaleSince().AsTime().Unix())
 			}
 		}
-		if said < heard.Add(-sooner).Unix() || said == 0 {
-			return fmt.Errorf("status says since %v: %v, %v", time.Unix(said, 0), status.GetClusters(), status.GetImports())
+		if reportedSince < heard.Add(-sooner).Unix() || reportedSince == 0 {
+			return fmt.Errorf("status says since %v: %v, %v", time.Unix(reportedSince, 0), status.GetClusters(), status.GetImports())
 		}
 		found, err := f.west.Problems()
 		if err == nil && (found["source"].GetSince() == nil || found["imports-unanswered"].GetSince() == nil) {

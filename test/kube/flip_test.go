@@ -47,7 +47,7 @@ func TestPerformanceKubernetesHealth(t *testing.T) {
 // timeHealthChanges changes the readiness of an endpoint n times, and returns how long each
 // change took to reach the import in another cluster.
 func timeHealthChanges(t *testing.T, n int) []time.Duration {
-	s := enact(t, map[string]int{"us-west": 1, "eu-central": 1}, "us-west", "eu-central")
+	s := startTestbed(t, map[string]int{"us-west": 1, "eu-central": 1}, "us-west", "eu-central")
 	s.export("us-west", "checkout", "10.0.0.1", "10.0.0.2", "10.0.0.3")
 	s.imported("eu-central", "checkout", "us-west-1")
 	s.lists(soon, "eu-central", "checkout", "us-west-1 10.0.0.1", "us-west-1 10.0.0.2", "us-west-1 10.0.0.3")

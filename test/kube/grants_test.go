@@ -62,7 +62,7 @@ const everywhereRole = "ClusterRole federator"
 // grants are those of the agents of one cluster, which are taken away and given
 // back.
 type grants struct {
-	*stage
+	*testbed
 	region string
 	named  map[privilege]bool // those whose absence was named
 }
@@ -75,7 +75,7 @@ type speaker interface {
 
 // granted are all that the manifests grant, but for those of TestTheSignerOfPodCertificates
 // and of routes.
-func (s *stage) granted() []privilege {
+func (s *testbed) granted() []privilege {
 	var out []privilege
 	for object, text := range s.roles() {
 		for _, r := range slices.DeleteFunc(read[rbacv1.ClusterRole](text).Rules, func(r rbacv1.PolicyRule) bool { return ofSigner(r) || ofRoutes(r) }) {
@@ -91,7 +91,7 @@ func (s *stage) granted() []privilege {
 
 // roles are the objects of the manifests that grant something, by kind and name, with
 // the component that grants most.
-func (s *stage) roles() map[string]string {
+func (s *testbed) roles() map[string]string {
 	s.Helper()
 	text, err := deploy.Render(deploy.Values{Region: "r", Cluster: "c", Expose: "loadbalancer"})
 	must.OK(s, err)

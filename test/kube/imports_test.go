@@ -31,9 +31,9 @@ const (
 	ownShop  = "kind: ExportRule\nname: shops\nspec: {services: [shop/*], clusters: [region:eu-central]}\n"
 )
 
-// The scenes of one story: each finds what the one before it left.
+// The steps of one story: each finds what the one before it left.
 func TestImportsOfTwoRealClusters(t *testing.T) {
-	s := enact(t, map[string]int{"us-west": 1, "eu-central": 3}, "us-west", "eu-central")
+	s := startTestbed(t, map[string]int{"us-west": 1, "eu-central": 3}, "us-west", "eu-central")
 	pod := netip.MustParseAddr("127.201.0.9") // of eu-central
 
 	s.export("us-west", "checkout", "10.0.0.1", "10.0.0.2")
@@ -64,17 +64,17 @@ func TestImportsOfTwoRealClusters(t *testing.T) {
 	})
 	t.Run("users of a namespace write a policy and a drill", func(*testing.T) { s.intents() })
 	t.Run("administrators write defaults", func(*testing.T) { s.defaults() })
-	t.Run("routes", func(t *testing.T) { routes(&scene{t, s, "routes"}) })
+	t.Run("routes", func(t *testing.T) { routes(&fixture{t, s, "routes"}) })
 	t.Run("what is granted is used, and nothing else is asked for", func(t *testing.T) { s.leastPrivilege(t) })
 }
 
 // exports is the client of the ServiceExports of a cluster.
-func (s *stage) exports(region string) mcsclient.ServiceExportInterface {
+func (s *testbed) exports(region string) mcsclient.ServiceExportInterface {
 	return s.world.Cluster(region).Clients.MCS.MulticlusterV1beta1().ServiceExports(shop)
 }
 
 // virtual asks the DNS of every replica, of eu-central from a pod there.
-func (s *stage) virtual(t *testing.T, pod netip.Addr, ip string) {
+func (s *testbed) virtual(t *testing.T, pod netip.Addr, ip string) {
 	for _, r := range s.Replicas("eu-central") {
 		s.Until(soon, r.String()+" to say who writes the imports", func() error {
 			writer, err := s.writer("eu-central")
@@ -95,7 +95,7 @@ func (s *stage) virtual(t *testing.T, pod netip.Addr, ip string) {
 }
 
 // toZero takes all endpoints away, and brings others.
-func (s *stage) toZero(pod netip.Addr, ip string) {
+func (s *testbed) toZero(pod netip.Addr, ip string) {
 	s.serve("us-west", "checkout")
 	s.lists(soon, "eu-central", "checkout")
 	s.answers(s.Replicas("eu-central")[0], pod, checkout, dns.TypeA, "A "+ip)
@@ -105,7 +105,7 @@ func (s *stage) toZero(pod netip.Addr, ip string) {
 
 // refused has an export rule forbid the export for a while, and returns where the
 // service is reached afterwards.
-func (s *stage) refused(pod netip.Addr) string {
+func (s *testbed) refused(pod netip.Addr) string {
 	eu := s.Replicas("eu-central")[0]
 	s.Pipe(ownShop, "export-rule", "apply", "-f", "-", "--force", "--socket", eu.Sock).OK(s)
 	s.says("us-west", "checkout", "Ready=False ExportRefused")
@@ -120,7 +120,7 @@ func (s *stage) refused(pod netip.Addr) string {
 }
 
 // nearer has eu-central export for a while, be evacuated, and lose its endpoint.
-func (s *stage) nearer() {
+func (s *testbed) nearer() {
 	eu := s.Replicas("eu-central")[0]
 	s.export("eu-central", "checkout", "10.1.0.1")
 	s.imported("eu-central", "checkout", "eu-central-1", "us-west-1")
@@ -143,7 +143,7 @@ func (s *stage) nearer() {
 }
 
 // away stops the API server of eu-central for a while.
-func (s *stage) away(t *testing.T, pod netip.Addr, ip string) {
+func (s *testbed) away(t *testing.T, pod netip.Addr, ip string) {
 	c := s.world.Cluster("eu-central")
 	must.OK(s, c.StopAPIServer())
 	replicas := s.Replicas("eu-central")
@@ -187,7 +187,7 @@ func (s *stage) away(t *testing.T, pod netip.Addr, ip string) {
 }
 
 // succession kills the writer of eu-central, and whoever follows it.
-func (s *stage) succession(t *testing.T) {
+func (s *testbed) succession(t *testing.T) {
 	var old, next *fleet.Replica
 	holds := func(other *fleet.Replica) func() error {
 		return func() (err error) {
@@ -213,7 +213,7 @@ func (s *stage) succession(t *testing.T) {
 // givenUp ends the writer of a region, which gives the Lease up: nobody waits for it to
 // run out. It returns which replica that was. A writer has 3 s for that, and its API server
 // may be slower once: then it is started again, and another is ended.
-func (s *stage) givenUp(t *testing.T, region string) *fleet.Replica {
+func (s *testbed) givenUp(t *testing.T, region string) *fleet.Replica {
 	for try := 1; ; try++ {
 		last, holders, took := s.handover(t, region)
 		if len(holders) == 3 && holders[1] == "" {
@@ -231,7 +231,7 @@ func (s *stage) givenUp(t *testing.T, region string) *fleet.Replica {
 
 // handover ends the writer of a region, and returns who held the Lease from then on until
 // another did, and how long that took.
-func (s *stage) handover(t *testing.T, region string) (last *fleet.Replica, holders []string, took time.Duration) {
+func (s *testbed) handover(t *testing.T, region string) (last *fleet.Replica, holders []string, took time.Duration) {
 	ctx, cancel := context.WithTimeout(t.Context(), late)
 	defer cancel()
 	core, err := controlplane.ForWatches(s.world.Cluster(region).Config)
@@ -262,7 +262,7 @@ func (s *stage) handover(t *testing.T, region string) (last *fleet.Replica, hold
 
 // conflict has two clusters disagree about the type of a service, until the older
 // export goes: what is there then becomes the other type, in its place.
-func (s *stage) conflict(pod netip.Addr) {
+func (s *testbed) conflict(pod netip.Addr) {
 	west := s.world.Cluster("us-west")
 	db := "db.shop.svc.clusterset.local."
 	ports := []corev1.ServicePort{{Name: "http", Port: 80}}
@@ -289,7 +289,7 @@ func (s *stage) conflict(pod netip.Addr) {
 }
 
 // anotherPort gives a service one more port, which its import gets, too.
-func (s *stage) anotherPort() {
+func (s *testbed) anotherPort() {
 	services := s.world.Cluster("us-west").Clients.Core.CoreV1().Services(shop)
 	have, err := services.Get(context.Background(), "checkout", metav1.GetOptions{})
 	must.OK(s, err)
@@ -306,7 +306,7 @@ func (s *stage) anotherPort() {
 }
 
 // told waits for Events, "KIND REASON".
-func (s *stage) told(region, in string, want ...string) {
+func (s *testbed) told(region, in string, want ...string) {
 	s.Helper()
 	s.Until(soon, fmt.Sprintf("Events %v in %s of %s", want, in, region), func() error {
 		list, err := s.world.Cluster(region).Clients.Core.CoreV1().Events(in).List(context.Background(), metav1.ListOptions{})
@@ -329,7 +329,7 @@ func (s *stage) told(region, in string, want ...string) {
 }
 
 // gone waits until nothing is left of an import.
-func (s *stage) gone(region, name string) {
+func (s *testbed) gone(region, name string) {
 	s.Helper()
 	c := s.world.Cluster(region).Clients
 	s.Until(soon, name+" to be gone from "+region, func() error {
@@ -347,7 +347,7 @@ func (s *stage) gone(region, name string) {
 }
 
 // ready waits for exactly these ready endpoints, whatever else is listed.
-func (s *stage) ready(within time.Duration, region, name string, want ...string) {
+func (s *testbed) ready(within time.Duration, region, name string, want ...string) {
 	s.Helper()
 	s.Until(within, fmt.Sprintf("clients of %s in %s to be sent to %v", name, region, want), func() error {
 		all, err := s.listed(region, name)
@@ -361,7 +361,7 @@ func (s *stage) ready(within time.Duration, region, name string, want ...string)
 
 // leastPrivilege compares what the agents asked of their API servers with what the
 // manifests grant.
-func (s *stage) leastPrivilege(t *testing.T) {
+func (s *testbed) leastPrivilege(t *testing.T) {
 	used, refused := map[string]bool{}, map[string]bool{}
 	for _, c := range s.world.Clusters {
 		for _, r := range s.requests(c.Name) {

@@ -19,7 +19,7 @@ import (
 
 // intents has users of us-west write a policy and a drill for checkout, which the
 // agents know of with the rights that the manifests grant.
-func (s *stage) intents() {
+func (s *testbed) intents() {
 	west := s.world.Cluster("us-west")
 	for _, c := range s.world.Clusters {
 		must.OK(s, installOwn(context.Background(), c))
@@ -68,7 +68,7 @@ func (s *stage) intents() {
 
 // createDefaults creates a NamespacePolicy and a FederationPolicy in us-west, which deny nothing. Both are named "baseline".
 // It returns the client of each resource.
-func (s *stage) createDefaults() map[string]dynamic.ResourceInterface {
+func (s *testbed) createDefaults() map[string]dynamic.ResourceInterface {
 	s.Helper()
 	clients := map[string]dynamic.ResourceInterface{}
 	for resource, text := range map[string]string{
@@ -85,7 +85,7 @@ func (s *stage) createDefaults() map[string]dynamic.ResourceInterface {
 }
 
 // defaults expects the policies of createDefaults to be accepted, and to reach the other region until they are deleted.
-func (s *stage) defaults() {
+func (s *testbed) defaults() {
 	eu := s.Replicas("eu-central")[0]
 	for resource, client := range s.createDefaults() {
 		listed := func(want bool) {

@@ -30,7 +30,7 @@ func foreign(all pairs) pairs {
 }
 
 // carrying waits for an import with exactly these labels and annotations.
-func carrying(x *scene, region, name string, labels, annotations pairs) {
+func carrying(x *fixture, region, name string, labels, annotations pairs) {
 	x.Helper()
 	x.importedAs(region, name, func(i *mcs.ServiceImport) error {
 		if l, a := foreign(i.Labels), foreign(i.Annotations); !maps.Equal(l, labels) || !maps.Equal(a, annotations) {
@@ -40,7 +40,7 @@ func carrying(x *scene, region, name string, labels, annotations pairs) {
 	})
 }
 
-func exportedMetadata(x *scene) {
+func exportedMetadata(x *fixture) {
 	ctx := context.Background()
 	_, err := x.of(west).Clients.Core.CoreV1().Services(x.ns).Create(ctx, &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: "web", Labels: pairs{"of": "the-service"}, Annotations: pairs{"of": "the-service"}}, Spec: web(),
@@ -87,7 +87,7 @@ func policed(policy corev1.ServiceInternalTrafficPolicy, distribution string) co
 
 // policing waits for an import with these traffic policies, and sees that the derived
 // Service leads to every node all the same.
-func policing(x *scene, region, name, policy, distribution string) {
+func policing(x *fixture, region, name, policy, distribution string) {
 	x.Helper()
 	i := x.importedAs(region, name, func(i *mcs.ServiceImport) error {
 		is := i.Spec
@@ -103,7 +103,7 @@ func policing(x *scene, region, name, policy, distribution string) {
 	}
 }
 
-func trafficPolicies(x *scene) {
+func trafficPolicies(x *fixture) {
 	for name, spec := range map[string]corev1.ServiceSpec{
 		"plain": web(), "local": policed(corev1.ServiceInternalTrafficPolicyLocal, ""), "close": policed("", corev1.ServiceTrafficDistributionPreferClose),
 	} {
@@ -119,7 +119,7 @@ func trafficPolicies(x *scene) {
 }
 
 // carriedDisagreements are those about what is said of a service besides.
-func carriedDisagreements(x *scene) []disagreement {
+func carriedDisagreements(x *fixture) []disagreement {
 	labels := func(l, a pairs) func(string) { return func(name string) { carrying(x, asia, name, l, a) } }
 	policies := func(policy, distribution string) func(string) {
 		return func(name string) { policing(x, asia, name, policy, distribution) }

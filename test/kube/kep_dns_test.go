@@ -10,7 +10,7 @@ import (
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 )
 
-func dnsOfClustersetIP(x *scene) {
+func dnsOfClustersetIP(x *fixture) {
 	x.put(west, "web", served(corev1.ServicePort{Name: "http", Port: 80}, corev1.ServicePort{Name: "dns", Port: 53, Protocol: corev1.ProtocolUDP}, corev1.ServicePort{Name: "dns-tcp", Port: 53}), "10.0.0.1")
 	x.put(west, "unnamed", served(corev1.ServicePort{Port: 80}), "10.0.0.1")
 	x.export(west, "web")
@@ -46,7 +46,7 @@ func database() corev1.ServiceSpec {
 	return spec
 }
 
-func headless(x *scene) {
+func headless(x *fixture) {
 	x.put(west, "db", database(), "db-0=10.0.0.1", "db-1=10.0.0.2", "db-2=10.0.0.3!")
 	x.put(eu, "db", database(), "db-0=10.1.0.1")
 	x.export(west, "db")
@@ -59,7 +59,7 @@ func headless(x *scene) {
 	}
 }
 
-func dnsOfHeadless(x *scene) {
+func dnsOfHeadless(x *fixture) {
 	x.put(west, "db", database(), "db-0=10.0.0.1", "db-1=10.0.0.2", "db-2=10.0.0.3!", "db-0=fd00:1::1")
 	x.put(eu, "db", database(), "db-0=10.1.0.1")
 	x.export(west, "db")

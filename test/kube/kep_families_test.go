@@ -15,7 +15,7 @@ import (
 )
 
 // ipFamilies has services without endpoints, so that their Services alone say.
-func ipFamilies(x *scene) {
+func ipFamilies(x *fixture) {
 	single := func(family corev1.IPFamily) corev1.ServiceSpec {
 		spec := web()
 		spec.IPFamilies = []corev1.IPFamily{family}

@@ -14,7 +14,7 @@ import (
 )
 
 // having waits for an import with exactly these ports.
-func having(x *scene, region, name string, want ...mcs.ServicePort) {
+func having(x *fixture, region, name string, want ...mcs.ServicePort) {
 	x.Helper()
 	x.importedAs(region, name, func(i *mcs.ServiceImport) error {
 		same := func(a, b mcs.ServicePort) bool {
@@ -38,7 +38,7 @@ func port(name string, number int32) mcs.ServicePort {
 	return mcs.ServicePort{Name: name, Port: number, Protocol: corev1.ProtocolTCP}
 }
 
-func ports(x *scene) {
+func ports(x *fixture) {
 	h2c := "kubernetes.io/h2c"
 	x.put(west, "named", served(corev1.ServicePort{Name: "dns", Port: 53, Protocol: corev1.ProtocolUDP}, corev1.ServicePort{Name: "http", Port: 80, AppProtocol: &h2c}), "10.0.0.1")
 	x.put(west, "unnamed", served(corev1.ServicePort{Port: 8080}), "10.0.0.1")
@@ -61,7 +61,7 @@ func sticky(seconds int32) corev1.ServiceSpec {
 }
 
 // sticking waits for an import with that session affinity, 0 for none.
-func sticking(x *scene, region, name string, seconds int32) {
+func sticking(x *fixture, region, name string, seconds int32) {
 	x.Helper()
 	x.importedAs(region, name, func(i *mcs.ServiceImport) error {
 		c := i.Spec.SessionAffinityConfig
@@ -73,7 +73,7 @@ func sticking(x *scene, region, name string, seconds int32) {
 	})
 }
 
-func affinity(x *scene) {
+func affinity(x *fixture) {
 	x.put(west, "sticky", sticky(600), "10.0.0.1")
 	x.put(west, "loose", web(), "10.0.0.1")
 	x.export(west, "sticky")
@@ -82,7 +82,7 @@ func affinity(x *scene) {
 	sticking(x, eu, "loose", 0)
 }
 
-func serviceTypes(x *scene) {
+func serviceTypes(x *fixture) {
 	for name, kind := range map[string]corev1.ServiceType{"node": corev1.ServiceTypeNodePort, "balancer": corev1.ServiceTypeLoadBalancer} {
 		spec := web()
 		spec.Type = kind
@@ -94,7 +94,7 @@ func serviceTypes(x *scene) {
 	}
 }
 
-func invalid(x *scene) {
+func invalid(x *fixture) {
 	x.put(west, "elsewhere", corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName, ExternalName: "example.com"})
 	for name, reason := range map[string]string{"elsewhere": "InvalidServiceType", "missing": "NoService"} {
 		x.export(west, name)
@@ -135,7 +135,7 @@ func (d *disagreement) exported(n int) mcs.ServiceExportSpec {
 	return mcs.ServiceExportSpec{}
 }
 
-func disagreements(x *scene) []disagreement {
+func disagreements(x *fixture) []disagreement {
 	h2c := "kubernetes.io/h2c"
 	none := web()
 	none.ClusterIP = corev1.ClusterIPNone
@@ -172,7 +172,7 @@ func disagreements(x *scene) []disagreement {
 
 // conflicts has us-west export first, eu-central export something else, and us-west
 // export no more; asia-east sees what holds.
-func conflicts(x *scene) {
+func conflicts(x *fixture) {
 	cases, last := disagreements(x), time.Time{}
 	for _, c := range cases {
 		x.put(west, c.name, c.older, "10.0.0.1")
@@ -203,7 +203,7 @@ func conflicts(x *scene) {
 	}
 }
 
-func portUnion(x *scene) {
+func portUnion(x *fixture) {
 	for i, spec := range []corev1.ServiceSpec{
 		web(), served(corev1.ServicePort{Name: "http", Port: 8000}, corev1.ServicePort{Name: "grpc", Port: 90}),
 	} {

@@ -20,7 +20,7 @@ import (
 	"github.com/federator/federator/internal/test/must"
 )
 
-// The regions of the stage, one cluster each.
+// The regions of the testbed, one cluster each.
 const (
 	west = "us-west"
 	eu   = "eu-central"
@@ -39,11 +39,11 @@ func served(ports ...corev1.ServicePort) corev1.ServiceSpec { return corev1.Serv
 // named after it: three regions of one cluster each, with real API servers. Those
 // about a single importing cluster are in kube/imports, too.
 func TestKEP1645(t *testing.T) {
-	s := enact(t, map[string]int{west: 1, eu: 1, asia: 1}, west, eu, asia)
+	s := startTestbed(t, map[string]int{west: 1, eu: 1, asia: 1}, west, eu, asia)
 	t.Run("rules", func(t *testing.T) {
 		for i, rule := range []struct {
 			name  string
-			holds func(*scene)
+			holds func(*fixture)
 			in    []string
 		}{
 			{"every cluster with the namespace imports the service, the exporting one included", importedByAll, []string{west, eu}},
@@ -70,20 +70,20 @@ func TestKEP1645(t *testing.T) {
 		} {
 			t.Run(rule.name, func(t *testing.T) {
 				t.Parallel()
-				x := &scene{t, s, fmt.Sprintf("kep-%d", i+1)}
+				x := &fixture{t, s, fmt.Sprintf("kep-%d", i+1)}
 				x.inNamespaces(rule.in...)
 				rule.holds(x)
 			})
 		}
 	})
 	t.Run("what a cluster exported goes when it leaves", func(t *testing.T) {
-		x := &scene{t, s, "kep-leaving"}
+		x := &fixture{t, s, "kep-leaving"}
 		x.inNamespaces(everywhere()...)
 		leaving(x)
 	})
 }
 
-func importedByAll(x *scene) {
+func importedByAll(x *fixture) {
 	x.put(west, "web", web(), "10.0.0.1")
 	x.export(west, "web")
 	x.imported(west, "web", west)
@@ -93,7 +93,7 @@ func importedByAll(x *scene) {
 	x.imported(asia, "web", west)
 }
 
-func onlyExported(x *scene) {
+func onlyExported(x *fixture) {
 	x.put(eu, "web", web(), "10.1.0.1")
 	x.put(west, "web", web(), "10.0.0.1")
 	x.export(west, "web")
@@ -106,7 +106,7 @@ func onlyExported(x *scene) {
 	x.lists(eu, "web", "eu-central 10.1.0.1") // the nearest first; see kube/DESIGN.md
 }
 
-func lifetime(x *scene) {
+func lifetime(x *fixture) {
 	for i, region := range []string{west, eu} {
 		x.put(region, "web", web(), fmt.Sprintf("10.%d.0.1", i))
 		x.export(region, "web")
@@ -122,7 +122,7 @@ func lifetime(x *scene) {
 	x.absent("web", everywhere()...)
 }
 
-func namespaces(x *scene) {
+func namespaces(x *fixture) {
 	x.put(west, "web", web(), "10.0.0.1")
 	x.export(west, "web")
 	for _, region := range everywhere() {
@@ -147,7 +147,7 @@ func namespaces(x *scene) {
 	x.absent("web", eu, asia)
 }
 
-func clustersetIP(x *scene) {
+func clustersetIP(x *fixture) {
 	seen := map[string]string{}
 	before := map[string]*mcs.ServiceImport{}
 	for _, name := range []string{"one", "two"} {
@@ -181,7 +181,7 @@ func clustersetIP(x *scene) {
 	}
 }
 
-func labelled(x *scene) {
+func labelled(x *fixture) {
 	for i, region := range []string{west, eu} {
 		spec := web()
 		spec.ClusterIP = corev1.ClusterIPNone // so that all are listed
@@ -208,7 +208,7 @@ func labelled(x *scene) {
 	}
 }
 
-func readiness(x *scene) {
+func readiness(x *fixture) {
 	x.put(west, "web", web(), "10.0.0.1", "10.0.0.2!")
 	x.export(west, "web")
 	x.lists(eu, "web", "us-west 10.0.0.1", "us-west 10.0.0.2!")
@@ -218,7 +218,7 @@ func readiness(x *scene) {
 	x.lists(eu, "web", "us-west 10.0.0.2")
 }
 
-func toNone(x *scene) {
+func toNone(x *fixture) {
 	for i, region := range []string{west, eu} {
 		x.put(region, "web", web(), fmt.Sprintf("10.%d.0.1", i))
 		x.export(region, "web")
@@ -237,7 +237,7 @@ func toNone(x *scene) {
 	x.lists(west, "web", "us-west 10.0.0.9")
 }
 
-func untouched(x *scene) {
+func untouched(x *fixture) {
 	x.put(eu, "web", web(), "10.1.0.1")
 	core := x.of(eu).Clients.Core
 	look := func() (versions []string) {
@@ -260,7 +260,7 @@ func untouched(x *scene) {
 	}
 }
 
-func leaving(x *scene) {
+func leaving(x *fixture) {
 	for i, region := range []string{eu, asia} {
 		x.put(region, "both", web(), fmt.Sprintf("10.%d.0.1", i+1))
 		x.export(region, "both")
@@ -269,9 +269,9 @@ func leaving(x *scene) {
 	x.export(asia, "alone")
 	x.imported(west, "both", eu, asia)
 	x.imported(west, "alone", asia)
-	x.stage.Replicas(asia)[0].Stop()
-	x.stage.Replicas(eu)[0].CLI("region", "remove", asia, "--force") // confirms, whether west finds it silent yet or not
-	x.stage.Replicas(west)[0].CLI("region", "remove", asia, "--force").OK(x)
+	x.testbed.Replicas(asia)[0].Stop()
+	x.testbed.Replicas(eu)[0].CLI("region", "remove", asia, "--force") // confirms, whether west finds it silent yet or not
+	x.testbed.Replicas(west)[0].CLI("region", "remove", asia, "--force").OK(x)
 	x.imported(west, "both", eu)
 	x.lists(west, "both", "eu-central 10.1.0.1")
 	x.absent("alone", west, eu)

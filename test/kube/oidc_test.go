@@ -52,16 +52,16 @@ func throughOpenID(t *testing.T, west, eu *site) {
 	reviewed := func(socket string) (string, error) {
 		wait.For(t.Context(), 500*time.Millisecond)
 		asked++
-		said := west.fleet.Run("svid", "jwt", "--workload-api", socket, "--audience", "kubernetes", "--audience", fmt.Sprint(asked))
-		if said.Code != 0 {
-			return "", errors.New(said.Err)
+		result := west.fleet.Run("svid", "jwt", "--workload-api", socket, "--audience", "kubernetes", "--audience", fmt.Sprint(asked))
+		if result.Code != 0 {
+			return "", errors.New(result.Err)
 		}
-		review := &authentication.TokenReview{Spec: authentication.TokenReviewSpec{Token: strings.TrimSpace(said.Out)}}
+		review := &authentication.TokenReview{Spec: authentication.TokenReviewSpec{Token: strings.TrimSpace(result.Out)}}
 		review, err := eu.Clients.Core.AuthenticationV1().TokenReviews().Create(t.Context(), review, metav1.CreateOptions{})
 		if err == nil && review.Status.User.Username != webID {
 			err = fmt.Errorf("expected the user %s, found %+v", webID, review.Status)
 		}
-		header, _, _ := strings.Cut(said.Out, ".")
+		header, _, _ := strings.Cut(result.Out, ".")
 		return header, err
 	}
 	first := map[string]string{} // by socket

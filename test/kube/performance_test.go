@@ -27,7 +27,7 @@ func TestPerformanceKubernetesEdit(t *testing.T) {
 		t.Skip("real Kubernetes needs root")
 	}
 	const region = "us-west"
-	s := enact(t, map[string]int{region: 1}, region)
+	s := startTestbed(t, map[string]int{region: 1}, region)
 	small, large := crowd{services: 10}, crowd{services: result.Size(3000, 30)}
 
 	must.OK(t, small.export(s.world.Cluster(region)))
@@ -51,14 +51,14 @@ func TestPerformanceKubernetesEdit(t *testing.T) {
 }
 
 // awaitCrowd waits until DNS answers for the services from first on.
-func (s *stage) awaitCrowd(region string, c crowd, first int) {
+func (s *testbed) awaitCrowd(region string, c crowd, first int) {
 	for i := first; i < c.services; i++ {
 		s.awaitAddresses(region, c.name(i), c.endpoints(i))
 	}
 }
 
 // medianEdit gives services new addresses, one after another. Each series needs its own number.
-func (s *stage) medianEdit(region string, c crowd, series byte) time.Duration {
+func (s *testbed) medianEdit(region string, c crowd, series byte) time.Duration {
 	const edits = 15
 	var took []time.Duration
 	for n := range edits {
@@ -77,7 +77,7 @@ func (s *stage) medianEdit(region string, c crowd, series byte) time.Duration {
 }
 
 // awaitAddresses returns when DNS first answers a client outside the cluster with only these addresses.
-func (s *stage) awaitAddresses(region, name string, want []string) time.Time {
+func (s *testbed) awaitAddresses(region, name string, want []string) time.Time {
 	return performance.Poll(s.Fleet, "DNS to answer for "+name, func() error {
 		got, err := s.Replicas(region)[0].Lookup(fleet.ServiceName(shop + "/" + name))
 		if err == nil && (len(got) == 0 || slices.ContainsFunc(got, func(a string) bool { return !slices.Contains(want, a) })) {

@@ -154,7 +154,7 @@ func (g *grants) balance() {
 }
 
 func (g *grants) ofPods(t *testing.T) {
-	here := &grants{stage: g.stage, region: "eu-central", named: g.named}
+	here := &grants{testbed: g.testbed, region: "eu-central", named: g.named}
 	ctx, core := t.Context(), g.world.Cluster("eu-central").Clients.Core.CoreV1()
 	maps, secrets := core.ConfigMaps(namespace), core.Secrets(namespace)
 	key, err := age.GenerateX25519Identity() //lint:ignore SA1019 a recovery key is an X25519 key

@@ -25,8 +25,8 @@ import (
 // What agents need is taken away from an agent in us-west, what only pods need from
 // pods in eu-central: every verb of the manifests, whatever they privilege.
 func TestAnyRightThatIsMissingIsNamedInTheLogAndInCheck(t *testing.T) {
-	s := enact(t, map[string]int{"us-west": 1}, "us-west", "eu-central")
-	g := &grants{stage: s, region: "us-west", named: map[privilege]bool{}}
+	s := startTestbed(t, map[string]int{"us-west": 1}, "us-west", "eu-central")
+	g := &grants{testbed: s, region: "us-west", named: map[privilege]bool{}}
 	g.ofAgents(t)
 	g.ofPods(t)
 	for _, one := range s.granted() {
@@ -117,7 +117,7 @@ func (g *grants) writes(agent *fleet.Replica) {
 func unwritable(log string) map[string]int {
 	told, last := map[string]int{}, map[string]bool{}
 	for line := range strings.Lines(log) {
-		if !strings.Contains(line, "the status of an object could not be written") {
+		if !strings.Contains(line, "could not update the status of an object") {
 			continue
 		}
 		_, rest, _ := strings.Cut(line, "object=")

@@ -20,7 +20,7 @@ import (
 // and so writes as soon as it may: before all that decides the plans is known, if it
 // did not wait.
 func TestAReplicaThatRestartsAndFindsAllAsItShouldBeWritesNothing(t *testing.T) {
-	s := enact(t, map[string]int{"us-west": 1}, "us-west")
+	s := startTestbed(t, map[string]int{"us-west": 1}, "us-west")
 	core, ctx := s.world.Cluster("us-west").Clients.Core, context.Background()
 	nodes, err := core.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	must.OK(s, err)
@@ -79,7 +79,7 @@ func TestAReplicaThatRestartsAndFindsAllAsItShouldBeWritesNothing(t *testing.T) 
 
 // comesBack kills the replica of a region, and waits until it has looked at its imports,
 // of which there are so many, and writes: that of a service that is exported to see it.
-func (s *stage) comesBack(t *testing.T, region, proof string, imports int) {
+func (s *testbed) comesBack(t *testing.T, region, proof string, imports int) {
 	r := s.Replicas(region)[0]
 	r.Kill()
 	r.Start("--config", s.config[region])
@@ -98,7 +98,7 @@ func (s *stage) comesBack(t *testing.T, region, proof string, imports int) {
 }
 
 // versions are the resource versions of an import and of what belongs to it.
-func (s *stage) versions(region, name string) map[string]string {
+func (s *testbed) versions(region, name string) map[string]string {
 	s.Helper()
 	clients, ctx := s.world.Cluster(region).Clients, context.Background()
 	out := map[string]string{}

@@ -41,7 +41,7 @@ func resourceOf(kind string) schema.GroupVersionResource {
 
 // routes installs the Gateway API under running replicas, and then writes what Flagger and Argo
 // Rollouts write. The EndpointSlices of the imports show where kube-proxy sends connections.
-func routes(x *scene) {
+func routes(x *fixture) {
 	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "sigs.k8s.io/gateway-api").Output()
 	must.OK(x, err)
 	for _, region := range []string{west, eu} {
@@ -61,7 +61,7 @@ func flaggerRoute(weight int) string {
 		{group: "", kind: Service, name: web-primary, port: 80, weight: %d}, {group: "", kind: Service, name: web-canary, port: 80, weight: %d}]}]}`, 100-weight, weight)
 }
 
-func flagger(x *scene) {
+func flagger(x *fixture) {
 	initialize := func(region, primary string) {
 		x.put(region, "web", web(), primary)
 		x.put(region, "web-primary", web(), primary)
@@ -104,7 +104,7 @@ func flagger(x *scene) {
 }
 
 // argoRollouts starts with two backends that select the same pod, and appends a header rule.
-func argoRollouts(x *scene) {
+func argoRollouts(x *fixture) {
 	route := func(weight int, more string) string {
 		return fmt.Sprintf(`{parentRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: api}], rules: [
 			{backendRefs: [{name: api-stable, port: 80, weight: %d}, {name: api-canary, port: 80, weight: %d}]}, %s]}`, 100-weight, weight, more)
@@ -122,7 +122,7 @@ func argoRollouts(x *scene) {
 	x.ready(west, "api", "10.1.1.1")
 }
 
-func policiesAndRollouts(x *scene) {
+func policiesAndRollouts(x *fixture) {
 	x.accepted(eu, "TrafficPolicy", "api", `{targetRefs: [{kind: Service, name: api}], timeouts: {request: 1.5s}}`)
 	x.accepted(eu, "TelemetryPolicy", "api", `{targetRefs: [{kind: Service, name: api}], accessLog: {}}`)
 	x.write(eu, "MTLSPolicy", "api", `{}`)
@@ -131,7 +131,7 @@ func policiesAndRollouts(x *scene) {
 		x.write(eu, "AccessPolicy", name, `{targetRefs: [{kind: Service, name: api}], deny: [{paths: [/`+name+`]}]}`)
 		x.reports(eu, "AccessPolicy", name, "Accepted=True Accepted")
 	}
-	observer := x.stage.Replicas(west)[0]
+	observer := x.testbed.Replicas(west)[0]
 	denies := func(path string, want bool) {
 		x.Helper()
 		await.Until(x, soon, fmt.Sprintf("the denial of %s to be %v", path, want), func() error {
@@ -157,18 +157,18 @@ func policiesAndRollouts(x *scene) {
 	denies("/orphaned", true)
 }
 
-func (x *scene) exportWithRoutes(region, name string) {
+func (x *fixture) exportWithRoutes(region, name string) {
 	x.Helper()
 	export := &mcs.ServiceExport{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{"federator.dev/routes": "true"}}}
 	_, err := x.exports(region).Create(x.Context(), export, metav1.CreateOptions{})
 	must.OK(x, err)
 }
 
-func (x *scene) objects(region, kind string) dynamic.ResourceInterface {
+func (x *fixture) objects(region, kind string) dynamic.ResourceInterface {
 	return x.of(region).Dynamic.Resource(resourceOf(kind)).Namespace(x.ns)
 }
 
-func (x *scene) get(region, kind, name string) *unstructured.Unstructured {
+func (x *fixture) get(region, kind, name string) *unstructured.Unstructured {
 	x.Helper()
 	o, err := x.objects(region, kind).Get(x.Context(), name, metav1.GetOptions{})
 	must.OK(x, err)
@@ -176,7 +176,7 @@ func (x *scene) get(region, kind, name string) *unstructured.Unstructured {
 }
 
 // write applies an object.
-func (x *scene) write(region, kind, name, spec string) {
+func (x *fixture) write(region, kind, name, spec string) {
 	x.Helper()
 	spec = strings.ReplaceAll(spec, "\t", " ")
 	body, err := yaml.YAMLToJSON(fmt.Appendf(nil, "{apiVersion: %s, kind: %s, metadata: {name: %s}, spec: %s}", resourceOf(kind).GroupVersion(), kind, name, spec))
@@ -186,7 +186,7 @@ func (x *scene) write(region, kind, name, spec string) {
 }
 
 // accepted applies an object, and waits as Flagger does.
-func (x *scene) accepted(region, kind, name, spec string) {
+func (x *fixture) accepted(region, kind, name, spec string) {
 	x.Helper()
 	x.write(region, kind, name, spec)
 	x.reports(region, kind, name, "Accepted=True Accepted", "ResolvedRefs=True ResolvedRefs")
@@ -194,7 +194,7 @@ func (x *scene) accepted(region, kind, name, spec string) {
 
 // reports waits for conditions of the current generation, each as "TYPE=STATUS REASON". Those of a
 // route must be in an entry with exactly its parent reference.
-func (x *scene) reports(region, kind, name string, want ...string) {
+func (x *fixture) reports(region, kind, name string, want ...string) {
 	x.Helper()
 	await.Until(x, soon, fmt.Sprintf("%s %s in %s to report %q", kind, name, region, want), func() error {
 		var o struct {
@@ -230,7 +230,7 @@ func (x *scene) reports(region, kind, name string, want ...string) {
 }
 
 // ready waits until exactly these addresses of an import receive connections.
-func (x *scene) ready(region, name string, want ...string) {
+func (x *fixture) ready(region, name string, want ...string) {
 	x.Helper()
 	await.Until(x, soon, fmt.Sprintf("%s in %s to lead to %v", name, region, want), func() error {
 		all, err := x.slices(region, name)

@@ -38,7 +38,7 @@ func TestThousandsOfServicesAreImportedByAnotherCluster(t *testing.T) {
 		t.Log("the short form; FULL=1 takes ten times as many")
 	}
 	t.Logf("%d services with %d endpoints each, %d endpoints turned", c.services, perService, turned)
-	s := enactAlone(t, map[string]int{"us-west": 1, "eu-central": 1}, "us-west", "eu-central")
+	s := startTestbedAlone(t, map[string]int{"us-west": 1, "eu-central": 1}, "us-west", "eu-central")
 	regions := []string{"us-west", "eu-central"}
 	mirrors, empty := map[string]*mirror{}, map[string]usage{}
 	for _, region := range regions {
@@ -73,7 +73,7 @@ func TestThousandsOfServicesAreImportedByAnotherCluster(t *testing.T) {
 }
 
 // bill writes a line about what an agent took to import the crowd.
-func (s *stage) bill(w *tabwriter.Writer, c crowd, region string, begun time.Time, created, took time.Duration, empty, now usage) {
+func (s *testbed) bill(w *tabwriter.Writer, c crowd, region string, begun time.Time, created, took time.Duration, empty, now usage) {
 	s.Helper()
 	all := s.asked(region, begun)
 	during := slices.IndexFunc(all, func(a asking) bool { return a.at.After(begun.Add(took)) })
@@ -89,7 +89,7 @@ func (s *stage) bill(w *tabwriter.Writer, c crowd, region string, begun time.Tim
 
 // light returns what an agent takes for each endpoint of the crowd, and fails the test
 // if that is too much.
-func (s *stage) light(c crowd, region string, empty, now usage) (each int64) {
+func (s *testbed) light(c crowd, region string, empty, now usage) (each int64) {
 	s.Helper()
 	n := int64(c.services * perService)
 	if each = (now.resident - empty.resident) / n; each > endpointBytes {
@@ -100,7 +100,7 @@ func (s *stage) light(c crowd, region string, empty, now usage) (each int64) {
 
 // turnSome turns one endpoint after another, each of another service, and waits until
 // the importing cluster lists it as not ready.
-func (s *stage) turnSome(t *testing.T, eu *mirror, c crowd, n int, long time.Duration) {
+func (s *testbed) turnSome(t *testing.T, eu *mirror, c crowd, n int, long time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	west := s.world.Cluster("us-west").Clients.Core.DiscoveryV1().EndpointSlices(shop)
@@ -133,7 +133,7 @@ func (s *stage) turnSome(t *testing.T, eu *mirror, c crowd, n int, long time.Dur
 }
 
 // used is what the agent of each region takes now.
-func (s *stage) used() map[string]usage {
+func (s *testbed) used() map[string]usage {
 	s.Helper()
 	out := map[string]usage{}
 	for _, r := range s.Replicas("") {

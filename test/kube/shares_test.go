@@ -23,7 +23,7 @@ const (
 	shareOff = "federator_kube_import_share_error_ratio"
 )
 
-func (s *stage) shares() {
+func (s *testbed) shares() {
 	west, ctx := s.Replicas("us-west")[0], context.Background()
 	off := func(want float64) {
 		s.Helper()

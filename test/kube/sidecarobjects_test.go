@@ -33,7 +33,7 @@ func TestRoutesAndPoliciesOfOrdinaryServicesWithSidecarsEnabled(t *testing.T) {
 	s.kubectl("apply", "-f", "../../deploy/clusters/components/sidecars/rbac.yaml")
 	s.fleet.Config = s.fleet.Write("sidecars.yaml", string(config)+"  sidecars: {enabled: true, image: none}\n")
 	s.replica = s.fleet.Init(west)
-	shop, bank := &scene{t, &stage{world: world}, "shop"}, &scene{t, &stage{world: world}, "bank"}
+	shop, bank := &fixture{t, &testbed{world: world}, "shop"}, &fixture{t, &testbed{world: world}, "bank"}
 
 	route := func(parent, backends string) string {
 		return fmt.Sprintf(`{parentRefs: [{group: "", kind: Service, %s}], rules: [{backendRefs: [%s]}]}`, parent, backends)
@@ -96,7 +96,7 @@ func TestRoutesAndPoliciesOfOrdinaryServicesWithSidecarsEnabled(t *testing.T) {
 	readsAnEgressGateway(s, shop)
 }
 
-func readsAnEgressGateway(s *site, shop *scene) {
+func readsAnEgressGateway(s *site, shop *fixture) {
 	file := func(address string) string {
 		return s.fleet.Write("gateway.yaml", "apiVersion: federator.dev/v1alpha1\nkind: EgressGateway\nmetadata: {name: partners}\n"+
 			"spec: {namespaces: [shop], regions: [{name: "+west+", exitAddresses: ["+address+"]}]}")
@@ -125,7 +125,7 @@ func readsAnEgressGateway(s *site, shop *scene) {
 	shop.reports(west, "ExternalService", "bank", "Accepted=False RefNotPermitted")
 }
 
-func exportsTheSidecarOfAPod(s *site, shop *scene) {
+func exportsTheSidecarOfAPod(s *site, shop *fixture) {
 	pods := s.Clients.Core.CoreV1().Pods("shop")
 	s.kubectl("create", "-f", s.fleet.Write("node.yaml", "apiVersion: v1\nkind: Node\nmetadata: {name: one}"))
 	pod, err := pods.Create(s.t.Context(), &corev1.Pod{

@@ -143,7 +143,7 @@ func (s signer) keepsTheBundle() {
 // namesMissingRights takes the signer's rights away, and gives them back in the order in which it
 // needs them. The request stays open through all of it.
 func (s signer) namesMissingRights() {
-	g := &grants{stage: &stage{Fleet: s.fleet, world: s.world}, region: s.Name}
+	g := &grants{testbed: &testbed{Fleet: s.fleet, world: s.world}, region: s.Name}
 	right := func(verb, resource, only string) privilege {
 		return privilege{everywhereRole, verb, resource, "certificates.k8s.io", only}
 	}
@@ -163,9 +163,9 @@ func (s signer) namesMissingRights() {
 		g.take(taken[i:]...)
 		s.fleet.Until(naming, "check to name "+one.String(), func() error {
 			found, err := problems(s.replica)
-			said := strings.NewReplacer(`"`, "", " resource ", " ", " for signer", " signers").Replace(fmt.Sprint(found["kubernetes-rights"], found["pods-unsigned"]))
-			if !strings.Contains(said, one.verb+" "+one.resource) {
-				return fmt.Errorf("found %s, %v", said, err)
+			output := strings.NewReplacer(`"`, "", " resource ", " ", " for signer", " signers").Replace(fmt.Sprint(found["kubernetes-rights"], found["pods-unsigned"]))
+			if !strings.Contains(output, one.verb+" "+one.resource) {
+				return fmt.Errorf("found %s, %v", output, err)
 			}
 			return nil
 		})

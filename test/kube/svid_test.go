@@ -45,8 +45,8 @@ func TestPodsProveThemselvesToTheirOwnCluster(t *testing.T) {
 
 	t.Run("a pod gets the certificate of its account and of no other", func(t *testing.T) {
 		out := filepath.Join(t.TempDir(), "svid")
-		if said := west.answered(trust, west.ours(pod), out).OK(t).Out; !strings.Contains(said, webID) {
-			t.Errorf("it said %q", said)
+		if output := west.answered(trust, west.ours(pod), out).OK(t).Out; !strings.Contains(output, webID) {
+			t.Errorf("it said %q", output)
 		}
 		id, leaf := verified(t, out)
 		if id != webID || time.Until(leaf.NotAfter) > 30*time.Minute || len(leaf.DNSNames)+len(leaf.IPAddresses) > 0 {
@@ -275,15 +275,15 @@ func sidecar(t *testing.T, west *site, trust map[string]string) {
 	for name, value := range trust {
 		cmd.Env = append(cmd.Env, name+"="+value)
 	}
-	said, err := os.Create(filepath.Join(t.TempDir(), "said"))
+	output, err := os.Create(filepath.Join(t.TempDir(), "said"))
 	must.OK(t, err)
-	defer said.Close()
-	cmd.Stderr = said
+	defer output.Close()
+	cmd.Stderr = output
 	must.OK(t, cmd.Start())
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 	kept := await.Poll(t.Context(), soon, func() error { // only then does it hear that it is to end
-		text, err := os.ReadFile(said.Name())
+		text, err := os.ReadFile(output.Name())
 		if err == nil && !strings.Contains(string(text), "keeping the existing certificate") {
 			err = fmt.Errorf("found %q", text)
 		}

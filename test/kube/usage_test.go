@@ -60,7 +60,7 @@ func usageOf(r *fleet.Replica) (u usage, err error) {
 
 // calm waits until an agent has next to nothing to do any more and neither takes
 // memory nor gives any back, each for so long, and returns what it takes then.
-func (s *stage) calm(r *fleet.Replica, long time.Duration) usage {
+func (s *testbed) calm(r *fleet.Replica, long time.Duration) usage {
 	s.Helper()
 	var since usage
 	begun := time.Now()
@@ -98,7 +98,7 @@ func (a asking) writes() bool {
 
 // asked are the requests that the agents of a cluster have made since then, in the
 // order in which they came to the API server, however they were answered.
-func (s *stage) asked(region string, since time.Time) []asking {
+func (s *testbed) asked(region string, since time.Time) []asking {
 	s.Helper()
 	text, err := os.ReadFile(s.world.Cluster(region).AuditLog())
 	must.OK(s, err)

@@ -30,7 +30,7 @@ import (
 // witness sees what clients in some clusters are told, all the time, and fails the
 // test for everything that is not right.
 type witness struct {
-	*stage
+	*testbed
 	end func()
 
 	places []string // where it looks
@@ -43,9 +43,9 @@ type witness struct {
 
 // testify begins to look, at the answers of the agents of these regions and at the
 // imports of their clusters.
-func (s *stage) testify(regions ...string) *witness {
+func (s *testbed) testify(regions ...string) *witness {
 	s.Helper()
-	w := &witness{stage: s, may: map[string][]string{}, told: map[string]map[string]string{}}
+	w := &witness{testbed: s, may: map[string][]string{}, told: map[string]map[string]string{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	for _, region := range regions {
@@ -228,7 +228,7 @@ type gate struct {
 
 // through has the agents of a region, which are started anew, reach their API server
 // through a gate.
-func (s *stage) through(region string) *gate {
+func (s *testbed) through(region string) *gate {
 	s.Helper()
 	path := strings.TrimSuffix(s.config[region], ".agent.yaml") + ".kubeconfig"
 	config, err := clientcmd.LoadFromFile(path)

@@ -103,7 +103,7 @@ func passesOn(w site, group string) {
 	m.AwaitOutput("got USR1")
 	m.AwaitExit("exit status 7")
 	w.answers("shop/job")
-	if said, err := os.ReadFile(m.Log); err != nil || strings.Contains(string(said), token.Prefix) {
+	if output, err := os.ReadFile(m.Log); err != nil || strings.Contains(string(output), token.Prefix) {
 		w.Errorf("expected no token in the program's environment, found %v", err)
 	}
 	w.Exec(w.command("run", group, "--service", "shop/job", "--port", "80", "--", "./missing"), "").Fails(w, 127, "start the program")

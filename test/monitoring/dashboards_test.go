@@ -182,15 +182,15 @@ func TestEveryQueryReturnsDataFromDev(t *testing.T) {
 	for _, record := range regexp.MustCompile(`- record: (\S+)`).FindAllStringSubmatch(read(t, shipped+"rules.yaml"), -1) {
 		queries = append(queries, record[1])
 	}
-	// These have no series without trouble, or without a policy. Some panels then show zero instead.
-	trouble := regexp.MustCompile(`\(federator_(saturation_|traffic_failures|traffic_refusals|problems)|federator_objective_`)
-	var ofTrouble []string
+	// These have no series without failures, or without a policy. Some panels then show zero instead.
+	needsFailure := regexp.MustCompile(`\(federator_(saturation_|traffic_failures|traffic_refusals|problems)|federator_objective_`)
+	var failureQueries []string
 	queries = slices.DeleteFunc(queries, func(query string) bool {
 		withoutZero, _, showsZero := strings.Cut(query, " or on () ")
-		if trouble.MatchString(query) {
-			ofTrouble = append(ofTrouble, "last_over_time(("+strings.ReplaceAll(withoutZero, "shop/checkout", "shop/troubled")+")[10m:2s])")
+		if needsFailure.MatchString(query) {
+			failureQueries = append(failureQueries, "last_over_time(("+strings.ReplaceAll(withoutZero, "shop/checkout", "shop/failing")+")[10m:2s])")
 		}
-		return trouble.MatchString(query) && !showsZero
+		return needsFailure.MatchString(query) && !showsZero
 	})
 	// A healthy federation has nine ready replicas, and raises no alert.
 	queries = append(queries, "sum(federator_replica_ready) == 9", `absent(ALERTS{alertstate="firing"})`)
@@ -201,17 +201,17 @@ func TestEveryQueryReturnsDataFromDev(t *testing.T) {
 		await.Until(t, patience, "data", func() error { return p.returnsNumbers(query) })
 	}
 
-	causeTrouble(t, binary, dir)
-	ofTrouble = append(ofTrouble,
+	causeFailures(t, binary, dir)
+	failureQueries = append(failureQueries,
 		// The errors were the first counts of their series. Prometheus extrapolates a little.
 		`50 <= sum(increase(federator_traffic_errors_total{destination_service="shop/burst"}[10m])) < 56`,
 		`50 <= sum(increase(federator_traffic_failures_total{destination_service="shop/burst"}[10m])) < 56`,
-		`ALERTS{alertname="FederatorRequestsHanging",service="shop/troubled"}`,
-		`ALERTS{alertname="FederatorCircuitBreakerSaturated",service="shop/troubled"}`,
-		`ALERTS{alertname="FederatorCircuitBreakerOverflowing",service="shop/troubled",alertstate="firing"}`,
+		`ALERTS{alertname="FederatorRequestsHanging",service="shop/failing"}`,
+		`ALERTS{alertname="FederatorCircuitBreakerSaturated",service="shop/failing"}`,
+		`ALERTS{alertname="FederatorCircuitBreakerOverflowing",service="shop/failing",alertstate="firing"}`,
 	)
-	for _, query := range ofTrouble {
+	for _, query := range failureQueries {
 		await.Until(t, patience, "data", func() error { return p.returnsNumbers(query) })
 	}
-	t.Logf("%d queries returned data", len(queries)+len(ofTrouble))
+	t.Logf("%d queries returned data", len(queries)+len(failureQueries))
 }

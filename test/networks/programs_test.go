@@ -26,6 +26,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/xds"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/world"
 )
 
@@ -58,13 +59,6 @@ var clientRole = world.Role{Name: "client", Run: func(names []string) error {
 	select {}
 }}
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		log.Fatal(err)
-	}
-	return value
-}
-
 // pod answers every call with its region, its address and the caller's SPIFFE ID.
 type pod struct {
 	healthpb.UnimplementedHealthServer
@@ -74,13 +68,13 @@ type pod struct {
 
 // serve starts a gRPC server that follows xDS on port 9000, a plain one on 9001, and HTTP on 8080.
 func (p *pod) serve() {
-	creds := must(xdscredentials.NewServerCredentials(xdscredentials.ServerOptions{FallbackCreds: insecure.NewCredentials()}))
-	managed, plain := must(xds.NewGRPCServer(grpc.Creds(creds))), grpc.NewServer()
+	creds := must.Get(xdscredentials.NewServerCredentials(xdscredentials.ServerOptions{FallbackCreds: insecure.NewCredentials()}))
+	managed, plain := must.Get(xds.NewGRPCServer(grpc.Creds(creds))), grpc.NewServer()
 	healthpb.RegisterHealthServer(managed, p)
 	healthpb.RegisterHealthServer(plain, p)
 	web := &http.Server{Handler: p, ReadHeaderTimeout: callTimeout}
 	for port, serve := range map[string]func(net.Listener) error{"9000": managed.Serve, "9001": plain.Serve, "8080": web.Serve} {
-		listener := must(net.Listen("tcp", net.JoinHostPort(p.address, port)))
+		listener := must.Get(net.Listen("tcp", net.JoinHostPort(p.address, port)))
 		go func() { log.Fatal(serve(listener)) }()
 	}
 }
@@ -133,7 +127,7 @@ func callForever(name string) {
 			}
 			stdout.Lock()
 			defer stdout.Unlock()
-			fmt.Printf("%s\n", must(json.Marshal(c)))
+			fmt.Printf("%s\n", must.Get(json.Marshal(c)))
 		}()
 	}
 }
@@ -145,7 +139,7 @@ func invoker(name string) invokeFunc {
 	host := service + ".shop"
 	switch client {
 	case "grpc":
-		creds := must(xdscredentials.NewClientCredentials(xdscredentials.ClientOptions{FallbackCreds: insecure.NewCredentials()}))
+		creds := must.Get(xdscredentials.NewClientCredentials(xdscredentials.ClientOptions{FallbackCreds: insecure.NewCredentials()}))
 		return grpcInvoker("xds:///"+host, grpc.WithTransportCredentials(creds))
 	case "envoy-grpc":
 		return grpcInvoker("passthrough:///"+sidecarAddress, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithAuthority(host+":9000"))
@@ -156,7 +150,7 @@ func invoker(name string) invokeFunc {
 
 // grpcInvoker makes all calls on one channel.
 func grpcInvoker(target string, options ...grpc.DialOption) invokeFunc {
-	client := healthpb.NewHealthClient(must(grpc.NewClient(target, append(options, grpc.WithNoProxy())...)))
+	client := healthpb.NewHealthClient(must.Get(grpc.NewClient(target, append(options, grpc.WithNoProxy())...)))
 	return func(ctx context.Context) (func(string) string, error) {
 		var header metadata.MD
 		_, err := client.Check(ctx, &healthpb.HealthCheckRequest{}, grpc.Header(&header))
@@ -168,7 +162,7 @@ func grpcInvoker(target string, options ...grpc.DialOption) invokeFunc {
 func httpInvoker(host string) invokeFunc {
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16}}
 	return func(ctx context.Context) (func(string) string, error) {
-		request := must(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+sidecarAddress, nil))
+		request := must.Get(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+sidecarAddress, nil))
 		request.Host = host
 		response, err := client.Do(request)
 		if err != nil {

@@ -26,7 +26,6 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/federator/federator/internal/api/loadpb"
-	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
@@ -88,7 +87,7 @@ func (f federation) recordReport() (recorded report) {
 	defer server.Stop()
 	at := netip.MustParseAddrPort(l.Addr().String())
 	e := f.startEnvoy("west", "shop/recorded", func(printed string) string { return redirect(printed, at) })
-	await.Until(f, patience, "an answer", func() error { return e.get(serviceName(0, 0), "") })
+	f.Await("an answer", func() error { return e.get(serviceName(0, 0), "") })
 
 	const failing = 3
 	ctx, stop := context.WithCancel(f.Context())
@@ -107,7 +106,7 @@ func (f federation) recordReport() (recorded report) {
 		})
 	}
 	wait.For(ctx, 2*ir.SignalsInterval) // so that the load covers a whole report
-	await.Until(f, patience, "a report about all services", func() error {
+	f.Await("a report about all services", func() error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		recorded = r.latest
@@ -158,7 +157,7 @@ func TestPerformanceGoldenSignalsInAReplica(t *testing.T) {
 	var svid string
 	for i := range sidecars {
 		if i%sidecarsOfAnIdentity == 0 {
-			svid = f.svid("west", fmt.Sprint("shop/caller", i))
+			svid = f.Machine("west", "client").SVID(fmt.Sprint("shop/caller", i))
 		}
 		tls := credentials.NewTLS(xdsserver.Showing(svid))
 		conn, err := grpc.NewClient(strings.Replace(replica.Peer, ":7443", ":7444", 1), grpc.WithTransportCredentials(tls), grpc.WithNoProxy())
@@ -193,7 +192,7 @@ func TestPerformanceGoldenSignalsInAReplica(t *testing.T) {
 		t.Errorf("expected %d rows with percentiles, found %d and the total %v", want, len(top.GetRows()), top.GetTotal())
 	}
 	if dir := os.Getenv("FEDERATOR_PERFORMANCE_PROFILES"); dir != "" {
-		f.run("west", "", "debug", filepath.Join(dir, "signals.tar.gz"))
+		f.Admin("west", "debug", filepath.Join(dir, "signals.tar.gz"))
 	}
 
 	const table, baseline = "signals", "without their reports"

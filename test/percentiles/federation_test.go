@@ -16,37 +16,20 @@ import (
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/internal/world"
 )
 
-const patience = 2 * time.Minute
-
-func TestMain(m *testing.M) { fleet.Main(m) }
+func TestMain(m *testing.M) { world.Main(m) }
 
 // federation has one replica in each region, on loopback.
-type federation struct{ *fleet.Fleet }
+type federation struct{ *world.World }
 
 func newFederation(t *testing.T, regions ...string) federation {
-	binary := fleet.Program(t)
-	f := federation{fleet.New(t, binary)}
+	f := federation{world.OnLoopback(t)}
 	f.Grow(1, regions...)
 	return f
-}
-
-// run repeats a command until it succeeds, and returns its output.
-func (f federation) run(region, input string, args ...string) string {
-	f.Helper()
-	var result fleet.Result
-	await.Until(f, patience, fmt.Sprint(args, " in ", region), func() error {
-		if result = f.Pipe(input, append(args, "--socket", f.Replicas(region)[0].Sock)...); result.Code != 0 {
-			return fmt.Errorf("exit code %d: %s", result.Code, result.Err)
-		}
-		return nil
-	})
-	return result.Out
 }
 
 func (f federation) load(region string) loadpb.LoadClient {
@@ -76,14 +59,7 @@ func (f federation) serve(region string, services ...string) {
 		fmt.Fprintf(&documents, "---\n{apiVersion: federator.dev/v1alpha1, kind: StaticService, metadata: {name: %s, namespace: shop}, "+
 			"spec: {ports: [{name: http, port: 8080}], endpoints: [{address: %s}]}}\n", name, address)
 	}
-	f.run(region, documents.String(), "apply", "-f", "-")
-}
-
-// svid returns a directory with the certificate of a workload NAMESPACE/ACCOUNT.
-func (f federation) svid(region, workload string) string {
-	dir := f.TempDir()
-	f.run(region, "", "svid", "issue", workload, "--out", dir)
-	return dir
+	f.Admin(region, "apply", "-f", f.File("services.yaml", documents.String()))
 }
 
 // proxy is the HTTP port of a running Envoy.
@@ -95,7 +71,7 @@ type proxy struct {
 // startEnvoy runs the printed bootstrap of a workload, after a function has edited its JSON.
 func (f federation) startEnvoy(region, workload string, edit func(string) string) proxy {
 	e := proxy{address: f.Address() + ":15001", transport: &http.Transport{MaxIdleConnsPerHost: 100}}
-	config := f.run(region, "", "xds", "bootstrap", "--envoy", "--svid", f.svid(region, workload), "--listen", e.address, "-o", "json")
+	config := f.Admin(region, "xds", "bootstrap", "--envoy", "--svid", f.Machine(region, "client").SVID(workload), "--listen", e.address, "-o", "json")
 	flags := append(envoyprocess.Flags(), "--concurrency", "2", "-l", "error")
 	process := envoy.Start(f, envoy.Options{Name: "in " + region, Bootstrap: edit(config), Flags: flags})
 	f.Cleanup(func() {

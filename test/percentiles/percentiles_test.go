@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/api/loadpb"
-	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/ir"
@@ -126,7 +125,7 @@ func TestPercentilesAreThoseThatTheClientsMeasure(t *testing.T) {
 		envoys[region] = f.startEnvoy(region, "shop/frontend", func(printed string) string { return printed })
 	}
 	for _, g := range generators {
-		await.Until(f, patience, "an answer in "+g.from, func() error { return envoys[g.from].get(g.service, "") })
+		f.Await("an answer in "+g.from, func() error { return envoys[g.from].get(g.service, "") })
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -140,7 +139,7 @@ func TestPercentilesAreThoseThatTheClientsMeasure(t *testing.T) {
 	for _, region := range regions {
 		load := f.load(region)
 		var table string
-		await.Until(f, patience, "the percentiles in "+region, func() (err error) {
+		f.Await("the percentiles in "+region, func() (err error) {
 			table, err = compareAll(ctx, load, generators)
 			return err
 		})

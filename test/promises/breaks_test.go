@@ -74,8 +74,8 @@ func breaks(t *testing.T, path, released, now, expected string) {
 	before := exported(compiled(t, path, released), map[string]string{})
 	present := exported(compiled(t, path, now), renamed)
 	var names []string
-	for _, said := range (List{Renamed: renamed}).broken(before, present) {
-		_, line, _ := strings.Cut(said, "expected: ")
+	for _, message := range (List{Renamed: renamed}).broken(before, present) {
+		_, line, _ := strings.Cut(message, "expected: ")
 		name, _, _ := strings.Cut(line, ": ")
 		names = append(names, name)
 	}

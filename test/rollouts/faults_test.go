@@ -11,35 +11,25 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/policy/canary"
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/test/internal/network"
+	"github.com/federator/federator/test/internal/world"
 )
 
-const (
-	patience     = 3 * time.Minute
-	stable, next = "checkout", "checkout-v2"
-)
+const stable, next = "checkout", "checkout-v2"
 
 var regions = []string{"west", "east", "south"}
 
 // lab has three regions of one replica. Rollouts start in west.
 type lab struct {
-	*fleet.Fleet
-	net   *network.Network
+	*world.World
 	calls *calls
 	// id is that of the latest rollout.
 	id string
 }
 
 func newLab(t *testing.T) *lab {
-	l := &lab{net: network.Need(t, 1, regions...), calls: &calls{reached: map[string][]string{}}}
-	binary, err := fleet.Binary("../..", t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Fleet = fleet.New(t, binary)
-	l.Machines = func(region, name string) (fleet.Machine, error) { return l.net.Host(region, name) }
+	l := &lab{World: world.New(t, regions...), calls: &calls{reached: map[string][]string{}}}
+	l.Patience = 3 * time.Minute
 	l.Grow(1, regions...)
 	for _, region := range regions {
 		l.deploy(region)
@@ -48,24 +38,11 @@ func newLab(t *testing.T) *lab {
 	return l
 }
 
-// run repeats a command until it succeeds, and returns its output.
-func (l *lab) run(region string, args ...string) string {
-	l.Helper()
-	var result fleet.Result
-	l.Until(patience, fmt.Sprint(args, " in ", region), func() error {
-		if result = l.Replicas(region)[0].CLI(args...); result.Code != 0 {
-			return errors.New(result.Err)
-		}
-		return nil
-	})
-	return result.Out
-}
-
 // start starts a rollout that stays at 50 % until it is promoted or fails.
 func (l *lab) start() {
 	l.Helper()
 	var status canary.Status
-	must.OK(l, json.Unmarshal([]byte(l.run("west", "rollout", "start", "shop/checkout", "--to", next, "--steps", "50,100", "--interval", "1h", "-o", "json")), &status))
+	must.OK(l, json.Unmarshal([]byte(l.Admin("west", "rollout", "start", "shop/checkout", "--to", next, "--steps", "50,100", "--interval", "1h", "-o", "json")), &status))
 	l.id = status.ID
 	l.expect(canary.Running, 50, regions...)
 }
@@ -74,7 +51,7 @@ func (l *lab) start() {
 func (l *lab) expect(state canary.State, percent int32, regions ...string) {
 	l.Helper()
 	for _, region := range regions {
-		l.Until(patience, fmt.Sprintf("the rollout to be %s at %d %% in %s", state, percent, region), func() error {
+		l.Await(fmt.Sprintf("the rollout to be %s at %d %% in %s", state, percent, region), func() error {
 			var status canary.Status
 			result := l.Replicas(region)[0].CLI("rollout", "status", l.id, "-o", "json")
 			if json.Unmarshal([]byte(result.Out), &status) != nil || status.State != state || status.Percents[region] != percent {
@@ -92,7 +69,7 @@ func (l *lab) reach(versions []string, regions ...string) {
 	l.Helper()
 	for _, region := range regions {
 		before := len(l.calls.since(region, 0))
-		l.Until(patience, fmt.Sprint("the client of ", region, " to reach ", versions), func() error {
+		l.Await(fmt.Sprint("the client of ", region, " to reach ", versions), func() error {
 			all := l.calls.since(region, before)
 			found := slices.Compact(slices.Sorted(slices.Values(all[max(0, len(all)-50):])))
 			if len(all) < 50 || !slices.Equal(found, versions) {
@@ -119,22 +96,22 @@ func TestNoRegionEndsOnAVersionThatAnotherRolledBack(t *testing.T) {
 	t.Log("a region that is cut off rolls back alone, and wins against a promotion")
 	l.calls.fail("")
 	l.start()
-	must.OK(l, l.net.Isolate("south"))
+	must.OK(l, l.Net.Isolate("south"))
 	west.Kill()
 	l.expect(canary.Paused, 50, "east", "south")
 	l.calls.fail("south")
 	l.expect(canary.RolledBack, 0, "south")
-	l.run("east", "rollout", "promote", "--full", "--without", "west")
+	l.Admin("east", "rollout", "promote", "--full", "--without", "west")
 	west.Start()
 	l.expect(canary.Paused, 50, "west", "east")
-	must.OK(l, l.net.Heal())
+	must.OK(l, l.Net.Heal())
 	l.expect(canary.RolledBack, 0, regions...)
 
 	t.Log("an operator finishes without the starting region, which follows when it returns")
 	l.calls.fail("")
 	l.start()
 	west.Kill()
-	l.run("east", "rollout", "promote", "--full", "--without", "west")
+	l.Admin("east", "rollout", "promote", "--full", "--without", "west")
 	l.expect(canary.Finished, 100, "east", "south")
 	west.Start()
 	l.expect(canary.Finished, 100, regions...)

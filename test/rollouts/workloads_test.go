@@ -5,8 +5,6 @@ package rollouts
 import (
 	"context"
 	"fmt"
-	"os"
-	"os/exec"
 	"sync"
 	"testing"
 	"time"
@@ -19,30 +17,27 @@ import (
 	_ "google.golang.org/grpc/xds" // for the scheme xds
 
 	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/test/internal/network"
+	"github.com/federator/federator/test/internal/world"
 )
 
-// clientArgument turns the test binary into the client of the region that the next argument names.
-const clientArgument = "client"
+// clientRole is the client of the region that its argument names.
+var clientRole = world.Role{Name: "client", Run: callForever}
 
-func TestMain(m *testing.M) {
-	if len(os.Args) == 3 && os.Args[1] == clientArgument {
-		callForever(os.Args[2])
-	}
-	m.Run()
-}
+func TestMain(m *testing.M) { world.Main(m, clientRole) }
 
-// callForever sends its region as the service of a health check. It ends with the network.
-func callForever(region string) {
+// callForever sends its region as the service of a health check, until it is killed.
+func callForever(args []string) error {
+	region := args[0]
 	conn, err := grpc.NewClient("xds:///checkout.shop", grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
 	if err != nil {
-		panic(err)
+		return err
 	}
 	for range time.Tick(20 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		_, _ = healthpb.NewHealthClient(conn).Check(ctx, &healthpb.HealthCheckRequest{Service: region}) // the servers keep the record
 		cancel()
 	}
+	return nil
 }
 
 // calls records which versions the clients of each region reach.
@@ -82,32 +77,22 @@ func (s server) Check(_ context.Context, r *healthpb.HealthCheckRequest) (*healt
 	return &healthpb.HealthCheckResponse{}, nil
 }
 
-func (l *lab) host(region, name string) *network.Host {
-	h, err := l.net.Host(region, name)
-	must.OK(l, err)
-	return h
-}
-
 // deploy starts both versions and a client in a region, each on a host of its own.
 func (l *lab) deploy(region string) {
 	for _, version := range []string{stable, next} {
-		h := l.host(region, version)
+		h := l.Machine(region, version)
 		listener, err := h.Listen("tcp", h.Address()+":8080")
 		must.OK(l, err)
 		rpc := grpc.NewServer()
 		healthpb.RegisterHealthServer(rpc, server{calls: l.calls, version: version})
 		go rpc.Serve(listener)
 		l.Cleanup(rpc.Stop)
-		l.run(region, "apply", "-f", l.Write(region+version+".yaml", fmt.Sprintf(`{apiVersion: federator.dev/v1alpha1, kind: StaticService,
+		l.Admin(region, "apply", "-f", l.Write(region+version+".yaml", fmt.Sprintf(`{apiVersion: federator.dev/v1alpha1, kind: StaticService,
   metadata: {name: %s, namespace: shop}, spec: {ports: [{name: grpc, port: 8080}], endpoints: [{address: %s}]}}`, version, h.Address())))
 	}
-	svid := l.TempDir()
-	l.run(region, "svid", "issue", "shop/frontend", "--out", svid)
-	client := exec.Command(os.Args[0], clientArgument, region)
-	client.Env = append(os.Environ(), "GRPC_XDS_BOOTSTRAP_CONFIG="+l.run(region, "xds", "bootstrap", "--svid", svid, "--node", region))
-	must.OK(l, l.host(region, "client").Start(client))
-	l.Cleanup(func() {
-		_ = client.Process.Kill() // it may have ended with the network
-		_ = client.Wait()
-	})
+	m := l.Machine(region, "client")
+	bootstrap := l.Admin(region, "xds", "bootstrap", "--svid", m.SVID("shop/frontend"), "--node", region)
+	client := m.Command(world.Self(clientRole, region)...)
+	client.Env = append(client.Env, "GRPC_XDS_BOOTSTRAP_CONFIG="+bootstrap)
+	m.Launch("client", client)
 }

@@ -43,8 +43,8 @@ func (e exchange) with(dir string) (answer string, shown *x509.Certificate, err 
 	if _, err := io.WriteString(conn, e.request); err != nil {
 		return "", nil, err
 	}
-	said, err := io.ReadAll(conn)
-	return string(said), shown, err
+	output, err := io.ReadAll(conn)
+	return string(output), shown, err
 }
 
 func files(dir string) (tls.Certificate, *x509.CertPool, error) {

@@ -61,8 +61,8 @@ func newMachine(t *testing.T) *machine {
 func (m *machine) says(want string, args ...string) {
 	m.Helper()
 	await.Until(m, patience, fmt.Sprintf("%v to say %q", args, want), func() error {
-		if said := m.agent.CLI(args...); said.Code != 0 || !strings.Contains(said.Out, want) {
-			return errors.New(said.Out + said.Err)
+		if result := m.agent.CLI(args...); result.Code != 0 || !strings.Contains(result.Out, want) {
+			return errors.New(result.Out + result.Err)
 		}
 		return nil
 	})

@@ -102,7 +102,7 @@ func (m *machine) postgres() server {
 	return server{"PostgreSQL", func(dir string) (string, *x509.Certificate, error) {
 		// psql does not say which certificate it was shown. These are SSLRequest, and a message too short to begin with.
 		_, shown, err := exchange{m.address + ":8445", "\x00\x00\x00\x08\x04\xd2\x16\x2f", "\x00\x00\x00\x00"}.with(dir)
-		said := m.fleet.Exec(m.unprivileged("env", "PGPORT=8445", "sh", "-c", m.sample("svid=", dir)), "select lower('HELLO')")
-		return said.Out + said.Err, shown, err
+		result := m.fleet.Exec(m.unprivileged("env", "PGPORT=8445", "sh", "-c", m.sample("svid=", dir)), "select lower('HELLO')")
+		return result.Out + result.Err, shown, err
 	}, "certificate authentication failed"}
 }

@@ -47,7 +47,7 @@ spec:
 			return nil
 		})
 	}
-	if err := failure(s.try("south", "", "drill", "start", "--evacuate", "west", "--service", "$NS/checkout")); !strings.Contains(fmt.Sprint(err), "can serve 100") {
+	if err := s.try("south", "", "drill", "start", "--evacuate", "west", "--service", "$NS/checkout").Failure(); !strings.Contains(fmt.Sprint(err), "can serve 100") {
 		t.Errorf("expected the drill to be refused, found %v", err)
 	}
 	s.run("west", "delete", "policy", "$NS/checkout")

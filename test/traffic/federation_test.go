@@ -39,7 +39,7 @@ var sharedFederation = sync.OnceValue(func() *fleet.Fleet {
 	f.Grow(1, regions...)
 	policy := f.Write("policy.yaml", defaultPolicy)
 	succeeds := func(region string, args ...string) {
-		await.Until(f, patience, fmt.Sprint(args, " in ", region), func() error { return failure(f.Replicas(region)[0].CLI(args...)) })
+		await.Until(f, patience, fmt.Sprint(args, " in ", region), func() error { return f.Replicas(region)[0].CLI(args...).Failure() })
 	}
 	succeeds("west", "policy", "apply", "-f", policy)
 	for _, region := range regions {

@@ -208,5 +208,5 @@ func TestAChangeOfAWellKnownHeaderTakesEffectOrIsReported(t *testing.T) {
 func reported(document string) bool {
 	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load("route", []byte(document), nil)
-	return len(l.Mistakes) > 0 || slices.ContainsFunc(l.Warnings, func(w kinds.Problem) bool { return strings.Contains(w.Reason, ": ignored") })
+	return len(l.Errors) > 0 || slices.ContainsFunc(l.Warnings, func(w kinds.Problem) bool { return strings.Contains(w.Reason, ": ignored") })
 }

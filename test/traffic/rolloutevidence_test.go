@@ -130,8 +130,8 @@ func TestADocumentSteersAndShowsItsRollout(t *testing.T) {
 	}
 	expect := func(result fleet.Result, want string) {
 		t.Helper()
-		if said := result.Out + result.Err; result.Code != 0 || !strings.Contains(said, s.expand(want)) {
-			t.Fatalf("expected %q, found the exit code %d and\n%s", want, result.Code, said)
+		if output := result.Out + result.Err; result.Code != 0 || !strings.Contains(output, s.expand(want)) {
+			t.Fatalf("expected %q, found the exit code %d and\n%s", want, result.Code, output)
 		}
 	}
 	awaitRunning := func() { s.awaitOutput("west", `$NS/shop .* Running`, "get", "rollouts") }

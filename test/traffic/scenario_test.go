@@ -72,13 +72,6 @@ func (s *scenario) try(region, input string, args ...string) fleet.Result {
 	return s.local.Pipe(s.expand(input), append(expanded, "--socket", s.replica(region).Sock)...)
 }
 
-func failure(r fleet.Result) error {
-	if r.Code != 0 {
-		return fmt.Errorf("exit code %d: %s%s", r.Code, r.Err, r.Out)
-	}
-	return nil
-}
-
 // run repeats a command until it succeeds. It may depend on a write that has not reached the region yet.
 func (s *scenario) run(region string, args ...string) fleet.Result {
 	s.Helper()
@@ -93,7 +86,7 @@ func (s *scenario) awaitOutput(region, pattern string, args ...string) (result f
 		if result = s.try(region, "", args...); result.Code == 0 && !want.MatchString(result.Out) {
 			return fmt.Errorf("found\n%s", result.Out)
 		}
-		return failure(result)
+		return result.Failure()
 	})
 	return result
 }
@@ -103,9 +96,9 @@ func (s *scenario) apply(region, yaml string, flags ...string) (result fleet.Res
 	s.Helper()
 	await.Until(s, patience, "apply to succeed in "+region, func() error {
 		if result = s.try(region, yaml, append([]string{"apply", "-f", "-"}, flags...)...); result.Code != 0 {
-			must.OK(s, failure(s.local.Pipe(s.expand(yaml), "validate", "-f", "-")))
+			must.OK(s, s.local.Pipe(s.expand(yaml), "validate", "-f", "-").Failure())
 		}
-		return failure(result)
+		return result.Failure()
 	})
 	return result
 }

@@ -28,7 +28,7 @@ func (s *scenario) awaitTap(region string, args []string, patterns ...string) (o
 				return fmt.Errorf("no line matches %s:\n%s%s", pattern, out, result.Err)
 			}
 		}
-		return failure(result)
+		return result.Failure()
 	})
 	return out
 }

@@ -122,7 +122,7 @@ func (s copyingStream) RecvMsg(message any) error {
 }
 
 // serveWithCopies serves a page that shows all of regionNames, and returns its URL.
-func (s *scene) serveWithCopies() string {
+func (s *fixture) serveWithCopies() string {
 	intercept := func(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer,
 		options ...grpc.CallOption) (grpc.ClientStream, error) {
 		stream, err := open(ctx, desc, conn, method, options...)

@@ -22,7 +22,7 @@ var screenshots = flag.String("screenshots", "", "the `directory` to which TestE
 // with axe and at the width of a phone. With -screenshots DIR it also writes screenshots.
 func TestEveryViewAtEverySize(t *testing.T) {
 	t.Parallel()
-	s := newScene(t)
+	s := newFixture(t)
 	s.growTo(3)
 	s.configure()
 	url, _ := serve(s.Fleet, "ui", "--allow-changes", "--socket", s.home.Sock)

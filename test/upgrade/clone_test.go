@@ -19,13 +19,13 @@ func complete(clone string, commits ...string) error {
 	if _, err := command(clone, "git", look...); err == nil {
 		return nil
 	}
-	said, _ := command(clone, "git", "fetch", "--quiet", "--unshallow") // refuses where nothing is missing
+	output, _ := command(clone, "git", "fetch", "--quiet", "--unshallow") // refuses where nothing is missing
 	_, err := command(clone, "git", look...)
 	if err == nil {
 		return nil
 	}
 	if shallow, _ := command(clone, "git", "rev-parse", "--is-shallow-repository"); shallow == "true" {
-		return fmt.Errorf("%w\n%s", errShallow, said)
+		return fmt.Errorf("%w\n%s", errShallow, output)
 	}
 	return fmt.Errorf("expected a clone with all released commits, or a shallow one: clone the repository anew\n%w", err)
 }

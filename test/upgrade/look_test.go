@@ -35,7 +35,7 @@ func holds(r *fleet.Replica, file string) error {
 	if err := os.RemoveAll(file); err != nil {
 		return err
 	}
-	if err := succeeds(r.CLI("backup", file)); err != nil {
+	if err := r.CLI("backup", file).Failure(); err != nil {
 		return err
 	}
 	b, err := os.ReadFile(file)

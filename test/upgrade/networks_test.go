@@ -33,6 +33,6 @@ func refusesSecondNetwork(f *fleet.Fleet, old, upgraded *fleet.Replica) {
 func admitsSecondNetwork(f *fleet.Fleet, issuer *fleet.Replica) {
 	f.Helper()
 	joiner, token := f.Place("north", "north-1"), issuer.Token()
-	f.Until(patience, joiner.String()+" to create a second network", func() error { return succeeds(joinNetwork(issuer, joiner, token)) })
+	f.Until(patience, joiner.String()+" to create a second network", func() error { return joinNetwork(issuer, joiner, token).Failure() })
 	refusesOldBuild(f, issuer, issuer.Region, "uses networks (default, gcp)")
 }

@@ -34,7 +34,7 @@ func (b builds) rotation(t *testing.T) {
 	exchange(f, west, east, "rotated")
 	joiner := f.Place("south", "south-0")
 	f.Until(patience, "a join by the old build's token", func() error {
-		return succeeds(f.Exec(exec.Command(b.current, append([]string{"join", oldToken}, joiner.Placing()...)...), ""))
+		return f.Exec(exec.Command(b.current, append([]string{"join", oldToken}, joiner.Placing()...)...), "").Failure()
 	})
 }
 
@@ -83,8 +83,8 @@ func settledKeys(f *fleet.Fleet, r *fleet.Replica, replaced []string) (keys []st
 func prints(f *fleet.Fleet, r *fleet.Replica, pattern string, args ...string) {
 	f.Helper()
 	f.Until(patience, fmt.Sprintf("%v to say %s", args, pattern), func() error {
-		if said := r.CLI(args...); !regexp.MustCompile(pattern).MatchString(said.Out) {
-			return errors.New(said.Out + said.Err)
+		if result := r.CLI(args...); !regexp.MustCompile(pattern).MatchString(result.Out) {
+			return errors.New(result.Out + result.Err)
 		}
 		return nil
 	})

@@ -42,7 +42,7 @@ func (b builds) routes(t *testing.T) {
 	refusesSecondNetwork(f, west, east)
 	replace(f, west, b.current)
 	succeedsWithin(f, east, "apply", "-f", file)
-	f.Until(patience, "west to adopt the route", func() error { return succeeds(west.CLI("get", "httproute", checkout, "--consistent")) })
+	f.Until(patience, "west to adopt the route", func() error { return west.CLI("get", "httproute", checkout, "--consistent").Failure() })
 
 	// West has only adopted the route, and that must have put the protocol in force there too.
 	for region, refusal := range map[string]string{"west": fmt.Sprintf("has %d in force", state.TrafficProtocol), "south": "uses routes or access policies"} {
@@ -57,7 +57,7 @@ func refusesOldBuild(f *fleet.Fleet, issuer *fleet.Replica, region, refusal stri
 	old := f.Place(region, region+"-9")
 	f.Until(patience, old.String()+" to be refused", func() error {
 		token := issuer.CLI("token", "create")
-		if err := succeeds(token); err != nil {
+		if err := token.Failure(); err != nil {
 			return err
 		}
 		joined := old.Join(strings.TrimSpace(token.Out))

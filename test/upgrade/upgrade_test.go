@@ -126,7 +126,7 @@ func (b builds) newerCommand(t *testing.T) {
 	last.StartWith(b.next)
 	last.Ready()
 	f.Until(patience, "the command to be accepted once all understand it", func() error {
-		return succeeds(first[0].CLI("token", "create"))
+		return first[0].CLI("token", "create").Failure()
 	})
 	if found := protocolInUse(t, f.Voters("west")); found != b.nextProtocol {
 		t.Errorf("expected protocol %d to be in use, found %d", b.nextProtocol, found)
@@ -199,7 +199,7 @@ func (b builds) excluded(t *testing.T, f *fleet.Fleet, issuer *fleet.Replica) {
 	stranger := f.Place("west", "west-9")
 	f.Until(patience, stranger.String()+" to be refused for its protocol", func() error {
 		token := issuer.CLI("token", "create")
-		if err := succeeds(token); err != nil {
+		if err := token.Failure(); err != nil {
 			return err
 		}
 		joined := stranger.Join(strings.TrimSpace(token.Out))
@@ -331,12 +331,5 @@ func putPolicy(r *fleet.Replica, name string) error {
 // succeedsWithin runs a command until it succeeds.
 func succeedsWithin(f *fleet.Fleet, r *fleet.Replica, args ...string) {
 	f.Helper()
-	f.Until(patience, fmt.Sprintf("%s to run %v", r, args), func() error { return succeeds(r.CLI(args...)) })
-}
-
-func succeeds(r fleet.Result) error {
-	if r.Code != 0 {
-		return errors.New(r.Err)
-	}
-	return nil
+	f.Until(patience, fmt.Sprintf("%s to run %v", r, args), func() error { return r.CLI(args...).Failure() })
 }

@@ -110,15 +110,15 @@ func (s *shop) done(r *fleet.Replica, args ...string) fleet.Result {
 	return s.says(r, "", args...)
 }
 
-func (s *shop) says(r *fleet.Replica, text string, args ...string) (said fleet.Result) {
+func (s *shop) says(r *fleet.Replica, text string, args ...string) (result fleet.Result) {
 	s.Helper()
 	await.Until(s, patience, fmt.Sprintf("%v to say %q", args, text), func() error {
-		if said = r.CLI(args...); said.Code != 0 || !strings.Contains(said.Out, text) || strings.Contains(said.Err, "Left out") {
-			return errors.New(said.Out + said.Err)
+		if result = r.CLI(args...); result.Code != 0 || !strings.Contains(result.Out, text) || strings.Contains(result.Err, "Left out") {
+			return errors.New(result.Out + result.Err)
 		}
 		return nil
 	})
-	return said
+	return result
 }
 
 func (s *shop) svid(r *fleet.Replica, workload string) string {
@@ -201,8 +201,8 @@ func (s *shop) seen(t *testing.T) {
 			t.Errorf("expected a row with %q, found\n%s", row, listing)
 		}
 	}
-	if said := s.bootstrap("node", "--language", "node").Out; !strings.Contains(said, "ignore_resource_deletion") {
-		t.Errorf("expected Node to be told to ignore deletions, found %s", said)
+	if output := s.bootstrap("node", "--language", "node").Out; !strings.Contains(output, "ignore_resource_deletion") {
+		t.Errorf("expected Node to be told to ignore deletions, found %s", output)
 	}
 	s.west.CLI("xds", "config", "--for", "nobody").Fails(t, 1, "federator xds clients")
 	s.says(s.west, "sign-svid", "audit")
@@ -302,8 +302,8 @@ func (s *shop) regionKilled(t *testing.T) {
 	s.servers["south"].Stop()
 	s.reach(t, "east")
 	await.Until(t, patience, "south to be withdrawn", func() error {
-		if said := s.done(s.west, "xds", "config", "--for", "grpc").Out; strings.Contains(said, "south") {
-			return errors.New(said)
+		if output := s.done(s.west, "xds", "config", "--for", "grpc").Out; strings.Contains(output, "south") {
+			return errors.New(output)
 		}
 		return nil
 	})

@@ -306,8 +306,8 @@ func (o *outage) loseOtherRegion() {
 	}
 	o.startAll()
 	await.Until(o, patience, "xDS to be served", func() error {
-		if said := o.replicas[0].CLI("xds", "clients"); !strings.Contains(said.Out, "west-") && slices.ContainsFunc(o.programs, (*program).started) {
-			return errors.New(said.Out + said.Err)
+		if result := o.replicas[0].CLI("xds", "clients"); !strings.Contains(result.Out, "west-") && slices.ContainsFunc(o.programs, (*program).started) {
+			return errors.New(result.Out + result.Err)
 		}
 		return nil
 	})

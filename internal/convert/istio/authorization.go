@@ -98,7 +98,7 @@ func (c *conversion) readAuthorizations() (all []*authorization) {
 			p.terms = append(p.terms, c.readTerms(rule)...)
 		}
 		// A misspelled field may have been the action, the selector or the rules.
-		if s.hasMistake() {
+		if s.hasUnreadValue() {
 			c.warn(s.root, "it denies every request, because a part of it cannot be read; correct it")
 			p.denies = true
 			p.provider = nil
@@ -139,8 +139,8 @@ func (c *conversion) readTerms(rule *node) (terms []term) {
 	}
 	operations := alternatives("to", "operation", operationKeys)
 	sources := alternatives("from", "source", sourceKeys)
-	if mistake := rule.firstUnread(); mistake != nil {
-		conditions = append(conditions, constraint{node: mistake, key: unreadable})
+	if unread := rule.firstUnread(); unread != nil {
+		conditions = append(conditions, constraint{node: unread, key: unreadable})
 		c.reportUnread(rule, "AuthorizationPolicy", "rules")
 	}
 	for _, source := range sources {

@@ -74,8 +74,8 @@ func load(t failer, r *Result) []kinds.Object {
 			loader.Load("result", o.text, nil)
 		}
 	}
-	if len(loader.Mistakes) > 0 {
-		t.Fatalf("the result is invalid: %v\n%s", loader.Mistakes, transcript(r))
+	if len(loader.Errors) > 0 {
+		t.Fatalf("the result is invalid: %v\n%s", loader.Errors, transcript(r))
 	}
 	return loader.Objects
 }

@@ -36,8 +36,8 @@ func (s *source) isIstio() bool { return strings.HasSuffix(s.group, ".istio.io")
 
 func (s *source) spec() *node { return s.root.get("spec") }
 
-// hasMistake reports whether a reader has left a value of the object unread.
-func (s *source) hasMistake() bool { return s.root.firstUnread() != nil }
+// hasUnreadValue reports whether a reader has left a value of the object unread.
+func (s *source) hasUnreadValue() bool { return s.root.firstUnread() != nil }
 
 // objectsOf returns Istio's objects of a kind in the order in which Istio resolves their conflicts.
 func (c *conversion) objectsOf(kind string) (all []*source) {

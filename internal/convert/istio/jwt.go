@@ -24,8 +24,8 @@ func (c *conversion) readRequestAuthentications() (all []*requestAuthentication)
 		for _, n := range rules {
 			c.readJWTRule(&r.jwt, n)
 		}
-		r.isPartial = len(c.remarks) > remarks || s.hasMistake()
-		if len(rules) > 0 || s.hasMistake() {
+		r.isPartial = len(c.remarks) > remarks || s.hasUnreadValue()
+		if len(rules) > 0 || s.hasUnreadValue() {
 			all = append(all, r)
 		}
 	}

@@ -43,7 +43,7 @@ func (c *conversion) readPeerAuthentications() (all []*peerAuthentication) {
 				field.refuse("a port number, in a policy with a selector")
 			}
 		}
-		if s.hasMistake() || p.targets != nil {
+		if s.hasUnreadValue() || p.targets != nil {
 			c.warn(s.root, "converted as STRICT, because a part of it cannot be read; correct it")
 			p.mode = defaults.Strict
 			p.targets = nil

@@ -115,8 +115,8 @@ func (c *conversion) write(from *source, kind string, name traffic.Name, spec an
 	if err == nil && own != nil {
 		loader := kinds.Loader{Kinds: registry()}
 		loader.Load(kind, text, nil)
-		if len(loader.Mistakes) > 0 {
-			err = errors.New(loader.Mistakes[0].Reason)
+		if len(loader.Errors) > 0 {
+			err = errors.New(loader.Errors[0].Reason)
 		}
 	}
 	if err != nil {

@@ -41,7 +41,7 @@ const (
 
 var validName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9.]{0,126}[a-z0-9])?$`)
 
-// ValidateNames reports the first mistake in a list of names.
+// ValidateNames reports the first problem in a list of names.
 func ValidateNames(names ...string) error {
 	if len(names) > Max {
 		return fmt.Errorf("expected at most %d client certificates, found %d", Max, len(names))

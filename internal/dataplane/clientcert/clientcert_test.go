@@ -20,20 +20,15 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-)
 
-func must(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
+	"github.com/federator/federator/internal/test/must"
+)
 
 func pairOf(t *testing.T, key crypto.Signer) (chain, private string) {
 	template := &x509.Certificate{NotAfter: time.Now().Add(time.Hour)}
 	der, certificateErr := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	encoded, keyErr := x509.MarshalPKCS8PrivateKey(key)
-	must(t, certificateErr, keyErr)
+	must.OK(t, errors.Join(certificateErr, keyErr))
 	text := func(kind string, der []byte) string {
 		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 	}
@@ -42,12 +37,12 @@ func pairOf(t *testing.T, key crypto.Signer) (chain, private string) {
 
 func newPair(t *testing.T) (chain, private string) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
+	must.OK(t, err)
 	return pairOf(t, key)
 }
 
 func save(t *testing.T, dir, chain, key string) {
-	must(t, os.WriteFile(filepath.Join(dir, CertificateFile), []byte(chain), 0o600), os.WriteFile(filepath.Join(dir, KeyFile), []byte(key), 0o600))
+	must.OK(t, errors.Join(os.WriteFile(filepath.Join(dir, CertificateFile), []byte(chain), 0o600), os.WriteFile(filepath.Join(dir, KeyFile), []byte(key), 0o600)))
 }
 
 // has reports whether Envoy's file has exactly a pair.
@@ -87,7 +82,7 @@ func TestARenewalIsPassedOnWhenBothFilesAreThere(t *testing.T) {
 		nextChain, nextKey := newPair(t)
 		save(t, from, chain, key)
 		sources := Sources{"partner": from}
-		must(t, sources.Write(to))
+		must.OK(t, sources.Write(to))
 		var log bytes.Buffer
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup

@@ -61,7 +61,7 @@ type Node struct {
 	Machine *Machine `json:"machine,omitempty"`
 }
 
-// Validate reports the first mistake.
+// Validate reports the first problem.
 func (n *Node) Validate() error {
 	switch {
 	case n.Pod == "" || len(n.Pod) > 253:

@@ -38,7 +38,7 @@ type Node struct {
 	InternalListeners bool `json:"internalListeners,omitempty"`
 }
 
-// Validate reports the first mistake.
+// Validate reports the first problem.
 func (g *Gateway) Validate() error {
 	if err := catalog.ValidateLabel("gateway name", brief.Clip(g.Name, 80, "")); err != nil {
 		return err

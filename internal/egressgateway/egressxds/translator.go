@@ -37,7 +37,7 @@ type Node struct {
 	Secrets string `json:"secrets"`
 }
 
-// Validate reports the first mistake.
+// Validate reports the first problem.
 func (n *Node) Validate() error {
 	if !ir.IsHostAddress(n.Address) {
 		return fmt.Errorf("address %.80q: expected the IP address at which sidecars reach the gateway", n.Address)

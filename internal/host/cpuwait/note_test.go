@@ -20,9 +20,9 @@ func TestOnlyWaitsOfTheWatchedTimeCount(t *testing.T) {
 		"listed twice":                {[][]time.Duration{{0}, {0, 0}, {500}, {500}, {500}, {500}, {500}}, 500},
 	} {
 		r, began := &Record{threads: map[thread]*threadWaits{}}, time.Unix(1000, 0)
-		for look, said := range tt.looks {
+		for look, readings := range tt.looks {
 			r.looks = append(r.looks, began.Add(time.Duration(look)*time.Second))
-			for _, raw := range said {
+			for _, raw := range readings {
 				r.note(look, thread{7, 7}, own, raw*time.Millisecond)
 			}
 		}

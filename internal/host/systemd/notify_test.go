@@ -27,10 +27,10 @@ func listen(t *testing.T) (m *Manager, next func() string) {
 
 func TestTheServiceManagerHearsHowFarTheServiceIs(t *testing.T) {
 	m, next := listen(t)
-	expect := func(what string, err error, said string) {
+	expect := func(what string, err error, want string) {
 		t.Helper()
-		if got := next(); err != nil || got != said {
-			t.Errorf("%s: expected %q, found %q, %v", what, said, got, err)
+		if got := next(); err != nil || got != want {
+			t.Errorf("%s: expected %q, found %q, %v", what, want, got, err)
 		}
 	}
 	reads := 0

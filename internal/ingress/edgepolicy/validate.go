@@ -302,7 +302,7 @@ func (c *checker) keySource(at string, s KeySource) {
 	}
 }
 
-// digests reports only the first mistake, and never a value, which may be a key that was not hashed.
+// digests reports only the first problem, and never a value, which may be a key that was not hashed.
 func (c *checker) digests(field string, digests map[string]string) {
 	for _, consumer := range slices.Sorted(maps.Keys(digests)) {
 		if !consumerName.MatchString(consumer) {

@@ -52,8 +52,8 @@ func edwardsKey(private bool, algorithm, use string) string {
 	return string(data)
 }
 
-// mistakes has policies, and a part of the error of each. A valid one has none.
-func mistakes() [][2]string {
+// validationCases has policies, and a part of the error of each. A valid one has none.
+func validationCases() [][2]string {
 	return [][2]string{
 		{onGateway + "jwt: {" + providers + "}\nroutesMay: {exempt: [jwt]}\nloadBalancer: {trustedHops: 2}", ""},
 		{onRule + "jwt: {scopes: [admin]}\nexempt: [rateLimits]", ""},
@@ -149,7 +149,7 @@ func mistakes() [][2]string {
 }
 
 func TestValidate(t *testing.T) {
-	for _, c := range mistakes() {
+	for _, c := range validationCases() {
 		got := errors.Join(parse(t, c[0]).Validate()...)
 		if (got == nil) != (c[1] == "") || got != nil && (!strings.Contains(got.Error(), c[1]) || strings.Contains(got.Error(), "plaintext-key")) {
 			t.Errorf("%s\nexpected the error %q, found %v", c[0], c[1], got)
@@ -159,7 +159,7 @@ func TestValidate(t *testing.T) {
 
 // FuzzResolve checks that an invalid policy with a restriction fails its rule, and that nothing else gets into a script.
 func FuzzResolve(f *testing.F) {
-	for _, c := range mistakes() {
+	for _, c := range validationCases() {
 		data, _ := json.Marshal(parse(f, c[0]))
 		f.Add(data, "acme", []byte("0123456789abcdef"))
 	}

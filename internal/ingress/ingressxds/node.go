@@ -24,7 +24,7 @@ func ParseNode(metadata *structpb.Value) (*ingress.Node, error) {
 	return node, ValidateNode(node)
 }
 
-// ValidateNode reports the first mistake.
+// ValidateNode reports the first problem.
 func ValidateNode(node *ingress.Node) error {
 	unusable := func(a netip.Addr) bool { return !ir.IsHostAddress(a) && !a.IsUnspecified() }
 	second := node.AdvertiseSecond

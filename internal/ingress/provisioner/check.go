@@ -74,8 +74,8 @@ func (s *Snapshot) LookAtController(ctx context.Context, c *laptop.Cluster) {
 		return
 	}
 	for _, p := range pods.Items {
-		if trouble := installed.PodTrouble(installed.TargetOf(c), &p); trouble != "" && installed.IsActive(&p) {
-			s.ControllerLacks = "pod " + p.Name + ": " + trouble
+		if reason := installed.PodProblem(installed.TargetOf(c), &p); reason != "" && installed.IsActive(&p) {
+			s.ControllerLacks = "pod " + p.Name + ": " + reason
 		}
 	}
 }
@@ -154,12 +154,12 @@ func (s *Snapshot) Examine(facts *installed.Facts) []feature.Examination {
 	}
 	listed := 0
 	for _, g := range s.gateways {
-		trouble := whyNotProgrammed(&g)
-		if trouble == "" || listed == installed.MaxProblems {
+		reason := whyNotProgrammed(&g)
+		if reason == "" || listed == installed.MaxProblems {
 			continue
 		}
 		listed++
-		e.Note(feature.Warning, codeGatewayNotProgrammed, "Gateway "+g.Namespace+"/"+g.Name+" to be programmed", trouble,
+		e.Note(feature.Warning, codeGatewayNotProgrammed, "Gateway "+g.Namespace+"/"+g.Name+" to be programmed", reason,
 			"see "+facts.Kubectl("-n "+g.Namespace+" describe gateways."+gateway.GroupName+" "+g.Name))
 	}
 	return []feature.Examination{e}
@@ -194,8 +194,8 @@ func whyNotProgrammed(g *gateway.Gateway) string {
 		return ""
 	}
 	for _, listener := range g.Status.Listeners {
-		if trouble := firstFalse(listener.Conditions, "Accepted", "ResolvedRefs"); trouble != "" {
-			return "listener " + string(listener.Name) + ": " + trouble
+		if reason := firstFalse(listener.Conditions, "Accepted", "ResolvedRefs"); reason != "" {
+			return "listener " + string(listener.Name) + ": " + reason
 		}
 	}
 	return firstFalse(g.Status.Conditions, "Accepted", "Programmed")

@@ -19,8 +19,8 @@ func withHTTPS(b catalog.Backend) catalog.Backend {
 	return b
 }
 
-// scene is a Gateway with HTTPS for one host name, and one ready Envoy at 192.0.2.1.
-type scene struct {
+// fixture is a Gateway with HTTPS for one host name, and one ready Envoy at 192.0.2.1.
+type fixture struct {
 	*inputs
 	gateway  *ingress.Gateway
 	listener *ingress.Listener
@@ -39,25 +39,25 @@ func TestTheAddressesOfAGatewayAndTheirHealth(t *testing.T) {
 	}
 	fails := func(v verdict) probeState { return probeState{result: result{verdict: v}} }
 	unloaded := []string{"keypair/shop/www"}
-	restarted := func(s *scene, probe probeState) {
+	restarted := func(s *fixture, probe probeState) {
 		s.starting = true
 		s.others = []catalog.Backend{withHTTPS(published("west", 0, "shop/192.0.2.9", catalog.Healthy))}
 		s.probes["192.0.2.9"] = probe
 	}
 	for name, c := range map[string]struct {
-		arrange func(*scene)
+		arrange func(*fixture)
 		want    string
 	}{
-		"a valid certificate": {func(s *scene) { s.probes["192.0.2.1"] = presents("*.app.example.com", false) }, "192.0.2.1 healthy"},
-		"an expired one":      {func(s *scene) { s.probes["192.0.2.1"] = presents(www, true) }, "192.0.2.1 degraded; valid only from"},
-		"another name":        {func(s *scene) { s.probes["192.0.2.1"] = presents("x", false) }, "192.0.2.1 degraded; other host names"},
-		"no handshake":        {func(s *scene) { s.probes["192.0.2.1"] = fails(closed) }, "192.0.2.1 degraded; closes connections"},
-		"a firewall":          {func(s *scene) { s.probes["192.0.2.1"] = fails(unreachable) }, "192.0.2.1 healthy"},
+		"a valid certificate": {func(s *fixture) { s.probes["192.0.2.1"] = presents("*.app.example.com", false) }, "192.0.2.1 healthy"},
+		"an expired one":      {func(s *fixture) { s.probes["192.0.2.1"] = presents(www, true) }, "192.0.2.1 degraded; valid only from"},
+		"another name":        {func(s *fixture) { s.probes["192.0.2.1"] = presents("x", false) }, "192.0.2.1 degraded; other host names"},
+		"no handshake":        {func(s *fixture) { s.probes["192.0.2.1"] = fails(closed) }, "192.0.2.1 degraded; closes connections"},
+		"a firewall":          {func(s *fixture) { s.probes["192.0.2.1"] = fails(unreachable) }, "192.0.2.1 healthy"},
 		"missing files behind a firewall": {
-			func(s *scene) { s.state.unloadedSecrets = unloaded }, "192.0.2.1 degraded; cannot load",
+			func(s *fixture) { s.state.unloadedSecrets = unloaded }, "192.0.2.1 degraded; cannot load",
 		},
 		"missing files for a wildcard, beside HTTP for the name": {
-			func(s *scene) {
+			func(s *fixture) {
 				plain := &ingress.Listener{Protocol: ingress.HTTP, Hosts: s.listener.Hosts}
 				s.gateway.Ports = append(s.gateway.Ports, &ingress.Port{Number: 80, Listeners: []*ingress.Listener{plain}})
 				s.listener.Hostname = ""
@@ -67,7 +67,7 @@ func TestTheAddressesOfAGatewayAndTheirHealth(t *testing.T) {
 			"192.0.2.1 degraded; cannot load",
 		},
 		"a missing Secret, which another cluster has": {
-			func(s *scene) {
+			func(s *fixture) {
 				s.gateway.Cluster = "west"
 				s.gateway.Addresses = []string{"203.0.113.1"}
 				s.gateway.PortNumbers = []uint16{80, 443}
@@ -77,18 +77,18 @@ func TestTheAddressesOfAGatewayAndTheirHealth(t *testing.T) {
 			},
 			"203.0.113.1 degraded; but another one does",
 		},
-		"draining": {func(s *scene) { s.state = envoyState{draining: true} }, "192.0.2.1 draining"},
+		"draining": {func(s *fixture) { s.state = envoyState{draining: true} }, "192.0.2.1 draining"},
 		"both families replace the addresses of the Gateway": {
-			func(s *scene) {
+			func(s *fixture) {
 				s.gateway.Addresses = []string{"203.0.113.1"}
 				s.envoy.Advertised = true
 				s.envoy.SecondAddress = address("2001:db8::1")
 			},
 			"192.0.2.1 healthy, 2001:db8::1 healthy",
 		},
-		"the Gateway lists its machines": {func(s *scene) { s.gateway.Addresses = []string{"192.0.2.1", "192.0.2.2"} }, "192.0.2.1 healthy"},
+		"the Gateway lists its machines": {func(s *fixture) { s.gateway.Addresses = []string{"192.0.2.1", "192.0.2.2"} }, "192.0.2.1 healthy"},
 		"the load balancer of another region has failed": {
-			func(s *scene) {
+			func(s *fixture) {
 				s.gateway.Addresses = []string{"203.0.113.1", "203.0.113.2"}
 				s.others = []catalog.Backend{withHTTPS(published("east", 0, "shop/203.0.113.2", catalog.Unhealthy))}
 				s.probes["203.0.113.1"] = fails(unreachable) // it has never answered
@@ -97,7 +97,7 @@ func TestTheAddressesOfAGatewayAndTheirHealth(t *testing.T) {
 			"203.0.113.1 healthy, 203.0.113.2 unhealthy; 203.0.113.2",
 		},
 		"the load balancers of other regions had failed before their first probe": {
-			func(s *scene) {
+			func(s *fixture) {
 				s.gateway.Addresses = []string{"203.0.113.1", "203.0.113.2", "203.0.113.3"}
 				s.probes["203.0.113.1"] = presents(www, false)
 				s.probes["203.0.113.2"] = fails(closed)
@@ -106,24 +106,24 @@ func TestTheAddressesOfAGatewayAndTheirHealth(t *testing.T) {
 			"203.0.113.1 healthy, 203.0.113.2 degraded, 203.0.113.3 degraded",
 		},
 		"an Envoy has died while the replicas were down": {
-			func(s *scene) { restarted(s, fails(unreachable)) }, "192.0.2.1 healthy, 192.0.2.9 unhealthy",
+			func(s *fixture) { restarted(s, fails(unreachable)) }, "192.0.2.1 healthy, 192.0.2.9 unhealthy",
 		},
 		"it may still connect": {
-			func(s *scene) {
+			func(s *fixture) {
 				restarted(s, fails(unreachable))
 				s.reconnecting = true
 			},
 			"192.0.2.1 healthy, 192.0.2.9 healthy",
 		},
 		"an address has been given up since the start": {
-			func(s *scene) {
+			func(s *fixture) {
 				restarted(s, presents(www, false))
 				s.accounted["shop/192.0.2.9"] = true
 			},
 			"192.0.2.1 healthy",
 		},
 	} {
-		s := &scene{inputs: newInputs(), state: envoyState{healthy: true}, probes: map[string]probeState{}}
+		s := &fixture{inputs: newInputs(), state: envoyState{healthy: true}, probes: map[string]probeState{}}
 		s.published = func(catalog.ServiceName) []catalog.Backend { return s.others }
 		s.gateway = s.addGateway("shop", []string{www})
 		s.gateway.Ports[0].Number = 443

@@ -15,11 +15,11 @@ import (
 // PageSize and maxPodPages bound one list of pods.
 const PageSize, maxPodPages = 500, 10
 
-// Terminating is the trouble of a pod that is being deleted.
+// Terminating is the problem of a pod that is being deleted.
 const Terminating = "it is being deleted"
 
-// PodTrouble returns the reason that Kubernetes gives for a pod that is not running, or "".
-func PodTrouble(at Target, p *corev1.Pod) string {
+// PodProblem returns the reason that Kubernetes gives for a pod that is not running, or "".
+func PodProblem(at Target, p *corev1.Pod) string {
 	if p.DeletionTimestamp != nil {
 		return Terminating
 	}
@@ -45,20 +45,20 @@ func PodTrouble(at Target, p *corev1.Pod) string {
 // Waiting describes a waiting container, with a fix for the known reasons. before is the
 // command that shows the previous container's log.
 func Waiting(w *corev1.ContainerStateWaiting, last *corev1.ContainerStateTerminated, before string) string {
-	said := w.Reason
+	reason := w.Reason
 	if w.Message != "" {
-		said += ": " + w.Message
+		reason += ": " + w.Message
 	}
 	switch w.Reason {
 	case "ImagePullBackOff", "ErrImagePull", "ErrImageNeverPull", "InvalidImageName":
-		return said + "; put the image on the nodes or in a registry that they can reach, and pass its name with --image"
+		return reason + "; put the image on the nodes or in a registry that they can reach, and pass its name with --image"
 	case "CrashLoopBackOff":
 		if last != nil {
-			said += fmt.Sprintf(" (last exit code %d)", last.ExitCode)
+			reason += fmt.Sprintf(" (last exit code %d)", last.ExitCode)
 		}
-		return said + "; see " + before
+		return reason + "; see " + before
 	}
-	return said
+	return reason
 }
 
 // EachPod visits the pods of all namespaces, a page at a time.

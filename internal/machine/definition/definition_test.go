@@ -10,6 +10,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/machine/lease"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // describe returns the parts of a service that tests compare.
@@ -133,13 +134,7 @@ func TestMistakesInAFileHaveTheirLine(t *testing.T) {
 
 func TestADirectoryKeepsTheLastGoodStateOfEachFile(t *testing.T) {
 	d := &Directory{Path: filepath.Join(t.TempDir(), "register.d")}
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	write := func(name, text string) { must(os.WriteFile(filepath.Join(d.Path, name), []byte(text), 0o600)) }
+	write := func(name, text string) { must.OK(t, os.WriteFile(filepath.Join(d.Path, name), []byte(text), 0o600)) }
 	service := func(name string) string { return "{service: shop/" + name + ", ports: [{port: 1}]}" }
 	expect := func(step, want, problem string) {
 		t.Helper()
@@ -153,7 +148,7 @@ func TestADirectoryKeepsTheLastGoodStateOfEachFile(t *testing.T) {
 		}
 	}
 	expect("before the directory exists", "", "does not exist")
-	must(os.Mkdir(d.Path, 0o700))
+	must.OK(t, os.Mkdir(d.Path, 0o700))
 	write("a.yaml", service("a"))
 	write("b.JSON", `{"service": "shop\/b", "ports": [{"port": 1}]}`)
 	for _, name := range []string{".a.yaml.swp", "a.yaml~", ".#a.yaml", "a.yaml.dpkg-old", "README"} {
@@ -161,7 +156,7 @@ func TestADirectoryKeepsTheLastGoodStateOfEachFile(t *testing.T) {
 	}
 	expect("at the start", "a b", "")
 
-	must(os.Remove(filepath.Join(d.Path, "a.yaml")))
+	must.OK(t, os.Remove(filepath.Join(d.Path, "a.yaml")))
 	expect("while an editor replaces a file", "a b", "")
 	write("a.yaml", service("half"))
 	expect("while it writes", "a b", "")
@@ -174,19 +169,19 @@ func TestADirectoryKeepsTheLastGoodStateOfEachFile(t *testing.T) {
 		d.Scan()
 		expect("with a broken file", "c b", "a.yaml")
 	}
-	must(os.Rename(d.Path, d.Path+".old"))
+	must.OK(t, os.Rename(d.Path, d.Path+".old"))
 	d.Scan()
 	expect("without the directory", "c b", "does not exist")
-	must(os.Rename(d.Path+".old", d.Path))
+	must.OK(t, os.Rename(d.Path+".old", d.Path))
 
 	write("a.yaml", service("b"))
 	d.Scan()
 	expect("with a duplicate", "b", "a.yaml defines it too")
 	write("a.yaml", "{service: shop/d, ports: [{port: 1}], checks: [{command: id}]}")
-	must(os.Chmod(filepath.Join(d.Path, "a.yaml"), 0o666))
+	must.OK(t, os.Chmod(filepath.Join(d.Path, "a.yaml"), 0o666))
 	d.Scan()
 	expect("with a command that everyone can change", "b", "every user may write")
-	must(os.Remove(filepath.Join(d.Path, "a.yaml")))
+	must.OK(t, os.Remove(filepath.Join(d.Path, "a.yaml")))
 	d.Scan()
 	expect("after a deletion", "b", "")
 }

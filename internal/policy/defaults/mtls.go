@@ -38,12 +38,12 @@ func (s *Set) MTLS(p Port) Decision {
 	}
 	var opinions []opinion
 	for _, o := range slices.Concat(s.byNamespace[p.Service.Namespace], s.Federation()) {
-		switch said, applies := o.opinionOn(p); {
+		switch stated, applies := o.opinionOn(p); {
 		case !applies:
-		case said.Strict:
-			opinions = slices.Insert(opinions, 0, said)
+		case stated.Strict:
+			opinions = slices.Insert(opinions, 0, stated)
 		default:
-			opinions = append(opinions, said)
+			opinions = append(opinions, stated)
 		}
 	}
 	if len(opinions) == 0 {
@@ -67,14 +67,14 @@ func (o *Object) opinionOn(p Port) (opinion, bool) {
 	exempt := slices.ContainsFunc(o.MTLS.Exempt, func(e Exemption) bool {
 		return (e.Service == "" || e.Service == name) && (e.Ports == nil || slices.Contains(e.Ports, uint32(p.Number)))
 	})
-	said := opinion{Decision{Strict: o.MTLS.Mode == Strict && !exempt, By: o.Origin}, precedence.Federation}
+	stated := opinion{Decision{Strict: o.MTLS.Mode == Strict && !exempt, By: o.Origin}, precedence.Federation}
 	switch {
-	case o.Final && said.Strict:
-		said.level = precedence.Final
+	case o.Final && stated.Strict:
+		stated.level = precedence.Final
 	case ofNamespace && exempt:
-		said.level = precedence.Service
+		stated.level = precedence.Service
 	case ofNamespace:
-		said.level = precedence.Namespace
+		stated.level = precedence.Namespace
 	}
-	return said, exempt || o.MTLS.Mode != ""
+	return stated, exempt || o.MTLS.Mode != ""
 }

@@ -33,7 +33,7 @@ type Spec struct {
 	Until time.Time `json:"until,omitzero"`
 }
 
-// ValidateEndpoint reports a mistake in [Spec.Endpoint].
+// ValidateEndpoint reports a problem in [Spec.Endpoint].
 func ValidateEndpoint(endpoint string) error {
 	if endpoint == "" || len(endpoint) > maxEndpoint || strings.ContainsFunc(endpoint, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return fmt.Errorf("expected an address, an ID or a host name of at most %d ASCII characters, found %.60q", maxEndpoint, endpoint)
@@ -41,7 +41,7 @@ func ValidateEndpoint(endpoint string) error {
 	return nil
 }
 
-// ValidateReason reports a mistake in [Spec.Reason].
+// ValidateReason reports a problem in [Spec.Reason].
 func ValidateReason(reason string) error {
 	switch {
 	case strings.TrimSpace(reason) == "":

@@ -64,7 +64,7 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Validate reports every mistake in a result of [Config.WithDefaults].
+// Validate reports every problem in a result of [Config.WithDefaults].
 func (c Config) Validate() error {
 	if c.Zone == "" {
 		if len(c.Listen)+len(c.UpdateListen)+len(c.NameServers)+len(c.Clients) > 0 || c.TTL != 0 || c.Rate != 0 {

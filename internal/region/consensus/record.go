@@ -56,7 +56,7 @@ func (r *Region) knownRecord() *catalog.Replica {
 // Readmit asks the region to admit this replica under its new disk id, after it lost its
 // log. It keeps asking, and returns false only when ctx ends first.
 func (r *Region) Readmit(ctx context.Context) bool {
-	said := ""
+	loggedError := ""
 	for {
 		if record := r.Self(); record != nil && record.DiskID == r.members.Self.DiskID {
 			r.log.Info("the region has readmitted this replica as a new member")
@@ -68,8 +68,8 @@ func (r *Region) Readmit(ctx context.Context) bool {
 		short, cancel := context.WithTimeout(ctx, recordTimeout)
 		_, err := r.ProposeWithoutLeader(short, r.Meta(), &state.AdmitReplica{Replica: self})
 		cancel()
-		if err != nil && ctx.Err() == nil && err.Error() != said {
-			said = err.Error()
+		if err != nil && ctx.Err() == nil && err.Error() != loggedError {
+			loggedError = err.Error()
 			r.log.Warn("the region has not readmitted this replica yet; trying again", "error", err)
 		}
 		if !wait.For(ctx, recordEvery) {

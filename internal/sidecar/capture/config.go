@@ -35,7 +35,7 @@ type Config struct {
 	User uint32 `json:",omitempty"`
 }
 
-// Validate reports the first mistake.
+// Validate reports the first problem.
 func (c Config) Validate() error {
 	for _, ports := range [][]uint16{c.ExcludeInboundPorts, c.ExcludeOutboundPorts} {
 		if len(ports) > MaxPorts {

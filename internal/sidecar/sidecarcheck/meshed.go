@@ -58,7 +58,7 @@ func (s *sidecarFacts) add(at installed.Target, p *corev1.Pod, now time.Time) {
 	if i < 0 || !installed.IsActive(p) {
 		return
 	}
-	found, action := sidecarTrouble(at, p.Name, &p.Status.InitContainerStatuses[i], now)
+	found, action := sidecarProblem(at, p.Name, &p.Status.InitContainerStatuses[i], now)
 	severity := feature.Error
 	ended := p.Status.InitContainerStatuses[i].LastTerminationState.Terminated
 	if found == "" && ended != nil && ended.Reason == "OOMKilled" {
@@ -81,9 +81,9 @@ func (s *sidecarFacts) add(at installed.Target, p *corev1.Pod, now time.Time) {
 	b.pods = append(b.pods, p.Name)
 }
 
-// sidecarTrouble says why a sidecar does not do its work and what to do; nothing if it does, or is
+// sidecarProblem says why a sidecar does not do its work and what to do; nothing if it does, or is
 // still starting.
-func sidecarTrouble(at installed.Target, pod string, s *corev1.ContainerStatus, now time.Time) (found, action string) {
+func sidecarProblem(at installed.Target, pod string, s *corev1.ContainerStatus, now time.Time) (found, action string) {
 	logs := at.KubectlInNamespace("logs " + pod + " -c " + sidecarName)
 	waiting, ended := s.State.Waiting, s.State.Terminated
 	if waiting != nil && waiting.Reason == "CrashLoopBackOff" {

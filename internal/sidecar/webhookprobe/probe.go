@@ -104,8 +104,8 @@ func (p Probe) awaitPod(ctx context.Context, name string) error {
 			return fmt.Errorf("the test pod has failed, as it does if %s is of an earlier release", pod.Spec.Containers[0].Image)
 		case slices.ContainsFunc(pod.Status.ContainerStatuses, cannotPull):
 			return fmt.Errorf("the test pod cannot pull the image %s", pod.Spec.Containers[0].Image)
-		case installed.PodTrouble(p.Target, pod) != "":
-			state = installed.PodTrouble(p.Target, pod)
+		case installed.PodProblem(p.Target, pod) != "":
+			state = installed.PodProblem(p.Target, pod)
 		}
 		if !wait.For(ctx, pollInterval) {
 			return fmt.Errorf("the test pod has not started: %s", state)

@@ -24,7 +24,7 @@ var codeCallerFault = problem.Declare("caller-fault", problem.Warning, "Calls fa
 // minFaults is how many recent calls of a caller to a service must have failed.
 const minFaults = 3
 
-// Fault counts the calls of the last [troubleWindow] that have failed on the side of one caller, in one way.
+// Fault counts the calls of the last [problemWindow] that have failed on the side of one caller, in one way.
 type Fault struct {
 	// Caller is NAMESPACE/ACCOUNT. It is empty for the clients of other regions.
 	Caller, ClientRegion string
@@ -46,7 +46,7 @@ func (s *Store) CallerFaults() (faults []Fault) {
 	}
 	for _, service := range slices.SortedFunc(maps.Keys(suspects), catalog.ServiceName.Compare) {
 		selected := selection{service: service, accept: func(k Key) bool { return k.Service == service }}
-		groups := groupRates(s, selected, troubleWindow, func(k Key) Key {
+		groups := groupRates(s, selected, problemWindow, func(k Key) Key {
 			return Key{Caller: k.Caller, ClientRegion: k.ClientRegion, Cause: k.Cause, Rule: k.Rule}
 		})
 		answered := map[Key]bool{}

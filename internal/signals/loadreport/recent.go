@@ -10,10 +10,10 @@ import (
 	"github.com/federator/federator/internal/signals/health"
 )
 
-// troubleWindow is the period of [health.Traffic.Recent]. With the delay of reports, a problem clears within 30 seconds.
-const troubleWindow = 20 * time.Second
+// problemWindow is the period of [health.Traffic.Recent]. With the delay of reports, a problem clears within 30 seconds.
+const problemWindow = 20 * time.Second
 
-// recentTraffic returns the traffic of the last [troubleWindow] to a destination, with its outcomes.
+// recentTraffic returns the traffic of the last [problemWindow] to a destination, with its outcomes.
 func (s *Store) recentTraffic(to health.Destination) *health.Recent {
 	selected := selection{service: to.Name, accept: func(k Key) bool {
 		return k.Kind != Mirror && k.Kind != CallerFault && k.Service == to.Name &&
@@ -27,14 +27,14 @@ func (s *Store) recentTraffic(to health.Destination) *health.Recent {
 		k.Cluster = ""
 		return k
 	}
-	groups := groupRates(s, selected, troubleWindow, placeOf)
+	groups := groupRates(s, selected, problemWindow, placeOf)
 	var latest map[Key]*Rates
 	var sum Rates
 	var outcomes []health.Outcome
 	for _, k := range slices.SortedFunc(maps.Keys(groups), Key.Compare) {
 		sum.Add(groups[k])
 		if k.Cause.IsRefusal() && latest == nil {
-			latest = groupRates(s, selected, troubleWindow/2, placeOf)
+			latest = groupRates(s, selected, problemWindow/2, placeOf)
 		}
 		for _, o := range outcomesOf(k, groups[k].counts) {
 			// Of another region, only one period is known.
@@ -54,7 +54,7 @@ func (s *Store) recentTraffic(to health.Destination) *health.Recent {
 // have reported its counts. So it only adds to the votes of this region's callers, and decides nothing by itself.
 func (s *Store) votes(selected selection) health.Votes {
 	var own, others health.Votes
-	for k, rates := range groupRates(s, selected, troubleWindow, voterOf) {
+	for k, rates := range groupRates(s, selected, problemWindow, voterOf) {
 		c := rates.counts
 		voters := &own
 		if k.Caller == "" {

@@ -73,7 +73,7 @@ func TestABreakerIsAsFullAsThatOfTheFullestClient(t *testing.T) {
 		n.replicas["west-1"].ReceiveGolden(reportOf("web", "west", refused))
 		time.Sleep(6 * time.Second)
 		n.expectProblems("[breaker-overflowing]")
-		time.Sleep(troubleWindow)
+		time.Sleep(problemWindow)
 		n.expectProblems("[]")
 	})
 }

@@ -57,7 +57,7 @@ func (s *Store) Strains() []Strain {
 		}
 		each(allServices, SummaryWindow, func(k Key, one signals.Saturation) { of(k).addRecent(k, one) })
 		overflowing := map[*Strain]bool{}
-		each(allServices, troubleWindow, func(k Key, one signals.Saturation) {
+		each(allServices, problemWindow, func(k Key, one signals.Saturation) {
 			if one.Overflows > 0 {
 				overflowing[of(k)] = true
 			}

@@ -30,13 +30,13 @@ func FetchToken(ctx context.Context, socket, id string, audience []string) (stri
 	}
 	defer conn.Close()
 	answer, err := workload.NewSpiffeWorkloadAPIClient(conn).FetchJWTSVID(metadata.AppendToOutgoingContext(ctx, header, "true"), &workload.JWTSVIDRequest{Audience: audience, SpiffeId: id})
-	switch said := status.Convert(err).Message(); {
-	case strings.HasPrefix(said, "connection error"):
+	switch message := status.Convert(err).Message(); {
+	case strings.HasPrefix(message, "connection error"):
 		return "", fmt.Errorf("nothing answers at %s; start \"federator svid serve\", or pass its socket with --workload-api", path)
 	case status.Code(err) == codes.PermissionDenied, status.Code(err) == codes.InvalidArgument:
-		return "", fmt.Errorf("%w: %s", ErrRefused, said)
+		return "", fmt.Errorf("%w: %s", ErrRefused, message)
 	case err != nil:
-		return "", errors.New(said)
+		return "", errors.New(message)
 	case len(answer.GetSvids()) == 0:
 		return "", fmt.Errorf("%s: expected a token, found none", path)
 	}

@@ -41,7 +41,7 @@ type selectors struct {
 func ParseEntries(data []byte) ([]Entry, error) {
 	documents, err := strictyaml.Documents(data, strictyaml.Form[selectors]{
 		Kind: "Workload", One: "workload", Many: "workloads",
-		Validate: func(name string, s selectors) []error { _, mistakes := s.entry(name); return mistakes },
+		Validate: func(name string, s selectors) []error { _, errs := s.entry(name); return errs },
 	})
 	if err != nil {
 		return nil, err
@@ -51,43 +51,43 @@ func ParseEntries(data []byte) ([]Entry, error) {
 	}
 	var entries []Entry
 	for _, d := range documents {
-		e, mistakes := d.Spec.entry(d.Name)
-		if len(mistakes) > 0 { // a user was removed just now
-			return nil, errors.Join(mistakes...)
+		e, errs := d.Spec.entry(d.Name)
+		if len(errs) > 0 { // a user was removed just now
+			return nil, errors.Join(errs...)
 		}
 		entries = append(entries, e)
 	}
 	return entries, nil
 }
 
-func (s selectors) entry(name string) (e Entry, mistakes []error) {
+func (s selectors) entry(name string) (e Entry, errs []error) {
 	const maxSelectors = 64
 	if n := len(s.Users) + len(s.Groups) + len(s.Paths); n > maxSelectors {
 		return e, []error{fmt.Errorf("expected at most %d users, groups and paths, found %d", maxSelectors, n)}
 	}
 	if strings.Count(name, "/") != 1 || catalog.ValidateIdentities(name) != nil {
-		mistakes = append(mistakes, fmt.Errorf("name %.100q: expected NAMESPACE/ACCOUNT, for example shop/checkout", name))
+		errs = append(errs, fmt.Errorf("name %.100q: expected NAMESPACE/ACCOUNT, for example shop/checkout", name))
 	}
 	e.Namespace, e.Account, _ = strings.Cut(name, "/")
 	if len(s.Users)+len(s.Groups) == 0 {
-		mistakes = append(mistakes, errors.New("expected users or groups, found neither; a path alone proves nothing, because any user may run a program"))
+		errs = append(errs, errors.New("expected users or groups, found neither; a path alone proves nothing, because any user may run a program"))
 	}
 	if slices.ContainsFunc([][]string{s.Users, s.Groups, s.Paths}, func(list []string) bool { return list != nil && len(list) == 0 }) {
-		mistakes = append(mistakes, errors.New("expected at least one entry in each list, found an empty one; omit the list to match every process"))
+		errs = append(errs, errors.New("expected at least one entry in each list, found an empty one; omit the list to match every process"))
 	}
 	for _, name := range s.Users {
 		id, err := accounts.UID(name)
-		e.UIDs, mistakes = append(e.UIDs, id), append(mistakes, err)
+		e.UIDs, errs = append(e.UIDs, id), append(errs, err)
 	}
 	for _, name := range s.Groups {
 		id, err := accounts.GID(name)
-		e.GIDs, mistakes = append(e.GIDs, id), append(mistakes, err)
+		e.GIDs, errs = append(e.GIDs, id), append(errs, err)
 	}
 	for _, path := range s.Paths {
 		e.Paths = append(e.Paths, path)
 		if !filepath.IsAbs(path) {
-			mistakes = append(mistakes, fmt.Errorf("path %.100q: expected an absolute path", path))
+			errs = append(errs, fmt.Errorf("path %.100q: expected an absolute path", path))
 		}
 	}
-	return e, slices.DeleteFunc(mistakes, func(err error) bool { return err == nil })
+	return e, slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 }

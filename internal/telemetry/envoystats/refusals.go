@@ -68,8 +68,8 @@ func (r *recentDenials) orRecent(call cause.Call, current denial, now time.Time)
 // verdictOf completes the cause of a series with what the policies and the port say.
 func (m *reading) verdictOf(s *series, e *cause.Ending, c signals.Cause) verdict {
 	v := m.verdictOfPolicies(s, e, c)
-	if mistake := cause.WrongProtocol(m.destinations.view, v.cause, s.item(ir.ClusterItem), s.protocol); mistake != "" {
-		return verdict{signals.WrongProtocol, mistake}
+	if mismatch := cause.WrongProtocol(m.destinations.view, v.cause, s.item(ir.ClusterItem), s.protocol); mismatch != "" {
+		return verdict{signals.WrongProtocol, mismatch}
 	}
 	return v
 }

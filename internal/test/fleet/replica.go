@@ -286,15 +286,15 @@ func (r *Replica) Stop() {
 
 // Ended waits until the agent ends by itself and returns its exit code and the
 // error that it ended with.
-func (r *Replica) Ended(within time.Duration) (code int, said string, err error) {
+func (r *Replica) Ended(within time.Duration) (code int, message string, err error) {
 	select {
 	case <-r.process.Gone:
 	case <-time.After(within):
 		return 0, "", fmt.Errorf("expected %s to end by itself within %v; the end of its log:\n%s", r, within, r.Log(5))
 	}
 	log := "\n" + r.Log(0)
-	_, said, _ = strings.Cut(log[max(0, strings.LastIndex(log, "\nfederator: ")):], "federator: ")
-	return r.process.Cmd.ProcessState.ExitCode(), said, nil
+	_, message, _ = strings.Cut(log[max(0, strings.LastIndex(log, "\nfederator: ")):], "federator: ")
+	return r.process.Cmd.ProcessState.ExitCode(), message, nil
 }
 
 func (r *Replica) logPath() string { return r.Dir + ".log" }

@@ -75,8 +75,8 @@ func (r *Replica) Apply(documents string) {
 	r.t.Helper()
 	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load("test.yaml", []byte(documents), func(string) ([]byte, error) { return nil, fs.ErrNotExist })
-	if len(l.Mistakes) > 0 {
-		r.t.Fatal(l.Mistakes)
+	if len(l.Errors) > 0 {
+		r.t.Fatal(l.Errors)
 	}
 	r.generation++
 	var records []catalog.Record

@@ -30,11 +30,11 @@ func Raise() {
 // Normal runs f, which starts a process, on the calling thread, to which the
 // caller has locked its goroutine: what it starts goes before nobody.
 func Normal(f func() error) error {
-	said, err := unix.Getpriority(unix.PRIO_PROCESS, 0)
+	raw, err := unix.Getpriority(unix.PRIO_PROCESS, 0)
 	if err != nil {
 		return err
 	}
-	if nice := 20 - said; nice < 0 { // the system call says 1 for the least favoured
+	if nice := 20 - raw; nice < 0 { // the system call says 1 for the least favoured
 		if err := unix.Setpriority(unix.PRIO_PROCESS, 0, 0); err != nil {
 			return err
 		}

@@ -96,12 +96,12 @@ func (c *cluster) start(ctx context.Context, name string) error {
 		case laptop.Ready(p):
 			return nil
 		}
-		return c.troubleOf(ctx, p)
+		return c.whyNotReady(ctx, p)
 	})
 }
 
-// troubleOf says why a pod is not ready. It quotes the logs, which are deleted with the pod.
-func (c *cluster) troubleOf(ctx context.Context, p *corev1.Pod) error {
+// whyNotReady says why a pod is not ready. It quotes the logs, which are deleted with the pod.
+func (c *cluster) whyNotReady(ctx context.Context, p *corev1.Pod) error {
 	for _, s := range p.Status.ContainerStatuses {
 		if ended := s.State.Terminated; ended != nil {
 			err := permanent{fmt.Errorf("the pod has exited with code %d: %s %s", ended.ExitCode, ended.Reason, ended.Message)}
@@ -123,12 +123,12 @@ func (c *cluster) troubleOf(ctx context.Context, p *corev1.Pod) error {
 			return fmt.Errorf("the container %s is not ready, and logs: %s", s.Name, log)
 		}
 	}
-	trouble := installed.PodTrouble(c.at.In(p.Namespace), p)
+	reason := installed.PodProblem(c.at.In(p.Namespace), p)
 	warnings := metav1.ListOptions{FieldSelector: "type=Warning,involvedObject.name=" + p.Name}
 	if events, err := c.Core.CoreV1().Events(p.Namespace).List(ctx, warnings); err == nil && len(events.Items) > 0 {
-		trouble += " (" + events.Items[len(events.Items)-1].Message + ")"
+		reason += " (" + events.Items[len(events.Items)-1].Message + ")"
 	}
-	return errors.New("the pod is not ready: " + trouble)
+	return errors.New("the pod is not ready: " + reason)
 }
 
 func (c *cluster) exportPlainPod(ctx context.Context) error {

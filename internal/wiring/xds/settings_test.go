@@ -232,8 +232,8 @@ func (p settingPlace) try(t *testing.T, spec mapping) (o outcome) {
 		o.warnings = append(o.warnings, warning.Reason)
 	}
 	l.Load("others", []byte(p.others), noFiles)
-	for _, mistake := range l.Mistakes {
-		o.errors = append(o.errors, mistake.Reason)
+	for _, problem := range l.Errors {
+		o.errors = append(o.errors, problem.Reason)
 	}
 	if len(o.errors) > 0 {
 		return o

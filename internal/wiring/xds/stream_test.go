@@ -96,11 +96,11 @@ func (r *replica) connect(account string, delta bool) *client {
 }
 
 func envoyNode(metadata string) *corev3.Node {
-	said := &structpb.Value{}
-	if said.UnmarshalJSON([]byte(metadata)) != nil {
+	value := &structpb.Value{}
+	if value.UnmarshalJSON([]byte(metadata)) != nil {
 		return nil
 	}
-	return &corev3.Node{UserAgentName: "envoy", Metadata: &structpb.Struct{Fields: map[string]*structpb.Value{ir.MetadataKey: said}}}
+	return &corev3.Node{UserAgentName: "envoy", Metadata: &structpb.Struct{Fields: map[string]*structpb.Value{ir.MetadataKey: value}}}
 }
 
 const everyService = `{"listen":"127.0.0.1:1","secrets":"/s"}`

@@ -23,13 +23,13 @@ import (
 // The victim is n/s00000, whose server at 10.0.0.2:80 runs as n/server. The tenant has the namespace team.
 const tenant = "team"
 
-func (r *replica) applyDocuments(documents ...string) (mistakes int) {
+func (r *replica) applyDocuments(documents ...string) (problems int) {
 	l := &declared.Loader{Kinds: builtin.Kinds()}
 	l.Load("documents", []byte(strings.Join(documents, "")), func(string) ([]byte, error) { return nil, fs.ErrNotExist })
 	for _, o := range l.Objects {
 		r.store(o)
 	}
-	return len(l.Mistakes)
+	return len(l.Errors)
 }
 
 // victimPolicies are what the victim's owners may have written. They always grant it to the tenant's routes.

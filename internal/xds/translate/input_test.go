@@ -157,8 +157,8 @@ func (c *goldenCase) applied(t *testing.T) (objects []storedObject) {
 	}
 	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load(c.file("in"), []byte(c.objects), func(string) ([]byte, error) { return nil, fs.ErrNotExist })
-	if len(l.Mistakes) > 0 {
-		t.Fatal(l.Mistakes)
+	if len(l.Errors) > 0 {
+		t.Fatal(l.Errors)
 	}
 	for _, o := range l.Objects {
 		objects = append(objects, storedObject{Kind: o.Kind.StoredAs, Name: o.Name, Spec: o.Spec})

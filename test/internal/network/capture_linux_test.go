@@ -9,20 +9,15 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestACaptureThatProvesNothingFails(t *testing.T) {
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	n := Need(t, 1, "west", "east")
 	h, err := n.Host("west", "a")
-	must(err)
+	must.OK(t, err)
 	c, err := n.Capture("marker", h)
-	must(err)
+	must.OK(t, err)
 	defer c.Close()
 	failsWith := func(words string) {
 		t.Helper()
@@ -33,14 +28,14 @@ func TestACaptureThatProvesNothingFails(t *testing.T) {
 	failsWith("no packet")
 
 	receiver, err := n.Host("west", "b")
-	must(err)
+	must.OK(t, err)
 	conn, err := h.ListenPacket("udp", ":0")
-	must(err)
+	must.OK(t, err)
 	defer conn.Close()
 	send := func() {
 		for range 100 {
 			_, err := conn.WriteTo(make([]byte, 1000), &net.UDPAddr{IP: receiver.IP().AsSlice(), Port: 9})
-			must(err)
+			must.OK(t, err)
 		}
 	}
 	send()
@@ -50,7 +45,7 @@ func TestACaptureThatProvesNothingFails(t *testing.T) {
 	})
 
 	// The reader is paused, and the kernel has no room.
-	must(c.taps[0].setBuffer(1))
+	must.OK(t, c.taps[0].setBuffer(1))
 	func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()

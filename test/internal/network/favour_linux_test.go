@@ -41,12 +41,12 @@ func TestTheWANGoesBeforeItsHostsAndTheyAsEverybodyElse(t *testing.T) {
 		{"a process of a host", host(t, n, "west", "one").Start, 0},
 		{"a process of a fleet", fleet.New(t, "").Start, 0},
 	} {
-		said := &strings.Builder{}
+		output := &strings.Builder{}
 		cmd := exec.Command("nice")
-		cmd.Stdout = said
+		cmd.Stdout = output
 		must.OK(t, tc.start(cmd))
 		must.OK(t, cmd.Wait())
-		if found := strings.TrimSpace(said.String()); found != strconv.Itoa(tc.want) {
+		if found := strings.TrimSpace(output.String()); found != strconv.Itoa(tc.want) {
 			t.Errorf("expected %s to have niceness %d, found %s", tc.who, tc.want, found)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 func TestCanaryRouteIsValid(t *testing.T) {
 	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load("canary.yaml", []byte(testPlan().canaryRoute()), nil)
-	if len(l.Mistakes) > 0 || len(l.Objects) != 1 {
-		t.Fatalf("expected one route, found %v and the mistakes %v", l.Objects, l.Mistakes)
+	if len(l.Errors) > 0 || len(l.Objects) != 1 {
+		t.Fatalf("expected one route, found %v and the errors %v", l.Objects, l.Errors)
 	}
 }

@@ -59,7 +59,7 @@ func (c commands) load(f fileFlags, argPaths []string) (*kinds.Loader, error) {
 	for _, path := range paths {
 		files, err := expandPath(path, f.recursive)
 		if err != nil {
-			loader.Mistakes = append(loader.Mistakes, unreadable(path, err))
+			loader.Errors = append(loader.Errors, unreadable(path, err))
 		}
 		for _, name := range files {
 			if !seen[filepath.Clean(name)] {
@@ -71,8 +71,8 @@ func (c commands) load(f fileFlags, argPaths []string) (*kinds.Loader, error) {
 	if loader.Skipped > 0 {
 		fmt.Fprintf(output.SafeWriter(c.Err), "skipped %d of the objects: %s\n", loader.Skipped, strings.Join(loader.SkippedKinds, ", "))
 	}
-	if len(loader.Objects) == 0 && len(loader.Mistakes) == 0 {
-		loader.Mistakes = []kinds.Problem{{File: strings.Join(paths, ", "), Reason: "expected at least one object, found none"}}
+	if len(loader.Objects) == 0 && len(loader.Errors) == 0 {
+		loader.Errors = []kinds.Problem{{File: strings.Join(paths, ", "), Reason: "expected at least one object, found none"}}
 	}
 	return loader, nil
 }
@@ -84,7 +84,7 @@ func (c commands) loadFile(loader *kinds.Loader, path string) {
 	}
 	data, err := c.ReadAtMost(path, kinds.MaxBytes)
 	if err != nil {
-		loader.Mistakes = append(loader.Mistakes, unreadable(name, err))
+		loader.Errors = append(loader.Errors, unreadable(name, err))
 		return
 	}
 	loader.Load(name, data, file.Beside(path))
@@ -150,8 +150,8 @@ func (c commands) loadValid(f fileFlags, argPaths []string) ([]kinds.Object, err
 	if err != nil {
 		return nil, err
 	}
-	if len(loader.Mistakes) > 0 {
-		return nil, fmt.Errorf("nothing was changed, because the input is not valid:%s", formatProblems(loader.Mistakes))
+	if len(loader.Errors) > 0 {
+		return nil, fmt.Errorf("nothing was changed, because the input is not valid:%s", formatProblems(loader.Errors))
 	}
 	c.warn(loader.Warnings)
 	return loader.Objects, nil

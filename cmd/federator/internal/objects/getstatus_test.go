@@ -23,8 +23,8 @@ func TestGetJSONIncludesStatusAndOnlyOperatorObjectsCanBeApplied(t *testing.T) {
 		}
 		loader := &kinds.Loader{Kinds: builtin.Kinds()}
 		loader.Load("f", data, nil)
-		if accepted := len(loader.Mistakes) == 0; accepted != wantAccepted {
-			t.Errorf("%s has the errors %v, want it to be accepted: %t", data, loader.Mistakes, wantAccepted)
+		if accepted := len(loader.Errors) == 0; accepted != wantAccepted {
+			t.Errorf("%s has the errors %v, want it to be accepted: %t", data, loader.Errors, wantAccepted)
 		}
 	}
 }

@@ -40,7 +40,7 @@ type validation struct {
 }
 
 func (c commands) printValidation(loader *kinds.Loader) error {
-	v := validation{Valid: len(loader.Mistakes) == 0, Objects: []string{}, Mistakes: loader.Mistakes, Warnings: loader.Warnings}
+	v := validation{Valid: len(loader.Errors) == 0, Objects: []string{}, Mistakes: loader.Errors, Warnings: loader.Warnings}
 	for _, o := range loader.Objects {
 		v.Objects = append(v.Objects, o.String())
 	}

@@ -51,7 +51,7 @@ const (
 	MaxProxyEntries = 1000
 )
 
-// Validate reports the first mistake.
+// Validate reports the first problem.
 func (p *Proxy) Validate() error {
 	if n := len(p.Services) + len(p.Forward) + len(p.Serve); n > MaxProxyEntries {
 		return fmt.Errorf("expected at most %d services and ports, found %d; name whole namespaces as NAMESPACE/*", MaxProxyEntries, n)
@@ -128,13 +128,13 @@ func (p *Proxy) reached() []string {
 
 // readProxy parses the metadata of a node. An Envoy with a hand-written bootstrap has none, and
 // gets all clusters and no listeners.
-func readProxy(said *structpb.Value) (*Proxy, error) {
+func readProxy(metadata *structpb.Value) (*Proxy, error) {
 	p := &Proxy{Secrets: DefaultSVID}
-	if said == nil {
+	if metadata == nil {
 		p.Services = []string{ir.Wildcard}
 		return p, nil
 	}
-	if err := translate.DecodeMetadata(said, p); err != nil {
+	if err := translate.DecodeMetadata(metadata, p); err != nil {
 		return nil, err
 	}
 	return p, p.Validate()

@@ -43,32 +43,32 @@ const (
 	shop   = "shop"
 )
 
-// stage is agents of the built program, which read and write real clusters with
+// testbed is agents of the built program, which read and write real clusters with
 // what the manifests grant and nothing more. Each region is one cluster, which the
 // federation calls REGION-1.
-type stage struct {
+type testbed struct {
 	*fleet.Fleet
 	world  *controlplane.World
 	config map[string]string // of the agents, by region
 }
 
-// enact starts the federation; the first region founds it.
-func enact(t *testing.T, replicas map[string]int, regions ...string) *stage {
+// startTestbed starts the federation; the first region founds it.
+func startTestbed(t *testing.T, replicas map[string]int, regions ...string) *testbed {
 	t.Helper()
-	return enactIn(t, need, replicas, regions)
+	return startTestbedIn(t, need, replicas, regions)
 }
 
-// enactAlone is [enact] for a test that needs the whole machine. It ends before the parallel tests begin.
-func enactAlone(t *testing.T, replicas map[string]int, regions ...string) *stage {
+// startTestbedAlone is [startTestbed] for a test that needs the whole machine. It ends before the parallel tests begin.
+func startTestbedAlone(t *testing.T, replicas map[string]int, regions ...string) *testbed {
 	t.Helper()
 	start := func(t *testing.T, o controlplane.Options) *controlplane.World { return controlplane.Need(t, o) }
-	return enactIn(t, start, replicas, regions)
+	return startTestbedIn(t, start, replicas, regions)
 }
 
-func enactIn(t *testing.T, start func(*testing.T, controlplane.Options) *controlplane.World, replicas map[string]int, regions []string) *stage {
+func startTestbedIn(t *testing.T, start func(*testing.T, controlplane.Options) *controlplane.World, replicas map[string]int, regions []string) *testbed {
 	t.Helper()
 	w := start(t, controlplane.Options{Clusters: regions, Audit: []string{agents}})
-	s := &stage{Fleet: fleet.New(t, fleet.Program(t)), world: w, config: map[string]string{}}
+	s := &testbed{Fleet: fleet.New(t, fleet.Program(t)), world: w, config: map[string]string{}}
 	for i, region := range regions {
 		s.prepare(region, i)
 	}
@@ -92,7 +92,7 @@ func enactIn(t *testing.T, start func(*testing.T, controlplane.Options) *control
 
 // prepare grants the agents of a cluster what they may do there, and makes a node by
 // which clients of 127.200+i.0.0/16 are in the cluster.
-func (s *stage) prepare(region string, i int) {
+func (s *testbed) prepare(region string, i int) {
 	s.Helper()
 	ctx, c := context.Background(), s.world.Cluster(region)
 	for _, ns := range []string{namespace, shop} {
@@ -102,7 +102,7 @@ func (s *stage) prepare(region string, i int) {
 	for kind, text := range s.manifests() {
 		must.OK(s, create(ctx, c, kind, text))
 	}
-	g := &grants{stage: s, region: region}
+	g := &grants{testbed: s, region: region}
 	s.Until(2*time.Minute, "the API server of "+region+" to know what it grants", func() error {
 		for _, one := range g.granted() {
 			if !strings.HasSuffix(one.object, "-loadbalancer") && !g.allowed(one) { // those are not among them
@@ -135,7 +135,7 @@ func inside(i int) netip.Prefix {
 }
 
 // manifests are the objects of the manifests that grant something, by kind.
-func (s *stage) manifests() map[string]string {
+func (s *testbed) manifests() map[string]string {
 	s.Helper()
 	text, err := deploy.Render(deploy.Values{Region: "r", Cluster: "c"})
 	must.OK(s, err)
@@ -181,13 +181,13 @@ func read[T any](text string) *T {
 }
 
 // export makes a Service without a selector, its EndpointSlice and its export.
-func (s *stage) export(region, name string, addresses ...string) {
+func (s *testbed) export(region, name string, addresses ...string) {
 	s.Helper()
 	export(s, s.world.Cluster(region), name, addresses...)
 }
 
 // serve says which endpoints a Service has, those with a "!" not ready.
-func (s *stage) serve(region, name string, addresses ...string) {
+func (s *testbed) serve(region, name string, addresses ...string) {
 	s.Helper()
 	_, err := s.world.Cluster(region).Clients.Core.DiscoveryV1().EndpointSlices(shop).Update(context.Background(), slice(name, addresses...), metav1.UpdateOptions{})
 	must.OK(s, err)
@@ -195,7 +195,7 @@ func (s *stage) serve(region, name string, addresses ...string) {
 
 // listed are the endpoints of an import, "CLUSTER ADDRESS" in order, those that are
 // not ready with a "!".
-func (s *stage) listed(region, name string) ([]string, error) {
+func (s *testbed) listed(region, name string) ([]string, error) {
 	list, err := s.world.Cluster(region).Clients.Core.DiscoveryV1().EndpointSlices(shop).List(context.Background(), metav1.ListOptions{LabelSelector: "federator.dev/import=" + name})
 	if err != nil {
 		return nil, err
@@ -218,7 +218,7 @@ func (s *stage) listed(region, name string) ([]string, error) {
 }
 
 // lists waits for exactly these endpoints.
-func (s *stage) lists(within time.Duration, region, name string, want ...string) {
+func (s *testbed) lists(within time.Duration, region, name string, want ...string) {
 	s.Helper()
 	begun := time.Now()
 	s.Until(within, fmt.Sprintf("the import of %s in %s to list %v", name, region, want), func() error {
@@ -233,7 +233,7 @@ func (s *stage) lists(within time.Duration, region, name string, want ...string)
 
 // imported waits for an import that is ready, of these clusters, and returns where
 // it is reached.
-func (s *stage) imported(region, name string, clusters ...string) string {
+func (s *testbed) imported(region, name string, clusters ...string) string {
 	s.Helper()
 	var ip string
 	s.Until(soon, name+" to be imported in "+region, func() error {
@@ -255,7 +255,7 @@ func (s *stage) imported(region, name string, clusters ...string) string {
 }
 
 // says waits for a condition of an export: "TYPE=STATUS REASON".
-func (s *stage) says(region, name, want string) {
+func (s *testbed) says(region, name, want string) {
 	s.Helper()
 	s.Until(soon, fmt.Sprintf("the export of %s in %s to say %s", name, region, want), func() error {
 		x, err := s.world.Cluster(region).Clients.MCS.MulticlusterV1beta1().ServiceExports(shop).Get(context.Background(), name, metav1.GetOptions{})
@@ -274,7 +274,7 @@ func (s *stage) says(region, name, want string) {
 }
 
 // writer is the agent that holds the Lease of a cluster.
-func (s *stage) writer(region string) (*fleet.Replica, error) {
+func (s *testbed) writer(region string) (*fleet.Replica, error) {
 	lease, err := s.world.Cluster(region).Clients.Core.CoordinationV1().Leases(namespace).Get(context.Background(), "federator-imports", metav1.GetOptions{})
 	if err != nil {
 		return nil, err
@@ -304,7 +304,7 @@ func answer(r *fleet.Replica, from netip.Addr, name string, qtype uint16) ([]str
 }
 
 // answers waits for an answer.
-func (s *stage) answers(r *fleet.Replica, from netip.Addr, name string, qtype uint16, want ...string) {
+func (s *testbed) answers(r *fleet.Replica, from netip.Addr, name string, qtype uint16, want ...string) {
 	s.Helper()
 	s.Until(soon, fmt.Sprintf("%s to answer %s from %s with %v", r, name, from, want), func() error {
 		got, err := answer(r, from, name, qtype)
@@ -349,7 +349,7 @@ type request struct {
 }
 
 // requests are those that the agents of a cluster made.
-func (s *stage) requests(region string) []request {
+func (s *testbed) requests(region string) []request {
 	s.Helper()
 	text, err := os.ReadFile(s.world.Cluster(region).AuditLog())
 	must.OK(s, err)

@@ -26,11 +26,11 @@ import (
 	"github.com/federator/federator/test/controlplane"
 )
 
-// scene is one rule on a stage, in a namespace of its own.
-type scene struct {
+// fixture is one rule on a testbed, in a namespace of its own.
+type fixture struct {
 	*testing.T
-	stage *stage
-	ns    string
+	testbed *testbed
+	ns      string
 }
 
 const (
@@ -41,8 +41,8 @@ const (
 	late = 2 * time.Minute
 )
 
-// inNamespaces makes the namespace of the scene in some clusters.
-func (x *scene) inNamespaces(regions ...string) {
+// inNamespaces makes the namespace of the fixture in some clusters.
+func (x *fixture) inNamespaces(regions ...string) {
 	x.Helper()
 	for _, region := range regions {
 		_, err := x.of(region).Clients.Core.CoreV1().Namespaces().Create(context.Background(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: x.ns}}, metav1.CreateOptions{})
@@ -50,11 +50,11 @@ func (x *scene) inNamespaces(regions ...string) {
 	}
 }
 
-func (x *scene) of(region string) *controlplane.Cluster { return x.stage.world.Cluster(region) }
+func (x *fixture) of(region string) *controlplane.Cluster { return x.testbed.world.Cluster(region) }
 
 // put makes a Service without a selector and its endpoints: "ADDRESS", with a "!"
 // behind it if it is not ready, and "HOSTNAME=" before it if it has one.
-func (x *scene) put(region, name string, spec corev1.ServiceSpec, endpoints ...string) {
+func (x *fixture) put(region, name string, spec corev1.ServiceSpec, endpoints ...string) {
 	x.Helper()
 	_, err := x.of(region).Clients.Core.CoreV1().Services(x.ns).Create(context.Background(), &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec}, metav1.CreateOptions{})
 	must.OK(x, err)
@@ -65,7 +65,7 @@ func (x *scene) put(region, name string, spec corev1.ServiceSpec, endpoints ...s
 
 // back says which endpoints a Service has now. They listen on the numbers of the
 // Service's ports.
-func (x *scene) back(region, name string, ports []corev1.ServicePort, endpoints ...string) {
+func (x *fixture) back(region, name string, ports []corev1.ServicePort, endpoints ...string) {
 	x.Helper()
 	ctx, client := context.Background(), x.of(region).Clients.Core.DiscoveryV1().EndpointSlices(x.ns)
 	for _, family := range []discoveryv1.AddressType{discoveryv1.AddressTypeIPv4, discoveryv1.AddressTypeIPv6} {
@@ -104,32 +104,32 @@ func endpoint(text string) discoveryv1.Endpoint {
 	return e
 }
 
-func (x *scene) exports(region string) mcsclient.ServiceExportInterface {
+func (x *fixture) exports(region string) mcsclient.ServiceExportInterface {
 	return x.of(region).Clients.MCS.MulticlusterV1beta1().ServiceExports(x.ns)
 }
 
 // export exports what was put, and returns when that was.
-func (x *scene) export(region, name string) time.Time {
+func (x *fixture) export(region, name string) time.Time {
 	x.Helper()
 	return x.exportAs(region, name, mcs.ServiceExportSpec{})
 }
 
 // exportAs is export with labels and annotations.
-func (x *scene) exportAs(region, name string, spec mcs.ServiceExportSpec) time.Time {
+func (x *fixture) exportAs(region, name string, spec mcs.ServiceExportSpec) time.Time {
 	x.Helper()
 	made, err := x.exports(region).Create(context.Background(), &mcs.ServiceExport{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec}, metav1.CreateOptions{})
 	must.OK(x, err)
 	return made.CreationTimestamp.Time
 }
 
-func (x *scene) unexport(region, name string) {
+func (x *fixture) unexport(region, name string) {
 	x.Helper()
 	must.OK(x, x.exports(region).Delete(context.Background(), name, metav1.DeleteOptions{}))
 }
 
 // older waits until an export made from now on is younger, by the whole seconds of
 // Kubernetes.
-func (x *scene) older(than time.Time) {
+func (x *fixture) older(than time.Time) {
 	x.Helper()
 	await.Until(x, soon, "the second to be over", func() error {
 		if time.Since(than) < 1100*time.Millisecond {
@@ -141,7 +141,7 @@ func (x *scene) older(than time.Time) {
 
 // imported waits for an import that is ready and says that exactly these clusters
 // export it.
-func (x *scene) imported(region, name string, regions ...string) *mcs.ServiceImport {
+func (x *fixture) imported(region, name string, regions ...string) *mcs.ServiceImport {
 	x.Helper()
 	return x.importedAs(region, name, func(i *mcs.ServiceImport) error {
 		var got, want []string
@@ -160,7 +160,7 @@ func (x *scene) imported(region, name string, regions ...string) *mcs.ServiceImp
 }
 
 // importedAs waits for an import that is ready and as it should be.
-func (x *scene) importedAs(region, name string, is func(*mcs.ServiceImport) error) (i *mcs.ServiceImport) {
+func (x *fixture) importedAs(region, name string, is func(*mcs.ServiceImport) error) (i *mcs.ServiceImport) {
 	x.Helper()
 	await.Until(x, soon, name+" to be imported in "+region, func() (err error) {
 		if i, err = x.of(region).Clients.MCS.MulticlusterV1beta1().ServiceImports(x.ns).Get(context.Background(), name, metav1.GetOptions{}); err != nil {
@@ -176,7 +176,7 @@ func (x *scene) importedAs(region, name string, is func(*mcs.ServiceImport) erro
 }
 
 // absent waits until a cluster has nothing of an import.
-func (x *scene) absent(name string, regions ...string) {
+func (x *fixture) absent(name string, regions ...string) {
 	x.Helper()
 	ctx, ours := context.Background(), metav1.ListOptions{LabelSelector: "federator.dev/import=" + name}
 	for _, region := range regions {
@@ -196,7 +196,7 @@ func (x *scene) absent(name string, regions ...string) {
 }
 
 // slices are those of an import.
-func (x *scene) slices(region, name string) ([]discoveryv1.EndpointSlice, error) {
+func (x *fixture) slices(region, name string) ([]discoveryv1.EndpointSlice, error) {
 	list, err := x.of(region).Clients.Core.DiscoveryV1().EndpointSlices(x.ns).List(context.Background(), metav1.ListOptions{LabelSelector: mcs.LabelServiceName + "=" + name})
 	if err != nil {
 		return nil, err
@@ -206,7 +206,7 @@ func (x *scene) slices(region, name string) ([]discoveryv1.EndpointSlice, error)
 
 // lists waits for exactly these endpoints of an import, "REGION ADDRESS" in order,
 // with a "!" if they are not ready and the hostname before the address.
-func (x *scene) lists(region, name string, want ...string) {
+func (x *fixture) lists(region, name string, want ...string) {
 	x.Helper()
 	await.Until(x, soon, fmt.Sprintf("the slices of %s in %s to list %v", name, region, want), func() error {
 		all, err := x.slices(region, name)
@@ -233,7 +233,7 @@ func (x *scene) lists(region, name string, want ...string) {
 }
 
 // says waits for a condition of an export, "TYPE=STATUS REASON".
-func (x *scene) says(region, name, want string) {
+func (x *fixture) says(region, name, want string) {
 	x.Helper()
 	await.Until(x, soon, fmt.Sprintf("the export of %s in %s to say %s", name, region, want), func() error {
 		is, err := x.exports(region).Get(context.Background(), name, metav1.GetOptions{})
@@ -249,12 +249,12 @@ func (x *scene) says(region, name, want string) {
 	})
 }
 
-// domain is the name of a service of the scene, with what is before it.
-func (x *scene) domain(labels string) string { return labels + "." + x.ns + ".svc.clusterset.local." }
+// domain is the name of a service of the fixture, with what is before it.
+func (x *fixture) domain(labels string) string { return labels + "." + x.ns + ".svc.clusterset.local." }
 
 // answers waits for what a pod of a cluster is answered by its DNS: a code, and the
 // records as "TYPE DATA" in order.
-func (x *scene) answers(region, name string, qtype uint16, code int, want ...string) {
+func (x *fixture) answers(region, name string, qtype uint16, code int, want ...string) {
 	x.Helper()
 	what := fmt.Sprintf("a pod of %s to be answered %s %s with %s %v", region, name, dns.TypeToString[qtype], dns.RcodeToString[code], want)
 	await.Until(x, soon, what, func() error {
@@ -279,10 +279,10 @@ func (x *scene) answers(region, name string, qtype uint16, code int, want ...str
 	})
 }
 
-func (x *scene) ask(region, name string, qtype uint16) (*dns.Msg, error) {
-	pod := inside(slices.IndexFunc(x.stage.world.Clusters, func(c *controlplane.Cluster) bool { return c.Name == region })).Addr().As4()
+func (x *fixture) ask(region, name string, qtype uint16) (*dns.Msg, error) {
+	pod := inside(slices.IndexFunc(x.testbed.world.Clusters, func(c *controlplane.Cluster) bool { return c.Name == region })).Addr().As4()
 	pod[3] = 9
 	client := dns.Client{Timeout: time.Second, Dialer: &net.Dialer{LocalAddr: &net.UDPAddr{IP: netip.AddrFrom4(pod).AsSlice()}}}
-	reply, _, err := client.Exchange(new(dns.Msg).SetQuestion(name, qtype).SetEdns0(1232, false), x.stage.Replicas(region)[0].DNS)
+	reply, _, err := client.Exchange(new(dns.Msg).SetQuestion(name, qtype).SetEdns0(1232, false), x.testbed.Replicas(region)[0].DNS)
 	return reply, err
 }

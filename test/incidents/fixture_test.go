@@ -27,8 +27,8 @@ const (
 	caller      = "shop/frontend"
 )
 
-// stage is the world that the rows of a table share. Clients are in the region west.
-type stage struct {
+// testbed is the world that the rows of a table share. Clients are in the region west.
+type testbed struct {
 	*world.World
 	replica *fleet.Replica
 	// frontend is a program with a sidecar, and visitor is a machine without one.
@@ -46,9 +46,9 @@ type stage struct {
 	names      *names
 }
 
-func newStage(t *testing.T, regions ...world.Region) *stage {
+func newTestbed(t *testing.T, regions ...world.Region) *testbed {
 	w := world.Start(t, regions...)
-	s := &stage{World: w, replica: w.Replica("west"), visitor: w.Machine("west", "visitor"), edge: w.Machine("west", "edge")}
+	s := &testbed{World: w, replica: w.Replica("west"), visitor: w.Machine("west", "visitor"), edge: w.Machine("west", "edge")}
 	s.names = &names{outside: w.Outside("west"), records: map[string]string{}}
 	w.Apply(gatewayObject("edge"))
 	// A namespace needs a service before it can be tapped.
@@ -63,9 +63,9 @@ func newStage(t *testing.T, regions ...world.Region) *stage {
 	return s
 }
 
-// scene is the part of a stage that belongs to one row. Its service has the row's name.
-type scene struct {
-	*stage
+// fixture is the part of a testbed that belongs to one row. Its service has the row's name.
+type fixture struct {
+	*testbed
 	// World reports to the row's subtest.
 	*world.World
 	name, service string
@@ -74,7 +74,7 @@ type scene struct {
 }
 
 // playAll runs the rows as subtests beside each other. They wait most of the time, so they ignore the flag -parallel.
-func (s *stage) playAll(t *testing.T, names []string, play func(int, *scene)) {
+func (s *testbed) playAll(t *testing.T, names []string, play func(int, *fixture)) {
 	var rows sync.WaitGroup
 	defer rows.Wait()
 	turns := make(chan struct{}, rowsAtOnce)
@@ -85,36 +85,36 @@ func (s *stage) playAll(t *testing.T, names []string, play func(int, *scene)) {
 			t.Run(name, func(t *testing.T) {
 				view := *s.World
 				view.TB = t
-				play(i, &scene{stage: s, World: &view, name: name, service: "shop/" + name})
+				play(i, &fixture{testbed: s, World: &view, name: name, service: "shop/" + name})
 			})
 		})
 	}
 }
 
 // machine returns a new machine in west.
-func (s *scene) machine() *world.Machine { return s.NewMachine("west") }
+func (s *fixture) machine() *world.Machine { return s.NewMachine("west") }
 
 // apply applies an object with the row's name, and returns what deletes it.
-func (s *scene) apply(kind, spec string) (remove func()) {
+func (s *fixture) apply(kind, spec string) (remove func()) {
 	s.Helper()
 	return s.applyNamed(kind, s.name, spec)
 }
 
-func (s *scene) applyNamed(kind, name, spec string) (remove func()) {
+func (s *fixture) applyNamed(kind, name, spec string) (remove func()) {
 	s.Helper()
 	s.Apply(object(kind, name, spec))
 	return func() { s.Admin("west", "delete", kind, "shop/"+name) }
 }
 
 // policy returns the fault of a policy for the row's service, which the repair deletes.
-func (s *scene) policy(kind, fields string) fault {
+func (s *fixture) policy(kind, fields string) fault {
 	return func() func() {
 		return s.apply(kind, fmt.Sprintf("{targetRefs: [{kind: Service, name: %s}], %s}", s.name, fields))
 	}
 }
 
 // route returns the fault of a route for the row's service, which the repair deletes.
-func (s *scene) route(backends string) fault {
+func (s *fixture) route(backends string) fault {
 	return func() func() {
 		parent := fmt.Sprintf("{group: multicluster.x-k8s.io, kind: ServiceImport, name: %s}", s.name)
 		return s.apply("HTTPRoute", fmt.Sprintf("{parentRefs: [%s], rules: [{backendRefs: %s}]}", parent, backends))
@@ -122,14 +122,14 @@ func (s *scene) route(backends string) fault {
 }
 
 // publish routes the host NAME.example of a Gateway to a service.
-func (s *scene) publish(gateway, backend string) {
+func (s *fixture) publish(gateway, backend string) {
 	s.Helper()
 	const spec = "{parentRefs: [{name: %s}], hostnames: [%s.example], rules: [{backendRefs: [{name: %s, port: %d}]}]}"
 	s.apply("HTTPRoute", fmt.Sprintf(spec, gateway, s.name, backend, port))
 }
 
 // startCalls starts the row's client.
-func (s *scene) startCalls(call load.Call) *load.Load {
+func (s *fixture) startCalls(call load.Call) *load.Load {
 	return load.Start(s, callInterval, call.Within(callTimeout))
 }
 

@@ -30,8 +30,8 @@ var regionNames = strings.Fields(`eu-central us-west asia-east us-east eu-west e
 	new-zealand-north norway-east poland-central qatar-central spain-central sweden-central switzerland-north taiwan-north
 	uae-north uk-south us-central us-south`)
 
-// scene is a federation of real agents and Envoys that has something to show in every view.
-type scene struct {
+// fixture is a federation of real agents and Envoys that has something to show in every view.
+type fixture struct {
 	*fleet.Fleet
 	home    *fleet.Replica
 	regions int
@@ -41,8 +41,8 @@ type scene struct {
 	payments, spare string
 }
 
-func newScene(t *testing.T) *scene {
-	s := &scene{Fleet: newFleet(t), servers: map[string]*http.Server{}, regions: 1}
+func newFixture(t *testing.T) *fixture {
+	s := &fixture{Fleet: newFleet(t), servers: map[string]*http.Server{}, regions: 1}
 	s.payments, s.spare = s.Address(), s.Address()
 	s.listen(s.spare)
 	s.export(0)
@@ -52,7 +52,7 @@ func newScene(t *testing.T) *scene {
 }
 
 // growTo adds regions of one replica each.
-func (s *scene) growTo(regions int) {
+func (s *fixture) growTo(regions int) {
 	for ; s.regions < regions; s.regions++ {
 		s.export(s.regions)
 		replica := s.Place(regionNames[s.regions], regionNames[s.regions]+"-0")
@@ -69,7 +69,7 @@ func (s *scene) growTo(regions int) {
 }
 
 // export writes the services file of the nth region. Most services run in only some regions, so that calls cross regions.
-func (s *scene) export(n int) {
+func (s *fixture) export(n int) {
 	region, address := regionNames[n], s.Address()
 	s.servers[region] = s.listen(address)
 	file := "services:\n"
@@ -96,7 +96,7 @@ func (s *scene) export(n int) {
 }
 
 // listen starts a server that is sometimes slow. It fails some requests for /flaky, and does not find /missing.
-func (s *scene) listen(address string) *http.Server {
+func (s *fixture) listen(address string) *http.Server {
 	listener, err := net.Listen("tcp", address+":8080")
 	if err != nil {
 		s.Fatal(err)
@@ -117,18 +117,18 @@ func (s *scene) listen(address string) *http.Server {
 	return server
 }
 
-func (s *scene) kill(region string) {
+func (s *fixture) kill(region string) {
 	for _, r := range s.Replicas(region) {
 		r.Kill()
 	}
 	_ = s.servers[region].Close() // its listener is of no further use
 }
 
-func (s *scene) run(args ...string) string { return s.home.CLI(args...).OK(s).Out }
+func (s *fixture) run(args ...string) string { return s.home.CLI(args...).OK(s).Out }
 
 // configure applies the objects, of which two routes are broken.
-func (s *scene) configure() {
-	objects, err := filepath.Abs("testdata/scene.yaml")
+func (s *fixture) configure() {
+	objects, err := filepath.Abs("testdata/fixture.yaml")
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -139,14 +139,14 @@ func (s *scene) configure() {
 }
 
 // envoy starts an Envoy with an identity and the bootstrap that a command prints.
-func (s *scene) envoy(identity string, bootstrap ...string) {
+func (s *fixture) envoy(identity string, bootstrap ...string) {
 	dir := filepath.Join(s.Dir, strings.ReplaceAll(identity, "/", "-"))
 	s.run("svid", "issue", identity, "--out", dir)
 	envoy.Start(s, envoy.Options{Name: identity, Bootstrap: s.run(append(bootstrap, "--svid", dir)...)})
 }
 
 // startTraffic sends requests through a gateway and two clients' Envoys until the test ends.
-func (s *scene) startTraffic() {
+func (s *fixture) startTraffic() {
 	gateway, frontend, checkout, database := s.Address(), s.Address()+":15001", s.Address()+":15001", s.Address()+":5432"
 	s.envoy("shop/edge-gateway", "ingress", "bootstrap", "shop/edge", "--ip", gateway)
 	s.envoy("shop/frontend", "xds", "bootstrap", "--envoy", "--listen", frontend)
