@@ -92,7 +92,7 @@ type DrillStart struct {
 // DrillStop is a drill to end, and why.
 type DrillStop struct{ ID, Reason string }
 
-// DrillID returns the federation's ID for a Drill object. It is the same on every writer, so
+// DrillID returns the federation's ID for a Drill object. It is the same on every replica, so
 // that the drill starts only once.
 func DrillID(uid types.UID) string { return "kube-" + string(uid) }
 
@@ -211,7 +211,8 @@ func (in *Drills) planStart(o *v1alpha1.Drill, plan *DrillPlan) {
 		}
 		o.Status.ID, o.Status.Phase = d.ID, v1alpha1.PhaseStarting
 		o.Status.Detail = brief.Clip(in.Stuck[o.UID], maxMessage, "...")
-		in.setConditions(o, falseCondition(v1alpha1.DrillStarted, string(v1alpha1.PhaseStarting), "the drill is being submitted to the federation"))
+		in.setConditions(o, falseCondition(v1alpha1.DrillStarted, string(v1alpha1.PhaseStarting),
+			"the drill is being submitted to the federation"))
 	}
 }
 
@@ -257,7 +258,8 @@ func (in *Drills) copyStatus(o *v1alpha1.Drill, view *catalog.DrillView) {
 	}
 	started := trueCondition(v1alpha1.DrillStarted, string(status.Phase), "the regions have approved the drill")
 	if view.Begun.IsZero() {
-		started = falseCondition(v1alpha1.DrillStarted, string(status.Phase), cmp.Or(report.Detail, "waiting for the regions to approve the drill"))
+		started = falseCondition(v1alpha1.DrillStarted, string(status.Phase),
+			cmp.Or(report.Detail, "waiting for the regions to approve the drill"))
 	}
 	complete := falseCondition(v1alpha1.DrillComplete, string(status.Phase), "the drill has not ended")
 	if status.Phase == v1alpha1.PhaseOver {

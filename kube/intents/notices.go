@@ -68,7 +68,9 @@ func drillNotice(old, next *v1alpha1.Drill) (Notice, bool) {
 // endNotice returns the Event for a drill that has ended or cannot start.
 func endNotice(s *v1alpha1.DrillStatus) Notice {
 	started := meta.FindStatusCondition(s.Conditions, v1alpha1.DrillStarted)
-	startFailures := []string{v1alpha1.ReasonUnsafe, v1alpha1.ReasonTaken, v1alpha1.ReasonExportRules, v1alpha1.ReasonMissed, v1alpha1.ReasonInvalid}
+	startFailures := []string{
+		v1alpha1.ReasonUnsafe, v1alpha1.ReasonTaken, v1alpha1.ReasonExportRules, v1alpha1.ReasonMissed, v1alpha1.ReasonInvalid,
+	}
 	if started != nil && slices.Contains(startFailures, started.Reason) {
 		return Notice{Warning: true, Reason: started.Reason, Message: brief.Clip("the drill cannot start: "+s.Detail, maxNotice, "...")}
 	}

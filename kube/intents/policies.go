@@ -229,8 +229,8 @@ func (in *Policies) conditions(origin catalog.PolicyOrigin, policy *catalog.Clus
 		return overridden(v1alpha1.ReasonOlderPolicy, fmt.Sprintf("ResolutionPolicy %s/%s of cluster %s is older and takes precedence for %s",
 			s.Winner.Namespace, s.Winner.Name, s.Winner.Cluster, service))
 	case catalog.StandsBehindOperator:
-		return overridden(v1alpha1.ReasonOperatorPolicy, fmt.Sprintf("an operator's policy for %s takes precedence: see federator get resolutionpolicy %s",
-			service, service))
+		return overridden(v1alpha1.ReasonOperatorPolicy, fmt.Sprintf(
+			"an operator's policy for %s takes precedence: see federator get resolutionpolicy %s", service, service))
 	case catalog.StandsRefused:
 		why := fmt.Sprintf("no export rule of the federation lets cluster %s export %s, so the cluster cannot set its policy; "+
 			"rules that match the service: %s", in.Cluster, service, strings.Join(s.Rules, ", "))
@@ -247,7 +247,9 @@ func trueCondition(conditionType, reason, message string) metav1.Condition {
 }
 
 func falseCondition(conditionType, reason, message string) metav1.Condition {
-	return metav1.Condition{Type: conditionType, Status: metav1.ConditionFalse, Reason: reason, Message: brief.Clip(message, maxMessage, "...")}
+	c := trueCondition(conditionType, reason, message)
+	c.Status = metav1.ConditionFalse
+	return c
 }
 
 func notReady(reason, message string) []metav1.Condition {

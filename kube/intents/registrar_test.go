@@ -127,7 +127,9 @@ func (f *fakeFederation) Policies() (out []*catalog.Object) {
 	return out
 }
 
-func (f *fakeFederation) PutPolicy(ctx context.Context, origin catalog.PolicyOrigin, p *catalog.ClusterPolicy, _ catalog.ObjectVersion) error {
+func (f *fakeFederation) PutPolicy(
+	ctx context.Context, origin catalog.PolicyOrigin, p *catalog.ClusterPolicy, _ catalog.ObjectVersion,
+) error {
 	f.puts++
 	if f.slow {
 		deadline, _ := ctx.Deadline()
