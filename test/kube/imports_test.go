@@ -64,6 +64,7 @@ func TestImportsOfTwoRealClusters(t *testing.T) {
 	})
 	t.Run("users of a namespace write a policy and a drill", func(*testing.T) { s.intents() })
 	t.Run("administrators write defaults", func(*testing.T) { s.defaults() })
+	t.Run("an Evacuation and an EgressGateway get a status", func(*testing.T) { s.idleObjects() })
 	t.Run("routes", func(t *testing.T) { routes(&fixture{t, s, "routes"}) })
 	t.Run("what is granted is used, and nothing else is asked for", func(t *testing.T) { s.leastPrivilege(t) })
 }

@@ -70,11 +70,41 @@ func (s *testbed) intents() {
 // It returns the client of each resource.
 func (s *testbed) createDefaults() map[string]dynamic.ResourceInterface {
 	s.Helper()
-	clients := map[string]dynamic.ResourceInterface{}
-	for resource, text := range map[string]string{
+	return s.createObjects(map[string]string{
 		"namespacepolicies":  "kind: NamespacePolicy, metadata: {name: baseline, namespace: shop}, spec: {mtls: {mode: Permissive}}",
 		"federationpolicies": "kind: FederationPolicy, metadata: {name: baseline}, spec: {access: {deny: [{callers: [nobody/nobody]}]}}",
-	} {
+	})
+}
+
+// createIdleObjects creates an Evacuation and an EgressGateway in us-west, which move no traffic. Both are named "idle".
+func (s *testbed) createIdleObjects() map[string]dynamic.ResourceInterface {
+	s.Helper()
+	return s.createObjects(map[string]string{
+		"evacuations": "kind: Evacuation, metadata: {name: idle, namespace: shop}, spec: {service: none, scope: {region: us-west}, duration: 1h}",
+		"egressgateways": "kind: EgressGateway, metadata: {name: idle}, " +
+			"spec: {namespaces: [nobody], regions: [{name: us-west, exitAddresses: [203.0.113.7]}]}",
+	})
+}
+
+// idleObjects expects the objects of createIdleObjects to get a status, and deletes them.
+func (s *testbed) idleObjects() {
+	for resource, client := range s.createIdleObjects() {
+		s.Until(late, "the status of the "+resource, func() error {
+			o, err := client.Get(context.Background(), "idle", metav1.GetOptions{})
+			if err == nil && !strings.Contains(fmt.Sprint(o.Object["status"]), "type:Accepted") {
+				err = fmt.Errorf("found %v", o.Object["status"])
+			}
+			return err
+		})
+		must.OK(s, client.Delete(context.Background(), "idle", metav1.DeleteOptions{}))
+	}
+}
+
+// createObjects creates one object of each resource in us-west, and returns the client of each resource.
+func (s *testbed) createObjects(fieldsByResource map[string]string) map[string]dynamic.ResourceInterface {
+	s.Helper()
+	clients := map[string]dynamic.ResourceInterface{}
+	for resource, text := range fieldsByResource {
 		var o unstructured.Unstructured
 		must.OK(s, yaml.Unmarshal([]byte("{apiVersion: federator.dev/v1alpha1, "+text+"}"), &o.Object))
 		clients[resource] = s.world.Cluster("us-west").Dynamic.Resource(v1alpha1.GroupVersion().WithResource(resource)).Namespace(o.GetNamespace())

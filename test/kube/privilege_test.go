@@ -72,7 +72,8 @@ func (g *grants) ofAgents(t *testing.T) {
 	g.gone("us-west", "import-delete")
 	text, err := os.ReadFile(agent.LogPath())
 	must.OK(g, err)
-	if told, want := unwritable(string(text[from:])), map[string]int{"shop/nearest": 1, "shop/nowhere": 1}; !maps.Equal(told, want) {
+	want := map[string]int{"shop/nearest": 1, "shop/nowhere": 1, "shop/baseline": 1, "/baseline": 1, "shop/idle": 1, "/idle": 1}
+	if told := unwritable(string(text[from:])); !maps.Equal(told, want) {
 		t.Errorf("expected each status that may not be written to be told of once, %v, found %v", want, told)
 	}
 
@@ -205,6 +206,7 @@ func (g *grants) needToWrite(c *controlplane.Cluster) {
 	}}, metav1.CreateOptions{})
 	must.OK(g, err)
 	g.createDefaults()
+	g.createIdleObjects()
 }
 
 // prepareMeeting puts a slice that is not the agent's in the place of one of its own,
