@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/pb"
 )

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -20,7 +21,7 @@ func TestEmergencyCases(t *testing.T) {
 		{"a data directory is put back", []int{1, 1}, func(f *simFederation) {
 			f.takeDiskCopy(f.node(2, 1))
 			for range 5 {
-				f.must(f.addService(f.node(2, 1)))
+				must.OK(f.t, f.addService(f.node(2, 1)))
 			}
 			f.applyPolicy(f.node(2, 1), "shop/a")
 			f.wait(2 * time.Second)
@@ -28,14 +29,14 @@ func TestEmergencyCases(t *testing.T) {
 		}},
 		{"a data directory is put back, and passes its old version during a partition", []int{1, 1}, func(f *simFederation) {
 			f.takeDiskCopy(f.node(2, 1))
-			f.must(f.addService(f.node(2, 1)))
+			must.OK(f.t, f.addService(f.node(2, 1)))
 			f.applyPolicy(f.node(2, 1), "shop/a")
 			f.wait(2 * time.Second)
 			f.split(allPackets, 2)
 			f.putBackDiskCopy(f.regions[1])
 			f.wait(2 * time.Second)
 			for range 8 {
-				f.must(f.addService(f.node(2, 1)))
+				must.OK(f.t, f.addService(f.node(2, 1)))
 			}
 			f.applyPolicy(f.node(2, 1), "shop/b")
 		}},
@@ -84,7 +85,7 @@ func TestEmergencyCases(t *testing.T) {
 			former, successor := f.node(1, 1), f.node(2, 1)
 			f.split(allPackets, 2)
 			f.wait(5 * time.Second)
-			f.must(f.takeOver(successor))
+			must.OK(f.t, f.takeOver(successor))
 			f.wait(10 * time.Second) // until the successor has published its last list
 			former.certs.LearnTrust(successor.verifier.Signed())
 			f.wait(5 * time.Second) // it signs that list again, with a higher sequence
@@ -103,46 +104,46 @@ func TestEmergencyCases(t *testing.T) {
 		{"a region is removed while another takes over", []int{1, 1, 1}, func(f *simFederation) {
 			f.split(allPackets, 2)
 			f.wait(5 * time.Second)
-			f.must(f.deleteRegion(f.node(1, 1), f.regions[2]))
-			f.must(f.takeOver(f.node(2, 1)))
+			must.OK(f.t, f.deleteRegion(f.node(1, 1), f.regions[2]))
+			must.OK(f.t, f.takeOver(f.node(2, 1)))
 		}},
 		{"the region that takes over is removed on the other side", []int{1, 1, 1}, func(f *simFederation) {
 			f.ledger.mayOverrule = true
 			f.split(allPackets, 2)
 			f.wait(5 * time.Second)
-			f.must(f.deleteRegion(f.node(1, 1), f.regions[1]))
-			f.must(f.takeOver(f.node(2, 1)))
+			must.OK(f.t, f.deleteRegion(f.node(1, 1), f.regions[1]))
+			must.OK(f.t, f.takeOver(f.node(2, 1)))
 		}},
 		{"two regions remove each other, and the third has seen only the first removal", []int{1, 1, 1}, func(f *simFederation) {
 			f.ledger.mayOverrule = true
 			f.split(allPackets, 2)
 			f.wait(5 * time.Second)
-			f.must(f.deleteRegion(f.node(1, 1), f.regions[1]))
+			must.OK(f.t, f.deleteRegion(f.node(1, 1), f.regions[1]))
 			f.wait(2 * time.Second)
-			f.must(f.takeOver(f.node(2, 1)))
+			must.OK(f.t, f.takeOver(f.node(2, 1)))
 			f.wait(2 * time.Second)
-			f.must(f.deleteRegion(f.node(2, 1), f.regions[0]))
+			must.OK(f.t, f.deleteRegion(f.node(2, 1), f.regions[0]))
 		}},
 		{"a replica is revoked and a region joins while another takes over", []int{1, 1, 3}, func(f *simFederation) {
 			f.split(allPackets, 2)
 			f.wait(5 * time.Second)
-			f.must(f.takeOver(f.node(2, 1)))
-			f.must(f.joinRegion(f.node(1, 1)))
-			f.must(f.revoke(f.node(3, 1)))
+			must.OK(f.t, f.takeOver(f.node(2, 1)))
+			must.OK(f.t, f.joinRegion(f.node(1, 1)))
+			must.OK(f.t, f.revoke(f.node(3, 1)))
 		}},
 		{"a CA is replaced while another region takes over", []int{1, 1, 1}, func(f *simFederation) {
 			f.split(allPackets, 2)
 			f.wait(5 * time.Second)
-			f.must(f.takeOver(f.node(2, 1)))
-			f.must(f.rotateCA(f.node(1, 1), "r3"))
+			must.OK(f.t, f.takeOver(f.node(2, 1)))
+			must.OK(f.t, f.rotateCA(f.node(1, 1), "r3"))
 			f.wait(30 * time.Second)
 		}},
 		{"a replica that serves streams is cut off from its region", []int{1, 3}, func(f *simFederation) {
 			upstream := f.node(1, 1).importer.Status()[0].Upstream
 			i := slices.IndexFunc(f.regions[1].nodes, func(n *simNode) bool { return n.place.Name == upstream })
 			f.isolate(allPackets, f.regions[1].nodes[i], false)
-			f.must(f.addService(f.regions[1].nodes[(i+1)%3]))
-			f.must(f.retry(func() error { return f.lostService(f.node(1, 1), f.regions) }))
+			must.OK(f.t, f.addService(f.regions[1].nodes[(i+1)%3]))
+			must.OK(f.t, f.retry(func() error { return f.lostService(f.node(1, 1), f.regions) }))
 		}},
 		{"two regions are restored on new machines", []int{1, 1, 1}, func(f *simFederation) {
 			f.takeBackup(f.node(1, 1))
@@ -154,14 +155,14 @@ func TestEmergencyCases(t *testing.T) {
 			f.takeBackup(f.node(1, 1))
 			f.crash(f.node(3, 1))
 			f.wait(5 * time.Second)
-			f.must(f.deleteRegion(f.node(1, 1), f.regions[1]))
+			must.OK(f.t, f.deleteRegion(f.node(1, 1), f.regions[1]))
 			f.wait(12 * time.Second) // until r2 has fetched the trust list
 			f.restore(f.regions[0], false)
 		}},
 		{"a revocation is interrupted", []int{3}, func(f *simFederation) {
 			leader := f.regions[0].leader()
 			stolen := f.regions[0].nodes[(slices.Index(f.regions[0].nodes, leader)+1)%3]
-			f.must(leader.authority.Revoke(f.t.Context(), stolen.members.Self, "test", ""))
+			must.OK(f.t, leader.authority.Revoke(f.t.Context(), stolen.members.Self, "test", ""))
 			f.ledger.suspects = append(f.ledger.suspects, stolen)
 		}},
 		{"a region joins while the restored authority region waits for the others", []int{1, 1}, func(f *simFederation) {
@@ -182,26 +183,26 @@ func TestEmergencyCases(t *testing.T) {
 			f.ledger.mayOverrule = true
 			f.split(allPackets, 2)
 			f.wait(5 * time.Second)
-			f.must(f.joinRegion(f.node(1, 1)))
-			f.must(f.takeOver(f.node(2, 1)))
+			must.OK(f.t, f.joinRegion(f.node(1, 1)))
+			must.OK(f.t, f.takeOver(f.node(2, 1)))
 			f.applyPolicy(f.node(3, 1), "shop/a")
 			f.wait(15 * time.Second)
-			f.must(f.rotateCA(f.node(2, 1), ""))
+			must.OK(f.t, f.rotateCA(f.node(2, 1), ""))
 			f.wait(5 * time.Second)
 		}},
 		{"a region of three replicas removes the region that takes over", []int{3, 1, 1}, func(f *simFederation) {
 			f.ledger.mayOverrule = true
 			f.split(allPackets, 1)
 			f.wait(8 * time.Second)
-			f.must(f.deleteRegion(f.node(1, 3), f.regions[1]))
-			f.must(f.takeOver(f.node(2, 1)))
+			must.OK(f.t, f.deleteRegion(f.node(1, 3), f.regions[1]))
+			must.OK(f.t, f.takeOver(f.node(2, 1)))
 			f.wait(8 * time.Second)
 		}},
 		{"a write is edited by a region that its writer does not know yet", []int{1, 1, 1}, func(f *simFederation) {
 			f.applyPolicy(f.node(3, 1), "shop/a")
 			f.cut(allPackets, 1, 3)
 			f.cut(allPackets, 3, 1)
-			f.must(f.joinRegion(f.node(2, 1)))
+			must.OK(f.t, f.joinRegion(f.node(2, 1)))
 			f.wait(5 * time.Second)
 			f.applyPolicy(f.node(4, 1), "shop/a")
 			f.wait(5 * time.Second)
@@ -209,7 +210,7 @@ func TestEmergencyCases(t *testing.T) {
 		{"the same copy is put back twice", []int{1, 1}, func(f *simFederation) {
 			f.takeDiskCopy(f.node(2, 1))
 			for range 2 {
-				f.must(f.addService(f.node(2, 1)))
+				must.OK(f.t, f.addService(f.node(2, 1)))
 				f.wait(2 * time.Second)
 				f.putBackDiskCopy(f.regions[1])
 				f.awaitAgreement()
@@ -218,13 +219,13 @@ func TestEmergencyCases(t *testing.T) {
 		{"an authority from a copy rotates the root without a region that knows more", []int{1, 1}, func(f *simFederation) {
 			f.takeDiskCopy(f.node(1, 1))
 			for range 3 {
-				f.must(f.rotateCA(f.node(1, 1), "r1"))
+				must.OK(f.t, f.rotateCA(f.node(1, 1), "r1"))
 				f.wait(5 * time.Second)
 			}
 			f.split(allPackets, 2)
 			f.putBackDiskCopy(f.regions[0])
 			f.wait(15 * time.Second)
-			f.must(f.rotateCA(f.node(1, 1), ""))
+			must.OK(f.t, f.rotateCA(f.node(1, 1), ""))
 			f.wait(15 * time.Second)
 		}},
 		{"a write loses to one that its region made before the data was put back", []int{1, 1}, func(f *simFederation) {
@@ -240,9 +241,9 @@ func TestEmergencyCases(t *testing.T) {
 		{"both sides rotate the gossip key", []int{1, 1}, func(f *simFederation) {
 			f.split(allPackets, 2)
 			f.wait(5 * time.Second)
-			f.must(f.takeOver(f.node(2, 1)))
-			f.must(f.rotateGossipKey(f.node(1, 1)))
-			f.must(f.rotateGossipKey(f.node(2, 1)))
+			must.OK(f.t, f.takeOver(f.node(2, 1)))
+			must.OK(f.t, f.rotateGossipKey(f.node(1, 1)))
+			must.OK(f.t, f.rotateGossipKey(f.node(2, 1)))
 			f.wait(20 * time.Second)
 		}},
 		{"writes lose to several writes of the other side", []int{1, 1}, func(f *simFederation) {

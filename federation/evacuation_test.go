@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"

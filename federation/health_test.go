@@ -25,6 +25,7 @@ import (
 	"github.com/federator/federator/internal/sidecar/plaintext"
 	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/wiring/builtin"
 	"github.com/federator/federator/peering/pb"

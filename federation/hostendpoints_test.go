@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/nameserver"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/pb"

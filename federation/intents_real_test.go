@@ -22,6 +22,7 @@ import (
 	"github.com/federator/federator/federation/internal/kubecluster"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/kube/intents"
@@ -46,7 +47,7 @@ func newKubeFederation(t *testing.T, replicas int, regions ...string) *kubeFeder
 		for _, ns := range []string{"shop", kubecluster.DefaultNamespace} {
 			_, err := k.Clients.Core.CoreV1().Namespaces().Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}},
 				metav1.CreateOptions{})
-			fed.must(err)
+			must.OK(fed, err)
 		}
 		count := 1
 		if i == 0 {
@@ -57,12 +58,12 @@ func newKubeFederation(t *testing.T, replicas int, regions ...string) *kubeFeder
 			p.Cluster = region + "-1"
 			if i == 0 && n == 0 {
 				_, err := Init(InitOptions{Place: p, TrustDomain: "test.example"})
-				fed.must(err)
+				must.OK(fed, err)
 			} else {
 				ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 				_, err := Join(ctx, JoinOptions{Place: p, Token: fed.agents[regions[0]][0].joinToken(t), Progress: func(string) {}})
 				cancel()
-				fed.must(err)
+				must.OK(fed, err)
 			}
 			a := startWith(t, p, Config{
 				Services:   writeServices(t, fmt.Sprintf("127.0.%d.1", 10+i)),
@@ -81,13 +82,6 @@ func newKubeFederation(t *testing.T, replicas int, regions ...string) *kubeFeder
 		})
 	}
 	return fed
-}
-
-func (fed *kubeFederation) must(err error) {
-	fed.Helper()
-	if err != nil {
-		fed.Fatal(err)
-	}
 }
 
 // writer is the replica that writes into the cluster of a region, nil if none does.
@@ -110,11 +104,11 @@ func (fed *kubeFederation) installCRDs(region string) {
 	})
 	for _, resource := range []string{v1alpha1.ResourceResolutionPolicies, v1alpha1.ResourceDrills} {
 		text, err := os.ReadFile("../deploy/clusters/crds/federator.dev_" + resource + ".yaml")
-		fed.must(err)
+		must.OK(fed, err)
 		var d unstructured.Unstructured
-		fed.must(yaml.Unmarshal(text, &d.Object))
+		must.OK(fed, yaml.Unmarshal(text, &d.Object))
 		_, err = definitions.Create(fed.Context(), &d, metav1.CreateOptions{})
-		fed.must(err)
+		must.OK(fed, err)
 		objects := fed.world.Cluster(region).Dynamic.Resource(v1alpha1.GroupVersion().WithResource(resource))
 		await.True(fed.T, waitTimeout, resource+" are served", func() bool {
 			_, err := objects.List(fed.Context(), metav1.ListOptions{})
@@ -132,7 +126,7 @@ func (fed *kubeFederation) createPolicy(region, name string, order ...v1alpha1.L
 	}
 	_, err := fed.world.Cluster(region).Clients.Federator.FederatorV1alpha1().ResolutionPolicies("shop").Create(fed.Context(), p,
 		metav1.CreateOptions{})
-	fed.must(err)
+	must.OK(fed, err)
 }
 
 // awaitConditions waits until a ResolutionPolicy's conditions, formatted as "TYPE=STATUS REASON, ...", equal want, and the
@@ -203,12 +197,12 @@ func (fed *kubeFederation) putObject(region string, kind catalog.ObjectKind, nam
 	cmd := &state.PutObject{ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Deleted: spec == nil}
 	if spec != nil {
 		text, err := json.Marshal(spec)
-		fed.must(err)
+		must.OK(fed, err)
 		cmd.Spec = text
 	}
 	a := fed.agents[region][0]
 	_, err := a.region.Propose(fed.Context(), a.region.Meta(), cmd)
-	fed.must(err)
+	must.OK(fed, err)
 }
 
 const (
@@ -230,7 +224,7 @@ func TestResolutionPolicyOnRealAPIServers(t *testing.T) {
 	fed.expectEventPrefix(west, v1alpha1.KindResolutionPolicy, "old", v1alpha1.ReasonInForce,
 		"Normal the policy is in effect for shop/checkout")
 	answer, err := fed.agents[east][0].operatorServer().Resolve(t.Context(), &pb.ResolveRequest{Service: "shop/checkout", From: east})
-	fed.must(err)
+	must.OK(fed, err)
 	if text := fmt.Sprint(answer); answer.GetPolicy() != "shop/checkout" ||
 		!strings.Contains(text, "ResolutionPolicy old of cluster us-west-1") {
 		t.Errorf("expected the region to say which policy it resolves by, found %s", text)
@@ -246,7 +240,7 @@ func TestResolutionPolicyOnRealAPIServers(t *testing.T) {
 		"Warning ResolutionPolicy shop/old of cluster us-west-1 is older")
 
 	list, err := fed.agents[east][0].operatorServer().ListPolicies(t.Context(), &pb.ListPoliciesRequest{})
-	fed.must(err)
+	must.OK(fed, err)
 	if all := list.GetClusterPolicies(); len(all) != 2 || all[0].GetStanding() != string(catalog.StandsBehindOlder) ||
 		all[0].GetWinner() != "us-west-1/shop/old" || all[1].GetService() != "shop/checkout" {
 		t.Errorf("expected operators to be shown both, found %v", all)
@@ -273,14 +267,14 @@ func TestResolutionPolicyOnRealAPIServers(t *testing.T) {
 	fed.awaitConditions(east, "young", stateOlder, "")
 
 	// A policy stays in effect while its API server is down. Once it is deleted, the younger one takes effect.
-	fed.must(fed.world.Cluster(west).StopAPIServer())
+	must.OK(fed, fed.world.Cluster(west).StopAPIServer())
 	await.True(t, waitTimeout, "it is noticed that the API server is away", func() bool {
 		_, err := fed.agents[west][0].kube.API.State()
 		return err != nil
 	})
 	fed.awaitRegionOrder("us-west", "eu-central")
-	fed.must(fed.world.Cluster(west).StartAPIServer(t.Context()))
-	fed.must(fed.world.Cluster(west).Clients.Federator.FederatorV1alpha1().ResolutionPolicies("shop").Delete(t.Context(), "old",
+	must.OK(fed, fed.world.Cluster(west).StartAPIServer(t.Context()))
+	must.OK(fed, fed.world.Cluster(west).Clients.Federator.FederatorV1alpha1().ResolutionPolicies("shop").Delete(t.Context(), "old",
 		metav1.DeleteOptions{}))
 	fed.awaitRegionOrder("eu-central")
 	fed.awaitConditions(east, "young", stateInForce, "")
@@ -293,7 +287,7 @@ func (fed *kubeFederation) createDrill(name, region string, hold v1alpha1.Durati
 		Service: "checkout", Scope: v1alpha1.DrillScope{Region: v1alpha1.Label(region)}, Shape: v1alpha1.DrillShape{Hold: hold}, Reason: "a test",
 	}}
 	have, err := fed.drills().Create(fed.Context(), d, metav1.CreateOptions{})
-	fed.must(err)
+	must.OK(fed, err)
 	return have
 }
 
@@ -364,14 +358,14 @@ func TestDrillOnRealAPIServers(t *testing.T) {
 	long := fed.createDrill("long", "eu-central", "1h")
 	fed.awaitDrill("long", "Hold , Started=True Hold, Complete=False Hold")
 	writer := fed.writer("us-west")
-	fed.must(writer.stop())
+	must.OK(fed, writer.stop())
 	fed.agents["us-west"] = slices.DeleteFunc(fed.agents["us-west"], func(a *agent) bool { return a == writer })
 	await.True(t, waitTimeout, "another replica writes", func() bool { return fed.writer("us-west") != nil })
 	time.Sleep(2 * resyncWait) // wait for a full reconciliation
 	if d, _ := eu.catalog.Drill("kube-" + string(long.UID)); d.State != catalog.DrillRunning {
 		t.Errorf("expected the drill to go on when the writer changes, found %+v", d)
 	}
-	fed.must(fed.drills().Delete(t.Context(), "long", metav1.DeleteOptions{}))
+	must.OK(fed, fed.drills().Delete(t.Context(), "long", metav1.DeleteOptions{}))
 	await.True(t, waitTimeout, "the drill ends with its object, everywhere", func() bool {
 		d, _ := eu.catalog.Drill("kube-" + string(long.UID))
 		return d.Recorded == catalog.DrillEnded && d.Outcome == catalog.OutcomeStopped &&

@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/spiffe/bundle"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"

@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/machine/lease"
 	"github.com/federator/federator/internal/test/machines"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"

@@ -38,17 +38,6 @@ func initAt(t *testing.T, at time.Time) (*agent, *identity.SealKey) {
 	return a, recovery
 }
 
-// must(call())(t) returns the result of the call, and fails the test if the call returned an error.
-func must[T any](v T, err error) func(*testing.T) T {
-	return func(t *testing.T) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return v
-	}
-}
-
 func (a *agent) restarted(t *testing.T) *agent {
 	_ = a.stop()
 	return start(t, Place{DataDir: string(a.dir)}, noServices)

@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/sockets"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/virtualnet"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
@@ -150,13 +151,6 @@ func (f *simFederation) logf(format string, args ...any) {
 	fmt.Fprintln(&f.logs, "======", line)
 }
 
-func (f *simFederation) must(err error) {
-	f.t.Helper()
-	if err != nil {
-		f.t.Fatal(err)
-	}
-}
-
 func (f *simFederation) create(replicas []int) {
 	f.recoveryKey = must(identity.NewSealKey())(f.t)
 	first := f.newNode(f.newRegion())
@@ -168,13 +162,13 @@ func (f *simFederation) create(replicas []int) {
 			f.newRegion()
 		}
 		for region := f.regions[i]; len(region.nodes) < count; {
-			f.must(f.retry(func() error { return f.join(first, region) }))
+			must.OK(f.t, f.retry(func() error { return f.join(first, region) }))
 		}
 	}
 	for _, region := range f.regions {
-		f.must(f.retry(func() error { return f.publishWeb(region) }))
+		must.OK(f.t, f.retry(func() error { return f.publishWeb(region) }))
 	}
-	f.must(f.retry(func() error {
+	must.OK(f.t, f.retry(func() error {
 		for _, n := range f.running() {
 			if n.certs.Plan().Spare.Active() == nil || voters(&agent{Replica: n.Replica}) != len(n.home.nodes) {
 				return fmt.Errorf("%s has no spare root yet, or its region lacks voters", n)
@@ -313,13 +307,13 @@ func (f *simFederation) start(n *simNode) {
 func (f *simFederation) copyDisk(n *simNode) string {
 	synctest.Wait()
 	dir := must(os.MkdirTemp(f.dir, "copy"))(f.t)
-	f.must(copyTree(n.place.DataDir, dir))
+	must.OK(f.t, copyTree(n.place.DataDir, dir))
 	return dir
 }
 
 func (f *simFederation) replaceDisk(n *simNode, from string) {
-	f.must(os.RemoveAll(n.place.DataDir))
-	f.must(copyTree(from, n.place.DataDir))
+	must.OK(f.t, os.RemoveAll(n.place.DataDir))
+	must.OK(f.t, copyTree(from, n.place.DataDir))
 }
 
 // copyTree is like os.CopyFS, but keeps the permissions, which a replica checks for its keys.
@@ -348,7 +342,7 @@ func (f *simFederation) kill(n *simNode) {
 	disk := f.copyDisk(n)
 	n.stop()
 	f.replaceDisk(n, disk)
-	f.must(os.RemoveAll(disk))
+	must.OK(f.t, os.RemoveAll(disk))
 }
 
 func (f *simFederation) running() (nodes []*simNode) {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestIDRoundTrip(t *testing.T) {
@@ -13,7 +15,7 @@ func TestIDRoundTrip(t *testing.T) {
 		"spiffe://acme.example/ns/shop/sa/web.front": WorkloadID(td, "shop", "web.front"),
 		"spiffe://acme.example":                      AuthorityID(td),
 	} {
-		got := must(ParseIDString(text))(t)
+		got := must.Get(ParseIDString(text))
 		if got != want || got.String() != text || got.URL().String() != text {
 			t.Errorf("%s: expected %+v, found %+v", text, want, got)
 		}
@@ -71,7 +73,7 @@ func TestAuthorisers(t *testing.T) {
 
 func TestKeyIDRoundTrip(t *testing.T) {
 	id := SPKIKeyID([]byte("x"))
-	if got := must(ParseKeyID(id.String()))(t); got != id || got.IsZero() {
+	if got := must.Get(ParseKeyID(id.String())); got != id || got.IsZero() {
 		t.Fatalf("expected %s, found %s", id, got)
 	}
 	for _, bad := range []string{"", "00", strings.Repeat("g", 64), strings.Repeat("0", 66)} {

@@ -15,18 +15,20 @@ import (
 	"time"
 
 	"filippo.io/age"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // A certificate that is signed an hour before its signer expires must expire with the signer.
 func TestCertificateNeverOutlivesItsSigner(t *testing.T) {
 	w := newWorld(t, start)
 	late := w.west.Certificate.NotAfter.Add(-time.Hour)
-	key := must(NewKey())(t)
-	raw := must(w.west.SignReplica(ReplicaRequest{Name: "a", PublicKey: key.Public()}, late))(t)
-	if got := must(ParseCertificate(raw[0]))(t).NotAfter; !got.Equal(w.west.Certificate.NotAfter) {
+	key := must.Get(NewKey())
+	raw := must.Get(w.west.SignReplica(ReplicaRequest{Name: "a", PublicKey: key.Public()}, late))
+	if got := must.Get(ParseCertificate(raw[0])).NotAfter; !got.Equal(w.west.Certificate.NotAfter) {
 		t.Fatalf("the leaf is valid to %s, its signer to %s", got, w.west.Certificate.NotAfter)
 	}
-	cert := must(w.root.SignIntermediate("us-west", 2, key.Public(), w.root.Certificate.NotAfter.Add(-time.Hour)))(t)
+	cert := must.Get(w.root.SignIntermediate("us-west", 2, key.Public(), w.root.Certificate.NotAfter.Add(-time.Hour)))
 	if !cert.NotAfter.Equal(w.root.Certificate.NotAfter) {
 		t.Fatalf("expected the intermediate to expire with the root, found %s", cert.NotAfter)
 	}
@@ -43,25 +45,25 @@ func TestCertificateNeverOutlivesItsSigner(t *testing.T) {
 
 func TestLeavesFollowTheSPIFFEProfile(t *testing.T) {
 	w := newWorld(t, start)
-	raw := must(w.west.SignReplica(ReplicaRequest{Name: "a", PublicKey: must(NewKey())(t).Public(),
-		DNSNames: []string{"a.example"}, IPs: []net.IP{net.IPv4(127, 0, 0, 1).To4()}, TTL: 7 * time.Second}, start))(t)
-	leaf := must(ParseCertificate(raw[0]))(t)
-	must(checkLeaf(leaf))(t)
+	raw := must.Get(w.west.SignReplica(ReplicaRequest{Name: "a", PublicKey: must.Get(NewKey()).Public(),
+		DNSNames: []string{"a.example"}, IPs: []net.IP{net.IPv4(127, 0, 0, 1).To4()}, TTL: 7 * time.Second}, start))
+	leaf := must.Get(ParseCertificate(raw[0]))
+	must.Get(checkLeaf(leaf))
 	if leaf.KeyUsage != x509.KeyUsageDigitalSignature || len(leaf.ExtKeyUsage) != 2 || len(leaf.DNSNames) != 1 || len(leaf.IPAddresses) != 1 {
 		t.Fatalf("expected digitalSignature, two extended key usages, one DNS name and one address, found %+v", leaf)
 	}
 	if !leaf.NotBefore.Equal(start.Add(-Backdate)) || !leaf.NotAfter.Equal(start.Add(7*time.Second)) {
 		t.Fatalf("expected a backdated start and expiry after 7 s, found %s to %s", leaf.NotBefore, leaf.NotAfter)
 	}
-	if got := must(authorityOf(w.west.Certificate))(t); got != td || !w.west.Certificate.MaxPathLenZero {
+	if got := must.Get(authorityOf(w.west.Certificate)); got != td || !w.west.Certificate.MaxPathLenZero {
 		t.Fatalf("expected an intermediate of %s that may sign no further CA, found one of %q", td, got)
 	}
 }
 
 func TestIssuerRefusesBadRequests(t *testing.T) {
 	w := newWorld(t, start)
-	p256 := must(NewKey())(t).Public()
-	p384 := must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))(t).Public()
+	p256 := must.Get(NewKey()).Public()
+	p384 := must.Get(ecdsa.GenerateKey(elliptic.P384(), rand.Reader)).Public()
 	for name, r := range map[string]ReplicaRequest{
 		"no name":         {PublicKey: p256},
 		"a path":          {Name: "a/b", PublicKey: p256},
@@ -96,11 +98,11 @@ func TestIssuerRefusesBadRequests(t *testing.T) {
 }
 
 func TestParseRequest(t *testing.T) {
-	s := must(NewSource())(t)
+	s := must.Get(NewSource())
 	id := ReplicaID(td, "us-west", "a")
-	der := must(s.Request(id, []string{"a.example"}, []net.IP{net.IPv4(10, 0, 0, 1)}))(t)
-	r := must(ParseRequest(der))(t)
-	spki := must(s.SPKI())(t)
+	der := must.Get(s.Request(id, []string{"a.example"}, []net.IP{net.IPv4(10, 0, 0, 1)}))
+	r := must.Get(ParseRequest(der))
+	spki := must.Get(s.SPKI())
 	if r.ID != id || !bytes.Equal(r.SPKI, spki) || r.KeyID() != SPKIKeyID(spki) || len(r.DNSNames) != 1 || len(r.IPs) != 1 {
 		t.Fatalf("expected the requested ID, key, DNS name and address, found %+v", r)
 	}
@@ -109,17 +111,17 @@ func TestParseRequest(t *testing.T) {
 	altered := bytes.Clone(der)
 	altered[len(altered)-1] ^= 1
 	uri := &url.URL{Scheme: "https", Host: "x"}
-	foreign := must(rsa.GenerateKey(rand.Reader, 2048))(t)
+	foreign := must.Get(rsa.GenerateKey(rand.Reader, 2048))
 	for name, bad := range map[string][]byte{
 		"nothing":     nil,
 		"too large":   make([]byte, maxRequest+1),
 		"altered":     altered,
 		"trailing":    append(bytes.Clone(der), 0),
-		"RSA":         must(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, foreign))(t),
-		"no SPIFFE":   must(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{URIs: []*url.URL{uri}}, s.key))(t),
-		"two URIs":    must(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{URIs: []*url.URL{id.URL(), uri}}, s.key))(t),
-		"an e-mail":   must(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{EmailAddresses: []string{"a@b"}}, s.key))(t),
-		"a wild card": must(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{DNSNames: []string{"*.b"}}, s.key))(t),
+		"RSA":         must.Get(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, foreign)),
+		"no SPIFFE":   must.Get(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{URIs: []*url.URL{uri}}, s.key)),
+		"two URIs":    must.Get(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{URIs: []*url.URL{id.URL(), uri}}, s.key)),
+		"an e-mail":   must.Get(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{EmailAddresses: []string{"a@b"}}, s.key)),
+		"a wild card": must.Get(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{DNSNames: []string{"*.b"}}, s.key)),
 	} {
 		if _, err := ParseRequest(bad); err == nil {
 			t.Errorf("%s: accepted", name)
@@ -131,8 +133,8 @@ func TestParseRequest(t *testing.T) {
 // match.
 func TestAuthoritiesOpenOnlyWithTheirOwnKey(t *testing.T) {
 	w := newWorld(t, start)
-	rootKey, westKey := must(w.root.MarshalKey())(t), must(w.west.MarshalKey())(t)
-	root := must(OpenRoot(w.root.Certificate.Raw, rootKey))(t)
+	rootKey, westKey := must.Get(w.root.MarshalKey()), must.Get(w.west.MarshalKey())
+	root := must.Get(OpenRoot(w.root.Certificate.Raw, rootKey))
 	if root.TrustDomain() != td || root.KeyID() != w.root.KeyID() {
 		t.Fatal("the reopened root has another trust domain or key")
 	}
@@ -161,15 +163,15 @@ func TestAuthoritiesOpenOnlyWithTheirOwnKey(t *testing.T) {
 
 // A secret is sealed (encrypted) to the keys a and b. Both can unseal it, c cannot, and an altered blob is rejected.
 func TestUnsealRequiresARecipientKey(t *testing.T) {
-	a, b, c := must(NewSealKey())(t), must(NewSealKey())(t), must(NewSealKey())(t)
+	a, b, c := must.Get(NewSealKey()), must.Get(NewSealKey()), must.Get(NewSealKey())
 	secret := []byte("the root key")
-	blob := must(Seal(secret, a.Recipient(), b.Recipient(), a.Recipient()))(t)
+	blob := must.Get(Seal(secret, a.Recipient(), b.Recipient(), a.Recipient()))
 	if bytes.Contains(blob, secret) {
 		t.Fatal("the secret is in plaintext")
 	}
 	typedByHand := " " + strings.ToLower(b.Secret())[:20] + "\n" + b.Secret()[20:] + "\n" // case and white space do not matter
-	for _, k := range []*SealKey{a, must(ParseSealKey(typedByHand))(t)} {
-		if got := must(Unseal(blob, k))(t); !bytes.Equal(got, secret) {
+	for _, k := range []*SealKey{a, must.Get(ParseSealKey(typedByHand))} {
+		if got := must.Get(Unseal(blob, k)); !bytes.Equal(got, secret) {
 			t.Fatalf("expected %q, found %q", secret, got)
 		}
 	}
@@ -185,8 +187,8 @@ func TestUnsealRequiresARecipientKey(t *testing.T) {
 }
 
 func TestSealingIsBounded(t *testing.T) {
-	k := must(NewSealKey())(t)
-	large := must(encrypt(make([]byte, maxSecret+1), []age.Recipient{must(parseRecipient(k.Recipient()))(t)}))(t)
+	k := must.Get(NewSealKey())
+	large := must.Get(encrypt(make([]byte, maxSecret+1), []age.Recipient{must.Get(parseRecipient(k.Recipient()))}))
 	for name, err := range map[string]error{
 		"a large secret":      errorOf(Seal(make([]byte, maxSecret+1), k.Recipient())),
 		"no recipient":        errorOf(Seal(nil)),
@@ -202,7 +204,7 @@ func TestSealingIsBounded(t *testing.T) {
 		}
 	}
 	// A secret of exactly the limit is accepted.
-	must(Unseal(must(Seal(make([]byte, maxSecret), k.Recipient()))(t), k))(t)
+	must.Get(Unseal(must.Get(Seal(make([]byte, maxSecret), k.Recipient())), k))
 }
 
 func errorOf[T any](_ T, err error) error { return err }
@@ -211,9 +213,9 @@ func errorOf[T any](_ T, err error) error { return err }
 func TestUnsealProofRequiresTheKey(t *testing.T) {
 	w := newWorld(t, start)
 	nonce := bytes.Repeat([]byte{7}, 32)
-	proof := must(ProveUnseal(nonce, w.west.Signer()))(t)
-	check(t, CheckProof(nonce, proof, w.west.Certificate))
-	forOtherPurpose := must(signDomain(domainList, nonce, w.west.Signer()))(t)
+	proof := must.Get(ProveUnseal(nonce, w.west.Signer()))
+	must.OK(t, CheckProof(nonce, proof, w.west.Certificate))
+	forOtherPurpose := must.Get(signDomain(domainList, nonce, w.west.Signer()))
 	for name, err := range map[string]error{
 		"another nonce":        CheckProof(bytes.Repeat([]byte{8}, 32), proof, w.west.Certificate),
 		"another intermediate": CheckProof(nonce, proof, w.east.Certificate),

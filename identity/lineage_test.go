@@ -12,13 +12,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // successors returns a chain of new roots, and the succession that each root has signed for the next.
 func successors(t *testing.T, first *Root, n int) (roots []*Root, chain []Succession) {
 	for roots = []*Root{first}; len(chain) < n; {
-		next := must(NewRoot(td, start))(t)
-		chain = append(chain, must(roots[len(chain)].NameSuccessor(next.KeyID()))(t))
+		next := must.Get(NewRoot(td, start))
+		chain = append(chain, must.Get(roots[len(chain)].NameSuccessor(next.KeyID())))
 		roots = append(roots, next)
 	}
 	return roots, chain
@@ -58,20 +60,20 @@ func TestVerifierFollowsTheRootsItMissed(t *testing.T) {
 	roots, chain := successors(t, w.root, 3)
 	w.list.Sequence = 9 // any higher sequence
 	w.list.Roots = [][]byte{roots[2].Certificate.Raw, roots[3].Certificate.Raw}
-	list := must(roots[3].SignList(w.list))(t)
+	list := must.Get(roots[3].SignList(w.list))
 	// Without the successions, nothing connects the signer with the known root.
-	_, err := w.verifier.Learn(list, must(roots[3].SignLineage(Lineage{Version: 1}))(t))
+	_, err := w.verifier.Learn(list, must.Get(roots[3].SignLineage(Lineage{Version: 1})))
 	wantIs(t, err, ErrUntrustedList)
-	lineage := must(roots[3].SignLineage(Lineage{Version: 1, Successions: chain, Retired: []KeyID{roots[2].KeyID()}}))(t)
+	lineage := must.Get(roots[3].SignLineage(Lineage{Version: 1, Successions: chain, Retired: []KeyID{roots[2].KeyID()}}))
 	if _, err := w.verifier.Learn(list, lineage); err != nil {
 		t.Fatalf("expected the list to be accepted with the successions, found %v", err)
 	}
 
 	// After a restart, the verifier still knows that roots[2] is retired.
 	file := filepath.Join(t.TempDir(), "list")
-	check(t, w.verifier.SaveList(file))
+	must.OK(t, w.verifier.SaveList(file))
 	w.list.Sequence++
-	_, err = must(LoadVerifier(td, file))(t).Update(must(roots[2].SignList(w.list))(t))
+	_, err = must.Get(LoadVerifier(td, file)).Update(must.Get(roots[2].SignList(w.list)))
 	wantIs(t, err, ErrUntrustedList) // the signer is still in the list, but is retired
 }
 
@@ -83,15 +85,15 @@ func TestListOfTheActiveRootReplacesThatOfARetiredOne(t *testing.T) {
 	w.list.Roots = [][]byte{old.Certificate.Raw, active.Certificate.Raw}
 	offer := func(signer *Root, sequence uint64) error {
 		w.list.Sequence = sequence
-		_, err := w.verifier.Update(must(signer.SignList(w.list))(t))
+		_, err := w.verifier.Update(must.Get(signer.SignList(w.list)))
 		return err
 	}
-	check(t, offer(old, 9))
+	must.OK(t, offer(old, 9))
 	wantIs(t, offer(active, 8), ErrStaleList)
 
-	lineage := must(active.SignLineage(Lineage{Version: 1, Successions: chain, Retired: []KeyID{old.KeyID()}}))(t)
-	must(w.verifier.Learn(nil, lineage))(t)
-	check(t, offer(active, 8))
+	lineage := must.Get(active.SignLineage(Lineage{Version: 1, Successions: chain, Retired: []KeyID{old.KeyID()}}))
+	must.Get(w.verifier.Learn(nil, lineage))
+	must.OK(t, offer(active, 8))
 
 	// From now on, neither root can replay an earlier list.
 	wantIs(t, offer(active, 7), ErrStaleList)
@@ -102,9 +104,9 @@ func TestListOfTheActiveRootReplacesThatOfARetiredOne(t *testing.T) {
 func TestLeavesStayValidUnderARecertifiedCA(t *testing.T) {
 	w := newWorld(t, start)
 	leaf := w.replica(w.west, "a", time.Hour).Chain()[0]
-	next := must(NewRootFor(td, time.Hour, start))(t)
-	ca := must(next.Recertify(w.west.Certificate, 2*time.Hour, start))(t)
-	prolonged := must(next.Prolong(RootTTL, start))(t)
+	next := must.Get(NewRootFor(td, time.Hour, start))
+	ca := must.Get(next.Recertify(w.west.Certificate, 2*time.Hour, start))
+	prolonged := must.Get(next.Prolong(RootTTL, start))
 	pins := Pins{TrustDomain: td, Roots: []KeyID{next.KeyID()}}
 	if _, err := pins.VerifyChain([][]byte{leaf, ca.Raw, prolonged.Certificate.Raw}); err != nil {
 		t.Fatalf("expected the old leaf to be valid under the new root, found %v", err)
@@ -122,7 +124,7 @@ type watchedConn struct{ closed bool }
 func (c *watchedConn) Close() error { c.closed = true; return nil }
 
 func peerOf(t *testing.T, s *Source) tls.ConnectionState {
-	return tls.ConnectionState{PeerCertificates: must(ParseCertificates(s.Chain()))(t)}
+	return tls.ConnectionState{PeerCertificates: must.Get(ParseCertificates(s.Chain()))}
 }
 
 // A connection from us-west stays open when that region's CA is replaced. Any later revocation in us-west closes it, even of an
@@ -179,17 +181,17 @@ func TestHandshakeNamesTheMeasuredSkew(t *testing.T) {
 // after each of the first two, as after a crash. OpenSource must find the key that fits the stored certificate.
 func TestKeyReplacementSurvivesCrashes(t *testing.T) {
 	w, dir := newWorld(t, start), t.TempDir()
-	s := must(OpenSource(dir))(t)
+	s := must.Get(OpenSource(dir))
 	w.certify(s, w.west, "a", time.Hour, start)
-	next := must(s.NextKey())(t)
+	next := must.Get(s.NextKey())
 	checkReopensWith := func(when string, key crypto.Signer) {
-		if s := must(OpenSource(dir))(t); checkPair(s.Leaf(), key) != nil || checkPair(s.Leaf(), s.Signer()) != nil {
+		if s := must.Get(OpenSource(dir)); checkPair(s.Leaf(), key) != nil || checkPair(s.Leaf(), s.Signer()) != nil {
 			t.Errorf("%s: the reopened source has the wrong key", when)
 		}
 	}
 	checkReopensWith("before the certificate", s.Signer())
-	chain := must(w.west.SignReplica(ReplicaRequest{Name: "a", PublicKey: next.Public()}, start))(t)
-	check(t, WriteFile(filepath.Join(dir, svidFile), PEM(chain...), 0o600))
+	chain := must.Get(w.west.SignReplica(ReplicaRequest{Name: "a", PublicKey: next.Public()}, start))
+	must.OK(t, WriteFile(filepath.Join(dir, svidFile), PEM(chain...), 0o600))
 	checkReopensWith("after the certificate", next)
 	checkReopensWith("at the start after that", next)
 	_, err := os.Stat(filepath.Join(dir, nextKeyFile))

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestSignListIsCanonical(t *testing.T) {
@@ -19,8 +21,8 @@ func TestSignListIsCanonical(t *testing.T) {
 	reordered.Intermediates = slices.Clone(l.Intermediates)
 	slices.Reverse(reordered.Intermediates)
 	reordered.IssuedAt = l.IssuedAt.In(time.FixedZone("elsewhere", 3600))
-	a := must(openList(must(w.root.SignList(l))(t)))(t)
-	b := must(openList(must(w.root.SignList(reordered))(t)))(t)
+	a := must.Get(openList(must.Get(w.root.SignList(l))))
+	b := must.Get(openList(must.Get(w.root.SignList(reordered))))
 	if !bytes.Equal(a.payload, b.payload) {
 		t.Fatalf("expected equal payloads whatever the order and the time zone, found\n%s\n%s", a.payload, b.payload)
 	}
@@ -32,7 +34,7 @@ func TestSignListIsCanonical(t *testing.T) {
 func TestSignListRejectsInvalidList(t *testing.T) {
 	w := newWorld(t, start)
 	other := newWorld(t, start)
-	foreign := must(NewRoot("b.example", start))(t)
+	foreign := must.Get(NewRoot("b.example", start))
 	cases := map[string]struct {
 		change func(*List)
 		want   string
@@ -90,9 +92,9 @@ func TestAlteredListIsRefused(t *testing.T) {
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			var e envelope
-			check(t, json.Unmarshal(w.verifier.Signed(), &e))
+			must.OK(t, json.Unmarshal(w.verifier.Signed(), &e))
 			c.change(&e)
-			_, err := w.verifier.Update(must(json.Marshal(e))(t))
+			_, err := w.verifier.Update(must.Get(json.Marshal(e)))
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Fatalf("expected %q, found %v", c.want, err)
 			}

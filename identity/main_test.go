@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
@@ -34,7 +35,7 @@ type world struct {
 func newWorld(t *testing.T, now time.Time) *world {
 	t.Helper()
 	w := &world{t: t, now: now}
-	w.root = must(NewRoot(td, now))(t)
+	w.root = must.Get(NewRoot(td, now))
 	w.west = w.intermediate(w.root, "us-west", 1)
 	w.east = w.intermediate(w.root, "asia-east", 2)
 	w.list = List{TrustDomain: td, Sequence: 1, Roots: [][]byte{w.root.Certificate.Raw}, IssuedAt: now,
@@ -50,16 +51,16 @@ func listed(i *Intermediate) ListedIntermediate {
 
 func (w *world) intermediate(root *Root, region string, epoch uint64) *Intermediate {
 	w.t.Helper()
-	key := must(NewKey())(w.t)
-	cert := must(root.SignIntermediate(region, epoch, key.Public(), w.now))(w.t)
-	return must(OpenIntermediate(cert.Raw, root.Certificate.Raw, must(MarshalKey(key))(w.t)))(w.t)
+	key := must.Get(NewKey())
+	cert := must.Get(root.SignIntermediate(region, epoch, key.Public(), w.now))
+	return must.Get(OpenIntermediate(cert.Raw, root.Certificate.Raw, must.Get(MarshalKey(key))))
 }
 
 // publish signs the list as it stands and gives it to the verifier.
 func (w *world) publish() []byte {
 	w.t.Helper()
-	signed := must(w.root.SignList(w.list))(w.t)
-	must(w.verifier.Update(signed))(w.t)
+	signed := must.Get(w.root.SignList(w.list))
+	must.Get(w.verifier.Update(signed))
 	return signed
 }
 
@@ -74,16 +75,16 @@ func (w *world) reviseList(change func(*List)) []byte {
 // replica returns a source with a certificate from the intermediate.
 func (w *world) replica(by *Intermediate, name string, ttl time.Duration) *Source {
 	w.t.Helper()
-	s := must(NewSource())(w.t)
+	s := must.Get(NewSource())
 	w.certify(s, by, name, ttl, w.now)
 	return s
 }
 
 func (w *world) certify(s *Source, by *Intermediate, name string, ttl time.Duration, now time.Time) {
 	w.t.Helper()
-	csr := must(s.Request(ReplicaID(td, by.Region, name), []string{name + ".example"}, nil))(w.t)
-	raw := must(by.SignRequest(must(ParseRequest(csr))(w.t), ttl, now))(w.t)
-	check(w.t, s.Replace(raw))
+	csr := must.Get(s.Request(ReplicaID(td, by.Region, name), []string{name + ".example"}, nil))
+	raw := must.Get(by.SignRequest(must.Get(ParseRequest(csr)), ttl, now))
+	must.OK(w.t, s.Replace(raw))
 }
 
 // forge returns a chain for the replica "a" of a CA's region. change may alter the leaf in ways that the CA would refuse to
@@ -92,23 +93,8 @@ func (w *world) forge(by *Intermediate, change func(*x509.Certificate)) [][]byte
 	w.t.Helper()
 	template := leafTemplate(ReplicaID(td, by.Region, "a"), nil, nil, w.now, time.Hour)
 	change(template)
-	leaf := must(sign(template, by.Certificate, must(NewKey())(w.t).Public(), by.key))(w.t)
+	leaf := must.Get(sign(template, by.Certificate, must.Get(NewKey()).Public(), by.key))
 	return [][]byte{leaf.Raw, by.Certificate.Raw, by.Root.Raw}
-}
-
-func must[T any](v T, err error) func(*testing.T) T {
-	return func(t *testing.T) T {
-		t.Helper()
-		check(t, err)
-		return v
-	}
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func wantIs(t *testing.T, err, target error) {

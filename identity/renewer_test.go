@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // fakeIssuer is the CA that a renewer calls. It signs requests or fails on demand, and counts the calls.
@@ -63,7 +65,7 @@ func run(t *testing.T, r *Renewer) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- r.Run(ctx) }()
-	t.Cleanup(func() { cancel(); check(t, <-done) })
+	t.Cleanup(func() { cancel(); must.OK(t, <-done) })
 }
 
 func TestRenewerRenewsAtHalfLife(t *testing.T) {
@@ -95,7 +97,7 @@ func TestRenewerRenewsAtHalfLife(t *testing.T) {
 func TestRenewerReplacesMissingOrExpiredCertificateAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, time.Now())
-		for _, source := range []*Source{must(NewSource())(t), w.replica(w.west, "a", time.Hour)} {
+		for _, source := range []*Source{must.Get(NewSource()), w.replica(w.west, "a", time.Hour)} {
 			time.Sleep(60 * time.Hour) // long enough for the one-hour certificate to expire
 			issuer := &fakeIssuer{by: w.west, ttl: time.Hour}
 			run(t, newRenewer(w, source, issuer.renew))
@@ -132,7 +134,7 @@ func TestRenewerBacksOffAfterFailures(t *testing.T) {
 		if st := r.State(); st.Failures != 0 || st.LastError != nil || !source.Valid(time.Now().Add(50*time.Minute)) {
 			t.Fatalf("not recovered: %+v", st)
 		}
-		families := must(reg.Gather())(t)
+		families := must.Get(reg.Gather())
 		// The first family is renewals_total, with the results "error" and "ok" in that order.
 		if got := families[0].GetMetric(); len(got) != 2 || got[0].GetCounter().GetValue() < float64(n) || got[1].GetCounter().GetValue() != 1 {
 			t.Fatalf("expected at least %d failed renewals and one successful, found %s", n, families)
@@ -197,14 +199,14 @@ func TestRenewerRejectsInvalidResponse(t *testing.T) {
 	other := newWorld(t, start)
 	source := w.replica(w.west, "a", time.Hour)
 	sign := func(by *Intermediate, name string, key *Source, now time.Time) [][]byte {
-		return must(by.SignReplica(ReplicaRequest{Name: name, PublicKey: key.Signer().Public(), TTL: time.Hour}, now))(t)
+		return must.Get(by.SignReplica(ReplicaRequest{Name: name, PublicKey: key.Signer().Public(), TTL: time.Hour}, now))
 	}
 	cases := map[string]struct {
 		chain [][]byte
 		want  string
 	}{
 		"nothing":            {nil, "chain of 0"},
-		"another key":        {sign(w.west, "a", must(NewSource())(t), w.now), "does not belong"},
+		"another key":        {sign(w.west, "a", must.Get(NewSource()), w.now), "does not belong"},
 		"another name":       {sign(w.west, "b", source, w.now), "expected spiffe://acme.example/federator/us-west/a"},
 		"another federation": {sign(other.west, "a", source, w.now), "not in the trust list"},
 		"without the root":   {sign(w.west, "a", source, w.now)[:2], "intermediate and root"},
@@ -250,15 +252,15 @@ func TestRenewerStateExcludesBackdating(t *testing.T) {
 func TestRenewerUsesCertificateThatCannotBeStored(t *testing.T) {
 	w := newWorld(t, start)
 	dir := filepath.Join(t.TempDir(), "identity")
-	source := must(OpenSource(dir))(t)
+	source := must.Get(OpenSource(dir))
 	w.certify(source, w.west, "a", time.Hour, w.now)
-	check(t, os.RemoveAll(dir)) // nothing can be written there, not even by root
+	must.OK(t, os.RemoveAll(dir)) // nothing can be written there, not even by root
 	w.now = w.now.Add(2 * time.Hour)
 	r := newRenewer(w, source, func(_ context.Context, csr []byte) ([][]byte, error) {
-		return w.west.SignRequest(must(ParseRequest(csr))(t), time.Hour, w.now)
+		return w.west.SignRequest(must.Get(ParseRequest(csr)), time.Hour, w.now)
 	})
 	r.Now = func() time.Time { return w.now }
-	check(t, r.RenewNow(t.Context()))
+	must.OK(t, r.RenewNow(t.Context()))
 	if !source.Valid(w.now) {
 		t.Errorf("expected a certificate that is valid at %s, found one until %s", w.now, source.NotAfter())
 	}

@@ -7,13 +7,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // A new source has only a key. Once it has a certificate, opening its directory again restores both.
 func TestSourceSurvivesARestart(t *testing.T) {
 	w := newWorld(t, start)
 	dir := filepath.Join(t.TempDir(), "identity")
-	s := must(OpenSource(dir))(t)
+	s := must.Get(OpenSource(dir))
 	if _, err := s.ID(); s.Leaf() != nil || s.Chain() != nil || !s.NotAfter().IsZero() || err == nil || s.Valid(start) {
 		t.Fatal("a new source has a certificate")
 	}
@@ -21,21 +23,21 @@ func TestSourceSurvivesARestart(t *testing.T) {
 	wantIs(t, err, ErrNoSVID)
 	w.certify(s, w.west, "a", time.Hour, start)
 
-	again := must(OpenSource(dir))(t)
+	again := must.Get(OpenSource(dir))
 	if !again.key.Equal(s.key) || !bytes.Equal(again.Chain()[0], s.Chain()[0]) || len(again.Chain()) != 3 {
 		t.Fatal("the reopened source has another key or chain")
 	}
-	if id := must(again.ID())(t); id != ReplicaID(td, "us-west", "a") || !again.NotAfter().Equal(start.Add(time.Hour)) {
+	if id := must.Get(again.ID()); id != ReplicaID(td, "us-west", "a") || !again.NotAfter().Equal(start.Add(time.Hour)) {
 		t.Fatalf("expected us-west/a with an hour left, found %s until %s", id, again.NotAfter())
 	}
 	if !again.Valid(start) || again.Valid(start.Add(2*time.Hour)) {
 		t.Fatal("expected the certificate to be valid now, and expired in two hours")
 	}
-	info := must(os.Stat(filepath.Join(dir, keyFile)))(t)
+	info := must.Get(os.Stat(filepath.Join(dir, keyFile)))
 	if info.Mode().Perm() != 0o600 {
 		t.Fatalf("expected the key to have mode 0600, found %v", info.Mode())
 	}
-	if left := must(os.ReadDir(dir))(t); len(left) != 2 {
+	if left := must.Get(os.ReadDir(dir)); len(left) != 2 {
 		t.Fatalf("expected only the key and the certificate, found %v", left)
 	}
 }
@@ -50,13 +52,13 @@ func TestOpenSourceReportsAndKeepsDamagedFiles(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			w.certify(must(OpenSource(dir))(t), w.west, "a", time.Hour, start)
+			w.certify(must.Get(OpenSource(dir)), w.west, "a", time.Hour, start)
 			path := filepath.Join(dir, c.file)
-			check(t, WriteFile(path, []byte(c.content), 0o600))
+			must.OK(t, WriteFile(path, []byte(c.content), 0o600))
 			if _, err := OpenSource(dir); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Fatalf("expected %q, found %v", c.want, err)
 			}
-			if got := must(os.ReadFile(path))(t); string(got) != c.content {
+			if got := must.Get(os.ReadFile(path)); string(got) != c.content {
 				t.Fatal("the damaged file was changed")
 			}
 		})
@@ -70,11 +72,11 @@ func TestWriteFileKeepsOldFileOnFailure(t *testing.T) {
 		t.Fatal("wrote into a folder that does not exist")
 	}
 	// A folder cannot be replaced by a file.
-	check(t, os.Mkdir(filepath.Join(dir, "taken"), 0o700))
+	must.OK(t, os.Mkdir(filepath.Join(dir, "taken"), 0o700))
 	if err := WriteFile(filepath.Join(dir, "taken"), []byte("x"), 0o600); err == nil {
 		t.Fatal("a folder was replaced")
 	}
-	if left := must(os.ReadDir(dir))(t); len(left) != 1 {
+	if left := must.Get(os.ReadDir(dir)); len(left) != 1 {
 		t.Fatalf("files left over: %v", left)
 	}
 }

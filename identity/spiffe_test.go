@@ -7,6 +7,8 @@ import (
 	"github.com/spiffe/go-spiffe/v2/bundle/x509bundle"
 	"github.com/spiffe/go-spiffe/v2/spiffeid"
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // Other SPIFFE implementations must accept what this one issues.
@@ -14,13 +16,13 @@ func TestGoSPIFFEAcceptsOurCertificates(t *testing.T) {
 	w := newWorld(t, time.Now())
 	domain := spiffeid.RequireTrustDomainFromString(td)
 	bundle := x509bundle.FromX509Authorities(domain, w.verifier.Roots())
-	operator := must(w.east.SignOperator(OperatorRequest{Name: "jo", PublicKey: must(NewKey())(t).Public()}, w.now))(t)
+	operator := must.Get(w.east.SignOperator(OperatorRequest{Name: "jo", PublicKey: must.Get(NewKey()).Public()}, w.now))
 	for want, raw := range map[ID][][]byte{
 		ReplicaID(td, "us-west", "a"): w.replica(w.west, "a", defaultTTL).Chain(),
 		OperatorID(td, "jo"):          operator,
 	} {
 		got, _, err := x509svid.ParseAndVerify(raw[:2], bundle, x509svid.WithTime(w.now))
-		check(t, err)
+		must.OK(t, err)
 		if got.String() != want.String() {
 			t.Errorf("expected %s, found %s", want, got)
 		}

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // The test servers require a client certificate for mutualALPN, and none for enrolALPN.
@@ -23,7 +25,7 @@ type echoServer struct {
 
 func serveEcho(t *testing.T, conf *tls.Config, track func(*tls.Conn) func()) *echoServer {
 	t.Helper()
-	l := must(net.Listen("tcp", "127.0.0.1:0"))(t)
+	l := must.Get(net.Listen("tcp", "127.0.0.1:0"))
 	s := &echoServer{addr: l.Addr().String(), errs: make(chan error, 256)}
 	s.wait.Go(func() {
 		for {
@@ -54,7 +56,7 @@ func (s *echoServer) echo(conn *tls.Conn, track func(*tls.Conn) func()) {
 // dial makes a connection and proves that both sides accepted it.
 func (s *echoServer) dial(t *testing.T, conf *tls.Config) (*tls.Conn, error) {
 	t.Helper()
-	raw := must(net.Dial("tcp", s.addr))(t)
+	raw := must.Get(net.Dial("tcp", s.addr))
 	conn := tls.Client(raw, conf)
 	t.Cleanup(func() { _ = conn.Close() })
 	err := conn.Handshake()
@@ -91,8 +93,8 @@ func TestTLSAuthenticatesBothSides(t *testing.T) {
 		return func() {}
 	})
 	conn, err := s.dial(t, w.tls(client).Client(mutualALPN, AllowRegion(td, "us-west")))
-	check(t, err)
-	if id := must(PeerID(conn.ConnectionState()))(t); id != ReplicaID(td, "us-west", "a") {
+	must.OK(t, err)
+	if id := must.Get(PeerID(conn.ConnectionState())); id != ReplicaID(td, "us-west", "a") {
 		t.Fatalf("expected the client to see us-west/a, found %s", id)
 	}
 	mu.Lock()
@@ -108,7 +110,7 @@ func TestTLSRejectsWrongPeer(t *testing.T) {
 	w := newWorld(t, start.Add(-24*time.Hour)) // the CAs are a day old, so that they can sign in the past
 	w.now = start
 	server, client := w.replica(w.west, "a", defaultTTL), w.replica(w.east, "b", defaultTTL)
-	expired := must(NewSource())(t)
+	expired := must.Get(NewSource())
 	w.certify(expired, w.west, "late", time.Hour, w.now.Add(-100*time.Minute)) // so it expired 40 minutes ago
 	unlisted := w.intermediate(w.root, "us-west", 8)
 	authorisers := map[string]Authoriser{mutualALPN: AllowReplica(td), "fed-raft": AllowRegion(td, "us-west")}
@@ -157,8 +159,8 @@ func TestEnrolmentNeedsAPinAndNoCertificate(t *testing.T) {
 	s := serveEcho(t, w.tls(server).Server(map[string]Authoriser{mutualALPN: AllowReplica(td)}, enrolALPN), nil)
 	pins := Pins{TrustDomain: td, Roots: []KeyID{w.root.KeyID()}}
 	conn, err := s.dial(t, pins.ClientTLS(enrolALPN))
-	check(t, err)
-	if p := must(pins.VerifyPeer(conn.ConnectionState()))(t); p.ID.Name != "a" {
+	must.OK(t, err)
+	if p := must.Get(pins.VerifyPeer(conn.ConnectionState())); p.ID.Name != "a" {
 		t.Fatalf("expected the server to be replica a, found %+v", p)
 	}
 	if _, err := PeerID(tls.ConnectionState{}); err == nil {
@@ -177,7 +179,7 @@ func TestEnrolmentNeedsAPinAndNoCertificate(t *testing.T) {
 // must not let it in again.
 func TestClientOfADroppedRootCannotResume(t *testing.T) {
 	w := newWorld(t, time.Now())
-	next := must(NewRoot(td, w.now))(t)
+	next := must.Get(NewRoot(td, w.now))
 	nextWest := w.intermediate(next, "us-west", 1)
 	w.reviseList(func(l *List) {
 		l.Roots = append(l.Roots, next.Certificate.Raw)
@@ -188,7 +190,7 @@ func TestClientOfADroppedRootCannotResume(t *testing.T) {
 	conf := w.tls(client).Client(mutualALPN, AllowReplica(td))
 	conf.ClientSessionCache = tls.NewLRUClientSessionCache(8)
 	_, err := s.dial(t, conf)
-	check(t, err)
+	must.OK(t, err)
 	// Finish the rotation: drop the old root, and with it the client's CA.
 	w.root = next
 	w.reviseList(func(l *List) {
@@ -210,16 +212,16 @@ func TestRevocationClosesOnlyTheRevokedPeersConnections(t *testing.T) {
 	})
 	bad, good := w.replica(w.east, "bad", defaultTTL), w.replica(w.east, "good", defaultTTL)
 	badConn, err := s.dial(t, w.tls(bad).Client(mutualALPN, AllowReplica(td)))
-	check(t, err)
+	must.OK(t, err)
 	goodConn, err := s.dial(t, w.tls(good).Client(mutualALPN, AllowReplica(td)))
-	check(t, err)
+	must.OK(t, err)
 	// The good peer's certificate expires meanwhile; its connection stays.
 	w.now = w.now.Add(48 * time.Hour)
 	w.reviseList(func(l *List) { l.Revoked = []Revocation{{KeyID: CertKeyID(bad.Leaf()), Reason: "stolen", At: w.now}} })
 	if err := ping(badConn); err == nil {
 		t.Fatal("the revoked peer's connection is still open")
 	}
-	check(t, ping(goodConn))
+	must.OK(t, ping(goodConn))
 }
 
 // A peer can be revoked between its handshake and the call of Track. The guard must then close the connection at once.
@@ -233,7 +235,7 @@ func TestConnectionTrackedAfterItsRevocationIsClosed(t *testing.T) {
 	defer far.Close()
 	cs := tls.ConnectionState{}
 	for _, der := range s.Chain() {
-		cs.PeerCertificates = append(cs.PeerCertificates, must(ParseCertificate(der))(t))
+		cs.PeerCertificates = append(cs.PeerCertificates, must.Get(ParseCertificate(der)))
 	}
 	release := guard.Track(near, cs)
 	release()
@@ -253,17 +255,17 @@ func TestRenewalDropsNoConnection(t *testing.T) {
 	for range 10 {
 		for range 3 {
 			conn, err := s.dial(t, conf)
-			check(t, err)
+			must.OK(t, err)
 			conns = append(conns, conn)
 		}
 		w.certify(server, w.west, "a", defaultTTL, w.now)
 		w.certify(client, w.east, "b", defaultTTL, w.now)
 		for _, conn := range conns {
-			check(t, ping(conn))
+			must.OK(t, ping(conn))
 		}
 	}
 	last, err := s.dial(t, conf)
-	check(t, err)
+	must.OK(t, err)
 	if !last.ConnectionState().PeerCertificates[0].Equal(server.Leaf()) {
 		t.Fatal("a new connection was shown an old certificate")
 	}

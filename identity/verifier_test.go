@@ -9,12 +9,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestVerifierAcceptsWhatTheListAllows(t *testing.T) {
 	w := newWorld(t, start)
-	key := must(NewKey())(t)
-	operator := must(w.east.SignOperator(OperatorRequest{Name: "jo.doe", PublicKey: key.Public()}, start))(t)
+	key := must.Get(NewKey())
+	operator := must.Get(w.east.SignOperator(OperatorRequest{Name: "jo.doe", PublicKey: key.Public()}, start))
 	cases := map[string]struct {
 		raw  [][]byte
 		want ID
@@ -27,7 +29,7 @@ func TestVerifierAcceptsWhatTheListAllows(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			got := must(w.verifier.VerifyChain(c.raw, start))(t)
+			got := must.Get(w.verifier.VerifyChain(c.raw, start))
 			if got != c.want {
 				t.Fatalf("expected %s, found %s", c.want, got)
 			}
@@ -115,8 +117,8 @@ func TestVerifierRefusesEachBadChain(t *testing.T) {
 		l.Intermediates = append(l.Intermediates, ListedIntermediate{Region: "asia-east", Epoch: 9, KeyID: mislisted.KeyID()})
 	})
 	// The root signs this leaf directly, which would bypass the list of intermediates.
-	direct := must(sign(leafTemplate(ReplicaID(td, "us-west", "a"), nil, nil, start, time.Hour), w.root.Certificate,
-		must(NewKey())(t).Public(), w.root.key))(t)
+	direct := must.Get(sign(leafTemplate(ReplicaID(td, "us-west", "a"), nil, nil, start, time.Hour), w.root.Certificate,
+		must.Get(NewKey()).Public(), w.root.key))
 	cases := map[string]struct {
 		raw  [][]byte
 		want string
@@ -147,9 +149,9 @@ func TestVerifierRefusesEachBadChain(t *testing.T) {
 func TestListedKeyUnderAnUnknownRootIsRefused(t *testing.T) {
 	w := newWorld(t, start)
 	// The same intermediate key, certified by another root of the same name.
-	other := must(NewRoot(td, start))(t)
-	cert := must(other.SignIntermediate("us-west", 1, w.west.key.Public(), start))(t)
-	twin := must(OpenIntermediate(cert.Raw, other.Certificate.Raw, must(w.west.MarshalKey())(t)))(t)
+	other := must.Get(NewRoot(td, start))
+	cert := must.Get(other.SignIntermediate("us-west", 1, w.west.key.Public(), start))
+	twin := must.Get(OpenIntermediate(cert.Raw, other.Certificate.Raw, must.Get(w.west.MarshalKey())))
 	_, err := w.verifier.VerifyChain(w.replica(twin, "a", defaultTTL).Chain(), start)
 	if err == nil || !strings.Contains(err.Error(), "none of the trusted roots") {
 		t.Fatalf("expected a refusal because of the unknown root, found %v", err)
@@ -185,7 +187,7 @@ func TestRevocationMatching(t *testing.T) {
 			l := base.list
 			tc.revocation.Reason, tc.revocation.At = "stolen laptop", start
 			l.Revoked = []Revocation{tc.revocation}
-			must(v.Update(must(base.root.SignList(l))(t)))(t)
+			must.Get(v.Update(must.Get(base.root.SignList(l))))
 			for i, s := range []*Source{westA, westB, eastA} {
 				_, err := v.VerifyChain(s.Chain(), start)
 				want := []bool{tc.rejectsWestA, tc.rejectsWestB, tc.rejectsEastA}[i]
@@ -225,7 +227,7 @@ func TestTimeErrorNamesBothClocks(t *testing.T) {
 				t.Fatalf("expected %q, found %v", c.want, err)
 			}
 			// Only the time is wrong, so the chain is still trusted.
-			must(w.verifier.VerifyTrust(raw))(t)
+			must.Get(w.verifier.VerifyTrust(raw))
 		})
 	}
 }
@@ -247,7 +249,7 @@ func TestListIsReplacedOnlyByANewerOneFromAKnownRoot(t *testing.T) {
 	if changed, err := w.verifier.Update(second); changed || err != nil {
 		t.Fatalf("the same list again: changed=%v, %v", changed, err)
 	}
-	if changed, err := w.verifier.Update(must(w.root.SignList(w.list))(t)); changed || err != nil {
+	if changed, err := w.verifier.Update(must.Get(w.root.SignList(w.list))); changed || err != nil {
 		t.Fatalf("the same list signed again: changed=%v, %v", changed, err)
 	}
 	_, err := w.verifier.Update(first)
@@ -255,7 +257,7 @@ func TestListIsReplacedOnlyByANewerOneFromAKnownRoot(t *testing.T) {
 
 	sameSequence := w.list
 	sameSequence.Revoked = nil
-	_, err = w.verifier.Update(must(w.root.SignList(sameSequence))(t))
+	_, err = w.verifier.Update(must.Get(w.root.SignList(sameSequence)))
 	wantIs(t, err, ErrListConflict)
 
 	foreign := newWorld(t, start)
@@ -274,7 +276,7 @@ func TestListIsReplacedOnlyByANewerOneFromAKnownRoot(t *testing.T) {
 func TestRootRotationRejectsNoPeer(t *testing.T) {
 	w := newWorld(t, start)
 	old := w.replica(w.west, "a", defaultTTL).Chain()
-	next := must(NewRoot(td, start))(t)
+	next := must.Get(NewRoot(td, start))
 	nextWest := w.intermediate(next, "us-west", 1)
 	w.reviseList(func(l *List) {
 		l.Roots = append(l.Roots, next.Certificate.Raw)
@@ -302,15 +304,15 @@ func TestRootRotationRejectsNoPeer(t *testing.T) {
 func TestListSurvivesARestart(t *testing.T) {
 	w := newWorld(t, start)
 	path := filepath.Join(t.TempDir(), "trust.json")
-	check(t, w.verifier.SaveList(path))
-	v := must(LoadVerifier(td, path))(t)
+	must.OK(t, w.verifier.SaveList(path))
+	v := must.Get(LoadVerifier(td, path))
 	if _, err := v.VerifyChain(w.replica(w.west, "a", defaultTTL).Chain(), start); err != nil {
 		t.Fatalf("expected the loaded verifier to accept a replica, found %v", err)
 	}
 	if _, err := LoadVerifier("other.example", path); err == nil {
 		t.Fatal("the list of another trust domain was loaded")
 	}
-	check(t, WriteFile(path, w.verifier.Signed()[:100], 0o600))
+	must.OK(t, WriteFile(path, w.verifier.Signed()[:100], 0o600))
 	if _, err := LoadVerifier(td, path); err == nil || !strings.Contains(err.Error(), "join again") {
 		t.Fatalf("expected advice for a truncated list, found %v", err)
 	}
@@ -322,18 +324,18 @@ func TestPinsVerifyServerRegardlessOfClock(t *testing.T) {
 	w := newWorld(t, start)
 	raw := w.replica(w.west, "a", time.Hour).Chain()
 	pins := Pins{TrustDomain: td, Roots: []KeyID{w.root.KeyID()}}
-	p := must(pins.VerifyChain(raw))(t)
+	p := must.Get(pins.VerifyChain(raw))
 	if p.ID != ReplicaID(td, "us-west", "a") || !p.Root.Equal(w.root.Certificate) || !p.NotAfter.Equal(start.Add(time.Hour)) {
 		t.Fatalf("expected us-west/a under the pinned root, valid for an hour; found %+v", p)
 	}
-	check(t, p.CheckTime(start))
+	must.OK(t, p.CheckTime(start))
 	var te *TimeError
 	if err := p.CheckTime(start.Add(3 * time.Hour)); !errors.As(err, &te) || te.Apart() != 2*time.Hour {
 		t.Fatalf("expected a TimeError two hours after the expiry, found %v", err)
 	}
 	impostor := newWorld(t, start)
 	fake := impostor.replica(impostor.west, "a", defaultTTL).Chain()
-	operator := must(w.west.SignOperator(OperatorRequest{Name: "jo", PublicKey: must(NewKey())(t).Public()}, start))(t)
+	operator := must.Get(w.west.SignOperator(OperatorRequest{Name: "jo", PublicKey: must.Get(NewKey()).Public()}, start))
 	refused := map[string]struct {
 		pins Pins
 		raw  [][]byte

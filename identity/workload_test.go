@@ -14,14 +14,16 @@ import (
 	"github.com/spiffe/go-spiffe/v2/bundle/x509bundle"
 	"github.com/spiffe/go-spiffe/v2/spiffeid"
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestWorkloadCertificateNamesOnlyItsServiceAccount(t *testing.T) {
 	w := newWorld(t, start)
-	key := must(NewKey())(t)
-	raw := must(w.west.SignWorkload(WorkloadRequest{Namespace: "shop", ServiceAccount: "web.front", PublicKey: key.Public()}, start))(t)
-	leaf := must(ParseCertificate(raw[0]))(t)
-	if got := must(checkLeaf(leaf))(t); got != WorkloadID(td, "shop", "web.front") {
+	key := must.Get(NewKey())
+	raw := must.Get(w.west.SignWorkload(WorkloadRequest{Namespace: "shop", ServiceAccount: "web.front", PublicKey: key.Public()}, start))
+	leaf := must.Get(ParseCertificate(raw[0]))
+	if got := must.Get(checkLeaf(leaf)); got != WorkloadID(td, "shop", "web.front") {
 		t.Errorf("expected shop/web.front, found %s", got)
 	}
 	if len(leaf.DNSNames)+len(leaf.IPAddresses)+len(leaf.EmailAddresses) > 0 || len(leaf.URIs) != 1 || leaf.IsCA {
@@ -39,13 +41,13 @@ func TestGoSPIFFEAcceptsAWorkloadOfAnyRegion(t *testing.T) {
 	w := newWorld(t, time.Now())
 	bundle := x509bundle.FromX509Authorities(spiffeid.RequireTrustDomainFromString(td), w.verifier.Roots())
 	for _, ca := range []*Intermediate{w.west, w.east} {
-		raw := must(ca.SignWorkload(WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: must(NewKey())(t).Public()}, w.now))(t)
+		raw := must.Get(ca.SignWorkload(WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: must.Get(NewKey()).Public()}, w.now))
 		got, _, err := x509svid.ParseAndVerify(raw[:2], bundle, x509svid.WithTime(w.now))
-		check(t, err)
+		must.OK(t, err)
 		if got.String() != "spiffe://acme.example/ns/shop/sa/web" {
 			t.Errorf("expected the ID of shop/web, found %s", got)
 		}
-		if id := must(w.verifier.VerifyChain(raw, w.now))(t); id != WorkloadID(td, "shop", "web") {
+		if id := must.Get(w.verifier.VerifyChain(raw, w.now)); id != WorkloadID(td, "shop", "web") {
 			t.Errorf("expected the ID of shop/web, found %s", id)
 		}
 	}
@@ -63,7 +65,7 @@ func TestWorkloadIsNotAuthorisedOnPeerPorts(t *testing.T) {
 
 func TestIssuerRefusesBadWorkloads(t *testing.T) {
 	w := newWorld(t, start)
-	p256 := must(NewKey())(t).Public()
+	p256 := must.Get(NewKey()).Public()
 	for name, tt := range map[string]struct {
 		namespace, account string
 		key                crypto.PublicKey
@@ -84,7 +86,7 @@ func TestIssuerRefusesBadWorkloads(t *testing.T) {
 		"another curve": {
 			namespace: "shop",
 			account:   "web",
-			key:       must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))(t).Public(),
+			key:       must.Get(ecdsa.GenerateKey(elliptic.P384(), rand.Reader)).Public(),
 		},
 		"a life too short": {namespace: "shop", account: "web", key: p256, ttl: time.Minute},
 		"a life too long":  {namespace: "shop", account: "web", key: p256, ttl: 25 * time.Hour},
@@ -94,7 +96,7 @@ func TestIssuerRefusesBadWorkloads(t *testing.T) {
 		}
 	}
 	// The longest account name and the shortest lifetime are accepted.
-	must(w.west.SignWorkload(WorkloadRequest{"shop", strings.Repeat("a", 253), p256, MinWorkloadTTL}, start))(t)
+	must.Get(w.west.SignWorkload(WorkloadRequest{"shop", strings.Repeat("a", 253), p256, MinWorkloadTTL}, start))
 }
 
 // The caller is authenticated as shop/web. Its certificate request may name that identity or none, and no DNS name or address.
@@ -116,8 +118,8 @@ func TestCheckWorkloadRejectsOtherIdentities(t *testing.T) {
 		"a DNS name":        {names: []string{"web.shop"}},
 		"an address":        {ips: []net.IP{net.IPv4(10, 0, 0, 1).To4()}},
 	} {
-		der := must(NewRequest(must(NewKey())(t), tt.requestedID, tt.names, tt.ips))(t)
-		if err := must(ParseRequest(der))(t).CheckWorkload(web); (err == nil) != tt.accepted {
+		der := must.Get(NewRequest(must.Get(NewKey()), tt.requestedID, tt.names, tt.ips))
+		if err := must.Get(ParseRequest(der)).CheckWorkload(web); (err == nil) != tt.accepted {
 			t.Errorf("%s: expected accepted=%v, found %v", name, tt.accepted, err)
 		}
 	}

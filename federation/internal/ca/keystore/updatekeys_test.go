@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // oneSecret is a region that has only the update keys.
@@ -26,16 +27,10 @@ func (r *oneSecret) store(blob []byte) {
 // The TSIG keys of ACME clients are encrypted to each replica's own key. The replica that wrote them, one that joins later, and
 // one that is restored from a backup must all be able to read them.
 func TestUpdateKeysReachNewAndRestoredReplicas(t *testing.T) {
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	region := &oneSecret{}
 	join := func() UpdateKeys {
 		key, err := identity.NewSealKey()
-		must(err)
+		must.OK(t, err)
 		region.replicas = append(region.replicas, &catalog.Replica{Recipient: key.Recipient()})
 		return UpdateKeys{Store: New(key, nil, nil), Region: region}
 	}
@@ -47,7 +42,7 @@ func TestUpdateKeysReachNewAndRestoredReplicas(t *testing.T) {
 	}
 	first := join()
 	write, err := first.Seal([]byte("keys"), 0)
-	must(err)
+	must.OK(t, err)
 	region.store(write.(*state.PutSecrets).Secrets[0].Blob)
 	expectReadable(first)
 
@@ -59,20 +54,20 @@ func TestUpdateKeysReachNewAndRestoredReplicas(t *testing.T) {
 	everyone := []string{first.Store.key.Recipient(), second.Store.key.Recipient()}
 	voters := everyone[:1]
 	blob, err := first.Store.SealFor(region.secret, first.Store.Recipients(SecretUpdateKeys, voters, everyone))
-	must(err)
+	must.OK(t, err)
 	region.store(blob)
 	expectReadable(second)
 
 	// The keys survive a backup and a restore. Only a store that holds a CA can export a backup.
 	root, err := identity.NewRootFor("test.example", identity.RootTTL, time.Now())
-	must(err)
+	must.OK(t, err)
 	second.Store.intermediate, err = FirstIntermediate(root, "west", time.Hour, time.Now())
-	must(err)
+	must.OK(t, err)
 	backup, err := second.Store.Export()
-	must(err)
+	must.OK(t, err)
 	restored := join()
 	secrets, err := backup.Secrets(second.Store.intermediate, restored.Store.key.Recipient())
-	must(err)
+	must.OK(t, err)
 	region.store(secrets.Secrets[len(secrets.Secrets)-1].Blob) // the update keys come last
 	expectReadable(restored)
 }
