@@ -42,9 +42,9 @@ func TestViewerCannotReadHeaderValues(t *testing.T) {
 	a := startFirstReplica(t, "us-west", "a", noServices)
 	admin := newSocketClient(t, a)
 	admin.apply(objectsWithCredentials)
-	source := must(identity.NewSource())(t)
-	csr := must(source.Request(identity.OperatorID("test.example", "vera"), nil, nil))(t)
-	created := must(a.localOperator(t).CreateOperator(t.Context(), &pb.CreateOperatorRequest{Name: "vera", Role: "viewer", Csr: csr}))(t)
+	source := must.Get(identity.NewSource())
+	csr := must.Get(source.Request(identity.OperatorID("test.example", "vera"), nil, nil))
+	created := must.Get(a.localOperator(t).CreateOperator(t.Context(), &pb.CreateOperatorRequest{Name: "vera", Role: "viewer", Csr: csr}))
 	if err := source.Replace(created.GetChain()); err != nil {
 		t.Fatal(err)
 	}
@@ -70,15 +70,15 @@ func TestViewerCannotReadHeaderValues(t *testing.T) {
 	}
 	for name, read := range reads {
 		await.Until(t, waitTimeout, "an admin to read the value with "+name, func() error {
-			return containsAll(prototext.Format(must(read(admin.conn))(t)), "s3cret")
+			return containsAll(prototext.Format(must.Get(read(admin.conn))), "s3cret")
 		})
-		if text := prototext.Format(must(read(vera))(t)); strings.Contains(text, "s3cret") || !strings.Contains(text, "web") {
+		if text := prototext.Format(must.Get(read(vera))); strings.Contains(text, "s3cret") || !strings.Contains(text, "web") {
 			t.Errorf("%s: want the object web without s3cret, but the viewer got:\n%s", name, text)
 		}
 	}
 
 	// Applying a viewer's copy must be refused, because it would replace the real values with placeholders.
-	objects := must(kindspb.NewObjectsClient(vera).List(t.Context(), &kindspb.ListRequest{Kind: "HTTPRoute"}))(t).GetObjects()
+	objects := must.Get(kindspb.NewObjectsClient(vera).List(t.Context(), &kindspb.ListRequest{Kind: "HTTPRoute"})).GetObjects()
 	_, err := kindspb.NewObjectsClient(admin.conn).Apply(t.Context(), &kindspb.ChangeRequest{Objects: objects})
 	expectRefusal(t, err, "which a viewer gets instead of the real one")
 }

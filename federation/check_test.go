@@ -21,7 +21,7 @@ import (
 func (a *agent) awaitProblem(t *testing.T, code string, substrings ...string) {
 	t.Helper()
 	await.Until(t, 2*waitTimeout, "check on "+a.info.Replica.Name+" to report "+code, func() error {
-		found := must(a.operatorServer().Check(t.Context(), nil))(t).GetProblems()
+		found := must.Get(a.operatorServer().Check(t.Context(), nil)).GetProblems()
 		for _, p := range found {
 			text := p.GetSubject() + ": " + p.GetFound()
 			if p.GetCode() == code && !slices.ContainsFunc(substrings, func(w string) bool { return !strings.Contains(text, w) }) {
@@ -36,7 +36,7 @@ func (a *agent) awaitProblem(t *testing.T, code string, substrings ...string) {
 // empty, it waits until there is no warning.
 func (a *agent) awaitStaleWarning(t *testing.T, text string) {
 	t.Helper()
-	conn := must(rpc.LocalClient(a.cfg.Listen.Socket))(t)
+	conn := must.Get(rpc.LocalClient(a.cfg.Listen.Socket))
 	defer conn.Close()
 	await.Until(t, 2*waitTimeout, fmt.Sprintf("a listing with the warning %q", text), func() error {
 		var header metadata.MD
@@ -60,7 +60,7 @@ func TestCheckSharesLocalProblemsAcrossReplicas(t *testing.T) {
 		}
 	}
 	files := []string{writeServices(t, "127.0.0.11"), writeServices(t, "127.0.0.11")}
-	common := string(must(os.ReadFile(files[0]))(t))
+	common := string(must.Get(os.ReadFile(files[0])))
 	rewrite(files[0], common+"  - name: shop/cart\n    ports: [{name: http, port: 80}]\n    endpoints: [{address: 127.0.0.12}]\n")
 	a := startFirstReplica(t, "us-west", "a", files[0])
 	await.True(t, waitTimeout, "shop/cart is published", func() bool { return len(backendRegions(a, "shop/cart")) == 1 })
@@ -76,7 +76,7 @@ func TestCheckSharesLocalProblemsAcrossReplicas(t *testing.T) {
 	_ = a.stop()
 	c.awaitProblem(t, "replica-unchecked", "replica a", "not checked")
 	await.Until(t, 2*waitTimeout, "the withdrawal to be audited", func() error {
-		entries := must(c.operatorServer().ListAudit(t.Context(), &pb.ListAuditRequest{}))(t).GetEntries()
+		entries := must.Get(c.operatorServer().ListAudit(t.Context(), &pb.ListAuditRequest{})).GetEntries()
 		if !slices.ContainsFunc(entries, func(e *pb.AuditEntry) bool {
 			return e.GetAction() == "withdraw-services" && strings.Contains(e.GetDetail(), "replica b withdraws shop/cart")
 		}) {

@@ -42,7 +42,7 @@ func TestClockAheadCausesNoIrreversibleChange(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, "west", "a")
 	clock := &wrongClock{}
-	must(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
+	must.Get(Init(InitOptions{Place: p, TrustDomain: "test.example"}))
 	west := clock.start(t, p)
 	awaitRotationsDone(t, west)
 	east, south := west.admit(t, "east", "a", noServices), west.admit(t, "south", "a", noServices)
@@ -106,7 +106,7 @@ func TestCAsThatAreNotValidYetAreRepaired(t *testing.T) {
 		t.Parallel()
 		p := newPlace(t, "west", "a")
 		clock := &wrongClock{}
-		must(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
+		must.Get(Init(InitOptions{Place: p, TrustDomain: "test.example"}))
 		clock.set(15 * brief.Day)
 		west := clock.start(t, p)
 		west.changeCA(t, &pb.ChangeCARequest{Action: "rotate", Level: "root", WithoutWorkloads: true})

@@ -29,7 +29,7 @@ func TestEmergencies(t *testing.T) {
 		count = 1
 	}
 	t.Setenv("GOGC", "100") // or each replica would adjust the collector of this process
-	firstSeed := must(strconv.ParseUint(cmp.Or(os.Getenv("FEDERATOR_SEED"), "1"), 10, 64))(t)
+	firstSeed := must.Get(strconv.ParseUint(cmp.Or(os.Getenv("FEDERATOR_SEED"), "1"), 10, 64))
 	for i := range cmp.Or(*emergencySeeds, count) {
 		t.Run(fmt.Sprint("seed ", firstSeed+i), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(firstSeed+i, 0))

@@ -98,7 +98,7 @@ func (fed threeRegions) scopedEvacuation(t *testing.T) {
 	}
 
 	var plan drill.Plan
-	if err := json.Unmarshal(must(client.Plan(ctx, request(zone, 25)))(t).GetPlan(), &plan); err != nil {
+	if err := json.Unmarshal(must.Get(client.Plan(ctx, request(zone, 25))).GetPlan(), &plan); err != nil {
 		t.Fatal(err)
 	}
 	// The zone has one of three endpoints. Three quarters of that third are 25 %, or 250,000 parts per million.
@@ -106,23 +106,23 @@ func (fed threeRegions) scopedEvacuation(t *testing.T) {
 		t.Errorf("got the plan %+v, want the zone to keep three quarters, and no evacuation", plan.Load)
 	}
 
-	must(client.Start(ctx, request(zone, 25)))(t)
+	must.Get(client.Start(ctx, request(zone, 25)))
 	fed.awaitShares(t, "a quarter leaves the zone", percentByRegion{"eu-central": 75, "us-west": 25})
-	if listed := must(legacyClient.ListEvacuations(ctx, &pb.ListEvacuationsRequest{}))(t); len(listed.GetEvacuations()) > 0 {
+	if listed := must.Get(legacyClient.ListEvacuations(ctx, &pb.ListEvacuationsRequest{})); len(listed.GetEvacuations()) > 0 {
 		t.Errorf("an older client would take this for the evacuation of a region: %v", listed)
 	}
-	if listed := must(client.List(ctx, &evacuationpb.ListRequest{}))(t).GetScopedEvacuations(); len(listed) != 1 ||
+	if listed := must.Get(client.List(ctx, &evacuationpb.ListRequest{})).GetScopedEvacuations(); len(listed) != 1 ||
 		listed[0].GetScope().GetMovedPercent() != 25 {
 		t.Errorf("got the list %v, want one evacuation of 25 %%", listed)
 	}
-	must(client.Stop(ctx, &evacuationpb.StopRequest{Scope: zone}))(t)
+	must.Get(client.Stop(ctx, &evacuationpb.StopRequest{Scope: zone}))
 
-	must(legacyClient.Evacuate(ctx, &pb.EvacuateRequest{Region: "eu-central", Duration: durationpb.New(time.Hour)}))(t)
-	must(client.Start(ctx, request(region, 40)))(t)
+	must.Get(legacyClient.Evacuate(ctx, &pb.EvacuateRequest{Region: "eu-central", Duration: durationpb.New(time.Hour)}))
+	must.Get(client.Start(ctx, request(region, 40)))
 	fed.awaitShares(t, "a partial evacuation replaces the whole one", percentByRegion{"eu-central": 60, "us-west": 40})
-	must(client.Stop(ctx, &evacuationpb.StopRequest{Scope: region, Return: durationpb.New(24 * time.Hour)}))(t)
+	must.Get(client.Stop(ctx, &evacuationpb.StopRequest{Scope: region, Return: durationpb.New(24 * time.Hour)}))
 	fed.awaitShares(t, "the return begins", percentByRegion{"eu-central": 62, "us-west": 38})
-	must(legacyClient.StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: "eu-central"}))(t)
+	must.Get(legacyClient.StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: "eu-central"}))
 	fed.awaitShares(t, "the traffic is back", percentByRegion{"eu-central": 100})
 }
 
@@ -135,7 +135,7 @@ func (fed threeRegions) failback(t *testing.T) {
 	awaitHold := func(state string) {
 		t.Helper()
 		await.Until(t, waitTimeout, "all regions hold the zone: "+state, func() error {
-			holds := must(client.ListHolds(ctx, &evacuationpb.ListHoldsRequest{}))(t).GetHolds()
+			holds := must.Get(client.ListHolds(ctx, &evacuationpb.ListHoldsRequest{})).GetHolds()
 			if len(holds) != 1 || holds[0].GetLocality() != "eu-central/a" || holds[0].GetState() != state ||
 				len(holds[0].GetClientRegions()) != 3 {
 				return fmt.Errorf("got %v", holds)
@@ -147,7 +147,7 @@ func (fed threeRegions) failback(t *testing.T) {
 		t.Helper()
 		_ = fed.workload.Close()
 		awaitHold("failing")
-		fed.workload = must(net.Listen("tcp", fed.workload.Addr().String()))(t)
+		fed.workload = must.Get(net.Listen("tcp", fed.workload.Addr().String()))
 		awaitHold(state)
 		fed.awaitShares(t, "the traffic stays away", percentByRegion{"us-west": 100})
 	}
@@ -155,7 +155,7 @@ func (fed threeRegions) failback(t *testing.T) {
 
 	west.apply(checkoutPolicy(", failback: {manual: true}"))
 	failAndRecover("manual")
-	must(client.Release(ctx, &evacuationpb.Scope{Region: "eu-central"}))(t)
+	must.Get(client.Release(ctx, &evacuationpb.Scope{Region: "eu-central"}))
 	fed.awaitShares(t, "the operator has released it", percentByRegion{"eu-central": 100})
 
 	west.apply(checkoutPolicy(", failback: {after: 1h}"))

@@ -40,7 +40,7 @@ type socketClient struct {
 }
 
 func newSocketClient(t *testing.T, a *agent) socketClient {
-	conn := must(rpc.LocalClient(a.cfg.Listen.Socket))(t)
+	conn := must.Get(rpc.LocalClient(a.cfg.Listen.Socket))
 	t.Cleanup(func() { _ = conn.Close() })
 	return socketClient{t, conn, livepb.NewLiveClient(conn)}
 }
@@ -52,7 +52,7 @@ func firstMessage[Request, View any](
 	client.t.Helper()
 	ctx, cancel := context.WithCancel(client.t.Context())
 	defer cancel()
-	return must(must(watch(ctx, r))(client.t).Recv())(client.t)
+	return must.Get(must.Get(watch(ctx, r)).Recv())
 }
 
 func (client socketClient) apply(documents string) {
@@ -85,7 +85,7 @@ func (client socketClient) awaitHealth(want string) {
 		nodes := firstMessage(client, client.WatchHealth, &livepb.HealthRequest{Services: []string{"shop/checkout"}})
 		overview := firstMessage(client, client.WatchOverview, &livepb.OverviewRequest{})
 		levels := []string{
-			must(agent.Status(ctx, &pb.StatusRequest{}))(client.t).GetHealth(),
+			must.Get(agent.Status(ctx, &pb.StatusRequest{})).GetHealth(),
 			overview.GetHealth().GetLevel(),
 			firstMessage(client, client.WatchProblems, &livepb.ProblemsRequest{}).GetHealth().GetLevel(),
 			client.checkout().GetSummary().GetHealth().GetLevel(),
@@ -96,7 +96,7 @@ func (client socketClient) awaitHealth(want string) {
 		}
 		const views = 6 // the five above, and the only row in the list of services
 		if slices.Equal(levels, slices.Repeat([]string{want}, views)) {
-			levels = []string{must(agent.Check(ctx, &pb.CheckRequest{}))(client.t).GetHealth()}
+			levels = []string{must.Get(agent.Check(ctx, &pb.CheckRequest{})).GetHealth()}
 		}
 		if !slices.Equal(levels, []string{want}) {
 			return fmt.Errorf("found %q: %v", levels, overview.GetHealth())
@@ -243,14 +243,14 @@ func TestViewsHideHeaderValues(t *testing.T) {
 	client.apply(objectsWithSecrets)
 	// These automatic audit entries are newer than the operator's change, for the check of the audit view below.
 	for range 5 {
-		must(a.region.Propose(t.Context(), a.region.Meta(), &state.Audit{Action: "routine", Target: "x"}))(t)
+		must.Get(a.region.Propose(t.Context(), a.region.Meta(), &state.Audit{Action: "routine", Target: "x"}))
 	}
 	// awaitView waits until the JSON of a view has all wanted substrings, and fails if it ever has the secret.
 	awaitView := func(view func() proto.Message, wanted ...string) {
 		t.Helper()
 		await.Until(t, 2*waitTimeout, fmt.Sprintf("a view with %q", wanted), func() error {
 			var compact bytes.Buffer // protojson varies its spacing on purpose
-			if err := json.Compact(&compact, must(protojson.Marshal(view()))(t)); err != nil {
+			if err := json.Compact(&compact, must.Get(protojson.Marshal(view()))); err != nil {
 				t.Fatal(err)
 			}
 			text := compact.String()

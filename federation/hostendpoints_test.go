@@ -31,7 +31,7 @@ func TestHostNameEndpointsFailOverAndSurviveResolverOutage(t *testing.T) {
 	resolver.Set("db.west.test. 1 CNAME primary.test.", "primary.test. 1 A 127.0.0.1", "db.east.test. 1 A 127.0.0.21",
 		"cache.test. 1 A 127.0.0.31")
 
-	primary, standby := must(net.Listen("tcp", "127.0.0.1:0"))(t), must(net.Listen("tcp", "127.0.0.21:0"))(t)
+	primary, standby := must.Get(net.Listen("tcp", "127.0.0.1:0")), must.Get(net.Listen("tcp", "127.0.0.21:0"))
 	defer primary.Close()
 	defer standby.Close()
 	services := func(host string, database net.Listener, more ...string) string {
@@ -45,7 +45,7 @@ func TestHostNameEndpointsFailOverAndSurviveResolverOutage(t *testing.T) {
 	}
 	westFile, westPlace := services("db.west.test", primary), newPlace(t, "west", "a")
 	westPlace.DNSAddress = freeAddress(t)
-	must(Init(InitOptions{Place: westPlace, TrustDomain: "test.example"}))(t)
+	must.Get(Init(InitOptions{Place: westPlace, TrustDomain: "test.example"}))
 	west := start(t, westPlace, westFile)
 	awaitAnswer := func(service, want string) {
 		t.Helper()
@@ -62,7 +62,7 @@ func TestHostNameEndpointsFailOverAndSurviveResolverOutage(t *testing.T) {
 	// Applied services can have host names too. Only the name that does not resolve may cause a warning.
 	apply := func() *pb.ApplyServicesResponse {
 		const document = "services: [{name: shop/cache, ports: [{port: 6379}], endpoints: [{address: cache.test}, {address: missing.test}]}]"
-		return must(west.operatorServer().ApplyServices(t.Context(), &pb.ApplyServicesRequest{Document: []byte(document)}))(t)
+		return must.Get(west.operatorServer().ApplyServices(t.Context(), &pb.ApplyServicesRequest{Document: []byte(document)}))
 	}
 	if warnings := apply().GetWarnings(); slices.ContainsFunc(warnings, func(w string) bool { return !strings.Contains(w, "missing.test") }) {
 		t.Errorf("got the warnings %q", warnings)
@@ -80,7 +80,7 @@ func TestHostNameEndpointsFailOverAndSurviveResolverOutage(t *testing.T) {
 	if err := west.stop(); err != nil {
 		t.Fatal(err)
 	}
-	promoted := must(net.Listen("tcp", primary.Addr().String()))(t)
+	promoted := must.Get(net.Listen("tcp", primary.Addr().String()))
 	defer promoted.Close()
 	west = start(t, westPlace, westFile)
 	west.awaitProblem(t, "host-name-unresolved", "db.west.test", "stay in use")

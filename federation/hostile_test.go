@@ -46,9 +46,9 @@ func TestHostileRequestsAreRefusedAndAudited(t *testing.T) {
 	})
 	b := start(t, sibling, noServices)
 	connect := func(config *tls.Config) *grpc.ClientConn {
-		c := must(rpc.Client(func(ctx context.Context) (net.Conn, error) {
+		c := must.Get(rpc.Client(func(ctx context.Context) (net.Conn, error) {
 			return port.DialTLS(ctx, west.info.Replica.PeerAddress, config, waitTimeout)
-		}))(t)
+		}))
 		t.Cleanup(func() { _ = c.Close() })
 		return c
 	}
@@ -57,7 +57,7 @@ func TestHostileRequestsAreRefusedAndAudited(t *testing.T) {
 	siblings := pb.NewSiblingsClient(connect(b.tls().Client(port.GRPC, identity.AllowReplica(td))))
 	request := func(key crypto.Signer, region, name string, template x509.CertificateRequest) []byte {
 		template.URIs = append(template.URIs, identity.ReplicaID(td, region, name).URL())
-		return must(x509.CreateCertificateRequest(rand.Reader, &template, key))(t)
+		return must.Get(x509.CreateCertificateRequest(rand.Reader, &template, key))
 	}
 	expectAuditedRefusal := func(reason string, err error) {
 		t.Helper()
@@ -69,13 +69,13 @@ func TestHostileRequestsAreRefusedAndAudited(t *testing.T) {
 	keyOfB := b.keys.Source.Signer()
 	plain := x509.CertificateRequest{}
 	// 2.5.29.19 is the basic constraints extension.
-	isCA := pkix.Extension{Id: asn1.ObjectIdentifier{2, 5, 29, 19}, Value: must(asn1.Marshal(struct{ CA bool }{true}))(t)}
+	isCA := pkix.Extension{Id: asn1.ObjectIdentifier{2, 5, 29, 19}, Value: must.Get(asn1.Marshal(struct{ CA bool }{true}))}
 	for reason, csr := range map[string][]byte{
 		"found 2 names":     request(keyOfB, "west", "b", x509.CertificateRequest{DNSNames: []string{"b.example", "bank.example"}}),
 		"at most one URI":   request(keyOfB, "west", "b", x509.CertificateRequest{URIs: []*url.URL{identity.OperatorID(td, "root").URL()}}),
 		"CA:true":           request(keyOfB, "west", "b", x509.CertificateRequest{ExtraExtensions: []pkix.Extension{isCA}}),
-		"*rsa.PublicKey":    request(must(rsa.GenerateKey(rand.Reader, 1024))(t), "west", "b", plain),
-		"*ecdsa.PublicKey":  request(must(ecdsa.GenerateKey(elliptic.P224(), rand.Reader))(t), "west", "b", plain),
+		"*rsa.PublicKey":    request(must.Get(rsa.GenerateKey(rand.Reader, 1024)), "west", "b", plain),
+		"*ecdsa.PublicKey":  request(must.Get(ecdsa.GenerateKey(elliptic.P224(), rand.Reader)), "west", "b", plain),
 		"/federator/east/b": request(keyOfB, "east", "b", plain),
 		"20971":             make([]byte, 2<<20), // the error names the message's size, a little over 2097152 bytes
 	} {
@@ -92,17 +92,17 @@ func TestHostileRequestsAreRefusedAndAudited(t *testing.T) {
 		"expected the signature of its CA": b.keys.Source.Chain()[1],
 		"is no CA of region":               b.keys.Source.Chain()[0],
 	} {
-		report := must(json.Marshal(rotation.Report{Region: "west", Time: time.Now(), Signer: signer}))(t)
-		_, err = outsider.Report(t.Context(), &pb.ReportRequest{Report: report, CaSignature: must(identity.RegionReport.Sign(report, keyOfB))(t)})
+		report := must.Get(json.Marshal(rotation.Report{Region: "west", Time: time.Now(), Signer: signer}))
+		_, err = outsider.Report(t.Context(), &pb.ReportRequest{Report: report, CaSignature: must.Get(identity.RegionReport.Sign(report, keyOfB))})
 		expectAuditedRefusal(reason, err)
 	}
 	// Replica b tries to replace the key of replica a, with a proof that b has signed.
-	next := must(identity.NewKey())(t)
-	spki := must(identity.MarshalPublic(next.Public()))(t)
+	next := must.Get(identity.NewKey())
+	spki := must.Get(identity.MarshalPublic(next.Public()))
 	replacement := &state.ReplaceKey{
 		Name:      "a",
 		PublicKey: spki,
-		Proof:     must(identity.NextKey.Sign(spki, keyOfB))(t),
+		Proof:     must.Get(identity.NextKey.Sign(spki, keyOfB)),
 	}
 	if err := west.region.Write(t.Context(), replacement); !errors.Is(err, state.ErrInvalid) {
 		t.Errorf("expected that a sibling cannot replace another's key, found %v", err)

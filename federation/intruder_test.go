@@ -64,8 +64,8 @@ const adminRole = `{"role":"admin"}`
 // putObject writes an object in the agent's region, and waits until the others have adopted it. An empty spec deletes it.
 func (a *agent) putObject(t *testing.T, key catalog.ObjectKey, spec string, others ...*agent) {
 	t.Helper()
-	version := must(state.Value[catalog.ObjectVersion](must(a.region.Propose(timeoutContext(t, waitTimeout), a.region.Meta(),
-		&state.PutObject{ObjectKey: key, Spec: json.RawMessage(spec), Deleted: spec == ""}))(t)))(t)
+	version := must.Get(state.Value[catalog.ObjectVersion](must.Get(a.region.Propose(timeoutContext(t, waitTimeout), a.region.Meta(),
+		&state.PutObject{ObjectKey: key, Spec: json.RawMessage(spec), Deleted: spec == ""}))))
 	for _, b := range others {
 		await.True(t, waitTimeout, b.info.Replica.Region+" adopts "+key.String(), func() bool {
 			o := b.storedObject(key)
@@ -89,7 +89,7 @@ func objectAttributedTo(region string, key catalog.ObjectKey, spec string) catal
 // has processed them.
 func (a *agent) expectForgeryRejected(t *testing.T, victim *agent, objects ...catalog.Object) {
 	t.Helper()
-	must(a.region.Propose(timeoutContext(t, waitTimeout), a.region.Meta(), &state.MergeObjects{Objects: objects}))(t)
+	must.Get(a.region.Propose(timeoutContext(t, waitTimeout), a.region.Meta(), &state.MergeObjects{Objects: objects}))
 	a.putObject(t, policyKey("behind"), `{}`, victim)
 	for _, o := range objects {
 		for _, accepted := range []*catalog.Object{victim.catalog.Object(o.ObjectKey), victim.storedObject(o.ObjectKey)} {
@@ -104,13 +104,13 @@ func (a *agent) expectForgeryRejected(t *testing.T, victim *agent, objects ...ca
 func (a *agent) callsAs(t *testing.T, name string, at *agent) error {
 	t.Helper()
 	ca, _ := a.keystore.Signer()
-	source := must(identity.NewSource())(t)
-	chain := must(ca.SignOperator(identity.OperatorRequest{Name: name, PublicKey: source.Signer().Public()}, time.Now()))(t)
+	source := must.Get(identity.NewSource())
+	chain := must.Get(ca.SignOperator(identity.OperatorRequest{Name: name, PublicKey: source.Signer().Public()}, time.Now()))
 	if err := source.Replace(chain); err != nil {
 		t.Fatal(err)
 	}
 	config := identity.TLS{Source: source, Verifier: a.verifier, Now: time.Now}.Client(port.GRPC, identity.AllowReplica(a.info.TrustDomain))
-	c := must(grpc.NewClient(at.info.Replica.PeerAddress, grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithNoProxy()))(t)
+	c := must.Get(grpc.NewClient(at.info.Replica.PeerAddress, grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithNoProxy()))
 	defer c.Close()
 	_, err := pb.NewOperatorClient(c).CreateToken(timeoutContext(t, waitTimeout), &pb.CreateTokenRequest{})
 	return err
@@ -119,11 +119,11 @@ func (a *agent) callsAs(t *testing.T, name string, at *agent) error {
 // admitsWithoutToken asks a region to admit a replica that has no token.
 func (a *agent) admitsWithoutToken(t *testing.T, to *agent, name string) error {
 	t.Helper()
-	region, source := to.info.Replica.Region, must(identity.NewSource())(t)
+	region, source := to.info.Replica.Region, must.Get(identity.NewSource())
 	replica := to.info.Replica
 	replica.Name, replica.DiskID, replica.PeerAddress, replica.GossipAddress = name, "d"+replica.DiskID[1:], freeAddress(t), freeAddress(t)
 	_, err := a.federation(t, to).AdmitReplica(timeoutContext(t, waitTimeout), &pb.AdmitReplicaRequest{
-		Csr:     must(source.Request(identity.ReplicaID(a.info.TrustDomain, region, name), nil, nil))(t),
+		Csr:     must.Get(source.Request(identity.ReplicaID(a.info.TrustDomain, region, name), nil, nil)),
 		Replica: enroll.ReplicaToWire(&replica), IssuingRegion: a.info.Replica.Region, TokenId: "none",
 	})
 	return err
@@ -140,7 +140,7 @@ func (a *agent) expectInvitationRefused(t *testing.T, region string) {
 // trustOnly makes the agent's region trust no other regions than these.
 func (a *agent) trustOnly(t *testing.T, regions ...string) {
 	t.Helper()
-	must(a.operatorServer().SetRegionTrust(timeoutContext(t, waitTimeout), &pb.SetRegionTrustRequest{Regions: regions, Force: true}))(t)
+	must.Get(a.operatorServer().SetRegionTrust(timeoutContext(t, waitTimeout), &pb.SetRegionTrustRequest{Regions: regions, Force: true}))
 	await.True(t, waitTimeout, "the list is in force", func() bool {
 		trust, _ := a.catalog.RegionTrust(a.info.Replica.Region)
 		return !trust.All
@@ -216,8 +216,8 @@ func TestIntruder(t *testing.T) {
 		// south forges the acknowledgement of the region "away", which could get the tombstone dropped before that region has it.
 		tombstone := *south.storedObject(operatorKey("bob"))
 		tombstone.Acks = append(slices.Clone(tombstone.Acks), "away")
-		must(south.region.Propose(timeoutContext(t, waitTimeout), south.region.Meta(),
-			&state.MergeObjects{Objects: []catalog.Object{tombstone}}))(t)
+		must.Get(south.region.Propose(timeoutContext(t, waitTimeout), south.region.Meta(),
+			&state.MergeObjects{Objects: []catalog.Object{tombstone}}))
 		south.putObject(t, policyKey("behind"), `{}`, west)
 		if acks := west.storedObject(tombstone.ObjectKey).Acks; slices.Contains(acks, "away") || !slices.Contains(acks, "south") {
 			t.Errorf("expected south to acknowledge for itself only, found %v", acks)
@@ -332,12 +332,12 @@ func TestSignatureOutlivesItsCAUntilATaint(t *testing.T) {
 				Digests: digests,
 				Key:     stolen.Certificate.RawSubjectPublicKeyInfo,
 			}
-			s.Value = must(identity.RegionObjects.Sign(s.Message(&o), stolen.Signer()))(t)
-			o.Spec = must(json.Marshal(s))(t)
+			s.Value = must.Get(identity.RegionObjects.Sign(s.Message(&o), stolen.Signer()))
+			o.Spec = must.Get(json.Marshal(s))
 			forgeries = append(forgeries, o)
 		}
 	}
-	must(west.region.Propose(timeoutContext(t, waitTimeout), west.region.Meta(), &state.MergeObjects{Objects: forgeries}))(t)
+	must.Get(west.region.Propose(timeoutContext(t, waitTimeout), west.region.Meta(), &state.MergeObjects{Objects: forgeries}))
 	west.putObject(t, policyKey("behind"), `{}`, east)
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
 	awaitRotationsDone(t, west, east)
@@ -378,13 +378,13 @@ func TestRestoreRecoversObjectsAndRegionTrust(t *testing.T) {
 	west, recovery := initAt(t, time.Now())
 	east := west.admit(t, "east", "a", noServices)
 	awaitSigning(t, west, east)
-	backup := must(os.ReadFile(east.backup(t, recovery.Recipient())))(t)
+	backup := must.Get(os.ReadFile(east.backup(t, recovery.Recipient())))
 	east.trustOnly(t)
 	east.putObject(t, policyKey("later"), `{}`, west)
 	_ = east.stop()
 
 	p := newPlace(t, "east", "z")
-	must(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
+	must.Get(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))
 	east = start(t, p, noServices)
 	await.True(t, waitTimeout, "it signs in its new epoch", func() bool {
 		return west.catalog.Version("east").Epoch == 2 && west.catalog.Signs("east")

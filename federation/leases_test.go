@@ -30,12 +30,12 @@ func TestReplicaServesMachines(t *testing.T) {
 	west, _ := initAt(t, time.Now())
 	redeem := func(request *pb.CreateMachineTokenRequest) *machines.Machine {
 		request.Workload = "shop/web"
-		created := must(token.Parse(must(west.localOperator(t).CreateMachineToken(t.Context(), request))(t).GetToken()))(t)
-		return must(machines.Redeem(t.Context(), created, netip.MustParseAddr("127.0.0.1"), 0))(t)
+		created := must.Get(token.Parse(must.Get(west.localOperator(t).CreateMachineToken(t.Context(), request)).GetToken()))
+		return must.Get(machines.Redeem(t.Context(), created, netip.MustParseAddr("127.0.0.1"), 0))
 	}
 	machine := redeem(&pb.CreateMachineTokenRequest{Services: []string{"shop/cart"}, Cidrs: []string{"127.0.0.1"}})
 	register := func(machine *machines.Machine, registrations ...lease.Registration) (*machines.Process, error) {
-		p := must(machine.Start(registrations...))(t)
+		p := must.Get(machine.Start(registrations...))
 		t.Cleanup(p.Kill)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -66,9 +66,9 @@ func TestReplicaServesMachines(t *testing.T) {
 	dial := func(t *testing.T) (*tls.Conn, lease.Hello) {
 		replicas := machine.Replicas()
 		config := identity.Pins{TrustDomain: replicas.TrustDomain, Roots: replicas.Pins}.ClientTLS(lease.ALPN)
-		conn := must(port.DialTLS(t.Context(), replicas.Addresses[0], config, time.Minute))(t)
+		conn := must.Get(port.DialTLS(t.Context(), replicas.Addresses[0], config, time.Minute))
 		t.Cleanup(func() { _ = conn.Close() })
-		return conn, lease.Hello{Proof: must(machine.Prove(must(lease.Challenge(conn.ConnectionState()))(t)))(t)}
+		return conn, lease.Hello{Proof: must.Get(machine.Prove(must.Get(lease.Challenge(conn.ConnectionState()))))}
 	}
 	// refusal sends the messages, and returns the reason with which the replica ends the connection.
 	refusal := func(conn io.ReadWriter, messages ...any) string {

@@ -69,7 +69,7 @@ func TestLeaveOfLeaderHandsOver(t *testing.T) {
 			t.Parallel()
 			all := startRegion(t, test.voters, test.replicas...)
 			leader := all[0].info.Replica.Name
-			answer := must(all[test.asked].localOperator(t).Leave(t.Context(), &pb.LeaveRequest{Name: leader}))(t)
+			answer := must.Get(all[test.asked].localOperator(t).Leave(t.Context(), &pb.LeaveRequest{Name: leader}))
 			if slices.Contains(answer.GetVoters(), leader) || len(answer.GetWarnings()) > 0 {
 				t.Fatalf("expected voters without %s and no warnings, found %v", leader, answer)
 			}

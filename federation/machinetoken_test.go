@@ -24,28 +24,28 @@ func TestGroupTokenAdmitsMachinesUntilExpiry(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, "west", "a")
 	clock := &wrongClock{}
-	must(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
+	must.Get(Init(InitOptions{Place: p, TrustDomain: "test.example"}))
 	west := clock.start(t, p)
 	awaitRotationsDone(t, west)
 	operator := west.localOperator(t)
 	request := &pb.CreateMachineTokenRequest{
 		Workload: "shop/db", Services: []string{"shop/db"}, Cidrs: []string{"10.0.0.0/8"}, Machines: 5, Ttl: durationpb.New(time.Minute),
 	}
-	group := must(token.Parse(must(operator.CreateMachineToken(t.Context(), request))(t).GetToken()))(t)
+	group := must.Get(token.Parse(must.Get(operator.CreateMachineToken(t.Context(), request)).GetToken()))
 	stored := func() (text string) {
 		west.region.Read(func(s *state.State) { text = fmt.Sprint(s.Object(token.MachineKey(group.ID))) })
 		return text
 	}
 	before := stored()
 	joiner := &enroll.Joiner{Now: time.Now}
-	first := must(joiner.Redeem(t.Context(), group, must(identity.NewKey())(t)))(t)
-	second := must(joiner.Redeem(t.Context(), group, must(identity.NewKey())(t)))(t)
+	first := must.Get(joiner.Redeem(t.Context(), group, must.Get(identity.NewKey())))
+	second := must.Get(joiner.Redeem(t.Context(), group, must.Get(identity.NewKey())))
 	if after := stored(); after != before {
 		t.Errorf("expected the token to stay %s, found %s", before, after)
 	}
 	authenticate := func(m enroll.Machine) (machinetoken.Grant, error) {
 		challenge := []byte("a challenge of a replica")
-		return west.workloads.Authenticate(t.Context(), must(machinetoken.Prove(m, challenge))(t), challenge)
+		return west.workloads.Authenticate(t.Context(), must.Get(machinetoken.Prove(m, challenge)), challenge)
 	}
 	refused := func(err error, substring string) {
 		t.Helper()
@@ -55,21 +55,21 @@ func TestGroupTokenAdmitsMachinesUntilExpiry(t *testing.T) {
 	}
 
 	clock.set(2 * time.Minute) // past the token's TTL: new machines are refused, and admitted ones keep working
-	_, err := joiner.Redeem(t.Context(), group, must(identity.NewKey())(t))
+	_, err := joiner.Redeem(t.Context(), group, must.Get(identity.NewKey()))
 	refused(err, "it expired")
-	if grant := must(authenticate(first))(t); grant.Machines != 5 || grant.Cluster != "west-1" {
+	if grant := must.Get(authenticate(first)); grant.Machines != 5 || grant.Cluster != "west-1" {
 		t.Errorf("expected 5 machines in the replica's cluster, found %+v", grant)
 	}
-	must(joiner.MachineSVID(t.Context(), &second, identity.WorkloadID("test.example", "shop", "db"), must(identity.NewKey())(t)))(t)
+	must.Get(joiner.MachineSVID(t.Context(), &second, identity.WorkloadID("test.example", "shop", "db"), must.Get(identity.NewKey())))
 	second.Ticket = first.Ticket // a ticket is bound to one machine's key
 	_, err = authenticate(second)
 	refused(err, "for this machine")
-	audit := fmt.Sprint(must(operator.ListAudit(t.Context(), &pb.ListAuditRequest{}))(t))
+	audit := fmt.Sprint(must.Get(operator.ListAudit(t.Context(), &pb.ListAuditRequest{})))
 	if !strings.Contains(audit, "ticketKey") || strings.Contains(audit, "salt") {
 		t.Errorf("expected the token in the audit trail, without its salt, found %s", audit)
 	}
 
-	must(operator.RevokeMachineToken(t.Context(), &pb.RevokeTokenRequest{Id: group.ID}))(t)
+	must.Get(operator.RevokeMachineToken(t.Context(), &pb.RevokeTokenRequest{Id: group.ID}))
 	_, err = authenticate(first)
 	refused(err, "revoked")
 	refused(west.workloads.CheckToken(t.Context(), group.ID), "revoked")
@@ -85,28 +85,28 @@ func TestGroupTokenAdmitsMachinesUntilExpiry(t *testing.T) {
 func TestGroupTokenRevokesSingleMachine(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, "west", "a")
-	must(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
+	must.Get(Init(InitOptions{Place: p, TrustDomain: "test.example"}))
 	west := new(wrongClock).start(t, p)
 	awaitRotationsDone(t, west)
 	operator := west.localOperator(t)
 	create := func(machines uint32) token.Token {
 		request := &pb.CreateMachineTokenRequest{Workload: "shop/web", Machines: machines}
-		return must(token.Parse(must(operator.CreateMachineToken(t.Context(), request))(t).GetToken()))(t)
+		return must.Get(token.Parse(must.Get(operator.CreateMachineToken(t.Context(), request)).GetToken()))
 	}
 	group := create(10)
 	joiner := &enroll.Joiner{Now: time.Now}
 	var machines []enroll.Machine
 	for range 3 {
-		machines = append(machines, must(joiner.Redeem(t.Context(), group, must(identity.NewKey())(t)))(t))
+		machines = append(machines, must.Get(joiner.Redeem(t.Context(), group, must.Get(identity.NewKey()))))
 	}
 	revoke := func(id string, m enroll.Machine) error {
-		key := identity.SPKIKeyID(must(identity.MarshalPublic(m.Key.Public()))(t))
+		key := identity.SPKIKeyID(must.Get(identity.MarshalPublic(m.Key.Public())))
 		_, err := operator.RevokeMachineToken(t.Context(), &pb.RevokeTokenRequest{Id: id + "/" + key.String()})
 		return err
 	}
 	for revoked := range len(machines) {
 		for i, m := range machines {
-			_, err := joiner.MachineSVID(t.Context(), &m, identity.WorkloadID("test.example", "shop", "web"), must(identity.NewKey())(t))
+			_, err := joiner.MachineSVID(t.Context(), &m, identity.WorkloadID("test.example", "shop", "web"), must.Get(identity.NewKey()))
 			isRevoked := errors.Is(err, enroll.ErrMachineToken) && strings.Contains(err.Error(), "this machine was revoked")
 			wantRevoked := i < revoked
 			if (wantRevoked && !isRevoked) || (!wantRevoked && err != nil) {
@@ -117,7 +117,7 @@ func TestGroupTokenRevokesSingleMachine(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := joiner.Redeem(t.Context(), group, must(identity.NewKey())(t)); !errors.Is(err, enroll.ErrMachineToken) {
+	if _, err := joiner.Redeem(t.Context(), group, must.Get(identity.NewKey())); !errors.Is(err, enroll.ErrMachineToken) {
 		t.Errorf("expected that a revoked machine cannot return with another key, found %v", err)
 	}
 	singleMachineToken := create(0)

@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/token"
+"github.com/federator/federator/internal/test/must"
 )
 
 func newPlaceIn(t *testing.T, network, region, name string) Place {
@@ -55,7 +56,7 @@ func TestSecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 	}
 
 	p := newPlaceIn(t, "gcp", "east", "a")
-	joined := must(tryJoin(t, west.joinToken(t), p))(t)
+	joined := must.Get(tryJoin(t, west.joinToken(t), p))
 	if warnings := strings.Join(joined.Warnings, "\n"); !strings.Contains(warnings, "federator install --context CONTEXT --network default") {
 		t.Errorf("expected to be told how to add a gateway to the first network, found %q", warnings)
 	}
@@ -68,8 +69,8 @@ func TestSecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 	}
 
 	await.True(t, waitTimeout, "east has its keys", func() bool { _, err := east.keystore.Export(); return err == nil })
-	key := must(identity.NewSealKey())(t)
-	backup := must(os.ReadFile(east.backup(t, key.Recipient())))(t)
+	key := must.Get(identity.NewSealKey())
+	backup := must.Get(os.ReadFile(east.backup(t, key.Recipient())))
 	// Replicas b and c join east, with a token of each region.
 	for name, issuer := range map[string]*agent{"b": east, "c": west} {
 		tok := issuer.joinToken(t)
@@ -77,7 +78,7 @@ func TestSecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 			!strings.Contains(err.Error(), "region east is in network gcp") {
 			t.Errorf("replica %s: expected another network to be refused, found %v", name, err)
 		}
-		if r := must(tryJoin(t, tok, newPlace(t, "east", name)))(t).Replica; r.Network != "gcp" {
+		if r := must.Get(tryJoin(t, tok, newPlace(t, "east", name))).Replica; r.Network != "gcp" {
 			t.Errorf("replica %s is in network %q, expected that of its region", name, r.Network)
 		}
 	}
@@ -92,7 +93,7 @@ func TestSecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 		t.Errorf("expected a restore into another network to be refused, found %v", err)
 	}
 	p = newPlace(t, "east", "z")
-	must(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: key.Secret()}))(t)
+	must.Get(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: key.Secret()}))
 	start(t, p, writeServices(t, "127.0.0.11"))
 	await.True(t, waitTimeout, "west has the restored region", func() bool { return west.catalog.Version("east").Epoch == 2 })
 	if network := west.catalog.Conditions().Topology.NetworkOf("east"); network != "gcp" || firstSlot(west, "east") != 1 {
@@ -104,7 +105,7 @@ func TestSecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 func TestNewRegionMustNameItsNetworkIfThereIsNoDefault(t *testing.T) {
 	t.Parallel()
 	p := newPlaceIn(t, "aws", "west", "a")
-	must(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
+	must.Get(Init(InitOptions{Place: p, TrustDomain: "test.example"}))
 	west := start(t, p, noServices)
 	await.True(t, waitTimeout, "the region is founded", func() bool { return west.keystore.Keyring().Version > 0 })
 	tok := west.joinToken(t)
@@ -113,7 +114,7 @@ func TestNewRegionMustNameItsNetworkIfThereIsNoDefault(t *testing.T) {
 		t.Errorf("expected the flag and the networks to be named, found %v", err)
 	}
 	p = newPlaceIn(t, "aws", "east", "a")
-	if joined := must(tryJoin(t, tok, p))(t); joined.Replica.Network != "aws" || len(joined.Warnings) > 0 {
+	if joined := must.Get(tryJoin(t, tok, p)); joined.Replica.Network != "aws" || len(joined.Warnings) > 0 {
 		t.Errorf("expected network aws and no warning, found %+v", joined)
 	}
 	p.Network = "gcp"

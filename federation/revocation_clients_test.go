@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/token"
+"github.com/federator/federator/internal/test/must"
 )
 
 // This file has the clients for revocation_test.go. Each keeps one connection and never reconnects, so that a test sees
@@ -30,7 +31,7 @@ import (
 
 // localOperator returns a client of the agent's socket.
 func (a *agent) localOperator(t *testing.T) pb.OperatorClient {
-	conn := must(grpc.NewClient("unix:"+a.cfg.Listen.Socket, grpc.WithTransportCredentials(insecure.NewCredentials())))(t)
+	conn := must.Get(grpc.NewClient("unix:"+a.cfg.Listen.Socket, grpc.WithTransportCredentials(insecure.NewCredentials())))
 	t.Cleanup(func() { _ = conn.Close() })
 	return pb.NewOperatorClient(conn)
 }
@@ -46,8 +47,8 @@ func dialOnce(t *testing.T, source *identity.Source, to *agent, firstCall func(*
 		return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 	}
 	config := identity.TLS{Source: source, Verifier: to.verifier, Now: time.Now}.Client(port.GRPC, identity.AllowReplica(to.info.TrustDomain))
-	conn := must(grpc.NewClient("passthrough:///"+to.info.Replica.PeerAddress,
-		grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithContextDialer(dial)))(t)
+	conn := must.Get(grpc.NewClient("passthrough:///"+to.info.Replica.PeerAddress,
+		grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithContextDialer(dial)))
 	t.Cleanup(func() { _ = conn.Close() })
 	await.Until(t, 2*waitTimeout, "the first call", func() error { return firstCall(conn) })
 	connected.Store(true)
@@ -56,8 +57,8 @@ func dialOnce(t *testing.T, source *identity.Source, to *agent, firstCall func(*
 // createOperator creates an admin and returns its certificate and key.
 func createOperator(t *testing.T, by pb.OperatorClient, name string) *identity.Source {
 	t.Helper()
-	source := must(identity.NewSource())(t)
-	csr := must(source.Request(identity.OperatorID("test.example", name), nil, nil))(t)
+	source := must.Get(identity.NewSource())
+	csr := must.Get(source.Request(identity.OperatorID("test.example", name), nil, nil))
 	await.Until(t, 2*waitTimeout, "creating operator "+name, func() error {
 		answer, err := by.CreateOperator(t.Context(), &pb.CreateOperatorRequest{Name: name, Role: "admin", Csr: csr, Follows: true})
 		if err != nil {
@@ -108,8 +109,8 @@ func connectReplica(t *testing.T, source *identity.Source, to *agent) *replicaCl
 	dialOnce(t, source, to, func(conn *grpc.ClientConn) error { c.conn = conn; return c.call(t) })
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
-	stream := must(pb.NewReplicationClient(c.conn).Watch(ctx, &pb.WatchRequest{Region: to.info.Replica.Region, CallerEpoch: 1}))(t)
-	must(stream.Recv())(t)
+	stream := must.Get(pb.NewReplicationClient(c.conn).Watch(ctx, &pb.WatchRequest{Region: to.info.Replica.Region, CallerEpoch: 1}))
+	must.Get(stream.Recv())
 	go func() {
 		for {
 			if _, err := stream.Recv(); err != nil {
@@ -169,7 +170,7 @@ func joinWith(t *testing.T, join token.Token, region, name string) Place {
 // enrol joins a replica without starting it, and returns its certificate and key.
 func enrol(t *testing.T, join token.Token, region, name string) *identity.Source {
 	t.Helper()
-	return must(identity.OpenSource(datadir.Dir(joinWith(t, join, region, name).DataDir).IdentityDir()))(t)
+	return must.Get(identity.OpenSource(datadir.Dir(joinWith(t, join, region, name).DataDir).IdentityDir()))
 }
 
 func enrolAndStart(t *testing.T, join token.Token, region, name string) *agent {
@@ -186,15 +187,15 @@ func expectJoinTokenRevoked(t *testing.T, join token.Token) {
 
 func createMachineToken(t *testing.T, by pb.OperatorClient) enroll.MachineAttempt {
 	t.Helper()
-	created := must(token.Parse(must(by.CreateMachineToken(t.Context(), &pb.CreateMachineTokenRequest{Workload: "shop/db"}))(t).GetToken()))(t)
-	return enroll.MachineAttempt{TokenID: created.ID, Secret: created.Secret, Key: identity.PublicKeyID(must(identity.NewKey())(t).Public())}
+	created := must.Get(token.Parse(must.Get(by.CreateMachineToken(t.Context(), &pb.CreateMachineTokenRequest{Workload: "shop/db"})).GetToken()))
+	return enroll.MachineAttempt{TokenID: created.ID, Secret: created.Secret, Key: identity.PublicKeyID(must.Get(identity.NewKey()).Public())}
 }
 
 // redeemMachine creates and redeems a machine token, and returns the request that renews with it.
 func redeemMachine(t *testing.T, by pb.OperatorClient, at *agent) enroll.MachineAttempt {
 	t.Helper()
 	attempt := createMachineToken(t, by)
-	must(at.workloads.MachineSVID(t.Context(), attempt))(t)
+	must.Get(at.workloads.MachineSVID(t.Context(), attempt))
 	attempt.Secret = token.Secret{}
 	return attempt
 }
@@ -210,7 +211,7 @@ func expectMachineTokenRevoked(t *testing.T, at *agent, attempt enroll.MachineAt
 func (a *agent) awaitRemedy(t *testing.T, code, text string) {
 	t.Helper()
 	await.Until(t, 2*waitTimeout, "check to report "+code, func() error {
-		found := must(a.operatorServer().Check(t.Context(), &pb.CheckRequest{}))(t).GetProblems()
+		found := must.Get(a.operatorServer().Check(t.Context(), &pb.CheckRequest{})).GetProblems()
 		for _, p := range found {
 			if p.GetCode() == code && strings.Contains(p.GetAction(), text) {
 				return nil

@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
+"github.com/federator/federator/internal/test/must"
 )
 
 // These tests prove "How fast access ends" in docs/security.md. Every client uses one connection,
@@ -51,15 +52,15 @@ func TestRemovalEndsAccessOnOpenConnections(t *testing.T) {
 	})
 	t.Run("tokens", func(t *testing.T) {
 		join, machine := newJoinToken(t, east.localOperator(t)), redeemMachine(t, east.localOperator(t), east)
-		must(east.localOperator(t).RevokeToken(t.Context(), &pb.RevokeTokenRequest{Id: join.ID}))(t)
-		must(east.localOperator(t).RevokeMachineToken(t.Context(), &pb.RevokeTokenRequest{Id: machine.TokenID}))(t)
+		must.Get(east.localOperator(t).RevokeToken(t.Context(), &pb.RevokeTokenRequest{Id: join.ID}))
+		must.Get(east.localOperator(t).RevokeMachineToken(t.Context(), &pb.RevokeTokenRequest{Id: machine.TokenID}))
 		expectJoinTokenRevoked(t, join)
 		expectMachineTokenRevoked(t, east, machine)
 	})
 	t.Run("replica", func(t *testing.T) {
 		gone := enrol(t, newJoinToken(t, east.localOperator(t)), "east", "gone")
 		toOtherRegion, toOwnRegion := connectReplica(t, gone, west), connectReplica(t, gone, east)
-		must(east.localOperator(t).Leave(t.Context(), &pb.LeaveRequest{Name: "gone"}))(t)
+		must.Get(east.localOperator(t).Leave(t.Context(), &pb.LeaveRequest{Name: "gone"}))
 		for _, c := range []*replicaClient{toOtherRegion, toOwnRegion} {
 			if err := c.streamEnds(t); status.Code(err) != codes.PermissionDenied {
 				t.Errorf("expected the stream to be denied, found %v", err)
@@ -72,7 +73,7 @@ func TestRemovalEndsAccessOnOpenConnections(t *testing.T) {
 
 		// Removing a replica as compromised also closes its connections, and revokes the region's unused tokens.
 		join, machine := newJoinToken(t, east.localOperator(t)), createMachineToken(t, east.localOperator(t))
-		must(east.localOperator(t).Leave(t.Context(), &pb.LeaveRequest{Name: "gone", Compromised: true}))(t)
+		must.Get(east.localOperator(t).Leave(t.Context(), &pb.LeaveRequest{Name: "gone", Compromised: true}))
 		successor.awaitDisconnect(t)
 		expectJoinTokenRevoked(t, join)
 		expectMachineTokenRevoked(t, east, machine)
@@ -109,16 +110,16 @@ func TestTaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 	enrol(t, newJoinToken(t, standby.localOperator(t)), "south", "a")
 	// The thief uses the CA of west to forge a certificate for replica a.
 	stolen, _ := west.keystore.Signer()
-	forged := must(identity.NewSource())(t)
-	chain := must(stolen.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: forged.Signer().Public()}, time.Now()))(t)
+	forged := must.Get(identity.NewSource())
+	chain := must.Get(stolen.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: forged.Signer().Public()}, time.Now()))
 	if err := forged.Replace(chain); err != nil {
 		t.Fatal(err)
 	}
 	forgedToEast, forgedToWest := connectReplica(t, forged, east), connectReplica(t, forged, west)
 
-	must(carol.ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"operator/ci"}}))(t)
+	must.Get(carol.ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"operator/ci"}}))
 	// This request has no effect, because ada is tainted too
-	must(ada.ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"operator/bob"}}))(t)
+	must.Get(ada.ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"operator/bob"}}))
 	taint := &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "west", DryRun: true}
 	await.Until(t, 2*waitTimeout, "a plan that names the credentials and the risk", func() error {
 		return containsAll(strings.Join(west.changeCA(t, taint).GetPlan(), "\n"), "still trust the stolen CA", "--region west --without south",
@@ -135,7 +136,7 @@ func TestTaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 				t.Errorf("%s: expected a refusal, found %v", name, err)
 			}
 		}
-		must(ada.ApplyPolicy(t.Context(), &pb.ApplyPolicyRequest{Name: "shop/checkout", Spec: []byte(`{"regionOrder":["east"]}`)}))(t)
+		must.Get(ada.ApplyPolicy(t.Context(), &pb.ApplyPolicyRequest{Name: "shop/checkout", Spec: []byte(`{"regionOrder":["east"]}`)}))
 		expectRefusal(t, forgedToWest.call(t), "is not on record")
 		_, err := pb.NewFederationClient(forgedToEast.conn).AdmitReplica(t.Context(), &pb.AdmitReplicaRequest{IssuingRegion: "west"})
 		expectRefusal(t, err, "is tainted")
@@ -152,7 +153,7 @@ func TestTaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 		connectOperator(t, createOperator(t, east.localOperator(t), "bob"), east)
 		bob.awaitDenial(t, "was deleted and created again")
 		east.awaitRemedy(t, "tainted-replica", "federator ca keep replica/south/a")
-		must(west.localOperator(t).ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"replica/south/a"}}))(t)
+		must.Get(west.localOperator(t).ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"replica/south/a"}}))
 		await.True(t, waitTimeout, "the kept replica is no problem", func() bool { return len(east.provenance.Findings().Replicas) == 0 })
 	})
 	t.Run("once the CA is revoked", func(t *testing.T) {
@@ -165,7 +166,7 @@ func TestTaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 			t.Errorf("expected untainted and kept credentials to work, found %v", err)
 		}
 		east.awaitRemedy(t, "tainted-changes", "federator audit --tainted")
-		review := fmt.Sprint(must(carol.ListAudit(t.Context(), &pb.ListAuditRequest{Tainted: true}))(t).GetEntries())
+		review := fmt.Sprint(must.Get(carol.ListAudit(t.Context(), &pb.ListAuditRequest{Tainted: true})).GetEntries())
 		if err := containsAll(review, "policy/shop/checkout", "create-token", "revoke-tainted"); err != nil ||
 			strings.Contains(review, "operator/carol") || strings.Contains(review, "; credentials") {
 			t.Errorf("expected the changes of ada and bob only, found %s", review)
@@ -256,16 +257,16 @@ func TestTaintedVoterIsRemovedAndTaintsItsOwnRegion(t *testing.T) {
 
 // createCredentials tries every call that creates a credential.
 func createCredentials(t *testing.T, c *operatorClient) map[string]error {
-	ctx, key, errs := t.Context(), must(identity.NewKey())(t), map[string]error{}
+	ctx, key, errs := t.Context(), must.Get(identity.NewKey()), map[string]error{}
 	_, errs["join token"] = c.CreateToken(ctx, &pb.CreateTokenRequest{})
 	_, errs["machine token"] = c.CreateMachineToken(ctx, &pb.CreateMachineTokenRequest{Workload: "shop/db"})
 	_, errs["operator"] = c.CreateOperator(ctx, &pb.CreateOperatorRequest{
 		Name: "eve",
 		Role: "admin",
-		Csr:  must(identity.NewRequest(key, identity.ID{}, nil, nil))(t),
+		Csr:  must.Get(identity.NewRequest(key, identity.ID{}, nil, nil)),
 	})
 	workload := identity.WorkloadID("test.example", "shop", "db")
-	_, errs["workload"] = c.SignSVID(ctx, &pb.SignSVIDRequest{Csr: must(identity.NewRequest(key, workload, nil, nil))(t)})
+	_, errs["workload"] = c.SignSVID(ctx, &pb.SignSVIDRequest{Csr: must.Get(identity.NewRequest(key, workload, nil, nil))})
 	_, errs["trust domain"] = c.PutTrustDomain(ctx, &pb.PutTrustDomainRequest{Name: "other.example"})
 	_, errs["keep"] = c.ChangeCA(ctx, &pb.ChangeCARequest{Action: "keep", Credentials: []string{"replica/south/a"}})
 	return errs

@@ -20,19 +20,20 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
+"github.com/federator/federator/internal/test/must"
 )
 
 // initAt creates a trust domain at the given time. It returns the running replica a of the authority region west, and the
 // recovery key.
 func initAt(t *testing.T, at time.Time) (*agent, *identity.SealKey) {
 	t.Helper()
-	p, recovery := newPlace(t, "west", "a"), must(identity.NewSealKey())(t)
-	must(Init(InitOptions{
+	p, recovery := newPlace(t, "west", "a"), must.Get(identity.NewSealKey())
+	must.Get(Init(InitOptions{
 		Place:             p,
 		TrustDomain:       "test.example",
 		RecoveryRecipient: recovery.Recipient(),
 		Now:               func() time.Time { return at },
-	}))(t)
+	}))
 	a := start(t, p, noServices)
 	awaitRotationsDone(t, a)
 	return a, recovery
@@ -63,7 +64,7 @@ func (a *agent) rotate(t *testing.T, level string, without ...string) {
 func (a *agent) useSpare(t *testing.T, c *pb.ChangeCARequest, recovery *identity.SealKey) {
 	t.Helper()
 	c.DryRun = true
-	c.SpareKey = must(identity.Unseal(a.changeCA(t, c).GetSealedSpare(), recovery))(t)
+	c.SpareKey = must.Get(identity.Unseal(a.changeCA(t, c).GetSealedSpare(), recovery))
 	c.DryRun = false
 	a.changeCA(t, c)
 }
@@ -74,7 +75,7 @@ func (a *agent) root() identity.KeyID { return a.certs.Plan().Root.Active().ID }
 func (a *agent) awaitProblemText(t *testing.T, text string) {
 	t.Helper()
 	await.Until(t, 2*waitTimeout, "check to say "+text, func() error {
-		found := must(a.operatorServer().Check(t.Context(), nil))(t).GetProblems()
+		found := must.Get(a.operatorServer().Check(t.Context(), nil)).GetProblems()
 		if !slices.ContainsFunc(found, func(p *pb.Problem) bool { return strings.Contains(p.GetFound(), text) }) {
 			return fmt.Errorf("found %v", found)
 		}
@@ -129,7 +130,7 @@ func checkMutualTrust(all ...*agent) error {
 // svid returns a new workload certificate for a service account in the namespace shop.
 func (a *agent) svid(t *testing.T, account string) (answer *pb.SignSVIDResponse) {
 	t.Helper()
-	csr := must(identity.NewRequest(must(identity.NewKey())(t), identity.WorkloadID(a.info.TrustDomain, "shop", account), nil, nil))(t)
+	csr := must.Get(identity.NewRequest(must.Get(identity.NewKey()), identity.WorkloadID(a.info.TrustDomain, "shop", account), nil, nil))
 	await.Until(t, 2*waitTimeout, "an SVID", func() (err error) {
 		answer, err = a.operatorServer().SignSVID(t.Context(), &pb.SignSVIDRequest{Csr: csr, Ttl: durationpb.New(time.Hour)})
 		return err
@@ -142,7 +143,7 @@ func verifyWithBundle(t *testing.T, a *agent, chain [][]byte) error {
 	o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
 	o.Roots.AppendCertsFromPEM(identity.PEM(identity.DER(a.verifier.Bundle())...))
 	o.Intermediates.AppendCertsFromPEM(identity.PEM(chain[1]))
-	_, err := must(identity.ParseCertificate(chain[0]))(t).Verify(o)
+	_, err := must.Get(identity.ParseCertificate(chain[0])).Verify(o)
 	return err
 }
 
@@ -225,7 +226,7 @@ func TestCompromisedVoterTaintsCAAndRoot(t *testing.T) {
 	ring := west.keystore.Ring.List()
 	unusedToken := west.joinToken(t)
 	ca, _ := stolen.keystore.Signer()
-	forged := must(ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: must(identity.NewKey())(t).Public()}, time.Now()))(t)
+	forged := must.Get(ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: must.Get(identity.NewKey()).Public()}, time.Now()))
 	_ = stolen.stop()
 
 	await.Until(t, 2*waitTimeout, "leave", func() error {
@@ -266,7 +267,7 @@ func TestPodsThatCannotFollowTheRootAreNamed(t *testing.T) {
 	firstRoot := west.root()
 	pods := (&apiServer{}).attachTo(west)
 	fetch := newSVIDRequest(t, validPodToken, identity.ID{})
-	must(pods.IssueSVID(t.Context(), fetch))(t) // without pins, as older builds ask
+	must.Get(pods.IssueSVID(t.Context(), fetch)) // without pins, as older builds ask
 	west = west.restarted(t)
 	west.rotate(t, "root")
 	west.awaitProblemText(t, "root: workloads with an older federator (shop/web) in west")
@@ -274,7 +275,7 @@ func TestPodsThatCannotFollowTheRootAreNamed(t *testing.T) {
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "west", WithoutWorkloads: true})
 	awaitRotationsDone(t, west)
 	fetch.Pins = []identity.KeyID{firstRoot}
-	must((&apiServer{}).attachTo(west).IssueSVID(t.Context(), fetch))(t)
+	must.Get((&apiServer{}).attachTo(west).IssueSVID(t.Context(), fetch))
 	west.awaitProblemText(t, "workloads with an old pin (shop/web) in west")
 }
 
@@ -298,8 +299,8 @@ func TestStolenRootSignsNothingAfterItsTaint(t *testing.T) {
 		})
 		list := a.verifier.List()
 		list.Sequence += 1 << 40
-		lineage := must(stolen.SignLineage(identity.Lineage{Version: 1 << 40}))(t)
-		if changed, err := a.verifier.Learn(must(stolen.SignList(list))(t), lineage); changed || !errors.Is(err, identity.ErrUntrustedList) {
+		lineage := must.Get(stolen.SignLineage(identity.Lineage{Version: 1 << 40}))
+		if changed, err := a.verifier.Learn(must.Get(stolen.SignList(list)), lineage); changed || !errors.Is(err, identity.ErrUntrustedList) {
 			t.Errorf("expected the thief's list to be refused, found %v, %v", changed, err)
 		}
 		if err := errors.Join(verifyWithBundle(t, a, workload), checkMutualTrust(west, east)); err != nil {
@@ -356,7 +357,7 @@ func TestRestoreFromBackupOlderThanCA(t *testing.T) {
 			all := []*agent{west, west.admit(t, "east", "a", noServices)}
 			awaitRotationsDone(t, all...)
 			region, other := all[lost].info.Replica.Region, all[1-lost]
-			backup := must(os.ReadFile(all[lost].backup(t, recovery.Recipient())))(t)
+			backup := must.Get(os.ReadFile(all[lost].backup(t, recovery.Recipient())))
 			west.rotate(t, "intermediate")
 			west.rotate(t, "gossip")
 			awaitRotationsDone(t, all...)
@@ -365,7 +366,7 @@ func TestRestoreFromBackupOlderThanCA(t *testing.T) {
 			_ = all[lost].stop()
 
 			p := newPlace(t, region, "z")
-			must(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
+			must.Get(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))
 			all[lost] = start(t, p, noServices)
 			await.True(t, 2*waitTimeout, "the other region has the restored region's epoch, and the same gossip keys", func() bool {
 				return other.catalog.Version(region).Epoch == 2 && slices.Equal(all[0].keystore.Ring.List(), all[1].keystore.Ring.List())
@@ -383,14 +384,14 @@ func TestTakeoverAfterRestoreFromBeforeRootRotation(t *testing.T) {
 	west, recovery := initAt(t, time.Now())
 	east := west.admit(t, "east", "a", noServices)
 	awaitRotationsDone(t, west, east)
-	backup := must(os.ReadFile(west.backup(t, recovery.Recipient())))(t)
+	backup := must.Get(os.ReadFile(west.backup(t, recovery.Recipient())))
 	south := west.admit(t, "south", "a", noServices)
 	west.rotate(t, "root")
 	awaitRotationsDone(t, west, east, south)
 	_ = west.stop()
 
 	p := newPlace(t, "west", "z")
-	must(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
+	must.Get(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))
 	west = start(t, p, noServices)
 	west.awaitProblemText(t, "an older one, or none")
 	west.useSpare(t, &pb.ChangeCARequest{Action: "takeover"}, recovery)
@@ -403,7 +404,7 @@ func TestOldBackupIsRestoredBesideNewerKeys(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
-	backup := must(os.ReadFile(west.backup(t)))(t)
+	backup := must.Get(os.ReadFile(west.backup(t)))
 	for range 2 {
 		west.rotate(t, "root")
 		west.rotate(t, "intermediate")
@@ -411,7 +412,7 @@ func TestOldBackupIsRestoredBesideNewerKeys(t *testing.T) {
 		if err := errors.Join(west.stop(), os.RemoveAll(west.dir.Raft())); err != nil {
 			t.Fatal(err)
 		}
-		must(Restore(RestoreOptions{Place: Place{DataDir: string(west.dir)}, Archive: bytes.NewReader(backup)}))(t)
+		must.Get(Restore(RestoreOptions{Place: Place{DataDir: string(west.dir)}, Archive: bytes.NewReader(backup)}))
 		west = west.restarted(t)
 		awaitRotationsDone(t, west)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/peering/pb"
+"github.com/federator/federator/internal/test/must"
 )
 
 // simLedger records the operator commands that the replicas of a simulated federation have acknowledged. This file runs those
@@ -212,7 +213,7 @@ func (f *simFederation) takeOver(n *simNode) error {
 		if err != nil {
 			return err
 		}
-		request.DryRun, request.SpareKey = false, must(identity.Unseal(plan.GetSealedSpare(), f.recoveryKey))(f.t)
+		request.DryRun, request.SpareKey = false, must.Get(identity.Unseal(plan.GetSealedSpare(), f.recoveryKey))
 		_, err = s.ChangeCA(ctx, request)
 		return err
 	})
@@ -351,14 +352,14 @@ func (f *simFederation) takeBackup(n *simNode) {
 	if !f.canBeRestored(n) {
 		return
 	}
-	file := must(os.CreateTemp(f.dir, "backup"))(f.t)
+	file := must.Get(os.CreateTemp(f.dir, "backup"))
 	defer file.Close()
 	_, err := f.command(n, "backup", func(ctx context.Context, _ *operator.Server) error {
 		head, err := n.backupHead([]string{f.recoveryKey.Recipient()})
 		if err != nil {
 			return err
 		}
-		must(file.Write(head))(f.t)
+		must.Get(file.Write(head))
 		_, err = n.region.Backup(ctx, file)
 		return err
 	})
@@ -381,9 +382,9 @@ func (f *simFederation) restore(region *simRegion, newAddress bool) {
 		n.addr, n.place.PeerAddress, n.place.GossipAddress = former.addr, former.place.PeerAddress, former.place.GossipAddress
 	}
 	f.logf("command at %s: restore at %s", n, n.addr)
-	archive := must(os.Open(region.backup.path))(f.t)
+	archive := must.Get(os.Open(region.backup.path))
 	defer archive.Close()
-	must(Restore(RestoreOptions{Place: n.place, Archive: archive, Key: f.recoveryKey.Secret()}))(f.t)
+	must.Get(Restore(RestoreOptions{Place: n.place, Archive: archive, Key: f.recoveryKey.Secret()}))
 	region.nodes = []*simNode{n}
 	f.noteRewind(region)
 	f.start(n)

@@ -152,9 +152,9 @@ func (f *simFederation) logf(format string, args ...any) {
 }
 
 func (f *simFederation) create(replicas []int) {
-	f.recoveryKey = must(identity.NewSealKey())(f.t)
+	f.recoveryKey = must.Get(identity.NewSealKey())
 	first := f.newNode(f.newRegion())
-	must(Init(InitOptions{Place: first.place, TrustDomain: "test.example", RecoveryRecipient: f.recoveryKey.Recipient()}))(f.t)
+	must.Get(Init(InitOptions{Place: first.place, TrustDomain: "test.example", RecoveryRecipient: f.recoveryKey.Recipient()}))
 	first.home.nodes = []*simNode{first}
 	f.start(first)
 	for i, count := range replicas {
@@ -221,7 +221,7 @@ func (f *simFederation) join(through *simNode, region *simRegion) error {
 	n := f.newNode(region)
 	host := f.network.Host(n.addr)
 	defer host.Kill()
-	if _, err := Join(sockets.With(ctx, host), JoinOptions{Place: n.place, Token: must(token.Parse(created.GetToken()))(f.t)}); err != nil {
+	if _, err := Join(sockets.With(ctx, host), JoinOptions{Place: n.place, Token: must.Get(token.Parse(created.GetToken()))}); err != nil {
 		return err
 	}
 	region.nodes = append(region.nodes, n)
@@ -244,7 +244,7 @@ func (f *simFederation) publishWeb(region *simRegion) error {
 		addr := region.address(firstEndpointHost + i)
 		document += fmt.Sprintf("  - {address: %s}\n", addr)
 		if len(region.listeners) < webEndpoints {
-			l := must(f.network.Host(addr).Listen("tcp", addr.String()+":80"))(f.t)
+			l := must.Get(f.network.Host(addr).Listen("tcp", addr.String()+":80"))
 			region.listeners = append(region.listeners, l)
 			go func() {
 				for c, err := l.Accept(); err == nil; c, err = l.Accept() {
@@ -306,7 +306,7 @@ func (f *simFederation) start(n *simNode) {
 // copyDisk returns a copy of a machine's data directory at one instant, like a snapshot of a virtual machine.
 func (f *simFederation) copyDisk(n *simNode) string {
 	synctest.Wait()
-	dir := must(os.MkdirTemp(f.dir, "copy"))(f.t)
+	dir := must.Get(os.MkdirTemp(f.dir, "copy"))
 	must.OK(f.t, copyTree(n.place.DataDir, dir))
 	return dir
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/replication"
+"github.com/federator/federator/internal/test/must"
 )
 
 // This file has the invariants of a simFederation. After all faults have ended, the replicas must agree (disagreement), and
@@ -217,7 +218,7 @@ func sameObjects(n, authority *simNode) error {
 func (f *simFederation) problems(n *simNode) []*pb.Problem {
 	ctx, cancel := commandContext()
 	defer cancel()
-	return must(n.operatorServer().Check(ctx, &pb.CheckRequest{}))(f.t).GetProblems()
+	return must.Get(n.operatorServer().Check(ctx, &pb.CheckRequest{})).GetProblems()
 }
 
 // simReports has what check reports in each region.
