@@ -113,11 +113,12 @@ func (w *worker) resolveNode(snapshot *snapshot, p peer, name node) {
 		resolver = true
 	}
 	client := snapshot.clients.locate(ecs, p.from, resolver)
+	// Only UDP senders can be spoofed. Unless the sender is a configured resolver, shared means that its network is unknown.
 	if !p.tcp && !resolver && client.shared && !w.admit(p) {
 		return
 	}
 	w.flags |= flagAA
-	zoneAt := headerLen + int(w.q.starts[w.q.labels-w.s.zoneLabels])
+	zoneAt := headerLen + int(w.q.starts[w.q.labels-w.s.zoneLabels]) // the zone's offset in the question, for name compression
 	switch name.kind {
 	case nodeApex:
 		w.apex(zoneAt, p.local)
@@ -136,7 +137,7 @@ func (w *worker) resolveNode(snapshot *snapshot, p peer, name node) {
 			w.ede = edeStaleNX
 		}
 	}
-	if w.q.qtype == typeANY && name.kind > nodeEmpty && w.rcode == rcodeOK {
+	if w.q.qtype == typeANY && name.kind > nodeEmpty && w.rcode == rcodeOK { // the kinds after nodeEmpty have records
 		w.answerANY()
 	}
 	if w.an == 0 && w.flags&flagTC == 0 {
@@ -166,14 +167,15 @@ func (w *worker) admit(p peer) bool {
 
 // service answers for a service, one of its ports or one of its endpoints.
 func (w *worker) service(snapshot *snapshot, name node, client clientInfo) {
-	if client.inside && w.answerWithVIP(name) {
+	if client.inside && w.answerWithVIP(name) { // clients in this replica's cluster get the clusterset IP
 		return
 	}
+	// A table is the cached resolution of the service for the clients in one locality.
 	// Use the table of the client's locality. A name that is pinned to another region (REGION.region.ZONE)
 	// uses that region's table instead. name.pin is the key of that table, or 0 if the name is not pinned.
 	key := name.pin
 	if key == 0 || snapshot.localities[client.at].Region == snapshot.localities[name.pin&^pinned].Region {
-		key = name.pin&pinned | tableKey(client.at)
+		key = name.pin&pinned | tableKey(client.at) // keeps the bit that says whether the name is pinned
 		if name.service.byCluster {
 			key |= tableKey(client.cluster) << clusterShift
 		}
@@ -190,12 +192,12 @@ func (w *worker) service(snapshot *snapshot, name node, client clientInfo) {
 	switch {
 	case name.kind == nodeEndpoint:
 		w.endpoint(name, t)
-	case qtype == typeSRV || name.active && name.kind == nodeService && isAddress:
+	case qtype == typeSRV || name.active && name.kind == nodeService && isAddress: // names below active.ZONE list their endpoints
 		w.list(w.listingFor(snapshot, &name, t))
-	case name.kind == nodeService && isAddress && t.all != nil:
+	case name.kind == nodeService && isAddress && t.all != nil: // only a headless service has t.all
 		w.headless(t)
 	case name.kind == nodeService && isAddress:
-		stable := mix64(w.s.salt.Load()^client.key, name.service.hash)
+		stable := mix64(w.s.salt.Load()^client.key, name.service.hash) // constant for a second, so that A and AAAA agree
 		w.picks.choose(t.outcome, qtype, client.shared, randomness{stable, w.rand.Uint64()})
 		for _, r := range w.picks.records[:w.picks.n] {
 			if !w.fits(len(r)) {
@@ -230,7 +232,7 @@ func (w *worker) headless(t *table) {
 	serving := t.serving[familyIndex(w.q.qtype)] // the number of records that get traffic
 	n := w.recordLimit(f.len())
 	if !w.fits(n * f.stride) {
-		n = max(0, w.limit-len(w.out)) / f.stride
+		n = max(0, w.limit-len(w.out)) / f.stride // stride is the length of one record
 	}
 	w.an = n
 	start := 0

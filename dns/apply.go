@@ -15,7 +15,7 @@ import (
 const (
 	// rampTick is how often ramps advance. A ramp raises the share of a new or recovered locality gradually.
 	rampTick = 100 * time.Millisecond
-	// sweepPeriods is the number of draw periods after which unused prepared answers ([table]) are dropped.
+	// sweepPeriods is the number of draw periods (seconds) after which unused prepared answers ([table]) are dropped.
 	sweepPeriods = 600
 )
 
@@ -64,6 +64,9 @@ func (s *Server) unchangedConditions(now time.Time) *transition {
 }
 
 // apply updates the answers after a change of the catalog.
+// A change of single services, or of their policies, replaces only their tables (cached answers). A change that can affect any
+// answer, such as a region going out, replaces the snapshot, which outdates all tables. If such a change can also start ramps
+// or change the usable networks, all services are visited.
 func (s *Server) apply(changes catalog.Changes, now time.Time) {
 	if s.snapshot.Load() == nil {
 		s.load(now)
@@ -113,6 +116,7 @@ func (s *Server) updateAll(t *transition, diff *conditionsDiff) (changed bool) {
 		old := s.index.named(svc.Name)
 		outdated := diff.policies[svc.Name] || diff.networks
 		replaced := old == nil || old.service != svc
+		// Excluding a region cannot start a ramp for a service that runs in only one region.
 		if replaced || outdated || diff.defaultPolicy || (diff.exclusions && follow.CanLoseRegion(svc)) {
 			changed = s.update(svc.Name, svc, t, outdated) || changed
 		}
@@ -136,7 +140,7 @@ func (s *Server) update(name catalog.ServiceName, svc *catalog.Service, t *trans
 	if old != nil {
 		before.Service = old.service
 	}
-	before.DirectOnly = true
+	before.DirectOnly = true // DNS clients cannot use the gateways to other networks
 	factors, nextStep := s.ramps.Step(t.now, before, locality.Input{Service: svc, Conditions: t.after, DirectOnly: true})
 	if nextStep.IsZero() {
 		delete(s.rampDue, name)
@@ -169,7 +173,7 @@ func (s *Server) update(name catalog.ServiceName, svc *catalog.Service, t *trans
 
 // topologyFor returns a topology that has the networks of all regions of a service, or nil if there is only one network.
 func (s *Server) topologyFor(svc *catalog.Service, c *catalog.Conditions) *catalog.Topology {
-	if !follow.KnowsRegions(c, svc) {
+	if !follow.KnowsRegions(c, svc) { // a region has joined since c was read
 		c = s.catalog.Conditions()
 	}
 	if !c.Topology.Separate() {

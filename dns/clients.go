@@ -125,6 +125,7 @@ type clientInfo struct {
 }
 
 // locate looks up a sender by its client subnet if ecs is set, and otherwise by its address.
+// resolver is true for a configured resolver. Its answer counts as shared, unless its subnet identifies a known client network.
 func (c *clients) locate(ecs netip.Prefix, from netip.Addr, resolver bool) clientInfo {
 	if ecs.IsValid() && ecs.Bits() > 0 {
 		if ecs.IsSingleIP() {

@@ -19,7 +19,7 @@ type listingBuilder struct {
 	ttl        uint32
 
 	exposed map[string][]catalog.Port // the listed ports, as each cluster exposes them
-	groups  []groupShare
+	groups  []groupShare              // the traffic share of each locality, from which SRV weights follow
 	records []*listedRecord
 	byID    map[recordID]*listedRecord
 }
@@ -95,12 +95,12 @@ func (b *listingBuilder) addPorts(resolve func(port uint16) locality.Resolution)
 	add := func(number uint16, ports ...catalog.Port) {
 		res := resolve(number)
 		if b.key.qtype != typeSRV {
-			res, _ = forFamily(res, b.key.qtype)
+			res, _ = forFamily(res, b.key.qtype) // moves the shares of localities that lack this address family
 		}
 		b.exposed = b.exposedPorts(ports)
 		b.addLocalities(&res)
 	}
-	if b.key.qtype != typeSRV || b.service.Headless || len(b.service.Versions) == 0 {
+	if b.key.qtype != typeSRV || b.service.Headless || len(b.service.Versions) == 0 { // one resolution serves all ports
 		add(0, ports...)
 		return
 	}
@@ -115,7 +115,7 @@ func (b *listingBuilder) addPorts(resolve func(port uint16) locality.Resolution)
 
 // portCount returns how many of the listed ports an endpoint has.
 func (b *listingBuilder) portCount(c candidate) int {
-	if c.Port != 0 {
+	if c.Port != 0 { // the service was resolved for a single port
 		return 1
 	}
 	return len(b.exposed[c.Cluster])
@@ -167,8 +167,8 @@ func (b *listingBuilder) addLocality(priority uint16, l *locality.Locality, weig
 	if len(candidates) == 0 {
 		return total > 0
 	}
-	counters := b.tallyIndex.counterIDs(b.service.Name, l)
-	group, first := len(b.groups), len(b.records) // the indexes of this locality's group and first record
+	counters := b.tallyIndex.counterIDs(b.service.Name, l) // they count answers for drill reports
+	group, first := len(b.groups), len(b.records)          // the indexes of this locality's group and first record
 	b.groups = append(b.groups, groupShare{priority: priority})
 	for _, c := range candidates {
 		share := float64(weight) * float64(c.Weight) / float64(total)
@@ -184,7 +184,7 @@ func (b *listingBuilder) addLocality(priority uint16, l *locality.Locality, weig
 				b.byID[id] = r
 				b.records = append(b.records, r)
 			}
-			if r.priority == priority {
+			if r.priority == priority { // a record that another priority already lists gains no weight
 				r.share += share
 				b.groups[r.group].share += share
 			}

@@ -39,7 +39,7 @@ func decode(packet []byte) (*mdns.Msg, bool) {
 	}
 	names := len(m.Question) + len(m.Answer) + len(m.Ns) + len(m.Extra)
 	if m.IsEdns0() != nil {
-		names--
+		names-- // the OPT record's name is the root, which is never compressed
 	}
 	// Comparing the lengths detects missing and trailing bytes. With several names, compression makes that impossible.
 	return m, names > 1 || m.Len() == len(packet)
@@ -61,7 +61,7 @@ func (w *worker) answerUnusual(packet []byte, p peer, out []byte) []byte {
 	}
 	// If miekg/dns has discarded the OPT record because of an invalid option, w.q still has what
 	// scan has read of it. The response needs that (RFC 6891 7).
-	if w.q.question == nil {
+	if w.q.question == nil { // scan could not read the question, so the response does not repeat it
 		m.Question = nil
 	}
 	return w.reject(m, w.q.rcode(m, false), p, out)

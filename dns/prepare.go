@@ -29,7 +29,7 @@ func (k tableKey) locality() localityID { return localityID(k) }
 func (k tableKey) cluster() clusterID   { return clusterID(k >> clusterShift) }
 
 // table is the prepared resolution of one service for one client locality. It is valid for one
-// generation of the snapshot.
+// generation of the [snapshot], which holds the conditions that all services share.
 type table struct {
 	key        tableKey
 	generation uint64
@@ -62,7 +62,7 @@ type share struct {
 type prepared struct {
 	newest    atomic.Pointer[table] // the table that was built last; most services have only one
 	service   *catalog.Service
-	hash      uint64
+	hash      uint64 // of the name; varies a client's random choice between services
 	ttl       uint32
 	families  [2]bool // whether the service has IPv4 and IPv6 endpoints; set by the first build
 	absent    bool    // the service has no DNS names, because it is headless and no endpoint is ready
@@ -250,6 +250,7 @@ func (p *prepared) reuseOutcome(o *outcome, generation uint64) *outcome {
 	return o
 }
 
+// equal reports whether two tables can share an outcome. Those of a headless service, which have all set, are never shared.
 func (o *outcome) equal(other *outcome) bool {
 	return o.all == nil && other.all == nil && slices.EqualFunc(o.byFamily[:], other.byFamily[:], sameShares) &&
 		o.stale == other.stale && o.unconfirmed == other.unconfirmed && slices.Equal(o.shares, other.shares)
@@ -274,6 +275,7 @@ func (p *prepared) addFamilies(o *outcome, res locality.Resolution) {
 }
 
 // outcome converts a resolution into record sets with shares.
+// For a headless service it also collects all addresses in one list: those that get traffic, and standby ones while they fit.
 func (p *prepared) outcome(res *locality.Resolution) *outcome {
 	o := &outcome{stale: res.Stale, sharedAnswerSize: maxAddresses}
 	var sum uint64
@@ -320,6 +322,7 @@ func (o *outcome) addCounters(ids counterIDs, before, after [2]int) {
 	}
 }
 
+// addShare appends a locality. weight is its share in parts per million, and sum the running total, which is scaled to 1<<32.
 func (o *outcome) addShare(at *localityRecords, weight uint32, sum *uint64) {
 	n := at.size()
 	if n == 0 {

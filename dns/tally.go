@@ -107,7 +107,7 @@ func (s *Server) Named(scope catalog.Scope) uint64 {
 	for id, c := range s.tallyIndex.list() {
 		switch {
 		case !c.within(&scope):
-		case c.wholeRegion:
+		case c.wholeRegion: // counts the repeats of one answer within the region; see [tallyIndex]
 			duplicates += sum(all, id)
 		default:
 			n += sum(all, id)
@@ -242,9 +242,9 @@ func (c *tallyIndex) id(service catalog.ServiceName, area tallyArea) uint32 {
 	}
 	switch {
 	case len(c.entries) >= maxCounters:
-		return maxCounters - 1
+		return maxCounters - 1 // even the shared IDs are used up, so the last counter takes the rest
 	case len(c.entries) >= maxCounters-maxShared && service != catalog.ServiceName{}:
-		return c.id(catalog.ServiceName{}, area)
+		return c.id(catalog.ServiceName{}, area) // the zero name stands for all services
 	}
 	if c.ids == nil {
 		c.ids = map[tallyEntry]uint32{}
@@ -331,6 +331,7 @@ func sum(all []*stats, id int) (n uint64) {
 }
 
 // tally counts an answer for a service.
+// The answer's localities are found where it came from: a prepared listing, a headless service's table, or the random picks.
 func (w *worker) tally(name node, t *table) {
 	st := w.stats
 	if name.kind == nodeEndpoint || name.pin != 0 {

@@ -33,7 +33,7 @@ func parseChain(raw [][]byte) (*chain, error) {
 }
 
 func checkChainLength(n int) error {
-	if n < 2 || n > 2+MaxUpstream {
+	if n < 2 || n > 2+MaxUpstream { // the leaf and the intermediate, then the root or an upstream CA's certificates
 		return errChainLength(n)
 	}
 	return nil
@@ -137,6 +137,7 @@ func (c *chain) verify(roots []*x509.Certificate) (*x509.Certificate, window, er
 	return nil, window{}, fmt.Errorf("certificate of %s leads to none of the trusted roots: %w", c.id, errors.Join(errs...))
 }
 
+// verifyRoot verifies the chain against one root. crypto/x509 always checks a time, so it gets one at which the chain is valid.
 func (c *chain) verifyRoot(root *x509.Certificate) (window, error) {
 	w, err := windowOf(c.leaf, c.intermediate, root)
 	if err != nil {

@@ -29,6 +29,8 @@ var (
 )
 
 // Verifier verifies certificate chains by the trust list in effect. It is safe for concurrent use.
+// It also stores that list, and the [Lineage], which says which roots have succeeded or retired others. It accepts newer
+// versions of both from peers, and notifies its watchers ([Verifier.OnChange]) of each change.
 type Verifier struct {
 	trustDomain string
 

@@ -28,7 +28,7 @@ type WorkloadRequest struct {
 }
 
 // LimitWorkloads returns a copy of the CA that limits the lifetime of workload certificates. A pod
-// certificate still lasts at least an hour.
+// certificate still lasts at least an hour. A limit of 0 means no limit.
 func (i *Intermediate) LimitWorkloads(limit time.Duration) *Intermediate {
 	limited := *i
 	limited.workloadLimit = limit

@@ -55,6 +55,7 @@ func (p *plan) blend(rest *plan, levels []level) {
 		zone.share = zone.keptInDrill
 		keptInScope += zone.keptInDrill.sum()
 	}
+	// The endpoints outside the scope divide all remaining traffic in proportion to parts, so rounding loses none.
 	prorate(total-keptInScope, len(parts), func(i int) uint64 { return parts[i] }, func(i int, part uint64) {
 		zone := &zones[i/2]
 		if i%2 == 0 {
@@ -70,7 +71,7 @@ func (p *plan) blend(rest *plan, levels []level) {
 func (p *plan) thresholdAfter(before, after []level) uint64 {
 	available := uint64(0)
 	for i := range after {
-		available += availability(p.overprovisioning(), after[i].healthy+after[i].degraded, after[i].total, 1)
+		available += availability(p.overprovisioning(), after[i].healthy+after[i].degraded, after[i].total, 1) // in percent
 	}
 	if available == 0 || slices.ContainsFunc(before, func(l level) bool { return l.panic }) {
 		return p.panicThreshold()

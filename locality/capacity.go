@@ -30,11 +30,12 @@ func (p *plan) limitToCapacity(levels []level) {
 		return
 	}
 	clientIndex := slices.IndexFunc(demand, func(d catalog.Demand) bool { return d.Client == p.client })
-	if clientIndex < 0 {
+	if clientIndex < 0 { // this locality has no known demand, but still needs a claim to follow
 		clientIndex = len(demand)
 		demand = append(demand, catalog.Demand{Client: p.client})
 	}
 	claims := make([]claim, len(demand))
+	// claim ranks the zones again for another client, so each call gets a fresh copy of them.
 	planCopy := *p
 	planCopy.zones, planCopy.regions = nil, slices.Clone(p.regions)
 	for i, d := range demand {
@@ -95,6 +96,7 @@ func (p *plan) pools(levels []level) []uint64 {
 	capacity := make([]uint64, 2*len(zones))
 	for i, zone := range zones {
 		zone.pool = 2 * i
+		// factor is below Unit while a recovered zone ramps up, and reduces its capacity in proportion.
 		capacity[zone.pool] = mulDiv(capacityOf(p.policy.Capacity, zone.weightHealthy)*rateUnit, zone.factor, Unit)
 		if levels[zone.level].degraded > 0 { // preferWorkingGateways may have excluded the degraded endpoints
 			capacity[zone.pool+1] = capacityOf(p.policy.Capacity, zone.weightDegraded) * rateUnit
@@ -117,7 +119,7 @@ func (p *plan) claim(d catalog.Demand, pools int) claim {
 		zone.ownCluster, zone.share = false, shares{}
 	}
 	levels := p.levels(p.rank())
-	setLevelLoads(levels, p.overprovisioning(), 0)
+	setLevelLoads(levels, p.overprovisioning(), 0) // the threshold 0 turns panic mode off
 	p.loadByHealth(levels)
 	c := claim{
 		demand:    uint64(d.RequestsPerSecond) * rateUnit,
@@ -135,7 +137,7 @@ func (p *plan) claim(d catalog.Demand, pools int) claim {
 		}
 		healthy, degraded := zone.pool, zone.pool+1
 		c.usual[healthy], c.usual[degraded] = zone.share.healthy, zone.share.degraded
-		c.level[healthy], c.level[degraded] = zone.level, len(levels)+zone.level
+		c.level[healthy], c.level[degraded] = zone.level, len(levels)+zone.level // degraded pools rank after all healthy ones
 		c.closeness[healthy], c.closeness[degraded] = near, near
 	}
 	return c

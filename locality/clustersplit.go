@@ -9,10 +9,10 @@ import (
 
 // byCluster resolves traffic splits that each apply within one cluster. It first resolves the parent (the service that is
 // split), which gives each cluster its share of the traffic. It then divides each cluster's share among the backends of its
-// split.
+// split. That second step panics only if the first did, so that it keeps using only the healthy endpoints that earned the share.
 func (s *splitter) byCluster(splits []*traffic.Split) Resolution {
 	backends := s.backendsByCluster(splits)
-	options := setOptions{demandPart: demandPart{everyVersion: true}}
+	options := setOptions{demandPart: demandPart{everyVersion: true}} // the clusters' capacity must cover all versions
 	outer := resolveSet(s.withShareEndpoints(backends, false), options)
 	if !outer.ready() {
 		outer = resolveSet(s.withShareEndpoints(backends, true), options) // as a last resort, count clusters with only a canary
@@ -80,6 +80,7 @@ func hasAvailable(b catalog.Backend) bool {
 }
 
 // portionOf returns the part of all traffic that a cluster's endpoints get, and whether they serve in panic mode.
+// total.share is its traffic now. total.standby is its weight for failover: its largest configured share of any priority.
 func (r *Resolution) portionOf(cluster string) (total portion, panics bool) {
 	for i := range r.Priorities {
 		var standby uint64

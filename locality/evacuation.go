@@ -26,12 +26,13 @@ func resolveSet(in Input, options setOptions) Resolution {
 	if len(partial) == 0 {
 		return fullyEvacuated
 	}
+	// The sorted shares cut the traffic into bands: 0-20 %, 20-50 % and 50-100 % in the example. The first avoids every scope.
 	bandEnds := []uint64{Unit}
 	for _, e := range partial {
 		bandEnds = appendNew(bandEnds, uint64(e.Share))
 	}
 	slices.Sort(bandEnds)
-	options.whole = &fullyEvacuated
+	options.whole = &fullyEvacuated // the other bands reuse its decisions on the safety rules
 	m := newMixer(in)
 	var bandStart uint64
 	for i, bandEnd := range bandEnds {
@@ -193,13 +194,14 @@ func (p *plan) countInScope(s *catalog.Scope, zone *zonePlan) (all, drilled endp
 	}
 	for i := range p.in.Service.Backends {
 		b := &p.in.Service.Backends[i]
+		// If the client's cluster is preferred, its endpoints have a zonePlan of their own, which is marked ownCluster.
 		if b.Set == nil || b.Region != s.Region || b.Set.Cluster != s.Cluster || p.isEvacuated(b) || p.isPreferred(b) != zone.ownCluster {
 			continue
 		}
 		for j := range b.Set.Endpoints {
 			ep := &b.Set.Endpoints[j]
 			if ep.Zone != zone.Zone || p.view.needsLanes(b.Region) && !p.hasLane(b, ep) {
-				continue
+				continue // the zone never counted an endpoint that no gateway port (lane) leads to
 			}
 			all.count(healthOf(b, j), weightOf(ep))
 			if p.drill != nil && inScope(&p.drill.Scope, b, ep) {

@@ -20,7 +20,7 @@ func (s *splitter) resolveRule() Resolution {
 		return ruleOnly
 	}
 	in := s.in
-	in.Backends = nil
+	in.Backends = nil // the next two resolutions are those of the service without the rule
 	allClusters := Resolve(in)
 	in.Service = new(*in.Service)
 	emptyOrRuleCluster := func(b catalog.Backend) bool { return b.Set == nil || b.Set.Cluster == cluster }
@@ -31,10 +31,12 @@ func (s *splitter) resolveRule() Resolution {
 	}
 	failoverShare, cause := uint64(Unit), "no backend of the rule has a ready endpoint"
 	if ruleOnly.ready() {
+		// If the cluster is evacuated, for example, ruleOnly ignores that because it has no other endpoints. allClusters
+		// obeys it. Such exclusions decide how much of the traffic must leave the cluster.
 		failoverShare, cause = ruleOnly.excludedShare(&allClusters)
 	}
 	m := newMixer(s.in)
-	m.backends = slices.Clone(AllBackends(in.Service))
+	m.backends = slices.Clone(AllBackends(in.Service)) // the mixer must also rank the zones of the other clusters' versions
 	s.divide(m, ruleSplit, s.backends(ruleSplit), setOptions{}, portion{share: Unit - failoverShare, standby: Unit - failoverShare})
 	m.add(&otherClusters, origin{}, portion{share: failoverShare, standby: max(1, failoverShare)}, nil) // always listed, for failover
 	if failoverShare == 0 {

@@ -25,7 +25,7 @@ type mixer struct {
 // localities that get no traffic now, and sets their weights within their priority.
 type portion struct{ share, standby uint64 }
 
-// origin is the backend that a resolution is for.
+// origin is the backend of a split that a resolution is for. The zero value is the service itself, the split's parent.
 type origin struct {
 	target  traffic.Target
 	version *traffic.Target // nil for the parent itself
@@ -35,13 +35,13 @@ type origin struct {
 type group struct {
 	Locality
 	target  traffic.Target
-	level   int
+	level   int // the index of its priority; set by rank
 	panic   bool
 	members []*member
 	portion // the sum over its members
 }
 
-// member is one endpoint of the result. Its portion is in millionths of millionths.
+// member is one endpoint of the result. Its portion is the product of two shares, so Unit*Unit is all traffic.
 type member struct {
 	Endpoint
 	portion
@@ -96,7 +96,7 @@ func (m *mixer) add(res *Resolution, from origin, part portion, skip func(*Endpo
 			if l.Version != nil { // the resolution is itself the result of a split
 				from = origin{*l.Version, l.Version}
 			}
-			g, sum := m.group(l, from), sumWeights(l.Endpoints)
+			g, weightSum := m.group(l, from), sumWeights(l.Endpoints)
 			g.panic = g.panic || res.Priorities[i].Panic
 			for _, e := range l.Endpoints {
 				if skip != nil && skip(&e) {
@@ -105,8 +105,8 @@ func (m *mixer) add(res *Resolution, from origin, part portion, skip func(*Endpo
 				e.Version = from.version
 				next := &member{Endpoint: e, group: g}
 				if e.Weight > 0 {
-					next.share = mulDiv(part.share*uint64(l.Weight), uint64(e.Weight), sum)
-					next.standby = max(1, mulDiv(part.standby*uint64(l.Configured), uint64(e.Weight), sum))
+					next.share = mulDiv(part.share*uint64(l.Weight), uint64(e.Weight), weightSum)
+					next.standby = max(1, mulDiv(part.standby*uint64(l.Configured), uint64(e.Weight), weightSum))
 				}
 				key := endpointKey{cluster: e.Cluster, address: e.AddressInOwnNetwork()}
 				seen[key]++
@@ -117,6 +117,7 @@ func (m *mixer) add(res *Resolution, from origin, part portion, skip func(*Endpo
 	}
 }
 
+// addLaneless records endpoints in other networks that no gateway port (lane) leads to, so that [Explain] can name them.
 func (m *mixer) addLaneless(more []lanelessEndpoint) {
 	listed := make(map[lanelessEndpoint]bool, len(m.res.laneless))
 	for _, e := range m.res.laneless {
@@ -165,6 +166,7 @@ func (m *mixer) insert(key endpointKey, next *member) {
 	next.group.members = append(next.group.members, next)
 }
 
+// finish returns the merged resolution. It scales the groups' shares to a sum of [Unit], and makes a priority of each level.
 func (m *mixer) finish() Resolution {
 	for _, g := range m.groups {
 		g.collect()
@@ -188,7 +190,7 @@ func (m *mixer) finish() Resolution {
 		p := &m.res.Priorities[i]
 		p.Load = uint32(load)
 		if all := levels[i].sum(); all > 0 {
-			p.DegradedLoad = uint32((load*levels[i].degraded + all/2) / all)
+			p.DegradedLoad = uint32((load*levels[i].degraded + all/2) / all) // rounded to the nearest percent
 		}
 	})
 	return m.res
@@ -204,18 +206,18 @@ func (g *group) collect() {
 	g.Endpoints = make([]Endpoint, len(g.members))
 	for i, e := range g.members {
 		part, whole := e.share, g.share
-		if whole == 0 {
+		if whole == 0 { // the locality gets no traffic now
 			part, whole = e.standby, g.standby
 		}
 		e.Weight = 0
 		if part > 0 {
-			e.Weight = uint32(max(1, mulDiv(math.MaxInt32, part, whole)))
+			e.Weight = uint32(max(1, mulDiv(math.MaxInt32, part, whole))) // weights are relative; a large scale keeps them precise
 		}
 		g.Endpoints[i] = e.Endpoint
 		if e.Drilled {
 			g.Drilled++
 		}
-		if e.Drilled && g.Serving&ServeUndrilled != 0 {
+		if e.Drilled && g.Serving&ServeUndrilled != 0 { // a drill has removed it: it is listed, but not counted
 			continue
 		}
 		g.Total++

@@ -158,6 +158,7 @@ func (p *plan) excludeUnreachable() {
 	if p.view.topology == nil {
 		return
 	}
+	// Safety rules must give all clients the same result, so evaluate them before the other networks are excluded.
 	if p.view.directOnly && p.policy.Safety != nil && p.anyIncludedRegion(func(r *region) bool { return r.remote }) {
 		p.flat = p.chooseOnFlatNetwork()
 	}

@@ -75,6 +75,8 @@ func (p *plan) apply(o setOptions) {
 	if o.outer == nil && o.whole == nil {
 		return
 	}
+	// This plan resolves only a part of the traffic. An earlier resolution has checked the safety rules for all of it, and this
+	// plan must ignore the same exclusions. An outer resolution has also applied the capacity.
 	p.policy.Safety = nil
 	p.demandPart.none = p.demandPart.none || o.outer != nil
 	p.ignoredBefore = o.ignored()

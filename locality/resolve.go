@@ -18,7 +18,7 @@ func resolveOnce(in Input, options setOptions) Resolution {
 	p.apply(options)
 	p.gather()
 	p.choose()
-	var afterDrill *plan
+	var afterDrill *plan // for a partial drill, the plan without its scope; the shares of both plans are blended
 	switch {
 	case p.drill == nil:
 	case p.drill.Share >= Unit:
@@ -109,7 +109,7 @@ func (p *plan) firstRanked() int {
 // overprovisioning * available fraction). In panic mode it counts with the weights of all its endpoints, and in a group of
 // regions with the weights of its available endpoints.
 func (p *plan) divideLevel(l *level, zones []zonePlan) {
-	const percent = Unit / 100
+	const percent = Unit / 100 // converts a load, which is in percent, to a share in parts per million
 	p.setConfigured(zones)
 	if l.panic {
 		for i := range zones {
@@ -128,6 +128,8 @@ func (p *plan) divideLevel(l *level, zones []zonePlan) {
 			func(i int, part uint64) { zones[i].share.degraded = part })
 		return
 	}
+	// effective is the normal weight from above. part/unit is the number of available endpoints. Healthy ones are multiplied
+	// by the zone's ramp factor (how much of a recovering zone may be used yet), which is in parts per million.
 	effective := func(zone *zonePlan, part, unit uint64) uint64 {
 		if part == 0 {
 			return 0
@@ -183,7 +185,7 @@ func (p *plan) describe(to *Locality, zone *zonePlan) {
 	switch {
 	case zone.panic:
 		to.Serving = ServeAll
-	case zone.share.healthy > 0 || zone.share.degraded == 0 && zone.healthy > 0:
+	case zone.share.healthy > 0 || zone.share.degraded == 0 && zone.healthy > 0: // a standby zone names its healthy endpoints too
 		to.Serving = ServeHealthy
 	}
 	if zone.share.degraded > 0 {
@@ -194,6 +196,8 @@ func (p *plan) describe(to *Locality, zone *zonePlan) {
 	}
 }
 
+// assignEndpoints writes each endpoint into the range of endpoints that fill has reserved for its zone. It skips excluded
+// zones, and the endpoints in other networks that no gateway port (lane) leads to.
 func (p *plan) assignEndpoints(zones []zonePlan, localities []Locality, endpoints []Endpoint) {
 	for i := range p.in.Service.Backends {
 		b := &p.in.Service.Backends[i]
@@ -230,7 +234,7 @@ func (p *plan) assignEndpoints(zones []zonePlan, localities []Locality, endpoint
 			if path != nil {
 				to.makeRemote(path, port.Number)
 			}
-			if !p.in.Service.Headless || !b.Closed(j) {
+			if !p.in.Service.Headless || !b.Closed(j) { // headless services never use unready pods, even in panic mode
 				to.Weight = zones[current].endpointWeight(ep, h, localities[current].Serving, drilled)
 			}
 			zones[current].next++
@@ -260,14 +264,14 @@ func (zone *zonePlan) endpointWeight(ep *catalog.Endpoint, h catalog.Health, s S
 	case !mixedHealth && !partlyDrilled:
 		return uint32(weightOf(ep))
 	}
-	part, sum := zone.share.of(h, s), zone.endpointCounts.weightOf(h, s)
+	kindShare, kindWeight := zone.share.of(h, s), zone.endpointCounts.weightOf(h, s)
 	if partlyDrilled {
-		part, sum = zone.keptInDrill.of(h, s), zone.drilled.weightOf(h, s)
+		kindShare, kindWeight = zone.keptInDrill.of(h, s), zone.drilled.weightOf(h, s)
 		if !drilled {
-			part, sum = zone.share.of(h, s)-part, zone.endpointCounts.weightOf(h, s)-sum
+			kindShare, kindWeight = zone.share.of(h, s)-kindShare, zone.endpointCounts.weightOf(h, s)-kindWeight
 		}
 	}
-	return uint32(max(1, mulDiv(weightOf(ep), part*scale, sum)))
+	return uint32(max(1, mulDiv(weightOf(ep), kindShare*scale, kindWeight)))
 }
 
 // of returns the share that the endpoints with health h divide among them.

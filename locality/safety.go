@@ -49,7 +49,7 @@ type Judgement struct {
 // that its region selects the network, the open breakers and the step of a rollout.
 //
 // The result for a service with a split is that of its stable version. It also reports the rules
-// that another version would break.
+// that another version would break. The stable version is the one that is not a canary; see [splitter.stable].
 func Safety(in Input) Judgement {
 	versions := servingVersions(in)
 	if len(versions) == 0 {
@@ -97,7 +97,7 @@ func servingVersions(in Input) (versions []servingVersion) {
 		s := splitter{in: p.in, port: port.Number}
 		switch splits := SplitsOf(in.Service, port.Number, p.client.Region); {
 		case len(splits) == 0 || port.Protocol != catalog.TCP:
-		case splits[0].Cluster != "":
+		case splits[0].Cluster != "": // the rules count the endpoints that decide each cluster's share
 			const lastResort = false
 			versions = append(versions, servingVersion{in: s.withShareEndpoints(s.backendsByCluster(splits), lastResort)})
 		default:
@@ -136,7 +136,7 @@ func evaluateSafety(in Input) Judgement {
 		j.Rule = *p.policy.Safety
 	}
 	allNetworks := &p
-	if p.flat != nil {
+	if p.flat != nil { // the client cannot use other networks, but the rules count them
 		allNetworks = p.flat
 	}
 	j.Standing = allNetworks.countServing(allNetworks.undrilled)

@@ -7,7 +7,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// SparseRamps computes the same factors as [Ramps], but keeps state only for the localities that
+// SparseRamps returns traffic gradually to localities whose availability (their healthy fraction) has risen.
+// It computes the same factors as [Ramps], but keeps state only for the localities that
 // are ramping up. The state of any other locality follows from the service's previous input, which
 // the caller passes in. The zero value is ready to use. It is not safe for concurrent use.
 type SparseRamps struct {
@@ -86,7 +87,7 @@ func (s *rampingSet) step(now time.Time, duration time.Duration, before, after I
 	}
 	for at, target := range current {
 		if from := previous[at]; target > from && len(s.entries) < maxRampEntries {
-			c := rampState{at: at, target: from, admitted: from}
+			c := rampState{at: at, target: from, admitted: from} // it was not ramping, so all of its availability was admitted
 			c.step(now, duration, target)
 			s.entries = append(s.entries, c)
 		}
@@ -113,12 +114,13 @@ func factorsOf(sets []rampingSet, now time.Time, duration time.Duration) (factor
 func changedAvailability(before, after Input) (previous, current map[catalog.Locality]uint32) {
 	old, next := withoutEqualRegions(before.Service.Backends, after.Service.Backends)
 	unchanged := len(old)+len(next) == 0
-	sameTunneling := CanTunnel(before.Service) == CanTunnel(after.Service)
+	sameTunneling := CanTunnel(before.Service) == CanTunnel(after.Service) // decides whether other networks can serve
+	someRegionUnchanged := len(old) < len(before.Service.Backends)
 	switch {
 	case unchanged && before.Conditions == after.Conditions && sameTunneling &&
 		!hasOwnExclusions(before.Service) && !hasOwnExclusions(after.Service):
 		return nil, nil
-	case len(old) < len(before.Service.Backends) && before.Conditions.Topology == after.Conditions.Topology &&
+	case someRegionUnchanged && before.Conditions.Topology == after.Conditions.Topology &&
 		sameTunneling && excludesNothing(before) && excludesNothing(after):
 		before.Service, after.Service = withBackends(before.Service, old), withBackends(after.Service, next)
 	}

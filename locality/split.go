@@ -115,7 +115,7 @@ func (s *splitter) backends(split *traffic.Split) []*backend {
 		next := &backend{target: b.Target(), weight: uint64(b.Weight), in: s.in}
 		next.Service, next.Cluster = catalog.ServiceName(b.Service), b.Cluster
 		if len(split.Backends) == 1 {
-			next.weight = 1
+			next.weight = 1 // a single backend gets all traffic, even with the weight 0
 		}
 		port := cmp.Or(b.Port, s.port)
 		next.in.Service = withBackends(s.in.Service, nil)
@@ -172,6 +172,8 @@ func (s *splitter) versionName(b *backend) string {
 }
 
 // divide resolves the backends of a split, and adds them to m with their parts of the whole.
+// Each backend is first resolved with its Configured share, which follows from its weight. That shows which backends can
+// serve, and so the shares that they really get (Achieved). A share only sets how much demand counts against a capacity.
 func (s *splitter) divide(m *mixer, split *traffic.Split, backends []*backend, options setOptions, whole portion) {
 	resolve := func(b *backend, share uint32) {
 		options.rampSuffix = rampSuffix(s.in.Service.Name, b.target)
@@ -195,7 +197,7 @@ func (s *splitter) divide(m *mixer, split *traffic.Split, backends []*backend, o
 		}
 	}
 	add := func(b *backend) {
-		if b.Achieved == 0 || whole == (portion{}) {
+		if b.Achieved == 0 || whole == (portion{}) { // whole is zero if the split neither serves nor stands by
 			return
 		}
 		var version *traffic.Target
@@ -246,7 +248,7 @@ func heaviest(backends []*backend, ok func(*backend) bool) (best *backend) {
 // in panic mode keep their shares.
 func setAchievedShares(backends []*backend, stable *backend) {
 	anyReady := slices.ContainsFunc(backends, func(b *backend) bool { return b.res.ready() })
-	weights := make([]uint64, len(backends))
+	weights := make([]uint64, len(backends)) // multiplied by Unit, so that a part of a weight can move
 	var movedToStable uint64
 	for i, b := range backends {
 		switch {
@@ -294,7 +296,7 @@ func isAvailable(h catalog.Health) bool { return h == catalog.Healthy || h == ca
 // and describes that exclusion. Exclusions that the stable version also ignores do not count.
 func (r *Resolution) excludedShare(stable *Resolution) (lost uint64, cause string) {
 	for _, o := range r.Ignored {
-		if o.Rule != "" || slices.ContainsFunc(stable.Ignored, o.sameExclusion) {
+		if o.Rule != "" || slices.ContainsFunc(stable.Ignored, o.sameExclusion) { // with a Rule, it was ignored for another reason
 			continue
 		}
 		part := uint64(Unit)

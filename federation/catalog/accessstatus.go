@@ -41,13 +41,14 @@ func (c *Conditions) AccessStatus(o *access.Object, services []*Service, trustDo
 		var ports []access.ServicePort
 		for _, p := range s.Ports {
 			if p.Protocol == TCP {
+				// A server learns who calls it only over mTLS: by a policy, between sidecars, or by a strict default.
 				knowsCallers := c.MTLS[s.Name.String()].Covers(p) || s.onlyHasSidecars() || c.strictByDefault(s, p)
 				ports = append(ports, access.ServicePort{Port: s.AccessPort(p), MTLS: knowsCallers})
 			}
 		}
 		status.Services = append(status.Services, name)
 		allPorts = append(allPorts, ports...)
-		if o.MTLS == nil {
+		if o.MTLS == nil { // o is an access policy, not an mTLS policy
 			status.Warnings = append(status.Warnings, o.Warnings(name, ports)...)
 		}
 	}
@@ -59,6 +60,7 @@ func (c *Conditions) AccessStatus(o *access.Object, services []*Service, trustDo
 		}
 	}
 	status.Warnings = append(status.Warnings, o.UnusedEntries(allPorts, trustDomain)...)
+	// Warn of allow rules that a default overrules. A policy without a cluster is an operator's, and applies in all regions.
 	if len(o.Policy.Allow) > 0 && c.Defaults != nil {
 		regions := []string{c.ClusterRegion[o.Cluster]}
 		if o.Cluster == "" {

@@ -72,11 +72,13 @@ func (a *acceptedObjects) authentic(holder string, o *Object) bool {
 		return a.verified(o) != nil
 	case (o.Kind == KindRegionTrust || o.Kind == KindRemoval) && o.Name != writer:
 		return false // these objects are named after a region, and only that region may write them
+	// A region spreads its objects over several signatures, and o.part selects the one that must list this object.
 	case a.needsNoSignature(holder, o), a.signatures[SignatureKey(writer, o.part())].lists(o):
 		return true
 	}
 	// Release 0.1 signs nothing, and a lost region may not have signed its last write. Accept those from a trusted holder.
-	return a.records.registered(writer) != nil && !a.signs(writer) && !a.signers.Tainted[writer] && a.records.trusts(holder)
+	writerHasNotSigned := a.records.registered(writer) != nil && !a.signs(writer)
+	return writerHasNotSigned && !a.signers.Tainted[writer] && a.records.trusts(holder)
 }
 
 // needsNoSignature is true for a copy that came directly from its writer, and for the local region's copy, which was verified
@@ -99,7 +101,7 @@ func (a *acceptedObjects) signs(region string) bool {
 	if first == nil || entry == nil || entry.Removed {
 		return false
 	}
-	epoch := entry.Epoch
+	epoch := entry.Epoch // from the authority's registry, which may lag behind the region's own state
 	if st := a.records.regions[region]; st != nil {
 		epoch = max(epoch, st.version.Epoch)
 	}
@@ -114,7 +116,7 @@ func (c *Catalog) Void() (void []*Object) {
 	if c.records.regions[c.region] == nil {
 		return nil
 	}
-	for _, r := range c.records.regions[c.region].facts[RecordObject] {
+	for _, r := range c.records.regions[c.region].byKind[RecordObject] {
 		// o is newer than the effective object only if o was not accepted. A signature is dropped only after a taint, because
 		// otherwise its key may simply not have reached this replica yet.
 		if o := r.Object; c.objects.wouldChangeWinner(o) && (o.Kind != KindSignature || c.objects.signers.Tainted[o.Version.Region]) {
@@ -127,7 +129,7 @@ func (c *Catalog) Void() (void []*Object) {
 // wouldChangeWinner reports whether accepting a copy would change the effective object.
 func (a *acceptedObjects) wouldChangeWinner(o *Object) bool {
 	best := a.objects.find(o.ObjectKey)
-	return o.newer(best) && (best != nil || !o.Deleted)
+	return o.newer(best) && (best != nil || !o.Deleted) // deleting an unknown object changes nothing
 }
 
 // Copy is an object as one region holds it.

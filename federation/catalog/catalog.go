@@ -30,17 +30,17 @@ type Catalog struct {
 	reach    Reachability
 	behind   bool // see [Catalog.SetBehind]
 
-	refusals refusals
-	rules    *ExportRules
-	written  map[string]ExportRule // the specs from which rules was built
-	cond     *Conditions
-	seen     map[objectVersionKey]time.Time
-	drills   drillStore
-	policies policyStore
-	access   accessStore
-	defaults defaultsStore
-	gateways gatewayIndex
-	lanes    laneIndex
+	refusals        refusals // the exports that the rules forbid
+	rules           *ExportRules
+	ruleSpecs       map[string]ExportRule // the specs from which rules was built
+	cond            *Conditions
+	evacuationsSeen map[objectVersionKey]time.Time // when this replica first saw each evacuation of a region
+	drills          drillStore
+	policies        policyStore
+	access          accessStore
+	defaults        defaultsStore
+	gateways        gatewayIndex
+	lanes           laneIndex
 
 	repairs atomic.Uint64
 	now     time.Time
@@ -49,16 +49,21 @@ type Catalog struct {
 
 // regionState is the latest state that one region published.
 type regionState struct {
-	version Version
-	partial bool // see [Snapshot.Partial]
-	records map[RecordKey]*Record
-	facts   map[RecordKind]map[RecordKey]*Record // an index of records by kind, without endpoint sets and health tables
-	places  map[Locality]int                     // the number of endpoints and replicas in each locality
-	size    size
+	version    Version
+	partial    bool // see [Snapshot.Partial]
+	records    map[RecordKey]*Record
+	byKind     map[RecordKind]map[RecordKey]*Record // an index of records by kind, without endpoint sets and health tables
+	localities map[Locality]int                     // the number of endpoints and replicas in each locality
+	size       size
 }
 
 func newRegionState(v Version, records int) *regionState {
-	return &regionState{version: v, records: make(map[RecordKey]*Record, records), facts: map[RecordKind]map[RecordKey]*Record{}, places: map[Locality]int{}}
+	return &regionState{
+		version:    v,
+		records:    make(map[RecordKey]*Record, records),
+		byKind:     map[RecordKind]map[RecordKey]*Record{},
+		localities: map[Locality]int{},
+	}
 }
 
 // Reachability is the result of this replica's failure detection for the other regions.
@@ -77,16 +82,16 @@ func (r *Reachability) cannotConfirm(region string) bool {
 // are accepted only from the authority region.
 func New(region, authority string) *Catalog {
 	c := &Catalog{
-		region:   region,
-		records:  regionRecords{region: region, authority: authority, nextAuthority: authority, regions: map[string]*regionState{}},
-		services: serviceTable{entries: map[ServiceName]*serviceEntry{}, places: servicesByCluster{}},
-		overlays: map[string]*overlay{},
-		probed:   map[SetKey]map[string]Health{},
-		refusals: newRefusals(),
-		rules:    NewExportRules(nil),
-		written:  map[string]ExportRule{},
-		seen:     map[objectVersionKey]time.Time{},
-		watches:  map[*Watch]struct{}{},
+		region:          region,
+		records:         regionRecords{region: region, authority: authority, nextAuthority: authority, regions: map[string]*regionState{}},
+		services:        serviceTable{entries: map[ServiceName]*serviceEntry{}, byCluster: servicesByCluster{}},
+		overlays:        map[string]*overlay{},
+		probed:          map[SetKey]map[string]Health{},
+		refusals:        newRefusals(),
+		rules:           NewExportRules(nil),
+		ruleSpecs:       map[string]ExportRule{},
+		evacuationsSeen: map[objectVersionKey]time.Time{},
+		watches:         map[*Watch]struct{}{},
 	}
 	c.objects = acceptedObjects{objects: newObjects(), records: &c.records}
 	c.cond = c.buildConditions(&dirty{everyObject: true})
@@ -327,7 +332,7 @@ type keyedRecord struct {
 }
 
 func (st *regionState) ofKind(kind RecordKind) []keyedRecord {
-	candidates := st.facts[kind]
+	candidates := st.byKind[kind]
 	records := make([]keyedRecord, 0, len(candidates))
 	if kind == RecordSet || kind == RecordHealth {
 		candidates = st.records

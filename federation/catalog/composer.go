@@ -32,6 +32,7 @@ type composer struct {
 
 // serve first adds to d.services every service that a change affects indirectly, such as one whose route leads to a changed
 // backend. It then rebuilds what clients see of all those services.
+// The subjects of a route or policy are the services that it governs. A route's subject is also called its parent.
 func (m *composer) serve(d *dirty, rules *ExportRules, cond *Conditions, now time.Time) {
 	before := m.cond
 	m.rules = rules
@@ -43,7 +44,7 @@ func (m *composer) serve(d *dirty, rules *ExportRules, cond *Conditions, now tim
 		addSubjects(m.traffic.byBackend[traffic.Name(name)], d.services)
 		m.traffic.namespaces.noteCollector(m.traffic.byBackend[traffic.Name(name)])
 	}
-	if d.everyObject {
+	if d.everyObject { // also revisit the indexed objects, which may no longer exist
 		for k := range m.traffic.decoded {
 			d.objects[k] = struct{}{}
 		}
@@ -57,7 +58,7 @@ func (m *composer) serve(d *dirty, rules *ExportRules, cond *Conditions, now tim
 		m.traffic.update(k, m.objects.find(k), d.services)
 		m.breakers.update(k, m.objects.find(k), m.now, d.services)
 	}
-	if d.ownership || d.rules {
+	if d.ownership || d.rules { // these decide which clusters' routes and policies are accepted
 		for name := range m.traffic.bySubject {
 			d.services[ServiceName(name)] = struct{}{}
 		}
@@ -71,6 +72,7 @@ func (m *composer) serve(d *dirty, rules *ExportRules, cond *Conditions, now tim
 	evacuationsChanged := m.updateEvacuations(d)
 	holdsChanged := m.updateFailback(d)
 	for name := range d.services {
+		// Start with the current version's endpoints. Add routes, a running rollout, demand, and evacuations and failback holds.
 		routed := m.withTraffic(name, m.stableService(name))
 		m.services.setServed(name, m.withExclusions(m.withDemand(m.withRollout(name, routed))))
 	}
@@ -105,6 +107,7 @@ func (m *composer) changedBackends(d *dirty, before *Conditions) []ServiceName {
 }
 
 // exported returns a service without its unexported sets, or nil if no set remains.
+// An unexported set is published only as a backend of routes. Clients cannot look it up by name.
 func (m *composer) exported(name ServiceName) *Service {
 	s := m.inService(name)
 	unexported := func(b Backend) bool { return b.Set.Unexported }
@@ -132,7 +135,7 @@ func (m *composer) withTraffic(name ServiceName, s *Service) *Service {
 		delete(m.traffic.statuses, name)
 		return s
 	}
-	versions := map[traffic.Target]*Service{}
+	versions := map[traffic.Target]*Service{} // the endpoints of each route backend that Merge asks for
 	config, statuses := traffic.Merge(traffic.Input{
 		Name: traffic.Name(name), Service: m.describe(s), Objects: objects, Owns: m.records.mayWrite, Rollout: m.grantedRollout(name),
 		Defaults: defaults,
@@ -148,7 +151,7 @@ func (m *composer) withTraffic(name ServiceName, s *Service) *Service {
 			}
 			backend := m.describe(versions[t])
 			if backend != nil && m.awaitsSidecars(name, versions[t]) {
-				backend.Identified = true
+				backend.Identified = true // it has no pods yet, and will get its mTLS identity from their sidecars
 			}
 			return backend
 		},
@@ -176,7 +179,7 @@ func (m *composer) withTraffic(name ServiceName, s *Service) *Service {
 // version returns the endpoints of the route backend t that may serve requests to parent, the service that clients call, or nil.
 func (m *composer) version(parent *Service, t traffic.Target) *Service {
 	name := ServiceName(t.Service)
-	backend := cmp.Or(m.activeBackend(name), m.inService(name))
+	backend := cmp.Or(m.activeBackend(name), m.inService(name)) // a finished rollout replaces the endpoints of a name
 	if name == parent.Name {
 		backend = parent
 	}

@@ -22,21 +22,21 @@ func (c *Catalog) buildConditions(d *dirty) *Conditions {
 		ClusterRegion: map[string]string{},
 		Topology:      c.gateways.topology,
 	}
-	places := map[Locality]struct{}{}
+	localities := map[Locality]struct{}{}
 	for region, st := range c.records.regions {
 		if c.records.removed(region, st) {
 			continue
 		}
 		cond.Reach[region] = c.reach.Regions[region]
-		for l := range st.places {
-			places[l] = struct{}{}
+		for l := range st.localities {
+			localities[l] = struct{}{}
 		}
-		for _, r := range st.facts[RecordCluster] {
+		for _, r := range st.byKind[RecordCluster] {
 			c.noteCluster(region, r, cond)
 		}
 	}
 	cond.Reach[c.region] = Reachable
-	cond.Localities = slices.SortedFunc(maps.Keys(places), Locality.Compare)
+	cond.Localities = slices.SortedFunc(maps.Keys(localities), Locality.Compare)
 	cond.Distances = c.distances()
 	if d.affectsKinds(KindPolicy, KindClusterPolicy) {
 		c.notePolicies(cond)
@@ -45,7 +45,7 @@ func (c *Catalog) buildConditions(d *dirty) *Conditions {
 		cond.Spreads = c.cond.Spreads
 	}
 	if d.affectsKinds(serverPolicyKinds...) {
-		d.mtls = true
+		d.mtls = true // tells the later steps of settle that the mTLS policies were rebuilt
 		c.noteDefaults(cond)
 		c.noteMTLS(cond)
 		c.noteAccess(slices.Concat(c.objects.ofKind(KindAccessPolicy), c.objects.ofKind(KindClusterAccessPolicy), c.objects.ofKind(KindClusterMTLS)), cond)
@@ -64,7 +64,7 @@ func (c *Catalog) noteCluster(region string, r *Record, cond *Conditions) {
 	}
 	prefixes := r.Cluster.Prefixes
 	if c.gateways.topology.Remote(region) {
-		prefixes = nil
+		prefixes = nil // addresses in another network say nothing about this replica's clients
 	}
 	// Until the registry is known, mayWrite accepts every region, so two regions can claim the same cluster.
 	if other, known := cond.ClusterRegion[r.Cluster.Name]; !known || c.takesPrecedence(Locality{Region: region}, Locality{Region: other}) {
@@ -139,10 +139,10 @@ type objectVersionKey struct {
 // after its duration on this replica's clock in case the writer's clock is ahead.
 func (c *Catalog) evacuating(o *Object, e Evacuation) bool {
 	id := objectVersionKey{o.ObjectKey, o.Version}
-	first, ok := c.seen[id]
+	first, ok := c.evacuationsSeen[id]
 	if !ok {
 		first = c.now
-		c.seen[id] = first
+		c.evacuationsSeen[id] = first
 	}
 	return c.now.Before(e.Until()) && c.now.Before(first.Add(time.Duration(e.Duration)))
 }

@@ -16,6 +16,7 @@ func (a *acceptedObjects) repeatsWinner(holder string, old, next *Record) bool {
 	if winner == nil || winner.Version != next.Object.Version {
 		return false
 	}
+	// If the replaced copy was the winner itself, or newer than it, the winner must be chosen again.
 	return old == nil || old.Object != winner && old.Object.Version.Compare(winner.Version) <= 0
 }
 
@@ -31,9 +32,9 @@ func (c *Catalog) UnadoptedObjects(holder string, local Version) (objects []Obje
 	}
 	var stored map[RecordKey]*Record
 	if own := c.records.regions[c.region]; own != nil && own.version == local {
-		stored = own.facts[RecordObject]
+		stored = own.byKind[RecordObject]
 	}
-	for k, r := range remote.facts[RecordObject] {
+	for k, r := range remote.byKind[RecordObject] {
 		if adopted := stored[k]; adopted == nil || adopted.Object.Version != r.Object.Version || r.Object.Deleted {
 			objects = append(objects, *r.Object)
 		}

@@ -96,13 +96,14 @@ func withStrictPorts(s *Service, written *MTLS, set *defaults.Set) *MTLS {
 	var added []uint16
 	for _, b := range s.Backends {
 		if len(b.Set.Identities) == 0 {
-			continue
+			continue // without a declared identity, only sidecars can serve mTLS
 		}
 		onlySidecars := b.Set.HasSidecars() && !slices.ContainsFunc(b.Set.Endpoints, lacksSidecar)
 		if onlySidecars {
 			continue
 		}
 		for _, p := range b.Set.Ports {
+			// A redirected port stays plaintext: its clients are sent to another port, which has mTLS.
 			if p.Protocol != TCP || written.Covers(p) || policy.Redirect[p.Number] != 0 {
 				continue
 			}
@@ -112,7 +113,7 @@ func withStrictPorts(s *Service, written *MTLS, set *defaults.Set) *MTLS {
 			}
 			added = append(added, p.Number)
 			if written == nil {
-				policy.Default = d.By
+				policy.Default = d.By // records which default caused the policy
 			}
 		}
 	}

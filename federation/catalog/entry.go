@@ -10,9 +10,9 @@ import (
 
 // serviceTable holds the services by name, and indexes them by the clusters that publish them.
 type serviceTable struct {
-	entries map[ServiceName]*serviceEntry
-	ordered atomic.Pointer[[]*serviceEntry] // see [serviceTable.orderedEntries]
-	places  servicesByCluster
+	entries   map[ServiceName]*serviceEntry
+	ordered   atomic.Pointer[[]*serviceEntry] // see [serviceTable.orderedEntries]
+	byCluster servicesByCluster
 }
 
 // serviceEntry is everything that the catalog holds under one service name.
@@ -105,7 +105,7 @@ func (table *serviceTable) served(name ServiceName) *Service {
 func (table *serviceTable) setServed(name ServiceName, s *Service) {
 	e := table.entries[name]
 	switch {
-	case s != nil && e == nil:
+	case s != nil && e == nil: // a rollout can serve another service's endpoints under a name without sets
 		table.entry(name).served = s
 	case e == nil: // nothing to store or to remove
 	case s != nil || len(e.sets) > 0:
@@ -144,7 +144,7 @@ func (c *Catalog) publish(e *serviceEntry) {
 	backends := c.mergeBackends(e, refused, old.Backends)
 	switch {
 	case !slices.EqualFunc(backends, old.Backends, sameSet):
-		c.services.places.move(e.name, old.Backends, backends)
+		c.services.byCluster.move(e.name, old.Backends, backends)
 		e.published = serviceOf(e.name, backends)
 	case !slices.EqualFunc(backends, old.Backends, sameState):
 		next := *old // the properties depend only on the sets

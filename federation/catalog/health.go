@@ -130,7 +130,7 @@ func (c *Catalog) confirm(region string, cl *Cluster, d *dirty) {
 			c.services.touchSet(SetKey{cl.Name, k.service}, d)
 		}
 	}
-	if before > smallMap && len(o.changes) <= before/2 {
+	if before > smallMap && len(o.changes) <= before/2 { // at least half of a large map was deleted
 		o.changes = maps.Collect(maps.All(o.changes)) // a map never shrinks by itself
 	}
 }
@@ -208,6 +208,7 @@ func (c *Catalog) Advance(now time.Time) {
 		}
 	}
 	c.composer.breakers.expire(now, dirty.services)
+	// An evacuation ends at its wall-clock time (first loop), or when its duration has passed on this replica (second loop).
 	for _, e := range c.cond.Evacuations {
 		if !now.Before(e.Until()) {
 			dirty.conditions = true
@@ -218,9 +219,9 @@ func (c *Catalog) Advance(now time.Time) {
 			dirty.conditions = true
 		}
 	}
-	for id, first := range c.seen {
+	for id, first := range c.evacuationsSeen {
 		if now.Sub(first) > maxEvacuation {
-			delete(c.seen, id)
+			delete(c.evacuationsSeen, id)
 		}
 	}
 	c.rebuildExisting(dirty)

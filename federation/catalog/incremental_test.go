@@ -148,7 +148,7 @@ type catalogView struct {
 }
 
 func viewOf(c *Catalog) catalogView {
-	v := catalogView{map[ServiceName]*Service{}, c.Conditions(), slices.Concat(c.Objects()), c.Refusals(), c.HealthDigests(), map[string]int{}, fmt.Sprint(c.services.places)}
+	v := catalogView{map[ServiceName]*Service{}, c.Conditions(), slices.Concat(c.Objects()), c.Refusals(), c.HealthDigests(), map[string]int{}, fmt.Sprint(c.services.byCluster)}
 	for _, s := range c.Services() {
 		v.Services[s.Name] = s
 	}
@@ -162,7 +162,7 @@ func viewOf(c *Catalog) catalogView {
 func rebuildEverything(c *Catalog, now time.Time) {
 	d := newDirty()
 	d.conditions, d.everyObject, d.rules = true, true, true
-	c.services.places = servicesByCluster{}
+	c.services.byCluster = servicesByCluster{}
 	c.services.ordered.Store(nil)
 	for name, e := range c.services.entries {
 		e.published, e.served, d.services[name] = nil, nil, struct{}{}

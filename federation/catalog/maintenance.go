@@ -87,7 +87,7 @@ func readMaintenance(o *Object) *maintenance.Entry {
 // touchSelected marks a service for rebuilding if an entry of the index selects one of its endpoints.
 func (m *composer) touchSelected(index maintenance.Index, d *dirty) {
 	for cluster, entries := range index {
-		for region, clusters := range m.services.places {
+		for region, clusters := range m.services.byCluster {
 			for name := range clusters[cluster] {
 				if set := m.services.accepted(region, SetKey{cluster, name}); set != nil && selectsAny(entries, set) {
 					d.services[name] = struct{}{}

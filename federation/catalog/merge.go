@@ -77,7 +77,7 @@ func (c *Catalog) replace(region string, k RecordKey, old, next *Record, d *dirt
 		o := cmp.Or(next, old).Object
 		isLocalRegionTrust := region == c.region && o.ObjectKey == ObjectKey{KindRegionTrust, region}
 		d.everyObject = d.everyObject || isLocalRegionTrust
-		if !c.objects.repeatsWinner(region, old, next) {
+		if !c.objects.repeatsWinner(region, old, next) { // skips a forwarded copy of the version that is already in effect
 			d.objects[o.ObjectKey] = struct{}{}
 		}
 		d.tombstones = d.tombstones || o.Deleted
@@ -91,7 +91,7 @@ func (st *regionState) put(k RecordKey, r *Record) {
 	st.size.add(r, 1)
 	if r == nil {
 		delete(st.records, k)
-		delete(st.facts[k.Kind()], k)
+		delete(st.byKind[k.Kind()], k)
 		return
 	}
 	st.records[k] = r
@@ -99,22 +99,22 @@ func (st *regionState) put(k RecordKey, r *Record) {
 	if kind == RecordSet || kind == RecordHealth {
 		return
 	}
-	if st.facts[kind] == nil {
-		st.facts[kind] = map[RecordKey]*Record{}
+	if st.byKind[kind] == nil {
+		st.byKind[kind] = map[RecordKey]*Record{}
 	}
-	st.facts[kind][k] = r
+	st.byKind[kind][k] = r
 }
 
 func (st *regionState) addLocality(l Locality, d *dirty) {
-	known := len(st.places)
-	st.places[l]++
-	d.conditions = d.conditions || len(st.places) > known
+	known := len(st.localities)
+	st.localities[l]++
+	d.conditions = d.conditions || len(st.localities) > known
 }
 
 func (st *regionState) removeLocality(l Locality, d *dirty) {
-	st.places[l]--
-	if st.places[l] <= 0 {
-		delete(st.places, l)
+	st.localities[l]--
+	if st.localities[l] <= 0 {
+		delete(st.localities, l)
 		d.conditions = true
 	}
 }
@@ -122,7 +122,7 @@ func (st *regionState) removeLocality(l Locality, d *dirty) {
 func (c *Catalog) replaceSet(region string, st *regionState, old, next *Record, d *dirty) {
 	k := cmp.Or(next, old).Set.SetKey
 	d.services[k.Service] = struct{}{}
-	if next != nil {
+	if next != nil { // add before removing, so that a locality that stays never drops to 0 and rebuilds the conditions
 		for i := range next.Set.Endpoints {
 			st.addLocality(Locality{Region: region, Zone: next.Set.Endpoints[i].Zone}, d)
 		}
@@ -165,6 +165,8 @@ func (c *Catalog) replaceCluster(region string, old, next *Record, d *dirty) {
 }
 
 // settle rebuilds what is dirty and tells the watchers.
+// Each step uses the results of earlier ones, and may add to d: the authority region and the objects in effect, cluster
+// ownership and export rules, the paths to other networks, the merged services, the conditions, and what clients see.
 func (c *Catalog) settle(d *dirty) {
 	c.records.moveAuthority(d)
 	c.objects.mergeObjects(d)
@@ -193,7 +195,7 @@ func (c *Catalog) settle(d *dirty) {
 	c.composer.serve(d, c.rules, c.cond, c.now)
 	if d.conditions || len(d.services) > 0 {
 		for w := range c.watches {
-			w.note(d, max(maxNoted, len(c.services.entries)/2))
+			w.note(d, max(maxNoted, len(c.services.entries)/2)) // above this many services, a watch reports "all"
 		}
 	}
 }
@@ -221,7 +223,7 @@ func (c *Catalog) effectiveHealth(region string, set *EndpointSet) (out, reporte
 	for i := range set.Endpoints {
 		e := &set.Endpoints[i]
 		h := e.Health
-		if h == Draining && set.Check != nil {
+		if h == Draining && set.Check != nil { // without a check, the changes below come from the source itself
 			out[i] = h
 			continue
 		}

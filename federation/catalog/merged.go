@@ -69,7 +69,7 @@ func (a *acceptedObjects) mergeObjects(d *dirty) {
 	if d.everyObject {
 		a.objects = newObjects()
 		for _, st := range a.records.regions {
-			for _, r := range st.facts[RecordObject] {
+			for _, r := range st.byKind[RecordObject] {
 				d.objects[r.Object.ObjectKey] = struct{}{}
 			}
 		}

@@ -29,6 +29,7 @@ func (c *Catalog) SetAuthority(region string) {
 	}
 }
 
+// moveAuthority switches to nextAuthority once its registry has arrived, or at once if there is no old registry to keep.
 func (rs *regionRecords) moveAuthority(d *dirty) {
 	if rs.nextAuthority != rs.authority && (rs.hasRegistry(rs.nextAuthority) || !rs.hasRegistry(rs.authority)) {
 		rs.authority = rs.nextAuthority
@@ -40,7 +41,7 @@ func (rs *regionRecords) moveAuthority(d *dirty) {
 
 func (rs *regionRecords) hasRegistry(region string) bool {
 	st := rs.regions[region]
-	return st != nil && len(st.facts[RecordRegion]) > 0
+	return st != nil && len(st.byKind[RecordRegion]) > 0
 }
 
 // mayWrite reports whether the registry assigns the cluster to the region. Until the registry is known, it is always true.
@@ -49,7 +50,7 @@ func (rs *regionRecords) mayWrite(region, cluster string) bool {
 		return true
 	}
 	rec := rs.regions[rs.authority].records[key(RecordRegion, region)]
-	if rec == nil {
+	if rec == nil { // of the regions that the registry does not list, only these two are accepted
 		return region == rs.region || region == rs.authority
 	}
 	if st := rs.regions[region]; rec.Region.Removed && st != nil && rs.removed(region, st) {

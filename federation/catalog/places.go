@@ -56,7 +56,7 @@ func (c *Catalog) Backends(region, cluster string) []Backend {
 }
 
 func (table *serviceTable) backends(region, cluster string) []Backend {
-	names := table.places[region][cluster]
+	names := table.byCluster[region][cluster]
 	out := make([]Backend, 0, len(names))
 	for name := range names {
 		for _, b := range table.published(name).Backends {
@@ -72,8 +72,8 @@ func (table *serviceTable) backends(region, cluster string) []Backend {
 func (c *Catalog) Exporting(region string) []string {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	out := make([]string, 0, len(c.services.places[region]))
-	out = slices.AppendSeq(out, maps.Keys(c.services.places[region]))
+	out := make([]string, 0, len(c.services.byCluster[region]))
+	out = slices.AppendSeq(out, maps.Keys(c.services.byCluster[region]))
 	return out
 }
 
@@ -85,13 +85,13 @@ func (rs *regionRecords) exports(region, cluster string, service ServiceName, en
 
 // touchCluster marks all services of a cluster for rebuilding, because their health or staleness may have changed.
 func (table *serviceTable) touchCluster(region, cluster string, d *dirty) {
-	for name := range table.places[region][cluster] {
+	for name := range table.byCluster[region][cluster] {
 		table.touchSet(SetKey{cluster, name}, d)
 	}
 }
 
 func (table *serviceTable) touchRegion(region string, d *dirty) {
-	for cluster := range table.places[region] {
+	for cluster := range table.byCluster[region] {
 		table.touchCluster(region, cluster, d)
 	}
 }

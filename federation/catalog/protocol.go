@@ -15,9 +15,10 @@ const NetworkProtocol = 10
 
 // ProtocolFor is like [ObjectKind.Protocol], but returns a higher protocol if the spec uses a newer field or value.
 func (k ObjectKind) ProtocolFor(spec []byte) int {
-	if k == "machine" && hasMachineScope(spec) {
+	if k == "machine" && hasMachineScope(spec) { // a machine's join token
 		return machineProtocol
 	}
+	// kindindex lists the protocol that each field requires. A cluster's policy has an operator's fields, under the key "policy".
 	if k == KindClusterPolicy {
 		if required := kindindex.Stored[string(KindPolicy)].Fields.Protocol(spec, "policy"); required >= kindindex.FailoverProtocol {
 			return required
@@ -27,7 +28,7 @@ func (k ObjectKind) ProtocolFor(spec []byte) int {
 	}
 	entry := kindindex.Stored[string(k)]
 	required := max(k.Protocol(), entry.Fields.Protocol(spec, "spec"))
-	if entry.Values != nil {
+	if entry.Values != nil { // the kind has newer values in older fields
 		return max(required, entry.Values(string(k), spec))
 	}
 	return required

@@ -81,8 +81,8 @@ func (c *Catalog) reloadExportRules(d *dirty) {
 			rules[o.Name] = r
 		}
 	}
-	if d.ownership || !reflect.DeepEqual(rules, c.written) {
-		c.rules, c.written = NewExportRules(rules), rules
+	if d.ownership || !reflect.DeepEqual(rules, c.ruleSpecs) {
+		c.rules, c.ruleSpecs = NewExportRules(rules), rules
 		for name, e := range c.services.entries {
 			if !slices.EqualFunc(c.refusedSets(e), c.refusals.byName[name], sameRefusal) {
 				d.services[name] = struct{}{}

@@ -21,12 +21,12 @@ func (c *Catalog) Reset(s Snapshot, now time.Time) error {
 	}
 	dirty := newDirty()
 	dirty.conditions = true
-	dirty.ownership = s.Region == c.records.authority
+	dirty.ownership = s.Region == c.records.authority // the authority's records say which region owns each cluster
 	dirty.everyObject = dirty.ownership || c.changesAcceptance(&s, old)
 	next := newRegionState(s.Version, len(s.Records))
 	next.partial = s.Partial
 	if old != nil {
-		next.places = old.places
+		next.localities = old.localities // replace adjusts these counts only for the records that change
 	}
 	c.records.regions[s.Region] = next
 	for i := range s.Records {

@@ -24,24 +24,25 @@ func (m *composer) routedRollout(backend ServiceName) *canary.View {
 // splits of a new configuration. It adds the endpoints of those versions to versions.
 func (m *composer) followRollouts(parent *Service, config *traffic.Config, versions map[traffic.Target]*Service) {
 	type division struct {
-		stable, next traffic.Name
-		percent      uint32
+		stable, next traffic.Name // the old and the new version
+		percent      uint32       // the share of next
 	}
 	divisions := map[traffic.Target]division{}
 	endpoints := map[traffic.Target]*Service{}
 	for _, t := range config.Targets() {
 		name := ServiceName(t.Service)
-		v := m.routedRollout(name)
-		if v == nil || name == parent.Name {
+		rollout := m.routedRollout(name)
+		if rollout == nil || name == parent.Name {
 			continue
 		}
-		next := m.versionAmong(parent, t, m.permittedBackend(name, v.To()))
+		// The new version's endpoints that this route may use. Without any, the backend stays undivided.
+		next := m.versionAmong(parent, t, m.permittedBackend(name, rollout.To()))
 		if next == nil {
 			continue
 		}
-		divisions[t] = division{v.From, v.To(), uint32(v.Percent(m.records.region))}
-		endpoints[traffic.Target{Service: v.From, Cluster: t.Cluster}] = renamed(versions[t], ServiceName(v.From))
-		endpoints[traffic.Target{Service: v.To(), Cluster: t.Cluster}] = renamed(next, ServiceName(v.To()))
+		divisions[t] = division{rollout.From, rollout.To(), uint32(rollout.Percent(m.records.region))}
+		endpoints[traffic.Target{Service: rollout.From, Cluster: t.Cluster}] = renamed(versions[t], ServiceName(rollout.From))
+		endpoints[traffic.Target{Service: rollout.To(), Cluster: t.Cluster}] = renamed(next, ServiceName(rollout.To()))
 	}
 	if len(divisions) == 0 {
 		return

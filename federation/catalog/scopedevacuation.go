@@ -66,6 +66,7 @@ func (e ScopedEvacuation) Validate() error {
 }
 
 // share returns the part of its traffic that the scope has lost after some time. It changes in 20 steps.
+// The ramp leads from From to Target, and the return from Target to 0. Shape.Share is 100 % at Target, and 0 at the other end.
 func (e ScopedEvacuation) share(elapsed time.Duration) uint32 {
 	from := int64(0)
 	if e.Shape.Phase(elapsed) == PhaseRamp {

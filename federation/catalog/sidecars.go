@@ -18,7 +18,7 @@ func (s *EndpointSet) HasSidecars() bool {
 // ValidateSidecars reports whether each [Endpoint.Sidecar] is empty or the name of a service account.
 func (s *EndpointSet) ValidateSidecars() error {
 	for _, account := range s.sidecarAccounts() {
-		if ValidateIdentities("namespace/"+account) != nil {
+		if ValidateIdentities("namespace/"+account) != nil { // any valid namespace will do
 			return fmt.Errorf("sidecar %.100q: expected the name of a service account", account)
 		}
 	}
@@ -59,6 +59,7 @@ func lacksSidecar(e Endpoint) bool { return e.Sidecar == "" }
 
 // awaitsSidecars reports whether version, a backend of a route of parent, has no pods yet, while parent requires mTLS and uses
 // sidecars for its identities. The backend gets an identity only with its first pod, so it must not be rejected for having none.
+// A policy records only declared identities, so an empty list means that the parent relies on sidecars.
 func (m *composer) awaitsSidecars(parent ServiceName, version *Service) bool {
 	policy := m.cond.MTLS[parent.String()]
 	hasEndpoints := func(b Backend) bool { return len(b.Set.Endpoints) > 0 }

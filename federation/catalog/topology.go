@@ -204,7 +204,7 @@ func (c *Catalog) buildTopology() *Topology {
 // networkOf returns the network that a region's replicas name. They all name the same, and a region
 // publishes its first replica before any service.
 func (rs *regionRecords) networkOf(region string, st *regionState) string {
-	for _, r := range st.facts[RecordReplica] {
+	for _, r := range st.byKind[RecordReplica] {
 		return r.Replica.NetworkName()
 	}
 	if entry := rs.registered(region); entry != nil && entry.Seed != nil {
