@@ -11,10 +11,10 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/token"
-"github.com/federator/federator/internal/test/must"
 )
 
 func newPlaceIn(t *testing.T, network, region, name string) Place {

@@ -19,11 +19,11 @@ import (
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/token"
-"github.com/federator/federator/internal/test/must"
 )
 
 // This file has the clients for revocation_test.go. Each keeps one connection and never reconnects, so that a test sees

@@ -18,10 +18,10 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
-"github.com/federator/federator/internal/test/must"
 )
 
 // These tests prove "How fast access ends" in docs/security.md. Every client uses one connection,

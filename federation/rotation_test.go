@@ -17,10 +17,10 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
-"github.com/federator/federator/internal/test/must"
 )
 
 // initAt creates a trust domain at the given time. It returns the running replica a of the authority region west, and the

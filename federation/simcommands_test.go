@@ -14,8 +14,8 @@ import (
 	"github.com/federator/federator/federation/operator"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
-"github.com/federator/federator/internal/test/must"
 )
 
 // simLedger records the operator commands that the replicas of a simulated federation have acknowledged. This file runs those

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/replication"
-"github.com/federator/federator/internal/test/must"
 )
 
 // This file has the invariants of a simFederation. After all faults have ended, the replicas must agree (disagreement), and
