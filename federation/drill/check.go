@@ -92,9 +92,10 @@ type ruleResult struct {
 // report what would be left.
 func (ev *evaluator) rules(s *catalog.Service) ruleResult {
 	if ev.drill.Kind == catalog.DrillIsolate || ev.drill.Kind == catalog.DrillFault {
-		return ruleResult{}
+		return ruleResult{} // these kinds take no endpoints away
 	}
 	safety := locality.Safety(locality.Input{Service: s, Conditions: ev.forced})
+	// A service skips even a forced drill if no available endpoint would be left. safety.Drill is the drill that it follows, if any.
 	if why, skipped := safety.SetAside(ev.drill.ID); skipped && safety.Drill == nil {
 		backends := locality.AllBackends(s)
 		if !hasEndpointsOutside(backends, ev.drill.Scope) {
@@ -167,7 +168,7 @@ func (ev *evaluator) scope() []Finding {
 	case s.Service != (catalog.ServiceName{}) && !slices.ContainsFunc(ev.world.Services, isDrilled):
 		return missing("there is no such service", "list the services with: federator services")
 	case ev.drill.Kind == catalog.DrillIsolate:
-		return nil
+		return nil // an isolation cuts off replicas, so it has an effect even without services
 	}
 	return missing("it has no endpoints, so the drill would have no effect",
 		"see where services run with: federator services, federator endpoints NAMESPACE/NAME")
@@ -194,7 +195,7 @@ func (ev *evaluator) overlappingDrills() []Finding {
 	return out
 }
 
-// regions finds real failures, and evacuations.
+// regions finds real failures, and evacuations. If the local region is isolated, one finding stands for all unreachable regions.
 func (ev *evaluator) regions() []Finding {
 	c, scope := ev.before, ev.drill.Scope.Region
 	var out []Finding
@@ -324,7 +325,8 @@ func (ev *evaluator) isolation() []Finding {
 // unreachedFault warns of a fault that no measured request would meet.
 func (ev *evaluator) unreachedFault() []Finding {
 	s := ev.drill.Scope
-	if ev.drill.Kind != catalog.DrillFault || len(ev.clientRegions) == 0 || ev.affected == 0 || ev.world.Traffic[s.Service][s.Region] > 0 {
+	calledByCheck := len(ev.clientRegions) == 0
+	if ev.drill.Kind != catalog.DrillFault || calledByCheck || ev.affected == 0 || ev.world.Traffic[s.Service][s.Region] > 0 {
 		return nil
 	}
 	return []Finding{{Code: NoXDSTraffic, Severity: Warns, Subject: "service " + s.Service.String(),

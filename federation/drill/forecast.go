@@ -57,7 +57,7 @@ func (ev *evaluator) measuredServices(groups []Group) (count int, perSecond floa
 	return count, perSecond
 }
 
-// forecast returns the load of each region over all groups, and sets the Load of each group.
+// forecast returns the load of each region over all groups (of equally affected services), and sets each Group.Load.
 //
 // Each client region of each service counts with its measured request rate. A service without
 // measurements counts like the average measured one, with the same rate from every region.
@@ -66,12 +66,12 @@ func (ev *evaluator) forecast(groups []Group) []Load {
 	if count == 0 {
 		return meanLoad(groups)
 	}
-	assumed := perSecond / float64(count*len(ev.clientRegions))
+	assumed := perSecond / float64(count*len(ev.clientRegions)) // requests per second, for one service and one client region
 	var clients []Client
 	var weights []float64
 	for i := range groups {
 		g := &groups[i]
-		byRegion := make([]float64, len(ev.clientRegions))
+		byRegion := make([]float64, len(ev.clientRegions)) // requests per second, in the order of g.Clients
 		for _, service := range g.Services {
 			rates, total := ev.measured(service)
 			for k, rate := range rates {

@@ -37,25 +37,26 @@ func (ev *evaluator) overloads() []Finding {
 		if !ev.concerns(s) {
 			continue
 		}
-		fills := whatif.Overloads(s, during)
-		if len(fills) == 0 || slices.Equal(fills, whatif.Overloads(s, ev.before)) { // the drill would not be the cause
+		overloaded := whatif.Overloads(s, during)
+		if len(overloaded) == 0 || slices.Equal(overloaded, whatif.Overloads(s, ev.before)) { // the drill would not be the cause
 			continue
 		}
 		out = append(out, Finding{Code: overload, Severity: Blocks, Subject: "service " + s.Name.String(), Count: 1,
-			Found: whatif.DescribeOverload(fills),
+			Found: whatif.DescribeOverload(overloaded),
 			Do:    "add endpoints first; to see how many each cluster needs, run: federator what-if --service " + s.Name.String()})
 	}
 	return limitFindings(out)
 }
 
 // crowding returns a warning if a service's traffic would move to far fewer endpoints, or "". loads are those of the service.
+// It is the fallback for services that overloads cannot judge, and takes the sum of the endpoints' weights as their capacity.
 func (ev *evaluator) crowding(s *catalog.Service, loads []Load) string {
 	if ev.drill.Kind != catalog.DrillEvacuate || len(loads) == 0 || whatif.HasDemand(s, ev.before) {
 		return ""
 	}
-	type size struct{ count, weight float64 }
-	var inside size
-	outside := map[string]size{}
+	type size struct{ count, weight float64 } // of the available endpoints
+	var inside size                           // in the drill's scope
+	outside := map[string]size{}              // by region
 	backends := locality.AllBackends(s)
 	for i := range backends {
 		b := &backends[i]
@@ -70,7 +71,7 @@ func (ev *evaluator) crowding(s *catalog.Service, loads []Load) string {
 			}
 		}
 	}
-	moved := float64((&Group{Load: loads}).moved())
+	moved := float64((&Group{Load: loads}).moved()) // in parts per million, like l.Before and l.After
 	worst, text := 0.0, ""
 	for _, l := range loads {
 		receiver := outside[l.Place]

@@ -12,7 +12,8 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
-// This file turns the samples of a [Report] into the charts of its HTML page.
+// This file turns the samples of a [Report] into the charts of its HTML page. Each region's samples are consecutive buckets of
+// length Step. A bucket counts DNS answers: Named by the region that they pointed to, and Scope those into the drill's scope.
 
 // maxColours is how many regions beside the drilled one have a colour of their
 // own; the others share one.
@@ -116,7 +117,7 @@ func (r *Report) sampled() axis {
 			a.to = e.At
 		}
 	}
-	if !a.to.After(a.from) || !near(a.to) {
+	if !a.to.After(a.from) || !near(a.to) { // an axis needs a positive, plausible length
 		a.to = a.from.Add(time.Second)
 	}
 	return a
@@ -134,7 +135,7 @@ func (r *Report) timelineChart(a axis) *chart {
 			if j+1 < len(region.Acks) {
 				to = region.Acks[j+1].At
 			} else if ack.Phase == catalog.PhaseOver {
-				continue
+				continue // this ack only ends the previous bar
 			} else if !r.Ended.IsZero() {
 				to = r.Ended
 			}

@@ -26,6 +26,9 @@ const (
 
 // Report is the result of a drill. Each time comes from the clock of the region that recorded it.
 // Durations are strings such as "1m30s".
+//
+// An evacuation shifts traffic out of its scope (the ramp), keeps it away (the hold), and returns it. Its objective is how long
+// after the ramp answers may still point to the scope.
 type Report struct {
 	ID          string            `json:"id"`
 	Kind        catalog.DrillKind `json:"kind"`
@@ -183,7 +186,7 @@ func (r *RegionReport) tally(t times) (lastLateAnswer time.Time) {
 	return lastLateAnswer
 }
 
-// evaluate passes or fails one region.
+// evaluate passes or fails one region. why collects the reasons to fail. Worse calls fail even a region that sent no samples.
 func (s *Story) evaluate(r *RegionReport, t times, lastLateAnswer time.Time) (Verdict, []string) {
 	why := s.worseCalls(r)
 	switch {
@@ -205,7 +208,7 @@ func (s *Story) evaluate(r *RegionReport, t times, lastLateAnswer time.Time) (Ve
 		why = append(why, fmt.Sprintf("%d of %d xDS requests still went to %s after the objective of %s",
 			r.Tally.LateRequests, r.Tally.TimedRequests, s.Drill.Scope, time.Duration(s.Drill.Objective)))
 	}
-	deadlineInHold := !t.deadline.IsZero() && t.deadline.Before(t.restored)
+	deadlineInHold := !t.deadline.IsZero() && t.deadline.Before(t.restored) // otherwise no answer could have been late
 	switch {
 	case len(why) > 0:
 		return Failed, why

@@ -18,7 +18,8 @@ const (
 	lateRequestPercent = 1
 )
 
-// tallyRequests counts the requests of one bucket during the drill.
+// tallyRequests counts the requests of the sample bucket between from and to. They are "timed" if the whole bucket lies in the
+// period in which the scope should get no traffic, and also "late" if they still went to the scope.
 func (t *Tally) tallyRequests(counts catalog.RequestCounts, from, to time.Time, drill times) {
 	t.Requests = t.Requests.Plus(counts)
 	if !drill.deadline.IsZero() && !from.Before(drill.deadline.Add(requestGrace)) && !to.After(drill.restored) {
@@ -41,7 +42,7 @@ func (s *Story) evaluateFault(r *RegionReport) (Verdict, []string) {
 	if !slices.ContainsFunc(r.Samples.Buckets, func(b catalog.SampleBucket) bool { return b.Requests.Total > 0 }) {
 		return Unproven, []string{"no xDS client reported a request to " + s.Drill.Scope.Service.String()}
 	}
-	if len(s.Drill.Alarms) == 0 && calljudge.Enforced(&s.Drill.Drill) {
+	if len(s.Drill.Alarms) == 0 && calljudge.Enforced(&s.Drill.Drill) { // the comparison of calls has judged the effect
 		return Passed, []string{"the fault was injected, and no lookup failed"}
 	}
 	if len(s.Drill.Alarms) == 0 {

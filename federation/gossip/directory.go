@@ -111,7 +111,7 @@ func (d *directory) member(n NodeName) bool {
 }
 
 // isLocalReplica reports whether the address may belong to a replica of the local region: it has such a replica's IP address,
-// with any port, and is not the exact address of another region's replica.
+// with any port, and is not the exact address of another region's replica. An isolation drill drops all other packets.
 func (d *directory) isLocalReplica(a netip.AddrPort) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -172,7 +172,7 @@ func (d *directory) udpAddress(a memberlist.Address) string {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	t := d.recorded[name]
-	if resolvedFromHostName := t.Named && t.UDP.IsValid(); resolvedFromHostName || t.UDP == noUDP() {
+	if resolvedFromHostName := t.Named && t.UDP.IsValid(); resolvedFromHostName || t.UDP == noUDP() { // noUDP means TCP only
 		return t.UDP.String()
 	}
 	return a.Addr
@@ -212,7 +212,7 @@ func (d *directory) locate(ctx context.Context, now time.Time, hostport string) 
 func (d *directory) remember(host string, r resolution) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.resolved) > maxWanted {
+	if len(d.resolved) > maxWanted { // any large limit will do; it keeps old host names from piling up
 		clear(d.resolved)
 	}
 	d.resolved[host] = r
@@ -228,5 +228,5 @@ func lookupHost(ctx context.Context, host string) (netip.Addr, error) {
 	}
 	// Prefer IPv4, as a replica does when it chooses its listen address.
 	firstIPv4 := slices.IndexFunc(addrs, func(a netip.Addr) bool { return a.Unmap().Is4() })
-	return addrs[max(firstIPv4, 0)].Unmap(), nil
+	return addrs[max(firstIPv4, 0)].Unmap(), nil // without IPv4, the first address
 }

@@ -64,6 +64,7 @@ func (g *Gossip) detectFailures(now time.Duration) {
 	}
 }
 
+// streamEvidence returns when the region's replication stream last brought bytes, and whether it has caught up.
 func (g *Gossip) streamEvidence(region string) (time.Duration, bool) {
 	last := verdict.Never
 	if t := g.cfg.StreamEvidence(region); !t.IsZero() {
@@ -72,7 +73,8 @@ func (g *Gossip) streamEvidence(region string) (time.Duration, bool) {
 	return last, g.cfg.Synced(region)
 }
 
-// handleHeartbeat processes one decrypted request or reply. via is the tunnel through which it arrived, or nil for UDP.
+// handleHeartbeat processes one decrypted request or reply. via is the tunnel (a TCP stream that carries packets where UDP is
+// blocked) through which it arrived, or nil for UDP.
 func (g *Gossip) handleHeartbeat(plain []byte, from netip.AddrPort, via *tunnel) {
 	now, wallNanos := g.readClocks()
 	if len(plain) < 2 {
@@ -108,8 +110,8 @@ func (g *Gossip) handleHeartbeat(plain []byte, from netip.AddrPort, via *tunnel)
 	}
 }
 
-// answerHeartbeat replies on the path of the request, with at most as many bytes. A peer that has a tunnel sends a UDP request
-// only to test whether UDP works again, so that reply is also sent through the tunnel.
+// answerHeartbeat replies on the path of the request, with at most as many bytes. A peer that has a tunnel uses UDP requests
+// to test whether UDP works again. That reply also goes through the tunnel, so the peer learns which direction is blocked.
 func (g *Gossip) answerHeartbeat(now time.Duration, wallNanos int64, plain []byte, from netip.AddrPort, via *tunnel) {
 	if via == nil && !g.limiter.allow(now, from) { // only UDP needs the limit, because a tunnel's sender cannot be forged
 		g.metrics.drop(dropRate)

@@ -50,7 +50,7 @@ func (g *Gossip) Members() []Member {
 	for i, m := range list {
 		name := NodeName{m.Region, m.Name}
 		m.Gossiping = g.directory.member(name)
-		if t := g.tunnels.to(name); t != nil && !g.tcpOnly(name) {
+		if t := g.tunnels.to(name); t != nil && !g.tcpOnly(name) { // a TCP-only pair expects no UDP, so none is blocked
 			m.LostThere, m.LostHere = t.lost(now)
 		}
 		if m.age < neverAge {

@@ -16,17 +16,17 @@ const (
 	// other replica of its region. A large federation sends fewer; see rate.go.
 	regionRate         = 15.0
 	localHeartbeatRate = 5.0
-	// A region that has not been heard from for doubtAfter is "in doubt", and gets doubtRate times as many heartbeats. They go
+	// A region that has not been heard from for doubtAfter is "in doubt", and gets doubtFactor times as many heartbeats. They go
 	// equally to all its replicas, so that a single surviving replica is found before the region is declared unreachable.
-	doubtAfter = time.Second
-	doubtRate  = 3.0
+	doubtAfter  = time.Second
+	doubtFactor = 3.0
 	// localDeadAfter is how long a live replica of the local region can go without being heard
 	// from.
 	localDeadAfter = 1200 * time.Millisecond
 	// A changed round-trip time is published at most every rttPeriod.
 	rttPeriod = time.Second
 	// maxBurst caps the heartbeats that are due to a region, so that a tick after a pause sends only two. It is above 2 because an
-	// idle tick adds 1.5 to a remainder below 1, and cutting that sum would lower the rate.
+	// tick of 100 ms adds 1.5 at regionRate to a remainder below 1, and cutting that sum would lower the rate.
 	maxBurst = 2.5
 )
 
@@ -43,6 +43,8 @@ func (r Reach) equal(o Reach) bool { return r.Isolated == o.Isolated && maps.Equ
 
 // observer decides which heartbeats are due, and tracks their results. It does no I/O, and takes the time as an argument: now is
 // monotonic and counts from the observer's start, and wallNanos is the wall clock in Unix nanoseconds.
+// It also answers heartbeats. Replies within a region carry summaries: what the replica has heard from each other region.
+// detectFailures adds the siblings' summaries to this replica's results, and lets package verdict decide.
 type observer struct {
 	self  NodeName
 	rules verdict.Rules
@@ -63,13 +65,13 @@ type region struct {
 	name         string
 	peers        []*peer // ordered by name
 	peerSelector peerSelector
-	credit       float64 // the number of heartbeats that are due
-	window       verdict.Window
-	known        time.Duration // when this replica learned of the region
-	replied      time.Duration // the last reply to one of our heartbeats
-	streamed     time.Duration // the last data on the replication stream; reset in a one-way partition
-	dialed       time.Duration // when its replicas were last dialed because of a silence
-	refused      time.Duration // when the last dial began that all its replicas refused
+	credit       float64        // a token bucket: it fills at the heartbeat rate, and each heartbeat costs 1
+	window       verdict.Window // counts the recent heartbeats and replies
+	known        time.Duration  // when this replica learned of the region
+	replied      time.Duration  // the last reply to one of our heartbeats
+	streamed     time.Duration  // the last data on the replication stream; reset if the region cannot hear this one
+	dialed       time.Duration  // when its replicas were last dialed because of a silence
+	refused      time.Duration  // when the last dial began that all its replicas refused
 	state        verdict.State
 	rtt          rttFilter
 	// published is the round-trip time that was last passed to Config.OnRTT, or 0.
@@ -222,6 +224,7 @@ func (o *observer) pause(p verdict.Pause) {
 	o.paused = p.To
 }
 
+// dispatch prepares one heartbeat. summaryBytes reserves room for summaries in the reply, and is 0 for a peer in another region.
 func (o *observer) dispatch(now time.Duration, wallNanos int64, p *peer, summaryBytes int) dispatch {
 	q, lost := p.send(now, wallNanos, o.nonce())
 	q.From, q.Room = o.self, summaryBytes
@@ -347,7 +350,7 @@ func (o *observer) lastHeard(r *region) time.Duration {
 }
 
 // link combines this replica's observations of the region with those of the other live local
-// replicas.
+// replicas. Sent counts the heartbeats since the last sign of life, and the Back fields those in the window that decides recovery.
 func (o *observer) link(now time.Duration, r *region) verdict.Link {
 	l := verdict.Link{Evidence: o.lastHeard(r)}
 	l.Refuses = r.refused > l.Evidence

@@ -33,7 +33,8 @@ type target struct {
 	Named bool
 }
 
-// peer holds the heartbeat state of another replica.
+// peer holds the heartbeat state of another replica. Points in time are durations on the local monotonic clock. An int64 clock
+// is a wall clock in Unix nanoseconds.
 type peer struct {
 	target
 	lastHeard time.Duration // the time of the last reply, or verdict.Never
@@ -41,8 +42,8 @@ type peer struct {
 	skew      skewFilter
 	clock     peerClock
 	seq       uint32
-	sent      [maxOutstanding]sentHeartbeat
-	seen      int64 // the newest timestamp in a request from this peer, to detect replays
+	sent      [maxOutstanding]sentHeartbeat // a ring, indexed by sequence number
+	seen      int64                         // the newest timestamp in a request from this peer, to detect replays
 	// missed counts the heartbeats sent since the last reply. The first of them was sent at
 	// missedAt.
 	missed   int
@@ -134,7 +135,8 @@ func (f *skewFilter) estimate() time.Duration {
 // do not reply are selected less often, so that a failed replica does not dilute the samples.
 // While the whole region has stopped replying (doubt), all peers are selected equally.
 type peerSelector struct {
-	turn, next int
+	turn int // counts the calls of pick
+	next int // the index after which the next search begins
 }
 
 func (r *peerSelector) pick(now time.Duration, peers []*peer, doubt bool) *peer {
@@ -149,6 +151,6 @@ func (r *peerSelector) pick(now time.Duration, peers []*peer, doubt bool) *peer 
 			return p
 		}
 	}
-	r.next = (r.next + 1) % len(peers)
+	r.next = (r.next + 1) % len(peers) // it was the turn of a peer that does not reply, but all peers reply
 	return peers[r.next]
 }

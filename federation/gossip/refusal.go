@@ -25,7 +25,7 @@ func (o *observer) suspects(now time.Duration) (list []suspect) {
 	defer o.mu.Unlock()
 	for _, r := range o.regions {
 		lastHeard := o.lastHeard(r)
-		neverAnswered := lastHeard == r.known // such a region may be about to start
+		neverAnswered := lastHeard == r.known // lastHeard defaults to when the region became known; it may be about to start
 		alreadyDialed := r.dialed > lastHeard
 		if r.state.Silent || neverAnswered || now-lastHeard < dialAfter || alreadyDialed {
 			continue

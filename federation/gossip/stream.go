@@ -55,7 +55,7 @@ func (t *transport) accept() {
 	}
 }
 
-// admit starts to serve a stream unless there are too many.
+// admit starts to serve a stream unless there are too many. The always-open tunnels of TCP-only replicas do not use up the limit.
 func (t *transport) admit(conn net.Conn) {
 	s := &stream{Conn: conn, owner: t}
 	limit := maxStreams + t.tunnels.countAcceptedPermanent()
@@ -87,17 +87,17 @@ func (t *transport) serve(s *stream) {
 		return
 	}
 	switch kind {
-	case kindReliable:
+	case kindReliable: // a request for pending health changes
 		defer s.Close()
 		t.servePull(s)
 		return
-	case kindTunnel:
+	case kindTunnel: // packets from a replica with which UDP does not work
 		defer s.Close()
 		t.serveTunnel(s)
 		return
 	}
 	select {
-	case t.streams <- t.guard(s):
+	case t.streams <- t.guard(s): // kindMemberlist: guard validates the message, and memberlist closes the stream
 	case <-t.ctx.Done():
 		s.Close()
 	}

@@ -30,8 +30,8 @@ const (
 	tunnelTimeout    = 3 * time.Second
 	tunnelRetryDelay = 5 * time.Second
 	// tunnelsAtOnce bounds the attempts that begin together, maxTunnels what is open: it
-	// leaves room for other streams among maxStreams. Permanent tunnels count toward neither
-	// limit, because there is at most one for each known replica.
+	// leaves room for other streams among maxStreams. Permanent tunnels, which replace UDP for a replica behind a TCP load
+	// balancer ("TCP-only"), count toward neither maxTunnels nor maxStreams. There is at most one for each known replica.
 	tunnelsAtOnce = 8
 	maxTunnels    = 64
 	// tunnelQueue bounds the packets that wait for a slow stream. The rest is lost, as it
@@ -165,7 +165,7 @@ func (t *tunnels) countLocked(matches func(*tunnel) bool) (n int) {
 	return n
 }
 
-// add registers a tunnel, or reports that it is redundant. If two replicas open tunnels to
+// add registers a tunnel, or returns false if it is redundant or over the limit. If two replicas open tunnels to
 // each other at once, both keep the one opened by the replica whose name sorts first.
 func (t *tunnels) add(tun *tunnel) bool {
 	t.mu.Lock()

@@ -15,13 +15,13 @@ import (
 func (r *runner) follow(ctx context.Context, moved chan<- federation.Advertise) error {
 	advertised := r.Config.Advertise // an address is "" while it is unknown
 	var previous federation.Advertise
-	for wait.For(ctx, 10*r.pollInterval()) {
+	for wait.For(ctx, 10*r.pollInterval()) { // 20 s by default
 		changed := r.changedAddresses(ctx, advertised)
 		if changed == (federation.Advertise{}) || changed != previous { // two polls in a row must see the same change
 			previous = changed
 			continue
 		}
-		if r.Expose == pod.BySharedLoadBalancer && !r.awaitTurn(ctx) {
+		if r.Expose == pod.BySharedLoadBalancer && !r.awaitTurn(ctx) { // all replicas move then, and must not restart together
 			break
 		}
 		select {

@@ -325,11 +325,12 @@ func retryWithBackoff(ctx context.Context, try func() error, failed func(error, 
 	return err
 }
 
-// serve runs the replica and its inviter. After ctx ends, the replica may keep running briefly to leave its region.
+// serve runs the replica and its inviter, which creates join tokens for new pods and removes members whose pod or volume is gone.
+// After ctx ends, the replica may keep running briefly to leave its region.
 func (r *runner) serve(ctx context.Context) error {
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
-	agent, err := dial(r.Config.Listen.Socket, r.Cluster)
+	agent, err := dial(r.Config.Listen.Socket, r.Cluster) // a client of this same replica
 	if err != nil {
 		return err
 	}

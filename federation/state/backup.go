@@ -193,7 +193,7 @@ func writeFirstSnapshot(dir string, s *State, raftID string) (err error) {
 		return err
 	}
 	only := raft.Configuration{Servers: []raft.Server{server(raftID, raft.Voter)}}
-	sink, err := snaps.Create(raft.SnapshotVersionMax, restoredIndex, 1, only, restoredIndex, discardTransport())
+	sink, err := snaps.Create(raft.SnapshotVersionMax, restoredIndex, 1, only, restoredIndex, discardTransport()) // in term 1
 	if err != nil {
 		return err
 	}

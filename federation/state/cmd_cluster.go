@@ -16,6 +16,7 @@ const (
 	maxPorts     = 128
 )
 
+// One replica of each cluster holds its lease, and publishes its services and their health. Writes with a higher lease term win.
 // Raft grants the lease terms 256, 512 and so on. If the owner in term 256 fails while the region has no Raft leader, another
 // replica takes over with a term from 257 to 511. That outranks the old owner, and is outranked by the next granted lease.
 const leaseStep = 256

@@ -273,6 +273,7 @@ func (c *change) readSpec(key catalog.ObjectKey, into any) bool {
 
 // putRegionalObject writes an object that only this region writes, such as its ballot. Unlike [PutObject], it keeps no history,
 // because no write can conflict, and does not check for clock skew, because it must always be possible to end a drill.
+// The new version must outrank the stored one, and any past deletion whose marker (tombstone) other regions may still hold.
 func (c *change) putRegionalObject(key catalog.ObjectKey, spec any) {
 	var last catalog.ObjectVersion
 	if old, ok := c.get(objectKey(key)); ok {
@@ -285,5 +286,5 @@ func (c *change) putRegionalObject(key catalog.ObjectKey, spec any) {
 		ObjectKey: key, Spec: encodeValue(spec), Actor: c.meta.Actor,
 		Version: catalog.ObjectVersion{Generation: last.Generation + 1, HLC: max(c.meta.Time.UnixNano(), last.HLC+1), Region: c.about.Region},
 	}})
-	c.onCommit(func() { delete(c.allAckedAt, key) })
+	c.onCommit(func() { delete(c.allAckedAt, key) }) // if this replaces a tombstone, forget that all regions had acknowledged it
 }

@@ -12,6 +12,7 @@ import (
 
 // Objects, such as policies, can be written in any region. Every region adopts the newest version that it sees: the last writer
 // wins. A deletion is a version too, called a tombstone. A version's HLC is a hybrid logical clock, in Unix nanoseconds.
+// Each write raises the generation by one, so two different versions with the same generation were written concurrently.
 
 // MaxObjects bounds the objects in one [MergeObjects] command.
 const MaxObjects = 10_000
@@ -81,7 +82,7 @@ func (p *PutObject) apply(c *change) (any, error) {
 		return nil, ErrNotFound.withf("%s does not exist", p.ObjectKey)
 	}
 	if deletion, ok := c.droppedTombstones.get(p.ObjectKey); ok && deletion.Compare(current) > 0 {
-		current = deletion
+		current = deletion // other regions may still hold the tombstone, so the new version must outrank it
 	}
 	now := c.meta.Time.UnixNano()
 	if ahead := time.Duration(current.HLC - now); ahead > MaxClockSkew {
@@ -250,7 +251,7 @@ func mergeVersion(old *catalog.Object, o catalog.Object, self string, regions []
 	case old == nil && tombstoneDropped:
 		// The tombstone was dropped here after all regions acknowledged it. The sender does not know that yet.
 		o.Acks = sortedUnion(o.Acks, regions, []string{self})
-		return o, len(regions) > 0
+		return o, len(regions) > 0 // without the list of regions, the acknowledgements cannot be completed
 	}
 	o.Acks = sortedUnion(o.Acks, []string{self})
 	return o, true
@@ -276,6 +277,7 @@ func (s *State) Adoptable(objects []catalog.Object, regions []string, now time.T
 		}
 		old := s.Object(o.ObjectKey)
 		_, changed := mergeVersion(old, o, s.about.Region, regions, s.tombstoneDropped(o))
+		// In a full history, each recorded conflict could evict another, which would then be proposed again.
 		newConflict := old != nil && len(s.history[o.ObjectKey]) < historyLimit && s.isUnrecordedConflict(old, o)
 		if changed || newConflict {
 			adopt = append(adopt, o)
@@ -315,7 +317,7 @@ func (c *change) dropTombstones(regions []string) []catalog.ObjectKey {
 			}
 			continue
 		}
-		if !inGrace || c.writes[objectKey(key)] != nil { // the grace period starts now
+		if !inGrace || c.writes[objectKey(key)] != nil { // the grace period starts now, or restarts if this command rewrote the tombstone
 			c.onCommit(func() { c.allAckedAt[key] = c.meta.Time })
 			continue
 		}
@@ -327,7 +329,7 @@ func (c *change) dropTombstones(regions []string) []catalog.ObjectKey {
 		c.onCommit(func() {
 			delete(c.allAckedAt, key)
 			delete(c.history, key)
-			c.droppedTombstones.remove(key)
+			c.droppedTombstones.remove(key) // so that put makes it the newest entry, which is evicted last
 			c.droppedTombstones.put(key, o.Version)
 		})
 	}

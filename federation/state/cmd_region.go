@@ -91,12 +91,12 @@ func (e *SetEpoch) apply(c *change) (any, error) {
 	if e.Epoch <= c.about.Epoch {
 		return nil, ErrStale.withf("epoch %d is not above the region's epoch %d; ask the authority region for the next one", e.Epoch, c.about.Epoch)
 	}
-	c.reset = true
+	c.reset = true // no delta leads into a new epoch
 	c.onCommit(func() {
 		c.beginEpoch(e.Epoch)
 		c.about.NeedsEpoch = false
 	})
-	about := c.about
+	about := c.about // the result is returned before onCommit runs, so it gets the same changes here
 	about.Epoch, about.NeedsEpoch = e.Epoch, false
 	return about, nil
 }

@@ -85,11 +85,11 @@ func (r *RegisterRegion) register(c *change) (Issued, error) {
 	next := catalog.Region{Name: r.Region, Epoch: 1, Founder: r.Founder, Intermediate: r.Intermediate, Since: c.meta.Time, Seed: r.Seed}
 	if old := c.Region(r.Region); old != nil {
 		switch {
-		case old.Removed:
+		case old.Removed: // the name is free again
 			next.Epoch = old.Epoch + 1
 		case old.Founder != r.Founder:
 			return Issued{}, ErrRegionTaken.withf("region %s was founded by another replica (key %s); join that region with a token of it, or choose another name", r.Region, old.Founder)
-		default:
+		default: // a retry by the same founder keeps its epoch
 			next = *old
 			if len(r.Intermediate) > 0 {
 				next.Intermediate = r.Intermediate
@@ -115,7 +115,7 @@ func (r *RegisterRegion) restoreRegistryRecord(c *change) (Issued, error) {
 	old := c.Region(r.Region)
 	switch {
 	case old == nil: // the region joined after the backup, so store the given record
-	case old.Authority || old.Epoch > r.Epoch || (old.Epoch == r.Epoch && old.Removed): // the stored record wins
+	case old.Authority || old.Epoch > r.Epoch || (old.Epoch == r.Epoch && old.Removed): // the local region, a newer epoch or a removal wins
 		return Issued{Region: old.Name, Epoch: old.Epoch}, nil
 	case old.Epoch < r.Epoch: // the given record is newer, and replaces the old one
 	default: // the epoch is the same, but the region may have been removed or gained clusters since the backup

@@ -57,11 +57,11 @@ func (p *PutRollout) validate() error {
 }
 
 func (p *PutRollout) apply(c *change) (any, error) {
-	if err := c.checkMayVote(); err != nil {
+	if err := c.checkMayVote(); err != nil { // after a restore, the region may have forgotten how it voted
 		return nil, err
 	}
 	for _, w := range p.Writes {
-		if !strings.HasSuffix(w.Name, "@"+c.about.Region) {
+		if !strings.HasSuffix(w.Name, "@"+c.about.Region) { // each region writes only its own objects, named NAME@REGION
 			return nil, ErrInvalid.withf("%s does not belong to region %s", w.ObjectKey, c.about.Region)
 		}
 		var generation uint64

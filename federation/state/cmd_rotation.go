@@ -91,7 +91,7 @@ func (m *MoveAuthority) apply(c *change) (any, error) {
 	becomesAuthority := m.To == c.about.Region
 	c.onCommit(func() {
 		c.about.Authority = becomesAuthority
-		c.trustGen++
+		c.trustGen++ // the trust list changes either way, so a write that expects the old generation must fail
 	})
 	if !becomesAuthority {
 		for _, r := range c.Regions() {

@@ -29,7 +29,8 @@ func (*PutSets) kind() Type { return TypePutSets }
 
 func (*PutSets) audit() (target, detail string) { return "", "" }
 
-// requiredProtocol returns the protocol of the newest field that the command sets.
+// requiredProtocol returns the protocol of the newest field that the command sets. The checks go from the newest protocol to the
+// oldest, so the first match decides for a set.
 func (p *PutSets) requiredProtocol() int {
 	if p.usesMultipleSources() || slices.ContainsFunc(p.Upserts, func(set catalog.EndpointSet) bool { return len(set.Hosts) > 0 }) {
 		return MachineProtocol
@@ -120,8 +121,8 @@ func (c *change) putSet(set *catalog.EndpointSet) error {
 
 func (c *change) replaceSet(set *catalog.EndpointSet) {
 	old := c.Set(set.SetKey)
-	catalog.SharePorts(set.Endpoints)
-	if c.about.Slots {
+	catalog.SharePorts(set.Endpoints) // saves memory
+	if c.about.Slots {                // a slot is the number by which clients in another network address an endpoint
 		assignSlots(set, old)
 	}
 	c.put(catalog.Record{Set: set})
@@ -173,7 +174,8 @@ func (c *change) putHealth(key catalog.SetKey, health map[string]catalog.Health)
 	c.put(catalog.Record{Health: &catalog.HealthTable{SetKey: key, Health: health}})
 }
 
-// FoldHealth commits health changes that gossip has already spread.
+// FoldHealth commits health changes that gossip has already spread. They go into a table beside each set, and override the
+// health that the source gave. One replica, the owner, observes a cluster's health under a lease with an increasing term.
 type FoldHealth struct {
 	Cluster string `json:"cluster"`
 	// Owner is the replica that observed the changes. With a takeover term, which lies between

@@ -223,7 +223,7 @@ func (r *RedeemToken) retry(c *change, token Token) (any, error) {
 	switch {
 	case admitted != nil && c.Replica(admitted.Name) == nil:
 		return nil, ErrTokenUsed.withf("the token was used, and replica %s was removed since; create a new one with federator token create", admitted.Name)
-	case admitted == nil && c.meta.Time.Sub(token.Redeemed.At) > crossRegionRetryWindow:
+	case admitted == nil && c.meta.Time.Sub(token.Redeemed.At) > crossRegionRetryWindow: // the replica joined another region
 		return nil, ErrTokenUsed.withf("the token was used for another region, %s ago; create a new one with federator token create", c.meta.Time.Sub(token.Redeemed.At).Round(time.Second))
 	}
 	return token.Redeemed, nil

@@ -14,6 +14,8 @@ const maxShared = 1024
 // decoder is a fast path around encoding/json for endpoint sets and health changes, which make up most of a log or snapshot. On
 // any unexpected input it fails, and the caller falls back to encoding/json. Its results share equal names, ports and checks,
 // which is safe because records are immutable. The zero value is ready to use.
+// The fields must come in the order of their struct. expect consumes a required literal, and accept an optional one. A failure is
+// sticky, so only done checks for it.
 type decoder struct {
 	scanner
 

@@ -92,7 +92,7 @@ const savingSnapshot = "write a snapshot"
 
 // watchedSnapshots records failures to create a snapshot; the state machine records later failures.
 // It also records the Raft configuration of every snapshot that is opened, whether to restore
-// it or to send it.
+// it or to send it. A change of the voters must name that configuration's log index, whose entry may have been compacted.
 type watchedSnapshots struct {
 	raft.SnapshotStore
 	diskErrors      *diskErrors

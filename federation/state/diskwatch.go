@@ -107,7 +107,7 @@ func (w *diskWatch) raiseAlarm() {
 	w.changed(true)
 }
 
-// limit returns how long the disk may complete no write. The caller holds the lock.
+// limit returns how long the disk may complete no write: three times its usual latency, within bounds. The caller holds the lock.
 func (w *diskWatch) limit() time.Duration {
 	return min(max(hungAfter, 3*w.secondLongest()), maxHungAfter)
 }
@@ -192,7 +192,7 @@ func (n *Node) probeDisk(store raft.StableStore) {
 			return
 		case <-time.After(min(max(probeEvery, 2*n.watch.latency()), maxHungAfter)):
 		}
-		if n.watch.stalled() == 0 {
+		if n.watch.stalled() == 0 { // a pending write of Raft already tests the disk
 			// Only the duration matters. A disk that refuses writes is reported when Raft has to write.
 			_ = store.SetUint64([]byte("DiskProbe"), 1)
 		}

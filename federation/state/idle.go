@@ -25,6 +25,8 @@ const (
 //   - A heartbeat is overdue. The follower may have restarted, and then needs the commit index. Or the heartbeat's
 //     connection has lost a packet, and the request prevents an election because it takes another connection.
 //   - The leadership ends. Raft stops its heartbeats only when that goroutine has returned.
+//
+// It also splits large requests into batches for slow links, and abandons the remaining batches when the leadership ends.
 type idleTransport struct {
 	*voteTransport
 
@@ -70,6 +72,7 @@ func (t *idleTransport) AppendEntries(
 	return err
 }
 
+// isHeartbeat recognizes the heartbeats of hashicorp/raft, which carry no log position.
 func isHeartbeat(r *raft.AppendEntriesRequest) bool {
 	return r.PrevLogEntry == 0 && r.LeaderCommitIndex == 0 && len(r.Entries) == 0
 }
@@ -84,7 +87,8 @@ func (t *idleTransport) hold(id raft.ServerID, r *raft.AppendEntriesRequest) boo
 	t.mu.Lock()
 	c := t.followers[id]
 	repeats := c != nil && isOnlyCommit(r) && r.Term == c.term && r.PrevLogEntry == c.committed
-	if !repeats || r.PrevLogEntry != t.lastIndex || time.Since(c.lastHeartbeat) >= heartbeatOverdue {
+	atEndOfLog := r.PrevLogEntry == t.lastIndex
+	if !repeats || !atEndOfLog || time.Since(c.lastHeartbeat) >= heartbeatOverdue {
 		t.mu.Unlock()
 		return false
 	}

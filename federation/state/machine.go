@@ -15,12 +15,12 @@ import (
 type machine struct {
 	mu    sync.RWMutex
 	state *State
-	cost  *replayCost
+	cost  *replayCost // measures the log since the last snapshot, to decide when the next one is due
 
 	protocol   int // the newest version of commands that it can run
 	onHalt     func(error)
-	onApplied  func(Type, Result)
-	onSnapshot func(error) // outcome of writing a snapshot
+	onApplied  func(Type, Result) // for metrics
+	onSnapshot func(error)        // outcome of writing a snapshot
 	halted     error
 	changes    subscribers
 	applied    chan struct{} // closed and replaced with every index
@@ -54,7 +54,7 @@ func (m *machine) Apply(entry *raft.Log) any {
 	m.state.applied, result.Index = entry.Index, entry.Index
 	m.cost.add(len(entry.Data))
 	m.wakeIndexWaiters()
-	if delta != nil || env.Type == TypeSetEpoch {
+	if delta != nil || env.Type == TypeSetEpoch { // a new epoch has no delta, but subscribers must read a new snapshot
 		m.changes.signal()
 	}
 	m.onApplied(env.Type, result)
@@ -116,7 +116,7 @@ func (m *machine) Restore(r io.ReadCloser) error {
 	m.state = s
 	snapshotBytes := math.MaxInt64 - source.N
 	recordSnapshot := m.cost.mark()
-	recordSnapshot(snapshotBytes)
+	recordSnapshot(snapshotBytes) // the snapshot covers all entries so far, so none is left to replay
 	m.wakeIndexWaiters()
 	m.changes.signal()
 	return nil

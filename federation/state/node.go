@@ -60,7 +60,7 @@ func (n *Node) start() error {
 		}
 	}
 	halt := make(chan error, 1)
-	n.machine.onHalt = func(err error) { halt <- err } // the machine halts once
+	n.machine.onHalt = func(err error) { halt <- err } // called at most once, at an entry that this release cannot apply
 	n.machine.onSnapshot = func(err error) { n.diskErrors.note(savingSnapshot, err) }
 	n.metrics = newMetrics(n)
 	n.machine.onApplied = n.metrics.countCommand
@@ -82,12 +82,12 @@ func (n *Node) start() error {
 	if err := n.metrics.register(n.opts.Registerer); err != nil {
 		return errors.Join(err, n.raft.Shutdown().Error())
 	}
-	n.wg.Go(func() { n.transport.pass(n.configuration, n.closing) })
-	n.wg.Go(func() { n.leading.follow(notify, n.endLeadership, n.closing) })
+	n.wg.Go(func() { n.transport.pass(n.configuration, n.closing) })         // hands incoming requests to Raft
+	n.wg.Go(func() { n.leading.follow(notify, n.endLeadership, n.closing) }) // signals changes of leadership
 	n.wg.Go(func() { n.watchHalt(halt) })
-	n.wg.Go(n.limitReplay)
-	n.wg.Go(n.adaptElections)
-	n.wg.Go(func() { n.probeDisk(measuredStable{n.disk.log, n.watch}) })
+	n.wg.Go(n.limitReplay)                                               // writes snapshots, to keep restarts short
+	n.wg.Go(n.adaptElections)                                            // lengthens the election timeout on slow disks
+	n.wg.Go(func() { n.probeDisk(measuredStable{n.disk.log, n.watch}) }) // detects a hung disk in an idle region
 	return nil
 }
 
@@ -109,6 +109,7 @@ func (n *Node) startRaft(notify chan<- bool) (err error) {
 		}
 	}()
 	// The wrappers time each write (measured), record its errors (watched), and tell the transport of new entries (announced).
+	// keptTail puts truncated entries back if their replacements could not be written.
 	stable := &watchedStable{StableStore: measuredStable{n.disk.log, n.watch}, diskErrors: n.diskErrors, closed: n.closing}
 	announced := announcedLog{LogStore: &keptTail{LogStore: measuredLog{n.disk.log, n.watch}}, grows: n.transport.setLastIndex}
 	logs := &watchedLog{LogStore: announced, diskErrors: n.diskErrors}

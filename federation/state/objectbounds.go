@@ -29,7 +29,7 @@ func checkPublishable(cmd Command) error {
 			}
 		}
 	}
-	withSpec, ok := cmd.(interface {
+	withSpec, ok := cmd.(interface { // PutObject and PutSamples; an object's spec is its JSON content
 		spec() (object string, bytes int)
 	})
 	if !ok {
@@ -37,7 +37,7 @@ func checkPublishable(cmd Command) error {
 	}
 	limit := catalog.MaxSpec
 	if put, ok := cmd.(*PutObject); ok {
-		limit = kindindex.MaxSpec(string(put.Kind))
+		limit = kindindex.MaxSpec(string(put.Kind)) // some kinds have their own limit
 	}
 	if object, size := withSpec.spec(); size > limit {
 		return ErrInvalid.withf("%s: expected at most %d bytes of JSON, which is what other regions take of an object, found %d; make it smaller", object, limit, size)

@@ -55,7 +55,8 @@ type recovery struct {
 	quorumErr   error // kept here because Raft does not wrap the error
 }
 
-// Snapshot changes the state to that of a recovered region and copies it.
+// Snapshot changes the state to that of a recovered region and copies it. Raft offers no other hook between the replay and its
+// first write. If the replay halted at an unusable entry, the state is left alone, and machine.Snapshot returns that error.
 func (r *recovery) Snapshot() (raft.FSMSnapshot, error) {
 	if r.halted == nil && r.state.about.Epoch == 0 {
 		return nil, ErrNotFounded.withf("this replica never received the state of its region; recover on another replica")
@@ -93,7 +94,7 @@ func (r *recovery) checkQuorumLost() error {
 			running = append(running, name+" at "+other.PeerAddress)
 		}
 	}
-	if len(running) == 0 || len(running)+ownVotes < quorum(voters) {
+	if len(running) == 0 || len(running)+ownVotes < quorum(voters) { // a sole voter is its own quorum, but may still be recovered
 		return nil
 	}
 	return &Error{Code: "quorum-runs", Message: fmt.Sprintf("the region has not lost its quorum: of its %d voters, %s can be reached from here; start this replica as usual and run federator status. To discard those voters, stop them first",

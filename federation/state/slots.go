@@ -20,7 +20,7 @@ func assignSlots(set, old *catalog.EndpointSet) {
 		set.Endpoints[i].Slot = 0
 	}
 	if set.Headless || !slices.ContainsFunc(set.Ports, func(p catalog.Port) bool { return p.Protocol == catalog.TCP }) {
-		return
+		return // gateways carry only TCP, and no headless services; 0 means no slot
 	}
 	t := slotTable{groups: map[slotGroupKey]*slotGroup{}}
 	waiting := t.keep(set, old)
@@ -149,6 +149,6 @@ func (t *slotTable) slotToShare(r slotRequest) (best uint8) {
 			best = slot
 		}
 	}
-	r.group.slots = max(r.group.slots, 1)
+	r.group.slots = max(r.group.slots, 1) // the rest of a group without a slot joins this endpoint
 	return best
 }

@@ -50,7 +50,7 @@ func sendInBatches(
 		failed := err != nil || !answer.Success
 		if failed && sent > 0 {
 			request.Entries = request.Entries[:sent]
-			return nil
+			return nil // response still holds the answer to the last accepted batch
 		}
 		*response = answer
 		if failed {
@@ -61,7 +61,8 @@ func sendInBatches(
 	return nil
 }
 
-// SetDeadline is called by Raft at the start of each request. It adds extra time if disks are slow; see [Node.adaptElections].
+// SetDeadline is called by Raft at the start of each request, on its connection to another replica. It adds extra time if disks
+// are slow; see [Node.adaptElections]. c.written counts the bytes of the request.
 func (c *trackedConn) SetDeadline(deadline time.Time) error {
 	c.written.Store(0)
 	c.deadline = deadline
@@ -74,7 +75,7 @@ func (c *trackedConn) SetDeadline(deadline time.Time) error {
 // Write extends the deadline of a request by the time that its bytes take on the slowest link. That a write has
 // returned says little, because the socket's buffer can hold megabytes.
 func (c *trackedConn) Write(b []byte) (int, error) {
-	if c.deadline.IsZero() {
+	if c.deadline.IsZero() { // Raft sets none on the connections that it accepts
 		return c.Conn.Write(b)
 	}
 	if seconds := c.written.Add(int64(len(b))) / minBandwidth; seconds > 0 {
@@ -97,7 +98,7 @@ func (t *trackedStream) abortTransfers() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for c := range t.open {
-		if c.written.Load() >= minBandwidth {
+		if c.written.Load() >= minBandwidth { // at least one second's worth of bytes on the slowest link
 			go c.Close() // closing a TLS connection writes to it
 		}
 	}

@@ -65,8 +65,8 @@ type State struct {
 	tombstones map[catalog.RecordKey]struct{}
 
 	history           map[catalog.ObjectKey][]Overwritten
-	droppedTombstones fifo[catalog.ObjectKey, catalog.ObjectVersion]
-	allAckedAt        map[catalog.ObjectKey]time.Time // since when a tombstone is fully acknowledged
+	droppedTombstones fifo[catalog.ObjectKey, catalog.ObjectVersion] // past deletions, so that old copies cannot revive an object
+	allAckedAt        map[catalog.ObjectKey]time.Time                // since when a tombstone is fully acknowledged
 	secrets           map[string]Secret
 	tokens            map[string]Token
 	registry          map[string]registryNote

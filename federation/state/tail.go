@@ -47,8 +47,8 @@ func (k *keptTail) DeleteRange(first, last uint64) error {
 		k.tail = slices.DeleteFunc(k.tail, func(e *raft.Log) bool { return e.Index <= last })
 		return k.LogStore.DeleteRange(first, last)
 	}
-	k.tail = k.read(first, last)
-	k.writeFailed = k.writeFailed && len(k.tail) > 0
+	k.tail = k.read(first, last)                     // the end of the log is being truncated
+	k.writeFailed = k.writeFailed && len(k.tail) > 0 // the flag is never set without a tail to put back
 	return k.LogStore.DeleteRange(first, last)
 }
 

@@ -106,9 +106,9 @@ func newVoterPlan(candidates []Candidate) *voterPlan {
 const (
 	leading = iota
 	voting
-	standby
-	dead // a dead voter, which stays only if there are too few others
-	unfit
+	standby // a live non-voter that can be promoted
+	dead    // a dead voter, which stays only if there are too few others
+	unfit   // not eligible; all other ranks are
 )
 
 func (c *Candidate) rank() int {
@@ -145,7 +145,7 @@ func (b *voterPlan) size() int {
 // clusterLimit returns how many of the total voters one cluster may have.
 func (b *voterPlan) clusterLimit(total int) int {
 	if b.clusters < 3 {
-		return total
+		return total // one of two clusters always holds the majority, so a limit gains nothing
 	}
 	return max(total/2, 1) // fewer than half, so that the other clusters keep a quorum if this one fails
 }
@@ -195,7 +195,7 @@ func (b *voterPlan) step(target []Candidate) (Action, string) {
 	if action, id := b.housekeepingStep(); action != ActNone {
 		return action, id
 	}
-	if len(b.voters) > len(target) {
+	if len(b.voters) > len(target) { // so a replacement alternates between promoting and removing
 		if action, id := b.removeSurplusVoter(wanted); action != ActNone {
 			return action, id
 		}
@@ -204,8 +204,8 @@ func (b *voterPlan) step(target []Candidate) (Action, string) {
 		if c.Voter {
 			continue
 		}
-		// A replica does not vote while its former disk ID is still a member (see mayVote). If
-		// both counted toward the quorum, the next election could never finish.
+		// A replica that lost its disk returns under the same name with a new Raft ID, and does not vote while the old ID is a member.
+		// If both counted toward the quorum, the next election could never finish.
 		if former := slices.IndexFunc(b.voters, func(v Candidate) bool { return v.Name == c.Name }); former >= 0 {
 			return b.dismiss(b.voters[former], wanted)
 		}

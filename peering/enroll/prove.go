@@ -16,6 +16,7 @@ import (
 )
 
 // serverVerifier is used by a [Joiner] to verify that the server is a replica of the expected region, under a pinned root.
+// A pin is the hash of a root's public key. The verifier then also checks the trust list and the certificates in the response.
 type serverVerifier struct {
 	pins   identity.Pins
 	region string
@@ -28,7 +29,7 @@ type serverVerifier struct {
 	pinErr error
 	// acceptAnyRoot is set if nothing secret is sent and the response is signed, so any root is acceptable.
 	acceptAnyRoot bool
-	// lineage is from the server's hello.
+	// lineage is from the server's hello. It lists the successions, in each of which a root signs for the root that replaces it.
 	lineage []byte
 }
 

@@ -38,7 +38,7 @@ type SVID struct {
 	Pins  []identity.KeyID
 	// Address is the address of the replica that issued the certificate.
 	Address string
-	// Upstream is the result of [identity.Verifier.Upstream] for the chain.
+	// Upstream has the certificates that link the chain to an upstream CA, if there is one; see [identity.Verifier.Upstream].
 	Upstream [][]byte
 }
 
@@ -54,7 +54,7 @@ func (j *Joiner) FetchSVID(ctx context.Context, r SVIDRequest) (*SVID, error) {
 		req.Pins = append(req.Pins, pin[:])
 	}
 	if len(r.Learned) > 0 {
-		r.Pins = r.Learned
+		r.Pins = r.Learned // for verification only: req still reports the configured pins, with which a restarted pod begins
 	}
 	var result *SVID
 	err = j.tryAddresses(ctx, r.Addresses, func(ctx context.Context, address string) (err error) {

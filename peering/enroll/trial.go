@@ -31,7 +31,7 @@ const (
 	trialBytes = 32
 	// trialTimeout is how long an address may take to answer.
 	trialTimeout = 3 * time.Second
-	trialEvery   = 300 * time.Millisecond
+	trialEvery   = 300 * time.Millisecond // how long each UDP packet waits for its echo
 	// seesUDP is sent after the nonce over TCP. It announces that the joiner itself detects
 	// whether UDP arrives, and can tell which direction is blocked.
 	seesUDP = 1
@@ -71,7 +71,7 @@ func (t *Trial) greet() {
 
 // echo replies to packets that contain the nonce, and ignores all others.
 func (t *Trial) echo() {
-	b := make([]byte, trialBytes+1)
+	b := make([]byte, trialBytes+1) // the extra byte keeps a longer packet from being cut to a match
 	for {
 		n, from, err := t.udp.ReadFrom(b)
 		if err != nil {
@@ -116,7 +116,7 @@ func testAddresses(ctx context.Context, r catalog.Replica, nonce []byte) (warnin
 		warnings = append(warnings, fmt.Sprintf("the replica that admitted this one cannot reach it over TCP at %s (%v): %s (--peer-address)",
 			r.PeerAddress, tcpErr, advice))
 	}
-	if udpErr != nil && !joinerReportsUDP {
+	if udpErr != nil && !joinerReportsUDP { // otherwise the joiner gives its own, more precise warning
 		warnings = append(warnings, fmt.Sprintf("the replica that admitted this one cannot reach it over UDP at %s (%v): %s (--gossip-address)",
 			r.GossipAddress, udpErr, advice))
 	}
@@ -157,7 +157,7 @@ func tryUDP(ctx context.Context, address string, nonce []byte) error {
 		} else if err == nil {
 			continue
 		}
-		if !wait.For(ctx, trialEvery/3) {
+		if !wait.For(ctx, trialEvery/3) { // a closed port fails the read at once, so pause
 			break
 		}
 	}

@@ -17,7 +17,7 @@ const (
 	maxDiskID   = 64
 	maxAddress  = 262 // a host name of 253, a colon, a port, and brackets
 	maxBuild    = 128
-	maxProtocol = 1 << 16
+	maxProtocol = 1 << 16 // a version number, not a size
 )
 
 // ReplicaFromWire validates a replica's description of itself. The caller must set PublicKey
@@ -27,6 +27,7 @@ func ReplicaFromWire(p *pb.Replica) (catalog.Replica, error) {
 		Name: p.GetName(), Region: p.GetRegion(), Cluster: p.GetCluster(), Zone: p.GetZone(), Network: p.GetNetwork(), DiskID: p.GetDiskId(),
 		PeerAddress: p.GetPeerAddress(), GossipAddress: p.GetGossipAddress(), DNSAddress: p.GetDnsAddress(),
 		Recipient: p.GetRecipient(), Build: p.GetBuild(),
+		// A huge number is capped just above the limit, so that it fits an int and still fails the validation.
 		MinProtocol: int(min(p.GetMinProtocol(), maxProtocol+1)), MaxProtocol: int(min(p.GetMaxProtocol(), maxProtocol+1)),
 	}
 	return r, validateReplica(&r)

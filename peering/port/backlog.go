@@ -10,8 +10,8 @@ import (
 const (
 	// backlogPerHandshake is how many connections may wait for each of [Options.MaxHandshakes].
 	backlogPerHandshake = 8
-	// backlogTimeout limits the wait in the backlog. It exceeds the shortest time that a refused machine waits before it
-	// retries.
+	// backlogTimeout limits the wait in the backlog. It exceeds the shortest time that a refused machine (a host outside
+	// Kubernetes that holds a lease here) waits before it retries.
 	backlogTimeout = 3 * time.Second
 )
 
@@ -20,8 +20,8 @@ const (
 // connection is served first. Otherwise, under overload, every client would wait for the whole timeout, and many would then give up
 // in the middle of their handshakes.
 type backlog struct {
-	slots    *limiter
-	arrivals chan waiting
+	slots    *limiter     // places in the backlog, not handshake slots
+	arrivals chan waiting // has room for every place, so add never blocks
 	// stack has the oldest connection first. Only [Port.serveBacklog] uses it.
 	stack []waiting
 }
@@ -104,7 +104,7 @@ func (p *Port) startNewest(ctx context.Context) {
 		case p.handshakes.isAtAddressLimit(w.from):
 			p.refuse(w.conn, "handshakes")
 		default:
-			return
+			return // all handshake slots are taken
 		}
 		b.slots.release(w.from)
 		b.stack = b.stack[:len(b.stack)-1]

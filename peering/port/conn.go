@@ -27,8 +27,9 @@ type Conn struct {
 }
 
 // newConn wraps a connection after a handshake that used a configuration from package
-// identity, and registers it with the guard and the gate. onClose runs once, when it is closed. On
-// success the Conn owns the connection. On error the caller must close it.
+// identity, and registers it with the guard, which closes it if the peer is no longer trusted, and with the gate, which closes it
+// in an isolation drill. onClose runs once, when it is closed.
+// On success the Conn owns the connection. On error the caller must close it.
 func newConn(c *tls.Conn, guard *identity.Guard, gate *Gate, onClose func()) (*Conn, error) {
 	state := c.ConnectionState()
 	conn := &Conn{Conn: c, protocol: state.NegotiatedProtocol}
@@ -39,7 +40,7 @@ func newConn(c *tls.Conn, guard *identity.Guard, gate *Gate, onClose func()) (*C
 			return nil, err
 		}
 		conn.peer = id
-		conn.issuer, _, _ = identity.RegionOf(state.PeerCertificates[1]) // the handshake has checked it
+		conn.issuer, _, _ = identity.RegionOf(state.PeerCertificates[1]) // the region's CA, which the handshake has checked
 		leaveGate, err := gate.enter(conn, func() { _ = c.NetConn().Close() })
 		if err != nil {
 			return nil, err

@@ -76,6 +76,8 @@ func (o Options) withDefaults() Options {
 }
 
 // Port is a replica's TLS port. It performs the handshakes, and passes each connection to the listener of its ALPN protocol.
+// A connection takes a handshake slot until the handshake ends, and a connection slot until it is closed. Two protocols need no
+// client certificate, and have their own limits: [Enroll] for joining, and [Lease] for machines outside Kubernetes.
 type Port struct {
 	opt       Options
 	tcp       net.Listener
@@ -112,7 +114,7 @@ func ListenContext(ctx context.Context, opt Options) (*Port, error) {
 	}
 	const trackedAddresses = 4096 // for each rate limit
 	waiting := backlogPerHandshake * opt.MaxHandshakes
-	p := &Port{
+	p := &Port{ // each limiter takes a total, and a limit for one address
 		opt: opt, tcp: tcp,
 		listeners:   map[string]*listener{},
 		connections: newLimiter(opt.MaxConnections, max(opt.MaxConnections/2, 1)),
@@ -243,7 +245,7 @@ func (p *Port) serve(ctx context.Context, raw net.Conn, slots *limiter, release 
 		return
 	}
 	if !p.opt.Workloads && c.protocol != Enroll && c.protocol != Lease {
-		p.reserve.allow(from)
+		p.reserve.allow(from) // all other protocols require a certificate, so this is a replica or an operator
 	}
 	if !p.listeners[c.protocol].deliver(c) {
 		p.metrics.refused.WithLabelValues("unserved").Inc()

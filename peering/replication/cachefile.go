@@ -28,9 +28,9 @@ const (
 	// it does not know, and a region does not resend unchanged records. So after an upgrade, a lower stored number makes the
 	// replica request a new snapshot.
 	knownFields    = 8
-	fieldsBytes    = 24 // knownFields, epoch and sequence
-	maxCacheRegion = 1024
-	headBytes      = 24 // epoch, sequence and number of records
+	fieldsBytes    = 24   // knownFields, epoch and sequence
+	maxCacheRegion = 1024 // the number of regions
+	headBytes      = 24   // epoch, sequence and number of records
 )
 
 func metaBucket() []byte    { return []byte("meta") }
@@ -101,7 +101,12 @@ func encodeKnownFields(v catalog.Version) []byte {
 // older release advances the head but not the entry b, so their versions differ.
 func hasAllFields(region string, v catalog.Version, b []byte) bool {
 	b, err := verifyChecksum(region, string(fieldsKey()), b)
-	return err == nil && len(b) == fieldsBytes && binary.BigEndian.Uint64(b) >= knownFields && bytes.Equal(b[8:], encodeKnownFields(v)[8:])
+	if err != nil || len(b) != fieldsBytes {
+		return false
+	}
+	writerKnewAllFields := binary.BigEndian.Uint64(b) >= knownFields
+	sameVersion := bytes.Equal(b[8:], encodeKnownFields(v)[8:])
+	return writerKnewAllFields && sameVersion
 }
 
 // parseRecord reads one record and checks that it is the one the key names.
@@ -300,6 +305,7 @@ func (ch *change) write(regions *bolt.Bucket, region string) error {
 		return err
 	}
 	var h head
+	// A snapshot has no old head, and decides itself whether the records have all fields. A delta inherits that from the stored data.
 	allFields := ch.replace && !ch.partial
 	if old := b.Get(headKey()); old != nil {
 		if h, err = parseHead(region, old); err != nil {

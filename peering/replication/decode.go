@@ -59,7 +59,7 @@ func sizedRecordFromPB(p *pb.Record) (catalog.Record, error) {
 
 // DeltaFromPB validates and converts a received delta of the given region.
 func DeltaFromPB(region string, p *pb.Delta) (catalog.Delta, error) {
-	var f fields
+	var f fields // each of its methods validates one field, and f.err keeps the first error
 	d := catalog.Delta{Region: p.GetRegion(), Version: VersionFromPB(p.GetVersion())}
 	if d.Region != region {
 		f.failf("region", "%q: expected %q", printable(d.Region, maxName), region)

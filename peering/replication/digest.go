@@ -23,9 +23,10 @@ const digestFormat = knownFields
 //
 // Equal versions are supposed to mean equal records. A digest checks that, whatever might have broken it. It is the sum of the
 // hashes of the records as other regions receive them, so a change costs only the hashes of its own records.
+// The [Feed], which keeps each region's recent deltas, owns the digests and brings them up to date when they are read.
 type digests struct {
 	mu      sync.Mutex
-	hashes  map[catalog.RecordKey]uint64 // nil until the region has been hashed, and while its copy is partial
+	hashes  map[catalog.RecordKey]uint64 // nil until the region has been hashed, and while its copy may lack fields
 	version catalog.Version
 	// sums has the digests of the latest versions, up to version.
 	sums []uint64
@@ -77,7 +78,7 @@ func (d *digests) apply(delta catalog.Delta, local bool) {
 		d.hashes[key] = hash
 	}
 	d.version = delta.Version
-	d.sums = append(d.sums[max(0, len(d.sums)-feedDeltas):], sum)
+	d.sums = append(d.sums[max(0, len(d.sums)-feedDeltas):], sum) // as far back as a stream can resume
 }
 
 // at returns nil if the digest of that version is not known.
@@ -111,7 +112,7 @@ func (f *Feed) catchUp(region string, d *digests) {
 	for d.hashes != nil {
 		deltas, ok := f.DeltasSince(region, d.version)
 		if !ok {
-			d.hashes = nil
+			d.hashes = nil // the deltas are no longer kept, so updateDigests must hash the whole region again
 		}
 		if len(deltas) == 0 {
 			return
@@ -135,7 +136,8 @@ func (f *Feed) digest(region string, v catalog.Version) *pb.Digest {
 }
 
 // forkedAt reports whether another replica has other content at a version that was created after this process started. That happens
-// when this region was restored from an old copy, and has used the same sequence numbers for different changes.
+// when this region was restored from an old copy, and has used the same sequence numbers for different changes. Versions up to
+// d.first were only loaded here, so a difference there does not show that this process has reused a number.
 func (f *Feed) forkedAt(region string, v catalog.Version, other *pb.Digest) bool {
 	if other == nil {
 		return false

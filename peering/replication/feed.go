@@ -40,6 +40,7 @@ const feedTotalBytes = 128 << 20
 
 // Feed keeps the recent changes of each region, and notifies subscribers of new ones. It is
 // safe for concurrent use. Always update the state before the feed.
+// It also keeps digests, the hashes of a region's content by which replicas detect that their copies differ; see digest.go.
 type Feed struct {
 	State
 	// Local is the replica's own region. Set it before the feed is used.
@@ -118,12 +119,12 @@ func (f *Feed) Replaced(region string, v catalog.Version) {
 	if h := f.history(region); v.Compare(h.version) > 0 {
 		f.drop(h, len(h.deltas))
 		h.version = v
-		h.digests = &digests{first: cmp.Or(h.digests.first, v)}
+		h.digests = &digests{first: cmp.Or(h.digests.first, v)} // hash again, but remember the first version that was held
 		h.wake()
 	}
 }
 
-// rewritten notifies the feed that the records of a region may have changed without a new version.
+// rewritten notifies the feed that the records of a region may have changed without a new version, as when a wrong copy is repaired.
 func (f *Feed) rewritten(region string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -151,7 +152,7 @@ func (f *Feed) DeltasSince(region string, v catalog.Version) ([]catalog.Delta, b
 	if v.Compare(h.version) >= 0 {
 		return nil, true
 	}
-	if len(h.deltas) == 0 || v.Epoch != h.version.Epoch || v.Seq+1 < h.deltas[0].Version.Seq {
+	if len(h.deltas) == 0 || v.Epoch != h.version.Epoch || v.Seq+1 < h.deltas[0].Version.Seq { // the delta after v is not kept
 		return nil, false
 	}
 	rest := h.deltas[v.Seq+1-h.deltas[0].Version.Seq:]

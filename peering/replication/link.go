@@ -17,6 +17,9 @@ import (
 // link keeps one region imported. Its goroutine opens a session with the best upstream, reads
 // it until it fails, and starts over. While a local replica relays the stream, or the upstream has
 // no Raft leader, a second goroutine looks for a better upstream.
+//
+// A session is one gRPC stream. Its upstream is either "direct", a replica of that region, or a "relay", a replica of the local
+// region that passes on its own copy. The session's receiver turns events into snapshots and deltas, and the sink stores them.
 type link struct {
 	im     *Importer
 	region string
@@ -37,9 +40,9 @@ type link struct {
 	cannotHearUs     bool            // the region last reported that it cannot hear us
 	target           catalog.Version // see LinkStatus.Announced
 	err              error
-	removed          uint64 // see LinkStatus.RemovedEpoch
-	leaderless       bool   // see LinkStatus.Leaderless
-	divergence       divergence
+	removed          uint64     // see LinkStatus.RemovedEpoch
+	leaderless       bool       // see LinkStatus.Leaderless
+	divergence       divergence // whether the local copy differs from the region at the same version
 }
 
 func newLink(im *Importer, region string) *link {
@@ -102,6 +105,7 @@ func (l *link) connect(ctx, sessionCtx context.Context, prefer func([]upstream) 
 	return nil
 }
 
+// choose picks the next upstream, and says whether to request a snapshot. If none is ready, wait is the time until one is.
 func (l *link) choose(prefer func([]upstream) preference) (up upstream, full bool, wait time.Duration, ok bool) {
 	candidates, now := l.im.candidates(l.region), l.im.cfg.Now()
 	l.mu.Lock()
@@ -115,7 +119,7 @@ func (l *link) choose(prefer func([]upstream) preference) (up upstream, full boo
 
 // sleep waits until an upstream may be tried again or the directory changes.
 func (l *link) sleep(ctx context.Context, wait time.Duration) {
-	if wait <= 0 {
+	if wait <= 0 { // no upstream is known
 		wait = l.im.cfg.RetryLimit
 	}
 	timer := time.NewTimer(wait)
@@ -171,7 +175,7 @@ func (l *link) findUpstreamWithLeader(ctx, sessionCtx context.Context, current *
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-current.outdated:
+		case <-current.outdated: // several heartbeats in a row have reported no leader
 		}
 		for _, up := range l.im.candidates(l.region) {
 			if up.relays || up.id() == current.up.id() {
@@ -208,7 +212,8 @@ func (l *link) drain(s *session) error {
 		if err != nil {
 			return err
 		}
-		if s.up.relays && s.receiver.age > 2*l.im.cfg.Stall && l.hasSeveralRelays() { // another relay may do better
+		relayLostRegion := s.up.relays && s.receiver.age > 2*l.im.cfg.Stall // age is the time since the relay heard from the region
+		if relayLostRegion && l.hasSeveralRelays() {                        // another relay may do better
 			return errors.New("the relaying replica cannot reach the region either")
 		}
 		l.updateStatus(s, ev)
@@ -231,12 +236,12 @@ func (l *link) apply(s *session, e effect) error {
 	case e.reset != nil:
 		reset := sink.Reset
 		if tee, ok := sink.(*Tee); ok {
-			reset = tee.resync
+			reset = tee.resync // the same result, but it reuses the unchanged records
 		}
 		if err := reset(*e.reset); err != nil {
 			return err
 		}
-		if e.reset.Repair {
+		if e.reset.Repair { // the snapshot has replaced a diverged copy
 			s.receiver.repair = false
 			l.repaired()
 		}
@@ -296,7 +301,7 @@ func (l *link) updateStatus(s *session, ev *pb.WatchEvent) {
 	s.markCaughtUp()
 }
 
-// end records that the link has no session.
+// end records that the link has no session. If a better session replaces it at once, the link stays caught up.
 func (l *link) end(replaced bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -340,7 +345,7 @@ func (l *link) failed(up upstream, err error) {
 func (l *link) stallTimeout() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.im.cfg.Stall << min(l.stalls, 3)
+	return l.im.cfg.Stall << min(l.stalls, 3) // at most eight times as long
 }
 
 // lastHeard returns when the region was last heard from. It is zero if that never happened, or if the region cannot hear this one.

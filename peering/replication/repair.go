@@ -24,7 +24,7 @@ type divergence struct {
 	repairPending bool
 }
 
-// digest returns the digest of what the sink holds at a version, or nil.
+// digest returns the digest (a hash of all records) of the local copy at a version, or nil. Only a [Tee] with a feed has digests.
 func (l *link) digest(v catalog.Version) *pb.Digest {
 	if tee, ok := l.im.cfg.Sink.(*Tee); ok && tee.Feed != nil {
 		return tee.Feed.digest(l.region, v)
@@ -32,7 +32,7 @@ func (l *link) digest(v catalog.Version) *pb.Digest {
 	return nil
 }
 
-// compareDigests returns errDiverged if a heartbeat shows that the sink needs a repair now.
+// compareDigests returns errDiverged if a heartbeat shows that the local copy needs a repair now. The error ends the stream.
 //
 // A repair replaces the whole region, so it requires proof. Digests are compared only for the same version and format,
 // because they differ legitimately otherwise. A relay's digest is ignored while the relay does not hear from the region: its
@@ -40,7 +40,7 @@ func (l *link) digest(v catalog.Version) *pb.Digest {
 // but a repair whose snapshot never arrived is requested again at once.
 func (l *link) compareDigests(s *session, beat *pb.Heartbeat) error {
 	remote := beat.GetDigest()
-	staleRelay := s.receiver.age > l.im.cfg.Stall
+	staleRelay := s.receiver.age > l.im.cfg.Stall // a relay is a sibling that passes on its copy; age is 0 for other upstreams
 	if remote.GetFormat() != digestFormat || VersionFromPB(beat.GetVersion()) != s.receiver.held || staleRelay {
 		return nil
 	}

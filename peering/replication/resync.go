@@ -10,6 +10,8 @@ import (
 // objects already in memory for those, and writes only the changed records to the disk cache.
 func (t *Tee) resync(s catalog.Snapshot) error {
 	held, ok := t.View.Snapshot(s.Region)
+	// Only a newer snapshot over a trustworthy copy is worth comparing. A Partial one came through an older release and may lack
+	// fields, and a Repair replaces a copy that is known to be wrong. Both need the cache to be written in full.
 	if !ok || held.Partial || s.Partial || s.Repair || !s.Replaces(held.Version, held.Partial) {
 		return t.Reset(s)
 	}
@@ -18,10 +20,10 @@ func (t *Tee) resync(s catalog.Snapshot) error {
 		return err
 	}
 	if t.Feed != nil {
-		t.Feed.Replaced(s.Region, s.Version)
+		t.Feed.Replaced(s.Region, s.Version) // the recent deltas do not lead to this version
 	}
 	if t.Cache != nil && !t.Cache.advance(s.Region, held.Version, &change{version: s.Version, records: changed}) {
-		t.Cache.Reset(s)
+		t.Cache.Reset(s) // the cache does not hold the copy against which the changes were computed
 	}
 	return nil
 }

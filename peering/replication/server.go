@@ -119,7 +119,8 @@ func (s *Server) Watch(req *pb.WatchRequest, stream grpc.ServerStreamingServer[p
 }
 
 // compareHistory reports whether a caller's copy of the local region has forked from this replica's, so that no delta
-// applies to it.
+// applies to it. If the copy has forked or is ahead, this region may have been put back from an old copy of its data, which
+// Contradicted is told. Only callers from other regions that are still members count.
 func (s *Server) compareHistory(caller Caller, req *pb.WatchRequest) (forked bool) {
 	region, held := req.GetRegion(), VersionFromPB(req.GetFrom())
 	if region != s.cfg.Region || caller.Region == region || s.cfg.Removed(caller.Region, req.GetCallerEpoch()) {
@@ -201,7 +202,7 @@ func (s *Server) guard(ctx context.Context, w *watch) error {
 			}
 		case <-ticker.C:
 			sent := w.sent.Load()
-			if sent == sentAtLastTick {
+			if sent == sentAtLastTick { // not even a heartbeat was sent for a whole SendTimeout
 				s.cfg.Logger.Warn("replication stream ended", "region", w.region, "error", errSlowConsumer)
 				return status.Error(codes.DeadlineExceeded, errSlowConsumer.Error())
 			}

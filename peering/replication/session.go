@@ -26,12 +26,12 @@ var (
 // session is one open replication stream on the importing side. Its upstream is a replica of the region, or a local relay.
 type session struct {
 	up           upstream
-	receiver     *receiver
+	receiver     *receiver // checks the events, and turns them into snapshots and deltas
 	stream       grpc.ServerStreamingClient[pb.WatchEvent]
 	conn         io.Closer
 	ctx          context.Context
 	cancel       context.CancelCauseFunc
-	timer        *time.Timer
+	timer        *time.Timer // cancels ctx if the hello, or later the next event, takes too long
 	stallTimeout time.Duration
 	caughtUp     chan struct{} // closed once caught up for the first time
 	caughtUpOnce sync.Once
@@ -52,6 +52,7 @@ func (l *link) open(ctx, sessionCtx context.Context, up upstream, forceSnapshot 
 		held:    l.im.cfg.Sink.Version(l.region),
 		partial: l.im.cfg.Sink.Partial(l.region),
 	}}
+	// The digest is a hash of the local copy, which the server compares with its own. repair is set if the copy is known to be wrong.
 	var digest *pb.Digest
 	digest, s.receiver.repair = l.claimedDigest(s.receiver.held)
 	s.ctx, s.cancel = context.WithCancelCause(sessionCtx)
@@ -72,7 +73,7 @@ func (l *link) open(ctx, sessionCtx context.Context, up upstream, forceSnapshot 
 	s.stream, err = pb.NewReplicationClient(conn).Watch(s.ctx, &pb.WatchRequest{
 		Region:      l.region,
 		From:        VersionToPB(s.receiver.held),
-		Full:        forceSnapshot || s.receiver.partial,
+		Full:        forceSnapshot || s.receiver.partial, // a partial copy lacks the fields that an older release dropped
 		CallerEpoch: l.im.cfg.Epoch(),
 		Digest:      digest,
 
@@ -116,7 +117,7 @@ func (s *session) cause(err error) error {
 		return errors.New("the server ended the stream")
 	}
 	if st, ok := status.FromError(err); ok {
-		if st.Code() == codeUnheard {
+		if st.Code() == codeUnheard { // a one-way partition: the upstream no longer hears this region
 			return errUnheard
 		}
 		return errors.New(st.Message())
@@ -125,7 +126,7 @@ func (s *session) cause(err error) error {
 }
 
 // electionBeats is how many heartbeats an upstream may be without a leader, which is normal during an election.
-const electionBeats = 4
+const electionBeats = 4 // two seconds, at the default interval
 
 // noteLeader records whether the upstream has a Raft leader, as its latest heartbeat says.
 func (s *session) noteLeader(beat *pb.Heartbeat) {

@@ -53,7 +53,7 @@ func (t *Tee) Reset(s catalog.Snapshot) error {
 	if t.Feed != nil {
 		t.Feed.Replaced(s.Region, s.Version)
 		if s.Repair {
-			t.Feed.rewritten(s.Region)
+			t.Feed.rewritten(s.Region) // a repair of a wrong copy may keep the version, and Replaced then does nothing
 		}
 	}
 	if t.Cache != nil {

@@ -23,7 +23,7 @@ import (
 type watch struct {
 	server  *Server
 	region  string
-	relayed bool
+	relayed bool // region is an imported one, whose copy this replica passes on to a sibling
 	stream  grpc.ServerStreamingServer[pb.WatchEvent]
 	caller  Caller
 	epoch   uint64          // the epoch of the caller's region
@@ -41,7 +41,7 @@ func (w *watch) run(ctx context.Context) error {
 	}
 	tick := wait.NextPoll(ctx, w.server.cfg.Heartbeat)
 	for heartbeatDue := true; ; {
-		changed := w.server.cfg.Exports.Changed(w.region)
+		changed := w.server.cfg.Exports.Changed(w.region) // before catchUp, so that no change in between is missed
 		if err := w.catchUp(ctx); err != nil {
 			return err
 		}
@@ -122,10 +122,10 @@ func (w *watch) heartbeat() error {
 		Leaderless: w.server.cfg.Leaderless(w.region),
 	}
 	if d, ok := w.server.cfg.Exports.(digester); ok {
-		beat.Digest = d.digest(w.region, w.held)
+		beat.Digest = d.digest(w.region, w.held) // a hash of the records, with which the consumer verifies its copy
 	}
 	if w.relayed {
-		beat.Age = durationpb.New(age(now, w.server.cfg.Evidence(w.region)))
+		beat.Age = durationpb.New(age(now, w.server.cfg.Evidence(w.region))) // the time since the region itself was heard from
 	}
 	return w.send(&pb.WatchEvent{Event: &pb.WatchEvent_Heartbeat{Heartbeat: beat}})
 }

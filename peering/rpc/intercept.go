@@ -68,7 +68,7 @@ type interceptors struct {
 	log     *slog.Logger
 	metrics *metrics
 	limit   *rate.Limiter
-	dropped atomic.Uint64
+	dropped atomic.Uint64 // the warnings that limit has suppressed since the last one
 }
 
 func newInterceptors(a *Access, m *metrics) *interceptors {

@@ -48,11 +48,11 @@ type Bundle struct {
 	Chain [][]byte
 	Key   crypto.Signer
 	Roots []*x509.Certificate
-	// Upstream is the result of [identity.Verifier.Upstream] for the chain.
+	// Upstream has the certificates that link the chain to an upstream CA, if there is one; see [identity.Verifier.Upstream].
 	Upstream [][]byte
 }
 
-// Sent is the chain that the workload sends to its peers.
+// Sent is the chain that the workload sends to its peers: the leaf, the intermediate and Upstream.
 func (b Bundle) Sent() [][]byte { return slices.Concat(b.Chain[:min(2, len(b.Chain))], b.Upstream) }
 
 // Write replaces the files in dir, which it creates if necessary (mode 0755). A crash leaves
@@ -60,6 +60,8 @@ func (b Bundle) Sent() [][]byte { return slices.Concat(b.Chain[:min(2, len(b.Cha
 // not create. An unchanged file keeps its inode and its modification time.
 func Write(dir string, b Bundle) error { return write(dir, b, Format{}) }
 
+// write puts all files into a new subdirectory, a "version". The names in dir are symbolic links through currentLink, so one rename
+// of that link replaces them all. more has extra files for the version, which get no link in dir.
 func write(dir string, b Bundle, format Format, more ...file) error {
 	format = formatIn(dir, format)
 	contents, err := format.encode(b)
@@ -146,11 +148,12 @@ func writeVersion(dir string, contents []file, owner *Owner) (_ string, err erro
 	if err := os.Chmod(version, 0o755); err != nil {
 		return version, err
 	}
-	// Unchanged files are linked first, so that writing the others syncs the directory for them too. Linking also keeps the
+	// Unchanged files are hard-linked first, so that writing the others syncs the directory for them too. That also keeps the
 	// modification time of a pending reload's marker file, which [Check] reads.
 	contents = slices.DeleteFunc(contents, func(f file) bool {
 		old := filepath.Join(dir, currentLink, f.name)
-		return f.mode == publicMode && files.Matches(old, f.content, f.mode) && os.Link(old, filepath.Join(version, f.name)) == nil
+		unchanged := f.mode == publicMode && files.Matches(old, f.content, f.mode)
+		return unchanged && os.Link(old, filepath.Join(version, f.name)) == nil // if linking fails, the file is written below
 	})
 	for _, f := range contents {
 		path := filepath.Join(version, f.name)

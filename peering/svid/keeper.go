@@ -85,7 +85,7 @@ func (k *Keeper) replace(ctx context.Context) (Fetched, error) {
 	}
 	var mark []file
 	if k.Reload != nil {
-		mark = []file{{name: reloadMarker, mode: publicMode}}
+		mark = []file{{name: reloadMarker, mode: publicMode}} // removed once Reload succeeds, so a restart cannot lose it
 	}
 	if err = write(k.Dir, b, k.Format, mark...); errors.Is(err, errCleanup) {
 		k.Log.Warn("the new certificate is in place, but old files remain", "dir", k.Dir, "error", err)
@@ -132,8 +132,9 @@ func (k *Keeper) Run(ctx context.Context) error {
 		k.Log.Info("keeping the existing certificate", "id", k.ID.String(), "dir", k.Dir,
 			"until", leaf.NotAfter.Format(time.RFC3339), "due", due.Format(time.RFC3339))
 	}
-	for gracePeriod := pollInterval; ; {
-		stopReloading := k.keepReloading(ctx)
+	gracePeriod := pollInterval // how long a certificate may be dated in the future before it is replaced
+	for {
+		stopReloading := k.keepReloading(ctx) // calls k.Reload in the background until it succeeds
 		got, ok := k.renew(ctx, leaf, due, gracePeriod)
 		stopReloading()
 		if !ok {

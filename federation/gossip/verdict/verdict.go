@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Never is the time of an event that has not happened.
+// Never is the time of an event that has not happened. It is far in the past, but now-Never does not overflow.
 const Never time.Duration = math.MinInt64 / 4
 
 // Rules are the thresholds of failure detection. The zero value is not useful; see [Standard].
@@ -62,12 +62,12 @@ type Pause struct{ From, To time.Duration }
 
 // observedTime returns how long the observer has been running since the given time, excluding pauses.
 func (o Observer) observedTime(since time.Duration) time.Duration {
-	if o.Paused > 0 && o.Pauses == ([MaxPauses]Pause{}) {
+	if o.Paused > 0 && o.Pauses == ([MaxPauses]Pause{}) { // only the end of the pause is known, so count from there
 		since = max(since, o.Paused)
 	}
 	d := o.Now - since
 	for _, p := range o.Pauses {
-		d -= max(0, p.To-max(p.From, since))
+		d -= max(0, p.To-max(p.From, since)) // the part of the pause after since
 	}
 	return d
 }
