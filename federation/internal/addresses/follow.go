@@ -47,7 +47,8 @@ func (w *Tracker) LocateSelf() (interfaces.Machine, error) {
 	return m, nil
 }
 
-// move sets w.At and w.gone from the machine's current addresses. The loss of a different address restarts the timer w.since.
+// move sets w.At, the replica's current addresses, and w.gone, the recorded IP that the machine has lost. w.since is when that IP
+// disappeared. A replacement on an unrelated interface is accepted only after otherInterfaceAfter.
 func (w *Tracker) move(recorded catalog.Replica, known addressHistories, m interfaces.Machine, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -96,7 +97,7 @@ func (f *follower) step(ctx context.Context, now time.Time) (restart bool) {
 	}
 	// Otherwise move to a new address, once the old one has been gone for awayFor and no clone of this replica answers there.
 	at, gone := f.Now()
-	dnsMisplaced := f.dnsOpenedAt != "" && f.dnsOpenedAt != at.DNSAddress
+	dnsMisplaced := f.dnsOpenedAt != "" && f.dnsOpenedAt != at.DNSAddress // only a restart moves the DNS listener
 	switch {
 	case membership.SameRecord(at, recorded):
 		return dnsMisplaced
@@ -114,8 +115,8 @@ func (f *follower) step(ctx context.Context, now time.Time) (restart bool) {
 	if confirmed && f.commit(at, m) {
 		return true
 	}
-	_, listenerLost := f.lostAddress(m) // other replicas cannot reach a socket that is bound to the lost address
-	return listenerLost && !f.Fixed || dnsMisplaced
+	_, listenerLost := f.lostAddress(m)             // other replicas cannot reach a socket that is bound to the lost address
+	return listenerLost && !f.Fixed || dnsMisplaced // Fixed listen addresses would be the same after a restart
 }
 
 func (f *follower) logDisplacement(now time.Time) {

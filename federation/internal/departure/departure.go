@@ -123,13 +123,13 @@ func (s *Service) handOver(ctx context.Context, leaver catalog.Replica, compromi
 		leader := s.Stats().Leader
 		return s.isNeeded(leaver) || !compromised && (leader == leaver.RaftID() || leader == "")
 	}
-	if !compromised || handoverPending() {
+	if !compromised || handoverPending() { // a compromised replica is revoked anyway, and needs the record only for a handover
 		if err := s.recordDeparture(ctx, leaver); err != nil {
 			return err
 		}
 	}
 	others := slices.DeleteFunc(s.Replicas(), func(r catalog.Replica) bool { return r.Name == leaver.Name || !s.answers(r) })
-	if s.Provenance == nil || len(others) == 0 {
+	if s.Provenance == nil || len(others) == 0 { // the departure was not announced, or no replica can take over
 		return nil
 	}
 	waiting, cancel := context.WithTimeout(ctx, handoverWait)
@@ -267,6 +267,7 @@ func (s *Service) rekey(ctx context.Context, leaver catalog.Replica, heldCA bool
 	if err == nil {
 		return out
 	}
+	// Either change would have replaced the gossip key. It has failed, so try to rotate that key directly.
 	_, keys, _ := s.Keyring(ctx)
 	switch {
 	case s.Self.Region != s.Known.Authority():
@@ -363,7 +364,8 @@ func votersOf(servers []state.Server) []string {
 	return out
 }
 
-// recordDeparture makes the other regions reject a replica once it is removed.
+// recordDeparture tells the leader that a replica is leaving, which starts the handover of its leadership and its vote. The
+// record also makes the other regions reject the replica once it is removed.
 func (s *Service) recordDeparture(ctx context.Context, leaver catalog.Replica) error {
 	if s.Provenance == nil {
 		return nil

@@ -34,7 +34,7 @@ import (
 const (
 	// MaxReport limits the size of one replica's report, in bytes.
 	MaxReport = 256 << 10
-	// reconnectTimeout limits the part of that time that is spent on a connection that had failed.
+	// reconnectTimeout limits the wait for a failed connection to recover, before a replica is asked for its report.
 	reconnectTimeout = time.Second
 	// alivePoll is how often a pending request looks whether its replica has stopped answering heartbeats.
 	alivePoll = 100 * time.Millisecond

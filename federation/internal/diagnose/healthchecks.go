@@ -29,6 +29,7 @@ type failedCheck struct {
 }
 
 // NoteFailure keeps the error of a check.
+// Successes are not reported, so the error expires after two more checks would have ended, plus a margin.
 func (h *HealthChecks) NoteFailure(t probe.Target, err error, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

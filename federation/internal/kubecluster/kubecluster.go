@@ -247,6 +247,7 @@ func (k *Cluster) verdict(name catalog.ServiceName) *kubeimports.Verdict {
 // refusal returns why a valid local export is not accepted, or "" if it is accepted.
 func refusal(c *catalog.Catalog, self catalog.Replica, name catalog.ServiceName) string {
 	key := catalog.SetKey{Cluster: self.Cluster, Service: name}
+	// Machines can share a service with an export. Any other source blocks the name, unless the export is merged into its set.
 	if set := c.Set(self.Region, key); set != nil && set.Source != setmerge.Machine && setmerge.Part(set, kubeexports.Origin) == nil {
 		return fmt.Sprintf("the %s source of cluster %s already has a service of this name; delete it there, and then this one is exported", set.Source, self.Cluster)
 	}
@@ -276,7 +277,7 @@ func (k *Cluster) countedZones() map[string]int {
 func latenciesKnown(cond *catalog.Conditions, others []string) bool {
 	return cond.Isolated || !slices.ContainsFunc(others, func(region string) bool {
 		_, measured := cond.RTT[region]
-		return !measured && cond.Reach[region] < catalog.ControlPlaneLost
+		return !measured && cond.Reach[region] < catalog.ControlPlaneLost // reachable, or still being probed
 	})
 }
 
@@ -315,8 +316,8 @@ func (k *Cluster) notifyWriter(ctx context.Context) error {
 	defer zones.Stop()
 	for {
 		changed := k.Exports.Changed()
-		for name := range k.Exports.Turned() {
-			k.Writer.Look(name)
+		for name := range k.Exports.Turned() { // the exports whose status has changed
+			k.Writer.Look(name) // queues the service for reconciliation
 		}
 		for waiting := true; waiting; {
 			select {

@@ -83,6 +83,7 @@ type Snapshot []Loss
 
 // Examine implements [feature.Snapshot]. It reports the latest loss of each object.
 func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+	// Skipped hides the examination's name unless it finds a problem.
 	e := feature.Examination{Name: "this region's writes", Area: feature.Policies, Skipped: true}
 	reported := map[string]bool{}
 	for _, loss := range slices.Backward(s) {

@@ -15,6 +15,9 @@ const farAhead = 100 * 365 * 24 * time.Hour
 
 // Adopt copies the objects that other regions wrote into the local Raft log, so that every region stores and
 // relays all of them. It returns when to call it again even if no object changes, or the zero time.
+//
+// It also drops (sweeps) the tombstones of deleted objects that all regions have acknowledged. And it sets d.complete once the
+// region has all objects that it wrote in earlier epochs, which [Reconciler.Sign] waits for. Epoch 1 has no earlier ones.
 func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
 	self, members := d.Members.Self.Region, d.Members.Regions()
 	synced := d.allSynced()
@@ -86,6 +89,8 @@ func ownAcksOnly(s *state.State, holder string, copies []catalog.Object) {
 	}
 }
 
+// mayAdopt reports whether to store a copy from the region holder, which may only be relaying another region's write. The
+// verdict is Counts if the copy is accepted, and Untrusted if its writer is not trusted for this kind of object.
 func (d *Reconciler) mayAdopt(holder string, o catalog.Object) bool {
 	var known bool
 	d.Region.Read(func(s *state.State) { known = s.HasTombstone(o) })
@@ -201,7 +206,7 @@ func firstObjects(objects []catalog.Object) []catalog.Object {
 	}
 	slices.SortStableFunc(signatures, func(a, b catalog.Object) int { return strings.Compare(a.Version.Region, b.Version.Region) })
 	n := len(fitting(signatures))
-	// Do not split the signatures of one region.
+	// Do not split the signatures of one region. There are at most SignatureParts of them.
 	for end := n + catalog.SignatureParts; n < min(end, len(signatures)) && signatures[n].Version.Region == signatures[n-1].Version.Region; {
 		n++
 	}

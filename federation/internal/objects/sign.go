@@ -43,15 +43,15 @@ func (d *Reconciler) Sign(revision func() uint64) func(context.Context) error {
 // before. Other regions distrust objects that the signature does not list.
 func (d *Reconciler) maySign() bool {
 	about := d.Region.About()
-	if !feature.MayWrite(about) || len(d.Members.Others()) == 0 {
+	if !feature.MayWrite(about) || len(d.Members.Others()) == 0 { // only other regions verify signatures
 		return false
 	}
-	if about.Epoch == 1 || d.complete.Load() == about.Epoch {
+	if about.Epoch == 1 || d.complete.Load() == about.Epoch { // the region was never restored, or has recovered its objects
 		return true
 	}
 	var first catalog.Signature
 	d.Region.Read(func(s *state.State) { first = decodeSignature(s.Object(catalog.SignatureKey(about.Region, 0))) })
-	return first.Epoch == about.Epoch
+	return first.Epoch == about.Epoch // an earlier leader has already signed in this epoch
 }
 
 // signatures returns new versions of the outdated signatures. A signature is an object that lists the digests of one part of the

@@ -19,6 +19,9 @@ const (
 )
 
 // Feed is one source of the cluster's services, such as the file or Kubernetes, with what the publisher remembers of it.
+//
+// An update can be incomplete in four ways. It is Silent if it has no list of services, Unlisted if it lists only some,
+// Unfinished while a file is being written, and Unplaced if its client networks are unknown. What it lacks stays published.
 type Feed struct {
 	Origin string // the source's name, as stored in its sets
 	Source source.Source
@@ -79,7 +82,7 @@ func diffSets(old, next []*catalog.EndpointSet) (d diff) {
 			d.addRemoved(old[0])
 			old = old[1:]
 		}
-		difference := source.Membership
+		difference := source.Membership // more than health differs, as it does for a new service
 		if len(old) > 0 && old[0].Service == set.Service {
 			difference = source.Compare(old[0], set)
 			old = old[1:]

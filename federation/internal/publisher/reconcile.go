@@ -99,7 +99,7 @@ func (p *Publisher) reconcile(ctx context.Context) {
 		}
 		sources = append(sources, sourceState{Feed: f, latest: f.latest, good: f.good})
 		if owner && f.latest.Unfinished {
-			f.deferred.add(in)
+			f.deferred.add(in) // a half-written file removes nothing, so compare these again when it is complete
 		}
 	}
 	p.backlog = scope{} // a change of the owner or a source's first update fills it again
@@ -129,13 +129,16 @@ func (p *Publisher) catchUpAfterRestart(ctx context.Context) {
 }
 
 // write publishes the services in scope that differ from the sources, and reports whether all writes succeeded.
+//
+// A service is shared if machines or several sources contribute endpoints to it. Each source is compared with its own part of
+// such a service, and the merged result is written once. The other services are written source by source.
 func (p *Publisher) write(ctx context.Context, term uint64, sources []sourceState, in scope) bool {
 	stored := p.publishedIn(in)
 	shared := p.share(stored, sources, in, p.supported)
 	plans := make([]plan, len(sources))
 	for i := range sources {
 		src := &sources[i]
-		if !src.latest.SaysServices() {
+		if !src.latest.SaysServices() { // it is unreadable or has no list of services, so its published ones stay
 			src.nothingPublished = p.hasNothingPublished(src.Feed, stored)
 			continue
 		}
@@ -152,6 +155,7 @@ func (p *Publisher) write(ctx context.Context, term uint64, sources []sourceStat
 			}
 		}
 	})
+	// The cluster's record describes the sources in p.Feeds, which do not include the machines, once each has sent an update.
 	configured := slices.DeleteFunc(slices.Clone(sources), func(src sourceState) bool { return src.Origin == setmerge.Machine })
 	allReported := len(configured) > 0 && len(configured) == len(p.Feeds)
 	if allReported && !p.describe(ctx, term, configured) {
@@ -191,6 +195,8 @@ func (p *Publisher) endFilling(ctx context.Context) {
 // hasNothingPublished reports whether no service of a source is published. changed holds the published sets that may
 // have changed since the last call. A failing source is examined every two seconds, so hasNothingPublished
 // remembers enough to avoid a search of all sets.
+// If f.example, the service found last time, is still published, the answer is no. If nothing was published last time, only the
+// changed sets need a look.
 func (p *Publisher) hasNothingPublished(f *Feed, changed setsByService) bool {
 	if set := p.set(f.example); set != nil && set.Source == f.Origin {
 		f.hadNothingPublished = false

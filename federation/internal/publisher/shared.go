@@ -33,7 +33,7 @@ type sharing struct {
 func (p *Publisher) share(stored setsByService, sources []sourceState, in scope, supported supportedFields) *sharing {
 	s := &sharing{stored: stored, parts: map[catalog.ServiceName]setmerge.Parts{}, withKube: p.MergeKubernetes && supported.origins}
 	for name, set := range stored {
-		if setmerge.HasOrigins(set) {
+		if setmerge.HasOrigins(set) { // it already has endpoints of a machine or of a second source
 			s.include(name)
 		}
 	}
@@ -125,7 +125,7 @@ func (s *sharing) merge(refuseKube func(catalog.ServiceName, string)) map[string
 	for _, name := range slices.SortedFunc(maps.Keys(s.parts), catalog.ServiceName.Compare) {
 		parts, published := s.parts[name], s.stored[name]
 		if !s.withKube && parts[setmerge.File] != nil {
-			delete(parts, setmerge.Kube)
+			delete(parts, setmerge.Kube) // without merging, the file wins
 		}
 		set, refused := setmerge.Merge(parts, published)
 		if err := refused[setmerge.Kube]; err != nil {

@@ -388,6 +388,8 @@ func TestUnsupportedFieldsAreOmitted(t *testing.T) {
 	full.AffinitySeconds, full.Identities = 60, []string{"shop/checkout"}
 	full.Properties = &catalog.Properties{Labels: map[string]string{"team": "checkout"}}
 	full.Check = &catalog.Check{Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
+	// An HTTPS check. Older replicas read only Kind, and would ignore the TLS option and fail a healthy endpoint. Ask therefore
+	// sets Kind to TCP, and stores the real kind in Detail. Asks returns the kind in Detail, or Kind if Detail was omitted.
 	full.Check.Ask(catalog.CheckHTTP, catalog.CheckDetail{TLS: true})
 	p.handleUpdate(p.Feeds[0], updateWith(full))
 	p.reconcile(t.Context())
@@ -409,12 +411,16 @@ func TestUnsupportedFieldsAreOmitted(t *testing.T) {
 		t.Error("expected the properties to be published, and the source's set to be unmodified")
 	}
 	if found.Check.Asks() != catalog.CheckTCP || found.Check.Detail.TLS {
-		t.Errorf("protocol %d: expected a check that older replicas know, found %+v", commonProtocol, found.Check)
+		t.Errorf("protocol %d: expected a plain TCP check without Detail, found %+v", commonProtocol, found.Check)
 	}
 	commonProtocol = state.ChecksProtocol
 	p.reconcile(t.Context())
-	if found := p.set(full.Service); *found.Check != *full.Check || found.Check.Kind != catalog.CheckTCP || found.Check.Asks() != catalog.CheckHTTP {
-		t.Errorf("protocol %d: expected the check as it is, found %+v", commonProtocol, found.Check)
+	check := p.set(full.Service).Check
+	if *check != *full.Check || check.Asks() != catalog.CheckHTTP {
+		t.Errorf("protocol %d: expected the complete HTTPS check, found %+v", commonProtocol, check)
+	}
+	if check.Kind != catalog.CheckTCP {
+		t.Errorf("protocol %d: expected Kind to stay TCP for older replicas of other regions, found %v", commonProtocol, check.Kind)
 	}
 	before := p.set(full.Service).Identities
 	commonProtocol = state.IdentitiesProtocol

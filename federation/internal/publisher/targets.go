@@ -36,6 +36,7 @@ func (p *Publisher) retarget(in scope) {
 		}
 	}
 	if len(stale)+len(targets) > 0 {
+		// stale has all endpoints of the replaced sets, and targets those of the new sets. New probes start at the published health.
 		p.prober.Update(stale, targets, func(k probe.Key) catalog.Health { return publishedHealth[k] })
 	}
 }

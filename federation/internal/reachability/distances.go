@@ -61,6 +61,7 @@ func correctsError(published, lowered map[string]time.Duration) bool {
 		if was-d > max(was/3, minGrossError) {
 			return true
 		}
+		// Look for a region that was at least as near as this one, and is now clearly farther away.
 		for other, otherWas := range published {
 			if otherNow, ok := lowered[other]; ok && other != region && otherWas <= was && isClearlyNearer(d, otherNow) {
 				return true
@@ -97,6 +98,8 @@ func rounded(published, measured map[string]time.Duration, regions []string) map
 	return next
 }
 
+// roundedOnce rounds the latencies to distanceUnit, and raises them where necessary to keep the order that [stabilize] chose.
+// That is the published order, unless a region has become nearer than another by more than the constant noise.
 func roundedOnce(published, measured map[string]time.Duration, regions []string) map[string]time.Duration {
 	known := map[string]time.Duration{}
 	for _, region := range regions {

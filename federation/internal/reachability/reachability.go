@@ -93,7 +93,7 @@ func (o *Observer) Knows(regions []string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return !slices.ContainsFunc(regions, func(region string) bool {
-		return o.published.RTT[region] == 0 && o.published.Regions[region] < catalog.ControlPlaneLost
+		return o.published.RTT[region] == 0 && o.published.Regions[region] < catalog.ControlPlaneLost // reachable, or still being probed
 	})
 }
 
@@ -118,6 +118,7 @@ func (o *Observer) publish(isolated bool, now time.Time) {
 	o.mu.Lock()
 	// If the workloads of an unreachable region answer, this replica's network works.
 	workloadsAnswer := slices.Contains(slices.Collect(maps.Values(o.verdicts)), catalog.ControlPlaneLost)
+	// mayBeAlive covers the regions in other networks, which cannot be probed while the local gateways are down.
 	isolated = isolated && !workloadsAnswer && !mayBeAlive(o.catalog.Conditions(), o.verdicts)
 	r := catalog.Reachability{Regions: maps.Clone(o.verdicts), RTT: stabilize(o.published.RTT, o.gossip.RTTs()), Isolated: isolated}
 	same := r.Isolated == o.published.Isolated && maps.Equal(r.Regions, o.published.Regions) && maps.Equal(r.RTT, o.published.RTT)

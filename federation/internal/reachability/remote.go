@@ -27,7 +27,7 @@ type Tunnels func(region string) (tunnel Tunnel, blocked bool)
 
 // route is how one round of probes reaches a region's endpoints.
 type route struct {
-	once func(context.Context, probe.Target) error
+	once func(context.Context, probe.Target) error // runs one probe
 	// stillWorks reports whether the route still works, so that failed probes are the fault of the endpoints.
 	stillWorks func(context.Context) bool
 }
@@ -42,7 +42,7 @@ func (q *investigation) chooseRoute() (*route, catalog.Reach) {
 	switch {
 	case !q.remote:
 		return &route{q.once, always}, catalog.Silent
-	case cond.CutOff != "":
+	case cond.CutOff != "": // a drill isolates this region, so every probe must fail
 		return &route{func(context.Context, probe.Target) error { return errCutOff }, always}, catalog.Silent
 	case q.Tunnels == nil:
 		return nil, catalog.Silent

@@ -38,6 +38,8 @@ func (a *Registry) RenewEpoch(since time.Time) func(context.Context) error {
 }
 
 // issueEpoch issues a new epoch to the authority region itself.
+// It first asks the other regions for the highest epoch that they have seen. Attempt makes a retry get the same epoch, and Seed
+// is the replica at which the other regions reach this one.
 func (a *Registry) issueEpoch(ctx context.Context, about state.About, since time.Time) (uint64, error) {
 	highest, err := a.learnFromRegions(ctx, about.Epoch, since)
 	if err != nil {

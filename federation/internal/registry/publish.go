@@ -72,6 +72,7 @@ func (a *Registry) changeTrust(ctx context.Context, meta state.Meta, edit func([
 		}
 		newest := newestList(published, a.Verifier.List())
 		next := edit(regions, newest)
+		// Unchanged content is signed again if Raft's list is behind, as after a restore, or if a former root signed it.
 		if sameTrust(published, next) && published.Sequence == newest.Sequence && a.Verifier.Signer() == root.KeyID() {
 			return nil
 		}

@@ -13,7 +13,7 @@ import (
 func (d *Detector) VerifyCache(ctx context.Context, feed *replication.Feed, repair func()) error {
 	self := d.Members.Self.Region
 	cached := feed.Version(self)
-	if cached.Epoch == 0 {
+	if cached.Epoch == 0 { // nothing was cached
 		return nil
 	}
 	// Have Examine check the cached version too. It is ahead of Raft if only the Raft log was put back from a copy.
@@ -25,7 +25,7 @@ func (d *Detector) VerifyCache(ctx context.Context, feed *replication.Feed, repa
 	}
 	needsEpoch := d.Region.About().NeedsEpoch
 	inRaft := d.Region.Own()
-	for feed.Version(self).Compare(inRaft.Version) < 0 {
+	for feed.Version(self).Compare(inRaft.Version) < 0 { // wait until the copy has reached the version of that Raft snapshot
 		if !wait.Poll(ctx, time.Second) {
 			return nil
 		}

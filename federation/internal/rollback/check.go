@@ -40,6 +40,7 @@ func (d *Detector) Snapshot(links []replication.LinkStatus) Snapshot {
 
 // Examine implements [feature.Snapshot].
 func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+	// Skipped hides the examination's name unless it finds a problem.
 	e := feature.Examination{Name: "the content of the regions' data", Area: feature.Networks, Skipped: true}
 	if at := facts.About.RolledBack; !at.IsZero() && facts.Now.Sub(at) < reportFor {
 		e.Problems = append(e.Problems, feature.Problem{

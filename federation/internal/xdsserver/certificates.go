@@ -43,7 +43,7 @@ type certificates struct {
 func (c *certificates) follow(workload string, from netip.Addr, leaf *x509.Certificate, closeConn func()) (release func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.identities == nil || len(c.identities) >= 2*maxConnections {
+	if c.identities == nil || len(c.identities) >= 2*maxConnections { // entries outlive their connections, so limit the map
 		c.identities = map[netip.Addr]string{}
 	}
 	c.identities[from] = workload
@@ -98,7 +98,8 @@ func (c *certificates) current(now time.Time) (out xdsclients.Certificates) {
 	return out
 }
 
-// Feature gives check the clients with outdated certificates or bootstraps.
+// Feature gives check the clients with outdated certificates or bootstraps, and the lost sidecars. It also registers the service
+// through which other replicas ask whether a sidecar has connected here.
 func (p *Server) Feature() feature.Feature {
 	return feature.Feature{
 		Snapshot: func() feature.Snapshot { return lazySnapshot{p} },

@@ -31,7 +31,7 @@ func (g *gate) set(closed bool) {
 	g.mu.Unlock()
 	var closing sync.WaitGroup
 	for _, c := range conns {
-		closing.Go(func() { _ = c.Close() }) // TLS waits for a client that does not read
+		closing.Go(func() { _ = c.Close() }) // concurrently, because a TLS close blocks if the client does not read
 	}
 	closing.Wait()
 }
@@ -49,7 +49,8 @@ func (g *gate) admit(c *gatedConn) bool {
 	return true
 }
 
-// gatedListener is a listener of package port, behind a gate.
+// gatedListener accepts the TLS connections of xDS clients, and drops them while the gate is closed. Its second job is to pass
+// each connection to certificates, which finds the clients that no longer renew their certificate.
 type gatedListener struct {
 	net.Listener
 	gate         *gate
@@ -64,7 +65,7 @@ func (l gatedListener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		c := &gatedConn{Conn: accepted.(*port.Conn), gate: l.gate}
-		c.release = l.follow(c.Conn)
+		c.stopWatching = l.watchCertificate(c.Conn)
 		if l.gate.admit(c) {
 			return c, nil
 		}
@@ -72,7 +73,9 @@ func (l gatedListener) Accept() (net.Conn, error) {
 	}
 }
 
-func (l gatedListener) follow(c *port.Conn) (release func()) {
+// watchCertificate has the connection closed once the client should have renewed its certificate, so that the client reconnects
+// and shows its current one. It closes the TCP connection, which cannot block. stop cancels that.
+func (l gatedListener) watchCertificate(c *port.Conn) (stop func()) {
 	secured := c.Conn.(*tls.Conn)
 	id, _ := c.Peer()                                       // the port has only clients with certificates
 	from, _ := netip.ParseAddrPort(c.RemoteAddr().String()) // the address of a TCP connection always parses
@@ -82,13 +85,13 @@ func (l gatedListener) follow(c *port.Conn) (release func()) {
 
 type gatedConn struct {
 	*port.Conn
-	gate    *gate
-	release func()
+	gate         *gate
+	stopWatching func() // from watchCertificate
 }
 
 // Close implements net.Conn.
 func (c *gatedConn) Close() error {
-	c.release()
+	c.stopWatching()
 	c.gate.mu.Lock()
 	delete(c.gate.conns, c)
 	c.gate.mu.Unlock()

@@ -27,6 +27,8 @@ func (p *Server) Status(r *pb.XDSStatusRequest) *pb.XDSServer {
 		return out
 	}
 	out.Address = p.address()
+	// Bootstraps are built from the following fields. SharedName is the DNS name for all replicas of the region, and is in each of
+	// their certificates. It resolves to their peer IPs, so it is offered for dialing only if clients use those.
 	out.ListenerKeepalive = true
 	out.GatewayIdentity = p.GatewayIdentity()
 	_, err := netip.ParseAddrPort(p.Self.PeerAddress)

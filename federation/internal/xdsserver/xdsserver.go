@@ -167,7 +167,7 @@ func (p *Server) followRegion(ctx context.Context, missing []string) error {
 }
 
 // updateFacts tells xDS about the region's replicas, and about those of the given regions whose data is
-// still missing. It returns the latter.
+// still missing. It returns the latter. It also closes the gate, which disconnects all clients, once this replica is removed.
 func (p *Server) updateFacts(regions []string) (missing []string) {
 	for _, region := range regions {
 		if p.Catalog.Version(region) == (catalog.Version{}) && slices.Contains(p.Members.Others(), region) {

@@ -109,6 +109,7 @@ func (s *Snapshot) checkCertificates(facts *feature.Facts) []feature.Problem {
 		out = append(out, p)
 	}
 	if len(s.Chain) == 3 { // leaf, intermediate, root
+		// A rotation starts by half of a CA's lifetime, so with 2/5 (intermediate) or 1/5 (root) of it left, the rotation is late.
 		lifetimes := s.CA.GetSettings()
 		out = append(out, checkCA(facts, codeIntermediateExpiring, "intermediate", s.Chain[1].NotAfter, lifetimes.GetIntermediate().AsDuration()*2/5)...)
 		out = append(out, checkCA(facts, codeRootExpiring, "root", s.Chain[2].NotAfter, lifetimes.GetRoot().AsDuration()/5)...)

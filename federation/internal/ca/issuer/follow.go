@@ -35,6 +35,7 @@ func (c *Issuer) FollowPlan(ctx context.Context) error {
 		leafErr = c.Renewer.RenewNow(ctx)
 	}
 	keyErr := c.followRekey(ctx)
+	// The ledger lists the CAs that are in use. An entry keeps the rotation from removing the previous CA during a handshake.
 	if c.ownChain() != oldChain {
 		c.Ledger.Merge(rotation.Holder{Kind: rotation.Replicas, Chain: oldChain, Until: c.Clock.Now().Add(handshakeGrace)})
 	}
@@ -54,7 +55,7 @@ func (c *Issuer) plannedCA() *rotation.Key {
 	return active
 }
 
-// chooseSigner signs with the active CA from now on, if this replica has its key and it passes a test.
+// chooseSigner switches to the plan's active CA, if this replica has its key and is not using that certificate already.
 func (c *Issuer) chooseSigner() error {
 	current, ok := c.Keystore.Signer()
 	if !ok {
@@ -116,6 +117,8 @@ func (c *Issuer) renewLocally(ca *identity.Intermediate, storedCA keystore.CA) (
 	return c.use(cert.Raw, root.Certificate.Raw, storedCA.KeyFor(ca.KeyID()))
 }
 
+// leafHasOldIssuer reports whether a renewal would move this replica's chain (leaf, CA, root) to another CA or root certificate.
+// A replica that signs for itself compares with its own signer, and any other with the plan's active CA.
 func (c *Issuer) leafHasOldIssuer() bool {
 	active, chain := c.plannedCA(), c.Source.Chain()
 	if active == nil || chain == nil {
@@ -163,7 +166,8 @@ func (c *Issuer) Ack() rotation.Ack {
 	return ack
 }
 
-// RecordIssued records a certificate before it is sent. The caller must read the bundle for it afterwards.
+// RecordIssued records a certificate before it is sent. The entry notes the current trust list, so the caller must read the
+// client's trust bundle afterwards. Otherwise a rotation could assume that the client has a root that it never got.
 func (c *Issuer) RecordIssued(kind rotation.Kind, name string, chain [][]byte) {
 	if len(chain) == 0 {
 		return

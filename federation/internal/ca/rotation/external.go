@@ -46,9 +46,11 @@ func (w World) waitForPartners(l *KeyHistory, k *Key) []Wait {
 	}
 	active := l.Active()
 	overlap := cmp.Or(active.upstreamEnd(), active.NotAfter).Sub(k.Since) // from the publication of k until the active root expires
+	// Wait at most half of that time, which leaves the rest for finishing the rotation.
 	return w.waitForCaches(l, k, min(w.Plan.Policy.Lifetimes().Intermediate, overlap/2))
 }
 
+// upstreamEnd returns when a root's certificate from the upstream CA expires, or zero if it has none.
 func (k *Key) upstreamEnd() time.Time {
 	if k == nil || k.Upstream == nil {
 		return time.Time{}
@@ -70,7 +72,7 @@ func (p *Plan) Due(level Level, k *Key) time.Time {
 
 // AwaitsUpstream reports whether the next root is wanted, and lacks its certificate from the upstream CA.
 func (p *Plan) AwaitsUpstream() bool {
-	return p.HasUpstream && p.Root.Round != 0 && p.Root.Pending() == nil
+	return p.HasUpstream && p.Root.Round != 0 && p.Root.Pending() == nil // Round is set once a rotation has begun
 }
 
 // Import makes a root that an upstream CA has certified the next root. s must be a Prepare step.

@@ -31,8 +31,8 @@ const (
 // Holder represents all clients of one kind that received a certificate with one chain. They send no
 // acknowledgements, so a rotation waits until their certificates have expired.
 type Holder struct {
-	Kind Kind `json:"kind"`
-	Chain
+	Kind  Kind `json:"kind"`
+	Chain      // their CA and root; the zero value means unknown, and counts as every chain
 	// Sequence is that of the trust list that they were given, for the kinds that keep it.
 	Sequence uint64    `json:"sequence,omitempty"`
 	Until    time.Time `json:"until"`
@@ -78,11 +78,11 @@ func (hs Holders) With(now time.Time, others ...Holder) (merged Holders) {
 // Cover reports whether merging h would leave the set unchanged.
 func (hs Holders) Cover(h Holder) bool {
 	return slices.ContainsFunc(hs, func(known Holder) bool {
-		return known.same(h) && !known.Until.Before(h.Until) && !slices.ContainsFunc(h.Names, known.lacks)
+		return known.same(h) && !known.Until.Before(h.Until) && !slices.ContainsFunc(h.Names, known.wouldAdd)
 	})
 }
 
-func (h Holder) lacks(name string) bool {
+func (h Holder) wouldAdd(name string) bool {
 	at, found := slices.BinarySearch(h.Names, name)
 	return !found && at < maxNames
 }
@@ -104,10 +104,10 @@ func (h Holder) refuses(level Level, k *Key) bool {
 	case h.Kind != OldOperators && level == Intermediate: // all other kinds verify only the root
 		return false
 	}
-	return h.Kind.KeepsList() && h.Sequence < k.Listed
+	return h.Kind.KeepsList() && h.Sequence < k.Listed // their trust list is older than the one that published k
 }
 
-// rely reports whether the holders' certificates depend on a key.
+// rely reports whether the holders' certificates depend on a key. Kubelets and partners hold only a bundle.
 func (h Holder) rely(k *Key) bool {
 	return h.Kind != Kubelets && h.Kind != Partners && (h.Chain == Chain{} || h.CA == k.ID || h.Root == k.ID)
 }

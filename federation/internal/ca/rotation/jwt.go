@@ -22,6 +22,7 @@ type HeldJWT struct {
 	Round uint64 `json:"round,omitempty"`
 }
 
+// lacks reports whether the region is known to have lost k. It is false without a report, or without a key.
 func (h *HeldJWT) lacks(k *Key) bool {
 	return h != nil && k != nil && !slices.ContainsFunc(h.Keys, func(public []byte) bool { return bytes.Equal(public, k.Public) })
 }
@@ -50,6 +51,9 @@ func parseJWTKey(spki []byte) (*rsa.PublicKey, bool) {
 
 // nextJWT returns the next step in the rotation of a region's JWT signing key, or what the rotation waits for. JWT keys are not
 // in the trust list: the plan itself publishes them.
+//
+// A key's Listed is the plan version that gave it its phase, so a replica whose Ack.Plan is lower does not know that phase yet.
+// An old key's NotAfter is zero until no replica signs with it. Retire then sets it to the expiry of the last possible token.
 func (w World) nextJWT(m *Member) (*Step, []Wait) {
 	var held *HeldJWT
 	if m.Report != nil {
@@ -63,7 +67,7 @@ func (w World) nextJWT(m *Member) (*Step, []Wait) {
 		return &Step{Action: Begin, Level: JWT, Region: m.Name}, nil
 	case held.lacks(history.Pending()): // the region was restored from a backup
 		return history.step(Remove, *history.Pending()), nil
-	case held.lacks(history.Active()):
+	case held.lacks(history.Active()): // Withdraw makes the key old, so that it still verifies its tokens
 		return history.step(Withdraw, *history.Active()), nil
 	}
 	for _, k := range history.In(Old) {
@@ -134,8 +138,8 @@ func (g jwtGate) Relying(l *KeyHistory, k *Key) []Wait {
 	return nil
 }
 
-// applyJWT applies a step to the JWT keys. It never sets Begun, because a build without rotation loses nothing by dropping these
-// keys.
+// applyJWT applies a step to the JWT keys. It never sets p.Begun, which forbids a downgrade, because a release without
+// rotation loses nothing by dropping these keys.
 func (p *Plan) applyJWT(s Step, now time.Time) {
 	if p.JWTOf(s.Region) == nil {
 		p.JWT = append(p.JWT, KeyHistory{Level: JWT, Region: s.Region})
@@ -170,7 +174,8 @@ func (p *Plan) beginJWT(l *KeyHistory, o Order) {
 	l.Without, l.WithoutWorkloads = o.Without, o.WithoutWorkloads
 }
 
-// rotateJWT is [Plan.Rotate] for the regions of some CAs.
+// rotateJWT carries out an operator's order to rotate the JWT keys. regionCAs only selects the regions. An order that skips
+// regions also unblocks an old key that waits for their replicas to stop signing, and then starts no new rotation.
 func (p *Plan) rotateJWT(regionCAs []*KeyHistory, o Order) (effects []string, err error) {
 	changed := false
 	for _, ca := range regionCAs {

@@ -107,6 +107,7 @@ func Advance(l *KeyHistory, g Gate) (*Step, []Wait) {
 	return nil, waits
 }
 
+// next returns the most urgent step for the root, the spare root or one region's CA, or what its rotation waits for.
 func (w World) next(l *KeyHistory) (*Step, []Wait) {
 	if step := cmp.Or(w.repair(l), w.repairDates(l), w.certify(l), w.withdraw(l), w.publish(l)); step != nil {
 		return step, nil
@@ -132,6 +133,7 @@ func (w World) FollowRegistry() (steps []Step) {
 		}
 		reporting++
 		for _, ack := range m.Report.Acks {
+			// A CA must live ratio times as long as a replica's certificate. Note only the lifetimes that need a longer CA.
 			if ack.Leaf > defaultIntermediate/ratio {
 				longestReported = max(longestReported, min(ack.Leaf, longestLeaf))
 			}
@@ -177,8 +179,8 @@ func (w World) certify(history *KeyHistory) *Step {
 			step := history.step(Certify, *k)
 			step.Lifetime = max(left, time.Second)
 			return step
-		case k.Phase == Old, !needsNewIssuer && left >= life/4: // no renewal is needed
-		case k.Phase == Active && history.Level != Spare, history.Level == Intermediate:
+		case k.Phase == Old, !needsNewIssuer && left >= life/4: // keys are normally replaced before their last quarter
+		case k.Phase == Active && history.Level != Spare, history.Level == Intermediate: // the active root can sign these
 			return w.withFullLifetime(history.step(Certify, *k))
 		case k.Phase != Active: // the key is close to expiry before its first use, so replace it
 			return history.step(Remove, *k)
@@ -192,7 +194,8 @@ func (w World) withFullLifetime(step *Step) *Step {
 	return step
 }
 
-// withdraw removes a tainted root from the bundles as soon as bridge certificates replace it.
+// withdraw removes a tainted (stolen) root from the bundles. They then list the regions' untainted CAs in its place, so it waits
+// until an untainted root is active and has certified all those CAs.
 func (w World) withdraw(history *KeyHistory) *Step {
 	root := w.Plan.Root.Active()
 	if history.Level != Root || root.Tainted || slices.ContainsFunc(w.Plan.untainted(), func(k *Key) bool { return k.Issuer != root.ID }) {

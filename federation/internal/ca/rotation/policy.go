@@ -59,6 +59,7 @@ func (p Policy) Lifetimes() Lifetimes {
 	l.Every = cmp.Or(l.Every, min(defaultEvery, l.Intermediate/4))
 	l.Leaf = cmp.Or(l.Leaf, min(identity.ReplicaTTL, l.Intermediate/ratio))
 	l.Workload = cmp.Or(l.Workload, min(identity.WorkloadTTL, l.Intermediate/ratio))
+	// A new key waits refreshesAhead refreshes before it signs. By default, that takes at most a quarter of the rotation interval.
 	l.Refresh = cmp.Or(l.Refresh, min(bundle.UsualRefresh, l.Every/4/refreshesAhead))
 	return l
 }
@@ -135,6 +136,7 @@ func (l Lifetimes) Due(level Level, k *Key) time.Time {
 	life := l.Of(level)
 	signsFor := life / 2
 	// A root with a much longer lifetime than configured is from release 0.1, or is a former spare root.
+	// Such a root is replaced early, after the same interval as CAs and JWT keys.
 	if level == Intermediate || level == JWT || k.NotAfter.Sub(k.Since) > life+life/2 {
 		signsFor = l.Every
 	}

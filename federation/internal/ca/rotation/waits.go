@@ -74,8 +74,8 @@ func (w Wait) String() string {
 func (w World) Unaware(history *KeyHistory, k *Key) []Wait {
 	waits := append(w.policyWaits(history, history.Ordered), w.waitForPartners(history, k)...)
 	for _, m := range w.Members {
-		waits = append(waits, m.Lagging(history, func(a Ack) bool { return a.Sequence < k.Listed })...)
-		if history.Level == Spare && m.Report != nil && !slices.Contains(m.Report.Spares, k.ID) {
+		waits = append(waits, m.Lagging(history, func(a Ack) bool { return a.Sequence < k.Listed })...) // their trust list lacks k
+		if history.Level == Spare && m.Report != nil && !slices.Contains(m.Report.Spares, k.ID) {       // a takeover needs a copy
 			waits = append(waits, Wait{Region: m.Name, Why: Behind})
 		}
 		if !history.WithoutWorkloads {
@@ -180,6 +180,7 @@ func (w World) rekeying(l *KeyHistory) []Wait {
 	if m == nil {
 		return nil
 	}
+	// Replicas' keys have no history in the plan. This temporary one skips the region, so that Lagging ignores absent replicas.
 	leaves := &KeyHistory{Level: Leaf, Region: l.Region, Without: []string{l.Region}}
 	return leaves.label(m.Lagging(leaves, func(a Ack) bool { return a.Rekey < l.Rekey }))
 }

@@ -42,7 +42,8 @@ func (r *Rotator) decide(ctx context.Context) error {
 		}
 		w := r.world(rev.plan, rev.now)
 		steps, waits := rotation.Next(w)
-		if len(steps) == 0 && !rev.rootChanged() && rev.plan.Recovery == rev.rootSecret.Recovery {
+		planNamesRecoveryKey := rev.plan.Recovery == rev.rootSecret.Recovery // if not, a commit without steps adds it
+		if len(steps) == 0 && !rev.rootChanged() && planNamesRecoveryKey {
 			r.noteProgress(w, waits)
 			return r.updateRegistry(ctx, w)
 		}
@@ -133,7 +134,7 @@ func (r *Rotator) takeSteps(ctx context.Context, rev *revision, w rotation.World
 	}
 	for _, s := range steps {
 		if s.Action == rotation.Adopt || s.Action == rotation.Forget || s.Action == rotation.Fit || s.Action == rotation.Reschedule {
-			continue
+			continue // bookkeeping steps get no audit entry
 		}
 		detail := "a rotation"
 		if !s.Key.ID.IsZero() {

@@ -29,6 +29,9 @@ func (r *Rotator) Lead() func(context.Context) error {
 }
 
 // reconcileCA writes the region's signing CA to Raft, and creates the next key when the plan requires one.
+//
+// It waits until this replica signs with the plan's active CA and has unsealed the newest secret, because it would otherwise
+// write outdated keys. history.Round identifies the rotation in progress, or is 0. Each round gets a new key.
 func (r *Rotator) reconcileCA(ctx context.Context, plan *rotation.Plan) error {
 	history := plan.Region(r.Members.Self.Region)
 	stored, generation, _ := r.Keystore.CA(keystore.SecretIntermediate)
@@ -37,36 +40,37 @@ func (r *Rotator) reconcileCA(ctx context.Context, plan *rotation.Plan) error {
 		generation != r.secret(keystore.SecretIntermediate).Generation {
 		return nil
 	}
-	next := stored
-	next.Certificate, next.Root = signer.Certificate.Raw, signer.Root.Raw
-	next.Key = stored.KeyFor(signer.KeyID())
-	if next.Key == nil {
+	updated := stored
+	updated.Certificate, updated.Root = signer.Certificate.Raw, signer.Root.Raw
+	updated.Key = stored.KeyFor(signer.KeyID())
+	if updated.Key == nil {
 		return nil // the secret has just changed
 	}
 	if slices.ContainsFunc(history.In(rotation.Active, rotation.Old, rotation.Removed), isKey(stored.Next)) {
-		next.Next, next.Round = nil, 0 // that key is no longer pending
+		updated.Next, updated.Round = nil, 0 // that key is no longer pending
 	}
-	needsNextKey := history.Round != 0 && history.Pending() == nil && next.Round < history.Round
+	needsNextKey := history.Round != 0 && history.Pending() == nil && updated.Round < history.Round
 	if needsNextKey && r.Region.Understands(state.RotationProtocol) {
 		key, err := identity.NewKey()
 		if err == nil {
-			next.Next, err = identity.MarshalKey(key)
+			updated.Next, err = identity.MarshalKey(key)
 		}
 		if err = cmp.Or(err, r.preventDowngrade(ctx)); err != nil {
 			return err
 		}
-		next.Round = history.Round
+		updated.Round = history.Round
 	}
-	if reflect.DeepEqual(next, stored) {
+	if reflect.DeepEqual(updated, stored) {
 		return nil
 	}
-	next.Holders = nil
+	// Holders lists the replicas that could ever unseal the CA. Keep only those that are still members.
+	updated.Holders = nil
 	for _, replica := range r.Region.Replicas() {
 		if r.CouldOpen(*replica) {
-			next.Holders = append(next.Holders, replica.Recipient)
+			updated.Holders = append(updated.Holders, replica.Recipient)
 		}
 	}
-	write, err := next.Write(keystore.SecretIntermediate, generation, r.caRecipients())
+	write, err := updated.Write(keystore.SecretIntermediate, generation, r.caRecipients())
 	if err != nil {
 		return err
 	}

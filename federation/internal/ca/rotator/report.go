@@ -30,7 +30,7 @@ func (r *Rotator) authority() string { return cmp.Or(r.Certs.Plan().Authority, r
 // check reports that.
 func (r *Rotator) report(ctx context.Context) error {
 	authority := r.authority()
-	if r.Certs.Plan().Version == 0 && len(r.outdated(authority)) > 0 {
+	if r.Certs.Plan().Version == 0 && len(r.outdated(authority)) > 0 { // its release may not accept reports yet
 		return nil
 	}
 	req, err := r.signedReport()
@@ -179,7 +179,8 @@ func verify(req *pb.ReportRequest, now time.Time) (*rotation.Report, error) {
 	return report, nil
 }
 
-// storeReport stores a report if its key is authorized for its region.
+// storeReport stores a report if the CA key that signed it may speak for its region. It returns an error for a key that is
+// unknown or revoked, and ignores the other reports that it cannot use.
 func (r *Rotator) storeReport(report *rotation.Report, req *pb.ReportRequest) error {
 	replicas := r.Members.Of(report.Region)
 	r.mu.Lock()
@@ -191,6 +192,7 @@ func (r *Rotator) storeReport(report *rotation.Report, req *pb.ReportRequest) er
 	}
 	fromSelf := report.Region == r.Members.Self.Region && report.Replica == r.Members.Self.Name
 	_, hasRecentReport := r.reports.get(report.Region)
+	regionIsSilent := !hasRecentReport && time.Since(r.leadsSince) > validFor // a new leader has no reports at first
 	switch {
 	case key == nil && r.Certs.Verifier.List().Lists(report.Key) && r.Certs.Plan().Key(report.Key) == nil:
 		// the region was just created, and is not in the plan yet
@@ -198,7 +200,7 @@ func (r *Rotator) storeReport(report *rotation.Report, req *pb.ReportRequest) er
 		return fmt.Errorf("%w: key %s is no CA of region %.64q, or was tainted; restore a newer backup, and only if there is none, remove the region and create it again", enroll.ErrInvalid, report.Key.Short(), report.Region)
 	case key.Tainted && !slices.ContainsFunc(replicas, signedReport):
 	// Ignore the report. An attacker has the tainted key too, but not the key of a registered replica.
-	case report.Holds(history.Active()), fromSelf && r.signsWith(key), !hasRecentReport && time.Since(r.leadsSince) > validFor:
+	case report.Holds(history.Active()), fromSelf && r.signsWith(key), regionIsSilent:
 		// Another region's former key is accepted only while that region has no recent report, as after a restore.
 		r.reports.put(report.Region, report)
 	}
@@ -214,6 +216,7 @@ func (r *Rotator) signsWith(k *rotation.Key) bool {
 // missed a takeover. It runs on the leader.
 func (r *Rotator) FindAuthority(ctx context.Context) error {
 	isAuthority := r.authority() == r.Members.Self.Region
+	// The authority region returns its progress with each accepted report, so recent progress shows that reports arrive.
 	if r.Certs.IsRevoked() || !isAuthority && time.Since(r.progress.Load().GetTime().AsTime()) < validFor {
 		return nil
 	}

@@ -113,6 +113,7 @@ func (r *Rotator) Fault() error {
 	plan := r.Certs.Plan()
 	held, _, _ := r.Keystore.CA(keystore.SecretRoot)
 	leadsAuthority := plan.Authority == r.Members.Self.Region && r.Region.IsLeader()
+	// A leader that can sign updates r.progress regularly. Requiring stale progress ignores a key that is only briefly missing.
 	if leadsAuthority && held.KeyFor(plan.Root.Active().ID) == nil && time.Since(r.progress.Load().GetTime().AsTime()) > validFor {
 		return errRootReplaced
 	}

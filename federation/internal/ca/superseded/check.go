@@ -37,6 +37,7 @@ func (s *Store) Snapshot() feature.Snapshot {
 
 // Examine implements [feature.Snapshot].
 func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+	// Skipped hides the examination's name unless it finds a problem.
 	e := feature.Examination{Name: "decisions of former authority regions", Area: feature.TrustDomains, Skipped: true}
 	if i := slices.IndexFunc(s.Pending, func(p Pending) bool { return facts.Now.Sub(p.Since) > repeatWithin }); i >= 0 {
 		loss := s.Pending[i].Loss

@@ -69,8 +69,8 @@ type Store struct {
 
 	mu        sync.Mutex
 	content   content
-	saved     []byte
-	lastOffer Signed
+	saved     []byte // the file's content; nil if there is no file
+	lastOffer Signed // peers repeat their offers; this one is not verified again before the next Review
 	pending   []Pending
 }
 
@@ -165,10 +165,11 @@ func (s *Store) lossOf(k keptList, current Trust) Loss {
 // former authority region may have used, while they are listed. A tainted root proves nothing, because a thief could use it.
 func verify(signed Signed, current Trust) (Trust, error) {
 	plan := current.Plan
+	hadTakeover := plan.Version > rotation.TakeoverLead // a takeover raises the version by that much
 	var roots []*x509.Certificate
 	for _, k := range plan.Root.Listed() {
 		root, err := identity.ParseCertificate(k.Certificate)
-		if err == nil && !k.Tainted && (k.Phase == rotation.Active || plan.Version > rotation.TakeoverLead) {
+		if err == nil && !k.Tainted && (k.Phase == rotation.Active || hadTakeover) {
 			roots = append(roots, root)
 		}
 	}

@@ -82,8 +82,15 @@ func TestCompare(t *testing.T) {
 }
 
 // A peer offers list 7 with a revocation that the current list 100 lacks. The store keeps it as pending only if a trusted root
-// signed it. A plan version above TakeoverLead means that a takeover has happened.
+// signed it.
+//
+// After a takeover, the former authority region may have gone on revoking keys with the former root, behind a partition. Those
+// revocations must not be lost, so that root counts unless it is tainted (stolen). In a rotation, one region signs with both roots
+// in turn and carries every revocation over, so a list of the former root has nothing legitimate to add.
 func TestStoreAcceptsOnlyListsOfTrustedRoots(t *testing.T) {
+	// The store recognizes a takeover by the plan's version, which a takeover raises by TakeoverLead.
+	const afterRotation = 5
+	const afterTakeover = afterRotation + rotation.TakeoverLead
 	newRoot := func() *identity.Root { return must.Get(identity.NewRootFor("test.example", time.Hour, time.Now())) }
 	former, active, unknown := newRoot(), newRoot(), newRoot()
 	sign := func(root *identity.Root, sequence uint64, revoked ...identity.Revocation) []byte {
@@ -98,11 +105,11 @@ func TestStoreAcceptsOnlyListsOfTrustedRoots(t *testing.T) {
 		tainted     bool // whether the former root is tainted
 		pending     int
 	}{
-		{name: "the former root after a takeover", signer: former, planVersion: rotation.TakeoverLead + 5, pending: 1},
-		{name: "the active root", signer: active, planVersion: 5, pending: 1},
-		{name: "the former root after a rotation", signer: former, planVersion: 5},
-		{name: "a tainted root", signer: former, planVersion: rotation.TakeoverLead + 5, tainted: true},
-		{name: "an unknown root", signer: unknown, planVersion: rotation.TakeoverLead + 5},
+		{name: "the former root after a takeover", signer: former, planVersion: afterTakeover, pending: 1},
+		{name: "the active root", signer: active, planVersion: afterRotation, pending: 1},
+		{name: "the former root after a rotation", signer: former, planVersion: afterRotation},
+		{name: "a tainted root", signer: former, planVersion: afterTakeover, tainted: true},
+		{name: "an unknown root", signer: unknown, planVersion: afterTakeover},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			key := func(root *x509.Certificate, phase rotation.Phase, tainted bool) rotation.Key {
