@@ -84,6 +84,7 @@ func (f *federationServer) RegisterRegion(ctx context.Context, req *pb.RegisterR
 }
 
 // NextEpoch issues a new epoch to the caller's region.
+// An epoch numbers the histories of a region's data. A restored region needs a new one, so that its data counts as newer.
 func (f *federationServer) NextEpoch(ctx context.Context, req *pb.NextEpochRequest) (*pb.NextEpochResponse, error) {
 	id, err := f.authorizeRegion(ctx, req.GetRegion())
 	if err != nil {
@@ -202,7 +203,7 @@ func (f *federationServer) ForwardCAChange(ctx context.Context, req *pb.ForwardC
 	if err != nil {
 		return nil, err
 	}
-	if id.Region != f.r.info.Replica.Region {
+	if id.Region != f.r.info.Replica.Region { // only the caller vouches for the operator's name, so record both
 		req.Actor = registry.OnBehalf(id, req.GetActor())
 	}
 	return withGRPCError(f.r.rotator.Decide(ctx, req))

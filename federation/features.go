@@ -41,13 +41,14 @@ import (
 // "federator check" and "federator status" report on the features in this order.
 func (r *Replica) listFeatures() []feature.Feature {
 	region := r.info.Replica.Region
-	callers := provenance.Callers{Replica: r.info.Replica.Name, Tracker: r.provenance}
+	callers := provenance.Callers{Replica: r.info.Replica.Name, Tracker: r.provenance} // Meta names the caller of a write
 	appliedHosts := hostendpoints.NewApplied(r.info.Replica, r.catalog, r.region, lookup.System, r.log)
 	monitorHealth := func(ctx context.Context) error { return r.health.Run(ctx, r.operatorServer().Examine) }
 	store := &objectapi.Store{
 		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Started: r.started, Now: r.clock.Now,
 		Catalog: r.catalog, Known: r.members, Raft: r.region, Proposer: r.region, Meta: callers.Meta,
 	}
+	// Evacuations use the same view of the federation as the plans of drills.
 	plans := &drillrun.Service{Store: store, MeasuredTraffic: r.drills.MeasuredTraffic, CallGraph: r.drills.Calls.Graph}
 	whatIf := &whatif.Service{
 		Catalog: r.catalog,
@@ -95,6 +96,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 	)
 }
 
+// egressGrants builds the publisher of what the egress gateways let this cluster's workloads call.
 func (r *Replica) egressGrants() *grants.Publisher {
 	p := &grants.Publisher{Cluster: r.info.Replica.Cluster, Catalog: r.catalog, External: r.external, Raft: r.region, Log: r.log}
 	if r.kube != nil && r.cfg.Kubernetes.Sidecars.Enabled {

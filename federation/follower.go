@@ -86,7 +86,7 @@ type knownMembers struct {
 // followMembers handles changes of members and their addresses. known is the result of the previous call.
 func (f *follower) followMembers(known knownMembers) knownMembers {
 	f.forgetRemovedRegions()
-	f.region.NoteAddresses()
+	f.region.NoteAddresses() // Raft caches its members' addresses
 	current := knownMembers{regions: f.members.Others(), replicas: f.members.All()}
 	if !slices.Equal(current.regions, known.regions) || !slices.EqualFunc(current.replicas, known.replicas, membership.SameAddress) {
 		wait.Wake(f.importsChanged)
@@ -94,6 +94,8 @@ func (f *follower) followMembers(known knownMembers) knownMembers {
 	return current
 }
 
+// forgetRemovedRegions drops the data of other regions that were removed. Data of a later epoch than the removed one stays,
+// because the region has then joined again.
 func (f *follower) forgetRemovedRegions() {
 	for _, region := range f.members.Registry() {
 		inCatalog := f.catalog.Version(region.Name)
@@ -116,7 +118,9 @@ func (f *follower) pull() error {
 				return err
 			}
 		}
-	} else if inRaft.Compare(inCatalog) > 0 { // during the replay of the log, the cached catalog is newer
+	} else if inRaft.Compare(inCatalog) > 0 {
+		// The deltas are not available, so copy the whole state. That waits until Raft is ahead: while it replays its log
+		// after a restart, the catalog from the disk cache is newer.
 		if err := f.tee.Reset(f.region.Own()); err != nil {
 			return err
 		}
@@ -127,6 +131,7 @@ func (f *follower) pull() error {
 	return nil
 }
 
+// advanceClock gives the catalog the time, with which it expires evacuations, maintenance and unconfirmed health changes.
 func (f *follower) advanceClock(ctx context.Context) error {
 	for wait.Poll(ctx, 200*time.Millisecond) {
 		f.catalog.Advance(time.Now())

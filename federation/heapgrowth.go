@@ -21,7 +21,7 @@ const (
 	// A burst of work has allocated at least burstBytes. It has ended when less than quietBytes are allocated between two polls.
 	burstBytes = 64 << 20
 	quietBytes = 1 << 20
-	// releasePause is the least time between two releases of memory. Go collects that often anyway.
+	// releasePause is the least time between two releases of memory. Each forces a collection, as Go does every 2 minutes.
 	releasePause = 2 * time.Minute
 )
 

@@ -38,13 +38,13 @@ func (r *Replica) openIdentity() (err error) {
 	if err := r.dir.CheckConsistent(r.info, r.keys); err != nil {
 		return err
 	}
-	if err := r.dir.RemoveFoundingKey(); err != nil {
+	if err := r.dir.RemoveFoundingKey(); err != nil { // an interrupted join may have left its temporary CA key
 		return err
 	}
 	if r.verifier, err = identity.LoadVerifier(r.info.TrustDomain, r.dir.TrustList()); err != nil {
 		return err
 	}
-	ring, err := r.dir.Ring(r.keys.Seal)
+	ring, err := r.dir.Ring(r.keys.Seal) // the gossip keys; Seal is the key to which this replica's secrets are encrypted
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,8 @@ func (r *Replica) openIdentity() (err error) {
 	r.guard = identity.NewGuard(r.verifier)
 	r.peers = membership.NewPeers(r.info.TrustDomain, &port.Dialer{Guard: r.guard, Gate: &port.Gate{}, TLS: r.tls()}, r.members.InnerAddress)
 	if gossip.TCPOnly(r.info.Replica.GossipAddress) {
-		// The advertised address may be a load balancer that all replicas share. Bypass it, so that the quorum does not depend on it.
+		// Gossip over TCP alone suggests a load balancer that all replicas share. Dial the siblings only at their pods,
+		// so that the quorum does not depend on it.
 		r.peers.Only = r.members.PodAddresses
 	}
 	r.addrs.Members, r.addrs.Peers, r.addrs.Log = r.members, r.peers, r.log
@@ -78,6 +79,7 @@ func (r *Replica) openIdentity() (err error) {
 		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Certs: r.certs, Authority: r.authority,
 		Seal: r.keys.Seal, Founded: r.founded, Log: r.log,
 	}
+	// The tracker records which certificates created each credential, so that those from a stolen CA can be revoked.
 	r.provenance = &provenance.Tracker{Members: r.members, Region: r.region, Plan: r.certs.Plan, Now: r.certs.Clock.Now}
 	r.rotator.DescribeRevocations = r.provenance.Describe
 	r.workloads = &workloads.Workloads{Members: r.members, Region: r.region, Peers: r.peers, Certs: r.certs, Provenance: r.provenance, Log: r.log}

@@ -92,6 +92,7 @@ func Init(o InitOptions) (InitResult, error) {
 	if err != nil {
 		return InitResult{}, err
 	}
+	// Raft does not run yet, so the initial state goes into a file. The replica commits it at its first start.
 	founding := datadir.Founding{
 		Found: state.Found{TrustDomain: o.TrustDomain, Region: replica.Region, Epoch: 1, Authority: true,
 			Founder: identity.SPKIKeyID(replica.PublicKey).String(), Replica: replica, Intermediate: domain.ca.Certificate.Raw},
@@ -115,6 +116,7 @@ type initialKeys struct {
 	trustList, lineage []byte // both signed by the root
 }
 
+// newInitialKeys creates the CAs and secrets of the trust domain name. recovery is the public half of the recovery key.
 func newInitialKeys(name string, first catalog.Replica, recovery string, now time.Time) (d initialKeys, err error) {
 	lifetimes := rotation.Policy{}.Lifetimes()
 	root, err := identity.NewRootFor(name, lifetimes.Root, now)

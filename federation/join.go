@@ -65,13 +65,13 @@ func Join(ctx context.Context, o JoinOptions) (JoinResult, error) {
 	if err != nil {
 		return JoinResult{}, err
 	}
-	caKey, err := dir.FoundingKey(keys.Seal)
+	caKey, err := dir.FoundingKey(keys.Seal) // becomes the key of the region's CA, if this join creates the region
 	if err != nil {
 		return JoinResult{}, err
 	}
 	names, ips := identity.NamesAt(replica.PeerAddress)
 	connectivity := addresses.JoinTrial{Self: replica, Dir: dir, Seal: keys.Seal, Log: o.Log}
-	var trial *enroll.Trial
+	var trial *enroll.Trial // the listeners for the connection test; nil without one
 	if o.Try {
 		trial = connectivity.Listen(ctx)
 	}
@@ -96,7 +96,7 @@ func Join(ctx context.Context, o JoinOptions) (JoinResult, error) {
 	if err := dir.Settle(info, founding, admitted.TrustList, admitted.Lineage, admitted.SealedKeyring); err != nil {
 		return JoinResult{}, err
 	}
-	if err := dir.RemoveFoundingKey(); err != nil {
+	if err := dir.RemoveFoundingKey(); err != nil { // the key was stored only so that a retry sends the same request
 		return JoinResult{}, err
 	}
 	warnings := append(admitted.Warnings, connectivity.TryUDP(ctx, trial, admitted, o.Token.Region)...)
@@ -116,7 +116,7 @@ func (o *JoinOptions) joinedAlready() (JoinResult, bool) {
 	conflicts := func(passed, stored string) bool { return passed != "" && passed != stored }
 	addressesDiffer := conflicts(o.PeerAddress, info.Replica.PeerAddress) || conflicts(o.GossipAddress, info.Replica.GossipAddress) ||
 		conflicts(o.Network, info.Replica.NetworkName())
-	o.fillDefaults()
+	o.fillDefaults() // only now, so that a default address is no conflict
 	sameIdentity := info.TrustDomain == o.Token.TrustDomain &&
 		info.Replica.Region == o.Region && info.Replica.Name == o.Name && info.Replica.Cluster == o.Cluster
 	return JoinResult{Replica: info.Replica, TrustDomain: info.TrustDomain,

@@ -31,6 +31,7 @@ type departure struct {
 	leftOnce sync.Once
 }
 
+// markLeft marks the data directory, so that the replica does not start again as a member.
 func (d *departure) markLeft() {
 	if err := d.dir.MarkLeft(); err != nil { // stopAfterLeaving tries again
 		d.log.Error("could not record in the data directory that this replica has left; do not start it again", "error", err)
@@ -85,10 +86,10 @@ const (
 func (r *Replica) followRemoval(ctx context.Context) error {
 	forgotOthers := false
 	for wait.Poll(ctx, askTrustEvery) {
-		if _, hasLeader := r.region.Leader(); !hasLeader {
+		if _, hasLeader := r.region.Leader(); !hasLeader { // perhaps the siblings reject this replica's certificate
 			r.certs.AskTrust(ctx, r.info.Replica.Region)
 		}
-		for _, link := range r.importer.Status() {
+		for _, link := range r.importer.Status() { // the replication stream of each other region
 			if !link.Synced && time.Since(link.LastEvent) > askTrustAfter && !r.certs.IsRevoked() {
 				r.certs.AskTrust(ctx, link.Region)
 				r.members.Locate(ctx, r.peers, link.Region, r.importer.Synced) // the region may have been restored at other addresses

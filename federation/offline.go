@@ -144,7 +144,7 @@ func Restore(o RestoreOptions) (catalog.Replica, error) {
 	info, err := dir.ReplicaInfo()
 	var replica catalog.Replica
 	switch {
-	case errors.Is(err, datadir.ErrNotFounded):
+	case errors.Is(err, datadir.ErrNotFounded): // the directory holds no replica
 		replica, err = o.restoreToEmpty(head, archive)
 	case err == nil:
 		replica, err = info.Replica, restoreInPlace(dir, info.Replica, head, archive)
@@ -162,7 +162,7 @@ func restoreInPlace(dir datadir.Dir, replica catalog.Replica, head backupHeader,
 		return err
 	}
 	defer lock.Close()
-	if err := dir.FollowKey(&replica); err != nil {
+	if err := dir.FollowKey(&replica); err != nil { // the key may have been rotated since replica.json was written
 		return err
 	}
 	return dir.Restoring(func() error {

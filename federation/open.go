@@ -90,13 +90,14 @@ func (r *Replica) openGossip(ctx context.Context) error {
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		return r.peers.Dialer.Dial(ctx, port.Gossip, address, identity.AllowReplica(r.info.TrustDomain))
 	}
+	isolatedByDrill := func() bool { return r.catalog.Conditions().CutOff != "" }
 	r.gossip, err = gossip.New(gossip.Config{
 		Region: self.Region, Name: self.Name, TrustDomain: r.info.TrustDomain,
 		Conn: conn, Advertise: advertise, PeerAddress: self.PeerAddress,
 		Keyring: r.keystore.Ring, Dial: dial, Listener: r.port.Listener(port.Gossip), Proven: peerReplica,
 		DialReplica: r.addrs.DialGossip,
-		Refuses:     addresses.Refuses,
-		Peers:       r.members.All, Allowed: r.members.Allowed, Shut: func() bool { return r.catalog.Conditions().CutOff != "" },
+		Refuses:     addresses.Refuses, // refused TCP connections reveal a stopped region sooner
+		Peers:       r.members.All, Allowed: r.members.Allowed, Shut: isolatedByDrill,
 		StreamEvidence: r.importer.Evidence, Synced: r.importer.Synced,
 		ApplyHealth: func(d catalog.HealthDelta) []catalog.HealthChange { return r.catalog.ApplyHealth(d, time.Now()) },
 		Pending:     r.catalog.PendingHealth,
@@ -109,7 +110,7 @@ func (r *Replica) openGossip(ctx context.Context) error {
 	}
 	r.addrs.Gossip = r.gossip
 	r.reach = reach{members: r.members, gossip: r.gossip, importer: r.importer}
-	r.gossipOnceOpen.Store(r.gossip)
+	r.gossipOnceOpen.Store(r.gossip) // for TLS handshakes, which Raft may already be making
 	return err
 }
 
@@ -132,8 +133,10 @@ func (r *Replica) openPublisher() error {
 	if r.peers.Network != nil {
 		checker.Dial = r.peers.Network.DialContext
 	}
+	// A check that fails because this machine has lost its address must not mark an endpoint as unhealthy.
 	checker.Dial = r.addrs.MarkOffline(checker.Dial)
 	checkOnce := r.probeFault.watch(ignoreInterrupted(checker.Once, r.addrs.AddressLost))
+	// The observer decides which regions are reachable. Its probes fail on purpose while a drill isolates this region.
 	r.observer = reachability.New(r.catalog, &r.reach, r.drills.UnlessCutOff(checkOnce), r.log)
 	r.observer.Tunnels = r.tunnelTo
 	c := publisher.Config{
@@ -146,6 +149,7 @@ func (r *Replica) openPublisher() error {
 	}
 	if r.cfg.Services != "" {
 		r.services = file.New(r.cfg.Services, r.info.Replica.Cluster, r.log)
+		// To save memory, the file source reuses equal endpoint sets of the Raft state.
 		r.services.ShareWith(func(name catalog.ServiceName) (set *catalog.EndpointSet) {
 			r.region.Read(func(s *state.State) { set = s.Set(catalog.SetKey{Cluster: c.Self.Cluster, Service: name}) })
 			return set
@@ -199,6 +203,7 @@ func (r *Replica) openXDS() error {
 // of issuing a certificate. When all workers are busy, gRPC starts a goroutine as usual.
 const callWorkers = 24
 
+// openServers builds the features and two gRPC servers: Main for replicas and operators, and Enroll for callers that join.
 func (r *Replica) openServers() (err error) {
 	access := &rpc.Access{TrustDomain: r.info.TrustDomain, Region: r.info.Replica.Region, Role: r.members.OperatorRole,
 		Trusts: r.catalog.Trusts, Revoked: r.provenance.CheckPeer, Refused: r.refusals.Note, Log: r.log}
@@ -281,7 +286,7 @@ func (r *Replica) openListeners(ctx context.Context) (err error) {
 	if err := r.openPublicDNS(); err != nil {
 		return err
 	}
-	var dnsServers drillrun.Tallies
+	var dnsServers drillrun.Tallies // drills are judged by the answers that these servers count
 	if r.publicDNS != nil {
 		dnsServers = append(dnsServers, r.publicDNS)
 	}

@@ -52,13 +52,14 @@ func (r *Replica) operatorServer() *operator.Server {
 		MarkLeft: r.departure.markLeft, Left: r.departure.finishLeaving,
 		Now: r.clock.Now, Log: r.log,
 	}
+	// Ramp says how far traffic has returned to recovered localities. DNS and xDS each track that for their own answers.
 	c.Ramp = func(service catalog.ServiceName) locality.Factors {
 		if r.dns == nil { // checked at each call, because the DNS server is optional and is opened after this server
 			return r.xds.Ramp(service)
 		}
 		return r.dns.Ramp(service)
 	}
-	rights := cmp.Or(r.pod, &Pod{}).Rights
+	rights := cmp.Or(r.pod, &Pod{}).Rights // tracks denied RBAC permissions; nil outside a pod
 	if r.kube != nil {
 		rights = r.kube.Rights
 		c.VIPs, c.Signing = r.kube.VIPs.Lookup, r.kube.Signer.Fault
@@ -112,7 +113,7 @@ func (r *Replica) unreached() (out []operator.Unreached) {
 		add(trial.Replica, self, trial.Peer, trial.PeerErr)
 		add(trial.Replica, self, trial.Gossip, trial.GossipErr)
 		i := slices.IndexFunc(records, func(s catalog.Replica) bool { return s.Name == trial.Replica })
-		if i >= 0 && records[i].PeerAddress != trial.Peer {
+		if i >= 0 && records[i].PeerAddress != trial.Peer { // the region's record still has an old address
 			add(trial.Replica, self, records[i].PeerAddress, "it advertises the address "+trial.Peer+" now")
 		}
 	}

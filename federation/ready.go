@@ -39,8 +39,8 @@ func (r *Replica) serveClients(ctx context.Context) error {
 		if loadedAt.IsZero() {
 			loadedAt = time.Now()
 		}
-		complete := r.region.IsCurrent() && r.members.AllImported() && r.observer.Knows(r.members.Others()) &&
-			r.gateways.Settled() && r.vipsKnown() && r.sourceKnown()
+		regionsKnown := r.region.IsCurrent() && r.members.AllImported() && r.observer.Knows(r.members.Others())
+		complete := regionsKnown && r.gateways.Settled() && r.vipsKnown() && r.sourceKnown()
 		if complete || time.Since(loadedAt) > startupWait {
 			break
 		}
@@ -76,7 +76,7 @@ func (r *Replica) serveXDS(ctx context.Context) error {
 	}
 	for start := time.Now(); !r.gateways.Settled() && time.Since(start) < startupWait && wait.For(ctx, 20*time.Millisecond); {
 	}
-	r.ingress.Sync()
+	r.ingress.Sync() // compile the Gateways from that state before the first Envoy connects
 	return r.xds.Run(ctx)
 }
 

@@ -28,7 +28,8 @@ import (
 func (r *Replica) run(ctx context.Context) error {
 	r.log.Info("replica starts", "cluster", r.info.Replica.Cluster, "peer", r.port.Addr(), "build", r.info.Replica.Build)
 	g, ctx := errgroup.WithContext(r.schedule.In(ctx))
-	for _, task := range r.tasks() { // create the tasks before this replica's record is updated
+	// Create the tasks first: rotator.Follow reads from this replica's record which release ran last, and a loop updates that.
+	for _, task := range r.tasks() {
 		g.Go(func() error {
 			task.Repeat(ctx, r.log)
 			return nil
@@ -75,13 +76,18 @@ func (r *Replica) tasks() []feature.Task {
 
 // loops returns the loops of the components and features. An error of one stops the replica.
 func (r *Replica) loops() []func(context.Context) error {
+	// Each replica regularly announces its addresses (At) to its siblings. Their answers say whether they could connect to
+	// those (Tried), and whether the region goes on without this replica (Behind).
 	announce := consensus.AnnounceHooks{
 		At: func() catalog.Replica {
 			at, _ := r.addrs.Now()
 			return at
 		},
-		Tried:  func(sibling string, found *pb.AddressTrial) { r.addrs.Note(sibling, found, time.Now()) },
-		Behind: func(getsNoChanges bool) { r.catalog.SetBehind(getsNoChanges || r.addrs.Away(0, time.Now())) },
+		Tried: func(sibling string, found *pb.AddressTrial) { r.addrs.Note(sibling, found, time.Now()) },
+		Behind: func(getsNoChanges bool) {
+			lostAddress := r.addrs.Away(0, time.Now()) // for however short a time
+			r.catalog.SetBehind(getsNoChanges || lostAddress)
+		},
 	}
 	loops := []func(context.Context) error{
 		// Connections and membership.

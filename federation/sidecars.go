@@ -21,7 +21,7 @@ func (r *Replica) injection() feature.Feature {
 	if !r.cfg.Kubernetes.Sidecars.Enabled {
 		return feature.Feature{}
 	}
-	r.admission.Sidecars = r.cfg.Kubernetes.Sidecars
+	r.admission.Sidecars = r.cfg.Kubernetes.Sidecars // admission issues those certificates
 	self := r.info.Replica
 	core := r.kube.API.CoreInformers.Core().V1()
 	server := &webhook.Server{
@@ -41,6 +41,7 @@ func (r *Replica) injection() feature.Feature {
 		}
 		return server.Serve(ctx, l)
 	}
+	// Kills reports the sidecars that ran out of memory to "federator check".
 	return feature.Feature{Run: []func(context.Context) error{serve, server.Follow, server.KeepEarlierAddresses}, Snapshot: r.kube.Local.Kills}
 }
 
@@ -57,7 +58,7 @@ func (r *Replica) xdsServersWithClients(ctx context.Context) []*pb.XDSServer {
 func (r *Replica) plaintextSurveyor() *strictmtls.Surveyor {
 	s := &strictmtls.Surveyor{Members: r.members, Catalog: r.catalog, Connect: r.peers.Client, Log: &r.xds.Plaintext.Table}
 	s.Load = r.load.Store
-	if r.xds.Local != nil {
+	if r.xds.Local != nil { // the cluster's own pods and Services, known only with sidecars or ingress
 		s.Cluster = &strictmtls.Cluster{Directory: r.xds.Local, Namespace: r.names.namespace, Describe: r.kube.DescribePod}
 	}
 	return s

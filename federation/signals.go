@@ -52,6 +52,7 @@ func (r *Replica) countLoad(report lrs.Report) {
 // serviceNames tells "federator top" which services clients can call.
 type serviceNames struct{ r *Replica }
 
+// Exists reports whether name is a Service of the local cluster, a federated service or an external service.
 func (n serviceNames) Exists(name catalog.ServiceName) bool {
 	if local := n.r.kube.Directory(); local != nil && local.Service(name, "") != nil {
 		return true

@@ -37,17 +37,19 @@ func (r *Replica) openDirectory(log *slog.Logger) (err error) {
 	if err := r.dir.Restored(); err != nil { // fails if a restore was interrupted
 		return err
 	}
+	// replica.json may be older than a rotation of the replica's key, or than the new disk ID after a lost Raft log.
 	if err := errors.Join(r.dir.FollowKey(&r.info.Replica), r.dir.AdoptDiskID(&r.info)); err != nil {
 		return err
 	}
-	if err := r.moveTo(r.cfg.Advertise); files.NoRoom(err) {
+	if err := r.moveTo(r.cfg.Advertise); files.NoRoom(err) { // a full disk must not prevent the start
 		r.log.Warn("the new address of this replica could not be written to its data directory", "error", err)
 	} else if err != nil {
 		return err
 	}
 	r.addrs.Info, r.addrs.Dir = &r.info, r.dir
-	r.addrs.Fixed = r.cfg.Listen.Peer != "" || r.cfg.Listen.Gossip != ""
-	// A pod's advertised address may be unreachable from inside the pod.
+	r.addrs.Fixed = r.cfg.Listen.Peer != "" || r.cfg.Listen.Gossip != "" // the listeners then do not follow a host name
+	// The tracker follows changes of the machine's address, unless the advertised addresses are set explicitly.
+	// A pod's always count as set, because they may be unreachable from inside the pod.
 	r.addrs.Configured = r.pod != nil || r.cfg.Advertise.Peer != "" || r.cfg.Advertise.Gossip != ""
 	if r.pod == nil {
 		r.addrs.At = r.info.Replica
@@ -63,7 +65,7 @@ func (r *Replica) openDirectory(log *slog.Logger) (err error) {
 		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Seeds: r.info.Seeds,
 		Nearby: r.cfg.Advertise.Siblings, Catalog: r.catalog,
 	}
-	r.founding, err = r.dir.Founding()
+	r.founding, err = r.dir.Founding() // the initial state of a new or restored region; otherwise nil
 	return err
 }
 
@@ -73,7 +75,7 @@ func (r *Replica) openStorage() error {
 	if !state.Used(r.dir.Raft()) { // without a Raft log, only a cached catalog tells a lost log from a first start
 		return inOrder(r.openCache, r.openCatalog, r.renewMembership, r.openRaft)
 	}
-	release := r.region.HoldConnections()
+	release := r.region.HoldConnections() // Raft must not dial until the catalog has the other replicas' addresses
 	defer release()
 	return inOrder(r.openRaft, r.openCache, r.openCatalog)
 }
@@ -139,7 +141,7 @@ type sharingView struct {
 
 // Reset implements [replication.View].
 func (v sharingView) Reset(s catalog.Snapshot, now time.Time) error {
-	if s.Region == v.r.info.Replica.Region && v.r.region.Node != nil {
+	if s.Region == v.r.info.Replica.Region && v.r.region.Node != nil { // Node is nil until Raft is open
 		v.r.region.Read(func(stored *state.State) { stored.ShareSets(s.Records) })
 	}
 	return v.Catalog.Reset(s, now)
@@ -167,6 +169,7 @@ func (r *Replica) openRaft() (err error) {
 }
 
 // renewMembership makes this replica a new member if its log was lost. It moves the remaining Raft files aside.
+// Raft identifies a member by name and disk ID. Under its old ID, the replica would have forgotten its votes and entries.
 func (r *Replica) renewMembership() error {
 	cached := r.catalog.Version(r.info.Replica.Region) != (catalog.Version{})
 	if r.founding != nil || !r.dir.LostLog(cached) {
@@ -191,7 +194,7 @@ func (r *Replica) rejoin(ctx context.Context) error {
 	if _, err := os.Stat(r.dir.RejoinMark()); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if !r.region.Readmit(ctx) {
+	if !r.region.Readmit(ctx) { // the marker file stays for the next start
 		return nil
 	}
 	return os.Remove(r.dir.RejoinMark())

@@ -46,7 +46,7 @@ const (
 // holds. A server that was restored from an older snapshot continues from an older version, so
 // the informer would silently keep objects that no longer exist.
 type retryingListWatch struct {
-	pause time.Duration
+	pause time.Duration // between retries
 	clock func() time.Time
 
 	mu             sync.Mutex
@@ -222,7 +222,7 @@ func (lw *retryingListWatch) setFault(key resourceKey, f *fault) {
 	state := lw.resource(key)
 	readabilityChanged := (f == nil) != (state.fault == nil)
 	if f != nil && state.fault != nil && f.serverDown == state.fault.serverDown {
-		f.since = state.fault.since
+		f.since = state.fault.since // the same outage continues
 	}
 	state.fault = f
 	if readabilityChanged && f == nil && optional(key.path) {
@@ -258,6 +258,7 @@ func (request informerRequest) isFullList() bool {
 }
 
 // admit returns the current round. It returns false if the request continues from data of an earlier round.
+// It also records that an informer has finished its relist, which [retryingListWatch.relisted] waits for.
 func (lw *retryingListWatch) admit(request informerRequest) (round uint64, ok bool) {
 	lw.mu.Lock()
 	defer lw.mu.Unlock()

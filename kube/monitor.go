@@ -147,22 +147,22 @@ func (m *apiMonitor) update() {
 
 // outage is the state of a current or recent outage. Its methods use no clock and no connection.
 type outage struct {
-	lastErr   error     // the error of the last probe
-	failed    int       // the number of consecutive failed probes
-	since     time.Time // start of the outage; zero if there is none
-	confirmed bool      // the outage is more than a single slow probe
-	reported  bool      // the outage has been reported
-	relisting bool      // the informers are relisting
-	highest   uint64    // the highest resource version that the store has reported
+	lastErr     error     // the error of the last probe
+	failed      int       // the number of consecutive failed probes
+	since       time.Time // start of the outage; zero if there is none
+	confirmed   bool      // the outage is more than a single slow probe
+	reported    bool      // the outage has been reported
+	relisting   bool      // the informers are relisting
+	lastVersion uint64    // the resource version that the store last reported
 }
 
 var errRelisting = errors.New("kubernetes: the API server is available again; reloading all objects")
 
 // checked records the result of a probe that started at the given time. A resource version that
-// went backwards means that the store was restored or replaced.
+// went backwards means that the store was restored or replaced. A version of 0 is unknown.
 func (o *outage) checked(at time.Time, version uint64, err error) {
 	o.lastErr = err
-	wentBackwards := version != 0 && version < o.highest
+	wentBackwards := version != 0 && version < o.lastVersion
 	o.failed++
 	if err == nil {
 		o.failed = 0
@@ -172,7 +172,7 @@ func (o *outage) checked(at time.Time, version uint64, err error) {
 		o.confirmed = o.confirmed || wentBackwards || o.failed > 1
 	}
 	if version != 0 {
-		o.highest = version
+		o.lastVersion = version
 	}
 }
 
@@ -184,7 +184,7 @@ func (o *outage) begin(at time.Time) {
 }
 
 // shouldRelist reports whether the server is back and the informers must relist. It returns true once
-// per outage, and ignores a single slow probe.
+// per outage, and ignores a single slow probe. f is the worst failure of the informers' own requests, or nil.
 func (o *outage) shouldRelist(f *fault) bool {
 	serverDown := f != nil && f.serverDown
 	if serverDown {

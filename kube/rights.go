@@ -60,7 +60,7 @@ func (d Denial) Role() string {
 	switch {
 	case kindindex.Components[base] != "": // a kind of an optional component
 		return "ClusterRole " + string(kindindex.Components[base])
-	case base == "configmaps" && d.Namespace == "":
+	case base == "configmaps" && d.Namespace == "": // only ingress reads the ConfigMaps of all namespaces
 		return "ClusterRole federator-ingress"
 	case slices.Contains([]string{"secrets", "configmaps", "statefulsets", "leases"}, base):
 		return "Role federator in namespace " + d.Namespace

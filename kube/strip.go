@@ -44,7 +44,8 @@ func stripPod(p *corev1.Pod) *corev1.Pod {
 	return p
 }
 
-// onlyKills reduces container statuses to the times of OOM kills. A sidecar is an init container.
+// onlyKills reduces container statuses to the times of OOM kills. The replica reports those of sidecars, which are
+// init containers.
 func onlyKills(statuses []corev1.ContainerStatus) (kept []corev1.ContainerStatus) {
 	for _, s := range statuses {
 		for _, ended := range []*corev1.ContainerStateTerminated{s.State.Terminated, s.LastTerminationState.Terminated} {

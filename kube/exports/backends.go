@@ -106,7 +106,8 @@ func (s *Source) ExportsCurrent() bool {
 	return lacking == nil && s.objects.exportsListed() && !slices.ContainsFunc(s.needed, unsynced)
 }
 
-// deriveBackend returns the set of a Service without a ServiceExport, or nil unless it is built in or a route names it.
+// deriveBackend returns the set of a Service without a ServiceExport, if a route names the Service or if it is
+// federator's own ([Options.Builtin]), and otherwise nil. derive needs an export, so it gets one without settings.
 func (w *worker) deriveBackend(name catalog.ServiceName) *catalog.EndpointSet {
 	if _, named := w.backends.all()[name]; !named && name != w.builtin {
 		return nil

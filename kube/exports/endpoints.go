@@ -20,8 +20,8 @@ const managedByUs = "federator.dev"
 // sliceEndpoint is one address of a service, merged from one or more slices.
 type sliceEndpoint struct {
 	endpoint catalog.Endpoint
-	pod      string // the pod's UID, or "" if the endpoint is not a pod
-	listens  *portNumbers
+	pod      string       // the pod's UID, or "" if the endpoint is not a pod
+	listens  *portNumbers // the ports on which the address listens
 }
 
 // portNumbers holds the port numbers of a slice. Its endpoints share one value.

@@ -71,8 +71,8 @@ func indexAddresses(object any) (keys []string, _ error) {
 	return keys, nil
 }
 
-// marker returns a function that finds an endpoint's mark: its pod's service account if the pod has a sidecar that
-// captures all of the endpoint's ports, and otherwise "". published may be nil.
+// marker returns a function that finds [catalog.Endpoint.Sidecar], the mark: the pod's service account if the pod has a sidecar that
+// captures all of the endpoint's ports, and otherwise "". published is the service's published set, or nil.
 //
 // An endpoint whose pod is not known keeps its published mark. Its callers would otherwise fall back to plaintext
 // while the pods cannot be listed, and between the deletion of a pod and that of its endpoint.
@@ -86,6 +86,7 @@ func (s *sidecars) marker(namespace string, published *catalog.EndpointSet) func
 	return func(e *catalog.Endpoint, from *sliceEndpoint) string {
 		pod := s.podOf(namespace, e.Address, from.pod)
 		if pod == nil {
+			// The pod is unknown if the slice has its UID, or if pods are not listed yet. Otherwise the address is not a pod's.
 			if from.pod != "" || !s.listed() {
 				return publishedMarks[e.ID]
 			}

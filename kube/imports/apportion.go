@@ -40,7 +40,7 @@ type bin struct {
 	optional bool
 }
 
-// least returns the fewest endpoints that the bin may have.
+// least returns the fewest endpoints that the bin may have. A bin that is listed now keeps one down to a lower share.
 func (b *bin) least() int {
 	if !b.optional && (b.share >= minimum || b.held > 0 && b.share >= minimum-hysteresis) {
 		return 1
@@ -103,12 +103,13 @@ func leavesEndpointsUnused(bins []bin, limit int, currentError uint64) bool {
 	if canDouble {
 		return true
 	}
-	threshold := max(tolerance, currentError-min(currentError, hysteresis/2)) - hysteresis/2 - 1 // errors are rounded
+	leastErrorWhenChosen := currentError - min(currentError, hysteresis/2)
+	threshold := max(tolerance, leastErrorWhenChosen) - hysteresis/2 - 1 // errors are rounded
 	if best(bins, limit, threshold) > threshold {
 		return false
 	}
 	betterTotal, completesBin := sum(bins, (*bin).counted), false
-	// More endpoints are worth a change if they complete a bin, or if over an eighth of them are unused now.
+	// More endpoints are worth a change if a partly listed bin gets all of its own, or if over an eighth of them are unused now.
 	for i := range bins {
 		b := &bins[i]
 		completesBin = completesBin || b.keep() < b.size && b.count == b.size
@@ -117,15 +118,15 @@ func leavesEndpointsUnused(bins []bin, limit int, currentError uint64) bool {
 }
 
 // best sets the counts for the best total up to limit, and returns their error. The best total is the largest one whose
-// error is at most enough. If there is none, it is the one with the smallest error.
-func best(bins []bin, limit int, enough uint64) uint64 {
+// error is at most maxError. If there is none, it is the one with the smallest error.
+func best(bins []bin, limit int, maxError uint64) uint64 {
 	maxTotal, maxAccurateTotal := 0, limit
 	for i := range bins {
 		b := &bins[i]
 		maxTotal += b.size
-		// Above this total, the bin's lack of endpoints alone would cause an error greater than enough.
-		if b.share > enough {
-			maxAccurateTotal = min(maxAccurateTotal, b.size*unit/int(b.share-enough))
+		// Above this total, the bin's lack of endpoints alone would cause an error greater than maxError.
+		if b.share > maxError {
+			maxAccurateTotal = min(maxAccurateTotal, b.size*unit/int(b.share-maxError))
 		}
 	}
 	maxTotal = min(maxTotal, limit)
@@ -140,7 +141,7 @@ func best(bins []bin, limit int, enough uint64) uint64 {
 		if e < bestError || e == bestError && total > bestTotal {
 			bestError, bestTotal = e, total
 		}
-		return e <= enough
+		return e <= maxError
 	}
 	for total := maxAccurateTotal; total > 0; total-- {
 		if try(total) {
@@ -165,8 +166,8 @@ func shortage(bins []bin, total int) uint64 {
 	most := uint64(0)
 	for i := range bins {
 		b := &bins[i]
-		lack := b.share * uint64(total)
-		most = max(most, lack-min(lack, uint64(b.size)*unit))
+		wanted := b.share * uint64(total) // in millionths of an endpoint
+		most = max(most, wanted-min(wanted, uint64(b.size)*unit))
 	}
 	return most / uint64(total)
 }
@@ -205,7 +206,7 @@ func deviation(bins []bin, total int, count func(*bin) int) uint64 {
 		b := &bins[i]
 		off += distance(uint64(count(b))*unit, b.share*uint64(total))
 	}
-	return off / 2 / uint64(total)
+	return off / 2 / uint64(total) // off counts misplaced traffic twice: as an excess and as a shortfall
 }
 
 func distance(a, b uint64) uint64 { return max(a, b) - min(a, b) }

@@ -36,6 +36,8 @@ const pendingWriteTTL = 30 * time.Second
 // while the informer still has it, so the deletion would be planned again. It does not tell
 // when an unconfirmed write expires, which is when the service must be planned again. And its
 // ByIndex scans all recent writes, of which there can be thousands, for every service.
+//
+// The cache also remembers what the API server refused to create, so that the next plan asks for something else.
 type objectCache struct {
 	imports          mcslisters.ServiceImportLister
 	exports          mcslisters.ServiceExportLister
@@ -239,6 +241,7 @@ func newerOf[T interface {
 
 // sending must be called before a write for a service. Call the returned function after
 // [objectCache.wrote], or after the write failed.
+// In between, deletions are recorded, so that a late response cannot bring back an object that another client has deleted.
 func (v *objectCache) sending(name catalog.ServiceName) (sent func()) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -333,6 +336,7 @@ func (v *objectCache) dropPending() {
 }
 
 // refused records a name, IP or IP family that the service cannot get.
+// A rejected Service first gives up the IPs that it requested, and after another rejection its IP family.
 func (v *objectCache) refused(name catalog.ServiceName, w *Write) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -346,7 +350,7 @@ func (v *objectCache) refused(name catalog.ServiceName, w *Write) {
 		}
 	case *discoveryv1.EndpointSlice:
 		next := map[string]bool{o.Name: true} // a copy, because Facts share the old map
-		if len(t.slices) < maxEndpoints {
+		if len(t.slices) < maxEndpoints {     // only a bound on memory; at the bound, the set starts again
 			maps.Copy(next, t.slices)
 		}
 		t.slices = next

@@ -68,9 +68,9 @@ type intent struct {
 	generation int64 // the generation of the ServiceExport
 	// Inputs that all services share, or that change with time.
 	conditions *catalog.Conditions
-	ramp       locality.Factors
+	ramp       locality.Factors // how far traffic has returned to recovered localities
 	zones      map[string]int
-	behind     string // Plan.Behind
+	behind     string // a cluster of which this replica has older data than the objects, or ""
 }
 
 func (in *Input) intent() intent {
@@ -155,7 +155,7 @@ func (t *writeThrottle) hold(name catalog.ServiceName, p *Plan, now time.Time) (
 	case len(p.Writes) > 0: // writes are needed again before the quiet period is over
 		h.idleSince = time.Time{}
 	}
-	if h.pauses > 0 && now.Sub(h.paused) >= contestTimeout {
+	if h.pauses > 0 && now.Sub(h.paused) >= contestTimeout { // the conflict has ended
 		h.pauses, h.objects = 0, nil
 		h.grantPasses(extraPasses)
 	}
@@ -166,7 +166,7 @@ func (t *writeThrottle) hold(name catalog.ServiceName, p *Plan, now time.Time) (
 	if h.pauses >= reportAfterPauses {
 		p.Contested = h.objects
 		if !h.idleSince.IsZero() {
-			due = wait.Earliest(due, h.idleSince.Add(quietPeriod))
+			due = wait.Earliest(due, h.idleSince.Add(quietPeriod)) // to clear the report if the service stays idle
 		}
 	}
 	return due
@@ -183,7 +183,7 @@ func (h *writeHistory) exhausted(name catalog.ServiceName, p *Plan, renewAt, now
 	default:
 		h.exhaustedAt = now
 		h.objects = union(appendObjectNames(nil, name, p.Writes), h.written)
-		// A new intent may have cut the last pause short.
+		// A change of inputs may have cut the last pause short. Only a pause that ran in full doubles the next one.
 		if h.pauses == 0 || now.Sub(h.paused) >= h.pause() {
 			h.pauses++
 			h.paused = now
@@ -210,7 +210,7 @@ func affectsTraffic(writes []Write) bool {
 	return slices.ContainsFunc(writes, func(w Write) bool { return w.Verb != UpdateStatus && w.Verb != ApplyStatus })
 }
 
-// prune drops the history of services that are no longer planned.
+// prune drops the history of deleted services. Every other service is planned at least once per resync.
 func (t *writeThrottle) prune(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

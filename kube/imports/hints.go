@@ -3,7 +3,7 @@ package imports
 const (
 	// hintShare is the share of a zone's traffic that must stay in the zone for hints to be
 	// accurate. A hint cannot express a partial share.
-	hintShare = unit / 100 * 99
+	hintShare = unit / 100 * 99 // 99 %, in parts per million
 	// overload is the maximum load on a zone's endpoints, in percent of an even share.
 	// Kubernetes uses the same value for topology hints.
 	overload = 120

@@ -13,7 +13,8 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// planSlices plans the writes to the EndpointSlices, and returns the import's state.
+// planSlices plans the writes to the EndpointSlices, and returns the import's state. It chooses endpoints separately
+// for each IP family and port class, a group of ports that the same endpoints serve. A layout is the wanted content of a slice.
 //
 // The slices of one service cannot be written atomically, and kube-proxy acts on every intermediate state. Obsolete slices
 // are therefore deleted last, so that clients are not left without endpoints. For the same reason, new slices are created
@@ -43,8 +44,9 @@ func (p *planner) planSlices(state importState) importState {
 	}
 	layouts, obsolete := arrange(p.Input, groups, p.Facts.Slices)
 	slices.SortFunc(layouts, func(a, b *layout) int { return strings.Compare(a.name, b.name) })
-	// Splits and gateways can move a port to slices of its own, so new slices (have == nil) go first.
-	if classes[0].split != 0 || p.spansNetworks() {
+	// Weighted splits and gateways can move a port to slices of its own, so new slices (have == nil) go first.
+	anyPortIsSplit := classes[0].split != 0 // portClasses puts the classes with a split first
+	if anyPortIsSplit || p.spansNetworks() {
 		slices.SortStableFunc(layouts, func(a, b *layout) int { return btoi(a.have != nil) - btoi(b.have != nil) })
 	}
 	p.layouts = layouts
@@ -61,7 +63,7 @@ func (p *planner) planSlices(state importState) importState {
 	return state
 }
 
-// resolve resolves a class of ports for the clients in a zone of this cluster, or in any zone.
+// resolve resolves a class of ports for the clients in a zone of this cluster, or in any zone if zone is "".
 func (in *Input) resolve(class portClass, zone string) locality.Resolution {
 	return locality.Resolve(locality.Input{
 		Service: class.service, Conditions: in.Conditions, Ramp: in.Ramp, Port: class.split, DirectOnly: class.directOnly,
@@ -74,9 +76,9 @@ func (c *chooser) choose(in *Input, class portClass) selection {
 	if class.service.Headless {
 		return c.headless()
 	}
-	c.assignEntrances(in, class)
-	s := c.balanced()
-	if !c.divided() { // with hints, the share of a version would differ from zone to zone
+	c.assignEntrances(in, class) // an endpoint in another network is listed as a port of a local gateway
+	s := c.balanced()            // a subset of each locality's endpoints, sized by its share of the traffic
+	if !c.splitsTraffic() {      // with zone hints, the share of a split's backend would differ from zone to zone
 		addHints(in, class, s.members)
 	}
 	return s
@@ -141,7 +143,7 @@ func (p *planner) planSlice(l *layout) {
 
 // fenced reports whether a source cluster's slice may have been computed from newer data than
 // this replica has. It also checks the ServiceImport, which remembers clusters whose slices
-// were deleted.
+// were deleted. source is the cluster's label value. If the result is true, fenced also sets [Plan.Behind].
 func (p *planner) fenced(source string, annotations map[string]string) bool {
 	if cluster := p.Knowledge.behind(originOf(annotations)); cluster != "" {
 		p.Behind = cmp.Or(p.Behind, cluster)
@@ -149,9 +151,9 @@ func (p *planner) fenced(source string, annotations map[string]string) bool {
 	}
 	importOrigin := p.importOrigin
 	if importOrigin.Federation != p.Knowledge.Federation {
-		return false
+		return false // versions from an earlier installation are not comparable
 	}
-	for cluster, point := range importOrigin.Points {
+	for cluster, point := range importOrigin.Points { // the versions of each cluster's data that the import was written from
 		if labelValue(cluster) == source && p.Knowledge.lacks(cluster, point) {
 			p.Behind = cmp.Or(p.Behind, cluster)
 			return true
@@ -161,6 +163,7 @@ func (p *planner) fenced(source string, annotations map[string]string) bool {
 }
 
 // setUrgency sets the plan's urgency and Events from the slice writes, which start at index first.
+// A target is what a slice lists: an endpoint's address, or a local gateway's address and port.
 func (p *planner) setUrgency(first int) {
 	if first == len(p.Writes) {
 		return
@@ -180,10 +183,13 @@ func (p *planner) setUrgency(first int) {
 	}
 	notes := &p.Writes[first].Notes
 	importExisted := len(p.listed.targets) > 0 || len(p.Facts.Import.Spec.IPs) > 0
+	// Dead, the highest urgency, is for writes that end an outage. Writes that leave no ready target cannot end one,
+	// and a new import has no clients yet. Lower values are more urgent.
+	addsFirstWorking := readyAfter > 0 && !someStillWork
 	switch {
-	case readyAfter > 0 && !someStillWork && importExisted:
+	case addsFirstWorking && importExisted:
 		p.Urgency = Dead
-	case someFailed || readyAfter > 0 && !someStillWork:
+	case someFailed || addsFirstWorking:
 		p.Urgency = min(p.Urgency, Flipped)
 	}
 	switch {

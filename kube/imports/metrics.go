@@ -89,10 +89,11 @@ type planStats struct {
 
 type serviceStats struct {
 	imported bool
-	err      uint64    // Plan.Err
-	behind   string    // Plan.Behind
+	err      uint64    // the misplaced traffic, in parts per million (unit)
+	behind   string    // a cluster of which this replica has older data than the objects, or ""
 	since    time.Time // when this replica fell behind the service's objects; set by planStats.record
-	// foreign and contested list objects, joined by listSeparator.
+	// foreign and contested list the objects that have another owner, and those that another controller reverts. They
+	// are joined by listSeparator, so that the struct is comparable.
 	foreign, contested string
 }
 

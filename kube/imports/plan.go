@@ -20,19 +20,19 @@ type Input struct {
 	// Service is nil if no cluster exports it.
 	Service    *catalog.Service
 	Conditions *catalog.Conditions
-	Ramp       locality.Factors
+	Ramp       locality.Factors // how far traffic has returned to recovered localities
 	// Cluster and Region identify the importing cluster.
 	Cluster, Region string
 	// Zones counts the nodes of every zone of this cluster.
 	Zones map[string]int
-	// Knowledge was taken before Service was read.
+	// Knowledge holds the versions of this replica's data. It was taken before Service was read.
 	Knowledge *Knowledge
 	// Verdict is the result of processing this cluster's ServiceExport, or nil if there is none.
 	Verdict *Verdict
 	Facts   Facts
 	Now     metav1.Time
 
-	importOrigin Origin // the origin of Facts.Import, if that is managed
+	importOrigin Origin // the versions that Facts.Import was written from, if federator manages it
 }
 
 // Facts are the existing objects of one service. They are read-only.
@@ -137,12 +137,13 @@ func (p *Plan) urgency(write int) Urgency {
 	return p.Urgency
 }
 
+// planner holds the state of one call of [Make].
 type planner struct {
 	*Input
 	Plan
-	choices []selection
-	layouts []*layout
-	listed  listings
+	choices []selection // the chosen endpoints of each group of ports and IP family
+	layouts []*layout   // the wanted content of each slice
+	listed  listings    // what the existing slices list
 }
 
 // Make returns the plan for a service. It is pure, and idempotent: after the writes of a plan
@@ -155,13 +156,13 @@ func Make(in Input) Plan {
 	switch {
 	case !in.Facts.Namespace || in.Facts.Unread: // nothing can be imported
 	case in.Service == nil && in.Facts.ImportUnread:
-		p.clearSlices()
+		p.clearSlices() // an unreadable ServiceImport is never written, so only its endpoints are removed
 	case in.Service == nil:
 		p.planDeletion()
 	default:
 		p.planImport()
 	}
-	if p.Urgent == 0 {
+	if p.Urgent == 0 { // planImport set no boundary, so Urgency applies to all writes so far
 		p.Urgent = len(p.Writes)
 	}
 	p.reportExport() // comes last, because clients do not depend on it and the write may be refused
@@ -232,7 +233,7 @@ func (p *planner) planImport() {
 	i := p.Facts.Import
 	switch {
 	case i == nil && p.Facts.ImportUnread:
-		return
+		return // the ServiceImport may exist already
 	case i == nil:
 		p.Urgency, p.Again = Flipped, true
 		p.write(Create, p.newImport(), Note{Reason: "Imported", Message: "imported from " + p.exporters()})
@@ -250,7 +251,7 @@ func (p *planner) planImport() {
 	if state == stateReady || state == stateNoUsableFamily {
 		state = p.planSlices(state)
 	}
-	if len(i.Spec.IPs) > 0 { // otherwise setting the IPs is urgent too
+	if len(i.Spec.IPs) > 0 { // clients already have the clusterset IP, so the update of the ServiceImport can wait
 		p.Urgent = len(p.Writes)
 	}
 	p.planImportUpdate(state)

@@ -15,7 +15,7 @@ import (
 type member struct {
 	*locality.Endpoint
 	region string
-	// entrance is set if the endpoint is in another network.
+	// entrance is the port of a local gateway that is listed in place of an endpoint in another network, or nil.
 	entrance *entrance
 	// ready members get traffic. The others are listed because they would get traffic if they
 	// were healthy.
@@ -106,13 +106,14 @@ func (c *chooser) headless() selection {
 	return s
 }
 
-// balanced lists a subset of every locality that serves, sized by its share.
+// balanced lists a subset of every locality that serves, sized by its share, because kube-proxy has no weights.
+// bins[i] holds the share of parts[i], in parts per million (unit), and receives how many of its endpoints to list.
 func (c *chooser) balanced() selection {
 	parts := c.parts()
 	bins := make([]bin, len(parts))
 	initBins(parts, bins)
 	var s selection
-	if c.divided() {
+	if c.splitsTraffic() {
 		s.err = apportionVersions(c.byVersion(parts), bins, c.limit)
 	} else {
 		s.err = apportion(bins, c.limit)
@@ -204,6 +205,7 @@ type endpointKind struct {
 }
 
 func kindOf(loc *locality.Locality, e *locality.Endpoint) endpointKind {
+	// A locality that serves from all endpoints, whatever their health, does not treat degraded ones differently.
 	degraded := e.Health == catalog.Degraded && loc.Serving&locality.ServeAll == 0
 	return endpointKind{drilled: e.Drilled, degraded: degraded, evacuating: e.Evacuating}
 }
@@ -221,10 +223,11 @@ func initBins(parts []part, bins []bin) {
 		left -= bins[i].share
 	}
 	if len(bins) > 0 {
-		bins[0].share += left
+		bins[0].share += left // what rounding down has lost
 	}
 }
 
+// sharesOf adds up the parts of each locality, which are adjacent. total is the sum of the bins' counts.
 func (c *chooser) sharesOf(parts []part, bins []bin, total int) []Share {
 	var out []Share
 	var wanted, counted uint64
@@ -297,7 +300,8 @@ func (c *chooser) score(e *locality.Endpoint) float64 {
 		}
 		h = (h ^ 0xff) * 1099511628211
 	}
-	u := (float64(mix(h)>>11) + 0.5) / (1 << 53)
+	u := (float64(mix(h)>>11) + 0.5) / (1 << 53) // the 53 bits that a float64 holds; adding 0.5 excludes zero
+	// This is the configured weight. The resolved one, e.Weight, is 0 for an endpoint without traffic.
 	return -float64(max(1, e.Endpoint.Weight)) / math.Log(u)
 }
 

@@ -37,8 +37,8 @@ func familyOf(ipv4 bool) discoveryv1.AddressType {
 	return discoveryv1.AddressTypeIPv6
 }
 
-// grouped puts the members into groups, in the order in which they were selected. Their slices have only the ports
-// of the class. Members of a cluster that exposes none of those ports are left out.
+// grouped puts the chosen endpoints into groups, in the order in which they were selected. Their slices have only the ports
+// of the class, the ports for which they were chosen. Endpoints of a cluster that exposes none of those ports are left out.
 func grouped(in *Input, ipv4 bool, members []member, class portClass) []*group {
 	var out []*group
 	names := portNames(in.Service.Ports)
@@ -68,8 +68,8 @@ func grouped(in *Input, ipv4 bool, members []member, class portClass) []*group {
 		numbers = numbers[:0]
 		portsKey := make([]byte, 0, 16)
 		for _, x := range src.exposes {
-			n := cmp.Or(m.Port, m.PortNumber(x.port))
-			if m.entrance != nil {
+			n := cmp.Or(m.Port, m.PortNumber(x.port)) // m.Port is set for the backend of a split
+			if m.entrance != nil {                    // in another network: list the lane, the gateway port that forwards to it
 				n = in.laneOf(m.Endpoint, class, x.index)
 			}
 			numbers = append(numbers, n)
@@ -106,7 +106,7 @@ type layout struct {
 	name    string
 	have    *discoveryv1.EndpointSlice
 	addrs   []netip.Addr
-	changed bool
+	changed bool // the existing slice loses endpoints, so it is written anyway
 }
 
 // arrange assigns the groups' endpoints to slices. Endpoints stay in their current slices, and as few slices as possible are

@@ -25,7 +25,8 @@ const (
 	// garbageCollectorGrace is how long the garbage collector gets to delete a ServiceImport's objects
 	// before the writer deletes them.
 	garbageCollectorGrace = 10 * time.Second
-	// knowledgeAge is how long a Knowledge is cached. An old one is safe: at worst the writer thinks that it is behind.
+	// knowledgeAge is how long the versions of this replica's data ([Knowledge]) are cached. Old ones are safe: at worst the
+	// writer thinks that it is behind the previous writer, and leaves that writer's objects alone.
 	knowledgeAge = 200 * time.Millisecond
 	// maxRounds bounds how often one service is planned and written in a row.
 	maxRounds = 6
@@ -117,7 +118,7 @@ func (w *Writer) queueChanged(t *term, ch catalog.Changes) {
 // Otherwise it requeues the service, so that all changed services are planned first.
 func (w *Writer) handle(ctx context.Context, t *term, name catalog.ServiceName, urgency Urgency) {
 	p, due := w.plan(t, name)
-	if len(p.Writes) > 0 && urgency == unplanned && p.Urgency > Dead {
+	if len(p.Writes) > 0 && urgency == unplanned && p.Urgency > Dead { // Dead, the lowest value, is the most urgent
 		t.queue.requeue(name, p.Urgency)
 		return
 	}
@@ -138,7 +139,7 @@ func (w *Writer) handle(ctx context.Context, t *term, name catalog.ServiceName, 
 			return
 		}
 	}
-	if p.Again || len(p.Writes) > 0 {
+	if p.Again || len(p.Writes) > 0 { // the rounds ran out, or the plan waits for a slice to be deleted
 		due = wait.Earliest(due, time.Now().Add(rampPause))
 	}
 	t.queue.finish(name, wait.Earliest(due, w.objects.pendingExpiry(name)))
@@ -234,9 +235,10 @@ func (w *Writer) failed(ctx context.Context, t *term, name catalog.ServiceName, 
 	case apierrors.IsAlreadyExists(err) && kind == kindSlice:
 		w.checkSliceOwner(ctx, name, write)
 	case apierrors.IsInvalid(err) && kind == kindService && write.Verb == Create:
-		w.objects.refused(name, write)
+		w.objects.refused(name, write) // the next plan does not request these IPs or this IP family
 	}
-	failures := t.queue.retry(name, isUnavailable(err) || apierrors.IsTooManyRequests(err))
+	keepBackoff := isUnavailable(err) || apierrors.IsTooManyRequests(err) // a change of the service cannot fix these
+	failures := t.queue.retry(name, keepBackoff)
 	if ctx.Err() == nil && !isStaleWrite(err) && !isUnavailable(err) && failures == 1 {
 		w.cfg.Logger.Warn("the API server rejected a write; retrying",
 			"service", name, "verb", write.Verb, "kind", kind, "object", write.Object.GetName(), "err", err)
@@ -279,7 +281,7 @@ func (w *Writer) plan(t *term, name catalog.ServiceName) (Plan, time.Time) {
 }
 
 // input collects the inputs of a plan. It takes the Knowledge first, which must not be newer
-// than the service.
+// than the service, and may be cached for age. The time is when the inputs change by themselves, as in a ramp, or zero.
 func (w *Writer) input(t *term, name catalog.ServiceName, age time.Duration) (Input, time.Time) {
 	now := time.Now()
 	knowledge := w.currentKnowledge(age)

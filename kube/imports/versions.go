@@ -9,6 +9,7 @@ import (
 
 // This file makes EndpointSlices follow a split, a route that divides a port's traffic by weight among versions (its backend
 // Services). kube-proxy gives every listed endpoint the same share, so the numbers of endpoints set the versions' shares.
+// A part is a group of one locality's endpoints. Its bin has its share, in parts per million (unit), and how many to list.
 
 // portClasses groups the service's ports. Each port with a split has a class of its own, because
 // its backends can expose it under any number. Those classes come first.
@@ -29,7 +30,7 @@ func (in *Input) portClasses() []portClass {
 				plain.ports = append(plain.ports, i)
 			}
 		}
-		if len(plain.ports) > 0 || len(class.ports) == 0 {
+		if len(plain.ports) > 0 || len(class.ports) == 0 { // a service without ports keeps its one class
 			unsplit = append(unsplit, plain)
 		}
 	}
@@ -41,15 +42,15 @@ func (c *chooser) isMinor(v int) bool {
 	version := c.res.Versions[v]
 	for i, other := range c.res.Versions {
 		outranks := other.Achieved > version.Achieved || (other.Achieved == version.Achieved && i < v)
-		if other.Cluster == version.Cluster && outranks {
+		if other.Cluster == version.Cluster && outranks { // each cluster can have its own split
 			return true
 		}
 	}
 	return false
 }
 
-// divided reports whether a split sends traffic to more than one backend.
-func (c *chooser) divided() bool {
+// splitsTraffic reports whether a split sends traffic to more than one backend.
+func (c *chooser) splitsTraffic() bool {
 	for v := range c.res.Versions {
 		if c.res.Versions[v].Share > 0 && c.isMinor(v) {
 			return true
@@ -119,7 +120,7 @@ func apportionVersions(groups [][]int, bins []bin, limit int) uint64 {
 	return deviation(bins, max(1, sum(bins, (*bin).counted)), (*bin).counted)
 }
 
-// countsFor divides a total among the versions. It rounds all but the first down.
+// countsFor divides a total among the versions. It rounds all but the first down, and leaves the first at least one.
 func countsFor(versions []versionBins, total int) []int {
 	const slack = 20 // parts per million that the rounding of shares may have lost
 	counts := make([]int, len(versions))
@@ -138,7 +139,7 @@ func bestTotal(versions []versionBins, limit int) int {
 	for _, v := range versions {
 		maxTotal += v.maxCount
 	}
-	best, bestShare := 1, uint64(2*unit)
+	best, bestShare := 1, uint64(2*unit) // above any real share
 	for total := min(maxTotal, limit); total > 0 && bestShare > versions[0].share+tolerance; total-- {
 		firstCount := countsFor(versions, total)[0]
 		if share := uint64(firstCount) * unit / uint64(total); firstCount <= versions[0].maxCount && share < bestShare {

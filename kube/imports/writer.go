@@ -33,6 +33,7 @@ const (
 
 // MostWritesPerSecond is the maximum number of a Writer's writes that reach the API server in
 // any second. It includes objects, requests that were already in flight, Events and the Lease.
+// The 2 is for the Events' burst of one, and for one Event in flight.
 const MostWritesPerSecond = writesPerSecond + writeBurst + writers + eventsPerSecond + 2 + leaseWrites
 
 // Config configures a [Writer]. Kube's informers must not run yet.

@@ -281,6 +281,7 @@ func (in *Drills) stopIfRefused(view *catalog.DrillView, plan *DrillPlan) {
 }
 
 // reportComplete reports whether no more results are expected for a drill that has ended.
+// A drill that never began has none. Any verdict but "passed" may still change when a region reports late.
 func (in *Drills) reportComplete(view *catalog.DrillView, report *DrillReport) bool {
 	return view.Begun.IsZero() || report.Verdict == "passed" || in.Now.Sub(view.Ended) > collectFor
 }

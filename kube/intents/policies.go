@@ -28,7 +28,7 @@ type Policies struct {
 	// Cluster and Region identify the local cluster.
 	Cluster, Region string
 	// Objects are the ResolutionPolicies in the API server. Whole is true if the list is
-	// complete.
+	// complete; only then is a stored policy without an object deleted.
 	Objects []*v1alpha1.ResolutionPolicy
 	Whole   bool
 	// Written are the federation's objects of kind [catalog.KindClusterPolicy]. Standings say
@@ -42,7 +42,7 @@ type Policies struct {
 
 // PolicyPlan lists the writes for the ResolutionPolicies.
 type PolicyPlan struct {
-	// Puts and Deletes go to the federation, in order of their origins.
+	// Puts and Deletes go to the federation, sorted by origin: the cluster, namespace and name of the ResolutionPolicy.
 	Puts    []PolicyPut
 	Deletes []PolicyPut
 	// Statuses are the objects whose status must be updated. Notices are the Events to record
@@ -87,7 +87,7 @@ func (in *Policies) Plan() PolicyPlan {
 				plan.Puts = append(plan.Puts, PolicyPut{origin, policy, versionOf(o)})
 				if in.Stuck[origin] == "" {
 					plan.Standing[v1alpha1.ReasonPending]++
-					continue // the status is set after the write to the federation
+					continue // the status is set after the write to the federation, unless the last attempt failed
 				}
 			}
 			conditions = in.conditions(origin, &policy, standings[origin])

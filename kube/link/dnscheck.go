@@ -76,6 +76,7 @@ func (f *DNSFacts) lookAtEffect(ctx context.Context, c *laptop.Cluster, replicas
 }
 
 // examine reports whether pods can resolve the zone. servedZone is the zone of the replicas, or "" if none responds.
+// It compares the configuration with the result of a real lookup. A lookup that was not tried has neither resolved nor failed.
 func (f *DNSFacts) examine(l *problemList, at installed.Target, servedZone string) {
 	zone := cmp.Or(strings.TrimSuffix(servedZone, "."), DefaultZone)
 	install := "run " + at.Federator("dns install", "")
@@ -102,9 +103,9 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, servedZone strin
 	case !hasAnyRule && !f.lookup.resolved:
 		note(severe, "no forwarding rule, so pods cannot resolve the names of exported services",
 			install+"\n"+`if you have done that before, the provider has reverted the rule; see "Cluster DNS" in docs/dns.md`)
-	case !hasAnyRule && !f.NodeLocal:
+	case !hasAnyRule && !f.NodeLocal: // NodeLocal DNSCache may have a rule of its own, which is not read
 		note(warning, "no forwarding rule; names still resolve, either until the DNS server reloads, or through a resolver outside the cluster", install)
-	case misdirected && (hasFederatorRule || !f.lookup.resolved):
+	case misdirected && (hasFederatorRule || !f.lookup.resolved): // a user's rule may forward elsewhere, as long as it works
 		action := install + " again"
 		if !hasFederatorRule {
 			action = "correct that rule, or remove it and " + install
@@ -160,14 +161,14 @@ func (f *DNSFacts) servers(zone string) (servers []string, found bool, err error
 	if err := f.checkEditable(); err != nil {
 		return nil, false, err
 	}
-	if f.addOn != nil {
+	if f.addOn != nil { // kube-dns, OpenShift or RKE2, which are configured through another object
 		if servers, found, err = f.addOn.Servers(zone); found || err != nil {
 			return servers, found, err
 		}
 	}
 	texts := []string{f.Corefile}
 	for key, text := range f.Custom {
-		if f.Includes != "" && strings.HasSuffix(key, ".server") {
+		if f.Includes != "" && strings.HasSuffix(key, ".server") { // the Corefile imports these keys of coredns-custom
 			texts = append(texts, text)
 		}
 	}

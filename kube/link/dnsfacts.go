@@ -122,7 +122,7 @@ func (f *DNSFacts) lookAtAddOn(ctx context.Context, c *laptop.Cluster) error {
 	if err != nil {
 		return explainDenial(f.at, err, onAddOn(kind, "get"))
 	}
-	if addOn.Exists || isRKE2 {
+	if addOn.Exists || isRKE2 { // on RKE2, the object is created together with the rule
 		f.addOn = addOn
 		f.Other = kind.Name
 	}
@@ -172,7 +172,7 @@ func addressesOf(s *corev1.Service) []netip.Addr {
 func (f *DNSFacts) Has(zone string) (installed, upToDate bool) {
 	if f.addOn != nil {
 		servers, found, _ := f.addOn.Servers(cmp.Or(f.addOn.Zone, zone)) // an invalid text has no rule
-		installed = found && f.addOn.Zone != ""
+		installed = found && f.addOn.Zone != ""                          // Zone is set only if federator wrote the rule
 		return installed, found && f.addOn.Zone == zone && clusterdns.SameServers(servers, f.Service)
 	}
 	text := f.editedText()

@@ -89,7 +89,7 @@ func (g *gatewayFacts) lookAtPods(ctx context.Context, c *laptop.Cluster) {
 			continue // an inactive pod, such as an evicted one, is replaced by the Deployment
 		}
 		unready := Pod{Name: p.Name, Trouble: gatewayProblem(installed.TargetOf(c), p)}
-		if inits := p.Status.InitContainerStatuses; len(inits) > 0 && inits[0].State.Running != nil {
+		if inits := p.Status.InitContainerStatuses; len(inits) > 0 && inits[0].State.Running != nil { // it fetches the certificate
 			options := &corev1.PodLogOptions{Container: inits[0].Name, TailLines: new(int64(10)), LimitBytes: new(int64(64 << 10))}
 			log, _ := c.Core.CoreV1().Pods(c.Namespace).GetLogs(p.Name, options).DoRaw(ctx) // the log is optional
 			unready.Says = lastStatus(log)
@@ -129,7 +129,7 @@ func (g *gatewayFacts) awaited(replicas int) string {
 	case !g.installed || replicas == 0:
 		return ""
 	case g.Available < replicas || !g.Finished:
-		cause := g.Refusal
+		cause := g.Refusal // why the Deployment cannot create pods, or ""
 		if len(g.unready) > 0 {
 			cause = "pod " + g.unready[0].Name + ": " + g.unready[0].waitingFor()
 		}

@@ -201,11 +201,12 @@ func Objects(text []byte) ([]unstructured.Unstructured, error) {
 // MayInstall returns an error if the cluster already has an installation with another region, cluster name or trust domain.
 // trustDomain is "" unless one is to be created. recipient is the public recovery key, or "" if the key does not exist yet.
 func MayInstall(f *Facts, region, cluster, trustDomain, recipient string) error {
+	// f.Agent is a replica's status, or nil if none responds. f.Founding is the trust domain that the cluster is set to create.
 	changesNames := f.Installed && f.Region != "" && (f.Region != region || f.Cluster != cluster)
 	runsWithNewNames := f.Agent.GetSelf().GetRegion() == region && f.Agent.GetSelf().GetCluster() == cluster
 	trustDomainUnknown := f.Installed && f.Founding == "" && f.Agent == nil
 	switch {
-	case changesNames && !runsWithNewNames:
+	case changesNames && !runsWithNewNames: // the settings may be corrected to the names that the replicas really have
 		return fmt.Errorf("context %s is installed as region %s, cluster %s, which cannot become region %s, cluster %s; "+
 			"remove it first (%s)", f.Context, f.Region, f.Cluster, region, cluster, f.at().Federator("unlink", "--from CLUSTER --uninstall"))
 	case trustDomain == "":
@@ -218,7 +219,7 @@ func MayInstall(f *Facts, region, cluster, trustDomain, recipient string) error 
 		return fmt.Errorf("context %s is a member of %s, so it cannot create the trust domain %s", f.Context, f.trustDomain(), trustDomain)
 	case f.Founding != "" && f.Founding != trustDomain:
 		return fmt.Errorf("context %s is configured to create the trust domain %s, not %s", f.Context, f.Founding, trustDomain)
-	case trustDomainUnknown && f.Secret != nil:
+	case trustDomainUnknown && f.Secret != nil: // the Secret holds a join token
 		return fmt.Errorf("context %s is joining a federation, so it cannot create the trust domain %s", f.Context, trustDomain)
 	case trustDomainUnknown && f.mayBeMember():
 		return fmt.Errorf("context %s: the replicas do not respond (%s), so they may already belong to a trust domain, "+
@@ -243,7 +244,7 @@ func (f *Facts) mayBeMember() bool {
 			waiting++
 		}
 	}
-	return f.Ran && waiting < max(f.Replicas, 1)
+	return f.Ran && waiting < max(f.Replicas, 1) // a StatefulSet that is scaled to zero may still have a member's disks
 }
 
 func (f *Facts) wrongKeyError(recipient string) error {
@@ -261,7 +262,7 @@ func (f *Facts) wrongKeyError(recipient string) error {
 
 // AwaitInstalled waits until all replicas are ready. If the cluster has not joined a
 // federation, it waits only until the first pod is waiting for a token. It returns immediately
-// for a paused installation, and with an error if kept volumes override the installation.
+// for a paused installation, and with an error if the volumes of an earlier installation override its settings.
 func AwaitInstalled(ctx context.Context, c *laptop.Cluster, progress func(string)) (Facts, error) {
 	var f Facts
 	err := poll(ctx, func(ctx context.Context) (string, error) {
@@ -313,7 +314,7 @@ func (f *Facts) awaited() string {
 // no pod is ready before the first one has joined. A pod with a wrong image, or one that waits for a load balancer that is no
 // longer wanted, would therefore block the update permanently.
 func (f *Facts) stalePods() []Pod {
-	if f.Revision == "" {
+	if f.Revision == "" { // the StatefulSet controller has not observed the new spec yet
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(f.Pods), func(p Pod) bool {

@@ -98,7 +98,7 @@ func (j *Join) Plan(ctx context.Context) (problems []*pb.Problem, steps []string
 	if installs && target.Network != "" && !target.NoGateway {
 		steps = append(steps, fmt.Sprintf("install the gateways of the network %s in %s, and wait until they are ready", target.Network, j.Cluster.Context))
 	}
-	if joining.Agent == nil {
+	if joining.Agent == nil { // no replica responds, so the cluster still needs a token
 		steps = append(steps,
 			fmt.Sprintf("create a single-use join token in %s for region %s and cluster %s, valid for %s", j.To.Context, target.Region, target.Cluster, tokenLife),
 			fmt.Sprintf("store the token in the Secret %s/%s of %s, which pod %s deletes once it has joined",
@@ -116,10 +116,11 @@ func (j *Join) Run(ctx context.Context) (Result, error) {
 	wasLinked := true // until a step turns out to be needed
 	err := poll(ctx, func(ctx context.Context) (string, error) {
 		joining, to = Again(ctx, j.Cluster), Again(ctx, j.To)
+		// Volumes of an earlier installation may hold another region. That is no error for clusters that are already linked.
 		if err := joining.overriddenByVolumes(); err != nil && !wasLinked {
 			return "", err
 		}
-		nextStep, awaited := next(&joining, &to, j.Wanted, to.now(j.Now()))
+		nextStep, awaited := next(&joining, &to, j.Wanted, to.now(j.Now())) // tokens expire by the member's clock
 		if nextStep == stepDone {
 			return "", nil
 		}

@@ -64,7 +64,7 @@ func Look(ctx context.Context, c *laptop.Cluster, purposes ...Purpose) Facts {
 	f.Elsewhere = elsewhere(ctx, c)
 	f.lookAtReplicas(ctx, c)
 	f.dropUnusedNetworks()
-	if f.Installed && slices.Contains(purposes, ToAsk) {
+	if f.Installed && slices.Contains(purposes, ToAsk) { // the facts that the check command examines
 		f.unusedBalancers = f.balancers().lookAtUnused(ctx, c)
 		if f.gateway.hasUnusedBalancer(ctx, c, f.NoGateway) {
 			f.unusedBalancers = append(f.unusedBalancers, gatewayName)
@@ -212,7 +212,7 @@ func (f *Facts) lookAtInstallation(ctx context.Context, c *laptop.Cluster) {
 		f.lookAtGateway(ctx, c)
 	}
 	if _, err := c.Core.PolicyV1().PodDisruptionBudgets(c.Namespace).Get(ctx, "federator", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
-		f.Disruptions = true
+		f.Disruptions = true // an unreadable budget is assumed to exist
 	}
 	if peers, err := c.Core.CoreV1().Services(c.Namespace).Get(ctx, "federator-peers", metav1.GetOptions{}); err == nil {
 		f.Monitored = peers.Labels["federator.dev/metrics"] != ""
@@ -277,6 +277,7 @@ func elsewhere(ctx context.Context, c *laptop.Cluster) string {
 	return ""
 }
 
+// lookAtReplicas reads how the first pod is to create or join a federation, then the pods, and then a replica's status.
 func (f *Facts) lookAtReplicas(ctx context.Context, c *laptop.Cluster) {
 	if init, err := c.Core.CoreV1().ConfigMaps(c.Namespace).Get(ctx, pod.InitName, metav1.GetOptions{}); f.exists(err) {
 		f.Founding, f.Recipient = init.Data[pod.TrustDomainKey], init.Data[pod.RecipientKey]
@@ -288,7 +289,7 @@ func (f *Facts) lookAtReplicas(ctx context.Context, c *laptop.Cluster) {
 		}
 	}
 	if _, err := c.Core.CoreV1().ConfigMaps(c.Namespace).Get(ctx, pod.WaitingName(firstPod), metav1.GetOptions{}); f.exists(err) {
-		f.Waits = true
+		f.Waits = true // a pod creates this ConfigMap to ask for a join token
 	}
 	if s, err := c.Core.CoreV1().Secrets(c.Namespace).Get(ctx, pod.JoinSecret(firstPod), metav1.GetOptions{}); f.exists(err) {
 		expires, _ := time.Parse(time.RFC3339, s.Annotations[pod.ExpiresAnnotation]) // zero if the annotation is missing
@@ -308,10 +309,10 @@ func (f *Facts) lookAtReplicas(ctx context.Context, c *laptop.Cluster) {
 	f.askReplica(ctx, c)
 }
 
-// lookAtLease sets Ran. A replica that has joined creates the Lease, which remains when the replica is gone.
+// lookAtLease finds out whether a member of a federation has ever run here. A member creates the Lease, which outlives it.
 func (f *Facts) lookAtLease(ctx context.Context, c *laptop.Cluster) {
 	_, err := c.Core.CoordinationV1().Leases(c.Namespace).Get(ctx, imports.LeaseName, metav1.GetOptions{})
-	f.Ran = f.exists(err) || !apierrors.IsNotFound(err)
+	f.Ran = f.exists(err) || !apierrors.IsNotFound(err) // an unreadable Lease may exist; exists also records an outage
 }
 
 func (f *Facts) askReplica(ctx context.Context, c *laptop.Cluster) {

@@ -25,7 +25,8 @@ var (
 // networkAnnotation holds the network in the pod template of the replicas. Manifests that were built with kustomize lack it.
 const networkAnnotation = "federator.dev/network"
 
-// networkName returns the name of the cluster's network. A running replica's status overrides the ConfigMap.
+// networkName returns the name of the cluster's network. The pods of one network reach each other without gateways.
+// A replica's status (f.Agent, which is nil if none responds) overrides the ConfigMap (f.Network).
 func (f *Facts) networkName() string {
 	if f.Agent != nil {
 		return cmp.Or(f.Agent.GetTopology().GetNetwork(), catalog.DefaultNetwork)
@@ -47,7 +48,7 @@ func (f *Facts) hasJoined() bool { return f.Agent != nil || f.Founded || f.mayBe
 // image: it has joined in another network, or its release does not support networks.
 func MayInstallNetwork(f *Facts, network, image string) error {
 	current := f.networkName()
-	switch protocol := int(f.Agent.GetBuild().GetMaxProtocol()); {
+	switch protocol := int(f.Agent.GetBuild().GetMaxProtocol()); { // 0 if no replica responds
 	case !f.Installed || network == "":
 		return nil
 	case network != current && f.hasJoined():
@@ -103,7 +104,8 @@ func examineNetworks(l *problemList, joining, to *Facts, w Wanted) {
 		ofMember.note(severe, codeProtocol, "a release that supports networks in every cluster", "it runs "+to.Image,
 			"upgrade all clusters first: "+to.at().ViaChart("image.tag=VERSION", to.at().Federator("install", "--image IMAGE")))
 	}
-	to.examineNetworkAccess(&ofMember, to.Agent, to.networkName(), Wanted{}.target(to), to.gateway.installed)
+	installedSettings := Wanted{}.target(to)
+	to.examineNetworkAccess(&ofMember, to.Agent, to.networkName(), installedSettings, to.gateway.installed)
 	to.gateway.examine(&ofMember, to.GatewayReplicas, to.at())
 	l.problems = append(l.problems, ofMember.problems...)
 }

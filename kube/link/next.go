@@ -33,6 +33,8 @@ const (
 const minTokenLife = time.Minute
 
 // next returns the next step to join a cluster to the federation of the cluster "to", and its reason or what it waits for.
+// Facts.Agent is the status of a cluster's replica, or nil if none responds, as before the join. Facts.Secret describes the
+// stored join token, and Facts.Waits is true while the first pod asks for one.
 func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 	switch {
 	case joining.Unreachable != "":
@@ -47,7 +49,7 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 		return stepWait, joining.Context + ": the StatefulSet to use the network " + joining.Network + "; " + joining.at().Reinstall()
 	case slices.ContainsFunc(joining.stalePods(), joining.staleNetwork):
 		return stepRestart, "the pods of " + joining.Context + " were started for another network"
-	case slices.ContainsFunc(joining.Pods, joining.staleNetwork):
+	case slices.ContainsFunc(joining.Pods, joining.staleNetwork): // such pods cannot be deleted yet, or are terminating
 		return stepWait, joining.Context + ": the pods to restart in the network " + joining.networkName()
 	case joining.Agent != nil && joining.trustDomain() == to.trustDomain():
 		if waiting := cmp.Or(linkProgress(joining, to), pathProgress(joining, to)); waiting != "" {
@@ -59,6 +61,7 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 	}
 	if s := joining.Secret; s != nil {
 		createdByJoin := s.TrustDomain != "" // a Secret that the user has created is never replaced
+		// A token has the addresses of the member's replicas, which change with its --expose mode.
 		outdated := to.Agent != nil && (s.TrustDomain != to.trustDomain() || s.Expose != to.Expose)
 		expiresUnused := s.Expires.Sub(now) < minTokenLife && joining.Waits
 		if createdByJoin && (outdated || expiresUnused) {
@@ -114,7 +117,7 @@ func linkProgress(joining, to *Facts) string {
 // replicationProgress returns what is missing from a region's replication, or "".
 func replicationProgress(r *pb.RegionStatus) string {
 	switch {
-	case r.GetFreshness() != "fresh" && r.GetFreshness() != "own":
+	case r.GetFreshness() != "fresh" && r.GetFreshness() != "own": // "own" is the replica's own region
 		return cmp.Or(r.GetStreamError(), "its data to arrive ("+r.GetFreshness()+")")
 	case r.GetReach() != "reachable":
 		return "to be reachable (" + r.GetReach() + ")"

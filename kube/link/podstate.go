@@ -31,8 +31,8 @@ const startupGrace = 30 * time.Second
 
 // readLog finds out from the log of an unready pod what the pod is waiting for, or why it failed.
 func (p *Pod) readLog(log []byte, age time.Duration) {
-	p.Says = lastStatus(log)
-	p.warning = lastMatch(log, (*logEntry).warns)
+	p.Says = lastStatus(log)                      // for progress messages
+	p.warning = lastMatch(log, (*logEntry).warns) // for the check command, which shows every warning
 	if age < startupGrace {
 		p.Says = lastMatch(log, func(*logEntry) bool { return false }) // only fatal errors and "waiting" messages
 	}

@@ -135,7 +135,7 @@ func (t podTraffic) examine(l *problemList, joining, to *Facts) {
 	}
 	host, _, _ := net.SplitHostPort(to.Agent.GetSelf().GetPeerAddress())
 	memberAdvertisesPodIP := slices.ContainsFunc(to.Pods, func(p Pod) bool { return p.Address.String() == host })
-	cannotJoin := t.outbound != "" && memberAdvertisesPodIP
+	cannotJoin := t.outbound != "" && memberAdvertisesPodIP // the join itself would use the address that failed
 	action := separateNetworks(joining, to)
 	if cannotJoin || joining.Network != "" {
 		action += "\nif only a firewall blocks the test, open TCP port " + pod.PeerPort + " between the pods, or pass --skip-network-check"

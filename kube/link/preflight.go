@@ -112,8 +112,8 @@ func (f *Facts) examineJoiner(l *problemList, to *Facts, w Wanted) {
 	if !willInstallCRDs || f.hasOutdatedMCSDefinition() {
 		f.examineMCSDefinitions(l)
 	}
-	pausedWithData := f.Replicas == 0 && f.Ran && !f.Ephemeral
-	switch memberOf := f.trustDomain(); { // "" if no replica of the joining cluster responds
+	pausedWithData := f.Replicas == 0 && f.Ran && !f.Ephemeral // a member has run here, and its disks remain
+	switch memberOf := f.trustDomain(); {                      // "" if no replica of the joining cluster responds
 	case !f.Installed && !w.Install:
 		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none",
 			"pass --install, or install it yourself:\n  "+f.at().Federator("install", "--region "+cmp.Or(w.Region, "REGION"))+
@@ -135,7 +135,7 @@ func (f *Facts) examineJoiner(l *problemList, to *Facts, w Wanted) {
 			"its ConfigMap "+pod.InitName+" tells it to create the trust domain "+f.Founding, f.at().DropFounding())
 	case memberOf == "" && f.Replicas == 0:
 		l.noteIn(checksPods, severe, codePaused, "at least one pod", "the StatefulSet is scaled to zero", f.at().Resume())
-	case memberOf == "" && f.Secret != nil && f.Secret.TrustDomain == "":
+	case memberOf == "" && f.Secret != nil && f.Secret.TrustDomain == "": // join records the trust domain on its own Secrets
 		l.note(severe, codeOtherToken, "no Secret "+pod.JoinSecret(firstPod), "the Secret exists, and this command did not create it",
 			"if nobody else is joining this cluster: "+f.at().KubectlInNamespace("delete secret "+pod.JoinSecret(firstPod)))
 	}
@@ -166,7 +166,7 @@ func examineNames(l *problemList, joining, to *Facts, w Wanted) {
 	if w.Cluster != "" && target.Cluster != w.Cluster {
 		l.note(severe, codeClusterName, "cluster "+w.Cluster, "it is installed as "+target.Cluster, "omit --cluster, or uninstall the cluster and install it again")
 	}
-	if joining.Agent != nil || to.Agent == nil {
+	if joining.Agent != nil || to.Agent == nil { // a cluster that has joined uses the names itself; only a member can list them
 		return
 	}
 	// Two clusters cannot share a region: replicas are named after their pods, whose names are the same in every cluster.
@@ -190,6 +190,8 @@ func overlapRemedy(joining, to *Facts, sameNetwork bool) string {
 	return "install both clusters with " + joining.at().ExposeSetting("shared-loadbalancer") + ", so that their replicas can reach each other"
 }
 
+// examineReachability reports overlapping addresses. Pod networks matter to the replicas if either cluster has --expose pod,
+// and to the workloads if no gateways lie between the clusters (sameNetwork).
 func examineReachability(l *problemList, joining, to *Facts, target Wanted, sameNetwork bool) {
 	remedy := overlapRemedy(joining, to, sameNetwork)
 	expose := cmp.Or(target.Expose, string(pod.ByPod))
@@ -218,11 +220,12 @@ func examineReachability(l *problemList, joining, to *Facts, target Wanted, same
 func examinePodNetworks(l *problemList, joining, to *Facts, expose, remedy string) {
 	exposed := map[*Facts]string{joining: expose, to: to.Expose}
 	for _, pair := range [][2]*Facts{{joining, to}, {to, joining}} {
-		for _, p := range pair[0].Pods {
-			for _, n := range pair[1].Networks {
-				if n.Contains(p.Address) && exposed[pair[0]] == string(pod.ByPod) {
+		cluster, other := pair[0], pair[1]
+		for _, p := range cluster.Pods {
+			for _, n := range other.Networks {
+				if n.Contains(p.Address) && exposed[cluster] == string(pod.ByPod) {
 					l.note(severe, codePodsOverlap, "pod networks that do not overlap, since pods are reached at their own addresses (--expose pod)",
-						fmt.Sprintf("pod %s of %s is at %s, which is in the pod network %s of %s", p.Name, pair[0].Context, p.Address, n, pair[1].Context), remedy)
+						fmt.Sprintf("pod %s of %s is at %s, which is in the pod network %s of %s", p.Name, cluster.Context, p.Address, n, other.Context), remedy)
 					return
 				}
 			}

@@ -72,8 +72,8 @@ func routingStatuses(ctx context.Context, c *laptop.Cluster) (found []writtenSta
 	return found
 }
 
-// sharedList names the list in an object's status that controllers share, or returns "" if the status has one writer.
-func sharedList(o *unstructured.Unstructured) string {
+// sharedStatusList names the list in an object's status that controllers share, or returns "" if the status has one writer.
+func sharedStatusList(o *unstructured.Unstructured) string {
 	switch kind := o.GroupVersionKind(); {
 	case kind.Group != objectsync.GatewayGroup:
 		return ""
@@ -85,9 +85,9 @@ func sharedList(o *unstructured.Unstructured) string {
 	return ""
 }
 
-// parentStatuses divides the entries of an object's [sharedList] into federator's and those of other controllers.
+// parentStatuses divides the entries of an object's [sharedStatusList] into federator's and those of other controllers.
 func parentStatuses(route *unstructured.Unstructured) (own []map[string]any, others []any) {
-	entries, _, _ := unstructured.NestedSlice(route.Object, "status", sharedList(route))
+	entries, _, _ := unstructured.NestedSlice(route.Object, "status", sharedStatusList(route))
 	others = []any{} // not nil, because the CRD requires the list when it is written back
 	for _, entry := range entries {
 		m, _ := entry.(map[string]any)
@@ -101,6 +101,7 @@ func parentStatuses(route *unstructured.Unstructured) (own []map[string]any, oth
 }
 
 // ownConditions returns the conditions that federator wrote on a route or a policy.
+// All conditions of federator's own kinds count. Those at the top of a Gateway API status count only if its ingress wrote them.
 func ownConditions(o *unstructured.Unstructured) (all []any) {
 	writtenByIngress := slices.ContainsFunc(o.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool {
 		return f.Manager == ingress.FieldManager && f.Subresource == "status"

@@ -242,7 +242,7 @@ func hostPorts(spec *corev1.PodSpec) (ports []string) {
 	return ports
 }
 
-// requestsOf adds up the requests of a pod's containers, in thousandths.
+// requestsOf adds up the requests of a pod's containers, in thousandths. It counts sidecars, but no other init containers.
 func requestsOf(spec *corev1.PodSpec) map[corev1.ResourceName]int64 {
 	sum := map[corev1.ResourceName]int64{corev1.ResourcePods: oneObject}
 	for i, c := range slices.Concat(spec.Containers, spec.InitContainers) {

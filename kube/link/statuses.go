@@ -63,7 +63,7 @@ func (s writtenStatus) withdraw(ctx context.Context, c *laptop.Cluster) error {
 		metadata := map[string]any{"name": name, "uid": s.object.GetUID()}
 		patch = map[string]any{"apiVersion": s.object.GetAPIVersion(), "kind": s.object.GetKind(), "metadata": metadata}
 	}
-	if list := sharedList(s.object); list != "" { // a route or policy of the Gateway API: keep other controllers' entries
+	if list := sharedStatusList(s.object); list != "" { // a route or policy of the Gateway API: keep other controllers' entries
 		_, others := parentStatuses(s.object)
 		metadata := map[string]any{"resourceVersion": s.object.GetResourceVersion()}
 		patch = map[string]any{"metadata": metadata, "status": map[string]any{list: others}}

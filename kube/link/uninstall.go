@@ -81,7 +81,7 @@ func (u *Uninstall) blockers(f *Facts, outside []string) []*pb.Problem {
 		f.noteOtherNamespace(out)
 	case f.helm:
 		out.add(f.at().ExamineUninstall())
-	case f.mayBeForeignNamespace() && !u.Force:
+	case f.hasNamespaceWithoutInstallation() && !u.Force:
 		out.noteForeignNamespace(f)
 	case len(linked) > 0:
 		out.note(severe, codeLinked, expected, "its federation also has the regions "+brief.List(linked, installed.MaxNamed),
@@ -120,7 +120,9 @@ func (u *Uninstall) Run(ctx context.Context) error {
 	}, u.Progress)
 }
 
-func (f *Facts) mayBeForeignNamespace() bool { return f.HasNamespace && !f.Ending && !f.Installed }
+func (f *Facts) hasNamespaceWithoutInstallation() bool {
+	return f.HasNamespace && !f.Ending && !f.Installed
+}
 
 func (l *problemList) noteForeignNamespace(f *Facts) {
 	l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none, so the namespace may belong to another application",

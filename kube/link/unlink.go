@@ -149,14 +149,15 @@ func (u *Unlink) do(ctx context.Context, step unlinkStep, state *unlinkState) er
 	case unlinkDrain:
 		u.Progress("evacuating region " + state.region)
 		return u.withAgent(ctx, func(client pb.OperatorClient) error {
-			e, err := client.Evacuate(ctx, &pb.EvacuateRequest{Region: state.region, Duration: durationpb.New(state.drain + time.Hour), Reason: "federator unlink"})
+			duration := state.drain + time.Hour // must outlast the remaining steps; unlinkEndEvacuation ends it
+			e, err := client.Evacuate(ctx, &pb.EvacuateRequest{Region: state.region, Duration: durationpb.New(duration), Reason: "federator unlink"})
 			if e.GetIgnored() != "" {
 				u.Progress("some services keep using the region until it is removed: " + e.GetIgnored())
 			}
 			return err
 		})
 	case unlinkStop:
-		if u.Uninstall {
+		if u.Uninstall { // the sidecar webhook must go before the replicas that serve it
 			if err := uninstallOptional(ctx, u.Cluster, u.Progress); err != nil {
 				return err
 			}

@@ -42,6 +42,7 @@ const (
 type unlinkState struct {
 	region string
 	// from is a remaining cluster. cluster is the one that leaves, or nil if it is unreachable or gone.
+	// Their field Agent is a replica's status, or nil if no replica responds.
 	from, cluster *Facts
 	drain         time.Duration
 	uninstall     bool
@@ -58,7 +59,7 @@ func (l *unlinkState) problems() []*pb.Problem {
 	out := &problemList{subject: "context " + l.from.Context}
 	l.from.examineBasics(out)
 	if l.from.Unreachable == "" {
-		l.from.examineInviter(out)
+		l.from.examineInviter(out) // a removal needs the same healthy replica as a join
 	}
 	if c := l.cluster; c != nil {
 		out.subject = "context " + c.Context
@@ -78,7 +79,7 @@ func (l *unlinkState) problems() []*pb.Problem {
 				"it names the cluster that is being removed", "pass another cluster of the federation to --from")
 		case c.Agent != nil && l.from.Agent != nil && c.trustDomain() != l.from.trustDomain():
 			out.note(severe, codeOtherFederation, "a member of "+l.from.trustDomain(), "it is a member of "+c.trustDomain(), "pass a cluster of that federation to --from")
-		case l.uninstall && !l.force && c.mayBeForeignNamespace():
+		case l.uninstall && !l.force && c.hasNamespaceWithoutInstallation():
 			out.noteForeignNamespace(c)
 		}
 	}
@@ -119,7 +120,7 @@ func (l *unlinkState) problems() []*pb.Problem {
 func (l *unlinkState) next() (unlinkStep, string) {
 	from, leaving := l.from, l.cluster
 	if from.Agent == nil {
-		return unlinkWait, from.Context + ": a replica that answers: " + from.Silent + from.Unreachable
+		return unlinkWait, from.Context + ": a replica that answers: " + from.Silent + from.Unreachable // the errors of replica and API server
 	}
 	if leaving != nil && leaving.Unreachable != "" { // its state is unknown, so do not assume that it is empty
 		return unlinkWait, leaving.Context + ": the API server: " + leaving.Unreachable
@@ -142,6 +143,7 @@ func (l *unlinkState) next() (unlinkStep, string) {
 	return unlinkDone, ""
 }
 
+// nextForMember handles a region that is still in the federation: evacuate it, let clients leave, stop its pods, and remove it.
 func (l *unlinkState) nextForMember(r *pb.RegionStatus) (unlinkStep, string) {
 	evacuation := l.evacuation()
 	runs := l.cluster != nil && l.cluster.Installed && (l.cluster.Replicas > 0 || len(l.cluster.Pods) > 0)
@@ -154,7 +156,7 @@ func (l *unlinkState) nextForMember(r *pb.RegionStatus) (unlinkStep, string) {
 		return unlinkStop, "its pods still run"
 	case runs:
 		return unlinkWait, fmt.Sprintf("%d pods of %s to terminate", len(l.cluster.Pods), l.cluster.Context)
-	case r.GetReach() == "reachable" && !l.force:
+	case r.GetReach() == "reachable" && !l.force: // the other regions refuse the removal while it answers
 		return unlinkWait, "region " + l.region + " to become unreachable"
 	}
 	return unlinkRemove, "region " + l.region + " is unreachable"
