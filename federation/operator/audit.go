@@ -62,6 +62,7 @@ func actorMatches(actor, filter string) bool {
 
 // isAutomatic reports whether an actor is a replica, a workload or the holder of a token. A replica that forwards
 // the change of an operator is named "REPLICA for OPERATOR".
+// The other actors are people: an operator's SPIFFE ID, "uid:N@REPLICA" on the local socket, or a Kubernetes object.
 func isAutomatic(actor string) bool {
 	if _, origin, forwarded := strings.Cut(actor, " for "); forwarded {
 		return isAutomatic(origin)
@@ -78,8 +79,9 @@ func auditEntry(e state.AuditEntry, region string) *pb.AuditEntry {
 		Action: e.Action, Subject: e.Target, Detail: e.Detail, Region: region, Automatic: isAutomatic(e.Actor),
 	}
 	if strings.HasPrefix(e.Target, string(token.KindMachine)+"/") {
-		out.Detail = machinetoken.WithoutSalt(e.Detail)
+		out.Detail = machinetoken.WithoutSalt(e.Detail) // the detail quotes the token's record, with the salt of its hash
 	}
+	// From is "ORIGIN via replica NAME", perhaps followed by a tag that lists the caller's credentials.
 	origin, _ := provenance.Untag(e.From)
 	out.Origin, out.Replica, _ = strings.Cut(origin, provenance.Via)
 	if e.Action == string(state.TypeAudit) { // an event that changed no state, such as a backup; its detail is "ACTION: DETAIL"

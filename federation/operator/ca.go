@@ -18,10 +18,11 @@ type Rotations interface {
 	// Fault says why this replica cannot act for the authority region although it should.
 	Fault() error
 	Change(ctx context.Context, change *pb.ChangeCARequest, actor, origin string) (*pb.ChangeCAResponse, error)
-	// CouldOpen reports whether a replica of the region may ever have held one of its CAs.
+	// CouldOpen reports whether a replica of the region may ever have been able to decrypt the key of one of its CAs.
 	CouldOpen(catalog.Replica) bool
 
 	// HandOutSVID and HandOutOperator record a certificate before it is returned, so that rotations wait for its holder.
+	// follows is true if the operator's client fetches newer trust lists by itself.
 	HandOutSVID(name string, chain [][]byte)
 	HandOutOperator(name string, chain [][]byte, follows bool)
 	// Bundle returns the roots that workloads trust. Call it after HandOutSVID to get the bundle that belongs to a certificate.
@@ -50,7 +51,7 @@ func (s *Server) CAStatus(context.Context, *pb.CAStatusRequest) (*pb.CAStatusRes
 // ChangeCA forwards a change to the authority region, which decides and audits it. Only the action "keep",
 // which approves something that a compromised credential created, is handled in this region.
 func (s *Server) ChangeCA(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCAResponse, error) {
-	s.store().AwaitFounding(ctx)
+	s.store().AwaitFounding(ctx) // just after the first start, the region may not exist yet
 	if r.GetAction() == "keep" {
 		return s.credentials().Keep(ctx, r)
 	}
@@ -64,7 +65,7 @@ func (s *Server) GetTrust(context.Context, *pb.GetTrustRequest) (*pb.GetTrustRes
 		out.Roots = append(out.Roots, root.Raw)
 		out.Pins = append(out.Pins, identity.CertKeyID(root).String())
 	}
-	if ca, ok := s.Signer(); ok {
+	if ca, ok := s.Signer(); ok { // "svid serve" polls SigningVersion, and renews its certificates when it changes
 		rootsAndCA := append(s.Rotations.Bundle(), ca.Certificate.Raw) // the version changes when any of them is rotated
 		out.SigningVersion = fmt.Sprintf("%.16x", sha256.Sum256(slices.Concat(rootsAndCA...)))
 	}

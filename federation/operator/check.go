@@ -40,8 +40,9 @@ func (s *Server) examine(ctx context.Context, handshakeInterval time.Duration) *
 	began := time.Now()
 	var reports []diagnose.Report
 	if s.Diagnostics != nil {
-		reports = s.Diagnostics.AskRegion(ctx)
+		reports = s.Diagnostics.AskRegion(ctx) // what the region's other replicas find
 	}
+	// ports is the input of the checks of mTLS and access policies. The view keeps the pointer, so it can be filled in below.
 	ports := &policycheck.Ports{}
 	v := s.checkSnapshot(ports)
 	// Test mTLS at the endpoints of the whole region. CheckLocal, which the other replicas run, therefore skips this.

@@ -75,8 +75,8 @@ func byID(endpoints []catalog.Endpoint) []int {
 // regionHealth holds the health that a region has published for a service, by cluster.
 type regionHealth struct {
 	region     string
-	tables     map[string]map[string]catalog.Health
-	staleSince map[string]time.Time // since when the source has been unreadable
+	tables     map[string]map[string]catalog.Health // by cluster, and then by endpoint ID
+	staleSince map[string]time.Time                 // since when the source has been unreadable
 }
 
 func (s *Server) regionHealth(region string, service catalog.ServiceName) *regionHealth {
@@ -122,7 +122,7 @@ func (s *Server) healthSources(published *regionHealth, b catalog.Backend) healt
 // before. The catalog does not record this replica's probes, so they are named only if they changed the result.
 func (s *healthSources) sourceOf(e *catalog.Endpoint, effective catalog.Health) string {
 	origin, health := "source", e.Health
-	if e.Health == catalog.Draining && effective == catalog.Draining {
+	if e.Health == catalog.Draining && effective == catalog.Draining { // the source drains it, whatever its checks say
 		return origin
 	}
 	if h, ok := s.table[e.ID]; ok {
@@ -159,7 +159,7 @@ func (s *healthSources) endpoint(b catalog.Backend, i int) *pb.EndpointInfo {
 		out.Since = feature.Timestamp(s.reachChanged)
 	case b.Stale && !s.staleSince.IsZero():
 		out.Since = feature.Timestamp(s.staleSince)
-	case b.Stale:
+	case b.Stale: // the source is readable, so the data is stale because the region is unreachable
 		out.Since = feature.Timestamp(s.reachChanged)
 	}
 	return out

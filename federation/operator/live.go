@@ -25,7 +25,8 @@ func (s *Server) BriefStatus(services []*catalog.Service) *pb.StatusResponse {
 		v.CountServices()
 	}
 	if len(services) > drillrun.MaxJudgedServices {
-		v.Services = nil // too many to evaluate several times a second
+		// Status resolves every service to find those that ignore a drill or an evacuation. That is too slow for this many.
+		v.Services = nil
 	}
 	out := v.Status()
 	out.Services = uint32(len(services))

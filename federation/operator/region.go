@@ -30,7 +30,7 @@ func (s *Server) RemoveRegion(ctx context.Context, r *pb.RemoveRegionRequest) (*
 		return nil, apierror.Unmet("AUTHORITY", "region %s is the authority region and cannot be removed, because regions need it to join or be removed; another region must first take over with federator ca takeover", name)
 	case name == s.Self.Region:
 		return nil, apierror.Unmet("OWN_REGION", "this replica belongs to region %s; run the command in another region, for example on a replica of %s", name, s.Known.Authority())
-	case r.GetEpoch() != 0 && record != nil && record.Epoch != r.GetEpoch():
+	case r.GetEpoch() != 0 && record != nil && record.Epoch != r.GetEpoch(): // 0 accepts any epoch
 		return nil, apierror.Unmet("OTHER_EPOCH", "region %s is now in epoch %d, not %d, because it was created again or recovered; check federator status before you repeat the command", name, record.Epoch, r.GetEpoch())
 	}
 	if !r.GetForce() && s.hasLiveReplica(name) {
@@ -54,6 +54,7 @@ func (s *Server) hasLiveReplica(region string) bool {
 
 // externalError converts an error from another component. It uses the reason REFUSED if the error has no code.
 func externalError(err error) error {
+	// apierror.Refused keeps an existing reason or code. CodeOf returns "internal" for an error without a code.
 	if err == nil || rpc.Reason(err) != "" || state.CodeOf(err) != "internal" {
 		return apierror.Refused(err)
 	}

@@ -21,6 +21,7 @@ func (s *Server) IssueJWT(ctx context.Context, r *pb.IssueJWTRequest) (*pb.Issue
 		return s.UnimplementedOperatorServer.IssueJWT(ctx, r)
 	}
 	answer, err := s.Workloads.IssueJWT(ctx, r)
+	// The command line reads the gRPC code Unavailable as "no agent answers", so ErrUnavailable becomes NO_JWT instead.
 	if statusErr, ok := enroll.ToStatus(err); ok && !errors.Is(err, enroll.ErrUnavailable) {
 		return nil, statusErr
 	} else if err != nil {

@@ -37,7 +37,7 @@ func (s *Server) snapshot() *diagnose.View {
 	evacuations := &evacuation.Snapshot{Scoped: s.Catalog.ScopedEvacuations()}
 	v := s.briefSnapshot(s.Catalog.Services(), s.snapshotCertificates(), evacuations, drills)
 	v.CacheError = s.CacheError()
-	v.Refusals = s.Catalog.Refusals()
+	v.Refusals = s.Catalog.Refusals() // the exports that export rules refuse
 	v.Objects = s.store().All()
 	v.Trust = s.Trust.List()
 	v.Usage = limits.Measure(s.Catalog, v.KnownRegions)
@@ -52,15 +52,16 @@ func (s *Server) snapshot() *diagnose.View {
 	})
 	v.LockedSecrets = map[string]error{}
 	for _, secret := range v.Secrets {
-		v.LockedSecrets[secret.Name] = s.LockedOut(secret.Name)
+		v.LockedSecrets[secret.Name] = s.LockedOut(secret.Name) // why this replica cannot decrypt it, or nil
 	}
+	// Find the version of the trust list that the authority region has published. v.Trust is the list in use here.
 	s.Catalog.Records(s.Known.Authority(), catalog.RecordTrust, func(rec *catalog.Record) bool {
 		if list, err := identity.ReadList(rec.Trust.List); err == nil {
 			v.PublishedTrustSequence = list.Sequence
 		}
 		return true
 	})
-	v.Unreached = slices.DeleteFunc(v.Unreached, v.LacksOnlyUDP)
+	v.Unreached = slices.DeleteFunc(v.Unreached, v.LacksOnlyUDP) // another check reports blocked UDP
 	v.CountServices()
 	return v
 }

@@ -33,6 +33,7 @@ import (
 )
 
 // ingressControllerCmd runs in the Deployment of deploy/clusters/components/ingress.
+// It has two jobs: it creates the Envoys of each Gateway, and serves the Gateways' Secrets (the report) to the replicas.
 func (a *app) ingressControllerCmd() *cobra.Command {
 	var pod identity.GatewayPod
 	cmd := &cobra.Command{
@@ -72,7 +73,7 @@ func (a *app) runIngressController(ctx context.Context, pod *identity.GatewayPod
 	}
 	secretServer.Authenticate = controller.Authenticate
 	keeper.Retryable = wait.AnyError
-	keeper.Take = func(renewed svid.Bundle) error {
+	keeper.Take = func(renewed svid.Bundle) error { // receives each new certificate
 		secretServer.SetCertificate(renewed)
 		return nil
 	}
@@ -98,7 +99,7 @@ func connectController(c *provisioner.Config) error {
 		return err
 	}
 	noTimeout := rest.CopyConfig(restConfig)
-	noTimeout.Timeout = 0
+	noTimeout.Timeout = 0 // a timeout would end every watch
 	if c.Watches, err = kubernetes.NewForConfig(noTimeout); err != nil {
 		return err
 	}

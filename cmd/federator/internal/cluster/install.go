@@ -155,7 +155,8 @@ func (a *app) install(ctx context.Context, flags installFlags, passed func(flag 
 	if !flags.dryRun && !flags.skipWebhook {
 		probeCtx, cancel := context.WithTimeout(ctx, flags.within)
 		defer cancel()
-		if values, err = a.withReachableWebhook(probeCtx, cluster, values, !passed("sidecar-webhook-port")); err != nil {
+		mayChangePort := !passed("sidecar-webhook-port")
+		if values, err = a.withReachableWebhook(probeCtx, cluster, values, mayChangePort); err != nil {
 			return err
 		}
 	}
@@ -191,7 +192,7 @@ func (i *installFlags) validate() error {
 	v := i.values
 	// The installed settings are not known yet. Assume those under which every flag is allowed.
 	v.Region, v.Cluster = cmp.Or(v.Region, "region"), cmp.Or(v.Cluster, "cluster")
-	v.Network = cmp.Or(v.Network, "installed")
+	v.Network = cmp.Or(v.Network, "installed") // any name will do: the gateway flags require a network
 	v.Sidecars.Enabled = true
 	v.Ingress.Enabled = true
 	v.Egress.Enabled = true
@@ -225,7 +226,7 @@ func validateNewTrustDomain(trustDomain, recipient string) error {
 func withInstalledDefaults(v deploy.Values, facts *link.Facts, passed func(flag string) bool) deploy.Values {
 	if !facts.Installed {
 		if !passed("expose") && v.Network != "" {
-			v.Expose = "shared-loadbalancer"
+			v.Expose = "shared-loadbalancer" // other networks cannot reach pod addresses
 		}
 		return v
 	}
@@ -241,7 +242,7 @@ func withInstalledDefaults(v deploy.Values, facts *link.Facts, passed func(flag 
 		}
 	}
 	if !passed("replicas") {
-		v.Replicas, v.Paused = facts.Replicas, facts.Replicas == 0
+		v.Replicas, v.Paused = facts.Replicas, facts.Replicas == 0 // Replicas 0 alone would mean the default
 	}
 	if !passed("ephemeral") {
 		v.Ephemeral = facts.Ephemeral

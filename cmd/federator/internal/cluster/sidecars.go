@@ -40,6 +40,7 @@ func withInstalledSidecars(wanted, installed inject.Installation, passed func(fl
 	if wanted.Enabled && !passed("sidecar-webhook-host-network") {
 		wanted.HostNetwork = installed.HostNetwork
 	}
+	// The port is not kept if HostNetwork changes. For example, a pod can use 10250, but on the host the kubelet has it.
 	if wanted.Enabled && !passed("sidecar-webhook-port") && wanted.HostNetwork == installed.HostNetwork {
 		wanted.WebhookPort = installed.WebhookPort
 	}

@@ -19,6 +19,7 @@ const diagnosisTimeout = 5 * time.Second
 // certificateRejection returns why a running agent does not accept the operator's certificate. It returns nil
 // if no agent answers, or if the certificate is not the cause. A TLS alert carries no reason, so the
 // function asks the agent for its trust list and verifies the certificate as the agent does.
+// failure is gRPC's error message. Only --address uses a certificate, and a failed dial never got as far as presenting it.
 func (r *Flags) certificateRejection(failure string) error {
 	if r.address == "" || len(r.Contexts) > 0 || strings.Contains(failure, "Error while dialing") {
 		return nil
@@ -95,7 +96,7 @@ func regionOfAgent(ctx context.Context, address string) (string, error) {
 	return region, err
 }
 
-// whyUntrusted explains why a chain failed verification against a trust list.
+// whyUntrusted explains why a chain failed verification against a trust list. chain is the leaf, its region's CA and the root.
 func whyUntrusted(list identity.List, chain [][]byte, cause error) string {
 	ca, err := identity.ParseCertificate(chain[1])
 	if err != nil {

@@ -17,7 +17,7 @@ const (
 	drillRamp      = 4 * time.Second
 	drillHold      = 10 * time.Second
 	drillReturn    = 4 * time.Second
-	drillObjective = 2 * time.Second
+	drillObjective = 2 * time.Second // how long after the ramp DNS may still answer with the evacuated region
 	// drillStart is how long the vote and its replication to every region may take before the ramp begins.
 	drillStart = 5 * time.Second
 	// maxRefusals limits the retries of a refused drill. A region that is briefly unreachable is enough to cause a refusal.
@@ -34,11 +34,11 @@ type drillReport struct {
 	Why      []string  `json:"why"`
 	Outcome  string    `json:"outcome"`
 	Detail   string    `json:"detail"`
-	Begun    time.Time `json:"begun"`
-	Deadline time.Time `json:"deadline"`
-	Restored time.Time `json:"restored"`
+	Begun    time.Time `json:"begun"`    // zero if the drill never began
+	Deadline time.Time `json:"deadline"` // the end of the ramp plus the objective
+	Restored time.Time `json:"restored"` // when traffic was allowed to return
 	Totals   struct {
-		Lookups, Failed, Late uint64
+		Lookups, Failed, Late uint64 // a late answer named the evacuated region after Deadline
 	} `json:"totals"`
 
 	id    string
@@ -185,6 +185,8 @@ func (s *Story) checkObjective(report *drillReport) measurement {
 	return m
 }
 
+// measurement turns the report's verdict into a result of the scenario. If answers were only late, the result gets a period and
+// a limit, so that [measurement.excuseCPUStarvation] can tell whether a busy machine explains the delay.
 func (d *drillReport) measurement() measurement {
 	m := measurement{what: "the drill's own report"}
 	m.note = fmt.Sprintf("%s; %d lookups, %d failed, %d late", d.Verdict, d.Totals.Lookups, d.Totals.Failed, d.Totals.Late)

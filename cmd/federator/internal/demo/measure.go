@@ -38,10 +38,11 @@ func (s *Story) measureRemoval(ctx context.Context, what string, start time.Time
 			}
 		}
 		m := measurement{what: what, since: start, took: last.Sub(start), limit: limit}
-		if time.Since(last) < goneAfter && time.Since(start) < limit+extraWait {
+		stillAnswered := time.Since(last) < goneAfter
+		if stillAnswered && time.Since(start) < limit+extraWait {
 			continue
 		}
-		if time.Since(last) < goneAfter {
+		if stillAnswered {
 			m.err = tooLate(fmt.Sprintf("still there after %v", time.Since(start).Round(time.Second)))
 		}
 		s.record(m)
@@ -88,6 +89,7 @@ func (s *Story) measureReturn(ctx context.Context, what string, start time.Time,
 }
 
 // checkVictimStillServed checks that, since t, all answers of the other replicas for shop/catalog contain the victim.
+// An earlier step has applied [catalogPolicy], which sends half of that service's traffic to the victim.
 func (s *Story) checkVictimStillServed(t time.Time, what string) measurement {
 	network := networkOf(victimNumber)
 	wanted := dnsName("catalog", s.Lab)
@@ -106,6 +108,7 @@ func (s *Story) checkVictimStillServed(t time.Time, what string) measurement {
 		m = m.until(time.Now())
 	case len(without) > 0:
 		m.err = fmt.Errorf("%d of %d answers were without them", len(without), len(asked))
+		// If all of them only timed out, record that with its period, so that a busy machine can excuse the failure.
 		if l := worst(without); onlyLate(l.err) {
 			m.err, m.since = fmt.Errorf("%w, the worst on %s: %w", m.err, l.replica.Name, l.err), l.asked
 			m = m.until(l.answered)

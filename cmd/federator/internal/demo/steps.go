@@ -98,6 +98,7 @@ func post(ctx context.Context, url string) error {
 	return answer.Body.Close()
 }
 
+// killRegion kills the victim's replicas and endpoints. The other regions must drop it from their answers until it restarts.
 func (s *Story) killRegion(ctx context.Context) error {
 	before := s.calls()
 	start := s.kill(s.replicasIn(victim), withEndpoints)
@@ -122,6 +123,7 @@ func (s *Story) killRegion(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// killControlPlane kills only the victim's replicas. Its endpoints still work, so the other regions must keep using them.
 func (s *Story) killControlPlane(ctx context.Context) error {
 	start := s.kill(s.replicasIn(victim), replicasOnly)
 	for _, r := range []*Replica{s.replicasIn("eu-central")[0], s.replicasIn("asia-east")[0]} {
@@ -179,7 +181,7 @@ func (s *Story) leader(ctx context.Context, replicas []*Replica) (i int, err err
 		if err != nil {
 			return err
 		}
-		leader, _, _ := strings.Cut(status.GetRaft().GetLeader(), ".")
+		leader, _, _ := strings.Cut(status.GetRaft().GetLeader(), ".") // a Raft ID is the replica's name, a dot and a suffix
 		if i = slices.IndexFunc(replicas, func(r *Replica) bool { return r.Name == leader }); i < 0 {
 			return fmt.Errorf("found %q", leader)
 		}

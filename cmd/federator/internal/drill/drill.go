@@ -167,7 +167,7 @@ func printLoads(p *output.Printer, plan *drill.Plan, verb string) {
 		}
 	}
 	const maxNamed = 6
-	for _, group := range plan.Groups {
+	for _, group := range plan.Groups { // a group has the services whose traffic moves in the same way
 		p.Gap()
 		title := fmt.Sprintf("%d service(s): %s", group.Count, strings.Join(group.Services[:min(maxNamed, len(group.Services))], ", "))
 		if group.Count > maxNamed {
@@ -193,7 +193,7 @@ func printLoads(p *output.Printer, plan *drill.Plan, verb string) {
 
 func clientNote(c drill.Client) string {
 	switch {
-	case c.Panic:
+	case c.Panic: // too few endpoints are healthy, so health is ignored
 		return " (panic)"
 	case c.Stale:
 		return " (unconfirmed)"
@@ -221,6 +221,8 @@ func printFindings(p *output.Printer, plan *drill.Plan) {
 	p.Line("assumptions: %s", strings.Join(plan.Assumptions, "; "))
 }
 
+// localityLabel names a row of the plan. l.Place is a region. If the scope is a zone or a cluster, its region has two rows: the
+// part inside the scope (l.Drilled), and the rest.
 func localityLabel(l drill.Load, scope catalog.Scope, verb string) string {
 	partOfRegion := scope.Zone != "" || scope.Cluster != ""
 	switch {

@@ -322,6 +322,7 @@ func ShowEvacuations(p *output.Printer, evacuations []*pb.EvacuationInfo) {
 	}
 }
 
+// movedLabel says how much of the traffic has moved so far. s is nil if all traffic left a whole region at once.
 func movedLabel(s *pb.EvacuationScope) string {
 	switch {
 	case s == nil:

@@ -105,6 +105,7 @@ func (a *app) changeCA(ctx context.Context, c *caChange) error {
 }
 
 // openSpare decrypts the spare root's key locally, so that the recovery key is never sent.
+// The spare root replaces a stolen or lost root. Every region stores its key, encrypted (sealed) with the recovery key.
 func (a *app) openSpare(sealed []byte, keyFile string) ([]byte, error) {
 	if keyFile == "" {
 		return nil, usage.Errorf("this requires the recovery key that init printed; pass its file with --key-file")
@@ -156,7 +157,8 @@ are revoked too. Run with --dry-run to see which.`
 	c.Flags().Var(daysDuration{&c.request.Since}, "since", "revoke the credentials that the CA's operators created within this period, such as 36h (default: all that they created under a CA that is still trusted)")
 	c.addSkipWaitFlags()
 	c.PreRunE = func(_ *cobra.Command, args []string) error {
-		if (args[0] == "intermediate") != (c.request.GetRegion() != "") {
+		needsRegion, hasRegion := args[0] == "intermediate", c.request.GetRegion() != ""
+		if needsRegion != hasRegion {
 			return usage.Errorf("tainting an intermediate requires --region REGION, and tainting the root does not accept it")
 		}
 		if since := c.request.GetSince(); since != nil && (args[0] == "root" || since.AsDuration() == 0) {

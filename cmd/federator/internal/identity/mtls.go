@@ -109,7 +109,7 @@ func mtlsTable(p *output.Printer, policies ...*pb.MTLSInfo) {
 
 func mtlsSources(m *pb.MTLSInfo) string {
 	var sources []string
-	if m.GetMeta() != nil {
+	if m.GetMeta() != nil { // only a policy that an admin wrote has metadata; the others come from Kubernetes objects
 		sources = append(sources, "admin")
 	}
 	for _, c := range m.GetClusters() {

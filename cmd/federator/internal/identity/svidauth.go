@@ -57,7 +57,7 @@ func (f *fetcher) client(
 	return workloadClient{id: id, certify: certify, replicas: f.replicas, rotate: func() { f.failures.Add(1) }, timeout: timeout}
 }
 
-// followReplicas keeps a machine's list of replica addresses up to date, until the returned function is called.
+// followReplicas keeps a machine's list of replica addresses up to date, until stop is called. m is nil in a pod.
 func followReplicas(ctx context.Context, m *machinetoken.Machine, log *slog.Logger) (stop func()) {
 	if m == nil {
 		return func() {}
@@ -92,6 +92,8 @@ func (a *app) authenticate(ctx context.Context, p authFlags, start startup) (cli
 	return client, nil, err
 }
 
+// authenticateMachine loads the machine's credential from --state, or first redeems the token of --join for one. A long-running
+// command retries. A pendingFileError makes it wait for a file that is missing, whereas other usage errors end it.
 func (a *app) authenticateMachine(ctx context.Context, p authFlags, start startup) (*machinetoken.Machine, error) {
 	if p.state == "" {
 		return nil, usage.Errorf("--join needs --state DIR: the directory that stores the machine's key")
@@ -156,6 +158,7 @@ func (c workloadClient) fetch(ctx context.Context, key crypto.Signer) (svid.Fetc
 	return svid.Fetched{Chain: got.Chain, Leaf: got.Leaf, Roots: got.Roots, Upstream: got.Upstream, From: got.Address}, nil
 }
 
+// agent returns the calls through which the Workload API server gets JWTs and trust bundles from the replicas.
 func (c workloadClient) agent() workloadapi.Agent {
 	return workloadapi.Agent{
 		IssueJWT:   callReplicas(c, pb.EnrollmentClient.FetchJWT),

@@ -41,9 +41,9 @@ type svidSource struct {
 	machine *machinetoken.Machine
 
 	trustDomain string
-	entries     []workloadapi.Entry
+	entries     []workloadapi.Entry // each identity, and the processes that may have it
 	fetch       func(context.Context, identity.ID, crypto.Signer) (svid.Fetched, error)
-	agent       workloadapi.Agent
+	agent       workloadapi.Agent // provides JWTs and trust bundles
 	// watch, if set, calls outdated whenever all certificates should be renewed, until ctx ends.
 	watch func(ctx context.Context, outdated func())
 }
@@ -112,6 +112,7 @@ func (a *app) svidSource(ctx context.Context, auth authFlags, file string, start
 	if auth.onMachine() { // any local user can connect to the socket, so serve only this process's user
 		entry.UIDs = []int{os.Geteuid()}
 	}
+	// A token grants one identity. A file can then only choose the processes that get it.
 	if file == "" {
 		s.entries = []workloadapi.Entry{entry}
 	} else if len(s.entries) != 1 || s.entries[0].Namespace != entry.Namespace || s.entries[0].Account != entry.Account {
@@ -143,6 +144,7 @@ func callAgent[Req, Resp any](a *app, mu *sync.Mutex, call method[pb.OperatorCli
 	}
 }
 
+// adminSource gets the certificates of all entries through the agent's operator API, which requires the admin role.
 func (a *app) adminSource(ctx context.Context, entries []workloadapi.Entry, start startup) (s svidSource, err error) {
 	trust, err := a.awaitTrust(ctx, start)
 	s.trustDomain, s.entries = trust.GetTrustDomain(), entries
@@ -179,7 +181,7 @@ func (s svidSource) serve(ctx context.Context, path string, log *slog.Logger) er
 		k.Dir = filepath.Dir(path)
 		k.Outdated = outdated
 		k.Fetch = func(ctx context.Context, key crypto.Signer) (svid.Fetched, error) { return s.fetch(ctx, k.ID, key) }
-		k.Take = func(b svid.Bundle) error { return server.Put(k.ID, b) }
+		k.Take = func(b svid.Bundle) error { return server.Put(k.ID, b) } // keeps the certificate in memory, not in k.Dir
 		group.Go(func() error { return k.Run(ctx) })
 		renewSignals = append(renewSignals, outdated)
 	}

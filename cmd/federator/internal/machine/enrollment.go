@@ -68,12 +68,13 @@ func (a *app) stateWithoutToken(stateDir, path string, log *slog.Logger) (string
 	case len(states) == 1:
 		return states[0], nil
 	case path == defaultTokenFile:
-		return registrar.StateBelow(a.stateBase(), nil)
+		return registrar.StateBelow(a.stateBase(), nil) // no token was named, so use the only directory that exists
 	}
 	return "", usage.Errorf("%s; correct the name. If the file was deleted after its use, pass its directory below %s with --state instead",
 		missing, a.stateBase())
 }
 
+// stateBase returns the parent of the default state directories. Each token has its own directory there.
 func (a *app) stateBase() string {
 	home := a.Env("HOME")
 	if os.Geteuid() == 0 || home == "" && a.Env("XDG_STATE_HOME") == "" {

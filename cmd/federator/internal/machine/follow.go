@@ -41,9 +41,9 @@ func (f *runFlags) follow(ctx context.Context, s *session, p *program.Program, s
 	}
 	drain := f.drain
 	if refusal != nil {
-		drain = noDrain
+		drain = noDrain // the registration never completed, so do not wait for clients
 	}
-	if f.stopSignal != 0 {
+	if f.stopSignal != 0 { // --stop-signal was passed
 		stopWith = f.stopSignal
 	}
 	drainWhileRunning(ctx, s, drain, p, signals)
@@ -53,10 +53,12 @@ func (f *runFlags) follow(ctx context.Context, s *session, p *program.Program, s
 
 // afterExit cleans up after a program that has ended by itself.
 func (f *runFlags) afterExit(ctx context.Context, s *session, p *program.Program, signals <-chan os.Signal) {
+	// Stop the processes that the program has left behind. A server that exits with 0 may have started them as a daemon.
 	hasLeftovers := p.SignalOthers(syscall.SIGTERM)
 	// With --mesh, the leftovers include a detached daemon, found by its cgroup. Without, only an early exit hints at a daemon.
 	exitedEarly := len(s.services) > 0 && time.Since(s.config.Checks.Since) < daemonStart
-	if p.Exit().Code() == 0 && (hasLeftovers || exitedEarly && !f.mesh.enabled) {
+	probablyDaemon := hasLeftovers || exitedEarly && !f.mesh.enabled
+	if p.Exit().Code() == 0 && probablyDaemon {
 		s.log.Warn("the program has exited, which ends this command; if it starts a daemon, make that stay in the foreground")
 	}
 	withdrawing, cancel := context.WithTimeout(ctx, crashTimeout)

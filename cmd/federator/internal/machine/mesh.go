@@ -103,7 +103,7 @@ func (f *meshFlags) preflight(services []definition.Service) error {
 	return mesh.Preflight(f.options)
 }
 
-// start waits for the machine's credential, and starts the sidecar.
+// start waits for the machine's credential, starts the sidecar, and connects it to the registration and the health checks.
 func (f *meshFlags) start(ctx context.Context, s *session) (*mesh.Sidecar, error) {
 	if err := s.enroll(ctx); err != nil {
 		return nil, err
@@ -123,8 +123,8 @@ func (f *meshFlags) start(ctx context.Context, s *session) (*mesh.Sidecar, error
 	if err == nil {
 		s.config.Checks.Loopback = options.Loopback
 		s.config.Sidecar, s.config.SidecarReady = s.machine.ID.Name, sidecar.Ready
-		s.config.Located = sidecar.MoveTo
-		s.config.Checks.Bypass = sidecar
+		s.config.Located = sidecar.MoveTo // the sidecar follows a change of the endpoint's address
+		s.config.Checks.Bypass = sidecar  // health checks reach the program without passing through Envoy
 	}
 	return sidecar, err
 }

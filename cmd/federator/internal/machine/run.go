@@ -82,7 +82,7 @@ func programArgs(cmd *cobra.Command, args []string) error {
 }
 
 func (a *app) run(ctx context.Context, f *runFlags, args []string) error {
-	program.HideMemory()
+	program.HideMemory()  // other processes of this user must not read the machine's key and token from memory
 	if program.IsInit() { // as PID 1 of a container, run this command as a child and reap orphans
 		return exitWith(program.RunAsInit())
 	}
@@ -109,6 +109,7 @@ func (a *app) supervise(ctx context.Context, f *runFlags, args []string) (progra
 	defer removeTTLFile()
 	cmd := program.Command(args, s.config.Checks.Env, s.config.Checks.User)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = a.In, a.Out, a.Err
+	// Orphaned is the signal that the program gets if this process is killed.
 	options := program.Options{Start: (*exec.Cmd).Start, Keyboard: f.keyboard(), Orphaned: syscall.SIGTERM}
 	var sidecar *mesh.Sidecar
 	if !f.mesh.enabled {
@@ -130,7 +131,7 @@ func (a *app) supervise(ctx context.Context, f *runFlags, args []string) (progra
 	if err != nil {
 		return program.Exit{}, cannotStart(err)
 	}
-	ctx = context.WithoutCancel(ctx)
+	ctx = context.WithoutCancel(ctx) // from here on, follow handles stop signals, and withdraws the endpoint first
 	s.start(ctx)
 	err = f.follow(ctx, s, p, signals)
 	p.Close()
@@ -147,7 +148,7 @@ func (f *runFlags) keyboard() program.Keyboard {
 	case !f.definesService():
 		return program.AtOnce
 	case f.user != "":
-		return program.Never
+		return program.Never // a less privileged program must not be able to type into this user's shell
 	}
 	return program.WhenUsed
 }

@@ -33,6 +33,9 @@ const (
 )
 
 // session is the registration of one command, from redeeming the token to withdrawing the endpoints.
+//
+// The commands run and register call start, and later withdraw. In between, a registrar runs the health checks, and a lease
+// client keeps the healthy endpoints registered at the replicas. The session also tells systemd (manager) when it is ready.
 type session struct {
 	enrollment registrar.Enrollment
 	// config is completed by register, once the token is redeemed.
@@ -52,15 +55,17 @@ type session struct {
 	// start and its goroutine write these without a lock. Call stopChecks before reading the other three.
 	stopChecks, stopLeases func()
 	leases                 *lease.Client
-	registered             bool
+	registered             bool // an endpoint was registered at some time, so clients may need to move
 
 	// crash is set before withdraw is called, if the program has failed.
 	crash string
 
-	mu                      sync.Mutex
-	status                  registrar.Status
-	ready, everPublished    bool
-	replicasTimedOut, ended bool
+	mu               sync.Mutex
+	status           registrar.Status // what the endpoints wait for: Failing on this machine, Unpublished at the replicas
+	ready            bool             // systemd has been told that the service is ready
+	everPublished    bool             // after that, a refusal no longer ends the command
+	replicasTimedOut bool             // replicaTimeout has passed since start
+	ended            bool             // withdraw has been called
 }
 
 func (a *app) newSession(f *sharedFlags, services []definition.Service, log *slog.Logger) (*session, error) {
@@ -128,7 +133,7 @@ func (s *session) start(ctx context.Context) {
 		return
 	}
 	waitingFor := registrar.Status{Unpublished: "a replica"}
-	if s.machine != nil { // checks cannot run before the token is redeemed, so readiness must not wait for them
+	if s.machine != nil { // the checks begin now; with an unredeemed token they cannot, and must not delay readiness
 		waitingFor.Failing = []string{"the checks"}
 	}
 	s.report(waitingFor)
@@ -240,7 +245,7 @@ func (s *session) withdraw(ctx context.Context, drain time.Duration) {
 	_ = s.manager.Stopping() // the status is only informational
 	s.stopChecks()
 	defer s.stopLeases()
-	if s.leases == nil {
+	if s.leases == nil { // the program is only a client, or the token was never redeemed
 		return
 	}
 	s.leases.SetFailures(s.crashes())
@@ -251,6 +256,7 @@ func (s *session) withdraw(ctx context.Context, drain time.Duration) {
 	began := time.Now()
 	limited, cancel := context.WithTimeout(ctx, replicaTimeout)
 	defer cancel()
+	// Register an empty list of endpoints, and wait until the replicas confirm it.
 	err := errors.Join(s.leases.Set(nil), s.leases.Wait(limited))
 	if drain < 0 {
 		status, _ := s.leases.Status()
@@ -261,7 +267,7 @@ func (s *session) withdraw(ctx context.Context, drain time.Duration) {
 		s.log.Warn("not waiting for the replicas to confirm the withdrawal; they remove the endpoint when its lease ends at the latest")
 	case err != nil:
 		s.log.Warn("the replicas have not confirmed the withdrawal; they remove the endpoint when its lease ends", "error", err)
-		drain -= time.Since(began)
+		drain -= time.Since(began) // the wait for the replicas counts toward the drain
 	default:
 		s.log.Info("withdrawn", "drain", drain)
 	}

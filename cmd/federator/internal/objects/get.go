@@ -95,7 +95,7 @@ type fetched struct {
 
 // MarshalJSON adds the status to the object's document.
 func (f fetched) MarshalJSON() ([]byte, error) {
-	f.Ended = "" // otherwise the document would have a status of its own, besides the one added below
+	f.Ended = "" // Ended is how a Rollout ended, and would be encoded as a second status
 	document, err := f.Object.MarshalJSON()
 	if err != nil || f.status == nil {
 		return document, err
@@ -106,6 +106,7 @@ func (f fetched) MarshalJSON() ([]byte, error) {
 	return fmt.Appendf(bytes.TrimSuffix(document, []byte("}")), `,"status":%s}`, status), err
 }
 
+// fetch lists the wanted objects page by page. An entry without a name selects its whole kind, within namespace if that is set.
 func (c commands) fetch(ctx context.Context, agent kindspb.ObjectsClient, wanted []kinds.Object, namespace string, consistent, fromClusters bool) (found []fetched, err error) {
 	for _, w := range wanted {
 		request := &kindspb.ListRequest{Kind: w.Kind.Name, Name: w.Name, Cluster: w.Cluster, Consistent: consistent, FromClusters: fromClusters}
@@ -117,7 +118,7 @@ func (c commands) fetch(ctx context.Context, agent kindspb.ObjectsClient, wanted
 				break
 			}
 			if oldAgentLacksKind && w.Kind.Protocol == traffic.IngressProtocol {
-				break // no object of the kind can be written while such an agent runs
+				break // a Gateway kind, of which no object can be written while such an agent runs
 			}
 			if err != nil {
 				return nil, err
@@ -138,6 +139,7 @@ func (c commands) fetch(ctx context.Context, agent kindspb.ObjectsClient, wanted
 func (c commands) printObjects(found []fetched, namedOne bool) error {
 	for i, o := range found {
 		var err error
+		// Convert each object to a form that has the same effect if it is applied later, or to another federation.
 		if found[i].Object, err = o.Exported(o.revision.GetWritten().AsTime(), o.status.GetReason()); err != nil {
 			return err
 		}

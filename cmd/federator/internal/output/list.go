@@ -21,6 +21,9 @@ type Listing interface {
 
 // ListEncoder writes the pages of a list as one JSON or YAML object, with only one page in memory. The object is the first page,
 // with the entries of later pages appended to its lists.
+//
+// Every page has the same fields, and the agent fills their lists in order: a list gets entries only when those before it are
+// complete. So the encoder goes through the fields once, and pauses in the list that the next page may continue.
 type ListEncoder struct {
 	out     io.Writer
 	yaml    bool

@@ -33,7 +33,7 @@ type dialFunc func(ctx context.Context, network, address string) (net.Conn, erro
 // prober performs the pod's probes and hooks on behalf of the kubelet, which injection has pointed at this agent. Its port is not
 // authenticated, so it forwards only the User-Agent of a request, and returns only the status of a response.
 type prober struct {
-	actions     map[string]inject.Action
+	actions     map[string]inject.Action // by the URL path that the kubelet requests
 	pod         netip.Addr
 	dial        dialFunc
 	log         *slog.Logger
@@ -91,7 +91,7 @@ func (p *prober) perform(ctx context.Context, action inject.Action, userAgent st
 	case action.GRPC != nil:
 		return http.StatusOK, p.checkHealth(ctx, address, action.GRPC, userAgent)
 	}
-	conn, err := p.dial(ctx, "tcp", address)
+	conn, err := p.dial(ctx, "tcp", address) // a tcpSocket probe
 	if err == nil {
 		_ = conn.Close() // the probe has succeeded
 	}
@@ -138,7 +138,7 @@ func (p *prober) httpGet(ctx context.Context, address string, get corev1.HTTPGet
 	if _, err := io.CopyN(io.Discard, response.Body, maxBody); err != nil && err != io.EOF {
 		return response.StatusCode, err
 	}
-	if response.StatusCode < http.StatusOK {
+	if response.StatusCode < http.StatusOK { // a 1xx status fails a probe, but cannot be passed on as a final status
 		return http.StatusServiceUnavailable, nil
 	}
 	return response.StatusCode, nil

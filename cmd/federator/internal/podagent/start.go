@@ -36,7 +36,7 @@ type startGate struct {
 	dir      string
 	log      *slog.Logger
 	timeout  time.Duration
-	captured atomic.Bool
+	captured atomic.Bool // the capture rules, which redirect the pod's connections to Envoy, are in place
 	// started is set once the pod's containers may start. It is not saved in the volume: if the kubelet replaces the pod's sandbox, the
 	// volume stays, but the capture rules are lost.
 	started atomic.Bool
@@ -88,6 +88,7 @@ func (s *startGate) hasCertificate() bool {
 	return err == nil
 }
 
+// servePrepared answers when Envoy may start. Its bootstrap is written before this port opens, so only the certificate is awaited.
 func (s *startGate) servePrepared(_ http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), certificateWait)
 	defer cancel()

@@ -109,7 +109,7 @@ func (a *app) checkCluster(ctx context.Context, cluster *laptop.Cluster) *pb.Che
 	defer cancel()
 	facts := link.Look(ctx, cluster, link.ToAsk)
 	var fromReplica *pb.CheckResponse
-	if facts.Agent != nil {
+	if facts.Agent != nil { // a replica has answered; otherwise facts.Silent says why none has
 		var err error
 		if fromReplica, err = checkAtReplica(ctx, cluster); err != nil { // the replica stopped meanwhile
 			facts.Agent, facts.Silent = nil, a.Connection.Explain(err).Error()
@@ -190,6 +190,7 @@ func showEffects(p *output.Printer, effects []*pb.Problem, verbose bool) {
 }
 
 // showHealth prints the health, with those of its reasons that are not listed as problems.
+// It returns the last line of the output for the case that no problem was found.
 func showHealth(p *output.Printer, found *pb.CheckResponse) (noProblemsText string) {
 	if found.GetHealth() == "" || found.GetHealth() == "healthy" {
 		return "all is well"
@@ -239,6 +240,7 @@ func seenBy(replicas []string) string {
 func severities() []string { return []string{"error", "warning", "info"} }
 
 // markOf returns the status mark of a check, from its most severe finding.
+// A check without findings has passed, unless the problem of another check shows that it may not have run.
 func markOf(check string, problems []*pb.Problem) string {
 	marks := map[string]string{"error": output.MarkBad, "warning": output.MarkWarn}
 	maybeSkipped := false

@@ -40,7 +40,7 @@ func (r *reloader) follow(ctx context.Context, manager *systemd.Manager) federat
 		for {
 			select {
 			case <-retry.C:
-				logError(manager.Retry())
+				logError(manager.Retry()) // resends the last notification if it failed
 			case <-ctx.Done():
 				logError(manager.Stopping())
 				return

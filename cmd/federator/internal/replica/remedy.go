@@ -15,6 +15,7 @@ import (
 
 // AddContext adds a kubeconfig context to a problem's subject and to the commands that it suggests.
 // The replica does not know the context, and the commands must not run against another cluster.
+// For example, "run federator status" becomes "run federator status --context us-west".
 func AddContext(root *cobra.Command, context, installNamespace string, p *pb.Problem) {
 	if prefix := "context " + context; p.GetSubject() != prefix {
 		p.Subject = prefix + ": " + p.GetSubject()
@@ -49,6 +50,7 @@ func contextFor(clause, checked string) string {
 	if m == nil {
 		return checked
 	}
+	// m[1] is the region in the current wording, and m[2] in that of release 0.2. Both are empty for "in another region".
 	return "CONTEXT-IN-" + strings.ToUpper(cmp.Or(m[1], m[2], "another-region"))
 }
 
@@ -62,7 +64,8 @@ func insertFlags(root *cobra.Command, text, flags string) string {
 		cmd, length := commandIn(root, text[wordsStart:wordsEnd])
 		end := wordsStart + length
 		rest := regexp.MustCompile(`^ --context CLUSTER([ ),;]|$)`).ReplaceAllString(text[end:], "$1") // drops the placeholder
-		if cmd.HasSubCommands() || cmd.Annotations[usage.Local] != "" || strings.HasPrefix(rest, " --context ") {
+		acceptsContext := !cmd.HasSubCommands() && cmd.Annotations[usage.Local] == ""
+		if !acceptsContext || strings.HasPrefix(rest, " --context ") {
 			continue
 		}
 		out.WriteString(text[copied:end] + flags)

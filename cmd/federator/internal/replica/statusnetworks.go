@@ -23,10 +23,10 @@ func showOwnNetwork(p *output.Printer, t *pb.TopologyStatus) {
 
 func lanesNote(l *pb.LaneStatus) string {
 	note := "on the gateways of region " + l.GetRegion()
-	if l.GetLimit() > 0 {
+	if l.GetLimit() > 0 { // lanes are counted only if the gateways are in the replica's own region
 		note = fmt.Sprintf("%d open, %d opening, %d released, limit %d", l.GetOpen(), l.GetOpening(), l.GetReleased(), l.GetLimit())
 	}
-	if l.GetMissing() > 0 {
+	if l.GetMissing() > 0 { // ports of remote endpoints to which no lane leads
 		note += fmt.Sprintf("; %d MISSING", l.GetMissing())
 	}
 	return note

@@ -60,12 +60,12 @@ type stepRow struct {
 func stepRows(s canary.Status) (rows []stepRow) {
 	for _, b := range s.Ballots { // each region records its progress in a ballot
 		for _, step := range b.Steps {
-			e := step.Evidence
+			e := step.Evidence // the measurements; Canary is the new version
 			row := stepRow{
 				Step: step, Region: b.Region, Began: sinceStart(s, step.Started), Result: cmp.Or(string(step.Verdict), "open"),
 				Errors: errorRate(e.Canary), StableErrors: errorRate(e.Stable), Latency: latency(e.Canary), StableLatency: latency(e.Stable),
 			}
-			if e.FromBaseline {
+			if e.FromBaseline { // the stable version got too few requests in this step, so its earlier figures were used
 				row.StableErrors += " (earlier)"
 			}
 			if step.Verdict == "" && s.State.Ended() {
@@ -80,7 +80,7 @@ func stepRows(s canary.Status) (rows []stepRow) {
 	return rows
 }
 
-// notes returns the labels and texts that the report adds to those of [facts].
+// notes returns the {label, text} lines that the report prints below the settings and the state ([facts]).
 func notes(s canary.Status, rows []stepRow) [][2]string {
 	all := [][2]string{{"cost", fmt.Sprintf("%s answered %d requests; %d failed, %d more than at the stable version's error rate",
 		s.To(), s.Cost.Requests, s.Cost.Errors, s.Cost.ExtraErrors)}}

@@ -125,7 +125,7 @@ func showStatus(p *output.Printer, s canary.Status) {
 	p.Gap()
 	p.Row("REGION", "STEP", "SHARE", "VERDICT", "REQUESTS", "ERRORS", "STABLE", "WAITING")
 	for _, b := range s.Ballots {
-		waiting := b.Hold.Message
+		waiting := b.Hold.Message // why the region does not advance
 		share := fmt.Sprint(s.Percents[b.Region], " %")
 		if s.State.Ended() {
 			waiting = ""
@@ -152,7 +152,7 @@ func showList(p *output.Printer, all []canary.Summary) {
 				share = fmt.Sprint(percents[0], "-", share)
 			}
 		}
-		if s.Active {
+		if s.Active { // the rollout has finished, and its version still gets the service's traffic
 			note = "active"
 		}
 		p.Row(s.ID, s.Service.String(), s.To.String(), string(s.State), share, timestamp(s.Created), s.Actor, output.Remark(note))
@@ -160,6 +160,7 @@ func showList(p *output.Printer, all []canary.Summary) {
 }
 
 // expectedDuration is how long the steps take in a region with a steady rate of requests.
+// A step lasts at least the interval, and until the new version, at its share of that rate, has answered MinRequests.
 func expectedDuration(s canary.Spec, perSecond float64) (total time.Duration) {
 	for _, percent := range s.Steps {
 		secondsForMinRequests := float64(s.Analysis.MinRequests) * 100 / float64(percent) / perSecond

@@ -174,7 +174,7 @@ func (a *app) mesh(ctx context.Context, cluster *laptop.Cluster, w *podpatch.Wor
 	}
 	for _, offer := range plan.Offers {
 		ports := ""
-		if offer.Ports != "" {
+		if offer.Ports != "" { // empty means that all ports of the Service can require mTLS
 			ports = "--port " + offer.Ports
 		}
 		fmt.Fprintf(a.Out, "%s offers mTLS here. Once its callers and all clusters have rolled out:\n  %s\n", offer.Service, link.Command(cluster, "mtls require "+offer.Service, ports))
@@ -201,7 +201,7 @@ func (f *meshFlags) addition(ctx context.Context, cluster *laptop.Cluster, b *bo
 		out.Image = cmp.Or(f.image, envoyImage)
 		// By default Envoy starts one worker, with its own connections, for each core of the node.
 		out.Args = append([]string{"-c", podpatch.BootstrapPath, "--concurrency", "2"}, envoyprocess.Flags()...)
-	case f.needsRelay():
+	case f.needsRelay(): // gRPC for Java and Node cannot present a certificate to the xDS server, so a sidecar does
 		document = b.GRPCByRelay(netip.MustParseAddrPort(defaultRelay))
 		out.Args = []string{"xds", "relay", "--server", strings.Join(b.Addresses(), ",")}
 		if out.Image == "" {
@@ -212,7 +212,7 @@ func (f *meshFlags) addition(ctx context.Context, cluster *laptop.Cluster, b *bo
 			out.Image = replicas.Spec.Template.Spec.Containers[0].Image
 		}
 	}
-	if f.language == "node" {
+	if f.language == "node" { // a Node server accepts mTLS only with this variable
 		out.Env = []corev1.EnvVar{{Name: "GRPC_XDS_EXPERIMENTAL_RBAC", Value: "true"}}
 	}
 	text, err := json.MarshalIndent(document, "", "  ")

@@ -81,6 +81,7 @@ func omitted(r *pb.ResolveResponse) []*pb.Omission {
 }
 
 // showLocalities lists where the traffic goes, in order of priority.
+// LOAD and HEALTH belong to the priority and arrive in percent. SHARE belongs to the locality and arrives in basis points (Bp).
 func showLocalities(p *output.Printer, priorities []*pb.ResolvedPriority) {
 	p.Row("PRIORITY", "LOAD", "HEALTH", "LOCALITY", "SHARE", "RTT", "WHY")
 	for _, priority := range priorities {

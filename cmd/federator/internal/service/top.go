@@ -151,7 +151,7 @@ func (a *app) askTop(ctx context.Context, conn grpc.ClientConnInterface, request
 	if status.Code(err) == codes.Unimplemented {
 		return nil, errors.New("the agent runs a release without load reports; upgrade it, or connect to another replica")
 	}
-	if err == nil && request.GetSaturation() && len(r.GetPeriods()) == 0 {
+	if err == nil && request.GetSaturation() && len(r.GetPeriods()) == 0 { // an agent that knows saturation always sends periods
 		return nil, errors.New("the agent runs a release without saturation; upgrade it, or connect to another replica")
 	}
 	return r, err
@@ -177,7 +177,8 @@ func (a *app) watchTop(ctx context.Context, conn grpc.ClientConnInterface, reque
 		p := output.NewPrinter(&frame)
 		r, err := a.askTop(ctx, conn, request)
 		covered := request.GetWindow().AsDuration()
-		if periods := r.GetPeriods(); len(periods) > 0 && periods[0].GetReason() != "" { // a reason is set if the window is not covered
+		// The first period is that of the agent's own region. It has a reason if its figures cover less than the window.
+		if periods := r.GetPeriods(); len(periods) > 0 && periods[0].GetReason() != "" {
 			covered = periods[0].GetCovered().AsDuration()
 		}
 		p.Line("%s  average of %s  Ctrl-C quits\n", time.Now().Format(time.TimeOnly), output.Duration(covered))

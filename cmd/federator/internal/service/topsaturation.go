@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/signals"
 )
 
 // saturationBy is the default grouping of --saturation. It omits "region", because one circuit breaker covers all regions.
@@ -22,7 +23,7 @@ var saturationColumns = columnGroup{
 func saturationCells(r *loadpb.TopRow) []any {
 	s := r.GetSaturation()
 	if s == nil {
-		return slices.Repeat([]any{""}, 10) // one empty cell for each column
+		return slices.Repeat([]any{""}, 10) // an older replica reports none; one empty cell for each column
 	}
 	optionalRate := func(rate *float64) string {
 		if rate == nil {
@@ -33,7 +34,7 @@ func saturationCells(r *loadpb.TopRow) []any {
 	var share, limit, ejected string
 	if b := s.GetBreaker(); b != nil {
 		share = breakerCell(b)
-		limit = fmt.Sprintf("%s=%d", b.GetLimit(), b.GetAllowed())
+		limit = fmt.Sprintf("%s=%d", b.GetLimit(), b.GetAllowed()) // the limit's name, and its value
 	}
 	if s.EjectedEndpoints != nil {
 		ejected = fmt.Sprint(s.GetEjectedEndpoints())
@@ -81,7 +82,7 @@ func (v topView) saturationNotes(r *loadpb.TopResponse) (notes []string) {
 		}
 		if s.GetOverflowsPerSecond() > 0 {
 			facts = append(facts, "its circuit breaker overflows")
-		} else if b := s.GetBreaker(); b.GetPercent() >= 80 {
+		} else if b := s.GetBreaker(); b.GetPercent() >= 100*signals.NearlyFull {
 			facts = append(facts, fmt.Sprintf("a client has used %s of circuitBreaker.%s", breakerCell(b), b.GetLimit()))
 		}
 		if n := s.GetEjectedEndpoints(); n > 0 {
@@ -90,7 +91,7 @@ func (v topView) saturationNotes(r *loadpb.TopResponse) (notes []string) {
 		hasNote[row.GetKey().GetService()] = true
 		notes = append(notes, withKind(row.GetKey().GetService(), row.GetKey())+": "+strings.Join(facts, "; ")+".")
 	}
-	if v.saturation {
+	if v.saturation { // the remaining notes only lead the user to --saturation
 		return notes
 	}
 	onlyOpenRequests := func(row *loadpb.TopRow) bool {

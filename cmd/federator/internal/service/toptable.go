@@ -34,6 +34,8 @@ var topColumns = []topColumn{
 
 // withKind marks the name of a destination that is not federated, because a federated service may
 // have the same name. It adds no space, so that the cell stays one word.
+// "local" is a Service of the caller's cluster, "gateway" has the answers that an ingress gateway gives by itself, and
+// "caller-fault" the calls that failed on the caller's side. An external service needs no mark if its region shows "external".
 func withKind(name string, k *loadpb.Key) string {
 	switch kind := k.GetDestinationKind(); {
 	case kind == "local", kind == "gateway", kind == "caller-fault", kind == "external" && k.GetRegion() != "external":
@@ -171,6 +173,7 @@ func rateCell(rate float64) string       { return fmt.Sprintf("%.1f", rate) }
 func percentCell(percent float64) string { return fmt.Sprintf("%.1f%%", percent) }
 
 // latencyCell formats a latency with two or three digits, which is the precision of the histogram.
+// Zero means unknown. The thresholds are the values that would round up to 10.0ms, 1000ms and 10.0s.
 func latencyCell(seconds float64) string {
 	switch {
 	case seconds == 0:
@@ -247,10 +250,14 @@ func (v topView) show(p *output.Printer, r *loadpb.TopResponse) {
 	}
 }
 
+// showRows prints a table of requests, one of TCP connections, and notes. A row can be in both tables. All xDS clients send
+// load reports, with rates and perhaps a mean latency. Only Envoys also report status classes, percentiles, refusals and TLS,
+// so those columns appear only if some row has statuses.
 func (v topView) showRows(p *output.Printer, r *loadpb.TopResponse) {
 	var requests, connections []*loadpb.TopRow
 	var anyMean, anyStatuses, anyUnnamedCaller, anyWithoutStatuses, anyPartialStatuses bool
 	for _, row := range r.GetRows() {
+		// A caller is unnamed if it is in another region. Refused connections are no sign of that: they may have had no identity.
 		anyUnnamedCaller = anyUnnamedCaller || row.GetKey().GetCaller() == "" && row.GetTcp().GetRefusedPerSecond() == 0
 		if row.GetTcp() != nil {
 			connections = append(connections, row)

@@ -46,6 +46,7 @@ func (e *envoyFlags) flags(cmd *cobra.Command) {
 	})
 }
 
+// proxy parses the flags. svid is the certificate's directory, and the default of --sds-dir. An address that is off stays zero.
 func (e *envoyFlags) proxy(svid string) (p envoy.Proxy, admin netip.AddrPort, err error) {
 	var errs []error
 	address := func(flag, text string) netip.AddrPort {
@@ -84,7 +85,7 @@ func (e *envoyFlags) proxy(svid string) (p envoy.Proxy, admin netip.AddrPort, er
 	if err := errors.Join(append(errs, err)...); err != nil {
 		return p, admin, err
 	}
-	if len(p.Forward) < len(e.forward) || len(p.Serve) < len(e.serve) {
+	if len(p.Forward) < len(e.forward) || len(p.Serve) < len(e.serve) { // a repeated address has overwritten an entry
 		return p, admin, errors.New("a port is given twice; use each port only once")
 	}
 	return p, admin, p.Validate()
