@@ -209,3 +209,14 @@ func TestSuggestedCommandsGetTheContextFlag(t *testing.T) {
 		}
 	}
 }
+
+// Without --install, join must refuse the flags of an installation, and not ignore them.
+func TestJoinRefusesEgressFlagsWithoutInstall(t *testing.T) {
+	config := kubeconfig(t)
+	for _, flag := range []string{"--egress-gateway", "--egress-replicas=1", "--egress-node-selector=a=b", "--egress-envoy-image=x"} {
+		_, errOut, code := runCLI(t, "", "join", "--kubeconfig", config, "--context", "us-west", "--to", "EU", flag)
+		if code != exitUsage || !strings.Contains(errOut, "--install is missing") {
+			t.Errorf("%s: exit code %d, stderr %q; want a usage error", flag, code, errOut)
+		}
+	}
+}

@@ -32,13 +32,13 @@ type joinFlags struct {
 	skipScheduling, skipNetwork, skipWebhook bool
 }
 
-// installOnly returns the flags of join that require --install.
+// installOnly returns the flags of join that require --install: all of [podFlags], and those that skip checks of an installation.
 func installOnly() []string {
-	return []string{
-		"replicas", "image", "storage-class", "ephemeral", "expose", "gateway-replicas", "gateway-image", "skip-scheduling-check",
-		"sidecars", "sidecar-capture", "sidecar-envoy-image", "cni-config-dir", "cni-binary-dir", "ingress", "ingress-envoy-image",
-		"sidecar-webhook-port", "sidecar-webhook-host-network", "skip-webhook-check", "openshift",
-	}
+	names := []string{"skip-scheduling-check", "skip-webhook-check"}
+	set := pflag.NewFlagSet("", pflag.ContinueOnError)
+	podFlags(set, &deploy.Values{})
+	set.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
+	return names
 }
 
 // flags registers the flags in f and returns their names.
