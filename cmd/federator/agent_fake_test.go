@@ -40,13 +40,19 @@ type fakeAgent struct {
 // serve runs a fake agent on a socket and returns its path.
 func serve(t *testing.T, agent pb.OperatorServer) string {
 	t.Helper()
+	server := grpc.NewServer()
+	pb.RegisterOperatorServer(server, agent)
+	return serveOnSocket(t, server)
+}
+
+// serveOnSocket runs a server until the test ends, and returns the path of its socket.
+func serveOnSocket(t *testing.T, server *grpc.Server) string {
+	t.Helper()
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := grpc.NewServer()
-	pb.RegisterOperatorServer(server, agent)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

@@ -129,7 +129,7 @@ func (a *app) controlCmd(request *rolloutpb.CommandRequest, short string) *cobra
 					return err
 				}
 				for _, warning := range s.Warnings {
-					fmt.Fprintf(a.Err, "warning: %s\n", warning)
+					fmt.Fprintf(a.Err, "warning: %s\n", output.Sanitize(warning))
 				}
 				return a.show(s, output.Line("%s", confirmation(request, s)))
 			})
