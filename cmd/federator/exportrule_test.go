@@ -130,3 +130,10 @@ func TestExportRuleErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestExportRuleDeleteReportsDryRun(t *testing.T) {
+	out, errOut, code := runCLI(t, "", "export-rule", "delete", "payments", "--dry-run", "--socket", serve(t, &fakeAgent{}))
+	if want := "export rule payments would be deleted\n"; code != exitOK || !strings.HasPrefix(out, want) {
+		t.Errorf("exit code %d, stdout %q, stderr %q; want %q first", code, out, errOut, want)
+	}
+}

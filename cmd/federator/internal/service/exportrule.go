@@ -142,7 +142,9 @@ func (a *app) exportRuleDeleteCmd() *cobra.Command {
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
 			r, err := agent.DeleteExportRule(ctx, &pb.DeleteExportRuleRequest{Name: args[0], DryRun: dryRun, Force: force})
 			return r, func(p *output.Printer) {
-				if !dryRun {
+				if dryRun {
+					p.Line("export rule %s would be deleted", args[0])
+				} else {
 					p.Line("export rule %s is deleted", args[0])
 				}
 				showExports(p, r.GetTakesAway(), r.GetGivesBack())
