@@ -79,3 +79,13 @@ func TestVersionPrintsTheRelease(t *testing.T) {
 		t.Errorf("got %s, %v; want version %s", out, err, version.Release)
 	}
 }
+
+func TestWrongNumberOfArgumentsIsAlwaysAUsageError(t *testing.T) {
+	for _, c := range allCommands() {
+		for _, args := range [][]string{nil, strings.Fields("a b c d")} {
+			if err := c.ValidateArgs(args); err != nil && exitCode(err) != exitUsage {
+				t.Errorf("%s %q: %v; wrap its Args with usage.Args", c.CommandPath(), args, err)
+			}
+		}
+	}
+}

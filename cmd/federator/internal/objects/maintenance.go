@@ -19,7 +19,7 @@ import (
 
 func (c commands) maintenanceCmd() *cobra.Command {
 	list := &cobra.Command{
-		Use: "list", Short: "List what is in maintenance", Args: cobra.NoArgs,
+		Use: "list", Short: "List what is in maintenance", Args: usage.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.getCmd().RunE(cmd, []string{maintenancerun.KindName})
 		},
@@ -49,7 +49,7 @@ They return with "federator maintenance stop", or after --for. To change the rea
 duration, repeat the command.`,
 		Example: `  federator maintenance start 10.0.1.5 --reason "kernel upgrade" --for 1h
   federator maintenance start 10.0.1.5 --service shop/checkout --reason "heap dump"`,
-		Args: cobra.MinimumNArgs(1),
+		Args: usage.Args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("for") {
 				if duration < time.Second {
@@ -105,7 +105,7 @@ func (c commands) stopMaintenanceCmd() *cobra.Command {
 		Short:   "Return endpoints to service",
 		Long:    `Return endpoints to service. Name each as you did for "federator maintenance start".`,
 		Example: "  federator maintenance stop 10.0.1.5",
-		Args:    cobra.MinimumNArgs(1),
+		Args:    usage.Args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			entries, err := c.maintenanceEntries(cmd.Context())
 			if err != nil {
