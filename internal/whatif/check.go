@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/whatifpb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/problem"
@@ -103,5 +104,27 @@ func DescribeOverload(fills []Fill) string {
 		sum.Requests += f.Requests
 		sum.Capacity += f.Capacity
 	}
-	return fmt.Sprintf("%s would get %.0f requests a second, and can serve %.0f (%.0f %%)", brief.List(regions, 5), sum.Requests, sum.Capacity, sum.Percent())
+	return overloadSentence(regions, sum, sum.Percent())
+}
+
+// DescribeReported is [DescribeOverload] for the results of [Analyze]. Their rates are rounded, so dividing them could contradict
+// the reported percentages. It uses the mean of those percentages instead, weighted by capacity.
+func DescribeReported(overloads []*whatifpb.Overload) string {
+	var sum Fill
+	var regions []string
+	var weighted, weights float64
+	for _, o := range overloads {
+		regions = append(regions, o.GetRegion())
+		sum.Requests += o.GetRequestsPerSecond()
+		sum.Capacity += o.GetCapacityPerSecond()
+		weight := max(1, o.GetCapacityPerSecond())
+		weighted += weight * o.GetPercent()
+		weights += weight
+	}
+	return overloadSentence(regions, sum, weighted/weights)
+}
+
+func overloadSentence(regions []string, sum Fill, percent float64) string {
+	const format = "%s would get %.0f requests a second, and can serve %.0f (%.0f %%)"
+	return fmt.Sprintf(format, brief.List(regions, 5), sum.Requests, sum.Capacity, percent)
 }

@@ -345,3 +345,17 @@ func TestAnalyzeNamesAServiceThatIsAlreadyDown(t *testing.T) {
 		t.Errorf("the notes are %q, want first %q", got, want)
 	}
 }
+
+// 264.9 of 200 requests are 132 %, but the rounded rate of 265 would give 133 %.
+func TestDescribeReportedKeepsThePercentage(t *testing.T) {
+	asia := &whatifpb.Overload{Region: "asia", RequestsPerSecond: 265, CapacityPerSecond: 200, Percent: 132}
+	eu := &whatifpb.Overload{Region: "eu", RequestsPerSecond: 1200, CapacityPerSecond: 600, Percent: 200}
+	for want, overloads := range map[string][]*whatifpb.Overload{
+		"asia would get 265 requests a second, and can serve 200 (132 %)":      {asia},
+		"asia, eu would get 1465 requests a second, and can serve 800 (183 %)": {asia, eu},
+	} {
+		if got := DescribeReported(overloads); got != want {
+			t.Errorf("expected %q, found %q", want, got)
+		}
+	}
+}

@@ -154,17 +154,16 @@ func printHarm(p *output.Printer, l *whatifpb.Loss, limit int) {
 		p.Line("  %s breaks: %s", b.GetService(), b.GetReason())
 	}
 	var services []string
-	fills := map[string][]whatif.Fill{} // each service's load and capacity in its overloaded regions
+	overloads := map[string][]*whatifpb.Overload{} // by service
 	for _, o := range l.GetOverloaded() {
-		if fills[o.GetService()] == nil {
+		if overloads[o.GetService()] == nil {
 			services = append(services, o.GetService())
 		}
-		fill := whatif.Fill{Region: o.GetRegion(), Requests: o.GetRequestsPerSecond(), Capacity: o.GetCapacityPerSecond()}
-		fills[o.GetService()] = append(fills[o.GetService()], fill)
+		overloads[o.GetService()] = append(overloads[o.GetService()], o)
 	}
 	services = services[:min(len(services), limit)]
 	for _, service := range services {
-		p.Line("  %s is overloaded: %s", service, whatif.DescribeOverload(fills[service]))
+		p.Line("  %s is overloaded: %s", service, whatif.DescribeReported(overloads[service]))
 	}
 	if more := int(l.GetBrokenCount()+l.GetOverloadedCount()) - len(broken) - len(services); more > 0 {
 		p.Line("  and %d more", more)
