@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -61,8 +60,7 @@ func abridged(found []feature.Problem) []feature.Problem {
 		out = append(out, alike[:min(len(alike), maxPerCode)]...)
 		if omitted := len(alike) - maxPerCode; omitted > 0 {
 			summary := alike[maxPerCode]
-			summary.Found = "the same problem in " + summary.Subject + " and others"
-			summary.Subject = fmt.Sprint(omitted, health.MoreSuffix)
+			summary.Subject, summary.Found = health.SummaryTexts(omitted, summary.Subject)
 			summary.Since = time.Time{}
 			summary.Affects = combinedScope(alike[maxPerCode:])
 			out = append(out, summary)

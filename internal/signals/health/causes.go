@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -170,6 +171,7 @@ func (f *finder) write() {
 		roots[idOf(root)] = true
 	}
 	listed = append(listed, f.hiddenBySummaries(listed)...)
+	listed = f.recountSummaries(listed)
 	isHarmlessPause := func(p *pb.Problem) bool {
 		return p.GetCode() == pausedCode && p.GetSeverity() == feature.Info && !roots[idOf(p)]
 	}
@@ -206,6 +208,35 @@ func (f *finder) hiddenBySummaries(listed []*pb.Problem) (hidden []*pb.Problem) 
 		}
 	}
 	return hidden
+}
+
+// recountSummaries makes this replica's summaries count only the problems that are not listed by name, and drops those that have
+// none left. The summaries of other replicas stay as they are, because their problems are not known here.
+func (f *finder) recountSummaries(listed []*pb.Problem) (out []*pb.Problem) {
+	isListed := map[problemID]bool{}
+	for _, p := range listed {
+		isListed[idOf(p)] = true
+	}
+	for _, p := range listed {
+		if !isSummary(p) || len(p.GetReplicas()) > 0 && !slices.Contains(p.GetReplicas(), f.Replicas[0]) {
+			out = append(out, p)
+			continue
+		}
+		omitted := slices.DeleteFunc(slices.Clone(f.Unabridged), func(o *pb.Problem) bool {
+			return o.GetCode() != p.GetCode() || o.GetSeverity() != p.GetSeverity() || isListed[idOf(o)]
+		})
+		if len(omitted) > 0 {
+			p.Subject, p.Found = SummaryTexts(len(omitted), omitted[0].GetSubject())
+			p.Expected, p.Action = omitted[0].GetExpected(), omitted[0].GetAction()
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// SummaryTexts returns the texts of a line that stands for count omitted problems. first is the subject of the first of them.
+func SummaryTexts(count int, first string) (subject, found string) {
+	return fmt.Sprint(count, MoreSuffix), "the same problem in " + first + " and others"
 }
 
 // commonRoot returns the root of all problems that a summary stands for, or else the summary.

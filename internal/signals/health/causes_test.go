@@ -130,7 +130,17 @@ func TestFindCauses(t *testing.T) {
 			o.Unabridged = slices.Clone(o.Check.Problems)
 			more := &pb.Problem{Severity: "error", Code: "requests-failing", Subject: "2" + MoreSuffix, Services: []string{"shop/a", "shop/z"}}
 			o.Check.Problems = []*pb.Problem{o.Unabridged[0], more}
-		}, [][]string{{"2 more (requests-failing)"}, {"a (endpoint-failing)", "a (requests-failing)"}}},
+		}, [][]string{{"1 more (requests-failing)"}, {"a (endpoint-failing)", "a (requests-failing)"}}},
+		"all summarized problems are listed after all": {func(o *outage) {
+			o.fails("user", "a", signals.ServerError, 30)
+			o.fails("a", "b", signals.ServerError, 30)
+			o.Unabridged = slices.Clone(o.Check.Problems)
+			o.Check.Problems = o.Check.Problems[:1]
+			o.add("error", "requests-failing", "1"+MoreSuffix)
+		}, [][]string{{"b (requests-failing)", "a (requests-failing)"}}},
+		"a summary of another replica": {func(o *outage) {
+			o.add("error", "requests-failing", "3"+MoreSuffix).Replicas = []string{"west-1"}
+		}, [][]string{{"3 more (requests-failing)"}}},
 		"an effect has taken the place of an unrelated problem": {func(o *outage) {
 			o.ofService("warning", "endpoint-failing", "a")
 			o.fails("user", "a", signals.ServerError, 30)
@@ -147,7 +157,7 @@ func TestFindCauses(t *testing.T) {
 			more.Subject = fmt.Sprint(2, MoreSuffix)
 			more.Services = []string{"shop/b", "shop/c"}
 			o.Check.Problems = []*pb.Problem{o.Unabridged[0], more}
-		}, [][]string{{"c (requests-failing)", "a (requests-failing)", "2 more (requests-failing)"}}},
+		}, [][]string{{"c (requests-failing)", "a (requests-failing)", "1 more (requests-failing)"}}},
 		"a lost region": {func(o *outage) {
 			o.Conditions.Reach["east"] = catalog.Out
 			o.add("error", "region-out", "east").Regions = []string{"east"}
