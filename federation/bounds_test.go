@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/region/consensus"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
@@ -134,6 +135,22 @@ func TestRevocationIsScopedToRegionAndIdempotent(t *testing.T) {
 	list, err := identity.ReadList(signed)
 	if err != nil || len(list.Revoked) != 1 || list.Revoked[0].Region != "us-west" || list.Revoked[0].KeyID != key {
 		t.Errorf("expected one revocation, for us-west; found %v %v", list.Revoked, err)
+	}
+}
+
+// A reason is limited to 256 bytes, which hold 85 characters of three bytes.
+func TestRevokeKeyNeverCutsACharacter(t *testing.T) {
+	t.Parallel()
+	west := startFirstReplica(t, "us-west", "a", noServices)
+	ctx := timeoutContext(t, waitTimeout)
+	if err := west.authority.RevokeKey(ctx, "us-west", identity.KeyID{1}, strings.Repeat("€", 100), west.region.Meta()); err != nil {
+		t.Fatal(err)
+	}
+	var signed []byte
+	west.region.Read(func(s *state.State) { signed, _ = s.Trust() })
+	list := must.Get(identity.ReadList(signed))
+	if len(list.Revoked) != 1 || list.Revoked[0].Reason != strings.Repeat("€", 85) {
+		t.Errorf("expected a reason of 85 whole characters, found %v", list.Revoked)
 	}
 }
 

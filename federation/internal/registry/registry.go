@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/federation/internal/ca/keystore"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/region/consensus"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/peering/enroll"
@@ -188,8 +189,7 @@ func OnBehalf(id identity.ID, actor string) string {
 	if actor == "" {
 		return id.String()
 	}
-	whole := id.String() + " for " + actor
-	return whole[:min(len(whole), maxActor)]
+	return brief.Clip(id.String()+" for "+actor, maxActor, "")
 }
 
 // maxActor limits an actor, in bytes.

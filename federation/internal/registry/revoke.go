@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
@@ -52,7 +53,7 @@ const maxReason = 256
 
 // RevokeKey publishes a trust list that revokes a key. The revocation applies only to certificates from the region's CAs.
 func (a *Registry) RevokeKey(ctx context.Context, region string, key identity.KeyID, reason string, meta state.Meta, former ...identity.KeyID) error {
-	revocation := identity.Revocation{Region: region, Reason: reason[:min(len(reason), maxReason)]}
+	revocation := identity.Revocation{Region: region, Reason: brief.Clip(reason, maxReason, "")}
 	return a.changeTrust(ctx, meta, func(_ []*catalog.Region, previous identity.List) identity.List {
 		next := previous
 		next.Sequence++

@@ -1,0 +1,18 @@
+package registry
+
+import (
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/federator/federator/identity"
+)
+
+func TestOnBehalfNeverCutsACharacter(t *testing.T) {
+	for _, name := range []string{"a", "ab", "abc"} { // the limit falls on each byte of a character
+		got := OnBehalf(identity.ReplicaID("test.example", "us-west", name), strings.Repeat("€", maxActor))
+		if len(got) > maxActor || !utf8.ValidString(got) || !strings.HasSuffix(got, "€") {
+			t.Errorf("expected at most %d bytes of whole characters, found %q", maxActor, got)
+		}
+	}
+}
