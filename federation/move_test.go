@@ -222,3 +222,26 @@ func TestNamedReplicaRebindsAfterMove(t *testing.T) {
 	moved.Store(true)
 	await.True(t, waitTimeout, "it starts again", func() bool { return starts() == 2 })
 }
+
+func TestProcessMovedAppliesDNSAddressAndZone(t *testing.T) {
+	suite.Long.Require(t)
+	t.Parallel()
+	a := startFirstReplica(t, "us-west", "a", noServices)
+	p := newPlace(t, "us-west", "b")
+	a.join(t, p)
+	config := Config{DataDir: p.DataDir, Listen: Listen{HTTP: "off", Socket: filepath.Join(t.TempDir(), "s")}}
+	want := Advertise{DNS: freeAddress(t), Zone: "elsewhere"}
+	moved := make(chan Advertise, 1)
+	moved <- want
+	done := make(chan error, 1)
+	go func() { done <- RunIn(t.Context(), config, slog.New(slog.DiscardHandler), nil, Process{Moved: moved}) }()
+	t.Cleanup(func() {
+		if err := <-done; err != nil {
+			t.Errorf("the replica ended with %v", err)
+		}
+	})
+	await.True(t, waitTimeout, "the region has recorded the DNS address and the zone", func() bool {
+		b := recordOf(a, "b")
+		return b != nil && b.DNSAddress == want.DNS && b.Zone == want.Zone
+	})
+}

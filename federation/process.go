@@ -19,7 +19,7 @@ type Process struct {
 	// lists as reloadable, and reads its services file again.
 	Reload <-chan Config
 	// Moved delivers new advertised addresses. An empty field keeps its value. If an address has changed, the
-	// replica restarts within the process.
+	// replica restarts within the process. The same holds for the zone. Siblings and XDS are ignored.
 	Moved <-chan Advertise
 	// Waiting is called with the conditions that keep the replica from being ready, first at startup and then
 	// at every change. An empty list means that it is ready.

@@ -180,6 +180,8 @@ func keepRunning(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, pr
 		previous = &r.addrs
 		cfg.Advertise.Peer = cmp.Or(r.moved.Peer, cfg.Advertise.Peer)
 		cfg.Advertise.Gossip = cmp.Or(r.moved.Gossip, cfg.Advertise.Gossip)
+		cfg.Advertise.DNS = cmp.Or(r.moved.DNS, cfg.Advertise.DNS)
+		cfg.Advertise.Zone = cmp.Or(r.moved.Zone, cfg.Advertise.Zone)
 		if !errors.Is(err, addresses.ErrMoved) || ctx.Err() != nil {
 			return errors.Join(err, closeErr)
 		}
