@@ -156,10 +156,12 @@ func (s scale) ticks(label func(float64) string) []tick {
 
 // formatNumber formats a value with about three significant digits.
 func formatNumber(v float64) string {
-	if v >= 1000 {
-		return strconv.FormatFloat(v/1000, 'g', 3, 64) + "k"
+	units := []string{"", "k", "M", "G", "T"}
+	for v >= 999.5 && len(units) > 1 { // 999.5 would be rounded to four digits
+		v /= 1000
+		units = units[1:]
 	}
-	return strconv.FormatFloat(v, 'g', 3, 64)
+	return strconv.FormatFloat(v, 'g', 3, 64) + units[0]
 }
 
 func formatMicros(v float64) string {

@@ -363,3 +363,13 @@ func TestReportHTMLSizeIsLimited(t *testing.T) {
 		t.Errorf("got the error %v and %d bytes, want a page of at most 1 MiB", err, out.Len())
 	}
 }
+
+func TestFormatNumberChoosesAUnit(t *testing.T) {
+	for v, want := range map[float64]string{
+		0: "0", 0.25: "0.25", 999: "999", 999.5: "1k", 1234: "1.23k", 999_499: "999k", 999_500: "1M", 1e6: "1M", 25e8: "2.5G",
+	} {
+		if got := formatNumber(v); got != want {
+			t.Errorf("%v: expected %s, found %s", v, want, got)
+		}
+	}
+}
