@@ -149,8 +149,21 @@ func equivalenceKey(b []byte, c *catalog.Conditions, scope catalog.Scope, s *cat
 		}
 		b = append(b, bit(scope.Cluster == backend.Set.Cluster), bit(backend.Stale))
 		b = appendEndpoints(b, backend)
+		if s.Headless {
+			b = appendClosed(b, backend)
+		}
 		if c.Topology.Remote(backend.Region) {
 			b = appendLanes(append(b, bit(locality.CanTunnel(s))), backend)
+		}
+	}
+	return b
+}
+
+// appendClosed appends the indexes of the closed endpoints, which a headless service never uses, even in panic mode.
+func appendClosed(b []byte, backend *catalog.Backend) []byte {
+	for i := range backend.Set.Endpoints {
+		if backend.Closed(i) {
+			b = binary.AppendUvarint(append(b, 0xfe), uint64(i))
 		}
 	}
 	return b
