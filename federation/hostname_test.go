@@ -13,8 +13,8 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
-// A replica behind a load balancer advertises a host name, which may not resolve while its region is booting or cut off. Names
-// under .invalid never resolve (RFC 6761).
+// A replica behind a load balancer advertises a host name, which may not resolve while its region is booting or cut off.
+// TestMain makes the lookups fail.
 func TestStartWithUnresolvableHostName(t *testing.T) {
 	t.Parallel()
 	for name, listen := range map[string]func(p Place) Listen{

@@ -4,6 +4,10 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/internal/test/nameserver"
 )
 
-func TestMain(m *testing.M) { leaks.Main(m) }
+func TestMain(m *testing.M) {
+	nameserver.Disconnect()
+	leaks.Main(m)
+}

@@ -3,6 +3,7 @@ package nameserver
 
 import (
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"sync"
@@ -113,4 +114,12 @@ func (s *Server) answer(w dns.ResponseWriter, query *dns.Msg) {
 		reply.Truncate(dns.MinMsgSize)
 	}
 	_ = w.WriteMsg(reply)
+}
+
+// Disconnect makes every DNS query of the process fail without being sent. The hosts file still works. Call it in TestMain.
+func Disconnect() {
+	net.DefaultResolver.PreferGo = true
+	net.DefaultResolver.Dial = func(context.Context, string, string) (net.Conn, error) {
+		return nil, errors.New("tests do not use the machine's name servers")
+	}
 }
