@@ -2,11 +2,18 @@ package federation
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // Replica b is removed, but still has a valid certificate. The leader must refuse a Raft command that b forwards.
@@ -33,9 +40,8 @@ func TestRemovedReplicaProposesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	answer, err := proposeEncoded(ctx, c, encoded)
-	t.Log(answer, err)
-	if err == nil && answer == "" { // the answer is an error code, which is empty on success
-		t.Error("a removed replica wrote an entry in an operator's name")
+	if status.Code(err) != codes.PermissionDenied || !strings.Contains(err.Error(), "replica b is not registered") {
+		t.Errorf("expected a refusal because b is not registered, found the answer %q and %v", answer, err)
 	}
 }
 
@@ -51,5 +57,36 @@ func TestRemovedOrHaltedReplicaMayNotWriteToCluster(t *testing.T) {
 	await.True(t, waitTimeout, "the removed replica may not write", func() bool { return !b.region.MayWrite() })
 	if !west.region.MayWrite() {
 		t.Error("the other replica is a member: expected that it may write")
+	}
+
+	// This replica is alone in its region, so it commits and applies its whole log after a restart.
+	east := startFirstReplica(t, "us-east", "a", noServices)
+	if err := east.stop(); err != nil {
+		t.Fatal(err)
+	}
+	appendNewerCommand(t, east.dir.Path("raft", "raft.db"))
+	east = start(t, Place{DataDir: east.cfg.DataDir}, noServices)
+	await.True(t, waitTimeout, "the replica halts", func() bool {
+		_, _, halted := east.region.Standing()
+		return halted != nil
+	})
+	if east.region.MayWrite() {
+		t.Error("a halted replica may write")
+	}
+}
+
+// appendNewerCommand appends a command of a future protocol to the Raft log of a stopped replica.
+func appendNewerCommand(t *testing.T, path string) {
+	t.Helper()
+	env := must.Get(state.NewEnvelope(state.Meta{ID: state.NewID(), Time: time.Now()}, &state.Audit{Action: "a", Target: "b"}))
+	env.Version = state.Protocol + 1
+	store := must.Get(raftboltdb.NewBoltStore(path))
+	defer store.Close()
+	var last raft.Log
+	if err := store.GetLog(must.Get(store.LastIndex()), &last); err != nil {
+		t.Fatal(err)
+	}
+	if err := store.StoreLog(&raft.Log{Index: last.Index + 1, Term: last.Term, Data: must.Get(env.Encode())}); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -2,6 +2,7 @@ package federation
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -35,24 +36,24 @@ func TestUsedTokenAllowsOnlyRetry(t *testing.T) {
 			DNSNames:        names,
 			IPs:             ips,
 		})
-		if err == nil && len(res.Chain) > 0 {
-			if id, err := west.verifier.VerifyChain(res.Chain, time.Now()); err == nil {
-				t.Log("a certificate of ", id)
-			}
+		if err != nil {
+			return err
 		}
-		return err
+		id, err := west.verifier.VerifyChain(res.Chain, time.Now())
+		if want := identity.ReplicaID("test.example", region, name); err != nil || id != want {
+			t.Errorf("expected a certificate of %s, found %s, %v", want, id, err)
+		}
+		return nil
 	}
-	if err := join("us-west", "b", "us-west-1"); err != nil {
-		t.Fatal(err)
+	for _, attempt := range []string{"first attempt", "retry"} {
+		if err := join("us-west", "b", "us-west-1"); err != nil {
+			t.Fatalf("%s: %v", attempt, err)
+		}
 	}
-	if err := join("us-west", "c", "us-west-1"); err == nil {
-		t.Errorf("the same token certified another name too; on record: %v", west.region.Record("us-west") != nil)
-	} else {
-		t.Log(err)
+	if err := join("us-west", "c", "us-west-1"); !errors.Is(err, enroll.ErrReused) {
+		t.Errorf("another name: expected ErrReused, found %v", err)
 	}
-	if err := join("mars", "b", "mars-1"); err == nil {
-		t.Error("the same token founded a region too: ", west.region.Record("mars"))
-	} else {
-		t.Log(err)
+	if err := join("mars", "b", "mars-1"); !errors.Is(err, enroll.ErrReused) {
+		t.Errorf("another region: expected ErrReused, found %v", err)
 	}
 }
