@@ -207,7 +207,9 @@ func TestExplainFollowsARequestThroughRulesAndPolicies(t *testing.T) {
 		if diff := cmp.Diff(tt.want, got, ignoreTexts); diff != "" {
 			t.Errorf("%v (-want +got):\n%s", tt.request, diff)
 		}
-		f.expectText(got.Warnings, tt.wantWarning)
+		const ofRoute = "httproute/shop/cart: no cluster exports backend shop/missing" // every request gets this warning
+		f.expectText(got.Warnings, ofRoute)
+		expectText(t, tt.request.String(), strings.Replace(got.Warnings, ofRoute, "", 1), tt.wantWarning)
 	}
 
 	// Without a request, resolve shows the split of the rule that has no matches.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/federation/catalog"
@@ -456,8 +457,8 @@ func TestResolveExplainsAndSuggests(t *testing.T) {
 		{&pb.ResolveRequest{Service: "shop/checkout", From: "us-west", ClientAddress: "10.0.0.1"}, codes.InvalidArgument, "both"},
 	} {
 		_, err := f.server.Resolve(f.localContext(), c.request)
-		if err == nil || !strings.Contains(err.Error(), c.hint) {
-			t.Errorf("%v: expected %q, found %v", c.request, c.hint, err)
+		if status.Code(err) != c.code || !strings.Contains(err.Error(), c.hint) {
+			t.Errorf("%v: expected %s and %q, found %v", c.request, c.code, c.hint, err)
 		}
 	}
 }
