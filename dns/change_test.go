@@ -201,25 +201,33 @@ func TestSharedResolverGetsAddressesApportionedByWeight(t *testing.T) {
 	}
 }
 
-// Two regions have equal weights. A single client gets its A and AAAA records from the same region. A shared resolver's answers
-// mix regions, so they are not compared.
+// Two regions have equal weights. A single client gets its A and AAAA records from the same region.
 func TestAddressFamiliesShareOneSubset(t *testing.T) {
 	f := newFixture(t)
 	setCheckoutPolicy(f, `{"weights":{"us-west/a":1,"eu-central/a":1}}`)
 	s := f.server()
+	const client = "10.2.0.9"
+	drawn := map[byte]bool{}
 	for range 200 {
 		s.nextDrawPeriod()
-		for _, client := range []string{"10.2.0.9", sharedResolver} {
-			a := addresses(t, s, svc, client)
-			six := ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeAAAA), client)
-			if len(a) == 0 || len(six.Answer) == 0 {
-				continue
-			}
-			v6 := six.Answer[0].(*mdns.AAAA).AAAA.String()
-			if client == "10.2.0.9" && a[0][3:4] != v6[3:4] { // the region's digit N in 10.N.x.x and fd0N::x
-				t.Fatalf("%s got %v and %v, want addresses of one region", client, a, v6)
+		all := addresses(t, s, svc, client)
+		six := ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeAAAA), client).Answer
+		if len(all) == 0 || len(six) == 0 {
+			t.Fatalf("got %v and %v, want addresses of both families", all, six)
+		}
+		for _, record := range six {
+			all = append(all, record.(*mdns.AAAA).AAAA.String())
+		}
+		region := all[0][3] // the digit N in 10.N.x.x and fd0N::x
+		for _, address := range all {
+			if address[3] != region {
+				t.Fatalf("got %v, want addresses of one region", all)
 			}
 		}
+		drawn[region] = true
+	}
+	if len(drawn) != 2 {
+		t.Errorf("the answers came from %d regions, want 2", len(drawn))
 	}
 }
 

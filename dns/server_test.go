@@ -147,11 +147,46 @@ func TestListenReportsAddressInUse(t *testing.T) {
 	}
 }
 
-// Creating a server and loading the catalog opens no socket. Only Run does.
+// observedCatalog calls onRead before it lists the services.
+type observedCatalog struct {
+	Catalog
+	onRead func()
+}
+
+func (c observedCatalog) Services() []*catalog.Service {
+	c.onRead()
+	return c.Catalog.Services()
+}
+
+// Run opens no socket while it loads the catalog, so the first query already gets its answer.
 func TestListenWaitsForPreparedAnswers(t *testing.T) {
-	s := newFixture(t).server(func(c *Config) { c.Listen = []string{"127.0.0.1:0"} })
-	if got := s.Addr(); got != nil {
-		t.Errorf("a server that does not run listens on %v", got)
+	cfg := config()
+	cfg.Listen = []string{"127.0.0.1:0"}
+	loading, proceed := make(chan struct{}), make(chan struct{})
+	s, err := New(cfg, observedCatalog{Catalog: newFixture(t).cat, onRead: sync.OnceFunc(func() {
+		close(loading)
+		<-proceed
+	})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() {
+		if err := s.Run(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+	<-loading
+	select {
+	case <-s.Ready():
+		t.Errorf("the server listens on %v before it has loaded the catalog", s.Addr())
+	case <-time.After(100 * time.Millisecond): // enough for a server that does not wait to open its sockets
+	}
+	close(proceed)
+	await.True(t, 30*time.Second, "the server listens", func() bool { return s.Addr() != nil })
+	if r := exchange(t, "udp", svc, mdns.TypeA, s.Addr()[0]); len(r.Answer) != 2 {
+		t.Errorf("want 2 addresses in the first answer, got %v", r)
 	}
 }
 
