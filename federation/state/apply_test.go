@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"strings"
@@ -245,8 +246,14 @@ func TestPutSecretsCompareAndSet(t *testing.T) {
 	if s, ok := f.state.Secret("keyring"); !ok || s.Generation != 2 {
 		t.Fatalf("got %+v, want generation 2 after two accepted writes", s)
 	}
-	if snap, _ := f.state.Export(); bytes.Contains(encodeValue(snap), []byte("sealed")) {
-		t.Fatal("secrets are exported")
+	snap, ok := f.state.Export()
+	if !ok {
+		t.Fatal("the state exports nothing")
+	}
+	for _, secret := range []string{"sealed", base64.StdEncoding.EncodeToString([]byte("sealed"))} { // JSON has bytes in base64
+		if bytes.Contains(encodeValue(snap), []byte(secret)) {
+			t.Errorf("the secret is exported as %q", secret)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package attest
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -91,18 +92,22 @@ func TestVerifyReviewAcceptsOnlyTheReviewedPod(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		part := rapid.SampledFrom([]string{"shop", "web", "a.b", "", "A", "x:y", "../..", "a/b"})
 		s := validReview()
+		s.Audiences = rapid.SliceOfN(rapid.SampledFrom([]string{audience, "other"}), 0, 2).Draw(t, "audiences")
+		// Few of the reviews below are accepted, so test the audiences first, while everything else is valid.
+		if _, err := verifyReview(s, audience); (err == nil) != slices.Contains(s.Audiences, audience) {
+			t.Fatalf("audiences %q: found %v", s.Audiences, err)
+		}
 		s.Authenticated = rapid.Bool().Draw(t, "authenticated")
 		ns, sa := part.Draw(t, "namespace"), part.Draw(t, "account")
 		s.User.Username = userPrefix + ns + ":" + sa
 		s.User.Groups = []string{groupPrefix + part.Draw(t, "group")}
 		s.User.Extra[podNameKey] = rapid.SliceOfN(part, 0, 2).Draw(t, "pods")
-		s.Audiences = rapid.SliceOfN(rapid.SampledFrom([]string{audience, "other"}), 0, 2).Draw(t, "audiences")
 		p, err := verifyReview(s, audience)
 		if err != nil {
 			return
 		}
 		if !s.Authenticated || s.User.Username != userPrefix+p.Namespace+":"+p.ServiceAccount ||
-			s.User.Groups[0] != groupPrefix+p.Namespace || len(s.User.Extra[podNameKey]) != 1 || len(s.Audiences) == 0 {
+			s.User.Groups[0] != groupPrefix+p.Namespace || len(s.User.Extra[podNameKey]) != 1 || !slices.Contains(s.Audiences, audience) {
 			t.Fatalf("accepted %+v by %+v", p, s)
 		}
 	})

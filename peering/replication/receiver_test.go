@@ -249,7 +249,8 @@ func TestReceiverRejectsProtocolViolations(t *testing.T) {
 		"gap":                {[]*pb.WatchEvent{hello, delta}, "does not follow"},
 		"silent loss":        {[]*pb.WatchEvent{hello, beat}, "does not follow"},
 		"removed":            {[]*pb.WatchEvent{removed}, "epoch 7 was removed"},
-		"removed epoch":      {[]*pb.WatchEvent{hello, beatOfRemovedEpoch}, "does not follow"},
+		"removed epoch":      {[]*pb.WatchEvent{hello, begin(1), beatOfRemovedEpoch}, `epoch 9 of region "eu" was removed`},
+		"a later epoch":      {[]*pb.WatchEvent{hello, beatOfRemovedEpoch}, "does not follow"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			recv := &receiver{region: "eu", held: catalog.Version{Epoch: 2, Seq: 1}, removed: func(e uint64) bool { return e == 9 }}

@@ -157,6 +157,9 @@ func TestResolveRetriesTimeoutsButNotBadAnswers(t *testing.T) {
 	if err == nil || onlyLate(err) || !strings.Contains(err.Error(), "SERVFAIL") {
 		t.Errorf("expected SERVFAIL, and not a timeout, found %v", err)
 	}
+	if n := failed.Load(); n != 1 {
+		t.Errorf("expected one query to the failing server, found %d", n)
+	}
 }
 
 // CPU starvation can excuse timeouts, but never a wrong answer. So a measurement with both must report the wrong answer.
