@@ -335,16 +335,12 @@ func TestDrillOnRealAPIServers(t *testing.T) {
 	fed.expectEventPrefix("us-west", v1alpha1.KindDrill, "nowhere", v1alpha1.ReasonUnsafe,
 		"Warning the drill cannot start: there is no region mars")
 
-	// A short drill succeeds, and a drill that overlaps it is refused.
+	// A short drill succeeds.
 	short := fed.createDrill("short", "eu-central", "4s")
 	await.True(t, waitTimeout, "the other region takes the traffic away, too", func() bool {
 		drills := eu.catalog.Conditions().Drills
 		return len(drills) == 1 && drills[0].ID == "kube-"+string(short.UID) && drills[0].Scope.Service.String() == "shop/checkout"
 	})
-	fed.createDrill("beside", "us-west", "1m")
-	if d := fed.awaitDrill("beside", "Over failed, Started=False Unsafe, Complete=True Over"); !strings.Contains(d.Status.Detail, "overlaps") {
-		t.Errorf("the drill failed for the wrong reason: %s", d.Status.Detail)
-	}
 	over := fed.awaitDrill("short", "Over succeeded, Started=True Over, Complete=False Collecting").Status
 	if over.ID != "kube-"+string(short.UID) || over.Begun == nil || over.Ended == nil || len(over.Regions) != 2 ||
 		over.Regions[0].Vote != "granted" || over.Regions[1].Vote != "granted" {
@@ -354,9 +350,15 @@ func TestDrillOnRealAPIServers(t *testing.T) {
 	fed.expectEventPrefix("us-west", v1alpha1.KindDrill, "short", intents.DrillStarted, "Normal drill kube-")
 	fed.expectEventPrefix("us-west", v1alpha1.KindDrill, "short", intents.DrillEnded, "Normal the drill has ended: succeeded")
 
-	// A long drill survives the loss of the replica that writes to the cluster, and stops when its object is deleted.
+	// While a long drill holds, a drill that overlaps it is refused.
 	long := fed.createDrill("long", "eu-central", "1h")
 	fed.awaitDrill("long", "Hold , Started=True Hold, Complete=False Hold")
+	fed.createDrill("beside", "us-west", "1m")
+	if d := fed.awaitDrill("beside", "Over failed, Started=False Unsafe, Complete=True Over"); !strings.Contains(d.Status.Detail, "overlaps") {
+		t.Errorf("the drill failed for the wrong reason: %s", d.Status.Detail)
+	}
+
+	// The long drill survives the loss of the replica that writes to the cluster, and stops when its object is deleted.
 	writer := fed.writer("us-west")
 	must.OK(fed, writer.stop())
 	fed.agents["us-west"] = slices.DeleteFunc(fed.agents["us-west"], func(a *agent) bool { return a == writer })
