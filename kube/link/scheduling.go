@@ -62,7 +62,7 @@ func targetOf(manifests []byte) (*installTarget, error) {
 	for _, o := range objects {
 		switch o.GetKind() + " " + o.GetName() {
 		case "StatefulSet federator":
-			err = runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, &t.set)
+			err = errors.Join(err, runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, &t.set))
 		case "Deployment " + gatewayName:
 			err = errors.Join(err, runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, &t.gateway))
 		case "Service " + gatewayName:
