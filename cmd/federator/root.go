@@ -120,9 +120,13 @@ func (a *app) prepare(cmd *cobra.Command) error {
 	if supported := cmd.Annotations[usage.Formats]; supported != "" {
 		formats = strings.Fields(supported)
 	}
-	last := len(formats) - 1
 	if !slices.Contains(formats, a.Format) {
-		return usage.Errorf("--output %q: expected %s or %s", a.Format, strings.Join(formats[:last], ", "), formats[last])
+		last := len(formats) - 1
+		expected := formats[last]
+		if last > 0 {
+			expected = strings.Join(formats[:last], ", ") + " or " + expected
+		}
+		return usage.Errorf("--output %q: expected %s", a.Format, expected)
 	}
 	if err := rejectStandardInput(cmd); err != nil {
 		return err

@@ -138,11 +138,14 @@ func isStringExpression(e ast.Expr) bool {
 	return false
 }
 
-// buildsCommand recognizes the functions of kube/link that write a command for a cluster. Their
+// buildsCommand recognizes the functions that write a command for a cluster. Their
 // last two arguments are the subcommand and what follows --context.
 func buildsCommand(call *ast.CallExpr) bool {
 	name := lastName(call.Fun)
-	if (name != "federator" && name != "Command") || len(call.Args) < 2 {
+	if (name != "Federator" && name != "Command") || len(call.Args) < 2 {
+		return false
+	}
+	if lastName(call.Args[0]) == "ctx" { // the demo's Lab.Federator runs a command, and suggests none
 		return false
 	}
 	if selector, ok := call.Fun.(*ast.SelectorExpr); ok && lastName(selector.X) == "exec" {
