@@ -67,9 +67,9 @@ type edges []netip.Addr
 
 // newClients indexes the client networks of all clusters. If this cluster and another announce the same network, this one wins.
 func newClients(own localityID, cond *catalog.Conditions, cfg *Config, ids *localities) *clients {
-	local := cmp.Or(cfg.LocalCluster, cfg.Cluster)
+	local := cmp.Or(cfg.LocalCluster, cfg.Cluster) // the replica's cluster; cfg.Cluster is set only on Kubernetes
 	c := &clients{own: clientLocation{at: own, cluster: ids.clusterID(local)}}
-	announcers := cond.NetworkClusters(local)
+	announcers := cond.NetworkClusters(local) // the cluster that announces each network
 	locations := make(map[netip.Prefix]clientLocation, len(cond.Prefixes))
 	for p, at := range cond.Prefixes {
 		locations[p.Masked()] = clientLocation{at: ids.id(at), cluster: ids.clusterID(announcers[p.Masked()])}

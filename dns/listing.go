@@ -89,7 +89,7 @@ func (w *worker) list(l *listing) {
 		n, _ = slices.BinarySearch(l.ends, w.limit-len(w.out)+1) // the number of records that end within the limit
 		w.truncate()
 	}
-	w.an = n
+	w.an = n // the record count of the answer section
 	w.listed = l.counters
 	if n == 0 {
 		return
@@ -104,12 +104,12 @@ func (w *worker) list(l *listing) {
 	}
 	const maxPointerOffset = 0x3fff // a compression pointer has 14 bits
 	for _, target := range l.targets {
-		owner := at - w.base + target.offset
+		owner := at - w.base + target.offset // the offset of the target's name in the message, which begins at w.base
 		if target.offset >= l.ends[n-1] || owner > maxPointerOffset || len(w.out)+len(target.record) > w.limit {
 			break
 		}
 		w.out = retarget(w.out, target.record, owner)
-		w.ar++
+		w.ar++ // the record count of the additional section
 	}
 }
 

@@ -9,13 +9,25 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
-// TestEmergencyCases plays sequences that once broke an invariant of TestEmergencies.
+// TestEmergencyCases plays sequences that once broke an invariant of TestEmergencies. Most cases assert nothing themselves:
+// after each one, simulate heals all faults and checks the invariants.
+//
+// The regions are r1, r2 and so on, and r1 is the authority region. f.node(2, 1) is the first replica of r2, and f.split(loss, 2)
+// separates r2 from the other regions. Only f.regions counts from 0, so r2 is f.regions[1].
+//
+// f.ledger tells the invariants what to expect. mayOverrule lets a takeover undo a removal, if check reports that. suspects are
+// compromised machines whose removal has failed.
 func TestEmergencyCases(t *testing.T) {
 	suite.Long.Require(t)
 	t.Setenv("GOGC", "100")
+	const (
+		atNewAddress, atOldAddress = true, false // for restore
+		onlyFromOwnRegion          = false       // for isolate
+		rootCA                     = ""          // for rotateCA, in place of a region
+	)
 	for _, c := range []struct {
 		name     string
-		replicas []int
+		replicas []int // the number of replicas in each region
 		play     func(f *simFederation)
 	}{
 		{"a data directory is put back", []int{1, 1}, func(f *simFederation) {
@@ -97,7 +109,7 @@ func TestEmergencyCases(t *testing.T) {
 			if f.leaveCompromised(leader, followers[1]) != nil {
 				f.ledger.suspects = append(f.ledger.suspects, followers[1])
 			}
-			f.isolate(onlyUDP, followers[0], false) // so that it joins Raft before its heartbeats arrive
+			f.isolate(onlyUDP, followers[0], onlyFromOwnRegion) // so that it joins Raft before its heartbeats arrive
 			f.start(followers[0])
 			f.wait(10 * time.Second)
 		}},
@@ -141,15 +153,15 @@ func TestEmergencyCases(t *testing.T) {
 		{"a replica that serves streams is cut off from its region", []int{1, 3}, func(f *simFederation) {
 			upstream := f.node(1, 1).importer.Status()[0].Upstream
 			i := slices.IndexFunc(f.regions[1].nodes, func(n *simNode) bool { return n.place.Name == upstream })
-			f.isolate(allPackets, f.regions[1].nodes[i], false)
+			f.isolate(allPackets, f.regions[1].nodes[i], onlyFromOwnRegion)
 			must.OK(f.t, f.addService(f.regions[1].nodes[(i+1)%3]))
 			must.OK(f.t, f.retry(func() error { return f.lostService(f.node(1, 1), f.regions) }))
 		}},
 		{"two regions are restored on new machines", []int{1, 1, 1}, func(f *simFederation) {
 			f.takeBackup(f.node(1, 1))
 			f.takeBackup(f.node(2, 1))
-			f.restore(f.regions[0], true)
-			f.restore(f.regions[1], true)
+			f.restore(f.regions[0], atNewAddress)
+			f.restore(f.regions[1], atNewAddress)
 		}},
 		{"the authority region is restored after a removal that no other region has seen", []int{1, 1, 1}, func(f *simFederation) {
 			f.takeBackup(f.node(1, 1))
@@ -157,7 +169,7 @@ func TestEmergencyCases(t *testing.T) {
 			f.wait(5 * time.Second)
 			must.OK(f.t, f.deleteRegion(f.node(1, 1), f.regions[1]))
 			f.wait(12 * time.Second) // until r2 has fetched the trust list
-			f.restore(f.regions[0], false)
+			f.restore(f.regions[0], atOldAddress)
 		}},
 		{"a revocation is interrupted", []int{3}, func(f *simFederation) {
 			leader := f.regions[0].leader()
@@ -168,7 +180,7 @@ func TestEmergencyCases(t *testing.T) {
 		{"a region joins while the restored authority region waits for the others", []int{1, 1}, func(f *simFederation) {
 			f.takeBackup(f.node(1, 1))
 			f.crash(f.node(2, 1))
-			f.restore(f.regions[0], false)
+			f.restore(f.regions[0], atOldAddress)
 			f.wait(2 * time.Second)
 			if f.joinRegion(f.node(1, 1)) != nil && f.node(1, 1).region.Record("r3") != nil {
 				f.t.Error("the join has failed, but its region is registered")
@@ -187,7 +199,7 @@ func TestEmergencyCases(t *testing.T) {
 			must.OK(f.t, f.takeOver(f.node(2, 1)))
 			f.applyPolicy(f.node(3, 1), "shop/a")
 			f.wait(15 * time.Second)
-			must.OK(f.t, f.rotateCA(f.node(2, 1), ""))
+			must.OK(f.t, f.rotateCA(f.node(2, 1), rootCA))
 			f.wait(5 * time.Second)
 		}},
 		{"a region of three replicas removes the region that takes over", []int{3, 1, 1}, func(f *simFederation) {
@@ -225,7 +237,7 @@ func TestEmergencyCases(t *testing.T) {
 			f.split(allPackets, 2)
 			f.putBackDiskCopy(f.regions[0])
 			f.wait(15 * time.Second)
-			must.OK(f.t, f.rotateCA(f.node(1, 1), ""))
+			must.OK(f.t, f.rotateCA(f.node(1, 1), rootCA))
 			f.wait(15 * time.Second)
 		}},
 		{"a write loses to one that its region made before the data was put back", []int{1, 1}, func(f *simFederation) {

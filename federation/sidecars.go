@@ -41,6 +41,7 @@ func (r *Replica) injection() feature.Feature {
 		}
 		return server.Serve(ctx, l)
 	}
+	// Follow keeps the webhook's trusted roots current. KeepEarlierAddresses serves the old addresses that running pods still dial.
 	// Kills reports the sidecars that ran out of memory to "federator check".
 	return feature.Feature{Run: []func(context.Context) error{serve, server.Follow, server.KeepEarlierAddresses}, Snapshot: r.kube.Local.Kills}
 }

@@ -31,5 +31,5 @@ func Life(leaf *x509.Certificate) time.Duration {
 	if life := leaf.NotAfter.Sub(leaf.NotBefore) - Backdate; life > 0 {
 		return life
 	}
-	return leaf.NotAfter.Sub(leaf.NotBefore)
+	return leaf.NotAfter.Sub(leaf.NotBefore) // the validity is too short to include Backdate
 }

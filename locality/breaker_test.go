@@ -44,6 +44,7 @@ func TestBreakerMovesTheShareOfALocalityToTheNext(t *testing.T) {
 			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "b", Percent: 100}},
 		},
 		{
+			// The breakers of these cases belong to us-west.
 			name: "not for the clients of other regions",
 			in:   threeRegions().breaker("eu-central", open).from("eu-central"),
 			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
@@ -65,11 +66,13 @@ func TestBreakerMovesTheShareOfALocalityToTheNext(t *testing.T) {
 			},
 		},
 		{
+			// Only a client that sends load reports can show a recovery, so other clients get no trial share.
 			name: "half-open for other clients",
 			in:   threeRegions().breaker("us-west", halfOpen),
 			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
 		},
 		{
+			// 10 % return to us-west, another 10 % of all traffic avoid both regions, and eu-central gets the rest.
 			name: "two breakers",
 			in:   threeRegions().breaker("us-west", halfOpen).breaker("eu-central", probing).reporting(),
 			want: []destination{
@@ -87,6 +90,7 @@ func TestBreakerMovesTheShareOfALocalityToTheNext(t *testing.T) {
 			},
 		},
 		{
+			// v2 loses a tenth of its 10 %. The stable version then has 91 %, of which a tenth moves: 9.1 % and 81.9 %, rounded.
 			name: "a canary only in that region gives the moved part to the stable version",
 			in:   canaryIn("us-west/a h").breaker("us-west", probing),
 			want: []destination{
@@ -160,6 +164,7 @@ func TestTrafficReturnsOverTheRampWhenABreakerCloses(t *testing.T) {
 	}
 }
 
+// The client is in us-west. The breaker opened at epoch, which is 2026-03-01T12:00:00Z.
 func TestRemarksGiveTheNumbersBehindABreaker(t *testing.T) {
 	in := twoRegions().breaker("us-west", catalog.BreakerOpen)
 	b := &in.Service.Breakers["us-west"].Breakers[0]

@@ -11,8 +11,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// The two half-healthy zones of the client's region us-west take 70 % and 30 % of the traffic. The table lists only them, and
-// picks them in that proportion. Each letter is an endpoint: h healthy, u unhealthy.
+// The client's zone us-west/a is half healthy. With the overprovisioning of 140 % it keeps 70 % of the traffic, and zone b gets 30 %.
+// The table lists only these two, and picks them in that proportion. Each letter is an endpoint: h healthy, u unhealthy.
 func TestTablePicksByWeight(t *testing.T) {
 	table := NewTable(Resolve(world("eu-central/a hh", "us-west/a hu /b hu")))
 	if got := fmt.Sprint(table.Localities); got != "[us-west/a us-west/b]" {
@@ -33,8 +33,10 @@ func TestTablePicksByWeight(t *testing.T) {
 	}
 }
 
+// Pick returns the index of a locality, or -1 for a service without any cluster.
 func TestTableWithoutLocalitiesPicksNothing(t *testing.T) {
-	if got := NewTable(Resolve(world())).Pick(7); got != -1 {
+	const anyRandomNumber = 7
+	if got := NewTable(Resolve(world())).Pick(anyRandomNumber); got != -1 {
 		t.Errorf("got %d, want -1", got)
 	}
 }
@@ -61,24 +63,25 @@ func TestApportionRepresentsTheWeights(t *testing.T) {
 	}{
 		{
 			name: "by largest remainder",
-			in:   weighted(90, 10, "eu-central/a "+healthLetters(9, 0, 9), "us-west/a "+healthLetters(9, 0, 9)),
+			in:   weighted(90, 10, "eu-central/a hhhhhhhhh", "us-west/a hhhhhhhhh"),
 			n:    8,
-			want: map[string]int{"us-west/a": 7, "eu-central/a": 1},
+			want: map[string]int{"us-west/a": 7, "eu-central/a": 1}, // the exact shares are 7.2 and 0.8
 		},
 		{name: "never more than there are", in: world("us-west/a hhh"), n: 8, want: map[string]int{"us-west/a": 3}},
 		{
 			name: "smaller rather than out of proportion",
 			in:   weighted(70, 30, "eu-central/a hhh", "us-west/a hhh"),
 			n:    8,
-			want: map[string]int{"us-west/a": 3, "eu-central/a": 1},
+			want: map[string]int{"us-west/a": 3, "eu-central/a": 1}, // us-west has only 3, which are about 70 % of 4 picks
 		},
 		{
 			name: "a large enough share gets at least one endpoint",
 			in:   weighted(80, 20, "eu-central/a hhhhh", "us-west/a h"),
 			n:    8,
-			want: map[string]int{"us-west/a": 1, "eu-central/a": 1},
+			want: map[string]int{"us-west/a": 1, "eu-central/a": 1}, // 20 % is more than 1/n
 		},
 		{name: "only serving endpoints", in: world("us-west/a huhx"), n: 8, want: map[string]int{"us-west/a": 2}},
+		// Without a healthy endpoint, all endpoints get traffic (panic mode).
 		{name: "all in panic", in: world("us-west/a uuu"), n: 8, want: map[string]int{"us-west/a": 3}},
 		{name: "none if none are wanted", in: world("us-west/a h"), n: 0, want: map[string]int{}},
 		{name: "none if there are none", in: world(), n: 8, want: map[string]int{}},

@@ -150,12 +150,13 @@ func (m *mixer) group(l *Locality, from origin) *group {
 	return g
 }
 
-// insert adds an endpoint. If it is there already, the first occurrence gets both portions, unless only the new one serves.
+// insert adds an endpoint. Of two occurrences, one gets both portions: the first with traffic, else the first on standby, else the first.
 func (m *mixer) insert(key endpointKey, next *member) {
 	if old := m.members[key]; old != nil {
 		sum := portion{old.share + next.share, old.standby + next.standby}
 		onlyNextStandsBy := old.standby == 0 && next.standby > 0
-		if old.share > 0 || next.share == 0 && !onlyNextStandsBy {
+		nextWins := old.share == 0 && (next.share > 0 || onlyNextStandsBy)
+		if !nextWins {
 			old.portion = sum
 			return
 		}
@@ -243,7 +244,7 @@ func (m *mixer) rank(groups []*group) *plan {
 		r.excluded = !slices.ContainsFunc(groups, func(g *group) bool { return g.Region == r.name })
 	}
 	p.rank()
-	position := func(g *group) int { return findZone(p.zones, 0, g.Region, g.Zone, g.OwnCluster) }
+	position := func(g *group) int { return findZone(p.zones, 0, g.Region, g.Zone, g.OwnCluster) } // searches from index 0
 	for _, g := range groups {
 		g.level = p.zones[position(g)].level
 	}
@@ -278,7 +279,7 @@ func (m *mixer) addPriority(groups []*group, order *plan) (sum shares) {
 		m.res.Panic = m.res.Panic || g.panic
 		m.res.Degraded = m.res.Degraded || degraded > 0
 	}
-	p.Health = uint32(availability(order.overprovisioning(), healthy, total, 1))
+	p.Health = uint32(availability(order.overprovisioning(), healthy, total, 1)) // 1: healthy counts whole endpoints
 	m.res.Priorities = append(m.res.Priorities, p)
 	return sum
 }

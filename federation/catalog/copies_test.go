@@ -62,8 +62,9 @@ func TestSkippingRepeatedCopiesLeavesTheSameWinner(t *testing.T) {
 			f.SetSigners(Signers{Verify: func(_, _, _ []byte) bool { return false }})
 		}
 		for range 30 {
+			// Region a is always the writer, so other holders only forward the object. Generation 0 removes the holder's copy.
 			f.publishCopy(rapid.SampledFrom(holders).Draw(t, "holder"), rapid.Uint64Range(0, 3).Draw(t, "generation"))
-			got, unsigned := f.Object(copiedPolicy), len(f.UnsignedCopies())
+			got, unsigned := f.Object(copiedPolicy), len(f.UnsignedCopies()) // the full evaluation must change neither
 			want := f.objects.winner(copiedPolicy)
 			if (got == nil) != (want == nil) || got != nil && got.Version != want.Version {
 				t.Fatalf("got %v, want %v", got, want)
@@ -113,7 +114,8 @@ func TestUnadoptedObjects(t *testing.T) {
 	expect("not stored", f.Version("own"), 1)
 	f.publishCopy("own", 2)
 	expect("stored", f.Version("own"), 0)
+	// The second argument is the version of the local Raft state. A catalog at another version cannot tell what is stored.
 	expect("the catalog lags behind the Raft state", Version{Epoch: 1, Seq: 9}, 1)
-	f.publishCopy("own", 3)
+	f.publishCopy("own", 3) // a's generation 2 is now the older one
 	expect("an older version, which may be a lost write", f.Version("own"), 1)
 }

@@ -44,6 +44,8 @@ func pairsOfSize(n, bytes int) map[string]string {
 }
 
 // Exported labels and annotations must be valid in Kubernetes. The limits are 32 of each, 2 KiB for an annotation, and 8 KiB in total.
+// pairsOfSize takes the number of pairs and the bytes of each: 32 * (64 + 192) is exactly 8192, and 32 * 257 is 8224. Kubernetes
+// allows 63 bytes for a name or a label value, and 253 for a domain.
 func TestPropertiesAreBounded(t *testing.T) {
 	label := func(k, v string) *Properties { return &Properties{Labels: map[string]string{k: v}} }
 	annotation := func(k, v string) *Properties { return &Properties{Annotations: map[string]string{k: v}} }

@@ -20,6 +20,20 @@ func ruleObject(name string, generation uint64, region string, services, cluster
 	return Record{Object: o}
 }
 
+// ruleVersion identifies one write of an export rule. writer is a region.
+type ruleVersion struct {
+	name       string
+	generation uint64
+	writer     string
+}
+
+// allowOnly returns a rule that lets only the selected clusters export the services that match the pattern.
+func (v ruleVersion) allowOnly(servicePattern string, clusters ...string) Record {
+	return ruleObject(v.name, v.generation, v.writer, []string{servicePattern}, clusters)
+}
+
+func (v ruleVersion) allowNoCluster(servicePattern string) Record { return v.allowOnly(servicePattern) }
+
 func deletedRule(name string, generation uint64, region string) Record {
 	return ruleObject(name, generation, region, nil, nil)
 }
@@ -75,7 +89,7 @@ func TestRefusedSetReturnsWhenRuleIsDeleted(t *testing.T) {
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
-	publishInEast(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:west"}))
+	publishInEast(ruleVersion{name: "shop", generation: 1, writer: "east"}.allowOnly("shop/*", "region:west"))
 	wantExporters(t, c, "w1")
 	if ch := w.Take(); !slices.Equal(ch.Services, []ServiceName{checkout}) {
 		t.Errorf("expected the watch to name the service, found %v", ch)
@@ -91,11 +105,11 @@ func TestRefusedSetReturnsWhenRuleIsDeleted(t *testing.T) {
 		t.Errorf("expected the rule to refuse e1 and not w1, found %v and %v", got, c.Refused("w1"))
 	}
 
-	publishInEast(ruleObject("all", 1, "east", []string{"*/*"}, nil)) // a second matching rule, which allows no cluster
+	publishInEast(ruleVersion{name: "all", generation: 1, writer: "east"}.allowNoCluster("*/*")) // a second matching rule
 	if ch := w.Take(); !slices.Equal(ch.Services, []ServiceName{checkout}) || c.Refused("e1")[checkout] != "all, shop" {
 		t.Errorf("expected a change of the service and both rules to refuse e1, found %v and %v", ch, c.Refused("e1"))
 	}
-	publishInEast(ruleObject("other", 1, "east", []string{"bank/*"}, nil))
+	publishInEast(ruleVersion{name: "other", generation: 1, writer: "east"}.allowNoCluster("bank/*"))
 	if ch := w.Take(); len(ch.Services) > 0 {
 		t.Errorf("expected a rule of other services to touch none, found %v", ch)
 	}
@@ -109,7 +123,7 @@ func TestRefusedSetReturnsWhenRuleIsDeleted(t *testing.T) {
 // A rule that allows no cluster refuses both exports of shop/checkout, so the service disappears from every listing.
 func TestRefusedServiceIsAbsent(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
-	publishInEast(ruleObject("deny", 1, "east", []string{"*/*"}, nil))
+	publishInEast(ruleVersion{name: "deny", generation: 1, writer: "east"}.allowNoCluster("*/*"))
 	if s := c.Service(checkout); s != nil || len(c.Services()) > 0 || len(c.Backends("east", "e1")) > 0 || len(c.Exporting("east")) > 0 {
 		t.Errorf("expected nothing, found %v", s)
 	}
@@ -122,7 +136,8 @@ func TestRefusedServiceIsAbsent(t *testing.T) {
 // keep the set's health current, so that the health is right when the rule is deleted.
 func TestRefusedSetStaysVisibleToItsOwner(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
-	publishInEast(Record{Cluster: &Cluster{Name: "e1"}}, ruleObject("deny", 1, "east", []string{"*/*"}, nil))
+	publishInEast(Record{Cluster: &Cluster{Name: "e1"}}, ruleVersion{name: "deny", generation: 1, writer: "east"}.allowNoCluster("*/*"))
+	// The clusters e1 (east) and w1 (west) each export shop/checkout with one endpoint. That of e1 is b.
 	c.ApplyHealth(HealthDelta{Cluster: "e1", Changes: []HealthChange{{Service: checkout, Endpoint: "b", Health: Unhealthy, Version: HealthVersion{1, 1, 1}}}}, t0)
 	published := c.Published("east", "e1")
 	if len(published) != 1 || published[0].Health[0] != Unhealthy || c.Set("east", SetKey{"e1", checkout}) != published[0].Set {
@@ -146,14 +161,15 @@ func TestRefusedSetStaysVisibleToItsOwner(t *testing.T) {
 // The copy of a removed region is ignored.
 func TestExportRuleAppliesUntilReplacedOrRemoved(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
-	publishInEast(ruleObject("deny", 2, "east", []string{"*/*"}, []string{"w1"}))
+	publishInEast(ruleVersion{name: "deny", generation: 2, writer: "east"}.allowOnly("*/*", "w1"))
 	// West lags behind and still holds the previous version, which has no effect.
-	if err := c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{ruleObject("deny", 1, "west", []string{"*/*"}, []string{"*"})}}, t0); err != nil {
+	previous := ruleVersion{name: "deny", generation: 1, writer: "west"}.allowOnly("*/*", "*")
+	if err := c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{previous}}, t0); err != nil {
 		t.Fatal(err)
 	}
 	wantExporters(t, c, "w1")
 	// A newer version allows the same cluster by its region. It has no effect once its writer, east, is removed.
-	publishInEast(ruleObject("deny", 3, "east", []string{"*/*"}, []string{"region:west"}))
+	publishInEast(ruleVersion{name: "deny", generation: 3, writer: "east"}.allowOnly("*/*", "region:west"))
 	wantExporters(t, c, "w1")
 	removed := Record{Region: &Region{Name: "east", Epoch: 1, Clusters: []string{"e1"}, Removed: true}}
 	if err := c.Apply(Delta{Region: "west", Version: Version{1, 3}, Upserts: []Record{removed}}, t0); err != nil {
@@ -167,7 +183,7 @@ func TestExportRuleAppliesUntilReplacedOrRemoved(t *testing.T) {
 // The selector region:east means the clusters that the registry assigns to east now. At first east owns e1, and west owns w1.
 func TestRegionSelectorFollowsRegistry(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
-	publishInEast(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:east"}))
+	publishInEast(ruleVersion{name: "shop", generation: 1, writer: "east"}.allowOnly("shop/*", "region:east"))
 	wantExporters(t, c, "e1")
 	// The regions swap their clusters, so region:east no longer selects e1.
 	moved := []Record{
@@ -178,7 +194,7 @@ func TestRegionSelectorFollowsRegistry(t *testing.T) {
 	if err := c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: moved}, t0); err != nil {
 		t.Fatal(err)
 	}
-	if got := c.Refused("e1"); got[checkout] != "shop" {
+	if got := c.Refused("e1"); got[checkout] != "shop" { // the value names the refusing rule
 		t.Errorf("expected the set of e1, now of west, to be refused, found %v", got)
 	}
 }
@@ -209,7 +225,7 @@ func TestRefusalsDoNotDependOnTheOrderOfArrival(t *testing.T) {
 				}
 			}
 		}
-		rules := drawRules(t, records)
+		rules := drawRules(t, records) // adds random rules to records, and returns those in force
 		c := New("west", "west")
 		registry := []Record{{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"c1"}}}, {Region: &Region{Name: "east", Epoch: 1, Clusters: []string{"c2", "d1"}}}}
 		for _, region := range rapid.Permutation([]string{"west", "east"}).Draw(t, "regions") {

@@ -30,7 +30,8 @@ func TestRolloutSplitsByClientRegionAndRebuildsOnlyItsService(t *testing.T) {
 	c := New("west", "west")
 	_ = resetWest(c, 1, append(rolloutRecords(canary.Ballot{}), namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported))...)
 	canaryPercent := func(region string) uint32 {
-		return c.Service(checkout).Traffic.SplitFor(80, "", region).Backends[1].Weight
+		const port, federationWide, newVersion = 80, "", 1
+		return c.Service(checkout).Traffic.SplitFor(port, federationWide, region).Backends[newVersion].Weight
 	}
 	if c.Service(checkout).Versions[traffic.Target{Service: traffic.Name(canaryName)}] == nil || canaryPercent("west") != 0 {
 		t.Fatal("the new version must be present at weight zero before the first step")
@@ -40,7 +41,8 @@ func TestRolloutSplitsByClientRegionAndRebuildsOnlyItsService(t *testing.T) {
 	w.Take()
 	update := func(b canary.Ballot) []ServiceName {
 		seq := c.Version("west").Seq + 1
-		_ = c.Apply(Delta{Region: "west", Version: Version{1, seq}, Upserts: rolloutRecords(b)[1:]}, t0)
+		onlyBallot := rolloutRecords(b)[1:]
+		_ = c.Apply(Delta{Region: "west", Version: Version{1, seq}, Upserts: onlyBallot}, t0)
 		return w.Take().Services
 	}
 	b := canary.Ballot{Granted: t0, Steps: []canary.Step{{Number: 1, Percent: 5}}}
@@ -67,6 +69,8 @@ func TestActiveBackendAnswersForItsService(t *testing.T) {
 		records []Record
 		want    []string
 	}{
+		// West is the only voter, so its final ballot finishes the rollout. activeRecord is the stored result of that rollout. The
+		// export rule lets only w1 serve shop/checkout. The record named "@east" is invalid, because west publishes it.
 		"as soon as the votes are complete": {append(rolloutRecords(canary.Ballot{Final: &canary.Final{}}), old, next), []string{"w2"}},
 		"without the rollout's record":      {[]Record{activeRecord(), old, next}, []string{"w2"}},
 		"after the old version is retired":  {[]Record{activeRecord(), next}, []string{"w2"}},
@@ -75,6 +79,7 @@ func TestActiveBackendAnswersForItsService(t *testing.T) {
 		"unless another region wrote it":    {[]Record{jsonRecord(canary.KindActive, "shop/checkout@east", json.RawMessage(activeRecord().Object.Spec)), old, next}, []string{"w1"}},
 	} {
 		c := New("west", "west")
+		// A route sends the requests of shop/other to shop/checkout, and must reach the same cluster.
 		_ = resetWest(c, 1, append(tt.records, namedSet("w1", other, asExported), routeRecord("", other, checkout))...)
 		if got := exporters(c); !slices.Equal(got, tt.want) || c.Service(checkout).Name != checkout {
 			t.Errorf("%s: expected the endpoints of %v, found %v", name, tt.want, got)
@@ -96,12 +101,14 @@ func TestActiveBackendAnswersForItsService(t *testing.T) {
 // A route wins over a rollout that the region has not granted yet, and is Conflicted once it has. Either the route's rules or the
 // rollout's splits are in effect, never both.
 func TestRouteAndARolloutNeverGovernOneService(t *testing.T) {
+	// The rollout and the route both lead from shop/checkout to shop/canary. Granted is when west voted for the rollout.
 	for want, b := range map[traffic.Reason]canary.Ballot{traffic.Accepted: {}, traffic.Conflicted: {Granted: t0}} {
 		c := New("west", "west")
 		_ = resetWest(c, 1, append(rolloutRecords(b), namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported), routeRecord("", checkout, canaryName))...)
 		config := c.Service(checkout).Traffic
 		byRollout := slices.ContainsFunc(config.Splits, func(s traffic.Split) bool { return s.Origin.Kind == "Rollout" })
-		if got := c.TrafficStatuses()[0].Acceptance.Reason; got != want || byRollout == (len(config.Rules) > 0) {
+		byRoute := len(config.Rules) > 0
+		if got := c.TrafficStatuses()[0].Acceptance.Reason; got != want || byRollout == byRoute {
 			t.Errorf("expected the route to be %s, found %s and %+v", want, got, config)
 		}
 	}

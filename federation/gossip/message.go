@@ -85,7 +85,7 @@ func (r *reader) change() catalog.HealthChange {
 		Version:  r.healthVersion(),
 	}
 	r.check(c.Service.Validate())
-	if c.Endpoint == "" || c.Health > catalog.Draining {
+	if c.Endpoint == "" || c.Health > catalog.Draining { // Draining is the highest valid value
 		r.failed = true
 	}
 	return c
@@ -138,7 +138,7 @@ func decodeDelta(b []byte) (catalog.HealthDelta, error) {
 	r := reader{rest: b}
 	r.header(kindDelta)
 	d := catalog.HealthDelta{Cluster: r.cluster()}
-	n := r.count(len(r.rest), minChange)
+	n := r.count(len(r.rest), minChange) // only the message's size limits the number of changes
 	for range n {
 		if r.failed {
 			break

@@ -31,9 +31,10 @@ func TestPacketsFitMinimumMTU(t *testing.T) {
 		w.others = append(w.others, catalog.Replica{Name: "r0", Region: region, GossipAddress: sink.LocalAddr().String()})
 	}
 	w.mu.Unlock()
-	w.noDigests.Store(true)
+	w.noDigests.Store(true) // disables push/pull, so that changes can arrive only in packets
 	var names []string
 	for i := range uint64(400) { // below the threshold for a resync
+		// Endpoint names of many lengths make some packets nearly full.
 		names = append(names, fmt.Sprintf("%s%d", strings.Repeat("e", int(i%200)), i))
 		w.get("us", 0).emit(healthDelta(names[i], i+1))
 	}

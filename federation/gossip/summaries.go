@@ -47,7 +47,7 @@ func (o *observer) summaries(now time.Duration, to *localReplica) []summary {
 	list := make([]summary, 0, len(names))
 	for _, name := range names {
 		r := o.regions[name]
-		sent, answered := r.window.Sum(now, o.rules.Back)
+		sent, answered := r.window.Sum(now, o.rules.Back) // Back is the period over which a recovery is judged
 		list = append(list, summary{Region: name, Age: now - r.lastHeard(), Sent: uint16(sent), Answered: uint16(answered)})
 	}
 	return list

@@ -25,7 +25,9 @@ func TestTicksAreFrequentOnlyDuringASilence(t *testing.T) {
 		for _, n := range lost {
 			sim.down[n] = true
 		}
-		sim.run(t, dialAfter+2*oneWay+step) // one delay for a last reply to west/r1, and one for r1 to report it to r0
+		// Ticks must be fast once the silence has lasted dialAfter, when silent peers are dialed. The silence can begin two network
+		// delays (oneWay) late: a last reply travels to west/r1, which reports it to r0. step is the simulation's resolution.
+		sim.run(t, dialAfter+2*oneWay+step)
 		if got := o.nextTick(); got != tickPeriod {
 			t.Errorf("%s is lost: expected a tick every %s, found %s", name, tickPeriod, got)
 		}
@@ -49,11 +51,12 @@ func TestHeartbeatRateWithUnevenTicks(t *testing.T) {
 	sent := 0
 	for i := range 100 {
 		now := time.Duration(i+1)*idleTickPeriod + time.Duration(i%3)*time.Millisecond
-		o.regions["east"].replied = now
-		due, _ := o.due(now, 0)
-		sent += len(due)
+		o.regions["east"].replied = now // east keeps answering, so the normal rate applies
+		const anyWallClock = 0
+		heartbeats, _ := o.due(now, anyWallClock)
+		sent += len(heartbeats)
 	}
-	if sent < 149 || sent > 150 {
+	if sent < 149 || sent > 150 { // rounding may leave the last heartbeat for the next tick
 		t.Errorf("expected 150 heartbeats in ten seconds, found %d", sent)
 	}
 }

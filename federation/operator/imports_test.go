@@ -22,6 +22,7 @@ func TestResolveTellsAClientInTheClusterItsClustersetIP(t *testing.T) {
 		}
 		return []netip.Addr{netip.MustParseAddr("10.96.0.7")}
 	}
+	// 10.2.0.1 is the fixture's first endpoint in eu-central, the replica's own region.
 	for address, want := range map[string]string{"10.2.9.9": "10.96.0.7", "192.0.2.1": "10.2.0.1", "": "10.2.0.1"} {
 		r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout", ClientAddress: address})
 		must.OK(f.t, err)
@@ -60,6 +61,7 @@ func TestResolveAppliesRampOfDNS(t *testing.T) {
 	if home, away, why := shares(); home != 10_000 || away != 0 {
 		t.Fatalf("at first: expected all of the traffic to stay, found %d and %d, %q", home, away, why)
 	}
+	// The zone counts with a tenth of its capacity. Overprovisioning lets it keep somewhat more than a tenth of the traffic.
 	f.server.Ramp = func(catalog.ServiceName) locality.Factors { return locality.Factors{recovering: locality.Unit / 10} }
 	if home, away, why := shares(); home == 0 || home > 2_000 || away < 8_000 || !strings.Contains(why, "returning: 10 %") {
 		t.Errorf("at 10 %% of its capacity: expected eu-central to keep some traffic, but at most a fifth, found %d and %d, %q", home,

@@ -68,6 +68,8 @@ func TestApplyExplainsInvalidEdgePolicy(t *testing.T) {
 	limit := func(tier string) string {
 		return "rateLimits: [{requests: 1, unit: Hour, tiers: [{name: " + tier + ", requests: 2}]}]"
 	}
+	// A client gets its tier from its API key or JWT. The second policy misspells the tier, and the third identifies no client. The
+	// fourth names a Secret that the empty cluster lacks, so its requests would fail.
 	for settings, want := range map[string]string{
 		keys + limit("premium"):                "",
 		keys + limit("premuim"):                "the tier premuim of rateLimits[0] has no effect, because no source",

@@ -29,7 +29,7 @@ type Manifest struct {
 }
 
 func writeBackup(w io.Writer, s *State, now time.Time) (Manifest, error) {
-	if s.about.Epoch == 0 {
+	if s.about.Epoch == 0 { // the region has not been created yet
 		return Manifest{}, ErrNotFounded
 	}
 	m := Manifest{
@@ -169,7 +169,7 @@ func (s *State) resetForNewEpoch(opts OfflineOptions) error {
 		clear(s.allAckedAt)
 	}
 	s.about.NeedsEpoch, s.about.ObjectsSuspect = true, true
-	s.ring, s.ringSize = nil, 0
+	s.ring, s.ringSize = nil, 0 // drop the recent deltas, from which streams resume
 	return nil
 }
 

@@ -36,7 +36,7 @@ func (m *MarkBallot) audit() (target, detail string) {
 		details = append(details, fmt.Sprintf("to end, %s: %s", m.End.Outcome, m.End.Reason))
 	}
 	if len(details) == 0 {
-		return "", ""
+		return "", "" // mere progress is not audited
 	}
 	return drillKey(m.Drill).String(), strings.Join(details, ", ")
 }
@@ -64,7 +64,7 @@ func (m *MarkBallot) validate() error {
 func (m *MarkBallot) apply(c *change) (any, error) {
 	ballot := catalog.Ballot{Drill: m.Drill, Region: c.about.Region}
 	var drill catalog.Drill
-	hasDrill := c.readSpec(drillKey(m.Drill), &drill)
+	hasDrill := c.readSpec(drillKey(m.Drill), &drill) // drill stays zero if this region has not stored it yet
 	if !c.readSpec(c.ballotKey(m.Drill), &ballot) {
 		if m.End == nil {
 			return nil, ErrNotFound.withf("region %s has no ballot for drill %s", c.about.Region, m.Drill)

@@ -226,7 +226,7 @@ func (l *voterLoop) candidates() ([]Candidate, map[string]catalog.Replica, uint6
 		}
 	})
 	if len(replicas) == 0 || index == 0 {
-		return nil, nil, 0, ErrNotFounded // no replica counts as removed before Found is applied
+		return nil, nil, 0, ErrNotFounded // the region's creation is not applied yet, so every server would look unregistered
 	}
 	var out []Candidate
 	members := map[string]bool{}

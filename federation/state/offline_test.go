@@ -60,13 +60,14 @@ func TestRecoverAfterQuorumLoss(t *testing.T) {
 	if err := b.Health(); len(err) == 0 {
 		t.Fatal("Health does not report the missing epoch")
 	}
-	r.writeService(5)
+	r.writeService(5) // a sixth service: local writes need no new epoch
 	b.Read(func(s *State) {
 		if len(s.Sets()) != 6 || len(s.Replicas()) != 1 || s.Replica("b") == nil || len(s.Tokens()) != 0 {
 			t.Errorf("got %d sets, %d replicas and %d tokens, want all 6 sets, only replica b and no token",
 				len(s.Sets()), len(s.Replicas()), len(s.Tokens()))
 		}
 	})
+	// The region issues itself the epoch after its first. Founder and Attempt only identify this recovery, so any values work.
 	issued, err := Value[Issued](r.do(&NextEpoch{Region: "us-west", Founder: "fb", Attempt: "1"}))
 	if err != nil {
 		t.Fatal(err)
@@ -111,7 +112,7 @@ func TestRecoverIfLostRefusesLiveQuorum(t *testing.T) {
 
 // Recover fails on an empty directory, and for a replica that the stored state does not list.
 func TestRecoveryNeedsAState(t *testing.T) {
-	if _, err := Recover(t.TempDir(), OfflineOptions{RaftID: "a.da"}); err == nil {
+	if _, err := Recover(t.TempDir(), OfflineOptions{RaftID: "a.da"}); err == nil { // a Raft ID is NAME.DISK
 		t.Fatal("an empty directory was recovered")
 	}
 	r := newTestRegion(t, nil)
@@ -121,21 +122,21 @@ func TestRecoveryNeedsAState(t *testing.T) {
 		t.Fatal("a replica that is not registered recovered the region")
 	}
 	r.start("a", noBootstrap) // the failed recovery has changed nothing
-	r.writeService(0)
+	r.writeService(0)         // fails the test unless the region can commit a service
 }
 
 // The backup has two services, a token and a policy. It is restored, without its objects, as the new replica n. A directory in
 // use and a truncated archive are refused.
 func TestBackupRestoresARegionOnANewMachine(t *testing.T) {
 	r := newTestRegion(t, nil)
-	startSingleReplica(t, r, withSnapshots(2))
+	startSingleReplica(t, r, withSnapshots(2)) // replica a of us-west writes one service for each snapshot
 	var archive bytes.Buffer
 	m, err := r.nodes["a"].Backup(context.Background(), &archive)
 	if err != nil || m.Region != "us-west" || m.Index == 0 {
 		t.Fatalf("got %+v, %v; want the manifest of us-west with a log index", m, err)
 	}
 	fresh := replica("n", "west-1")
-	opts := OfflineOptions{RaftID: "n.dn", Replica: &fresh, DropObjects: true}
+	opts := OfflineOptions{RaftID: "n.dn", Replica: &fresh, DropObjects: true} // a Raft ID is NAME.DISK
 	if _, err := Restore(r.dirs["a"], bytes.NewReader(archive.Bytes()), opts); !errors.Is(err, ErrFounded) {
 		t.Fatalf("a directory in use was overwritten: %v", err)
 	}
@@ -157,7 +158,7 @@ func TestBackupRestoresARegionOnANewMachine(t *testing.T) {
 			t.Errorf("got %+v, want 2 sets, 1 replica, no tokens or objects, and a region that waits for objects and an epoch", about)
 		}
 	})
-	r.writeService(2)
+	r.writeService(2) // the third service
 	r.do(&SetEpoch{Epoch: 2})
 	r.stop("n")
 	r.awaitServices(r.start("n", noBootstrap), 3)
@@ -367,7 +368,7 @@ func TestWatchedStableRetriesOnFullDisk(t *testing.T) {
 	if err := w.SetUint64([]byte("CurrentTerm"), 3); err != nil {
 		t.Fatal(err)
 	}
-	if got := tracker.list(); len(got) != 1 || !errors.Is(got[0], full) {
+	if got := tracker.list(); len(got) != 1 || !errors.Is(got[0], full) { // failures of the same operation share one entry
 		t.Errorf("expected the two failures to show, found %v", got)
 	}
 	now = now.Add(diskErrorRetention)

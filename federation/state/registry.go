@@ -120,7 +120,7 @@ const TrustProtocol = 8
 const SidecarProtocol = 12
 
 // versionOf returns the protocol that a command requires. Most require protocol 1. A newer
-// command requires more, as does an old command with a newer field set.
+// command, or an old one with a newer field, either has a requiredProtocol method or is listed here.
 func versionOf(cmd Command) int {
 	if f, ok := cmd.(interface{ requiredProtocol() int }); ok {
 		return f.requiredProtocol()

@@ -11,7 +11,7 @@ import (
 )
 
 // trackedStream wraps Raft's network layer and remembers its open connections. The [Node] closes them at shutdown, because
-// hashicorp/raft leaves incoming connections open, and while its disk hangs, so that the other replicas treat it as crashed.
+// hashicorp/raft leaves incoming ones open. It also closes them while its disk hangs, so that other replicas treat it as crashed.
 type trackedStream struct {
 	raft.StreamLayer
 	mu        sync.Mutex

@@ -236,7 +236,7 @@ func (s *Source) waitForSync(ctx context.Context) bool {
 	}
 	limited, cancel := context.WithTimeout(ctx, optionalSyncTimeout)
 	defer cancel()
-	return allSynced(limited, s.optional) || ctx.Err() == nil
+	return allSynced(limited, s.optional) || ctx.Err() == nil // the timeout alone is no failure
 }
 
 func allSynced(ctx context.Context, handlers []cache.DoneChecker) bool {

@@ -59,7 +59,7 @@ type Result struct {
 
 // Plan returns the problems of both clusters and, if none is an error, the steps that Run would take. It changes nothing.
 func (j *Join) Plan(ctx context.Context) (problems []*pb.Problem, steps []string) {
-	purposes := []Purpose{ToJoin}
+	purposes := []Purpose{ToJoin} // the purposes select which of the user's permissions Look checks
 	existing := Installed(ctx, j.Cluster)
 	if (j.Wanted.Install && !existing.Installed) || j.Wanted.changesNetwork(&existing) {
 		purposes = append(purposes, ToInstall)
@@ -73,7 +73,7 @@ func (j *Join) Plan(ctx context.Context) (problems []*pb.Problem, steps []string
 			purposes = append(purposes, ToInstallCNI)
 		}
 	}
-	to := Look(ctx, j.To, ToAsk)
+	to := Look(ctx, j.To, ToAsk) // collects the facts of the member cluster, which is only queried
 	joining := Look(ctx, j.Cluster, purposes...)
 	problems = Preflight(&joining, &to, j.Wanted)
 	if slices.Contains(purposes, ToInstall) && joining.Unreachable == "" && !j.SkipSchedulingCheck {
@@ -115,7 +115,7 @@ func (j *Join) Run(ctx context.Context) (Result, error) {
 	var joining, to Facts
 	wasLinked := true // until a step turns out to be needed
 	err := poll(ctx, func(ctx context.Context) (string, error) {
-		joining, to = Again(ctx, j.Cluster), Again(ctx, j.To)
+		joining, to = Again(ctx, j.Cluster), Again(ctx, j.To) // Again collects only the facts that change during a join
 		// Volumes of an earlier installation may hold another region. That is no error for clusters that are already linked.
 		if err := joining.overriddenByVolumes(); err != nil && !wasLinked {
 			return "", err

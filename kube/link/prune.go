@@ -78,7 +78,7 @@ func (l Leftover) delete(ctx context.Context, c *laptop.Cluster) error {
 }
 
 // Leftovers finds what [Prune] would delete. Objects that were applied by other means are never
-// among them, and a paused installation keeps its load balancers with their addresses.
+// among them, and a paused installation (zero replicas) keeps its load balancers with their addresses.
 func Leftovers(ctx context.Context, c *laptop.Cluster, manifests []byte) ([]Leftover, error) {
 	wanted, err := Objects(manifests)
 	if err != nil {
@@ -127,7 +127,7 @@ func Prune(ctx context.Context, c *laptop.Cluster, manifests []byte, progress fu
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(leftovers, func(l Leftover) bool { return !l.is("ServiceMonitor") }) {
+	if slices.ContainsFunc(leftovers, func(l Leftover) bool { return !l.is("ServiceMonitor") }) { // no pod needs a ServiceMonitor
 		if err := poll(ctx, func(ctx context.Context) (string, error) { return balancersInUse(ctx, c, progress) }, progress); err != nil {
 			return err
 		}
@@ -137,7 +137,7 @@ func Prune(ctx context.Context, c *laptop.Cluster, manifests []byte, progress fu
 			return fmt.Errorf("context %s is installed, but an unused object stays: %w", c.Context, err)
 		}
 		progress("deleted " + l.String() + ", which is no longer used")
-		if l.is("Deployment") {
+		if l.is("Deployment") { // the gateways must drain before their Service is deleted
 			if err := awaitDrained(ctx, c, progress); err != nil {
 				return err
 			}
@@ -152,7 +152,7 @@ func Prune(ctx context.Context, c *laptop.Cluster, manifests []byte, progress fu
 
 // balancersInUse says which pod still uses load balancers that are to be deleted.
 func balancersInUse(ctx context.Context, c *laptop.Cluster, progress func(string)) (string, error) {
-	f := Again(ctx, c)
+	f := Again(ctx, c) // the cluster's current facts
 	if f.Unreachable != "" {
 		return "the API server: " + f.Unreachable, nil
 	}
@@ -171,7 +171,7 @@ func balancersInUse(ctx context.Context, c *laptop.Cluster, progress func(string
 func unusedDisks(ctx context.Context, c *laptop.Cluster) (names []string) {
 	claims, err := c.Core.CoreV1().PersistentVolumeClaims(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: laptop.Selector})
 	replicas := Installed(ctx, c).Replicas
-	if err != nil || replicas == 0 {
+	if err != nil || replicas == 0 { // a paused installation needs its disks again
 		return nil
 	}
 	for _, claim := range claims.Items {

@@ -64,7 +64,7 @@ func TestInviterPlan(t *testing.T) {
 			input: planInput{replicas: 3, waiting: []waiter{invited(1, noon)}, members: alive("federator-0")},
 			want:  []step{{action: deleteToken, pod: "federator-1", secretUID: "s"}},
 		},
-		"a token from another source is kept": {
+		"a token from another source is kept": { // such a token has no known expiry
 			input: planInput{replicas: 3, waiting: []waiter{invited(1, time.Time{})}, members: alive("federator-0")},
 			want:  nil,
 		},
@@ -74,7 +74,7 @@ func TestInviterPlan(t *testing.T) {
 		},
 		"the StatefulSet is missing": {
 			input: planInput{
-				replicas:         -1,
+				replicas:         -1, // unknown, so no pod counts as scaled away
 				waiting:          []waiter{waitingPod(1)},
 				members:          append(alive("federator-0"), dead("federator-7")...),
 				unreachableSince: downForTwoMinutes("federator-7"),
@@ -143,6 +143,7 @@ func TestInviterPlan(t *testing.T) {
 	}
 }
 
+// Only live pods of the StatefulSet "federator" count, so host and other-0 do not. Ordinals are compared as numbers.
 func TestActingMemberHasLowestLiveOrdinal(t *testing.T) {
 	for _, test := range []struct {
 		want    string

@@ -42,7 +42,7 @@ func TestHostileRequestsAreRefusedBeforeTheBackendSeesThem(t *testing.T) {
 		"control characters in build":    func(req *pb.EnrollRequest) { req.Replica.Build = "\x1b[2J" },
 		"huge address":                   func(req *pb.EnrollRequest) { req.Replica.PeerAddress = strings.Repeat("a", 9999) + ":1" },
 		"no recipient":                   func(req *pb.EnrollRequest) { req.Replica.Recipient = "age1nonsense" },
-		"minimum protocol above maximum": func(req *pb.EnrollRequest) { req.Replica.MinProtocol = 7 },
+		"minimum protocol above maximum": func(req *pb.EnrollRequest) { req.Replica.MinProtocol = 7 }, // the maximum is 1
 	}
 	for name, change := range tests {
 		req := validRequest()
@@ -66,6 +66,7 @@ func TestHostileRequestsAreRefusedBeforeTheBackendSeesThem(t *testing.T) {
 	}
 }
 
+// An address may make a burst of 60 calls (callsBurst), so one of 200 calls at the same instant must be refused.
 func TestServerRateLimitsEachAddress(t *testing.T) {
 	now := time.Now() // the clock does not advance
 	w := newWorld(t, func() time.Time { return now })

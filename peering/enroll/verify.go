@@ -45,6 +45,7 @@ func (p *serverVerifier) verify(resp *pb.EnrollResponse, r Request) (*Result, er
 	}, nil
 }
 
+// checkCertificates checks the replica's certificate or, if the replica is to create its region (Founding), the region's new CA.
 func (p *serverVerifier) checkCertificates(trust *identity.Verifier, resp *pb.EnrollResponse, r Request) error {
 	if !resp.GetFounding() {
 		id := identity.ReplicaID(p.pins.TrustDomain, r.Replica.Region, r.Replica.Name)

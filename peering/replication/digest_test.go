@@ -26,6 +26,7 @@ func TestDigestEqualsThatOfAReceiver(t *testing.T) {
 		sent, _ := sender.View.Snapshot("eu")
 		received := catalog.Snapshot{Region: "eu", Version: sent.Version}
 		for i := range sent.Records {
+			// A random record may be invalid. Such a record is never sent, and adds nothing to the digest.
 			if r, err := publishedFromPB("eu", overWire(t, RecordToPB(&sent.Records[i]))); err == nil {
 				received.Records = append(received.Records, r)
 			}

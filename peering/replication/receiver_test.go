@@ -106,14 +106,14 @@ func mutate(t *rapid.T, o *origin) {
 }
 
 // A follower reads several streams whose events are lost, repeated and reordered at random. Its version must never go back, and
-// encoded intact stream at the end must leave it with exactly the origin's state.
+// an intact stream at the end must leave it with exactly the origin's state.
 func TestReceiverConvergesDespiteLossRepetitionAndReordering(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := newOrigin("eu", 1)
 		f := newFollower()
 		for range rapid.IntRange(1, 12).Draw(t, "sessions") {
 			f.connect("eu")
-			w, recorded := newWatch(t, o, f.Version("eu"), f.full)
+			w, recorded := newWatch(t, o, f.Version("eu"), f.full) // f.full requests a snapshot after a gap
 			must(w.hello())
 			for range rapid.IntRange(0, 8).Draw(t, "changes") {
 				mutate(t, o)
@@ -195,7 +195,7 @@ func TestHigherEpochTakesEffectOnlyWithItsCompleteSnapshot(t *testing.T) {
 		t.Fatal("a delta of the new epoch was accepted before its snapshot")
 	}
 	replay(4)
-	if f.Version("eu") != (catalog.Version{Epoch: 2, Seq: 2}) {
+	if f.Version("eu") != (catalog.Version{Epoch: 2, Seq: 2}) { // an epoch begins at sequence 1, and api was one change
 		t.Fatalf("the complete snapshot did not take effect: %s", f.Version("eu"))
 	}
 }
@@ -246,11 +246,14 @@ func TestReceiverRejectsProtocolViolations(t *testing.T) {
 		"checksum":           {[]*pb.WatchEvent{hello, begin(1), chunk, end(1)}, "checksum differs"},
 		"another's chunk":    {[]*pb.WatchEvent{hello, begin(1), earlierChunk}, "chunk of the snapshot at 3.3 came within the one at 3.4"},
 		"another's end":      {[]*pb.WatchEvent{hello, begin(0), earlierEnd}, "snapshot at 3.3 ended within the one at 3.4"},
-		"gap":                {[]*pb.WatchEvent{hello, delta}, "does not follow"},
-		"silent loss":        {[]*pb.WatchEvent{hello, beat}, "does not follow"},
-		"removed":            {[]*pb.WatchEvent{removed}, "epoch 7 was removed"},
-		"removed epoch":      {[]*pb.WatchEvent{hello, begin(1), beatOfRemovedEpoch}, `epoch 9 of region "eu" was removed`},
-		"a later epoch":      {[]*pb.WatchEvent{hello, beatOfRemovedEpoch}, "does not follow"},
+
+		// Outside a snapshot, a delta or heartbeat at 3.4 shows that the receiver has missed changes. So does a heartbeat of epoch
+		// 9, whose removal is therefore noticed only within a snapshot.
+		"gap":           {[]*pb.WatchEvent{hello, delta}, "does not follow"},
+		"silent loss":   {[]*pb.WatchEvent{hello, beat}, "does not follow"},
+		"removed":       {[]*pb.WatchEvent{removed}, "epoch 7 was removed"},
+		"removed epoch": {[]*pb.WatchEvent{hello, begin(1), beatOfRemovedEpoch}, `epoch 9 of region "eu" was removed`},
+		"a later epoch": {[]*pb.WatchEvent{hello, beatOfRemovedEpoch}, "does not follow"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			recv := &receiver{region: "eu", held: catalog.Version{Epoch: 2, Seq: 1}, removed: func(e uint64) bool { return e == 9 }}
@@ -316,6 +319,7 @@ func TestWatchSendsOversizedDeltaAsSnapshot(t *testing.T) {
 	w, recorded := newWatch(t, o, o.Version("eu"), allowDeltas)
 	must(w.hello())
 	o.publish(sets)
+	// Give the follower the origin's empty state from before that change, and connect again so that its receiver starts there.
 	must(f.model.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 1}}, time.Time{}))
 	f.connect("eu")
 	must(w.catchUp(context.Background()))

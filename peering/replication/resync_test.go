@@ -46,10 +46,11 @@ func TestResyncLeavesTheSameStateAsAReset(t *testing.T) {
 		plain.Forget("eu")
 		for range rapid.IntRange(1, 6).Draw(rt, "snapshots") {
 			seq := 2 * rapid.IntRange(1, 10).Draw(rt, "seq") // odd numbers are for changes that only the view gets
+			// Each of four services is absent (0), or has one of two different endpoints (1 or 2).
 			contents := rapid.SliceOfN(rapid.IntRange(0, 2), 4, 4).Draw(rt, "contents")
 			must(fast.resync(snapshotOf(seq, contents...)))
 			must(plain.Reset(snapshotOf(seq, contents...)))
-			switch rapid.IntRange(0, 4).Draw(rt, "then") {
+			switch rapid.IntRange(0, 4).Draw(rt, "then") { // 3 and 4 leave the cache's writes pending
 			case 0, 1:
 				must(fast.Cache.Flush())
 			case 2: // the cache falls behind the view

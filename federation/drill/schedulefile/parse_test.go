@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/strictyaml"
 )
 
-const everything = `# practice
+const fileWithEveryField = `# practice
 kind: DrillSchedule
 name: tuesdays
 spec:
@@ -40,7 +40,8 @@ name: plain
 spec: {at: ["03:00"], kind: isolate, scope: {region: us-west}, shape: {hold: 1m}}
 `
 
-// The file has a schedule that sets every field, an empty document, and a minimal schedule.
+// want repeats the values of fileWithEveryField. That file has a schedule that sets every field (from line 2), an empty document,
+// and a minimal schedule (from line 23).
 func TestSchedulesFileIsRead(t *testing.T) {
 	low, high := -1.0, 0.5
 	want := []Named{
@@ -58,7 +59,7 @@ func TestSchedulesFileIsRead(t *testing.T) {
 				Return: catalog.Duration(90 * time.Second),
 			},
 			Objective: catalog.Duration(5 * time.Second),
-			// The error increase is stored in hundredths of a percent.
+			// The error increase is stored in hundredths of a percent, so the file's 0.5 becomes 50.
 			Calls: catalog.CallBudget{MaxErrorIncreasePercent: 50, MaxLatencyIncreasePercent: 40, RecordOnly: true},
 			Alarms: []catalog.Alarm{{Name: "door", URL: "https://shop.example/healthz"},
 				{Name: "errors", Query: "rate(errors[1m])", Prometheus: "http://prometheus:9090", Min: &low, Max: &high}},
@@ -70,7 +71,7 @@ func TestSchedulesFileIsRead(t *testing.T) {
 			Shape: catalog.Shape{Hold: catalog.Duration(time.Minute)},
 		}},
 	}
-	got, err := Parse([]byte(everything))
+	got, err := Parse([]byte(fileWithEveryField))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -221,7 +222,7 @@ func TestSchedulesFileIsBounded(t *testing.T) {
 
 // Parse returns either an error, or at least one schedule with a valid name and line number.
 func FuzzParse(f *testing.F) {
-	f.Add([]byte(everything))
+	f.Add([]byte(fileWithEveryField))
 	f.Add([]byte("kind: DrillSchedule\nname: a\nspec: {at: [1], scope: {service: a/b, <<: *x}, alarms: [{min: .inf}]}\n---\n- &x [*x]\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		got, err := Parse(data)

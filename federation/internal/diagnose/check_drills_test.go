@@ -60,7 +60,7 @@ func TestCheckReportsDrills(t *testing.T) {
 			drills: drillOf(func(d *catalog.DrillView) { d.End = end }),
 			want:   []finding{{Severity: "warning", Code: "drill-aborted"}},
 		},
-		"an old abort": {
+		"an old abort": { // an abort is reported for one hour
 			drills: drillOf(func(d *catalog.DrillView) {
 				d.State = catalog.DrillEnded
 				d.Outcome = catalog.OutcomeAborted

@@ -23,6 +23,7 @@ var (
 // checkTrust compares this replica's trust list with the one that the authority region publishes.
 func (v *View) checkTrust() []feature.Problem {
 	p := feature.Problem{Severity: severe, Code: codeTrustList, Subject: "trust list of " + v.Self.Name}
+	// A revocation with an ID or a serial number affects only one identity or certificate, and not the whole region.
 	revokesRegion := func(r identity.Revocation) bool { return r.Region == v.Self.Region && r.ID == "" && r.Serial == "" }
 	switch {
 	case v.Trust.Sequence == 0:

@@ -46,9 +46,9 @@ func (d *Reconciler) RetirePolicies(ctx context.Context) error {
 			clusters[c.Name] = true
 		}
 	})
-	for _, o := range d.Members.Catalog.ForeignClusterObjects() {
+	for _, o := range d.Members.Catalog.ForeignClusterObjects() { // their writer does not own their cluster
 		cluster, _, _ := strings.Cut(o.Name, "/")
-		region := o.Version.Region
+		region := o.Version.Region // the writer
 		clusterRemoved := region == d.Members.Self.Region && !clusters[cluster]
 		regionRemoved := about.Authority && !slices.Contains(members, region)
 		if !clusterRemoved && !regionRemoved {

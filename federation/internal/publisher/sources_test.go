@@ -257,10 +257,10 @@ func TestDrainingByGossipIsReversible(t *testing.T) {
 			p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", published)))
 			p.reconcile(t.Context())
 			p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Draining)))
-			p.emitKnownHealth(everything())
+			p.emitKnownHealth(everything()) // gossips the source's health where the catalog lacks it
 			p.Catalog.SetProbed(setOf("kube", "a").SetKey, map[string]catalog.Health{"e0": catalog.Healthy})
 			expectHealth(t, p, "a", catalog.Draining)
-			p.Catalog.SetProbed(setOf("kube", "a").SetKey, nil)
+			p.Catalog.SetProbed(setOf("kube", "a").SetKey, nil) // discards the probe's result
 			p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
 			expectHealth(t, p, "a", catalog.Healthy)
 		})
@@ -302,13 +302,13 @@ func TestLateChangeOfFormerOwnerIsCorrectedBySource(t *testing.T) {
 	p, _, gossip := publisherOfSources(t, "kube")
 	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
 	p.reconcile(t.Context())
-	p.owned.term = 2 * termStep
+	p.owned.term = 2 * termStep    // the term of the second lease, which is above the former owner's interimTerm
 	p.gossiped.sentAt = time.Now() // so that the fold, which fails here, does not gossip everything again
 	late := catalog.HealthChange{Service: serviceName("a"), Endpoint: "e1", Health: catalog.Unhealthy,
 		Version: catalog.HealthVersion{Epoch: 1, Term: interimTerm, Seq: 7}}
 	p.Catalog.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: []catalog.HealthChange{late}}, time.Now())
 	expectHealth(t, p, "a", catalog.Healthy, catalog.Unhealthy)
-	p.fold(t.Context())
+	p.fold(t.Context()) // the periodic write of health, at which the owner corrects e1, the second endpoint
 	expectGossiped(t, gossip, endpointHealth{"e1", catalog.Healthy})
 	expectHealth(t, p, "a", catalog.Healthy, catalog.Healthy)
 }
@@ -318,8 +318,8 @@ func TestLateChangeOfFormerOwnerIsCorrectedBySource(t *testing.T) {
 func TestLateChangeOfFormerOwnerIsCorrectedByProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, c := publisherOf(t, clusterSize{services: 1, endpoints: 2}, &fakeLedger{})
-		p.owned.term = 2 * termStep
-		p.retarget(everything()) // the probes start from the catalog's health
+		p.owned.term = 2 * termStep // the term of the second lease, which is above the former owner's interimTerm
+		p.retarget(everything())    // the probes start from the catalog's health
 		late := healthChange("e1", catalog.Unhealthy)
 		late[0].Version = catalog.HealthVersion{Epoch: 1, Term: interimTerm, Seq: 7}
 		c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: late}, time.Now())

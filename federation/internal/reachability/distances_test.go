@@ -29,19 +29,19 @@ func TestDistanceFilterPublishesLastingChanges(t *testing.T) {
 		},
 		"nothing is measured yet": {regions: all, after: never},
 		"as published":            {published: baseline, measured: baseline, regions: all, after: never},
-		"noise": {
+		"noise": { // both change by about a sixth
 			published: baseline,
 			measured:  latencies{"a": 93 * ms, "b": 101 * ms},
 			regions:   all,
 			after:     never,
 		},
-		"b is a quarter nearer": {
+		"b is a quarter nearer": { // only a decrease by more than a third is published at once
 			published: baseline,
 			measured:  latencies{"a": 80 * ms, "b": 90 * ms},
 			regions:   all,
 			after:     changePublishDelay,
 		},
-		"a and b swap ranks": {
+		"a and b swap ranks": { // the swap needs a's increase, which has to last
 			published: baseline,
 			measured:  latencies{"a": 119 * ms, "b": 94 * ms},
 			regions:   all,
@@ -70,7 +70,8 @@ func TestDistanceFilterPublishesLastingChanges(t *testing.T) {
 	}
 }
 
-// Congestion only adds latency. So a shorter measurement proves the published value wrong, and a longer one has to last first.
+// Congestion only adds latency. So a shorter measurement is published at once, if it changes the order of the regions or takes
+// a third off a latency. A longer one has to last first. Due returns the latencies, and whether to publish them now.
 func TestDistanceFilterCorrectsASlowStartAtOnce(t *testing.T) {
 	type latencies = map[string]time.Duration
 	const ms = time.Millisecond
@@ -81,17 +82,17 @@ func TestDistanceFilterCorrectsASlowStartAtOnce(t *testing.T) {
 			measured:  truth,
 			want:      truth,
 		},
-		"the error is less than a fifth": {
+		"the error is less than a fifth": { // but it changes the order
 			published: latencies{"virginia": 90 * ms, "montreal": 82 * ms, "sao-paulo": 190 * ms},
 			measured:  truth,
 			want:      truth,
 		},
-		"the order is right": {
+		"the order is right": { // but sao-paulo drops by more than a third
 			published: latencies{"virginia": 76 * ms, "montreal": 82 * ms, "sao-paulo": 900 * ms},
 			measured:  truth,
 			want:      truth,
 		},
-		"another region is congested meanwhile": {
+		"another region is congested meanwhile": { // montreal's decrease is published, and virginia's increase is not
 			latencies{"virginia": 76 * ms, "montreal": 300 * ms, "sao-paulo": 190 * ms},
 			latencies{"virginia": 500 * ms, "montreal": 82 * ms, "sao-paulo": 190 * ms}, truth,
 		},
@@ -124,6 +125,8 @@ func TestDistanceFilterIgnoresBriefCongestion(t *testing.T) {
 func TestDistanceFilterPublishesOnceForUnreachableRegion(t *testing.T) {
 	const us = time.Microsecond
 	names, measured := []string{"a", "b", "c"}, map[string]time.Duration{"b": 1950 * us, "c": 2 * us}
+	// rounded turns the published and the measured latencies into those to publish. b is just within noise (2 ms) of c, so it stays
+	// first, and pushes a from 2 µs to beyond 2 ms.
 	first := rounded(map[string]time.Duration{"a": 2 * us, "b": us}, measured, names)
 	if again := rounded(first, measured, names); differsClearly(first, again) {
 		t.Errorf("expected %v to stay, found %v", first, again)
@@ -138,6 +141,7 @@ func TestDistanceFilterIsStableForSameMeasurements(t *testing.T) {
 	}), 0, 5)
 	rapid.Check(t, func(t *rapid.T) {
 		before, measured := latencies.Draw(t, "published"), latencies.Draw(t, "measured")
+		// rounded returns the latencies to publish, and differsClearly decides whether they justify a publication.
 		first := rounded(before, measured, names)
 		if again := rounded(first, measured, names); differsClearly(first, again) {
 			t.Fatalf("with the same measurements, expected %v to stay, found %v", first, again)

@@ -62,7 +62,7 @@ func (s *Story) runDrillStep(ctx context.Context) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.As(err, &refused), onlyLate(err):
+	case errors.As(err, &refused), onlyLate(err): // a refusal or a timeout is recorded, and the scenario continues
 		s.record(measurement{what: "a drill runs", since: start, took: time.Since(start), err: err})
 		return nil
 	case err != nil:
@@ -177,7 +177,7 @@ func (s *Story) checkObjective(report *drillReport) measurement {
 	switch {
 	case asked == 0:
 		m.err = errNoLookups
-		m = m.until(report.Restored)
+		m = m.until(report.Restored) // the measurement covers the whole period without lookups
 	case late > 0:
 		m.limit = drillObjective
 		m.err = tooLate(fmt.Sprintf("%d of %d, the last after %v", late, asked, m.took.Round(time.Millisecond)))

@@ -64,6 +64,7 @@ func TestRolloutsThatHadEndedStayEndedInAnotherFederation(t *testing.T) {
 
 	// Copy all objects to a new federation.
 	for _, format := range []string{"yaml", "json"} {
+		// succeeds takes the standard input, the command line, and the texts that the output must contain.
 		exported := old.succeeds("", "get all -o "+format)
 		next := newAgent(t, builtin.Kinds())
 		next.succeeds(exported, "apply --dry-run -f -", "activebackend/shop/pay created (dry run)")

@@ -74,11 +74,12 @@ func orderOf(c *pb.ChangeCARequest) rotation.Order {
 		WithoutWorkloads: c.GetWithoutWorkloads(), StolenFor: c.GetSince().AsDuration()}
 }
 
-// permitted limits what a region other than the authority region may request. It may not skip any replica or workload.
+// permitted limits what a region other than the authority region may request. It may not skip (force) any region or workload.
 func permitted(req *pb.ForwardCAChangeRequest, authorityRegion string) error {
 	action, o := req.GetChange().GetAction(), orderOf(req.GetChange())
-	ownCA := action == taint && o.Level == rotation.Intermediate && o.Region == req.GetRegion()
-	if req.GetRegion() == authorityRegion || !o.Forces() && (action == rotate || ownCA) {
+	taintsOwnCA := action == taint && o.Level == rotation.Intermediate && o.Region == req.GetRegion()
+	allowedToAnyRegion := !o.Forces() && (action == rotate || taintsOwnCA)
+	if req.GetRegion() == authorityRegion || allowedToAnyRegion {
 		return nil
 	}
 	return failedPrecondition("region %s may only rotate keys and taint its own CA, without skipping anything; run this on a replica of the authority region %s", req.GetRegion(), authorityRegion)
@@ -96,7 +97,7 @@ func (r *Rotator) Decide(ctx context.Context, req *pb.ForwardCAChangeRequest) (*
 	rotatedBefore := r.Certs.Plan().Begun
 	change := r.changePlan
 	if c.GetAction() == takeover || c.GetAction() == taint && orderOf(c).Level == rotation.Root {
-		change = r.takeOver
+		change = r.takeOver // a tainted (compromised) root is also replaced by the spare root
 	}
 	r.deciding.Lock()
 	answer, plan, err := change(ctx, req)
@@ -104,7 +105,7 @@ func (r *Rotator) Decide(ctx context.Context, req *pb.ForwardCAChangeRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	answer.Plan = append(answer.Plan, orderOf(c).Risks()...)
+	answer.Plan = append(answer.Plan, orderOf(c).Risks()...) // answer.Plan is text for the operator, unlike the rotation plan
 	if !c.GetDryRun() && len(answer.GetPlan()) > 0 {
 		r.finishChange(ctx)
 	}
@@ -128,7 +129,7 @@ func (r *Rotator) checkRegions(c *pb.ChangeCARequest) error {
 	}
 	named := slices.Clone(c.GetWithout())
 	if c.GetRegion() != "" || c.GetAction() == taint && orderOf(c).Level == rotation.Intermediate {
-		named = append(named, c.GetRegion())
+		named = append(named, c.GetRegion()) // tainting an intermediate requires a region, so an empty name must fail below
 	}
 	for i, name := range named {
 		if !slices.Contains(known, name) || i > len(known) { // a longer list must have duplicates
@@ -196,6 +197,7 @@ func (d *draft) apply(c *pb.ChangeCARequest) ([]string, error) {
 	return nil, fmt.Errorf("expected rotate, taint of root or intermediate, takeover, set, pause, resume, csr, import or detach, found %.20q %.20q", c.GetAction(), c.GetLevel())
 }
 
+// withSettings overwrites the settings that s has. The value "none" clears the issuer or the blocked time windows.
 func withSettings(p rotation.Policy, s *pb.CASettings) rotation.Policy {
 	for field, value := range map[*time.Duration]*durationpb.Duration{
 		&p.Set.Root: s.GetRoot(), &p.Set.Intermediate: s.GetIntermediate(), &p.Set.Every: s.GetEvery(), &p.Set.Leaf: s.GetLeaf(),

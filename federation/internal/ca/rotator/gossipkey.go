@@ -62,7 +62,8 @@ func (r *Rotator) KeepKeyring(ctx context.Context) error {
 	return r.PutKeyring(ctx, local.Next(), generation)
 }
 
-// keyringGate is the [rotation.Gate] of the gossip key. Both steps wait for the regions that lack the keyring.
+// keyringGate is the [rotation.Gate] of the gossip key. Unaware delays the use of the new key, and Relying the removal
+// of the old one. Both wait for the regions that lack the keyring.
 type keyringGate []rotation.Wait
 
 func (l keyringGate) Unaware(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
@@ -73,7 +74,7 @@ func (r *Rotator) keyringGate(ctx context.Context, w rotation.World, history *ro
 	laggards := r.LaggingRegions(ctx, local)
 	for _, m := range w.Members {
 		switch {
-		case w.Plan.Version > 0 && len(m.Outdated) == 0:
+		case w.Plan.Version > 0 && len(m.Outdated) == 0: // a plan exists, and all of the region's replicas are new enough to acknowledge
 			waits = append(waits, m.Lagging(history, func(a rotation.Ack) bool { return a.Keyring < local.Version })...)
 		case slices.Contains(laggards, m.Name):
 			waits = append(waits, rotation.Wait{Region: m.Name, Why: rotation.Behind})
@@ -123,6 +124,7 @@ func (r *Rotator) followKeyring(ctx context.Context, region string, local keysto
 	case ring.Version == local.Version && (isAuthority || reflect.DeepEqual(ring, local)):
 		return nil
 	case isAuthority && !slices.ContainsFunc(ring.Keys, func(key []byte) bool { return bytes.Equal(key, local.Keys[0]) }):
+		// The keyring lacks the authority's primary key, so it comes from the other line.
 		ring = keystore.Keyring{Version: ring.Version + 1, Stage: keystore.Installing, Without: ring.Without, Keys: append(ring.Keys, newGossipKey())}
 	}
 	return r.PutKeyring(ctx, ring, generation)
@@ -190,7 +192,7 @@ func (r *Rotator) RotateKeyring(ctx context.Context, without []string) error {
 	switch {
 	case local.Version == 0:
 		return errors.New("this replica has not unsealed the gossip keys yet; try again in a few seconds, or on another replica")
-	case local.Stage != keystore.Settled:
+	case local.Stage != keystore.Settled: // a rotation is running
 		local.Version++
 		local.Without = without
 		return r.PutKeyring(ctx, local, generation)

@@ -25,7 +25,7 @@ func (r *Rotator) ProveUnsealed(ctx context.Context, candidate catalog.Replica) 
 	if !ok {
 		return errors.New("the region's certificate authority is not unsealed on the leader")
 	}
-	r.noteCandidate(candidate.Recipient)
+	r.noteCandidate(candidate.Recipient) // makes Reseal include this non-voter
 	if err := r.Reseal(ctx); err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (r *Rotator) ProveUnsealed(ctx context.Context, candidate catalog.Replica) 
 			return identity.CheckProof(nonce, answer.GetProof(), ca.Certificate)
 		case status.Code(err) != codes.FailedPrecondition:
 			return fmt.Errorf("replica %s: %w", candidate.Name, err)
-		case !wait.For(ctx, proofRetryDelay):
+		case !wait.For(ctx, proofRetryDelay): // FailedPrecondition means that the replica has not unsealed the CA yet, so retry
 			return fmt.Errorf("replica %s could not unseal in time: %w", candidate.Name, err)
 		}
 	}

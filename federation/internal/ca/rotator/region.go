@@ -21,7 +21,7 @@ func (r *Rotator) Lead() func(context.Context) error {
 	defer r.mu.Unlock()
 	r.leadsSince = time.Now()
 	return r.paced(func(ctx context.Context) error {
-		r.Certs.LearnAgreed()
+		r.Certs.LearnAgreed() // applies the trust list from the local Raft state
 		plan := r.Certs.Plan()
 		return errors.Join(r.yieldAuthority(ctx, plan), r.reconcileCA(ctx, plan), r.reconcileJWTKeys(ctx, plan),
 			r.revokeTokens(ctx, plan), r.dropSpares(ctx, plan), r.report(ctx), r.decide(ctx))
@@ -36,8 +36,8 @@ func (r *Rotator) reconcileCA(ctx context.Context, plan *rotation.Plan) error {
 	history := plan.Region(r.Members.Self.Region)
 	stored, generation, _ := r.Keystore.CA(keystore.SecretIntermediate)
 	signer, ok := r.Keystore.Signer()
-	if !ok || history == nil || !bytes.Equal(signer.Certificate.Raw, history.Active().Certificate) ||
-		generation != r.secret(keystore.SecretIntermediate).Generation {
+	signsWithActiveCA := ok && history != nil && bytes.Equal(signer.Certificate.Raw, history.Active().Certificate)
+	if !signsWithActiveCA || generation != r.secret(keystore.SecretIntermediate).Generation {
 		return nil
 	}
 	updated := stored
@@ -116,7 +116,7 @@ func (r *Rotator) revokeTokens(ctx context.Context, plan *rotation.Plan) error {
 
 // yieldAuthority gives up the registry and the root after another region has become the authority region.
 func (r *Rotator) yieldAuthority(ctx context.Context, plan *rotation.Plan) error {
-	if plan.Version == 0 || plan.Authority == r.Members.Self.Region || !r.Region.About().Authority {
+	if plan.Version == 0 || plan.Authority == r.Members.Self.Region || !r.Region.About().Authority { // version 0: no plan yet
 		return nil
 	}
 	move := &state.MoveAuthority{To: plan.Authority}

@@ -25,7 +25,7 @@ func digest(sealed []byte) []byte {
 // spare returns the encrypted key of a spare root, or nil if this region lacks it. Every region stores a copy, so that an
 // operator with the recovery key can make any region the authority region.
 func (r *Rotator) spare(k *rotation.Key) []byte {
-	if sealed := r.secret(spareName(k.ID)).Blob; bytes.Equal(digest(sealed), k.Sealed) {
+	if sealed := r.secret(spareName(k.ID)).Blob; bytes.Equal(digest(sealed), k.Sealed) { // k.Sealed is the digest in the signed plan
 		return sealed
 	}
 	return nil
@@ -44,11 +44,11 @@ func (r *Rotator) storeSpares(ctx context.Context, offered [][]byte) error {
 	return r.putSecrets(ctx, writes...)
 }
 
-// dropSpares deletes the spare keys that were replaced or used.
+// dropSpares deletes the spare keys that were replaced, or that were used and are therefore among the plan's roots.
 func (r *Rotator) dropSpares(ctx context.Context, plan *rotation.Plan) error {
 	var writes []state.SecretWrite
 	for _, k := range slices.Concat(plan.Spare.In(rotation.Removed), plan.Root.In(rotation.Active, rotation.Old, rotation.Removed)) {
-		if s := r.secret(spareName(k.ID)); s.Generation > 0 {
+		if s := r.secret(spareName(k.ID)); s.Generation > 0 { // the secret exists
 			writes = append(writes, state.SecretWrite{Name: s.Name, Expect: s.Generation, Delete: true})
 		}
 	}
