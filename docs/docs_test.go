@@ -77,6 +77,7 @@ func pages(t *testing.T) []string {
 		"../internal/xds/DESIGN.md", "../internal/sidecar/DESIGN.md", "../internal/ingress/DESIGN.md", "../kube/DESIGN.md",
 		"../federation/DESIGN.md", "../federation/REPLICATION.md", "../federation/TRUST.md", "../identity/DESIGN.md",
 		"../internal/rollout/DESIGN.md", "../internal/convert/istio/README.md", "../deploy/README.md", "example/softhsm.md", "../test/README.md",
+		"../locality/DESIGN.md", "../internal/signals/DESIGN.md", "../internal/convert/README.md", "../test/release/README.md",
 		"../test/performance/README.md", "../test/SIMULATIONS.md", "../test/conformance/README.md", "../test/lab/README.md", "../test/release/RECORD.md")
 }
 

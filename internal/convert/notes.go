@@ -91,7 +91,7 @@ func (ns *notes) report(v *value, format string, args ...any) {
 
 // keyRules say what becomes of the keys of an object that its reader has not converted.
 type keyRules struct {
-	// ignored keys have no effect on which endpoints a client gets. docs/consul.md lists them.
+	// ignored keys have no effect on which endpoints a client gets. README.md lists them.
 	ignored []string
 	// unsupported keys are reported with an explanation, unless their value is empty.
 	unsupported map[string]string

@@ -120,13 +120,13 @@ func scalarsOf(v *value) (out []*value) {
 	return out
 }
 
-// documentedIgnoreList returns the folded keys of the manual's table of ignored keys.
+// documentedIgnoreList returns the folded keys of the README's table of ignored keys.
 func documentedIgnoreList(t *testing.T) (keys []string) {
-	page, err := os.ReadFile("../../docs/consul.md")
+	page, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "### Ignored keys\n")
+	_, section, _ := strings.Cut(string(page), "## Ignored keys\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	for i, part := range strings.Split(section, "`") {
 		if i%2 == 1 {
@@ -143,7 +143,7 @@ func TestTheManualListsEveryIgnoredKey(t *testing.T) {
 	} {
 		for _, key := range rules.ignored {
 			if !slices.Contains(documented, foldKey(key)) {
-				t.Errorf("docs/consul.md does not list the ignored key %q", key)
+				t.Errorf("README.md does not list the ignored key %q", key)
 			}
 		}
 	}

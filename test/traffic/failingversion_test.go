@@ -29,7 +29,7 @@ import (
 // This file has the table of the ways in which a version can fail. In each row the stable version runs in west and
 // in east, and the canary in west. A rollout gives the canary a quarter of the requests of one client in west.
 // The version that fails does so in west only, and has no health check, so no replica knows of it.
-// docs/rollouts.md prints the same table.
+// internal/rollout/DESIGN.md prints the same table.
 
 // The names of the servers.
 const localStable, remoteStable, canaryServer = "stable", "stable in east", "canary"
@@ -316,7 +316,7 @@ func (s *failingVersionScenario) sendSteadily() {
 }
 
 func TestTheManualHasTheTableOfFailingVersions(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/rollouts.md")
+	manual, err := os.ReadFile("../../internal/rollout/DESIGN.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -326,7 +326,7 @@ func TestTheManualHasTheTableOfFailingVersions(t *testing.T) {
 			line += fmt.Sprintf(" %g %% |", 100*row.traffic[server])
 		}
 		if line += " " + row.rollout + " |"; !strings.Contains(string(manual), line) {
-			t.Errorf("docs/rollouts.md lacks the line\n%s", line)
+			t.Errorf("internal/rollout/DESIGN.md lacks the line\n%s", line)
 		}
 	}
 }
