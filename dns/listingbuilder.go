@@ -100,7 +100,7 @@ func (b *listingBuilder) addPorts(resolve func(port uint16) locality.Resolution)
 		b.exposed = b.exposedPorts(ports)
 		b.addLocalities(&res)
 	}
-	if b.key.qtype != typeSRV || b.service.Headless || len(b.service.Versions) == 0 { // one resolution serves all ports
+	if b.key.qtype != typeSRV || b.service.Headless || len(b.service.Versions) == 0 { // no port has its own traffic split
 		add(0, ports...)
 		return
 	}
@@ -151,7 +151,7 @@ func (b *listingBuilder) addLocalities(res *locality.Resolution) {
 	for i := 0; !b.key.active && i < len(res.Priorities) && len(b.records) < maxRecords; i++ {
 		standsBy := false
 		for j := range res.Priorities[i].Localities {
-			if l := &res.Priorities[i].Localities[j]; l.Weight == 0 {
+			if l := &res.Priorities[i].Localities[j]; l.Weight == 0 { // on standby; Configured is its share regardless of health
 				standsBy = b.addLocality(priority, l, max(1, l.Configured)) || standsBy
 			}
 		}
@@ -165,7 +165,7 @@ func (b *listingBuilder) addLocalities(res *locality.Resolution) {
 func (b *listingBuilder) addLocality(priority uint16, l *locality.Locality, weight uint32) bool {
 	candidates, total := b.candidates(l)
 	if len(candidates) == 0 {
-		return total > 0
+		return total > 0 // endpoints may serve, but none has the queried port or address family
 	}
 	counters := b.tallyIndex.counterIDs(b.service.Name, l) // they count answers for drill reports
 	group, first := len(b.groups), len(b.records)          // the indexes of this locality's group and first record

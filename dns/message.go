@@ -52,8 +52,8 @@ func (w *worker) answerUnusual(packet []byte, p peer, out []byte) []byte {
 		w.stats.dropped.Add(1)
 		return out
 	}
-	m, ok := decode(packet)
-	if ok {
+	m, wellFormed := decode(packet)
+	if wellFormed {
 		return w.answerMessage(m, p, out)
 	}
 	if opt := m.IsEdns0(); opt != nil {
@@ -64,7 +64,7 @@ func (w *worker) answerUnusual(packet []byte, p peer, out []byte) []byte {
 	if w.q.question == nil { // scan could not read the question, so the response does not repeat it
 		m.Question = nil
 	}
-	return w.reject(m, w.q.rcode(m, false), p, out)
+	return w.reject(m, w.q.rcode(m, wellFormed), p, out)
 }
 
 // answerMessage appends the response to a well-formed message.

@@ -147,12 +147,13 @@ func (w *worker) resolvePublic(snapshot *snapshot, p peer, n relativeName) {
 	case qtype == typeNS && isApex:
 		w.publicNameServers()
 	case service != nil && (qtype == typeA || qtype == typeAAAA):
-		client := snapshot.clients.locate(w.q.ecs.prefix, p.from, true)
+		const isResolver = true
+		client := snapshot.clients.locate(w.q.ecs.prefix, p.from, isResolver)
 		client.shared = true
 		w.scope = client.scope
 		w.service(snapshot, node{kind: nodeService, service: service}, client)
 	}
-	if w.an == 0 && w.flags&flagTC == 0 {
+	if w.an == 0 && w.flags&flagTC == 0 { // an empty answer has the SOA in its authority section, for negative caching
 		w.ns++
 		w.out = w.s.appendSOA(w.out, zoneAt, zoneAt)
 	}

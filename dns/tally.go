@@ -334,25 +334,25 @@ func sum(all []*stats, id int) (n uint64) {
 // The answer's localities are found where it came from: a prepared listing, a headless service's table, or the random picks.
 func (w *worker) tally(name node, t *table) {
 	st := w.stats
-	if name.kind == nodeEndpoint || name.pin != 0 {
+	if name.kind == nodeEndpoint || name.pin != 0 { // the name selects one endpoint or one region
 		st.explicit.Add(1)
 		return
 	}
-	expectsRecords := true
+	hasRecords, expectsRecords := w.an > 0, true
 	switch qtype := w.q.qtype; {
 	case qtype == typeSRV:
 		expectsRecords = len(name.service.service.Ports) > 0
 	case name.kind != nodeService || qtype != typeA && qtype != typeAAAA:
 		return
 	default:
-		expectsRecords = w.an > 0 || name.service.expects(qtype)
+		expectsRecords = hasRecords || name.service.expects(qtype)
 	}
 	switch {
-	case w.an > 0 && (w.q.qtype == typeSRV || name.active):
+	case hasRecords && (w.q.qtype == typeSRV || name.active): // SRV queries and names below active.ZONE get a prepared listing
 		st.countAnswer(w.listed)
-	case w.an > 0 && t.all != nil: // a headless service
+	case hasRecords && t.all != nil: // a headless service
 		st.countAnswer(t.counters[familyIndex(w.q.qtype)])
-	case w.an > 0:
+	case hasRecords:
 		st.countAnswer(w.picks.counters[:w.picks.counterCount])
 	default:
 		st.withoutEndpoints.Add(1)

@@ -112,7 +112,7 @@ func (s *Server) findBelow(n relativeName, count int, pin tableKey) node {
 		return emptyIf(s.index.has(n.label(0)))
 	}
 	p := s.index.find(n.q.name[n.q.starts[count-2]:n.q.starts[count]])
-	if p == nil || p.absent {
+	if p == nil || p.absent { // a headless service without a ready endpoint has no names
 		return node{}
 	}
 	found := node{kind: nodeService, service: p, pin: pin}
@@ -122,7 +122,7 @@ func (s *Server) findBelow(n relativeName, count int, pin tableKey) node {
 	if label := n.label(count - 3); label[0] == '_' {
 		return found.withPort(n, count-2)
 	}
-	if pin != 0 {
+	if pin != 0 { // endpoints have no names below REGION.region
 		return node{}
 	}
 	if p.service.Headless {
@@ -224,7 +224,7 @@ func (d *node) anyEndpoint(ok func(b *catalog.Backend, i int) bool) bool {
 			e := &b.Set.Endpoints[j]
 			named := e.Address.Unmap().WithZone("") == d.address
 			if s.Headless {
-				named = endpointLabel(s, e) == string(d.label) && !b.Closed(j)
+				named = endpointLabel(s, e) == string(d.label) && !b.Closed(j) // a closed endpoint is not ready, or is terminating
 			}
 			if named && ok(b, j) {
 				return true

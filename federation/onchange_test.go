@@ -11,7 +11,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// Each step makes a change, polls three times, and wantIncrease how often the task ran. The task returns deadline and failure.
+// Each step makes a change, polls three times, and counts how often the task ran. The task runs again when its inputs change,
+// after it has failed, and at the deadline that it has returned.
 func TestOnChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var inputs objectInputs

@@ -67,6 +67,7 @@ func TestCatchUpMakesReadsLinearizable(t *testing.T) {
 	}
 	// Only one of three voters remains.
 	_ = all[0].stop()
+	// The limit starts at three seconds, and doubles if the machine is too slow. The attempts need no name.
 	retryIfTooSlow(t, "", 3*time.Second, func(t *testing.T, _ string, limit time.Duration) (why string) {
 		short, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()

@@ -323,12 +323,13 @@ func TestRegionIsRestoredOnANewMachineUnderAHigherEpoch(t *testing.T) {
 	checkout := catalog.ServiceName{Namespace: "shop", Name: "checkout"}
 	await.True(t, waitTimeout, "the endpoints of the new machine's services file", func() bool {
 		s := west.catalog.Service(checkout)
+		// Backends are ordered by region, so that of eu-central comes first.
 		return s != nil && len(s.Backends) == 2 && s.Backends[0].Set.Endpoints[0].Address.String() == "127.0.0.22"
 	})
 	if got := restored.members.Of("eu-central"); len(got) != 1 || got[0].Name != "z" {
 		t.Fatalf("the restored region has one replica, z; found %v", got)
 	}
-	restored.admit(t, "eu-central", "y", noServices)
+	restored.admit(t, "eu-central", "y", noServices) // the restored region must be able to admit replicas
 }
 
 // After "region recover", eu-central must move from epoch 1 to epoch 2, and us-west must still have its services.
@@ -404,6 +405,7 @@ func TestGossipKeyIsRotatedEverywhere(t *testing.T) {
 	})
 }
 
+// The audit trail names the local user who recovered the region, as uid:UID@REPLICA.
 func TestRecoverRegionIsAudited(t *testing.T) {
 	p := newPlace(t, "us-west", "a")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
@@ -419,7 +421,7 @@ func TestRecoverRegionIsAudited(t *testing.T) {
 	await.True(t, waitTimeout, "the trail says who recovered it", func() bool {
 		found := false
 		a.region.Read(func(s *state.State) {
-			for _, e := range s.Audit(0) {
+			for _, e := range s.Audit(0) { // 0 means no limit
 				found = found || e.Action == "recover" && e.Actor == fmt.Sprintf("uid:%d@a", os.Getuid())
 			}
 		})

@@ -57,6 +57,7 @@ func TestRestartSharesSetsWithRaftState(t *testing.T) {
 // DNS waits at startup for sourceKnown. After a restart, the stored services must satisfy it before the services file is read.
 func TestRestartDoesNotWaitForServicesFile(t *testing.T) {
 	t.Parallel()
+	// The replica belongs to the region west, and has one stored service.
 	r := reopen(t, startWithSnapshot(t))
 	r.publisher = publisher.New(publisher.Config{Feeds: []*publisher.Feed{{Origin: "file"}}}, nil, r.metrics) // not read yet
 	if !r.sourceKnown() {

@@ -21,7 +21,7 @@ func TestGoSPIFFEAcceptsOurCertificates(t *testing.T) {
 		ReplicaID(td, "us-west", "a"): w.replica(w.west, "a", defaultTTL).Chain(),
 		OperatorID(td, "jo"):          operator,
 	} {
-		got, _, err := x509svid.ParseAndVerify(raw[:2], bundle, x509svid.WithTime(w.now))
+		got, _, err := x509svid.ParseAndVerify(raw[:2], bundle, x509svid.WithTime(w.now)) // the leaf and its region's CA, without the root
 		must.OK(t, err)
 		if got.String() != want.String() {
 			t.Errorf("expected %s, found %s", want, got)

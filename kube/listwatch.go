@@ -165,7 +165,7 @@ func ofGatewayAPI(path string) bool {
 	return strings.HasPrefix(path, "/apis/gateway.networking.k8s.io/")
 }
 
-// lacking implements [Cluster.Lacking].
+// lacking returns since when and why a resource cannot be read although the API server responds.
 func (lw *retryingListWatch) lacking(resource string) (since time.Time, err error) {
 	lw.mu.Lock()
 	defer lw.mu.Unlock()
@@ -345,7 +345,7 @@ func (t *retryingTransport) recordResponse(request informerRequest, round uint64
 	return resp
 }
 
-// classify returns the fault that a response indicates, and whether to retry.
+// classify returns the fault that a response indicates, and whether to retry. Only a 401 is a fault that the informer sees.
 func (t *retryingTransport) classify(request informerRequest, resp *http.Response, err error) (f *fault, retry bool) {
 	now := t.clock()
 	if err != nil {

@@ -5,7 +5,7 @@
 // locality. It has four steps:
 //
 //  1. Gather. Count the endpoints of all clusters by region and zone.
-//  2. Choose. Exclude the localities that a policy forbids, that are out, evacuated or
+//  2. Choose. Exclude the localities that a policy forbids, that are out (nothing there answers), evacuated or
 //     weighted 0, or that a drill removes. An exclusion that would leave no endpoint is
 //     ignored, except for failoverRegions and a pinned name. Every replica applies them in
 //     the same order, so two regions cannot drain a service between them.
@@ -42,7 +42,7 @@
 // degraded endpoint; an evacuation only one that is not known to be dead.
 //
 // An evacuation of a zone, a cluster or one service may be partial too, and several can apply to one service
-// (evacuation.go). A hold excludes a locality whose failback is delayed, after the breakers (hold.go).
+// (evacuation.go). A failed locality stays excluded while a policy delays its failback (hold.go).
 //
 // # Splits
 //

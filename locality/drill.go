@@ -42,12 +42,12 @@ func (p *plan) admitDrill() {
 			inside.add(zone.drilled)
 		}
 	}
-	takesLastAvailable := outside.available() == 0 && inside.available() > 0
-	takesLastAlive := outside.alive() == 0 && inside.alive() > 0
+	takesLastAvailable := outside.available() == 0 && inside.available() > 0 // available is healthy or degraded
+	takesLastAlive := outside.alive() == 0 && inside.alive() > 0             // alive is not known to be dead
 	leavesEnough := outside.total > 0 && !takesLastAvailable && !takesLastAlive
 	rule := "" // the rule that forbids the drill, if any
 	switch {
-	case inside.total == 0:
+	case inside.total == 0: // the drill does not affect this service, so nothing is reported
 		p.ignoreDrill()
 		return
 	case p.in.Pin != "":

@@ -22,6 +22,7 @@ func TestEquivalentComparesOnlyOrderOfDistances(t *testing.T) {
 		"a little further": {func(c *catalog.Conditions) { c.RTT["eu-central"] = 89 * time.Millisecond }, true},
 		"another order":    {func(c *catalog.Conditions) { c.RTT["eu-central"] = 91 * time.Millisecond }, false},
 		"no longer known":  {func(c *catalog.Conditions) { delete(c.RTT, "asia-east") }, false},
+		// Distances give the order of the regions for clients in asia-east, which was unknown before.
 		"another region publishes distances": {func(c *catalog.Conditions) {
 			c.Distances = map[string]map[string]time.Duration{"asia-east": {"eu-central": 9 * time.Millisecond}}
 		}, false},

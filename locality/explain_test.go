@@ -19,6 +19,9 @@ var update = flag.Bool("update", false, "rewrite the golden files in testdata")
 // Each scenario is explained in testdata/explain/NAME.txt.
 // Each letter is an endpoint: h healthy, d degraded, u unhealthy, x draining, ? unknown.
 func TestExplain(t *testing.T) {
+	// Each argument of world is a cluster, as "REGION/ZONE ENDPOINTS". The client is in us-west/a, unless from moves it.
+	// The number in evacuate is the start time, so 0 is evaluated before 1. The number in drill is the percentage of the
+	// scope's traffic that the drill removes. healthLetters takes the numbers of healthy, degraded and all endpoints.
 	scenarios := map[string]Input{
 		"all-well": world("asia-east/a hhh", "eu-central/a hhh", "us-west/a hh /b h"),
 		"spill-over-and-ramp": func() Input {
@@ -94,6 +97,7 @@ func TestExplain(t *testing.T) {
 
 // Each letter is an endpoint: h healthy, d degraded, u unhealthy.
 func TestResolutionJSON(t *testing.T) {
+	// The client is in us-west/a. asia-east is evacuated since the time 0. testdata/resolution.json pins the JSON form.
 	in := world("asia-east/a h", "eu-central/a dd", "us-west/a hu").evacuate("asia-east", 0)
 	got, err := json.MarshalIndent(Resolve(in), "", "  ")
 	if err != nil {

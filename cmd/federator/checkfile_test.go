@@ -87,7 +87,7 @@ func TestConvertConsulFile(t *testing.T) {
 		t.Fatalf("exit code %d: %s", code, errOut)
 	}
 	services, errOut, code := runCLI(t, definition, "services", "convert", "--from", "consul", "-f", "-", "--address", "10.0.0.1", "-n", "shop")
-	if code != exitOK || !strings.Contains(errOut, "note: ") {
+	if code != exitOK || !strings.Contains(errOut, "note: ") { // the note says that the tags are left out
 		t.Fatalf("exit code %d: %s", code, errOut)
 	}
 	if out, errOut, code := runCLI(t, services, "services", "check", "-f", "-"); code != exitOK || !strings.Contains(out, "1 services, 1 endpoints") {

@@ -53,6 +53,7 @@ func TestGatewayBootstrap(t *testing.T) {
 			socket: current,
 			code:   exitOK,
 			want: []string{
+				// 7445 is a gateway's tunnel port, and 7448 the default port of its admin interface.
 				"- 192.0.2.9:7445", "name: gateway-192-0-2-9", "address: 192.0.2.1", "port_value: 7448",
 				"Left out: replica b", "svid issue federator-system/federator-gateway", "envoy -c envoy.yaml",
 			},
@@ -75,12 +76,12 @@ func TestGatewayBootstrap(t *testing.T) {
 			code:   exitFailed,
 			want:   []string{"ns/shop/sa/frontend", "expected spiffe://acme.example/ns/federator-system/sa/federator-gateway"},
 		},
-		{socket: withOldReplica, code: exitFailed, want: []string{"Raft protocol 10", "do not support: b;"}},
+		{socket: withOldReplica, code: exitFailed, want: []string{"Raft protocol 10", "do not support: b;"}}, // 10 is NetworkProtocol
 		{socket: current, flags: "--ip 0.0.0.0", code: exitUsage, want: []string{"gateway address"}},
 		{socket: current, flags: "--ip 192.0.2.9:7445", code: exitUsage, want: []string{"without a port"}},
 		{socket: current, flags: "--advertise gateway.example.com", code: exitUsage, want: []string{"expected HOST:PORT"}},
 		{socket: current, flags: "--admin 192.0.2.9:7448", code: exitUsage, want: []string{"expected a loopback address"}},
-		{socket: current, flags: "--admin 15000", code: exitUsage, want: []string{"choose another"}},
+		{socket: current, flags: "--admin 15000", code: exitUsage, want: []string{"choose another"}}, // the port is reserved for lanes
 	} {
 		args := withDefaults(strings.Fields("gateway bootstrap "+c.flags), "--socket", c.socket, "--ip", "192.0.2.9", "--svid", svidDir)
 		out, errOut, code := runCLI(t, "", args...)

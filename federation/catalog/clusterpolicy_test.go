@@ -25,6 +25,8 @@ func newClaim(region, origin, service string, minutes int) PolicyClaim {
 	}}
 }
 
+const claimExists, claimDeleted = false, true
+
 // claimObject is the object of a claim, or its tombstone.
 func claimObject(c PolicyClaim, generation uint64, deleted bool) Record {
 	o := &Object{ObjectKey: c.Key(), Version: ObjectVersion{Generation: generation, HLC: int64(generation), Region: c.Region}, Deleted: deleted}
@@ -154,6 +156,7 @@ func TestJudgePoliciesIsOrderIndependent(t *testing.T) {
 				claims = append(claims, c)
 			}
 		}
+		// A region owns the clusters that begin with its initial. An export rule named bank refuses w2 in that namespace.
 		law := permissiveLaw()
 		law.Refuses = func(_, cluster string, s ServiceName) []string {
 			if cluster == "w2" && s.Namespace == "bank" {
@@ -203,18 +206,20 @@ func wantInForce(t *testing.T, c *Catalog, want effectivePolicy) {
 // west; an operator's; and none, after the operator's and east's are deleted.
 func TestClusterPolicyAppliesToWholeFederation(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
+	// The policies were created at the minutes 1 and 2. Each has its own region as RegionOrder, which shows the one in force.
+	// The numbers in claimObject and ruleObject are generations.
 	ofWest, ofEast := newClaim("west", "w1/shop/old", "checkout", 1), newClaim("east", "e1/shop/young", "checkout", 2)
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
-	publishInEast(claimObject(ofEast, 1, false))
+	publishInEast(claimObject(ofEast, 1, claimExists))
 	if !w.Take().Conditions {
 		t.Error("the watch does not report that the conditions changed")
 	}
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"east"}, Origin: PolicyOrigin{"e1", "shop", "young"}})
-	publishInEast(claimObject(ofWest, 1, false)) // east forwards its adopted copy
+	publishInEast(claimObject(ofWest, 1, claimExists)) // east forwards its adopted copy
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"west"}, Origin: PolicyOrigin{"w1", "shop", "old"}})
-	publishInEast(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:east"}))
+	publishInEast(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:east"})) // only east may export shop/*
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"east"}, Origin: PolicyOrigin{"e1", "shop", "young"}})
 	want := []PolicyStanding{{PolicyClaim: ofEast, Standing: StandsInForce}, {PolicyClaim: ofWest, Standing: StandsRefused, Rules: []string{"shop"}}}
 	if diff := cmp.Diff(want, c.ClusterPolicies()); diff != "" {
@@ -223,14 +228,16 @@ func TestClusterPolicyAppliesToWholeFederation(t *testing.T) {
 	operators, _ := json.Marshal(Policy{RegionOrder: []string{"operators"}})
 	publishInEast(Record{Object: &Object{ObjectKey: ObjectKey{KindPolicy, "shop/checkout"}, Version: ObjectVersion{1, 1, "east"}, Spec: operators}})
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"operators"}})
-	publishInEast(Record{Object: &Object{ObjectKey: ObjectKey{KindPolicy, "shop/checkout"}, Version: ObjectVersion{2, 2, "east"}, Deleted: true}}, claimObject(ofEast, 2, true))
+	deletion := &Object{ObjectKey: ObjectKey{KindPolicy, "shop/checkout"}, Version: ObjectVersion{2, 2, "east"}, Deleted: true}
+	publishInEast(Record{Object: deletion}, claimObject(ofEast, 2, claimDeleted))
 	wantInForce(t, c, effectivePolicy{})
 }
 
 // A cluster's policy stops applying when the region that wrote it no longer owns the cluster.
 func TestClusterPolicyEndsWithClusterOwnership(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
-	publishInEast(claimObject(newClaim("east", "e1/shop/young", "checkout", 2), 1, false))
+	// East writes generation 1 of a policy of its cluster e1, created at minute 2. newClaim sets RegionOrder to the writing region.
+	publishInEast(claimObject(newClaim("east", "e1/shop/young", "checkout", 2), 1, claimExists))
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"east"}, Origin: PolicyOrigin{"e1", "shop", "young"}})
 	// The new registry no longer gives the cluster e1 to east.
 	registry := []Record{{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"w1"}}}, {Region: &Region{Name: "east", Epoch: 1}}}

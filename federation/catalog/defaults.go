@@ -26,7 +26,7 @@ type defaultsStore struct {
 	written map[string]*MTLS
 }
 
-// noteDefaults adds the defaults to the conditions. Like access policies, they are accepted from every region.
+// noteDefaults adds the defaults to the conditions. Any region may write them, but those of a cluster only if it owns that cluster.
 func (c *Catalog) noteDefaults(cond *Conditions) {
 	decoded := map[objectVersionKey]*defaults.Object{}
 	for _, kind := range defaults.StoredKinds() {

@@ -188,7 +188,7 @@ func TestIncrementalUpdatesEqualAFullRebuild(t *testing.T) {
 		for step := range 100 {
 			watch.Take()
 			w.change(t)
-			w.c.Advance(w.now) // a change that arrives when it is already old lapses only here
+			w.c.Advance(w.now) // only Advance expires a gossiped health change, even one that was already old when it arrived
 			got, reported := viewOf(w.c), watch.Take()
 			for _, name := range randomServices {
 				if !reflect.DeepEqual(got.Services[name], before.Services[name]) && !slices.Contains(reported.Services, name) {

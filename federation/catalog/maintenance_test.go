@@ -37,6 +37,7 @@ func TestMaintenanceWithholdsOnlyWhatItSelects(t *testing.T) {
 	} {
 		c, first := New("west", "west"), set("w1", "a", "b")
 		first.Endpoints[1].Hostname = "second"
+		// This sets the catalog's time to t0. An entry without Until does not expire.
 		_ = resetWest(c, 1, Record{Set: first}, Record{Set: set("w2", "a")}, jsonRecord(maintenance.StoredAs, "m", tt.spec))
 		if got := endpointIDs(c.Service(checkout)); !slices.Equal(got, tt.want) {
 			t.Errorf("%s: clients get %v, want %v", name, got, tt.want)

@@ -14,7 +14,7 @@ import (
 
 // routedRollout returns the rollout that the routes to a backend follow, or nil.
 func (m *composer) routedRollout(backend ServiceName) *canary.View {
-	if m.grantedRollout(backend) == "" {
+	if m.grantedRollout(backend) == "" { // there is no open rollout, or this region has not agreed to it
 		return nil
 	}
 	return m.rollouts.history(backend).Open(m.records.region)
@@ -51,7 +51,7 @@ func (m *composer) followRollouts(parent *Service, config *traffic.Config, versi
 	divide := func(backends []traffic.Backend) (out []traffic.Backend) {
 		for _, b := range backends {
 			d, divided := divisions[b.Target()]
-			if !divided || b.Problem != "" {
+			if !divided || b.Problem != "" { // an unusable backend is not divided
 				b.Weight *= 100 // the same scale as the divided backends, whose weights are multiplied by percentages
 				out = append(out, b)
 				continue

@@ -90,7 +90,7 @@ type Path struct {
 	// Gateways are the addresses of the local gateways that reach the region, in order. If the path is
 	// not up, they are the last resort for services that have no other endpoints, and may be none.
 	Gateways []netip.Addr
-	// Generation is [TunnelGeneration.Clients] of the region's gateways.
+	// Generation selects one of a lane's two ports. A change makes clients reconnect; see [TunnelGeneration.Clients].
 	Generation uint64
 }
 

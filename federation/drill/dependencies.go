@@ -34,7 +34,7 @@ func (ev *evaluator) dependencies() []Finding {
 	}
 	var broken []Finding
 	for _, b := range world.Breaks(scope) {
-		if b.Cause == whatif.NoEndpoints || !scope.Concerns(b.Service) {
+		if b.Cause == whatif.NoEndpoints || !scope.Concerns(b.Service) { // NoEndpoints is the loss of its own endpoints, not of a callee
 			continue
 		}
 		f := Finding{Code: dependency, Severity: Warns, Subject: "service " + b.Service.String(), Count: 1, Found: b.Reason(),
@@ -88,7 +88,7 @@ func limitFindings(findings []Finding) []Finding {
 
 func (w *World) graphAssumptions() []string {
 	if len(w.Graph.Edges) == 0 {
-		return w.Graph.Unknown
+		return w.Graph.Unknown // notes on what the call graph lacks
 	}
 	text := fmt.Sprintf("a service depends on what xDS clients have reported it to call in the last %s", brief.Span(callgraph.Window))
 	return append([]string{text}, w.Graph.Unknown...)

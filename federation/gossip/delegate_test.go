@@ -51,11 +51,13 @@ func TestDirectoryDial(t *testing.T) {
 	d := newDirectory(NodeName{"us", "r0"})
 	d.setMember(target{NodeName: NodeName{"eu", "r0"}, UDP: netip.MustParseAddrPort("192.0.2.1:7946"), TCP: "old:7443"})
 	d.record([]target{{NodeName: NodeName{"eu", "r0"}, UDP: netip.MustParseAddrPort("192.0.2.2:7946"), TCP: "new:7443"}})
+	// A join spells the name eu.r0, because memberlist would cut it at the slash.
 	for _, a := range []memberlist.Address{{Name: "eu/r0"}, {Name: "eu.r0", Addr: "192.0.2.2:7946"}, {Addr: "192.0.2.2:7946"}} {
 		if got, err := d.dial(a); err != nil || got != "new:7443" {
 			t.Errorf("%s: got %q, %v, want new:7443", a.String(), got, err)
 		}
 	}
+	// The UDP address identifies a replica only if no name is given.
 	if _, err := d.dial(memberlist.Address{Name: "eu/r9", Addr: "192.0.2.2:7946"}); err == nil {
 		t.Error("a replica that nobody knows has an address")
 	}

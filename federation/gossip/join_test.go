@@ -30,6 +30,7 @@ func TestJoinSkipsBackoffWhenReplicaAnswers(t *testing.T) {
 	for ; now.Sub(began) < 10*time.Minute; now = now.Add(joinPeriod) {
 		tries += len(g.dueJoins(attempts))
 	}
+	// Ten minutes have 20 periods of maxBackoff (30 s). The bounds allow for 50 % of jitter, and for the shorter first pauses.
 	if tries < 10 || tries > 60 {
 		t.Fatalf("expected a replica that does not answer to be tried about every %v, found %d tries in ten minutes", maxBackoff, tries)
 	}

@@ -70,7 +70,7 @@ func (f *fixture) importMany(services, endpoints int) (names []string) {
 // 20,000 services with long names do not fit into one gRPC message. In pages, all of them arrive in order.
 func TestPagingOfServicesBeyondMessageSize(t *testing.T) {
 	f := newFixture(t)
-	names := f.importMany(20_000, 1)
+	names := f.importMany(20_000, 1) // each service has one endpoint
 	agent := f.dial()
 	// A client from before paging requests the whole list at once.
 	_, err := agent.Services(t.Context(), &pb.ServicesRequest{})
@@ -90,11 +90,12 @@ func TestPagingOfServicesBeyondMessageSize(t *testing.T) {
 			}
 			return nil
 		}))
-	if !slices.Equal(found, names) || parts < 5 {
+	if !slices.Equal(found, names) || parts < 5 { // the list exceeds the 8 MiB of a message, and a page has about 1 MiB
 		t.Errorf("expected the %d services in their order, found %d in %d parts", len(names), len(found), parts)
 	}
 }
 
+// One service has 50,000 endpoints with IDs of over 100 bytes, which do not fit into one gRPC message. In pages, all arrive.
 func TestPagingOfEndpointsBeyondMessageSize(t *testing.T) {
 	f := newFixture(t)
 	service := f.importMany(1, 50_000)[0]

@@ -117,7 +117,7 @@ func writtenValues(t testing.TB) (values [][]byte) {
 // write.
 func TestWrittenValuesTakeTheFastPath(t *testing.T) {
 	for _, b := range writtenValues(t) {
-		if compareDecoders(t, b) != 1 {
+		if acceptingDecoders := compareDecoders(t, b); acceptingDecoders != 1 {
 			t.Errorf("no fast path accepts %s", b)
 		}
 	}

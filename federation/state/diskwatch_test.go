@@ -15,13 +15,14 @@ import (
 func TestHungDiskOfTheLeaderMakesTheOthersTakeOver(t *testing.T) {
 	for _, busy := range []bool{true, false} {
 		t.Run(fmt.Sprint("busy=", busy), func(t *testing.T) {
-			withMemRegion(t, 3, nil, func(r *memRegion) {
+			withMemRegion(t, 3, keepDefaultOptions, func(r *memRegion) {
 				old := r.members[0]
 				time.Sleep(time.Second + 10*time.Millisecond) // the disk was just probed
 				resume := old.hang()
 				defer resume()
 				deadline := time.Now().Add(10 * time.Second)
 				if busy {
+					// Barrier writes a log entry. The leader cannot know whether that entry will still be committed.
 					if _, err := old.Barrier(r.Context()); !errors.Is(err, ErrUncertain) {
 						r.Errorf("a write on the hung disk: got %v, want ErrUncertain", err)
 					}
@@ -57,7 +58,7 @@ func TestHungDiskOfTheLeaderMakesTheOthersTakeOver(t *testing.T) {
 // end without an election.
 func TestHungDiskIsReportedByAnIdleFollowerOrSoleReplica(t *testing.T) {
 	for _, voters := range []int{1, 3} {
-		withMemRegion(t, voters, nil, func(r *memRegion) {
+		withMemRegion(t, voters, keepDefaultOptions, func(r *memRegion) {
 			last := r.members[voters-1]
 			term := last.Stats().Term
 			resume := last.hang()
@@ -88,7 +89,7 @@ func TestSlowDisksCauseNoEndlessElections(t *testing.T) {
 		{0, 0, 2000 * ms},
 	} {
 		t.Run(fmt.Sprint(latencies), func(t *testing.T) {
-			withMemRegion(t, 3, nil, func(r *memRegion) {
+			withMemRegion(t, 3, keepDefaultOptions, func(r *memRegion) {
 				for i, m := range r.members {
 					m.latency.Store(int64(latencies[i]))
 				}
@@ -152,3 +153,6 @@ func TestSpaceMeterAnswersWhileTheFileSystemHangs(t *testing.T) {
 		}
 	})
 }
+
+// keepDefaultOptions is nil, so withMemRegion changes no option.
+var keepDefaultOptions func(*Options)

@@ -22,6 +22,7 @@ func TestStoredRouteRequiresItsProtocolAndADeletionDoesNot(t *testing.T) {
 
 	self.MaxProtocol = TrafficProtocol
 	f.mustApply(&UpdateReplica{self})
+	// ProtocolDue returns 0 if no stored object requires the region to raise its protocol.
 	if due := f.state.ProtocolDue(nil); due != 0 {
 		t.Errorf("expected no protocol for a deleted route, found %d", due)
 	}
@@ -46,6 +47,7 @@ func TestPathParsingRequiresProtocol11(t *testing.T) {
 
 		self.MaxProtocol = 11
 		f.mustApply(&UpdateReplica{self})
+		// ProtocolDue returns the protocol to which the region would rise if it copied this policy from another region.
 		if due := f.state.ProtocolDue([]catalog.Object{{ObjectKey: key, Spec: []byte(spec)}}); due != 11 {
 			t.Errorf("%s: expected protocol 11 to be due at its adoption, found %d", key, due)
 		}
@@ -73,6 +75,7 @@ func TestAdoptedAccessPolicyPutsItsProtocolInForce(t *testing.T) {
 		}
 		self.MaxProtocol = TrafficProtocol
 		f.mustApply(&UpdateReplica{self})
+		// ProtocolDue returns the protocol to which the stored and the given objects raise the region, or 0 if it stays the same.
 		f.mustApply(&MergeObjects{Objects: adopting, Protocol: f.state.ProtocolDue(adopting)})
 		if found := f.state.About().Protocol; found != TrafficProtocol || f.state.ProtocolDue(nil) != 0 {
 			t.Errorf("adopted before the upgrade: %t; expected protocol %d and nothing more due, found %d",

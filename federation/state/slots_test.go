@@ -50,9 +50,10 @@ func TestSetsThatCannotBeTunnelledHaveNoSlots(t *testing.T) {
 
 // The expected slots are part of the Raft protocol: replicas of different releases must agree on them.
 func TestSlotsOfALargeSetAreDividedAmongItsZones(t *testing.T) {
-	s := setInZones(strings.Repeat("a", 48) + strings.Repeat("b", 14) + "cc")
+	s := setInZones(strings.Repeat("a", 48) + strings.Repeat("b", 14) + "cc") // each letter is the zone of one endpoint
 	assignSlots(s, nil)
 	// 64 endpoints share 32 slots in proportion to their zones: a gets 24 slots, b gets 7 and c gets 1.
+	// The list has the slot of each endpoint, in order. It pins the exact numbers, and the loop below checks the rule.
 	const want = "1 23 32 4 5 6 24 8 9 10 26 12 13 14 15 27 17 18 19 28 21 22 23 24 30 26 27 28 31 30 31 32 " +
 		"1 4 5 6 8 9 10 12 13 14 15 17 18 19 21 22 2 7 11 16 20 25 29 2 7 11 16 20 25 29 3 3"
 	if got := slotsOf(s); got != want {

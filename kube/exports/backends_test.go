@@ -51,6 +51,7 @@ func TestBackendIsPublishedAsUnexportedWhileARouteNamesIt(t *testing.T) {
 	deleteObject(s.objects.exports, s.dirty.serviceHandler(), testExport("a"), seenByWatch)
 	expect("after the export is deleted", []sentSet{{Name: "a", Unexported: true, Health: catalog.Unhealthy}})
 
+	// While the ServiceExports are unreadable, the published sets stand in for them. That must not turn a into an export.
 	published := latest.Sets[0]
 	s.published = func(catalog.ServiceName) *catalog.EndpointSet { return published }
 	s.objects.exportsListed = func() bool { return false }
@@ -59,6 +60,7 @@ func TestBackendIsPublishedAsUnexportedWhileARouteNamesIt(t *testing.T) {
 	s.SetBackends(nil)
 	expect("after the route is deleted", nil)
 	s.objects.exportsListed = func() bool { return true }
+	// federator's own Service counts as exported without a ServiceExport or a route.
 	s.builtin = catalog.ServiceName{Namespace: "shop", Name: "b"}
 	s.dirty.markService(s.builtin)
 	expect("as a Service of federator itself", []sentSet{{Name: "b", Health: catalog.Healthy}})

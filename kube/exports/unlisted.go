@@ -22,7 +22,7 @@ func (w *worker) export(name catalog.ServiceName) *mcs.ServiceExport {
 		export, _ := object.(*mcs.ServiceExport)
 		return export
 	}
-	if set := w.published(name); set != nil && !set.Unexported {
+	if set := w.published(name); set != nil && !set.Unexported { // an unexported set is published only as the backend of a route
 		return exportOf(set)
 	}
 	return nil
@@ -56,7 +56,7 @@ func (w *worker) unlisted() (since time.Time, why string) {
 // have learned which ones it published. It also sends an update when exports or nodes become readable or unreadable.
 func (w *worker) recheck() {
 	switch {
-	case !w.begun:
+	case !w.begun: // the required informers have not synced yet
 		return
 	case !w.objects.exportsListed():
 		w.mark(w.objects.services.List())

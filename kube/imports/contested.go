@@ -94,7 +94,7 @@ func (i *intent) sameShared(j *intent) bool {
 }
 
 // renew grants more passes if the plan's inputs have changed. A change of shared inputs affects all contested services at once,
-// so it is adopted at most once per rampPause. If it is too early, renew returns when to try again.
+// so it is adopted at most once per rampPause, the pace of a ramp's steps. If it is too early, renew returns when to try again.
 func (h *writeHistory) renew(next intent, now time.Time) (due time.Time) {
 	switch {
 	case !h.intent.sameService(&next): // a change of the service itself is adopted at once
@@ -178,7 +178,7 @@ func (h *writeHistory) exhausted(name catalog.ServiceName, p *Plan, renewAt, now
 	switch {
 	case !h.exhaustedAt.IsZero(): // the pause has already begun
 	case !renewAt.IsZero(): // the writes may result from that change, so they do not prove a conflict
-		p.Writes, p.Again = nil, false
+		p.Writes, p.Again = nil, false // Again would ask for another plan right after the writes
 		return renewAt
 	default:
 		h.exhaustedAt = now

@@ -79,6 +79,7 @@ func TestReservedKeysAreNotImported(t *testing.T) {
 	}
 	s := newImportingCluster(t, older(withProperties(backend("east-1@us-east/a", healthy(1)), hostile)))
 	s.settle(t)
+	// Only the label a is imported, and no annotation. expectMetadata also checks that federator's own keys are still there.
 	s.expectMetadata(t, "hostile", map[string]string{"a": "b"}, map[string]string{})
 	i := s.in.Facts.Import.DeepCopy()
 	i.Annotations[AnnotationCarried] = `{"labels":["federator.dev/import"],"annotations":["federator.dev/planned-from"]}`

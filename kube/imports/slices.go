@@ -53,7 +53,7 @@ func grouped(in *Input, ipv4 bool, members []member, class portClass) []*group {
 		switch {
 		case sources[set.Cluster] != nil: // the cluster also exports a backend of a split; keep its first set
 			continue
-		case class.split != 0: // the resolution gives each endpoint of a split its port
+		case class.split != 0: // a route divides the only port among versions, and each endpoint has its own number in m.Port
 			exposes = []exposed{{index: class.ports[0]}}
 		}
 		sources[set.Cluster] = &source{exposes, map[string]*group{}}
@@ -140,7 +140,7 @@ func arrange(in *Input, groups []*group, have []*discoveryv1.EndpointSlice) (out
 	for _, s := range have {
 		names[s.Name] = true
 	}
-	maps.Copy(names, in.Facts.Taken)
+	maps.Copy(names, in.Facts.Taken) // new slices must avoid these names too
 	for i, g := range groups {
 		out = append(out, g.distribute(in, byGroup[i], names)...)
 	}

@@ -76,6 +76,7 @@ func TestEndpointSlicesRoundTheSmallerShareDown(t *testing.T) {
 		{stable: 3, canary: 3, weight: 50, wantStable: 3, wantCanary: 3},
 		{stable: 3, canary: 3, weight: 90, wantStable: 0, wantCanary: 3},
 		{stable: 3, canary: 3, weight: 100, wantStable: 0, wantCanary: 3},
+		// The larger version may exceed its share by two points: 11 of 12 pods are 91.7 %, and 12 of 13 would be 92.3 %.
 		{stable: 20, canary: 1, weight: 10, wantStable: 11, wantCanary: 1},
 		{stable: 3, canary: 0, weight: 50, wantStable: 3, wantCanary: 0},
 	} {
@@ -94,8 +95,9 @@ func TestEndpointSlicesRoundTheSmallerShareDown(t *testing.T) {
 func TestSmallerVersionNeverGetsMoreThanItsShare(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		pods := func() string { return healthy(rapid.IntRange(1, 12).Draw(rt, "pods")) }
+		// Both versions have pods in the zones a and b of west-1. Only the stable version also runs in west-2.
 		s := newImportingCluster(t, backend(fmt.Sprintf("west-1@us-west/a %s /b %s", pods(), pods())), backend("west-2@us-west/c", pods()))
-		cluster := rapid.SampledFrom([]string{"", "west-1"}).Draw(rt, "cluster")
+		cluster := rapid.SampledFrom([]string{allClusters, "west-1"}).Draw(rt, "cluster")
 		canary := fmt.Sprintf("west-1@us-west/a %s /b %s", pods(), pods())
 		for _, weight := range rapid.SliceOfN(rapid.IntRange(0, 50), 2, 2).Draw(rt, "weights") {
 			s.split(cluster, weight, canary)

@@ -78,7 +78,7 @@ func TestClustersetIPIsPublishedAfterEndpoints(t *testing.T) {
 		}
 		api.set(func(api *server) { api.refusing = nil })
 		advance(time.Minute)
-		if got := writer.vips.Lookup(checkout); len(got) != 1 || got[0] != addr("172.20.0.1") {
+		if got := writer.vips.Lookup(checkout); len(got) != 1 || got[0] != addr("172.20.0.1") { // the fake API server's first cluster IP
 			t.Errorf("with endpoints: expected 172.20.0.1, found %v", got)
 		}
 	})
@@ -159,7 +159,7 @@ func TestWriterFailover(t *testing.T) {
 		}
 		fed.export(t, backend("west-1@us-west/a", healthy(2)))
 		advance(time.Second)
-		if got := second.vips.Lookup(checkout); len(got) != 1 || got[0] != addr("172.20.0.1") {
+		if got := second.vips.Lookup(checkout); len(got) != 1 || got[0] != addr("172.20.0.1") { // the fake API server's first cluster IP
 			t.Errorf("expected the second to know the clusterset IP too, found %v", got)
 		}
 		first.stop()
@@ -207,6 +207,7 @@ func TestWriterResyncsAfterOutage(t *testing.T) {
 		advance(5 * time.Second)
 		api.set(func(api *server) { api.unreachable = true })
 		advance(30 * time.Second)
+		// The writer notices the outage at its next poll of the Lease, so the test allows five seconds less.
 		if since := writer.StaleSince(); since.IsZero() || time.Since(since) < 25*time.Second {
 			t.Errorf("expected to be stale since 30 s ago, found %v", since)
 		}
@@ -355,12 +356,12 @@ func TestExportsGetConditionsAndKeepThoseOfOthers(t *testing.T) {
 			t.Errorf("expected Exported beside what others wrote, found %+v", status())
 		}
 		refused = "rule shops allows east-1 only"
-		writer.Look(checkout)
+		writer.Look(checkout) // queues the service, so that the writer reads the new verdict
 		advance(5 * time.Second)
 		if c := findCondition(t, status(), "Ready"); c.Reason != ReasonExportRefused {
 			t.Errorf("expected %s, found %+v", ReasonExportRefused, c)
 		}
-		want := []string{"ServiceExport ExportRefused", "ServiceExport Exported", "ServiceImport Imported"}
+		want := []string{"ServiceExport ExportRefused", "ServiceExport Exported", "ServiceImport Imported"} // in alphabetical order
 		if got := api.eventReasons(t); !slices.Equal(got, want) {
 			t.Errorf("expected Events %v, found %v", want, got)
 		}

@@ -34,7 +34,7 @@ func (k *watchedKind[T]) watch(r *Registrar, name, resource string, informer cac
 // list returns the objects by namespace and name, and whether the list is complete; see [crdsync.List].
 func (k *watchedKind[T]) list() (objects []T, complete bool) {
 	cfg := &k.registrar.cfg
-	if _, err := cfg.Link.Lacking(k.resource); err == nil {
+	if _, err := cfg.Link.Lacking(k.resource); err == nil { // neither the CRD nor a permission is missing
 		k.loggedError = ""
 	} else if err.Error() != k.loggedError {
 		k.loggedError = err.Error()
@@ -62,7 +62,7 @@ func (k *watchedKind[T]) queueStatuses(listed, changed []T, events map[types.UID
 			written, err := update(ctx, next)
 			r.metrics.statuses.WithLabelValues(k.name, crdsync.Result(err)).Inc()
 			if event, ok := events[next.GetUID()]; ok && err == nil {
-				r.cfg.Tell(&corev1.ObjectReference{
+				r.cfg.Tell(&corev1.ObjectReference{ // records the Event
 					APIVersion: v1alpha1.GroupVersion().String(), Kind: k.name,
 					Namespace: next.GetNamespace(), Name: next.GetName(), UID: next.GetUID(), ResourceVersion: written.GetResourceVersion(),
 				}, event)

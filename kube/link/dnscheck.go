@@ -88,7 +88,8 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, servedZone strin
 		return
 	}
 	servers, hasAnyRule, configErr := f.servers(zone)
-	misdirected := hasAnyRule && len(servers) > 0 && len(f.Service) > 0 && !clusterdns.SameServers(servers, f.Service)
+	knowsBothAddresses := len(servers) > 0 && len(f.Service) > 0 // those in the rule, and those of the Service federator-dns
+	misdirected := hasAnyRule && knowsBothAddresses && !clusterdns.SameServers(servers, f.Service)
 	hasFederatorRule, upToDate := f.Has(zone)
 	outdated := hasFederatorRule && !upToDate && f.Unseen == "" // Unseen is set if the rule's target Service is unreadable
 	switch {
@@ -135,7 +136,7 @@ func (f *DNSFacts) examineCorefile(l *problemList, at installed.Target, zone str
 		_, parseErr = corefile.Parse(f.Custom[customKey])
 	}
 	switch {
-	case f.oldCoreDNS != "" && f.addOn == nil && strings.Contains(f.markedBlock(), "serve_stale"):
+	case f.oldCoreDNS != "" && f.addOn == nil && strings.Contains(f.markedBlock(), "serve_stale"): // that version is too old for the cache
 		found = "CoreDNS " + f.oldCoreDNS + " cannot parse the cache plugin in the rule for " + zone
 		action = "run " + at.Federator("dns install", "") + " again, which writes a rule for this version, or upgrade CoreDNS to 1.9.4 or later"
 	case f.rejection != "":

@@ -22,6 +22,7 @@ func TestCheckReportsTheDNSOfEveryCluster(t *testing.T) {
 	works := lookup{resolved: true}
 	fails := lookup{failure: "lookup dns-version.clusterset.local. on 10.96.0.10:53: no such host"}
 	failsInCloudDNS := lookup{failure: "lookup dns-version.clusterset.local. on 169.254.169.254:53: server misbehaving"}
+	// Missing means that there is no ConfigMap coredns. Other names the DNS server that was recognized instead, if any.
 	addOn := func(kind *clusterdns.Kind, text string, result lookup) DNSFacts {
 		return DNSFacts{Missing: true, Other: kind.Name, addOn: &clusterdns.AddOn{Kind: kind, Text: text, Exists: true}, lookup: result}
 	}
@@ -91,6 +92,7 @@ func TestCheckReportsTheDNSOfEveryCluster(t *testing.T) {
 			code:        "error dns-zone",
 			wantMessage: "GKE with Cloud DNS",
 		},
+		// A user's rule may forward to another address, as long as the lookup works.
 		"Cloud DNS with a balancer": {facts: addOn(clusterdns.KubeDNS(), stub("10.128.0.53"), works)},
 		"OpenShift without a rule": {
 			facts:       addOn(clusterdns.OpenShift(), "", lookup{}),
@@ -102,7 +104,7 @@ func TestCheckReportsTheDNSOfEveryCluster(t *testing.T) {
 		"an unknown server that fails": {
 			facts:       DNSFacts{Missing: true, lookup: fails},
 			code:        "error dns-zone",
-			wantMessage: "EKS Auto Mode",
+			wantMessage: "EKS Auto Mode", // the advice for every unknown server mentions it
 		},
 		"an unknown server, not tried": {facts: DNSFacts{Missing: true}, code: "warning dns-unknown", wantMessage: "nslookup"},
 		"unreadable, and not tried":    {facts: DNSFacts{Problem: "forbidden"}, code: "warning dns-unknown", wantMessage: "forbidden"},

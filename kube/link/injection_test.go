@@ -78,7 +78,7 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 		return "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, namespace: shop}, " +
 			"status: {conditions: [{type: ReplicaFailure, status: 'True', message: " + message + "}]}}"
 	}
-	healthy := injectedPod("new", true)
+	healthy := injectedPod("new", true) // the ready pod shop/db-0 of the StatefulSet db, with the label app: db
 	injectedWith := func(variable, value string) string {
 		return strings.Replace(healthy, "{name: federator-agent}",
 			"{name: federator-agent, env: [{name: "+variable+", value: '"+value+"'}]}", 1)
@@ -279,7 +279,7 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 	} {
 		f := member("a")
 		f.Agent.Self.Build = "new"
-		f.Current = f.Replicas
+		f.Current = f.Replicas // no rolling update of the replicas is in progress
 		settings := inject.Installation{Enabled: c.capture != "", Capture: c.capture}
 		cluster := clusterOf(t, c.objects...)
 		cluster.Dynamic = dynamicfake.NewSimpleDynamicClient(runtime.NewScheme())

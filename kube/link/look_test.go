@@ -52,6 +52,8 @@ func installedIn(namespace string) (*laptop.Cluster, *fake.Clientset) {
 // Installed reads the settings from the StatefulSet and the ConfigMap that installedIn creates. An installation in another
 // namespace is not found there, but elsewhere names its namespace.
 func TestLookFindsInstallation(t *testing.T) {
+	// The StatefulSet has 5 replicas with volumes of the class fast. 4 are ready, and 2 (Current) have the newest revision, r2.
+	// The ConfigMap has the region and the exposure. There is no ServiceMonitor.
 	c, _ := installedIn(laptop.DefaultNamespace)
 	f := Installed(t.Context(), c)
 	for field, value := range map[string]struct{ got, want any }{
@@ -151,7 +153,8 @@ func TestLookDoesNotTreatErrorsAsAbsence(t *testing.T) {
 	}
 }
 
-// The Lease distinguishes an unresponsive member from a cluster that has never joined.
+// Facts.Ran says whether a replica has ever run in the cluster as a member, which the Lease federator-imports shows. That
+// distinguishes an unresponsive member from a cluster that has never joined.
 func TestLookFindsFormerMemberAndWaitingPods(t *testing.T) {
 	c, core := installedIn(laptop.DefaultNamespace)
 	ran := func() bool {
@@ -215,7 +218,7 @@ func TestClockSkewIgnoresSlowFirstRequest(t *testing.T) {
 			_, _ = w.Write([]byte(`{"major":"1","minor":"34+","gitVersion":"v1.34.4"}`))
 			return
 		}
-		if r.Method != http.MethodHead {
+		if r.Method != http.MethodHead { // the cluster's clock is read from the Date header of a later HEAD request
 			http.NotFound(w, r)
 		}
 	}))
@@ -239,6 +242,7 @@ func TestClockSkewIgnoresSlowFirstRequest(t *testing.T) {
 
 // A pod is replaced only if it has the old revision (r1), is stuck, and is neither ready nor already terminating.
 func TestStalePodsAreReplaced(t *testing.T) {
+	// A pod is stuck if Kubernetes reports Trouble for it. Says is only a message from the pod's log.
 	f := &Facts{Revision: "r2", Pods: []Pod{
 		{Name: "federator-0", Revision: "r1", Trouble: "ImagePullBackOff"},
 		{Name: "federator-1", Revision: "r1", Running: true, Says: "it waits for a token"},
@@ -254,7 +258,7 @@ func TestStalePodsAreReplaced(t *testing.T) {
 		t.Errorf("without a known revision: expected no stale pods, found %+v", f.stalePods())
 	}
 
-	// The progress message counts the pods that still have the old revision.
+	// One pod of three has the new revision (Current), so the progress message counts two with the old one.
 	f = &Facts{Replicas: 3, Ready: 3, Current: 1, Revision: "r2"}
 	if found := f.awaited(); found != "all 3 replicas to be ready: 3 are, and 2 still have the previous configuration" {
 		t.Errorf("got %q, want it to count 2 pods with the previous configuration", found)
@@ -302,7 +306,7 @@ func TestLookFindsServedCRDs(t *testing.T) {
 	if want := map[string][]string{"serviceexports": {"v1alpha1", "v1beta1"}}; !maps.EqualFunc(f.Definitions, want, slices.Equal) {
 		t.Errorf("expected %v, found %v", want, f.Definitions)
 	}
-	// A CRD that the user may not read does not count as missing.
+	// Own has federator's CRDs. One that the user may not read is assumed to serve the required version, v1alpha1.
 	if want := map[string][]string{"drills": {"v1alpha0"}, "resolutionpolicies": {"v1alpha1"}}; !maps.EqualFunc(f.Own, want, slices.Equal) {
 		t.Errorf("expected %v, found %v", want, f.Own)
 	}

@@ -78,6 +78,7 @@ func TestPlanOfUninstallNamesMeshedWorkloadsAndTheCA(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// "mesh --delete" supports no CronJob, and only workloads with the volume, so the last two need a manual edit.
 	const want = `detach them first:
 federator mesh deployment/web -n shop --context c --delete
 federator mesh statefulset/db -n shop --context c --delete
@@ -94,7 +95,7 @@ remove federator's volume and containers from the manifest of cronjob ops/report
 	}
 
 	// unlink warns of the same workloads.
-	leaving := member("east", "west")
+	leaving := member("east", "west") // the cluster east, whose replicas know the region west
 	leaving.dependents = Look(t.Context(), c, ToUnlink).dependents
 	unlink := &unlinkState{region: "east", from: member("west", "east"), cluster: leaving}
 	if found := codes(unlink.problems()); strings.Join(found, ",") != "warning meshed" {

@@ -39,7 +39,8 @@ func (j *Join) testPodTraffic(ctx context.Context, joining, to *Facts) []*pb.Pro
 	ready := slices.DeleteFunc(slices.Clone(to.Pods), func(p Pod) bool { return !p.Ready || !p.Address.IsValid() })
 	sameNetwork := !j.Wanted.changesNetwork(joining) && joining.networkName() == to.networkName()
 	firstAwaitsToken := first != nil && first.Running && first.Address.IsValid() && joining.Waits && joining.Secret == nil
-	if j.Report == nil || j.tested || !sameNetwork || !firstAwaitsToken || len(ready) == 0 {
+	testWanted := j.Report != nil && !j.tested // a caller enables the test by setting Report
+	if !testWanted || !sameNetwork || !firstAwaitsToken || len(ready) == 0 {
 		return nil
 	}
 	j.tested = true

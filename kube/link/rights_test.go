@@ -40,6 +40,8 @@ func dnsWithRule(t *testing.T, f DNSFacts) DNSFacts {
 
 // The DNS rule is removed after the region has been removed permanently. That is too late to discover a missing permission.
 func TestUninstallChecksDNSPermissionsFirst(t *testing.T) {
+	// A provider's Corefile imports the rule from the ConfigMap coredns-custom. Removing the last key deletes that ConfigMap,
+	// and uninstall asks for that permission however many keys there are now.
 	provider := DNSFacts{Corefile: plainCorefile + "import custom/*.server\n", Includes: "custom/*.server"}
 	mixed := dnsWithRule(t, provider)
 	mixed.Custom["mine.server"] = "example.org {\n errors\n}\n"

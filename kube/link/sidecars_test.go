@@ -64,7 +64,7 @@ func TestWarningsOfAHealthyStartAreNotShownAsProgress(t *testing.T) {
 		{"could not become a member; trying again", time.Hour, true},
 	} {
 		f := member("a")
-		f.Ready = 2
+		f.Ready = 2 // one replica is not ready, so install still waits
 		f.Pods = []Pod{{Name: firstPod, Running: true}}
 		f.Pods[0].readLog([]byte(`{"level":"WARN","msg":"`+tt.message+`"}`), tt.age)
 		if progress := f.awaited(); strings.Contains(progress, tt.message) != tt.shown {

@@ -27,8 +27,8 @@ type MachineAttempt struct {
 	Secret  token.Secret
 	Key     identity.KeyID
 	Request *identity.Request
-	Origin  string
-	// Ticket has the bytes of [Machine.Ticket]. It is a string, so that attempts can be compared.
+	Origin  string // the caller's address
+	// Ticket shows that Key has redeemed a token for a group of machines. It is a string, so that attempts can be compared.
 	Ticket string
 }
 

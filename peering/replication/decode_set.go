@@ -166,7 +166,7 @@ func (f *fields) check(field string, p *pb.Check) *catalog.Check {
 	return c
 }
 
-// checkDetail decodes the details of a check. An unknown kind from a newer release falls back to a TCP check.
+// checkDetail decodes the details of a check. It drops those of an unknown kind, which leaves the TCP check in Check.Kind.
 func (f *fields) checkDetail(field string, p *pb.CheckDetail) catalog.CheckDetail {
 	kind, ok := checkKindFromPB[p.GetKind()]
 	if !ok {

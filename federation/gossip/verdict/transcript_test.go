@@ -199,6 +199,8 @@ func (s *script) judge(out *bytes.Buffer) {
 // seconds count from then.
 func TestJudgeWithoutPauseListCountsFromLastPause(t *testing.T) {
 	const s = time.Second
+	// Evidence is when a region was last heard from, and Sent counts the heartbeats since. The second region and another local
+	// replica (Sibling) are heard from throughout, so the observer is not isolated.
 	lost := []verdict.Link{{Evidence: 3 * s, Sent: 30}, {Evidence: 9 * s, Sent: 30}}
 	for _, tt := range []struct {
 		now, paused time.Duration

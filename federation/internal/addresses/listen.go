@@ -67,7 +67,7 @@ func (w *Tracker) ListenAddress(ctx context.Context, configured, advertised stri
 		return configured, nil
 	}
 	if gossip.TCPOnly(advertised) && advertised != w.Info.Replica.PeerAddress {
-		return "127.0.0.1:0", nil // the socket is not used
+		return "127.0.0.1:0", nil // this replica gossips only over TCP, so its UDP socket is not used
 	}
 	host, number, err := net.SplitHostPort(advertised)
 	if err != nil {
@@ -220,7 +220,7 @@ func ownEndpoint(local net.Addr) netip.AddrPort {
 	ip := at.Addr().Unmap()
 	if ip.IsUnspecified() {
 		m, _ := interfaces.Look()
-		ip = m.Choose(netip.Addr{}).Addr
+		ip = m.Choose(netip.Addr{}).Addr // the machine's primary address
 	}
 	return netip.AddrPortFrom(ip, at.Port())
 }

@@ -101,6 +101,7 @@ func (a *Admission) Redeem(ctx context.Context, j enroll.Admission) error {
 	}
 	var t state.Token
 	a.Region.Read(func(s *state.State) { t, _ = s.Token(j.TokenID) })
+	// Record which credentials the replica derives from. A token that derives from a stolen (tainted) CA is refused.
 	if err := a.Provenance.Redeem(ctx, joinMeta(j), t, j.Replica); errors.Is(err, provenance.ErrTainted) {
 		return fmt.Errorf("%w (%w)", enroll.ErrUnknownToken, err)
 	} else if err != nil {
@@ -242,7 +243,7 @@ func (a *Admission) createRegion(ctx context.Context, j enroll.Admission) (*pb.E
 	if err != nil {
 		return nil, err
 	}
-	out.Founding = true
+	out.Founding = true // the replica is the first of its region, and signs its own certificate with the new CA
 	out.Epoch = answer.GetRegion().GetEpoch()
 	out.Intermediate, out.TrustList = answer.GetIntermediate(), answer.GetTrustList()
 	a.describeNetwork(j.Replica, out)

@@ -34,6 +34,7 @@ func TestSampleEndpointsUsesOnlyHealthyOnes(t *testing.T) {
 }
 
 // Network aws has a gateway in one of its regions, which is enough. Network gcp has none, and its two regions share one warning.
+// A region whose network is not known yet ("") causes no warning.
 func TestGatewayWarnings(t *testing.T) {
 	networks := map[string]string{"aws-1": "aws", "aws-2": "aws", "gcp-1": "gcp", "gcp-2": "gcp", "unknown": ""}
 	topology := &catalog.Topology{Region: "aws-1", Networks: networks, Pools: map[string]*catalog.GatewayPool{"aws-2": {Region: "aws-2"}}}

@@ -65,12 +65,12 @@ func limitSize(problems []*pb.Problem, limit int, subject string) []*pb.Problem 
 
 // Examine merges this replica's problems with the reports of the region's other replicas, and adds the other inputs of health.
 func (v *View) Examine(reports []Report) *health.Examination {
-	own, unabridged := v.checkAll()
+	own, unabridged := v.checkAll() // own is the shortened list for users, and unabridged has every problem
 	out := &health.Examination{Check: merge(v.Self, own, reports), Traffic: v.Traffic, Clusters: map[string]string{}}
 	out.Starting = v.startingServices()
 	out.ReplicaCount = len(v.Members)
 	for _, p := range unabridged {
-		out.Unabridged = append(out.Unabridged, p.Proto(""))
+		out.Unabridged = append(out.Unabridged, p.Proto("")) // without an examination's name
 	}
 	for _, r := range v.Regions {
 		if !r.removed() {

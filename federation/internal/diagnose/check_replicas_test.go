@@ -50,7 +50,7 @@ func TestExamineMergesDuplicateProblems(t *testing.T) {
 		v.Services = []*catalog.Service{s}
 		if i > 0 {
 			v.certificates().PodSigningError = errors.New("forbidden")
-			v.Self.Cluster = "kube"
+			v.Self.Cluster = "kube" // the problem's subject names the cluster, so it is the same on both replicas
 		}
 	}
 	type listed struct {

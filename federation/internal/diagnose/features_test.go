@@ -93,7 +93,7 @@ func TestExaminationsOfFeaturesAreListedInTheirAreas(t *testing.T) {
 	v := healthyView()
 	withNetworks(func(*View, *catalog.Topology) {})(v)
 	withErrorFailover(v)
-	v.Features = append(v.Features, newFeature{})
+	v.Features = append(v.Features, newFeature{}) // its examination "new" names no area, and reports dns-off for the region
 	result := v.check()
 	checked := strings.Join(result.GetChecked(), "; ") + "."
 	for _, want := range []string{

@@ -30,14 +30,14 @@ func (k *Cluster) openObjects() error {
 		Federation: objectStore{k.Members, Intents{Region: k.Region, Catalog: k.Catalog}}, Leading: k.Writer.Leading,
 		Rollouts: rolloutStarter{k}, External: k.External, Log: k.Log.WithGroup("kube"), Metrics: k.Metrics,
 	}
-	if k.Local != nil {
+	if k.Local != nil { // the cluster's own catalog, which exists only with sidecars or ingress
 		config.Local, config.WithoutSidecars = k.Local, !k.Sidecars
 	}
 	if k.hasIngress() {
 		if err := k.openIngress(api); err != nil {
 			return err
 		}
-		config.Local = k.gateways.Policies(k.Local)
+		config.Local = k.gateways.Policies(k.Local) // also passes the policies to the ingress compiler
 	}
 	k.objects, err = objectsync.New(config)
 	if err != nil {

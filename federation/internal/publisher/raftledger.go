@@ -42,7 +42,7 @@ func (ledger raftLedger) PutSets(ctx context.Context, cluster, origin string, te
 	return nil
 }
 
-// ReplaceSets implements [Ledger].
+// ReplaceSets implements [Ledger]. Unlike PutSets, it may overwrite the sets of another source (origin).
 func (ledger raftLedger) ReplaceSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error {
 	for _, cmd := range commandsFor(cluster, origin, term, c) {
 		cmd.Replaces = true
@@ -81,7 +81,7 @@ func commandsFor(cluster, origin string, term uint64, c source.Changes) []*state
 	return commands
 }
 
-// FoldHealth implements [Ledger]. The changes must be sorted by version. More than maxFold are written in several commands.
+// FoldHealth implements [Ledger]. It commits gossiped health changes, which must be sorted by version, up to maxFold in a command.
 func (ledger raftLedger) FoldHealth(ctx context.Context, cluster string, upTo catalog.HealthVersion, changes []catalog.HealthChange) error {
 	for len(changes) > maxFold {
 		part := changes[:maxFold]

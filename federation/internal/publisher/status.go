@@ -35,10 +35,10 @@ func (p *Publisher) SourceProblems() []SourceStatus {
 	}
 	var out []SourceStatus
 	hasFile := slices.ContainsFunc(p.Feeds, func(f *Feed) bool { return f.Origin == fileOrigin })
-	if !hasFile && publishes(fileOrigin) && len(candidates(p.Self.Cluster, replicas)) > 1 {
+	if !hasFile && publishes(fileOrigin) && len(candidates(p.Self.Cluster, replicas)) > 1 { // the cluster has several replicas
 		out = append(out, SourceStatus{Origin: fileOrigin, Missing: true})
 	}
-	_, owner := p.ownership()
+	_, isOwner := p.ownership()
 	for _, src := range p.copyFeeds() {
 		src.nothingPublished = !publishes(src.Origin)
 		status := SourceStatus{Origin: src.Origin}
@@ -47,7 +47,7 @@ func (p *Publisher) SourceProblems() []SourceStatus {
 		switch {
 		case fault != "" && !isRecorded:
 			status.Fault, status.Since = fault, src.latest.StaleSince
-		case fault == "" && src.Origin == fileOrigin && !owner && p.HaveLeader(): // without a leader, edits are not published
+		case fault == "" && src.Origin == fileOrigin && !isOwner && p.HaveLeader(): // without a leader, edits are not published
 			status.Difference = p.difference(src, published)
 			status.Networks = p.networksDiffer(src, cluster)
 		}
@@ -72,10 +72,11 @@ func (p *Publisher) copyFeeds() (out []sourceState) {
 
 // difference returns what this replica would publish of a source if it became the owner.
 func (p *Publisher) difference(src sourceState, published []catalog.Backend) Difference {
-	if !src.latest.SaysServices() {
+	if !src.latest.SaysServices() { // the source has no valid list of services
 		return Difference{}
 	}
 	supported := p.fieldsSupported()
+	// Several sources can contribute to one service, so compare this source only with its own part of the published sets.
 	view := p.share(setsByName(published), []sourceState{src}, everything(), supported).viewOf(src.Origin)
 	return summarize(src.changes(view, src.ownedSets(view, everything()), supported), view)
 }

@@ -14,7 +14,7 @@ import (
 func (r *Registry) Found(ctx context.Context, founding *datadir.Founding) error {
 	commands := []state.Command{&founding.Found, founding.Secrets}
 	switch {
-	case founding.Secrets == nil: // a restore has kept the existing keys, so any command will do to mark the log as used
+	case founding.Secrets == nil: // a restore has kept the keys; write any command, because an empty log would look like a lost one
 		commands = []state.Command{&state.Audit{Action: "start", Target: r.Members.Self.Region, Detail: "from a backup"}}
 	case founding.Restored:
 		r.expectCurrentGenerations(founding.Secrets)

@@ -14,8 +14,9 @@ func TestMain(m *testing.M) { leaks.Main(m) }
 func TestReplicaCostsScaleWithFederationSize(t *testing.T) {
 	small, large := simulate(t, 3), simulate(t, 10)
 	for _, c := range []struct {
-		what      string
-		of        func(measurements) float64
+		what string
+		of   func(measurements) float64
+		// A bound below 4.5 rules out linear growth, and one above it only quadratic growth.
 		maxGrowth float64
 	}{
 		{"heartbeats at rest", func(m measurements) float64 { return m.rest[heartbeats].messages }, 3.8},

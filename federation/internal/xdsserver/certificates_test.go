@@ -86,6 +86,8 @@ func TestDistrustingClientIsListedWhileRetrying(t *testing.T) {
 				t.Errorf("after %d attempts every %s: found %v", i+1, pause, found)
 			}
 		}
+		// The last attempt is then 16 seconds or 4 minutes ago. A client that retried quickly is dropped after minRejectionValid,
+		// and a slow one after rejectionValid (3 minutes).
 		if found := c.current(now.Add(max(pause, minRejectionValid))).Distrusting; len(found) != 0 {
 			t.Errorf("after its last attempt: expected no client, found %v", found)
 		}

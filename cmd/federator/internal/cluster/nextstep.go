@@ -17,6 +17,7 @@ type setupState struct {
 
 // nextStep returns what to do after a setup command has succeeded in the cluster.
 func nextStep(cluster *laptop.Cluster, s setupState) string {
+	const noMoreFlags = ""
 	switch {
 	case s.alone && s.inNetwork:
 		return "federator join --context CLUSTER --to " + cluster.Context + " --install --network NAME"
@@ -27,9 +28,9 @@ func nextStep(cluster *laptop.Cluster, s setupState) string {
 	case s.ingress:
 		return "apply a Gateway with gatewayClassName: federator (docs/ingress.md)"
 	case s.withoutDNS != nil:
-		return link.Command(s.withoutDNS, "dns install", "")
+		return link.Command(s.withoutDNS, "dns install", noMoreFlags)
 	}
-	return link.Command(cluster, "check", "")
+	return link.Command(cluster, "check", noMoreFlags)
 }
 
 // firstWithoutDNS returns the first of the clusters whose DNS is known to lack the forwarding rule, or nil.

@@ -65,9 +65,9 @@ func confirmation(r *rolloutpb.CommandRequest, s canary.Status) string {
 		return text + " is aborted; all reachable regions return to " + s.From.String()
 	case r.GetVerb() == "resume":
 		text += " is resumed"
-	case r.GetFull():
+	case r.GetFull(): // this and the following cases are forms of promote
 		text += " skips all remaining steps"
-	case len(r.GetWithout()) > 0:
+	case len(r.GetWithout()) > 0: // the regions whose votes the rollout no longer waits for
 		text += " goes on"
 	default:
 		text += " skips its current step"
@@ -129,7 +129,7 @@ func showStatus(p *output.Printer, s canary.Status) {
 		share := fmt.Sprint(s.Percents[b.Region], " %")
 		if s.State.Ended() {
 			waiting = ""
-		} else if b.Granted.IsZero() && waiting == "" {
+		} else if b.Granted.IsZero() && waiting == "" { // Granted is when the region agreed to the rollout
 			waiting = "has not voted"
 		}
 		if step := b.Current(); step == nil {

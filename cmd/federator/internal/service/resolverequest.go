@@ -155,7 +155,7 @@ func showRoute(p *output.Printer, r *routespb.ExplainResponse) {
 
 func showFilters(p *output.Printer, filters []*routespb.Filter) {
 	for _, f := range filters {
-		p.Line("filter\t%s", strings.TrimSuffix(f.GetEffect()+", for "+f.GetBackend(), ", for "))
+		p.Line("filter\t%s", strings.TrimSuffix(f.GetEffect()+", for "+f.GetBackend(), ", for ")) // names the backend only if there is one
 	}
 }
 

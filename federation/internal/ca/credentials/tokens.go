@@ -38,7 +38,8 @@ func (s *Service) CreateToken(ctx context.Context, r *pb.CreateTokenRequest) (*p
 	if err != nil {
 		return nil, err
 	}
-	if err := s.recordCreator(ctx, provenance.Token(t.ID), false); err != nil {
+	const isRenewal = false
+	if err := s.recordCreator(ctx, provenance.Token(t.ID), isRenewal); err != nil {
 		return nil, err
 	}
 	hash := t.Secret.Hash()
@@ -163,7 +164,7 @@ func usedBy(r *state.Redemption) string {
 	switch {
 	case r.Replica != nil:
 		return r.Replica.Region + "/" + r.Replica.Name
-	case json.Unmarshal(r.Result, &redeemer) == nil && redeemer.Name != "":
+	case json.Unmarshal(r.Result, &redeemer) == nil && redeemer.Name != "": // the replica joined another region
 		return redeemer.Region + "/" + redeemer.Name
 	}
 	return strings.TrimSpace("from " + r.From)

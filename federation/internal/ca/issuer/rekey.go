@@ -38,6 +38,7 @@ func (c *Issuer) rekey(ctx context.Context, progress datadir.Rekeyed, round uint
 	if err != nil {
 		return err
 	}
+	// Record both keys, because replica.json may keep the old one. Recipient ties the record to this replica.
 	progress.Keys = []identity.KeyID{identity.PublicKeyID(old.Public()), identity.PublicKeyID(next.Public())}
 	progress.Recipient = c.Members.Self.Recipient
 	if err := datadir.WriteJSON(c.Dir.RekeyedFile(), progress); err != nil {

@@ -50,7 +50,8 @@ func CheckNames(req *identity.Request) error {
 
 // addressCount counts the names and addresses of a request, without the names for xDS clients and the webhook.
 func addressCount(req *identity.Request) int {
-	return len(req.DNSNames) + len(req.IPs) - len(withSharedName(nil, req.DNSNames...)) - len(withWebhookName(nil, req.DNSNames...))
+	xdsNames, webhookNames := withSharedName(nil, req.DNSNames...), withWebhookName(nil, req.DNSNames...)
+	return len(req.DNSNames) + len(req.IPs) - len(xdsNames) - len(webhookNames)
 }
 
 // Certify issues a certificate for a key that is registered for a replica of the region. If this replica
@@ -103,7 +104,7 @@ func (c *Issuer) SignEnrolled(csr []byte) ([][]byte, error) {
 }
 
 // SignWorkload signs a workload's certificate with the region's CA. The lifetime is the first that is set of: "federator ca set
-// --workload", sidecarLifetime, and this replica's configuration.
+// --workload", sidecarLifetime, and this replica's configuration, which has a separate lifetime for gateways.
 func (c *Issuer) SignWorkload(ca *identity.Intermediate, id identity.ID, req *identity.Request, sidecarLifetime time.Duration) ([][]byte, error) {
 	ttl := c.WorkloadLifetime
 	switch {

@@ -23,6 +23,9 @@ func sealedRing(t *testing.T, generation, version uint64, to string) state.Secre
 	return state.Secret{Name: SecretKeyring, Blob: blob, Recipients: []string{to}, Generation: generation}
 }
 
+const noCAFile = ""
+
+// newTestStore returns a store that saves the region's CA in file.
 func newTestStore(t *testing.T, file string) *Store {
 	t.Helper()
 	key, err := identity.NewSealKey()
@@ -54,6 +57,7 @@ func TestStoreRetriesFailedSave(t *testing.T) {
 	}
 	sealed := first.Secrets[0]
 	secrets := []state.Secret{{Name: sealed.Name, Blob: sealed.Blob, Recipients: sealed.Recipients, Generation: 1}}
+	// Locked returns an error if the secret could not be decrypted.
 	if err := errors.Join(store.Refresh(secrets), store.Locked(SecretIntermediate)); err != nil || !store.HoldsCA() {
 		t.Fatalf("expected the CA to be usable although it could not be saved, found %v, %v", store.HoldsCA(), err)
 	}
@@ -70,9 +74,9 @@ func TestStoreRetriesFailedSave(t *testing.T) {
 
 // The store receives generations 1, 2 and 1 of the gossip keyring, as when Raft replays its log. It must keep generation 2.
 func TestRefreshIgnoresOlderGeneration(t *testing.T) {
-	store := newTestStore(t, "")
+	store := newTestStore(t, noCAFile)
 	recipient := store.key.Recipient()
-	old, current := sealedRing(t, 1, 1, recipient), sealedRing(t, 2, 2, recipient)
+	old, current := sealedRing(t, 1, 1, recipient), sealedRing(t, 2, 2, recipient) // each version equals its generation
 	for _, s := range []state.Secret{old, current, old} {
 		if err := store.Refresh([]state.Secret{s}); err != nil {
 			t.Fatal(err)
@@ -96,11 +100,12 @@ func TestRefreshIgnoresOlderGeneration(t *testing.T) {
 // While Refresh is blocked on the disk, readers must already get the new keyring. The file is written when the disk recovers.
 func TestStoreAnswersWhileItsDiskHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := newTestStore(t, "")
+		store := newTestStore(t, noCAFile)
 		store.saving <- struct{}{} // as during a write that does not return
 		const generation, version = 1, 7
 		go func() { _ = store.Refresh([]state.Secret{sealedRing(t, generation, version, store.key.Recipient())}) }()
 		synctest.Wait()
+		// Locked returns an error if the secret could not be decrypted.
 		if err := store.Locked(SecretKeyring); err != nil || store.Keyring().Version != version {
 			t.Errorf("expected version 7 of the keyring, found %d, %v", store.Keyring().Version, err)
 		}

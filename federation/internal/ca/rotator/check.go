@@ -102,7 +102,7 @@ func rotateCommand(w *pb.RotationWait) string {
 		return "federator keyring rotate"
 	case level == rotation.Spare:
 		return "federator ca rotate root"
-	case w.GetOf() != "":
+	case w.GetOf() != "": // the region whose key is rotated
 		return "federator ca rotate " + w.GetLevel() + " --region " + w.GetOf()
 	}
 	return "federator ca rotate " + w.GetLevel()
@@ -111,7 +111,7 @@ func rotateCommand(w *pb.RotationWait) string {
 // seeRotation begins the advice that ends in skipping a wait.
 const seeRotation = "see what the rotation waits for: federator ca status; "
 
-// stalled returns the problem for a wait. It returns false if the wait is intended or will end soon.
+// stalled returns the problem for something that a rotation waits for. It returns false if the wait is intended or will end soon.
 func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 	if p, ok := a.stalledTaint(w); ok {
 		return p, true
@@ -120,12 +120,12 @@ func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 		Expected: "all replicas acknowledge the new key",
 		Found:    w.GetText(),
 		Affects:  feature.OfRegion(w.GetRegion())}
-	if rotation.Level(w.GetLevel()) == rotation.Spare {
+	if rotation.Level(w.GetLevel()) == rotation.Spare { // the spare root signs nothing until a takeover
 		p.Severity = feature.Info
 	}
 	const meanwhile = "the old key stays in use meanwhile"
 	switch rotation.Why(w.GetWhy()) {
-	case rotation.Silent:
+	case rotation.Silent: // a region or a replica does not answer
 		p.Action = seeRotation + "start it, or check the network; " + meanwhile + ". To continue without it, run " +
 			a.inAuthority(rotateCommand(w)+" --without "+w.GetRegion())
 	case rotation.Outdated:

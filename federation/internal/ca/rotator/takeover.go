@@ -34,7 +34,7 @@ func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) 
 	}
 	o := orderOf(c)
 	o.Level = rotation.Root
-	effects, err := rev.plan.TakeOver(self, o, stolen, rev.now)
+	effects, err := rev.plan.TakeOver(self, o, stolen, rev.now) // effects describes the change to the operator
 	switch {
 	case err != nil:
 		return nil, nil, failedPrecondition("%v", err)
@@ -67,7 +67,7 @@ func (r *Rotator) moveAuthority(ctx context.Context, rev *revision) (err error) 
 		move.Registry = append(move.Registry, *region)
 	}
 	list := registry.DesiredList(r.Members.TrustDomain, r.Certs.Verifier.List(), regions, rev.plan, rev.now)
-	list.Sequence += rotation.TakeoverLead
+	list.Sequence += rotation.TakeoverLead // outranks any list that the former authority signed but did not deliver
 	if move.List, err = rev.root.SignList(list); err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (r *Rotator) moveAuthority(ctx context.Context, rev *revision) (err error) 
 	r.mu.Lock()
 	r.leadsSince = time.Now()
 	r.mu.Unlock()
-	r.Certs.LearnAgreed()
+	r.Certs.LearnAgreed() // applies the trust list that was just written to Raft
 	r.exchangeWithAll(ctx)
 	return nil
 }
