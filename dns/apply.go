@@ -40,7 +40,7 @@ func (s *Server) follow(ctx context.Context, watch *catalog.Watch) error {
 		case <-periodEnd:
 			periodEnd = wait.NextPoll(ctx, drawPeriod)
 			s.nextDrawPeriod()
-			if s.second.Load()%sweepPeriods == 0 {
+			if s.second.Load()%sweepPeriods == 0 { // second counts the draw periods
 				s.sweep()
 			}
 		}
@@ -156,7 +156,7 @@ func (s *Server) update(name catalog.ServiceName, svc *catalog.Service, t *trans
 		}
 		next = newPrepared(svc, s.topologyFor(svc, t.after), factors, s.ttl, &s.tallyIndex)
 		next.clustersetIPs = ips
-		next.vipDue = s.vipDue(old, next, t.now)
+		next.vipDue = s.vipDue(old, next, t.now) // how long clients wait for the first clusterset IP
 		if old != nil && t.rebuildWith != nil {
 			next.buildTablesInUse(old, t.rebuildWith, s.tableBudget)
 		}

@@ -98,12 +98,14 @@ func TestAddressRecordsFollowASplit(t *testing.T) {
 // to use, so only SRV answers include the canary.
 func TestSplitToAnotherPortAppliesOnlyToSRV(t *testing.T) {
 	s := splitFixture(t, 9090).server()
+	// Every client gets only the two endpoints of the service itself, the route's parent.
 	for i := range 100 {
 		r := ask(t, s, new(mdns.Msg).SetQuestion(webName, mdns.TypeA), fmt.Sprint("10.1.9.", i))
 		if got := addressesIn(r); !slices.Equal(got, []string{"10.1.5.1", "10.1.5.2"}) {
 			t.Fatalf("got %v, want the parent's addresses", got)
 		}
 	}
+	// SRV records exist for the port, for the service, and for its active name, which lists all endpoints that should get traffic now.
 	for _, name := range []string{"_http._tcp." + webName, webName, "_http._tcp.web.shop.svc.active.clusterset.local."} {
 		weights := map[uint16]float64{}
 		for _, rr := range ask(t, s, new(mdns.Msg).SetQuestion(name, mdns.TypeSRV).SetEdns0(1232, false), "10.1.0.99").Answer {

@@ -38,8 +38,8 @@ func (r *Replica) lead(ctx context.Context) {
 	defer wg.Wait()
 	voters := state.VoterHooks{
 		Alive:        func(c catalog.Replica) bool { return r.gossip.Alive(c.Name) },
-		Applied:      r.region.AppliedBy,
-		Prove:        r.rotator.ProveUnsealed,
+		Applied:      r.region.AppliedBy,      // how much of the Raft log a replica has applied
+		Prove:        r.rotator.ProveUnsealed, // a new voter must show that it can decrypt the region's secrets
 		Leaving:      r.provenance.IsDeparting,
 		CleanUpAfter: time.Duration(r.cfg.Raft.DeadServerAfter),
 	}

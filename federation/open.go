@@ -57,7 +57,7 @@ func (r *Replica) openPort(ctx context.Context) (err error) {
 	r.port, err = port.ListenContext(ctx, port.Options{Address: address, TLS: r.tls(), Protocols: r.protocols(),
 		Guard: r.guard, Gate: r.peers.Dialer.Gate, Log: r.log, Metrics: r.metrics})
 	if err != nil {
-		return addresses.Occupied(err, interfaces.HolderOf)
+		return addresses.Occupied(err, interfaces.HolderOf) // says what holds the port, if it is in use
 	}
 	r.addrs.Bound = append(r.addrs.Bound, r.port.Addr())
 	return nil
@@ -143,7 +143,7 @@ func (r *Replica) openPublisher() error {
 		Self: r.info.Replica, Catalog: r.catalog, Ledger: publisher.NewRaftLedger(r.info.Replica.Name, r.region.Write), Gossip: r.gossip,
 		Alive:       r.gossip.Alive,
 		HaveLeader:  func() bool { _, ok := r.region.Leader(); return ok },
-		Understands: r.region.Understands,
+		Understands: r.region.Understands, // whether the region's replicas support a protocol version
 		CatchUp:     r.follower.catchUp,
 		Log:         r.log,
 	}
@@ -218,8 +218,10 @@ func (r *Replica) openServers() (err error) {
 		Caller:  replicationCaller, Removed: r.members.Removed, Heard: func(c replication.Caller, peerAddress, gossipAddress string) {
 			r.members.Heard(catalog.Replica{Name: c.Replica, Region: c.Region, PeerAddress: peerAddress, GossipAddress: gossipAddress})
 		},
-		Evidence: r.importer.Evidence, Unheard: r.observer.Silent, Leaderless: r.isLeaderless, Contradicted: r.follower.rollback.Contradicted,
-		Logger: r.log, Registerer: r.metrics,
+		Evidence: r.importer.Evidence, Leaderless: r.isLeaderless,
+		Unheard:      r.observer.Silent,                // streams to an unreachable region are closed
+		Contradicted: r.follower.rollback.Contradicted, // a caller has newer or different data of this region
+		Logger:       r.log, Registerer: r.metrics,
 	})
 	if err != nil {
 		return err
@@ -262,7 +264,7 @@ func (r *Replica) openAdmission() error {
 		return nil
 	}
 	err := errors.Join(r.admission.Attest(r.kube.API.Core, r.metrics), r.kube.OpenSigner(r.admission, r.verifier, r.refusals.Note))
-	r.rotator.Delivered = r.kube.Signer.Delivered
+	r.rotator.Delivered = r.kube.Signer.Delivered // tells by when all pods have the current bundle
 	return err
 }
 

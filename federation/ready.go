@@ -39,6 +39,7 @@ func (r *Replica) serveClients(ctx context.Context) error {
 		if loadedAt.IsZero() {
 			loadedAt = time.Now()
 		}
+		// Knows is true once each region has a latency or is found unreachable, and Settled once each gateway and path is probed.
 		regionsKnown := r.region.IsCurrent() && r.members.AllImported() && r.observer.Knows(r.members.Others())
 		complete := regionsKnown && r.gateways.Settled() && r.vipsKnown() && r.sourceKnown()
 		if complete || time.Since(loadedAt) > startupWait {

@@ -185,7 +185,7 @@ func TestRotationNamesLaggingReplicasWhichCatchUp(t *testing.T) {
 	// Rotate the CA of west, and the root twice, without waiting for the stopped replicas.
 	west.changeCA(t, &pb.ChangeCARequest{Action: "rotate", Level: "intermediate", Region: "west", Without: []string{"east", "west"}})
 	for range 2 {
-		west.rotate(t, "root", "east", "west")
+		west.rotate(t, "root", "east", "west") // skips the stopped replicas of both regions
 		awaitRotationsDone(t, west)
 	}
 	if n := len(west.certs.Plan().Root.In(rotation.Removed)); n != 2 {
@@ -206,6 +206,7 @@ func TestRotationNamesLaggingReplicasWhichCatchUp(t *testing.T) {
 
 // A voter of east, which holds that region's CA, is removed as compromised. The CA, the root, the gossip key, the voter's
 // earlier key and unused tokens must all become invalid. Workloads of west must keep working.
+// The root is replaced because most programs verify only the root, and would go on accepting the stolen CA.
 func TestCompromisedVoterTaintsCAAndRoot(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -223,9 +224,10 @@ func TestCompromisedVoterTaintsCAAndRoot(t *testing.T) {
 	await.True(t, waitTimeout, "the next root", func() bool { return len(east.verifier.Roots()) == 3 }) // active, spare and next
 	westWorkload, eastWorkload := west.svid(t, "checkout").GetChain(), east.svid(t, "cart").GetChain()
 	firstRoot := west.root()
-	ring := west.keystore.Ring.List()
+	ring := west.keystore.Ring.List() // the gossip keys, which the stolen voter knows
 	unusedToken := west.joinToken(t)
 	ca, _ := stolen.keystore.Signer()
+	// The thief uses the CA to impersonate replica a.
 	forged := must.Get(ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: must.Get(identity.NewKey()).Public()}, time.Now()))
 	_ = stolen.stop()
 
@@ -246,7 +248,7 @@ func TestCompromisedVoterTaintsCAAndRoot(t *testing.T) {
 	if !slices.ContainsFunc(west.verifier.List().Revoked, func(r identity.Revocation) bool { return r.KeyID == formerKey }) {
 		t.Error("the stolen voter's earlier key is not revoked")
 	}
-	east.awaitProblemText(t, "workloads (shop/cart) in east")
+	east.awaitProblemText(t, "workloads (shop/cart) in east") // check names the holders of certificates from the stolen CA
 	west.awaitAuditEntry(t, "ca-taint")
 	if _, err := Join(t.Context(), JoinOptions{Place: newPlace(t, "west", "x"), Token: unusedToken}); !errors.Is(err, enroll.ErrUnknownToken) {
 		t.Errorf("expected the open token to be revoked, found %v", err)
@@ -265,13 +267,14 @@ func TestPodsThatCannotFollowTheRootAreNamed(t *testing.T) {
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
 	firstRoot := west.root()
-	pods := (&apiServer{}).attachTo(west)
+	pods := (&apiServer{}).attachTo(west) // a fake API server, which accepts validPodToken for shop/web
 	fetch := newSVIDRequest(t, validPodToken, identity.ID{})
 	must.Get(pods.IssueSVID(t.Context(), fetch)) // without pins, as older builds ask
-	west = west.restarted(t)
+	west = west.restarted(t)                     // the replica must remember the pod across a restart
 	west.rotate(t, "root")
 	west.awaitProblemText(t, "root: workloads with an older federator (shop/web) in west")
 
+	// Declaring a region's CA stolen (a taint) also taints and replaces the root, so a pin of firstRoot becomes outdated.
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "west", WithoutWorkloads: true})
 	awaitRotationsDone(t, west)
 	fetch.Pins = []identity.KeyID{firstRoot}
@@ -329,6 +332,7 @@ func TestTakeoverDemotesFormerAuthority(t *testing.T) {
 	_ = west.stop()
 	east.useSpare(t, &pb.ChangeCARequest{Action: "takeover"}, recovery)
 	await.True(t, waitTimeout, "south follows", func() bool {
+		// Only south exports the service, so east and south must each see it in one region.
 		if len(backendRegions(east, "shop/checkout"))+len(backendRegions(south, "shop/checkout")) != 2 {
 			t.Fatal("a service was gone meanwhile")
 		}
@@ -372,7 +376,7 @@ func TestRestoreFromBackupOlderThanCA(t *testing.T) {
 				return other.catalog.Version(region).Epoch == 2 && slices.Equal(all[0].keystore.Ring.List(), all[1].keystore.Ring.List())
 			})
 			awaitRotationsDone(t, all...)
-			all[0].awaitAuditEntry(t, "ca-revive")
+			all[0].awaitAuditEntry(t, "ca-revive") // the authority region has certified the backup's CA again
 		})
 	}
 }
@@ -393,7 +397,7 @@ func TestTakeoverAfterRestoreFromBeforeRootRotation(t *testing.T) {
 	p := newPlace(t, "west", "z")
 	must.Get(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))
 	west = start(t, p, noServices)
-	west.awaitProblemText(t, "an older one, or none")
+	west.awaitProblemText(t, "an older one, or none") // check reports this in place of the key of the active root
 	west.useSpare(t, &pb.ChangeCARequest{Action: "takeover"}, recovery)
 	await.True(t, 2*waitTimeout, "it knows the region that came after the backup", func() bool { return west.region.Record("south") != nil })
 	awaitRotationsDone(t, west, east, south)
@@ -405,6 +409,7 @@ func TestOldBackupIsRestoredBesideNewerKeys(t *testing.T) {
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
 	backup := must.Get(os.ReadFile(west.backup(t)))
+	// The same backup is restored twice: one rotation behind the keys on disk, and then two.
 	for range 2 {
 		west.rotate(t, "root")
 		west.rotate(t, "intermediate")
@@ -420,6 +425,7 @@ func TestOldBackupIsRestoredBesideNewerKeys(t *testing.T) {
 }
 
 // The trust domain was created so many days ago that the region's CA, or the root as well, has expired before the first start.
+// A region's CA lasts 60 days, and a root 365. The replica must activate a new CA, and be able to admit another region.
 func TestStartRecoversFromExpiredCAs(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()

@@ -52,7 +52,7 @@ func (r *Replica) openDirectory(log *slog.Logger) (err error) {
 	// A pod's always count as set, because they may be unreachable from inside the pod.
 	r.addrs.Configured = r.pod != nil || r.cfg.Advertise.Peer != "" || r.cfg.Advertise.Gossip != ""
 	if r.pod == nil {
-		r.addrs.At = r.info.Replica
+		r.addrs.At = r.info.Replica // the tracker keeps the machine's current addresses in this copy
 	}
 	if !r.addrs.Configured {
 		_, _ = r.addrs.LocateSelf() // an error can be ignored, because the tracker tries again every second
@@ -128,7 +128,8 @@ func (r *Replica) openCatalog() (err error) {
 	if regions > 0 {
 		r.log.Info("loaded the cached state of the federation", "regions", regions)
 	}
-	r.drills.CutOff("") // blocks the other regions again if the cache shows a running isolation drill
+	const noPreviousDrill = ""
+	r.drills.CutOff(noPreviousDrill) // blocks the other regions again if the cache shows a running isolation drill
 	return nil
 }
 

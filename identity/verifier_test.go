@@ -13,6 +13,8 @@ import (
 	"github.com/federator/federator/internal/test/must"
 )
 
+// The trust list has the CAs w.west and w.east, so their certificates are accepted with the ID in the leaf. forge signs a leaf for
+// replica a of us-west, after applying the given change to it.
 func TestVerifierAcceptsWhatTheListAllows(t *testing.T) {
 	w := newWorld(t, start)
 	key := must.Get(NewKey())
@@ -107,11 +109,12 @@ func TestVerifierRefusesEachBadLeaf(t *testing.T) {
 	}
 }
 
+// The trust list has the CAs of us-west (w.west) and asia-east (w.east). Each chain has one defect, which the error must name.
 func TestVerifierRefusesEachBadChain(t *testing.T) {
 	w := newWorld(t, start)
-	good := w.replica(w.west, "a", defaultTTL).Chain()
+	good := w.replica(w.west, "a", defaultTTL).Chain() // leaf, intermediate and root
 	foreign := newWorld(t, start)
-	unlisted := w.intermediate(w.root, "us-west", 7)
+	unlisted := w.intermediate(w.root, "us-west", 7)  // a new CA, for epoch 7
 	mislisted := w.intermediate(w.root, "us-west", 9) // the list will name another region for its key
 	w.reviseList(func(l *List) {
 		l.Intermediates = append(l.Intermediates, ListedIntermediate{Region: "asia-east", Epoch: 9, KeyID: mislisted.KeyID()})
@@ -199,6 +202,7 @@ func TestRevocationMatching(t *testing.T) {
 	}
 }
 
+// The certificate is issued at start, 03:04:05, for an hour. It is backdated by five minutes, so it is valid from 02:59:05 to 04:04:05.
 func TestTimeErrorNamesBothClocks(t *testing.T) {
 	w := newWorld(t, start)
 	raw := w.replica(w.west, "a", time.Hour).Chain()

@@ -98,60 +98,70 @@ func TestCapacityDividesDemand(t *testing.T) {
 			want:   rates{"us-west/a": 200, "us-west/b": 100},
 		},
 		{
+			// us-west has 300 too many. eu-central has room for 100 beside its own 300, and the other 200 go on.
 			name:   "a locality serves its own clients first",
 			in:     threeRegions("us-west/a hh"),
 			demand: rates{"us-west/a": 500, "eu-central/a": 300},
 			want:   rates{"us-west/a": 200, "eu-central/a": 400, "asia-east/a": 200},
 		},
 		{
+			// eu-central has room for 150 of the 300 from us-west, and asia-east takes the other 150.
 			name:   "a failure is divided at once",
 			in:     threeRegions("us-west/a uuuu"),
 			demand: rates{"us-west/a": 300, "eu-central/a": 250, "asia-east/a": 100},
 			want:   rates{"eu-central/a": 400, "asia-east/a": 250},
 		},
 		{
+			// Of the 300 from eu-central, us-west takes the 100 for which it has room.
 			name:   "the users of a lost region still count",
 			in:     threeRegions("us-west/a hhhh").reach("eu-central", catalog.Out),
 			demand: rates{"us-west/a": 300, "eu-central/a": 300},
 			want:   rates{"us-west/a": 400, "asia-east/a": 200},
 		},
 		{
+			// The demand is twice the capacity of 1,000, so each region gets twice its own.
 			name:   "demand beyond all capacity is spread",
 			in:     threeRegions("us-west/a hh"),
 			demand: rates{"us-west/a": 2000},
 			want:   rates{"us-west/a": 400, "eu-central/a": 800, "asia-east/a": 800},
 		},
 		{
+			// The healthy endpoints serve 300 and 100, which leaves 50 for the degraded one.
 			name:   "degraded endpoints come last",
 			in:     world("eu-central/a h", "us-west/a hhhd"),
 			demand: rates{"us-west/a": 450},
 			want:   rates{"us-west/a": 350, "eu-central/a": 100},
 		},
 		{
+			// Half of us-west is healthy. With the default overprovisioning of 140 %, it keeps 70 %.
 			name:   "health still moves traffic, in case some demand is not reported",
 			in:     threeRegions("us-west/a hhuu"),
 			demand: rates{"us-west/a": 100},
 			want:   rates{"us-west/a": 70, "eu-central/a": 30},
 		},
 		{
+			// The endpoints of us-west have the weights 3 and 1, so they serve 400.
 			name:   "weight multiplies the rate",
 			in:     heavy,
 			demand: rates{"us-west/a": 500},
 			want:   rates{"us-west/a": 400, "eu-central/a": 100},
 		},
 		{
+			// The ramp admits three quarters of the capacity of 400.
 			name:   "a ramp limits the capacity",
 			in:     ramping,
 			demand: rates{"us-west/a": 400},
 			want:   rates{"us-west/a": 300, "eu-central/a": 100},
 		},
 		{
+			// 400 declared and 100 reported exceed the capacity of us-west by 100.
 			name:   "declared demand is added",
 			in:     threeRegions("us-west/a hhh /b h").policy(declared),
 			demand: rates{"us-west/b": 100},
 			want:   rates{"us-west/a": 300, "us-west/b": 100, "eu-central/a": 100},
 		},
 		{
+			// The weights ask for 270 in us-west, which can serve 200.
 			name:   "the weights of a policy hold up to the capacity",
 			in:     threeRegions("us-west/a hh").policy(catalog.Policy{Weights: weights("us-west", 90, "eu-central", 10)}),
 			demand: rates{"us-west/a": 300},
@@ -164,6 +174,7 @@ func TestCapacityDividesDemand(t *testing.T) {
 			want:   rates{"us-west/a": 200, "asia-east/a": 100},
 		},
 		{
+			// 400 overflow to eu-central, and the drill moves 25 % of them away.
 			name:   "a partial drill moves its share of the overflow",
 			in:     threeRegions("us-west/a hh").drill("d", "eu-central", 25),
 			demand: rates{"us-west/a": 600},
@@ -216,6 +227,7 @@ func TestCapacityAppliesToAClientOfUnknownZone(t *testing.T) {
 // checkout-v2 has one, so only checkout-v2 overflows. Each h is a healthy endpoint.
 func TestCapacityIsSeparateForEachVersion(t *testing.T) {
 	v2 := catalog.ServiceName{Namespace: "shop", Name: "checkout-v2"}
+	// split divides the traffic evenly between the service and checkout-v2, which has the given endpoints.
 	split := func(canary ...string) Input {
 		in := world("eu-central/a hhhhhhhh", "us-west/a hhhh")
 		backends := []traffic.Backend{{Service: traffic.Name(checkout), Weight: 1}, {Service: traffic.Name(v2), Weight: 1}}
@@ -240,6 +252,7 @@ func TestCapacityIsSeparateForEachVersion(t *testing.T) {
 	west := catalog.Locality{Region: "us-west", Zone: "a"}
 	measured := split("eu-central/a hhh", "us-west/a h").withDemand(rates{"us-west/a": 300})
 	measured.Service.Demand = append(measured.Service.Demand, catalog.Demand{Client: west, Version: v2, RequestsPerSecond: 300})
+	// Declared demand is that of the whole service, so each version gets half of the 600.
 	declared := catalog.Policy{Capacity: &catalog.Capacity{RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west/a": 600}}}
 	both := rates{"us-west/a": 300, "us-west/a checkout-v2": 100, "eu-central/a checkout-v2": 200}
 
@@ -247,8 +260,9 @@ func TestCapacityIsSeparateForEachVersion(t *testing.T) {
 		in   Input
 		want rates
 	}{
-		"measured":         {measured, both},
-		"declared":         {split("eu-central/a hhh", "us-west/a h").policy(declared), both},
+		"measured": {measured, both},
+		"declared": {split("eu-central/a hhh", "us-west/a h").policy(declared), both},
+		// checkout-v2 has only an unhealthy endpoint. The service itself gets all 600, of which us-west can serve 400.
 		"a version failed": {split("us-west/a u").policy(declared), rates{"us-west/a": 400, "eu-central/a": 200}},
 	} {
 		if diff := cmp.Diff(c.want, requestsOf(Loads(c.in)), nearly); diff != "" {
@@ -342,7 +356,7 @@ func sumLoads(loads []Load) (requests, capacity float64) {
 // than that ratio. Each client resolves on its own, so this also shows that they all arrive at the same division.
 func TestCapacityIsExceededOnlyIfEveryLocalityIsFull(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		demand := drawDemand(t, 1500)
+		demand := drawDemand(t, 1500) // random clients send up to 1,500 requests per second each
 		loads := Loads(drawSteadyInput(t).withDemand(demand))
 		requests, capacity := sumLoads(loads)
 		if capacity == 0 {
@@ -356,7 +370,9 @@ func TestCapacityIsExceededOnlyIfEveryLocalityIsFull(t *testing.T) {
 			t.Errorf("%f of %f requests arrive", requests, sent)
 		}
 		for _, l := range loads {
-			if l.Requests > l.Capacity*max(1, requests/capacity)+0.5 {
+			const rounding = 0.5
+			overload := max(1, requests/capacity)
+			if l.Requests > l.Capacity*overload+rounding {
 				t.Errorf("%s gets %f of %f, while all get %f of %f", l, l.Requests, l.Capacity, requests, capacity)
 			}
 		}
@@ -374,7 +390,8 @@ func served(in Input, actual rates) rates {
 	return out
 }
 
-// The real demand is 50 % to 90 % of all capacity, and some clients report far more. See divide for the limit of 90 %.
+// The real demand is 50 % to 90 % of all capacity, and some clients report far more. No locality may be overloaded, because clients
+// spread their traffic in proportion to capacity when the reports exceed it. That guarantee holds up to a real demand of 90 %.
 func TestCapacityOverloadsNothingWhenReportsAreTooHigh(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawSteadyInput(t).withDemand(nil)
@@ -385,20 +402,22 @@ func TestCapacityOverloadsNothingWhenReportsAreTooHigh(t *testing.T) {
 			sum += rate
 		}
 		utilization := rapid.Float64Range(0.5, 0.9).Draw(t, "utilization")
+		// Scale the real demand to that utilization. About half of the clients report it with a multiple of all capacity added.
 		for _, client := range testClients {
 			actual[client] = math.Floor(actual[client] * utilization * capacity / max(1, sum))
 			reported[client] = actual[client] + math.Floor(capacity*rapid.SampledFrom([]float64{0, 0, 0, 0, 0.05, 0.2, 1, 1000}).Draw(t, "excess"))
 		}
-		got := served(in.withDemand(reported), actual)
+		got := served(in.withDemand(reported), actual) // the reports decide the shares, and the real demand follows them
 		for _, l := range loads {
-			if got[l.String()] > l.Capacity+0.5 {
+			if got[l.String()] > l.Capacity+0.5 { // allows for rounding
 				t.Errorf("%s gets %f of %f; the clients send %v and report %v", l, got[l.String()], l.Capacity, actual, reported)
 			}
 		}
 	})
 }
 
-// Only some clients report their demand. The requests above capacity must not exceed those without any report.
+// A locality refuses the requests above its capacity. If only some clients report their demand, no more requests may be refused than if
+// no client reports.
 func TestCapacityRefusesNoMoreRequestsWhenReportsAreMissing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawSteadyInput(t).withDemand(nil)
@@ -422,7 +441,7 @@ func TestCapacityRefusesNoMoreRequestsWhenReportsAreMissing(t *testing.T) {
 			}
 			return sum
 		}
-		baseline := refused(served(in, actual))
+		baseline := refused(served(in, actual)) // what is refused of the real demand without any report
 		if got := refused(served(in.withDemand(reported), actual)); got > baseline+0.5 {
 			t.Errorf("%f requests are refused instead of %f; the clients send %v and report %v", got, baseline, actual, reported)
 		}
@@ -447,7 +466,7 @@ func TestGroupsShareAFailover(t *testing.T) {
 		{
 			name: "by list",
 			in:   fourRegions("us-west/a u").policy(group("af-south", "eu-central")),
-			want: rates{"eu-central/a": 20, "af-south/a": 80},
+			want: rates{"eu-central/a": 20, "af-south/a": 80}, // 1 and 4 of 5 endpoints
 		},
 		{
 			name: "the own region stays first",
@@ -457,13 +476,13 @@ func TestGroupsShareAFailover(t *testing.T) {
 		{
 			name: "by distance from the nearest",
 			in:   fourRegions("us-west/a u").policy(within(30 * time.Millisecond)),
-			want: rates{"eu-central/a": 25, "asia-east/a": 75},
+			want: rates{"eu-central/a": 25, "asia-east/a": 75}, // 110 ms is within 30 ms of the nearest, 80 ms
 		},
 		{name: "too far", in: fourRegions("us-west/a u").policy(within(29 * time.Millisecond)), want: rates{"eu-central/a": 100}},
 		{
 			name: "an excluded region is not the nearest",
 			in:   fourRegions("us-west/a u").policy(within(20*time.Millisecond)).reach("eu-central", catalog.Out),
-			want: rates{"asia-east/a": 42.86, "af-south/a": 57.14},
+			want: rates{"asia-east/a": 42.86, "af-south/a": 57.14}, // 130 ms is within 20 ms of 110 ms; 3 and 4 of 7 endpoints
 		},
 	} {
 		if diff := cmp.Diff(c.want, percentages(Resolve(c.in)), nearly); diff != "" {

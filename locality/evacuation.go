@@ -42,6 +42,7 @@ func resolveSet(in Input, options setOptions) Resolution {
 			band.Service = withEvacuationsFrom(in.Service, bandEnd)
 			res = resolveUnderBreakers(band, options)
 		}
+		// The band's width is its weight in the mix. The zero origin is the service itself, and nil skips no endpoint.
 		m.add(&res, origin{}, portion{share: bandEnd - bandStart, standby: bandEnd - bandStart}, nil)
 		bandStart = bandEnd
 		m.res.Omitted = res.Omitted // the last resolution omits only what all of them omit
@@ -159,9 +160,10 @@ func (p *plan) evacuate() {
 			}
 		}
 		o := e.omission()
-		if after.total == before.total || p.ignoreAsBefore(o) {
+		if after.total == before.total || p.ignoreAsBefore(o) { // equal totals mean that the scope has no endpoint left
 			continue
 		}
+		// Some endpoint must remain. It may be a dead one only if all endpoints were dead anyway.
 		leavesEnough := after.total > 0 && (after.alive() > 0 || before.alive() == 0)
 		if leavesEnough && !e.forced {
 			o.Rule = p.brokenRule(o, remains)

@@ -36,23 +36,26 @@ func TestRuleOfOneClusterFailsOverToTheOtherClusters(t *testing.T) {
 		},
 		{
 			name: "a partial drill",
-			in:   rule("h").drill("d", "us-west", 40),
+			in:   rule("h").drill("d", "us-west", 40), // moves 40 % away from us-west
 			want: []destination{
 				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 40},
 				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 60},
 			},
 		},
 		{
+			// eu-central-1 sends all of its traffic to the version primary.
 			name: "the other cluster applies its own split",
 			in:   rule("u").version("primary", "eu-central/b h").split("eu-central-1", "primary", 1),
 			want: []destination{{Version: "primary", Cluster: "eu-central-1", Zone: "b", Percent: 100}},
 		},
 		{
+			// The evacuation is ignored, because it would leave no endpoint.
 			name: "no other cluster",
 			in:   toCanary(world("us-west/a h").version("v2", "us-west/a h")).evacuate("us-west", 0),
 			want: []destination{{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 		{
+			// Mirrored requests are copies, so they stay with v2 although it is unhealthy and evacuated.
 			name: "a mirror never reaches the service itself",
 			in:   mirror,
 			want: []destination{{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 100}},

@@ -103,7 +103,7 @@ func (c *rampState) step(now time.Time, duration time.Duration, target uint32) {
 	case target <= c.admitted || duration <= 0:
 		c.admitted, c.since = target, time.Time{}
 		return
-	case rise || c.since.IsZero():
+	case rise || c.since.IsZero(): // a new ramp starts from the current level
 		c.from, c.since = c.admitted, now
 	}
 	c.admitted = max(c.admitted, c.reached(now, duration))
@@ -134,13 +134,14 @@ func (c *rampState) next(now time.Time, duration time.Duration) time.Time {
 // ramp, and an aborted drill returns all traffic at once. The result depends only on in.Service,
 // in.Conditions and in.DirectOnly.
 func Availability(in Input) map[catalog.Locality]uint32 {
-	in = Input{Service: withEvacuationsFrom(in.Service, Unit), Conditions: in.Conditions, DirectOnly: in.DirectOnly}
+	withoutPartialEvacuations := withEvacuationsFrom(in.Service, Unit)
+	in = Input{Service: withoutPartialEvacuations, Conditions: in.Conditions, DirectOnly: in.DirectOnly}
 	p := newPlan(in)
-	defer p.release(p.borrow())
+	defer p.release(p.borrow()) // uses pooled memory
 	p.drill = nil
 	p.failing = failingAt(breakersOf(in), Unit, false) // as for a client that sends no load reports
-	p.gather()
-	p.choose()
+	p.gather()                                         // counts the endpoints of each zone
+	p.choose()                                         // applies the exclusions
 	out := make(map[catalog.Locality]uint32, len(p.zones))
 	for i := range p.zones {
 		zone := &p.zones[i]

@@ -61,7 +61,7 @@ func Safety(in Input) Judgement {
 		other := evaluateSafety(v.in)
 		for _, o := range other.Ignored {
 			o.Version = v.name
-			if o.Rule != "" && !slices.ContainsFunc(j.Ignored, o.sameExclusion) {
+			if breaksRule := o.Rule != ""; breaksRule && !slices.ContainsFunc(j.Ignored, o.sameExclusion) {
 				j.Ignored = append(j.Ignored, o)
 			}
 		}
@@ -70,7 +70,8 @@ func Safety(in Input) Judgement {
 		}
 		// The drill applies to this version. Report the counts of the first drilled version that breaks a rule, or else those of the first
 		// drilled version. A drill that touches only a canary is thus judged by the canary's endpoints.
-		if other.Broken != "" && (j.Broken == "" || j.Drill == nil) {
+		earlierBreaksRule := j.Drill != nil && j.Broken != ""
+		if other.Broken != "" && !earlierBreaksRule {
 			j.Standing, j.Broken = other.Standing, other.Broken+forVersion(v.name)
 		} else if j.Drill == nil {
 			j.Standing, j.Broken = other.Standing, "" // the drill does not touch the stable version
@@ -96,7 +97,7 @@ func servingVersions(in Input) (versions []servingVersion) {
 	for _, port := range in.Service.Ports {
 		s := splitter{in: p.in, port: port.Number}
 		switch splits := SplitsOf(in.Service, port.Number, p.client.Region); {
-		case len(splits) == 0 || port.Protocol != catalog.TCP:
+		case len(splits) == 0 || port.Protocol != catalog.TCP: // this port is not split
 		case splits[0].Cluster != "": // the rules count the endpoints that decide each cluster's share
 			const lastResort = false
 			versions = append(versions, servingVersion{in: s.withShareEndpoints(s.backendsByCluster(splits), lastResort)})
@@ -129,8 +130,8 @@ func (o Omission) sameExclusion(other Omission) bool {
 func evaluateSafety(in Input) Judgement {
 	p := newPlan(in)
 	p.failing = failingAt(breakersOf(in), Unit, false) // as for a client that sends no load reports
-	p.gather()
-	p.choose()
+	p.gather()                                         // counts the endpoints of each zone
+	p.choose()                                         // applies the exclusions
 	j := Judgement{Policy: p.policyName, Drill: p.appliedDrill(), Ignored: p.ignored}
 	if p.policy.Safety != nil {
 		j.Rule = *p.policy.Safety

@@ -152,9 +152,9 @@ func withoutEqualRegions(a, b []catalog.Backend) (_, _ []catalog.Backend) {
 	return a[:len(a)-end], b[:len(b)-end]
 }
 
-// excludesNothing reports whether [plan.choose] has no exclusion to apply, apart from drills and
-// those that are never ignored for lack of a lane or a tunnel. The availability of a locality then
-// depends only on its own endpoints.
+// excludesNothing reports whether the availability of each locality depends only on its own endpoints. That is so unless [plan.choose]
+// has an exclusion that it may ignore when other localities fail. Drills do not affect availability, and the exclusion of endpoints
+// without a lane or a tunnel is never ignored.
 func excludesNothing(in Input) bool {
 	c := in.Conditions
 	for _, reach := range c.Reach {

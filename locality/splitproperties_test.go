@@ -48,19 +48,22 @@ func TestASplitIsTheWeightedSumOfTheReferenceResolutions(t *testing.T) {
 			one := in
 			one.Service = withBackends(in.Service, backends)
 			alone[i] = Resolve(one)
-			want, ok := refShares(in, backends)
+			want, referenceCoversInput := refShares(in, backends)
+			splitApplies := res.Unsplit == ""
 			for at, share := range want {
 				key := v.Service.Name + " " + at
 				share := share * float64(v.Achieved) / Unit
-				if ok && res.Unsplit == "" && math.Abs(got[key]-share) > 5e-4 {
+				if referenceCoversInput && splitApplies && math.Abs(got[key]-share) > 5e-4 { // allows for rounding
 					t.Errorf("%s gets %f, want %f", key, got[key], share)
 				}
 			}
 		}
+		// Configured is the share that the weights ask for, and Achieved the share that the canary gets.
 		canary := res.Versions[1]
 		if alone[0].ready() && canary.Achieved > canary.Configured {
 			t.Errorf("the canary's share rose although the stable version is ready: %v", canary)
 		}
+		// A canary that could serve only by ignoring an exclusion, such as an evacuation, may lose its share.
 		if alone[0].ready() && alone[1].ready() && len(alone[1].Ignored) == 0 && canary.Achieved != canary.Configured {
 			t.Errorf("the canary lost traffic without a reason: %v", canary)
 		}
@@ -78,6 +81,7 @@ func TestSplitOfAClusterMovesNoTrafficBetweenClusters(t *testing.T) {
 		for _, b := range in.Service.Backends {
 			weight := rapid.IntRange(0, 99).Draw(t, "weight")
 			if hasAvailable(b) {
+				// The arguments of split are the cluster, and pairs of a backend and its weight.
 				in = in.split(b.Set.Cluster, "checkout", 100-weight, "v2", weight)
 			}
 		}
@@ -85,7 +89,7 @@ func TestSplitOfAClusterMovesNoTrafficBetweenClusters(t *testing.T) {
 		checkMerged(t, in, res)
 		got := endpointShares(res, byCluster)
 		for cluster := range want {
-			if math.Abs(got[cluster]-want[cluster]) > 5e-4 {
+			if math.Abs(got[cluster]-want[cluster]) > 5e-4 { // allows for the rounding of integer weights
 				t.Errorf("cluster %s gets %f, and %f without splits", cluster, got[cluster], want[cluster])
 			}
 		}
@@ -101,6 +105,7 @@ func TestSplitsAndBreakersNeverEmptyAService(t *testing.T) {
 		in = in.preferring(rapid.SampledFrom([]string{"", "us-west-1", "us-west-2"}).Draw(t, "cluster"))
 		before := Resolve(in)
 		for _, cluster := range rapid.SampledFrom([][]string{nil, {""}, {"us-west-1"}, {"us-west-2", "eu-central-1"}}).Draw(t, "splits") {
+			// The arguments of split are the cluster, and pairs of a backend and its weight. The cluster "" means all clusters.
 			in = in.split(cluster, "checkout", rapid.IntRange(0, 2).Draw(t, "own"), "v2", rapid.IntRange(0, 2).Draw(t, "v2"), "v3", 1)
 		}
 		for _, at := range []string{"us-west", "us-west/a", "eu-central", "asia-east/b"} {
@@ -108,7 +113,7 @@ func TestSplitsAndBreakersNeverEmptyAService(t *testing.T) {
 				in = in.breaker(at, rapid.SampledFrom(states).Draw(t, "state"))
 			}
 		}
-		in.Reporting = rapid.Bool().Draw(t, "reporting")
+		in.Reporting = rapid.Bool().Draw(t, "reporting") // whether the client sends load reports
 		in.Port = rapid.SampledFrom([]uint16{0, 80}).Draw(t, "port")
 		res := Resolve(in)
 		checkMerged(t, in, res)

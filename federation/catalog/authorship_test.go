@@ -71,13 +71,18 @@ func (c *Catalog) publishCopy(region string, objects ...*Object) {
 	}
 }
 
-// The local region west judges a copy that holder publishes. trust is west's RegionTrust, and tainted a region whose CA key was
-// stolen. A case without want expects the copy to be accepted.
+// The local region west judges a copy of the object o that the region holder publishes. A case without want expects it to be accepted.
+// A copy needs its writer's signature, except in three cases: it comes from the writer; west has already verified and stored
+// ("adopted") it; or a trusted holder forwards it for a region that was removed or signs nothing. The last two end when the writer is
+// tainted, which means that its CA key was stolen.
+// Operators and bundles grant access, so west must also trust their writer. trust lists the regions that west trusts: `{}` is none, and
+// an unset field is all. Only west itself may write that list.
 func TestVerdictOnObjectCopies(t *testing.T) {
 	policy := objectBy("east", KindPolicy, "default", 2, `{}`)
 	admin := objectBy("east", KindOperator, "ada", 2, `{"role":"admin"}`)
 	ofGone := objectBy("gone", KindPolicy, "default", 2, `{}`) // the region "gone" has been removed from the federation
 	changed := func(change func(*Object)) *Object { o := *policy; change(&o); return &o }
+	// The arguments of signatures are the region, the owner of the signing key, the generation, and the objects to list.
 	signed := signatures("east", "east", 1, policy, admin)
 	emptySignature := signatures("east", "east", 1) // shows that east signs its objects, but lists none
 	for name, c := range map[string]struct {
@@ -121,6 +126,7 @@ func TestVerdictOnObjectCopies(t *testing.T) {
 		if got, inForce := view.Verdict(c.holder, c.o), view.Object(c.o.ObjectKey) == c.o; got != c.want || inForce != (c.want == Counts) {
 			t.Errorf("%s: expected verdict %d, found %d, and in force: %t", name, c.want, got, inForce)
 		}
+		// Void lists the copies that west has stored, and no longer accepts.
 		wantDropped := c.holder == "west" && c.want != Counts
 		if dropped := slices.Contains(view.Void(), c.o); dropped != wantDropped {
 			t.Errorf("%s: west drops the copy: %t, want %t", name, dropped, wantDropped)
@@ -133,6 +139,7 @@ func TestVerdictOnObjectCopies(t *testing.T) {
 func TestSignaturesPreventReplayOfDeletedObject(t *testing.T) {
 	admin := objectBy("east", KindOperator, "ada", 1, `{"role":"admin"}`)
 	view := threeRegions(signers())
+	// The arguments of signatures are the region, the owner of the signing key, the generation, and the objects to list.
 	view.publishCopy("south", append(signatures("east", "east", 1, admin), admin)...)
 	if view.Object(admin.ObjectKey) != admin || len(view.UnsignedCopies()) > 0 {
 		t.Fatal("the operator must be accepted while east's signature lists it")
@@ -149,7 +156,8 @@ func TestSignaturesPreventReplayOfDeletedObject(t *testing.T) {
 
 // The list of trusted regions is part of the local region's state. Until west has loaded that, it must accept no operator from east.
 func TestTrustsNoRegionBeforeLocalStateIsKnown(t *testing.T) {
-	view := New("west", "east")
+	const localRegion, authorityRegion = "west", "east"
+	view := New(localRegion, authorityRegion)
 	view.SetSigners(signers())
 	admin := objectBy("east", KindOperator, "ada", 1, `{"role":"admin"}`)
 	view.publishCopy("east", admin)
@@ -163,6 +171,7 @@ func TestTrustsNoRegionBeforeLocalStateIsKnown(t *testing.T) {
 }
 
 // The accepted objects must not depend on the order in which copies and keys arrive.
+// A region (writer) writes each object, and any region (holder) may publish a copy. The verdict Counts means that a copy is accepted.
 func TestObjectAcceptanceIsOrderIndependent(t *testing.T) {
 	regions := []string{"west", "east", "south"}
 	rapid.Check(t, func(t *rapid.T) {
@@ -189,6 +198,7 @@ func TestObjectAcceptanceIsOrderIndependent(t *testing.T) {
 						want = held.Version
 					}
 				}
+				// If no copy is accepted, want is zero, and the object must not exist.
 				if got := view.Object(o.ObjectKey); (got == nil) != (want == ObjectVersion{}) || got != nil && got.Version != want {
 					t.Fatalf("%s: expected version %v, found %v", o.ObjectKey, want, got)
 				}

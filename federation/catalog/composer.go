@@ -42,7 +42,7 @@ func (m *composer) serve(d *dirty, rules *ExportRules, cond *Conditions, now tim
 	m.updateRollouts(d)
 	for _, name := range m.changedBackends(d, before) {
 		addSubjects(m.traffic.byBackend[traffic.Name(name)], d.services)
-		m.traffic.namespaces.noteCollector(m.traffic.byBackend[traffic.Name(name)])
+		m.traffic.namespaces.noteCollector(m.traffic.byBackend[traffic.Name(name)]) // it may be a namespace's trace collector
 	}
 	if d.everyObject { // also revisit the indexed objects, which may no longer exist
 		for k := range m.traffic.decoded {
@@ -201,10 +201,11 @@ func (m *composer) versionAmong(parent *Service, t traffic.Target, backend *Serv
 			// An unexported set may serve only if its cluster exports the parent. If the route is not limited to that cluster, the
 			// export rules must also allow the backend's own name.
 			sameCluster := slices.IndexFunc(parent.Backends, func(p Backend) bool { return p.Set.Cluster == b.Set.Cluster })
-			if sameCluster < 0 || t.Cluster == "" && m.rules.refusing(m.rules.matching(name), b.Region, b.Set.Cluster) != nil {
+			exportsParent, forAllClusters := sameCluster >= 0, t.Cluster == ""
+			if !exportsParent || forAllClusters && m.rules.refusing(m.rules.matching(name), b.Region, b.Set.Cluster) != nil {
 				continue
 			}
-			inheriting := *b.Set
+			inheriting := *b.Set // the set serves with the parent's identities
 			inheriting.Identities = parent.Backends[sameCluster].Set.Identities
 			b.Set = &inheriting
 		}

@@ -29,11 +29,14 @@ func TestScopedEvacuationFollowsItsShape(t *testing.T) {
 		from     uint32 // the share at which the ramp starts
 		sharesAt map[time.Duration]uint32
 	}{
+		// The first step is 500,000 / 20. The ramp is half done at 30 s, and the return at 150 s.
 		"from the start": {t0, 0, map[time.Duration]uint32{
 			0: 25_000, 30 * time.Second: 250_000, 90 * time.Second: 500_000, 150 * time.Second: 250_000, 3 * time.Minute: 0}},
+		// The share falls from 900,000 to the target, and is halfway there at 30 s.
 		"from an earlier share":            {t0, 900_000, map[time.Duration]uint32{30 * time.Second: 700_000, time.Minute: 500_000}},
 		"a replica starts during the ramp": {t0.Add(-30 * time.Second), 0, map[time.Duration]uint32{0: 250_000, 150 * time.Second: 0}},
-		"the writer's clock is ahead":      {t0.Add(time.Hour), 0, map[time.Duration]uint32{time.Minute: 500_000, 3 * time.Minute: 0}},
+		// A start in the future counts as the time when the catalog read the evacuation.
+		"the writer's clock is ahead": {t0.Add(time.Hour), 0, map[time.Duration]uint32{time.Minute: 500_000, 3 * time.Minute: 0}},
 	} {
 		c := New("west", "west")
 		e := ScopedEvacuation{Scope: Scope{Region: "west"}, Target: 500_000, From: tt.from, Started: tt.started, Shape: Shape{minute, minute, minute}}
@@ -102,6 +105,7 @@ func TestClusterEvacuationIsLimitedToItsNamespace(t *testing.T) {
 func TestHoldLastsAsThePolicySays(t *testing.T) {
 	failed := t0.Add(-time.Minute)
 	delayed, manual := &Failback{After: new(Duration(10 * time.Minute))}, &Failback{Manual: true}
+	// release is an operator's order to end the holds of the failures that began no later than through.
 	release := func(through time.Time) []Record {
 		r := FailbackRelease{Scope: Scope{Region: "west"}, Through: map[string]time.Time{"west": through}}
 		return []Record{jsonRecord(string(KindFailbackRelease), "west", r)}
@@ -115,6 +119,7 @@ func TestHoldLastsAsThePolicySays(t *testing.T) {
 	}{
 		{name: "no failback", recovered: t0, heldLater: false},
 		{name: "a delay", failback: delayed, recovered: t0, heldNow: true, heldLater: false},
+		// The locality has not recovered, so the delay has not begun.
 		{name: "a delay before the recovery", failback: delayed, recovered: time.Time{}, heldNow: true, heldLater: true},
 		{name: "manual", failback: manual, recovered: t0, heldNow: true, heldLater: true},
 		{name: "released", failback: manual, recovered: t0, others: release(failed), heldLater: false},

@@ -85,13 +85,14 @@ func (s *signed) lists(o *Object) bool { return s != nil && s.digests[[digestSiz
 // verified decodes a signature. It returns nil unless a CA of the signature's region made it.
 func (a *acceptedObjects) verified(o *Object) *signed {
 	if s := a.signatures[o.ObjectKey]; s != nil && bytes.Equal(s.header(), o.header()) && bytes.Equal(s.Spec, o.Spec) {
-		return s
+		return s // the same signature was verified before
 	}
 	var s Signature
 	part, _ := strconv.Atoi(strings.TrimPrefix(o.Name, o.Version.Region+"."))
 	validName := part >= 0 && part < SignatureParts && o.ObjectKey == SignatureKey(o.Version.Region, part)
 	wellFormed := validName && json.Unmarshal(o.Spec, &s) == nil && len(s.Digests)%digestSize == 0
-	if !wellFormed || a.signers.CAs[sha256.Sum256(s.Key)] != o.Version.Region || !a.signers.Verify(s.Message(o), s.Value, s.Key) {
+	regionOfKey := a.signers.CAs[sha256.Sum256(s.Key)]
+	if !wellFormed || regionOfKey != o.Version.Region || !a.signers.Verify(s.Message(o), s.Value, s.Key) {
 		return nil
 	}
 	out := &signed{Object: o, epoch: s.Epoch, digests: map[[digestSize]byte]bool{}}
@@ -106,7 +107,7 @@ func (a *acceptedObjects) verified(o *Object) *signed {
 func (a *acceptedObjects) readSignatures(d *dirty) {
 	changed := false
 	for k := range d.objects {
-		if k.Kind != KindSignature || a.signers.Verify == nil {
+		if k.Kind != KindSignature || a.signers.Verify == nil { // Verify is nil until SetSigners is called
 			continue
 		}
 		var best *signed

@@ -35,6 +35,9 @@ func jsonRecord(kind, name string, spec any) Record {
 	return Record{Object: &Object{ObjectKey: ObjectKey{ObjectKind(kind), name}, Version: ObjectVersion{Generation: 1, Region: "west"}, Spec: data}}
 }
 
+// federationWide is the cluster of a route that applies in all clusters.
+const federationWide = ""
+
 // routeRecord sends a service's requests to a backend. With a cluster it is that cluster's local route.
 func routeRecord(cluster string, parent, backend ServiceName) Record {
 	route := traffic.Route{
@@ -54,9 +57,9 @@ func TestUnexportedBackendInheritsParentIdentities(t *testing.T) {
 	_ = resetWest(c, 1,
 		Record{Cluster: &Cluster{Name: "w1"}},
 		namedSet("w1", checkout, asExported, "shop/checkout"),
-		namedSet("w1", canaryName, asUnexported, "shop/other"),
+		namedSet("w1", canaryName, asUnexported, "shop/other"), // the last argument is the identity
 		routeRecord("w1", checkout, canaryName),
-		ruleObject("none", 1, "west", []string{"shop/canary"}, []string{}))
+		ruleObject("none", 1, "west", []string{"shop/canary"}, []string{})) // allows no cluster
 	if c.Service(canaryName) != nil || len(c.Services()) != 1 || len(c.Refusals()) != 0 {
 		t.Errorf("an unexported set must be neither a service nor a refused export: %v, %v", c.Services(), c.Refusals())
 	}
@@ -68,7 +71,9 @@ func TestUnexportedBackendInheritsParentIdentities(t *testing.T) {
 	if got := before.Versions[target].Backends[0].Set.Identities; !slices.Equal(got, []string{"shop/checkout"}) {
 		t.Errorf("got identities %v, want those of the parent", got)
 	}
-	c.ApplyHealth(HealthDelta{Cluster: "w1", Changes: []HealthChange{{Service: canaryName, Endpoint: "a", Health: Unhealthy, Version: HealthVersion{1, 256, 1}}}}, t0)
+	// "a" is the only endpoint of the set.
+	failure := HealthChange{Service: canaryName, Endpoint: "a", Health: Unhealthy, Version: HealthVersion{Epoch: 1, Term: 256, Seq: 1}}
+	c.ApplyHealth(HealthDelta{Cluster: "w1", Changes: []HealthChange{failure}}, t0)
 	after := c.Service(checkout)
 	if after.Versions[target].Backends[0].Health[0] != Unhealthy || after.Traffic != before.Traffic {
 		t.Error("a backend's health must reach its parent, and leave the configuration as it is")
@@ -78,7 +83,8 @@ func TestUnexportedBackendInheritsParentIdentities(t *testing.T) {
 // A route sends shop/checkout to shop/canary, which only w2 has, unexported. w2 does not export checkout, so it must not get its traffic.
 func TestUnexportedBackendNeedsItsClusterToExportTheParent(t *testing.T) {
 	c := New("west", "west")
-	_ = resetWest(c, 1, namedSet("w1", checkout, asExported), namedSet("w2", canaryName, asUnexported), routeRecord("", checkout, canaryName))
+	_ = resetWest(c, 1, namedSet("w1", checkout, asExported), namedSet("w2", canaryName, asUnexported),
+		routeRecord(federationWide, checkout, canaryName))
 	if got := c.TrafficStatuses()[0].Backends.Reason; got != traffic.BackendNotFound || len(c.Service(checkout).Versions) != 0 {
 		t.Errorf("cluster w2 took the traffic of a service that it does not export: %s", got)
 	}
@@ -90,13 +96,13 @@ func TestRouteChangeRebuildsOnlyItsParent(t *testing.T) {
 	records := []Record{namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported)}
 	for i := range 50 {
 		name := ServiceName{"shop", fmt.Sprint("s", i)}
-		records = append(records, namedSet("w1", name, asExported), routeRecord("", name, canaryName))
+		records = append(records, namedSet("w1", name, asExported), routeRecord(federationWide, name, canaryName))
 	}
 	_ = resetWest(c, 1, records...)
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
-	_ = c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{routeRecord("", checkout, canaryName)}}, t0)
+	_ = c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{routeRecord(federationWide, checkout, canaryName)}}, t0)
 	if got := w.Take().Services; !slices.Equal(got, []ServiceName{checkout}) {
 		t.Errorf("got changes of %v, want only %v", got, checkout)
 	}
@@ -113,12 +119,16 @@ func TestRoutesDependOnlyOnTheCurrentRecords(t *testing.T) {
 		})
 	}
 	pool := []Record{
+		// These are the services of the clusters w1 and w2. A last string is the identity of the servers.
 		namedSet("w1", checkout, asExported), namedSet("w2", checkout, asExported, "shop/checkout"), namedSet("w1", remote, asExported),
 		namedSet("w1", canaryName, asUnexported), namedSet("w1", canaryName, asExported), namedSet("w2", canaryName, asExported, "shop/canary"),
-		routeRecord("", checkout, canaryName), routeRecord("", checkout, remote), routeRecord("w1", checkout, canaryName), routeRecord("w2", checkout, checkout),
+		// Each route leads from checkout to a backend.
+		routeRecord(federationWide, checkout, canaryName), routeRecord(federationWide, checkout, remote),
+		routeRecord("w1", checkout, canaryName), routeRecord("w2", checkout, checkout),
 		policyOn("p", "Service"), policyOn("p", "HTTPRoute"), jsonRecord("httproute", "shop/broken", 1),
 		jsonRecord("referencegrant", "other/g", traffic.Grant{From: []traffic.GrantFrom{{Kind: traffic.HTTPRoute, Namespace: "shop"}}, To: []traffic.GrantTo{{}}}),
 		jsonRecord("mtls", checkout.String(), MTLS{}), jsonRecord("mtls", canaryName.String(), MTLS{}),
+		// These two versions of an export rule each let only one cluster export the services.
 		ruleObject("r", 1, "west", []string{"shop/canary"}, []string{"w2"}), ruleObject("r", 1, "west", []string{"shop/*"}, []string{"w1"}),
 	}
 	rapid.Check(t, func(t *rapid.T) {
@@ -126,6 +136,7 @@ func TestRoutesDependOnlyOnTheCurrentRecords(t *testing.T) {
 		_ = resetWest(c, 1)
 		for i, pick := range rapid.SliceOfN(rapid.IntRange(0, len(pool)-1), 20, 60).Draw(t, "records") {
 			r, d := pool[pick], Delta{Region: "west", Version: Version{1, uint64(i + 2)}}
+			// Each write of an object needs a newer version.
 			if r.Object != nil {
 				o := *r.Object
 				o.Version.Generation, r.Object = d.Version.Seq, &o

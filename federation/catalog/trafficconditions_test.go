@@ -10,7 +10,7 @@ func TestRouteChangeIsReportedWithoutRebuildingTheConditions(t *testing.T) {
 	w, before := c.Watch(), c.Conditions()
 	defer w.Close()
 	w.Take()
-	_ = c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{routeRecord("", checkout, canaryName)}}, t0)
+	_ = c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{routeRecord(federationWide, checkout, canaryName)}}, t0)
 	if c.Conditions() != before {
 		t.Error("the conditions were rebuilt, which visits every object")
 	}

@@ -150,7 +150,7 @@ func (c *Catalog) TrafficStatuses() (all []traffic.Status) {
 	defer c.mu.RUnlock()
 	type reference struct {
 		traffic.Origin
-		ref int
+		ref int // the index among the object's parents or targets
 	}
 	hasStatus := map[reference]bool{}
 	for _, statuses := range c.composer.traffic.statuses {
@@ -164,10 +164,10 @@ func (c *Catalog) TrafficStatuses() (all []traffic.Status) {
 		if o.Invalid != "" && len(o.Subjects())+len(o.MissingTargets()) == 0 {
 			all = append(all, traffic.Status{Origin: o.Origin, Acceptance: traffic.Condition{Reason: traffic.UnsupportedValue, Message: o.Invalid}})
 		}
-		if o.CoversNamespace() && !hasStatus[reference{o.Origin, 0}] {
+		if o.CoversNamespace() && !hasStatus[reference{o.Origin, 0}] { // a policy for a whole namespace, which has no service
 			all = append(all, o.EmptyNamespace())
 		}
-		for _, missing := range o.MissingTargets() {
+		for _, missing := range o.MissingTargets() { // a fallback status for each target, in case no service has one
 			if !hasStatus[reference{o.Origin, missing.Ref}] {
 				all = append(all, missing)
 			}

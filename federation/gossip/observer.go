@@ -25,7 +25,7 @@ const (
 	localDeadAfter = 1200 * time.Millisecond
 	// A changed round-trip time is published at most every rttPeriod.
 	rttPeriod = time.Second
-	// maxBurst caps the heartbeats that are due to a region, so that a tick after a pause sends only two. It is above 2 because an
+	// maxBurst caps the heartbeats that are due to a region, so that a tick after a pause sends only two. It is above 2 because a
 	// tick of 100 ms adds 1.5 at regionRate to a remainder below 1, and cutting that sum would lower the rate.
 	maxBurst = 2.5
 )
@@ -252,7 +252,7 @@ func (o *observer) request(now time.Duration, wallNanos int64, q heartbeatReques
 	}
 	sibling := o.localReplicas[q.From.Name]
 	if sibling != nil && q.Sent > sibling.seen {
-		sibling.seen = q.Sent // a replayed request has an older clock
+		sibling.seen = q.Sent // the newest timestamp from this replica, which a replayed request cannot exceed
 		sibling.heard = now
 	}
 	r.Summaries = o.summaries(now, sibling)
@@ -329,7 +329,7 @@ func (o *observer) detectFailures(now time.Duration, stream streamStatus) (reach
 func (o *observer) view(now time.Duration) verdict.Observer {
 	v := verdict.Observer{Now: now, Paused: o.paused, Pauses: o.pauses, Sibling: verdict.Never}
 	for _, sibling := range o.localReplicas {
-		v.Sibling = max(v.Sibling, sibling.heard)
+		v.Sibling = max(v.Sibling, sibling.heard) // when any other replica of the region was last heard from
 	}
 	return v
 }
@@ -349,13 +349,12 @@ func (o *observer) lastHeard(r *region) time.Duration {
 	return last
 }
 
-// link combines this replica's observations of the region with those of the other live local
-// replicas. Sent counts the heartbeats since the last sign of life, and the Back fields those in the window that decides recovery.
+// link combines this replica's observations of the region with those of the other live local replicas.
 func (o *observer) link(now time.Duration, r *region) verdict.Link {
-	l := verdict.Link{Evidence: o.lastHeard(r)}
-	l.Refuses = r.refused > l.Evidence
+	l := verdict.Link{Evidence: o.lastHeard(r)} // the time of the last sign of life
+	l.Refuses = r.refused > l.Evidence          // all its replicas have refused a connection since then
 	l.Sent = o.rules.SentSince(&r.window, now, l.Evidence)
-	l.BackSent, l.BackAnswered = r.window.Sum(now, o.rules.Back)
+	l.BackSent, l.BackAnswered = r.window.Sum(now, o.rules.Back) // the recent heartbeats, which decide whether it has recovered
 	for _, sibling := range o.localReplicas {
 		if seen, ok := sibling.summaries[r.name]; ok && seen.fresh(now) {
 			l.Sent += o.rules.ShareSince(seen.recentSent, now, l.Evidence)

@@ -159,7 +159,7 @@ func TestObserverToleratesPacketLoss(t *testing.T) {
 	if len(sim.verdicts) != 6 {
 		t.Fatalf("seed %d: three seconds after eu was lost: %v; want six replicas to report it", seed, sim.verdicts)
 	}
-	for _, n := range sim.names() {
+	for _, n := range sim.names() { // the replicas that are still up
 		if r := sim.observers[n].verdicts(); !r.Silent["eu"] || len(r.Silent) != 2 || r.Isolated {
 			t.Errorf("%s: got %+v, want two other regions, of which only eu is silent", n, r)
 		}
@@ -234,6 +234,7 @@ func TestObserverUsesStreamEvidence(t *testing.T) {
 	sim := newSimNetwork(anySeed, []string{"a", "b", "c"}, replicasEach(1))
 	sim.run(t, 3*time.Second)
 	sim.down[NodeName{"b", "r0"}] = true
+	// stream returns when replica n last received data from a region.
 	sim.stream = func(n NodeName, region string) time.Duration {
 		if n.Region == "a" && region == "b" {
 			return sim.now
@@ -244,6 +245,7 @@ func TestObserverUsesStreamEvidence(t *testing.T) {
 	if len(sim.verdicts) != 1 || sim.verdicts[0] != "c/r0 finds b silent" {
 		t.Fatalf("while its stream brings bytes to a, only c should find b silent, found %v", sim.verdicts)
 	}
+	// Now the stream reports that it never had data. The last heartbeat of b is four seconds old, so a needs only one more tick.
 	sim.stream = func(NodeName, string) time.Duration { return verdict.Never }
 	sim.run(t, idleTickPeriod)
 	if len(sim.verdicts) != 2 || sim.verdicts[1] != "a/r0 finds b silent" {
@@ -274,6 +276,7 @@ func TestHeartbeatsAreSharedByLiveReplicas(t *testing.T) {
 	}
 }
 
+// The clock of eu is an hour ahead, and every packet takes the time oneWay. The replica in us must measure both.
 func TestSkewAndRoundTripTimeAreMeasured(t *testing.T) {
 	const seed = 5
 	sim := newSimNetwork(seed, []string{"eu", "us"}, replicasEach(1))
@@ -284,10 +287,11 @@ func TestSkewAndRoundTripTimeAreMeasured(t *testing.T) {
 	if (m.Skew - time.Hour).Abs() > 50*time.Millisecond {
 		t.Errorf("skew is %v, want an hour", m.Skew)
 	}
+	// The simulation advances in steps, so the measured time may be somewhat longer.
 	if m.RTT < 2*oneWay || m.RTT > 2*oneWay+3*tickPeriod || m.State != MemberAlive {
 		t.Errorf("got %+v, want a live member whose round-trip time is twice the packet delay", m)
 	}
-	changes := sim.observers[us].rtts(sim.now)
+	changes := sim.observers[us].rtts(sim.now) // returns only the times that have not been published yet
 	if len(changes) != 1 || len(sim.observers[us].rtts(sim.now)) != 0 {
 		t.Errorf("published %v, want one change, once", changes)
 	}
@@ -316,15 +320,17 @@ func TestPeerAcceptsOnlyMatchingReplyOnce(t *testing.T) {
 	}
 }
 
+// A request proves that its sender is alive only if its timestamp, Sent, is newer than that of the previous request.
 func TestObserverIgnoresReplayedRequest(t *testing.T) {
 	o := newObserver(NodeName{"eu", "r0"}, verdict.Standard(), func() uint64 { return 1 })
 	o.setPeers(0, []target{{NodeName: NodeName{"eu", "r1"}}})
 	q := heartbeatRequest{From: NodeName{"eu", "r1"}, Sent: 5}
-	o.request(time.Second, 0, q)
+	const wallClock = 0 // only copied into the reply
+	o.request(time.Second, wallClock, q)
 	if !o.alive("r1", time.Second) {
 		t.Error("the sender of a request is not considered alive")
 	}
-	o.request(time.Minute, 0, q)
+	o.request(time.Minute, wallClock, q)
 	if o.alive("r1", time.Minute) {
 		t.Error("a replayed request keeps its sender alive")
 	}

@@ -26,7 +26,7 @@ func (c countingConn) WriteTo(b []byte, to net.Addr) (int, error) {
 // through tunnels. No replica may send UDP, or report UDP as blocked.
 func TestTCPOnlyReplicasGossipWithoutUDP(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "us", replicasEach(0))
+	w := newWorld(t, "us", replicasEach(0)) // the replicas are added below
 	var sent, dialledByName atomic.Int64
 	var drillRunning atomic.Bool
 	w.addAs(NodeName{"us", "r0"}, func(cfg *Config, _ *catalog.Replica) { cfg.Conn = countingConn{cfg.Conn, &sent} })
@@ -36,7 +36,8 @@ func TestTCPOnlyReplicasGossipWithoutUDP(t *testing.T) {
 			record.GossipAddress = "balancer.invalid:" + TCPOnlyPort
 			cfg.Advertise = netip.MustParseAddrPort("127.0.0.2:" + TCPOnlyPort)
 			cfg.Conn = countingConn{cfg.Conn, &sent}
-			cfg.Shut = drillRunning.Load
+			cfg.Shut = drillRunning.Load // blocks the other regions while it is true
+			// A TCP-only replica must dial through DialReplica, which also gets the peer's name.
 			cfg.DialReplica = func(ctx context.Context, _ NodeName, address string) (net.Conn, error) {
 				dialledByName.Add(1)
 				return cfg.Dial(ctx, address)
@@ -44,7 +45,7 @@ func TestTCPOnlyReplicasGossipWithoutUDP(t *testing.T) {
 		})
 		n.directory.lookup = func(context.Context, string) (netip.Addr, error) { return netip.Addr{}, net.ErrClosed }
 	}
-	w.noDigests.Store(true)
+	w.noDigests.Store(true) // the periodic full sync must not deliver the changes
 	for _, n := range w.all() {
 		n.start()
 	}
@@ -82,7 +83,8 @@ func TestPermanentTunnelsAreNotLimited(t *testing.T) {
 	var all tunnels
 	for i := range 2 * maxStreams {
 		peer := target{NodeName: NodeName{"eu", fmt.Sprint("r", i)}}
-		tun := newTunnel(peer, peer.NodeName, nil, 0)
+		dialer := peer.NodeName                // the peer has opened the tunnel, so it counts as accepted
+		tun := newTunnel(peer, dialer, nil, 0) // the test needs no connection and no start time
 		tun.permanent = true
 		if !all.add(tun) {
 			t.Fatalf("tunnel %d was refused", i)
@@ -91,6 +93,7 @@ func TestPermanentTunnelsAreNotLimited(t *testing.T) {
 	if got := all.countAcceptedPermanent(); got != 2*maxStreams {
 		t.Errorf("got %d accepted permanent tunnels, want %d", got, 2*maxStreams)
 	}
+	// A tunnel is temporary by default.
 	if !all.add(newTunnel(target{NodeName: NodeName{"us", "r0"}}, NodeName{}, nil, 0)) {
 		t.Error("the permanent tunnels leave no room for one to a replica whose UDP is blocked")
 	}

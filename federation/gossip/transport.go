@@ -32,8 +32,8 @@ const (
 	maxPacket = 1232
 	// maxReceived limits a received packet. Older releases send larger ones.
 	maxReceived = 1400
-	// maxMemberlistPacket is the packet size that memberlist is configured with. It leaves room for two things that memberlist
-	// does not count: its five-byte checksum, and the length of the first part of a compound packet.
+	// maxMemberlistPacket is memberlist's packet size. It leaves room for the kind (1 byte), the encryption, and two things that
+	// memberlist does not count: its checksum (5), and the length of the first part of a compound packet (2).
 	maxMemberlistPacket = maxPacket - 1 - sealOverhead - 5 - 2
 	// packetQueue bounds the packets that wait for memberlist.
 	packetQueue = 1024
@@ -180,7 +180,7 @@ func (t *transport) send(kind byte, plain []byte, replica NodeName, to netip.Add
 
 // sendVia seals one packet and sends it by a tunnel, or over UDP if that is nil.
 func (t *transport) sendVia(via *tunnel, kind byte, plain []byte, to netip.AddrPort) error {
-	if via == nil && t.tcpOnly(to) {
+	if via == nil && t.tcpOnly(to) { // one of the two replicas is configured to use no UDP
 		return nil
 	}
 	if !t.admits(via, to) {

@@ -212,7 +212,7 @@ func (g *Gossip) keepTunnels(ctx context.Context) {
 }
 
 // dueTunnels returns the replicas that are to get a tunnel now, and notes when to try them again.
-// They are TCP-only or do not answer.
+// They are TCP-only or do not answer. During an isolation drill, tunnelPasses rules out those of other regions.
 func (g *Gossip) dueTunnels(now time.Duration, retryAt map[NodeName]time.Duration) (list []target) {
 	maps.DeleteFunc(retryAt, func(_ NodeName, at time.Duration) bool { return now >= at })
 	add := func(candidates []target, retryDelay time.Duration) {
@@ -278,8 +278,8 @@ func (g *Gossip) isFrom(conn net.Conn, who NodeName) bool {
 	if s, ok := conn.(*stream); ok {
 		conn = s.Conn
 	}
-	region, name, ok := g.cfg.Proven(conn)
-	return !ok || who == NodeName{Region: region, Name: name}
+	region, name, authenticated := g.cfg.Proven(conn)
+	return !authenticated || who == NodeName{Region: region, Name: name}
 }
 
 // readTunnel reads and dispatches the packets of a tunnel until it ends.
@@ -355,7 +355,7 @@ func (g *Gossip) tryUDP(t *tunnel) bool {
 	}
 	_, clock := g.readClocks()
 	request := encodeRequest(heartbeatRequest{Nonce: nonce, From: g.self, Sent: clock})
-	if err := g.transport.sendVia(nil, kindHeartbeat, request, at); err != nil {
+	if err := g.transport.sendVia(nil, kindHeartbeat, request, at); err != nil { // nil bypasses the tunnel
 		g.log.Debug("UDP not tried", "peer", t.peer.String(), "error", err)
 	}
 	return false

@@ -35,7 +35,7 @@ func (r *runner) findSharedAddresses(ctx, lookup context.Context) error {
 			if ctx.Err() == nil {
 				r.Log.Warn("could not determine the address of this pod; other clusters keep using its previous address", "waitingFor", r.waitingFor())
 			}
-			return ctx.Err()
+			return ctx.Err() // nil if only the lookup has failed
 		}
 	}
 	found := behindSharedBalancer(host, port)
@@ -91,6 +91,7 @@ func (r *runner) inClusterAddress() string {
 	if r.Expose != pod.BySharedLoadBalancer {
 		return ""
 	}
+	// Advertise.Siblings is the pattern of all pods' addresses, in which SiblingName stands for a pod's name.
 	return strings.ReplaceAll(r.Config.Advertise.Siblings, membership.SiblingName, r.Pod.Self.Name)
 }
 

@@ -141,7 +141,7 @@ func TestExplainFollowsARequestThroughRulesAndPolicies(t *testing.T) {
   {matches: [{path: {value: /half}}], backendRefs: [{name: cart}, {name: missing}]},
   {matches: [{path: {value: /a.B}}], backendRefs: [{name: cart}], filters: [{type: RequestMirror, requestMirror: {backendRef: {name: cart-v2}}}]}]`))
 	limits := []policySection{{Name: "timeouts", Source: "trafficpolicy/shop/limits"}}
-	allowed := []string{routespb.Allowed}
+	allowed := []string{routespb.Allowed} // no access policy exists
 	ignoreTexts := cmpopts.IgnoreFields(explanation{}, "Warnings", "UnsplitDNS")
 	for _, tt := range []struct {
 		request     *routespb.ExplainRequest
@@ -193,7 +193,7 @@ func TestExplainFollowsARequestThroughRulesAndPolicies(t *testing.T) {
 			Access:   allowed,
 		},
 	}, {
-		request: &routespb.ExplainRequest{GrpcMethod: "a.B/C"},
+		request: &routespb.ExplainRequest{GrpcMethod: "a.B/C"}, // the path /a.B/C again, but the mirror is left out
 		want: explanation{
 			Outcome:  "forward",
 			Rules:    []int{5},
@@ -226,6 +226,7 @@ func TestExplainFollowsARequestThroughRulesAndPolicies(t *testing.T) {
 		if diff := cmp.Diff(want, explanation{Outcome: got.Outcome, Rules: got.Rules}); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", method, diff)
 		}
+		// UnsplitDNS says why DNS ignores the route: DNS sees no requests, so it can follow only a rule without matches.
 		f.expectText(got.UnsplitDNS, "every rule has matches")
 	}
 }
@@ -260,13 +261,13 @@ func TestExplainAppliesAccessPoliciesToTheRewrittenPath(t *testing.T) {
 func TestExplainRejectsMalformedRequests(t *testing.T) {
 	f := newFixture(t)
 	for _, request := range []*routespb.ExplainRequest{
-		{Path: "api"}, // no leading slash
-		{Method: "GET /"},
-		{GrpcMethod: "Pay"},            // no gRPC service
-		{GrpcMethod: "a/b", Path: "/"}, // both gRPC and HTTP
-		{Caller: "web"},                // no namespace
-		{Caller: "shop/*"},             // not a single caller
-		{Cluster: "eu-1"},
+		{Path: "api"},                            // no leading slash
+		{Method: "GET /"},                        // not only a method
+		{GrpcMethod: "Pay"},                      // no gRPC service
+		{GrpcMethod: "a/b", Path: "/"},           // both gRPC and HTTP
+		{Caller: "web"},                          // no namespace
+		{Caller: "shop/*"},                       // not a single caller
+		{Cluster: "eu-1"},                        // not in the client's region, us-west
 		{Headers: make([]*routespb.Header, 101)}, // too many
 	} {
 		request.Resolve = &pb.ResolveRequest{Service: "shop/checkout"}
@@ -276,6 +277,8 @@ func TestExplainRejectsMalformedRequests(t *testing.T) {
 	}
 }
 
+// shopRoute attaches a route to the named service, its parent. shop/nothing does not exist, and cartVersions declares shop/cart and
+// shop/cart-v2. Apply must warn only of the route without a parent, and get must show the status of each route.
 func TestApplyAndGetSayWhetherARouteTakesEffect(t *testing.T) {
 	f := newFixture(t)
 	orphan := shopRoute("nothing", "[{backendRefs: [{name: checkout}]}]")

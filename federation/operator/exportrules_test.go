@@ -16,6 +16,9 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
+// noClusters makes a [rule] refuse every export of its services.
+const noClusters = ""
+
 // rule returns an export rule that lets only the clusters export the matching services. The clusters are separated by spaces,
 // and "" allows none.
 func rule(name, services, clusters string) *pb.ExportRuleInfo {
@@ -142,10 +145,12 @@ func TestApplyExportRulesRequiresForceToRefuseExports(t *testing.T) {
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 }
 
+// west-1 and eu-1 both export shop/checkout, and one rule that allows a cluster is enough. The response lists the rules in the file's
+// order, but they are written in an order that never refuses ("takes away") an export.
 func TestApplyExportRulesOrdersWrites(t *testing.T) {
 	f := newTwoExporterFixture(t)
 	// The deny rule comes first in the file. If it were also written first, it would briefly refuse every export.
-	r, err := f.applyRules(rule("a-deny", "*/*", ""), rule("shop", "shop/*", "west-1 eu-1"))
+	r, err := f.applyRules(rule("a-deny", "*/*", noClusters), rule("shop", "shop/*", "west-1 eu-1"))
 	must.OK(f.t, err)
 	if len(r.GetTakesAway()) > 0 || len(r.GetRules()) != 2 || r.GetRules()[0].GetName() != "a-deny" {
 		t.Errorf("expected nothing to be taken away, found %v", r)
@@ -173,6 +178,7 @@ func TestApplyExportRulesOrdersWrites(t *testing.T) {
 func TestApplyExportRulesRequiresForceWithoutSafeOrder(t *testing.T) {
 	f := newTwoExporterFixture(t)
 	split := []*pb.ExportRuleInfo{rule("a", "shop/*", "west-1"), rule("b", "shop/*", "eu-1")}
+	// A dry run warns of that interruption. TakesAway lists only the exports that stay refused in the end.
 	dry, err := f.server.ApplyExportRules(f.localContext(), &pb.ApplyExportRulesRequest{Rules: split, DryRun: true})
 	must.OK(f.t, err)
 	if len(dry.GetTakesAway()) > 0 || len(dry.GetRules()[0].GetWarnings()) != 1 {
@@ -189,6 +195,7 @@ func TestApplyExportRulesRequiresForceWithoutSafeOrder(t *testing.T) {
 	}
 }
 
+// Invalid rules are refused even with force. The arguments of rule are its name, the pattern of its services, and the allowed clusters.
 func TestApplyExportRulesValidation(t *testing.T) {
 	f := newFixture(t)
 	for _, tt := range []struct {
@@ -196,9 +203,10 @@ func TestApplyExportRulesValidation(t *testing.T) {
 		want  string
 	}{
 		{nil, "expected 1 to 200 export rules at once, found 0"},
-		{[]*pb.ExportRuleInfo{rule("a", "*/*", ""), rule("a", "*/*", "")}, "given twice"},
+		{[]*pb.ExportRuleInfo{rule("a", "*/*", noClusters), rule("a", "*/*", noClusters)}, "given twice"},
+		// The pattern lacks a namespace.
 		{[]*pb.ExportRuleInfo{rule("A", "payments", "x..y")}, `services[0]: pattern "payments"`},
-		{[]*pb.ExportRuleInfo{{Name: "a", Spec: []byte(`{"services":["a/b"],"except":[]}`)}}, "except"},
+		{[]*pb.ExportRuleInfo{{Name: "a", Spec: []byte(`{"services":["a/b"],"except":[]}`)}}, "except"}, // an unknown field
 		{[]*pb.ExportRuleInfo{{Name: "a"}}, "expected 1 to 65536 bytes of JSON"},
 	} {
 		_, err := f.forceRules(tt.rules...)
@@ -207,6 +215,7 @@ func TestApplyExportRulesValidation(t *testing.T) {
 			t.Errorf("expected %q, found %v", tt.want, err)
 		}
 	}
+	// Unknown names only cause a warning. west-1 is a member, and a pattern such as mars-* need not match any cluster.
 	r, err := f.forceRules(rule("a", "bank/*", "west-1 mars-1 region:venus mars-*"))
 	must.OK(f.t, err)
 	if got := r.GetRules()[0].GetWarnings(); len(got) != 1 ||
@@ -234,7 +243,7 @@ func TestApplyExportRulesLimitsPatterns(t *testing.T) {
 // In the fixture, west-1 and eu-1 both export shop/checkout.
 func TestCheckExport(t *testing.T) {
 	f := newTwoExporterFixture(t)
-	denyAll := rule("a-deny", "*/*", "") // matches every service, and allows no cluster
+	denyAll := rule("a-deny", "*/*", noClusters) // matches every service, and allows no cluster
 	allowShop := rule("shop", "shop/*", "region:us-west mars-1")
 	_, err := f.forceRules(denyAll, allowShop) // the rules refuse the existing export of eu-1
 	must.OK(f.t, err)
@@ -318,7 +327,7 @@ func TestRefusedExportsAreReported(t *testing.T) {
 	}
 
 	// If no cluster is allowed, resolve fails with the reason, and applying a new service warns.
-	_, err = f.forceRules(rule("shop", "shop/*", ""))
+	_, err = f.forceRules(rule("shop", "shop/*", noClusters))
 	must.OK(f.t, err)
 	_, err = f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout"})
 	expectRefusal(t, err, codes.NotFound, "REFUSED")
@@ -376,7 +385,8 @@ func TestCheckReportsIneffectiveExportRules(t *testing.T) {
 			Spec:      fmt.Appendf(nil, `{"services":[%s],"clusters":["west-1"]}`, strings.Join(services, ",")),
 		})
 	}
-	// The rules now exceed the limit of patterns, and r9 is the last by name.
+	// The 39 rules r0 to r38 have 257 patterns each, so only 38 fit into the limit of 10,000. They count in the order of their names,
+	// in which r9 is the last.
 	if got := f.problems()["export-rule-beyond"]; got == nil || got.GetSubject() != "export rule r9" {
 		t.Errorf("expected rule r9 to be beyond the limit, found %v", got)
 	}
@@ -390,10 +400,10 @@ func TestApplyExportRulesCatchesUpFirst(t *testing.T) {
 		Source:  "api",
 		Upserts: []catalog.EndpointSet{endpointSet("west-1", "api", "cart", "10.1.0.1")},
 	}
-	_, err := f.applyRules(rule("shop", "shop/cart", ""))
-	expectRefusal(t, err, codes.FailedPrecondition, "TAKES_AWAY")
+	_, err := f.applyRules(rule("shop", "shop/cart", noClusters))
+	expectRefusal(t, err, codes.FailedPrecondition, "TAKES_AWAY") // the rule would refuse that existing export
 	f.cannotCatchUp = state.FromCode("no-quorum", "none leads")
-	_, err = f.applyRules(rule("shop", "bank/*", ""))
+	_, err = f.applyRules(rule("shop", "bank/*", noClusters))
 	if rpc.Reason(err) != "NO_QUORUM" {
 		t.Errorf("expected NO_QUORUM when the replica cannot catch up, found %v", err)
 	}

@@ -6,6 +6,8 @@ import (
 )
 
 // Of two conflicting objects of a kind, the name that sorts first wins: "new" displaces "old", and "older" does not.
+// A GRPCRoute displaces the HTTPRoutes of its port, whatever its name. Rules for different headers overlap, because one request can
+// have both. An empty want means that there must be no such warning.
 func TestApplyWarnsOfDisplacedObjects(t *testing.T) {
 	route := func(kind, name, match string) string {
 		return shopObject(kind, name, "{parentRefs: [{group: '', kind: Service, name: cart}], rules: [{matches: ["+match+"], backendRefs: [{name: cart}]}]}")

@@ -9,6 +9,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Each direction in which UDP is blocked gives one problem, and is not reported again as an unreachable address. In the fixture, this
+// replica and e0 of eu-central both have the gossip address 127.0.0.1:7946.
 func TestCheckReportsBlockedUDPOnceWithDirection(t *testing.T) {
 	f := newFixture(t)
 	e0 := &f.gossip.members[0]

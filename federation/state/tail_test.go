@@ -159,8 +159,8 @@ func TestKeptTailIsRestoredOnRead(t *testing.T) {
 	expectLastEntries(t, disk, entry(3, 1), entry(4, 1))
 }
 
-// Entries 3 and 4 of term 1 were truncated, and are only in memory. After entry 2 is truncated and the next write fails too, all
-// three must still be readable.
+// Raft believes that it still has truncated entries if the write that should replace them fails. That has already happened to entries 3
+// and 4 of term 1. When it happens to entry 2 as well, all three must be readable. The arguments of entry are the index and the term.
 func TestKeptTailGrowsWithSecondTruncation(t *testing.T) {
 	log, disk := truncatedLog(t)
 	if err := log.DeleteRange(2, 4); err != nil { // the next leader's log diverges earlier
@@ -207,7 +207,8 @@ func TestKeptTailLeavesNoGapBeforeSnapshot(t *testing.T) {
 	}
 }
 
-// Entries 3 and 4 are only in memory. Compacting the log up to entry 3 must keep entry 4.
+// Entries 3 and 4 of term 1 were truncated, and are only in memory. Compacting the log up to entry 3 must keep entry 4, which is then
+// written to disk together with entry 5. The arguments of entry are the index and the term.
 func TestKeptTailIgnoresCompaction(t *testing.T) {
 	log, disk := truncatedLog(t)
 	if err := log.DeleteRange(1, 3); err != nil {

@@ -31,7 +31,7 @@ func propertiesOf(export *mcs.ServiceExport, service *corev1.Service, omitted *o
 	p.Labels = c.filter("label", export.Spec.ExportedLabels, catalog.ValidateExportedLabel)
 	p.Annotations = c.filter("annotation", export.Spec.ExportedAnnotations, catalog.ValidateExportedAnnotation)
 	omitted.keys = c.omitted
-	omitted.local = p.NodeLocal && service.Spec.ClusterIP != corev1.ClusterIPNone
+	omitted.local = p.NodeLocal && service.Spec.ClusterIP != corev1.ClusterIPNone // the export's status then has a note on this policy
 	if p.Empty() {
 		return nil
 	}

@@ -105,9 +105,9 @@ func awaitVerdictChange(t *testing.T, changed <-chan struct{}) {
 func TestSourceWaitsForInformerSync(t *testing.T) {
 	src, startInformers := newSourceFixture(t)
 	errOutage := errors.New("the API server knows no serviceexports")
-	src.link.set(t0, errOutage)
+	src.link.set(t0, errOutage) // the connection to the API server has been failing since t0
 	src.awaitUpdate(t, "the error is reported", func(u source.Update) bool { return u.Err == errOutage && u.StaleSince.Equal(t0) })
-	src.link.set(time.Time{}, nil)
+	src.link.set(time.Time{}, nil) // it works again
 	startInformers()
 	u := src.awaitUpdate(t, "the empty cluster is published", func(u source.Update) bool { return u.Err == nil })
 	if len(u.Sets) != 0 || len(src.updates) != 0 {
@@ -152,6 +152,7 @@ func TestSourceFollowsExportHealthChangeAndWithdrawal(t *testing.T) {
 	services := src.cluster.Core.CoreV1().Services("shop")
 	endpoints := src.cluster.Core.DiscoveryV1().EndpointSlices("shop")
 
+	// A verdict says whether a ServiceExport is valid. Changed signals that a verdict has changed.
 	changed := src.Changed()
 	_, err := exports.Create(ctx, testExport("web"), metav1.CreateOptions{})
 	must.OK(t, err)
@@ -167,6 +168,7 @@ func TestSourceFollowsExportHealthChangeAndWithdrawal(t *testing.T) {
 	_, err = endpoints.Create(ctx, testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1")), metav1.CreateOptions{})
 	must.OK(t, err)
 	src.awaitUpdate(t, "the service has an endpoint", func(u source.Update) bool { return len(u.Sets) == 1 && len(u.Sets[0].Endpoints) == 1 })
+	// The metrics are federator_kube_exports and federator_kube_export_endpoints.
 	if families, err := src.metrics.Gather(); err != nil || len(families) != 2 {
 		t.Errorf("expected two metrics, found %v, %v", families, err)
 	}

@@ -39,6 +39,7 @@ func TestKEP1645ImportHasIPsOfExportedFamiliesOnly(t *testing.T) {
 			exported: []catalog.Backend{withProperties(withIPv6Addresses(withEndpoint()), ipv4)},
 			want:     []corev1.IPFamily{"IPv4", "IPv6"},
 		},
+		// Without a declared family or an endpoint, the import gets all families of the cluster.
 		"nothing known": {exported: []catalog.Backend{backend("east-1@us-east/a")}, want: []corev1.IPFamily{"IPv4", "IPv6"}},
 	} {
 		s := newImportingCluster(t, tt.exported...)
@@ -76,6 +77,8 @@ func TestImportIPsFollowExportedFamilies(t *testing.T) {
 }
 
 // A dual-stack export is replaced by next. The import then lists only the families and IPs that are still exported.
+// An export has the families that its Service declares, even without endpoints, and those of its endpoints. Endpoints are IPv4 by
+// default. A headless import has no IPs.
 func TestImportDropsRemovedFamilies(t *testing.T) {
 	ipv4, ipv6, both := catalog.Properties{IPv4: true}, catalog.Properties{IPv6: true}, catalog.Properties{IPv4: true, IPv6: true}
 	v4, v6 := []corev1.IPFamily{"IPv4"}, []corev1.IPFamily{"IPv6"}

@@ -28,8 +28,8 @@ func TestKEP1645ImportRequiresExportAndNamespace(t *testing.T) {
 	if s.in.Facts.Import == nil || s.in.Facts.Service == nil || len(s.in.Facts.Slices) != 1 {
 		t.Fatalf("expected an import, a derived Service and one slice, found %+v", s.in.Facts)
 	}
-	s.setExports(t) // none
-	s.in.Knowledge = knowledgeAt(2)
+	s.setExports(t)                 // none
+	s.in.Knowledge = knowledgeAt(2) // the withdrawal raises the version of the regions' data from 1 to 2
 	s.settle(t)
 	if s.in.Facts.Import != nil || s.in.Facts.Service != nil || len(s.in.Facts.Slices) != 0 {
 		t.Errorf("with the last export gone: expected nothing left, found %+v", s.in.Facts)
@@ -362,6 +362,8 @@ func TestKEP1645OldestExportDecidesTypeAndSessionAffinity(t *testing.T) {
 	}
 }
 
+// A Verdict is the result of validating the local ServiceExport, and decides its conditions Valid and Ready. The federation has no
+// export of the service here, so even a valid one is not ready.
 func TestKEP1645ServiceThatCannotBeExportedMakesTheExportInvalid(t *testing.T) {
 	for name, tt := range map[string]struct {
 		verdict             Verdict
@@ -409,9 +411,9 @@ func TestKEP1645ServiceThatCannotBeExportedMakesTheExportInvalid(t *testing.T) {
 // A condition's lastTransitionTime changes with its status, and not with the generation of the ServiceExport.
 func TestKEP1645TransitionTimeFollowsStatus(t *testing.T) {
 	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(1)))
-	s.in.Verdict = &Verdict{Valid: true}
+	s.in.Verdict = &Verdict{Valid: true} // the local ServiceExport has passed validation
 	s.in.Facts.Export = &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}}
-	s.settle(t)
+	s.settle(t) // Ready becomes true at the time start
 	s.in.Now = metav1.NewTime(start.Add(time.Hour))
 	s.in.Facts.Export.Generation = 2
 	s.settle(t)
@@ -419,7 +421,7 @@ func TestKEP1645TransitionTimeFollowsStatus(t *testing.T) {
 	if !ready.LastTransitionTime.Time.Equal(start) || ready.ObservedGeneration != 2 || ready.Reason != "Exported" {
 		t.Errorf("a new generation of the same status: expected the time of the transition, found %+v", ready)
 	}
-	s.in.Verdict.Refused = "no rule allows it"
+	s.in.Verdict.Refused = "no rule allows it" // an export rule makes Ready false
 	s.settle(t)
 	ready = findCondition(t, s.in.Facts.Export.Status.Conditions, "Ready")
 	if !ready.LastTransitionTime.Time.Equal(start.Add(time.Hour)) {
@@ -450,6 +452,7 @@ func TestKEP1645HeadlessImportListsEveryReadyEndpointWithItsHostname(t *testing.
 // When too few endpoints are healthy, other services use all of them (panic mode). A headless import must not list an endpoint
 // as ready that its own cluster reports as unready.
 func TestHeadlessImportHasNoReadyEndpointIfNoneIsReadyAtItsSource(t *testing.T) {
+	// The health of these two endpoints is replaced with Unknown. No source has reported them as unready, so they are listed as ready.
 	checked := headless(backend("west-1@us-west/a", unhealthy(2)))
 	checked.Set.Check = &catalog.Check{Kind: catalog.CheckTCP}
 	checked.Health = []catalog.Health{catalog.Unknown, catalog.Unknown}
@@ -469,9 +472,10 @@ func TestHeadlessImportHasNoReadyEndpointIfNoneIsReadyAtItsSource(t *testing.T) 
 	}
 }
 
+// One cluster exports two IPv4 and two IPv6 endpoints. A headless import lists both families, in separate slices.
 func TestKEP1645SlicesAreOfOneAddressFamilyEach(t *testing.T) {
 	b := headless(backend("west-1@us-west/a", healthy(2)))
-	ipv6 := backend("west-6@us-west/a", healthy(2)).Set.Endpoints
+	ipv6 := backend("west-6@us-west/a", healthy(2)).Set.Endpoints // only a source of two more endpoints
 	for i := range ipv6 {
 		ipv6[i].ID += "-six"
 		ipv6[i].Address = ipv6Address(i)

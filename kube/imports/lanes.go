@@ -11,10 +11,12 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// This file lists endpoints of other networks, which pods cannot reach directly. Their cluster gives each a small number,
-// its slot; large services share slots. A lane is a pair of ports on every local gateway that forwards to one slot and
-// service port. A slice lists an entrance in place of the endpoint: a gateway's address with the lane's port. All
-// endpoints of an EndpointSlice have the same ports, so each slot needs a slice of its own.
+// This file lists endpoints of other networks, which pods cannot reach directly. It uses three terms:
+//   - A slot is a small number that a cluster gives each of its endpoints. The endpoints of a large service share slots.
+//   - A lane is a pair of ports on every local gateway that forwards to one slot and service port.
+//   - An entrance is a gateway's address with a lane's port. A slice lists it in place of the endpoint.
+//
+// All endpoints of an EndpointSlice have the same ports, so each slot needs a slice of its own.
 //
 // Slices always use the first port of a lane. The second one exists to make xDS clients reconnect,
 // but kube-proxy never moves a connection, so changing ports would only cost writes.
@@ -33,8 +35,8 @@ func (in *Input) spansNetworks() bool {
 	return t.Separate() && slices.ContainsFunc(locality.AllBackends(in.Service), func(b catalog.Backend) bool { return t.Remote(b.Region) })
 }
 
-// splitByProtocol moves the ports that gateways cannot carry into classes of their own, so that they
-// fail over within this network only.
+// splitByProtocol moves the ports that gateways cannot carry into classes of their own, so that they fail over within this network
+// only. A class is a group of ports that the same endpoints serve.
 func (in *Input) splitByProtocol(classes []portClass) []portClass {
 	if in.Service.Headless || len(in.Service.Ports) == 0 || !in.spansNetworks() {
 		return classes

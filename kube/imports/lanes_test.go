@@ -153,6 +153,7 @@ func TestRemoteEndpointsAreListedAsLanes(t *testing.T) {
 	n := newNetworked(t, withPorts(remotePods(3), http, metrics))
 	n.expectTargets(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 3})
 	n.expectTargets(t, "metrics", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 9090}: 3})
+	// The slices list the addresses of gateways, to which the zones and host names of the pods do not apply.
 	for _, s := range n.in.Facts.Slices {
 		if e := s.Endpoints[0]; s.Labels[LabelSourceNetwork] != "east" || e.Zone != nil || e.Hostname != nil || e.Hints != nil {
 			t.Errorf("expected the label of the network, and no zone, host name or hint, found %v", s)
@@ -176,7 +177,8 @@ func TestWeightsHoldAcrossNetworksWithTheSameAddresses(t *testing.T) {
 	n.expectTargets(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 3, {Local: true}: 9})
 }
 
-// A cluster has only 32 slots, so many remote pods share gateway ports. The slices must still divide the traffic evenly.
+// The gateways have one port for each slot of a remote cluster. A cluster has only 32 slots, so many pods share one. Each region has
+// the same number of pods and the same weight, and the slices must still divide the traffic evenly.
 func TestSharedSlotsKeepTheirWeight(t *testing.T) {
 	for _, c := range []struct {
 		pods int
@@ -356,6 +358,7 @@ func TestImportSaysWhichClustersAreUnusable(t *testing.T) {
 			want:    targetCounts{},
 		},
 		{
+			// No other cluster exports the service, so the two pods stay listed. The UDP port adds the second reason.
 			name:    "a last resort without a path",
 			remote:  withPorts(remotePods(2), http, udp),
 			change:  func(n *networked) { n.cutPathTo("us-east") },
@@ -370,7 +373,7 @@ func TestImportSaysWhichClustersAreUnusable(t *testing.T) {
 				c.change(n)
 			}
 			n.expectTargets(t, "http", c.want)
-			n.expectTargets(t, "dns", targetCounts{})
+			n.expectTargets(t, "dns", targetCounts{}) // the UDP port
 			conditions := n.in.Facts.Import.Status.Conditions
 			if got := findCondition(t, conditions, conditionReachable); got.Status != metav1.ConditionFalse || got.Reason != c.reason ||
 				!strings.Contains(got.Message, c.message) {
@@ -379,7 +382,7 @@ func TestImportSaysWhichClustersAreUnusable(t *testing.T) {
 			if ready := findCondition(t, conditions, "Ready"); ready.Status != metav1.ConditionTrue {
 				t.Errorf("expected the import itself to be ready, found %v", ready)
 			}
-			n.setExports(t, backend(healthyPods(1)))
+			n.setExports(t, backend(healthyPods(1))) // only the local cluster exports the service now
 			n.settle(t)
 			if got := meta.FindStatusCondition(n.in.Facts.Import.Status.Conditions, conditionReachable); got != nil {
 				t.Errorf("expected no such condition without a remote cluster, found %v", got)
@@ -391,6 +394,7 @@ func TestImportSaysWhichClustersAreUnusable(t *testing.T) {
 // For random pods and gateways, the slices list only open ports of existing gateways. The plans must also converge when pods
 // share a gateway port, which settle checks.
 func TestPlansWithLanesSettleAndListOnlyWorkingGateways(t *testing.T) {
+	// Each letter is a pod: h healthy, d degraded, u unhealthy, x draining.
 	pods := rapid.Custom(func(t *rapid.T) string {
 		return strings.Repeat(rapid.StringMatching("[hhhdux]{1,3}").Draw(t, "health"), rapid.IntRange(1, 14).Draw(t, "times"))
 	})
@@ -399,10 +403,11 @@ func TestPlansWithLanesSettleAndListOnlyWorkingGateways(t *testing.T) {
 		n.setRegionWeights(map[string]uint32{"us-west": rapid.Uint32Range(1, 9).Draw(rt, "weight"), "us-east": 5})
 		for range 2 {
 			n.setGateways([]string{"192.0.2.1", "192.0.2.2", "192.0.2.3"}[rapid.IntRange(0, 2).Draw(rt, "lost"):]...)
+			// us-east is in another network, and has pods in the zones a and b.
 			n.setExports(t, backend("west-1@us-west/a", pods.Draw(rt, "local")),
 				backend("east-1@us-east/a", pods.Draw(rt, "a")+" /b "+pods.Draw(rt, "b")))
 			n.settle(t)
-			got := n.reached("http")
+			got := n.reached("http") // counts the listed targets by where they lead
 			if len(got) == 0 || got[destination{Broken: "dead gateway"}] > 0 || got[destination{Broken: "unknown lane"}] > 0 {
 				rt.Fatalf("expected working targets, found %+v", got)
 			}

@@ -11,10 +11,10 @@ import (
 // reportExport brings the conditions of this cluster's ServiceExport up to date.
 func (p *planner) reportExport() {
 	export := p.Facts.Export
-	if export == nil || p.Verdict == nil || export.DeletionTimestamp != nil {
+	if export == nil || p.Verdict == nil || export.DeletionTimestamp != nil { // Verdict is the result of validating the export
 		return
 	}
-	// Do not overwrite conditions that came from newer data. Only the import records the versions of that data.
+	// A previous writer may have had newer data than this replica; the import records its versions. Keep that writer's conditions.
 	if behind := p.Knowledge.behind(p.importOrigin); behind != "" {
 		p.Behind = cmp.Or(p.Behind, behind)
 		return

@@ -63,6 +63,8 @@ func TestDeadServiceIsWrittenBeforeOthersArePlanned(t *testing.T) {
 			return out
 		}
 		fed.export(t, allServices(healthy(2))...)
+		// replica-0 creates the imports. replica-1 then keeps the Lease away from replica-2, so that replica-2 writes only when the
+		// test calls handle.
 		one := api.start(t, "replica-0", fed.Catalog)
 		advance(5 * time.Second)
 		one.stop()
@@ -78,7 +80,7 @@ func TestDeadServiceIsWrittenBeforeOthersArePlanned(t *testing.T) {
 		}{{states: healthy(3), writes: false}, {states: unhealthy(3), writes: true}} {
 			fed.export(t, allServices(tt.states)...)
 			api.clearWrites()
-			term := newTerm(fed.Catalog)
+			term := newTerm(fed.Catalog) // a writer's state, with an empty queue
 			standby.queueAll(term)
 			name, urgency, _ := term.queue.next(t.Context())
 			standby.handle(t.Context(), term, name, urgency)
@@ -139,6 +141,7 @@ func TestWritesAreBoundedAndTheMostUrgentComeFirst(t *testing.T) {
 				t.Errorf("200 ms later: expected svc-%03d, all of whose endpoints had died, to be written, found %d others", n, len(earlyWrites))
 			}
 		}
+		// The limit is a fifth of a second at the full rate, plus the burst, plus one write for each concurrent worker.
 		if limit := writesPerSecond/5 + writeBurst + writers; len(earlyWrites) > limit {
 			t.Errorf("expected at most %d writes in 200 ms, found %d", limit, len(earlyWrites))
 		}

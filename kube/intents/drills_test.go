@@ -161,6 +161,7 @@ func TestDrillStartsOnceAndReportsProgress(t *testing.T) {
 	if n := f.started[drillA]; n != 1 {
 		t.Errorf("expected one start, found %d of %v", n, f.started)
 	}
+	// testDrill is shop/a in cluster w1. It drills shop/checkout, with a hold of a minute and an objective of 5 s.
 	v := f.view(drillA)
 	if v.Actor != "kubernetes:w1/shop/a" || v.Scope.Service.String() != "shop/checkout" ||
 		v.Shape.Hold != catalog.Duration(time.Minute) || v.Objective != catalog.Duration(5*time.Second) || v.Forced {
@@ -202,6 +203,7 @@ func TestDrillStartsOnceAndReportsProgress(t *testing.T) {
 }
 
 // A permanent obstacle gives a Drill its final status. The drill must not start later, when the obstacle is gone.
+// f.refusal is the federation's answer to the request to start. The outcome is "refused" for an export rule, and otherwise "failed".
 func TestDrillThatCannotStartIsNotRetried(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*drillFixture)
@@ -228,6 +230,7 @@ func TestDrillThatCannotStartIsNotRetried(t *testing.T) {
 				{Type: "Complete", Status: "True", Reason: "Over"},
 			}},
 		},
+		// A drill may last at most 24 hours.
 		"its shape is too long": {
 			change: func(f *drillFixture) { f.in.Objects[0].Spec.Shape.Hold = "25h" },
 			want: drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
@@ -235,6 +238,7 @@ func TestDrillThatCannotStartIsNotRetried(t *testing.T) {
 				{Type: "Complete", Status: "True", Reason: "Over"},
 			}},
 		},
+		// The Drill is first reconciled after its deadline to start.
 		"no replica was available": {
 			change: func(f *drillFixture) { f.in.Now = t0.Add(startWithin + time.Second) },
 			want: drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
@@ -289,6 +293,7 @@ func TestDrillStartIsRetriedWhileFederationIsUnreachable(t *testing.T) {
 }
 
 // A running drill is stopped only if this cluster started it, and its Drill object is certainly deleted.
+// f.in.Objects are the Drill objects of the cluster, w1, and f.in.Known are the federation's drills. Each step reconciles them once.
 func TestDrillWhoseObjectIsDeletedEnds(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*drillFixture)
@@ -304,7 +309,7 @@ func TestDrillWhoseObjectIsDeletedEnds(t *testing.T) {
 		"another cluster started the drill": {
 			change: func(f *drillFixture) {
 				f.in.Objects = nil
-				f.in.Known[0].Actor = "kubernetes:w10/shop/a"
+				f.in.Known[0].Actor = "kubernetes:w10/shop/a" // w10 must not be mistaken for w1
 			},
 			ends: false,
 		},
@@ -321,7 +326,7 @@ func TestDrillWhoseObjectIsDeletedEnds(t *testing.T) {
 			v := f.view(drillA)
 			markRunning(v, t0.Add(time.Second))
 			c.change(f)
-			f.step(afterWriterChange)
+			f.step(afterWriterChange) // another replica reconciles, without memory of the earlier steps
 			if ended := f.view(drillA).State == catalog.DrillEnded; ended != c.ends {
 				t.Errorf("expected ended=%v, found %+v", c.ends, f.view(drillA))
 			}
@@ -332,6 +337,8 @@ func TestDrillWhoseObjectIsDeletedEnds(t *testing.T) {
 	}
 }
 
+// The cluster w1 runs a drill of shop/checkout. When the export rule payments forbids w1 to export that service, the drill must be
+// stopped, with a single request.
 func TestDrillOfAServiceThatTheClusterMayNoLongerExportEnds(t *testing.T) {
 	f := newDrillFixture(t, testDrill("a"))
 	for range 3 { // set Starting, start the drill, and report Voting
@@ -393,10 +400,10 @@ func TestDrillsBeginInTheOrderOfTheirAge(t *testing.T) {
 func TestRefusedDrillDoesNotStartWhileTheInformerLags(t *testing.T) {
 	f := newDrillFixture(t, testDrill("a"))
 	attempts := newDrillAttempts()
-	f.in.Refusals = attempts.refusals
-	f.step(sameWriter) // sets Starting
+	f.in.Refusals = attempts.refusals // later plans see the refusals that attempts remembers
+	f.step(sameWriter)                // sets Starting
 	f.refusingRules = []string{"payments"}
-	refused := f.in.Plan()
+	refused := f.in.Plan() // the plan is not executed, so the object still says Starting
 	attempts.remember(refused, f.in.Objects)
 	f.refusingRules = nil
 	if diff := cmp.Diff(refused, f.in.Plan()); diff != "" {

@@ -47,7 +47,7 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 		return stepInstall, joining.Context + " is not installed in the network " + w.Network
 	case joining.Agent == nil && !joining.networkApplied():
 		return stepWait, joining.Context + ": the StatefulSet to use the network " + joining.Network + "; " + joining.at().Reinstall()
-	case slices.ContainsFunc(joining.stalePods(), joining.staleNetwork):
+	case slices.ContainsFunc(joining.stalePods(), joining.staleNetwork): // a rolling update would never replace these pods
 		return stepRestart, "the pods of " + joining.Context + " were started for another network"
 	case slices.ContainsFunc(joining.Pods, joining.staleNetwork): // such pods cannot be deleted yet, or are terminating
 		return stepWait, joining.Context + ": the pods to restart in the network " + joining.networkName()
@@ -87,7 +87,7 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 	case joining.Waits && to.Agent != nil && (first == nil || first.Running):
 		return stepInvite, "pod " + firstPod + " of " + joining.Context + " waits for a token"
 	case to.Agent == nil:
-		return stepWait, to.Context + ": a replica that answers: " + to.Silent
+		return stepWait, to.Context + ": a replica that answers: " + to.Silent // Silent says why no replica responds
 	}
 	return stepWait, fmt.Sprintf("%s: pod %s to start: %s", joining.Context, firstPod, cmp.Or(podList(joining.Pods).firstPodStatus(), "it has not reported a status yet"))
 }

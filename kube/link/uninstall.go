@@ -56,9 +56,9 @@ func (u *Uninstall) Plan(ctx context.Context) (problems []*pb.Problem, steps []s
 func (f *Facts) lostCA() string {
 	const consequence = "no certificate can be issued or renewed afterwards, unless you restore a backup"
 	switch {
-	case f.Agent != nil:
+	case f.Agent != nil: // a replica responds
 		return "permanently delete the CA of " + f.trustDomain() + ", of which this is the last cluster; " + consequence
-	case f.HasNamespace && !f.Ending && f.Ran:
+	case f.HasNamespace && !f.Ending && f.Ran: // no replica responds, but one may have run here and left keys on its disk
 		return "permanently delete the CA keys on those disks; if this is the federation's last cluster, " + consequence
 	}
 	return ""
@@ -75,9 +75,9 @@ func (u *Uninstall) blockers(f *Facts, outside []string) []*pb.Problem {
 			linked = append(linked, r.GetName())
 		}
 	}
-	neverJoined := f.Waits && !f.Ran
+	neverJoined := f.Waits && !f.Ran // the first pod waits for a token, and no replica has ever run here
 	switch {
-	case f.Elsewhere != "":
+	case f.Elsewhere != "": // federator is installed in another namespace
 		f.noteOtherNamespace(out)
 	case f.helm:
 		out.add(f.at().ExamineUninstall())
@@ -104,7 +104,7 @@ func (u *Uninstall) Run(ctx context.Context) error {
 	defer cancel()
 	unlink := &Unlink{Cluster: u.Cluster, Uninstall: true, Progress: u.Progress} // only its steps that stop and delete are used
 	return poll(ctx, func(ctx context.Context) (string, error) {
-		switch f := Again(ctx, u.Cluster); {
+		switch f := Again(ctx, u.Cluster); { // reads the cluster's current state
 		case f.Unreachable != "":
 			return "the API server of " + f.Context + ": " + f.Unreachable, nil
 		case f.Ending:
@@ -121,7 +121,7 @@ func (u *Uninstall) Run(ctx context.Context) error {
 }
 
 func (f *Facts) hasNamespaceWithoutInstallation() bool {
-	return f.HasNamespace && !f.Ending && !f.Installed
+	return f.HasNamespace && !f.Ending && !f.Installed // Ending means that the namespace is being deleted
 }
 
 func (l *problemList) noteForeignNamespace(f *Facts) {

@@ -42,7 +42,7 @@ const (
 type unlinkState struct {
 	region string
 	// from is a remaining cluster. cluster is the one that leaves, or nil if it is unreachable or gone.
-	// Their field Agent is a replica's status, or nil if no replica responds.
+	// Their field Agent is a replica's status, or nil if no replica responds. Waits is true if the first pod waits for a join token.
 	from, cluster *Facts
 	drain         time.Duration
 	uninstall     bool
@@ -137,7 +137,7 @@ func (l *unlinkState) next() (unlinkStep, string) {
 		return unlinkStop, "its pods still run"
 	case l.uninstall && len(l.remainingObjects) > 0:
 		return unlinkUninstall, strings.Join(l.remainingObjects, ", ") + " are still there"
-	case l.uninstall && leaving.Ending:
+	case l.uninstall && leaving.Ending: // its namespace is terminating
 		return unlinkWait, "namespace " + leaving.Namespace + " of " + leaving.Context + " to be deleted"
 	}
 	return unlinkDone, ""

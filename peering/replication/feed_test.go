@@ -28,8 +28,9 @@ func TestFeedResumesWithinHistoryAndOtherwiseRequiresSnapshot(t *testing.T) {
 		"next delta is the oldest": {from: at(3, last.Seq-feedDeltas), wantDeltas: feedBatch, wantOK: true},
 		"two behind":               {from: at(3, last.Seq-2), wantDeltas: 2, wantOK: true},
 		"up to date":               {from: last, wantDeltas: 0, wantOK: true},
-		"ahead of the feed":        {from: at(3, last.Seq+5), wantDeltas: 0, wantOK: true},
-		"a newer epoch":            {from: at(4, 1), wantDeltas: 0, wantOK: true},
+		// A receiver with newer data than the feed needs neither deltas nor a snapshot.
+		"ahead of the feed": {from: at(3, last.Seq+5), wantDeltas: 0, wantOK: true},
+		"a newer epoch":     {from: at(4, 1), wantDeltas: 0, wantOK: true},
 	} {
 		deltas, ok := o.Feed.DeltasSince("eu", c.from)
 		if len(deltas) != c.wantDeltas || ok != c.wantOK {
@@ -65,6 +66,7 @@ func TestFeedLimitsMemory(t *testing.T) {
 	}
 }
 
+// Changed returns a channel that the region's next change closes: a delta, a new epoch, or the removal of the region.
 func TestFeedNotifiesSubscribers(t *testing.T) {
 	o := newOrigin("eu", 1)
 	for name, change := range map[string]func(){
@@ -82,7 +84,7 @@ func TestFeedNotifiesSubscribers(t *testing.T) {
 		if name == "forget" {
 			o.startEpoch(1) // recreates the region, because the cases run in random order
 		}
-		o.Feed.Changed("eu")
+		o.Feed.Changed("eu") // subscribing again must be possible after each change
 	}
 }
 

@@ -2,6 +2,8 @@ package token
 
 import "testing"
 
+// The text form is "join region=REGION cluster=CLUSTER # DESCRIPTION", in which only "join" is required. A description may look like
+// that syntax.
 func TestPurposeRoundTrip(t *testing.T) {
 	for _, p := range []JoinPurpose{
 		{},
@@ -17,6 +19,7 @@ func TestPurposeRoundTrip(t *testing.T) {
 			t.Errorf("%q: expected %+v, found %+v (%v)", p, p, back, ok)
 		}
 	}
+	// These have another first word, an unknown field, or a region that is not a DNS label.
 	for _, other := range []string{"", "leave", "joining", "join x=y", "join region=EU"} {
 		if p, ok := ParsePurpose(other); ok {
 			t.Errorf("%q: expected no purpose, found %+v", other, p)

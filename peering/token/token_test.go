@@ -88,6 +88,8 @@ func TestParseDetectsEveryChangedCharacter(t *testing.T) {
 	}
 }
 
+// A token is "fedjoin", the version 1, an underscore, and base64 text whose first four characters (the header) give its length. Text
+// that is shorter is truncated, and text that is longer is corrupt.
 func TestParseErrors(t *testing.T) {
 	good := text(t, sample(t))
 	tests := []struct {
@@ -108,6 +110,7 @@ func TestParseErrors(t *testing.T) {
 		{"two tokens", good + good, token.ErrCorrupt},
 		{"last character changed", good[:len(good)-1] + "!", token.ErrCorrupt},
 		{"header is not base64", "fedjoin1_!!!!abcdef", token.ErrCorrupt},
+		// The header "____" has all bits set, which means 16 MiB.
 		{"impossible length", "fedjoin1_____abcdef", token.ErrCorrupt},
 	}
 	for _, tt := range tests {
@@ -180,6 +183,7 @@ func TestTokenRequiresPin(t *testing.T) {
 	}
 }
 
+// The sample token's secret is secretText. It must not appear in any output: as text, in hex, as decimal bytes, or in base64.
 func TestSecretIsRedactedInEveryFormat(t *testing.T) {
 	tok := sample(t)
 	var log bytes.Buffer
@@ -229,12 +233,14 @@ func TestTokenLoadsFromArgumentFileAndStandardInput(t *testing.T) {
 	}
 }
 
+// The argument of Load is a token, a file name, or - for standard input. It may be a mistyped secret, so errors must not quote it.
 func TestLoadErrorsNeverRepeatTheArgument(t *testing.T) {
 	arg := "fedjion1_" + secretText // a mistyped prefix, so it is taken for a file name
 	_, err := token.Load(arg, nil)
 	if !errors.Is(err, token.ErrGarbage) || strings.Contains(err.Error(), secretText) {
 		t.Errorf("expected ErrGarbage without the argument, found %v", err)
 	}
+	// This is no file, but it is the start of a token's prefix, "fedjoin1_".
 	if _, err := token.Load("fedj", nil); !errors.Is(err, token.ErrTruncated) {
 		t.Errorf("expected ErrTruncated, found %v", err)
 	}

@@ -13,7 +13,8 @@ import (
 // address that it listens at. Peers would otherwise resolve the name to the machine's new address, where nothing listens.
 func (w *Tracker) Rebind(ctx context.Context) error {
 	self := w.Info.Replica
-	if !isNamed(self.PeerAddress) && !isNamed(self.GossipAddress) || w.Fixed {
+	advertisesName := isNamed(self.PeerAddress) || isNamed(self.GossipAddress)
+	if !advertisesName || w.Fixed { // Fixed means that the listen addresses are configured, so a restart would not change them
 		return nil
 	}
 	var bound binding
@@ -24,7 +25,7 @@ func (w *Tracker) Rebind(ctx context.Context) error {
 		}
 		old, missing := w.lostAddress(m)
 		lost := bound.lost(missing, time.Now())
-		// Choose falls back to loopback if the machine has no usable address. A restart would not help then.
+		// Choose falls back to loopback if the machine has no usable address. That can replace only another loopback address.
 		if lost && (old.IsLoopback() || !m.Choose(old).IsLoopback()) {
 			return ErrMoved
 		}

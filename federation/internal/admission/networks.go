@@ -77,7 +77,8 @@ func sampleEndpoints(backends []catalog.Backend) (out []string) {
 	seen := map[netip.Addr]bool{}
 	for _, b := range backends {
 		port := slices.IndexFunc(b.Set.Ports, func(p catalog.Port) bool {
-			return p.Protocol == catalog.TCP && (b.Set.Check == nil || b.Set.Check.Port == "" || b.Set.Check.Port == p.Name)
+			checksOtherPort := b.Set.Check != nil && b.Set.Check.Port != "" && b.Set.Check.Port != p.Name
+			return p.Protocol == catalog.TCP && !checksOtherPort
 		})
 		healthIsChecked := b.Set.Check != nil || b.Set.Source == "kube"
 		if port < 0 || b.Stale || !healthIsChecked {

@@ -111,7 +111,7 @@ func (q *investigation) followFailed(ctx context.Context) {
 		for set := range q.states {
 			q.catalog.SetProbed(set, withdrawn[set])
 		}
-		via, _ := q.chooseRoute()
+		via, _ := q.chooseRoute() // direct, or through the gateways to another network; nil if there is no route
 		if via == nil || len(failed) == 0 {
 			return
 		}
@@ -140,7 +140,7 @@ func (q *investigation) probeSample(ctx context.Context) catalog.Reach {
 	for range maxRounds {
 		via, verdict := q.chooseRoute()
 		if via == nil {
-			return verdict
+			return verdict // without a route, the region is Out if the path to it is blocked, and otherwise undecided
 		}
 		stop := watchPauses(q.clock)
 		q.localError.Store(false)
@@ -186,7 +186,7 @@ func watchPauses(clock func() time.Time) (stop func() time.Duration) {
 	return func() time.Duration { close(done); return <-longest }
 }
 
-// sample chooses endpoints of each of the region's clusters.
+// sample chooses random endpoints of each of the region's clusters. It prefers services that have a health check.
 func (q *investigation) sample() []probe.Target {
 	var out []probe.Target
 	r := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))

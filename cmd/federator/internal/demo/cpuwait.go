@@ -9,8 +9,8 @@ import (
 	"github.com/federator/federator/internal/host/cpuwait"
 )
 
-// excuseCPUStarvation keeps "dev --story" from failing only because the machine is busy. If a step was one second late, and a
-// process waited at least that long for a CPU in the meantime, it sets m.cpuWait, and the measurement passes.
+// excuseCPUStarvation keeps "dev --story" from failing only because the machine is busy. If a step has only missed its deadline, and a
+// process waited for a CPU long enough to explain the delay, it sets m.cpuWait, which lets the measurement pass.
 func (m *measurement) excuseCPUStarvation(waits cpuwait.Waits) {
 	if !m.onlyLate() {
 		return

@@ -109,7 +109,8 @@ func (a *app) bootstrap(ctx context.Context, flags *bootstrapFlags) (*bootstrap.
 	if b.SVID, err = filepath.Abs(flags.svid); err != nil {
 		return nil, err
 	}
-	if _, err := os.Stat(filepath.Join(b.SVID, svid.CertificateFile)); err != nil && len(a.Connection.Contexts) == 0 {
+	onKubernetes := len(a.Connection.Contexts) > 0 // --context was passed
+	if _, err := os.Stat(filepath.Join(b.SVID, svid.CertificateFile)); err != nil && !onKubernetes {
 		a.Progress("The workload needs its certificate where it runs:\n  federator svid issue NAMESPACE/ACCOUNT --renew --out " + output.ShellQuote(b.SVID))
 	}
 	return b, nil

@@ -79,11 +79,11 @@ func (s Partners) Put(ctx context.Context, r *pb.PutTrustDomainRequest) (*pb.Tru
 	if err != nil {
 		return nil, apierror.Invalid("%v", err)
 	}
-	known[r.GetName()] = p.Bundle
+	known[r.GetName()] = p.Bundle // Fetch verifies an https_spiffe endpoint with one of these bundles
 	if p.Endpoint.URL != "" {
 		got, err := p.Endpoint.Fetch(ctx, known)
 		if err == nil {
-			err = got.Follows(p.Bundle)
+			err = got.Follows(p.Bundle) // refuses a bundle that is older than the known one, or too large
 		}
 		if err == nil {
 			p.Bundle = got

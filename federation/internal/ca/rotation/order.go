@@ -54,15 +54,15 @@ func (p *Plan) Rotate(o Order) ([]string, error) {
 		return p.rotateJWT(histories, o)
 	case o.Level == Leaf:
 		for _, history := range histories {
-			history.Rekey = p.Version
+			history.Rekey = p.Version // replicas replace their keys when this number rises
 			p.Begun = true
 		}
 		return []string{"Each replica of " + cmp.Or(o.Region, "every region") + " creates a new key and gets a certificate for it. Workloads do so at each renewal."}, nil
-	case o.Level == Root && !p.Spare.Settled():
+	case o.Level == Root && !p.Spare.Settled(): // the order also applies to an unfinished rotation of the spare root
 		p.Spare.continueWithout(o)
 	}
 	if o.Level == Root && len(o.Without) > 0 {
-		p.Version += SkipLead
+		p.Version += SkipLead // must exceed any version that a skipped region has
 	}
 	p.skipForTaint(histories, o.Without)
 	var effects []string
@@ -71,7 +71,7 @@ func (p *Plan) Rotate(o Order) ([]string, error) {
 	for _, history := range histories {
 		switch {
 		case onlyContinue && history.Settled():
-		case onlyContinue || history.Round != 0:
+		case onlyContinue || history.Round != 0: // Round is set from the start of a rotation until its key is active
 			history.continueWithout(o)
 			effects = append(effects, "The rotation of the "+name(history.Level, history.Region)+" is already under way.")
 		default:
@@ -166,10 +166,10 @@ func (p *Plan) TakeOver(region string, o Order, stolen bool, now time.Time) ([]s
 		effects = append(append(effects, "The old root leaves the bundles. A workload accepts it until its next renewal."), p.invalidatePins(o, now)...)
 	}
 	p.Spare = KeyHistory{Level: Spare, Keys: slices.DeleteFunc(p.Spare.Keys, func(k Key) bool { return k.ID == spare.ID })}
-	p.Spare.taint(Prepared, Published)
+	p.Spare.taint(Prepared, Published) // drops a spare that was still being introduced
 	p.Version += TakeoverLead
 	p.Authority = region
-	spare.Phase, spare.Sealed = Published, nil
+	spare.Phase, spare.Sealed = Published, nil // the spare becomes the next root of a rotation, which activates it at once
 	p.Root.Keys = append(p.Root.Keys, spare)
 	p.begin(&p.Root, o)
 	p.Spare.continueWithout(o)
@@ -211,7 +211,7 @@ func (p *Plan) SetPolicy(policy Policy) ([]string, error) {
 	if lifetimes.Workload < 2*time.Minute {
 		effects = append(effects, "That is too short for gRPC with the printed bootstrap, which reads its files every 30s.")
 	}
-	if lifetimes.Intermediate < ratio*time.Hour {
+	if lifetimes.Intermediate < ratio*time.Hour { // a CA must live ratio times as long as its certificates
 		effects = append(effects, "That is too short for certificates from the kubelet, which live an hour at least.")
 	}
 	return effects, nil

@@ -18,7 +18,8 @@ func (f *fixture) rotate(order Order) string {
 	return strings.Join(append(output, order.Risks()...), " ")
 }
 
-// A token lives for up to an hour, so the old key stays listed for exactly that long.
+// With WithoutWorkloads, the new key signs at once (Active), so the operator is warned that its tokens may be rejected. The previous
+// key (Old) stays listed for exactly an hour, the longest life of a token.
 func TestForcedJWTRotationKeepsTheOldKeyForItsTokens(t *testing.T) {
 	f := newFixture(t)
 	output := f.rotate(Order{Level: JWT, Region: "west", WithoutWorkloads: true})
@@ -32,6 +33,8 @@ func TestForcedJWTRotationKeepsTheOldKeyForItsTokens(t *testing.T) {
 }
 
 // In a manual rotation a new key signs after 25 minutes (five refreshes of the bundle), while an old key stays for an hour.
+// An order that skips workloads or regions is forced. Here it must start a second rotation, and not only continue the first one. After
+// 50 minutes, both earlier keys are therefore still listed.
 func TestForcedJWTRotationCreatesAKeyWhileAnOldOneIsListed(t *testing.T) {
 	for name, order := range map[string]Order{
 		"without workloads": {WithoutWorkloads: true},
@@ -62,7 +65,8 @@ func TestJWTRotationThatCreatesNoKeyIsAnError(t *testing.T) {
 	}
 }
 
-// Pod certificates last from 1 to 8 hours. The operator is told if --workload lies outside that range.
+// Pod certificates come from the kubelet, and last from 1 to 8 hours. If --workload lies outside that range, the operator gets a notice
+// that names the kubelet.
 func TestSetPolicyReportsPodLifetime(t *testing.T) {
 	for lifetime, want := range map[time.Duration]string{
 		10 * time.Minute: "still get 1h",

@@ -36,13 +36,13 @@ func (p *Plan) recordTheft(o Order, now time.Time) {
 	if o.StolenFor > 0 {
 		theft.Since = now.Add(-o.StolenFor)
 	}
-	history := p.Region(o.Region)
+	history := p.Region(o.Region) // nil if the region is no longer a member
 	for _, k := range history.In(Prepared, Published, Active, Old, Removed) {
 		if k.Phase != Removed || o.StolenFor > 0 {
 			theft.CAs = append(theft.CAs, k.ID)
 		}
 	}
-	for _, f := range p.Former {
+	for _, f := range p.Former { // the regions that were removed
 		if f.Region == o.Region && (history == nil || o.StolenFor > 0) {
 			theft.CAs = append(theft.CAs, f.CAs...)
 		}
@@ -66,7 +66,7 @@ func (p *Plan) Taint(o Order, now time.Time) []string {
 			"svid issue --renew and svid check do not notice the taint before the next renewal. Once the new CA is active, stop svid issue, run it once without --renew, and start it again.",
 		}
 		l.taint(Prepared, Published, Active, Old, Removed)
-		p.begin(l, o)
+		p.begin(l, o) // starts its rotation
 	}
 	effects = append(effects, p.taintSignatures(o.Region))
 	effects = append(effects, p.taintJWT(o.Region)...)
@@ -86,7 +86,7 @@ func (l *KeyHistory) taint(phases ...Phase) {
 	for _, k := range l.In(phases...) {
 		k.Tainted = true
 	}
-	if k := l.Pending(); k != nil && k.Tainted {
+	if k := l.Pending(); k != nil && k.Tainted { // a stolen key that was to sign next must never become active
 		l.remove(k)
 	}
 }

@@ -92,8 +92,9 @@ func (l *Loss) addRevocation(r identity.Revocation, old identity.List, current T
 func (l *Loss) compareCAs(old *rotation.KeyHistory, trust Trust) {
 	plan, active := trust.Plan, *old.Active()
 	current := plan.Region(old.Region)
-	if current == nil || current.Epoch < old.Epoch {
-		if trust.List.Lists(active.ID) || (identity.List{Intermediates: l.Joined}).Lists(active.ID) {
+	if current == nil || current.Epoch < old.Epoch { // the plan lacks the region, or this epoch of it
+		willBeListed := identity.List{Intermediates: l.Joined}.Lists(active.ID)
+		if trust.List.Lists(active.ID) || willBeListed {
 			l.NewRegions = append(l.NewRegions, rotation.Step{
 				Action: rotation.Adopt,
 				Level:  rotation.Intermediate,
@@ -104,7 +105,7 @@ func (l *Loss) compareCAs(old *rotation.KeyHistory, trust Trust) {
 		}
 		return
 	}
-	if current.Epoch > old.Epoch {
+	if current.Epoch > old.Epoch { // the old history is of an epoch that has ended
 		return
 	}
 	for _, k := range current.Listed() {
