@@ -176,7 +176,7 @@ func (w *worker) service(snapshot *snapshot, name node, client clientInfo) {
 	key := name.pin
 	if key == 0 || snapshot.localities[client.at].Region == snapshot.localities[name.pin&^pinned].Region {
 		key = name.pin&pinned | tableKey(client.at) // keeps the bit that says whether the name is pinned
-		if name.service.byCluster {
+		if name.service.byCluster {                 // the service prefers the client's cluster, so each cluster has its own table
 			key |= tableKey(client.cluster) << clusterShift
 		}
 	}
@@ -267,6 +267,7 @@ func (w *worker) endpoint(name node, t *table) {
 			return false
 		}
 		ready = true
+		// Only the name of a headless service's endpoint gets more than one address.
 		isNew := w.an == 0 || name.service.service.Headless && !slices.Contains(answered, a)
 		isQueriedFamily := a.IsValid() && familyOf(a) == w.q.qtype
 		if isQueriedFamily && isNew && w.an < maxAddresses && w.fits(recordOverhead+a.BitLen()/8) {

@@ -26,6 +26,7 @@ func TestNamesListsAServicesDNSNames(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	s.Headless = true
+	// us-west-0 is the cluster. An endpoint without a host name is named after its address; the 0 avoids a trailing hyphen.
 	hosts := []string{"db-0.us-west-0.db.shop.svc.z", "fd00--0.us-west-0.db.shop.svc.z"}
 	if got, want := Names(s, "z"), slices.Concat(base, hosts, pinned); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -47,7 +48,7 @@ func TestAnswersListsServedAddresses(t *testing.T) {
 	cond := &catalog.Conditions{Region: "us-west", Reach: map[string]catalog.Reach{}}
 	res := locality.Resolve(locality.Input{Service: s, Conditions: cond, Client: catalog.Locality{Region: "us-west", Zone: "a"}})
 	for _, c := range []struct {
-		headless, known bool
+		headless, known bool // known is false for a shared resolver, which gets addresses from all serving localities
 		want            int
 	}{
 		{known: true, want: maxAddresses},

@@ -69,6 +69,7 @@ func TestLocalityWithoutAnAddressFamilyPassesItsShareOn(t *testing.T) {
 			f.upsert("us-west", f.cluster("us-west-3", "10.4.0.0/16", ""), set("us-west-1", mixed, test.west...))
 			f.upsert("eu-central", set("eu-central-1", mixed, test.europe...))
 			s := f.server(noRateLimit)
+			// everyAnswer collects the addresses of many queries, and compares each answer with this reference implementation.
 			ref := &reference{cat: f.cat, cond: f.cat.Conditions()}
 			for _, client := range test.clients {
 				for qtype, want := range map[uint16]string{mdns.TypeA: test.a, mdns.TypeAAAA: test.aaaa} {
@@ -161,7 +162,7 @@ func TestAnswersListsSubstituteLocalities(t *testing.T) {
 	}}
 	res := locality.Resolve(locality.Input{Service: s, Conditions: &catalog.Conditions{Region: "us-west"}, Client: ownLocality})
 	const headless, knownClient = false, true
-	want := []string{"fd01::1", "10.2.0.1"}
+	want := []string{"fd01::1", "10.2.0.1"} // the client's own locality comes first, and then its substitute
 	if got := Answers(res, headless, knownClient); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -141,6 +141,7 @@ func TestListenRequiresPrimaryAddress(t *testing.T) {
 	var lastRefusals atomic.Pointer[[]Refusal]
 	s := newFixture(t).start(func(c *Config) {
 		c.Listen = []string{fmt.Sprintf(":%d", occupied.Port())}
+		// The machine's first address is its primary one.
 		c.Machine = func() []netip.Addr { return []netip.Addr{occupied.Addr(), at.Addr()} }
 		c.Refused = func(r []Refusal) { lastRefusals.Store(&r) }
 	})
@@ -181,7 +182,9 @@ func TestSetResolversWhileServing(t *testing.T) {
 	if got := answerScope(); got != 0 {
 		t.Errorf("a sender that is not trusted: expected its subnet to be ignored, found scope %d", got)
 	}
-	s.SetResolvers([]netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")}, nil)
+	trustedECS := []netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")}
+	var noSharedResolvers []netip.Prefix
+	s.SetResolvers(trustedECS, noSharedResolvers)
 	if got := answerScope(); got == 0 {
 		t.Error("expected the subnet of a trusted sender to be used, found scope 0")
 	}

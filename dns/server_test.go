@@ -185,6 +185,7 @@ func TestListenWaitsForPreparedAnswers(t *testing.T) {
 	}
 	close(proceed)
 	await.True(t, 30*time.Second, "the server listens", func() bool { return s.Addr() != nil })
+	// A loopback client counts as being in us-west/a, which has two IPv4 endpoints.
 	if r := exchange(t, "udp", svc, mdns.TypeA, s.Addr()[0]); len(r.Answer) != 2 {
 		t.Errorf("want 2 addresses in the first answer, got %v", r)
 	}
@@ -197,6 +198,7 @@ func TestMetricsCountQueries(t *testing.T) {
 	for range 3 {
 		exchange(t, "udp", svc, mdns.TypeA, s.Addr()[0])
 	}
+	// This name is outside the zone, and so is refused. MX has no label of its own, and counts as "other".
 	exchange(t, "tcp", "example.com.", mdns.TypeMX, s.Addr()[0])
 	families, err := reg.Gather()
 	if err != nil {
@@ -231,7 +233,7 @@ func TestAnswersStayCompleteDuringConcurrentChanges(t *testing.T) {
 	go func() {
 		defer close(changesDone)
 		mayStop := false
-		for i := 0; i < 150 || !mayStop; i++ {
+		for i := 0; i < 150 || !mayStop; i++ { // at least 150 rounds, and more until enough queries have run
 			select {
 			case <-enoughQueries:
 				mayStop = true
@@ -263,6 +265,7 @@ func TestAnswersStayCompleteDuringConcurrentChanges(t *testing.T) {
 				t.Fatalf("empty answer %v", r)
 			}
 		}
+		// svc has nine endpoints, so five are a majority. The changes affect only two of them.
 		if r := exchange(t, "tcp", "_http._tcp."+svc, mdns.TypeSRV, s.Addr()[0]); len(r.Answer) < 5 {
 			t.Fatalf("short answer %v", r)
 		}

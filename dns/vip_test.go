@@ -67,6 +67,8 @@ func inCluster(v *vips) func(*Config) {
 // A client whose longest prefix match belongs to the server's cluster, us-west-1, gets the service's clusterset IP. Other clients
 // get endpoints. The default client is in that cluster, and 192.0.2.1 is trusted to pass a client subnet.
 func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
+	// In the fixture, svc has 10.1.0.1 and 10.1.0.2 in us-west/a (the server's locality, which unknown clients get), fd01::2 in
+	// us-west/b, and 10.3.0.1 in asia-east. fd01::/32 is the network of a second cluster, in us-west/b. db is headless.
 	f := newFixture(t)
 	f.upsert("us-west", catalog.Record{Cluster: &catalog.Cluster{Name: "us-west-1", Prefixes: []catalog.ClientPrefix{
 		{Prefix: netip.MustParsePrefix("10.1.0.0/16"), Zone: "a"}, {Prefix: netip.MustParsePrefix("10.2.0.0/16"), Zone: "b"},
@@ -198,7 +200,7 @@ func TestClustersetIPChangesApplyAtOnce(t *testing.T) {
 	awaitAnswer("203.0.113.9", "10.1.0.8")
 	awaitInCluster("10.96.0.7")
 	f.cat.SetReachability(catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": catalog.Out}}, epoch)
-	awaitAnswer("10.3.0.9", "10.1.0.8")
+	awaitAnswer("10.3.0.9", "10.1.0.8") // this client is in asia-east, and fails over to us-west
 	awaitInCluster("10.96.0.7")
 }
 
@@ -216,7 +218,7 @@ func TestClientsInTheClusterWaitForTheClustersetIPOfANewService(t *testing.T) {
 		v := newVIPs(nil)
 		now := epoch
 		s := f.server(inCluster(v), func(c *Config) { c.Clock = func() time.Time { return now } })
-		apply := f.follow(s)
+		apply := f.follow(s) // passes the catalog's changes to the server, at the given time since epoch
 		expectAnswer := func(client, want string) {
 			t.Helper()
 			if got := strings.Join(addresses(t, s, name, client), " "); got != want {
@@ -298,6 +300,7 @@ func TestPodsOutsideTheAnnouncedNetworksGetClustersetIPs(t *testing.T) {
 		}
 	})
 	vip := []string{svc + " A 10.96.0.7"}
+	// An unknown client gets the endpoints of the server's locality, us-west/a. A client in asia-east gets 10.3.0.1.
 	endpoints := []string{svc + " A 10.1.0.1", svc + " A 10.1.0.2"}
 	for _, c := range []Case{
 		{Name: "a pod", Client: "172.18.0.6", Answer: vip},

@@ -12,7 +12,8 @@ func TestLoadConfigExplainsErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"log:\n\tlevel: info\n":           "line 2: indented with a tab",
 		"# f\xfcr uns\nzone: a.example\n": "line 1: byte 0xfc is not UTF-8",
-		"# “ours”\nzones: a.example\n":    "unknown field",
+		// The curly quotes are valid UTF-8, so the only error is "zones" in place of "zone".
+		"# “ours”\nzones: a.example\n": "unknown field",
 	} {
 		path := filepath.Join(t.TempDir(), "agent.yaml")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

@@ -151,6 +151,7 @@ func TestDrillAcrossThreeRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	fed := newThreeRegions(t)
+	// retryIfTooSlow takes the drill's name and hold, and repeats the scenario with twice the hold if the machine was too slow.
 	retryIfTooSlow(t, "first", 5*time.Second, fed.runToEnd)
 	t.Run("another may follow, and any region stops it", func(t *testing.T) {
 		fed.eu.startDrill(t, drillFor(fed.eu, "second", "us-west", untilStopped))
@@ -271,6 +272,7 @@ func (fed threeRegions) refuse(t *testing.T) {
 func TestDrillOutlivesItsCoordinatorAndARestart(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
+	// The drill holds for 20 s. If the machine is too slow for that, the scenario is repeated with twice the hold.
 	retryIfTooSlow(t, "long", 20*time.Second, func(t *testing.T, id string, hold time.Duration) (failure string) {
 		fed := newThreeRegions(t)
 		defer func() {
@@ -336,6 +338,7 @@ func TestDrillSurvivesLeaderChange(t *testing.T) {
 		return voters(west) == 3 && len(backendRegions(west, "shop/checkout")) == 2 && len(backendRegions(eu, "shop/checkout")) == 2 &&
 			len(b.members.Of("eu-central")) == 1
 	})
+	// The drill holds for 6 s. A returned failure repeats the scenario with twice the hold, in case the machine was too slow.
 	retryIfTooSlow(t, "handed-over", 6*time.Second, func(t *testing.T, id string, hold time.Duration) (failure string) {
 		west.startDrill(t, drillFor(west, id, "eu-central", hold))
 		ran := awaitDuringDrill(t, id, []*agent{eu}, func(_ *agent, v *catalog.DrillView) bool { return v.State == catalog.DrillRunning })
@@ -344,7 +347,9 @@ func TestDrillSurvivesLeaderChange(t *testing.T) {
 		await.True(t, longTimeout, "the new leader ends it", func() bool {
 			v := eu.view(id)
 			b := v.Ballot("eu-central")
-			return v.Recorded == catalog.DrillEnded && (b == nil || !b.Granted || b.Released)
+			endedByCoordinator := v.Recorded == catalog.DrillEnded
+			freeForNextDrill := b == nil || !b.Granted || b.Released
+			return endedByCoordinator && freeForNextDrill
 		})
 		v := eu.view(id)
 		if took := v.Ended.Sub(v.Begun); !ran || v.Outcome != catalog.OutcomeSucceeded || took < hold-time.Second {
@@ -360,6 +365,7 @@ func TestIsolationDrillCutsOffAndEnds(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	fed := newThreeRegions(t)
+	// The drill holds for 20 s. A returned failure repeats the scenario with twice the hold, in case the machine was too slow.
 	retryIfTooSlow(t, "alone", 20*time.Second, func(t *testing.T, id string, hold time.Duration) (failure string) {
 		d := drillFor(fed.west, id, "eu-central", hold)
 		d.Kind = catalog.DrillIsolate

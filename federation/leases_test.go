@@ -31,7 +31,8 @@ func TestReplicaServesMachines(t *testing.T) {
 	redeem := func(request *pb.CreateMachineTokenRequest) *machines.Machine {
 		request.Workload = "shop/web"
 		created := must.Get(token.Parse(must.Get(west.localOperator(t).CreateMachineToken(t.Context(), request)).GetToken()))
-		return must.Get(machines.Redeem(t.Context(), created, netip.MustParseAddr("127.0.0.1"), 0))
+		const firstAttempt = 0
+		return must.Get(machines.Redeem(t.Context(), created, netip.MustParseAddr("127.0.0.1"), firstAttempt))
 	}
 	machine := redeem(&pb.CreateMachineTokenRequest{Services: []string{"shop/cart"}, Cidrs: []string{"127.0.0.1"}})
 	register := func(machine *machines.Machine, registrations ...lease.Registration) (*machines.Process, error) {
@@ -43,7 +44,7 @@ func TestReplicaServesMachines(t *testing.T) {
 	}
 
 	t.Run("a registration and its withdrawal are published before they are confirmed", func(t *testing.T) {
-		cart := machine.Registration("shop/cart")
+		cart := machine.Registration("shop/cart") // an endpoint at the machine's address, on port 8080
 		key := catalog.SetKey{Cluster: west.info.Replica.Cluster, Service: cart.Service}
 		p, err := register(machine, cart)
 		if set := west.catalog.Set(west.info.Replica.Region, key); err != nil || set == nil || set.Endpoints[0].ID != "127.0.0.1:8080" {

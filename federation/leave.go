@@ -99,7 +99,7 @@ func (r *Replica) followRemoval(ctx context.Context) error {
 			forgotOthers = true
 			r.log.Error("this region was removed from the federation and serves only its own clients; to rejoin, empty the data directories and join with a new token")
 			for _, region := range r.members.Others() {
-				r.tee.Forget(region)
+				r.tee.Forget(region) // drops it from the catalog, the feed for other replicas, and the cache on disk
 			}
 		}
 	}

@@ -55,7 +55,7 @@ func TestUnknownReplicaIsReportedOnlyByLeader(t *testing.T) {
 func TestStandbyAdmitsReplica(t *testing.T) {
 	t.Parallel()
 	a := startFirstReplica(t, "us-west", "a", noServices)
-	b := a.admit(t, "us-west", "b", noServices)
+	b := a.admit(t, "us-west", "b", noServices) // of two replicas only one votes, so b is a standby
 	await.True(t, waitTimeout, "b has the gossip keys", func() bool { return b.keystore.Keyring().Version > 0 })
 	c := b.admit(t, "us-west", "c", noServices)
 	await.True(t, longTimeout, "all know each other", func() bool {

@@ -36,7 +36,8 @@ func TestSidecarsAndGatewaysOutlastTheReplicasByTwelveHours(t *testing.T) {
 	}
 	expectLifetime := func(who string, leaf *x509.Certificate, wantLongLived bool) {
 		t.Helper()
-		left := leaf.NotAfter.Sub(identity.RenewAt(leaf, 0))
+		const noJitter = 0 // gives the latest time of the renewal
+		left := leaf.NotAfter.Sub(identity.RenewAt(leaf, noJitter))
 		if isLong := left >= 12*time.Hour; isLong != wantLongLived {
 			t.Errorf("%s: %s are left when the certificate is renewed; want at least 12h: %t", who, left, wantLongLived)
 		}
@@ -54,11 +55,12 @@ func TestSidecarsAndGatewaysOutlastTheReplicasByTwelveHours(t *testing.T) {
 		}
 	}
 	// The gateways' service account gets a long-lived certificate only in federator's own namespace.
+	const noSidecarLifetime = 0
 	ca, _ := west.certs.Signer()
 	for namespace, wantLongLived := range map[string]bool{"federator-system": true, "shop": false} {
 		id := identity.WorkloadID("test.example", namespace, catalog.GatewayAccount)
 		request := newSVIDRequest(t, "", identity.ID{}).Request
-		expectLifetime("a gateway in "+namespace, leafOf(west.certs.SignWorkload(ca, id, request, 0)), wantLongLived)
+		expectLifetime("a gateway in "+namespace, leafOf(west.certs.SignWorkload(ca, id, request, noSidecarLifetime)), wantLongLived)
 	}
 
 	// A standby also serves xDS and the injection webhook, so its own certificate needs both DNS names.

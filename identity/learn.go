@@ -89,7 +89,8 @@ func (v *Verifier) Roots() []*x509.Certificate {
 	return v.activeRoots()
 }
 
-// Bundle returns the trust anchors for programs that do not read the trust list: the roots and [Lineage.Bridges].
+// Bundle returns the trust anchors for programs that do not read the trust list: the roots, and in place of a
+// compromised root its uncompromised CAs ([Lineage.Bridges]).
 func (v *Verifier) Bundle() []*x509.Certificate {
 	v.mu.RLock()
 	defer v.mu.RUnlock()

@@ -31,6 +31,7 @@ func TestSignListIsCanonical(t *testing.T) {
 	}
 }
 
+// Each case breaks a valid list in one way. A list may have 8 roots, 512 bytes in each reason, and 1 MiB in all.
 func TestSignListRejectsInvalidList(t *testing.T) {
 	w := newWorld(t, start)
 	other := newWorld(t, start)

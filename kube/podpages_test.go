@@ -38,6 +38,7 @@ func (m *manyPods) List(_ context.Context, o metav1.ListOptions) (*corev1.PodLis
 // An informer lists with the resource version 0, for which the API server sends all pods at once. The client must read pages
 // anyway, and drop unused fields such as volumes.
 func TestPodsAreListedInStrippedPages(t *testing.T) {
+	// The fake server's lists have the resource version 7. Each of its pods is on node n1, and has a volume.
 	server := &manyPods{count: 2*podPageSize + 1}
 	all, err := pagingPods{server}.List(t.Context(), metav1.ListOptions{ResourceVersion: "0", Limit: podPageSize})
 	if err != nil {

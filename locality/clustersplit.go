@@ -9,16 +9,16 @@ import (
 
 // byCluster resolves traffic splits that each apply within one cluster. It first resolves the parent (the service that is
 // split), which gives each cluster its share of the traffic. It then divides each cluster's share among the backends of its
-// split. That second step panics only if the first did, so that it keeps using only the healthy endpoints that earned the share.
+// split. That second step enters panic mode only if the first did, so that it uses the healthy endpoints that earned the share.
 func (s *splitter) byCluster(splits []*traffic.Split) Resolution {
 	backends := s.backendsByCluster(splits)
 	options := setOptions{demandPart: demandPart{everyVersion: true}} // the clusters' capacity must cover all versions
 	outer := resolveSet(s.withShareEndpoints(backends, false), options)
-	if !outer.ready() {
+	if !outer.ready() { // no traffic would reach an available endpoint
 		outer = resolveSet(s.withShareEndpoints(backends, true), options) // as a last resort, count clusters with only a canary
 	}
 	m := newMixer(s.in)
-	m.addExclusions(&outer, "")
+	m.addExclusions(&outer, "") // "" stands for the parent, and not one of its versions
 	inSplitCluster := func(e *Endpoint) bool { return backends[e.Cluster] != nil }
 	m.add(&outer, origin{}, portion{share: Unit, standby: Unit}, inSplitCluster) // adds only the clusters without a split
 	for _, split := range splits {

@@ -64,7 +64,7 @@ func declaredDemand(c *catalog.Capacity, backends []catalog.Backend) (all []cata
 				weights[b.Set.Endpoints[i].Zone] += weightOf(&b.Set.Endpoints[i])
 			}
 		}
-		if len(weights) == 0 {
+		if len(weights) == 0 { // the demand names a zone, or its region has no endpoints
 			weights[from.Zone] = 1
 		}
 		zones := slices.Sorted(maps.Keys(weights))
@@ -172,11 +172,11 @@ func (l *Locality) emptyLoad(c *catalog.Capacity) Load {
 	load := Load{Locality: l.Locality, Version: l.Version}
 	for i := range l.Endpoints {
 		e := &l.Endpoints[i]
-		if !isAvailable(e.Health) || e.Drilled && l.Serving&ServeUndrilled != 0 {
+		if removedByDrill := e.Drilled && l.Serving&ServeUndrilled != 0; removedByDrill || !isAvailable(e.Health) {
 			continue
 		}
 		capacity := float64(capacityOf(c, weightOf(e.Endpoint)))
-		if e.Health == catalog.Healthy {
+		if e.Health == catalog.Healthy { // a locality that ramps up admits only a part of its healthy capacity
 			capacity *= float64(l.Admitted) / Unit
 		}
 		load.Endpoints++

@@ -259,7 +259,7 @@ func (e *explainer) locality(p *Priority, l *Locality) {
 func (e *explainer) drillEffect(l *Locality) string {
 	d := e.res.Drill
 	switch {
-	case l.Serving&ServeUndrilled != 0:
+	case l.Serving&ServeUndrilled != 0: // the l.Drilled endpoints in the drill's scope get no traffic, and are not in l.Total
 		return fmt.Sprintf("; drill %s has taken out %d more", d.ID, l.Drilled)
 	case l.Drilled < l.Total:
 		return fmt.Sprintf("; drill %s takes %s of what %d of them would get", d.ID, percent(d.Share), l.Drilled)
@@ -291,7 +291,7 @@ func (e *explainer) reason(l *Locality) string {
 func (e *explainer) staleness(l *Locality) string {
 	c := e.conditions()
 	switch reach := c.Reach[l.Region]; {
-	case reach >= catalog.ControlPlaneLost && probesGateways(e.res.in.Service, l.Region):
+	case reach >= catalog.ControlPlaneLost && probesGateways(e.res.in.Service, l.Region): // ControlPlaneLost or Out
 		return "its replicas are unreachable, so this replica probes its gateways"
 	case reach == catalog.Out:
 		return "neither replicas nor endpoints answer, so this is the last known state"

@@ -24,7 +24,7 @@ func (p *plan) excludeHeld() {
 		}
 		hasEndpoints := slices.ContainsFunc(p.zones, func(zone zonePlan) bool { return p.isIncluded(&zone) && isWithin(zone.Locality, scope) })
 		o := Omission{Locality: scope, Cause: Held}
-		if !hasEndpoints || p.ignoreAsBefore(o) {
+		if !hasEndpoints || p.ignoreAsBefore(o) { // a hold that an earlier resolution has ignored stays ignored
 			continue
 		}
 		if othersServe {

@@ -54,6 +54,7 @@ func TestPublicHostNameLeadsToWorkingGateways(t *testing.T) {
 		"a dead gateway moves clients if the policy sets overprovisioning": {
 			in: world("eu-central/a h", "us-west/a hu").policy(catalog.Policy{OverprovisioningPercent: 140}).public(https),
 			want: []prioritySummary{
+				// Half of the gateways of us-west are healthy, and 50 % × 1.4 = 70 %.
 				{Load: 70, Localities: []localityShare{{At: "us-west/a", Percent: 70}}},
 				{Load: 30, Localities: []localityShare{{At: "eu-central/a", Percent: 30}}},
 			},
@@ -99,6 +100,7 @@ func TestPublicHostNameLeadsToWorkingGateways(t *testing.T) {
 // clients' localities. Each h is a healthy endpoint.
 func TestFixedOrderComesBeforeTheClientsRegion(t *testing.T) {
 	policy := catalog.Policy{RegionOrder: []string{"eu-central", "us-west"}, FixedOrder: true}
+	// In the client's own region, its zone ranks above the other zone. The zones of any other region share a priority.
 	for client, want := range map[string][]prioritySummary{
 		"us-west/b": {
 			{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}},

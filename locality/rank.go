@@ -96,7 +96,7 @@ func (p *plan) setRankReason(r *region) {
 		r.why = SameRegion
 	case r.position >= 0:
 		r.why = ByPolicy
-	case measured || r.name == p.measuredIn:
+	case measured || r.name == p.measuredIn: // the region that took the measurements is at distance 0
 		r.why, r.rtt = ByMeasurement, rtt
 	default:
 		r.why = ByName
@@ -112,7 +112,7 @@ func compareRegions(a, b *region) int {
 	case b.fixed:
 		return 1
 	}
-	if c := cmp.Compare(a.why, b.why); c != 0 {
+	if c := cmp.Compare(a.why, b.why); c != 0 { // the client's region comes first, then ByPolicy, ByMeasurement and ByName
 		return c
 	}
 	switch a.why {

@@ -166,6 +166,7 @@ func TestSafetyRulesOverrideExclusions(t *testing.T) {
 func TestSafetyCountsServingEndpoints(t *testing.T) {
 	in := world("asia-east/a hh", "eu-central/a hdu", "us-west/a hhx?").
 		policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 1, Gates: []string{"shop"}}})
+	// The drill has moved only 5 % so far, but Safety assumes that it removes its whole scope, the only zone of us-west.
 	in.reach("asia-east", catalog.Out).drill("d", "us-west/a", 5)
 	j := Safety(in)
 	if want := (Standing{Regions: 1, Serving: 2, Total: 9}); j.Standing != want {

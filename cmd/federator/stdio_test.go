@@ -40,7 +40,7 @@ func TestDashMeansStandardInputOrOutput(t *testing.T) {
 			stdin:   string(config),
 			command: "check --kubeconfig - --context us-west --context EU",
 			code:    exitProblems,
-			want:    "127.0.0.1:1",
+			want:    "127.0.0.1:1", // the unreachable API server in that kubeconfig, which shows that it was read
 		},
 		{stdin: key, command: "ca offline-root root --name Acme --key-file -", code: exitOK, want: "root.pem"},
 		{

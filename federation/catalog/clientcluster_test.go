@@ -16,7 +16,7 @@ func TestClusterOfAClient(t *testing.T) {
 	for _, tt := range []struct{ client, replicaCluster, want string }{
 		{"10.1.0.1", "twin", "narrow"}, // the longest prefix wins
 		{"10.2.0.1", "twin", "twin"},   // the replica's own cluster wins a tie
-		{"10.2.0.1", "d", ""},          // ambiguous between near and twin
+		{"10.2.0.1", "d", ""},          // Prefixes puts the network in west, where both near and twin announce it
 		{"192.0.2.1", "d", "d"},        // in no known network
 	} {
 		if got := cond.ClusterOf(netip.MustParseAddr(tt.client), tt.replicaCluster); got != tt.want {

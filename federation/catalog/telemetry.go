@@ -35,7 +35,7 @@ func (n namespacePolicies) noteCollector(users map[*traffic.Object]struct{}) {
 // addStaleNamespaces adds the services that a change of a namespace's policy affects to d.services.
 func (m *composer) addStaleNamespaces(d *dirty) {
 	n := m.traffic.namespaces
-	if d.ownership || d.rules {
+	if d.ownership || d.rules { // the owners of clusters or the export rules may have changed, which can affect any policy
 		for namespace := range n.byNamespace {
 			n.stale[namespace] = true
 		}

@@ -10,6 +10,7 @@ import (
 // No endpoint is healthy, and those of cluster two are closed. Only an ordinary service still uses them, so the drilled cluster
 // has a different share of each.
 func TestEquivalenceKeySeparatesHeadlessServiceWithClosedEndpoints(t *testing.T) {
+	// An endpoint is closed if its source forbids it to serve, like a pod that is not ready. Equal keys must mean equal shares.
 	scope := catalog.Scope{Region: "us-west", Cluster: "one"}
 	evaluate := func(headless bool) (key string, share uint32) {
 		s := serviceIn("db", "us-west/a/one", "us-west/a/two")

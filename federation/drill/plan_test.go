@@ -131,10 +131,12 @@ func TestMakePlan(t *testing.T) {
 		Drill: catalog.Drill{ID: "d0", State: catalog.DrillRunning, Scope: catalog.Scope{Region: "eu-central"}},
 		Phase: catalog.PhaseHold,
 	}}
+	// Clients in asia-east use us-west, so eu-central goes from a third of the traffic to all of it.
 	europeTriples := Finding{
 		Severity: Warns, Code: Loads, Subject: "region eu-central",
 		Found: "it would get 3.0 times its current load of the affected services",
 	}
+	// inScope and outOfScope take a region, and its percentages of the traffic before and during the drill.
 	for _, tt := range []struct {
 		name         string
 		world        World

@@ -44,7 +44,7 @@ func TestGossipAcrossThreeRegions(t *testing.T) {
 		})
 		w.until("nobody to be silent", func() bool {
 			silent, isolated := us.Reach()
-			return !silent["eu"] && !silent["asia"] && !isolated && len(silent) == 2
+			return !silent["eu"] && !silent["asia"] && !isolated && len(silent) == 2 // the map has an entry for each other region
 		})
 	})
 	w.sub("Try reaches only the named replica at its address", func(t *testing.T) {

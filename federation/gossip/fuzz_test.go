@@ -26,9 +26,10 @@ var (
 	someDigests = []catalog.HealthDigest{{Cluster: "eu-1", Confirmed: someVersion, Highest: someVersion, Hash: 42}}
 )
 
+// Each kind of message must decode to the value that was encoded.
 func TestMessageRoundTrip(t *testing.T) {
 	d := healthDelta("e1", 3)
-	wire, refused := encodeDelta(d, maxPacketMessage)
+	wire, refused := encodeDelta(d, maxPacketMessage) // refused counts the changes that cannot be encoded
 	if got, err := decodeDelta(wire[0]); refused != 0 || err != nil || !reflect.DeepEqual(got, d) {
 		t.Errorf("delta: %v, %v", got, err)
 	}
@@ -68,7 +69,7 @@ func TestEncodeDeltaSplitsAndCountsRefusedChanges(t *testing.T) {
 		}
 		n += len(got.Changes)
 	}
-	if n != 100 || len(messages) < 3 {
+	if n != 100 || len(messages) < 3 { // the ids alone take 2,800 bytes, and a packet has at most 1,232
 		t.Errorf("got %d changes in %d messages, want 100 in at least 3", n, len(messages))
 	}
 	if refused != 2 {

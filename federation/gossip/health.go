@@ -28,7 +28,7 @@ func (g *Gossip) BroadcastHealth(d catalog.HealthDelta) {
 // cluster, beginning with this replica.
 func (g *Gossip) BroadcastResync(cluster string, version catalog.HealthVersion) {
 	m := resync{Cluster: cluster, Version: version, Origin: g.self}
-	if catalog.ValidateCluster(cluster) != nil || !g.puller.announce(m) {
+	if catalog.ValidateCluster(cluster) != nil || !g.puller.announce(m) { // announce accepts only the cluster's newest request
 		return
 	}
 	g.spreadResync(m, originFanout)
@@ -106,7 +106,7 @@ func (g *Gossip) receive(b []byte) {
 		g.metrics.drop(dropUndecodable)
 		return
 	}
-	switch b[1] {
+	switch b[1] { // the kind follows the version byte
 	case kindDelta:
 		d, err := decodeDelta(b)
 		if err != nil {
@@ -123,7 +123,7 @@ func (g *Gossip) receive(b []byte) {
 		}
 		g.metrics.message("in", "resync")
 		if g.puller.announce(m) {
-			g.puller.want(m.Origin, m.Cluster)
+			g.puller.want(m.Origin, m.Cluster) // schedules a fetch of the cluster's pending changes
 			g.spreadResync(m, relayFanout)
 		}
 	default:

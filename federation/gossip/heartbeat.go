@@ -43,7 +43,7 @@ func (g *Gossip) sendHeartbeats(now time.Duration, wallNanos int64) {
 	}
 	for _, d := range due {
 		g.metrics.countHeartbeat(d.to.Region, "sent")
-		if d.lost {
+		if d.lost { // an earlier heartbeat to this peer has timed out
 			g.metrics.countHeartbeat(d.to.Region, "lost")
 		}
 		if err := g.transport.send(kindHeartbeat, encodeRequest(d.request), d.to.NodeName, d.to.UDP); err != nil {
@@ -81,7 +81,7 @@ func (g *Gossip) handleHeartbeat(plain []byte, from netip.AddrPort, via *tunnel)
 		g.metrics.drop(dropUndecodable)
 		return
 	}
-	switch plain[1] {
+	switch plain[1] { // the kind follows the version byte
 	case kindRequest:
 		g.answerHeartbeat(now, wallNanos, plain, from, via)
 	case kindReply:

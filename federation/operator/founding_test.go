@@ -19,6 +19,7 @@ func TestChangeWaitsUntilRegionIsFounded(t *testing.T) {
 	f.server = New(Config{Self: self, Catalog: catalog.New("us-west", "us-west"), Raft: f.node, Proposer: f, Started: time.Now()})
 	changed := make(chan error, 1)
 	go func() {
+		// Any change will do. Note writes an audit entry with an action, a target and a detail.
 		_, err := f.server.store().Note(f.localContext(), "test", "first", "")
 		changed <- err
 	}()
@@ -27,6 +28,7 @@ func TestChangeWaitsUntilRegionIsFounded(t *testing.T) {
 		t.Fatalf("expected the change to wait for the region, found %v", err)
 	case <-time.After(100 * time.Millisecond):
 	}
+	// Found is the command that creates the region.
 	_, err := f.node.Propose(t.Context(), state.Meta{Actor: "test"}, &state.Found{
 		TrustDomain:  domain,
 		Region:       "us-west",
@@ -52,6 +54,7 @@ func TestChangeFailsIfRegionStaysUnfounded(t *testing.T) {
 		Proposer: f,
 		Started:  time.Now().Add(-objectapi.FoundingTime),
 	})
+	// Any change will do. Note writes an audit entry with an action, a target and a detail.
 	if _, err := f.server.store().Note(f.localContext(), "test", "first", ""); err == nil ||
 		!strings.Contains(err.Error(), "not founded yet") {
 		t.Errorf("expected an error that the region is not founded yet, found %v", err)

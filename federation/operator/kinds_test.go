@@ -65,6 +65,7 @@ func TestKindsRequireRolesOfTheirRPCs(t *testing.T) {
 func TestAgentValidatesObjectsItself(t *testing.T) {
 	objects := newFixture(t).server.Objects(builtin.Kinds(), func(context.Context, catalog.Role) error { return nil })
 	gate := &kindspb.Object{Kind: kinds.KindDrillGate, Name: "g", Spec: []byte(`{"operators":["a"]}`)}
+	// A stored gate has the field openUntil, but apply must not accept it: that would open the gate.
 	for name, given := range map[string][]*kindspb.Object{
 		"no object":      nil,
 		"twice":          {gate, gate},
@@ -79,6 +80,7 @@ func TestAgentValidatesObjectsItself(t *testing.T) {
 			t.Errorf("%s: expected InvalidArgument, found %v", name, err)
 		}
 	}
+	// Operators are stored as objects too, but are not a kind of this API.
 	if _, err := objects.List(t.Context(), &kindspb.ListRequest{Kind: "Operator"}); rpc.Reason(err) != "UNKNOWN_KIND" {
 		t.Errorf("expected UNKNOWN_KIND, found %v", err)
 	}

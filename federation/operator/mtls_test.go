@@ -19,6 +19,7 @@ func cartWithIdentities(identities string) string {
 		"], ports: [{name: old, port: 80}, {name: tls, port: 443}], endpoints: [{address: 10.1.0.1, ports: {tls: 8443}}]}]"
 }
 
+// shop/cart, in cluster west-1, has the ports old (80) and tls (443). Its one endpoint serves tls on 8443.
 func TestMTLSRequireAndDelete(t *testing.T) {
 	f := newFixture(t)
 	require := func(r *pb.RequireMTLSRequest) error {
@@ -34,7 +35,8 @@ func TestMTLSRequireAndDelete(t *testing.T) {
 	f.apply(cartWithIdentities("spiffe://other.example/ns/shop/sa/cart"))
 	expectRefusal(t, require(&pb.RequireMTLSRequest{}), codes.FailedPrecondition, "NOT_OFFERED")
 
-	// Invalid ports, redirects and callers are refused.
+	// Invalid requests are refused: 8443 is not a port of the service, a redirect must lead from a plaintext port to an mTLS port
+	// (without Ports, all require mTLS), and the callers are malformed or of an unknown trust domain.
 	f.apply(cartWithIdentities("shop/cart"))
 	for _, r := range []*pb.RequireMTLSRequest{
 		{Ports: []string{"8443"}}, {Redirect: oldToTLS}, {Ports: tls, Redirect: map[string]string{"tls": "old"}},

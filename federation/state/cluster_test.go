@@ -150,6 +150,8 @@ func TestFollowerNamesTheLeader(t *testing.T) {
 		index, err := leader.Barrier(ctx)
 		return err == nil && index > 0
 	})
+	// A cancelled context does not withdraw a write. The leader commits it or reports an uncertain outcome, and a follower refuses
+	// it.
 	cancelled, cancel := context.WithCancel(ctx)
 	cancel()
 	_, err := r.nodes["a"].Propose(cancelled, Meta{ID: "x"}, &AddCluster{Cluster: "gone"})
@@ -190,7 +192,8 @@ func TestMaintainVotersRequiresUnsealProof(t *testing.T) {
 	await.True(r.t, waitTimeout, "three voters", func() bool { return r.voters(r.nodes["a"]) == 3 })
 	failProof := func(context.Context, catalog.Replica) error { return errors.New("no key") }
 	loop := newVoterLoop(r.nodes["a"], VoterHooks{Alive: r.alive, Prove: failProof})
-	if err := loop.act(context.Background(), Plan{Action: ActPromote, ID: "b.db"}, replica("b", "west-b"), 0); err == nil {
+	const anyConfiguration = 0 // the index of the Raft configuration that the change expects
+	if err := loop.act(context.Background(), Plan{Action: ActPromote, ID: "b.db"}, replica("b", "west-b"), anyConfiguration); err == nil {
 		t.Fatal("promoted without proof")
 	}
 	if c := loop.candidate("b.db", map[string]catalog.Replica{"b.db": replica("b", "west-b")}); c.Ready {
@@ -272,7 +275,7 @@ func TestMaintainVotersKeepsAQuorumThatFollowsTheLog(t *testing.T) {
 	newVoterLoop(leader, VoterHooks{
 		Alive:   func(other catalog.Replica) bool { return other.Name != b },
 		Leaving: func(other catalog.Replica) bool { return other.Name == c },
-		Applied: func(catalog.Replica) (uint64, bool) { return 0, false },
+		Applied: func(catalog.Replica) (uint64, bool) { return 0, false }, // no follower's progress is known
 	}).reconcile(t.Context())
 	if got := r.voters(leader); got != 3 {
 		t.Errorf("the region has %d voters, want all 3 until a follower reports its progress", got)

@@ -139,7 +139,7 @@ func decodeLogEntry(b []byte) (Envelope, error) {
 	if err := verifyEnvelope(b); err != nil {
 		return Envelope{}, err
 	}
-	if env, ok := scanEnvelope(b[4:]); ok {
+	if env, ok := scanEnvelope(b[4:]); ok { // a fast path that avoids encoding/json
 		return env, env.check()
 	}
 	return DecodeEnvelope(b)
@@ -161,7 +161,7 @@ func (e *Envelope) decode(protocol int) (Command, error) {
 	if e.Version > protocol {
 		return nil, ErrProtocol.withf("command %q needs protocol %d, this build understands %d: upgrade this replica", e.Type, e.Version, protocol)
 	}
-	if cmd := decodeCommand(e.Type, e.Body); cmd != nil {
+	if cmd := decodeCommand(e.Type, e.Body); cmd != nil { // a fast path for frequent commands
 		return cmd, nil
 	}
 	cmd := newCommand(e.Type)

@@ -130,6 +130,7 @@ func TestIdleTransportDoesNotDelayWrites(t *testing.T) {
 // One request at a time is stuck for two seconds, at varying moments. The request that the idle leader was holding back must
 // then reach the follower in the heartbeat's place, so that no election starts.
 func TestIdleTransportSurvivesStuckHeartbeat(t *testing.T) {
+	// An idle leader delays its redundant updates of the commit index. They use another connection than its heartbeats.
 	withIdlePair(t, func(p idlePair) {
 		term := p.leader.raft.CurrentTerm()
 		for i := range 20 {

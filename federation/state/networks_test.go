@@ -27,6 +27,7 @@ func TestRegionKeepsTheNetworkOfItsFirstReplica(t *testing.T) {
 	}
 	f.mustRefuse(&AdmitReplica{replica("b", "west-1")}, ErrProtocol) // supports only protocol 1
 	f.mustApply(&AdmitReplica{replicaIn("aws", "b")})
+	// An update without a network is accepted, and keeps aws. In a join or a restore, "" means the default network.
 	f.mustApply(&UpdateReplica{replicaIn("", "b")})
 	if network := f.state.Replica("b").Network; network != "aws" {
 		t.Errorf("an update changed the network to %q", network)

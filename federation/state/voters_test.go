@@ -52,6 +52,8 @@ func (r roster) candidates() (out []Candidate) {
 
 // Each replica is {ID, cluster, state}, and a standby is a non-voter. The plan has the desired voters, and the one next step
 // towards them. An ID such as c.old is replica c with the disk "old".
+// The number of voters is the largest odd number up to five, so two replicas have one voter. With three or more live clusters, no
+// cluster may hold a quorum. "3+1+1" counts the replicas in each cluster.
 func TestVoters(t *testing.T) {
 	for name, tc := range map[string]struct {
 		replicas roster
@@ -219,6 +221,7 @@ func TestVoterWarnings(t *testing.T) {
 		{roster{{"a", 1, liveLeader}, {"b", 1, liveVoter}, {"c", 2, liveVoter}}, "if cluster 1 failed"},
 		{roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, deadVoter}}, "voter c does not answer"},
 		{roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, liveVoter}}, ""},
+		// A region with only one cluster cannot spread its voters, so it gets no warning.
 		{roster{{"a", 1, liveLeader}, {"b", 1, liveVoter}, {"c", 1, liveVoter}}, ""},
 		{roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, leavingVoter}}, "two replicas"},
 	} {

@@ -59,7 +59,7 @@ func TestReviewAlwaysRequestsOurAudience(t *testing.T) {
 			t.Errorf("expected the token and only the audience of federator, found %+v", review.Spec.Audiences)
 		}
 		review.TypeMeta.Kind, review.TypeMeta.APIVersion = "TokenReview", "authentication.k8s.io/v1"
-		review.Status = *validReview()
+		review.Status = *validReview() // authenticates the pod web-0
 		send(w, review)
 	})
 	for range 2 {
@@ -67,7 +67,7 @@ func TestReviewAlwaysRequestsOurAudience(t *testing.T) {
 			t.Fatalf("found %+v, %v", p, err)
 		}
 	}
-	if _, fault := r.Fault(); fault != nil {
+	if _, fault := r.Fault(); fault != nil { // Fault is nil if the API server has answered the last review
 		t.Error(fault)
 	}
 	if asked != 2 {

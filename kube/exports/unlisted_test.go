@@ -54,6 +54,7 @@ func TestSourceFollowsPublishedServicesWhenExportsAreUnreadable(t *testing.T) {
 	must.OK(t, err)
 	start()
 	u := src.awaitUpdate(t, "the published services are followed", func(u source.Update) bool { return len(u.Sets) == 2 })
+	// Unlisted is the source's explanation of why it cannot list all of its services.
 	if !strings.Contains(u.Unlisted, "ServiceExports") || u.Err != nil {
 		t.Errorf("expected a report of the unreadable exports, found %q, %v", u.Unlisted, u.Err)
 	}

@@ -99,7 +99,7 @@ func (w *worker) updateTopology(services map[catalog.ServiceName]struct{}) {
 		e := object.(*mcs.ServiceExport)
 		services[catalog.ServiceName{Namespace: e.Namespace, Name: e.Name}] = struct{}{}
 	}
-	maps.Copy(services, w.backends.all())
+	maps.Copy(services, w.backends.all()) // the Services that are published because routes send to them
 }
 
 // rederive derives one service. It adds a membership change to the batch, and a health change
@@ -136,7 +136,7 @@ func (w *worker) derive(name catalog.ServiceName) *catalog.EndpointSet {
 		return w.deriveBackend(name)
 	}
 	set, verdict := derive(w.objectsOf(name, export))
-	w.verdicts.put(verdict)
+	w.verdicts.put(verdict) // says whether the export is valid, for its status
 	return set
 }
 
@@ -147,7 +147,7 @@ func (w *worker) objectsOf(name catalog.ServiceName, export *mcs.ServiceExport) 
 		in.service = object.(*corev1.Service)
 	}
 	if w.sidecars != nil {
-		in.sidecar = w.sidecars.marker(name.Namespace, w.published(name))
+		in.sidecar = w.sidecars.marker(name.Namespace, w.published(name)) // finds the endpoints whose pods have a sidecar
 	}
 	found, _ := w.objects.slices.ByIndex(byService, key) // fails only for an unknown index
 	for _, object := range found {

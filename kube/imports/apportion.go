@@ -55,7 +55,8 @@ func apportion(bins []bin, limit int) uint64 {
 	currentError, canKeep := errorOfCurrent(bins, limit)
 	tooFew := canKeep && leavesEndpointsUnused(bins, limit, currentError)
 	bestError := best(bins, limit, tolerance)
-	if canKeep && !tooFew && currentError <= max(bestError, tolerance)+hysteresis {
+	nearlyAsAccurate := currentError <= max(bestError, tolerance)+hysteresis
+	if canKeep && !tooFew && nearlyAsAccurate {
 		for i := range bins {
 			bins[i].count = bins[i].keep()
 		}
@@ -109,11 +110,11 @@ func leavesEndpointsUnused(bins []bin, limit int, currentError uint64) bool {
 		return false
 	}
 	betterTotal, completesBin := sum(bins, (*bin).counted), false
-	// More endpoints are worth a change if a partly listed bin gets all of its own, or if over an eighth of them are unused now.
 	for i := range bins {
 		b := &bins[i]
 		completesBin = completesBin || b.keep() < b.size && b.count == b.size
 	}
+	// A larger total is worth a change if it completes a partly listed bin, or if the current total is below 7/8 of it.
 	return betterTotal > currentTotal && completesBin || currentTotal < betterTotal*7/8
 }
 

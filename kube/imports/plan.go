@@ -127,7 +127,7 @@ type Plan struct {
 	// Contested lists the objects that another controller keeps reverting. The writer sets it.
 	Contested []string
 
-	intent intent
+	intent intent // the plan's inputs, other than the objects that this package writes
 }
 
 func (p *Plan) urgency(write int) Urgency {

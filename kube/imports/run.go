@@ -137,7 +137,7 @@ func (w *Writer) pollLease(ctx context.Context) (stop func()) {
 	pollCtx, stopPolling := context.WithCancel(ctx)
 	var polling sync.WaitGroup
 	polling.Go(func() {
-		lease := w.leases(nil).Leases(w.cfg.Namespace)
+		lease := w.leases(nil).Leases(w.cfg.Namespace) // reading needs no callback for renewals
 		ticker := time.NewTicker(retryPeriod)
 		defer ticker.Stop()
 		for {
@@ -154,7 +154,8 @@ func (w *Writer) pollLease(ctx context.Context) (stop func()) {
 	return func() { stopPolling(); polling.Wait() }
 }
 
-// awaitOptionalInputs waits a limited time for the optional inputs. It returns false if the context ends.
+// awaitOptionalInputs waits a limited time for the optional informers, and until the zones and the latencies and paths to
+// other regions are known (Settled). It returns false if the context ends.
 func (w *Writer) awaitOptionalInputs(ctx context.Context) bool {
 	deadline := time.Now().Add(startupWait)
 	unread := func(synced cache.InformerSynced) bool { return !synced() }

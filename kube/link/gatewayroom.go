@@ -14,6 +14,7 @@ import (
 // addedGateways returns how many east-west gateway pods the installation would add. [Unschedulable] checks that they fit.
 func (t *installTarget) addedGateways(f *Facts) int { return max(0, t.gateways-f.GatewayReplicas) }
 
+// addsGateway reports whether the installation adds gateway pods, or switches them between a load balancer and host ports.
 func (t *installTarget) addsGateway(f *Facts) bool {
 	return t.addedGateways(f) > 0 || (t.gateways > 0 && t.gatewayBalancer != f.gateway.hasBalancer)
 }

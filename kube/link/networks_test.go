@@ -40,7 +40,7 @@ func TestPreflightOfNetworks(t *testing.T) {
 		want   []string
 		action string
 	}{
-		"two networks with one pod CIDR": {
+		"two networks with one pod CIDR": { // traffic passes through gateways, so the overlap does no harm
 			change: func(j, to *Facts, _ *Wanted) { j.Networks, to.Networks = podCIDR, podCIDR },
 			want:   nil,
 		},
@@ -55,7 +55,7 @@ func TestPreflightOfNetworks(t *testing.T) {
 		},
 		"the first network has no gateway": {
 			change: func(_, to *Facts, _ *Wanted) {
-				*to = *member("a")
+				*to = *member("a") // a plain member is in the network "default", without gateways
 				to.Agent.Build.MaxProtocol = catalog.NetworkProtocol
 			},
 			want:   []string{"error no-gateway"},
@@ -85,7 +85,7 @@ func TestPreflightOfNetworks(t *testing.T) {
 			want:   []string{"error balancer-pending"},
 			action: "federator-gateway",
 		},
-		"another network": {
+		"another network": { // the user asks for a network other than the installed gcp
 			change: func(_, _ *Facts, w *Wanted) { w.Network = "other" },
 			want:   []string{"error network"},
 			action: "add --install",
@@ -217,6 +217,7 @@ func TestNetworkOfAMemberCannotChange(t *testing.T) {
 		{f: member("a"), network: "default", image: "federator:1", want: "does not support networks"},
 		{f: member("a"), network: "aws", image: "federator:2", want: "pass --network default"},
 		{f: inNetwork(member("a"), "aws"), network: "default", image: "federator:2", want: "pass --network aws"},
+		// This cluster has not joined, so its network may change. No replica answers there, so the release is not checked.
 		{f: inNetwork(waitingCluster("a"), "aws"), network: "gcp", image: "federator:1", want: "<nil>"},
 	} {
 		if got := fmt.Sprint(MayInstallNetwork(test.f, test.network, test.image)); !strings.Contains(got, test.want) {

@@ -8,6 +8,7 @@ import (
 
 // With --expose shared-loadbalancer, one Service needs an address and a port for each replica. Here it has ports for two. In
 // another mode, check advises deleting the Service, unless an old pod still uses it.
+// A paused installation has zero replicas, and needs no Service.
 func TestProblemsOfTheSharedLoadBalancerAreReported(t *testing.T) {
 	const service = `{apiVersion: v1, kind: Service,
   metadata: {name: federator-replicas, namespace: federator-system, labels: {app.kubernetes.io/name: federator}},

@@ -56,7 +56,7 @@ func (u *Unlink) look(ctx context.Context, forPlan bool) (*unlinkState, error) {
 		if forPlan {
 			return Look(ctx, c, p)
 		}
-		return Again(ctx, c)
+		return Again(ctx, c) // a cheaper Look, for polling
 	}
 	from := factsOf(u.From, ToAsk)
 	state := &unlinkState{region: u.Region, from: &from, drain: cmp.Or(u.Drain, 30*time.Second), uninstall: u.Uninstall, force: u.Force, now: from.now(u.Now())}
@@ -118,7 +118,7 @@ func (u *Unlink) withAgent(ctx context.Context, use func(pb.OperatorClient) erro
 	return errors.Join(use(pb.NewOperatorClient(agent)), agent.Close())
 }
 
-// Run removes the region, skipping finished steps.
+// Run removes the region, skipping finished steps. Each poll returns what it waits for, or "" when the removal is complete.
 func (u *Unlink) Run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(u.Within, 10*time.Minute))
 	defer cancel()
@@ -202,7 +202,7 @@ func installedObjects(ctx context.Context, c *laptop.Cluster, f *Facts) []string
 	if objects, err := components.IngressObjects(ctx, c.Core, c.Namespace); err == nil && len(objects) > 0 {
 		out = append(out, "the ingress controller and its roles")
 	}
-	if f.HasNamespace && !f.Ending {
+	if f.HasNamespace && !f.Ending { // Ending means that the namespace is already being deleted
 		out = append(out, "the namespace "+c.Namespace+" with its disks")
 	}
 	if _, err := c.Core.RbacV1().ClusterRoles().Get(ctx, "federator", metav1.GetOptions{}); err == nil {

@@ -34,7 +34,7 @@ func TestPodGetsTheCertificateOfItsServiceAccount(t *testing.T) {
 	if err != nil || id != identity.WorkloadID(peertest.TrustDomain, "shop", "web") {
 		t.Errorf("expected the identity shop/web, found %s, %v", id, err)
 	}
-	if len(got.Chain) != 3 || len(got.Roots) != 1 {
+	if len(got.Chain) != 3 || len(got.Roots) != 1 { // the chain is the leaf, the region's CA and the root
 		t.Errorf("expected a chain of 3 certificates and 1 root, found %d and %d", len(got.Chain), len(got.Roots))
 	}
 	if got.Address != w.address {

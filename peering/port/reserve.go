@@ -18,7 +18,7 @@ type reserve struct {
 }
 
 func newReserve(slots int) *reserve {
-	return &reserve{slots: newLimiter(slots, max(slots/8, 1)), newer: map[netip.Addr]bool{}}
+	return &reserve{slots: newLimiter(slots, max(slots/8, 1)), newer: map[netip.Addr]bool{}} // one address may use an eighth
 }
 
 // allow remembers an address from which a client has shown a valid certificate.

@@ -215,6 +215,7 @@ func TestHealthDeltaRoundTrip(t *testing.T) {
 }
 
 // Each case makes one field of a record invalid. RecordFromPB must return a FieldError with the path of that field.
+// The limits are 10 for a threshold, 86400 s for affinity, 2 KiB for an annotation, 32 for a slot, and 1 to 5 for health.
 func TestFieldErrorNamesItsField(t *testing.T) {
 	setWith := func(change func(*pb.EndpointSet)) *pb.Record {
 		r := endpointSet("web", 1)

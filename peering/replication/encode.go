@@ -72,6 +72,7 @@ func healthVersionToPB(v catalog.HealthVersion) *pb.HealthVersion {
 	return &pb.HealthVersion{Epoch: v.Epoch, Term: v.Term, Seq: v.Seq}
 }
 
+// healthStateToPB adds an offset: both enums have the same order, but protobuf reserves 0 for "unspecified".
 func healthStateToPB(h catalog.Health) pb.Health { return pb.Health(h) + pb.Health_HEALTH_UNKNOWN }
 
 func serviceToPB(n catalog.ServiceName) *pb.ServiceName {

@@ -51,7 +51,7 @@ func (f Format) encode(b Bundle) ([]file, error) {
 		return nil, err
 	}
 	defer clear(key)
-	b.Chain = b.Sent()
+	b.Chain = b.Sent() // the chain that peers receive: without the root, and with any upstream certificates
 	files := []file{
 		{CertificateFile, identity.PEM(b.Chain...), publicMode},
 		{KeyFile, identity.KeyPEM(key), secretMode},
@@ -85,7 +85,7 @@ func javaStores(b Bundle) ([]file, error) {
 	return []file{{KeyStoreFile, keys, secretMode}, {TrustStoreFile, roots, publicMode}}, err
 }
 
-// isIn reports whether dir has all files of the format, with the right owner.
+// isIn reports whether dir has all files of the format, and the key belongs to f.Owner if that is set.
 func (f Format) isIn(dir string) bool {
 	for _, name := range f.names() {
 		info, err := os.Stat(filepath.Join(dir, name))

@@ -44,6 +44,7 @@ func TestReloadRunsOncePerCertificate(t *testing.T) {
 			{what: "in which every reload fails", failures: 1000, want: 0, duration: time.Minute},
 			{what: "with a pending reload that fails at first", failures: 3, want: 1, duration: time.Minute},
 			{what: "with nothing new", failures: 0, want: 0, duration: time.Minute},
+			// Certificates last an hour, and are renewed at 30, 60 and 90 minutes.
 			{what: "through three renewals", failures: 0, want: 3, duration: 100 * time.Minute},
 		} {
 			failures, reloads = run.failures, 0
@@ -55,6 +56,7 @@ func TestReloadRunsOncePerCertificate(t *testing.T) {
 	})
 }
 
+// Certificates last an hour, and are renewed after half of that, even though the workload's reload never returns.
 func TestReloadThatHangsDelaysNoRenewal(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -89,7 +91,7 @@ func TestCheckExplainsUnusableCertificate(t *testing.T) {
 	_, err := k.Once(t.Context())
 	must.OK(t, err)
 	expectCheck(2*time.Minute, noError)
-	expectCheck(2*time.Hour, "expired at")
+	expectCheck(2*time.Hour, "expired at") // the test CA issues certificates for an hour
 }
 
 // Check fails once the workload's reload has been pending for slowReload, measured by the age of a marker file. A renewal must

@@ -41,7 +41,7 @@ func notAFile(err error) error {
 // Read reads one token from r. It ignores white space, and accepts the text encodings that
 // Windows uses.
 func Read(r io.Reader) (Token, error) {
-	b, err := io.ReadAll(io.LimitReader(r, 4*MaxLength))
+	b, err := io.ReadAll(io.LimitReader(r, 4*MaxLength)) // leaves room for UTF-16 and white space
 	if err != nil {
 		return Token{}, fmt.Errorf("read the token: %w", err)
 	}

@@ -21,6 +21,7 @@ name: default-deny
 spec: {services: ["*/*"], clusters: []}
 `
 
+// validFile has two rules, whose documents begin at lines 2 and 8. The second allows no cluster, and must keep its empty list.
 func TestParse(t *testing.T) {
 	got, err := Parse([]byte(validFile))
 	if err != nil {

@@ -52,7 +52,7 @@ func (w *Tracker) LocateSelf() (interfaces.Machine, error) {
 func (w *Tracker) move(recorded catalog.Replica, known addressHistories, m interfaces.Machine, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if _, gone := relocated(recorded, known, m, false); gone != w.gone {
+	if _, gone := relocated(recorded, known, m, false); gone != w.gone { // this call only finds the lost IP
 		w.since, w.duplicate = now, false
 	}
 	anyInterface := now.Sub(w.since) >= otherInterfaceAfter
@@ -62,7 +62,7 @@ func (w *Tracker) move(recorded catalog.Replica, known addressHistories, m inter
 // FollowAddress keeps the replica at an address that its machine has. It returns [ErrMoved] when that requires a restart.
 func (w *Tracker) FollowAddress(ctx context.Context) error {
 	f := follower{Tracker: w}
-	for !w.Configured && wait.Poll(ctx, addressPollInterval) {
+	for !w.Configured && wait.Poll(ctx, addressPollInterval) { // explicitly configured addresses are never changed
 		if f.step(ctx, time.Now()) {
 			return ErrMoved
 		}
@@ -96,7 +96,7 @@ func (f *follower) step(ctx context.Context, now time.Time) (restart bool) {
 		return true
 	}
 	// Otherwise move to a new address, once the old one has been gone for awayFor and no clone of this replica answers there.
-	at, gone := f.Now()
+	at, gone := f.Now()                                                   // the current addresses, and the lost IP or ""
 	dnsMisplaced := f.dnsOpenedAt != "" && f.dnsOpenedAt != at.DNSAddress // only a restart moves the DNS listener
 	switch {
 	case membership.SameRecord(at, recorded):

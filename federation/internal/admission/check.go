@@ -69,7 +69,8 @@ func (a *Admission) addressFree(joiner catalog.Replica) error {
 	}
 	for _, known := range a.Members.All() {
 		same := known.Region == joiner.Region && known.Name == joiner.Name
-		taken := known.PeerAddress == joiner.PeerAddress || known.GossipAddress == joiner.GossipAddress && !gossip.TCPOnly(joiner.GossipAddress)
+		sameUDPSocket := known.GossipAddress == joiner.GossipAddress && !gossip.TCPOnly(joiner.GossipAddress)
+		taken := known.PeerAddress == joiner.PeerAddress || sameUDPSocket
 		if taken && !same && alive[known.Region+"/"+known.Name] {
 			return fmt.Errorf("%w: replica %s of region %s answers at peer address %s and gossip address %s; pass the addresses of this machine with --peer-address and --gossip-address", enroll.ErrInvalid, known.Name, known.Region, known.PeerAddress, known.GossipAddress)
 		}

@@ -37,7 +37,7 @@ func (d Dir) CheckConsistent(info ReplicaInfo, keys Keys) error {
 	return nil
 }
 
-// CheckRegion rejects a Raft log that belongs to another region than replica.json names.
+// CheckRegion rejects a Raft log that belongs to another region than replica.json names. At epoch 0 it has no region yet.
 func (d Dir) CheckRegion(info ReplicaInfo, about state.About) error {
 	if about.Epoch != 0 && (about.Region != info.Replica.Region || about.TrustDomain != info.TrustDomain) {
 		return fmt.Errorf("data directory %s: the Raft log is of region %s of %s, but the replica belongs to region %s of %s; check that the right directory or volume is mounted here; if one of them was copied, restore the whole directory; only if there is no copy, move it away and join again",

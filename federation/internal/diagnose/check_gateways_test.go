@@ -256,6 +256,8 @@ func TestStatusShowsNetworksGatewaysPathsAndLanes(t *testing.T) {
 	lost := gateway("us-west", "aws", "a", "10.0.0.97", "unreachable")
 	lost.Error = "connection refused"
 	lost.Since = feature.Timestamp(noon.Add(-time.Minute))
+	// asia-east is in aws too, without gateways of its own. Only local gateways show their health; remote ones are just "registered".
+	// The path lists the local gateways that reach eu-central, which leaves b.
 	want := &pb.TopologyStatus{
 		Network:  "aws",
 		Networks: []*pb.NetworkStatus{{Name: "aws", Regions: []string{"asia-east", "us-west"}}, {Name: "gcp", Regions: []string{"eu-central"}}},

@@ -55,7 +55,7 @@ func (v *View) checkReach() []feature.Problem {
 			Action:   action, Since: v.isolatedSince()}}
 	}
 	unreachable := slices.DeleteFunc(slices.Clone(v.Regions), func(r *RegionView) bool { return r.Own || r.removed() || r.Reach == catalog.Reachable })
-	if len(unreachable) >= minSplit {
+	if len(unreachable) >= minSplit { // so many regions are reported together, as one network partition
 		return []feature.Problem{v.splitProblem(unreachable)}
 	}
 	var out []feature.Problem

@@ -159,7 +159,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 			}
 		case <-foldDue:
 			foldDue = wait.NextPoll(ctx, foldEvery)
-			p.fold(ctx)
+			p.fold(ctx)      // writes the gossiped health changes to Raft
 			p.reconcile(ctx) // retry the writes that have failed
 		case <-verifyDue:
 			verifyDue = wait.NextPoll(ctx, verifyEvery)

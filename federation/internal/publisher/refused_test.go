@@ -38,6 +38,7 @@ func TestRefusedSetIsStillMaintained(t *testing.T) {
 	if c.Service(firstService) != nil {
 		t.Fatal("setup: expected the export rule to hide the service")
 	}
+	// retarget must still pass the set to the prober. A catalog event for the service then finds nothing that needs updating.
 	p.retarget(everything())
 	if len(p.probing) != 1 || !p.affectedServices(catalog.Changes{Services: []catalog.ServiceName{firstService}}).empty() {
 		t.Errorf("expected the refused set to be probed still, found %v", p.probing)

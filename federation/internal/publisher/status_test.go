@@ -54,6 +54,7 @@ func TestWithdrawalsAndChangesByATakeoverAreAudited(t *testing.T) {
 	const fileFeed, kubeFeed = 0, 1
 	p, ledger, _ := publisherOfSources(t, "file", "kube")
 	cart, pay := setOf("file", "cart", catalog.Healthy), setOf("file", "pay", catalog.Healthy)
+	// A file's withdrawals are always audited, and its changed endpoints only at a takeover. Each lease raises the term by termStep.
 	for _, step := range []struct {
 		name   string
 		feed   int

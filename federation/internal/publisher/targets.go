@@ -12,7 +12,7 @@ func (p *Publisher) retarget(in scope) {
 	if _, owner := p.ownership(); owner {
 		backends = p.backendsIn(in)
 	}
-	outdated := p.replaceProbing(in, backends)
+	outdated := p.replaceProbing(in, backends) // the sets that were probed until now; the loop removes the unchanged ones
 	var stale []probe.Key
 	var targets []probe.Target
 	publishedHealth := map[probe.Key]catalog.Health{}

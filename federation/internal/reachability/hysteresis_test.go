@@ -43,6 +43,7 @@ func TestHysteresisKeepsOrderUntilChangeIsClear(t *testing.T) {
 			measured: latencies{"a": 40 * ms, "b": 39 * ms, "c": 20 * ms},
 			want:     latencies{"a": 40 * ms, "b": 40*ms + 1, "c": 20 * ms},
 		},
+		// c is clearly nearer than a, so a loses its rank. c is within noise of b, so it stays behind b.
 		"only the first and last differ clearly": {
 			previous: latencies{"a": 3 * ms, "b": 4 * ms, "c": 5 * ms},
 			measured: latencies{"a": 5 * ms, "b": 4 * ms, "c": 2500 * us},
@@ -117,6 +118,7 @@ func (s *alternatingGossip) RTTs() map[string]time.Duration {
 // not change every second.
 func TestObserverKeepsOrderOfEquidistantRegions(t *testing.T) {
 	c := catalog.New("home", "home")
+	// alternatingGossip has two regions that take turns at being nearer. Nothing is probed, so the probe function is nil.
 	o := New(c, &alternatingGossip{}, nil, slog.New(slog.DiscardHandler))
 	const isolated = false
 	o.publish(isolated, time.Now())

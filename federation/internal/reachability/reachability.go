@@ -36,9 +36,9 @@ type Observer struct {
 	warn    rate.Sometimes   // limits the log lines about local errors
 
 	mu             sync.Mutex
-	verdicts       map[string]catalog.Reach
+	verdicts       map[string]catalog.Reach // the state of each unreachable region
 	since          map[string]time.Time
-	investigations map[string]context.CancelFunc
+	investigations map[string]context.CancelFunc // stops the probing of such a region's endpoints
 	published      catalog.Reachability
 }
 
@@ -53,7 +53,7 @@ func (o *Observer) Run(ctx context.Context) error {
 	var investigations sync.WaitGroup
 	defer investigations.Wait()
 	for wait.Poll(ctx, 100*time.Millisecond) {
-		o.catalog.Tick(time.Now())
+		o.catalog.Tick(time.Now()) // this loop also advances the running drills
 		silent, isolated := o.gossip.Reach()
 		for region, isSilent := range silent {
 			if isSilent {

@@ -23,7 +23,7 @@ func (a *Registry) Revoke(ctx context.Context, replica catalog.Replica, actor, o
 	reason := fmt.Sprintf("replica %s of %s is compromised", replica.Name, replica.Region)
 	var former []identity.KeyID
 	a.Region.Read(func(s *state.State) { former = s.FormerKeys(replica.Name) })
-	if a.IsOurs() && a.HoldsRoot() {
+	if a.IsOurs() && a.HoldsRoot() { // this is the authority region, and this replica can sign the trust list
 		return a.RevokeKey(ctx, replica.Region, key, reason, state.Meta{Actor: actor, From: origin}, former...)
 	}
 	req := &pb.RevokeRequest{Region: replica.Region, Name: replica.Name, Key: key.String(), Reason: reason, Actor: actor}

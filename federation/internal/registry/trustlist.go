@@ -27,14 +27,14 @@ func DesiredList(trustDomain string, previous identity.List, regions []*catalog.
 		Revoked:     slices.Clone(previous.Revoked),
 		IssuedAt:    now.UTC(),
 	}
-	if plan.Version > 0 {
+	if plan.Version > 0 { // a rotation plan exists, and decides the roots
 		next.Roots = nil
 		for _, k := range plan.Roots() {
 			next.Roots = append(next.Roots, k.Certificate)
 		}
 		slices.SortFunc(next.Roots, bytes.Compare)
 		if len(plan.Root.Without) > 0 && !slices.EqualFunc(next.Roots, previous.Roots, bytes.Equal) {
-			next.Sequence += rotation.SkipLead // a region that the rotation skips may hold a higher sequence
+			next.Sequence += rotation.SkipLead // the rotation skips the regions in Without, which may hold a higher sequence
 		}
 	}
 	revoke := func(key identity.KeyID, region, why string) {
@@ -119,7 +119,7 @@ func listed(region string, registered *x509.Certificate, plan *rotation.Plan) (o
 	return out
 }
 
-// sameTrust reports whether two lists have the same content, ignoring when they were issued.
+// sameTrust reports whether two lists have the same content, ignoring their dates. Revocations are only added, so it counts them.
 func sameTrust(a, b identity.List) bool {
 	byKey := func(x, y identity.ListedIntermediate) int { return bytes.Compare(x.KeyID[:], y.KeyID[:]) }
 	sorted := func(l []identity.ListedIntermediate) []identity.ListedIntermediate {

@@ -17,7 +17,7 @@ func (d *Detector) VerifyCache(ctx context.Context, feed *replication.Feed, repa
 		return nil
 	}
 	// Have Examine check the cached version too. It is ahead of Raft if only the Raft log was put back from a copy.
-	d.Contradicted(self, cached, false)
+	d.Contradicted(self, cached, false) // false: the content at that version is not known to differ
 	for !d.Region.IsCurrent() {
 		if !wait.Poll(ctx, time.Second) {
 			return nil

@@ -122,7 +122,7 @@ func (p *Plan) addEndpoints(s site, port int) {
 		add("shop/catalog", 11, "")
 		add("shop/catalog", 12, "")
 	}
-	if s.region != "eu-central" {
+	if s.region != "eu-central" { // so that some calls cross regions
 		add(paymentsService, 51, "")
 		add(paymentsService, 52, "")
 	}

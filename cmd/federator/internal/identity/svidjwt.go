@@ -82,7 +82,7 @@ func (a *app) keepToken(ctx context.Context, file string, fetch func() (string, 
 	log := a.svidLog().With("file", file)
 	write := func() error { return writeToken(file, fetch) }
 	if err := wait.Retry(ctx, log, "get the first token", retryable, write); err != nil {
-		return ignoreStop(ctx, true, err)
+		return ignoreStop(ctx, true, err) // true marks a long-running command, for which a stop is not a failure
 	}
 	for wait.For(ctx, tokenPoll) {
 		_ = wait.Retry(ctx, log, "renew the token", wait.AnyError, write) // fails only when ctx ends

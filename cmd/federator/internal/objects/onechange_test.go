@@ -94,6 +94,7 @@ func TestOlderReplicasGetOneObjectAtATime(t *testing.T) {
 	_, err := a.Propose(t.Context(), state.Meta{Actor: "test"}, &state.UpdateReplica{Replica: older})
 	must.OK(t, err)
 	const warning = "warning: this is not one change"
+	// Batches came with protocol 16, so the input has only kinds of protocol 15. The output must contain the last arguments.
 	a.succeeds(kindsOfProtocol15(a), "apply --dry-run -f -", warning, "protocol 16")
 	a.succeeds(kindsOfProtocol15(a), "apply -f -", warning)
 	if out := a.succeeds(kindsOfProtocol15(a), "apply -f -"); strings.Contains(out, " created") || strings.Contains(out, warning) {
@@ -116,7 +117,8 @@ func TestApplyOfOneObjectAllowsDowngrade(t *testing.T) {
 
 // A change that is too large for one Raft entry is refused, except that static services are then written in parts.
 func TestChangeAboveSizeLimit(t *testing.T) {
-	a := newAgent(t, append(builtin.Kinds(), greetingKind(0)))
+	const anyProtocol = 0
+	a := newAgent(t, append(builtin.Kinds(), greetingKind(anyProtocol))) // Greeting is a kind that exists only in tests
 	var greetings, services strings.Builder
 	for i := range 4200 { // about 4 MB: the request is accepted, but does not fit in one change
 		greetings.WriteString(document("Greeting", fmt.Sprint("shop/g", i), "{text: "+strings.Repeat("x", 950)+"}"))

@@ -82,7 +82,7 @@ func (f *Fetcher) Refresh(ctx context.Context) (nextDue time.Time, err error) {
 			fetches.Go(func() {
 				fetched, err := domain.Endpoint.Fetch(ctx, known)
 				if err == nil {
-					err = fetched.Follows(domain.Bundle)
+					err = fetched.Follows(domain.Bundle) // rejects a bundle that is too large, or older than the known one
 				}
 				errs[i] = f.record(ctx, domain, fetched, err)
 				if err == nil {
@@ -102,7 +102,8 @@ func (f *Fetcher) Refresh(ctx context.Context) (nextDue time.Time, err error) {
 	return nextDue, errors.Join(append(errs, f.sweep(ctx, objects, foreign, regions))...)
 }
 
-// interval is the time between successful fetches, which follows the partner's hint.
+// interval is the time between successful fetches, which follows the partner's hint. It is at least shortestRefresh, or this
+// federation's own hint if that is shorter.
 func interval(b bundle.Bundle, localHint time.Duration) time.Duration {
 	return max(cmp.Or(b.Refresh, bundle.UsualRefresh), min(shortestRefresh, localHint))
 }

@@ -42,7 +42,7 @@ func (c *Issuer) FollowPlan(ctx context.Context) error {
 	return errors.Join(signerErr, leafErr, keyErr)
 }
 
-// plannedCA returns the region's active CA if the trust list has it and it is valid now; else nil.
+// plannedCA returns the region's active CA if it is valid now, and is in a trust list that its own root has signed; else nil.
 func (c *Issuer) plannedCA() *rotation.Key {
 	active := c.Plan().Region(c.Members.Self.Region).Active()
 	if active == nil || active.Issuer != c.Verifier.Signer() || !c.Verifier.List().Lists(active.ID) {
@@ -95,6 +95,7 @@ func (c *Issuer) use(certificate, root, key []byte) error {
 func (c *Issuer) renewLocally(ca *identity.Intermediate, storedCA keystore.CA) (err error) {
 	root, holdsRoot := c.Keystore.Root()
 	now, lifetimes := c.Clock.Now(), c.Plan().Policy.Lifetimes()
+	// A start date in the future counts only if this machine's own clock can be trusted.
 	notValidYet := (now.Before(ca.Certificate.NotBefore) || now.Before(ca.Root.NotBefore)) && c.Clock.Err() == nil
 	usable := now.Before(ca.Certificate.NotAfter) && !notValidYet
 	if !holdsRoot || usable {

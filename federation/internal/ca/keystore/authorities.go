@@ -120,7 +120,7 @@ func (k *Store) Root() (*identity.Root, bool) {
 // Write returns the Raft write that seals the CA to the recipients. It succeeds only while the secret has currentGeneration.
 func (ca CA) Write(name string, currentGeneration uint64, recipients []string) (state.SecretWrite, error) {
 	ca.Generation = currentGeneration + 1
-	if ca.Holders != nil {
+	if ca.Holders != nil { // Holders lists every recipient that the CA ever had; nil means unknown, and must stay so
 		ca.Holders = slices.Compact(slices.Sorted(slices.Values(slices.Concat(ca.Holders, recipients))))
 	}
 	blob, err := SealCA(ca, recipients)

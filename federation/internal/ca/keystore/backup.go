@@ -55,7 +55,7 @@ func (k Backup) Secrets(ca *identity.Intermediate, recipient string) (*state.Put
 	if err != nil || k.Root == nil {
 		return secrets, err
 	}
-	holders := []string{recipient, k.Root.Recovery}
+	holders := []string{recipient, k.Root.Recovery} // the recovery key must be able to open the root too
 	root := *k.Root
 	root.Generation = 0 // the restored secret gets a new generation
 	blob, err := SealCA(root, holders)

@@ -35,7 +35,7 @@ func (t *Tracker) CheckPeer(p rpc.Peer, method string) error {
 func (t *Tracker) checkOperator(p rpc.Peer) error {
 	role, _ := specOf[catalog.Operator](t.Members.Catalog.Object(catalog.ObjectKey{Kind: catalog.KindOperator, Name: p.ID.Name}))
 	switch {
-	case role.Grant != "" && role.Grant != p.Grant:
+	case role.Grant != "" && role.Grant != p.Grant: // each creation of an operator picks a new Grant; release 0.2 stored none
 		return fmt.Errorf("operator %q was deleted and created again after this certificate was issued; an admin issues a new one with `federator operator create NAME --role ROLE --out DIR`", p.ID.Name)
 	case t.IsTainted(Operator(p.ID.Name)):
 		return fmt.Errorf("operator %q is revoked, because a tainted credential created it; an admin creates it again with `federator operator create NAME --role ROLE --out DIR`", p.ID.Name)

@@ -48,7 +48,7 @@ func Next(w World) (steps []Step, waits []Wait) {
 		return steps, nil
 	}
 	if !w.ClockInDoubt && len(w.Plan.futureDates(w.Now)) > 0 {
-		return []Step{{Action: Reschedule, Level: Leaf}}, nil
+		return []Step{{Action: Reschedule, Level: Leaf}}, nil // a clock that was ahead has dated the plan in the future
 	}
 	for _, history := range w.Plan.Histories() {
 		step, blocked := w.unlessHeldByClock(w.next(history))
@@ -161,6 +161,7 @@ func (w World) repair(history *KeyHistory) *Step {
 	if pending := history.Pending(); pending != nil && !r.Holds(pending) {
 		return history.step(Remove, *pending)
 	}
+	// r.Key is the key that the region signs with. If the region has lost the active key, that one becomes active again.
 	if former := history.Key(r.Key); former != nil && !former.Tainted && former != history.Pending() && !r.Holds(history.Active()) {
 		return w.withFullLifetime(history.step(Revive, *former))
 	}
@@ -226,9 +227,9 @@ func (w World) prepare(history *KeyHistory) (*Step, []Wait) {
 	case history.Round == 0 && active != nil: // no rotation is under way
 		return w.begin(history, active)
 	case history.Level == Root && len(history.Listed()) >= maxListed, len(history.Listed()) >= maxListedCAs && !history.hasTaintedKey():
-		return nil, []Wait{{Why: Crowded}}
+		return nil, []Wait{{Why: Crowded}} // the trust list has no room for another key
 	case history.Level == Root && w.Plan.HasUpstream:
-		return nil, []Wait{{Why: Unsigned, Until: active.upstreamEnd()}}
+		return nil, []Wait{{Why: Unsigned, Until: active.upstreamEnd()}} // the upstream CA must certify the next root
 	case history.Level != Intermediate: // the authority region creates the keys of roots itself
 		return w.withFullLifetime(history.step(Prepare, Key{})), nil
 	case report != nil && report.Round == history.Round && !report.Next.IsZero() && w.Plan.Key(report.Next) == nil && !w.Listed[report.Next]:
@@ -238,14 +239,14 @@ func (w World) prepare(history *KeyHistory) (*Step, []Wait) {
 	if absent := w.member(history.Region).absent(); len(absent) > 0 {
 		return nil, absent
 	}
-	return nil, []Wait{{Region: history.Region, Why: Behind}}
+	return nil, []Wait{{Region: history.Region, Why: Behind}} // the region has not offered a new key yet
 }
 
 func (w World) begin(history *KeyHistory, active *Key) (*Step, []Wait) {
 	if w.Now.Before(w.Plan.Due(history.Level, active)) {
 		return nil, nil
 	}
-	waits := w.policyWaits(history, false)
+	waits := w.policyWaits(history, false) // no operator has ordered this rotation, so blocked windows apply
 	for _, m := range w.Members {
 		// Starting would prevent a downgrade to that release, and would still have to wait for the replica.
 		waits = append(waits, m.outdated()...)

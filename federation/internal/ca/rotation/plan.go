@@ -97,7 +97,8 @@ type KeyHistory struct {
 	Round uint64 `json:"round,omitempty"`
 	// Rekey rises whenever the region's replicas are to replace their own keys.
 	Rekey uint64 `json:"rekey,omitempty"`
-	// Ordered is true if an operator started the last rotation. The other fields say what that rotation skips.
+	// Ordered is true if an operator started the last rotation. It does not wait for the regions in Without, nor
+	// for workloads if WithoutWorkloads is set.
 	Ordered          bool     `json:"ordered,omitempty"`
 	Without          []string `json:"without,omitempty"`
 	WithoutWorkloads bool     `json:"withoutWorkloads,omitempty"`
@@ -265,7 +266,7 @@ func (p *Plan) history(level Level, region string) *KeyHistory {
 	return nil
 }
 
-// Key finds a key of any level. It returns nil if there is none.
+// Key finds the key of a root, a spare root or a region's CA. It returns nil if there is none.
 func (p *Plan) Key(id identity.KeyID) *Key {
 	for _, l := range p.Histories() {
 		if k := l.Key(id); k != nil {

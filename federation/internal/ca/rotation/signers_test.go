@@ -33,6 +33,7 @@ func TestSignersExcludeOnlyTaintedCAs(t *testing.T) {
 	expect("region removed", second, validKey, regionUntainted)
 	p.Taint(Order{Level: Intermediate, Region: "east"}, now)
 	expect("tainted afterwards", second, invalidKey, regionTainted)
+	// A region counts as tainted once any of its CAs was, even if its new CA is valid.
 	apply(Adopt, recreated)
 	expect("region created again", recreated, validKey, regionTainted)
 	apply(Forget, Key{}) // removes the region

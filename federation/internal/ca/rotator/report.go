@@ -30,7 +30,7 @@ func (r *Rotator) authority() string { return cmp.Or(r.Certs.Plan().Authority, r
 // check reports that.
 func (r *Rotator) report(ctx context.Context) error {
 	authority := r.authority()
-	if r.Certs.Plan().Version == 0 && len(r.outdated(authority)) > 0 { // its release may not accept reports yet
+	if r.Certs.Plan().Version == 0 && len(r.outdated(authority)) > 0 { // without a plan, its old replicas may not accept reports
 		return nil
 	}
 	req, err := r.signedReport()
@@ -84,7 +84,7 @@ func (r *Rotator) signedReport() (req *pb.ReportRequest, err error) {
 	report := r.gather()
 	report.Signer = signer.Certificate.Raw
 	stored, _, _ := r.Keystore.CA(keystore.SecretIntermediate)
-	if next, err := identity.ParseKey(stored.Next); err == nil {
+	if next, err := identity.ParseKey(stored.Next); err == nil { // the region has created its next CA key, which needs a certificate
 		report.Round = stored.Round
 		if report.Request, err = identity.NewRequest(next, identity.ID{}, nil, nil); err != nil {
 			return nil, err
@@ -115,7 +115,7 @@ func (r *Rotator) gather() *rotation.Report {
 		}
 	}
 	r.mu.Unlock()
-	report.Holders, _ = r.Certs.Ledger.Holders()
+	report.Holders, _ = r.Certs.Ledger.Holders() // the issued certificates that may still be in use
 	for _, k := range r.Certs.Plan().Spare.Listed() {
 		if r.spare(k) != nil {
 			report.Spares = append(report.Spares, k.ID)
@@ -124,7 +124,7 @@ func (r *Rotator) gather() *rotation.Report {
 	return report
 }
 
-// Reported accepts a report from any caller. Its signatures identify the region.
+// Reported accepts a report from any caller. Its signatures identify the region. An empty report only exchanges trust lists.
 func (r *Rotator) Reported(ctx context.Context, req *pb.ReportRequest) (*pb.ReportResponse, error) {
 	r.Certs.Learn(req.GetTrust())
 	plan := r.Certs.Plan()

@@ -57,7 +57,7 @@ func (r *Rotator) Reseal(ctx context.Context) error {
 	}
 	var writes []state.SecretWrite
 	for _, s := range secrets {
-		rewound := r.Keystore.Rewind(s)
+		rewound := r.Keystore.Rewind(s) // true if the copy on disk was ahead of Raft, as after a restore
 		want := r.Keystore.Recipients(s.Name, holders, everyone)
 		if sameRecipients(s.Recipients, want) && !rewound {
 			continue
@@ -85,7 +85,7 @@ func (r *Rotator) Reseal(ctx context.Context) error {
 // become a standby by the time the theft is noticed.
 func (r *Rotator) CouldOpen(replica catalog.Replica) bool {
 	stored, _, _ := r.Keystore.CA(keystore.SecretIntermediate)
-	return stored.Holders == nil || slices.Contains(stored.Holders, replica.Recipient)
+	return stored.Holders == nil || slices.Contains(stored.Holders, replica.Recipient) // nil means that the holders are not known
 }
 
 func sameRecipients(a, b []string) bool {

@@ -63,7 +63,7 @@ func (r *Rotator) Status() *pb.CAStatusResponse {
 		for _, k := range history.Listed() {
 			key := keyToPB(history.Level, history.Region, k)
 			key.UpstreamWarning = r.upstreamWarning(k)
-			if k.Phase == rotation.Active && history.Round == 0 {
+			if k.Phase == rotation.Active && history.Round == 0 { // no rotation is under way
 				key.ReplaceAt = timestamppb.New(plan.Due(history.Level, k))
 			}
 			out.Keys = append(out.Keys, key)
@@ -73,6 +73,7 @@ func (r *Rotator) Status() *pb.CAStatusResponse {
 	self := r.Members.Self
 	owners := []string{self.Region + "/" + self.Name, self.Region, ""} // of the leaf, the intermediate and the root
 	for i, c := range slices.Backward(chain) {
+		// The issuer is the next certificate in the chain, and the root is its own issuer.
 		k := rotation.KeyOf(c, identity.CertKeyID(chain[min(i+1, len(chain)-1)]))
 		if i == 0 || plan.Version == 0 { // the plan lists the CAs, if there is a plan, but never the leaf
 			k.Phase, k.Since = rotation.Active, c.NotAfter.Add(-identity.Life(c))
@@ -102,7 +103,7 @@ func (r *Rotator) notes(plan *rotation.Plan) (notes []string) {
 	if warning := r.upstreamWarning(plan.Root.Active()); warning != "" {
 		notes = append(notes, constraintsNote(warning))
 	}
-	if !plan.Begun {
+	if !plan.Begun { // no key was rotated yet, so a downgrade is still possible
 		notes = append(notes, downgradeNotice)
 	}
 	return notes

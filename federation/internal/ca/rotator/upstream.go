@@ -74,6 +74,7 @@ func constraintsNote(warning string) string {
 // that has a signer, so the leader needs none, and a hanging HSM blocks nothing else.
 func (r *Rotator) AskSigner(ctx context.Context, socket string) error {
 	plan := r.Certs.Plan()
+	// The first upstream certificate is needed at once, and later ones only when a rotation of the root waits for one.
 	if plan.Authority != r.Members.Self.Region || plan.HasUpstream && !plan.AwaitsUpstream() || !r.Region.IsCurrent() {
 		return nil
 	}
