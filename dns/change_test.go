@@ -35,7 +35,7 @@ func (f *fixture) follow(s *Server) func(at time.Duration) {
 func TestUnhealthyEndpointLeavesTheAnswersAtOnce(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
-	apply := f.follow(s)
+	applyChangesAt := f.follow(s)
 	addresses(t, s, svc, westClient) // prepares an answer that has 10.1.0.1
 	f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{
 		{
@@ -44,7 +44,7 @@ func TestUnhealthyEndpointLeavesTheAnswersAtOnce(t *testing.T) {
 			Health:   catalog.Unhealthy,
 			Version:  catalog.HealthVersion{Epoch: 1, Term: 1, Seq: 1},
 		}}}, epoch)
-	apply(0)
+	applyChangesAt(0)
 	if got := addresses(t, s, svc, westClient); slices.Contains(got, "10.1.0.1") || len(got) == 0 {
 		t.Errorf("got %s, want an answer without the unhealthy 10.1.0.1", got)
 	}
@@ -54,9 +54,9 @@ func TestUnhealthyEndpointLeavesTheAnswersAtOnce(t *testing.T) {
 func TestEvacuatedRegionLeavesTheAnswersOfEveryService(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
-	apply := f.follow(s)
+	applyChangesAt := f.follow(s)
 	f.evacuateUSWest()
-	apply(0)
+	applyChangesAt(0)
 	if got := addresses(t, s, svc, westClient); len(got) == 0 || strings.HasPrefix(got[0], "10.1.") {
 		t.Errorf("got %v, want addresses outside us-west (10.1.0.0/16)", got)
 	}
@@ -70,10 +70,10 @@ func TestEvacuatedRegionLeavesTheAnswersOfEveryService(t *testing.T) {
 func TestReturningCapacityRamps(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
-	apply := f.follow(s)
+	applyChangesAt := f.follow(s)
 	out := catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": catalog.Out}}
 	f.cat.SetReachability(out, epoch)
-	apply(0)
+	applyChangesAt(0)
 	localAnswers := func() (n int) {
 		for range 400 {
 			s.nextDrawPeriod()
@@ -87,7 +87,8 @@ func TestReturningCapacityRamps(t *testing.T) {
 		t.Fatalf("%d of 400 answers lead to a region that is out", n)
 	}
 	f.cat.SetReachability(catalog.Reachability{}, epoch)
-	apply(time.Second)
+	applyChangesAt(time.Second)
+	// A ramp starts at a tenth of the capacity and lasts 10 s. The answers are random, so the bounds are loose.
 	if n := localAnswers(); n == 0 || n > 200 {
 		t.Errorf("at the start of the ramp %d of 400 answers are local, want some but at most half", n)
 	}
@@ -106,15 +107,15 @@ func TestReturningCapacityRamps(t *testing.T) {
 func TestAnswersFollowAddedAndRemovedServices(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
-	apply := f.follow(s)
+	applyChangesAt := f.follow(s)
 	name := catalog.ServiceName{Namespace: "new", Name: "one"}
 	f.upsert("us-west", set("us-west-1", name, ep("10.1.5.1", "a")))
-	apply(0)
+	applyChangesAt(0)
 	if got := addresses(t, s, "one.new.svc.clusterset.local.", westClient); len(got) != 1 {
 		t.Errorf("a new service: got %v, want its one endpoint", got)
 	}
 	f.apply(catalog.Delta{Region: "us-west", Deletes: []catalog.RecordKey{catalog.RecordKey("set/us-west-1/new/one")}})
-	apply(0)
+	applyChangesAt(0)
 	Case{Qname: "one.new.svc.clusterset.local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: []string{soa}}.run(t, s)
 	Case{Qname: "new.svc.clusterset.local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: []string{soa}}.run(t, s)
 	// Once the other services have returned their tables, the budget must be full, or the deleted service has leaked one.
@@ -135,15 +136,15 @@ func TestRoundTripTimesMatterByTheirOrderOnly(t *testing.T) {
 	}
 	f.cat.SetReachability(rtt(2, 1), epoch)
 	s := f.server()
-	apply := f.follow(s)
+	applyChangesAt := f.follow(s)
 	before := s.snapshot.Load()
 	f.cat.SetReachability(rtt(9, 3), epoch)
-	apply(0)
+	applyChangesAt(0)
 	if s.snapshot.Load() != before {
 		t.Error("a change of times without a change of order outdated every table")
 	}
 	f.cat.SetReachability(rtt(3, 9), epoch)
-	apply(0)
+	applyChangesAt(0)
 	if s.snapshot.Load() == before {
 		t.Error("a change of order went unnoticed")
 	}
@@ -251,14 +252,15 @@ func TestFirstAddressIsChosenByWeight(t *testing.T) {
 	for range n {
 		s.nextDrawPeriod()
 		r := unpack(t, w.answer(packet, peer{from: netip.MustParseAddr(westClient)}, nil))
-		if len(r.Answer) > maxAddresses || len(r.Answer) < 6 {
+		if len(r.Answer) > maxAddresses || len(r.Answer) < 6 { // a sample of the 20 endpoints; 6 is only a loose lower bound
 			t.Fatalf("got %d addresses, want 6 to %d", len(r.Answer), maxAddresses)
 		}
 		first[r.Answer[0].(*mdns.A).A.String()]++
 	}
 	for _, e := range eps {
 		want := float64(e.Weight) / 50 // ten endpoints have weight 1, and ten have weight 4
-		if got := float64(first[e.Address.String()]) / n; math.Abs(got-want) > 0.25*want+0.003 {
+		samplingTolerance := 0.25*want + 0.003
+		if got := float64(first[e.Address.String()]) / n; math.Abs(got-want) > samplingTolerance {
 			t.Errorf("%s came first in %.4f of the answers, want %.4f", e.Address, got, want)
 		}
 	}
@@ -327,7 +329,7 @@ func TestECSScopeCoversOnlyOneLocality(t *testing.T) {
 func TestServersWithEqualCatalogsGiveEqualAnswers(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
-	apply := f.follow(s)
+	applyChangesAt := f.follow(s)
 	for i := range 50 {
 		health := catalog.Healthy
 		if i%3 > 0 {
@@ -336,7 +338,7 @@ func TestServersWithEqualCatalogsGiveEqualAnswers(t *testing.T) {
 		f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{{Service: checkoutService,
 			Endpoint: fmt.Sprintf("10.1.0.%d", 1+i%3), Health: health,
 			Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(i + 1)}}}}, epoch)
-		apply(time.Duration(i) * time.Hour)
+		applyChangesAt(time.Duration(i) * time.Hour)
 		s.stepRamps(epoch.Add(time.Duration(i)*time.Hour + 30*time.Minute))
 		m := new(mdns.Msg).SetQuestion("_http._tcp."+svc, mdns.TypeSRV)
 		m.SetEdns0(1232, false)

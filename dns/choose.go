@@ -14,6 +14,9 @@ type picks struct {
 // a [drawPeriod], so that the A and AAAA answers agree. fresh differs for every answer.
 type randomness struct{ stable, fresh uint64 }
 
+// fraction returns the lower 32 bits of a random number, as a point on a scale where 1<<32 is the whole.
+func fraction(random uint64) uint64 { return random & (1<<32 - 1) }
+
 // choose picks the addresses of one family for a client. DNS cannot express weights, so the answers together must add up to the
 // shares of the localities. A single client gets one locality, chosen at random by share. A shared resolver gives its cached answer
 // to all of its clients, so one locality would attract their whole traffic for a TTL. Its answer therefore mixes the localities in
@@ -21,7 +24,7 @@ type randomness struct{ stable, fresh uint64 }
 // unless one lacks a family. random.fresh varies the order, because many clients use only the first address.
 func (p *picks) choose(o *outcome, qtype uint16, sharedResolver bool, random randomness) {
 	p.n, p.counterCount = 0, 0
-	if ofFamily := o.byFamily[familyIndex(qtype)]; ofFamily != nil {
+	if ofFamily := o.byFamily[familyIndex(qtype)]; ofFamily != nil { // other shares apply if a locality lacks this family
 		o = ofFamily
 	}
 	switch {
@@ -31,7 +34,7 @@ func (p *picks) choose(o *outcome, qtype uint16, sharedResolver bool, random ran
 	case sharedResolver:
 		p.apportion(o, qtype, random)
 	default:
-		p.takeFrom(o.pick(random.stable&(1<<32-1)), qtype, maxAddresses, random)
+		p.takeFrom(o.pick(fraction(random.stable)), qtype, maxAddresses, random)
 	}
 }
 
@@ -59,7 +62,7 @@ func (o *outcome) pick(point uint64) *localityRecords {
 // on average, and never less than that share rounded down.
 func (p *picks) apportion(o *outcome, qtype uint16, random randomness) {
 	step := uint64(1<<32) / uint64(o.sharedAnswerSize)
-	point := (random.stable & (1<<32 - 1)) % step
+	point := fraction(random.stable) % step
 	left := o.sharedAnswerSize
 	for i := range o.shares {
 		n := 0
@@ -83,7 +86,7 @@ func (p *picks) take(f *family, n int, random randomness) {
 	if size <= n {
 		start := 0
 		if size > 1 {
-			start = f.at(random.fresh & (1<<32 - 1))
+			start = f.at(fraction(random.fresh))
 		}
 		for i := range size {
 			p.add(f.record((start + i) % size))

@@ -36,7 +36,7 @@ func (s *Server) newSnapshot(c *catalog.Conditions) *snapshot {
 		next.regions[r] = s.ids.id(catalog.Locality{Region: r})
 	}
 	networks := c
-	if s.public != nil {
+	if s.public != nil { // the public zone uses only configured client networks, because those that clusters announce are private
 		networks = s.public.clients
 	}
 	next.clients = newClients(own, networks, &s.cfg, &s.ids)

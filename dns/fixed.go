@@ -3,7 +3,8 @@ package dns
 import "net/netip"
 
 // This file writes the records that do not depend on the catalog. Their names are compressed against the zone in the
-// question.
+// question: pointerMark|offset is a two-byte pointer to a name. In a literal such as "\x02ns", the first byte is the length.
+// w.an and w.ar count the records of the answer and the additional section.
 
 // appendSOA appends the SOA record. owner and zoneAt are the offsets of its owner name and of the zone's name in the message.
 func (s *Server) appendSOA(b []byte, owner, zoneAt int) []byte {

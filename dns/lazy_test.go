@@ -96,11 +96,12 @@ func TestLazyAnswersEqualThoseOfAFullRebuild(t *testing.T) {
 func TestSlowQueryDoesNotKeepAnOldPolicy(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
-	apply := f.follow(s)
+	applyChangesAt := f.follow(s)
 	before := s.snapshot.Load()
 	setCheckoutPolicy(f, `{"failoverRegions":["asia-east"]}`)
-	apply(0)
-	s.index.named(checkoutService).build(before, tableKey(before.clients.own.at), s.tableBudget) // the slow query
+	applyChangesAt(0)
+	// The slow query now builds the table for the replica's own locality, from the snapshot that it loaded earlier.
+	s.index.named(checkoutService).build(before, tableKey(before.clients.own.at), s.tableBudget)
 	if got := addresses(t, s, svc, westClient); !slices.Equal(got, []string{"10.3.0.1"}) {
 		t.Errorf("answer %v, want the endpoint in asia-east", got)
 	}

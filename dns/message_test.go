@@ -127,6 +127,7 @@ func TestUnusualMessagesGetTheSameResponseOverUDPAndTCP(t *testing.T) {
 			opt:    true,
 		},
 		{name: "another record after OPT", packet: query(edns(1232), addText("x")), rcode: rcodeOK, opt: true},
+		// A record other than OPT needs the slow parser, which refuses messages above maxUnusualBytes (512).
 		{name: "long additional record", packet: query(addText(long, long)), rcode: rcodeFormat, opt: false},
 		{
 			name:   "unknown subnet family",
@@ -134,6 +135,7 @@ func TestUnusualMessagesGetTheSameResponseOverUDPAndTCP(t *testing.T) {
 			rcode:  rcodeFormat,
 			opt:    true,
 		},
+		// A /24 needs three address bytes, and a /8 exactly one.
 		{name: "short subnet", packet: query(edns(1232, rawOption(optECS, 0, 1, 24, 0, 10))), rcode: rcodeFormat, opt: true},
 		{name: "long subnet", packet: query(edns(1232, rawOption(optECS, 0, 1, 8, 0, 10, 0))), rcode: rcodeFormat, opt: true},
 		{name: "short cookie", packet: query(edns(1232, rawOption(optCookie, 1))), rcode: rcodeFormat, opt: true},
@@ -152,10 +154,12 @@ func TestUnusualMessagesGetTheSameResponseOverUDPAndTCP(t *testing.T) {
 		},
 		{name: "header only", packet: plain[:headerLen], rcode: rcodeFormat, opt: false},
 		{name: "no class", packet: plain[:len(plain)-2], rcode: rcodeFormat, opt: false},
+		// The header announces an OPT record, which is cut off.
 		{name: "missing record", packet: withOPT[:len(plain)], rcode: rcodeFormat, opt: false},
 		{name: "trailing byte", packet: append(slices.Clone(withOPT), 0), rcode: rcodeFormat, opt: true},
 		{
-			name:   "compression loop",
+			name: "compression loop",
+			// The name is a pointer (0xc0) to itself, followed by the type A and the class IN.
 			packet: append(slices.Clone(plain[:headerLen]), 0xc0, headerLen, 0, 1, 0, 1),
 			rcode:  rcodeFormat,
 			opt:    false,

@@ -45,7 +45,7 @@ func TestTallyCountsAnsweredRegions(t *testing.T) {
 	f.upsert("us-west", object(catalog.KindPolicy, "shop/dead", `{"panicThresholdPercent":0}`),
 		set("us-west-1", catalog.ServiceName{Namespace: "shop", Name: "dead"}, dead("10.1.4.1", "a")),
 		set("us-west-1", catalog.ServiceName{Namespace: "shop", Name: "none"}))
-	const db = "db.shop.svc.clusterset.local."
+	const db = "db.shop.svc.clusterset.local." // headless, and only in us-west
 	named := func(regions ...string) map[string]uint64 {
 		out := map[string]uint64{}
 		for _, r := range regions {
@@ -53,6 +53,8 @@ func TestTallyCountsAnsweredRegions(t *testing.T) {
 		}
 		return out
 	}
+	// Named counts the regions in an answer, and SRV answers include the standby regions. A query for one region or endpoint counts only
+	// as Explicit.
 	all := named("us-west", "eu-central", "asia-east")
 	for _, tt := range []struct {
 		what, name, client string
@@ -249,15 +251,15 @@ func TestTallyCountsEachRegionOncePerAnswer(t *testing.T) {
 func TestTallySurvivesServiceChanges(t *testing.T) {
 	f := newFixture(t)
 	c := f.talliedServer()
-	apply := f.follow(c.Server)
+	applyChangesAt := f.follow(c.Server)
 	name := catalog.ServiceName{Namespace: "new", Name: "one"}
 	for i := range 3 {
 		f.upsert("us-west", set("us-west-1", name, ep(fmt.Sprintf("10.1.5.%d", i), "a")))
-		apply(0)
+		applyChangesAt(0)
 		c.ask(t, "one.new.svc.clusterset.local.", mdns.TypeA, westClient)
 	}
 	f.apply(catalog.Delta{Region: "us-west", Deletes: []catalog.RecordKey{catalog.RecordKey("set/us-west-1/new/one")}})
-	apply(0)
+	applyChangesAt(0)
 	if n := c.Named(catalog.Scope{Region: "us-west", Service: name}); n != 3 {
 		t.Errorf("%d answers, want 3", n)
 	}
@@ -314,6 +316,7 @@ func TestQuantilesAreUpperBounds(t *testing.T) {
 	for _, d := range []time.Duration{-1, 0, 1, 700, 900, 1000, 5000, time.Hour} {
 		h[bucketOf(d)]++
 	}
+	// The eight samples are in the buckets 1, 1, 2, 1024, 1024, 1024, 8192 and 2^35. The quantile q is sample number 8q, rounded up.
 	for q, want := range map[float64]time.Duration{0: 1, 0.25: 1, 0.5: 1024, 0.7: 1024, 0.8: 8192, 1: 1 << 35} {
 		if got := h.Quantile(q); got != want {
 			t.Errorf("%v: %d, want %d", q, got, want)
@@ -328,7 +331,7 @@ func TestTallyCountersAreBounded(t *testing.T) {
 	var counts counters
 	for i := range maxCounters + 10 {
 		at := catalog.Locality{Region: "us-west", Zone: []string{"a", "b"}[i%2]}
-		id := index.id(catalog.ServiceName{Namespace: "ns", Name: fmt.Sprint(i)}, tallyArea{localities: []tallyLocality{{at, nil}}})
+		id := index.id(catalog.ServiceName{Namespace: "ns", Name: fmt.Sprint(i)}, tallyArea{localities: []tallyLocality{{Locality: at}}})
 		if i%1000 == 0 || i > maxCounters {
 			counts.add(id)
 		}
@@ -338,7 +341,7 @@ func TestTallyCountersAreBounded(t *testing.T) {
 	}
 	for i := range 2 * maxShared {
 		counts.add(index.id(catalog.ServiceName{}, tallyArea{
-			localities:  []tallyLocality{{catalog.Locality{Region: fmt.Sprint(i)}, nil}},
+			localities:  []tallyLocality{{Locality: catalog.Locality{Region: fmt.Sprint(i)}}},
 			wholeRegion: true,
 		}))
 	}
@@ -393,7 +396,7 @@ func TestAnswersFollowADrill(t *testing.T) {
 	localShareAt := func(percent uint32) float64 {
 		cat.drills = nil
 		if percent > 0 {
-			cat.drills = []catalog.DrillInForce{{ID: "d", Scope: scope, Share: percent * 10_000, Begun: epoch}}
+			cat.drills = []catalog.DrillInForce{{ID: "d", Scope: scope, Share: percent * 10_000, Begun: epoch}} // parts per million
 		}
 		s.apply(catalog.Changes{Conditions: true}, epoch)
 		before, failed := c.Named(scope), c.Tally().Failed

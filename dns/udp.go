@@ -63,11 +63,11 @@ func (u *udpSocket) serve(ctx context.Context, w *worker) error {
 	}
 }
 
-// answerTimed calls [worker.answer], and measures the duration of some of the calls; see [sampleEvery].
+// answerTimed calls [worker.answer]. In each second it times the first sampleEvery calls, and then one in sampleEvery.
 func (w *worker) answerTimed(packet []byte, p peer, out []byte) []byte {
 	if second := w.s.second.Load(); w.second != second {
 		w.second = second
-		w.packets, w.unusual = 0, 0
+		w.packets, w.unusual = 0, 0 // unusual counts the messages for the slow parser, which are limited per second
 	}
 	w.packets++
 	if w.packets > sampleEvery && w.packets%sampleEvery != 0 {

@@ -71,6 +71,7 @@ func TestDNSPortInUseDoesNotStopHealthChecks(t *testing.T) {
 
 	freePort()
 	await.True(t, waitTimeout, "the replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
+	// The only endpoint is dead, so the service is in panic mode, and DNS returns that endpoint anyway.
 	await.True(t, waitTimeout, "DNS answers", func() bool { return dnsAnswersWith(t, p.DNSAddress, "127.0.0.11") })
 }
 

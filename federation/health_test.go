@@ -148,7 +148,7 @@ func TestHealthAgreesAcrossViews(t *testing.T) {
 	client.apply(routeTo("checkout"))
 	client.awaitHealth("healthy")
 
-	// A client reports that 10 of its 100 plaintext calls failed.
+	// A client reports that 10 of its 100 plaintext calls failed. That is far from a total failure, so the service is only degraded.
 	checkout := catalog.ServiceName{Namespace: "shop", Name: "checkout"}
 	row := signals.Row{
 		Key: signals.Key{
@@ -263,13 +263,17 @@ func TestViewsHideHeaderValues(t *testing.T) {
 			return nil
 		})
 	}
+	// shop/checkout has the route "inside" with matches and header filters, a rate limit of 1000000 with a header, a policy that denies
+	// /admin/*, and its only endpoint in the maintenance "kernel".
 	awaitView(func() proto.Message { return client.checkout() },
 		"header x-b matches (hidden)", "query parameter key is (hidden)", "header authorization: (hidden)", "x-c: (hidden)", "x-d: (hidden)",
 		`"[0].header.value","value":"(hidden)"`, `"value":"1000000"`, `"action":"deny","paths":["/admin/*"]`,
 		"checkout.shop.svc.clusterset.local", "checkout.shop.svc.us-west.region.clusterset.local", `"inMaintenance":1`)
+	// The Gateway is unhealthy, because the backend of its route is misspelled.
 	awaitView(func() proto.Message { return firstMessage(client, client.WatchIngress, &livepb.IngressRequest{}) },
 		`"name":"shop/edge","health":{"level":"unhealthy"`, `"host is shop.example.com","header x-a is (hidden)"`,
 		`"problems":[{"problem":{"severity":"error","code":"ingress-without-backend"`)
+	// No client has called the ExternalService, so its health is unknown.
 	awaitView(func() proto.Message { return firstMessage(client, client.WatchExternal, &livepb.ExternalRequest{}) },
 		`"name":"shop/payments","health":{"level":"unknown"`, "443 TLS")
 	awaitView(func() proto.Message {

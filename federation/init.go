@@ -103,6 +103,7 @@ func Init(o InitOptions) (InitResult, error) {
 		return InitResult{}, err
 	}
 	info := datadir.ReplicaInfo{Format: datadir.Format, TrustDomain: o.TrustDomain, Authority: replica.Region, Replica: replica}
+	// Settle writes the replica's files. It needs no separate gossip keys (nil), because founding has them.
 	if err := dir.Settle(info, &founding, domain.trustList, domain.lineage, nil); err != nil {
 		return InitResult{}, err
 	}

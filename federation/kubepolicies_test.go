@@ -50,6 +50,7 @@ func TestPoliciesOfRemovedClusterAreDeleted(t *testing.T) {
 		if len(s) == 1 && s[0].PolicyOrigin == ownCluster {
 			return true // the leader's periodic task has already deleted the policy of gone-1
 		}
+		// StandsForeign marks a policy whose cluster does not belong to the region that wrote it.
 		return len(s) == 2 && s[0].PolicyOrigin == removedCluster && s[0].Standing == catalog.StandsForeign &&
 			s[1].Standing == catalog.StandsInForce
 	})

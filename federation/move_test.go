@@ -223,6 +223,7 @@ func TestNamedReplicaRebindsAfterMove(t *testing.T) {
 	await.True(t, waitTimeout, "it starts again", func() bool { return starts() == 2 })
 }
 
+// The process that runs a replica can send it new values to advertise, through Process.Moved. The region must record them.
 func TestProcessMovedAppliesDNSAddressAndZone(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -234,7 +235,10 @@ func TestProcessMovedAppliesDNSAddressAndZone(t *testing.T) {
 	moved := make(chan Advertise, 1)
 	moved <- want
 	done := make(chan error, 1)
-	go func() { done <- RunIn(t.Context(), config, slog.New(slog.DiscardHandler), nil, Process{Moved: moved}) }()
+	var noPod *Pod
+	go func() {
+		done <- RunIn(t.Context(), config, slog.New(slog.DiscardHandler), noPod, Process{Moved: moved})
+	}()
 	t.Cleanup(func() {
 		if err := <-done; err != nil {
 			t.Errorf("the replica ended with %v", err)

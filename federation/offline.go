@@ -281,6 +281,7 @@ func (o *RestoreOptions) restoreToEmpty(head backupHeader, archive io.Reader) (c
 		if err := restoreState(dir, replica, head, archive); err != nil {
 			return err
 		}
+		// Settle writes the replica's files. It needs no separate gossip keys (nil), because secrets has them.
 		return dir.Settle(info, &datadir.Founding{Restored: true, Secrets: secrets}, head.TrustList, head.Lineage, nil)
 	})
 }

@@ -42,6 +42,7 @@ func TestBlockedUDPIsToleratedAndReported(t *testing.T) {
 		if !slices.ContainsFunc(result.Warnings, func(w string) bool { return strings.HasPrefix(w, want) }) {
 			t.Errorf("expected join to warn that %q, found %q", want, result.Warnings)
 		}
+		// During the join, the new machine listens at its advertised address. Its UDP is blocked only once its replica starts.
 		if slices.ContainsFunc(result.Warnings, func(w string) bool { return strings.Contains(w, "to this machine does not") }) {
 			t.Errorf("expected join to find that UDP arrives here, found %q", result.Warnings)
 		}
@@ -89,6 +90,7 @@ func TestJoinTestsHostNameAddress(t *testing.T) {
 	a := startWith(t, p, configWithBlockedUDP(t))
 	await.True(t, waitTimeout, "the first replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 	b := newPlace(t, "us-west", "b")
+	// wildcardAddress returns ":PORT". Try makes the join test the connectivity.
 	b.PeerAddress, b.GossipAddress = "localhost"+wildcardAddress(t, b.PeerAddress), "localhost"+wildcardAddress(t, b.GossipAddress)
 	result, err := Join(t.Context(), JoinOptions{Place: b, Token: a.joinToken(t), Try: true})
 	if err != nil {

@@ -31,6 +31,9 @@ var (
 	forgedPodToken = podToken(false)
 )
 
+// noRequestedID makes a certificate request name no identity, so that the replica chooses it.
+var noRequestedID identity.ID
+
 // podToken returns a token for the pod web-0 of shop/web. apiServer accepts it only if good is true.
 func podToken(good bool) string {
 	signature := "c2lnbmF0dXJl"
@@ -157,6 +160,7 @@ func TestIssueSVIDCertifiesAndLogsPod(t *testing.T) {
 		t.Errorf("%v are counted as issued, want 2", n)
 	}
 	log := west.logged(t)
+	// The fake API server reports the pod web-0 with the UID u1, and newSVIDRequest sets the peer's address.
 	for _, want := range []string{"spiffe://test.example/ns/shop/sa/web", "pod=web-0", "uid=u1", "serial=", "peer=10.0.0.9:1"} {
 		if !strings.Contains(log, want) {
 			t.Errorf("expected the log to say %s, found %s", want, log)
@@ -178,8 +182,8 @@ func TestIssueSVIDRejectsUnattestedRequests(t *testing.T) {
 		id    identity.ID
 		want  error
 	}{
-		"a forged token":    {forgedPodToken, identity.ID{}, enroll.ErrNotAttested},
-		"no token":          {"x", identity.ID{}, enroll.ErrNotAttested},
+		"a forged token":    {forgedPodToken, noRequestedID, enroll.ErrNotAttested},
+		"no token":          {"x", noRequestedID, enroll.ErrNotAttested},
 		"another account":   {validPodToken, identity.WorkloadID("test.example", "shop", "api"), enroll.ErrInvalid},
 		"another namespace": {validPodToken, identity.WorkloadID("test.example", "bank", "web"), enroll.ErrInvalid},
 		"another domain":    {validPodToken, identity.WorkloadID("b.example", "shop", "web"), enroll.ErrInvalid},
@@ -193,14 +197,16 @@ func TestIssueSVIDRejectsUnattestedRequests(t *testing.T) {
 		t.Errorf("%v are counted as refused, want 6, one for each case", n)
 	}
 	api.down = true
-	if _, err := s.IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{})); !errors.Is(err, enroll.ErrUnavailable) ||
+	if _, err := s.IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, noRequestedID)); !errors.Is(err, enroll.ErrUnavailable) ||
 		!strings.Contains(err.Error(), "us-west-1") {
 		t.Errorf("an API server that is down: expected ErrUnavailable with the cluster's name, found %v", err)
 	}
 	if n := s.counted(t, "unanswered"); n != 1 {
 		t.Errorf("%v are counted as unanswered, want 1", n)
 	}
-	if _, err := west.admission.IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{})); !errors.Is(err, enroll.ErrNoCluster) {
+	// Only s has the fake API server. The replica itself runs without Kubernetes.
+	request := newSVIDRequest(t, validPodToken, noRequestedID)
+	if _, err := west.admission.IssueSVID(t.Context(), request); !errors.Is(err, enroll.ErrNoCluster) {
 		t.Errorf("a replica without Kubernetes: expected ErrNoCluster, found %v", err)
 	}
 }
@@ -212,8 +218,8 @@ func TestStandbyAttestsOnlyInClusterWithoutVoter(t *testing.T) {
 	t.Parallel()
 	t.Run("in a cluster of its own", func(t *testing.T) {
 		west := startFirstReplica(t, "us-west", "a", noServices)
-		standby := west.admitInto(t, "us-west-2", "b")
-		answer, err := (&apiServer{}).attachTo(standby).IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{}))
+		standby := west.admitInto(t, "us-west-2", "b") // the voter a is in the cluster us-west-1
+		answer, err := (&apiServer{}).attachTo(standby).IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, noRequestedID))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -221,13 +227,14 @@ func TestStandbyAttestsOnlyInClusterWithoutVoter(t *testing.T) {
 			id != identity.WorkloadID("test.example", "shop", "web") {
 			t.Errorf("expected a certificate of shop/web, found %s, %v", id, err)
 		}
-		kubelet := newSVIDRequest(t, "", identity.ID{}).Request
+		kubelet := newSVIDRequest(t, "", noRequestedID).Request
 		chain, err := standby.admission.SignPod(t.Context(), identity.WorkloadRequest{
 			Namespace:      "shop",
 			ServiceAccount: "web",
 			PublicKey:      kubelet.PublicKey,
 			TTL:            identity.PodTTL,
 		}, "web-0", "u1")
+		// PodTTL is eight hours, so the certificate must still be valid after seven.
 		if id, _ := standby.verifier.VerifyChain(chain, time.Now().Add(7*time.Hour)); id.Name != "web" || !standby.admission.SignsForPods() {
 			t.Errorf("expected a pod certificate of eight hours, found %s, %v", id, err)
 		}
@@ -235,9 +242,9 @@ func TestStandbyAttestsOnlyInClusterWithoutVoter(t *testing.T) {
 		for name, req := range map[string]*pb.SignWorkloadRequest{
 			"too long a lifetime": {KubeletKey: kubelet.SPKI, LifetimeSeconds: 86400, Namespace: "shop", ServiceAccount: "web"},
 			"no key":              {KubeletKey: []byte("x"), LifetimeSeconds: 3600, Namespace: "shop", ServiceAccount: "web"},
-			"no account":          {Csr: newSVIDRequest(t, "", identity.ID{}).CSR, Namespace: "shop"},
+			"no account":          {Csr: newSVIDRequest(t, "", noRequestedID).CSR, Namespace: "shop"},
 			"a path as the account": {
-				Csr:            newSVIDRequest(t, "", identity.ID{}).CSR,
+				Csr:            newSVIDRequest(t, "", noRequestedID).CSR,
 				Namespace:      "shop",
 				ServiceAccount: "web/../../../federator/us-west/a",
 			},
@@ -256,7 +263,7 @@ func TestStandbyAttestsOnlyInClusterWithoutVoter(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = standby.siblingsClient(t, west).SignWorkload(t.Context(), &pb.SignWorkloadRequest{
-			Csr:            newSVIDRequest(t, "", identity.ID{}).CSR,
+			Csr:            newSVIDRequest(t, "", noRequestedID).CSR,
 			Namespace:      "shop",
 			ServiceAccount: "web",
 		})
@@ -268,12 +275,12 @@ func TestStandbyAttestsOnlyInClusterWithoutVoter(t *testing.T) {
 		west := startFirstReplica(t, "us-west", "a", noServices)
 		standby := west.admitInto(t, "us-west-1", "b")
 		api := &apiServer{}
-		_, err := api.attachTo(standby).IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, identity.ID{}))
+		_, err := api.attachTo(standby).IssueSVID(t.Context(), newSVIDRequest(t, validPodToken, noRequestedID))
 		if !errors.Is(err, enroll.ErrUnavailable) || !strings.Contains(err.Error(), "in its cluster a does") || api.reviews != 0 {
 			t.Errorf("expected to be sent to the voter without a look at the token, found %v after %d reviews", err, api.reviews)
 		}
 		_, err = standby.siblingsClient(t, west).SignWorkload(t.Context(), &pb.SignWorkloadRequest{
-			Csr:            newSVIDRequest(t, "", identity.ID{}).CSR,
+			Csr:            newSVIDRequest(t, "", noRequestedID).CSR,
 			Namespace:      "shop",
 			ServiceAccount: "web",
 		})
@@ -301,7 +308,7 @@ func TestSignWorkloadRejectsOtherRegions(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	_, err := eu.siblingsClient(t, west).SignWorkload(ctx, &pb.SignWorkloadRequest{
-		Csr:            newSVIDRequest(t, "", identity.ID{}).CSR,
+		Csr:            newSVIDRequest(t, "", noRequestedID).CSR,
 		Namespace:      "shop",
 		ServiceAccount: "web",
 	})

@@ -69,7 +69,7 @@ func (p *plan) applyClaims(claims []claim, claimWeights []uint64, levels []level
 		if claimWeights[i] == 0 {
 			continue
 		}
-		moved = moved || !slices.Equal(claims[i].shares, claims[i].usual)
+		moved = moved || !slices.Equal(claims[i].shares, claims[i].usual) // usual has the shares without a capacity
 		for j, share := range claims[i].shares {
 			mean[j] += claimWeights[i] * share
 		}
@@ -77,6 +77,7 @@ func (p *plan) applyClaims(claims []claim, claimWeights []uint64, levels []level
 	if !moved {
 		return
 	}
+	// Scale the weighted sums so that they add up to Unit, which is all of the traffic.
 	prorate(Unit, len(mean), func(j int) uint64 { return mean[j] }, func(j int, part uint64) { mean[j] = part })
 	for i := range zones {
 		zone := &zones[i]

@@ -23,7 +23,7 @@ func (e *explainer) ignored(o Omission) string {
 	case WeIsolated:
 		return fmt.Sprintf("%s used although this region is isolated: this region has no usable endpoint", o)
 	case Held:
-		if o.Rule == "" {
+		if o.Rule == "" { // otherwise Rule describes a broken safety rule, as in "would leave 1 region serving"
 			return fmt.Sprintf("%s used although its failback is delayed: too few endpoints are available elsewhere", o)
 		}
 		return fmt.Sprintf("%s used although its failback is delayed: that %s", o, o.Rule)
@@ -89,7 +89,7 @@ func (e *explainer) held(at catalog.Locality) string {
 	var until time.Time
 	for _, h := range e.res.in.Service.Holds {
 		switch {
-		case h.Locality != at || !h.AppliesTo(e.res.Client.Region):
+		case h.Locality != at || !h.AppliesTo(e.res.Client.Region): // the hold concerns another locality, or other clients
 		case h.Recovered.IsZero():
 			return fmt.Sprintf("it is failing, and policy %s will delay the failback", e.res.Policy)
 		case h.Until.IsZero():

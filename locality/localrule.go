@@ -37,6 +37,7 @@ func (s *splitter) resolveRule() Resolution {
 	}
 	m := newMixer(s.in)
 	m.backends = slices.Clone(AllBackends(in.Service)) // the mixer must also rank the zones of the other clusters' versions
+	// Mix the rule's backends with the service itself (the zero origin). standby weights the localities that get no traffic now.
 	s.divide(m, ruleSplit, s.backends(ruleSplit), setOptions{}, portion{share: Unit - failoverShare, standby: Unit - failoverShare})
 	m.add(&otherClusters, origin{}, portion{share: failoverShare, standby: max(1, failoverShare)}, nil) // always listed, for failover
 	if failoverShare == 0 {

@@ -14,10 +14,10 @@ func Resolve(in Input) Resolution {
 // resolveOnce resolves the endpoints in in.Service.Backends. It applies no split, and only the breakers that the options list.
 func resolveOnce(in Input, options setOptions) Resolution {
 	p := newPlan(in)
-	defer p.release(p.borrow())
+	defer p.release(p.borrow()) // reuses scratch memory
 	p.apply(options)
-	p.gather()
-	p.choose()
+	p.gather()           // counts the endpoints of each region and zone
+	p.choose()           // excludes those that must not serve, and finds the drill that applies
 	var afterDrill *plan // for a partial drill, the plan without its scope; the shares of both plans are blended
 	switch {
 	case p.drill == nil:
@@ -51,7 +51,7 @@ func (p *plan) levels(n int) []level {
 		l.total += zone.total
 		l.healthy += zone.healthy
 		l.degraded += zone.degraded
-		l.admitted += zone.healthy * zone.factor
+		l.admitted += zone.healthy * zone.factor // factor is below Unit while a recovered zone ramps up
 	}
 	p.preferWorkingGateways(levels)
 	return levels
@@ -134,7 +134,8 @@ func (p *plan) divideLevel(l *level, zones []zonePlan) {
 		if part == 0 {
 			return 0
 		}
-		return zone.configured * max(1, min(Unit, mulDiv(p.overprovisioning()*Unit/100, part, zone.total*unit)))
+		overprovisioned := mulDiv(p.overprovisioning()*Unit/100, part, zone.total*unit)
+		return zone.configured * max(1, min(Unit, overprovisioned))
 	}
 	prorate(l.healthyLoad*percent, len(zones),
 		func(i int) uint64 { return effective(&zones[i], zones[i].healthy*zones[i].factor, Unit) },
@@ -265,7 +266,7 @@ func (zone *zonePlan) endpointWeight(ep *catalog.Endpoint, h catalog.Health, s S
 		return uint32(weightOf(ep))
 	}
 	kindShare, kindWeight := zone.share.of(h, s), zone.endpointCounts.weightOf(h, s)
-	if partlyDrilled {
+	if partlyDrilled { // the drilled endpoints divide the share that the drill leaves them, and the others divide the rest
 		kindShare, kindWeight = zone.keptInDrill.of(h, s), zone.drilled.weightOf(h, s)
 		if !drilled {
 			kindShare, kindWeight = zone.share.of(h, s)-kindShare, zone.endpointCounts.weightOf(h, s)-kindWeight

@@ -59,7 +59,8 @@ func TestResolvePriorityOrder(t *testing.T) {
 		},
 		{
 			name: "a client in another region prefers that region",
-			in:   threeRegions().from("asia-east"),
+			// asia-east has no measurements, so the replica's apply: us-west, then eu-central.
+			in: threeRegions().from("asia-east"),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/a", Percent: 0}, {At: "us-west/b", Percent: 0}}},
@@ -150,13 +151,14 @@ func TestResolvePriorityOrder(t *testing.T) {
 		},
 		{
 			name: "draining and unknown endpoints exist but do not serve",
-			in:   world("eu-central/a hh", "us-west/a hx?"),
+			in:   world("eu-central/a hh", "us-west/a hx?"), // 1.4 * 1/3 = 46 %
 			want: []prioritySummary{
 				{Load: 46, Localities: []localityShare{{At: "us-west/a", Percent: 46}}},
 				{Load: 54, Localities: []localityShare{{At: "eu-central/a", Percent: 54}}},
 			},
 		},
 		{
+			// The loads always add up to 100, but no endpoint may serve, so the locality gets nothing.
 			name: "panic may be turned off",
 			in:   world("us-west/a uu").policy(catalog.Policy{PanicThresholdPercent: ptr(uint32(0))}),
 			want: []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 0}}}},
@@ -247,6 +249,7 @@ func TestWeightsAndFailoverCompose(t *testing.T) {
 			},
 		},
 		{
+			// 3 of the 5 endpoints in the weighted priority are healthy, so it takes 1.4 * 3/5 = 84 %.
 			name: "a dead weighted region leaves its share to the others",
 			in: world("asia-east/a hh", "eu-central/a hhh", "us-west/a uu").policy(
 				catalog.Policy{Weights: weights("us-west", 90, "eu-central", 10)}),
@@ -305,8 +308,8 @@ func TestLocalityWeightsMatchEnvoy(t *testing.T) {
 		in := world("us-west/a " + healthLetters(healthy, 0, 100) + " /b " + healthLetters(100, 0, 100)).from("us-west").
 			policy(catalog.Policy{Weights: weights("us-west/a", 1, "us-west/b", 2)})
 		res := Resolve(in)
-		got := float64(res.Priorities[0].Localities[0].Weight) / 10_000
-		scale := min(1, 1.4*float64(healthy)/100)
+		got := float64(res.Priorities[0].Localities[0].Weight) / 10_000 // from parts per million to percent
+		scale := min(1, 1.4*float64(healthy)/100)                       // zone a's weight, with 140 % overprovisioning
 		if exact := 100 * scale / (scale + 2); math.Abs(got-exact) > 0.001 || math.Abs(got-want) > 1 {
 			t.Errorf("%d %% healthy: got %.3f %%, want %.3f, in the table %.0f", healthy, got, exact, want)
 		}
@@ -370,6 +373,7 @@ func TestResolveExclusions(t *testing.T) {
 			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
 		},
 		{
+			// Unknown endpoints are usable but not healthy, so they serve in panic mode.
 			name:    "an evacuation may leave only endpoints of unknown health",
 			in:      euAndUS("??", "hh").evacuate("us-west", 0),
 			want:    []prioritySummary{{Load: 100, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
@@ -382,6 +386,7 @@ func TestResolveExclusions(t *testing.T) {
 			omitted: []exclusion{{At: "us-west", Cause: Evacuated}},
 		},
 		{
+			// Out means that neither its replicas nor its endpoints answer.
 			name: "a region that is out",
 			in:   threeRegions().reach("us-west", catalog.Reachable).reach("eu-central", catalog.Out),
 			want: []prioritySummary{
@@ -404,11 +409,13 @@ func TestResolveExclusions(t *testing.T) {
 			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
 		},
 		{
+			// Its replicas cannot confirm its data, so the answer is stale.
 			name: "a region that lost its control plane is kept",
 			in:   world("eu-central/a hh").reach("eu-central", catalog.ControlPlaneLost),
 			want: []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100, Stale: true}}}},
 		},
 		{
+			// Its heartbeats have stopped, but it is still being probed, so its data is not stale yet.
 			name: "a silent region is kept",
 			in:   world("eu-central/a hh").reach("eu-central", catalog.Silent),
 			want: []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
@@ -506,6 +513,7 @@ func TestResolutionFlags(t *testing.T) {
 		},
 		{name: "degraded", in: world("us-west/a dd"), degraded: true},
 		{name: "panic", in: world("us-west/a uu"), panic: true},
+		// Only eu-central is below the panic threshold of 50 %, and us-west gets all traffic.
 		{name: "panic where there is no traffic", in: world("eu-central/a u", "us-west/a hu").from("us-west")},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -523,8 +531,8 @@ func TestResolutionFlags(t *testing.T) {
 	}
 }
 
-// Two clusters share us-west/a. The healthy endpoints can take all traffic, so the others have weight 0.
-// Each letter is an endpoint: h healthy, d degraded, u unhealthy.
+// Two clusters share us-west/a. Half of its endpoints are healthy and take 70 % of the traffic, and us-west/b takes the rest. So the
+// degraded endpoint is not needed, and has weight 0. Each letter is an endpoint: h healthy, d degraded, u unhealthy.
 func TestResolveMergesClustersByLocality(t *testing.T) {
 	in := world("us-west/a hu /b h", "us-west/a dh")
 	in.Service.Backends[1].Set.Cluster = "us-west-2"

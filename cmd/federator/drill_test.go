@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
+// Each command's output must match its golden file. The fake agent's plan is unsafe by default, so "drill plan" exits with exitProblems.
 func TestDrillCommandOutput(t *testing.T) {
 	for _, tc := range []struct {
 		golden, command string
@@ -49,6 +50,7 @@ func TestDrillCommandOutput(t *testing.T) {
 func TestDrillWaitFollowsToTheEnd(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
+	// Without queries the objective is "unproven", which is not a failure. A nil agent means that nothing listens on the socket.
 	for name, tt := range map[string]struct {
 		agent *fakeAgent
 		code  int
@@ -184,6 +186,8 @@ name: refused
 spec: {at: ["10:00"], kind: evacuate, scope: {region: us-west}, shape: {hold: 1m}}
 `
 
+// The file has the schedules "tuesdays", whose spec is on line 3, and "refused". The fake agent accepts the first with a warning, and
+// denies the second.
 func TestScheduleApplyReportsWhatWasWrittenBeforeAFailure(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	out, errOut, code := runCLI(t, schedules, "drill", "schedule", "apply", "-f", "-", "--socket", socket)

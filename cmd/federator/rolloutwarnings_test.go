@@ -18,6 +18,7 @@ func (warningRollouts) Command(context.Context, *rolloutpb.CommandRequest) (*rol
 	return &rolloutpb.StatusResponse{Status: []byte(`{"id":"one","warnings":["late\u001b[2J"]}`)}, nil
 }
 
+// The fake agent warns with "late" and the escape sequence that clears the screen. The ESC character must be printed as "?".
 func TestRolloutCommandsSanitizeWarnings(t *testing.T) {
 	server := grpc.NewServer()
 	rolloutpb.RegisterRolloutsServer(server, warningRollouts{})

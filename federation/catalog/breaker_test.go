@@ -34,6 +34,7 @@ func TestBreakerDecisionExpiry(t *testing.T) {
 		"the duration is too long":    {t0, 24 * time.Hour, MaxBreakerDuration},
 	} {
 		c := New("west", "west")
+		// A decision is a region's record of where its clients' calls fail. A policy enables it for checkout; the canary has none.
 		_ = resetWest(c, 1, namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported), errorFailoverRecord(), breakerRecord("west", tt.decidedAt, tt.duration))
 		c.Advance(t0.Add(tt.lasts - time.Second))
 		c.SetSigners(Signers{}) // reads all objects again, which must not extend the decision
@@ -52,6 +53,7 @@ func TestBreakerDecisionExpiry(t *testing.T) {
 
 // A decision takes effect only if a policy enables errorFailover, and the clients' region wrote it. Here west writes both decisions.
 func TestBreakerDecisionRequiresPolicyAndOwnRegion(t *testing.T) {
+	// The arguments of breakerRecord are the clients' region, the time of the decision, and its duration.
 	for name, records := range map[string][]Record{
 		"no policy enables it":    {breakerRecord("west", t0, time.Minute)},
 		"another region wrote it": {errorFailoverRecord(), breakerRecord("east", t0, time.Minute)},
@@ -67,6 +69,7 @@ func TestBreakerDecisionRequiresPolicyAndOwnRegion(t *testing.T) {
 // Offering keeps only the clusters that can serve a port. It must also filter the services that a route leads to (Versions).
 func TestOfferingReducesTheVersions(t *testing.T) {
 	c := New("west", "west")
+	// namedSet has port 80, and its optional last argument is an identity. The route, of no cluster (""), sends checkout to the canary.
 	otherPort := namedSet("w3", canaryName, asExported, "shop/canary")
 	otherPort.Set.Ports = []Port{{Name: "other", Protocol: TCP, Number: 81}}
 	_ = resetWest(c, 1, namedSet("w1", checkout, asExported, "shop/checkout"), routeRecord("", checkout, canaryName),

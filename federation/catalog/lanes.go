@@ -133,7 +133,7 @@ type LaneTable struct {
 	// Lanes is ordered by number, and includes the released ones.
 	Lanes []Lane
 
-	pages map[*Object][]Lane
+	pages map[*Object][]Lane // the decoded lanes of each page; a changed page is a new Object
 }
 
 // LaneTable returns the lanes of this replica's own region, or nil if it has none. The pointer
@@ -192,7 +192,8 @@ func readLaneTable(region string, all []*Object, old *LaneTable) *LaneTable {
 	if old != nil {
 		known = old.pages
 	}
-	if len(known) == len(pages) && !slices.ContainsFunc(pages, func(o *Object) bool { _, ok := known[o]; return !ok }) {
+	isNew := func(o *Object) bool { _, ok := known[o]; return !ok }
+	if len(known) == len(pages) && !slices.ContainsFunc(pages, isNew) {
 		return old
 	}
 	table := &LaneTable{pages: make(map[*Object][]Lane, len(pages))}

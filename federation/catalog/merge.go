@@ -132,6 +132,7 @@ func (c *Catalog) replaceSet(region string, st *regionState, old, next *Record, 
 			st.removeLocality(Locality{Region: region, Zone: old.Set.Endpoints[i].Zone}, d)
 		}
 	}
+	// A set enters its service if the region's earlier version is already there (accepted), or if the region owns the cluster.
 	switch accepted := c.services.accepted(region, k) != nil; {
 	case next != nil && (accepted || c.records.mayWrite(region, k.Cluster)):
 		c.services.entry(k.Service).put(region, next.Set)

@@ -32,7 +32,7 @@ type Gossip struct {
 	outbox    *outbox
 	puller    *puller
 	limiter   sourceLimiter
-	trials    trials
+	trials    trials // the heartbeats that [Gossip.Try] waits for
 	tunnels   tunnels
 	tcpPeers  atomic.Pointer[[]target] // see [Gossip.noteTCPPeers]
 	list      atomic.Pointer[memberlist.Memberlist]
@@ -140,7 +140,7 @@ func (g *Gossip) memberlistConfig() *memberlist.Config {
 	return c
 }
 
-// passes reports whether packets from or to the address are allowed. An isolation drill allows only the local region.
+// passes reports whether packets from or to the address are allowed. An isolation drill (cfg.Shut) allows only the local region.
 func (g *Gossip) passes(a netip.AddrPort) bool { return !g.cfg.Shut() || g.directory.isLocalReplica(a) }
 
 // since converts a time to the observer's monotonic clock.
@@ -191,7 +191,7 @@ func (g *Gossip) refresh(ctx context.Context) {
 // monitored, and counts as unreachable.
 func (g *Gossip) locate(ctx context.Context, r catalog.Replica) target {
 	n := NodeName{Region: r.Region, Name: r.Name}
-	if TCPOnly(r.GossipAddress) || g.cfg.Advertise == noUDP() {
+	if TCPOnly(r.GossipAddress) || g.cfg.Advertise == noUDP() { // that replica or this one gossips only over TCP
 		return target{NodeName: n, UDP: noUDP(), TCP: r.PeerAddress}
 	}
 	udp, err := g.directory.locate(ctx, g.cfg.Clock(), r.GossipAddress)

@@ -103,6 +103,7 @@ func (m *messageReader) pushPull() error {
 	if err != nil {
 		return fmt.Errorf("header: %w", err)
 	}
+	// Each field has its kind and its maximum value or length. Name is REGION/NAME, and memberlist numbers its states from 0 to 3.
 	node := map[string]field{
 		"Name": {valueText, 2*maxString + 1}, "Addr": {valueText, net.IPv6len}, "Port": {valueNumber, 1<<16 - 1}, "Meta": {valueText, maxText},
 		"Incarnation": {valueNumber, 1<<32 - 1}, "State": {valueNumber, 3}, "Vsn": {valueText, versionBytes},

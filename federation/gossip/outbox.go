@@ -74,17 +74,13 @@ type broadcast struct {
 
 var _ memberlist.NamedBroadcast = (*broadcast)(nil)
 
-// Invalidates implements memberlist.Broadcast.
 func (b *broadcast) Invalidates(other memberlist.Broadcast) bool {
 	o, ok := other.(*broadcast)
 	return ok && o.name == b.name
 }
 
-// Name implements memberlist.NamedBroadcast.
 func (b *broadcast) Name() string { return b.name }
 
-// Message implements memberlist.Broadcast.
 func (b *broadcast) Message() []byte { return b.message }
 
-// Finished implements memberlist.Broadcast.
 func (b *broadcast) Finished() { b.finished() }

@@ -59,9 +59,9 @@ func (g *Gossip) tunnelPasses(peer NodeName) bool {
 	return peer.Region == g.self.Region || !g.cfg.Shut()
 }
 
-// dialStream opens a stream to a replica at its peer address.
+// dialStream opens a stream to a replica at its peer address. If either side is TCP-only, DialReplica may choose another address.
 func (g *Gossip) dialStream(ctx context.Context, to memberlist.Address, address string) (net.Conn, error) {
-	name, err := parseNodeName(strings.Replace(to.Name, ".", "/", 1)) // see target.joinAddress
+	name, err := parseNodeName(strings.Replace(to.Name, ".", "/", 1)) // a join spells REGION/NAME with a dot
 	if err == nil && g.cfg.DialReplica != nil && g.tcpOnly(name) {
 		return g.cfg.DialReplica(ctx, name, address)
 	}

@@ -90,7 +90,7 @@ func TestLeaveMarksReplicaBeforeRaftRemoval(t *testing.T) {
 		ended <- err
 	}()
 	select {
-	case left := <-f.marked:
+	case left := <-f.marked: // MarkLeft sends how often Left, the final step, has been called so far
 		if left != 0 {
 			t.Error("expected MarkLeft to be called before Left")
 		}

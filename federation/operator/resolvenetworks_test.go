@@ -81,11 +81,13 @@ func TestResolveShowsHowOtherNetworksAreReached(t *testing.T) {
 			}
 		}
 	}
+	// The replica is in us-west (network aws), and eu-central is in gcp. Only the TCP port http has a lane; 8125/UDP cannot have one.
 	local := []destination{{Region: "us-west", Address: "10.1.0.1"}}
 	both := []destination{
 		local[0],
 		{Region: "eu-central", Address: "10.1.0.1", Network: "gcp", Path: "up", Lanes: []string{"10.1.0.9:10240"}},
 	}
+	// The replica does not probe the gateways of gcp. It assumes that they work, and lists no lanes for them.
 	fromEurope := []destination{
 		{Region: "eu-central", Address: "10.1.0.1"},
 		{Region: "us-west", Address: "10.1.0.1", Network: "aws", Path: "up"},

@@ -136,6 +136,8 @@ func expectContains(t *testing.T, found any, parts ...string) {
 	}
 }
 
+// deploy("cart", 1, ...) creates an unexported Service with the ports 80 (http) and 81, and one pod for each further argument. Recorded
+// calls come from 10.1.9.9. The replica e0 of another region cannot be reached, which is mentioned but does not block.
 func TestRequireMTLSOnlyIfNoCallWouldFail(t *testing.T) {
 	f, cluster := newMeshedFixture(t)
 	require := func(r *pb.RequireMTLSRequest) error {
@@ -148,7 +150,7 @@ func TestRequireMTLSOnlyIfNoCallWouldFail(t *testing.T) {
 	cluster.deploy("cart", 1, withoutSidecar, withoutSidecar)
 	expectRefusal(t, require(&pb.RequireMTLSRequest{Force: true}), codes.FailedPrecondition, "NOT_OFFERED")
 	cluster.deploy("cart", 1, withSidecar, withoutSidecar)
-	expectContains(t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/catr"}), "shop/cart")
+	expectContains(t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/catr"}), "shop/cart") // the error suggests the right name
 	_, unexported := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/cart"})
 	expectContains(t, unexported, "is not exported", "federator explain")
 	expectContains(t, require(&pb.RequireMTLSRequest{}), "endpoint shop/cart-1 in cluster west-1 has no sidecar")
@@ -165,6 +167,7 @@ func TestRequireMTLSOnlyIfNoCallWouldFail(t *testing.T) {
 	if blocking, _, _ := strings.Cut(err.Error(), "does not block"); strings.Contains(blocking, "replica e0") {
 		t.Errorf("a replica that does not block the command is listed among the callers: %v", err)
 	}
+	// The shortest allowed window is 40 s, and the default is five minutes.
 	expectRefusal(t, require(&pb.RequireMTLSRequest{Window: durationpb.New(time.Second)}), codes.InvalidArgument, "INVALID")
 	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: []string{"http"}, Window: hour}))
 
@@ -268,6 +271,8 @@ func TestExplainCallsFromPod(t *testing.T) {
 			Method:      method,
 		})
 	}
+	// Each Service has the HTTP port 80, which leads to 8080 on its pods, and the TCP port 81. The protocol is "http" only if the caller
+	// has a sidecar (web-1 has none) and calls a Service's HTTP port. The default method is GET.
 	for _, c := range []struct {
 		pod, to, method string
 		want            callSummary
@@ -304,6 +309,7 @@ func TestExplainCallsFromPod(t *testing.T) {
 			reason: "no sidecar",
 		},
 		{
+			// The address is in the cluster, but cart has no such port.
 			pod: "web-0", to: "10.96.0.2:99",
 			want:   callSummary{Match: "cluster", Protocol: "tcp", MTLS: "no", Access: []string{"not-enforced"}},
 			reason: "no sidecar",
@@ -366,6 +372,7 @@ func TestExplainCallsFromPod(t *testing.T) {
 		}
 		expectContains(t, reasons, c.reason)
 	}
+	// A destination needs a valid port, and a name must be a Service's. cart has no port 99, is not in bank, and is not exported.
 	for to, code := range map[string]codes.Code{
 		"cart": codes.InvalidArgument, "cart:0": codes.InvalidArgument, "www.example.com:443": codes.InvalidArgument,
 		"cart:99": codes.NotFound, "cart.bank:80": codes.NotFound, "cart.shop.svc.clusterset.local:80": codes.NotFound,
@@ -419,7 +426,7 @@ func TestCallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 		request := &routespb.ExplainCallRequest{Pod: "shop/web-0", Destination: "cart.shop.svc.clusterset.local:80", Path: path}
 		r, err := f.server.RoutesServer().ExplainCall(f.localContext(), request)
 		must.OK(f.t, err)
-		matches := r.GetRouting().GetMatches()
+		matches := r.GetRouting().GetMatches() // all that were tried; the last one matched
 		got := routing{Match: r.GetMatch(), Rule: int(matches[len(matches)-1].GetRule()), MTLS: r.GetMtls()}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", path, diff)
@@ -427,7 +434,7 @@ func TestCallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 	}
 
 	// Requiring mTLS for shop/cart warns that it also applies to the route's backend.
-	f.server.Sidecars = nil
+	f.server.Sidecars = nil // the server now knows only the catalog, and not the cluster's pods
 	cart := sets[0]
 	cart.Identities = []string{"shop/cart"}
 	f.commit(&state.PutSets{Cluster: "west-1", Source: "kube", Upserts: []catalog.EndpointSet{cart}})
@@ -448,7 +455,7 @@ func TestAccessPolicyOfAnUnexportedServiceWithSidecarsIsInEffect(t *testing.T) {
 		{[]bool{withSidecar, withoutSidecar}, "access-policy-ineffective"},
 		{[]bool{withSidecar, withSidecar}, ""},
 	} {
-		cluster.deploy("cart", 1, c.sidecars...)
+		cluster.deploy("cart", 1, c.sidecars...) // the Service at 10.96.0.1, with one pod for each entry
 		found := ""
 		for code := range f.problems() {
 			if strings.HasPrefix(code, "access-") {
@@ -483,6 +490,7 @@ func TestExplainClaimsNoDenialByASidecarThatIsNotConnected(t *testing.T) {
 		Access: []*access.Object{policy},
 		Egress: map[string]sidecar.Egress{"shop": {Enforced: &sidecar.EgressRules{Policies: []string{"closed"}}}},
 	})
+	// web-0 calls the Service, its pod cart-0 at 10.1.2.0, and an address outside the cluster. A policy denies each of these calls.
 	for _, c := range []struct{ connected, to, want string }{
 		{"cart-0", "cart:80", routespb.Denied},
 		{"web-0", "cart:80", routespb.Unknown},

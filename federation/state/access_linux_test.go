@@ -45,11 +45,11 @@ func TestOpenDoesNotReportPermissionErrorAsCorruption(t *testing.T) {
 	opts := r.options("a", noBootstrap)
 	defer opts.Stream.Close()
 	var err error
-	asNobody(t, func() { _, err = Open(opts) })
+	asNobody(t, func() { _, err = Open(opts) }) // as the user 65534
 	if err == nil || errors.Is(err, ErrCorrupt) || strings.Contains(err.Error(), "join again") ||
 		!strings.Contains(err.Error(), "chown -R 65534") {
 		t.Errorf("expected an error that advises chown and does not report corruption, found %v", err)
 	}
 	r.start("a", noBootstrap) // the failed attempt has left the log usable for its owner
-	r.writeService(9)
+	r.writeService(9)         // any write will do
 }

@@ -15,7 +15,7 @@ import (
 func TestFullDiskAllowsRestart(t *testing.T) {
 	r := newTestRegion(t, nil)
 	dir := filepath.Join(t.TempDir(), "small")
-	release, err := smalldisk.Make(dir, 4)
+	release, err := smalldisk.Make(dir, 4) // MiB
 	if errors.Is(err, smalldisk.ErrUnavailable) {
 		t.Skip(err)
 	}
@@ -25,7 +25,7 @@ func TestFullDiskAllowsRestart(t *testing.T) {
 	t.Cleanup(func() { r.stopAll(); _ = release() })
 	r.dirs["a"] = dir
 	startSingleReplica(t, r, withSnapshots(1))
-	r.writeService(7)
+	r.writeService(7) // the service s7 is only in the log, after the snapshot
 	n := countServices(r.nodes["a"])
 	r.stop("a")
 	if err := smalldisk.Fill(dir); err != nil {
@@ -42,7 +42,7 @@ func TestFullDiskAllowsRestart(t *testing.T) {
 // that the next start succeeds.
 func TestFullDiskAtFirstStartIsRetried(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "small")
-	release, err := smalldisk.Make(dir, 1)
+	release, err := smalldisk.Make(dir, 1) // MiB
 	if errors.Is(err, smalldisk.ErrUnavailable) {
 		t.Skip(err)
 	}
@@ -90,7 +90,7 @@ func TestFollowerCatchesUpAfterRejectingEntries(t *testing.T) {
 		}
 	})
 	dir := filepath.Join(t.TempDir(), "small")
-	release, err := smalldisk.Make(dir, 4)
+	release, err := smalldisk.Make(dir, 4) // MiB
 	if errors.Is(err, smalldisk.ErrUnavailable) {
 		t.Skip(err)
 	}

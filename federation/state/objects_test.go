@@ -209,7 +209,7 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 // DropObjects discards only the exact version that it names. It leaves no tombstone, so generation 1 can follow generation 9.
 func TestDropObjectsAllowsOlderVersion(t *testing.T) {
 	f := newProtocol1Fixture(t)
-	f.mustApply(&UpdateReplica{newerReplica("a")})
+	f.mustApply(&UpdateReplica{newerReplica("a")}) // DropObjects requires TrustProtocol, and raises the region to it
 	rejected, good := object("default", "eu-central", 9, testTime), object("default", "asia-east", 1, testTime)
 	f.mergeObjects(allRegions, rejected)
 	f.mustApply(&DropObjects{Objects: []HeldObject{{good.ObjectKey, good.Version}}})

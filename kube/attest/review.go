@@ -82,7 +82,8 @@ func (r *Reviewer) Review(ctx context.Context, token string) (Pod, error) {
 	return verifyReview(&answer.Status, audience)
 }
 
-// audienceFor returns the audience that a token must have. c is unverified, but a token with forged claims fails the review.
+// audienceFor returns the audience that a token must have. federator's gateways may use a fixed one, because their manifests are applied
+// before the trust domain is known. c is unverified, but a token with forged claims fails the review.
 func (r *Reviewer) audienceFor(c Claims) string {
 	ofGateway := slices.Contains([]string{catalog.GatewayAccount, "federator-ingress", "federator-egress"}, c.ServiceAccount)
 	if ofGateway && slices.Contains(c.Audiences, GatewayAudience) {

@@ -158,6 +158,7 @@ func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 			slices: []*discoveryv1.EndpointSlice{edited(testSlice("s", "web", podEndpoint("p1", "10.0.0.1")), withPorts("", 8080))},
 			want:   []endpointSummary{{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"": 8080}}},
 		},
+		// IDs must be unique, so that of the IPv6 address gets the suffix ".6".
 		"both families": {
 			ports: http,
 			slices: []*discoveryv1.EndpointSlice{
@@ -203,6 +204,7 @@ func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 				{ID: "p3", Address: "10.0.0.3", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
 			},
 		},
+		// In this case and the next, the healthier of two entries for one address wins.
 		"an endpoint in two slices for a moment": {
 			ports: http,
 			slices: []*discoveryv1.EndpointSlice{
@@ -217,6 +219,7 @@ func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 				testSlice("t", "web", podEndpoint("a-new", "10.0.0.1"))},
 			want: []endpointSummary{{ID: "a-new", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}}},
 		},
+		// The newer slice wins, whatever its name.
 		"a port that changes its number": {
 			ports: http,
 			slices: []*discoveryv1.EndpointSlice{
@@ -236,6 +239,7 @@ func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 				Ports:   map[string]uint16{"http": 8080, "metrics": 9090},
 			}},
 		},
+		// The lower address gets the UID as its ID, and the other one its own address.
 		"one pod listed with two addresses": {
 			ports:  http,
 			slices: []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("p1", "10.0.0.2"), podEndpoint("p1", "10.0.0.1"))},
@@ -303,6 +307,7 @@ func TestPropertiesAreDerivedFromTheService(t *testing.T) {
 			{Name: "old", Number: 90, Protocol: catalog.TCP},
 		},
 	}
+	// Kubernetes' default timeout is three hours, or 10800 s.
 	withAffinity := func(seconds *int32) func(*corev1.Service) {
 		return func(s *corev1.Service) {
 			s.Spec.SessionAffinity = corev1.ServiceAffinityClientIP
@@ -411,6 +416,7 @@ func TestVerdictReportsErrorsAndOmissions(t *testing.T) {
 			wantMessage:   "FQDN",
 			wantEndpoints: 1,
 		},
+		// They are unspecified, multicast, IPv6 in an IPv4 slice, unparsable and missing.
 		"invalid addresses": {
 			service: testService("web"),
 			slices: []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("a", "0.0.0.0"), podEndpoint("b", "224.0.0.1"),
@@ -420,6 +426,7 @@ func TestVerdictReportsErrorsAndOmissions(t *testing.T) {
 			wantMessage:   "5 endpoint(s) are left out",
 			wantEndpoints: 0,
 		},
+		// The slice lacks the Service's port http. Its endpoint is reported, but still exported.
 		"an absent port": {
 			service:       testService("web"),
 			slices:        []*discoveryv1.EndpointSlice{edited(testSlice("s", "web", podEndpoint("a", "10.0.0.1")), withPorts("other", 1))},

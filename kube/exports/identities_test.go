@@ -26,8 +26,9 @@ func TestExportNamesIdentitiesOfItsOwnNamespace(t *testing.T) {
 		expand := strings.NewReplacer("NS", export.Namespace).Replace
 		export.Annotations = map[string]string{IdentitiesAnnotation: expand(tt.annotation)}
 		set, v := derive(serviceObjects{cluster: "west", export: export, service: testService("web"), zone: zones})
+		omitsNothing := v.Message == Whole
 		if found := strings.Join(set.Identities, " "); found != expand(tt.want) || !strings.Contains(v.Message, tt.message) ||
-			(tt.message == "") != (v.Message == Whole) {
+			(tt.message == "") != omitsNothing {
 			t.Errorf("%q: expected %q and %q, found %q and %q", tt.annotation, tt.want, tt.message, found, v.Message)
 		}
 	}

@@ -144,7 +144,7 @@ func (v *objectCache) names() map[catalog.ServiceName]struct{} {
 func (v *objectCache) facts(name catalog.ServiceName, now time.Time) Facts {
 	var f Facts
 	if ns, err := v.namespaces.Get(name.Namespace); err == nil {
-		f.Namespace = ns.DeletionTimestamp == nil && ns.Status.Phase != corev1.NamespaceTerminating
+		f.Namespace = ns.DeletionTimestamp == nil && ns.Status.Phase != corev1.NamespaceTerminating // it can take new objects
 	}
 	if i, err := v.imports.ServiceImports(name.Namespace).Get(name.Name); err == nil {
 		f.Import = i
@@ -164,10 +164,10 @@ func (v *objectCache) facts(name catalog.ServiceName, now time.Time) Facts {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.overlay(name, &f, now)
-	f.Unread = !v.derivedSynced()
+	f.Unread = !v.derivedSynced() // without Services and EndpointSlices, the import cannot be planned
 	if !v.importsSynced() {
 		f.ImportUnread = true
-		f.Import = importFromService(name, f.Service)
+		f.Import = importFromService(name, f.Service) // a substitute, so that endpoints are still updated
 	}
 	hasObjects := f.Import != nil || f.Service != nil || len(f.Slices) > 0
 	f.Namespace = f.Namespace || (!v.namespacesSynced() && hasObjects)

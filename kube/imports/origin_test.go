@@ -49,6 +49,7 @@ func TestStaleWriterDoesNotRestoreRemovedCluster(t *testing.T) {
 	}
 	s.in.Knowledge = knowledgeAt(1) // a writer from before west-2 withdrew its export
 	s.setExports(t, backend("west-1@us-west/a", healthy(2)), backend("west-2@us-west/a", healthy(2)))
+	// Make plans the writes. Behind names a cluster for which the objects are newer than the writer's data.
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind == "" {
 		t.Errorf("expected a stale writer to wait, found %s", describeWrites(p.Writes))
 	}
@@ -90,6 +91,7 @@ func TestOriginIgnoresRemovedRegionsAndOtherFederations(t *testing.T) {
 	s.in.Knowledge = knowledgeAt(9)
 	delete(s.in.Knowledge.Regions, "us-east")
 	s.setExports(t, backend("west-1@us-west/a", healthy(1)))
+	// Make plans the writes. Behind names a cluster for which the objects are newer than the writer's data.
 	if p := Make(s.in); p.Behind != "east-1" {
 		t.Errorf("a region that is not known yet: expected to wait for it, found %s", describeWrites(p.Writes))
 	}

@@ -68,14 +68,12 @@ func (h itemHeap) Swap(i, j int) {
 	h[i].index, h[j].index = i, j
 }
 
-// Push implements [heap.Interface].
 func (h *itemHeap) Push(x any) {
 	it := x.(*item)
 	it.index = len(*h)
 	*h = append(*h, it)
 }
 
-// Pop implements [heap.Interface].
 func (h *itemHeap) Pop() any {
 	last := len(*h) - 1
 	it := (*h)[last]
@@ -148,8 +146,8 @@ func (q *queue) count(it *item, n int) {
 	}
 }
 
-// hasMoreUrgent reports whether a more urgent service is waiting. Unplanned services count only
-// against the urgency Rest.
+// hasMoreUrgent reports whether a service that is more urgent than u is waiting. The urgency of an unplanned service is not known yet,
+// so it interrupts only the least urgent work, which is Rest.
 func (q *queue) hasMoreUrgent(u Urgency) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -15,7 +15,8 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 )
 
-// The replica restarts without the permission to list one kind, and then an endpoint fails.
+// The replica restarts without the permission to list one kind, and then one of three endpoints fails. The writer must still update the
+// EndpointSlices. readySources returns the cluster of each ready endpoint.
 func TestWriterToleratesUnreadableOptionalKinds(t *testing.T) {
 	for _, hidden := range []string{"serviceexports", "namespaces", "serviceimports"} {
 		t.Run(hidden, func(t *testing.T) {
@@ -23,7 +24,7 @@ func TestWriterToleratesUnreadableOptionalKinds(t *testing.T) {
 				api, fed := newAPIServer(t), newFakeFederation()
 				fed.export(t, backend("west-1@us-west/a", healthy(3)))
 				api.create(t, &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}})
-				api.start(t, "replica-0", fed.Catalog).stop()
+				api.start(t, "replica-0", fed.Catalog).stop() // a run that is stopped at once
 				first := api.start(t, "replica-0", fed.Catalog)
 				advance(10 * time.Second)
 				if found := api.readySources(t); len(found) != 3 {
@@ -39,7 +40,7 @@ func TestWriterToleratesUnreadableOptionalKinds(t *testing.T) {
 				}
 				api.allowListing()
 				fed.export(t, backend("west-1@us-west/a", healthy(4)), backend("east-1@us-east/a", healthy(1)))
-				advance(3 * time.Minute)
+				advance(3 * time.Minute) // long enough for the informer to retry
 				export, err := api.mcs.MulticlusterV1beta1().ServiceExports("shop").Get(context.Background(), "checkout", metav1.GetOptions{})
 				if err != nil {
 					t.Fatal(err)
@@ -68,7 +69,7 @@ func TestClusterWithoutServiceImportsStillHasAWriter(t *testing.T) {
 				if writer.Leading() {
 					t.Error("expected a kind that is missing for a moment to be waited for")
 				}
-				advance(20 * time.Second)
+				advance(20 * time.Second) // well beyond startupWait
 				if !writer.Leading() {
 					t.Fatalf("expected a writer without %s", hidden)
 				}
@@ -86,7 +87,7 @@ func TestClusterWithoutServiceImportsStillHasAWriter(t *testing.T) {
 					t.Errorf("expected no import of what cannot be read, found %+v", found)
 				}
 				api.allowListing()
-				advance(3 * time.Minute)
+				advance(3 * time.Minute) // long enough for the informer to retry
 				if i := api.serviceImport(t); i == nil || len(i.Spec.IPs) != 1 || writer.Status().Unknown != "" {
 					t.Errorf("once %s can be read: expected an import with an IP, found %+v", hidden, i)
 				}
@@ -95,7 +96,8 @@ func TestClusterWithoutServiceImportsStillHasAWriter(t *testing.T) {
 	}
 }
 
-// The ports of a service change while an endpoint fails, and the update of the derived Service is rejected.
+// The ports of a service change while one of three endpoints fails, and the update of the derived Service is rejected. The
+// EndpointSlices must be updated anyway. readySources returns the cluster of each ready endpoint.
 func TestRefusedWriteDoesNotKeepDeadEndpoints(t *testing.T) {
 	for name, refusal := range map[string]error{
 		"a permission is missing": apierrors.NewForbidden(corev1.Resource("services"), "x", errors.New("no rule")),
@@ -126,6 +128,7 @@ func TestRefusedWriteDoesNotKeepDeadEndpoints(t *testing.T) {
 				if !writer.StaleSince().IsZero() {
 					t.Error("the API server responds, but is reported as down")
 				}
+				// Ten minutes of retries must not rewrite the other objects each time. 5 is a loose bound.
 				if found := api.written(); len(found) > 5 || slices.ContainsFunc(found, func(w string) bool { return strings.Contains(w, "services ") }) {
 					t.Errorf("expected few writes, none of a Service, found %v", found)
 				}

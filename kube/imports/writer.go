@@ -229,7 +229,7 @@ func (w *Writer) uid(kind string, name catalog.ServiceName) types.UID {
 // Leading reports whether this replica is the writer of its cluster.
 func (w *Writer) Leading() bool { return w.leading.Load() != nil }
 
-// currentKnowledge returns the replica's Knowledge. It uses a cached value unless that is older than maxAge.
+// currentKnowledge returns the versions of the replica's data. It uses a cached value unless that is older than maxAge.
 func (w *Writer) currentKnowledge(maxAge time.Duration) *Knowledge {
 	w.mu.Lock()
 	defer w.mu.Unlock()

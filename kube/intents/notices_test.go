@@ -22,7 +22,7 @@ func TestPolicyEvents(t *testing.T) {
 	f := newPolicyFixture(t, p)
 	// reconcile executes the pending plans, and returns their Events.
 	reconcile := func() (events []Notice) {
-		for range 3 {
+		for range 3 { // a change can take several plans, and the extra ones must not repeat an Event
 			f.refresh()
 			plan := f.in.Plan()
 			for _, put := range plan.Puts {
@@ -59,7 +59,7 @@ func TestPolicyEvents(t *testing.T) {
 			what: "an export rule refuses it",
 			change: func() {
 				f.rules.Refuses = func(_, cluster string, _ catalog.ServiceName) []string {
-					return map[string][]string{"w1": {"payments"}}[cluster]
+					return map[string][]string{"w1": {"payments"}}[cluster] // the rule "payments" refuses only the local cluster w1
 				}
 			},
 			want: []Notice{{
@@ -108,6 +108,7 @@ func TestDrillEvents(t *testing.T) {
 		v := f.view(drillA)
 		markRunning(v, t0.Add(3*time.Second))
 	}
+	// testDrill("a") has the UID a-uid, and drills checkout in region west with the reason "practice". The local cluster is w1.
 	started := Notice{Reason: "DrillStarted", Message: "drill kube-a-uid moves the traffic of checkout away from region west: practice"}
 	for name, c := range map[string]struct {
 		beforeStart func(*drillFixture)
@@ -147,7 +148,7 @@ func TestDrillEvents(t *testing.T) {
 			}
 			var events []Notice
 			settle := func() {
-				for range 4 {
+				for range 4 { // a change can take several plans, and the extra ones must not repeat an Event
 					plan := f.step(afterWriterChange)
 					if f.refusal != nil && len(plan.Starts) > 0 { // only the writer that was refused can report it
 						plan = f.step(sameWriter)

@@ -131,7 +131,7 @@ func AwaitDNS(ctx context.Context, c *laptop.Cluster, r Reading, progress func(s
 	if !r.logsReadable {
 		return ErrUnseen
 	}
-	return poll(ctx, func(ctx context.Context) (string, error) {
+	return poll(ctx, func(ctx context.Context) (string, error) { // returns what it still waits for, or "" when done
 		counts, err := r.countReloads(ctx, c)
 		switch {
 		case errors.Is(err, errRefused):
@@ -168,7 +168,7 @@ func awaitLookups(ctx context.Context, c *laptop.Cluster, progress func(string))
 				return "", errors.New("the rule was added, but " + cloudDNSAdvice)
 			case result.failure != "":
 				return "the cluster's DNS to forward " + addOn.Zone, nil
-			case !result.resolved:
+			case !result.resolved: // the test in the pod reported neither success nor failure
 				return "", ErrUnseen
 			}
 		}

@@ -44,8 +44,8 @@ type gatewayFacts struct {
 
 func (f *Facts) lookAtGateway(ctx context.Context, c *laptop.Cluster) {
 	d, err := c.Core.AppsV1().Deployments(c.Namespace).Get(ctx, gatewayName, metav1.GetOptions{})
-	f.NoGateway = apierrors.IsNotFound(err) && f.networkApplied()
-	if f.exists(err) {
+	f.NoGateway = apierrors.IsNotFound(err) && f.networkApplied() // omitted on purpose, and not by an interrupted install
+	if f.exists(err) {                                            // also records an unreachable API server in f
 		f.GatewayReplicas, f.GatewayImage = f.gateway.readDeployment(d)
 		f.gateway.lookAtBalancer(ctx, c)
 	}
@@ -92,7 +92,7 @@ func (g *gatewayFacts) lookAtPods(ctx context.Context, c *laptop.Cluster) {
 		if inits := p.Status.InitContainerStatuses; len(inits) > 0 && inits[0].State.Running != nil { // it fetches the certificate
 			options := &corev1.PodLogOptions{Container: inits[0].Name, TailLines: new(int64(10)), LimitBytes: new(int64(64 << 10))}
 			log, _ := c.Core.CoreV1().Pods(c.Namespace).GetLogs(p.Name, options).DoRaw(ctx) // the log is optional
-			unready.Says = lastStatus(log)
+			unready.Says = lastStatus(log)                                                  // its last message about what it waits for
 		}
 		g.unready = append(g.unready, unready)
 	}

@@ -62,11 +62,13 @@ func TestCheckReportsWhatKeepsGatewaysFromRunning(t *testing.T) {
 			wantText: "no ready pod",
 		},
 		{
+			// Without this CRD, a replica that starts serves no Gateway at all.
 			ingress:  provisioner.Snapshot{Enabled: true, MissingKinds: []string{"edgepolicies"}},
 			wantCode: "error ingress-crds",
 			wantText: "EdgePolicy",
 		},
 		{
+			// Of the Gateway API's kinds, only missing gateways and httproutes cause a warning.
 			ingress:  provisioner.Snapshot{Enabled: true, MissingKinds: []string{"gateways"}},
 			wantCode: "warning ingress-crds",
 			wantText: "gateways",

@@ -96,7 +96,7 @@ func (f *Facts) examineInviter(l *problemList) {
 	case !f.Installed:
 		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none",
 			"create the federation there first: "+f.at().Federator("install", "--trust-domain NAME --recovery-key-file FILE"))
-	case f.Agent == nil:
+	case f.Agent == nil: // no replica has returned its status, and f.Silent says why
 		l.noteIn(checksPods, severe, codeAgentSilent, "a replica that answers", cmp.Or(podList(f.Pods).firstStuck(), f.Silent), f.at().Federator("check", ""))
 	case !f.Agent.GetReady():
 		l.note(severe, codeAgentNotReady, "a replica that is ready", "it waits for "+strings.Join(f.Agent.GetWaitingFor(), "; "), f.at().Federator("check", ""))
@@ -130,7 +130,7 @@ func (f *Facts) examineJoiner(l *problemList, to *Facts, w Wanted) {
 		l.note(severe, codeRegionRemoved, "a region of "+to.trustDomain(),
 			"region "+f.Region+" was removed from it, and this cluster's disks still hold that region's data",
 			f.at().Removal(to.Context)+", then install it and join again")
-	case memberOf == "" && f.Founding != "" && !f.Founded:
+	case memberOf == "" && f.Founding != "" && !f.Founded: // it is configured to create a trust domain, and has not done so yet
 		l.note(severe, codeFoundsItself, "a cluster that is waiting to join",
 			"its ConfigMap "+pod.InitName+" tells it to create the trust domain "+f.Founding, f.at().DropFounding())
 	case memberOf == "" && f.Replicas == 0:

@@ -37,7 +37,7 @@ type receiver struct {
 	age     time.Duration           // how long ago a relay last heard from the region
 	greeted bool                    // the server's hello has arrived
 	part    *assembly               // the snapshot that is arriving, or nil
-	ports   portPool
+	ports   portPool                // lets records share equal ports, to save memory
 	// eventBytes is the encoded size of the last event.
 	eventBytes int
 }
@@ -231,7 +231,7 @@ func (r *receiver) end(e *pb.SnapshotEnd) (effect, error) {
 		return effect{}, fmt.Errorf("snapshot of %d records, %d arrived", e.GetRecords(), len(a.snapshot.Records))
 	case !bytes.Equal(e.GetChecksum(), a.sum.Sum(nil)):
 		return effect{}, errors.New("snapshot checksum differs: a chunk was lost or belongs to another snapshot")
-	case !a.snapshot.Replaces(r.held, r.partial):
+	case !a.snapshot.Replaces(r.held, r.partial): // it is not newer, and neither completes nor repairs the sink's copy
 		return effect{}, nil
 	}
 	return effect{reset: &a.snapshot}, nil

@@ -20,7 +20,7 @@ func (transport) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, er
 	return c, p, nil
 }
 
-// ClientHandshake is the client's counterpart of ServerHandshake.
+// ClientHandshake is like ServerHandshake, but also accepts other connections, such as those of port.DialTLS, with an anonymous peer.
 func (transport) ClientHandshake(_ context.Context, _ string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if p, ok := peerOf(c); ok {
 		return c, p, nil

@@ -59,7 +59,8 @@ func TestFollowAddress(t *testing.T) {
 		"ignores another address family":           {{addresses: "eth0=2001:db8::5/64", lasts: short, want: home}},
 		"stays if the addresses cannot be listed":  {{addresses: "", lasts: long, want: home}},
 		"moves to a new DHCP lease":                {{addresses: "eth0=10.7.0.9/24 " + eth1, lasts: short, want: "10.7.0.9"}},
-		"moves to a renamed interface":             {{addresses: eth1 + "ens3=10.1.0.9/24", lasts: short, reboot: true, want: "10.1.0.9"}},
+		// eth0 itself is gone here, so an interface with an address in its network is taken to be eth0 under a new name.
+		"moves to a renamed interface": {{addresses: eth1 + "ens3=10.1.0.9/24", lasts: short, reboot: true, want: "10.1.0.9"}},
 		"moves to another interface eventually, and back": {
 			{addresses: "eth0= " + eth1, lasts: long, want: "10.2.0.5"},
 			{addresses: eth0 + eth1, lasts: short, reboot: true, want: home},

@@ -87,6 +87,7 @@ func TestClockFollowsMajorityOfRegions(t *testing.T) {
 			trusted: true,
 		},
 		"a region that is split has no vote": {own: 0, peers: regions{"east": {wrong, 0}}, offset: 0, trusted: true},
+		// west and east disagree, so the local clock is corrected to the majority within west.
 		"the own region decides if regions split": {
 			own:     wrong,
 			peers:   regions{"west": {0, 0}, "east": {-wrong}},
@@ -102,16 +103,16 @@ func TestClockFollowsMajorityOfRegions(t *testing.T) {
 	}
 }
 
-// The machine's clock jumps 15 days ahead while two peers stay correct. Now keeps returning the true time (an offset of 0), and
+// The machine's clock jumps 15 days ahead while two peers stay correct. Now keeps returning the true time, and
 // a guarded task is skipped until the machine's clock is right again.
 func TestClockDetectsJump(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := &machine{peers: map[string][]time.Duration{"west": {0, 0}}}
+		m := &machine{peers: map[string][]time.Duration{"west": {0, 0}}} // the errors of the peers' clocks
 		c, errRan := m.clock(), errors.New("the task ran")
 		task := c.Guard(func(context.Context) error { return errRan })
-		expect(t, c, 0, isTrusted)
-		m.offset = wrong
-		expect(t, c, 0, inDoubt)
+		expect(t, c, showsTrueTime, isTrusted)
+		m.offset = wrong // 15 days ahead
+		expect(t, c, showsTrueTime, inDoubt)
 		if err := task(t.Context()); err != nil {
 			t.Errorf("with a wrong clock: %v", err)
 		}
@@ -127,29 +128,32 @@ func TestClockOfSingleReplicaAcceptsJumpAfterGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{}
 		c := m.clock()
-		expect(t, c, 0, isTrusted)
-		m.offset = wrong
-		expect(t, c, 0, inDoubt)
+		expect(t, c, showsTrueTime, isTrusted)
+		m.offset = wrong // the machine's clock jumps 15 days ahead
+		expect(t, c, showsTrueTime, inDoubt)
 		time.Sleep(10 * time.Second)
-		expect(t, c, 0, inDoubt)
+		expect(t, c, showsTrueTime, inDoubt)
 		m.offset = 0
-		expect(t, c, 0, isTrusted)
+		expect(t, c, showsTrueTime, isTrusted)
 
 		m.offset = wrong // as after a long suspension
-		expect(t, c, 0, inDoubt)
+		expect(t, c, showsTrueTime, inDoubt)
 		time.Sleep(jumpGrace)
-		expect(t, c, wrong, isTrusted)
+		expect(t, c, wrong, isTrusted) // Now follows the jump
 	})
 }
+
+// showsTrueTime is the offset of a Clock whose Now is correct.
+const showsTrueTime time.Duration = 0
 
 // A machine without peers boots with its clock at 1970. Setting the clock makes it trusted at once, and is not taken for a jump.
 func TestClockIsUntrustedUntilSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{offset: time.Unix(0, 0).Sub(trueTime())}
 		c := m.clock()
-		expect(t, c, m.offset, inDoubt)
+		expect(t, c, m.offset, inDoubt) // Now is as wrong as the machine, because no peer can correct it
 		m.offset = 0
-		expect(t, c, 0, isTrusted)
+		expect(t, c, showsTrueTime, isTrusted)
 	})
 }
 
@@ -157,8 +161,8 @@ func TestClockIsUntrustedUntilSet(t *testing.T) {
 func TestClockWaitsForPeersAtStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := (&machine{silent: 2}).clock()
-		expect(t, c, 0, inDoubt)
+		expect(t, c, showsTrueTime, inDoubt)
 		time.Sleep(startGrace)
-		expect(t, c, 0, isTrusted)
+		expect(t, c, showsTrueTime, isTrusted)
 	})
 }

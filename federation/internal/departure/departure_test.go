@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Each case names the replica that leaves. A warning is due if the rest cannot form a quorum.
+// Each case describes the replica that leaves region r. A warning is due if it is the last one, or if it votes and fewer replicas answer
+// than a majority of the remaining voters (at least one). A standby does not vote, so its leaving never costs the quorum.
 func TestLossWarnings(t *testing.T) {
 	for _, c := range []struct {
 		name              string

@@ -88,6 +88,8 @@ var _ = registerCases(
 // Advice about a rotation says that its command must run in the authority region, unless the user is already there.
 func TestAdviceNamesAuthorityRegion(t *testing.T) {
 	const inAuthorityRegion = "in the authority region asia-east: federator "
+	// The arguments of waitFor are the kind of key, its region ("" for the federation), who is awaited ("" for a whole region), and why.
+	// In every setup the authority region is asia-east, and the user is elsewhere.
 	for name, setup := range map[string]func(*View){
 		"a pause":          func(v *View) { v.rotations().CA = &pb.CAStatusResponse{AuthorityRegion: "asia-east", Paused: true} },
 		"a silent replica": withWaitingRotation(waitFor(rotation.JWT, "us-west", "replica b", rotation.Silent)),
@@ -114,6 +116,8 @@ func TestFindingsExplainWhatATaintMeansForWorkloads(t *testing.T) {
 	const staysListed = "stays listed until its old certificate expires"
 	const skipWorkloads = "in the authority region asia-east: federator ca rotate root --without-workloads"
 	v := healthyView()
+	// The rotation waits for the workloads' certificates to expire (Files). The old root is Tainted, and the new one Published. A root
+	// belongs to no region (""). Affected lists the clients of the tainted key, which causes tainted-in-use.
 	wait := waitFor(rotation.Root, "", "workloads", rotation.Files)
 	withWaitingRotation(wait, rotation.Tainted, rotation.Published)(v)
 	v.rotations().CA.Progress.Affected = []*pb.RotationWait{waitFor("", "", "workloads", rotation.UnderTaint)}

@@ -26,7 +26,7 @@ type View struct {
 	WaitingFor  []string // why the replica is not ready; empty once it is
 
 	About          state.About // the region's epoch and protocol
-	CommonProtocol int
+	CommonProtocol int         // the newest protocol that all replicas of the region understand
 	Stats          state.Stats
 	RaftErrors     []error
 	Conflicts      map[catalog.ObjectKey][]state.Overwritten // versions that lost against a concurrent write
@@ -91,6 +91,7 @@ type RegionView struct {
 	answering   int // endpoints that are healthy or degraded
 }
 
+// removed reports whether the region was removed, and has not joined again with a newer epoch.
 func (r *RegionView) removed() bool {
 	return r.Record != nil && r.Record.Removed && r.Version.Epoch <= r.Record.Epoch
 }

@@ -136,7 +136,7 @@ func Open(c Config) (*Cluster, error) {
 	}
 	exports := kubeexports.Options{
 		Cluster: k.API, Link: k.API, Name: k.self.Cluster, Published: k, AwaitBackends: true, Log: log, Metrics: c.Metrics,
-		Builtin: catalog.ServiceName{Namespace: c.Namespace, Name: gateway.Account},
+		Builtin: catalog.ServiceName{Namespace: c.Namespace, Name: gateway.Account}, // exported without a ServiceExport
 	}
 	if c.Sidecars {
 		exports.Sidecars = localsource.Sidecars{}
@@ -160,10 +160,10 @@ func Open(c Config) (*Cluster, error) {
 	k.Writer, err = kubeimports.New(kubeimports.Config{
 		Kube: k.API, Catalog: c.Catalog, Cluster: k.self.Cluster, Region: k.self.Region, Replica: k.self.Name,
 		Namespace: c.Namespace, Federation: k.Foundation,
-		Removed: func(region string) bool { return c.Members.Removed(region, 0) },
+		Removed: func(region string) bool { return c.Members.Removed(region, 0) }, // epoch 0 matches any removal
 		Zones:   k.countedZones,
 		May:     c.Region.MayWrite,
-		Settled: func() bool {
+		Settled: func() bool { // whether the inputs of the first imports are known
 			return k.countedZones() != nil && latenciesKnown(c.Catalog.Conditions(), c.Members.Others()) && c.PathsKnown()
 		},
 		Verdict: k.verdict, Notices: k.notices, Logger: log, Metrics: c.Metrics,
@@ -178,7 +178,8 @@ func Open(c Config) (*Cluster, error) {
 	return k, err
 }
 
-// OpenSigner prepares the signer of the cluster's pod certificates, before [Cluster.Run].
+// OpenSigner prepares the signer of the cluster's pod certificates, before [Cluster.Run]. The Lease holder gets the first try at
+// signing.
 func (k *Cluster) OpenSigner(ca podsigner.CA, trust *identity.Verifier, denied func(actor, origin, call, reason string)) (err error) {
 	k.Signer, err = podsigner.New(podsigner.Config{Cluster: k.access, CA: ca, Trust: trust, Denied: denied, First: k.Writer.Leading, Log: k.Log, Metrics: k.Metrics})
 	return err

@@ -48,8 +48,8 @@ func (p *Publisher) emit(changes []catalog.HealthChange) {
 	}
 }
 
-// assignVersions assigns versions to changes and applies them to the local catalog, if this replica is the owner. The
-// caller must hold the lock, so that a fold sees all of them or none.
+// assignVersions assigns versions to changes and applies them to the local catalog, if this replica is the owner: the one that publishes
+// its cluster's health in this term. The caller must hold the lock, so that a fold sees all of them or none.
 func (p *Publisher) assignVersions(changes []catalog.HealthChange) bool {
 	if !p.isOwner || len(changes) == 0 {
 		return false
@@ -57,7 +57,7 @@ func (p *Publisher) assignVersions(changes []catalog.HealthChange) bool {
 	p.seq = p.highestVersion().Seq
 	for i := range changes {
 		p.seq++
-		p.unverified.include(changes[i].Service)
+		p.unverified.include(changes[i].Service) // the next call of verify checks this service again
 		changes[i].Version = catalog.HealthVersion{Epoch: p.epoch, Term: p.owned.term, Seq: p.seq}
 	}
 	p.Catalog.ApplyHealth(catalog.HealthDelta{Cluster: p.Self.Cluster, Changes: changes}, time.Now())

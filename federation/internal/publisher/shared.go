@@ -11,8 +11,8 @@ import (
 	"github.com/federator/federator/source"
 )
 
-// The limits of one write of merged sets. Machines choose the size of their endpoints and ports, so they
-// are lower than those of one command.
+// These limits apply to one write of merged sets. They are lower than the limits of a Raft command, because machines choose the size of
+// their endpoints and ports.
 const (
 	maxMergedSets      = 100
 	maxMergedEndpoints = 2000
@@ -25,7 +25,7 @@ const (
 type sharing struct {
 	stored setsByService // the published sets in scope
 	parts  map[catalog.ServiceName]setmerge.Parts
-	// withKube is true if Kubernetes may add endpoints to the services of the file.
+	// withKube is true if Kubernetes may add endpoints to the file's services. All replicas must support endpoint origins for that.
 	withKube bool
 }
 
@@ -145,7 +145,7 @@ func (s *sharing) merge(refuseKube func(catalog.ServiceName, string)) map[string
 func (p *Publisher) publishShared(ctx context.Context, term uint64, writes map[string]*source.Changes) bool {
 	for origin, all := range writes {
 		for _, changes := range batches(*all) {
-			if p.mayBeStale {
+			if p.mayBeStale { // the catalog may date from before a restart, so a write could bring back removed endpoints
 				return false
 			}
 			if err := p.Ledger.ReplaceSets(ctx, p.Self.Cluster, origin, term, changes); err != nil {

@@ -31,6 +31,7 @@ func identities(clients []Client) string {
 // Replica a leaves with the clients x (connected twice) and y. want lists those that are still missing.
 func TestClientIsExpectedUntilAnotherReplicaHasIt(t *testing.T) {
 	left := time.Unix(1_000_000, 0)
+	// The arguments of server are the replica's name, its address, and its clients.
 	expected := merge(clientsOf("a", []*pb.XDSServer{server("a", "a:1", "x", "x", "y"), server("b", "b:1", "z")}, left), nil)
 	for name, test := range map[string]struct {
 		after   time.Duration
@@ -47,6 +48,7 @@ func TestClientIsExpectedUntilAnotherReplicaHasIt(t *testing.T) {
 			servers: []*pb.XDSServer{server("b", "b:1", "z", "y")},
 			want:    "x",
 		},
+		// At first a's own clients count as missing. After reportAfter, a has evidently stayed or joined again.
 		"a replica named a serves x again": {after: time.Minute, servers: []*pb.XDSServer{server("a", "a:1", "x")}, want: "y"},
 		"a day has passed":                 {after: forgetAfter, want: ""},
 	} {
@@ -56,7 +58,8 @@ func TestClientIsExpectedUntilAnotherReplicaHasIt(t *testing.T) {
 	}
 }
 
-// Both replicas serve at one address, as pods behind a Service do, so the clients of a find b by themselves.
+// clientsOf lists the clients that could be lost when replica a leaves. Here a and b both serve at peers:1, as pods behind a Service do,
+// so the client x of a finds b by itself.
 func TestClientsOfASharedNameAreNotExpected(t *testing.T) {
 	if found := clientsOf("a", []*pb.XDSServer{server("a", "peers:1", "x"), server("b", "peers:1")}, time.Now()); found != nil {
 		t.Errorf("expected no clients, found %v", found)

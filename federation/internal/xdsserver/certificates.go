@@ -52,7 +52,8 @@ func (c *certificates) follow(workload string, from netip.Addr, leaf *x509.Certi
 	closeAfter := time.Until(feature.RenewalOverdueAt(leaf))
 	var listed *xdsclients.Overdue
 	if closeAfter < 0 { // the renewal is already overdue
-		closeAfter = max(min(identity.Life(leaf)/rechecksPerLife, time.Until(leaf.NotAfter)), minRecheck)
+		untilRecheckOrExpiry := min(identity.Life(leaf)/rechecksPerLife, time.Until(leaf.NotAfter))
+		closeAfter = max(untilRecheckOrExpiry, minRecheck)
 		listed = &xdsclients.Overdue{Identity: workload, Address: from, Expires: leaf.NotAfter}
 		if c.overdue == nil {
 			c.overdue = map[*xdsclients.Overdue]time.Time{}

@@ -45,6 +45,7 @@ func TestMissedDeadlineFailsUnlessCPUStarvationExplainsIt(t *testing.T) {
 			cpuWait: 0,
 		},
 		{
+			// Without a limit, a timeout is excused if half of its time was spent waiting for a CPU.
 			name:          "a lookup without an answer, during CPU starvation",
 			m:             measurement{took: sec, err: errTooLate},
 			cpuWait:       sec,
@@ -170,6 +171,7 @@ func TestWorstPrefersBadAnswerToTimeouts(t *testing.T) {
 	// Measurement 0 has only timeouts.
 	s.answer("catalog", all, errTooLate)
 	s.recordNoFailedLookups(start, "only late")
+	// This returns a separate measurement: whether all answers since start contain the victim.
 	servedWithTimeouts := s.checkVictimStillServed(start, "only late")
 	// Measurement 1 also has a SERVFAIL, followed by newer timeouts.
 	s.answer("catalog", only("asia-east-1"), badAnswer("SERVFAIL"))
@@ -184,7 +186,7 @@ func TestWorstPrefersBadAnswerToTimeouts(t *testing.T) {
 	if servedWithTimeouts.ok() || !servedWithTimeouts.onlyLate() {
 		t.Errorf("expected lookups that were late to fail as merely late, found %s", servedWithTimeouts.found())
 	}
-	s.answer("catalog", only("eu-central-0"), nil, "127.10.2.11") // not an address of the victim
+	s.answer("catalog", only("eu-central-0"), nil, "127.10.2.11") // no error, but the victim us-west has 127.10.1.0/24
 	if m := s.checkVictimStillServed(start, "without"); m.ok() || m.onlyLate() {
 		t.Errorf("expected an answer without the victim to be reported as wrong, found %s", m.found())
 	}

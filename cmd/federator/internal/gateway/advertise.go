@@ -37,7 +37,7 @@ func advertise(node *ingress.Node, flagValue string) error {
 // unservedAddresses returns warnings about the published addresses at which a node does not listen. A load balancer or
 // NAT in front of it may still serve them.
 func unservedAddresses(node *ingress.Node) (warnings []string) {
-	if !node.Advertise.IsValid() && !node.ListenersAddress().IsValid() {
+	if !node.Advertise.IsValid() && !node.ListenersAddress().IsValid() { // no listen address covers --ip
 		return []string{"warning: public DNS would answer with --ip, on which Envoy does not listen; pass the public address with --advertise"}
 	}
 	for _, public := range []netip.Addr{node.Advertise, node.AdvertiseSecond} {

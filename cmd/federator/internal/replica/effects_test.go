@@ -32,6 +32,7 @@ func TestShowProblemsListsEffectsBeneathTheirCause(t *testing.T) {
 	for _, p := range found.GetProblems() {
 		AddContext(&cobra.Command{}, "us", "", p)
 	}
+	// A cause is as urgent as its worst effect, so replica-paused comes before disk-low.
 	const want = `WARNING: context us: replica west-0 (replica-paused)
   do:  give it CPU
   this has probably caused:

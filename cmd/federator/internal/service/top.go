@@ -53,7 +53,7 @@ cover less than the window. DNS and kube-proxy clients report nothing.`,
   federator top --gateway shop/edge
   federator top --caller shop/frontend --window 5m --output json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request.Filter.Service, request.Window = strings.Join(args, ""), durationpb.New(window)
+			request.Filter.Service, request.Window = strings.Join(args, ""), durationpb.New(window) // the only argument, or ""
 			if slices.Contains(request.GetBy(), byEndpoint) {
 				return a.topEndpoints(cmd, request)
 			}

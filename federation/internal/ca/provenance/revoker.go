@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// orphanRetention is how long a chain is kept without its credential. The chain is written first.
+	// orphanRetention is how long a chain (the CAs of the operators behind a credential) is kept without its credential. The chain is
+	// written first.
 	orphanRetention = brief.Day
 	// departureRetention is longer than the certificate of a replica can live.
 	departureRetention = 31 * brief.Day
@@ -61,7 +62,7 @@ func (r *Revoker) Reconcile(ctx context.Context) error {
 	}
 	for _, o := range r.objects(catalog.KindDeparture) {
 		if r.maintains(o.Version.Region) && r.age(o) > departureRetention {
-			errs = append(errs, r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, nil))
+			errs = append(errs, r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, nil)) // a nil spec deletes the object
 		}
 	}
 	// After a conflict the next run reads the newer version.
@@ -92,7 +93,7 @@ func (r *Revoker) reconcile(ctx context.Context, plan *rotation.Plan, o *catalog
 	case !r.maintains(o.Version.Region):
 		return nil
 	case region == self && o.Version.Region == self && tainted && (rec.Evicted != nil || r.Exists(c)):
-		return r.evict(ctx, o, rec, name)
+		return r.evict(ctx, o, rec, name) // a tainted local replica is still registered, or its eviction is unfinished
 	case region == "" && tainted && r.Exists(c):
 		return r.revoke(ctx, c)
 	case r.age(o) > orphanRetention && !r.Exists(c):
@@ -154,7 +155,7 @@ func (r *Revoker) evict(ctx context.Context, o *catalog.Object, rec record, name
 		return nil // a replica can neither remove itself nor risk the quorum; check asks the operator to act
 	}
 	evicted := eviction{JoinedAt: replica.JoinedAt, HeldCA: isVoter || r.CouldOpenCA(*replica)}
-	if rec.Evicted == nil || evicted.HeldCA && !rec.Evicted.HeldCA {
+	if rec.Evicted == nil || evicted.HeldCA && !rec.Evicted.HeldCA { // record the eviction, or that the replica has since held the CA
 		if err := r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, record{Chain: rec.Chain, Evicted: &evicted}); err != nil {
 			return err
 		}

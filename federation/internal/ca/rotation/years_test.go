@@ -309,14 +309,18 @@ func TestRotationRejectsNoValidCertificateInTenYears(t *testing.T) {
 
 // This tests the model itself: if regions acknowledge what they have not done, some valid certificate must be rejected.
 func TestModelNoticesFalseAcknowledgements(t *testing.T) {
+	// A region's report has one Ack for each replica, with the trust list that it has and the keys that it uses. Holders lists the
+	// issued certificates.
 	for name, tamper := range map[string]func(*Report){
 		"of a trust list not received":       func(r *Report) { r.Acks[1].Sequence = 1 << 60 },
 		"that no old key is in use":          func(r *Report) { r.Acks[1].Uses, r.Holders = nil, nil },
 		"that omits workloads and operators": func(r *Report) { r.Holders = nil },
 	} {
-		f := newFederation(t, 1, Policy{})
+		const seed = 1
+		f := newFederation(t, seed, Policy{})
 		f.tamper = tamper
-		if f.simulate(daysInTenYears, func() {}) == nil {
+		noDisturbance := func() {}
+		if f.simulate(daysInTenYears, noDisturbance) == nil {
 			t.Errorf("a false acknowledgement %s broke nothing", name)
 		}
 	}

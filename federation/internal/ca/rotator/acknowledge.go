@@ -22,7 +22,7 @@ const maxReport = 1 << 20
 // Follow returns the task that every replica runs at each [Tick]: it follows the plan and acknowledges it.
 func (r *Rotator) Follow() func(context.Context) error {
 	if slices.Contains(r.outdated(r.Members.Self.Region), r.Members.Self.Name) { // the replica last ran a release that kept no ledger
-		r.Certs.Ledger.Doubt()
+		r.Certs.Ledger.Doubt() // marks the ledger of issued certificates as incomplete
 	}
 	return r.paced(func(ctx context.Context) error {
 		err := r.Certs.FollowPlan(ctx)
@@ -35,7 +35,7 @@ func (r *Rotator) Follow() func(context.Context) error {
 // (the ledger's holders). It sends nothing while the ledger is incomplete, because a key in use could then be removed.
 func (r *Rotator) acknowledge(ctx context.Context) error {
 	ack := r.Certs.Ack()
-	r.awaitKubelets()
+	r.awaitKubelets() // does not block: it notes in the ledger until when pods may have an older bundle
 	holders, complete := r.Certs.Ledger.Holders()
 	switch {
 	case !complete:
@@ -44,7 +44,7 @@ func (r *Rotator) acknowledge(ctx context.Context) error {
 		r.noteAck(ack)
 		return nil
 	}
-	req := &pb.AcknowledgeRequest{Trust: r.Certs.TrustFor(r.leaderTrust.Load())}
+	req := &pb.AcknowledgeRequest{Trust: r.Certs.TrustFor(r.leaderTrust.Load())} // sends the trust data that the leader lacks
 	var ackErr, holdersErr error
 	req.Ack, ackErr = json.Marshal(ack)
 	req.Holders, holdersErr = json.Marshal(holders)

@@ -40,7 +40,8 @@ func (r *Rotator) awaitKubelets() {
 }
 
 // completeLedger replaces a lost ledger of issued certificates with the worst case: every operator, and workloads if the region
-// may have any, hold certificates of the longest lifetime. It waits for the Raft state to be current.
+// may have any, hold certificates of the longest lifetime. It does nothing until the Raft state is current, unless the region was
+// just restored or recovered (NeedsEpoch).
 func (r *Rotator) completeLedger() {
 	if _, complete := r.Certs.Ledger.Holders(); complete || !r.Region.IsCurrent() && !r.Region.About().NeedsEpoch {
 		return
@@ -49,7 +50,7 @@ func (r *Rotator) completeLedger() {
 	hasWorkloads := r.Delivered != nil // set only in Kubernetes
 	r.Region.Read(func(s *state.State) {
 		signedSVID := func(e state.AuditEntry) bool { return strings.HasPrefix(e.Detail, "sign-svid:") }
-		hasWorkloads = hasWorkloads || slices.ContainsFunc(s.Audit(0), signedSVID)
+		hasWorkloads = hasWorkloads || slices.ContainsFunc(s.Audit(0), signedSVID) // 0 selects all entries
 		for _, o := range s.Objects() {
 			if o.Kind == catalog.KindOperator && !o.Deleted {
 				worst = append(worst, rotation.Holder{Kind: rotation.Operators, Until: time.Unix(0, o.Version.HLC).Add(maxOperatorTTL), Names: []string{o.Name}})

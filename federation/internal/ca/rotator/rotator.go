@@ -91,7 +91,7 @@ func (r *Rotator) paced(task func(context.Context) error) func(context.Context) 
 	var p pace
 	var err error
 	return func(ctx context.Context) error {
-		if p.due(r.Certs.TrustFor(nil), time.Now()) {
+		if p.due(r.Certs.TrustFor(nil), time.Now()) { // TrustFor(nil) has only the versions of the trust list and the plan
 			err = task(ctx)
 		}
 		return err
@@ -133,7 +133,7 @@ func (r *Rotator) learn(trust *pb.SignedTrust, progress *pb.RotationProgress) {
 // outdated names the replicas of a region whose release cannot rotate.
 func (r *Rotator) outdated(region string) (names []string) {
 	for _, replica := range r.Members.Of(region) {
-		if replica.MaxProtocol > 0 && replica.MaxProtocol < state.RotationProtocol {
+		if replica.MaxProtocol > 0 && replica.MaxProtocol < state.RotationProtocol { // 0 means that the record does not say
 			names = append(names, replica.Name)
 		}
 	}

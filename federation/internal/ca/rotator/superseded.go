@@ -25,7 +25,7 @@ func (r *Rotator) HandOverSuperseded(ctx context.Context) error {
 		return err
 	}
 	if r.Region.IsLeader() && r.Authority.HoldsRoot() && r.Authority.MaySign() {
-		return errors.Join(err, r.repeat(ctx, pending[0].Loss))
+		return errors.Join(err, r.repeat(ctx, pending[0].Loss)) // one list in each run; Loss has what the current list lacks
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -66,7 +66,7 @@ func (r *Rotator) repeat(ctx context.Context, loss superseded.Loss) error {
 	if err := r.Authority.ExtendTrust(ctx, meta, loss.RevokedKeys, loss.Joined); err != nil || !loss.ChangesPlan() {
 		return err
 	}
-	rev, err := r.revise()
+	rev, err := r.revise() // a copy of the rotation plan, to edit and commit
 	if err != nil {
 		return err
 	}
