@@ -40,7 +40,8 @@ func TestAnswersFollowMeasuredDemand(t *testing.T) {
 		f.cat.SetDemand(map[catalog.ServiceName][]catalog.Demand{
 			checkoutService: {{Client: catalog.Locality{Region: "asia-east"}, RequestsPerSecond: tt.demand}},
 		})
-		apply(0)
+		apply(0) // passes the catalog's changes to the server, without advancing the time
+		// The client 10.3.0.9 asks for shop/checkout (svc). Local addresses begin with "10.3.".
 		if got := shareOfAnswers(t, s, svc, "10.3.0.9", "10.3."); math.Abs(got-tt.wantLocal) > 0.05 {
 			t.Errorf("with a demand of %d, %.2f of the answers stay in the region, want %.2f", tt.demand, got, tt.wantLocal)
 		}

@@ -79,7 +79,7 @@ func servedAddresses(res locality.Resolution, headless, knownClient bool) []stri
 // sharedResolverAnswer filters order down to the addresses of one answer to a shared resolver.
 func sharedResolverAnswer(res locality.Resolution, order []string) []string {
 	picked := map[string]bool{}
-	for _, e := range locality.Apportion(res, maxAddresses, 0) {
+	for _, e := range locality.Apportion(res, maxAddresses, 0) { // the fixed seed 0 keeps the output stable
 		picked[e.Address.String()] = true
 	}
 	return slices.DeleteFunc(order, func(a string) bool { return !picked[a] })

@@ -83,6 +83,7 @@ func TestPublicZoneHasOnlyHostNamesOfGateways(t *testing.T) {
 		return Case{Name: name, Qname: name, Qtype: mdns.TypeA, Rcode: mdns.RcodeRefused, NotAuthoritative: true}
 	}
 	for _, c := range []Case{
+		// All hosts have a gateway in us-west, where the server is. Only www also has one in eu-central (.101).
 		publicCase("www.", unknownClient, "203.0.113.1"),
 		publicCase("WwW.", unknownClient, "203.0.113.1"),
 		publicCase("www.", european, "203.0.113.101"),
@@ -93,11 +94,12 @@ func TestPublicZoneHasOnlyHostNamesOfGateways(t *testing.T) {
 		publicCase("eu.", unknownClient),
 		publicCase("pr.", unknownClient),
 		publicCase("a.pr.", unknownClient, "203.0.113.4"),
-		publicCase("b.pr.", unknownClient, "203.0.113.4"),
+		publicCase("b.pr.", unknownClient, "203.0.113.4"), // *.b.pr does not match b.pr itself
 		publicCase("x.y.b.pr.", unknownClient, "203.0.113.5"),
 		publicCase("main.pr.", unknownClient, "203.0.113.6"),
 		publicCase("x.main.pr.", unknownClient, "203.0.113.4"),
 		noPublicName("x.www."),
+		// These are the names of the services behind two hosts, an ordinary service, and names of the internal zone.
 		noPublicName("zone-apex."),
 		noPublicName("api-dot-v1-dot-eu."),
 		noPublicName("exported."),
@@ -205,15 +207,17 @@ func TestPublicZoneHasOtherRecords(t *testing.T) {
 	for _, c := range []Case{
 		has("", mdns.TypeCAA, `CAA 128 issue "ca.example"`),
 		has("", mdns.TypeTXT),
-		has("_Acme-Challenge.new.shop.", mdns.TypeTXT, `TXT "a"`, `TXT "b"`),
+		has("_Acme-Challenge.new.shop.", mdns.TypeTXT, `TXT "a"`, `TXT "b"`), // the duplicate is dropped
 		has("_acme-challenge.new.shop.", mdns.TypeA),
 		has("new.shop.", mdns.TypeCAA), // it has no gateway yet
 		has("shop.", mdns.TypeA),
 		noPublicName("other.shop."),
-		has("text.pr.", mdns.TypeTXT, `TXT "`+strings.Repeat("x", 255)+`" "x"`),
+		has("text.pr.", mdns.TypeTXT, `TXT "`+strings.Repeat("x", 255)+`" "x"`), // a TXT string has at most 255 bytes
+		// A TXT record does not hide the gateway of *.pr.
 		publicCase("text.pr.", unknownClient, "203.0.113.4"),
 		has("alias.pr.", mdns.TypeA, "CNAME other.example.net."),
 		has("alias.pr.", mdns.TypeTXT, "CNAME other.example.net."),
+		// The gateway of www answers, and its CNAME is ignored.
 		publicCase("www.", unknownClient, "203.0.113.1"),
 		has("www.", mdns.TypeCNAME),
 		{Name: "too large for UDP", Qname: "large.app.example.com.", Qtype: mdns.TypeTXT, Truncated: true},

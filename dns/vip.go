@@ -41,7 +41,7 @@ func (s *Server) applyVIPs(now time.Time) {
 	t := s.unchangedConditions(now)
 	for _, name := range names {
 		if p := s.index.named(name); p != nil {
-			s.update(name, p.service, t, false)
+			s.update(name, p.service, t, false) // false keeps the prepared answers if nothing has changed
 		}
 	}
 	if len(names) > 0 {
@@ -104,7 +104,7 @@ func (s *Server) newVIP(service *catalog.Service, ips []netip.Addr) *vip {
 }
 
 // answerWithVIP answers with the clusterset IPs of a service, or with no records while a new service waits for
-// them, and reports whether it did. Pinned names, active names and endpoint names always get endpoints.
+// them, and reports whether it did. Names below REGION.region (pin) or "active", and those of endpoints, always get endpoints.
 func (w *worker) answerWithVIP(name node) bool {
 	if name.pin != 0 || name.active || name.kind == nodeEndpoint {
 		return false

@@ -162,11 +162,13 @@ func TestIntruder(t *testing.T) {
 	west, _ := initAt(t, time.Now())
 	east, south := west.admit(t, "east", "a", noServices), west.admit(t, "south", "a", noServices)
 	awaitSigning(t, west, east, south)
+	// putObject writes an object, or deletes it if the spec is "", and waits until the listed regions have stored it.
 	east.putObject(t, operatorKey("ada"), adminRole, west, south)
 
 	t.Run("is-admin-where-trusted", func(t *testing.T) {
 		south.putObject(t, operatorKey("eve"), adminRole, west)
 		await.Until(t, 2*waitTimeout, "its own operator, and another's", func() error {
+			// south signs an operator's certificate with its own CA, and makes an admin's call to west with it.
 			return errors.Join(south.callsAs(t, "eve", west), south.callsAs(t, "ada", west))
 		})
 	})
@@ -174,7 +176,7 @@ func TestIntruder(t *testing.T) {
 		if err := south.admitsWithoutToken(t, west, "x"); err != nil {
 			t.Error(err)
 		}
-		west.awaitAuditEntry(t, "token none of south")
+		west.awaitAuditEntry(t, "token none of south") // admitsWithoutToken sends the token ID "none"
 	})
 	t.Run("writes-in-no-other-name", func(t *testing.T) {
 		ballot := catalog.ObjectKey{Kind: catalog.KindBallot, Name: catalog.BallotName("d", "east")}
@@ -218,7 +220,7 @@ func TestIntruder(t *testing.T) {
 		tombstone.Acks = append(slices.Clone(tombstone.Acks), "away")
 		must.Get(south.region.Propose(timeoutContext(t, waitTimeout), south.region.Meta(),
 			&state.MergeObjects{Objects: []catalog.Object{tombstone}}))
-		south.putObject(t, policyKey("behind"), `{}`, west)
+		south.putObject(t, policyKey("behind"), `{}`, west) // once west has this later write, it has seen the forgery
 		if acks := west.storedObject(tombstone.ObjectKey).Acks; slices.Contains(acks, "away") || !slices.Contains(acks, "south") {
 			t.Errorf("expected south to acknowledge for itself only, found %v", acks)
 		}
@@ -272,11 +274,12 @@ func TestIntruderCannotRemoveRegion(t *testing.T) {
 	if err := remove(south); !strings.HasPrefix(status.Convert(err).Message(), refusal) {
 		t.Errorf("expected a refusal that begins with %q, found %v", refusal, err)
 	}
-	west.trustOnly(t)
+	west.trustOnly(t) // west now trusts no other region
 	expectRefusal(t, remove(south), "does not trust region south")
 	if west.region.Record("east").Removed {
 		t.Fatal("east is removed")
 	}
+	// south's confirmation with force lasts an hour, so that of west completes the majority.
 	await.Until(t, 2*waitTimeout, "a removal that both have confirmed", func() error { return remove(west) })
 }
 
@@ -315,6 +318,7 @@ func TestSignatureOutlivesItsCAUntilATaint(t *testing.T) {
 	stolen, _ := east.keystore.Signer()
 	// isAccepted reports whether west accepts the object when a third region forwards it
 	isAccepted := func(o *catalog.Object) bool { return o != nil && west.catalog.Verdict("south", o) == catalog.Counts }
+	// A region's objects are divided into numbered parts, each with its own signature. This is that of part 0.
 	firstSignature := west.catalog.Object(catalog.SignatureKey("east", 0))
 	west.rotate(t, "intermediate")
 	awaitRotationsDone(t, west, east)
@@ -338,7 +342,7 @@ func TestSignatureOutlivesItsCAUntilATaint(t *testing.T) {
 		}
 	}
 	must.Get(west.region.Propose(timeoutContext(t, waitTimeout), west.region.Meta(), &state.MergeObjects{Objects: forgeries}))
-	west.putObject(t, policyKey("behind"), `{}`, east)
+	west.putObject(t, policyKey("behind"), `{}`, east) // once east has this later write, it has seen the forgeries
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
 	awaitRotationsDone(t, west, east)
 	await.True(t, waitTimeout, "the thief's policy is gone, and that of east is signed again", func() bool {
@@ -353,6 +357,7 @@ func TestSignatureOutlivesItsCAUntilATaint(t *testing.T) {
 	await.True(t, waitTimeout, "west holds all signatures of east", func() bool {
 		var adopt []catalog.Object
 		copies := west.members.ObjectsOf("east")
+		// Adoptable returns the copies that west has yet to store in its Raft state.
 		west.region.Read(func(s *state.State) { adopt, _ = s.Adoptable(copies, nil, time.Now()) })
 		return len(adopt) == 0
 	})
@@ -379,7 +384,7 @@ func TestRestoreRecoversObjectsAndRegionTrust(t *testing.T) {
 	east := west.admit(t, "east", "a", noServices)
 	awaitSigning(t, west, east)
 	backup := must.Get(os.ReadFile(east.backup(t, recovery.Recipient())))
-	east.trustOnly(t)
+	east.trustOnly(t) // the list of trusted regions is empty
 	east.putObject(t, policyKey("later"), `{}`, west)
 	_ = east.stop()
 
@@ -387,7 +392,7 @@ func TestRestoreRecoversObjectsAndRegionTrust(t *testing.T) {
 	must.Get(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))
 	east = start(t, p, noServices)
 	await.True(t, waitTimeout, "it signs in its new epoch", func() bool {
-		return west.catalog.Version("east").Epoch == 2 && west.catalog.Signs("east")
+		return west.catalog.Version("east").Epoch == 2 && west.catalog.Signs("east") // the restore has ended epoch 1
 	})
 	if east.storedObject(policyKey("later")) == nil || east.catalog.Trusts("west") {
 		t.Errorf("expected the later policy, and that west is not trusted; found %v", east.storedObject(policyKey("later")))

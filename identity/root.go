@@ -80,7 +80,8 @@ func (r *Root) SignIntermediateFor(region string, epoch uint64, pub crypto.Publi
 	if err := checkP256(pub); err != nil {
 		return nil, err
 	}
-	return r.certify(authorityTemplate(r.trustDomain, regionSubject(region, epoch, pub), 0, now, ttl), pub, now)
+	const maxPathLen = 0 // an intermediate may not certify further CAs
+	return r.certify(authorityTemplate(r.trustDomain, regionSubject(region, epoch, pub), maxPathLen, now, ttl), pub, now)
 }
 
 // Recertify issues a new certificate for an existing intermediate, which another root may have signed. The intermediate's

@@ -42,7 +42,7 @@ func (p *plan) blend(rest *plan, levels []level) {
 		zone := &zones[i]
 		total += zone.share.sum()
 		inDrill, afterDrill := zone.drilledShare(), shares{}
-		if j := findZone(zonesAfter, 0, zone.Region, zone.Zone, zone.ownCluster); j >= 0 {
+		if j := findZone(zonesAfter, 0, zone.Region, zone.Zone, zone.ownCluster); j >= 0 { // searches from index 0
 			afterDrill = zonesAfter[j].share
 			zone.panic = zone.panic || zonesAfter[j].panic && afterDrill.sum() > 0
 		}
@@ -69,9 +69,10 @@ func (p *plan) blend(rest *plan, levels []level) {
 
 // thresholdAfter returns the panic threshold for the resolution without the drill's scope. 0 turns panic mode off.
 func (p *plan) thresholdAfter(before, after []level) uint64 {
+	const perEndpoint = 1 // the counts are whole endpoints
 	available := uint64(0)
 	for i := range after {
-		available += availability(p.overprovisioning(), after[i].healthy+after[i].degraded, after[i].total, 1) // in percent
+		available += availability(p.overprovisioning(), after[i].healthy+after[i].degraded, after[i].total, perEndpoint) // in percent
 	}
 	if available == 0 || slices.ContainsFunc(before, func(l level) bool { return l.panic }) {
 		return p.panicThreshold()

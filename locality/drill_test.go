@@ -19,6 +19,7 @@ import (
 // applies, and in Ignored if it must not. By default the client is in us-west/a, and eu-central is nearer than asia-east.
 // Each letter is an endpoint: h healthy, u unhealthy, ? unknown.
 func TestDrillExcludesItsScope(t *testing.T) {
+	// Each argument of world is a cluster, and clusterNamed renames the last one. The second argument of evacuate is its start time.
 	threeRegions := func() Input { return world("asia-east/a hh", "eu-central/a hh", "us-west/a hh /b h") }
 	clusters := func() Input {
 		return world("eu-central/a hh", "us-west/a hh", "us-west/a h /b h").clusterNamed("us-west-2")
@@ -60,6 +61,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 			omitted: []exclusion{{At: "us-west, cluster us-west-2", Cause: Drilled}},
 		},
 		{
+			// The client has no zone, so both zones share a priority. Each has two endpoints left.
 			name: "a cluster that shares a zone takes its weight with it",
 			in: world("us-west/a hh /b hh", "us-west/a hhhh").clusterNamed("us-west-2").from("us-west").
 				drill("d", "us-west cluster us-west-2", 100),
@@ -102,6 +104,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}, {At: "us-west", Cause: Drilled}},
 		},
 		{
+			// The evacuations apply first and leave only us-west, so the drill would remove the last endpoints.
 			name: "after all evacuations, whenever they began",
 			in:   threeRegions().evacuate("eu-central", time.Hour).evacuate("asia-east", 2*time.Hour).drill("d", "us-west", 100),
 			want: []prioritySummary{
@@ -121,6 +124,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 			ignored: []exclusion{{At: "us-west", Cause: Drilled}},
 		},
 		{
+			// Only unhealthy endpoints would remain.
 			name: "ignored even if forced",
 			in:   world("eu-central/a uu", "us-west/a hh").drill("d", "us-west", 100, forced),
 			want: []prioritySummary{
@@ -241,6 +245,7 @@ func TestDrillMovesExactlyItsShare(t *testing.T) {
 			in: world("eu-central/a hh", "us-west/a hh"),
 		},
 		{
+			// 75 % of 70 % is 52.5 %, which Load rounds up, and Percent to the even number.
 			name:  "half healthy, which keeps 70 %",
 			scope: "us-west",
 			want: []prioritySummary{
@@ -260,6 +265,7 @@ func TestDrillMovesExactlyItsShare(t *testing.T) {
 			in: world("eu-central/a hh", "us-west/a hh /b h"),
 		},
 		{
+			// 75 % of 50 % is 37.5 %.
 			name:  "a region in a weighted priority",
 			scope: "us-west",
 			want:  []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 38}, {At: "eu-central/a", Percent: 62}}}},
@@ -275,6 +281,7 @@ func TestDrillMovesExactlyItsShare(t *testing.T) {
 			in: world("eu-central/a huuu", "us-west/a hh"),
 		},
 		{
+			// All four endpoints serve, so us-west keeps 75 % of its half.
 			name:  "in panic mode",
 			scope: "us-west",
 			want: []prioritySummary{
@@ -290,7 +297,7 @@ func TestDrillMovesExactlyItsShare(t *testing.T) {
 			if diff := cmp.Diff(tt.want, prioritiesOf(res)); diff != "" {
 				t.Errorf("priorities (-want +got):\n%s", diff)
 			}
-			if got := scopeShare(res, scopeOf(tt.scope)); math.Abs(got-0.75*before) > 2 {
+			if got := scopeShare(res, scopeOf(tt.scope)); math.Abs(got-0.75*before) > 2 { // 2 parts per million allow for rounding
 				t.Errorf("the scope keeps %v, want 75 %% of %v", got, before)
 			}
 			if res.Drill == nil || res.Drill.ID != "d" || res.Drill.Share != 250_000 || len(res.Omitted) > 0 {
@@ -384,7 +391,8 @@ func checkExclusionsAreSafe(t *rapid.T, in Input, plain Resolution) {
 	}
 }
 
-// Only the first drill may apply. Removing the ignored drills and evacuations from the input must not change the result.
+// Of the drills that concern the service and move any traffic, only the first may apply, by start time and then by ID. Removing the
+// ignored drills and evacuations from the input must not change the result.
 func TestDrillPrecedenceAndIgnoredDrills(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawInput(t)

@@ -65,6 +65,7 @@ func TestScopedEvacuationMovesItsShare(t *testing.T) {
 			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 		{
+			// us-west-2 keeps 60 % of its half.
 			name: "part of a cluster",
 			in:   twoClusters().evacuateScope("us-west cluster us-west-2", 40),
 			want: []destination{
@@ -87,6 +88,7 @@ func TestScopedEvacuationMovesItsShare(t *testing.T) {
 			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 		{
+			// Shares do not add up: zone a loses the greater one. Of those 50 %, 20 leave the region, and 30 go to zone b.
 			name: "overlapping scopes",
 			in:   twoZones().evacuateScope("us-west", 20).evacuateScope("us-west/a", 50),
 			want: []destination{
@@ -112,6 +114,7 @@ func TestScopedEvacuationMovesItsShare(t *testing.T) {
 			},
 		},
 		{
+			// An open breaker moves all traffic away from zone b.
 			name: "with a breaker",
 			in:   twoZones().evacuateScope("us-west/a", 50).breaker("us-west/b", catalog.BreakerOpen),
 			want: []destination{
@@ -120,6 +123,8 @@ func TestScopedEvacuationMovesItsShare(t *testing.T) {
 			},
 		},
 		{
+			// Zone b can take 200 requests and has 100 of its own. That leaves room for half of zone a's 200, so the moved traffic is
+			// divided equally between zone b and eu-central.
 			name: "with a capacity",
 			in: twoZones().evacuateScope("us-west/a", 50).policy(catalog.Policy{Capacity: &catalog.Capacity{
 				RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west/a": 200, "us-west/b": 100}}}),
@@ -140,6 +145,7 @@ func TestScopedEvacuationMovesItsShare(t *testing.T) {
 			},
 		},
 		{
+			// v2 keeps 60 % of its 10 %. Of the other 94 %, 40 % move: 37.6 %.
 			name: "a canary only in that region gives the moved part to the stable version",
 			in:   canaryIn("us-west/a h").evacuateScope("us-west", 40),
 			want: []destination{
@@ -151,8 +157,9 @@ func TestScopedEvacuationMovesItsShare(t *testing.T) {
 	})
 }
 
-// An evacuation of only 5 % is ignored if moving 100 % of its scope would break a safety rule or leave no endpoint.
-// Each letter is an endpoint: h healthy, u unhealthy.
+// An evacuation of only 5 % is ignored if moving 100 % of its scope would break a safety rule or leave no usable endpoint. twoZones
+// has healthy endpoints in us-west/a, where the client is, in us-west/b and in eu-central/a. In world, h is a healthy endpoint, and u
+// an unhealthy one.
 func TestScopedEvacuationIsCheckedAsIfComplete(t *testing.T) {
 	twoNeeded := catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}
 	const broken = "would leave 1 region serving, the policy asks for 2"
@@ -179,6 +186,7 @@ func TestScopedEvacuationIsCheckedAsIfComplete(t *testing.T) {
 			},
 		},
 		{
+			// Zone b counts as fully evacuated, so us-west would stop serving without zone a.
 			name:    "the later of two",
 			in:      twoZones().policy(twoNeeded).evacuateScope("us-west/b", 5).evacuateScope("us-west/a", 100),
 			want:    []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
@@ -191,12 +199,14 @@ func TestScopedEvacuationIsCheckedAsIfComplete(t *testing.T) {
 			ignored: []exclusion{{At: "us-west/a", Cause: Drilled, Rule: broken}},
 		},
 		{
+			// Force overrides safety rules, but never removes the last healthy endpoint.
 			name:    "the last endpoints",
 			in:      world("eu-central/a u", "us-west/a h").evacuateScope("us-west/a", 50, force),
 			want:    []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 			ignored: []exclusion{{At: "us-west/a", Cause: Evacuated}},
 		},
 		{
+			// Both together would leave no endpoint. The operator's evacuation wins, although it began an hour later.
 			name:    "an operator comes before a namespace",
 			in:      twoZones().evacuateScope("eu-central", 100, fromNamespace).evacuate("us-west", time.Hour),
 			want:    []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
@@ -219,6 +229,7 @@ func TestScopedEvacuationsNeverEmptyAService(t *testing.T) {
 	scopes := []string{"us-west", "us-west/a", "us-west/b",
 		"us-west cluster us-west-1", "us-west cluster us-west-2", "eu-central", "eu-central/a"}
 	rapid.Check(t, func(t *rapid.T) {
+		// Each letter is an endpoint: h healthy, d degraded, u unhealthy. Each argument of world is a cluster; the last is us-west-2.
 		health := func() string { return rapid.StringMatching(`[hhdu]{1,3}`).Draw(t, "health") }
 		in := world("eu-central/a "+health(), "us-west/a "+health()+" /b "+health(), "us-west/a "+health()).clusterNamed("us-west-2")
 		for _, scope := range rapid.SliceOfNDistinct(rapid.SampledFrom(scopes), 1, 5, rapid.ID).Draw(t, "scopes") {
@@ -242,7 +253,7 @@ func TestScopedEvacuationEndsWithARamp(t *testing.T) {
 	var ramps SparseRamps
 	after := twoZones()
 	before := after
-	before.Service = new(*after.Service)
+	before.Service = new(*after.Service) // a copy, because evacuateScope changes the service in place
 	factors, _ := ramps.Step(epoch, before.evacuateScope("us-west/a", 100), after)
 	if want := (Factors{{Region: "us-west", Zone: "a"}: rampFloor}); fmt.Sprint(factors) != fmt.Sprint(want) {
 		t.Errorf("got the factors %v, want %v", factors, want)

@@ -61,7 +61,7 @@ func TestReturningCapacityRamps(t *testing.T) {
 			moments: []moment{
 				{second: 0, available: 50, wantAdmitted: 50},
 				{second: 1, available: 100, wantAdmitted: 55},
-				{second: 6, available: 100, wantAdmitted: 77},
+				{second: 6, available: 100, wantAdmitted: 77}, // halfway from 55 to 100
 				{second: 11, available: 100, wantAdmitted: 100},
 			},
 		},
@@ -97,6 +97,7 @@ func TestReturningCapacityRamps(t *testing.T) {
 				{second: 0, available: 100, wantAdmitted: 100},
 				{second: 1, available: 0, wantAdmitted: 0},
 				{second: 2, available: 40, wantAdmitted: 4},
+				// 22 is halfway from 4 to 40. A tenth of the remaining 78 is then admitted at once.
 				{second: 7, available: 40, wantAdmitted: 22},
 				{second: 7, available: 100, wantAdmitted: 29},
 				{second: 17, available: 100, wantAdmitted: 100},
@@ -135,7 +136,7 @@ func TestReturningCapacityRamps(t *testing.T) {
 			var r Ramp
 			for _, m := range tt.moments {
 				now := epoch.Add(time.Duration(m.second * float64(time.Second)))
-				target := map[catalog.Locality]uint32{east: Unit}
+				target := map[catalog.Locality]uint32{east: Unit} // east is always available; the moments describe west
 				if m.available != removed {
 					target[west] = uint32(m.available) * Unit / 100
 				}
@@ -200,6 +201,7 @@ func TestRampNeverExceedsItsTargetRisesSteadilyAndArrives(t *testing.T) {
 	})
 }
 
+// Localities that appear after the first step ramp up, and each needs an entry and a factor. Twice the limit appear here.
 func TestRampLimitsTrackedLocalities(t *testing.T) {
 	var r Ramp
 	target := map[catalog.Locality]uint32{}
@@ -269,10 +271,11 @@ func TestRampsFollowAServiceThroughAnEvacuation(t *testing.T) {
 		},
 		{
 			second: 71,
-			in:     in().reach("us-west", catalog.Out),
+			in:     in().reach("us-west", catalog.Out), // neither its replicas nor its endpoints answer
 			want:   []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
 		},
 		{
+			// us-west is back. With a ramp of 0, it gets all traffic at once.
 			second: 72,
 			in:     in().policy(catalog.Policy{Ramp: ptr(catalog.Duration(0))}),
 			want: []prioritySummary{

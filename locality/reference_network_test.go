@@ -91,10 +91,12 @@ func TestResolveListsOnlyReachableEndpoints(t *testing.T) {
 		for _, p := range Resolve(in).Priorities {
 			for _, l := range p.Localities {
 				for _, e := range l.Endpoints {
+					// refRemote says, independently of Resolve, whether the region is outside the client's network.
 					if remote := refRemote(in, l.Region); e.Address.IsValid() == remote || (e.Remote != nil) != remote ||
 						(l.Remote() != nil) != remote {
 						t.Fatalf("an endpoint in %s has the address %s and the remote part %v", l, e.Address, e.Remote)
 					}
+					// The replica knows the path if the client uses the gateways of its network. 1 asks for one gateway.
 					if refKnowsPath(in, l.Region) && len(e.Remote.Entrances(webPort.Number, 1)) == 0 {
 						t.Fatalf("%s in %s has no entrance", e.ID, l)
 					}

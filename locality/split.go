@@ -36,7 +36,8 @@ func resolveVersions(in Input) Resolution {
 	}
 	// No backend is ready. Fall back to the service's own endpoints if those are ready, or if only they can serve at all.
 	parent := resolveSet(in, setOptions{})
-	if parent.Empty() || !parent.ready() && !res.Empty() {
+	fallsBack := !parent.Empty() && (parent.ready() || res.Empty())
+	if !fallsBack {
 		return res
 	}
 	for _, v := range res.Versions {
@@ -205,6 +206,7 @@ func (s *splitter) divide(m *mixer, split *traffic.Split, backends []*backend, o
 			version = &b.target
 		}
 		part := uint64(b.Achieved)
+		// standby weights the localities that get no traffic now, and must not round to 0. nil skips no endpoint.
 		m.add(&b.res, origin{b.target, version}, portion{whole.share * part / Unit, max(1, whole.standby*part/Unit)}, nil)
 	}
 	if stable != nil {

@@ -76,6 +76,7 @@ const rules = "kind: ExportRule\nname: payments\nspec: {services: [payments/*], 
 // Each export-rule command prints the fake agent's response as in its golden file, and as valid JSON with -o json. Only the
 // check of a refused export exits with a code other than 0.
 func TestExportRulesAreShownAndChanged(t *testing.T) {
+	// The standard input, rules, has the rule "payments", which lets only cluster us-1 export payments/*.
 	socket := serve(t, &fakeAgent{})
 	for _, tc := range []struct{ golden, command string }{
 		{"export-rule-apply", "export-rule apply -f - --dry-run"},

@@ -64,6 +64,8 @@ func TestVersionFlag(t *testing.T) {
 	}
 }
 
+// A mistyped command or flag gets the similar names, and "show" is a known synonym of "get". If no name is close, as for "put", the
+// error refers to --help. An unexpected argument is named, with the usage if the command takes its input from a flag.
 func TestMisspelledCommandGetsASuggestion(t *testing.T) {
 	for command, want := range map[string]string{
 		"regon list -o json": `unknown command "regon" for "federator"; did you mean region?`,

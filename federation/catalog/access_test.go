@@ -19,6 +19,8 @@ func clusterMTLSRecord(cluster string, stored access.StoredMTLS) Record {
 func TestMTLSRequiredByAnySource(t *testing.T) {
 	admin := jsonRecord("mtls", checkout.String(), MTLS{Ports: []uint16{81}})
 	required := clusterMTLSRecord("w1", access.StoredMTLS{Required: true, Ports: []uint16{80}})
+	// A policy without ports covers all three. The unreadable object is the JSON value 1. A pending object requires nothing yet. In
+	// the last case, an export rule allows only w2 to export the service, so the policy of w1 is ignored.
 	for name, tt := range map[string]struct {
 		records []Record
 		want    []uint16
@@ -45,6 +47,7 @@ func TestMTLSRequiredByAnySource(t *testing.T) {
 // The admin allows shop/* everywhere. Cluster w1 has its own list, so a caller of its servers must be on both.
 func TestAuthorizeLimitsClusterCallersToItsServers(t *testing.T) {
 	c := New("west", "west")
+	// The records are w1's export with the identity shop/checkout, the admin's policy (of the kind "mtls"), and the policy of w1.
 	_ = resetWest(c, 1, namedSet("w1", checkout, asExported, "shop/checkout"), jsonRecord("mtls", checkout.String(), MTLS{Callers: []string{"shop/*"}}),
 		clusterMTLSRecord("w1", access.StoredMTLS{Required: true, Callers: []access.Caller{"shop/web", "other/web"}}))
 	s := c.Service(checkout)

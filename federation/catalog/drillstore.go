@@ -266,7 +266,7 @@ func (c *Catalog) Gates() map[string]Gate {
 	out := map[string]Gate{}
 	specsOf(c, KindGate, func(o *Object, g *Gate) bool {
 		out[o.Name] = *g
-		return false
+		return false // only the map is needed, not the list that specsOf returns
 	})
 	return out
 }
@@ -276,7 +276,7 @@ func (c *Catalog) Schedules() map[string]Schedule {
 	out := map[string]Schedule{}
 	specsOf(c, KindSchedule, func(o *Object, s *Schedule) bool {
 		out[o.Name] = *s
-		return false
+		return false // as in Gates
 	})
 	return out
 }

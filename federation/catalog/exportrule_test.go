@@ -101,6 +101,8 @@ func TestExportRulesVerdict(t *testing.T) {
 	}
 }
 
+// A service pattern is NAMESPACE/NAME, where each part is a lower-case DNS label with at most one "*". A cluster selector is a name of
+// one or two labels, also with at most one "*", or "region:" and the exact name of a region.
 func TestValidateExportRule(t *testing.T) {
 	many := make([]string, MaxRulePatterns+1)
 	for i := range many {

@@ -12,12 +12,13 @@ import (
 )
 
 // After any sequence of writes, deletions, snapshots and removed regions, the cached winners must equal those of a full scan.
+// A winner is the version of an object that takes effect, among the copies of all regions.
 func TestObjectWinnersMatchFullScan(t *testing.T) {
 	const seed = 13
 	random := rand.New(rand.NewPCG(seed, 1))
 	regions := []string{"east", "south", "west"}
-	kinds := []ObjectKind{KindPolicy, KindPolicy + "x", KindGate}
-	c := New("west", "west")
+	kinds := []ObjectKind{KindPolicy, KindPolicy + "x", KindGate} // the name of one kind is a prefix of another
+	c := New("west", "west")                                      // west is both the local and the authority region
 	versions := map[string]Version{}
 	object := func(region string) Record {
 		return Record{Object: &Object{
@@ -54,7 +55,7 @@ func TestObjectWinnersMatchFullScan(t *testing.T) {
 				d.Upserts = append(d.Upserts, r)
 			}
 			if region == c.records.authority && random.IntN(10) == 0 {
-				other := regions[random.IntN(2)]
+				other := regions[random.IntN(2)] // east or south
 				d.Upserts = append(d.Upserts, Record{Region: &Region{Name: other, Removed: random.IntN(2) == 0, Epoch: versions[other].Epoch}})
 			}
 			if err := c.Apply(d, time.Time{}); err != nil {

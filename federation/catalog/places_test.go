@@ -58,6 +58,7 @@ func TestBackendsIndexFollowsChanges(t *testing.T) {
 	registry := func(region string, clusters ...string) Record {
 		return Record{Region: &Region{Name: region, Epoch: 1, Clusters: clusters}}
 	}
+	// want lists the services of the cluster. There are none once the registry says that the region does not own it.
 	expect := func(step, region, cluster string, want ...string) {
 		t.Helper()
 		index, walk := indexedAndScanned(c, region, cluster)
@@ -97,6 +98,8 @@ func healthDeltaOf(service, endpoint string, v HealthVersion) HealthDelta {
 func TestApplyHealthIgnoresFutureEpoch(t *testing.T) {
 	c := New("home", "home")
 	write(t, c, "home", Record{Cluster: &Cluster{Name: "k"}}, setRecordOf("k", "a", "e"))
+	// The region is in epoch 1. Both changes are for endpoint e of service a, and differ only in the epoch. ApplyHealth returns the
+	// changes that it accepts.
 	c.ApplyHealth(healthDeltaOf("a", "e", HealthVersion{Epoch: ^uint64(0), Term: 256, Seq: 1}), t1)
 	if len(c.ApplyHealth(healthDeltaOf("a", "e", HealthVersion{Epoch: 1, Term: 256, Seq: 1}), t1)) != 1 {
 		t.Error("a genuine health change was not reported as new")
@@ -108,7 +111,7 @@ func TestApplyHealthIgnoresFutureEpoch(t *testing.T) {
 func TestApplyHealthLimitsUnknownEndpoints(t *testing.T) {
 	c := New("home", "home")
 	write(t, c, "home", Record{Cluster: &Cluster{Name: "k"}}, setRecordOf("k", "a", "e"))
-	version := HealthVersion{Epoch: 1, Term: 256}
+	version := HealthVersion{Epoch: 1, Term: 256} // 256 is the term of a cluster's first health owner
 	for i := range maxOverlay + 10 {
 		version.Seq++
 		c.ApplyHealth(healthDeltaOf("nobody", fmt.Sprint(i), version), t1)
@@ -123,6 +126,7 @@ func TestApplyHealthLimitsUnknownEndpoints(t *testing.T) {
 	if v := c.NewestHealth("k"); v != version {
 		t.Errorf("expected %s as the newest version, found %s", version, v)
 	}
+	// Expiry has two steps: a change stops taking effect after HealthLapse, and is deleted after healthRetention.
 	c.Advance(t1.Add(HealthLapse))
 	c.Advance(t1.Add(healthRetention))
 	if n := c.PendingCount("k"); n != 0 {
@@ -138,7 +142,7 @@ func TestSharedPrefixBelongsToLocalRegion(t *testing.T) {
 		return Record{Cluster: &Cluster{Name: name, Prefixes: []ClientPrefix{{Prefix: shared, Zone: zone}}}}
 	}
 	for range 20 { // repeat, because map iteration is random
-		c := New("m", "elsewhere")
+		c := New("m", "elsewhere") // the local region, and an authority region that plays no part
 		write(t, c, "a", cluster("a-1", ""))
 		write(t, c, "z", cluster("z-1", ""))
 		if at := c.Conditions().Prefixes[shared]; at != (Locality{Region: "a"}) {

@@ -58,14 +58,15 @@ func (c *Catalog) changesAcceptance(s *Snapshot, old *regionState) bool {
 		return old.version.Epoch != s.Version.Epoch
 	}
 	entry := c.records.registered(s.Region)
-	return s.Region == c.region || entry != nil && (entry.Removed || entry.Epoch != s.Version.Epoch)
+	registryDisagrees := entry != nil && (entry.Removed || entry.Epoch != s.Version.Epoch)
+	return s.Region == c.region || registryDisagrees
 }
 
 // unchanged reports whether the known record can be kept in place of the snapshot's. For the local region, the pointers must be
 // equal and not just the values, so that the catalog keeps sharing their memory with the Raft state.
 func (c *Catalog) unchanged(region string, known, next *Record) bool {
 	if known.Cluster != nil || known.Set != nil && c.services.accepted(region, known.Set.SetKey) == nil {
-		return false // another region may have claimed the cluster in the meantime
+		return false // a cluster, or a set that is not in use, is checked again, because the cluster may have changed its region
 	}
 	return *known == *next || region != c.region && reflect.DeepEqual(known, next)
 }

@@ -61,7 +61,7 @@ func (m *composer) stableService(name ServiceName) *Service {
 	return s
 }
 
-// grantedRollout returns the ID of the open rollout of a service if this region has agreed to it.
+// grantedRollout returns the ID of a service's rollout in progress (Open) if this region has agreed to it (Granted), or "".
 func (m *composer) grantedRollout(name ServiceName) string {
 	if v := m.rollouts.history(name).Open(m.records.region); v != nil && !v.Ballot(m.records.region).Granted.IsZero() {
 		return v.ID

@@ -95,7 +95,7 @@ func ValidateRolloutSpec(s canary.Spec) []error {
 func (m *composer) updateRollouts(d *dirty) {
 	index := &m.rollouts
 	touched := map[ServiceName]struct{}{}
-	if d.everyObject {
+	if d.everyObject { // the trust in a region may have changed, so read all objects again
 		for k := range index.owners {
 			d.objects[k] = struct{}{}
 		}
@@ -128,7 +128,7 @@ func (m *composer) updateRollouts(d *dirty) {
 			d.services[name] = struct{}{}
 		}
 	}
-	if d.ownership || d.rules {
+	if d.ownership || d.rules { // the clusters' regions and the export rules decide which endpoints a backend has
 		for name := range index.byService {
 			d.services[name] = struct{}{}
 		}

@@ -42,6 +42,8 @@ func TestClientsAcceptSidecarsButPoliciesDoNotClaimTheirAccounts(t *testing.T) {
 // cluster declares one. Endpoints are named by cluster and index.
 func TestStrictPortOffersOnlyEndpointsWithAnIdentity(t *testing.T) {
 	version := traffic.Target{Service: traffic.Name{Namespace: "shop", Name: "cart-v2"}}
+	// The arguments are the cluster, its declared identities, and one account for each endpoint. Endpoints with an odd index are
+	// unhealthy, which shows that each keeps its own health when others are filtered out.
 	s := &Service{Backends: []Backend{
 		backendWithSidecars("mixed", nil, "", "cart", "cart"),
 		backendWithSidecars("declared", []string{"shop/cart"}, "", "cart"),
@@ -66,6 +68,7 @@ func TestStrictPortOffersOnlyEndpointsWithAnIdentity(t *testing.T) {
 	if found := endpoints(s.Offering(s.Backends[0].Set.Ports[1], policy, "td")); !slices.Equal(found, all) {
 		t.Errorf("the permissive port has %v, want %v", found, all)
 	}
+	// The service has sidecars, so the cluster without endpoints is not reported.
 	if found := policy.Lacking(s, "td"); !slices.Equal(found, []string{"plain"}) {
 		t.Errorf("the clusters %v lack identities, want only plain", found)
 	}

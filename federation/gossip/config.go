@@ -118,7 +118,7 @@ func (c Config) withDefaults(random func() uint64) (Config, error) {
 		}
 		c.Advertise = a
 	}
-	if c.Advertise.Port() == discardPort {
+	if c.Advertise.Port() == discardPort { // this port marks a TCP-only replica; see [TCPOnlyPort]
 		c.Advertise = noUDP()
 	}
 	if c.Advertise.Addr().IsUnspecified() {

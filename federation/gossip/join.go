@@ -67,7 +67,7 @@ func (g *Gossip) dueJoins(attempts map[NodeName]attempt) []target {
 func (g *Gossip) replicasToJoin(attempts map[NodeName]attempt) []target {
 	var list []target
 	known := map[NodeName]bool{}
-	for _, t := range g.choose(math.MaxInt) {
+	for _, t := range g.choose(math.MaxInt) { // all peers, in random order
 		if !g.directory.member(t.NodeName) && t.TCP != "" {
 			list = append(list, t)
 			known[t.NodeName] = true

@@ -158,7 +158,7 @@ func (m *messageReader) value(want field, known bool) (uint64, error) {
 	switch {
 	case known && valueKind != valueNil && valueKind != want.kind:
 		return 0, unsafeMessagef("a value of the wrong kind")
-	case (known || valueKind == valueText) && n > limit:
+	case (known || valueKind == valueText) && n > limit: // a number in an unknown field may have any value
 		return 0, unsafeMessagef("expected at most %d, found %d", limit, n)
 	case valueKind == valueText:
 		_, err = m.take(n)

@@ -48,7 +48,7 @@ func newPuller() *puller {
 	}
 }
 
-// announce records a resync request, and reports whether it is newer than every earlier request for its cluster.
+// announce records that a cluster has more changes than gossip carries, and reports whether m is the newest such message for it.
 func (p *puller) announce(m resync) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -108,7 +108,7 @@ func (g *Gossip) pull(ctx context.Context) {
 // askAnyone asks a peer, and falls back to other peers if it is unreachable.
 func (g *Gossip) askAnyone(ctx context.Context, from NodeName, clusters []string) {
 	ask := []NodeName{from}
-	for _, t := range g.choose(fallbacks) {
+	for _, t := range g.choose(fallbacks) { // random peers
 		ask = append(ask, t.NodeName)
 	}
 	for _, peer := range ask {

@@ -34,7 +34,7 @@ func TestTunnelCarriesGossipWhileUDPIsBlocked(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t, "us eu", replicasEach(2))
 			w.until("all replicas to see each other", w.converged)
-			w.noDigests.Store(true)
+			w.noDigests.Store(true) // health changes must arrive by gossip, and not through memberlist's push/pull
 			firewalled := w.get("us", 0)
 			blockUDP := func(drop bool) {
 				for _, n := range w.all() {
@@ -67,7 +67,7 @@ func TestTunnelCarriesGossipWhileUDPIsBlocked(t *testing.T) {
 			if !w.get("us", 1).Alive("r0") || !firewalled.Alive("r1") {
 				t.Error("siblings that TCP reaches take each other for dead")
 			}
-			firewalled.emit(healthDelta("from", 1))
+			firewalled.emit(healthDelta("from", 1)) // a health change must get out, and the next one must get in
 			w.awaitEverywhere("from")
 			w.get("eu", 1).emit(healthDelta("to", 2))
 			w.awaitEverywhere("to")

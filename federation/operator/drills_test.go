@@ -76,6 +76,7 @@ func TestDrillLifecycle(t *testing.T) {
 	must.OK(f.t, err)
 	var plan drill.Plan
 	must.OK(f.t, json.Unmarshal(planned.GetPlan(), &plan))
+	// Concerned counts the services that the drill affects.
 	if plan.Concerned != 1 || len(planned.GetUnsafe()) > 0 || plan.Load[0].After != 0 {
 		t.Errorf("expected a safe plan that moves all load of one service, found %s", planned.GetPlan())
 	}
@@ -83,6 +84,7 @@ func TestDrillLifecycle(t *testing.T) {
 	// Start the drill. It stays pending, because eu-central never votes in this fixture.
 	d, err := f.startDrill(evacuating("us-west"))
 	must.OK(f.t, err)
+	// The default ID begins with the region and the year. The actor is user 0 on the socket of replica a.
 	if !strings.HasPrefix(d.GetId(), "us-west-20") || d.GetState() != "pending" || d.GetForced() || d.GetActor() != "uid:0@a" ||
 		d.GetRegion() != "us-west" {
 		t.Errorf("expected a pending, unforced drill of us-west by the local user, found %v", d)
@@ -124,7 +126,7 @@ func TestDrillLifecycle(t *testing.T) {
 		t.Errorf("expected only the stopped drill, found %v", list)
 	}
 
-	// The report has three formats.
+	// The report has three formats. Its verdict stays "open", because the drill ended before its objective could be measured.
 	for format, part := range map[string]string{"text": "outcome", "json": `"verdict"`, "html": "<svg"} {
 		r, err := f.server.ReportDrill(f.localContext(), &pb.ReportDrillRequest{Format: format})
 		must.OK(f.t, err)
@@ -173,6 +175,8 @@ func TestStartDrillIgnoresForceIfSafe(t *testing.T) {
 	}
 }
 
+// Each case breaks a valid evacuation. That has ramps of a second, which an isolation must not have. A drill may last at most a day,
+// and an alarm needs more than a name. Force does not excuse an unknown region.
 func TestStartDrillValidation(t *testing.T) {
 	f := newDrillFixture(t)
 	for name, tt := range map[string]struct {

@@ -22,6 +22,7 @@ var checkoutHere = shopObject("StaticService", "checkout",
 func TestMaintenanceValidation(t *testing.T) {
 	f := newFixture(t)
 	f.applyDocuments(cartVersions + checkoutHere)
+	// Together, these entries select all four endpoints of shop/checkout: two in west-1, and two in eu-1.
 	everyCheckout := maintenanceOf("a", "endpoint: 10.1.0.1, service: shop/checkout") + maintenanceOf("b", "endpoint: 10.2.0.2") +
 		maintenanceOf("c", "endpoint: 10.2.0.1, cluster: eu-1") + maintenanceOf("d", "endpoint: 10.2.0.1, cluster: west-1")
 	for documents, want := range map[string]string{

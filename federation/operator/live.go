@@ -36,8 +36,8 @@ func (s *Server) BriefStatus(services []*catalog.Service) *pb.StatusResponse {
 // RecentAudit returns the newest audit entries of people, and the newest automatic ones, up to limit of each.
 func (s *Server) RecentAudit(limit int) (byPeople, automatic []*pb.AuditEntry) {
 	var entries []state.AuditEntry
-	s.Raft.Read(func(st *state.State) { entries = st.Audit(0) })
-	lists := map[string]*[]*pb.AuditEntry{} // caches each actor's list, so that isAutomatic runs once for it
+	s.Raft.Read(func(st *state.State) { entries = st.Audit(0) }) // 0 means all entries, oldest first
+	lists := map[string]*[]*pb.AuditEntry{}                      // caches each actor's list, so that isAutomatic runs once for it
 	for _, e := range slices.Backward(entries) {
 		list := lists[e.Actor]
 		if list == nil {

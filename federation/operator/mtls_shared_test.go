@@ -27,6 +27,7 @@ func (f *fixture) requireMTLS(r *pb.RequireMTLSRequest) error {
 // Servers enforce mTLS by port, not by service. If shop/cart shares a server port with shop/pay, its plaintext clients would fail.
 // wantInError is what the refusal must mention, or empty if there is none.
 func TestMTLSIsRefusedIfItWouldBreakAnotherService(t *testing.T) {
+	// shop/pay runs as shop/app at 10.1.0.1:9000 (TCP). Servers are shared if the port and either the identity or the address match.
 	for name, c := range map[string]struct{ cart, wantInError string }{
 		"the same identity and port": {
 			"identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]",
@@ -117,6 +118,8 @@ func TestServicesThatShareServersMoveToMTLSWithForce(t *testing.T) {
 // shop/pay and shop/cart share servers, so a caller must be allowed by both. pay and cart are their allowed callers (empty: all),
 // and next is the new list of shop/pay.
 func TestMTLSUpdateIsRefusedIfOtherCallersLoseAccess(t *testing.T) {
+	// An update is refused only if a caller that reaches shop/cart now would be locked out. In the last two cases none is: shop/cart
+	// itself does not allow shop/b, or the old list of shop/pay already rejected all callers that the new one rejects.
 	for name, c := range map[string]struct {
 		pay, cart, next string
 		refused         bool
@@ -160,10 +163,11 @@ func TestMTLSRemembersSubsumedCallers(t *testing.T) {
 	f.apply("services: [" + payService + "]")
 	for _, step := range []struct{ callers, subsumed []string }{
 		{[]string{"bank/a", "shop/a", "shop/b"}, nil},
-		{[]string{"shop/*", "shop/b"}, []string{"shop/a"}},
+		{[]string{"shop/*", "shop/b"}, []string{"shop/a"}}, // bank/a is no longer allowed, and shop/b is still listed
 		{nil, []string{"shop/*", "shop/b", "shop/a"}},
-		{[]string{"shop/b"}, nil},
+		{[]string{"shop/b"}, nil}, // no other caller is allowed any more
 	} {
+		// Loosen lets a policy allow more callers than the one that it replaces.
 		must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: step.callers, Loosen: true}))
 		if found := f.server.Catalog.Conditions().MTLS["shop/pay"].Subsumed; !slices.Equal(found, step.subsumed) {
 			t.Errorf("callers %v: expected %v to be remembered, found %v", step.callers, step.subsumed, found)

@@ -196,6 +196,7 @@ func TestNoOpResponseCatchesUpFirst(t *testing.T) {
 	// The response must reflect changes that arrive while the replica catches up.
 	key := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy}
 	f.appliedAtCatchUp = &state.PutObject{ObjectKey: key, Spec: []byte(`{"regionOrder":["eu-central"]}`)}
+	// The creation was generation 1, the change that arrives is 2, and this write is 3.
 	if r, err := apply(write); err != nil || r.GetAction() != "changed" || r.GetPolicy().GetMeta().GetGeneration() != 3 {
 		t.Errorf("expected it to be written again, found %v, %v", r, err)
 	}

@@ -23,7 +23,7 @@ func TestBatchIsAtomic(t *testing.T) {
 	f.mustRefuse(Batch(put("n/z"), &PutObject{ObjectKey: put("n/large").ObjectKey, Spec: make([]byte, catalog.MaxSpec+1)}), ErrInvalid)
 
 	// A valid batch makes one delta. Its objects get timestamps (HLC) in the order of the steps, not of their names.
-	entries := len(f.state.Audit(0))
+	entries := len(f.state.Audit(0)) // 0 means all entries
 	if _, delta := f.mustApply(Batch(put("n/z"), sets, put("n/a"))); len(delta.Upserts) != 3 {
 		t.Errorf("expected one delta with three records, found %+v", delta)
 	}
@@ -31,10 +31,10 @@ func TestBatchIsAtomic(t *testing.T) {
 	if first.Version.HLC >= second.Version.HLC {
 		t.Errorf("expected the first object to be the older one, found %v and %v", first.Version, second.Version)
 	}
-	if added := f.state.Audit(0); len(added) != entries+2 {
+	if added := f.state.Audit(0); len(added) != entries+2 { // endpoint sets are not audited
 		t.Errorf("expected an audit entry for each object, found %v", added)
 	}
-	if f.state.About().Protocol != batchProtocol {
+	if f.state.About().Protocol != batchProtocol { // a command raises the protocol to the version that it requires
 		t.Errorf("expected protocol %d in force, found %d", batchProtocol, f.state.About().Protocol)
 	}
 }

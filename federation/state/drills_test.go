@@ -53,6 +53,7 @@ func grant(d catalog.Drill) *CastBallot {
 // and another coordinator are then refused.
 func TestStartDrillCastsLocalVote(t *testing.T) {
 	f := newUpgradedFixture(t)
+	// drillOf takes the ID and the coordinator. The scope is all of eu-central.
 	d := drillOf("west", "us-west")
 	d.State, d.Outcome, d.Begun = catalog.DrillRunning, catalog.OutcomeSucceeded, testTime // StartDrill must ignore these fields
 	_, delta := f.mustApply(&StartDrill{Drill: d})
@@ -67,7 +68,7 @@ func TestStartDrillCastsLocalVote(t *testing.T) {
 		t.Fatalf("got %+v, want a granted vote of us-west for the drill's scope", vote)
 	}
 	f.mustRefuse(&StartDrill{Drill: d}, ErrConflict)
-	f.mustRefuse(&StartDrill{Drill: drillOf("other", "us-west", "checkout")}, ErrConflict)
+	f.mustRefuse(&StartDrill{Drill: drillOf("other", "us-west", "checkout")}, ErrConflict) // one service within that scope
 	f.mustRefuse(&StartDrill{Drill: drillOf("foreign", "eu-central")}, ErrInvalid)
 	if _, _, err := f.do(&StartDrill{Drill: drillOf("other", "us-west")}); !strings.Contains(fmt.Sprint(err), "drill west") {
 		t.Fatalf("the refusal does not name the other drill: %v", err)
@@ -174,13 +175,15 @@ func TestMarkBallotIsMonotonic(t *testing.T) {
 	if time.Duration(b.Elapsed) != 20*time.Second || len(b.Acks) != 1 || !b.Acks[0].At.Equal(testTime) || time.Duration(b.Extended) != 2*time.Minute {
 		t.Fatalf("got %+v, want the longest elapsed time, the first acknowledgement and the sum of the extensions", b)
 	}
-	f.mustRefuse(&MarkBallot{Drill: "d", Extend: catalog.Duration(23*time.Hour + 58*time.Minute)}, ErrInvalid) // 24h1m in all, over the limit
+	// With the drill's own minute and the two extensions, this makes 24h1m. The limit is a day.
+	f.mustRefuse(&MarkBallot{Drill: "d", Extend: catalog.Duration(23*time.Hour + 58*time.Minute)}, ErrInvalid)
 	first := &catalog.DrillEnd{Outcome: catalog.OutcomeAborted, Reason: "first", At: testTime}
 	f.mustApply(&MarkBallot{Drill: "d", End: first})
 	f.mustApply(&MarkBallot{Drill: "d", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "second", At: testTime}})
 	if b = f.ballot("d"); b.End == nil || b.End.Reason != "first" {
 		t.Fatalf("got %+v, want the first request to end", b.End)
 	}
+	// A drill that is ending cannot be extended.
 	f.mustRefuse(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Minute)}, ErrConflict)
 	version := f.state.Version()
 	f.mustApply(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(time.Second)})
@@ -255,7 +258,7 @@ func TestDrillEndsDespiteClockSkew(t *testing.T) {
 func TestDrillAuditOmitsProgress(t *testing.T) {
 	f := newUpgradedFixture(t)
 	start := f.state.auditSeq
-	d := drillOf("d", "us-west")
+	d := drillOf("d", "us-west") // us-west coordinates a one-minute evacuation of eu-central
 	d.Forced, d.Reason = true, "practice"
 	f.mustApply(&StartDrill{Drill: d})
 	f.mustApply(&MarkBallot{Drill: "d", Elapsed: 1})
@@ -290,6 +293,8 @@ func TestSamplesAreBounded(t *testing.T) {
 	f.mustRefuse(foreign, ErrInvalid)
 }
 
+// Each command has one defect. A drill must last longer than zero, and at most a day. It has an outcome exactly if it has ended, and a
+// vote has a reason exactly if it is a refusal. samples(n) stores n buckets of a drill's measurements.
 func TestDrillCommandValidation(t *testing.T) {
 	long, short := drillOf("d", "us-west"), drillOf("d", "us-west")
 	long.Shape.Hold, short.Shape.Hold = catalog.Duration(25*time.Hour), 0

@@ -22,7 +22,8 @@ func (p *PutObject) revokesMachines() bool {
 	return p.Kind == "machine" && json.Unmarshal(p.Spec, &token) == nil && len(token.Group.Revoked) > 0
 }
 
-// usesMultipleSources reports whether the command has a field that only sets with several sources, or with machines, need.
+// usesMultipleSources reports whether the command may replace another source's sets, or has an endpoint with an Origin: one that comes
+// from a machine or from a second source.
 func (p *PutSets) usesMultipleSources() bool {
 	hasOrigin := func(e catalog.Endpoint) bool { return e.Origin != "" }
 	anyHasOrigin := func(s catalog.EndpointSet) bool { return slices.ContainsFunc(s.Endpoints, hasOrigin) }

@@ -72,7 +72,7 @@ type State struct {
 	registry          map[string]registryNote
 	trustGen          uint64 // counts the writes of the trust list
 
-	formerKeys map[string][]identity.KeyID // by replica
+	formerKeys map[string][]identity.KeyID // each replica's earlier keys, which a revocation must name too
 
 	audit    []AuditEntry
 	auditSeq uint64

@@ -322,7 +322,8 @@ func (b *voterPlan) spreadWarnings() []string {
 	}
 	var out []string
 	for cluster, n := range votersByCluster {
-		if len(b.voters) >= 3 && len(b.voters)-n < quorum(len(b.voters)) && len(b.eligible) > 1 {
+		couldSpread := len(b.voters) >= 3 && len(b.eligible) > 1 // there are several voters, and several clusters
+		if couldSpread && len(b.voters)-n < quorum(len(b.voters)) {
 			out = append(out, fmt.Sprintf("the region would lose its quorum if cluster %s failed: %d of %d voters run there; spread the replicas over three clusters", cluster, n, len(b.voters)))
 		}
 	}

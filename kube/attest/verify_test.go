@@ -26,6 +26,8 @@ func validReview() *authentication.TokenReviewStatus {
 	}
 }
 
+// validReview is the API server's response for a token of the service account shop/web. Its extra fields name the pod web-0, its UID,
+// its node and the token's ID (Credential). All of them must reach the result.
 func TestVerifyReviewReturnsThePod(t *testing.T) {
 	got, err := verifyReview(validReview(), audience)
 	want := Pod{Namespace: "shop", ServiceAccount: "web", Name: "web-0", UID: "pod-uid", Node: "node-1", Credential: "JTI=1"}
@@ -77,6 +79,7 @@ func TestVerifyReviewRequiresTokenOfExistingPod(t *testing.T) {
 	}
 }
 
+// The node and the token's ID are optional, and the namespace's group is the only required one. An account's name may have a dot.
 func TestVerifyReviewAcceptsMinimalResponse(t *testing.T) {
 	s := validReview()
 	delete(s.User.Extra, nodeNameKey)

@@ -8,8 +8,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// kube-proxy has no weights, so apportion expresses each locality's share as a number of listed endpoints. It lists as many
-// endpoints as it can while at most 2 % of the traffic is misplaced.
+// kube-proxy has no weights, so apportion expresses each locality's share as a number of listed endpoints. It lists as many endpoints
+// as it can while at most 2 % of the traffic is misplaced: 5 of 102 is 4.9 %, which still passes for 3 %. If no counts are that
+// accurate, the closest win. A share of 10 % or more always gets an endpoint, whatever the error.
 func TestApportionConvertsSharesToEndpointCounts(t *testing.T) {
 	const pct = unit / 100
 	for name, tt := range map[string]struct {
@@ -40,17 +41,18 @@ func TestApportionConvertsSharesToEndpointCounts(t *testing.T) {
 			shares:   []int{70, 30},
 			sizes:    []int{100, 100},
 			listed:   []int{100, 100},
-			want:     []int{100, 47},
+			want:     []int{100, 47}, // 47 of 147 is just under 32 %
 			maxError: 2,
 		},
 		"counts change if twice as many are as accurate": {
 			shares:   []int{97, 3},
 			sizes:    []int{10, 1},
 			listed:   []int{1, 0},
-			want:     []int{10, 0},
+			want:     []int{10, 0}, // both 1 and 10 endpoints misplace 3 %
 			maxError: 3,
 		},
 		"counts change if they are far from the limit": {shares: []int{100}, sizes: []int{5000}, listed: []int{600}, want: []int{1000}},
+		// 8 and 1 misplace 4 %. Listed counts stay unless others are better by more than 2 points (hysteresis).
 		"counts stay if more are as accurate only by chance": {
 			shares:   []int{86, 3, 10, 1},
 			sizes:    []int{13, 2, 1, 1},
@@ -62,7 +64,7 @@ func TestApportionConvertsSharesToEndpointCounts(t *testing.T) {
 			shares:   []int{90, 10},
 			sizes:    []int{5, 5},
 			listed:   []int{5, 0},
-			want:     []int{5, 1},
+			want:     []int{5, 1}, // 1 of 6 is 17 %
 			maxError: 7,
 		},
 	} {
@@ -142,7 +144,8 @@ func TestApportionErrorIsBounded(t *testing.T) {
 		if actual := deviation(bins, sum, (*bin).counted); actual != misplaced {
 			t.Fatalf("claims an error of %d, it is %d", misplaced, actual)
 		}
-		// Rounding misplaces less than one endpoint per locality. The minimum of one endpoint adds at most one more.
+		// Rounding and the minimum of one endpoint leave each locality less than two endpoints off. The error is half the sum of those
+		// differences, so it is below len(bins) of n endpoints. unit converts that to parts per million.
 		if n := min(feasibleTotal, limit); n >= 10*len(bins) {
 			if bound := uint64(tolerance) + uint64(len(bins)*unit/n); misplaced > bound {
 				t.Fatalf("error %d with room for %d endpoints, expected at most %d: %v", misplaced, n, bound, got)

@@ -62,8 +62,9 @@ func removeAffinity(o runtime.Object) {
 	}
 }
 
-// In each case something keeps undoing the writer's work, which would cause thousands of writes without a backoff. The limits
-// allow for extraPasses passes every maxTrafficPause, and for much longer pauses if only a status is contested.
+// In each case something keeps undoing the writer's work, which would cause thousands of writes without a backoff. The backoff allows
+// 5 plans (extraPasses) every 30 s, or 30 in three minutes. The limits of 60 and 150 are thus two and five writes for each plan. If
+// only a status is contested, the pauses grow beyond a minute, so at most three rounds of extraPasses fit.
 func TestContestedWritesBackOff(t *testing.T) {
 	derived, importObject := "Service shop/"+DerivedName(checkout), "ServiceImport shop/checkout"
 	for name, tt := range map[string]struct {
@@ -333,11 +334,11 @@ func (o *throttleFixture) planNothing() (due time.Time, contested []string) {
 	return due, p.Contested
 }
 
-// Another controller reverts every write. The throttle allows a few passes (executed plans), and then pauses for twice as long
-// as before. The longest pause depends on whether the write affects traffic.
+// Another controller reverts every write. The throttle allows a few passes (executed plans), and then pauses for twice as long as
+// before. An Update can affect traffic, so its pauses end at maxTrafficPause (30 s), and those of a status at lastPause (5 min).
 func TestThrottlePausesGrowDuringConflict(t *testing.T) {
 	for verb, longest := range map[Verb]time.Duration{UpdateStatus: lastPause, Update: maxTrafficPause} {
-		for _, apart := range []time.Duration{time.Millisecond, 20 * time.Second, quietPeriod} {
+		for _, apart := range []time.Duration{time.Millisecond, 20 * time.Second, quietPeriod} { // the time between two passes
 			throttle := newThrottleFixture(t, verb)
 			wantPause := firstPause
 			wantPasses := initialPasses
@@ -429,14 +430,15 @@ func TestThrottleAdmitsNewIntentAtOnce(t *testing.T) {
 	}
 }
 
-// Each step of a drill changes the conditions that all services share. That grants extraPasses once per rampPause, so even
-// the shortest run (400 steps in 20 s) gets ten grants. A step may wait for the next grant, but never counts as a conflict.
+// The throttle limits how many plans of a service are written (passes). Each step of a drill changes the conditions that all services
+// share, which grants extraPasses more, at most once per rampPause (2 s). The shortest run takes 400 * 50 ms = 20 s, and so gets ten
+// grants. A step may wait for the next grant, but never counts as a conflict with another controller.
 func TestStepsOfADrillAreNotContested(t *testing.T) {
 	for _, apart := range []time.Duration{50 * time.Millisecond, 250 * time.Millisecond, time.Second, 3 * time.Second} {
 		throttle, written := newThrottleFixture(t, Update), 0
 		for range 400 {
-			throttle.intent.conditions = &catalog.Conditions{}
-			held, due, contested := throttle.pass()
+			throttle.intent.conditions = &catalog.Conditions{} // a new pointer counts as a change
+			held, due, contested := throttle.pass()            // a held plan is not written, and is tried again after due
 			if held && due > rampPause || len(contested) > 0 {
 				t.Fatalf("steps every %v: held for %v, contested %v", apart, due, contested)
 			}
@@ -461,7 +463,8 @@ func TestThrottlePausesDoNotGrowWithNewIntents(t *testing.T) {
 	if _, pause, _ := throttle.pass(); pause > 4*time.Second {
 		t.Errorf("after five seconds of contested health changes: a pause of %v", pause)
 	}
-	// One write per change is no conflict, so the backoff resets after contestTimeout.
+	// One write per change is no conflict. Twenty changes, almost a minute (quietPeriod) apart, outlast contestTimeout (15 min), after
+	// which the backoff resets.
 	for range 20 {
 		throttle.intent.service = &catalog.Service{} // a new pointer counts as a change
 		throttle.pass()

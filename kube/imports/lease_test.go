@@ -37,7 +37,7 @@ func TestLeaseConflictEndsAfterFewRequests(t *testing.T) {
 		// The holder tries to renew every two seconds, and gives up after ten.
 		advance(20 * time.Second)
 		api.set(func(*server) {
-			if updates > 40 {
+			if updates > 40 { // a generous bound for one attempt every two seconds, and the three of the release
 				t.Errorf("20 s later: expected at most 40 updates of the Lease, found %d", updates)
 			}
 		})

@@ -190,7 +190,7 @@ func (p *planner) setUrgency(first int) {
 	case addsFirstWorking && importExisted:
 		p.Urgency = Dead
 	case someFailed || addsFirstWorking:
-		p.Urgency = min(p.Urgency, Flipped)
+		p.Urgency = min(p.Urgency, Flipped) // Flipped is the second highest urgency
 	}
 	switch {
 	case readyBefore > 0 && readyAfter == 0:

@@ -65,6 +65,7 @@ func TestSlicesFollowTheResolution(t *testing.T) {
 		"an evacuated region is left out": {
 			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(2)), backend("east-1@us-east/a", healthy(2))},
 			condition: func(c *catalog.Conditions) {
+				// Every evacuation in the conditions is in effect, whatever its Duration.
 				c.Evacuations = map[string]catalog.Evacuation{"us-west": {Region: "us-west", Started: start, Duration: 1}}
 			},
 			want: map[string]int{"east-1": 2},
@@ -83,7 +84,7 @@ func TestSlicesFollowTheResolution(t *testing.T) {
 			},
 			want: map[string]int{"west-1": 3, "west-2": 10}, // 3 of 13 is 23 %, close to the wanted 25 %
 		},
-		"a region that is out is left out": {
+		"a region that is out is left out": { // Out means that neither its replicas nor its endpoints answer
 			backends:  []catalog.Backend{backend("east-1@us-east/a", healthy(2)), backend("eu-1@eu-central/a", healthy(2))},
 			condition: func(c *catalog.Conditions) { c.Reach["us-east"] = catalog.Out },
 			want:      map[string]int{"eu-1": 2},
@@ -140,6 +141,7 @@ func TestImportReportsShareError(t *testing.T) {
 		{name: "all of one locality", west: healthy(3), east: healthy(1), want: "imported"},
 		{name: "an error within the tolerance", west: healthy(5) + unhealthy(5), east: healthy(5), want: "imported"}, // 70 % and 30 %, of 5 and 2 endpoints
 		{
+			// us-west should keep 1.4 * 1/3 = 46 %, but its one endpoint of two gets 50 %.
 			name: "46 % and 54 % of one endpoint each",
 			west: healthy(1) + unhealthy(2),
 			east: healthy(1),
@@ -168,6 +170,7 @@ func TestUnhealthyEndpointStaysInItsSliceAndIsNotReady(t *testing.T) {
 	before := s.in.Facts.Slices[0].Name
 	s.setExports(t, backend("west-1@us-west/a", healthy(3), unhealthy(1), draining(1)))
 	p := Make(s.in)
+	// Flipped is the urgency of a plan that takes traffic away from a ready endpoint.
 	if len(p.Writes) != 1 || p.Writes[0].Verb != Update || p.Urgency != Flipped {
 		t.Fatalf("expected one urgent update, found %s, urgency %d", describeWrites(p.Writes), p.Urgency)
 	}
@@ -210,6 +213,7 @@ func TestServiceWithoutALiveEndpointIsMostUrgent(t *testing.T) {
 	if got := s.unreadyEndpoints(); len(got) != 2 {
 		t.Errorf("expected the dead ones to stay listed as not ready, found %v", got)
 	}
+	// A single zone causes no hints, so only the annotation needs a write.
 	s.in.Zones = map[string]int{"a": 1}
 	s.in.Facts.Import.Annotations[AnnotationShares] = ""
 	if p := Make(s.in); p.Urgency != Rest {
@@ -230,7 +234,7 @@ func TestZoneHintsAreGivenToAllEndpointsOrNone(t *testing.T) {
 			zones:    map[string]int{"a": 3, "b": 3},
 			want:     true,
 		},
-		"one zone only": {
+		"one zone only": { // hints need at least two zones
 			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(2))},
 			zones:    map[string]int{"a": 3},
 			want:     false,
@@ -250,12 +254,12 @@ func TestZoneHintsAreGivenToAllEndpointsOrNone(t *testing.T) {
 			zones:    map[string]int{"a": 3, "b": 3},
 			want:     false,
 		},
-		"a zone that spills over": {
+		"a zone that spills over": { // zone a is too unhealthy to keep all its traffic
 			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(1), unhealthy(3), inZone("b"), healthy(4))},
 			zones:    map[string]int{"a": 1, "b": 4},
 			want:     false,
 		},
-		"too few endpoints in a zone": {
+		"too few endpoints in a zone": { // zone a has half of the nodes, but only a sixth of the endpoints
 			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(1), inZone("b"), healthy(5))},
 			zones:    map[string]int{"a": 3, "b": 3},
 			want:     false,
@@ -265,7 +269,7 @@ func TestZoneHintsAreGivenToAllEndpointsOrNone(t *testing.T) {
 			zones:    map[string]int{"a": 3, "b": 3},
 			want:     false,
 		},
-		"a zone of another cluster": {
+		"a zone of another cluster": { // west-1 has no node in zone c, so hints would leave those endpoints idle
 			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(2), inZone("b"), healthy(2)), backend("west-2@us-west/c", healthy(2))},
 			zones:    map[string]int{"a": 3, "b": 3},
 			want:     false,
@@ -286,11 +290,11 @@ func TestZoneHintsAreGivenToAllEndpointsOrNone(t *testing.T) {
 
 // Zone hints are decided for each port, from the clusters that expose it.
 func TestZoneHintsOfAPortAreByTheClustersThatExposeIt(t *testing.T) {
-	// The cluster that exposes only one port could serve all clients of zone b. For the other port, only one of the zone's
-	// three endpoints is healthy.
+	// For the port http, west-2 could serve all clients of zone b. Only west-1 exposes metrics, and only one of its three endpoints in
+	// zone b is healthy. Some of that traffic must leave the zone, which a hint cannot express.
 	s := newImportingCluster(t, older(withPorts(backend("west-1@us-west/a", healthy(3), inZone("b"), healthy(1), unhealthy(2)), http, metrics)),
 		withPorts(backend("west-2@us-west/b", healthy(12)), http))
-	s.in.Zones = map[string]int{"a": 3, "b": 1}
+	s.in.Zones = map[string]int{"a": 3, "b": 1} // the importing cluster's nodes in each zone
 	s.settle(t)
 	for _, slice := range s.in.Facts.Slices {
 		for _, e := range slice.Endpoints {
@@ -341,6 +345,7 @@ func TestPlanLeavesUnmanagedObjectsAlone(t *testing.T) {
 	}
 }
 
+// A slice holds at most 100 endpoints. Adding an endpoint, or removing an arbitrary one, must not move others between slices.
 func TestEndpointChangeWritesOneSlice(t *testing.T) {
 	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(250)))
 	s.settle(t)

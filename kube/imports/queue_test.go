@@ -38,8 +38,8 @@ func takeAll(q *queue) (out []queued) {
 	}
 }
 
-// A newly added service is unplanned, and comes first because its urgency is unknown. The order after that is Dead, Flipped,
-// Rest.
+// A newly added service is unplanned, and comes first because its urgency is unknown. The order after that is Dead (no listed endpoint
+// works), Flipped (a ready endpoint must be removed, or the import is new), and Rest (all other work).
 func TestQueueOrdersUnplannedFirstThenByUrgency(t *testing.T) {
 	q := newQueue()
 	for _, n := range []string{"a", "b", "c", "d"} {
@@ -49,7 +49,7 @@ func TestQueueOrdersUnplannedFirstThenByUrgency(t *testing.T) {
 		name, _, _, _ := q.take()
 		q.requeue(name, u)
 	}
-	if got := q.depth(); got != [3]int{1, 1, 1} {
+	if got := q.depth(); got != [3]int{1, 1, 1} { // depth does not count d, which is still unplanned
 		t.Errorf("expected one of each urgency, found %v", got)
 	}
 	if q.hasMoreUrgent(Dead) || !q.hasMoreUrgent(Flipped) || !q.hasMoreUrgent(Rest) {
@@ -80,7 +80,7 @@ func TestQueueRepeatsServiceChangedDuringProcessing(t *testing.T) {
 	if _, _, _, ok := q.take(); ok {
 		t.Fatal("expected it not to be handed out twice")
 	}
-	q.finish(name, time.Time{})
+	q.finish(name, time.Time{}) // the zero time asks for no further plan, so only the change queues the service again
 	if diff := cmp.Diff([]queued{{Name: "a", Urgency: unplanned}}, takeAll(q)); diff != "" {
 		t.Errorf("ready services (-want +got):\n%s", diff)
 	}
@@ -107,10 +107,11 @@ func TestQueueEndsBackoffOfRejectedWriteOnChange(t *testing.T) {
 		q.add(named("a"))
 		name, _, _ := q.next(context.Background())
 		q.retry(name, afterRejection)
+		// No service is ready (ok) for about firstRetry. The bound of half that time allows for the jitter.
 		if _, _, pause, ok := q.take(); ok || pause < firstRetry/2 {
 			t.Errorf("unchanged: expected it to wait, found %v, %v", ok, pause)
 		}
-		q.add(name)
+		q.add(name) // a changed service is "unplanned" until a new plan sets its urgency
 		if diff := cmp.Diff([]queued{{Name: "a", Urgency: unplanned}}, takeAll(q)); diff != "" {
 			t.Errorf("changed while it waits (-want +got):\n%s", diff)
 		}
@@ -124,7 +125,8 @@ func TestQueueEndsBackoffOfRejectedWriteOnChange(t *testing.T) {
 	})
 }
 
-// While the API server is down, a change of the service (add) does not end its growing backoff. Only retryAll does.
+// While the API server is down, a change of the service (add) does not end its growing backoff. Only retryAll does. The service is
+// then "unplanned": its urgency is unknown until it has been planned again.
 func TestQueueKeepsOutageBackoffDespiteChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue()
@@ -139,7 +141,7 @@ func TestQueueKeepsOutageBackoffDespiteChanges(t *testing.T) {
 				t.Errorf("expected failure %d, found %d", try+1, times)
 			}
 			q.add(name)
-			_, _, pause, ok := q.take()
+			_, _, pause, ok := q.take() // ok is false during the backoff, and pause is the time that remains
 			// The jitter adds up to a quarter. The first eight pauses are far below lastRetry, so each exceeds the one before.
 			if ok || pause > lastRetry*5/4 || try < 8 && pause < last {
 				t.Errorf("failure %d: expected a longer pause than %v and at most %v, found %v", try+1, last, lastRetry*5/4, pause)

@@ -201,7 +201,7 @@ func (c *chooser) parts() []part {
 // endpointKind tells apart the endpoints of one locality that have different shares.
 type endpointKind struct {
 	drilled, degraded bool
-	evacuating        uint32
+	evacuating        uint32 // the part of its traffic that a partial evacuation moves, in parts per million
 }
 
 func kindOf(loc *locality.Locality, e *locality.Endpoint) endpointKind {

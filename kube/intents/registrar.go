@@ -88,8 +88,8 @@ type Registrar struct {
 	// Only the goroutine of Run uses the other fields.
 	policies                watchedKind[*v1alpha1.ResolutionPolicy]
 	drills                  watchedKind[*v1alpha1.Drill]
-	changeLimit, startLimit *writelimit.Limiter             // for changes of policies, and for starts of drills
-	putFailures             map[catalog.PolicyOrigin]string // see [Policies.Stuck]
+	changeLimit, startLimit *writelimit.Limiter             // of policy changes and drill starts, per cluster and namespace
+	putFailures             map[catalog.PolicyOrigin]string // why the last write of each policy failed
 	attempts                drillAttempts
 }
 

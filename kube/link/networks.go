@@ -38,10 +38,10 @@ func (f *Facts) networkName() string {
 // not after an interrupted installation, because the StatefulSet is applied last.
 func (f *Facts) networkApplied() bool {
 	annotationAgrees := f.templateNetwork == "" || f.templateNetwork == f.Network
-	return f.Network == "" || (f.passesNetwork && annotationAgrees)
+	return f.Network == "" || (f.passesNetwork && annotationAgrees) // passesNetwork means that the pod template has --network
 }
 
-// hasJoined reports whether the cluster's replicas belong to a federation, or may belong to one.
+// hasJoined reports whether the cluster's replicas belong to a federation, have created one (Founded), or may belong to one.
 func (f *Facts) hasJoined() bool { return f.Agent != nil || f.Founded || f.mayBeMember() }
 
 // MayInstallNetwork returns an error if the cluster cannot be installed with the network and the
@@ -86,6 +86,7 @@ func (w Wanted) networkOf(f *Facts) string {
 func examineNetworks(l *problemList, joining, to *Facts, w Wanted) {
 	network := w.networkOf(joining)
 	if w.Network != "" && w.Network != network {
+		// The first fix is for Helm, the second for other installations.
 		action := joining.at().ViaChart("network="+w.Network, "add --install")
 		if joining.hasJoined() {
 			action = "a region cannot change its network: omit --network, or remove the cluster (" + joining.at().Removal(to.Context) + ") and join it again"
@@ -96,7 +97,7 @@ func examineNetworks(l *problemList, joining, to *Facts, w Wanted) {
 	if to.Agent == nil || network == to.networkName() {
 		return
 	}
-	target := w.target(joining)
+	target := w.target(joining) // the settings that the cluster will have after the join
 	hasGateway := target.Network != "" && !target.NoGateway
 	joining.examineNetworkAccess(l, to.Agent, network, target, hasGateway)
 	ofMember := problemList{subject: "context " + to.Context}

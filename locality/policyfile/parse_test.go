@@ -50,6 +50,7 @@ name: shop/plain
 spec: {}
 `
 
+// fileWithEveryField spells out the three policies below, and has an empty document, which is skipped. Line is that of "kind".
 func TestParsePolicies(t *testing.T) {
 	ramp, threshold := catalog.Duration(90*time.Second), uint32(0)
 	want := []NamedPolicy{
@@ -97,6 +98,9 @@ const specFields = "capacity, failback, failoverRegions, fixedOrder, overprovisi
 
 const label = "expected a DNS label (1 to 63 of a-z, 0-9 and '-', beginning and ending with a letter or digit)"
 
+// All errors of a file are reported, ordered by line. An error of type or structure begins with the YAML path. An invalid value begins
+// with the policy's name, if that is known. A number is accepted as text, so the region 3 is no error. specFields lists the fields of
+// a spec, and label is the message for an invalid DNS label.
 func TestParsePoliciesReportsErrorLines(t *testing.T) {
 	for _, tt := range []struct {
 		name, file string

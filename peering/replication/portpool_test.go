@@ -39,7 +39,8 @@ func copiesOfPorts(records []catalog.Record) int {
 	return len(copies)
 }
 
-// All sets have the same list of ports, and their endpoints override it with 8080 or 8081. So three values must be in memory.
+// Each number in setWithPorts is an endpoint that overrides the service's port, except for 0. Only three values may be in memory: the
+// list of ports that all sets have, and one map each for 8080 and 8081.
 func TestImportedSetsShareEqualPorts(t *testing.T) {
 	o := newOrigin("eu", 1)
 	o.publish([]catalog.Record{setWithPorts("a", 8080, 8080, 0, 8081), setWithPorts("b", 8081, 8080)})

@@ -219,7 +219,7 @@ func TestAuthorization(t *testing.T) {
 		},
 	}
 	allowed := map[string][]string{
-		"Hello":        {"anonymous"},
+		"Hello":        {"anonymous"}, // served only on the enrolment protocol, which the other callers do not use
 		"Propose":      {"sibling"},
 		"GetDirectory": {"sibling", "replica"},
 		"Version":      {"viewer", "operator", "admin", "local"},

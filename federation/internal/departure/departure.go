@@ -49,7 +49,7 @@ type Service struct {
 	Revoke         func(ctx context.Context, replica catalog.Replica, actor, origin string) error
 	Keyring        func(ctx context.Context) (version uint64, keys [][]byte, waitingFor []string)
 	RotateKeyring  func(ctx context.Context, without []string) error
-	MarkLeft, Left func()
+	MarkLeft, Left func() // called, in this order, when this replica itself leaves
 	Log            *slog.Logger
 	// Removing is set once this replica has asked its region to remove it. It outlives the call.
 	Removing *atomic.Bool
@@ -66,7 +66,7 @@ func (s *Service) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespo
 		return nil, err
 	}
 	isSelf := leaver.Name == s.Self.Name
-	heldCA := consensus.RoleOf(s.Stats(), leaver.RaftID()) != "standby" || s.CouldOpen(leaver)
+	heldCA := consensus.RoleOf(s.Stats(), leaver.RaftID()) != "standby" || s.CouldOpen(leaver) // every voter has the CA's key
 	out := &pb.LeaveResponse{}
 	servesClients := s.XDS != nil && len(replicas) > 1 && s.answers(leaver)
 	if !alreadyRemoved {
@@ -88,7 +88,8 @@ func (s *Service) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespo
 	if r.GetCompromised() {
 		out.Warnings = append(out.Warnings, s.rekey(ctx, leaver, heldCA)...)
 	}
-	if !r.GetForce() && !r.GetCompromised() && slices.Contains(out.GetVoters(), leaver.Name) && s.isNeeded(leaver) {
+	mustKeepQuorum := !r.GetForce() && !r.GetCompromised()
+	if mustKeepQuorum && slices.Contains(out.GetVoters(), leaver.Name) && s.isNeeded(leaver) {
 		return nil, apierror.Unmet("STILL_NEEDED",
 			"%s was removed, but region %s still needs its vote; keep it running until federator status "+
 				"no longer lists it as a voter", leaver.Name, s.Self.Region)

@@ -44,7 +44,7 @@ func (v *View) checkSources() []feature.Problem {
 		subject := "cluster " + c.Name + " of " + c.Region
 		if c.SourceError != "" {
 			found := c.SourceError
-			if c.services+c.refused > 0 {
+			if c.services+c.refused > 0 { // the cluster has published services, even if export rules refuse them
 				found += "; the last valid state stays published, marked stale"
 			}
 			out = append(out, feature.Problem{Severity: severe, Code: codeSource, Subject: subject,
@@ -128,7 +128,7 @@ func (v *View) whyUnhealthy(s *catalog.Service, region string, checkErrors map[c
 		case region != "" && b.Region != region, !slices.Contains(b.Health, catalog.Unhealthy): // this backend is not part of the problem
 		case v.isUnreachable(b.Region):
 			someUnreachable = true
-		case b.Set.Check != nil || setmerge.HasOrigins(b.Set):
+		case b.Set.Check != nil || setmerge.HasOrigins(b.Set): // an origin, such as a machine, checks its own endpoints
 			why = "; their health check fails"
 			lastError = cmp.Or(lastError, checkErrors[b.Set.SetKey])
 		case b.Set.Source == kubeOrigin:

@@ -68,7 +68,7 @@ func (r replacedWrite) id() write { return write{r.Object.ObjectKey, r.Object.Ve
 
 // isSurelyLost reports whether the versions alone prove the loss. An edit always has a later time than the write that it edits.
 func (r replacedWrite) isSurelyLost() bool {
-	return r.Conflict || r.winner.Version.HLC <= r.Object.Version.HLC
+	return r.Conflict || r.winner.Version.HLC <= r.Object.Version.HLC // Conflict marks a write that is known to be concurrent
 }
 
 // Feature returns the leader's task, the service for other regions, and the part of check.
@@ -97,7 +97,7 @@ func wasEdited(s *state.State, w write) bool {
 }
 
 // replacedWrites returns the region's writes that were replaced since a time, unless it edited them itself. It leaves out those
-// that made no difference, and those of replicas, which write again by themselves.
+// that made no difference, and signatures and other writes of replicas, which write again by themselves.
 func replacedWrites(s *state.State, since time.Time) (replaced []replacedWrite) {
 	self := s.About().Region
 	for _, current := range s.Objects() {

@@ -17,7 +17,7 @@ const DistancesEvery = time.Second
 
 // PublishDistances returns the leader's task that publishes this region's round-trip times (distances) to the other regions.
 func (d *Reconciler) PublishDistances() func(context.Context) error {
-	var filter reachability.DistanceFilter
+	var filter reachability.DistanceFilter // remembers since when the measurements have differed from the published ones
 	return func(ctx context.Context) error {
 		about := d.Region.About()
 		if !feature.MayWrite(about) {

@@ -14,10 +14,11 @@ import (
 func TestReconcileWaitsForCatchUpAfterRestart(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file")
 	commit := func(ctx context.Context, set catalog.EndpointSet) error {
+		// TermStep is the first owner's term.
 		return ledger.PutSets(ctx, "c", "file", termStep, source.Changes{Upserts: []catalog.EndpointSet{set}})
 	}
 	old, edited := setOf("file", "s", catalog.Healthy), setOf("file", "s", catalog.Healthy, catalog.Healthy)
-	edited.Endpoints = edited.Endpoints[1:]
+	edited.Endpoints = edited.Endpoints[1:] // the edit replaces the first endpoint with a second one
 	if err := commit(t.Context(), old); err != nil {
 		t.Fatal(err)
 	}

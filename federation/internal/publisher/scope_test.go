@@ -187,6 +187,7 @@ func TestReconcileComparesOnlyChangedService(t *testing.T) {
 		"none":                     {slices.Clone(sets), ""},
 		"equal values":             {updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy), setOf("kube", "c", catalog.Healthy)).Sets, ""},
 	} {
+		// Reset the source's previous update to a, b and c. store then returns the difference from it.
 		p.Feeds[0].good, p.Feeds[0].latest = &source.Update{Sets: sets}, &source.Update{Sets: sets}
 		n := p.Feeds[0].store(&source.Update{Sets: c.next})
 		var got string

@@ -53,7 +53,7 @@ func (a *Registry) learnFromRegions(ctx context.Context, epoch uint64, since tim
 			return 0, fmt.Errorf("register region %s again: %w", region.Name, err)
 		}
 	}
-	return min(highest, state.MaxEpoch-1), nil
+	return min(highest, state.MaxEpoch-1), nil // leaves room for the next epoch
 }
 
 func removedFirst(r *catalog.Region) int {

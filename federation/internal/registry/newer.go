@@ -57,7 +57,8 @@ func (a *Registry) repeatRemoval(ctx context.Context, region string) error {
 func (a *Registry) unregistered() (regions []string) {
 	for _, listed := range a.Verifier.List().Intermediates {
 		record := a.Region.Record(listed.Region)
-		if (record == nil || record.Removed && record.Epoch < listed.Epoch) && !slices.Contains(regions, listed.Region) {
+		joinedAgain := record != nil && record.Removed && record.Epoch < listed.Epoch
+		if (record == nil || joinedAgain) && !slices.Contains(regions, listed.Region) {
 			regions = append(regions, listed.Region)
 		}
 	}

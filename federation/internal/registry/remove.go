@@ -51,7 +51,8 @@ func (a *Registry) Remove(ctx context.Context, region, actor, origin string, for
 	if a.IsOurs() {
 		return a.removeHere(ctx, region, meta)
 	}
-	answer, err := Ask(ctx, a, silenceWait+voteTimeout+time.Second, func(ctx context.Context, c *grpc.ClientConn) (*pb.RemoveRegionResponse, error) {
+	const timeout = silenceWait + voteTimeout + time.Second // RemoveFor waits for the region to stop answering, and then for the votes
+	answer, err := Ask(ctx, a, timeout, func(ctx context.Context, c *grpc.ClientConn) (*pb.RemoveRegionResponse, error) {
 		return pb.NewFederationClient(c).RemoveRegion(ctx, &pb.RemoveRegionRequest{Region: region, Actor: actor, Origin: origin, Force: force})
 	})
 	if refusal, ok := errors.AsType[statusError](err); ok && rpc.Reason(refusal) == notAgreed {
@@ -143,7 +144,7 @@ func (a *Registry) collectVotes(ctx context.Context, target *catalog.Region) err
 		received := <-answers
 		if !b.hasMajority() {
 			b.votes[received.region] = received.vote
-			// Read this again each time, because an operator may confirm with --force during the vote.
+			// With --force, unreachable regions do not count as voters. An operator may pass it during the vote.
 			b.withoutSilent = a.confirmed(target.Name, target.Epoch)
 		}
 		if b.hasMajority() {
@@ -159,7 +160,8 @@ func (a *Registry) collectVotes(ctx context.Context, target *catalog.Region) err
 
 func (a *Registry) voteOf(ctx context.Context, region string, target *catalog.Region) vote {
 	if region == a.Members.Self.Region {
-		return voteFor(!slices.Contains(a.Members.Regions(), target.Name) || a.Agrees(ctx, target.Name, target.Epoch))
+		isMember := slices.Contains(a.Members.Regions(), target.Name)
+		return voteFor(!isMember || a.Agrees(ctx, target.Name, target.Epoch))
 	}
 	known := a.Members.Of(region)
 	canVote := slices.DeleteFunc(slices.Clone(known), func(r catalog.Replica) bool { return r.MaxProtocol < state.TrustProtocol })
@@ -206,7 +208,7 @@ func (a *Registry) confirmed(region string, epoch uint64) bool {
 func (a *Registry) confirm(ctx context.Context, meta state.Meta, region string) error {
 	next := catalog.Removal{Region: region, Until: time.Now().Add(confirmedFor)}
 	last := a.Members.Catalog.Removal()
-	next.Epoch = a.Members.Catalog.Version(region).Epoch
+	next.Epoch = a.Members.Catalog.Version(region).Epoch // used only if the registry lacks the region
 	for _, entry := range a.Members.Registry() {
 		if entry.Name == region {
 			next.Epoch = entry.Epoch

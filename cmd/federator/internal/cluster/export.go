@@ -36,7 +36,7 @@ clusters. You can create and delete the ServiceExport with kubectl instead.`,
 	}
 	f := cmd.Flags()
 	f.StringVarP(&namespace, "namespace", "n", "", "the Service's namespace")
-	f.BoolVar(&remove, "remove", false, "stop exporting the Service")
+	f.BoolVar(&remove, "remove", false, "stop exporting the Service") // aliases.go also offers it as --delete
 	f.DurationVar(&within, "within", time.Minute, "how long to wait for the export's status")
 	usage.Required(cmd, "namespace")
 	a.RequireContext(cmd, "the cluster that the Service is in")

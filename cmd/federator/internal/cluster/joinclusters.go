@@ -99,7 +99,7 @@ func (a *app) joinClusters(cmd *cobra.Command, flags joinFlags) error {
 	if err := a.reportBlockers(problems); err != nil {
 		return err
 	}
-	a.noteExposure(task.Wanted.Expose, "", task.Wanted.Network)
+	a.noteExposure(task.Wanted.Expose, "", task.Wanted.Network) // "" means that no earlier mode is being replaced
 	if flags.dryRun {
 		a.printSteps(steps, flags.dryRun)
 		lastLine := ""
@@ -109,7 +109,8 @@ func (a *app) joinClusters(cmd *cobra.Command, flags joinFlags) error {
 		return a.PrintResult(plannedSteps(joining.Context, steps), lastLine)
 	}
 	if task.Manifests != nil && !flags.skipWebhook {
-		v, err := a.withReachableWebhook(ctx, joining, flags.values, !cmd.Flags().Changed("sidecar-webhook-port"))
+		mayChangePort := !cmd.Flags().Changed("sidecar-webhook-port")
+		v, err := a.withReachableWebhook(ctx, joining, flags.values, mayChangePort)
 		if err != nil {
 			return err
 		}

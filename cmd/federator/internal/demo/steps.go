@@ -37,7 +37,7 @@ func (s *Story) lookUp(ctx context.Context) error {
 				return fmt.Errorf("expected %s to answer shop/checkout with its own endpoints, found %v", site.region, local)
 			}
 		}
-		remote, err := s.resolve(ctx, r, "catalog")
+		remote, err := s.resolve(ctx, r, "catalog") // this answer is only shown, and not checked
 		if err != nil {
 			return err
 		}
@@ -134,7 +134,7 @@ func (s *Story) killControlPlane(ctx context.Context) error {
 	if !wait.For(ctx, 5*time.Second) {
 		return ctx.Err()
 	}
-	recent := time.Now().Add(-goneAfter)
+	recent := time.Now().Add(-goneAfter) // only the answers from the end of that wait are checked
 	s.record(s.checkVictimStillServed(recent, "the healthy endpoints of us-west stay in the other regions' DNS answers"))
 	s.recordNoFailedLookups(start, "DNS lookups in the other regions during the outage")
 	start = time.Now()

@@ -35,7 +35,7 @@ func (s *Service) CreateMachineToken(ctx context.Context, r *pb.CreateMachineTok
 		return nil, err
 	}
 	maxTTL := maxTokenTTL
-	if r.GetMachines() > 0 {
+	if r.GetMachines() > 0 { // the token is for a group of that many machines
 		maxTTL = machinetoken.MaxGroupTTL
 	}
 	t, text, err := s.newToken(r.GetTtl().AsDuration(), maxTTL, s.Now())
@@ -52,7 +52,8 @@ func (s *Service) CreateMachineToken(ctx context.Context, r *pb.CreateMachineTok
 			return nil, apierror.Refused(err)
 		}
 	}
-	if err := s.recordCreator(ctx, provenance.Machine(t.ID), false); err != nil {
+	const renewed = false
+	if err := s.recordCreator(ctx, provenance.Machine(t.ID), renewed); err != nil {
 		return nil, err
 	}
 	stored, err := s.Write(ctx, token.MachineKey(t.ID), record)
@@ -148,7 +149,8 @@ func (s *Service) RevokeMachineToken(ctx context.Context, r *pb.RevokeTokenReque
 // revokeMachine revokes one machine of a group. It also closes the token, because that machine has the secret, and
 // could redeem it again with another key.
 func (s *Service) revokeMachine(ctx context.Context, tokenID, key string) error {
-	if err := s.CatchUp(ctx, false); err != nil {
+	const dryRun = false
+	if err := s.CatchUp(ctx, dryRun); err != nil {
 		return err
 	}
 	stored, err := s.Get(token.KindMachine, tokenID)

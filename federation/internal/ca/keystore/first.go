@@ -14,7 +14,8 @@ func FirstIntermediate(root *identity.Root, region string, ttl time.Duration, no
 	if err != nil {
 		return nil, err
 	}
-	cert, err := root.SignIntermediateFor(region, 1, key.Public(), ttl, now)
+	const firstEpoch = 1
+	cert, err := root.SignIntermediateFor(region, firstEpoch, key.Public(), ttl, now)
 	if err != nil {
 		return nil, err
 	}

@@ -28,10 +28,10 @@ func (p *Plan) needsUpstream() string {
 // refresh intervals, and a scheduled one at least scheduledLead.
 func (w World) waitForCaches(l *KeyHistory, k *Key, scheduledLead time.Duration) []Wait {
 	lead := refreshesAhead * w.Plan.Policy.Lifetimes().Refresh
-	if !l.Ordered {
+	if !l.Ordered { // no operator started this rotation, so it is a scheduled one
 		lead = max(lead, scheduledLead)
 	}
-	if until := k.Since.Add(lead); w.Now.Before(until) && !l.WithoutWorkloads {
+	if until := k.Since.Add(lead); w.Now.Before(until) && !l.WithoutWorkloads { // an operator can choose not to wait
 		return []Wait{{Why: Caches, Until: until}}
 	}
 	return nil

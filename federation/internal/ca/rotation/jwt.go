@@ -82,7 +82,7 @@ func (w World) nextJWT(m *Member) (*Step, []Wait) {
 	if step != nil {
 		return step, nil
 	}
-	// An old key that is kept only for its tokens does not delay the next rotation.
+	// An old key that is kept only until its tokens expire (the reason Files) does not delay the next rotation.
 	return nil, history.label(slices.DeleteFunc(waits, func(w Wait) bool { return w.Why == Files }))
 }
 
@@ -91,7 +91,8 @@ func (w World) prepareJWT(history *KeyHistory, held *HeldJWT) *Step {
 	switch active := history.Active(); {
 	case history.Pending() != nil, held == nil: // the next key exists, or the region has not reported its keys
 	case history.Round == 0: // no rotation is under way
-		due := active != nil && !w.Now.Before(w.Plan.Due(JWT, active)) && len(w.pauseOrWindow(false)) == 0
+		const byOperator = false // a scheduled rotation does not begin during a pause or a blocked window
+		due := active != nil && !w.Now.Before(w.Plan.Due(JWT, active)) && len(w.pauseOrWindow(byOperator)) == 0
 		if active == nil || (due && len(history.Listed()) < maxListed) {
 			return history.step(Begin, Key{})
 		}
@@ -110,7 +111,7 @@ func (w World) signingWith(l *KeyHistory, k *Key) []Wait {
 	return w.member(l.Region).Lagging(l, func(a Ack) bool { return a.Plan < k.Listed })
 }
 
-// jwtGate is the [Gate] of JWT keys.
+// jwtGate is the [Gate] of JWT keys. Unaware returns the waits before a new key signs, and Relying those before an old one is removed.
 type jwtGate World
 
 func (g jwtGate) Unaware(history *KeyHistory, k *Key) []Wait {
@@ -175,7 +176,7 @@ func (p *Plan) beginJWT(l *KeyHistory, o Order) {
 }
 
 // rotateJWT carries out an operator's order to rotate the JWT keys. regionCAs only selects the regions. An order that skips
-// regions also unblocks an old key that waits for their replicas to stop signing, and then starts no new rotation.
+// regions (o.Without) also unblocks an old key that waits for their replicas to stop signing, and then starts no new rotation.
 func (p *Plan) rotateJWT(regionCAs []*KeyHistory, o Order) (effects []string, err error) {
 	changed := false
 	for _, ca := range regionCAs {

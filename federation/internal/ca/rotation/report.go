@@ -16,7 +16,7 @@ type Chain struct {
 type Ack struct {
 	Replica string `json:"replica"`
 	// Sequence is the sequence number of the replica's trust list, Keyring the version of its gossip keys, and Rekey the last
-	// [KeyHistory.Rekey] that it has followed.
+	// request to replace its own key ([KeyHistory.Rekey]) that it has followed.
 	Sequence uint64 `json:"sequence"`
 	Keyring  uint64 `json:"keyring"`
 	Rekey    uint64 `json:"rekey,omitempty"`
@@ -34,7 +34,7 @@ type Report struct {
 	Replica string    `json:"replica"`
 	Time    time.Time `json:"time"`
 	// Signer is the certificate of the region's signing CA. Request is the signing request for the key that
-	// it created in a Round, if any.
+	// it created for the rotation with the number Round, if any.
 	Signer  []byte `json:"signer"`
 	Request []byte `json:"request,omitempty"`
 	Round   uint64 `json:"round,omitempty"`
@@ -42,7 +42,7 @@ type Report struct {
 	Key, Next identity.KeyID `json:"-"`
 
 	Acks []Ack `json:"acks"`
-	// Silent names the replicas that have no Ack.
+	// Silent names the replicas that have no Ack. Holders are the clients whose certificates have not expired yet.
 	Silent  []string `json:"silent,omitempty"`
 	Holders Holders  `json:"holders,omitempty"`
 	// Spares are the spare roots whose sealed keys the region stores.

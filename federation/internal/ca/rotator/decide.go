@@ -63,7 +63,7 @@ func (r *Rotator) revise() (*revision, error) {
 	if err := r.Keystore.Refresh(r.Region.Secrets()); err != nil {
 		return nil, err
 	}
-	r.Certs.LearnAgreed()
+	r.Certs.LearnAgreed() // applies the trust list and the plan that are in Raft
 	root, ok := r.Keystore.Root()
 	if !ok {
 		return nil, fmt.Errorf("%w: the root is not unsealed on the leader", enroll.ErrUnavailable)
@@ -155,7 +155,7 @@ func (r *Rotator) takeSteps(ctx context.Context, rev *revision, w rotation.World
 // commit writes the plan and the root in one command, and then the trust list that follows from them.
 func (r *Rotator) commit(ctx context.Context, rev *revision) error {
 	writes, err := r.writesOf(rev)
-	if err == nil && rev.plan.Begun {
+	if err == nil && rev.plan.Begun { // after the first rotation, releases without rotation can no longer run
 		err = r.preventDowngrade(ctx)
 	}
 	if err == nil {

@@ -36,7 +36,7 @@ func (s Signed) equal(o Signed) bool {
 // Pending is a superseded list whose decisions the authority region has not repeated yet.
 type Pending struct {
 	Signed
-	Loss  Loss
+	Loss  Loss // the decisions, such as revocations, that the current list lacks
 	Since time.Time
 }
 
@@ -178,7 +178,7 @@ func verify(signed Signed, current Trust) (Trust, error) {
 		return Trust{}, err
 	}
 	old := Trust{List: v.List(), Plan: &rotation.Plan{}}
-	if v.Lineage().Version == 0 {
+	if v.Lineage().Version == 0 { // the list came without a lineage, and so without a plan
 		return old, nil
 	}
 	var err error
