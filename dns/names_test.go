@@ -94,15 +94,15 @@ func TestRFC8020EmptyNonTerminalsExist(t *testing.T) {
 		"nope.clusterset.local.":                                      mdns.RcodeNameError,
 		"nope.svc.clusterset.local.":                                  mdns.RcodeNameError,
 		"nope.shop.svc.clusterset.local.":                             mdns.RcodeNameError,
-		"_sctp." + svc:                                                mdns.RcodeNameError,
+		"_sctp." + svc:                                                mdns.RcodeNameError, // it has no SCTP port
 		"_nope._tcp." + svc:                                           mdns.RcodeNameError,
 		"x._http._tcp." + svc:                                         mdns.RcodeNameError,
-		"us-west-1." + svc:                                            mdns.RcodeNameError, // MCS 2.3.4
+		"us-west-1." + svc:                                            mdns.RcodeNameError, // only if headless (MCS 2.3.4)
 		"nope.us-west-1.db.shop.svc.clusterset.local.":                mdns.RcodeNameError,
 		"x.db-0.us-west-1.db.shop.svc.clusterset.local.":              mdns.RcodeNameError,
-		"wo.db.shop.svc.clusterset.local.":                            mdns.RcodeNameError,
+		"wo.db.shop.svc.clusterset.local.":                            mdns.RcodeNameError, // only a part of the label "two"
 		"x.dns-version.clusterset.local.":                             mdns.RcodeNameError,
-		"10-1-0-1.checkout.shop.svc.us-west.region.clusterset.local.": mdns.RcodeNameError,
+		"10-1-0-1.checkout.shop.svc.us-west.region.clusterset.local.": mdns.RcodeNameError, // endpoints have no regional names
 		"svc.nope.region.clusterset.local.":                           mdns.RcodeNameError,
 		"x.eu-central.region.clusterset.local.":                       mdns.RcodeNameError,
 	} {
@@ -140,6 +140,7 @@ func TestMCSHeadlessSRVNamesEveryEndpoint(t *testing.T) {
 	m := new(mdns.Msg).SetQuestion("_dns._udp.db.shop.svc.clusterset.local.", mdns.TypeSRV)
 	m.SetEdns0(1232, false)
 	r := ask(t, s, m, westClient)
+	// In the fixture, the clusters us-west-1 and us-west.two each have a host db-0. The endpoint 10.1.1.2 has no hostname.
 	want := map[string]bool{
 		"db-0.us-west-1.db.shop.svc.clusterset.local.":     true,
 		"10-1-1-2.us-west-1.db.shop.svc.clusterset.local.": true,

@@ -247,11 +247,11 @@ func TestRateLimitWithholdsRecordsFromUnverifiedClients(t *testing.T) {
 	if r.Rcode != mdns.RcodeBadCookie || len(r.Answer) != 0 {
 		t.Fatalf("want BADCOOKIE without records, got %v", r)
 	}
-	m.IsEdns0().Option = r.IsEdns0().Option
+	m.IsEdns0().Option = r.IsEdns0().Option // retry with the server's cookie
 	if r := ask(t, s, m, "203.0.113.1"); len(r.Answer) == 0 {
 		t.Errorf("a client with our cookie got %v", r)
 	}
-	s.nextDrawPeriod()
+	s.nextDrawPeriod() // starts the next second of the rate limit
 	if r := ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeA), "203.0.113.1"); len(r.Answer) == 0 {
 		t.Errorf("want an answer in the next second, got %v", r)
 	}
@@ -299,13 +299,17 @@ func TestTruncatedAnswerKeepsRecordsThatFit(t *testing.T) {
 		truncated       bool
 		coversAll       bool // the answers together contain all 250 addresses of the family
 	}{
+		// The header and the question take 48 bytes, an A record 16, and an AAAA record 28. So 512 bytes hold 29 A or 16 AAAA
+		// records, and 1232 bytes hold 73 A records.
 		{qname: name, qtype: mdns.TypeA, atLeast: 28, atMost: 29, truncated: true, coversAll: true},
 		{qname: name, qtype: mdns.TypeAAAA, atLeast: 15, atMost: 16, truncated: true, coversAll: true},
 		{qname: name, qtype: mdns.TypeA, size: 1232, atLeast: 70, atMost: 75, truncated: true, coversAll: true},
 		{qname: name, qtype: mdns.TypeA, tcp: true, atLeast: 250, atMost: 250, coversAll: true},
 		{qname: name, qtype: mdns.TypeAAAA, tcp: true, atLeast: 250, atMost: 250, coversAll: true},
+		// Each of the 500 endpoints has an SRV record, whose size depends on its name.
 		{qname: "_http._tcp." + name, qtype: mdns.TypeSRV, atLeast: 5, atMost: 20, truncated: true},
 		{qname: "_http._tcp." + name, qtype: mdns.TypeSRV, tcp: true, atLeast: 500, atMost: 500},
+		// All three ports would need 1500 records, but an answer has at most 1000, and must fit into 64 KiB.
 		{qname: name, qtype: mdns.TypeSRV, tcp: true, atLeast: 800, atMost: 1000},
 	} {
 		seen := map[string]bool{}
@@ -404,6 +408,7 @@ func TestXDSNameListsAllReplicas(t *testing.T) {
 // Answer".
 func TestRFC8914StaleAnswersAreMarked(t *testing.T) {
 	f := newFixture(t)
+	// The replicas of asia-east (10.3.0.0/16) are unreachable, but its endpoints answer, so its clients still get them.
 	f.cat.SetReachability(catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": catalog.ControlPlaneLost}}, epoch)
 	s := f.server()
 	Case{
@@ -441,6 +446,8 @@ func TestRFC8914StaleAnswersAreMarked(t *testing.T) {
 // An empty answer gets the extended error "Stale Answer" if an unreachable region might have matching endpoints by now. Every
 // query in the table has an empty answer: shop/catalog has one IPv4 endpoint in eu-central, and asia-east has no IPv6 endpoints.
 func TestRFC8914StaleEmptyAnswersAreMarked(t *testing.T) {
+	// A pinned name asks for the endpoints of one region. An isolated replica reaches no other region, and marks all of these
+	// answers, even those for its own region us-west. shop/db runs only in us-west.
 	const pinned = "checkout.shop.svc.asia-east.region.clusterset.local."
 	asiaIs := func(reach catalog.Reach) catalog.Reachability {
 		return catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": reach}}
@@ -515,6 +522,7 @@ func TestRFC8914StaleEmptyAnswersAreMarked(t *testing.T) {
 			ede:   0,
 		},
 		{
+			// shop/catalog is not known to run in asia-east, so that outage does not concern it.
 			name:  "a service that is elsewhere",
 			reach: asiaIs(catalog.Out),
 			asked: "catalog.shop.svc.clusterset.local.",
@@ -537,6 +545,7 @@ func TestRFC8914StaleEmptyAnswersAreMarked(t *testing.T) {
 }
 
 func TestConfigReportsAllErrors(t *testing.T) {
+	// All four fields are invalid, and the region (Config.Own) is missing. The zone is reported in lower case.
 	_, err := New(Config{Zone: "Bad_Zone", TTL: time.Millisecond, Listen: []string{"nowhere"}, CookieSecret: []byte("x")}, nil)
 	for _, want := range []string{"bad_zone", "TTL", "nowhere", "cookie", "region"} {
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -47,8 +47,8 @@ type groupSum struct {
 	assigned float64 // that weight in the whole steps that the records have received
 }
 
-// weigh returns the weights of an answer with the first n records. The records of a
-// locality divide its whole share among them. The result is valid until the next call.
+// weigh returns the weights of an answer with the first n records. The records of a locality divide its whole share among them.
+// active is true for a name below active.ZONE. The result is valid until the next call.
 func (w *weigher) weigh(all *srvWeights, n int, active bool) []uint16 {
 	records := all.records[:n]
 	w.groups = zeroed(w.groups, len(all.groups))

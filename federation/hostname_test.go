@@ -28,8 +28,9 @@ func TestStartWithUnresolvableHostName(t *testing.T) {
 			p := newPlace(t, "us-west", "a")
 			dnsAddress := freeAddress(t)
 			p.DNSAddress = dnsAddress
+			// The services file has shop/checkout, with this one endpoint.
 			cfg := Config{Services: writeServices(t, "127.0.0.11"), Listen: listen(p)}
-			if cfg.Listen.DNS == nil {
+			if cfg.Listen.DNS == nil { // on a machine, the DNS address is a host name too
 				p.DNSAddress = unresolvableAddress(t, dnsAddress)
 			}
 			p.PeerAddress, p.GossipAddress = unresolvableAddress(t, p.PeerAddress), unresolvableAddress(t, p.GossipAddress)

@@ -53,7 +53,7 @@ func (r *Replica) openIdentity() (err error) {
 		r.log.Warn("a certificate authority on disk cannot be unsealed", "error", err)
 	}
 	r.openClock()
-	r.guard = identity.NewGuard(r.verifier)
+	r.guard = identity.NewGuard(r.verifier) // closes the connections of peers that are revoked later
 	r.peers = membership.NewPeers(r.info.TrustDomain, &port.Dialer{Guard: r.guard, Gate: &port.Gate{}, TLS: r.tls()}, r.members.InnerAddress)
 	if gossip.TCPOnly(r.info.Replica.GossipAddress) {
 		// Gossip over TCP alone suggests a load balancer that all replicas share. Dial the siblings only at their pods,
@@ -64,6 +64,7 @@ func (r *Replica) openIdentity() (err error) {
 	r.region = consensus.New(r.members, r.peers, r.log)
 	r.departure = &departure{dir: r.dir, region: r.region, members: r.members, log: r.log, hasLeft: make(chan struct{})}
 	r.ready = &readiness.Readiness{Region: r.region, Where: &r.addrs, Log: r.log}
+	// r.founded is closed once the region exists in its Raft log.
 	r.certs = &issuer.Issuer{
 		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Source: r.keys.Source, Verifier: r.verifier,
 		Dir: r.dir, Clock: r.clock, Founded: r.founded, Log: r.log,
@@ -86,7 +87,7 @@ func (r *Replica) openIdentity() (err error) {
 	if b := r.cfg.BundleEndpoint; b.Listen != "" {
 		r.endpoint = &federatedbundles.Endpoint{Address: b.Listen, CertFile: b.Certificate, KeyFile: b.Key, Certs: r.certs, Log: r.log}
 	}
-	r.refusals = admission.NewRefusals(r.region)
+	r.refusals = admission.NewRefusals(r.region) // writes refused certificate requests to the audit trail
 	r.certs.Open(r.metrics)
 	return r.metrics.Register(r.rotator.Metrics())
 }

@@ -86,7 +86,7 @@ func TestGroupTokenRevokesSingleMachine(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, "west", "a")
 	must.Get(Init(InitOptions{Place: p, TrustDomain: "test.example"}))
-	west := new(wrongClock).start(t, p)
+	west := new(wrongClock).start(t, p) // the clock stays correct in this test
 	awaitRotationsDone(t, west)
 	operator := west.localOperator(t)
 	create := func(machines uint32) token.Token {
@@ -117,6 +117,7 @@ func TestGroupTokenRevokesSingleMachine(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// A revoked machine still knows the token, so any revocation closes the token to new machines.
 	if _, err := joiner.Redeem(t.Context(), group, must.Get(identity.NewKey())); !errors.Is(err, enroll.ErrMachineToken) {
 		t.Errorf("expected that a revoked machine cannot return with another key, found %v", err)
 	}

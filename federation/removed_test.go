@@ -59,7 +59,8 @@ func TestRemovedOrHaltedReplicaMayNotWriteToCluster(t *testing.T) {
 		t.Error("the other replica is a member: expected that it may write")
 	}
 
-	// This replica is alone in its region, so it commits and applies its whole log after a restart.
+	// A replica halts when it applies a command of a newer protocol. This one is alone in its region, so after a restart it commits
+	// and applies its whole log, including the appended command.
 	east := startFirstReplica(t, "us-east", "a", noServices)
 	if err := east.stop(); err != nil {
 		t.Fatal(err)

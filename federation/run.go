@@ -27,7 +27,7 @@ import (
 // may still be writing. [Replica.close] stops them, and releases the directory's lock last.
 func (r *Replica) run(ctx context.Context) error {
 	r.log.Info("replica starts", "cluster", r.info.Replica.Cluster, "peer", r.port.Addr(), "build", r.info.Replica.Build)
-	g, ctx := errgroup.WithContext(r.schedule.In(ctx))
+	g, ctx := errgroup.WithContext(r.schedule.In(ctx)) // lets the periodic loops share their wake-ups
 	// Create the tasks first: rotator.Follow reads from this replica's record which release ran last, and a loop updates that.
 	for _, task := range r.tasks() {
 		g.Go(func() error {
@@ -65,6 +65,7 @@ func (r *Replica) tasks() []feature.Task {
 		{Name: "complete the registry of regions", Every: askTrustEvery, Do: r.authority.Reconcile},
 		{Name: "hand over a superseded trust list", Every: taskEvery, Do: r.rotator.HandOverSuperseded},
 		{Name: "compare the region's data with what it has published", Every: taskEvery, Do: r.follower.rollback.Examine},
+		// This keeps gossiped health from expiring while a region's replicated records are out of date.
 		{Name: "hold the gossiped health", Every: taskEvery, Do: r.holdHealth},
 	}
 	if r.cfg.Signer != "" {
@@ -148,8 +149,9 @@ func (r *Replica) runGossip(ctx context.Context) error {
 }
 
 func (r *Replica) serveGRPC(ctx context.Context) error {
+	const shutdownGrace = time.Second
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return rpc.Serve(ctx, r.servers.Main, time.Second, r.port.Listener(port.GRPC)) })
+	g.Go(func() error { return rpc.Serve(ctx, r.servers.Main, shutdownGrace, r.port.Listener(port.GRPC)) })
 	g.Go(func() error {
 		r.socket.keepOpen(ctx, func(l net.Listener) {
 			g.Go(func() error {
@@ -159,7 +161,7 @@ func (r *Replica) serveGRPC(ctx context.Context) error {
 		})
 		return nil
 	})
-	g.Go(func() error { return rpc.Serve(ctx, r.servers.Enroll, time.Second, r.port.Listener(port.Enroll)) })
+	g.Go(func() error { return rpc.Serve(ctx, r.servers.Enroll, shutdownGrace, r.port.Listener(port.Enroll)) })
 	return g.Wait()
 }
 

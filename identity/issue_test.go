@@ -72,13 +72,14 @@ func TestIssuerRefusesBadRequests(t *testing.T) {
 		"another curve":   {Name: "a", PublicKey: p384},
 		"a bad DNS name":  {Name: "a", PublicKey: p256, DNSNames: []string{"*.example"}},
 		"a bad address":   {Name: "a", PublicKey: p256, IPs: []net.IP{{1}}},
-		"too many names":  {Name: "a", PublicKey: p256, DNSNames: slices.Repeat([]string{"a"}, 17)},
+		"too many names":  {Name: "a", PublicKey: p256, DNSNames: slices.Repeat([]string{"a"}, 17)}, // the limit is 16
 		"a long DNS name": {Name: "a", PublicKey: p256, DNSNames: []string{strings.Repeat("a.", 127) + "a"}},
 	} {
 		if _, err := w.west.SignReplica(r, start); err == nil {
 			t.Errorf("%s: signed", name)
 		}
 	}
+	// SignRequest accepts only replicas of the CA's own region (us-west) and trust domain (td).
 	for _, id := range []ID{{}, OperatorID(td, "jo"), ReplicaID(td, "asia-east", "a"), ReplicaID("b.example", "us-west", "a")} {
 		if _, err := w.west.SignRequest(&Request{ID: id, PublicKey: p256}, defaultTTL, start); err == nil {
 			t.Errorf("request for %s: signed", id)
@@ -87,6 +88,7 @@ func TestIssuerRefusesBadRequests(t *testing.T) {
 	if _, err := w.west.SignOperator(OperatorRequest{Name: "a b", PublicKey: p256}, start); err == nil {
 		t.Error("an operator with a space: signed")
 	}
+	// A region's name must be one DNS label in lower case.
 	for _, region := range []string{"", "US", "a.b"} {
 		if _, err := w.root.SignIntermediate(region, 1, p256, start); err == nil {
 			t.Errorf("region %q: signed", region)

@@ -91,6 +91,7 @@ func TestListOfTheActiveRootReplacesThatOfARetiredOne(t *testing.T) {
 	must.OK(t, offer(old, 9))
 	wantIs(t, offer(active, 8), ErrStaleList)
 
+	// The verifier learns a lineage that retires the old root, without a new trust list.
 	lineage := must.Get(active.SignLineage(Lineage{Version: 1, Successions: chain, Retired: []KeyID{old.KeyID()}}))
 	must.Get(w.verifier.Learn(nil, lineage))
 	must.OK(t, offer(active, 8))
@@ -100,7 +101,8 @@ func TestListOfTheActiveRootReplacesThatOfARetiredOne(t *testing.T) {
 	wantIs(t, offer(old, 9), ErrUntrustedList)
 }
 
-// A new root that lives for one hour certifies an existing CA for two. A leaf that the CA issued earlier must verify under it.
+// A new root that lives for one hour is asked to certify an existing CA for two, and must limit that to its own lifetime. A leaf
+// that the CA issued earlier must verify under the new root, even after Prolong has renewed the root's certificate.
 func TestLeavesStayValidUnderARecertifiedCA(t *testing.T) {
 	w := newWorld(t, start)
 	leaf := w.replica(w.west, "a", time.Hour).Chain()[0]

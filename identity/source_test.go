@@ -19,11 +19,13 @@ func TestSourceSurvivesARestart(t *testing.T) {
 	if _, err := s.ID(); s.Leaf() != nil || s.Chain() != nil || !s.NotAfter().IsZero() || err == nil || s.Valid(start) {
 		t.Fatal("a new source has a certificate")
 	}
-	_, err := s.certificate(false)
+	const withRoot = false
+	_, err := s.certificate(withRoot)
 	wantIs(t, err, ErrNoSVID)
 	w.certify(s, w.west, "a", time.Hour, start)
 
 	again := must.Get(OpenSource(dir))
+	// The chain has the leaf, the region's CA and the root.
 	if !again.key.Equal(s.key) || !bytes.Equal(again.Chain()[0], s.Chain()[0]) || len(again.Chain()) != 3 {
 		t.Fatal("the reopened source has another key or chain")
 	}

@@ -58,6 +58,7 @@ func resolveUnderBreakers(in Input, options setOptions) Resolution {
 	if len(breakers) == 0 {
 		return resolveOnce(in, options)
 	}
+	// If this is one part of a split or of a partial evacuation, skip the breakers that the enclosing resolution has ignored.
 	if ignored := options.ignored(); len(ignored) > 0 {
 		breakers = slices.DeleteFunc(slices.Clone(breakers), func(b catalog.Breaker) bool {
 			return slices.ContainsFunc(ignored, func(o Omission) bool { return o.Cause == Failing && o.Locality == b.Locality })
@@ -79,8 +80,8 @@ func resolveUnderBreakers(in Input, options setOptions) Resolution {
 			return res // one band, so there is nothing to mix
 		}
 		width := bandEnd - bandStart
-		m.add(&res, origin{}, portion{share: width, standby: width}, nil)
-		m.addExclusions(&res, "")
+		m.add(&res, origin{}, portion{share: width, standby: width}, nil) // adds all endpoints, scaled to the band
+		m.addExclusions(&res, "")                                         // "" and origin{} stand for the service itself
 		bandStart = bandEnd
 		m.res.Omitted = res.Omitted // the last resolution omits only what all of them omit
 	}

@@ -35,7 +35,7 @@ func sameGroups(a, b map[string]time.Duration, spreads []time.Duration) bool {
 	if len(spreads) == 0 || maps.Equal(a, b) {
 		return true
 	}
-	spreadsExceeded := func(d time.Duration) int {
+	spreadsExceeded := func(d time.Duration) int { // two gaps with the same count are treated alike by every policy
 		i, _ := slices.BinarySearch(spreads, d)
 		return i
 	}
@@ -53,7 +53,7 @@ func sameGroups(a, b map[string]time.Duration, spreads []time.Duration) bool {
 }
 
 func samePaths(a, b *catalog.Topology) bool {
-	if !a.Separate() || !b.Separate() {
+	if !a.Separate() || !b.Separate() { // a federation with a single network has no paths
 		return a.Separate() == b.Separate()
 	}
 	return maps.Equal(a.Networks, b.Networks) && maps.EqualFunc(a.Paths, b.Paths, func(x, y catalog.Path) bool {

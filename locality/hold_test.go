@@ -58,6 +58,7 @@ func TestHoldExcludesALocalityExceptAsALastResort(t *testing.T) {
 			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
 		},
 		{
+			// eu-central cannot serve 400 requests, so the hold is ignored. us-west takes its 300, and 100 spill over.
 			name: "the other localities are full",
 			in:   twoRegions().policy(demand(400)).hold("us-west"),
 			want: []destination{
@@ -76,11 +77,13 @@ func TestHoldExcludesALocalityExceptAsALastResort(t *testing.T) {
 			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 		{
+			// The hold would leave only one region, so it is ignored.
 			name: "a safety rule",
 			in:   twoRegions().policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}).hold("us-west"),
 			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 		{
+			// The trial share is 10 %. Only clients that send load reports take part in it.
 			name: "a half-open breaker gets its trial",
 			in:   twoRegions().hold("us-west/a").breaker("us-west/a", catalog.BreakerHalfOpen).reporting(),
 			want: []destination{

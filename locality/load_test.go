@@ -34,6 +34,8 @@ func loadsOf(levels []level) (out []levelLoad) {
 // The cases are the tables in Envoy's documentation of priority levels, panic mode and degraded endpoints. Where the
 // documentation rounds differently from Envoy's source, the case follows the source and is marked "source".
 func TestLoadsMatchEnvoy(t *testing.T) {
+	// All numbers are percentages. A level can take 1.4 times its healthy share, rounded down, and passes the rest on: 71 % healthy
+	// takes 99 %. If the levels together can take less than 100 %, their loads are scaled up.
 	for _, tt := range []struct {
 		levels         []levelHealth
 		panicThreshold uint64
@@ -160,7 +162,8 @@ func TestLoadsMatchEnvoy(t *testing.T) {
 	}
 }
 
-// One endpoint of 200 is 0.7 % with overprovisioning, which rounds down to 0. A threshold of 0 turns panic mode off.
+// One endpoint of 200 is 0.7 % with overprovisioning, which rounds down to 0. The first level with any available endpoint then gets
+// all load, even though its endpoint is only degraded. A threshold of 0 turns panic mode off.
 func TestLoadGoesToFirstAvailableLevelWhenHealthRoundsToZero(t *testing.T) {
 	levels := []level{{total: 200}, {total: 200, degraded: 1}, {total: 200, healthy: 1, admitted: Unit}}
 	setLevelLoads(levels, DefaultOverprovisioning, 0)
@@ -170,8 +173,9 @@ func TestLoadGoesToFirstAvailableLevelWhenHealthRoundsToZero(t *testing.T) {
 }
 
 func TestRampMovesLoadButNeverCausesPanic(t *testing.T) {
-	// The first level is admitted at 10 %, and the second is 40 % healthy. With overprovisioning they can take 14 % and 56 %, which are
-	// scaled up to 100 %. Counting the ramp as bad health would put both below the panic threshold of 50 %.
+	// The first level is healthy, but its ramp admits only 10 %. The second is 40 % healthy. With overprovisioning (1.4) they can
+	// take 14 % and 56 %, which are scaled up to 20 % and 80 %. Neither is in panic mode (threshold 50 %), because by real health
+	// the first level could take all traffic.
 	levels := []level{{total: 100, healthy: 100, admitted: 100 * Unit / 10}, {total: 100, healthy: 40, admitted: 40 * Unit}}
 	setLevelLoads(levels, DefaultOverprovisioning, 50)
 	if diff := cmp.Diff([]levelLoad{{Healthy: 20}, {Healthy: 80}}, loadsOf(levels)); diff != "" {

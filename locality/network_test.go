@@ -85,10 +85,11 @@ func TestNetworksExcludeWhatAClientCannotReach(t *testing.T) {
 	local := []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}}
 	remote := []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}}
 	for name, tt := range map[string]struct {
-		in               Input
-		want             []prioritySummary
-		omitted, ignored []exclusion
-		explains         string
+		in       Input
+		want     []prioritySummary
+		omitted  []exclusion // the exclusions that apply
+		ignored  []exclusion // those that do not, because too few endpoints or regions would remain
+		explains string
 	}{
 		"the path is up": {
 			in: both(pathUp),
@@ -122,6 +123,7 @@ func TestNetworksExcludeWhatAClientCannotReach(t *testing.T) {
 			omitted:  []exclusion{{At: "eu-central", Cause: NoPath}},
 			explains: "no open lane",
 		},
+		// Lanes lead only to the slots 1 and 2. The first endpoint keeps its lane, and so the region is still used.
 		"one lane is missing": {
 			in:       onlyRemote(pathUp).with(func(in *Input) { in.Service.Backends[0].Set.Endpoints[1].Slot = 9 }),
 			want:     remote,
@@ -168,6 +170,8 @@ func TestNetworksExcludeWhatAClientCannotReach(t *testing.T) {
 			omitted: []exclusion{{At: "eu-central", Cause: OtherNetwork}},
 			ignored: []exclusion{{At: "us-west", Cause: Drilled}},
 		},
+		// This client is in gcp. The replica knows only the paths from aws, so noGateway does not apply to it. The drill moves 100 %
+		// of the traffic out of eu-central.
 		"another network's paths are assumed to work": {
 			in:       both(noGateway).from("eu-central/a").drill("d", "eu-central", 100),
 			want:     local,
@@ -225,6 +229,7 @@ func TestRemoteVersionIsReachedByTheLaneOfItsOwnPort(t *testing.T) {
 	in := world("us-west/a h").withTopology().inNetwork("eu-central", "gcp", pathUp)
 	port := catalog.Port{Protocol: catalog.TCP, Number: 8080}
 	name := traffic.Name{Namespace: "shop", Name: "checkout-v2"}
+	// withLanes gives the nth endpoint the lane 30000 + 2n.
 	canary := &catalog.Service{
 		Name:     catalog.ServiceName(name),
 		Ports:    []catalog.Port{port},
@@ -239,7 +244,7 @@ func TestRemoteVersionIsReachedByTheLaneOfItsOwnPort(t *testing.T) {
 	if got, want := fmt.Sprint(targetsOf(Resolve(in))), "[10.7.0.0:80 192.0.2.1:30002 192.0.2.1:30004]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	in.inNetwork("eu-central", "gcp", pathDown)
+	in.inNetwork("eu-central", "gcp", pathDown) // changes the topology of in
 	if got, want := fmt.Sprint(targetsOf(Resolve(in))), "[10.7.0.0:80]"; got != want {
 		t.Errorf("a version without a path must lose its share: got %s, want %s", got, want)
 	}
@@ -280,9 +285,11 @@ func TestConditionsAreEquivalentIfThePathsAreTheSame(t *testing.T) {
 			},
 			want: true,
 		},
-		"a pool":       {change: func(t *catalog.Topology) { t.Pools = map[string]*catalog.GatewayPool{"eu-central": {}} }, want: true},
-		"the state":    {change: path(pathDown), want: false},
+		"a pool":    {change: func(t *catalog.Topology) { t.Pools = map[string]*catalog.GatewayPool{"eu-central": {}} }, want: true},
+		"the state": {change: path(pathDown), want: false},
+		// The path loses the gateway addresses that clients dial.
 		"the gateways": {change: path(catalog.Path{State: catalog.PathUp}), want: false},
+		// The generation selects which of a lane's two gateway ports clients dial.
 		"the generation": {
 			change: path(catalog.Path{State: catalog.PathUp, Gateways: pathUp.Gateways, Generation: 1}),
 			want:   false,

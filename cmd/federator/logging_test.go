@@ -15,7 +15,8 @@ func TestDroppedLogLinesAreCountedAndReportedInTheLogsFormat(t *testing.T) {
 	reader, writer := io.Pipe()
 	a := newApp(emptyEnv, cli.Stdio{Err: writer})
 	log := a.Logger(cli.Log{Level: "info", Format: "json"})
-	// Nothing reads the pipe yet. The queue holds 1 MiB, which is at most 16 of these 40 lines.
+	// Nothing reads the pipe yet. The queue holds 1 MiB, which is at most 16 of these 40 lines, and one more line can be blocked in
+	// the pipe. So more than 20 are dropped.
 	for range 40 {
 		log.Info(strings.Repeat("x", 64<<10))
 	}

@@ -29,7 +29,7 @@ func (c *Conditions) requireMTLS(service string, from *access.StoredMTLS) {
 	merged.Servers = Servers{sortedUnion(merged.Servers.Identities, from.ServerIdentities), sortedUnion(merged.Servers.Ports, from.ServerPorts)}
 	for plain, secure := range from.Redirect {
 		leadsToMTLS := !merged.Covers(Port{Protocol: TCP, Number: plain}) && merged.Covers(Port{Protocol: TCP, Number: secure})
-		if merged.Redirect[plain] != 0 || !leadsToMTLS {
+		if merged.Redirect[plain] != 0 || !leadsToMTLS { // the first redirect of a port wins
 			continue
 		}
 		if merged.Redirect == nil {
@@ -47,8 +47,8 @@ func sortedUnion[T string | uint16](a, b []T) []T {
 // or the zero value. The result depends on the service, so call it again when that changes. It never
 // lifts a requirement because the spec is invalid or the service is missing.
 //
-// When the object is deleted in Kubernetes, store the last value with Removed set if it is Required,
-// and delete it otherwise.
+// When the object is deleted in Kubernetes, the caller deletes the stored value only if it never took effect (Required is false).
+// Otherwise the caller keeps the value, and sets Removed.
 func (c *Catalog) PrepareMTLS(name ServiceName, spec access.MTLS, before access.StoredMTLS, trustDomain string) access.StoredMTLS {
 	next := before
 	next.Pending, next.Invalid, next.Removed = "", "", false
@@ -70,7 +70,7 @@ func (c *Catalog) PrepareMTLS(name ServiceName, spec access.MTLS, before access.
 		next.Pending = err.Error()
 		return next
 	}
-	policy.Servers.Identities = before.ServerIdentities
+	policy.Servers.Identities = before.ServerIdentities // identities keep requiring mTLS after they leave the service
 	// The recorded server ports keep requiring mTLS even after they leave the service. But if the user narrows the policy from the
 	// ports 80 and 81 to 80, then 81 must accept plaintext again. So they are kept only while the policy's ports stay the same.
 	if slices.Equal(policy.Ports, before.Ports) {

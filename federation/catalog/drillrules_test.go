@@ -5,6 +5,8 @@ import (
 	"time"
 )
 
+// Each case changes a valid evacuation drill. A drill lasts from one second to MaxDrill, including its ramp. An isolation applies to
+// a whole region, has no ramp, and lasts from 5 s to 10 minutes.
 func TestValidateDrill(t *testing.T) {
 	second := Duration(time.Second)
 	for name, change := range map[string]func(*Drill){

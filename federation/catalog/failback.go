@@ -88,7 +88,7 @@ func (m *composer) updateFailback(d *dirty) bool {
 	if d.affectsKinds(KindFailures, KindFailbackRelease) {
 		m.readFailback()
 	} else if !d.affectsKinds(KindPolicy, KindClusterPolicy) && (index.due.IsZero() || m.now.Before(index.due)) {
-		return false
+		return false // no failure, release or policy has changed, and no hold has expired
 	}
 	index.due = time.Time{} // holdsOf sets it again
 	return hadFailures || len(index.failures) > 0
@@ -150,10 +150,11 @@ func shareHolds(holds []Hold, regions int) {
 		h := &holds[i]
 		witnesses := map[string]bool{}
 		for _, other := range holds {
-			if other.Region == h.Region && (other.Zone == "" || other.Zone == h.Zone) && other.SeenBy != h.Region {
+			coversLocality := other.Region == h.Region && (other.Zone == "" || other.Zone == h.Zone)
+			if coversLocality && other.SeenBy != h.Region {
 				witnesses[other.SeenBy] = true
 			}
 		}
-		h.Everywhere = 2*len(witnesses) > regions-1
+		h.Everywhere = 2*len(witnesses) > regions-1 // a majority of the regions other than the failed one
 	}
 }

@@ -66,7 +66,7 @@ func (c *Catalog) Objects() []*Object {
 
 // mergeObjects recomputes the winner of each changed object, and merges those into a new sorted list with the unchanged ones.
 func (a *acceptedObjects) mergeObjects(d *dirty) {
-	if d.everyObject {
+	if d.everyObject { // for example after a change of the signing keys
 		a.objects = newObjects()
 		for _, st := range a.records.regions {
 			for _, r := range st.byKind[RecordObject] {
@@ -85,7 +85,7 @@ func (a *acceptedObjects) mergeObjects(d *dirty) {
 		if k.Kind == KindDistances {
 			a.objects.distances = nil
 		}
-		d.rules = d.rules || k.Kind == KindExportRule
+		d.rules = d.rules || k.Kind == KindExportRule // the export rules must then be reloaded
 		n, found := slices.BinarySearchFunc(rest, k, (*Object).compare)
 		all = append(all, rest[:n]...)
 		rest = rest[n:]
@@ -101,7 +101,7 @@ func (a *acceptedObjects) mergeObjects(d *dirty) {
 }
 
 // winner returns the newest accepted version of an object, or nil. It first tries the copies that need no signature, and then checks
-// signatures, which is slower, only for forwarded copies that are newer still.
+// signatures, which is slower, only for forwarded copies that are newer still. The verdict [Counts] means accepted.
 func (a *acceptedObjects) winner(k ObjectKey) (best *Object) {
 	for holder, o := range a.records.copies(k) {
 		if o.newer(best) && a.needsNoSignature(holder, o) && a.verdict(holder, o) == Counts {
@@ -113,7 +113,7 @@ func (a *acceptedObjects) winner(k ObjectKey) (best *Object) {
 		if !o.newer(best) || a.needsNoSignature(holder, o) {
 			continue
 		}
-		if k.Kind != KindSignature {
+		if k.Kind != KindSignature { // a signature is verified with a CA's key, not by another signature
 			a.objects.forwarded[k] = struct{}{}
 		}
 		if a.verdict(holder, o) == Counts {

@@ -53,7 +53,8 @@ func isRefused(refused []Refusal, cluster string) bool {
 	return slices.ContainsFunc(refused, func(r Refusal) bool { return r.Cluster == cluster })
 }
 
-// refusedSets returns which of a service's sets the rules refuse, by cluster.
+// refusedSets returns which of a service's sets the rules refuse, by cluster. An Unexported set is exempt: it is only a backend of
+// its cluster's routes, and clients cannot look it up by name.
 func (c *Catalog) refusedSets(e *serviceEntry) []Refusal {
 	matchingRules := c.rules.matching(e.name)
 	if len(matchingRules) == 0 {

@@ -73,6 +73,7 @@ func TestPathFollowsFromTheGatewaysAndTheirProbes(t *testing.T) {
 			state:    PathUp,
 			gateways: "10.0.0.1",
 		},
+		// Gateway b has no probe result, so only a is ready.
 		"none connects": {
 			local:    local,
 			remote:   remote,
@@ -82,12 +83,14 @@ func TestPathFollowsFromTheGatewaysAndTheirProbes(t *testing.T) {
 		},
 		"none is ready":      {local: local, remote: remote, state: PathNoLocalGateway, gateways: "10.0.0.1 10.0.0.2"},
 		"none is registered": {local: nil, remote: remote, state: PathNoLocalGateway, gateways: ""},
+		// East's gateway has no advertised address yet. Without a remote gateway, there is no fallback.
 		"the balancer is pending": {
 			local:    local,
 			remote:   []Record{gatewayOf("east", "a", "10.0.0.1")},
 			state:    PathNoRemoteGateway,
 			gateways: "",
 		},
+		// West has written a gateway in east's name, which must be ignored.
 		"another region wrote it": {
 			local:    append(local[:2:2], objectOf("west", GatewayKey("east", "x"), Gateway{Address: netip.MustParseAddr("10.0.0.3"), Advertise: []string{"x:1"}})),
 			state:    PathNoRemoteGateway,
@@ -109,7 +112,8 @@ func TestPathFollowsFromTheGatewaysAndTheirProbes(t *testing.T) {
 	}
 }
 
-// East announces 10.0.0.0/8, but in the network gcp. The same address in west's network belongs to an unrelated machine.
+// publishIn gives east the client prefix 10.0.0.0/8, in the network gcp. The same address in west's network belongs to an unrelated
+// machine, so Place, which locates a client by its address, must match no prefix.
 func TestClientsAreNotPlacedInAnotherNetwork(t *testing.T) {
 	c := New("west", "west")
 	publishIn(t, c, "east", "gcp")
@@ -156,9 +160,11 @@ func TestRegionWithoutGatewaysUsesTheLanesOfItsNetwork(t *testing.T) {
 // the other two must stay. A new generation keeps the gateway, and uses the lane's second port.
 func TestLosingAGatewayMovesOnlyItsOwnLanes(t *testing.T) {
 	all := Path{Gateways: []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.0.0.3")}}
+	// A new generation makes clients reconnect, by switching to the other port of the pair.
 	withoutFirst, nextGeneration := Path{Gateways: all.Gateways[1:]}, Path{Gateways: all.Gateways, Generation: 1}
 	lanes := map[netip.Addr]int{}
 	for lane := uint16(FirstLanePort); lane < FirstLanePort+600; lane += 2 {
+		// Entrances(lane, 1) returns the one gateway address that clients prefer for the lane.
 		at := all.Entrances(lane, 1)[0]
 		lanes[at.Addr()]++
 		if at.Addr() != all.Gateways[0] && withoutFirst.Entrances(lane, 1)[0] != at {

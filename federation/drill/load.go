@@ -10,7 +10,8 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// loadTable adds up the traffic of a drill's plan by region. It is a list, because there are few regions.
+// loadTable adds up the traffic of a drill's plan by region (Load.Place). It is a list, because there are few regions. A table is
+// filled either by add, with plain totals, or by addWeighted, for a weighted mean.
 type loadTable struct {
 	loads []Load
 	sums  []sums // for each of loads, the totals from which list computes an average
@@ -159,7 +160,8 @@ func equivalenceKey(b []byte, c *catalog.Conditions, scope catalog.Scope, s *cat
 	return b
 }
 
-// appendClosed appends the indexes of the closed endpoints, which a headless service never uses, even in panic mode.
+// appendClosed appends the indexes of the endpoints that their source forbids to serve, such as pods that are not ready. A headless
+// service never uses those, even in panic mode.
 func appendClosed(b []byte, backend *catalog.Backend) []byte {
 	for i := range backend.Set.Endpoints {
 		if backend.Closed(i) {

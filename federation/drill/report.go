@@ -115,7 +115,7 @@ func MakeReport(s Story) Report {
 		Events: s.events(), Made: s.Now,
 	}
 	r.Outcome, r.Detail = s.outcome()
-	if s.over() || d.End != nil {
+	if s.over() || d.End != nil { // End is set as soon as any region asks to end the drill
 		r.Ended = t.ended
 	}
 	for _, region := range s.regions() {
@@ -171,14 +171,15 @@ func (r *RegionReport) tally(t times) (lastLateAnswer time.Time) {
 	for i, b := range r.Samples.Buckets {
 		from := r.Samples.Start.Add(time.Duration(i) * step)
 		to := from.Add(step)
-		if !to.After(t.begun) || !from.Before(t.ended) {
+		if !to.After(t.begun) || !from.Before(t.ended) { // the bucket lies outside the drill
 			continue
 		}
 		r.Tally.add(Tally{Lookups: b.Lookups, Failed: b.Failed, Scope: b.Scope})
 		r.Tally.tallyRequests(b.Requests, from, to, t)
 		r.P50, r.P99 = max(r.P50, b.P50), max(r.P99, b.P99)
 		// Only whole buckets count as late, because the bucket that contains the deadline may hold earlier answers.
-		if b.Scope > 0 && !t.deadline.IsZero() && !from.Before(t.deadline) && !to.After(t.restored) {
+		betweenDeadlineAndReturn := !t.deadline.IsZero() && !from.Before(t.deadline) && !to.After(t.restored)
+		if b.Scope > 0 && betweenDeadlineAndReturn {
 			r.Tally.Late += b.Scope
 			lastLateAnswer = to
 		}

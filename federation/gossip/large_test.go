@@ -124,14 +124,16 @@ func TestHeartbeatsAreNotSharedForUnreportedRegions(t *testing.T) {
 	o.regions[reported].state.Silent, o.regions[unreported].state.Silent = true, true
 	sent := map[string]int{}
 	for now := tickPeriod; now <= 2*time.Second; now += tickPeriod {
+		// Simulate a reply of r1 to r0, whose observer is o.
 		o.localReplicas["r1"].heard = now
 		o.localReplicas["r1"].storeSummaries(now, []summary{{Region: reported}}, o.summariesFit())
-		due, _ := o.due(now, 0)
+		const wallClock = 0 // has no effect on the rate
+		due, _ := o.due(now, wallClock)
 		for _, d := range due {
 			sent[d.to.Region]++
 		}
 	}
-	if sent[reported] > 15 || sent[unreported] < 29 {
+	if sent[reported] > 15 || sent[unreported] < 29 { // rounding may delay the 30th heartbeat
 		t.Errorf("sent %d and %d heartbeats in two seconds, want 15 and 30", sent[reported], sent[unreported])
 	}
 }

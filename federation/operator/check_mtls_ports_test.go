@@ -60,7 +60,8 @@ func (f *fixture) mtlsServer(ca *identity.Intermediate, account string, age time
 		Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}}})
 }
 
-// Each server has a certificate for one hour, and check runs when it has the given age. A case without a code expects no problem.
+// Each server has a certificate for one hour, and check runs when it has the given age. Renewal is overdue after three quarters of
+// the lifetime, or 45 minutes. The service's only identity is the account cart. A case without a code expects no problem.
 func TestCheckJudgesTheCertificatesOfServers(t *testing.T) {
 	f := newFixture(t)
 	f.apply(cartWithIdentities("shop/cart"))
@@ -123,6 +124,7 @@ func TestCheckReportsAnMTLSPortThatDoesNotEnforceIt(t *testing.T) {
 		{"TLS for anybody", tlsServer(t, &tls.Config{}), "error: TLS without a request for a client certificate"},
 		{"mTLS", tlsServer(t, &tls.Config{ClientAuth: tls.RequireAnyClientCert}), ""},
 		{"mTLS 1.2", tlsServer(t, &tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: tls.VersionTLS12}), ""},
+		// The last two are not reported, because neither a TLS alert nor a closed port shows that mTLS can be bypassed.
 		{"TLS that refuses the handshake", tlsServer(t, &tls.Config{NextProtos: []string{"postgresql"}}), ""},
 		{"a closed port", "", ""},
 	} {

@@ -103,6 +103,8 @@ func TestApplyCostIsIndependentOfStateSize(t *testing.T) {
 	}
 }
 
+// Applying a log entry with 200 services, or restoring their snapshot, must not allocate more bytes than encoding/json needs just to
+// decode them. allocated measures the inner function, and returns the best of three runs.
 func TestReplayAndRestoreAllocateLessThanEncodingJSON(t *testing.T) {
 	cmd := putServices(0, 200)
 	body := encodeValue(cmd)
@@ -145,6 +147,7 @@ func TestSnapshotsLimitTheReplayAndWriteAtMostTwiceTheLog(t *testing.T) {
 					c.mark()(snapshotBytes)
 					written += snapshotBytes
 				}
+				// A restart replays the part of the log that no snapshot covers. Less than minReplayCost never triggers a snapshot.
 				if replay := c.total - c.covered; replay > max(minReplayCost, snapshotBytes/2) {
 					t.Fatalf("snapshot of %d bytes: the replay costs %d", snapshotBytes, replay)
 				}

@@ -96,6 +96,7 @@ func TestSendInBatchesKeepsTheProgressBeforeAFailure(t *testing.T) {
 		answer.Success = true
 		return nil
 	})
+	// A batch's commit index is the leader's (14), but at most the batch's last entry.
 	want := []batch{
 		{Previous: 10, PreviousTerm: 1, Entries: 2, Commit: 12},
 		{Previous: 12, PreviousTerm: 2, Entries: 1, Commit: 13},
@@ -104,6 +105,7 @@ func TestSendInBatchesKeepsTheProgressBeforeAFailure(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
+	// Raft reads its progress from the request, so a shortened request without an error makes it continue at entry 14.
 	if err != nil || !response.Success || len(request.Entries) != 3 {
 		t.Errorf("expected a success with 3 entries, found %v, %v with %d", err, response.Success, len(request.Entries))
 	}

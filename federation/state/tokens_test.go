@@ -48,6 +48,7 @@ func TestBadTokensChangeNothing(t *testing.T) {
 	f := newTokenFixture(t)
 	nameTaken, joiner := replica("a", "west-1"), replica("b", "west-1")
 	nameTaken.PublicKey = []byte("another")
+	// redeem builds a valid request for t1 with the key "k". Each of these then gets one wrong field.
 	wrongSecret, unknownID, wrongPurpose := redeem("k", &joiner), redeem("k", &joiner), redeem("k", &joiner)
 	wrongSecret.SecretHash = sha256Of("guess")
 	unknownID.ID = "t2"
@@ -64,6 +65,7 @@ func TestBadTokensChangeNothing(t *testing.T) {
 	f.mustApply(&RevokeToken{ID: "t1"})
 	f.mustRefuse(redeem("k", &joiner), ErrTokenUnknown)
 	f.mustRefuse(&RevokeToken{ID: "t1"}, ErrTokenUnknown)
+	// A token cannot be created with an expiry in the past.
 	f.mustRefuse(&CreateToken{ID: "t3", Hash: sha256Of("x"), Purpose: "join", Expires: testTime}, ErrInvalid)
 }
 
@@ -121,7 +123,7 @@ func TestRegistryIssuesEpochsThatNeverRepeat(t *testing.T) {
 		t.Fatalf("the same founder got epoch %d, want 1", got)
 	}
 	f.mustRefuse(register("eu-central", "f2"), ErrRegionTaken)
-	f.mustRefuse(register("asia-east", "f3", "eu-1"), ErrClusterTaken)
+	f.mustRefuse(register("asia-east", "f3", "eu-1"), ErrClusterTaken) // the cluster eu-1 belongs to eu-central
 	next := &NextEpoch{Region: "eu-central", Founder: "f4", Attempt: "try-1"}
 	if a, b := f.epochOf(next), f.epochOf(next); a != 2 || b != 2 {
 		t.Fatalf("one attempt got the epochs %d and %d, want 2 both times", a, b)
@@ -139,6 +141,7 @@ func TestRegistryIssuesEpochsThatNeverRepeat(t *testing.T) {
 	if !f.state.RegionRemoved("eu-central", 2) {
 		t.Fatal("a removed epoch was forgotten")
 	}
+	// us-west is the fixture's authority region. It can skip ahead to a requested epoch, but cannot be removed.
 	if got := f.epochOf(&NextEpoch{Region: "us-west", Founder: "f", Attempt: "x", AtLeast: 9}); got != 9 {
 		t.Fatalf("got epoch %d, want the requested 9", got)
 	}

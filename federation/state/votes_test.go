@@ -112,13 +112,14 @@ func TestPromotionWaitsForPreviousConfiguration(t *testing.T) {
 	suite.Long.Require(t)
 	var promotable atomic.Bool
 	var checksOfC atomic.Int64 // how often the leader has examined c
+	// c controls that replica's connection. The leader calls the function to ask whether it may promote a replica.
 	r, c := plugged(t, "c", func(s catalog.Replica) bool {
 		if s.Name == "c" {
 			checksOfC.Add(1)
 		}
 		return promotable.Load()
 	})
-	r.startWithStandbys()
+	r.startWithStandbys() // a is the only voter, and b and c are non-voters
 	c.disconnect()
 	promotable.Store(true)
 	await.True(r.t, waitTimeout, "b to learn that it is a voter", func() bool { return r.voters(r.nodes["a"]) >= 2 && r.voters(r.nodes["b"]) >= 2 })
@@ -130,17 +131,18 @@ func TestPromotionWaitsForPreviousConfiguration(t *testing.T) {
 	c.reconnect()
 	await.True(r.t, waitTimeout, "c to learn that it is a voter", func() bool { return r.voters(r.nodes["c"]) == 3 })
 	r.stop("a")
-	r.writeService(0)
+	r.writeService(0) // succeeds only if b and c elect a leader
 }
 
 // b misses the promotion of c, and then the leader a stops. b must vote for c although it knows c only as a non-voter.
 func TestElectionAfterMissedPromotion(t *testing.T) {
 	suite.Long.Require(t)
 	var promotable atomic.Bool
+	// b controls that replica's connection. The leader promotes no replica until promotable is set.
 	r, b := plugged(t, "b", func(catalog.Replica) bool { return promotable.Load() })
-	ready := r.hooks
+	baseHooks := r.hooks
 	r.hooks = func(h *VoterHooks) {
-		ready(h)
+		baseHooks(h)
 		h.Prove = func(_ context.Context, s catalog.Replica) error {
 			if s.Name == "c" { // c is promoted second, as soon as this hook returns
 				b.disconnect()
@@ -156,16 +158,16 @@ func TestElectionAfterMissedPromotion(t *testing.T) {
 	}
 	r.stop("a")
 	b.reconnect()
-	r.writeService(0)
+	r.writeService(0) // succeeds only if b and c elect a leader
 	r.awaitServices(r.nodes["b"], 1)
 }
 
-// c returns with an empty disk, and is disconnected just before it is promoted again. The region must still elect a leader when a
-// restarts.
+// Replica c returns with an empty disk, and is disconnected just before it is promoted again. The region must still elect a leader
+// when replica a restarts.
 func TestElectionAfterLostLogAndMissedPromotion(t *testing.T) {
 	suite.Long.Require(t)
 	var diskLost, disconnected atomic.Bool
-	r, c := plugged(t, "c", nil)
+	r, c := plugged(t, "c", nil) // c controls that replica's connection
 	withNewDisk := replica("c", "west-c")
 	withNewDisk.DiskID = "new"
 	r.hooks = func(h *VoterHooks) {
@@ -179,6 +181,7 @@ func TestElectionAfterLostLogAndMissedPromotion(t *testing.T) {
 	baseTweak := r.tweak
 	r.tweak = func(o *Options) {
 		baseTweak(o)
+		// c.dc is the original Raft ID of c. Restart it at the same address, with the new ID and an empty directory.
 		if o.RaftID == "c.dc" && diskLost.Load() {
 			r.addr[withNewDisk.RaftID()] = r.addr[o.RaftID]
 			delete(r.addr, o.RaftID)
@@ -196,7 +199,7 @@ func TestElectionAfterLostLogAndMissedPromotion(t *testing.T) {
 	r.stop("a")
 	r.start("a", noBootstrap)
 	c.reconnect()
-	r.writeService(0)
+	r.writeService(0) // succeeds only with a leader
 }
 
 // hashicorp/raft rejects a candidate that it knows as a non-voter, even if it has only missed the promotion. Such a candidate,
@@ -260,9 +263,10 @@ func TestConfigurationIndex(t *testing.T) {
 		await.True(r.t, waitTimeout, "a change from the index that is known "+when, func() bool {
 			_, l := r.awaitLeader()
 			self, index := raft.ServerID(l.opts.RaftID), l.machine.configurationIndex()
-			if index < 2 {
+			if index < 2 { // index-1 must not be 0, for which Raft skips the comparison
 				return false
 			}
+			// The leader is a voter already, so this change has no other effect.
 			if l.raft.AddVoter(self, raft.ServerAddress(self), index-1, waitTimeout).Error() == nil {
 				t.Fatalf("%s: Raft accepted index %d, so configurationIndex is one too high", when, index-1)
 			}
@@ -270,6 +274,7 @@ func TestConfigurationIndex(t *testing.T) {
 		})
 	}
 	expectExactIndex("at first")
+	// These writes let the snapshots remove the configuration entry from the logs.
 	for i := range 8 {
 		r.writeService(i)
 	}

@@ -143,6 +143,8 @@ func TestEditRefusesMalformedFile(t *testing.T) {
 	}
 }
 
+// aksCorefile has one server block, followed by an import. The block's fourth directive is a template on line 5. Parse appends the
+// words of its nested block to its arguments.
 func TestParse(t *testing.T) {
 	f, err := Parse(aksCorefile)
 	if err != nil {
@@ -168,6 +170,7 @@ func TestParse(t *testing.T) {
 	if found := f.Blocks[0].Directives[3]; !reflect.DeepEqual(found, want) {
 		t.Errorf("expected %+v, found %+v", want, found)
 	}
+	// zoneOf drops the scheme, the port and the final dot, so the root zone is "".
 	for key, zone := range map[string]string{
 		".:53":                    "",
 		"dns://Example.org.:1053": "example.org",

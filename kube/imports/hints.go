@@ -10,7 +10,7 @@ const (
 )
 
 // addHints sets the zone hints of an import's listed endpoints (members), with which kube-proxy keeps traffic in a zone.
-// kube-proxy ignores partial hints, so it sets all or none. It sets them if all ready members are in this cluster's zones, the
+// kube-proxy ignores partial hints, so addHints sets all or none. It sets them if all ready members are in this cluster's zones, the
 // resolution keeps each zone's clients in that zone, and no zone's endpoints would exceed [overload].
 func addHints(in *Input, class portClass, members []member) {
 	if len(in.Zones) < 2 || !inZones(in, members) || !balancedZones(in.Zones, members) {
@@ -28,7 +28,7 @@ func addHints(in *Input, class portClass, members []member) {
 	}
 }
 
-// inZones reports whether all ready members are in zones of the cluster.
+// inZones reports whether all ready members are in zones of the cluster. in.Zones has the number of nodes in each zone.
 func inZones(in *Input, members []member) bool {
 	for i := range members {
 		if m := &members[i]; m.ready && (m.region != in.Region || in.Zones[m.Zone] == 0) {

@@ -13,17 +13,17 @@ type Status struct {
 	// Writer is true if this replica writes the imports. Holder is the last known holder of the Lease, or "".
 	Writer bool
 	Holder string
-	// Unanswered is when the API server stopped responding, or zero. Refused is why it denies
-	// access to the writer's Lease. Unknown describes a required kind that it does not serve.
-	Unanswered       time.Time
-	Refused, Unknown string
-	// These fields are set only on the writer. Imports counts the imported services. Behind counts those that are not
-	// updated because a previous writer had newer data than this replica. BehindSince is when the longest such wait began.
-	// Foreign lists the unmanaged objects that block imports, and Contested the objects that
-	// another controller keeps reverting.
-	Imports, Behind    int
-	BehindSince        time.Time
-	Foreign, Contested []string
+
+	Unanswered time.Time // when the API server stopped responding, or zero
+	Refused    string    // why the API server denies access to the writer's Lease
+	Unknown    string    // describes a required kind that the API server does not serve
+
+	// The remaining fields are set only on the writer.
+	Imports     int       // the number of imported services
+	Behind      int       // how many services are not updated, because a previous writer had newer data than this replica
+	BehindSince time.Time // when the longest such wait began
+	Foreign     []string  // the unmanaged objects that block imports
+	Contested   []string  // the objects that another controller keeps reverting
 }
 
 // Status returns the current state of the imports.

@@ -149,6 +149,7 @@ func TestPolicyIsWrittenToFederationAndReported(t *testing.T) {
 	if diff := cmp.Diff(wantConditions, conditionsOf(f.in.Objects[0])); diff != "" {
 		t.Errorf("conditions (-want +got):\n%s", diff)
 	}
+	// plan.Standing counts the policies by the reason of their Ready condition.
 	if f.statusWrites != 1 || plan.Standing["InForce"] != 1 {
 		t.Errorf("expected one write of the status, found %d, and %v", f.statusWrites, plan.Standing)
 	}
@@ -315,6 +316,7 @@ func TestPolicyLimitKeepsTheOldest(t *testing.T) {
 	f := newPolicyFixture(t, objects...)
 	plan := f.settle()
 	tooMany := []conditionSummary{{Type: "Ready", Status: "False", Reason: "TooMany"}}
+	// plan.Standing counts the policies by the reason of their Ready condition. Objects[2] is the newest one within the limit.
 	if plan.Standing["TooMany"] != 2 || !slices.Equal(conditionsOf(f.in.Objects[0]), tooMany) ||
 		slices.Equal(conditionsOf(f.in.Objects[2]), tooMany) {
 		t.Errorf("expected TooMany for the two newest only, found %v; the newest has the conditions %+v",
@@ -416,7 +418,7 @@ func TestPolicyPlanIsIndependentOfListOrder(t *testing.T) {
 // A user adds a field of a newer CRD, "residency". The edit is rejected, and the earlier version stays in effect.
 func TestResolutionPolicyWithAnUnknownFieldKeepsItsStoredVersion(t *testing.T) {
 	f := newPolicyFixture(t, testPolicy("nearest", "checkout", t0.Add(time.Minute), "west", "east"))
-	f.settle()
+	f.settle() // reconciles until nothing changes
 	if err := json.Unmarshal([]byte(`{"regionOrder": ["south"], "residency": "eu"}`), &f.in.Objects[0].Spec); err != nil {
 		t.Fatal(err)
 	}
@@ -425,6 +427,7 @@ func TestResolutionPolicyWithAnUnknownFieldKeepsItsStoredVersion(t *testing.T) {
 	if ready.Status != metav1.ConditionFalse || !strings.Contains(ready.Message, `"residency"`) {
 		t.Errorf("the condition is %+v, want one that is false and names the field", ready)
 	}
+	// Standings has the federation's stored policies.
 	if len(f.in.Standings) != 1 || !slices.Equal(f.in.Standings[0].Policy.RegionOrder, []string{"west", "east"}) {
 		t.Errorf("the federation has %+v, want the earlier version", f.in.Standings)
 	}

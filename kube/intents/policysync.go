@@ -21,7 +21,8 @@ const (
 	clusterChangeEvery   = time.Second
 )
 
-// reconcilePolicies copies the cluster's ResolutionPolicies to the federation, and queues their statuses.
+// reconcilePolicies copies the cluster's ResolutionPolicies to the federation, and queues their statuses. The plan compares them
+// with the stored copies (Written). The statuses say which copies are in effect (Standings), and why a write has failed (Stuck).
 func (r *Registrar) reconcilePolicies(ctx context.Context) (planning time.Duration) {
 	now := time.Now()
 	in := Policies{
@@ -29,7 +30,7 @@ func (r *Registrar) reconcilePolicies(ctx context.Context) (planning time.Durati
 		Written: r.cfg.Federation.Policies(), Standings: r.cfg.Catalog.ClusterPolicies(),
 		Stuck: r.putFailures, Now: metav1.NewTime(now.Truncate(time.Second)),
 	}
-	in.Objects, in.Whole = r.policies.list()
+	in.Objects, in.Whole = r.policies.list() // Whole is false if the list may be incomplete
 	plan := in.Plan()
 	planning = time.Since(now)
 	r.metrics.policiesByReason.Store(&plan.Standing)
@@ -37,7 +38,7 @@ func (r *Registrar) reconcilePolicies(ctx context.Context) (planning time.Durati
 	timedOut := false
 	for i, put := range slices.Concat(plan.Puts, plan.Deletes) {
 		switch {
-		case ctx.Err() != nil || !r.cfg.Leading():
+		case ctx.Err() != nil || !r.cfg.Leading(): // only the leading replica writes
 		case timedOut: // each further write would wait as long
 			r.putFailures[put.Origin] = "the region cannot accept writes; a majority of its voters must be running"
 		case i < len(plan.Puts):

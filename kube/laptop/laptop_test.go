@@ -167,6 +167,7 @@ func TestTunnelReportsWhyItFailed(t *testing.T) {
 			fmt.Fprintln(stdio.Err, "federator: no agent answers on socket")
 			return errors.New("command terminated with exit code 4")
 		},
+		// A tunnel begins with a greeting line. This pod prints something else, and the next one prints nothing.
 		"of another version": func(_ context.Context, _ string, _ []string, stdio Stdio) error {
 			_, err := io.WriteString(stdio.Out, "unknown command and more than that\n")
 			return err
@@ -197,6 +198,8 @@ func TestTunnelReportsWhyItFailed(t *testing.T) {
 	}
 }
 
+// Open requires the name of an existing context, and does not fall back to current-context. Each key of the table is a part of the
+// expected error.
 func TestOpenRequiresExistingContext(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "kubeconfig")
 	text := `{apiVersion: v1, kind: Config, current-context: us-west, clusters: [{name: c, cluster: {server: "https://127.0.0.1:1"}}], ` +

@@ -26,6 +26,7 @@ func TestPlanDNS(t *testing.T) {
 		port           string
 	}{
 		"CoreDNS": {facts: DNSFacts{Corefile: plainCorefile}, configMap: "coredns", key: "Corefile"},
+		// Only keys that end in .server are imported as server blocks, so x.override is no conflict.
 		"a provider's CoreDNS": {
 			facts: DNSFacts{
 				Corefile:  provider,
@@ -126,6 +127,7 @@ func TestPlanDNS(t *testing.T) {
 		if again, err := PlanDNS(applied, DefaultZone); err != nil || !again.None() {
 			t.Errorf("%s: expected no change a second time, found %v, %+v", name, err, again)
 		}
+		// In coredns-custom, the rule has its own key, which the removal deletes.
 		out, err := PlanNoDNS(applied)
 		if err != nil || out.After != c.Before || out.Delete != (c.ConfigMap == customName) {
 			t.Errorf("%s: expected the removal to restore the text, found %v, %+v", name, err, out)

@@ -31,9 +31,9 @@ const fieldManager = "federator"
 // Install applies CRDs and then manifests, both in YAML, with server-side apply. It is idempotent. It updates federator's own
 // CRDs, but only creates other CRDs, because an existing one has another owner.
 //
-// A field that another manager has changed is a conflict, and returns an error. There are three exceptions: an edited agent
+// A field that another manager has changed is a conflict, and returns an error. There are four exceptions: an edited agent
 // configuration is kept, the StatefulSet fields in forcedFields, such as [Scale], are overwritten because the user passed them
-// explicitly, and so are the webhook's selectors if AKS has edited them.
+// explicitly, and so are a Deployment's replica count, and the webhook's selectors if AKS has edited them.
 func Install(ctx context.Context, c *laptop.Cluster, crds, manifests []byte, progress func(string), forcedFields ...string) error {
 	kinds, err := Objects(crds)
 	if err != nil {
@@ -236,7 +236,7 @@ func MayInstall(f *Facts, region, cluster, trustDomain, recipient string) error 
 }
 
 // mayBeMember reports whether unresponsive replicas may belong to a trust domain. If a member
-// has ever run here, any replica that is not waiting for a token may be one.
+// has ever run here (f.Ran), any replica that is not waiting for a token may be one.
 func (f *Facts) mayBeMember() bool {
 	waiting := 0
 	for _, p := range f.Pods {
@@ -289,7 +289,7 @@ func replaceStalePods(ctx context.Context, c *laptop.Cluster, f *Facts, progress
 	return nil
 }
 
-// awaited returns what an installation is waiting for, or "" if it is running or paused.
+// awaited returns what an installation is waiting for, or "" if it is running or paused. f.Current counts the up-to-date pods.
 func (f *Facts) awaited() string {
 	switch {
 	case f.Unreachable != "":

@@ -18,7 +18,8 @@ func TestInstallationProgress(t *testing.T) {
 		change func(*Facts)
 		want   string // a part of what install waits for, or "" if it is done
 	}{
-		"running":             {func(*Facts) {}, ""},
+		"running": {func(*Facts) {}, ""},
+		// Only join can provide a token, so install is done.
 		"waiting for a token": {func(f *Facts) { *f = *waitingCluster("b") }, ""},
 		"paused": {func(f *Facts) {
 			*f = *cluster("b")
@@ -37,11 +38,11 @@ func TestInstallationProgress(t *testing.T) {
 		"no replica is ready":        {func(f *Facts) { f.Agent.Ready = false }, "replicas to be ready"},
 		"trust domain not created yet": {func(f *Facts) {
 			*f = *waitingCluster("b")
-			f.Founding = "acme.example"
+			f.Founding = "acme.example" // the first pod is to create this trust domain, so it needs no token
 		}, "replicas to be ready"},
 	} {
 		f := member("b")
-		f.Current = 3
+		f.Current = 3 // the number of pods with the newest revision
 		test.change(f)
 		if found := f.awaited(); !strings.Contains(found, test.want) || (found == "") != (test.want == "") {
 			t.Errorf("%s: expected %q, found %q", name, test.want, found)

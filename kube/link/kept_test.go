@@ -64,6 +64,7 @@ func TestKeptVolumesAreNotTakenForANewInstallation(t *testing.T) {
 // of the expected error, mostly the flags that would match the volumes.
 func TestSettingsThatVolumesOverrideAreReported(t *testing.T) {
 	for want, change := range map[string]func(*Facts){
+		// Founding is the trust domain that the installation is configured to create.
 		"new.example was not created": func(f *Facts) { f.Founding = "new.example" },
 		"--region a --cluster a-1":    func(f *Facts) { f.Region, f.Cluster = "b", "b" },
 		"--network old": func(f *Facts) {
@@ -83,7 +84,8 @@ func TestSettingsThatVolumesOverrideAreReported(t *testing.T) {
 			t.Errorf("expected %q, found %v and the problems %q", want, err, codes(Examine(f)))
 		}
 		// Installing again with the names on the volumes, and without a trust domain, must be allowed.
-		if err := MayInstall(f, "a", "a-1", "", ""); err != nil {
+		const noTrustDomain, noKey = "", ""
+		if err := MayInstall(f, "a", "a-1", noTrustDomain, noKey); err != nil {
 			t.Errorf("%s: the remedy is refused: %v", want, err)
 		}
 	}

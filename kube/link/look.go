@@ -57,7 +57,7 @@ func Look(ctx context.Context, c *laptop.Cluster, purposes ...Purpose) Facts {
 	missing, err := denied(ctx, c, needsWithDNS(c.Namespace, purposes, &f.DNS))
 	f.Denied = missing
 	if err != nil {
-		f.Unknown = err.Error()
+		f.Unknown = err.Error() // why the permissions could not be checked
 	}
 	f.lookAtCRDs(ctx, c)
 	f.lookAtNodes(ctx, c)
@@ -124,7 +124,7 @@ func reach(ctx context.Context, c *laptop.Cluster) (Facts, bool) {
 	asked := time.Now() // the first request may have waited for an interactive login
 	if date, err := dateOf(ctx, c.Config); err == nil {
 		// The header has whole seconds only. Assume that it was written halfway through the request.
-		f.Ahead, f.HasClock = date.Sub(asked.Add(time.Since(asked)/2)), true
+		f.Ahead, f.HasClock = date.Sub(asked.Add(time.Since(asked)/2)), true // how far the server's clock is ahead
 	}
 	return f, true
 }
@@ -245,7 +245,7 @@ func (f *Facts) readStatefulSet(set *appsv1.StatefulSet) {
 	if set.Spec.Replicas != nil {
 		f.Replicas = int(*set.Spec.Replicas)
 	}
-	if set.Status.ObservedGeneration >= set.Generation {
+	if set.Status.ObservedGeneration >= set.Generation { // otherwise the status describes an older spec
 		f.Revision, f.Current = set.Status.UpdateRevision, int(set.Status.UpdatedReplicas)
 	}
 	for _, container := range set.Spec.Template.Spec.Containers {
@@ -280,8 +280,8 @@ func elsewhere(ctx context.Context, c *laptop.Cluster) string {
 // lookAtReplicas reads how the first pod is to create or join a federation, then the pods, and then a replica's status.
 func (f *Facts) lookAtReplicas(ctx context.Context, c *laptop.Cluster) {
 	if init, err := c.Core.CoreV1().ConfigMaps(c.Namespace).Get(ctx, pod.InitName, metav1.GetOptions{}); f.exists(err) {
-		f.Founding, f.Recipient = init.Data[pod.TrustDomainKey], init.Data[pod.RecipientKey]
-		f.Founded = init.Annotations[pod.FoundedAnnotation] != ""
+		f.Founding, f.Recipient = init.Data[pod.TrustDomainKey], init.Data[pod.RecipientKey] // Recipient is the public recovery key
+		f.Founded = init.Annotations[pod.FoundedAnnotation] != ""                            // the trust domain has been created
 		// An invalid time is ignored here, because the first pod reports it.
 		if expired, _ := kubenames.FoundingExpired(init.Data, f.now(time.Now())); expired && !f.Founded {
 			f.Founding, f.Recipient = "", ""
@@ -300,7 +300,7 @@ func (f *Facts) lookAtReplicas(ctx context.Context, c *laptop.Cluster) {
 	f.ingress.LookAtController(ctx, c)
 	pods, err := c.Pods(ctx)
 	if err != nil {
-		f.Silent = err.Error()
+		f.Silent = err.Error() // why no replica responds
 		return
 	}
 	for i := range pods {

@@ -24,6 +24,8 @@ func TestJoinNextStep(t *testing.T) {
 	tokenValidFor := func(expires time.Duration) *JoinSecret {
 		return &JoinSecret{TrustDomain: "acme.example", Expose: "hostport", Expires: now.Add(expires)}
 	}
+	// Facts.Waits is true while the first pod asks for a token, and Facts.Silent says why no replica responds. Pod.Says is the pod's
+	// latest log message, and Pod.Trouble is the reason that Kubernetes gives.
 	for name, test := range map[string]struct {
 		joining, to *Facts
 		wanted      Wanted
@@ -92,6 +94,7 @@ func TestJoinNextStep(t *testing.T) {
 			want: stepWait,
 			why:  "another try: refused",
 		},
+		// An unused token is replaced when it has less than a minute left.
 		"the token is about to expire": {
 			joining: func() *Facts {
 				f := waitingCluster("b")
@@ -145,6 +148,7 @@ func TestJoinNextStep(t *testing.T) {
 			to:   member("a"),
 			want: stepDeleteToken,
 		},
+		// A Secret without a trust domain was created by the user, so join never replaces it.
 		"a token from another source": {
 			joining: func() *Facts {
 				f := waitingCluster("b")
@@ -263,6 +267,7 @@ func TestUnlinkNextStep(t *testing.T) {
 		f.Ready = 0
 		return f
 	}
+	// from is the cluster that stays. cluster is the one that leaves, or nil if it is gone.
 	for name, test := range map[string]struct {
 		state unlinkState
 		want  unlinkStep
@@ -312,6 +317,7 @@ func TestUnlinkNextStep(t *testing.T) {
 			state: unlinkState{from: removed(), cluster: stopped(), uninstall: true, remainingObjects: []string{"x"}},
 			want:  unlinkUninstall,
 		},
+		// Ending means that the namespace is terminating.
 		"it is being uninstalled": {
 			state: unlinkState{from: removed(), cluster: &Facts{Ending: true}, uninstall: true},
 			want:  unlinkWait,
@@ -356,7 +362,7 @@ func TestUnlinkProblems(t *testing.T) {
 		"both contexts are one cluster": {
 			state: unlinkState{from: member("a", "b"), cluster: func() *Facts {
 				f := member("b", "a")
-				f.ID = "id-a"
+				f.ID = "id-a" // the ID of member("a")
 				return f
 			}()},
 			want: []string{"error same-cluster"},
@@ -378,10 +384,12 @@ func TestUnlinkProblems(t *testing.T) {
 			want: []string{"error authority"},
 		},
 		"--from is in region b": {state: unlinkState{from: member("b", "a")}, want: []string{"error own-region"}},
+		// These pods still wait for a token, so they cannot be the region b that a reaches.
 		"the region runs in another cluster": {
 			state: unlinkState{from: member("a", "b"), cluster: waitingCluster("b")},
 			want:  []string{"error region-taken"},
 		},
+		// The pods wait for a token here too, but b is unreachable, so it may have run in this cluster.
 		"the cluster has lost its disks": {
 			state: unlinkState{
 				from: func() *Facts {
@@ -393,6 +401,7 @@ func TestUnlinkProblems(t *testing.T) {
 			},
 			want: nil,
 		},
+		// The namespace exists without an installation, so --uninstall must not delete it.
 		"a foreign namespace": {
 			state: unlinkState{
 				from:      member("a"),

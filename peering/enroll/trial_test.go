@@ -36,8 +36,9 @@ func TestTrialTestsTheJoinersAddresses(t *testing.T) {
 	for name, tt := range map[string]struct {
 		listens          bool // whether the joiner starts a Trial
 		tcpOpen, udpOpen bool
-		want             []string
-		arrived, known   bool // the expected results of Trial.Arrived
+		want             []string // a part of each warning
+		arrived          bool     // the joiner has received the server's UDP packet
+		known            bool     // the server has connected over TCP, so the joiner knows that the test ran
 	}{
 		"both are reached":           {tcpOpen: true, udpOpen: true, listens: true, want: nil, arrived: true, known: true},
 		"UDP is blocked":             {tcpOpen: true, listens: true, want: nil, known: true},

@@ -32,7 +32,7 @@ func (j *Joiner) Trust(ctx context.Context, address, trustDomain, region string)
 		return nil, nil, err
 	}
 	defer done()
-	resp, err := client.Hello(ctx, &pb.HelloRequest{Follows: true})
+	resp, err := client.Hello(ctx, &pb.HelloRequest{Follows: true}) // Follows requests the lineage of the roots
 	return resp.GetTrustList(), resp.GetLineage(), FromStatus(err)
 }
 

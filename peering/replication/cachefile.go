@@ -261,7 +261,6 @@ func (c *Cache) write(batch map[string]*change) error {
 	return nil
 }
 
-// commit writes changes in one transaction.
 func (c *Cache) commit(batch map[string]*change) error {
 	return recoverFaults(func() error {
 		return c.db.Update(func(tx *bolt.Tx) error {

@@ -27,7 +27,8 @@ func TestCacheOpensOnAFullDisk(t *testing.T) {
 	for name, exists := range map[string]bool{"an existing cache": true, "a new cache": false} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "small")
-			release, err := smalldisk.Make(dir, 2)
+			const mebibytes = 2
+			release, err := smalldisk.Make(dir, mebibytes)
 			if errors.Is(err, smalldisk.ErrUnavailable) {
 				t.Skip(err)
 			}
@@ -67,6 +68,7 @@ func TestCacheOpensOnAFullDisk(t *testing.T) {
 				t.Errorf("expected %d regions on disk, found %d", regionsBefore+1, got)
 			}
 			must(again.Close())
+			// This file counts unfinished attempts to open the cache. After three, the cache would be discarded as damaged.
 			if _, err := os.Stat(path + ".opening"); !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("expected no open attempt to be left, found %v", err)
 			}

@@ -268,13 +268,16 @@ func TestSlowConsumerGetsASnapshotInsteadOfABacklog(t *testing.T) {
 	// with the stream's flow-control window. Reading the metric is slow, so it is checked only every 100 deltas.
 	published := 0
 	unsent := func() int { return published - int(eu.metric("served_deltas_total", "eu")) }
-	for published < feedDeltas || published%100 != 0 || unsent() < feedDeltas+2*feedBatch {
+	feedHasOverflowed := func() bool {
+		return published >= feedDeltas && published%100 == 0 && unsent() >= feedDeltas+2*feedBatch
+	}
+	for !feedHasOverflowed() {
 		published++
 		if published > 100*feedDeltas {
 			t.Fatal("the stream buffers without a limit")
 		}
 		var big []catalog.Record
-		for j := range 12 {
+		for j := range 12 { // large deltas fill the window sooner
 			big = append(big, endpointSet(fmt.Sprint("s", j), published))
 		}
 		eu.publish(big...)
@@ -282,6 +285,7 @@ func TestSlowConsumerGetsASnapshotInsteadOfABacklog(t *testing.T) {
 	close(slow.held)
 	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu) })
 	await.True(t, time.Minute, "a second snapshot", func() bool { return us.metric("received_snapshots_total", "eu") >= 2 })
+	// The snapshot replaces at least the last feedDeltas changes.
 	if got := us.metric("received_deltas_total", "eu"); int(got) > published-feedDeltas {
 		t.Fatalf("%v of %d deltas came although a snapshot would do", got, published)
 	}

@@ -166,7 +166,8 @@ func TestKeeperNoticesClockJump(t *testing.T) {
 		if a.issued.Load() != 2 {
 			t.Errorf("%d certificates after the jump, want 2", a.issued.Load())
 		}
-		// The authority's clock has not jumped: whatever it signs looks due. The keeper renews at most once a minute.
+		// The authority's clock has not jumped, so every new certificate looks due. The keeper renews at most once a minute, which
+		// adds between one and ten certificates to the two so far.
 		time.Sleep(10 * time.Minute)
 		synctest.Wait()
 		if a.issued.Load() < 3 || a.issued.Load() > 12 {
@@ -194,6 +195,8 @@ func TestKeeperRenewsOnTimeWhenClockIsSetBack(t *testing.T) {
 		advance(2 * time.Hour) // every certificate now looks early, and the keeper backs off
 		before := a.issued.Swap(0)
 		advance(time.Hour)
+		// The backoff doubles from 5 s, and passes 30 minutes after nine renewals. That makes about 12 certificates in the first two
+		// hours.
 		if before > 15 || a.issued.Load() != 2 {
 			t.Errorf("expected a few early renewals and then one each half lifetime, found %d and then %d in an hour", before, a.issued.Load())
 		}

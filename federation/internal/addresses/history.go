@@ -53,7 +53,7 @@ func relocated(self catalog.Replica, known addressHistories, m interfaces.Machin
 		host, port, err := net.SplitHostPort(*address)
 		old, parseErr := netip.ParseAddr(host)
 		history, wasLocal := known[host]
-		if err != nil || parseErr != nil || m.Has(old) || !wasLocal {
+		if err != nil || parseErr != nil || m.Has(old) || !wasLocal { // only an IP address that this machine had can be lost
 			continue
 		}
 		gone = host
@@ -78,6 +78,7 @@ func successor(old netip.Addr, history addressHistory, m interfaces.Machine, any
 	} {
 		candidates := m
 		candidates.Addresses = slices.DeleteFunc(slices.Clone(m.Addresses), func(a interfaces.Address) bool { return !fits(a) })
+		// Choose falls back to the loopback address, which may replace only another loopback address.
 		if next := candidates.Choose(old).Addr; candidates.Has(next) && (!next.IsLoopback() || old.IsLoopback()) {
 			return next, true
 		}

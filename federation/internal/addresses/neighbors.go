@@ -29,7 +29,7 @@ func (j JoinTrial) TryNetwork(ctx context.Context, a *enroll.Result) []string {
 	self.Network = a.Network
 	inSameNetwork := func(r catalog.Replica) bool { return r.Region != self.Region && r.Network == self.Network }
 	switch {
-	case !a.Founding:
+	case !a.Founding: // the region existed before this replica joined
 		return nil
 	case !slices.ContainsFunc(a.Directory, inSameNetwork):
 		return []string{fmt.Sprintf("network %s is new, and needs a gateway before its workloads and those of other networks can call each other; start the agent, and then see `federator gateway bootstrap --help`", self.NetworkName())}
@@ -71,7 +71,7 @@ func unreachedNeighbors(ctx context.Context, neighbors []enroll.Neighbor, connec
 func neighborWarnings(self catalog.Replica, neighbors []enroll.Neighbor, unreached []string) []string {
 	var overlapping, findings []string
 	for _, n := range neighbors {
-		if len(n.Prefixes) > 0 {
+		if len(n.Prefixes) > 0 { // Prefixes has only those that contain this replica's address
 			overlapping = append(overlapping, fmt.Sprintf("%s of cluster %s of %s", n.Prefixes[0], n.Cluster, n.Region))
 		}
 	}

@@ -31,6 +31,8 @@ func TestJoinWarnsOfUnreachableNeighbors(t *testing.T) {
 		"overlapping prefixes": {prefixes: []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}, want: []string{"10.1.0.0/16 of cluster west-1", "--network NAME"}},
 		"a new network":        {network: "gcp", want: []string{"network gcp is new", "federator gateway bootstrap"}},
 	} {
+		// Founding marks the first replica of a region. The server sends only the prefixes that contain the joiner's address, so any
+		// prefix means an overlap.
 		warnings := JoinTrial{Self: catalog.Replica{Region: "east"}}.TryNetwork(t.Context(), &enroll.Result{
 			Founding: true, Network: tt.network, Directory: []catalog.Replica{{Region: "west"}},
 			Neighbors: []enroll.Neighbor{{Region: "west", Cluster: "west-1", Endpoints: tt.endpoints, Prefixes: tt.prefixes}},

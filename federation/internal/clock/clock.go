@@ -119,7 +119,8 @@ func (c *Clock) compare(wall time.Time, uptime time.Duration) (time.Duration, er
 	if wall.Before(earliest) {
 		return 0, fmt.Errorf("the clock is not set: it shows %s", wall.UTC().Format(time.RFC3339))
 	}
-	if jump := wall.Sub(c.wallAtStart.Add(uptime)); jump > tolerance && !c.wallAtStart.Before(earliest) {
+	wasSet := !c.wallAtStart.Before(earliest) // setting the clock for the first time is not a jump
+	if jump := wall.Sub(c.wallAtStart.Add(uptime)); jump > tolerance && wasSet {
 		if c.jumpSeenAt == noJump {
 			c.jumpSeenAt = uptime
 		}
@@ -127,7 +128,7 @@ func (c *Clock) compare(wall time.Time, uptime time.Duration) (time.Duration, er
 			return -jump, fmt.Errorf("the clock has just jumped %s ahead", brief.About(jump))
 		}
 	}
-	c.wallAtStart, c.jumpSeenAt = wall.Add(-uptime), noJump
+	c.wallAtStart, c.jumpSeenAt = wall.Add(-uptime), noJump // this also accepts a jump that has lasted for jumpGrace
 	if len(peers) > 0 && uptime < startGrace {
 		return 0, errUnconfirmed
 	}

@@ -40,8 +40,8 @@ func clusterWith(name, prefixes string) (c ClusterView) {
 	return c
 }
 
-// Two clusters share a network. However many of their prefixes overlap, check names only one. A wider prefix is allowed unless
-// its cluster is known to be Kubernetes.
+// Two clusters share a network, and a is a Kubernetes cluster. A prefix of b that equals one of a is a problem. Other overlaps are a
+// problem only if b's exports show that it is Kubernetes too. However many prefixes overlap, check names only one.
 func TestOverlappingPodCIDRsAreReportedOncePerPairOfClusters(t *testing.T) {
 	for name, tt := range map[string]struct {
 		source string // the source of cluster b, or "" if it exports nothing

@@ -51,8 +51,9 @@ func (v *View) downgradeStarting(problems []feature.Problem) {
 			if !starting[name] {
 				continue
 			}
-		case "check-never-passed": // such a service need not be in the catalog
-			if history.HasServed(name) || v.isCalled(name) || v.Now.Sub(p.Since) >= endpointhistory.StartWithin {
+		case "check-never-passed": // the machine has not registered the service, so it may be missing from starting
+			isStarting := !history.HasServed(name) && !v.isCalled(name) && v.Now.Sub(p.Since) < endpointhistory.StartWithin
+			if !isStarting {
 				continue
 			}
 		default:

@@ -9,7 +9,9 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
-// Each case changes what this replica knows about eu-central, and expects the freshness and the note that status shows for it.
+// Each case changes what this replica knows about eu-central, and expects the freshness and the note that status shows for it. The
+// time is noon. Data is stale after 5 s without a stream event, or while the region is unreachable. It is lost after 10 minutes, or
+// if none has ever arrived.
 func TestStatusOfOtherRegion(t *testing.T) {
 	for _, c := range []struct {
 		name          string
@@ -86,7 +88,7 @@ func TestStatusOfOtherRegion(t *testing.T) {
 			setup: func(_ *View, r *RegionView) {
 				r.Reach = catalog.Out
 				r.lastContact = time.Time{}
-				r.Since = noon.Add(-time.Minute)
+				r.Since = noon.Add(-time.Minute) // without any contact, the outage counts from here
 			},
 			wantFreshness: "stale",
 			wantNote:      "replicas unreachable for 1m0s; it has no endpoints to probe",

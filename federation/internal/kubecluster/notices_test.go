@@ -78,6 +78,8 @@ func TestNoticesOf(t *testing.T) {
 			want:      []notice{{Reason: "EvacuationEnded"}},
 			inMessage: "eu",
 		},
+		// Silent is not reported: the region's replicas are unreachable, but its endpoints are still being probed. It becomes
+		// ControlPlaneLost if they answer, and Out if they do not.
 		"a region is silent": {
 			old: input{cond: reach(catalog.Reachable)},
 			now: input{cond: reach(catalog.Silent)},

@@ -37,7 +37,8 @@ func (d *Reconciler) worthAdopting(copies []catalog.Object) []catalog.Object {
 		v := version{o.ObjectKey, o.Version}
 		repeated := seen[v] && !o.Deleted
 		seen[v] = true
-		return repeated || large && isLatencies(&o) && o.Version.Region != d.Members.Self.Region
+		notRelayed := large && isLatencies(&o) && o.Version.Region != d.Members.Self.Region
+		return repeated || notRelayed
 	})
 }
 
@@ -52,7 +53,7 @@ func (d *Reconciler) worthSigning(objects []*catalog.Object) []*catalog.Object {
 // latenciesDue returns the latencies to publish, given the published ones, and whether to publish them now.
 func (d *Reconciler) latenciesDue(filter *reachability.DistanceFilter, published map[string]time.Duration) (map[string]time.Duration, bool) {
 	filter.NewRegionDelay = 0
-	if len(published) > 0 && d.isLarge() {
+	if len(published) > 0 && d.isLarge() { // a region without published latencies is itself new, and must not wait
 		filter.NewRegionDelay = newRegionDelay
 		published = d.latenciesInEffect(published)
 	}

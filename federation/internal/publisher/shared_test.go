@@ -82,8 +82,8 @@ func (s *threeSources) expect(want ...publishedSet) {
 	}
 }
 
-// The merged set has the endpoints of all sources. It belongs to the first that has the service: the file, Kubernetes, or
-// machines.
+// The merged set has the endpoints of all sources. It belongs to the first of these that has the service: the file, Kubernetes, or
+// machines. s.report gives a source one endpoint for each health value, and an empty updateWith() withdraws its endpoints.
 func TestThreeSourcesContributeToOneService(t *testing.T) {
 	s := newThreeSources(t)
 	s.report("machine", catalog.Healthy)
@@ -118,23 +118,25 @@ func TestUnreadableSourceKeepsItsPart(t *testing.T) {
 	s.report("machine", catalog.Healthy, catalog.Healthy)
 	s.expect(publishedSet{Source: "file", Endpoints: []string{"file0", "kube0", "machine0", "machine1"}})
 
-	// After a change of the owner, the source of the machines first has no update, and then an incomplete one.
+	// Simulate that this replica has just taken over the cluster: its machine source first has no update, and then an incomplete
+	// one.
 	s.machines = &Feed{Origin: "machine"}
 	s.feeds["machine"] = s.machines
-	s.update("file", updateWith())
+	s.update("file", updateWith()) // the file drops the service, so the set passes to Kubernetes
 	s.expect(publishedSet{Source: "kube", Endpoints: []string{"kube0", "machine0", "machine1"}})
 	s.update("machine", source.Update{Unfinished: true})
 	s.expect(publishedSet{Source: "kube", Endpoints: []string{"kube0", "machine0", "machine1"}})
-	s.update("machine", updateWith())
+	s.update("machine", updateWith()) // only a complete, empty list removes the machines' endpoints
 	s.expect(publishedSet{Source: "kube", Endpoints: []string{"kube0"}})
 }
 
-// Without merging, the source that published the service first keeps it, and the other is reported as a conflict.
+// The file and Kubernetes share a service only if MergeKubernetes is set, and all replicas support it. Otherwise Kubernetes, which
+// publishes first here, keeps the service, and the file's is reported as a conflict.
 func TestKubernetesJoinsAServiceOfTheFileOnlyOnRequest(t *testing.T) {
 	for name, prepare := range map[string]func(*threeSources){
 		"not requested": func(s *threeSources) {
 			s.MergeKubernetes = false
-			s.report("machine", catalog.Healthy)
+			s.report("machine", catalog.Healthy) // sharing the service with a machine must not let the file in
 		},
 		"an older replica": func(s *threeSources) {
 			s.Understands = func(protocol int) bool { return protocol < state.MachineProtocol }
@@ -144,7 +146,7 @@ func TestKubernetesJoinsAServiceOfTheFileOnlyOnRequest(t *testing.T) {
 		prepare(s)
 		s.report("kube", catalog.Healthy)
 		s.report("file", catalog.Healthy)
-		s.update("machine", updateWith())
+		s.update("machine", updateWith()) // withdraws the machine's endpoint, if any
 		s.expect(publishedSet{Source: "kube", Endpoints: []string{"kube0"}})
 		if !strings.Contains(s.ledger.fault, `owned by source "kube"`) {
 			t.Errorf("%s: the cluster's fault is %q, want it to name kube as the owner", name, s.ledger.fault)

@@ -76,7 +76,7 @@ func (r *Readiness) dnsOpen() bool {
 
 // WaitingFor lists what keeps the replica from being ready.
 func (r *Readiness) WaitingFor() []string {
-	removed, leftBehind, halted := r.Region.Standing()
+	removed, leftBehind, halted := r.Region.Standing() // leftBehind: the region's changes no longer reach this replica
 	hung := r.Region.DiskHung()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -87,7 +87,7 @@ func (r *Readiness) WaitingFor() []string {
 	if removed {
 		list = append(list, "this replica was removed from its region; federator audit in that region shows who removed it; to bring it back, move its data directory away and join with a new token")
 	}
-	if displaced := r.Where.Displaced(time.Now()); displaced != "" {
+	if displaced := r.Where.Displaced(time.Now()); displaced != "" { // the machine has lost the replica's address
 		list = append(list, displaced)
 	} else if leftBehind && hung != nil {
 		list = append(list, "its disk, because its region continues without it: "+hung.Error())

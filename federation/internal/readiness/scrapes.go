@@ -22,8 +22,8 @@ import (
 const (
 	maxScrapes, scrapeTimeout = 4, 10 * time.Second
 	maxScrapers               = 64
-	// Within startPeriod, all series are new to a Prometheus that has not scraped this process yet. Later it may
-	// know them from scrapes under another address.
+	// For startPeriod after the start, an unknown Prometheus gets zeros for all series. Later it gets the real values: it may only
+	// have changed its address, and would take zeros for a counter reset.
 	startPeriod = 2 * time.Minute
 	// prometheusHeader is sent by Prometheus and by the programs that imitate it.
 	prometheusHeader = "X-Prometheus-Scrape-Timeout-Seconds"
@@ -90,7 +90,7 @@ func (s *scrapes) gatherFor(r *http.Request) ([]*dto.MetricFamily, error) {
 				first = s.count
 			}
 			firstOf[id] = first
-			if first > previous {
+			if first > previous { // this scraper has not seen the series yet
 				setToZero(m)
 			}
 		}
@@ -104,7 +104,7 @@ func (s *scrapes) previousScrape(r *http.Request) uint64 {
 	host, _, _ := net.SplitHostPort(r.RemoteAddr)
 	scraper := maphash.String(s.seed, host+" "+r.UserAgent())
 	previous, known := s.lastOf[scraper]
-	if !known && len(s.lastOf) >= maxScrapers {
+	if !known && len(s.lastOf) >= maxScrapers { // forget the scraper that has been idle for longest
 		oldest := s.count
 		for _, last := range s.lastOf {
 			oldest = min(oldest, last)

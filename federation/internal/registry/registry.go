@@ -61,7 +61,8 @@ func (a *Registry) HoldsRoot() bool {
 func (a *Registry) Root() (*identity.Root, bool) {
 	root, ok := a.Keystore.Root()
 	plan := a.Certs.Plan()
-	return root, ok && (plan.Version == 0 || plan.Root.Active().ID == root.KeyID() && plan.Authority == a.Members.Self.Region)
+	noPlanYet := plan.Version == 0
+	return root, ok && (noPlanYet || plan.Root.Active().ID == root.KeyID() && plan.Authority == a.Members.Self.Region)
 }
 
 // Register adds a new region and certifies its CA, on a replica that holds the root. founder is the region's first replica. A
@@ -89,6 +90,7 @@ func (a *Registry) Register(ctx context.Context, meta state.Meta, founder catalo
 		return nil, fmt.Errorf("%w: the federation uses routes or access policies, which replica %s would ignore; run a release that supports protocol %d",
 			enroll.ErrIncompatible, founder.Name, state.TrafficProtocol)
 	}
+	// NetworkFor has checked NetworkProtocol, which only a federation with networks requires.
 	if inForce := a.Region.About().Protocol; inForce > state.NetworkProtocol && founder.MaxProtocol < inForce {
 		return nil, fmt.Errorf("%w: the federation stores data that replica %s cannot read; run a release that supports protocol %d",
 			enroll.ErrIncompatible, founder.Name, inForce)
@@ -107,10 +109,10 @@ func (a *Registry) Register(ctx context.Context, meta state.Meta, founder catalo
 	if err := rejectOtherCAKey(record, request.KeyID()); err != nil { // a concurrent join may have registered another key
 		return nil, err
 	}
-	if record == nil || len(record.Intermediate) == 0 {
+	if record == nil || len(record.Intermediate) == 0 { // otherwise this is a retry, and the CA is certified already
 		ttl := identity.IntermediateTTL
 		if plan := a.Certs.Plan(); plan.Version > 0 && founder.MaxProtocol >= state.RotationProtocol {
-			ttl = plan.Policy.Lifetimes().Intermediate
+			ttl = plan.Policy.Lifetimes().Intermediate // the region can rotate its CA, so the policy's lifetime applies
 		}
 		cert, err := root.SignIntermediateFor(region, issued.Epoch, request.PublicKey, ttl, a.Certs.Clock.Now())
 		if err != nil {

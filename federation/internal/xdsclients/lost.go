@@ -154,16 +154,16 @@ func (r Region) review(ctx context.Context, meta state.Meta, now time.Time) erro
 	missing := stillMissing(clients, r.servers(ctx), now)
 	var about state.About
 	r.Raft.Read(func(s *state.State) { about = s.About() })
-	if len(missing) == len(clients) || !feature.MayWrite(about) {
+	if len(missing) == len(clients) || !feature.MayWrite(about) { // a restored region must first get its objects back
 		return nil
 	}
 	if err := r.store(ctx, meta, missing, version); !errors.Is(err, state.ErrConflict) {
 		return err
 	}
-	return nil
+	return nil // the list has changed meanwhile, so the next review tries again
 }
 
-// stillMissing returns the clients that are at no other replica than the one that leaves.
+// stillMissing returns the clients that have not reconnected, except those that have been missing for forgetAfter.
 func stillMissing(clients []Client, servers []*pb.XDSServer, now time.Time) []Client {
 	replicas := map[workload][]string{}
 	for _, s := range servers {
@@ -175,8 +175,8 @@ func stillMissing(clients []Client, servers []*pb.XDSServer, now time.Time) []Cl
 	return slices.DeleteFunc(slices.Clone(clients), func(c Client) bool {
 		age := now.Sub(c.Since)
 		// At first the leaving replica still lists its clients. After reportAfter, it has either stayed or joined again.
-		isOther := func(replica string) bool { return replica != c.Replica || age >= reportAfter }
-		return age >= forgetAfter || slices.ContainsFunc(replicas[c.workload()], isOther)
+		showsReconnection := func(replica string) bool { return replica != c.Replica || age >= reportAfter }
+		return age >= forgetAfter || slices.ContainsFunc(replicas[c.workload()], showsReconnection)
 	})
 }
 

@@ -46,7 +46,8 @@ func TestMeasureRemovalUsesLastAnswerWithVictim(t *testing.T) {
 		time.AfterFunc(2*time.Second, func() { s.answer("catalog", only("asia-east-0"), nil, "127.10.1.11", "127.10.2.11") })
 		time.AfterFunc(3*time.Second, func() { s.answer("catalog", all, nil, "127.10.2.11") })
 		time.AfterFunc(4*time.Second, func() { s.answer("catalog", only("us-west-0"), nil, "127.10.1.11") })
-		// Without this answer, the gap before the one at two seconds would exceed goneAfter.
+		// An address counts as gone after 1.5 s without it (goneAfter). This answer keeps the measurement from ending before two
+		// seconds.
 		time.AfterFunc(time.Second, func() { s.answer("catalog", only("eu-central-1"), nil, "127.10.1.12") })
 		if err := s.measureRemoval(t.Context(), "x", start, 5*time.Second, s.outside(victim)); err != nil {
 			t.Fatal(err)
@@ -76,8 +77,8 @@ func TestMeasureRemovalTimesOut(t *testing.T) {
 	})
 }
 
-// Only after one second do all replicas answer for catalog with the victim (127.10.1.x). The earlier answers are for another service,
-// or from a single replica.
+// measureReturn measures how long it takes until all replicas outside the recovered region (the victim, 127.10.1.x) answer with its
+// addresses again. For the service catalog that is one second. The earlier answers are for another service, or from one replica.
 func TestMeasureReturnWaitsForLastReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := simulatedStory(t)

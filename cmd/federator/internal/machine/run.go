@@ -113,7 +113,7 @@ func (a *app) supervise(ctx context.Context, f *runFlags, args []string) (progra
 	options := program.Options{Start: (*exec.Cmd).Start, Keyboard: f.keyboard(), Orphaned: syscall.SIGTERM}
 	var sidecar *mesh.Sidecar
 	if !f.mesh.enabled {
-		err = s.verify(ctx)
+		err = s.verify(ctx) // fails early if the token is refused, or does not allow the services
 	} else if sidecar, err = f.mesh.start(ctx, s); err == nil {
 		defer stopSidecar(sidecar, s.log)
 		options.Start = sidecar.StartProgram
@@ -126,7 +126,7 @@ func (a *app) supervise(ctx context.Context, f *runFlags, args []string) (progra
 	if err != nil {
 		return program.Exit{}, err
 	}
-	s.config.Checks.Since = time.Now()
+	s.config.Checks.Since = time.Now() // TTL checks ignore renewals from before the start
 	p, err := program.Start(cmd, options)
 	if err != nil {
 		return program.Exit{}, cannotStart(err)
@@ -180,7 +180,7 @@ func (a *app) prepareRun(f *runFlags, name string) (*session, error) {
 		return nil, err
 	}
 	level := "info"
-	if len(services) == 0 {
+	if len(services) == 0 { // the program is only a client, such as curl
 		level = "warn"
 	}
 	s, err := a.newSession(&f.sharedFlags, services, a.logger(&f.sharedFlags, level))

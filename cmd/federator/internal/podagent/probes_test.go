@@ -110,7 +110,7 @@ func TestProbesAndHooksArePerformedAsByTheKubelet(t *testing.T) {
 		{`httpGet: {path: "/expect?HTTP/2.0,127.0.0.1,kube,*/*,", protocol: HTTP2}`, httpPort, 200},
 		{`httpGet: {path: "/expect?HTTP/1.1,shop,mine,,key", httpHeaders: [
   {name: host, value: shop}, {name: User-Agent, value: mine}, {name: Accept, value: ""}, {name: Authorization, value: key}]}`, httpPort, 200},
-		{`httpGet: {path: /moved}`, httpPort, 500}, // a redirect on the same host is followed
+		{`httpGet: {path: /moved}`, httpPort, 500}, // a redirect on the same host is followed, here to /broken, which returns 500
 		{`httpGet: {path: /away}`, httpPort, 302},  // a redirect to another host is not
 		{`httpGet: {path: /loop}`, httpPort, 503},
 		{`httpGet: {scheme: HTTPS}`, httpPort, 503},
@@ -131,6 +131,7 @@ func TestProbesAndHooksArePerformedAsByTheKubelet(t *testing.T) {
 		}
 		actions := map[string]inject.Action{"/declared": action}
 		p := newProber(actions, netip.MustParseAddr("127.0.0.1"), new(net.Dialer).DialContext, slog.New(slog.DiscardHandler))
+		// ask sends the User-Agent "kube", which the agent passes on. The query must not change the declared path.
 		if got := ask(t, p, "/declared?path=/other"); got != test.want {
 			t.Errorf("%s: got %d, want %d", test.action, got, test.want)
 		}

@@ -10,7 +10,8 @@ import (
 	"github.com/federator/federator/internal/policy/canary"
 )
 
-// Each case expects a part of the spec's JSON, or a part of the error.
+// Each case expects a part of the spec's JSON, or a part of the error. The default interval is two minutes, a percentage must be at
+// least 0.01, and --latency-query requires --latency-prometheus.
 func TestFlagsBecomeASpec(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--to shop/v2 --blue-green":                     `"to":"v2","steps":[100],"interval":"2m0s"`,

@@ -72,7 +72,7 @@ func progress(s canary.Status) (all []event) {
 				all = append(all, event{fmt.Sprint(b.Region, step.Number), step.Decided, b.Region, describeVerdict(step)})
 			}
 		}
-		isRoutine := b.Hold.Code == canary.HoldInterval || b.Hold.Code == canary.HoldRegions
+		isRoutine := b.Hold.Code == canary.HoldInterval || b.Hold.Code == canary.HoldRegions // Hold is why the region waits
 		if b.Hold.Code != "" && !isRoutine && !s.State.Ended() {
 			add(b.Hold.Code, b.Hold.Since, "holds: "+b.Hold.Message)
 		}
@@ -92,7 +92,8 @@ func describeVerdict(step canary.Step) string {
 		return text + "no requests"
 	}
 	text += fmt.Sprintf("%d requests, %s errors against %s", e.Canary.Requests, errorRate(e.Canary), errorRate(e.Stable))
-	if step.Verdict == canary.Failed && e.Canary.Latency+e.Canary.P99 > 0 && e.Canary.ErrorRate <= e.Stable.ErrorRate {
+	hasLatency := e.Canary.Latency+e.Canary.P99 > 0 // each is zero unless it was measured
+	if step.Verdict == canary.Failed && hasLatency && e.Canary.ErrorRate <= e.Stable.ErrorRate {
 		text += fmt.Sprintf(", latency %s against %s", latency(e.Canary), latency(e.Stable))
 	}
 	return text

@@ -32,7 +32,7 @@ type Trust interface {
 // Rotations records each certificate before it is returned, so that rotations wait for its holder.
 type Rotations interface {
 	HandOutSVID(name string, chain [][]byte)
-	HandOutOperator(name string, chain [][]byte, follows bool)
+	HandOutOperator(name string, chain [][]byte, follows bool) // follows: the client fetches new trust lists by itself
 	Bundle() [][]byte
 }
 
@@ -107,13 +107,14 @@ func (s *Service) Keep(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCA
 	// The local user of a voter in the authority region has the root key anyway. Without this
 	// exception, nobody could keep anything in a federation whose replicas are all tainted.
 	caller, _ := rpc.PeerOf(ctx)
-	_, isVoter := s.Signer()
+	_, isVoter := s.Signer() // only voters hold the region's CA
 	holdsRoot := caller.Local != nil && isVoter && s.Self.Region == s.Known.Authority()
 	if err := s.MayCreate(ctx); err != nil && !holdsRoot {
 		return nil, err
 	}
 	for _, name := range names {
-		if strings.HasPrefix(name, string(provenance.Token(""))) || !s.Provenance.Exists(provenance.Credential(name)) {
+		isJoinToken := strings.HasPrefix(name, string(provenance.Token(""))) // a taint revokes all unused ones anyway
+		if isJoinToken || !s.Provenance.Exists(provenance.Credential(name)) {
 			return nil, rpc.Error(codes.NotFound, "NOT_FOUND",
 				fmt.Sprintf("%.300q does not exist, and nothing was changed; expected operator/NAME, machine/ID or replica/REGION/NAME",
 					name))

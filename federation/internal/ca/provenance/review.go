@@ -32,7 +32,7 @@ type TaintedReplica struct{ Region, Name string }
 func (t *Tracker) Findings() (f Findings) {
 	plan := t.Plan()
 	for _, c := range t.tainted(plan) {
-		if region, name := c.replica(); name != "" {
+		if region, name := c.replica(); name != "" { // other kinds of credentials have no replica name
 			f.Replicas = append(f.Replicas, TaintedReplica{region, name})
 		}
 	}
@@ -40,7 +40,7 @@ func (t *Tracker) Findings() (f Findings) {
 		return f
 	}
 	var entries []state.AuditEntry
-	t.Region.Read(func(s *state.State) { entries = s.Audit(0) })
+	t.Region.Read(func(s *state.State) { entries = s.Audit(0) }) // all entries
 	for _, e := range entries {
 		if _, chain := Untag(e.From); chain.Tainted(plan) && !isBookkeeping(&e) {
 			f.Changes++
@@ -56,7 +56,7 @@ func (t *Tracker) recentlyTainted(plan *rotation.Plan) bool {
 
 // NeedsReview reports whether an audit entry was made with a tainted credential, or records the revocation of one.
 func (t *Tracker) NeedsReview(e *state.AuditEntry) bool {
-	_, chain := Untag(e.From)
+	_, chain := Untag(e.From) // From ends with the chain of the entry's author
 	taintedChange := chain.Tainted(t.Plan()) && !isBookkeeping(e)
 	revocation := e.Action == string(state.TypeAudit) && strings.HasPrefix(e.Detail, revokeAction+":")
 	return taintedChange || revocation
@@ -64,7 +64,8 @@ func (t *Tracker) NeedsReview(e *state.AuditEntry) bool {
 
 // isBookkeeping reports whether an entry is the write of a provenance object, which accompanies each new credential.
 func isBookkeeping(e *state.AuditEntry) bool {
-	return e.Action == string(state.TypePutObject) && strings.HasPrefix(e.Target, Credential("").key().String())
+	provenancePrefix := Credential("").key().String()
+	return e.Action == string(state.TypePutObject) && strings.HasPrefix(e.Target, provenancePrefix)
 }
 
 // Describe tells the operator which credentials a plan revokes, before the plan takes effect.

@@ -57,7 +57,6 @@ func (t *Tracker) newest(key catalog.ObjectKey) (newest, inRaft *catalog.Object)
 	return newest, inRaft
 }
 
-// specOf decodes an object. It returns false if there is none, or if it was deleted.
 func specOf[T any](o *catalog.Object) (spec T, ok bool) {
 	ok = o != nil && !o.Deleted && json.Unmarshal(o.Spec, &spec) == nil
 	return spec, ok
@@ -107,10 +106,11 @@ func (t *Tracker) setChain(ctx context.Context, meta state.Meta, c Credential, c
 // IsTainted reports whether a tainted credential created c.
 func (t *Tracker) IsTainted(c Credential) bool {
 	plan := t.Plan()
-	return len(plan.Thefts) > 0 && t.chainOf(c).Tainted(plan)
+	return len(plan.Thefts) > 0 && t.chainOf(c).Tainted(plan) // Thefts lists the taints of CAs
 }
 
-// OfCaller returns the chain that a credential gets if the caller of an operator API creates it now.
+// OfCaller returns the chain that a credential gets if the caller of an operator API creates it now. A remote operator passes on the
+// CA of its certificate, and its own chain. A caller on the local socket (p.Local) passes on this replica's chain.
 func (t *Tracker) OfCaller(ctx context.Context) Chain {
 	if p, _ := rpc.PeerOf(ctx); p.ID.Kind == identity.Operator && p.Local == nil && !p.CA.IsZero() {
 		return Chain{linkOf(p.CA, t.Now())}.with(t.chainOf(Operator(p.ID.Name)))
@@ -146,7 +146,7 @@ func (t *Tracker) Record(ctx context.Context, meta state.Meta, c Credential, ren
 func (t *Tracker) Redeem(ctx context.Context, meta state.Meta, token state.Token, replica catalog.Replica) error {
 	plan, chain := t.Plan(), t.chainOf(Token(token.ID))
 	unusedAtTaint := token.ID != "" && token.Redeemed == nil && token.CreatedAt.Before(plan.TaintedAt)
-	if chain.Tainted(plan) || unusedAtTaint {
+	if chain.Tainted(plan) || unusedAtTaint { // a taint revokes all unused tokens, whoever created them
 		return ErrTainted
 	}
 	if token.ID == "" || token.Redeemed != nil { // the token was just revoked, or this is a retry

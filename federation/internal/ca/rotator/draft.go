@@ -32,9 +32,9 @@ func (d *draft) execute(s *rotation.Step, report *rotation.Report) (err error) {
 		if cert, err = d.certify(s, report); err == nil {
 			s.Key = rotation.KeyOf(cert, d.root.KeyID())
 		}
-	case s.Action == rotation.Prepare:
+	case s.Action == rotation.Prepare: // a new root or spare root
 		err = d.newRoot(s)
-	case s.Action == rotation.Certify:
+	case s.Action == rotation.Certify: // a new certificate for the active root
 		if d.root, err = d.root.Prolong(s.Lifetime, d.now); err == nil {
 			s.Key = rotation.KeyOf(d.root.Certificate, d.root.KeyID())
 			d.rootSecret.Certificate = d.root.Certificate.Raw
@@ -53,6 +53,7 @@ func (d *draft) execute(s *rotation.Step, report *rotation.Report) (err error) {
 	return nil
 }
 
+// certify signs a region's CA: a new key (Prepare), a current one (Certify), or a former one that becomes active again (Revive).
 func (d *draft) certify(s *rotation.Step, report *rotation.Report) (*x509.Certificate, error) {
 	if s.Action == rotation.Prepare {
 		request, err := identity.ParseRequest(report.Request)
@@ -95,6 +96,7 @@ func (d *draft) nameSuccessor(s *rotation.Step, next *identity.Root) error {
 		d.rootSecret.Next = key
 		return nil
 	}
+	// A spare root is stored separately, and only the recovery key can decrypt it.
 	defer clear(key)
 	sealed, err := keystore.SealCA(keystore.CA{Certificate: next.Certificate.Raw, Key: key, Recovery: d.rootSecret.Recovery}, []string{d.rootSecret.Recovery})
 	s.Key.Sealed = digest(sealed)
@@ -136,6 +138,6 @@ func First(root *identity.Root, ca *identity.Intermediate, recovery string, now 
 	d.plan.Apply(spare, now)
 	d.plan.Apply(rotation.Step{Action: rotation.Adopt, Level: rotation.Intermediate, Region: ca.Region, Epoch: ca.Epoch,
 		Key: rotation.KeyOf(ca.Certificate, root.KeyID())}, now)
-	writes, err := d.writes(0)
+	writes, err := d.writes(0) // there is no earlier generation
 	return d.plan, writes, err
 }
