@@ -17,7 +17,7 @@ func hashAddr(a netip.Addr) uint64 {
 	return mix64(binary.LittleEndian.Uint64(b[:8]), binary.LittleEndian.Uint64(b[8:]))
 }
 
-// sipHash is SipHash-2-4 of a message under a 16-byte key.
+// sipHash is SipHash-2-4 of a message under a 16-byte key. The constants and rotations are those of SipHash's specification.
 func sipHash(key, msg []byte) uint64 {
 	k0, k1 := binary.LittleEndian.Uint64(key), binary.LittleEndian.Uint64(key[8:])
 	v := [4]uint64{k0 ^ 0x736f6d6570736575, k1 ^ 0x646f72616e646f6d, k0 ^ 0x6c7967656e657261, k1 ^ 0x7465646279746573}

@@ -31,6 +31,8 @@ func TestAnswersOmitOtherNetworks(t *testing.T) {
 
 	f.setNetwork("eu-central", "gcp")
 	s.apply(catalog.Changes{Conditions: true}, epoch)
+	// An ordinary service still exists, and gets an empty answer. Endpoints, and the names of headless services, get NXDOMAIN. svc is
+	// shop/checkout, which also runs in us-west (10.1.0.0/16).
 	none := []string{soa}
 	for _, c := range []Case{
 		{Name: "address", Qname: europeOnly, Qtype: mdns.TypeA, Client: asiaClient, Ns: none},
@@ -60,9 +62,11 @@ func TestServiceThatIsNewerThanTheConditionsHasNoRemoteAddress(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	name := catalog.ServiceName{Namespace: "shop", Name: "new"}
+	// The replica of af-south is in the network gcp. apply then reports the service, but no change of the conditions.
 	f.region("af-south", replicaIn("af-south", "gcp"), f.cluster("af-south-1", "10.1.0.0/16", ""),
 		set("af-south-1", name, ep("10.1.0.7", "a")))
 	s.apply(catalog.Changes{Services: []catalog.ServiceName{name}}, epoch)
+	// The answer is empty, with only the SOA record in the authority section.
 	Case{Qname: "new.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Ns: []string{soa}}.run(t, s)
 }
 
@@ -72,6 +76,7 @@ func TestChangeOfAPathKeepsThePreparedAnswers(t *testing.T) {
 		return &catalog.Conditions{Topology: &catalog.Topology{Paths: map[string]catalog.Path{"eu-central": path}}}
 	}
 	up := catalog.Path{State: catalog.PathUp, Gateways: []netip.Addr{netip.MustParseAddr("10.1.0.200")}}
+	// everyTable means that any answer may have changed, and networks that a region has entered or left the local network.
 	if diff := diffConditions(with(up), with(catalog.Path{State: catalog.PathDown})); diff.everyTable || diff.networks {
 		t.Errorf("got %+v, want no change of answers", diff)
 	}

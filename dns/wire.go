@@ -97,7 +97,7 @@ func addressLabel(a netip.Addr) string {
 		return strings.ReplaceAll(a.String(), ".", "-")
 	}
 	s := strings.ReplaceAll(a.String(), ":", "-")
-	if strings.HasPrefix(s, "-") {
+	if strings.HasPrefix(s, "-") { // a label must not begin or end with a hyphen, and ::1 equals 0::1
 		s = "0" + s
 	}
 	if strings.HasSuffix(s, "-") {

@@ -105,7 +105,7 @@ func TestRegisterRegionWithOtherKeyClaimsNoCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	csr, err := identity.NewRequest(key, identity.ID{}, nil, nil)
+	csr, err := identity.NewRequest(key, identity.ID{}, nil, nil) // only the key, without an identity, DNS names or addresses
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -67,7 +67,7 @@ func TestClockAheadCausesNoIrreversibleChange(t *testing.T) {
 		}
 	})
 
-	// With the clock corrected, the requested rotation proceeds, and the token still works.
+	// With the clock corrected, the requested rotation proceeds, which makes the first CA Old. The token still works.
 	clock.set(0)
 	await.True(t, waitTimeout, "the rotation continues", func() bool { return len(west.certs.Plan().Region("west").In(rotation.Old)) == 1 })
 	west.awaitValidCertificate(t)

@@ -218,6 +218,7 @@ func TestResolutionPolicyOnRealAPIServers(t *testing.T) {
 	fed := newKubeFederation(t, 1, "us-west", "eu-central")
 	west, east := "us-west", "eu-central"
 	fed.installCRDs(west) // after its replica has started
+	// The arguments after the policy's name are its region order, by which the test recognizes the policy in effect.
 	fed.createPolicy(west, "old", "us-west", "eu-central")
 	fed.awaitRegionOrder("us-west", "eu-central")
 	fed.awaitConditions(west, "old", stateInForce, "in every region")
@@ -241,12 +242,13 @@ func TestResolutionPolicyOnRealAPIServers(t *testing.T) {
 
 	list, err := fed.agents[east][0].operatorServer().ListPolicies(t.Context(), &pb.ListPoliciesRequest{})
 	must.OK(fed, err)
+	// The first entry is the younger policy, which names the older one as the winner.
 	if all := list.GetClusterPolicies(); len(all) != 2 || all[0].GetStanding() != string(catalog.StandsBehindOlder) ||
 		all[0].GetWinner() != "us-west-1/shop/old" || all[1].GetService() != "shop/checkout" {
 		t.Errorf("expected operators to be shown both, found %v", all)
 	}
 
-	// An operator's policy overrides both, until it is deleted.
+	// An operator's policy overrides both, until a nil spec deletes it. "operators" is only a recognizable region name.
 	fed.putObject(east, catalog.KindPolicy, "shop/checkout", catalog.Policy{RegionOrder: []string{"operators"}})
 	fed.awaitRegionOrder("operators")
 	fed.awaitConditions(west, "old", stateOperator, "federator get resolutionpolicy shop/checkout")
@@ -321,6 +323,7 @@ func (fed *kubeFederation) awaitDrill(name, want string) *v1alpha1.Drill {
 
 // A Drill object in the cluster of us-west, which has three replicas, starts a drill in the whole federation. Its status and
 // Events report the progress.
+// awaitDrill matches the status as "PHASE OUTCOME, CONDITION=STATUS REASON, ...". A running drill has no outcome yet.
 func TestDrillOnRealAPIServers(t *testing.T) {
 	fed := newKubeFederation(t, 3, "us-west", "eu-central")
 	fed.installCRDs("us-west")
@@ -342,6 +345,7 @@ func TestDrillOnRealAPIServers(t *testing.T) {
 		return len(drills) == 1 && drills[0].ID == "kube-"+string(short.UID) && drills[0].Scope.Service.String() == "shop/checkout"
 	})
 	over := fed.awaitDrill("short", "Over succeeded, Started=True Over, Complete=False Collecting").Status
+	// Both regions must have voted for the drill.
 	if over.ID != "kube-"+string(short.UID) || over.Begun == nil || over.Ended == nil || len(over.Regions) != 2 ||
 		over.Regions[0].Vote != "granted" || over.Regions[1].Vote != "granted" {
 		t.Errorf("expected the drill's ID, its start and end, and two granted votes, found %+v", over)
@@ -373,6 +377,7 @@ func TestDrillOnRealAPIServers(t *testing.T) {
 		return d.Recorded == catalog.DrillEnded && d.Outcome == catalog.OutcomeStopped &&
 			strings.Contains(d.Detail, "Drill us-west-1/shop/long was deleted")
 	})
+	// Only short and long have reached the federation.
 	if n := len(eu.catalog.Drills()); n != 2 {
 		t.Errorf("expected two drills that began, found %d: %v", n, eu.catalog.Drills())
 	}

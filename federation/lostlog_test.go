@@ -62,9 +62,11 @@ func TestLostLogOfOnlyReplicaDoesNotRejoin(t *testing.T) {
 	}
 	a.founding = nil // as at its second start
 	err := a.renewMembership()
+	// Used reports whether the directory holds a Raft log.
 	if err == nil || !strings.Contains(err.Error(), "mounted") || state.Used(a.dir.Raft()) {
 		t.Errorf("expected no new log, and the advice to check that all disks are mounted, found %v", err)
 	}
+	// A replica writes this file when it begins to rejoin as a new member.
 	if _, err := os.Stat(a.dir.RejoinMark()); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("expected that nothing was changed, found %v", err)
 	}

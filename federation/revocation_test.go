@@ -105,6 +105,7 @@ func TestTaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 	bobsMachine, carolsMachine := redeemMachine(t, bob, east), redeemMachine(t, carol, east)
 	standby := enrolAndStart(t, newJoinToken(t, bob), "west", "x")
 	standbyToEast := connectReplica(t, standby.keys.Source, east)
+	// The standby derives from two CAs: that of east through bob, and that of west through ada.
 	await.True(t, waitTimeout, "the standby knows who admitted it", func() bool { return len(standby.provenance.OfCaller(t.Context())) == 2 })
 	// This region never starts, so the taint waits for it.
 	enrol(t, newJoinToken(t, standby.localOperator(t)), "south", "a")
@@ -166,6 +167,7 @@ func TestTaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 			t.Errorf("expected untainted and kept credentials to work, found %v", err)
 		}
 		east.awaitRemedy(t, "tainted-changes", "federator audit --tainted")
+		// "; credentials" starts the internal tag of an audit entry, which must not be shown.
 		review := fmt.Sprint(must.Get(carol.ListAudit(t.Context(), &pb.ListAuditRequest{Tainted: true})).GetEntries())
 		if err := containsAll(review, "policy/shop/checkout", "create-token", "revoke-tainted"); err != nil ||
 			strings.Contains(review, "operator/carol") || strings.Contains(review, "; credentials") {

@@ -23,6 +23,8 @@ type TLS struct {
 	Skew func(ID) (time.Duration, bool)
 }
 
+const sendRoot, omitRoot = true, false // for [Source.certificate]
+
 // ErrALPN means that the client and the server have no protocol in common.
 var ErrALPN = errors.New("no common ALPN protocol")
 
@@ -52,7 +54,7 @@ func (t TLS) mutualServer(authorise map[string]Authoriser) *tls.Config {
 	c.NextProtos = slices.AppendSeq(c.NextProtos, maps.Keys(authorise))
 	slices.Sort(c.NextProtos)
 	c.ClientAuth = tls.RequireAnyClientCert
-	c.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.Source.certificate(false) }
+	c.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.Source.certificate(omitRoot) }
 	c.VerifyConnection = func(cs tls.ConnectionState) error {
 		check := authorise[cs.NegotiatedProtocol]
 		if check == nil {
@@ -67,14 +69,14 @@ func (t TLS) anonymousServer(alpns []string) *tls.Config {
 	c := baseConfig()
 	c.NextProtos = alpns
 	c.ClientAuth = tls.NoClientCert
-	c.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.Source.certificate(true) }
+	c.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.Source.certificate(sendRoot) }
 	return c
 }
 
 // Client dials one protocol and accepts only servers that authorise admits.
 func (t TLS) Client(alpn string, authorise Authoriser) *tls.Config {
 	c := clientConfig(alpn, func(cs tls.ConnectionState) error { return t.verify(cs, authorise) })
-	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return t.Source.certificate(false) }
+	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return t.Source.certificate(omitRoot) }
 	return c
 }
 

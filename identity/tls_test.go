@@ -112,7 +112,7 @@ func TestTLSRejectsWrongPeer(t *testing.T) {
 	server, client := w.replica(w.west, "a", defaultTTL), w.replica(w.east, "b", defaultTTL)
 	expired := must.Get(NewSource())
 	w.certify(expired, w.west, "late", time.Hour, w.now.Add(-100*time.Minute)) // so it expired 40 minutes ago
-	unlisted := w.intermediate(w.root, "us-west", 8)
+	unlisted := w.intermediate(w.root, "us-west", 8)                           // a CA of epoch 8, which the trust list lacks
 	authorisers := map[string]Authoriser{mutualALPN: AllowReplica(td), "fed-raft": AllowRegion(td, "us-west")}
 	s := serveEcho(t, w.tls(server).Server(authorisers, enrolALPN), nil)
 	withoutCertificate := w.tls(client).Client(mutualALPN, AllowReplica(td))

@@ -48,7 +48,7 @@ func (v *Verifier) Upstream(chain [][]byte) [][]byte {
 // NewRootRequest asks another CA to certify a key as a root of the trust domain.
 func NewRootRequest(trustDomain string, key crypto.Signer) ([]byte, error) {
 	// crypto/x509 has no fields for key usage and basic constraints in a request, so they are taken from a certificate.
-	model, err := sign(rootTemplate(trustDomain, key.Public(), time.Now(), time.Minute), nil, key.Public(), key)
+	model, err := sign(rootTemplate(trustDomain, key.Public(), time.Now(), time.Minute), nil, key.Public(), key) // self-signed
 	if err != nil {
 		return nil, err
 	}
@@ -77,5 +77,6 @@ func NewRootLike(trustDomain string, upstreamCert *x509.Certificate, key crypto.
 }
 
 func rootTemplate(trustDomain string, key crypto.PublicKey, now time.Time, ttl time.Duration) *x509.Certificate {
-	return authorityTemplate(trustDomain, pkix.Name{CommonName: commonName("federator root "+trustDomain, key)}, 1, now, ttl)
+	const pathLen = 1 // a region's CA is the only intermediate
+	return authorityTemplate(trustDomain, pkix.Name{CommonName: commonName("federator root "+trustDomain, key)}, pathLen, now, ttl)
 }

@@ -51,7 +51,8 @@ func TestUpstreamChainIsOnlyForWorkloadsAndMustOutlastTheLeaf(t *testing.T) {
 			t.Errorf("case %d: expected %d certificates, found %d", i, c.wantCertificates, len(v.Upstream(workload)))
 		}
 	}
-	// A workload may send upstream certificates, up to MaxUpstream. A replica may not.
+	// A workload may send upstream certificates, up to MaxUpstream (5), so three times two are too many. A replica may send none.
+	// [:2] is the leaf and its intermediate.
 	_, err = v.VerifyChain(slices.Concat(workload[:2], upstreamChain), now)
 	check(err)
 	for name, chain := range map[string][][]byte{

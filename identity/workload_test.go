@@ -63,6 +63,8 @@ func TestWorkloadIsNotAuthorisedOnPeerPorts(t *testing.T) {
 	}
 }
 
+// A namespace must be a DNS label, and an account a DNS name of at most 253 bytes. The key must use P-256, and the lifetime must be
+// from 5 minutes to 24 hours.
 func TestIssuerRefusesBadWorkloads(t *testing.T) {
 	w := newWorld(t, start)
 	p256 := must.Get(NewKey()).Public()

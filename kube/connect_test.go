@@ -22,6 +22,7 @@ users:
 - {name: me, user: {token: secret}}
 `
 
+// The kubeconfig's current context, which an empty name selects, has the server 10.0.0.1. The context east has 10.0.0.2.
 func TestConnectFindsTheServerOfAContext(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "config")
 	if err := os.WriteFile(path, []byte(kubeconfig), 0o600); err != nil {

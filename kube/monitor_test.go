@@ -241,6 +241,7 @@ func TestMonitorToleratesForbiddenOptionalKinds(t *testing.T) {
 	cluster.awaitProcessed()
 	cluster.untilState("a healthy connection", healthy)
 	// Only an outage, or unreadable Services or EndpointSlices, make the whole cluster count as stale.
+	// An earlier list makes no difference. The trailing slash only gives the nodes a second key in this map.
 	for kind, c := range map[string]struct {
 		fault     fault
 		wasListed bool
@@ -256,7 +257,7 @@ func TestMonitorToleratesForbiddenOptionalKinds(t *testing.T) {
 	} {
 		p := newRetryingListWatch()
 		if c.wasListed {
-			p.resource(resourceKey{path: kind}).heldRound = p.round
+			p.resource(resourceKey{path: kind}).heldRound = p.round // the informer holds a current list
 		}
 		p.setFault(resourceKey{path: kind}, &c.fault)
 		if got := p.worstFault() != nil; got != c.wantStale {
@@ -341,17 +342,20 @@ func TestOutageState(t *testing.T) {
 			{at: 6, probeErr: errDown, want: report{Since: at(0), Error: "down"}},
 			{at: 7, version: 1, wantRelist: true, want: report{Since: at(0), Error: errRelisting.Error()}},
 			{at: 8, version: 1, relisted: true}},
+		// A single failed probe does not confirm an outage, so no relist follows.
 		"one check that took too long": {
 			{at: 0, version: 5, relisted: true},
 			{at: 2, probeErr: errDown, relisted: true},
 			{at: 4, version: 6, relisted: true},
 		},
+		// A lower resource version means that the store was restored, which counts as an outage.
 		"a store that went back": {
 			{at: 0, version: 9, relisted: true},
 			{at: 2, version: 3, wantRelist: true},
 			{at: 6, version: 4, want: report{Since: at(2), Error: errRelisting.Error()}},
 			{at: 7, version: 4, relisted: true},
 			{at: 8, version: 5, relisted: true}},
+		// A fault that is no outage is reported at once, and needs no relist.
 		"a kind that is absent": {
 			{at: 0, version: 5, fault: absent, relisted: true, want: report{Since: at(0), Error: "absent"}},
 			{at: 2, version: 5, relisted: true}},

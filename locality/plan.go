@@ -93,10 +93,10 @@ type region struct {
 	laneless     uint64 // endpoints that count only in total; see plan.laneless
 	remote       bool   // in another network than the client
 	excluded     bool   // left out of the priority order
-	stale        bool
-	why          Reason
-	position     int  // the index in the policy's region order, or -1
-	fixed        bool // the policy's order is fixed, so position also ranks it against the client's region
+	stale        bool   // its state is only the last known one
+	why          Reason // what decides its rank
+	position     int    // the index in the policy's region order, or -1
+	fixed        bool   // the policy's order is fixed, so position also ranks it against the client's region
 	rtt          time.Duration
 	rank         int // the index in the final order of regions; set by plan.rank
 	level        int // the priority of the group whose best region this is, or [unranked]
@@ -250,7 +250,8 @@ func (p *plan) regionIndex(name string) int {
 // unconfirmed reports whether the state of a region is only the last known one.
 func (p *plan) unconfirmed(name string) bool {
 	c := p.in.Conditions
-	return c.Reach[name] >= catalog.ControlPlaneLost || c.Isolated && name != c.Region
+	isLost := c.Reach[name] >= catalog.ControlPlaneLost // or Out
+	return isLost || (c.Isolated && name != c.Region)
 }
 
 func (p *plan) zoneIndex(r int, zone string, ownCluster bool) int {

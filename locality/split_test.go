@@ -189,6 +189,7 @@ func TestVersionsFailOverByParentPolicy(t *testing.T) {
 			},
 		},
 		{
+			// The drill moves 40 % of the 90 %, and 40 % of the 10 %.
 			name: "a drill of the parent moves both",
 			in:   both().drill("d", "us-west service shop/checkout", 40),
 			want: []destination{
@@ -199,11 +200,13 @@ func TestVersionsFailOverByParentPolicy(t *testing.T) {
 			},
 		},
 		{
+			// v2 runs only in a region that may not serve, so checkout gets its share.
 			name: "failoverRegions holds for the canary",
 			in:   canaryIn("eu-central/a h").policy(catalog.Policy{FailoverRegions: []string{"us-west"}}),
 			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 		{
+			// v2 would be left with one region, so it ignores the evacuation. checkout keeps two, and follows it.
 			name: "a safety rule is evaluated for each version",
 			in: world("asia-east/a h", "eu-central/a h", "us-west/a h").version("v2", "eu-central/a h", "us-west/a h").
 				split(allClusters, "checkout", 90, "v2", 10).policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}).evacuate("us-west", 0),
@@ -245,6 +248,7 @@ func TestVersionThatCannotServeGivesItsShareAway(t *testing.T) {
 			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
 		},
 		{
+			// v2 cannot move, so it gives 40 % of its share to checkout and keeps 6 %. The drill moves 40 % of the other 94 %.
 			name: "only in the scope of a partial drill",
 			in:   canaryIn("us-west/a h").drill("d", "us-west", 40),
 			want: []destination{
@@ -264,6 +268,7 @@ func TestVersionThatCannotServeGivesItsShareAway(t *testing.T) {
 			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 		{
+			// No version has a healthy endpoint, so health is ignored.
 			name: "in panic mode all keep their shares",
 			in:   world("us-west/a uu").version("v2", "us-west/a u").split(allClusters, "checkout", 90, "v2", 10),
 			want: []destination{
@@ -277,6 +282,7 @@ func TestVersionThatCannotServeGivesItsShareAway(t *testing.T) {
 // A rollout step sends 75 % of the traffic of the clients in us-west to v2. All other clients use only the stable version v1x.
 // Each h is a healthy endpoint.
 func TestRolloutDependsOnlyOnTheRegionOfTheClient(t *testing.T) {
+	// The first split is for all clients. rollout limits the second one to those in us-west.
 	step := func(stable ...string) Input {
 		return world("us-west/a").version("v1x", stable...).version("v2", "eu-central/a h", "us-west/a h").
 			split(allClusters, "v1x", 1).split(allClusters, "v1x", 25, "v2", 75).rollout()
@@ -297,6 +303,7 @@ func TestRolloutDependsOnlyOnTheRegionOfTheClient(t *testing.T) {
 			want: []destination{{Version: "v1x", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 		{
+			// The stable version runs only in us-west, so it ignores the drill and keeps its share.
 			name: "a drill does not raise the canary's share",
 			in:   step("us-west/a h").drill("d", "us-west", 100),
 			want: []destination{
@@ -329,6 +336,7 @@ func TestSplitOfAClusterDividesOnlyItsShare(t *testing.T) {
 			},
 		},
 		{
+			// us-west-1 divides its 50 % as 80:20.
 			name: "during a step",
 			in:   flagger("hhhh", "hhhhhh", 20),
 			want: []destination{
@@ -351,6 +359,7 @@ func TestSplitOfAClusterDividesOnlyItsShare(t *testing.T) {
 			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
 		},
 		{
+			// The drill moves a fifth of us-west-1's 50 %. The remaining 40 % are divided as 80:20.
 			name: "a drill of the cluster scales both",
 			in:   flagger("hhhh", "h", 20).drill("d", "us-west cluster us-west-1", 20),
 			want: []destination{
@@ -498,7 +507,7 @@ func TestVersionsRampSeparately(t *testing.T) {
 		t.Errorf("a new version must not ramp (-want +got):\n%s", diff)
 	}
 	step(canaryIn("eu-central/a h", "us-west/a u"), 2*time.Second)
-	// The ramp starts by returning 14 % of the canary's 10 % to us-west.
+	// The ramp starts at a tenth, which the overprovisioning of 140 % makes 14 %. So 1.4 of the canary's 10 % return to us-west.
 	ramping := []destination{
 		{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 90},
 		{Version: "v2", Cluster: "eu-central-1", Zone: "a", Percent: 9},
@@ -528,6 +537,7 @@ func TestRemarksNameTheConfiguredAndAchievedShares(t *testing.T) {
 func TestSafetySeesTheVersions(t *testing.T) {
 	rule := catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}
 	threeRegions := []string{"asia-east/a h", "eu-central/a h", "us-west/a h"}
+	// The parent has no endpoints, and v2 has all weight. j.Drill is the drill that is followed, and j.Broken the violated rule.
 	retired := world("us-west/a").version("v2", threeRegions...).split(allClusters, "v2", 1).policy(rule).drill("d", "us-west", 100)
 	if j := Safety(retired); j.Drill == nil || j.Broken != "" || j.Regions != 2 {
 		t.Errorf("the active version of a parent without endpoints: got %+v, want the drill to leave 2 regions", j)
@@ -538,6 +548,7 @@ func TestSafetySeesTheVersions(t *testing.T) {
 			drill("d", "us-west", 100, change...))
 	}
 	const broken = "1 region serving, the policy asks for 2 (backend shop/v2)"
+	// SetAside returns why the service ignores the drill "d". A forced drill is followed despite the rule.
 	if why, _ := withSmallCanary().SetAside("d"); why != "would leave "+broken {
 		t.Errorf("got the reason %q for ignoring the drill, want %q", why, "would leave "+broken)
 	}
@@ -582,6 +593,7 @@ func TestOwnClusterComesFirstIfThePolicyPrefersIt(t *testing.T) {
 			},
 		},
 		{
+			// Half of the endpoints are healthy. With the default overprovisioning of 140 %, they keep 70 %.
 			name: "traffic spills over by health",
 			in:   west1Health("hu").preferring("us-west-1"),
 			want: []destination{
@@ -611,6 +623,7 @@ func TestOwnClusterComesFirstIfThePolicyPrefersIt(t *testing.T) {
 			},
 		},
 		{
+			// v2 runs only in us-west-1, so its share cannot stay in the preferred cluster.
 			name: "it holds for each version",
 			in:   west1Health("hh").preferring("us-west-2").version("v2", "us-west/a h").split(allClusters, "checkout", 90, "v2", 10),
 			want: []destination{

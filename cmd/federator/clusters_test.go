@@ -43,6 +43,7 @@ func TestClusterAndMachineFlagValidation(t *testing.T) {
 		{"join --context us-west --to EU --image x", exitUsage, "--install is missing"},
 		{"join --context us-west --to mars", exitUsage, `no context "mars"; it has EU, us-west`},
 		{"join --context EU --to us-west --install", exitUsage, `the context's name "EU" is not a valid region name`},
+		// Each of the two unreachable clusters is one problem.
 		{"join --context us-west --to EU --install", exitFailed, "found 2 blocking problem(s); nothing was changed"},
 		{"init --context us-west", exitUsage, "federator init works on this machine"},
 		{"region recover --context us-west", exitUsage, "works on this machine"},
@@ -168,15 +169,17 @@ func TestSuggestedCommandsGetTheContextFlag(t *testing.T) {
 			action: "see who with kubectl get --show-managed-fields",
 			want:   "see who with kubectl --context west get --show-managed-fields",
 		},
-		// These are unchanged: they are local commands, are not commands, or already have a context.
+		// This command works only on the local machine, so it is unchanged.
 		{
 			action: "run federator region recover on the one with the newest state",
 			want:   "run federator region recover on the one with the newest state",
 		},
+		// The flags replace the placeholder --context CLUSTER.
 		{
 			action: "apply them (federator install --context CLUSTER), then federator join --context CLUSTER --to OTHER",
 			want:   "apply them (federator install $FLAGS), then federator join $FLAGS --to OTHER",
 		},
+		// These are unchanged: they are local commands, are not commands, or already have a context.
 		{
 			action: "apply the manifests of this release (federator manifests)",
 			want:   "apply the manifests of this release (federator manifests)",

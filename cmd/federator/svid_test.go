@@ -78,6 +78,7 @@ func TestSVIDFetchDoesNotSendForeignToken(t *testing.T) {
 // The socket "none" does not exist, so a usage error shows that the flags were checked before the command tried to connect.
 func TestSVIDFlagsAreValidatedBeforeAnyRequest(t *testing.T) {
 	t.Chdir(t.TempDir())
+	// --owner accepts a user without a group, so "app:app" is reported as a name that /etc/passwd lacks.
 	for args, want := range map[string]string{
 		"serve": "expected --file",
 		"serve -f none --listen tcp://127.0.0.1:1":           "Unix socket",

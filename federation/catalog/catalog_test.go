@@ -106,7 +106,7 @@ func TestGossipedHealthLapsesUnlessConfirmed(t *testing.T) {
 	if n := len(c.ApplyHealth(healthDelta("a", Unhealthy, 1), t0.Add(HealthLapse))); n != 0 {
 		t.Fatal("a late copy of a lapsed change must not count again")
 	}
-	// West's stream finally confirms the change.
+	// West's stream finally confirms the change, to which healthDelta gave epoch 1, term 256 and sequence 1.
 	_ = c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{
 		{Cluster: &Cluster{Name: "w1", Confirmed: HealthVersion{1, 256, 1}}},
 		{Health: &HealthTable{SetKey: SetKey{"w1", checkout}, Health: map[string]Health{"a": Unhealthy}}},
@@ -118,18 +118,20 @@ func TestGossipedHealthLapsesUnlessConfirmed(t *testing.T) {
 
 // The registry assigns cluster w1 to west. South publishes endpoints for both w1 and its own cluster s1. Only those of s1 are used.
 func TestOwnershipIgnoresForeignCluster(t *testing.T) {
-	c := New("east", "west")
+	c := New("east", "west") // west is the authority region, so its Region records are the registry
 	_ = resetWest(c, 1,
 		Record{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"w1"}, Authority: true}},
 		Record{Region: &Region{Name: "south", Epoch: 1, Clusters: []string{"s1"}}},
 		Record{Set: set("w1", "a")})
 	_ = c.Reset(Snapshot{Region: "south", Version: Version{1, 1}, Records: []Record{{Set: set("w1", "evil")}, {Set: set("s1", "b")}}}, t0)
 	s := c.Service(checkout)
+	// Backends are ordered by region: south's s1, and then west's w1 with its endpoint a.
 	if len(s.Backends) != 2 || s.Backends[0].Region != "south" || s.Backends[0].Set.Cluster != "s1" || s.Backends[1].Set.Endpoints[0].ID != "a" {
 		t.Fatalf("south must only write s1, found %+v", s.Backends)
 	}
 }
 
+// Only south exports shop/checkout. The authority region west first registers south, and then marks it as removed.
 func TestRemovedRegionIsNotServed(t *testing.T) {
 	c := New("east", "west")
 	_ = resetWest(c, 1, Record{Region: &Region{Name: "south", Epoch: 3, Clusters: []string{"s1"}}})
@@ -146,7 +148,7 @@ func TestRemovedRegionIsNotServed(t *testing.T) {
 // Two clusters disagree on a service's type, affinity and http port. The older export wins each conflict, and the younger cluster
 // is reported. The metrics port conflicts with nothing, so it is added.
 func TestConflictOldestExportWins(t *testing.T) {
-	old, young := set("w1", "a"), set("w2", "b")
+	old, young := set("w1", "a"), set("w2", "b") // set exports the port http as 80
 	young.CreatedAt = t0.Add(time.Hour)
 	young.Headless = true
 	old.AffinitySeconds = 60
@@ -205,6 +207,7 @@ func TestEvacuationEndsDespiteClockSkew(t *testing.T) {
 // An evacuation of 10 minutes is renewed after 5. The writer's clock is ahead, so only this replica's timers can end it.
 func TestRenewedEvacuationIgnoresEarlierTimer(t *testing.T) {
 	c := New("east", "east")
+	// Generation 1 arrives at minute 0, and its renewal at minute 5.
 	for generation := uint64(1); generation <= 2; generation++ {
 		o := &Object{ObjectKey: ObjectKey{KindEvacuation, "west"}, Version: ObjectVersion{generation, 1, "west"},
 			Spec: []byte(`{"region":"west","started":"2026-01-01T01:00:00Z","duration":"10m"}`)}
@@ -213,6 +216,7 @@ func TestRenewedEvacuationIgnoresEarlierTimer(t *testing.T) {
 		}
 		c.Advance(t0.Add(5 * time.Minute))
 	}
+	// The timer of generation 1 would have fired at minute 10.
 	before := c.Conditions()
 	c.Advance(t0.Add(11 * time.Minute))
 	if c.Conditions() != before {
@@ -353,7 +357,7 @@ func TestHoldHealthRestartsTheLapse(t *testing.T) {
 	c := New("east", "east")
 	_ = resetWest(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, Record{Set: set("w1", "a", "b")})
 	c.ApplyHealth(healthDelta("a", Unhealthy, 1), t0)
-	streamReturns := t0.Add(2 * healthRetention)
+	streamReturns := t0.Add(2 * healthRetention) // long after all replicas would normally have dropped the change
 	for now := t0; !now.After(streamReturns); now = now.Add(HealthLapse / 2) {
 		c.HoldHealth([]string{"west"}, now)
 		c.Advance(now)
@@ -377,6 +381,7 @@ func TestGossipedHealthIgnoresAnotherRegionsClusterOfTheSameName(t *testing.T) {
 		Record{Cluster: &Cluster{Name: "w1"}},
 		Record{Set: set("w1", "a", "b")})
 	c.ApplyHealth(healthDelta("a", Unhealthy, 1), t0)
+	// The failure was gossiped in epoch 1. Confirming epoch 9 for west's w1 would discard it.
 	namesake := Record{Cluster: &Cluster{Name: "w1", Confirmed: HealthVersion{Epoch: 9}}}
 	for _, south := range []Snapshot{
 		{Region: "south", Version: Version{1, 1}, Records: []Record{namesake}},

@@ -54,10 +54,12 @@ func TestDistancesFromClientRegion(t *testing.T) {
 			records:      []Record{distancesRecord("east", millis{"asia": 55})},
 			clientRegion: "east", measuredIn: "east", want: roundTrips{"asia": 55 * ms, "west": 60 * ms},
 		},
+		// A valid time is positive, and at most a minute.
 		"times out of bounds and to the region itself are dropped": {
 			records:      []Record{distancesRecord("west", millis{"asia": -1, "far": 61_000, "west": 5, "east": 60})},
 			clientRegion: "west", measuredIn: "west", want: roundTrips{"east": 60 * ms},
 		},
+		// Without valid published data, the catalog falls back to east's own measurements.
 		"no data for another region":   {clientRegion: "west", measuredIn: "east", want: local},
 		"no data for the local region": {clientRegion: "east", measuredIn: "east", want: local},
 		"written by another region":    {records: []Record{forged}, clientRegion: "west", measuredIn: "east", want: local},

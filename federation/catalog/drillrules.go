@@ -335,5 +335,7 @@ func (w Window) Contains(t time.Time) bool {
 	if from < to {
 		return OnDay(w.Days, t) && at >= from && at < to
 	}
-	return OnDay(w.Days, t) && at >= from || OnDay(w.Days, t.AddDate(0, 0, -1)) && at < to
+	beganToday := OnDay(w.Days, t) && at >= from
+	beganYesterday := OnDay(w.Days, t.AddDate(0, 0, -1)) && at < to
+	return beganToday || beganYesterday
 }

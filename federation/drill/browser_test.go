@@ -210,6 +210,7 @@ func TestReportHTMLInBrowser(t *testing.T) {
 			must.OK(t, err)
 			events.mu.Lock()
 			defer events.mu.Unlock()
+			// The one request appears twice: as the path that the server saw, and as the URL that the browser reported.
 			requests := append(requestedPaths(), events.requests...)
 			if len(events.errors) > 0 || len(requests) != 2 || strings.Join(requests, " ") != "/ "+url {
 				t.Errorf("got the errors %q and the requests %q, want no error and only the request for the page", events.errors, requests)

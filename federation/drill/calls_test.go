@@ -38,6 +38,7 @@ var (
 // A drill whose DNS lookups passed still fails if clients' calls got worse than before it, unless it only records them. Missing
 // data, and calls that still went into the drilled region, add a caveat to a pass.
 func TestVerdictFollowsFromTheCalls(t *testing.T) {
+	// drillWithCalls sets the result of us-west, one of three regions. In failingCheckout, all 80 calls to eu-central failed.
 	worse := calljudge.Result{Calls: 900, Worse: []calljudge.Finding{failingCheckout}}
 	recorded := drillWithCalls(worse)
 	recorded.Drill.Calls.RecordOnly = true

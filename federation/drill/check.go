@@ -122,9 +122,9 @@ func hasEndpointsOutside(backends []catalog.Backend, scope catalog.Scope) bool {
 		if b.Set == nil {
 			continue
 		}
-		outside := b.Region != scope.Region || scope.Cluster != "" && b.Set.Cluster != scope.Cluster
+		clusterIsOutside := b.Region != scope.Region || (scope.Cluster != "" && b.Set.Cluster != scope.Cluster)
 		for j := range b.Set.Endpoints {
-			if outside || scope.Zone != "" && b.Set.Endpoints[j].Zone != scope.Zone {
+			if zoneIsOutside := scope.Zone != "" && b.Set.Endpoints[j].Zone != scope.Zone; clusterIsOutside || zoneIsOutside {
 				return true
 			}
 		}

@@ -113,7 +113,7 @@ func (p *Plan) trafficAssumption(someDeclared bool) string {
 	}
 	text := fmt.Sprintf("all traffic is distributed like the %.1f requests per second that %s for %s",
 		p.RequestsPerSecond, source, brief.Count(p.Measured, "service"))
-	if p.Measured < p.Concerned {
+	if p.Measured < p.Concerned { // some of the affected services have no measured traffic
 		text += ", and each other service gets their average, equally from every region"
 	}
 	return text

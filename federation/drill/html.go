@@ -19,18 +19,18 @@ var page string
 // pageView is the data that page.html renders: a report, with its texts and charts prepared.
 type pageView struct {
 	*Report
-	Title, Headline string
-	By, Ran         string
-	Result, Shaped  string
-	Calls           string
-	CallLists       []callList
-	Tiles           []tile
-	Legend          []legend
-	Timeline        *chart
-	Answers         []*chart
-	Others          []*chart
-	Rows            []regionRow
-	Log             []eventRow
+	Title, Headline   string
+	By, Times         string
+	Result, ShapeText string
+	Calls             string
+	CallLists         []callList
+	Tiles             []tile
+	Legend            []legend
+	Timeline          *chart
+	Answers           []*chart // one for each region with samples
+	Others            []*chart // the charts that cover all regions
+	Rows              []regionRow
+	Log               []eventRow
 }
 
 // tile is a headline figure.
@@ -65,8 +65,8 @@ func (r *Report) view() *pageView {
 	action := r.describeAction()
 	v := &pageView{
 		Report: r, Title: strings.ToUpper(action[:1]) + action[1:], Headline: strings.Join(r.Why, "; "),
-		By: r.describeActor(), Ran: r.describeTimes(),
-		Result: r.outcome(), Shaped: describeShape(r.Shape), Tiles: r.tiles(), Timeline: r.timelineChart(timeAxis),
+		By: r.describeActor(), Times: r.describeTimes(),
+		Result: r.outcome(), ShapeText: describeShape(r.Shape), Tiles: r.tiles(), Timeline: r.timelineChart(timeAxis),
 		Calls: r.describeCalls(), CallLists: r.callLists(),
 	}
 	for _, name := range order {

@@ -182,6 +182,7 @@ func TestReportVerdict(t *testing.T) {
 		},
 		{name: "answers within the objective", change: func(s *Story) { s.Samples[0].Buckets[34].Scope = 9 }, want: Passed},
 		{
+			// Bucket 35 now begins just before the deadline, so its answers may have come in time.
 			name: "an answer in the second of the deadline",
 			change: func(s *Story) {
 				s.Samples[0].Start = s.Samples[0].Start.Add(-time.Millisecond)
@@ -190,6 +191,7 @@ func TestReportVerdict(t *testing.T) {
 			want: Passed,
 		},
 		{
+			// Bucket 36 ends 7 s after the ramp.
 			name:   "an answer after the deadline",
 			change: func(s *Story) { s.Samples[0].Buckets[36].Scope = 1 },
 			want:   Failed,
@@ -254,6 +256,7 @@ func TestReportVerdict(t *testing.T) {
 			why:  "the drill has not ended yet",
 		},
 		{
+			// No end was recorded, but the phase shows that the drill has run its course.
 			name: "a drill whose coordinator is gone",
 			change: func(s *Story) {
 				s.Drill.State, s.Drill.Outcome, s.Drill.Ended = catalog.DrillRunning, "", time.Time{}
@@ -269,6 +272,7 @@ func TestReportVerdict(t *testing.T) {
 			why:  "it did not run: us-west: gate till is closed",
 		},
 		{
+			// Only an evacuation has an objective.
 			name: "an isolation",
 			change: func(s *Story) {
 				s.Drill.Kind = catalog.DrillIsolate
@@ -327,6 +331,7 @@ func TestChartsOfAShortDrillShowTheDrill(t *testing.T) {
 	r := MakeReport(s)
 	a := r.span()
 	drill, shown := r.Ended.Sub(r.Begun), a.to.Sub(a.from)
+	// The margin is an eighth of the drill on each side, which makes 5/4 in all.
 	if shown < drill || shown > drill*4/3 {
 		t.Errorf("expected charts of a drill of %s, and a little around it, found %s", drill, shown)
 	}
@@ -335,6 +340,7 @@ func TestChartsOfAShortDrillShowTheDrill(t *testing.T) {
 			t.Errorf("%s: expected the shares of three regions, found %d", c.ID, len(c.Shares))
 		}
 		// The three stacked areas add up to 100 %: the lowest touches the bottom of the chart, and the highest its top.
+		// The "x,y" points of an area start on its upper edge, and end on its lower edge.
 		ground, top := strings.Fields(c.Shares[0].Points), strings.Fields(c.Shares[2].Points)
 		if !strings.HasSuffix(ground[len(ground)-1], fmt.Sprintf(",%g", c.Bottom)) || !strings.HasSuffix(top[0], fmt.Sprintf(",%g", c.Top)) {
 			t.Errorf("%s: expected shares that fill it, found %s to %s of %g to %g", c.ID, ground[len(ground)-1], top[0], c.Bottom, c.Top)
@@ -349,7 +355,7 @@ func TestReportHTMLSizeIsLimited(t *testing.T) {
 	for i := range 10 {
 		g := catalog.DrillSamples{Region: fmt.Sprintf("region-%d", i), Start: s.Drill.Begun, Step: seconds(1)}
 		for range catalog.MaxSampleBuckets {
-			named := map[string]uint64{}
+			named := map[string]uint64{} // the number of answers that point to each region
 			for j := range 10 {
 				named[fmt.Sprintf("region-%d", j)] = uint64(j)
 			}

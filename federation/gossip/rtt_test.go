@@ -21,7 +21,7 @@ func TestRoundTripTimeIgnoresDelayedHeartbeats(t *testing.T) {
 			q := o.dispatch(now, wallNanos, o.regions[far.Region].peers[0], summaryBytes).request
 			o.reply(now+rtt, wallNanos, heartbeatReply{Seq: q.Seq, Nonce: q.Nonce, From: far})
 			now += 2 * time.Second
-			o.rtts(now)
+			o.rtts(now) // publishes the estimate
 		}
 		return o.regionRTT(far.Region)
 	}

@@ -25,7 +25,7 @@ func (g *Gossip) Try(ctx context.Context, replica NodeName, at netip.AddrPort) e
 	for seq := uint32(1); ; seq++ {
 		_, clock := g.readClocks()
 		request := encodeRequest(heartbeatRequest{Seq: seq, Nonce: nonce, From: g.self, Sent: clock})
-		if err := g.transport.sendVia(nil, kindHeartbeat, request, at); err != nil {
+		if err := g.transport.sendVia(nil, kindHeartbeat, request, at); err != nil { // no tunnel, so over UDP
 			return fmt.Errorf("UDP to %s: %w", at, err)
 		}
 		select {
@@ -57,7 +57,7 @@ func Ask(ctx context.Context, conn net.PacketConn, ring *Keyring, trustDomain st
 	b := make([]byte, maxReceived)
 	for seq := uint32(1); ctx.Err() == nil; seq++ {
 		request := encodeRequest(heartbeatRequest{Seq: seq, Nonce: nonce, From: self, Sent: time.Now().UnixNano()})
-		if err := t.sendVia(nil, kindHeartbeat, request, at); err != nil {
+		if err := t.sendVia(nil, kindHeartbeat, request, at); err != nil { // no tunnel, so over UDP
 			return fmt.Errorf("UDP to %s: %w", at, err)
 		}
 		for end := time.Now().Add(tryEvery); time.Now().Before(end); {

@@ -50,6 +50,7 @@ func (s *Server) Backup(req *pb.BackupRequest, stream grpc.ServerStreamingServer
 
 const maxBackupRecipients = 16
 
+// backupHead validates the recipients, which are age public keys, and returns the header of a backup file for them.
 func (s *Server) backupHead(recipients []string) ([]byte, error) {
 	if len(recipients) > maxBackupRecipients {
 		return nil, status.Errorf(codes.InvalidArgument, "expected at most %d recipients, found %d", maxBackupRecipients, len(recipients))

@@ -137,6 +137,7 @@ func TestExplainURLWithCheckAndPreservedSlashes(t *testing.T) {
 				"edge-auth-denied, and no decision within 5s gets status 503 as auth-unavailable"},
 			Backends: []urlBackend{{Service: "shop/cart", BasisPoints: 10000, Endpoints: []string{"10.1.0.1"}}},
 		},
+		// A backend could read the next two as /a/admin. The third hides a dot segment, which every rule refuses.
 		"/a%2Fadmin": {Listener: "https", Outcome: "ambiguous-path"},
 		"/a//admin":  {Listener: "https", Outcome: "ambiguous-path"},
 		"/x/..%2Fy":  {Listener: "https", Outcome: "ambiguous-path"},
@@ -173,6 +174,7 @@ func TestExplainURL(t *testing.T) {
 			Listener: "https",
 			Outcome:  "forward",
 			Backends: []urlBackend{
+				// The weights are 3 and the default 1.
 				{Service: "shop/cart", BasisPoints: 7500, Endpoints: []string{"10.1.0.1"}},
 				{
 					Service:     "shop/cart-v2",
@@ -193,6 +195,7 @@ func TestExplainURL(t *testing.T) {
 				Policy:      []policySection{{Name: "retry", Source: "service"}, {Name: "timeouts", Source: "route"}},
 			}},
 		},
+		// Servlet containers ignore a segment from its semicolon on, so these paths could lead past a rule.
 		"https://shop.example.com/admin;a": {Listener: "https", Outcome: "ambiguous-path"},
 		"https://shop.example.com/;/cart":  {Listener: "https", Outcome: "ambiguous-path"},
 		"https://shop.example.com/old":     {Listener: "https", Outcome: "redirect"},

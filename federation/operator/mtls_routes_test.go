@@ -21,7 +21,7 @@ func newCanaryFixture(t *testing.T, identities string) *fixture {
 // Requiring mTLS normally needs force if another service has the same identity and port. A canary that the service routes to is
 // exempt.
 func TestMTLSNeedsNoForceForACanaryWithTheParentsIdentity(t *testing.T) {
-	f := newCanaryFixture(t, "[shop/cart]")
+	f := newCanaryFixture(t, "[shop/cart]") // the identities of the canary shop/cart-v2
 	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}))
 	if p := f.problems()["mtls-shared-servers"]; p != nil {
 		t.Errorf("check reports the canary as another service: %v", p)
@@ -29,6 +29,7 @@ func TestMTLSNeedsNoForceForACanaryWithTheParentsIdentity(t *testing.T) {
 	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart-v2"}))
 }
 
+// shop/cart routes a part of its calls to the canary shop/cart-v2. The argument of newCanaryFixture lists the canary's identities.
 func TestMTLSIsRefusedIfItWouldBreakARoute(t *testing.T) {
 	// The canary has no identity, so it cannot serve the mTLS calls that are routed to it.
 	expectRefusal(t, newCanaryFixture(t, "[]").requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}), codes.FailedPrecondition,

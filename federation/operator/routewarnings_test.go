@@ -104,7 +104,9 @@ func TestApplyWarnsOfTheLimitsOfDryRunsAndCookies(t *testing.T) {
 	f.applyDocuments(cartVersions + shopObject("TrafficPolicy", "p",
 		"{targetRefs: [{kind: Service, name: cart}], loadBalancer: {consistentHash: {cookie: {name: s, ttl: 1h}}}}"))
 	filtered := shopRoute("cart", "[{backendRefs: [{name: cart}, {name: cart-v2, filters: [{type: RequestHeaderModifier, requestHeaderModifier: {remove: [a]}}]}]}]")
+	// Only one backend has a filter, so a session's first request may reach another backend than its later ones.
 	f.expectText(f.applyDocuments(filtered), "the request that creates a session's cookie")
+	// An explicit Envoy would have to close its open connections to apply a dry run to them.
 	f.expectText(f.applyDocuments(shopObject("AccessPolicy", "p", "{defaultDeny: true, dryRun: true}")), "only to new connections")
 }
 
@@ -150,7 +152,7 @@ func TestExplainIncludesPoliciesOfSharedServers(t *testing.T) {
 func TestExplainIncludesPoliciesOfOtherParents(t *testing.T) {
 	f := newFixture(t)
 	sets := []catalog.EndpointSet{endpointSet("west-1", "file", "cart", "10.1.7.1"), endpointSet("west-1", "file", "cart-v2", "10.1.7.2")}
-	sets[1].Endpoints[0].Sidecar = "cart"
+	sets[1].Endpoints[0].Sidecar = "cart" // the server has a sidecar with this account, which enforces the policy
 	f.commit(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: sets})
 	f.applyDocuments(cartSplit + shopObject("AccessPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], defaultDeny: true}"))
 	call := &routespb.ExplainCallRequest{Pod: routespb.MachinePrefix + "shop/web", Destination: "cart-v2.shop.svc.clusterset.local:80"}

@@ -81,6 +81,8 @@ func TestCheckOfHealthySingleReplica(t *testing.T) {
 	}
 }
 
+// The fixture has the local leader a, and e0 in eu-central, whose Raft role is not known here. The test adds b, which has no vote and
+// answers no heartbeats.
 func TestMembers(t *testing.T) {
 	f := newFixture(t)
 	f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
@@ -120,6 +122,8 @@ func TestMembers(t *testing.T) {
 	}
 }
 
+// Root on replica a of us-west ("uid:0@a") creates a token with which a replica may join eu-central. The token names its issuer, and
+// pins the only root. It can be revoked once.
 func TestTokenLifecycle(t *testing.T) {
 	f := newFixture(t)
 	made, err := f.server.CreateToken(f.localContext(), &pb.CreateTokenRequest{Region: "eu-central", Cluster: "eu-1", Description: "rack 7"})
@@ -146,6 +150,8 @@ func TestTokenLifecycle(t *testing.T) {
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 }
 
+// A token lasts from a minute to 24 hours. Its description is one line, and shares 128 bytes with the region and the cluster. The
+// cluster eu-1 belongs to eu-central.
 func TestCreateTokenValidation(t *testing.T) {
 	f := newFixture(t)
 	for name, r := range map[string]*pb.CreateTokenRequest{
@@ -176,6 +182,7 @@ func TestEvacuationLifecycle(t *testing.T) {
 			Reason:   "power",
 		})
 		must.OK(f.t, err)
+		// "uid:0@a" is root on the socket of replica a. Ignored would name the services that do not follow the evacuation.
 		if left := e.GetRemaining().AsDuration(); left > length || left < length-time.Second || e.GetIgnored() != "" ||
 			e.GetMeta().GetActor() != "uid:0@a" {
 			t.Errorf("expected the local user's evacuation, in effect for the requested time, found %v", e)
@@ -217,6 +224,7 @@ func TestEvacuateWarnsOfServiceWithoutEndpoints(t *testing.T) {
 	}
 }
 
+// An evacuation lasts from a second to 24 hours, and its region must exist.
 func TestEvacuateValidation(t *testing.T) {
 	f := newFixture(t)
 	for _, d := range []time.Duration{0, time.Millisecond, 25 * time.Hour} {
@@ -289,6 +297,7 @@ func TestPruneAllRequiresEmptyList(t *testing.T) {
 			t.Errorf("%q: expected to be told how to delete all, found %v", blank, err)
 		}
 	}
+	// A document with only client networks is valid, but says nothing about services, so none is pruned.
 	r, err := prune("clients: [{prefix: 10.1.0.0/16}]")
 	must.OK(f.t, err)
 	if len(r.GetChanges()) != 0 || len(f.sets("west-1")) != 1 ||
@@ -327,6 +336,8 @@ func TestApplyServicesValidation(t *testing.T) {
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 }
 
+// The dry run and the step that changes only white space write nothing, so the policy ends at generation 2. The one warning is for the
+// unknown region mars.
 func TestApplyPolicyIsIdempotentAndWarnsOfUnknownNames(t *testing.T) {
 	f := newFixture(t)
 	apply := func(spec string, dry bool) *pb.ApplyPolicyResponse {
@@ -463,6 +474,8 @@ func TestResolveExplainsAndSuggests(t *testing.T) {
 	}
 }
 
+// shop/checkout has two endpoints in eu-central, from the fixture, and two in us-west, from checkoutDocument. The filter by region
+// selects services, and their counts still cover all regions.
 func TestServicesAndEndpointsAreListed(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)

@@ -106,10 +106,11 @@ func TestReplicaNames(t *testing.T) {
 	f.mustRefuse(&AdmitReplica{foreign}, ErrInvalid)
 	f.mustApply(&GrantLease{Cluster: "west-2", Owner: "b"})
 	f.mustApply(&RemoveReplica{Name: "b"})
+	// The cluster keeps the term of its first lease, leaseStep, so that the next lease gets a higher one.
 	if c := f.state.Cluster("west-2"); c.HealthOwner != "" || c.HealthTerm != leaseStep {
 		t.Fatalf("the lease of a removed replica stays: %+v", c)
 	}
-	f.mustApply(&RemoveReplica{Name: "b"})
+	f.mustApply(&RemoveReplica{Name: "b"}) // a removal can be repeated
 	f.mustRefuse(&UpdateReplica{replica("b", "west-2")}, ErrNotFound)
 	f.mustApply(&AdmitReplica{other}) // the name is free for another key
 }
@@ -294,7 +295,7 @@ func TestAuditLogIsLimitedAndRecordsActor(t *testing.T) {
 	for i := range written {
 		f.mustApply(&Audit{Action: "drill", Target: fmt.Sprint(i)})
 	}
-	log := f.state.Audit(0)
+	log := f.state.Audit(0) // all entries, oldest first
 	last := log[len(log)-1]
 	if len(log) != AuditLimit {
 		t.Fatalf("got %d entries, want %d", len(log), AuditLimit)
@@ -360,6 +361,7 @@ func TestNewEnvelopeEnforcesLimits(t *testing.T) {
 		big.Upserts[0].Endpoints = append(big.Upserts[0].Endpoints, e)
 	}
 	twice := putSet("west-1", "file", "checkout", "e1", "e1")
+	// catalog.MaxSpec limits new objects, and the larger maxSpec those in the log. The two quotes put each spec over its limit.
 	for name, cmd := range map[string]Command{
 		"too many endpoints":     big,
 		"endpoint twice":         twice,

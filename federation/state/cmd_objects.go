@@ -214,7 +214,7 @@ func (c *change) adopt(o catalog.Object, regions []string) bool {
 		isConcurrent := old != nil && old.Version.Generation == o.Version.Generation
 		c.replaceObject(old, next, isConcurrent)
 	case old != nil && c.isUnrecordedConflict(old, o):
-		c.onCommit(func() { c.addToHistory(o, true) })
+		c.onCommit(func() { c.addToHistory(o, true) }) // o has lost, and is recorded as a conflict
 	}
 	return changed
 }
@@ -336,7 +336,7 @@ func (c *change) dropTombstones(regions []string) []catalog.ObjectKey {
 	return dropped
 }
 
-// replaceObject writes next; what it replaces goes into the history.
+// replaceObject writes next, and moves old into the history. conflict marks old as a concurrent write that was lost.
 func (c *change) replaceObject(old *catalog.Object, next catalog.Object, conflict bool) {
 	c.put(catalog.Record{Object: &next})
 	c.onCommit(func() {

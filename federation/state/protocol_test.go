@@ -46,8 +46,8 @@ func TestProtocolRisesWithAcceptedCommand(t *testing.T) {
 	}
 	old := replica("b", "west-1")
 	old.MaxProtocol = Protocol
-	f.mustRefuse(&AdmitReplica{old}, ErrProtocol) // an old replica could not replay the log
-	old.Name, old.DiskID = "a", "da"
+	f.mustRefuse(&AdmitReplica{old}, ErrProtocol)  // an old replica could not replay the log
+	old.Name, old.DiskID = "a", "da"               // those of the registered replica
 	f.mustRefuse(&UpdateReplica{old}, ErrProtocol) // a replica cannot register a downgrade either
 	f.mustApply(putSet("west-1", "file", "checkout", "e1"))
 	if got := f.state.About().Protocol; got != nextProtocol {
@@ -90,6 +90,7 @@ func TestNewerSnapshotHaltsReceiver(t *testing.T) {
 	if !bytes.Equal(before, snapshotOf(t, m.copy())) {
 		t.Fatal("the state changed")
 	}
+	// Only the first attempt halts the machine. Later ones return the plain cause.
 	if err := m.Restore(io.NopCloser(bytes.NewReader(newerSnapshot(t)))); !errors.Is(err, ErrProtocol) {
 		t.Fatalf("expected the leader's next try to be refused, found %v", err)
 	}
@@ -109,7 +110,7 @@ func TestNewerSnapshotPreventsDowngrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.stop("a")
-	r.tweak = nil
+	r.tweak = nil // drops the option that sets nextProtocol
 	if n, err := Open(r.options("a", noBootstrap)); !errors.Is(err, ErrHalted) {
 		if err == nil {
 			_ = n.Shutdown()

@@ -54,6 +54,7 @@ func TestPlanIsIdempotent(t *testing.T) {
 		s.in.Zones = map[string]int{"a": 2, "b": 2}
 		s.oldCRD = rapid.Bool().Draw(rt, "old CRD")
 		for step := range rapid.IntRange(1, 5).Draw(rt, "steps") {
+			// Knowledge has the versions of the writer's data. They must grow, because a writer never overwrites newer data.
 			s.in.Knowledge = knowledgeAt(uint64(step + 1))
 			backends := drawBackends(rt)
 			s.setExports(t, backends...)

@@ -42,7 +42,7 @@ func (r *Registrar) reconcileDrills(ctx context.Context) (planning time.Duration
 		Known: r.cfg.Federation.Drills(), Report: r.cfg.Federation.Report, Refuses: r.refusingRules,
 		Refusals: r.attempts.refusals, Stuck: r.attempts.stuck, Missing: r.attempts.missing,
 	}
-	in.Objects, in.Whole = r.drills.list()
+	in.Objects, in.Whole = r.drills.list() // Whole is true if the list is complete
 	plan := in.Plan()
 	planning = time.Since(in.Now)
 	r.attempts.remember(plan, in.Objects)
@@ -64,7 +64,7 @@ func (r *Registrar) updateDrillStatus(ctx context.Context, next *v1alpha1.Drill)
 // refusingRules returns the export rules that forbid the cluster to export a service.
 func (r *Registrar) refusingRules(service catalog.ServiceName) []string {
 	if v := r.cfg.Catalog.ExportRules().Verdict(r.cfg.Region, r.cfg.Cluster, service); v.Refused() {
-		return v.Naming
+		return v.Naming // the rules that match the service; none of them allows this cluster
 	}
 	return nil
 }

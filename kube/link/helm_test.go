@@ -33,6 +33,7 @@ func TestHelmInstallationIsRecognizedWithAndWithoutARelease(t *testing.T) {
 // Each of these commands would conflict with Helm. It must say so if Helm manages the installation, and only then.
 func TestCommandsLeaveAHelmInstallationToHelm(t *testing.T) {
 	for _, helm := range []bool{false, true} {
+		// The cluster east is linked to west, and is the one that leaves.
 		f := member("east", "west")
 		f.helm = helm
 		unlink := unlinkState{region: "east", from: member("west", "east"), cluster: f}
@@ -45,7 +46,8 @@ func TestCommandsLeaveAHelmInstallationToHelm(t *testing.T) {
 			"install":           {codes(Obstacles(f)), "error helm"},
 			"uninstall --force": {codes((&Uninstall{Force: true}).blockers(f, nil)), "error helm"},
 			"uninstall --from":  {codes(uninstall.problems()), "error helm"},
-			"unlink":            {codes(unlink.problems()), "warning helm"},
+			// Unlink alone does not delete the installation, so it only warns.
+			"unlink": {codes(unlink.problems()), "warning helm"},
 		} {
 			if slices.Contains(test.got, test.want) != helm {
 				t.Errorf("%s, with Helm %t: got %q, want %q only with Helm", command, helm, test.got, test.want)
@@ -59,10 +61,10 @@ func TestCheckSuggestsHelmToRepairAHelmInstallation(t *testing.T) {
 	f.helm = true
 	before := len(Examine(f))
 	// Break five things, each of which is normally repaired with federator install.
-	f.Disruptions = false
-	f.Definitions = nil
-	f.Own = nil
-	f.Region = ""
+	f.Disruptions = false // no PodDisruptionBudget
+	f.Definitions = nil   // no CRDs of the Multi-Cluster Services API
+	f.Own = nil           // no CRDs of federator
+	f.Region = ""         // no region in the ConfigMap
 	f.Expose = "loadbalancer"
 	problems := Examine(f)
 	if before != 0 || len(problems) < 5 {
@@ -136,6 +138,8 @@ func TestAdviceOfReplicasIsAdaptedToHelm(t *testing.T) {
 func TestRebuiltFirstClusterMayJoinAfterCreateBefore(t *testing.T) {
 	for createBefore, createsTrustDomain := range map[string]bool{"2999-01-01": true, "2001-01-01": false} {
 		const metadata = "{apiVersion: v1, kind: ConfigMap, metadata: {namespace: federator-system, name: "
+		// The first pod of cluster b waits for a token. Preflight is what join checks before it links b to a, and Examine is what
+		// check reports. "founds-itself" is the problem of a cluster that would create its own trust domain.
 		f := waitingCluster("b")
 		f.lookAtReplicas(t.Context(), clusterOf(t, metadata+"federator-waiting-federator-0}}",
 			metadata+"federator-init}, data: {trustDomain: acme.example, createBefore: '"+createBefore+"'}}"))

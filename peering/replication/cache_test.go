@@ -55,15 +55,15 @@ func TestCacheKeepsFlushedStateAcrossRestarts(t *testing.T) {
 		}
 		defer os.RemoveAll(dir)
 		path := filepath.Join(dir, "imports.db")
-		c := openTestCache(t, path, nil)
+		c := openTestCache(t, path, nil) // without a log
 		want := newModel()
 		tee := &Tee{View: want, Cache: c, Now: time.Now}
 		origins := map[string]*origin{}
 		for _, region := range []string{"eu", "us"} {
-			o := newOrigin(region, 1)
+			o := newOrigin(region, 1) // in epoch 1
 			origins[region] = o
 			o.Tee = &Tee{View: tee.View, Feed: o.Feed, Cache: c, Now: time.Now}
-			o.startEpoch(1)
+			o.startEpoch(1) // sends an empty snapshot to the model and the cache
 		}
 		for range rapid.IntRange(0, 20).Draw(t, "steps") {
 			o := origins[rapid.SampledFrom([]string{"eu", "us"}).Draw(t, "region")]
@@ -89,7 +89,7 @@ func TestCacheKeepsFlushedStateAcrossRestarts(t *testing.T) {
 		for i, region := range slices.Sorted(maps.Keys(origins)) {
 			s, _ := want.Snapshot(region)
 			if len(s.Records) == 0 {
-				s.Records = nil
+				s.Records = nil // DeepEqual tells an empty slice from nil
 			}
 			if i >= len(got) || !reflect.DeepEqual(got[i], s) {
 				t.Fatalf("got %+v\nwant %+v", got, s)
@@ -102,7 +102,7 @@ func TestCacheKeepsFlushedStateAcrossRestarts(t *testing.T) {
 func TestCacheStaysConsistentAfterCrash(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "imports.db")
 	c := openTestCache(t, path, nil)
-	o := newOrigin("eu", 1)
+	o := newOrigin("eu", 1) // starts at version 1.1, and each publish adds one to the sequence
 	o.Cache = c
 	o.publish([]catalog.Record{endpointSet("web", 1)})
 	c.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 2}, Records: []catalog.Record{endpointSet("web", 1)}})

@@ -46,6 +46,7 @@ func (r *replica) properties(region string) *catalog.Properties {
 // An older release has cached a record without its properties. After the upgrade, the replica serves and relays that partial copy
 // while the region is unreachable. It then fetches one full snapshot, and needs no other after the next restart.
 func TestPartialCacheOfOlderReleaseIsFetchedAgain(t *testing.T) {
+	// The entry under fieldsKey records up to which version the cached records have all known fields. Each case invalidates it.
 	for name, editFieldsEntry := range map[string]func(*bolt.Bucket) error{
 		"the older release wrote everything": func(b *bolt.Bucket) error { return b.Delete(fieldsKey()) },
 		// After a temporary downgrade, the entry for knownFields applies to an earlier version.

@@ -46,9 +46,11 @@ func TestFilesAreReadableByOtherSoftware(t *testing.T) {
 	must.OK(t, err)
 	svid, err := x509svid.Load(filepath.Join(dir, CertificateFile), filepath.Join(dir, KeyFile))
 	must.OK(t, err)
+	// The keeper writes the identity web(). Its chain has the leaf and the intermediate.
 	if id, _, err := x509svid.Verify(svid.Certificates, bundle); err != nil || id.String() != web().String() || len(svid.Certificates) != 2 {
 		t.Errorf("expected %s with a chain of 2, found %s with %d, %v", web(), id, len(svid.Certificates), err)
 	}
+	// Stat follows currentLink to the directory of the current files.
 	for name, want := range map[string]os.FileMode{CertificateFile: 0o644, KeyFile: 0o600, BundleFile: 0o644, currentLink: 0o755} {
 		info, err := os.Stat(filepath.Join(dir, name))
 		must.OK(t, err)

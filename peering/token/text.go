@@ -73,6 +73,7 @@ func (t *Token) Encode() (string, error) {
 	return text, nil
 }
 
+// frame puts the body's length, in big-endian order, before it, and a checksum after it.
 func frame(body []byte) []byte {
 	n := len(body)
 	framed := append([]byte{byte(n >> 16), byte(n >> 8), byte(n)}, body...)

@@ -55,7 +55,7 @@ func (w *Window) advance(now time.Duration) {
 func bucketOf(at time.Duration) int64 { return int64(max(at, 0) / bucketSpan) }
 
 // SentSince counts the heartbeats sent to a region since evidence, the time when it was last heard from. It looks back at most
-// [Rules.Back].
+// [Rules.Back], the time for which an unreachable region must answer to count as reachable again.
 func (r Rules) SentSince(w *Window, now, evidence time.Duration) int {
 	sent, _ := w.Sum(now, min(now-evidence, r.Back))
 	return sent

@@ -145,6 +145,7 @@ func TestTrialsRetryOnlyFailedAddresses(t *testing.T) {
 func TestDisplacedAdviceWithOlderReplicas(t *testing.T) {
 	now := time.Unix(1000, 0)
 	w := Tracker{}
+	// The arguments are the replica's record, the addresses that the machine once had, and the machine as it is now.
 	w.move(catalog.Replica{PeerAddress: "10.0.0.3:7443", GossipAddress: "10.0.0.3:7946"}, addressHistories{"10.0.0.3": {}}, machineWith("10.0.0.33/24"), now)
 	const advice = "the release of b is older and does not try the new address: upgrade it, or start this replica with --peer-address 10.0.0.33:7443 --gossip-address 10.0.0.33:7946"
 	expectAdvice := func(found *pb.AddressTrial, want bool) {

@@ -123,7 +123,7 @@ func (a *Admission) issue(ctx context.Context, attempt enroll.SVIDAttempt) (atte
 
 // sidecarLifetime returns the lifetime of the certificate of a pod with a sidecar or of a Gateway, and zero for other pods.
 func (a *Admission) sidecarLifetime(ctx context.Context, pod attest.Pod) (time.Duration, error) {
-	mayBeGateway := a.Ingress && strings.HasSuffix(pod.ServiceAccount, ingress.Account(""))
+	mayBeGateway := a.Ingress && strings.HasSuffix(pod.ServiceAccount, ingress.Account("")) // a Gateway's account is NAME-gateway
 	if !a.Sidecars.Enabled && !mayBeGateway {
 		return 0, nil
 	}
@@ -232,7 +232,7 @@ func (a *Admission) SignFor(caller identity.ID, req *pb.SignWorkloadRequest) (*p
 		return nil, err
 	}
 	a.Log.Info("signed the certificate of a pod that another replica verified", "id", id.String(), "sibling", caller.Name, "cluster", record.Cluster,
-		"pod", fmt.Sprintf("%.253q", req.GetPod()), "uid", fmt.Sprintf("%.64q", req.GetPodUid()))
+		"pod", fmt.Sprintf("%.253q", req.GetPod()), "uid", fmt.Sprintf("%.64q", req.GetPodUid())) // the formats limit their lengths
 	return &pb.SignResponse{SvidChain: chain, TrustList: a.Verifier.Signed()}, nil
 }
 

@@ -55,7 +55,7 @@ func (d Dir) Settle(info ReplicaInfo, f *Founding, trustList, lineage, sealedRin
 		verifier = identity.NewVerifier(info.TrustDomain, roots...)
 	}
 	_, err := verifier.Learn(trustList, lineage)
-	if verifier.Signed() == nil {
+	if verifier.Signed() == nil { // no list was accepted; an error of the lineage alone is tolerated
 		return cmp.Or(err, identity.ErrNoList)
 	}
 	if err := verifier.SaveList(d.TrustList()); err != nil {

@@ -149,10 +149,12 @@ var _ = registerCases([]problemCase{{
 // A new service without callers may be unhealthy while it starts. Its cluster and the federation must stay healthy.
 func TestStartingServiceLeavesTheFederationHealthy(t *testing.T) {
 	v := healthyView()
+	// shop/cart was created a minute ago, and has been unhealthy since.
 	withHistory(time.Minute, serviceWithAddresses("cart", catalog.Unhealthy))(v)
 	e := v.Examine(nil)
 	e.Began = noon
-	// shop/search was created after the examination began, so the examination does not list it as starting.
+	// shop/search was created after the examination began, so the examination does not list it as starting. Its creation time
+	// must suffice. The health of a starting service is unknown.
 	later := serviceWithAddresses("search", catalog.Unhealthy)
 	later.Backends[0].Set.CreatedAt = noon.Add(time.Second)
 	r := health.Evaluate(health.Input{Now: noon, Examination: e, Conditions: v.Conditions, Services: append(v.Services, later)})

@@ -192,9 +192,10 @@ func TestCheckFindsClientNetworkInTwoFiles(t *testing.T) {
 func TestDuplicateEndpointsConsiderPortOverrides(t *testing.T) {
 	a := backendOf("us", "a", "file", 80, "10.1.0.1")
 	b := backendOf("eu", "b", "file", 80, "10.1.0.1")
-	b.Set.Endpoints[0].Ports = map[string]uint16{"http": 81}
+	b.Set.Endpoints[0].Ports = map[string]uint16{"http": 81} // backendOf names its port "http"
 	s := &catalog.Service{Backends: []catalog.Backend{a, b}}
-	if found := overlaps([]*catalog.Service{s}, nil); len(found) != 0 {
+	var oneNetwork *catalog.Topology
+	if found := overlaps([]*catalog.Service{s}, oneNetwork); len(found) != 0 {
 		t.Errorf("expected no overlap, found %+v", found[0])
 	}
 }

@@ -88,12 +88,12 @@ func (r *RegionView) endpointsNote(topology *catalog.Topology) string {
 		return "its gateways are unreachable too; it gets no traffic while another region can serve"
 	}
 	switch r.Reach {
-	case catalog.Silent:
+	case catalog.Silent: // the probes have no result yet
 		return "probing its endpoints; serving the last known state"
 	case catalog.ControlPlaneLost:
 		return fmt.Sprintf("%d of %d endpoints answer; serving the last known state", r.answering, r.endpoints)
 	}
-	if r.endpoints == 0 {
+	if r.endpoints == 0 { // only catalog.Out is left: neither replicas nor endpoints answer
 		return "it has no endpoints to probe"
 	}
 	return "its endpoints do not answer either; it gets no traffic while another region can serve"

@@ -73,7 +73,7 @@ func (o *Observer) replicas() []catalog.Replica {
 	return out
 }
 
-// remoteLiveness combines heartbeats and memberlist into the state of a replica of another region.
+// remoteLiveness rates a replica of another region by its heartbeats (State), and by whether memberlist sees it alive (Gossiping).
 func remoteLiveness(m gossip.Member) string {
 	switch {
 	case m.State == gossip.MemberAlive:

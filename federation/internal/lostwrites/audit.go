@@ -61,11 +61,12 @@ func (x *auditIndex) update(region *consensus.Region) []Loss {
 	defer x.mu.Unlock()
 	var entries []state.AuditEntry
 	region.Read(func(s *state.State) {
-		if last := s.Audit(1); len(last) == 1 && last[0].Seq > x.lastSeq {
+		if last := s.Audit(1); len(last) == 1 && last[0].Seq > x.lastSeq { // Audit(n) returns the newest n entries
 			entries = s.Audit(int(min(last[0].Seq-x.lastSeq, state.AuditLimit)))
 		}
 	})
 	for _, e := range entries {
+		// An entry's Action is the type of its command. The action that record passed is at the start of Detail.
 		if description, ok := strings.CutPrefix(e.Detail, auditAction+": "); ok && e.Action == string(state.TypeAudit) {
 			x.losses = append(x.losses[max(0, len(x.losses)-state.AuditLimit):], Loss{Object: e.Target, Description: description, At: e.Time})
 		}

@@ -60,7 +60,7 @@ func TestWorkDoesNotGrowWithTheNumberOfServices(t *testing.T) {
 					for _, u := range []source.Update{{Sets: next, Unfinished: unfinished}, {Sets: next}} {
 						fx.handleUpdate(fx.Feeds[0], u)
 						fx.handleCatalogChanges(ctx)
-						fx.handleCatalogChanges(ctx)
+						fx.handleCatalogChanges(ctx) // handles the writes of the first round
 					}
 					if got, want := len(fx.set(shorter.Service).Endpoints), len(next[0].Endpoints); got != want {
 						t.Fatalf("got %d endpoints, want %d", got, want)
@@ -71,7 +71,7 @@ func TestWorkDoesNotGrowWithTheNumberOfServices(t *testing.T) {
 	}
 	runPeriodicWork := func(fx *fixture) {
 		fx.updateOwner()
-		fx.fold(ctx)
+		fx.fold(ctx) // writes gossiped health changes to Raft
 		fx.handleCatalogChanges(ctx)
 		fx.verify(ctx)
 	}
@@ -107,7 +107,7 @@ func TestVerifyRepeatsAHealthChangeThatExpired(t *testing.T) {
 	for _, h := range []catalog.Health{catalog.Healthy, catalog.Unhealthy} {
 		fx.handleUpdate(fx.Feeds[1], updateWith(setOf("kube", "a", h)))
 		fx.handleCatalogChanges(t.Context())
-		fx.handleCatalogChanges(t.Context())
+		fx.handleCatalogChanges(t.Context()) // handles the writes of the first round
 	}
 	fx.verify(t.Context())
 	fx.Catalog.Advance(time.Now().Add(catalog.HealthLapse))

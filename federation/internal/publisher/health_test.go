@@ -31,7 +31,8 @@ func (c *countingBroadcaster) BroadcastResync(string, catalog.HealthVersion) { c
 func TestHealthVersionsContinueAfterRestart(t *testing.T) {
 	p, c := publisherOf(t, clusterSize{services: 1, endpoints: 1}, &fakeLedger{})
 	p.seq = 10
-	// This change was gossiped before the restart but never folded. Other replicas send it back.
+	// This change was gossiped before the restart, in the current term (termStep), but never written to Raft. Other replicas
+	// send it back.
 	before := healthChange("e0", catalog.Healthy)
 	before[0].Version = catalog.HealthVersion{Epoch: 1, Term: termStep, Seq: 1000}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: before}, time.Now())
@@ -87,7 +88,7 @@ func TestResyncIsRateLimitedButNotLost(t *testing.T) {
 // replaced or deleted, but not after a change of health or in another cluster.
 func TestAffectedServicesIgnoresOtherClusters(t *testing.T) {
 	p, c := publisherOf(t, clusterSize{services: 2, endpoints: 1}, &fakeLedger{})
-	p.retarget(everything())
+	p.retarget(everything()) // remembers the current sets, with which affectedServices compares
 	firstChanged := catalog.Changes{Services: []catalog.ServiceName{firstService}, Conditions: true}
 	if !p.affectedServices(firstChanged).empty() {
 		t.Error("expected no affected service after a mere health change")

@@ -158,7 +158,7 @@ func TestReemitIsNotStarvedByNewChanges(t *testing.T) {
 		p.gossiped.sentAt = p.gossiped.sentAt.Add(-5 * time.Second) // five seconds pass
 		p.mu.Unlock()
 		p.emit(healthChange("e1", h))
-		p.fold(context.Background())
+		p.fold(context.Background()) // fails to write the changes to Raft, and gossips them again when that is due
 	}
 	for _, ch := range c.PendingHealth("c") {
 		if ch.Endpoint == "e0" && ch.Version == first {

@@ -48,7 +48,8 @@ func (n *DistanceFilter) Due(now time.Time, published, measured map[string]time.
 		lowered[region] = min(d, cmp.Or(published[region], d))
 	}
 	next = rounded(published, lowered, regions)
-	return next, correctsError(published, next) || missing && now.Sub(n.missingSince) >= cmp.Or(n.NewRegionDelay, firstPublishDelay)
+	newRegionHasSettled := missing && now.Sub(n.missingSince) >= cmp.Or(n.NewRegionDelay, firstPublishDelay)
+	return next, correctsError(published, next) || newRegionHasSettled
 }
 
 // correctsError reports whether lowered latencies change the order of the published regions, or take away a third of one latency.

@@ -52,6 +52,7 @@ func TestChooseNetwork(t *testing.T) {
 			networks: flat, region: "south", network: "gcp", behind: []string{"west/a"},
 			want: "upgrade west/a first", err: enroll.ErrIncompatible,
 		},
+		// The replica would ignore that east is in another network. Networks require protocol 10.
 		"an old release in the default network": {
 			networks: mixed, region: "west", old: true,
 			want: "protocol 10", err: enroll.ErrIncompatible,

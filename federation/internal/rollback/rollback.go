@@ -60,7 +60,7 @@ func (d *Detector) Contradicted(region string, version catalog.Version, forked b
 	if d.claims == nil {
 		d.claims = map[string]claim{}
 	}
-	if !d.handled && !d.claims[region].forked {
+	if !d.handled && !d.claims[region].forked { // a later claim must not replace the evidence of a fork
 		d.claims[region] = claim{version, forked}
 	}
 }
@@ -93,7 +93,8 @@ func (d *Detector) Examine(ctx context.Context) error {
 		}
 		read()
 	}
-	if !d.Region.About().NeedsEpoch && (c.version.Compare(stored) > 0 || c.forked && c.version.Epoch == stored.Epoch) {
+	isAhead, forkedInThisEpoch := c.version.Compare(stored) > 0, c.forked && c.version.Epoch == stored.Epoch
+	if !d.Region.About().NeedsEpoch && (isAhead || forkedInThisEpoch) {
 		if err := d.confirm(ctx, region, c, stored); err != nil {
 			return err
 		}

@@ -166,8 +166,8 @@ func (p *Server) followRegion(ctx context.Context, missing []string) error {
 	return nil
 }
 
-// updateFacts tells xDS about the region's replicas, and about those of the given regions whose data is
-// still missing. It returns the latter. It also closes the gate, which disconnects all clients, once this replica is removed.
+// updateFacts returns those of the regions whose data has not arrived yet. It passes them to xDS, with the addresses of the local
+// region's replicas. Once this replica is removed, it also closes the gate, which disconnects all clients.
 func (p *Server) updateFacts(regions []string) (missing []string) {
 	for _, region := range regions {
 		if p.Catalog.Version(region) == (catalog.Version{}) && slices.Contains(p.Members.Others(), region) {

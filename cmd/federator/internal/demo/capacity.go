@@ -68,7 +68,7 @@ func (s *Story) refuseDrill(ctx context.Context) error {
 		return err
 	case !strings.Contains(string(refused), inventoryService):
 		m.err = refused
-	default:
+	default: // print only the findings, without the preamble before them and the advice after them
 		_, reason, _ := strings.Cut(string(refused), "unsafe: ")
 		reason, _, _ = strings.Cut(reason, "; the output of")
 		s.Say("   %s", reason)

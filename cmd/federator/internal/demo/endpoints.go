@@ -76,6 +76,7 @@ func endpointHandler(name, address string) http.Handler {
 		fmt.Fprintf(w, "%s\n", body)
 	})
 	mux.HandleFunc("GET "+orderPath, serveOrder)
+	// Every endpoint delays its calls and reports their latency. Those of the demo's bad version also fail every third call.
 	grpcServer := grpc.NewServer(append(withLatency(), faultsOf(name)...)...)
 	healthpb.RegisterHealthServer(grpcServer, health.NewServer())
 	mux.Handle("POST /grpc.health.v1.Health/", grpcServer)

@@ -74,7 +74,7 @@ func (p *Page) dial(context.Context) (ui.Conn, error) {
 	replicas := p.lab.Replicas
 	for range replicas {
 		earlierDials := int(p.dials.Add(1)) - 1
-		r := replicas[(replicasPerRegion+earlierDials)%len(replicas)]
+		r := replicas[(replicasPerRegion+earlierDials)%len(replicas)] // the offset skips us-west, which is listed first
 		if p.lab.running(r.Name) {
 			return grpc.NewClient("unix:"+r.Socket, grpc.WithTransportCredentials(insecure.NewCredentials()))
 		}

@@ -96,14 +96,14 @@ func mtlsTable(p *output.Printer, policies ...*pb.MTLSInfo) {
 	for _, m := range policies {
 		var ports, redirects []string
 		for _, port := range m.GetPorts() {
-			ports = append(ports, output.Count(port))
+			ports = append(ports, output.Count(port)) // Count formats a number
 		}
 		for _, from := range slices.Sorted(maps.Keys(m.GetRedirect())) {
 			redirects = append(redirects, output.Count(from)+"="+output.Count(m.GetRedirect()[from]))
 		}
 		callers := cmp.Or(strings.Join(m.GetCallers(), ","), "every workload")
 		p.Row(m.GetService(), cmp.Or(strings.Join(ports, ","), "all"), strings.Join(redirects, ","), callers,
-			strings.Join(m.GetLacking(), ","), mtlsSources(m))
+			strings.Join(m.GetLacking(), ","), mtlsSources(m)) // Lacking has the clusters that declare no identity
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"testing"
 )
 
+// Only the first line of a PID file counts. 0 and -1 would signal groups of processes, 1 is init, and 4294967295 would wrap to -1.
 func TestProcessIDAcceptsOnlyAnotherProcess(t *testing.T) {
 	const want = 5000000 // above the largest PID of Linux, so never the PID of this test
 	for _, text := range []string{"5000000", "\ufeff 5000000 \r\n", "5000000\n/var/lib/postgresql\n5432\n"} {

@@ -60,7 +60,7 @@ func (a *app) register(ctx context.Context, f *registerFlags) error {
 	if f.dryRun {
 		return a.showServices(services, f.dir)
 	}
-	program.HideMemory()
+	program.HideMemory()  // keeps private keys out of core dumps
 	if program.IsInit() { // as PID 1 of a container, run this command as a child and reap orphans
 		return exitWith(program.RunAsInit())
 	}
@@ -79,7 +79,7 @@ func (a *app) register(ctx context.Context, f *registerFlags) error {
 	case <-ctx.Done(): // a second signal ends the process at once
 		s.withdraw(context.WithoutCancel(ctx), f.drain)
 		return nil
-	case err := <-s.refused:
+	case err := <-s.refused: // the replicas refused the first registration, so no client needs to move
 		s.withdraw(ctx, noDrain)
 		return err
 	}

@@ -131,8 +131,10 @@ func (e *Endpoint) svid() (*tls.Certificate, error) {
 	if !ok {
 		return nil, errors.New("this replica is not a voter, and only voters serve https_spiffe")
 	}
-	if c := e.current; c != nil && bytes.Equal(c.Certificate[1], ca.Certificate.Raw) && time.Now().Before(identity.RenewAt(c.Leaf, 0)) {
-		return c, nil
+	const noJitter = 0
+	isFromCurrentCA := e.current != nil && bytes.Equal(e.current.Certificate[1], ca.Certificate.Raw)
+	if isFromCurrentCA && time.Now().Before(identity.RenewAt(e.current.Leaf, noJitter)) {
+		return e.current, nil
 	}
 	key, err := identity.NewKey()
 	if err != nil {

@@ -59,7 +59,7 @@ type Issuer struct {
 
 	learning sync.Mutex // held from when the verifier accepts a trust list until the list is on disk
 	plan     atomic.Pointer[rotation.Plan]
-	rekeyed  atomic.Uint64 // see [datadir.Rekeyed.Round]
+	rekeyed  atomic.Uint64 // the number of the last rotation request that this replica has carried out
 }
 
 // Open creates the renewer. A voter whose certificate has expired signs a new one now, before any port opens.
@@ -84,7 +84,7 @@ func (c *Issuer) Open(metrics prometheus.Registerer) {
 	if err := c.chooseSigner(); err != nil {
 		c.Log.Warn("the region's CA could not be renewed", "error", err)
 	}
-	if _, signs := c.Signer(); c.Source.Valid(c.Clock.Now()) || !signs {
+	if _, holdsCA := c.Signer(); c.Source.Valid(c.Clock.Now()) || !holdsCA {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)

@@ -41,7 +41,7 @@ func OpenLedger(file string, now func() time.Time, log *slog.Logger) *Ledger {
 func (l *Ledger) Note(h rotation.Holder, trust *identity.Verifier) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if h.Kind.KeepsList() {
+	if h.Kind.KeepsList() { // such a client keeps using the trust list that it gets now
 		h.Sequence = trust.List().Sequence
 	}
 	if !l.holders.Cover(h) {
@@ -54,7 +54,8 @@ func (l *Ledger) Note(h rotation.Holder, trust *identity.Verifier) {
 func (l *Ledger) Merge(others ...rotation.Holder) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.unsaved || slices.ContainsFunc(others, func(h rotation.Holder) bool { return l.now().Before(h.Until) && !l.holders.Cover(h) }) {
+	isNew := func(h rotation.Holder) bool { return l.now().Before(h.Until) && !l.holders.Cover(h) }
+	if l.unsaved || slices.ContainsFunc(others, isNew) {
 		l.add(others...)
 	}
 }
@@ -79,7 +80,7 @@ func (l *Ledger) Assume(worst ...rotation.Holder) {
 func (l *Ledger) Holders() (_ rotation.Holders, complete bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.holders.With(l.now()), l.complete
+	return l.holders.With(l.now()), l.complete // With drops the expired holders
 }
 
 // add merges holders into the ledger and saves it. If the write fails, it removes the outdated file, which would otherwise pass

@@ -31,7 +31,7 @@ func (k *Store) SealFor(s state.Secret, recipients []string) ([]byte, error) {
 	defer k.mu.Unlock()
 	name := s.Name
 	switch {
-	case k.generations[name] != s.Generation || k.locked[name] != nil:
+	case k.generations[name] != s.Generation || k.locked[name] != nil: // locked has the errors of unsealing
 		return nil, nil
 	case len(recipients) == 0:
 		return nil, errors.New("no replica is left to seal the region's secrets to")

@@ -16,6 +16,7 @@ var noon = time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
 // The CA of west is tainted at noon. A credential is tainted if its creator used that CA during the period of the theft.
 func TestChainTainted(t *testing.T) {
 	former, active, other := identity.KeyID{1}, identity.KeyID{2}, identity.KeyID{3}
+	// The period begins stolenFor before noon. It does not end with the taint, because the thief still has the key.
 	for name, c := range map[string]struct {
 		ca        identity.KeyID
 		usedAgo   time.Duration // how long before noon the credential was created
@@ -35,6 +36,7 @@ func TestChainTainted(t *testing.T) {
 			{Level: rotation.Intermediate, Region: "west", Keys: []rotation.Key{{ID: former, Phase: rotation.Removed}, {ID: active, Phase: rotation.Active}}},
 		}
 		plan.Taint(rotation.Order{Level: rotation.Intermediate, Region: "west", StolenFor: c.stolenFor}, noon)
+		// The chain also has a use of east's CA, which is not tainted. One tainted link must suffice.
 		chain := Chain{linkOf(other, noon)}.with(Chain{linkOf(c.ca, noon.Add(-c.usedAgo))})
 		if got := chain.Tainted(plan); got != c.want {
 			t.Errorf("%s: expected tainted to be %t", name, c.want)
@@ -78,6 +80,7 @@ func FuzzUntag(f *testing.F) {
 // When replicas are tainted (joined with stolen credentials), actor picks the replica that removes them, and hasQuorum says
 // whether Raft would still work without them. A server's ID has the form NAME.DISK.
 func TestRevokerRequiresUntaintedQuorum(t *testing.T) {
+	// Among several dependable voters, the first by name replaces a tainted leader. Without any, the leader acts all the same.
 	for name, c := range map[string]struct {
 		voters     []string // the first one leads
 		dependable []string // the replicas that answer and are not tainted; s is a standby

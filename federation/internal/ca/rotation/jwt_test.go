@@ -94,6 +94,7 @@ func TestJWTKeyWaitsForASilentRegion(t *testing.T) {
 	if _, err := f.Plan.Rotate(Order{Level: JWT, Region: "west"}); err != nil {
 		t.Fatal(err)
 	}
+	// advance also applies the steps that are due. The phases are those of west's keys, oldest first, and only the Active key signs.
 	f.advance(0)
 	f.advance(30 * brief.Day)
 	f.expectJWTPhases(Active, Published)
@@ -106,12 +107,13 @@ func TestJWTKeyWaitsForASilentRegion(t *testing.T) {
 func TestLostAndStolenJWTKeysAreReplacedAtOnce(t *testing.T) {
 	f := newFixture(t)
 	f.member("west").Report.JWT = &HeldJWT{} // west was restored from a backup, which has no JWT keys
+	// advance applies the steps that are due. The phases are those of west's listed keys, oldest first: the lost key, and a new one.
 	f.advance(0)
 	f.expectJWTPhases(Old, Active)
 
 	// A taint declares the keys of west stolen. No key is listed until west has created a new one.
 	before := f.Plan.JWTOf("west").Active().ID
-	f.Plan = f.Plan.Successor()
+	f.Plan = f.Plan.Successor() // the next version of the plan
 	f.Plan.Taint(Order{Level: Intermediate, Region: "west"}, f.Now)
 	f.expectJWTPhases()
 	if step, _ := f.nextJWT(f.member("west")); step != nil {
@@ -145,10 +147,10 @@ func TestRootRotationWaitsForPartners(t *testing.T) {
 	} {
 		f := newFixture(t)
 		f.Now = f.Plan.Due(Root, f.Plan.Root.Active())
-		if c.fetched { // a month ago
+		if c.fetched { // a fetch is remembered for 60 days, so this one was a month ago
 			f.member("west").Report.Holders = Holders{}.With(f.Now, Holder{Kind: Partners, Until: f.Now.Add(30 * brief.Day)})
 		}
-		f.Plan.begin(&f.Plan.Root, c.order)
+		f.Plan.begin(&f.Plan.Root, c.order) // the zero Order means a scheduled rotation
 		f.Plan.Root.Keys = append(f.Plan.Root.Keys, Key{ID: identity.KeyID{3}, Phase: Published, Since: f.Now, Listed: 1})
 		var got time.Duration
 		if step, waits := Advance(&f.Plan.Root, f.World); step == nil {
@@ -176,7 +178,7 @@ func TestRootRotationWaitsForUpstreamCertificate(t *testing.T) {
 		t.Fatal("expected nothing to be due before the last 90 days")
 	}
 	f.Now = end.Add(-upstreamRenewalLead)
-	step, _ := f.prepare(root)
+	step, _ := f.prepare(root) // this step begins the rotation
 	f.Plan.Apply(*step, f.Now)
 	if step, waits := f.prepare(root); step != nil || !slices.Equal(waits, []Wait{{Why: Unsigned, Until: end}}) {
 		t.Errorf("expected a wait for the certificate, found %v, %v", step, waits)

@@ -41,8 +41,9 @@ func TestNextWaitsBeforeActivation(t *testing.T) {
 		},
 		"a silent replica": {
 			change: func(_ *World, m *Member) { m.Report.Silent = []string{"c"} },
-			order:  Order{Without: []string{"south"}},
-			root:   Silent, ca: Silent,
+			// Skipping another region does not help.
+			order: Order{Without: []string{"south"}},
+			root:  Silent, ca: Silent,
 		},
 		"an older build": {
 			change: func(_ *World, m *Member) { m.Report, m.Outdated = nil, []string{"a"} },
@@ -52,6 +53,7 @@ func TestNextWaitsBeforeActivation(t *testing.T) {
 			change: func(_ *World, m *Member) { m.Report.Acks[1].Sequence = 0 },
 			root:   Behind, ca: Behind,
 		},
+		// Old clients run an older federator: OldWorkloads cannot follow a new root, and OldOperators never update their list.
 		"a workload with an older bundle":   {change: holding(Workloads, 0), root: Files},
 		"skipped workloads":                 {change: holding(Workloads, 0), order: Order{WithoutWorkloads: true}},
 		"a workload with the new bundle":    {change: holding(Workloads, 1)},
@@ -68,6 +70,7 @@ func TestNextWaitsBeforeActivation(t *testing.T) {
 			change: func(w *World, _ *Member) { w.Plan.Policy.Paused, w.Now = true, w.Now.AddDate(0, 0, 41) },
 			root:   Paused,
 		},
+		// Blocked windows delay only scheduled rotations. Any Order with a Level is manual.
 		"a window":                        {change: blockAllDay, root: Window, ca: Window},
 		"a window with a manual rotation": {change: blockAllDay, order: Order{Level: Root}},
 	} {
@@ -93,15 +96,17 @@ func TestNextWaitsBeforeActivation(t *testing.T) {
 
 // One region is cut off for five years, so no key can be replaced. The other two must keep accepting each other.
 func TestCertificatesAreRenewedWhileRegionIsUnreachable(t *testing.T) {
-	f := newFederation(t, 1, Policy{})
-	if err := f.simulate(30, func() {}); err != nil || f.trust.plan.Root.Active().NotAfter.After(f.now.AddDate(1, 0, 0)) {
+	const seed, days = 1, 30
+	f := newFederation(t, seed, Policy{})
+	// The federation starts with the long-lived root of a release without rotation, and must replace that first.
+	if err := f.simulate(days, func() {}); err != nil || f.trust.plan.Root.Active().NotAfter.After(f.now.AddDate(1, 0, 0)) {
 		t.Fatalf("expected a root of one year within a month, found %v, %v", f.trust.plan.Root, err)
 	}
 	f.regions[2].cutUntil = f.now.AddDate(5, 0, 0)
 	f.tick()
-	before := maps.Clone(f.steps)
+	before := maps.Clone(f.steps) // counts the rotation steps of each level
 	for ; f.now.AddDate(0, 0, 1).Before(f.regions[2].cutUntil); f.tick() {
-		workload, replica := f.regions[0].parties[2], f.regions[1].replicas()[0]
+		workload, replica := f.regions[0].parties[2], f.regions[1].replicas()[0] // parties 0 and 1 are replicas
 		if !workload.accepts(replica, f.now) {
 			t.Fatalf("at %s: expected the connected regions to accept each other", f.now)
 		}
@@ -113,12 +118,13 @@ func TestCertificatesAreRenewedWhileRegionIsUnreachable(t *testing.T) {
 
 // A thief has a certificate from the CA of south. Two weeks after the taint it must be rejected, although rotations are paused.
 func TestTaintedCAIsEventuallyRejected(t *testing.T) {
-	f := newFederation(t, 1, Policy{Paused: true})
+	const seed, days = 1, 14
+	f := newFederation(t, seed, Policy{Paused: true})
 	thief := &party{Chain: f.regions[1].parties[0].Chain, notAfter: f.now.AddDate(1, 0, 0)}
 	plan := f.trust.plan.Successor()
 	plan.Taint(Order{Level: Intermediate, Region: "south"}, f.now)
 	f.publish(plan)
-	if err := f.simulate(14, func() {}); err != nil {
+	if err := f.simulate(days, func() {}); err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range f.regions {
@@ -126,6 +132,7 @@ func TestTaintedCAIsEventuallyRejected(t *testing.T) {
 			t.Errorf("%s in %s still accept it", r.parties[i].kind, r.name)
 		}
 	}
+	// A taint replaces the root too, because most programs verify only the root.
 	if plan = f.trust.plan; !plan.IsOldPin([]identity.KeyID{thief.Root}) || plan.IsOldPin([]identity.KeyID{plan.Root.Active().ID}) {
 		t.Error("expected the pin of the tainted root to be old, and no other")
 	}
@@ -155,7 +162,8 @@ func TestPolicyDerivesUnsetLifetimes(t *testing.T) {
 		}
 	})
 
-	// Validate rejects lifetimes that break these rules. Each key is the start of the expected error.
+	// Validate rejects lifetimes that break these rules. Each key is the start of the expected error. The root is two levels
+	// above a leaf, so it must live 6 * 6 times as long.
 	for want, set := range map[string]Lifetimes{
 		"<nil>": {Leaf: 30 * brief.Day},
 		"--intermediate: expected at least 12d beside --leaf 2d, found 10d: a level lives at least six times": {Intermediate: 10 * brief.Day, Leaf: 2 * brief.Day},
@@ -190,6 +198,7 @@ func TestHoldersBeyondLimitAreMerged(t *testing.T) {
 	if len(all) != maxHolders+1 || len(rest.Names) != maxNames || !rest.Until.Equal(now.Add(2*maxHolders*time.Hour)) {
 		t.Errorf("expected maxHolders+1 entries, the last with maxNames names and the latest expiry; found %d, %+v", len(all), rest)
 	}
+	// Listed is the sequence number of a trust list with the new root. The merged entry counts as having the older list 0.
 	if !rest.rely(&Key{}) || !rest.refuses(Root, &Key{Listed: 1}) {
 		t.Errorf("expected the last entry to rely on any key and to reject a new root, found %+v", rest)
 	}

@@ -88,8 +88,8 @@ func (w World) Unaware(history *KeyHistory, k *Key) []Wait {
 	return waits
 }
 
-// Relying implements [Gate]. A replica must use the active key, not just any key other than k. A replica that is two rotations
-// behind still has to pass through k.
+// Relying implements [Gate]. It returns what still depends on the old key k, and so delays its removal. A replica must use the
+// active key, not just any key other than k. A replica that is two rotations behind still has to pass through k.
 //
 // Workloads and operators send no acknowledgements, so the removal normally waits until their certificates have expired. It does
 // not wait for those of a tainted CA, because the stolen key would stay trusted for as long. Certificates of replicas are waited
@@ -98,7 +98,7 @@ func (w World) Relying(history *KeyHistory, k *Key) []Wait {
 	if history.Level == Spare {
 		return nil
 	}
-	waits := w.policyWaits(history, history.Ordered)
+	waits := w.policyWaits(history, history.Ordered) // blocked windows do not delay a rotation that an operator ordered
 	active := history.Active().ID
 	for _, m := range w.Members {
 		if history.Level == Intermediate && m.Name != history.Region {
@@ -120,7 +120,7 @@ func (w World) Relying(history *KeyHistory, k *Key) []Wait {
 // Lagging returns the replicas of a region that are behind or have not acknowledged. For a skipped region it
 // still returns the replicas that answer, because they catch up quickly.
 func (m *Member) Lagging(l *KeyHistory, behind func(Ack) bool) (waits []Wait) {
-	if !slices.Contains(l.Without, m.Name) {
+	if !slices.Contains(l.Without, m.Name) { // Without has the regions that the operator chose to skip
 		waits = m.absent()
 	}
 	for i := 0; m.Report != nil && i < len(m.Report.Acks); i++ {

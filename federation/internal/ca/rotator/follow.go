@@ -29,8 +29,9 @@ func (r *Rotator) FollowSecrets(ctx context.Context) error {
 		if err := r.Keystore.Save(); err != nil {
 			warn("a secret of the region was unsealed, but could not be saved for the next start", err)
 		}
+		// Apply the trust list and the rotation plan from Raft.
 		r.Certs.LearnAgreed()
-		if plan := r.Certs.Plan(); plan.Version > 0 && plan.Authority != r.Members.Self.Region {
+		if plan := r.Certs.Plan(); plan.Version > 0 && plan.Authority != r.Members.Self.Region { // version 0 means no plan yet
 			if err := r.Keystore.DropRoot(); err != nil {
 				warn("the root of a former authority region could not be deleted", err)
 			}
