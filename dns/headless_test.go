@@ -40,9 +40,9 @@ func TestHeadlessAnswersContainOnlyReadyEndpoints(t *testing.T) {
 	f.addUnreadyServices()
 	s := f.server()
 	const (
-		noneReady     = "mute.shop.svc.clusterset.local."
-		oneReady      = "part.shop.svc.clusterset.local."
-		failingChecks = "sick.shop.svc.clusterset.local."
+		noneReady     = "mute.shop.svc.clusterset.local." // a is unready, and b is draining
+		oneReady      = "part.shop.svc.clusterset.local." // only a (10.1.4.1) of us-west-1 is ready; eu-central-1 has an unready a
+		failingChecks = "sick.shop.svc.clusterset.local." // a (10.1.5.1) and b (10.1.5.2) fail their checks, and c is draining
 	)
 	nxdomain := func(name, qname string, qtype uint16) Case {
 		return Case{Name: name, Qname: qname, Qtype: qtype, Rcode: mdns.RcodeNameError, Ns: []string{soa}}
@@ -55,6 +55,7 @@ func TestHeadlessAnswersContainOnlyReadyEndpoints(t *testing.T) {
 		nxdomain("none is ready: no cluster names", "us-west-1."+noneReady, mdns.TypeA),
 		nxdomain("none is ready: no pinned name", "mute.shop.svc.us-west.region.clusterset.local.", mdns.TypeA),
 		{Name: "only the ready endpoint is answered", Qname: oneReady, Qtype: mdns.TypeA, Answer: []string{oneReady + " A 10.1.4.1"}},
+		// The only endpoint gets the whole weight of its priority, which is 10000 (priorityWeight).
 		{Name: "SRV lists only ready endpoints", Qname: "_dns._udp." + oneReady, Qtype: mdns.TypeSRV, Change: edns(1232),
 			Answer: []string{"_dns._udp." + oneReady + " SRV 0 10000 53 a.us-west-1." + oneReady},
 			Extra:  []string{"a.us-west-1." + oneReady + " A 10.1.4.1"}},
@@ -81,6 +82,7 @@ func TestHeadlessAnswersContainOnlyReadyEndpoints(t *testing.T) {
 // The source reports all endpoints as ready, and only this replica's probes fail. Panic mode then answers with all of them.
 func TestHeadlessServiceSurvivesFailedProbes(t *testing.T) {
 	f := newFixture(t)
+	// The fixture's headless shop/db has exactly these four endpoints, in two clusters. Three of them have an A record.
 	key := catalog.SetKey{Cluster: "us-west-1", Service: dbService}
 	f.cat.SetProbed(key, map[string]catalog.Health{
 		"10.1.1.1": catalog.Unhealthy,
@@ -95,11 +97,12 @@ func TestHeadlessServiceSurvivesFailedProbes(t *testing.T) {
 // Three endpoints have the hostname "a", and two of them share an address. The answer has that address once.
 func TestEndpointNameHasNoDuplicateAddress(t *testing.T) {
 	f := newFixture(t)
-	first, second := host("a", "10.1.6.1", "a"), host("a", "10.1.6.1", "a")
+	const hostname, zone = "a", "a"
+	first, second := host(hostname, "10.1.6.1", zone), host(hostname, "10.1.6.1", zone)
 	second.ID = "second"
 	second.Ports = map[string]uint16{"http": 8080}
 	f.upsert("us-west", headlessSet("us-west-1", catalog.ServiceName{Namespace: "shop", Name: "two"},
-		first, second, host("a", "10.1.6.2", "a")))
+		first, second, host(hostname, "10.1.6.2", zone)))
 	const name = "a.us-west-1.two.shop.svc.clusterset.local."
 	Case{Qname: name, Qtype: mdns.TypeA, Answer: []string{name + " A 10.1.6.1", name + " A 10.1.6.2"}}.run(t, f.server())
 }

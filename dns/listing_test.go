@@ -131,7 +131,7 @@ func TestListingIsCompleteIfItFits(t *testing.T) {
 		{endpoints: 600, name: webActive, qtype: mdns.TypeA, via: resolverTCP, want: 100},
 		{endpoints: 600, headless: true, name: webName, qtype: mdns.TypeA, via: resolverTCP, want: 100},
 		// There is no larger transport than TCP, so a full message is not marked truncated.
-		{endpoints: 1500, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainTCP, want: 1000},
+		{endpoints: 1500, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainTCP, want: 1000}, // maxRecords
 		{
 			endpoints: 1500,
 			headless:  true,
@@ -190,7 +190,7 @@ func TestSubsetChangesByAtMostOneEndpoint(t *testing.T) {
 		if len(all) == 0 {
 			t.Fatal("the answer is empty")
 		}
-		for i := 0; i < len(endpoints); i += 7 {
+		for i := 0; i < len(endpoints); i += 7 { // a sample, because each removal needs a new server
 			fewer := members(ask(webServer(t, slices.Delete(slices.Clone(endpoints), i, i+1))))
 			gone, added := without(all, fewer), without(fewer, all)
 			address := endpoints[i].Address
@@ -207,6 +207,7 @@ func TestSubsetChangesByAtMostOneEndpoint(t *testing.T) {
 func TestActiveNameListsOnlyEndpointsThatGetTraffic(t *testing.T) {
 	f := newFixture(t)
 	s := f.server(inCluster(newVIPs(map[catalog.ServiceName]string{checkoutService: "10.96.0.7"})))
+	// The endpoints in us-west/a are 10.1.0.1, 10.1.0.2 and fd01::1. asia-east (10.3.0.0/16) has only 10.3.0.1.
 	const name, pinned = "checkout.shop.svc.active.clusterset.local.", "checkout.shop.svc.asia-east.region.active.clusterset.local."
 	const q = portPrefix + name
 	for _, c := range []Case{
@@ -238,7 +239,7 @@ func TestActiveNameListsOnlyEndpointsThatGetTraffic(t *testing.T) {
 	}
 	apply := f.follow(s)
 	f.evacuateUSWest()
-	apply(0)
+	apply(0) // passes the evacuation to the server, without advancing the time
 	if got := members(plainTCP.ask(t, s, q, mdns.TypeSRV)); !slices.Equal(got, []string{"10-3-0-1." + svc}) {
 		t.Errorf("after an evacuation: expected the next region alone, found %v", got)
 	}
@@ -270,6 +271,8 @@ func TestWeightsKeepTheSharesOfRegions(t *testing.T) {
 						west += weight
 					}
 				}
+				// Weights are integers, so the share may be off by about a point. The negation also catches the NaN of an empty
+				// answer.
 				if got := 100 * west / all; !(math.Abs(got-float64(c.westPercent)) < 1.1) {
 					t.Errorf("%+v, %s over %s: us-west gets %.1f%%", c, name, via.name, got)
 				}

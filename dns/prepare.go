@@ -140,8 +140,8 @@ func (p *prepared) build(snap *snapshot, key tableKey, b *budget) *table {
 	if p.recordSetsGeneration == 0 { // the first build
 		p.families = familiesOf(p.backends)
 	}
-	res := p.resolve(snap, key, 0)
-	if p.recordSetsGeneration != snap.generation || p.tables.Load() == nil {
+	res := p.resolve(snap, key, 0)                                           // address queries have no port
+	if p.recordSetsGeneration != snap.generation || p.tables.Load() == nil { // no current table uses the old record sets
 		p.recordSets = nil
 		p.recordSetsGeneration = snap.generation
 	}

@@ -15,8 +15,8 @@ func (p *plan) choose() {
 	p.dropOthersIfIsolated()
 	p.evacuate()
 	p.dropZeroWeights()
-	p.excludeFailing()
-	p.excludeHeld()
+	p.excludeFailing() // localities with an open breaker
+	p.excludeHeld()    // localities that have failed, and whose failback the policy delays
 	p.admitDrill()
 }
 
@@ -48,6 +48,8 @@ func (p *plan) excludeOutRegions() {
 	}
 }
 
+// isOut reports whether a region is out. A public host name is exempt if this replica probes its gateways, because the probes then
+// decide which of them serve.
 func (p *plan) isOut(r *region) bool {
 	return p.in.Conditions.Reach[r.name] == catalog.Out && !probesGateways(p.in.Service, r.name)
 }

@@ -67,5 +67,6 @@ func (p *plan) setConfigured(level []zonePlan) {
 		}
 		return mulDiv(r.weight*Unit, zone.weight, sum)
 	}
+	// prorate divides Unit in proportion to raw. The minimum of 1 keeps a tiny weight from being rounded down to nothing.
 	prorate(Unit, len(level), raw, func(i int, part uint64) { level[i].configured = max(1, part) })
 }

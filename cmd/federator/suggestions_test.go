@@ -32,6 +32,7 @@ func TestEverySuggestedCommandParses(t *testing.T) {
 				continue
 			}
 			err := s.parse()
+			// A superseded command still parses, but only a help example may show it. The annotation names its replacement.
 			if cmd, _, _ := lookupTree().Find(s.args); cmd.Annotations[supersededBy] != "" && m.kind != helpExample {
 				err = fmt.Errorf("the command is hidden; suggest federator %s", cmd.Annotations[supersededBy])
 			}
@@ -52,7 +53,7 @@ func TestSuggestionCheckFindsInvalidCommands(t *testing.T) {
 	for expression, want := range map[string]string{
 		`"run federator recover now"`:                                   "unknown command",
 		`"run federator tokens"`:                                        "unknown command",
-		`"federator checks one port only"`:                              "",
+		`"federator checks one port only"`:                              "", // prose, with federator as its subject
 		`"see federator region show"`:                                   "unknown command",
 		`"run federator region remove, then wait"`:                      "accepts 1 arg",
 		`fmt.Errorf("run federator leave %s --stolen", name)`:           "unknown flag",
@@ -62,7 +63,7 @@ func TestSuggestionCheckFindsInvalidCommands(t *testing.T) {
 		`func() { c := "federator status"; print(c + " --wide") }`:      "unknown flag",
 		`"the token that \"federator operator create --admin\" prints"`: "unknown flag",
 		`"run federator ca rotate " + level + " --without " + region`:   "",
-		`"the file that federator backup wrote"`:                        "",
+		`"the file that federator backup wrote"`:                        "", // only refers to the command, so it may omit FILE
 	} {
 		files := token.NewFileSet()
 		file, err := parser.ParseFile(files, "x.go", "package x\nvar _ = "+expression, parser.SkipObjectResolution)

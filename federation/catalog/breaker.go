@@ -151,7 +151,7 @@ func (x breakerIndex) update(k ObjectKey, o *Object, now time.Time, affected map
 func (x breakerIndex) expire(now time.Time, affected map[ServiceName]struct{}) {
 	for name, decisions := range x {
 		for _, d := range decisions {
-			if !d.expired && (!now.Before(d.expires) || !now.Before(d.Until())) {
+			if !d.expired && (!now.Before(d.expires) || !now.Before(d.Until())) { // the two differ if the wall clock has jumped
 				d.expired = true
 				affected[name] = struct{}{}
 			}

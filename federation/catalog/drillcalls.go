@@ -16,6 +16,7 @@ type CallBudget struct {
 	RecordOnly bool `json:"recordOnly,omitempty"`
 }
 
+// validate also accepts 0, which selects the default.
 func (b CallBudget) validate() error {
 	const maxLatencyIncrease = 100_000
 	switch {

@@ -163,8 +163,8 @@ func TestViewDrill(t *testing.T) {
 			at:      10,
 			state:   DrillEnded,
 			phase:   PhaseOver,
-			elapsed: 10,
-			outcome: OutcomeStopped,
+			elapsed: 10,             // the timer runs until the coordinator records the end
+			outcome: OutcomeStopped, // eu's end at 8 s precedes asia's at 9 s
 		},
 		{
 			name:    "ended by its coordinator",
@@ -174,7 +174,7 @@ func TestViewDrill(t *testing.T) {
 			at:      10,
 			state:   DrillEnded,
 			phase:   PhaseOver,
-			elapsed: 20,
+			elapsed: 20, // the timer no longer runs, so only the recorded progress counts
 			outcome: "",
 		},
 	} {
@@ -233,10 +233,11 @@ func publish(t *testing.T, c *Catalog, region string, seq uint64, now time.Time,
 // The drill ramps for 10 s and ends after a minute. Tick must update the share of moved traffic (in parts per million), and rebuild
 // the conditions only when the drill's effect changes.
 func TestConditionsFollowTheShapeOfARunningDrill(t *testing.T) {
+	const seq, generation = 1, 1
 	c := New("eu", "us-west")
 	watch := c.Watch()
 	defer watch.Close()
-	publish(t, c, "us-west", 1, noon, writtenRecord(KindDrill, "d", "us-west", 1, oneMinuteDrill()))
+	publish(t, c, "us-west", seq, noon, writtenRecord(KindDrill, "d", "us-west", generation, oneMinuteDrill()))
 	share := func() uint32 {
 		if drills := c.Conditions().Drills; len(drills) > 0 {
 			return drills[0].Share
@@ -276,11 +277,13 @@ func TestConditionsFollowTheShapeOfARunningDrill(t *testing.T) {
 
 // us-west coordinates a drill, and asia stops it in its ballot. A replica in eu must end the drill without waiting for us-west.
 func TestDrillEndsWhenAnyRegionAborts(t *testing.T) {
+	const seq, generation = 1, 1
 	c := New("eu", "us-west")
-	publish(t, c, "us-west", 1, noon, writtenRecord(KindDrill, "d", "us-west", 1, oneMinuteDrill()))
+	publish(t, c, "us-west", seq, noon, writtenRecord(KindDrill, "d", "us-west", generation, oneMinuteDrill()))
 	c.Tick(noon.Add(time.Second))
-	publish(t, c, "asia", 1, noon.Add(2*time.Second), writtenRecord(KindBallot, "d@asia", "asia", 1,
-		Ballot{Drill: "d", Region: "asia", End: &DrillEnd{Outcome: OutcomeStopped, Reason: "enough", At: noon}}))
+	publish(t, c, "asia", seq, noon.Add(2*time.Second),
+		writtenRecord(KindBallot, "d@asia", "asia", generation,
+			Ballot{Drill: "d", Region: "asia", End: &DrillEnd{Outcome: OutcomeStopped, Reason: "enough", At: noon}}))
 	if got := c.Conditions().Drills; len(got) != 0 {
 		t.Fatalf("still in force: %+v", got)
 	}
@@ -296,16 +299,18 @@ func TestDrillEndsWhenAnyRegionAborts(t *testing.T) {
 // Only the first record is valid. The others are a drill that its coordinator did not write, a drill that is too long, a ballot of
 // eu that asia wrote, and a ballot that is not JSON.
 func TestDrillObjectsRequireTheNamedWriter(t *testing.T) {
+	const seq, generation = 1, 1
 	c := New("eu", "us-west")
 	other := oneMinuteDrill()
 	other.ID = "other"
 	long := oneMinuteDrill()
 	long.ID, long.Shape.Hold = "long", Duration(1000*time.Hour)
-	publish(t, c, "us-west", 1, noon,
-		writtenRecord(KindDrill, "d", "us-west", 1, oneMinuteDrill()),
-		writtenRecord(KindDrill, "other", "asia", 1, other),
-		writtenRecord(KindDrill, "long", "us-west", 1, long),
-		writtenRecord(KindBallot, "d@eu", "asia", 1, Ballot{Drill: "d", Region: "eu", End: &DrillEnd{Outcome: OutcomeStopped, Reason: "forged"}}),
+	publish(t, c, "us-west", seq, noon,
+		writtenRecord(KindDrill, "d", "us-west", generation, oneMinuteDrill()),
+		writtenRecord(KindDrill, "other", "asia", generation, other),
+		writtenRecord(KindDrill, "long", "us-west", generation, long),
+		writtenRecord(KindBallot, "d@eu", "asia", generation,
+			Ballot{Drill: "d", Region: "eu", End: &DrillEnd{Outcome: OutcomeStopped, Reason: "forged"}}),
 		Record{Object: &Object{ObjectKey: ObjectKey{KindBallot, "d@us-west"}, Spec: []byte(`{`), Version: ObjectVersion{Generation: 1, Region: "us-west"}}})
 	drills := c.Drills()
 	if len(drills) != 1 || drills[0].ID != "d" || len(drills[0].Ballots) != 0 || drills[0].State != DrillRunning {
@@ -315,11 +320,12 @@ func TestDrillObjectsRequireTheNamedWriter(t *testing.T) {
 
 // The drill "d" isolates us-west for 30 s. Only that region's replicas get its ID in Conditions.CutOff, and no replica moves traffic.
 func TestIsolationDrillCutsOffOnlyItsRegion(t *testing.T) {
+	const seq, generation = 1, 1
 	d := oneMinuteDrill()
 	d.Kind, d.Shape = DrillIsolate, Shape{Hold: Duration(30 * time.Second)}
 	for region, want := range map[string]string{"us-west": "d", "eu": ""} {
 		c := New(region, "us-west")
-		publish(t, c, "us-west", 1, noon, writtenRecord(KindDrill, "d", "us-west", 1, d))
+		publish(t, c, "us-west", seq, noon, writtenRecord(KindDrill, "d", "us-west", generation, d))
 		if got := c.Conditions(); got.CutOff != want || len(got.Drills) != 0 {
 			t.Errorf("%s: expected %q and no traffic taken away, found %q and %v", region, want, got.CutOff, got.Drills)
 		}
@@ -332,14 +338,17 @@ func TestIsolationDrillCutsOffOnlyItsRegion(t *testing.T) {
 
 // The catalog returns the published samples, gates and schedules, except samples that us-west wrote in the name of eu.
 func TestSamplesGatesAndSchedulesAreRead(t *testing.T) {
+	const seq, generation = 1, 1
 	c := New("eu", "us-west")
 	sample := DrillSamples{Drill: "d", Region: "us-west", Start: noon, Step: Duration(time.Second), Buckets: []SampleBucket{{Lookups: 3}}}
 	forged := sample
 	forged.Region = "eu"
 	gate, schedule := Gate{Operators: []string{"ann"}}, Schedule{Region: "eu", At: []string{"10:00"}}
-	publish(t, c, "us-west", 1, noon,
-		writtenRecord(KindDrillSamples, "d@us-west", "us-west", 1, sample), writtenRecord(KindDrillSamples, "d@eu", "us-west", 1, forged),
-		writtenRecord(KindGate, "payments", "us-west", 1, gate), writtenRecord(KindSchedule, "nightly", "us-west", 1, schedule))
+	publish(t, c, "us-west", seq, noon,
+		writtenRecord(KindDrillSamples, "d@us-west", "us-west", generation, sample),
+		writtenRecord(KindDrillSamples, "d@eu", "us-west", generation, forged),
+		writtenRecord(KindGate, "payments", "us-west", generation, gate),
+		writtenRecord(KindSchedule, "nightly", "us-west", generation, schedule))
 	if diff := cmp.Diff([]DrillSamples{sample}, c.Samples("d")); diff != "" {
 		t.Error(diff)
 	}
@@ -354,12 +363,13 @@ func TestSamplesGatesAndSchedulesAreRead(t *testing.T) {
 // Times can arrive out of order: callers read the clock before they get the lock, and a ticker reports when it was due.
 // The catalog receives the times 30 s, 10 s and 31 s. The step back must not make the drill count 20 s twice.
 func TestDrillTimerIgnoresOutOfOrderTimes(t *testing.T) {
+	const seq, generation = 1, 1
 	for name, setTime := range map[string]func(*Catalog, time.Time){
 		"Tick":            (*Catalog).Tick,
 		"Advance":         (*Catalog).Advance,
 		"ApplyHealth":     func(c *Catalog, at time.Time) { c.ApplyHealth(HealthDelta{}, at) },
 		"SetReachability": func(c *Catalog, at time.Time) { c.SetReachability(Reachability{}, at) },
-		"Reset":           func(c *Catalog, at time.Time) { publish(t, c, "asia", 1, at) },
+		"Reset":           func(c *Catalog, at time.Time) { publish(t, c, "asia", seq, at) },
 		"Apply": func(c *Catalog, at time.Time) {
 			if err := c.Apply(Delta{Region: "us-west", Version: Version{Epoch: 1, Seq: 2}}, at); err != nil {
 				t.Fatal(err)
@@ -367,7 +377,7 @@ func TestDrillTimerIgnoresOutOfOrderTimes(t *testing.T) {
 		},
 	} {
 		c := New("eu", "us-west")
-		publish(t, c, "us-west", 1, noon, writtenRecord(KindDrill, "d", "us-west", 1, oneMinuteDrill()))
+		publish(t, c, "us-west", seq, noon, writtenRecord(KindDrill, "d", "us-west", generation, oneMinuteDrill()))
 		c.Tick(noon.Add(30 * time.Second))
 		setTime(c, noon.Add(10*time.Second))
 		c.Drills() // updates the drill's timer

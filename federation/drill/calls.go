@@ -27,7 +27,7 @@ func (s *Story) worseCalls(r *RegionReport) (why []string) {
 
 type callTotals struct {
 	calls                     uint64
-	worse, stranded, unlisted int
+	worse, stranded, unlisted int           // unlisted counts the findings that the regions' lists leave out
 	judged                    int           // the number of regions that have compared their calls with the baseline
 	unjudged                  []string      // the regions that have reported only their DNS answers
 	partial                   []string      // the regions that have compared only a part of the drill

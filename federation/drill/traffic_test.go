@@ -20,7 +20,8 @@ func hasFinding(p Plan, code string) bool {
 	return slices.ContainsFunc(p.Findings, func(f Finding) bool { return f.Code == code })
 }
 
-// Loads are parts per million of all requests. Clients use their own region, and those of us-west move to eu-central.
+// Each region has two loads, before and during the drill, in parts per million of all requests. Clients use their own region, and
+// those of us-west move to eu-central.
 func TestPlanWeightsLoadsByMeasuredTraffic(t *testing.T) {
 	everywhere := []string{"asia-east", "eu-central", "us-west"}
 	w := newWorld(serviceIn("cart", everywhere...), serviceIn("checkout", everywhere...))
@@ -81,7 +82,7 @@ func asFaultDrill(d *catalog.Drill) {
 // to be open for drills, still applies. It is open at first.
 func TestFaultDrillNeedsOpenGatesButNoOtherRegion(t *testing.T) {
 	d := evacuation("us-west")
-	asFaultDrill(&d)
+	asFaultDrill(&d) // fails 20 % of the requests to shop/checkout with status 503
 	w := newWorld(serviceIn("checkout", "eu-central")).safety("shop/checkout", catalog.Safety{MinRegions: 1, Gates: []string{"shop"}})
 	if p := MakePlan(w, d); len(p.Unsafe()) > 0 || !hasFinding(p, NoXDSTraffic) || p.Fault != "status 503 for 20% of the requests" {
 		t.Errorf("without traffic, expected only a warning, found %+v", p)
@@ -90,7 +91,7 @@ func TestFaultDrillNeedsOpenGatesButNoOtherRegion(t *testing.T) {
 	if p := MakePlan(w, d); len(p.Findings) > 0 {
 		t.Errorf("with traffic, expected no finding, found %v", p.Findings)
 	}
-	clear(w.Gates)
+	clear(w.Gates) // a missing gate counts as closed
 	if p := MakePlan(w, d); !hasFinding(p, GateClosed) {
 		t.Errorf("expected the closed gate to block the drill, found %v", p.Findings)
 	}
@@ -114,6 +115,8 @@ func withOnlyRequests(toScope uint64) Story {
 // Three regions report 200 requests a second for 50 s. The objective applies for 23 s, from 17 s (ramp, objective and requestGrace)
 // to 40 s. That is 4,600 requests in each region, of which 1 % may still go to the scope.
 func TestReportJudgesXDSRequests(t *testing.T) {
+	// The argument of withOnlyRequests is how many of the 200 requests go to the scope, us-west. 4 of the 200 always fail.
+	// passedDrill has only DNS lookups.
 	fault, unusedFault := withOnlyRequests(200), passedDrill()
 	asFaultDrill(&fault.Drill.Drill)
 	asFaultDrill(&unusedFault.Drill.Drill)
@@ -127,19 +130,19 @@ func TestReportJudgesXDSRequests(t *testing.T) {
 			name:    "requests alone can pass a drill",
 			story:   withOnlyRequests(0),
 			verdict: Passed,
-			text:    "30000 from xDS clients, 600 errors, 0 went to us-west",
+			text:    "30000 from xDS clients, 600 errors, 0 went to us-west", // 3 regions * 50 s * 200, and * 4
 		},
 		{
 			name:    "a few long requests may end late",
 			story:   withOnlyRequests(2),
 			verdict: Passed,
-			text:    "300 went to us-west, 138 of them late",
+			text:    "300 went to us-west, 138 of them late", // 3 regions * 50 s * 2, and 3 regions * 23 s * 2
 		},
 		{
 			name:    "more late requests miss the objective",
 			story:   withOnlyRequests(3),
 			verdict: Failed,
-			text:    "69 of 4600 xDS requests still went to us-west",
+			text:    "69 of 4600 xDS requests still went to us-west", // 23 s * 3 in one region, which is 1.5 %
 		},
 		{name: "a fault moves nothing", story: fault, verdict: Passed, text: "the fault was injected"},
 		{
@@ -168,7 +171,7 @@ func TestFaultDrillHasNoLateAnswers(t *testing.T) {
 	asFaultDrill(&s.Drill.Drill)
 	for _, samples := range s.Samples {
 		for i := range samples.Buckets {
-			samples.Buckets[i].Scope = 1
+			samples.Buckets[i].Scope = 1 // one answer in each bucket names an endpoint in the scope
 		}
 	}
 	if totals := MakeReport(s).Totals; totals.Scope == 0 || totals.Late > 0 {
@@ -181,6 +184,7 @@ func TestPlanWeightsLoadsByDeclaredDemand(t *testing.T) {
 	capacity := &catalog.Capacity{RequestsPerEndpoint: 1000, UnreportedDemand: map[string]uint32{"us-west": 600, "eu-central": 200}}
 	w := newWorld(serviceIn("cart", "asia-east", "eu-central", "us-west")).
 		policy("shop/cart", catalog.Policy{RegionOrder: []string{"eu-central"}, Capacity: capacity})
+	// The numbers are a region's load before and during the drill, which moves all traffic to eu-central.
 	want := []Load{inScope("us-west", 750_000, 0), outOfScope("eu-central", 250_000, 1_000_000)}
 	if got := MakePlan(w, evacuation("us-west")).Load; !slices.Equal(got, want) {
 		t.Errorf("the loads are %v, want %v", got, want)

@@ -60,7 +60,7 @@ func pushPull(user string, nodes ...[]byte) []byte {
 // message is its type, and the rest is MessagePack, in which 0x9N begins an array of N elements.
 func TestReadMessageValidatesStream(t *testing.T) {
 	header := func(pairs ...any) []byte { return append([]byte{memberlistPushPull}, packed(pairs...)...) }
-	good := packedNode(goodVersions)
+	good := packedNode(goodVersions) // a node with the six protocol versions (Vsn) that memberlist expects
 	tests := []struct {
 		name    string
 		message []byte
@@ -95,6 +95,7 @@ func TestReadMessageValidatesStream(t *testing.T) {
 		{"many fields", []byte{memberlistPushPull, packMap32, 0xff, 0xff, 0xff, 0xff}, "fields"},
 		{"fewer nodes than announced", header("Nodes", 2), "EOF"},
 		{"less state than announced", header("UserStateLen", 5), "EOF"},
+		// memberlist knows these types, but the guard refuses them on a stream.
 		{"a ping", []byte{0, packFixMap}, "type 0"},
 		{"a user message", []byte{8, packFixMap}, "type 8"},
 		{"a compressed one", []byte{memberlistCompressed}, "type 9"},
@@ -131,14 +132,14 @@ func TestCheckPacketRejectsCompressionAndNesting(t *testing.T) {
 		{"a ping", []byte{0, 1}, true},
 		{"with a checksum", withChecksum([]byte{0, 1}), true},
 		{"with parts", compound("\x00a", "\x04b"), true},
-		{"with parts and a checksum", withChecksum(compound("\x00a", "\x08\x09")), true},
+		{"with parts and a checksum", withChecksum(compound("\x00a", "\x08\x09")), true}, // this 9 is content, not a type
 		{"compressed", []byte{memberlistCompressed, 1}, false},
 		{"compressed, with a checksum", withChecksum([]byte{memberlistCompressed, 1}), false},
 		{"with a compressed part", compound("\x00a", "\x09b"), false},
 		{"with nested compound messages", compound("\x00a", string(compound("\x00a"))), false},
 		{"with an empty part", compound(""), false},
-		{"with a part cut off", compound("\x00abc")[:6], false},
-		{"with lengths cut off", []byte{memberlistCompound, 9, 0}, false},
+		{"with a part cut off", compound("\x00abc")[:6], false},           // 4 bytes of header, and 2 of the 4 announced
+		{"with lengths cut off", []byte{memberlistCompound, 9, 0}, false}, // 9 parts need 18 bytes of lengths
 		{"with a checksum of nothing", withChecksum(nil), false},
 		{"empty", nil, false},
 	}

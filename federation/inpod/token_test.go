@@ -26,7 +26,7 @@ func TestUsedTokenIsReplacedUnlessUserSupplied(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 3)
 			c.allowTrustDomainCreation()
-			usedToken := c.tokens("federator-1")
+			usedToken := c.tokens("federator-1") // a channel that receives the token when it is issued to the second pod
 			first, second := c.start(0, "disk-0"), c.start(1, "disk-1")
 			first.awaitReady()
 			second.awaitReady()

@@ -21,7 +21,8 @@ import (
 // Envoy, and finally names the source address of the call.
 func TestExplainCallThroughEgressGateway(t *testing.T) {
 	f, _ := newMeshedFixture(t)
-	f.server.External = external.NewDirectory(f.server.Catalog, "clusterset.local", nil, nil) // it does not run
+	// The directory does not run, so it needs no resolver and no logger.
+	f.server.External = external.NewDirectory(f.server.Catalog, "clusterset.local", nil, nil)
 	f.applyDocuments(shopObject("ExternalService", "files", "{hosts: ['*.files.example'], ports: [{port: 443, protocol: TLS}], via: exit}"))
 	expect := func(want string) {
 		t.Helper()
@@ -99,6 +100,7 @@ func TestExplainCallsFromMachine(t *testing.T) {
 			reason: "egresspolicy/shop/partners",
 		},
 		{
+			// This is the endpoint of shop/plain. An address without a sidecar counts as outside the mesh.
 			from: "shop/web", to: "10.1.7.2:80",
 			want:   callSummary{Match: "outside", Protocol: "tcp", MTLS: "no", Access: []string{"denied"}},
 			reason: "no exception",
@@ -126,7 +128,7 @@ func TestExplainCallsFromMachine(t *testing.T) {
 		"cart.shop.svc.clusterset.local:81":   codes.NotFound,
 		"absent.shop.svc.clusterset.local:80": codes.NotFound,
 		"cart:80":                             codes.InvalidArgument,
-		"127.128.0.9:80":                      codes.InvalidArgument,
+		"127.128.0.9:80":                      codes.InvalidArgument, // a virtual address, which is valid for one program only
 		"10.1.7.1":                            codes.InvalidArgument,
 	} {
 		if _, err := explain("shop/web", to, ""); status.Code(err) != code {

@@ -19,7 +19,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// The local user (uid 0) makes two changes. Filtering by that actor hides the fixture's own entries, and lists the newest first.
+// The local user (uid 0, pid 7) makes two changes on replica a. Filtering by that actor hides the fixture's own entries. The newest
+// entry is listed first.
 func TestListAudit(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
@@ -48,6 +49,8 @@ func TestListAudit(t *testing.T) {
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 }
 
+// A request without a name removes the replica itself, here the region's only one. f.left counts the calls of Config.Left, which
+// stops the replica.
 func TestLeaveOfLastReplicaRequiresForce(t *testing.T) {
 	f := newFixture(t)
 	_, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{})
@@ -66,6 +69,7 @@ func TestLeaveOfLastReplicaRequiresForce(t *testing.T) {
 	}
 }
 
+// Replica a, the only voter, removes the standby b. f.left counts the calls of Config.Left, which would stop a itself.
 func TestLeaveOfStandby(t *testing.T) {
 	f := newFixture(t)
 	f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
@@ -151,7 +155,7 @@ func TestBackupIsCompleteAndReadable(t *testing.T) {
 	}
 	manifest, read, err := state.ReadBackup(bytes.NewReader(archive))
 	must.OK(f.t, err)
-	audit := read.Audit(1)
+	audit := read.Audit(1) // the newest entry
 	if manifest.Region != "us-west" || len(audit) != 1 || !strings.HasPrefix(audit[0].Detail, "backup: ") {
 		t.Errorf("expected the backup to hold its own audit entry, found %v", audit)
 	}

@@ -64,13 +64,13 @@ func (s *State) write(f *frameWriter) {
 			f.put("record", r)
 		}
 	}
-	for _, key := range sortedKeys(s.history) {
+	for _, key := range sortedKeys(s.history) { // the overwritten versions of objects
 		f.put("history", historyFrame{key, s.history[key]})
 	}
 	for _, key := range s.droppedTombstones.order {
 		f.put("grave", droppedTombstoneFrame{key, s.droppedTombstones.items[key]})
 	}
-	for _, key := range sortedKeys(s.allAckedAt) {
+	for _, key := range sortedKeys(s.allAckedAt) { // the tombstones that all regions have acknowledged
 		f.put("acked", ackedFrame{key, s.allAckedAt[key]})
 	}
 	for _, secret := range s.Secrets() {
@@ -88,7 +88,7 @@ func (s *State) write(f *frameWriter) {
 	for _, entry := range s.audit {
 		f.put("audit", entry)
 	}
-	for _, id := range s.seen.order {
+	for _, id := range s.seen.order { // the results of recent commands, for retries
 		f.put("seen", seenFrame{id, s.seen.items[id]})
 	}
 }
@@ -146,7 +146,7 @@ func (s *State) read(fr frame) error {
 			s.auditSeq, s.trustGen = h.AuditSeq, h.TrustGen
 		})
 	case "record":
-		if fr.set != nil {
+		if fr.set != nil { // the frame reader has already decoded this record
 			s.store(catalog.Record{Set: fr.set})
 			return nil
 		}

@@ -138,7 +138,7 @@ func (in *Input) newService() *corev1.Service {
 		s.Spec.IPFamilies = slices.Clone(in.Facts.Import.Spec.IPFamilies)
 	}
 	if !in.Service.Headless {
-		in.narrow(s)
+		in.narrow(s) // to single-stack, if only one IP family is exported
 	}
 	in.setServiceSpec(s)
 	s.Annotations = withOrigin(nil, in.origin())
@@ -154,7 +154,7 @@ func (in *Input) setServiceSpec(s *corev1.Service) {
 		s.Spec.SessionAffinity, s.Spec.SessionAffinityConfig = corev1.ServiceAffinityNone, nil
 	}
 	s.Spec.Selector = nil
-	in.widen(s)
+	in.widen(s) // to dual-stack, once the other IP family is exported
 	if !owned(s, in.Facts.Import) {
 		ref := owner(in.Facts.Import)
 		ref.Controller = new(true)

@@ -157,7 +157,8 @@ func (w *Writer) execute(ctx context.Context, t *term, name catalog.ServiceName,
 			return false
 		}
 		if w.limit.Wait(ctx) != nil { // this replica is no longer the writer
-			t.queue.retry(name, true)
+			const keepBackoff = true
+			t.queue.retry(name, keepBackoff)
 			return false
 		}
 		if err := w.send(ctx, name, write); err != nil {
@@ -215,7 +216,7 @@ func (w *Writer) send(ctx context.Context, name catalog.ServiceName, write *Writ
 	begun := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	defer w.objects.sending(name)()
+	defer w.objects.sending(name)() // records deletions meanwhile, so that a late response cannot revive an object
 	object, err := send(ctx, w.cfg.Kube, write)
 	w.metrics.wrote(write, err)
 	if ctx.Err() != context.Canceled {
@@ -264,7 +265,7 @@ func (w *Writer) checkSliceOwner(ctx context.Context, name catalog.ServiceName, 
 
 // plan plans one service. It also returns when to plan it again without a change, or zero.
 func (w *Writer) plan(t *term, name catalog.ServiceName) (Plan, time.Time) {
-	t.planners <- struct{}{}
+	t.planners <- struct{}{} // limits how many CPUs plan at once
 	defer func() { <-t.planners }()
 	in, due := w.input(t, name, knowledgeAge)
 	p := Make(in)

@@ -336,6 +336,7 @@ func TestRegistrarReportsAndRetriesFailedWrite(t *testing.T) {
 		f.federation.putErr = errors.New("no majority")
 		f.reconcileOnce()
 		f.reconcileOnce()
+		// The number counts the attempts to write to the federation, one for each pass so far.
 		f.expectWrites(2, statusWrite{Name: "a", Conditions: []conditionSummary{{Type: "Ready", Status: "False", Reason: "Pending"}}})
 		f.reconcileOnce()
 		f.expectWrites(3, statusWrite{Name: "a", Conditions: []conditionSummary{{Type: "Ready", Status: "False", Reason: "Pending"}}})
@@ -357,7 +358,7 @@ func TestRegistrarThatIsNotTheWriterWritesNothing(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- f.Run(ctx) }()
-	f.Look()
+	f.Look() // triggers a reconciliation
 	time.Sleep(2 * debounce)
 	if got := f.policiesByReason(); len(got) > 0 {
 		t.Errorf("expected no counts on a replica that does not write, found %v", got)

@@ -283,8 +283,8 @@ func PlanDNS(f DNSFacts, zone string) (Change, error) {
 }
 
 func (f *DNSFacts) planAddOn(zone string) (Change, error) {
-	// CoreDNS does not start with two blocks for one zone, and RKE2's chart has more values that can add one.
-	if _, inValues, _ := f.addOn.Servers(zone); !inValues && f.Corefile != "" {
+	// CoreDNS does not start with two blocks for one zone, and RKE2's chart can add one outside the value that federator edits.
+	if _, addOnHasRule, _ := f.addOn.Servers(zone); !addOnHasRule && f.Corefile != "" {
 		if err := corefile.Taken(f.Corefile, zone); err != nil && !f.hasStaleRule(zone) {
 			return Change{}, fmt.Errorf("ConfigMap kube-system/%s: %w; nothing was changed", clusterdns.RKE2CoreDNS, err)
 		}

@@ -34,6 +34,7 @@ func keptVolumes(ctx context.Context, c *laptop.Cluster) (kept []corev1.Persiste
 }
 
 // holdsKeptReplicas reports whether kept volumes may hold the data of a region, which a new installation would resume.
+// That is possible only if a replica may have run here as a member of a federation (Ran).
 func (f *Facts) holdsKeptReplicas() bool { return len(f.kept) > 0 && f.Ran }
 
 func (f *Facts) warnOfKeptVolumes(l *problemList) {
@@ -87,6 +88,7 @@ func (f *Facts) overridden() (names, values []string) {
 // conflictWithVolumes says how the running replicas differ from their installation, and what to do. Both results are
 // empty if they agree.
 func (f *Facts) conflictWithVolumes() (found, action string) {
+	// Founding is the trust domain that the installation is configured to create.
 	if wanted := strings.TrimSpace(f.Founding); f.Agent != nil && wanted != "" && wanted != f.trustDomain() {
 		return fmt.Sprintf("the volumes hold the trust domain %s, so %s was not created, and its recovery key opens nothing", f.trustDomain(), wanted),
 			"to keep " + f.trustDomain() + ", " + f.at().DropFounding() + "; otherwise " + f.at().DiscardVolumes()

@@ -96,6 +96,8 @@ func TestPreflightProblems(t *testing.T) {
 			change: func(_, to *Facts, _ *Wanted) { to.Unknown = "no" },
 			want:   []string{"warning rights-unknown"},
 		},
+		// Ahead compares an API server's clock with this machine's. Over 10 s is a warning, and over 5 minutes between the clusters
+		// is an error.
 		"a clock a little off": {
 			change: func(j, _ *Facts, _ *Wanted) { j.Ahead = -11 * time.Second },
 			want:   []string{"warning clock"},
@@ -109,6 +111,7 @@ func TestPreflightProblems(t *testing.T) {
 			want:   []string{"error namespace-ending"},
 		},
 		"one cluster by two names": {change: func(j, to *Facts, _ *Wanted) { j.ID = to.ID }, want: []string{"error same-cluster"}},
+		// ServiceExport and ServiceImport are reported separately.
 		"no CRDs": {
 			change: func(j, _ *Facts, _ *Wanted) { j.Definitions = nil },
 			want:   []string{"error crds-missing", "error crds-missing"},
@@ -223,6 +226,7 @@ func TestPreflightProblems(t *testing.T) {
 			},
 			want: nil,
 		},
+		// A paused cluster still holds the removed region only if it was once a member (Ran), and has disks.
 		"a region that was removed, and paused": {
 			change: func(j, to *Facts, _ *Wanted) {
 				*j = *cluster("b")
@@ -257,6 +261,7 @@ func TestPreflightProblems(t *testing.T) {
 			},
 			want: []string{"error nodes-overlap"},
 		},
+		// Overlapping ranges may be unused, so they are a warning. A replica's address in the other cluster's range is an error.
 		"overlapping pod networks": {
 			change: func(j, to *Facts, _ *Wanted) {
 				j.Expose = "pod"
@@ -354,6 +359,7 @@ func TestExamineProblems(t *testing.T) {
 		"scaled to zero": {change: func(f *Facts) { f.Replicas, f.Ready = 0, 0 }, want: []string{"warning paused"}},
 		"no names":       {change: func(f *Facts) { f.Cluster = "" }, want: []string{"error no-config"}},
 		"no CRDs": {
+			// Definitions has the two MCS CRDs, which are reported separately. Own has federator's CRDs.
 			change: func(f *Facts) { f.Definitions, f.Own = nil, nil },
 			want:   []string{"error crds-missing", "error crds-missing", "info own-crds"},
 		},
@@ -377,7 +383,7 @@ func TestExamineProblems(t *testing.T) {
 			change: func(f *Facts) {
 				f.DNS = coreDNS
 				f.DNS.Service = nil
-				f.DNS.Unseen = "forbidden"
+				f.DNS.Unseen = "forbidden" // without the Service's address, the rule cannot be found wrong
 				f.DNS.Corefile += "# BEGIN federator.dev\nclusterset.local:53 {\n    errors\n    forward . 10.96.0.8\n}\n# END federator.dev\n"
 			},
 			want: nil,
@@ -431,7 +437,8 @@ func TestMayInstallRefusesConflictingInstallation(t *testing.T) {
 	}
 	// A pod waits for a token if its disk is empty.
 	waits := Pod{Running: true, Waits: true}
-	// founded makes it the cluster that created acme.example, with the recovery key age1a.
+	// founded makes it a cluster that is configured to create acme.example (Founding), and has done so (Founded), with the recovery
+	// key age1a. A case sets Agent to nil if no replica responds.
 	founded := func(f *Facts) {
 		f.Founding = "acme.example"
 		f.Founded = true

@@ -107,6 +107,7 @@ func TestInstallationThatCannotBeScheduledIsRefused(t *testing.T) {
 			objects: []string{ssd, strings.Replace(a, "linux", "windows", 1)},
 			want:    "lacks the labels kubernetes.io/os=linux",
 		},
+		// 150m of CPU is left, and a replica requests 100m.
 		"a full node": {objects: []string{ssd, a, podOnA("resources: {requests: {cpu: 850m}}")}, want: "a has free cpu for 1"},
 		"no nodes":    {want: "warning nodes"},
 		"no default storage class": {
@@ -129,17 +130,17 @@ func TestInstallationThatCannotBeScheduledIsRefused(t *testing.T) {
 		},
 		"a quota": {
 			objects: []string{ssd, a, quota("{limits.memory: 4Gi, pods: 3}")},
-			want:    "error quota: too little limits.memory (0 of 4Gi used);",
+			want:    "error quota: too little limits.memory (0 of 4Gi used);", // three replicas need 2Gi each
 		},
 		"a quota that demands limits": {
 			values:  oneReplica,
 			objects: []string{ssd, a, quota("{limits.cpu: 4}")},
-			want:    "error quota: it limits limits.cpu",
+			want:    "error quota: it limits limits.cpu", // the replicas set no CPU limit
 		},
 		"a quota of load balancers": {
 			values:  balanced,
 			objects: []string{ssd, nodeYAML("a", "providerID: gce://a"), quota("{services.loadbalancers: 3}")},
-			want:    "services.loadbalancers",
+			want:    "services.loadbalancers", // three replicas need six: one each for TCP and for UDP
 		},
 		"no load balancer controller": {values: balanced, objects: []string{ssd, a}, want: "warning balancer-pending"},
 		"no Prometheus operator": {

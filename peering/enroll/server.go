@@ -111,7 +111,7 @@ type Server struct {
 const (
 	callsPerSecond = 5
 	callsBurst     = 60
-	callers        = 4096
+	callers        = 4096 // the number of addresses that are tracked
 )
 
 // NewServer returns a server for a backend. now returns the current time.
@@ -257,7 +257,7 @@ func (s *Server) renew(ctx context.Context, req *pb.RenewRequest) (*pb.RenewResp
 	return s.backend.Renew(ctx, Renewal{Region: req.GetRegion(), Name: req.GetName(), CSR: req.GetCsr(), Request: csr, Origin: rpc.Origin(ctx)})
 }
 
-// Report implements the service.
+// Report receives a region's progress with key rotations, for replicas that no longer accept each other's certificates.
 func (s *Server) Report(ctx context.Context, req *pb.ReportRequest) (*pb.ReportResponse, error) {
 	if s.Reports == nil {
 		return s.UnimplementedEnrollmentServer.Report(ctx, req)

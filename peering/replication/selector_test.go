@@ -101,7 +101,7 @@ func TestSelectorPicksBestAvailableUpstream(t *testing.T) {
 func TestSelectorBackoffDoublesUpToLimit(t *testing.T) {
 	u := upstream{Replica: catalog.Replica{Name: "d1", Region: "eu"}}
 	selector := newUpstreamSelector(100*time.Millisecond, time.Second)
-	selector.syncEntries([]upstream{u}, func() float64 { return 0 })
+	selector.syncEntries([]upstream{u}, func() float64 { return 0 }) // registers u, so that pick needs no random source (nil)
 	now := time.Unix(1000, 0)
 	for i, want := range []time.Duration{100, 200, 400, 800, 1000, 1000} {
 		selector.failed(u, now, noJitter)

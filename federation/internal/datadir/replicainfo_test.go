@@ -20,11 +20,12 @@ const validReplicaFile = `{
 // Each case edits a valid replica.json. want is a part of the error, or "" if the file is still valid.
 func TestReplicaInfoExplainsEditingErrors(t *testing.T) {
 	for _, tt := range []struct{ old, edited, want string }{
+		// Line 5 is `"peerAddress": "10.0.0.1:7443",` and line 6 has gossipAddress.
 		{`7443",`, `7443"`, "comma is probably missing on line 5"},
 		{`10.0.0.1:7443`, `10.0.0.2`, `line 5: peerAddress: expected HOST:PORT, found "10.0.0.2"`},
 		{`gossipAddress`, `gossipAdress`, `line 6: unknown field "gossipAdress"`},
 		{`"10.0.0.1:7443"`, `7443`, "line 5: field replica.peerAddress"},
-		{`10.0.0.1:7443`, `host.example:https`, ""},
+		{`10.0.0.1:7443`, `host.example:https`, ""}, // a port may be a name
 	} {
 		d := Dir(t.TempDir())
 		if err := os.WriteFile(d.ReplicaFile(), []byte(strings.Replace(validReplicaFile, tt.old, tt.edited, 1)), 0o600); err != nil {

@@ -43,6 +43,7 @@ func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
 		}
 		merge.Objects = firstObjects(d.worthAdopting(changed)) // the rest follows in the next run
 	}
+	// Objects of newer kinds raise the region's protocol once all its replicas support them. 0 means no change.
 	d.Region.Read(func(s *state.State) { merge.Protocol = s.ProtocolDue(merge.Objects) })
 	recovering := suspect || (epoch > 1 && d.complete.Load() != epoch)
 	switch {
@@ -137,7 +138,7 @@ func (d *Reconciler) refill() (all []catalog.Object) {
 // restoredAt returns when the region last went back to a backup or a copy, or zero.
 func restoredAt(s *state.State) time.Time {
 	latest := s.About().RolledBack
-	for _, e := range s.Audit(0) {
+	for _, e := range s.Audit(0) { // 0 means all entries
 		if e.Action == "restore" && e.Time.After(latest) {
 			latest = e.Time
 		}

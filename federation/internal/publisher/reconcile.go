@@ -148,6 +148,7 @@ func (p *Publisher) write(ctx context.Context, term uint64, sources []sourceStat
 		plans[i] = plan{view: view, all: all, unshared: shared.absorb(src.Origin, all)}
 		src.hadNothingPublished = false
 	}
+	// merge reports the Kubernetes exports that it leaves out. Machines learn of their conflicts from the lease keeper.
 	merged := shared.merge(func(name catalog.ServiceName, reason string) {
 		for _, src := range sources {
 			if src.Origin == setmerge.Kube && src.latest.SaysServices() {
@@ -163,7 +164,7 @@ func (p *Publisher) write(ctx context.Context, term uint64, sources []sourceStat
 	}
 	isClusterEmpty := in.all && len(stored) == 0 && !p.mayBeStale
 	if isClusterEmpty && len(configured) > 0 {
-		p.filling.Store(true)
+		p.filling.Store(true) // the first services can take several commands, so the catalog is incomplete meanwhile
 		defer p.endFilling(ctx)
 	}
 	sharedDone := p.publishShared(ctx, term, merged)

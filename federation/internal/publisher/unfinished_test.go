@@ -36,6 +36,7 @@ func expectEndpointCount(t *testing.T, p *Publisher, service string, want int) {
 func TestUnfinishedSourceWithdrawsNothing(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file")
 	prefix := func(s string) catalog.ClientPrefix { return catalog.ClientPrefix{Prefix: netip.MustParsePrefix(s)} }
+	// Service a has two endpoints, and b has one. The half-written file lacks b and one endpoint of a, and adds c.
 	whole := updateWith(setOf("file", "a", catalog.Healthy, catalog.Healthy), setOf("file", "b", catalog.Healthy))
 	whole.Prefixes = []catalog.ClientPrefix{prefix("10.1.0.0/16")}
 	p.handleUpdate(p.Feeds[0], whole)
@@ -69,6 +70,7 @@ func TestUnfinishedSourceWithdrawsNothing(t *testing.T) {
 // A source that cannot list all its services still updates the endpoints of those that it knows.
 func TestUnlistedSourceWithdrawsNothing(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file")
+	// Service a has two endpoints, and b has one. The incomplete update then lacks b, and one endpoint of a.
 	p.handleUpdate(p.Feeds[0], updateWith(setOf("file", "a", catalog.Healthy, catalog.Healthy), setOf("file", "b", catalog.Healthy)))
 	p.reconcile(t.Context())
 	some := updateWith(setOf("file", "a", catalog.Healthy))

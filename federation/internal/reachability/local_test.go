@@ -24,10 +24,11 @@ func TestLocalErrorsDoNotTakeARegionOrItsEndpointsOut(t *testing.T) {
 			}
 			return nil
 		}
-		o := New(testcatalog.Region(t, 2, 2), fixedRTTGossip(0), once, slog.New(slog.DiscardHandler))
+		const services, endpointsEach = 2, 2
+		o := New(testcatalog.Region(t, services, endpointsEach), fixedRTTGossip(0), once, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go o.investigate(ctx, ctx, "r")
+		go o.investigate(ctx, ctx, "r") // probes the endpoints of region r, as if its replicas had become unreachable
 		for _, step := range []struct {
 			errno syscall.Errno
 			want  catalog.Reach

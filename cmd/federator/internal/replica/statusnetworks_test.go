@@ -33,7 +33,7 @@ func TestStatusPrintsNetworks(t *testing.T) {
 		"east aws reachable",
 		// The gateways: name, region, network, state, address, advertised addresses and error. An empty cell is "-".
 		"a east aws ready 10.0.0.1 lb.example:7445 -",
-		"b east aws unreachable 10.0.0.2 pending connection refused",
+		"b east aws unreachable 10.0.0.2 pending connection refused", // "pending" means that it has no advertised address yet
 		// The path: region, network, state, since when, number of local gateways and error.
 		"eu gcp down - 0 status 503",
 	} {

@@ -41,7 +41,7 @@ func (s *Service) CreateOperator(ctx context.Context, r *pb.CreateOperatorReques
 		return nil, err
 	}
 	roleKey := catalog.ObjectKey{Kind: catalog.KindOperator, Name: r.GetName()}
-	grant, err := s.grantFor(ctx, roleKey)
+	grant, err := s.grantFor(ctx, roleKey) // a random ID that ties the certificate to the role
 	if err != nil {
 		return nil, err
 	}
@@ -54,6 +54,7 @@ func (s *Service) CreateOperator(ctx context.Context, r *pb.CreateOperatorReques
 	if err != nil {
 		return nil, apierror.Refused(err)
 	}
+	// Rotations track the issued certificates. Follows is true if the client fetches new trust lists by itself.
 	s.Rotations.HandOutOperator(r.GetName(), chain, r.GetFollows())
 	// The certificate is returned only after the role is granted.
 	if _, err := s.Write(ctx, roleKey, catalog.Operator{Role: catalog.Role(r.GetRole()), Grant: grant}); err != nil {
@@ -152,7 +153,7 @@ func (s *Service) SignSVID(ctx context.Context, r *pb.SignSVIDRequest) (*pb.Sign
 		return nil, apierror.Invalid("the lifetime of a workload's certificate must be %s to %s, found %s", identity.MinWorkloadTTL,
 			identity.MaxWorkloadTTL, ttl)
 	}
-	if err := s.MayCreate(ctx); err != nil {
+	if err := s.MayCreate(ctx); err != nil { // refuses a caller whose credential stems from a stolen CA key
 		return nil, err
 	}
 	ca, err := s.signer(ctx)

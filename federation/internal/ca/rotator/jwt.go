@@ -15,7 +15,7 @@ func (r *Rotator) reconcileJWTKeys(ctx context.Context, plan *rotation.Plan) err
 	history := plan.JWTOf(r.Members.Self.Region)
 	signers, stored, generation := r.Keystore.JWT()
 	if history == nil || stored.Key == nil || generation != r.secret(keystore.SecretIntermediate).Generation {
-		return nil
+		return nil // the plan has no JWT keys for this region, or the newest secret is not unsealed here
 	}
 	hasUnpublishedKey := false
 	next := stored
@@ -35,7 +35,7 @@ func (r *Rotator) reconcileJWTKeys(ctx context.Context, plan *rotation.Plan) err
 			return err
 		}
 		next.JWT, next.JWTRound = append(next.JWT, key), history.Round
-	} else if len(next.JWT) == len(stored.JWT) {
+	} else if len(next.JWT) == len(stored.JWT) { // no key was added or dropped
 		return nil
 	}
 	write, err := next.Write(keystore.SecretIntermediate, generation, r.caRecipients())

@@ -51,6 +51,7 @@ func TestCompare(t *testing.T) {
 		{"a region was removed", func(old, _ *Trust) {
 			old.List.Revoked, old.List.Intermediates = revoked("south", southCA), old.List.Intermediates[:1]
 		}, Loss{Revocations: revoked("south", southCA), Removed: []string{"south"}}},
+		// east must stay, or no region could sign a trust list. So its revocation is not repeated (Overruled).
 		{"the new authority region was removed", func(old, _ *Trust) {
 			old.List.Revoked, old.List.Intermediates = revoked("east", eastCA), old.List.Intermediates[1:]
 		}, Loss{Overruled: revoked("east", eastCA)}},
@@ -59,6 +60,8 @@ func TestCompare(t *testing.T) {
 			old.List.Revoked, old.List.Intermediates[1].KeyID = revoked("south", southCA), otherKey
 			old.Plan.Regions[1].Keys = []rotation.Key{{ID: southCA, Phase: rotation.Removed, Tainted: true}, newCA}
 		}, Loss{Revocations: revoked("south", southCA), Tainted: []string{"south"}, Rotated: map[string]rotation.Key{"south": newCA}}},
+		// A plan forgets very old keys. An unknown CA counts as a rotation only if it is newer (Since) than the current one, as
+		// newCA is.
 		{"the list has a CA from long ago", func(old, _ *Trust) {
 			old.List.Intermediates[1].KeyID, old.Plan.Regions[1].Keys[0].ID = otherKey, otherKey
 		}, Loss{}},

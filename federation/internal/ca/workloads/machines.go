@@ -45,7 +45,8 @@ func (w *Workloads) MachineSVID(ctx context.Context, attempt enroll.MachineAttem
 		if err := attempt.Request.CheckWorkload(id); err != nil {
 			return nil, fmt.Errorf("%w: %w", enroll.ErrInvalid, err)
 		}
-		if answer.SvidChain, err = w.Certs.SignWorkload(ca, id, attempt.Request, 0); err != nil {
+		const defaultLifetime = 0
+		if answer.SvidChain, err = w.Certs.SignWorkload(ca, id, attempt.Request, defaultLifetime); err != nil {
 			return nil, err
 		}
 		w.Certs.RecordIssued(rotation.Workloads, record.Workload, answer.GetSvidChain())
@@ -86,7 +87,7 @@ func (w *Workloads) Authenticate(ctx context.Context, proof machinetoken.Proof, 
 		return machinetoken.Grant{}, err
 	}
 	m, _, err := w.validToken(ctx, proof.TokenID, func(m machinetoken.Record, _ bool) bool { return m.Admits(key, proof.Ticket) })
-	if m.Revokes(key) {
+	if m.Revokes(key) { // validToken also returns a record that it refuses, and this error is more specific
 		return machinetoken.Grant{}, errMachineRevoked
 	}
 	if err != nil {
@@ -109,7 +110,7 @@ func (w *Workloads) validToken(ctx context.Context, id string, accept func(m mac
 	if w.Provenance.IsTainted(provenance.Machine(id)) {
 		return machinetoken.Record{}, catalog.ObjectVersion{}, fmt.Errorf("%w: %w", enroll.ErrMachineToken, provenance.ErrTainted)
 	}
-	m, version := w.storedToken(id)
+	m, version := w.storedToken(id) // Workload is empty if the token is unknown or revoked
 	if m.Workload != "" && accept(m, false) {
 		return m, version, nil
 	}
@@ -139,7 +140,7 @@ func (w *Workloads) admit(ctx context.Context, a enroll.MachineAttempt) (m machi
 		return m, nil, err
 	case m.Admits(a.Key, []byte(a.Ticket)):
 		return m, []byte(a.Ticket), nil
-	case !m.Key.IsZero():
+	case !m.Key.IsZero(): // a single-use token that is bound to another machine
 		return m, nil, fmt.Errorf("%w: it was used already, from %s; if that was not you, revoke it", enroll.ErrMachineToken, m.From)
 	case m.Group != nil && len(m.Group.Revoked) > 0:
 		return m, nil, fmt.Errorf("%w: it is closed to new machines, because one of its machines was revoked; create another token",
