@@ -21,6 +21,9 @@ func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) 
 	self := r.Members.Self.Region
 	stolen := c.GetAction() == taint
 	switch former := r.authority(); {
+	case r.Certs.IsRevoked() || r.Members.Removed(self, r.Region.About().Epoch):
+		// Its trust list would revoke its own CA. All regions would then follow an authority that none of them may talk to.
+		return nil, nil, failedPrecondition("region %s was removed from the federation; run this in a region that is a member", self)
 	case former == self && !stolen && r.Authority.HoldsRoot():
 		return nil, nil, failedPrecondition("region %s is the authority region already; if the root was stolen, run federator ca taint root", self)
 	case former != self && !c.GetForce() && r.Authority.Answers(former):
