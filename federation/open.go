@@ -249,7 +249,7 @@ func (r *Replica) openServers() (err error) {
 	routespb.RegisterRoutesServer(r.servers.Main, operators.RoutesServer())
 	r.openLive(operators, access)
 	enrollment := enroll.NewServer(r.admission, time.Now, r.log.WithGroup("join"))
-	enrollment.Reports, enrollment.Workloads = r.rotator.Reported, r.workloads
+	enrollment.Reports, enrollment.Workloads = r.rotator.ReportedUnauthenticated, r.workloads
 	enrollment.XDSAddress = r.xds.AddressForMachines()
 	pb.RegisterEnrollmentServer(r.servers.Enroll, enrollment)
 	return nil

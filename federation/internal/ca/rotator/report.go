@@ -46,9 +46,7 @@ func (r *Rotator) report(ctx context.Context) error {
 	if _, err := r.Certs.Verifier.VerifyChain(r.Certs.Source.Chain(), time.Now()); err != nil && len(replicas) > 0 {
 		return r.reportUnauthenticated(ctx, replicas[0], req)
 	}
-	answer, err := membership.Ask(ctx, r.Peers, replicas, askTimeout, func(ctx context.Context, c *grpc.ClientConn) (*pb.ReportResponse, error) {
-		return pb.NewFederationClient(c).Report(ctx, req)
-	})
+	answer, err := r.sendReport(ctx, replicas, req)
 	if err != nil {
 		return refusalOnly(enroll.FromStatus(err))
 	}
@@ -56,16 +54,10 @@ func (r *Rotator) report(ctx context.Context) error {
 	return r.storeSpares(ctx, answer.GetSpares())
 }
 
-// reportUnauthenticated reports for a region whose CA has expired or was replaced, as after the restore of an old backup.
-func (r *Rotator) reportUnauthenticated(ctx context.Context, to catalog.Replica, req *pb.ReportRequest) error {
-	if r.Certs.IsRevoked() {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	trust, err := (&enroll.Joiner{Now: time.Now}).Report(ctx, to.PeerAddress, r.Members.TrustDomain, to.Region, req)
-	r.learn(trust, nil)
-	return refusalOnly(err)
+func (r *Rotator) sendReport(ctx context.Context, replicas []catalog.Replica, req *pb.ReportRequest) (*pb.ReportResponse, error) {
+	return membership.Ask(ctx, r.Peers, replicas, askTimeout, func(ctx context.Context, c *grpc.ClientConn) (*pb.ReportResponse, error) {
+		return pb.NewFederationClient(c).Report(ctx, req)
+	})
 }
 
 func refusalOnly(err error) error {
