@@ -79,6 +79,7 @@ func (r *Replica) leaderTasks(revision *objectRevision, inputs func() objectInpu
 		{Name: "copy the objects of other regions", Every: taskEvery, Do: onChange(inputs, reconciler.Adopt)},
 		{Name: "sign the region's objects", Every: objects.SignEvery, Do: reconciler.Sign(revision.current)},
 		{Name: "drop objects that are no longer trusted", Every: taskEvery, OnlyAfterChange: true, Do: reconciler.DropUntrusted},
+		{Name: "drop objects that their writer has lost", Every: taskEvery, Do: onChange(inputs, reconciler.DropForgotten)},
 		{Name: "publish the latencies to other regions", Every: objects.DistancesEvery, Do: reconciler.PublishDistances()},
 		{Name: "delete the latencies of removed regions", Every: taskEvery, OnlyAfterChange: true, Do: reconciler.ForgetDistances},
 		{Name: "refresh the bundles of other trust domains", Every: taskEvery, Do: onChange(inputs, foreignBundles.Refresh)},

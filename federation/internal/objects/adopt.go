@@ -155,9 +155,13 @@ func (d *Reconciler) DropUntrusted(ctx context.Context) error {
 	if d.Region.About().ObjectsSuspect || !d.Region.Understands(state.TrustProtocol) {
 		return nil
 	}
-	for void := range slices.Chunk(d.Members.Catalog.Void(), dropAtOnce) {
+	return d.drop(ctx, d.Members.Catalog.Void())
+}
+
+func (d *Reconciler) drop(ctx context.Context, objects []*catalog.Object) error {
+	for batch := range slices.Chunk(objects, dropAtOnce) {
 		drop := &state.DropObjects{}
-		for _, o := range void {
+		for _, o := range batch {
 			drop.Objects = append(drop.Objects, state.HeldObject{ObjectKey: o.ObjectKey, Version: o.Version})
 		}
 		if err := d.Region.Write(ctx, drop); err != nil {

@@ -1,0 +1,61 @@
+package objects
+
+import (
+	"context"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
+)
+
+// DropForgotten removes the stored objects that their own writer has permanently lost. Its result is like that of [Reconciler.Adopt].
+//
+// A region that went back to older data recovers its later writes from the other regions, and then signs its objects. A region
+// with a hung disk may store such a write only after that. No other region accepts the object without a signature, so it would
+// stay in effect in that one region forever.
+func (d *Reconciler) DropForgotten(ctx context.Context) (again time.Time, err error) {
+	if d.Region.About().ObjectsSuspect || !d.Region.Understands(state.TrustProtocol) {
+		return time.Time{}, nil
+	}
+	view := d.Members.Catalog
+	for _, writer := range d.Members.Others() {
+		epoch := view.Version(writer).Epoch
+		if epoch <= 1 { // it has never gone back
+			continue
+		}
+		if !d.Synced(writer) || view.Partial(writer) { // only a complete and current copy shows what the writer lacks
+			again = time.Now()
+			continue
+		}
+		var stored []*catalog.Object
+		d.Region.Read(func(s *state.State) { stored = s.Objects() })
+		if err := d.drop(ctx, forgotten(writer, epoch, d.Members.ObjectsOf(writer), stored)); err != nil {
+			return again, err
+		}
+	}
+	return again, nil
+}
+
+// forgotten returns the stored objects of a writer that it lacks itself, although it has signed in its current epoch since it
+// wrote them. atWriter are the objects that the writer holds.
+func forgotten(writer string, epoch uint64, atWriter []catalog.Object, stored []*catalog.Object) (lost []*catalog.Object) {
+	versions := map[catalog.ObjectKey]catalog.ObjectVersion{}
+	var signedAt time.Time
+	for _, o := range atWriter {
+		versions[o.ObjectKey] = o.Version
+		if o.ObjectKey == catalog.SignatureKey(writer, 0) && decodeSignature(&o).Epoch == epoch {
+			signedAt = time.UnixMilli(int64(o.Version.Generation)) // see sign
+		}
+	}
+	for _, o := range stored {
+		if o.Version.Region != writer || o.Kind == catalog.KindSignature || !time.Unix(0, o.Version.HLC).Before(signedAt) {
+			continue
+		}
+		version, held := versions[o.ObjectKey]
+		isSweptTombstone := o.Deleted && !held
+		if version.Compare(o.Version) < 0 && !isSweptTombstone {
+			lost = append(lost, o)
+		}
+	}
+	return lost
+}
