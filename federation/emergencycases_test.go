@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
@@ -170,6 +172,42 @@ func TestEmergencyCases(t *testing.T) {
 			must.OK(f.t, f.deleteRegion(f.node(1, 1), f.regions[1]))
 			f.wait(12 * time.Second) // until r2 has fetched the trust list
 			f.restore(f.regions[0], atOldAddress)
+		}},
+		{"a region is restored with a replaced CA, and with an old address of the authority region", []int{1, 1, 1}, func(f *simFederation) {
+			f.takeBackup(f.node(2, 1))
+			must.OK(f.t, f.rotateCA(f.node(1, 1), "r2"))
+			f.wait(15 * time.Second)
+			f.takeBackup(f.node(1, 1))
+			f.restore(f.regions[0], atNewAddress)
+			f.wait(10 * time.Second)
+			f.restore(f.regions[1], atOldAddress)
+		}},
+		{"a region that knows of its removal only from the trust list tries to take over", []int{1, 1, 1}, func(f *simFederation) {
+			f.split(allPackets, 2)
+			f.wait(5 * time.Second)
+			must.OK(f.t, f.deleteRegion(f.node(1, 1), f.regions[1]))
+			f.wait(2 * time.Second)
+			// The list arrives as the command's attempts to reach the other regions time out, so r2 still has its old registry.
+			removed, list := f.node(2, 1), f.node(1, 1).verifier.Signed()
+			time.AfterFunc(5900*time.Millisecond, func() { removed.certs.LearnTrust(list) })
+			if f.takeOver(f.node(2, 1)) == nil {
+				f.t.Error("a region whose CA is revoked has become the authority")
+			}
+		}},
+		{"a region stores a write only after its writer has gone back to a copy", []int{1, 1}, func(f *simFederation) {
+			writer, holder := f.node(1, 1), f.node(2, 1)
+			f.takeDiskCopy(writer)
+			must.OK(f.t, f.addService(writer)) // so that r2 notices that r1 has gone back
+			f.wait(2 * time.Second)
+			f.split(allPackets, 2)
+			f.applyPolicy(writer, "shop/a")
+			f.putBackDiskCopy(writer.home)
+			f.restart(holder) // or its connection would still deliver the write
+			f.heal()
+			f.wait(30 * time.Second)
+			// A hung disk can delay the entry that copies the write for this long.
+			late := &state.MergeObjects{Objects: []catalog.Object{f.ledger.writes[0].object}}
+			must.OK(f.t, holder.region.Write(f.t.Context(), late))
 		}},
 		{"a revocation is interrupted", []int{3}, func(f *simFederation) {
 			leader := f.regions[0].leader()
