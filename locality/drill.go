@@ -42,29 +42,39 @@ func (p *plan) admitDrill() {
 			inside.add(zone.drilled)
 		}
 	}
-	takesLastAvailable := outside.available() == 0 && inside.available() > 0 // available is healthy or degraded
-	takesLastAlive := outside.alive() == 0 && inside.alive() > 0             // alive is not known to be dead
-	leavesEnough := outside.total > 0 && !takesLastAvailable && !takesLastAlive
-	rule := "" // the rule that forbids the drill, if any
-	switch {
-	case inside.total == 0: // the drill does not affect this service, so nothing is reported
+	if inside.total == 0 { // the drill does not affect this service, so nothing is reported
 		p.ignoreDrill()
 		return
-	case p.in.Pin != "":
-		rule = "does not apply to a name that asks for region " + p.in.Pin
-	case leavesEnough && !p.drill.Forced:
-		rule = p.brokenRule(drillOmission(p.drill, ""), p.undrilled)
 	}
-	if !leavesEnough || rule != "" {
+	if rule, refused := p.refusesDrill(inside, outside); refused {
 		p.ignored = append(p.ignored, drillOmission(p.drill, rule))
 		p.ignoreDrill()
 	}
 }
 
+// refusesDrill reports whether the service must ignore the drill, given its endpoints inside and outside the drill's scope.
+// rule is the reason to show to the operator. It is empty if the reason is that the drill would take the last endpoints.
+func (p *plan) refusesDrill(inside, outside endpointCounts) (rule string, refused bool) {
+	takesLastAvailable := outside.available() == 0 && inside.available() > 0 // available is healthy or degraded
+	// Even if no endpoint is available, the drill must not leave only those that are known to be dead.
+	leavesOnlyDead := outside.alive() == 0 && inside.alive() > 0
+	switch {
+	case p.in.Pin != "":
+		return "does not apply to a name that asks for region " + p.in.Pin, true
+	case outside.total == 0 || takesLastAvailable || leavesOnlyDead:
+		return "", true
+	case p.drill.Forced: // forcing overrides only the safety rules
+		return "", false
+	}
+	rule = p.brokenRule(drillOmission(p.drill, ""), p.undrilled)
+	return rule, rule != ""
+}
+
 // noteOtherDrills records the drills that are ignored because another one has precedence.
 func (p *plan) noteOtherDrills() {
 	drills := p.in.Conditions.Drills
-	if p.drill == nil || len(drills) < 2 { // Availability sets p.drill to nil even if drills exist
+	// p.drill can be nil although drills concern the service: the function [Availability] clears it to measure health without drills.
+	if p.drill == nil || len(drills) < 2 {
 		return
 	}
 	var others []*catalog.DrillInForce
@@ -115,6 +125,8 @@ func (p *plan) ignoreDrill() {
 	}
 }
 
+// removeDrilledScope applies the admitted drill by removing the endpoints in its scope. It records the drill in p.omitted,
+// which lists the exclusions that took effect. p.ignored lists those that did not.
 func (p *plan) removeDrilledScope() {
 	for i := range p.zones {
 		zone := &p.zones[i]

@@ -200,7 +200,8 @@ func TestTunnelDetectsUDPRecovery(t *testing.T) {
 			t.Errorf("try %d: expected %v, found %v", i+1, step.passes, got)
 		}
 	}
-	// The peer has received our requests, but has never sent one of its own.
+	// A direction counts as blocked once no UDP request has passed in it for udpLost. The reply at 7s proves that an outbound
+	// request arrived a second ago. Only the peer's own requests count as inbound, not its replies, and it has sent none in 8s.
 	if outbound, inbound := tun.lost(8 * time.Second); outbound || !inbound {
 		t.Errorf("expected only inbound UDP to be blocked, found outbound: %v, inbound: %v", outbound, inbound)
 	}

@@ -16,13 +16,15 @@ func TestStoredRouteRequiresItsProtocolAndADeletionDoesNot(t *testing.T) {
 	f.mustApply(&UpdateReplica{self})
 	f.mustRefuse(&PutObject{ObjectKey: key, Spec: route.Spec}, ErrProtocol)
 
-	// A region with an old replica still adopts a route, and can delete it.
+	// A region with an old replica still adopts (stores a copy of) a route that another region wrote, because a replica can
+	// store and relay a kind that it does not know. Neither that nor the deletion raises the region's protocol.
 	f.mustApply(&MergeObjects{Objects: []catalog.Object{route}, Protocol: f.state.ProtocolDue([]catalog.Object{route})})
 	f.mustApply(&PutObject{ObjectKey: key, Deleted: true})
 
 	self.MaxProtocol = TrafficProtocol
 	f.mustApply(&UpdateReplica{self})
-	// ProtocolDue returns 0 if no stored object requires the region to raise its protocol.
+	// The argument lists objects that are about to be adopted, so with nil ProtocolDue considers only the stored ones.
+	// The only route is deleted, so the result is 0: the region need not raise its protocol.
 	if due := f.state.ProtocolDue(nil); due != 0 {
 		t.Errorf("expected no protocol for a deleted route, found %d", due)
 	}

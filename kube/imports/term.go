@@ -114,14 +114,18 @@ func (w *Writer) queueChanged(t *term, ch catalog.Changes) {
 	}
 }
 
-// handle plans one service. It executes the plan immediately if it has the highest urgency.
-// Otherwise it requeues the service, so that all changed services are planned first.
+// handle plans one service and executes the plan. urgency is the one with which the service was queued.
+//
+// A changed service usually comes here twice. The first call only learns how urgent its writes are, and requeues it with that
+// urgency, so that the queue can order all changed services. The second call plans again and writes. A plan with the highest
+// urgency is executed in the first call.
 func (w *Writer) handle(ctx context.Context, t *term, name catalog.ServiceName, urgency Urgency) {
 	p, due := w.plan(t, name)
 	if len(p.Writes) > 0 && urgency == unplanned && p.Urgency > Dead { // Dead, the lowest value, is the most urgent
 		t.queue.requeue(name, p.Urgency)
 		return
 	}
+	// Each round executes one plan. A plan sets Again if further writes depend on its results, such as a newly created Service.
 	for range maxRounds {
 		if len(p.Writes) == 0 {
 			break
@@ -130,7 +134,7 @@ func (w *Writer) handle(ctx context.Context, t *term, name catalog.ServiceName, 
 			return
 		}
 		if !p.Again {
-			p.Writes = nil
+			p.Writes = nil // all are written, so the check after the loop must not count them as remaining
 			break
 		}
 		p, due = w.plan(t, name)
@@ -148,6 +152,9 @@ func (w *Writer) handle(ctx context.Context, t *term, name catalog.ServiceName, 
 // execute executes the writes of a plan. It returns false if it requeued the service, because
 // a write failed or a more urgent service is waiting. It always attempts the first write, so
 // that every plan makes progress.
+//
+// w.limit limits the rate of API writes for all services together. t.throttle pauses a single service whose writes another
+// controller keeps reverting. It only records the writes here; [Writer.plan] applies the pause.
 func (w *Writer) execute(ctx context.Context, t *term, name catalog.ServiceName, p *Plan) bool {
 	for i := range p.Writes {
 		write := &p.Writes[i]
@@ -180,6 +187,8 @@ func (w *Writer) execute(ctx context.Context, t *term, name catalog.ServiceName,
 // continueAfterRefusal executes the writes that follow a rejected one and do not depend on it. A missing
 // permission or an admission webhook must not leave clients on dead endpoints.
 func (w *Writer) continueAfterRefusal(ctx context.Context, t *term, name catalog.ServiceName, p *Plan, refused int) {
+	// made collects the successful writes for the throttle. The throttle uses the intent, the plan's inputs, to distinguish
+	// writes that follow a real change from writes that repeat reverted ones.
 	made := Plan{intent: p.intent}
 	for i := refused + 1; i < len(p.Writes); i++ {
 		write := &p.Writes[i]
@@ -276,16 +285,18 @@ func (w *Writer) plan(t *term, name catalog.ServiceName) (Plan, time.Time) {
 	if p.Behind != "" {
 		due = wait.Earliest(due, in.Now.Add(behindPause))
 	}
-	due = wait.Earliest(due, t.throttle.hold(name, &p, time.Now()))
+	due = wait.Earliest(due, t.throttle.hold(name, &p, time.Now())) // hold drops the writes of a paused service
 	w.recordPlan(name, &p)
 	return p, due
 }
 
-// input collects the inputs of a plan. It takes the Knowledge first, which must not be newer
-// than the service, and may be cached for age. The time is when the inputs change by themselves, as in a ramp, or zero.
-func (w *Writer) input(t *term, name catalog.ServiceName, age time.Duration) (Input, time.Time) {
+// input collects the inputs of a plan. It also returns when they will next change without an event, as at the next step
+// of a ramp, or zero.
+func (w *Writer) input(t *term, name catalog.ServiceName, maxKnowledgeAge time.Duration) (Input, time.Time) {
 	now := time.Now()
-	knowledge := w.currentKnowledge(age)
+	// The Knowledge states how recent this replica's data is. If it were read after the service, it could make an outdated
+	// service look recent, and the plan could overwrite newer objects.
+	knowledge := w.currentKnowledge(maxKnowledgeAge)
 	from, due := t.follower.Input(name, now)
 	in := Input{
 		Name: name, Service: from.Service, Conditions: from.Conditions, Ramp: from.Ramp,

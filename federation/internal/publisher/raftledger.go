@@ -82,16 +82,20 @@ func commandsFor(cluster, origin string, term uint64, c source.Changes) []*state
 }
 
 // FoldHealth implements [Ledger]. It commits gossiped health changes, which must be sorted by version, up to maxFold in a command.
+//
+// Each command declares a version up to which all changes are committed, and the last command declares upTo. upTo.Term is this
+// replica's term as the owner of the cluster's health. The first changes may have the terms of earlier owners.
 func (ledger raftLedger) FoldHealth(ctx context.Context, cluster string, upTo catalog.HealthVersion, changes []catalog.HealthChange) error {
 	for len(changes) > maxFold {
 		part := changes[:maxFold]
 		changes = changes[maxFold:]
-		last := part[len(part)-1].Version
-		if last.Term != upTo.Term || last.Epoch != upTo.Epoch {
-			// This part is from an earlier owner. Sequence 0 of the current term covers it, and none of our own changes.
-			last = catalog.HealthVersion{Epoch: upTo.Epoch, Term: upTo.Term}
+		partUpTo := part[len(part)-1].Version
+		if partUpTo.Term != upTo.Term || partUpTo.Epoch != upTo.Epoch {
+			// This part is from an earlier owner, and a command that declared that owner's term would be rejected as stale.
+			// Seq 0 of this replica's term sorts after all changes of earlier owners, and before this replica's first change.
+			partUpTo = catalog.HealthVersion{Epoch: upTo.Epoch, Term: upTo.Term, Seq: 0}
 		}
-		if err := ledger.fold(ctx, cluster, last, part); err != nil {
+		if err := ledger.fold(ctx, cluster, partUpTo, part); err != nil {
 			return err
 		}
 	}

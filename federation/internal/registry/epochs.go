@@ -15,19 +15,24 @@ import (
 )
 
 // RenewEpoch returns the leader's task that starts a new epoch after the region was recovered or restored. A higher epoch makes
-// the other regions replace their copies of this region's data. since is when this replica became the leader.
-func (a *Registry) RenewEpoch(since time.Time) func(context.Context) error {
+// the other regions replace their copies of this region's data.
+//
+// The authority region issues its own epoch, after it has asked the other regions. It waits for unreachable ones until
+// [catchUpWait] after waitStart. The caller passes the time at which this replica became the leader.
+func (a *Registry) RenewEpoch(waitStart time.Time) func(context.Context) error {
 	return func(ctx context.Context) error {
 		about := a.Region.About()
 		if !about.NeedsEpoch {
 			return nil
 		}
-		if a.isUntrusted() { // restart catchUpWait: the other regions reject this one until its CA is certified again
-			since = time.Now()
+		if a.isUntrusted() { // other regions reject this one until its CA is certified again, so the wait starts over
+			waitStart = time.Now()
 		}
 		obtainEpoch := a.requestEpoch
 		if about.Authority {
-			obtainEpoch = func(ctx context.Context, about state.About) (uint64, error) { return a.issueEpoch(ctx, about, since) }
+			obtainEpoch = func(ctx context.Context, about state.About) (uint64, error) {
+				return a.issueEpoch(ctx, about, waitStart)
+			}
 		}
 		epoch, err := obtainEpoch(ctx, about)
 		if err != nil {
@@ -38,16 +43,18 @@ func (a *Registry) RenewEpoch(since time.Time) func(context.Context) error {
 }
 
 // issueEpoch issues a new epoch to the authority region itself.
-// It first asks the other regions for the highest epoch that they have seen. Attempt makes a retry get the same epoch, and Seed
-// is the replica at which the other regions reach this one.
-func (a *Registry) issueEpoch(ctx context.Context, about state.About, since time.Time) (uint64, error) {
-	highest, err := a.learnFromRegions(ctx, about.Epoch, since)
+// It first asks the other regions for the highest epoch that they have seen.
+func (a *Registry) issueEpoch(ctx context.Context, about state.About, waitStart time.Time) (uint64, error) {
+	highest, err := a.learnFromRegions(ctx, about.Epoch, waitStart)
 	if err != nil {
 		return 0, err
 	}
 	result, err := a.Region.Propose(ctx, a.Region.Meta(), &state.NextEpoch{
-		Region: about.Region, Founder: identity.SPKIKeyID(a.Members.Self.PublicKey).String(),
-		Attempt: a.Members.Self.DiskID + fmt.Sprint(about.Epoch), AtLeast: highest + 1, Seed: &a.Members.Self,
+		Region:  about.Region,
+		Founder: identity.SPKIKeyID(a.Members.Self.PublicKey).String(), // identifies the replica that recovered the region
+		Attempt: a.Members.Self.DiskID + fmt.Sprint(about.Epoch),       // a retry has the same Attempt, and so gets the same epoch
+		AtLeast: highest + 1,
+		Seed:    &a.Members.Self, // the replica at which the other regions reach this one
 	})
 	if err != nil {
 		return 0, err
@@ -86,9 +93,13 @@ func (a *Registry) NextEpoch(ctx context.Context, id identity.ID, req *pb.NextEp
 	if seed.Region != id.Region || req.GetEpoch() >= state.MaxEpoch {
 		return nil, fmt.Errorf("%w: expected a seed of region %s and an epoch below %d, found one of %s and %d", enroll.ErrInvalid, id.Region, uint64(state.MaxEpoch), seed.Region, req.GetEpoch())
 	}
-	used := max(req.GetEpoch(), min(a.Members.Catalog.Version(req.GetRegion()).Epoch, state.MaxEpoch-1))
+	lastPublished := min(a.Members.Catalog.Version(req.GetRegion()).Epoch, state.MaxEpoch-1) // leaves room for one more epoch
+	highestUsed := max(req.GetEpoch(), lastPublished)
+	// A repeated attempt gets the same epoch. The attempt changes if another replica (the founder) recovers the region,
+	// or once the region has published in the issued epoch.
+	attempt := fmt.Sprintf("%s@%d", req.GetFounder(), highestUsed)
 	_, err = a.Region.Propose(ctx, state.Meta{Actor: id.String(), From: req.GetReason()}, &state.NextEpoch{
-		Region: req.GetRegion(), Founder: req.GetFounder(), Attempt: fmt.Sprintf("%s@%d", req.GetFounder(), used), AtLeast: used + 1, Seed: &seed,
+		Region: req.GetRegion(), Founder: req.GetFounder(), Attempt: attempt, AtLeast: highestUsed + 1, Seed: &seed,
 	})
 	if err != nil {
 		return nil, err

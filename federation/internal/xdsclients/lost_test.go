@@ -66,8 +66,10 @@ func TestClientsOfASharedNameAreNotExpected(t *testing.T) {
 	}
 }
 
-// merge must cut an overlong list of clients with long fields to the size of one stored object. It puts clients other than
-// sidecars first, because their bootstrap has fixed addresses. Here that is only the last client.
+// When a replica leaves, the region stores a list of its xDS clients, in order to report those that never reach another replica.
+// merge must cut that list to the size of one stored object, even if all fields are long. It puts sidecars last, because they
+// usually find another replica themselves, whereas other clients have fixed addresses in their bootstrap.
+// Here only the last client is not a sidecar, so it must come first.
 func TestLongestListFitsAnObjectAndPrefersFixedBootstraps(t *testing.T) {
 	var clients []Client
 	for i := range 3 * maxClients {

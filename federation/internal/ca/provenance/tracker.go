@@ -142,14 +142,18 @@ func (t *Tracker) Record(ctx context.Context, meta state.Meta, c Credential, ren
 }
 
 // Redeem passes the chain of a join token on to the replica that uses it, before the replica is
-// admitted. It returns [ErrTainted] if the token must not be used.
+// admitted. It returns [ErrTainted] if a taint has revoked the token. A nil result does not admit the replica: the caller
+// then proposes [state.RedeemToken], which validates the token. token is the zero value if it no longer exists.
 func (t *Tracker) Redeem(ctx context.Context, meta state.Meta, token state.Token, replica catalog.Replica) error {
 	plan, chain := t.Plan(), t.chainOf(Token(token.ID))
 	unusedAtTaint := token.ID != "" && token.Redeemed == nil && token.CreatedAt.Before(plan.TaintedAt)
 	if chain.Tainted(plan) || unusedAtTaint { // a taint revokes all unused tokens, whoever created them
 		return ErrTainted
 	}
-	if token.ID == "" || token.Redeemed != nil { // the token was just revoked, or this is a retry
+	if token.ID == "" { // the token was just revoked, so RedeemToken will refuse the join
+		return nil
+	}
+	if token.Redeemed != nil { // this is a retry, and the first attempt has recorded the chain
 		return nil
 	}
 	return t.setChain(ctx, meta, Replica(replica.Region, replica.Name), chain)
@@ -170,13 +174,15 @@ func (t *Tracker) Exists(c Credential) (found bool) {
 	return found
 }
 
-// Keep replaces the chain of a credential with the caller's, or with none if the caller holds the root key. An
-// operator therefore cannot make a credential more trusted than its own.
+// Keep records that an operator approves a credential, so that a taint of its original creator does not revoke it.
+// The credential gets the caller's chain, as if the caller had created it, and so is never more trusted than the caller.
+// If the caller holds the root key, the credential gets an empty chain, which no taint affects.
 func (t *Tracker) Keep(ctx context.Context, meta state.Meta, c Credential, holdsRoot bool) error {
 	if holdsRoot {
 		return t.setChain(ctx, meta, c, nil)
 	}
-	return t.Record(ctx, meta, c, false)
+	const renewed = false // the earlier creators are dropped from the chain
+	return t.Record(ctx, meta, c, renewed)
 }
 
 func (t *Tracker) objects(kind catalog.ObjectKind) (found []*catalog.Object) {
