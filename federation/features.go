@@ -27,6 +27,7 @@ import (
 	"github.com/federator/federator/internal/machine/maintenancerun"
 	"github.com/federator/federator/internal/region/largepackets"
 	"github.com/federator/federator/internal/region/leadership"
+	"github.com/federator/federator/internal/region/overload"
 	"github.com/federator/federator/internal/region/pauses"
 	"github.com/federator/federator/internal/rollout/errorfailover"
 	"github.com/federator/federator/internal/rollout/rolloutrun"
@@ -62,6 +63,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		(&endpointload.Exchange{Counter: r.xds.EndpointLoad, Members: r.members, Peers: r.peers, Alive: r.gossip.Alive}).Feature(),
 		endpointhistory.New(r.clock.Now()).Feature(r.catalog, r.clock.Now),
 		new(pauses.Detector).Feature(r.info.Replica, r.region, r.log),
+		overload.Feature(r.port, r.xds),
 		r.demand.Feature(),
 		errorfailover.Feature(&errorfailover.Runner{Region: region, Catalog: r.catalog, Store: r.load.Store, Raft: r.region, Log: r.log}),
 		r.drills.Feature(r.clock.Guard),

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"runtime"
+	"sync/atomic"
 	"time"
 )
 
@@ -13,6 +15,8 @@ const (
 	// backlogTimeout limits the wait in the backlog. It exceeds the shortest time that a refused machine (a host outside
 	// Kubernetes that holds a lease here) waits before it retries.
 	backlogTimeout = 3 * time.Second
+	// busyHandshakes is the number of handshakes in progress from which new connections pass through the backlog.
+	busyHandshakes = 4
 )
 
 // backlog holds the connections that wait for a handshake slot, for example when thousands of machines reconnect at once. A client
@@ -24,6 +28,8 @@ type backlog struct {
 	arrivals chan waiting // has room for every place, so add never blocks
 	// stack has the oldest connection first. Only [Port.serveBacklog] uses it.
 	stack []waiting
+	// lastShed is when a connection last found no room, or had waited too long.
+	lastShed atomic.Pointer[time.Time]
 }
 
 type waiting struct {
@@ -60,6 +66,22 @@ func (b *backlog) close() {
 	b.stack = nil
 }
 
+func (p *Port) isBusy() bool {
+	return p.handshakes.inUse() >= busyHandshakes || p.backlog.slots.inUse() > 0
+}
+
+// shed drops a connection that the port has no time for.
+func (p *Port) shed(conn net.Conn) {
+	p.backlog.lastShed.Store(new(time.Now()))
+	p.refuse(conn, "handshakes")
+}
+
+// Overloaded reports whether the port has dropped a connection within some time, because too many were waiting for a handshake.
+func (p *Port) Overloaded(within time.Duration) bool {
+	last := p.backlog.lastShed.Load()
+	return last != nil && time.Since(*last) < within
+}
+
 // serveBacklog starts the handshakes of the waiting connections, until ctx ends.
 func (p *Port) serveBacklog(ctx context.Context) {
 	b := p.backlog
@@ -88,15 +110,18 @@ func (p *Port) dropExpired() {
 	b := p.backlog
 	for len(b.stack) > 0 && !time.Now().Before(b.stack[0].deadline) {
 		b.slots.release(b.stack[0].from)
-		p.refuse(b.stack[0].conn, "handshakes")
+		p.shed(b.stack[0].conn)
 		b.stack = b.stack[1:]
 	}
 }
 
 // startNewest starts handshakes while slots are free. An address that has reached its own limit must not delay the others.
+//
+// Go has no priorities, so a heartbeat would wait behind every handshake that has been started. This loop therefore lets the
+// other goroutines run after each start. That takes no time while there is spare CPU.
 func (p *Port) startNewest(ctx context.Context) {
 	b := p.backlog
-	for len(b.stack) > 0 {
+	for len(b.stack) > 0 && ctx.Err() == nil {
 		w := b.stack[len(b.stack)-1]
 		switch {
 		case p.handshakes.take(w.from):
@@ -108,5 +133,8 @@ func (p *Port) startNewest(ctx context.Context) {
 		}
 		b.slots.release(w.from)
 		b.stack = b.stack[:len(b.stack)-1]
+		runtime.Gosched()
+		b.collect()
+		p.dropExpired()
 	}
 }

@@ -46,6 +46,12 @@ func (l *limiter) release(a netip.Addr) {
 	wait.Wake(l.freed)
 }
 
+func (l *limiter) inUse() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.total
+}
+
 func (l *limiter) isAtAddressLimit(a netip.Addr) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -55,7 +55,7 @@ type Options struct {
 	HandshakeTimeout time.Duration
 	// MaxConnections and MaxHandshakes limit the open connections and the concurrent
 	// handshakes, by default to 4096 and 256. One address can use at most half of either.
-	// Unless the port is for workloads, eight times as many connections may wait briefly for a handshake.
+	// Eight times as many connections may wait briefly for a handshake.
 	MaxConnections, MaxHandshakes int
 	// MaxEnroll limits the connections from one address to [Enroll]. The default is 16.
 	MaxEnroll int
@@ -108,12 +108,16 @@ func Listen(opt Options) (*Port, error) { return ListenContext(context.Backgroun
 // Cancelling it does not close the port.
 func ListenContext(ctx context.Context, opt Options) (*Port, error) {
 	opt = opt.withDefaults()
-	tcp, err := sockets.Listen(ctx, "tcp", opt.Address)
+	tcp, err := listen(ctx, opt.Address)
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", opt.Address, err)
 	}
 	const trackedAddresses = 4096 // for each rate limit
 	waiting := backlogPerHandshake * opt.MaxHandshakes
+	waitingPerAddress := max(opt.MaxHandshakes/2, 1)
+	if opt.Workloads { // all pods of a node can have one address
+		waitingPerAddress = waiting / 2
+	}
 	p := &Port{ // each limiter takes a total, and a limit for one address
 		opt: opt, tcp: tcp,
 		listeners:   map[string]*listener{},
@@ -122,7 +126,7 @@ func ListenContext(ctx context.Context, opt Options) (*Port, error) {
 		enrolling:   newLimiter(opt.MaxConnections, opt.MaxEnroll),
 		machines:    newLimiter(machineLimit(opt.MaxConnections+waiting), maxMachines/2),
 		reserve:     newReserve(opt.MaxHandshakes),
-		backlog:     newBacklog(waiting, max(opt.MaxHandshakes/2, 1)),
+		backlog:     newBacklog(waiting, waitingPerAddress),
 		enrollRate:  throttle.New(opt.EnrollRate, opt.EnrollBurst, trackedAddresses, time.Now),
 		warnings:    rate.NewLimiter(rate.Every(10*time.Second), 10),
 	}
@@ -141,6 +145,14 @@ func ListenContext(ctx context.Context, opt Options) (*Port, error) {
 		return nil, fmt.Errorf("listen on %s: %w", opt.Address, err)
 	}
 	return p, nil
+}
+
+// listen leaves TCP keepalive to [Port.start], which saves four system calls for each connection that is dropped.
+func listen(ctx context.Context, address string) (net.Listener, error) {
+	if simulated := sockets.From(ctx); simulated != nil {
+		return simulated.Listen("tcp", address)
+	}
+	return (&net.ListenConfig{KeepAlive: -1}).Listen(context.WithoutCancel(ctx), "tcp", address)
 }
 
 // Addr is the address that the port listens on.
@@ -195,22 +207,22 @@ func (p *Port) Run(ctx context.Context) error {
 	}
 }
 
-// take starts the handshake of a new connection. At the limits, it queues or drops the connection.
+// take starts the handshake of a new connection. If the port is busy, it queues or drops the connection.
 func (p *Port) take(ctx context.Context, raw net.Conn) {
 	from := limitKey(raw.RemoteAddr())
 	switch {
 	case p.opt.Workloads && !p.workloadRate.Allow(from):
 		p.refuse(raw, "connections")
-	case p.handshakes.take(from):
+	case !p.isBusy() && p.handshakes.take(from):
 		p.start(ctx, raw, p.handshakes)
 	case p.reserve.take(from):
 		p.start(ctx, raw, p.reserve.slots)
-	case p.opt.Workloads || p.handshakes.isAtAddressLimit(from):
-		// No slot is free. Workloads may not wait for one, nor may an address that already holds its whole share.
+	case p.handshakes.isAtAddressLimit(from):
+		// An address that already holds its whole share of the slots may not wait for another.
 		p.refuse(raw, "handshakes")
 	default:
 		if queued := p.backlog.add(raw, from); !queued {
-			p.refuse(raw, "handshakes")
+			p.shed(raw)
 		}
 	}
 }
@@ -222,6 +234,9 @@ func (p *Port) start(ctx context.Context, raw net.Conn, slots *limiter) {
 		slots.release(from)
 		p.refuse(raw, "connections")
 		return
+	}
+	if tcp, ok := raw.(*net.TCPConn); ok {
+		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true}) // the handshake reports a broken connection
 	}
 	release := sync.OnceFunc(func() { p.connections.release(from) })
 	p.work.Go(func() { p.serve(ctx, raw, slots, release) })

@@ -281,6 +281,9 @@ func TestReserveAdmitsKnownReplicaWhenHandshakeSlotsAreFull(t *testing.T) {
 		<-peers
 	}
 	call()
+	if p.Overloaded(time.Hour) {
+		t.Error("expected no overload before a client is dropped")
+	}
 
 	var foreign net.Conn
 	for host := range byte(2 + 16 + 1) { // 2 handshake slots, a backlog of 8 per slot, and one client too many
@@ -295,6 +298,9 @@ func TestReserveAdmitsKnownReplicaWhenHandshakeSlotsAreFull(t *testing.T) {
 	_ = foreign.SetDeadline(time.Now().Add(waitTimeout))
 	if _, err := foreign.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("expected the last unknown client to be dropped, found %v", err)
+	}
+	if !p.Overloaded(time.Hour) || p.Overloaded(0) {
+		t.Error("expected an overload in the last hour, and none since")
 	}
 	call()
 }

@@ -211,6 +211,7 @@ func steps() []step {
 		{name: "lab", command: "make lab", measures: true},
 		{name: "soak", command: "make soak", measures: true}, // it limits the time until each fault is noticed, and forgotten
 		{name: "verdicts", command: "make verdicts", measures: true},
+		{name: "overload", suites: "overload", measures: true, needs: network},
 		regressions("requests", "Sidecar.*|GoldenSignalsInASidecar|Gateway.*|Application"),
 		regressions("ingress", "Ingress.*|.*RegionalLimit.*|KubernetesRoute"),
 		regressions("changes", "HealthChange|Edit|KubernetesEdit|KubernetesHealth|RegionLoss|RouteChange.*|DNS.*|Capacity"),

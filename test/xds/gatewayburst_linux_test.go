@@ -6,8 +6,6 @@ import (
 	"bufio"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"testing"
@@ -36,7 +34,7 @@ func TestAGatewayServesABurstThatExceedsItsCPU(t *testing.T) {
 	lane := west.port(n.openLanes(1, echo)[0])
 	held := awaitSession(t, lane, "")
 	before := failedHandshakes(t, west)
-	must.OK(t, os.WriteFile(filepath.Join(group.Dirs()[0], "cgroup.procs"), []byte(strconv.Itoa(west.Cmd.Process.Pid)), 0))
+	must.OK(t, group.Add(west.Cmd.Process.Pid))
 
 	var clients errgroup.Group
 	for range connections {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/endpointhistory"
+	"github.com/federator/federator/internal/region/overload"
 	"github.com/federator/federator/internal/region/pauses"
 	"github.com/federator/federator/internal/signals/health"
 	"github.com/federator/federator/internal/telemetry/endpointload/outlier"
@@ -129,6 +130,11 @@ var _ = registerCases([]problemCase{{
 	},
 	want:     []finding{{Severity: "warning", Code: "replica-paused", Subject: "replica us-west-0"}},
 	wantText: "did not run for 45s within 1m0s (15 pauses of up to 4s)",
+}, {
+	name:     "the replica drops new connections",
+	setup:    func(v *View) { v.Features = append(v.Features, overload.Snapshot{XDS: true}) },
+	want:     []finding{{Severity: "warning", Code: "replica-overloaded", Subject: "replica us-west-0"}},
+	wantText: "to its xDS port",
 }, {
 	name:     "another replica gets no CPU",
 	setup:    withStoredPauses("us-west/us-west-1", "us-west", noon),

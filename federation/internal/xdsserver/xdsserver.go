@@ -66,6 +66,7 @@ type Server struct {
 	gate         gate
 	rejections   rejections
 	certificates certificates
+	port         atomic.Pointer[port.Port]
 	obstacle     atomic.Pointer[string]
 	replicas     atomic.Pointer[[]netip.Addr]
 }
@@ -81,12 +82,19 @@ func (p *Server) Run(ctx context.Context) error {
 		xdsPort = p.listen()
 	}
 	if xdsPort != nil {
+		p.port.Store(xdsPort)
 		g.Go(func() error { return xdsPort.Run(ctx) })
 		g.Go(func() error {
 			return p.Serve(ctx, gatedListener{xdsPort.Listener(port.GRPC), &p.gate, &p.certificates})
 		})
 	}
 	return g.Wait()
+}
+
+// Overloaded is [port.Port.Overloaded] for the xDS port.
+func (p *Server) Overloaded(within time.Duration) bool {
+	open := p.port.Load()
+	return open != nil && open.Overloaded(within)
 }
 
 // listen opens the port, or returns nil and notes why it cannot.

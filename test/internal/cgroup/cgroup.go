@@ -130,6 +130,15 @@ func (g *Group) Dirs() []string {
 	return slices.DeleteFunc(slices.Compact([]string{g.cpu, g.memory}), func(dir string) bool { return dir == "" })
 }
 
+// Add moves a running process into the group.
+func (g *Group) Add(pid int) error {
+	var errs []error
+	for _, dir := range g.Dirs() {
+		errs = append(errs, os.WriteFile(filepath.Join(dir, "cgroup.procs"), []byte(strconv.Itoa(pid)), 0))
+	}
+	return errors.Join(errs...)
+}
+
 // OOMKills returns how many of the group's processes the kernel has killed for lack of memory.
 func (g *Group) OOMKills() (int, error) {
 	if g.unified {
