@@ -59,7 +59,7 @@ func TestSuggestionCheckFindsInvalidCommands(t *testing.T) {
 		`fmt.Errorf("run federator leave %s --stolen", name)`:           "unknown flag",
 		`"run federator drill gate open " + name`:                       "--for is missing",
 		`"a: " + fmt.Sprintf("run \"federator token create --ttl\"")`:   "needs an argument",
-		`f.federator("unlink", "--uninstall")`:                          "--from is missing",
+		`f.Federator("unlink", "--uninstall")`:                          "--from is missing",
 		`func() { c := "federator status"; print(c + " --wide") }`:      "unknown flag",
 		`"the token that \"federator operator create --admin\" prints"`: "unknown flag",
 		`"run federator ca rotate " + level + " --without " + region`:   "",
