@@ -25,6 +25,8 @@ type Config struct {
 	SVID string
 	// Language is that of a gRPC client, in lower case. It may be empty.
 	Language string
+	// AgentSocket is the Unix socket of the agent that passes on an Envoy's statistics. Without one, they go directly to the replicas.
+	AgentSocket string
 }
 
 // Document is a file's content, to be written as JSON or YAML.

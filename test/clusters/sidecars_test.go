@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -84,4 +85,13 @@ spec:
 	t.Cleanup(func() { must.OK(t, run("delete", "httproute", s.namespace+"/web")) })
 	answers(federated+"/?version=2", "web-v2-eu-central-")
 	answers(federated, "web-us-west-")
+
+	// Load reports have no latencies, so these have come through the pod's agent.
+	eventually(t, time.Minute, "the latencies of the client's calls", func(ctx context.Context) error {
+		top, err := f.federator(ctx, "top", s.namespace+"/web", "--once", "--window", "5m", "--context", west.context)
+		if err == nil && !regexp.MustCompile(`\d(ms|µs)`).MatchString(top) {
+			err = fmt.Errorf("found\n%s", top)
+		}
+		return err
+	})
 }

@@ -21,16 +21,17 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/telemetry/envoystats"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
 )
 
@@ -118,27 +119,47 @@ func (f federation) recordReport() (recorded report) {
 	return recorded
 }
 
-// usage is what a replica has used during a period.
-type usage struct{ percentOfCore, resident float64 }
+// usage is what a replica has used during a period, and the share of a core of an average agent.
+type usage struct{ percentOfCore, resident, percentInAgent float64 }
 
-func (f federation) measure(r *fleet.Replica, period time.Duration) usage {
-	metric := func(name string) float64 {
-		response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" + r.HTTP + "/metrics")
-		must.OK(f, err)
-		defer response.Body.Close()
-		page, err := io.ReadAll(response.Body)
-		must.OK(f, err)
-		if response.StatusCode != http.StatusOK {
-			f.Fatalf("scraping the metrics: %s: %s", response.Status, page)
-		}
-		value, err := strconv.ParseFloat(string(regexp.MustCompile(`(?m)^` + name + ` (\S+)`).FindSubmatch(page)[1]), 64)
+// scrape returns the values of a replica's metrics by their names.
+func (f federation) scrape(r *fleet.Replica) func(name string) float64 {
+	response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" + r.HTTP + "/metrics")
+	must.OK(f, err)
+	defer response.Body.Close()
+	page, err := io.ReadAll(response.Body)
+	must.OK(f, err)
+	if response.StatusCode != http.StatusOK {
+		f.Fatalf("scraping the metrics: %s: %s", response.Status, page)
+	}
+	return func(name string) float64 {
+		value, err := strconv.ParseFloat(string(regexp.MustCompile(`\n` + regexp.QuoteMeta(name) + ` (\S+)`).FindSubmatch(page)[1]), 64)
 		must.OK(f, err)
 		return value
 	}
-	before, began := metric("process_cpu_seconds_total"), time.Now()
+}
+
+func (f federation) measure(r *fleet.Replica, agents []int, period time.Duration) usage {
+	inAgent := func() (seconds float64) {
+		for _, pid := range agents {
+			seconds += performance.CPUTime(f, pid).Seconds() / float64(len(agents))
+		}
+		return seconds
+	}
+	before, beforeInAgent := f.scrape(r)("process_cpu_seconds_total"), inAgent()
+	began := time.Now()
 	time.Sleep(period)
-	used := metric("process_cpu_seconds_total") - before
-	return usage{100 * used / time.Since(began).Seconds(), metric("process_resident_memory_bytes")}
+	metric := f.scrape(r)
+	percent := 100 / time.Since(began).Seconds()
+	ignored := metric("federator_traffic_ignored_entries_total") + metric(`federator_load_ignored_entries_total{reason="invalid"}`)
+	if ignored > 0 {
+		f.Errorf("expected the replica to accept all reports, found %v ignored entries", ignored)
+	}
+	return usage{
+		percentOfCore:  percent * (metric("process_cpu_seconds_total") - before),
+		resident:       metric("process_resident_memory_bytes"),
+		percentInAgent: percent * (inAgent() - beforeInAgent),
+	}
 }
 
 func TestPerformanceGoldenSignalsInAReplica(t *testing.T) {
@@ -153,40 +174,26 @@ func TestPerformanceGoldenSignalsInAReplica(t *testing.T) {
 	f.serve("west", services...)
 	recorded := f.recordReport()
 
-	var conns []*grpc.ClientConn
-	var svid string
-	for i := range sidecars {
-		if i%sidecarsOfAnIdentity == 0 {
-			svid = f.Machine("west", "client").SVID(fmt.Sprint("shop/caller", i))
-		}
-		tls := credentials.NewTLS(xdsserver.Showing(svid))
-		conn, err := grpc.NewClient(strings.Replace(replica.Peer, ":7443", ":7444", 1), grpc.WithTransportCredentials(tls), grpc.WithNoProxy())
-		must.OK(f, err)
-		defer conn.Close()
-		must.OK(f, conn.Invoke(t.Context(), xdsserver.ExportMethod, &emptypb.Empty{}, &emptypb.Empty{}, grpc.WaitForReady(true)))
-		conns = append(conns, conn)
-	}
-	silent := f.measure(replica, period)
+	all, agents := f.startSidecars(sidecars, replica)
+	silent := f.measure(replica, agents, period)
 
-	ctx, stop := context.WithCancel(metadata.NewOutgoingContext(t.Context(), recorded.headers))
-	var reporting sync.WaitGroup
-	defer reporting.Wait()
-	defer stop()
-	for i, conn := range conns {
-		message, group := &emptypb.Empty{}, fmt.Append(nil, "group", i/sidecarsOfAnIdentity%groups)
-		message.ProtoReflect().SetUnknown(bytes.ReplaceAll(recorded.message, []byte("group0"), group))
-		reporting.Go(func() {
-			due := time.Now().Add(ir.SignalsInterval * time.Duration(i) / time.Duration(sidecars))
-			for ; wait.For(ctx, time.Until(due)); due = due.Add(ir.SignalsInterval) {
-				if err := conn.Invoke(ctx, xdsserver.ExportMethod, message, &emptypb.Empty{}); err != nil && ctx.Err() == nil {
-					t.Error(err)
-				}
-			}
-		})
-	}
+	stop := f.runEach(all, func(ctx context.Context, s sidecar) error { return recorded.repeat(ctx, s.toReplica, s.group) })
 	time.Sleep(period) // the history of the last minute fills
-	loaded := f.measure(replica, period)
-	top, err := f.load("west").Top(ctx, &loadpb.TopRequest{By: []string{"caller", "service"}})
+	direct := f.measure(replica, agents, period)
+	stop()
+	for i, s := range all { // full reports have enlarged the replica's buffers of these connections
+		must.OK(f, s.toReplica.Close())
+		all[i].toReplica = s.connectToReplica()
+	}
+	time.Sleep(2 * ir.SignalsInterval) // the replica limits the new connections from one address
+
+	f.runEach(all, func(ctx context.Context, s sidecar) error { return recorded.repeat(ctx, s.toAgent, s.group) })
+	time.Sleep(2 * ir.SignalsInterval) // the agents connect
+	loaded := f.measure(replica, agents, period)
+	top, err := f.load("west").Top(t.Context(), &loadpb.TopRequest{
+		By:     []string{"caller", "service"},
+		Window: durationpb.New(2 * ir.SignalsInterval), // which has only the reports of agents
+	})
 	must.OK(f, err)
 	if want := sidecars / sidecarsOfAnIdentity * servicesOfAGroup; len(top.GetRows()) != want || top.GetTotal().GetPercentiles() == nil {
 		t.Errorf("expected %d rows with percentiles, found %d and the total %v", want, len(top.GetRows()), top.GetTotal())
@@ -195,7 +202,11 @@ func TestPerformanceGoldenSignalsInAReplica(t *testing.T) {
 		f.Admin("west", "debug", filepath.Join(dir, "signals.tar.gz"))
 	}
 
-	const table, baseline = "signals", "without their reports"
+	f.runEach(all, func(ctx context.Context, s sidecar) error { return s.reportLoad(ctx, replica.Cluster) })
+	time.Sleep(period + 2*ir.SignalsInterval) // load reports slow down after a minute
+	withLoad := f.measure(replica, agents, period)
+
+	const table, baseline, withoutAgents = "signals", "without their reports", "without agents"
 	result.Record(t, result.Row{
 		Table: table, What: "Share of one core in a replica with " + result.Thousands(sidecars) + " reporting sidecars", Unit: result.Percent,
 		Value: loaded.percentOfCore, Baseline: silent.percentOfCore, BaselineName: baseline, Max: 7,
@@ -204,6 +215,23 @@ func TestPerformanceGoldenSignalsInAReplica(t *testing.T) {
 		Table: table, What: "Its resident memory", Unit: result.Bytes,
 		Value: loaded.resident, Baseline: silent.resident, BaselineName: baseline,
 	})
-	size := float64(len(recorded.message))
-	result.Record(t, result.Row{Table: table, What: "One report of a sidecar", Unit: result.Bytes, Value: size})
+	result.Record(t, result.Row{
+		Table: table, What: "Its share of one core if the Envoys have no agents", Unit: result.Percent,
+		Value: direct.percentOfCore, Baseline: silent.percentOfCore, BaselineName: baseline,
+	})
+	result.Record(t, result.Row{
+		Table: table, What: "Its share of one core with agents and with load reports", Unit: result.Percent,
+		Value: withLoad.percentOfCore, Baseline: silent.percentOfCore, BaselineName: baseline,
+	})
+	total := func(u usage) float64 { return u.percentOfCore + float64(sidecars)*u.percentInAgent }
+	result.Record(t, result.Row{
+		Table: table, What: "Share of one core in the replica and all agents together, without load reports", Unit: result.Percent,
+		Value: total(loaded), Baseline: total(direct), BaselineName: "with idle agents",
+	})
+	reduced, err := envoystats.Reduce(recorded.message, func(bool) bool { return false })
+	must.OK(f, err)
+	result.Record(t, result.Row{
+		Table: table, What: "One report of a sidecar", Unit: result.Bytes,
+		Value: float64(len(reduced)), Baseline: float64(len(recorded.message)), BaselineName: withoutAgents,
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"testing"
 
 	"github.com/federator/federator/internal/test/fleet"
@@ -62,4 +63,13 @@ func TestSidecarsOfTheLatestReleaseAndOfThisBuildCallEachOther(t *testing.T) {
 		})
 	}
 	w.Step("on strict ports", callEachOther)
+	for name, caller := range programs {
+		w.Await("the latencies of the calls of "+name, func() error {
+			top := w.Admin(caller.Machine.Region(), "top", "--caller", "shop/"+name, "--once", "--window", "5m")
+			if !regexp.MustCompile(`\d(ms|µs)`).MatchString(top) {
+				return fmt.Errorf("found\n%s", top)
+			}
+			return nil
+		})
+	}
 }

@@ -19,6 +19,7 @@ func (l layout) svid() string        { return filepath.Join(string(l), "svid") }
 func (l layout) bootstrap() string   { return filepath.Join(string(l), "envoy.json") }
 func (l layout) envoyLink() string   { return filepath.Join(string(l), "bin", "envoy") }
 func (l layout) relaySocket() string { return filepath.Join(string(l), "replicas.sock") }
+func (l layout) agentSocket() string { return filepath.Join(string(l), "reports.sock") }
 func (l layout) adminSocket() string { return filepath.Join(string(l), "envoy", "admin.sock") }
 
 func (l layout) create() error {
@@ -32,12 +33,12 @@ func (l layout) create() error {
 	return errors.Join(os.Chown(string(l), 0, sidecar.User), os.Chmod(string(l), 0o750), os.Chown(envoyDir, sidecar.User, sidecar.User))
 }
 
-func (l layout) listenForEnvoy() (net.Listener, error) {
-	listener, err := net.Listen("unix", l.relaySocket())
+func listenForEnvoy(socket string) (net.Listener, error) {
+	listener, err := net.Listen("unix", socket)
 	if err != nil {
 		return nil, err
 	}
-	if err := os.Chown(l.relaySocket(), sidecar.User, sidecar.User); err != nil {
+	if err := os.Chown(socket, sidecar.User, sidecar.User); err != nil {
 		_ = listener.Close()
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package envoystats
 
 import (
-	"math"
 	"net/netip"
 	"slices"
 	"strings"
@@ -23,7 +22,7 @@ const (
 )
 
 // A histogram with the buckets of a bootstrap takes about histogramBytes of a message, and Envoy sends at most 20 in one.
-const histogramBytes, maxExpectedRows = 2500, 20
+const histogramBytes, reducedHistogramBytes, maxExpectedRows = 2500, 100, 20
 
 // Reader reads the messages of all Envoys of one replica.
 type Reader struct {
@@ -50,7 +49,7 @@ type reading struct {
 	route string
 	// pending has the latencies of the series that is being read, until they are added to a row.
 	pending signals.Counts
-	// rows has the index of each row of the report.
+	// rows has the index of each row after the first maxExpectedRows. To search those costs less than to hash their large keys.
 	rows map[signals.Key]int
 	// clusters has the TCP traffic by the result of [statisticsName].
 	clusters map[string]*clusterTraffic
@@ -69,7 +68,7 @@ func (r *Reader) newReading(caller, clientRegion string, now time.Time, expected
 		now:          now,
 		gateways:     r.gateways,
 		gateway:      r.gateways.GatewayOf(caller),
-		rows:         make(map[signals.Key]int, expected),
+		rows:         map[signals.Key]int{},
 		clusters:     map[string]*clusterTraffic{},
 		pools:        map[string]pool{},
 		denials:      map[cause.Call]denial{},
@@ -79,15 +78,29 @@ func (r *Reader) newReading(caller, clientRegion string, now time.Time, expected
 // Read returns the report of an encoded ExportMetricsServiceRequest from an authenticated caller, which is a SPIFFE ID.
 func (r *Reader) Read(message []byte, caller, clientRegion string, now time.Time) (signals.Report, error) {
 	m := r.newReading(caller, clientRegion, now, min(len(message)/histogramBytes+1, maxExpectedRows))
-	err := eachMetric(message, func(one metric) {
-		m.Late = m.Late || one.isLate() && m.gateway == nil
-		if !m.read(&one) {
+	return m.readAll(message, eachMetric)
+}
+
+// ReadReduced is like [Reader.Read] for the result of [Reduce], which it trusts no more. It also applies [BlamePause].
+func (r *Reader) ReadReduced(message []byte, caller, clientRegion string, now time.Time) (signals.Report, error) {
+	m := r.newReading(caller, clientRegion, now, min(len(message)/reducedHistogramBytes+1, maxExpectedRows))
+	report, err := m.readAll(message, eachReduced)
+	if report.Late {
+		BlamePause(&report)
+	}
+	return report, err
+}
+
+func (m *reading) readAll(message []byte, decode func([]byte, func(*metric)) (late bool, err error)) (signals.Report, error) {
+	late, err := decode(message, func(one *metric) {
+		if !m.read(one) {
 			m.Ignored++
 		}
 	})
 	if err != nil {
 		return signals.Report{}, err
 	}
+	m.Late = late && m.gateway == nil
 	for _, c := range m.clusters {
 		c.divideBytes(m.Rows)
 		m.countSilent(c)
@@ -173,18 +186,25 @@ func (m *reading) rowOf(d destination, protocol signals.Protocol, encryption sig
 		Rule:         v.rule,
 		Route:        m.route,
 	}
+	for i := range min(len(m.Rows), maxExpectedRows) {
+		if row := &m.Rows[i]; row.Service == key.Service && row.Key == key {
+			return i
+		}
+	}
 	i, exists := m.rows[key]
 	if !exists {
 		i = len(m.Rows)
-		m.rows[key] = i
+		if i >= maxExpectedRows {
+			m.rows[key] = i
+		}
 		m.Rows = append(m.Rows, signals.Row{Key: key})
 	}
 	return i
 }
 
 func (m *reading) readRequests(s *series, histogram *metric) bool {
-	total, ok := histogram.total()
-	if !ok || total == 0 {
+	ok := histogram.isHistogram()
+	if !ok || len(histogram.buckets) == 0 {
 		return ok
 	}
 	unit := time.Microsecond
@@ -195,12 +215,8 @@ func (m *reading) readRequests(s *series, histogram *metric) bool {
 	e.AtGateway = m.gateway != nil
 	patience := cause.Patience(m.Caller)
 	row := -1
-	for bucket := range histogram.values.len() {
-		n := histogram.values.uint(bucket)
-		if n == 0 {
-			continue
-		}
-		latency := time.Duration(min(middleOf(histogram.bounds, bucket)*float64(unit), float64(maxLatency)))
+	for _, b := range histogram.buckets {
+		latency := time.Duration(min(b.middle*float64(unit), float64(maxLatency)))
 		if waitedLong := e.Class == "" && latency >= patience; row < 0 || waitedLong != e.WaitedLong {
 			m.addPending(row, s, e)
 			e.WaitedLong = waitedLong
@@ -208,7 +224,7 @@ func (m *reading) readRequests(s *series, histogram *metric) bool {
 				return false
 			}
 		}
-		m.pending.Latency.Add(latency, n)
+		m.pending.Latency.Add(latency, b.count)
 	}
 	m.addPending(row, s, e)
 	return true
@@ -225,42 +241,4 @@ func (m *reading) addPending(row int, s *series, e *cause.Ending) {
 		m.Rows[row].Latency.Merge(m.pending.Latency)
 	}
 	m.pending.Reset()
-}
-
-// middleOf returns the value that stands for a bucket. To spread the requests over the bucket would double the greatest
-// error of a percentile, because a server with a steady delay has all of them at one end.
-func middleOf(bounds words, bucket int) float64 {
-	switch bucket {
-	case 0:
-		return bounds.float(0) * 0.75
-	case bounds.len():
-		return bounds.float(bucket - 1)
-	}
-	return math.Sqrt(bounds.float(bucket-1) * bounds.float(bucket))
-}
-
-// An Envoy without CPU cannot tell that it was the slow one: it finds that its callers have given up. But its reports are late.
-// The calls that have queued up meanwhile are in the late report, or in the next one.
-const (
-	// maxDelay is how much longer than the interval the period of a report may be.
-	maxDelay = time.Second
-	// PauseEffect is how long after a late report the calls that ended for lack of time are blamed on their Envoy.
-	PauseEffect = ir.SignalsInterval + ir.SignalsInterval/2
-)
-
-// isLate reports whether the sender was paused when a series was due.
-func (m *metric) isLate() bool {
-	return m.isDelta && m.start > 0 && time.Duration(m.end-m.start) > ir.SignalsInterval+maxDelay
-}
-
-// BlamePause moves the requests of a report that ended for lack of time to the caller's side.
-func BlamePause(report *signals.Report) {
-	for i := range report.Rows {
-		row := &report.Rows[i]
-		switch row.Cause {
-		case signals.CallerLeft, signals.NoAnswer, signals.DeadlineExceeded:
-			row.Kind, row.Cause, row.Errors = signals.CallerFault, signals.CallerProxy, row.Requests()
-			row.Version, row.Locality, row.Cluster, row.Encryption = row.Service, catalog.Locality{}, "", ""
-		}
-	}
 }

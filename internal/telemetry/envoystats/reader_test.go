@@ -163,6 +163,22 @@ func TestInventedAndImpossibleSeriesAreIgnored(t *testing.T) {
 		if report := read(r, time.Now(), metric); len(report.Rows) > 0 || report.Ignored != 1 {
 			t.Errorf("%s: expected one ignored entry, found %+v", what, report)
 		}
+		if report, _ := r.ReadReduced(reduce(metric), caller, "west", time.Now()); len(report.Rows) > 0 || report.Ignored != 1 {
+			t.Errorf("%s, reduced: expected one ignored entry, found %+v", what, report)
+		}
+	}
+}
+
+func TestReadMergesTheSeriesOfEachOfManyRows(t *testing.T) {
+	r, _ := newReader(t)
+	const rows = 30
+	var series []*metricsv1.Metric
+	for i := range 2 * rows {
+		series = append(series, requests(fmt.Sprint(inWest, "4||,jwt=rule", i%rows, ".WHY.jwt"), 1))
+	}
+	found := read(r, time.Now(), series...).Rows
+	if len(found) != rows || slices.ContainsFunc(found, func(row signals.Row) bool { return row.Status4xx != 2 }) {
+		t.Errorf("expected %d rows with two requests each, found %+v", rows, found)
 	}
 }
 
@@ -238,17 +254,22 @@ func FuzzRead(f *testing.F) {
 	r, _ := newReader(f)
 	f.Fuzz(func(t *testing.T, encoded []byte) {
 		report, _ := r.Read(encoded, caller, "west", time.Now())
-		for _, row := range report.Rows {
-			known := row.Caller == caller && row.Service.String() == "shop/web" && row.Version == row.Service &&
-				slices.Contains([]string{"/", "west/west-1", "east/east-1"}, row.Locality.Region+"/"+row.Cluster)
-			known = known || row.Cause == signals.EgressDenied && row.Service.String() == "shop/"+signals.Outside
-			possible := row.Errors <= row.Requests() && row.Latency.Count() <= row.Requests() && row.Failures <= row.Connections &&
-				max(row.BytesSent, row.BytesReceived) <= uint64(len(encoded))<<40
-			if !known || !possible {
-				t.Fatalf("found the row %+v", row)
-			}
-		}
+		expectPossibleRows(t, report, len(encoded))
 	})
+}
+
+// expectPossibleRows checks the report of a message with a size.
+func expectPossibleRows(t *testing.T, report signals.Report, size int) {
+	for _, row := range report.Rows {
+		known := row.Caller == caller && row.Service.String() == "shop/web" && row.Version == row.Service &&
+			slices.Contains([]string{"/", "west/west-1", "east/east-1"}, row.Locality.Region+"/"+row.Cluster)
+		known = known || row.Cause == signals.EgressDenied && row.Service.String() == "shop/"+signals.Outside
+		possible := row.Errors <= row.Requests() && row.Latency.Count() <= row.Requests() && row.Failures <= row.Connections &&
+			max(row.BytesSent, row.BytesReceived) <= uint64(size)<<40
+		if !known || !possible {
+			t.Fatalf("found the row %+v", row)
+		}
+	}
 }
 
 func TestTheAllocationsForASeriesDoNotGrowWithItsBuckets(t *testing.T) {

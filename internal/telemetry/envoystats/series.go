@@ -42,7 +42,7 @@ func parseSeries(name string) (s series, ok bool) {
 	case ir.OpenedConnections, ir.FailedConnections, ir.OpenConnections:
 		fields = fields[:3]
 		if s.statistic == ir.FailedConnections && strings.Count(name, ir.SignalsSeparator) == len(fields) {
-			fields = append(fields, &s.kind)
+			fields = []*string{&s.target, &s.endpoint, &s.tls, &s.kind} // append would move s to the heap
 		}
 	default:
 		return s, false

@@ -26,8 +26,8 @@ const (
 	deltaTemporality = 1
 )
 
-// metric is one series of a message, and shares its memory.
-type metric struct {
+// fullMetric is one series as Envoy sends it, and shares the memory of the message.
+type fullMetric struct {
 	name []byte
 	// kind is gaugeField, sumField or histogramField.
 	kind    protowire.Number
@@ -79,23 +79,27 @@ func each(message []byte, wanted protowire.Number, visit func([]byte) error) err
 	})
 }
 
-// eachMetric calls a function for each series of an ExportMetricsServiceRequest.
-func eachMetric(request []byte, visit func(metric)) error {
-	return each(request, resourcesField, func(resource []byte) error {
+// eachMetric calls a function for each series of an ExportMetricsServiceRequest, and reports whether one is late.
+func eachMetric(request []byte, visit func(*metric)) (late bool, err error) {
+	var simple metric
+	err = each(request, resourcesField, func(resource []byte) error {
 		return each(resource, scopesField, func(scope []byte) error {
 			return each(scope, metricsField, func(encoded []byte) error {
-				var m metric
+				var m fullMetric
 				if err := eachField(encoded, m.readField); err != nil {
 					return err
 				}
-				visit(m)
+				late = late || m.isLate()
+				m.simplify(&simple)
+				visit(&simple)
 				return nil
 			})
 		})
 	})
+	return late, err
 }
 
-func (m *metric) readField(number protowire.Number, content []byte) error {
+func (m *fullMetric) readField(number protowire.Number, content []byte) error {
 	switch number {
 	case nameField:
 		m.name = content
@@ -106,7 +110,7 @@ func (m *metric) readField(number protowire.Number, content []byte) error {
 	return nil
 }
 
-func (m *metric) readDataField(number protowire.Number, content []byte) error {
+func (m *fullMetric) readDataField(number protowire.Number, content []byte) error {
 	switch number {
 	case temporalityField:
 		m.isDelta = len(content) == 1 && content[0] == deltaTemporality
@@ -117,7 +121,7 @@ func (m *metric) readDataField(number protowire.Number, content []byte) error {
 	return nil
 }
 
-func (m *metric) readPointField(number protowire.Number, content []byte) error {
+func (m *fullMetric) readPointField(number protowire.Number, content []byte) error {
 	switch number {
 	case startField, endField:
 		if len(content) == 8 && number == startField {
@@ -133,35 +137,47 @@ func (m *metric) readPointField(number protowire.Number, content []byte) error {
 	return nil
 }
 
-// is reports whether the metric has one point of a kind. Sums and histograms must be changes, and not totals.
-func (m *metric) is(kind protowire.Number) bool {
-	return m.kind == kind && m.points == 1 && (m.isDelta || kind == gaugeField)
-}
-
-// number returns the value of a gauge or a sum, or false if it is not between 0 and a limit.
-func (m *metric) number(kind protowire.Number, limit uint64) (uint64, bool) {
-	if !m.is(kind) || m.values.len() != 1 || m.values.uint(0) > limit {
-		return 0, false
+// simplify keeps what a report needs. A series must have one point, and sums and histograms must be changes, and not totals.
+func (m *fullMetric) simplify(into *metric) {
+	*into = metric{name: m.name, buckets: into.buckets[:0]}
+	switch {
+	case m.points != 1 || !m.isDelta && m.kind != gaugeField:
+	case m.kind != histogramField && m.values.len() == 1:
+		into.kind, into.value = m.kind, m.values.uint(0)
+	case m.kind == histogramField && m.hasValidBounds():
+		into.kind = m.kind
+		for i := range m.values.len() {
+			if n := m.values.uint(i); n > 0 {
+				into.buckets = append(into.buckets, bucket{middle: middleOf(m.bounds, i), count: n})
+			}
+		}
 	}
-	return m.values.uint(0), true
 }
 
-// total returns the sum of the counts of a histogram, or false if that is not valid.
-func (m *metric) total() (total uint64, ok bool) {
+func (m *fullMetric) hasValidBounds() bool {
 	buckets := m.bounds.len()
-	if !m.is(histogramField) || buckets == 0 || buckets > maxBuckets || m.values.len() != buckets+1 {
-		return 0, false
+	if buckets == 0 || buckets > maxBuckets || m.values.len() != buckets+1 {
+		return false
 	}
 	previous := 0.0
 	for i := range buckets {
 		bound := m.bounds.float(i)
 		if !(bound > previous) { // or not a number
-			return 0, false
+			return false
 		}
 		previous = bound
 	}
-	for i := range buckets + 1 {
-		total += min(m.values.uint(i), maxCount+1)
+	return true
+}
+
+// middleOf returns the value that stands for a bucket. To spread the requests over the bucket would double the greatest
+// error of a percentile, because a server with a steady delay has all of them at one end.
+func middleOf(bounds words, bucket int) float64 {
+	switch bucket {
+	case 0:
+		return bounds.float(0) * 0.75
+	case bounds.len():
+		return bounds.float(bucket - 1)
 	}
-	return total, total <= maxCount
+	return math.Sqrt(bounds.float(bucket-1) * bounds.float(bucket))
 }

@@ -21,8 +21,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/encoding"
-	protocodec "google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
@@ -215,7 +213,7 @@ func (s *Server) newGRPC() *grpc.Server {
 	server := grpc.NewServer(
 		grpc.Creds(connCredentials{insecure.NewCredentials()}), grpc.WaitForHandlers(true), grpc.ConnectionTimeout(5*time.Second),
 		grpc.MaxRecvMsgSize(maxRequestBytes), grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(16<<10),
-		grpc.ForceServerCodecV2(portCodec{encoding.GetCodecV2(protocodec.Name)}),
+		envoystats.ServerCodec(),
 		grpc.ReadBufferSize(0), // TLS below has one
 		// To size its windows dynamically, gRPC would answer every load report with a ping.
 		// It also sends an update after each quarter of a stream's window, so a whole report of golden signals must fit into that.
@@ -226,7 +224,8 @@ func (s *Server) newGRPC() *grpc.Server {
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(server, ads{s})
 	lrsv3.RegisterLoadReportingServiceServer(server, loadReporting{s})
 	alsv3.RegisterAccessLogServiceServer(server, plaintextLog{s})
-	server.RegisterService(s.signalsService(), nil)
+	server.RegisterService(envoystats.FullService(s.receiveFullSignals), nil)
+	server.RegisterService(envoystats.ReducedService(s.receiveReducedSignals), nil)
 	server.RegisterService(s.tapService(), nil)
 	meshpb.RegisterNamesServer(server, newNameService(s))
 	for _, register := range s.Register {

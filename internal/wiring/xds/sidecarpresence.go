@@ -8,10 +8,10 @@ import (
 	"slices"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/dataplane/sidecar"
+	"github.com/federator/federator/internal/telemetry/envoystats"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/presence"
 )
@@ -21,8 +21,7 @@ type watchedConn struct {
 	Conn
 	// dropped is set by the first error or Close. It is true unless the client has closed the connection.
 	dropped atomic.Pointer[bool]
-	// firstReport and late are when the first report of golden signals arrived, and the last one that was late.
-	firstReport, late atomic.Pointer[time.Time]
+	pauses  envoystats.Pauses
 }
 
 func (c *watchedConn) Read(b []byte) (int, error) {

@@ -50,7 +50,7 @@ func (r *Relay) followReplicas(ctx context.Context) {
 
 // readReplicas subscribes to the clusters by which gRPC finds the replicas, until the stream fails.
 func (r *Relay) readReplicas(ctx context.Context) (listed bool, err error) {
-	conn, err := rpc.Client(r.dial)
+	conn, err := rpc.Client(r.Connect)
 	if err != nil {
 		return false, err
 	}

@@ -90,7 +90,7 @@ func (r *Relay) Serve(ctx context.Context, l net.Listener) {
 // pass copies both ways until either end stops.
 func (r *Relay) pass(ctx context.Context, local net.Conn) error {
 	defer local.Close()
-	remote, err := r.dial(ctx)
+	remote, err := r.Connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -112,8 +112,8 @@ func (r *Relay) pass(ctx context.Context, local net.Conn) error {
 	return nil
 }
 
-// dial tries the replicas in any order.
-func (r *Relay) dial(ctx context.Context) (net.Conn, error) {
+// Connect returns a connection to one of the replicas, which it tries in any order.
+func (r *Relay) Connect(ctx context.Context) (net.Conn, error) {
 	if r.Dial != nil {
 		return r.Dial(ctx)
 	}

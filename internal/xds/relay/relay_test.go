@@ -42,7 +42,7 @@ func TestTheRelayTrustsReplicasOfItsDomainOnly(t *testing.T) {
 		{[]string{workload.Addr().String()}, now, "expected a replica"},
 		{[]string{replica}, now.Add(-2 * time.Hour), "it expired at"},
 	} {
-		conn, err := (&Relay{Servers: tt.servers, SVID: own.SVID("shop/frontend", tt.issued)}).dial(t.Context())
+		conn, err := (&Relay{Servers: tt.servers, SVID: own.SVID("shop/frontend", tt.issued)}).Connect(t.Context())
 		if err == nil {
 			_ = conn.Close()
 		}

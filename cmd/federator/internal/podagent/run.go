@@ -30,14 +30,16 @@ import (
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/sidecar/capture"
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/telemetry/envoystats"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/internal/xds/relay"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/svid"
 )
 
 // The entries of the directory that the agent shares with Envoy.
-const svidDirectory, pinsFile, adminSocket = "svid", "pins", "admin.sock"
+const svidDirectory, pinsFile, adminSocket, agentSocket = "svid", "pins", "admin.sock", "reports.sock"
 
 // maxConnections limits the memory that callers of the probe port can occupy.
 const maxConnections = 1024
@@ -74,7 +76,15 @@ func (a *app) run(ctx context.Context, pod *identity.SidecarPod) error {
 	if err := certificates.Write(node.Secrets); err != nil {
 		return err
 	}
-	if err := writeBootstrap(pod, node, a.Env("FEDERATOR_XDS"), a.Env(envoyprocess.MemoryLimitVariable)); err != nil {
+	b, err := bootstrapConfig(pod, node, a.Env("FEDERATOR_XDS"))
+	if err != nil {
+		return err
+	}
+	if err := writeBootstrap(b, node, a.Env(envoyprocess.MemoryLimitVariable)); err != nil {
+		return err
+	}
+	reports, err := envoystats.Listen(b.AgentSocket)
+	if err != nil {
 		return err
 	}
 	listener, err := net.Listen("tcp", ":"+strconv.Itoa(sidecar.ProbePort))
@@ -91,6 +101,11 @@ func (a *app) run(ctx context.Context, pod *identity.SidecarPod) error {
 	g.Go(func() error { return a.keepCertificate(ctx, pod, log) })
 	g.Go(func() error {
 		certificates.Keep(ctx, node.Secrets, log)
+		return nil
+	})
+	g.Go(func() error {
+		replicas := &relay.Relay{Servers: b.Addresses(), SVID: b.SVID}
+		envoystats.Agent{Connect: replicas.Connect, Locality: b.Locality, Log: log}.Serve(ctx, reports)
 		return nil
 	})
 	return g.Wait()
@@ -120,18 +135,22 @@ func podNode(env func(string) string, dir string) (sidecar.Node, error) {
 	return node, node.Validate()
 }
 
-func writeBootstrap(pod *identity.SidecarPod, node sidecar.Node, xds, memoryLimit string) error {
+func bootstrapConfig(pod *identity.SidecarPod, node sidecar.Node, xds string) (*bootstrap.Config, error) {
 	if _, _, err := net.SplitHostPort(xds); err != nil {
-		return usage.Errorf("FEDERATOR_XDS must be the HOST:PORT of the replicas' xDS server: %w", err)
+		return nil, usage.Errorf("FEDERATOR_XDS must be the HOST:PORT of the replicas' xDS server: %w", err)
 	}
 	trustDomain, region := pod.Place()
-	b := &bootstrap.Config{
+	return &bootstrap.Config{
 		TrustDomain: trustDomain,
 		Servers:     []*pb.XDSServer{{Address: xds}},
 		Node:        node.Pod,
 		Locality:    catalog.Locality{Region: region},
 		SVID:        filepath.Join(node.Secrets, svidDirectory),
-	}
+		AgentSocket: filepath.Join(node.Secrets, agentSocket),
+	}, nil
+}
+
+func writeBootstrap(b *bootstrap.Config, node sidecar.Node, memoryLimit string) error {
 	text, err := json.Marshal(bootstrap.LimitMemory(b.Sidecar(node, filepath.Join(node.Secrets, adminSocket)), memoryLimit))
 	if err != nil {
 		return err

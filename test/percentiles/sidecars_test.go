@@ -1,0 +1,162 @@
+//go:build e2e
+
+package percentiles
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+	lrsv3 "github.com/envoyproxy/go-control-plane/envoy/service/load_stats/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/telemetry/envoystats"
+	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/internal/xds/relay"
+	"github.com/federator/federator/test/internal/world"
+)
+
+// measuredAgents run as processes of their own, because waking a process is much of an agent's cost. The others run in the test.
+const measuredAgents = 10
+
+func newAgent(replica, svid string) envoystats.Agent {
+	replicas := &relay.Relay{Servers: []string{replica}, SVID: svid}
+	return envoystats.Agent{Connect: replicas.Connect, Locality: catalog.Locality{Region: "west"}, Log: slog.Default()}
+}
+
+// agentRole takes the replica's address, the directory of a certificate, and the path of its socket.
+var agentRole = world.Role{Name: "agent", Run: func(args []string) error {
+	debug.SetGCPercent(25) // as in a pod
+	l, err := envoystats.Listen(args[2])
+	if err == nil {
+		newAgent(args[0], args[1]).Serve(context.Background(), l)
+	}
+	return err
+}}
+
+// sidecar is a simulated Envoy with a real agent.
+type sidecar struct {
+	group              int
+	toReplica, toAgent *grpc.ClientConn
+	connectToReplica   func() *grpc.ClientConn
+}
+
+// startSidecars also returns the process IDs of the measured agents.
+func (f federation) startSidecars(n int, replica *fleet.Replica) (all []sidecar, agents []int) {
+	connect := func(target string, security credentials.TransportCredentials) *grpc.ClientConn {
+		// Like Envoy, it sends no pings to size its windows.
+		conn, err := grpc.NewClient(target, grpc.WithTransportCredentials(security), grpc.WithNoProxy(), grpc.WithStaticStreamWindowSize(1<<20))
+		must.OK(f, err)
+		f.Cleanup(func() { _ = conn.Close() })
+		must.OK(f, conn.Invoke(f.Context(), xdsserver.ExportMethod, &emptypb.Empty{}, &emptypb.Empty{}, grpc.WaitForReady(true)))
+		return conn
+	}
+	machine := f.Machine("west", "client")
+	address := strings.Replace(replica.Peer, ":7443", ":7444", 1)
+	var svid string
+	for i := range n {
+		if i%sidecarsOfAnIdentity == 0 {
+			svid = machine.SVID(fmt.Sprint("shop/caller", i))
+		}
+		socket := xdsserver.AgentSocket(f)
+		if i%(n/measuredAgents) == 0 {
+			agents = append(agents, machine.Launch("agent", machine.Command(world.Self(agentRole, address, svid, socket)...)).PID())
+		} else {
+			xdsserver.StartAgent(f, newAgent(address, svid), socket)
+		}
+		tls := credentials.NewTLS(xdsserver.Showing(svid))
+		all = append(all, sidecar{
+			group:            i / sidecarsOfAnIdentity % groups,
+			toReplica:        connect(address, tls),
+			connectToReplica: func() *grpc.ClientConn { return connect(address, tls) },
+			toAgent:          connect("unix:"+socket, insecure.NewCredentials()),
+		})
+	}
+	return all, agents
+}
+
+// runEach runs a loop for each sidecar until stop is called. It spreads their starts over an interval.
+func (f federation) runEach(all []sidecar, loop func(context.Context, sidecar) error) (stop func()) {
+	ctx, cancel := context.WithCancel(f.Context())
+	var running sync.WaitGroup
+	for i, s := range all {
+		running.Go(func() {
+			wait.For(ctx, ir.SignalsInterval*time.Duration(i)/time.Duration(len(all)))
+			if err := loop(ctx, s); ctx.Err() == nil {
+				f.Error(err)
+			}
+		})
+	}
+	f.Cleanup(running.Wait)
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// repeat sends the report for a group in every interval.
+func (r report) repeat(ctx context.Context, to *grpc.ClientConn, group int) (err error) {
+	ctx = metadata.NewOutgoingContext(ctx, r.headers)
+	message := &emptypb.Empty{}
+	message.ProtoReflect().SetUnknown(bytes.ReplaceAll(r.message, []byte("group0"), fmt.Append(nil, "group", group)))
+	for due := time.Now(); err == nil && wait.For(ctx, time.Until(due)); due = due.Add(ir.SignalsInterval) {
+		err = to.Invoke(ctx, xdsserver.ExportMethod, message, &emptypb.Empty{})
+	}
+	return err
+}
+
+// reportLoad sends load reports about the services of its group in a cluster, as often as the replica asks.
+func (s sidecar) reportLoad(ctx context.Context, cluster string) error {
+	load := &lrsv3.LoadStatsRequest{}
+	for i := range servicesOfAGroup {
+		load.ClusterStats = append(load.ClusterStats, &endpointv3.ClusterStats{
+			ClusterName: serviceName(s.group, i) + ".shop:8080",
+			UpstreamLocalityStats: []*endpointv3.UpstreamLocalityStats{{
+				Locality: &corev3.Locality{Region: "west", SubZone: cluster}, TotalIssuedRequests: 100, TotalSuccessfulRequests: 100,
+			}},
+		})
+	}
+	node := &corev3.Node{Id: "simulated", UserAgentName: "envoy", Metadata: must.Get(structpb.NewStruct(map[string]any{
+		ir.SignalsMetadataKey: true, ir.BootstrapMetadataKey: ir.BootstrapVersion,
+	}))}
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	stream, err := lrsv3.NewLoadReportingServiceClient(s.toReplica).StreamLoadStats(ctx)
+	if err != nil {
+		return err
+	}
+	var interval atomic.Int64
+	readInterval := func() error {
+		response, err := stream.Recv()
+		interval.Store(int64(response.GetLoadReportingInterval().AsDuration()))
+		return err
+	}
+	_ = stream.Send(&lrsv3.LoadStatsRequest{Node: node}) // Recv returns the reason for a failure
+	err = readInterval()
+	reading.Go(func() {
+		for readInterval() == nil {
+		}
+	})
+	for err == nil && wait.For(ctx, time.Duration(interval.Load())) {
+		err = stream.Send(load)
+	}
+	return err
+}
