@@ -57,8 +57,8 @@ func (r *Registrar) reconcileDrills(ctx context.Context) (planning time.Duration
 }
 
 func (r *Registrar) updateDrillStatus(ctx context.Context, next *v1alpha1.Drill) (*v1alpha1.Drill, error) {
-	client := r.cfg.Kube.Federator.FederatorV1alpha1().Drills(next.Namespace)
-	return client.UpdateStatus(ctx, next, metav1.UpdateOptions{FieldManager: FieldManager})
+	options := metav1.UpdateOptions{FieldManager: FieldManager}
+	return r.cfg.Kube.Federator.FederatorV1alpha1().Drills(next.Namespace).UpdateStatus(ctx, next, options)
 }
 
 // refusingRules returns the export rules that forbid the cluster to export a service.

@@ -52,8 +52,8 @@ func (r *Registrar) reconcilePolicies(ctx context.Context) (planning time.Durati
 }
 
 func (r *Registrar) updatePolicyStatus(ctx context.Context, next *v1alpha1.ResolutionPolicy) (*v1alpha1.ResolutionPolicy, error) {
-	client := r.cfg.Kube.Federator.FederatorV1alpha1().ResolutionPolicies(next.Namespace)
-	return client.UpdateStatus(ctx, next, metav1.UpdateOptions{FieldManager: FieldManager})
+	options := metav1.UpdateOptions{FieldManager: FieldManager}
+	return r.cfg.Kube.Federator.FederatorV1alpha1().ResolutionPolicies(next.Namespace).UpdateStatus(ctx, next, options)
 }
 
 // putPolicy writes a policy to the federation, or deletes it if policy is nil. It records a failure for the next plan.
