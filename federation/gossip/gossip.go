@@ -63,7 +63,7 @@ func New(cfg Config) (*Gossip, error) {
 		return nil, fmt.Errorf("gossip metrics: %w", err)
 	}
 	g.transport = &transport{
-		conn: cfg.Conn, listener: cfg.Listener, dial: g.dialStream, resolve: g.directory.dial,
+		conn: withRawCalls(cfg.Conn), listener: cfg.Listener, dial: g.dialStream, resolve: g.directory.dial,
 		udpAddress: g.directory.udpAddress, passes: g.passes, tunnelPasses: g.tunnelPasses,
 		advertise: cfg.Advertise, keyring: cfg.Keyring, domain: []byte(cfg.TrustDomain),
 		tunnels: &g.tunnels, onHeartbeat: g.handleHeartbeat, servePull: g.answer, serveTunnel: g.acceptTunnel,

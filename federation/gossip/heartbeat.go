@@ -98,11 +98,15 @@ func (g *Gossip) handleHeartbeat(plain []byte, from netip.AddrPort, via *tunnel)
 		if g.trials.answered(r, overUDP) {
 			return // the reply to a heartbeat of [Gossip.Try]
 		}
-		if _, ok := g.observer.reply(now, wallNanos, r); !ok {
+		rtt, ok := g.observer.reply(now, wallNanos, r)
+		if !ok {
 			if t == nil { // with a tunnel, the reply is a duplicate from the other path
 				g.metrics.drop(dropUnknown)
 			}
 			return
+		}
+		if overUDP {
+			g.observer.noteUDPReply(now, r.From, rtt)
 		}
 		g.metrics.countHeartbeat(r.From.Region, "answered")
 	default:
@@ -127,7 +131,9 @@ func (g *Gossip) answerHeartbeat(now time.Duration, wallNanos int64, plain []byt
 	paths := []*tunnel{via}
 	if t := g.tunnels.to(request.From); via == nil && t != nil {
 		t.noteUDPRequest(now)
-		paths = append(paths, t)
+		if request.Seq == 0 { // a test; other heartbeats also arrive through the tunnel, and are answered there
+			paths = append(paths, t)
+		}
 	}
 	for _, path := range paths {
 		if err := g.transport.sendVia(path, kindHeartbeat, encodeReply(reply, len(plain)), from); err != nil {

@@ -136,7 +136,7 @@ func (o *observer) unanswered(now time.Duration) (list []target) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, p := range o.peersLocked() {
-		if p.missed >= missedHeartbeats && now-p.missedAt >= missedFor {
+		if p.needsTunnel(now) {
 			list = append(list, p.target)
 		}
 	}
@@ -147,12 +147,23 @@ func (o *observer) unanswered(now time.Duration) (list []target) {
 func (o *observer) answers(n NodeName, now time.Duration) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	answered := func(p *peer) bool { return p.NodeName == n && now-p.lastHeard < time.Second }
+	p := o.peerLocked(n)
+	return p != nil && now-p.lastHeard < time.Second
+}
+
+// peerLocked returns nil for an unknown replica.
+func (o *observer) peerLocked(n NodeName) *peer {
 	if r := o.regions[n.Region]; r != nil {
-		return slices.ContainsFunc(r.peers, answered)
+		for _, p := range r.peers {
+			if p.NodeName == n {
+				return p
+			}
+		}
 	}
-	s := o.localReplicas[n.Name]
-	return s != nil && answered(s.peer)
+	if s := o.localReplicas[n.Name]; s != nil && s.NodeName == n {
+		return s.peer
+	}
+	return nil
 }
 
 func (o *observer) alive(name string, now time.Duration) bool {

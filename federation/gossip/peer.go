@@ -38,6 +38,7 @@ type target struct {
 type peer struct {
 	target
 	lastHeard time.Duration // the time of the last reply, or verdict.Never
+	lastLate  time.Duration // the same for late replies over UDP; see slowpeer.go
 	rtt       rttFilter
 	skew      skewFilter
 	clock     peerClock
@@ -61,7 +62,7 @@ type sentHeartbeat struct {
 }
 
 func newPeer(t target) *peer {
-	return &peer{target: t, lastHeard: verdict.Never}
+	return &peer{target: t, lastHeard: verdict.Never, lastLate: verdict.Never}
 }
 
 // send records a heartbeat that is sent now. lost reports that it displaces an unanswered one.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -44,6 +45,8 @@ const (
 	tryUDPEvery       = time.Second
 	udpRecoveredAfter = 3
 	udpLost           = 3500 * time.Millisecond
+	// keptUDPTests is how many tests wait for their replies. A replica that lacks CPU can answer seconds late.
+	keptUDPTests = 8
 )
 
 // tunnel carries packets between this replica and another one over a stream.
@@ -58,14 +61,16 @@ type tunnel struct {
 	permanent bool
 
 	mu sync.Mutex
-	// nonce identifies the last UDP test, and inRow counts the consecutive tests that were
-	// answered.
-	nonce    uint64
-	answered bool
-	inRow    int
+	// tests has the latest tests of UDP, the oldest first.
+	tests []udpTest
 	// outbound is when a UDP request last reached the peer, and inbound is when one from the peer last arrived. Both start at the
 	// time when the tunnel was opened.
 	outbound, inbound time.Duration
+}
+
+type udpTest struct {
+	nonce    uint64
+	answered bool // over UDP
 }
 
 func newTunnel(peer target, dialer NodeName, conn net.Conn, now time.Duration) *tunnel {
@@ -91,17 +96,26 @@ func (t *tunnel) send(b []byte) bool {
 	}
 }
 
-// startUDPTest starts another UDP test. It reports whether enough consecutive earlier tests were answered over UDP.
+// startUDPTest reports whether enough consecutive tests were answered over UDP. Otherwise it starts another one.
 func (t *tunnel) startUDPTest(nonce uint64) (recovered bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.answered {
-		t.inRow++
-	} else {
-		t.inRow = 0
+	inRow := 0
+	for _, test := range t.tests {
+		inRow++
+		if !test.answered {
+			inRow = 0
+		}
+		if inRow == udpRecoveredAfter {
+			t.tests = nil
+			return true
+		}
 	}
-	t.nonce, t.answered = nonce, false
-	return t.inRow >= udpRecoveredAfter
+	if len(t.tests) == keptUDPTests {
+		t.tests = t.tests[1:]
+	}
+	t.tests = append(t.tests, udpTest{nonce: nonce})
+	return false
 }
 
 // reply processes the reply to a UDP test. The peer replies on both paths, and either reply
@@ -109,11 +123,12 @@ func (t *tunnel) startUDPTest(nonce uint64) (recovered bool) {
 func (t *tunnel) reply(now time.Duration, r heartbeatReply, overUDP bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r.Nonce != t.nonce {
+	i := slices.IndexFunc(t.tests, func(test udpTest) bool { return test.nonce == r.Nonce })
+	if i < 0 {
 		return false
 	}
 	t.outbound = now
-	t.answered = t.answered || overUDP
+	t.tests[i].answered = t.tests[i].answered || overUDP
 	return true
 }
 
@@ -232,6 +247,7 @@ func (g *Gossip) dueTunnels(now time.Duration, retryAt map[NodeName]time.Duratio
 
 // openTunnel opens a tunnel to a replica and serves it until it ends.
 func (g *Gossip) openTunnel(ctx context.Context, to target) error {
+	began, _ := g.readClocks()
 	dialCtx, cancel := context.WithTimeout(ctx, tunnelTimeout)
 	defer cancel()
 	conn, err := g.transport.connect(dialCtx, kindTunnel, to.address())
@@ -239,6 +255,9 @@ func (g *Gossip) openTunnel(ctx context.Context, to target) error {
 		return err
 	}
 	defer conn.Close()
+	if g.observer.wasLateSince(to.NodeName, began) {
+		return nil // UDP works
+	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
 	if err := writeFrame(conn, []byte(g.self.String())); err != nil {

@@ -206,3 +206,17 @@ func TestTunnelDetectsUDPRecovery(t *testing.T) {
 		t.Errorf("expected only inbound UDP to be blocked, found outbound: %v, inbound: %v", outbound, inbound)
 	}
 }
+
+// Each reply arrives only after two further tests have started.
+func TestTunnelAcceptsLateRepliesToUDPTests(t *testing.T) {
+	tun := newTunnel(target{}, NodeName{}, nil, 0)
+	for nonce := uint64(1); nonce <= 5; nonce++ {
+		if tun.startUDPTest(nonce) {
+			t.Fatalf("expected no recovery before test %d", nonce)
+		}
+		tun.reply(time.Duration(nonce)*time.Second, heartbeatReply{Nonce: nonce - 2}, true)
+	}
+	if outbound, _ := tun.lost(6 * time.Second); outbound || !tun.startUDPTest(6) {
+		t.Error("expected UDP to count as working")
+	}
+}
