@@ -71,6 +71,8 @@ type ImporterConfig struct {
 	// Stall is how long a stream may be idle before another upstream is tried (default 3 s).
 	// It is also the maximum age of a link that counts as synced.
 	Stall time.Duration
+	// Slow reports whether an upstream is alive, but answers late. It then gets up to four times as long. Optional.
+	Slow func(catalog.Replica) bool
 	// RetryBase and RetryLimit bound the delay after failures of an upstream
 	// (default 250 ms and 4 s).
 	RetryBase, RetryLimit time.Duration

@@ -180,3 +180,24 @@ func TestTimeToApplyASnapshotIsNotAStall(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowUpstreamGetsMoreTimeForEachEvent(t *testing.T) {
+	for slow, want := range map[bool]time.Duration{false: stall, true: 4 * stall} {
+		synctest.Test(t, func(t *testing.T) {
+			l := &link{im: &Importer{cfg: ImporterConfig{Stall: stall, Slow: func(catalog.Replica) bool { return slow }}}}
+			s := &session{stallTimeout: stall}
+			events := make(chan *pb.WatchEvent, 1)
+			s.ctx, s.cancel = context.WithCancelCause(t.Context())
+			s.stream = queuedStream{ctx: s.ctx, events: events}
+			s.timer = l.cancelAfter(s, stall, errStalled)
+			time.AfterFunc(want-time.Millisecond, func() { events <- &pb.WatchEvent{} })
+			if _, err := s.recv(); err != nil {
+				t.Fatal(err)
+			}
+			began := time.Now()
+			if _, err := s.recv(); !errors.Is(err, errStalled) || time.Since(began) != want {
+				t.Errorf("slow is %v: got %v after %s, want a stall after %s", slow, err, time.Since(began), want)
+			}
+		})
+	}
+}

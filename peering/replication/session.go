@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -31,7 +33,8 @@ type session struct {
 	conn         io.Closer
 	ctx          context.Context
 	cancel       context.CancelCauseFunc
-	timer        *time.Timer // cancels ctx if the hello, or later the next event, takes too long
+	timer        *time.Timer  // cancels ctx if the hello, or later the next event, takes too long
+	extensions   atomic.Int32 // how often the current wait was extended
 	stallTimeout time.Duration
 	caughtUp     chan struct{} // closed once caught up for the first time
 	caughtUpOnce sync.Once
@@ -58,7 +61,7 @@ func (l *link) open(ctx, sessionCtx context.Context, up upstream, forceSnapshot 
 	s.ctx, s.cancel = context.WithCancelCause(sessionCtx)
 	detachFromCtx := context.AfterFunc(ctx, func() { s.cancel(context.Cause(ctx)) })
 	defer detachFromCtx()
-	s.timer = time.AfterFunc(l.im.cfg.Stall, func() { s.cancel(errNoAnswer) })
+	s.timer = l.cancelAfter(s, l.im.cfg.Stall, errNoAnswer)
 	defer func() {
 		if err != nil {
 			err = s.cause(err)
@@ -93,12 +96,30 @@ func (l *link) open(ctx, sessionCtx context.Context, up upstream, forceSnapshot 
 	s.leaderless = ev.GetHello().GetLeaderless()
 	s.timer.Stop()
 	s.stallTimeout = l.stallTimeout()
-	s.timer = time.AfterFunc(s.stallTimeout, func() { s.cancel(errStalled) })
+	s.timer = l.cancelAfter(s, s.stallTimeout, errStalled)
 	return s, nil
+}
+
+// maxExtensions is how often one wait for a slow upstream is extended.
+const maxExtensions = 3
+
+// cancelAfter returns a timer that ends a session. A slow upstream gets more time. Otherwise replicas that lack CPU would spend it
+// on handshakes that they abandon and repeat.
+func (l *link) cancelAfter(s *session, timeout time.Duration, cause error) (timer *time.Timer) {
+	timer = time.AfterFunc(math.MaxInt64, func() { // must not run before timer is assigned
+		if l.im.cfg.Slow != nil && l.im.cfg.Slow(s.up.Replica) && s.extensions.Add(1) <= maxExtensions {
+			timer.Reset(l.im.cfg.Stall)
+			return
+		}
+		s.cancel(cause)
+	})
+	timer.Reset(timeout)
+	return timer
 }
 
 // recv waits for the next event. Only this wait counts toward the stall timeout, not the time to apply a large snapshot.
 func (s *session) recv() (*pb.WatchEvent, error) {
+	s.extensions.Store(0)
 	s.timer.Reset(s.stallTimeout)
 	ev, err := s.stream.Recv()
 	s.timer.Stop()
