@@ -17,6 +17,8 @@ const (
 	backlogTimeout = 3 * time.Second
 	// busyHandshakes is the number of handshakes in progress from which new connections pass through the backlog.
 	busyHandshakes = 4
+	// minBacklog is how many connections may wait however few handshakes have started lately.
+	minBacklog = 32
 )
 
 // backlog holds the connections that wait for a handshake slot, for example when thousands of machines reconnect at once. A client
@@ -28,8 +30,26 @@ type backlog struct {
 	arrivals chan waiting // has room for every place, so add never blocks
 	// stack has the oldest connection first. Only [Port.serveBacklog] uses it.
 	stack []waiting
+	pace  pace
 	// lastShed is when a connection last found no room, or had waited too long.
 	lastShed atomic.Pointer[time.Time]
+}
+
+// pace counts the handshakes that start within backlogTimeout, while connections are waiting all the time. A connection that has
+// more than that ahead of it would wait in vain, and is better refused at once.
+type pace struct {
+	since   time.Time
+	started int
+	// capacity is the result of the last whole period, or 0 if there is none.
+	capacity int
+}
+
+// canServe reports whether the port is expected to reach the last of so many waiting connections in time.
+func (p *pace) canServe(connections int, now time.Time) bool {
+	if now.Sub(p.since) >= backlogTimeout {
+		*p = pace{since: now, capacity: max(p.started, minBacklog)}
+	}
+	return p.capacity == 0 || connections <= p.capacity
 }
 
 type waiting struct {
@@ -51,9 +71,16 @@ func (b *backlog) add(conn net.Conn, from netip.Addr) bool {
 	return true
 }
 
+func (b *backlog) push(w waiting) {
+	if len(b.stack) == 0 {
+		b.pace = pace{since: time.Now()}
+	}
+	b.stack = append(b.stack, w)
+}
+
 func (b *backlog) collect() {
 	for len(b.arrivals) > 0 {
-		b.stack = append(b.stack, <-b.arrivals)
+		b.push(<-b.arrivals)
 	}
 }
 
@@ -96,19 +123,24 @@ func (p *Port) serveBacklog(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case w := <-b.arrivals:
-			b.stack = append(b.stack, w)
+			b.push(w)
 		case <-freed:
 		case <-expired:
 		}
 		b.collect()
-		p.dropExpired()
+		p.dropOldest()
 		p.startNewest(ctx)
 	}
 }
 
-func (p *Port) dropExpired() {
+// dropOldest drops the connections that have waited too long, or are going to.
+func (p *Port) dropOldest() {
 	b := p.backlog
-	for len(b.stack) > 0 && !time.Now().Before(b.stack[0].deadline) {
+	now := time.Now()
+	for len(b.stack) > 0 {
+		if b.pace.canServe(len(b.stack), now) && now.Before(b.stack[0].deadline) {
+			return
+		}
 		b.slots.release(b.stack[0].from)
 		p.shed(b.stack[0].conn)
 		b.stack = b.stack[1:]
@@ -126,6 +158,7 @@ func (p *Port) startNewest(ctx context.Context) {
 		switch {
 		case p.handshakes.take(w.from):
 			p.start(ctx, w.conn, p.handshakes)
+			b.pace.started++
 		case p.handshakes.isAtAddressLimit(w.from):
 			p.refuse(w.conn, "handshakes")
 		default:
@@ -135,6 +168,6 @@ func (p *Port) startNewest(ctx context.Context) {
 		b.stack = b.stack[:len(b.stack)-1]
 		runtime.Gosched()
 		b.collect()
-		p.dropExpired()
+		p.dropOldest()
 	}
 }

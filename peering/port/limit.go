@@ -60,6 +60,9 @@ func (l *limiter) isAtAddressLimit(a netip.Addr) bool {
 
 // limitKey returns the IP address under which a client is counted in the per-address limits.
 func limitKey(a net.Addr) netip.Addr {
+	if tcp, ok := a.(*net.TCPAddr); ok {
+		return throttle.Key(tcp.AddrPort().Addr())
+	}
 	ap, err := netip.ParseAddrPort(a.String())
 	if err != nil {
 		return netip.Addr{}
