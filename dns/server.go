@@ -64,6 +64,8 @@ type Server struct {
 	opened      sync.Once
 	ready       chan struct{}
 	addrs       atomic.Pointer[[]netip.AddrPort] // set before ready is closed
+
+	lastOverflow atomic.Pointer[time.Time] // see [Server.Overloaded]
 }
 
 // New returns a server that is ready to [Server.Run]. It opens nothing. The
@@ -135,6 +137,13 @@ func (s *Server) Addr() []netip.AddrPort {
 	default:
 		return nil
 	}
+}
+
+// Overloaded reports whether UDP queries were lost within some time, because they arrived faster than the server could answer.
+// It is always false on systems other than Linux.
+func (s *Server) Overloaded(within time.Duration) bool {
+	last := s.lastOverflow.Load()
+	return last != nil && s.clock().Sub(*last) < within
 }
 
 // Ramp returns the current ramp factors of a service, for [locality.Input]. It returns nil if no

@@ -46,9 +46,11 @@ type udpReader struct {
 	unsent             []mmsghdr
 	errno              syscall.Errno // the result of the last recvmmsg
 	fullBatches        int           // the number of full batches since the last partial one
+	drops              uint32        // the kernel's count of the packets that it has dropped, when it was last read
 
 	// The methods as function values, which would otherwise be allocated for each use.
 	onReadable, onWritable func(fd uintptr) bool
+	onBacklog              func(fd uintptr)
 }
 
 func newUDPReader(u *udpSocket, w *worker) (*udpReader, error) {
@@ -58,6 +60,7 @@ func newUDPReader(u *udpSocket, w *worker) (*udpReader, error) {
 	}
 	r := &udpReader{conn: conn, local: u.local, worker: w, call: callBatch}
 	r.onReadable, r.onWritable = r.answerBatch, r.send
+	r.onBacklog = r.noteDrops
 	for i := range r.slots {
 		s, m := &r.slots[i], &r.queries[i]
 		s.query.Base = &s.in[0]
@@ -100,11 +103,27 @@ func (r *udpReader) exchange() error {
 	if r.errno != 0 {
 		return os.NewSyscallError("recvmmsg", r.errno)
 	}
+	if r.fullBatches%yieldAfter == 0 {
+		_ = r.conn.Control(r.onBacklog) // fails only if the socket is closed
+	}
 	r.fullBatches++
 	if r.fullBatches%yieldAfter == 0 {
 		runtime.Gosched()
 	}
 	return nil
+}
+
+// noteDrops tells the server if the socket's buffer has overflowed since the last call. A full batch follows every overflow, so a
+// reader that keeps up never needs to ask.
+func (r *udpReader) noteDrops(fd uintptr) {
+	var info [unix.SK_MEMINFO_VARS]uint32
+	size := uint32(unsafe.Sizeof(info))
+	_, _, errno := unix.RawSyscall6(unix.SYS_GETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_MEMINFO,
+		uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
+	if drops := info[unix.SK_MEMINFO_DROPS]; errno == 0 && drops != r.drops {
+		r.drops = drops
+		r.worker.s.lastOverflow.Store(new(r.worker.s.clock()))
+	}
 }
 
 // answerBatch answers the queries that have arrived. It returns false to wait for more.

@@ -155,3 +155,16 @@ func TestBurstsOfEverySizeAreAnsweredCompletely(t *testing.T) {
 		}
 	}
 }
+
+func TestServerIsOverloadedOnlyWhenItsSocketOverflows(t *testing.T) {
+	for queries, want := range map[int]bool{batchSize: false, 10_000: true} { // a query takes over 500 bytes of the buffer's 2 MiB
+		f := newBatchFixture(t)
+		f.sendQueries(queries + batchSize)
+		if err := f.exchange(); err != nil {
+			t.Fatal(err)
+		}
+		if got := f.worker.s.Overloaded(time.Hour); got != want || f.worker.s.Overloaded(0) {
+			t.Errorf("after a burst of %d queries, Overloaded is %v, want %v", queries, got, want)
+		}
+	}
+}
