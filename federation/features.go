@@ -27,7 +27,6 @@ import (
 	"github.com/federator/federator/internal/machine/maintenancerun"
 	"github.com/federator/federator/internal/region/largepackets"
 	"github.com/federator/federator/internal/region/leadership"
-	"github.com/federator/federator/internal/region/overload"
 	"github.com/federator/federator/internal/region/pauses"
 	"github.com/federator/federator/internal/rollout/errorfailover"
 	"github.com/federator/federator/internal/rollout/rolloutrun"
@@ -63,7 +62,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		(&endpointload.Exchange{Counter: r.xds.EndpointLoad, Members: r.members, Peers: r.peers, Alive: r.gossip.Alive}).Feature(),
 		endpointhistory.New(r.clock.Now()).Feature(r.catalog, r.clock.Now),
 		new(pauses.Detector).Feature(r.info.Replica, r.region, r.log),
-		overload.Feature(r.port, r.xds),
+		{Snapshot: func() feature.Snapshot { return r.overloadedParts() }},
 		r.demand.Feature(),
 		errorfailover.Feature(&errorfailover.Runner{Region: region, Catalog: r.catalog, Store: r.load.Store, Raft: r.region, Log: r.log}),
 		r.drills.Feature(r.clock.Guard),
@@ -110,12 +109,13 @@ func (r *Replica) egressGrants() *grants.Publisher {
 
 // openFeatures builds the parts of features that other components use, such as xDS and Kubernetes.
 func (r *Replica) openFeatures() error {
+	r.queues = newCallQueues()
 	dialer := tunnel.Dialer{TLS: r.tls(), Guard: r.guard, Dial: r.addrs.MarkOffline(new(net.Dialer).DialContext)}
 	connect := func(address, spiffeID string) eastwest.Client { return dialer.NewClient(address, spiffeID) }
 	r.gateways = eastwest.NewMonitor(r.catalog, connect, r.log)
 	r.load = loadreport.NewExchange(loadreport.Config{
 		Store: loadreport.NewStore(), Region: r.info.Replica.Region, TrustDomain: r.info.TrustDomain,
-		Members: r.members, Dial: r.peers.Dial, IsLeader: r.region.IsLeader, Metrics: r.metrics, Names: serviceNames{r},
+		Members: r.members, Dial: r.dialAfterReplication, IsLeader: r.region.IsLeader, Metrics: r.metrics, Names: serviceNames{r},
 	})
 	r.demand = demand.NewExchange(demand.Config{Region: r.info.Replica.Region, Catalog: r.catalog, Members: r.members, Dial: r.peers.Dial})
 	r.external = external.NewDirectory(r.catalog, r.cfg.Zone, lookup.System, r.log)

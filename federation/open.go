@@ -67,6 +67,7 @@ func (r *Replica) openImports() (err error) {
 	self := r.info.Replica
 	r.importer, err = replication.NewImporter(replication.ImporterConfig{
 		Region: self.Region, Sink: r.tee, Dial: r.peers.Dial,
+		Slow:        r.isSlow,
 		PeerAddress: self.PeerAddress, GossipAddress: self.GossipAddress, Protocol: state.Protocol,
 		Epoch:     func() uint64 { return r.catalog.Version(self.Region).Epoch },
 		Directory: r.follower.imports, Changed: r.follower.importsChanged, Removed: r.members.Removed,
@@ -187,6 +188,7 @@ func (r *Replica) openXDS() error {
 		Server: xds.New(xds.Config{
 			Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics,
 			Reported:         r.countLoad,
+			ServerOptions:    r.queues.streams.ServerOptions(),
 			GatewayNamespace: r.names.namespace, Local: r.kube.Directory(), Ingress: r.ingress.Store, External: r.external,
 			Signals: r.load.ReceiveGolden, SyncIngress: r.ingress.Sync, PodZone: r.kube.PodZone,
 		}),
@@ -209,6 +211,7 @@ func (r *Replica) openServers() (err error) {
 		Trusts: r.catalog.Trusts, Revoked: r.provenance.CheckPeer, Refused: r.refusals.Note, Log: r.log}
 	intercept := grpc.ChainUnaryInterceptor(r.region.MarkStaleReads, hide.FromViewers(access.RequireRole))
 	options := []grpc.ServerOption{grpc.NumStreamWorkers(callWorkers), intercept, grpc.ChainStreamInterceptor(onSchedule(&r.schedule))}
+	options = append(options, r.queues.certificates.ServerOptions()...)
 	if r.servers, err = rpc.NewServersWith(access, r.metrics, options...); err != nil {
 		return err
 	}

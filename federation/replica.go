@@ -114,6 +114,7 @@ type Replica struct {
 	dns            *dns.Server
 	xds            *xdsserver.Server
 	servers        *rpc.Servers
+	queues         callQueues
 	founding       *datadir.Founding // the initial state of a new or restored region; otherwise nil
 
 	probeFault probeFault

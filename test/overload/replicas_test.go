@@ -5,33 +5,150 @@ package overload
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net"
+	"net/netip"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
+
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/machines"
 	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
+	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/peering/svid"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
 )
 
-// connect returns a call that waits for the first byte from the xDS server of the replica in west. It uses many loopback addresses,
-// to stay within the limits for one address.
-func connect(w *world.World) load.Call {
-	dir := w.NewMachine("west").SVID("shop/web")
+// replicaCPU is the limit of the overloaded replica, in millicores.
+const replicaCPU = 100
+
+// replicaRefusal is how long a replica may take to refuse a call.
+const replicaRefusal = 1500 * time.Millisecond
+
+// regions has two regions of one replica each. The replica in west gets the load, and the one in east watches its heartbeats.
+type regions struct {
+	*world.World
+	t    *testing.T
+	west *fleet.Replica
+}
+
+// startRegions starts the replicas. West has the services shop/s0 to shop/s199.
+func startRegions(t *testing.T) *regions {
+	suite.Full.Require(t)
+	w := world.OnLoopback(t)
+	services := "services:\n"
+	for i := range 200 {
+		services += fmt.Sprintf("- {name: shop/s%d, ports: [{name: http, port: 80}], endpoints: [{address: %s}]}\n", i, clientAddress(i))
+	}
+	w.Serve("west", services)
+	w.Federate(world.Region{Name: "west"}, world.Region{Name: "east"})
+	r := &regions{World: w, t: t, west: w.Replica("west")}
+	w.Await("the services", func() error { return r.west.Answers(fleet.ServiceName("shop/s199"), clientAddress(199).String()) })
+	return r
+}
+
+// clientAddress returns one of 1,024 loopback addresses, with which clients stay within the limits for one address.
+func clientAddress(n int) netip.Addr {
+	return netip.AddrFrom4([4]byte{127, 0, byte(1 + n/256%4), byte(n)})
+}
+
+func dialFrom(ctx context.Context, client int, address string) (net.Conn, error) {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: clientAddress(client).AsSlice()}}
+	return dialer.DialContext(ctx, "tcp", address)
+}
+
+// xds returns the address of west's xDS port, and a workload's TLS configuration for it.
+func (r *regions) xds() (string, *tls.Config) {
+	dir := r.NewMachine("west").SVID("shop/web")
 	certificate, err := tls.LoadX509KeyPair(filepath.Join(dir, svid.CertificateFile), filepath.Join(dir, svid.KeyFile))
-	w.Must(err)
+	r.Must(err)
+	host, _, err := net.SplitHostPort(r.west.Peer)
+	r.Must(err)
 	config := &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{certificate}, NextProtos: []string{port.GRPC}}
-	host, _, err := net.SplitHostPort(w.Replica("west").Peer)
-	w.Must(err)
-	var calls atomic.Int32
-	return func(ctx context.Context) (string, error) {
-		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(calls.Add(1)))}}
-		conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(host, "7444"))
+	return net.JoinHostPort(host, "7444"), config
+}
+
+// connections opens gRPC connections from different addresses, and returns a function that takes them in turn.
+func (r *regions) connections(n int, address string, config *tls.Config) func() *grpc.ClientConn {
+	var conns []*grpc.ClientConn
+	for i := range n {
+		conn, err := rpc.Client(func(ctx context.Context) (net.Conn, error) {
+			raw, err := dialFrom(ctx, i, address)
+			return tls.Client(raw, config), err
+		}, grpc.WithStaticStreamWindowSize(1<<20), grpc.WithStaticConnWindowSize(1<<20))
+		r.Must(err)
+		r.Cleanup(func() { _ = conn.Close() })
+		conn.Connect()
+		await.True(r.t, r.Patience, "a connection", func() bool { return conn.GetState() == connectivity.Ready })
+		conns = append(conns, conn)
+	}
+	var turn atomic.Int32
+	return func() *grpc.ClientConn { return conns[int(turn.Add(1))%n] }
+}
+
+func (r *regions) expectOverloadReported() {
+	if err := reports(r.west, "replica-overloaded", "replica west-0"); err != nil {
+		r.Error(err)
+	}
+}
+
+// expectUnharmed checks that the overload is no longer reported, and that it has never stopped west's heartbeats.
+func (r *regions) expectUnharmed() {
+	r.Must(reports(r.west, "replica-overloaded", ""))
+	if log := r.Replica("east").Log(1000); strings.Contains(log, "unreachable") {
+		r.Errorf("expected east to reach west all the time, found:\n%s", log)
+	}
+}
+
+// overload limits west's CPU, and offers it ten times the calls that it can serve.
+func (r *regions) overload(call load.Call) {
+	call = call.Within(5 * time.Second)
+	r.AwaitAnswer(call, "")
+	limitCPU(r.t, r.west.PID(), replicaCPU)
+	expectQuickRefusals(r.t, surge(r.t, call, r.expectOverloadReported), replicaRefusal)
+	r.expectUnharmed()
+}
+
+// overloadWithCheapCalls is like [regions.overload] for calls without a handshake. gRPC needs up to a third of the CPU to read and
+// refuse nine in ten of those, so it expects only 60 % of the peak.
+func (r *regions) overloadWithCheapCalls(call load.Call) {
+	call = call.Within(5 * time.Second)
+	limitCPU(r.t, r.west.PID(), replicaCPU)
+	peak := peakRate(r.t, call)
+	judged := time.Now().Add(warmUp)
+	outcomes := offer(call, int(10*peak*(warmUp+surgeLength).Seconds()), warmUp+surgeLength)
+	r.expectOverloadReported()
+	useful := successRate(outcomes, judged, surgeLength)
+	r.Logf("%.1f calls a second succeed at the peak, and %.1f (%.0f %%) at ten times that load", peak, useful, 100*useful/peak)
+	if useful < 0.6*peak {
+		r.Error("expected at least 60 % of the peak")
+	}
+	expectQuickRefusals(r.t, outcomes.Since(judged), replicaRefusal)
+
+	time.Sleep(time.Until(judged.Add(surgeLength + recovery - time.Second)))
+	r.Must(world.Expect(call.Within(time.Second), ""))
+	r.expectUnharmed()
+}
+
+func TestAReplicaKeepsItsHeartbeatsAheadOfHandshakes(t *testing.T) {
+	r := startRegions(t)
+	address, config := r.xds()
+	var clients atomic.Int32
+	r.overload(func(ctx context.Context) (string, error) {
+		conn, err := dialFrom(ctx, int(clients.Add(1)), address)
 		if err != nil {
 			return "", err
 		}
@@ -39,25 +156,59 @@ func connect(w *world.World) load.Call {
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 		_, err = tls.Client(conn, config).Read(make([]byte, 1))
 		return "", err
-	}
+	})
 }
 
-func TestAReplicaKeepsItsHeartbeatsAheadOfHandshakes(t *testing.T) {
-	suite.Full.Require(t)
-	w := world.OnLoopback(t)
-	w.Federate(world.Region{Name: "west"}, world.Region{Name: "east"})
-	west := w.Replica("west")
-	call := connect(w).Within(5 * time.Second)
-	w.AwaitAnswer(call, "")
-	limitCPU(t, west.PID(), 100)
-	outcomes := surge(t, call, func() {
-		if err := reports(west, "replica-overloaded", "replica west-0"); err != nil {
-			t.Error(err)
-		}
+func TestAReplicaKeepsEnrollingMachines(t *testing.T) {
+	r := startRegions(t)
+	token, err := machines.NewToken(r.west, "shop")
+	r.Must(err)
+	var clients atomic.Int32
+	r.overload(func(ctx context.Context) (string, error) {
+		_, err := machines.Redeem(ctx, token, clientAddress(int(clients.Add(1))), 0)
+		return "", err
 	})
-	expectQuickRefusals(t, outcomes, 4*time.Second)
-	w.Must(reports(west, "replica-overloaded", ""))
-	if log := w.Replica("east").Log(1000); strings.Contains(log, "unreachable") {
-		t.Errorf("expected east to reach west all the time, found:\n%s", log)
+}
+
+func TestAReplicaKeepsIssuingCertificatesOnOpenConnections(t *testing.T) {
+	r := startRegions(t)
+	token, err := machines.NewToken(r.west, "shop")
+	r.Must(err)
+	key, err := identity.NewKey()
+	r.Must(err)
+	request := &pb.MachineSVIDRequest{TokenId: token.ID, Secret: token.Secret[:]}
+	request.MachineKey, err = identity.MarshalPublic(key.Public())
+	r.Must(err)
+	request.Csr, err = identity.NewRequest(key, identity.WorkloadID(token.TrustDomain, "shop", "default"), nil, nil)
+	r.Must(err)
+	request.Signature, err = identity.MachineRequest.Sign(append([]byte(token.ID), request.Csr...), key)
+	r.Must(err)
+	next := r.connections(256, r.west.Peer, identity.Pins{TrustDomain: token.TrustDomain, Roots: token.Pins}.ClientTLS(port.Enroll))
+	r.overloadWithCheapCalls(func(ctx context.Context) (string, error) {
+		_, err := pb.NewEnrollmentClient(next()).MachineSVID(ctx, request)
+		return "", err
+	})
+}
+
+// Each stream gets the clusters of all services, and ends.
+func TestAReplicaKeepsServingNewStreamsOnOpenConnections(t *testing.T) {
+	r := startRegions(t)
+	address, config := r.xds()
+	next := r.connections(32, address, config)
+	request := &discoveryv3.DiscoveryRequest{
+		Node:    &corev3.Node{Id: "web", UserAgentName: "envoy"},
+		TypeUrl: "type.googleapis.com/envoy.config.cluster.v3.Cluster",
 	}
+	r.overloadWithCheapCalls(func(ctx context.Context) (string, error) {
+		stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(next()).StreamAggregatedResources(ctx)
+		if err != nil {
+			return "", err
+		}
+		_ = stream.Send(request) // Recv returns the cause of a failure
+		response, err := stream.Recv()
+		if err == nil && len(response.GetResources()) < 200 {
+			err = fmt.Errorf("found only %d clusters", len(response.GetResources()))
+		}
+		return "", err
+	})
 }

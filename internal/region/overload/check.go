@@ -1,7 +1,8 @@
-// Package overload reports a replica that drops new connections because it cannot keep up with their handshakes.
+// Package overload queues and refuses the calls that a replica has no CPU for, and reports a replica that drops work.
 package overload
 
 import (
+	"strings"
 	"time"
 
 	"github.com/federator/federator/internal/feature"
@@ -9,48 +10,39 @@ import (
 )
 
 var codeReplicaOverloaded = problem.Declare("replica-overloaded", problem.Warning, "Replica is overloaded",
-	"A replica drops new connections, because more arrive than it [has handshakes for](envoy.md#limits-of-the-xds-port).")
+	"A replica [drops connections, calls or DNS queries](performance.md#overloaded-replicas), because more arrive than it can serve.")
 
-// reportFor is how long the problem lasts after a connection was dropped.
-const reportFor = 5 * time.Second
+// ReportFor is how long the problem lasts after work was dropped.
+const ReportFor = 5 * time.Second
 
-// Port is a TLS port of a replica.
-type Port interface {
-	// Overloaded reports whether the port has dropped a connection for overload within some time.
-	Overloaded(within time.Duration) bool
-}
-
-// Feature returns the check of a replica's ports.
-func Feature(peer, xds Port) feature.Feature {
-	return feature.Feature{Snapshot: func() feature.Snapshot {
-		return Snapshot{Peer: peer.Overloaded(reportFor), XDS: xds.Overloaded(reportFor)}
-	}}
-}
-
-// Snapshot says which ports are overloaded.
-type Snapshot struct{ Peer, XDS bool }
+// Snapshot says which parts of a replica have dropped work within [ReportFor]. Peer and XDS are its TLS ports.
+type Snapshot struct{ Peer, XDS, Certificates, Streams, DNS, PublicDNS bool }
 
 // Examine implements [feature.Snapshot].
 func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
-	var ports string
-	switch {
-	case s.Peer && s.XDS:
-		ports = "peer port and its xDS port"
-	case s.Peer:
-		ports = "peer port"
-	case s.XDS:
-		ports = "xDS port"
-	default:
+	var dropped []string
+	add := func(overloaded bool, work string) {
+		if overloaded {
+			dropped = append(dropped, work)
+		}
+	}
+	add(s.Peer, "new connections to its peer port")
+	add(s.XDS, "new connections to its xDS port")
+	add(s.Certificates, "requests for certificates")
+	add(s.Streams, "new xDS streams")
+	add(s.DNS, "DNS queries")
+	add(s.PublicDNS, "DNS queries for the public zone")
+	if len(dropped) == 0 {
 		return nil
 	}
-	return []feature.Examination{{Name: "new connections to the replicas", Problems: []feature.Problem{{
+	return []feature.Examination{{Name: "the load of the replicas", Problems: []feature.Problem{{
 		Severity: feature.Warning,
 		Code:     codeReplicaOverloaded,
 		Subject:  "replica " + f.Replica,
 		Affects:  feature.OfRegion(f.Region),
-		Expected: "every new connection gets a TLS handshake",
-		Found:    "it drops new connections to its " + ports + ", because too many are waiting for a handshake",
+		Expected: "it serves all its clients",
+		Found:    "it drops " + strings.Join(dropped, " and ") + ", because too many are waiting",
 		Action: "if many clients have just started or reconnected, wait, because they retry. " +
-			"Otherwise give it more CPU, add replicas, or find the clients that keep connecting",
+			"Otherwise give it more CPU, add replicas, or find the clients that cause the load",
 	}}}}
 }

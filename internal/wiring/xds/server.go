@@ -71,6 +71,8 @@ type Config struct {
 	SyncIngress func()
 	// Register adds further gRPC services to the port; see [CallerOf].
 	Register []func(grpc.ServiceRegistrar)
+	// ServerOptions are added to those of the gRPC server.
+	ServerOptions []grpc.ServerOption
 	// Refused is called for each rejection that is logged. It may be nil, and must not block.
 	Refused func(client identity.ID, message string)
 	// Reported is called for each load report that has entries. It may be nil, and must not block.
@@ -210,17 +212,18 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 }
 
 func (s *Server) newGRPC() *grpc.Server {
-	server := grpc.NewServer(
-		grpc.Creds(connCredentials{insecure.NewCredentials()}), grpc.WaitForHandlers(true), grpc.ConnectionTimeout(5*time.Second),
-		grpc.MaxRecvMsgSize(maxRequestBytes), grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(16<<10),
+	options := []grpc.ServerOption{
+		grpc.Creds(connCredentials{insecure.NewCredentials()}), grpc.WaitForHandlers(true), grpc.ConnectionTimeout(5 * time.Second),
+		grpc.MaxRecvMsgSize(maxRequestBytes), grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(16 << 10),
 		envoystats.ServerCodec(),
 		grpc.ReadBufferSize(0), // TLS below has one
 		// To size its windows dynamically, gRPC would answer every load report with a ping.
 		// It also sends an update after each quarter of a stream's window, so a whole report of golden signals must fit into that.
-		grpc.StaticStreamWindowSize(256<<10), grpc.StaticConnWindowSize(1<<20),
+		grpc.StaticStreamWindowSize(256 << 10), grpc.StaticConnWindowSize(1 << 20),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second, MaxConnectionAge: maxConnectionAge, MaxConnectionAgeGrace: 10 * time.Second}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
-	)
+	}
+	server := grpc.NewServer(append(options, s.ServerOptions...)...)
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(server, ads{s})
 	lrsv3.RegisterLoadReportingServiceServer(server, loadReporting{s})
 	alsv3.RegisterAccessLogServiceServer(server, plaintextLog{s})

@@ -1,0 +1,140 @@
+package overload
+
+import (
+	"context"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/tap"
+)
+
+const (
+	// callsPerTurn is how many calls start before all other work has had a turn.
+	callsPerTurn = 4
+	// As many calls may wait as have started in the last pacePeriod, and at least minWaiting.
+	pacePeriod = time.Second
+	minWaiting = 64
+	maxWait    = 3 * time.Second
+)
+
+var errOverloaded = status.Error(codes.Unavailable, "the replica is overloaded; try again later, or try another replica")
+
+// Queue keeps a flood of expensive gRPC calls from delaying a replica's other work, such as its heartbeats.
+//
+// Go has no priorities, so a heartbeat would wait behind every call that has arrived. Each call therefore lets the other goroutines
+// run before it starts, and only a few do so at a time. That takes no time while there is spare CPU. The queue does not limit the
+// calls in progress, because those may be waiting for Raft or Kubernetes, or be streams that never end.
+type Queue struct {
+	methods []string
+	turns   chan struct{}
+
+	mu      sync.Mutex
+	waiting int
+	// started counts the calls since periodStart. The queue has not been empty in that time.
+	started     int
+	periodStart time.Time
+	// limit is how many calls may wait. It is 0, for no limit, until calls have been waiting for a whole period.
+	limit       int
+	lastRefusal time.Time
+}
+
+// NewQueue returns a queue for the calls of some methods, which are given by their full names.
+func NewQueue(methods ...string) *Queue {
+	return &Queue{methods: methods, turns: make(chan struct{}, callsPerTurn)}
+}
+
+// ServerOptions returns the options that make a server's calls pass through the queue.
+func (q *Queue) ServerOptions() []grpc.ServerOption {
+	unary := func(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+		if err := q.awaitTurn(ctx, info.FullMethod); err != nil {
+			return nil, err
+		}
+		return handle(ctx, request)
+	}
+	stream := func(server any, s grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+		if err := q.awaitTurn(s.Context(), info.FullMethod); err != nil {
+			return err
+		}
+		return handle(server, s)
+	}
+	return []grpc.ServerOption{grpc.InTapHandle(q.refuseIfFull), grpc.ChainUnaryInterceptor(unary), grpc.ChainStreamInterceptor(stream)}
+}
+
+// Overloaded reports whether the queue has refused a call within some time.
+func (q *Queue) Overloaded(within time.Duration) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return time.Since(q.lastRefusal) < within
+}
+
+// refuseIfFull runs before gRPC starts a goroutine or decodes the request, which makes a refusal cheap.
+func (q *Queue) refuseIfFull(ctx context.Context, call *tap.Info) (context.Context, error) {
+	if slices.Contains(q.methods, call.FullMethodName) && q.isFull() {
+		return ctx, q.refuse()
+	}
+	return ctx, nil
+}
+
+func (q *Queue) isFull() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.waiting > 0 && time.Since(q.periodStart) >= pacePeriod {
+		q.startPeriod(max(q.started, minWaiting))
+	}
+	return q.limit > 0 && q.waiting >= q.limit
+}
+
+// startPeriod requires the lock.
+func (q *Queue) startPeriod(limit int) {
+	q.limit = limit
+	q.started = 0
+	q.periodStart = time.Now()
+}
+
+func (q *Queue) refuse() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.lastRefusal = time.Now()
+	return errOverloaded
+}
+
+func (q *Queue) awaitTurn(ctx context.Context, method string) (err error) {
+	if !slices.Contains(q.methods, method) {
+		return nil
+	}
+	q.enter()
+	defer func() { q.leave(err == nil) }()
+	select {
+	case q.turns <- struct{}{}:
+		runtime.Gosched()
+		<-q.turns
+		return nil
+	case <-time.After(maxWait):
+		return q.refuse()
+	case <-ctx.Done():
+		return status.FromContextError(ctx.Err()).Err()
+	}
+}
+
+func (q *Queue) enter() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.waiting == 0 {
+		q.startPeriod(0)
+	}
+	q.waiting++
+}
+
+func (q *Queue) leave(started bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.waiting--
+	if started {
+		q.started++
+	}
+}

@@ -1,0 +1,51 @@
+package overload
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/tap"
+)
+
+func TestQueueRefusesCallsOnlyWhileItFallsBehind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewQueue("queued")
+		expect := func(method string, want error, after time.Duration) {
+			began := time.Now()
+			ctx, err := q.refuseIfFull(t.Context(), &tap.Info{FullMethodName: method})
+			if err == nil {
+				err = q.awaitTurn(ctx, method)
+			}
+			if took := time.Since(began); !errors.Is(err, want) || took != after {
+				t.Errorf("%s: expected %v after %v, found %v after %v", method, want, after, err, took)
+			}
+		}
+		// burst makes many calls, while no turn ends for some time, as if the CPU were busy.
+		burst := func(busy time.Duration, want error, after time.Duration) {
+			for range callsPerTurn {
+				q.turns <- struct{}{}
+				time.AfterFunc(busy, func() { <-q.turns })
+			}
+			for range 10 * minWaiting {
+				go expect("queued", want, after)
+			}
+		}
+
+		burst(2*maxWait, errOverloaded, maxWait)
+		time.Sleep(pacePeriod)
+		expect("queued", errOverloaded, 0)
+		expect("other", nil, 0)
+		if !q.Overloaded(ReportFor) {
+			t.Error("expected an overload")
+		}
+		time.Sleep(time.Minute)
+
+		burst(pacePeriod/2, nil, pacePeriod/2)
+		time.Sleep(pacePeriod)
+		if q.Overloaded(ReportFor) {
+			t.Error("expected no overload from a short burst")
+		}
+	})
+}
