@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
+	"github.com/federator/federator/internal/api/grpcbuffers"
 	"github.com/federator/federator/internal/sidecar/cni"
 )
 
@@ -15,6 +16,7 @@ func main() {
 	if filepath.Base(os.Args[0]) == cni.PluginName { // the binary is also the CNI plugin, which gets no arguments
 		os.Exit(cni.RunPlugin(os.Getenv, os.Stdin, os.Stdout))
 	}
+	grpcbuffers.Install()
 	// Each command sets up its own handling of SIGHUP. Until then, the signal must not stop an agent.
 	if !signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)

@@ -22,6 +22,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/grpcbuffers"
 	"github.com/federator/federator/internal/bootstrap"
 	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/dataplane/sidecar"
@@ -44,6 +45,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	grpcbuffers.Install() // the replicas run in this process
 	parallel.Limit(6)
 	world.Main(m)
 }
