@@ -15,6 +15,8 @@ import (
 // inboundView is the part of the view that servers depend on. The view's mutex guards it.
 type inboundView struct {
 	servers serverport.Index
+	// inputs has the input of each service in servers, unless a part of it expires. Only updates use it, without the mutex.
+	inputs map[catalog.ServiceName]serversInput
 	// observed has the services with telemetry.
 	observed map[catalog.ServiceName]*traffic.TelemetrySettings
 }
@@ -26,6 +28,7 @@ func newInboundView(trustDomain string) inboundView {
 			Conditions:  &catalog.Conditions{},
 			Services:    map[catalog.ServiceName]*serverport.Servers{},
 		},
+		inputs:   map[catalog.ServiceName]serversInput{},
 		observed: map[catalog.ServiceName]*traffic.TelemetrySettings{},
 	}
 }
@@ -58,10 +61,18 @@ func (v *View) followDefaults(changed map[Topic]bool) {
 // It adds the topics that this affects to changed, and returns when to call it again, or zero.
 func (v *View) updateInbound(name catalog.ServiceName, in locality.Input, now time.Time, changed map[Topic]bool) (again time.Time) {
 	previous := v.servers.Services[name]
-	next := serverport.ServersOf(name, in.Service, in.Conditions, v.TrustDomain, in.Conditions.Topology.Network())
-	if next != nil {
-		again = next.KeepFormer(previous, name, now, RemovalTimeout)
+	next := previous
+	input := serversInput{service: in.Service, conditions: in.Conditions}
+	if !v.inputs[name].givesSameServers(input) {
+		next = serverport.ServersOf(name, in.Service, in.Conditions, v.TrustDomain, in.Conditions.Topology.Network())
+		if next != nil {
+			again = next.KeepFormer(previous, name, now, RemovalTimeout)
+		}
 	}
+	if next == nil || !again.IsZero() {
+		input = serversInput{}
+	}
+	Put(v.inputs, name, input)
 	clustersMayDiffer := in.Conditions != v.servers.Conditions &&
 		(in.Conditions.Access != nil || in.Conditions.Defaults != nil || v.servers.Conditions.Defaults != nil)
 	if !reflect.DeepEqual(previous, next) || clustersMayDiffer || next != nil && changed[Topic{Aspect: ConfigOf, Service: name}] {
@@ -74,6 +85,31 @@ func (v *View) updateInbound(name catalog.ServiceName, in locality.Input, now ti
 	v.servers.Conditions = in.Conditions
 	v.servers.Region = in.Conditions.Region
 	return again
+}
+
+// serversInput is what [serverport.ServersOf] was called with.
+type serversInput struct {
+	service    *catalog.Service
+	conditions *catalog.Conditions
+}
+
+// givesSameServers recognizes a change that only affects health, or which regions are reachable. The loss of a region updates
+// every service, and clients cannot fail over until that is done.
+func (a serversInput) givesSameServers(b serversInput) bool {
+	if a.service == nil || b.service == nil || len(b.service.Versions) > 0 { // the backends of routes are not compared
+		return false
+	}
+	x, y := a.conditions, b.conditions
+	name := a.service.Name.String()
+	if x.Access != y.Access || x.Defaults != y.Defaults || x.MTLS[name] != y.MTLS[name] {
+		return false
+	}
+	sameBackend := func(old, next catalog.Backend) bool { // health does not decide which servers a policy governs
+		return old.Set == next.Set && x.Topology.Remote(old.Region) == y.Topology.Remote(next.Region)
+	}
+	old, next := *a.service, *b.service
+	old.Backends, next.Backends = nil, nil
+	return slices.EqualFunc(a.service.Backends, b.service.Backends, sameBackend) && reflect.DeepEqual(&old, &next)
 }
 
 // PolicyOf returns what all policies of a server allow together.
