@@ -72,7 +72,9 @@ func divide(capacity []uint64, claims []claim) {
 			c.shares[j] = c.shares[j] * (Unit - spreadShare) / Unit
 			left -= c.shares[j]
 		}
-		prorate(left, len(capacity), func(j int) uint64 { return capacity[j] }, func(j int, part uint64) { c.shares[j] += part })
+		if left > 0 {
+			prorate(left, len(capacity), func(j int) uint64 { return capacity[j] }, func(j int, part uint64) { c.shares[j] += part })
+		}
 	}
 }
 
@@ -140,12 +142,14 @@ func accept(spare []uint64, claims []claim) {
 	for j := range spare {
 		var asked uint64
 		for i := range claims {
-			asked += mulDiv(claims[i].demand, claims[i].offer[j], Unit)
+			if offer := claims[i].offer[j]; offer > 0 { // most are 0, and divisions are slow
+				asked += mulDiv(claims[i].demand, offer, Unit)
+			}
 		}
 		for i := range claims {
 			c := &claims[i]
 			share := c.offer[j]
-			if asked >= spare[j] {
+			if share > 0 && asked >= spare[j] {
 				share = mulDiv(share, spare[j], max(1, asked))
 			}
 			c.shares[j] += share

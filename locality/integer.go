@@ -28,7 +28,7 @@ func prorate(whole uint64, n int, weight func(int) uint64, set func(int, uint64)
 		set(0, whole)
 		return
 	}
-	var buffer [16]roundedPart // avoids an allocation for up to 16 parts
+	var buffer [32]roundedPart // avoids an allocation for up to 32 parts
 	parts := buffer[:0]
 	unassigned := whole
 	for i := range n {

@@ -52,11 +52,32 @@ func (p *plan) rank() int {
 			}
 		}
 	}
-	slices.SortFunc(p.zones, func(a, b zonePlan) int {
-		return cmp.Or(cmp.Compare(a.level, b.level),
-			cmp.Compare(p.regions[a.region].rank, p.regions[b.region].rank), strings.Compare(a.Zone, b.Zone))
-	})
+	p.sortZones()
 	return levels
+}
+
+// sortZones sorts indexes and then moves each zone once, because a zone is large and a capacity repeats the ranking many times.
+func (p *plan) sortZones() {
+	var buffer [32]int // avoids an allocation for up to 32 zones
+	order := buffer[:0]
+	for i := range p.zones {
+		order = append(order, i)
+	}
+	slices.SortFunc(order, func(i, j int) int {
+		a, b := &p.zones[i], &p.zones[j]
+		if c := cmp.Or(a.level-b.level, p.regions[a.region].rank-p.regions[b.region].rank); c != 0 {
+			return c
+		}
+		return strings.Compare(a.Zone, b.Zone)
+	})
+	for to, from := range order {
+		for from < to { // an earlier swap has moved that zone
+			from = order[from]
+		}
+		if from != to {
+			p.zones[to], p.zones[from] = p.zones[from], p.zones[to]
+		}
+	}
 }
 
 // groupLevel returns the level of a better region that r shares a priority with, by regionGroups or else by spreadWithin. Distances
