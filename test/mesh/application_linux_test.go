@@ -10,18 +10,24 @@ import (
 	"math"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
 
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/internal/load"
+	"github.com/federator/federator/test/internal/minimalenvoy"
 	"github.com/federator/federator/test/internal/world"
 	"github.com/federator/federator/test/performance/result"
 )
@@ -33,9 +39,8 @@ const (
 	chainPort = 8080
 	// chainPath is the path that the policies allow.
 	chainPath = "/orders/1"
-	// openConnections is how many connections each hop has before the first trial. That many requests are in flight at 2,000 a
-	// second and 100 ms.
-	openConnections = 200
+	// inFlight is the number of concurrent requests that saturate a chain.
+	inFlight = 32
 
 	chainGateway = `
 apiVersion: gateway.networking.k8s.io/v1
@@ -72,20 +77,59 @@ func pooledClient(from fleet.Dialer) *http.Client {
 	return &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DialContext: from.DialContext, MaxIdleConnsPerHost: 1 << 16}}
 }
 
+// barrier releases its callers in groups.
+type barrier struct {
+	mu       sync.Mutex
+	waiting  int
+	complete chan struct{}
+}
+
+// arrive returns a channel that is closed when the current group has n callers.
+func (b *barrier) arrive(n int) <-chan struct{} {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.waiting == 0 {
+		b.complete = make(chan struct{})
+	}
+	b.waiting++
+	if b.waiting == n {
+		close(b.complete)
+		b.waiting = 0
+	}
+	return b.complete
+}
+
+// leadSession gives the process a session of its own, unless "federator run" has done so. Linux can divide the CPU among sessions
+// first, so the services of the baselines would otherwise be scheduled differently.
+func leadSession() error {
+	if session, err := unix.Getsid(0); err != nil || session == os.Getpid() {
+		return err
+	}
+	// The leader of a process group cannot start a session, so it joins its parent's group for a moment.
+	group, err := unix.Getpgid(os.Getppid())
+	if err != nil {
+		return err
+	}
+	if err := unix.Setpgid(0, group); err != nil {
+		return err
+	}
+	_, err = unix.Setsid()
+	return err
+}
+
 // chainRole is a service of the chain. Its arguments are its name and, unless it is the last, the URL of the next one. It answers
 // with its name and the next one's answer. With the query "stray=NAME", the service of that name calls the path /admin. With the
 // query "gather=N", the last service answers only when N such requests have arrived.
 var chainRole = world.Role{Name: "chain", Run: func(args []string) error {
+	if err := leadSession(); err != nil {
+		return err
+	}
 	name, next := args[0], args[1:]
 	client := pooledClient(&net.Dialer{})
-	var gathered atomic.Int64
-	complete := make(chan struct{})
+	var gathered barrier
 	serve := func(w http.ResponseWriter, r *http.Request) {
-		if all := r.URL.Query().Get("gather"); all != "" && len(next) == 0 {
-			if fmt.Sprint(gathered.Add(1)) == all {
-				close(complete)
-			}
-			<-complete
+		if n, err := strconv.Atoi(r.URL.Query().Get("gather")); err == nil && len(next) == 0 {
+			<-gathered.arrive(n)
 		}
 		if len(next) == 0 || r.URL.Path == "/healthz" {
 			_, _ = io.WriteString(w, name)
@@ -115,6 +159,31 @@ func startPlainChain(w *world.World) (first *world.Machine) {
 		next = []string{first.URL(chainPort)}
 	}
 	return first
+}
+
+// startMinimalChain starts the services with hand-written Envoys in place of the sidecars and the gateway, and returns the gateway's
+// machine. These Envoys use mTLS and read HTTP at the same hops, and have as many worker threads.
+func startMinimalChain(w *world.World) (edge *world.Machine) {
+	outbound := netip.MustParseAddrPort("127.0.0.1:8000")
+	var next netip.AddrPort
+	for _, name := range slices.Backward(chain) {
+		m := w.Machine("west", "minimal-"+name)
+		svid := m.SVID("minimal/" + name)
+		inbound := netip.AddrPortFrom(m.IP(), 8443)
+		args := []string{name}
+		hops := []minimalenvoy.Hop{{From: inbound, To: netip.AddrPortFrom(m.IP(), chainPort), ReadsHTTP: true, ServerSVID: svid}}
+		if next.IsValid() {
+			args = append(args, "http://"+outbound.String())
+			hops = append(hops, minimalenvoy.Hop{From: outbound, To: next, ReadsHTTP: true, ClientSVID: svid})
+		}
+		m.Launch(name, m.Command(world.Self(chainRole, args...)...))
+		m.Envoy("minimal", minimalenvoy.Bootstrap(hops...), "--concurrency", "2")
+		next = inbound
+	}
+	edge = w.Machine("west", "minimal-edge")
+	gateway := minimalenvoy.Hop{From: netip.AddrPortFrom(edge.IP(), chainPort), To: next, ReadsHTTP: true, ClientSVID: edge.SVID("minimal/edge")}
+	edge.Envoy("minimal", minimalenvoy.Bootstrap(gateway))
+	return edge
 }
 
 // application is the chain with sidecars, behind an ingress gateway.
@@ -218,7 +287,7 @@ func (a *application) awaitSignals(requests int) {
 	}
 }
 
-// fillPools opens n connections on every hop. Without them, the first trials would measure a storm of TLS handshakes: each
+// fillPools makes sure that every hop has n open connections. Without them, a trial would measure a storm of TLS handshakes: each
 // request that waits for one makes the next request open another connection.
 func fillPools(client *http.Client, address string, n int) error {
 	call := world.Request(client, http.MethodGet, fmt.Sprint(address, "?gather=", n), "")
@@ -229,69 +298,97 @@ func fillPools(client *http.Client, address string, n int) error {
 	return calls.Wait()
 }
 
-// loadedChain is one way to the first service, and the search for its highest rate.
+// loadedChain is one way to the first service, and its results.
 type loadedChain struct {
-	name   string
-	call   load.Call
-	search load.RateSearch
+	w       *world.World
+	name    string
+	client  *http.Client
+	address string
+	// saturated has the requests a second of each round without a limit on the latency.
+	saturated []float64
+	search    load.RateSearch
 	// answered counts the right answers.
 	answered atomic.Int64
 }
 
-// try runs the next trial of the search. A trial that is only too slow gets a second attempt, because one pause of the machine
-// would otherwise decide the search.
-func (c *loadedChain) try(t *testing.T) {
-	want := strings.Join(chain, " ")
-	call := func(ctx context.Context) (string, error) {
-		answer, err := c.call(ctx)
-		switch {
-		case err != nil:
-		case answer != want:
-			t.Errorf("%s: got the answer %q, want %q", c.name, answer, want)
-		default:
-			c.answered.Add(1)
-		}
-		return answer, err
+func (a *application) through(name string, entrance *world.Machine) *loadedChain {
+	c := &loadedChain{w: a.World, name: name, client: pooledClient(a.visitor), address: entrance.URL(chainPort) + chainPath}
+	a.AwaitAnswer(c.call, strings.Join(chain, " "))
+	a.Must(fillPools(c.client, c.address, inFlight))
+	return c
+}
+
+func (c *loadedChain) call(ctx context.Context) (string, error) {
+	answer, err := world.Request(c.client, http.MethodGet, c.address, "")(ctx)
+	switch want := strings.Join(chain, " "); {
+	case err != nil:
+	case answer != want:
+		c.w.Errorf("%s: got the answer %q, want %q", c.name, answer, want)
+	default:
+		c.answered.Add(1)
 	}
+	return answer, err
+}
+
+func (c *loadedChain) saturate() {
+	rate, err := load.Saturate(c.call, inFlight, 1500*time.Millisecond)
+	c.w.Must(err)
+	c.w.Logf("%s: saturated at %.0f requests a second", c.name, rate)
+	c.saturated = append(c.saturated, rate)
+}
+
+// try runs the next trial of the search.
+func (c *loadedChain) try() {
 	// The length is one interval of the signals.
 	length := result.Size(5*time.Second, time.Second)
-	trial := load.Trial{Rate: c.search.Next(), WarmUp: time.Second / 2, Length: length, Limit: 100 * time.Millisecond}
-	passed, err := trial.Run(call)
-	if !passed && err == nil {
-		passed, err = trial.Run(call)
-	}
-	t.Logf("%s, %.0f requests a second: passed=%t error=%v; %d answers so far", c.name, trial.Rate, passed, err, c.answered.Load())
+	trial := load.Trial{Rate: c.search.Next, WarmUp: time.Second / 2, Length: length, Limit: 100 * time.Millisecond}
+	// Sidecars close a connection after a minute, which may have happened during the other chain's turn.
+	c.w.Must(fillPools(c.client, c.address, int(trial.Rate*trial.Limit.Seconds())))
+	passed, err := trial.Run(c.call)
+	c.w.Logf("%s, %.0f requests a second: passed=%t error=%v", c.name, trial.Rate, passed, err)
 	c.search.Note(passed)
+}
+
+func (c *loadedChain) highestRate() float64 {
+	rate, found := c.search.Result()
+	if !found && result.Size(true, false) {
+		c.w.Fatalf("%s: all trials had the same outcome", c.name)
+	}
+	return math.Round(rate)
 }
 
 func TestPerformanceApplication(t *testing.T) {
 	result.Require(t)
 	w := world.Start(t, west)
-	first := startPlainChain(w)
 	a := startApplication(w)
-	through := func(name string, entrance *world.Machine, firstRate float64) *loadedChain {
-		client, address := pooledClient(a.visitor), entrance.URL(chainPort)+chainPath
-		call := world.Request(client, http.MethodGet, address, "")
-		w.AwaitAnswer(call, strings.Join(chain, " "))
-		w.Must(fillPools(client, address, result.Size(openConnections, 2)))
-		return &loadedChain{name: name, call: call, search: load.RateSearch{First: result.Size(firstRate, 10)}}
-	}
 	a.awaitProtections() // a new policy may close connections
-	meshed, plain := through("with the mesh", a.edge, 500), through("without a mesh", first, 2000)
-	for range result.Size(10, 1) {
-		for _, c := range []*loadedChain{meshed, plain} {
-			if !c.search.Done() {
-				c.try(t)
-			}
-		}
+	plain := a.through("without proxies", startPlainChain(w))
+	minimal := a.through("minimal Envoys", startMinimalChain(w))
+	meshed := a.through("with the mesh", a.edge)
+	for range result.Size(5, 1) {
+		meshed.saturate()
+		minimal.saturate()
+		plain.saturate()
+	}
+	meshed.search.Next = result.Size(0.7*result.Median(meshed.saturated), 10)
+	minimal.search.Next = result.Size(0.7*result.Median(minimal.saturated), 10)
+	for range result.Size(13, 1) {
+		meshed.try()
+		minimal.try()
 	}
 	a.awaitProtections()
 	a.awaitSignals(int(meshed.answered.Load()))
-	if result.Size(true, false) && !(meshed.search.Done() && plain.search.Done()) {
-		t.Fatalf("the searches have not ended: %+v with the mesh, and %+v without", meshed.search, plain.search)
-	}
+
 	result.Record(t, result.Row{
 		Table: "application", What: "Requests a second through a gateway and five services, with 99 % under 100 ms",
-		Value: math.Round(meshed.search.Passed), Baseline: math.Round(plain.search.Passed), BaselineName: plain.name, Min: 1000,
+		Value: meshed.highestRate(), Baseline: minimal.highestRate(), BaselineName: minimal.name, MinRatio: 0.8,
 	})
+	recordSaturated := func(what string, baseline *loadedChain) {
+		result.Record(t, result.Row{
+			Table: "application", What: what, Value: math.Round(result.Median(meshed.saturated)),
+			Baseline: math.Round(result.Median(baseline.saturated)), BaselineName: baseline.name,
+		})
+	}
+	recordSaturated("Requests a second at any latency", minimal)
+	recordSaturated("Requests a second at any latency, compared with direct calls", plain)
 }

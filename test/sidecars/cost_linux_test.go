@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -19,39 +20,24 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/test/internal/minimalenvoy"
 	"github.com/federator/federator/test/performance/result"
 )
 
-// minimalEnvoy is a hand-written bootstrap with one listener and one cluster. It is a format for the listener's address,
-// transport socket and filter, and the cluster's transport socket, address and port.
-const minimalEnvoy = `{"static_resources": {
-  "listeners": [{"address": {"socket_address": {"address": %q, "port_value": 8000}}, "filter_chains": [{%s "filters": [%s]}]}],
-  "clusters": [{%s "name": "next", "load_assignment": {"cluster_name": "next", "endpoints": [{"lb_endpoints": [
-    {"endpoint": {"address": {"socket_address": {"address": %q, "port_value": %d}}}}]}]}}]}}`
-
-const readsHTTP = `{"name": "http", "typed_config": {
-  "@type": "type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager", "stat_prefix": "all",
-  "route_config": {"virtual_hosts": [{"name": "all", "domains": ["*"], "routes": [{"match": {"prefix": "/"}, "route": {"cluster": "next"}}]}]},
-  "http_filters": [{"name": "router", "typed_config": {"@type": "type.googleapis.com/envoy.extensions.filters.http.router.v3.Router"}}]}}`
-
-const forwardsBytes = `{"name": "tcp", "typed_config": {
-  "@type": "type.googleapis.com/envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy", "stat_prefix": "all", "cluster": "next"}}`
-
-// minimalTLS is a format for the kind of context, its other fields, and the directory of the certificate.
-const minimalTLS = `"transport_socket": {"name": "tls", "typed_config": {
-  "@type": "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.%sTlsContext", %s "common_tls_context": {
-    "tls_params": {"tls_maximum_protocol_version": "TLSv1_3"},
-    "tls_certificates": [{"certificate_chain": {"filename": "%[3]s/svid.pem"}, "private_key": {"filename": "%[3]s/key.pem"}}],
-    "validation_context": {"trusted_ca": {"filename": "%[3]s/bundle.pem"}}}}},`
+// The filters of the server's Envoy in a [site.minimalPair].
+const readsHTTP, forwardsBytes = "http", "tcp"
 
 // minimalPair starts two minimal Envoys with mTLS, which lead from port 8000 of the client's loopback to port 80 of the server.
 func (w *site) minimalPair(namespace, serverFilter string) (client, server *pod) {
 	client, server = w.pod(namespace+"/client"), w.pod(namespace+"/server")
 	server.serveHTTP(80)
-	downstream := fmt.Sprintf(minimalTLS, "Downstream", `"require_client_certificate": true,`, server.writeIdentity().SVID)
-	server.startEnvoy(json.RawMessage(fmt.Sprintf(minimalEnvoy, server.Address(), downstream, serverFilter, "", server.Address(), 80)))
-	upstream := fmt.Sprintf(minimalTLS, "Upstream", "", client.writeIdentity().SVID)
-	client.startEnvoy(json.RawMessage(fmt.Sprintf(minimalEnvoy, "127.0.0.1", "", readsHTTP, upstream, server.Address(), 8000)))
+	between := netip.AddrPortFrom(server.IP(), 8000)
+	server.startEnvoy(json.RawMessage(minimalenvoy.Bootstrap(minimalenvoy.Hop{
+		From: between, To: netip.AddrPortFrom(server.IP(), 80), ReadsHTTP: serverFilter == readsHTTP, ServerSVID: server.writeIdentity().SVID,
+	})))
+	client.startEnvoy(json.RawMessage(minimalenvoy.Bootstrap(minimalenvoy.Hop{
+		From: netip.MustParseAddrPort("127.0.0.1:8000"), To: between, ReadsHTTP: true, ClientSVID: client.writeIdentity().SVID,
+	})))
 	client.gets("127.0.0.1:8000", "/", "200")
 	return client, server
 }

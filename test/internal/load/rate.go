@@ -2,10 +2,13 @@ package load
 
 import (
 	"context"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/federator/federator/test/performance/result"
 )
 
 // Trial is a period of calls at a constant rate, which tests whether the 99th percentile of their latency stays under a limit.
@@ -55,35 +58,64 @@ func (t Trial) Run(call Call) (passed bool, err error) {
 	return slow <= counted/100, nil
 }
 
-// RateSearch looks for the highest rate that passes a trial. It doubles or halves the rate until one has passed and one has
-// failed, and then bisects.
+// Saturate calls from several clients for some time, each as fast as it gets answers, and returns the calls a second.
+func Saturate(call Call, clients int, length time.Duration) (rate float64, err error) {
+	var answered atomic.Int64
+	var calls errgroup.Group
+	began := time.Now()
+	for range clients {
+		calls.Go(func() error {
+			for time.Since(began) < length {
+				if _, err := call(context.Background()); err != nil {
+					return err
+				}
+				answered.Add(1)
+			}
+			return nil
+		})
+	}
+	err = calls.Wait()
+	return float64(answered.Load()) / time.Since(began).Seconds(), err
+}
+
+// RateSearch looks for the highest rate that passes a trial. It raises the rate after each pass, and lowers it after each failure.
+// Unlike a bisection, it recovers from a trial that a pause of the machine has spoiled.
 type RateSearch struct {
-	First float64
-	// Passed is the highest rate that has passed, and Failed the lowest that has not. Each is 0 until there is one.
-	Passed, Failed float64
+	// Next is the rate to try next. The caller sets the first.
+	Next float64
+
+	hasFailed  bool
+	lastPassed bool
+	// peaks has the highest rate of each series of passes.
+	peaks []float64
 }
 
-// Next returns the rate to try next.
-func (s *RateSearch) Next() float64 {
-	switch {
-	case s.Passed == 0 && s.Failed == 0:
-		return s.First
-	case s.Failed == 0:
-		return 2 * s.Passed
-	case s.Passed == 0:
-		return s.Failed / 2
-	}
-	return math.Sqrt(s.Passed * s.Failed)
-}
-
-// Note takes the outcome of the rate that [RateSearch.Next] returns.
+// Note takes the outcome of a trial at the rate Next. The steps are 25 % until both outcomes have occurred, and then 7 %.
 func (s *RateSearch) Note(passed bool) {
+	switch {
+	case !passed:
+		s.hasFailed = true
+	case s.lastPassed:
+		s.peaks[len(s.peaks)-1] = s.Next
+	default:
+		s.peaks = append(s.peaks, s.Next)
+	}
+	s.lastPassed = passed
+	step := 1.25
+	if _, found := s.Result(); found {
+		step = 1.07
+	}
 	if passed {
-		s.Passed = s.Next()
+		s.Next *= step
 	} else {
-		s.Failed = s.Next()
+		s.Next /= step
 	}
 }
 
-// Done reports whether the highest rate is known to within 5 %.
-func (s *RateSearch) Done() bool { return s.Failed > 0 && s.Failed <= 1.05*s.Passed }
+// Result returns the median of the highest rates of all series of passes. found is false until both outcomes have occurred.
+func (s *RateSearch) Result() (rate float64, found bool) {
+	if len(s.peaks) == 0 {
+		return 0, false
+	}
+	return result.Median(s.peaks), s.hasFailed
+}

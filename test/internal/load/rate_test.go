@@ -58,24 +58,44 @@ func TestATrialStopsLoadingAServerThatHangs(t *testing.T) {
 	})
 }
 
+// serverWithQueue answers 100 calls a second, one after another.
+func serverWithQueue() Call {
+	worker := make(chan struct{}, 1)
+	return func(context.Context) (string, error) {
+		worker <- struct{}{}
+		time.Sleep(10 * time.Millisecond)
+		<-worker
+		return "ok", nil
+	}
+}
+
+func TestSaturateFindsTheCapacityOfAServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if rate, err := Saturate(serverWithQueue(), 16, time.Second); err != nil || rate < 99 || rate > 101 {
+			t.Errorf("got %.1f calls a second and the error %v, want 100", rate, err)
+		}
+	})
+}
+
 // A client that waited for each answer would see only the 10 ms of the server, at any rate.
 func TestTheSearchFindsTheCapacityOfAServerWithAQueue(t *testing.T) {
-	for _, first := range []float64{30, 400} {
+	for name, c := range map[string]struct {
+		first float64
+		// spoiled is the number of a trial that fails at any rate, counted from 1.
+		spoiled int
+	}{
+		"from below":           {first: 30},
+		"from above":           {first: 400},
+		"with a spoiled trial": {first: 70, spoiled: 2},
+	} {
 		synctest.Test(t, func(t *testing.T) {
-			worker := make(chan struct{}, 1)
-			server := func(context.Context) (string, error) {
-				worker <- struct{}{}
-				time.Sleep(10 * time.Millisecond)
-				<-worker
-				return "ok", nil
+			search := RateSearch{Next: c.first}
+			for i := range 13 {
+				passed, _ := Trial{Rate: search.Next, Length: 5 * time.Second, Limit: 100 * time.Millisecond}.Run(serverWithQueue())
+				search.Note(passed && i+1 != c.spoiled)
 			}
-			search := RateSearch{First: first}
-			for !search.Done() {
-				passed, _ := Trial{Rate: search.Next(), Length: 5 * time.Second, Limit: 100 * time.Millisecond}.Run(server)
-				search.Note(passed)
-			}
-			if search.Passed < 95 || search.Passed > 102 {
-				t.Errorf("from %.0f: found %.1f calls a second, want about 100", first, search.Passed)
+			if rate, found := search.Result(); !found || rate < 95 || rate > 102 {
+				t.Errorf("%s: got %.1f calls a second and found=%t, want about 100", name, rate, found)
 			}
 		})
 	}
