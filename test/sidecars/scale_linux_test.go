@@ -25,6 +25,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/sidecar/localcatalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
@@ -39,6 +40,8 @@ type simulatedSidecar struct {
 	received atomic.Int64
 	// endpointUpdates counts the versions of the endpoints of the Service that all sidecars call.
 	endpointUpdates atomic.Int64
+	// endpoints has the clusters whose endpoints a test observes. It may be nil.
+	endpoints map[string]*heldEndpoints
 }
 
 const popularCluster = "service-0.shop.local:80"
@@ -81,6 +84,8 @@ func (s *simulatedSidecar) take(response *discoveryv3.DeltaDiscoveryResponse, kn
 		switch {
 		case kind == translate.EDS && name == popularCluster:
 			s.endpointUpdates.Add(1)
+		case kind == translate.EDS && s.endpoints[name] != nil:
+			s.endpoints[name].receive(r.GetResource())
 		case !isNew:
 		case kind == translate.CDS && ir.IsDestination(name):
 			if slices.Contains(s.dials, name) {
@@ -125,6 +130,25 @@ func describeCluster(local *localcatalog.Catalog, pods int) (services []localcat
 	return services
 }
 
+// dialReplica returns a new connection from a loopback address.
+func dialReplica(t *testing.T, replica *xdsserver.Server, from netip.Addr, options ...grpc.DialOption) *grpc.ClientConn {
+	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: from.AsSlice()}}
+	dial := func(ctx context.Context, address string) (net.Conn, error) { return dialer.DialContext(ctx, "tcp", address) }
+	conn, err := grpc.NewClient(replica.Address, append(options, grpc.WithNoProxy(), grpc.WithContextDialer(dial))...)
+	must.OK(t, err)
+	t.Cleanup(func() { _ = conn.Close() })
+	return conn
+}
+
+// nodeOfPod returns the node of the sidecar of pod i of [describeCluster].
+func nodeOfPod(t *testing.T, i int) *corev3.Node {
+	described := sidecar.Node{Pod: fmt.Sprint("pod-", i), Addresses: []netip.Addr{numbered(10, i)}, Secrets: "/run/sidecar"}
+	text := must.Get(json.Marshal(map[string]any{"metadata": map[string]any{sidecar.MetadataKey: described}}))
+	node := &corev3.Node{}
+	must.OK(t, protojson.Unmarshal(text, node))
+	return node
+}
+
 func heap() float64 {
 	var stats runtime.MemStats
 	runtime.GC()
@@ -159,21 +183,8 @@ func TestPerformanceSidecarsOfOneReplica(t *testing.T) {
 			s.dials = append(s.dials, ir.DestinationPrefix+numbered(11, 1+(i/10+j)%(len(services)-1)).String()+":80")
 		}
 		sidecars[i] = s
-		from := &net.Dialer{LocalAddr: &net.TCPAddr{IP: numbered(127, i).AsSlice()}}
-		conn, err := grpc.NewClient(replica.Address, grpc.WithTransportCredentials(identities[i/10]), grpc.WithNoProxy(),
-			grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-				return from.DialContext(ctx, "tcp", address)
-			}))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
-		described := sidecar.Node{Pod: fmt.Sprint("pod-", i), Addresses: []netip.Addr{numbered(10, i)}, Secrets: "/run/sidecar"}
-		text, _ := json.Marshal(map[string]any{"metadata": map[string]any{sidecar.MetadataKey: described}})
-		node := &corev3.Node{}
-		if err := protojson.Unmarshal(text, node); err != nil {
-			t.Fatal(err)
-		}
+		conn := dialReplica(t, replica, numbered(127, i), grpc.WithTransportCredentials(identities[i/10]))
+		node := nodeOfPod(t, i)
 		streams.Go(func() error { return s.run(ctx, conn, node) })
 	}
 	awaitAll := func(done func(*simulatedSidecar) bool) {
