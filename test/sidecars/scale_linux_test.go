@@ -133,7 +133,9 @@ func describeCluster(local *localcatalog.Catalog, pods int) (services []localcat
 // dialReplica returns a new connection from a loopback address.
 func dialReplica(t *testing.T, replica *xdsserver.Server, from netip.Addr, options ...grpc.DialOption) *grpc.ClientConn {
 	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: from.AsSlice()}}
-	dial := func(ctx context.Context, address string) (net.Conn, error) { return dialer.DialContext(ctx, "tcp", address) }
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		return dialer.DialContext(ctx, "tcp", address)
+	}
 	conn, err := grpc.NewClient(replica.Address, append(options, grpc.WithNoProxy(), grpc.WithContextDialer(dial))...)
 	must.OK(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
