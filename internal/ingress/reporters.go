@@ -61,20 +61,46 @@ func (r *Reporters) HasRule(g *Gateway, rule string) bool {
 
 func (g *Gateway) ruleNames() map[string]bool {
 	names := map[string]bool{}
+	for name := range g.namedRules {
+		names[name] = true
+	}
+	return names
+}
+
+// namedRules yields the rules with their names. The matches of one rule have the same name.
+func (g *Gateway) namedRules(yield func(string, *Rule) bool) {
 	seen := map[*Rule]bool{} // the rules of a wildcard belong to many hosts
 	for _, port := range g.Ports {
 		for _, l := range port.Listeners {
 			for _, host := range l.Hosts {
 				for _, rule := range host.Rules {
-					if !seen[rule] {
-						seen[rule] = true
-						names[rule.Origin.Rule(rule.Index)] = true
+					if !seen[rule] && !yield(rule.Origin.Rule(rule.Index), rule) {
+						return
 					}
+					seen[rule] = true
 				}
 			}
 		}
 	}
-	return names
+}
+
+// fewRules leaves each rule about 30 of an Envoy's series for services. It needs one for each cluster of endpoints and outcome.
+const fewRules = 64
+
+// HasFewRules reports whether the series of the Gateway's services have room for its rules. A rule counts once for each backend.
+func (g *Gateway) HasFewRules() bool {
+	counted := map[string]bool{}
+	total := 0
+	for name, rule := range g.namedRules {
+		if !counted[name] {
+			counted[name] = true
+			total += max(1, len(rule.Backends))
+		}
+		if total > fewRules {
+			return false
+		}
+	}
+	return true
 }
 
 // AsService returns the name under which the answers of the Gateway itself are counted. Unlike the name of a Gateway,

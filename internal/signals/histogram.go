@@ -3,6 +3,7 @@ package signals
 import (
 	"iter"
 	"math"
+	"math/bits"
 	"slices"
 	"time"
 )
@@ -37,9 +38,30 @@ func lowerBound(bucket int) time.Duration {
 	return upperBounds[bucket-1]
 }
 
+// slotOf divides each doubling of a duration into 16 slots, which are narrower than buckets. The duration must be at least 16 ns.
+func slotOf(d time.Duration) int {
+	shift := bits.Len64(uint64(d)) - 5
+	return 16*shift + int(d>>shift)
+}
+
+// firstBuckets has the bucket of the shortest duration in each slot.
+var firstBuckets = func() (first []uint8) {
+	for bucket, bound := range upperBounds {
+		for len(first) <= slotOf(bound) {
+			first = append(first, uint8(bucket))
+		}
+	}
+	return first
+}()
+
+// bucketOf runs hundreds of times for each report, and so avoids a binary search.
 func bucketOf(d time.Duration) int {
-	i, _ := slices.BinarySearch(upperBounds[:buckets-1], d)
-	return i
+	d = max(upperBounds[0], min(d, upperBounds[buckets-1]))
+	bucket := int(firstBuckets[slotOf(d)])
+	if d > upperBounds[bucket] {
+		bucket++
+	}
+	return bucket
 }
 
 // Histogram counts durations in logarithmic buckets. The zero value is empty. A copy shares memory
@@ -67,7 +89,11 @@ func (h *Histogram) cover(first, last int) {
 }
 
 func (h *Histogram) addToBucket(bucket int, n uint64) {
-	if n > 0 {
+	switch {
+	case n == 0:
+	case bucket == h.first+len(h.counts): // as is usual for ascending durations
+		h.counts = append(h.counts, n)
+	default:
 		h.cover(bucket, bucket)
 		h.counts[bucket-h.first] += n
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/internal/xds/ir"
 )
 
 const ownAnswerPolicies = `---
@@ -101,6 +103,41 @@ func checkTapOfGateway(t *testing.T, r *ingresstest.Replica, c client) {
 		broken, _ := seen.Load("/broken")
 		return unknown == "no-route" && broken == "missing-backend"
 	})
+}
+
+func TestAGatewayCountsExactlyWhileItsRulesOutgrowTheSeriesOfServices(t *testing.T) {
+	suite.Full.Require(t)
+	t.Parallel()
+	r := ingresstest.NewReplica(t)
+	r.Export(ingresstest.HTTPSet("shop/web", "west", newBackend(t, "b", nil).address))
+	r.Export(ingresstest.HTTPSet("shop/other", "west", newBackend(t, "o", nil).address))
+	const twoBackends = "backendRefs: [{name: web, port: 80}, {name: other, port: 80}]"
+	r.Apply(gateway(httpListener) + route("web", "web", twoBackends))
+	e := r.StartEnvoy("shop/edge")
+	c := newClient(t, e.At(8080), nil)
+	answers := map[string]int{}
+	callUntilSeries := func(part string) {
+		await.True(t, patience, "series of both backends with "+part, func() bool {
+			answers[c.outcome("http://web/")]++
+			return strings.Count(must.Get(e.Admin("/stats?filter=golden")), part) == 2
+		})
+	}
+	const changedListeners = "/stats?filter=listener_modified"
+	callUntilSeries(ir.GatewayRouteItem)
+	before := must.Get(e.Admin(changedListeners))
+
+	var more string
+	for i := range 32 {
+		more += route(fmt.Sprint("r", i), fmt.Sprint("h", i), twoBackends)
+	}
+	r.Apply(more)
+	callUntilSeries(ir.RuleTargetPrefix)
+	equal(t, "changed listeners", must.Get(e.Admin(changedListeners)), before)
+	for service, n := range map[string]int{"shop/web": answers["b"], "shop/other": answers["o"]} {
+		line := fmt.Sprintf("shop/edge-gateway in west: federated %s in west-1 plaintext: 2xx=%d", service, n)
+		r.Received.Await(t, service, line)
+		r.Received.Await(t, service+xdsserver.ByRoute, "rule 1 of httproute/shop/web from "+line)
+	}
 }
 
 // keepSeries stops an Envoy from evicting unused series, which makes room for others after a minute or two.

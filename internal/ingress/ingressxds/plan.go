@@ -17,6 +17,8 @@ import (
 type Plan struct {
 	// Exists is false if the directory has no such Gateway.
 	Exists bool
+	// CountsOnce is true if the Envoy should get [ir.CountOnceKey].
+	CountsOnce bool
 	// Expires is when the fault of a rule's policy ends, or zero.
 	Expires time.Time
 
@@ -102,6 +104,7 @@ func (b *build) addGateway() {
 		return
 	}
 	b.Exists = true
+	b.CountsOnce = b.observer.CallerFaults && b.gateway.HasFewRules()
 	b.outdated = !b.previous.Expires.IsZero() && !b.now.Before(b.previous.Expires)
 	for key, to := range b.previous.backends {
 		b.outdated = b.backend(key) != to || b.outdated

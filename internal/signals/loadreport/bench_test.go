@@ -51,7 +51,7 @@ func BenchmarkGoldenSignals(b *testing.B) {
 	s.epoch = s.epoch.Add(-Retention)
 	now := s.second(time.Now())
 	for _, report := range reports {
-		_, entries := prepare(report)
+		_, entries := prepare(report, nil)
 		for _, e := range entries {
 			one, _ := s.golden.seriesOf(e.key)
 			byWidth := map[second]packed{1: e.counts, 10: widened(e.counts, reports, 2), 60: widened(e.counts, reports, 12)}

@@ -69,6 +69,7 @@ type Exchange struct {
 	goldenMetrics     *goldenMetrics
 	saturationMetrics *saturationMetrics
 	stopped           chan struct{} // closed when Run ends
+	entryBuffers      sync.Pool     // for ReceiveGolden
 
 	summary cached[*loadpb.SummaryResponse]
 
@@ -98,6 +99,7 @@ func NewExchange(c Config) *Exchange {
 		goldenMetrics:     newGoldenMetrics(c.Metrics, c.Store),
 		saturationMetrics: newSaturationMetrics(c.Metrics, c.Store),
 		stopped:           make(chan struct{}),
+		entryBuffers:      sync.Pool{New: func() any { return new([]entry[goldenKey, packed]) }},
 		gaps:              map[source]string{},
 		withoutGolden:     map[source]bool{},
 		withoutSaturation: map[source]bool{},
@@ -110,7 +112,7 @@ func NewExchange(c Config) *Exchange {
 func (x *Exchange) Receive(rows Rows, invalid int) {
 	now, all := time.Now(), len(rows)
 	rows = x.Store.admit(x.Store.loads, now, rows)
-	x.journal.add(now, rows.entries())
+	x.journal.addEach(now, len(rows), rows.entry)
 	x.metrics.count(now, rows, invalid, all-len(rows))
 }
 
@@ -119,8 +121,11 @@ func (x *Exchange) Receive(rows Rows, invalid int) {
 func (x *Exchange) ReceiveGolden(report signals.Report) {
 	now := time.Now()
 	ofRoutes := x.Store.golden.prepareRoutes(&report)
-	rows, entries := prepare(report)
+	buffer := x.entryBuffers.Get().(*[]entry[goldenKey, packed])
+	defer x.entryBuffers.Put(buffer)
+	rows, entries := prepare(report, *buffer)
 	entries = append(entries, ofRoutes...)
+	*buffer = entries[:0]
 	x.Store.admitGolden(now, entries)
 	x.goldenJournal.add(now, entries)
 	x.goldenMetrics.count(now, report.Caller, rows, report.Ignored+len(report.Rows)-len(rows))

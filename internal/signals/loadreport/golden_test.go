@@ -459,6 +459,6 @@ func TestARateIsSteadyAlthoughReportsJitter(t *testing.T) {
 // AddGolden counts golden signals that were reported at a time. It may change the report's rows.
 // A replica calls [Exchange.ReceiveGolden], which also passes them on.
 func (s *Store) AddGolden(at time.Time, report signals.Report) {
-	_, entries := prepare(report)
+	_, entries := prepare(report, nil)
 	s.admitGolden(at, entries)
 }

@@ -60,10 +60,9 @@ func newGoldenStore(lost *losses) *goldenStore {
 	}
 }
 
-// prepare returns the valid rows of a report, and the same as entries. It reuses the report's rows.
-func prepare(report signals.Report) (rows []signals.Row, entries []entry[goldenKey, packed]) {
-	rows = report.Rows[:0]
-	entries = make([]entry[goldenKey, packed], 0, len(report.Rows))
+// prepare returns the valid rows of a report, and appends the same to some entries. It reuses the report's rows.
+func prepare(report signals.Report, entries []entry[goldenKey, packed]) ([]signals.Row, []entry[goldenKey, packed]) {
+	rows := report.Rows[:0]
 	buffer := make(packed, 0, 256)
 	for _, r := range report.Rows {
 		r.Caller = report.Caller

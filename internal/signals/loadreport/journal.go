@@ -1,6 +1,7 @@
 package loadreport
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -30,12 +31,21 @@ type journal[K comparable, C any] struct {
 
 	mu       sync.Mutex
 	run      uint64
-	open     map[K]C
+	keys     map[K]*journalKey[K]
+	open     []entry[*K, C]
 	openRows int
 	openedAt time.Time
 	batches  []batch[K, C]
 	rows     int
 	last     uint64 // the number of the newest batch
+}
+
+// journalKey is a key that all batches share. Keys are large, and the same ones return with each report.
+type journalKey[K any] struct {
+	key K
+	// batch is the number of the newest batch with the key, which may be the open one. index is its place there.
+	batch uint64
+	index int
 }
 
 type entry[K, C any] struct {
@@ -45,42 +55,58 @@ type entry[K, C any] struct {
 
 type batch[K, C any] struct {
 	at      time.Time
-	entries []entry[K, C]
+	entries []entry[*K, C]
 	rows    int
 }
 
 func newJournal[K comparable, C any](a *arrivals, merge func(C, C) C, weight func(K, C) int) *journal[K, C] {
-	return &journal[K, C]{arrivals: a, merge: merge, weight: weight, run: rand.Uint64() | 1, open: map[K]C{}}
+	return &journal[K, C]{arrivals: a, merge: merge, weight: weight, run: rand.Uint64() | 1, keys: map[K]*journalKey[K]{}}
 }
 
 func (j *journal[K, C]) add(now time.Time, entries []entry[K, C]) {
+	j.addEach(now, len(entries), func(i int) (*K, C) { return &entries[i].key, entries[i].counts })
+}
+
+// addEach adds n entries. It copies their keys.
+func (j *journal[K, C]) addEach(now time.Time, n int, entryAt func(int) (*K, C)) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for _, e := range entries {
+	for i := range n {
 		if len(j.open) == 0 || j.openRows >= maxBatchRows || now.Sub(j.openedAt) > batchFor {
 			j.seal(now)
 			j.openedAt = now
 		}
-		if earlier, found := j.open[e.key]; found {
-			j.openRows -= j.weight(e.key, earlier)
-			e.counts = j.merge(earlier, e.counts)
-		}
-		j.open[e.key] = e.counts
-		j.openRows += j.weight(e.key, e.counts)
+		j.addToOpen(entryAt(i))
 	}
-	if len(entries) > 0 {
+	if n > 0 {
 		j.arrivals.announce()
 	}
+}
+
+// addToOpen adds an entry to the open batch, which has each key once.
+func (j *journal[K, C]) addToOpen(key *K, counts C) {
+	k := j.keys[*key]
+	if k == nil {
+		k = &journalKey[K]{key: *key}
+		j.keys[*key] = k
+	}
+	if number := j.last + 1; k.batch == number {
+		earlier := j.open[k.index].counts
+		j.openRows -= j.weight(*key, earlier)
+		j.open[k.index].counts = j.merge(earlier, counts)
+	} else {
+		k.batch, k.index = number, len(j.open)
+		j.open = append(j.open, entry[*K, C]{&k.key, counts})
+	}
+	j.openRows += j.weight(*key, j.open[k.index].counts)
 }
 
 // seal turns the open counts into a batch, and drops the batches that are too old or too many.
 func (j *journal[K, C]) seal(now time.Time) {
 	if len(j.open) > 0 {
-		b := batch[K, C]{j.openedAt, make([]entry[K, C], 0, len(j.open)), j.openRows}
-		for k, c := range j.open {
-			b.entries = append(b.entries, entry[K, C]{k, c})
-		}
+		b := batch[K, C]{j.openedAt, slices.Clone(j.open), j.openRows}
 		clear(j.open)
+		j.open = j.open[:0]
 		j.openRows = 0
 		j.batches = append(j.batches, b)
 		j.rows = j.rows + b.rows
@@ -91,6 +117,10 @@ func (j *journal[K, C]) seal(now time.Time) {
 		j.rows -= j.batches[old].rows
 	}
 	j.batches = slices.Delete(j.batches, 0, old)
+	if len(j.keys) > j.rows+j.rows/4 { // so at least a fifth of them are unused
+		dropped := j.last - uint64(len(j.batches))
+		maps.DeleteFunc(j.keys, func(_ K, k *journalKey[K]) bool { return k.batch <= dropped })
+	}
 }
 
 // after returns the batches that follow a cursor, as many as fit in a response, and the cursor after
@@ -123,13 +153,7 @@ func newLoadJournal(a *arrivals) *journal[Key, Counts] {
 	return newJournal(a, merge, func(Key, Counts) int { return 1 })
 }
 
-func (rows Rows) entries() []entry[Key, Counts] {
-	entries := make([]entry[Key, Counts], len(rows))
-	for i, r := range rows {
-		entries[i] = entry[Key, Counts]{r.Key, r.Counts}
-	}
-	return entries
-}
+func (rows Rows) entry(i int) (*Key, Counts) { return &rows[i].Key, rows[i].Counts }
 
 func newGoldenJournal(a *arrivals) *journal[goldenKey, packed] {
 	var format goldenFormat // under the journal's lock

@@ -43,7 +43,10 @@ func newLabelSets[K comparable, V any](limits labelLimits, labelsOf func(K) (nam
 // of returns the total to which an identity's counts of a key belong.
 func (l *labelSets[K, V]) of(k K, owner string, now time.Time) *V {
 	named, unnamed, rest := l.labelsOf(k)
-	set := l.find(named, owner, l.perOwner, len(l.all) < l.limits.named && l.perOwner[owner] < l.limits.namedPerOwner)
+	set := l.all[named]
+	if set == nil && len(l.all) < l.limits.named && l.perOwner[owner] < l.limits.namedPerOwner {
+		set = l.find(named, owner, l.perOwner, true)
+	}
 	if set == nil {
 		room := len(l.all) < l.limits.all && l.perOwner[owner]+l.unnamedPerOwner[owner] < l.limits.allPerOwner
 		set = l.find(unnamed, owner, l.unnamedPerOwner, room)

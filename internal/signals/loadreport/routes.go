@@ -35,7 +35,7 @@ func (g *goldenStore) tableFor(selected selection) *table[goldenKey] {
 
 // prepareRoutes returns the entries for the routes of a report. It adds to the report's Dropped what may be missing from its services.
 func (g *goldenStore) prepareRoutes(report *signals.Report) []entry[goldenKey, packed] {
-	_, entries := prepare(signals.Report{Caller: report.Caller, ClientRegion: report.ClientRegion, Rows: report.Routes})
+	_, entries := prepare(signals.Report{Caller: report.Caller, ClientRegion: report.ClientRegion, Rows: report.Routes}, nil)
 	if report.DroppedRoutes == 0 {
 		return entries
 	}

@@ -162,7 +162,7 @@ func encodeSaturationBatches(batches []batch[Key, packed], now time.Time) (out [
 	for _, b := range batches {
 		encoded := &loadpb.GoldenBatch{Age: durationpb.New(now.Sub(b.at)), Rows: make([]*loadpb.GoldenRow, len(b.entries))}
 		for i, e := range b.entries {
-			encoded.Rows[i] = &loadpb.GoldenRow{Key: encodeKey(e.key), Counts: e.counts}
+			encoded.Rows[i] = &loadpb.GoldenRow{Key: encodeKey(*e.key), Counts: e.counts}
 		}
 		out = append(out, encoded)
 	}

@@ -28,5 +28,6 @@ func (s *Store) Signals(kind ClientKind, q Query) Usage {
 // ReceiveSignals stores the signals in one report of a client of this replica. It may change rows.
 func (x *Exchange) ReceiveSignals(rows Rows) {
 	now := time.Now()
-	x.journal.add(now, x.Store.admit(x.Store.signals, now, rows).entries())
+	rows = x.Store.admit(x.Store.signals, now, rows)
+	x.journal.addEach(now, len(rows), rows.entry)
 }

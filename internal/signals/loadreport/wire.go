@@ -73,7 +73,7 @@ func encodeBatches(batches []batch[Key, Counts], now time.Time) (out []*loadpb.B
 	for _, b := range batches {
 		encoded := &loadpb.Batch{Age: durationpb.New(now.Sub(b.at))}
 		for _, e := range b.entries {
-			encoded.Rows = append(encoded.Rows, &loadpb.Row{Key: encodeKey(e.key), Counts: encodeCounts(e.counts)})
+			encoded.Rows = append(encoded.Rows, &loadpb.Row{Key: encodeKey(*e.key), Counts: encodeCounts(e.counts)})
 		}
 		out = append(out, encoded)
 	}

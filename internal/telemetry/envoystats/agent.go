@@ -17,12 +17,19 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/peering/rpc"
 )
 
 // Envoy opens one connection to its agent. With all the series that it can have, it sends about a hundred messages at once.
 const maxEnvoyConnections, maxEnvoyStreams = 4, 256
+
+// All agents send at the multiples of tick on the wall clock. To wake up for a single message, with cold caches, costs a replica more
+// than the work on it. A longer tick would make longer bursts, which delay the replica's other work. A wrong clock only loses the saving.
+const tick = 250 * time.Millisecond
+
+func untilTick(now time.Time) time.Duration { return now.Truncate(tick).Add(tick).Sub(now) }
 
 // Agent runs next to one Envoy. It receives Envoy's messages, reduces them, and sends them to a replica.
 type Agent struct {
@@ -62,6 +69,9 @@ func (a Agent) Serve(ctx context.Context, l net.Listener) {
 		if reduced == nil {
 			return nil
 		}
+		if !wait.For(call, untilTick(time.Now())) {
+			return status.FromContextError(call.Err()).Err()
+		}
 		err = to.send(call, full, reduced)
 		if err != nil && ctx.Err() == nil {
 			warn.Do(func() {
@@ -74,6 +84,7 @@ func (a Agent) Serve(ctx context.Context, l net.Listener) {
 		ServerCodec(), grpc.WaitForHandlers(true), grpc.ConnectionTimeout(5*time.Second),
 		grpc.MaxRecvMsgSize(MaxMessageBytes), grpc.MaxConcurrentStreams(maxEnvoyStreams), grpc.MaxHeaderListSize(16<<10),
 		grpc.StaticStreamWindowSize(256<<10), grpc.StaticConnWindowSize(1<<20), // dynamic windows cost a ping for each message
+		grpc.NumStreamWorkers(1), // a new goroutine would grow its stack for each message
 	)
 	server.RegisterService(FullService(receive), nil)
 	defer server.Stop()

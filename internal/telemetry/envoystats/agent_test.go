@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -198,6 +199,28 @@ func TestAgentLeavesAHangingReplicaAndRepeatsNothing(t *testing.T) {
 	})
 }
 
+func TestAgentsSendAtTheSameMoment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, arrivals := time.Now(), make(chan time.Duration, 3)
+		replica, _ := inMemory(t, envoystats.ReducedService(func(context.Context, []byte) bool {
+			arrivals <- time.Since(began)
+			return false
+		}))
+		first, second := startAgent(t, replica), startAgent(t, replica)
+		var sending sync.WaitGroup
+		for _, a := range []*testAgent{first, second, second} {
+			time.Sleep(70 * time.Millisecond)
+			sending.Go(func() { _ = a.send(oneRequest()) }) // a failure leaves out an arrival
+		}
+		sending.Wait()
+		for range 3 {
+			if after := <-arrivals; after != 250*time.Millisecond {
+				t.Errorf("a message arrived after %v", after)
+			}
+		}
+	})
+}
+
 func TestAgentLimitsItsConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var n atomic.Int32
@@ -213,11 +236,15 @@ func TestAgentLimitsItsConnections(t *testing.T) {
 		}
 
 		a = startAgent(t, refusing)
+		var sending sync.WaitGroup
 		for range 100 {
-			if a.send(oneRequest()) == nil {
-				t.Fatal("expected an error without a replica")
-			}
+			sending.Go(func() {
+				if a.send(oneRequest()) == nil {
+					t.Error("expected an error without a replica")
+				}
+			})
 		}
+		sending.Wait()
 		if found := a.connections.Load(); found != 5 {
 			t.Errorf("while all replicas are down: expected 5 connections, found %d", found)
 		}

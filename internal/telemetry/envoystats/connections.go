@@ -116,7 +116,7 @@ func (m *reading) readFailed(s *series, n uint64) bool {
 	var v verdict // of an Envoy that a replica of release 0.4.0 has configured
 	if s.reason != "" {
 		e := s.ending()
-		v = m.verdictOf(s, e, e.OfConnection())
+		v = m.verdictOf(s, &e, e.OfConnection())
 	}
 	i, ok := m.row(s, signals.TCP, v)
 	if ok {

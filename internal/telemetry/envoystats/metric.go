@@ -13,6 +13,9 @@ type metric struct {
 	buckets []bucket
 }
 
+// usualBuckets is enough for the buckets that most messages use.
+const usualBuckets = 64
+
 // bucket counts the values that are close to its middle.
 type bucket struct {
 	middle float64

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -21,18 +22,21 @@ const (
 	maxLatency = time.Hour
 )
 
-// A histogram with the buckets of a bootstrap takes about histogramBytes of a message, and Envoy sends at most 20 in one.
-const histogramBytes, reducedHistogramBytes, maxExpectedRows = 2500, 100, 20
+// Envoy sends at most maxExpectedRows histograms in one message.
+const maxExpectedRows = 20
 
 // Reader reads the messages of all Envoys of one replica.
 type Reader struct {
-	destinations destinations
+	destinations *destinations
 	gateways     *ingress.Reporters
+	// buffer is nil unless the reader is borrowed, and idle has the readers that were.
+	buffer *buffer
+	idle   sync.Pool
 }
 
 // NewReader returns a reader that accepts the destinations of a view, and the answers and rules of gateways.
 func NewReader(v *ir.View, gateways *ingress.Reporters) *Reader {
-	r := &Reader{destinations{view: v, found: map[destination]foundDestination{}}, gateways}
+	r := &Reader{destinations: &destinations{view: v, found: map[destination]foundDestination{}}, gateways: gateways}
 	r.destinations.asked.byCaller = map[string]map[string]time.Time{}
 	return r
 }
@@ -40,6 +44,7 @@ func NewReader(v *ir.View, gateways *ingress.Reporters) *Reader {
 // reading is the state while one message is read.
 type reading struct {
 	signals.Report
+	buffer       *buffer
 	destinations *destinations
 	now          time.Time
 	gateways     *ingress.Reporters
@@ -47,8 +52,6 @@ type reading struct {
 	gateway *ingress.Gateway
 	// route is set while a series is read for the figures of a rule.
 	route string
-	// pending has the latencies of the series that is being read, until they are added to a row.
-	pending signals.Counts
 	// rows has the index of each row after the first maxExpectedRows. To search those costs less than to hash their large keys.
 	rows map[signals.Key]int
 	// clusters has the TCP traffic by the result of [statisticsName].
@@ -60,11 +63,15 @@ type reading struct {
 	strict  map[netip.AddrPort]strictService
 }
 
-// newReading has room for an expected number of rows.
-func (r *Reader) newReading(caller, clientRegion string, now time.Time, expected int) *reading {
+func (r *Reader) newReading(caller, clientRegion string, now time.Time) *reading {
+	b := r.buffer
+	if b == nil {
+		b = &buffer{}
+	}
 	return &reading{
-		Report:       signals.Report{Caller: caller, ClientRegion: clientRegion, Rows: make([]signals.Row, 0, expected)},
-		destinations: &r.destinations,
+		Report:       signals.Report{Caller: caller, ClientRegion: clientRegion, Rows: b.rows},
+		buffer:       b,
+		destinations: r.destinations,
 		now:          now,
 		gateways:     r.gateways,
 		gateway:      r.gateways.GatewayOf(caller),
@@ -77,13 +84,13 @@ func (r *Reader) newReading(caller, clientRegion string, now time.Time, expected
 
 // Read returns the report of an encoded ExportMetricsServiceRequest from an authenticated caller, which is a SPIFFE ID.
 func (r *Reader) Read(message []byte, caller, clientRegion string, now time.Time) (signals.Report, error) {
-	m := r.newReading(caller, clientRegion, now, min(len(message)/histogramBytes+1, maxExpectedRows))
+	m := r.newReading(caller, clientRegion, now)
 	return m.readAll(message, eachMetric)
 }
 
 // ReadReduced is like [Reader.Read] for the result of [Reduce], which it trusts no more. It also applies [BlamePause].
 func (r *Reader) ReadReduced(message []byte, caller, clientRegion string, now time.Time) (signals.Report, error) {
-	m := r.newReading(caller, clientRegion, now, min(len(message)/reducedHistogramBytes+1, maxExpectedRows))
+	m := r.newReading(caller, clientRegion, now)
 	report, err := m.readAll(message, eachReduced)
 	if report.Late {
 		BlamePause(&report)
@@ -106,6 +113,7 @@ func (m *reading) readAll(message []byte, decode func([]byte, func(*metric)) (la
 		m.countSilent(c)
 	}
 	m.addSaturation()
+	m.buffer.keep(m.Rows)
 	m.Rows = slices.DeleteFunc(m.Rows, func(row signals.Row) bool { return row.IsZero() })
 	m.separateRoutes()
 	return m.Report, nil
@@ -142,8 +150,10 @@ func (m *reading) read(one *metric) bool {
 		m.readGatewayRule(s, one)
 		return true
 	case s.isCountedAgain():
+		m.readCountedOnce(&s, one)
 		return true
 	case s.hasRequests():
+		m.readCountedOnce(&s, one)
 		m.readServiceRule(s, one)
 		return m.readRequests(&s, one)
 	}
@@ -197,7 +207,7 @@ func (m *reading) rowOf(d destination, protocol signals.Protocol, encryption sig
 		if i >= maxExpectedRows {
 			m.rows[key] = i
 		}
-		m.Rows = append(m.Rows, signals.Row{Key: key})
+		m.Rows = append(m.Rows, signals.Row{Key: key, Counts: m.buffer.emptyCounts(i)})
 	}
 	return i
 }
@@ -211,7 +221,7 @@ func (m *reading) readRequests(s *series, histogram *metric) bool {
 	if s.statistic == ir.OtherRequests {
 		unit = time.Millisecond
 	}
-	e := s.ending()
+	e := new(s.ending())
 	e.AtGateway = m.gateway != nil
 	patience := cause.Patience(m.Caller)
 	row := -1
@@ -224,7 +234,7 @@ func (m *reading) readRequests(s *series, histogram *metric) bool {
 				return false
 			}
 		}
-		m.pending.Latency.Add(latency, b.count)
+		m.buffer.pending.Latency.Add(latency, b.count)
 	}
 	m.addPending(row, s, e)
 	return true
@@ -232,13 +242,13 @@ func (m *reading) readRequests(s *series, histogram *metric) bool {
 
 // addPending moves the pending requests, which all have one ending, to a row.
 func (m *reading) addPending(row int, s *series, e *cause.Ending) {
-	n := m.pending.Latency.Count()
+	n := m.buffer.pending.Latency.Count()
 	if n == 0 {
 		return
 	}
 	countRequests(&m.Rows[row], e, n)
 	if !s.isUpgrade() { // for which Envoy has measured the whole session
-		m.Rows[row].Latency.Merge(m.pending.Latency)
+		m.Rows[row].Latency.Merge(m.buffer.pending.Latency)
 	}
-	m.pending.Reset()
+	m.buffer.pending.Reset()
 }

@@ -26,8 +26,8 @@ var errMalformedReduced = errors.New("expected a reduced report")
 // Reduce returns the reduced form of an encoded ExportMetricsServiceRequest, or nil if that has no series. The function paused is
 // told whether the message is late, and decides whether a pause of Envoy has affected it.
 func Reduce(full []byte, paused func(late bool) bool) ([]byte, error) {
-	out := make([]byte, 1, 1+len(full)/10)
-	indexes := map[float64]int{}
+	out := make([]byte, 1, 1+len(full)/16)
+	indexes := make(map[float64]int, usualBuckets)
 	late, err := eachMetric(full, func(m *metric) {
 		out = protowire.AppendBytes(out, m.name)
 		out = binary.AppendUvarint(out, uint64(m.kind))
@@ -62,7 +62,6 @@ func Reduce(full []byte, paused func(late bool) bool) ([]byte, error) {
 
 // eachReduced calls a function for each series of a reduced message, and reports whether that has [pausedFlag].
 func eachReduced(message []byte, visit func(*metric)) (paused bool, err error) {
-	const usualBuckets = 64
 	d := reducedDecoder{rest: message, middles: make([]float64, 0, usualBuckets)}
 	flags := d.number(math.MaxUint64)
 	m := metric{buckets: make([]bucket, 0, usualBuckets)}
@@ -92,6 +91,11 @@ func (d *reducedDecoder) skip(size int) {
 }
 
 func (d *reducedDecoder) number(limit uint64) uint64 {
+	if len(d.rest) > 0 && uint64(d.rest[0]) <= min(limit, 0x7f) { // most numbers have one byte
+		n := d.rest[0]
+		d.rest = d.rest[1:]
+		return uint64(n)
+	}
 	n, size := protowire.ConsumeVarint(d.rest)
 	if n > limit {
 		n, size = 0, -1

@@ -95,6 +95,23 @@ func FuzzReduceKeepsTheReport(f *testing.F) {
 	})
 }
 
+func TestABorrowedReaderKeepsNothingOfEarlierMessages(t *testing.T) {
+	r, _ := newReader(t)
+	borrowed, all := r.Borrow(), everyKindOfSeries()
+	for i := range 2 * len(all) {
+		message := reduce(all[i%len(all):]...)
+		_, _ = borrowed.ReadReduced(message[:len(message)-1], caller, "west", time.Now()) // which is malformed
+		want := must.Get(r.ReadReduced(message, caller, "west", time.Now())).Rows
+		found := must.Get(borrowed.ReadReduced(message, caller, "west", time.Now())).Rows
+		if !slices.EqualFunc(want, found, func(a, b signals.Row) bool { return cmp.Equal(a, b) }) {
+			t.Errorf("message %d: expected %v, found %v", i, want, found)
+		}
+		for j := range found { // as a receiver may
+			found[j] = found[0]
+		}
+	}
+}
+
 func FuzzReadReduced(f *testing.F) {
 	f.Add(reduce(everyKindOfSeries()...))
 	r, _ := newReader(f)

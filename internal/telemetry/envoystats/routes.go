@@ -21,11 +21,21 @@ func (s *series) isOfGatewayRule() bool {
 func (m *reading) readGatewayRule(s series, histogram *metric) {
 	s.target = strings.TrimPrefix(s.target, ir.RuleTargetPrefix)
 	s.protocol = strings.TrimPrefix(s.protocol, ir.RuleProtocolPrefix)
+	m.readForGatewayRule(s.item(ir.RouteItem), s, histogram)
+}
+
+// readCountedOnce adds a series of a service to the figures of a gateway's rule too, if it stands for both.
+func (m *reading) readCountedOnce(s *series, histogram *metric) {
+	if m.gateway != nil && s.hasRequests() && strings.Contains(s.flags, ","+ir.GatewayRouteItem+"=") {
+		m.readForGatewayRule(s.item(ir.GatewayRouteItem), *s, histogram)
+	}
+}
+
+func (m *reading) readForGatewayRule(rule string, s series, histogram *metric) {
 	if strings.HasPrefix(s.target, ir.ObservedPrefix) { // only the internal listener knows the endpoint and the encryption
 		s.endpoint = ""
 		s.protocol = ""
 	}
-	rule := s.item(ir.RouteItem)
 	if m.gateway != nil && (rule == "" || m.gateways.HasRule(m.gateway, rule)) {
 		m.readForRoute(strings.Clone(cmp.Or(rule, signals.NoRule)), &s, histogram)
 	}

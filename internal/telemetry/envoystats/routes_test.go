@@ -40,6 +40,7 @@ func TestOnlyTheRulesAndGatewaysThatExistAreAccepted(t *testing.T) {
 		inner   = "rule 1 of httproute/shop/inner"
 		outer   = "rule 1 of httproute/shop/outer"
 		ofRule  = ir.RuleTargetPrefix + "web.shop:80/ingress-http1|west/west-1||+HTTP/1.1|2||-,route="
+		once    = "web.shop:80/ingress-http1|west/west-1||HTTP/1.1|2||-,gatewayRoute="
 	)
 	for _, c := range []struct{ account, series, want string }{
 		{"frontend", inWest + "2||-,route=" + inner, "federated shop/web; by " + inner + " federated shop/web"},
@@ -50,6 +51,11 @@ func TestOnlyTheRulesAndGatewaysThatExistAreAccepted(t *testing.T) {
 		{"other-gateway", "404||||4||NR.WHY.other", "ignored"},
 		{gateway, ofRule + outer, "by " + outer + " federated shop/web"},
 		{gateway, ofRule + inner, ""},
+		{gateway, once + outer, "federated shop/web; by " + outer + " federated shop/web"},
+		{gateway, once + inner, "federated shop/web"},
+		{gateway, ir.ObservedPrefix + once + outer, "by " + outer + " federated shop/web"},
+		{gateway, "307||||3||-,gatewayRoute=", "gateway shop/the-edge; by no rule gateway shop/the-edge"},
+		{"frontend", once + outer, "federated shop/web"},
 		{gateway, "404||||4||NR.WHY.other", "gateway shop/the-edge no-route"},
 		{gateway, "501||||5||DPE.WHY.other", "gateway shop/the-edge no-route"},
 		{gateway, "500||||5||-.WHY.direct", "gateway shop/the-edge missing-backend"},

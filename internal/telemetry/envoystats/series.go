@@ -105,6 +105,9 @@ func (s *series) encryption() signals.Encryption {
 
 // item returns the value of an item among the flags, or "".
 func (s *series) item(name string) string {
+	if !strings.Contains(s.flags, name) { // as is usual
+		return ""
+	}
 	for item := range strings.SplitSeq(s.flags, ",") {
 		if key, value, _ := strings.Cut(item, "="); key == name {
 			return value
@@ -114,8 +117,8 @@ func (s *series) item(name string) string {
 }
 
 // ending returns what the series says about the end of its requests or connections.
-func (s *series) ending() *cause.Ending {
-	return &cause.Ending{
+func (s *series) ending() cause.Ending {
+	return cause.Ending{
 		Class:      s.status,
 		GRPCStatus: cmp.Or(s.grpcStatus, s.item(ir.WebStatusItem)),
 		Flags:      s.flags,

@@ -140,7 +140,7 @@ type Lookup struct {
 // ReadLookups returns the report of failed lookups, each of which counts as a connection. It is not the caller's fault if the
 // service had recently vanished.
 func (r *Reader) ReadLookups(lookups []Lookup, caller, clientRegion string, now time.Time) signals.Report {
-	m := r.newReading(caller, clientRegion, now, 0)
+	m := r.newReading(caller, clientRegion, now)
 	for _, l := range lookups {
 		n := min(uint64(l.Count), maxCount)
 		d, known := m.destinations.accept(destination{kind: signals.Federated, service: l.Service, version: l.Service}, now)

@@ -1,6 +1,7 @@
 package envoystats
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -81,7 +82,8 @@ func each(message []byte, wanted protowire.Number, visit func([]byte) error) err
 
 // eachMetric calls a function for each series of an ExportMetricsServiceRequest, and reports whether one is late.
 func eachMetric(request []byte, visit func(*metric)) (late bool, err error) {
-	var simple metric
+	simple := metric{buckets: make([]bucket, 0, usualBuckets)}
+	var valid validBounds
 	err = each(request, resourcesField, func(resource []byte) error {
 		return each(resource, scopesField, func(scope []byte) error {
 			return each(scope, metricsField, func(encoded []byte) error {
@@ -90,7 +92,7 @@ func eachMetric(request []byte, visit func(*metric)) (late bool, err error) {
 					return err
 				}
 				late = late || m.isLate()
-				m.simplify(&simple)
+				m.simplify(&simple, &valid)
 				visit(&simple)
 				return nil
 			})
@@ -138,13 +140,13 @@ func (m *fullMetric) readPointField(number protowire.Number, content []byte) err
 }
 
 // simplify keeps what a report needs. A series must have one point, and sums and histograms must be changes, and not totals.
-func (m *fullMetric) simplify(into *metric) {
+func (m *fullMetric) simplify(into *metric, valid *validBounds) {
 	*into = metric{name: m.name, buckets: into.buckets[:0]}
 	switch {
 	case m.points != 1 || !m.isDelta && m.kind != gaugeField:
 	case m.kind != histogramField && m.values.len() == 1:
 		into.kind, into.value = m.kind, m.values.uint(0)
-	case m.kind == histogramField && m.hasValidBounds():
+	case m.kind == histogramField && m.values.len() == m.bounds.len()+1 && valid.check(m.bounds):
 		into.kind = m.kind
 		for i := range m.values.len() {
 			if n := m.values.uint(i); n > 0 {
@@ -154,19 +156,25 @@ func (m *fullMetric) simplify(into *metric) {
 	}
 }
 
-func (m *fullMetric) hasValidBounds() bool {
-	buckets := m.bounds.len()
-	if buckets == 0 || buckets > maxBuckets || m.values.len() != buckets+1 {
+// validBounds remembers the last bounds that were valid, because most histograms of a message have the same.
+type validBounds struct{ last words }
+
+func (v *validBounds) check(bounds words) bool {
+	if bounds.len() == 0 || bounds.len() > maxBuckets {
 		return false
 	}
+	if bytes.Equal(bounds, v.last) {
+		return true
+	}
 	previous := 0.0
-	for i := range buckets {
-		bound := m.bounds.float(i)
+	for i := range bounds.len() {
+		bound := bounds.float(i)
 		if !(bound > previous) { // or not a number
 			return false
 		}
 		previous = bound
 	}
+	v.last = bounds
 	return true
 }
 

@@ -28,6 +28,8 @@ const (
 	entriesPerReport        = 2000
 	// maxLoads limits the entries of one report.
 	maxLoads = 50_000
+	// usualLoads is enough for most reports.
+	usualLoads = 16
 	// Greater values in one entry of a report cannot be true, and are ignored.
 	maxReportedRequests = 10_000_000
 	maxReportedLatency  = time.Hour
@@ -305,6 +307,9 @@ func (s *Server) readLoads(clusters []*endpointv3.ClusterStats, report *Report, 
 				continue
 			}
 			if load.Requests > 0 {
+				if report.Loads == nil { // most clusters have requests to one locality
+					report.Loads = make([]Load, 0, min(len(clusters), usualLoads))
+				}
 				report.Loads = append(report.Loads, load)
 			}
 			if isWaiting {

@@ -144,6 +144,7 @@ func (c *ingressRole) refreshPlan(now time.Time) {
 		c.plan.fresh.Store(false)
 	}
 	c.plan.get()
+	c.runtime.setCountsOnce(c.planner.Plan().CountsOnce)
 	for k := range translate.Kinds {
 		if k == translate.EDS || c.planner.Plan() == before {
 			continue

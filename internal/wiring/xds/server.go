@@ -77,7 +77,7 @@ type Config struct {
 	Refused func(client identity.ID, message string)
 	// Reported is called for each load report that has entries. It may be nil, and must not block.
 	Reported func(lrs.Report)
-	// Signals is the same for the golden signals of Envoys.
+	// Signals is the same for the golden signals of Envoys. It may keep the strings of a report, but not its rows or histograms.
 	Signals func(signals.Report)
 }
 

@@ -33,8 +33,10 @@ func newSignalsLimiter() *rate.Limiter { return rate.NewLimiter(signalsRate, sig
 // receiveFullSignals passes on the report of one message of an Envoy.
 func (s *Server) receiveFullSignals(ctx context.Context, message []byte) error {
 	sender := authOf(ctx)
+	reader := s.signals.Borrow()
+	defer s.signals.Return(reader)
 	return s.receiveSignals(sender, len(message), 1, func(caller string, now time.Time) (signals.Report, error) {
-		report, err := s.signals.Read(message, caller, s.localityOfSender(ctx, sender.conn).Region, now)
+		report, err := reader.Read(message, caller, s.localityOfSender(ctx, sender.conn).Region, now)
 		if sender.watched != nil && sender.watched.pauses.Affects(report.Late, now) {
 			envoystats.BlamePause(&report)
 		}
@@ -45,11 +47,13 @@ func (s *Server) receiveFullSignals(ctx context.Context, message []byte) error {
 // receiveReducedSignals does the same for an agent, and reports whether only other replicas are in the agent's zone.
 func (s *Server) receiveReducedSignals(ctx context.Context, message []byte) (hasNearer bool) {
 	sender := authOf(ctx)
+	reader := s.signals.Borrow()
+	defer s.signals.Return(reader)
 	// A refusal does not end the stream, because the agent would answer that with a new connection.
 	_ = s.receiveSignals(sender, len(message), reducedWeight, func(caller string, now time.Time) (signals.Report, error) {
 		at := s.localityOfSender(ctx, sender.conn)
 		hasNearer = at.Region == s.Self.Region && at.Zone != s.Self.Zone && slices.Contains(s.regionFacts().Zones, at.Zone)
-		return s.signals.ReadReduced(message, caller, at.Region, now)
+		return reader.ReadReduced(message, caller, at.Region, now)
 	})
 	return hasNearer
 }

@@ -26,6 +26,8 @@ const maxTapBytes = 256 << 10
 // runtimeLayer is a client's subscription to [ir.TapLayer].
 type runtimeLayer struct {
 	wanted atomic.Bool
+	// countsOnce adds [ir.CountOnceKey].
+	countsOnce atomic.Bool
 	// due is woken when the layer may have changed.
 	due *inbox
 	// nonce also counts the responses of the [weightsLayer].
@@ -44,10 +46,20 @@ func (l *runtimeLayer) subscribe(r request) (routine bool) {
 	return false
 }
 
+func (l *runtimeLayer) setCountsOnce(once bool) {
+	if l.countsOnce.Swap(once) != once && l.wanted.Load() {
+		l.due.wake()
+	}
+}
+
 // runtimeResponses returns the client's layer, unless it has that already.
 func (c *client) runtimeResponses() []response {
 	_, namespace := ir.WorkloadName(c.Identity)
-	resource := encodeLayer(ir.TapLayer, c.server.Taps.Layer(namespace))
+	values := c.server.Taps.Layer(namespace)
+	if c.runtime.countsOnce.Load() {
+		values[ir.CountOnceKey] = 0
+	}
+	resource := encodeLayer(ir.TapLayer, values)
 	if resource.Version == c.runtime.version {
 		return nil
 	}

@@ -61,6 +61,14 @@ const RouteItem = "route"
 // for that of an internal listener, and skip it.
 const RuleTargetPrefix, RuleProtocolPrefix = ObservedPrefix + "rule/", "+"
 
+// A gateway with few rules counts each success only once, in the series of its service. GatewayRouteItem then has the rule.
+// Replicas of release 0.5.0 skip that item, and so count the request only for its service.
+const GatewayRouteItem = "gatewayRoute"
+
+// CountOnceKey is 0 in the [TapLayer] of such a gateway, and absent otherwise. To change a listener instead would close its
+// connections when a rule is added.
+const CountOnceKey = "federator.count_once_from_status"
+
 // IsOwnAnswer reports whether a target is a status, which an ingress gateway has for the requests that lead to no cluster.
 func IsOwnAnswer(target string) bool {
 	return target != "" && strings.Trim(target, "0123456789") == ""

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -92,6 +93,7 @@ func (a *app) run(ctx context.Context, pod *identity.SidecarPod) error {
 		return fmt.Errorf("listen for the kubelet's probes: %w", err)
 	}
 	debug.SetGCPercent(25) // there is one agent in every pod, and it is mostly idle
+	runtime.GOMAXPROCS(1)  // with more, each of Envoy's reports wakes several threads
 	log := a.Logger(cli.Log{Level: "info", Format: "json"})
 	start := newStartGate(inject.Directory, log)
 	probes := newProber(config.Actions, node.Addresses[0], dialProgram, log)

@@ -1,6 +1,7 @@
 package envoy
 
 import (
+	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 
@@ -8,7 +9,7 @@ import (
 )
 
 // Requests are counted by the name of their route. Most Envoys have that name in the one series that a request updates,
-// which costs almost nothing. An ingress gateway has too many rules for that; see [ir.RuleTargetPrefix].
+// which costs almost nothing. An ingress gateway can have too many rules for that; see [ir.RuleTargetPrefix].
 
 const (
 	routeItem = "," + ir.RouteItem + "=%ROUTE_NAME%"
@@ -27,6 +28,13 @@ func (a Observer) CountGatewayRequests(m *hcmv3.HttpConnectionManager) {
 		return
 	}
 	ofServices := requestSeries{target: gatewayTarget, endpoint: endpointNameField, atGateway: true, callerFaults: a.CallerFaults}
+	if a.CallerFaults { // an Envoy with an earlier bootstrap keeps its filter chains
+		ofBoth := ofServices
+		ofBoth.items = "," + ir.GatewayRouteItem + "=%ROUTE_NAME%"
+		ofBoth.successesIf = countsOnce(true)
+		m.AccessLog = append(m.AccessLog, ofBoth.logs(sharedScope(ir.SignalsScope, maxSeries))[0])
+		ofServices.successesIf = countsOnce(false)
+	}
 	m.AccessLog = append(m.AccessLog, ofServices.logs(sharedScope(ir.SignalsScope, maxSeries))...)
 	a.tapCalls(m, gatewayTarget)
 	// An earlier bootstrap gives up on a message after 250 ms, so those for the rules could displace those for the services.
@@ -38,6 +46,19 @@ func (a Observer) CountGatewayRequests(m *hcmv3.HttpConnectionManager) {
 	ofRules.protocolPrefix = ir.RuleProtocolPrefix
 	ofRules.items = routeItem
 	m.AccessLog = append(m.AccessLog, ofRules.logs(sharedScope(ir.SignalsScope+"-rules", maxRuleSeries))...)
+}
+
+// countsOnce selects all responses or none, by [ir.CountOnceKey]. Envoy's filter for runtime keys cannot be negated, so this
+// compares the status with a value that is either below or above all statuses.
+func countsOnce(wanted bool) *accesslogv3.AccessLogFilter {
+	const aboveAll = 1000
+	op := accesslogv3.ComparisonFilter_LE
+	if wanted {
+		op = accesslogv3.ComparisonFilter_GE
+	}
+	filter := statusIs(op, aboveAll)
+	filter.GetStatusCodeFilter().GetComparison().GetValue().RuntimeKey = ir.CountOnceKey
+	return filter
 }
 
 // limitCountedRules removes the names of all routes but those of the first rules.

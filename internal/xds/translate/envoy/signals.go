@@ -74,9 +74,11 @@ func (a Observer) countRequests(m *hcmv3.HttpConnectionManager, target, endpoint
 type requestSeries struct {
 	target, endpoint, protocolPrefix, items string
 	atGateway, callerFaults                 bool
+	// successesIf, unless nil, is a further condition for the log of successes.
+	successesIf *accesslogv3.AccessLogFilter
 }
 
-// logs returns the access logs of which exactly one counts each request.
+// logs returns the access logs of which exactly one counts each request. The first one has the successes.
 func (s requestSeries) logs(scope *typev3.Scope) []*accesslogv3.AccessLog {
 	protocol := s.protocolPrefix + "%UPSTREAM_PROTOCOL%"
 	fields := []string{s.target, s.endpoint, tlsField, protocol, "%RESP(:STATUS):1%", "%GRPC_STATUS_NUMBER%", "%RESPONSE_FLAGS%" + s.items}
@@ -104,8 +106,12 @@ func (s requestSeries) logs(scope *typev3.Scope) []*accesslogv3.AccessLog {
 		succeeded = both(succeeded, expired(false))
 		unanswered = either(unanswered, both(expired(true), failedInHeaders(false)))
 	}
+	succeeded = both(responded, succeeded)
+	if s.successesIf != nil {
+		succeeded = both(s.successesIf, succeeded)
+	}
 	return []*accesslogv3.AccessLog{
-		scopedLog(scope, both(responded, succeeded), answered(series(ir.AnsweredRequests, fields))),
+		scopedLog(scope, succeeded, answered(series(ir.AnsweredRequests, fields))),
 		scopedLog(scope, both(responded, failed), answered(explained)),
 		scopedLog(scope, unanswered, other),
 	}
