@@ -119,8 +119,8 @@ func (f federation) recordReport() (recorded report) {
 	return recorded
 }
 
-// usage is what a replica has used during a period, and the share of a core of an average agent.
-type usage struct{ percentOfCore, resident, percentInAgent float64 }
+// usage is what a replica has used during a period.
+type usage struct{ percentOfCore, resident float64 }
 
 // scrape returns the values of a replica's metrics by their names.
 func (f federation) scrape(r *fleet.Replica) func(name string) float64 {
@@ -139,32 +139,31 @@ func (f federation) scrape(r *fleet.Replica) func(name string) float64 {
 	}
 }
 
-func (f federation) measure(r *fleet.Replica, agents []int, period time.Duration) usage {
-	inAgent := func() (seconds float64) {
-		for _, pid := range agents {
-			seconds += performance.CPUTime(f, pid).Seconds() / float64(len(agents))
-		}
-		return seconds
-	}
-	before, beforeInAgent := f.scrape(r)("process_cpu_seconds_total"), inAgent()
+// measure adds the cost of one scrape a minute to what the replica uses in a period.
+func (f federation) measure(r *fleet.Replica, period time.Duration) usage {
+	inReplica := func() float64 { return performance.CPUTime(f, r.PID()).Seconds() }
+	f.Logf("measuring the replica in process %d", r.PID())
+	before := inReplica()
 	began := time.Now()
 	time.Sleep(period)
-	metric := f.scrape(r)
+	after := inReplica()
 	percent := 100 / time.Since(began).Seconds()
+	metric := f.scrape(r)
+	forScrapes := 100 * (inReplica() - after) / time.Minute.Seconds()
 	ignored := metric("federator_traffic_ignored_entries_total") + metric(`federator_load_ignored_entries_total{reason="invalid"}`)
 	if ignored > 0 {
 		f.Errorf("expected the replica to accept all reports, found %v ignored entries", ignored)
 	}
 	return usage{
-		percentOfCore:  percent * (metric("process_cpu_seconds_total") - before),
-		resident:       metric("process_resident_memory_bytes"),
-		percentInAgent: percent * (inAgent() - beforeInAgent),
+		percentOfCore: percent*(after-before) + forScrapes,
+		resident:      metric("process_resident_memory_bytes"),
 	}
 }
 
 func TestPerformanceGoldenSignalsInAReplica(t *testing.T) {
 	result.Require(t)
-	sidecars, period := result.Size(1000, 20), result.Size(time.Minute, ir.SignalsInterval)
+	sidecars := result.Size(1000, 20)
+	period := result.Size(30*time.Second, ir.SignalsInterval) // in which the replica pings each idle connection once
 	f := newFederation(t, "west")
 	replica := f.Replicas("west")[0]
 	var services []string
@@ -175,21 +174,22 @@ func TestPerformanceGoldenSignalsInAReplica(t *testing.T) {
 	recorded := f.recordReport()
 
 	all, agents := f.startSidecars(sidecars, replica)
-	silent := f.measure(replica, agents, period)
+	silent := f.measure(replica, period)
 
-	stop := f.runEach(all, func(ctx context.Context, s sidecar) error { return recorded.repeat(ctx, s.toReplica, s.group) })
-	time.Sleep(period) // the history of the last minute fills
-	direct := f.measure(replica, agents, period)
-	stop()
-	for i, s := range all { // full reports have enlarged the replica's buffers of these connections
-		must.OK(f, s.toReplica.Close())
-		all[i].toReplica = s.connectToReplica()
+	// An identity's load reports slow down a minute after its first stream. These streams send none.
+	for i := 0; i < sidecars; i += sidecarsOfAnIdentity {
+		_, err := all[i].openLoadStream(t.Context())
+		must.OK(f, err)
 	}
-	time.Sleep(2 * ir.SignalsInterval) // the replica limits the new connections from one address
-
-	f.runEach(all, func(ctx context.Context, s sidecar) error { return recorded.repeat(ctx, s.toAgent, s.group) })
-	time.Sleep(2 * ir.SignalsInterval) // the agents connect
-	loaded := f.measure(replica, agents, period)
+	stopReports := f.runEach(all, func(ctx context.Context, s sidecar) error {
+		wait.For(ctx, time.Duration(s.index%result.Size(5, 1))*ir.SignalsInterval) // the replica limits the handshakes of one address
+		return recorded.repeat(ctx, s.toAgent, s.group)
+	})
+	// The agents are measured for two minutes, because Go collects garbage that often even in an idle process.
+	time.Sleep(ir.SignalsInterval) // the measured ones connect first
+	agentsBegan, agentsBefore := time.Now(), f.additionalCPU(agents)
+	time.Sleep(2*period - ir.SignalsInterval) // the history of the last minute fills
+	loaded := f.measure(replica, period)
 	top, err := f.load("west").Top(t.Context(), &loadpb.TopRequest{
 		By:     []string{"caller", "service"},
 		Window: durationpb.New(2 * ir.SignalsInterval), // which has only the reports of agents
@@ -202,9 +202,20 @@ func TestPerformanceGoldenSignalsInAReplica(t *testing.T) {
 		f.Admin("west", "debug", filepath.Join(dir, "signals.tar.gz"))
 	}
 
-	f.runEach(all, func(ctx context.Context, s sidecar) error { return s.reportLoad(ctx, replica.Cluster) })
-	time.Sleep(period + 2*ir.SignalsInterval) // load reports slow down after a minute
-	withLoad := f.measure(replica, agents, period)
+	stopLoad := f.runEach(all, func(ctx context.Context, s sidecar) error { return s.reportLoad(ctx, replica.Cluster) })
+	time.Sleep(ir.SignalsInterval)
+	withLoad := f.measure(replica, period)
+	inAgents := 100 * float64(sidecars) * (f.additionalCPU(agents) - agentsBefore).Seconds() / time.Since(agentsBegan).Seconds()
+	stopLoad()
+	stopReports()
+	for _, s := range all { // the replica would ping their idle connections
+		s.stopAgent()
+	}
+
+	// This comes last, because full reports enlarge the replica's buffers.
+	f.runEach(all, func(ctx context.Context, s sidecar) error { return recorded.repeat(ctx, s.toReplica, s.group) })
+	time.Sleep(ir.SignalsInterval)
+	direct := f.measure(replica, result.Size(20*time.Second, period))
 
 	const table, baseline, withoutAgents = "signals", "without their reports", "without agents"
 	result.Record(t, result.Row{
@@ -223,10 +234,9 @@ func TestPerformanceGoldenSignalsInAReplica(t *testing.T) {
 		Table: table, What: "Its share of one core with agents and with load reports", Unit: result.Percent,
 		Value: withLoad.percentOfCore, Baseline: silent.percentOfCore, BaselineName: baseline,
 	})
-	total := func(u usage) float64 { return u.percentOfCore + float64(sidecars)*u.percentInAgent }
 	result.Record(t, result.Row{
 		Table: table, What: "Share of one core in the replica and all agents together, without load reports", Unit: result.Percent,
-		Value: total(loaded), Baseline: total(direct), BaselineName: "with idle agents",
+		Value: loaded.percentOfCore + inAgents, Baseline: direct.percentOfCore, BaselineName: withoutAgents, MaxRatio: 1,
 	})
 	reduced, err := envoystats.Reduce(recorded.message, func(bool) bool { return false })
 	must.OK(f, err)

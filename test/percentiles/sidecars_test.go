@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"sync"
@@ -32,6 +33,7 @@ import (
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/relay"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/performance"
 )
 
 // measuredAgents run as processes of their own, because waking a process is much of an agent's cost. The others run in the test.
@@ -45,6 +47,7 @@ func newAgent(replica, svid string) envoystats.Agent {
 // agentRole takes the replica's address, the directory of a certificate, and the path of its socket.
 var agentRole = world.Role{Name: "agent", Run: func(args []string) error {
 	debug.SetGCPercent(25) // as in a pod
+	runtime.GOMAXPROCS(1)
 	l, err := envoystats.Listen(args[2])
 	if err == nil {
 		newAgent(args[0], args[1]).Serve(context.Background(), l)
@@ -54,16 +57,27 @@ var agentRole = world.Role{Name: "agent", Run: func(args []string) error {
 
 // sidecar is a simulated Envoy with a real agent.
 type sidecar struct {
-	group              int
+	index, group       int
 	toReplica, toAgent *grpc.ClientConn
-	connectToReplica   func() *grpc.ClientConn
+	stopAgent          func()
 }
 
-// startSidecars also returns the process IDs of the measured agents.
-func (f federation) startSidecars(n int, replica *fleet.Replica) (all []sidecar, agents []int) {
+// agentProcesses has the process IDs of the measured agents, and of as many that get no reports.
+type agentProcesses struct{ reporting, idle []int }
+
+// additionalCPU returns how much longer an average reporting agent has run than an idle one.
+func (f federation) additionalCPU(agents agentProcesses) (total time.Duration) {
+	for i := range measuredAgents {
+		total += performance.CPUTime(f, agents.reporting[i]) - performance.CPUTime(f, agents.idle[i])
+	}
+	return total / measuredAgents
+}
+
+func (f federation) startSidecars(n int, replica *fleet.Replica) (all []sidecar, agents agentProcesses) {
 	connect := func(target string, security credentials.TransportCredentials) *grpc.ClientConn {
-		// Like Envoy, it sends no pings to size its windows.
-		conn, err := grpc.NewClient(target, grpc.WithTransportCredentials(security), grpc.WithNoProxy(), grpc.WithStaticStreamWindowSize(1<<20))
+		// Like Envoy, it sends no pings to size its windows, and writes a whole message at once.
+		conn, err := grpc.NewClient(target, grpc.WithTransportCredentials(security), grpc.WithNoProxy(), grpc.WithStaticStreamWindowSize(1<<20),
+			grpc.WithWriteBufferSize(64<<10))
 		must.OK(f, err)
 		f.Cleanup(func() { _ = conn.Close() })
 		must.OK(f, conn.Invoke(f.Context(), xdsserver.ExportMethod, &emptypb.Empty{}, &emptypb.Empty{}, grpc.WaitForReady(true)))
@@ -77,17 +91,23 @@ func (f federation) startSidecars(n int, replica *fleet.Replica) (all []sidecar,
 			svid = machine.SVID(fmt.Sprint("shop/caller", i))
 		}
 		socket := xdsserver.AgentSocket(f)
+		var stopAgent func()
 		if i%(n/measuredAgents) == 0 {
-			agents = append(agents, machine.Launch("agent", machine.Command(world.Self(agentRole, address, svid, socket)...)).PID())
+			process := machine.Launch("agent", machine.Command(world.Self(agentRole, address, svid, socket)...))
+			idle := machine.Launch("idle-agent", machine.Command(world.Self(agentRole, address, svid, xdsserver.AgentSocket(f))...))
+			agents.reporting = append(agents.reporting, process.PID())
+			agents.idle = append(agents.idle, idle.PID())
+			stopAgent = process.Kill
 		} else {
-			xdsserver.StartAgent(f, newAgent(address, svid), socket)
+			stopAgent = xdsserver.StartAgent(f, newAgent(address, svid), socket)
 		}
 		tls := credentials.NewTLS(xdsserver.Showing(svid))
 		all = append(all, sidecar{
-			group:            i / sidecarsOfAnIdentity % groups,
-			toReplica:        connect(address, tls),
-			connectToReplica: func() *grpc.ClientConn { return connect(address, tls) },
-			toAgent:          connect("unix:"+socket, insecure.NewCredentials()),
+			index:     i,
+			group:     i / sidecarsOfAnIdentity % groups,
+			toReplica: connect(address, tls),
+			stopAgent: stopAgent,
+			toAgent:   connect("unix:"+socket, insecure.NewCredentials()),
 		})
 	}
 	return all, agents
@@ -123,6 +143,17 @@ func (r report) repeat(ctx context.Context, to *grpc.ClientConn, group int) (err
 	return err
 }
 
+func (s sidecar) openLoadStream(ctx context.Context) (lrsv3.LoadReportingService_StreamLoadStatsClient, error) {
+	node := &corev3.Node{Id: "simulated", UserAgentName: "envoy", Metadata: must.Get(structpb.NewStruct(map[string]any{
+		ir.SignalsMetadataKey: true, ir.BootstrapMetadataKey: ir.BootstrapVersion,
+	}))}
+	stream, err := lrsv3.NewLoadReportingServiceClient(s.toReplica).StreamLoadStats(ctx)
+	if err == nil {
+		_ = stream.Send(&lrsv3.LoadStatsRequest{Node: node}) // Recv returns the reason for a failure
+	}
+	return stream, err
+}
+
 // reportLoad sends load reports about the services of its group in a cluster, as often as the replica asks.
 func (s sidecar) reportLoad(ctx context.Context, cluster string) error {
 	load := &lrsv3.LoadStatsRequest{}
@@ -134,12 +165,9 @@ func (s sidecar) reportLoad(ctx context.Context, cluster string) error {
 			}},
 		})
 	}
-	node := &corev3.Node{Id: "simulated", UserAgentName: "envoy", Metadata: must.Get(structpb.NewStruct(map[string]any{
-		ir.SignalsMetadataKey: true, ir.BootstrapMetadataKey: ir.BootstrapVersion,
-	}))}
 	var reading sync.WaitGroup
 	defer reading.Wait()
-	stream, err := lrsv3.NewLoadReportingServiceClient(s.toReplica).StreamLoadStats(ctx)
+	stream, err := s.openLoadStream(ctx)
 	if err != nil {
 		return err
 	}
@@ -149,7 +177,6 @@ func (s sidecar) reportLoad(ctx context.Context, cluster string) error {
 		interval.Store(int64(response.GetLoadReportingInterval().AsDuration()))
 		return err
 	}
-	_ = stream.Send(&lrsv3.LoadStatsRequest{Node: node}) // Recv returns the reason for a failure
 	err = readInterval()
 	reading.Go(func() {
 		for readInterval() == nil {

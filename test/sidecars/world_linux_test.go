@@ -68,6 +68,9 @@ type site struct {
 	systemRoots string
 	onReport    atomic.Pointer[func(lrs.Report)]
 
+	// envoyProgram, if set, runs in place of Envoy.
+	envoyProgram string
+
 	// gateway is nil in a single network.
 	gateway *pod
 
@@ -201,6 +204,9 @@ func (p *pod) startEnvoy(config any) {
 	cmd := envoy.Command(w, file, append(envoyprocess.Flags(), "-l", "error", "--file-flush-interval-msec", "100")...)
 	cmd.Path, err = publicEnvoy()
 	w.Must(err)
+	if w.envoyProgram != "" {
+		cmd.Path = w.envoyProgram
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: sidecar.User, Gid: sidecar.User}}
 	machine := p.Machine
 	if p.limits != (cgroup.Limits{}) {
