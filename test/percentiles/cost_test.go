@@ -215,7 +215,7 @@ func TestPerformanceGoldenSignalsInAReplica(t *testing.T) {
 	// This comes last, because full reports enlarge the replica's buffers.
 	f.runEach(all, func(ctx context.Context, s sidecar) error { return recorded.repeat(ctx, s.toReplica, s.group) })
 	time.Sleep(ir.SignalsInterval)
-	direct := f.measure(replica, result.Size(20*time.Second, period))
+	direct := f.measure(replica, result.Size(15*time.Second, period))
 
 	const table, baseline, withoutAgents = "signals", "without their reports", "without agents"
 	result.Record(t, result.Row{

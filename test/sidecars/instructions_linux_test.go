@@ -4,9 +4,11 @@ package sidecars
 
 import (
 	"net/http"
+	"syscall"
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/performance/callgrind"
@@ -18,6 +20,7 @@ func TestPerformanceSidecarInstructions(t *testing.T) {
 	result.Require(t)
 	w := newSite(t)
 	counter := callgrind.New(t, must.Get(publicEnvoy()))
+	counter.AsUser = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: sidecar.User, Gid: sidecar.User}}
 	w.envoyProgram = counter.Program
 	w.Patience = callgrind.Patience
 	count := func(client, server *pod, address any) (inClient, inServer float64) {

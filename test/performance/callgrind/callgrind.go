@@ -3,12 +3,14 @@
 package callgrind
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -24,6 +26,8 @@ const Patience = 5 * time.Minute
 type Counter struct {
 	// Program is a script that takes Envoy's place. Every user may run it.
 	Program string
+	// AsUser must have Envoy's user, if that is not the test's. Valgrind does not answer another user, not even root.
+	AsUser *syscall.SysProcAttr
 
 	tb  testing.TB
 	dir string
@@ -98,8 +102,13 @@ func (c *Counter) inWorker(pid int) (most float64) {
 // command sends one of callgrind's monitor commands to a process, and returns the answer.
 func (c *Counter) command(pid int, words ...string) string {
 	c.tb.Helper()
-	args := append([]string{"--vgdb-prefix=" + filepath.Join(c.dir, "pipe"), "--pid=" + strconv.Itoa(pid)}, words...)
-	output, err := exec.Command("vgdb", args...).CombinedOutput()
+	ctx, cancel := context.WithTimeout(c.tb.Context(), Patience)
+	defer cancel()
+	// Envoy's own timers wake it soon enough, so vgdb needs no permission for ptrace.
+	args := append([]string{"--max-invoke-ms=0", "--vgdb-prefix=" + filepath.Join(c.dir, "pipe"), "--pid=" + strconv.Itoa(pid)}, words...)
+	cmd := exec.CommandContext(ctx, "vgdb", args...)
+	cmd.SysProcAttr = c.AsUser
+	output, err := cmd.CombinedOutput()
 	if err != nil {
 		c.tb.Fatalf("vgdb %s: %v\n%s", strings.Join(args, " "), err, output)
 	}
