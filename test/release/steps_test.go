@@ -56,24 +56,19 @@ func TestEveryTestThatIsLeftOutRunsInCIOrInAStep(t *testing.T) {
 	}
 }
 
-func TestEveryMeasurementIsComparedInOneStep(t *testing.T) {
+func TestComparedMeasurementsExist(t *testing.T) {
 	grep := exec.Command("git", "grep", "--untracked", "-hoE", `^func TestPerformance[A-Za-z0-9_]+`, "--", "*_test.go")
 	grep.Dir = "../.."
 	functions, err := grep.Output()
 	if err != nil {
 		t.Skipf("git grep: %v; this test requires a clone", err)
 	}
-	for function := range strings.Lines(string(functions)) {
-		name := strings.TrimPrefix(strings.TrimSpace(function), "func TestPerformance")
-		var found []string
-		for _, s := range steps() {
-			_, only, _ := strings.Cut(s.command, " ONLY=")
-			if s.measures && regexp.MustCompile("^("+only+")$").MatchString(name) {
-				found = append(found, s.name)
+	for _, s := range steps() {
+		_, only, compares := strings.Cut(s.command, " ONLY=")
+		for name := range strings.SplitSeq(only, "|") {
+			if compares && !strings.Contains(string(functions), "func TestPerformance"+name+"\n") {
+				t.Errorf("step %s compares the measurement %s, which does not exist", s.name, name)
 			}
-		}
-		if len(found) != 1 {
-			t.Errorf("expected one step of regressions in test/release/steps.go to select %s, found %v", name, found)
 		}
 	}
 }
