@@ -27,7 +27,7 @@ func (a *App) PrintApplied(kind, plural string, results []Applied) error {
 	for _, result := range results {
 		fmt.Fprintf(a.Out, "%s %s %s\n", kind, result.Name, result.Action)
 		for _, w := range result.Warnings {
-			fmt.Fprintf(a.Out, "  warning: %s\n", w)
+			fmt.Fprintf(a.Out, "  warning: %s\n", output.Sanitize(w))
 		}
 	}
 	return nil
