@@ -1,12 +1,14 @@
 package bootstrap
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"path"
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/grpc"
@@ -27,7 +29,11 @@ type Config struct {
 	Language string
 	// AgentSocket is the Unix socket of the agent that passes on an Envoy's statistics. Without one, they go directly to the replicas.
 	AgentSocket string
+	// CPU is the limit of a sidecar or a gateway, or zero if it has none.
+	CPU acceptqueue.CPU
 }
+
+func (b *Config) cpu() acceptqueue.CPU { return cmp.Or(b.CPU, acceptqueue.DefaultCPU) }
 
 // Document is a file's content, to be written as JSON or YAML.
 type Document = map[string]any

@@ -16,7 +16,7 @@ import (
 // Gateway returns the bootstrap of an east-west gateway. secrets is the absolute path of the directory
 // with the files of [Config.EnvoySecrets]. admin must be on loopback.
 func (b *Config) Gateway(g eastwestxds.Gateway, secrets string, admin netip.AddrPort) Document {
-	node := eastwestxds.Node{Gateway: g, Secrets: secrets, AdminPort: admin.Port(), InternalListeners: true}
+	node := eastwestxds.Node{Gateway: g, Secrets: secrets, AdminPort: admin.Port(), InternalListeners: true, CPU: b.cpu()}
 	out := b.tunnelGateway(g.Name, Document{eastwestxds.MetadataKey: node}, secrets, admin, gatewayStats())
 	extension := internalListenerExtension()
 	extension["typed_config"].(Document)["buffer_size_kb"] = eastwestxds.RelayBufferKiB
@@ -36,7 +36,11 @@ func (b *Config) tunnelGateway(id string, metadata Document, secrets string, adm
 	replicas := b.replicasCluster(secrets)
 	// Envoy would otherwise start without its configuration after 15 seconds.
 	source := &corev3.ConfigSource{ResourceApiVersion: corev3.ApiVersion_V3, ConfigSourceSpecifier: translate.OverADS().GetConfigSourceSpecifier(), InitialFetchTimeout: durationpb.New(0)}
-	return Document{
+	// The lanes are left out, because each of their connections passes a relay.
+	const queueing = "tunnel|relay|egress"
+	stats = append(stats, Document{"safe_regex": Document{"regex": acceptStatistics(queueing)}})
+	toReplicas := Document{"envoy_grpc": Document{"cluster_name": ir.ReplicasCluster}, "timeout": seconds(ir.SignalsInterval)}
+	bootstrap := Document{
 		"node": Document{"id": id, "cluster": b.TrustDomain, "metadata": metadata},
 		"dynamic_resources": Document{
 			"ads_config": adsConfig(),
@@ -50,8 +54,22 @@ func (b *Config) tunnelGateway(id string, metadata Document, secrets string, adm
 			{"name": "admin", "admin_layer": Document{}}, // for tunnel.Drain
 		}},
 		"stats_config":         Document{"stats_matcher": Document{"inclusion_list": Document{"patterns": stats}}},
-		"stats_flush_on_admin": true,
+		"stats_flush_interval": seconds(ir.SignalsInterval),
+		"stats_sinks":          []Document{sink("accepts", toReplicas, 20, []string{acceptStatistics(queueing)})},
 	}
+	return b.reportAccepts(bootstrap, queueing)
+}
+
+// RequireCurrentReplicas makes the replicas of release 0.5.0 refuse an east-west or egress gateway; see [ir.SinceQueueLimits].
+func RequireCurrentReplicas(bootstrap Document) Document {
+	metadata := bootstrap["node"].(Document)["metadata"].(Document)
+	for _, role := range []string{eastwestxds.MetadataKey, egressxds.MetadataKey} {
+		if node, exists := metadata[role]; exists {
+			metadata[ir.SinceQueueLimits] = Document{role: node}
+			delete(metadata, role)
+		}
+	}
+	return bootstrap
 }
 
 // gatewayStats selects the statistics that a gateway keeps. All lanes share one set, and so do all exports.
@@ -74,6 +92,7 @@ func gatewayStats() []Document {
 
 // Egress returns the bootstrap of an Envoy of an egress gateway. admin must be on loopback.
 func (b *Config) Egress(node egressxds.Node, admin netip.AddrPort) Document {
+	node.CPU = b.cpu()
 	stats := []Document{{"prefix": "cluster.servers.upstream_cx_"}}
 	for _, name := range []string{
 		"server.uptime", "server.memory_allocated", "control_plane.connected_state",

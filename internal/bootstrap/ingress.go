@@ -24,6 +24,7 @@ const maxIngressConnections = 50_000
 
 // Ingress returns the bootstrap of an Envoy of a Gateway. adminSocket is the path of a Unix socket.
 func (b *Config) Ingress(node ingress.Node, adminSocket string) Document {
+	node.CPU = b.cpu()
 	replicas := b.replicasCluster(node.Secrets)
 	// The cluster also carries a call for each request with a regional rate limit.
 	replicas.CircuitBreakers = translate.NoBreakers()
@@ -40,7 +41,7 @@ func (b *Config) Ingress(node ingress.Node, adminSocket string) Document {
 	replicas.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{HealthyPanicThreshold: &typev3.Percent{Value: 1}}
 	source := translate.EnvoyJSON(translate.AwaitedOverADS())
 	toReplicas := []Document{{"envoy_grpc": Document{"cluster_name": replicas.GetName()}}}
-	return b.withSignals(Document{
+	bootstrap := b.withSignals(Document{
 		"node": Document{"id": b.Node, "cluster": b.TrustDomain, "locality": b.Locality, "metadata": Document{
 			ingress.MetadataKey: node,
 			// Older replicas read only this key. They quote the invalid path and end the stream, so the
@@ -73,6 +74,7 @@ func (b *Config) Ingress(node ingress.Node, adminSocket string) Document {
 		"deferred_stat_options": Document{"enable_deferred_creation_stats": true},
 		"inline_headers":        inlineHeaders(ingressxds.InternalHeaders()),
 	})
+	return b.reportAccepts(bootstrap, `port-[0-9]+`)
 }
 
 // inlineHeaders gives some request headers a fixed place. To find any other, Envoy first builds an index of the request's headers.

@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"time"
@@ -48,6 +49,7 @@ func (b *Config) MachineSidecar(node sidecar.Node, adminSocket, relaySocket stri
 
 func (b *Config) sidecar(node sidecar.Node, adminSocket string, replicas *clusterv3.Cluster, static ...*listenerv3.Listener) Document {
 	node.SmallBuffers = true
+	node.CPU = b.cpu()
 	listeners := []json.RawMessage{}
 	for _, l := range static {
 		l.BypassOverloadManager = true // a sidecar that refuses new work must stay ready for what is open
@@ -58,7 +60,7 @@ func (b *Config) sidecar(node sidecar.Node, adminSocket string, replicas *cluste
 	source := translate.OverADS()
 	source.InitialFetchTimeout = durationpb.New(0)
 	toReplicas := []Document{{"envoy_grpc": Document{"cluster_name": replicas.GetName()}}}
-	return b.withSignals(Document{
+	bootstrap := b.withSignals(Document{
 		"node": Document{"id": b.Node, "cluster": b.TrustDomain, "locality": b.Locality, "metadata": Document{
 			sidecar.MetadataKey: node,
 			// Older replicas read only this key. They quote the invalid path and end the stream, so the
@@ -82,6 +84,16 @@ func (b *Config) sidecar(node sidecar.Node, adminSocket string, replicas *cluste
 		"bootstrap_extensions": []Document{internalListenerExtension()},
 		"layered_runtime":      envoyRuntime(),
 	})
+	return b.reportAccepts(bootstrap, capturingListeners(node))
+}
+
+// capturingListeners matches the statistics of the listeners for captured connections, which Envoy names ADDRESS_PORT.
+func capturingListeners(node sidecar.Node) string {
+	const pattern = `.*_(%d|%d)`
+	if m := node.Machine; m != nil {
+		return fmt.Sprintf(pattern, m.OutboundPort, m.InboundPort)
+	}
+	return fmt.Sprintf(pattern, sidecar.OutboundPort, sidecar.InboundPort)
 }
 
 func adminCluster(socket string) *clusterv3.Cluster { return socketCluster(statusName, socket) }

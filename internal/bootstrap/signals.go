@@ -126,13 +126,21 @@ func saturationStatistics() []string {
 	}
 }
 
-func dropAllExcept(patterns []string) Document {
+// statisticNamed returns a predicate that applies a string matcher to the name of a statistic.
+func statisticNamed(matcher Document) Document {
 	name := Document{"name": "name", "typed_config": Document{
 		"@type": "type.googleapis.com/envoy.extensions.matching.common_inputs.stats.v3.StatFullNameMatchInput",
 	}}
+	return Document{"single_predicate": Document{"input": name, "value_match": matcher}}
+}
+
+func statisticMatching(pattern string) Document {
+	return statisticNamed(Document{"safe_regex": Document{"google_re2": Document{}, "regex": pattern}})
+}
+
+func dropAllExcept(patterns []string) Document {
 	// Envoy tests every statistic at every flush, also while it is idle. One expression costs less than several.
-	regex := Document{"safe_regex": Document{"google_re2": Document{}, "regex": strings.Join(patterns, "|")}}
-	kept := Document{"single_predicate": Document{"input": name, "value_match": regex}}
+	kept := statisticMatching(strings.Join(patterns, "|"))
 	return Document{"matcher_list": Document{"matchers": []Document{{
 		"predicate": Document{"not_matcher": kept},
 		"on_match":  Document{"action": Document{"name": "drop", "typed_config": Document{"@type": sinkType + ".DropAction"}}},

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/policy/traffic"
 )
@@ -43,6 +44,8 @@ type Node struct {
 	// SystemRoots is the file with the CA certificates of its operating system. The default is
 	// /etc/ssl/certs/ca-certificates.crt.
 	SystemRoots string `json:"systemRoots,omitempty"`
+	// CPU sizes its queues of new connections.
+	CPU acceptqueue.CPU `json:"cpu,omitempty"`
 }
 
 // ListenersAddress returns the address at which a replica can try its listeners. It is invalid if they have only

@@ -157,6 +157,8 @@ type Report struct {
 	Routes []Row
 	// Late is true if the Envoy was paused when the report was due.
 	Late bool
+	// Overloaded is true if new connections reached the Envoy faster than it served them.
+	Overloaded bool
 	// Ignored counts the entries with an unknown destination or an impossible value.
 	Ignored int
 	// Dropped counts the requests and connections for which the Envoy itself had no series left.

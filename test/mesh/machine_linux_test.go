@@ -6,13 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
-	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/internal/world"
 )
@@ -34,21 +31,6 @@ func (m *machine) isClean() {
 	if tables, left := m.tables(), m.leftovers(); tables > 0 || len(left) > 0 {
 		m.s.Fatalf("%d tables and %v are left", tables, left)
 	}
-}
-
-// envoyOf returns the process ID of the sidecar's Envoy, or 0.
-func envoyOf(p *world.Process) int {
-	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", p.PID()))
-	for _, list := range lists {
-		children, _ := os.ReadFile(list)
-		for _, pid := range strings.Fields(string(children)) {
-			if status, _ := os.ReadFile("/proc/" + pid + "/status"); strings.Contains(string(status), fmt.Sprint("Uid:\t", sidecar.User)) {
-				number, _ := strconv.Atoi(pid)
-				return number
-			}
-		}
-	}
-	return 0
 }
 
 func hasEnded(pid int) error {
@@ -106,7 +88,7 @@ func TestTheNextStartCleansUpAfterACrash(t *testing.T) {
 	s.Must(plainGet(caller, m.Machine, 8081, "second"))
 
 	for _, p := range []*world.Process{first, second} {
-		envoy := envoyOf(p)
+		envoy := p.SidecarPID()
 		p.Kill()
 		s.Await("Envoy to end with federator", func() error { return hasEnded(envoy) })
 	}
@@ -169,7 +151,7 @@ func TestTheSidecarRecoversItsEnvoyAndItsRules(t *testing.T) {
 		t.Errorf("the metrics are %.200q", metrics)
 	}
 
-	envoy := envoyOf(program.Process)
+	envoy := program.SidecarPID()
 	if envoy == 0 {
 		t.Fatal("found no Envoy")
 	}

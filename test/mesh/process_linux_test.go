@@ -166,7 +166,7 @@ func TestAProgramRunsAsItWouldWithoutTheCommand(t *testing.T) {
 	})
 	s.parallel("a hung Envoy is replaced", func(s *site) {
 		program := s.NewMachine("west").AsCaller("shop/frontend").Program("--mesh")
-		envoy := envoyOf(program.Process)
+		envoy := program.SidecarPID()
 		if envoy == 0 {
 			s.Fatal("found no Envoy")
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/grpcbuffers"
 	"github.com/federator/federator/internal/bootstrap"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/egress/external"
@@ -184,7 +185,7 @@ func (p *pod) capture() {
 func (p *pod) writeIdentity() *bootstrap.Config {
 	b := &bootstrap.Config{
 		TrustDomain: xdsserver.TrustDomain, Servers: []*pb.XDSServer{{Address: replicaAddress}}, Node: p.spec.Name,
-		Locality: catalog.Locality{Region: p.w.Self.Region}, SVID: filepath.Join(p.dir, "svid"),
+		Locality: catalog.Locality{Region: p.w.Self.Region}, SVID: filepath.Join(p.dir, "svid"), CPU: acceptqueue.CPU(p.limits.MilliCPU),
 	}
 	p.w.Must(os.MkdirAll(b.SVID, 0o755))
 	p.w.Renew(b.SVID, p.spec.Namespace+"/"+p.spec.Account, time.Now())

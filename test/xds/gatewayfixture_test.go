@@ -126,7 +126,7 @@ func (g *gateway) launch(t testing.TB, flags []string) {
 	text := asJSON(t, document)
 	if g.older {
 		delete(document, "bootstrap_extensions")
-		text = strings.Replace(asJSON(t, document), `,"internalListeners":true`, "", 1)
+		text = strings.Replace(asJSON(t, document), `,"internalListeners":true,"cpu":2000`, "", 1)
 	}
 	g.Process = runEnvoyWith(t, text, g.admin, flags...)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/federator/federator/federation/internal/xdsclients"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/telemetry/envoyoverload"
 	"github.com/federator/federator/internal/wiring/policycheck"
 )
 
@@ -29,6 +30,12 @@ func withServerCertificate(verdict policycheck.Verdict) func(*View) {
 
 func withOOMKill(ago time.Duration) func(*View) {
 	return withSnapshot(xdsclients.Bootstraps{{Identity: webID, Node: "m", Address: machine, OutOfMemory: noon.Add(-ago)}})
+}
+
+func withOverloadReport(ago time.Duration) func(*View) {
+	var table envoyoverload.Table
+	table.Note(envoyoverload.Envoy{Identity: webID, Address: machine}, noon.Add(-ago))
+	return withSnapshot(&table)
 }
 
 var _ = registerCases([]problemCase{{
@@ -70,6 +77,14 @@ var _ = registerCases([]problemCase{{
 }, {
 	name:  "a sidecar was killed long ago",
 	setup: withOOMKill(2 * time.Hour),
+}, {
+	name:     "an Envoy's last report shows an overload",
+	setup:    withOverloadReport(5 * time.Second),
+	want:     []finding{{Severity: "warning", Code: "envoy-overloaded", Subject: "Envoy of workload " + webID + " at 10.0.0.7"}},
+	wantText: "new connections queue up",
+}, {
+	name:  "an Envoy was overloaded two reports ago",
+	setup: withOverloadReport(10 * time.Second),
 }, {
 	name:     "a scanner rejects the replica",
 	setup:    withSnapshot(xdsclients.Certificates{Distrusting: []xdsclients.Distrusting{{Address: machine}}}),

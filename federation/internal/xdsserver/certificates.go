@@ -119,5 +119,10 @@ func (l lazySnapshot) Examine(facts *feature.Facts) []feature.Examination {
 		bootstraps = append(bootstraps, xdsclients.Bootstrap(b))
 	}
 	lost := xdsclients.LostSidecars(l.server.Sidecars.Lost())
-	return slices.Concat(l.server.certificates.current(time.Now()).Examine(facts), bootstraps.Examine(facts), lost.Examine(facts))
+	return slices.Concat(
+		l.server.certificates.current(time.Now()).Examine(facts),
+		bootstraps.Examine(facts),
+		lost.Examine(facts),
+		l.server.OverloadedEnvoys.Examine(facts),
+	)
 }

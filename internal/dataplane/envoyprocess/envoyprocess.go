@@ -14,6 +14,8 @@ const (
 	MetricsPath = "/stats/prometheus"
 	// MemoryLimitVariable tells the container that writes a bootstrap the memory limit of Envoy's container, in bytes.
 	MemoryLimitVariable = "ENVOY_MEMORY_LIMIT"
+	// CPULimitVariable does the same for the CPU limit, in millicores. Without a limit, Kubernetes gives the CPU of the node.
+	CPULimitVariable = "ENVOY_CPU_LIMIT"
 	// DrainTime is how long the connections of a listener stay open after that listener has changed.
 	DrainTime = 5 * time.Second
 )

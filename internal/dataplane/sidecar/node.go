@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"path"
 
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/dataplane/clientcert"
 )
 
@@ -57,6 +58,8 @@ type Node struct {
 	// SmallBuffers is true in every bootstrap after release 0.4.0. The listeners of older sidecars keep Envoy's large
 	// buffers, because a change would close their connections.
 	SmallBuffers bool `json:"smallBuffers,omitempty"`
+	// CPU sizes its queues of new connections.
+	CPU acceptqueue.CPU `json:"cpu,omitempty"`
 	// Machine is nil in a pod.
 	Machine *Machine `json:"machine,omitempty"`
 }

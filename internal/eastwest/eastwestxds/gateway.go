@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"
@@ -36,6 +37,8 @@ type Node struct {
 	AdminPort uint16 `json:"adminPort"`
 	// InternalListeners says that the bootstrap enables them. Those of release 0.4.0 do not.
 	InternalListeners bool `json:"internalListeners,omitempty"`
+	// CPU sizes its queues of new connections.
+	CPU acceptqueue.CPU `json:"cpu,omitempty"`
 }
 
 // Validate reports the first problem.

@@ -25,6 +25,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/serverport"
@@ -69,6 +70,7 @@ func tunnelListener(g Host, trustDomain string) *listenerv3.Listener {
 	envoy.AddPreferredChain(l, envoy.NetworkFilters(manager))
 	l.FilterChains[1].Name = TunnelName
 	l.DrainType = listenerv3.Listener_DEFAULT // so that a draining gateway sends GOAWAY
+	envoy.LimitAccepts(l, acceptqueue.Tunnels, g.CPU)
 	// A few connections may carry most traffic, so chance must not put them on one worker.
 	l.ConnectionBalanceConfig = &listenerv3.Listener_ConnectionBalanceConfig{BalanceType: &listenerv3.Listener_ConnectionBalanceConfig_ExactBalance_{
 		ExactBalance: &listenerv3.Listener_ConnectionBalanceConfig_ExactBalance{},

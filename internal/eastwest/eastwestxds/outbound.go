@@ -1,7 +1,6 @@
 package eastwestxds
 
 import (
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,8 +9,6 @@ import (
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
-	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
-	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
@@ -32,7 +29,7 @@ const (
 	TunnelClusterPrefix = "tunnel_" // followed by a region
 	lanePrefix          = "lane/"   // followed by the first port
 
-	// tunnelAttempts is how often a lane tries to open the tunnel for one connection. A draining gateway
+	// tunnelAttempts is how often a gateway tries to open the tunnel for one connection. A draining gateway
 	// refuses the first refusedAttempts. If more arrive, its pool has no other gateway that works.
 	tunnelAttempts, refusedAttempts = 6, 4
 
@@ -61,36 +58,6 @@ const (
 	// spareConnections is the ratio of connections to tunnels. Envoy rounds up, so there is always a spare one.
 	spareConnections = 1.01
 )
-
-// laneListener tunnels the connections to both ports of a lane.
-func laneListener(address netip.Addr, lane ir.LaneSpec) *listenerv3.Listener {
-	header := func(name, value string) *corev3.HeaderValueOption {
-		return &corev3.HeaderValueOption{Header: &corev3.HeaderValue{Key: name, Value: value}}
-	}
-	proxy := &tcpv3.TcpProxy{
-		StatPrefix: "lane", ClusterSpecifier: &tcpv3.TcpProxy_Cluster{Cluster: TunnelClusterPrefix + lane.Region},
-		MaxConnectAttempts: wrapperspb.UInt32(tunnelAttempts), IdleTimeout: durationpb.New(0),
-		TunnelingConfig: &tcpv3.TcpProxy_TunnelingConfig{
-			Hostname: tunnel.Authority(lane.SetKey, lane.Port),
-			HeadersToAdd: []*corev3.HeaderValueOption{
-				header(tunnel.SlotHeader, strconv.Itoa(int(lane.Slot))), header(tunnel.AttemptHeader, "%UPSTREAM_REQUEST_ATTEMPT_COUNT%"),
-			},
-		},
-	}
-	l := envoy.SocketListener(lanePrefix+strconv.Itoa(int(lane.Number)), netip.AddrPortFrom(address, lane.Number), translate.Chain(proxy, nil))
-	// The first filter chain is that of release 0.4.0. It stays, so that an upgrade closes no tunnel. The second one reads
-	// what the caller has sent already, so that the remote gateway can announce it to a sidecar.
-	proxy.MaxEarlyDataBytes = wrapperspb.UInt32(1)
-	proxy.TunnelingConfig.HeadersToAdd = append(proxy.TunnelingConfig.HeadersToAdd, header(tunnel.ReceivedHeader, "%BYTES_RECEIVED%"))
-	l.FilterChains = append(l.FilterChains, &listenerv3.FilterChain{
-		Name:             "announcing",
-		FilterChainMatch: &listenerv3.FilterChainMatch{TransportProtocol: "raw_buffer"}, // every connection, without an inspector
-		Filters:          envoy.NetworkFilters(proxy),
-	})
-	l.AdditionalAddresses = []*listenerv3.AdditionalAddress{{Address: ir.Socket(address.String(), lane.Number+1)}}
-	l.StatPrefix, l.DrainType, l.TcpKeepalive = "lane", listenerv3.Listener_MODIFY_ONLY, envoy.TCPKeepalive()
-	return l
-}
 
 // IsTunnelCluster reports whether a cluster leads to the gateways of a region. It has no EDS resource.
 func IsTunnelCluster(name string) bool { return strings.HasPrefix(name, TunnelClusterPrefix) }

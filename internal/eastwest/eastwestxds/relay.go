@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -17,6 +18,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
+	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"
@@ -41,16 +44,19 @@ import (
 // The first relay must get a new socket connection for each tunnel. A lane reads the caller's first bytes while it connects, and
 // the kernel reports both events in order. An internal or shared connection can be ready before the bytes are read, and the
 // lane would then tell the remote gateway that the caller is silent.
+//
+// The accept queue of that socket is also where the new connections of all lanes wait for the gateway's CPU. A Unix socket with a
+// full queue fails a connection at once, and the lane then closes that of its caller.
 const relayPrefix, relayStats = "relay/", "relay"
 
 // RelayBufferKiB is the size of the buffers of an internal connection to a relay. They hold no more than the windows allow, and
 // Envoy's work for each byte falls with their size.
 const RelayBufferKiB = 1024
 
-// TunnelsPerEvent is how many new tunnels a relay takes from one connection in each turn of Envoy's event loop. So a burst of
-// connections waits at a relay, where it has no time limit, and the open tunnels are served in between. Otherwise a gateway
-// would begin all handshakes together, finish none in time, and repeat each of them.
-const TunnelsPerEvent = 1
+// TunnelsPerEvent is how many new tunnels a relay takes from one connection in each turn of Envoy's event loop. It paces the
+// handshakes of a gateway that a replica of release 0.5.0 configures. It must not be less than the first relay accepts, or the
+// tunnels would wait at the second, whose queue has no limit.
+const TunnelsPerEvent = acceptqueue.PerTurn
 
 // relayWindow is well above what the buffers between two relays hold; see [DownloadWindow].
 const relayWindow = 8 << 20
@@ -61,15 +67,15 @@ type relay struct {
 	// from is the cluster that leads to it, and window is the receive window of that cluster. to is the next cluster.
 	from, to string
 	window   uint32
-	// internal says that it also has an internal listener, if the bootstrap allows that.
-	internal bool
+	// isSecond is true for the relay that connects to the remote gateways.
+	isSecond bool
 }
 
 func relaysTo(region string) []relay {
 	between := TunnelClusterPrefix + region + "/relay"
 	return []relay{
 		{name: relayPrefix + region + "/1", from: TunnelClusterPrefix + region, to: between, window: DownloadWindow},
-		{name: relayPrefix + region + "/2", from: between, to: gatewaysClusterName(region), window: relayWindow, internal: true},
+		{name: relayPrefix + region + "/2", from: between, to: gatewaysClusterName(region), window: relayWindow, isSecond: true},
 	}
 }
 
@@ -84,7 +90,7 @@ func (r relay) address(gateway netip.Addr) *corev3.Address {
 func (r relay) cluster(g Host) *clusterv3.Cluster {
 	c := envoy.ListenerCluster(r.from, &endpointv3.Endpoint{Address: r.address(g.Address)})
 	options := ConnectionPerTunnel(TunnelHTTP2(r.window))
-	if r.internal && g.InternalListeners {
+	if r.isSecond && g.InternalListeners {
 		c = envoy.InternalCluster(r.internalName())
 		c.Name = r.from
 		c.LoadAssignment.ClusterName = r.from
@@ -116,9 +122,9 @@ func relayListeners(g Host, lanes []ir.LaneSpec) (out []*translate.Resource) {
 	}
 	for _, region := range slices.Sorted(maps.Keys(regions)) {
 		for _, r := range relaysTo(region) {
-			listeners := []*listenerv3.Listener{r.socketListener(g.Address)}
-			if r.internal && g.InternalListeners {
-				listeners = append(listeners, r.internalListener())
+			listeners := []*listenerv3.Listener{r.socketListener(g)}
+			if r.isSecond && g.InternalListeners {
+				listeners = append(listeners, r.internalListener(g))
 			}
 			for _, l := range listeners {
 				encoded := translate.Encode(l.GetName(), l)
@@ -130,40 +136,59 @@ func relayListeners(g Host, lanes []ir.LaneSpec) (out []*translate.Resource) {
 	return out
 }
 
-func (r relay) socketListener(gateway netip.Addr) *listenerv3.Listener {
-	return &listenerv3.Listener{
+func (r relay) socketListener(g Host) *listenerv3.Listener {
+	l := &listenerv3.Listener{
 		Name:            r.name,
-		Address:         r.address(gateway),
+		Address:         r.address(g.Address),
 		StatPrefix:      relayStats,
 		EnableReusePort: wrapperspb.Bool(false),
 		DrainType:       listenerv3.Listener_MODIFY_ONLY,
-		FilterChains:    translate.Chain(r.manager(), nil),
+		FilterChains:    translate.Chain(r.manager(g), nil),
 	}
+	envoy.LimitAccepts(l, acceptqueue.Relay, g.CPU)
+	return l
 }
 
-func (r relay) internalListener() *listenerv3.Listener {
-	l := envoy.InternalListener(r.internalName(), translate.Chain(r.manager(), nil))
+func (r relay) internalListener(g Host) *listenerv3.Listener {
+	l := envoy.InternalListener(r.internalName(), translate.Chain(r.manager(g), nil))
 	l.StatPrefix = relayStats
 	l.DrainType = listenerv3.Listener_MODIFY_ONLY
 	l.PerConnectionBufferLimitBytes = wrapperspb.UInt32(RelayBufferKiB << 10)
 	return l
 }
 
-// manager does not retry, because the lane counts the attempts.
-func (r relay) manager() *hcmv3.HttpConnectionManager {
+func (r relay) manager(g Host) *hcmv3.HttpConnectionManager {
 	action := translate.ToCluster(r.to)
 	action.Timeout = durationpb.New(0)
 	routes := translate.ForAnyHost(r.name, &routev3.Route{Match: connectMatch(), Action: &routev3.Route_Route{Route: action}})
 	routes.ValidateClusters = wrapperspb.Bool(false) // a region has no cluster while it has no gateways
+	router := translate.Router()
+	if r.isSecond && g.limitsQueues() {
+		action.RetryPolicy = tunnelRetries()
+		routes.VirtualHosts[0].IncludeRequestAttemptCount = true
+		router = envoy.RouterSettingHeader(tunnel.AttemptHeader, "%REQ(x-envoy-attempt-count)%")
+	}
 	return &hcmv3.HttpConnectionManager{
 		StatPrefix:           relayStats,
 		CodecType:            hcmv3.HttpConnectionManager_HTTP2,
 		RouteSpecifier:       &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: routes},
-		HttpFilters:          []*hcmv3.HttpFilter{translate.Router()},
+		HttpFilters:          []*hcmv3.HttpFilter{router},
 		Http2ProtocolOptions: TunnelHTTP2(tunnelQueue),
 		StreamIdleTimeout:    durationpb.New(0),
 		DelayedCloseTimeout:  durationpb.New(0),
 		GenerateRequestId:    wrapperspb.Bool(false),
 		UpgradeConfigs:       []*hcmv3.HttpConnectionManager_UpgradeConfig{{UpgradeType: http.MethodConnect}},
+	}
+}
+
+// tunnelRetries repeats every attempt to open a tunnel that fails. That is safe, because a lane sends no data before the response.
+func tunnelRetries() *routev3.RetryPolicy {
+	return &routev3.RetryPolicy{
+		RetryOn:    "5xx,retriable-status-codes",
+		NumRetries: wrapperspb.UInt32(tunnelAttempts - 1),
+		// One remote gateway may learn of this gateway or of the service later than another.
+		RetriableStatusCodes: []uint32{http.StatusForbidden, http.StatusNotFound},
+		// The caller should soon learn that an endpoint is dead, and try another.
+		RetryBackOff: &routev3.RetryPolicy_RetryBackOff{BaseInterval: durationpb.New(time.Millisecond)},
 	}
 }

@@ -9,6 +9,7 @@ import (
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -23,11 +24,21 @@ type Host struct {
 	AdminPort uint16
 	// InternalListeners is [Node.InternalListeners].
 	InternalListeners bool
+	CPU               acceptqueue.CPU
 }
+
+// limitsQueues is false for a bootstrap of release 0.5.0 or earlier.
+func (g Host) limitsQueues() bool { return g.CPU > 0 }
 
 // New returns the translator for a gateway.
 func New(g *Node) Translator {
-	return Translator{Host: Host{Address: g.Address, Secrets: g.Secrets, AdminPort: g.AdminPort, InternalListeners: g.InternalListeners}}
+	return Translator{Host: Host{
+		Address:           g.Address,
+		Secrets:           g.Secrets,
+		AdminPort:         g.AdminPort,
+		InternalListeners: g.InternalListeners,
+		CPU:               g.CPU,
+	}}
 }
 
 func (Translator) Traits() translate.Traits {
@@ -128,7 +139,7 @@ func (b listenersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Reso
 	_, lanes := v.Gateways.Current()
 	listening := lanes.Listening()
 	ofLanes := translate.Reuse(m, listening, translate.Itself, func(lane ir.LaneSpec) *translate.Resource {
-		l := laneListener(b.host.Address, lane)
+		l := laneListener(b.host, lane)
 		r := translate.Encode(l.GetName(), l)
 		r.Clusters = []string{TunnelClusterPrefix + lane.Region}
 		return r

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
 	"github.com/federator/federator/internal/egress/external"
@@ -57,6 +58,7 @@ func (b listenersBuilder) Build(v *ir.View, _ *translate.Memo) []*translate.Reso
 	workloads := envoy.CommonTLS(b.node.Secrets, serverport.EveryWorkload(v.TrustDomain))
 	l := eastwestxds.ConnectListener(netip.AddrPortFrom(b.node.Address, gateway.TunnelPort), workloads, manager)
 	l.PerConnectionBufferLimitBytes = wrapperspb.UInt32(bufferLimit)
+	envoy.LimitAccepts(l, acceptqueue.Tunnels, b.node.CPU)
 	status := eastwestxds.StatusListener(netip.AddrPortFrom(b.node.Address, gateway.StatusPort))
 	return []*translate.Resource{translate.Encode(listenerName, l), translate.Encode(status.GetName(), status)}
 }

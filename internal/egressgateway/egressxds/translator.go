@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/xds/ir"
@@ -35,6 +36,8 @@ type Node struct {
 	Source netip.Addr `json:"source,omitzero"`
 	// Secrets is the directory of its SDS files.
 	Secrets string `json:"secrets"`
+	// CPU sizes its queues of new connections.
+	CPU acceptqueue.CPU `json:"cpu,omitempty"`
 }
 
 // Validate reports the first problem.

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/edgefilters"
 	"github.com/federator/federator/internal/xds/ir"
@@ -122,6 +123,7 @@ func (b *build) emptyListener(port *ingress.Port) *listenerv3.Listener {
 	l.StatPrefix = portName(port)
 	l.ListenerFiltersTimeout = durationpb.New(handshakeTimeout)
 	l.PerConnectionBufferLimitBytes = wrapperspb.UInt32(bufferBytes)
+	envoy.LimitAccepts(l, acceptqueue.Ingress, b.node.CPU)
 	// The workers share one socket, and the first would otherwise accept most connections.
 	l.ConnectionBalanceConfig = &listenerv3.Listener_ConnectionBalanceConfig{
 		BalanceType: &listenerv3.Listener_ConnectionBalanceConfig_ExactBalance_{ExactBalance: &listenerv3.Listener_ConnectionBalanceConfig_ExactBalance{}},

@@ -247,6 +247,9 @@ func (b *blueprint) agent(name string, flags ...string) corev1.Container {
 		{Name: envoyprocess.MemoryLimitVariable, ValueFrom: &corev1.EnvVarSource{
 			ResourceFieldRef: &corev1.ResourceFieldSelector{ContainerName: "envoy", Resource: "limits.memory", Divisor: resource.MustParse("1")},
 		}},
+		{Name: envoyprocess.CPULimitVariable, ValueFrom: &corev1.EnvVarSource{
+			ResourceFieldRef: &corev1.ResourceFieldSelector{ContainerName: "envoy", Resource: "limits.cpu", Divisor: resource.MustParse("1m")},
+		}},
 	}
 	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: "credentials", MountPath: "/var/run/secrets/federator", ReadOnly: true})
 	c.Resources = resources("10m", "32Mi", "128Mi")

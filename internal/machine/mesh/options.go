@@ -9,6 +9,7 @@ import (
 	"net/netip"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/dataplane/clientcert"
 	"github.com/federator/federator/internal/spiffe/machinetoken"
 )
@@ -33,6 +34,8 @@ type Options struct {
 	Envoy string
 	// Concurrency is the number of Envoy's worker threads, 1 to [MaxConcurrency].
 	Concurrency int
+	// CPU is the limit that something else sets for Envoy, or zero.
+	CPU acceptqueue.CPU
 	// Metrics is where Envoy serves its metrics. The zero value opens no port.
 	Metrics netip.AddrPort
 	// ExcludeOutboundPorts and ExcludeOutboundNetworks are destinations that the program reaches directly.

@@ -263,7 +263,7 @@ func (s *Sidecar) runEnvoy(ctx context.Context, at layout, to *replicas, node si
 	known := o.Machine.Replicas()
 	config := &bootstrap.Config{
 		TrustDomain: known.TrustDomain, Node: node.Pod, Locality: catalog.Locality{Region: known.Region, Zone: o.Zone}, SVID: at.svid(),
-		AgentSocket: at.agentSocket(),
+		AgentSocket: at.agentSocket(), CPU: o.CPU,
 	}
 	document := config.MachineSidecar(node, at.adminSocket(), at.relaySocket(), o.Metrics)
 	if err := at.writeBootstrap(config, document); err != nil {

@@ -68,6 +68,9 @@ func agentContainer(pod *corev1.Pod, s Settings, config AgentConfig) (corev1.Con
 		corev1.EnvVar{Name: envoyprocess.MemoryLimitVariable, ValueFrom: &corev1.EnvVarSource{
 			ResourceFieldRef: &corev1.ResourceFieldSelector{ContainerName: ProxyContainer, Resource: "limits.memory", Divisor: resource.MustParse("1")},
 		}},
+		corev1.EnvVar{Name: envoyprocess.CPULimitVariable, ValueFrom: &corev1.EnvVarSource{
+			ResourceFieldRef: &corev1.ResourceFieldSelector{ContainerName: ProxyContainer, Resource: "limits.cpu", Divisor: resource.MustParse("1m")},
+		}},
 		corev1.EnvVar{Name: ConfigVariable, Value: encoded})
 	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: tokenVolume, MountPath: tokenDirectory, ReadOnly: true})
 	// Envoy exits if it starts before its bootstrap is written.

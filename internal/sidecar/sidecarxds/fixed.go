@@ -8,6 +8,7 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"
@@ -21,6 +22,7 @@ type fixedListenersBuilder struct {
 	ports    listenerPorts
 	secrets  string
 	buffers  buffers
+	cpu      acceptqueue.CPU
 }
 
 // buffers is [sidecar.Node.SmallBuffers].
@@ -42,6 +44,7 @@ func (b fixedListenersBuilder) Build(v *ir.View, m *translate.Memo) []*translate
 	directory := b.server.lookup(v)
 	x := b.caller.externals(v)
 	fromProgram := outboundListener(b.families, b.ports.outbound, directory.Ranges(), x)
+	envoy.LimitAccepts(fromProgram, acceptqueue.Outbound, b.cpu)
 	outbound := translate.Encode(outboundName, b.buffers.limit(fromProgram, envoy.LocalWindow))
 	outbound.Clusters = x.hops()
 	if b.ports.inbound == 0 {
@@ -49,6 +52,7 @@ func (b fixedListenersBuilder) Build(v *ir.View, m *translate.Memo) []*translate
 	}
 	ports := b.server.ports(v, m)
 	fromNetwork := inboundListener(b.families, b.ports.inbound, ports, b.secrets, v.TrustDomain)
+	envoy.LimitAccepts(fromNetwork, acceptqueue.Inbound, b.cpu)
 	if b.server.observer.ExplainsConnections() {
 		envoy.CountPlaintext(fromNetwork, dialedAddress, b.server.observer.CallerFaults)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/egressgateway/egressxds"
 	"github.com/federator/federator/internal/xds/ir"
@@ -32,6 +33,7 @@ type Translator struct {
 	secrets  string
 	families families
 	buffers  buffers
+	cpu      acceptqueue.CPU
 	// systemRoots is [sidecar.Node.SystemRoots].
 	systemRoots  string
 	certificates clientCertificates
@@ -44,6 +46,7 @@ func New(node *sidecar.Node, namespace, cluster string) *Translator {
 	t.systemRoots = node.SystemRoots
 	t.certificates = clientCertificatesOf(node)
 	t.buffers.small = node.SmallBuffers
+	t.cpu = node.CPU
 	for _, a := range node.Addresses {
 		t.families.ipv4 = t.families.ipv4 || a.Is4()
 		t.families.ipv6 = t.families.ipv6 || a.Is6()
@@ -122,7 +125,7 @@ func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) 
 		return translate.Shared(fixedClustersBuilder{server: server, caller: caller, zone: c.Zone, secrets: t.secrets})
 	case k == translate.LDS && name == ir.Wildcard:
 		return translate.Shared(fixedListenersBuilder{
-			server: server, caller: caller, families: t.families, ports: t.ports, secrets: t.secrets, buffers: t.buffers,
+			server: server, caller: caller, families: t.families, ports: t.ports, secrets: t.secrets, buffers: t.buffers, cpu: t.cpu,
 		})
 	case k == translate.CDS && ir.IsDestination(name):
 		return translate.Shared(destinationClustersBuilder{

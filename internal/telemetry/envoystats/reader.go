@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/telemetry/cause"
@@ -137,6 +138,9 @@ func (m *reading) read(one *metric) bool {
 			m.Dropped += n
 		}
 		return ok
+	}
+	if cpu, found := acceptqueue.ParseReportedName(name); found {
+		return m.readAccepts(cpu, one)
 	}
 	if target, found := strings.CutPrefix(name, failedPrefix); found &&
 		(strings.HasPrefix(target, ir.UnknownHostPrefix) || strings.HasPrefix(target, ir.UnknownPortPrefix)) {

@@ -3,6 +3,7 @@ package xds
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -142,6 +143,8 @@ func (c *client) readNode(node *corev3.Node) error {
 	c.Signals = node.GetMetadata().GetFields()[ir.SignalsMetadataKey].GetBoolValue()
 	c.Saturation = ir.BootstrapVersionOf(node) >= ir.SaturationBootstrap
 	c.CallerFaults = ir.BootstrapVersionOf(node) >= ir.CallerFaultsBootstrap
+	metadata := node.GetMetadata().GetFields()
+	maps.Copy(metadata, metadata[ir.SinceQueueLimits].GetStructValue().GetFields())
 	role, translator, err := c.chooseRole(node)
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/bootstrap"
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -123,6 +124,22 @@ func TestReplicasWithoutGatewaysRefuseTheirBootstrap(t *testing.T) {
 	delete(node.GetMetadata().GetFields(), eastwestxds.MetadataKey) // which they do not read
 	if _, err := newReplica(t, 1, 1).connect(catalog.GatewayAccount, true).handle(request{node: node, url: translate.CDS.URL()}); err == nil || !strings.Contains(err.Error(), "too old") {
 		t.Errorf("expected the stream to end with an explanation, found %v", err)
+	}
+}
+
+func TestGatewayPodIsServedOnlyByCurrentReplicas(t *testing.T) {
+	printed := (&bootstrap.Config{TrustDomain: trustDomain}).Gateway(testGateway(), "/s", netip.MustParseAddrPort("127.0.0.1:7448"))
+	ofPod := ir.AsJSON(bootstrap.RequireCurrentReplicas(printed)["node"])
+	connect := func(unknownKey string) error {
+		node := &corev3.Node{}
+		must.OK(t, protojson.Unmarshal([]byte(ofPod), node))
+		delete(node.GetMetadata().GetFields(), unknownKey)
+		_, err := newGatewayReplica(t).connect(catalog.GatewayAccount, true).handle(request{node: node, url: translate.CDS.URL()})
+		return err
+	}
+	must.OK(t, connect("none"))
+	if err := connect(ir.SinceQueueLimits); err == nil || !strings.Contains(err.Error(), "too old") {
+		t.Errorf("expected a replica that does not know the key to end the stream with an explanation, found %v", err)
 	}
 }
 

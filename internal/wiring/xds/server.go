@@ -37,6 +37,7 @@ import (
 	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/telemetry/cause"
 	"github.com/federator/federator/internal/telemetry/endpointload"
+	"github.com/federator/federator/internal/telemetry/envoyoverload"
 	"github.com/federator/federator/internal/telemetry/envoystats"
 	"github.com/federator/federator/internal/telemetry/lrs"
 	"github.com/federator/federator/internal/telemetry/tap"
@@ -90,6 +91,8 @@ type Server struct {
 	Taps *tap.Hub
 	// Sidecars knows those that have lost their stream.
 	Sidecars presence.Table
+	// OverloadedEnvoys has those that have just reported an overload.
+	OverloadedEnvoys envoyoverload.Table
 	// EndpointLoad counts the requests of its Envoys to single endpoints.
 	EndpointLoad *endpointload.Counter
 

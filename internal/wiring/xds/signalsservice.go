@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/telemetry/envoyoverload"
 	"github.com/federator/federator/internal/telemetry/envoystats"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
@@ -76,6 +77,10 @@ func (s *Server) receiveSignals(sender authInfo, size, weight int, read func(cal
 	}
 	if err != nil {
 		report = signals.Report{Caller: id.String(), Ignored: 1}
+	}
+	if report.Overloaded {
+		from, _ := netip.ParseAddrPort(sender.conn.RemoteAddr().String())
+		s.OverloadedEnvoys.Note(envoyoverload.Envoy{Identity: report.Caller, Address: from.Addr().Unmap()}, time.Now())
 	}
 	entries := len(report.Rows) + len(report.Routes) + len(report.Saturation) + report.Ignored
 	if s.Signals != nil && (entries > 0 || report.Dropped+report.DroppedRoutes > 0) {

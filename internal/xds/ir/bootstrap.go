@@ -8,6 +8,13 @@ const BootstrapMetadataKey = "federator.bootstrap"
 // OutOfMemoryKey has the time at which the previous Envoy of a machine's sidecar was killed for lack of memory.
 const OutOfMemoryKey = "federator.out_of_memory"
 
+// SinceQueueLimits holds those entries of a node's metadata that replicas of release 0.5.0 must not find.
+//
+// Kubernetes replaces gateways and replicas at the same time. An old replica would give a new gateway listeners without limits on
+// their queues. The next replica would replace those listeners, which closes all tunnels. So the pod of a gateway hides its role
+// here, and old replicas refuse it. The old pod keeps running until the new one is ready.
+const SinceQueueLimits = "federator.since-0.6"
+
 // The versions of bootstraps, by what they were the first to send. Earlier ones have version 0.
 const (
 	SignalsBootstrap    = 1

@@ -22,6 +22,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/bootstrap"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
 	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
@@ -122,6 +123,14 @@ func (c *goldenCase) print(replica *xdsserver.Server, kind string) (*bootstrap.C
 	return b, b.Envoy(proxy, netip.AddrPort{})
 }
 
+// cpu returns the CPU limit in the case's bootstraps.
+func (c *goldenCase) cpu() acceptqueue.CPU {
+	if c.bootstrap == "0.4.0" || c.bootstrap == "0.5.0" {
+		return 0
+	}
+	return acceptqueue.DefaultCPU
+}
+
 func (c *goldenCase) node(t *testing.T, kind string, printed bootstrap.Document) *corev3.Node {
 	text, err := json.Marshal(printed["node"])
 	must.OK(t, err)
@@ -136,6 +145,9 @@ func (c *goldenCase) node(t *testing.T, kind string, printed bootstrap.Document)
 	}
 	if c.bootstrap == "0.4.0" {
 		delete(node.GetMetadata().GetFields(), ir.BootstrapMetadataKey)
+	}
+	if c.cpu() == 0 {
+		delete(node.GetMetadata().GetFields()[eastwestxds.MetadataKey].GetStructValue().GetFields(), "cpu")
 	}
 	if kind == envoy {
 		fields := node.GetMetadata().GetFields()["federator"].GetStructValue().GetFields()

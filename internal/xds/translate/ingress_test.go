@@ -44,6 +44,7 @@ func (c *goldenCase) translateForIngress(t *testing.T) result {
 	client := translate.Client{Zone: "clusterset.local", Identity: identity, Place: catalog.Locality{Region: xdsserver.Region, Zone: c.Zone}}
 	client.Signals = c.Signals
 	client.Saturation = c.Signals && c.bootstrap != "0.4.0"
+	node.CPU = c.cpu()
 	translator := ingressxds.New(follower.Store, traffic.Name{Namespace: "shop", Name: "edge"}, node)
 	translator.Planner(client).Build(view, &translate.Memo{})
 	build := func(k translate.Kind, names ...string) (out []*translate.Resource) {

@@ -37,6 +37,7 @@ func (c *goldenCase) translateForSidecar(t *testing.T) result {
 	view.Take(catalog.Changes{All: true}, time.Now())
 
 	node := sidecar.Node{Pod: pod.Name, Addresses: pod.Addresses, Secrets: xdsenvoy.DefaultSVID, SmallBuffers: c.bootstrap != "0.4.0"}
+	node.CPU = c.cpu()
 	r := c.buildSidecar(t, view, sidecarxds.New(&node, pod.Namespace, xdsserver.Region+"-1"), c.Dials)
 	r.printed = r.bootstrap.Sidecar(node, xdsenvoy.DefaultSVID+"/admin.sock")
 	return r

@@ -48,7 +48,9 @@ type Gateway struct {
 	// machine's address and port 7445.
 	IP, Advertise string
 	// SVID is the directory of its certificate. The default is a new one, which is not renewed.
-	SVID       string
+	SVID string
+	// Flags are more flags of "federator gateway bootstrap".
+	Flags      []string
 	EnvoyFlags []string
 }
 
@@ -64,7 +66,7 @@ func (m *Machine) EastWestGateway(g Gateway) *Process {
 	if g.Name != "" {
 		args = append(args, "--name", g.Name)
 	}
-	return m.Envoy("gateway", m.w.Admin(m.region, args...), g.EnvoyFlags...)
+	return m.Envoy("gateway", m.w.Admin(m.region, append(args, g.Flags...)...), g.EnvoyFlags...)
 }
 
 // Ingress describes an Envoy of a Gateway of the Gateway API.

@@ -5,9 +5,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/test/await"
 )
@@ -103,4 +105,19 @@ func (p *Process) AwaitExit(how string) {
 	if found := p.Cmd.ProcessState.String(); found != how {
 		w.Fatalf("expected %v to end with %q, found %q", p, how, found)
 	}
+}
+
+// SidecarPID returns the process ID of the Envoy of "federator run --mesh", or 0 if none runs.
+func (p *Process) SidecarPID() int {
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", p.PID()))
+	for _, list := range lists {
+		children, _ := os.ReadFile(list)
+		for _, pid := range strings.Fields(string(children)) {
+			if status, _ := os.ReadFile("/proc/" + pid + "/status"); strings.Contains(string(status), fmt.Sprint("Uid:\t", sidecar.User)) {
+				number, _ := strconv.Atoi(pid)
+				return number
+			}
+		}
+	}
+	return 0
 }

@@ -119,7 +119,7 @@ func sendSocket(to *net.UnixConn) error {
 	if verb == "listen" {
 		socket, err = net.Listen(network, address)
 	} else {
-		socket, err = net.Dial(network, address)
+		socket, err = dialFor(to, network, address)
 	}
 	if err != nil {
 		return err
@@ -131,4 +131,15 @@ func sendSocket(to *net.UnixConn) error {
 	}
 	closed := raw.Control(func(fd uintptr) { _, _, err = to.WriteMsgUnix([]byte("ok"), syscall.UnixRights(int(fd)), nil) })
 	return errors.Join(closed, err)
+}
+
+// dialFor gives up when the test does, which then closes its control connection.
+func dialFor(test net.Conn, network, address string) (net.Conn, error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go func() {
+		_, _ = test.Read(make([]byte, 1))
+		cancel()
+	}()
+	return new(net.Dialer).DialContext(ctx, network, address)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/bootstrap"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/ingress"
@@ -75,6 +76,7 @@ func (a *app) initializeIngressPod(ctx context.Context, log *slog.Logger, pod *i
 		Node:        a.Env("POD_NAME"),
 		Locality:    catalog.Locality{Region: region},
 		SVID:        ingressSVID,
+		CPU:         acceptqueue.OfContainer(a.Env(envoyprocess.CPULimitVariable)),
 	}
 	bootstrapJSON, err := json.Marshal(bootstrap.LimitMemory(config.Ingress(node, ingressAdmin), a.Env(envoyprocess.MemoryLimitVariable)))
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/bootstrap"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
@@ -31,6 +32,7 @@ import (
 type bootstrapFlags struct {
 	address, name, svid, secrets, admin string
 	advertise                           []string
+	cpu                                 acceptqueue.CPU
 }
 
 func (a *app) bootstrapCmd() *cobra.Command {
@@ -53,6 +55,7 @@ On Kubernetes, "federator install --network NAME" sets up the gateways instead.`
 	f.StringVar(&flags.svid, "svid", envoy.DefaultSVID, "the directory of the gateway's certificate")
 	f.StringVar(&flags.secrets, "sds-dir", "", "directory for Envoy's two SDS files (default: that of the certificate)")
 	f.StringVar(&flags.admin, "admin", tunnel.DefaultAdmin, "the loopback [IP:]PORT of Envoy's admin interface")
+	f.Var(&flags.cpu, "cpu", acceptqueue.FlagUsage)
 	usage.Required(cmd, "ip")
 	return cmd
 }
@@ -88,7 +91,7 @@ func (a *app) printBootstrap(ctx context.Context, flags *bootstrapFlags) error {
 	if err != nil {
 		return err
 	}
-	config := &bootstrap.Config{}
+	config := &bootstrap.Config{CPU: flags.cpu}
 	if config.SVID, err = filepath.Abs(flags.svid); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/bootstrap"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/egress/gateway"
@@ -28,7 +29,10 @@ func (a *app) egressCmd() *cobra.Command {
 	return cmd
 }
 
-type egressFlags struct{ address, source, service, svid, secrets, admin string }
+type egressFlags struct {
+	address, source, service, svid, secrets, admin string
+	cpu                                            acceptqueue.CPU
+}
 
 func (a *app) egressBootstrapCmd() *cobra.Command {
 	var flags egressFlags
@@ -53,6 +57,7 @@ On Kubernetes, "federator install --egress-gateway" runs the Envoys instead.`,
 	f.StringVar(&flags.svid, "svid", envoy.DefaultSVID, "the directory of the gateway's certificate")
 	f.StringVar(&flags.secrets, "sds-dir", "", "directory for Envoy's two SDS files (default: that of the certificate)")
 	f.StringVar(&flags.admin, "admin", tunnel.DefaultAdmin, "the loopback [IP:]PORT of Envoy's admin interface")
+	f.Var(&flags.cpu, "cpu", acceptqueue.FlagUsage)
 	usage.Required(cmd, "ip")
 	return cmd
 }
@@ -88,7 +93,7 @@ func (a *app) printEgressBootstrap(ctx context.Context, flags *egressFlags) erro
 	if err != nil {
 		return err
 	}
-	config := &bootstrap.Config{Node: "egress@" + node.Address.String()}
+	config := &bootstrap.Config{Node: "egress@" + node.Address.String(), CPU: flags.cpu}
 	if config.SVID, err = filepath.Abs(flags.svid); err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/bootstrap"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/ingress"
@@ -43,6 +44,7 @@ type ingressFlags struct {
 	svid, secrets, certificates, systemRoots string
 	listen                                   []string
 	statusPort                               uint16
+	cpu                                      acceptqueue.CPU
 }
 
 func (a *app) ingressBootstrapCmd() *cobra.Command {
@@ -73,6 +75,7 @@ For the gateways between networks, see "federator gateway bootstrap".`,
 	f.StringVar(&flags.systemRoots, "system-roots", "", "the file with the operating system's CA certificates (default: that of this machine)")
 	f.StringVar(&flags.svid, "svid", envoy.DefaultSVID, "the directory of the gateway's own certificate")
 	f.StringVar(&flags.secrets, "sds-dir", "", "directory for Envoy's two SDS files and its admin socket (default: that of the certificate)")
+	f.Var(&flags.cpu, "cpu", acceptqueue.FlagUsage)
 	usage.Required(cmd, "ip")
 	return cmd
 }
@@ -131,7 +134,7 @@ func (a *app) printIngressBootstrap(ctx context.Context, fullName string, flags 
 	if err != nil {
 		return err
 	}
-	config := &bootstrap.Config{Node: fullName + "@" + node.Address.String(), Locality: catalog.Locality{Zone: flags.zone}}
+	config := &bootstrap.Config{Node: fullName + "@" + node.Address.String(), Locality: catalog.Locality{Zone: flags.zone}, CPU: flags.cpu}
 	if config.SVID, err = filepath.Abs(flags.svid); err != nil {
 		return err
 	}

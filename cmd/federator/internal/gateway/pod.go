@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/bootstrap"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
@@ -103,11 +104,13 @@ func writePodFiles(env func(string) string, trustDomain, dir string, config func
 		return usage.Errorf("FEDERATOR_XDS must be the HOST:PORT of the replicas' xDS server: %w", err)
 	}
 	b := &bootstrap.Config{TrustDomain: trustDomain, Servers: []*pb.XDSServer{{Address: env("FEDERATOR_XDS")}}, SVID: filepath.Join(dir, podSVID)}
+	b.CPU = acceptqueue.OfContainer(env(envoyprocess.CPULimitVariable))
 	_ = files.MakePublicDir(b.SVID) // Envoy watches it, and exits with a clear error if it is missing
 	if err := cli.WriteEnvoySecrets(dir, b.EnvoySecrets()); err != nil {
 		return err
 	}
-	text, err := json.Marshal(bootstrap.LimitMemory(config(b), env(envoyprocess.MemoryLimitVariable)))
+	document := bootstrap.RequireCurrentReplicas(config(b))
+	text, err := json.Marshal(bootstrap.LimitMemory(document, env(envoyprocess.MemoryLimitVariable)))
 	if err != nil {
 		return err
 	}

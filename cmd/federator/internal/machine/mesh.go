@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/dataplane/clientcert"
 	"github.com/federator/federator/internal/machine/definition"
 	"github.com/federator/federator/internal/machine/mesh"
@@ -29,7 +30,8 @@ type meshFlags struct {
 
 // meshFlagNames have no effect without --mesh.
 var meshFlagNames = []string{
-	"loopback", "envoy", "envoy-concurrency", "envoy-metrics", "exclude-outbound-ports", "exclude-outbound-networks", "client-certificate",
+	"loopback", "envoy", "envoy-concurrency", "envoy-cpu", "envoy-metrics",
+	"exclude-outbound-ports", "exclude-outbound-networks", "client-certificate",
 }
 
 func (f *meshFlags) register(cmd *cobra.Command, env func(string) string) {
@@ -39,6 +41,7 @@ func (f *meshFlags) register(cmd *cobra.Command, env func(string) string) {
 	flags.StringVar(&f.options.Envoy, "envoy", cmp.Or(env("FEDERATOR_ENVOY"), "envoy"), "the Envoy program for --mesh")
 	usage.DescribeDefaults(flags, map[string]string{"envoy": "$FEDERATOR_ENVOY, else envoy"})
 	flags.IntVar(&f.options.Concurrency, "envoy-concurrency", 2, "the number of Envoy's worker threads, 1 to 64")
+	flags.Var(&f.options.CPU, "envoy-cpu", acceptqueue.FlagUsage)
 	flags.StringVar(&f.metrics, "envoy-metrics", "", "IP:PORT at which Envoy serves its metrics (default: none)")
 	flags.StringVar(&f.excludedPorts, "exclude-outbound-ports", "", "ports that the program calls without the sidecar, separated by commas")
 	flags.StringVar(&f.excludedNetworks, "exclude-outbound-networks", "",

@@ -26,6 +26,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/bootstrap"
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/host/files"
@@ -81,6 +82,7 @@ func (a *app) run(ctx context.Context, pod *identity.SidecarPod) error {
 	if err != nil {
 		return err
 	}
+	b.CPU = acceptqueue.OfContainer(a.Env(envoyprocess.CPULimitVariable))
 	if err := writeBootstrap(b, node, a.Env(envoyprocess.MemoryLimitVariable)); err != nil {
 		return err
 	}

@@ -124,6 +124,12 @@ spec:
               containerName: envoy
               divisor: "1"
               resource: limits.memory
+        - name: ENVOY_CPU_LIMIT
+          valueFrom:
+            resourceFieldRef:
+              containerName: envoy
+              divisor: 1m
+              resource: limits.cpu
         envFrom:
         - configMapRef:
             name: federator-gateway-trust

@@ -86,6 +86,13 @@ spec:
                   containerName: envoy
                   resource: limits.memory
                   divisor: "1"
+            # Envoy's queues of new connections are sized for this limit.
+            - name: ENVOY_CPU_LIMIT
+              valueFrom:
+                resourceFieldRef:
+                  containerName: envoy
+                  resource: limits.cpu
+                  divisor: 1m
           resources:
             requests:
               cpu: 10m

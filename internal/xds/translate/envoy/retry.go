@@ -151,6 +151,13 @@ func routerWithBackoff() []*hcmv3.HttpFilter {
 	return []*hcmv3.HttpFilter{remove, translate.HTTPFilter("router", &routerv3.Router{SuppressEnvoyHeaders: true, UpstreamHttpFilters: upstream})}
 }
 
+// RouterSettingHeader returns a router that sets a request header to the expansion of a format, again for each retry.
+func RouterSettingHeader(name, format string) *hcmv3.HttpFilter {
+	set := &headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{RequestMutations: appendHeader(name, format)}}
+	upstream := []*hcmv3.HttpFilter{translate.HTTPFilter(name, set), translate.HTTPFilter("codec", &codecv3.UpstreamCodec{})}
+	return translate.HTTPFilter("router", &routerv3.Router{SuppressEnvoyHeaders: true, UpstreamHttpFilters: upstream})
+}
+
 // waitAtLeast makes Envoy wait 1 to 1.5 times the backoff before it retries a response.
 //
 // Envoy's own backoff is a random time that starts at zero. It has a minimum only if the response asks

@@ -1716,6 +1716,8 @@ listeners:
     continue_on_listener_filters_timeout: true
     traffic_direction: INBOUND
     enable_reuse_port: false
+    tcp_backlog_size: 512
+    max_connections_to_accept_per_socket_event: 2
     tcp_keepalive: {keepalive_probes: 5, keepalive_time: 10, keepalive_interval: 2}
   - name: inbound/callers
     filter_chains:
@@ -2170,6 +2172,8 @@ listeners:
         typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
     traffic_direction: OUTBOUND
     enable_reuse_port: false
+    tcp_backlog_size: 1024
+    max_connections_to_accept_per_socket_event: 2
 routes:
   - name: dst/127.148.77.119:8080
     virtual_hosts:

@@ -5,38 +5,29 @@ listeners:
     stat_prefix: lane
     filter_chains:
       - filters:
+          - name: rate
+            typed_config:
+              '@type': envoy.extensions.filters.network.local_ratelimit.v3.LocalRateLimit
+              stat_prefix: lane
+              token_bucket: {max_tokens: 1500, tokens_per_fill: 1500, fill_interval: 1s}
+              share_key: lanes
           - name: federator
             typed_config:
               '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
               stat_prefix: lane
               cluster: tunnel_east
               idle_timeout: 0s
-              max_connect_attempts: 6
               tunneling_config:
                 hostname: checkout.shop.east-1.export:8080
                 headers_to_add:
                   - {header: {key: federator-slot, value: "1"}}
-                  - {header: {key: federator-attempt, value: '%UPSTREAM_REQUEST_ATTEMPT_COUNT%'}}
-        name: federator
-      - filter_chain_match: {transport_protocol: raw_buffer}
-        filters:
-          - name: federator
-            typed_config:
-              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
-              stat_prefix: lane
-              cluster: tunnel_east
-              idle_timeout: 0s
-              max_connect_attempts: 6
-              tunneling_config:
-                hostname: checkout.shop.east-1.export:8080
-                headers_to_add:
-                  - {header: {key: federator-slot, value: "1"}}
-                  - {header: {key: federator-attempt, value: '%UPSTREAM_REQUEST_ATTEMPT_COUNT%'}}
                   - {header: {key: federator-received, value: '%BYTES_RECEIVED%'}}
               max_early_data_bytes: 1
-        name: announcing
+        name: federator
     drain_type: MODIFY_ONLY
     enable_reuse_port: false
+    tcp_backlog_size: 4096
+    max_connections_to_accept_per_socket_event: 32
     tcp_keepalive: {keepalive_probes: 5, keepalive_time: 10, keepalive_interval: 2}
   - name: probe
     address: {socket_address: {address: 10.1.0.9, port_value: 7446}}
@@ -129,6 +120,8 @@ listeners:
         name: federator
     drain_type: MODIFY_ONLY
     enable_reuse_port: false
+    tcp_backlog_size: 768
+    max_connections_to_accept_per_socket_event: 2
   - name: relay/east/2
     address: {pipe: {path: '@federator/relay/a01a72a0fa9924aa'}}
     stat_prefix: relay
@@ -146,13 +139,32 @@ listeners:
                     domains: ['*']
                     routes:
                       - match: {connect_matcher: {}}
-                        route: {cluster: tunnel_east/gateways, timeout: 0s}
+                        route:
+                          cluster: tunnel_east/gateways
+                          timeout: 0s
+                          retry_policy:
+                            retry_on: 5xx,retriable-status-codes
+                            num_retries: 5
+                            retriable_status_codes: [403, 404]
+                            retry_back_off: {base_interval: 0.001s}
+                    include_request_attempt_count: true
                 validate_clusters: false
               http_filters:
                 - name: router
                   typed_config:
                     '@type': envoy.extensions.filters.http.router.v3.Router
                     suppress_envoy_headers: true
+                    upstream_http_filters:
+                      - name: federator-attempt
+                        typed_config:
+                          '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
+                          mutations:
+                            request_mutations:
+                              - append:
+                                  header: {key: federator-attempt, value: '%REQ(x-envoy-attempt-count)%'}
+                                  append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                      - name: codec
+                        typed_config: {'@type': envoy.extensions.filters.http.upstream_codec.v3.UpstreamCodec}
               http2_protocol_options:
                 max_concurrent_streams: 256
                 initial_stream_window_size: 131072
@@ -169,6 +181,8 @@ listeners:
         name: federator
     drain_type: MODIFY_ONLY
     enable_reuse_port: false
+    tcp_backlog_size: 768
+    max_connections_to_accept_per_socket_event: 2
   - name: relay/east/2/internal
     stat_prefix: relay
     filter_chains:
@@ -185,13 +199,32 @@ listeners:
                     domains: ['*']
                     routes:
                       - match: {connect_matcher: {}}
-                        route: {cluster: tunnel_east/gateways, timeout: 0s}
+                        route:
+                          cluster: tunnel_east/gateways
+                          timeout: 0s
+                          retry_policy:
+                            retry_on: 5xx,retriable-status-codes
+                            num_retries: 5
+                            retriable_status_codes: [403, 404]
+                            retry_back_off: {base_interval: 0.001s}
+                    include_request_attempt_count: true
                 validate_clusters: false
               http_filters:
                 - name: router
                   typed_config:
                     '@type': envoy.extensions.filters.http.router.v3.Router
                     suppress_envoy_headers: true
+                    upstream_http_filters:
+                      - name: federator-attempt
+                        typed_config:
+                          '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
+                          mutations:
+                            request_mutations:
+                              - append:
+                                  header: {key: federator-attempt, value: '%REQ(x-envoy-attempt-count)%'}
+                                  append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                      - name: codec
+                        typed_config: {'@type': envoy.extensions.filters.http.upstream_codec.v3.UpstreamCodec}
               http2_protocol_options:
                 max_concurrent_streams: 256
                 initial_stream_window_size: 131072
@@ -373,6 +406,8 @@ listeners:
         name: tunnel
     connection_balance_config: {exact_balance: {}}
     enable_reuse_port: false
+    tcp_backlog_size: 512
+    max_connections_to_accept_per_socket_event: 2
 routes:
   - name: probe
     virtual_hosts:

@@ -1,0 +1,252 @@
+//go:build e2e
+
+package overload
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/internal/load"
+	"github.com/federator/federator/test/internal/network/wan"
+	"github.com/federator/federator/test/internal/world"
+)
+
+const (
+	// envoyMilliCPU is the limit of the overloaded Envoy. The other processes do ten times its work, and must fit into the machine.
+	envoyMilliCPU = 100
+	// callerPatience is the deadline of each call.
+	callerPatience = 5 * time.Second
+	webPort        = 8080
+)
+
+// limitedEnvoy is the Envoy that a test overloads.
+type limitedEnvoy struct {
+	pid, milliCPU int
+	machine       *world.Machine
+	// account is the last part of its identity.
+	account string
+}
+
+// overloadEnvoy runs a surge, during which check must name the Envoy.
+func overloadEnvoy(t *testing.T, w *world.World, e limitedEnvoy, call load.Call) load.Outcomes {
+	call = call.Within(callerPatience)
+	w.AwaitAnswer(call, "")
+	replica := w.Replica(e.machine.Region())
+	w.Must(reports(replica, "envoy-overloaded", ""))
+	limitCPU(t, e.pid, e.milliCPU)
+	outcomes := surge(t, call, func() {
+		problems, err := replica.Problems()
+		w.Must(err)
+		if subject := problems["envoy-overloaded"].GetSubject(); !strings.Contains(subject, "/sa/"+e.account+" at ") {
+			t.Errorf("expected check to name the Envoy of %s, found %q", e.account, subject)
+		}
+	})
+	if os.Getenv("FAST") != "" {
+		expectQuickRefusals(t, outcomes, 6*time.Second)
+		return nil
+	} // TUNE
+	began := time.Now()                                        // TUNE
+	defer func() { t.Log("quiet after", time.Since(began)) }() // TUNE
+	w.Await("check to be quiet", func() error { return reports(replica, "envoy-overloaded", "") })
+	expectQuickRefusals(t, outcomes, 6*time.Second)
+	return outcomes
+}
+
+// get returns a call that sends one request on a new connection, to each address in turn. It costs less than an http.Client.
+func get(from fleet.Dialer, addresses ...string) load.Call {
+	var calls atomic.Int64
+	return func(ctx context.Context) (string, error) {
+		conn, err := from.DialContext(ctx, "tcp", addresses[int(calls.Add(1))%len(addresses)])
+		if err != nil {
+			return "", err
+		}
+		defer conn.Close()
+		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+		if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: web.shop\r\n\r\n"); err != nil {
+			return "", err
+		}
+		response := make([]byte, 512)
+		n, err := conn.Read(response)
+		if err == nil && !strings.HasPrefix(string(response), "HTTP/1.1 200") {
+			err = fmt.Errorf("expected status 200, found %q", response[:n])
+		}
+		return "", err
+	}
+}
+
+// serveWeb starts endpoints of the service shop/web in the world's first region.
+func serveWeb(w *world.World, endpoints int) {
+	var addresses []string
+	for range endpoints {
+		m := w.NewMachine(w.Replica("").Region)
+		m.ServeText(webPort, "hello")
+		addresses = append(addresses, "{address: "+m.Address()+"}")
+	}
+	w.Apply(fmt.Sprintf(`apiVersion: federator.dev/v1alpha1
+kind: StaticService
+metadata: {name: web, namespace: shop}
+spec: {ports: [{name: http, port: %d}], endpoints: [%s]}
+`, webPort, strings.Join(addresses, ", ")))
+}
+
+func TestGatewaysBetweenNetworks(t *testing.T) {
+	suite.Full.Require(t)
+	// The clients are in west, and the servers in east.
+	for _, c := range []struct {
+		name, limitedRegion string
+		lanes, milliCPU     int
+	}{
+		{name: "accepting", limitedRegion: "east", lanes: 4, milliCPU: 100},
+		{name: "calling with one lane", limitedRegion: "west", lanes: 1, milliCPU: 200},
+		{name: "calling with many lanes", limitedRegion: "west", lanes: 24, milliCPU: 200},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := world.Start(t, world.Region{Name: "east", Network: "east"}, world.Region{Name: "west", Network: "west"})
+			serveWeb(w, c.lanes)
+			w.Link(w.Machine("west", "gateway"), w.Machine("east", "gateway"), wan.Link{Delay: 40 * time.Millisecond})
+			var limited limitedEnvoy
+			for _, region := range []string{"east", "west"} {
+				g := world.Gateway{EnvoyFlags: []string{"--concurrency", "2"}}
+				if region != c.limitedRegion {
+					w.Machine(region, "gateway").EastWestGateway(g)
+					continue
+				}
+				g.Flags = []string{"--cpu", fmt.Sprint(c.milliCPU, "m")}
+				p := w.Machine(region, "gateway").EastWestGateway(g)
+				limited = limitedEnvoy{pid: p.PID(), machine: p.Machine, milliCPU: c.milliCPU, account: catalog.GatewayAccount}
+			}
+			// A program dials for the test, because a machine needs a thread for each connection that it waits for.
+			client := w.NewMachine("west").As("shop/frontend").Program("--service", "shop/frontend", "--port", "unused=1")
+			overloadEnvoy(t, w, limited, get(client, awaitLanes(w, client, c.lanes)...))
+			if log := w.Replica("west").Log(1000); strings.Contains(log, "a gateway is unreachable") {
+				t.Errorf("expected the gateway to answer its probes all the time, found:\n%s", log)
+			}
+		})
+	}
+}
+
+// awaitLanes returns the addresses of the lanes of west's gateway, when so many of them lead to an endpoint.
+func awaitLanes(w *world.World, client fleet.Dialer, want int) (lanes []string) {
+	w.Await("the lanes", func() error {
+		lanes = nil
+		for i := range want + 1 { // one is a spare
+			lane := fmt.Sprint(w.Machine("west", "gateway").Address(), ":", catalog.FirstLanePort+2*i)
+			if world.Expect(get(client, lane).Within(time.Second), "") == nil {
+				lanes = append(lanes, lane)
+			}
+		}
+		if len(lanes) != want {
+			return fmt.Errorf("found %v", lanes)
+		}
+		return nil
+	})
+	return lanes
+}
+
+// sidecarCase is a program of the account frontend that calls one of the account web. On a TCP port each call needs a handshake,
+// and on an HTTP port the sidecars reuse their connections.
+type sidecarCase struct{ limitedAccount, protocol string }
+
+// start tells one sidecar of a CPU limit, which the caller must then enforce.
+func (c sidecarCase) start(w *world.World, milliCPU int) (limited limitedEnvoy, call load.Call) {
+	start := func(account string, flags ...string) *world.Program {
+		workload := w.NewMachine("west").As("shop/" + account)
+		if account != c.limitedAccount {
+			return workload.Program(flags...)
+		}
+		p := workload.Program(append(flags, "--envoy-cpu", fmt.Sprint(milliCPU, "m"))...)
+		limited = limitedEnvoy{pid: p.SidecarPID(), machine: p.Machine, milliCPU: milliCPU, account: account}
+		return p
+	}
+	server := start("web", "--mesh", "--service", "shop/web", "--port", fmt.Sprint(c.protocol, "=", webPort))
+	listener, err := server.Listen("tcp", fmt.Sprint(":", webPort))
+	w.Must(err)
+	w.Cleanup(func() { _ = listener.Close() })
+	go func() { _ = http.Serve(listener, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) }()
+	server.AwaitRegistration("shop/web")
+
+	client := start("frontend", "--mesh")
+	var resolved net.Conn
+	w.Await("the address of the service", func() (err error) {
+		resolved, err = client.DialContext(w.Context(), "tcp", fmt.Sprint(fleet.ServiceName("shop/web"), ":", webPort))
+		return err
+	})
+	w.Must(resolved.Close())
+	return limited, get(client, resolved.RemoteAddr().String())
+}
+
+func TestSidecars(t *testing.T) {
+	suite.Full.Require(t)
+	for _, c := range []sidecarCase{{"web", "tcp"}, {"frontend", "tcp"}, {"frontend", "http"}} {
+		t.Run(c.limitedAccount+" "+c.protocol, func(t *testing.T) {
+			w := world.Start(t, world.Region{Name: "west"})
+			limited, call := c.start(w, envoyMilliCPU)
+			overloadEnvoy(t, w, limited, call)
+		})
+	}
+}
+
+// The short queues must not fail a single burst, such as that of a failover.
+func TestBurstAtASidecar(t *testing.T) {
+	suite.Full.Require(t)
+	const guaranteedMilliCPU = 250 // the limit in a pod of the class Guaranteed
+	const connections = 200        // more than twice its inbound queue
+	for _, c := range []sidecarCase{{"web", "tcp"}, {"web", "http"}, {"frontend", "tcp"}} {
+		t.Run(c.limitedAccount+" "+c.protocol, func(t *testing.T) {
+			w := world.Start(t, world.Region{Name: "west"})
+			limited, call := c.start(w, guaranteedMilliCPU)
+			w.AwaitAnswer(call, "")
+			limitCPU(t, limited.pid, guaranteedMilliCPU)
+			if failed := offer(call.Within(30*time.Second), connections, 0).Failures(); len(failed) > 0 {
+				t.Errorf("expected all %d calls to succeed, found %d failures such as %v", connections, len(failed), failed[0])
+			}
+		})
+	}
+}
+
+func TestIngressGateway(t *testing.T) {
+	suite.Full.Require(t)
+	w := world.OnLoopback(t)
+	w.Federate(world.Region{Name: "west"})
+	serveWeb(w, 1)
+	certificates := w.Path("certificates")
+	dir := filepath.Join(certificates, "shop", "edge")
+	pair := ingresstest.NewAuthority(t).Issue("edge", "web.shop")
+	w.Must(os.MkdirAll(dir, 0o700))
+	w.Must(os.WriteFile(filepath.Join(dir, "tls.crt"), pair.Chain, 0o600))
+	w.Must(os.WriteFile(filepath.Join(dir, "tls.key"), pair.Key, 0o600))
+	w.Apply(`apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: edge, namespace: shop}
+spec:
+  gatewayClassName: federator
+  listeners: [{name: https, protocol: HTTPS, port: 8443, tls: {certificateRefs: [{name: edge}]}}]
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: web, namespace: shop}
+spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: web, port: 8080}]}]}
+`)
+	p := w.NewMachine("west").IngressGateway(world.Ingress{
+		Gateway:    "shop/edge",
+		Flags:      []string{"--certificates", certificates, "--cpu", fmt.Sprint(envoyMilliCPU, "m")},
+		EnvoyFlags: []string{"--concurrency", "2"},
+	})
+	client := &tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true, ServerName: "web.shop"}}
+	limited := limitedEnvoy{pid: p.PID(), machine: p.Machine, milliCPU: envoyMilliCPU, account: "edge-gateway"}
+	overloadEnvoy(t, w, limited, get(client, p.Machine.Address()+":8443"))
+}
