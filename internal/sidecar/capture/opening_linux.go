@@ -47,10 +47,13 @@ func (r *ruleset) orderOpenings(inboundPort uint16) error {
 		// The server would take a caller that has given up before its handshake for one that uses plaintext.
 		sent(certain, withFlags(flagFIN|flagPSH, flagFIN), announced.contains(), reset())
 		sent(certain, jumpTo(await))
+		sent(certain, withFlags(flagSYN, 0), announced.remove(fromCaller))
 		if inboundPort == 0 {
 			continue
 		}
 		received(ip.ttlBetween(sidecar.LeastAnnouncingTTL, sidecar.CertainTTL), toPort(inboundPort), jumpTo(await))
+		// The kernel drops the first bytes while Envoy's accept queue is full. So they have arrived only when it acknowledges them.
+		sent(ofFamily(ip.family), fromPort(inboundPort), withFlags(flagSYN, 0), announced.remove(toCaller))
 		if err := r.delayEarlyClose(ip, inboundPort, received, sent); err != nil {
 			return err
 		}
@@ -64,7 +67,6 @@ func (r *ruleset) awaitFirstBytes(announced connectionSet) *nftables.Chain {
 	chain := r.conn.AddChain(&nftables.Chain{Table: r.table, Name: "await_first_bytes_" + announced.ip.name})
 	r.rule(chain, withFlags(flagSYN|flagACK, flagSYN), announced.add(), back())
 	r.rule(chain, withFlags(flagPSH|flagRST, 0), shorterThan(leastDataLength), announced.contains(), drop())
-	r.rule(chain, announced.remove(fromCaller))
 	return chain
 }
 

@@ -114,6 +114,36 @@ func TestAnAnnouncedConnectionIsAcceptedWithItsFirstBytes(t *testing.T) {
 	})
 }
 
+// The caller sends its first bytes again at about 0.2, 0.4, 0.8 and 1.6 s. At 1 s it also acknowledges the server's repeated SYN-ACK. If the
+// queue has room from 0.9 s on, that packet without data must not complete the handshake.
+func TestFirstBytesThatAFullQueueDroppedDoNotEndTheWait(t *testing.T) {
+	inEachFamily(t, func(t *testing.T, pod, peer *namespace, podAddress, _ string) {
+		const queueHolds = 2 // one more than somaxconn
+		must.OK(t, pod.do(func() error { return os.WriteFile("/proc/sys/net/core/somaxconn", []byte("1"), 0) }))
+		accept := pod.listenAsSidecar(port(sidecar.InboundPort))
+		announced := peer.dialAsSidecar(podAddress, sidecar.AnnouncingTTL)
+		for range queueHolds {
+			peer.dialAsSidecar(podAddress, 64)
+		}
+		_, err := announced.Write([]byte("hello"))
+		must.OK(t, err)
+		time.Sleep(930 * time.Millisecond) // the sidecar is busy
+		var server net.Conn
+		for server == nil || server.RemoteAddr().String() != announced.LocalAddr().String() {
+			server, err = accept(firstBytesTimeout / 2)
+			must.OK(t, err)
+		}
+		// Unlike a read with a deadline, poll finds the bytes even if this process is paused.
+		socket, err := server.(*net.TCPConn).File()
+		must.OK(t, err)
+		defer socket.Close()
+		const inspectionMillis = 250
+		if ready, err := unix.Poll([]unix.PollFd{{Fd: int32(socket.Fd()), Events: unix.POLLIN}}, inspectionMillis); ready == 0 {
+			t.Errorf("expected the first bytes to arrive with the connection, found none (%v)", err)
+		}
+	})
+}
+
 // Linux gives one source port to connections to different ports, which all lead to the one port of the sidecar.
 func TestTheDataOfAnotherConnectionFromTheSameSourcePortDoesNotEndTheWait(t *testing.T) {
 	inEachFamily(t, func(t *testing.T, pod, peer *namespace, podAddress, _ string) {
