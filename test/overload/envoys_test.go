@@ -26,8 +26,9 @@ import (
 )
 
 const (
-	// envoyMilliCPU is the limit of the overloaded Envoy. The other processes do ten times its work, and must fit into the machine.
-	envoyMilliCPU = 100
+	// guaranteedMilliCPU is the limit of a sidecar in a pod of the class Guaranteed. A test of cheaper calls uses envoyMilliCPU,
+	// because its clients do ten times the Envoy's work, and must fit into the machine.
+	guaranteedMilliCPU, envoyMilliCPU = 250, 100
 	// callerPatience is the deadline of each call.
 	callerPatience = 5 * time.Second
 	webPort        = 8080
@@ -194,7 +195,11 @@ func TestSidecars(t *testing.T) {
 	for _, c := range []sidecarCase{{"web", "tcp"}, {"frontend", "tcp"}, {"frontend", "http"}} {
 		t.Run(c.limitedAccount+" "+c.protocol, func(t *testing.T) {
 			w := world.Start(t, world.Region{Name: "west"})
-			limited, call := c.start(w, envoyMilliCPU)
+			milliCPU := guaranteedMilliCPU
+			if c.protocol == "http" {
+				milliCPU = envoyMilliCPU
+			}
+			limited, call := c.start(w, milliCPU)
 			overloadEnvoy(t, w, limited, call)
 		})
 	}
@@ -203,8 +208,7 @@ func TestSidecars(t *testing.T) {
 // The short queues must not fail a single burst, such as that of a failover.
 func TestBurstAtASidecar(t *testing.T) {
 	suite.Full.Require(t)
-	const guaranteedMilliCPU = 250 // the limit in a pod of the class Guaranteed
-	const connections = 200        // more than twice its inbound queue
+	const connections = 200 // more than twice its inbound queue
 	for _, c := range []sidecarCase{{"web", "tcp"}, {"web", "http"}, {"frontend", "tcp"}} {
 		t.Run(c.limitedAccount+" "+c.protocol, func(t *testing.T) {
 			w := world.Start(t, world.Region{Name: "west"})

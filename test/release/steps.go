@@ -134,6 +134,7 @@ var debianPackages = map[string]string{
 	"rpm":             "rpm",
 	"runc":            "runc",
 	"systemd-analyze": "systemd",
+	"valgrind":        "valgrind",
 }
 
 // steps returns the steps in the order in which each queue runs them.
@@ -144,7 +145,7 @@ func steps() []step {
 		nodes     = slices.Concat(network, []string{"containerd", "runc", "/usr/lib/cni/ptp", "pgrep"})
 		packages  = slices.Concat(network, []string{"chromium", "openssl", "prometheus", "systemd-analyze", "javac"})
 		ingress   = slices.Concat(network, []string{"nginx", "haproxy"})
-		measuring = slices.Concat(nodes, []string{"nsd", "dnsperf", "nginx"})
+		measuring = slices.Concat(nodes, []string{"nsd", "dnsperf", "nginx", "valgrind"})
 		acme      = []string{"pebble", "lego", "nsupdate", "/usr/lib/python3/dist-packages/certbot_dns_rfc2136"}
 		servers   = slices.Concat(network, []string{"openssl", "nginx", "haproxy", "prometheus", "javac", "mvn", "/usr/lib/postgresql/*/bin/initdb"})
 	)

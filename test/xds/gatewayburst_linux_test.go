@@ -26,7 +26,7 @@ func TestAGatewayServesABurstThatExceedsItsCPU(t *testing.T) {
 	t.Parallel()
 	const limit = 3 * time.Minute
 	// The gateway is not told of its CPU limit. test/overload offers more than its queue holds.
-	connections := acceptqueue.Relay.For(acceptqueue.DefaultCPU)
+	connections := acceptqueue.Relay.Length(acceptqueue.DefaultCPU)
 	group, err := cgroup.New(cgroup.Limits{MilliCPU: 100})
 	must.OK(t, err)
 	t.Cleanup(func() { must.OK(t, group.Remove()) })

@@ -14,30 +14,40 @@ package acceptqueue
 // could not tell a standing queue from single connections; see [Accepts].
 const PerTurn = 2
 
-// Length is the length of a queue for each core of Envoy's CPU limit.
-type Length uint32
+// Queue is a kind of accept queue.
+type Queue int
 
-// The lengths follow from the CPU time of a connection on a slow core, and from the patience of its caller.
 const (
 	// Inbound is for the connections to a sidecar. Another sidecar waits 1.8 s, of which a dropped SYN takes one.
-	Inbound Length = 256
+	Inbound Queue = iota
 	// Outbound is for those of a sidecar's own program.
-	Outbound Length = 512
+	Outbound
 	// Ingress is for a port of an ingress gateway.
-	Ingress Length = 512
+	Ingress
 	// Tunnels is for the port on which a gateway accepts tunnels. The calling gateway waits 2 s.
-	Tunnels Length = 256
+	Tunnels
 	// Relay is for all lanes of a gateway to one region. It drops no SYN, and a sidecar waits 3.6 s.
-	Relay Length = 384
+	Relay
 	// Lane is for one lane, which passes its connections on to the relay or closes them. Both cost little.
-	Lane Length = 2048
+	Lane
 )
 
-// minLength keeps a few parallel connections from waiting a second for the retransmission of their SYN.
-const minLength = 16
-
-// For returns the length of the queue in an Envoy with a CPU limit. One with more than [DefaultCPU] needs no longer queues,
-// because it empties them sooner.
-func (l Length) For(cpu CPU) uint32 {
-	return max(minLength, uint32(l)*uint32(min(cpu, DefaultCPU))/1000)
+// Length returns how many connections the queue holds in an Envoy with a CPU limit. The lengths for one core follow from the CPU
+// time of a connection on a slow core, and from the patience of its caller.
+//
+// The minimum is higher where a caller may wait for the server's greeting. When more TCP handshakes are under way than the queue
+// holds, Linux answers with SYN cookies. If it then drops the caller's ACK, it keeps no trace of the connection, and a caller that
+// sends nothing waits until its own timeout.
+func (q Queue) Length(cpu CPU) uint32 {
+	size := [...]struct{ perCore, minimum uint32 }{
+		Inbound:  {perCore: 256, minimum: 64},
+		Outbound: {perCore: 512, minimum: 128},
+		Ingress:  {perCore: 512, minimum: 64},
+		Tunnels:  {perCore: 256, minimum: 16},
+		Relay:    {perCore: 256, minimum: 16},
+		Lane:     {perCore: 2048, minimum: 128},
+	}[q]
+	// A larger Envoy needs no longer queues, because it empties them sooner.
+	millicores := uint32(min(cpu, DefaultCPU))
+	return max(size.minimum, size.perCore*millicores/1000)
 }

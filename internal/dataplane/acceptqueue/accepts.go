@@ -43,5 +43,5 @@ type Accepts struct {
 func (a Accepts) Overloaded() bool {
 	const minFullShare = 0.8
 	isStanding := float64(a.FullTurns) >= minFullShare*float64(a.Turns)
-	return isStanding && a.FullTurns*PerTurn > uint64(Inbound.For(a.CPU))
+	return isStanding && a.FullTurns*PerTurn > uint64(Inbound.Length(a.CPU))
 }

@@ -25,9 +25,8 @@ func TestOfContainer(t *testing.T) {
 }
 
 func TestLengthFollowsTheCPUWithinBounds(t *testing.T) {
-	const perCore Length = 400
-	for cpu, want := range map[CPU]uint32{10: minLength, 250: 100, DefaultCPU: 800, 1 << 31: 800} {
-		if found := perCore.For(cpu); found != want {
+	for cpu, want := range map[CPU]uint32{10: 64, 500: 128, DefaultCPU: 512, 1 << 31: 512} {
+		if found := Inbound.Length(cpu); found != want {
 			t.Errorf("%d millicores: expected a length of %d, found %d", cpu, want, found)
 		}
 	}

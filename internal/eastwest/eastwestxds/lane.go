@@ -39,7 +39,7 @@ func laneListener(g Host, lane ir.LaneSpec) *listenerv3.Listener {
 		l.FilterChains = translate.Chain(announcing(laneProxy(lane)), nil)
 		l.FilterChains[0].Filters = slices.Insert(l.FilterChains[0].Filters, 0, laneRateLimit(g.CPU))
 		l.MaxConnectionsToAcceptPerSocketEvent = wrapperspb.UInt32(laneAcceptsPerTurn)
-		l.TcpBacklogSize = wrapperspb.UInt32(acceptqueue.Lane.For(g.CPU))
+		l.TcpBacklogSize = wrapperspb.UInt32(acceptqueue.Lane.Length(g.CPU))
 	} else {
 		l.FilterChains = retryingLaneChains(lane)
 	}

@@ -43,8 +43,7 @@ func (b fixedListenersBuilder) Topics() []ir.Topic {
 func (b fixedListenersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
 	directory := b.server.lookup(v)
 	x := b.caller.externals(v)
-	fromProgram := outboundListener(b.families, b.ports.outbound, directory.Ranges(), x)
-	envoy.LimitAccepts(fromProgram, acceptqueue.Outbound, b.cpu)
+	fromProgram := outboundListener(b.families, b.ports.outbound, directory.Ranges(), x, b.cpu)
 	outbound := translate.Encode(outboundName, b.buffers.limit(fromProgram, envoy.LocalWindow))
 	outbound.Clusters = x.hops()
 	if b.ports.inbound == 0 {

@@ -12,9 +12,11 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	logdatav3 "github.com/envoyproxy/go-control-plane/envoy/data/accesslog/v3"
+	statev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/common/set_filter_state/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/federator/federator/internal/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
@@ -38,10 +40,11 @@ const (
 
 // outboundListener accepts the connections of the program. It asks a replica about the addresses in ranges, and
 // applies the external services and the egress rules to all others.
-func outboundListener(f families, port uint16, ranges []netip.Prefix, x externals) *listenerv3.Listener {
+func outboundListener(f families, port uint16, ranges []netip.Prefix, x externals, cpu acceptqueue.CPU) *listenerv3.Listener {
 	loopback := f.loopback()
 	outside, chains := x.outsideChains()
-	l := envoy.SocketListener(outboundName, netip.AddrPortFrom(loopback[0], port), append(chains, onDemandChain(x.observer)))
+	l := envoy.SocketListener(outboundName, netip.AddrPortFrom(loopback[0], port), append(chains, onDemandChain(x.observer, cpu)))
+	envoy.LimitAccepts(l, acceptqueue.Outbound, cpu)
 	for _, a := range loopback[1:] {
 		l.AdditionalAddresses = append(l.AdditionalAddresses, &listenerv3.AdditionalAddress{Address: ir.SocketAt(netip.AddrPortFrom(a, port))})
 	}
@@ -57,13 +60,32 @@ func outboundListener(f families, port uint16, ranges []netip.Prefix, x external
 }
 
 // onDemandChain forwards a connection to the cluster of its address, and requests that cluster first if necessary.
-func onDemandChain(observer envoy.Observer) *listenerv3.FilterChain {
+func onDemandChain(observer envoy.Observer, cpu acceptqueue.CPU) *listenerv3.FilterChain {
 	proxy := envoy.TCPProxy(meshChain)
 	proxy.OnDemand = &tcpv3.TcpProxy_OnDemand{OdcdsConfig: translate.OverADS(), Timeout: durationpb.New(onDemandTimeout)}
 	observer.CountConnections(proxy, envoy.TargetOfCluster, false)
 	observer.CountDialingFaults(proxy)
-	chooseCluster := setState(envoy.FilterState("envoy.tcp_proxy.cluster", ir.DestinationPrefix+dialedAddress))
-	return &listenerv3.FilterChain{Name: meshChain, Filters: slices.Insert(envoy.NetworkFilters(proxy), 0, chooseCluster)}
+	filters := []*listenerv3.Filter{setState(envoy.FilterState("envoy.tcp_proxy.cluster", ir.DestinationPrefix+dialedAddress))}
+	if cpu > 0 { // an older bootstrap must keep its filter chain
+		filters = append(filters, randomConnectionPool()...)
+	}
+	return &listenerv3.FilterChain{Name: meshChain, Filters: append(filters, envoy.NetworkFilters(proxy)...)}
+}
+
+// randomConnectionPool assigns each connection to one of 256 pools for its endpoint.
+//
+// When one attempt to connect times out, Envoy fails all that wait in the same pool. With one pool, the timeouts of a single
+// burst would use up everybody's attempts within milliseconds. With a pool for each connection, an overloaded server would work
+// mostly for callers that have given up. In between, attempts are used up the sooner the more connections wait.
+func randomConnectionPool() []*listenerv3.Filter {
+	const uuidKey = "federator.uuid"
+	pool := envoy.FilterState("federator.pool", "%FILTER_STATE("+uuidKey+":PLAIN):2%") // two hexadecimal digits
+	// Hashable state that is shared with the upstream is part of a pool's key.
+	pool.FactoryKey = "envoy.hashable_string"
+	pool.SharedWithUpstream = statev3.FilterStateValue_ONCE
+	uuid := envoy.FilterState(uuidKey, "%UNIQUE_ID%")
+	uuid.FactoryKey = "envoy.string"
+	return []*listenerv3.Filter{setState(uuid), setState(pool)}
 }
 
 // egressChains returns the choice for the connections to the outside, and its filter chains. Each exception has its

@@ -8,10 +8,10 @@ import (
 )
 
 // LimitAccepts protects a listener from overload, as package acceptqueue describes. It does nothing for an old bootstrap.
-func LimitAccepts(l *listenerv3.Listener, queue acceptqueue.Length, cpu acceptqueue.CPU) {
+func LimitAccepts(l *listenerv3.Listener, queue acceptqueue.Queue, cpu acceptqueue.CPU) {
 	if cpu == 0 {
 		return
 	}
 	l.MaxConnectionsToAcceptPerSocketEvent = wrapperspb.UInt32(acceptqueue.PerTurn)
-	l.TcpBacklogSize = wrapperspb.UInt32(queue.For(cpu))
+	l.TcpBacklogSize = wrapperspb.UInt32(queue.Length(cpu))
 }
