@@ -24,6 +24,7 @@ const (
 	// A surge is judged for surgeLength, after warmUp, in which queues fill.
 	warmUp, surgeLength = 15 * time.Second, 10 * time.Second
 	recovery            = 10 * time.Second
+	usefulPercent       = 80
 )
 
 // limitCPU limits a running process, and kills it when the test ends.
@@ -80,6 +81,11 @@ func peakRate(t *testing.T, call load.Call) float64 {
 // surge offers ten times the peak rate, and checks the useful work and the recovery. It calls meanwhile shortly before the
 // judged period, and returns the outcomes of that period ten seconds after its end.
 func surge(t *testing.T, call load.Call, meanwhile func()) load.Outcomes {
+	return surgeKeeping(t, usefulPercent, call, meanwhile)
+}
+
+// surgeKeeping is [surge] for a process that must keep another percentage of its peak.
+func surgeKeeping(t *testing.T, percent float64, call load.Call, meanwhile func()) load.Outcomes {
 	peak := peakRate(t, call)
 	judged := time.Now().Add(warmUp)
 	done := make(chan load.Outcomes, 1)
@@ -87,11 +93,12 @@ func surge(t *testing.T, call load.Call, meanwhile func()) load.Outcomes {
 	time.Sleep(warmUp - 2*time.Second)
 	meanwhile()
 
-	time.Sleep(time.Until(judged.Add(surgeLength + recovery - time.Second)))
+	// The load lasts until its last call has ended, because a caller's kernel repeats a dropped SYN until then.
+	outcomes := <-done
+	time.Sleep(recovery - time.Second)
 	if failed := offer(call.Within(time.Second), 5, time.Second).Failures(); len(failed) > 0 {
 		t.Errorf("expected calls to succeed within %v after the load, found %v", recovery, failed[0])
 	}
-	outcomes := <-done
 	var line []int      // TUNE
 	for i := range 15 { // TUNE
 		line = append(line, int(successRate(outcomes, judged.Add(-warmUp+time.Duration(2*i)*time.Second), 2*time.Second))) // TUNE
@@ -99,8 +106,8 @@ func surge(t *testing.T, call load.Call, meanwhile func()) load.Outcomes {
 	t.Log(line, "last began", outcomes[len(outcomes)-1].Began.Sub(judged), outcomes.Failures()[len(outcomes.Failures())/2]) // TUNE
 	useful := successRate(outcomes, judged, surgeLength)
 	t.Logf("%.1f calls a second succeed at the peak, and %.1f (%.0f %%) at ten times that load", peak, useful, 100*useful/peak)
-	if useful < 0.8*peak {
-		t.Error("expected at least 80 % of the peak")
+	if useful < percent/100*peak {
+		t.Errorf("expected at least %v %% of the peak", percent)
 	}
 	return outcomes.Since(judged)
 }
