@@ -65,7 +65,9 @@ func (r *Revocation) check() error {
 	if strings.Trim(r.Serial, "0123456789abcdef") != "" {
 		return fmt.Errorf("serial number %.80q: expected lower-case hex digits", r.Serial)
 	}
-	if r.Region != "" && !isLabel(r.Region) || r.Epoch != 0 && r.Region == "" {
+	invalidRegion := r.Region != "" && !isLabel(r.Region)
+	epochWithoutRegion := r.Epoch != 0 && r.Region == ""
+	if invalidRegion || epochWithoutRegion {
 		return fmt.Errorf("region %.80q epoch %d: expected a region's name with its epoch", r.Region, r.Epoch)
 	}
 	if r.ID != "" {

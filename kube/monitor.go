@@ -31,9 +31,9 @@ type apiMonitor struct {
 
 	mu      sync.Mutex
 	since   time.Time
-	err     error
+	err     error // why the informers' data may be stale, or nil
 	relists uint64
-	changed chan struct{}
+	changed chan struct{} // closed and replaced when since or err changes
 
 	outage outage // used only by run
 }
@@ -146,6 +146,9 @@ func (m *apiMonitor) update() {
 }
 
 // outage is the state of a current or recent outage. Its methods use no clock and no connection.
+//
+// An outage begins with a failed probe. A second failure, an informer that finds the server down, or a restored store confirms it.
+// When the server answers again, an unconfirmed outage is forgotten, and a confirmed one lasts until the informers have relisted.
 type outage struct {
 	lastErr     error     // the error of the last probe
 	failed      int       // the number of consecutive failed probes
@@ -205,7 +208,8 @@ func (o *outage) shouldRelist(f *fault) bool {
 // state returns what [Cluster.State] reports. An outage is hidden during outageGrace, and lasts until the relist is complete.
 func (o *outage) state(now time.Time, f *fault, relisted bool) (since time.Time, err error) {
 	if o.relisting && relisted {
-		o.since, o.relisting, o.reported, o.confirmed = time.Time{}, false, false, false
+		o.since = time.Time{} // the outage is over
+		o.relisting, o.reported, o.confirmed = false, false, false
 	}
 	switch {
 	case f != nil && !f.serverDown && o.since.IsZero(): // no outage, but a required kind is unreadable

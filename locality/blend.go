@@ -41,10 +41,11 @@ func (p *plan) blend(rest *plan, levels []level) {
 	for i := range zones {
 		zone := &zones[i]
 		total += zone.share.sum()
-		inDrill, afterDrill := zone.drilledShare(), shares{}
+		inDrill := zone.drilledShare()
+		var afterDrill shares                                                              // stays zero if the drill removes the whole zone
 		if j := findZone(zonesAfter, 0, zone.Region, zone.Zone, zone.ownCluster); j >= 0 { // searches from index 0
 			afterDrill = zonesAfter[j].share
-			zone.panic = zone.panic || zonesAfter[j].panic && afterDrill.sum() > 0
+			zone.panic = zone.panic || (zonesAfter[j].panic && afterDrill.sum() > 0)
 		}
 		if zone.panic { // in panic mode every endpoint serves, whatever its health
 			zone.share, inDrill, afterDrill = zone.share.allAsHealthy(), inDrill.allAsHealthy(), afterDrill.allAsHealthy()
@@ -107,7 +108,7 @@ func recomputeLoads(levels []level, zones []zonePlan) {
 		zone := &zones[i]
 		sums[zone.level].healthy += zone.share.healthy
 		sums[zone.level].degraded += zone.share.degraded
-		levels[zone.level].panic = levels[zone.level].panic || zone.panic && zone.share.sum() > 0
+		levels[zone.level].panic = levels[zone.level].panic || (zone.panic && zone.share.sum() > 0)
 	}
 	prorate(100, len(levels), func(i int) uint64 { return sums[i].sum() }, func(i int, load uint64) {
 		l := &levels[i]

@@ -93,12 +93,10 @@ func resolveUnderBreakers(in Input, options setOptions) Resolution {
 func (p *plan) excludeFailing() {
 	for _, scope := range p.failing {
 		covers := func(zone *zonePlan) bool { return p.isIncluded(zone) && isWithin(zone.Locality, scope) }
-		hasEndpoints, othersAvailable := false, false
-		for i := range p.zones {
-			zone := &p.zones[i]
-			hasEndpoints = hasEndpoints || covers(zone)
-			othersAvailable = othersAvailable || !covers(zone) && p.isIncluded(zone) && zone.available() > 0
-		}
+		hasEndpoints := slices.ContainsFunc(p.zones, func(zone zonePlan) bool { return covers(&zone) })
+		othersAvailable := slices.ContainsFunc(p.zones, func(zone zonePlan) bool {
+			return p.isIncluded(&zone) && !covers(&zone) && zone.available() > 0
+		})
 		if !hasEndpoints {
 			continue
 		}

@@ -131,7 +131,8 @@ func Loads(in Input) []Load {
 	}
 	var loads []Load
 	demandFrom := map[catalog.Locality]float64{}
-	for _, in.Client = range clients {
+	for _, client := range clients {
+		in.Client = client
 		res := Resolve(in)
 		for _, d := range demand {
 			if d.Client == in.Client && res.divides(d.Version) {
@@ -157,8 +158,8 @@ func Loads(in Input) []Load {
 	return loads
 }
 
-// divides reports whether the resolution decides where the requests for a version go. Those that only a rule of a
-// route sends there have a resolution of their own.
+// divides reports whether the resolution covers the requests for a version: the service itself (the zero name) or a version in
+// its split. A version that only a route's rule leads to, such as a match on a header, is resolved separately.
 func (r *Resolution) divides(version catalog.ServiceName) bool {
 	return version == catalog.ServiceName{} || slices.ContainsFunc(r.Versions, func(v Version) bool { return v.Service == version })
 }

@@ -35,7 +35,8 @@ func sameGroups(a, b map[string]time.Duration, spreads []time.Duration) bool {
 	if len(spreads) == 0 || maps.Equal(a, b) {
 		return true
 	}
-	spreadsExceeded := func(d time.Duration) int { // two gaps with the same count are treated alike by every policy
+	// With spreads of 5ms and 20ms, gaps of 7ms and 12ms both exceed one spread, so no policy can tell them apart.
+	spreadsExceeded := func(d time.Duration) int {
 		i, _ := slices.BinarySearch(spreads, d)
 		return i
 	}

@@ -11,10 +11,10 @@ import (
 
 // This file applies the evacuations of whole regions, and the scoped ones, which are limited to a zone, a cluster or a service.
 //
-// A plan treats every evacuation as complete. If some are partial, the service is first resolved that way, which decides
-// which of them the safety rules forbid. It is then resolved again without the evacuations of the smallest share, and so on,
-// and the results are mixed. With shares of 20 % and 50 %, a fifth of the traffic avoids both scopes, three tenths
-// avoid only the second, and half avoids neither. So each scope loses its own share, and where two overlap, the greater.
+// A plan can only evacuate a scope completely, so partial evacuations are a mix of several resolutions. Suppose that zone A is
+// evacuated by 20 % and zone B by 50 %. Then 20 % of the traffic is resolved without A and B, 30 % without B, and 50 % with both.
+// So each scope loses its own share, and where two overlap, the greater. The first resolution, which evacuates everything, also
+// decides for the others which evacuations the safety rules forbid.
 
 // resolveSet resolves the endpoints in in.Service.Backends. It applies no split.
 func resolveSet(in Input, options setOptions) Resolution {
@@ -196,8 +196,9 @@ func (p *plan) countInScope(s *catalog.Scope, zone *zonePlan) (all, drilled endp
 	}
 	for i := range p.in.Service.Backends {
 		b := &p.in.Service.Backends[i]
+		inCluster := b.Set != nil && b.Region == s.Region && b.Set.Cluster == s.Cluster
 		// If the client's cluster is preferred, its endpoints have a zonePlan of their own, which is marked ownCluster.
-		if b.Set == nil || b.Region != s.Region || b.Set.Cluster != s.Cluster || p.isEvacuated(b) || p.isPreferred(b) != zone.ownCluster {
+		if !inCluster || p.isEvacuated(b) || p.isPreferred(b) != zone.ownCluster {
 			continue
 		}
 		for j := range b.Set.Endpoints {

@@ -27,7 +27,7 @@ func (e *explainer) capacity() {
 		capacity += l.Capacity
 	}
 	for _, d := range demand {
-		if d.Client == e.res.Client || e.res.Client.Zone == "" && d.Client.Region == e.res.Client.Region {
+		if client := e.res.Client; d.Client.Region == client.Region && (client.Zone == "" || d.Client.Zone == client.Zone) {
 			clientDemand += float64(d.RequestsPerSecond)
 		}
 	}

@@ -56,7 +56,8 @@ func (s *splitter) resolveRule() Resolution {
 func onlyCluster(backends []traffic.Backend) (cluster string) {
 	for _, b := range backends {
 		switch {
-		case b.Problem != "" || b.Weight == 0 && len(backends) > 1: // unusable; a single backend serves whatever its weight
+		case b.Problem != "": // unusable
+		case b.Weight == 0 && len(backends) > 1: // gets no traffic; a single backend serves whatever its weight
 		case b.Cluster == "":
 			return ""
 		default:

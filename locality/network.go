@@ -115,7 +115,11 @@ func newNetworkView(in *Input, clientRegion string) networkView {
 // newer than the conditions, so a region that they do not know counts as remote.
 func (v *networkView) remote(region string) bool {
 	t := v.topology
-	return t != nil && (t.NetworkOf(region) != v.network || t.Networks[region] == "" && region != t.Region)
+	if t == nil {
+		return false
+	}
+	unknown := t.Networks[region] == "" && region != t.Region
+	return unknown || t.NetworkOf(region) != v.network
 }
 
 func (v *networkView) path(region string) catalog.Path {
@@ -167,7 +171,8 @@ func (p *plan) excludeUnreachable() {
 		case r.excluded || !r.remote:
 		case p.view.directOnly:
 			p.omit(r, OtherNetwork)
-		case !p.view.assumePaths && (r.laneless == r.total || len(p.view.path(r.name).Gateways) == 0):
+		case p.view.assumePaths:
+		case r.laneless == r.total, len(p.view.path(r.name).Gateways) == 0: // no lane is open, or no gateway leads there
 			p.omit(r, NoPath)
 		}
 	}
@@ -191,13 +196,16 @@ func (p *plan) pathDown(r *region) bool {
 
 // makeRemote moves the address of an endpoint in another network into [Endpoint.Remote].
 func (e *Endpoint) makeRemote(w *remotePath, servicePort uint16) {
-	parts := &struct { // one allocation for both; the catalog's endpoint is shared, so it is copied
+	var parts struct { // one allocation for both
 		endpoint catalog.Endpoint
 		remote   Remote
-	}{*e.Endpoint, Remote{Network: w.network, Address: e.Address, Port: e.Port, ServicePort: servicePort,
-		State: w.path.State, slot: e.Slot, via: w}}
+	}
+	parts.remote = Remote{Network: w.network, Address: e.Address, Port: e.Port, ServicePort: servicePort,
+		State: w.path.State, slot: e.Slot, via: w}
+	parts.endpoint = *e.Endpoint // a copy, because the catalog's endpoint is shared
 	parts.endpoint.Address = netip.Addr{}
-	e.Endpoint, e.Remote, e.Port = &parts.endpoint, &parts.remote, 0
+	e.Endpoint, e.Remote = &parts.endpoint, &parts.remote
+	e.Port = 0
 }
 
 // remotePathTo returns the path to a set, or nil if the client reaches it directly.

@@ -7,7 +7,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// plan is the working state of one resolution. [resolveOnce] takes it through the four steps in the package comment.
+// plan is the working state of one resolution. [resolveOnce] takes it through these steps: gather counts the endpoints into
+// regions and zones, choose excludes those that must not serve, rank gives each remaining zone a priority level, and load
+// divides the traffic among the zones.
 type plan struct {
 	in         Input
 	client     catalog.Locality
@@ -15,8 +17,8 @@ type plan struct {
 	policyName string
 	regions    []region
 	zones      []zonePlan
-	omitted    []Omission
-	ignored    []Omission
+	omitted    []Omission            // the exclusions that were applied
+	ignored    []Omission            // the exclusions that were not, for example because no endpoint would be left
 	drill      *catalog.DrillInForce // the drill that applies to the service, or nil
 	// distances are the round-trip times that rank the regions, and measuredIn is the region that measured them.
 	distances  map[string]time.Duration
@@ -198,25 +200,25 @@ func (p *plan) gather() {
 		if b.Set == nil || len(b.Set.Endpoints) == 0 {
 			continue
 		}
-		r := p.regionIndex(b.Region)
+		regionIndex := p.regionIndex(b.Region)
 		current := -1 // the zone of the previous endpoint, which is usually in the same zone
 		ownCluster, needsLanes := p.isPreferred(b), p.view.needsLanes(b.Region)
 		for j := range b.Set.Endpoints {
 			ep := &b.Set.Endpoints[j]
 			if needsLanes && !p.hasLane(b, ep) {
 				p.laneless = append(p.laneless, lanelessEndpoint{b.Region, b.Set.Cluster, ep})
-				p.regions[r].laneless++
-				p.regions[r].total++
+				p.regions[regionIndex].laneless++
+				p.regions[regionIndex].total++
 				continue
 			}
 			if current < 0 || p.zones[current].Zone != ep.Zone {
-				current = p.zoneIndex(r, ep.Zone, ownCluster)
+				current = p.zoneIndex(regionIndex, ep.Zone, ownCluster)
 			}
 			p.zones[current].count(healthOf(b, j), weightOf(ep))
 			if p.drill != nil && inScope(&p.drill.Scope, b, ep) {
 				p.zones[current].drilled.count(healthOf(b, j), weightOf(ep))
 			}
-			p.zones[current].stale = p.zones[current].stale || b.Stale || p.regions[r].stale
+			p.zones[current].stale = p.zones[current].stale || b.Stale || p.regions[regionIndex].stale
 		}
 	}
 	for i := range p.zones {

@@ -156,9 +156,10 @@ func (p *plan) assignLocalLevels(r *region, level int) int {
 		for i := range p.zones {
 			zone := &p.zones[i]
 			inZone := zone.Zone != "" && zone.Zone == p.client.Zone
-			if &p.regions[zone.region] == r && zone.level != dropped && zone.ownCluster == tier.ownCluster && inZone == tier.ownZone {
+			inTier := zone.ownCluster == tier.ownCluster && inZone == tier.ownZone
+			if inTier && &p.regions[zone.region] == r && zone.level != dropped {
 				zone.level = level
-				next = level + 1
+				next = level + 1 // only a tier that has a zone uses up a level
 			}
 		}
 		level = next

@@ -41,7 +41,7 @@ func resolveOnce(in Input, options setOptions) Resolution {
 	return res
 }
 
-// levels sums up the zones of each of the n levels that rank made.
+// levels counts the endpoints of each of the n priority levels, to which rank has assigned the zones.
 func (p *plan) levels(n int) []level {
 	levels := make([]level, n)
 	zones := p.zones[p.firstRanked():]
@@ -128,13 +128,13 @@ func (p *plan) divideLevel(l *level, zones []zonePlan) {
 			func(i int, part uint64) { zones[i].share.degraded = part })
 		return
 	}
-	// effective is the normal weight from above. part/unit is the number of available endpoints. Healthy ones are multiplied
-	// by the zone's ramp factor (how much of a recovering zone may be used yet), which is in parts per million.
-	effective := func(zone *zonePlan, part, unit uint64) uint64 {
-		if part == 0 {
+	// effective is the normal weight from above, for scaledCount/scale available endpoints. The count is a fraction while a
+	// recovered zone ramps up: 3 healthy endpoints with a ramp factor of Unit/2 count as 1.5.
+	effective := func(zone *zonePlan, scaledCount, scale uint64) uint64 {
+		if scaledCount == 0 {
 			return 0
 		}
-		overprovisioned := mulDiv(p.overprovisioning()*Unit/100, part, zone.total*unit)
+		overprovisioned := mulDiv(p.overprovisioning()*Unit/100, scaledCount, zone.total*scale)
 		return zone.configured * max(1, min(Unit, overprovisioned))
 	}
 	prorate(l.healthyLoad*percent, len(zones),
@@ -145,7 +145,8 @@ func (p *plan) divideLevel(l *level, zones []zonePlan) {
 		func(i int, part uint64) { zones[i].share.degraded = part })
 }
 
-// fill makes the localities and puts the endpoints into them.
+// fill makes the localities and puts the endpoints into them. To save allocations, all endpoints share one slice, in which each
+// zone owns the range from zone.first to zone.next. Likewise, each priority gets a range of one slice of localities.
 func (p *plan) fill(res *Resolution) {
 	zones := p.zones[p.firstRanked():]
 	total := 0
@@ -201,42 +202,43 @@ func (p *plan) describe(to *Locality, zone *zonePlan) {
 // zones, and the endpoints in other networks that no gateway port (lane) leads to.
 func (p *plan) assignEndpoints(zones []zonePlan, localities []Locality, endpoints []Endpoint) {
 	for i := range p.in.Service.Backends {
-		b := &p.in.Service.Backends[i]
-		if b.Set == nil || p.isEvacuated(b) {
+		backend := &p.in.Service.Backends[i]
+		if backend.Set == nil || p.isEvacuated(backend) {
 			continue
 		}
-		first := 0
-		for first < len(zones) && zones[first].Region != b.Region {
-			first++
+		regionStart := 0
+		for regionStart < len(zones) && zones[regionStart].Region != backend.Region {
+			regionStart++
 		}
 		current := -1 // the zone of the previous endpoint, which is usually in the same zone
-		ownCluster := p.isPreferred(b)
-		path, needsLanes := p.remotePathTo(b), p.view.needsLanes(b.Region)
+		ownCluster := p.isPreferred(backend)
+		path, needsLanes := p.remotePathTo(backend), p.view.needsLanes(backend.Region)
 		var port catalog.Port
 		if p.in.Port != 0 {
-			port, _ = b.Set.Exposes(p.in.Service.TCPPort(p.in.Port))
+			port, _ = backend.Set.Exposes(p.in.Service.TCPPort(p.in.Port))
 		}
-		for j := range b.Set.Endpoints {
-			ep := &b.Set.Endpoints[j]
-			if needsLanes && !p.hasLane(b, ep) {
+		for j := range backend.Set.Endpoints {
+			ep := &backend.Set.Endpoints[j]
+			if needsLanes && !p.hasLane(backend, ep) {
 				continue
 			}
-			if current < 0 || zones[current].Zone != ep.Zone || zones[current].Region != b.Region {
-				if current = findZone(zones, first, b.Region, ep.Zone, ownCluster); current < 0 {
+			if current < 0 || zones[current].Zone != ep.Zone || zones[current].Region != backend.Region {
+				if current = findZone(zones, regionStart, backend.Region, ep.Zone, ownCluster); current < 0 {
 					continue
 				}
 			}
-			h, drilled := healthOf(b, j), p.drill != nil && inScope(&p.drill.Scope, b, ep)
+			health := healthOf(backend, j)
+			drilled := p.drill != nil && inScope(&p.drill.Scope, backend, ep)
 			to := &endpoints[zones[current].next]
-			*to = Endpoint{Endpoint: ep, Cluster: b.Set.Cluster, Health: h, Drilled: drilled}
+			*to = Endpoint{Endpoint: ep, Cluster: backend.Set.Cluster, Health: health, Drilled: drilled}
 			if port.Number != 0 {
 				to.Port = ep.PortNumber(port)
 			}
 			if path != nil {
 				to.makeRemote(path, port.Number)
 			}
-			if !p.in.Service.Headless || !b.Closed(j) { // headless services never use unready pods, even in panic mode
-				to.Weight = zones[current].endpointWeight(ep, h, localities[current].Serving, drilled)
+			if !p.in.Service.Headless || !backend.Closed(j) { // headless services never use unready pods, even in panic mode
+				to.Weight = zones[current].endpointWeight(ep, health, localities[current].Serving, drilled)
 			}
 			zones[current].next++
 		}
@@ -257,7 +259,8 @@ func findZone(zones []zonePlan, first int, region, zone string, ownCluster bool)
 // (healthy and degraded, drilled and not), the weights are scaled so that each kind gets its share of the traffic.
 func (zone *zonePlan) endpointWeight(ep *catalog.Endpoint, h catalog.Health, s Serving, drilled bool) uint32 {
 	const scale = 1 << 10 // Unit * scale fits 32 bits
-	partlyDrilled := zone.removedByDrill == 0 && zone.drilled.total > 0 && zone.drilled.total < zone.total && zone.share.sum() > 0
+	drillSplitsZone := 0 < zone.drilled.total && zone.drilled.total < zone.total
+	partlyDrilled := drillSplitsZone && zone.removedByDrill == 0 && zone.share.sum() > 0 // the drilled endpoints still serve
 	mixedHealth := s&ServeHealthy != 0 && s&ServeDegraded != 0
 	switch {
 	case !s.includes(h) || drilled && zone.removedByDrill > 0:

@@ -55,14 +55,14 @@ func Safety(in Input) Judgement {
 	if len(versions) == 0 {
 		return evaluateSafety(in)
 	}
-	j := evaluateSafety(versions[0].in)
-	stableIgnoresDrill := slices.ContainsFunc(j.Ignored, func(o Omission) bool { return o.Cause == Drilled }) && j.Drill == nil
+	result := evaluateSafety(versions[0].in)
+	stableIgnoresDrill := slices.ContainsFunc(result.Ignored, func(o Omission) bool { return o.Cause == Drilled }) && result.Drill == nil
 	for _, v := range versions[1:] {
 		other := evaluateSafety(v.in)
 		for _, o := range other.Ignored {
 			o.Version = v.name
-			if breaksRule := o.Rule != ""; breaksRule && !slices.ContainsFunc(j.Ignored, o.sameExclusion) {
-				j.Ignored = append(j.Ignored, o)
+			if breaksRule := o.Rule != ""; breaksRule && !slices.ContainsFunc(result.Ignored, o.sameExclusion) {
+				result.Ignored = append(result.Ignored, o)
 			}
 		}
 		if other.Drill == nil || stableIgnoresDrill {
@@ -70,15 +70,15 @@ func Safety(in Input) Judgement {
 		}
 		// The drill applies to this version. Report the counts of the first drilled version that breaks a rule, or else those of the first
 		// drilled version. A drill that touches only a canary is thus judged by the canary's endpoints.
-		earlierBreaksRule := j.Drill != nil && j.Broken != ""
+		earlierBreaksRule := result.Drill != nil && result.Broken != ""
 		if other.Broken != "" && !earlierBreaksRule {
-			j.Standing, j.Broken = other.Standing, other.Broken+forVersion(v.name)
-		} else if j.Drill == nil {
-			j.Standing, j.Broken = other.Standing, "" // the drill does not touch the stable version
+			result.Standing, result.Broken = other.Standing, other.Broken+forVersion(v.name)
+		} else if result.Drill == nil {
+			result.Standing, result.Broken = other.Standing, "" // the drill does not touch the stable version
 		}
-		j.Drill = other.Drill
+		result.Drill = other.Drill
 	}
-	return j
+	return result
 }
 
 // servingVersion is a set of endpoints to which the safety rules apply.
@@ -103,7 +103,8 @@ func servingVersions(in Input) (versions []servingVersion) {
 			versions = append(versions, servingVersion{in: s.withShareEndpoints(s.backendsByCluster(splits), lastResort)})
 		default:
 			backends := s.backends(splits[0])
-			for _, b := range append([]*backend{s.stable(splits[0], backends)}, backends...) {
+			stableFirst := append([]*backend{s.stable(splits[0], backends)}, backends...) // sameName skips its second occurrence
+			for _, b := range stableFirst {
 				sameName := func(v servingVersion) bool { return v.name == s.versionName(b) }
 				if b != nil && b.weight > 0 && !slices.ContainsFunc(versions, sameName) {
 					versions = append(versions, servingVersion{s.versionName(b), b.in})

@@ -74,27 +74,29 @@ func forEachExistingSet(before, after Input, f func(suffix string, before, after
 	}
 }
 
+// step advances the running ramps, starts one for each other locality whose availability has risen, and drops the finished ones.
 func (s *rampingSet) step(now time.Time, duration time.Duration, before, after Input) {
 	previous, current := changedAvailability(before, after)
 	for i := range s.entries {
-		c := &s.entries[i]
-		target, listed := current[c.at]
-		if _, existed := previous[c.at]; !listed && !existed { // left out by changedAvailability, so unchanged
-			target = c.target
+		ramp := &s.entries[i]
+		target, listed := current[ramp.at]
+		if _, existed := previous[ramp.at]; !listed && !existed { // left out by changedAvailability, so unchanged
+			target = ramp.target
 		}
-		c.step(now, duration, target) // a locality that is gone has the target 0, which ends its ramp
-		delete(current, c.at)
+		ramp.step(now, duration, target) // a locality that is gone has the target 0, which ends its ramp
+		delete(current, ramp.at)
 	}
 	for at, target := range current {
 		if from := previous[at]; target > from && len(s.entries) < maxRampEntries {
-			c := rampState{at: at, target: from, admitted: from} // it was not ramping, so all of its availability was admitted
-			c.step(now, duration, target)
-			s.entries = append(s.entries, c)
+			ramp := rampState{at: at, target: from, admitted: from} // it was not ramping, so all of its availability was admitted
+			ramp.step(now, duration, target)
+			s.entries = append(s.entries, ramp)
 		}
 	}
-	s.entries = slices.DeleteFunc(s.entries, func(c rampState) bool { return c.since.IsZero() })
+	s.entries = slices.DeleteFunc(s.entries, func(ramp rampState) bool { return ramp.since.IsZero() })
 }
 
+// factorsOf returns the admitted fraction of each ramping locality, and when the first of them changes next.
 func factorsOf(sets []rampingSet, now time.Time, duration time.Duration) (factors Factors, next time.Time) {
 	factors = make(Factors, len(sets[0].entries))
 	for _, set := range sets {
@@ -152,9 +154,9 @@ func withoutEqualRegions(a, b []catalog.Backend) (_, _ []catalog.Backend) {
 	return a[:len(a)-end], b[:len(b)-end]
 }
 
-// excludesNothing reports whether the availability of each locality depends only on its own endpoints. That is so unless [plan.choose]
-// has an exclusion that it may ignore when other localities fail. Drills do not affect availability, and the exclusion of endpoints
-// without a lane or a tunnel is never ignored.
+// excludesNothing reports whether the availability of each locality depends only on its own endpoints. An exclusion breaks that:
+// an evacuated region, for example, serves again when all others fail. So this looks for every exclusion that [plan.choose] may
+// suspend. Drills do not affect availability, and endpoints that no gateway leads to stay excluded whatever fails.
 func excludesNothing(in Input) bool {
 	c := in.Conditions
 	for _, reach := range c.Reach {

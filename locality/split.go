@@ -172,9 +172,11 @@ func (s *splitter) versionName(b *backend) string {
 	return b.Service.String()
 }
 
-// divide resolves the backends of a split, and adds them to m with their parts of the whole.
-// Each backend is first resolved with its Configured share, which follows from its weight. That shows which backends can
-// serve, and so the shares that they really get (Achieved). A share only sets how much demand counts against a capacity.
+// divide resolves the backends of a split, and adds them to m, which mixes them into one resolution. whole is the portion of
+// all traffic that the split divides.
+//
+// Each backend is first resolved with its Configured share, such as 90 % and 10 %. That shows which backends can serve, and so
+// the Achieved shares, such as 100 % and 0 %. The share affects a backend's resolution only if the policy declares a capacity.
 func (s *splitter) divide(m *mixer, split *traffic.Split, backends []*backend, options setOptions, whole portion) {
 	resolve := func(b *backend, share uint32) {
 		options.rampSuffix = rampSuffix(s.in.Service.Name, b.target)
@@ -207,7 +209,8 @@ func (s *splitter) divide(m *mixer, split *traffic.Split, backends []*backend, o
 		}
 		part := uint64(b.Achieved)
 		// standby weights the localities that get no traffic now, and must not round to 0. nil skips no endpoint.
-		m.add(&b.res, origin{b.target, version}, portion{whole.share * part / Unit, max(1, whole.standby*part/Unit)}, nil)
+		ofBackend := portion{share: whole.share * part / Unit, standby: max(1, whole.standby*part/Unit)}
+		m.add(&b.res, origin{b.target, version}, ofBackend, nil)
 	}
 	if stable != nil {
 		add(stable) // first, so that it keeps the endpoints that it shares with other backends
@@ -279,12 +282,14 @@ func setAchievedShares(backends []*backend, stable *backend) {
 
 // ready reports whether some traffic goes to a healthy or degraded endpoint in a region that is not out, and whose path is up.
 func (r *Resolution) ready() bool {
+	serves := func(e Endpoint) bool {
+		pathUp := e.Remote == nil || e.Remote.State == catalog.PathUp
+		return e.Weight > 0 && isAvailable(e.Health) && pathUp
+	}
 	for i := range r.Priorities {
 		for j := range r.Priorities[i].Localities {
 			l := &r.Priorities[i].Localities[j]
-			if l.Weight > 0 && r.in.Conditions.Reach[l.Region] != catalog.Out && slices.ContainsFunc(l.Endpoints, func(e Endpoint) bool {
-				return e.Weight > 0 && isAvailable(e.Health) && (e.Remote == nil || e.Remote.State == catalog.PathUp)
-			}) {
+			if l.Weight > 0 && r.in.Conditions.Reach[l.Region] != catalog.Out && slices.ContainsFunc(l.Endpoints, serves) {
 				return true
 			}
 		}
@@ -294,8 +299,9 @@ func (r *Resolution) ready() bool {
 
 func isAvailable(h catalog.Health) bool { return h == catalog.Healthy || h == catalog.Degraded }
 
-// excludedShare returns the part of a version's traffic that it keeps only because an exclusion would have left it no endpoint,
-// and describes that exclusion. Exclusions that the stable version also ignores do not count.
+// excludedShare returns the part of a version's traffic that should move to the stable version, and the reason. For example, a
+// canary that runs only in an evacuated region ignores the evacuation, because it has no other endpoint, although the stable
+// version could take its traffic. Exclusions that the stable version also ignores do not count.
 func (r *Resolution) excludedShare(stable *Resolution) (lost uint64, cause string) {
 	for _, o := range r.Ignored {
 		if o.Rule != "" || slices.ContainsFunc(stable.Ignored, o.sameExclusion) { // with a Rule, it was ignored for another reason

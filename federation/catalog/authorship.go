@@ -84,7 +84,8 @@ func (a *acceptedObjects) authentic(holder string, o *Object) bool {
 // needsNoSignature is true for a copy that came directly from its writer, and for the local region's copy, which was verified
 // before it was stored. If the writer's CA has been tainted, that verification may have relied on a stolen key.
 func (a *acceptedObjects) needsNoSignature(holder string, o *Object) bool {
-	return holder == o.Version.Region || holder == a.records.region && !a.signers.Tainted[o.Version.Region]
+	writer := o.Version.Region
+	return holder == writer || (holder == a.records.region && !a.signers.Tainted[writer])
 }
 
 // Signs reports whether a region is a member that has signed in its current epoch. Until then,
@@ -117,16 +118,17 @@ func (c *Catalog) Void() (void []*Object) {
 		return nil
 	}
 	for _, r := range c.records.regions[c.region].byKind[RecordObject] {
-		// o is newer than the effective object only if o was not accepted. A signature is dropped only after a taint, because
-		// otherwise its key may simply not have reached this replica yet.
-		if o := r.Object; c.objects.wouldChangeWinner(o) && (o.Kind != KindSignature || c.objects.signers.Tainted[o.Version.Region]) {
+		o := r.Object
+		rejected := c.objects.wouldChangeWinner(o) // an accepted copy cannot be newer than the effective object
+		// A rejected signature is kept unless its region had a taint, because its key may not have reached this replica yet.
+		if rejected && (o.Kind != KindSignature || c.objects.signers.Tainted[o.Version.Region]) {
 			void = append(void, o)
 		}
 	}
 	return void
 }
 
-// wouldChangeWinner reports whether accepting a copy would change the effective object.
+// wouldChangeWinner reports whether accepting a copy would change the effective object, which is the newest accepted copy.
 func (a *acceptedObjects) wouldChangeWinner(o *Object) bool {
 	best := a.objects.find(o.ObjectKey)
 	return o.newer(best) && (best != nil || !o.Deleted) // deleting an unknown object changes nothing

@@ -90,7 +90,8 @@ func ReadBreakerDecision(o *Object) (clientRegion string, service ServiceName, d
 	clientRegion, serviceName, _ := strings.Cut(o.Name, "/")
 	service, err := ParseServiceName(serviceName)
 	decision = new(BreakerDecision)
-	if err != nil || o.Version.Region != clientRegion || o.ObjectKey != BreakerKey(clientRegion, service) || json.Unmarshal(o.Spec, decision) != nil {
+	validName := err == nil && o.ObjectKey == BreakerKey(clientRegion, service)
+	if !validName || o.Version.Region != clientRegion || json.Unmarshal(o.Spec, decision) != nil {
 		return "", ServiceName{}, nil
 	}
 	decision.Duration = min(decision.Duration, Duration(MaxBreakerDuration))
@@ -143,7 +144,8 @@ func (x breakerIndex) update(k ObjectKey, o *Object, now time.Time, affected map
 	if x[name] == nil {
 		x[name] = map[ObjectKey]*storedDecision{}
 	}
-	x[name][k] = &storedDecision{decision, region, o.Version, expires, !now.Before(expires)}
+	expired := !now.Before(expires)
+	x[name][k] = &storedDecision{BreakerDecision: decision, region: region, version: o.Version, expires: expires, expired: expired}
 	affected[name] = struct{}{}
 }
 

@@ -29,14 +29,14 @@ func (c *Conditions) DistancesFrom(region string) (rtt map[string]time.Duration,
 	return c.RTT, c.Region
 }
 
-// published returns the published round-trip times by source and destination region, and caches them. If A has published
+// published returns the published round-trip times as result[from][to], and caches them. If A has published
 // no time to B, because A is new or runs an older release, the time from B to A is used.
 func (cache *objects) published() map[string]map[string]time.Duration {
 	if cache.distances != nil {
 		return cache.distances
 	}
 	out := map[string]map[string]time.Duration{}
-	decoded := map[*Object]map[string]time.Duration{}
+	decoded := map[*Object]map[string]time.Duration{} // lets the next call skip the objects that have not changed
 	for _, o := range cache.ofKind(KindDistances) {
 		d, known := cache.decodedDistances[o]
 		if !known {
@@ -48,7 +48,7 @@ func (cache *objects) published() map[string]map[string]time.Duration {
 		}
 	}
 	cache.decodedDistances = decoded
-	reversed := map[string]map[string]time.Duration{}
+	reversed := map[string]map[string]time.Duration{} // the times that are known only for the opposite direction
 	for from, roundTrips := range out {
 		for to, rtt := range roundTrips {
 			if _, known := out[to][from]; !known {

@@ -19,7 +19,7 @@ const (
 type drillStore struct {
 	drills  []Drill             // oldest first
 	ballots map[string][]Ballot // by drill, ordered by region
-	clocks  map[string]drillTimer
+	timers  map[string]drillTimer
 	parsed  map[objectVersionKey]any // a Drill or a Ballot, or nil for an object that cannot be decoded
 	shown   []drillMark              // the drills as the current conditions reflect them
 }
@@ -45,7 +45,7 @@ func (b *drillStore) read(objects []*Object) {
 	parsed := map[objectVersionKey]any{}
 	b.drills, b.ballots = nil, map[string][]Ballot{}
 	for _, o := range objects {
-		if o.Deleted || o.Kind != KindDrill && o.Kind != KindBallot {
+		if o.Deleted || (o.Kind != KindDrill && o.Kind != KindBallot) {
 			continue
 		}
 		id := objectVersionKey{o.ObjectKey, o.Version}
@@ -86,14 +86,14 @@ func parseDrillObject(o *Object) any {
 
 // views returns the current view of every drill, and starts the timers of new drills.
 func (b *drillStore) views(now time.Time) []DrillView {
-	clocks := make(map[string]drillTimer, len(b.drills))
+	timers := make(map[string]drillTimer, len(b.drills))
 	out := make([]DrillView, len(b.drills))
 	for i, d := range b.drills {
-		timer := b.clocks[d.ID]
+		timer := b.timers[d.ID]
 		out[i] = viewDrill(d, b.ballots[d.ID], &timer, now)
-		clocks[d.ID] = timer
+		timers[d.ID] = timer
 	}
-	b.clocks = clocks
+	b.timers = timers
 	return out
 }
 
@@ -199,6 +199,7 @@ func (v *DrillView) mark() drillMark {
 	return drillMark{v.ID, v.State, v.Phase, max(v.Share(), v.faultShare())}
 }
 
+// noteDrills adds the effects of the running drills to cond, and remembers them in c.drills.shown for [Catalog.Tick].
 func (c *Catalog) noteDrills(objects []*Object, cond *Conditions) {
 	c.drills.read(objects)
 	c.drills.shown = nil

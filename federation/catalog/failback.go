@@ -85,10 +85,11 @@ type failbackIndex struct {
 func (m *composer) updateFailback(d *dirty) bool {
 	index := &m.failback
 	hadFailures := len(index.failures) > 0
+	holdExpired := !index.due.IsZero() && !m.now.Before(index.due)
 	if d.affectsKinds(KindFailures, KindFailbackRelease) {
 		m.readFailback()
-	} else if !d.affectsKinds(KindPolicy, KindClusterPolicy) && (index.due.IsZero() || m.now.Before(index.due)) {
-		return false // no failure, release or policy has changed, and no hold has expired
+	} else if !d.affectsKinds(KindPolicy, KindClusterPolicy) && !holdExpired {
+		return false
 	}
 	index.due = time.Time{} // holdsOf sets it again
 	return hadFailures || len(index.failures) > 0
@@ -119,7 +120,8 @@ func (m *composer) holdsOf(s *Service) (holds []Hold) {
 		return nil
 	}
 	policy, _ := m.cond.Policy(s.Name)
-	if policy.Failback == nil || policy.Failback.After == nil && !policy.Failback.Manual {
+	delaysFailback := policy.Failback != nil && (policy.Failback.After != nil || policy.Failback.Manual)
+	if !delaysFailback {
 		return nil
 	}
 	for _, h := range slices.Concat(index.failures[ServiceName{}], index.failures[s.Name]) {

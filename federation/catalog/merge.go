@@ -71,7 +71,8 @@ func (c *Catalog) replace(region string, k RecordKey, old, next *Record, d *dirt
 		}
 		d.conditions = true
 	case RecordRegion:
-		d.ownership = d.ownership || region == c.records.authority && !sameOwnership(old, next)
+		changesOwners := region == c.records.authority && !sameOwnership(old, next)
+		d.ownership = d.ownership || changesOwners
 		d.conditions, d.everyObject = true, true
 	case RecordObject:
 		o := cmp.Or(next, old).Object
@@ -144,8 +145,8 @@ func (c *Catalog) replaceSet(region string, st *regionState, old, next *Record, 
 func (c *Catalog) replaceCluster(region string, old, next *Record, d *dirty) {
 	// Two regions can publish a cluster of the same name. Only the owner's record may confirm or drop its gossiped health.
 	name := cmp.Or(next, old).Cluster.Name
-	o := c.overlays[name]
-	ownsHealth := o == nil || o.region == region || c.records.mayWrite(region, name)
+	gossiped := c.overlays[name]
+	ownsHealth := gossiped == nil || gossiped.region == region || c.records.mayWrite(region, name)
 	if next == nil {
 		if ownsHealth {
 			c.dropOverlay(name, d)

@@ -19,7 +19,7 @@ func (c *Catalog) Reset(s Snapshot, now time.Time) error {
 	if s.Repair {
 		c.repairs.Add(1)
 	}
-	dirty := newDirty()
+	dirty := newDirty() // collects what settle must recompute at the end
 	dirty.conditions = true
 	dirty.ownership = s.Region == c.records.authority // the authority's records say which region owns each cluster
 	dirty.everyObject = dirty.ownership || c.changesAcceptance(&s, old)
@@ -65,8 +65,10 @@ func (c *Catalog) changesAcceptance(s *Snapshot, old *regionState) bool {
 // unchanged reports whether the known record can be kept in place of the snapshot's. For the local region, the pointers must be
 // equal and not just the values, so that the catalog keeps sharing their memory with the Raft state.
 func (c *Catalog) unchanged(region string, known, next *Record) bool {
-	if known.Cluster != nil || known.Set != nil && c.services.accepted(region, known.Set.SetKey) == nil {
-		return false // a cluster, or a set that is not in use, is checked again, because the cluster may have changed its region
+	// A cluster may have moved to this region, so its record and its unused sets are applied again even if they are equal.
+	isUnusedSet := known.Set != nil && c.services.accepted(region, known.Set.SetKey) == nil
+	if known.Cluster != nil || isUnusedSet {
+		return false
 	}
 	return *known == *next || region != c.region && reflect.DeepEqual(known, next)
 }

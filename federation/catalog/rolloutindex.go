@@ -22,7 +22,7 @@ const (
 type rolloutIndex struct {
 	owners    map[ObjectKey]ServiceName // the service to which each object belongs
 	byService map[ServiceName]*serviceRollouts
-	// byBackend has the services that depend on a backend's endpoints.
+	// byBackend maps a backend, such as checkout-v2, to the set of services that use its endpoints, such as checkout.
 	byBackend map[ServiceName]map[ServiceName]struct{}
 }
 
@@ -58,7 +58,7 @@ func decodeRollout(o *Object) (value any, service traffic.Name) {
 			return nil, service
 		}
 		// An abort must end the rollout without success: as rolled back, aborted or refused.
-		validAbort := b.Abort == nil || b.Abort.State.Ended() && b.Abort.State != canary.Finished
+		validAbort := b.Abort == nil || (b.Abort.State.Ended() && b.Abort.State != canary.Finished)
 		if hasWritersName(b.Rollout) && b.Region == o.Version.Region && validAbort {
 			return &b, b.Service
 		}

@@ -197,7 +197,8 @@ func (ev *evaluator) overlappingDrills() []Finding {
 
 // regions finds real failures, and evacuations. If the local region is isolated, one finding stands for all unreachable regions.
 func (ev *evaluator) regions() []Finding {
-	c, scope := ev.before, ev.drill.Scope.Region
+	c := ev.before
+	drilledRegion := ev.drill.Scope.Region
 	var out []Finding
 	if c.Isolated {
 		out = append(out, Finding{Code: RegionUnreachable, Severity: Blocks, Subject: "region " + c.Region,
@@ -208,17 +209,17 @@ func (ev *evaluator) regions() []Finding {
 			f := Finding{Code: RegionUnreachable, Severity: Blocks, Subject: "region " + name,
 				Found: "it is " + reach.String() + ", seen from " + c.Region,
 				Do:    "fix that first; only if the region is permanently lost, run federator region remove " + name}
-			if name == scope { // drilling a region that has already failed does no harm
+			if name == drilledRegion { // drilling a region that has already failed does no harm
 				f.Severity = Warns
 			}
-			causedByDrill := name == scope && ev.drill.Kind == catalog.DrillIsolate && ev.drill.State == catalog.DrillRunning
+			causedByDrill := name == drilledRegion && ev.drill.Kind == catalog.DrillIsolate && ev.drill.State == catalog.DrillRunning
 			if !causedByDrill {
 				out = append(out, f)
 			}
 		}
 		if _, evacuated := c.Evacuations[name]; evacuated {
 			found := "it is evacuated, so it cannot take over any traffic"
-			if name == scope {
+			if name == drilledRegion {
 				found = "it is already evacuated, so the drill would move little or no traffic"
 			}
 			out = append(out, Finding{Code: RegionEvacuated, Severity: Warns, Subject: "region " + name, Found: found,

@@ -106,22 +106,22 @@ type RegionReport struct {
 
 // MakeReport reports what happened in a drill.
 func MakeReport(s Story) Report {
-	d, t := &s.Drill, s.phaseTimes()
+	drill, phases := &s.Drill, s.phaseTimes()
 	r := Report{
-		ID: d.ID, Kind: d.Kind, Scope: d.Scope.String(), Region: d.Scope.Region, Fault: d.Fault.Describe(),
-		Reason: d.Reason, Actor: d.Actor, Schedule: d.Schedule, Forced: d.Forced,
-		Coordinator: d.Region, Shape: d.Shape, Objective: d.Objective, State: d.State, Phase: d.Phase,
-		Created: d.Created, Begun: d.Begun, Shifted: t.shifted, Deadline: t.deadline, Restored: t.restored,
+		ID: drill.ID, Kind: drill.Kind, Scope: drill.Scope.String(), Region: drill.Scope.Region, Fault: drill.Fault.Describe(),
+		Reason: drill.Reason, Actor: drill.Actor, Schedule: drill.Schedule, Forced: drill.Forced,
+		Coordinator: drill.Region, Shape: drill.Shape, Objective: drill.Objective, State: drill.State, Phase: drill.Phase,
+		Created: drill.Created, Begun: drill.Begun, Shifted: phases.shifted, Deadline: phases.deadline, Restored: phases.restored,
 		Events: s.events(), Made: s.Now,
 	}
 	r.Outcome, r.Detail = s.outcome()
-	if s.over() || d.End != nil { // End is set as soon as any region asks to end the drill
-		r.Ended = t.ended
+	if s.over() || drill.End != nil { // End is set as soon as any region asks to end the drill
+		r.Ended = phases.ended
 	}
 	for _, region := range s.regions() {
-		rr := s.region(region, t)
-		r.Regions = append(r.Regions, rr)
-		r.Totals.add(rr.Tally)
+		ofRegion := s.region(region, phases)
+		r.Regions = append(r.Regions, ofRegion)
+		r.Totals.add(ofRegion.Tally)
 	}
 	r.Verdict, r.Why = s.verdict(&r)
 	if r.Verdict == Passed {

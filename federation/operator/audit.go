@@ -46,7 +46,8 @@ func (s *Server) ListAudit(_ context.Context, r *pb.ListAuditRequest) (*pb.ListA
 		if tooOld || !actorMatches(e.Actor, r.GetActor()) {
 			continue
 		}
-		if !r.GetTainted() || s.Provenance != nil && s.Provenance.NeedsReview(e) { // tainted: made with a compromised credential
+		// With Tainted, list only the changes that may have been made with a compromised credential.
+		if !r.GetTainted() || (s.Provenance != nil && s.Provenance.NeedsReview(e)) {
 			matching = append(matching, e)
 		}
 	}

@@ -212,7 +212,7 @@ func (b *CastBallot) validate() error {
 	if err := b.Scope.Validate(); err != nil {
 		return ErrInvalid.withf("drill %s: %v", b.Drill, err)
 	}
-	if len(b.Reason) > maxDrillDetail || b.Granted != (b.Reason == "") {
+	if hasReason := b.Reason != ""; len(b.Reason) > maxDrillDetail || b.Granted == hasReason {
 		return ErrInvalid.withf("drill %s: expected a reason of at most %d bytes exactly when the vote is refused", b.Drill, maxDrillDetail)
 	}
 	return nil
@@ -258,7 +258,8 @@ func (c *change) overlappingVotes(scope catalog.Scope, id string) []catalog.Ball
 		if o.Kind != catalog.KindBallot || !c.readSpec(o.ObjectKey, &b) {
 			continue
 		}
-		if b.Region == c.about.Region && b.Granted && !b.Released && b.Drill != id && b.Scope.Overlaps(scope) {
+		holdsVote := b.Region == c.about.Region && b.Granted && !b.Released
+		if holdsVote && b.Drill != id && b.Scope.Overlaps(scope) {
 			out = append(out, b)
 		}
 	}

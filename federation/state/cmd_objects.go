@@ -277,7 +277,7 @@ func (s *State) Adoptable(objects []catalog.Object, regions []string, now time.T
 		}
 		old := s.Object(o.ObjectKey)
 		_, changed := mergeVersion(old, o, s.about.Region, regions, s.tombstoneDropped(o))
-		// In a full history, each recorded conflict could evict another, which would then be proposed again.
+		// Skip lost writes if the history is full. Recording one would evict another, which would then look new, without end.
 		newConflict := old != nil && len(s.history[o.ObjectKey]) < historyLimit && s.isUnrecordedConflict(old, o)
 		if changed || newConflict {
 			adopt = append(adopt, o)
@@ -348,6 +348,7 @@ func (c *change) replaceObject(old *catalog.Object, next catalog.Object, conflic
 }
 
 // isUnrecordedConflict reports whether o is a concurrent write that lost and is not in the history yet.
+// It was concurrent if another version, in effect or in the history, has the same generation.
 func (s *State) isUnrecordedConflict(winner *catalog.Object, o catalog.Object) bool {
 	if o.Version == winner.Version {
 		return false

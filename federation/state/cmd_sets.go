@@ -151,7 +151,8 @@ func keepHealth(health map[string]catalog.Health, old, next *catalog.EndpointSet
 		if wasProbed && next.Check == nil {
 			continue
 		}
-		if h, hasHealth := health[e.ID]; existed && hasHealth && was.Address == e.Address && was.Health == e.Health {
+		unchanged := existed && was.Address == e.Address && was.Health == e.Health
+		if h, hasHealth := health[e.ID]; hasHealth && unchanged {
 			kept[e.ID] = h
 		}
 	}

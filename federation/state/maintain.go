@@ -289,7 +289,7 @@ func (l *voterLoop) settling() bool { return l.node.opts.Clock().Sub(l.since) < 
 // Suppose a region grows from one voter to three. Promoting B writes a configuration that C lacks for a moment. If that made C
 // ineligible, three voters would be out of reach, and B would be demoted again.
 func (l *voterLoop) keepsUp(r catalog.Replica, index uint64) bool {
-	return l.hasApplied(r, index) || l.settling() && (l.previousIndex == 0 || l.hasApplied(r, l.previousIndex))
+	return l.hasApplied(r, index) || (l.settling() && (l.previousIndex == 0 || l.hasApplied(r, l.previousIndex)))
 }
 
 // awaitsVoters reports whether the next change should wait because a live voter lacks the last one.

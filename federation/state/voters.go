@@ -69,7 +69,7 @@ func Voters(candidates []Candidate) Plan {
 	return p
 }
 
-// voterPlan holds the candidates and the values derived from them.
+// voterPlan decides in three stages: size says how many should vote, target says who, and step returns the next change toward that.
 type voterPlan struct {
 	all      []Candidate
 	voters   []Candidate
@@ -195,7 +195,8 @@ func (b *voterPlan) step(target []Candidate) (Action, string) {
 	if action, id := b.housekeepingStep(); action != ActNone {
 		return action, id
 	}
-	if len(b.voters) > len(target) { // so a replacement alternates between promoting and removing
+	// Remove a surplus voter before promoting another, so that replacing several voters does not inflate the quorum.
+	if len(b.voters) > len(target) {
 		if action, id := b.removeSurplusVoter(wanted); action != ActNone {
 			return action, id
 		}
@@ -217,8 +218,9 @@ func (b *voterPlan) step(target []Candidate) (Action, string) {
 // housekeepingStep returns a change that does not touch the voters.
 func (b *voterPlan) housekeepingStep() (Action, string) {
 	for _, c := range b.all {
+		unwanted := c.Gone || (c.Expired && !c.Alive)
 		switch {
-		case c.Member && !c.Voter && (c.Gone || (c.Expired && !c.Alive)):
+		case c.Member && !c.Voter && unwanted:
 			return ActRemove, c.ID
 		case !c.Member && !c.Gone && c.Alive:
 			return ActAdd, c.ID

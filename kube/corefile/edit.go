@@ -28,9 +28,10 @@ type Stub struct {
 
 // staleCache keeps names resolving while no replica answers, and otherwise caches as briefly as CoreDNS allows.
 //
-// An answer is fresh for one second, the shortest time, and each use of it then fetches the next one. After that second
-// CoreDNS asks a replica first, and uses the old answer only if that fails. A cached failure would take the place of the old
-// answer. Negative answers are kept too, because resolvers wait for both A and AAAA.
+//   - "cache 1" keeps an answer fresh for one second, and "prefetch" fetches the next one when it is used.
+//   - "serve_stale 1h verify" asks a replica first after that second, and uses the old answer only if that fails. It covers
+//     negative answers too, which matters because resolvers wait for both A and AAAA.
+//   - "servfail 0" caches no failure, because a cached failure would take the place of the old answer.
 const staleCache = `    cache 1 {
         prefetch 1 1m 90%
         serve_stale 1h verify

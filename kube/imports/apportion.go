@@ -1,5 +1,7 @@
 package imports
 
+import "slices"
+
 // kube-proxy spreads connections evenly over the endpoints in a Service's EndpointSlices, and has no weights. To send 70% of
 // the traffic to one locality and 30% to another, the slices list 7 and 3 endpoints. This file chooses those counts for
 // each bin: a locality, or those of its endpoints that are degraded or drained by a drill.
@@ -42,7 +44,8 @@ type bin struct {
 
 // least returns the fewest endpoints that the bin may have. A bin that is listed now keeps one down to a lower share.
 func (b *bin) least() int {
-	if !b.optional && (b.share >= minimum || b.held > 0 && b.share >= minimum-hysteresis) {
+	keepsEndpoint := b.held > 0 && b.share >= minimum-hysteresis
+	if !b.optional && (b.share >= minimum || keepsEndpoint) {
 		return 1
 	}
 	return 0
@@ -88,11 +91,11 @@ func sum(bins []bin, count func(*bin) int) (n int) {
 
 // leavesEndpointsUnused reports whether the current counts, whose error is currentError, leave new endpoints unused.
 //
-// It must not trigger on a change of the shares by hysteresis/2, which changes any error by at
-// most that much. When the current counts were chosen, every larger total had an error above
-// both tolerance and the chosen error. Such a total cannot have an error below threshold now, unless endpoints
-// were added. Likewise, twice the counts has the same error, and would have been chosen if it
-// had fit.
+// The earlier sizes of the bins are not known, so it infers that they have grown from one of two signs:
+//   - Twice the counts would fit, such as 14 and 6 for 7 and 3. They have the same error, so best would have chosen them.
+//   - A larger total is clearly accurate. When the counts were chosen, every larger total had an error above both tolerance and
+//     the chosen error. A drift of the shares by hysteresis/2 must move nothing, and changes any error by at most that much.
+//     So threshold subtracts it twice: once for the current counts, and once for the larger total.
 //
 // The function overwrites the bins' counts.
 func leavesEndpointsUnused(bins []bin, limit int, currentError uint64) bool {
@@ -109,13 +112,10 @@ func leavesEndpointsUnused(bins []bin, limit int, currentError uint64) bool {
 	if best(bins, limit, threshold) > threshold {
 		return false
 	}
-	betterTotal, completesBin := sum(bins, (*bin).counted), false
-	for i := range bins {
-		b := &bins[i]
-		completesBin = completesBin || b.keep() < b.size && b.count == b.size
-	}
+	betterTotal := sum(bins, (*bin).counted)
+	completesBin := slices.ContainsFunc(bins, func(b bin) bool { return b.keep() < b.size && b.count == b.size })
 	// A larger total is worth a change if it completes a partly listed bin, or if the current total is below 7/8 of it.
-	return betterTotal > currentTotal && completesBin || currentTotal < betterTotal*7/8
+	return (betterTotal > currentTotal && completesBin) || currentTotal < betterTotal*7/8
 }
 
 // best sets the counts for the best total up to limit, and returns their error. The best total is the largest one whose

@@ -100,7 +100,7 @@ func (in *Input) isExporter() bool {
 
 // conflicts returns the reasons for which the clusters' exports conflict, and a message with the values that apply.
 func (in *Input) conflicts() (reasons []string, message string) {
-	oldest, n := in.oldest(), len(in.Service.Backends)
+	oldest, exports := in.oldest(), len(in.Service.Backends)
 	var types, ports, affinities, timeouts, ipFamilies int // the numbers of exports that disagree on each property
 	properties := map[catalog.ConflictReason]int{}
 	oldestAffinity, allFamilies := in.affinity(), in.exportedFamilies()
@@ -108,9 +108,12 @@ func (in *Input) conflicts() (reasons []string, message string) {
 		set := in.Service.Backends[i].Set
 		types += btoi(set.Headless != in.Service.Headless)
 		ports += btoi(!in.hasExactPorts(set.Ports))
-		a := affinity(set.AffinitySeconds)
-		affinities += btoi(!in.Service.Headless && (a == 0) != (oldestAffinity == 0))
-		timeouts += btoi(!in.Service.Headless && a != 0 && oldestAffinity != 0 && a != oldestAffinity)
+		timeout := affinity(set.AffinitySeconds) // 0 means no session affinity
+		if !in.Service.Headless && timeout != oldestAffinity {
+			bothHaveAffinity := timeout != 0 && oldestAffinity != 0
+			timeouts += btoi(bothHaveAffinity)
+			affinities += btoi(!bothHaveAffinity)
+		}
 		for _, reason := range catalog.Disagreements(set, oldest.Set) {
 			properties[reason]++
 		}
@@ -121,7 +124,7 @@ func (in *Input) conflicts() (reasons []string, message string) {
 	addConflict := func(reason mcsv1beta1.ServiceExportConditionReason, disagree int, outcome string) {
 		if disagree > 0 {
 			reasons = append(reasons, string(reason))
-			sentences = append(sentences, fmt.Sprintf("%s; %d of %d clusters disagree", outcome, disagree, n))
+			sentences = append(sentences, fmt.Sprintf("%s; %d of %d clusters disagree", outcome, disagree, exports))
 		}
 	}
 	kind, _ := oldestAffinity.kubernetes()

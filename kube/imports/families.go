@@ -64,8 +64,8 @@ func (in *Input) exportedFamilies() (f families) {
 	return f
 }
 
-// advertisedIPs returns the derived Service's families and IPs that are also exported. It returns all of
-// them if none is known to be exported.
+// advertisedIPs returns the families and IPs for a ServiceImport: those of s, the derived Service that gives the import its
+// cluster IPs, which some cluster also exports. It returns all of them if none is known to be exported.
 func (in *Input) advertisedIPs(s *corev1.Service) (ipFamilies []corev1.IPFamily, ips []string) {
 	ipFamilies, ips = slices.Clone(s.Spec.IPFamilies), clusterIPs(s)
 	exported := in.exportedFamilies()
@@ -108,9 +108,11 @@ func (in *Input) widen(s *corev1.Service) {
 	if s.Spec.IPFamilyPolicy == nil || *s.Spec.IPFamilyPolicy != corev1.IPFamilyPolicySingleStack || isHeadless(s) {
 		return
 	}
-	f := in.exportedFamilies()
-	has := func(family corev1.IPFamily) bool { return slices.Contains(s.Spec.IPFamilies, family) }
-	if f.ipv4 && !has(corev1.IPv4Protocol) || f.ipv6 && !has(corev1.IPv6Protocol) {
+	exported := in.exportedFamilies()
+	lacks := func(family corev1.IPFamily) bool {
+		return exported.has(family) && !slices.Contains(s.Spec.IPFamilies, family)
+	}
+	if lacks(corev1.IPv4Protocol) || lacks(corev1.IPv6Protocol) {
 		s.Spec.IPFamilyPolicy = new(corev1.IPFamilyPolicyPreferDualStack)
 	}
 }

@@ -40,10 +40,11 @@ func inZones(in *Input, members []member) bool {
 
 // balancedZones reports whether every zone has enough endpoints for its nodes.
 func balancedZones(zones map[string]int, members []member) bool {
-	counts, ready, nodes := map[string]int{}, 0, 0
+	readyIn := map[string]int{} // by zone
+	var ready, nodes int
 	for i := range members {
 		if members[i].ready {
-			counts[members[i].Zone]++
+			readyIn[members[i].Zone]++
 			ready++
 		}
 	}
@@ -51,8 +52,8 @@ func balancedZones(zones map[string]int, members []member) bool {
 		nodes += n
 	}
 	for zone, n := range zones {
-		// A zone sends n/nodes of the traffic, and has counts/ready of the endpoints. The ratio must not exceed overload.
-		if counts[zone]*nodes*overload < n*ready*100 || counts[zone] == 0 {
+		// A zone sends n/nodes of the traffic, and has readyIn[zone]/ready of the endpoints. The ratio must not exceed overload.
+		if readyIn[zone]*nodes*overload < n*ready*100 || readyIn[zone] == 0 {
 			return false
 		}
 	}

@@ -141,9 +141,9 @@ func (p *planner) planSlice(l *layout) {
 	}
 }
 
-// fenced reports whether a source cluster's slice may have been computed from newer data than
-// this replica has. It also checks the ServiceImport, which remembers clusters whose slices
-// were deleted. source is the cluster's label value. If the result is true, fenced also sets [Plan.Behind].
+// fenced reports whether a source cluster's slice must be left alone, because another replica may have written it from newer
+// data. The slice's annotations hold the versions of that data. So do those of the ServiceImport, which keeps this replica from
+// recreating a slice that was deleted. source is the cluster's label value. A true result also sets [Plan.Behind].
 func (p *planner) fenced(source string, annotations map[string]string) bool {
 	if cluster := p.Knowledge.behind(originOf(annotations)); cluster != "" {
 		p.Behind = cmp.Or(p.Behind, cluster)

@@ -43,10 +43,10 @@ func grouped(in *Input, ipv4 bool, members []member, class portClass) []*group {
 	var out []*group
 	names := portNames(in.Service.Ports)
 	type source struct {
-		exposes []exposed
-		groups  map[string]*group
+		exposes []exposed         // the ports of the class that the cluster exposes
+		groups  map[string]*group // by the port numbers on which their endpoints listen
 	}
-	sources := map[string]*source{}
+	sources := map[string]*source{} // by cluster
 	for _, b := range locality.AllBackends(in.Service) {
 		set := b.Set
 		exposes := slices.DeleteFunc(exposedBy(set, in.Service.Ports), func(x exposed) bool { return !slices.Contains(class.ports, x.index) })
@@ -68,12 +68,12 @@ func grouped(in *Input, ipv4 bool, members []member, class portClass) []*group {
 		numbers = numbers[:0]
 		portsKey := make([]byte, 0, 16)
 		for _, x := range src.exposes {
-			n := cmp.Or(m.Port, m.PortNumber(x.port)) // m.Port is set for the backend of a split
-			if m.entrance != nil {                    // in another network: list the lane, the gateway port that forwards to it
-				n = in.laneOf(m.Endpoint, class, x.index)
+			number := cmp.Or(m.Port, m.PortNumber(x.port)) // m.Port is set for the backend of a split
+			if m.entrance != nil {                         // in another network: list the lane, the gateway port that forwards to it
+				number = in.laneOf(m.Endpoint, class, x.index)
 			}
-			numbers = append(numbers, n)
-			portsKey = append(portsKey, byte(n>>8), byte(n))
+			numbers = append(numbers, number)
+			portsKey = append(portsKey, byte(number>>8), byte(number))
 		}
 		g := src.groups[string(portsKey)]
 		if g == nil {
@@ -275,8 +275,9 @@ func sameHints(have *discoveryv1.EndpointHints, want []string) bool {
 
 // state returns the endpoint's Serving and Terminating conditions.
 func (m *member) state() (serving, terminating bool) {
-	draining := m.Health == catalog.Draining
-	return m.ready || draining || m.Health == catalog.Healthy || m.Health == catalog.Degraded, draining
+	terminating = m.Health == catalog.Draining
+	serving = m.ready || terminating || m.Health == catalog.Healthy || m.Health == catalog.Degraded
+	return serving, terminating
 }
 
 func (l *layout) endpoints(headless bool) []discoveryv1.Endpoint {

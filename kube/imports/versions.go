@@ -120,7 +120,8 @@ func apportionVersions(groups [][]int, bins []bin, limit int) uint64 {
 	return deviation(bins, max(1, sum(bins, (*bin).counted)), (*bin).counted)
 }
 
-// countsFor divides a total among the versions. It rounds all but the first down, and leaves the first at least one.
+// countsFor divides a total among the versions. It rounds all but the first down, and gives the first the rest, at least one.
+// For example, 15 endpoints at 90 % and 10 % become 14 and 1.
 func countsFor(versions []versionBins, total int) []int {
 	const slack = 20 // parts per million that the rounding of shares may have lost
 	counts := make([]int, len(versions))

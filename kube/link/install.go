@@ -31,9 +31,10 @@ const fieldManager = "federator"
 // Install applies CRDs and then manifests, both in YAML, with server-side apply. It is idempotent. It updates federator's own
 // CRDs, but only creates other CRDs, because an existing one has another owner.
 //
-// A field that another manager has changed is a conflict, and returns an error. There are four exceptions: an edited agent
-// configuration is kept, the StatefulSet fields in forcedFields, such as [Scale], are overwritten because the user passed them
-// explicitly, and so are a Deployment's replica count, and the webhook's selectors if AKS has edited them.
+// A field that another manager has changed is a conflict, and returns an error, with these exceptions:
+//   - An edited agent configuration is kept.
+//   - The StatefulSet fields in forcedFields, such as [Scale], are overwritten, because the user passed them explicitly.
+//   - A Deployment's replica count is overwritten, and so are the webhook selectors that AKS has edited.
 func Install(ctx context.Context, c *laptop.Cluster, crds, manifests []byte, progress func(string), forcedFields ...string) error {
 	kinds, err := Objects(crds)
 	if err != nil {

@@ -46,6 +46,10 @@ func (f *Facts) warnOfKeptVolumes(l *problemList) {
 
 // examineKeptVolumes reports that kept volumes have another class than the requested one, or would be left unused.
 func (f *Facts) examineKeptVolumes(l *problemList, requested []corev1.PersistentVolumeClaim) {
+	requestedClass := "" // accepts any class
+	if len(requested) > 0 {
+		requestedClass = valueOf(requested[0].Spec.StorageClassName)
+	}
 	for _, kept := range f.kept {
 		keptClass := valueOf(kept.Spec.StorageClassName)
 		switch {
@@ -53,8 +57,8 @@ func (f *Facts) examineKeptVolumes(l *problemList, requested []corev1.Persistent
 			l.note(severe, codeKeptVolumes, "no volumes of an earlier installation", "the volume "+kept.Name+", which --ephemeral would leave unused",
 				"omit --ephemeral to resume its region, or "+f.at().DiscardVolumes())
 			return
-		case len(requested) > 0 && cmp.Or(valueOf(requested[0].Spec.StorageClassName), keptClass) != keptClass: // "" accepts any
-			l.note(severe, codeKeptVolumes, "volumes of the class "+valueOf(requested[0].Spec.StorageClassName),
+		case requestedClass != "" && requestedClass != keptClass:
+			l.note(severe, codeKeptVolumes, "volumes of the class "+requestedClass,
 				fmt.Sprintf("the volume %s of an earlier installation, of the class %q", kept.Name, keptClass),
 				"omit --storage-class to use it, or "+f.at().DiscardVolumes())
 			return
@@ -66,7 +70,7 @@ func valueOf(text *string) string { return *cmp.Or(text, new("")) }
 
 // overridden returns the settings that the replicas' volumes override, with the values that are in effect.
 func (f *Facts) overridden() (names, values []string) {
-	if f.Agent == nil {
+	if f.Agent == nil { // no replica responds
 		return nil, nil
 	}
 	network := f.Network

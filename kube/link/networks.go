@@ -62,7 +62,7 @@ func MayInstallNetwork(f *Facts, network, image string) error {
 }
 
 // changesNetwork reports whether a join has to install the cluster again, to put it into the
-// requested network. That is possible until it has joined.
+// requested network. That is possible until it has joined, and only if Helm does not manage it.
 func (w Wanted) changesNetwork(f *Facts) bool {
 	differs := w.Network != "" && (f.Network != w.Network || !f.networkApplied())
 	return differs && w.Install && f.Installed && !f.helm && !f.hasJoined()
@@ -71,7 +71,8 @@ func (w Wanted) changesNetwork(f *Facts) bool {
 // staleNetwork reports whether a pod that has not joined was started for another network.
 func (f *Facts) staleNetwork(p Pod) bool {
 	hasLatestRevision := f.Revision != "" && p.Revision == f.Revision
-	return f.Agent == nil && f.Ready == 0 && p.network != f.Network && !hasLatestRevision
+	noMemberRuns := f.Agent == nil && f.Ready == 0
+	return noMemberRuns && p.network != f.Network && !hasLatestRevision
 }
 
 // networkOf returns the name of the network in which a cluster is or will be.

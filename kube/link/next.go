@@ -59,6 +59,11 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 	case joining.Agent != nil && to.Agent != nil:
 		return stepWait, "two federations: " + joining.trustDomain() + " and " + to.trustDomain()
 	}
+	return nextForToken(joining, to, now)
+}
+
+// nextForToken returns the next step for a cluster that is not known to have joined: it needs a valid join token.
+func nextForToken(joining, to *Facts, now time.Time) (step, string) {
 	if s := joining.Secret; s != nil {
 		createdByJoin := s.TrustDomain != "" // a Secret that the user has created is never replaced
 		// A token has the addresses of the member's replicas, which change with its --expose mode.

@@ -63,7 +63,8 @@ func (w Wanted) target(f *Facts) Wanted {
 	return w
 }
 
-// Preflight returns the problems that prevent one cluster from joining another's federation.
+// Preflight returns the problems that prevent one cluster from joining the federation of the cluster "to". Each problem is
+// noted with three texts: what was expected, what was found, and what to do.
 func Preflight(joining, to *Facts, w Wanted) []*pb.Problem {
 	l := &problemList{subject: "context " + to.Context}
 	to.examineBasics(l)
@@ -113,7 +114,8 @@ func (f *Facts) examineJoiner(l *problemList, to *Facts, w Wanted) {
 		f.examineMCSDefinitions(l)
 	}
 	pausedWithData := f.Replicas == 0 && f.Ran && !f.Ephemeral // a member has run here, and its disks remain
-	switch memberOf := f.trustDomain(); {                      // "" if no replica of the joining cluster responds
+	memberOf := f.trustDomain()                                // "" if no replica of the joining cluster responds
+	switch {
 	case !f.Installed && !w.Install:
 		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none",
 			"pass --install, or install it yourself:\n  "+f.at().Federator("install", "--region "+cmp.Or(w.Region, "REGION"))+
@@ -166,7 +168,8 @@ func examineNames(l *problemList, joining, to *Facts, w Wanted) {
 	if w.Cluster != "" && target.Cluster != w.Cluster {
 		l.note(severe, codeClusterName, "cluster "+w.Cluster, "it is installed as "+target.Cluster, "omit --cluster, or uninstall the cluster and install it again")
 	}
-	if joining.Agent != nil || to.Agent == nil { // a cluster that has joined uses the names itself; only a member can list them
+	// Look for names that are taken, unless the cluster has joined and would find its own, or no replica of "to" can list them.
+	if joining.Agent != nil || to.Agent == nil {
 		return
 	}
 	// Two clusters cannot share a region: replicas are named after their pods, whose names are the same in every cluster.

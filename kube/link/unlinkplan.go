@@ -146,15 +146,15 @@ func (l *unlinkState) next() (unlinkStep, string) {
 // nextForMember handles a region that is still in the federation: evacuate it, let clients leave, stop its pods, and remove it.
 func (l *unlinkState) nextForMember(r *pb.RegionStatus) (unlinkStep, string) {
 	evacuation := l.evacuation()
-	runs := l.cluster != nil && l.cluster.Installed && (l.cluster.Replicas > 0 || len(l.cluster.Pods) > 0)
+	isInstalled := l.cluster != nil && l.cluster.Installed
 	switch {
-	case evacuation == nil && r.GetServices() > 0 && r.GetReach() == "reachable" && !l.force:
+	case l.mustEvacuate(r):
 		return unlinkDrain, "clients are still sent to region " + l.region
 	case evacuation != nil && l.now.Sub(evacuation.GetStarted().AsTime()) < l.drain:
 		return unlinkWait, fmt.Sprintf("clients to leave region %s (%s from the start of the evacuation)", l.region, l.drain)
-	case runs && l.cluster.Replicas > 0:
+	case isInstalled && l.cluster.Replicas > 0:
 		return unlinkStop, "its pods still run"
-	case runs:
+	case isInstalled && len(l.cluster.Pods) > 0:
 		return unlinkWait, fmt.Sprintf("%d pods of %s to terminate", len(l.cluster.Pods), l.cluster.Context)
 	case r.GetReach() == "reachable" && !l.force: // the other regions refuse the removal while it answers
 		return unlinkWait, "region " + l.region + " to become unreachable"
@@ -171,10 +171,17 @@ func (l *unlinkState) evacuation() *pb.EvacuationInfo {
 	return nil
 }
 
+// mustEvacuate reports whether clients still have to be moved away from the region. --force skips that.
+func (l *unlinkState) mustEvacuate(r *pb.RegionStatus) bool {
+	hasTraffic := r.GetServices() > 0 && r.GetReach() == "reachable"
+	return hasTraffic && !l.force && l.evacuation() == nil
+}
+
+// steps describes the remaining work for the user.
 func (l *unlinkState) steps() []string {
 	var out []string
-	r := l.from.region(l.region)
-	if r.GetServices() > 0 && r.GetReach() == "reachable" && !l.force && l.evacuation() == nil {
+	r := l.from.region(l.region) // nil if the region is not a member
+	if l.mustEvacuate(r) {
 		out = append(out, fmt.Sprintf("evacuate region %s from %s, and give clients %s to move to other regions", l.region, l.from.Context, l.drain))
 	}
 	if c := l.cluster; c != nil && c.Installed && c.Replicas > 0 && (r != nil || l.from.removed(l.region)) {

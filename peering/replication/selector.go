@@ -80,7 +80,9 @@ func (s *upstreamSelector) relaysAreDue(candidates []upstream) bool {
 		}
 	}
 	for _, c := range candidates {
-		if a := s.entries[c.id()]; !c.relays && (a.failures == 0 || !a.tried.After(lastRelay)) {
+		stats := s.entries[c.id()]
+		failedSinceRelay := stats.failures > 0 && stats.tried.After(lastRelay)
+		if !c.relays && !failedSinceRelay {
 			return false
 		}
 	}

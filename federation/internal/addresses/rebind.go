@@ -19,14 +19,14 @@ func (w *Tracker) Rebind(ctx context.Context) error {
 	}
 	var bound binding
 	for wait.Poll(ctx, addressPollInterval) {
-		m, err := w.machine()
+		machine, err := w.machine()
 		if err != nil {
 			continue
 		}
-		old, missing := w.lostAddress(m)
+		old, missing := w.lostAddress(machine)
 		lost := bound.lost(missing, time.Now())
-		// Choose falls back to loopback if the machine has no usable address. That can replace only another loopback address.
-		if lost && (old.IsLoopback() || !m.Choose(old).IsLoopback()) {
+		// Restart only if there is an address to move to. Choose returns loopback if there is none, which peers could not reach.
+		if lost && (old.IsLoopback() || !machine.Choose(old).IsLoopback()) {
 			return ErrMoved
 		}
 	}

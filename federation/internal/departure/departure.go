@@ -120,9 +120,10 @@ func (s *Service) hasHungDisk(r catalog.Replica) bool {
 // its record, because the other replicas neither find nor trust a leader without a record.
 func (s *Service) handOver(ctx context.Context, leaver catalog.Replica, compromised bool) error {
 	handoverPending := func() bool {
-		// The revocation of a compromised leader must not depend on its help. The others elect a new one.
 		leader := s.Stats().Leader
-		return s.isNeeded(leaver) || !compromised && (leader == leaver.RaftID() || leader == "")
+		awaitsNewLeader := leader == leaver.RaftID() || leader == ""
+		// A compromised leader may refuse to step down, so do not wait for that. The others elect a new one once it is revoked.
+		return s.isNeeded(leaver) || (awaitsNewLeader && !compromised)
 	}
 	if !compromised || handoverPending() { // a compromised replica is revoked anyway, and needs the record only for a handover
 		if err := s.recordDeparture(ctx, leaver); err != nil {
@@ -203,8 +204,8 @@ func (s *Service) remove(ctx context.Context, r *pb.LeaveRequest, leaver catalog
 		s.Removing.Store(true)
 	}
 	_, err := s.Propose(ctx, &state.RemoveReplica{Name: leaver.Name, DiskID: leaver.DiskID, Reason: reason})
-	// A command can take effect although its leader was replaced before it answered. The caller could not repeat the request then,
-	// and the keys of a compromised replica would never be replaced.
+	// The removal can be committed despite an error, if the leader changed before it answered. Treat that as success, because
+	// a repeated request would not find the replica, and the keys of a compromised one would never be replaced.
 	isLeaver := func(c catalog.Replica) bool { return c.RaftID() == leaver.RaftID() }
 	if err != nil && leaver.Name != s.Self.Name && s.Proposer.CatchUp(ctx) == nil && !slices.ContainsFunc(s.Replicas(), isLeaver) {
 		return warnings, nil

@@ -84,7 +84,8 @@ func (v *View) checkSecrets() []feature.Problem {
 	var out []feature.Problem
 	for _, secret := range v.Secrets {
 		err := v.LockedSecrets[secret.Name]
-		if err == nil || errors.Is(err, identity.ErrNotRecipient) && !isVoter {
+		onlyForVoters := errors.Is(err, identity.ErrNotRecipient) && !isVoter
+		if err == nil || onlyForVoters {
 			continue
 		}
 		p := feature.Problem{Severity: severe, Code: codeSecretLocked, Subject: "secret " + secret.Name,

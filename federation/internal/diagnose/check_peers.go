@@ -146,7 +146,8 @@ func (v *View) checkRemoteReplicas() []feature.Problem {
 	var out []feature.Problem
 	for _, m := range v.Members {
 		r := v.region(m.Replica.Region)
-		if m.Replica.Region == v.Self.Region || m.Liveness != "dead" || r == nil || r.Reach != catalog.Reachable || v.Conditions.Isolated {
+		regionReachable := r != nil && r.Reach == catalog.Reachable && !v.Conditions.Isolated
+		if m.Replica.Region == v.Self.Region || m.Liveness != "dead" || !regionReachable {
 			continue
 		}
 		path := "UDP at " + m.GossipAddress

@@ -198,7 +198,7 @@ func (v *View) deadReplica(m *MemberView) feature.Problem {
 	if voters, alive := v.countVoters(); alive < quorum(voters) {
 		p.Action += "; that requires the quorum, so restore it first"
 	}
-	if v.Pods != (Pods{}) && m.Cluster == v.Self.Cluster {
+	if v.Pods != (Pods{}) && m.Cluster == v.Self.Cluster { // both replicas run in one Kubernetes cluster
 		p.Action = "find out why its pod is not running: " + v.Pods.kubectl("describe pod "+m.Replica.Name) + "; a pod that was scaled down or lost its disk is removed from the region automatically"
 	}
 	return p
@@ -216,7 +216,7 @@ func (v *View) checkReplicaCount() []feature.Problem {
 		p.Found = "one replica; if its disk is lost, the region's own data is lost"
 		p.Action = "add two more replicas: for each, run federator token create, and then on the new machine federator join TOKEN --region " + v.Self.Region + " --cluster CLUSTER"
 	}
-	if v.Pods != (Pods{}) {
+	if v.Pods != (Pods{}) { // this replica runs on Kubernetes
 		p.Action = v.Pods.kubectl("scale statefulset "+v.Pods.StatefulSet+" --replicas=3") + "; if the replicas are behind load balancers, run federator install --context CLUSTER --replicas 3 instead, which also creates their Services"
 	}
 	return []feature.Problem{p}
@@ -285,7 +285,7 @@ func (v *View) checkDisks() []feature.Problem {
 // rejoinRemedy is the remedy for a region that was removed: it joins again with empty disks.
 func (v *View) rejoinRemedy() string {
 	const confirm = "confirm the removal in another region: federator status; "
-	if v.Pods != (Pods{}) {
+	if v.Pods != (Pods{}) { // this replica runs on Kubernetes
 		return confirm + "to rejoin with new disks, where OTHER is a cluster that is still a member, run federator unlink --context CLUSTER --from OTHER --uninstall, then federator join --context CLUSTER --to OTHER --install"
 	}
 	return confirm + "to rejoin, run in another region: federator token create; then empty the data directories and run federator join TOKEN --region " + v.Self.Region + " --cluster " + v.Self.Cluster

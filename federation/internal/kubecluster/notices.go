@@ -138,7 +138,9 @@ func (k *Cluster) notify(ctx context.Context) error {
 		case <-watch.Changed():
 		}
 		// The expiry of a scoped evacuation shows only as a change of services, so skip no change while one is active.
-		if ch := watch.Take(); !ch.All && !ch.Conditions && (previous == nil || !previous.hasScoped) {
+		changes := watch.Take()
+		scopedMayHaveEnded := previous != nil && previous.hasScoped
+		if !changes.All && !changes.Conditions && !scopedMayHaveEnded {
 			continue
 		}
 		drills := k.Catalog.Drills()

@@ -16,18 +16,20 @@ const farAhead = 100 * 365 * 24 * time.Hour
 // Adopt copies the objects that other regions wrote into the local Raft log, so that every region stores and
 // relays all of them. It returns when to call it again even if no object changes, or the zero time.
 //
-// It also drops (sweeps) the tombstones of deleted objects that all regions have acknowledged. And it sets d.complete once the
-// region has all objects that it wrote in earlier epochs, which [Reconciler.Sign] waits for. Epoch 1 has no earlier ones.
+// It also drops (sweeps) the tombstones of deleted objects that all regions have acknowledged.
+//
+// A restored region may lack objects that it wrote after the backup, and gets them back from the other regions. Adopt sets
+// d.complete to the current epoch once none is missing, which [Reconciler.Sign] waits for. In epoch 1 nothing was restored.
 func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
 	self, members := d.Members.Self.Region, d.Members.Regions()
 	synced := d.allSynced()
 	epoch, now := d.Members.Catalog.Version(self).Epoch, time.Now()
 	merge := &state.MergeObjects{Regions: members}
-	var sweepDue, hasTombstonesToSweep, suspect, refused bool
+	var sweepDue, sweepDueEventually, suspect, refused bool
 	d.Region.Read(func(s *state.State) {
-		hasTombstonesToSweep = s.SweepDue(members, now.Add(farAhead)) // now or later
+		sweepDueEventually = s.SweepDue(members, now.Add(farAhead))
 		suspect = s.About().ObjectsSuspect
-		sweepDue = hasTombstonesToSweep && s.SweepDue(members, now)
+		sweepDue = sweepDueEventually && s.SweepDue(members, now)
 	})
 	switch {
 	// A restored region's objects are suspect: they may have been deleted since the backup. The other regions' copies replace them.
@@ -46,11 +48,12 @@ func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
 	// Objects of newer kinds raise the region's protocol once all its replicas support them. 0 means no change.
 	d.Region.Read(func(s *state.State) { merge.Protocol = s.ProtocolDue(merge.Objects) })
 	recovering := suspect || (epoch > 1 && d.complete.Load() != epoch)
+	changesState := len(merge.Objects) > 0 || merge.Protocol != 0 || merge.Trusted || merge.Replace
 	switch {
-	case len(merge.Objects) > 0 || merge.Protocol != 0 || merge.Trusted || merge.Replace || sweepDue:
+	case changesState || sweepDue:
 		return now, d.Region.Write(ctx, merge)
-	case hasTombstonesToSweep || refused || (recovering && !synced):
-		return now, nil // waiting for the clock or for a stream, which the catalog does not report
+	case sweepDueEventually || refused || (recovering && !synced):
+		return now, nil // these wait for the clock or for a stream, so no change of an object would trigger the next run
 	}
 	return time.Time{}, nil
 }
@@ -61,7 +64,8 @@ func (d *Reconciler) changedObjects(members []string, now time.Time) (changed []
 	var stored catalog.Version
 	d.Region.Read(func(s *state.State) { stored = s.Version() })
 	for _, holder := range d.Members.Others() {
-		copies, trusted := d.Members.Catalog.UnadoptedObjects(holder, stored), d.Members.Catalog.Trusts(holder)
+		copies := d.Members.Catalog.UnadoptedObjects(holder, stored)
+		trusted := d.Members.Catalog.Trusts(holder)
 		d.Region.Read(func(s *state.State) {
 			if !trusted {
 				ownAcksOnly(s, holder, copies)
@@ -100,8 +104,8 @@ func (d *Reconciler) mayAdopt(holder string, o catalog.Object) bool {
 	case known: // the copy may add acknowledgements to a tombstone, even if its writer no longer lists it
 		return true
 	case o.Version.Region == self && view.Signs(self):
-		// The region already has all its own objects. Adopting one that a stolen key has forged would get it signed with the next
-		// key.
+		// The region has all its own objects, so this one may be forged with a stolen key. If it were adopted, the region would
+		// sign it with its next key, and so make the forgery valid.
 		return false
 	case verdict == catalog.Untrusted:
 		// Accept only a deletion of an object that is absent here. Without this region's acknowledgement, the other regions would
@@ -212,7 +216,8 @@ func firstObjects(objects []catalog.Object) []catalog.Object {
 	slices.SortStableFunc(signatures, func(a, b catalog.Object) int { return strings.Compare(a.Version.Region, b.Version.Region) })
 	n := len(fitting(signatures))
 	// Do not split the signatures of one region. There are at most SignatureParts of them.
-	for end := n + catalog.SignatureParts; n < min(end, len(signatures)) && signatures[n].Version.Region == signatures[n-1].Version.Region; {
+	end := min(n+catalog.SignatureParts, len(signatures))
+	for n < end && signatures[n].Version.Region == signatures[n-1].Version.Region {
 		n++
 	}
 	if len(first)+n > state.MaxObjects {

@@ -178,7 +178,8 @@ func describe(cluster catalog.Cluster, sources []sourceState) description {
 	var d description
 	var faults []string
 	known := map[netip.Prefix]bool{}
-	complete, keepPublished := true, false
+	allRead := true        // every source has had an update without an error
+	keepPublished := false // a source may list only some of its client networks
 	add := func(prefixes []catalog.ClientPrefix) {
 		for _, p := range prefixes {
 			if !known[p.Prefix] && len(d.prefixes) < maxPrefixes {
@@ -195,7 +196,7 @@ func describe(cluster catalog.Cluster, sources []sourceState) description {
 			}
 		}
 		if src.good == nil {
-			complete = false
+			allRead = false
 			continue
 		}
 		keepPublished = keepPublished || src.good.Unfinished || src.good.Unplaced
@@ -204,7 +205,7 @@ func describe(cluster catalog.Cluster, sources []sourceState) description {
 	if keepPublished {
 		add(cluster.Prefixes)
 	}
-	if !complete {
+	if !allRead {
 		d.prefixes = cluster.Prefixes
 	}
 	d.fault = strings.Join(faults, "; ")

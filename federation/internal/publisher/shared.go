@@ -18,10 +18,11 @@ const (
 	maxMergedEndpoints = 2000
 )
 
-// sharing holds the services in scope that machines, or several sources, contribute to.
+// sharing holds the services that machines, or several sources, contribute to, for one round of publishing.
 //
-// Each source is compared with its own part of such a service, as if that were a whole set. Its changes
-// are then applied to the parts here, and the merged result is written.
+// A service with endpoints from the services file and from machines is stored as one set. If the file were compared with that
+// set, it would seem to delete the machines' endpoints. So include splits the set into one part for each source, viewOf shows a
+// source only its own part, absorb applies the source's changes to that part, and merge joins the parts for writing.
 type sharing struct {
 	stored setsByService // the published sets in scope
 	parts  map[catalog.ServiceName]setmerge.Parts
@@ -64,7 +65,8 @@ func hasOtherSource(origin string, name catalog.ServiceName, stored setsByServic
 // include marks a service as shared, and splits its published set by source. It skips sets of sources that cannot share.
 func (s *sharing) include(name catalog.ServiceName) {
 	published := s.stored[name]
-	if s.parts[name] != nil || published != nil && !setmerge.CanShare(published.Source) {
+	canShare := published == nil || setmerge.CanShare(published.Source)
+	if s.parts[name] != nil || !canShare {
 		return
 	}
 	parts := setmerge.Parts{}

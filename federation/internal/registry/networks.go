@@ -29,7 +29,7 @@ func (a *Registry) Networks() map[string]string {
 }
 
 // NetworkFor returns the value to store as the network of a joining replica, or the reason to refuse
-// the replica. The replica's Network is what the operator asked for, and may be empty.
+// the replica. The default network is stored as "". The replica's Network is what the operator asked for, and may be empty.
 func (a *Registry) NetworkFor(joiner catalog.Replica) (string, error) {
 	network, err := chooseNetwork(joiner, a.Networks(), a.Members.Behind(catalog.NetworkProtocol))
 	if network == catalog.DefaultNetwork {
@@ -48,7 +48,7 @@ func chooseNetwork(joiner catalog.Replica, networks map[string]string, outdated 
 			brief.List(names, maxNamed), joiner.Name, catalog.NetworkProtocol)
 	}
 	switch current, exists := networks[joiner.Region]; {
-	case exists && current == "":
+	case exists && current == "": // no replica of the region is known here yet
 		if usesNetworks || joiner.NetworkName() != catalog.DefaultNetwork {
 			return "", fmt.Errorf("%w: the network of region %s is not known here yet", enroll.ErrUnavailable, joiner.Region)
 		}

@@ -115,7 +115,8 @@ func (a *Registry) unregisteredRecord(region string) (record *catalog.Region) {
 		if o.Kind != catalog.KindSignature || o.Version.Region != region || json.Unmarshal(o.Spec, &signature) != nil {
 			continue
 		}
-		if signature.Epoch > 0 && signature.Epoch < state.MaxEpoch && (record == nil || signature.Epoch > record.Epoch) {
+		validEpoch := signature.Epoch > 0 && signature.Epoch < state.MaxEpoch
+		if validEpoch && (record == nil || signature.Epoch > record.Epoch) {
 			record = &catalog.Region{Name: region, Epoch: signature.Epoch, Founder: identity.SPKIKeyID(signature.Key).String()}
 		}
 	}
@@ -130,31 +131,31 @@ func (a *Registry) collectVotes(ctx context.Context, target *catalog.Region) err
 	}
 	ctx, cancel := context.WithTimeout(ctx, voteTimeout)
 	defer cancel()
-	b := ballot{target: target.Name, authority: a.Members.Self.Region, votes: map[string]vote{}}
+	tally := ballot{target: target.Name, authority: a.Members.Self.Region, votes: map[string]vote{}}
 	answers := make(chan answer)
 	asked := 0
 	for _, region := range a.Members.Regions() {
 		if region != target.Name {
-			b.votes[region] = unanswered
+			tally.votes[region] = unanswered
 			asked++
 			go func() { answers <- answer{region, a.voteOf(ctx, region, target)} }()
 		}
 	}
-	for range asked {
+	for range asked { // receives every answer, even after cancel, so that no goroutine is left blocked
 		received := <-answers
-		if !b.hasMajority() {
-			b.votes[received.region] = received.vote
+		if !tally.hasMajority() {
+			tally.votes[received.region] = received.vote
 			// With --force, unreachable regions do not count as voters. An operator may pass it during the vote.
-			b.withoutSilent = a.confirmed(target.Name, target.Epoch)
+			tally.withoutSilent = a.confirmed(target.Name, target.Epoch)
 		}
-		if b.hasMajority() {
+		if tally.hasMajority() {
 			cancel()
 		}
 	}
-	if !b.hasMajority() {
-		return rpc.Error(codes.FailedPrecondition, notAgreed, b.refusal())
+	if !tally.hasMajority() {
+		return rpc.Error(codes.FailedPrecondition, notAgreed, tally.refusal())
 	}
-	a.Log.Info("a majority of regions agreed to remove a region", "peer", target.Name, "agreed", b.with(agrees))
+	a.Log.Info("a majority of regions agreed to remove a region", "peer", target.Name, "agreed", tally.with(agrees))
 	return nil
 }
 
@@ -194,7 +195,7 @@ func (a *Registry) Agrees(ctx context.Context, region string, epoch uint64) bool
 		return d.State == catalog.DrillRunning && d.Kind == catalog.DrillIsolate && d.Scope.Region == region
 	}
 	return becomesTrue(ctx, func() bool {
-		return a.confirmed(region, epoch) || a.Silent(region) && !slices.ContainsFunc(a.Members.Catalog.Drills(), isolates)
+		return a.confirmed(region, epoch) || (a.Silent(region) && !slices.ContainsFunc(a.Members.Catalog.Drills(), isolates))
 	})
 }
 

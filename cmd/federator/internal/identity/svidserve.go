@@ -73,9 +73,10 @@ socket's directory gets the pod's identity.`,
 				return usage.Errorf("--listen %s: expected a path of at most %d bytes, found %d; choose a shorter one", path, maxSocketPath, len(path))
 			}
 			log := a.svidLog()
-			source, err := a.svidSource(cmd.Context(), auth, file, startup{log: log, longRunning: true})
+			start := startup{log: log, longRunning: true}
+			source, err := a.svidSource(cmd.Context(), auth, file, start)
 			if err != nil {
-				return ignoreStop(cmd.Context(), true, err)
+				return ignoreStop(cmd.Context(), start.longRunning, err)
 			}
 			defer followReplicas(cmd.Context(), source.machine, log)()
 			return source.serve(cmd.Context(), path, log)

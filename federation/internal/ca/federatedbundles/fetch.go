@@ -63,11 +63,13 @@ func (f *Fetcher) Refresh(ctx context.Context) (nextDue time.Time, err error) {
 	if !feature.MayWrite(f.Region.About()) {
 		return nextDue, nil
 	}
-	objects, regions := f.Members.Catalog.Objects(), f.Members.Regions()
+	objects := f.Members.Catalog.Objects()
+	regions := f.Members.Regions()
 	foreign := bundle.ForeignOf(f.Members.TrustDomain, objects, regions)
 	errs := make([]error, len(foreign))
 	if len(foreign) > 0 {
-		localBundle, due := f.Certs.Bundle(), map[string]*fetchState{}
+		localBundle := f.Certs.Bundle()
+		due := map[string]*fetchState{} // replaces f.due, which forgets the deleted trust domains
 		known := bundle.ByName(f.Members.TrustDomain, localBundle, foreign)
 		var fetches sync.WaitGroup
 		for i, domain := range foreign {
@@ -109,27 +111,28 @@ func interval(b bundle.Bundle, localHint time.Duration) time.Duration {
 }
 
 // record stores the result of a fetch, but only if the bundle has changed, or fetching has started or stopped failing.
-func (f *Fetcher) record(ctx context.Context, d bundle.Foreign, got bundle.Bundle, err error) error {
-	before, now := d.Fetched[f.Members.Self.Region], time.Now()
-	next := bundle.Fetched{For: d.Object.Version, Bundle: &got, At: now}
+func (f *Fetcher) record(ctx context.Context, domain bundle.Foreign, got bundle.Bundle, err error) error {
+	before, now := domain.Fetched[f.Members.Self.Region], time.Now()
+	next := bundle.Fetched{For: domain.Object.Version, Bundle: &got, At: now}
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil && before.Error != "": // the failure is already stored
-		return fmt.Errorf("%s: %w", d.Name, err)
+		return fmt.Errorf("%s: %w", domain.Name, err)
 	case err != nil:
 		next.Bundle, next.At = before.Bundle, before.At // keep the last good bundle
 		next.Error, next.Since = fmt.Sprintf("%.500s", err), now
-	case before.Error == "" && before.Bundle != nil && sameBundle(*before.Bundle, got) && sameBundle(d.Bundle, got):
-		return nil
+	case before.Error == "" && before.Bundle != nil && sameBundle(*before.Bundle, got) && sameBundle(domain.Bundle, got):
+		return nil // both this region's copy and the bundle in effect are up to date
 	default:
-		f.Log.Info("fetched the bundle of a trust domain", "trustDomain", d.Name, "sequence", got.Sequence, "roots", len(got.Roots), "jwtKeys", len(got.JWTKeys))
+		f.Log.Info("fetched the bundle of a trust domain",
+			"trustDomain", domain.Name, "sequence", got.Sequence, "roots", len(got.Roots), "jwtKeys", len(got.JWTKeys))
 	}
 	spec, err := json.Marshal(next)
 	if err != nil {
 		return err
 	}
-	return f.Region.Write(ctx, &state.PutObject{ObjectKey: bundle.FetchedKey(d.Name, f.Members.Self.Region), Spec: spec})
+	return f.Region.Write(ctx, &state.PutObject{ObjectKey: bundle.FetchedKey(domain.Name, f.Members.Self.Region), Spec: spec})
 }
 
 // sameBundle compares bundles without regard to the order of their keys, which go-spiffe changes with each response.

@@ -49,7 +49,7 @@ func (c *Issuer) plannedCA() *rotation.Key {
 		return nil
 	}
 	root, now := c.Plan().Root.Key(active.Issuer), c.Clock.Now()
-	if now.After(active.NotAfter) || active.NotValidYet(now) || root != nil && root.NotValidYet(now) {
+	if now.After(active.NotAfter) || active.NotValidYet(now) || (root != nil && root.NotValidYet(now)) {
 		return nil
 	}
 	return active
@@ -67,7 +67,8 @@ func (c *Issuer) chooseSigner() error {
 		return c.renewLocally(current, storedCA)
 	}
 	root := c.Plan().Root.Key(active.Issuer)
-	if root == nil || bytes.Equal(active.Certificate, current.Certificate.Raw) && bytes.Equal(root.Certificate, current.Root.Raw) {
+	inUse := root != nil && bytes.Equal(active.Certificate, current.Certificate.Raw) && bytes.Equal(root.Certificate, current.Root.Raw)
+	if root == nil || inUse {
 		return nil
 	}
 	if key := storedCA.KeyFor(active.ID); key != nil {

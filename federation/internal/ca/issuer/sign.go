@@ -32,7 +32,8 @@ func (c *Issuer) Sign(ca *identity.Intermediate, replica catalog.Replica, reques
 	if addressCount(req) == 2 { // the additional one is the IP address for xDS; see CheckNames
 		ips = withAddress(ips, req.IPs[len(req.IPs)-1])
 	}
-	names = withWebhookName(withSharedName(names, req.DNSNames...), req.DNSNames...)
+	names = withSharedName(names, req.DNSNames...) // the name for xDS clients, if the request has one
+	names = withWebhookName(names, req.DNSNames...)
 	return ca.SignReplica(identity.ReplicaRequest{
 		Name: replica.Name, PublicKey: req.PublicKey, DNSNames: names, IPs: ips, TTL: c.Plan().Policy.Leaf(c.LeafLifetime),
 	}, c.Clock.Now())
@@ -41,7 +42,7 @@ func (c *Issuer) Sign(ca *identity.Intermediate, replica catalog.Replica, reques
 // CheckNames rejects a request for any name other than the replica's address, a name and an IP address for
 // xDS clients, and a name for the sidecar webhook. The replica chooses all four.
 func CheckNames(req *identity.Request) error {
-	if n := addressCount(req); n > 2 || n == 2 && len(req.IPs) == 0 {
+	if n := addressCount(req); n > 2 || (n == 2 && len(req.IPs) == 0) {
 		return fmt.Errorf("%w: certificate request: expected the one address of the replica, and at most one IP address for xDS, "+
 			"found %d names and addresses", enroll.ErrInvalid, n)
 	}

@@ -20,8 +20,8 @@ func (t *Tracker) CheckPeer(p rpc.Peer, method string) error {
 	if p.ID.Kind == identity.Operator {
 		return t.checkOperator(p)
 	}
-	// A removed replica may still call its own region, whose responses tell it of the removal, unless another replica has taken
-	// its name.
+	// A removed replica may still call its own region, because the responses tell it of the removal. That ends when another
+	// replica registers under its name, for which it could then be mistaken.
 	intraRegionCall := strings.HasPrefix(method, "/"+pb.Siblings_ServiceDesc.ServiceName+"/")
 	if t.departed(p) && (!intraRegionCall || t.Region.Registered(p.ID.Name)) {
 		return fmt.Errorf("replica %s was removed from region %s; to come back, it must join with an empty data directory and a new token", p.ID.Name, p.ID.Region)

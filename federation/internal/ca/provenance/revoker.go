@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// orphanRetention is how long a chain (the CAs of the operators behind a credential) is kept without its credential. The chain is
-	// written first.
+	// orphanRetention is how long a provenance object is kept without its credential. The object is written before the credential,
+	// so deleting it at once could hit a credential that is being created.
 	orphanRetention = brief.Day
 	// departureRetention is longer than the certificate of a replica can live.
 	departureRetention = 31 * brief.Day
@@ -34,6 +34,9 @@ const (
 // Revoker deletes the tainted credentials of its region, and the objects that are no longer needed. Tokens
 // and operators are rejected from the moment a replica learns of the taint. Deleting them makes that
 // permanent, and makes older releases reject them too.
+//
+// A credential is a token, an operator or a replica. Its provenance object holds a chain: the CAs of the operators who created
+// it, directly or through other credentials. The credential is tainted if one of those CAs has been declared stolen.
 type Revoker struct {
 	*Tracker
 	// Alive reports whether a replica of this region answers, and Synced whether the state of another region is current here.
@@ -86,19 +89,22 @@ func (r *Revoker) reconcile(ctx context.Context, plan *rotation.Plan, o *catalog
 	self := r.Members.Self.Region
 	rec, _ := specOf[record](o)
 	region, name := c.replica() // both are empty unless the credential is a replica
+	isReplica := region != ""
+	isLocalReplica := region == self
+	writtenHere := o.Version.Region == self
 	switch tainted := rec.Chain.Tainted(plan); {
-	case region == self && o.Version.Region != self && r.Exists(c):
+	case isLocalReplica && !writtenHere && r.Exists(c):
 		// A local replica joined through another region. Rewrite its chain here, so that it survives that region's removal.
 		return r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, record{Chain: rec.Chain})
 	case !r.maintains(o.Version.Region):
 		return nil
-	case region == self && o.Version.Region == self && tainted && (rec.Evicted != nil || r.Exists(c)):
+	case isLocalReplica && writtenHere && tainted && (rec.Evicted != nil || r.Exists(c)):
 		return r.evict(ctx, o, rec, name) // a tainted local replica is still registered, or its eviction is unfinished
-	case region == "" && tainted && r.Exists(c):
+	case !isReplica && tainted && r.Exists(c):
 		return r.revoke(ctx, c)
 	case r.age(o) > orphanRetention && !r.Exists(c):
 		// A replica of another member region may only seem to be gone, while the copy of that region's state is behind.
-		if region == "" || region == self || r.Synced(region) || !slices.Contains(r.Members.Regions(), region) {
+		if !isReplica || isLocalReplica || r.Synced(region) || !slices.Contains(r.Members.Regions(), region) {
 			return r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, nil)
 		}
 	}
@@ -147,7 +153,9 @@ func (r *Revoker) evict(ctx context.Context, o *catalog.Object, rec record, name
 	raftIndex := slices.IndexFunc(servers, func(s state.Server) bool { return catalog.ReplicaName(s.ID) == name })
 	isVoter := raftIndex >= 0 && servers[raftIndex].Voter
 	switch {
-	case replica == nil && (rec.Evicted == nil || raftIndex >= 0): // new keys would still be sealed to it while it is in Raft
+	case replica == nil && rec.Evicted == nil: // it was removed by other means
+		return nil
+	case replica == nil && raftIndex >= 0: // wait, because a member of Raft would receive the new keys too
 		return nil
 	case replica == nil:
 		return r.replaceKeys(ctx, o, *rec.Evicted)

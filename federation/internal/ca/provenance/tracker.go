@@ -51,7 +51,8 @@ func (c Credential) key() catalog.ObjectKey {
 func (t *Tracker) newest(key catalog.ObjectKey) (newest, inRaft *catalog.Object) {
 	t.Region.Read(func(s *state.State) { inRaft = s.Object(key) })
 	newest = t.Members.Catalog.Object(key)
-	if inRaft != nil && inRaft.Version.Region == t.Members.Self.Region && (newest == nil || inRaft.Version.Compare(newest.Version) > 0) {
+	writtenHere := inRaft != nil && inRaft.Version.Region == t.Members.Self.Region
+	if writtenHere && (newest == nil || inRaft.Version.Compare(newest.Version) > 0) {
 		newest = inRaft
 	}
 	return newest, inRaft
@@ -76,7 +77,8 @@ func (t *Tracker) replace(ctx context.Context, meta state.Meta, key catalog.Obje
 	}
 	if old != nil {
 		put.Seen = &old.Version
-		if _, inRaft := t.newest(key); inRaft == nil || inRaft.Version.Compare(old.Version) < 0 { // copy it into Raft first
+		// The write is compared with the version in Raft. If old is another region's write that only the catalog has, store it first.
+		if _, inRaft := t.newest(key); inRaft == nil || inRaft.Version.Compare(old.Version) < 0 {
 			if _, err := t.Region.Propose(ctx, meta, &state.MergeObjects{Objects: []catalog.Object{*old}}); err != nil {
 				return err
 			}
@@ -122,8 +124,9 @@ func (t *Tracker) OfCaller(ctx context.Context) Chain {
 // permissions until it is revoked, because it may be the operator who is handling the incident.
 func (t *Tracker) CheckCreator(ctx context.Context) error {
 	p, _ := rpc.PeerOf(ctx)
+	isRemote := p.Local == nil && !p.CA.IsZero()
 	switch plan := t.Plan(); {
-	case p.Local == nil && !p.CA.IsZero() && (plan.IsTainted(p.CA) || t.OfCaller(ctx).Tainted(plan)):
+	case isRemote && (plan.IsTainted(p.CA) || t.OfCaller(ctx).Tainted(plan)):
 		return fmt.Errorf("the certificate of operator %q is from a tainted CA of region %s, and cannot create credentials; use the local socket of a replica, or an operator of another region", p.ID.Name, p.Issuer)
 	case t.OfCaller(ctx).Tainted(plan):
 		return fmt.Errorf("replica %s joined with a token that a tainted credential created, and cannot create credentials; use another replica, and see federator check", t.Members.Self.Name)

@@ -58,7 +58,8 @@ func (hs Holders) With(now time.Time, others ...Holder) (merged Holders) {
 			h.Chain, h.Sequence = Chain{}, 0
 		}
 		i := slices.IndexFunc(merged, h.same)
-		if i < 0 && len(merged) >= maxHolders && h.Kind != Partners { // merge the excess into one worst-case entry
+		// If the set is full, use the entry with an unknown chain and the oldest list, so that rotations still wait for the holder.
+		if i < 0 && len(merged) >= maxHolders && h.Kind != Partners {
 			h.Kind, h.Chain, h.Sequence = Workloads, Chain{}, 0
 			i = slices.IndexFunc(merged, h.same)
 		}
@@ -109,7 +110,9 @@ func (h Holder) refuses(level Level, k *Key) bool {
 
 // rely reports whether the holders' certificates depend on a key. Kubelets and partners hold only a bundle.
 func (h Holder) rely(k *Key) bool {
-	return h.Kind != Kubelets && h.Kind != Partners && (h.Chain == Chain{} || h.CA == k.ID || h.Root == k.ID)
+	hasCertificate := h.Kind != Kubelets && h.Kind != Partners
+	chainUnknown := h.Chain == Chain{}
+	return hasCertificate && (chainUnknown || h.CA == k.ID || h.Root == k.ID)
 }
 
 func (h Holder) String() string {

@@ -99,7 +99,8 @@ func (w World) prepareJWT(history *KeyHistory, held *HeldJWT) *Step {
 	case held.Round == history.Round && len(held.Keys) > 0:
 		public := held.Keys[len(held.Keys)-1]
 		k := Key{ID: identity.SPKIKeyID(public), Public: public}
-		if _, ok := parseJWTKey(public); ok && !slices.ContainsFunc(w.Plan.JWT, func(other KeyHistory) bool { return other.Key(k.ID) != nil }) {
+		usedBefore := slices.ContainsFunc(w.Plan.JWT, func(other KeyHistory) bool { return other.Key(k.ID) != nil })
+		if _, valid := parseJWTKey(public); valid && !usedBefore {
 			return history.step(Publish, k)
 		}
 	}
@@ -125,7 +126,7 @@ func (g jwtGate) Unaware(history *KeyHistory, k *Key) []Wait {
 			waits = append(waits, m.Lagging(history, func(a Ack) bool { return a.Plan < k.Listed })...)
 		}
 	}
-	// Cloud providers ignore the refresh hint, and copies on a web server follow their own schedule.
+	// Allow extra time for cached bundles, because cloud providers and copies on a web server ignore the refresh hint.
 	return append(waits, w.waitForCaches(history, k, min(brief.Day, lifetimes.Every/4))...)
 }
 
@@ -178,12 +179,13 @@ func (p *Plan) beginJWT(l *KeyHistory, o Order) {
 // rotateJWT carries out an operator's order to rotate the JWT keys. regionCAs only selects the regions. An order that skips
 // regions (o.Without) also unblocks an old key that waits for their replicas to stop signing, and then starts no new rotation.
 func (p *Plan) rotateJWT(regionCAs []*KeyHistory, o Order) (effects []string, err error) {
+	skipsOnlyRegions := len(o.Without) > 0 && !o.WithoutWorkloads
 	changed := false
 	for _, ca := range regionCAs {
 		switch history := p.JWTOf(ca.Region); {
 		case history == nil:
 			effects = append(effects, "Region "+ca.Region+" has no JWT key yet.")
-		case history.Round != 0 || len(o.Without) > 0 && !o.WithoutWorkloads && history.awaitsRetirement():
+		case history.Round != 0, skipsOnlyRegions && history.awaitsRetirement():
 			history.continueWithout(o)
 			effects = append(effects, "The rotation of the "+name(JWT, history.Region)+" is already under way.")
 			changed = true

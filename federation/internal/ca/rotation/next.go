@@ -43,6 +43,9 @@ const (
 )
 
 // Next returns the steps that are due, at most one for each [KeyHistory], and what the remaining rotations wait for.
+//
+// A rotation takes a new key through the phases Prepared, Published (in the trust list) and Active (it signs). The key that it
+// replaces becomes Old (still trusted), and then Removed.
 func Next(w World) (steps []Step, waits []Wait) {
 	if steps = w.FollowRegistry(); len(steps) > 0 {
 		return steps, nil
@@ -55,8 +58,9 @@ func Next(w World) (steps []Step, waits []Wait) {
 		if step != nil && history.Level == Root { // a step of the root may change which key signs the remaining steps
 			return []Step{*step}, nil
 		}
-		// Two regions that offer the same key would make a trust list that nobody accepts.
-		if step != nil && (step.Key.ID.IsZero() || !slices.ContainsFunc(steps, func(s Step) bool { return s.Key.ID == step.Key.ID })) {
+		// If two regions offer the same key, take only the first, because a trust list with a duplicate key is invalid.
+		sameKey := func(s Step) bool { return !s.Key.ID.IsZero() && s.Key.ID == step.Key.ID }
+		if step != nil && !slices.ContainsFunc(steps, sameKey) {
 			steps = append(steps, *step)
 		}
 		waits = slices.Concat(waits, blocked, w.rekeying(history))
@@ -108,16 +112,16 @@ func Advance(l *KeyHistory, g Gate) (*Step, []Wait) {
 }
 
 // next returns the most urgent step for the root, the spare root or one region's CA, or what its rotation waits for.
-func (w World) next(l *KeyHistory) (*Step, []Wait) {
-	if step := cmp.Or(w.repair(l), w.repairDates(l), w.certify(l), w.withdraw(l), w.publish(l)); step != nil {
+func (w World) next(history *KeyHistory) (*Step, []Wait) {
+	if step := cmp.Or(w.repair(history), w.repairDates(history), w.certify(history), w.withdraw(history), w.publish(history)); step != nil {
 		return step, nil
 	}
-	step, waits := Advance(l, w)
+	step, waits := Advance(history, w)
 	if step != nil {
 		return step, nil
 	}
-	step, more := w.prepare(l)
-	return step, l.label(append(waits, more...))
+	step, more := w.prepare(history)
+	return step, history.label(append(waits, more...))
 }
 
 // FollowRegistry adds a key history for each member region, and removes those of removed regions.
@@ -146,7 +150,9 @@ func (w World) FollowRegistry() (steps []Step) {
 		}
 	}
 	// CAs must outlive the longest replica certificate. Lower that bound only if every region has reported.
-	if known := w.Plan.Policy.ConfiguredLeaf; longestReported > known || longestReported < known && reporting == len(w.Members) {
+	bound := w.Plan.Policy.ConfiguredLeaf
+	allReported := reporting == len(w.Members)
+	if longestReported > bound || (longestReported < bound && allReported) {
 		steps = append(steps, Step{Action: Fit, Level: Leaf, Lifetime: longestReported})
 	}
 	return steps
@@ -162,7 +168,9 @@ func (w World) repair(history *KeyHistory) *Step {
 		return history.step(Remove, *pending)
 	}
 	// r.Key is the key that the region signs with. If the region has lost the active key, that one becomes active again.
-	if former := history.Key(r.Key); former != nil && !former.Tainted && former != history.Pending() && !r.Holds(history.Active()) {
+	former := history.Key(r.Key)
+	canRevive := former != nil && !former.Tainted && former != history.Pending()
+	if canRevive && !r.Holds(history.Active()) {
 		return w.withFullLifetime(history.step(Revive, *former))
 	}
 	return nil
@@ -180,8 +188,9 @@ func (w World) certify(history *KeyHistory) *Step {
 			step := history.step(Certify, *k)
 			step.Lifetime = max(left, time.Second)
 			return step
-		case k.Phase == Old, !needsNewIssuer && left >= life/4: // keys are normally replaced before their last quarter
-		case k.Phase == Active && history.Level != Spare, history.Level == Intermediate: // the active root can sign these
+		case k.Phase == Old: // it is about to be removed, so it is not renewed
+		case !needsNewIssuer && left >= life/4: // a rotation can still replace it before it expires
+		case history.Level == Intermediate, k.Phase == Active && history.Level != Spare: // the active root signs the CAs and itself
 			return w.withFullLifetime(history.step(Certify, *k))
 		case k.Phase != Active: // the key is close to expiry before its first use, so replace it
 			return history.step(Remove, *k)
@@ -210,10 +219,10 @@ func (w World) withdraw(history *KeyHistory) *Step {
 	return nil
 }
 
-func (w World) publish(l *KeyHistory) *Step {
-	for _, k := range l.In(Prepared) {
+func (w World) publish(history *KeyHistory) *Step {
+	for _, k := range history.In(Prepared) {
 		if w.Listed[k.ID] {
-			return l.step(Publish, Key{ID: k.ID, Listed: w.Sequence})
+			return history.step(Publish, Key{ID: k.ID, Listed: w.Sequence})
 		}
 	}
 	return nil
@@ -221,7 +230,9 @@ func (w World) publish(l *KeyHistory) *Step {
 
 // prepare begins a rotation that is due, and gets the key for one that has begun.
 func (w World) prepare(history *KeyHistory) (*Step, []Wait) {
-	switch active, report := history.Active(), w.Report(history.Region); {
+	active := history.Active()
+	report := w.Report(history.Region)
+	switch {
 	case history.Pending() != nil:
 		return nil, nil
 	case history.Round == 0 && active != nil: // no rotation is under way
@@ -232,7 +243,9 @@ func (w World) prepare(history *KeyHistory) (*Step, []Wait) {
 		return nil, []Wait{{Why: Unsigned, Until: active.upstreamEnd()}} // the upstream CA must certify the next root
 	case history.Level != Intermediate: // the authority region creates the keys of roots itself
 		return w.withFullLifetime(history.step(Prepare, Key{})), nil
-	case report != nil && report.Round == history.Round && !report.Next.IsZero() && w.Plan.Key(report.Next) == nil && !w.Listed[report.Next]:
+	}
+	offersKey := report != nil && report.Round == history.Round && !report.Next.IsZero()
+	if offersKey && w.Plan.Key(report.Next) == nil && !w.Listed[report.Next] {
 		// The region has created a key for this round, and that key was never used before.
 		return w.withFullLifetime(history.step(Prepare, Key{ID: report.Next})), nil
 	}
@@ -248,7 +261,7 @@ func (w World) begin(history *KeyHistory, active *Key) (*Step, []Wait) {
 	}
 	waits := w.policyWaits(history, false) // no operator has ordered this rotation, so blocked windows apply
 	for _, m := range w.Members {
-		// Starting would prevent a downgrade to that release, and would still have to wait for the replica.
+		// Wait for replicas whose release cannot rotate. They would stall the rotation, and its start would rule out a downgrade.
 		waits = append(waits, m.outdated()...)
 	}
 	if len(waits) > 0 {
@@ -258,16 +271,17 @@ func (w World) begin(history *KeyHistory, active *Key) (*Step, []Wait) {
 }
 
 func (w World) gossipDue() bool {
-	due := w.Now.Sub(w.Plan.GossipSince) >= w.Plan.Policy.Lifetimes().Every && len(w.pauseOrWindow(false)) == 0 && !w.ClockInDoubt
+	const ordered = false // the schedule asks for the rotation, not an operator
+	due := w.Now.Sub(w.Plan.GossipSince) >= w.Plan.Policy.Lifetimes().Every && len(w.pauseOrWindow(ordered)) == 0 && !w.ClockInDoubt
 	// Whoever has a tainted CA could ask for the new key until that CA is revoked.
 	return w.GossipSettled && (due || w.Plan.GossipWanted) && !slices.ContainsFunc(w.Plan.regionHistories(), (*KeyHistory).hasTaintedKey)
 }
 
 // policyWaits returns the pause or the blocked window that delays a rotation. Neither applies if a key is tainted, or if the
 // active key is in the last third of its lifetime. ordered means that an operator started the rotation, which overrides windows.
-func (w World) policyWaits(l *KeyHistory, ordered bool) []Wait {
-	active := l.Active()
-	if active == nil || l.hasTaintedKey() || w.Now.Sub(active.Since) > w.Plan.Policy.Lifetimes().Of(l.Level)/3*2 {
+func (w World) policyWaits(history *KeyHistory, ordered bool) []Wait {
+	active := history.Active()
+	if active == nil || history.hasTaintedKey() || w.Now.Sub(active.Since) > w.Plan.Policy.Lifetimes().Of(history.Level)/3*2 {
 		return nil
 	}
 	return w.pauseOrWindow(ordered)

@@ -99,6 +99,7 @@ func (p *Plan) pauseNotice() []string {
 	return []string{"Rotations are paused. To continue, run in the authority region " + p.Authority + ": federator ca resume"}
 }
 
+// continueWithout makes a running rotation stop waiting for the regions and workloads that the order skips.
 func (l *KeyHistory) continueWithout(o Order) {
 	l.Ordered = true
 	l.WithoutWorkloads = l.WithoutWorkloads || o.WithoutWorkloads
@@ -126,9 +127,10 @@ func (p *Plan) historiesFor(o Order) ([]*KeyHistory, error) {
 // any version that the former authority region signed but did not deliver.
 const TakeoverLead = 1_000_000
 
-// SkipLead is the same for a rotation of the root that skips regions. If the authority region was restored or put back from a
-// copy, a skipped region may have higher versions. It would then reject the new root, while the authority region rejects those
-// versions for their retired root, and neither could ever learn from the other. A takeover on the other side must still win.
+// SkipLead is how much a rotation of the root raises the plan's version if it skips regions. After a restore of the authority
+// region, a skipped region may hold a higher version from before. Without the lead, it would reject the new plan as older, the
+// authority region would reject that region's plan for its retired root, and they would never agree. SkipLead is far below
+// TakeoverLead, so that a takeover by a skipped region still wins.
 const SkipLead = 1_000
 
 // ReadySpare returns the active spare root, or else a published one, or nil.

@@ -29,8 +29,9 @@ func (p *Plan) WasStolen(keyPrefix string, at time.Time) bool {
 	})
 }
 
-// recordTheft covers the CAs that are still trusted, unless the operator says when the theft may
-// have happened. Covering every former CA by default would evict machines and replicas that joined a year ago.
+// recordTheft records which CAs of the order's region count as stolen. By default these are the CAs that are still trusted.
+// Retired ones are added only if the operator gave a period (StolenFor), which limits the revocations. Without that limit, they
+// would evict machines and replicas that joined a year ago. For a removed region, all known CAs count.
 func (p *Plan) recordTheft(o Order, now time.Time) {
 	theft := Theft{At: now}
 	if o.StolenFor > 0 {
@@ -53,20 +54,22 @@ func (p *Plan) recordTheft(o Order, now time.Time) {
 // Taint replaces and then revokes every CA that a region has had. The region may already be removed. The root
 // is replaced too, because most programs verify only the root.
 func (p *Plan) Taint(o Order, now time.Time) []string {
-	for _, l := range p.stillTrusted() { // keep skipping the regions that an unfinished taint skips
-		o.Without = union(o.Without, l.Without)
+	for _, history := range p.stillTrusted() { // keep skipping the regions that an unfinished taint skips
+		o.Without = union(o.Without, history.Without)
 	}
 	p.recordTheft(o, now)
 	var effects []string
-	if l := p.Region(o.Region); l != nil {
+	if history := p.Region(o.Region); history != nil {
 		effects = []string{
-			fmt.Sprintf("The CA of %s (%s) is replaced, and then revoked together with its predecessors.", l.Region, l.Active().ID.Short()),
-			fmt.Sprintf("Workloads and operators of %s need new certificates; federator check names them. Its backups can no longer be restored: take a new one afterwards.", l.Region),
+			fmt.Sprintf("The CA of %s (%s) is replaced, and then revoked together with its predecessors.",
+				history.Region, history.Active().ID.Short()),
+			fmt.Sprintf("Workloads and operators of %s need new certificates; federator check names them. "+
+				"Its backups can no longer be restored: take a new one afterwards.", history.Region),
 			"Envoys and gRPC clients with a certificate of that CA get no xDS updates, such as endpoints and removed callers, until they have a new certificate.",
 			"svid issue --renew and svid check do not notice the taint before the next renewal. Once the new CA is active, stop svid issue, run it once without --renew, and start it again.",
 		}
-		l.taint(Prepared, Published, Active, Old, Removed)
-		p.begin(l, o) // starts its rotation
+		history.taint(Prepared, Published, Active, Old, Removed)
+		p.begin(history, o) // starts its rotation
 	}
 	effects = append(effects, p.taintSignatures(o.Region))
 	effects = append(effects, p.taintJWT(o.Region)...)
@@ -91,6 +94,7 @@ func (l *KeyHistory) taint(phases ...Phase) {
 	}
 }
 
+// invalidatePins records the time of a taint, which revokes the unused join tokens, and asks for a new gossip key.
 func (p *Plan) invalidatePins(o Order, now time.Time) []string {
 	p.TaintedAt = now
 	p.GossipWanted, p.GossipWithout = true, o.Without
@@ -103,7 +107,7 @@ func (p *Plan) invalidatePins(o Order, now time.Time) []string {
 // stillTrusted returns the key histories through which a stolen CA is still accepted.
 func (p *Plan) stillTrusted() (histories []*KeyHistory) {
 	for _, l := range p.Histories() {
-		if l.Level == Intermediate && l.hasTaintedKey() || l.Level == Root && l.Active().Tainted {
+		if (l.Level == Intermediate && l.hasTaintedKey()) || (l.Level == Root && l.Active().Tainted) {
 			histories = append(histories, l)
 		}
 	}

@@ -88,8 +88,8 @@ func (w World) Unaware(history *KeyHistory, k *Key) []Wait {
 	return waits
 }
 
-// Relying implements [Gate]. It returns what still depends on the old key k, and so delays its removal. A replica must use the
-// active key, not just any key other than k. A replica that is two rotations behind still has to pass through k.
+// Relying implements [Gate]. It returns what still depends on the old key k, and so delays its removal. It waits until every
+// replica uses the active key, because a replica with a key that is even older than k may still switch to k.
 //
 // Workloads and operators send no acknowledgements, so the removal normally waits until their certificates have expired. It does
 // not wait for those of a tainted CA, because the stolen key would stay trusted for as long. Certificates of replicas are waited
@@ -110,7 +110,8 @@ func (w World) Relying(history *KeyHistory, k *Key) []Wait {
 			return lacksRevocations || slices.ContainsFunc(a.Uses, func(c Chain) bool { return c.CA != active && c.Root != active })
 		})...)
 		waits = append(waits, m.holding(func(h Holder) bool {
-			skipped := history.WithoutWorkloads || w.Plan.IsTainted(h.CA) || k.Tainted && history.Level == Intermediate
+			underTaintedCA := w.Plan.IsTainted(h.CA) || (k.Tainted && history.Level == Intermediate)
+			skipped := history.WithoutWorkloads || underTaintedCA
 			return h.rely(k) && (h.Kind == Replicas || !skipped)
 		})...)
 	}
@@ -155,7 +156,7 @@ func (m *Member) outdated() (waits []Wait) {
 	return waits
 }
 
-// holding returns the matching holders of a region, with one wait for each kind.
+// holding returns a wait for each kind of a region's matching holders, the clients whose certificates must expire first.
 func (m *Member) holding(match func(Holder) bool) (waits []Wait) {
 	var found Holders
 	for i := 0; m.Report != nil && i < len(m.Report.Holders); i++ {

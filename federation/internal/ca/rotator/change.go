@@ -69,6 +69,10 @@ func failedPrecondition(format string, args ...any) error {
 	return rpc.Error(codes.FailedPrecondition, refusal, fmt.Sprintf(format, args...))
 }
 
+func taints(c *pb.ChangeCARequest, level rotation.Level) bool {
+	return c.GetAction() == taint && rotation.Level(c.GetLevel()) == level
+}
+
 func orderOf(c *pb.ChangeCARequest) rotation.Order {
 	return rotation.Order{Level: rotation.Level(c.GetLevel()), Region: c.GetRegion(), Without: c.GetWithout(),
 		WithoutWorkloads: c.GetWithoutWorkloads(), StolenFor: c.GetSince().AsDuration()}
@@ -90,23 +94,23 @@ func (r *Rotator) Decide(ctx context.Context, req *pb.ForwardCAChangeRequest) (*
 	if !r.Region.IsLeader() {
 		return consensus.OnLeader(ctx, r.Region, forward(req))
 	}
-	c := req.GetChange()
-	if err := cmp.Or(permitted(req, r.Members.Self.Region), r.checkRegions(c), r.Region.CatchUp(ctx)); err != nil {
+	change := req.GetChange()
+	if err := cmp.Or(permitted(req, r.Members.Self.Region), r.checkRegions(change), r.Region.CatchUp(ctx)); err != nil {
 		return nil, err
 	}
 	rotatedBefore := r.Certs.Plan().Begun
-	change := r.changePlan
-	if c.GetAction() == takeover || c.GetAction() == taint && orderOf(c).Level == rotation.Root {
-		change = r.takeOver // a tainted (compromised) root is also replaced by the spare root
+	apply := r.changePlan
+	if change.GetAction() == takeover || taints(change, rotation.Root) {
+		apply = r.takeOver // a tainted (compromised) root is also replaced by the spare root
 	}
 	r.deciding.Lock()
-	answer, plan, err := change(ctx, req)
+	answer, plan, err := apply(ctx, req)
 	r.deciding.Unlock()
 	if err != nil {
 		return nil, err
 	}
-	answer.Plan = append(answer.Plan, orderOf(c).Risks()...) // answer.Plan is text for the operator, unlike the rotation plan
-	if !c.GetDryRun() && len(answer.GetPlan()) > 0 {
+	answer.Plan = append(answer.Plan, orderOf(change).Risks()...) // answer.Plan is text for the operator, unlike the rotation plan
+	if !change.GetDryRun() && len(answer.GetPlan()) > 0 {
 		r.finishChange(ctx)
 	}
 	if plan.Begun && !rotatedBefore {
@@ -128,7 +132,7 @@ func (r *Rotator) checkRegions(c *pb.ChangeCARequest) error {
 		known = append(known, region.Name)
 	}
 	named := slices.Clone(c.GetWithout())
-	if c.GetRegion() != "" || c.GetAction() == taint && orderOf(c).Level == rotation.Intermediate {
+	if c.GetRegion() != "" || taints(c, rotation.Intermediate) {
 		named = append(named, c.GetRegion()) // tainting an intermediate requires a region, so an empty name must fail below
 	}
 	for i, name := range named {
@@ -140,7 +144,7 @@ func (r *Rotator) checkRegions(c *pb.ChangeCARequest) error {
 }
 
 func (r *Rotator) changePlan(ctx context.Context, req *pb.ForwardCAChangeRequest) (*pb.ChangeCAResponse, *rotation.Plan, error) {
-	c := req.GetChange()
+	change := req.GetChange()
 	if r.authority() != r.Members.Self.Region || !r.Authority.MaySign() {
 		return nil, nil, failedPrecondition("region %s is not acting as the authority region at the moment; see federator check", r.Members.Self.Region)
 	}
@@ -151,24 +155,24 @@ func (r *Rotator) changePlan(ctx context.Context, req *pb.ForwardCAChangeRequest
 	for _, s := range r.world(rev.plan, rev.now).FollowRegistry() { // a region may have just joined
 		rev.plan.Apply(s, rev.now)
 	}
-	if c.GetAction() == csr && !c.GetDryRun() {
+	if change.GetAction() == csr && !change.GetDryRun() {
 		return r.rootCSR(ctx, req, rev)
 	}
-	effects, err := rev.apply(c)
+	effects, err := rev.apply(change)
 	if err != nil {
 		return nil, nil, rpc.Error(codes.InvalidArgument, refusal, err.Error())
 	}
-	if c.GetAction() == taint {
-		effects = slices.Concat(effects, r.DescribeRevocations(rev.plan), r.world(rev.plan, rev.now).TaintRisk(c.GetRegion()))
+	if change.GetAction() == taint {
+		effects = slices.Concat(effects, r.DescribeRevocations(rev.plan), r.world(rev.plan, rev.now).TaintRisk(change.GetRegion()))
 	}
-	if c.GetDryRun() {
+	if change.GetDryRun() {
 		return &pb.ChangeCAResponse{Plan: effects}, rev.plan, nil
 	}
 	rev.entries = entriesOf(req, effects)
 	err = r.commit(ctx, rev)
-	if c.GetAction() == taint { // the last report may come from the attacker
+	if change.GetAction() == taint { // the last report may come from the attacker
 		r.mu.Lock()
-		delete(r.reports, c.GetRegion())
+		delete(r.reports, change.GetRegion())
 		r.mu.Unlock()
 	}
 	return &pb.ChangeCAResponse{Plan: effects}, rev.plan, err
@@ -179,8 +183,8 @@ func (d *draft) apply(c *pb.ChangeCARequest) ([]string, error) {
 	switch policy, o := plan.Policy, orderOf(c); {
 	case c.GetAction() == rotate:
 		return plan.Rotate(o)
-	case c.GetAction() == taint && o.Level == rotation.Intermediate:
-		if o.Region == plan.Authority { // its voters also hold the key in the open request for the next root
+	case taints(c, rotation.Intermediate):
+		if o.Region == plan.Authority { // the thief may also have the key of the pending "ca csr", so discard it
 			d.rootSecret.Requested = nil
 		}
 		return plan.Taint(o, d.now), nil

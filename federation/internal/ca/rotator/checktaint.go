@@ -34,7 +34,7 @@ func (a advisor) replaceTaintedCertificates() string {
 		"or repeat federator svid issue NAMESPACE/ACCOUNT. " +
 		staysListed
 	for _, w := range a.CA.GetProgress().GetWaits() {
-		// After the taint has finished, this command would start another rotation.
+		// Suggest the shortcut only while the taint waits. Afterwards, the command would start another rotation.
 		if rotation.Level(w.GetLevel()) == rotation.Root && a.trustsStolenCA(w) {
 			return action + ". To finish the taint sooner, renew the certificates of all workloads, and then run " +
 				a.inAuthority(rotateCommand(w)+" --without-workloads")
@@ -53,7 +53,8 @@ func (a advisor) hasKey(w *pb.RotationWait, phases ...rotation.Phase) bool {
 // trustsStolenCA reports whether a stolen CA stays trusted for as long as a wait lasts.
 func (a advisor) trustsStolenCA(w *pb.RotationWait) bool {
 	// A tainted root leaves the bundles as soon as its successor is active.
-	return a.hasKey(w, rotation.Tainted) && (rotation.Level(w.GetLevel()) != rotation.Root || !a.hasKey(w, rotation.Active))
+	rootReplaced := rotation.Level(w.GetLevel()) == rotation.Root && a.hasKey(w, rotation.Active)
+	return a.hasKey(w, rotation.Tainted) && !rootReplaced
 }
 
 // stalledTaint reports a wait that keeps a stolen CA trusted.

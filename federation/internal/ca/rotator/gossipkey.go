@@ -107,8 +107,8 @@ func (s *spreadKeyring) heldFor(version uint64, now time.Time, grace time.Durati
 
 // followKeyring adopts another region's keyring if it is newer.
 //
-// A takeover during a partition leaves two lines of keyrings. At equal versions, that of the current authority region wins. If
-// the other line has a higher version, the authority must adopt it, because regions never go back to a lower version. Regions
+// A takeover during a partition lets both sides write keyrings. At equal versions, the current authority region's wins. If
+// the other side has a higher version, the authority must adopt it, because regions never go back to a lower version. Regions
 // that the authority meant to lock out may know the adopted keys, so it starts another rotation.
 func (r *Rotator) followKeyring(ctx context.Context, region string, local keystore.Keyring, generation uint64) error {
 	answer, err := r.askKeyring(ctx, region)
@@ -124,7 +124,7 @@ func (r *Rotator) followKeyring(ctx context.Context, region string, local keysto
 	case ring.Version == local.Version && (isAuthority || reflect.DeepEqual(ring, local)):
 		return nil
 	case isAuthority && !slices.ContainsFunc(ring.Keys, func(key []byte) bool { return bytes.Equal(key, local.Keys[0]) }):
-		// The keyring lacks the authority's primary key, so it comes from the other line.
+		// The keyring lacks the authority's primary key, so it comes from the other side.
 		ring = keystore.Keyring{Version: ring.Version + 1, Stage: keystore.Installing, Without: ring.Without, Keys: append(ring.Keys, newGossipKey())}
 	}
 	return r.PutKeyring(ctx, ring, generation)

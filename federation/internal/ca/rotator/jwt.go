@@ -22,10 +22,11 @@ func (r *Rotator) reconcileJWTKeys(ctx context.Context, plan *rotation.Plan) err
 	next.JWT = nil
 	for i, signer := range signers {
 		k := history.Key(identity.SPKIKeyID(signer.Public))
-		// The newest key stays while the plan does not list it yet. Its round may be ahead, if a new leader has an older plan.
-		awaitsPublication := k == nil && i == len(signers)-1 && stored.JWTRound >= history.Round
-		hasUnpublishedKey = awaitsPublication
-		if awaitsPublication || k != nil && k.Phase != rotation.Removed {
+		// Keep the newest key while the plan does not list it yet, unless it was made for an earlier rotation (round). Its round
+		// can also be later than the plan's, if this replica has just become the leader and has an older plan.
+		hasUnpublishedKey = k == nil && i == len(signers)-1 && stored.JWTRound >= history.Round
+		inPlan := k != nil && k.Phase != rotation.Removed
+		if hasUnpublishedKey || inPlan {
 			next.JWT = append(next.JWT, stored.JWT[i])
 		}
 	}

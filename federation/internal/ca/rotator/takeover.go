@@ -16,32 +16,36 @@ import (
 // takeOver activates the spare root, and makes the local region the authority. The command line calls it twice: a dry run returns
 // the encrypted spare key, and the second call brings that key back, decrypted with the operator's recovery key.
 func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) (*pb.ChangeCAResponse, *rotation.Plan, error) {
-	c := req.GetChange()
+	change := req.GetChange()
 	r.exchangeWithAll(ctx) // other regions may have received a newer plan before the authority region was lost
 	self := r.Members.Self.Region
-	stolen := c.GetAction() == taint
+	stolen := change.GetAction() == taint
 	switch former := r.authority(); {
 	case r.Certs.IsRevoked() || r.Members.Removed(self, r.Region.About().Epoch):
 		// Its trust list would revoke its own CA. All regions would then follow an authority that none of them may talk to.
 		return nil, nil, failedPrecondition("region %s was removed from the federation; run this in a region that is a member", self)
 	case former == self && !stolen && r.Authority.HoldsRoot():
 		return nil, nil, failedPrecondition("region %s is the authority region already; if the root was stolen, run federator ca taint root", self)
-	case former != self && !c.GetForce() && r.Authority.Answers(former):
+	case former != self && !change.GetForce() && r.Authority.Answers(former):
 		return nil, nil, failedPrecondition("the authority region %s still answers; to move the authority anyway, pass --force", former)
 	}
-	rev := &revision{rootGeneration: r.secret(keystore.SecretRoot).Generation, lineageGeneration: r.secret(keystore.SecretLineage).Generation}
-	rev.now, rev.plan = r.Certs.Clock.Now(), r.Certs.Plan().Successor()
-	var sealed []byte
-	if spare := rev.plan.ReadySpare(); spare != nil {
-		sealed = r.spare(spare)
+	rev := &revision{ // collects the new plan and secrets, which moveAuthority writes to Raft
+		rootGeneration:    r.secret(keystore.SecretRoot).Generation,
+		lineageGeneration: r.secret(keystore.SecretLineage).Generation,
 	}
-	o := orderOf(c)
-	o.Level = rotation.Root
-	effects, err := rev.plan.TakeOver(self, o, stolen, rev.now) // effects describes the change to the operator
+	rev.now = r.Certs.Clock.Now()
+	rev.plan = r.Certs.Plan().Successor()
+	var sealedSpare []byte
+	if spare := rev.plan.ReadySpare(); spare != nil {
+		sealedSpare = r.spare(spare)
+	}
+	order := orderOf(change)
+	order.Level = rotation.Root
+	effects, err := rev.plan.TakeOver(self, order, stolen, rev.now) // effects describes the change to the operator
 	switch {
 	case err != nil:
 		return nil, nil, failedPrecondition("%v", err)
-	case sealed == nil:
+	case sealedSpare == nil:
 		return nil, nil, failedPrecondition("region %s has not received the spare root; run this in another region, with --force if the authority region still answers", self)
 	}
 	for _, region := range r.Members.Others() {
@@ -49,11 +53,11 @@ func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) 
 			effects = append(effects, "Region "+region+" runs a release that does not support all of this change: upgrade it.")
 		}
 	}
-	if c.GetDryRun() {
-		return &pb.ChangeCAResponse{Plan: effects, SealedSpare: sealed}, rev.plan, nil
+	if change.GetDryRun() {
+		return &pb.ChangeCAResponse{Plan: effects, SealedSpare: sealedSpare}, rev.plan, nil
 	}
 	// Omit the underlying errors, because they may quote the key.
-	if json.Unmarshal(c.GetSpareKey(), &rev.rootSecret) != nil || rev.useRoot(rev.plan.Root.Active()) != nil {
+	if json.Unmarshal(change.GetSpareKey(), &rev.rootSecret) != nil || rev.useRoot(rev.plan.Root.Active()) != nil {
 		return nil, nil, failedPrecondition("expected the key of the spare root %s, found another; run the command again", rev.plan.Root.Active().ID.Short())
 	}
 	rev.entries = entriesOf(req, effects)

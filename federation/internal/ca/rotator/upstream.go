@@ -75,7 +75,8 @@ func constraintsNote(warning string) string {
 func (r *Rotator) AskSigner(ctx context.Context, socket string) error {
 	plan := r.Certs.Plan()
 	// The first upstream certificate is needed at once, and later ones only when a rotation of the root waits for one.
-	if plan.Authority != r.Members.Self.Region || plan.HasUpstream && !plan.AwaitsUpstream() || !r.Region.IsCurrent() {
+	needsCertificate := !plan.HasUpstream || plan.AwaitsUpstream()
+	if plan.Authority != r.Members.Self.Region || !needsCertificate || !r.Region.IsCurrent() {
 		return nil
 	}
 	ca, err := upstreamca.Dial(ctx, socket)

@@ -113,7 +113,7 @@ func (l *Loss) compareCAs(old *rotation.KeyHistory, trust Trust) {
 			l.Tainted = append(l.Tainted, old.Region)
 		}
 	}
-	// A plan forgets very old keys, so an unknown key must also be newer.
+	// The region has rotated if the current plan does not know its key. Compare the dates too, because a plan forgets very old keys.
 	if !active.Tainted && plan.Key(active.ID) == nil && active.Since.After(current.Active().Since) {
 		if l.Rotated == nil {
 			l.Rotated = map[string]rotation.Key{}

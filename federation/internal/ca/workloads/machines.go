@@ -103,57 +103,59 @@ func (w *Workloads) CheckToken(ctx context.Context, id string) error {
 	return err
 }
 
-// validToken returns a token that is not revoked, and that accept accepts. Before it refuses, it catches up with the leader.
-func (w *Workloads) validToken(ctx context.Context, id string, accept func(m machinetoken.Record, caughtUp bool) bool) (
+// validToken returns a token that is not revoked, and for which accept returns true. It first tries the local copy. That may be
+// outdated, so before it refuses, it catches up with the leader and calls accept again, this time with caughtUp set.
+func (w *Workloads) validToken(ctx context.Context, id string, accept func(record machinetoken.Record, caughtUp bool) bool) (
 	machinetoken.Record, catalog.ObjectVersion, error,
 ) {
 	if w.Provenance.IsTainted(provenance.Machine(id)) {
 		return machinetoken.Record{}, catalog.ObjectVersion{}, fmt.Errorf("%w: %w", enroll.ErrMachineToken, provenance.ErrTainted)
 	}
-	m, version := w.storedToken(id) // Workload is empty if the token is unknown or revoked
-	if m.Workload != "" && accept(m, false) {
-		return m, version, nil
+	record, version := w.storedToken(id) // Workload is empty if the token is unknown or revoked
+	if record.Workload != "" && accept(record, false) {
+		return record, version, nil
 	}
 	if err := w.Region.CatchUp(ctx); err != nil {
-		return m, version, fmt.Errorf("%w: %w", enroll.ErrUnavailable, err)
+		return record, version, fmt.Errorf("%w: %w", enroll.ErrUnavailable, err)
 	}
-	m, version = w.storedToken(id)
-	if m.Workload != "" && accept(m, true) {
-		return m, version, nil
+	record, version = w.storedToken(id)
+	if record.Workload != "" && accept(record, true) {
+		return record, version, nil
 	}
-	return m, version, fmt.Errorf("%w: region %s has no token %s for this machine; "+
+	return record, version, fmt.Errorf("%w: region %s has no token %s for this machine; "+
 		"it may be a replica's token, and not one from \"federator svid token create\", or it may have been revoked",
 		enroll.ErrMachineToken, w.Members.Self.Region, id)
 }
 
 // admit returns the token of a machine, and its ticket if it is of a group. It needs a leader only to
 // redeem a single-use token, or to refuse. Renewals work without one.
-func (w *Workloads) admit(ctx context.Context, a enroll.MachineAttempt) (m machinetoken.Record, ticket []byte, err error) {
-	m, version, err := w.validToken(ctx, a.TokenID, func(m machinetoken.Record, caughtUp bool) bool {
-		mayRedeem := caughtUp || m.Group != nil // a stale copy may not show that a single-use token is spent
-		return m.Admits(a.Key, []byte(a.Ticket)) || (mayRedeem && a.Secret.Matches(m.SecretHash))
+func (w *Workloads) admit(ctx context.Context, attempt enroll.MachineAttempt) (record machinetoken.Record, ticket []byte, err error) {
+	record, version, err := w.validToken(ctx, attempt.TokenID, func(record machinetoken.Record, caughtUp bool) bool {
+		mayRedeem := caughtUp || record.Group != nil // a stale copy may not show that a single-use token is spent
+		return record.Admits(attempt.Key, []byte(attempt.Ticket)) || (mayRedeem && attempt.Secret.Matches(record.SecretHash))
 	})
 	switch {
-	case m.Revokes(a.Key):
-		return m, nil, errMachineRevoked
+	case record.Revokes(attempt.Key):
+		return record, nil, errMachineRevoked
 	case err != nil:
-		return m, nil, err
-	case m.Admits(a.Key, []byte(a.Ticket)):
-		return m, []byte(a.Ticket), nil
-	case !m.Key.IsZero(): // a single-use token that is bound to another machine
-		return m, nil, fmt.Errorf("%w: it was used already, from %s; if that was not you, revoke it", enroll.ErrMachineToken, m.From)
-	case m.Group != nil && len(m.Group.Revoked) > 0:
-		return m, nil, fmt.Errorf("%w: it is closed to new machines, because one of its machines was revoked; create another token",
+		return record, nil, err
+	case record.Admits(attempt.Key, []byte(attempt.Ticket)):
+		return record, []byte(attempt.Ticket), nil
+	case !record.Key.IsZero(): // a single-use token that is bound to another machine
+		return record, nil, fmt.Errorf("%w: it was used already, from %s; if that was not you, revoke it",
+			enroll.ErrMachineToken, record.From)
+	case record.Group != nil && len(record.Group.Revoked) > 0:
+		return record, nil, fmt.Errorf("%w: it is closed to new machines, because one of its machines was revoked; create another token",
 			enroll.ErrMachineToken)
-	case !w.Certs.Clock.Now().Before(m.Expires):
-		return m, nil, fmt.Errorf("%w: it expired at %s", enroll.ErrMachineToken, m.Expires.Format(time.RFC3339))
+	case !w.Certs.Clock.Now().Before(record.Expires):
+		return record, nil, fmt.Errorf("%w: it expired at %s", enroll.ErrMachineToken, record.Expires.Format(time.RFC3339))
 	case time.Unix(0, version.HLC).Before(w.Certs.Plan().TaintedAt):
-		return m, nil, fmt.Errorf("%w: it was created before a CA was tainted", enroll.ErrMachineToken)
-	case m.Group != nil:
-		w.Log.Info("a machine redeemed a group token", "token", a.TokenID, "key", a.Key.String(), "peer", a.Origin)
-		return m, m.Group.Ticket(a.Secret, a.Key), nil
+		return record, nil, fmt.Errorf("%w: it was created before a CA was tainted", enroll.ErrMachineToken)
+	case record.Group != nil:
+		w.Log.Info("a machine redeemed a group token", "token", attempt.TokenID, "key", attempt.Key.String(), "peer", attempt.Origin)
+		return record, record.Group.Ticket(attempt.Secret, attempt.Key), nil
 	}
-	return m, nil, w.bind(ctx, a, m, version)
+	return record, nil, w.bind(ctx, attempt, record, version)
 }
 
 // bind spends a single-use token on the machine's key.
