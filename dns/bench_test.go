@@ -17,7 +17,7 @@ func benchServer(b *testing.B) (*Server, []byte) {
 	f := newFixture(b)
 	f.services(10_000)
 	m := new(mdns.Msg).SetQuestion("svc4242.ns42.svc.clusterset.local.", mdns.TypeA)
-	m.SetEdns0(1232, false)
+	m.SetEdns0(usualUDPSize, false)
 	p, err := m.Pack()
 	if err != nil {
 		b.Fatal(err)
@@ -52,7 +52,7 @@ func BenchmarkAnswerMiekg(b *testing.B) {
 		a.SetReply(&q)
 		a.Compress = true
 		a.Answer = records[mdns.CanonicalName(q.Question[0].Name)]
-		a.SetEdns0(1232, false)
+		a.SetEdns0(usualUDPSize, false)
 		if _, err := a.Pack(); err != nil {
 			b.Fatal(err)
 		}
@@ -62,7 +62,7 @@ func BenchmarkAnswerMiekg(b *testing.B) {
 func BenchmarkAnswerSRV(b *testing.B) {
 	s := newFixture(b).server()
 	m := new(mdns.Msg).SetQuestion("_http._tcp."+svc, mdns.TypeSRV)
-	m.SetEdns0(1232, false)
+	m.SetEdns0(usualUDPSize, false)
 	p, _ := m.Pack()
 	w, out := s.newWorker(&stats{}), make([]byte, 0, maxUDP)
 	b.ReportAllocs()
@@ -117,7 +117,7 @@ func TestHotPathDoesNotAllocate(t *testing.T) {
 		"checkout.shop.svc.us-west.region.clusterset.local.",
 	} {
 		m := new(mdns.Msg).SetQuestion(name, mdns.TypeA)
-		edns(1232, subnetOf("10.3.0.0/24"), &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"})(m)
+		edns(usualUDPSize, subnetOf("10.3.0.0/24"), &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"})(m)
 		p, _ := m.Pack()
 		from := peer{from: netip.MustParseAddr("192.0.2.1")}
 		if n := testing.AllocsPerRun(100, func() { out = w.answer(p, from, out[:0]) }); n > 0 {

@@ -74,6 +74,8 @@ func TestReturningCapacityRamps(t *testing.T) {
 	out := catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": catalog.Out}}
 	f.cat.SetReachability(out, epoch)
 	applyChangesAt(0)
+
+	// localAnswers sends 400 queries, and counts the answers that begin with the endpoint in asia-east.
 	localAnswers := func() (n int) {
 		for range 400 {
 			s.nextDrawPeriod()
@@ -96,9 +98,11 @@ func TestReturningCapacityRamps(t *testing.T) {
 		t.Errorf("expected one locality to ramp up, found %v", r)
 	}
 	s.stepRamps(epoch.Add(time.Minute))
-	if n := localAnswers(); n != 400 || len(s.rampDue) != 0 || len(s.Ramp(checkoutService)) != 0 {
-		t.Errorf("after the ramp %d of 400 answers are local, want all; %d ramps are left, want none: %v",
-			n, len(s.rampDue), s.Ramp(checkoutService))
+	if got := localAnswers(); got != 400 {
+		t.Errorf("local answers after the ramp: got %v, want 400", got)
+	}
+	if len(s.rampDue) != 0 || len(s.Ramp(checkoutService)) != 0 {
+		t.Errorf("%d ramps are left, want none: %v", len(s.rampDue), s.Ramp(checkoutService))
 	}
 }
 
@@ -134,15 +138,19 @@ func TestRoundTripTimesMatterByTheirOrderOnly(t *testing.T) {
 	rtt := func(asia, europe time.Duration) catalog.Reachability {
 		return catalog.Reachability{RTT: map[string]time.Duration{"asia-east": asia, "eu-central": europe}}
 	}
-	f.cat.SetReachability(rtt(2, 1), epoch)
+	f.cat.SetReachability(rtt(2, 1), epoch) // Europe is nearer
 	s := f.server()
 	applyChangesAt := f.follow(s)
 	before := s.snapshot.Load()
+
+	// Both times grow, and Europe is still nearer.
 	f.cat.SetReachability(rtt(9, 3), epoch)
 	applyChangesAt(0)
 	if s.snapshot.Load() != before {
-		t.Error("a change of times without a change of order outdated every table")
+		t.Error("the snapshot was replaced although the order of the regions is the same")
 	}
+
+	// Asia becomes nearer.
 	f.cat.SetReachability(rtt(3, 9), epoch)
 	applyChangesAt(0)
 	if s.snapshot.Load() == before {
@@ -212,11 +220,11 @@ func TestAddressFamiliesShareOneSubset(t *testing.T) {
 	for range 200 {
 		s.nextDrawPeriod()
 		all := addresses(t, s, svc, client)
-		six := ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeAAAA), client).Answer
-		if len(all) == 0 || len(six) == 0 {
-			t.Fatalf("got %v and %v, want addresses of both families", all, six)
+		ipv6 := ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeAAAA), client).Answer
+		if len(all) == 0 || len(ipv6) == 0 {
+			t.Fatalf("got %v and %v, want addresses of both families", all, ipv6)
 		}
-		for _, record := range six {
+		for _, record := range ipv6 {
 			all = append(all, record.(*mdns.AAAA).AAAA.String())
 		}
 		region := all[0][3] // the digit N in 10.N.x.x and fd0N::x
@@ -239,7 +247,7 @@ func TestFirstAddressIsChosenByWeight(t *testing.T) {
 	var eps []catalog.Endpoint
 	for i := range 20 {
 		e := ep(fmt.Sprintf("10.1.5.%d", i), "a")
-		e.Weight = uint32(1 + i%2*3)
+		e.Weight = uint32(1 + i%2*3) // 1 and 4 in turn
 		eps = append(eps, e)
 	}
 	f.upsert("us-west", set("us-west-1", name, eps...))
@@ -288,6 +296,8 @@ func TestSweepDropsUnusedTables(t *testing.T) {
 func TestECSScopeCoversOnlyOneLocality(t *testing.T) {
 	ids := &localities{}
 	prefixes := map[netip.Prefix]catalog.Locality{}
+
+	// Each prefix belongs to a region of its own.
 	for i, p := range []string{
 		"10.0.0.0/8",
 		"10.1.0.0/16",
@@ -300,12 +310,16 @@ func TestECSScopeCoversOnlyOneLocality(t *testing.T) {
 	} {
 		prefixes[netip.MustParsePrefix(p)] = catalog.Locality{Region: fmt.Sprint("r", i)}
 	}
+
+	// One of them is also the network of the replica's own cluster.
 	inside := catalog.ClientPrefix{Prefix: netip.MustParsePrefix("10.1.128.0/20")}
 	cond := &catalog.Conditions{Prefixes: prefixes, Networks: map[string][]catalog.ClientPrefix{"here": {inside}}}
 	c := newClients(ids.id(ownLocality), cond, &Config{Own: ownLocality, Cluster: "here"}, ids)
 	if at, _ := c.table.Lookup(netip.MustParseAddr("10.1.128.1")); !at.inside {
 		t.Error("a client in the own cluster's network is not inside")
 	}
+
+	// Every edge address within a client's scope must have the same locality as that client.
 	for _, a := range []string{
 		"10.1.2.3", "10.1.128.1", "10.200.0.1", "192.168.0.7", "192.168.1.7", "172.16.0.1",
 		"255.255.255.255", "255.255.255.254", "0.0.0.0", "128.0.0.0",
@@ -341,7 +355,7 @@ func TestServersWithEqualCatalogsGiveEqualAnswers(t *testing.T) {
 		applyChangesAt(time.Duration(i) * time.Hour)
 		s.stepRamps(epoch.Add(time.Duration(i)*time.Hour + 30*time.Minute))
 		m := new(mdns.Msg).SetQuestion("_http._tcp."+svc, mdns.TypeSRV)
-		m.SetEdns0(1232, false)
+		m.SetEdns0(usualUDPSize, false)
 		got := ask(t, s, m, westClient).Answer
 		want := ask(t, f.server(), m, westClient).Answer
 		checkRecords(t, fmt.Sprint("after change ", i, ", answer"), got, formatRecords(want))

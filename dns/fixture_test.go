@@ -203,7 +203,8 @@ func (c Case) run(t *testing.T, s *Server) {
 	}
 	r := ask(t, s, m, client)
 	if r.Rcode != c.Rcode || r.Authoritative == c.NotAuthoritative || r.Truncated != c.Truncated {
-		t.Fatalf("rcode %d aa %v tc %v, want %d %v %v\n%v", r.Rcode, r.Authoritative, r.Truncated, c.Rcode, !c.NotAuthoritative, c.Truncated, r)
+		t.Fatalf("rcode %d aa %v tc %v, want %d %v %v\n%v",
+			r.Rcode, r.Authoritative, r.Truncated, c.Rcode, !c.NotAuthoritative, c.Truncated, r)
 	}
 	if got := edeOf(r); got != c.EDE {
 		t.Errorf("extended error %d, want %d", got, c.EDE)
@@ -278,6 +279,9 @@ func unpack(t testing.TB, b []byte) *mdns.Msg {
 	}
 	return r
 }
+
+// usualUDPSize is the largest UDP response that most resolvers say they accept.
+const usualUDPSize = 1232
 
 func edns(size uint16, options ...mdns.EDNS0) func(*mdns.Msg) {
 	return func(m *mdns.Msg) {

@@ -56,7 +56,7 @@ func TestHeadlessAnswersContainOnlyReadyEndpoints(t *testing.T) {
 		nxdomain("none is ready: no pinned name", "mute.shop.svc.us-west.region.clusterset.local.", mdns.TypeA),
 		{Name: "only the ready endpoint is answered", Qname: oneReady, Qtype: mdns.TypeA, Answer: []string{oneReady + " A 10.1.4.1"}},
 		// The only endpoint gets the whole weight of its priority, which is 10000 (priorityWeight).
-		{Name: "SRV lists only ready endpoints", Qname: "_dns._udp." + oneReady, Qtype: mdns.TypeSRV, Change: edns(1232),
+		{Name: "SRV lists only ready endpoints", Qname: "_dns._udp." + oneReady, Qtype: mdns.TypeSRV, Change: edns(usualUDPSize),
 			Answer: []string{"_dns._udp." + oneReady + " SRV 0 10000 53 a.us-west-1." + oneReady},
 			Extra:  []string{"a.us-west-1." + oneReady + " A 10.1.4.1"}},
 		nxdomain("an unready endpoint has no name", "b.us-west-1."+oneReady, mdns.TypeA),

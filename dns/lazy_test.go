@@ -63,10 +63,14 @@ func TestLazyAnswersEqualThoseOfAFullRebuild(t *testing.T) {
 		var ramps locality.Ramps
 		for step := range uint64(80) {
 			now := epoch.Add(time.Duration(step) * time.Second) // every ramp has a step due
+
+			// The server under test applies only the reported changes. One time in ten, it is told that anything may have changed.
 			changes := watch.Take()
 			changes.All = r.IntN(10) == 0
 			s.apply(changes, now)
 			s.stepRamps(now)
+
+			// The reference is built from scratch.
 			reference := f.server()
 			for _, name := range []catalog.ServiceName{checkoutService, europeOnlyService, dbService} {
 				service := f.cat.Service(name)
@@ -82,7 +86,7 @@ func TestLazyAnswersEqualThoseOfAFullRebuild(t *testing.T) {
 				if r.IntN(2) == 0 { // so that some names are first queried in the middle of a ramp
 					m := new(mdns.Msg).SetQuestion(name.Name+".shop.svc.clusterset.local.", mdns.TypeSRV)
 					client := fmt.Sprintf("10.%d.0.9", 1+r.IntN(3))
-					m.SetEdns0(1232, false)
+					m.SetEdns0(usualUDPSize, false)
 					checkRecords(t, fmt.Sprintf("seed %d, step %d, %s: answer", seed, step, name), ask(t, s, m, client).Answer,
 						formatRecords(ask(t, reference, m, client).Answer))
 				}
@@ -142,7 +146,7 @@ func TestNameTableEqualsAMapWhileItIsRead(t *testing.T) {
 	for i := range 20_000 {
 		key, value := fmt.Sprint(i/50+r.IntN(20)), new(i) // a sliding window of keys, so that the table is rehashed
 		if r.IntN(2) == 0 {
-			value = nil
+			value = nil // removes the key
 		}
 		if old := table.swap([]byte(key), value); old != want[key] || table.get([]byte(key)) != value {
 			t.Fatalf("step %d: key %s had %v, want %v", i, key, old, want[key])

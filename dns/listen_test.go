@@ -164,10 +164,10 @@ func TestSetResolversWhileServing(t *testing.T) {
 	s := f.server()
 	answerScope := func() int {
 		m := new(mdns.Msg).SetQuestion(svc, mdns.TypeA)
-		m.SetEdns0(1232, false)
+		m.SetEdns0(usualUDPSize, false)
 		m.IsEdns0().Option = append(m.IsEdns0().Option, &mdns.EDNS0_SUBNET{
 			Code:          mdns.EDNS0SUBNET,
-			Family:        1,
+			Family:        1, // IPv4
 			SourceNetmask: 24,
 			Address:       net.IPv4(10, 2, 0, 0),
 		})

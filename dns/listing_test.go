@@ -194,9 +194,11 @@ func TestSubsetChangesByAtMostOneEndpoint(t *testing.T) {
 			fewer := members(ask(webServer(t, slices.Delete(slices.Clone(endpoints), i, i+1))))
 			gone, added := without(all, fewer), without(fewer, all)
 			address := endpoints[i].Address
+
+			// A member of an answer is an address, or the target name of an SRV record.
 			lostAnother := len(gone) == 1 && gone[0] != address.String() && gone[0] != addressLabel(address)+"."+webName
 			if len(added) != len(gone) || len(gone) > 1 || lostAnother {
-				t.Fatalf("without %s the answer lost %v and gained %v", address, gone, added)
+				t.Fatalf("without %s the answer lost %v and gained %v, want at most that endpoint replaced", address, gone, added)
 			}
 		}
 	})
@@ -212,8 +214,12 @@ func TestActiveNameListsOnlyEndpointsThatGetTraffic(t *testing.T) {
 	const q = portPrefix + name
 	for _, c := range []Case{
 		{Name: "SRV", Qname: q, Qtype: mdns.TypeSRV,
-			Answer: []string{q + " SRV 0 65280 80 10-1-0-1." + svc, q + " SRV 0 65280 80 10-1-0-2." + svc, q + " SRV 0 65280 80 fd01--1." + svc},
-			Extra:  []string{"10-1-0-1." + svc + " A 10.1.0.1", "10-1-0-2." + svc + " A 10.1.0.2", "fd01--1." + svc + " AAAA fd01::1"}},
+			Answer: []string{
+				q + " SRV 0 65280 80 10-1-0-1." + svc,
+				q + " SRV 0 65280 80 10-1-0-2." + svc,
+				q + " SRV 0 65280 80 fd01--1." + svc,
+			},
+			Extra: []string{"10-1-0-1." + svc + " A 10.1.0.1", "10-1-0-2." + svc + " A 10.1.0.2", "fd01--1." + svc + " AAAA fd01::1"}},
 		{Name: "A", Qname: name, Qtype: mdns.TypeA, Answer: []string{name + " A 10.1.0.1", name + " A 10.1.0.2"}},
 		{Name: "AAAA", Qname: name, Qtype: mdns.TypeAAAA, Answer: []string{name + " AAAA fd01::1"}},
 		{Name: "a client of another region", Qname: name, Qtype: mdns.TypeA, Client: "10.3.0.9", Answer: []string{name + " A 10.3.0.1"}},
@@ -283,13 +289,14 @@ func TestWeightsKeepTheSharesOfRegions(t *testing.T) {
 
 // 50 SRV records do not fit into a UDP answer, so each answer computes new weights for those that do. That must not allocate.
 func TestSubsetIsAnsweredWithoutAllocating(t *testing.T) {
-	s := webServer(t, endpointsIn(1, 50, "a"))
+	const network, count, zone = 1, 50, "a"
+	s := webServer(t, endpointsIn(network, count, zone))
 	w, out := s.newWorker(&stats{}), make([]byte, 0, maxUDP)
 	for _, name := range []string{webName, webActive} {
 		packet, _ := new(mdns.Msg).SetQuestion(portPrefix+name, mdns.TypeSRV).Pack()
 		from := peer{from: netip.MustParseAddr(westClient)}
 		if n := testing.AllocsPerRun(100, func() { out = w.answer(packet, from, out[:0]) }); n > 0 {
-			t.Errorf("%s: %v allocations", name, n)
+			t.Errorf("%s: %v allocations, want none", name, n)
 		}
 	}
 }

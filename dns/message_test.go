@@ -105,7 +105,7 @@ func dialDNS(t *testing.T, network string, s *Server) *mdns.Conn {
 func TestUnusualMessagesGetTheSameResponseOverUDPAndTCP(t *testing.T) {
 	s := newFixture(t).run()
 	query := func(changes ...func(*mdns.Msg)) []byte { return packQuery(t, svc, typeA, changes...) }
-	plain, withOPT := query(), query(edns(1232))
+	plain, withOPT := query(), query(edns(usualUDPSize))
 	version1 := func(m *mdns.Msg) { m.IsEdns0().SetVersion(1) }
 	addText := func(text ...string) func(*mdns.Msg) {
 		return func(m *mdns.Msg) {
@@ -119,36 +119,36 @@ func TestUnusualMessagesGetTheSameResponseOverUDPAndTCP(t *testing.T) {
 		rcode  int
 		opt    bool
 	}{
-		{name: "empty ZONEVERSION option", packet: query(edns(1232, rawOption(mdns.EDNS0ZONEVERSION))), rcode: rcodeOK, opt: true},
+		{name: "empty ZONEVERSION option", packet: query(edns(usualUDPSize, rawOption(mdns.EDNS0ZONEVERSION))), rcode: rcodeOK, opt: true},
 		{
 			name:   "long padding",
-			packet: query(edns(1232, rawOption(mdns.EDNS0PADDING, make([]byte, 2000)...))),
+			packet: query(edns(usualUDPSize, rawOption(mdns.EDNS0PADDING, make([]byte, 2000)...))),
 			rcode:  rcodeOK,
 			opt:    true,
 		},
-		{name: "another record after OPT", packet: query(edns(1232), addText("x")), rcode: rcodeOK, opt: true},
+		{name: "another record after OPT", packet: query(edns(usualUDPSize), addText("x")), rcode: rcodeOK, opt: true},
 		// A record other than OPT needs the slow parser, which refuses messages above maxUnusualBytes (512).
 		{name: "long additional record", packet: query(addText(long, long)), rcode: rcodeFormat, opt: false},
 		{
 			name:   "unknown subnet family",
-			packet: query(edns(1232, rawOption(optECS, 0, 9, 8, 0, 10))),
+			packet: query(edns(usualUDPSize, rawOption(optECS, 0, 9, 8, 0, 10))),
 			rcode:  rcodeFormat,
 			opt:    true,
 		},
 		// A /24 needs three address bytes, and a /8 exactly one.
-		{name: "short subnet", packet: query(edns(1232, rawOption(optECS, 0, 1, 24, 0, 10))), rcode: rcodeFormat, opt: true},
-		{name: "long subnet", packet: query(edns(1232, rawOption(optECS, 0, 1, 8, 0, 10, 0))), rcode: rcodeFormat, opt: true},
-		{name: "short cookie", packet: query(edns(1232, rawOption(optCookie, 1))), rcode: rcodeFormat, opt: true},
-		{name: "EDNS version 1", packet: query(edns(1232), version1), rcode: rcodeBadVers, opt: true},
+		{name: "short subnet", packet: query(edns(usualUDPSize, rawOption(optECS, 0, 1, 24, 0, 10))), rcode: rcodeFormat, opt: true},
+		{name: "long subnet", packet: query(edns(usualUDPSize, rawOption(optECS, 0, 1, 8, 0, 10, 0))), rcode: rcodeFormat, opt: true},
+		{name: "short cookie", packet: query(edns(usualUDPSize, rawOption(optCookie, 1))), rcode: rcodeFormat, opt: true},
+		{name: "EDNS version 1", packet: query(edns(usualUDPSize), version1), rcode: rcodeBadVers, opt: true},
 		{
 			name:   "EDNS version 1 with an unreadable option",
-			packet: query(edns(1232, rawOption(optECS)), version1),
+			packet: query(edns(usualUDPSize, rawOption(optECS)), version1),
 			rcode:  rcodeBadVers,
 			opt:    true,
 		},
 		{
 			name:   "UPDATE",
-			packet: query(edns(1232), func(m *mdns.Msg) { m.Opcode = mdns.OpcodeUpdate }),
+			packet: query(edns(usualUDPSize), func(m *mdns.Msg) { m.Opcode = mdns.OpcodeUpdate }),
 			rcode:  rcodeNotImp,
 			opt:    true,
 		},
@@ -175,8 +175,12 @@ func TestUnusualMessagesGetTheSameResponseOverUDPAndTCP(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s over %s: %v", c.name, network, err)
 			}
-			if r.Rcode != c.rcode || (r.IsEdns0() != nil) != c.opt || (len(r.Answer) > 0) != (c.rcode == rcodeOK) {
+			hasOPT, hasAnswer := r.IsEdns0() != nil, len(r.Answer) > 0
+			if r.Rcode != c.rcode || hasOPT != c.opt {
 				t.Errorf("%s over %s: want response code %d and OPT %v, got\n%v", c.name, network, c.rcode, c.opt, r)
+			}
+			if hasAnswer != (c.rcode == rcodeOK) {
+				t.Errorf("%s over %s: want records exactly if the query succeeds, got\n%v", c.name, network, r)
 			}
 		}
 	}
@@ -187,7 +191,7 @@ func TestTCPClosesAfterAResponseOrAnOversizedQuery(t *testing.T) {
 	s := newFixture(t).run()
 	for _, packet := range [][]byte{
 		packQuery(t, svc, typeA, func(m *mdns.Msg) { m.Response = true }),
-		packQuery(t, svc, typeA, edns(1232, rawOption(mdns.EDNS0PADDING, make([]byte, maxQueryBytes)...))),
+		packQuery(t, svc, typeA, edns(usualUDPSize, rawOption(mdns.EDNS0PADDING, make([]byte, maxQueryBytes)...))),
 	} {
 		conn := dialDNS(t, "tcp", s)
 		conn.Write(packet)

@@ -119,7 +119,7 @@ func TestRFC2782SRVListsServingEndpointsFirst(t *testing.T) {
 	s := newFixture(t).server()
 	const q = "_http._tcp." + svc
 	target := func(name, addr string) string { return name + "." + svc + " " + addr }
-	Case{Qname: q, Qtype: mdns.TypeSRV, Change: edns(1232),
+	Case{Qname: q, Qtype: mdns.TypeSRV, Change: edns(usualUDPSize),
 		Answer: []string{
 			q + " SRV 0 3333 80 10-1-0-1." + svc, q + " SRV 0 3333 80 10-1-0-2." + svc, q + " SRV 0 3333 80 fd01--1." + svc,
 			q + " SRV 1 5000 80 10-1-0-3." + svc, q + " SRV 1 5000 80 fd01--2." + svc,
@@ -138,7 +138,7 @@ func TestRFC2782SRVListsServingEndpointsFirst(t *testing.T) {
 func TestMCSHeadlessSRVNamesEveryEndpoint(t *testing.T) {
 	s := newFixture(t).server()
 	m := new(mdns.Msg).SetQuestion("_dns._udp.db.shop.svc.clusterset.local.", mdns.TypeSRV)
-	m.SetEdns0(1232, false)
+	m.SetEdns0(usualUDPSize, false)
 	r := ask(t, s, m, westClient)
 	// In the fixture, the clusters us-west-1 and us-west.two each have a host db-0. The endpoint 10.1.1.2 has no hostname.
 	want := map[string]bool{
@@ -220,7 +220,7 @@ func TestSRVAtAServicesOwnNameListsEveryPort(t *testing.T) {
 	withVIP := f.server(inCluster(newVIPs(map[catalog.ServiceName]string{inShop("api"): "10.96.0.7"})))
 	check := func(s *Server, c Case) {
 		c.Qtype = mdns.TypeSRV
-		c.Change = edns(1232)
+		c.Change = edns(usualUDPSize)
 		t.Run(c.Name, func(t *testing.T) { c.run(t, s) })
 	}
 	threePorts := func(name, target string) []string {

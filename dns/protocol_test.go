@@ -20,7 +20,13 @@ func TestProtocolRules(t *testing.T) {
 	zoneA := []string{svc + " A 10.1.0.1", svc + " A 10.1.0.2"}
 	for _, c := range []Case{
 		{Name: "RFC 2308 no data carries the SOA", Qname: svc, Qtype: mdns.TypeMX, Ns: []string{soa}},
-		{Name: "RFC 2308 a missing name carries the SOA", Qname: "x." + svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: []string{soa}},
+		{
+			Name:  "RFC 2308 a missing name carries the SOA",
+			Qname: "x." + svc,
+			Qtype: mdns.TypeA,
+			Rcode: mdns.RcodeNameError,
+			Ns:    []string{soa},
+		},
 		{
 			Name:             "names outside the zone are refused",
 			Qname:            "example.com.",
@@ -29,7 +35,7 @@ func TestProtocolRules(t *testing.T) {
 			NotAuthoritative: true,
 		},
 		{Name: "RFC 8914 a refusal says why", Qname: "local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeRefused, NotAuthoritative: true,
-			Change: edns(1232), EDE: int(mdns.ExtendedErrorCodeNotAuthoritative)},
+			Change: edns(usualUDPSize), EDE: int(mdns.ExtendedErrorCodeNotAuthoritative)},
 		{Name: "the root is refused", Qname: ".", Qtype: mdns.TypeNS, Rcode: mdns.RcodeRefused, NotAuthoritative: true},
 		{
 			Name:             "a zone that only ends alike is refused",
@@ -41,7 +47,9 @@ func TestProtocolRules(t *testing.T) {
 		{Name: "AXFR is refused", Qname: "clusterset.local.", Qtype: mdns.TypeAXFR, Rcode: mdns.RcodeRefused, NotAuthoritative: true},
 		{Name: "IXFR is refused", Qname: "clusterset.local.", Qtype: mdns.TypeIXFR, Rcode: mdns.RcodeRefused, NotAuthoritative: true,
 			Change: func(m *mdns.Msg) {
-				m.Ns = []mdns.RR{&mdns.SOA{Hdr: mdns.RR_Header{Name: "clusterset.local.", Rrtype: mdns.TypeSOA, Class: 1}, Ns: "a.", Mbox: "b."}}
+				m.Ns = []mdns.RR{
+					&mdns.SOA{Hdr: mdns.RR_Header{Name: "clusterset.local.", Rrtype: mdns.TypeSOA, Class: 1}, Ns: "a.", Mbox: "b."},
+				}
 			}},
 		{Name: "class CH is refused", Qname: "clusterset.local.", Qtype: mdns.TypeTXT, Rcode: mdns.RcodeRefused, NotAuthoritative: true,
 			Change: func(m *mdns.Msg) { m.Question[0].Qclass = mdns.ClassCHAOS }},
@@ -58,9 +66,9 @@ func TestProtocolRules(t *testing.T) {
 		{Name: "RFC 8482 ANY is minimal", Qname: svc, Qtype: mdns.TypeANY, Answer: []string{svc + ` HINFO "RFC8482" ""`}},
 		{Name: "RFC 8482 ANY of an empty name has no data", Qname: "svc.clusterset.local.", Qtype: mdns.TypeANY, Ns: []string{soa}},
 		{Name: "RFC 6891 two OPT records are malformed", Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
-			Change: func(m *mdns.Msg) { m.SetEdns0(1232, false); m.Extra = append(m.Extra, m.Extra[0]) }},
+			Change: func(m *mdns.Msg) { m.SetEdns0(usualUDPSize, false); m.Extra = append(m.Extra, m.Extra[0]) }},
 		{Name: "RFC 6891 another version is BADVERS", Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeBadVers, NotAuthoritative: true,
-			Change: func(m *mdns.Msg) { m.SetEdns0(1232, false); m.IsEdns0().SetVersion(1) }},
+			Change: func(m *mdns.Msg) { m.SetEdns0(usualUDPSize, false); m.IsEdns0().SetVersion(1) }},
 		{Name: "RFC 3225 DO changes nothing but its echo", Qname: svc, Qtype: mdns.TypeA, Answer: zoneA,
 			Change: func(m *mdns.Msg) { m.SetEdns0(4096, true) }},
 		{Name: "other additional records are ignored", Qname: svc, Qtype: mdns.TypeA, Answer: zoneA,
@@ -69,15 +77,15 @@ func TestProtocolRules(t *testing.T) {
 			}},
 		{Name: "RFC 7871 an address with bits past the prefix is malformed", Qname: svc, Qtype: mdns.TypeA,
 			Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
-			Change: edns(1232, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 1, 20, 0, 10, 1, 0xff}})},
+			Change: edns(usualUDPSize, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 1, 20, 0, 10, 1, 0xff}})},
 		{Name: "RFC 7871 a scope in a question is malformed",
 			Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
-			Change: edns(1232, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 1, 8, 8, 10}})},
+			Change: edns(usualUDPSize, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 1, 8, 8, 10}})},
 		{Name: "RFC 7871 an unknown family is malformed", Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
-			Change: edns(1232, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 9, 8, 0, 10}})},
+			Change: edns(usualUDPSize, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 9, 8, 0, 10}})},
 		{Name: "RFC 7873 a cookie of a wrong length is malformed", Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError,
 			NotAuthoritative: true,
-			Change:           edns(1232, &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677aa"})},
+			Change:           edns(usualUDPSize, &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677aa"})},
 	} {
 		t.Run(c.Name, func(t *testing.T) { c.run(t, s) })
 	}
@@ -96,7 +104,7 @@ func TestRFC6891ErrorsEchoOPT(t *testing.T) {
 		},
 		{Name: "another opcode with a bad option", Rcode: mdns.RcodeNotImplemented, Change: func(m *mdns.Msg) {
 			m.Opcode = mdns.OpcodeStatus
-			edns(1232, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 9, 8, 0, 10}})(m)
+			edns(usualUDPSize, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 9, 8, 0, 10}})(m) // the unknown address family 9
 		}},
 		{
 			Name:   "another class",
@@ -116,9 +124,11 @@ func TestRFC6891ErrorsEchoOPT(t *testing.T) {
 		{Name: "another version", Rcode: mdns.RcodeBadVers, Change: func(m *mdns.Msg) { m.IsEdns0().SetVersion(1) }},
 	} {
 		change := c.Change
-		c.Qname, c.Qtype, c.NotAuthoritative = "clusterset.local.", mdns.TypeSOA, true
+		c.Qname = "clusterset.local."
+		c.Qtype = mdns.TypeSOA
+		c.NotAuthoritative = true
 		t.Run(c.Name, func(t *testing.T) {
-			c.Change = func(m *mdns.Msg) { edns(1232)(m); change(m) }
+			c.Change = func(m *mdns.Msg) { edns(usualUDPSize)(m); change(m) }
 			c.run(t, s) // checks that the answer has an OPT
 		})
 	}
@@ -173,20 +183,28 @@ func TestRFC7871SubnetCountsFromTrustedSendersOnly(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := new(mdns.Msg).SetQuestion(svc, mdns.TypeA)
-			edns(1232, subnetOf(c.subnet))(m)
+			edns(usualUDPSize, subnetOf(c.subnet))(m)
 			r := ask(t, s, m, c.client)
 			if len(r.Answer) == 0 || !strings.Contains(strings.Join(formatRecords(r.Answer), "\n"), c.answer) {
 				t.Errorf("answer %v lacks %s", formatRecords(r.Answer), c.answer)
 			}
 			e, ok := r.IsEdns0().Option[0].(*mdns.EDNS0_SUBNET)
+			if !ok {
+				t.Fatalf("the response does not echo the subnet: %v", r)
+			}
 			want := subnetOf(c.subnet)
-			if !ok || e.Family != want.Family || e.SourceNetmask != want.SourceNetmask || !e.Address.Equal(want.Address) || e.SourceScope != c.scope {
-				t.Errorf("echo %+v, want %+v with scope %d", e, want, c.scope)
+			if e.Family != want.Family || e.SourceNetmask != want.SourceNetmask || !e.Address.Equal(want.Address) {
+				t.Errorf("the response echoes %+v, want %+v", e, want)
+			}
+			if got := e.SourceScope; got != c.scope {
+				t.Errorf("scope: got %v, want %v", got, c.scope)
 			}
 		})
 	}
-	if o := ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeA).SetEdns0(1232, false), "192.0.2.1").IsEdns0(); len(o.Option) != 0 {
-		t.Errorf("options %v without having been asked", o.Option)
+
+	withoutSubnet := new(mdns.Msg).SetQuestion(svc, mdns.TypeA).SetEdns0(usualUDPSize, false)
+	if o := ask(t, s, withoutSubnet, "192.0.2.1").IsEdns0(); len(o.Option) != 0 {
+		t.Errorf("a query without a subnet got the options %v, want none", o.Option)
 	}
 }
 
@@ -223,7 +241,7 @@ func TestRFC9018ServerCookieOfTheSpecification(t *testing.T) {
 func TestRFC7873CookiesAreAnswered(t *testing.T) {
 	s := newFixture(t).server()
 	m := new(mdns.Msg).SetQuestion(svc, mdns.TypeA)
-	edns(1232, &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"})(m)
+	edns(usualUDPSize, &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"})(m)
 	r := ask(t, s, m, westClient)
 	c, ok := r.IsEdns0().Option[0].(*mdns.EDNS0_COOKIE)
 	if !ok || len(c.Cookie) != 2*cookieLen || !strings.HasPrefix(c.Cookie, "0011223344556677") {
@@ -242,7 +260,7 @@ func TestRateLimitWithholdsRecordsFromUnverifiedClients(t *testing.T) {
 	ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeA), "203.0.113.1")
 	Case{Qname: svc, Qtype: mdns.TypeA, Client: "203.0.113.2", NotAuthoritative: true, Truncated: true}.run(t, s)
 	m := new(mdns.Msg).SetQuestion(svc, mdns.TypeA)
-	edns(1232, &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"})(m)
+	edns(usualUDPSize, &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"})(m)
 	r := ask(t, s, m, "203.0.113.1")
 	if r.Rcode != mdns.RcodeBadCookie || len(r.Answer) != 0 {
 		t.Fatalf("want BADCOOKIE without records, got %v", r)
@@ -271,11 +289,18 @@ func TestRFC7766AnswersThatDoNotFitAreTruncated(t *testing.T) {
 	if r := unpack(t, askRaw(s, packet, westClient, overTCP)); r.Truncated || len(r.Answer) != 9 {
 		t.Errorf("over TCP: want all 9 records, got %v", r)
 	}
+
+	// Over UDP, the client accepts at most 600 bytes.
 	edns(600)(m)
 	packet, _ = m.Pack()
 	got := askRaw(s, packet, westClient, overUDP)
-	if r := unpack(t, got); !r.Truncated || len(r.Answer) == 0 || len(r.Answer) == 9 || len(got) > 600 {
-		t.Errorf("%d bytes: expected some of the records, and the TC bit: %v", len(got), r)
+	if len(got) > 600 {
+		t.Errorf("got %d bytes, want at most 600", len(got))
+	}
+	r := unpack(t, got)
+	isPartial := len(r.Answer) != 0 && len(r.Answer) != 9
+	if !r.Truncated || !isPartial {
+		t.Errorf("over UDP: want some of the records, and the TC bit, got %v", r)
 	}
 }
 
@@ -367,7 +392,7 @@ func TestAdditionalSectionHasNoDuplicates(t *testing.T) {
 	moved.Ports = map[string]uint16{"http": 8080}
 	f.upsert("us-west", set("us-west-1", one, ep("10.1.6.1", "a")), set("us-west.two", one, moved))
 	const name, target = "_http._tcp.one.shop.svc.clusterset.local.", "10-1-6-1.one.shop.svc.clusterset.local."
-	Case{Qname: name, Qtype: mdns.TypeSRV, Change: edns(1232),
+	Case{Qname: name, Qtype: mdns.TypeSRV, Change: edns(usualUDPSize),
 		Answer: []string{name + " SRV 0 5000 80 " + target, name + " SRV 0 5000 8080 " + target},
 		Extra:  []string{target + " A 10.1.6.1"}}.run(t, f.server())
 }
@@ -415,7 +440,7 @@ func TestRFC8914StaleAnswersAreMarked(t *testing.T) {
 		Qname:  svc,
 		Qtype:  mdns.TypeA,
 		Client: "10.3.0.9",
-		Change: edns(1232),
+		Change: edns(usualUDPSize),
 		Answer: []string{svc + " A 10.3.0.1"},
 		EDE:    edeStale,
 	}.run(t, s)
@@ -429,14 +454,14 @@ func TestRFC8914StaleAnswersAreMarked(t *testing.T) {
 	Case{
 		Qname:  "catalog.shop.svc.clusterset.local.",
 		Qtype:  mdns.TypeA,
-		Change: edns(1232),
+		Change: edns(usualUDPSize),
 		Answer: []string{"catalog.shop.svc.clusterset.local. A 10.2.1.1"},
 		EDE:    edeStale,
 	}.run(t, s)
 	Case{
 		Qname:  "new.shop.svc.clusterset.local.",
 		Qtype:  mdns.TypeA,
-		Change: edns(1232),
+		Change: edns(usualUDPSize),
 		Rcode:  mdns.RcodeNameError,
 		Ns:     []string{soa},
 		EDE:    edeStaleNX,
@@ -534,14 +559,19 @@ func TestRFC8914StaleEmptyAnswersAreMarked(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			f := newFixture(t)
 			f.cat.SetReachability(c.reach, epoch)
-			Case{Qname: c.asked, Qtype: c.qtype, Change: edns(1232), Ns: []string{soa}, EDE: c.ede}.run(t, f.server())
+			Case{Qname: c.asked, Qtype: c.qtype, Change: edns(usualUDPSize), Ns: []string{soa}, EDE: c.ede}.run(t, f.server())
 		})
 	}
 
 	// An answer with confirmed local endpoints is not stale, although the service also runs in the unreachable region.
 	f := newFixture(t)
 	f.cat.SetReachability(asiaIs(catalog.Out), epoch)
-	Case{Qname: svc, Qtype: mdns.TypeA, Change: edns(1232), Answer: []string{svc + " A 10.1.0.1", svc + " A 10.1.0.2"}}.run(t, f.server())
+	Case{
+		Qname:  svc,
+		Qtype:  mdns.TypeA,
+		Change: edns(usualUDPSize),
+		Answer: []string{svc + " A 10.1.0.1", svc + " A 10.1.0.2"},
+	}.run(t, f.server())
 }
 
 func TestConfigReportsAllErrors(t *testing.T) {

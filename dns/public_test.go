@@ -130,7 +130,7 @@ func TestPublicZoneHasOnlyHostNamesOfGateways(t *testing.T) {
 func TestPublicAnswersFollowTheClientSubnetOfAnyResolver(t *testing.T) {
 	_, s := newPublicFixture(t)
 	m := new(mdns.Msg).SetQuestion("www.app.example.com.", mdns.TypeA)
-	edns(1232, &mdns.EDNS0_SUBNET{Code: mdns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: net.ParseIP("198.19.3.0")})(m)
+	edns(usualUDPSize, &mdns.EDNS0_SUBNET{Code: mdns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: net.ParseIP("198.19.3.0")})(m)
 	r := ask(t, s, m, unknownClient)
 	checkRecords(t, "answer", r.Answer, []string{"www.app.example.com. A 203.0.113.101"})
 	if scope := r.IsEdns0().Option[0].(*mdns.EDNS0_SUBNET).SourceScope; scope != 15 {

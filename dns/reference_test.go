@@ -406,7 +406,7 @@ func FuzzAnswersAreThoseOfTheReference(f *testing.F) {
 		}
 		m := new(mdns.Msg).SetQuestion(name, qtype)
 		if withEDNS {
-			m.SetEdns0(1232, false)
+			m.SetEdns0(usualUDPSize, false)
 		}
 		if _, err := m.Pack(); err != nil {
 			return
@@ -424,10 +424,11 @@ func FuzzPacket(f *testing.F) {
 	for _, n := range []string{svc, "_http._tcp." + svc, ".", "clusterset.local."} {
 		for _, o := range []mdns.EDNS0{subnetOf("10.3.0.0/24"), &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"}} {
 			m := new(mdns.Msg).SetQuestion(n, mdns.TypeSRV)
-			edns(1232, o)(m)
+			edns(usualUDPSize, o)(m)
 			p, _ := m.Pack()
 			f.Add(p, false)
-			m.Compress, m.Ns = true, []mdns.RR{&mdns.NS{Hdr: mdns.RR_Header{Name: n, Rrtype: typeNS, Class: classIN}, Ns: n}}
+			m.Compress = true
+			m.Ns = []mdns.RR{&mdns.NS{Hdr: mdns.RR_Header{Name: n, Rrtype: typeNS, Class: classIN}, Ns: n}}
 			p, _ = m.Pack()
 			f.Add(p, true)
 		}

@@ -119,7 +119,8 @@ func TestAnswersArePreparedOnlyForQueriedNames(t *testing.T) {
 	if n := z.tables(); n != 0 {
 		t.Errorf("%d tables before the first query", n)
 	}
-	z.query(7)
+	const queried = 7 // any of the services
+	z.query(queried)
 	for i := range 100 {
 		addresses(t, z.s, fmt.Sprintf("unknown%d.ns%d.svc.clusterset.local.", i, i), "10.0.0.1")
 	}
@@ -128,7 +129,7 @@ func TestAnswersArePreparedOnlyForQueriedNames(t *testing.T) {
 	}
 	z.s.sweep() // clears the mark that the table was used
 	z.s.sweep() // drops it
-	if p := z.s.index.named(scaledName(7)); z.tables() != 0 || p.recordSets != nil || p.newest.Load() != nil {
+	if p := z.s.index.named(scaledName(queried)); z.tables() != 0 || p.recordSets != nil || p.newest.Load() != nil {
 		t.Errorf("an unused service keeps its answers: %d tables, %d record sets", z.tables(), len(p.recordSets))
 	}
 }

@@ -22,7 +22,7 @@ import (
 func exchange(t *testing.T, network, name string, qtype uint16, to netip.AddrPort) *mdns.Msg {
 	t.Helper()
 	m := new(mdns.Msg).SetQuestion(name, qtype)
-	m.SetEdns0(1232, false)
+	m.SetEdns0(usualUDPSize, false)
 	c := mdns.Client{Net: network, Timeout: 30 * time.Second}
 	r, _, err := c.Exchange(m, to.String())
 	if err != nil {
@@ -94,7 +94,7 @@ func TestTCPAnswersPipelinedQueriesInOrder(t *testing.T) {
 		m := new(mdns.Msg).SetQuestion(svc, mdns.TypeA)
 		m.Id = uint16(i)
 		p, _ := m.Pack()
-		all = append(binary.BigEndian.AppendUint16(all, uint16(len(p))), p...)
+		all = append(binary.BigEndian.AppendUint16(all, uint16(len(p))), p...) // over TCP, each message follows its length
 	}
 	go c.Write(all)
 	c.SetReadDeadline(time.Now().Add(30 * time.Second))
@@ -239,12 +239,18 @@ func TestAnswersStayCompleteDuringConcurrentChanges(t *testing.T) {
 				mayStop = true
 			default:
 			}
-			state := []catalog.Reach{catalog.Reachable, catalog.Out}[i%2]
-			f.cat.SetReachability(catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": state}}, epoch)
-			f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{{Service: checkoutService,
+			reach, health := catalog.Reachable, catalog.Healthy
+			if i%2 == 1 {
+				reach, health = catalog.Out, catalog.Unhealthy
+			}
+			f.cat.SetReachability(catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": reach}}, epoch)
+			change := catalog.HealthChange{
+				Service:  checkoutService,
 				Endpoint: "10.1.0.1",
-				Health:   []catalog.Health{catalog.Healthy, catalog.Unhealthy}[i%2],
-				Version:  catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(i + 1)}}}}, epoch)
+				Health:   health,
+				Version:  catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(i + 1)},
+			}
+			f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{change}}, epoch)
 			f.upsert("us-west", set("us-west-1", catalog.ServiceName{Namespace: "new", Name: fmt.Sprint("s", i%150)}, ep("10.1.5.1", "a")))
 			time.Sleep(time.Millisecond)
 		}

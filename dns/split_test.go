@@ -81,7 +81,7 @@ func TestAddressRecordsFollowASplit(t *testing.T) {
 		canary := 0.0
 		for i := range clients {
 			m := new(mdns.Msg).SetQuestion(webName, mdns.TypeA)
-			edns(1232, subnetOf(fmt.Sprintf("%s.%d.%d/32", network, i/250, i%250)))(m)
+			edns(usualUDPSize, subnetOf(fmt.Sprintf("%s.%d.%d/32", network, i/250, i%250)))(m)
 			r, _, err := client.ExchangeWithConn(m, &mdns.Conn{Conn: conn})
 			if err != nil || len(r.Answer) == 0 {
 				t.Fatalf("got %v, %v", r, err)
@@ -108,7 +108,7 @@ func TestSplitToAnotherPortAppliesOnlyToSRV(t *testing.T) {
 	// SRV records exist for the port, for the service, and for its active name, which lists all endpoints that should get traffic now.
 	for _, name := range []string{"_http._tcp." + webName, webName, "_http._tcp.web.shop.svc.active.clusterset.local."} {
 		weights := map[uint16]float64{}
-		for _, rr := range ask(t, s, new(mdns.Msg).SetQuestion(name, mdns.TypeSRV).SetEdns0(1232, false), "10.1.0.99").Answer {
+		for _, rr := range ask(t, s, new(mdns.Msg).SetQuestion(name, mdns.TypeSRV).SetEdns0(usualUDPSize, false), "10.1.0.99").Answer {
 			srv := rr.(*mdns.SRV)
 			weights[srv.Port] += float64(srv.Weight)
 			if target := ask(t, s, new(mdns.Msg).SetQuestion(srv.Target, mdns.TypeA), "10.1.0.99"); len(target.Answer) != 1 || srv.Priority != 0 {

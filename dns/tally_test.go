@@ -329,6 +329,8 @@ func TestQuantilesAreUpperBounds(t *testing.T) {
 func TestTallyCountersAreBounded(t *testing.T) {
 	var index tallyIndex
 	var counts counters
+
+	// More services than there are counters run in two zones.
 	for i := range maxCounters + 10 {
 		at := catalog.Locality{Region: "us-west", Zone: []string{"a", "b"}[i%2]}
 		id := index.id(catalog.ServiceName{Namespace: "ns", Name: fmt.Sprint(i)}, tallyArea{localities: []tallyLocality{{Locality: at}}})
@@ -339,6 +341,8 @@ func TestTallyCountersAreBounded(t *testing.T) {
 	if n := len(index.list()); n != maxCounters-maxShared+2 {
 		t.Errorf("got %d counters, want all unreserved ones, and a shared one for each of the two zones", n)
 	}
+
+	// Many distinct regions then use up the reserve.
 	for i := range 2 * maxShared {
 		counts.add(index.id(catalog.ServiceName{}, tallyArea{
 			localities:  []tallyLocality{{Locality: catalog.Locality{Region: fmt.Sprint(i)}}},
@@ -365,7 +369,8 @@ func TestTallySharesAreasBetweenServices(t *testing.T) {
 		descriptions[&entry.localities[0]] = true
 	}
 	if len(c.list()) != 300 || len(descriptions) != 3 {
-		t.Errorf("got %d counters with %d descriptions, want 300 with those of the region and its two zones", len(c.list()), len(descriptions))
+		t.Errorf("got %d counters with %d descriptions, want 300 with those of the region and its two zones",
+			len(c.list()), len(descriptions))
 	}
 }
 
@@ -393,6 +398,8 @@ func TestAnswersFollowADrill(t *testing.T) {
 	s.apply(catalog.Changes{All: true}, epoch)
 	c := tallyFixture{s, s.newWorker(s.newStats())}
 	scope := catalog.Scope{Region: "us-west"}
+
+	// localShareAt sets the drill's percentage, sends queries from clients in us-west, and returns the fraction that stays there.
 	localShareAt := func(percent uint32) float64 {
 		cat.drills = nil
 		if percent > 0 {

@@ -91,7 +91,7 @@ func TestWaitingQueriesShareTheirSystemCalls(t *testing.T) {
 // batch.
 func TestLoneQueryIsAnsweredAtOnceWithTwoSystemCallsAndNoAllocation(t *testing.T) {
 	f := newBatchFixture(t)
-	query, response := packQuery(t, svc, typeA, edns(1232)), make([]byte, maxUDP)
+	query, response := packQuery(t, svc, typeA, edns(usualUDPSize)), make([]byte, maxUDP)
 	const runs = 50
 	var allocations float64
 	f.conn.Control(func(fd uintptr) {
@@ -109,8 +109,14 @@ func TestLoneQueryIsAnsweredAtOnceWithTwoSystemCallsAndNoAllocation(t *testing.T
 			}
 		})
 	})
-	if allocations > 0 || f.calls[unix.SYS_RECVMMSG] != runs || f.calls[unix.SYS_SENDMMSG] != runs {
-		t.Errorf("%v allocations for each query, and the system calls %v for %d queries", allocations, f.calls, runs)
+	if got := allocations; got != 0 {
+		t.Errorf("allocations for each query: got %v, want 0", got)
+	}
+	if got := f.calls[unix.SYS_RECVMMSG]; got != runs {
+		t.Errorf("calls of recvmmsg: got %v, want %v", got, runs)
+	}
+	if got := f.calls[unix.SYS_SENDMMSG]; got != runs {
+		t.Errorf("calls of sendmmsg: got %v, want %v", got, runs)
 	}
 }
 

@@ -106,7 +106,7 @@ func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
 			Qname:  svc,
 			Qtype:  mdns.TypeA,
 			Client: "192.0.2.1",
-			Change: edns(1232, subnetOf("10.1.4.0/24")),
+			Change: edns(usualUDPSize, subnetOf("10.1.4.0/24")),
 			Answer: vip,
 		},
 		{
@@ -114,7 +114,7 @@ func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
 			Qname:  svc,
 			Qtype:  mdns.TypeA,
 			Client: "192.0.2.1",
-			Change: edns(1232, subnetOf("10.3.4.0/24")),
+			Change: edns(usualUDPSize, subnetOf("10.3.4.0/24")),
 			Answer: []string{svc + " A 10.3.0.1"},
 		},
 		{
@@ -132,7 +132,7 @@ func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
 			Answer: []string{svc + " AAAA fd01::2"},
 		},
 		{Name: "there is no AAAA record where the IP is of IPv4", Qname: svc, Qtype: mdns.TypeAAAA, Ns: []string{soa}},
-		{Name: "MCS 2.3.2 SRV names the service", Qname: srv, Qtype: mdns.TypeSRV, Change: edns(1232), Answer: one, Extra: vip},
+		{Name: "MCS 2.3.2 SRV names the service", Qname: srv, Qtype: mdns.TypeSRV, Change: edns(usualUDPSize), Answer: one, Extra: vip},
 		{
 			Name:  "SRV of a port that is not exported",
 			Qname: "_nope._tcp." + svc,
@@ -225,6 +225,8 @@ func TestClientsInTheClusterWaitForTheClustersetIPOfANewService(t *testing.T) {
 				t.Errorf("imported %t, after %s, for %s: expected %q, found %q", imported, now.Sub(epoch), client, want, got)
 			}
 		}
+
+		// The service appears, and changes a second later. Only the client outside the cluster gets an answer.
 		f.upsert("us-west", set("us-west-1", fresh, ep("10.1.7.2", "a")))
 		apply(0)
 		now = epoch.Add(time.Second)
@@ -234,6 +236,8 @@ func TestClientsInTheClusterWaitForTheClustersetIPOfANewService(t *testing.T) {
 		expectAnswer(outside, endpoint)
 		srv := Case{Qname: name, Qtype: mdns.TypeSRV, Client: inside, Ns: []string{soa}}
 		srv.run(t, s)
+
+		// Either the IP arrives and is removed again, or the grace period ends. Both end the wait.
 		if imported {
 			v.set(fresh, clustersetIP)
 			s.applyVIPs(now)
@@ -255,7 +259,13 @@ func TestClustersetIPAnswersCountWithoutRegion(t *testing.T) {
 	for _, q := range []struct {
 		name  string
 		qtype uint16
-	}{{svc, mdns.TypeA}, {svc, mdns.TypeAAAA}, {"_http._tcp." + svc, mdns.TypeSRV}, {svc, mdns.TypeTXT}, {"10-3-0-1." + svc, mdns.TypeA}} {
+	}{
+		{svc, mdns.TypeA},                   // a lookup
+		{svc, mdns.TypeAAAA},                // a lookup
+		{"_http._tcp." + svc, mdns.TypeSRV}, // a lookup
+		{svc, mdns.TypeTXT},                 // not counted
+		{"10-3-0-1." + svc, mdns.TypeA},     // an explicit query, because it names an endpoint
+	} {
 		packet, err := new(mdns.Msg).SetQuestion(q.name, q.qtype).Pack()
 		if err != nil {
 			t.Fatal(err)
@@ -306,7 +316,7 @@ func TestPodsOutsideTheAnnouncedNetworksGetClustersetIPs(t *testing.T) {
 		{Name: "a pod", Client: "172.18.0.6", Answer: vip},
 		{Name: "a pod in a new zone", Client: "172.18.0.7", Answer: vip},
 		{Name: "a pod in a network that another cluster announces", Client: "10.3.0.8", Answer: vip},
-		{Name: "a pod behind a trusted resolver", Client: "192.0.2.1", Change: edns(1232, subnetOf("172.18.0.6/32")), Answer: vip},
+		{Name: "a pod behind a trusted resolver", Client: "192.0.2.1", Change: edns(usualUDPSize, subnetOf("172.18.0.6/32")), Answer: vip},
 		{Name: "a machine in the subnet of the pods", Client: "172.18.0.9", Answer: endpoints},
 		{Name: "a client of the other cluster", Client: "10.3.0.9", Answer: []string{svc + " A 10.3.0.1"}},
 	} {

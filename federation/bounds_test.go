@@ -215,7 +215,10 @@ func TestForwardedCallIsNotForwardedAgain(t *testing.T) {
 	t.Parallel()
 	west := startFirstReplica(t, "us-west", "a", noServices)
 	b := west.admit(t, "us-west", "b", noServices)
-	await.True(t, waitTimeout, "b follows", func() bool { leader, ok := b.region.Leader(); return ok && leader == west.info.Replica.RaftID() })
+	await.True(t, waitTimeout, "b follows", func() bool {
+		leader, ok := b.region.Leader()
+		return ok && leader == west.info.Replica.RaftID()
+	})
 	calls := 0
 	call := func(context.Context, *grpc.ClientConn) (int, error) { calls++; return calls, nil }
 	if _, err := consensus.OnLeader(context.Background(), b.region, call); err != nil || calls != 1 {

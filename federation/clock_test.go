@@ -114,7 +114,7 @@ func TestCAsThatAreNotValidYetAreRepaired(t *testing.T) {
 			ca, ok := west.certs.Signer()
 			return ok && time.Now().Before(ca.Certificate.NotBefore) && time.Now().Before(ca.Root.NotBefore)
 		})
-		clock.set(0)
+		clock.set(0) // the clock is corrected
 		awaitRepair(t, west)
 	})
 }

@@ -138,6 +138,8 @@ func TestJoinDiscardsInterruptedInit(t *testing.T) {
 	b := start(t, p, noServices)
 	await.True(t, waitTimeout, "b follows a and knows the region", func() bool {
 		leader, ok := b.region.Leader()
-		return ok && leader == west.info.Replica.RaftID() && b.region.Registered("a") && b.region.Registered("b") && b.region.About().Epoch == 1
+		followsA := ok && leader == west.info.Replica.RaftID()
+		knowsBothReplicas := b.region.Registered("a") && b.region.Registered("b")
+		return followsA && knowsBothReplicas && b.region.About().Epoch == 1
 	})
 }

@@ -38,13 +38,16 @@ func TestDNSPortInUseDoesNotStopHealthChecks(t *testing.T) {
 	p := newPlace(t, "us-west", "a")
 	p.DNSAddress = freeAddress(t)
 	freePort := occupy(t, p.DNSAddress)
+
+	// The replica exports one endpoint with a TCP health check.
 	endpoint, err := net.Listen("tcp", "127.0.0.11:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer endpoint.Close()
 	services := filepath.Join(t.TempDir(), "services.yaml")
-	text := fmt.Sprintf("services:\n  - name: shop/checkout\n    ports: [{name: http, port: %d}]\n    check: {tcp: {}, interval: 1s}\n    endpoints: [{address: 127.0.0.11}]\n", endpoint.Addr().(*net.TCPAddr).Port)
+	text := fmt.Sprintf("services:\n  - name: shop/checkout\n    ports: [{name: http, port: %d}]\n"+
+		"    check: {tcp: {}, interval: 1s}\n    endpoints: [{address: 127.0.0.11}]\n", endpoint.Addr().(*net.TCPAddr).Port)
 	if err := os.WriteFile(services, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +90,8 @@ func TestDNSListensBesideLocalResolver(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := &movingReplica{t: t, place: p, config: Config{DataDir: p.DataDir, Services: writeServices(t, "127.0.0.11")}}
-	a.config.Listen.HTTP, a.config.Listen.Socket = freeAddress(t), filepath.Join(t.TempDir(), "s")
+	a.config.Listen.HTTP = freeAddress(t)
+	a.config.Listen.Socket = filepath.Join(t.TempDir(), "s")
 	a.config = a.config.WithDefaults()
 	a.start(machineWith("127.0.0.33/32"))
 	await.True(t, waitTimeout, "the replica is ready", func() bool { ready, _ := a.readiness(); return ready })
@@ -105,7 +109,8 @@ func TestHTTPPortInUseDoesNotStopDNS(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := &movingReplica{t: t, place: p, config: Config{DataDir: p.DataDir, Services: writeServices(t, "127.0.0.11")}}
-	a.config.Listen.HTTP, a.config.Listen.Socket = freeAddress(t), filepath.Join(t.TempDir(), "s")
+	a.config.Listen.HTTP = freeAddress(t)
+	a.config.Listen.Socket = filepath.Join(t.TempDir(), "s")
 	a.config = a.config.WithDefaults()
 	freePort := occupy(t, a.config.Listen.HTTP)
 	a.start(machineWith("127.0.0.1/8"))

@@ -334,7 +334,7 @@ func TestDrillSurvivesLeaderChange(t *testing.T) {
 	c := west.admit(t, "us-west", "c", noServices)
 	eu := b.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
 	all := []*agent{west, b, c}
-	await.True(t, longTimeout, "three voters, and everybody knows both", func() bool {
+	await.True(t, longTimeout, "us-west has three voters, and the two regions know each other", func() bool {
 		return voters(west) == 3 && len(backendRegions(west, "shop/checkout")) == 2 && len(backendRegions(eu, "shop/checkout")) == 2 &&
 			len(b.members.Of("eu-central")) == 1
 	})

@@ -34,6 +34,8 @@ func TestDrillSamplesAreCollectedFromAllReplicas(t *testing.T) {
 	d := drillFor(a, "d", "us-west", time.Minute)
 	d.Forced = true // the drill would leave no endpoint
 	a.startDrill(t, d)
+
+	// Each attempt queries both replicas, and then requires a counted lookup from each.
 	await.True(t, waitTimeout, "both replicas' answers are in the sum", func() bool {
 		for _, p := range []Place{first, second} {
 			q := new(mdns.Msg).SetQuestion("checkout.shop.svc.clusterset.local.", mdns.TypeA)

@@ -157,11 +157,18 @@ func TestHealthAgreesAcrossViews(t *testing.T) {
 		Counts: signals.Counts{Status2xx: 90, Status5xx: 10, Errors: 10},
 	}
 	await.Until(t, 2*waitTimeout, "failing calls in plaintext to be shown", func() error {
-		a.load.ReceiveGolden(signals.Report{Caller: "spiffe://test.example/ns/shop/sa/web", ClientRegion: "us-west", Rows: []signals.Row{row}})
+		a.load.ReceiveGolden(signals.Report{
+			Caller:       "spiffe://test.example/ns/shop/sa/web",
+			ClientRegion: "us-west",
+			Rows:         []signals.Row{row},
+		})
 		summary, calls := client.checkout().GetSummary(), firstMessage(client, client.WatchCoverage, &livepb.CoverageRequest{}).GetPlaintext()
-		found := fmt.Sprintf("%s %.1f", summary.GetHealth().GetLevel(), summary.GetTraffic().GetErrorRate())
-		if found != "degraded 0.1" || len(calls) != 1 || calls[0].GetCaller() != "shop/web" {
-			return fmt.Errorf("found %v and %v", summary, calls)
+		errorRate := fmt.Sprintf("%.1f", summary.GetTraffic().GetErrorRate())
+		if summary.GetHealth().GetLevel() != "degraded" || errorRate != "0.1" {
+			return fmt.Errorf("want a degraded service with an error rate of 0.1, found %v", summary)
+		}
+		if len(calls) != 1 || calls[0].GetCaller() != "shop/web" {
+			return fmt.Errorf("want plaintext calls only from shop/web, found %v", calls)
 		}
 		return nil
 	})
@@ -282,7 +289,9 @@ func TestViewsHideHeaderValues(t *testing.T) {
 		"a new kernel", `"endpoints":1,"services":["shop/checkout"]`)
 	awaitView(func() proto.Message { return firstMessage(client, client.WatchProblems, &livepb.ProblemsRequest{}) },
 		`[{"line":"federator get maintenance kernel"},{"line":"federator delete maintenance kernel","destructive":true}]`)
-	awaitView(func() proto.Message { return firstMessage(client, client.WatchOverview, &livepb.OverviewRequest{}) }, `"maintenanceEntries":1`)
+	awaitView(func() proto.Message {
+		return firstMessage(client, client.WatchOverview, &livepb.OverviewRequest{})
+	}, `"maintenanceEntries":1`)
 	awaitView(func() proto.Message { return firstMessage(client, client.WatchAudit, &livepb.AuditRequest{}) },
 		"httproute/shop/inside", "trafficpolicy/shop/limits")
 

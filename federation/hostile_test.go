@@ -93,7 +93,10 @@ func TestHostileRequestsAreRefusedAndAudited(t *testing.T) {
 		"is no CA of region":               b.keys.Source.Chain()[0],
 	} {
 		report := must.Get(json.Marshal(rotation.Report{Region: "west", Time: time.Now(), Signer: signer}))
-		_, err = outsider.Report(t.Context(), &pb.ReportRequest{Report: report, CaSignature: must.Get(identity.RegionReport.Sign(report, keyOfB))})
+		_, err = outsider.Report(t.Context(), &pb.ReportRequest{
+			Report:      report,
+			CaSignature: must.Get(identity.RegionReport.Sign(report, keyOfB)),
+		})
 		expectAuditedRefusal(reason, err)
 	}
 	// Replica b tries to replace the key of replica a, with a proof that b has signed.

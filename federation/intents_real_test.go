@@ -345,10 +345,11 @@ func TestDrillOnRealAPIServers(t *testing.T) {
 		return len(drills) == 1 && drills[0].ID == "kube-"+string(short.UID) && drills[0].Scope.Service.String() == "shop/checkout"
 	})
 	over := fed.awaitDrill("short", "Over succeeded, Started=True Over, Complete=False Collecting").Status
-	// Both regions must have voted for the drill.
-	if over.ID != "kube-"+string(short.UID) || over.Begun == nil || over.Ended == nil || len(over.Regions) != 2 ||
-		over.Regions[0].Vote != "granted" || over.Regions[1].Vote != "granted" {
-		t.Errorf("expected the drill's ID, its start and end, and two granted votes, found %+v", over)
+	if over.ID != "kube-"+string(short.UID) || over.Begun == nil || over.Ended == nil {
+		t.Errorf("expected the drill's ID, its start and its end, found %+v", over)
+	}
+	if len(over.Regions) != 2 || over.Regions[0].Vote != "granted" || over.Regions[1].Vote != "granted" {
+		t.Errorf("expected both regions to have voted for the drill, found %+v", over.Regions)
 	}
 
 	fed.expectEventPrefix("us-west", v1alpha1.KindDrill, "short", intents.DrillStarted, "Normal drill kube-")

@@ -204,7 +204,9 @@ func TestIntruder(t *testing.T) {
 	t.Run("is-admin-nowhere-else", func(t *testing.T) {
 		expectRefusal(t, south.callsAs(t, "ada", west), "does not trust region south")
 		expectRefusal(t, east.callsAs(t, "eve", west), "has no role")
-		await.True(t, waitTimeout, "what was adopted before is dropped", func() bool { return west.storedObject(operatorKey("eve")) == nil })
+		await.True(t, waitTimeout, "what was adopted before is dropped", func() bool {
+			return west.storedObject(operatorKey("eve")) == nil
+		})
 		south.expectForgeryRejected(t, west, objectAttributedTo("south", operatorKey("ada"), ""),
 			objectAttributedTo("east", operatorKey("mallory"), adminRole))
 		if err := east.callsAs(t, "ada", west); err != nil {
@@ -331,7 +333,8 @@ func TestSignatureOutlivesItsCAUntilATaint(t *testing.T) {
 	forgeries := []catalog.Object{forged}
 	for part, digests := range catalog.Digests("east", []*catalog.Object{&forged}) {
 		if len(digests) > 0 {
-			o, s := objectAttributedTo("east", catalog.SignatureKey("east", part), "{}"), catalog.Signature{
+			o := objectAttributedTo("east", catalog.SignatureKey("east", part), "{}")
+			s := catalog.Signature{
 				Epoch:   1,
 				Digests: digests,
 				Key:     stolen.Certificate.RawSubjectPublicKeyInfo,
@@ -349,8 +352,9 @@ func TestSignatureOutlivesItsCAUntilATaint(t *testing.T) {
 		if west.catalog.Object(policyKey("genuine")) == nil {
 			t.Fatal("the policy of east was out of force meanwhile")
 		}
-		return !isAccepted(firstSignature) && west.storedObject(forged.ObjectKey) == nil && east.storedObject(forged.ObjectKey) == nil &&
-			isAccepted(west.storedObject(policyKey("genuine")))
+		forgeryIsGone := west.storedObject(forged.ObjectKey) == nil && east.storedObject(forged.ObjectKey) == nil
+		signedAgain := !isAccepted(firstSignature) && isAccepted(west.storedObject(policyKey("genuine")))
+		return forgeryIsGone && signedAgain
 	})
 
 	// The objects of a removed region stay valid, even for a region that joins later, until its CA is tainted.

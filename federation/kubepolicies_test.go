@@ -34,6 +34,8 @@ func TestPoliciesOfRemovedClusterAreDeleted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// Each of the two clusters also gets one object of each of these other kinds.
 	var otherKinds []catalog.ObjectKey
 	for _, kind := range []catalog.ObjectKind{"clusterhttproute", "clusterreferencegrant", "clustertrafficpolicy",
 		catalog.KindClusterAccessPolicy, catalog.KindClusterMTLS} {

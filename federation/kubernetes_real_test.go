@@ -52,8 +52,9 @@ func TestRemovedWriterReleasesLeaseOnARealAPIServer(t *testing.T) {
 		}
 		writer, status := c.writer("us-west"), removed.kube.Writer.Status()
 		lastSeen = fmt.Sprintf("the Lease is held by %q, the removed replica says %+v", holderOf(lease), status)
-		return writer != nil && writer != removed && holderOf(lease) == writer.info.Replica.Name && status.Holder == holderOf(lease) &&
-			!status.Writer
+		anotherWrites := writer != nil && writer != removed && holderOf(lease) == writer.info.Replica.Name
+		removedKnows := status.Holder == holderOf(lease) && !status.Writer
+		return anotherWrites && removedKnows
 	})
 }
 

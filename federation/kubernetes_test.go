@@ -108,7 +108,7 @@ func TestStartWithUnreachableAPIServer(t *testing.T) {
 	// The federation's ID is the trust domain, a slash and 16 characters.
 	if id := a.kube.Foundation(); !strings.HasPrefix(id, "test.example/") || len(id) != len("test.example/")+16 ||
 		strings.ContainsAny(id, " =!") {
-		t.Errorf("the federation is identified by %q", id)
+		t.Errorf("the federation is identified by %q, want the trust domain, a slash and 16 characters without separators", id)
 	}
 }
 
@@ -117,6 +117,8 @@ func TestStartWithUnreachableAPIServer(t *testing.T) {
 func TestImportsDoNotWaitForALeader(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
+
+	// The kubeconfig names a closed port, because the test needs no API server.
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -128,10 +130,14 @@ func TestImportsDoNotWaitForALeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := startWith(t, p, cfg)
-	await.True(t, waitTimeout, "the region is founded", func() bool { return a.kube.Foundation() != "" && a.keystore.Keyring().Version > 0 })
+	await.True(t, waitTimeout, "the region is founded", func() bool {
+		return a.kube.Foundation() != "" && a.keystore.Keyring().Version > 0
+	})
 	others := []*agent{a.admit(t, "west", "west-1", noServices), a.admit(t, "west", "west-2", noServices)}
 	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
 	id := a.kube.Foundation()
+
+	// All three stop, and only a starts again.
 	for _, one := range append(others, a) {
 		_ = one.stop()
 	}

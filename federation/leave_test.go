@@ -25,7 +25,9 @@ func voterNames(a *agent) (names []string) {
 // awaitQuorum waits until a replica's region has a quorum.
 func awaitQuorum(t *testing.T, a *agent) {
 	t.Helper()
-	await.Until(t, waitTimeout, "a write", func() error { return a.region.Write(t.Context(), &state.Audit{Action: "test", Target: "quorum"}) })
+	await.Until(t, waitTimeout, "a write", func() error {
+		return a.region.Write(t.Context(), &state.Audit{Action: "test", Target: "quorum"})
+	})
 }
 
 // startRegion returns running replicas, the leader first, once all of them know their region's voters.

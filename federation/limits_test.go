@@ -104,21 +104,25 @@ func TestApplyingServicesStopsAtTheLimitOfEndpoints(t *testing.T) {
 		snapshot := catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: seq}}
 		for ; endpoints > 0; endpoints -= len(set.Endpoints) {
 			next := *set
-			next.Service.Namespace, next.Endpoints = fmt.Sprint("n", endpoints), set.Endpoints[:min(endpoints, len(set.Endpoints))]
+			next.Service.Namespace = fmt.Sprint("n", endpoints)
+			next.Endpoints = set.Endpoints[:min(endpoints, len(set.Endpoints))]
 			snapshot.Records = append(snapshot.Records, catalog.Record{Set: &next})
 		}
 		if err := west.catalog.Reset(snapshot, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	importEndpoints(1, limits.MaxEndpoints-3) // leaves room for three endpoints
+	const firstSeq, secondSeq = 1, 2
+	importEndpoints(firstSeq, limits.MaxEndpoints-3) // leaves room for three endpoints
 	if err := applyEndpoints(4); rpc.Reason(err) != "LIMIT_REACHED" || !strings.Contains(err.Error(), "at most 1,200,000 endpoints") {
 		t.Errorf("one endpoint too many got %v, want the limit", err)
 	}
 	if err := applyEndpoints(3); err != nil {
 		t.Errorf("the last endpoints were refused: %v", err)
 	}
-	importEndpoints(2, limits.MaxEndpoints+100)
+
+	// The other region alone now exceeds the limit. The local service shrinks from three endpoints to two.
+	importEndpoints(secondSeq, limits.MaxEndpoints+100)
 	if err := applyEndpoints(2); err != nil {
 		t.Errorf("a smaller service was refused beyond the limit: %v", err)
 	}

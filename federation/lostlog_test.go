@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -23,16 +24,18 @@ func TestLostLogRejoinsAsNewMember(t *testing.T) {
 	b, c := a.admit(t, "us-west", "b", noServices), a.admit(t, "us-west", "c", noServices)
 	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
 	// b loses the content of its log file, and then c loses its whole Raft directory.
-	for i, lose := range []func(log string) error{
-		func(log string) error { return os.Truncate(log, 0) },
-		func(log string) error { return os.RemoveAll(filepath.Dir(log)) },
+	for _, step := range []struct {
+		replica *agent
+		lose    func(log string) error
+	}{
+		{replica: b, lose: func(log string) error { return os.Truncate(log, 0) }},
+		{replica: c, lose: func(log string) error { return os.RemoveAll(filepath.Dir(log)) }},
 	} {
-		lost := []*agent{b, c}[i]
+		lost := step.replica
 		old := lost.info.Replica
 		p := Place{DataDir: string(lost.dir)}
-		if err := errors.Join(lost.stop(), lose(lost.dir.Path("raft", "raft.db"))); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, lost.stop())
+		must.OK(t, step.lose(lost.dir.Path("raft", "raft.db")))
 		restarted := start(t, p, noServices)
 		await.True(t, longTimeout, "it votes under another id, and the old one is gone", func() bool {
 			ids := []string{}

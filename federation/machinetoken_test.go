@@ -36,6 +36,8 @@ func TestGroupTokenAdmitsMachinesUntilExpiry(t *testing.T) {
 		west.region.Read(func(s *state.State) { text = fmt.Sprint(s.Object(token.MachineKey(group.ID))) })
 		return text
 	}
+
+	// Two machines redeem the token.
 	before := stored()
 	joiner := &enroll.Joiner{Now: time.Now}
 	first := must.Get(joiner.Redeem(t.Context(), group, must.Get(identity.NewKey())))
@@ -47,7 +49,7 @@ func TestGroupTokenAdmitsMachinesUntilExpiry(t *testing.T) {
 		challenge := []byte("a challenge of a replica")
 		return west.workloads.Authenticate(t.Context(), must.Get(machinetoken.Prove(m, challenge)), challenge)
 	}
-	refused := func(err error, substring string) {
+	expectRefused := func(err error, substring string) {
 		t.Helper()
 		if !errors.Is(err, enroll.ErrMachineToken) || !strings.Contains(err.Error(), substring) {
 			t.Errorf("expected a refusal that says %q, found %v", substring, err)
@@ -56,23 +58,24 @@ func TestGroupTokenAdmitsMachinesUntilExpiry(t *testing.T) {
 
 	clock.set(2 * time.Minute) // past the token's TTL: new machines are refused, and admitted ones keep working
 	_, err := joiner.Redeem(t.Context(), group, must.Get(identity.NewKey()))
-	refused(err, "it expired")
+	expectRefused(err, "it expired")
 	if grant := must.Get(authenticate(first)); grant.Machines != 5 || grant.Cluster != "west-1" {
 		t.Errorf("expected 5 machines in the replica's cluster, found %+v", grant)
 	}
 	must.Get(joiner.MachineSVID(t.Context(), &second, identity.WorkloadID("test.example", "shop", "db"), must.Get(identity.NewKey())))
 	second.Ticket = first.Ticket // a ticket is bound to one machine's key
 	_, err = authenticate(second)
-	refused(err, "for this machine")
+	expectRefused(err, "for this machine")
 	audit := fmt.Sprint(must.Get(operator.ListAudit(t.Context(), &pb.ListAuditRequest{})))
 	if !strings.Contains(audit, "ticketKey") || strings.Contains(audit, "salt") {
 		t.Errorf("expected the token in the audit trail, without its salt, found %s", audit)
 	}
 
+	// Revoking the token also locks out the admitted machines.
 	must.Get(operator.RevokeMachineToken(t.Context(), &pb.RevokeTokenRequest{Id: group.ID}))
 	_, err = authenticate(first)
-	refused(err, "revoked")
-	refused(west.workloads.CheckToken(t.Context(), group.ID), "revoked")
+	expectRefused(err, "revoked")
+	expectRefused(west.workloads.CheckToken(t.Context(), group.ID), "revoked")
 
 	// A token cannot be created for a cluster outside the region.
 	request.Cluster = "east-1"
@@ -109,8 +112,11 @@ func TestGroupTokenRevokesSingleMachine(t *testing.T) {
 			_, err := joiner.MachineSVID(t.Context(), &m, identity.WorkloadID("test.example", "shop", "web"), must.Get(identity.NewKey()))
 			isRevoked := errors.Is(err, enroll.ErrMachineToken) && strings.Contains(err.Error(), "this machine was revoked")
 			wantRevoked := i < revoked
-			if (wantRevoked && !isRevoked) || (!wantRevoked && err != nil) {
-				t.Errorf("with %d machines revoked, machine %d got %v", revoked, i, err)
+			if wantRevoked && !isRevoked {
+				t.Errorf("with %d machines revoked, machine %d got %v, want a refusal", revoked, i, err)
+			}
+			if !wantRevoked && err != nil {
+				t.Errorf("with %d machines revoked, machine %d got %v, want a certificate", revoked, i, err)
 			}
 		}
 		if err := revoke(group.ID, machines[revoked]); err != nil {

@@ -89,10 +89,12 @@ func TestMovedReplicaIsFoundAtNewAddress(t *testing.T) {
 	p := newPlace(t, "us-west", "c")
 	withHost := func(host, address string) string { return strings.Replace(address, "127.0.0.1", host, 1) }
 	peer, gossip := p.PeerAddress, p.GossipAddress
-	p.PeerAddress, p.GossipAddress = withHost("127.0.0.3", peer), withHost("127.0.0.3", gossip)
+	p.PeerAddress = withHost("127.0.0.3", peer)
+	p.GossipAddress = withHost("127.0.0.3", gossip)
 	a.join(t, p)
 	c := &movingReplica{t: t, place: p, config: Config{DataDir: p.DataDir}}
-	c.config.Listen.HTTP, c.config.Listen.Socket = freeAddress(t), filepath.Join(t.TempDir(), "s")
+	c.config.Listen.HTTP = freeAddress(t)
+	c.config.Listen.Socket = filepath.Join(t.TempDir(), "s")
 	c.config = c.config.WithDefaults()
 	ready := func() bool { ready, _ := c.readiness(); return ready }
 
@@ -106,7 +108,8 @@ func TestMovedReplicaIsFoundAtNewAddress(t *testing.T) {
 	c.stop()
 
 	// The replica restarts and advertises .33, but listens only on .34, so it is not reachable yet.
-	c.config.Listen.Peer, c.config.Listen.Gossip = withHost("127.0.0.34", peer), withHost("127.0.0.34", gossip)
+	c.config.Listen.Peer = withHost("127.0.0.34", peer)
+	c.config.Listen.Gossip = withHost("127.0.0.34", gossip)
 	c.start(machineWith("127.0.0.33/32", "127.0.0.34/32"))
 	await.True(t, waitTimeout, "c to report that its recorded address is outdated", func() bool {
 		ready, waits := c.readiness()
@@ -123,7 +126,8 @@ func TestMovedReplicaIsFoundAtNewAddress(t *testing.T) {
 	c.stop()
 
 	// Now the replica listens at the address that it advertises.
-	c.config.Listen.Peer, c.config.Listen.Gossip = withHost("127.0.0.33", peer), withHost("127.0.0.33", gossip)
+	c.config.Listen.Peer = withHost("127.0.0.33", peer)
+	c.config.Listen.Gossip = withHost("127.0.0.33", gossip)
 	c.start(machineWith("127.0.0.33/32"))
 	await.True(t, longTimeout, "the region knows where c is now", func() bool {
 		record := recordOf(b, "c")
@@ -140,12 +144,15 @@ func TestClonedReplicaDoesNotReplaceOriginal(t *testing.T) {
 	p := newPlace(t, "us-west", "b")
 	withHost := func(host, address string) string { return strings.Replace(address, "127.0.0.1", host, 1) }
 	peer, gossip := p.PeerAddress, p.GossipAddress
-	p.PeerAddress, p.GossipAddress = withHost("127.0.0.5", peer), withHost("127.0.0.5", gossip)
+	p.PeerAddress = withHost("127.0.0.5", peer)
+	p.GossipAddress = withHost("127.0.0.5", gossip)
 	a.join(t, p)
 	startAt := func(dir, host string) *movingReplica {
 		w := &movingReplica{t: t, place: p, config: Config{DataDir: dir}}
-		w.config.Listen.Peer, w.config.Listen.Gossip = withHost(host, peer), withHost(host, gossip)
-		w.config.Listen.HTTP, w.config.Listen.Socket = freeAddress(t), filepath.Join(t.TempDir(), "s")
+		w.config.Listen.Peer = withHost(host, peer)
+		w.config.Listen.Gossip = withHost(host, gossip)
+		w.config.Listen.HTTP = freeAddress(t)
+		w.config.Listen.Socket = filepath.Join(t.TempDir(), "s")
 		w.config = w.config.WithDefaults()
 		w.start(machineWith(host + "/32"))
 		return w
@@ -156,6 +163,8 @@ func TestClonedReplicaDoesNotReplaceOriginal(t *testing.T) {
 		_, err := os.Stat(datadir.Dir(p.DataDir).HomesFile())
 		return err == nil
 	})
+
+	// Copy the data directory of b. Then run both the original and, at another address, the copy.
 	b.stop()
 	copied := filepath.Join(t.TempDir(), "copy")
 	if err := os.CopyFS(copied, os.DirFS(p.DataDir)); err != nil {
@@ -203,11 +212,13 @@ func TestNamedReplicaRebindsAfterMove(t *testing.T) {
 		return machineWith("127.0.0.1/8"), nil
 	}
 	config := Config{DataDir: p.DataDir}
-	config.Listen.HTTP, config.Listen.Socket = "off", filepath.Join(t.TempDir(), "s")
+	config.Listen.HTTP = "off"
+	config.Listen.Socket = filepath.Join(t.TempDir(), "s")
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() {
-		done <- keepRunning(ctx, config.WithDefaults(), slog.New(slog.NewTextHandler(logFile, nil)), nil, Process{}, look)
+		var noPod *Pod
+		done <- keepRunning(ctx, config.WithDefaults(), slog.New(slog.NewTextHandler(logFile, nil)), noPod, Process{}, look)
 	}()
 	defer func() {
 		cancel()

@@ -52,9 +52,11 @@ func TestSecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 	west := startFirstReplica(t, "west", "a", writeServices(t, "127.0.0.11"))
 	await.True(t, waitTimeout, "west publishes its service", func() bool { return len(backendRegions(west, "shop/checkout")) == 1 })
 	if slot, about := firstSlot(west, "west"), west.region.About(); slot != 0 || about.Protocol >= state.NetworkProtocol {
-		t.Fatalf("a federation with one network has the slot %d and protocol %d", slot, about.Protocol)
+		t.Fatalf("got the slot %d and protocol %d, want no slot and a protocol below NetworkProtocol while there is one network",
+			slot, about.Protocol)
 	}
 
+	// East joins in gcp.
 	p := newPlaceIn(t, "gcp", "east", "a")
 	joined := must.Get(tryJoin(t, west.joinToken(t), p))
 	if warnings := strings.Join(joined.Warnings, "\n"); !strings.Contains(warnings, "federator install --context CONTEXT --network default") {
@@ -83,6 +85,7 @@ func TestSecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 		}
 	}
 
+	// East is restored from its backup.
 	_ = east.stop()
 	intoOtherNetwork := RestoreOptions{
 		Place:   newPlaceIn(t, "aws", "east", "z"),

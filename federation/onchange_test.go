@@ -28,14 +28,14 @@ func TestOnChange(t *testing.T) {
 			change   func()
 			wantRuns int
 		}{
-			{"at the start", func() {}, 1},
-			{"without a change", func() { time.Sleep(time.Hour) }, 0},
-			{"after an object changed", func() { inputs.revision++ }, 1},
-			{"after a new epoch", func() { inputs.about.Epoch++ }, 1},
-			{"while it fails", func() { inputs.revision++; failure = errors.New("no quorum") }, 3},
-			{"until it succeeds", func() { failure, deadline = nil, time.Now().Add(time.Minute) }, 1},
-			{"before its deadline", func() { time.Sleep(time.Minute - 1) }, 0},
-			{"at its deadline", func() { time.Sleep(time.Nanosecond); deadline = time.Time{} }, 1},
+			{name: "at the start", change: func() {}, wantRuns: 1},
+			{name: "without a change", change: func() { time.Sleep(time.Hour) }, wantRuns: 0},
+			{name: "after an object changed", change: func() { inputs.revision++ }, wantRuns: 1},
+			{name: "after a new epoch", change: func() { inputs.about.Epoch++ }, wantRuns: 1},
+			{name: "while it fails", change: func() { inputs.revision++; failure = errors.New("no quorum") }, wantRuns: 3},
+			{name: "until it succeeds", change: func() { failure, deadline = nil, time.Now().Add(time.Minute) }, wantRuns: 1},
+			{name: "before its deadline", change: func() { time.Sleep(time.Minute - 1) }, wantRuns: 0},
+			{name: "at its deadline", change: func() { time.Sleep(time.Nanosecond); deadline = time.Time{} }, wantRuns: 1},
 		} {
 			step.change()
 			runs = 0

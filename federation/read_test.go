@@ -56,7 +56,9 @@ func TestCatchUpMakesReadsLinearizable(t *testing.T) {
 	if len(leaders) < 2 {
 		t.Errorf("the leader never changed: %v", leaders)
 	}
-	lost := awaitLeader(t, all) // the leader stops without a transfer
+
+	// The leader stops without a transfer. One survivor writes, and the other must read that value.
+	lost := awaitLeader(t, all)
 	_ = all[lost].stop()
 	all = slices.Delete(all, lost, lost+1)
 	if err := all[0].writeCounter(ctx, 1000); err != nil {

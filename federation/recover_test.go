@@ -65,13 +65,16 @@ func TestRestoredAuthorityPublishesNewerTrustList(t *testing.T) {
 	west.admit(t, "asia-east", "a", noServices) // after the backup
 	await.True(t, waitTimeout, "eu trusts asia-east", func() bool { return len(eu.verifier.List().Intermediates) == 3 })
 	before := eu.verifier.List()
+
+	// us-west is lost, and restored at its old addresses.
 	_ = west.stop()
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	p := newPlace(t, "us-west", "a")
-	p.PeerAddress, p.GossipAddress = west.info.Replica.PeerAddress, west.info.Replica.GossipAddress
+	p.PeerAddress = west.info.Replica.PeerAddress
+	p.GossipAddress = west.info.Replica.GossipAddress
 	if _, err := Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(b), Key: key.Secret()}); err != nil {
 		t.Fatal(err)
 	}
@@ -90,6 +93,8 @@ func TestRestoredAuthorityPublishesNewerTrustList(t *testing.T) {
 	await.True(t, waitTimeout, "a trust list at least as new as that of the other regions", func() bool {
 		return published().Sequence >= before.Sequence
 	})
+
+	// A fourth region joins, which makes the restored region publish a list.
 	restored.join(t, newPlace(t, "mars", "a"))
 	await.True(t, waitTimeout, "eu takes the list with one more region", func() bool {
 		list := eu.verifier.List()

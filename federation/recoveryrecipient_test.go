@@ -29,6 +29,8 @@ func TestInitWithRecoveryRecipient(t *testing.T) {
 		t.Errorf("expected no key and the recipient that was given, found %d bytes of a key and %q", len(result.RecoveryKey),
 			result.RecoveryRecipient)
 	}
+
+	// Try the key on each secret that Init has stored for the first start.
 	founding, err := datadir.Dir(p.DataDir).Founding()
 	if err != nil {
 		t.Fatal(err)
@@ -49,6 +51,8 @@ func TestInitWithRecoveryRecipient(t *testing.T) {
 	if opened != 2 {
 		t.Errorf("expected the root and the spare among %d secrets, found %d", len(founding.Secrets.Secrets), opened)
 	}
+
+	// Search the data directory for the key.
 	_ = filepath.Walk(p.DataDir, func(path string, info os.FileInfo, err error) error {
 		if err == nil && info.Mode().IsRegular() {
 			if b, err := os.ReadFile(path); err != nil || strings.Contains(string(b), secret) {
@@ -58,8 +62,11 @@ func TestInitWithRecoveryRecipient(t *testing.T) {
 		return nil
 	})
 
-	a := start(t, p, noServices) // the root must still be usable
-	await.True(t, waitTimeout, "the founder to hold the root", func() bool { return a.authority.HoldsRoot() && len(a.region.Secrets()) > 0 })
+	// The running replica can use the root, and the recovery key also decrypts the copy in its Raft state.
+	a := start(t, p, noServices)
+	await.True(t, waitTimeout, "the founder to hold the root", func() bool {
+		return a.authority.HoldsRoot() && len(a.region.Secrets()) > 0
+	})
 	a.region.Read(func(s *state.State) {
 		found, ok := s.Secret(keystore.SecretRoot)
 		if !ok {

@@ -111,7 +111,9 @@ func startReplica(t *testing.T, p Place, cfg Config, wallClock func() time.Time)
 	log := slog.New(slog.NewMultiHandler(
 		slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}), slog.NewTextHandler(logFile, nil)))
 	socket := filepath.Join(t.TempDir(), "s")
-	cfg.DataDir, cfg.Listen.HTTP, cfg.Listen.Socket = p.DataDir, "off", socket
+	cfg.DataDir = p.DataDir
+	cfg.Listen.HTTP = "off"
+	cfg.Listen.Socket = socket
 	cfg = cfg.WithDefaults()
 	r := &Replica{cfg: cfg, wallClock: wallClock, dir: datadir.Dir(cfg.DataDir), started: time.Now(), founded: make(chan struct{})}
 	if err := r.open(t.Context(), log); err != nil {
@@ -289,7 +291,9 @@ func TestRegionIsRestoredOnANewMachineUnderAHigherEpoch(t *testing.T) {
 	t.Parallel()
 	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	eu := west.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
-	await.True(t, waitTimeout, "us-west knows eu-central's endpoints", func() bool { return len(backendRegions(west, "shop/checkout")) == 2 })
+	await.True(t, waitTimeout, "us-west knows eu-central's endpoints", func() bool {
+		return len(backendRegions(west, "shop/checkout")) == 2
+	})
 	key, err := identity.NewSealKey()
 	if err != nil {
 		t.Fatal(err)
@@ -340,7 +344,9 @@ func TestRecoverRegionContinuesWithOneReplica(t *testing.T) {
 	p := newPlace(t, "eu-central", "a")
 	west.join(t, p)
 	eu := start(t, p, writeServices(t, "127.0.0.21"))
-	await.True(t, waitTimeout, "us-west knows eu-central's endpoints", func() bool { return len(backendRegions(west, "shop/checkout")) == 2 })
+	await.True(t, waitTimeout, "us-west knows eu-central's endpoints", func() bool {
+		return len(backendRegions(west, "shop/checkout")) == 2
+	})
 	_ = eu.stop()
 	if _, err := RecoverRegion(p.DataDir); err != nil {
 		t.Fatal(err)

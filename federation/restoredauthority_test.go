@@ -28,7 +28,9 @@ func TestRestoredAuthorityCatchesUpFromOtherRegions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	west.admit(t, "asia-east", "a", noServices) // after the backup
+
+	// These two changes are missing from the backup.
+	west.admit(t, "asia-east", "a", noServices)
 	stolen := identity.KeyID{1}
 	if err := west.authority.RevokeKey(timeoutContext(t, waitTimeout), "eu-central", stolen, "test", west.region.Meta()); err != nil {
 		t.Fatal(err)
@@ -36,10 +38,13 @@ func TestRestoredAuthorityCatchesUpFromOtherRegions(t *testing.T) {
 	await.True(t, waitTimeout, "eu-central knows of the revocation and of asia-east", func() bool {
 		return len(eu.verifier.List().Revoked) == 1 && len(eu.members.Registry()) == 3
 	})
-	for epoch := uint64(2); epoch <= 3; epoch++ { // twice from the same backup
+
+	// us-west is restored twice from the same backup, at its old addresses. Each restore must get the next epoch.
+	for epoch := uint64(2); epoch <= 3; epoch++ {
 		_ = west.stop()
 		p := newPlace(t, "us-west", "a")
-		p.PeerAddress, p.GossipAddress = west.info.Replica.PeerAddress, west.info.Replica.GossipAddress
+		p.PeerAddress = west.info.Replica.PeerAddress
+		p.GossipAddress = west.info.Replica.GossipAddress
 		if _, err := Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: key.Secret()}); err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +53,7 @@ func TestRestoredAuthorityCatchesUpFromOtherRegions(t *testing.T) {
 		if asia := west.region.Record("asia-east"); asia == nil || asia.Removed || !slices.Contains(asia.Clusters, "asia-east-1") {
 			t.Errorf("asia-east is not back in the registry with its cluster: %+v", asia)
 		}
-		await.True(t, waitTimeout, "the list in force is that of the others, or newer", func() bool {
+		await.True(t, waitTimeout, "us-west has a current trust list, with all three regions and the revocation", func() bool {
 			var signed []byte
 			west.region.Read(func(s *state.State) { signed, _ = s.Trust() })
 			list, err := identity.ReadList(signed)
@@ -75,7 +80,8 @@ func TestRestoredAuthorityAdmitsRegionByCertificate(t *testing.T) {
 	await.True(t, waitTimeout, "eu knows west", func() bool { return eu.members.AllImported() })
 	_ = west.stop()
 	p := newPlace(t, "us-west", "a")
-	p.PeerAddress, p.GossipAddress = west.info.Replica.PeerAddress, west.info.Replica.GossipAddress
+	p.PeerAddress = west.info.Replica.PeerAddress
+	p.GossipAddress = west.info.Replica.GossipAddress
 	if _, err := Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: key.Secret()}); err != nil {
 		t.Fatal(err)
 	}

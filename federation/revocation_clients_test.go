@@ -188,7 +188,11 @@ func expectJoinTokenRevoked(t *testing.T, join token.Token) {
 func createMachineToken(t *testing.T, by pb.OperatorClient) enroll.MachineAttempt {
 	t.Helper()
 	created := must.Get(token.Parse(must.Get(by.CreateMachineToken(t.Context(), &pb.CreateMachineTokenRequest{Workload: "shop/db"})).GetToken()))
-	return enroll.MachineAttempt{TokenID: created.ID, Secret: created.Secret, Key: identity.PublicKeyID(must.Get(identity.NewKey()).Public())}
+	return enroll.MachineAttempt{
+		TokenID: created.ID,
+		Secret:  created.Secret,
+		Key:     identity.PublicKeyID(must.Get(identity.NewKey()).Public()),
+	}
 }
 
 // redeemMachine creates and redeems a machine token, and returns the request that renews with it.

@@ -106,7 +106,9 @@ func TestTaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 	standby := enrolAndStart(t, newJoinToken(t, bob), "west", "x")
 	standbyToEast := connectReplica(t, standby.keys.Source, east)
 	// The standby derives from two CAs: that of east through bob, and that of west through ada.
-	await.True(t, waitTimeout, "the standby knows who admitted it", func() bool { return len(standby.provenance.OfCaller(t.Context())) == 2 })
+	await.True(t, waitTimeout, "the standby knows who admitted it", func() bool {
+		return len(standby.provenance.OfCaller(t.Context())) == 2
+	})
 	// This region never starts, so the taint waits for it.
 	enrol(t, newJoinToken(t, standby.localOperator(t)), "south", "a")
 	// The thief uses the CA of west to forge a certificate for replica a.

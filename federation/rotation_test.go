@@ -240,8 +240,14 @@ func TestCompromisedVoterTaintsCAAndRoot(t *testing.T) {
 			_, err := a.verifier.VerifyTrust(forged)
 			return err != nil && verifyWithBundle(t, a, forged) != nil && !slices.Contains(a.keystore.Ring.List(), ring[0])
 		})
-		if err := verifyWithBundle(t, a, westWorkload); err != nil || verifyWithBundle(t, a, eastWorkload) == nil || a.certs.IsRevoked() {
-			t.Errorf("expected the workload of west to be trusted, that of east not, and east to stay a member; found %v", err)
+		if err := verifyWithBundle(t, a, westWorkload); err != nil {
+			t.Errorf("expected the workload of west to stay trusted, found %v", err)
+		}
+		if verifyWithBundle(t, a, eastWorkload) == nil {
+			t.Error("the workload of east, which the stolen CA signed, is still trusted")
+		}
+		if a.certs.IsRevoked() {
+			t.Error("a replica that was not compromised is revoked")
 		}
 	}
 	await.Until(t, 2*waitTimeout, "the replicas to trust each other", func() error { return checkMutualTrust(west, east, b) })
@@ -291,15 +297,20 @@ func TestStolenRootSignsNothingAfterItsTaint(t *testing.T) {
 	awaitRotationsDone(t, west, east)
 	workload := east.svid(t, "cart").GetChain()
 	stolen, _ := west.keystore.Root()
-	_, err := east.rotator.Change(t.Context(), &pb.ChangeCARequest{Action: "taint", Level: "root"}, "", "")
+
+	// Only west, the authority region, may taint the root.
+	const noActor, noOrigin = "", ""
+	_, err := east.rotator.Change(t.Context(), &pb.ChangeCARequest{Action: "taint", Level: "root"}, noActor, noOrigin)
 	if !strings.Contains(fmt.Sprint(err), "authority region west") {
 		t.Errorf("expected another region to be refused, found %v", err)
 	}
 	west.useSpare(t, &pb.ChangeCARequest{Action: "taint", Level: "root"}, recovery)
 	for _, a := range []*agent{west, east} {
-		await.True(t, waitTimeout, "it has left the bundle", func() bool {
+		await.True(t, waitTimeout, "the stolen root has left the bundle", func() bool {
 			return !slices.Contains(identity.KeyIDs(a.verifier.Bundle()), stolen.KeyID())
 		})
+
+		// The thief signs a list and a lineage whose numbers are far ahead of the real ones.
 		list := a.verifier.List()
 		list.Sequence += 1 << 40
 		lineage := must.Get(stolen.SignLineage(identity.Lineage{Version: 1 << 40}))
@@ -320,14 +331,19 @@ func TestTakeoverDemotesFormerAuthority(t *testing.T) {
 	west, recovery := initAt(t, time.Now())
 	east, south := west.admit(t, "east", "a", noServices), west.admit(t, "south", "a", writeServices(t, "127.0.0.31"))
 	awaitRotationsDone(t, west, east, south)
+
+	// A takeover without force is refused while west is up. Also wait until east has the service of south.
 	await.Until(t, 2*waitTimeout, "a refusal while the authority answers", func() error {
-		_, err := east.rotator.Change(t.Context(), &pb.ChangeCARequest{Action: "takeover", DryRun: true}, "", "")
+		const noActor, noOrigin = "", ""
+		_, err := east.rotator.Change(t.Context(), &pb.ChangeCARequest{Action: "takeover", DryRun: true}, noActor, noOrigin)
 		if !strings.Contains(fmt.Sprint(err), "still answers") || len(backendRegions(east, "shop/checkout")) == 0 {
 			return fmt.Errorf("found %v", err)
 		}
 		return nil
 	})
 	east.changeCA(t, &pb.ChangeCARequest{Action: "takeover", Force: true, DryRun: true}) // waits until east has the spare root
+
+	// West goes down, and east makes the spare root the active one.
 	spare := west.certs.Plan().Spare.Active().ID
 	_ = west.stop()
 	east.useSpare(t, &pb.ChangeCARequest{Action: "takeover"}, recovery)
@@ -340,6 +356,7 @@ func TestTakeoverDemotesFormerAuthority(t *testing.T) {
 	})
 	north := south.admit(t, "north", "a", noServices) // adding a region requires a working authority region
 
+	// West returns, to a federation of four regions.
 	west = west.restarted(t)
 	awaitRotationsDone(t, east, south.restarted(t), north, west)
 	await.True(t, waitTimeout, "west is an ordinary region, and there is a new spare", func() bool {
@@ -399,7 +416,9 @@ func TestTakeoverAfterRestoreFromBeforeRootRotation(t *testing.T) {
 	west = start(t, p, noServices)
 	west.awaitProblemText(t, "an older one, or none") // check reports this in place of the key of the active root
 	west.useSpare(t, &pb.ChangeCARequest{Action: "takeover"}, recovery)
-	await.True(t, 2*waitTimeout, "it knows the region that came after the backup", func() bool { return west.region.Record("south") != nil })
+	await.True(t, 2*waitTimeout, "it knows the region that came after the backup", func() bool {
+		return west.region.Record("south") != nil
+	})
 	awaitRotationsDone(t, west, east, south)
 }
 

@@ -213,7 +213,8 @@ func (f *simFederation) takeOver(n *simNode) error {
 		if err != nil {
 			return err
 		}
-		request.DryRun, request.SpareKey = false, must.Get(identity.Unseal(plan.GetSealedSpare(), f.recoveryKey))
+		request.DryRun = false
+		request.SpareKey = must.Get(identity.Unseal(plan.GetSealedSpare(), f.recoveryKey))
 		_, err = s.ChangeCA(ctx, request)
 		return err
 	})
@@ -379,7 +380,9 @@ func (f *simFederation) restore(region *simRegion, newAddress bool) {
 	}
 	n := f.newNode(region)
 	if !newAddress {
-		n.addr, n.place.PeerAddress, n.place.GossipAddress = former.addr, former.place.PeerAddress, former.place.GossipAddress
+		n.addr = former.addr
+		n.place.PeerAddress = former.place.PeerAddress
+		n.place.GossipAddress = former.place.GossipAddress
 	}
 	f.logf("command at %s: restore at %s", n, n.addr)
 	archive := must.Get(os.Open(region.backup.path))

@@ -267,7 +267,8 @@ func commandContext() (context.Context, context.CancelFunc) {
 
 func (f *simFederation) start(n *simNode) {
 	cfg := Config{DataDir: n.place.DataDir}
-	cfg.Listen.Peer, cfg.Listen.Gossip = n.place.PeerAddress, n.place.GossipAddress
+	cfg.Listen.Peer = n.place.PeerAddress
+	cfg.Listen.Gossip = n.place.GossipAddress
 	cfg.Advertise.Peer = n.place.PeerAddress
 	cfg.Listen.HTTP = "off"
 	cfg.Listen.Socket = filepath.Join(os.DevNull, "socket") // cannot be opened; a real socket would stop the virtual clock

@@ -225,7 +225,9 @@ func (f *simFederation) problems(n *simNode) []*pb.Problem {
 type simReports map[*simRegion][]*pb.Problem
 
 func (r simReports) has(region *simRegion, code, subject string) bool {
-	return slices.ContainsFunc(r[region], func(p *pb.Problem) bool { return p.GetCode() == code && strings.Contains(p.GetSubject(), subject) })
+	return slices.ContainsFunc(r[region], func(p *pb.Problem) bool {
+		return p.GetCode() == code && strings.Contains(p.GetSubject(), subject)
+	})
 }
 
 func (r simReports) firstError(region *simRegion) *pb.Problem {

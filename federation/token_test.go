@@ -27,7 +27,9 @@ func TestUsedTokenAllowsOnlyRetry(t *testing.T) {
 	tok := west.joinToken(t)
 	joiner := &enroll.Joiner{Now: time.Now}
 	join := func(region, name, cluster string) error {
-		replica.Region, replica.Name, replica.Cluster = region, name, cluster
+		replica.Region = region
+		replica.Name = name
+		replica.Cluster = cluster
 		names, ips := identity.NamesAt(replica.PeerAddress)
 		res, err := joiner.Join(ctx, tok, enroll.Request{
 			Replica:         replica,

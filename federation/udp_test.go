@@ -31,8 +31,8 @@ func TestBlockedUDPIsToleratedAndReported(t *testing.T) {
 	await.True(t, waitTimeout, "the first replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 
 	all := []*agent{a}
-	for _, name := range []string{"us-west b", "us-west c", "eu-central a"} {
-		region, name, _ := strings.Cut(name, " ")
+	for _, joining := range []struct{ region, name string }{{"us-west", "b"}, {"us-west", "c"}, {"eu-central", "a"}} {
+		region, name := joining.region, joining.name
 		p := newPlace(t, region, name)
 		result, err := Join(t.Context(), JoinOptions{Place: p, Token: a.joinToken(t), Try: true})
 		if err != nil {
@@ -58,7 +58,7 @@ func TestBlockedUDPIsToleratedAndReported(t *testing.T) {
 	for _, replica := range all {
 		who := replica.info.Replica.Region + "/" + replica.info.Replica.Name
 		var problems []string
-		ok := func() bool {
+		reportsOnlyBlockedUDP := func() bool {
 			found, err := replica.operatorServer().Check(t.Context(), &pb.CheckRequest{})
 			blockedDirections, falseAlarms := 0, 0
 			problems = nil
@@ -74,7 +74,7 @@ func TestBlockedUDPIsToleratedAndReported(t *testing.T) {
 			}
 			return err == nil && blockedDirections == 2 && falseAlarms == 0
 		}
-		await.True(t, waitTimeout, "the check of "+who+" reports blocked UDP in both directions, and no outage", ok)
+		await.True(t, waitTimeout, "the check of "+who+" reports blocked UDP in both directions, and no outage", reportsOnlyBlockedUDP)
 		t.Log(who, problems)
 	}
 }

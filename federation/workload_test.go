@@ -216,6 +216,7 @@ func TestIssueSVIDRejectsUnattestedRequests(t *testing.T) {
 func TestStandbyAttestsOnlyInClusterWithoutVoter(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
+	const noToken = "" // for requests of which only the key or the CSR is used
 	t.Run("in a cluster of its own", func(t *testing.T) {
 		west := startFirstReplica(t, "us-west", "a", noServices)
 		standby := west.admitInto(t, "us-west-2", "b") // the voter a is in the cluster us-west-1
@@ -227,7 +228,9 @@ func TestStandbyAttestsOnlyInClusterWithoutVoter(t *testing.T) {
 			id != identity.WorkloadID("test.example", "shop", "web") {
 			t.Errorf("expected a certificate of shop/web, found %s, %v", id, err)
 		}
-		kubelet := newSVIDRequest(t, "", noRequestedID).Request
+
+		// The standby also obtains the certificates that a kubelet requests for its pods.
+		kubelet := newSVIDRequest(t, noToken, noRequestedID).Request
 		chain, err := standby.admission.SignPod(t.Context(), identity.WorkloadRequest{
 			Namespace:      "shop",
 			ServiceAccount: "web",
@@ -242,15 +245,15 @@ func TestStandbyAttestsOnlyInClusterWithoutVoter(t *testing.T) {
 		for name, req := range map[string]*pb.SignWorkloadRequest{
 			"too long a lifetime": {KubeletKey: kubelet.SPKI, LifetimeSeconds: 86400, Namespace: "shop", ServiceAccount: "web"},
 			"no key":              {KubeletKey: []byte("x"), LifetimeSeconds: 3600, Namespace: "shop", ServiceAccount: "web"},
-			"no account":          {Csr: newSVIDRequest(t, "", noRequestedID).CSR, Namespace: "shop"},
+			"no account":          {Csr: newSVIDRequest(t, noToken, noRequestedID).CSR, Namespace: "shop"},
 			"a path as the account": {
-				Csr:            newSVIDRequest(t, "", noRequestedID).CSR,
+				Csr:            newSVIDRequest(t, noToken, noRequestedID).CSR,
 				Namespace:      "shop",
 				ServiceAccount: "web/../../../federator/us-west/a",
 			},
 			"no request": {Namespace: "shop", ServiceAccount: "web"},
 			"a replica's ID": {
-				Csr:            newSVIDRequest(t, "", identity.ReplicaID("test.example", "us-west", "a")).CSR,
+				Csr:            newSVIDRequest(t, noToken, identity.ReplicaID("test.example", "us-west", "a")).CSR,
 				Namespace:      "shop",
 				ServiceAccount: "web",
 			},
@@ -259,11 +262,13 @@ func TestStandbyAttestsOnlyInClusterWithoutVoter(t *testing.T) {
 				t.Errorf("%s: expected ErrInvalid, found %v", name, err)
 			}
 		}
+
+		// Once the standby is removed from the region, the voter signs nothing for it.
 		if _, err := west.region.Propose(timeoutContext(t, waitTimeout), west.region.Meta(), &state.RemoveReplica{Name: "b"}); err != nil {
 			t.Fatal(err)
 		}
 		_, err = standby.siblingsClient(t, west).SignWorkload(t.Context(), &pb.SignWorkloadRequest{
-			Csr:            newSVIDRequest(t, "", noRequestedID).CSR,
+			Csr:            newSVIDRequest(t, noToken, noRequestedID).CSR,
 			Namespace:      "shop",
 			ServiceAccount: "web",
 		})
@@ -280,7 +285,7 @@ func TestStandbyAttestsOnlyInClusterWithoutVoter(t *testing.T) {
 			t.Errorf("expected to be sent to the voter without a look at the token, found %v after %d reviews", err, api.reviews)
 		}
 		_, err = standby.siblingsClient(t, west).SignWorkload(t.Context(), &pb.SignWorkloadRequest{
-			Csr:            newSVIDRequest(t, "", noRequestedID).CSR,
+			Csr:            newSVIDRequest(t, noToken, noRequestedID).CSR,
 			Namespace:      "shop",
 			ServiceAccount: "web",
 		})

@@ -24,12 +24,31 @@ func TestIDRoundTrip(t *testing.T) {
 
 func TestParseIDRejectsOtherForms(t *testing.T) {
 	for _, s := range []string{
-		"", "acme.example", "http://acme.example/operator/jo", "spiffe:///operator/jo", "spiffe://ACME/operator/jo",
-		"spiffe://acme.example/", "spiffe://acme.example/operator", "spiffe://acme.example/operator/", "spiffe://acme.example/operator/a/b",
-		"spiffe://acme.example/federator/us-west", "spiffe://acme.example/federator/US/a", "spiffe://acme.example/federator/us-west/a.b",
-		"spiffe://acme.example/federator/us-west/..", "spiffe://acme.example/federator/us-west/a?x", "spiffe://acme.example/operator/jo#x",
-		"spiffe://acme.example:80/operator/jo", "spiffe://u@acme.example/operator/jo", "spiffe://acme.example/operator/%61",
-		"spiffe://acme.example/ns/shop/web", "spiffe://acme.example/operator/" + strings.Repeat("a", maxID), "%",
+		"",
+		"%",
+		"acme.example",
+		"http://acme.example/operator/jo",
+		// The trust domain is missing or invalid.
+		"spiffe:///operator/jo",
+		"spiffe://ACME/operator/jo",
+		"spiffe://acme.example:80/operator/jo",
+		"spiffe://u@acme.example/operator/jo",
+		// The path has too few or too many segments.
+		"spiffe://acme.example/",
+		"spiffe://acme.example/operator",
+		"spiffe://acme.example/operator/",
+		"spiffe://acme.example/operator/a/b",
+		"spiffe://acme.example/federator/us-west",
+		"spiffe://acme.example/ns/shop/web",
+		// A segment is invalid.
+		"spiffe://acme.example/federator/US/a",
+		"spiffe://acme.example/federator/us-west/a.b",
+		"spiffe://acme.example/federator/us-west/..",
+		"spiffe://acme.example/operator/%61",
+		"spiffe://acme.example/operator/" + strings.Repeat("a", maxID),
+		// The URI has a query or a fragment.
+		"spiffe://acme.example/federator/us-west/a?x",
+		"spiffe://acme.example/operator/jo#x",
 	} {
 		if id, err := ParseIDString(s); err == nil {
 			t.Errorf("%.60q: accepted as %+v", s, id)
@@ -45,6 +64,7 @@ func TestParseIDRejectsOtherForms(t *testing.T) {
 	}
 }
 
+// Each authoriser is offered the same five identities. td is the local trust domain.
 func TestAuthorisers(t *testing.T) {
 	west, east, jo := ReplicaID(td, "us-west", "a"), ReplicaID(td, "asia-east", "a"), OperatorID(td, "jo")
 	foreign, web := ReplicaID("b.example", "us-west", "a"), WorkloadID(td, "shop", "web")
@@ -64,8 +84,12 @@ func TestAuthorisers(t *testing.T) {
 			admitted[id] = true
 		}
 		for _, id := range []ID{west, east, jo, foreign, web} {
-			if err := c.allow(id); admitted[id] != (err == nil) || err != nil && !errors.Is(err, ErrNotAuthorised) {
-				t.Errorf("%s: %s: expected admitted=%v, and ErrNotAuthorised for a refusal; found %v", name, id, admitted[id], err)
+			err := c.allow(id)
+			if admitted[id] && err != nil {
+				t.Errorf("%s: expected %s to be admitted, found %v", name, id, err)
+			}
+			if !admitted[id] && !errors.Is(err, ErrNotAuthorised) {
+				t.Errorf("%s: expected ErrNotAuthorised for %s, found %v", name, id, err)
 			}
 		}
 	}
@@ -76,6 +100,8 @@ func TestKeyIDRoundTrip(t *testing.T) {
 	if got := must.Get(ParseKeyID(id.String())); got != id || got.IsZero() {
 		t.Fatalf("expected %s, found %s", id, got)
 	}
+
+	// A key ID has exactly 64 hexadecimal digits.
 	for _, bad := range []string{"", "00", strings.Repeat("g", 64), strings.Repeat("0", 66)} {
 		if _, err := ParseKeyID(bad); err == nil {
 			t.Errorf("%q: accepted", bad)

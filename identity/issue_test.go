@@ -45,12 +45,24 @@ func TestCertificateNeverOutlivesItsSigner(t *testing.T) {
 
 func TestLeavesFollowTheSPIFFEProfile(t *testing.T) {
 	w := newWorld(t, start)
-	raw := must.Get(w.west.SignReplica(ReplicaRequest{Name: "a", PublicKey: must.Get(NewKey()).Public(),
-		DNSNames: []string{"a.example"}, IPs: []net.IP{net.IPv4(127, 0, 0, 1).To4()}, TTL: 7 * time.Second}, start))
+	request := ReplicaRequest{
+		Name:      "a",
+		PublicKey: must.Get(NewKey()).Public(),
+		DNSNames:  []string{"a.example"},
+		IPs:       []net.IP{net.IPv4(127, 0, 0, 1).To4()},
+		TTL:       7 * time.Second,
+	}
+	raw := must.Get(w.west.SignReplica(request, start)) // w.west is the intermediate CA of us-west
 	leaf := must.Get(ParseCertificate(raw[0]))
 	must.Get(checkLeaf(leaf))
-	if leaf.KeyUsage != x509.KeyUsageDigitalSignature || len(leaf.ExtKeyUsage) != 2 || len(leaf.DNSNames) != 1 || len(leaf.IPAddresses) != 1 {
-		t.Fatalf("expected digitalSignature, two extended key usages, one DNS name and one address, found %+v", leaf)
+	if got := leaf.KeyUsage; got != x509.KeyUsageDigitalSignature {
+		t.Errorf("key usage: got %v, want %v", got, x509.KeyUsageDigitalSignature)
+	}
+	if got := len(leaf.ExtKeyUsage); got != 2 {
+		t.Errorf("extended key usages (server and client): got %v, want 2", got)
+	}
+	if len(leaf.DNSNames) != 1 || len(leaf.IPAddresses) != 1 {
+		t.Errorf("expected one DNS name and one address, found %v and %v", leaf.DNSNames, leaf.IPAddresses)
 	}
 	if !leaf.NotBefore.Equal(start.Add(-Backdate)) || !leaf.NotAfter.Equal(start.Add(7*time.Second)) {
 		t.Fatalf("expected a backdated start and expiry after 7 s, found %s to %s", leaf.NotBefore, leaf.NotAfter)
@@ -105,21 +117,27 @@ func TestParseRequest(t *testing.T) {
 	der := must.Get(s.Request(id, []string{"a.example"}, []net.IP{net.IPv4(10, 0, 0, 1)}))
 	r := must.Get(ParseRequest(der))
 	spki := must.Get(s.SPKI())
-	if r.ID != id || !bytes.Equal(r.SPKI, spki) || r.KeyID() != SPKIKeyID(spki) || len(r.DNSNames) != 1 || len(r.IPs) != 1 {
-		t.Fatalf("expected the requested ID, key, DNS name and address, found %+v", r)
+	if got := r.ID; got != id {
+		t.Errorf("ID: got %v, want %v", got, id)
+	}
+	if !bytes.Equal(r.SPKI, spki) || r.KeyID() != SPKIKeyID(spki) {
+		t.Errorf("expected the public key of the source, found %+v", r)
+	}
+	if len(r.DNSNames) != 1 || len(r.IPs) != 1 {
+		t.Errorf("expected one DNS name and one address, found %v and %v", r.DNSNames, r.IPs)
 	}
 
 	// Malformed requests, and those with unsupported keys or names, are rejected.
 	altered := bytes.Clone(der)
 	altered[len(altered)-1] ^= 1
 	uri := &url.URL{Scheme: "https", Host: "x"}
-	foreign := must.Get(rsa.GenerateKey(rand.Reader, 2048))
+	rsaKey := must.Get(rsa.GenerateKey(rand.Reader, 2048))
 	for name, bad := range map[string][]byte{
 		"nothing":     nil,
 		"too large":   make([]byte, maxRequest+1),
 		"altered":     altered,
 		"trailing":    append(bytes.Clone(der), 0),
-		"RSA":         must.Get(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, foreign)),
+		"RSA":         must.Get(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, rsaKey)),
 		"no SPIFFE":   must.Get(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{URIs: []*url.URL{uri}}, s.key)),
 		"two URIs":    must.Get(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{URIs: []*url.URL{id.URL(), uri}}, s.key)),
 		"an e-mail":   must.Get(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{EmailAddresses: []string{"a@b"}}, s.key)),

@@ -87,6 +87,8 @@ func TestRenewerRenewsAtHalfLife(t *testing.T) {
 		if issuer.attempts() != 1 || !source.NotAfter().After(w.now.Add(35*time.Hour)) { // renewed after 12 hours, for another 24
 			t.Fatalf("expected one renewal for another 24 hours, found %d, valid to %s", issuer.attempts(), source.NotAfter())
 		}
+
+		// Ten more days add two renewals each.
 		time.Sleep(10 * 24 * time.Hour)
 		if n := issuer.attempts(); n != 21 {
 			t.Fatalf("expected 21 renewals in 10.5 days, found %d", n)
@@ -132,7 +134,7 @@ func TestRenewerBacksOffAfterFailures(t *testing.T) {
 		issuer.setError(nil)
 		time.Sleep(wakeEvery + maxRetryDelay)
 		if st := r.State(); st.Failures != 0 || st.LastError != nil || !source.Valid(time.Now().Add(50*time.Minute)) {
-			t.Fatalf("not recovered: %+v", st)
+			t.Fatalf("expected no failures and a renewed certificate, found %+v", st)
 		}
 		families := must.Get(reg.Gather())
 		// The first family is renewals_total, with the results "error" and "ok" in that order.
@@ -240,7 +242,7 @@ func TestJitterOnlyRenewsEarlier(t *testing.T) {
 
 func TestRenewerStateExcludesBackdating(t *testing.T) {
 	w := newWorld(t, start)
-	r := newRenewer(w, w.replica(w.west, "a", 2*time.Minute), nil)
+	r := newRenewer(w, w.replica(w.west, "a", 2*time.Minute), nil) // it never runs, so it needs no issuer
 	if state := r.State(); state.Life != 2*time.Minute || state.NotAfter.Sub(state.NotBefore) != 2*time.Minute+Backdate {
 		t.Errorf("expected a life of two minutes within a validity that is longer by %v, found %v of %v to %v",
 			Backdate, state.Life, state.NotBefore, state.NotAfter)

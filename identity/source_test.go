@@ -16,11 +16,17 @@ func TestSourceSurvivesARestart(t *testing.T) {
 	w := newWorld(t, start)
 	dir := filepath.Join(t.TempDir(), "identity")
 	s := must.Get(OpenSource(dir))
-	if _, err := s.ID(); s.Leaf() != nil || s.Chain() != nil || !s.NotAfter().IsZero() || err == nil || s.Valid(start) {
+	if _, err := s.ID(); err == nil {
+		t.Fatal("a new source has an ID")
+	}
+	if s.Leaf() != nil || s.Chain() != nil {
 		t.Fatal("a new source has a certificate")
 	}
-	const withRoot = false
-	_, err := s.certificate(withRoot)
+	if !s.NotAfter().IsZero() || s.Valid(start) {
+		t.Fatal("a new source has a period of validity")
+	}
+	const withoutRoot = false
+	_, err := s.certificate(withoutRoot)
 	wantIs(t, err, ErrNoSVID)
 	w.certify(s, w.west, "a", time.Hour, start)
 

@@ -81,12 +81,14 @@ func (w *world) tls(s *Source) TLS {
 	return TLS{Source: s, Verifier: w.verifier, Now: func() time.Time { return w.now }}
 }
 
+// The replica asia-east/b connects to us-west/a. Each must see the other's identity on the connection.
 func TestTLSAuthenticatesBothSides(t *testing.T) {
 	w := newWorld(t, time.Now())
 	server, client := w.replica(w.west, "a", defaultTTL), w.replica(w.east, "b", defaultTTL)
 	var mu sync.Mutex
 	var seen ID
-	s := serveEcho(t, w.tls(server).Server(map[string]Authoriser{mutualALPN: AllowReplica(td)}, enrolALPN), func(c *tls.Conn) func() {
+	serverConfig := w.tls(server).Server(map[string]Authoriser{mutualALPN: AllowReplica(td)}, enrolALPN)
+	s := serveEcho(t, serverConfig, func(c *tls.Conn) func() {
 		mu.Lock()
 		defer mu.Unlock()
 		seen, _ = PeerID(c.ConnectionState())

@@ -27,7 +27,11 @@ func TestUpstreamChainIsOnlyForWorkloadsAndMustOutlastTheLeaf(t *testing.T) {
 		Intermediates: []identity.ListedIntermediate{{Region: "test", Epoch: 1, KeyID: ca.KeyID()}},
 	})
 	check(err)
-	workload, err := ca.SignWorkload(identity.WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: ca.Signer().Public()}, now)
+	workload, err := ca.SignWorkload(identity.WorkloadRequest{
+		Namespace:      "shop",
+		ServiceAccount: "web",
+		PublicKey:      ca.Signer().Public(),
+	}, now)
 	check(err)
 	replica, err := ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: ca.Signer().Public()}, now)
 	check(err)

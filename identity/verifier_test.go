@@ -337,6 +337,8 @@ func TestPinsVerifyServerRegardlessOfClock(t *testing.T) {
 	if err := p.CheckTime(start.Add(3 * time.Hour)); !errors.As(err, &te) || te.Apart() != 2*time.Hour {
 		t.Fatalf("expected a TimeError two hours after the expiry, found %v", err)
 	}
+
+	// Everything else is still verified. A chain is the leaf, the region's CA and the root. The impostor has a root of its own.
 	impostor := newWorld(t, start)
 	fake := impostor.replica(impostor.west, "a", defaultTTL).Chain()
 	operator := must.Get(w.west.SignOperator(OperatorRequest{Name: "jo", PublicKey: must.Get(NewKey()).Public()}, start))

@@ -29,8 +29,14 @@ func TestWorkloadCertificateNamesOnlyItsServiceAccount(t *testing.T) {
 	if len(leaf.DNSNames)+len(leaf.IPAddresses)+len(leaf.EmailAddresses) > 0 || len(leaf.URIs) != 1 || leaf.IsCA {
 		t.Errorf("expected one URI and nothing else, found %v %v %v", leaf.DNSNames, leaf.IPAddresses, leaf.URIs)
 	}
-	if leaf.KeyUsage != x509.KeyUsageDigitalSignature || len(leaf.ExtKeyUsage) != 2 || !key.PublicKey.Equal(leaf.PublicKey) {
-		t.Errorf("expected the requested key, digitalSignature and two extended usages, found %v and %v", leaf.KeyUsage, leaf.ExtKeyUsage)
+	if got := leaf.KeyUsage; got != x509.KeyUsageDigitalSignature {
+		t.Errorf("key usage: got %v, want %v", got, x509.KeyUsageDigitalSignature)
+	}
+	if got := len(leaf.ExtKeyUsage); got != 2 {
+		t.Errorf("extended key usages (server and client): got %v, want 2", got)
+	}
+	if !key.PublicKey.Equal(leaf.PublicKey) {
+		t.Error("the certificate is not for the requested key")
 	}
 	if life := leaf.NotAfter.Sub(start); life != time.Hour {
 		t.Errorf("expected the default lifetime of an hour, found %s", life)
@@ -41,8 +47,13 @@ func TestGoSPIFFEAcceptsAWorkloadOfAnyRegion(t *testing.T) {
 	w := newWorld(t, time.Now())
 	bundle := x509bundle.FromX509Authorities(spiffeid.RequireTrustDomainFromString(td), w.verifier.Roots())
 	for _, ca := range []*Intermediate{w.west, w.east} {
-		raw := must.Get(ca.SignWorkload(WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: must.Get(NewKey()).Public()}, w.now))
-		got, _, err := x509svid.ParseAndVerify(raw[:2], bundle, x509svid.WithTime(w.now))
+		raw := must.Get(ca.SignWorkload(WorkloadRequest{
+			Namespace:      "shop",
+			ServiceAccount: "web",
+			PublicKey:      must.Get(NewKey()).Public(),
+		}, w.now))
+		leafAndIntermediate := raw[:2]
+		got, _, err := x509svid.ParseAndVerify(leafAndIntermediate, bundle, x509svid.WithTime(w.now))
 		must.OK(t, err)
 		if got.String() != "spiffe://acme.example/ns/shop/sa/web" {
 			t.Errorf("expected the ID of shop/web, found %s", got)

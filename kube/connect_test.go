@@ -33,9 +33,14 @@ func TestConnectFindsTheServerOfAContext(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if config.Host != want || config.UserAgent != "federator/v1.2.3" || config.Timeout <= 0 || config.QPS <= 0 {
-			t.Errorf("context %q: host %s, agent %s, timeout %s, qps %v; want host %s with our user agent, a timeout and a rate limit",
-				context, config.Host, config.UserAgent, config.Timeout, config.QPS, want)
+		if config.Host != want {
+			t.Errorf("context %q: got the host %s, want %s", context, config.Host, want)
+		}
+		if got := config.UserAgent; got != "federator/v1.2.3" {
+			t.Errorf("user agent: got %q, want federator/v1.2.3", got)
+		}
+		if config.Timeout <= 0 || config.QPS <= 0 {
+			t.Errorf("got the timeout %s and %v QPS, want both to be set", config.Timeout, config.QPS)
 		}
 	}
 }

@@ -72,7 +72,8 @@ func TestListWatchFindsNextCRDQuickly(t *testing.T) {
 		installed := time.Now()
 		second.Wait()
 		if took := time.Since(installed); took > 2*retryDelay {
-			t.Errorf("expected the second kind to be asked for every %s once the first was there, found it discovered after %s", retryDelay, took)
+			t.Errorf("expected the second kind to be asked for every %s once the first was there, found it discovered after %s",
+				retryDelay, took)
 		}
 	})
 }
@@ -100,6 +101,7 @@ func TestListWatchPollsMissingCRDsSlowly(t *testing.T) {
 			t.Errorf("expected both kinds to be asked for once a minute, found %d requests in ten", n)
 		}
 
+		// Both CRDs are installed.
 		server.install("/")
 		installed := time.Now()
 		found.Wait()

@@ -161,6 +161,8 @@ func TestInformersRelistAfterServerRestore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newServer(t)
 			s.putSlice("a", "10.0.0.1")
+
+			// Back the server up while it has only the slice a. Five writes of b then raise its version.
 			s.mu.Lock()
 			version, snapshot := s.version, maps.Clone(s.slices)
 			s.mu.Unlock()
@@ -172,6 +174,8 @@ func TestInformersRelistAfterServerRestore(t *testing.T) {
 			for cluster.probedVersion.Load() < s.currentVersion() { // the monitor must see the newer version first
 				time.Sleep(10 * time.Millisecond)
 			}
+
+			// After the restore, the informer must forget b, and see new writes.
 			if stops {
 				s.stop()
 			}
@@ -212,6 +216,8 @@ func TestInformersPickUpKindInstalledLater(t *testing.T) {
 	cluster.awaitProcessed()
 	cluster.untilState("that Services can be read", healthy)
 	lists := s.listCount()
+
+	// The CRDs are installed.
 	s.mu.Lock()
 	s.mcsMissing = false
 	s.mu.Unlock()

@@ -44,9 +44,14 @@ func TestPodsAreListedInStrippedPages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(all.Items) != server.count || all.Continue != "" || all.ResourceVersion != "7" || server.largestPage != podPageSize {
-		t.Errorf("expected all pods as one list of version 7, read in pages; got %d pods and %+v, in pages of up to %d",
-			len(all.Items), all.ListMeta, server.largestPage)
+	if got := len(all.Items); got != server.count {
+		t.Errorf("pods: got %v, want %v", got, server.count)
+	}
+	if all.Continue != "" || all.ResourceVersion != "7" {
+		t.Errorf("expected one complete list of version 7, got %+v", all.ListMeta)
+	}
+	if got := server.largestPage; got != podPageSize {
+		t.Errorf("largest page: got %v, want %v", got, podPageSize)
 	}
 	if spec := all.Items[0].Spec; spec.NodeName != "n1" || spec.Volumes != nil {
 		t.Errorf("expected the node and no volumes, got %+v", spec)

@@ -116,12 +116,16 @@ func TestRightsRememberDenialUntilGranted(t *testing.T) {
 		c.log.Reset()
 		c.refuse(message)
 		want.Since = c.now
+
+		// A starting API server denies everything for a moment, so a denial is reported only if it lasts.
 		if got := c.deniedAfter(0); len(got) != 0 {
-			t.Errorf("a starting API server denies everything: expected no report yet, found %v", got)
+			t.Errorf("expected no report yet, found %v", got)
 		}
 		if got := c.deniedAfter(outageGrace); len(got) != 1 || got[0] != want {
 			t.Fatalf("expected %+v, found %+v", want, got)
 		}
+
+		// Rights has asked the API server about exactly that permission, and has logged it.
 		asked := c.asked.Load()
 		if asked.Verb != want.Verb || strings.TrimSuffix(asked.Resource+"/"+asked.Subresource, "/") != want.Resource ||
 			asked.Group != want.Group || asked.Namespace != want.Namespace || asked.Name != want.Name {
@@ -132,6 +136,8 @@ func TestRightsRememberDenialUntilGranted(t *testing.T) {
 				t.Errorf("expected %q once in the log, found %s", word, c.log.String())
 			}
 		}
+
+		// Only a successful review clears the denial.
 		c.reviewsFail.Store(true)
 		if len(c.deniedAfter(outageGrace)) != 1 {
 			t.Error("expected the denial to stay while access reviews fail")

@@ -108,7 +108,9 @@ func (s *server) putSlice(name string, addresses ...string) {
 func (s *server) restore(version uint64, slices map[string]*discoveryv1.EndpointSlice) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.version, s.slices, s.events = version, slices, nil
+	s.version = version
+	s.slices = slices
+	s.events = nil
 	s.wake()
 }
 

@@ -31,6 +31,8 @@ func TestWarningOfTheAPIServerIsLoggedOnceAnHour(t *testing.T) {
 	if diff := cmp.Diff(warningLog{`299 unknown field "a"`, `299 unknown field "a"`, `299 unknown field "b"`}, log); diff != "" {
 		t.Error(diff)
 	}
+
+	// Many different warnings must not use unbounded memory.
 	for i := range 1000 {
 		w.HandleWarningHeaderWithContext(t.Context(), warnCode, noAgent, fmt.Sprint(i))
 	}

@@ -169,7 +169,7 @@ func TestCapacityDividesDemand(t *testing.T) {
 		},
 		{
 			name:   "an evacuated region takes no overflow",
-			in:     threeRegions("us-west/a hh").evacuate("eu-central", 0),
+			in:     threeRegions("us-west/a hh").evacuate("eu-central", fromTheStart),
 			demand: rates{"us-west/a": 300},
 			want:   rates{"us-west/a": 200, "asia-east/a": 100},
 		},
@@ -373,7 +373,8 @@ func TestCapacityIsExceededOnlyIfEveryLocalityIsFull(t *testing.T) {
 			const rounding = 0.5
 			overload := max(1, requests/capacity)
 			if l.Requests > l.Capacity*overload+rounding {
-				t.Errorf("%s gets %f of %f, while all get %f of %f", l, l.Requests, l.Capacity, requests, capacity)
+				t.Errorf("%s gets %f requests at a capacity of %f, a greater overload than the overall %f of %f",
+					l, l.Requests, l.Capacity, requests, capacity)
 			}
 		}
 	})
@@ -506,23 +507,30 @@ func TestEquivalentNoticesAChangeOfGroups(t *testing.T) {
 	}
 }
 
+// Each key is the start of the only error that its policy must cause.
 func TestValidatePolicyChecksGroupsCapacityAndFailback(t *testing.T) {
 	duration := func(d time.Duration) *catalog.Duration { return new(catalog.Duration(d)) }
 	capacity := func(from string, rate uint32) *catalog.Capacity {
 		return &catalog.Capacity{RequestsPerEndpoint: 1, UnreportedDemand: map[string]uint32{from: rate}}
 	}
 	for want, p := range map[string]catalog.Policy{
-		"regionGroups[0]: expected at least two regions":            {RegionGroups: [][]string{{"a"}}},
-		"regionGroups[1][0]: expected each region in one group":     {RegionGroups: [][]string{{"a", "b"}, {"b", "c"}}},
-		"regionGroups[0][1]: expected a region without weights":     {RegionGroups: [][]string{{"a", "b"}}, Weights: weights("b/z", 1)},
-		"spreadWithin: expected 1ms to 1s":                          {SpreadWithin: duration(0)},
-		"capacity.requestsPerEndpoint: expected 1 to 1000000":       {Capacity: &catalog.Capacity{}},
-		`capacity.unreportedDemand["a"]: expected 1 to`:             {Capacity: capacity("a", 0)},
-		`capacity.unreportedDemand["a/b/c"]: `:                      {Capacity: capacity("a/b/c", 1)},
-		"fixedOrder: expected no regionGroups":                      {FixedOrder: true, RegionOrder: []string{"a"}, Capacity: capacity("a", 1)},
+		"regionGroups[0]: expected at least two regions":        {RegionGroups: [][]string{{"a"}}},
+		"regionGroups[1][0]: expected each region in one group": {RegionGroups: [][]string{{"a", "b"}, {"b", "c"}}},
+		"regionGroups[0][1]: expected a region without weights": {RegionGroups: [][]string{{"a", "b"}}, Weights: weights("b/z", 1)},
+		"spreadWithin: expected 1ms to 1s":                      {SpreadWithin: duration(0)},
+		"capacity.requestsPerEndpoint: expected 1 to 1000000":   {Capacity: &catalog.Capacity{}},
+		`capacity.unreportedDemand["a"]: expected 1 to`:         {Capacity: capacity("a", 0)},
+		`capacity.unreportedDemand["a/b/c"]: `:                  {Capacity: capacity("a/b/c", 1)},
+		"fixedOrder: expected no regionGroups": {
+			FixedOrder:  true,
+			RegionOrder: []string{"a"},
+			Capacity:    capacity("a", 1),
+		},
 		"failback: expected either after, or manual: true; found n": {Failback: &catalog.Failback{}},
-		"failback: expected either after, or manual: true; found b": {Failback: &catalog.Failback{After: duration(time.Minute), Manual: true}},
-		"failback.after: expected 1s to 24h":                        {Failback: &catalog.Failback{After: duration(25 * time.Hour)}},
+		"failback: expected either after, or manual: true; found b": {
+			Failback: &catalog.Failback{After: duration(time.Minute), Manual: true},
+		},
+		"failback.after: expected 1s to 24h": {Failback: &catalog.Failback{After: duration(25 * time.Hour)}},
 	} {
 		if errs := ValidatePolicy("default", p); len(errs) != 1 || !strings.HasPrefix(errs[0].Error(), want) {
 			t.Errorf("expected %q, found %v", want, errs)

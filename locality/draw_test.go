@@ -118,14 +118,22 @@ func TestApportionInvariants(t *testing.T) {
 		seed := rapid.Uint64().Draw(t, "seed")
 		picked := Apportion(res, n, seed)
 		again := Apportion(res, n, seed)
-		if len(picked) > n || len(again) != len(picked) || (len(picked) == 0) != res.Empty() {
-			t.Fatalf("picked %d endpoints, want at most n, as many again, and none only for an empty resolution: %s",
-				len(picked), formatPriorities(res))
+		if len(picked) > n || len(again) != len(picked) {
+			t.Fatalf("picked %d and then %d endpoints, want the same number and at most %d", len(picked), len(again), n)
+		}
+		if (len(picked) == 0) != res.Empty() {
+			t.Fatalf("picked %d endpoints, want none exactly if the resolution is empty: %s", len(picked), formatPriorities(res))
 		}
 		seen := map[*catalog.Endpoint]bool{}
 		for i, e := range picked {
-			if seen[e.Endpoint] || e.Weight == 0 || again[i].Endpoint != e.Endpoint {
-				t.Errorf("%s is picked twice, does not serve or depends on more than the seed", e.ID)
+			if seen[e.Endpoint] {
+				t.Errorf("%s is picked twice", e.ID)
+			}
+			if e.Weight == 0 {
+				t.Errorf("%s is picked although it does not serve", e.ID)
+			}
+			if again[i].Endpoint != e.Endpoint {
+				t.Errorf("the same seed picked %s and then %s", e.ID, again[i].ID)
 			}
 			seen[e.Endpoint] = true
 		}

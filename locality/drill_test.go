@@ -65,7 +65,10 @@ func TestDrillExcludesItsScope(t *testing.T) {
 			name: "a cluster that shares a zone takes its weight with it",
 			in: world("us-west/a hh /b hh", "us-west/a hhhh").clusterNamed("us-west-2").from("us-west").
 				drill("d", "us-west cluster us-west-2", 100),
-			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 50}, {At: "us-west/b", Percent: 50}}}},
+			want: []prioritySummary{{
+				Load:       100,
+				Localities: []localityShare{{At: "us-west/a", Percent: 50}, {At: "us-west/b", Percent: 50}},
+			}},
 			omitted: []exclusion{{At: "us-west, cluster us-west-2", Cause: Drilled}},
 		},
 		{
@@ -99,7 +102,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 		},
 		{
 			name:    "beside an evacuation",
-			in:      threeRegions().evacuate("eu-central", 0).drill("d", "us-west", 100),
+			in:      threeRegions().evacuate("eu-central", fromTheStart).drill("d", "us-west", 100),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}, {At: "us-west", Cause: Drilled}},
 		},
@@ -206,8 +209,11 @@ func TestDrillExcludesItsScope(t *testing.T) {
 // The three endpoints of us-west-2 stay listed, but no longer count. One of the other two is healthy, so with an overprovisioning of
 // 140 % the zone keeps 70 % of the traffic. Each letter is an endpoint: h healthy, u unhealthy.
 func TestDrillOfClusterKeepsOtherClustersInItsZone(t *testing.T) {
-	in := world("eu-central/a h", "us-west/a hu", "us-west/a hhh").clusterNamed("us-west-2").drill("d", "us-west cluster us-west-2", 100)
-	l := Resolve(in).Priorities[0].Localities[0]
+	const percent = 100
+	in := world("eu-central/a h", "us-west/a hu", "us-west/a hhh").
+		clusterNamed("us-west-2"). // names the last of the three clusters
+		drill("d", "us-west cluster us-west-2", percent)
+	l := Resolve(in).Priorities[0].Localities[0] // us-west/a, the client's zone
 	if l.Total != 2 || l.Healthy != 1 {
 		t.Errorf("%d of %d endpoints are healthy, want 1 of 2", l.Healthy, l.Total)
 	}
@@ -268,8 +274,11 @@ func TestDrillMovesExactlyItsShare(t *testing.T) {
 			// 75 % of 50 % is 37.5 %.
 			name:  "a region in a weighted priority",
 			scope: "us-west",
-			want:  []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 38}, {At: "eu-central/a", Percent: 62}}}},
-			in:    world("eu-central/a h", "us-west/a h").policy(catalog.Policy{Weights: weights("us-west", 1, "eu-central", 1)}),
+			want: []prioritySummary{{
+				Load:       100,
+				Localities: []localityShare{{At: "us-west/a", Percent: 38}, {At: "eu-central/a", Percent: 62}},
+			}},
+			in: world("eu-central/a h", "us-west/a h").policy(catalog.Policy{Weights: weights("us-west", 1, "eu-central", 1)}),
 		},
 		{
 			name:  "a mostly unhealthy remainder does not cause panic mode",
@@ -325,7 +334,8 @@ func TestDrillTrafficIsMonotonicInShare(t *testing.T) {
 			res := Resolve(in)
 			got := scopeShare(res, scope)
 			if got < last-slack {
-				t.Fatalf("at %d %% the scope gets %v, want at least the %v under a larger drill: %s", share, got, last, formatPriorities(res))
+				t.Fatalf("at %d %% the scope gets %v, want at least the %v under a larger drill: %s",
+					share, got, last, formatPriorities(res))
 			}
 			if share == 100 && res.Drill != nil && got != 0 {
 				t.Fatalf("at 100 %% the scope still gets %v", got)
@@ -396,6 +406,8 @@ func checkExclusionsAreSafe(t *rapid.T, in Input, plain Resolution) {
 func TestDrillPrecedenceAndIgnoredDrills(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawInput(t)
+
+		// Add two drills, which remove 50 % and 100 % of the traffic of a random scope.
 		in.drill("e", drawScope(t), 50).drill("f", drawScope(t), 100)
 		res := Resolve(in)
 		var first *catalog.DrillInForce
@@ -408,6 +420,8 @@ func TestDrillPrecedenceAndIgnoredDrills(t *testing.T) {
 		if res.Drill != nil && (res.Drill.ID != first.ID || slices.ContainsFunc(res.Omitted, byOtherDrill)) {
 			t.Fatalf("drill %v applies and %+v is omitted, want only the first drill %v", res.Drill, exclusionsOf(res.Omitted), first)
 		}
+
+		// Resolve a copy of the input that has only the drill and the evacuations that took effect.
 		withoutIgnored := in
 		c := *in.Conditions
 		withoutIgnored.Conditions = &c

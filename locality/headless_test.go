@@ -44,7 +44,8 @@ func TestHeadlessPanicModeOmitsUnreadyEndpoints(t *testing.T) {
 				}
 			}
 			if !slices.Equal(got, want) || res.Empty() != (len(want) == 0) {
-				t.Errorf("%s, checked %v, headless %v: got %v and Empty() = %v, want %v", tt.health, tt.checked, headless, got, res.Empty(), want)
+				t.Errorf("%s, checked %v, headless %v: got %v and Empty() = %v, want %v",
+					tt.health, tt.checked, headless, got, res.Empty(), want)
 			}
 		}
 	}

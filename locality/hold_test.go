@@ -68,7 +68,7 @@ func TestHoldExcludesALocalityExceptAsALastResort(t *testing.T) {
 		},
 		{
 			name: "the other localities are evacuated",
-			in:   twoRegions().hold("us-west").evacuate("eu-central", 0),
+			in:   twoRegions().hold("us-west").evacuate("eu-central", fromTheStart),
 			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 		{

@@ -16,7 +16,7 @@ func TestRuleOfOneClusterFailsOverToTheOtherClusters(t *testing.T) {
 		return in
 	}
 	rule := func(canary string) Input { return toCanary(twoRegions().version("v2", "us-west/a "+canary)) }
-	mirror := rule("u").evacuate("us-west", 0)
+	mirror := rule("u").evacuate("us-west", fromTheStart)
 	mirror.Mirror = true
 	checkDestinations(t, []destinationCase{
 		{
@@ -31,7 +31,7 @@ func TestRuleOfOneClusterFailsOverToTheOtherClusters(t *testing.T) {
 		},
 		{
 			name: "an evacuation",
-			in:   rule("h").evacuate("us-west", 0),
+			in:   rule("h").evacuate("us-west", fromTheStart),
 			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
 		},
 		{
@@ -51,7 +51,7 @@ func TestRuleOfOneClusterFailsOverToTheOtherClusters(t *testing.T) {
 		{
 			// The evacuation is ignored, because it would leave no endpoint.
 			name: "no other cluster",
-			in:   toCanary(world("us-west/a h").version("v2", "us-west/a h")).evacuate("us-west", 0),
+			in:   toCanary(world("us-west/a h").version("v2", "us-west/a h")).evacuate("us-west", fromTheStart),
 			want: []destination{{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 100}},
 		},
 		{

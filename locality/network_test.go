@@ -159,7 +159,7 @@ func TestNetworksExcludeWhatAClientCannotReach(t *testing.T) {
 			omitted: []exclusion{{At: "eu-central", Cause: OtherNetwork}},
 		},
 		"an evacuation needs a path": {
-			in:      both(pathDown).evacuate("us-west", 0),
+			in:      both(pathDown).evacuate("us-west", fromTheStart),
 			want:    local,
 			omitted: []exclusion{{At: "eu-central", Cause: NoPath}},
 			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
@@ -179,12 +179,12 @@ func TestNetworksExcludeWhatAClientCannotReach(t *testing.T) {
 			explains: "in network aws, reached through gateways",
 		},
 		"safety rules count what other clients reach": {
-			in:      threeRegions(pathUp).evacuate("us-west", 0).with(directOnly),
+			in:      threeRegions(pathUp).evacuate("us-west", fromTheStart).with(directOnly),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "eu-central", Cause: OtherNetwork}, {At: "us-west", Cause: Evacuated}},
 		},
 		"safety rules do not count a region without a path": {
-			in: threeRegions(pathDown).evacuate("us-west", 0),
+			in: threeRegions(pathDown).evacuate("us-west", fromTheStart),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},

@@ -187,6 +187,8 @@ func TestRampNeverExceedsItsTargetRisesSteadilyAndArrives(t *testing.T) {
 			}
 			lastAdmitted, lastTarget = got, target[west]
 		}
+
+		// The changes stop. Step returns the time of the next step, or zero when the ramp has ended.
 		for range 1000 {
 			factors, next := r.Step(now, duration, target)
 			if next.IsZero() {
@@ -212,6 +214,8 @@ func TestRampLimitsTrackedLocalities(t *testing.T) {
 	if factors, _ := r.Step(epoch, time.Second, target); len(factors) != maxRampEntries || len(r.entries) != maxRampEntries {
 		t.Errorf("%d factors, %d entries, want %d", len(factors), len(r.entries), maxRampEntries)
 	}
+
+	// All localities disappear.
 	r.Step(epoch, time.Second, nil)
 	if len(r.entries) != 0 {
 		t.Errorf("%d entries of localities that are gone", len(r.entries))
@@ -242,7 +246,7 @@ func TestRampsFollowAServiceThroughAnEvacuation(t *testing.T) {
 		},
 		{
 			second: 1,
-			in:     in().evacuate("us-west", 0),
+			in:     in().evacuate("us-west", fromTheStart),
 			want:   []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
 		},
 		{

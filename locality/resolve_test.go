@@ -304,8 +304,10 @@ func TestWeightsAndFailoverCompose(t *testing.T) {
 // The cases are Envoy's table for the weights 1:2, with the second locality fully healthy. That table is rounded, so a
 // result may differ by one percentage point.
 func TestLocalityWeightsMatchEnvoy(t *testing.T) {
+	const degraded, total = 0, 100
+	// The key is the percentage of healthy endpoints in zone a, and the value is that zone's percentage of the traffic.
 	for healthy, want := range map[int]float64{100: 33, 70: 33, 69: 32, 50: 26, 25: 15, 0: 0} {
-		in := world("us-west/a " + healthLetters(healthy, 0, 100) + " /b " + healthLetters(100, 0, 100)).from("us-west").
+		in := world("us-west/a " + healthLetters(healthy, degraded, total) + " /b " + healthLetters(total, degraded, total)).from("us-west").
 			policy(catalog.Policy{Weights: weights("us-west/a", 1, "us-west/b", 2)})
 		res := Resolve(in)
 		got := float64(res.Priorities[0].Localities[0].Weight) / 10_000 // from parts per million to percent
@@ -333,7 +335,7 @@ func TestResolveExclusions(t *testing.T) {
 	}{
 		{
 			name: "an evacuated region",
-			in:   threeRegions().evacuate("eu-central", 0),
+			in:   threeRegions().evacuate("eu-central", fromTheStart),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
@@ -342,7 +344,7 @@ func TestResolveExclusions(t *testing.T) {
 		},
 		{
 			name: "the client's own region when evacuated",
-			in:   threeRegions().evacuate("us-west", 0),
+			in:   threeRegions().evacuate("us-west", fromTheStart),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
@@ -365,7 +367,7 @@ func TestResolveExclusions(t *testing.T) {
 		},
 		{
 			name: "an evacuation of the last healthy endpoints is ignored",
-			in:   euAndUS("uu", "hh").evacuate("us-west", 0),
+			in:   euAndUS("uu", "hh").evacuate("us-west", fromTheStart),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
@@ -375,13 +377,13 @@ func TestResolveExclusions(t *testing.T) {
 		{
 			// Unknown endpoints are usable but not healthy, so they serve in panic mode.
 			name:    "an evacuation may leave only endpoints of unknown health",
-			in:      euAndUS("??", "hh").evacuate("us-west", 0),
+			in:      euAndUS("??", "hh").evacuate("us-west", fromTheStart),
 			want:    []prioritySummary{{Load: 100, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "us-west", Cause: Evacuated}},
 		},
 		{
 			name:    "an evacuation applies if all endpoints are unhealthy",
-			in:      euAndUS("uu", "uu").evacuate("us-west", 0),
+			in:      euAndUS("uu", "uu").evacuate("us-west", fromTheStart),
 			want:    []prioritySummary{{Load: 100, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "us-west", Cause: Evacuated}},
 		},
@@ -403,7 +405,7 @@ func TestResolveExclusions(t *testing.T) {
 		},
 		{
 			name:    "an evacuation is ignored if the only other region is out",
-			in:      euAndUS("h", "h").reach("eu-central", catalog.Out).evacuate("us-west", 0),
+			in:      euAndUS("h", "h").reach("eu-central", catalog.Out).evacuate("us-west", fromTheStart),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "eu-central", Cause: RegionOut}},
 			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
@@ -437,7 +439,7 @@ func TestResolveExclusions(t *testing.T) {
 		},
 		{
 			name:    "an isolated region ignores its own evacuation",
-			in:      isolated(euAndUS("hh", "hh").evacuate("us-west", 0)),
+			in:      isolated(euAndUS("hh", "hh").evacuate("us-west", fromTheStart)),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "eu-central", Cause: WeIsolated}},
 			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
@@ -456,7 +458,7 @@ func TestResolveExclusions(t *testing.T) {
 		},
 		{
 			name:    "an evacuation of the only allowed region is ignored",
-			in:      threeRegions().policy(only("eu-central")).evacuate("eu-central", 0),
+			in:      threeRegions().policy(only("eu-central")).evacuate("eu-central", fromTheStart),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "asia-east", Cause: NotAllowed}, {At: "us-west", Cause: NotAllowed}},
 			ignored: []exclusion{{At: "eu-central", Cause: Evacuated}},

@@ -63,7 +63,7 @@ func safetyCases() []safetyCase {
 		},
 		{
 			name:    "an evacuation that leaves too few regions is ignored",
-			in:      two("h", "h", rule(2, 0)).evacuate("us-west", 0),
+			in:      two("h", "h", rule(2, 0)).evacuate("us-west", fromTheStart),
 			ignored: []exclusion{{At: "us-west", Cause: Evacuated, Rule: "would leave 1 region serving, the policy asks for 2"}},
 		},
 		{
@@ -85,7 +85,7 @@ func safetyCases() []safetyCase {
 		},
 		{
 			name:    "evacuations come before the drill",
-			in:      threeRegions(rule(2, 0)).evacuate("eu-central", 0).drill("d", "us-west", 100),
+			in:      threeRegions(rule(2, 0)).evacuate("eu-central", fromTheStart).drill("d", "us-west", 100),
 			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}},
 			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 1 region serving, the policy asks for 2"}},
 		},
@@ -105,10 +105,14 @@ func safetyCases() []safetyCase {
 			omitted: []exclusion{{At: "us-west", Cause: Drilled}},
 		},
 		{
-			name:    "a broken rule is not made worse",
-			in:      two("uu", "hu", rule(0, 50)).drill("d", "eu-central", 100),
-			ignored: []exclusion{{At: "eu-central", Cause: Drilled, Rule: "would leave 1 of 4 endpoints serving, the policy asks for 50 %"}},
-			broken:  "1 of 4 endpoints serving, the policy asks for 50 %",
+			name: "a broken rule is not made worse",
+			in:   two("uu", "hu", rule(0, 50)).drill("d", "eu-central", 100),
+			ignored: []exclusion{{
+				At:    "eu-central",
+				Cause: Drilled,
+				Rule:  "would leave 1 of 4 endpoints serving, the policy asks for 50 %",
+			}},
+			broken: "1 of 4 endpoints serving, the policy asks for 50 %",
 		},
 		{
 			name:    "a region that is out does not count",
@@ -118,7 +122,7 @@ func safetyCases() []safetyCase {
 		},
 		{
 			name:    "a region with weight 0 does not count",
-			in:      threeRegions(weighted).evacuate("us-west", 0),
+			in:      threeRegions(weighted).evacuate("us-west", fromTheStart),
 			omitted: []exclusion{{At: "asia-east/a", Cause: ZeroWeight}},
 			ignored: []exclusion{{At: "us-west", Cause: Evacuated, Rule: "would leave 1 region serving, the policy asks for 2"}},
 		},

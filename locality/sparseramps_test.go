@@ -60,7 +60,11 @@ func randomRampConditions(r *rand.Rand) *catalog.Conditions {
 	case 5:
 		c.Policies = map[string]catalog.Policy{rampedName.String(): {Ramp: new(catalog.Duration(time.Duration(r.IntN(3)) * time.Second))}}
 	case 6, 7, 8:
-		c.Topology = &catalog.Topology{Region: "r0", Networks: map[string]string{"r0": "a", "r1": "b", "r2": "b"}, Paths: map[string]catalog.Path{}}
+		c.Topology = &catalog.Topology{
+			Region:   "r0",
+			Networks: map[string]string{"r0": "a", "r1": "b", "r2": "b"},
+			Paths:    map[string]catalog.Path{},
+		}
 		for _, remote := range []string{"r1", "r2"} {
 			c.Topology.Paths[remote] = []catalog.Path{pathUp, pathUp, pathUp, pathDown, noGateway}[r.IntN(5)]
 		}
@@ -92,7 +96,9 @@ func randomRampInput(r *rand.Rand, in Input) Input {
 		if old := s.Versions[version]; old != nil {
 			backends = old.Backends
 		}
-		s.Versions = map[traffic.Target]*catalog.Service{version: {Backends: randomBackends(r, backends, catalog.ServiceName(version.Service))}}
+		s.Versions = map[traffic.Target]*catalog.Service{
+			version: {Backends: randomBackends(r, backends, catalog.ServiceName(version.Service))},
+		}
 	case 10:
 		s.Breakers = nil
 		if r.IntN(3) == 0 {

@@ -37,7 +37,8 @@ func (in Input) versionOf(name string, backends []catalog.Backend) Input {
 	}
 	s := in.Service
 	if s.Versions == nil {
-		s.Versions, s.Ports = map[traffic.Target]*catalog.Service{}, []catalog.Port{httpPort}
+		s.Versions = map[traffic.Target]*catalog.Service{}
+		s.Ports = []catalog.Port{httpPort}
 		in.versionOf(s.Name.Name, s.Backends)
 	}
 	add := func(cluster string, backends []catalog.Backend) {
@@ -182,7 +183,7 @@ func TestVersionsFailOverByParentPolicy(t *testing.T) {
 		},
 		{
 			name: "an evacuation moves both",
-			in:   both().evacuate("us-west", 0),
+			in:   both().evacuate("us-west", fromTheStart),
 			want: []destination{
 				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 90},
 				{Version: "v2", Cluster: "eu-central-1", Zone: "a", Percent: 10},
@@ -209,7 +210,8 @@ func TestVersionsFailOverByParentPolicy(t *testing.T) {
 			// v2 would be left with one region, so it ignores the evacuation. checkout keeps two, and follows it.
 			name: "a safety rule is evaluated for each version",
 			in: world("asia-east/a h", "eu-central/a h", "us-west/a h").version("v2", "eu-central/a h", "us-west/a h").
-				split(allClusters, "checkout", 90, "v2", 10).policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}).evacuate("us-west", 0),
+				split(allClusters, "checkout", 90, "v2", 10).policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}).
+				evacuate("us-west", fromTheStart),
 			want: []destination{
 				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 90},
 				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 10},
@@ -244,7 +246,7 @@ func TestVersionThatCannotServeGivesItsShareAway(t *testing.T) {
 		},
 		{
 			name: "only in an evacuated region",
-			in:   canaryIn("us-west/a h").evacuate("us-west", 0),
+			in:   canaryIn("us-west/a h").evacuate("us-west", fromTheStart),
 			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
 		},
 		{
@@ -291,7 +293,7 @@ func TestRolloutDependsOnlyOnTheRegionOfTheClient(t *testing.T) {
 	checkDestinations(t, []destinationCase{
 		{
 			name: "the step follows its clients",
-			in:   everywhere().evacuate("us-west", 0),
+			in:   everywhere().evacuate("us-west", fromTheStart),
 			want: []destination{
 				{Version: "v1x", Cluster: "eu-central-1", Zone: "a", Percent: 25},
 				{Version: "v2", Cluster: "eu-central-1", Zone: "a", Percent: 75},
@@ -314,8 +316,11 @@ func TestRolloutDependsOnlyOnTheRegionOfTheClient(t *testing.T) {
 	})
 }
 
-// The arguments of flagger and alone are health letters (see clusterOf), and the percentage of us-west-1's traffic for v2. With
-// flagger, us-west-2 has as many endpoints and takes half of all traffic. With alone, there is no us-west-2.
+// A route in the cluster us-west-1 splits the traffic of shop/checkout (the parent) between the versions primary and v2 (the canary).
+// It must not affect the share of any other cluster.
+//
+// The string arguments of flagger and alone have a letter for each endpoint: h healthy, u unhealthy. The number is v2's percentage.
+// With flagger, us-west-2 has as many endpoints and takes half of all traffic. With alone, there is no us-west-2.
 func TestSplitOfAClusterDividesOnlyItsShare(t *testing.T) {
 	// The parent has the pods of the primary in us-west-1, as Flagger arranges it.
 	flagger := func(primary, canary string, weight int) Input {
@@ -355,7 +360,7 @@ func TestSplitOfAClusterDividesOnlyItsShare(t *testing.T) {
 		},
 		{
 			name: "an evacuation takes the canary too",
-			in:   flagger("hhhh", "h", 20).evacuate("us-west", 0),
+			in:   flagger("hhhh", "h", 20).evacuate("us-west", fromTheStart),
 			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
 		},
 		{

@@ -118,7 +118,9 @@ func TestSplitsAndBreakersNeverEmptyAService(t *testing.T) {
 		res := Resolve(in)
 		checkMerged(t, in, res)
 		Safety(in) // must not panic
-		if res.Empty() && !before.Empty() || !res.ready() && before.ready() {
+		lostAllEndpoints := res.Empty() && !before.Empty()
+		lostReadyEndpoints := !res.ready() && before.ready()
+		if lostAllEndpoints || lostReadyEndpoints {
 			t.Errorf("got %s, and %s without splits and breakers", formatPriorities(res), formatPriorities(before))
 		}
 	})

@@ -82,6 +82,9 @@ func (in Input) reach(region string, r catalog.Reach) Input {
 	return in
 }
 
+// fromTheStart is the start time of an evacuation that begins at epoch.
+const fromTheStart time.Duration = 0
+
 // evacuate adds an evacuation of a region that started at epoch + after.
 func (in Input) evacuate(region string, after time.Duration) Input {
 	if in.Conditions.Evacuations == nil {

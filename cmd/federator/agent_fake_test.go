@@ -232,7 +232,8 @@ func (f *fakeAgent) Evacuate(_ context.Context, r *pb.EvacuateRequest) (*pb.Evac
 		return nil, status.Error(codes.InvalidArgument, "an evacuation lasts 1s to 24h, found 25h")
 	}
 	e := evacuated(r.GetRegion())
-	e.Forced, e.Ignored = r.GetForce(), "for 1 service(s): shop/ledger (it would leave nothing that may serve)"
+	e.Forced = r.GetForce()
+	e.Ignored = "for 1 service(s): shop/ledger (it would leave nothing that may serve)"
 	return e, nil
 }
 

@@ -18,7 +18,7 @@ import (
 func TestAgentSurvivesClosedLogPipe(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	args := initArgs(dir, filepath.Join(t.TempDir(), "key"), "--peer-address", unusedAddress(t), "--gossip-address", unusedAddress(t))
-	if _, errOut, code := runCLI(t, "", args...); code != exitOK {
+	if _, errOut, code := runCLI(t, noStdin, args...); code != exitOK {
 		t.Fatal(errOut)
 	}
 	program, err := os.Executable()

@@ -36,7 +36,7 @@ func TestInterruptedCallReportsUnknownOutcome(t *testing.T) {
 	pb.RegisterOperatorServer(server, &stoppingAgent{stop: server.Stop})
 	done := make(chan error, 1)
 	go func() { done <- server.Serve(l) }()
-	_, errOut, code := runCLI(t, "", "evacuate", "us-west", "--for", "10m", "--socket", socket)
+	_, errOut, code := runCLI(t, noStdin, "evacuate", "us-west", "--for", "10m", "--socket", socket)
 	if code != exitFailed || !strings.Contains(errOut, "see whether it did") {
 		t.Errorf("expected an error that says the call may have taken effect, found %d, %q", code, errOut)
 	}

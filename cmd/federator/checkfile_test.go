@@ -47,7 +47,7 @@ func TestCheckFileNeedsNoAgent(t *testing.T) {
 	} {
 		args := append(strings.Fields(tt.command), "-f", "-")
 		if out, errOut, code := runCLI(t, tt.file, args...); code != exitOK || !strings.Contains(out, tt.want) {
-			t.Errorf("%s of %q: exit code %d\n%s%s", tt.command, tt.file, code, out, errOut)
+			t.Errorf("%s of %q: want success and %q, got exit code %d\n%s%s", tt.command, tt.file, tt.want, code, out, errOut)
 		}
 		// The same command must report both unknown fields of an invalid file.
 		path := filepath.Join(t.TempDir(), "bad.yaml")
@@ -55,10 +55,14 @@ func TestCheckFileNeedsNoAgent(t *testing.T) {
 			t.Fatal(err)
 		}
 		args = append(strings.Fields(tt.command), "--file", path)
-		out, errOut, code := runCLI(t, "", args...)
-		if code != exitUsage || out != "" || !strings.Contains(errOut, path) || !strings.Contains(errOut, "line 3: bogus") ||
-			!strings.Contains(errOut, "line 5: other") {
-			t.Errorf("%s of a bad file: exit code %d, expected 2 and both lines\n%s%s", tt.command, code, out, errOut)
+		out, errOut, code := runCLI(t, noStdin, args...)
+		if code != exitUsage || out != "" {
+			t.Errorf("%s of an invalid file: got exit code %d and %q, want a usage error and no output", tt.command, code, out)
+		}
+		for _, want := range []string{path, "line 3: bogus", "line 5: other"} {
+			if !strings.Contains(errOut, want) {
+				t.Errorf("%s of an invalid file: want %q in\n%s", tt.command, want, errOut)
+			}
 		}
 	}
 }
@@ -84,14 +88,14 @@ func TestConvertConsulFile(t *testing.T) {
 	const definition = "service {\n  name = \"web\"\n  port = 80\n  tags = [\"v1\"]\n}\n"
 	_, errOut, code := runCLI(t, definition, "services", "check", "-f", "-")
 	if code != exitUsage || !strings.Contains(errOut, "federator services convert --from consul") {
-		t.Fatalf("exit code %d: %s", code, errOut)
+		t.Fatalf("want a usage error that suggests the conversion, got exit code %d: %s", code, errOut)
 	}
 	services, errOut, code := runCLI(t, definition, "services", "convert", "--from", "consul", "-f", "-", "--address", "10.0.0.1", "-n", "shop")
 	if code != exitOK || !strings.Contains(errOut, "note: ") { // the note says that the tags are left out
-		t.Fatalf("exit code %d: %s", code, errOut)
+		t.Fatalf("want a conversion with a note, got exit code %d: %s", code, errOut)
 	}
 	if out, errOut, code := runCLI(t, services, "services", "check", "-f", "-"); code != exitOK || !strings.Contains(out, "1 services, 1 endpoints") {
-		t.Errorf("exit code %d: %s%s", code, out, errOut)
+		t.Errorf("want the converted file to be valid, got exit code %d: %s%s", code, out, errOut)
 	}
 }
 

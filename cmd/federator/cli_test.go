@@ -27,6 +27,8 @@ func TestMain(m *testing.M) {
 	leaks.Main(m)
 }
 
+const noStdin = ""
+
 // runCLI runs a command line and returns what it printed and its exit code.
 func runCLI(t *testing.T, stdin string, args ...string) (out, errOut string, code int) {
 	t.Helper()
@@ -35,6 +37,7 @@ func runCLI(t *testing.T, stdin string, args ...string) (out, errOut string, cod
 	return o.String(), e.String(), code
 }
 
+// Each command prints the fake agent's response. Its output must match the named golden file.
 func TestCommandTextOutput(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	tests := []struct{ golden, command string }{
@@ -61,9 +64,9 @@ func TestCommandTextOutput(t *testing.T) {
 	}
 	for _, tc := range tests {
 		t.Run(tc.golden, func(t *testing.T) {
-			got, errOut, _ := runCLI(t, "", append(strings.Fields(tc.command), "--socket", socket)...)
+			got, errOut, _ := runCLI(t, noStdin, append(strings.Fields(tc.command), "--socket", socket)...)
 			if errOut != "" {
-				t.Errorf("stderr: %s", errOut)
+				t.Errorf("want nothing on stderr, got %s", errOut)
 			}
 			golden(t, tc.golden, got)
 		})
@@ -100,10 +103,10 @@ func TestCommandJSONOutput(t *testing.T) {
 		"status", "check", "members", "services", "endpoints shop/checkout", "resolve a/b", "audit", "evacuate",
 		"evacuate r --stop", "token list", "leave", "keyring status", "version",
 	} {
-		out, errOut, _ := runCLI(t, "", append(strings.Fields(command), "--socket", socket, "-o", "json")...)
+		out, errOut, _ := runCLI(t, noStdin, append(strings.Fields(command), "--socket", socket, "-o", "json")...)
 		var v map[string]any
 		if err := json.Unmarshal([]byte(out), &v); err != nil || errOut != "" {
-			t.Errorf("%s: %v\n%s%s", command, err, out, errOut)
+			t.Errorf("%s: want one JSON object and nothing on stderr, got %v\n%s%s", command, err, out, errOut)
 		}
 	}
 }
@@ -155,7 +158,7 @@ func TestExitCodes(t *testing.T) {
 	}
 	for _, tc := range tests {
 		t.Run(tc.command, func(t *testing.T) {
-			_, errOut, code := runCLI(t, "", append(strings.Fields(tc.command), "--socket", tc.socket)...)
+			_, errOut, code := runCLI(t, noStdin, append(strings.Fields(tc.command), "--socket", tc.socket)...)
 			unwantedOutput := tc.want == "" && errOut != ""
 			if code != tc.code || !strings.Contains(errOut, tc.want) || unwantedOutput {
 				t.Errorf("exit code %d, stderr %q; want %d, %q", code, errOut, tc.code, tc.want)
@@ -192,10 +195,13 @@ func TestPolicyApplyReportsWhatWasWrittenBeforeAFailure(t *testing.T) {
 // The last document of the file has an unknown field, so not even the valid documents before it are sent to the agent.
 func TestPolicyApplyWithInvalidFileChangesNothing(t *testing.T) {
 	agent := &fakeAgent{}
-	_, errOut, code := runCLI(t, policies+"---\nkind: Policy\nname: x/y\nspec: {bogus: 1}\n", "policy", "apply", "-f", "-",
-		"--socket", serve(t, agent))
-	if code != exitFailed || !strings.Contains(errOut, "bogus") || len(agent.applied) != 0 {
-		t.Errorf("exit code %d, stderr %q, applied %v", code, errOut, agent.applied)
+	file := policies + "---\nkind: Policy\nname: x/y\nspec: {bogus: 1}\n"
+	_, errOut, code := runCLI(t, file, "policy", "apply", "-f", "-", "--socket", serve(t, agent))
+	if code != exitFailed || !strings.Contains(errOut, "bogus") {
+		t.Errorf("got exit code %d and %q, want a failure that names the unknown field", code, errOut)
+	}
+	if len(agent.applied) != 0 {
+		t.Errorf("the agent has applied %v, want nothing", agent.applied)
 	}
 }
 
@@ -211,23 +217,24 @@ func TestFileErrorFromAgentIsNotAUsageError(t *testing.T) {
 func TestBackupIsKeptOnlyIfItIsComplete(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "backup")
 	// A stream that ends before its checksum leaves no file.
-	if _, errOut, code := runCLI(t, "", "backup", path, "--socket", serve(t, &fakeAgent{truncatesBackup: true})); code != exitFailed ||
+	if _, errOut, code := runCLI(t, noStdin, "backup", path, "--socket", serve(t, &fakeAgent{truncatesBackup: true})); code != exitFailed ||
 		!strings.Contains(errOut, "cut short") {
-		t.Errorf("exit code %d, stderr %q", code, errOut)
+		t.Errorf("got exit code %d and %q, want a failure that says the backup was cut short", code, errOut)
 	}
 	if _, err := os.Stat(path); !os.IsNotExist(err) {
 		t.Errorf("half a backup was kept: %v", err)
 	}
 	socket := serve(t, &fakeAgent{})
 	// A complete stream is saved. The fake agent's backup is the text "archive".
-	if out, errOut, code := runCLI(t, "", "backup", path, "--socket", socket); code != exitOK {
-		t.Errorf("exit code %d, %s%s", code, out, errOut)
+	if out, errOut, code := runCLI(t, noStdin, "backup", path, "--socket", socket); code != exitOK {
+		t.Errorf("want success, got exit code %d, %s%s", code, out, errOut)
 	}
 	if b, err := os.ReadFile(path); err != nil || string(b) != "archive" {
-		t.Errorf("got %q, %v", b, err)
+		t.Errorf("got %q, %v; want the file to contain the agent's backup", b, err)
 	}
 	// A second backup does not overwrite the first.
-	if _, errOut, code := runCLI(t, "", "backup", path, "--socket", socket); code != exitFailed || !strings.Contains(errOut, "exists") {
+	if _, errOut, code := runCLI(t, noStdin, "backup", path, "--socket", socket); code != exitFailed ||
+		!strings.Contains(errOut, "exists") {
 		t.Errorf("an existing file was overwritten: exit code %d, %s", code, errOut)
 	}
 }
@@ -237,11 +244,20 @@ func TestFlagsOverrideTheConfigFile(t *testing.T) {
 	if err := os.WriteFile(file, []byte("dataDir: /data\nzone: one.local\nlog: {level: warn}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, errOut, code := runCLI(t, "", "agent", "--config", file, "--zone-name", "two.local", "--dns", "127.0.0.1:53", "--print-config")
+	out, errOut, code := runCLI(t, noStdin, "agent", "--config", file, "--zone-name", "two.local", "--dns", "127.0.0.1:53", "--print-config")
 	if code != exitOK {
 		t.Fatalf("exit code %d: %s", code, errOut)
 	}
-	for _, want := range []string{"dataDir: /data\n", "zone: two.local\n", "level: warn\n", "- 127.0.0.1:53\n", "socket: /data/federator.sock\n"} {
+
+	// The data directory and the log level come from the file, and the zone and the DNS address from the flags.
+	// The socket's path is derived from the data directory.
+	for _, want := range []string{
+		"dataDir: /data\n",
+		"zone: two.local\n",
+		"level: warn\n",
+		"- 127.0.0.1:53\n",
+		"socket: /data/federator.sock\n",
+	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing in\n%s", want, out)
 		}

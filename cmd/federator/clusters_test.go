@@ -76,7 +76,7 @@ func TestClusterAndMachineFlagValidation(t *testing.T) {
 		{"dns remove --context us-west", exitFailed, "the cluster's DNS cannot be looked at"},
 		{"dial-stdio --context us-west", exitUsage, "works on this machine"},
 	} {
-		out, errOut, code := runCLI(t, "", append(strings.Fields(test.command), "--kubeconfig", config)...)
+		out, errOut, code := runCLI(t, noStdin, append(strings.Fields(test.command), "--kubeconfig", config)...)
 		if code != test.code || !strings.Contains(errOut, test.want) {
 			t.Errorf("%s: expected %d, %q, found %d, %q", test.command, test.code, test.want, code, errOut)
 		}
@@ -91,16 +91,16 @@ func TestClusterAndMachineFlagValidation(t *testing.T) {
 		"--context is missing: the cluster whose DNS":        {"dns", "install"},
 		"--context is missing: the cluster that the Service": {"export", "x", "-n", "y"},
 	} {
-		if _, errOut, code := runCLI(t, "", args...); code != exitUsage || !strings.Contains(errOut, want) {
+		if _, errOut, code := runCLI(t, noStdin, args...); code != exitUsage || !strings.Contains(errOut, want) {
 			t.Errorf("%v: expected %q, found %d, %q", args, want, code, errOut)
 		}
 	}
 }
 
 func TestDialStdioReportsMissingAgent(t *testing.T) {
-	_, errOut, code := runCLI(t, "", "dial-stdio", "--socket", filepath.Join(t.TempDir(), "s"))
+	_, errOut, code := runCLI(t, noStdin, "dial-stdio", "--socket", filepath.Join(t.TempDir(), "s"))
 	if code != exitUnreachable || !strings.Contains(errOut, "no agent answers on socket") {
-		t.Errorf("found %d, %q", code, errOut)
+		t.Errorf("got exit code %d and %q, want the agent to be reported as unreachable", code, errOut)
 	}
 }
 
@@ -129,8 +129,8 @@ func TestProblemNamesItsCluster(t *testing.T) {
 func TestSuggestedCommandsGetTheContextFlag(t *testing.T) {
 	for _, test := range []struct{ action, want string }{
 		{
-			action: "if it is gone for good: federator region remove eu-central",
-			want:   "if it is gone for good: federator region remove $FLAGS eu-central",
+			action: "if it is gone permanently: federator region remove eu-central",
+			want:   "if it is gone permanently: federator region remove $FLAGS eu-central",
 		},
 		{
 			action: "look at it: federator endpoints shop/checkout --region west",
@@ -153,8 +153,8 @@ func TestSuggestedCommandsGetTheContextFlag(t *testing.T) {
 			want:   "is the region a member? See federator status $FLAGS; the authority",
 		},
 		{
-			action: "federator leave, and join anew",
-			want:   "federator leave $FLAGS, and join anew",
+			action: "federator leave, and join again",
+			want:   "federator leave $FLAGS, and join again",
 		},
 		{
 			action: "federator unlink --from CLUSTER --uninstall, then federator join --to CLUSTER --install",
@@ -217,7 +217,7 @@ func TestSuggestedCommandsGetTheContextFlag(t *testing.T) {
 func TestJoinRefusesEgressFlagsWithoutInstall(t *testing.T) {
 	config := kubeconfig(t)
 	for _, flag := range []string{"--egress-gateway", "--egress-replicas=1", "--egress-node-selector=a=b", "--egress-envoy-image=x"} {
-		_, errOut, code := runCLI(t, "", "join", "--kubeconfig", config, "--context", "us-west", "--to", "EU", flag)
+		_, errOut, code := runCLI(t, noStdin, "join", "--kubeconfig", config, "--context", "us-west", "--to", "EU", flag)
 		if code != exitUsage || !strings.Contains(errOut, "--install is missing") {
 			t.Errorf("%s: exit code %d, stderr %q; want a usage error", flag, code, errOut)
 		}

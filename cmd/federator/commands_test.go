@@ -42,7 +42,7 @@ func TestDeleteVerbAndItsAliases(t *testing.T) {
 func TestCommandsDoWhatTheirNamesSuggest(t *testing.T) {
 	socket := " --socket " + serve(t, &fakeAgent{})
 	config := " --kubeconfig " + kubeconfig(t)
-	evacuations, _, _ := runCLI(t, "", strings.Fields("evacuate"+socket)...)
+	evacuations, _, _ := runCLI(t, noStdin, strings.Fields("evacuate"+socket)...)
 	for _, test := range []struct {
 		command string
 		code    int
@@ -66,14 +66,15 @@ func TestCommandsDoWhatTheirNamesSuggest(t *testing.T) {
 		{"completion zsh --no-descriptions", exitOK, "__completeNoDesc"},
 		{"completion tcsh", exitUsage, `invalid argument "tcsh"`},
 	} {
-		if out, errOut, code := runCLI(t, "", strings.Fields(test.command)...); code != test.code || !strings.Contains(out+errOut, test.want) {
+		if out, errOut, code := runCLI(t, noStdin, strings.Fields(test.command)...); code != test.code ||
+			!strings.Contains(out+errOut, test.want) {
 			t.Errorf("%s: exit code %d, want %d and %q\n%s%s", test.command, code, test.code, test.want, out, errOut)
 		}
 	}
 }
 
 func TestVersionPrintsTheRelease(t *testing.T) {
-	out, _, _ := runCLI(t, "", "version", "-o", "json")
+	out, _, _ := runCLI(t, noStdin, "version", "-o", "json")
 	var got struct{ Version string }
 	if err := json.Unmarshal([]byte(out), &got); err != nil || got.Version != version.Release {
 		t.Errorf("got %s, %v; want version %s", out, err, version.Release)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -37,7 +38,7 @@ func TestDrillCommandOutput(t *testing.T) {
 		{"drill-schedule-delete", "drill schedule delete tuesdays", exitOK},
 	} {
 		t.Run(tc.golden, func(t *testing.T) {
-			out, errOut, code := runCLI(t, "", append(strings.Fields(tc.command), "--socket", serve(t, &fakeAgent{}))...)
+			out, errOut, code := runCLI(t, noStdin, append(strings.Fields(tc.command), "--socket", serve(t, &fakeAgent{}))...)
 			if code != tc.code || errOut != "" {
 				t.Errorf("exit code %d, stderr %q", code, errOut)
 			}
@@ -69,7 +70,7 @@ func TestDrillWaitFollowsToTheEnd(t *testing.T) {
 			if tt.agent != nil {
 				socket = serve(t, tt.agent)
 			}
-			out, errOut, code := runCLI(t, "", "drill", "start", "--evacuate", "us-west", "--wait", "--socket", socket)
+			out, errOut, code := runCLI(t, noStdin, "drill", "start", "--evacuate", "us-west", "--wait", "--socket", socket)
 			if code != tt.code || !strings.Contains(out, tt.want) {
 				t.Errorf("exit code %d, %s%s", code, out, errOut)
 			}
@@ -78,16 +79,19 @@ func TestDrillWaitFollowsToTheEnd(t *testing.T) {
 }
 
 func TestDrillWaitPrintsOneJSONValue(t *testing.T) {
-	out, _, code := runCLI(t, "", "drill", "start", "--evacuate", "us-west", "--wait", "-o", "json", "--socket", serve(t, &fakeAgent{}))
+	out, _, code := runCLI(t, noStdin, "drill", "start", "--evacuate", "us-west", "--wait", "-o", "json", "--socket", serve(t, &fakeAgent{}))
 	var d map[string]any
-	if err := json.Unmarshal([]byte(out), &d); err != nil || code != exitOK || d["outcome"] != "succeeded" {
-		t.Errorf("exit code %d, %v\n%s", code, err, out)
+	if err := json.Unmarshal([]byte(out), &d); err != nil {
+		t.Fatalf("want one JSON value: %v\n%s", err, out)
+	}
+	if code != exitOK || d["outcome"] != "succeeded" {
+		t.Errorf("want a drill that succeeded, got exit code %d and\n%s", code, out)
 	}
 }
 
 func TestDrillFlagsBuildTheSpec(t *testing.T) {
 	agent := &fakeAgent{}
-	_, errOut, code := runCLI(t, "", "drill", "start", "--evacuate", "us-west/a", "--service", "shop/checkout", "--id", "d1", "--ramp",
+	_, errOut, code := runCLI(t, noStdin, "drill", "start", "--evacuate", "us-west/a", "--service", "shop/checkout", "--id", "d1", "--ramp",
 		"10s", "--hold", "30s", "--return", "5s",
 		"--objective", "2s", "--alarm-url", "door=https://x/y?a=b", "--alarm-query", "errors=rate(e[1m]) == 1", "--alarm-prometheus", "http://p:9090",
 		"--alarm-min", "errors=-1", "--alarm-max", "errors=0.5", "--reason", "why", "--force",
@@ -117,13 +121,18 @@ func TestDrillFlagsBuildTheSpec(t *testing.T) {
 		t.Errorf("got %v, want %s", agent.started, want)
 	}
 	// An isolation does not get the default ramp, return and objective of an evacuation.
-	if _, errOut, code = runCLI(t, "", "drill", "start", "--isolate", "us-west", "--hold", "1m", "--socket", serve(t, agent)); code != exitOK {
+	_, errOut, code = runCLI(t, noStdin, "drill", "start", "--isolate", "us-west", "--hold", "1m", "--socket", serve(t, agent))
+	if code != exitOK {
 		t.Fatal(errOut)
 	}
 	var d catalog.Drill
-	if err := json.Unmarshal([]byte(agent.started[1]), &d); err != nil || d.Kind != catalog.DrillIsolate ||
-		d.Shape != (catalog.Shape{Hold: catalog.Duration(time.Minute)}) || d.Objective != 0 {
-		t.Errorf("%v: an isolation has neither ramp nor return nor objective: %s", err, agent.started[1])
+	must.OK(t, json.Unmarshal([]byte(agent.started[1]), &d))
+	if got := d.Kind; got != catalog.DrillIsolate {
+		t.Errorf("kind: got %v, want %v", got, catalog.DrillIsolate)
+	}
+	onlyHold := catalog.Shape{Hold: catalog.Duration(time.Minute)}
+	if d.Shape != onlyHold || d.Objective != 0 {
+		t.Errorf("want no ramp, return or objective, got %s", agent.started[1])
 	}
 }
 
@@ -152,22 +161,22 @@ func TestDrillUsageErrors(t *testing.T) {
 		"drill schedule apply":   "--file is missing",
 		"drill bogus":            `unknown command "bogus"`,
 	} {
-		if _, errOut, code := runCLI(t, "", strings.Fields(command)...); code != exitUsage || !strings.Contains(errOut, want) {
+		if _, errOut, code := runCLI(t, noStdin, strings.Fields(command)...); code != exitUsage || !strings.Contains(errOut, want) {
 			t.Errorf("%s: exit code %d, stderr %q; want %q", command, code, errOut, want)
 		}
 	}
 }
 
 func TestDrillPlanSucceedsWhenSafe(t *testing.T) {
-	out, errOut, code := runCLI(t, "", "drill", "plan", "--evacuate", "us-west", "--socket", serve(t, &fakeAgent{healthy: true}))
+	out, errOut, code := runCLI(t, noStdin, "drill", "plan", "--evacuate", "us-west", "--socket", serve(t, &fakeAgent{healthy: true}))
 	if code != exitOK || !strings.Contains(out, "SAFE: nothing blocks the drill") {
-		t.Errorf("exit code %d, %s%s", code, out, errOut)
+		t.Errorf("want success and a safe plan, got exit code %d, %s%s", code, out, errOut)
 	}
 }
 
 func TestDrillReportIsWrittenToAFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "report.html")
-	out, errOut, code := runCLI(t, "", "drill", "report", "d1", "-o", "html", "--file", path, "--socket", serve(t, &fakeAgent{}))
+	out, errOut, code := runCLI(t, noStdin, "drill", "report", "d1", "-o", "html", "--file", path, "--socket", serve(t, &fakeAgent{}))
 	if b, err := os.ReadFile(path); err != nil || string(b) != "the report as html\n" {
 		t.Errorf("the file has %q (%v); want the fake agent's report", b, err)
 	}

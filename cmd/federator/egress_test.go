@@ -32,7 +32,7 @@ func TestEgressBootstrap(t *testing.T) {
 		{flags: "--source-ip 0.0.0.0", code: exitUsage, want: "source address"},
 	} {
 		args := withDefaults(strings.Fields("egress bootstrap "+c.flags), "--socket", socket, "--ip", "192.0.2.9", "--svid", dir)
-		if out, errOut, code := runCLI(t, "", args...); code != c.code || !strings.Contains(out+errOut, c.want) {
+		if out, errOut, code := runCLI(t, noStdin, args...); code != c.code || !strings.Contains(out+errOut, c.want) {
 			t.Errorf("%q: expected exit code %d and %q, found %d:\n%s%s", c.flags, c.code, c.want, code, out, errOut)
 		}
 	}
@@ -41,12 +41,15 @@ func TestEgressBootstrap(t *testing.T) {
 // The namespace 123 must stay a string in YAML. The policy allows the cluster's pods and the two networks of --inside, where a single
 // address becomes a /128.
 func TestEgressFirewallPrintsANetworkPolicy(t *testing.T) {
-	out, errOut, _ := runCLI(t, "", strings.Fields("egress firewall --namespace 123 --inside 10.0.0.0/8,fd00::1")...)
+	out, errOut, _ := runCLI(t, noStdin, strings.Fields("egress firewall --namespace 123 --inside 10.0.0.0/8,fd00::1")...)
 	var policy networkingv1.NetworkPolicy
 	if err := yaml.UnmarshalStrict([]byte(out), &policy); err != nil || len(policy.Spec.Egress) != 1 {
-		t.Fatalf("%v:\n%s%s", err, out, errOut)
+		t.Fatalf("want a NetworkPolicy with one egress rule, got %v:\n%s%s", err, out, errOut)
 	}
-	if to := policy.Spec.Egress[0].To; policy.Namespace != "123" || len(to) != 3 || to[2].IPBlock.CIDR != "fd00::1/128" {
-		t.Errorf("expected the namespace 123 and three destinations, the last fd00::1/128, found:\n%s", out)
+	if got := policy.Namespace; got != "123" {
+		t.Errorf("namespace: got %q, want 123", got)
+	}
+	if to := policy.Spec.Egress[0].To; len(to) != 3 || to[2].IPBlock.CIDR != "fd00::1/128" {
+		t.Errorf("expected three destinations, the last fd00::1/128, found:\n%s", out)
 	}
 }

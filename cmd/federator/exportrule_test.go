@@ -93,13 +93,13 @@ func TestExportRulesAreShownAndChanged(t *testing.T) {
 			want = exitProblems
 		}
 		if errOut != "" || code != want {
-			t.Errorf("%s: exit code %d, %s", tc.command, code, errOut)
+			t.Errorf("%s: got exit code %d and %q on stderr, want %d and nothing", tc.command, code, errOut, want)
 		}
 		golden(t, tc.golden, got)
 		out, _, _ := runCLI(t, rules, append(strings.Fields(tc.command), "--socket", socket, "-o", "json")...)
 		var v map[string]any
 		if err := json.Unmarshal([]byte(out), &v); err != nil {
-			t.Errorf("%s: %v\n%s", tc.command, err, out)
+			t.Errorf("%s: want a JSON object, got %v\n%s", tc.command, err, out)
 		}
 	}
 }
@@ -133,7 +133,7 @@ func TestExportRuleErrors(t *testing.T) {
 }
 
 func TestExportRuleDeleteReportsDryRun(t *testing.T) {
-	out, errOut, code := runCLI(t, "", "export-rule", "delete", "payments", "--dry-run", "--socket", serve(t, &fakeAgent{}))
+	out, errOut, code := runCLI(t, noStdin, "export-rule", "delete", "payments", "--dry-run", "--socket", serve(t, &fakeAgent{}))
 	if want := "export rule payments would be deleted\n"; code != exitOK || !strings.HasPrefix(out, want) {
 		t.Errorf("exit code %d, stdout %q, stderr %q; want %q first", code, out, errOut, want)
 	}

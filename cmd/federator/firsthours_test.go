@@ -37,8 +37,8 @@ func TestFileArgumentReplacesFileFlag(t *testing.T) {
 		"policy apply " + policy, "policy check " + policy, "drill schedule apply " + schedule, "drill schedule check " + schedule,
 		"export-rule apply --force " + rule, "export-rule check " + rule, "services check " + services,
 	} {
-		if out, errOut, code := runCLI(t, "", append(strings.Fields(command), "--socket", socket)...); code != exitOK || out == "" {
-			t.Errorf("%s: exit code %d, %s%s", command, code, out, errOut)
+		if out, errOut, code := runCLI(t, noStdin, append(strings.Fields(command), "--socket", socket)...); code != exitOK || out == "" {
+			t.Errorf("%s: want success and some output, got exit code %d, %s%s", command, code, out, errOut)
 		}
 	}
 	for command, want := range map[string]string{
@@ -48,7 +48,7 @@ func TestFileArgumentReplacesFileFlag(t *testing.T) {
 		"services apply one.yaml two.yaml": "accepts at most 1 arg",
 		"drill schedule check a.yaml -f -": "expected one file",
 	} {
-		if _, errOut, code := runCLI(t, "", strings.Fields(command)...); code != exitUsage || !strings.Contains(errOut, want) {
+		if _, errOut, code := runCLI(t, noStdin, strings.Fields(command)...); code != exitUsage || !strings.Contains(errOut, want) {
 			t.Errorf("%s: exit code %d, %q; want %q", command, code, errOut, want)
 		}
 	}
@@ -57,8 +57,8 @@ func TestFileArgumentReplacesFileFlag(t *testing.T) {
 // --version succeeds with either format, and its text is that of the version command.
 func TestVersionFlag(t *testing.T) {
 	for _, format := range []string{"text", "json"} {
-		want, _, _ := runCLI(t, "", "version", "-o", format)
-		if out, errOut, code := runCLI(t, "", "--version", "-o", format); code != exitOK || (format == "text" && out != want) {
+		want, _, _ := runCLI(t, noStdin, "version", "-o", format)
+		if out, errOut, code := runCLI(t, noStdin, "--version", "-o", format); code != exitOK || (format == "text" && out != want) {
 			t.Errorf("exit code %d, %s%s; want %s", code, out, errOut, want)
 		}
 	}
@@ -84,7 +84,7 @@ func TestMisspelledCommandGetsASuggestion(t *testing.T) {
 		"drill plan us-west": `usage: federator drill plan --evacuate REGION`,
 		"token create extra": `expected no argument, found "extra"`,
 	} {
-		if _, errOut, code := runCLI(t, "", strings.Fields(command)...); code != exitUsage || !strings.Contains(errOut, want) {
+		if _, errOut, code := runCLI(t, noStdin, strings.Fields(command)...); code != exitUsage || !strings.Contains(errOut, want) {
 			t.Errorf("%s: exit code %d, %q; want %q", command, code, errOut, want)
 		}
 	}
@@ -93,13 +93,14 @@ func TestMisspelledCommandGetsASuggestion(t *testing.T) {
 // "services list" prints the same as "services".
 func TestServicesListCommand(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
-	want, _, _ := runCLI(t, "", "services", "--socket", socket)
-	if out, errOut, code := runCLI(t, "", "services", "list", "--socket", socket); code != exitOK || out != want || out == "" {
+	want, _, _ := runCLI(t, noStdin, "services", "--socket", socket)
+	if out, errOut, code := runCLI(t, noStdin, "services", "list", "--socket", socket); code != exitOK || out != want || out == "" {
 		t.Errorf("exit code %d, %s%s; want %s", code, out, errOut, want)
 	}
 	// "help" also finds a subcommand.
-	if out, errOut, code := runCLI(t, "", "help", "policy", "apply"); code != exitOK || !strings.Contains(out, "federator policy apply FILE") {
-		t.Errorf("exit code %d, %s%s", code, out, errOut)
+	if out, errOut, code := runCLI(t, noStdin, "help", "policy", "apply"); code != exitOK ||
+		!strings.Contains(out, "federator policy apply FILE") {
+		t.Errorf("want the help of policy apply, got exit code %d, %s%s", code, out, errOut)
 	}
 }
 
@@ -110,7 +111,7 @@ func TestOversizedFileErrorSuggestsAnAlternative(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := "expected at most 4194304 bytes, found more; apply it in parts, without --prune"
-	if _, errOut, code := runCLI(t, "", "services", "apply", path, "--prune", "--socket", socket); code != exitFailed ||
+	if _, errOut, code := runCLI(t, noStdin, "services", "apply", path, "--prune", "--socket", socket); code != exitFailed ||
 		!strings.Contains(errOut, want) {
 		t.Errorf("exit code %d, %q; want %q", code, errOut, want)
 	}
@@ -127,9 +128,12 @@ func TestNumbersOutOfBoundsAreRefusedClearly(t *testing.T) {
 		"audit --since -1h":                         "--since -1h0m0s: expected 0s or more",
 		"status --timeout 0s":                       "--timeout 0s: expected a time such as 30s",
 	} {
-		if _, errOut, code := runCLI(t, "", append(strings.Fields(command), "--socket", socket)...); code != exitUsage ||
-			!strings.Contains(errOut, want) || strings.Contains(errOut, "strconv") {
+		_, errOut, code := runCLI(t, noStdin, append(strings.Fields(command), "--socket", socket)...)
+		if code != exitUsage || !strings.Contains(errOut, want) {
 			t.Errorf("%s: exit code %d, %q; want %q", command, code, errOut, want)
+		}
+		if strings.Contains(errOut, "strconv") {
+			t.Errorf("%s: the message shows Go's own parse error: %q", command, errOut)
 		}
 	}
 }
@@ -138,18 +142,18 @@ func TestNumbersOutOfBoundsAreRefusedClearly(t *testing.T) {
 // the JSON of "list" includes the spec in readable form.
 func TestScheduleGet(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
-	out, errOut, code := runCLI(t, "", "drill", "schedule", "get", "tuesdays", "--socket", socket)
+	out, errOut, code := runCLI(t, noStdin, "drill", "schedule", "get", "tuesdays", "--socket", socket)
 	if code != exitOK {
 		t.Fatal(errOut)
 	}
 	if _, errOut, code := runCLI(t, out, "drill", "schedule", "check", "-"); code != exitOK {
 		t.Errorf("expected get to print a valid schedule file, found %s%s", out, errOut)
 	}
-	if _, errOut, code := runCLI(t, "", "drill", "schedule", "get", "mondays", "--socket", socket); code != exitFailed ||
+	if _, errOut, code := runCLI(t, noStdin, "drill", "schedule", "get", "mondays", "--socket", socket); code != exitFailed ||
 		!strings.Contains(errOut, "schedule mondays does not exist") {
-		t.Errorf("exit code %d, %q", code, errOut)
+		t.Errorf("got exit code %d and %q, want a failure that names the unknown schedule", code, errOut)
 	}
-	out, _, _ = runCLI(t, "", "drill", "schedule", "list", "-o", "json", "--socket", socket)
+	out, _, _ = runCLI(t, noStdin, "drill", "schedule", "list", "-o", "json", "--socket", socket)
 	var list struct {
 		Schedules []struct {
 			Spec     []byte
@@ -157,7 +161,7 @@ func TestScheduleGet(t *testing.T) {
 		}
 	}
 	if err := json.Unmarshal([]byte(out), &list); err != nil || len(list.Schedules) == 0 {
-		t.Fatalf("%v in %s", err, out)
+		t.Fatalf("want a JSON list with a schedule, got %v in %s", err, out)
 	}
 	if s := list.Schedules[0]; string(s.Spec) != scheduleOfTest || strings.Join(s.SpecJSON.At, "") != "10:00" {
 		t.Errorf("expected the spec both in base64 (spec) and as an object (specJson), found %+v", s)
@@ -181,9 +185,11 @@ func TestCommandWaitsForAnAgentThatIsStarting(t *testing.T) {
 	if err := os.WriteFile(lock, []byte(strconv.Itoa(agent.Process.Pid)), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
+	// The command starts before the socket exists.
 	exited := make(chan int)
 	go func() {
-		_, _, code := runCLI(t, "", "members", "--socket", lateSocket)
+		_, _, code := runCLI(t, noStdin, "members", "--socket", lateSocket)
 		exited <- code
 	}()
 	select {
@@ -195,7 +201,7 @@ func TestCommandWaitsForAnAgentThatIsStarting(t *testing.T) {
 		t.Fatal(err)
 	}
 	if code := <-exited; code != exitOK {
-		t.Errorf("exit code %d", code)
+		t.Errorf("want success once the socket exists, got exit code %d", code)
 	}
 	// The command must not wait if the lock shows that no agent is starting.
 	for name, makeLockStale := range map[string]func() error{
@@ -207,8 +213,9 @@ func TestCommandWaitsForAnAgentThatIsStarting(t *testing.T) {
 			t.Fatal(err)
 		}
 		start := time.Now()
-		if _, _, code := runCLI(t, "", "members", "--socket", lateSocket); code != exitUnreachable || time.Since(start) > connect.StartTime {
-			t.Errorf("%s: exit code %d after %s", name, code, time.Since(start))
+		_, _, code := runCLI(t, noStdin, "members", "--socket", lateSocket)
+		if code != exitUnreachable || time.Since(start) > connect.StartTime {
+			t.Errorf("%s: exit code %d after %s, want exitUnreachable without waiting", name, code, time.Since(start))
 		}
 	}
 }

@@ -24,15 +24,21 @@ func TestYAMLHoldsTheSameDataAsJSON(t *testing.T) {
 	} {
 		for _, command := range commands {
 			args := append(strings.Fields(command), "--socket", socket, "-o")
-			asJSON, _, wantCode := runCLI(t, "", append(args, "json")...)
-			asYAML, errOut, code := runCLI(t, "", append(args, "yaml")...)
+			asJSON, _, wantCode := runCLI(t, noStdin, append(args, "json")...)
+			asYAML, errOut, code := runCLI(t, noStdin, append(args, "yaml")...)
 			var want, got map[string]any
 			if err := json.Unmarshal([]byte(asJSON), &want); err != nil {
 				t.Fatalf("%s -o json: %v", command, err)
 			}
-			printedJSON := json.Valid([]byte(asYAML)) // a YAML parser would accept that too
-			if err := yaml.UnmarshalStrict([]byte(asYAML), &got); err != nil || code != wantCode || printedJSON {
-				t.Errorf("%s -o yaml: exit code %d, %v\n%s%s", command, code, err, asYAML, errOut)
+			if code != wantCode {
+				t.Errorf("%s -o yaml: exit code %d, want %d as with JSON", command, code, wantCode)
+			}
+			// A YAML parser would accept JSON too.
+			if json.Valid([]byte(asYAML)) {
+				t.Errorf("%s -o yaml printed JSON:\n%s", command, asYAML)
+			}
+			if err := yaml.UnmarshalStrict([]byte(asYAML), &got); err != nil {
+				t.Errorf("%s -o yaml: want valid YAML, got %v\n%s%s", command, err, asYAML, errOut)
 			}
 			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("%s (-json +yaml):\n%s", command, diff)

@@ -84,7 +84,7 @@ func TestGatewayBootstrap(t *testing.T) {
 		{socket: current, flags: "--admin 15000", code: exitUsage, want: []string{"choose another"}}, // the port is reserved for lanes
 	} {
 		args := withDefaults(strings.Fields("gateway bootstrap "+c.flags), "--socket", c.socket, "--ip", "192.0.2.9", "--svid", svidDir)
-		out, errOut, code := runCLI(t, "", args...)
+		out, errOut, code := runCLI(t, noStdin, args...)
 		printsOnlyOnSuccess := (out != "") == (code == exitOK)
 		for _, want := range c.want {
 			if code != c.code || !strings.Contains(out+errOut, want) || !printsOnlyOnSuccess {
@@ -108,11 +108,12 @@ func TestGatewayDrain(t *testing.T) {
 	}))
 	defer admin.Close()
 	args := []string{"gateway", "drain", "--admin", admin.Listener.Addr().String(), "--wait", "0s"}
-	if _, errOut, code := runCLI(t, "", args...); code != exitFailed || !strings.Contains(errOut, "is not the admin interface of a gateway") {
+	if _, errOut, code := runCLI(t, noStdin, args...); code != exitFailed ||
+		!strings.Contains(errOut, "is not the admin interface of a gateway") {
 		t.Errorf("expected the command to fail at another server, found %d: %s", code, errOut)
 	}
 	actsAsEnvoy.Store(true)
-	if out, errOut, code := runCLI(t, "", args...); code != exitOK || !strings.Contains(out, "You can stop Envoy") {
+	if out, errOut, code := runCLI(t, noStdin, args...); code != exitOK || !strings.Contains(out, "You can stop Envoy") {
 		t.Errorf("expected the command to succeed, found %d: %s%s", code, out, errOut)
 	}
 }

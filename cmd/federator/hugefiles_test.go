@@ -56,7 +56,8 @@ func TestFileReadersRefuseHugeInputInLittleMemory(t *testing.T) {
 			var code int
 			used := allocated(func() { _, _, code = runCLI(t, text, strings.Fields(command)...) })
 			if limit := uint64(16 * size); code == exitOK || used > limit {
-				t.Errorf("%s, %s: expected a refusal within %d MiB, found the exit code %d and %d MiB", command, name, limit>>20, code, used>>20)
+				t.Errorf("%s, %s: expected a refusal within %d MiB, found the exit code %d and %d MiB",
+					command, name, limit>>20, code, used>>20)
 			}
 		}
 	}

@@ -101,19 +101,20 @@ func TestInitFailureLeavesNoRecoveryKey(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	firstKey := filepath.Join(t.TempDir(), "first.key")
 	secondKey := filepath.Join(t.TempDir(), "second.key")
-	if _, errOut, code := runCLI(t, "", initArgs(dir, firstKey, "--region", "US_West")...); code != exitFailed ||
+	if _, errOut, code := runCLI(t, noStdin, initArgs(dir, firstKey, "--region", "US_West")...); code != exitFailed ||
 		!strings.Contains(errOut, "region") {
 		t.Fatalf("expected the region to be refused, found %d, %q", code, errOut)
 	}
 	if _, err := os.Stat(firstKey); !os.IsNotExist(err) {
 		t.Errorf("expected no key without a trust domain, found %v", err)
 	}
-	out, errOut, code := runCLI(t, "", initArgs(dir, firstKey)...)
+	out, errOut, code := runCLI(t, noStdin, initArgs(dir, firstKey)...)
 	if code != exitOK || !strings.Contains(out, "the recovery key is in "+firstKey) || strings.Contains(out, "AGE-SECRET-KEY") {
 		t.Fatalf("expected success, and the key's path but not the key, found %d, %q, %q", code, out, errOut)
 	}
 	checkKeyUnsealsRoot(t, dir, firstKey)
-	if _, errOut, code := runCLI(t, "", initArgs(dir, secondKey)...); code != exitFailed || !strings.Contains(errOut, "already holds replica") {
+	if _, errOut, code := runCLI(t, noStdin, initArgs(dir, secondKey)...); code != exitFailed ||
+		!strings.Contains(errOut, "already holds replica") {
 		t.Errorf("expected a second init of the directory to fail, found %d, %q", code, errOut)
 	}
 	if _, err := os.Stat(secondKey); !os.IsNotExist(err) {
@@ -129,11 +130,12 @@ func TestInitRetryReusesRecoveryKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, errOut, code := runCLI(t, "", initArgs(dir, key)...); code != exitOK || !strings.Contains(out, recipient) {
+	if out, errOut, code := runCLI(t, noStdin, initArgs(dir, key)...); code != exitOK || !strings.Contains(out, recipient) {
 		t.Fatalf("expected init to use the existing key, found %d, %q, %q", code, out, errOut)
 	}
 	checkKeyUnsealsRoot(t, dir, key)
-	if _, errOut, code := runCLI(t, "", initArgs(dir, key)...); code != exitFailed || !strings.Contains(errOut, "already holds replica") {
+	if _, errOut, code := runCLI(t, noStdin, initArgs(dir, key)...); code != exitFailed ||
+		!strings.Contains(errOut, "already holds replica") {
 		t.Errorf("expected a second init to fail, found %d, %q", code, errOut)
 	}
 	checkKeyUnsealsRoot(t, dir, key)

@@ -98,11 +98,11 @@ func column(text string, line int, word string) int {
 func TestPagedListMatchesUnpagedList(t *testing.T) {
 	unpaged, paged := serve(t, &fakeAgent{}), serve(t, &pagingAgent{})
 	for _, args := range [][]string{{"services"}, {"services", "-o", "json"}, {"policy", "list"}, {"policy", "list", "-o", "json"}} {
-		want, errOut, code := runCLI(t, "", append(args, "--socket", unpaged)...)
+		want, errOut, code := runCLI(t, noStdin, append(args, "--socket", unpaged)...)
 		if code != exitOK {
 			t.Fatalf("%v: exit code %d, %s", args, code, errOut)
 		}
-		got, errOut, code := runCLI(t, "", append(args, "--socket", paged)...)
+		got, errOut, code := runCLI(t, noStdin, append(args, "--socket", paged)...)
 		// The header is printed with the first page, and the headless service with the second.
 		isServicesTable := args[0] == "services" && len(args) == 1
 		const headerLine, secondServiceLine = 0, 2

@@ -137,8 +137,9 @@ func asMarkdown(text string) string {
 	})
 }
 
+// The help and the next shell prompt must fit a terminal of 80 columns and 24 lines.
 func TestShortHelpFitsOneScreen(t *testing.T) {
-	help, _, _ := runCLI(t, "", "--help")
+	help, _, _ := runCLI(t, noStdin, "--help")
 	lines := strings.Split(strings.TrimSpace(help), "\n")
 	if len(lines) > 23 {
 		t.Errorf("expected at most 23 lines and a prompt, found %d", len(lines))
@@ -157,7 +158,7 @@ func TestSupersededCommandIsHiddenAndNamesItsReplacement(t *testing.T) {
 		if cmd.CommandPath() != "federator "+s.command || (!cmd.Hidden && !cmd.Parent().Hidden) {
 			t.Errorf("expected the hidden command %s, found %s", s.command, cmd.CommandPath())
 		}
-		if help, _, _ := runCLI(t, "", append(words, "--help")...); !strings.Contains(help, "federator "+s.replacement) {
+		if help, _, _ := runCLI(t, noStdin, append(words, "--help")...); !strings.Contains(help, "federator "+s.replacement) {
 			t.Errorf("the help of %s does not name its replacement:\n%s", s.command, help)
 		}
 		if err := (suggestion{args: strings.Fields(s.replacement)}).parse(); err != nil {

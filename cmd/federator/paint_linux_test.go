@@ -38,11 +38,14 @@ func terminal(t *testing.T) (master, tty *os.File) {
 func TestCheckIsInColourOnATerminalOnly(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	const redCross, plainCross = "\x1b[31m✗\x1b[0m clocks", "✗ clocks"
-	if out, _, _ := runCLI(t, "", "check", "--verbose", "--socket", socket); !strings.Contains(out, plainCross) || strings.Contains(out, "\x1b") {
+	if out, _, _ := runCLI(t, noStdin, "check", "--verbose", "--socket", socket); !strings.Contains(out, plainCross) ||
+		strings.Contains(out, "\x1b") {
 		t.Errorf("expected plain text in a pipe, found %q", out)
 	}
 	for _, tt := range []struct{ variable, value, want string }{
-		{"", "", redCross}, {"NO_COLOR", "1", plainCross}, {"TERM", "dumb", plainCross},
+		{want: redCross},
+		{variable: "NO_COLOR", value: "1", want: plainCross},
+		{variable: "TERM", value: "dumb", want: plainCross},
 	} {
 		master, tty := terminal(t)
 		env := func(name string) string {

@@ -78,7 +78,7 @@ func startAgentProcess(t *testing.T) (agent *exec.Cmd, socket string) {
 	t.Cleanup(func() { _ = os.RemoveAll(short) })
 	dir := filepath.Join(t.TempDir(), "data")
 	args := initArgs(dir, filepath.Join(t.TempDir(), "key"), "--peer-address", unusedAddress(t), "--gossip-address", unusedAddress(t))
-	if _, errOut, code := runCLI(t, "", args...); code != exitOK {
+	if _, errOut, code := runCLI(t, noStdin, args...); code != exitOK {
 		t.Fatal(errOut)
 	}
 	socket = filepath.Join(short, "s")
@@ -88,7 +88,7 @@ func startAgentProcess(t *testing.T) (agent *exec.Cmd, socket string) {
 	}
 	t.Cleanup(func() { _ = agent.Wait() })
 	await.Until(t, time.Minute, "the agent to answer", func() error {
-		if _, errOut, code := runCLI(t, "", "members", "--socket", socket); code != exitOK {
+		if _, errOut, code := runCLI(t, noStdin, "members", "--socket", socket); code != exitOK {
 			return errors.New(errOut)
 		}
 		return nil

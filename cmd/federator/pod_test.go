@@ -5,12 +5,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // "recovery-key FILE" writes a private age key to a new file, and prints only its public key, the recipient.
 func TestRecoveryKeyIsWrittenToANewFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "recovery.key")
-	out, errOut, code := runCLI(t, "", "recovery-key", path)
+	out, errOut, code := runCLI(t, noStdin, "recovery-key", path)
 	if code != exitOK || errOut != "" || !strings.HasPrefix(out, "age1") || strings.Count(out, "\n") != 1 {
 		t.Fatalf("expected the recipient alone, found %d, %q, %q", code, out, errOut)
 	}
@@ -18,25 +20,31 @@ func TestRecoveryKeyIsWrittenToANewFile(t *testing.T) {
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Fatalf("expected a file that nobody else may read, found %v, %v", info, err)
 	}
-	key, err := os.ReadFile(path)
-	if err != nil || strings.Contains(out, strings.TrimSpace(string(key))) || len(key) < 20 {
-		t.Errorf("expected the key in the file only, found %d bytes, %v", len(key), err)
+	key := must.Get(os.ReadFile(path))
+	if len(key) < 20 {
+		t.Errorf("the file has %d bytes, too few for a key", len(key))
 	}
-	if _, errOut, code := runCLI(t, "", "recovery-key", path); code != exitFailed || !strings.Contains(errOut, "exists") {
+	if strings.Contains(out, strings.TrimSpace(string(key))) {
+		t.Error("the private key was printed")
+	}
+	if _, errOut, code := runCLI(t, noStdin, "recovery-key", path); code != exitFailed || !strings.Contains(errOut, "exists") {
 		t.Errorf("a key that is there must not be replaced: %d, %q", code, errOut)
 	}
 	// init accepts the printed recipient, and then creates no recovery key of its own.
 	dir := filepath.Join(t.TempDir(), "data")
-	initOutput, errOut, code := runCLI(t, "", "init", "--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1",
-		"--name", "a", "--data-dir", dir, "--recovery-recipient", strings.TrimSpace(out))
-	if code != exitOK || !strings.Contains(initOutput, strings.TrimSpace(out)) ||
-		!strings.Contains(initOutput, "stays on the machine that created it") || strings.Contains(initOutput, "RECOVERY KEY") {
-		t.Errorf("expected init to name the recipient and print no key, found %d, %q, %q", code, initOutput, errOut)
+	recipient := strings.TrimSpace(out)
+	initOutput, errOut, code := runCLI(t, noStdin, "init", "--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1",
+		"--name", "a", "--data-dir", dir, "--recovery-recipient", recipient)
+	if code != exitOK || !strings.Contains(initOutput, recipient) {
+		t.Errorf("expected init to succeed and name the recipient, found %d, %q, %q", code, initOutput, errOut)
+	}
+	if !strings.Contains(initOutput, "stays on the machine that created it") || strings.Contains(initOutput, "RECOVERY KEY") {
+		t.Errorf("expected init to say where the key is, and to print none, found %q", initOutput)
 	}
 }
 
 func TestInitTakesARecoveryKeyFileOrARecipient(t *testing.T) {
-	_, errOut, code := runCLI(t, "", "init", "--trust-domain", "a.example", "--region", "r", "--cluster", "c", "--recovery-recipient",
+	_, errOut, code := runCLI(t, noStdin, "init", "--trust-domain", "a.example", "--region", "r", "--cluster", "c", "--recovery-recipient",
 		"age1x", "--recovery-key-file", "f")
 	if code != exitUsage || !strings.Contains(errOut, "exclude each other") {
 		t.Errorf("expected a usage error that explains the flag, found %d, %q", code, errOut)
@@ -44,7 +52,7 @@ func TestInitTakesARecoveryKeyFileOrARecipient(t *testing.T) {
 }
 
 func TestManifestsArePrintedForTheValues(t *testing.T) {
-	out, errOut, code := runCLI(t, "", "manifests", "--region", "eu-central", "--cluster", "central-1", "--image",
+	out, errOut, code := runCLI(t, noStdin, "manifests", "--region", "eu-central", "--cluster", "central-1", "--image",
 		"registry.example/federator:v1", "--replicas", "5")
 	if code != exitOK || errOut != "" {
 		t.Fatalf("expected success, found %d, %q", code, errOut)
@@ -61,12 +69,12 @@ func TestManifestsArePrintedForTheValues(t *testing.T) {
 		}
 	}
 	// Invalid values are usage errors.
-	_, errOut, code = runCLI(t, "", "manifests", "--region", "r", "--cluster", "c", "--trust-domain", "acme.example",
+	_, errOut, code = runCLI(t, noStdin, "manifests", "--region", "r", "--cluster", "c", "--trust-domain", "acme.example",
 		"--recovery-recipient", "age1...")
 	if code != exitUsage || !strings.Contains(errOut, "--recovery-recipient: ") {
 		t.Errorf("expected a usage error that explains the flag, found %d, %q", code, errOut)
 	}
-	if _, errOut, code := runCLI(t, "", "manifests", "--region", "r", "--cluster", "c", "--expose", "somehow"); code != exitUsage ||
+	if _, errOut, code := runCLI(t, noStdin, "manifests", "--region", "r", "--cluster", "c", "--expose", "somehow"); code != exitUsage ||
 		!strings.Contains(errOut, "loadbalancer") {
 		t.Errorf("expected a usage error that explains the flag, found %d, %q", code, errOut)
 	}
@@ -78,7 +86,7 @@ func TestPodCommandReportsMissingSettings(t *testing.T) {
 		"POD_NAME":         {"pod", "--region", "us-west", "--cluster", "west-1"},
 		"hostport":         {"pod", "--region", "us-west", "--cluster", "west-1", "--expose", "somehow"},
 	} {
-		if _, errOut, code := runCLI(t, "", args...); code != exitUsage || !strings.Contains(errOut, want) {
+		if _, errOut, code := runCLI(t, noStdin, args...); code != exitUsage || !strings.Contains(errOut, want) {
 			t.Errorf("%v: expected a usage error that mentions %s, found %d, %q", args, want, code, errOut)
 		}
 	}

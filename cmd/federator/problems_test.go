@@ -29,8 +29,17 @@ func TestProblemDeclarationsAreComplete(t *testing.T) {
 	code := regexp.MustCompile(`^[a-z]+(-[a-z]+)*$`)
 	title := regexp.MustCompile("^[^.`]{5,60}$")
 	for _, d := range append(problem.OfReplicas(), problem.OfClusters()...) {
-		if !code.MatchString(d.Code) || d.Severities == 0 || !title.MatchString(d.Title) || !strings.HasSuffix(d.Meaning, ".") {
-			t.Errorf("expected a code in lower case, a severity, a short plain title and a meaning in sentences, found %+v", d)
+		if !code.MatchString(d.Code) {
+			t.Errorf("%q: want a code of lower-case words joined by hyphens", d.Code)
+		}
+		if d.Severities == 0 {
+			t.Errorf("%s: want at least one severity", d.Code)
+		}
+		if !title.MatchString(d.Title) {
+			t.Errorf("%s: got the title %q, want 5 to 60 characters without periods or backticks", d.Code, d.Title)
+		}
+		if !strings.HasSuffix(d.Meaning, ".") {
+			t.Errorf("%s: got the meaning %q, want it to end with a period", d.Code, d.Meaning)
 		}
 	}
 }

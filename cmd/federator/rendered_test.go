@@ -23,7 +23,7 @@ spec:
 `
 	out, errOut, code := runCLI(t, chart, "validate", "-n", "shop", "--skip-other-kinds", "-")
 	if code != exitOK || out != "httproute/shop/web is valid\n" || errOut != "skipped 1 of the objects: Deployment (apps/v1)\n" {
-		t.Errorf("found the exit code %d and:\n%s%s", code, out, errOut)
+		t.Errorf("want a valid route and a skipped Deployment, found the exit code %d and:\n%s%s", code, out, errOut)
 	}
 	_, errOut, code = runCLI(t, chart, "validate", "-")
 	if code != exitUsage || !strings.Contains(errOut, "pass --skip-other-kinds") || !strings.Contains(errOut, "pass --namespace") {
@@ -39,8 +39,8 @@ func TestGetShowsServices(t *testing.T) {
 		"get svc -n shop -o json":      "services -n shop -o json",
 		"get service checkout -n shop": "services get shop/checkout",
 	} {
-		want, _, _ := runCLI(t, "", strings.Fields(same+socket)...)
-		if out, errOut, code := runCLI(t, "", strings.Fields(get+socket)...); code != exitOK || out != want {
+		want, _, _ := runCLI(t, noStdin, strings.Fields(same+socket)...)
+		if out, errOut, code := runCLI(t, noStdin, strings.Fields(get+socket)...); code != exitOK || out != want {
 			t.Errorf("%s: expected\n%s\nfound the exit code %d and:\n%s%s", get, want, code, out, errOut)
 		}
 	}

@@ -24,7 +24,7 @@ func TestRolloutCommandsSanitizeWarnings(t *testing.T) {
 	rolloutpb.RegisterRolloutsServer(server, warningRollouts{})
 	socket := serveOnSocket(t, server)
 	for _, verb := range []string{"pause", "resume", "promote", "abort"} {
-		_, errOut, code := runCLI(t, "", "rollout", verb, "shop/checkout", "--socket", socket)
+		_, errOut, code := runCLI(t, noStdin, "rollout", verb, "shop/checkout", "--socket", socket)
 		if want := "warning: late?[2J\n"; code != exitOK || errOut != want {
 			t.Errorf("%s: exit code %d, stderr %q; want %q", verb, code, errOut, want)
 		}

@@ -55,7 +55,7 @@ func TestListingsWarnOfStaleReplica(t *testing.T) {
 	}
 	for _, command := range commands {
 		for _, format := range []string{"text", "json"} {
-			out, errOut, code := runCLI(t, "", append(strings.Fields(command), "-o", format, "--socket", socket)...)
+			out, errOut, code := runCLI(t, noStdin, append(strings.Fields(command), "-o", format, "--socket", socket)...)
 			if code != exitOK || strings.Count(errOut, "out of date: replica b has no Raft leader") != 1 || strings.Contains(out, "out of date") {
 				t.Errorf("%s -o %s: expected exit code 0 and one warning on stderr, found %d and %q", command, format, code, errOut)
 			}

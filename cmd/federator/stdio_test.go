@@ -17,16 +17,16 @@ func TestDashMeansStandardInputOrOutput(t *testing.T) {
 	}
 	t.Chdir(t.TempDir())
 	// The key goes to stdout, and its recipient to stderr. The cases below read the key from stdin.
-	key, note, code := runCLI(t, "", "recovery-key", "-")
+	key, note, code := runCLI(t, noStdin, "recovery-key", "-")
 	recipient := strings.TrimSpace(strings.TrimPrefix(note, "recovery recipient: "))
 	if code != exitOK || !strings.HasPrefix(key, "AGE-SECRET-KEY-") || !strings.HasPrefix(recipient, "age1") {
 		t.Fatalf("recovery-key -: exit code %d, stderr %q", code, note)
 	}
 	// The fake agent's backup is the text "archive".
-	if out, errOut, code := runCLI(t, "", strings.Fields("backup -"+socket)...); code != exitOK || out != "archive" {
+	if out, errOut, code := runCLI(t, noStdin, strings.Fields("backup -"+socket)...); code != exitOK || out != "archive" {
 		t.Errorf("backup -: exit code %d, stdout %q, stderr %q", code, out, errOut)
 	}
-	report, _, _ := runCLI(t, "", strings.Fields("drill report"+socket)...)
+	report, _, _ := runCLI(t, noStdin, strings.Fields("drill report"+socket)...)
 	data := filepath.Join(t.TempDir(), "data")
 	for _, test := range []struct {
 		stdin, command string

@@ -12,12 +12,12 @@ const somePin = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
 func TestSVIDTrustIsPrintedAsConfigMap(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
-	out, errOut, code := runCLI(t, "", "svid", "trust", "--socket", socket)
+	out, errOut, code := runCLI(t, noStdin, "svid", "trust", "--socket", socket)
 	if code != exitOK {
 		t.Fatal(errOut)
 	}
 	golden(t, "svid-trust", out)
-	out, _, _ = runCLI(t, "", "svid", "trust", "--namespace", "shop", "--socket", socket)
+	out, _, _ = runCLI(t, noStdin, "svid", "trust", "--namespace", "shop", "--socket", socket)
 	if !strings.Contains(out, "  namespace: \"shop\"\n") {
 		t.Errorf("expected the namespace shop, found %s", out)
 	}
@@ -36,12 +36,12 @@ func TestSVIDFetchSendsNothingWithoutTrustSettings(t *testing.T) {
 		"a domain's URL": "--trust-domain spiffe://acme.example --region us-west --cluster west-1 --pin " + somePin,
 	} {
 		dir := filepath.Join(t.TempDir(), "out")
-		_, errOut, code := runCLI(t, "", append([]string{"svid", "fetch", "--out", dir}, strings.Fields(args)...)...)
+		_, errOut, code := runCLI(t, noStdin, append([]string{"svid", "fetch", "--out", dir}, strings.Fields(args)...)...)
 		if code != exitUsage || !strings.Contains(errOut, "federator svid trust") {
 			t.Errorf("%s: expected a usage error that suggests svid trust, found %d, %s", name, code, errOut)
 		}
 	}
-	if _, errOut, code := runCLI(t, "", "svid", "fetch"); code != exitUsage || !strings.Contains(errOut, "--out is missing") {
+	if _, errOut, code := runCLI(t, noStdin, "svid", "fetch"); code != exitUsage || !strings.Contains(errOut, "--out is missing") {
 		t.Errorf("expected a usage error about --out, found %d, %s", code, errOut)
 	}
 }
@@ -61,14 +61,14 @@ func TestSVIDFetchDoesNotSendForeignToken(t *testing.T) {
 		if err := os.WriteFile(file, []byte(tt.token+"\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		_, errOut, code := runCLI(t, "", "svid", "fetch", "--out", t.TempDir(), "--token-file", file, "--agent", "127.0.0.1:1",
+		_, errOut, code := runCLI(t, noStdin, "svid", "fetch", "--out", t.TempDir(), "--token-file", file, "--agent", "127.0.0.1:1",
 			"--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1", "--pin", somePin)
 		leaksClaims := tt.token != "" && strings.Contains(errOut, strings.Split(tt.token, ".")[1])
 		if code != exitFailed || !strings.Contains(errOut, tt.wantError) || leaksClaims {
 			t.Errorf("%s: expected an error with %q, found %d, %s", name, tt.wantError, code, errOut)
 		}
 	}
-	_, errOut, code := runCLI(t, "", "svid", "fetch", "--out", t.TempDir(), "--token-file", "/nowhere", "--agent", "127.0.0.1:1",
+	_, errOut, code := runCLI(t, noStdin, "svid", "fetch", "--out", t.TempDir(), "--token-file", "/nowhere", "--agent", "127.0.0.1:1",
 		"--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1", "--pin", somePin)
 	if code != exitFailed || !strings.Contains(errOut, "serviceAccountToken of audience federator.acme.example") {
 		t.Errorf("without a token file, expected advice on mounting one, found %d, %s", code, errOut)
@@ -85,7 +85,8 @@ func TestSVIDFlagsAreValidatedBeforeAnyRequest(t *testing.T) {
 		"issue shop/web --owner app:app":                     "/etc/passwd",
 		"issue shop/web --reload true --reload-pid-file pid": "found both",
 	} {
-		if _, errOut, code := runCLI(t, "", strings.Fields("svid "+args+" --socket none")...); code != exitUsage || !strings.Contains(errOut, want) {
+		if _, errOut, code := runCLI(t, noStdin, strings.Fields("svid "+args+" --socket none")...); code != exitUsage ||
+			!strings.Contains(errOut, want) {
 			t.Errorf("%s: expected %q, found %d, %s", args, want, code, errOut)
 		}
 	}

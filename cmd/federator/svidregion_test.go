@@ -64,7 +64,7 @@ func startSVIDRegion(t *testing.T) *svidRegion {
 	c.resolver = &valve{address: r.dns}
 	r.socket, r.workloadAPI = c.path("data/federator.sock"), c.path("api.sock")
 	args := initArgs(c.path("data"), c.path("key"), "--peer-address", r.peer, "--gossip-address", unusedAddress(t))
-	if _, errOut, code := runCLI(t, "", args...); code != exitOK {
+	if _, errOut, code := runCLI(t, noStdin, args...); code != exitOK {
 		t.Fatal(errOut)
 	}
 	agent := c.start("agent", "--data-dir", c.path("data"), "--http", "off")
@@ -87,7 +87,9 @@ func startDNS(t *testing.T) string {
 	handler := dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
 		reply := new(dns.Msg).SetReply(query)
 		if q := query.Question[0]; q.Qtype == dns.TypeA {
-			reply.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: q.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.IPv4(127, 0, 0, 1)}}
+			reply.Answer = []dns.RR{
+				&dns.A{Hdr: dns.RR_Header{Name: q.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.IPv4(127, 0, 0, 1)},
+			}
 		}
 		reply.Authoritative = true
 		_ = w.WriteMsg(reply)
@@ -132,7 +134,8 @@ func (r *svidRegion) newCase(t *testing.T) *svidCase {
 	c := r.newDir(t)
 	c.agent = newValve(t, "unix", c.path("agent.sock"), r.socket)
 	c.workloadAPI = newValve(t, "unix", c.path("api.sock"), r.workloadAPI)
-	c.replica, c.spare = newValve(t, "tcp", "127.0.0.1:0", r.peer), newValve(t, "tcp", "127.0.0.1:0", r.peer)
+	c.replica = newValve(t, "tcp", "127.0.0.1:0", r.peer)
+	c.spare = newValve(t, "tcp", "127.0.0.1:0", r.peer)
 	c.resolver = newValve(t, "tcp", "127.0.0.1:0", r.dns)
 	c.spare.set(valveMissing)
 	return c
@@ -205,7 +208,17 @@ func (c *svidCase) command(name string) (args []string, result func() string) {
 		c.redeemedToken()
 		return append(fetch, "--state", c.path("run/state")), c.certificate
 	case "jwt":
-		return []string{"svid", "jwt", "--renew", "--audience", "test", "--out", out + "/jwt", "--workload-api", c.workloadAPI.address}, c.tokenWritten
+		return []string{
+			"svid",
+			"jwt",
+			"--renew",
+			"--audience",
+			"test",
+			"--out",
+			out + "/jwt",
+			"--workload-api",
+			c.workloadAPI.address,
+		}, c.tokenWritten
 	}
 	return append(fetch, c.podFlags()...), c.podAttempts // "pod"
 }

@@ -25,16 +25,25 @@ func TestMTLSRequiredByAnySource(t *testing.T) {
 		records []Record
 		want    []uint16
 	}{
-		"a cluster":                        {[]Record{required}, []uint16{80}},
-		"a cluster and an admin":           {[]Record{required, admin}, []uint16{80, 81}},
-		"all ports and one":                {[]Record{clusterMTLSRecord("w2", access.StoredMTLS{Required: true}), required}, []uint16{80, 81, 82}},
-		"a deleted object":                 {[]Record{clusterMTLSRecord("w1", access.StoredMTLS{Required: true, Ports: []uint16{80}, Removed: true})}, []uint16{80}},
-		"an unreadable object":             {[]Record{jsonRecord("clustermtls", "w1/"+checkout.String(), 1)}, []uint16{80, 81, 82}},
-		"a pending object":                 {[]Record{clusterMTLSRecord("w1", access.StoredMTLS{Pending: "later"})}, nil},
-		"a cluster that may not export it": {[]Record{required, ruleObject("r", 1, "west", []string{checkout.String()}, []string{"w2"})}, nil},
+		"a cluster":              {[]Record{required}, []uint16{80}},
+		"a cluster and an admin": {[]Record{required, admin}, []uint16{80, 81}},
+		"all ports and one": {
+			[]Record{clusterMTLSRecord("w2", access.StoredMTLS{Required: true}), required},
+			[]uint16{80, 81, 82},
+		},
+		"a deleted object": {
+			[]Record{clusterMTLSRecord("w1", access.StoredMTLS{Required: true, Ports: []uint16{80}, Removed: true})},
+			[]uint16{80},
+		},
+		"an unreadable object": {[]Record{jsonRecord("clustermtls", "w1/"+checkout.String(), 1)}, []uint16{80, 81, 82}},
+		"a pending object":     {[]Record{clusterMTLSRecord("w1", access.StoredMTLS{Pending: "later"})}, nil},
+		"a cluster that may not export it": {
+			[]Record{required, ruleObject("r", 1, "west", []string{checkout.String()}, []string{"w2"})},
+			nil,
+		},
 	} {
 		c := New("west", "west")
-		_ = resetWest(c, 1, tt.records...)
+		_ = resetWest(c, firstSeq, tt.records...)
 		got := slices.DeleteFunc([]uint16{80, 81, 82}, func(n uint16) bool {
 			return !c.Conditions().MTLS[checkout.String()].Covers(Port{Protocol: TCP, Number: n})
 		})
@@ -48,7 +57,9 @@ func TestMTLSRequiredByAnySource(t *testing.T) {
 func TestAuthorizeLimitsClusterCallersToItsServers(t *testing.T) {
 	c := New("west", "west")
 	// The records are w1's export with the identity shop/checkout, the admin's policy (of the kind "mtls"), and the policy of w1.
-	_ = resetWest(c, 1, namedSet("w1", checkout, asExported, "shop/checkout"), jsonRecord("mtls", checkout.String(), MTLS{Callers: []string{"shop/*"}}),
+	_ = resetWest(c, firstSeq,
+		namedSet("w1", checkout, asExported, "shop/checkout"),
+		jsonRecord("mtls", checkout.String(), MTLS{Callers: []string{"shop/*"}}),
 		clusterMTLSRecord("w1", access.StoredMTLS{Required: true, Callers: []access.Caller{"shop/web", "other/web"}}))
 	s := c.Service(checkout)
 	for _, tt := range []struct {
@@ -56,10 +67,10 @@ func TestAuthorizeLimitsClusterCallersToItsServers(t *testing.T) {
 		caller  access.Caller
 		want    bool
 	}{
-		{"w1", "shop/web", true},    // on both lists
-		{"w1", "shop/batch", false}, // not on the list of w1
-		{"w2", "shop/batch", true},  // w2 has no list
-		{"w1", "other/web", false},  // not on the admin's list
+		{cluster: "w1", caller: "shop/web", want: true},    // on both lists
+		{cluster: "w1", caller: "shop/batch", want: false}, // not on the list of w1
+		{cluster: "w2", caller: "shop/batch", want: true},  // w2 has no list
+		{cluster: "w1", caller: "other/web", want: false},  // not on the admin's list
 	} {
 		request := access.Request{TrustDomain: accessDomain, Caller: tt.caller.ID(accessDomain)}
 		if d := c.Conditions().Authorize(s, s.Ports[0], tt.cluster, request); d.Allowed != tt.want {
@@ -73,7 +84,7 @@ func TestAuthorizeLimitsClusterCallersToItsServers(t *testing.T) {
 func TestPrepareMTLSWaitsForIdentitiesAndFailsClosed(t *testing.T) {
 	c := New("west", "west")
 	// Cluster w1 declares the identity shop/checkout, and w2 declares none.
-	_ = resetWest(c, 1, namedSet("w1", checkout, asExported, "shop/checkout"), namedSet("w2", checkout, asExported))
+	_ = resetWest(c, firstSeq, namedSet("w1", checkout, asExported, "shop/checkout"), namedSet("w2", checkout, asExported))
 	if got := c.PrepareMTLS(checkout, access.MTLS{}, access.StoredMTLS{}, accessDomain); got.Required || got.Pending == "" {
 		t.Errorf("got %+v, want a pending policy because cluster w2 declares no identity", got)
 	}
@@ -82,7 +93,10 @@ func TestPrepareMTLSWaitsForIdentitiesAndFailsClosed(t *testing.T) {
 	if !stored.Required || len(stored.ServerIdentities) != 1 || len(stored.ServerPorts) == 0 {
 		t.Fatalf("got %+v, want a requirement with its servers", stored)
 	}
-	for name, spec := range map[string]access.MTLS{"an unknown port": {Ports: []string{"typo"}}, "an invalid caller": {Callers: []access.Caller{"?"}}} {
+	for name, spec := range map[string]access.MTLS{
+		"an unknown port":   {Ports: []string{"typo"}},
+		"an invalid caller": {Callers: []access.Caller{"?"}},
+	} {
 		got := c.PrepareMTLS(checkout, spec, stored, accessDomain)
 		requiredOnAllPorts := got.Required && got.Ports == nil
 		reported := got.Pending != "" || got.Invalid != ""
@@ -91,7 +105,8 @@ func TestPrepareMTLSWaitsForIdentitiesAndFailsClosed(t *testing.T) {
 		}
 	}
 	_ = resetWest(c, 3) // no cluster exports the service any more
-	if got := c.PrepareMTLS(checkout, access.MTLS{}, stored, accessDomain); !got.Required || !slices.Equal(got.ServerIdentities, stored.ServerIdentities) {
+	got := c.PrepareMTLS(checkout, access.MTLS{}, stored, accessDomain)
+	if !got.Required || !slices.Equal(got.ServerIdentities, stored.ServerIdentities) {
 		t.Errorf("a withdrawn service lost its protection: %+v", got)
 	}
 }

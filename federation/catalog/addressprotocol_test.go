@@ -12,7 +12,8 @@ func TestProtocolForLargeEdgePolicy(t *testing.T) {
 	list := func(entries int) string {
 		return `{"clientAddresses":{"deny":["::1"` + strings.Repeat(`,"::1"`, entries-1) + `]}}`
 	}
-	for spec, want := range map[string]int{list(256): 13, list(257): 16, `{"a":"` + strings.Repeat("a", MaxSpec) + `"}`: 16} {
+	oversized := `{"a":"` + strings.Repeat("a", MaxSpec) + `"}`
+	for spec, want := range map[string]int{list(256): 13, list(257): 16, oversized: 16} {
 		if found := ObjectKind("edgepolicy").ProtocolFor([]byte(spec)); found != want {
 			t.Errorf("a spec of %d bytes: expected protocol %d, found %d", len(spec), want, found)
 		}

@@ -31,7 +31,12 @@ func signers(tainted ...string) Signers {
 }
 
 func objectBy(region string, kind ObjectKind, name string, generation uint64, spec string) *Object {
-	return &Object{ObjectKey: ObjectKey{kind, name}, Version: ObjectVersion{Generation: generation, Region: region}, Spec: json.RawMessage(spec), Actor: "ada"}
+	return &Object{
+		ObjectKey: ObjectKey{kind, name},
+		Version:   ObjectVersion{Generation: generation, Region: region},
+		Spec:      json.RawMessage(spec),
+		Actor:     "ada",
+	}
 }
 
 // signatures signs objects for a region in its first epoch, with the named key.
@@ -71,12 +76,17 @@ func (c *Catalog) publishCopy(region string, objects ...*Object) {
 	}
 }
 
-// The local region west judges a copy of the object o that the region holder publishes. A case without want expects it to be accepted.
-// A copy needs its writer's signature, except in three cases: it comes from the writer; west has already verified and stored
-// ("adopted") it; or a trusted holder forwards it for a region that was removed or signs nothing. The last two end when the writer is
-// tainted, which means that its CA key was stolen.
-// Operators and bundles grant access, so west must also trust their writer. trust lists the regions that west trusts: `{}` is none, and
-// an unset field is all. Only west itself may write that list.
+// The local region, west, decides whether to accept a copy of the object o that the region holder publishes. A case without want
+// expects the verdict Counts, which accepts it.
+//
+// A copy needs the signature of the region that wrote the object, unless:
+//   - it comes directly from that writer,
+//   - west has already verified and stored ("adopted") it, or
+//   - a trusted holder forwards it for a writer that was removed or signs nothing.
+//
+// The last two exceptions end when the writer is tainted, which means that its CA key was stolen.
+//
+// Operators and bundles grant access, so west must also trust their writer. Only west itself may write whom it trusts.
 func TestVerdictOnObjectCopies(t *testing.T) {
 	policy := objectBy("east", KindPolicy, "default", 2, `{}`)
 	admin := objectBy("east", KindOperator, "ada", 2, `{"role":"admin"}`)
@@ -86,36 +96,90 @@ func TestVerdictOnObjectCopies(t *testing.T) {
 	signed := signatures("east", "east", 1, policy, admin)
 	emptySignature := signatures("east", "east", 1) // shows that east signs its objects, but lists none
 	for name, c := range map[string]struct {
-		holder         string
-		o              *Object
-		otherObjects   []*Object // the other objects that south holds
-		trust, tainted string
-		want           Verdict
+		holder       string
+		o            *Object
+		otherObjects []*Object // the other objects that south holds
+		trust        string    // the regions that west trusts, as JSON: `{}` is none, and "" is all
+		tainted      string    // a region whose CA key was stolen
+		want         Verdict
 	}{
-		"from its writer":                                {holder: "east", o: policy, otherObjects: emptySignature},
-		"forwarded with its signature":                   {holder: "south", o: policy, otherObjects: signed},
-		"forwarded without its signature":                {holder: "south", o: policy, otherObjects: emptySignature, want: Unsigned},
-		"signed by another region":                       {holder: "south", o: policy, otherObjects: append(signatures("east", "south", 2, policy), emptySignature...), want: Unsigned},
-		"with another spec":                              {holder: "south", o: changed(func(o *Object) { o.Spec = []byte(`{"ramp":"1s"}`) }), otherObjects: signed, want: Unsigned},
-		"with another actor":                             {holder: "south", o: changed(func(o *Object) { o.Actor = "eve" }), otherObjects: signed, want: Unsigned},
-		"with a later version":                           {holder: "south", o: changed(func(o *Object) { o.Version.Generation++ }), otherObjects: signed, want: Unsigned},
-		"as a deletion":                                  {holder: "south", o: changed(func(o *Object) { o.Deleted = true }), otherObjects: signed, want: Unsigned},
-		"with acknowledgements":                          {holder: "south", o: changed(func(o *Object) { o.Acks = []string{"south"} }), otherObjects: signed},
+		"from its writer":                 {holder: "east", o: policy, otherObjects: emptySignature},
+		"forwarded with its signature":    {holder: "south", o: policy, otherObjects: signed},
+		"forwarded without its signature": {holder: "south", o: policy, otherObjects: emptySignature, want: Unsigned},
+		"signed by another region": {
+			holder:       "south",
+			o:            policy,
+			otherObjects: append(signatures("east", "south", 2, policy), emptySignature...),
+			want:         Unsigned,
+		},
+		"with another spec": {
+			holder:       "south",
+			o:            changed(func(o *Object) { o.Spec = []byte(`{"ramp":"1s"}`) }),
+			otherObjects: signed,
+			want:         Unsigned,
+		},
+		"with another actor": {
+			holder:       "south",
+			o:            changed(func(o *Object) { o.Actor = "eve" }),
+			otherObjects: signed,
+			want:         Unsigned,
+		},
+		"with a later version": {
+			holder:       "south",
+			o:            changed(func(o *Object) { o.Version.Generation++ }),
+			otherObjects: signed,
+			want:         Unsigned,
+		},
+		"as a deletion": {
+			holder:       "south",
+			o:            changed(func(o *Object) { o.Deleted = true }),
+			otherObjects: signed,
+			want:         Unsigned,
+		},
+		"with acknowledgements": {
+			holder:       "south",
+			o:            changed(func(o *Object) { o.Acks = []string{"south"} }),
+			otherObjects: signed,
+		},
 		"of a region that does not sign":                 {holder: "south", o: policy},
 		"unsigned, and forwarded by an untrusted region": {holder: "south", o: policy, trust: `{"regions":["east"]}`, want: Unsigned},
-		"from an unknown region":                         {holder: "south", o: objectBy("mars", KindPolicy, "default", 2, `{}`), want: Unsigned},
-		"the last write of a removed region":             {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1)},
-		"what a removed region signed":                   {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1, ofGone), trust: `{}`},
-		"signed by a removed region that is tainted":     {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1, ofGone), tainted: "gone", want: Unsigned},
+		"from an unknown region": {
+			holder: "south",
+			o:      objectBy("mars", KindPolicy, "default", 2, `{}`),
+			want:   Unsigned,
+		},
+		"the last write of a removed region": {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1)},
+		"what a removed region signed": {
+			holder:       "south",
+			o:            ofGone,
+			otherObjects: signatures("gone", "gone", 1, ofGone),
+			trust:        `{}`,
+		},
+		"signed by a removed region that is tainted": {
+			holder:       "south",
+			o:            ofGone,
+			otherObjects: signatures("gone", "gone", 1, ofGone),
+			tainted:      "gone",
+			want:         Unsigned,
+		},
 		"adopted":                            {holder: "west", o: policy, otherObjects: emptySignature},
 		"adopted before a taint":             {holder: "west", o: policy, otherObjects: signed, tainted: "east", want: Unsigned},
 		"from its writer after a taint":      {holder: "east", o: policy, otherObjects: signed, tainted: "east"},
 		"an operator of a trusted region":    {holder: "south", o: admin, otherObjects: signed, trust: `{"regions":["east"]}`},
 		"an operator of an untrusted region": {holder: "east", o: admin, trust: `{"regions":["south"]}`, want: Untrusted},
-		"a bundle of an untrusted region":    {holder: "east", o: objectBy("east", "bundle", "x@east", 1, `{}`), trust: `{}`, want: Untrusted},
-		"a policy of an untrusted region":    {holder: "east", o: policy, trust: `{}`},
-		"a list that cannot be read":         {holder: "east", o: admin, trust: `[]`, want: Untrusted},
-		"another region's trust settings":    {holder: "east", o: objectBy("east", KindRegionTrust, "west", 9, `{"all":true}`), want: Unsigned},
+		"a bundle of an untrusted region": {
+			holder: "east",
+			o:      objectBy("east", "bundle", "x@east", 1, `{}`),
+			trust:  `{}`,
+			want:   Untrusted,
+		},
+		"a policy of an untrusted region": {holder: "east", o: policy, trust: `{}`},
+		"a list that cannot be read":      {holder: "east", o: admin, trust: `[]`, want: Untrusted},
+		"another region's trust settings": {
+			holder: "east",
+			o:      objectBy("east", KindRegionTrust, "west", 9, `{"all":true}`),
+			want:   Unsigned,
+		},
 	} {
 		view := threeRegions(signers(c.tainted))
 		view.publishCopy(c.holder, c.o) // the copy arrives before the objects that decide about it
@@ -123,8 +187,12 @@ func TestVerdictOnObjectCopies(t *testing.T) {
 		if c.trust != "" {
 			view.publishCopy("west", objectBy("west", KindRegionTrust, "west", 1, c.trust))
 		}
-		if got, inForce := view.Verdict(c.holder, c.o), view.Object(c.o.ObjectKey) == c.o; got != c.want || inForce != (c.want == Counts) {
-			t.Errorf("%s: expected verdict %d, found %d, and in force: %t", name, c.want, got, inForce)
+		if got := view.Verdict(c.holder, c.o); got != c.want {
+			t.Errorf("%s: expected verdict %d, found %d", name, c.want, got)
+		}
+		inForce, wantInForce := view.Object(c.o.ObjectKey) == c.o, c.want == Counts
+		if inForce != wantInForce {
+			t.Errorf("%s: the copy is in force: %t, want %t", name, inForce, wantInForce)
 		}
 		// Void lists the copies that west has stored, and no longer accepts.
 		wantDropped := c.holder == "west" && c.want != Counts

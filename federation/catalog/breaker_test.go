@@ -35,7 +35,11 @@ func TestBreakerDecisionExpiry(t *testing.T) {
 	} {
 		c := New("west", "west")
 		// A decision is a region's record of where its clients' calls fail. A policy enables it for checkout; the canary has none.
-		_ = resetWest(c, 1, namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported), errorFailoverRecord(), breakerRecord("west", tt.decidedAt, tt.duration))
+		_ = resetWest(c, firstSeq,
+			namedSet("w1", checkout, asExported),
+			namedSet("w1", canaryName, asExported),
+			errorFailoverRecord(),
+			breakerRecord("west", tt.decidedAt, tt.duration))
 		c.Advance(t0.Add(tt.lasts - time.Second))
 		c.SetSigners(Signers{}) // reads all objects again, which must not extend the decision
 		if c.Service(checkout).Breakers["west"] == nil {
@@ -45,7 +49,8 @@ func TestBreakerDecisionExpiry(t *testing.T) {
 		w.Take()
 		c.Advance(t0.Add(tt.lasts))
 		if changed := w.Take().Services; c.Service(checkout).Breakers != nil || !slices.Equal(changed, []ServiceName{checkout}) {
-			t.Errorf("%s: got decisions %v and changes of %v, want the expiry to change only %s", name, c.Service(checkout).Breakers, changed, checkout)
+			t.Errorf("%s: got decisions %v and changes of %v, want the expiry to change only %s",
+				name, c.Service(checkout).Breakers, changed, checkout)
 		}
 		w.Close()
 	}
@@ -59,7 +64,7 @@ func TestBreakerDecisionRequiresPolicyAndOwnRegion(t *testing.T) {
 		"another region wrote it": {errorFailoverRecord(), breakerRecord("east", t0, time.Minute)},
 	} {
 		c := New("west", "west")
-		_ = resetWest(c, 1, append(records, namedSet("w1", checkout, asExported))...)
+		_ = resetWest(c, firstSeq, append(records, namedSet("w1", checkout, asExported))...)
 		if got := c.Service(checkout).Breakers; got != nil {
 			t.Errorf("%s: got decisions %v, want none", name, got)
 		}
@@ -72,7 +77,7 @@ func TestOfferingReducesTheVersions(t *testing.T) {
 	// namedSet has port 80, and its optional last argument is an identity. The route, of no cluster (""), sends checkout to the canary.
 	otherPort := namedSet("w3", canaryName, asExported, "shop/canary")
 	otherPort.Set.Ports = []Port{{Name: "other", Protocol: TCP, Number: 81}}
-	_ = resetWest(c, 1, namedSet("w1", checkout, asExported, "shop/checkout"), routeRecord("", checkout, canaryName),
+	_ = resetWest(c, firstSeq, namedSet("w1", checkout, asExported, "shop/checkout"), routeRecord("", checkout, canaryName),
 		namedSet("w1", canaryName, asExported, "shop/canary"), namedSet("w2", canaryName, asExported), otherPort)
 	s := c.Service(checkout)
 	// Three clusters export the route's backend. w3 lacks port 80, which leaves two. mTLS also drops w2, which has no identity.

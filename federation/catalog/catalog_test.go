@@ -24,14 +24,22 @@ func set(cluster string, ids ...string) *EndpointSet {
 		CreatedAt: t0,
 	}
 	for i, id := range ids {
-		s.Endpoints = append(s.Endpoints, Endpoint{ID: id, Address: netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), Weight: 1, Health: Healthy})
+		s.Endpoints = append(s.Endpoints, Endpoint{
+			ID:      id,
+			Address: netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}),
+			Weight:  1,
+			Health:  Healthy,
+		})
 	}
 	return s
 }
 
+// firstSeq is the sequence number of a region's first snapshot.
+const firstSeq = 1
+
 // resetWest replaces the state of the region west by a snapshot with the sequence number seq, in epoch 1.
 func resetWest(c *Catalog, seq uint64, records ...Record) error {
-	return c.Reset(Snapshot{Region: "west", Version: Version{1, seq}, Records: records}, t0)
+	return c.Reset(Snapshot{Region: "west", Version: Version{Epoch: 1, Seq: seq}, Records: records}, t0)
 }
 
 func healthOf(c *Catalog) []Health {
@@ -47,7 +55,10 @@ func healthOf(c *Catalog) []Health {
 }
 
 func healthDelta(id string, h Health, seq uint64) HealthDelta {
-	return HealthDelta{Cluster: "w1", Changes: []HealthChange{{Service: checkout, Endpoint: id, Health: h, Version: HealthVersion{1, 256, seq}}}}
+	return HealthDelta{
+		Cluster: "w1",
+		Changes: []HealthChange{{Service: checkout, Endpoint: id, Health: h, Version: HealthVersion{Epoch: 1, Term: 256, Seq: seq}}},
+	}
 }
 
 // The catalog is at sequence number 5, and receives delta 7 without delta 6.
@@ -56,11 +67,11 @@ func TestApplyRejectsGap(t *testing.T) {
 	if err := resetWest(c, 5, Record{Set: set("w1", "a")}); err != nil {
 		t.Fatal(err)
 	}
-	err := c.Apply(Delta{Region: "west", Version: Version{1, 7}, Deletes: []RecordKey{"set/w1/shop/checkout"}}, t0)
+	err := c.Apply(Delta{Region: "west", Version: Version{Epoch: 1, Seq: 7}, Deletes: []RecordKey{"set/w1/shop/checkout"}}, t0)
 	if !errors.Is(err, ErrGap) {
 		t.Fatalf("expected ErrGap, found %v", err)
 	}
-	if c.Service(checkout) == nil || c.Version("west") != (Version{1, 5}) {
+	if c.Service(checkout) == nil || c.Version("west") != (Version{Epoch: 1, Seq: 5}) {
 		t.Fatal("a refused delta must not change the view")
 	}
 }
@@ -68,17 +79,17 @@ func TestApplyRejectsGap(t *testing.T) {
 // West moves from epoch 1 to epoch 2. A delta cannot cross epochs, even with the next sequence number. Only a snapshot can.
 func TestNewEpochRequiresSnapshot(t *testing.T) {
 	c := New("west", "west")
-	_ = resetWest(c, 5, Record{Set: set("w1", "a")})
-	if err := c.Apply(Delta{Region: "west", Version: Version{2, 6}}, t0); !errors.Is(err, ErrGap) {
+	_ = resetWest(c, 5, Record{Set: set("w1", "a")}) // epoch 1, sequence 5
+	if err := c.Apply(Delta{Region: "west", Version: Version{Epoch: 2, Seq: 6}}, t0); !errors.Is(err, ErrGap) {
 		t.Fatalf("expected ErrGap, found %v", err)
 	}
-	if err := c.Reset(Snapshot{Region: "west", Version: Version{2, 1}}, t0); err != nil {
+	if err := c.Reset(Snapshot{Region: "west", Version: Version{Epoch: 2, Seq: 1}}, t0); err != nil {
 		t.Fatal(err)
 	}
 	if c.Service(checkout) != nil {
 		t.Fatal("the snapshot of the new epoch holds no service, the view still does")
 	}
-	_ = resetWest(c, 99, Record{Set: set("w1", "a")})
+	_ = resetWest(c, 99, Record{Set: set("w1", "a")}) // epoch 1 again, with a much higher sequence
 	if c.Service(checkout) != nil {
 		t.Fatal("a snapshot of an older epoch must be ignored")
 	}
@@ -88,12 +99,12 @@ func TestNewEpochRequiresSnapshot(t *testing.T) {
 // replicated state confirms it.
 func TestGossipedHealthLapsesUnlessConfirmed(t *testing.T) {
 	c := New("east", "east")
-	_ = resetWest(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, Record{Set: set("w1", "a", "b")})
+	_ = resetWest(c, firstSeq, Record{Cluster: &Cluster{Name: "w1"}}, Record{Set: set("w1", "a", "b")})
 	if n := len(c.ApplyHealth(healthDelta("a", Unhealthy, 1), t0)); n != 1 {
 		t.Fatalf("expected one fresh change, found %d", n)
 	}
 	if diff := cmp.Diff([]Health{Unhealthy, Healthy}, healthOf(c)); diff != "" {
-		t.Fatal(diff)
+		t.Fatalf("-want +got:\n%s", diff)
 	}
 	c.Advance(t0.Add(HealthLapse - 1))
 	if healthOf(c)[0] != Unhealthy {
@@ -107,8 +118,8 @@ func TestGossipedHealthLapsesUnlessConfirmed(t *testing.T) {
 		t.Fatal("a late copy of a lapsed change must not count again")
 	}
 	// West's stream finally confirms the change, to which healthDelta gave epoch 1, term 256 and sequence 1.
-	_ = c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{
-		{Cluster: &Cluster{Name: "w1", Confirmed: HealthVersion{1, 256, 1}}},
+	_ = c.Apply(Delta{Region: "west", Version: Version{Epoch: 1, Seq: 2}, Upserts: []Record{
+		{Cluster: &Cluster{Name: "w1", Confirmed: HealthVersion{Epoch: 1, Term: 256, Seq: 1}}},
 		{Health: &HealthTable{SetKey: SetKey{"w1", checkout}, Health: map[string]Health{"a": Unhealthy}}},
 	}}, t0)
 	if healthOf(c)[0] != Unhealthy || len(c.PendingHealth("w1")) != 0 {
@@ -119,27 +130,42 @@ func TestGossipedHealthLapsesUnlessConfirmed(t *testing.T) {
 // The registry assigns cluster w1 to west. South publishes endpoints for both w1 and its own cluster s1. Only those of s1 are used.
 func TestOwnershipIgnoresForeignCluster(t *testing.T) {
 	c := New("east", "west") // west is the authority region, so its Region records are the registry
-	_ = resetWest(c, 1,
+	_ = resetWest(c, firstSeq,
 		Record{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"w1"}, Authority: true}},
 		Record{Region: &Region{Name: "south", Epoch: 1, Clusters: []string{"s1"}}},
 		Record{Set: set("w1", "a")})
-	_ = c.Reset(Snapshot{Region: "south", Version: Version{1, 1}, Records: []Record{{Set: set("w1", "evil")}, {Set: set("s1", "b")}}}, t0)
+	_ = c.Reset(Snapshot{
+		Region:  "south",
+		Version: Version{Epoch: 1, Seq: 1},
+		Records: []Record{{Set: set("w1", "evil")}, {Set: set("s1", "b")}},
+	}, t0)
 	s := c.Service(checkout)
 	// Backends are ordered by region: south's s1, and then west's w1 with its endpoint a.
-	if len(s.Backends) != 2 || s.Backends[0].Region != "south" || s.Backends[0].Set.Cluster != "s1" || s.Backends[1].Set.Endpoints[0].ID != "a" {
-		t.Fatalf("south must only write s1, found %+v", s.Backends)
+	if len(s.Backends) != 2 {
+		t.Fatalf("got %+v, want one backend for each of s1 and w1", s.Backends)
+	}
+	south, west := s.Backends[0], s.Backends[1]
+	if south.Region != "south" || south.Set.Cluster != "s1" {
+		t.Errorf("got %+v, want the cluster s1 of south", south)
+	}
+	if got := west.Set.Endpoints[0].ID; got != "a" {
+		t.Errorf("the endpoint of w1: got %q, want a", got)
 	}
 }
 
 // Only south exports shop/checkout. The authority region west first registers south, and then marks it as removed.
 func TestRemovedRegionIsNotServed(t *testing.T) {
 	c := New("east", "west")
-	_ = resetWest(c, 1, Record{Region: &Region{Name: "south", Epoch: 3, Clusters: []string{"s1"}}})
-	_ = c.Reset(Snapshot{Region: "south", Version: Version{3, 1}, Records: []Record{{Set: set("s1", "b")}}}, t0)
+	_ = resetWest(c, firstSeq, Record{Region: &Region{Name: "south", Epoch: 3, Clusters: []string{"s1"}}})
+	_ = c.Reset(Snapshot{Region: "south", Version: Version{Epoch: 3, Seq: 1}, Records: []Record{{Set: set("s1", "b")}}}, t0)
 	if c.Service(checkout) == nil {
 		t.Fatal("the service of south must be served before the region is removed")
 	}
-	_ = c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{{Region: &Region{Name: "south", Epoch: 3, Clusters: []string{"s1"}, Removed: true}}}}, t0)
+	_ = c.Apply(Delta{
+		Region:  "west",
+		Version: Version{Epoch: 1, Seq: 2},
+		Upserts: []Record{{Region: &Region{Name: "south", Epoch: 3, Clusters: []string{"s1"}, Removed: true}}},
+	}, t0)
 	if c.Service(checkout) != nil {
 		t.Fatal("a removed region's endpoints must leave the view")
 	}
@@ -154,11 +180,11 @@ func TestConflictOldestExportWins(t *testing.T) {
 	old.AffinitySeconds = 60
 	young.Ports = []Port{{Name: "http", Protocol: TCP, Number: 8080}, {Name: "metrics", Protocol: TCP, Number: 9090}}
 	c := New("east", "east")
-	_ = resetWest(c, 1, Record{Set: young}, Record{Set: old})
+	_ = resetWest(c, firstSeq, Record{Set: young}, Record{Set: old})
 	s := c.Service(checkout)
 	want := []Port{{Name: "http", Protocol: TCP, Number: 80}, {Name: "metrics", Protocol: TCP, Number: 9090}}
 	if diff := cmp.Diff(want, s.Ports); diff != "" {
-		t.Fatal(diff)
+		t.Fatalf("-want +got:\n%s", diff)
 	}
 	var reasons []ConflictReason
 	for _, c := range s.Conflicts {
@@ -175,16 +201,20 @@ func TestConflictOldestExportWins(t *testing.T) {
 	}
 }
 
+// The clusters w1 and w2 export the same port of shop/checkout with different application protocols. The older export wins.
 func TestConflictOnAppProtocol(t *testing.T) {
 	old, young := set("w1", "a"), set("w2", "b")
 	young.CreatedAt = t0.Add(time.Hour)
 	old.Ports = []Port{{Name: "http", Protocol: TCP, Number: 80, AppProtocol: "http"}}
 	young.Ports = []Port{{Name: "http", Protocol: TCP, Number: 80, AppProtocol: "kubernetes.io/h2c"}}
 	c := New("east", "east")
-	_ = resetWest(c, 1, Record{Set: young}, Record{Set: old})
+	_ = resetWest(c, firstSeq, Record{Set: young}, Record{Set: old})
 	s := c.Service(checkout)
-	if diff := cmp.Diff(old.Ports, s.Ports); diff != "" || len(s.Conflicts) != 1 || s.Conflicts[0].Reason != PortConflict {
-		t.Errorf("expected the older export's port and a conflict over it, found %+v: %s", s.Conflicts, diff)
+	if diff := cmp.Diff(old.Ports, s.Ports); diff != "" {
+		t.Errorf("ports (-want +got):\n%s", diff)
+	}
+	if len(s.Conflicts) != 1 || s.Conflicts[0].Reason != PortConflict {
+		t.Errorf("got %+v, want one port conflict", s.Conflicts)
 	}
 }
 
@@ -194,7 +224,7 @@ func TestEvacuationEndsDespiteClockSkew(t *testing.T) {
 	c := New("east", "east")
 	o := &Object{ObjectKey: ObjectKey{KindEvacuation, "west"}, Version: ObjectVersion{1, 1, "west"},
 		Spec: []byte(`{"region":"west","started":"2026-01-01T01:00:00Z","duration":"10m"}`)}
-	_ = resetWest(c, 1, Record{Object: o})
+	_ = resetWest(c, firstSeq, Record{Object: o})
 	if _, on := c.Conditions().Evacuations["west"]; !on {
 		t.Fatal("the evacuation must be in force as soon as it is learned")
 	}
@@ -236,10 +266,12 @@ func TestWatchReportsAllChanges(t *testing.T) {
 	if !w.Take().All {
 		t.Fatal("a new watch must report everything")
 	}
-	_ = resetWest(c, 1, Record{Set: set("w1", "a")})
+
+	// West exports shop/checkout. The watch wakes up again, and names only that service.
+	_ = resetWest(c, firstSeq, Record{Set: set("w1", "a")})
 	<-w.Changed()
 	if diff := cmp.Diff([]ServiceName{checkout}, w.Take().Services); diff != "" {
-		t.Fatal(diff)
+		t.Fatalf("-want +got:\n%s", diff)
 	}
 }
 
@@ -254,10 +286,10 @@ type history struct {
 func drawHistory(t *rapid.T) history {
 	var h history
 	source := New("west", "west")
-	v, hv := Version{1, 0}, HealthVersion{1, 256, 0}
+	v, hv := Version{Epoch: 1, Seq: 0}, HealthVersion{Epoch: 1, Term: 256, Seq: 0}
 	records := []Record{{Cluster: &Cluster{Name: "w1"}}}
 	tables := map[string]Health{}
-	if err := source.Reset(Snapshot{Region: "west", Version: Version{1, 1}, Records: records}, t0); err != nil {
+	if err := source.Reset(Snapshot{Region: "west", Version: Version{Epoch: 1, Seq: 1}, Records: records}, t0); err != nil {
 		t.Fatal(err)
 	}
 	v.Seq = 1
@@ -268,7 +300,9 @@ func drawHistory(t *rapid.T) history {
 		d := Delta{Region: "west", Version: v}
 		switch rapid.IntRange(0, 3).Draw(t, "step") {
 		case 0:
-			d.Upserts = []Record{{Set: set("w1", rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"a", "b", "c"}), 1, 3, rapid.ID).Draw(t, "ids")...)}}
+			d.Upserts = []Record{{
+				Set: set("w1", rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"a", "b", "c"}), 1, 3, rapid.ID).Draw(t, "ids")...),
+			}}
 		case 1:
 			hv.Seq++
 			id, to := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "id"), rapid.SampledFrom([]Health{Healthy, Unhealthy}).Draw(t, "health")
@@ -283,7 +317,10 @@ func drawHistory(t *rapid.T) history {
 			for id, to := range tables {
 				folded[id] = to
 			}
-			d.Upserts = []Record{{Cluster: &Cluster{Name: "w1", Confirmed: hv}}, {Health: &HealthTable{SetKey: SetKey{"w1", checkout}, Health: folded}}}
+			d.Upserts = []Record{
+				{Cluster: &Cluster{Name: "w1", Confirmed: hv}},
+				{Health: &HealthTable{SetKey: SetKey{"w1", checkout}, Health: folded}},
+			}
 		}
 		h.deltas = append(h.deltas, d)
 		if err := source.Apply(d, t0); err != nil {
@@ -355,7 +392,7 @@ func indexes(n int) []int {
 // keeps the change, and the period starts again when the stream returns.
 func TestHoldHealthRestartsTheLapse(t *testing.T) {
 	c := New("east", "east")
-	_ = resetWest(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, Record{Set: set("w1", "a", "b")})
+	_ = resetWest(c, firstSeq, Record{Cluster: &Cluster{Name: "w1"}}, Record{Set: set("w1", "a", "b")})
 	c.ApplyHealth(healthDelta("a", Unhealthy, 1), t0)
 	streamReturns := t0.Add(2 * healthRetention) // long after all replicas would normally have dropped the change
 	for now := t0; !now.After(streamReturns); now = now.Add(HealthLapse / 2) {
@@ -376,7 +413,7 @@ func TestHoldHealthRestartsTheLapse(t *testing.T) {
 // of south's w1 nor its deletion may discard the gossiped failure in west's w1.
 func TestGossipedHealthIgnoresAnotherRegionsClusterOfTheSameName(t *testing.T) {
 	c := New("east", "west")
-	_ = resetWest(c, 1,
+	_ = resetWest(c, firstSeq,
 		Record{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"w1"}, Authority: true}},
 		Record{Cluster: &Cluster{Name: "w1"}},
 		Record{Set: set("w1", "a", "b")})
@@ -384,8 +421,8 @@ func TestGossipedHealthIgnoresAnotherRegionsClusterOfTheSameName(t *testing.T) {
 	// The failure was gossiped in epoch 1. Confirming epoch 9 for west's w1 would discard it.
 	namesake := Record{Cluster: &Cluster{Name: "w1", Confirmed: HealthVersion{Epoch: 9}}}
 	for _, south := range []Snapshot{
-		{Region: "south", Version: Version{1, 1}, Records: []Record{namesake}},
-		{Region: "south", Version: Version{1, 2}}, // it deletes the cluster
+		{Region: "south", Version: Version{Epoch: 1, Seq: 1}, Records: []Record{namesake}},
+		{Region: "south", Version: Version{Epoch: 1, Seq: 2}}, // it deletes the cluster
 	} {
 		if err := c.Reset(south, t0); err != nil {
 			t.Fatal(err)

@@ -10,7 +10,12 @@ func TestClusterOfAClient(t *testing.T) {
 	wide, narrow := netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("10.1.0.0/16")
 	cond := &Conditions{
 		Region: "west", ClusterRegion: map[string]string{"far": "east", "near": "west", "twin": "west", "narrow": "east"},
-		Networks: map[string][]ClientPrefix{"far": {{Prefix: wide}}, "near": {{Prefix: wide}}, "twin": {{Prefix: wide}}, "narrow": {{Prefix: narrow}}},
+		Networks: map[string][]ClientPrefix{
+			"far":    {{Prefix: wide}},
+			"near":   {{Prefix: wide}},
+			"twin":   {{Prefix: wide}},
+			"narrow": {{Prefix: narrow}},
+		},
 		Prefixes: map[netip.Prefix]Locality{wide: {Region: "west"}, narrow: {Region: "east"}},
 	}
 	for _, tt := range []struct{ client, replicaCluster, want string }{

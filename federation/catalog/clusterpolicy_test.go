@@ -29,7 +29,11 @@ const claimExists, claimDeleted = false, true
 
 // claimObject is the object of a claim, or its tombstone.
 func claimObject(c PolicyClaim, generation uint64, deleted bool) Record {
-	o := &Object{ObjectKey: c.Key(), Version: ObjectVersion{Generation: generation, HLC: int64(generation), Region: c.Region}, Deleted: deleted}
+	o := &Object{
+		ObjectKey: c.Key(),
+		Version:   ObjectVersion{Generation: generation, HLC: int64(generation), Region: c.Region},
+		Deleted:   deleted,
+	}
 	if !deleted {
 		o.Spec, _ = json.Marshal(c.ClusterPolicy)
 	}
@@ -82,7 +86,11 @@ func TestJudgePolicies(t *testing.T) {
 			},
 		},
 		"the name breaks a tie": {
-			claims: []PolicyClaim{newClaim("west", "w2/shop/a", "checkout", 1), newClaim("west", "w1/shop/b", "checkout", 1), newClaim("west", "w1/shop/a", "checkout", 1)},
+			claims: []PolicyClaim{
+				newClaim("west", "w2/shop/a", "checkout", 1),
+				newClaim("west", "w1/shop/b", "checkout", 1),
+				newClaim("west", "w1/shop/a", "checkout", 1),
+			},
 			want: []status{
 				{Origin: "w1/shop/a", Standing: StandsInForce},
 				{Origin: "w1/shop/b", Standing: StandsBehindOlder, Winner: "w1/shop/a"},
@@ -148,9 +156,12 @@ func TestJudgePoliciesIsOrderIndependent(t *testing.T) {
 		origins := map[PolicyOrigin]bool{}
 		for range rapid.IntRange(0, 12).Draw(t, "claims") {
 			region := rapid.SampledFrom([]string{"west", "east"}).Draw(t, "region")
-			origin := fmt.Sprintf("%s%d/%s/%s", rapid.SampledFrom([]string{"w", "e"}).Draw(t, "owner"), rapid.IntRange(1, 2).Draw(t, "n"),
-				rapid.SampledFrom([]string{"shop", "bank"}).Draw(t, "namespace"), rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "name"))
-			c := newClaim(region, origin, rapid.SampledFrom([]string{"checkout", "cart"}).Draw(t, "service"), rapid.IntRange(0, 2).Draw(t, "age"))
+			cluster := fmt.Sprint(rapid.SampledFrom([]string{"w", "e"}).Draw(t, "owner"), rapid.IntRange(1, 2).Draw(t, "n"))
+			namespace := rapid.SampledFrom([]string{"shop", "bank"}).Draw(t, "namespace")
+			name := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "name")
+			service := rapid.SampledFrom([]string{"checkout", "cart"}).Draw(t, "service")
+			createdAtMinute := rapid.IntRange(0, 2).Draw(t, "age")
+			c := newClaim(region, cluster+"/"+namespace+"/"+name, service, createdAtMinute)
 			if !origins[c.PolicyOrigin] {
 				origins[c.PolicyOrigin] = true
 				claims = append(claims, c)
@@ -221,12 +232,17 @@ func TestClusterPolicyAppliesToWholeFederation(t *testing.T) {
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"west"}, Origin: PolicyOrigin{"w1", "shop", "old"}})
 	publishInEast(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:east"})) // only east may export shop/*
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"east"}, Origin: PolicyOrigin{"e1", "shop", "young"}})
-	want := []PolicyStanding{{PolicyClaim: ofEast, Standing: StandsInForce}, {PolicyClaim: ofWest, Standing: StandsRefused, Rules: []string{"shop"}}}
+	want := []PolicyStanding{
+		{PolicyClaim: ofEast, Standing: StandsInForce},
+		{PolicyClaim: ofWest, Standing: StandsRefused, Rules: []string{"shop"}},
+	}
 	if diff := cmp.Diff(want, c.ClusterPolicies()); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 	operators, _ := json.Marshal(Policy{RegionOrder: []string{"operators"}})
-	publishInEast(Record{Object: &Object{ObjectKey: ObjectKey{KindPolicy, "shop/checkout"}, Version: ObjectVersion{1, 1, "east"}, Spec: operators}})
+	publishInEast(Record{
+		Object: &Object{ObjectKey: ObjectKey{KindPolicy, "shop/checkout"}, Version: ObjectVersion{1, 1, "east"}, Spec: operators},
+	})
 	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"operators"}})
 	deletion := &Object{ObjectKey: ObjectKey{KindPolicy, "shop/checkout"}, Version: ObjectVersion{2, 2, "east"}, Deleted: true}
 	publishInEast(Record{Object: deletion}, claimObject(ofEast, 2, claimDeleted))
@@ -250,8 +266,9 @@ func TestClusterPolicyEndsWithClusterOwnership(t *testing.T) {
 	}
 }
 
+// An origin is CLUSTER/NAMESPACE/NAME. A valid one must be printed as it was written.
 func TestParsePolicyOrigin(t *testing.T) {
-	for text, ok := range map[string]bool{
+	for text, wantValid := range map[string]bool{
 		"us-1/shop/checkout":         true,
 		"us-1.acme/shop/checkout.v2": true,
 		"us-1/shop":                  false,
@@ -264,8 +281,11 @@ func TestParsePolicyOrigin(t *testing.T) {
 		"us-1/shop/" + strings.Repeat("a", MaxOriginName+1): false,
 	} {
 		o, err := ParsePolicyOrigin(text)
-		if (err == nil) != ok || ok && o.String() != text {
-			t.Errorf("%q: expected ok=%v, found %v, %v", text, ok, o, err)
+		if (err == nil) != wantValid {
+			t.Errorf("%q: got the error %v, want valid=%v", text, err, wantValid)
+		}
+		if wantValid && o.String() != text {
+			t.Errorf("%q is printed as %q", text, o.String())
 		}
 	}
 }

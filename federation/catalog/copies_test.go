@@ -27,7 +27,9 @@ func newCopyFeeder(fail func(...any), holders ...string) copyFeeder {
 
 // publishCopy replaces a region's copy. Generation 0 removes it.
 func (f copyFeeder) publishCopy(holder string, generation uint64) {
-	record := Record{Object: &Object{ObjectKey: copiedPolicy, Version: ObjectVersion{Generation: generation, Region: "a"}, Spec: []byte("{}")}}
+	record := Record{
+		Object: &Object{ObjectKey: copiedPolicy, Version: ObjectVersion{Generation: generation, Region: "a"}, Spec: []byte("{}")},
+	}
 	d := Delta{Region: holder, Version: Version{Epoch: 1, Seq: f.Version(holder).Seq + 1}, Upserts: []Record{record}}
 	if generation == 0 {
 		d.Upserts, d.Deletes = nil, []RecordKey{record.Key()}
@@ -78,7 +80,12 @@ func TestSkippingRepeatedCopiesLeavesTheSameWinner(t *testing.T) {
 
 func TestSizeFollowsSnapshotsDeltasAndRemovals(t *testing.T) {
 	set := func(name string, endpoints int) Record {
-		return Record{Set: &EndpointSet{SetKey: SetKey{Cluster: "c", Service: ServiceName{Namespace: "n", Name: name}}, Endpoints: make([]Endpoint, endpoints)}}
+		return Record{
+			Set: &EndpointSet{
+				SetKey:    SetKey{Cluster: "c", Service: ServiceName{Namespace: "n", Name: name}},
+				Endpoints: make([]Endpoint, endpoints),
+			},
+		}
 	}
 	c, gone := New("own", "own"), set("b", 0)
 	expect := func(err error, want size) {
@@ -90,6 +97,7 @@ func TestSizeFollowsSnapshotsDeltasAndRemovals(t *testing.T) {
 	first := Snapshot{Region: "eu", Version: Version{Epoch: 1, Seq: 1}, Records: []Record{set("a", 2), set("b", 3)}}
 	expect(c.Reset(first, time.Time{}), size{sets: 2, endpoints: 2 + 3})
 
+	// The delta grows a to four endpoints, and deletes b.
 	delta := Delta{Region: "eu", Version: Version{Epoch: 1, Seq: 2}, Upserts: []Record{set("a", 4)}, Deletes: []RecordKey{gone.Key()}}
 	expect(c.Apply(delta, time.Time{}), size{sets: 1, endpoints: 4})
 

@@ -31,7 +31,7 @@ func newSizedCatalog(tb testing.TB, size catalogSize) *sizedCatalog {
 // snapshot returns the next version of the region, with the same content in new memory.
 func (c *sizedCatalog) snapshot() Snapshot {
 	c.sequence++
-	s := Snapshot{Region: "east", Version: Version{1, c.sequence}}
+	s := Snapshot{Region: "east", Version: Version{Epoch: 1, Seq: c.sequence}}
 	for i := range c.size.clusters {
 		cluster := fmt.Sprint("e", i)
 		s.Records = append(s.Records, Record{Cluster: &Cluster{Name: cluster}})
@@ -49,14 +49,14 @@ func (c *sizedCatalog) snapshot() Snapshot {
 
 func (c *sizedCatalog) upsert(records ...Record) {
 	c.sequence++
-	if err := c.Apply(Delta{Region: "east", Version: Version{1, c.sequence}, Upserts: records}, t0); err != nil {
+	if err := c.Apply(Delta{Region: "east", Version: Version{Epoch: 1, Seq: c.sequence}, Upserts: records}, t0); err != nil {
 		panic(err)
 	}
 }
 
 // changeHealth gossips a health change, and confirms it.
 func (c *sizedCatalog) changeHealth() {
-	change := HealthChange{sizedName(0), "a", []Health{Healthy, Unhealthy}[c.sequence%2], HealthVersion{1, 1, c.sequence}}
+	change := HealthChange{sizedName(0), "a", []Health{Healthy, Unhealthy}[c.sequence%2], HealthVersion{Epoch: 1, Term: 1, Seq: c.sequence}}
 	c.ApplyHealth(HealthDelta{Cluster: "e0", Changes: []HealthChange{change}}, t0)
 	c.upsert(Record{Cluster: &Cluster{Name: "e0", Confirmed: change.Version}},
 		Record{Health: &HealthTable{SetKey{"e0", change.Service}, map[string]Health{"a": change.Health}}})

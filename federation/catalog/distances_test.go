@@ -86,7 +86,8 @@ func TestDistancesFollowWhatIsPublished(t *testing.T) {
 			t.Errorf("expected %d ms, found %v", n, got)
 		}
 	}
-	publish(t, c, "west", 3, time.Unix(1, 0))
+	const nextSeq = 3
+	publish(t, c, "west", nextSeq, time.Unix(1, 0)) // no records
 	if got := c.Conditions().Distances; len(got) != 0 {
 		t.Errorf("expected nothing once it is withdrawn, found %v", got)
 	}

@@ -46,11 +46,11 @@ func TestScopeOverlaps(t *testing.T) {
 		a, b     Scope
 		overlaps bool
 	}{
-		{west, west, true},
-		{west, east, true},
-		{west, narrow(east, shop), true},
-		{narrow(west, shop), narrow(east, shop), true},
-		{narrow(west, shop), narrow(west, bank), false},
+		{a: west, b: west, overlaps: true},
+		{a: west, b: east, overlaps: true},
+		{a: west, b: narrow(east, shop), overlaps: true},
+		{a: narrow(west, shop), b: narrow(east, shop), overlaps: true},
+		{a: narrow(west, shop), b: narrow(west, bank), overlaps: false},
 	} {
 		if found := tt.a.Overlaps(tt.b); found != tt.overlaps {
 			t.Errorf("%s and %s: expected %v, found %v", tt.a, tt.b, tt.overlaps, found)

@@ -62,7 +62,8 @@ func TestFaultFollowsTheShapeOfItsDrill(t *testing.T) {
 		v, cond := viewDrill(d, noBallots, &timer, begun.Add(step.after)), &Conditions{Region: step.region}
 		v.noteFault(cond)
 		if got := cond.Faults[d.Scope.Service].Describe(); got != step.want || v.Share() != 0 {
-			t.Errorf("after %s in %s: expected %q and no moved traffic, found %q and %d", step.after, step.region, step.want, got, v.Share())
+			t.Errorf("after %s in %s: expected %q and no moved traffic, found %q and %d",
+				step.after, step.region, step.want, got, v.Share())
 		}
 	}
 }

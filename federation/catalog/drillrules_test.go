@@ -97,7 +97,8 @@ func TestValidateSchedule(t *testing.T) {
 }
 
 func TestWindowContains(t *testing.T) {
-	at := func(day int, clock string) time.Time { // 1 March 2026 is a Sunday
+	const monday, tuesday, friday, saturday = 2, 3, 6, 7 // days of March 2026
+	at := func(day int, clock string) time.Time {
 		d, err := ParseTimeOfDay(clock)
 		if err != nil {
 			t.Fatal(err)
@@ -110,18 +111,18 @@ func TestWindowContains(t *testing.T) {
 		t    time.Time
 		want bool
 	}{
-		{night, at(6, "21:59"), false}, // Friday
-		{night, at(6, "22:00"), true},
-		{night, at(7, "05:59"), true}, // Saturday, in Friday's window
-		{night, at(7, "06:00"), false},
-		{night, at(7, "23:00"), false},
-		{night, at(6, "05:00"), false}, // would belong to a window of Thursday
-		{Window{From: "09:00", To: "17:00"}, at(3, "09:00"), true},
-		{Window{From: "09:00", To: "17:00"}, at(3, "17:00"), false},
-		{Window{From: "00:00", To: "00:00"}, at(3, "12:00"), true}, // the whole day
-		{Window{From: "2026-03-02T10:00:00+02:00", To: "2026-03-02T12:00:00+02:00"}, at(2, "08:00"), true},
-		{Window{From: "2026-03-02T10:00:00+02:00", To: "2026-03-02T12:00:00+02:00"}, at(2, "10:00"), false},
-		{Window{From: "whenever", To: "10:00"}, at(2, "10:00"), true}, // an invalid window blocks drills
+		{w: night, t: at(friday, "21:59"), want: false},
+		{w: night, t: at(friday, "22:00"), want: true},
+		{w: night, t: at(saturday, "05:59"), want: true}, // still in Friday's window
+		{w: night, t: at(saturday, "06:00"), want: false},
+		{w: night, t: at(saturday, "23:00"), want: false},
+		{w: night, t: at(friday, "05:00"), want: false}, // would belong to a window of Thursday
+		{w: Window{From: "09:00", To: "17:00"}, t: at(tuesday, "09:00"), want: true},
+		{w: Window{From: "09:00", To: "17:00"}, t: at(tuesday, "17:00"), want: false},
+		{w: Window{From: "00:00", To: "00:00"}, t: at(tuesday, "12:00"), want: true}, // the whole day
+		{w: Window{From: "2026-03-02T10:00:00+02:00", To: "2026-03-02T12:00:00+02:00"}, t: at(monday, "08:00"), want: true},
+		{w: Window{From: "2026-03-02T10:00:00+02:00", To: "2026-03-02T12:00:00+02:00"}, t: at(monday, "10:00"), want: false},
+		{w: Window{From: "whenever", To: "10:00"}, t: at(monday, "10:00"), want: true}, // an invalid window blocks drills
 	} {
 		if got := tt.w.Contains(tt.t); got != tt.want {
 			t.Errorf("%+v at %s: expected %v, found %v", tt.w, tt.t.Format("Mon 15:04"), tt.want, got)

@@ -219,7 +219,9 @@ func writtenRecord(kind ObjectKind, name, region string, generation uint64, spec
 	if err != nil {
 		panic(err)
 	}
-	return Record{Object: &Object{ObjectKey: ObjectKey{kind, name}, Spec: raw, Version: ObjectVersion{Generation: generation, Region: region}}}
+	return Record{
+		Object: &Object{ObjectKey: ObjectKey{kind, name}, Spec: raw, Version: ObjectVersion{Generation: generation, Region: region}},
+	}
 }
 
 // publish replaces all records of a region.
@@ -311,10 +313,19 @@ func TestDrillObjectsRequireTheNamedWriter(t *testing.T) {
 		writtenRecord(KindDrill, "long", "us-west", generation, long),
 		writtenRecord(KindBallot, "d@eu", "asia", generation,
 			Ballot{Drill: "d", Region: "eu", End: &DrillEnd{Outcome: OutcomeStopped, Reason: "forged"}}),
-		Record{Object: &Object{ObjectKey: ObjectKey{KindBallot, "d@us-west"}, Spec: []byte(`{`), Version: ObjectVersion{Generation: 1, Region: "us-west"}}})
+		Record{
+			Object: &Object{
+				ObjectKey: ObjectKey{KindBallot, "d@us-west"},
+				Spec:      []byte(`{`),
+				Version:   ObjectVersion{Generation: 1, Region: "us-west"},
+			},
+		})
 	drills := c.Drills()
-	if len(drills) != 1 || drills[0].ID != "d" || len(drills[0].Ballots) != 0 || drills[0].State != DrillRunning {
-		t.Fatalf("got %+v, want only the drill d, running and without ballots", drills)
+	if len(drills) != 1 || drills[0].ID != "d" {
+		t.Fatalf("got %+v, want only the drill d", drills)
+	}
+	if len(drills[0].Ballots) != 0 || drills[0].State != DrillRunning {
+		t.Fatalf("got %+v, want it running and without ballots", drills[0])
 	}
 }
 
@@ -350,13 +361,13 @@ func TestSamplesGatesAndSchedulesAreRead(t *testing.T) {
 		writtenRecord(KindGate, "payments", "us-west", generation, gate),
 		writtenRecord(KindSchedule, "nightly", "us-west", generation, schedule))
 	if diff := cmp.Diff([]DrillSamples{sample}, c.Samples("d")); diff != "" {
-		t.Error(diff)
+		t.Errorf("-want +got:\n%s", diff)
 	}
 	if diff := cmp.Diff(map[string]Gate{"payments": gate}, c.Gates()); diff != "" {
-		t.Error(diff)
+		t.Errorf("-want +got:\n%s", diff)
 	}
 	if diff := cmp.Diff(map[string]Schedule{"nightly": schedule}, c.Schedules()); diff != "" {
-		t.Error(diff)
+		t.Errorf("-want +got:\n%s", diff)
 	}
 }
 

@@ -39,8 +39,14 @@ func TestScopedEvacuationFollowsItsShape(t *testing.T) {
 		"the writer's clock is ahead": {t0.Add(time.Hour), 0, map[time.Duration]uint32{time.Minute: 500_000, 3 * time.Minute: 0}},
 	} {
 		c := New("west", "west")
-		e := ScopedEvacuation{Scope: Scope{Region: "west"}, Target: 500_000, From: tt.from, Started: tt.started, Shape: Shape{minute, minute, minute}}
-		_ = resetWest(c, 1, namedSet("w1", checkout, asExported), evacuationRecord(e))
+		e := ScopedEvacuation{
+			Scope:   Scope{Region: "west"},
+			Target:  500_000,
+			From:    tt.from,
+			Started: tt.started,
+			Shape:   Shape{minute, minute, minute},
+		}
+		_ = resetWest(c, firstSeq, namedSet("w1", checkout, asExported), evacuationRecord(e))
 		for elapsed := time.Duration(0); elapsed <= 3*time.Minute; elapsed += 30 * time.Second {
 			c.Advance(t0.Add(elapsed))
 			if want, listed := tt.sharesAt[elapsed]; listed && evacuatedShare(c) != want {
@@ -57,8 +63,13 @@ func TestScopedEvacuationFollowsItsShape(t *testing.T) {
 // An evacuation of one service advances along its ramp. Watchers must see a change of that service alone, and none of the conditions.
 func TestScopedEvacuationChangesOnlyItsServices(t *testing.T) {
 	c := New("west", "west")
-	e := ScopedEvacuation{Scope: Scope{Region: "west", Service: checkout}, Target: 1_000_000, Started: t0, Shape: Shape{Ramp: Duration(time.Minute)}}
-	_ = resetWest(c, 1, namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported), evacuationRecord(e))
+	e := ScopedEvacuation{
+		Scope:   Scope{Region: "west", Service: checkout},
+		Target:  1_000_000,
+		Started: t0,
+		Shape:   Shape{Ramp: Duration(time.Minute)},
+	}
+	_ = resetWest(c, firstSeq, namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported), evacuationRecord(e))
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
@@ -89,11 +100,16 @@ func TestClusterEvacuationIsLimitedToItsNamespace(t *testing.T) {
 			applies: false,
 		},
 	} {
-		e := ScopedEvacuation{Scope: Scope{Region: "west", Service: checkout}, Target: 1_000_000, Started: t0, Shape: Shape{Hold: Duration(time.Hour)}}
+		e := ScopedEvacuation{
+			Scope:   Scope{Region: "west", Service: checkout},
+			Target:  1_000_000,
+			Started: t0,
+			Shape:   Shape{Hold: Duration(time.Hour)},
+		}
 		tt.change(&e)
 		c := New("west", "west")
 		copied := jsonRecord(string(KindClusterEvacuation), "w1/shop/work", traffic.FromCluster[ScopedEvacuation]{Spec: e})
-		_ = resetWest(c, 1, append(tt.others, namedSet("w1", checkout, asExported), copied)...)
+		_ = resetWest(c, firstSeq, append(tt.others, namedSet("w1", checkout, asExported), copied)...)
 		if got := len(c.ScopedEvacuations()) == 1; got != tt.applies {
 			t.Errorf("%s: it applies: got %t, want %t", tt.name, got, tt.applies)
 		}
@@ -134,7 +150,7 @@ func TestHoldLastsAsThePolicySays(t *testing.T) {
 	} {
 		c := New("west", "west")
 		record := FailureRecord{Failures: []Failure{{Locality: Locality{Region: "west"}, Failed: failed, Recovered: tt.recovered}}}
-		_ = resetWest(c, 1, append(tt.others, namedSet("w1", checkout, asExported), jsonRecord(string(KindFailures), "west", record),
+		_ = resetWest(c, firstSeq, append(tt.others, namedSet("w1", checkout, asExported), jsonRecord(string(KindFailures), "west", record),
 			jsonRecord(string(KindPolicy), DefaultPolicy, Policy{Failback: tt.failback}))...)
 		c.Advance(t0.Add(10*time.Minute - time.Second))
 		now := len(c.Service(checkout).Holds) > 0

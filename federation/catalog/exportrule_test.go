@@ -93,7 +93,8 @@ func TestExportRulesVerdict(t *testing.T) {
 			t.Errorf("%s of %s: expected it to be named by %q, found %q", tt.service, tt.cluster, tt.naming, got)
 		}
 		if got := strings.Join(v.Allowing, " "); got != tt.allowing || v.Refused() != (tt.allowing == "") {
-			t.Errorf("%s of %s: expected it to be allowed by %q, found %q and refused %v", tt.service, tt.cluster, tt.allowing, got, v.Refused())
+			t.Errorf("%s of %s: expected it to be allowed by %q, found %q and refused %v",
+				tt.service, tt.cluster, tt.allowing, got, v.Refused())
 		}
 	}
 	if v := verdictOf(t, new(ExportRules), "west", "w1", "a/b"); v.Refused() || len(v.Naming) > 0 {

@@ -45,13 +45,22 @@ func (w *randomWriter) record(region string) Record {
 	case 0:
 		return Record{Health: &HealthTable{SetKey: k, Health: w.health()}}
 	case 1:
-		return Record{Cluster: &Cluster{Name: k.Cluster, SourceError: oneOf(w, "", "", "unreadable"), Confirmed: HealthVersion{1, 1, w.Uint64N(w.sequence)}}}
+		return Record{
+			Cluster: &Cluster{
+				Name:        k.Cluster,
+				SourceError: oneOf(w, "", "", "unreadable"),
+				Confirmed:   HealthVersion{Epoch: 1, Term: 1, Seq: w.Uint64N(w.sequence)},
+			},
+		}
 	case 2:
 		clusters := []string{k.Cluster, oneOf(w, randomClusters...)}
-		return Record{Region: &Region{Name: oneOf(w, randomRegions...), Epoch: 1 + w.Uint64N(2), Clusters: clusters, Removed: w.IntN(4) == 0}}
+		return Record{
+			Region: &Region{Name: oneOf(w, randomRegions...), Epoch: 1 + w.Uint64N(2), Clusters: clusters, Removed: w.IntN(4) == 0},
+		}
 	case 3, 4:
 		r := w.object(k)
-		r.Object.Version, r.Object.Deleted = ObjectVersion{Generation: w.sequence, Region: oneOf(w, region, region, "south")}, w.IntN(4) == 0
+		r.Object.Version = ObjectVersion{Generation: w.sequence, Region: oneOf(w, region, region, "south")}
+		r.Object.Deleted = w.IntN(4) == 0
 		return r
 	default:
 		s := set(k.Cluster, oneOf(w, []string{"a"}, []string{"a", "b"})...)
@@ -113,7 +122,12 @@ func (w *randomWriter) change(t *testing.T) {
 	switch k, region := w.setKey(), oneOf(w, randomRegions...); w.IntN(14) {
 	case 0, 1, 2:
 		w.sequence++
-		change := HealthChange{k.Service, oneOf(w, "a", "b"), oneOf(w, Healthy, Unhealthy), HealthVersion{1, 1, w.sequence}}
+		change := HealthChange{
+			k.Service,
+			oneOf(w, "a", "b"),
+			oneOf(w, Healthy, Unhealthy),
+			HealthVersion{Epoch: 1, Term: 1, Seq: w.sequence},
+		}
 		w.c.ApplyHealth(HealthDelta{Cluster: k.Cluster, Changes: []HealthChange{change}}, w.now)
 	case 3:
 		w.now = w.now.Add(oneOf(w, time.Second, HealthLapse/2, HealthLapse, healthRetention))
@@ -148,7 +162,15 @@ type catalogView struct {
 }
 
 func viewOf(c *Catalog) catalogView {
-	v := catalogView{map[ServiceName]*Service{}, c.Conditions(), slices.Concat(c.Objects()), c.Refusals(), c.HealthDigests(), map[string]int{}, fmt.Sprint(c.services.byCluster)}
+	v := catalogView{
+		map[ServiceName]*Service{},
+		c.Conditions(),
+		slices.Concat(c.Objects()),
+		c.Refusals(),
+		c.HealthDigests(),
+		map[string]int{},
+		fmt.Sprint(c.services.byCluster),
+	}
 	for _, s := range c.Services() {
 		v.Services[s.Name] = s
 	}
@@ -161,7 +183,9 @@ func viewOf(c *Catalog) catalogView {
 // rebuildEverything discards all that the catalog has derived from its records, and derives it again.
 func rebuildEverything(c *Catalog, now time.Time) {
 	d := newDirty()
-	d.conditions, d.everyObject, d.rules = true, true, true
+	d.conditions = true
+	d.everyObject = true
+	d.rules = true
 	c.services.byCluster = servicesByCluster{}
 	c.services.ordered.Store(nil)
 	for name, e := range c.services.entries {
@@ -201,7 +225,8 @@ func TestIncrementalUpdatesEqualAFullRebuild(t *testing.T) {
 			rebuildEverything(w.c, w.now)
 			rebuilt := viewOf(w.c)
 			if !reflect.DeepEqual(got, rebuilt) {
-				t.Fatalf("seed %d, step %d:\nincremental %+v\n%+v\nrebuilt     %+v\n%+v", seed, step, got, got.Conditions, rebuilt, rebuilt.Conditions)
+				t.Fatalf("seed %d, step %d:\nincremental %+v\n%+v\nrebuilt     %+v\n%+v",
+					seed, step, got, got.Conditions, rebuilt, rebuilt.Conditions)
 			}
 			before = rebuilt
 		}

@@ -38,7 +38,7 @@ func TestMaintenanceWithholdsOnlyWhatItSelects(t *testing.T) {
 		c, first := New("west", "west"), set("w1", "a", "b")
 		first.Endpoints[1].Hostname = "second"
 		// This sets the catalog's time to t0. An entry without Until does not expire.
-		_ = resetWest(c, 1, Record{Set: first}, Record{Set: set("w2", "a")}, jsonRecord(maintenance.StoredAs, "m", tt.spec))
+		_ = resetWest(c, firstSeq, Record{Set: first}, Record{Set: set("w2", "a")}, jsonRecord(maintenance.StoredAs, "m", tt.spec))
 		if got := endpointIDs(c.Service(checkout)); !slices.Equal(got, tt.want) {
 			t.Errorf("%s: clients get %v, want %v", name, got, tt.want)
 		}
@@ -52,23 +52,37 @@ func TestMaintenanceWithholdsOnlyWhatItSelects(t *testing.T) {
 // The expiry brings it back, and changes those two services but not shop/other.
 func TestMaintenanceOfABackendReachesItsRoutesAndEnds(t *testing.T) {
 	c, until := New("west", "west"), t0.Add(time.Hour)
-	records := []Record{namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported), routeRecord("", checkout, canaryName)}
+	records := []Record{
+		namedSet("w1", checkout, asExported),
+		namedSet("w1", canaryName, asExported),
+		routeRecord(federationWide, checkout, canaryName),
+	}
 	other := namedSet("w1", ServiceName{Namespace: "shop", Name: "other"}, asExported)
-	entry := jsonRecord(maintenance.StoredAs, "m", maintenance.Spec{Cluster: "w1", Endpoint: "a", Service: canaryName.String(), Until: until})
-	_ = resetWest(c, 1, append(records, other, entry)...)
+	entry := jsonRecord(maintenance.StoredAs, "m", maintenance.Spec{
+		Cluster:  "w1",
+		Endpoint: "a",
+		Service:  canaryName.String(),
+		Until:    until,
+	})
+	_ = resetWest(c, firstSeq, append(records, other, entry)...)
 	routedEndpoints := func() []string {
 		return endpointIDs(c.Service(checkout).Versions[traffic.Target{Service: traffic.Name(canaryName)}])
 	}
+
+	// A second before the maintenance ends.
 	c.Advance(until.Add(-time.Second))
 	c.SetSigners(Signers{}) // reads all objects again
 	if got := routedEndpoints(); got != nil {
 		t.Errorf("the route leads to %v, want no endpoint", got)
 	}
+
+	// The maintenance ends.
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
 	c.Advance(until)
 	if changed := w.Take().Services; len(routedEndpoints()) != 1 || len(changed) != 2 {
-		t.Errorf("the route leads to %v after changes of %v, want the expiry to change the backend and its parent", routedEndpoints(), changed)
+		t.Errorf("the route leads to %v after changes of %v, want the expiry to change the backend and its parent",
+			routedEndpoints(), changed)
 	}
 }

@@ -56,7 +56,9 @@ func TestObjectWinnersMatchFullScan(t *testing.T) {
 			}
 			if region == c.records.authority && random.IntN(10) == 0 {
 				other := regions[random.IntN(2)] // east or south
-				d.Upserts = append(d.Upserts, Record{Region: &Region{Name: other, Removed: random.IntN(2) == 0, Epoch: versions[other].Epoch}})
+				d.Upserts = append(d.Upserts, Record{
+					Region: &Region{Name: other, Removed: random.IntN(2) == 0, Epoch: versions[other].Epoch},
+				})
 			}
 			if err := c.Apply(d, time.Time{}); err != nil {
 				t.Fatal(err)

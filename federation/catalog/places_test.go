@@ -138,16 +138,21 @@ func TestApplyHealthLimitsUnknownEndpoints(t *testing.T) {
 // Otherwise, and among zones, the first name in alphabetical order wins.
 func TestSharedPrefixBelongsToLocalRegion(t *testing.T) {
 	shared := netip.MustParsePrefix("10.244.0.0/24")
+	const noZone = ""
 	cluster := func(name, zone string) Record {
 		return Record{Cluster: &Cluster{Name: name, Prefixes: []ClientPrefix{{Prefix: shared, Zone: zone}}}}
 	}
 	for range 20 { // repeat, because map iteration is random
 		c := New("m", "elsewhere") // the local region, and an authority region that plays no part
-		write(t, c, "a", cluster("a-1", ""))
-		write(t, c, "z", cluster("z-1", ""))
+
+		// Only the regions a and z use the CIDR.
+		write(t, c, "a", cluster("a-1", noZone))
+		write(t, c, "z", cluster("z-1", noZone))
 		if at := c.Conditions().Prefixes[shared]; at != (Locality{Region: "a"}) {
 			t.Fatalf("placed in %v, expected the first region by name", at)
 		}
+
+		// The local region uses it too, in its zones b and a.
 		write(t, c, "m", cluster("m-1", "b"), cluster("m-2", "a"))
 		cond := c.Conditions()
 		if at := cond.Prefixes[shared]; at != (Locality{Region: "m", Zone: "a"}) {

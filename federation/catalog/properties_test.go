@@ -79,8 +79,11 @@ func TestPropertiesAreBounded(t *testing.T) {
 		"right-to-left override": {annotation("team", "a\u202eb"), "control characters"},
 	} {
 		err := c.p.Validate()
-		if c.wantErr == "" && err != nil || c.wantErr != "" && (err == nil || !strings.Contains(err.Error(), c.wantErr)) {
-			t.Errorf("%s: expected %q, found %v", name, c.wantErr, err)
+		if c.wantErr == "" && err != nil {
+			t.Errorf("%s: expected no error, found %v", name, err)
+		}
+		if c.wantErr != "" && (err == nil || !strings.Contains(err.Error(), c.wantErr)) {
+			t.Errorf("%s: expected an error with %q, found %v", name, c.wantErr, err)
 		}
 	}
 }
@@ -117,14 +120,18 @@ func TestPropertiesOfOldestExportWin(t *testing.T) {
 	}
 	young.Properties = &Properties{Labels: map[string]string{"team": "pay"}, TrafficDistribution: "PreferClose"}
 	c := New("east", "east")
-	_ = resetWest(c, 1, Record{Set: young}, Record{Set: old})
+	_ = resetWest(c, firstSeq, Record{Set: young}, Record{Set: old})
 	s := c.Service(checkout)
-	want := &Properties{Labels: map[string]string{"team": "checkout"}, Annotations: map[string]string{"acme.example/tier": "1"}, NodeLocal: true}
+	want := &Properties{
+		Labels:      map[string]string{"team": "checkout"},
+		Annotations: map[string]string{"acme.example/tier": "1"},
+		NodeLocal:   true,
+	}
 	if diff := cmp.Diff(want, s.Properties); diff != "" {
 		t.Errorf("expected those of the older export without reserved keys: %s", diff)
 	}
 	if len(old.Properties.Labels) != 3 || !maps.Equal(young.Properties.Labels, map[string]string{"team": "pay"}) {
-		t.Error("a published set was changed")
+		t.Error("merging modified the labels of the published sets")
 	}
 	var reasons []ConflictReason
 	for _, one := range s.Conflicts {
@@ -133,8 +140,9 @@ func TestPropertiesOfOldestExportWin(t *testing.T) {
 		}
 		reasons = append(reasons, one.Reason)
 	}
-	if diff := cmp.Diff([]ConflictReason{LabelsConflict, AnnotationsConflict, InternalTrafficPolicyConflict, TrafficDistributionConflict}, reasons); diff != "" {
-		t.Error(diff)
+	wantReasons := []ConflictReason{LabelsConflict, AnnotationsConflict, InternalTrafficPolicyConflict, TrafficDistributionConflict}
+	if diff := cmp.Diff(wantReasons, reasons); diff != "" {
+		t.Errorf("-want +got:\n%s", diff)
 	}
 }
 
@@ -144,7 +152,7 @@ func TestHeadlessServiceHasNoTrafficConflicts(t *testing.T) {
 	old.Headless = true
 	young.Properties = &Properties{NodeLocal: true, TrafficDistribution: "PreferClose", Labels: map[string]string{"a": "b"}}
 	if diff := cmp.Diff([]ConflictReason{LabelsConflict}, Disagreements(young, old)); diff != "" {
-		t.Error(diff)
+		t.Errorf("-want +got:\n%s", diff)
 	}
 }
 
@@ -154,10 +162,10 @@ func TestTrafficDistributionAliasIsNoConflict(t *testing.T) {
 		old, young string
 		conflict   bool
 	}{
-		{"PreferClose", "PreferSameZone", false},
-		{"PreferSameZone", "PreferClose", false},
-		{"PreferClose", "PreferSameNode", true},
-		{"", "PreferClose", true},
+		{old: "PreferClose", young: "PreferSameZone", conflict: false},
+		{old: "PreferSameZone", young: "PreferClose", conflict: false},
+		{old: "PreferClose", young: "PreferSameNode", conflict: true},
+		{old: "", young: "PreferClose", conflict: true},
 	} {
 		old, young := set("w1", "a"), set("w2", "b")
 		old.Properties, young.Properties = &Properties{TrafficDistribution: tt.old}, &Properties{TrafficDistribution: tt.young}

@@ -13,7 +13,11 @@ import (
 
 // ruleObject returns an export rule that allows the clusters to export the services. Without services, it returns a tombstone.
 func ruleObject(name string, generation uint64, region string, services, clusters []string) Record {
-	o := &Object{ObjectKey: ObjectKey{KindExportRule, name}, Version: ObjectVersion{Generation: generation, HLC: int64(generation), Region: region}, Deleted: services == nil}
+	o := &Object{
+		ObjectKey: ObjectKey{KindExportRule, name},
+		Version:   ObjectVersion{Generation: generation, HLC: int64(generation), Region: region},
+		Deleted:   services == nil,
+	}
 	if services != nil {
 		o.Spec, _ = json.Marshal(ExportRule{services, clusters})
 	}
@@ -58,17 +62,21 @@ func twoRegionCatalog(t *testing.T) (c *Catalog, publishInEast func(...Record)) 
 	registry := func(name string, clusters ...string) Record {
 		return Record{Region: &Region{Name: name, Epoch: 1, Clusters: clusters}}
 	}
-	if err := resetWest(c, 1, registry("west", "w1"), registry("east", "e1"), Record{Set: set("w1", "a")}); err != nil {
+	if err := resetWest(c, firstSeq, registry("west", "w1"), registry("east", "e1"), Record{Set: set("w1", "a")}); err != nil {
 		t.Fatal(err)
 	}
 	seq := uint64(1)
-	if err := c.Reset(Snapshot{Region: "east", Version: Version{1, seq}, Records: []Record{{Set: set("e1", "b")}}}, t0); err != nil {
+	if err := c.Reset(Snapshot{
+		Region:  "east",
+		Version: Version{Epoch: 1, Seq: seq},
+		Records: []Record{{Set: set("e1", "b")}},
+	}, t0); err != nil {
 		t.Fatal(err)
 	}
 	return c, func(records ...Record) {
 		t.Helper()
 		seq++
-		if err := c.Apply(Delta{Region: "east", Version: Version{1, seq}, Upserts: records}, t0); err != nil {
+		if err := c.Apply(Delta{Region: "east", Version: Version{Epoch: 1, Seq: seq}, Upserts: records}, t0); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -88,13 +96,14 @@ func TestRefusedSetReturnsWhenRuleIsDeleted(t *testing.T) {
 	wantExporters(t, c, "e1", "w1")
 	w := c.Watch()
 	defer w.Close()
-	w.Take()
+	w.Take() // discard the changes so far
+
 	publishInEast(ruleVersion{name: "shop", generation: 1, writer: "east"}.allowOnly("shop/*", "region:west"))
 	wantExporters(t, c, "w1")
 	if ch := w.Take(); !slices.Equal(ch.Services, []ServiceName{checkout}) {
 		t.Errorf("expected the watch to name the service, found %v", ch)
 	}
-	want := []Refusal{{"east", SetKey{"e1", checkout}, []string{"shop"}}}
+	want := []Refusal{{Region: "east", SetKey: SetKey{Cluster: "e1", Service: checkout}, Rules: []string{"shop"}}}
 	if diff := cmp.Diff(want, c.Refusals()); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
@@ -113,6 +122,8 @@ func TestRefusedSetReturnsWhenRuleIsDeleted(t *testing.T) {
 	if ch := w.Take(); len(ch.Services) > 0 {
 		t.Errorf("expected a rule of other services to touch none, found %v", ch)
 	}
+
+	// Generation 2 of both matching rules deletes them.
 	publishInEast(deletedRule("shop", 2, "east"), deletedRule("all", 2, "east"))
 	wantExporters(t, c, "e1", "w1")
 	if len(c.Refusals())+len(c.Refused("e1")) > 0 {
@@ -124,8 +135,14 @@ func TestRefusedSetReturnsWhenRuleIsDeleted(t *testing.T) {
 func TestRefusedServiceIsAbsent(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
 	publishInEast(ruleVersion{name: "deny", generation: 1, writer: "east"}.allowNoCluster("*/*"))
-	if s := c.Service(checkout); s != nil || len(c.Services()) > 0 || len(c.Backends("east", "e1")) > 0 || len(c.Exporting("east")) > 0 {
-		t.Errorf("expected nothing, found %v", s)
+	if s := c.Service(checkout); s != nil {
+		t.Errorf("expected no service, found %v", s)
+	}
+	if got := len(c.Services()); got != 0 {
+		t.Errorf("listed services: got %v, want 0", got)
+	}
+	if len(c.Backends("east", "e1")) > 0 || len(c.Exporting("east")) > 0 {
+		t.Error("the refused export is still listed for east")
 	}
 	if len(c.Refusals()) != 2 {
 		t.Errorf("expected both to be refused, found %v", c.Refusals())
@@ -138,7 +155,8 @@ func TestRefusedSetStaysVisibleToItsOwner(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
 	publishInEast(Record{Cluster: &Cluster{Name: "e1"}}, ruleVersion{name: "deny", generation: 1, writer: "east"}.allowNoCluster("*/*"))
 	// The clusters e1 (east) and w1 (west) each export shop/checkout with one endpoint. That of e1 is b.
-	c.ApplyHealth(HealthDelta{Cluster: "e1", Changes: []HealthChange{{Service: checkout, Endpoint: "b", Health: Unhealthy, Version: HealthVersion{1, 1, 1}}}}, t0)
+	bFails := HealthChange{Service: checkout, Endpoint: "b", Health: Unhealthy, Version: HealthVersion{Epoch: 1, Term: 1, Seq: 1}}
+	c.ApplyHealth(HealthDelta{Cluster: "e1", Changes: []HealthChange{bFails}}, t0)
 	published := c.Published("east", "e1")
 	if len(published) != 1 || published[0].Health[0] != Unhealthy || c.Set("east", SetKey{"e1", checkout}) != published[0].Set {
 		t.Errorf("expected the set with the health that was gossiped, found %v", published)
@@ -164,7 +182,7 @@ func TestExportRuleAppliesUntilReplacedOrRemoved(t *testing.T) {
 	publishInEast(ruleVersion{name: "deny", generation: 2, writer: "east"}.allowOnly("*/*", "w1"))
 	// West lags behind and still holds the previous version, which has no effect.
 	previous := ruleVersion{name: "deny", generation: 1, writer: "west"}.allowOnly("*/*", "*")
-	if err := c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{previous}}, t0); err != nil {
+	if err := c.Apply(Delta{Region: "west", Version: Version{Epoch: 1, Seq: 2}, Upserts: []Record{previous}}, t0); err != nil {
 		t.Fatal(err)
 	}
 	wantExporters(t, c, "w1")
@@ -172,7 +190,7 @@ func TestExportRuleAppliesUntilReplacedOrRemoved(t *testing.T) {
 	publishInEast(ruleVersion{name: "deny", generation: 3, writer: "east"}.allowOnly("*/*", "region:west"))
 	wantExporters(t, c, "w1")
 	removed := Record{Region: &Region{Name: "east", Epoch: 1, Clusters: []string{"e1"}, Removed: true}}
-	if err := c.Apply(Delta{Region: "west", Version: Version{1, 3}, Upserts: []Record{removed}}, t0); err != nil {
+	if err := c.Apply(Delta{Region: "west", Version: Version{Epoch: 1, Seq: 3}, Upserts: []Record{removed}}, t0); err != nil {
 		t.Fatal(err)
 	}
 	if len(c.Refusals()) > 0 {
@@ -191,7 +209,7 @@ func TestRegionSelectorFollowsRegistry(t *testing.T) {
 		{Region: &Region{Name: "east", Epoch: 1, Clusters: []string{"w1"}}},
 		{Set: set("e1", "c")},
 	}
-	if err := c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: moved}, t0); err != nil {
+	if err := c.Apply(Delta{Region: "west", Version: Version{Epoch: 1, Seq: 2}, Upserts: moved}, t0); err != nil {
 		t.Fatal(err)
 	}
 	if got := c.Refused("e1"); got[checkout] != "shop" { // the value names the refusing rule
@@ -203,7 +221,11 @@ func TestRegionSelectorFollowsRegistry(t *testing.T) {
 func TestExportRuleIsIgnoredIfUnreadable(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
 	for i, spec := range []string{`{`, `{"services":["**"]}`, `{"services":[]}`, `{"services":["*/*"],"clusters":[1]}`} {
-		o := &Object{ObjectKey: ObjectKey{KindExportRule, "new"}, Version: ObjectVersion{Generation: uint64(i + 1), Region: "east"}, Spec: json.RawMessage(spec)}
+		o := &Object{
+			ObjectKey: ObjectKey{KindExportRule, "new"},
+			Version:   ObjectVersion{Generation: uint64(i + 1), Region: "east"},
+			Spec:      json.RawMessage(spec),
+		}
 		publishInEast(Record{Object: o})
 		wantExporters(t, c, "e1", "w1")
 	}
@@ -216,6 +238,8 @@ func TestRefusalsDoNotDependOnTheOrderOfArrival(t *testing.T) {
 		clusters := []string{"c1", "c2", "d1"}
 		regions := map[string]string{"c1": "west", "c2": "east", "d1": "east"}
 		records := map[string][]Record{}
+
+		// Each cluster exports a random subset of two services.
 		for _, cluster := range clusters {
 			for _, name := range []string{"api", "web"} {
 				if rapid.Bool().Draw(t, cluster+name) {
@@ -227,10 +251,15 @@ func TestRefusalsDoNotDependOnTheOrderOfArrival(t *testing.T) {
 		}
 		rules := drawRules(t, records) // adds random rules to records, and returns those in force
 		c := New("west", "west")
-		registry := []Record{{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"c1"}}}, {Region: &Region{Name: "east", Epoch: 1, Clusters: []string{"c2", "d1"}}}}
+		registry := []Record{
+			{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"c1"}}},
+			{Region: &Region{Name: "east", Epoch: 1, Clusters: []string{"c2", "d1"}}},
+		}
 		for _, region := range rapid.Permutation([]string{"west", "east"}).Draw(t, "regions") {
 			deliver(t, c, region, records[region], registry)
 		}
+
+		// A service must have exactly the clusters that export it and are allowed to. Every other export must be listed as refused.
 		for _, name := range []string{"api", "web"} {
 			var want []string
 			for _, cluster := range clusters {
@@ -292,7 +321,7 @@ func deliver(t *rapid.T, c *Catalog, region string, records, registry []Record) 
 	if region == "west" {
 		records = slices.Concat(registry, records)
 	}
-	if err := c.Reset(Snapshot{Region: region, Version: Version{1, 1}}, t0); err != nil {
+	if err := c.Reset(Snapshot{Region: region, Version: Version{Epoch: 1, Seq: 1}}, t0); err != nil {
 		t.Fatal(err)
 	}
 	order := rapid.Permutation(indexes(len(records))).Draw(t, "order of "+region)
@@ -306,7 +335,7 @@ func deliver(t *rapid.T, c *Catalog, region string, records, registry []Record) 
 				held[r.Key()] = o.Version.Generation
 			}
 		}
-		d := Delta{Region: region, Version: Version{1, uint64(n + 2)}}
+		d := Delta{Region: region, Version: Version{Epoch: 1, Seq: uint64(n + 2)}}
 		if !reflect.DeepEqual(r, Record{}) {
 			d.Upserts = []Record{r}
 		}
@@ -319,7 +348,13 @@ func deliver(t *rapid.T, c *Catalog, region string, records, registry []Record) 
 // referenceAllows is the reference implementation of export rules for the patterns in this test.
 func referenceAllows(rules map[string]ExportRule, region, cluster, service string) bool {
 	names := map[string]bool{"*/*": true, "s*/*": true, "shop/api": service == "api", "shop/w*": service == "web", "*/web": service == "web"}
-	allows := map[string]bool{"c1": cluster == "c1", "c*": cluster[0] == 'c', "*1": cluster[1] == '1', "region:east": region == "east", "region:west": region == "west"}
+	allows := map[string]bool{
+		"c1":          cluster == "c1",
+		"c*":          cluster[0] == 'c',
+		"*1":          cluster[1] == '1',
+		"region:east": region == "east",
+		"region:west": region == "west",
+	}
 	named := false
 	for _, r := range rules {
 		if !slices.ContainsFunc(r.Services, func(s string) bool { return names[s] }) {
@@ -346,14 +381,18 @@ func BenchmarkRuleChangeAmong100kServices(b *testing.B) {
 	for i := range 300 {
 		records = append(records, ruleObject(fmt.Sprintf("r%d", i), 1, "west", []string{fmt.Sprintf("ns%d/*", i), "*/tool-*"}, []string{"region:west"}))
 	}
-	if err := resetWest(c, 1, records...); err != nil {
+	if err := resetWest(c, firstSeq, records...); err != nil {
 		b.Fatal(err)
 	}
 	seq := uint64(1)
 	for b.Loop() {
 		seq++
 		clusters := [][]string{nil, {"w1"}}[seq%2]
-		if err := c.Apply(Delta{Region: "west", Version: Version{1, seq}, Upserts: []Record{ruleObject("r7", seq, "west", []string{"ns7/*"}, clusters)}}, t0); err != nil {
+		if err := c.Apply(Delta{
+			Region:  "west",
+			Version: Version{Epoch: 1, Seq: seq},
+			Upserts: []Record{ruleObject("r7", seq, "west", []string{"ns7/*"}, clusters)},
+		}, t0); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -15,10 +15,18 @@ func BenchmarkRegistryChange(b *testing.B) {
 	snap := Snapshot{Region: "r", Version: Version{Epoch: 1, Seq: 1}}
 	snap.Records = append(snap.Records, Record{Cluster: &Cluster{Name: "c", HealthOwner: "a", HealthTerm: 256}})
 	for i := range 10_000 {
-		set := &EndpointSet{SetKey: SetKey{Cluster: "c", Service: ServiceName{Namespace: "n", Name: fmt.Sprintf("s%05d", i)}}, Source: "file", Check: check,
+		set := &EndpointSet{SetKey: SetKey{
+			Cluster: "c",
+			Service: ServiceName{Namespace: "n", Name: fmt.Sprintf("s%05d", i)},
+		}, Source: "file", Check: check,
 			Ports: []Port{{Name: "http", Number: 80, Protocol: TCP}}}
 		for j := range 10 {
-			set.Endpoints = append(set.Endpoints, Endpoint{ID: fmt.Sprint("e", j), Address: netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), byte(j)}), Weight: 1, Health: Healthy})
+			set.Endpoints = append(set.Endpoints, Endpoint{
+				ID:      fmt.Sprint("e", j),
+				Address: netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), byte(j)}),
+				Weight:  1,
+				Health:  Healthy,
+			})
 		}
 		snap.Records = append(snap.Records, Record{Set: set})
 	}

@@ -13,22 +13,40 @@ import (
 func rolloutRecords(b canary.Ballot) []Record {
 	name := traffic.Name(checkout)
 	spec := canary.Spec{Strategy: canary.Strategy{Service: "checkout", To: "canary", Regions: []string{"west"}}}.WithDefaults()
-	b.Rollout, b.Region, b.Service, b.Sequence = "r", "west", name, 1
+	b.Rollout = "r"
+	b.Region = "west"
+	b.Service = name
+	b.Sequence = 1
 	return []Record{
-		jsonRecord(canary.KindRollout, "r@west", canary.Rollout{ID: "r", Service: name, From: name, Sequence: 1, Spec: spec, Members: []string{"west"}, Region: "west"}),
+		jsonRecord(canary.KindRollout, "r@west", canary.Rollout{
+			ID:       "r",
+			Service:  name,
+			From:     name,
+			Sequence: 1,
+			Spec:     spec,
+			Members:  []string{"west"},
+			Region:   "west",
+		}),
 		jsonRecord(canary.KindBallot, "r@west", b),
 	}
 }
 
 func activeRecord() Record {
-	return jsonRecord(canary.KindActive, "shop/checkout@west", canary.Active{Service: traffic.Name(checkout), Backend: traffic.Name(canaryName), Rollout: "r", Sequence: 1})
+	return jsonRecord(canary.KindActive, "shop/checkout@west", canary.Active{
+		Service:  traffic.Name(checkout),
+		Backend:  traffic.Name(canaryName),
+		Rollout:  "r",
+		Sequence: 1,
+	})
 }
 
 // shop/checkout is rolled out to shop/canary. West's ballot records its progress. A step to 5 % affects only west's clients, new
 // request counts rebuild nothing, and a rollback removes the splits.
 func TestRolloutSplitsByClientRegionAndRebuildsOnlyItsService(t *testing.T) {
 	c := New("west", "west")
-	_ = resetWest(c, 1, append(rolloutRecords(canary.Ballot{}), namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported))...)
+	_ = resetWest(c, firstSeq, append(rolloutRecords(canary.Ballot{}),
+		namedSet("w1", checkout, asExported),
+		namedSet("w1", canaryName, asExported))...)
 	canaryPercent := func(region string) uint32 {
 		const port, federationWide, newVersion = 80, "", 1
 		return c.Service(checkout).Traffic.SplitFor(port, federationWide, region).Backends[newVersion].Weight
@@ -39,10 +57,12 @@ func TestRolloutSplitsByClientRegionAndRebuildsOnlyItsService(t *testing.T) {
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
+
+	// update publishes west's ballot, and returns the services that the catalog rebuilt.
 	update := func(b canary.Ballot) []ServiceName {
 		seq := c.Version("west").Seq + 1
 		onlyBallot := rolloutRecords(b)[1:]
-		_ = c.Apply(Delta{Region: "west", Version: Version{1, seq}, Upserts: onlyBallot}, t0)
+		_ = c.Apply(Delta{Region: "west", Version: Version{Epoch: 1, Seq: seq}, Upserts: onlyBallot}, t0)
 		return w.Take().Services
 	}
 	b := canary.Ballot{Granted: t0, Steps: []canary.Step{{Number: 1, Percent: 5}}}
@@ -75,12 +95,18 @@ func TestActiveBackendAnswersForItsService(t *testing.T) {
 		"without the rollout's record":      {[]Record{activeRecord(), old, next}, []string{"w2"}},
 		"after the old version is retired":  {[]Record{activeRecord(), next}, []string{"w2"}},
 		"unless it is not exported":         {[]Record{activeRecord(), old}, []string{"w1"}},
-		"unless an export rule forbids it":  {[]Record{activeRecord(), old, next, ruleObject("r", 1, "west", []string{"shop/checkout"}, []string{"w1"})}, []string{"w1"}},
-		"unless another region wrote it":    {[]Record{jsonRecord(canary.KindActive, "shop/checkout@east", json.RawMessage(activeRecord().Object.Spec)), old, next}, []string{"w1"}},
+		"unless an export rule forbids it": {
+			[]Record{activeRecord(), old, next, ruleObject("r", 1, "west", []string{"shop/checkout"}, []string{"w1"})},
+			[]string{"w1"},
+		},
+		"unless another region wrote it": {
+			[]Record{jsonRecord(canary.KindActive, "shop/checkout@east", json.RawMessage(activeRecord().Object.Spec)), old, next},
+			[]string{"w1"},
+		},
 	} {
 		c := New("west", "west")
 		// A route sends the requests of shop/other to shop/checkout, and must reach the same cluster.
-		_ = resetWest(c, 1, append(tt.records, namedSet("w1", other, asExported), routeRecord("", other, checkout))...)
+		_ = resetWest(c, firstSeq, append(tt.records, namedSet("w1", other, asExported), routeRecord("", other, checkout))...)
 		if got := exporters(c); !slices.Equal(got, tt.want) || c.Service(checkout).Name != checkout {
 			t.Errorf("%s: expected the endpoints of %v, found %v", name, tt.want, got)
 		}
@@ -91,8 +117,16 @@ func TestActiveBackendAnswersForItsService(t *testing.T) {
 
 	// A health change of the active backend must show under the name shop/checkout too.
 	c := New("west", "west")
-	_ = resetWest(c, 1, Record{Cluster: &Cluster{Name: "w2"}}, activeRecord(), next)
-	c.ApplyHealth(HealthDelta{Cluster: "w2", Changes: []HealthChange{{Service: canaryName, Endpoint: "a", Health: Unhealthy, Version: HealthVersion{1, 256, 1}}}}, t0)
+	_ = resetWest(c, firstSeq, Record{Cluster: &Cluster{Name: "w2"}}, activeRecord(), next)
+	c.ApplyHealth(HealthDelta{
+		Cluster: "w2",
+		Changes: []HealthChange{{
+			Service:  canaryName,
+			Endpoint: "a",
+			Health:   Unhealthy,
+			Version:  HealthVersion{Epoch: 1, Term: 256, Seq: 1},
+		}},
+	}, t0)
 	if got := healthOf(c); !slices.Equal(got, []Health{Unhealthy}) {
 		t.Errorf("the backend's health did not reach the service: %v", got)
 	}
@@ -104,7 +138,10 @@ func TestRouteAndARolloutNeverGovernOneService(t *testing.T) {
 	// The rollout and the route both lead from shop/checkout to shop/canary. Granted is when west voted for the rollout.
 	for want, b := range map[traffic.Reason]canary.Ballot{traffic.Accepted: {}, traffic.Conflicted: {Granted: t0}} {
 		c := New("west", "west")
-		_ = resetWest(c, 1, append(rolloutRecords(b), namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported), routeRecord("", checkout, canaryName))...)
+		_ = resetWest(c, firstSeq, append(rolloutRecords(b),
+			namedSet("w1", checkout, asExported),
+			namedSet("w1", canaryName, asExported),
+			routeRecord("", checkout, canaryName))...)
 		config := c.Service(checkout).Traffic
 		byRollout := slices.ContainsFunc(config.Splits, func(s traffic.Split) bool { return s.Origin.Kind == "Rollout" })
 		byRoute := len(config.Rules) > 0
@@ -123,7 +160,7 @@ func FuzzRolloutObjects(f *testing.F) {
 		records := append(rolloutRecords(canary.Ballot{}), activeRecord(), namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported))
 		records[0].Object.Spec, records[1].Object.Spec, records[2].Object.Spec = rollout, ballot, active
 		c := New("west", "west")
-		_ = resetWest(c, 1, records...)
+		_ = resetWest(c, firstSeq, records...)
 		if s := c.Service(checkout).Traffic.SplitFor(80, "", "west"); s != nil && (s.Backends[0].Weight > 100 || s.Backends[0].Weight+s.Backends[1].Weight != 100) {
 			t.Errorf("got the split %+v, want weights that add up to 100", s)
 		}

@@ -12,10 +12,16 @@ import (
 // whether shop/checkout has the telemetry settings, and which problem the policy's status reports.
 func TestNamespaceTelemetryFollowsServicesAndCollector(t *testing.T) {
 	c, collector := New("west", "west"), ServiceName{"monitoring", "otel"}
-	spec := traffic.Telemetry{TelemetrySettings: traffic.TelemetrySettings{Tracing: &traffic.Tracing{Collector: traffic.Collector{Service: "otel.monitoring:80"}}}}
+	spec := traffic.Telemetry{
+		TelemetrySettings: traffic.TelemetrySettings{
+			Tracing: &traffic.Tracing{Collector: traffic.Collector{Service: "otel.monitoring:80"}},
+		},
+	}
 	policy := jsonRecord(traffic.TelemetryPolicy.StoredAs(), "shop/all", spec)
 	deleted := jsonRecord(traffic.TelemetryPolicy.StoredAs(), "shop/all", spec)
-	deleted.Object.Version.Generation, deleted.Object.Version.HLC, deleted.Object.Deleted = 2, 1, true
+	deleted.Object.Version.Generation = 2
+	deleted.Object.Version.HLC = 1
+	deleted.Object.Deleted = true
 	recreated := jsonRecord(traffic.TelemetryPolicy.StoredAs(), "shop/all", spec)
 	recreated.Object.Version.Generation, recreated.Object.Version.HLC = 3, 2
 	shop, otel := namedSet("w1", checkout, asExported), namedSet("w1", collector, asExported)
@@ -25,11 +31,11 @@ func TestNamespaceTelemetryFollowsServicesAndCollector(t *testing.T) {
 		hasTelemetry bool
 		problem      string
 	}{
-		{[]Record{policy}, false, "no cluster exports a service in namespace shop"},
-		{[]Record{policy, shop}, true, "spans are dropped"}, // no cluster exports the collector yet
-		{[]Record{policy, shop, otel}, true, noProblems},
-		{[]Record{deleted, shop, otel}, false, noProblems},
-		{[]Record{recreated, shop, otel}, true, noProblems},
+		{records: []Record{policy}, hasTelemetry: false, problem: "no cluster exports a service in namespace shop"},
+		{records: []Record{policy, shop}, hasTelemetry: true, problem: "spans are dropped"}, // no cluster exports the collector yet
+		{records: []Record{policy, shop, otel}, hasTelemetry: true, problem: noProblems},
+		{records: []Record{deleted, shop, otel}, hasTelemetry: false, problem: noProblems},
+		{records: []Record{recreated, shop, otel}, hasTelemetry: true, problem: noProblems},
 	} {
 		if err := resetWest(c, uint64(i+1), step.records...); err != nil {
 			t.Fatal(err)

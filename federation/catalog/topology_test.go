@@ -25,17 +25,31 @@ func publishIn(t *testing.T, c *Catalog, region, network string, records ...Reco
 	t.Helper()
 	records = append(records, Record{Replica: &Replica{Name: "a", Region: region, Network: network}},
 		Record{Cluster: &Cluster{Name: region, Prefixes: []ClientPrefix{{Prefix: netip.MustParsePrefix("10.0.0.0/8")}}}})
-	if err := c.Reset(Snapshot{Region: region, Version: Version{1, c.Version(region).Seq + 1}, Records: records}, t0); err != nil {
+	if err := c.Reset(Snapshot{
+		Region:  region,
+		Version: Version{Epoch: 1, Seq: c.Version(region).Seq + 1},
+		Records: records,
+	}, t0); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestTopologyIsNilWithoutNetworks(t *testing.T) {
 	c := New("west", "west")
-	publishIn(t, c, "west", "")
-	publishIn(t, c, "east", "")
-	if topology := c.Conditions().Topology; topology != nil || topology.Remote("east") || topology.Separate() || topology.Network() != DefaultNetwork {
-		t.Errorf("got the topology %+v, want nil, which stands for a single default network", topology)
+	const noNetwork = ""
+	publishIn(t, c, "west", noNetwork)
+	publishIn(t, c, "east", noNetwork)
+	topology := c.Conditions().Topology
+	if topology != nil {
+		t.Fatalf("got the topology %+v, want nil", topology)
+	}
+
+	// The methods of a nil topology describe a single default network.
+	if topology.Remote("east") || topology.Separate() {
+		t.Error("a nil topology reports a second network")
+	}
+	if got := topology.Network(); got != DefaultNetwork {
+		t.Errorf("network: got %v, want %v", got, DefaultNetwork)
 	}
 }
 
@@ -92,7 +106,10 @@ func TestPathFollowsFromTheGatewaysAndTheirProbes(t *testing.T) {
 		},
 		// West has written a gateway in east's name, which must be ignored.
 		"another region wrote it": {
-			local:    append(local[:2:2], objectOf("west", GatewayKey("east", "x"), Gateway{Address: netip.MustParseAddr("10.0.0.3"), Advertise: []string{"x:1"}})),
+			local: append(local[:2:2], objectOf("west", GatewayKey("east", "x"), Gateway{
+				Address:   netip.MustParseAddr("10.0.0.3"),
+				Advertise: []string{"x:1"},
+			})),
 			state:    PathNoRemoteGateway,
 			gateways: "",
 		},
@@ -196,7 +213,10 @@ func TestLanePageFitsIntoObject(t *testing.T) {
 // Whatever the first page contains, ReadLanes returns only lanes that have a slot, lie in that page's range of ports, and ascend
 // without overlap. Each lane takes two ports.
 func FuzzReadLanes(f *testing.F) {
-	f.Add([]byte(laneRecord("west", Lane{Number: FirstLanePort, LaneTarget: LaneTarget{SetKey{"east", checkout}, 80, 1}}, Lane{Number: GatewayTunnelPort}).Object.Spec))
+	f.Add([]byte(laneRecord("west", Lane{
+		Number:     FirstLanePort,
+		LaneTarget: LaneTarget{SetKey{"east", checkout}, 80, 1},
+	}, Lane{Number: GatewayTunnelPort}).Object.Spec))
 	f.Fuzz(func(t *testing.T, spec []byte) {
 		r := laneRecord("west")
 		r.Object.Spec = spec

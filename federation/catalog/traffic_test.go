@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
@@ -25,14 +26,18 @@ const (
 // namedSet returns a cluster's set of a service, with the endpoint "a" and port 80.
 func namedSet(cluster string, name ServiceName, unexported bool, identities ...string) Record {
 	s := set(cluster, "a")
-	s.Service, s.Unexported, s.Identities = name, unexported, identities
+	s.Service = name
+	s.Unexported = unexported
+	s.Identities = identities
 	return Record{Set: s}
 }
 
 // jsonRecord returns the first generation of an object that the region west wrote.
 func jsonRecord(kind, name string, spec any) Record {
 	data, _ := json.Marshal(spec)
-	return Record{Object: &Object{ObjectKey: ObjectKey{ObjectKind(kind), name}, Version: ObjectVersion{Generation: 1, Region: "west"}, Spec: data}}
+	return Record{
+		Object: &Object{ObjectKey: ObjectKey{ObjectKind(kind), name}, Version: ObjectVersion{Generation: 1, Region: "west"}, Spec: data},
+	}
 }
 
 // federationWide is the cluster of a route that applies in all clusters.
@@ -42,7 +47,9 @@ const federationWide = ""
 func routeRecord(cluster string, parent, backend ServiceName) Record {
 	route := traffic.Route{
 		Parents: []traffic.Parent{{Service: traffic.Name(parent)}},
-		Rules:   []traffic.RouteRule{{Action: traffic.Action{Backends: []traffic.Backend{{Service: traffic.Name(backend), Port: 80, Weight: 1}}}}},
+		Rules: []traffic.RouteRule{{
+			Action: traffic.Action{Backends: []traffic.Backend{{Service: traffic.Name(backend), Port: 80, Weight: 1}}},
+		}},
 	}
 	if cluster == "" {
 		return jsonRecord(traffic.HTTPRoute.StoredAs(), parent.String(), route)
@@ -54,7 +61,7 @@ func routeRecord(cluster string, parent, backend ServiceName) Record {
 // rule against shop/canary does not apply. It serves with checkout's identity instead of its own, and its health still reaches clients.
 func TestUnexportedBackendInheritsParentIdentities(t *testing.T) {
 	c := New("west", "west")
-	_ = resetWest(c, 1,
+	_ = resetWest(c, firstSeq,
 		Record{Cluster: &Cluster{Name: "w1"}},
 		namedSet("w1", checkout, asExported, "shop/checkout"),
 		namedSet("w1", canaryName, asUnexported, "shop/other"), // the last argument is the identity
@@ -83,7 +90,7 @@ func TestUnexportedBackendInheritsParentIdentities(t *testing.T) {
 // A route sends shop/checkout to shop/canary, which only w2 has, unexported. w2 does not export checkout, so it must not get its traffic.
 func TestUnexportedBackendNeedsItsClusterToExportTheParent(t *testing.T) {
 	c := New("west", "west")
-	_ = resetWest(c, 1, namedSet("w1", checkout, asExported), namedSet("w2", canaryName, asUnexported),
+	_ = resetWest(c, firstSeq, namedSet("w1", checkout, asExported), namedSet("w2", canaryName, asUnexported),
 		routeRecord(federationWide, checkout, canaryName))
 	if got := c.TrafficStatuses()[0].Backends.Reason; got != traffic.BackendNotFound || len(c.Service(checkout).Versions) != 0 {
 		t.Errorf("cluster w2 took the traffic of a service that it does not export: %s", got)
@@ -98,11 +105,15 @@ func TestRouteChangeRebuildsOnlyItsParent(t *testing.T) {
 		name := ServiceName{"shop", fmt.Sprint("s", i)}
 		records = append(records, namedSet("w1", name, asExported), routeRecord(federationWide, name, canaryName))
 	}
-	_ = resetWest(c, 1, records...)
+	_ = resetWest(c, firstSeq, records...)
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
-	_ = c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{routeRecord(federationWide, checkout, canaryName)}}, t0)
+	_ = c.Apply(Delta{
+		Region:  "west",
+		Version: Version{Epoch: 1, Seq: 2},
+		Upserts: []Record{routeRecord(federationWide, checkout, canaryName)},
+	}, t0)
 	if got := w.Take().Services; !slices.Equal(got, []ServiceName{checkout}) {
 		t.Errorf("got changes of %v, want only %v", got, checkout)
 	}
@@ -115,7 +126,7 @@ func TestRoutesDependOnlyOnTheCurrentRecords(t *testing.T) {
 	policyOn := func(name, kind string) Record {
 		return jsonRecord("trafficpolicy", "shop/"+name, traffic.Policy{
 			TargetRefs: []traffic.TargetRef{{Kind: kind, Name: "checkout"}},
-			Settings:   traffic.Settings{Timeouts: &traffic.Timeouts{Request: new(traffic.Duration(1e9))}},
+			Settings:   traffic.Settings{Timeouts: &traffic.Timeouts{Request: new(traffic.Duration(time.Second))}},
 		})
 	}
 	pool := []Record{
@@ -126,32 +137,37 @@ func TestRoutesDependOnlyOnTheCurrentRecords(t *testing.T) {
 		routeRecord(federationWide, checkout, canaryName), routeRecord(federationWide, checkout, remote),
 		routeRecord("w1", checkout, canaryName), routeRecord("w2", checkout, checkout),
 		policyOn("p", "Service"), policyOn("p", "HTTPRoute"), jsonRecord("httproute", "shop/broken", 1),
-		jsonRecord("referencegrant", "other/g", traffic.Grant{From: []traffic.GrantFrom{{Kind: traffic.HTTPRoute, Namespace: "shop"}}, To: []traffic.GrantTo{{}}}),
+		jsonRecord("referencegrant", "other/g", traffic.Grant{
+			From: []traffic.GrantFrom{{Kind: traffic.HTTPRoute, Namespace: "shop"}},
+			To:   []traffic.GrantTo{{}},
+		}),
 		jsonRecord("mtls", checkout.String(), MTLS{}), jsonRecord("mtls", canaryName.String(), MTLS{}),
 		// These two versions of an export rule each let only one cluster export the services.
 		ruleObject("r", 1, "west", []string{"shop/canary"}, []string{"w2"}), ruleObject("r", 1, "west", []string{"shop/*"}, []string{"w1"}),
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		c, current := New("west", "west"), map[RecordKey]Record{}
-		_ = resetWest(c, 1)
+		_ = resetWest(c, firstSeq)
 		for i, pick := range rapid.SliceOfN(rapid.IntRange(0, len(pool)-1), 20, 60).Draw(t, "records") {
-			r, d := pool[pick], Delta{Region: "west", Version: Version{1, uint64(i + 2)}}
+			r, d := pool[pick], Delta{Region: "west", Version: Version{Epoch: 1, Seq: uint64(i + 2)}}
 			// Each write of an object needs a newer version.
 			if r.Object != nil {
 				o := *r.Object
-				o.Version.Generation, r.Object = d.Version.Seq, &o
+				o.Version.Generation = d.Version.Seq
+				r.Object = &o
 			}
-			if rapid.IntRange(0, 3).Draw(t, "action") == 3 {
+			if rapid.IntRange(0, 3).Draw(t, "action") == 3 { // one delta in four is a deletion
 				d.Deletes = []RecordKey{r.Key()}
 				delete(current, r.Key())
 			} else {
-				d.Upserts, current[r.Key()] = []Record{r}, r
+				d.Upserts = []Record{r}
+				current[r.Key()] = r
 			}
 			if err := c.Apply(d, t0); err != nil {
 				t.Fatal(err)
 			}
 			fresh := New("west", "west")
-			_ = resetWest(fresh, 1, slices.Collect(maps.Values(current))...)
+			_ = resetWest(fresh, firstSeq, slices.Collect(maps.Values(current))...)
 			if diff := cmp.Diff(fresh.TrafficStatuses(), c.TrafficStatuses()); diff != "" {
 				t.Fatal(diff)
 			}

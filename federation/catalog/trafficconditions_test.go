@@ -6,11 +6,15 @@ import "testing"
 // because that flag stands for any change other than a service's.
 func TestRouteChangeIsReportedWithoutRebuildingTheConditions(t *testing.T) {
 	c := New("west", "west")
-	_ = resetWest(c, 1, namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported))
+	_ = resetWest(c, firstSeq, namedSet("w1", checkout, asExported), namedSet("w1", canaryName, asExported))
 	w, before := c.Watch(), c.Conditions()
 	defer w.Close()
 	w.Take()
-	_ = c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{routeRecord(federationWide, checkout, canaryName)}}, t0)
+	_ = c.Apply(Delta{
+		Region:  "west",
+		Version: Version{Epoch: 1, Seq: 2},
+		Upserts: []Record{routeRecord(federationWide, checkout, canaryName)},
+	}, t0)
 	if c.Conditions() != before {
 		t.Error("the conditions were rebuilt, which visits every object")
 	}

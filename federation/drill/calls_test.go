@@ -131,8 +131,11 @@ func TestPlanFollowsTheCallGraph(t *testing.T) {
 				got = append(got, f.String())
 			}
 		}
-		if diff := cmp.Diff(want, got); diff != "" || len(plan.Unsafe()) > 0 {
-			t.Errorf("%s: -want +got:\n%s%v", d.Scope, diff, plan.Unsafe())
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("%s: -want +got:\n%s", d.Scope, diff)
+		}
+		if len(plan.Unsafe()) > 0 {
+			t.Errorf("%s: the drill is blocked by %v, want only warnings", d.Scope, plan.Unsafe())
 		}
 	}
 }

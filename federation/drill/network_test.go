@@ -38,8 +38,12 @@ func TestDrillAcrossNetworksNeedsAPathAndSkipsHeadlessServices(t *testing.T) {
 		path  catalog.PathState
 		want  []Finding
 	}{
-		"all is well":        {other: tunnelledService("cart"), path: catalog.PathUp, want: nil},
-		"the path is down":   {other: tunnelledService("cart"), path: catalog.PathDown, want: []Finding{{Severity: Blocks, Code: NothingLeft}}},
+		"all is well": {other: tunnelledService("cart"), path: catalog.PathUp, want: nil},
+		"the path is down": {
+			other: tunnelledService("cart"),
+			path:  catalog.PathDown,
+			want:  []Finding{{Severity: Blocks, Code: NothingLeft}},
+		},
 		"a headless service": {other: headless, path: catalog.PathUp, want: []Finding{{Severity: Warns, Code: NowhereElse}}},
 		"no lanes":           {other: withoutLanes, path: catalog.PathUp, want: []Finding{{Severity: Blocks, Code: NothingLeft}}},
 	} {

@@ -2,7 +2,6 @@ package drill
 
 import (
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -387,7 +386,9 @@ func TestCheckIgnoresTheDrillsOwnEffect(t *testing.T) {
 func TestScheduledDrillDoesNotBlockOperator(t *testing.T) {
 	w := newWorld(serviceIn("a", "us-west", "eu-central"))
 	practice := evacuation("eu-central")
-	practice.ID, practice.Schedule, practice.State = "p", "weekly", catalog.DrillRunning
+	practice.ID = "p"
+	practice.Schedule = "weekly"
+	practice.State = catalog.DrillRunning
 	w.Drills = []catalog.DrillView{{Drill: practice, Phase: catalog.PhaseHold}}
 	if reasons := Unsafe(Check(w, evacuation("us-west"))); len(reasons) > 0 {
 		t.Errorf("expected a scheduled drill not to block an operator's, found %v", reasons)
@@ -401,17 +402,19 @@ func TestScheduledDrillDoesNotBlockOperator(t *testing.T) {
 
 // A plan names MaxListed services and only counts the rest, whether or not the services differ from each other.
 func TestPlanNamesABoundedNumberOfServices(t *testing.T) {
-	for _, unlike := range []bool{false, true} {
-		w := largeWorld(3*MaxListed, 3, unlike)
-		start := time.Now()
+	const services, regions = 3 * MaxListed, 3
+	for _, servicesDiffer := range []bool{false, true} {
+		w := largeWorld(services, regions, servicesDiffer)
 		p := MakePlan(w, evacuation("region-0"))
 		named := 0
 		for _, g := range p.Groups {
 			named += len(g.Services)
 		}
-		if named != MaxListed || p.Unlisted != 2*MaxListed || p.Concerned != 3*MaxListed {
-			t.Errorf("named %d and left out %d of %d services, in %d groups after %v; want MaxListed named and the rest counted",
-				named, p.Unlisted, p.Concerned, len(p.Groups), time.Since(start))
+		if got := p.Concerned; got != services {
+			t.Errorf("affected services: got %v, want %v", got, services)
+		}
+		if named != MaxListed || p.Unlisted != services-MaxListed {
+			t.Errorf("named %d services and left out %d, want %d named and the rest counted", named, p.Unlisted, MaxListed)
 		}
 	}
 }

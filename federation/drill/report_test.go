@@ -85,7 +85,10 @@ func failedDrill() Story {
 	d.Detail = "service shop/checkout: it would leave 1 region serving, the policy asks for 2"
 	d.End = &catalog.DrillEnd{Outcome: d.Outcome, Reason: d.Detail, At: d.Ended}
 	for i := range d.Ballots {
-		d.Ballots[i].Acks = append(d.Ballots[i].Acks[:2], catalog.PhaseAck{Phase: catalog.PhaseOver, At: d.Ended.Add(80 * time.Millisecond)})
+		d.Ballots[i].Acks = append(d.Ballots[i].Acks[:2], catalog.PhaseAck{
+			Phase: catalog.PhaseOver,
+			At:    d.Ended.Add(80 * time.Millisecond),
+		})
 	}
 	d.Ballots[0].End = d.End
 	for i := 20; i < 60; i++ {
@@ -250,7 +253,10 @@ func TestReportVerdict(t *testing.T) {
 		{
 			name: "a drill that goes on",
 			change: func(s *Story) {
-				s.Drill.State, s.Drill.Phase, s.Drill.Outcome, s.Drill.Ended = catalog.DrillRunning, catalog.PhaseHold, "", time.Time{}
+				s.Drill.State = catalog.DrillRunning
+				s.Drill.Phase = catalog.PhaseHold
+				s.Drill.Outcome = ""
+				s.Drill.Ended = time.Time{}
 			},
 			want: Open,
 			why:  "the drill has not ended yet",
@@ -259,14 +265,18 @@ func TestReportVerdict(t *testing.T) {
 			// No end was recorded, but the phase shows that the drill has run its course.
 			name: "a drill whose coordinator is gone",
 			change: func(s *Story) {
-				s.Drill.State, s.Drill.Outcome, s.Drill.Ended = catalog.DrillRunning, "", time.Time{}
+				s.Drill.State = catalog.DrillRunning
+				s.Drill.Outcome = ""
+				s.Drill.Ended = time.Time{}
 			},
 			want: Passed,
 		},
 		{
 			name: "a drill that was refused",
 			change: func(s *Story) {
-				s.Drill.Begun, s.Drill.Outcome, s.Drill.Detail = time.Time{}, catalog.OutcomeRefused, "us-west: gate till is closed"
+				s.Drill.Begun = time.Time{}
+				s.Drill.Outcome = catalog.OutcomeRefused
+				s.Drill.Detail = "us-west: gate till is closed"
 			},
 			want: Open,
 			why:  "it did not run: us-west: gate till is closed",

@@ -74,7 +74,9 @@ func TestPlanWeightsLoadsByMeasuredTraffic(t *testing.T) {
 }
 
 func asFaultDrill(d *catalog.Drill) {
-	d.Kind, d.Objective, d.Scope.Service = catalog.DrillFault, 0, shopService("checkout")
+	d.Kind = catalog.DrillFault
+	d.Objective = 0
+	d.Scope.Service = shopService("checkout")
 	d.Fault = &traffic.Fault{Abort: &traffic.FaultAbort{HTTPStatus: 503, Percentage: 20}}
 }
 

@@ -13,6 +13,7 @@ import (
 	k8stesting "k8s.io/client-go/testing"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/pod"
 )
 
@@ -67,25 +68,28 @@ func TestCleanupRecordsTrustDomainWithoutRestart(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs real replicas; run without -short")
 	}
-	c := newCluster(t, 1)
+	const replicas, ordinal = 1, 0
+	c := newCluster(t, replicas)
 	c.allowTrustDomainCreation()
-	first := c.start(0, "disk-0")
+	first := c.start(ordinal, "disk-0")
 	first.awaitReady()
 	first.stopAndWait()
+
+	// Remove the record, as if the pod had been killed before it wrote it.
 	configMaps := c.core.CoreV1().ConfigMaps(namespace)
 	initConfigMap, err := configMaps.Get(t.Context(), pod.InitName, metav1.GetOptions{})
-	if err == nil {
-		delete(initConfigMap.Annotations, pod.FoundedAnnotation)
-		_, err = configMaps.Update(t.Context(), initConfigMap, metav1.UpdateOptions{})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
+	delete(initConfigMap.Annotations, pod.FoundedAnnotation)
+	_, err = configMaps.Update(t.Context(), initConfigMap, metav1.UpdateOptions{})
+	must.OK(t, err)
+
 	refused := c.refuse("update", "configmaps", forbidden("configmaps"))
-	c.start(0, "disk-0").awaitReady() // the pod becomes ready even though it cannot write the record
+	c.start(ordinal, "disk-0").awaitReady() // the pod becomes ready even though it cannot write the record
 	if refused.count.Load() == 0 {
 		t.Fatal("expected the pod to try to record the creation")
 	}
+
+	// Once updates are allowed again, the running pod writes the record.
 	refused.lifted.Store(true)
 	await.Until(c, 60*time.Second, "the creation to be recorded", func() error {
 		initConfigMap, err := configMaps.Get(t.Context(), pod.InitName, metav1.GetOptions{})

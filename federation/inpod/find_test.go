@@ -54,7 +54,8 @@ func TestPodOnVacatedVolumeWaitsForLoadBalancer(t *testing.T) {
 	second = c.start(1, "disk-1", func(o *inpod.Options) {
 		o.Expose = pod.ByLoadBalancer
 		// the addresses to which the load balancers forward
-		o.Config.Listen.Peer, o.Config.Listen.Gossip = peerIP+":7443", gossipIP+":7946"
+		o.Config.Listen.Peer = peerIP + ":7443"
+		o.Config.Listen.Gossip = gossipIP + ":7946"
 	})
 	await.Until(c, 60*time.Second, "the disk to be emptied", func() error {
 		_, err := os.Stat(filepath.Join(second.disk, "left"))
@@ -100,15 +101,16 @@ func (c *cluster) assignAddress(s *corev1.Service, address string) {
 func TestMemberFollowsLoadBalancerAddresses(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	c := newCluster(t, 1)
+	const replicas, ordinal = 1, 0
+	c := newCluster(t, replicas)
 	c.allowTrustDomainCreation()
-	first := c.start(0, "disk-0")
+	first := c.start(ordinal, "disk-0")
 	first.awaitReady()
 	first.stopAndWait()
 
 	peer, gossip := c.createBalancer("federator-0", corev1.ProtocolTCP), c.createBalancer("federator-0-gossip", corev1.ProtocolUDP)
 	c.assignAddress(peer, c.ipPrefix+"200")
-	restarted := c.start(0, "disk-0", func(o *inpod.Options) { o.Expose = pod.ByLoadBalancer })
+	restarted := c.start(ordinal, "disk-0", func(o *inpod.Options) { o.Expose = pod.ByLoadBalancer })
 	restarted.awaitReady() // a member does not wait for its load balancer
 	awaitGossipAddress := func(address string) {
 		t.Helper()

@@ -372,15 +372,16 @@ func TestLostVolumeCreatesNoSecondTrustDomain(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs real replicas; run without -short")
 	}
-	c := newCluster(t, 1)
+	const replicas, ordinal = 1, 0
+	c := newCluster(t, replicas)
 	c.allowTrustDomainCreation()
-	first := c.start(0, "disk-0")
+	first := c.start(ordinal, "disk-0")
 	first.awaitReady()
 	if remedy := first.remedy("few-replicas"); !strings.Contains(remedy, "kubectl -n "+namespace+" scale statefulset federator --replicas=3") {
 		t.Errorf("a region of one pod is told to %q, want the kubectl command that scales it to 3", remedy)
 	}
 	first.stopAndWait()
-	again := c.start(0, "disk-0-new")
+	again := c.start(ordinal, "disk-0-new")
 	await.Until(c, 20*time.Second, "the pod to wait for a token", func() error {
 		status, waiting, err := again.probe("/readyz")
 		waitsForToken := slices.ContainsFunc(waiting, func(s string) bool { return strings.Contains(s, "federator-join-federator-0") })
@@ -402,14 +403,15 @@ func TestPodIsNotReadyBeforeItsReplicaRuns(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs real replicas; run without -short")
 	}
-	c := newCluster(t, 1)
+	const replicas, ordinal = 1, 0
+	c := newCluster(t, replicas)
 	c.allowTrustDomainCreation()
 	unblock := make(chan struct{})
 	c.core.PrependReactor("get", "nodes", func(k8stesting.Action) (bool, runtime.Object, error) {
 		<-unblock
 		return false, nil, nil
 	})
-	first := c.start(0, "disk-0")
+	first := c.start(ordinal, "disk-0")
 	await.Until(c, 10*time.Second, "the pod to answer", func() error {
 		status, waiting, err := first.probe("/readyz")
 		if err == nil && (status != http.StatusServiceUnavailable || len(waiting) != 1) {

@@ -36,7 +36,11 @@ func newDrillFixture(t *testing.T) *fixture {
 func evacuating(region string) catalog.Drill {
 	return catalog.Drill{
 		Kind: catalog.DrillEvacuate, Scope: catalog.Scope{Region: region}, Objective: catalog.Duration(5 * time.Second), Reason: "practice",
-		Shape: catalog.Shape{Ramp: catalog.Duration(time.Second), Hold: catalog.Duration(time.Minute), Return: catalog.Duration(time.Second)},
+		Shape: catalog.Shape{
+			Ramp:   catalog.Duration(time.Second),
+			Hold:   catalog.Duration(time.Minute),
+			Return: catalog.Duration(time.Second),
+		},
 	}
 }
 
@@ -85,9 +89,11 @@ func TestDrillLifecycle(t *testing.T) {
 	d, err := f.startDrill(evacuating("us-west"))
 	must.OK(f.t, err)
 	// The default ID begins with the region and the year. The actor is user 0 on the socket of replica a.
-	if !strings.HasPrefix(d.GetId(), "us-west-20") || d.GetState() != "pending" || d.GetForced() || d.GetActor() != "uid:0@a" ||
-		d.GetRegion() != "us-west" {
-		t.Errorf("expected a pending, unforced drill of us-west by the local user, found %v", d)
+	if !strings.HasPrefix(d.GetId(), "us-west-20") || d.GetActor() != "uid:0@a" {
+		t.Errorf("expected the default ID and the local user, found %v", d)
+	}
+	if d.GetState() != "pending" || d.GetForced() || d.GetRegion() != "us-west" {
+		t.Errorf("expected a pending, unforced drill of us-west, found %v", d)
 	}
 	votes := map[string]string{}
 	for _, b := range d.GetBallots() {
@@ -184,9 +190,13 @@ func TestStartDrillValidation(t *testing.T) {
 		code   codes.Code
 		reason string
 	}{
-		"an unknown region":  {func(d *catalog.Drill) { d.Scope.Region, d.Forced = "us-wst", true }, codes.NotFound, "NOT_FOUND"},
-		"no duration":        {func(d *catalog.Drill) { d.Shape = catalog.Shape{} }, codes.InvalidArgument, "INVALID"},
-		"too long":           {func(d *catalog.Drill) { d.Shape.Hold = catalog.Duration(25 * time.Hour) }, codes.InvalidArgument, "INVALID"},
+		"an unknown region": {func(d *catalog.Drill) { d.Scope.Region, d.Forced = "us-wst", true }, codes.NotFound, "NOT_FOUND"},
+		"no duration":       {func(d *catalog.Drill) { d.Shape = catalog.Shape{} }, codes.InvalidArgument, "INVALID"},
+		"too long": {
+			func(d *catalog.Drill) { d.Shape.Hold = catalog.Duration(25 * time.Hour) },
+			codes.InvalidArgument,
+			"INVALID",
+		},
 		"a ramped isolation": {func(d *catalog.Drill) { d.Kind = catalog.DrillIsolate }, codes.InvalidArgument, "INVALID"},
 		"a bad id":           {func(d *catalog.Drill) { d.ID = "a/b" }, codes.InvalidArgument, "INVALID"},
 		"a bad alarm":        {func(d *catalog.Drill) { d.Alarms = []catalog.Alarm{{Name: "x"}} }, codes.InvalidArgument, "INVALID"},
@@ -275,6 +285,8 @@ func TestGateBlocksDrillUntilOpen(t *testing.T) {
 	if found := f.problemCodes(); !slices.Contains(found, "gate-missing") {
 		t.Errorf("expected check to find the missing gate, found %v", found)
 	}
+
+	// A new gate is closed, until its operator opens it.
 	_, err = f.server.CreateGate(f.localContext(), &pb.CreateGateRequest{Name: "payments", Operators: []string{"ada"}})
 	must.OK(f.t, err)
 	_, err = f.startDrill(evacuating("us-west"))
@@ -283,6 +295,8 @@ func TestGateBlocksDrillUntilOpen(t *testing.T) {
 	must.OK(f.t, err)
 	_, err = f.startDrill(evacuating("us-west"))
 	must.OK(f.t, err)
+
+	// The gate can be deleted, but only once.
 	_, err = f.server.DeleteGate(f.localContext(), &pb.DeleteGateRequest{Name: "payments"})
 	must.OK(f.t, err)
 	_, err = f.server.DeleteGate(f.localContext(), &pb.DeleteGateRequest{Name: "payments"})
@@ -318,9 +332,12 @@ func TestScheduleLifecycle(t *testing.T) {
 	}
 
 	// Applying creates the schedule, and applying it again changes nothing.
-	if r := apply(); r.GetAction() != "created" || len(r.GetWarnings()) > 0 || r.GetSchedule().GetRegion() != "us-west" ||
-		r.GetSchedule().GetNext() == nil {
-		t.Errorf("expected a new schedule of us-west with a next run and no warnings, found %v", r)
+	created := apply()
+	if created.GetAction() != "created" || len(created.GetWarnings()) > 0 {
+		t.Errorf("expected a creation without warnings, found %v", created)
+	}
+	if s := created.GetSchedule(); s.GetRegion() != "us-west" || s.GetNext() == nil {
+		t.Errorf("expected a schedule of us-west with a next run, found %v", s)
 	}
 	schedule.Region = "us-west" // what the agent filled in
 	if r := apply(); r.GetAction() != "unchanged" {

@@ -27,6 +27,8 @@ func TestEvacuateReportsSafetyRulesUnlessForced(t *testing.T) {
 	if string(got.GetSpec()) != policy {
 		t.Errorf("expected the policy %s, found %s", policy, got.GetSpec())
 	}
+
+	// The response names the services that ignore the evacuation, and the audit trail records whether it was forced.
 	for _, force := range []bool{false, true} {
 		e, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{
 			Region:   "eu-central",

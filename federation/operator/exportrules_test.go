@@ -92,9 +92,18 @@ func TestApplyExportRulesRequiresForceToRefuseExports(t *testing.T) {
 	// A dry run names the export that would be refused.
 	dry, err := f.server.ApplyExportRules(f.localContext(), &pb.ApplyExportRulesRequest{Rules: []*pb.ExportRuleInfo{shop}, DryRun: true})
 	must.OK(f.t, err)
-	if got := dry.GetTakesAway(); len(got) != 1 || got[0].GetCluster() != "eu-1" || got[0].GetRegion() != "eu-central" ||
-		got[0].GetEndpoints() != 2 || got[0].GetRules()[0] != "shop" || dry.GetRules()[0].GetAction() != "created" {
-		t.Errorf("expected the dry run to name what eu-1 loses, found %v", dry)
+	if got := dry.GetRules()[0].GetAction(); got != "created" {
+		t.Errorf("action: got %q, want created", got)
+	}
+	if len(dry.GetTakesAway()) != 1 {
+		t.Fatalf("expected the dry run to refuse one export, found %v", dry)
+	}
+	refused := dry.GetTakesAway()[0]
+	if refused.GetCluster() != "eu-1" || refused.GetRegion() != "eu-central" {
+		t.Errorf("expected the export of eu-1 in eu-central, found %v", refused)
+	}
+	if refused.GetEndpoints() != 2 || refused.GetRules()[0] != "shop" {
+		t.Errorf("expected the rule shop to refuse both endpoints, found %v", refused)
 	}
 	f.wantExporters("eu-1 west-1")
 
@@ -261,7 +270,13 @@ func TestCheckExport(t *testing.T) {
 		{
 			service: "shop/checkout",
 			cluster: "west-1",
-			want:    verdict{Region: "us-west", Allowed: true, Exported: true, Naming: []string{"a-deny", "shop"}, Allowing: []string{"shop"}},
+			want: verdict{
+				Region:   "us-west",
+				Allowed:  true,
+				Exported: true,
+				Naming:   []string{"a-deny", "shop"},
+				Allowing: []string{"shop"},
+			},
 		},
 		{
 			service: "shop/cart",
@@ -304,9 +319,10 @@ func TestRefusedExportsAreReported(t *testing.T) {
 	r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout"})
 	must.OK(f.t, err)
 	why := "cluster eu-1 of eu-central exports it, refused by export rule shop"
-	if !slices.Contains(r.GetExplanation(), why) || !slices.ContainsFunc(r.GetOmissions(), func(o *pb.Omission) bool {
+	isOmitted := slices.ContainsFunc(r.GetOmissions(), func(o *pb.Omission) bool {
 		return o.GetSubject() == "cluster eu-1" && o.GetReason() == why
-	}) {
+	})
+	if !slices.Contains(r.GetExplanation(), why) || !isOmitted {
 		t.Errorf("expected resolve to report the refused export of eu-1, found %v and %v", r.GetExplanation(), r.GetOmissions())
 	}
 	status, err := f.server.Status(f.localContext(), nil)

@@ -43,6 +43,8 @@ func TestResolveAppliesRampOfDNS(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
 	recovering := catalog.Locality{Region: "eu-central", Zone: "a"}
+
+	// shares returns how much traffic of clients in eu-central stays there and how much leaves, and the reason for the first.
 	shares := func() (home, away uint32, why string) {
 		r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout", From: "eu-central"})
 		must.OK(f.t, err)

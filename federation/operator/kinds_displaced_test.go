@@ -23,8 +23,12 @@ func TestApplyWarnsOfDisplacedObjects(t *testing.T) {
 		onRoute = "kind: HTTPRoute, name: r"
 	)
 	for name, tt := range map[string]struct{ existing, applied, want string }{
-		"the same match":     {http("old", path), http("new", path), "it displaces httproute/shop/old: a match of rule 1 never applies"},
-		"overlapping":        {http("old", header), http("new", "{headers: [{name: b, value: b}]}"), "also match rule 1 of httproute/shop/old"},
+		"the same match": {http("old", path), http("new", path), "it displaces httproute/shop/old: a match of rule 1 never applies"},
+		"overlapping": {
+			http("old", header),
+			http("new", "{headers: [{name: b, value: b}]}"),
+			"also match rule 1 of httproute/shop/old",
+		},
 		"another kind":       {http("old", path), route("GRPCRoute", "z", header), "it displaces httproute/shop/old: not in effect"},
 		"a service's policy": {policy("old", service, "1s"), policy("new", service, "2s"), "it displaces trafficpolicy/shop/old"},
 		"a route's policy": {

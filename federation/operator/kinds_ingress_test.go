@@ -97,9 +97,10 @@ func TestGetAndResolveShowTheFaultsOfEnvoys(t *testing.T) {
 // The new route "pages" takes requests from a route that an EdgePolicy protects. A dry run must warn exactly as the apply does.
 func TestDryRunGivesTheWarningsOfGatewaysAndChangesNothing(t *testing.T) {
 	f := newFixture(t).withGateways()
-	start := cartVersions + publicGateway + routeNamed("api") + edgePolicyOfAPI("clientAddresses: {allow: [10.0.0.0/8]}")
-	expectText(t, "a dry run with the services and the Gateway", f.dryRunDocuments(start), "")
-	f.applyDocuments(start)
+	protectedAPI := cartVersions + publicGateway + routeNamed("api") + edgePolicyOfAPI("clientAddresses: {allow: [10.0.0.0/8]}")
+	const noWarnings = ""
+	expectText(t, "a dry run with the services and the Gateway", f.dryRunDocuments(protectedAPI), noWarnings)
+	f.applyDocuments(protectedAPI)
 	public := shopObject("HTTPRoute", "pages", `{parentRefs: [{name: public}],
   rules: [{matches: [{path: {type: RegularExpression, value: "/[a-z]+"}}], backendRefs: [{name: cart}]}]}`)
 	dry := f.dryRunDocuments(public)

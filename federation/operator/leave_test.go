@@ -39,9 +39,14 @@ func TestLeaveCompromisedReportsExposedSecrets(t *testing.T) {
 		t.Errorf("expected one rotation and no warning about the CA, found %d rotations, %s", rotations, warnings)
 	}
 	gossipKeys = append(gossipKeys, []byte("two")) // two keys mean that a rotation is under way, so no second one starts
-	if warnings := leave("a"); rotations != 1 || !strings.Contains(warnings, "rotate again") ||
-		!strings.Contains(warnings, "certificate authority of region us-west") || !strings.Contains(warnings, "root key") {
-		t.Errorf("expected no second rotation, and warnings about all three keys, found %d rotations, %s", rotations, warnings)
+	warnings := leave("a")
+	if rotations != 1 {
+		t.Errorf("expected no second rotation, found %d rotations", rotations)
+	}
+	for _, want := range []string{"rotate again", "certificate authority of region us-west", "root key"} {
+		if !strings.Contains(warnings, want) {
+			t.Errorf("expected a warning with %q, found %s", want, warnings)
+		}
 	}
 }
 
@@ -130,7 +135,11 @@ func TestLeaveDelaysMarkWhileVoteIsNeeded(t *testing.T) {
 			}
 			f.gossip.dead[test.dead] = true
 			if test.leaving != "" {
-				f.commit(&state.RemoveReplica{Name: test.leaving, DiskID: replicaOf("us-west", test.leaving, "west-1").DiskID, Reason: "left"})
+				f.commit(&state.RemoveReplica{
+					Name:   test.leaving,
+					DiskID: replicaOf("us-west", test.leaving, "west-1").DiskID,
+					Reason: "left",
+				})
 			}
 			f.server.Raft = fixedVoters{f.node, test.voters}
 			ctx, stop := context.WithCancel(f.localContext())
@@ -147,6 +156,7 @@ func TestLeaveDelaysMarkWhileVoteIsNeeded(t *testing.T) {
 	}
 }
 
+// Replica a leaves a region in which b remains. The fixture counts in f.left how often the replica has left.
 func TestLeaveRetrySucceedsAfterLostResponse(t *testing.T) {
 	f := newFixture(t)
 	f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
@@ -161,9 +171,12 @@ func TestLeaveRetrySucceedsAfterLostResponse(t *testing.T) {
 		t.Fatalf("expected the answer to be lost, found %v, left %d times", err, f.left)
 	}
 	r, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: "a"})
-	if err != nil || f.left != 1 || len(f.marked) != 1 || strings.Join(r.GetVoters(), " ") != "b" {
-		t.Errorf("expected the retry to leave and mark once, with b as the voter, found %v, %v, left %d times, marked %d times", r, err,
-			f.left, len(f.marked))
+	must.OK(t, err)
+	if f.left != 1 || len(f.marked) != 1 {
+		t.Errorf("the replica left %d times and was marked as departed %d times, want once each", f.left, len(f.marked))
+	}
+	if got := strings.Join(r.GetVoters(), " "); got != "b" {
+		t.Errorf("remaining voters: got %q, want b", got)
 	}
 }
 

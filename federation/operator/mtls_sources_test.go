@@ -14,6 +14,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Both an admin and a Kubernetes object in a cluster can require mTLS for a service. DeleteMTLS removes the cluster's requirement
+// only once that object is gone.
 func TestClustersMTLSRequirementIsLiftedOnlyAfterItsObjectIsDeleted(t *testing.T) {
 	f := newFixture(t)
 	f.apply(cartWithIdentities("shop/cart"))
@@ -22,7 +24,10 @@ func TestClustersMTLSRequirementIsLiftedOnlyAfterItsObjectIsDeleted(t *testing.T
 	const objectExists, objectDeleted = false, true
 	fromCluster := func(removed bool) {
 		stored := traffic.FromCluster[access.StoredMTLS]{Spec: access.StoredMTLS{Required: true, Ports: []uint16{80}, Removed: removed}}
-		_, err := f.server.store().Write(f.localContext(), catalog.ObjectKey{Kind: catalog.KindClusterMTLS, Name: "west-1/shop/cart"}, stored)
+		_, err := f.server.store().Write(f.localContext(), catalog.ObjectKey{
+			Kind: catalog.KindClusterMTLS,
+			Name: "west-1/shop/cart",
+		}, stored)
 		must.OK(f.t, err)
 	}
 	listed := func() []*pb.MTLSInfo {
@@ -35,9 +40,12 @@ func TestClustersMTLSRequirementIsLiftedOnlyAfterItsObjectIsDeleted(t *testing.T
 	// The cluster requires mTLS on port 80, and an admin on port 443.
 	fromCluster(objectExists)
 	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Ports: []string{"tls"}}))
-	if got := listed(); len(got) != 1 || !slices.Equal(got[0].GetPorts(), []uint32{80, 443}) || len(got[0].GetClusters()) != 1 ||
-		got[0].GetMeta() == nil {
-		t.Errorf("got %v, want both sources and their ports", got)
+	policies := listed()
+	if len(policies) != 1 || !slices.Equal(policies[0].GetPorts(), []uint32{80, 443}) {
+		t.Fatalf("got %v, want one policy with both ports", policies)
+	}
+	if len(policies[0].GetClusters()) != 1 || policies[0].GetMeta() == nil {
+		t.Errorf("got %v, want both sources: one cluster, and the metadata of the admin's policy", policies)
 	}
 
 	// The first deletion removes only the admin's policy. The second has nothing that it may remove.

@@ -95,7 +95,12 @@ type europe struct {
 }
 
 func newEurope(f *fixture) *europe {
-	e := &europe{local: f, state: state.NewState(), seq: 1, policy: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy}}
+	e := &europe{
+		local:  f,
+		state:  state.NewState(),
+		seq:    1,
+		policy: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy},
+	}
 	e.commit(time.Now(), &state.Found{
 		TrustDomain: domain,
 		Region:      "eu-central",
@@ -157,10 +162,14 @@ func TestConsistentReadCatchesUp(t *testing.T) {
 	if n, err := read(consistently); n != 0 || rpc.Reason(err) != "NOT_FOUND" || f.caughtUp != 2 {
 		t.Errorf("expected no policy after two catch-ups, found %d policies, %v, %d catch-ups", n, err, f.caughtUp)
 	}
+
+	// The local region adopts the policy.
 	f.commit(&state.MergeObjects{Objects: []catalog.Object{*europe.state.Object(europe.policy)}})
 	if n, err := read(consistently); n != 1 || err != nil {
 		t.Errorf("expected the policy once it is in the Raft state, found %d, %v", n, err)
 	}
+
+	// A replica that cannot catch up refuses consistent reads.
 	f.cannotCatchUp = state.FromCode("no-quorum", "none leads")
 	_, err := f.server.ListPolicies(f.localContext(), &pb.ListPoliciesRequest{Consistent: true})
 	expectRefusal(t, err, codes.FailedPrecondition, "NO_QUORUM")
@@ -205,6 +214,8 @@ func TestNoOpResponseCatchesUpFirst(t *testing.T) {
 	if _, err := f.server.DeletePolicy(f.localContext(), &pb.DeletePolicyRequest{Name: "default"}); err != nil {
 		t.Errorf("expected what arrived meanwhile to be deleted, found %v", err)
 	}
+
+	// A replica that cannot catch up must not answer "not found".
 	f.cannotCatchUp = state.FromCode("no-quorum", "none leads")
 	_, err = f.server.DeletePolicy(f.localContext(), &pb.DeletePolicyRequest{Name: "default"})
 	expectRefusal(t, err, codes.FailedPrecondition, "NO_QUORUM")

@@ -98,7 +98,8 @@ func TestPagingOfServicesBeyondMessageSize(t *testing.T) {
 // One service has 50,000 endpoints with IDs of over 100 bytes, which do not fit into one gRPC message. In pages, all arrive.
 func TestPagingOfEndpointsBeyondMessageSize(t *testing.T) {
 	f := newFixture(t)
-	service := f.importMany(1, 50_000)[0]
+	const services, endpoints = 1, 50_000
+	service := f.importMany(services, endpoints)[0]
 	agent := f.dial()
 	if _, err := agent.Endpoints(t.Context(), &pb.EndpointsRequest{Service: service}); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("expected ResourceExhausted without paging, found %v", err)
@@ -111,7 +112,7 @@ func TestPagingOfEndpointsBeyondMessageSize(t *testing.T) {
 			}
 			return nil
 		}))
-	if len(ids) < 50_000 {
+	if len(ids) < endpoints {
 		t.Errorf("expected 50,000 endpoints in the pages, found %d", len(ids))
 	}
 }
@@ -120,7 +121,8 @@ func TestPagingOfEndpointsBeyondMessageSize(t *testing.T) {
 // of pages; lists with 0 are empty here.
 func TestPagingOfEveryList(t *testing.T) {
 	f := newFixture(t)
-	f.importMany(3, 3)
+	const services, endpointsEach = 3, 3
+	f.importMany(services, endpointsEach)
 	for _, name := range []string{"shop/a", "shop/b", "shop/c"} {
 		_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: name, Spec: []byte(`{"regionOrder":["us-west"]}`)})
 		must.OK(f.t, err)
@@ -180,13 +182,13 @@ func TestPagingResumesAfterListChanges(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for what, now := range map[string]string{
-		"nothing":              "abcde",
-		"new before":           "aabcde",
-		"gone before":          "bcde",
-		"the last one is gone": "abde",
+	for what, changedList := range map[string]string{
+		"no change":                               "abcde",
+		"an entry is added to the first page":     "aabcde",
+		"the first entry of that page is deleted": "bcde",
+		"the last entry of that page is deleted":  "abde",
 	} {
-		part, end, err := objectapi.Page(&pb.Page{After: next}, strings.Split(now, ""), name, entry)
+		part, end, err := objectapi.Page(&pb.Page{After: next}, strings.Split(changedList, ""), name, entry)
 		if err != nil || len(part) != 2 || part[0].GetName() != "d" || end != "" {
 			t.Errorf("%s: expected d and e as the last page, found %v, %q, %v", what, part, end, err)
 		}

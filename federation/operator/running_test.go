@@ -32,14 +32,24 @@ func TestListAudit(t *testing.T) {
 		t.Fatalf("expected two entries, found %v", r)
 	}
 	last, first := r.GetEntries()[0], r.GetEntries()[1]
-	if last.GetAction() != "put-object" || last.GetSubject() != "evacuation/us-west" || last.GetActor() != "uid:0@a" ||
-		last.GetOrigin() != "socket pid:7" || last.GetReplica() != "a" {
-		t.Errorf("expected the evacuation, by root over the socket of replica a, found %v", last)
+	if last.GetAction() != "put-object" || last.GetSubject() != "evacuation/us-west" {
+		t.Errorf("expected the evacuation, found %v", last)
+	}
+	if got := last.GetActor(); got != "uid:0@a" {
+		t.Errorf("actor: got %q, want uid:0@a", got)
+	}
+	if got := last.GetOrigin(); got != "socket pid:7" {
+		t.Errorf("origin: got %q, want socket pid:7", got)
+	}
+	if got := last.GetReplica(); got != "a" {
+		t.Errorf("replica: got %q, want a", got)
 	}
 	if first.GetAction() != "apply-services" || first.GetSubject() != "cluster west-1" ||
 		!strings.Contains(first.GetDetail(), "shop/checkout") {
 		t.Errorf("expected the apply of shop/checkout to west-1, found %v", first)
 	}
+
+	// A limit keeps the newest entries, and may not exceed maxAudit.
 	one, err := f.server.ListAudit(f.localContext(), &pb.ListAuditRequest{Limit: 1})
 	must.OK(f.t, err)
 	if len(one.GetEntries()) != 1 || one.GetEntries()[0].GetIndex() != last.GetIndex() {
@@ -103,11 +113,21 @@ func TestKeyringShowsFingerprintsOnly(t *testing.T) {
 	f := newFixture(t)
 	r, err := f.server.RotateKeyring(f.localContext(), &pb.RotateKeyringRequest{Without: []string{"eu-central"}})
 	must.OK(f.t, err)
-	sum := sha256.Sum256([]byte{1}) // the first of the fixture's two keys
-	if len(r.GetKeys()) != 2 || r.GetKeys()[0].GetFingerprint() != fmt.Sprintf("%x", sum[:4]) || !r.GetKeys()[0].GetPrimary() ||
-		r.GetKeys()[1].GetPrimary() {
-		t.Errorf("expected two keys, of which the first is primary and shown by its hash, found %v", r)
+	keys := r.GetKeys()
+	if len(keys) != 2 {
+		t.Fatalf("expected the fixture's two keys, found %v", keys)
 	}
+	if !keys[0].GetPrimary() || keys[1].GetPrimary() {
+		t.Errorf("expected only the first key to be primary, found %v", keys)
+	}
+	// The first key is the single byte 1. A fingerprint is the first four bytes of the key's hash.
+	sum := sha256.Sum256([]byte{1})
+	want := fmt.Sprintf("%x", sum[:4])
+	if got := keys[0].GetFingerprint(); got != want {
+		t.Errorf("fingerprint: got %v, want %v", got, want)
+	}
+
+	// A rotation cannot leave out an unknown region.
 	_, err = f.server.RotateKeyring(f.localContext(), &pb.RotateKeyringRequest{Without: []string{"mars"}})
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 }
@@ -130,7 +150,7 @@ func (p *backupStream) Send(r *pb.BackupResponse) error {
 func TestBackupIsCompleteAndReadable(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
-	for i := range 300 { // more than one part
+	for i := range 300 { // enough data for the stream to have several parts
 		f.commit(&state.Audit{Action: "fill", Target: "space", Detail: strings.Repeat(fmt.Sprint(i), 300)})
 	}
 	stream := &backupStream{ctx: f.localContext()}
@@ -149,6 +169,8 @@ func TestBackupIsCompleteAndReadable(t *testing.T) {
 	if len(stream.list) < 2 || !bytes.Equal(sum[:], stream.list[len(stream.list)-1].GetSha256()) {
 		t.Errorf("expected several parts and their digest, found %d", len(stream.list))
 	}
+
+	// The joined parts are a header followed by the state, whose audit trail already records this backup.
 	archive, found := bytes.CutPrefix(archive, []byte(backupHeadOfTest))
 	if !found {
 		t.Errorf("expected the backup to begin with its head, found %.40q", archive)
@@ -163,7 +185,11 @@ func TestBackupIsCompleteAndReadable(t *testing.T) {
 
 func TestVersionReportsProtocols(t *testing.T) {
 	v, err := newFixture(t).server.Version(t.Context(), nil)
-	if err != nil || v.GetProtocol() != state.Protocol || v.GetMaxProtocol() < 1 || v.GetGoVersion() == "" {
-		t.Errorf("expected this release's protocol and a Go version, found %v, %v", v, err)
+	must.OK(t, err)
+	if got := v.GetProtocol(); got != state.Protocol {
+		t.Errorf("protocol: got %v, want %v", got, state.Protocol)
+	}
+	if v.GetMaxProtocol() < 1 || v.GetGoVersion() == "" {
+		t.Errorf("expected a maximum protocol and a Go version, found %v", v)
 	}
 }

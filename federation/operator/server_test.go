@@ -45,21 +45,38 @@ func TestStatusListsEveryRegion(t *testing.T) {
 	f.apply(checkoutDocument)
 	s, err := f.server.Status(f.localContext(), nil)
 	must.OK(f.t, err)
-	if !s.GetReady() || s.GetServices() != 1 || s.GetEndpoints() != 4 || s.GetRaft().GetState() != "leader" ||
-		s.GetRaft().GetLeader() != "a" {
-		t.Errorf("expected a ready leader with one service of four endpoints, found %v", s)
+	if !s.GetReady() {
+		t.Error("the replica is not ready")
 	}
+	if s.GetServices() != 1 || s.GetEndpoints() != 4 {
+		t.Errorf("expected one service of four endpoints, found %v", s)
+	}
+	if s.GetRaft().GetState() != "leader" || s.GetRaft().GetLeader() != "a" {
+		t.Errorf("expected this replica, a, to lead, found %v", s.GetRaft())
+	}
+
 	regions := map[string]*pb.RegionStatus{}
 	for _, r := range s.GetRegions() {
 		regions[r.GetName()] = r
 	}
 	eu, us := regions["eu-central"], regions["us-west"]
-	if eu.GetFreshness() != "fresh" || eu.GetReplicasAlive() != 1 || eu.GetReplicas() != 1 || eu.GetStreamFrom() != "e0" ||
-		eu.GetEndpoints() != 2 {
-		t.Errorf("expected fresh data of two endpoints from the only replica e0, found %v", eu)
+	if eu.GetFreshness() != "fresh" || eu.GetStreamFrom() != "e0" {
+		t.Errorf("eu-central: expected fresh data from e0, found %v", eu)
 	}
-	if us.GetFreshness() != "own" || !us.GetAuthority() || us.GetLeader() != "a" || us.GetReplicasAlive() != 1 || us.GetServices() != 1 {
-		t.Errorf("expected the local authority region with leader a and one service, found %v", us)
+	if eu.GetReplicas() != 1 || eu.GetReplicasAlive() != 1 {
+		t.Errorf("eu-central: expected one replica, which is alive, found %v", eu)
+	}
+	if got := eu.GetEndpoints(); got != 2 {
+		t.Errorf("endpoints of eu-central: got %v, want 2", got)
+	}
+	if us.GetFreshness() != "own" || !us.GetAuthority() {
+		t.Errorf("us-west: expected the local region, and the authority region, found %v", us)
+	}
+	if us.GetLeader() != "a" || us.GetReplicasAlive() != 1 {
+		t.Errorf("us-west: expected the leader a as the only live replica, found %v", us)
+	}
+	if got := us.GetServices(); got != 1 {
+		t.Errorf("services of us-west: got %v, want 1", got)
 	}
 	if s.GetCertificate().GetRootNotAfter() == nil || s.GetBuild().GetProtocol() != state.Protocol {
 		t.Errorf("expected certificate times and a protocol, found %v and %v", s.GetCertificate(), s.GetBuild())
@@ -126,7 +143,11 @@ func TestMembers(t *testing.T) {
 // pins the only root. It can be revoked once.
 func TestTokenLifecycle(t *testing.T) {
 	f := newFixture(t)
-	made, err := f.server.CreateToken(f.localContext(), &pb.CreateTokenRequest{Region: "eu-central", Cluster: "eu-1", Description: "rack 7"})
+	made, err := f.server.CreateToken(f.localContext(), &pb.CreateTokenRequest{
+		Region:      "eu-central",
+		Cluster:     "eu-1",
+		Description: "rack 7",
+	})
 	must.OK(f.t, err)
 	parsed, err := token.Parse(made.GetToken())
 	must.OK(f.t, err)
@@ -139,10 +160,13 @@ func TestTokenLifecycle(t *testing.T) {
 		t.Fatalf("expected one token, found %v", list)
 	}
 	got := list.GetTokens()[0]
-	if got.GetRegion() != "eu-central" || got.GetCluster() != "eu-1" || got.GetDescription() != "rack 7" || got.GetState() != "unused" ||
-		got.GetCreatedBy() != "uid:0@a" {
-		t.Errorf("expected an unused token with the request's fields and its creator, found %v", got)
+	if got.GetRegion() != "eu-central" || got.GetCluster() != "eu-1" || got.GetDescription() != "rack 7" {
+		t.Errorf("expected the fields of the request, found %v", got)
 	}
+	if got.GetState() != "unused" || got.GetCreatedBy() != "uid:0@a" {
+		t.Errorf("expected an unused token that root created, found %v", got)
+	}
+
 	if _, err = f.server.RevokeToken(f.localContext(), &pb.RevokeTokenRequest{Id: got.GetId()}); err != nil {
 		t.Fatal(err)
 	}
@@ -182,10 +206,15 @@ func TestEvacuationLifecycle(t *testing.T) {
 			Reason:   "power",
 		})
 		must.OK(f.t, err)
-		// "uid:0@a" is root on the socket of replica a. Ignored would name the services that do not follow the evacuation.
-		if left := e.GetRemaining().AsDuration(); left > length || left < length-time.Second || e.GetIgnored() != "" ||
-			e.GetMeta().GetActor() != "uid:0@a" {
-			t.Errorf("expected the local user's evacuation, in effect for the requested time, found %v", e)
+		if left := e.GetRemaining().AsDuration(); left > length || left < length-time.Second {
+			t.Errorf("expected about %v to remain, found %v", length, left)
+		}
+		if e.GetIgnored() != "" {
+			t.Errorf("expected every service to follow the evacuation, found it ignored %s", e.GetIgnored())
+		}
+		// The caller is root, on the socket of replica a.
+		if got := e.GetMeta().GetActor(); got != "uid:0@a" {
+			t.Errorf("actor: got %q, want uid:0@a", got)
 		}
 	}
 	list, err := f.server.ListEvacuations(f.localContext(), nil)
@@ -199,6 +228,8 @@ func TestEvacuationLifecycle(t *testing.T) {
 	if slices.Contains(res.GetDnsAnswers(), "10.2.0.1") || len(res.GetDnsAnswers()) == 0 || len(res.GetOmissions()) == 0 {
 		t.Errorf("expected answers without eu-central, found %v", res)
 	}
+
+	// The evacuation can be stopped, but only once.
 	_, err = f.server.StopEvacuation(f.localContext(), &pb.StopEvacuationRequest{Region: "eu-central"})
 	must.OK(f.t, err)
 	list, err = f.server.ListEvacuations(f.localContext(), nil)
@@ -247,11 +278,15 @@ func TestServicesAreAppliedPrunedAndDeleted(t *testing.T) {
 		}
 		return out
 	}
+
+	// A dry run reports the change, and stores nothing.
 	dry, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(checkoutDocument), DryRun: true})
 	must.OK(f.t, err)
 	if !slices.Equal(actions(dry), []change{{"shop/checkout", "created"}}) || len(f.sets("west-1")) != 0 {
-		t.Errorf("a dry run reported %q and left %d sets", actions(dry), len(f.sets("west-1")))
+		t.Errorf("the dry run reported %q and stored %d sets, want a creation and no set", actions(dry), len(f.sets("west-1")))
 	}
+
+	// Each step builds on the previous one. Only with prune are services deleted that the document lacks.
 	for _, step := range []struct {
 		text  string
 		prune bool
@@ -277,6 +312,8 @@ func TestServicesAreAppliedPrunedAndDeleted(t *testing.T) {
 			t.Errorf("changes (-want +got):\n%s", diff)
 		}
 	}
+
+	// The remaining service can be deleted, but only once.
 	if _, err := f.server.DeleteService(f.localContext(), &pb.DeleteServiceRequest{Service: "shop/catalog"}); err != nil ||
 		len(f.sets("west-1")) != 0 {
 		t.Errorf("expected nothing left, found %v and %v", f.sets("west-1"), err)

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // asNobody runs f without privileges. Only f's thread drops them, and that thread exits with f.
@@ -35,20 +37,24 @@ func asNobody(t *testing.T, f func()) {
 // Running the agent once as root leaves a log that its usual user cannot open. The error must advise chown, and not the remedy
 // for corruption, which is to join again with an empty directory.
 func TestOpenDoesNotReportPermissionErrorAsCorruption(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	startSingleReplica(t, r, withSnapshots(0))
 	r.stop("a")
 	dir := r.dirs["a"]
-	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755), os.Chmod(filepath.Join(dir, logFile), 0o600)); err != nil {
-		t.Fatal(err)
-	}
+
+	// Other users may enter the directory, but not open the log.
+	must.OK(t, os.Chmod(filepath.Dir(dir), 0o755))
+	must.OK(t, os.Chmod(dir, 0o755))
+	must.OK(t, os.Chmod(filepath.Join(dir, logFile), 0o600))
 	opts := r.options("a", noBootstrap)
 	defer opts.Stream.Close()
 	var err error
 	asNobody(t, func() { _, err = Open(opts) }) // as the user 65534
-	if err == nil || errors.Is(err, ErrCorrupt) || strings.Contains(err.Error(), "join again") ||
-		!strings.Contains(err.Error(), "chown -R 65534") {
-		t.Errorf("expected an error that advises chown and does not report corruption, found %v", err)
+	if err == nil || !strings.Contains(err.Error(), "chown -R 65534") {
+		t.Fatalf("expected an error that advises chown, found %v", err)
+	}
+	if errors.Is(err, ErrCorrupt) || strings.Contains(err.Error(), "join again") {
+		t.Errorf("expected no report of corruption, found %v", err)
 	}
 	r.start("a", noBootstrap) // the failed attempt has left the log usable for its owner
 	r.writeService(9)         // any write will do

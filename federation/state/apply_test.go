@@ -33,6 +33,7 @@ func TestFoundingIsIdempotentForTheFounderOnly(t *testing.T) {
 	f.mustRefuse(other, ErrFounded)
 }
 
+// A delta is what other regions receive. Of three commands, only the first changes what the region exports.
 func TestApplyProducesOneDeltaPerChange(t *testing.T) {
 	f := newProtocol1Fixture(t)
 	before := f.state.Version()
@@ -142,7 +143,11 @@ func TestPutSetsEnforcesSourceOwnership(t *testing.T) {
 	both := putSet("west-1", "api", "cart", "e1")
 	both.Upserts = append(both.Upserts, set("west-1", "api", "checkout", "e1"))
 	f.mustRefuse(both, ErrSourceTaken)
-	_, delta := f.mustApply(&PutSets{Cluster: "west-1", Source: "file", Deletes: []catalog.ServiceName{service("checkout"), service("never-there")}})
+	_, delta := f.mustApply(&PutSets{
+		Cluster: "west-1",
+		Source:  "file",
+		Deletes: []catalog.ServiceName{service("checkout"), service("never-there")},
+	})
 	if len(delta.Deletes) != 1 {
 		t.Fatalf("got %+v, want only the existing service to be deleted", delta)
 	}
@@ -235,18 +240,20 @@ func TestClusterStatusAndRemoval(t *testing.T) {
 // Each write names the generation that it replaces, 0 for a new secret. One wrong generation refuses the whole command.
 func TestPutSecretsCompareAndSet(t *testing.T) {
 	f := newProtocol1Fixture(t)
-	write := func(expect uint64) *PutSecrets {
+	replaceGeneration := func(expect uint64) *PutSecrets {
 		return &PutSecrets{Secrets: []SecretWrite{{Name: "keyring", Blob: []byte("sealed"), Recipients: []string{"age1a"}, Expect: expect}}}
 	}
-	f.mustApply(write(0))
-	f.mustRefuse(write(0), ErrConflict)
-	two := write(1)
-	two.Secrets = append(two.Secrets, SecretWrite{Name: "ca", Blob: []byte("x"), Recipients: []string{"y"}, Expect: 7})
-	f.mustRefuse(two, ErrConflict)
-	f.mustApply(write(1))
+	f.mustApply(replaceGeneration(0))
+	f.mustRefuse(replaceGeneration(0), ErrConflict)
+	secondIsWrong := replaceGeneration(1)
+	secondIsWrong.Secrets = append(secondIsWrong.Secrets, SecretWrite{Name: "ca", Blob: []byte("x"), Recipients: []string{"y"}, Expect: 7})
+	f.mustRefuse(secondIsWrong, ErrConflict)
+	f.mustApply(replaceGeneration(1))
 	if s, ok := f.state.Secret("keyring"); !ok || s.Generation != 2 {
 		t.Fatalf("got %+v, want generation 2 after two accepted writes", s)
 	}
+
+	// The snapshot for other regions must not contain the secret.
 	snap, ok := f.state.Export()
 	if !ok {
 		t.Fatal("the state exports nothing")
@@ -316,8 +323,14 @@ func TestErrorsKeepTheirMeaningWhenForwarded(t *testing.T) {
 	if !errors.Is(err, ErrTokenUnknown) || !errors.Is(FromCode(result.Code, result.Message), ErrTokenUnknown) {
 		t.Fatalf("got %v, want ErrTokenUnknown before and after forwarding", err)
 	}
-	if errors.Is(err, ErrTokenUsed) || FromCode("", "") != nil || CodeOf(nil) != "" || CodeOf(errors.New("x")) != "internal" {
-		t.Fatal("want different codes not to match, nil to have the empty code, and other errors the code internal")
+	if errors.Is(err, ErrTokenUsed) {
+		t.Error("the error also matches a sentinel with another code")
+	}
+	if FromCode("", "") != nil || CodeOf(nil) != "" {
+		t.Error("want the empty code to stand for no error")
+	}
+	if got := CodeOf(errors.New("x")); got != "internal" {
+		t.Errorf("the code of an ordinary error: got %q, want internal", got)
 	}
 	if CodeOf(&NotLeaderError{Leader: "b"}) != ErrNotLeader.Code || !errors.Is(&NotLeaderError{}, ErrNotLeader) {
 		t.Fatal("NotLeaderError has no code")
@@ -363,16 +376,23 @@ func TestNewEnvelopeEnforcesLimits(t *testing.T) {
 	twice := putSet("west-1", "file", "checkout", "e1", "e1")
 	// catalog.MaxSpec limits new objects, and the larger maxSpec those in the log. The two quotes put each spec over its limit.
 	for name, cmd := range map[string]Command{
-		"too many endpoints":     big,
-		"endpoint twice":         twice,
-		"upper-case name":        &RemoveReplica{Name: "NO"},
-		"action too long":        &Audit{Action: strings.Repeat("x", 600), Target: "t"},
-		"no secrets":             &PutSecrets{},
-		"spec over MaxSpec":      &PutObject{ObjectKey: policy("default"), Spec: []byte(`"` + strings.Repeat("x", catalog.MaxSpec-1) + `"`)},
-		"spec too long":          &PutObject{ObjectKey: policy("default"), Spec: []byte(`"` + strings.Repeat("x", maxSpec) + `"`)},
-		"hash too short":         &CreateToken{ID: "t", Purpose: "p", Hash: []byte("short")},
-		"set of another cluster": &PutSets{Cluster: "west-2", Source: "file", Upserts: []catalog.EndpointSet{set("west-1", "file", "checkout")}},
-		"protocol 0":             &RaiseProtocol{},
+		"too many endpoints": big,
+		"endpoint twice":     twice,
+		"upper-case name":    &RemoveReplica{Name: "NO"},
+		"action too long":    &Audit{Action: strings.Repeat("x", 600), Target: "t"},
+		"no secrets":         &PutSecrets{},
+		"spec over MaxSpec": &PutObject{
+			ObjectKey: policy("default"),
+			Spec:      []byte(`"` + strings.Repeat("x", catalog.MaxSpec-1) + `"`),
+		},
+		"spec too long":  &PutObject{ObjectKey: policy("default"), Spec: []byte(`"` + strings.Repeat("x", maxSpec) + `"`)},
+		"hash too short": &CreateToken{ID: "t", Purpose: "p", Hash: []byte("short")},
+		"set of another cluster": &PutSets{
+			Cluster: "west-2",
+			Source:  "file",
+			Upserts: []catalog.EndpointSet{set("west-1", "file", "checkout")},
+		},
+		"protocol 0": &RaiseProtocol{},
 	} {
 		if _, err := NewEnvelope(Meta{ID: "x"}, cmd); !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s: got %v, want ErrInvalid", name, err)

@@ -10,7 +10,10 @@ func TestBatchIsAtomic(t *testing.T) {
 	put := func(name string) *PutObject {
 		return &PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: name}, Spec: []byte("{}")}
 	}
-	set := catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "n", Name: "s"}}, Source: "api"}
+	set := catalog.EndpointSet{
+		SetKey: catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "n", Name: "s"}},
+		Source: "api",
+	}
 	sets := &PutSets{Cluster: "west-1", Source: "api", Upserts: []catalog.EndpointSet{set}}
 	newProtocol1Fixture(t).mustRefuse(Batch(put("n/z"), put("n/a")), ErrProtocol) // its replica supports only protocol 1
 

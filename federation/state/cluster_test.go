@@ -13,7 +13,7 @@ import (
 
 // One, two and finally all three voters restart. After each round, every replica must have all services written so far.
 func TestAcknowledgedWritesSurviveRestarts(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	r.startThreeVoters()
 	written := 0
 	for _, restarted := range [][]string{{"a"}, {"a", "b"}, {"c", "b"}, {"a", "b", "c"}} {
@@ -63,6 +63,8 @@ func TestLaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 	if err != nil || first < 20 { // 30 writes, of which only about TrailingLogs remain
 		t.Fatalf("the log was not truncated: it begins at %d, %v", first, err)
 	}
+
+	// The follower returns, and receives the leader's snapshot.
 	n := r.start(lagging, noBootstrap)
 	changed, cancel := n.Subscribe()
 	defer cancel()
@@ -76,6 +78,8 @@ func TestLaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 	r.awaitServices(n, 30)
 	r.stop(lagging)
 	n = r.start(lagging, noBootstrap) // restarts from its own snapshot
+
+	// A barrier returns a log index that covers all earlier writes. Once the follower has applied it, the states must agree.
 	var index uint64
 	await.True(r.t, waitTimeout, "a barrier", func() (ok bool) {
 		if leader := r.leader(); leader != nil {
@@ -95,8 +99,9 @@ func TestLaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 	})
 }
 
+// One service is written before the leader stops, and one after. The new leader must have both.
 func TestLeaderLossIsShortAndLosesNothing(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	r.startThreeVoters()
 	r.writeService(0)
 	name, _ := r.awaitLeader()
@@ -110,7 +115,7 @@ func TestLeaderLossIsShortAndLosesNothing(t *testing.T) {
 
 // A follower refuses a write with an error that names the leader. After WaitApplied, it can read the leader's write.
 func TestFollowerNamesTheLeader(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	r.startThreeVoters()
 	ctx := context.Background()
 	named := 0
@@ -123,7 +128,8 @@ func TestFollowerNamesTheLeader(t *testing.T) {
 			_, err := n.Propose(ctx, Meta{}, &AddCluster{Cluster: "x"})
 			_, barrier := n.Barrier(ctx)
 			var notLeader *NotLeaderError
-			if errors.As(err, &notLeader) && errors.Is(barrier, ErrNotLeader) && notLeader.Leader != "" && notLeader.Leader != n.opts.RaftID {
+			refusesBoth := errors.As(err, &notLeader) && errors.Is(barrier, ErrNotLeader)
+			if refusesBoth && notLeader.Leader != "" && notLeader.Leader != n.opts.RaftID {
 				named++
 				return true
 			}
@@ -162,7 +168,7 @@ func TestFollowerNamesTheLeader(t *testing.T) {
 
 // A fourth replica joins as a non-voter (a standby). When the leader's record is removed, the standby must take its vote.
 func TestRemovedReplicaLeavesTheVoters(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	r.startThreeVoters()
 	r.start("d", noBootstrap)
 	r.do(&AdmitReplica{replica("d", "west-d")})
@@ -176,13 +182,13 @@ func TestRemovedReplicaLeavesTheVoters(t *testing.T) {
 		leader := r.leader()
 		return leader != nil && leader.opts.RaftID != raftIDOf(oldLeader) && len(leader.Servers()) == 3 && r.voters(leader) == 3
 	})
-	r.writeService(0)
+	r.writeService(0) // the region still accepts writes
 }
 
 // A replica must prove that it can unseal the region's secrets before it is promoted. A second voter loop, whose proofs always
 // fail, must refuse to promote b (Raft ID b.db), and must not try again at once.
 func TestMaintainVotersRequiresUnsealProof(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	r.start("a", withBootstrap)
 	r.do(createUSWest())
 	for _, name := range []string{"b", "c"} {
@@ -208,7 +214,14 @@ func TestUnknownCommandHaltsAndLosesNothing(t *testing.T) {
 	n := r.start("a", withBootstrap)
 	r.do(createUSWest())
 	r.writeService(0)
-	newer := Envelope{Type: TypeAudit, Version: Protocol + 1, Meta: Meta{ID: "x", Time: testTime}, Body: []byte(`{"action":"a","target":"b"}`)}
+
+	// The replica refuses to propose such a command, so the test appends it to the Raft log directly.
+	newer := Envelope{
+		Type:    TypeAudit,
+		Version: Protocol + 1,
+		Meta:    Meta{ID: "x", Time: testTime},
+		Body:    []byte(`{"action":"a","target":"b"}`),
+	}
 	if _, err := n.propose(context.Background(), newer); !errors.Is(err, ErrProtocol) {
 		t.Fatalf("a command above the region's protocol was proposed: %v", err)
 	}
@@ -242,7 +255,7 @@ func TestUnknownCommandHaltsAndLosesNothing(t *testing.T) {
 
 // Voter b always reports that it has applied nothing. The next change of the membership waits for it, but only for settleTime.
 func TestMaintainVotersSkipsLaggingReplica(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	r.start("a", withBootstrap)
 	r.do(createUSWest())
 	loop := newVoterLoop(r.nodes["a"], VoterHooks{Applied: func(catalog.Replica) (uint64, bool) { return 0, true }})
@@ -266,7 +279,7 @@ func TestMaintainVotersSkipsLaggingReplica(t *testing.T) {
 // Voter b seems dead and c is leaving, so the plan is to demote b first. But c only answers heartbeats, as it does after its key
 // was revoked. With a and c as its voters, the region would never have a quorum again.
 func TestMaintainVotersKeepsAQuorumThatFollowsTheLog(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	r.startThreeVoters()
 	name, leader := r.awaitLeader()
 	r.loops[name]() // stops the leader's own loop

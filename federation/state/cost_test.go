@@ -91,7 +91,8 @@ func TestApplyCostIsIndependentOfStateSize(t *testing.T) {
 		},
 	} {
 		bytesIn := func(l *testLog) uint64 {
-			_, size := allocated(20, func(run int) func() {
+			const runs = 20
+			_, size := allocated(runs, func(run int) func() {
 				entry := l.entry(command(run))
 				return func() { l.apply(entry) }
 			})
@@ -106,19 +107,20 @@ func TestApplyCostIsIndependentOfStateSize(t *testing.T) {
 // Applying a log entry with 200 services, or restoring their snapshot, must not allocate more bytes than encoding/json needs just to
 // decode them. allocated measures the inner function, and returns the best of three runs.
 func TestReplayAndRestoreAllocateLessThanEncodingJSON(t *testing.T) {
-	cmd := putServices(0, 200)
+	const firstService, services, runs = 0, 200, 3
+	cmd := putServices(firstService, services)
 	body := encodeValue(cmd)
-	_, plain := allocated(3, func(int) func() {
+	_, plain := allocated(runs, func(int) func() {
 		return func() { _ = strictJSON(body, new(PutSets)) }
 	})
 	var l *testLog
-	_, replay := allocated(3, func(int) func() {
+	_, replay := allocated(runs, func(int) func() {
 		l = newLog(t)
 		entry := l.entry(cmd)
 		return func() { l.apply(entry) }
 	})
 	snapshot := snapshotOf(t, l.m.state)
-	_, restore := allocated(3, func(int) func() {
+	_, restore := allocated(runs, func(int) func() {
 		return func() { _, _ = ReadSnapshot(bytes.NewReader(snapshot)) }
 	})
 	if replay > plain || restore > plain {
@@ -167,34 +169,41 @@ func TestReplayCostCountsFromTheNewestSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := int64(len(snapshotOf(t, l.m.state)))
+	snapshotBytes := int64(len(snapshotOf(t, l.m.state)))
 	later := l.entry(putServices(0, 1))
 	l.apply(later)
 	if err := snapshot.Persist(discardSink{}); err != nil {
 		t.Fatal(err)
 	}
 	c := l.m.cost
-	if c.total-c.covered != entryCost+int64(len(later.Data)) || c.snapshotBytes != want {
-		t.Errorf("expected the cost of the later entry and a snapshot of %d bytes, found %d and %d", want, c.total-c.covered, c.snapshotBytes)
+	costOfLaterEntry := entryCost + int64(len(later.Data))
+	if got := c.total - c.covered; got != costOfLaterEntry {
+		t.Errorf("cost of a replay: got %v, want %v", got, costOfLaterEntry)
 	}
+	if got := c.snapshotBytes; got != snapshotBytes {
+		t.Errorf("size of the snapshot: got %v, want %v", got, snapshotBytes)
+	}
+
 	received := snapshotOf(t, l.m.state)
 	if err := l.m.Restore(io.NopCloser(bytes.NewReader(received))); err != nil {
 		t.Fatal(err)
 	}
 	if c.total != c.covered || c.snapshotBytes != int64(len(received)) {
-		t.Errorf("after a restore of %d bytes, found the cost %d and a snapshot of %d bytes", len(received), c.total-c.covered, c.snapshotBytes)
+		t.Errorf("after a restore of %d bytes, found the cost %d and a snapshot of %d bytes; want no cost and the same size",
+			len(received), c.total-c.covered, c.snapshotBytes)
 	}
 }
 
 // Raft itself takes a snapshot only after thousands of entries. Entries of 500 services must trigger one within 100 entries.
 func TestSnapshotAfterFewLargeEntries(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	n := r.start("a", withBootstrap)
 	r.do(createUSWest())
+	const firstService, services = 0, 500
 	for !n.machine.cost.isDue() && n.Stats().Snapshot == 0 {
-		last := r.do(putServices(0, 500))
+		last := r.do(putServices(firstService, services))
 		if last.Index > 100 {
-			t.Fatal("no snapshot is due")
+			t.Fatal("no snapshot is due after 100 large entries")
 		}
 	}
 	await.True(r.t, waitTimeout, "a snapshot", func() bool { return n.Stats().Snapshot > 0 })

@@ -44,10 +44,11 @@ func TestHungDiskOfTheLeaderMakesTheOthersTakeOver(t *testing.T) {
 				resume()
 				time.Sleep(30 * time.Second)
 				if got, want := old.AppliedIndex(), leader.AppliedIndex(); got != want || old.reports("disk-hung") || old.reports("disk-slow") {
-					r.Errorf("after the hang, it has applied %d of %d entries, and reports %v", got, want, old.Health())
+					r.Errorf("after the hang, it has applied %d of %d entries, and reports %v; want all entries and no disk problem",
+						got, want, old.Health())
 				}
 				if now := leader.Stats().Term; now != term {
-					r.Errorf("the term went from %d to %d", term, now)
+					r.Errorf("the term went from %d to %d, want no election", term, now)
 				}
 			})
 		})

@@ -55,7 +55,10 @@ func TestStartDrillCastsLocalVote(t *testing.T) {
 	f := newUpgradedFixture(t)
 	// drillOf takes the ID and the coordinator. The scope is all of eu-central.
 	d := drillOf("west", "us-west")
-	d.State, d.Outcome, d.Begun = catalog.DrillRunning, catalog.OutcomeSucceeded, testTime // StartDrill must ignore these fields
+	// StartDrill must ignore these three fields.
+	d.State = catalog.DrillRunning
+	d.Outcome = catalog.OutcomeSucceeded
+	d.Begun = testTime
 	_, delta := f.mustApply(&StartDrill{Drill: d})
 	if len(delta.Upserts) != 2 {
 		t.Fatalf("expected the drill and the vote in one delta, found %d records", len(delta.Upserts))
@@ -168,12 +171,19 @@ func TestMarkBallotIsMonotonic(t *testing.T) {
 	f.mustApply(&StartDrill{Drill: drillOf("d", "us-west")})
 	ack := &catalog.PhaseAck{Phase: catalog.PhaseHold, At: testTime}
 	f.mustApply(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(20 * time.Second), Ack: ack})
-	f.mustApply(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(10 * time.Second), Ack: &catalog.PhaseAck{Phase: catalog.PhaseHold, At: testTime.Add(time.Hour)}})
+	laterAck := &catalog.PhaseAck{Phase: catalog.PhaseHold, At: testTime.Add(time.Hour)}
+	f.mustApply(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(10 * time.Second), Ack: laterAck})
 	f.mustApply(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Minute)})
 	f.mustApply(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Minute)})
 	b := f.ballot("d")
-	if time.Duration(b.Elapsed) != 20*time.Second || len(b.Acks) != 1 || !b.Acks[0].At.Equal(testTime) || time.Duration(b.Extended) != 2*time.Minute {
-		t.Fatalf("got %+v, want the longest elapsed time, the first acknowledgement and the sum of the extensions", b)
+	if got := time.Duration(b.Elapsed); got != 20*time.Second {
+		t.Errorf("elapsed time: got %v, want %v", got, 20*time.Second)
+	}
+	if got := time.Duration(b.Extended); got != 2*time.Minute {
+		t.Errorf("sum of the extensions: got %v, want %v", got, 2*time.Minute)
+	}
+	if len(b.Acks) != 1 || !b.Acks[0].At.Equal(testTime) {
+		t.Errorf("got %+v, want only the first acknowledgement", b.Acks)
 	}
 	// With the drill's own minute and the two extensions, this makes 24h1m. The limit is a day.
 	f.mustRefuse(&MarkBallot{Drill: "d", Extend: catalog.Duration(23*time.Hour + 58*time.Minute)}, ErrInvalid)
@@ -205,7 +215,10 @@ func TestMarkBallotLimitsExtensionOfIsolation(t *testing.T) {
 // A region can ask to end a drill that it has not voted on, and then never grants it. It cannot end a drill that is over.
 func TestMarkBallotEndsDrillWithoutVote(t *testing.T) {
 	f := newUpgradedFixture(t)
-	f.mustApply(&MarkBallot{Drill: "elsewhere", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", Actor: "op", At: testTime}})
+	f.mustApply(&MarkBallot{
+		Drill: "elsewhere",
+		End:   &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", Actor: "op", At: testTime},
+	})
 	if b := f.ballot("elsewhere"); b.Granted || b.End == nil {
 		t.Fatalf("got %+v, want a request to end without a vote", b)
 	}
@@ -215,7 +228,10 @@ func TestMarkBallotEndsDrillWithoutVote(t *testing.T) {
 	}
 	f.mustApply(&StartDrill{Drill: drillOf("d", "us-west")})
 	f.mustApply(&AdvanceDrill{ID: "d", State: catalog.DrillEnded, Outcome: catalog.OutcomeRefused, Ended: testTime})
-	f.mustRefuse(&MarkBallot{Drill: "d", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "late", At: testTime}}, ErrConflict)
+	f.mustRefuse(&MarkBallot{
+		Drill: "d",
+		End:   &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "late", At: testTime},
+	}, ErrConflict)
 }
 
 // A restored region may have forgotten its earlier votes, so it neither starts nor grants a drill. It can still end one.
@@ -227,6 +243,7 @@ func TestRestoredRegionDoesNotVote(t *testing.T) {
 	f.mustApply(&MarkBallot{Drill: "e", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", At: testTime}})
 }
 
+// A region can neither start a drill nor vote for one until all its replicas support drills.
 func TestDrillsAreRefusedWithOlderReplica(t *testing.T) {
 	f := newUpgradedFixture(t)
 	b := replica("b", "west-1") // supports only protocol 1
@@ -237,6 +254,8 @@ func TestDrillsAreRefusedWithOlderReplica(t *testing.T) {
 	if _, _, err := f.do(&StartDrill{Drill: drillOf("d", "us-west")}); !strings.Contains(fmt.Sprint(err), "oldest replica") {
 		t.Fatalf("the refusal does not say why: %v", err)
 	}
+
+	// Replica b is upgraded.
 	b.MaxProtocol = Protocol
 	f.mustApply(&UpdateReplica{b})
 	f.mustApply(&StartDrill{Drill: drillOf("d", "us-west")})
@@ -262,7 +281,11 @@ func TestDrillAuditOmitsProgress(t *testing.T) {
 	d.Forced, d.Reason = true, "practice"
 	f.mustApply(&StartDrill{Drill: d})
 	f.mustApply(&MarkBallot{Drill: "d", Elapsed: 1})
-	f.mustApply(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Minute), End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", At: f.now}})
+	f.mustApply(&MarkBallot{
+		Drill:  "d",
+		Extend: catalog.Duration(time.Minute),
+		End:    &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", At: f.now},
+	})
 	f.mustApply(&MarkBallot{Drill: "d", Release: true})
 	f.mustApply(&AdvanceDrill{ID: "d", State: catalog.DrillEnded, Outcome: catalog.OutcomeStopped, Detail: "enough", Ended: f.now})
 	var got []AuditEntry
@@ -281,7 +304,15 @@ func TestDrillAuditOmitsProgress(t *testing.T) {
 
 // samples returns a command with n empty buckets of region us-west.
 func samples(n int) *PutSamples {
-	return &PutSamples{Samples: catalog.DrillSamples{Drill: "d", Region: "us-west", Start: testTime, Step: catalog.Duration(time.Second), Buckets: make([]catalog.SampleBucket, n)}}
+	return &PutSamples{
+		Samples: catalog.DrillSamples{
+			Drill:   "d",
+			Region:  "us-west",
+			Start:   testTime,
+			Step:    catalog.Duration(time.Second),
+			Buckets: make([]catalog.SampleBucket, n),
+		},
+	}
 }
 
 // A region may store up to MaxSampleBuckets of a drill's samples, and only under its own name, here us-west.

@@ -13,7 +13,7 @@ import (
 // A replica must start on a full disk, and have all its services once there is space. So its writes at startup must either fit
 // into space that is already allocated, or be optional.
 func TestFullDiskAllowsRestart(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	dir := filepath.Join(t.TempDir(), "small")
 	release, err := smalldisk.Make(dir, 4) // MiB
 	if errors.Is(err, smalldisk.ErrUnavailable) {
@@ -49,7 +49,7 @@ func TestFullDiskAtFirstStartIsRetried(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := newRegion(t, nil)
+	r := newRegion(t, keepDefaultOptions)
 	defer func() { r.stopAll(); _ = release() }()
 	r.dirs["a"] = dir
 	if err := smalldisk.Fill(dir); err != nil {
@@ -66,6 +66,8 @@ func TestFullDiskAtFirstStartIsRetried(t *testing.T) {
 	if Used(dir) {
 		t.Error("Used is true for an uninitialized log")
 	}
+
+	// The second start has space.
 	if err := smalldisk.Free(dir); err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,9 @@ func object(name, region string, generation uint64, at time.Time) catalog.Object
 }
 
 func tombstone(o catalog.Object, acks ...string) catalog.Object {
-	o.Deleted, o.Spec, o.Acks = true, nil, acks
+	o.Deleted = true
+	o.Spec = nil
+	o.Acks = acks
 	return o
 }
 
@@ -48,12 +50,16 @@ func TestMergeObjectsLastWriterWins(t *testing.T) {
 	if len(lost) != 1 || !lost[0].Conflict || lost[0].Object.Version.Region != "us-west" {
 		t.Fatalf("got the history %+v, want the write of us-west as a conflict", lost)
 	}
+
+	// A write that loses on arrival is delivered twice.
 	loser := object("default", "aa-earlier", 1, testTime)
 	f.mergeObjects(allRegions, loser)
 	f.mergeObjects(allRegions, loser)
 	if got := f.state.Conflicts()[policy("default")]; len(got) != 2 {
-		t.Fatalf("a concurrent write that lost on arrival is kept once; found %d", len(got))
+		t.Fatalf("got %d conflicts, want one each of us-west and aa-earlier", len(got))
 	}
+
+	// The next local write builds on the winner.
 	result, _ := f.mustApply(&PutObject{ObjectKey: policy("default"), Spec: spec("next")})
 	if v, _ := Value[catalog.ObjectVersion](result); v.Generation != 2 || v.Region != "us-west" {
 		t.Fatalf("got %+v, want generation 2 of us-west", v)
@@ -70,10 +76,14 @@ func TestMergeObjectsRejectsFutureClock(t *testing.T) {
 	if len(report.Refused) != 2 || time.Duration(report.Refused[0].Skew) != MaxClockSkew+time.Second || len(report.Adopted) != 1 {
 		t.Fatalf("got %+v, want only onTime to be adopted, and the skew of tooFarAhead to be reported", report)
 	}
+
+	// A second attempt finds nothing left to adopt, and refuses the same two objects.
 	if adopt, refused := f.state.Adoptable([]catalog.Object{tooFarAhead, onTime, broken}, allRegions, f.now); len(adopt) != 0 || len(refused) != 2 {
-		t.Fatalf("the leader would propose again: %v %v", adopt, refused)
+		t.Fatalf("got %v to adopt and %v refused, want none and two", adopt, refused)
 	}
-	f.now = testTime.Add(-time.Minute) // the local clock steps back, so the skew exceeds the limit
+
+	// The local clock steps back. The adopted object is now too far ahead to be overwritten.
+	f.now = testTime.Add(-time.Minute)
 	f.mustRefuse(&PutObject{ObjectKey: policy("other"), Spec: spec("x")}, ErrClock)
 }
 
@@ -95,6 +105,8 @@ func TestTombstoneIsDroppedAfterAllAcknowledge(t *testing.T) {
 	live := *f.state.Object(policy("default"))
 	f.mustApply(&PutObject{ObjectKey: policy("default"), Deleted: true})
 	deleted := *f.state.Object(policy("default"))
+
+	// Only eu-central has acknowledged the deletion.
 	partlyAcked := deleted
 	partlyAcked.Acks = []string{"eu-central"}
 	f.mergeObjects(allRegions, partlyAcked)
@@ -105,6 +117,8 @@ func TestTombstoneIsDroppedAfterAllAcknowledge(t *testing.T) {
 	if f.state.SweepDue(allRegions, f.now) {
 		t.Fatal("a sweep is due, although asia-east has not acknowledged")
 	}
+
+	// All regions have.
 	fullyAcked := deleted
 	fullyAcked.Acks = allRegions
 	f.mergeObjects(allRegions, fullyAcked)
@@ -119,6 +133,8 @@ func TestTombstoneIsDroppedAfterAllAcknowledge(t *testing.T) {
 	if report := f.mergeObjects(allRegions); len(report.Dropped) != 1 || f.state.Object(policy("default")) != nil {
 		t.Fatalf("got %+v, want the tombstone to be dropped", report)
 	}
+
+	// Late copies arrive from other regions.
 	f.mergeObjects(allRegions, fullyAcked)
 	if f.state.Object(policy("default")) != nil {
 		t.Fatal("a fully acknowledged tombstone came back")
@@ -174,7 +190,10 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 			if rapid.Bool().Draw(t, "write") {
 				fx := regions[a]
 				fx.now = now
-				put := &PutObject{ObjectKey: policy(fmt.Sprint(rapid.IntRange(0, 1).Draw(t, "key"))), Deleted: rapid.Bool().Draw(t, "delete")}
+				put := &PutObject{
+					ObjectKey: policy(fmt.Sprint(rapid.IntRange(0, 1).Draw(t, "key"))),
+					Deleted:   rapid.Bool().Draw(t, "delete"),
+				}
 				if !put.Deleted {
 					put.Spec = spec(fmt.Sprint(fx.commands))
 				}
@@ -191,6 +210,8 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 				}
 			}
 		}
+
+		// All regions must now hold the same objects, and no tombstones.
 		want := encodeValue(regions[allRegions[0]].state.Objects())
 		for _, name := range allRegions {
 			objects := regions[name].state.Objects()
@@ -212,10 +233,14 @@ func TestDropObjectsAllowsOlderVersion(t *testing.T) {
 	f.mustApply(&UpdateReplica{newerReplica("a")}) // DropObjects requires TrustProtocol, and raises the region to it
 	rejected, good := object("default", "eu-central", 9, testTime), object("default", "asia-east", 1, testTime)
 	f.mergeObjects(allRegions, rejected)
+
+	// Naming a version that is not stored drops nothing.
 	f.mustApply(&DropObjects{Objects: []HeldObject{{good.ObjectKey, good.Version}}})
 	if f.state.Object(rejected.ObjectKey) == nil || f.state.About().Protocol != TrustProtocol {
 		t.Fatalf("expected another version than the named one to stay, and protocol %d; found %d", TrustProtocol, f.state.About().Protocol)
 	}
+
+	// Naming the stored version drops it.
 	f.mustApply(&DropObjects{Objects: []HeldObject{{rejected.ObjectKey, rejected.Version}}})
 	f.mergeObjects(allRegions, good)
 	if f.state.Object(good.ObjectKey).Version != good.Version {

@@ -38,7 +38,7 @@ func startSingleReplica(t *testing.T, r *testRegion, snapshots withSnapshots) {
 // All three voters stop, and b is recovered from its disk. It must lead alone, keep the services, drop the tokens and the other
 // replicas, and publish again once it has a new epoch.
 func TestRecoverAfterQuorumLoss(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	r.startThreeVoters()
 	for i := range 5 {
 		r.writeService(i)
@@ -48,7 +48,7 @@ func TestRecoverAfterQuorumLoss(t *testing.T) {
 	for _, name := range []string{"a", "b", "c"} {
 		r.stop(name)
 	}
-	about, err := Recover(r.dirs["b"], OfflineOptions{RaftID: "b.db"})
+	about, err := Recover(r.dirs["b"], OfflineOptions{RaftID: "b.db"}) // a Raft ID is NAME.DISK
 	if err != nil || !about.NeedsEpoch || about.Region != "us-west" {
 		t.Fatalf("got %+v, %v; want us-west, waiting for an epoch", about, err)
 	}
@@ -85,7 +85,7 @@ func TestRecoverAfterQuorumLoss(t *testing.T) {
 
 // Replica b is recovered. Together with one more running voter of the three it would have a quorum, so recovery is then refused.
 func TestRecoverIfLostRefusesLiveQuorum(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	r.startThreeVoters()
 	r.writeService(0)
 	r.awaitServices(r.nodes["b"], 1)
@@ -95,8 +95,13 @@ func TestRecoverIfLostRefusesLiveQuorum(t *testing.T) {
 	for _, tt := range []struct {
 		running string // the one-letter names of the other voters that are running
 		refused bool
-	}{{"ac", true}, {"c", true}, {"", false}} {
+	}{
+		{running: "ac", refused: true},
+		{running: "c", refused: true},
+		{running: "", refused: false},
+	} {
 		asked := ""
+		// A Raft ID is NAME.DISK. The callback reports whether a voter is running.
 		_, err := RecoverIfLost(r.dirs["b"], OfflineOptions{RaftID: "b.db"}, func(voter *catalog.Replica) bool {
 			asked += voter.Name
 			return strings.Contains(tt.running, voter.Name)
@@ -115,7 +120,7 @@ func TestRecoveryNeedsAState(t *testing.T) {
 	if _, err := Recover(t.TempDir(), OfflineOptions{RaftID: "a.da"}); err == nil { // a Raft ID is NAME.DISK
 		t.Fatal("an empty directory was recovered")
 	}
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	startSingleReplica(t, r, withSnapshots(0))
 	r.stop("a")
 	if _, err := Recover(r.dirs["a"], OfflineOptions{RaftID: "unregistered.x"}); err == nil {
@@ -128,7 +133,7 @@ func TestRecoveryNeedsAState(t *testing.T) {
 // The backup has two services, a token and a policy. It is restored, without its objects, as the new replica n. A directory in
 // use and a truncated archive are refused.
 func TestBackupRestoresARegionOnANewMachine(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	startSingleReplica(t, r, withSnapshots(2)) // replica a of us-west writes one service for each snapshot
 	var archive bytes.Buffer
 	m, err := r.nodes["a"].Backup(context.Background(), &archive)
@@ -154,10 +159,21 @@ func TestBackupRestoresARegionOnANewMachine(t *testing.T) {
 	await.True(r.t, waitTimeout, "it leads", n.IsLeader)
 	n.Read(func(s *State) {
 		about := s.About()
-		if len(s.Sets()) != 2 || len(s.Replicas()) != 1 || len(s.Tokens()) != 0 || len(s.Objects()) != 0 || !about.ObjectsSuspect || !about.NeedsEpoch {
-			t.Errorf("got %+v, want 2 sets, 1 replica, no tokens or objects, and a region that waits for objects and an epoch", about)
+		if got := len(s.Sets()); got != 2 {
+			t.Errorf("sets: got %v, want 2", got)
+		}
+		if got := len(s.Replicas()); got != 1 {
+			t.Errorf("replicas: got %v, want 1", got)
+		}
+		if len(s.Tokens()) != 0 || len(s.Objects()) != 0 {
+			t.Errorf("got %d tokens and %d objects, want none", len(s.Tokens()), len(s.Objects()))
+		}
+		if !about.ObjectsSuspect || !about.NeedsEpoch {
+			t.Errorf("got %+v, want a region that waits for objects and an epoch", about)
 		}
 	})
+
+	// The restored region accepts writes, and keeps them over a restart.
 	r.writeService(2) // the third service
 	r.do(&SetEpoch{Epoch: 2})
 	r.stop("n")
@@ -288,7 +304,7 @@ func flipEntry(t *testing.T, path string) {
 
 // The newest snapshot is truncated. The older snapshot and the log must still give all three services.
 func TestOpenFallsBackToOlderSnapshot(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	startSingleReplica(t, r, withSnapshots(3))
 	r.stop("a")
 	dirs, err := filepath.Glob(filepath.Join(r.dirs["a"], snapshotDir, "*", "state.bin"))
@@ -303,7 +319,7 @@ func TestOpenFallsBackToOlderSnapshot(t *testing.T) {
 }
 
 func TestOpenRejectsDirectoryInUse(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	startSingleReplica(t, r, withSnapshots(0))
 	if _, err := reopen(t, r); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Fatalf("got %v, want an error that says that the directory is in use", err)

@@ -12,7 +12,7 @@ import (
 // Callers must know whether a failed command can still take effect. Only Raft's errors from before the command enters the log
 // may become a definite refusal.
 func TestTranslateRaftErrors(t *testing.T) {
-	r := newTestRegion(t, nil)
+	r := newTestRegion(t, keepDefaultOptions)
 	n := r.start("a", withBootstrap)
 	r.do(createUSWest())
 	for _, c := range []struct {

@@ -52,6 +52,8 @@ func TestPropertiesAreRefusedWithOlderReplica(t *testing.T) {
 	if got := f.state.About().Protocol; got != PropertiesProtocol {
 		t.Fatalf("got protocol %d, want %d", got, PropertiesProtocol)
 	}
-	f.mustRefuse(putWithProperties(&catalog.Properties{Annotations: map[string]string{"a": strings.Repeat("x", catalog.MaxAnnotationBytes+1)}}), ErrInvalid)
+	f.mustRefuse(putWithProperties(&catalog.Properties{
+		Annotations: map[string]string{"a": strings.Repeat("x", catalog.MaxAnnotationBytes+1)},
+	}), ErrInvalid)
 	f.mustRefuse(putWithProperties(&catalog.Properties{Labels: map[string]string{"no key": "x"}}), ErrInvalid)
 }

@@ -29,11 +29,15 @@ func newerCommand(id string) Envelope {
 func TestProtocolRisesWithAcceptedCommand(t *testing.T) {
 	f := newProtocol1Fixture(t)
 	before := f.state.About().Protocol
+
+	// The only replica is still old.
 	result, _, err := f.state.applyAs(newerCommand("1"), nextProtocol)
 	if err != nil || !errors.Is(result.Err(), ErrProtocol) || f.state.About().Protocol != before {
 		t.Fatalf("expected it to be refused while an old replica is registered, and protocol %d: found %v, %v, protocol %d",
 			before, result.Err(), err, f.state.About().Protocol)
 	}
+
+	// It is upgraded, and then the command is accepted.
 	f.mustApply(&UpdateReplica{newerReplica("a")})
 	if got := f.state.About().Protocol; got != before {
 		t.Fatalf("a replica that understands more raised the protocol to %d", got)

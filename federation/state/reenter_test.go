@@ -13,6 +13,8 @@ func TestRegisterRegionCatchesUpRestoredRegistry(t *testing.T) {
 	f := newProtocol1Fixture(t)
 	f.mustApply(register("eu-central", "f1", "eu-1"))
 	f.mustApply(register("asia-east", "f2", "asia-1"))
+
+	// An unknown region is added, and a record of an earlier epoch does not replace it.
 	if got := f.epochOf(&RegisterRegion{Region: "mars", Founder: "f3", Clusters: []string{"mars-1"}, Epoch: 7}); got != 7 {
 		t.Errorf("a region that came after the backup has epoch %d, expected 7", got)
 	}
@@ -24,11 +26,15 @@ func TestRegisterRegionCatchesUpRestoredRegistry(t *testing.T) {
 	if got := f.state.Region("eu-central").Clusters; len(got) != 2 || got[1] != "eu-2" {
 		t.Errorf("expected the clusters eu-1 and eu-2, found %v", got)
 	}
+
+	// A removal is final within its epoch.
 	f.mustApply(&RegisterRegion{Region: "asia-east", Founder: "f2", Epoch: 1, Removed: true})
 	f.mustApply(&RegisterRegion{Region: "asia-east", Founder: "f2", Clusters: []string{"asia-1"}, Epoch: 1})
 	if got := f.state.Region("asia-east"); !got.Removed || len(got.Clusters) != 0 {
 		t.Errorf("a removed region came back: %+v", got)
 	}
+
+	// The authority region's own record is never replaced, and epochs have an upper limit.
 	f.mustApply(&RegisterRegion{Region: "us-west", Founder: "thief", Epoch: 99})
 	if got := f.state.Region("us-west"); !got.Authority || got.Epoch != 1 {
 		t.Errorf("the authority region's own record was replaced: %+v", got)

@@ -66,20 +66,44 @@ func drawCommand(t *rapid.T, now time.Time) Command {
 		&PutSets{Cluster: cluster, Source: source, Deletes: []catalog.ServiceName{service(name)}},
 		&GrantLease{Cluster: cluster, Owner: name}, &SetClusterStatus{Cluster: cluster, SourceError: name[:n%2]},
 		&AnnouncePrefixes{Cluster: cluster, Prefixes: make([]catalog.ClientPrefix, 0)},
-		&FoldHealth{Cluster: cluster, Owner: name, UpTo: v, Changes: []catalog.HealthChange{{Service: service(name), Endpoint: "e1", Health: catalog.Health(n), Version: v}}},
+		&FoldHealth{
+			Cluster: cluster,
+			Owner:   name,
+			UpTo:    v,
+			Changes: []catalog.HealthChange{{Service: service(name), Endpoint: "e1", Health: catalog.Health(n), Version: v}},
+		},
 		&PutObject{ObjectKey: policy(name), Spec: spec(name + "<&>")}, &PutObject{ObjectKey: policy(name), Deleted: true},
-		&MergeObjects{Objects: []catalog.Object{object(name, region, uint64(n), now.Add(time.Duration(n)*2*time.Minute)), deleted}, Regions: allRegions[:n]},
+		&MergeObjects{
+			Objects: []catalog.Object{object(name, region, uint64(n), now.Add(time.Duration(n)*2*time.Minute)), deleted},
+			Regions: allRegions[:n],
+		},
 		&DropObjects{Objects: []HeldObject{{policy(name), deleted.Version}}},
 		&MergeObjects{Regions: []string{"us-west"}, Replace: n == 3},
 		&CreateToken{ID: name, Hash: sha256Of(name), Purpose: "join", Expires: now.Add(time.Minute)}, &RevokeToken{ID: name},
-		&RedeemToken{ID: name, SecretHash: sha256Of(name), CSRKey: sha256Of(cluster), Purpose: "join", Admit: &AdmitReplica{b}, Register: []*RegisterRegion{nil, register(region, name)}[n%2]},
+		&RedeemToken{
+			ID:         name,
+			SecretHash: sha256Of(name),
+			CSRKey:     sha256Of(cluster),
+			Purpose:    "join",
+			Admit:      &AdmitReplica{b},
+			Register:   []*RegisterRegion{nil, register(region, name)}[n%2],
+		},
 		&PutSecrets{Secrets: []SecretWrite{{Name: name, Blob: []byte{1}, Recipients: []string{"r"}, Expect: uint64(n)}}},
 		&PutTrust{List: []byte(name)}, register(region, name, cluster), &ClaimCluster{Region: region, Cluster: cluster},
 		&RemoveRegion{Region: region}, &NextEpoch{Region: region, Founder: name, Attempt: cluster}, &SetIntermediate{Region: region, Intermediate: []byte(name)},
 		&SetEpoch{Epoch: uint64(n)}, &RaiseProtocol{Protocol: 1}, &Audit{Action: "x", Target: name},
 		&StartDrill{Drill: drill}, &StartDrill{Drill: drill, Failed: name[:n/3]}, grant(drill), &CastBallot{Drill: name, Scope: drill.Scope, Reason: name},
-		&AdvanceDrill{ID: name, State: catalog.DrillRunning, Begun: now}, &AdvanceDrill{ID: name, State: catalog.DrillEnded, Outcome: catalog.OutcomeSucceeded, Ended: now},
-		&MarkBallot{Drill: name, Elapsed: catalog.Duration(n), Ack: &catalog.PhaseAck{Phase: catalog.PhaseHold, At: now}}, &MarkBallot{Drill: name, End: end, Release: n == 0},
+		&AdvanceDrill{ID: name, State: catalog.DrillRunning, Begun: now}, &AdvanceDrill{
+			ID:      name,
+			State:   catalog.DrillEnded,
+			Outcome: catalog.OutcomeSucceeded,
+			Ended:   now,
+		},
+		&MarkBallot{
+			Drill:   name,
+			Elapsed: catalog.Duration(n),
+			Ack:     &catalog.PhaseAck{Phase: catalog.PhaseHold, At: now},
+		}, &MarkBallot{Drill: name, End: end, Release: n == 0},
 		&MarkBallot{Drill: name, Extend: catalog.Duration(n) * catalog.Duration(time.Second)}, samples(n),
 		&PutObject{ObjectKey: drillKey(name), Deleted: true}, &MergeObjects{Regions: []string{"us-west"}},
 	}
@@ -211,7 +235,7 @@ func TestDamagedSnapshotsAreRefused(t *testing.T) {
 	}
 	for cut := 0; cut < len(good); cut += 7 {
 		if _, err := ReadSnapshot(bytes.NewReader(good[:cut])); !errors.Is(err, ErrCorrupt) {
-			t.Fatalf("cut at %d: %v", cut, err)
+			t.Fatalf("cut at %d: got %v, want ErrCorrupt", cut, err)
 		}
 	}
 	for at := 0; at < len(good); at += 3 {
@@ -229,7 +253,7 @@ func TestDamagedSnapshotsAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := ReadSnapshot(&newer); !errors.Is(err, ErrFormat) {
-		t.Fatalf("a newer format: %v", err)
+		t.Fatalf("a newer format: got %v, want ErrFormat", err)
 	}
 }
 

@@ -24,7 +24,10 @@ func TestRingKeepsFewChangesOfALargeService(t *testing.T) {
 	for _, d := range f.state.ring {
 		held += d.Footprint()
 	}
-	if _, resumes := f.state.DeltasSince(start); resumes || held > ringBytes || held < ringBytes*9/10 {
-		t.Errorf("expected nearly %d bytes and the first change forgotten, found %d bytes in %d deltas", ringBytes, held, len(f.state.ring))
+	if held > ringBytes || held < ringBytes*9/10 {
+		t.Errorf("expected nearly %d bytes, found %d bytes in %d deltas", ringBytes, held, len(f.state.ring))
+	}
+	if _, resumes := f.state.DeltasSince(start); resumes {
+		t.Error("expected the first delta to have been dropped")
 	}
 }

@@ -20,7 +20,11 @@ func (r *memRegion) missEntries(count, size int) (leader, lagging *memMember) {
 	for i := range count {
 		put := &PutSecrets{}
 		for part := range 3 { // base64 adds a third
-			put.Secrets = append(put.Secrets, SecretWrite{Name: fmt.Sprint("secret-", i, "-", part), Blob: make([]byte, size/4), Recipients: []string{"age1a"}})
+			put.Secrets = append(put.Secrets, SecretWrite{
+				Name:       fmt.Sprint("secret-", i, "-", part),
+				Blob:       make([]byte, size/4),
+				Recipients: []string{"age1a"},
+			})
 		}
 		commands = append(commands, put)
 	}
@@ -103,7 +107,7 @@ func TestSendInBatchesKeepsTheProgressBeforeAFailure(t *testing.T) {
 		{Previous: 13, PreviousTerm: 2, Entries: 2, Commit: 14},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Error(diff)
+		t.Errorf("-want +got:\n%s", diff)
 	}
 	// Raft reads its progress from the request, so a shortened request without an error makes it continue at entry 14.
 	if err != nil || !response.Success || len(request.Entries) != 3 {

@@ -22,9 +22,13 @@ func TestLowSpaceThresholds(t *testing.T) {
 		{"no free inodes", space{free: 50 * gib, size: 100 * gib, freeFiles: 0, files: 6_000_000}, true},
 		{"few inodes, of which most are free", space{free: 50 * gib, size: 100 * gib, freeFiles: 900, files: 1000}, false},
 	} {
+		const wantCode = "disk-low"
 		err := tt.lowSpaceError("/data")
-		if (err != nil) != tt.low || err != nil && (CodeOf(err) != "disk-low" || !strings.Contains(err.Error(), "/data")) {
+		if (err != nil) != tt.low {
 			t.Errorf("%s: expected low: %v, found %v", tt.name, tt.low, err)
+		}
+		if err != nil && (CodeOf(err) != wantCode || !strings.Contains(err.Error(), "/data")) {
+			t.Errorf("%s: expected the code %s and the directory, found %v", tt.name, wantCode, err)
 		}
 	}
 }

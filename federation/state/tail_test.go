@@ -76,14 +76,14 @@ func send(t *testing.T, leader *raft.InmemTransport, h header, entries ...*raft.
 }
 
 // The leader of term 2 sends the entries 2 to 4. The leader of term 3 replaces them from entry 3 on, while the disk is full. Without
-// keptTail, the follower rejects entries even after the disk has space again.
+// keptTail, the follower rejects entries even after the disk has space again. The arguments of entry are the index and the term.
 func TestKeptTailLetsFollowerRecoverFromFullDisk(t *testing.T) {
 	for name, c := range map[string]struct {
-		wrap func(raft.LogStore) raft.LogStore
-		want bool
+		wrap         func(raft.LogStore) raft.LogStore
+		wantRecovery bool
 	}{
-		"without keptTail": {func(s raft.LogStore) raft.LogStore { return s }, false},
-		"with keptTail":    {func(s raft.LogStore) raft.LogStore { return &keptTail{LogStore: s} }, true},
+		"without keptTail": {wrap: func(s raft.LogStore) raft.LogStore { return s }, wantRecovery: false},
+		"with keptTail":    {wrap: func(s raft.LogStore) raft.LogStore { return &keptTail{LogStore: s} }, wantRecovery: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := &failingLog{LogStore: raft.NewInmemStore()}
@@ -100,10 +100,10 @@ func TestKeptTailLetsFollowerRecoverFromFullDisk(t *testing.T) {
 				t.Fatal("expected it to refuse it again")
 			}
 			disk.full = false
-			if got := send(t, leader, header{term: 3, prevIndex: 2, prevTerm: 2}, entry(3, 3), entry(4, 3)); got != c.want {
-				t.Fatalf("with room again, took the entries: %v, want %v", got, c.want)
+			if got := send(t, leader, header{term: 3, prevIndex: 2, prevTerm: 2}, entry(3, 3), entry(4, 3)); got != c.wantRecovery {
+				t.Fatalf("with room again, took the entries: %v, want %v", got, c.wantRecovery)
 			}
-			if c.want {
+			if c.wantRecovery {
 				expectLastEntries(t, disk, entry(3, 3), entry(4, 3))
 			}
 		})
@@ -144,6 +144,7 @@ func truncatedLog(t *testing.T) (*keptTail, *failingLog) {
 }
 
 // Entries 3 and 4 are only in memory. Reading one writes both back to the disk, and fails if that is impossible.
+// The arguments of entry are the index and the term.
 func TestKeptTailIsRestoredOnRead(t *testing.T) {
 	log, disk := truncatedLog(t)
 	expectLastEntries(t, disk, entry(2, 1))
@@ -175,6 +176,7 @@ func TestKeptTailGrowsWithSecondTruncation(t *testing.T) {
 }
 
 // Entries 3 and 4 are only in memory. Appending entry 5 must store them too, or the log would have a gap.
+// The arguments of entry are the index and the term.
 func TestKeptTailIsStoredBeforeNewEntries(t *testing.T) {
 	log, disk := truncatedLog(t)
 	if err := log.StoreLog(entry(5, 3)); err != nil {
@@ -184,6 +186,7 @@ func TestKeptTailIsStoredBeforeNewEntries(t *testing.T) {
 }
 
 // Entries 3 and 4 of term 1 were truncated, and are only in memory. Once entry 3 of term 2 is stored, both must be forgotten.
+// The arguments of entry are the index and the term.
 func TestKeptTailIsDroppedWhenReplaced(t *testing.T) {
 	log, disk := truncatedLog(t)
 	if err := log.StoreLog(entry(3, 2)); err != nil {

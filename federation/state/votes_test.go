@@ -112,23 +112,26 @@ func TestPromotionWaitsForPreviousConfiguration(t *testing.T) {
 	suite.Long.Require(t)
 	var promotable atomic.Bool
 	var checksOfC atomic.Int64 // how often the leader has examined c
-	// c controls that replica's connection. The leader calls the function to ask whether it may promote a replica.
-	r, c := plugged(t, "c", func(s catalog.Replica) bool {
+	// linkOfC connects and disconnects replica c. The leader calls the function to ask whether it may promote a replica.
+	r, linkOfC := plugged(t, "c", func(s catalog.Replica) bool {
 		if s.Name == "c" {
 			checksOfC.Add(1)
 		}
 		return promotable.Load()
 	})
 	r.startWithStandbys() // a is the only voter, and b and c are non-voters
-	c.disconnect()
+	linkOfC.disconnect()
 	promotable.Store(true)
-	await.True(r.t, waitTimeout, "b to learn that it is a voter", func() bool { return r.voters(r.nodes["a"]) >= 2 && r.voters(r.nodes["b"]) >= 2 })
+	await.True(r.t, waitTimeout, "b to learn that it is a voter", func() bool {
+		return r.voters(r.nodes["a"]) >= 2 && r.voters(r.nodes["b"]) >= 2
+	})
 	seen := checksOfC.Load()
 	await.True(r.t, waitTimeout, "the leader to examine c three more times", func() bool { return checksOfC.Load() >= seen+3 })
 	if r.voters(r.nodes["a"]) != 2 {
 		t.Fatalf("c was promoted before it knew that b votes: %+v", r.nodes["a"].Servers())
 	}
-	c.reconnect()
+
+	linkOfC.reconnect()
 	await.True(r.t, waitTimeout, "c to learn that it is a voter", func() bool { return r.voters(r.nodes["c"]) == 3 })
 	r.stop("a")
 	r.writeService(0) // succeeds only if b and c elect a leader
@@ -239,11 +242,11 @@ func TestMayVote(t *testing.T) {
 		latest raft.Configuration
 		want   bool
 	}{
-		{"a member", conf("a.new", "b.db"), true},
-		{"not a member yet", conf("b.db"), false},
-		{"an empty configuration", conf(), false},
-		{"only the old disk ID is a member", conf("a.old", "b.db"), false},
-		{"both disk IDs are members", conf("a.old", "a.new", "b.db"), false},
+		{name: "a member", latest: conf("a.new", "b.db"), want: true},
+		{name: "not a member yet", latest: conf("b.db"), want: false},
+		{name: "an empty configuration", latest: conf(), want: false},
+		{name: "only the old disk ID is a member", latest: conf("a.old", "b.db"), want: false},
+		{name: "both disk IDs are members", latest: conf("a.old", "a.new", "b.db"), want: false},
 	} {
 		if got := mayVote("a.new", c.latest); got != c.want {
 			t.Errorf("%s: expected %v, found %v", c.name, c.want, got)

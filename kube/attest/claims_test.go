@@ -27,12 +27,14 @@ func TestClaimsCheck(t *testing.T) {
 	if err := c.Check(audience, beforeExpiry); err != nil {
 		t.Error(err)
 	}
+
+	// A JWT may give a single audience as a string instead of a list.
 	single := strings.Replace(validClaims, `["federator.acme.example"]`, `"federator.acme.example"`, 1)
 	if c, err := Read(unsignedToken(single)); err != nil || c.Check(audience, beforeExpiry) != nil {
-		t.Errorf("one audience without a list: %+v, %v", c, err)
+		t.Errorf("expected an audience as a string to be accepted, found %+v, %v", c, err)
 	}
 	for name, tt := range map[string]struct {
-		from, to  string
+		from, to  string // the text to replace in validClaims, and its replacement
 		now       time.Time
 		wantError string
 	}{

@@ -58,13 +58,14 @@ func TestReviewAlwaysRequestsOurAudience(t *testing.T) {
 		if len(review.Spec.Audiences) != 1 || review.Spec.Audiences[0] != audience || review.Spec.Token != unsignedToken(validClaims) {
 			t.Errorf("expected the token and only the audience of federator, found %+v", review.Spec.Audiences)
 		}
-		review.TypeMeta.Kind, review.TypeMeta.APIVersion = "TokenReview", "authentication.k8s.io/v1"
+		review.TypeMeta.Kind = "TokenReview"
+		review.TypeMeta.APIVersion = "authentication.k8s.io/v1"
 		review.Status = *validReview() // authenticates the pod web-0
 		send(w, review)
 	})
 	for range 2 {
 		if p, err := r.Review(t.Context(), unsignedToken(validClaims)); err != nil || p.Name != "web-0" {
-			t.Fatalf("found %+v, %v", p, err)
+			t.Fatalf("expected the pod web-0, found %+v, %v", p, err)
 		}
 	}
 	if _, fault := r.Fault(); fault != nil { // Fault is nil if the API server has answered the last review
@@ -88,6 +89,7 @@ func TestReviewSkipsMalformedTokens(t *testing.T) {
 // and never quotes the token's payload. west-1 is the reviewer's cluster.
 func TestReviewDistinguishesUnavailableFromRefused(t *testing.T) {
 	token := unsignedToken(validClaims)
+	payload := strings.Split(token, ".")[1]
 	for name, tt := range map[string]struct {
 		code      int
 		wantError string
@@ -112,13 +114,15 @@ func TestReviewDistinguishesUnavailableFromRefused(t *testing.T) {
 		if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), tt.wantError) {
 			t.Errorf("%s: expected a temporary error with %q, found %v", name, tt.wantError, err)
 		}
-		if strings.Contains(err.Error(), strings.Split(token, ".")[1]) {
+		if strings.Contains(err.Error(), payload) {
 			t.Errorf("%s: the token is in the error", name)
 		}
 		if since, fault := r.Fault(); fault == nil || since.IsZero() || fault.Error() != err.Error() {
 			t.Errorf("%s: expected it to be remembered, found %s, %v", name, since, fault)
 		}
 	}
+
+	// A request that the caller has canceled never reaches the server, which therefore needs no handler.
 	reviewer := newReviewer(t, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -132,12 +136,13 @@ func TestReviewDistinguishesUnavailableFromRefused(t *testing.T) {
 
 func TestReviewScrubsTokenFromServerErrors(t *testing.T) {
 	token := unsignedToken(validClaims)
+	payload := strings.Split(token, ".")[1]
 	r := newReviewer(t, func(w http.ResponseWriter, review *authentication.TokenReview) {
-		review.Status = authentication.TokenReviewStatus{Error: "bad " + token + " and " + strings.Split(token, ".")[1]}
+		review.Status = authentication.TokenReviewStatus{Error: "bad " + token + " and " + payload}
 		send(w, review)
 	})
 	_, err := r.Review(t.Context(), token)
-	if !errors.Is(err, ErrRefused) || strings.Contains(err.Error(), strings.Split(token, ".")[1]) || !strings.Contains(err.Error(), "[token]") {
+	if !errors.Is(err, ErrRefused) || strings.Contains(err.Error(), payload) || !strings.Contains(err.Error(), "[token]") {
 		t.Errorf("expected a refusal with [token] in place of the token, found %v", err)
 	}
 }
@@ -158,7 +163,7 @@ func TestReviewLimitsConcurrency(t *testing.T) {
 	for len(r.slots) < maxConcurrentReviews {
 		select {
 		case <-deadline:
-			t.Fatalf("%d reviews are under way", len(r.slots))
+			t.Fatalf("%d reviews are under way, want maxConcurrentReviews", len(r.slots))
 		case <-time.After(time.Millisecond):
 		}
 	}

@@ -36,6 +36,7 @@ func TestVerifyReviewReturnsThePod(t *testing.T) {
 	}
 }
 
+// Each case changes one part of a TokenReview that authenticates a pod. The changed review must be refused.
 func TestVerifyReviewRequiresTokenOfExistingPod(t *testing.T) {
 	type status = authentication.TokenReviewStatus
 	extra := func(key string, values ...string) func(*status) {
@@ -47,7 +48,10 @@ func TestVerifyReviewRequiresTokenOfExistingPod(t *testing.T) {
 	}{
 		"not authenticated":           {func(s *status) { s.Authenticated = false }, "read the token file again"},
 		"authenticated with an error": {func(s *status) { s.Error = "who knows" }, "who knows"},
-		"another cluster's":           {func(s *status) { *s = status{Error: "[invalid bearer token]"} }, "a replica of the pod's own cluster"},
+		"another cluster's": {
+			func(s *status) { *s = status{Error: "[invalid bearer token]"} },
+			"a replica of the pod's own cluster",
+		},
 		"no audience in the response": {func(s *status) { s.Audiences = nil }, "expected " + audience},
 		"for the API server":          {func(s *status) { s.Audiences = []string{"https://kubernetes.default.svc"} }, "kubernetes.default"},
 		"nobody":                      {func(s *status) { s.User.Username = "" }, "expected a service account"},
@@ -55,20 +59,32 @@ func TestVerifyReviewRequiresTokenOfExistingPod(t *testing.T) {
 		"a node":                      {func(s *status) { s.User.Username = "system:node:a" }, "expected a service account"},
 		"no name":                     {func(s *status) { s.User.Username = "system:serviceaccount:shop" }, "expected a service account"},
 		"an empty name":               {func(s *status) { s.User.Username = "system:serviceaccount:shop:" }, "expected a service account"},
-		"a name of three parts":       {func(s *status) { s.User.Username = "system:serviceaccount:shop:web:x" }, "expected a service account"},
-		"a path for a name":           {func(s *status) { s.User.Username = "system:serviceaccount:shop:web/x" }, "expected a service account"},
-		"a path for a namespace":      {func(s *status) { s.User.Username = "system:serviceaccount:shop/x:web" }, "expected a service account"},
-		"no service account group":    {func(s *status) { s.User.Groups = []string{"system:authenticated"} }, "not in the group"},
-		"another namespace's group":   {func(s *status) { s.User.Groups = []string{"system:serviceaccounts:bank"} }, "not in the group"},
-		"bound to nothing":            {func(s *status) { s.User.Extra = nil }, "bound to no pod"},
-		"bound to a node only":        {func(s *status) { delete(s.User.Extra, podNameKey); delete(s.User.Extra, podUIDKey) }, "serviceAccountToken"},
-		"a pod without a UID":         {func(s *status) { delete(s.User.Extra, podUIDKey) }, "bound to no pod"},
-		"a pod without a name":        {func(s *status) { delete(s.User.Extra, podNameKey) }, "bound to no pod"},
-		"two pods":                    {extra(podNameKey, "a", "b"), "bound to no pod"},
-		"an empty UID":                {extra(podUIDKey, ""), "bound to no pod"},
-		"a UID with a newline":        {extra(podUIDKey, "a\nb"), "bound to no pod"},
-		"a UID that is far too long":  {extra(podUIDKey, strings.Repeat("a", 257)), "bound to no pod"},
-		"an invalid pod name":         {extra(podNameKey, "Web_0"), "bound to no pod"},
+		"a name of three parts": {
+			func(s *status) { s.User.Username = "system:serviceaccount:shop:web:x" },
+			"expected a service account",
+		},
+		"a path for a name": {
+			func(s *status) { s.User.Username = "system:serviceaccount:shop:web/x" },
+			"expected a service account",
+		},
+		"a path for a namespace": {
+			func(s *status) { s.User.Username = "system:serviceaccount:shop/x:web" },
+			"expected a service account",
+		},
+		"no service account group":  {func(s *status) { s.User.Groups = []string{"system:authenticated"} }, "not in the group"},
+		"another namespace's group": {func(s *status) { s.User.Groups = []string{"system:serviceaccounts:bank"} }, "not in the group"},
+		"bound to nothing":          {func(s *status) { s.User.Extra = nil }, "bound to no pod"},
+		"bound to a node only": {
+			func(s *status) { delete(s.User.Extra, podNameKey); delete(s.User.Extra, podUIDKey) },
+			"serviceAccountToken",
+		},
+		"a pod without a UID":        {func(s *status) { delete(s.User.Extra, podUIDKey) }, "bound to no pod"},
+		"a pod without a name":       {func(s *status) { delete(s.User.Extra, podNameKey) }, "bound to no pod"},
+		"two pods":                   {extra(podNameKey, "a", "b"), "bound to no pod"},
+		"an empty UID":               {extra(podUIDKey, ""), "bound to no pod"},
+		"a UID with a newline":       {extra(podUIDKey, "a\nb"), "bound to no pod"},
+		"a UID that is far too long": {extra(podUIDKey, strings.Repeat("a", 257)), "bound to no pod"},
+		"an invalid pod name":        {extra(podNameKey, "Web_0"), "bound to no pod"},
 	} {
 		s := validReview()
 		tt.change(s)
@@ -84,7 +100,8 @@ func TestVerifyReviewAcceptsMinimalResponse(t *testing.T) {
 	s := validReview()
 	delete(s.User.Extra, nodeNameKey)
 	delete(s.User.Extra, credentialKey)
-	s.User.Username, s.User.Groups = "system:serviceaccount:shop:web.front", []string{"system:serviceaccounts:shop"}
+	s.User.Username = "system:serviceaccount:shop:web.front"
+	s.User.Groups = []string{"system:serviceaccounts:shop"}
 	if got, err := verifyReview(s, audience); err != nil || got.ServiceAccount != "web.front" || got.Node != "" {
 		t.Errorf("expected the account web.front and no node, found %+v, %v", got, err)
 	}
@@ -98,7 +115,7 @@ func TestVerifyReviewAcceptsOnlyTheReviewedPod(t *testing.T) {
 		s.Audiences = rapid.SliceOfN(rapid.SampledFrom([]string{audience, "other"}), 0, 2).Draw(t, "audiences")
 		// Few of the reviews below are accepted, so test the audiences first, while everything else is valid.
 		if _, err := verifyReview(s, audience); (err == nil) != slices.Contains(s.Audiences, audience) {
-			t.Fatalf("audiences %q: found %v", s.Audiences, err)
+			t.Fatalf("audiences %q: got %v, want success exactly if they include federator", s.Audiences, err)
 		}
 		s.Authenticated = rapid.Bool().Draw(t, "authenticated")
 		ns, sa := part.Draw(t, "namespace"), part.Draw(t, "account")
@@ -109,9 +126,14 @@ func TestVerifyReviewAcceptsOnlyTheReviewedPod(t *testing.T) {
 		if err != nil {
 			return
 		}
-		if !s.Authenticated || s.User.Username != userPrefix+p.Namespace+":"+p.ServiceAccount ||
-			s.User.Groups[0] != groupPrefix+p.Namespace || len(s.User.Extra[podNameKey]) != 1 || !slices.Contains(s.Audiences, audience) {
-			t.Fatalf("accepted %+v by %+v", p, s)
+		if !s.Authenticated || !slices.Contains(s.Audiences, audience) {
+			t.Fatalf("accepted a review that is not authenticated for federator: %+v", s)
+		}
+		if s.User.Username != userPrefix+p.Namespace+":"+p.ServiceAccount || s.User.Groups[0] != groupPrefix+p.Namespace {
+			t.Fatalf("accepted %+v, which is not the user and group of the review %+v", p, s)
+		}
+		if len(s.User.Extra[podNameKey]) != 1 {
+			t.Fatalf("accepted a review that does not name exactly one pod: %+v", s)
 		}
 	})
 }

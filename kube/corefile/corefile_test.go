@@ -57,9 +57,14 @@ func stub(to ...string) Stub {
 // place, and Remove restores the original text.
 func TestStubIsAddedOnceAndItsRemovalRestoresEveryByte(t *testing.T) {
 	for name, text := range map[string]string{
-		"kubeadm": kubeadmCorefile, "aks": aksCorefile, "nothing": "", "no end of the last line": strings.TrimSuffix(kubeadmCorefile, "\n"),
-		"two blank lines": kubeadmCorefile + "\n\n", "carriage returns": strings.ReplaceAll(kubeadmCorefile, "\n", "\r\n"),
-		"a comment at the end": kubeadmCorefile + "# mine", "an environment variable": ".:{$PORT} {\n  errors\n}\n",
+		"kubeadm":                    kubeadmCorefile,
+		"aks":                        aksCorefile,
+		"nothing":                    "",
+		"no final newline":           strings.TrimSuffix(kubeadmCorefile, "\n"),
+		"two blank lines":            kubeadmCorefile + "\n\n",
+		"carriage returns":           strings.ReplaceAll(kubeadmCorefile, "\n", "\r\n"),
+		"a comment at the end":       kubeadmCorefile + "# mine",
+		"an environment variable":    ".:{$PORT} {\n  errors\n}\n",
 		"keys on lines of their own": "a.example:53,\nb.example {\n errors\n}",
 		"quotes":                     "example.org {\n template IN A {\n  answer \"{{ .Name }} 60 IN A 1.2.3.4 # {\"\n }\n}\n",
 	} {
@@ -74,11 +79,15 @@ func TestStubIsAddedOnceAndItsRemovalRestoresEveryByte(t *testing.T) {
 		if again, err := Add(added, stub("10.96.0.23")); err != nil || again != added {
 			t.Errorf("%s: expected a second Add to change nothing: %v\n%s", name, err, again)
 		}
+
+		// The user appends a block of their own, and then the addresses change.
 		moved, err := Add(added+"later.example {\n}\n", stub("10.96.0.24", "fd00::24"))
 		if err != nil || strings.Contains(moved, "10.96.0.23") || !strings.Contains(moved, "forward . 10.96.0.24 fd00::24\n") ||
 			!strings.HasSuffix(moved, "# END federator.dev\nlater.example {\n}\n") {
 			t.Errorf("%s: expected the new address where the old one was: %v\n%s", name, err, moved)
 		}
+
+		// Remove gives the original text, whether or not the block is there.
 		for _, with := range []string{added, text} {
 			if back, err := Remove(with); err != nil || back != text {
 				t.Errorf("%s: removed: %v\n%q\nexpected\n%q", name, err, back, text)
@@ -109,7 +118,7 @@ func TestEditRefusesZoneThatIsAlreadyServed(t *testing.T) {
 }
 
 func TestEditRefusesMalformedFile(t *testing.T) {
-	ours, err := Add(kubeadmCorefile, stub("10.96.0.23"))
+	withStub, err := Add(kubeadmCorefile, stub("10.96.0.23"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,15 +132,17 @@ func TestEditRefusesMalformedFile(t *testing.T) {
 		"words after the last brace": "example.org {\n errors\n} more\n",
 		"an import of nothing":       "import\n",
 		"bytes that are no text":     "example.org {\n \x00\n}\n",
-		"no end marker":              strings.Replace(ours, end+"\n", "", 1),
-		"no begin marker":            strings.Replace(ours, begin+"\n", "", 1),
-		"two marked blocks":          ours + ours,
+		"no end marker":              strings.Replace(withStub, end+"\n", "", 1),
+		"no begin marker":            strings.Replace(withStub, begin+"\n", "", 1),
+		"two marked blocks":          withStub + withStub,
 		"swapped markers":            end + "\n" + begin + "\n",
 	} {
 		if added, err := Add(text, stub("10.96.0.24")); err == nil {
 			t.Errorf("%s: expected a refusal, found\n%s", name, added)
 		}
 	}
+
+	// A valid file is not edited either if the stub is invalid.
 	for name, s := range map[string]Stub{
 		"no zone":           {To: stub("1.1.1.1").To},
 		"no server":         {Zone: "clusterset.local"},
@@ -150,8 +161,14 @@ func TestParse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f.IncludesServers() != "custom/*.server" || !f.Reloads() || len(f.Blocks) != 1 || !reflect.DeepEqual(f.Blocks[0].Keys, []string{".:53"}) {
-		t.Errorf("expected the import, the reload plugin and one block for .:53, found %+v", f)
+	if got := f.IncludesServers(); got != "custom/*.server" {
+		t.Errorf("import: got %q, want custom/*.server", got)
+	}
+	if !f.Reloads() {
+		t.Error("the reload plugin was not found")
+	}
+	if len(f.Blocks) != 1 || !reflect.DeepEqual(f.Blocks[0].Keys, []string{".:53"}) {
+		t.Fatalf("expected one block for .:53, found %+v", f.Blocks)
 	}
 	want := Directive{
 		Name: "template",
@@ -187,8 +204,13 @@ func TestParse(t *testing.T) {
 // maps a Corefile to that port.
 func TestStubUsesThePortOfTheRootZone(t *testing.T) {
 	for text, want := range map[string]string{
-		kubeadmCorefile: "53", aksCorefile: "53", "": "53", ". {\n errors\n}\n": "53", "dns://.:1053 {\n errors\n}\n": "1053",
-		"example.org:99 {\n errors\n}\nexample.com, .:5353 {\n errors\n}\n": "5353", ".:{$PORT} {\n errors\n}\n": "{$PORT}",
+		kubeadmCorefile:                "53",
+		aksCorefile:                    "53",
+		"":                             "53",
+		". {\n errors\n}\n":            "53",
+		"dns://.:1053 {\n errors\n}\n": "1053",
+		".:{$PORT} {\n errors\n}\n":    "{$PORT}",
+		"example.org:99 {\n errors\n}\nexample.com, .:5353 {\n errors\n}\n": "5353",
 	} {
 		f, err := Parse(text)
 		if err != nil || f.Port() != want {
@@ -199,7 +221,7 @@ func TestStubUsesThePortOfTheRootZone(t *testing.T) {
 		s.Port = f.Port()
 		added, err := Add(text, s)
 		if err != nil || !strings.Contains(added, "\nclusterset.local:"+want+" {\n") {
-			t.Errorf("%q: %v\n%s", text, err, added)
+			t.Errorf("%q: expected a forwarding block at the same port, found %v\n%s", text, err, added)
 		}
 		if again, err := Add(added, s); err != nil || again != added {
 			t.Errorf("%q: expected a second Add to change nothing: %v\n%s", text, err, again)
@@ -213,7 +235,8 @@ func TestStubUsesThePortOfTheRootZone(t *testing.T) {
 }
 
 func TestDiffShowsBlockWithContext(t *testing.T) {
-	added, err := Add(kubeadmCorefile+"example.org {\n    errors\n}\n", stub("10.96.0.23"))
+	original := kubeadmCorefile + "example.org {\n    errors\n}\n"
+	added, err := Add(original, stub("10.96.0.23"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -232,10 +255,10 @@ func TestDiffShowsBlockWithContext(t *testing.T) {
 + }
 + # END federator.dev
 `
-	if found := Diff(kubeadmCorefile+"example.org {\n    errors\n}\n", added); found != want {
+	if found := Diff(original, added); found != want {
 		t.Errorf("expected the added block after three lines of context, found\n%s", found)
 	}
-	if found := Diff(added, kubeadmCorefile+"example.org {\n    errors\n}\n"); !strings.Contains(found, "- clusterset.local:53 {\n") ||
+	if found := Diff(added, original); !strings.Contains(found, "- clusterset.local:53 {\n") ||
 		strings.Contains(found, "+ ") {
 		t.Errorf("expected only removed lines, found\n%s", found)
 	}

@@ -171,7 +171,12 @@ func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 		"an endpoint without a pod has its address as ID": {
 			ports:  http,
 			slices: []*discoveryv1.EndpointSlice{testSlice("s", "web", discoveryv1.Endpoint{Addresses: []string{"10.0.0.9"}})},
-			want:   []endpointSummary{{ID: "10.0.0.9", Address: "10.0.0.9", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}}},
+			want: []endpointSummary{{
+				ID:      "10.0.0.9",
+				Address: "10.0.0.9",
+				Health:  catalog.Healthy,
+				Ports:   map[string]uint16{"http": 8080},
+			}},
 		},
 		"health": {
 			ports: http,
@@ -300,7 +305,10 @@ func TestPropertiesAreDerivedFromTheService(t *testing.T) {
 		{Name: "old", Port: 90},
 	}
 	base := catalog.EndpointSet{
-		SetKey: catalog.SetKey{Cluster: "west", Service: catalog.ServiceName{Namespace: "shop", Name: "web"}}, Source: "kube", CreatedAt: t0,
+		SetKey: catalog.SetKey{
+			Cluster: "west",
+			Service: catalog.ServiceName{Namespace: "shop", Name: "web"},
+		}, Source: "kube", CreatedAt: t0,
 		Ports: []catalog.Port{
 			{Name: "http", Number: 80, Protocol: catalog.TCP, AppProtocol: "kubernetes.io/h2c"},
 			{Name: "dns", Number: 53, Protocol: catalog.UDP},
@@ -376,6 +384,7 @@ func TestHeadlessEndpointsKeepTheirHostnames(t *testing.T) {
 // A Service that cannot be exported gives an invalid verdict and no set. If only parts are unusable, the export stays valid,
 // and the verdict's message lists them.
 func TestVerdictReportsErrorsAndOmissions(t *testing.T) {
+	// many has 12 slices of 1,000 endpoints each.
 	many := make([]*discoveryv1.EndpointSlice, 12)
 	for i := range many {
 		many[i] = testSlice(fmt.Sprint("s", i), "web")
@@ -454,8 +463,11 @@ func TestVerdictReportsErrorsAndOmissions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			set, v := derive(serviceObjects{cluster: "west", export: testExport("web"), service: c.service, slices: c.slices, zone: zones})
-			if v.Valid != c.valid || v.Reason != c.reason || !strings.Contains(v.Message, c.wantMessage) || (set != nil) != c.valid {
+			if v.Valid != c.valid || v.Reason != c.reason || !strings.Contains(v.Message, c.wantMessage) {
 				t.Fatalf("got %+v, want valid=%v %s %q", v, c.valid, c.reason, c.wantMessage)
+			}
+			if (set != nil) != c.valid {
+				t.Fatalf("got a set: %t, want one exactly if the export is valid", set != nil)
 			}
 			if v.UID != "export-web" || v.Generation != 3 || v.Service.String() != "shop/web" {
 				t.Errorf("got %+v, want the UID, generation and name of testExport", v)
@@ -510,10 +522,12 @@ func TestTopologyFromNodes(t *testing.T) {
 		{Prefix: "fd00:2::7/128", Zone: "b"},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Error(diff)
+		t.Errorf("-want +got:\n%s", diff)
 	}
-	if p.zone("n1") != "a" || p.zone("old") != "zone-a-1" || p.zone("n5") != "" || p.zone("none") != "" {
-		t.Errorf("got the zones %v, want a for n1, zone-a-1 for old, and none for n5 or an unknown node", p.zones)
+	for name, want := range map[string]string{"n1": "a", "old": "zone-a-1", "n5": "", "none": ""} {
+		if got := p.zone(name); got != want {
+			t.Errorf("node %s: got the zone %q, want %q", name, got, want)
+		}
 	}
 }
 
@@ -538,6 +552,6 @@ func TestDeriveOmitsValuesThatOtherRegionsReject(t *testing.T) {
 		t.Errorf("ids: %s", diff)
 	}
 	if set.Ports[0].AppProtocol != "" || !strings.Contains(v.Message, "1 appProtocol(s) of more than 253 bytes are left out") {
-		t.Errorf("got the appProtocol %q and %q", set.Ports[0].AppProtocol, v.Message)
+		t.Errorf("got the appProtocol %q and the message %q, want it omitted and reported", set.Ports[0].AppProtocol, v.Message)
 	}
 }

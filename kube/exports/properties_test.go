@@ -19,9 +19,12 @@ import (
 func deriveWithMetadata(t testing.TB, labels, annotations map[string]string, edits ...func(*corev1.Service)) (*catalog.Properties, string) {
 	t.Helper()
 	export, service := testExport("web"), testService("web")
-	export.Labels, export.Annotations = map[string]string{"of": "the-export"}, map[string]string{"of": "the-export"}
-	service.Labels, service.Annotations = map[string]string{"of": "the-service"}, map[string]string{"of": "the-service"}
-	export.Spec.ExportedLabels, export.Spec.ExportedAnnotations = labels, annotations
+	export.Labels = map[string]string{"of": "the-export"}
+	export.Annotations = map[string]string{"of": "the-export"}
+	service.Labels = map[string]string{"of": "the-service"}
+	service.Annotations = map[string]string{"of": "the-service"}
+	export.Spec.ExportedLabels = labels
+	export.Spec.ExportedAnnotations = annotations
 	for _, edit := range edits {
 		edit(service)
 	}
@@ -40,14 +43,19 @@ func deriveWithMetadata(t testing.TB, labels, annotations map[string]string, edi
 func TestKEP1645OnlyExportedLabelsAndAnnotationsAreExported(t *testing.T) {
 	p, message := deriveWithMetadata(t, map[string]string{"team": "checkout"}, map[string]string{"acme.example/notes": "a\nb"})
 	want := &catalog.Properties{Labels: map[string]string{"team": "checkout"}, Annotations: map[string]string{"acme.example/notes": "a\nb"}}
-	if diff := cmp.Diff(want, p); diff != "" || message != "the Service is exported" {
-		t.Errorf("%q: %s", message, diff)
+	if diff := cmp.Diff(want, p); diff != "" {
+		t.Errorf("properties (-want +got):\n%s", diff)
 	}
-	if p, _ := deriveWithMetadata(t, nil, nil); p != nil {
+	if got := message; got != "the Service is exported" {
+		t.Errorf("message: got %q, want the Service is exported", got)
+	}
+	var noLabels, noAnnotations map[string]string
+	if p, _ := deriveWithMetadata(t, noLabels, noAnnotations); p != nil {
 		t.Errorf("expected nothing of the objects' own labels and annotations, found %+v", p)
 	}
 }
 
+// Each case edits an exported Service, and gives the properties and the status message of its export.
 func TestKEP1645TrafficPoliciesAndIPFamiliesComeFromTheService(t *testing.T) {
 	policy := func(p corev1.ServiceInternalTrafficPolicy) func(*corev1.Service) {
 		return func(s *corev1.Service) { s.Spec.InternalTrafficPolicy = &p }
@@ -78,14 +86,17 @@ func TestKEP1645TrafficPoliciesAndIPFamiliesComeFromTheService(t *testing.T) {
 		},
 		"headless without a selector has no families": {
 			edit: func(s *corev1.Service) {
-				s.Spec.ClusterIP, s.Spec.IPFamilies = corev1.ClusterIPNone, []corev1.IPFamily{corev1.IPv4Protocol, corev1.IPv6Protocol}
+				s.Spec.ClusterIP = corev1.ClusterIPNone
+				s.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol, corev1.IPv6Protocol}
 			},
 			want:        nil,
 			wantMessage: "the Service is exported",
 		},
 		"headless with a selector": {
 			edit: func(s *corev1.Service) {
-				s.Spec.ClusterIP, s.Spec.Selector, s.Spec.IPFamilies = corev1.ClusterIPNone, map[string]string{"app": "web"}, []corev1.IPFamily{corev1.IPv4Protocol}
+				s.Spec.ClusterIP = corev1.ClusterIPNone
+				s.Spec.Selector = map[string]string{"app": "web"}
+				s.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol}
 			},
 			want:        &catalog.Properties{IPv4: true},
 			wantMessage: "the Service is exported",
@@ -103,9 +114,13 @@ func TestKEP1645TrafficPoliciesAndIPFamiliesComeFromTheService(t *testing.T) {
 			wantMessage: "the Service is exported",
 		},
 	} {
-		p, message := deriveWithMetadata(t, nil, nil, c.edit)
-		if diff := cmp.Diff(c.want, p); diff != "" || !strings.Contains(message, c.wantMessage) {
-			t.Errorf("%s: %q, %s", name, message, diff)
+		var noLabels, noAnnotations map[string]string
+		p, message := deriveWithMetadata(t, noLabels, noAnnotations, c.edit)
+		if diff := cmp.Diff(c.want, p); diff != "" {
+			t.Errorf("%s: properties (-want +got):\n%s", name, diff)
+		}
+		if !strings.Contains(message, c.wantMessage) {
+			t.Errorf("%s: got the message %q, want it to contain %q", name, message, c.wantMessage)
 		}
 	}
 }

@@ -24,6 +24,8 @@ func TestEndpointsAreMarkedWithTheSidecarsOfTheirPods(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		src, start := newSourceFixture(t, func(o *Options) {
 			o.Published = publishedSet{&catalog.EndpointSet{Endpoints: []catalog.Endpoint{{ID: "unknown", Sidecar: "before"}}}}
+
+			// The function reports whether a pod has a sidecar, and which ports it does not capture.
 			o.Sidecars = sidecarsBy(func(pod *corev1.Pod) (bool, []uint16) {
 				excluded := map[string][]uint16{"excluding": {8080}, "late": {9090}}
 				return pod.Name != "plain", excluded[pod.Name]
@@ -42,6 +44,8 @@ func TestEndpointsAreMarkedWithTheSidecarsOfTheirPods(t *testing.T) {
 				Status:     corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: address}}},
 			}, metav1.CreateOptions{}))
 		}
+
+		// expect compares the marks of the endpoints in the newest update.
 		expect := func(want []string) {
 			t.Helper()
 			time.Sleep(time.Second)

@@ -163,25 +163,36 @@ func TestSourceFollowsExportHealthChangeAndWithdrawal(t *testing.T) {
 	if v, ok := src.Verdict(catalog.ServiceName{Namespace: "shop", Name: "web"}); !ok || v.Reason != "NoService" {
 		t.Fatalf("expected the reason NoService, found %+v", v)
 	}
+
+	// The Service and its pod appear.
 	_, err = services.Create(ctx, testService("web"), metav1.CreateOptions{})
 	must.OK(t, err)
 	_, err = endpoints.Create(ctx, testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1")), metav1.CreateOptions{})
 	must.OK(t, err)
-	src.awaitUpdate(t, "the service has an endpoint", func(u source.Update) bool { return len(u.Sets) == 1 && len(u.Sets[0].Endpoints) == 1 })
+	src.awaitUpdate(t, "the service has an endpoint", func(u source.Update) bool {
+		return len(u.Sets) == 1 && len(u.Sets[0].Endpoints) == 1
+	})
 	// The metrics are federator_kube_exports and federator_kube_export_endpoints.
 	if families, err := src.metrics.Gather(); err != nil || len(families) != 2 {
 		t.Errorf("expected two metrics, found %v, %v", families, err)
 	}
 
+	// The pod terminates.
 	_, err = endpoints.Update(ctx, testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1", terminatingButServing)),
 		metav1.UpdateOptions{})
 	must.OK(t, err)
 	src.awaitUpdate(t, "the endpoint drains", func(u source.Update) bool {
 		return len(u.Sets) == 1 && u.Sets[0].Endpoints[0].Health == catalog.Draining
 	})
+
+	// The slice moves to the Service "elsewhere".
 	_, err = endpoints.Update(ctx, testSlice("web-1", "elsewhere", podEndpoint("p1", "10.0.0.1")), metav1.UpdateOptions{})
 	must.OK(t, err)
-	src.awaitUpdate(t, "the slice has left the service", func(u source.Update) bool { return len(u.Sets) == 1 && len(u.Sets[0].Endpoints) == 0 })
+	src.awaitUpdate(t, "the slice has left the service", func(u source.Update) bool {
+		return len(u.Sets) == 1 && len(u.Sets[0].Endpoints) == 0
+	})
+
+	// Deleting the Service withdraws the set, and deleting the export removes its verdict.
 	must.OK(t, services.Delete(ctx, "web", metav1.DeleteOptions{}))
 	src.awaitUpdate(t, "the service is gone", func(u source.Update) bool { return len(u.Sets) == 0 && u.Err == nil })
 	must.OK(t, exports.Delete(ctx, "web", metav1.DeleteOptions{}))

@@ -42,6 +42,8 @@ func TestSourceFollowsPublishedServicesWhenExportsAreUnreadable(t *testing.T) {
 	src.custom.PrependReactor("list", "serviceexports", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return !granted.Load(), nil, apierrors.NewForbidden(mcs.Resource("serviceexports"), "", errors.New("a permission is missing"))
 	})
+
+	// All three Services exist, but only web has a ServiceExport.
 	ctx := t.Context()
 	for _, name := range []string{"web", "old", "private"} {
 		_, err := src.cluster.Core.CoreV1().Services("shop").Create(ctx, testService(name), metav1.CreateOptions{})
@@ -58,6 +60,8 @@ func TestSourceFollowsPublishedServicesWhenExportsAreUnreadable(t *testing.T) {
 	if !strings.Contains(u.Unlisted, "ServiceExports") || u.Err != nil {
 		t.Errorf("expected a report of the unreadable exports, found %q, %v", u.Unlisted, u.Err)
 	}
+
+	// Health changes still arrive while the exports are unreadable.
 	slices := src.cluster.Core.DiscoveryV1().EndpointSlices("shop")
 	dead := testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1"))
 	dead.Endpoints[0].Conditions.Ready = new(false)
@@ -70,6 +74,8 @@ func TestSourceFollowsPublishedServicesWhenExportsAreUnreadable(t *testing.T) {
 	if u.Unlisted == "" || u.Sets[0].Endpoints[0].Address != netip.MustParseAddr("10.0.0.1") {
 		t.Errorf("expected the endpoints and what is lacking, found %+v", u)
 	}
+
+	// The permission is granted.
 	granted.Store(true)
 	src.awaitUpdate(t, "only what is exported is left", func(u source.Update) bool { return u.Unlisted == "" && len(u.Sets) == 1 })
 }

@@ -123,11 +123,15 @@ func TestWorkerSendsHealthAtOnceAndBatchesMembership(t *testing.T) {
 	w, latest := startedWorker(s)
 	defer w.batchTimer.Stop()
 	first := *latest
+
+	// a gains an endpoint.
 	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("a-1", "a", podEndpoint("p1", "10.0.0.1"), podEndpoint("p2", "10.0.0.2")))
 	w.processDirty()
 	if len(latest.Sets[0].Endpoints) != 1 || !w.batchScheduled {
 		t.Fatalf("a new endpoint did not wait: %v", summarize(latest.Sets[0].Endpoints))
 	}
+
+	// The endpoint of b fails.
 	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("b-1", "b", podEndpoint("p1", "10.0.0.1", notReady)))
 	w.processDirty()
 	if latest.Sets[1].Endpoints[0].Health != catalog.Unhealthy || len(latest.Sets[0].Endpoints) != 1 {
@@ -137,6 +141,8 @@ func TestWorkerSendsHealthAtOnceAndBatchesMembership(t *testing.T) {
 	if &latest.Sets[0].Endpoints[0] != &first.Sets[0].Endpoints[0] {
 		t.Error("an unchanged set was copied")
 	}
+
+	// The batch is sent.
 	w.publish()
 	if len(latest.Sets[0].Endpoints) != 2 || &latest.Sets[1].Endpoints[0] == &first.Sets[1].Endpoints[0] {
 		t.Errorf("expected the batch to add the endpoint of a and to keep the change of b, found %v", summarize(latest.Sets[0].Endpoints))
@@ -170,12 +176,16 @@ func TestWorkerKeepsStateDuringAPIServerOutage(t *testing.T) {
 	_ = s.objects.services.Add(testService("a"))
 	w, latest := startedWorker(s)
 	defer w.batchTimer.Stop()
+
+	// The outage begins. latest is the last update that the worker has sent.
 	errOutage := errors.New("away")
 	link.set(t0, errOutage)
 	w.checkConnection()
 	if latest.Err != errOutage || !latest.StaleSince.Equal(t0) || latest.Sets != nil {
 		t.Fatalf("got %+v, want the error and its time", latest)
 	}
+
+	// Neither a second check nor a new export causes an update.
 	*latest = source.Update{}
 	w.checkConnection()
 	put(s.objects.exports, s.dirty.serviceHandler(), testExport("b"))
@@ -184,6 +194,8 @@ func TestWorkerKeepsStateDuringAPIServerOutage(t *testing.T) {
 	if latest.Err != nil || latest.Sets != nil {
 		t.Fatalf("sent %+v during the outage", latest)
 	}
+
+	// By the time the outage ends, a is no longer exported, and b has a Service.
 	deleteObject(s.objects.exports, s.dirty.serviceHandler(), testExport("a"), missedByWatch) // only a relist reveals this deletion
 	put(s.objects.services, s.dirty.serviceHandler(), testService("b"))
 	link.set(time.Time{}, nil)
@@ -196,10 +208,12 @@ func TestWorkerKeepsStateDuringAPIServerOutage(t *testing.T) {
 func TestZonesAreCountedByTheirNodes(t *testing.T) {
 	s := sourceWithoutInformers()
 	for name, zone := range map[string]string{"n1": "a", "n2": "a", "n3": "b", "n4": ""} {
-		_ = s.objects.nodes.Add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelTopologyZone: zone}}})
+		_ = s.objects.nodes.Add(&corev1.Node{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelTopologyZone: zone}},
+		})
 	}
 	if diff := cmp.Diff(map[string]int{"a": 2, "b": 1, "": 1}, s.Zones()); diff != "" {
-		t.Error(diff)
+		t.Errorf("-want +got:\n%s", diff)
 	}
 	s.objects.nodesListed = func() bool { return false }
 	if got := s.Zones(); got != nil {
@@ -277,7 +291,10 @@ func genEvent(t *rapid.T, s *Source) {
 		store, handler, object = s.objects.exports, s.dirty.serviceHandler(), testExport(name)
 	case 1:
 		service := testService(name)
-		service.Spec.Type = rapid.SampledFrom([]corev1.ServiceType{corev1.ServiceTypeClusterIP, corev1.ServiceTypeExternalName}).Draw(t, "type")
+		service.Spec.Type = rapid.SampledFrom([]corev1.ServiceType{
+			corev1.ServiceTypeClusterIP,
+			corev1.ServiceTypeExternalName,
+		}).Draw(t, "type")
 		service.Spec.ClusterIP = rapid.SampledFrom([]string{"10.96.0.1", "None"}).Draw(t, "ip")
 		store, handler, object = s.objects.services, s.dirty.serviceHandler(), service
 	case 2:
@@ -313,6 +330,8 @@ func TestWorkerConvergesForAnyEventOrder(t *testing.T) {
 		defer w.batchTimer.Stop()
 		for range rapid.IntRange(1, 40).Draw(t, "events") {
 			genEvent(t, s)
+
+			// Half of the events are left unprocessed, so that they pile up.
 			switch rapid.IntRange(0, 3).Draw(t, "then") {
 			case 0:
 				w.processDirty()
@@ -328,7 +347,7 @@ func TestWorkerConvergesForAnyEventOrder(t *testing.T) {
 		other, want := startedWorker(fresh)
 		defer other.batchTimer.Stop()
 		if diff := cmp.Diff(want, latest, cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{}), cmpopts.EquateEmpty()); diff != "" {
-			t.Fatal(diff)
+			t.Fatalf("-want +got:\n%s", diff)
 		}
 		if diff := cmp.Diff(fresh.Exports(), s.Exports(), cmpopts.EquateEmpty()); diff != "" {
 			t.Fatal(diff)

@@ -192,7 +192,7 @@ func TestApportionIsIdempotent(t *testing.T) {
 		}
 		apportion(bins, limit)
 		if after := fmt.Sprint(counts(bins)); after != before {
-			t.Fatalf("%s before, %s after", before, after)
+			t.Fatalf("the counts changed from %s to %s, want no change", before, after)
 		}
 	})
 }

@@ -58,7 +58,8 @@ func exportWithAffinity(t testing.TB, w *fakeFederation, states string) {
 
 func removeAffinity(o runtime.Object) {
 	if s, ok := o.(*corev1.Service); ok {
-		s.Spec.SessionAffinity, s.Spec.SessionAffinityConfig = corev1.ServiceAffinityNone, nil
+		s.Spec.SessionAffinity = corev1.ServiceAffinityNone
+		s.Spec.SessionAffinityConfig = nil
 	}
 }
 
@@ -152,6 +153,8 @@ func TestContestedWritesBackOff(t *testing.T) {
 				exportWithAffinity(t, fed, healthy(2))
 				writer := api.start(t, "replica-0", fed.Catalog)
 				defer writer.stop()
+
+				// Let the backoff grow, and then count the writes of three minutes.
 				advance(2 * time.Minute)
 				api.clearWrites()
 				advance(3 * time.Minute)
@@ -167,6 +170,8 @@ func TestContestedWritesBackOff(t *testing.T) {
 				if got := api.eventReasons(t); !tt.absent && !slices.ContainsFunc(got, func(e string) bool { return strings.HasSuffix(e, "ChangedBack") }) {
 					t.Errorf("expected an Event ChangedBack, found %v", got)
 				}
+
+				// The interference ends. After the last pause, a fresh look at all services must find nothing to write.
 				stop()
 				advance(lastPause + 2*quietPeriod)
 				api.clearWrites()
@@ -197,6 +202,8 @@ func TestContestedObjectDoesNotBlockEndpoints(t *testing.T) {
 		for _, states := range []string{healthy(1) + unhealthy(1), healthy(2), unhealthy(1) + healthy(1), healthy(2)} {
 			exportWithAffinity(t, fed, states)
 			advance(20 * time.Millisecond)
+
+			// states has one letter for each endpoint, so this counts the healthy ones.
 			if got, want := len(api.readySources(t)), strings.Count(states, healthy(1)); got != want {
 				t.Errorf("20 ms after the endpoints became %s: expected %d ready, found %d", states, want, got)
 			}
@@ -204,7 +211,8 @@ func TestContestedObjectDoesNotBlockEndpoints(t *testing.T) {
 	})
 }
 
-// Each case toggles an input four times as often as a service has passes. Such writes are legitimate, and must cause no pause.
+// The writer pauses a service whose objects keep needing writes for more than initialPasses, because another controller may be
+// undoing them. Each case toggles an input four times that often. Such writes are legitimate, and must cause no pause.
 func TestCatalogChangesAreNotContested(t *testing.T) {
 	west, east := exportSpec("west-1@us-west/a", healthy(2)), exportSpec("east-1@us-east/a", healthy(2))
 	for name, step := range map[string]func(t *testing.T, s *server, w *fakeFederation, toggled bool){
@@ -265,7 +273,7 @@ func TestCatalogChangesAreNotContested(t *testing.T) {
 					advance(garbageCollectorGrace + time.Second)
 					for name, c := range r.leading.Load().throttle.histories {
 						if c.pauses > 0 {
-							t.Fatalf("step %d: %s: %d passes did not settle it", i, name, initialPasses)
+							t.Fatalf("step %d: the writer paused %s, want no pause", i, name)
 						}
 					}
 				}
@@ -363,10 +371,14 @@ func TestThrottlePausesGrowDuringConflict(t *testing.T) {
 // it. prune also forgets a service that has not been planned for two resyncs.
 func TestThrottleForgetsResolvedConflict(t *testing.T) {
 	throttle := newThrottleFixture(t, Update)
+
+	// Each round writes until the throttle pauses the service, and then waits for that pause to end.
 	for range reportAfterPauses {
 		_, pause := throttle.passUntilHeld(backToBack)
 		throttle.now = throttle.now.Add(pause)
 	}
+
+	// planNothing stands for a plan that needs no write, and pass for one that does.
 	if due, contested := throttle.planNothing(); len(contested) != 1 || !due.Equal(throttle.now.Add(quietPeriod)) {
 		t.Errorf("nothing to write: expected it to stay contested for quietPeriod, found %v until %v", contested, due)
 	}
@@ -387,7 +399,7 @@ func TestThrottleForgetsResolvedConflict(t *testing.T) {
 	if len(throttle.histories) != 1 {
 		t.Error("a recently planned service was pruned")
 	}
-	throttle.prune(throttle.now.Add(2*resync + 1))
+	throttle.prune(throttle.now.Add(2*resync + time.Nanosecond))
 	if len(throttle.histories) != 0 {
 		t.Error("a service that is no longer planned was not pruned")
 	}

@@ -54,22 +54,24 @@ func TestKEP1645ImportHasIPsOfExportedFamiliesOnly(t *testing.T) {
 // An IPv6 exporter joins an IPv4 service, leaves, and returns. The import gains an IPv6 address, loses it, and gets the same
 // one back.
 func TestImportIPsFollowExportedFamilies(t *testing.T) {
-	s := newImportingCluster(t, backend("east-1@us-east/a", healthy(1)))
+	ipv4Exporter := backend("east-1@us-east/a", healthy(1))
+	ipv6Exporter := withIPv6Addresses(backend("west-2@us-west/a", healthy(1)))
+	s := newImportingCluster(t, ipv4Exporter)
 	s.dualStack = true
 	s.settle(t)
 	ipv4Only := s.in.Facts.Import.Spec.IPs
-	s.setExports(t, backend("east-1@us-east/a", healthy(1)), withIPv6Addresses(backend("west-2@us-west/a", healthy(1))))
+	s.setExports(t, ipv4Exporter, ipv6Exporter)
 	s.settle(t)
 	dualStack := s.in.Facts.Import.Spec.IPs
 	if len(ipv4Only) != 1 || len(dualStack) != 2 || dualStack[0] != ipv4Only[0] {
 		t.Errorf("expected one more IP than %v, found %v", ipv4Only, dualStack)
 	}
-	s.setExports(t, backend("east-1@us-east/a", healthy(1)))
+	s.setExports(t, ipv4Exporter)
 	s.settle(t)
 	if got := s.in.Facts.Import.Spec; !slices.Equal(got.IPs, ipv4Only) || !slices.Equal(got.IPFamilies, []corev1.IPFamily{"IPv4"}) {
 		t.Errorf("no longer exported over IPv6: expected %v, found %v of %v", ipv4Only, got.IPs, got.IPFamilies)
 	}
-	s.setExports(t, backend("east-1@us-east/a", healthy(1)), withIPv6Addresses(backend("west-2@us-west/a", healthy(1))))
+	s.setExports(t, ipv4Exporter, ipv6Exporter)
 	s.settle(t)
 	if got := s.in.Facts.Import.Spec.IPs; !slices.Equal(got, dualStack) {
 		t.Errorf("expected %v for the life of the import, found %v", dualStack, got)
@@ -87,13 +89,21 @@ func TestImportDropsRemovedFamilies(t *testing.T) {
 		want []corev1.IPFamily
 		ips  int
 	}{
-		"single stack, IPv4":       {withProperties(backend("east-1@us-east/a", healthy(1)), ipv4), v4, 1},
-		"single stack, IPv6":       {withProperties(withIPv6Addresses(backend("east-1@us-east/a", healthy(1))), ipv6), v6, 1},
-		"IPv6, scaled to none":     {withProperties(backend("east-1@us-east/a"), ipv6), v6, 1},
-		"headless":                 {headless(withProperties(backend("east-1@us-east/a", healthy(1)), ipv4)), v4, 0},
-		"headless, scaled to none": {headless(withProperties(backend("east-1@us-east/a"), ipv4)), v4, 0},
-		"headless, of endpoints":   {headless(backend("east-1@us-east/a", healthy(1))), v4, 0},
-		"headless, of both":        {headless(withProperties(backend("east-1@us-east/a", healthy(1)), both)), []corev1.IPFamily{"IPv4", "IPv6"}, 0},
+		"single stack, IPv4": {next: withProperties(backend("east-1@us-east/a", healthy(1)), ipv4), want: v4, ips: 1},
+		"single stack, IPv6": {
+			next: withProperties(withIPv6Addresses(backend("east-1@us-east/a", healthy(1))), ipv6),
+			want: v6,
+			ips:  1,
+		},
+		"IPv6, scaled to none":     {next: withProperties(backend("east-1@us-east/a"), ipv6), want: v6, ips: 1},
+		"headless":                 {next: headless(withProperties(backend("east-1@us-east/a", healthy(1)), ipv4)), want: v4, ips: 0},
+		"headless, scaled to none": {next: headless(withProperties(backend("east-1@us-east/a"), ipv4)), want: v4, ips: 0},
+		"headless, of endpoints":   {next: headless(backend("east-1@us-east/a", healthy(1))), want: v4, ips: 0},
+		"headless, of both": {
+			next: headless(withProperties(backend("east-1@us-east/a", healthy(1)), both)),
+			want: []corev1.IPFamily{"IPv4", "IPv6"},
+			ips:  0,
+		},
 	} {
 		s := newImportingCluster(t, withProperties(backend("east-1@us-east/a", healthy(1)), both))
 		s.dualStack = true

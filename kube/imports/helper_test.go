@@ -192,7 +192,9 @@ func (s *store) apply(t testing.TB, w Write) {
 		}
 		put(t, w, f.Import, o, version)
 		if s.oldCRD {
-			o.Spec.InternalTrafficPolicy, o.Spec.TrafficDistribution, o.Status.EndpointSliceObjects = nil, nil, ""
+			o.Spec.InternalTrafficPolicy = nil
+			o.Spec.TrafficDistribution = nil
+			o.Status.EndpointSliceObjects = ""
 		}
 		if w.Verb != UpdateStatus {
 			o.Generation++

@@ -61,7 +61,8 @@ func TestPlanIsIdempotent(t *testing.T) {
 			s.settle(t) // fails if there is always more to write
 			checkSlices(rt, s)
 			// A later writer with newer versions of the same data has nothing to write.
-			s.in.Knowledge, s.in.Now = knowledgeAt(uint64(step+1)*2), metav1.NewTime(start.AddDate(0, 0, 1))
+			s.in.Knowledge = knowledgeAt(uint64(step+1) * 2)
+			s.in.Now = metav1.NewTime(start.AddDate(0, 0, 1))
 			if p := Make(s.in); len(p.Writes) != 0 {
 				rt.Fatalf("expected nothing to write, found %s", describeWrites(p.Writes))
 			}

@@ -37,7 +37,7 @@ func TestKEP1645ImportRequiresExportAndNamespace(t *testing.T) {
 }
 
 func TestKEP1645ExportingClusterImportsTheServiceToo(t *testing.T) {
-	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(2)))
+	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(2))) // west-1 is also the importing cluster
 	s.settle(t)
 	if got := s.readyPerCluster(); got["west-1"] != 2 {
 		t.Errorf("expected the two endpoints of the own cluster, found %v", got)
@@ -334,18 +334,24 @@ func TestKEP1645ConflictIsDecidedByTheOldestExportAndReportedOnAll(t *testing.T)
 		s.in.Facts.Export = &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout", Generation: 3}}
 		s.settle(t)
 		c := findCondition(t, s.in.Facts.Export.Status.Conditions, "Conflict")
-		if c.Status != tt.status || c.Reason != tt.reason || !strings.Contains(c.Message, tt.wantMessage) || c.ObservedGeneration != 3 {
+		if c.Status != tt.status || c.Reason != tt.reason || !strings.Contains(c.Message, tt.wantMessage) {
 			t.Errorf("%s: expected %s, %s, %q, found %+v", name, tt.status, tt.reason, tt.wantMessage, c)
+		}
+		if c.ObservedGeneration != 3 {
+			t.Errorf("%s: expected the export's generation 3, found %d", name, c.ObservedGeneration)
 		}
 	}
 }
 
 func TestKEP1645OldestExportDecidesTypeAndSessionAffinity(t *testing.T) {
+	// Only the older export is headless.
 	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(1)), older(headless(backend("east-1@us-east/a", healthy(1)))))
 	s.settle(t)
 	if i := s.in.Facts.Import; i.Spec.Type != mcsv1beta1.Headless || len(i.Spec.IPs) != 0 || s.in.Facts.Service.Spec.ClusterIP != "None" {
 		t.Errorf("expected a headless import without an IP, found %+v", i.Spec)
 	}
+
+	// Only the older export has session affinity.
 	local := older(backend("west-1@us-west/a", healthy(1)))
 	local.Set.AffinitySeconds = 10800
 	s = newImportingCluster(t, local, backend("east-1@us-east/a", healthy(1)))
@@ -399,8 +405,11 @@ func TestKEP1645ServiceThatCannotBeExportedMakesTheExportInvalid(t *testing.T) {
 		s.settle(t)
 		conditions := s.in.Facts.Export.Status.Conditions
 		valid, ready := findCondition(t, conditions, "Valid"), findCondition(t, conditions, "Ready")
-		if valid.Status != tt.valid || valid.Reason != tt.reason || ready.Status != tt.ready || ready.Reason != tt.readyReason {
-			t.Errorf("%s: expected Valid=%s %s and Ready=%s %s, found %+v", name, tt.valid, tt.reason, tt.ready, tt.readyReason, conditions)
+		if valid.Status != tt.valid || valid.Reason != tt.reason {
+			t.Errorf("%s: expected Valid=%s %s, found %+v", name, tt.valid, tt.reason, valid)
+		}
+		if ready.Status != tt.ready || ready.Reason != tt.readyReason {
+			t.Errorf("%s: expected Ready=%s %s, found %+v", name, tt.ready, tt.readyReason, ready)
 		}
 		if slices.ContainsFunc(conditions, func(c metav1.Condition) bool { return c.Type == "Conflict" }) {
 			t.Errorf("%s: expected no Conflict where nothing is exported, found %+v", name, conditions)
@@ -460,9 +469,15 @@ func TestHeadlessImportHasNoReadyEndpointIfNoneIsReadyAtItsSource(t *testing.T) 
 		backend catalog.Backend
 		ready   int
 	}{
-		"all are unready at the source":                            {headless(backend("west-1@us-west/a", unhealthy(2), draining(1))), 0},
-		"a health check has no result yet":                         {checked, 2},
-		"panic mode does not add unready endpoints to a ready one": {headless(backend("west-1@us-west/a", healthy(1), unhealthy(2), draining(1))), 1},
+		"all are unready at the source": {
+			backend: headless(backend("west-1@us-west/a", unhealthy(2), draining(1))),
+			ready:   0,
+		},
+		"a health check has no result yet": {backend: checked, ready: 2},
+		"panic mode does not add unready endpoints to a ready one": {
+			backend: headless(backend("west-1@us-west/a", healthy(1), unhealthy(2), draining(1))),
+			ready:   1,
+		},
 	} {
 		s := newImportingCluster(t, tt.backend)
 		s.settle(t)

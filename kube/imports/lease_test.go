@@ -94,20 +94,27 @@ func (hangingLeases) Get(ctx context.Context, _ string, _ metav1.GetOptions) (*c
 	return nil, ctx.Err()
 }
 
+// The API server never answers. status.since returns the start of its outage, or zero if there is none.
 func TestLeaseRequestTimeoutCountsAsOutageButCancellationDoesNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var status apiStatus
 		client := lease{hangingLeases{}, leases{api: &status}}
+
+		// The caller gives up before the request times out.
 		ctx, cancel := context.WithCancel(context.Background())
 		time.AfterFunc(time.Second, cancel)
 		if _, err := client.Get(ctx, LeaseName, metav1.GetOptions{}); err == nil || !status.since().IsZero() {
 			t.Errorf("canceled: expected no outage, found %v since %v", err, status.since())
 		}
+
+		// The request times out.
 		begun := time.Now()
-		if _, err := client.Get(context.Background(), LeaseName, metav1.GetOptions{}); err == nil || !status.since().Equal(begun) ||
-			time.Since(begun) > leaseTimeout {
-			t.Errorf("hanging: expected an outage since %v within %v, found %v since %v at %v",
-				begun, leaseTimeout, err, status.since(), time.Now())
+		_, err := client.Get(context.Background(), LeaseName, metav1.GetOptions{})
+		if err == nil || !status.since().Equal(begun) {
+			t.Errorf("expected an error and an outage since %v, found %v since %v", begun, err, status.since())
+		}
+		if took := time.Since(begun); took > leaseTimeout {
+			t.Errorf("the request took %v, want at most %v", took, leaseTimeout)
 		}
 	})
 }
@@ -155,6 +162,8 @@ func TestLeaseIsReleasedWhenReplicaMayNoLongerWrite(t *testing.T) {
 		if !first.Leading() || second.Leading() {
 			t.Fatalf("expected the first to write, found %v and %v", first.Leading(), second.Leading())
 		}
+
+		// The first replica loses its permission, and the second takes over.
 		firstMayWrite.Store(false)
 		advance(eligibilityInterval + 10*time.Millisecond)
 		if first.Leading() {
@@ -168,11 +177,15 @@ func TestLeaseIsReleasedWhenReplicaMayNoLongerWrite(t *testing.T) {
 			t.Errorf("expected the second to write, found %v and the writes %v; the first sees the holder %q",
 				second.Leading(), api.written(), status.Holder)
 		}
+
+		// The Lease becomes free.
 		second.stop()
 		advance(time.Minute)
 		if status := first.Status(); status.Writer || status.Holder != "" {
 			t.Errorf("expected that nobody takes the Lease, found %+v", status)
 		}
+
+		// The permission returns.
 		firstMayWrite.Store(true)
 		advance(eligibilityInterval + 2*retryPeriod)
 		if status := first.Status(); !status.Writer || status.Holder != "replica-0" {
@@ -186,7 +199,8 @@ func TestAPIServerIsMonitoredWithoutWritePermission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api, fed := newAPIServer(t), newFakeFederation()
 		fed.export(t, backend("west-1@us-west/a", healthy(2)))
-		writer := api.start(t, "replica-0", fed.Catalog, startWithPermission(new(atomic.Bool)))
+		var mayWrite atomic.Bool // stays false
+		writer := api.start(t, "replica-0", fed.Catalog, startWithPermission(&mayWrite))
 		advance(time.Minute)
 		if got := api.written(); writer.Leading() || len(got) != 0 || writer.Status().Holder != "" {
 			t.Errorf("expected no writer and no writes, found %+v and %v", writer.Status(), got)
@@ -213,6 +227,8 @@ func TestAPIServerIsMonitoredWithoutWritePermission(t *testing.T) {
 func TestWriterReportsSinceWhenItIsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, ahead, behind := newAPIServer(t), newFakeFederation(), newFakeFederation()
+
+		// Each export advances the version of a catalog by one.
 		behind.export(t, backend("west-1@us-west/a", healthy(3)))
 		ahead.export(t, backend("west-1@us-west/a", healthy(3)))
 		ahead.export(t, backend("west-1@us-west/a", healthy(2)))
@@ -224,8 +240,11 @@ func TestWriterReportsSinceWhenItIsBehind(t *testing.T) {
 		advance(time.Minute)
 		status := r.Status()
 		if since := status.BehindSince; status.Behind != 1 || since.Before(begun) || since.After(begun.Add(10*time.Second)) {
-			t.Errorf("it wrote %v; expected one service left alone since it began at %v, found %d since %v", s.written(), begun, status.Behind, since)
+			t.Errorf("it wrote %v; expected one service left alone since it began at %v, found %d since %v",
+				s.written(), begun, status.Behind, since)
 		}
+
+		// The successor's catalog receives the missing change.
 		behind.export(t, backend("west-1@us-west/a", healthy(2)))
 		advance(behindPause + time.Second)
 		if status := r.Status(); status.Behind != 0 || !status.BehindSince.IsZero() || status.Imports != 1 {

@@ -34,7 +34,11 @@ func (r *realFixture) installCRD(t *testing.T, older bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	definitions := client.Resource(schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"})
+	definitions := client.Resource(schema.GroupVersionResource{
+		Group:    "apiextensions.k8s.io",
+		Version:  "v1",
+		Resource: "customresourcedefinitions",
+	})
 	var definition unstructured.Unstructured
 	if err := yaml.Unmarshal(crd.ServiceImportCRD, &definition.Object); err != nil {
 		t.Fatal(err)
@@ -67,7 +71,9 @@ func (r *realFixture) installCRD(t *testing.T, older bool) {
 	}
 	r.pollUntil("the API server to follow", func() (any, bool) {
 		probe := &mcsv1beta1.ServiceImport{ObjectMeta: metav1.ObjectMeta{Name: "probe"}}
-		probe.Spec.Type, probe.Spec.Ports, probe.Spec.TrafficDistribution = mcsv1beta1.Headless, []mcsv1beta1.ServicePort{}, new("PreferClose")
+		probe.Spec.Type = mcsv1beta1.Headless
+		probe.Spec.Ports = []mcsv1beta1.ServicePort{}
+		probe.Spec.TrafficDistribution = new("PreferClose")
 		got, err := r.cluster.Clients.MCS.MulticlusterV1beta1().ServiceImports("shop").Create(ctx, probe,
 			metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 		return err, err == nil && (got.Spec.TrafficDistribution == nil) == older

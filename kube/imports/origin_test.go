@@ -26,14 +26,18 @@ func TestStaleWriterLeavesObjectsAlone(t *testing.T) {
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind != "west-1" {
 		t.Errorf("expected nothing written and west-1 named, found %s and %q", describeWrites(p.Writes), p.Behind)
 	}
+
+	// The stale writer sees no exports at all.
 	s.setExports(t)
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind != "west-1" {
 		t.Errorf("no exports known: expected nothing deleted and west-1 named, found %s and %q", describeWrites(p.Writes), p.Behind)
 	}
+
+	// With a newer version than the objects have, the absence of exports is believed.
 	s.in.Knowledge = knowledgeAt(8)
 	s.settle(t)
 	if s.in.Facts.Import != nil {
-		t.Error("once it knows as much: expected the import deleted")
+		t.Error("expected an up-to-date writer to delete the import")
 	}
 }
 
@@ -64,6 +68,8 @@ func TestStaleWriterLeavesExportsAlone(t *testing.T) {
 	s.settle(t)
 	s.in.Knowledge = knowledgeAt(4)
 	s.setExports(t, backend("east-1@us-east/a", healthy(2))) // the writer has not received the local export yet
+
+	// Make plans the writes. Behind names a cluster for which the objects are newer than the writer's data.
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind == "" {
 		t.Errorf("expected the export to stay Exported, found %s", describeWrites(p.Writes))
 	}
@@ -77,6 +83,8 @@ func TestStaleWriterDoesNotRevertHealth(t *testing.T) {
 	s.in.Knowledge = knowledgeAt(1)
 	s.in.Knowledge.Health["west-1"] = catalog.HealthVersion{Epoch: 1, Term: 2, Seq: 8} // from before the second endpoint failed
 	s.setExports(t, backend("west-1@us-west/a", healthy(2)))
+
+	// Make plans the writes. Behind names a cluster for which the objects are newer than the writer's data.
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind != "west-1" {
 		t.Errorf("expected nothing written, found %s", describeWrites(p.Writes))
 	}
@@ -88,6 +96,8 @@ func TestOriginIgnoresRemovedRegionsAndOtherFederations(t *testing.T) {
 	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(2)), backend("east-1@us-east/a", healthy(2)))
 	s.in.Knowledge = knowledgeAt(9)
 	s.settle(t)
+
+	// The objects were written from version 9 of every region. The next writer has no data of us-east.
 	s.in.Knowledge = knowledgeAt(9)
 	delete(s.in.Knowledge.Regions, "us-east")
 	s.setExports(t, backend("west-1@us-west/a", healthy(1)))
@@ -95,10 +105,14 @@ func TestOriginIgnoresRemovedRegionsAndOtherFederations(t *testing.T) {
 	if p := Make(s.in); p.Behind != "east-1" {
 		t.Errorf("a region that is not known yet: expected to wait for it, found %s", describeWrites(p.Writes))
 	}
+
+	// The writer learns that us-east was removed.
 	s.in.Knowledge.Removed = func(region string) bool { return region == "us-east" }
 	if p := s.settle(t); p.Behind != "" || s.readyPerCluster()["east-1"] != 0 {
 		t.Errorf("a removed region: expected its endpoints gone, found %v, behind %q", s.readyPerCluster(), p.Behind)
 	}
+
+	// After a new installation, the versions start at 1 again.
 	s.in.Knowledge = knowledgeAt(1)
 	s.in.Knowledge.Federation = "another"
 	s.setExports(t, backend("west-1@us-west/a", healthy(3)))
@@ -110,9 +124,15 @@ func TestOriginIgnoresRemovedRegionsAndOtherFederations(t *testing.T) {
 
 func TestOriginRoundTrip(t *testing.T) {
 	o := Origin{Federation: "acme", Points: map[string]Point{
-		"west-1": {Region: "us-west", Catalog: catalog.Version{Epoch: 5, Seq: 100}, Health: catalog.HealthVersion{Epoch: 5, Term: 2, Seq: 33}},
-		"a.b":    {Region: "us-east", Gone: true},
+		"west-1": {
+			Region:  "us-west",
+			Catalog: catalog.Version{Epoch: 5, Seq: 100},
+			Health:  catalog.HealthVersion{Epoch: 5, Term: 2, Seq: 33},
+		},
+		"a.b": {Region: "us-east", Gone: true},
 	}}
+
+	// The format is the federation, followed by CLUSTER=REGION@CATALOG_VERSION/HEALTH_VERSION for each cluster. "!" means Gone.
 	want := "acme a.b=us-east@0.0/0.0.0! west-1=us-west@5.100/5.2.33"
 	if got := o.String(); got != want {
 		t.Errorf("expected %q, found %q", want, got)

@@ -80,7 +80,12 @@ func TestSlicesFollowTheResolution(t *testing.T) {
 		"a drill drains half of one cluster in a zone": {
 			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(10)), backend("west-2@us-west/a", healthy(10))},
 			condition: func(c *catalog.Conditions) {
-				c.Drills = []catalog.DrillInForce{{ID: "d", Scope: catalog.Scope{Region: "us-west", Cluster: "west-1"}, Share: 500_000, Begun: start}}
+				c.Drills = []catalog.DrillInForce{{
+					ID:    "d",
+					Scope: catalog.Scope{Region: "us-west", Cluster: "west-1"},
+					Share: 500_000,
+					Begun: start,
+				}}
 			},
 			want: map[string]int{"west-1": 3, "west-2": 10}, // 3 of 13 is 23 %, close to the wanted 25 %
 		},
@@ -139,7 +144,8 @@ func TestSharesComeFromAFamilyWithEndpoints(t *testing.T) {
 func TestImportReportsShareError(t *testing.T) {
 	for _, tt := range []struct{ name, west, east, want string }{
 		{name: "all of one locality", west: healthy(3), east: healthy(1), want: "imported"},
-		{name: "an error within the tolerance", west: healthy(5) + unhealthy(5), east: healthy(5), want: "imported"}, // 70 % and 30 %, of 5 and 2 endpoints
+		// us-west should keep 1.4 * 5/10 = 70 %. Its five endpoints and two of us-east give it 71 %.
+		{name: "an error within the tolerance", west: healthy(5) + unhealthy(5), east: healthy(5), want: "imported"},
 		{
 			// us-west should keep 1.4 * 1/3 = 46 %, but its one endpoint of two gets 50 %.
 			name: "46 % and 54 % of one endpoint each",
@@ -270,9 +276,12 @@ func TestZoneHintsAreGivenToAllEndpointsOrNone(t *testing.T) {
 			want:     false,
 		},
 		"a zone of another cluster": { // west-1 has no node in zone c, so hints would leave those endpoints idle
-			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(2), inZone("b"), healthy(2)), backend("west-2@us-west/c", healthy(2))},
-			zones:    map[string]int{"a": 3, "b": 3},
-			want:     false,
+			backends: []catalog.Backend{
+				backend("west-1@us-west/a", healthy(2), inZone("b"), healthy(2)),
+				backend("west-2@us-west/c", healthy(2)),
+			},
+			zones: map[string]int{"a": 3, "b": 3},
+			want:  false,
 		},
 	} {
 		s := newImportingCluster(t, tt.backends...)
@@ -314,9 +323,9 @@ func TestPlanLeavesUnmanagedObjectsAlone(t *testing.T) {
 	if len(p.Writes) != 0 || !slices.Equal(p.Foreign, []string{"ServiceImport shop/checkout"}) || p.Imported {
 		t.Errorf("a foreign import: expected nothing but a report, found %s and %v", describeWrites(p.Writes), p.Foreign)
 	}
-	s.in.Service = nil
+	s.in.Service = nil // the service is no longer exported
 	if p := Make(s.in); len(p.Writes) != 0 {
-		t.Errorf("a foreign import of nothing: expected no writes, found %s", describeWrites(p.Writes))
+		t.Errorf("a foreign import without exports: expected no writes, found %s", describeWrites(p.Writes))
 	}
 
 	s = newImportingCluster(t, backend("east-1@us-east/a", healthy(2)))
@@ -328,7 +337,8 @@ func TestPlanLeavesUnmanagedObjectsAlone(t *testing.T) {
 	p = s.settle(t)
 	if s.in.Facts.Service.ResourceVersion != before || len(s.in.Facts.Slices) != 0 ||
 		!slices.Equal(p.Foreign, []string{"Service shop/" + DerivedName(checkout)}) {
-		t.Errorf("a foreign derived Service: expected it unchanged and without our slices, found %d slices, %v", len(s.in.Facts.Slices), p.Foreign)
+		t.Errorf("a foreign derived Service: expected it unchanged and without our slices, found %d slices, %v",
+			len(s.in.Facts.Slices), p.Foreign)
 	}
 	c := findCondition(t, s.in.Facts.Import.Status.Conditions, "Ready")
 	if c.Status != metav1.ConditionFalse || c.Reason != ReasonNameTaken {
@@ -338,6 +348,8 @@ func TestPlanLeavesUnmanagedObjectsAlone(t *testing.T) {
 	s = newImportingCluster(t, backend("east-1@us-east/a", healthy(2)))
 	s.settle(t)
 	name := s.in.Facts.Slices[0].Name
+
+	// The slice is gone, and an unmanaged one has taken its name.
 	s.in.Facts.Slices, s.in.Facts.Taken = nil, map[string]bool{name: true}
 	s.settle(t)
 	if got := s.in.Facts.Slices[0].Name; got == name {
@@ -359,7 +371,9 @@ func TestEndpointChangeWritesOneSlice(t *testing.T) {
 	}
 	s.settle(t)
 	less := backend("west-1@us-west/a", healthy(251))
-	less.Set.Endpoints, less.Health = slices.Delete(less.Set.Endpoints, 17, 18), slices.Delete(less.Health, 17, 18)
+	const removed = 17 // an arbitrary index
+	less.Set.Endpoints = slices.Delete(less.Set.Endpoints, removed, removed+1)
+	less.Health = slices.Delete(less.Health, removed, removed+1)
 	s.setExports(t, less)
 	if p := Make(s.in); len(p.Writes) != 1 || p.Writes[0].Verb != Update {
 		t.Errorf("one less: expected one slice updated, found %s", describeWrites(p.Writes))
@@ -446,6 +460,8 @@ func unlistable(b catalog.Backend) catalog.Backend {
 	return withPorts(b, p)
 }
 
+// The steps change the endpoints of one service in turn. Only its first import, the loss of its last endpoint and the return of
+// an endpoint cause a Kubernetes Event.
 func TestEventsReportLossAndReturnOfEndpoints(t *testing.T) {
 	s := newImportingCluster(t, backend("east-1@us-east/a", healthy(2)))
 	eventReasons := func() (out []string) {

@@ -37,7 +37,10 @@ func (s *store) expectMetadata(t *testing.T, when string, labels, annotations ma
 // The ServiceImport gets the labels and annotations of the oldest export, and the derived Service gets none. Keys that a user
 // adds to the ServiceImport survive all changes of the exports.
 func TestKEP1645ImportGetsMetadataOfOldestExport(t *testing.T) {
-	team := catalog.Properties{Labels: map[string]string{"team": "checkout", "tier": "1"}, Annotations: map[string]string{"acme.example/notes": "a"}}
+	team := catalog.Properties{
+		Labels:      map[string]string{"team": "checkout", "tier": "1"},
+		Annotations: map[string]string{"acme.example/notes": "a"},
+	}
 	pay := catalog.Properties{Labels: map[string]string{"team": "pay"}}
 	s := newImportingCluster(t,
 		withProperties(backend("west-1@us-west/a", healthy(1)), pay),
@@ -49,6 +52,7 @@ func TestKEP1645ImportGetsMetadataOfOldestExport(t *testing.T) {
 		t.Errorf("expected nothing of another cluster's on the derived Service, found %v %v", service.Labels, service.Annotations)
 	}
 
+	// A user adds keys to the import, and the older export is withdrawn.
 	s.in.Facts.Import = s.in.Facts.Import.DeepCopy()
 	s.in.Facts.Import.Labels["added-by"], s.in.Facts.Import.Annotations["added-by"] = "user", "user"
 	s.setExports(t, withProperties(backend("west-1@us-west/a", healthy(1)), pay))
@@ -74,8 +78,12 @@ func TestKEP1645ImportGetsMetadataOfOldestExport(t *testing.T) {
 // AnnotationCarried, the record of the keys that came from exports.
 func TestReservedKeysAreNotImported(t *testing.T) {
 	hostile := catalog.Properties{
-		Labels:      map[string]string{LabelImport: "other", "kubernetes.io/metadata.name": "x", "a": "b"},
-		Annotations: map[string]string{AnnotationOrigin: "-", AnnotationDerived: "victim", AnnotationCarried: `{"labels":["federator.dev/import"]}`},
+		Labels: map[string]string{LabelImport: "other", "kubernetes.io/metadata.name": "x", "a": "b"},
+		Annotations: map[string]string{
+			AnnotationOrigin:  "-",
+			AnnotationDerived: "victim",
+			AnnotationCarried: `{"labels":["federator.dev/import"]}`,
+		},
 	}
 	s := newImportingCluster(t, older(withProperties(backend("east-1@us-east/a", healthy(1)), hostile)))
 	s.settle(t)
@@ -111,11 +119,12 @@ func TestKEP1645OldestExportDecidesTheTrafficPoliciesOfTheImport(t *testing.T) {
 			t.Errorf("%s: expected nothing more to write, found %s", when, describeWrites(p.Writes))
 		}
 	}
+	const unset = ""
 	expect("the oldest is of another cluster", "Local", "PreferSameZone")
 	s.setExports(t, backend("west-1@us-west/a", healthy(1)))
-	expect("the oldest export is withdrawn", "Cluster", "")
+	expect("the oldest export is withdrawn", "Cluster", unset)
 	s.setExports(t, headless(withProperties(backend("west-1@us-west/a", healthy(1)), policies)))
-	expect("headless: clients choose for themselves", "", "")
+	expect("headless: clients choose for themselves", unset, unset)
 }
 
 // An older ServiceImport CRD silently drops the fields that it does not know. The writer must not send them forever.
@@ -129,7 +138,7 @@ func TestImportIsNotWrittenAgainForFieldsThatTheAPIServerDrops(t *testing.T) {
 			t.Errorf("%s: expected nothing to write, found %s", name, describeWrites(p.Writes))
 		}
 		if i := s.in.Facts.Import; i.Spec.InternalTrafficPolicy != nil || i.Status.EndpointSliceObjects != "" {
-			t.Fatalf("%s: the store drops nothing", name)
+			t.Fatalf("%s: expected the fake of the old CRD to drop the fields", name)
 		}
 	}
 

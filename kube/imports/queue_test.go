@@ -142,9 +142,16 @@ func TestQueueKeepsOutageBackoffDespiteChanges(t *testing.T) {
 			}
 			q.add(name)
 			_, _, pause, ok := q.take() // ok is false during the backoff, and pause is the time that remains
-			// The jitter adds up to a quarter. The first eight pauses are far below lastRetry, so each exceeds the one before.
-			if ok || pause > lastRetry*5/4 || try < 8 && pause < last {
-				t.Errorf("failure %d: expected a longer pause than %v and at most %v, found %v", try+1, last, lastRetry*5/4, pause)
+			if ok {
+				t.Errorf("failure %d: the change has ended the backoff", try+1)
+			}
+			// The jitter adds up to a quarter.
+			if pause > lastRetry*5/4 {
+				t.Errorf("failure %d: expected a pause of at most %v, found %v", try+1, lastRetry*5/4, pause)
+			}
+			// The first eight pauses are far below lastRetry, so each exceeds the one before.
+			if try < 8 && pause < last {
+				t.Errorf("failure %d: expected a longer pause than %v, found %v", try+1, last, pause)
 			}
 			last = pause
 			time.Sleep(pause)

@@ -31,6 +31,8 @@ func TestWriterToleratesUnreadableOptionalKinds(t *testing.T) {
 					t.Fatalf("at first: expected 3 ready endpoints, found %v", found)
 				}
 				first.stop()
+
+				// The replica restarts without the permission.
 				api.forbidListing(hidden)
 				defer api.start(t, "replica-0", fed.Catalog).stop()
 				fed.export(t, backend("west-1@us-west/a", healthy(2), unhealthy(1)))
@@ -38,6 +40,8 @@ func TestWriterToleratesUnreadableOptionalKinds(t *testing.T) {
 				if found := api.readySources(t); !slices.Equal(found, []string{"west-1", "west-1"}) {
 					t.Errorf("without %s: expected the 2 live endpoints, found %v", hidden, found)
 				}
+
+				// The permission returns.
 				api.allowListing()
 				fed.export(t, backend("west-1@us-west/a", healthy(4)), backend("east-1@us-east/a", healthy(1)))
 				advance(3 * time.Minute) // long enough for the informer to retry

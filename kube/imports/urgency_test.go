@@ -98,13 +98,12 @@ func TestWritesAreBoundedAndTheMostUrgentComeFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api, fed := newAPIServer(t), newFakeFederation()
 		const services = 300
+
+		// allServices exports each service from both regions. states gives the health of the local endpoints of service n.
 		allServices := func(states func(int) string) (out []catalog.Backend) {
 			for n := range services {
-				for _, at := range []string{"west-1@us-west/a ", "east-1@us-east/a "} {
-					b := backend(at + healthy(2))
-					if strings.HasPrefix(at, "west") {
-						b = backend(at + states(n))
-					}
+				local, remote := backend("west-1@us-west/a", states(n)), backend("east-1@us-east/a", healthy(2))
+				for _, b := range []catalog.Backend{local, remote} {
 					b.Set.Service.Name = fmt.Sprintf("svc-%03d", n)
 					out = append(out, b)
 				}
@@ -138,7 +137,8 @@ func TestWritesAreBoundedAndTheMostUrgentComeFirst(t *testing.T) {
 				continue
 			}
 			if !slices.ContainsFunc(slices.Collect(maps.Keys(sliceWrites)), func(w string) bool { return strings.Contains(w, name) }) {
-				t.Errorf("200 ms later: expected svc-%03d, all of whose endpoints had died, to be written, found %d others", n, len(earlyWrites))
+				t.Errorf("200 ms later: expected svc-%03d, all of whose endpoints had died, to be written, found %d others",
+					n, len(earlyWrites))
 			}
 		}
 		// The limit is a fifth of a second at the full rate, plus the burst, plus one write for each concurrent worker.

@@ -33,7 +33,8 @@ func (s *store) split(cluster string, weight int, canary ...string) {
 			e := &b.Set.Endpoints[i]
 			address := e.Address.As4()
 			address[0] = 11 // distinct from the stable pods' 10.x.x.x
-			e.Address, e.Ports = netip.AddrFrom4(address), map[string]uint16{"http": 8081}
+			e.Address = netip.AddrFrom4(address)
+			e.Ports = map[string]uint16{"http": 8081}
 		}
 		version.Backends = append(version.Backends, b)
 	}
@@ -42,7 +43,10 @@ func (s *store) split(cluster string, weight int, canary ...string) {
 	if cluster != "" {
 		own.Backends = own.Backends[:1]
 	}
-	routed.Versions = map[traffic.Target]*catalog.Service{{Service: stable, Cluster: cluster}: &own, {Service: v2, Cluster: cluster}: version}
+	routed.Versions = map[traffic.Target]*catalog.Service{
+		{Service: stable, Cluster: cluster}: &own,
+		{Service: v2, Cluster: cluster}:     version,
+	}
 	routed.Traffic = &traffic.Config{Splits: []traffic.Split{{Port: 80, Cluster: cluster, Backends: []traffic.Backend{
 		{Service: stable, Cluster: cluster, Port: 80, Weight: uint32(100 - weight)},
 		{Service: v2, Cluster: cluster, Port: 80, Weight: uint32(weight)},
@@ -111,7 +115,9 @@ func TestSmallerVersionNeverGetsMoreThanItsShare(t *testing.T) {
 
 func TestImportShowsTheSharesThatTheVersionsAchieve(t *testing.T) {
 	s := newImportingCluster(t, backend(healthyPods(3)))
-	s.split(allClusters, 30, exportSpec("west-2@us-west/a", healthy(2))) // the closest to 30 % is one canary pod beside three: 25 %
+	// The route asks for 30 % on the version shop/v2. The closest match is one of its pods beside the three others: 25 %.
+	const canaryPercent = 30
+	s.split(allClusters, canaryPercent, exportSpec("west-2@us-west/a", healthy(2)))
 	s.settle(t)
 	want := `[{"locality":"us-west/a","version":"shop/checkout","wanted":70,"achieved":75},` +
 		`{"locality":"us-west/a","version":"shop/v2","wanted":30,"achieved":25}]`
@@ -128,12 +134,16 @@ func TestSplitOfOnePortNeverInterruptsAnother(t *testing.T) {
 	s := newImportingCluster(t, withPorts(backend(healthyPods(2)), http, metrics))
 	s.settle(t)
 	plain := s.in.Service
-	for _, change := range []func(){func() { s.split(allClusters, 100, healthyPods(3)) }, func() { s.in.Service = plain }} {
+	const canaryPercent = 100
+	startSplit := func() { s.split(allClusters, canaryPercent, healthyPods(3)) }
+	endSplit := func() { s.in.Service = plain }
+	for _, change := range []func(){startSplit, endSplit} {
 		change()
 		for _, w := range Make(s.in).Writes {
 			s.apply(t, w)
 			if got := s.perPort(); got[metricsPort] < 2 || got[stablePort]+got[canaryPort] == 0 {
-				t.Fatalf("got %v by port after %s", got, describeWrites([]Write{w}))
+				t.Fatalf("got the ready endpoints %v by port after %s, want both for metrics and some for http",
+					got, describeWrites([]Write{w}))
 			}
 		}
 		s.settle(t)

@@ -22,7 +22,8 @@ func TestVIPsOmitUnusableAddresses(t *testing.T) {
 			Name:      "checkout",
 			Labels:    map[string]string{LabelImport: "checkout"},
 		}}
-		i.Spec.Type, i.Spec.IPs = mcsv1beta1.ClusterSetIP, []string{"10.96.0.7", "fd96::7"}
+		i.Spec.Type = mcsv1beta1.ClusterSetIP
+		i.Spec.IPs = []string{"10.96.0.7", "fd96::7"}
 		change(i)
 		return i
 	}
@@ -67,10 +68,18 @@ func TestVIPsOmitUnusableAddresses(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", c.name, diff)
 		}
 	}
+
+	// Deleting the import removes its IPs. Take reports the changed service once.
 	v.put(imported(func(*mcsv1beta1.ServiceImport) {}))
 	v.drop(cache.DeletedFinalStateUnknown{Key: "shop/checkout"})
 	<-v.Changed()
-	if taken := v.Take(); len(v.Lookup(checkout)) != 0 || len(taken) != 1 || taken[0] != checkout || len(v.Take()) != 0 {
-		t.Errorf("after the deletion: expected no IPs and one change, found %v, changed %v", v.Lookup(checkout), taken)
+	if taken := v.Take(); len(taken) != 1 || taken[0] != checkout {
+		t.Errorf("expected a change of shop/checkout, found %v", taken)
+	}
+	if got := len(v.Lookup(checkout)); got != 0 {
+		t.Errorf("IPs after the deletion: got %v, want 0", got)
+	}
+	if got := len(v.Take()); got != 0 {
+		t.Errorf("changes in a second Take: got %v, want 0", got)
 	}
 }

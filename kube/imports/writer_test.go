@@ -113,6 +113,8 @@ func TestWriterWaitsForInputsAtStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api, fed := newAPIServer(t), newFakeFederation()
 		fed.export(t, backend("west-1@us-west/a", healthy(2), inZone("b"), healthy(2)))
+
+		// The first writer knows the zones from the start, and writes hints.
 		zones := map[string]int{"a": 3, "b": 3}
 		first := api.start(t, "replica-0", fed.Catalog, func(c *Config) { c.Zones = func() map[string]int { return zones } })
 		advance(5 * time.Second)
@@ -120,6 +122,8 @@ func TestWriterWaitsForInputsAtStart(t *testing.T) {
 		if got := api.slices(t); len(got) != 1 || got[0].Endpoints[0].Hints == nil {
 			t.Fatalf("expected a slice with hints, found %+v", got)
 		}
+
+		// The second writer learns the zones only after a second. Settled reports whether the inputs are known.
 		api.clearWrites()
 		begun := time.Now()
 		delayedZones := func() map[string]int {
@@ -129,13 +133,16 @@ func TestWriterWaitsForInputsAtStart(t *testing.T) {
 			return zones
 		}
 		second := api.start(t, "replica-1", fed.Catalog, func(c *Config) {
-			c.Zones, c.Settled = delayedZones, func() bool { return delayedZones() != nil }
+			c.Zones = delayedZones
+			c.Settled = func() bool { return delayedZones() != nil }
 		})
 		advance(10 * time.Second)
 		if got := api.written(); !second.Leading() || len(got) != 0 {
 			t.Errorf("with the nodes known after a second: expected a writer that writes nothing, found %v and %v", second.Leading(), got)
 		}
 		second.stop()
+
+		// The third writer never learns them, and stops waiting after startupWait.
 		third := api.start(t, "replica-2", fed.Catalog, func(c *Config) { c.Settled = func() bool { return false } })
 		defer third.stop()
 		advance(startupWait + time.Second)
@@ -296,7 +303,8 @@ func TestWriterDeletesLeftoversOfImport(t *testing.T) {
 			advance(garbageCollectorGrace)
 			services, err := api.core.CoreV1().Services("shop").List(context.Background(), metav1.ListOptions{})
 			if err != nil || len(services.Items) != 0 || len(api.slices(t)) != 0 {
-				t.Errorf("garbage collection %v: expected nothing left, found %d Services and %d slices", gc, len(services.Items), len(api.slices(t)))
+				t.Errorf("garbage collection %v: expected nothing left, found %d Services and %d slices",
+					gc, len(services.Items), len(api.slices(t)))
 			}
 		})
 	}
@@ -332,7 +340,9 @@ func TestExportsGetConditionsAndKeepThoseOfOthers(t *testing.T) {
 		api, fed := newAPIServer(t), newFakeFederation()
 		api.create(t, &mcsv1beta1.ServiceExport{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"},
-			Status:     mcsv1beta1.ServiceExportStatus{Conditions: []metav1.Condition{{Type: "OtherController", Status: "True", Reason: "Any"}}},
+			Status: mcsv1beta1.ServiceExportStatus{
+				Conditions: []metav1.Condition{{Type: "OtherController", Status: "True", Reason: "Any"}},
+			},
 		})
 		var refused string
 		writer := api.start(t, "replica-0", fed.Catalog, func(c *Config) {

@@ -87,7 +87,9 @@ const (
 func (f *drillFixture) step(newWriter bool) DrillPlan {
 	f.Helper()
 	if newWriter {
-		f.in.Refusals, f.in.Stuck, f.in.Missing = map[types.UID]*Refusal{}, map[types.UID]string{}, map[types.UID]time.Time{}
+		f.in.Refusals = map[types.UID]*Refusal{}
+		f.in.Stuck = map[types.UID]string{}
+		f.in.Missing = map[types.UID]time.Time{}
 	}
 	plan := f.in.Plan()
 	f.in.Missing = plan.Missing
@@ -99,7 +101,11 @@ func (f *drillFixture) step(newWriter bool) DrillPlan {
 		case f.unreachable:
 			f.in.Stuck[start.UID] = "no majority"
 		case f.view(start.Drill.ID) == nil:
-			f.in.Known = append(f.in.Known, catalog.DrillView{Drill: start.Drill, Recorded: catalog.DrillPending, Phase: catalog.PhasePending})
+			f.in.Known = append(f.in.Known, catalog.DrillView{
+				Drill:    start.Drill,
+				Recorded: catalog.DrillPending,
+				Phase:    catalog.PhasePending,
+			})
 		}
 	}
 	for _, stop := range plan.Stops {

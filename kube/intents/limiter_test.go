@@ -14,7 +14,8 @@ func TestPolicyChangesAreRateLimitedPerNamespace(t *testing.T) {
 		for i := range namespaceChangeBurst + 20 {
 			f.server.mu.Lock()
 			next := f.server.policies["a"].DeepCopy()
-			next.Generation, next.Spec.OverprovisioningPercent = int64(i+2), int32(100+i)
+			next.Generation = int64(i + 2)
+			next.Spec.OverprovisioningPercent = int32(100 + i)
 			f.server.policies["a"] = next
 			f.server.mu.Unlock()
 			f.syncInformer()

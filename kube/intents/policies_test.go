@@ -131,7 +131,12 @@ var readyInForce = conditionSummary{Type: "Ready", Status: "True", Reason: "InFo
 
 func conditionsOf(o *v1alpha1.ResolutionPolicy) (out []conditionSummary) {
 	for _, c := range o.Status.Conditions {
-		out = append(out, conditionSummary{Type: c.Type, Status: c.Status, Reason: c.Reason, Outdated: c.ObservedGeneration != o.Generation})
+		out = append(out, conditionSummary{
+			Type:     c.Type,
+			Status:   c.Status,
+			Reason:   c.Reason,
+			Outdated: c.ObservedGeneration != o.Generation,
+		})
 	}
 	return out
 }
@@ -316,11 +321,16 @@ func TestPolicyLimitKeepsTheOldest(t *testing.T) {
 	f := newPolicyFixture(t, objects...)
 	plan := f.settle()
 	tooMany := []conditionSummary{{Type: "Ready", Status: "False", Reason: "TooMany"}}
-	// plan.Standing counts the policies by the reason of their Ready condition. Objects[2] is the newest one within the limit.
-	if plan.Standing["TooMany"] != 2 || !slices.Equal(conditionsOf(f.in.Objects[0]), tooMany) ||
-		slices.Equal(conditionsOf(f.in.Objects[2]), tooMany) {
-		t.Errorf("expected TooMany for the two newest only, found %v; the newest has the conditions %+v",
-			plan.Standing, conditionsOf(f.in.Objects[0]))
+	// plan.Standing counts the policies by the reason of their Ready condition.
+	if got := plan.Standing["TooMany"]; got != 2 {
+		t.Errorf("policies beyond the limit: got %v, want 2", got)
+	}
+	newest, newestWithinLimit := f.in.Objects[0], f.in.Objects[2]
+	if !slices.Equal(conditionsOf(newest), tooMany) {
+		t.Errorf("expected TooMany for the newest policy, found %+v", conditionsOf(newest))
+	}
+	if slices.Equal(conditionsOf(newestWithinLimit), tooMany) {
+		t.Error("a policy within the limit has the reason TooMany")
 	}
 }
 
@@ -341,9 +351,11 @@ func TestTranslateCoversEveryField(t *testing.T) {
 	p := testPolicy("all", "checkout", t0, "west", "east")
 	p.Spec.RegionOrderFrom = []v1alpha1.RegionOrderFrom{{From: "asia", Order: v1alpha1.Labels{"east"}}}
 	p.Spec.Weights = []v1alpha1.Weight{{Place: "west/a", Weight: 90}, {Place: "east", Weight: 0}}
-	p.Spec.OverprovisioningPercent, p.Spec.PanicThresholdPercent = 200, new(int32(0))
+	p.Spec.OverprovisioningPercent = 200
+	p.Spec.PanicThresholdPercent = new(int32(0))
 	p.Spec.FixedOrder = true
-	p.Spec.FailoverRegions, p.Spec.Ramp = v1alpha1.Labels{"west", "east"}, new(v1alpha1.Duration("30s"))
+	p.Spec.FailoverRegions = v1alpha1.Labels{"west", "east"}
+	p.Spec.Ramp = new(v1alpha1.Duration("30s"))
 	p.Spec.Safety = &v1alpha1.Safety{MinRegions: 2, MinEndpointsPercent: 50, Gates: v1alpha1.Labels{"till"}}
 	got, err := translate(p)
 	if err != nil {

@@ -88,7 +88,8 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.version++
 	stored := have.DeepCopy()
 	stored.Status, stored.ResourceVersion = next.Status, fmt.Sprint(s.version)
-	stored.Kind, stored.APIVersion = v1alpha1.KindResolutionPolicy, v1alpha1.GroupVersion().String()
+	stored.Kind = v1alpha1.KindResolutionPolicy
+	stored.APIVersion = v1alpha1.GroupVersion().String()
 	s.policies[next.Name] = stored
 	_ = json.NewEncoder(w).Encode(stored)
 }
@@ -152,7 +153,11 @@ func (f *fakeFederation) PutPolicy(
 	for _, one := range f.objects {
 		records = append(records, catalog.Record{Object: one})
 	}
-	return f.catalog.Reset(catalog.Snapshot{Region: "west", Version: catalog.Version{Epoch: 1, Seq: f.version}, Records: records}, time.Now())
+	return f.catalog.Reset(catalog.Snapshot{
+		Region:  "west",
+		Version: catalog.Version{Epoch: 1, Seq: f.version},
+		Records: records,
+	}, time.Now())
 }
 
 func (f *fakeFederation) Drills() []catalog.DrillView           { return nil }
@@ -318,7 +323,11 @@ func TestRegistrarKeepsPoliciesWhileItCannotReadTheCluster(t *testing.T) {
 			if len(f.federation.catalog.ClusterPolicies()) != 1 {
 				t.Errorf("%s: expected the policy to stay", what)
 			}
-			f.link.outage, f.link.lacking, f.policies.synced = nil, nil, func() bool { return true }
+
+			// Undo the change.
+			f.link.outage = nil
+			f.link.lacking = nil
+			f.policies.synced = func() bool { return true }
 			f.leading.Store(true)
 		}
 		f.link.setUnreadable(fmt.Errorf("kubernetes: %w resolutionpolicies", kube.ErrNotInstalled), time.Hour)

@@ -53,8 +53,12 @@ func startAgent(t *testing.T) string {
 
 func podOf(name string, phase corev1.PodPhase, ready corev1.ConditionStatus) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: DefaultNamespace, Labels: map[string]string{"app.kubernetes.io/name": "federator"}},
-		Status:     corev1.PodStatus{Phase: phase, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}},
+		ObjectMeta: metav1.ObjectMeta{
+			Name:      name,
+			Namespace: DefaultNamespace,
+			Labels:    map[string]string{"app.kubernetes.io/name": "federator"},
+		},
+		Status: corev1.PodStatus{Phase: phase, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}},
 	}
 }
 
@@ -70,7 +74,7 @@ func clusterOf(exec func(context.Context, string, []string, Stdio) error, pods .
 // The best pod is the running and ready one with the lowest ordinal, compared as a number: federator-2.
 func TestAgentTunnelsToBestPod(t *testing.T) {
 	path, command := startAgent(t), ""
-	c := clusterOf(func(ctx context.Context, pod string, argv []string, stdio Stdio) error {
+	exec := func(ctx context.Context, pod string, argv []string, stdio Stdio) error {
 		command = pod + " " + strings.Join(argv, " ")
 		var d net.Dialer
 		conn, err := d.DialContext(ctx, "unix", path)
@@ -79,9 +83,14 @@ func TestAgentTunnelsToBestPod(t *testing.T) {
 		}
 		defer conn.Close()
 		return Greet(stdio.In, stdio.Out, conn)
-	}, podOf("federator-0", corev1.PodRunning, corev1.ConditionFalse), podOf("federator-1", corev1.PodPending, corev1.ConditionTrue),
-		podOf("federator-10", corev1.PodRunning, corev1.ConditionTrue), podOf("federator-2", corev1.PodRunning, corev1.ConditionTrue),
-		podOf("other-0", corev1.PodRunning, corev1.ConditionTrue))
+	}
+	const ready, notReady = corev1.ConditionTrue, corev1.ConditionFalse
+	c := clusterOf(exec,
+		podOf("federator-0", corev1.PodRunning, notReady),
+		podOf("federator-1", corev1.PodPending, ready),
+		podOf("federator-10", corev1.PodRunning, ready),
+		podOf("federator-2", corev1.PodRunning, ready),
+		podOf("other-0", corev1.PodRunning, ready))
 	agent, err := c.Agent(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -192,7 +201,9 @@ func TestTunnelReportsWhyItFailed(t *testing.T) {
 		}
 		cancel()
 	}
-	if _, err := clusterOf(nil).Agent(t.Context()); err == nil ||
+
+	withoutPods := clusterOf(nil)
+	if _, err := withoutPods.Agent(t.Context()); err == nil ||
 		!strings.Contains(err.Error(), "no pod of federator runs in namespace federator-system") {
 		t.Errorf("expected an error about the missing pods, found %v", err)
 	}

@@ -78,7 +78,8 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 		return "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, namespace: shop}, " +
 			"status: {conditions: [{type: ReplicaFailure, status: 'True', message: " + message + "}]}}"
 	}
-	healthy := injectedPod("new", true) // the ready pod shop/db-0 of the StatefulSet db, with the label app: db
+	const ready, notReady = true, false
+	healthy := injectedPod("new", ready) // the ready pod shop/db-0 of the StatefulSet db, with the label app: db
 	injectedWith := func(variable, value string) string {
 		return strings.Replace(healthy, "{name: federator-agent}",
 			"{name: federator-agent, env: [{name: "+variable+", value: '"+value+"'}]}", 1)
@@ -185,7 +186,7 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 		},
 		"a sidecar of an old release": {
 			capture: "init",
-			objects: []string{webhook, injectedPod("old", true)},
+			objects: []string{webhook, injectedPod("old", ready)},
 			code:    "sidecar-old",
 			text:    "rollout restart statefulset/db",
 		},
@@ -216,7 +217,7 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 		},
 		"a sidecar is not ready": {
 			capture: "init",
-			objects: []string{webhook, injectedPod("new", false)},
+			objects: []string{webhook, injectedPod("new", notReady)},
 			code:    "sidecar",
 			text:    "logs db-0 -c federator-agent",
 		},
@@ -256,9 +257,12 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 		},
 		"OpenShift forbids the init container": {
 			capture: "init",
-			objects: []string{webhook, strings.Replace(shop, "labels:", "annotations: {openshift.io/sa.scc.uid-range: 5000/1000}, labels:", 1)},
-			code:    "pod-security",
-			text:    "OpenShift",
+			objects: []string{
+				webhook,
+				strings.Replace(shop, "labels:", "annotations: {openshift.io/sa.scc.uid-range: 5000/1000}, labels:", 1),
+			},
+			code: "pod-security",
+			text: "OpenShift",
 		},
 		"the CNI plugin works in a restricted namespace": {
 			capture: "cni",
@@ -309,7 +313,9 @@ func TestCalicosConnectTimeLoadBalancerIsFound(t *testing.T) {
 		cluster := clusterOf(t)
 		cluster.Dynamic = dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), &felix[0])
 		f := member("a")
-		f.features = []installed.Snapshot{sidecarcheck.LookAtInjection(t.Context(), cluster, inject.Installation{Enabled: true}, time.Now())}
+		f.features = []installed.Snapshot{
+			sidecarcheck.LookAtInjection(t.Context(), cluster, inject.Installation{Enabled: true}, time.Now()),
+		}
 		if got := slices.Contains(codes(Examine(f)), "error network-plugin"); got != want {
 			t.Errorf("%s: got %t, want %t", spec, got, want)
 		}
@@ -361,7 +367,9 @@ func TestCheckReportsAWebhookThatTheAPIServerCannotCall(t *testing.T) {
 			return true, nil, errors.New(refusal)
 		})
 		f := member("a")
-		f.features = []installed.Snapshot{sidecarcheck.LookAtInjection(t.Context(), cluster, inject.Installation{Enabled: true}, time.Now())}
+		f.features = []installed.Snapshot{
+			sidecarcheck.LookAtInjection(t.Context(), cluster, inject.Installation{Enabled: true}, time.Now()),
+		}
 		problems := Examine(f)
 		if slices.Contains(codes(problems), "error webhook") != (want != "") || !strings.Contains(problemsText(problems), want) {
 			t.Errorf("%s: got %s, want the advice %q (no webhook error if empty)", refusal, problemsText(problems), want)

@@ -65,16 +65,16 @@ func TestInstallForcesOnlyExplicitFields(t *testing.T) {
 		explicit []string
 		want     bool // whether the apply is repeated with force
 	}{
-		"replicas passed explicitly":  {conflict(replicas), []string{replicas}, true},
-		"two managers of that field":  {conflict(replicas, replicas), []string{replicas}, true},
-		"another field conflicts too": {conflict(replicas, image), []string{replicas}, false},
-		"no explicit fields":          {conflict(replicas), nil, false},
-		"a conflict without fields":   {conflict(), []string{replicas}, false},
-		"another error":               {errors.New("x"), []string{replicas}, false},
+		"replicas passed explicitly":  {err: conflict(replicas), explicit: []string{replicas}, want: true},
+		"two managers of that field":  {err: conflict(replicas, replicas), explicit: []string{replicas}, want: true},
+		"another field conflicts too": {err: conflict(replicas, image), explicit: []string{replicas}, want: false},
+		"no explicit fields":          {err: conflict(replicas), explicit: nil, want: false},
+		"a conflict without fields":   {err: conflict(), explicit: []string{replicas}, want: false},
+		"another error":               {err: errors.New("x"), explicit: []string{replicas}, want: false},
 		"an update that came in between": {
-			apierrors.NewConflict(appsv1.Resource("statefulsets"), "federator", errors.New("x")),
-			[]string{replicas},
-			false,
+			err:      apierrors.NewConflict(appsv1.Resource("statefulsets"), "federator", errors.New("x")),
+			explicit: []string{replicas},
+			want:     false,
 		},
 	} {
 		if found := conflictsOnlyOn(test.err, test.explicit); found != test.want {

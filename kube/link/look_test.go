@@ -28,6 +28,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/laptop"
 )
 
@@ -37,7 +38,9 @@ func installedIn(namespace string) (*laptop.Cluster, *fake.Clientset) {
 	fast := "fast"
 	core := fake.NewClientset(
 		&appsv1.StatefulSet{ObjectMeta: named, Spec: appsv1.StatefulSetSpec{
-			Replicas: new(int32(5)), Template: corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{{Image: "registry.example/federator:1"}}}},
+			Replicas: new(int32(5)), Template: corev1.PodTemplateSpec{
+				Spec: corev1.PodSpec{Containers: []corev1.Container{{Image: "registry.example/federator:1"}}},
+			},
 			VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: &fast}}},
 		}, Status: appsv1.StatefulSetStatus{ReadyReplicas: 4, UpdateRevision: "r2", UpdatedReplicas: 2}},
 		&corev1.ConfigMap{ObjectMeta: named, Data: map[string]string{"region": "us-west", "cluster": "west-1", "expose": "hostport"}},
@@ -165,9 +168,8 @@ func TestLookFindsFormerMemberAndWaitingPods(t *testing.T) {
 	if ran() {
 		t.Error("expected Ran to be false without the Lease")
 	}
-	if err := core.Tracker().Add(&coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: "federator-imports", Namespace: c.Namespace}}); err != nil {
-		t.Fatal(err)
-	}
+	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: "federator-imports", Namespace: c.Namespace}}
+	must.OK(t, core.Tracker().Add(lease))
 	if !ran() {
 		t.Error("expected Ran to be true with the Lease")
 	}
@@ -197,6 +199,7 @@ func TestLookFindsFormerMemberAndWaitingPods(t *testing.T) {
 	}
 }
 
+// Facts.now converts this machine's time to that of the API server, whose clock is a minute behind here.
 func TestFactsUseTheClusterClock(t *testing.T) {
 	if f := (&Facts{HasClock: true, Ahead: -time.Minute}); !f.now(now).Equal(now.Add(-time.Minute)) {
 		t.Errorf("expected a minute before the local time, found %v", f.now(now))
@@ -290,11 +293,12 @@ func TestLookFindsServedCRDs(t *testing.T) {
 			"spec": map[string]any{"versions": versions},
 		}}
 	}
+	const served, notServed = true, false
 	version := func(name string, served bool) any { return map[string]any{"name": name, "served": served} }
 	kinds := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(),
 		map[schema.GroupVersionResource]string{installed.Definitions(): "CustomResourceDefinitionList"},
-		crd("serviceexports.multicluster.x-k8s.io", version("v1alpha1", true), version("v1beta1", true)),
-		crd("drills.federator.dev", version("v1alpha0", true), version("v1alpha1", false)))
+		crd("serviceexports.multicluster.x-k8s.io", version("v1alpha1", served), version("v1beta1", served)),
+		crd("drills.federator.dev", version("v1alpha0", served), version("v1alpha1", notServed)))
 	kinds.PrependReactor("get", "customresourcedefinitions", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		if name := a.(clienttesting.GetAction).GetName(); name == "resolutionpolicies.federator.dev" {
 			return true, nil, apierrors.NewForbidden(installed.Definitions().GroupResource(), name, nil)

@@ -274,7 +274,10 @@ func TestUnlinkNamesTheRegionsThatLoseTheirGateways(t *testing.T) {
 // A pod outside the nodes' CIDR shows that the network plugin assigns other addresses, so the CIDR is dropped.
 func TestPodCIDRsThatThePodsDoNotUseAreIgnored(t *testing.T) {
 	for address, want := range map[string]int{"10.244.0.5": 1, "192.168.7.5": 0} {
-		f := Facts{Networks: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/24")}, Pods: []Pod{{}, {Address: netip.MustParseAddr(address)}}}
+		f := Facts{
+			Networks: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/24")},
+			Pods:     []Pod{{}, {Address: netip.MustParseAddr(address)}},
+		}
 		f.dropUnusedNetworks()
 		if len(f.Networks) != want {
 			t.Errorf("with a pod at %s: got the networks %v, want %d", address, f.Networks, want)

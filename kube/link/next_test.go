@@ -533,7 +533,8 @@ func TestExportNotes(t *testing.T) {
 func TestPodFailureReasons(t *testing.T) {
 	west := installed.Target{Context: "west", Namespace: "fed"}
 	waiting := func(reason, message string) corev1.PodStatus {
-		return corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}}}}}
+		state := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}}
+		return corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: state}}}
 	}
 	for want, status := range map[string]corev1.PodStatus{
 		"put the image on the nodes":                                waiting("ImagePullBackOff", "no such host"),
@@ -545,16 +546,19 @@ func TestPodFailureReasons(t *testing.T) {
 			Message: "no nodes",
 		}}},
 		"exit code 3": {
-			ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 3}}}},
+			ContainerStatuses: []corev1.ContainerStatus{{
+				State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 3}},
+			}},
 		},
 		"no node has started it": {Phase: corev1.PodPending},
 	} {
-		if found := installed.PodProblem(west, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "federator-1"}, Status: status}); !strings.Contains(found, want) {
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "federator-1"}, Status: status}
+		if found := installed.PodProblem(west, pod); !strings.Contains(found, want) {
 			t.Errorf("expected %q, found %q", want, found)
 		}
 	}
 	if found := installed.PodProblem(west, &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodRunning}}); found != "" {
-		t.Errorf("expected no trouble for a running pod, found %q", found)
+		t.Errorf("expected no problem for a running pod, found %q", found)
 	}
 
 	// For a running pod, the cause is the last line of its log that is a warning, a "waiting" message or a fatal error.

@@ -72,7 +72,7 @@ func codes(problems []*pb.Problem) []string {
 	return out
 }
 
-// Cluster b (j) is installed and waits for a token, and cluster a (to) is a healthy member of acme.example. Both use --expose
+// Cluster b (joining) is installed and waits for a token, and cluster a (to) is a healthy member of acme.example. Both use --expose
 // hostport. Each case changes something, and lists the severity and code of each problem that join must report.
 func TestPreflightProblems(t *testing.T) {
 	prefix := netip.MustParsePrefix
@@ -83,15 +83,18 @@ func TestPreflightProblems(t *testing.T) {
 	}{
 		"no problem": {change: func(*Facts, *Facts, *Wanted) {}, want: nil},
 		"the joining API server is unreachable": {
-			change: func(j, _ *Facts, _ *Wanted) { j.Unreachable = "refused" },
+			change: func(joining, _ *Facts, _ *Wanted) { joining.Unreachable = "refused" },
 			want:   []string{"error api-unreachable"},
 		},
 		"the member's API server is unreachable": {
 			change: func(_, to *Facts, _ *Wanted) { to.Unreachable = "refused" },
 			want:   []string{"error api-unreachable"},
 		},
-		"an old Kubernetes": {change: func(j, _ *Facts, _ *Wanted) { j.Minor = 30 }, want: []string{"error kubernetes-version"}},
-		"no rights":         {change: func(_, to *Facts, _ *Wanted) { to.Denied = Needs("x", ToAsk)[:1] }, want: []string{"error rights"}},
+		"an old Kubernetes": {
+			change: func(joining, _ *Facts, _ *Wanted) { joining.Minor = 30 },
+			want:   []string{"error kubernetes-version"},
+		},
+		"no rights": {change: func(_, to *Facts, _ *Wanted) { to.Denied = Needs("x", ToAsk)[:1] }, want: []string{"error rights"}},
 		"permissions cannot be checked": {
 			change: func(_, to *Facts, _ *Wanted) { to.Unknown = "no" },
 			want:   []string{"warning rights-unknown"},
@@ -99,31 +102,34 @@ func TestPreflightProblems(t *testing.T) {
 		// Ahead compares an API server's clock with this machine's. Over 10 s is a warning, and over 5 minutes between the clusters
 		// is an error.
 		"a clock a little off": {
-			change: func(j, _ *Facts, _ *Wanted) { j.Ahead = -11 * time.Second },
+			change: func(joining, _ *Facts, _ *Wanted) { joining.Ahead = -11 * time.Second },
 			want:   []string{"warning clock"},
 		},
 		"clocks apart": {
-			change: func(j, to *Facts, _ *Wanted) { j.Ahead, to.Ahead = 3*time.Minute, -3*time.Minute },
+			change: func(joining, to *Facts, _ *Wanted) { joining.Ahead, to.Ahead = 3*time.Minute, -3*time.Minute },
 			want:   []string{"warning clock", "warning clock", "error clocks-apart"},
 		},
 		"the namespace is being deleted": {
-			change: func(j, _ *Facts, _ *Wanted) { j.Ending = true },
+			change: func(joining, _ *Facts, _ *Wanted) { joining.Ending = true },
 			want:   []string{"error namespace-ending"},
 		},
-		"one cluster by two names": {change: func(j, to *Facts, _ *Wanted) { j.ID = to.ID }, want: []string{"error same-cluster"}},
+		"one cluster by two names": {
+			change: func(joining, to *Facts, _ *Wanted) { joining.ID = to.ID },
+			want:   []string{"error same-cluster"},
+		},
 		// ServiceExport and ServiceImport are reported separately.
 		"no CRDs": {
-			change: func(j, _ *Facts, _ *Wanted) { j.Definitions = nil },
+			change: func(joining, _ *Facts, _ *Wanted) { joining.Definitions = nil },
 			want:   []string{"error crds-missing", "error crds-missing"},
 		},
 		"old CRDs": {
-			change: func(j, _ *Facts, _ *Wanted) { j.Definitions["serviceexports"] = []string{"v1alpha1"} },
+			change: func(joining, _ *Facts, _ *Wanted) { joining.Definitions["serviceexports"] = []string{"v1alpha1"} },
 			want:   []string{"error crds-version"},
 		},
 		"installed in another namespace": {
-			change: func(j, _ *Facts, w *Wanted) {
-				j.Installed = false
-				j.Elsewhere = "fed"
+			change: func(joining, _ *Facts, w *Wanted) {
+				joining.Installed = false
+				joining.Elsewhere = "fed"
 				*w = Wanted{Install: true, Region: "b", Cluster: "b"}
 			},
 			want: []string{"error other-namespace"},
@@ -146,76 +152,80 @@ func TestPreflightProblems(t *testing.T) {
 		},
 		"one replica of the member is down": {change: func(_, to *Facts, _ *Wanted) { to.Ready = 2 }, want: []string{"warning replicas"}},
 		"not installed": {
-			change: func(j, _ *Facts, _ *Wanted) { *j = Facts{Context: "b", ID: "b", Minor: 34} },
+			change: func(joining, _ *Facts, _ *Wanted) { *joining = Facts{Context: "b", ID: "b", Minor: 34} },
 			want:   []string{"error crds-missing", "error crds-missing", "error not-installed"},
 		},
 		"to be installed": {
-			change: func(j, _ *Facts, w *Wanted) {
-				*j = Facts{Context: "b", ID: "b", Minor: 34}
+			change: func(joining, _ *Facts, w *Wanted) {
+				*joining = Facts{Context: "b", ID: "b", Minor: 34}
 				*w = Wanted{Install: true, Region: "b", Cluster: "b"}
 			},
 			want: nil,
 		},
 		"to be installed, old CRDs": {
-			change: func(j, _ *Facts, w *Wanted) {
-				*j, *w = Facts{
+			change: func(joining, _ *Facts, w *Wanted) {
+				*joining = Facts{
 					Context:     "b",
 					ID:          "b",
 					Minor:       34,
 					Definitions: map[string][]string{"serviceexports": {"v1alpha1"}, "serviceimports": {"v1beta1"}},
-				}, Wanted{Install: true, Region: "b", Cluster: "b"}
+				}
+				*w = Wanted{Install: true, Region: "b", Cluster: "b"}
 			},
 			want: []string{"error crds-version"},
 		},
 		"to be installed, with a taken region name": {
-			change: func(j, _ *Facts, w *Wanted) {
-				*j = Facts{Context: "b", ID: "b", Minor: 34}
+			change: func(joining, _ *Facts, w *Wanted) {
+				*joining = Facts{Context: "b", ID: "b", Minor: 34}
 				*w = Wanted{Install: true, Region: "a", Cluster: "b"}
 			},
 			want: []string{"error region-taken"},
 		},
 		"another federation": {
-			change: func(j, _ *Facts, _ *Wanted) {
-				*j = *member("b")
-				j.Agent.TrustDomain = "other.example"
+			change: func(joining, _ *Facts, _ *Wanted) {
+				*joining = *member("b")
+				joining.Agent.TrustDomain = "other.example"
 			},
 			want: []string{"error other-federation"},
 		},
 		"creates its own trust domain": {
-			change: func(j, _ *Facts, _ *Wanted) { j.Founding = "other.example" },
+			change: func(joining, _ *Facts, _ *Wanted) { joining.Founding = "other.example" },
 			want:   []string{"error founds-itself"},
 		},
-		"it is paused": {change: func(j, _ *Facts, _ *Wanted) { j.Replicas = 0 }, want: []string{"error paused"}},
+		"it is paused": {change: func(joining, _ *Facts, _ *Wanted) { joining.Replicas = 0 }, want: []string{"error paused"}},
 		"a token from another source": {
-			change: func(j, _ *Facts, _ *Wanted) { j.Secret = &JoinSecret{} },
+			change: func(joining, _ *Facts, _ *Wanted) { joining.Secret = &JoinSecret{} },
 			want:   []string{"error other-token"},
 		},
 		"a token from an earlier run of join": {
-			change: func(j, _ *Facts, _ *Wanted) { j.Secret = &JoinSecret{TrustDomain: "acme.example"} },
+			change: func(joining, _ *Facts, _ *Wanted) { joining.Secret = &JoinSecret{TrustDomain: "acme.example"} },
 			want:   nil,
 		},
 		"another image": {
-			change: func(j, _ *Facts, _ *Wanted) { j.Image = "federator:2" },
+			change: func(joining, _ *Facts, _ *Wanted) { joining.Image = "federator:2" },
 			want:   []string{"warning image"},
 		},
 		"another protocol": {
-			change: func(j, to *Facts, _ *Wanted) {
-				*j = *member("b", "a")
+			change: func(joining, to *Facts, _ *Wanted) {
+				*joining = *member("b", "a")
 				to.Agent.Build.MinProtocol = 4
 				to.Agent.Build.MaxProtocol = 5
 			},
 			want: []string{"error protocol"},
 		},
-		"its region is taken":  {change: func(j, _ *Facts, _ *Wanted) { j.Region = "a" }, want: []string{"error region-taken"}},
-		"its cluster is taken": {change: func(j, _ *Facts, _ *Wanted) { j.Cluster = "a-1" }, want: []string{"error cluster-taken"}},
-		"it has no names":      {change: func(j, _ *Facts, _ *Wanted) { j.Region = "" }, want: []string{"error no-config"}},
+		"its region is taken": {change: func(joining, _ *Facts, _ *Wanted) { joining.Region = "a" }, want: []string{"error region-taken"}},
+		"its cluster is taken": {
+			change: func(joining, _ *Facts, _ *Wanted) { joining.Cluster = "a-1" },
+			want:   []string{"error cluster-taken"},
+		},
+		"it has no names": {change: func(joining, _ *Facts, _ *Wanted) { joining.Region = "" }, want: []string{"error no-config"}},
 		"the names differ from the flags": {
 			change: func(_, _ *Facts, w *Wanted) { w.Region, w.Cluster = "x", "y" },
 			want:   []string{"error region", "error cluster-name"},
 		},
 		"a removed region still runs": {
-			change: func(j, to *Facts, _ *Wanted) {
-				*j = *member("b", "a")
+			change: func(joining, to *Facts, _ *Wanted) {
+				*joining = *member("b", "a")
 				to.Agent.Regions = append(to.Agent.Regions, &pb.RegionStatus{Name: "b", Removed: true})
 			},
 			want: []string{"error region-removed"},
@@ -228,60 +238,60 @@ func TestPreflightProblems(t *testing.T) {
 		},
 		// A paused cluster still holds the removed region only if it was once a member (Ran), and has disks.
 		"a region that was removed, and paused": {
-			change: func(j, to *Facts, _ *Wanted) {
-				*j = *cluster("b")
-				j.Replicas = 0
-				j.Ran = true
+			change: func(joining, to *Facts, _ *Wanted) {
+				*joining = *cluster("b")
+				joining.Replicas = 0
+				joining.Ran = true
 				to.Agent.Regions = append(to.Agent.Regions, &pb.RegionStatus{Name: "b", Removed: true})
 			},
 			want: []string{"error region-removed"},
 		},
 		"a region that was removed, and never ran there": {
-			change: func(j, to *Facts, _ *Wanted) {
-				*j = *cluster("b")
-				j.Replicas = 0
+			change: func(joining, to *Facts, _ *Wanted) {
+				*joining = *cluster("b")
+				joining.Replicas = 0
 				to.Agent.Regions = append(to.Agent.Regions, &pb.RegionStatus{Name: "b", Removed: true})
 			},
 			want: []string{"error paused"},
 		},
 		"a region that was removed, without disks": {
-			change: func(j, to *Facts, _ *Wanted) {
-				*j = *cluster("b")
-				j.Replicas = 0
-				j.Ran = true
-				j.Ephemeral = true
+			change: func(joining, to *Facts, _ *Wanted) {
+				*joining = *cluster("b")
+				joining.Replicas = 0
+				joining.Ran = true
+				joining.Ephemeral = true
 				to.Agent.Regions = append(to.Agent.Regions, &pb.RegionStatus{Name: "b", Removed: true})
 			},
 			want: []string{"error paused"},
 		},
 		"overlapping node addresses": {
-			change: func(j, to *Facts, _ *Wanted) {
-				j.Nodes = []netip.Addr{address("10.0.0.1")}
+			change: func(joining, to *Facts, _ *Wanted) {
+				joining.Nodes = []netip.Addr{address("10.0.0.1")}
 				to.Nodes = []netip.Addr{address("10.0.0.1")}
 			},
 			want: []string{"error nodes-overlap"},
 		},
 		// Overlapping ranges may be unused, so they are a warning. A replica's address in the other cluster's range is an error.
 		"overlapping pod networks": {
-			change: func(j, to *Facts, _ *Wanted) {
-				j.Expose = "pod"
-				j.Networks = []netip.Prefix{prefix("10.244.0.0/24")}
+			change: func(joining, to *Facts, _ *Wanted) {
+				joining.Expose = "pod"
+				joining.Networks = []netip.Prefix{prefix("10.244.0.0/24")}
 				to.Networks = []netip.Prefix{prefix("10.244.0.0/16")}
 			},
 			want: []string{"warning pods-overlap"},
 		},
 		"pod networks that only the workloads need": {
-			change: func(j, to *Facts, _ *Wanted) {
-				j.Networks = []netip.Prefix{prefix("10.244.0.0/24")}
+			change: func(joining, to *Facts, _ *Wanted) {
+				joining.Networks = []netip.Prefix{prefix("10.244.0.0/24")}
 				to.Networks = []netip.Prefix{prefix("10.244.0.0/16")}
 			},
 			want: []string{"warning pods-overlap"},
 		},
 		"a pod in the other's network": {
-			change: func(j, to *Facts, _ *Wanted) {
+			change: func(joining, to *Facts, _ *Wanted) {
 				to.Expose = "pod"
 				to.Pods = []Pod{{Name: firstPod, Address: address("10.244.0.7")}}
-				j.Networks = []netip.Prefix{prefix("10.244.0.0/24")}
+				joining.Networks = []netip.Prefix{prefix("10.244.0.0/24")}
 			},
 			want: []string{"error pods-overlap"},
 		},
@@ -369,9 +379,12 @@ func TestExamineProblems(t *testing.T) {
 			change: func(f *Facts) { f.Own["drills"] = []string{"v1alpha0"} },
 			want:   []string{"info own-crds"},
 		},
-		"neither CRDs nor installation": {change: func(f *Facts) { f.Installed, f.Own = false, nil }, want: []string{"error not-installed"}},
-		"no disruption budget":          {change: func(f *Facts) { f.Disruptions = false }, want: []string{"warning no-disruption-budget"}},
-		"no zone in its DNS":            {change: func(f *Facts) { f.DNS = coreDNS }, want: []string{"error dns-zone"}},
+		"neither CRDs nor installation": {
+			change: func(f *Facts) { f.Installed, f.Own = false, nil },
+			want:   []string{"error not-installed"},
+		},
+		"no disruption budget": {change: func(f *Facts) { f.Disruptions = false }, want: []string{"warning no-disruption-budget"}},
+		"no zone in its DNS":   {change: func(f *Facts) { f.DNS = coreDNS }, want: []string{"error dns-zone"}},
 		"the zone is forwarded to a wrong address": {
 			change: func(f *Facts) {
 				f.DNS = coreDNS
@@ -414,9 +427,11 @@ func TestExamineProblems(t *testing.T) {
 			t.Errorf("%s: expected %v, found %v", name, test.want, problems)
 		}
 		for _, p := range problems {
-			if p.GetSubject() != "context a" || p.GetExpected() == "" || p.GetFound() == "" || p.GetAction() == "" ||
-				!slices.Contains(Checked(), p.GetCheck()) {
-				t.Errorf("%s: the problem is incomplete: %v", name, p)
+			if p.GetSubject() != "context a" || !slices.Contains(Checked(), p.GetCheck()) {
+				t.Errorf("%s: expected a problem of context a from a known check, found %v", name, p)
+			}
+			if p.GetExpected() == "" || p.GetFound() == "" || p.GetAction() == "" {
+				t.Errorf("%s: the problem lacks one of its texts: %v", name, p)
 			}
 		}
 	}

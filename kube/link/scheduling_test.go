@@ -92,9 +92,13 @@ func TestInstallationThatCannotBeScheduledIsRefused(t *testing.T) {
 			want:    "7946/UDP to pod shop/other",
 		},
 		"an autoscaler": {
-			values:  hostport,
-			objects: []string{ssd, a, "{apiVersion: v1, kind: ConfigMap, metadata: {name: cluster-autoscaler-status, namespace: kube-system}}"},
-			want:    "warning nodes",
+			values: hostport,
+			objects: []string{
+				ssd,
+				a,
+				"{apiVersion: v1, kind: ConfigMap, metadata: {name: cluster-autoscaler-status, namespace: kube-system}}",
+			},
+			want: "warning nodes",
 		},
 		"a taint": {
 			values:  oneReplica,

@@ -58,10 +58,10 @@ func TestWarningsOfAHealthyStartAreNotShownAsProgress(t *testing.T) {
 		age     time.Duration
 		shown   bool
 	}{
-		{"raft: heartbeat timeout reached, starting election", time.Hour, false},
-		{"two replicas are one voter and a standby", time.Hour, false},
-		{"could not become a member; trying again", time.Second, false},
-		{"could not become a member; trying again", time.Hour, true},
+		{message: "raft: heartbeat timeout reached, starting election", age: time.Hour, shown: false},
+		{message: "two replicas are one voter and a standby", age: time.Hour, shown: false},
+		{message: "could not become a member; trying again", age: time.Second, shown: false},
+		{message: "could not become a member; trying again", age: time.Hour, shown: true},
 	} {
 		f := member("a")
 		f.Ready = 2 // one replica is not ready, so install still waits

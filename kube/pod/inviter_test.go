@@ -57,8 +57,12 @@ func TestInviterPlan(t *testing.T) {
 			want:  []step{{action: invite, pod: "federator-1", uid: "u"}, {action: invite, pod: "federator-2", uid: "u"}},
 		},
 		"a pod has a token": {
-			input: planInput{replicas: 3, waiting: []waiter{invited(1, noon.Add(time.Second)), waitingPod(2)}, members: alive("federator-0")},
-			want:  []step{{action: invite, pod: "federator-2", uid: "u"}},
+			input: planInput{
+				replicas: 3,
+				waiting:  []waiter{invited(1, noon.Add(time.Second)), waitingPod(2)},
+				members:  alive("federator-0"),
+			},
+			want: []step{{action: invite, pod: "federator-2", uid: "u"}},
 		},
 		"its token has expired": {
 			input: planInput{replicas: 3, waiting: []waiter{invited(1, noon)}, members: alive("federator-0")},
@@ -149,8 +153,14 @@ func TestActingMemberHasLowestLiveOrdinal(t *testing.T) {
 		want    string
 		members []Member
 	}{
-		{"federator-0", []Member{{Name: "federator-10", Alive: true}, {Name: "federator-2", Alive: true}, {Name: "federator-0", Alive: true}}},
-		{"federator-2", []Member{{Name: "federator-10", Alive: true}, {Name: "federator-2", Alive: true}, {Name: "federator-0", Alive: false}}},
+		{
+			"federator-0",
+			[]Member{{Name: "federator-10", Alive: true}, {Name: "federator-2", Alive: true}, {Name: "federator-0", Alive: true}},
+		},
+		{
+			"federator-2",
+			[]Member{{Name: "federator-10", Alive: true}, {Name: "federator-2", Alive: true}, {Name: "federator-0", Alive: false}},
+		},
 		{"federator-10", []Member{{Name: "federator-10", Alive: true}, {Name: "host", Alive: true}, {Name: "other-0", Alive: true}}},
 		{"", []Member{{Name: "federator-0", Alive: false}}},
 	} {
@@ -225,6 +235,8 @@ func TestInviterInvitesOnceAndAgainAfterExpiry(t *testing.T) {
 	if region.tokens != 0 {
 		t.Fatalf("no pod waits, but %d tokens were created", region.tokens)
 	}
+
+	// The new pod announces that it waits for a token.
 	if err := p.Waiting(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -237,19 +249,24 @@ func TestInviterInvitesOnceAndAgainAfterExpiry(t *testing.T) {
 	if found := token(); found != "token 2 for federator-1" || region.tokens != 2 {
 		t.Fatalf("expected a second token, found %q, %d tokens", found, region.tokens)
 	}
+
+	// The pod has joined.
 	if err := p.Settled(ctx); err != nil {
 		t.Fatal(err)
 	}
 	reconcileBoth()
 	if region.tokens != 2 {
-		t.Errorf("the pod has joined, and %d tokens were made", region.tokens)
+		t.Errorf("the pod has joined, and %d tokens were made; want no third one", region.tokens)
 	}
 }
 
 // Another inviter has just created the pod's Secret. A second invitation must neither fail nor overwrite it.
 func TestInviterKeepsTokenOfRaceWinner(t *testing.T) {
 	now := noon
-	core := fake.NewClientset(&corev1.Secret{ObjectMeta: meta(JoinSecret("federator-1")), Data: map[string][]byte{TokenKey: []byte("other")}})
+	core := fake.NewClientset(&corev1.Secret{
+		ObjectMeta: meta(JoinSecret("federator-1")),
+		Data:       map[string][]byte{TokenKey: []byte("other")},
+	})
 	i := inviterOf(core, "federator-0", &fakeMembership{}, &now)
 	if err := i.do(t.Context(), step{action: invite, pod: "federator-1"}); err != nil {
 		t.Fatal(err)
@@ -281,6 +298,8 @@ func TestInviterRemovesLostMemberUnlessRegionRefuses(t *testing.T) {
 	if err := i.reconcile(t.Context()); err != nil {
 		t.Error(err)
 	}
+
+	// The member is lost again, and this time the region would allow its removal.
 	region.members[1].Alive = false
 	region.refuses = nil
 	if err := i.reconcile(t.Context()); err != nil || len(region.removed) > 0 {

@@ -17,6 +17,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 const testNamespace = "federator-system"
@@ -46,9 +48,16 @@ func TestFromEnvironment(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if set, n, err := self.Ordinal(); set != "federator" || n != 12 || err != nil || self.IP.String() != "fd00::7" {
-		t.Errorf("expected federator, 12 and fd00::7, found %s, %d, %v, %v", set, n, self.IP, err)
+	if got := self.IP.String(); got != "fd00::7" {
+		t.Errorf("IP: got %q, want fd00::7", got)
 	}
+	set, ordinal, err := self.Ordinal()
+	must.OK(t, err)
+	if set != "federator" || ordinal != 12 {
+		t.Errorf("expected pod 12 of the StatefulSet federator, found %d of %s", ordinal, set)
+	}
+
+	// One variable at a time is missing or invalid. The name of a pod must end in its ordinal.
 	for name, bad := range map[string]string{"POD_NAME": "federator", "POD_UID": "", "POD_IP": "seven", "NODE_NAME": ""} {
 		_, err := FromEnvironment(func(k string) string {
 			if k == name {
@@ -160,7 +169,9 @@ func TestAdmitWaitsForTokenAndReportsIt(t *testing.T) {
 		if err != nil || waiting.Labels[WaitingLabel] == "" || waiting.OwnerReferences[0].UID != "uid-federator-1" {
 			t.Errorf("expected a labelled ConfigMap that the pod owns, found %v, %v", waiting, err)
 		}
-		successor := *p // a new pod with the same name
+
+		// A new pod with the same name takes the ConfigMap over.
+		successor := *p
 		successor.Self.UID = "another"
 		if err := successor.Waiting(t.Context()); err != nil {
 			t.Error(err)
@@ -266,11 +277,13 @@ func TestGossipMayHaveALoadBalancerOfItsOwn(t *testing.T) {
 		},
 	} {
 		p := podOf("federator-1", test.services...)
-		unexpected := func(what string) { t.Errorf("%s: waits for %s", name, what) }
-		peer, err := p.Address(t.Context(), ByLoadBalancer, unexpected)
-		gossip, err2 := p.GossipAddress(t.Context(), ByLoadBalancer, unexpected)
-		if peer != test.peer || gossip != test.gossip || err != nil || err2 != nil {
-			t.Errorf("%s: expected %s and %s, found %s and %s, %v, %v", name, test.peer, test.gossip, peer, gossip, err, err2)
+		mustNotWait := func(what string) { t.Errorf("%s: waits for %s", name, what) }
+		peer, err := p.Address(t.Context(), ByLoadBalancer, mustNotWait)
+		must.OK(t, err)
+		gossip, err := p.GossipAddress(t.Context(), ByLoadBalancer, mustNotWait)
+		must.OK(t, err)
+		if peer != test.peer || gossip != test.gossip {
+			t.Errorf("%s: expected %s and %s, found %s and %s", name, test.peer, test.gossip, peer, gossip)
 		}
 	}
 	// Without load balancers, both protocols use the same host.
@@ -387,11 +400,11 @@ func TestScaledDownIsFalseForRestart(t *testing.T) {
 		set  *appsv1.StatefulSet
 		down bool
 	}{
-		"a restart":                        {"federator-2", statefulSetWithReplicas(3), false},
-		"from three to two":                {"federator-2", statefulSetWithReplicas(2), true},
-		"to none, which is a pause":        {"federator-1", statefulSetWithReplicas(0), false},
-		"the StatefulSet is being deleted": {"federator-2", deleted, false},
-		"spec.replicas is unset":           {"federator-0", unset, false},
+		"a restart":                        {pod: "federator-2", set: statefulSetWithReplicas(3), down: false},
+		"from three to two":                {pod: "federator-2", set: statefulSetWithReplicas(2), down: true},
+		"to none, which is a pause":        {pod: "federator-1", set: statefulSetWithReplicas(0), down: false},
+		"the StatefulSet is being deleted": {pod: "federator-2", set: deleted, down: false},
+		"spec.replicas is unset":           {pod: "federator-0", set: unset, down: false},
 	} {
 		if down, err := podOf(test.pod, test.set).ScaledDown(t.Context()); down != test.down || err != nil {
 			t.Errorf("%s: expected %v, found %v, %v", name, test.down, down, err)

@@ -26,8 +26,17 @@ func TestJoinExistingRegion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got.Founding || got.Epoch != 1 || got.AuthorityRegion != "us-west" || got.Address != w.address || len(got.Directory) != 1 {
-		t.Errorf("expected an admission to the existing region us-west, in epoch 1 and with one known replica; found %+v", got)
+	if got.Founding || got.Epoch != 1 {
+		t.Errorf("expected an admission to an existing region in epoch 1, found %+v", got)
+	}
+	if got := got.AuthorityRegion; got != "us-west" {
+		t.Errorf("authority region: got %q, want us-west", got)
+	}
+	if got := got.Address; got != w.address {
+		t.Errorf("address of the server: got %v, want %v", got, w.address)
+	}
+	if got := len(got.Directory); got != 1 {
+		t.Errorf("known replicas: got %v, want 1", got)
 	}
 	v := identity.NewVerifier(peertest.TrustDomain, w.domain.Root.Certificate)
 	if _, err := v.Update(got.TrustList); err != nil {
@@ -354,6 +363,8 @@ func TestLogsAndErrorsContainNoSecret(t *testing.T) {
 	tok := w.issue(w.address)
 	copy(tok.Secret[:], "very-secret-very-secret-very-sec")
 	_, err := joiner().Join(t.Context(), tok, request(t, "us-west", "west-1", "b"))
+
+	// Make the server accept that secret, and then fail on its disk.
 	h := tok.Secret.Hash()
 	w.change(tok.ID, func(r *enroll.TokenRecord) { r.SecretHash = h[:] })
 	w.fail = errors.New("disk: /var/lib/x: input/output error")

@@ -29,7 +29,12 @@ func TestHostileRequestsAreRefusedBeforeTheBackendSeesThem(t *testing.T) {
 		return b
 	}
 	validRequest := func() *pb.EnrollRequest {
-		return &pb.EnrollRequest{TokenId: tok.ID, Secret: tok.Secret[:], Csr: csr("us-west", "b"), Replica: enroll.ReplicaToWire(&r.Replica)}
+		return &pb.EnrollRequest{
+			TokenId: tok.ID,
+			Secret:  tok.Secret[:],
+			Csr:     csr("us-west", "b"),
+			Replica: enroll.ReplicaToWire(&r.Replica),
+		}
 	}
 	tests := map[string]func(*pb.EnrollRequest){
 		"nothing":                        func(req *pb.EnrollRequest) { proto.Reset(req) },

@@ -172,6 +172,6 @@ func TestIssueSVIDRejectsInvalidRequestsEarly(t *testing.T) {
 	}
 	otherAccount := &pb.IssueSVIDRequest{Token: "for shop/web", Csr: csr(identity.WorkloadID(peertest.TrustDomain, "bank", "vault"))}
 	if _, err := c.IssueSVID(t.Context(), otherAccount); !errors.Is(enroll.FromStatus(err), enroll.ErrInvalid) {
-		t.Errorf("another account than the token's: %v", err)
+		t.Errorf("another account than the token's: expected ErrInvalid, found %v", err)
 	}
 }

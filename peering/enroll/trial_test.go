@@ -50,7 +50,8 @@ func TestTrialTestsTheJoinersAddresses(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t)
 			r := request(t, "us-west", "west-1", "b")
-			r.Replica.PeerAddress, r.Replica.GossipAddress = freeAddress(t), freeAddress(t)
+			r.Replica.PeerAddress = freeAddress(t)
+			r.Replica.GossipAddress = freeAddress(t)
 			if tt.listens {
 				peer, gossip := r.Replica.PeerAddress, r.Replica.GossipAddress
 				if !tt.tcpOpen {
@@ -91,7 +92,8 @@ func TestTrialTestsTheJoinersAddresses(t *testing.T) {
 func TestJoinExplainsLoopbackAddressInToken(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	_, err := joiner().Join(t.Context(), w.issue(freeAddress(t)), request(t, "us-west", "west-1", "b"))
+	tok := w.issue(freeAddress(t)) // names a loopback address at which nothing listens
+	_, err := joiner().Join(t.Context(), tok, request(t, "us-west", "west-1", "b"))
 	if err == nil || !strings.Contains(err.Error(), "127.0.0.1 is this machine itself") || !strings.Contains(err.Error(), "--peer-address") {
 		t.Errorf("expected to hear what is wrong with the address, found %v", err)
 	}

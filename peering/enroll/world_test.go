@@ -102,7 +102,13 @@ func (r *region) Admit(_ context.Context, a enroll.Admission) (*pb.EnrollRespons
 	r.admits++
 	r.replicas[a.Replica.Region+"/"+a.Replica.Name] = a.Replica
 	r.clusters[a.Replica.Cluster] = a.Replica.Region
-	resp := &pb.EnrollResponse{TrustDomain: peertest.TrustDomain, Region: a.Replica.Region, Epoch: 1, AuthorityRegion: "us-west", Protocol: 1}
+	resp := &pb.EnrollResponse{
+		TrustDomain:     peertest.TrustDomain,
+		Region:          a.Replica.Region,
+		Epoch:           1,
+		AuthorityRegion: "us-west",
+		Protocol:        1,
+	}
 	if err := r.certify(resp, a); err != nil {
 		return nil, err
 	}

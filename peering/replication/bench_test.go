@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -24,7 +25,7 @@ func (w *receiverStream) Send(e *pb.WatchEvent) error {
 
 // The benchmark serves, encodes, decodes, validates and applies a snapshot of 100,000 names with 10 endpoints each.
 func BenchmarkResyncOf100000Names(b *testing.B) {
-	o := newOrigin("eu", 1)
+	o := newOrigin("eu", firstEpoch)
 	records := make([]catalog.Record, 100_000)
 	for i := range records {
 		records[i] = endpointSet(fmt.Sprint("s", i), 0)
@@ -35,15 +36,15 @@ func BenchmarkResyncOf100000Names(b *testing.B) {
 			records[i].Set.Endpoints = append(records[i].Set.Endpoints, endpoint)
 		}
 	}
-	must(o.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 2, Seq: 1}, Records: records}))
+	must.OK(b, o.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 2, Seq: 1}, Records: records}))
 	b.ResetTimer()
 	for b.Loop() {
 		to := newFollower()
 		to.connect("eu")
 		w, _ := newWatch(b, o, catalog.Version{}, allowDeltas)
 		w.stream = &receiverStream{b: b, to: to}
-		must(w.hello())
-		must(w.catchUp(context.Background()))
+		must.OK(b, w.hello())
+		must.OK(b, w.catchUp(context.Background()))
 		if to.Version("eu") != o.Version("eu") {
 			b.Fatal("the follower has not reached the origin's version")
 		}
@@ -58,8 +59,8 @@ func BenchmarkCacheOf100000Names(b *testing.B) {
 	}
 	for b.Loop() {
 		c, err := OpenCache(b.TempDir()+"/imports.db", CacheConfig{Now: time.Now})
-		must(err)
+		must.OK(b, err)
 		c.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records})
-		must(c.Close())
+		must.OK(b, c.Close())
 	}
 }

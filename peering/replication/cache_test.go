@@ -19,7 +19,11 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 )
+
+// noLog makes openTestCache record no log.
+var noLog *bytes.Buffer
 
 func openTestCache(t interface {
 	Fatal(...any)
@@ -55,25 +59,25 @@ func TestCacheKeepsFlushedStateAcrossRestarts(t *testing.T) {
 		}
 		defer os.RemoveAll(dir)
 		path := filepath.Join(dir, "imports.db")
-		c := openTestCache(t, path, nil) // without a log
+		c := openTestCache(t, path, noLog)
 		want := newModel()
 		tee := &Tee{View: want, Cache: c, Now: time.Now}
 		origins := map[string]*origin{}
 		for _, region := range []string{"eu", "us"} {
-			o := newOrigin(region, 1) // in epoch 1
+			o := newOrigin(region, firstEpoch)
 			origins[region] = o
 			o.Tee = &Tee{View: tee.View, Feed: o.Feed, Cache: c, Now: time.Now}
-			o.startEpoch(1) // sends an empty snapshot to the model and the cache
+			o.startEpoch(firstEpoch) // sends an empty snapshot to the model and the cache
 		}
 		for range rapid.IntRange(0, 20).Draw(t, "steps") {
 			o := origins[rapid.SampledFrom([]string{"eu", "us"}).Draw(t, "region")]
 			switch rapid.IntRange(0, 5).Draw(t, "step") {
 			case 0: // restart
-				must(c.Close())
-				c = openTestCache(t, path, nil)
+				must.OK(t, c.Close())
+				c = openTestCache(t, path, noLog)
 				origins["eu"].Cache, origins["us"].Cache = c, c
 			case 1:
-				must(c.Flush())
+				must.OK(t, c.Flush())
 			case 2: // the region is removed, and joins again
 				epoch := o.Version(o.region).Epoch
 				o.Forget(o.region)
@@ -82,10 +86,10 @@ func TestCacheKeepsFlushedStateAcrossRestarts(t *testing.T) {
 				mutate(t, o)
 			}
 		}
-		must(c.Close())
-		c = openTestCache(t, path, nil)
+		must.OK(t, c.Close())
+		c = openTestCache(t, path, noLog)
 		got := sorted(c.Load())
-		must(c.Close())
+		must.OK(t, c.Close())
 		for i, region := range slices.Sorted(maps.Keys(origins)) {
 			s, _ := want.Snapshot(region)
 			if len(s.Records) == 0 {
@@ -101,17 +105,17 @@ func TestCacheKeepsFlushedStateAcrossRestarts(t *testing.T) {
 // A copy of the open file stands for the disk after a crash. It must have the flushed version 1.2, and nothing of the later change.
 func TestCacheStaysConsistentAfterCrash(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "imports.db")
-	c := openTestCache(t, path, nil)
-	o := newOrigin("eu", 1) // starts at version 1.1, and each publish adds one to the sequence
+	c := openTestCache(t, path, noLog)
+	o := newOrigin("eu", firstEpoch) // starts at version 1.1, and each publish adds one to the sequence
 	o.Cache = c
 	o.publish([]catalog.Record{endpointSet("web", 1)})
 	c.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 2}, Records: []catalog.Record{endpointSet("web", 1)}})
-	must(c.Flush())
+	must.OK(t, c.Flush())
 	o.publish([]catalog.Record{endpointSet("web", 2), endpointSet("api", 2)})
 	crashed := filepath.Join(t.TempDir(), "imports.db")
 	copyFile(t, path, crashed)
-	must(c.Close())
-	got := openTestCache(t, crashed, nil)
+	must.OK(t, c.Close())
+	got := openTestCache(t, crashed, noLog)
 	defer got.Close()
 	all := got.Load()
 	if len(all) != 1 || all[0].Version.Seq != 2 || !reflect.DeepEqual(all[0].Records, []catalog.Record{endpointSet("web", 1)}) {
@@ -133,7 +137,7 @@ func copyFile(t *testing.T, from, to string) {
 // populatedCache makes a cache file with two regions.
 func populatedCache(t *testing.T) string {
 	path := filepath.Join(t.TempDir(), "imports.db")
-	c := openTestCache(t, path, nil)
+	c := openTestCache(t, path, noLog)
 	for _, region := range []string{"eu", "us"} {
 		var records []catalog.Record
 		for i := range 50 {
@@ -141,7 +145,7 @@ func populatedCache(t *testing.T) string {
 		}
 		c.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 7}, Records: records})
 	}
-	must(c.Close())
+	must.OK(t, c.Close())
 	return path
 }
 
@@ -152,17 +156,20 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 		intactRegions int
 	}{
 		"garbage": {
-			damage:        func(t *testing.T, p string) { must(os.WriteFile(p, bytes.Repeat([]byte("no"), 9000), 0o600)) },
+			damage:        func(t *testing.T, p string) { must.OK(t, os.WriteFile(p, bytes.Repeat([]byte("no"), 9000), 0o600)) },
 			intactRegions: 0,
 		},
-		"100 bytes left": {damage: func(t *testing.T, p string) { must(os.Truncate(p, 100)) }, intactRegions: 0},
-		"truncated":      {damage: func(t *testing.T, p string) { must(os.Truncate(p, 3*int64(os.Getpagesize()))) }, intactRegions: 0},
+		"100 bytes left": {damage: func(t *testing.T, p string) { must.OK(t, os.Truncate(p, 100)) }, intactRegions: 0},
+		"truncated": {
+			damage:        func(t *testing.T, p string) { must.OK(t, os.Truncate(p, 3*int64(os.Getpagesize()))) },
+			intactRegions: 0,
+		},
 		"a record with a wrong checksum": {
 			damage: func(t *testing.T, p string) {
 				b, err := os.ReadFile(p)
-				must(err)
+				must.OK(t, err)
 				// Corrupt every copy of the text, including those in free pages.
-				must(os.WriteFile(p, bytes.ReplaceAll(b, []byte("usaa"), []byte("usab")), 0o600))
+				must.OK(t, os.WriteFile(p, bytes.ReplaceAll(b, []byte("usaa"), []byte("usab")), 0o600))
 			},
 			intactRegions: 1,
 		},
@@ -181,7 +188,7 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 					r := endpointSet("usaa", 0)
 					r.Set.Endpoints[0].Weight = 0
 					b, err := proto.Marshal(RecordToPB(&r))
-					must(err)
+					must.OK(t, err)
 					return regions.Bucket([]byte("us")).Bucket(recordsBucket()).Put([]byte(r.Key()), addChecksum("us", string(r.Key()), b))
 				})
 			},
@@ -196,7 +203,7 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 			intactRegions: 0,
 		},
 		"three earlier attempts to open it crashed": {
-			damage:        func(t *testing.T, p string) { must(os.WriteFile(p+".opening", []byte("3"), 0o600)) },
+			damage:        func(t *testing.T, p string) { must.OK(t, os.WriteFile(p+".opening", []byte("3"), 0o600)) },
 			intactRegions: 0,
 		},
 	} {
@@ -214,7 +221,7 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 			if leftovers, _ := filepath.Glob(path + ".damaged-*"); len(leftovers) != 1 {
 				t.Fatalf("%d files were renamed, want 1", len(leftovers))
 			}
-			must(cache.Close())
+			must.OK(t, cache.Close())
 			log.Reset()
 			cache = openTestCache(t, path, &log)
 			defer cache.Close()
@@ -228,14 +235,14 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 func edit(t *testing.T, path string, change func(regions *bolt.Bucket) error) {
 	t.Helper()
 	db, err := bolt.Open(path, 0o600, nil)
-	must(err)
+	must.OK(t, err)
 	defer db.Close()
-	must(db.Update(func(tx *bolt.Tx) error { return change(tx.Bucket(regionsBucket())) }))
+	must.OK(t, db.Update(func(tx *bolt.Tx) error { return change(tx.Bucket(regionsBucket())) }))
 }
 
 func TestCacheInUseIsAnErrorAndIsLeftAlone(t *testing.T) {
 	path := populatedCache(t)
-	c := openTestCache(t, path, nil)
+	c := openTestCache(t, path, noLog)
 	defer c.Close()
 	if _, err := OpenCache(path, CacheConfig{}); err == nil {
 		t.Fatal("the cache was opened twice, want an error because the file is locked")
@@ -249,11 +256,11 @@ func TestCacheKeepsOnlyLatestDamagedFiles(t *testing.T) {
 	path := populatedCache(t)
 	now := time.Unix(1700000000, 0)
 	for range 6 {
-		must(os.WriteFile(path, []byte("broken"), 0o600))
+		must.OK(t, os.WriteFile(path, []byte("broken"), 0o600))
 		now = now.Add(time.Hour)
 		c, err := OpenCache(path, CacheConfig{Now: func() time.Time { return now }})
-		must(err)
-		must(c.Close())
+		must.OK(t, err)
+		must.OK(t, c.Close())
 	}
 	if leftovers, _ := filepath.Glob(path + ".damaged-*"); len(leftovers) != maxDamagedFiles {
 		t.Fatalf("%d files kept, want %d", len(leftovers), maxDamagedFiles)
@@ -263,18 +270,22 @@ func TestCacheKeepsOnlyLatestDamagedFiles(t *testing.T) {
 // A change whose write has failed is kept, and is written together with a later change once the file works again.
 func TestCacheRetriesFailedWrites(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "imports.db")
-	c := openTestCache(t, path, nil)
+	c := openTestCache(t, path, noLog)
 	c.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{endpointSet("web", 1)}})
-	must(c.db.Close()) // makes the next write fail
+	must.OK(t, c.db.Close()) // makes the next write fail
 	if c.Flush() == nil || c.Err() == nil {
 		t.Fatal("wrote to a closed file")
 	}
-	must(c.Apply(catalog.Delta{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{endpointSet("api", 2)}}))
+	must.OK(t, c.Apply(catalog.Delta{
+		Region:  "eu",
+		Version: catalog.Version{Epoch: 1, Seq: 2},
+		Upserts: []catalog.Record{endpointSet("api", 2)},
+	}))
 	var err error
 	c.db, err = openFile(path)
-	must(err)
-	must(c.Close())
-	c = openTestCache(t, path, nil)
+	must.OK(t, err)
+	must.OK(t, c.Close())
+	c = openTestCache(t, path, noLog)
 	defer c.Close()
 	if got := c.Load(); len(got) != 1 || len(got[0].Records) != 2 || got[0].Version.Seq != 2 {
 		t.Fatalf("got %+v, want version 1.2 with the records from before and after the failed write", got)
@@ -284,7 +295,7 @@ func TestCacheRetriesFailedWrites(t *testing.T) {
 // Run writes a change without a call of Flush. A removal just before Run stops must reach the disk too.
 func TestCacheFlushesWhileRunning(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "imports.db")
-	c := openTestCache(t, path, nil)
+	c := openTestCache(t, path, noLog)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func() { done <- c.Run(ctx) }()
@@ -295,9 +306,9 @@ func TestCacheFlushesWhileRunning(t *testing.T) {
 	})
 	c.Forget("eu")
 	cancel()
-	must(<-done)
-	must(c.Close())
-	c = openTestCache(t, path, nil)
+	must.OK(t, <-done)
+	must.OK(t, c.Close())
+	c = openTestCache(t, path, noLog)
 	defer c.Close()
 	if got := c.Load(); len(got) != 0 {
 		t.Fatalf("forgotten, but loaded: %+v", got)
@@ -328,12 +339,12 @@ func FuzzCacheFile(f *testing.F) {
 	f.Add(bytes.Repeat([]byte{0xed, 0x0c, 0xda, 0xed}, 5000))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		path := filepath.Join(t.TempDir(), "imports.db")
-		must(os.WriteFile(path, b, 0o600))
+		must.OK(t, os.WriteFile(path, b, 0o600))
 		c, err := OpenCache(path, CacheConfig{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		c.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 1}})
-		must(c.Close())
+		must.OK(t, c.Close())
 	})
 }

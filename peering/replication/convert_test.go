@@ -81,7 +81,10 @@ func genSet() *rapid.Generator[*catalog.EndpointSet] {
 	return rapid.Custom(func(t *rapid.T) *catalog.EndpointSet {
 		s := &catalog.EndpointSet{SetKey: genKey().Draw(t, "key"), Source: "kube",
 			Headless: rapid.Bool().Draw(t, "headless"), CreatedAt: genTime().Draw(t, "created"),
-			Identities:      rapid.SampledFrom([][]string{nil, {"shop/checkout", "spiffe://acme.example/ns/shop/sa/v2"}}).Draw(t, "identities"),
+			Identities: rapid.SampledFrom([][]string{
+				nil,
+				{"shop/checkout", "spiffe://acme.example/ns/shop/sa/v2"},
+			}).Draw(t, "identities"),
 			AffinitySeconds: rapid.Uint32Range(0, catalog.MaxAffinitySeconds).Draw(t, "affinity"), Unexported: rapid.Bool().Draw(t, "unexported")}
 		if rapid.Bool().Draw(t, "properties") {
 			s.Properties = &catalog.Properties{
@@ -219,7 +222,13 @@ func TestHealthDeltaRoundTrip(t *testing.T) {
 func TestFieldErrorNamesItsField(t *testing.T) {
 	setWith := func(change func(*pb.EndpointSet)) *pb.Record {
 		r := endpointSet("web", 1)
-		r.Set.Check = &catalog.Check{Kind: catalog.CheckTCP, Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
+		r.Set.Check = &catalog.Check{
+			Kind:               catalog.CheckTCP,
+			Interval:           time.Second,
+			Timeout:            time.Second,
+			HealthyThreshold:   1,
+			UnhealthyThreshold: 1,
+		}
 		p := SetToPB(r.Set)
 		change(p)
 		return &pb.Record{Fact: &pb.Record_Set{Set: p}}
@@ -245,12 +254,15 @@ func TestFieldErrorNamesItsField(t *testing.T) {
 		record *pb.Record
 		field  string
 	}{
-		"empty record":       {&pb.Record{}, "record"},
-		"nil fact":           {&pb.Record{Fact: &pb.Record_Set{}}, "set.cluster"},
-		"cluster":            {setWith(func(s *pb.EndpointSet) { s.Cluster = "a.b.c" }), "set.cluster"},
-		"no service":         {setWith(func(s *pb.EndpointSet) { s.Service = nil }), "set.service.namespace"},
-		"source":             {setWith(func(s *pb.EndpointSet) { s.Source = "" }), "set.source"},
-		"time":               {setWith(func(s *pb.EndpointSet) { s.CreatedAt = &timestamppb.Timestamp{Seconds: 1 << 60} }), "set.created_at"},
+		"empty record": {&pb.Record{}, "record"},
+		"nil fact":     {&pb.Record{Fact: &pb.Record_Set{}}, "set.cluster"},
+		"cluster":      {setWith(func(s *pb.EndpointSet) { s.Cluster = "a.b.c" }), "set.cluster"},
+		"no service":   {setWith(func(s *pb.EndpointSet) { s.Service = nil }), "set.service.namespace"},
+		"source":       {setWith(func(s *pb.EndpointSet) { s.Source = "" }), "set.source"},
+		"time": {
+			setWith(func(s *pb.EndpointSet) { s.CreatedAt = &timestamppb.Timestamp{Seconds: 1 << 60} }),
+			"set.created_at",
+		},
 		"port number":        {setWith(func(s *pb.EndpointSet) { s.Ports[0].Number = 65536 }), "set.ports[0].number"},
 		"protocol":           {setWith(func(s *pb.EndpointSet) { s.Ports[0].Protocol = 9 }), "set.ports[0].protocol"},
 		"too many ports":     {setWith(func(s *pb.EndpointSet) { s.Ports = make([]*pb.Port, maxPorts+1) }), "set.ports"},
@@ -336,7 +348,9 @@ func TestDeltaRegionAndKeysAreValidated(t *testing.T) {
 		"upserted and deleted": func(d *catalog.Delta) { d.Deletes = []catalog.RecordKey{web.Key()} },
 		"key":                  func(d *catalog.Delta) { d.Deletes = []catalog.RecordKey{""} },
 		"replica of another region": func(d *catalog.Delta) {
-			d.Upserts = []catalog.Record{{Replica: &catalog.Replica{Name: "r", Region: "us", Cluster: "c", PeerAddress: "h:1", GossipAddress: "h:1"}}}
+			d.Upserts = []catalog.Record{{
+				Replica: &catalog.Replica{Name: "r", Region: "us", Cluster: "c", PeerAddress: "h:1", GossipAddress: "h:1"},
+			}}
 		},
 	} {
 		d := valid

@@ -14,7 +14,7 @@ import (
 // The sender updates its digest for each change. A receiver that hashes what it was sent must get the same.
 func TestDigestEqualsThatOfAReceiver(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		sender := newOrigin("eu", 1)
+		sender := newOrigin("eu", firstEpoch)
 		sender.Feed.Local = "eu"
 		sender.Feed.updateDigests("eu")
 		for _, r := range rapid.SliceOfN(genRecord(), 1, 12).Draw(t, "records") {
@@ -53,12 +53,12 @@ func TestDigestIsStable(t *testing.T) {
 func (r *replica) keepDigests() {
 	ctx, cancel := context.WithCancel(context.Background())
 	r.stops = append(r.stops, cancel)
-	go func() { must(r.Feed.KeepDigests(ctx)) }()
+	go func() { panicOn(r.Feed.KeepDigests(ctx)) }()
 }
 
 // corrupt changes a replica's copy of a region without changing its version.
 func (r *replica) corrupt(region string, records ...catalog.Record) {
-	must(r.Reset(catalog.Snapshot{Region: region, Version: r.Version(region), Records: records, Repair: true}))
+	panicOn(r.Reset(catalog.Snapshot{Region: region, Version: r.Version(region), Records: records, Repair: true}))
 }
 
 // eu exports the endpoint e1. The test twice corrupts the copy in us, to e2 and then to e3, without changing its version. The

@@ -11,7 +11,8 @@ import (
 // The region is in epoch 3, and has published more deltas than the feed keeps (feedDeltas). Each case is the version that a
 // receiver holds. The feed returns up to feedBatch following deltas, or false if the receiver needs a snapshot.
 func TestFeedResumesWithinHistoryAndOtherwiseRequiresSnapshot(t *testing.T) {
-	o := newOrigin("eu", 3)
+	const currentEpoch = 3
+	o := newOrigin("eu", currentEpoch)
 	for i := range feedDeltas + 10 {
 		o.publish([]catalog.Record{endpointSet("web", i)})
 	}
@@ -22,22 +23,22 @@ func TestFeedResumesWithinHistoryAndOtherwiseRequiresSnapshot(t *testing.T) {
 		wantDeltas int
 		wantOK     bool
 	}{
-		"nothing held":             {from: at(0, 0), wantDeltas: 0, wantOK: false},
-		"an older epoch":           {from: at(2, last.Seq), wantDeltas: 0, wantOK: false},
-		"next delta was dropped":   {from: at(3, last.Seq-feedDeltas-1), wantDeltas: 0, wantOK: false},
-		"next delta is the oldest": {from: at(3, last.Seq-feedDeltas), wantDeltas: feedBatch, wantOK: true},
-		"two behind":               {from: at(3, last.Seq-2), wantDeltas: 2, wantOK: true},
+		"nothing held":             {from: catalog.Version{}, wantDeltas: 0, wantOK: false},
+		"an older epoch":           {from: at(currentEpoch-1, last.Seq), wantDeltas: 0, wantOK: false},
+		"next delta was dropped":   {from: at(currentEpoch, last.Seq-feedDeltas-1), wantDeltas: 0, wantOK: false},
+		"next delta is the oldest": {from: at(currentEpoch, last.Seq-feedDeltas), wantDeltas: feedBatch, wantOK: true},
+		"two behind":               {from: at(currentEpoch, last.Seq-2), wantDeltas: 2, wantOK: true},
 		"up to date":               {from: last, wantDeltas: 0, wantOK: true},
 		// A receiver with newer data than the feed needs neither deltas nor a snapshot.
-		"ahead of the feed": {from: at(3, last.Seq+5), wantDeltas: 0, wantOK: true},
-		"a newer epoch":     {from: at(4, 1), wantDeltas: 0, wantOK: true},
+		"ahead of the feed": {from: at(currentEpoch, last.Seq+5), wantDeltas: 0, wantOK: true},
+		"a newer epoch":     {from: at(currentEpoch+1, 1), wantDeltas: 0, wantOK: true},
 	} {
 		deltas, ok := o.Feed.DeltasSince("eu", c.from)
 		if len(deltas) != c.wantDeltas || ok != c.wantOK {
 			t.Errorf("%s: %d deltas, %t; want %d, %t", name, len(deltas), ok, c.wantDeltas, c.wantOK)
 		}
 		if c.wantDeltas > 0 && !follows(deltas[0].Version, c.from) {
-			t.Errorf("%s: begins at %s", name, deltas[0].Version)
+			t.Errorf("%s: the first delta is %s, want the one after the receiver's version", name, deltas[0].Version)
 		}
 	}
 	if n := len(o.Feed.regions["eu"].deltas); n > feedDeltas {
@@ -53,7 +54,7 @@ func TestFeedLimitsMemory(t *testing.T) {
 		"many records": slices.Repeat([]catalog.Record{endpointSet("web", 0)}, 10_000),
 		"a large one":  {large},
 	} {
-		feed := newOrigin("eu", 1).Feed
+		feed := newOrigin("eu", firstEpoch).Feed
 		d := catalog.Delta{Region: "eu", Upserts: upserts}
 		d.Version = feed.Version("eu")
 		for range 100 {
@@ -68,7 +69,7 @@ func TestFeedLimitsMemory(t *testing.T) {
 
 // Changed returns a channel that the region's next change closes: a delta, a new epoch, or the removal of the region.
 func TestFeedNotifiesSubscribers(t *testing.T) {
-	o := newOrigin("eu", 1)
+	o := newOrigin("eu", firstEpoch)
 	for name, change := range map[string]func(){
 		"delta":  func() { o.publish(nil) },
 		"epoch":  func() { o.startEpoch(2) },
@@ -99,9 +100,10 @@ func TestFeedSharesMemoryLimitAmongRegions(t *testing.T) {
 			feed.Publish(catalog.Delta{Region: region, Version: catalog.Version{Epoch: 1, Seq: 2 + i}, Upserts: []catalog.Record{record}})
 		}
 	}
-	publish("quiet", endpointSet("web", 0), 10)
+	const quietDeltas, busyDeltas = 10, 25
+	publish("quiet", endpointSet("web", 0), quietDeltas)
 	for i := range 10 {
-		publish(fmt.Sprint("busy-", i), large, 25)
+		publish(fmt.Sprint("busy-", i), large, busyDeltas)
 	}
 	total := 0
 	for _, h := range feed.regions {
@@ -112,7 +114,7 @@ func TestFeedSharesMemoryLimitAmongRegions(t *testing.T) {
 	if total > feedTotalBytes || total < feedTotalBytes*9/10 {
 		t.Errorf("the feed keeps %d bytes, want just under %d", total, feedTotalBytes)
 	}
-	if deltas, _ := feed.DeltasSince("quiet", catalog.Version{Epoch: 1, Seq: 1}); len(deltas) != 10 {
+	if deltas, _ := feed.DeltasSince("quiet", catalog.Version{Epoch: 1, Seq: 1}); len(deltas) != quietDeltas {
 		t.Errorf("the quiet region has %d deltas left, want all 10", len(deltas))
 	}
 	// Once all histories are dropped, the count of bytes must be back at zero.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // rewriteAsOlderRelease rewrites the cached region eu as a release without properties would have stored it. The entry for knownFields is
@@ -18,13 +19,13 @@ func rewriteAsOlderRelease(t *testing.T, path string, v catalog.Version, editFie
 	edit(t, path, func(regions *bolt.Bucket) error {
 		b := regions.Bucket([]byte("eu"))
 		h, err := parseHead("eu", b.Get(headKey()))
-		must(err)
+		must.OK(t, err)
 		h.version = v
 		r := endpointSet("web", 1)
 		record, err := proto.Marshal(RecordToPB(&r))
-		must(err)
-		must(b.Bucket(recordsBucket()).Put([]byte(r.Key()), addChecksum("eu", string(r.Key()), record)))
-		must(b.Put(headKey(), addChecksum("eu", string(headKey()), h.bytes())))
+		must.OK(t, err)
+		must.OK(t, b.Bucket(recordsBucket()).Put([]byte(r.Key()), addChecksum("eu", string(r.Key()), record)))
+		must.OK(t, b.Put(headKey(), addChecksum("eu", string(headKey()), h.bytes())))
 		return editFieldsEntry(b)
 	})
 }
@@ -114,6 +115,8 @@ func TestRelayOfOlderReleaseIsNotUsed(t *testing.T) {
 	old := n.start("us", "us-old", options{epoch: 1, protocol: 3})
 	old.startEpoch(1)
 	await.True(t, time.Minute, "the older one is synced", func() bool { return old.isSyncedWith(eu) })
+
+	// The new replica cannot reach eu, so the old one is its only possible source.
 	n.disconnect("us-new", "eu-0")
 	current := n.start("us", "us-new", options{epoch: 1, protocol: 4})
 	current.startEpoch(1)
@@ -125,7 +128,9 @@ func TestRelayOfOlderReleaseIsNotUsed(t *testing.T) {
 		t.Fatalf("expected nothing of the older sibling, found version %v", v)
 	}
 	n.reconnect("us-new", "eu-0")
-	await.True(t, time.Minute, "the region itself answers", func() bool { return current.isSyncedWith(eu) && current.properties("eu") != nil })
+	await.True(t, time.Minute, "the region itself answers", func() bool {
+		return current.isSyncedWith(eu) && current.properties("eu") != nil
+	})
 	if got := old.metric("served_snapshots_total", "eu"); got != 0 {
 		t.Fatalf("the older sibling served %v snapshots", got)
 	}
@@ -146,7 +151,7 @@ func TestRegionInTheCacheIsPartialUntilAllOfItIsReplaced(t *testing.T) {
 		wantPartial bool
 	}{
 		{name: "a complete snapshot", do: func(c *Cache) { c.Reset(snapshot(1, complete)) }, wantPartial: false},
-		{name: "a change", do: func(c *Cache) { must(c.Apply(catalog.Delta{Region: "eu", Version: v(2)})) }, wantPartial: false},
+		{name: "a change", do: func(c *Cache) { must.OK(t, c.Apply(catalog.Delta{Region: "eu", Version: v(2)})) }, wantPartial: false},
 		{
 			name:        "a partial snapshot of the same version is ignored",
 			do:          func(c *Cache) { c.Reset(snapshot(2, partial)) },
@@ -155,27 +160,27 @@ func TestRegionInTheCacheIsPartialUntilAllOfItIsReplaced(t *testing.T) {
 		{name: "a newer partial snapshot", do: func(c *Cache) { c.Reset(snapshot(3, partial)) }, wantPartial: true},
 		{
 			name:        "a delta to a partial copy",
-			do:          func(c *Cache) { must(c.Apply(catalog.Delta{Region: "eu", Version: v(4)})) },
+			do:          func(c *Cache) { must.OK(t, c.Apply(catalog.Delta{Region: "eu", Version: v(4)})) },
 			wantPartial: true,
 		},
 		{
 			name: "a partial snapshot and a delta in one batch",
 			do: func(c *Cache) {
 				c.Reset(snapshot(5, partial))
-				must(c.Apply(catalog.Delta{Region: "eu", Version: v(6)}))
+				must.OK(t, c.Apply(catalog.Delta{Region: "eu", Version: v(6)}))
 			},
 			wantPartial: true,
 		},
 		{name: "a complete snapshot of the same version", do: func(c *Cache) { c.Reset(snapshot(6, complete)) }, wantPartial: false},
 	} {
-		c := openTestCache(t, path, nil)
+		c := openTestCache(t, path, noLog)
 		c.Load()
 		step.do(c)
-		must(c.Close())
-		c = openTestCache(t, path, nil)
+		must.OK(t, c.Close())
+		c = openTestCache(t, path, noLog)
 		if held := c.Load(); len(held) != 1 || held[0].Partial != step.wantPartial {
 			t.Errorf("%s: expected partial %v, found %+v", step.name, step.wantPartial, held)
 		}
-		must(c.Close())
+		must.OK(t, c.Close())
 	}
 }

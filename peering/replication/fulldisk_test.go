@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/host/files"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/smalldisk"
 )
 
@@ -39,7 +40,7 @@ func TestCacheOpensOnAFullDisk(t *testing.T) {
 			path := filepath.Join(dir, "imports.db")
 			regionsBefore := 0
 			if exists {
-				c := openTestCache(t, path, nil)
+				c := openTestCache(t, path, noLog)
 				c.Reset(largeSnapshot("us", 3))
 				if err := c.Close(); err != nil {
 					t.Fatal(err)
@@ -63,11 +64,11 @@ func TestCacheOpensOnAFullDisk(t *testing.T) {
 			if err := errors.Join(smalldisk.Free(dir), c.Flush(), c.Close()); err != nil {
 				t.Fatalf("expected it to be written once there is room, found %v", err)
 			}
-			again := openTestCache(t, path, nil)
+			again := openTestCache(t, path, noLog)
 			if got := len(again.Load()); got != regionsBefore+1 {
 				t.Errorf("expected %d regions on disk, found %d", regionsBefore+1, got)
 			}
-			must(again.Close())
+			must.OK(t, again.Close())
 			// This file counts unfinished attempts to open the cache. After three, the cache would be discarded as damaged.
 			if _, err := os.Stat(path + ".opening"); !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("expected no open attempt to be left, found %v", err)

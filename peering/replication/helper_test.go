@@ -91,6 +91,8 @@ type origin struct {
 	region string
 }
 
+const firstEpoch = 1
+
 func newOrigin(region string, epoch uint64) *origin {
 	m := newModel()
 	o := &origin{region: region, Tee: &Tee{View: m, Feed: NewFeed(m), Now: time.Now}}
@@ -100,17 +102,18 @@ func newOrigin(region string, epoch uint64) *origin {
 
 // startEpoch begins an epoch with an empty state.
 func (o *origin) startEpoch(epoch uint64) {
-	must(o.Reset(catalog.Snapshot{Region: o.region, Version: catalog.Version{Epoch: epoch, Seq: 1}}))
+	panicOn(o.Reset(catalog.Snapshot{Region: o.region, Version: catalog.Version{Epoch: epoch, Seq: 1}}))
 }
 
 // publish makes one change.
 func (o *origin) publish(upserts []catalog.Record, deletes ...catalog.RecordKey) {
 	v := o.Version(o.region)
 	v.Seq++
-	must(o.Apply(catalog.Delta{Region: o.region, Version: v, Upserts: upserts, Deletes: deletes}))
+	panicOn(o.Apply(catalog.Delta{Region: o.region, Version: v, Upserts: upserts, Deletes: deletes}))
 }
 
-func must(err error) {
+// panicOn replaces must.OK in goroutines, and in helpers that have no test at hand.
+func panicOn(err error) {
 	if err != nil {
 		panic(err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -32,8 +33,14 @@ func TestRegionIsImportedAndFollowed(t *testing.T) {
 	}
 	var s LinkStatus
 	await.True(t, time.Minute, "the link was heard from just now", func() bool { s = us.link("eu"); return s.Synced })
-	if s.Upstream != "eu-0" || !s.Direct || s.Error != "" || s.Version.Seq != 2 || s.Lag() != 0 || s.RemovedEpoch != 0 {
-		t.Fatalf("got %+v, want a direct link to eu-0 at sequence 2, without lag or error", s)
+	if s.Upstream != "eu-0" || !s.Direct {
+		t.Errorf("got %+v, want a direct link to eu-0", s)
+	}
+	if s.Version.Seq != 2 || s.Lag() != 0 {
+		t.Errorf("got %+v, want sequence 2 (the snapshot and one delta) without lag", s)
+	}
+	if s.Error != "" || s.RemovedEpoch != 0 {
+		t.Errorf("got %+v, want no error and no removal", s)
 	}
 	if time.Since(us.importer.Evidence("eu")) > 5*time.Second {
 		t.Fatal("expected the region to have been heard from just now")
@@ -83,6 +90,7 @@ func TestLinkResumesWithDeltasOrSnapshot(t *testing.T) {
 	}
 }
 
+// us-0 streams from one of the three replicas of eu, its upstream. Whenever it is cut off from that one, it must use another.
 func TestLinkFailsOverToAnotherUpstream(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", replicaCount(3), endpointSet("web", 1))
@@ -165,11 +173,15 @@ func TestLinkFollowsNewEpochAfterRestore(t *testing.T) {
 	eu := n.region("eu", replicaCount(2), endpointSet("web", 1))
 	us := n.region("us", replicaCount(1))[0]
 	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu[0]) })
+
+	// Raise the sequence number in the old epoch.
 	for range 5 {
 		eu[0].publish(endpointSet("web", 2))
 		eu[1].publish(endpointSet("web", 2))
 	}
 	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu[0]) })
+
+	// The replica from which us streams is restored.
 	upstream := us.link("eu").Upstream
 	for _, r := range eu {
 		if r.self.Name == upstream {
@@ -177,6 +189,8 @@ func TestLinkFollowsNewEpochAfterRestore(t *testing.T) {
 		}
 	}
 	await.True(t, time.Minute, "the new epoch", func() bool { return us.Version("eu") == catalog.Version{Epoch: 2, Seq: 1} })
+
+	// Only the replica of the old epoch remains reachable.
 	n.disconnect("us-0", upstream)
 	await.True(t, time.Minute, "the replica of the old epoch is refused", func() bool {
 		return strings.Contains(us.link("eu").Error, "epoch 1, but its region is at epoch 2")
@@ -221,6 +235,8 @@ func TestCacheServesAfterRestartDuringPartition(t *testing.T) {
 	eu.publish(endpointSet("web", 2))
 	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu) })
 	before, _ := us.catalog.Snapshot("eu")
+
+	// us-0 restarts, cut off from eu.
 	us.stop()
 	n.disconnect("us-0", "eu-0")
 	us = n.start("us", "us-0", options{epoch: 1, cache: path})
@@ -228,6 +244,8 @@ func TestCacheServesAfterRestartDuringPartition(t *testing.T) {
 	if after.Version != before.Version || !reflect.DeepEqual(byKey(after), byKey(before)) {
 		t.Fatalf("got %+v\nwant %+v", after, before)
 	}
+
+	// A new replica, which cannot reach eu either, starts without a cache.
 	n.disconnect("us-new", "eu-0")
 	empty := n.start("us", "us-new", options{epoch: 1})
 	await.True(t, time.Minute, "a replica added meanwhile has it from its sibling", func() bool {
@@ -236,6 +254,8 @@ func TestCacheServesAfterRestartDuringPartition(t *testing.T) {
 	if empty.importer.Synced("eu") || us.importer.Synced("eu") {
 		t.Fatal("the link counts as synced although the region was not heard from")
 	}
+
+	// The partition ends for us-0.
 	n.reconnect("us-0", "eu-0")
 	eu.publish(endpointSet("web", 3))
 	await.True(t, time.Minute, "synced again", func() bool { return us.isSyncedWith(eu) && empty.Version("eu") == eu.Version("eu") })
@@ -361,10 +381,10 @@ func TestServerAuthorization(t *testing.T) {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			cc, closer, err := c.from.dial(ctx, c.to.self)
-			must(err)
+			must.OK(t, err)
 			defer closer.Close()
 			stream, err := pb.NewReplicationClient(cc).Watch(ctx, &pb.WatchRequest{Region: c.region})
-			must(err)
+			must.OK(t, err)
 			if _, err := stream.Recv(); status.Code(err) != c.want {
 				t.Fatalf("got %v, want %s", err, c.want)
 			}

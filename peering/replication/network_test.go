@@ -162,10 +162,10 @@ func (n *network) start(region, name string, o options) *replica {
 	r.Tee = &Tee{View: r.catalog, Feed: NewFeed(r.catalog), Now: time.Now}
 	if o.cache != "" {
 		cache, err := OpenCache(o.cache, CacheConfig{Interval: time.Millisecond})
-		must(err)
+		panicOn(err)
 		r.Cache = cache
 		_, err = r.Restore()
-		must(err)
+		panicOn(err)
 	}
 	var sink Sink = r.Tee
 	if o.sink != nil {
@@ -177,7 +177,7 @@ func (n *network) start(region, name string, o options) *replica {
 		Protocol: o.protocol, Epoch: r.epoch.Load, Removed: o.removed, Registerer: r.registry,
 		Stall: stall, RetryBase: 5 * time.Millisecond, RetryLimit: 40 * time.Millisecond,
 	})
-	must(err)
+	panicOn(err)
 	if !o.noServe {
 		r.serve(o)
 	}
@@ -186,9 +186,9 @@ func (n *network) start(region, name string, o options) *replica {
 	go func() { done <- r.importer.Run(ctx) }()
 	r.stops = append(r.stops, func() {
 		cancel()
-		must(<-done)
+		panicOn(<-done)
 		if r.Cache != nil {
-			must(r.Cache.Close())
+			panicOn(r.Cache.Close())
 		}
 	})
 	n.mu.Lock()
@@ -204,7 +204,7 @@ func (r *replica) serve(o options) {
 		Region: r.self.Region, Replica: r.self.Name, Exports: r.Feed, Caller: callerOf, Removed: o.removed,
 		Evidence: r.importer.Evidence, Registerer: r.registry, Heartbeat: 20 * time.Millisecond,
 	})
-	must(err)
+	panicOn(err)
 	g := grpc.NewServer()
 	pb.RegisterReplicationServer(g, server)
 	l := bufconn.Listen(64 << 10)
@@ -292,12 +292,12 @@ func (r *replica) dial(_ context.Context, to catalog.Replica) (grpc.ClientConnIn
 func (r *replica) publish(upserts ...catalog.Record) {
 	v := r.Version(r.self.Region)
 	v.Seq++
-	must(r.Apply(catalog.Delta{Region: r.self.Region, Version: v, Upserts: upserts}))
+	panicOn(r.Apply(catalog.Delta{Region: r.self.Region, Version: v, Upserts: upserts}))
 }
 
 func (r *replica) startEpoch(epoch uint64, records ...catalog.Record) {
 	r.epoch.Store(epoch)
-	must(r.Reset(catalog.Snapshot{Region: r.self.Region, Version: catalog.Version{Epoch: epoch, Seq: 1}, Records: records}))
+	panicOn(r.Reset(catalog.Snapshot{Region: r.self.Region, Version: catalog.Version{Epoch: epoch, Seq: 1}, Records: records}))
 }
 
 // link returns the state of the link to a region.
@@ -332,7 +332,7 @@ func (n *network) region(name string, count replicaCount, records ...catalog.Rec
 // metric reads a metric of a region; zero if there is none.
 func (r *replica) metric(name, region string) float64 {
 	families, err := r.registry.Gather()
-	must(err)
+	panicOn(err)
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
 			if f.GetName() == metricName(name) && len(m.GetLabel()) > 0 && m.GetLabel()[0].GetValue() == region {

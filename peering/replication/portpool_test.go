@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -42,13 +43,15 @@ func copiesOfPorts(records []catalog.Record) int {
 // Each number in setWithPorts is an endpoint that overrides the service's port, except for 0. Only three values may be in memory: the
 // list of ports that all sets have, and one map each for 8080 and 8081.
 func TestImportedSetsShareEqualPorts(t *testing.T) {
-	o := newOrigin("eu", 1)
+	o := newOrigin("eu", firstEpoch)
 	o.publish([]catalog.Record{setWithPorts("a", 8080, 8080, 0, 8081), setWithPorts("b", 8081, 8080)})
+
+	// Record a stream that has the sets a and b in a snapshot, and c in a delta.
 	w, sent := newWatch(t, o, catalog.Version{}, forceSnapshot)
-	must(w.hello())
-	must(w.catchUp(t.Context()))
+	must.OK(t, w.hello())
+	must.OK(t, w.catchUp(t.Context()))
 	o.publish([]catalog.Record{setWithPorts("c", 0, 8080)})
-	must(w.catchUp(t.Context()))
+	must.OK(t, w.catchUp(t.Context()))
 	want, _ := o.View.Snapshot("eu")
 	check := func(from string, got catalog.Snapshot) {
 		if !reflect.DeepEqual(got.Records, want.Records) {
@@ -62,15 +65,15 @@ func TestImportedSetsShareEqualPorts(t *testing.T) {
 	f := newFollower()
 	f.connect("eu")
 	for _, event := range sent.events {
-		must(f.handle(event))
+		must.OK(t, f.handle(event))
 	}
 	streamed, _ := f.Snapshot("eu")
 	check("the stream", streamed)
 
 	path := filepath.Join(t.TempDir(), "imports.db")
 	written := cachedTee(path)
-	must(written.Reset(want))
-	must(written.Cache.Close())
+	must.OK(t, written.Reset(want))
+	must.OK(t, written.Cache.Close())
 	opened := cachedTee(path).Cache
 	defer opened.Close()
 	check("the cache", opened.Load()[0])
@@ -100,8 +103,10 @@ func TestRecordThatIsTooLargeIsRefusedInASnapshot(t *testing.T) {
 	f := newFollower()
 	f.connect("eu")
 	version := &pb.Version{Epoch: 1, Seq: 1}
-	must(f.handle(&pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: version}}}))
-	must(f.handle(&pb.WatchEvent{Event: &pb.WatchEvent_SnapshotBegin{SnapshotBegin: &pb.SnapshotBegin{Version: version, Records: 1}}}))
+	must.OK(t, f.handle(&pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: version}}}))
+	must.OK(t, f.handle(&pb.WatchEvent{
+		Event: &pb.WatchEvent_SnapshotBegin{SnapshotBegin: &pb.SnapshotBegin{Version: version, Records: 1}},
+	}))
 	chunk := &pb.SnapshotChunk{Records: []*pb.Record{RecordToPB(&large)}}
 	err := f.handle(&pb.WatchEvent{Event: &pb.WatchEvent_SnapshotChunk{SnapshotChunk: chunk}})
 	if want := fmt.Sprint("bytes, expected at most ", maxRecordBytes); err == nil || !strings.Contains(err.Error(), want) {

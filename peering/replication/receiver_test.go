@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -95,7 +96,7 @@ func mutate(t *rapid.T, o *origin) {
 	n := rapid.IntRange(1, 999).Draw(t, "n")
 	switch rapid.IntRange(0, 9).Draw(t, "change") {
 	case 0:
-		must(o.Reset(catalog.Snapshot{Region: o.region, Records: []catalog.Record{endpointSet(name, n)},
+		must.OK(t, o.Reset(catalog.Snapshot{Region: o.region, Records: []catalog.Record{endpointSet(name, n)},
 			Version: catalog.Version{Epoch: o.Version(o.region).Epoch + 1, Seq: uint64(n)}}))
 	case 1, 2:
 		r := endpointSet(name, n)
@@ -109,17 +110,17 @@ func mutate(t *rapid.T, o *origin) {
 // an intact stream at the end must leave it with exactly the origin's state.
 func TestReceiverConvergesDespiteLossRepetitionAndReordering(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		o := newOrigin("eu", 1)
+		o := newOrigin("eu", firstEpoch)
 		f := newFollower()
 		for range rapid.IntRange(1, 12).Draw(t, "sessions") {
 			f.connect("eu")
 			w, recorded := newWatch(t, o, f.Version("eu"), f.full) // f.full requests a snapshot after a gap
-			must(w.hello())
+			must.OK(t, w.hello())
 			for range rapid.IntRange(0, 8).Draw(t, "changes") {
 				mutate(t, o)
 				if rapid.Bool().Draw(t, "send") {
-					must(w.catchUp(context.Background()))
-					must(w.heartbeat())
+					must.OK(t, w.catchUp(context.Background()))
+					must.OK(t, w.heartbeat())
 				}
 			}
 			before := f.Version("eu")
@@ -130,11 +131,13 @@ func TestReceiverConvergesDespiteLossRepetitionAndReordering(t *testing.T) {
 				checkConsistent(t, o, f, before)
 			}
 		}
+
+		// The last stream is intact.
 		f.connect("eu")
 		w, recorded := newWatch(t, o, f.Version("eu"), f.full)
-		must(w.hello())
-		must(w.catchUp(context.Background()))
-		must(w.heartbeat())
+		must.OK(t, w.hello())
+		must.OK(t, w.catchUp(context.Background()))
+		must.OK(t, w.heartbeat())
 		for _, e := range recorded.events {
 			if err := f.handle(e); err != nil {
 				t.Fatalf("a clean stream is refused: %v", err)
@@ -165,14 +168,14 @@ func checkConsistent(t *rapid.T, o *origin, f *follower, before catalog.Version)
 // The origin starts a new epoch. The follower must keep its old state until all four events of the snapshot have arrived, and
 // must reject a delta of the new epoch before that.
 func TestHigherEpochTakesEffectOnlyWithItsCompleteSnapshot(t *testing.T) {
-	o, f := newOrigin("eu", 1), newFollower()
+	o, f := newOrigin("eu", firstEpoch), newFollower()
 	o.publish([]catalog.Record{endpointSet("web", 1)})
 	// replay opens a new stream, and delivers only its first n events.
 	replay := func(n int) {
 		f.connect("eu")
 		w, recorded := newWatch(t, o, f.Version("eu"), allowDeltas)
-		must(w.hello())
-		must(w.catchUp(context.Background()))
+		must.OK(t, w.hello())
+		must.OK(t, w.catchUp(context.Background()))
 		for _, e := range recorded.events[:min(n, len(recorded.events))] {
 			if err := f.handle(e); err != nil {
 				t.Fatal(err)
@@ -272,8 +275,10 @@ func TestReceiverRejectsProtocolViolations(t *testing.T) {
 }
 
 func TestReceiverRejectsRemovedEpoch(t *testing.T) {
-	recv := &receiver{region: "eu", removed: func(e uint64) bool { return e == 3 }}
-	_, err := recv.handle(&pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: &pb.Version{Epoch: 3, Seq: 1}}}})
+	const removedEpoch = 3
+	recv := &receiver{region: "eu", removed: func(e uint64) bool { return e == removedEpoch }}
+	hello := &pb.Hello{Region: "eu", Version: &pb.Version{Epoch: removedEpoch, Seq: 1}}
+	_, err := recv.handle(&pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: hello}})
 	if err == nil || !strings.Contains(err.Error(), "must join again") {
 		t.Fatalf("got %v, want an error that the removed region must join again", err)
 	}
@@ -282,17 +287,17 @@ func TestReceiverRejectsRemovedEpoch(t *testing.T) {
 // A receiver would reject the whole stream for one invalid record, here one with weight 0. So the server omits it and sends the
 // rest.
 func TestWatchOmitsOnlyInvalidRecords(t *testing.T) {
-	o, f := newOrigin("eu", 1), newFollower()
+	o, f := newOrigin("eu", firstEpoch), newFollower()
 	bad := endpointSet("bad", 1)
 	bad.Set.Endpoints[0].Weight = 0
 	o.publish([]catalog.Record{endpointSet("web", 1), bad})
 	for _, full := range []bool{true, false} { // first in a snapshot, and then in a delta
 		f.connect("eu")
 		w, recorded := newWatch(t, o, f.Version("eu"), full)
-		must(w.hello())
-		must(w.catchUp(context.Background()))
+		must.OK(t, w.hello())
+		must.OK(t, w.catchUp(context.Background()))
 		for _, e := range recorded.events {
-			must(f.handle(e))
+			must.OK(t, f.handle(e))
 		}
 		if got, _ := f.Snapshot("eu"); len(got.Records) != 1 {
 			t.Fatalf("got %d records, expected the one that is valid", len(got.Records))
@@ -304,7 +309,7 @@ func TestWatchOmitsOnlyInvalidRecords(t *testing.T) {
 // The follower is only one change behind, but that change is too large for a delta. The server must send a chunked snapshot
 // instead.
 func TestWatchSendsOversizedDeltaAsSnapshot(t *testing.T) {
-	o, f := newOrigin("eu", 1), newFollower()
+	o, f := newOrigin("eu", firstEpoch), newFollower()
 	var sets []catalog.Record
 	for i := range 40 { // 80,000 endpoints with IDs of 30 bytes exceed maxDeltaBytes
 		s := endpointSet(fmt.Sprint("s", i), i)
@@ -317,14 +322,14 @@ func TestWatchSendsOversizedDeltaAsSnapshot(t *testing.T) {
 	}
 	f.connect("eu")
 	w, recorded := newWatch(t, o, o.Version("eu"), allowDeltas)
-	must(w.hello())
+	must.OK(t, w.hello())
 	o.publish(sets)
 	// Give the follower the origin's empty state from before that change, and connect again so that its receiver starts there.
-	must(f.model.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 1}}, time.Time{}))
+	must.OK(t, f.model.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 1}}, time.Time{}))
 	f.connect("eu")
-	must(w.catchUp(context.Background()))
+	must.OK(t, w.catchUp(context.Background()))
 	for _, e := range recorded.events {
-		must(f.handle(e))
+		must.OK(t, f.handle(e))
 		if e.GetDelta() != nil {
 			t.Fatal("sent as a delta")
 		}
@@ -336,18 +341,18 @@ func TestWatchSendsOversizedDeltaAsSnapshot(t *testing.T) {
 
 // The input is a sequence of length-prefixed stream events. None may make the receiver panic or go back to an earlier version.
 func FuzzReceiver(f *testing.F) {
-	o := newOrigin("eu", 1)
+	o := newOrigin("eu", firstEpoch)
 	o.publish([]catalog.Record{endpointSet("web", 1)})
 	w, recorded := newWatch(f, o, catalog.Version{}, allowDeltas)
-	must(w.hello())
-	must(w.catchUp(context.Background()))
+	must.OK(t, w.hello())
+	must.OK(t, w.catchUp(context.Background()))
 	o.publish([]catalog.Record{endpointSet("web", 2)})
-	must(w.catchUp(context.Background()))
-	must(w.heartbeat())
+	must.OK(t, w.catchUp(context.Background()))
+	must.OK(t, w.heartbeat())
 	var seed []byte
 	for _, e := range recorded.events {
 		b, err := proto.Marshal(e)
-		must(err)
+		must.OK(t, err)
 		seed = protowire.AppendBytes(seed, b)
 	}
 	f.Add(seed)

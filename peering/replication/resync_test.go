@@ -14,12 +14,13 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
 func cachedTee(path string) *Tee {
 	cache, err := OpenCache(path, CacheConfig{Logger: slog.New(slog.DiscardHandler)})
-	must(err)
+	panicOn(err)
 	cache.db.NoSync = true
 	return &Tee{View: newModel(), Cache: cache, Now: time.Now}
 }
@@ -48,21 +49,21 @@ func TestResyncLeavesTheSameStateAsAReset(t *testing.T) {
 			seq := 2 * rapid.IntRange(1, 10).Draw(rt, "seq") // odd numbers are for changes that only the view gets
 			// Each of four services is absent (0), or has one of two different endpoints (1 or 2).
 			contents := rapid.SliceOfN(rapid.IntRange(0, 2), 4, 4).Draw(rt, "contents")
-			must(fast.resync(snapshotOf(seq, contents...)))
-			must(plain.Reset(snapshotOf(seq, contents...)))
+			must.OK(t, fast.resync(snapshotOf(seq, contents...)))
+			must.OK(t, plain.Reset(snapshotOf(seq, contents...)))
 			switch rapid.IntRange(0, 4).Draw(rt, "then") { // 3 and 4 leave the cache's writes pending
 			case 0, 1:
-				must(fast.Cache.Flush())
+				must.OK(t, fast.Cache.Flush())
 			case 2: // the cache falls behind the view
-				must(fast.View.Reset(snapshotOf(seq+1, 2, 2), time.Now()))
-				must(plain.View.Reset(snapshotOf(seq+1, 2, 2), time.Now()))
+				must.OK(t, fast.View.Reset(snapshotOf(seq+1, 2, 2), time.Now()))
+				must.OK(t, plain.View.Reset(snapshotOf(seq+1, 2, 2), time.Now()))
 			}
 		}
 		var results [2][]catalog.Snapshot
 		for i, tee := range []*Tee{fast, plain} {
-			must(tee.Cache.Flush())
+			must.OK(t, tee.Cache.Flush())
 			stored, err := readAll(tee.Cache.db)
-			must(err)
+			must.OK(t, err)
 			view, _ := tee.View.Snapshot("eu")
 			results[i] = append(stored, view)
 		}
@@ -78,9 +79,9 @@ func TestResyncKeepsAndDoesNotRewriteUnchangedRecords(t *testing.T) {
 	const firstSeq, laterSeq = 1, 9
 	const deleted, original, changed = 0, 1, 2 // the content of each of four services
 	first := snapshotOf(firstSeq, original, original, original, original)
-	must(tee.resync(first))
-	must(tee.Cache.Flush())
-	must(tee.resync(snapshotOf(laterSeq, original, original, changed, deleted)))
+	must.OK(t, tee.resync(first))
+	must.OK(t, tee.Cache.Flush())
+	must.OK(t, tee.resync(snapshotOf(laterSeq, original, original, changed, deleted)))
 	if pending := tee.Cache.pending["eu"]; pending.replace || len(pending.records) != 2 {
 		t.Errorf("the cache is to write %+v, want one changed and one deleted record", pending)
 	}
@@ -100,15 +101,15 @@ func TestLargeRegionsAreWrittenInTransactionsOfTheirOwn(t *testing.T) {
 	}
 	lastTransactionID := func() int {
 		tx, err := tee.Cache.db.Begin(false)
-		must(err)
-		defer func() { must(tx.Rollback()) }()
+		must.OK(t, err)
+		defer func() { must.OK(t, tx.Rollback()) }()
 		return tx.ID()
 	}
 	before := lastTransactionID()
 	for _, region := range []string{"eu", "us"} {
 		tee.Cache.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records})
 	}
-	must(tee.Cache.Flush())
+	must.OK(t, tee.Cache.Flush())
 	stored, err := readAll(tee.Cache.db)
 	if err != nil || len(stored) != 2 || lastTransactionID() != before+2 {
 		t.Fatalf("got %d regions in %d transactions and error %v, want 2 in 2", len(stored), lastTransactionID()-before, err)
@@ -135,7 +136,7 @@ func TestEndpointsWithEqualPortsCostNoMoreToDecode(t *testing.T) {
 		}
 		return testing.AllocsPerRun(5, func() {
 			_, err := SetFromPB(p)
-			must(err)
+			must.OK(t, err)
 		})
 	}
 	if with, without := allocations(map[string]uint32{"http": 8080}), allocations(nil); with > without+50 {

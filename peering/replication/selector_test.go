@@ -100,19 +100,21 @@ func TestSelectorPicksBestAvailableUpstream(t *testing.T) {
 
 func TestSelectorBackoffDoublesUpToLimit(t *testing.T) {
 	u := upstream{Replica: catalog.Replica{Name: "d1", Region: "eu"}}
-	selector := newUpstreamSelector(100*time.Millisecond, time.Second)
+	const base, limit = 100 * time.Millisecond, time.Second
+	selector := newUpstreamSelector(base, limit)
 	selector.syncEntries([]upstream{u}, func() float64 { return 0 }) // registers u, so that pick needs no random source (nil)
 	now := time.Unix(1000, 0)
-	for i, want := range []time.Duration{100, 200, 400, 800, 1000, 1000} {
+	const ms = time.Millisecond
+	for i, want := range []time.Duration{100 * ms, 200 * ms, 400 * ms, 800 * ms, limit, limit} {
 		selector.failed(u, now, noJitter)
-		if _, wait, ok := selector.pick(now, []upstream{u}, directFirst, nil); ok || wait != want*time.Millisecond {
-			t.Fatalf("failure %d: wait %s, want %dms", i+1, wait, want)
+		if _, wait, ok := selector.pick(now, []upstream{u}, directFirst, nil); ok || wait != want {
+			t.Fatalf("failure %d: wait %s, want %s", i+1, wait, want)
 		}
 	}
 	for range 100 {
 		selector.failed(u, now, maxJitter)
 	}
-	if _, wait, _ := selector.pick(now, []upstream{u}, directFirst, nil); wait > 1500*time.Millisecond || wait <= 0 {
+	if _, wait, _ := selector.pick(now, []upstream{u}, directFirst, nil); wait > limit+limit/2 || wait <= 0 {
 		t.Fatalf("after many failures: wait %s, want at most the limit plus half of it as jitter", wait)
 	}
 }
@@ -129,7 +131,8 @@ func TestRelaysGetTheirTurnWhileEveryDirectAttemptTimesOut(t *testing.T) {
 		for _, name := range []string{"s1", "s2"} {
 			candidates = append(candidates, upstream{Replica: catalog.Replica{Name: name, Region: "us"}, relays: true})
 		}
-		selector := newUpstreamSelector(250*time.Millisecond, 4*time.Second)
+		const minBackoff, maxBackoff = 250 * time.Millisecond, 4 * time.Second
+		selector := newUpstreamSelector(minBackoff, maxBackoff)
 		now := time.Unix(1000, 0)
 		lastTried := map[string]int{}
 		for attempt := 1; attempt <= 100; attempt++ {
@@ -146,7 +149,8 @@ func TestRelaysGetTheirTurnWhileEveryDirectAttemptTimesOut(t *testing.T) {
 			selector.failed(up, now, minJitter)
 			for _, c := range candidates {
 				if attempt-lastTried[c.Name] > 3*len(candidates) {
-					t.Fatalf("with %d replicas, %s was not tried between the attempts %d and %d", replicas, c.Name, lastTried[c.Name], attempt)
+					t.Fatalf("with %d replicas, %s was not tried between the attempts %d and %d",
+						replicas, c.Name, lastTried[c.Name], attempt)
 				}
 			}
 		}

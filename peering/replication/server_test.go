@@ -31,7 +31,7 @@ func (s *blockedStream) Send(*pb.WatchEvent) error {
 
 func testServer(t *testing.T, change func(*ServerConfig)) *Server {
 	t.Helper()
-	cfg := ServerConfig{Region: "eu", Replica: "eu-0", Exports: newOrigin("eu", 1).Feed,
+	cfg := ServerConfig{Region: "eu", Replica: "eu-0", Exports: newOrigin("eu", firstEpoch).Feed,
 		Caller: func(context.Context) (Caller, error) { return Caller{"us", "us-0"}, nil }}
 	change(&cfg)
 	s, err := NewServer(cfg)

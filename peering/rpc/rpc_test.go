@@ -231,7 +231,7 @@ func TestAuthorization(t *testing.T) {
 			err := call(t.Context(), conn)
 			if slices.Contains(allowed[method], caller) {
 				if err != nil {
-					t.Errorf("%s by %s: %v", method, caller, err)
+					t.Errorf("%s by %s: expected success, found %v", method, caller, err)
 				}
 				continue
 			}
@@ -278,7 +278,7 @@ func TestPanicFailsOneCallAndIsLogged(t *testing.T) {
 		t.Errorf("stream: expected an internal error, found %v", err)
 	}
 	if _, err := c.Version(t.Context(), &pb.VersionRequest{}); err != nil {
-		t.Errorf("afterwards: %v", err)
+		t.Errorf("expected the server to work after the panics, found %v", err)
 	}
 	if !strings.Contains(w.log.String(), "a call panicked") {
 		t.Error("expected the panic in the log")

@@ -144,8 +144,10 @@ func TestWriteLeavesForeignFilesAlone(t *testing.T) {
 func TestLoadRequiresMatchingCertificate(t *testing.T) {
 	dir := t.TempDir()
 	if leaf, err := Load(dir, web()); leaf != nil || err != nil {
-		t.Errorf("an empty directory: %v, %v", leaf, err)
+		t.Errorf("an empty directory: expected no certificate and no error, found %v, %v", leaf, err)
 	}
+
+	// Write a certificate for the identity web() to the directory.
 	_, err := newAuthority(t).keeper(dir).Once(t.Context())
 	must.OK(t, err)
 	if leaf, err := Load(dir, web()); err != nil || leaf == nil || leaf.NotAfter.Before(time.Now()) {

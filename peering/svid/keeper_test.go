@@ -198,7 +198,8 @@ func TestKeeperRenewsOnTimeWhenClockIsSetBack(t *testing.T) {
 		// The backoff doubles from 5 s, and passes 30 minutes after nine renewals. That makes about 12 certificates in the first two
 		// hours.
 		if before > 15 || a.issued.Load() != 2 {
-			t.Errorf("expected a few early renewals and then one each half lifetime, found %d and then %d in an hour", before, a.issued.Load())
+			t.Errorf("expected a few early renewals and then one each half lifetime, found %d and then %d in an hour",
+				before, a.issued.Load())
 		}
 		cancel()
 		must.OK(t, <-done)

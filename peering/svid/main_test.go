@@ -54,7 +54,12 @@ func (a *authority) fetch(_ context.Context, key crypto.Signer) (Fetched, error)
 		a.failuresLeft.Add(-1)
 		return Fetched{}, errUnavailable
 	}
-	chain, err := a.ca.SignWorkload(identity.WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: key.Public(), TTL: a.ttl}, a.now())
+	chain, err := a.ca.SignWorkload(identity.WorkloadRequest{
+		Namespace:      "shop",
+		ServiceAccount: "web",
+		PublicKey:      key.Public(),
+		TTL:            a.ttl,
+	}, a.now())
 	if err != nil {
 		return Fetched{}, err
 	}
@@ -65,5 +70,12 @@ func (a *authority) fetch(_ context.Context, key crypto.Signer) (Fetched, error)
 }
 
 func (a *authority) keeper(dir string) *Keeper {
-	return &Keeper{Dir: dir, ID: web(), Fetch: a.fetch, Now: time.Now, Jitter: func() float64 { return 0 }, Log: slog.New(slog.DiscardHandler)}
+	return &Keeper{
+		Dir:    dir,
+		ID:     web(),
+		Fetch:  a.fetch,
+		Now:    time.Now,
+		Jitter: func() float64 { return 0 },
+		Log:    slog.New(slog.DiscardHandler),
+	}
 }

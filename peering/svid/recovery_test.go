@@ -35,7 +35,7 @@ func TestCheckFailsWhenRenewalIsOverdue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAuthority(t)
 		runInBackground(t, a.keeper(dir))
-		a.failuresLeft.Store(1000)
+		a.failuresLeft.Store(1000) // every renewal fails from now on
 		advance(35 * time.Minute)
 		if _, err := Check(dir, time.Now()); err != nil || !strings.Contains(RenewalFailure(dir), errUnavailable.Error()) {
 			t.Errorf("expected only a warning during a short outage, found %v and %q", err, RenewalFailure(dir))
@@ -46,12 +46,12 @@ func TestCheckFailsWhenRenewalIsOverdue(t *testing.T) {
 			t.Errorf("expected a failure that names the cause, found %v", err)
 		}
 		if _, err := (CheckOptions{MinRemaining: new(time.Duration)}).Check(dir, time.Now()); err != nil {
-			t.Errorf("with no minimum: %v", err)
+			t.Errorf("expected the check to pass if MinRemaining is zero, found %v", err)
 		}
 		a.failuresLeft.Store(0)
 		advance(2 * time.Minute)
 		if _, err := Check(dir, time.Now()); err != nil || RenewalFailure(dir) != "" {
-			t.Errorf("after the outage: found %v and %q", err, RenewalFailure(dir))
+			t.Errorf("after the outage: expected no error and no warning, found %v and %q", err, RenewalFailure(dir))
 		}
 	})
 }
@@ -67,7 +67,10 @@ func TestCheckFailsWhenTheFilesCannotWork(t *testing.T) {
 		"nothing renews": {after: 59 * time.Minute, want: "overdue"},
 		"not valid yet":  {after: -time.Hour, want: "not yet valid"},
 		"no bundle":      {change: func(dir string) error { return os.Remove(filepath.Join(dir, BundleFile)) }, want: "missing or empty"},
-		"empty store":    {change: func(dir string) error { return os.Truncate(filepath.Join(dir, KeyStoreFile), 0) }, want: "missing or empty"},
+		"empty store": {
+			change: func(dir string) error { return os.Truncate(filepath.Join(dir, KeyStoreFile), 0) },
+			want:   "missing or empty",
+		},
 		"another bundle": {
 			change: func(dir string) error { return os.WriteFile(filepath.Join(dir, BundleFile), otherRoot, publicMode) },
 			want:   "does not verify",

@@ -105,6 +105,8 @@ func TestRenewalDoesNotHideThatReloadsFail(t *testing.T) {
 			t.Fatalf("expected %v, found %v", reloadErr, err)
 		}
 	}
+
+	// A reload fails, and its marker is backdated beyond the limit.
 	renew(errUnavailable)
 	failingSince := time.Now().Add(-2 * slowReload)
 	must.OK(t, os.Chtimes(filepath.Join(k.Dir, currentLink, reloadMarker), failingSince, failingSince))
@@ -114,6 +116,8 @@ func TestRenewalDoesNotHideThatReloadsFail(t *testing.T) {
 			t.Fatalf("expected the check to fail after a renewal, found %v", err)
 		}
 	}
+
+	// One reload succeeds, and the next fails again.
 	renew(nil)
 	renewed := time.Now()
 	renew(errUnavailable)

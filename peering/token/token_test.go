@@ -54,7 +54,7 @@ func TestTokenRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Error(diff)
+		t.Errorf("-want +got:\n%s", diff)
 	}
 }
 
@@ -198,9 +198,14 @@ func TestSecretIsRedactedInEveryFormat(t *testing.T) {
 		fmt.Sprintf("%+v", struct{ T *token.Token }{&tok}), fmt.Sprintf("%#v", struct{ S token.Secret }{tok.Secret}),
 		log.String(), string(asJSON),
 	}
-	hexed, numbers := fmt.Sprintf("%x", secretText), fmt.Sprint([]byte(secretText)[:4])
+	encodings := []string{
+		secretText,
+		fmt.Sprintf("%x", secretText),
+		strings.Trim(fmt.Sprint([]byte(secretText)[:4]), "[]"), // the first bytes in decimal
+		base64.StdEncoding.EncodeToString([]byte(secretText))[:20],
+	}
 	for _, s := range printed {
-		for _, bad := range []string{secretText, hexed, strings.Trim(numbers, "[]"), base64.StdEncoding.EncodeToString([]byte(secretText))[:20]} {
+		for _, bad := range encodings {
 			if strings.Contains(s, bad) {
 				t.Errorf("the secret shows in %q", s)
 			}
@@ -209,12 +214,18 @@ func TestSecretIsRedactedInEveryFormat(t *testing.T) {
 }
 
 func TestSecretMatchesOnlyItsHash(t *testing.T) {
-	a := sample(t).Secret
-	b := a
-	b[31] ^= 1
-	h := a.Hash()
-	if !a.Matches(h[:]) || b.Matches(h[:]) || a.Matches(nil) || a.Matches(h[:31]) {
-		t.Error("expected exactly the secret itself to match")
+	secret := sample(t).Secret
+	hash := secret.Hash()
+	if !secret.Matches(hash[:]) {
+		t.Error("the secret does not match its own hash")
+	}
+	other := secret
+	other[len(other)-1] ^= 1
+	if other.Matches(hash[:]) {
+		t.Error("a secret that differs in one bit matches the hash")
+	}
+	if secret.Matches(nil) || secret.Matches(hash[:len(hash)-1]) {
+		t.Error("the secret matches an empty or truncated hash")
 	}
 }
 

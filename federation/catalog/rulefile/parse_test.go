@@ -44,11 +44,23 @@ func TestParseReportsErrorsWithLines(t *testing.T) {
 	}{
 		{"nothing", "", []string{"export rules: expected at least one document with kind, name and spec, found none"}},
 		{"no YAML", "kind: [", []string{"export rules: expected YAML: yaml: line 1: did not find expected node content"}},
-		{"another kind", "kind: Policy\nname: a\nspec: {services: [a/b], clusters: []}", []string{`line 1: kind: expected "ExportRule", found "Policy"`}},
+		{
+			"another kind",
+			"kind: Policy\nname: a\nspec: {services: [a/b], clusters: []}",
+			[]string{`line 1: kind: expected "ExportRule", found "Policy"`},
+		},
 		{"a field that is missing, and one too much", "kind: ExportRule\nname: a\nspec:\n  services: [a/b]\n  cluster: [a]\n", []string{
 			"line 4: spec.clusters: expected a value, found none", "line 5: spec.cluster: unknown field; expected one of clusters, services"}},
-		{"nothing for clusters", "kind: ExportRule\nname: a\nspec:\n  services: [a/b]\n  clusters:\n", []string{"line 5: spec.clusters: expected a list, found nothing"}},
-		{"a star that YAML takes for an alias", "kind: ExportRule\nname: a\nspec:\n  services: [*x]\n", []string{`export rules: expected YAML: yaml: unknown anchor 'x' referenced`}},
+		{
+			"nothing for clusters",
+			"kind: ExportRule\nname: a\nspec:\n  services: [a/b]\n  clusters:\n",
+			[]string{"line 5: spec.clusters: expected a list, found nothing"},
+		},
+		{
+			"a star that YAML takes for an alias",
+			"kind: ExportRule\nname: a\nspec:\n  services: [*x]\n",
+			[]string{`export rules: expected YAML: yaml: unknown anchor 'x' referenced`},
+		},
 		{"wrong values", `kind: ExportRule
 name: A
 spec:

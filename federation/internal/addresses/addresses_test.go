@@ -95,7 +95,8 @@ func TestTrackerDetectsAddressChange(t *testing.T) {
 				continue
 			}
 			if !membership.SameAddress(now, record(tt.want)) || gone != tt.gone {
-				t.Errorf("%s: expected %s, and %q gone; found %s, %s and %q", name, tt.want, tt.gone, now.PeerAddress, now.GossipAddress, gone)
+				t.Errorf("%s: expected %s, and %q gone; found %s, %s and %q",
+					name, tt.want, tt.gone, now.PeerAddress, now.GossipAddress, gone)
 			}
 		}
 	}
@@ -113,6 +114,8 @@ func TestTrialsRetryOnlyFailedAddresses(t *testing.T) {
 	if announce("10.0.0.3:7443") != nil {
 		t.Error("expected nothing to be known before it was tried")
 	}
+
+	// due hands each trial out only once. The first one fails over TCP, and works over UDP.
 	due := trials.due(now)
 	if len(due) != 1 || len(trials.due(now)) != 0 {
 		t.Fatalf("expected one trial to be due, and none while it runs; found %d", len(due))
@@ -121,6 +124,8 @@ func TestTrialsRetryOnlyFailedAddresses(t *testing.T) {
 	if got := announce("10.0.0.3:7443"); got.GetPeerError() != "TCP: refused" || got.GetGossipError() != "" {
 		t.Errorf("expected only the TCP error, found %v", got)
 	}
+
+	// The retry succeeds.
 	now = now.Add(trialRetry + time.Second)
 	announce("10.0.0.3:7443")
 	if due = trials.due(now); len(due) != 1 {
@@ -140,28 +145,36 @@ func TestTrialsRetryOnlyFailedAddresses(t *testing.T) {
 	}
 }
 
-// The machine moves from 10.0.0.3 to 10.0.0.33. Replica b answers the announcements, but without a test result (nil). Only after that
+// The machine moves from 10.0.0.3 to 10.0.0.33. Replica b answers the announcements, but without a test result. Only after that
 // has lasted longer than untriedFor does Displaced conclude that b's release is too old, and advise an upgrade.
 func TestDisplacedAdviceWithOlderReplicas(t *testing.T) {
 	now := time.Unix(1000, 0)
 	w := Tracker{}
-	// The arguments are the replica's record, the addresses that the machine once had, and the machine as it is now.
-	w.move(catalog.Replica{PeerAddress: "10.0.0.3:7443", GossipAddress: "10.0.0.3:7946"}, addressHistories{"10.0.0.3": {}}, machineWith("10.0.0.33/24"), now)
-	const advice = "the release of b is older and does not try the new address: upgrade it, or start this replica with --peer-address 10.0.0.33:7443 --gossip-address 10.0.0.33:7946"
-	expectAdvice := func(found *pb.AddressTrial, want bool) {
-		t.Helper()
-		w.Note("b", found, now)
-		if got := w.Displaced(now); strings.Contains(got, advice) != want {
-			t.Errorf("expected that it says %q: %v; found %q", advice, want, got)
-		}
+	record := catalog.Replica{PeerAddress: "10.0.0.3:7443", GossipAddress: "10.0.0.3:7946"}
+	formerAddresses := addressHistories{"10.0.0.3": {}}
+	w.move(record, formerAddresses, machineWith("10.0.0.33/24"), now)
+	const advice = "the release of b is older and does not try the new address: " +
+		"upgrade it, or start this replica with --peer-address 10.0.0.33:7443 --gossip-address 10.0.0.33:7946"
+	advisesUpgradeAfter := func(result *pb.AddressTrial) bool {
+		w.Note("b", result, now)
+		return strings.Contains(w.Displaced(now), advice)
 	}
-	expectAdvice(nil, false) // the other replica may be about to test the address
+	var noResult *pb.AddressTrial
+	if advisesUpgradeAfter(noResult) {
+		t.Error("an upgrade is advised at once, although b may be about to test the address")
+	}
 	now = now.Add(trialTimeout)
-	expectAdvice(nil, false)
+	if advisesUpgradeAfter(noResult) {
+		t.Error("an upgrade is advised after the time of a single test")
+	}
 	now = now.Add(untriedFor)
-	expectAdvice(nil, true)
-	// the other replica was upgraded
-	expectAdvice(&pb.AddressTrial{PeerAddress: "10.0.0.33:7443", GossipAddress: "10.0.0.33:7946", PeerError: "refused"}, false)
+	if !advisesUpgradeAfter(noResult) {
+		t.Errorf("expected %q, found %q", advice, w.Displaced(now))
+	}
+	result := &pb.AddressTrial{PeerAddress: "10.0.0.33:7443", GossipAddress: "10.0.0.33:7946", PeerError: "refused"}
+	if advisesUpgradeAfter(result) {
+		t.Error("an upgrade is still advised after b has tested the address")
+	}
 }
 
 // An address is lost once the machine has had it, and has then lacked it for awayFor (5 seconds) without interruption.

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// The result has the first address of each family. An expected value is the printed list, followed by the error if any.
+// The result has the first address of each family.
 func TestHostAddresses(t *testing.T) {
 	lookup := func(_ context.Context, _, host string) ([]netip.Addr, error) {
 		if host != "dns.test" {
@@ -20,22 +20,29 @@ func TestHostAddresses(t *testing.T) {
 		}
 		return []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr("2001:db8::1")}, nil
 	}
-	for address, want := range map[string]string{
-		"":                 "[]",
-		":53":              "[]",
-		"0.0.0.0:53":       "[]",
-		"192.0.2.53:53":    "[192.0.2.53]",
-		"[2001:db8::5]:53": "[2001:db8::5]",
-		"dns.test:53":      "[192.0.2.1 2001:db8::1]",
-		"gone.test:53":     "[] no such host",
+	for _, tt := range []struct {
+		address string
+		want    []string
+		wantErr string
+	}{
+		{address: ""},
+		{address: ":53"},
+		{address: "0.0.0.0:53"},
+		{address: "192.0.2.53:53", want: []string{"192.0.2.53"}},
+		{address: "[2001:db8::5]:53", want: []string{"2001:db8::5"}},
+		{address: "dns.test:53", want: []string{"192.0.2.1", "2001:db8::1"}},
+		{address: "gone.test:53", wantErr: "no such host"},
 	} {
-		found, err := hostAddresses(t.Context(), lookup, address)
-		got := fmt.Sprint(found)
-		if err != nil {
-			got += " " + err.Error()
+		found, err := hostAddresses(t.Context(), lookup, tt.address)
+		if fmt.Sprint(found) != fmt.Sprint(tt.want) {
+			t.Errorf("%q: expected %v, found %v", tt.address, tt.want, found)
 		}
-		if got != want {
-			t.Errorf("%q: expected %s, found %s", address, want, got)
+		gotErr := ""
+		if err != nil {
+			gotErr = err.Error()
+		}
+		if gotErr != tt.wantErr {
+			t.Errorf("%q: expected the error %q, found %q", tt.address, tt.wantErr, gotErr)
 		}
 	}
 }
@@ -74,7 +81,10 @@ func TestLookUp(t *testing.T) {
 		"both.test":               "", // no port
 	} {
 		got, err := LookUp(t.Context(), lookup, address)
-		if want == "" && err == nil || want != "" && (err != nil || got.String() != want) {
+		if want == "" && err == nil {
+			t.Errorf("%s: expected an error, found %v", address, got)
+		}
+		if want != "" && (err != nil || got.String() != want) {
 			t.Errorf("%s: expected %q, found %v, %v", address, want, got, err)
 		}
 	}
@@ -136,8 +146,17 @@ func TestResolvesToLoopback(t *testing.T) {
 		host, found string
 		want        bool
 	}{
-		{"debian", "127.0.1.1", true}, {"debian.example", "::1", true}, {"host.example", "192.0.2.7", false},
-		{"localhost", "127.0.0.1", false}, {"a.localhost", "127.0.0.1", false}, {"127.0.0.1", "127.0.0.1", false}, {"", "::", false},
+		{host: "debian", found: "127.0.1.1", want: true},
+		{host: "debian.example", found: "::1", want: true},
+		{host: "host.example", found: "192.0.2.7", want: false},
+		{host: "localhost", found: "127.0.0.1", want: false},
+		{host: "a.localhost", found: "127.0.0.1", want: false},
+		{host: "127.0.0.1", found: "127.0.0.1", want: false},
+		{
+			host:  "",
+			found: "::",
+			want:  false,
+		},
 	} {
 		if got := ResolvesToLoopback(tt.host, netip.MustParseAddr(tt.found)); got != tt.want {
 			t.Errorf("%q at %s: expected %v, found %v", tt.host, tt.found, tt.want, got)

@@ -27,9 +27,15 @@ func TestJoinWarnsOfUnreachableNeighbors(t *testing.T) {
 	}{
 		"one endpoint answers": {endpoints: []netip.AddrPort{closed, open}},
 		"nothing to try":       {},
-		"no endpoint answers":  {endpoints: []netip.AddrPort{closed}, want: []string{"cannot connect", "cluster west-1 of west", "--network NAME"}},
-		"overlapping prefixes": {prefixes: []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}, want: []string{"10.1.0.0/16 of cluster west-1", "--network NAME"}},
-		"a new network":        {network: "gcp", want: []string{"network gcp is new", "federator gateway bootstrap"}},
+		"no endpoint answers": {
+			endpoints: []netip.AddrPort{closed},
+			want:      []string{"cannot connect", "cluster west-1 of west", "--network NAME"},
+		},
+		"overlapping prefixes": {
+			prefixes: []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")},
+			want:     []string{"10.1.0.0/16 of cluster west-1", "--network NAME"},
+		},
+		"a new network": {network: "gcp", want: []string{"network gcp is new", "federator gateway bootstrap"}},
 	} {
 		// Founding marks the first replica of a region. The server sends only the prefixes that contain the joiner's address, so any
 		// prefix means an overlap.

@@ -21,7 +21,11 @@ func TestWithoutUDP(t *testing.T) {
 	for _, tt := range []struct {
 		tcp, udp    string
 		wantWarning bool
-	}{{"", "no UDP reply", true}, {"refused", "no UDP reply", false}, {"", "", false}} {
+	}{
+		{tcp: "", udp: "no UDP reply", wantWarning: true},
+		{tcp: "refused", udp: "no UDP reply", wantWarning: false},
+		{tcp: "", udp: "", wantWarning: false},
+	} {
 		if got := note(tt.tcp, tt.udp); strings.Contains(got, "UDP between b and this replica (10.0.0.9:7946) does not pass") != tt.wantWarning {
 			t.Errorf("TCP error %q, UDP error %q: got %q, want a warning: %t", tt.tcp, tt.udp, got, tt.wantWarning)
 		}

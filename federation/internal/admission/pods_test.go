@@ -14,9 +14,13 @@ func TestVotersAreNamedByTheirCluster(t *testing.T) {
 		{Name: "c", DiskID: "3", Cluster: "one"}, {Name: "a", DiskID: "1", Cluster: "one"},
 		{Name: "b", DiskID: "2", Cluster: "two"}, {Name: "d", DiskID: "4", Cluster: "three"},
 	}
-	server := func(i int, voter bool) state.Server { return state.Server{ID: replicas[i].RaftID(), Voter: voter} }
-	// c and a vote, and b is a standby. The voter named d has another disk ID, so it is not the registered replica d.
-	servers := []state.Server{server(0, true), server(1, true), server(2, false), {ID: "d.another-disk", Voter: true}}
+	c, a, b := replicas[0], replicas[1], replicas[2]
+	servers := []state.Server{
+		{ID: c.RaftID(), Voter: true},
+		{ID: a.RaftID(), Voter: true},
+		{ID: b.RaftID(), Voter: false},
+		{ID: "d.another-disk", Voter: true}, // not the registered replica d, whose disk ID is 4
+	}
 	for cluster, want := range map[string][]string{"one": {"a", "c"}, "two": nil, "three": nil, "four": nil} {
 		if got := votersOf(servers, replicas, cluster); !slices.Equal(got, want) {
 			t.Errorf("%s: expected %v, found %v", cluster, want, got)

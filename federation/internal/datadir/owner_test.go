@@ -13,14 +13,18 @@ func TestReturnToOwner(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("requires root")
 	}
-	const user = 54321
+	const root, user = 0, 54321
 	d, outside := Dir(t.TempDir()), t.TempDir()
 	hardLinkTarget, symlinkTarget := filepath.Join(outside, "linked"), filepath.Join(outside, "pointed")
+
+	// The user's directory has two links to files of root.
 	err := errors.Join(os.Chown(string(d), user, user), WriteFile(hardLinkTarget, nil), WriteFile(symlinkTarget, nil),
 		os.Link(hardLinkTarget, d.Path("hard")), os.Symlink(symlinkTarget, d.Path("soft")))
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Root locks the directory, creates files in it, and closes the lock.
 	lock, err := d.Claim()
 	if err != nil {
 		t.Fatal(err)
@@ -28,7 +32,13 @@ func TestReturnToOwner(t *testing.T) {
 	if err := errors.Join(os.Mkdir(d.Raft(), 0o700), WriteFile(d.Path("raft", "raft.db"), nil), lock.Close()); err != nil {
 		t.Fatal(err)
 	}
-	for path, want := range map[string]uint32{d.Path("lock"): user, d.Raft(): user, d.Path("raft", "raft.db"): user, hardLinkTarget: 0, symlinkTarget: 0} {
+	for path, want := range map[string]uint32{
+		d.Path("lock"):            user,
+		d.Raft():                  user,
+		d.Path("raft", "raft.db"): user,
+		hardLinkTarget:            root,
+		symlinkTarget:             root,
+	} {
 		info, err := os.Stat(path)
 		if err != nil {
 			t.Fatal(err)

@@ -107,7 +107,11 @@ var _ = registerCases(
 				backend.Name.Namespace = "other"
 			}
 		},
-		want:     []finding{{Severity: "warning", Code: "access-foreign-backend", Subject: "service other/canary, a backend of shop/guarded"}},
+		want: []finding{{
+			Severity: "warning",
+			Code:     "access-foreign-backend",
+			Subject:  "service other/canary, a backend of shop/guarded",
+		}},
 		wantText: "owners of namespace other",
 	},
 	problemCase{

@@ -48,13 +48,13 @@ func TestOverlappingPodCIDRsAreReportedOncePerPairOfClusters(t *testing.T) {
 		a, b   string // the client prefixes of the Kubernetes cluster a, and of cluster b
 		want   string // the reported prefix, or "" for no problem
 	}{
-		"separate CIDRs":            {"kube", "10.1.0.0/24 10.3.0.0/24", "10.2.0.0/24", ""},
-		"two equal CIDRs":           {"kube", "10.1.0.0/24 10.1.1.0/24", "10.1.0.0/24 10.1.1.0/24", "10.1.0.0/24"},
-		"one within another":        {"kube", "10.1.0.0/16 10.1.0.0/24", "10.1.7.0/24", "10.1.7.0/24"},
-		"the same node address":     {"kube", "10.1.0.0/24 fd00::1/128", "10.2.0.0/24 fd00::1/128", "fd00::1/128"},
-		"a cluster without exports": {"", "10.1.0.0/24", "10.1.0.0/24", "10.1.0.0/24"},
-		"a wide prefix of a cluster that may not be Kubernetes": {"", "10.1.0.0/24", "10.0.0.0/8", ""},
-		"a wide prefix in a services file":                      {"file", "10.1.0.0/24", "10.0.0.0/8", ""},
+		"separate CIDRs":            {source: "kube", a: "10.1.0.0/24 10.3.0.0/24", b: "10.2.0.0/24", want: ""},
+		"two equal CIDRs":           {source: "kube", a: "10.1.0.0/24 10.1.1.0/24", b: "10.1.0.0/24 10.1.1.0/24", want: "10.1.0.0/24"},
+		"one within another":        {source: "kube", a: "10.1.0.0/16 10.1.0.0/24", b: "10.1.7.0/24", want: "10.1.7.0/24"},
+		"the same node address":     {source: "kube", a: "10.1.0.0/24 fd00::1/128", b: "10.2.0.0/24 fd00::1/128", want: "fd00::1/128"},
+		"a cluster without exports": {source: "", a: "10.1.0.0/24", b: "10.1.0.0/24", want: "10.1.0.0/24"},
+		"a wide prefix of a cluster that may not be Kubernetes": {source: "", a: "10.1.0.0/24", b: "10.0.0.0/8", want: ""},
+		"a wide prefix in a services file":                      {source: "file", a: "10.1.0.0/24", b: "10.0.0.0/8", want: ""},
 	} {
 		s := &catalog.Service{Backends: []catalog.Backend{backendOf("us", "a", "kube", 80, "10.1.0.1")}}
 		if tt.source != "" {
@@ -77,7 +77,9 @@ func TestClustersInDifferentNetworksMayUseTheSameAddresses(t *testing.T) {
 	for _, source := range []string{"kube", "file"} {
 		for network, want := range map[string]int{"aws": 2, "gcp": 0} {
 			v := &View{
-				Conditions: &catalog.Conditions{Topology: &catalog.Topology{Region: "us", Networks: map[string]string{"us": "aws", "eu": network}}},
+				Conditions: &catalog.Conditions{
+					Topology: &catalog.Topology{Region: "us", Networks: map[string]string{"us": "aws", "eu": network}},
+				},
 				Services: []*catalog.Service{{
 					Backends: []catalog.Backend{backendOf("us", "a", source, 80, "10.1.0.1"), backendOf("eu", "b", source, 80, "10.1.0.1")},
 				}},

@@ -82,7 +82,10 @@ var _ = registerCases(
 		name: "a takeover has overruled a removal",
 		setup: addSnapshot(func(since time.Time) feature.Snapshot {
 			return superseded.Snapshot{
-				Overruled: []superseded.Overruled{{Since: since, Revocation: identity.Revocation{Region: "east", KeyID: identity.KeyID{1}}}},
+				Overruled: []superseded.Overruled{{
+					Since:      since,
+					Revocation: identity.Revocation{Region: "east", KeyID: identity.KeyID{1}},
+				}},
 			}
 		}),
 		want:     []finding{{Severity: "warning", Code: "revocation-overruled", Subject: "key " + identity.KeyID{1}.Short() + " of east"}},

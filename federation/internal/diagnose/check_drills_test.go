@@ -12,7 +12,11 @@ import (
 func evacuating(region string) catalog.Drill {
 	return catalog.Drill{
 		Kind: catalog.DrillEvacuate, Scope: catalog.Scope{Region: region}, Objective: catalog.Duration(5 * time.Second), Reason: "practice",
-		Shape: catalog.Shape{Ramp: catalog.Duration(time.Second), Hold: catalog.Duration(time.Minute), Return: catalog.Duration(time.Second)},
+		Shape: catalog.Shape{
+			Ramp:   catalog.Duration(time.Second),
+			Hold:   catalog.Duration(time.Minute),
+			Return: catalog.Duration(time.Second),
+		},
 	}
 }
 

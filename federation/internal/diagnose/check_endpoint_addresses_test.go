@@ -163,13 +163,16 @@ func TestCheckFindsClientNetworkInTwoFiles(t *testing.T) {
 		sourceA, sourceB string
 		wantProblems     int
 	}{
-		{"file", "file", 1},
-		{"kube", "kube", 0},
-		{"file", "kube", 0},
+		{sourceA: "file", sourceB: "file", wantProblems: 1},
+		{sourceA: "kube", sourceB: "kube", wantProblems: 0},
+		{sourceA: "file", sourceB: "kube", wantProblems: 0},
 	} {
 		v := &View{
 			Services: []*catalog.Service{{
-				Backends: []catalog.Backend{backendOf("us", "a", tt.sourceA, 80, "10.1.0.1"), backendOf("eu", "b", tt.sourceB, 80, "10.2.0.1")},
+				Backends: []catalog.Backend{
+					backendOf("us", "a", tt.sourceA, 80, "10.1.0.1"),
+					backendOf("eu", "b", tt.sourceB, 80, "10.2.0.1"),
+				},
 			}},
 			Clusters: []ClusterView{
 				{Cluster: catalog.Cluster{Name: "a", Prefixes: network}, Region: "us"},

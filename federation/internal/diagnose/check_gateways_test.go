@@ -28,7 +28,11 @@ func withNetworks(change func(*View, *catalog.Topology)) func(*View) {
 			t.Pools[region] = &catalog.GatewayPool{Region: region}
 			for _, name := range []string{"a", "b"} {
 				t.Pools[region].Gateways = append(t.Pools[region].Gateways,
-					catalog.Gateway{Name: name, Address: netip.AddrFrom4([4]byte{10, 0, 0, name[0]}), Advertise: []string{region + ".example:7445"}})
+					catalog.Gateway{
+						Name:      name,
+						Address:   netip.AddrFrom4([4]byte{10, 0, 0, name[0]}),
+						Advertise: []string{region + ".example:7445"},
+					})
 				t.Health[name] = catalog.GatewayHealth{State: catalog.GatewayReady, Reaches: map[string]bool{"eu-central": true}}
 			}
 		}
@@ -259,8 +263,11 @@ func TestStatusShowsNetworksGatewaysPathsAndLanes(t *testing.T) {
 	// asia-east is in aws too, without gateways of its own. Only local gateways show their health; remote ones are just "registered".
 	// The path lists the local gateways that reach eu-central, which leaves b.
 	want := &pb.TopologyStatus{
-		Network:  "aws",
-		Networks: []*pb.NetworkStatus{{Name: "aws", Regions: []string{"asia-east", "us-west"}}, {Name: "gcp", Regions: []string{"eu-central"}}},
+		Network: "aws",
+		Networks: []*pb.NetworkStatus{
+			{Name: "aws", Regions: []string{"asia-east", "us-west"}},
+			{Name: "gcp", Regions: []string{"eu-central"}},
+		},
 		Gateways: []*pb.GatewayStatus{
 			gateway("eu-central", "gcp", "a", "10.0.0.97", "registered"), gateway("eu-central", "gcp", "b", "10.0.0.98", "withdrawn"),
 			lost, gateway("us-west", "aws", "b", "10.0.0.98", "ready"),

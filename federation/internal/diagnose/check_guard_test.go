@@ -109,7 +109,8 @@ func TestDocumentedProblemsHaveTestCases(t *testing.T) {
 	recordCodes(healthyView().Examine(failedReports()).Check) // replica-unchecked arises only when reports are merged
 	for _, code := range documentedCodes(t) {
 		if !reported[code] {
-			t.Errorf("docs/problems.md lists the problem %s, and no test causes it: add a case with registerCases (see check_guard_test.go)", code)
+			t.Errorf("docs/problems.md lists the problem %s, and no test causes it: add a case with registerCases (see check_guard_test.go)",
+				code)
 		}
 	}
 }

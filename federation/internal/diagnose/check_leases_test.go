@@ -13,7 +13,10 @@ import (
 // An endpoint is Held if it is kept although its lease is not renewed. WaitingSince dates a change that is not published yet.
 func withLeases(change func(s *leases.Snapshot, now time.Time)) func(*View) {
 	return func(v *View) {
-		s := leases.Snapshot{Cluster: "west-1", Services: []leases.ServiceState{{Name: catalog.ServiceName{Namespace: "shop", Name: "cart"}}}}
+		s := leases.Snapshot{
+			Cluster:  "west-1",
+			Services: []leases.ServiceState{{Name: catalog.ServiceName{Namespace: "shop", Name: "cart"}}},
+		}
 		change(&s, v.Now)
 		v.Features = append(v.Features, s)
 	}

@@ -10,7 +10,13 @@ import (
 // withLostClient returns a setup with an xDS client that used the replica "old", and has been missing for age.
 func withLostClient(age time.Duration) func(*View) {
 	return func(v *View) {
-		c := xdsclients.Client{Identity: "web", Address: netip.MustParseAddr("10.0.0.7"), Node: "edge", Replica: "old", Since: v.Now.Add(-age)}
+		c := xdsclients.Client{
+			Identity: "web",
+			Address:  netip.MustParseAddr("10.0.0.7"),
+			Node:     "edge",
+			Replica:  "old",
+			Since:    v.Now.Add(-age),
+		}
 		v.Features = append(v.Features, xdsclients.Snapshot{Expected: []xdsclients.Client{c}})
 	}
 }

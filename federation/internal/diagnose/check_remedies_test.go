@@ -31,6 +31,8 @@ func TestAdviceListsHarmlessCausesFirst(t *testing.T) {
 			}
 		}
 	}
+
+	// The test would prove nothing if the wording of the advice changed, so that none of it matched.
 	if examined < 6 {
 		t.Errorf("expected at least 6 destructive remedies among the cases, found %d", examined)
 	}

@@ -84,11 +84,16 @@ func TestReportIsBoundedAndKeepsTheWorstProblems(t *testing.T) {
 			Subscriptions: []*pb.XDSSubscription{{Refused: []string{"x"}, Reason: long[:1<<14], Unknown: []string{long[:1<<14]}}},
 		})
 	}
+
+	// The replica us-west-1 receives these problems in the report of another replica.
 	result := healthyViewOn("us-west-1").Examine([]Report{reportOf(t, v)}).Check
 	problems := result.GetProblems()
-	cut := slices.IndexFunc(problems, func(p *pb.Problem) bool { return p.GetCode() == "replica-unchecked" })
-	if problems[0].GetCode() != "xds-refused" || cut < 0 || !strings.Contains(problems[cut].GetFound(), "did not fit") {
-		t.Errorf("expected the errors first and a note of what was left out, found %.300s", fmt.Sprint(findingsOf(result)))
+	if got := problems[0].GetCode(); got != "xds-refused" {
+		t.Errorf("the first problem: got %q, want xds-refused", got)
+	}
+	note := slices.IndexFunc(problems, func(p *pb.Problem) bool { return p.GetCode() == "replica-unchecked" })
+	if note < 0 || !strings.Contains(problems[note].GetFound(), "did not fit") {
+		t.Errorf("expected a note that problems were left out, found %.300s", fmt.Sprint(findingsOf(result)))
 	}
 }
 

@@ -88,15 +88,16 @@ var _ = registerCases(
 // Advice about a rotation says that its command must run in the authority region, unless the user is already there.
 func TestAdviceNamesAuthorityRegion(t *testing.T) {
 	const inAuthorityRegion = "in the authority region asia-east: federator "
-	// The arguments of waitFor are the kind of key, its region ("" for the federation), who is awaited ("" for a whole region), and why.
+	const ofFederation, wholeRegion = "", ""
+	// The arguments of waitFor are the kind of key, its region, who is awaited, and why.
 	// In every setup the authority region is asia-east, and the user is elsewhere.
 	for name, setup := range map[string]func(*View){
 		"a pause":          func(v *View) { v.rotations().CA = &pb.CAStatusResponse{AuthorityRegion: "asia-east", Paused: true} },
 		"a silent replica": withWaitingRotation(waitFor(rotation.JWT, "us-west", "replica b", rotation.Silent)),
-		"the gossip key":   withWaitingRotation(waitFor(rotation.Gossip, "", "", rotation.Silent)),
-		"an older client":  withWaitingRotation(waitFor(rotation.Root, "", "workloads", rotation.OldClient)),
-		"an upstream CA":   withWaitingRotation(waitFor(rotation.Root, "", "", rotation.Unsigned)),
-		"a taint":          withWaitingRotation(waitFor(rotation.Root, "", "replica b", rotation.Silent), rotation.Tainted),
+		"the gossip key":   withWaitingRotation(waitFor(rotation.Gossip, ofFederation, wholeRegion, rotation.Silent)),
+		"an older client":  withWaitingRotation(waitFor(rotation.Root, ofFederation, "workloads", rotation.OldClient)),
+		"an upstream CA":   withWaitingRotation(waitFor(rotation.Root, ofFederation, wholeRegion, rotation.Unsigned)),
+		"a taint":          withWaitingRotation(waitFor(rotation.Root, ofFederation, "replica b", rotation.Silent), rotation.Tainted),
 	} {
 		v := healthyView()
 		setup(v)

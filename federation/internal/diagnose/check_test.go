@@ -500,9 +500,13 @@ func identityCases() []problemCase {
 		want:     []finding{{Severity: "warning", Code: "renewal-failing", Subject: "certificate of us-west-0"}},
 		wantText: "refused",
 	}, {
-		name:     "the intermediate expires soon",
-		setup:    func(v *View) { v.certificates().Chain[1].NotAfter = noon.Add(time.Hour) },
-		want:     []finding{{Severity: "warning", Code: "intermediate-expiring", Subject: "the intermediate certificate of region us-west"}},
+		name:  "the intermediate expires soon",
+		setup: func(v *View) { v.certificates().Chain[1].NotAfter = noon.Add(time.Hour) },
+		want: []finding{{
+			Severity: "warning",
+			Code:     "intermediate-expiring",
+			Subject:  "the intermediate certificate of region us-west",
+		}},
 		wantText: "1h0m0s left\nrun federator ca status",
 	}, {
 		name:     "the intermediate has expired",
@@ -622,9 +626,13 @@ func serviceCases() []problemCase {
 		want:     []finding{{Severity: "warning", Code: "health-unknown", Subject: "service shop/checkout"}},
 		wantText: "none of 1",
 	}, {
-		name:     "nothing of a region is healthy",
-		setup:    put(twoRegionService("checkout", catalog.Unhealthy, catalog.Healthy)),
-		want:     []finding{{Severity: "warning", Code: "no-healthy-endpoint-in-region", Subject: "service shop/checkout in region us-west"}},
+		name:  "nothing of a region is healthy",
+		setup: put(twoRegionService("checkout", catalog.Unhealthy, catalog.Healthy)),
+		want: []finding{{
+			Severity: "warning",
+			Code:     "no-healthy-endpoint-in-region",
+			Subject:  "service shop/checkout in region us-west",
+		}},
 		wantText: "none of 1",
 	}, {
 		name: "the port of xDS is taken",

@@ -44,9 +44,13 @@ var _ = registerCases([]problemCase{{
 	want:     []finding{{Severity: "error", Code: "workload-certificate-invalid", Subject: "service shop/checkout in cluster us-west-0"}},
 	wantText: `sa/web" at 10.0.0.7:80 expired at noon`,
 }, {
-	name:     "a server has not renewed",
-	setup:    withServerCertificate(policycheck.Verdict{Workload: webID, Overdue: noon}),
-	want:     []finding{{Severity: "warning", Code: "workload-certificate-expiring", Subject: "service shop/checkout in cluster us-west-0"}},
+	name:  "a server has not renewed",
+	setup: withServerCertificate(policycheck.Verdict{Workload: webID, Overdue: noon}),
+	want: []finding{{
+		Severity: "warning",
+		Code:     "workload-certificate-expiring",
+		Subject:  "service shop/checkout in cluster us-west-0",
+	}},
 	wantText: "has not been renewed",
 }, {
 	name: "a client has not renewed",

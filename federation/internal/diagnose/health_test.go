@@ -112,16 +112,16 @@ func documentedErrors(t *testing.T) (codes []string) {
 // and maxCombined more in its summary line. The catalog shows the services as healthy, so that only the problems count.
 func TestHealthReflectsUnlistedProblems(t *testing.T) {
 	faulty := healthyView()
-	var wellAgain []*catalog.Service
+	var healthyInCatalog []*catalog.Service
 	for i := range 2 * maxCombined {
 		faulty.Services = append(faulty.Services, serviceOf(fmt.Sprint("s", i), catalog.Unhealthy))
-		wellAgain = append(wellAgain, serviceOf(fmt.Sprint("s", i), catalog.Healthy))
+		healthyInCatalog = append(healthyInCatalog, serviceOf(fmt.Sprint("s", i), catalog.Healthy))
 	}
-	if n := healthOf(faulty.Examine(nil), wellAgain...).ServicesByLevel[health.Unhealthy]; n != len(wellAgain) {
-		t.Errorf("expected %d unhealthy services, found %d", len(wellAgain), n)
+	if n := healthOf(faulty.Examine(nil), healthyInCatalog...).ServicesByLevel[health.Unhealthy]; n != len(healthyInCatalog) {
+		t.Errorf("expected %d unhealthy services, found %d", len(healthyInCatalog), n)
 	}
 	reported := healthyViewOn("us-west-1").Examine([]Report{reportOf(t, faulty)})
-	if n := healthOf(reported, wellAgain...).ServicesByLevel[health.Unhealthy]; n != maxPerCode+maxCombined {
+	if n := healthOf(reported, healthyInCatalog...).ServicesByLevel[health.Unhealthy]; n != maxPerCode+maxCombined {
 		t.Errorf("expected %d unhealthy services from the report of another replica, found %d", maxPerCode+maxCombined, n)
 	}
 }

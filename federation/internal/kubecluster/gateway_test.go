@@ -14,7 +14,12 @@ func TestGatewaysAdvertiseTheTunnelPortOfTheirBalancer(t *testing.T) {
 	if got := tunnelAddresses(s); got != nil {
 		t.Errorf("a pending balancer has the addresses %v, want none", got)
 	}
-	s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{Hostname: "lb.example"}, {IP: "2001:db8::1"}, {IP: "192.0.2.1"}, {IP: "192.0.2.1"}}
+	s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{
+		{Hostname: "lb.example"},
+		{IP: "2001:db8::1"},
+		{IP: "192.0.2.1"},
+		{IP: "192.0.2.1"},
+	}
 	if got, want := tunnelAddresses(s), []string{"192.0.2.1:443", "[2001:db8::1]:443", "lb.example:443"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

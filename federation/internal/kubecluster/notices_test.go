@@ -29,8 +29,11 @@ func TestNoticesOf(t *testing.T) {
 	reach := func(r catalog.Reach) catalog.Conditions {
 		return catalog.Conditions{Reach: map[string]catalog.Reach{"us": catalog.Reachable, "eu": r}}
 	}
-	evacuated := catalog.Conditions{Evacuations: map[string]catalog.Evacuation{"eu": {Region: "eu", Duration: catalog.Duration(time.Hour), Reason: "flood"}}}
-	running := input{drills: []catalog.DrillView{drill("d1", checkout, catalog.DrillRunning, "")}}
+	evacuated := catalog.Conditions{
+		Evacuations: map[string]catalog.Evacuation{"eu": {Region: "eu", Duration: catalog.Duration(time.Hour), Reason: "flood"}},
+	}
+	const noOutcome = ""
+	running := input{drills: []catalog.DrillView{drill("d1", checkout, catalog.DrillRunning, noOutcome)}}
 	for name, c := range map[string]struct {
 		old, now  input
 		want      []notice
@@ -41,7 +44,7 @@ func TestNoticesOf(t *testing.T) {
 			now: running,
 		},
 		"a drill begins": {
-			old:       input{drills: []catalog.DrillView{drill("d1", checkout, catalog.DrillPending, "")}},
+			old:       input{drills: []catalog.DrillView{drill("d1", checkout, catalog.DrillPending, noOutcome)}},
 			now:       running,
 			want:      []notice{{Reason: "DrillStarted", Service: checkout}},
 			inMessage: "runs for 1m0s",
@@ -64,7 +67,7 @@ func TestNoticesOf(t *testing.T) {
 			inMessage: "is over",
 		},
 		"a drill of all services": {
-			now:       input{drills: []catalog.DrillView{drill("d2", catalog.ServiceName{}, catalog.DrillRunning, "")}},
+			now:       input{drills: []catalog.DrillView{drill("d2", catalog.ServiceName{}, catalog.DrillRunning, noOutcome)}},
 			want:      []notice{{Reason: "DrillStarted"}},
 			inMessage: "eu",
 		},

@@ -8,7 +8,10 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// Region east is in epoch 2. The local region stores generation 2 of a policy that east wrote at second 100.
+// A stored object is dropped if the region that wrote it no longer has it. That is certain only once the writer has signed its
+// objects in its current epoch, and after the write.
+//
+// The writer, east, is in epoch 2. The local region stores generation 2 of a policy that east wrote at second 100.
 func TestForgotten(t *testing.T) {
 	policy := func(generation uint64) catalog.Object {
 		return catalog.Object{
@@ -25,7 +28,13 @@ func TestForgotten(t *testing.T) {
 		wantDropped    bool
 	}{
 		{name: "the writer lacks it", signedInEpoch: 2, signedAtSecond: 101, wantDropped: true},
-		{name: "the writer has an older version", signedInEpoch: 2, signedAtSecond: 101, atWriter: []catalog.Object{policy(1)}, wantDropped: true},
+		{
+			name:           "the writer has an older version",
+			signedInEpoch:  2,
+			signedAtSecond: 101,
+			atWriter:       []catalog.Object{policy(1)},
+			wantDropped:    true,
+		},
 		{name: "the writer has it", signedInEpoch: 2, signedAtSecond: 101, atWriter: []catalog.Object{policy(2)}},
 		{name: "the writer has a newer version", signedInEpoch: 2, signedAtSecond: 101, atWriter: []catalog.Object{policy(3)}},
 		{name: "the writer is still recovering its objects", signedInEpoch: 1, signedAtSecond: 101},
@@ -34,12 +43,14 @@ func TestForgotten(t *testing.T) {
 	} {
 		signature := catalog.Object{
 			ObjectKey: catalog.SignatureKey("east", 0),
-			Version:   catalog.ObjectVersion{Generation: c.signedAtSecond * 1000, Region: "east"},
-			Spec:      fmt.Appendf(nil, `{"epoch": %d}`, c.signedInEpoch),
+			// The generation of a signature is its time in milliseconds.
+			Version: catalog.ObjectVersion{Generation: c.signedAtSecond * 1000, Region: "east"},
+			Spec:    fmt.Appendf(nil, `{"epoch": %d}`, c.signedInEpoch),
 		}
 		stored := policy(2)
 		stored.Deleted = c.deleted
-		lost := forgotten("east", 2, append(c.atWriter, signature), []*catalog.Object{&stored})
+		const currentEpoch = 2
+		lost := forgotten("east", currentEpoch, append(c.atWriter, signature), []*catalog.Object{&stored})
 		if dropped := len(lost) > 0; dropped != c.wantDropped {
 			t.Errorf("%s: dropped is %t, want %t", c.name, dropped, c.wantDropped)
 		}

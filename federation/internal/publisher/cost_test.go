@@ -75,9 +75,10 @@ func TestWorkDoesNotGrowWithTheNumberOfServices(t *testing.T) {
 		fx.handleCatalogChanges(ctx)
 		fx.verify(ctx)
 	}
+	const inPlace, atomically = true, false
 	for name, prepare := range map[string]func(*fixture, []*catalog.EndpointSet) func(){
-		"an edit":          edit(false),
-		"an edit in place": edit(true),
+		"an edit":          edit(atomically),
+		"an edit in place": edit(inPlace),
 		"an invalid file at rest": func(fx *fixture, _ []*catalog.EndpointSet) func() {
 			fx.handleUpdate(fx.Feeds[0], source.Update{Err: errors.New("invalid")})
 			return func() { runPeriodicWork(fx) }

@@ -132,9 +132,11 @@ func TestCommandsForSplitsLargeChange(t *testing.T) {
 	deletes, upserts := 0, 0
 	for _, cmd := range commandsFor("c", "file", termStep, c) {
 		if n := len(cmd.Deletes) + len(cmd.Upserts); n == 0 || n > maxDeletesAtOnce || len(cmd.Upserts)*endpointsPerSet > maxEndpointsAtOnce {
-			t.Errorf("expected a command within the limits, found one that deletes %d and writes %d sets", len(cmd.Deletes), len(cmd.Upserts))
+			t.Errorf("expected a command within the limits, found one that deletes %d and writes %d sets",
+				len(cmd.Deletes), len(cmd.Upserts))
 		}
-		deletes, upserts = deletes+len(cmd.Deletes), upserts+len(cmd.Upserts)
+		deletes += len(cmd.Deletes)
+		upserts += len(cmd.Upserts)
 	}
 	if deletes != len(c.Deletes) || upserts != len(c.Upserts) {
 		t.Errorf("expected %d deletes and %d writes, found %d and %d", len(c.Deletes), len(c.Upserts), deletes, upserts)
@@ -151,7 +153,10 @@ func TestCommandsForSplitsLargeProperties(t *testing.T) {
 	var c source.Changes
 	for i := range 600 {
 		c.Upserts = append(c.Upserts, catalog.EndpointSet{
-			SetKey: catalog.SetKey{Cluster: "c", Service: catalog.ServiceName{Namespace: "n", Name: fmt.Sprint("u", i)}}, Source: "kube", Properties: long,
+			SetKey: catalog.SetKey{
+				Cluster: "c",
+				Service: catalog.ServiceName{Namespace: "n", Name: fmt.Sprint("u", i)},
+			}, Source: "kube", Properties: long,
 		})
 	}
 	written := 0

@@ -187,7 +187,11 @@ func BenchmarkPublisherPerChange(b *testing.B) {
 		}
 	})
 	for i := range 10_000 {
-		p.emit([]catalog.HealthChange{{Service: catalog.ServiceName{Namespace: "n", Name: fmt.Sprintf("s%05d", i)}, Endpoint: "e1", Health: catalog.Unhealthy}})
+		p.emit([]catalog.HealthChange{{
+			Service:  catalog.ServiceName{Namespace: "n", Name: fmt.Sprintf("s%05d", i)},
+			Endpoint: "e1",
+			Health:   catalog.Unhealthy,
+		}})
 		if i == 1000 {
 			break
 		}

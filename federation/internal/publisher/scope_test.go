@@ -79,7 +79,13 @@ func drawUpdate(t *rapid.T, f *Feed) source.Update {
 			set := setOf(f.Origin, name, rapid.SliceOfN(rapid.SampledFrom([]catalog.Health{catalog.Healthy, catalog.Unhealthy}), 0, 2).Draw(t, "health")...)
 			set.AffinitySeconds = uint32(kind - 2)
 			if rapid.Bool().Draw(t, "check") {
-				set.Check = &catalog.Check{Kind: catalog.CheckTCP, Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
+				set.Check = &catalog.Check{
+					Kind:               catalog.CheckTCP,
+					Interval:           time.Second,
+					Timeout:            time.Second,
+					HealthyThreshold:   1,
+					UnhealthyThreshold: 1,
+				}
 			}
 			u.Sets = append(u.Sets, &set)
 		}
@@ -180,12 +186,18 @@ func TestReconcileComparesOnlyChangedService(t *testing.T) {
 		next []*catalog.EndpointSet
 		want string // the service that must be compared, or "" for none
 	}{
-		"one set changes":          {[]*catalog.EndpointSet{sets[0], updateWith(setOf("kube", "b", catalog.Healthy, catalog.Healthy)).Sets[0], sets[2]}, "b"},
+		"one set changes": {
+			[]*catalog.EndpointSet{sets[0], updateWith(setOf("kube", "b", catalog.Healthy, catalog.Healthy)).Sets[0], sets[2]},
+			"b",
+		},
 		"the first set is removed": {sets[1:], "a"},
 		"the last set is removed":  {sets[:2], "c"},
 		"only health changes":      {append(updateWith(setOf("kube", "a", catalog.Unhealthy)).Sets, sets[1:]...), "a"},
 		"none":                     {slices.Clone(sets), ""},
-		"equal values":             {updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy), setOf("kube", "c", catalog.Healthy)).Sets, ""},
+		"equal values": {
+			updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy), setOf("kube", "c", catalog.Healthy)).Sets,
+			"",
+		},
 	} {
 		// Reset the source's previous update to a, b and c. store then returns the difference from it.
 		p.Feeds[0].good, p.Feeds[0].latest = &source.Update{Sets: sets}, &source.Update{Sets: sets}
@@ -211,11 +223,12 @@ func TestReconcileRetriesOnlyFailedWrites(t *testing.T) {
 	p.reconcile(t.Context())
 	failing.refuses = true
 	next := setOf("kube", "b", catalog.Healthy, catalog.Healthy)
-	p.handleUpdate(p.Feeds[0], source.Update{Sets: []*catalog.EndpointSet{p.Feeds[0].good.Sets[0], &next}})
+	unchangedA := p.Feeds[0].good.Sets[0]
+	p.handleUpdate(p.Feeds[0], source.Update{Sets: []*catalog.EndpointSet{unchangedA, &next}})
 	p.reconcile(t.Context())
 	p.reconcile(t.Context())
 	if _, ok := p.backlog.names[b.Service]; !ok || p.backlog.all || len(p.backlog.names) != 1 {
-		t.Errorf("%v is to be compared again, expected b", p.backlog)
+		t.Errorf("the backlog is %v, expected only b", p.backlog)
 	}
 	failing.refuses = false
 	p.reconcile(t.Context())

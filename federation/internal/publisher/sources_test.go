@@ -71,7 +71,9 @@ func (ledger *sourceLedger) FoldHealth(context.Context, string, catalog.HealthVe
 func (ledger *sourceLedger) DescribeCluster(_ context.Context, cluster string, _ uint64, prefixes []catalog.ClientPrefix, fault string, since time.Time) error {
 	ledger.mu.Lock()
 	defer ledger.mu.Unlock()
-	ledger.prefixes, ledger.fault, ledger.since = prefixes, fault, since
+	ledger.prefixes = prefixes
+	ledger.fault = fault
+	ledger.since = since
 	ledger.seq++
 	return ledger.c.Apply(catalog.Delta{Region: "r", Version: catalog.Version{Epoch: 1, Seq: ledger.seq}, Upserts: []catalog.Record{{Cluster: &catalog.Cluster{
 		Name: cluster, HealthOwner: "a", HealthTerm: termStep, Prefixes: prefixes, SourceError: fault, StaleSince: since}}}}, time.Now())
@@ -118,7 +120,11 @@ func (gossip *recordingBroadcaster) takeChanges() (out []endpointHealth) {
 func publisherOfSources(t testing.TB, origins ...string) (*Publisher, *sourceLedger, *recordingBroadcaster) {
 	t.Helper()
 	c := catalog.New("r", "r")
-	snap := catalog.Snapshot{Region: "r", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{{Cluster: &catalog.Cluster{Name: "c", HealthOwner: "a", HealthTerm: termStep}}}}
+	snap := catalog.Snapshot{
+		Region:  "r",
+		Version: catalog.Version{Epoch: 1, Seq: 1},
+		Records: []catalog.Record{{Cluster: &catalog.Cluster{Name: "c", HealthOwner: "a", HealthTerm: termStep}}},
+	}
 	if err := c.Reset(snap, time.Now()); err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +148,12 @@ func setOf(origin, name string, health ...catalog.Health) catalog.EndpointSet {
 		Ports: []catalog.Port{{Name: "http", Number: 80, Protocol: catalog.TCP}}, CreatedAt: time.Unix(1, 0),
 	}
 	for i, h := range health {
-		s.Endpoints = append(s.Endpoints, catalog.Endpoint{ID: fmt.Sprint("e", i), Address: netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), Weight: 1, Health: h})
+		s.Endpoints = append(s.Endpoints, catalog.Endpoint{
+			ID:      fmt.Sprint("e", i),
+			Address: netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}),
+			Weight:  1,
+			Health:  h,
+		})
 	}
 	return s
 }
@@ -340,7 +351,13 @@ func TestLateChangeOfFormerOwnerIsCorrectedByProbes(t *testing.T) {
 func TestSourceHealthIsIgnoredForCheckedOrForeignSets(t *testing.T) {
 	p, _, gossip := publisherOfSources(t, "kube", "file")
 	checked := setOf("kube", "checked", catalog.Healthy)
-	checked.Check = &catalog.Check{Kind: catalog.CheckTCP, Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
+	checked.Check = &catalog.Check{
+		Kind:               catalog.CheckTCP,
+		Interval:           time.Second,
+		Timeout:            time.Second,
+		HealthyThreshold:   1,
+		UnhealthyThreshold: 1,
+	}
 	p.handleUpdate(p.Feeds[0], updateWith(checked))
 	p.handleUpdate(p.Feeds[1], updateWith(setOf("file", "mine", catalog.Healthy)))
 	p.reconcile(t.Context())
@@ -354,25 +371,36 @@ func TestSourceHealthIsIgnoredForCheckedOrForeignSets(t *testing.T) {
 // Both sources list service a, and the file publishes it first. Then Kubernetes becomes unreadable, and the file drops a.
 func TestSourcesAreIndependent(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file", "kube")
+	fileFeed, kubeFeed := p.Feeds[0], p.Feeds[1]
 	prefix := func(s string) []catalog.ClientPrefix {
 		return []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix(s)}}
 	}
-	p.handleUpdate(p.Feeds[0], source.Update{Sets: updateWith(setOf("file", "a", catalog.Healthy)).Sets, Prefixes: prefix("10.1.0.0/16")})
+
+	// Only the file has reported.
+	p.handleUpdate(fileFeed, source.Update{Sets: updateWith(setOf("file", "a", catalog.Healthy)).Sets, Prefixes: prefix("10.1.0.0/16")})
 	p.reconcile(t.Context())
 	if len(ledger.prefixes) != 0 {
 		t.Error("expected no client networks before every source has reported")
 	}
-	p.handleUpdate(p.Feeds[1], source.Update{Sets: updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy)).Sets, Prefixes: prefix("10.2.0.0/16")})
+
+	// Kubernetes reports a and b, but the file already owns a.
+	p.handleUpdate(kubeFeed, source.Update{
+		Sets:     updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy)).Sets,
+		Prefixes: prefix("10.2.0.0/16"),
+	})
 	p.reconcile(t.Context())
 	if len(ledger.prefixes) != 2 || !strings.Contains(ledger.fault, "owned by source \"file\"") {
 		t.Errorf("networks %v, fault %q: expected both networks, and a fault that names the owner of a", ledger.prefixes, ledger.fault)
 	}
+
+	// Kubernetes fails, and the file no longer lists any service.
 	since := time.Unix(77, 0)
-	p.handleUpdate(p.Feeds[1], source.Update{Err: errors.New("API server away"), StaleSince: since})
-	p.handleUpdate(p.Feeds[0], source.Update{Prefixes: prefix("10.1.0.0/16")})
+	p.handleUpdate(kubeFeed, source.Update{Err: errors.New("API server away"), StaleSince: since})
+	p.handleUpdate(fileFeed, source.Update{Prefixes: prefix("10.1.0.0/16")})
 	p.reconcile(t.Context())
 	if len(ledger.prefixes) != 2 || ledger.fault != "API server away" || !ledger.since.Equal(since) {
-		t.Errorf("expected both networks and the error of Kubernetes, found %v and %q since %s", ledger.prefixes, ledger.fault, ledger.since)
+		t.Errorf("expected both networks and the error of Kubernetes, found %v and %q since %s",
+			ledger.prefixes, ledger.fault, ledger.since)
 	}
 	if p.set(serviceName("a")) != nil || p.set(serviceName("b")) == nil {
 		t.Error("expected a to be withdrawn, and b of the unreadable source to stay")
@@ -393,17 +421,21 @@ func TestUnsupportedFieldsAreOmitted(t *testing.T) {
 	full.Check.Ask(catalog.CheckHTTP, catalog.CheckDetail{TLS: true})
 	p.handleUpdate(p.Feeds[0], updateWith(full))
 	p.reconcile(t.Context())
-	p.reconcile(t.Context())
+	p.reconcile(t.Context()) // must not write again because of the omitted fields
 	if found := p.set(full.Service); len(ledger.puts) != 1 || found.AffinitySeconds != 0 || found.Properties != nil {
 		t.Fatalf("expected one write without optional fields, found %d writes, affinity %d, properties %v",
 			len(ledger.puts), found.AffinitySeconds, found.Properties)
 	}
+
+	// The replicas now support session affinity.
 	commonProtocol = state.AffinityProtocol
 	p.reconcile(t.Context())
 	if found := p.set(full.Service); found.AffinitySeconds != 60 || found.Properties != nil {
 		t.Errorf("protocol %d: want affinity 60 and no properties, found affinity %d, properties %v",
 			commonProtocol, found.AffinitySeconds, found.Properties)
 	}
+
+	// They support properties, but not yet the details of a check.
 	commonProtocol = state.PropertiesProtocol
 	p.reconcile(t.Context())
 	found := p.set(full.Service)
@@ -413,6 +445,8 @@ func TestUnsupportedFieldsAreOmitted(t *testing.T) {
 	if found.Check.Asks() != catalog.CheckTCP || found.Check.Detail.TLS {
 		t.Errorf("protocol %d: expected a plain TCP check without Detail, found %+v", commonProtocol, found.Check)
 	}
+
+	// They support the details of a check.
 	commonProtocol = state.ChecksProtocol
 	p.reconcile(t.Context())
 	check := p.set(full.Service).Check
@@ -422,6 +456,8 @@ func TestUnsupportedFieldsAreOmitted(t *testing.T) {
 	if check.Kind != catalog.CheckTCP {
 		t.Errorf("protocol %d: expected Kind to stay TCP for older replicas of other regions, found %v", commonProtocol, check.Kind)
 	}
+
+	// They support identities.
 	before := p.set(full.Service).Identities
 	commonProtocol = state.IdentitiesProtocol
 	p.reconcile(t.Context())

@@ -44,7 +44,8 @@ func TestUnfinishedSourceWithdrawsNothing(t *testing.T) {
 	*p.Feeds[0] = Feed{Origin: "file"} // the agent restarts
 
 	half := updateWith(setOf("file", "a", catalog.Healthy), setOf("file", "c", catalog.Healthy))
-	half.Unfinished, half.Prefixes = true, []catalog.ClientPrefix{prefix("10.2.0.0/16")}
+	half.Unfinished = true
+	half.Prefixes = []catalog.ClientPrefix{prefix("10.2.0.0/16")}
 	p.handleUpdate(p.Feeds[0], half)
 	p.reconcile(t.Context())
 	expectServices(t, p, "a", "b", "c")
@@ -96,7 +97,11 @@ func TestUnlistedSourceWithdrawsNothing(t *testing.T) {
 func TestSilentSourceKeepsServicesAndUpdatesNetworks(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file")
 	since := time.Unix(5, 0).UTC()
-	silent := source.Update{Silent: "no services in it", StaleSince: since, Prefixes: []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.1.0.0/16")}}}
+	silent := source.Update{
+		Silent:     "no services in it",
+		StaleSince: since,
+		Prefixes:   []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.1.0.0/16")}},
+	}
 	p.handleUpdate(p.Feeds[0], silent)
 	p.reconcile(t.Context())
 	if ledger.fault != "" || len(ledger.prefixes) != 1 {

@@ -74,20 +74,21 @@ func TestHysteresisKeepsOrderUntilChangeIsClear(t *testing.T) {
 // For any input, stabilize raises a latency by at most noise and never lowers it, ranks a clearly nearer region first, and leaves
 // its own result unchanged.
 func TestHysteresisStaysCloseToMeasurements(t *testing.T) {
-	latencies := rapid.MapOfN(rapid.SampledFrom([]string{"a", "b", "c", "d", "e"}), rapid.Map(rapid.IntRange(1, 50_000), func(us int) time.Duration {
-		return time.Duration(us) * time.Microsecond
-	}), 0, 5)
+	regions := rapid.SampledFrom([]string{"a", "b", "c", "d", "e"})
+	latency := rapid.Map(rapid.IntRange(1, 50_000), func(us int) time.Duration { return time.Duration(us) * time.Microsecond })
+	latencies := rapid.MapOfN(regions, latency, 0, 5)
 	rapid.Check(t, func(t *rapid.T) {
 		previous, measured := latencies.Draw(t, "previous"), latencies.Draw(t, "measured")
 		got := stabilize(previous, measured)
 		for region, m := range measured {
 			// Each of the up to five regions may add 1 ns to break a tie.
-			if over := got[region] - m; over < 0 || isClearlyNearer(m, got[region]-5) {
+			if got[region] < m || isClearlyNearer(m, got[region]-5*time.Nanosecond) {
 				t.Fatalf("%s is %s away and reported to be %s", region, m, got[region])
 			}
 			for other, n := range measured {
 				if isClearlyNearer(m, n) && got[region] >= got[other] {
-					t.Fatalf("%s with %s is clearly nearer than %s with %s, and reported to be %s and %s away", region, m, other, n, got[region], got[other])
+					t.Fatalf("%s with %s is clearly nearer than %s with %s, and reported to be %s and %s away",
+						region, m, other, n, got[region], got[other])
 				}
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/testcatalog"
 	"github.com/federator/federator/source/probe"
 )
@@ -81,7 +82,8 @@ func (s *stoppableProber) once(ctx context.Context, t probe.Target) error {
 // The replicas of a region with 5,000 endpoints are unreachable. It is ControlPlaneLost while endpoints answer, and otherwise Out.
 func TestInvestigationDetectsLaterLossOfLargeRegion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := testcatalog.Region(t, 500, 10) // region r with 500 services of 10 endpoints
+		const services, endpointsEach = 500, 10
+		c := testcatalog.Region(t, services, endpointsEach) // the region is named r
 		workloads := &stoppableProber{}
 		o := New(c, fixedRTTGossip(0), workloads.once, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
@@ -117,15 +119,17 @@ func TestExtraTimeoutUsesPublishedLatency(t *testing.T) {
 	c := catalog.New("own", "own")
 	q := investigation{Observer: New(c, fixedRTTGossip(0), nil, slog.New(slog.DiscardHandler)), region: "r"}
 	if found := q.extraTimeout(); found != trips*unknownTravelTime {
-		t.Errorf("expected a guess where nobody measured, found %v", found)
+		t.Errorf("expected the default without any measurement, found %v", found)
 	}
-	far := catalog.Object{
-		ObjectKey: catalog.ObjectKey{Kind: catalog.KindDistances, Name: "own"}, Spec: []byte(`{"rtt":{"r":"90ms"}}`),
-		Version: catalog.ObjectVersion{Generation: 1, Region: "own"},
+
+	// The local region publishes a latency of 90 ms to r.
+	distances := catalog.Object{
+		ObjectKey: catalog.ObjectKey{Kind: catalog.KindDistances, Name: "own"},
+		Spec:      []byte(`{"rtt":{"r":"90ms"}}`),
+		Version:   catalog.ObjectVersion{Generation: 1, Region: "own"},
 	}
-	if err := c.Reset(catalog.Snapshot{Region: "own", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{{Object: &far}}}, time.Now()); err != nil {
-		t.Fatal(err)
-	}
+	snapshot := catalog.Snapshot{Region: "own", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{{Object: &distances}}}
+	must.OK(t, c.Reset(snapshot, time.Now()))
 	if found := q.extraTimeout(); found != trips*90*time.Millisecond {
 		t.Errorf("expected what the region published, found %v", found)
 	}
@@ -145,7 +149,7 @@ func TestSweepsCoverEveryEndpoint(t *testing.T) {
 		for len(seen) < services*endpointsEach {
 			batch := q.batch()
 			if len(batch) == 0 || len(batch) > sweepLimit {
-				t.Fatalf("round %d: a sweep of %d endpoints after %d", round, len(batch), len(seen))
+				t.Fatalf("round %d: a sweep of %d endpoints after %d, want 1 to sweepLimit", round, len(batch), len(seen))
 			}
 			for _, target := range batch {
 				if seen[target.Key] {

@@ -76,13 +76,30 @@ func catalogWithRemoteRegion(t *testing.T) *catalog.Catalog {
 	set := &catalog.EndpointSet{
 		SetKey: remoteSet, Source: "file",
 		Ports: []catalog.Port{{Name: "http", Number: 80, Protocol: catalog.TCP}, {Name: "admin", Number: 9000, Protocol: catalog.TCP}},
-		Check: &catalog.Check{Kind: catalog.CheckHTTP, Port: "admin", Path: "/healthz", Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1},
+		Check: &catalog.Check{
+			Kind:               catalog.CheckHTTP,
+			Port:               "admin",
+			Path:               "/healthz",
+			Timeout:            time.Second,
+			HealthyThreshold:   1,
+			UnhealthyThreshold: 1,
+		},
 	}
 	for i, id := range []string{"a", "b"} {
-		set.Endpoints = append(set.Endpoints, catalog.Endpoint{ID: id, Slot: uint8(i + 1), Address: netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), Weight: 1, Health: catalog.Healthy})
+		set.Endpoints = append(set.Endpoints, catalog.Endpoint{
+			ID:      id,
+			Slot:    uint8(i + 1),
+			Address: netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}),
+			Weight:  1,
+			Health:  catalog.Healthy,
+		})
 	}
 	c := catalog.New("home", "home")
-	records := []catalog.Record{{Cluster: &catalog.Cluster{Name: "far-1"}}, {Replica: &catalog.Replica{Name: "a", Region: "far", Network: "other"}}, {Set: set}}
+	records := []catalog.Record{
+		{Cluster: &catalog.Cluster{Name: "far-1"}},
+		{Replica: &catalog.Replica{Name: "a", Region: "far", Network: "other"}},
+		{Set: set},
+	}
 	if err := c.Reset(catalog.Snapshot{Region: "far", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
@@ -171,13 +188,28 @@ func TestRegionInAnotherNetworkIsProbedThroughAGateway(t *testing.T) {
 // TCP port. A check that names no port also goes there, and is checkable.
 func TestCheckOfAUDPPortFallsBackToTheFirstTCPPort(t *testing.T) {
 	set := &catalog.EndpointSet{
-		Ports:     []catalog.Port{{Name: "dns", Number: 53, Protocol: catalog.UDP}, {Name: "a", Number: 80, Protocol: catalog.TCP}, {Name: "b", Number: 81, Protocol: catalog.TCP}},
+		Ports: []catalog.Port{
+			{Name: "dns", Number: 53, Protocol: catalog.UDP},
+			{Name: "a", Number: 80, Protocol: catalog.TCP},
+			{Name: "b", Number: 81, Protocol: catalog.TCP},
+		},
 		Endpoints: []catalog.Endpoint{{ID: "e", Slot: 7}},
 	}
-	for port, want := range map[string]uint16{"": 80, "b": 81, "dns": 80} {
-		to, checkable := laneTarget(set, probe.Target{Key: probe.Key{Endpoint: "e"}, Check: catalog.Check{Port: port}})
-		if to.Port != want || to.Slot != 7 || checkable != (port != "dns") {
-			t.Errorf("a check of port %q goes to %+v, and checkable is %t; want port %d of slot 7", port, to, checkable, want)
+	for _, tt := range []struct {
+		checkedPort   string
+		wantPort      uint16
+		wantCheckable bool
+	}{
+		{checkedPort: "", wantPort: 80, wantCheckable: true},
+		{checkedPort: "b", wantPort: 81, wantCheckable: true},
+		{checkedPort: "dns", wantPort: 80, wantCheckable: false},
+	} {
+		to, checkable := laneTarget(set, probe.Target{Key: probe.Key{Endpoint: "e"}, Check: catalog.Check{Port: tt.checkedPort}})
+		if to.Port != tt.wantPort || to.Slot != 7 {
+			t.Errorf("a check of port %q goes to %+v, want port %d of slot 7", tt.checkedPort, to, tt.wantPort)
+		}
+		if checkable != tt.wantCheckable {
+			t.Errorf("port %q: checkable is %t, want %t", tt.checkedPort, checkable, tt.wantCheckable)
 		}
 	}
 }

@@ -23,14 +23,20 @@ func TestChooseNetwork(t *testing.T) {
 		want            string   // the network, or a part of the error
 		err             error
 	}{
-		"a new region without the flag":          {networks: mixed, region: "south", want: "default"},
-		"a new region in an existing network":    {networks: named, region: "south", network: "gcp", want: "gcp"},
-		"a second network":                       {networks: flat, region: "south", network: "gcp", want: "gcp"},
-		"default as a new network":               {networks: named, region: "south", network: "default", want: "default"},
-		"an existing region without the flag":    {networks: named, region: "east", want: "gcp"},
-		"an existing region with its network":    {networks: named, region: "east", network: "gcp", want: "gcp"},
-		"old releases in a flat federation":      {networks: flat, region: "south", old: true, behind: []string{"west/a"}, want: "default"},
-		"default beside old releases":            {networks: flat, region: "south", network: "default", behind: []string{"west/a"}, want: "default"},
+		"a new region without the flag":       {networks: mixed, region: "south", want: "default"},
+		"a new region in an existing network": {networks: named, region: "south", network: "gcp", want: "gcp"},
+		"a second network":                    {networks: flat, region: "south", network: "gcp", want: "gcp"},
+		"default as a new network":            {networks: named, region: "south", network: "default", want: "default"},
+		"an existing region without the flag": {networks: named, region: "east", want: "gcp"},
+		"an existing region with its network": {networks: named, region: "east", network: "gcp", want: "gcp"},
+		"old releases in a flat federation":   {networks: flat, region: "south", old: true, behind: []string{"west/a"}, want: "default"},
+		"default beside old releases": {
+			networks: flat,
+			region:   "south",
+			network:  "default",
+			behind:   []string{"west/a"},
+			want:     "default",
+		},
 		"an unknown region of a flat federation": {networks: flat, region: "unknown", want: "default"},
 		"an unknown region among named networks": {
 			networks: named, region: "unknown",

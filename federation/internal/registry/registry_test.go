@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/identity"
 )
 
+// OnBehalf joins the name of a replica and the actor for whom it acts, and truncates the result to maxActor bytes. "€" has three bytes.
 func TestOnBehalfNeverCutsACharacter(t *testing.T) {
 	for _, name := range []string{"a", "ab", "abc"} { // the limit falls on each byte of a character
 		got := OnBehalf(identity.ReplicaID("test.example", "us-west", name), strings.Repeat("€", maxActor))

@@ -22,19 +22,25 @@ func TestNewestListKeepsAllRevocations(t *testing.T) {
 	asia := identity.ListedIntermediate{Region: "asia-east", Epoch: 1, KeyID: identity.KeyID{9}}
 	restored := identity.List{Sequence: 2, Revoked: revoked(1, 2)}
 	inForce := identity.List{Sequence: 5, Revoked: revoked(2, 3), Intermediates: []identity.ListedIntermediate{asia}}
-	next := DesiredList("test.example", newestList(restored, inForce), nil, &rotation.Plan{}, time.Now())
+	var emptyRegistry []*catalog.Region
+	next := DesiredList("test.example", newestList(restored, inForce), emptyRegistry, &rotation.Plan{}, time.Now())
 	if next.Sequence != 6 || len(next.Revoked) != 3 {
 		t.Errorf("expected sequence 6 and three revocations, found %d and %v", next.Sequence, next.Revoked)
 	}
 	if !slices.Contains(next.Intermediates, asia) {
 		t.Error("a region that came after the backup is no longer trusted")
 	}
-	gone := DesiredList("test.example", inForce, []*catalog.Region{{Name: "asia-east", Epoch: 1, Removed: true}}, &rotation.Plan{}, time.Now())
+
+	// The registry says that asia-east was removed in epoch 1, the epoch that the list has.
+	removedInEpoch1 := []*catalog.Region{{Name: "asia-east", Epoch: 1, Removed: true}}
+	gone := DesiredList("test.example", inForce, removedInEpoch1, &rotation.Plan{}, time.Now())
 	if slices.Contains(gone.Intermediates, asia) {
 		t.Error("a removed region is still trusted")
 	}
+
+	// The list has asia-east in epoch 2, so the region joined again after that removal.
 	inForce.Intermediates[0].Epoch = 2
-	again := DesiredList("test.example", inForce, []*catalog.Region{{Name: "asia-east", Epoch: 1, Removed: true}}, &rotation.Plan{}, time.Now())
+	again := DesiredList("test.example", inForce, removedInEpoch1, &rotation.Plan{}, time.Now())
 	if !again.ListsRegion("asia-east", 2) {
 		t.Error("a region that joined again after the backup is no longer trusted")
 	}

@@ -19,14 +19,14 @@ func TestReplicaCostsScaleWithFederationSize(t *testing.T) {
 		// A bound below 4.5 rules out linear growth, and one above it only quadratic growth.
 		maxGrowth float64
 	}{
-		{"heartbeats at rest", func(m measurements) float64 { return m.rest[heartbeats].messages }, 3.8},
-		{"messages for a health change", func(m measurements) float64 { return m.health.messages }, 5},
-		{"bytes for a service edit", func(m measurements) float64 { return m.edit.bytes }, 1.5},
-		{"rebuilds for a policy write", func(m measurements) float64 { return m.policy.rebuilds }, 2.5},
-		{"bytes for a join", func(m measurements) float64 { return m.join.bytes }, 4},
-		{"rebuilds for a join", func(m measurements) float64 { return m.join.rebuilds }, 2.5},
-		{"copies of objects", func(m measurements) float64 { return m.objectCopies }, 8},
-		{"goroutines", func(m measurements) float64 { return m.goroutines }, 2},
+		{what: "heartbeats at rest", of: func(m measurements) float64 { return m.rest[heartbeats].messages }, maxGrowth: 3.8},
+		{what: "messages for a health change", of: func(m measurements) float64 { return m.health.messages }, maxGrowth: 5},
+		{what: "bytes for a service edit", of: func(m measurements) float64 { return m.edit.bytes }, maxGrowth: 1.5},
+		{what: "rebuilds for a policy write", of: func(m measurements) float64 { return m.policy.rebuilds }, maxGrowth: 2.5},
+		{what: "bytes for a join", of: func(m measurements) float64 { return m.join.bytes }, maxGrowth: 4},
+		{what: "rebuilds for a join", of: func(m measurements) float64 { return m.join.rebuilds }, maxGrowth: 2.5},
+		{what: "copies of objects", of: func(m measurements) float64 { return m.objectCopies }, maxGrowth: 8},
+		{what: "goroutines", of: func(m measurements) float64 { return m.goroutines }, maxGrowth: 2},
 	} {
 		before, after := small.perReplica(c.of(small)), large.perReplica(c.of(large))
 		if before <= 0 || after > before*c.maxGrowth {

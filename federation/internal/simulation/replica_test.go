@@ -139,7 +139,14 @@ func (r *replica) founder() string { return identity.SPKIKeyID(r.self.PublicKey)
 // found writes the first commands of the region.
 func (r *replica) found(ctx context.Context) error {
 	return errors.Join(
-		r.region.Write(ctx, &state.Found{TrustDomain: trustDomain, Region: r.self.Region, Epoch: 1, Authority: r.index == 0, Founder: r.founder(), Replica: r.self}),
+		r.region.Write(ctx, &state.Found{
+			TrustDomain: trustDomain,
+			Region:      r.self.Region,
+			Epoch:       1,
+			Authority:   r.index == 0,
+			Founder:     r.founder(),
+			Replica:     r.self,
+		}),
 		r.region.Write(ctx, &state.GrantLease{Cluster: r.self.Cluster, Owner: r.self.Name}),
 		r.tee.Reset(r.region.Own()),
 	)

@@ -44,7 +44,8 @@ func simulate(t *testing.T, regions int) (m measurements) {
 			return time.Since(start)
 		})
 		f.measureRest(&m)
-		m.heap, m.goroutines = liveHeap()-heap, float64(runtime.NumGoroutine()-goroutines)
+		m.heap = liveHeap() - heap
+		m.goroutines = float64(runtime.NumGoroutine() - goroutines)
 		m.join = join.minusRest(m.rest, records, gossipPackets, gossipStreams)
 		m.health = f.observe(afterNetwork, f.failEndpoint).minusRest(m.rest, records, gossipPackets)
 		m.edit = f.observe(afterNetwork, f.addEndpoint).minusRest(m.rest, records)

@@ -35,7 +35,12 @@ func newServices(self catalog.Replica) *services {
 }
 
 func endpoint(i int) catalog.Endpoint {
-	return catalog.Endpoint{ID: fmt.Sprintf("pod-%02d", i), Address: netip.AddrFrom4([4]byte{198, 51, 100, byte(i)}), Weight: 1, Health: catalog.Healthy}
+	return catalog.Endpoint{
+		ID:      fmt.Sprintf("pod-%02d", i),
+		Address: netip.AddrFrom4([4]byte{198, 51, 100, byte(i)}),
+		Weight:  1,
+		Health:  catalog.Healthy,
+	}
 }
 
 // Run implements source.Source.

@@ -35,13 +35,17 @@ func TestOmittedFlagsKeepTheirInstalledValues(t *testing.T) {
 	if found := withInstalledDefaults(defaults, &link.Facts{}, noFlags); found != defaults {
 		t.Errorf("nothing is installed: expected the defaults, found %+v", found)
 	}
-	paused := &link.Facts{Installed: true, Ephemeral: true} // it has no replicas
+
+	// An installation without replicas is paused. Only --replicas starts it.
+	paused := &link.Facts{Installed: true, Ephemeral: true}
 	if found := withInstalledDefaults(defaults, paused, noFlags); !found.Paused || !found.Ephemeral || found.Image != defaults.Image {
 		t.Errorf("expected a paused installation to stay paused and ephemeral, found %+v", found)
 	}
 	if found := withInstalledDefaults(defaults, paused, func(flag string) bool { return flag == "replicas" }); found.Paused || found.Replicas != 3 {
 		t.Errorf("expected --replicas to start a paused installation, found %+v", found)
 	}
+
+	// Every flag is passed.
 	values := deploy.Values{Region: "a", Cluster: "b", Image: "c", Expose: "pod", StorageClass: "d", Replicas: 1, Ephemeral: true}
 	if found := withInstalledDefaults(values, installed, func(string) bool { return true }); found != values {
 		t.Errorf("expected passed flags to override the installed values, found %+v", found)

@@ -16,7 +16,10 @@ func TestNextStepSkipsCompletedSteps(t *testing.T) {
 		state setupState
 		want  string
 	}{
-		"a new federation":               {setupState{alone: true, sidecars: true, withoutDNS: west}, "federator join --context CLUSTER --to west"},
+		"a new federation": {
+			setupState{alone: true, sidecars: true, withoutDNS: west},
+			"federator join --context CLUSTER --to west",
+		},
 		"a new federation in a network":  {setupState{alone: true, inNetwork: true}, "--install --network NAME"},
 		"sidecars in a joined cluster":   {setupState{sidecars: true, inNetwork: true}, "label namespace NAMESPACE"},
 		"ingress in a joined cluster":    {setupState{ingress: true}, "apply a Gateway"},

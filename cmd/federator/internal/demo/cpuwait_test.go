@@ -147,7 +147,7 @@ func TestResolveRetriesTimeoutsButNotBadAnswers(t *testing.T) {
 	asked.Store(0)
 	got, err := s.resolve(t.Context(), &Replica{Name: "a", DNS: silentAtFirst}, "checkout")
 	if err != nil || !slices.Equal(got, []string{"127.10.1.1"}) || asked.Load() < 2 {
-		t.Errorf("found %v after %d questions: %v", got, asked.Load(), err)
+		t.Errorf("got %v after %d queries, and the error %v; want 127.10.1.1 after a retry", got, asked.Load(), err)
 	}
 	failed := atomic.Int64{}
 	failing := nameserver(t, func(question *dns.Msg) *dns.Msg {
@@ -252,7 +252,8 @@ func TestRefusedDrillIsRetriedUnderAnotherName(t *testing.T) {
 			t.Errorf("%s: expected %q, found %v", tc.name, tc.wantErr, err)
 		}
 		if recoveries != tc.recoveries || s.drills != tc.recoveries+1 {
-			t.Errorf("%s: %d waits for recovery and %d attempts; want %d and %d", tc.name, recoveries, s.drills, tc.recoveries, tc.recoveries+1)
+			t.Errorf("%s: %d waits for recovery and %d attempts; want %d and %d",
+				tc.name, recoveries, s.drills, tc.recoveries, tc.recoveries+1)
 		}
 	}
 }
@@ -293,7 +294,9 @@ func TestDrillReportIsOnlySlowIfNoLookupFailed(t *testing.T) {
 		{verdict: "passed", outcome: "succeeded", lookups: 0},
 	} {
 		report := &drillReport{Verdict: tc.verdict, Outcome: tc.outcome}
-		report.Totals.Lookups, report.Totals.Failed, report.Totals.Late = tc.lookups, tc.failed, tc.late
+		report.Totals.Lookups = tc.lookups
+		report.Totals.Failed = tc.failed
+		report.Totals.Late = tc.late
 		if m := report.measurement(); m.ok() != tc.wantOK || m.onlyLate() != tc.wantOnlyLate {
 			t.Errorf("%+v: got ok %v, only late %v", tc, m.ok(), m.onlyLate())
 		}

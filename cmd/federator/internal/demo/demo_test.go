@@ -40,9 +40,12 @@ func TestPlanMatchesManifest(t *testing.T) {
 		inventory = 3*2 + 1 // the largest region has one more
 	)
 	otherVersions := 3 * 2 * len(checkoutVersions())
-	if len(p.Replicas) != 9 || len(p.Endpoints) != checkout+catalog+ledger+payments+inventory+otherVersions {
-		t.Fatalf("%d replicas, %d endpoints", len(p.Replicas), len(p.Endpoints))
+	wantEndpoints := checkout + catalog + ledger + payments + inventory + otherVersions
+	if len(p.Replicas) != 9 || len(p.Endpoints) != wantEndpoints {
+		t.Fatalf("got %d replicas and %d endpoints, want 9 and %d", len(p.Replicas), len(p.Endpoints), wantEndpoints)
 	}
+
+	// Three of the DNS ports serve as a sample.
 	dns := map[string]string{"us-west-0": "127.0.0.1:8610", "eu-central-1": "127.0.0.1:8621", "asia-east-2": "127.0.0.1:8632"}
 	taken := map[string]bool{}
 	for _, r := range p.Replicas {
@@ -87,7 +90,8 @@ func TestServicesFilesAreValid(t *testing.T) {
 			want++
 		}
 		if len(got.Sets) != want || len(got.Prefixes) != 2 {
-			t.Errorf("%s: expected %d services and a client prefix for each zone, found %d and %d", s.region, want, len(got.Sets), len(got.Prefixes))
+			t.Errorf("%s: expected %d services and a client prefix for each zone, found %d and %d",
+				s.region, want, len(got.Sets), len(got.Prefixes))
 		}
 	}
 }
@@ -163,14 +167,14 @@ func TestDemoEndpointTogglesItsHealth(t *testing.T) {
 		await.Until(t, time.Minute, path, func() error { return post(t.Context(), "http://"+address+path) })
 	}
 	if _, body := get("/"); !strings.Contains(body, "shop/a@west/a") {
-		t.Errorf("/ says %q", body)
+		t.Errorf("/ says %q, want the endpoint's name", body)
 	}
-	expectStatus("/healthz", 200)
-	expectStatus("/fail", 405) // only POST changes the health
+	expectStatus("/healthz", http.StatusOK)
+	expectStatus("/fail", http.StatusMethodNotAllowed) // only POST changes the health
 	postTo("/fail")
-	expectStatus("/healthz", 503)
+	expectStatus("/healthz", http.StatusServiceUnavailable)
 	postTo("/recover")
-	expectStatus("/healthz", 200)
+	expectStatus("/healthz", http.StatusOK)
 }
 
 func TestStopKillsProcessThatIgnoresSIGTERM(t *testing.T) {
@@ -192,8 +196,11 @@ func TestStopKillsProcessThatIgnoresSIGTERM(t *testing.T) {
 	if graceful.Running() || stubborn.Running() {
 		t.Error("a process still runs")
 	}
-	if !strings.Contains(exitReason(graceful), syscall.SIGTERM.String()) || !strings.Contains(exitReason(stubborn), syscall.SIGKILL.String()) {
-		t.Errorf("graceful ended by %s, stubborn by %s", exitReason(graceful), exitReason(stubborn))
+	if !strings.Contains(exitReason(graceful), syscall.SIGTERM.String()) {
+		t.Errorf("the graceful process ended by %s, want SIGTERM", exitReason(graceful))
+	}
+	if !strings.Contains(exitReason(stubborn), syscall.SIGKILL.String()) {
+		t.Errorf("the stubborn process ended by %s, want SIGKILL", exitReason(stubborn))
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // Only the first line of a PID file counts. 0 and -1 would signal groups of processes, 1 is init, and 4294967295 would wrap to -1.
@@ -41,9 +43,8 @@ func TestHangUpSignalsTheProcessInThePIDFile(t *testing.T) {
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(os.WriteFile(path, fmt.Appendln(nil, server.Process.Pid), 0o600), hangUp(path)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.WriteFile(path, fmt.Appendln(nil, server.Process.Pid), 0o600))
+	must.OK(t, hangUp(path))
 	if err := server.Wait(); fmt.Sprint(err) != "signal: hangup" {
 		t.Errorf("expected a hangup, found %v", err)
 	}

@@ -139,6 +139,8 @@ func (a *agent) run(stdin, line string) (string, error) {
 	return out.String(), err
 }
 
+const noStdin = ""
+
 // succeeds runs a command line whose output must contain the given texts.
 func (a *agent) succeeds(stdin, line string, want ...string) string {
 	a.t.Helper()

@@ -65,7 +65,7 @@ func TestRolloutsThatHadEndedStayEndedInAnotherFederation(t *testing.T) {
 	// Copy all objects to a new federation.
 	for _, format := range []string{"yaml", "json"} {
 		// succeeds takes the standard input, the command line, and the texts that the output must contain.
-		exported := old.succeeds("", "get all -o "+format)
+		exported := old.succeeds(noStdin, "get all -o "+format)
 		next := newAgent(t, builtin.Kinds())
 		next.succeeds(exported, "apply --dry-run -f -", "activebackend/shop/pay created (dry run)")
 		if found := next.activeBackend("pay"); found != "pay" {
@@ -82,12 +82,12 @@ func TestRolloutsThatHadEndedStayEndedInAnotherFederation(t *testing.T) {
 		}
 		next.succeeds(document("Rollout", "shop/web", "{service: web, to: web-v2}"), "apply -f -", "rollout/shop/web unchanged")
 		third := newAgent(t, builtin.Kinds()) // a copy of the copy keeps the results too
-		third.succeeds(next.succeeds("", "get all -o "+format), "apply -f -", "no rollout starts", "activebackend/shop/cart created")
+		third.succeeds(next.succeeds(noStdin, "get all -o "+format), "apply -f -", "no rollout starts", "activebackend/shop/cart created")
 	}
 
 	// An existing active backend can be neither replaced nor deleted.
 	old.succeeds(document("ActiveBackend", "shop/pay", "{backend: pay-v1}"), "apply -f -", "unchanged", "shop/pay-v2 keeps answering")
-	old.fails("", "delete activebackend shop/pay", "cannot be deleted")
+	old.fails(noStdin, "delete activebackend shop/pay", "cannot be deleted")
 }
 
 // "get" replaces an injected fault's duration with its end time. Otherwise the hour would start again when the copy is applied.
@@ -97,7 +97,7 @@ func TestExportedFaultEndsWhenItsOriginalDoes(t *testing.T) {
 	const policy = "{targetRefs: [{kind: Service, name: checkout}], fault: {abort: {httpStatus: 503, percentage: 50}, duration: 1h}}"
 	old.succeeds(document("TrafficPolicy", "shop/chaos", policy), "apply -f -")
 	after := time.Now()
-	next.succeeds(old.succeeds("", "get all -o yaml"), "apply -f -")
+	next.succeeds(old.succeeds(noStdin, "get all -o yaml"), "apply -f -")
 	var stored traffic.Policy
 	next.node.Read(func(st *state.State) {
 		must.OK(t, json.Unmarshal(st.Object(catalog.ObjectKey{Kind: "trafficpolicy", Name: "shop/chaos"}).Spec, &stored))

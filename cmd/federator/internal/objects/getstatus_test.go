@@ -15,7 +15,12 @@ import (
 func TestGetJSONIncludesStatusAndOnlyOperatorObjectsCanBeApplied(t *testing.T) {
 	for cluster, wantAccepted := range map[string]bool{"": true, "west-1": false} {
 		data, err := json.Marshal(fetched{
-			Object: kinds.Object{Kind: builtin.Kinds().Named("AccessPolicy"), Name: "shop/p", Cluster: cluster, Spec: []byte(`{"defaultDeny":true}`)},
+			Object: kinds.Object{
+				Kind:    builtin.Kinds().Named("AccessPolicy"),
+				Name:    "shop/p",
+				Cluster: cluster,
+				Spec:    []byte(`{"defaultDeny":true}`),
+			},
 			status: &kindspb.Status{Reason: "TargetNotFound", Problems: []string{"why"}},
 		})
 		if want := `"status":{"accepted":false,"problems":["why"],"reason":"TargetNotFound"}}`; err != nil || !strings.HasSuffix(string(data), want) {

@@ -16,21 +16,23 @@ func cachePolicy(service, seconds string) string {
 func TestNewPolicyKindIsAppliedListedAndValidated(t *testing.T) {
 	kindtest.Declare(t, state.Protocol)
 	a := newAgent(t, builtin.Kinds())
+
+	// cachePolicy takes the target service, and the value of the field "seconds".
 	a.fails(cachePolicy("checkout", "0"), "apply -f -", "seconds: expected at least 1")
 	a.fails(document("CachePolicy", "shop/a", "{seconds: 1}"), "apply -f -", "targetRefs")
 
 	// The service checkout exists, and the service "missing" does not.
 	a.succeeds(checkoutService+cachePolicy("checkout", "73")+cachePolicy("missing", "1"), "apply -f -", "cachepolicy/shop/checkout created")
-	a.succeeds("", "get cachepolicies shop/checkout", "SECONDS", "73", "Accepted")
-	a.succeeds("", "get cachepolicy shop/missing", "TargetNotFound")
-	a.succeeds("", "get cachepolicy shop/checkout -o yaml", "kind: CachePolicy\n", "seconds: 73\n")
+	a.succeeds(noStdin, "get cachepolicies shop/checkout", "SECONDS", "73", "Accepted")
+	a.succeeds(noStdin, "get cachepolicy shop/missing", "TargetNotFound")
+	a.succeeds(noStdin, "get cachepolicy shop/checkout -o yaml", "kind: CachePolicy\n", "seconds: 73\n")
 	// Storing the kind has raised the region to the Raft protocol that it requires.
 	a.node.Read(func(st *state.State) {
 		if st.About().Protocol != state.Protocol {
 			t.Errorf("expected the region at protocol %d, found %d", state.Protocol, st.About().Protocol)
 		}
 	})
-	a.succeeds("", "delete cachepolicy shop/missing", "deleted")
+	a.succeeds(noStdin, "delete cachepolicy shop/missing", "deleted")
 	if statuses := a.server.Catalog.TrafficStatuses(); len(statuses) != 1 {
 		t.Errorf("expected the status of one policy, found %+v", statuses)
 	}

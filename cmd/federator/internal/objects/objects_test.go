@@ -55,17 +55,19 @@ func greetingKind(protocol int) *kinds.Kind {
 func TestNewKindNeedsOnlyItsDeclaration(t *testing.T) {
 	a := newAgent(t, append(builtin.Kinds(), greetingKind(state.Protocol)))
 	hello, goodbye := document("Greeting", "shop/door", "{text: hello}"), document("Greeting", "shop/door", "{text: goodbye}")
+
+	// Each step has the standard input, the command line, and the texts expected in the output or error.
 	a.fails(document("Greeting", "shop/door", "{}"), "validate -f -", "standard input:4: greeting/shop/door: expected a text")
 	a.succeeds(hello, "validate -f -", "greeting/shop/door is valid")
 	a.succeeds(hello, "apply -f -", "greeting/shop/door created")
 	a.succeeds(hello, "apply -f -", "greeting/shop/door unchanged")
 	a.succeeds(goodbye, "apply --dry-run -f -", "greeting/shop/door changed (dry run)", "\n-  text: hello\n+  text: goodbye\n")
-	a.succeeds("", "get greetings", "TEXT", "hello")
+	a.succeeds(noStdin, "get greetings", "TEXT", "hello")
 	a.succeeds(goodbye, "apply -f -", "greeting/shop/door changed")
-	a.succeeds("", "get greeting door -n shop -o yaml", "kind: Greeting\n", "text: goodbye\n")
-	a.fails("", "delete greeting door", "did you mean shop/door?")
-	a.succeeds("", "delete greeting/shop/door", "greeting/shop/door deleted")
-	a.fails("", "get greeting shop/door", "greeting/shop/door does not exist")
+	a.succeeds(noStdin, "get greeting door -n shop -o yaml", "kind: Greeting\n", "text: goodbye\n")
+	a.fails(noStdin, "delete greeting door", "did you mean shop/door?")
+	a.succeeds(noStdin, "delete greeting/shop/door", "greeting/shop/door deleted")
+	a.fails(noStdin, "get greeting shop/door", "greeting/shop/door does not exist")
 	// The object was created, changed and deleted. The dry run and the unchanged apply wrote nothing.
 	if writes := slices.DeleteFunc(a.audit(), func(e string) bool { return !strings.HasSuffix(e, " greeting/shop/door") }); len(writes) != 3 {
 		t.Errorf("expected three audit entries, found %q", writes)
@@ -147,7 +149,7 @@ func TestGetOutputRecreatesEveryKind(t *testing.T) {
 	a, b := newAgent(t, builtin.Kinds()), newAgent(t, builtin.Kinds())
 	input := everyKind(a)
 	a.succeeds(input, "apply -f -")
-	printed := a.succeeds("", "get all -o yaml", "name: checkout\n", "a: b", "BEGIN CERTIFICATE")
+	printed := a.succeeds(noStdin, "get all -o yaml", "name: checkout\n", "a: b", "BEGIN CERTIFICATE")
 	auditBefore := a.audit()
 	for _, k := range a.kinds {
 		if k.Name == rollout.KindRollout { // applying one starts it, which requires a whole replica
@@ -157,10 +159,10 @@ func TestGetOutputRecreatesEveryKind(t *testing.T) {
 			continue
 		}
 		contains(t, "get all -o yaml", printed, []string{"kind: " + k.Name + "\n"})
-		a.succeeds("", "get "+k.Plural, append([]string{"NAME"}, k.Headings...)...)
+		a.succeeds(noStdin, "get "+k.Plural, append([]string{"NAME"}, k.Headings...)...)
 	}
 	// Applying the input again, or the output in either format, writes nothing.
-	for _, again := range []string{input, printed, a.succeeds("", "get all -o json")} {
+	for _, again := range []string{input, printed, a.succeeds(noStdin, "get all -o json")} {
 		if out := a.succeeds(again, "apply -f -"); strings.Count(out, " unchanged") != strings.Count(input, "apiVersion") {
 			t.Errorf("expected every object to be unchanged, found:\n%s", out)
 		}
@@ -170,7 +172,7 @@ func TestGetOutputRecreatesEveryKind(t *testing.T) {
 	}
 	// The output recreates the objects in an empty federation.
 	b.succeeds(printed, "apply -f -")
-	if diff := cmp.Diff(printed, b.succeeds("", "get all -o yaml")); diff != "" {
+	if diff := cmp.Diff(printed, b.succeeds(noStdin, "get all -o yaml")); diff != "" {
 		t.Errorf("the copy in another federation differs:\n%s", diff)
 	}
 
@@ -178,7 +180,7 @@ func TestGetOutputRecreatesEveryKind(t *testing.T) {
 	b.fails(printed, "delete -f -", "a RegionTrust cannot be deleted")
 	_, deletable, _ := strings.Cut(printed, "---\n") // the RegionTrust is the first document
 	b.succeeds(deletable, "delete -f -")
-	if left := b.succeeds("", "get all -o yaml"); strings.Count(left, "apiVersion") != 1 {
+	if left := b.succeeds(noStdin, "get all -o yaml"); strings.Count(left, "apiVersion") != 1 {
 		t.Errorf("expected only the RegionTrust to be left, found:\n%s", left)
 	}
 	b.fails(deletable, "delete -f -", "does not exist")
@@ -208,8 +210,8 @@ func TestApplyWritesNothingUnlessAllObjectsAreValid(t *testing.T) {
 	// Dry runs and a failed delete write nothing either.
 	a.succeeds(everyKind(a), "apply --dry-run --loosen -f -", "drillgate/freeze created (dry run)")
 	a.succeeds(exportBan, "apply --dry-run -f -", "west-1 may no longer export shop/checkout", "requires --force")
-	a.succeeds("", "delete --dry-run mtls shop/checkout", "deleted (dry run)", "\n-kind: MTLSPolicy\n")
-	a.fails("", "delete mtls shop/checkout shop/nothing", "does not exist")
+	a.succeeds(noStdin, "delete --dry-run mtls shop/checkout", "deleted (dry run)", "\n-kind: MTLSPolicy\n")
+	a.fails(noStdin, "delete mtls shop/checkout shop/nothing", "does not exist")
 	if diff := cmp.Diff(before, a.audit()); diff != "" {
 		t.Errorf("something was written:\n%s", diff)
 	}
@@ -253,21 +255,21 @@ func TestDirectoriesAndSeveralFilesAreRead(t *testing.T) {
 	t.Chdir(dir)
 	// a.yaml, b.YML and sub/c.json have one object each. The other files add none, and no file is read twice.
 	for line, objects := range map[string]int{"-f .": 2, "-R -f .": 3, "-f a.yaml -f sub": 2, "-f a.yaml b.YML": 2, "-f . -f a.yaml": 2} {
-		if out := a.succeeds("", "validate "+line); strings.Count(out, "is valid") != objects {
+		if out := a.succeeds(noStdin, "validate "+line); strings.Count(out, "is valid") != objects {
 			t.Errorf("%s: expected %d objects, found:\n%s", line, objects, out)
 		}
 	}
 	// Invalid input and invalid command lines are explained.
 	a.fails(checkoutService, "validate -f a.yaml -f -",
 		"standard input:2: staticservice/shop/checkout is defined twice; the first definition is at a.yaml:2")
-	a.fails("", "validate -f none -f missing.yaml", "none: the directory has no", "missing.yaml: no such file")
-	a.fails("", "validate -f empty.yaml", "at least one object")
+	a.fails(noStdin, "validate -f none -f missing.yaml", "none: the directory has no", "missing.yaml: no such file")
+	a.fails(noStdin, "validate -f empty.yaml", "at least one object")
 	a.fails(strings.Repeat("#", kinds.MaxBytes+1), "validate -f -", "larger than")
-	a.fails("", "apply", "pass -f FILE")
-	a.fails("", "delete policies", "expected a name")
-	a.fails("", "get policy/", "found no name")
-	a.fails("", "get pods", `unknown kind "pods"`)
-	a.fails("", "get tokens", "see: federator token --help")
+	a.fails(noStdin, "apply", "pass -f FILE")
+	a.fails(noStdin, "delete policies", "expected a name")
+	a.fails(noStdin, "get policy/", "found no name")
+	a.fails(noStdin, "get pods", `unknown kind "pods"`)
+	a.fails(noStdin, "get tokens", "see: federator token --help")
 }
 
 func TestListLongerThanOnePageIsComplete(t *testing.T) {
@@ -279,7 +281,7 @@ func TestListLongerThanOnePageIsComplete(t *testing.T) {
 		input += fmt.Sprintf("- {name: shop/s%d, ports: [{port: 80}], check: {http: {headers: %s}}}\n", i, headers)
 	}
 	a.succeeds(input, "apply -f -")
-	if n := strings.Count(a.succeeds("", "get staticservices"), "shop/s"); n != services {
+	if n := strings.Count(a.succeeds(noStdin, "get staticservices"), "shop/s"); n != services {
 		t.Errorf("expected %d services, found %d", services, n)
 	}
 }

@@ -55,11 +55,11 @@ func TestObjectsAreCheckedAgainstTheOthersOfTheirCommand(t *testing.T) {
 	// would leave only c, which forbids the export. Without any rule, the export is allowed.
 	a.succeeds(checkoutService+rule("a", "west-1")+rule("b", "west-1")+rule("c", ""), "apply -f -")
 	before = a.changeCount()
-	a.fails("", "delete exportrules a b", "would refuse")
+	a.fails(noStdin, "delete exportrules a b", "would refuse")
 	if a.changeCount() != before {
 		t.Error("one of the rules was deleted")
 	}
-	a.succeeds("", "delete exportrules a b c")
+	a.succeeds(noStdin, "delete exportrules a b c")
 }
 
 // refusingProposer refuses each command that has an object of one kind.
@@ -129,7 +129,7 @@ func TestChangeAboveSizeLimit(t *testing.T) {
 	must.OK(t, os.WriteFile("a", []byte(greetings.String()[:half]), 0o600))
 	must.OK(t, os.WriteFile("b", []byte(greetings.String()[half:]), 0o600))
 	before := a.changeCount()
-	a.fails("", "apply -f a -f b", "nothing was changed", "limit of one change")
+	a.fails(noStdin, "apply -f a -f b", "nothing was changed", "limit of one change")
 	if a.changeCount() != before {
 		t.Error("something was written")
 	}

@@ -167,6 +167,8 @@ func TestPodStartsOnlyWithCaptureACertificateAndAReadyEnvoy(t *testing.T) {
 		t.Fatal(err)
 	}
 	expectWaitingFor("no configuration")
+
+	// Envoy starts, but is not ready yet.
 	admin, err := net.Listen("unix", filepath.Join(dir, adminSocket))
 	if err != nil {
 		t.Fatal(err)

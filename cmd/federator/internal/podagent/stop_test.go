@@ -28,7 +28,13 @@ func TestEnvoyIsStoppedOnceTheProgramHasEndedAndItsDataIsDelivered(t *testing.T)
 			case passed < programEnds:
 				return []sockets.TCP{{State: sockets.Listen, Open: true, User: programUser}}, nil
 			case passed < delivered:
-				return []sockets.TCP{{State: sockets.Established, Open: true, User: sidecar.User, Unsent: 1 << 20, Moved: uint64(passed)}}, nil
+				return []sockets.TCP{{
+					State:  sockets.Established,
+					Open:   true,
+					User:   sidecar.User,
+					Unsent: 1 << 20,
+					Moved:  uint64(passed),
+				}}, nil
 			}
 			return []sockets.TCP{{State: sockets.Listen, Open: true, User: sidecar.User}}, nil
 		}

@@ -14,11 +14,16 @@ func TestExplainURLReportsFailures(t *testing.T) {
 	routing := func(method, outcome string, matches []*routespb.Match) *routespb.ExplainResponse {
 		return &routespb.ExplainResponse{Method: method, Outcome: outcome, Matches: matches}
 	}
+
+	// Each key is a part of the text that must be printed for its request.
 	for want, g := range map[string]*routespb.GatewayRequest{
-		"none has this host name, so the connection is closed":      {Routing: routing("", routespb.OutcomeNoMatch, nil)},
-		"no rule matches, so the request fails with status 404":     {Routing: routing("GET", routespb.OutcomeNoMatch, tried)},
-		"has no usable backend, so the connection is closed":        {Routing: routing("", routespb.OutcomeNoBackend, tried)},
-		"shop/cart, but the request fails with status 500: invalid": {Routing: routing("GET", routespb.OutcomeFailure, tried), Failure: "invalid"},
+		"none has this host name, so the connection is closed":  {Routing: routing("", routespb.OutcomeNoMatch, nil)},
+		"no rule matches, so the request fails with status 404": {Routing: routing("GET", routespb.OutcomeNoMatch, tried)},
+		"has no usable backend, so the connection is closed":    {Routing: routing("", routespb.OutcomeNoBackend, tried)},
+		"shop/cart, but the request fails with status 500: invalid": {
+			Routing: routing("GET", routespb.OutcomeFailure, tried),
+			Failure: "invalid",
+		},
 		"it has no endpoint that can serve": {
 			Routing:  routing("GET", routespb.OutcomeForward, tried),
 			Backends: []*routespb.GatewayBackend{{Service: "shop/cart", Routing: &routespb.ExplainResponse{}}},

@@ -76,7 +76,11 @@ func TestStoreRetriesFailedSave(t *testing.T) {
 func TestRefreshIgnoresOlderGeneration(t *testing.T) {
 	store := newTestStore(t, noCAFile)
 	recipient := store.key.Recipient()
-	old, current := sealedRing(t, 1, 1, recipient), sealedRing(t, 2, 2, recipient) // each version equals its generation
+	ring := func(generation uint64) state.Secret {
+		version := generation
+		return sealedRing(t, generation, version, recipient)
+	}
+	old, current, future := ring(1), ring(2), ring(3)
 	for _, s := range []state.Secret{old, current, old} {
 		if err := store.Refresh([]state.Secret{s}); err != nil {
 			t.Fatal(err)
@@ -89,7 +93,11 @@ func TestRefreshIgnoresOlderGeneration(t *testing.T) {
 	for _, s := range []struct {
 		state.Secret
 		wantSealed bool
-	}{{old, false}, {current, true}, {sealedRing(t, 3, 3, recipient), false}} {
+	}{
+		{Secret: old, wantSealed: false},
+		{Secret: current, wantSealed: true},
+		{Secret: future, wantSealed: false},
+	} {
 		blob, err := store.SealFor(s.Secret, []string{recipient})
 		if err != nil || (blob != nil) != s.wantSealed {
 			t.Errorf("generation %d: expected to seal it again: %v, found %v, %v", s.Generation, s.wantSealed, blob != nil, err)

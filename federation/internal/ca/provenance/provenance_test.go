@@ -33,7 +33,11 @@ func TestChainTainted(t *testing.T) {
 		plan := rotation.New("west", rotation.Key{ID: identity.KeyID{9}}, noon)
 		plan.Regions = []rotation.KeyHistory{
 			{Level: rotation.Intermediate, Region: "east", Keys: []rotation.Key{{ID: other, Phase: rotation.Active}}},
-			{Level: rotation.Intermediate, Region: "west", Keys: []rotation.Key{{ID: former, Phase: rotation.Removed}, {ID: active, Phase: rotation.Active}}},
+			{
+				Level:  rotation.Intermediate,
+				Region: "west",
+				Keys:   []rotation.Key{{ID: former, Phase: rotation.Removed}, {ID: active, Phase: rotation.Active}},
+			},
 		}
 		plan.Taint(rotation.Order{Level: rotation.Intermediate, Region: "west", StolenFor: c.stolenFor}, noon)
 		// The chain also has a use of east's CA, which is not tainted. One tainted link must suffice.

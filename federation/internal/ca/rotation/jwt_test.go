@@ -82,7 +82,8 @@ func TestJWTKeyIsPublishedADayAheadAndOutlastsItsTokens(t *testing.T) {
 	f.advance(time.Second)
 	f.expectJWTPhases(Active)
 	if f.Plan.Begun || len(f.Plan.JWTKeys()) != 2 {
-		t.Errorf("expected that a downgrade is still possible (Begun is false), and a key of each region; found %t, %d", f.Plan.Begun, len(f.Plan.JWTKeys()))
+		t.Errorf("expected that a downgrade is still possible (Begun is false), and a key of each region; found %t, %d",
+			f.Plan.Begun, len(f.Plan.JWTKeys()))
 	}
 }
 

@@ -138,9 +138,11 @@ func TestTaintedCAIsEventuallyRejected(t *testing.T) {
 	}
 }
 
-// Whichever lifetimes are set, each level must live six times as long as the next, and a CA twice as long as it signs.
+// Whichever lifetimes are set, the root must live six times as long as a region's CA, and that CA six times as long as the
+// certificates that it signs. A CA must also live twice as long as the interval at which it is replaced (Every).
 func TestPolicyDerivesUnsetLifetimes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
+		// draw returns zero, which leaves the lifetime unset, or whole minutes up to most.
 		draw := func(name string, most time.Duration) time.Duration {
 			return time.Duration(rapid.OneOf(rapid.Just[int64](0), rapid.Int64Range(0, int64(most/time.Minute))).Draw(t, name)) * time.Minute
 		}
@@ -165,7 +167,7 @@ func TestPolicyDerivesUnsetLifetimes(t *testing.T) {
 	// Validate rejects lifetimes that break these rules. Each key is the start of the expected error. The root is two levels
 	// above a leaf, so it must live 6 * 6 times as long.
 	for want, set := range map[string]Lifetimes{
-		"<nil>": {Leaf: 30 * brief.Day},
+		"<nil>": {Leaf: 30 * brief.Day}, // valid
 		"--intermediate: expected at least 12d beside --leaf 2d, found 10d: a level lives at least six times": {Intermediate: 10 * brief.Day, Leaf: 2 * brief.Day},
 		"--root: expected at least 36d beside --leaf 1d":                                                      {Root: 30 * brief.Day, Leaf: brief.Day},
 		"--workload: expected 10s to 1d, found 1s":                                                            {Workload: time.Second},

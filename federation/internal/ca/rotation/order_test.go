@@ -90,7 +90,11 @@ func TestSkippedRegionAppliesToWholeTaint(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.Plan.Taint(Order{Level: Intermediate, Region: "west"}, f.Now) // as the removal of a compromised voter does
-	for name, without := range map[string][]string{"CA": f.Plan.Region("west").Without, "root": f.Plan.Root.Without, "gossip key": f.Plan.GossipWithout} {
+	for name, without := range map[string][]string{
+		"CA":         f.Plan.Region("west").Without,
+		"root":       f.Plan.Root.Without,
+		"gossip key": f.Plan.GossipWithout,
+	} {
 		if strings.Join(without, ",") != "east" {
 			t.Errorf("expected the %s to go on without east, found %q", name, without)
 		}

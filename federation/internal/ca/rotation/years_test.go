@@ -64,13 +64,24 @@ type party struct {
 }
 
 func newFederation(t rapid.TB, seed uint64, policy Policy) *federation {
-	f := &federation{t: t, random: rand.New(rand.NewPCG(seed, 0)), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), trust: &trust{}, steps: map[Level]int{}}
+	f := &federation{
+		t:      t,
+		random: rand.New(rand.NewPCG(seed, 0)),
+		now:    time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC),
+		trust:  &trust{},
+		steps:  map[Level]int{},
+	}
 	// Start from the state of a release without rotation.
 	root := Key{ID: f.newKey(), NotAfter: f.now.Add(identity.RootTTL)}
 	plan := New("east", root, f.now)
 	plan.Policy = policy
 	for _, name := range []string{"east", "south", "west"} {
-		plan.Apply(Step{Action: Adopt, Level: Intermediate, Region: name, Key: Key{ID: f.newKey(), Issuer: root.ID, NotAfter: f.now.Add(identity.IntermediateTTL)}}, f.now)
+		plan.Apply(Step{
+			Action: Adopt,
+			Level:  Intermediate,
+			Region: name,
+			Key:    Key{ID: f.newKey(), Issuer: root.ID, NotAfter: f.now.Add(identity.IntermediateTTL)},
+		}, f.now)
 		f.regions = append(f.regions, &region{name: name, parties: []*party{
 			{kind: Replicas, life: 4 * brief.Day}, {kind: Replicas, life: 4 * brief.Day},
 			{kind: Workloads, life: 4 * brief.Day}, {kind: Operators, life: 30 * brief.Day},
@@ -152,7 +163,11 @@ func (f *federation) reportOf(r *region) *Report {
 	}
 	report := &Report{Region: r.name, Time: f.now, Key: leader.CA, Next: r.next, Round: r.round, Holders: r.holders}
 	for _, replica := range r.replicas() {
-		report.Acks = append(report.Acks, Ack{Sequence: replica.knows.sequence, Uses: []Chain{replica.Chain}, Rekey: replica.knows.plan.Version})
+		report.Acks = append(report.Acks, Ack{
+			Sequence: replica.knows.sequence,
+			Uses:     []Chain{replica.Chain},
+			Rekey:    replica.knows.plan.Version,
+		})
 	}
 	for _, k := range leader.knows.plan.Spare.Listed() {
 		report.Spares = append(report.Spares, k.ID)
@@ -301,8 +316,10 @@ func TestRotationRejectsNoValidCertificateInTenYears(t *testing.T) {
 			t.Fatal(err)
 		}
 		// These lower bounds hold even with the longest lifetimes above. They catch a run in which rotations have stalled.
-		if f.steps[Root] < 7 || f.steps[Spare] < 2 || f.steps[Intermediate] < 90 || f.steps[Gossip] < 20 {
-			t.Fatalf("too few rotations to prove anything: %v", f.steps)
+		for level, minSteps := range map[Level]int{Root: 7, Spare: 2, Intermediate: 90, Gossip: 20} {
+			if f.steps[level] < minSteps {
+				t.Fatalf("%v: %d activations, want at least %d", level, f.steps[level], minSteps)
+			}
 		}
 	})
 }

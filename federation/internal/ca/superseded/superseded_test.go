@@ -26,7 +26,12 @@ func twoRegions() Trust {
 
 func (t *Trust) add(region string, ca identity.KeyID) {
 	t.List.Intermediates = append(t.List.Intermediates, identity.ListedIntermediate{Region: region, Epoch: 1, KeyID: ca})
-	t.Plan.Regions = append(t.Plan.Regions, rotation.KeyHistory{Level: rotation.Intermediate, Region: region, Epoch: 1, Keys: []rotation.Key{{ID: ca, Phase: rotation.Active}}})
+	t.Plan.Regions = append(t.Plan.Regions, rotation.KeyHistory{
+		Level:  rotation.Intermediate,
+		Region: region,
+		Epoch:  1,
+		Keys:   []rotation.Key{{ID: ca, Phase: rotation.Active}},
+	})
 }
 
 // old is the list of a former authority region, and current that of the takeover. Compare returns what only old has decided.
@@ -45,7 +50,8 @@ func TestCompare(t *testing.T) {
 		{"a replica was revoked", func(old, _ *Trust) { old.List.Revoked = revoked("south", otherKey) },
 			Loss{Revocations: revoked("south", otherKey), RevokedKeys: revoked("south", otherKey)}},
 		{"both sides revoked it", func(old, current *Trust) {
-			old.List.Revoked, current.List.Revoked = revoked("south", otherKey), revoked("south", otherKey)
+			old.List.Revoked = revoked("south", otherKey)
+			current.List.Revoked = revoked("south", otherKey)
 			current.List.Revoked[0].At = time.Unix(1, 0)
 		}, Loss{}},
 		{"a region was removed", func(old, _ *Trust) {
@@ -68,7 +74,13 @@ func TestCompare(t *testing.T) {
 		{"a region has joined", func(old, _ *Trust) { old.add("north", otherKey) }, Loss{
 			Joined: []identity.ListedIntermediate{{Region: "north", Epoch: 1, KeyID: otherKey}},
 			NewRegions: []rotation.Step{
-				{Action: rotation.Adopt, Level: rotation.Intermediate, Region: "north", Epoch: 1, Key: rotation.Key{ID: otherKey, Phase: rotation.Active}},
+				{
+					Action: rotation.Adopt,
+					Level:  rotation.Intermediate,
+					Region: "north",
+					Epoch:  1,
+					Key:    rotation.Key{ID: otherKey, Phase: rotation.Active},
+				},
 			},
 		}},
 		{"the list has a region that was removed later", func(old, _ *Trust) { old.add("removed", otherKey) }, Loss{}},
@@ -119,7 +131,10 @@ func TestStoreAcceptsOnlyListsOfTrustedRoots(t *testing.T) {
 				return rotation.Key{ID: identity.CertKeyID(root), Certificate: root.Raw, Phase: phase, Tainted: tainted}
 			}
 			plan := &rotation.Plan{Version: c.planVersion}
-			plan.Root.Keys = []rotation.Key{key(former.Certificate, rotation.Old, c.tainted), key(active.Certificate, rotation.Active, false)}
+			plan.Root.Keys = []rotation.Key{
+				key(former.Certificate, rotation.Old, c.tainted),
+				key(active.Certificate, rotation.Active, false),
+			}
 			verifier := identity.NewVerifier("test.example", active.Certificate)
 			must.Get(verifier.Update(sign(active, 100)))
 			path := filepath.Join(t.TempDir(), "superseded")
