@@ -99,7 +99,7 @@ func (p *plan) pools(levels []level) []uint64 {
 		zone.pool = 2 * i
 		// factor is below Unit while a recovered zone ramps up, and reduces its capacity in proportion.
 		capacity[zone.pool] = mulDiv(capacityOf(p.policy.Capacity, zone.weightHealthy)*rateUnit, zone.factor, Unit)
-		if levels[zone.level].degraded > 0 { // preferWorkingGateways may have excluded the degraded endpoints
+		if levels[zone.level].degraded > 0 { // 0 also if preferWorkingGateways has ruled them out; their pool then stays empty
 			capacity[zone.pool+1] = capacityOf(p.policy.Capacity, zone.weightDegraded) * rateUnit
 		}
 	}

@@ -48,13 +48,14 @@ func (p *plan) excludeOutRegions() {
 	}
 }
 
-// isOut reports whether a region is out. A public host name is exempt if this replica probes its gateways, because the probes then
-// decide which of them serve.
+// isOut reports whether a region counts as out for this service. It never does for a host name in the public DNS zone whose endpoints
+// (ingress gateways) this replica probes itself, because the probes show which of them still work.
 func (p *plan) isOut(r *region) bool {
 	return p.in.Conditions.Reach[r.name] == catalog.Out && !probesGateways(p.in.Service, r.name)
 }
 
-// dropOthersIfIsolated excludes all other regions while this region is isolated, if it has usable endpoints.
+// dropOthersIfIsolated excludes all other regions while this region is isolated, if it has usable endpoints. Isolated means that no other
+// region's replicas answer. Ingress gateways that this replica probes itself stay included, as in [plan.isOut].
 func (p *plan) dropOthersIfIsolated() {
 	if !p.in.Conditions.Isolated {
 		return

@@ -160,7 +160,8 @@ func (p *plan) evacuate() {
 			}
 		}
 		o := e.omission()
-		if after.total == before.total || p.ignoreAsBefore(o) { // equal totals mean that the scope has no endpoint left
+		// Skip a scope that has no endpoint left, and an evacuation that was already ignored for the traffic as a whole.
+		if after.total == before.total || p.ignoreAsBefore(o) {
 			continue
 		}
 		// Some endpoint must remain. It may be a dead one only if all endpoints were dead anyway.
@@ -177,7 +178,8 @@ func (p *plan) evacuate() {
 	}
 }
 
-// ignoreAsBefore reports whether an earlier resolution ignored an exclusion, and if so records it as ignored here too.
+// ignoreAsBefore reports whether an exclusion is in p.ignoredBefore, and if so records it as ignored here too. This keeps each part of the
+// traffic, such as a band of a partial evacuation, consistent with the resolution of the whole.
 func (p *plan) ignoreAsBefore(o Omission) bool {
 	i := slices.IndexFunc(p.ignoredBefore, o.sameExclusion)
 	if i >= 0 {

@@ -24,7 +24,9 @@ func (p *plan) excludeHeld() {
 		}
 		hasEndpoints := slices.ContainsFunc(p.zones, func(zone zonePlan) bool { return p.isIncluded(&zone) && isWithin(zone.Locality, scope) })
 		o := Omission{Locality: scope, Cause: Held}
-		if !hasEndpoints || p.ignoreAsBefore(o) { // a hold that an earlier resolution has ignored stays ignored
+		// A cluster's split or a partial evacuation resolves the service once as a whole, and then once for each part of the traffic. If
+		// this plan is such a part, ignoreAsBefore makes it ignore the holds that were ignored for the whole.
+		if !hasEndpoints || p.ignoreAsBefore(o) {
 			continue
 		}
 		if othersServe {
@@ -45,8 +47,8 @@ func (p *plan) heldLocalities() (held []catalog.Locality) {
 	for i := range p.in.Service.Holds {
 		h := &p.in.Service.Holds[i]
 		hasBreaker := slices.ContainsFunc(breakersOf(p.in), func(b catalog.Breaker) bool { return b.Locality == h.Locality })
-		// A hold without a service follows the outage of a whole region. Public gateways were probed directly during that
-		// outage, so their own health decides.
+		// A hold with an empty Service comes from the outage of a whole region. It does not apply to a host name in the public DNS zone,
+		// whose endpoints are ingress gateways, if this replica probes those itself during outages. Their health then decides.
 		wasProbed := h.Service == (catalog.ServiceName{}) && probesGateways(p.in.Service, h.Region)
 		if h.AppliesTo(p.client.Region) && !hasBreaker && !wasProbed {
 			held = appendNew(held, h.Locality)

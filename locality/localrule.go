@@ -31,8 +31,8 @@ func (s *splitter) resolveRule() Resolution {
 	}
 	failoverShare, cause := uint64(Unit), "no backend of the rule has a ready endpoint"
 	if ruleOnly.ready() {
-		// If the cluster is evacuated, for example, ruleOnly ignores that because it has no other endpoints. allClusters
-		// obeys it. Such exclusions decide how much of the traffic must leave the cluster.
+		// Move the traffic that an exclusion, such as an evacuation, should take from the rule's cluster. Those are the exclusions that
+		// allClusters obeys, but that ruleOnly had to ignore because it has no other endpoints.
 		failoverShare, cause = ruleOnly.excludedShare(&allClusters)
 	}
 	m := newMixer(s.in)

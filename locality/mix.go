@@ -237,7 +237,7 @@ func (m *mixer) rank(groups []*group) *plan {
 	in := m.res.in
 	in.Service = withBackends(in.Service, m.backends)
 	p := newPlan(in)
-	p.view = networkView{} // a version can have a lane for its own port, and none for the parent's
+	p.view = networkView{} // rank all zones, also those that gateways reach only on a version's port and not on the parent's
 	p.gather()
 	for i := range p.regions {
 		r := &p.regions[i]

@@ -100,7 +100,7 @@ type networkView struct {
 }
 
 func newNetworkView(in *Input, clientRegion string) networkView {
-	if publiczone.IsPublic(in.Service) {
+	if publiczone.IsPublic(in.Service) { // a host name in the public DNS zone has addresses that every network reaches directly
 		return networkView{}
 	}
 	t := in.Conditions.Topology
@@ -171,7 +171,7 @@ func (p *plan) excludeUnreachable() {
 		case r.excluded || !r.remote:
 		case p.view.directOnly:
 			p.omit(r, OtherNetwork)
-		case p.view.assumePaths:
+		case p.view.assumePaths: // the paths from the client's network are unknown here, so the region stays included
 		case r.laneless == r.total, len(p.view.path(r.name).Gateways) == 0: // no lane is open, or no gateway leads there
 			p.omit(r, NoPath)
 		}

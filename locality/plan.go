@@ -39,7 +39,7 @@ type plan struct {
 	demandPart demandPart
 	// evacuatedClusters are those whose endpoints no longer count in their zones.
 	evacuatedClusters []string
-	// ignoredBefore are the exclusions that an earlier resolution has ignored; see [setOptions.ignored].
+	// ignoredBefore is set if this plan resolves only a part of the traffic. It has the exclusions that were ignored for the whole.
 	ignoredBefore []Omission
 }
 
@@ -77,8 +77,8 @@ func (p *plan) apply(o setOptions) {
 	if o.outer == nil && o.whole == nil {
 		return
 	}
-	// This plan resolves only a part of the traffic. An earlier resolution has checked the safety rules for all of it, and this
-	// plan must ignore the same exclusions. An outer resolution has also applied the capacity.
+	// This plan resolves only a part of the traffic. o.outer or o.whole has checked the safety rules for all of it, so skip them here, and
+	// ignore the exclusions that it ignored. o.outer has also applied the capacity, which must not apply twice.
 	p.policy.Safety = nil
 	p.demandPart.none = p.demandPart.none || o.outer != nil
 	p.ignoredBefore = o.ignored()
@@ -240,7 +240,7 @@ func countRegions(backends []catalog.Backend) (n int) {
 }
 
 func (p *plan) regionIndex(name string) int {
-	for i := len(p.regions) - 1; i >= 0; i-- { // backends are ordered by region
+	for i := len(p.regions) - 1; i >= 0; i-- { // backends are ordered by region, so the last entry usually matches
 		if p.regions[i].name == name {
 			return i
 		}

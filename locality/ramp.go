@@ -100,7 +100,7 @@ func (c *rampState) step(now time.Time, duration time.Duration, target uint32) {
 	rise := target > c.target
 	c.target = target
 	switch {
-	case target <= c.admitted || duration <= 0:
+	case target <= c.admitted || duration <= 0: // there is no increase left to admit, or ramps are turned off
 		c.admitted, c.since = target, time.Time{}
 		return
 	case rise || c.since.IsZero(): // a new ramp starts from the current level
@@ -178,6 +178,7 @@ func rampSuffix(parent catalog.ServiceName, version traffic.Target) string {
 // full, so that a change of a route does not spill traffic into other regions.
 func (r *serviceRamps) step(now time.Time, duration time.Duration, in Input) (Factors, time.Time) {
 	parent := in.Service
+	// If a rollout has replaced the endpoints with another service's, start a new Ramp, which admits them in full.
 	if len(parent.Backends) > 0 && parent.Backends[0].Set.Service != r.backend {
 		r.parent, r.backend = Ramp{}, parent.Backends[0].Set.Service
 	}

@@ -53,7 +53,7 @@ func (p *plan) levels(n int) []level {
 		l.degraded += zone.degraded
 		l.admitted += zone.healthy * zone.factor // factor is below Unit while a recovered zone ramps up
 	}
-	p.preferWorkingGateways(levels)
+	p.preferWorkingGateways(levels) // affects only host names in the public DNS zone, whose endpoints are ingress gateways
 	return levels
 }
 

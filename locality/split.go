@@ -58,7 +58,7 @@ func SplitsOf(s *catalog.Service, port uint16, clientRegion string) (splits []*t
 		if b.Set == nil {
 			continue
 		}
-		// The Service of a local catalog can have several backends in one cluster.
+		// In the sidecars' catalog of their own cluster, a service can have several backends in one cluster. List their split once.
 		if split := s.Traffic.SplitFor(port, b.Set.Cluster, clientRegion); split != nil && !slices.Contains(splits, split) {
 			splits = append(splits, split)
 		}
@@ -156,7 +156,7 @@ func (s *splitter) federationWide(split *traffic.Split) Resolution {
 			m.addExclusions(&b.res, s.versionName(b))
 		}
 	}
-	if len(m.groups) == 0 { // the exclusions explain why there is no endpoint
+	if len(m.groups) == 0 { // no backend has contributed an endpoint, so report the exclusions of all of them as the reason
 		for _, b := range backends {
 			m.addExclusions(&b.res, s.versionName(b))
 		}
@@ -260,7 +260,7 @@ func setAchievedShares(backends []*backend, stable *backend) {
 		case b.weight == 0:
 		case !b.res.ready():
 			b.Reason = "it has no ready endpoint"
-			if !anyReady && !b.res.Empty() {
+			if !anyReady && !b.res.Empty() { // no backend is ready, so one that serves as a last resort keeps its weight
 				weights[i] = b.weight * Unit
 			}
 		case b != stable && stable.res.ready():
@@ -304,7 +304,8 @@ func isAvailable(h catalog.Health) bool { return h == catalog.Healthy || h == ca
 // version could take its traffic. Exclusions that the stable version also ignores do not count.
 func (r *Resolution) excludedShare(stable *Resolution) (lost uint64, cause string) {
 	for _, o := range r.Ignored {
-		if o.Rule != "" || slices.ContainsFunc(stable.Ignored, o.sameExclusion) { // with a Rule, it was ignored for another reason
+		// Nothing moves if a rule, such as a safety rule, forbids the exclusion (o.Rule), or if the stable version ignores it too.
+		if o.Rule != "" || slices.ContainsFunc(stable.Ignored, o.sameExclusion) {
 			continue
 		}
 		part := uint64(Unit)

@@ -54,7 +54,8 @@ func (c *Conditions) AccessStatus(o *access.Object, services []*Service, trustDo
 	}
 	for _, t := range o.Policy.TargetRefs {
 		name := traffic.Name{Namespace: o.Namespace, Name: t.Name}
-		if len(status.Services) > 0 && !slices.Contains(status.Services, name) { // acceptance reports that all targets are missing
+		// Warn of a missing target only if another one exists. If all are missing, status.Acceptance says so instead.
+		if len(status.Services) > 0 && !slices.Contains(status.Services, name) {
 			message := fmt.Sprintf("no cluster exports %s", name)
 			status.Warnings = append(status.Warnings, traffic.Condition{Reason: traffic.TargetNotFound, Message: message})
 		}

@@ -56,7 +56,7 @@ func (c *Catalog) Verdict(holder string, o *Object) Verdict {
 
 func (a *acceptedObjects) verdict(holder string, o *Object) Verdict {
 	switch {
-	case a.signers.Verify == nil: // SetSigners has not been called yet
+	case a.signers.Verify == nil: // SetSigners has not been called yet, so every copy is accepted
 	case !a.authentic(holder, o):
 		return Unsigned
 	case o.Kind.NeedsTrust() && !a.records.trusts(o.Version.Region):
@@ -76,13 +76,14 @@ func (a *acceptedObjects) authentic(holder string, o *Object) bool {
 	case a.needsNoSignature(holder, o), a.signatures[SignatureKey(writer, o.part())].lists(o):
 		return true
 	}
-	// Release 0.1 signs nothing, and a lost region may not have signed its last write. Accept those from a trusted holder.
+	// No signature lists this copy. Accept it anyway if the writer cannot be expected to have one: it runs release 0.1, was removed, or
+	// has not signed in its current epoch yet. The holder must then be trusted, and the writer must have had no CA tainted.
 	writerHasNotSigned := a.records.registered(writer) != nil && !a.signs(writer)
 	return writerHasNotSigned && !a.signers.Tainted[writer] && a.records.trusts(holder)
 }
 
-// needsNoSignature is true for a copy that came directly from its writer, and for the local region's copy, which was verified
-// before it was stored. If the writer's CA has been tainted, that verification may have relied on a stolen key.
+// needsNoSignature is true for a copy that came directly from its writer, and for the local region's copy, which was verified before it
+// was stored. After a taint of the writer's CA, the local copy needs a signature again, because a stolen key may have signed it.
 func (a *acceptedObjects) needsNoSignature(holder string, o *Object) bool {
 	writer := o.Version.Region
 	return holder == writer || (holder == a.records.region && !a.signers.Tainted[writer])
@@ -119,8 +120,9 @@ func (c *Catalog) Void() (void []*Object) {
 	}
 	for _, r := range c.records.regions[c.region].byKind[RecordObject] {
 		o := r.Object
-		rejected := c.objects.wouldChangeWinner(o) // an accepted copy cannot be newer than the effective object
-		// A rejected signature is kept unless its region had a taint, because its key may not have reached this replica yet.
+		// A local copy that is newer than the effective object has been rejected: had it been accepted, it would be that object.
+		rejected := c.objects.wouldChangeWinner(o)
+		// Keep a rejected signature, because the CA key that verifies it may still arrive. Drop it only if its writer had a CA tainted.
 		if rejected && (o.Kind != KindSignature || c.objects.signers.Tainted[o.Version.Region]) {
 			void = append(void, o)
 		}

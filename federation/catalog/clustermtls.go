@@ -71,8 +71,8 @@ func (c *Catalog) PrepareMTLS(name ServiceName, spec access.MTLS, before access.
 		return next
 	}
 	policy.Servers.Identities = before.ServerIdentities // identities keep requiring mTLS after they leave the service
-	// The recorded server ports keep requiring mTLS even after they leave the service. But if the user narrows the policy from the
-	// ports 80 and 81 to 80, then 81 must accept plaintext again. So they are kept only while the policy's ports stay the same.
+	// Keep the recorded server ports, so that they require mTLS even after they leave the service. Forget them if the policy's ports have
+	// changed: if the user narrows it from 80 and 81 to 80, then 81 must accept plaintext again.
 	if slices.Equal(policy.Ports, before.Ports) {
 		policy.Servers.Ports = before.ServerPorts
 	}
@@ -106,7 +106,8 @@ func resolveMTLS(spec access.MTLS, s *Service) (*MTLS, error) {
 	}
 	for _, plain := range slices.Sorted(maps.Keys(spec.Redirect)) {
 		from, fromExists := s.tcpPort(plain)
-		if n, err := strconv.ParseUint(plain, 10, 16); err == nil && n > 0 { // the port may be gone already
+		// A number is valid even if the service no longer has that port.
+		if n, err := strconv.ParseUint(plain, 10, 16); err == nil && n > 0 {
 			from, fromExists = Port{Protocol: TCP, Number: uint16(n)}, true
 		}
 		to, toExists := s.tcpPort(spec.Redirect[plain])

@@ -96,7 +96,7 @@ func withStrictPorts(s *Service, written *MTLS, set *defaults.Set) *MTLS {
 	var added []uint16
 	for _, b := range s.Backends {
 		if len(b.Set.Identities) == 0 {
-			continue // without a declared identity, only sidecars can serve mTLS
+			continue // only sidecars can serve mTLS without a declared identity, and they need no policy
 		}
 		onlySidecars := b.Set.HasSidecars() && !slices.ContainsFunc(b.Set.Endpoints, lacksSidecar)
 		if onlySidecars {

@@ -140,7 +140,7 @@ func (c *Catalog) gatewayPools(gateways []*Object, networkOfRegion map[string]st
 	pools := map[string]*GatewayPool{}
 	for _, o := range gateways {
 		region, g := ReadGateway(o)
-		if g == nil || networkOfRegion[region] == "" { // only unknown and removed regions have no network
+		if g == nil || networkOfRegion[region] == "" { // the gateway is invalid, or its region is unknown or removed
 			continue
 		}
 		if pools[region] == nil {

@@ -225,7 +225,9 @@ func (c *Catalog) effectiveHealth(region string, set *EndpointSet) (out, reporte
 	for i := range set.Endpoints {
 		e := &set.Endpoints[i]
 		h := e.Health
-		if h == Draining && set.Check != nil { // without a check, the changes below come from the source itself
+		// With a health check, the changes below are its results, which must not override Draining. Without one, they come from the source
+		// itself, and do override it.
+		if h == Draining && set.Check != nil {
 			out[i] = h
 			continue
 		}

@@ -113,7 +113,8 @@ func (a *acceptedObjects) winner(k ObjectKey) (best *Object) {
 		if !o.newer(best) || a.needsNoSignature(holder, o) {
 			continue
 		}
-		if k.Kind != KindSignature { // a signature is verified with a CA's key, not by another signature
+		// Evaluate this object again whenever a signature changes. A signature itself depends only on a CA's key.
+		if k.Kind != KindSignature {
 			a.objects.forwarded[k] = struct{}{}
 		}
 		if a.verdict(holder, o) == Counts {

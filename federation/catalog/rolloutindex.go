@@ -57,7 +57,7 @@ func decodeRollout(o *Object) (value any, service traffic.Name) {
 		if json.Unmarshal(o.Spec, &b) != nil {
 			return nil, service
 		}
-		// An abort must end the rollout without success: as rolled back, aborted or refused.
+		// Reject a ballot whose abort names a state other than rolled back, aborted or refused.
 		validAbort := b.Abort == nil || (b.Abort.State.Ended() && b.Abort.State != canary.Finished)
 		if hasWritersName(b.Rollout) && b.Region == o.Version.Region && validAbort {
 			return &b, b.Service

@@ -95,7 +95,7 @@ func (ev *evaluator) rules(s *catalog.Service) ruleResult {
 		return ruleResult{} // these kinds take no endpoints away
 	}
 	safety := locality.Safety(locality.Input{Service: s, Conditions: ev.forced})
-	// A service skips even a forced drill if no available endpoint would be left. safety.Drill is the drill that it follows, if any.
+	// The service ignores the drill although it is forced, typically because no available endpoint would be left. Find out why.
 	if why, skipped := safety.SetAside(ev.drill.ID); skipped && safety.Drill == nil {
 		backends := locality.AllBackends(s)
 		if !hasEndpointsOutside(backends, ev.drill.Scope) {
@@ -209,7 +209,7 @@ func (ev *evaluator) regions() []Finding {
 			f := Finding{Code: RegionUnreachable, Severity: Blocks, Subject: "region " + name,
 				Found: "it is " + reach.String() + ", seen from " + c.Region,
 				Do:    "fix that first; only if the region is permanently lost, run federator region remove " + name}
-			if name == drilledRegion { // drilling a region that has already failed does no harm
+			if name == drilledRegion { // only warn, because drilling a region that has already failed does no harm
 				f.Severity = Warns
 			}
 			causedByDrill := name == drilledRegion && ev.drill.Kind == catalog.DrillIsolate && ev.drill.State == catalog.DrillRunning

@@ -34,7 +34,8 @@ func (ev *evaluator) dependencies() []Finding {
 	}
 	var broken []Finding
 	for _, b := range world.Breaks(scope) {
-		if b.Cause == whatif.NoEndpoints || !scope.Concerns(b.Service) { // NoEndpoints is the loss of its own endpoints, not of a callee
+		// Skip a service outside the drill, and one that would break for lack of its own endpoints, which brokenRules reports.
+		if b.Cause == whatif.NoEndpoints || !scope.Concerns(b.Service) {
 			continue
 		}
 		f := Finding{Code: dependency, Severity: Warns, Subject: "service " + b.Service.String(), Count: 1, Found: b.Reason(),
@@ -54,7 +55,7 @@ func (ev *evaluator) dependencies() []Finding {
 // may accept calls only from there, or may run there.
 func (ev *evaluator) untriedExternals(moves func(catalog.ServiceName) bool) (out []Finding) {
 	scope := ev.drill.Scope
-	if scope.Zone != "" || scope.Cluster != "" {
+	if scope.Zone != "" || scope.Cluster != "" { // the warning applies only if a whole region is drilled
 		return nil
 	}
 	directExternalCalls := slices.DeleteFunc(slices.Clone(ev.world.Graph.Edges), func(e callgraph.Edge) bool {

@@ -38,7 +38,7 @@ func (ev *evaluator) overloads() []Finding {
 			continue
 		}
 		overloaded := whatif.Overloads(s, during)
-		if len(overloaded) == 0 || slices.Equal(overloaded, whatif.Overloads(s, ev.before)) { // the drill would not be the cause
+		if len(overloaded) == 0 || slices.Equal(overloaded, whatif.Overloads(s, ev.before)) { // no overload, or the same without the drill
 			continue
 		}
 		out = append(out, Finding{Code: overload, Severity: Blocks, Subject: "service " + s.Name.String(), Count: 1,

@@ -200,7 +200,7 @@ func (ev *evaluator) evaluate(s *catalog.Service) *effect {
 			during = ev.insideIsolation
 		}
 		client := catalog.Locality{Region: region}
-		// splitPort is a port that a route or rollout splits, or 0. Without it, the backends of the split could be left out.
+		// Resolve a port that a route or rollout splits, if there is one. With the port 0, the split's backends could be left out.
 		before := locality.Resolve(locality.Input{Service: s, Conditions: ev.before, Client: client, Port: splitPort(s)})
 		after := locality.Resolve(locality.Input{Service: s, Conditions: during, Client: client, Port: splitPort(s)})
 		clientLoads := new(loadTable)

@@ -193,7 +193,8 @@ func (o *observer) due(now time.Duration, wallNanos int64) (list []dispatch, pau
 	otherSenders := o.liveLocalReplicas(now)
 	summariesFit := len(o.localReplicas) == 0 || o.summariesFit()
 	for _, r := range o.regions {
-		if !summariesFit { // only the siblings whose results for r reach this replica share its heartbeats
+		// With too many regions for one reply, share r's heartbeats only with the siblings that report their results for r.
+		if !summariesFit {
 			otherSenders = o.reportingReplicas(now, r.name)
 		}
 		rate, doubt := o.heartbeatRate(now, r, 1+otherSenders)
@@ -247,7 +248,7 @@ func (o *observer) request(now time.Duration, wallNanos int64, q heartbeatReques
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	r := heartbeatReply{Seq: q.Seq, Nonce: q.Nonce, From: o.self, Sent: q.Sent, Received: wallNanos, Answered: wallNanos}
-	if q.From.Region != o.self.Region {
+	if q.From.Region != o.self.Region { // only replicas of the local region get summaries
 		return r
 	}
 	sibling := o.localReplicas[q.From.Name]

@@ -25,7 +25,8 @@ func (o *observer) suspects(now time.Duration) (list []suspect) {
 	defer o.mu.Unlock()
 	for _, r := range o.regions {
 		lastHeard := o.lastHeard(r)
-		neverAnswered := lastHeard == r.known // lastHeard defaults to when the region became known; it may be about to start
+		// Do not dial a region that has never answered, because it may be about to start. Its lastHeard is still r.known.
+		neverAnswered := lastHeard == r.known
 		alreadyDialed := r.dialed > lastHeard
 		if r.state.Silent || neverAnswered || now-lastHeard < dialAfter || alreadyDialed {
 			continue

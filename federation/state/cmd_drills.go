@@ -105,7 +105,7 @@ func (c *change) preemptScheduledDrills(d catalog.Drill) error {
 	for _, b := range c.overlappingVotes(d.Scope, d.ID) {
 		var other catalog.Drill
 		otherIsScheduled := c.readSpec(drillKey(b.Drill), &other) && other.Schedule != ""
-		if d.Schedule != "" || !otherIsScheduled {
+		if d.Schedule != "" || !otherIsScheduled { // only an unscheduled drill preempts, and only a scheduled one gives way
 			return c.overlapError(b)
 		}
 		b.Released = true

@@ -249,7 +249,7 @@ func mergeVersion(old *catalog.Object, o catalog.Object, self string, regions []
 	case old == nil && allAcknowledged(o.Acks, regions):
 		return catalog.Object{}, false // all regions have acknowledged the tombstone, and it was dropped here
 	case old == nil && tombstoneDropped:
-		// The tombstone was dropped here after all regions acknowledged it. The sender does not know that yet.
+		// The tombstone was dropped here, but the sender still waits for acknowledgements. Publish it again with all of them.
 		o.Acks = sortedUnion(o.Acks, regions, []string{self})
 		return o, len(regions) > 0 // without the list of regions, the acknowledgements cannot be completed
 	}
@@ -277,7 +277,8 @@ func (s *State) Adoptable(objects []catalog.Object, regions []string, now time.T
 		}
 		old := s.Object(o.ObjectKey)
 		_, changed := mergeVersion(old, o, s.about.Region, regions, s.tombstoneDropped(o))
-		// Skip lost writes if the history is full. Recording one would evict another, which would then look new, without end.
+		// A concurrent write that lost is proposed only to record it in the history. Skip it if the history is full: it would evict
+		// another one, which would then be proposed again, without end.
 		newConflict := old != nil && len(s.history[o.ObjectKey]) < historyLimit && s.isUnrecordedConflict(old, o)
 		if changed || newConflict {
 			adopt = append(adopt, o)
@@ -312,7 +313,7 @@ func (c *change) dropTombstones(regions []string) []catalog.ObjectKey {
 		o, key := r.Object, r.Object.ObjectKey
 		since, inGrace := c.allAckedAt[key]
 		if !allAcknowledged(o.Acks, regions) {
-			if inGrace && len(regions) > 0 { // a region has joined since all the others acknowledged
+			if inGrace && len(regions) > 0 { // a new region has not acknowledged yet, so cancel the grace period
 				c.onCommit(func() { delete(c.allAckedAt, key) })
 			}
 			continue

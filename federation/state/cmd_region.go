@@ -85,7 +85,7 @@ func (e *SetEpoch) validate() error {
 }
 
 func (e *SetEpoch) apply(c *change) (any, error) {
-	if e.Epoch == c.about.Epoch && !c.about.NeedsEpoch {
+	if e.Epoch == c.about.Epoch && !c.about.NeedsEpoch { // a retry of the command that began this epoch
 		return c.about, nil
 	}
 	if e.Epoch <= c.about.Epoch {

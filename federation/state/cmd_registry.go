@@ -79,7 +79,7 @@ func (r *RegisterRegion) register(c *change) (Issued, error) {
 	if err := c.requireAuthority(); err != nil {
 		return Issued{}, err
 	}
-	if r.Epoch > 0 {
+	if r.Epoch > 0 { // not a join: a restored registry is catching up with the other regions
 		return r.restoreRegistryRecord(c)
 	}
 	next := catalog.Region{Name: r.Region, Epoch: 1, Founder: r.Founder, Intermediate: r.Intermediate, Since: c.meta.Time, Seed: r.Seed}
@@ -115,7 +115,8 @@ func (r *RegisterRegion) restoreRegistryRecord(c *change) (Issued, error) {
 	old := c.Region(r.Region)
 	switch {
 	case old == nil: // the region joined after the backup, so store the given record
-	case old.Authority || old.Epoch > r.Epoch || (old.Epoch == r.Epoch && old.Removed): // the local region, a newer epoch or a removal wins
+	// Keep the stored record if it is the authority region's own, has a newer epoch, or says that this epoch was removed.
+	case old.Authority || old.Epoch > r.Epoch || (old.Epoch == r.Epoch && old.Removed):
 		return Issued{Region: old.Name, Epoch: old.Epoch}, nil
 	case old.Epoch < r.Epoch: // the given record is newer, and replaces the old one
 	default: // the epoch is the same, but the region may have been removed or gained clusters since the backup

@@ -104,7 +104,7 @@ func (m *MoveAuthority) apply(c *change) (any, error) {
 		return nil, ErrInvalid.withf("expected a trust list, and a registry in which region %s is a member", m.To)
 	}
 	c.put(catalog.Record{Trust: &catalog.Trust{List: m.List}})
-	if c.about.Authority { // the region is already the authority, so its own registry is newer
+	if c.about.Authority { // the region was already the authority, so it keeps its own registry and ignores m.Registry
 		return nil, nil
 	}
 	for _, r := range m.Registry {

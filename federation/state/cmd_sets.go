@@ -211,7 +211,7 @@ func (f *FoldHealth) apply(c *change) (any, error) {
 		if err := f.checkVersion(c, next); err != nil {
 			return err
 		}
-		if f.UpTo.Term > next.HealthTerm {
+		if f.UpTo.Term > next.HealthTerm { // f.Owner took over while Raft had no leader, so record it as the owner now
 			next.HealthOwner, next.HealthTerm = f.Owner, f.UpTo.Term
 		}
 		next.Confirmed = f.UpTo

@@ -153,7 +153,7 @@ func (d *decoder) endpoint() (e catalog.Endpoint) {
 		address = string(text)
 	}
 	var err error
-	if e.Address, err = netip.ParseAddr(address); err != nil && address != "" { // an endpoint that is a host name has no address
+	if e.Address, err = netip.ParseAddr(address); err != nil && address != "" { // an empty address is valid: the endpoint is a host name
 		d.fail()
 	}
 	if d.accept(`,"zone":`) {

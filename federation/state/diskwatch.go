@@ -192,7 +192,7 @@ func (n *Node) probeDisk(store raft.StableStore) {
 			return
 		case <-time.After(min(max(probeEvery, 2*n.watch.latency()), maxHungAfter)):
 		}
-		if n.watch.stalled() == 0 { // a pending write of Raft already tests the disk
+		if n.watch.stalled() == 0 { // probe only an idle disk; a pending write already tests it
 			// Only the duration matters. A disk that refuses writes is reported when Raft has to write.
 			_ = store.SetUint64([]byte("DiskProbe"), 1)
 		}

@@ -124,7 +124,7 @@ func (t *idleTransport) recordResponse(id raft.ServerID, r *raft.AppendEntriesRe
 	case accepted && isOnlyCommit(r):
 		c.term = r.Term
 		c.committed = r.PrevLogEntry
-	default:
+	default: // the request had entries or failed, so the next one must not be held back
 		c.forget()
 	}
 }

@@ -236,8 +236,8 @@ func (l *voterLoop) candidates() ([]Candidate, map[string]catalog.Replica, uint6
 		c := l.candidate(id, replicas)
 		c.Member, c.Voter = true, s.Suffrage == raft.Voter
 		c.Ready = c.Ready && l.keepsUp(replicas[id], index)
-		// Gone (leaving or unregistered) makes [Voters] remove a non-voter. One that is still registered needs the log until
-		// its record is deleted, so clear Gone. Clear Ready too, or it could be promoted again.
+		// Keep a leaving non-voter in Raft while it is registered, because it needs the log to see its record deleted. Clearing Gone stops
+		// [Voters] from removing it, and clearing Ready from promoting it again.
 		if _, registered := replicas[id]; registered && c.Gone && !c.Voter {
 			c.Gone, c.Ready = false, false
 		}

@@ -104,7 +104,7 @@ func (n *Node) notLeader() error {
 	}
 	leader, _ := n.Leader()
 	if leader == n.opts.RaftID {
-		leader = "" // stepping down
+		leader = "" // this replica is stepping down, and must not name itself
 	}
 	return &NotLeaderError{Leader: leader}
 }

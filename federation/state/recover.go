@@ -94,7 +94,8 @@ func (r *recovery) checkQuorumLost() error {
 			running = append(running, name+" at "+other.PeerAddress)
 		}
 	}
-	if len(running) == 0 || len(running)+ownVotes < quorum(voters) { // a sole voter is its own quorum, but may still be recovered
+	// Allow the recovery if the reachable voters are no quorum. Also allow it for a sole voter, although that is a quorum by itself.
+	if len(running) == 0 || len(running)+ownVotes < quorum(voters) {
 		return nil
 	}
 	return &Error{Code: "quorum-runs", Message: fmt.Sprintf("the region has not lost its quorum: of its %d voters, %s can be reached from here; start this replica as usual and run federator status. To discard those voters, stop them first",

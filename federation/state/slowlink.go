@@ -43,7 +43,7 @@ func sendInBatches(
 		rest := request.Entries[sent:]
 		batch.Entries = rest[:batchLength(rest)]
 		last := batch.Entries[len(batch.Entries)-1]
-		// The follower may have entries of another leader after this batch, which it must not commit.
+		// Commit no further than this batch. Beyond it, the follower may still have conflicting entries of another leader.
 		batch.LeaderCommitIndex = min(request.LeaderCommitIndex, last.Index)
 		var answer raft.AppendEntriesResponse
 		err := send(&batch, &answer)
@@ -75,7 +75,7 @@ func (c *trackedConn) SetDeadline(deadline time.Time) error {
 // Write extends the deadline of a request by the time that its bytes take on the slowest link. That a write has
 // returned says little, because the socket's buffer can hold megabytes.
 func (c *trackedConn) Write(b []byte) (int, error) {
-	if c.deadline.IsZero() { // Raft sets none on the connections that it accepts
+	if c.deadline.IsZero() { // an incoming connection, which has no deadline to extend
 		return c.Conn.Write(b)
 	}
 	if seconds := c.written.Add(int64(len(b))) / minBandwidth; seconds > 0 {

@@ -205,8 +205,8 @@ func (b *voterPlan) step(target []Candidate) (Action, string) {
 		if c.Voter {
 			continue
 		}
-		// A replica that lost its disk returns under the same name with a new Raft ID, and does not vote while the old ID is a member.
-		// If both counted toward the quorum, the next election could never finish.
+		// A replica that lost its disk returns under the same name with a new Raft ID, and does not vote while the old ID is a member. So
+		// dismiss the old ID first. If both counted toward the quorum, the next election could never finish.
 		if former := slices.IndexFunc(b.voters, func(v Candidate) bool { return v.Name == c.Name }); former >= 0 {
 			return b.dismiss(b.voters[former], wanted)
 		}

@@ -177,7 +177,7 @@ func (t *writeThrottle) hold(name catalog.ServiceName, p *Plan, now time.Time) (
 func (h *writeHistory) exhausted(name catalog.ServiceName, p *Plan, renewAt, now time.Time) (due time.Time) {
 	switch {
 	case !h.exhaustedAt.IsZero(): // the pause has already begun
-	case !renewAt.IsZero(): // the writes may result from that change, so they do not prove a conflict
+	case !renewAt.IsZero(): // a pending change of inputs may explain the writes, so wait for it and count no conflict
 		p.Writes, p.Again = nil, false // Again would ask for another plan right after the writes
 		return renewAt
 	default:

@@ -36,7 +36,7 @@ func (c *apiStatus) observeLease(begun time.Time, have *coordinationv1.Lease, er
 		c.holder, c.refusal, c.uid = holder(have), "", have.UID
 	case apierrors.IsNotFound(err): // the first candidate creates the Lease
 		c.holder = ""
-	case !isUnavailable(err) && !isStaleWrite(err):
+	case !isUnavailable(err) && !isStaleWrite(err): // the API server answers but refuses, for example for lack of permissions
 		c.refusal = err.Error()
 	}
 }

@@ -39,7 +39,7 @@ func (p *planner) planSlices(state importState) importState {
 			anyEligible = anyEligible || c.hasEligible()
 		}
 	}
-	if !anyEligible && p.hasEndpoints() {
+	if !anyEligible && p.hasEndpoints() { // endpoints exist, but none has an address that the slices can list
 		state = stateNoUsableFamily
 	}
 	layouts, obsolete := arrange(p.Input, groups, p.Facts.Slices)
@@ -78,7 +78,7 @@ func (c *chooser) choose(in *Input, class portClass) selection {
 	}
 	c.assignEntrances(in, class) // an endpoint in another network is listed as a port of a local gateway
 	s := c.balanced()            // a subset of each locality's endpoints, sized by its share of the traffic
-	if !c.splitsTraffic() {      // with zone hints, the share of a split's backend would differ from zone to zone
+	if !c.splitsTraffic() {      // a split gets no zone hints, which would give its backends different shares in each zone
 		addHints(in, class, s.members)
 	}
 	return s
@@ -183,14 +183,14 @@ func (p *planner) setUrgency(first int) {
 	}
 	notes := &p.Writes[first].Notes
 	importExisted := len(p.listed.targets) > 0 || len(p.Facts.Import.Spec.IPs) > 0
-	// Dead, the highest urgency, is for writes that end an outage. Writes that leave no ready target cannot end one,
-	// and a new import has no clients yet. Lower values are more urgent.
+	// If no listed target works any more and the writes add one that does, they end an outage and get the highest urgency, Dead. A new
+	// import has no clients yet, so it gets only Flipped, as does the removal of a failed target. Lower values are more urgent.
 	addsFirstWorking := readyAfter > 0 && !someStillWork
 	switch {
 	case addsFirstWorking && importExisted:
 		p.Urgency = Dead
 	case someFailed || addsFirstWorking:
-		p.Urgency = min(p.Urgency, Flipped) // Flipped is the second highest urgency
+		p.Urgency = min(p.Urgency, Flipped)
 	}
 	switch {
 	case readyBefore > 0 && readyAfter == 0:

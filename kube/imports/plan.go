@@ -282,7 +282,7 @@ func (p *planner) planService() importState {
 		p.write(Create, p.newService())
 		return stateWaiting
 	case isHeadless(s) != p.Service.Headless && p.Facts.ImportUnread:
-		return stateWaiting // deleting the Service would lose the only record of the import
+		return stateWaiting // do not recreate the Service while it is the only readable record of the import
 	case isHeadless(s) != p.Service.Headless: // the cluster IP is immutable, so recreate the Service
 		p.Again = true
 		p.write(Delete, s)
@@ -351,7 +351,7 @@ func (p *planner) planStatus(i *mcsv1beta1.ServiceImport, state importState) {
 	})
 	addedOrRemoved := len(ofOtherControllers)+len(conditions) != len(i.Status.Conditions)
 	changed := setTransitionTimes(i.Status.Conditions, conditions, i.Generation, p.Now) || addedOrRemoved
-	// An older CRD that lacks this field drops it from every write.
+	// An empty stored value counts as equal. An older CRD drops this field, and the status would be rewritten forever.
 	sameSliceObjects := i.Status.EndpointSliceObjects == want.EndpointSliceObjects || i.Status.EndpointSliceObjects == ""
 	if !changed && sameSliceObjects && slices.Equal(i.Status.Clusters, want.Clusters) {
 		return

@@ -75,7 +75,7 @@ func internalTraffic(p *catalog.Properties) corev1.ServiceInternalTrafficPolicy 
 func replaceKeys(have map[string]string, former []string, pairs map[string]string) (map[string]string, []string) {
 	out := writableCopy(have)
 	for _, key := range former {
-		if !catalog.ReservedKey(key) { // reserved keys are never exported, even if the annotation lists them
+		if !catalog.ReservedKey(key) { // never delete a reserved key: it cannot have come from an export
 			delete(out, key)
 		}
 	}

@@ -11,10 +11,10 @@ import (
 // reportExport brings the conditions of this cluster's ServiceExport up to date.
 func (p *planner) reportExport() {
 	export := p.Facts.Export
-	if export == nil || p.Verdict == nil || export.DeletionTimestamp != nil { // Verdict is the result of validating the export
+	if export == nil || p.Verdict == nil || export.DeletionTimestamp != nil { // Verdict is nil until the export has been validated
 		return
 	}
-	// A previous writer may have had newer data than this replica; the import records its versions. Keep that writer's conditions.
+	// If the import was written from newer data than this replica has, leave the export's conditions as they are.
 	if behind := p.Knowledge.behind(p.importOrigin); behind != "" {
 		p.Behind = cmp.Or(p.Behind, behind)
 		return

@@ -170,7 +170,7 @@ func (w *Writer) execute(ctx context.Context, t *term, name catalog.ServiceName,
 		}
 		if err := w.send(ctx, name, write); err != nil {
 			t.throttle.wrote(name, p, i, time.Now())
-			if !isStaleWrite(err) && !isUnavailable(err) {
+			if !isStaleWrite(err) && !isUnavailable(err) { // the API server has refused this write, but may accept the others
 				w.continueAfterRefusal(ctx, t, name, p, i)
 			}
 			w.failed(ctx, t, name, write, err)
@@ -294,8 +294,8 @@ func (w *Writer) plan(t *term, name catalog.ServiceName) (Plan, time.Time) {
 // of a ramp, or zero.
 func (w *Writer) input(t *term, name catalog.ServiceName, maxKnowledgeAge time.Duration) (Input, time.Time) {
 	now := time.Now()
-	// The Knowledge states how recent this replica's data is. If it were read after the service, it could make an outdated
-	// service look recent, and the plan could overwrite newer objects.
+	// Read the Knowledge (the versions of this replica's data) before the service. In the other order, an outdated service could look
+	// recent, and the plan could overwrite newer objects.
 	knowledge := w.currentKnowledge(maxKnowledgeAge)
 	from, due := t.follower.Input(name, now)
 	in := Input{

@@ -304,7 +304,8 @@ func (ch *change) write(regions *bolt.Bucket, region string) error {
 		return err
 	}
 	var h head
-	// A snapshot has no old head, and decides itself whether the records have all fields. A delta inherits that from the stored data.
+	// allFields is true if no older release has dropped fields from the records. A snapshot states that itself (its old head was deleted
+	// above). After a delta, it remains as it was for the stored data.
 	allFields := ch.replace && !ch.partial
 	if old := b.Get(headKey()); old != nil {
 		if h, err = parseHead(region, old); err != nil {

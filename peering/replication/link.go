@@ -281,12 +281,13 @@ func (l *link) updateStatus(s *session, ev *pb.WatchEvent) {
 	defer l.mu.Unlock()
 	l.target = s.receiver.target
 	l.leaderless = s.leaderlessBeats > 0
-	relayHasHeard := ev.GetHeartbeat() != nil && s.receiver.age < ageNeverHeard // a relay reports its data's age in heartbeats
+	// The region counts as heard from with every event of a direct upstream. Through a relay, only a heartbeat says when that was.
+	relayHasHeard := ev.GetHeartbeat() != nil && s.receiver.age < ageNeverHeard
 	heard := now.Add(-s.receiver.age)
 	if (!s.up.relays || relayHasHeard) && heard.After(l.heard) {
 		l.heard = heard
 	}
-	// The server sends a heartbeat only after its backlog, so the first heartbeat proves that the session works.
+	// The link counts as caught up only at a heartbeat, which the server sends after its backlog.
 	if ev.GetHeartbeat() == nil || !s.receiver.caughtUp() {
 		return
 	}

@@ -66,7 +66,7 @@ func (r *receiver) handle(ev *pb.WatchEvent) (effect, error) {
 	if removed := ev.GetRemoved(); removed != nil {
 		return effect{}, &RemovedError{removed.GetEpoch(), printable(removed.GetMessage(), maxText)}
 	}
-	if hello := ev.GetHello(); hello != nil || !r.greeted {
+	if hello := ev.GetHello(); hello != nil || !r.greeted { // r.hello also rejects a first event that is no hello
 		return effect{}, r.hello(hello)
 	}
 	switch e := ev.GetEvent().(type) {

@@ -10,8 +10,8 @@ import (
 // objects already in memory for those, and writes only the changed records to the disk cache.
 func (t *Tee) resync(s catalog.Snapshot) error {
 	held, ok := t.View.Snapshot(s.Region)
-	// Only a newer snapshot over a trustworthy copy is worth comparing. A Partial one came through an older release and may lack
-	// fields, and a Repair replaces a copy that is known to be wrong. Both need the cache to be written in full.
+	// Fall back to a full Reset unless the snapshot is newer than the held copy, and both can be trusted. A Partial one came through an
+	// older release and may lack fields, and a Repair means that the held copy is wrong.
 	if !ok || held.Partial || s.Partial || s.Repair || !s.Replaces(held.Version, held.Partial) {
 		return t.Reset(s)
 	}

@@ -150,7 +150,8 @@ func (w *watch) delta(d catalog.Delta) error {
 		if p, ok := w.record(&d.Upserts[i]); ok {
 			out.Upserts = append(out.Upserts, p)
 		} else {
-			out.Deletes = append(out.Deletes, string(d.Upserts[i].Key())) // or the consumer would keep the old record
+			// The new record is invalid and cannot be sent. Delete it instead, or the consumer would keep its old version.
+			out.Deletes = append(out.Deletes, string(d.Upserts[i].Key()))
 		}
 	}
 	if proto.Size(out) > maxDeltaBytes && len(out.Upserts)+len(out.Deletes) > 1 {

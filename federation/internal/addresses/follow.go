@@ -115,8 +115,10 @@ func (f *follower) step(ctx context.Context, now time.Time) (restart bool) {
 	if confirmed && f.commit(at, m) {
 		return true
 	}
-	_, listenerLost := f.lostAddress(m)             // other replicas cannot reach a socket that is bound to the lost address
-	return listenerLost && !f.Fixed || dnsMisplaced // Fixed listen addresses would be the same after a restart
+	// The move is not confirmed or not stored yet. Restart anyway if the DNS address has changed, or if a listener is bound to the lost
+	// address, where no replica can test it. A restart would not move listeners that the configuration has Fixed.
+	_, listenerLost := f.lostAddress(m)
+	return listenerLost && !f.Fixed || dnsMisplaced
 }
 
 func (f *follower) logDisplacement(now time.Time) {

@@ -104,8 +104,8 @@ func (s *Service) Keep(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCA
 	if len(names) == 0 || len(names) > maxKept || r.GetDryRun() || s.Provenance == nil {
 		return nil, apierror.Invalid("expected 1 to %d credentials and no dry run, found %d", maxKept, len(names))
 	}
-	// The local user of a voter in the authority region has the root key anyway. Without this
-	// exception, nobody could keep anything in a federation whose replicas are all tainted.
+	// The local user of a voter in the authority region may keep credentials even if that replica is tainted, because it has the root key
+	// anyway. Otherwise nothing could be kept in a federation whose replicas are all tainted.
 	caller, _ := rpc.PeerOf(ctx)
 	_, isVoter := s.Signer() // only voters hold the region's CA
 	holdsRoot := caller.Local != nil && isVoter && s.Self.Region == s.Known.Authority()
@@ -113,7 +113,7 @@ func (s *Service) Keep(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCA
 		return nil, err
 	}
 	for _, name := range names {
-		isJoinToken := strings.HasPrefix(name, string(provenance.Token(""))) // a taint revokes all unused ones anyway
+		isJoinToken := strings.HasPrefix(name, string(provenance.Token(""))) // cannot be kept: a taint revokes all unused ones
 		if isJoinToken || !s.Provenance.Exists(provenance.Credential(name)) {
 			return nil, rpc.Error(codes.NotFound, "NOT_FOUND",
 				fmt.Sprintf("%.300q does not exist, and nothing was changed; expected operator/NAME, machine/ID or replica/REGION/NAME",

@@ -81,7 +81,7 @@ func (s *Service) machineScope(r *pb.CreateMachineTokenRequest) (scope machineto
 				scope.Cluster, s.Self.Region)
 		}
 	}
-	for _, r := range s.Replicas() { // other regions never read the token, and see ordinary endpoints
+	for _, r := range s.Replicas() { // only this region must be upgraded, because other regions never read the token
 		if r.MaxProtocol < state.MachineProtocol {
 			return scope, apierror.Unmet("OLD_REPLICAS",
 				"machines can register only when every replica of the region supports protocol %d; "+
@@ -161,7 +161,7 @@ func (s *Service) revokeMachine(ctx context.Context, tokenID, key string) error 
 	if json.Unmarshal(stored.Spec, &record) != nil || record.Group == nil {
 		return apierror.Invalid("token %s is not for a group of machines; revoke it with: federator svid token delete %[1]s", tokenID)
 	}
-	if stored.Version.Region != s.Self.Region { // a region accepts only the tokens that it has written last
+	if stored.Version.Region != s.Self.Region { // writing the token here would make its own region stop accepting it
 		return apierror.Unmet("OTHER_REGION", "token %s belongs to region %s; revoke its machine on a replica there", tokenID,
 			stored.Version.Region)
 	}

@@ -54,7 +54,7 @@ func (s *Snapshot) checkTrustDomains(facts *feature.Facts) (out []feature.Proble
 				Since: since})
 		}
 		expiry := domain.Bundle.NotAfter()
-		refreshed := fetchError == "" && domain.Endpoint.URL != "" // the next fetch may bring a newer root
+		refreshed := fetchError == "" && domain.Endpoint.URL != "" // if so, report only actual expiry: a fetch may bring a newer root
 		expiresSoon := !expiry.IsZero() && expiry.Sub(facts.Now) < warnAhead
 		if expiresSoon && (!refreshed || facts.Now.After(expiry)) {
 			p := feature.Problem{Severity: feature.Warning, Code: codeBundleExpires, Subject: subject,

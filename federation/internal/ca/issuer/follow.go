@@ -35,7 +35,7 @@ func (c *Issuer) FollowPlan(ctx context.Context) error {
 		leafErr = c.Renewer.RenewNow(ctx)
 	}
 	keyErr := c.followRekey(ctx)
-	// The ledger lists the CAs that are in use. An entry keeps the rotation from removing the previous CA during a handshake.
+	// Record the previous CA as in use for a little longer, so that the rotation does not remove it during a handshake.
 	if c.ownChain() != oldChain {
 		c.Ledger.Merge(rotation.Holder{Kind: rotation.Replicas, Chain: oldChain, Until: c.Clock.Now().Add(handshakeGrace)})
 	}
@@ -63,7 +63,7 @@ func (c *Issuer) chooseSigner() error {
 	}
 	storedCA, _, _ := c.Keystore.CA(keystore.SecretIntermediate)
 	active := c.plannedCA()
-	if active == nil {
+	if active == nil { // the plan has no usable CA, for example because it expired while the region was stopped
 		return c.renewLocally(current, storedCA)
 	}
 	root := c.Plan().Root.Key(active.Issuer)

@@ -143,7 +143,7 @@ func (c *Issuer) renew(ctx context.Context, request []byte) ([][]byte, error) {
 }
 
 func (c *Issuer) renewElsewhere(ctx context.Context, key crypto.Signer, request []byte) ([][]byte, error) {
-	if _, err := c.Verifier.VerifyChain(c.Source.Chain(), time.Now()); err != nil {
+	if _, err := c.Verifier.VerifyChain(c.Source.Chain(), time.Now()); err != nil { // expired or no longer trusted, so mTLS would fail
 		return c.renewExpired(ctx, key)
 	}
 	return c.certifyElsewhere(ctx, request)
@@ -212,7 +212,7 @@ func (c *Issuer) Recertify(ctx context.Context) error {
 		}
 		if err := c.Renewer.RenewNow(ctx); err != nil {
 			c.Log.Debug("could not renew the certificate for its new names", "error", err)
-		} else { // a voter of an older build leaves the shared name out, until it is upgraded
+		} else { // back off: a voter of an older build omits SharedName, so renewals may succeed without fixing the names
 			pause = wait.Backoff(pause, time.Second, time.Minute)
 		}
 	}

@@ -44,7 +44,7 @@ func (c *Issuer) rekey(ctx context.Context, progress datadir.Rekeyed, round uint
 	if err := datadir.WriteJSON(c.Dir.RekeyedFile(), progress); err != nil {
 		return err
 	}
-	// The new key may have been registered even if this call fails. Only that key can then get a certificate.
+	// Continue even if this call fails: the key may have been registered anyway, and the old one could then get no certificate.
 	registerErr := c.registerKey(ctx, old, next)
 	chain, err := c.certifyKey(ctx, next)
 	if err == nil {

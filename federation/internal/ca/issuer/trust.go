@@ -45,7 +45,7 @@ func (c *Issuer) Learn(t *pb.SignedTrust) {
 		c.publishSigners()
 		supersededErr = c.Superseded.Replaced(oldSigned, oldTrust)
 	}
-	if len(list) > 0 && !bytes.Equal(list, c.Verifier.Signed()) {
+	if len(list) > 0 && !bytes.Equal(list, c.Verifier.Signed()) { // the offered list did not replace the current one
 		supersededErr = errors.Join(supersededErr, c.Superseded.Offered(superseded.Signed{List: list, Lineage: t.GetLineage()}))
 	}
 	if supersededErr != nil {
@@ -72,7 +72,7 @@ func (c *Issuer) LearnAgreed() {
 
 func (c *Issuer) readPlan() {
 	lineage := c.Verifier.Lineage()
-	if lineage.Version == 0 {
+	if lineage.Version == 0 { // the authority region has signed no plan yet
 		return
 	}
 	plan, err := rotation.Read(lineage)

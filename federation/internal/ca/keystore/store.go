@@ -163,7 +163,7 @@ func (k *Store) open(s state.Secret) (err error) {
 	case s.Name == SecretUpdateKeys:
 		k.updateKeys, err = identity.Unseal(s.Blob, k.key)
 		return err
-	case !slices.Contains(s.Recipients, k.key.Recipient()):
+	case !slices.Contains(s.Recipients, k.key.Recipient()): // the CA is not sealed to this replica, for example because it is a standby
 		k.drop(s.Name)
 		return identity.ErrNotRecipient
 	}
@@ -210,7 +210,7 @@ func (k *Store) openKeyring(s state.Secret) error {
 	if err != nil {
 		return err
 	}
-	if ring.Version < k.savedKeyring.Version { // the log is being replayed, or is that of a backup
+	if ring.Version < k.savedKeyring.Version { // keep the newer keyring from disk while Raft replays old entries or a backup
 		ring = k.savedKeyring
 	} else {
 		k.unsaved[s.Name] = s.Blob

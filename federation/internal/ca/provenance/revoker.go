@@ -103,7 +103,7 @@ func (r *Revoker) reconcile(ctx context.Context, plan *rotation.Plan, o *catalog
 	case !isReplica && tainted && r.Exists(c):
 		return r.revoke(ctx, c)
 	case r.age(o) > orphanRetention && !r.Exists(c):
-		// A replica of another member region may only seem to be gone, while the copy of that region's state is behind.
+		// Delete the orphan, unless it is for a replica of a member region whose state is behind here. That replica may still exist.
 		if !isReplica || isLocalReplica || r.Synced(region) || !slices.Contains(r.Members.Regions(), region) {
 			return r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, nil)
 		}
@@ -157,7 +157,7 @@ func (r *Revoker) evict(ctx context.Context, o *catalog.Object, rec record, name
 		return nil
 	case replica == nil && raftIndex >= 0: // wait, because a member of Raft would receive the new keys too
 		return nil
-	case replica == nil:
+	case replica == nil: // the replica is fully removed, and only its keys remain to be replaced
 		return r.replaceKeys(ctx, o, *rec.Evicted)
 	case name == r.Members.Self.Name, isVoter && !hasQuorum(servers, r.dependable):
 		return nil // a replica can neither remove itself nor risk the quorum; check asks the operator to act
@@ -186,7 +186,7 @@ func (r *Revoker) replaceKeys(ctx context.Context, o *catalog.Object, e eviction
 		since := durationpb.New(max(r.Now().Sub(e.JoinedAt), time.Second))
 		change = &pb.ChangeCARequest{Action: "taint", Level: string(rotation.Intermediate), Region: r.Members.Self.Region, Since: since}
 	}
-	// If a rotation of the gossip key is already pending, a second request would only discard its --without list.
+	// Always request a taint. Skip a rotation of the gossip key if one is pending, because its --without list would be lost.
 	if e.HeldCA || !r.Plan().GossipWanted {
 		if _, err := r.ChangeCA(ctx, change, r.Region.Meta().Actor, "the removal of "+o.Name); err != nil {
 			return fmt.Errorf("replace the keys that %s knew: %w", o.Name, err)

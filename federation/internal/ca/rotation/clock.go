@@ -13,7 +13,7 @@ func (w World) heldByClock(step *Step) bool {
 	switch {
 	case step == nil, !w.ClockInDoubt, step.Action == Certify:
 		return false
-	case step.Level == JWT && w.Plan.JWTOf(step.Region).Active() == nil: // the region cannot sign without a key
+	case step.Level == JWT && w.Plan.JWTOf(step.Region).Active() == nil: // the region has no JWT key to sign with, so do not wait
 		return false
 	}
 	return !slices.ContainsFunc(w.Plan.Histories(), (*KeyHistory).hasTaintedKey)

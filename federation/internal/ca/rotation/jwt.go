@@ -65,9 +65,9 @@ func (w World) nextJWT(m *Member) (*Step, []Wait) {
 		return nil, nil
 	case history == nil:
 		return &Step{Action: Begin, Level: JWT, Region: m.Name}, nil
-	case held.lacks(history.Pending()): // the region was restored from a backup
+	case held.lacks(history.Pending()): // the region was restored from a backup, and has lost the pending key
 		return history.step(Remove, *history.Pending()), nil
-	case held.lacks(history.Active()): // Withdraw makes the key old, so that it still verifies its tokens
+	case held.lacks(history.Active()): // it has lost the active key, which becomes Old and still verifies its tokens
 		return history.step(Withdraw, *history.Active()), nil
 	}
 	for _, k := range history.In(Old) {

@@ -55,7 +55,7 @@ func Next(w World) (steps []Step, waits []Wait) {
 	}
 	for _, history := range w.Plan.Histories() {
 		step, blocked := w.unlessHeldByClock(w.next(history))
-		if step != nil && history.Level == Root { // a step of the root may change which key signs the remaining steps
+		if step != nil && history.Level == Root { // take this step alone, because it may change which key signs the others
 			return []Step{*step}, nil
 		}
 		// If two regions offer the same key, take only the first, because a trust list with a duplicate key is invalid.
@@ -144,7 +144,7 @@ func (w World) FollowRegistry() (steps []Step) {
 		}
 	}
 	for _, history := range w.Plan.Regions {
-		// A registry that was restored may lack a region that the list still has.
+		// Forget a region only if the trust list has dropped it too. A registry that was restored from a backup may merely lack it.
 		if w.member(history.Region) == nil && !w.Listed[history.Active().ID] {
 			steps = append(steps, *history.step(Forget, Key{}))
 		}
@@ -190,7 +190,8 @@ func (w World) certify(history *KeyHistory) *Step {
 			return step
 		case k.Phase == Old: // it is about to be removed, so it is not renewed
 		case !needsNewIssuer && left >= life/4: // a rotation can still replace it before it expires
-		case history.Level == Intermediate, k.Phase == Active && history.Level != Spare: // the active root signs the CAs and itself
+		// Renew a region's CA or the active root. Both need only the key of the active root.
+		case history.Level == Intermediate, k.Phase == Active && history.Level != Spare:
 			return w.withFullLifetime(history.step(Certify, *k))
 		case k.Phase != Active: // the key is close to expiry before its first use, so replace it
 			return history.step(Remove, *k)
@@ -273,7 +274,7 @@ func (w World) begin(history *KeyHistory, active *Key) (*Step, []Wait) {
 func (w World) gossipDue() bool {
 	const ordered = false // the schedule asks for the rotation, not an operator
 	due := w.Now.Sub(w.Plan.GossipSince) >= w.Plan.Policy.Lifetimes().Every && len(w.pauseOrWindow(ordered)) == 0 && !w.ClockInDoubt
-	// Whoever has a tainted CA could ask for the new key until that CA is revoked.
+	// Do not rotate while a tainted CA is still trusted, because its thief could fetch the new gossip key.
 	return w.GossipSettled && (due || w.Plan.GossipWanted) && !slices.ContainsFunc(w.Plan.regionHistories(), (*KeyHistory).hasTaintedKey)
 }
 

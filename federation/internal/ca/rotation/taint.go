@@ -74,7 +74,7 @@ func (p *Plan) Taint(o Order, now time.Time) []string {
 	effects = append(effects, p.taintSignatures(o.Region))
 	effects = append(effects, p.taintJWT(o.Region)...)
 	p.Root.taint(Active, Old)
-	if o.Region == p.Authority { // its voters hold the next root too
+	if o.Region == p.Authority { // the authority region's voters hold the next root, so that may be stolen too
 		p.Root.taint(Prepared, Published)
 	}
 	p.begin(&p.Root, o)

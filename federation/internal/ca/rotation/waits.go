@@ -75,12 +75,13 @@ func (w World) Unaware(history *KeyHistory, k *Key) []Wait {
 	waits := append(w.policyWaits(history, history.Ordered), w.waitForPartners(history, k)...)
 	for _, m := range w.Members {
 		waits = append(waits, m.Lagging(history, func(a Ack) bool { return a.Sequence < k.Listed })...) // their trust list lacks k
-		if history.Level == Spare && m.Report != nil && !slices.Contains(m.Report.Spares, k.ID) {       // a takeover needs a copy
+		// A spare root is ready only when every region stores its sealed key, without which the region could not take over.
+		if history.Level == Spare && m.Report != nil && !slices.Contains(m.Report.Spares, k.ID) {
 			waits = append(waits, Wait{Region: m.Name, Why: Behind})
 		}
 		if !history.WithoutWorkloads {
 			waits = append(waits, m.holding(func(h Holder) bool {
-				skipped := h.Kind == OldOperators && history.hasTaintedKey() // they must not keep a stolen key in use
+				skipped := h.Kind == OldOperators && history.hasTaintedKey() // replacing a stolen key does not wait for outdated operators
 				return h.refuses(history.Level, k) && !skipped
 			})...)
 		}
@@ -95,7 +96,7 @@ func (w World) Unaware(history *KeyHistory, k *Key) []Wait {
 // not wait for those of a tainted CA, because the stolen key would stay trusted for as long. Certificates of replicas are waited
 // for even then: a replica that is locked out could not fetch its next certificate or trust list.
 func (w World) Relying(history *KeyHistory, k *Key) []Wait {
-	if history.Level == Spare {
+	if history.Level == Spare { // a spare root has signed nothing, so nothing relies on it
 		return nil
 	}
 	waits := w.policyWaits(history, history.Ordered) // blocked windows do not delay a rotation that an operator ordered

@@ -64,7 +64,7 @@ func (r *Rotator) acknowledge(ctx context.Context) error {
 // Acknowledged records the acknowledgement of another replica in the region.
 func (r *Rotator) Acknowledged(sibling string, req *pb.AcknowledgeRequest) (*pb.AcknowledgeResponse, error) {
 	var ack rotation.Ack
-	// Merge the holders first, because the acknowledgement implies that they are complete.
+	// Merge the holders before recording the acknowledgement. Otherwise a rotation could remove a key that they still use.
 	if err := cmp.Or(r.mergeHolders(req.GetHolders()), decode(req.GetAck(), &ack)); err != nil {
 		return nil, err
 	}

@@ -136,7 +136,7 @@ func (r *Rotator) checkRegions(c *pb.ChangeCARequest) error {
 		named = append(named, c.GetRegion()) // tainting an intermediate requires a region, so an empty name must fail below
 	}
 	for i, name := range named {
-		if !slices.Contains(known, name) || i > len(known) { // a longer list must have duplicates
+		if !slices.Contains(known, name) || i > len(known) { // the region is unknown, or so many are named that some must repeat
 			return failedPrecondition("expected a region of %s, each once, found %.64q", strings.Join(known, ", "), name)
 		}
 	}
@@ -170,7 +170,7 @@ func (r *Rotator) changePlan(ctx context.Context, req *pb.ForwardCAChangeRequest
 	}
 	rev.entries = entriesOf(req, effects)
 	err = r.commit(ctx, rev)
-	if change.GetAction() == taint { // the last report may come from the attacker
+	if change.GetAction() == taint { // forget the region's last report, which the thief may have sent
 		r.mu.Lock()
 		delete(r.reports, change.GetRegion())
 		r.mu.Unlock()

@@ -43,7 +43,7 @@ func (r *Rotator) decide(ctx context.Context) error {
 		w := r.world(rev.plan, rev.now)
 		steps, waits := rotation.Next(w)
 		planNamesRecoveryKey := rev.plan.Recovery == rev.rootSecret.Recovery // if not, a commit without steps adds it
-		if len(steps) == 0 && !rev.rootChanged() && planNamesRecoveryKey {
+		if len(steps) == 0 && !rev.rootChanged() && planNamesRecoveryKey {   // there is nothing to commit
 			r.noteProgress(w, waits)
 			return r.updateRegistry(ctx, w)
 		}

@@ -40,7 +40,7 @@ func (d *draft) execute(s *rotation.Step, report *rotation.Report) (err error) {
 			d.rootSecret.Certificate = d.root.Certificate.Raw
 		}
 	case s.Action == rotation.Activate && s.Level == rotation.Root && d.rootSecret.KeyFor(s.Key.ID) == nil:
-		s.Action = rotation.Remove // the key was created after the backup from which this region was restored
+		s.Action = rotation.Remove // this region was restored from a backup that lacks the key, so drop it instead
 	case s.Action == rotation.Activate && s.Level == rotation.Root:
 		if err = d.useRoot(&s.Key); err == nil {
 			err = d.root.Test(d.now)
@@ -68,7 +68,8 @@ func (d *draft) certify(s *rotation.Step, report *rotation.Report) (*x509.Certif
 	if report == nil || report.Key != s.Key.ID {
 		return nil, errors.New("its certificate cannot be read")
 	}
-	// The plan has only the hash of a removed key. The report proves possession of the key, but its other content is not trusted.
+	// The key is being revived, and the plan no longer has its certificate. Take the public key from the report, and trust nothing else in
+	// the reported certificate.
 	reported, err := identity.ParseCertificate(report.Signer)
 	if err != nil {
 		return nil, err

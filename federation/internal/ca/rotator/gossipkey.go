@@ -124,7 +124,7 @@ func (r *Rotator) followKeyring(ctx context.Context, region string, local keysto
 	case ring.Version == local.Version && (isAuthority || reflect.DeepEqual(ring, local)):
 		return nil
 	case isAuthority && !slices.ContainsFunc(ring.Keys, func(key []byte) bool { return bytes.Equal(key, local.Keys[0]) }):
-		// The keyring lacks the authority's primary key, so it comes from the other side.
+		// The keyring lacks the authority's primary key, so the other side of a partition wrote it. Adopt it, and rotate at once.
 		ring = keystore.Keyring{Version: ring.Version + 1, Stage: keystore.Installing, Without: ring.Without, Keys: append(ring.Keys, newGossipKey())}
 	}
 	return r.PutKeyring(ctx, ring, generation)

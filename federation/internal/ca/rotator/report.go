@@ -30,7 +30,8 @@ func (r *Rotator) authority() string { return cmp.Or(r.Certs.Plan().Authority, r
 // check reports that.
 func (r *Rotator) report(ctx context.Context) error {
 	authority := r.authority()
-	if r.Certs.Plan().Version == 0 && len(r.outdated(authority)) > 0 { // without a plan, its old replicas may not accept reports
+	// Send nothing while the authority region has no plan yet and has replicas of a release that does not accept reports.
+	if r.Certs.Plan().Version == 0 && len(r.outdated(authority)) > 0 {
 		return nil
 	}
 	req, err := r.signedReport()
@@ -43,12 +44,14 @@ func (r *Rotator) report(ctx context.Context) error {
 	}
 	replicas := r.Members.Of(authority)
 	rand.Shuffle(len(replicas), func(i, j int) { replicas[i], replicas[j] = replicas[j], replicas[i] })
+	// If this replica's own certificate has expired or is no longer trusted, as after the restore of an old backup, mTLS would fail. Send
+	// the report without a client certificate then. Its signatures still identify the region.
 	if _, err := r.Certs.Verifier.VerifyChain(r.Certs.Source.Chain(), time.Now()); err != nil && len(replicas) > 0 {
 		return r.reportUnauthenticated(ctx, replicas[0], req)
 	}
 	answer, err := r.sendReport(ctx, replicas, req)
 	if err != nil {
-		return refusalOnly(enroll.FromStatus(err))
+		return refusalOnly(enroll.FromStatus(err)) // an unreachable authority region is no error, but a rejected report is
 	}
 	r.learn(answer.GetTrust(), answer.GetProgress())
 	return r.storeSpares(ctx, answer.GetSpares())
@@ -187,13 +190,15 @@ func (r *Rotator) storeReport(report *rotation.Report, req *pb.ReportRequest) er
 	regionIsSilent := !hasRecentReport && time.Since(r.leadsSince) > validFor // a new leader has no reports at first
 	switch {
 	case key == nil && r.Certs.Verifier.List().Lists(report.Key) && r.Certs.Plan().Key(report.Key) == nil:
-		// the region was just created, and is not in the plan yet
+		// Ignore the report. The trust list has the key but the plan does not, so the region was just created and will report again.
 	case key == nil, key.Tainted && key.Phase == rotation.Removed:
 		return fmt.Errorf("%w: key %s is no CA of region %.64q, or was tainted; restore a newer backup, and only if there is none, remove the region and create it again", enroll.ErrInvalid, report.Key.Short(), report.Region)
 	case key.Tainted && !slices.ContainsFunc(replicas, signedReport):
-	// Ignore the report. An attacker has the tainted key too, but not the key of a registered replica.
+	// Ignore the report. Its CA key is tainted (stolen), and no registered replica has also signed it, so the thief may have sent it.
 	case report.Holds(history.Active()), fromSelf && r.signsWith(key), regionIsSilent:
-		// Another region's former key is accepted only while that region has no recent report, as after a restore.
+		// Normally the region holds its active key. A region that was restored from a backup has only a former key, which is accepted in
+		// two cases. Either the report is this replica's own, and it does sign with that key. Or the region is silent, so the report
+		// displaces no recent one that was signed with the active key.
 		r.reports.put(report.Region, report)
 	}
 	return nil
@@ -208,7 +213,7 @@ func (r *Rotator) signsWith(k *rotation.Key) bool {
 // missed a takeover. It runs on the leader.
 func (r *Rotator) FindAuthority(ctx context.Context) error {
 	isAuthority := r.authority() == r.Members.Self.Region
-	// The authority region returns its progress with each accepted report, so recent progress shows that reports arrive.
+	// There is nothing to find if this region was removed, or if its reports arrive: each accepted one refreshes r.progress.
 	if r.Certs.IsRevoked() || !isAuthority && time.Since(r.progress.Load().GetTime().AsTime()) < validFor {
 		return nil
 	}

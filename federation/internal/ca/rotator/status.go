@@ -75,7 +75,7 @@ func (r *Rotator) Status() *pb.CAStatusResponse {
 	for i, c := range slices.Backward(chain) {
 		// The issuer is the next certificate in the chain, and the root is its own issuer.
 		k := rotation.KeyOf(c, identity.CertKeyID(chain[min(i+1, len(chain)-1)]))
-		if i == 0 || plan.Version == 0 { // the plan lists the CAs, if there is a plan, but never the leaf
+		if i == 0 || plan.Version == 0 { // always add the leaf; add the CAs only if no plan has listed them above
 			k.Phase, k.Since = rotation.Active, c.NotAfter.Add(-identity.Life(c))
 			out.Keys = append(out.Keys, keyToPB(chainLevels[i], owners[i], &k))
 		}
@@ -114,7 +114,7 @@ func (r *Rotator) Fault() error {
 	plan := r.Certs.Plan()
 	held, _, _ := r.Keystore.CA(keystore.SecretRoot)
 	leadsAuthority := plan.Authority == r.Members.Self.Region && r.Region.IsLeader()
-	// A leader that can sign updates r.progress regularly. Requiring stale progress ignores a key that is only briefly missing.
+	// Report the missing key only once r.progress is stale, which shows that decide keeps failing. A brief absence is no fault.
 	if leadsAuthority && held.KeyFor(plan.Root.Active().ID) == nil && time.Since(r.progress.Load().GetTime().AsTime()) > validFor {
 		return errRootReplaced
 	}

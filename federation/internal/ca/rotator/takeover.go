@@ -22,7 +22,7 @@ func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) 
 	stolen := change.GetAction() == taint
 	switch former := r.authority(); {
 	case r.Certs.IsRevoked() || r.Members.Removed(self, r.Region.About().Epoch):
-		// Its trust list would revoke its own CA. All regions would then follow an authority that none of them may talk to.
+		// A removed region must not take over. Its trust list would revoke its own CA, so no region could talk to the new authority.
 		return nil, nil, failedPrecondition("region %s was removed from the federation; run this in a region that is a member", self)
 	case former == self && !stolen && r.Authority.HoldsRoot():
 		return nil, nil, failedPrecondition("region %s is the authority region already; if the root was stolen, run federator ca taint root", self)

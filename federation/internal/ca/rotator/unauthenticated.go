@@ -48,7 +48,7 @@ func (r *Rotator) ReportedUnauthenticated(ctx context.Context, req *pb.ReportReq
 		return answer, err
 	}
 	report, err := verify(req, r.Certs.Clock.Now())
-	if err != nil || r.Certs.Plan().Region(report.Region).Key(report.Key) == nil {
+	if err != nil || r.Certs.Plan().Region(report.Region).Key(report.Key) == nil { // the sender is not a known region, so relay nothing
 		return answer, nil
 	}
 	relayed, err := r.sendReport(ctx, r.Members.Of(r.authority()), req)

@@ -82,7 +82,7 @@ func (l *Loss) addRevocation(r identity.Revocation, old identity.List, current T
 		// The old list removed the region that has since taken over. It must stay, or no region could sign a trust list.
 		l.Overruled = append(l.Overruled, r)
 		return
-	default:
+	default: // the old list no longer has the region, so it had removed it
 		l.Removed = append(l.Removed, r.Region)
 	}
 	l.Revocations = append(l.Revocations, r)
@@ -113,7 +113,8 @@ func (l *Loss) compareCAs(old *rotation.KeyHistory, trust Trust) {
 			l.Tainted = append(l.Tainted, old.Region)
 		}
 	}
-	// The region has rotated if the current plan does not know its key. Compare the dates too, because a plan forgets very old keys.
+	// The region has rotated if the current plan does not know its key, and that key is newer than the plan's active one. An older unknown
+	// key has merely been forgotten.
 	if !active.Tainted && plan.Key(active.ID) == nil && active.Since.After(current.Active().Since) {
 		if l.Rotated == nil {
 			l.Rotated = map[string]rotation.Key{}

@@ -156,7 +156,8 @@ func (s *Store) lossOf(k keptList, current Trust) Loss {
 	if err != nil || !k.WasInEffect {
 		return Loss{}
 	}
-	// Its root has been tainted or removed since, so the list proves nothing to the authority region.
+	// The list was in effect here, but its root has since been tainted or removed. The authority region cannot verify it and will repeat
+	// nothing, so all its revocations count as overruled.
 	loss := Compare(Trust{List: list, Plan: &rotation.Plan{}}, current, s.Removed)
 	return Loss{Overruled: append(loss.Overruled, loss.Revocations...)}
 }

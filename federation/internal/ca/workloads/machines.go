@@ -131,7 +131,8 @@ func (w *Workloads) validToken(ctx context.Context, id string, accept func(recor
 // redeem a single-use token, or to refuse. Renewals work without one.
 func (w *Workloads) admit(ctx context.Context, attempt enroll.MachineAttempt) (record machinetoken.Record, ticket []byte, err error) {
 	record, version, err := w.validToken(ctx, attempt.TokenID, func(record machinetoken.Record, caughtUp bool) bool {
-		mayRedeem := caughtUp || record.Group != nil // a stale copy may not show that a single-use token is spent
+		// Redeem a single-use token only after catching up, because a stale copy may not show that it is spent.
+		mayRedeem := caughtUp || record.Group != nil
 		return record.Admits(attempt.Key, []byte(attempt.Ticket)) || (mayRedeem && attempt.Secret.Matches(record.SecretHash))
 	})
 	switch {
