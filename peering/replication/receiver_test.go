@@ -344,15 +344,15 @@ func FuzzReceiver(f *testing.F) {
 	o := newOrigin("eu", firstEpoch)
 	o.publish([]catalog.Record{endpointSet("web", 1)})
 	w, recorded := newWatch(f, o, catalog.Version{}, allowDeltas)
-	must.OK(t, w.hello())
-	must.OK(t, w.catchUp(context.Background()))
+	must.OK(f, w.hello())
+	must.OK(f, w.catchUp(context.Background()))
 	o.publish([]catalog.Record{endpointSet("web", 2)})
-	must.OK(t, w.catchUp(context.Background()))
-	must.OK(t, w.heartbeat())
+	must.OK(f, w.catchUp(context.Background()))
+	must.OK(f, w.heartbeat())
 	var seed []byte
 	for _, e := range recorded.events {
 		b, err := proto.Marshal(e)
-		must.OK(t, err)
+		must.OK(f, err)
 		seed = protowire.AppendBytes(seed, b)
 	}
 	f.Add(seed)
