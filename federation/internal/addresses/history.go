@@ -53,7 +53,8 @@ func relocated(self catalog.Replica, known addressHistories, m interfaces.Machin
 		host, port, err := net.SplitHostPort(*address)
 		old, parseErr := netip.ParseAddr(host)
 		history, wasLocal := known[host]
-		if err != nil || parseErr != nil || m.Has(old) || !wasLocal { // only an IP address that this machine had can be lost
+		// Nothing is lost if this is a host name, if the machine still has the address, or if it never had it, as behind a NAT.
+		if err != nil || parseErr != nil || m.Has(old) || !wasLocal {
 			continue
 		}
 		gone = host

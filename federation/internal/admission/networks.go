@@ -48,7 +48,7 @@ func (a *Admission) describeNetwork(founder catalog.Replica, out *pb.EnrollRespo
 
 // gatewayWarnings explains how to add a gateway to each network that has none. networks holds the network of each region.
 func gatewayWarnings(networks map[string]string, topology *catalog.Topology) (warnings []string) {
-	seen := map[string]bool{"": true} // a region whose network is not known yet
+	seen := map[string]bool{"": true} // skips the regions whose network is not known yet
 	for _, region := range slices.Sorted(maps.Keys(networks)) {
 		network := networks[region]
 		if !seen[network] && topology.PoolOf(region) == nil {

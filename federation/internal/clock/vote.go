@@ -49,7 +49,8 @@ func vote(ownRegion string, offsets map[string][]time.Duration) (time.Duration, 
 		return agreed, fmt.Errorf("the clock is %s behind those of the other replicas", brief.About(agreed))
 	case agreed < -tolerance:
 		return agreed, fmt.Errorf("the clock is %s ahead of those of the other replicas", brief.About(-agreed))
-	case !regionsAgree, !ownRegionAgrees && len(votes) == 1: // the regions are split, or the only voting region is
+	// The regions have no majority, or the local region is the only voter and its replicas have none.
+	case !regionsAgree, !ownRegionAgrees && len(votes) == 1:
 		return 0, errNoMajority
 	}
 	return 0, nil

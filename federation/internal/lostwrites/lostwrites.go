@@ -66,7 +66,8 @@ type replacedWrite struct {
 
 func (r replacedWrite) id() write { return write{r.Object.ObjectKey, r.Object.Version} }
 
-// isSurelyLost reports whether the versions alone prove the loss. An edit always has a later time than the write that it edits.
+// isSurelyLost reports whether the versions alone prove the loss. A winner that is not later than the write cannot have been an edit of
+// it.
 func (r replacedWrite) isSurelyLost() bool {
 	return r.Conflict || r.winner.Version.HLC <= r.Object.Version.HLC // Conflict marks a write that is known to be concurrent
 }
@@ -144,7 +145,8 @@ func (t *Tracker) judge(ctx context.Context) error {
 	for _, r := range batch {
 		mayWait := !r.isSurelyLost() && now.Sub(r.At) < waitForRegions
 		switch {
-		case answers.edited[r.id()], answers.outdated && !r.isSurelyLost(): // not lost, or an older release cannot tell
+		// Record no loss if a region has edited the write, or might have done so but runs a release that cannot say.
+		case answers.edited[r.id()], answers.outdated && !r.isSurelyLost():
 		case !slices.Contains(known, r.winner.Version.Region) && mayWait:
 			// The winning region joined while this region was cut off from the authority region, and so was not asked.
 			errs = []error{fmt.Errorf("region %s is not known yet", r.winner.Version.Region)}
@@ -222,7 +224,7 @@ func (t *Tracker) ListEdited(ctx context.Context, request *writespb.Versions) (*
 	if n := len(request.GetVersions()); n > maxVersions {
 		return nil, status.Errorf(codes.InvalidArgument, "expected at most %d versions, found %d", maxVersions, n)
 	}
-	// The caller may have received the edit from another replica already.
+	// Catch up first. Otherwise this replica could deny an edit that the caller has already received from another replica.
 	if err := t.Region.CatchUp(ctx); err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}

@@ -104,8 +104,8 @@ func (d *Reconciler) mayAdopt(holder string, o catalog.Object) bool {
 	case known: // the copy may add acknowledgements to a tombstone, even if its writer no longer lists it
 		return true
 	case o.Version.Region == self && view.Signs(self):
-		// The region has all its own objects, so this one may be forged with a stolen key. If it were adopted, the region would
-		// sign it with its next key, and so make the forgery valid.
+		// Refuse a copy that names this region as its writer. The region already has all that it wrote, so the copy may be forged with a
+		// stolen key. If it were adopted, the region would sign it with its next key, and so make the forgery valid.
 		return false
 	case verdict == catalog.Untrusted:
 		// Accept only a deletion of an object that is absent here. Without this region's acknowledgement, the other regions would

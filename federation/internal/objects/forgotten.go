@@ -20,7 +20,7 @@ func (d *Reconciler) DropForgotten(ctx context.Context) (again time.Time, err er
 	view := d.Members.Catalog
 	for _, writer := range d.Members.Others() {
 		epoch := view.Version(writer).Epoch
-		if epoch <= 1 { // it has never gone back
+		if epoch <= 1 { // the writer was never restored, so it cannot have lost a write
 			continue
 		}
 		if !d.Synced(writer) || view.Partial(writer) { // only a complete and current copy shows what the writer lacks
@@ -44,7 +44,7 @@ func forgotten(writer string, epoch uint64, atWriter []catalog.Object, stored []
 	for _, o := range atWriter {
 		versions[o.ObjectKey] = o.Version
 		if o.ObjectKey == catalog.SignatureKey(writer, 0) && decodeSignature(&o).Epoch == epoch {
-			signedAt = time.UnixMilli(int64(o.Version.Generation)) // see sign
+			signedAt = time.UnixMilli(int64(o.Version.Generation)) // a signature's generation is the time of signing
 		}
 	}
 	for _, o := range stored {

@@ -30,7 +30,7 @@ func (d *Reconciler) Sign(revision func() uint64) func(context.Context) error {
 		}
 		merge, err := d.signatures(ca)
 		if err == nil && len(merge.Objects) > 0 {
-			err = d.Region.Write(ctx, merge) // a PutObject would choose the version, which is signed too
+			err = d.Region.Write(ctx, merge) // not PutObject, which would change the version that was signed
 		}
 		if err == nil {
 			signedRevision, signedKey = current, ca.KeyID()
@@ -43,7 +43,7 @@ func (d *Reconciler) Sign(revision func() uint64) func(context.Context) error {
 // before. Other regions distrust objects that the signature does not list.
 func (d *Reconciler) maySign() bool {
 	about := d.Region.About()
-	if !feature.MayWrite(about) || len(d.Members.Others()) == 0 { // only other regions verify signatures
+	if !feature.MayWrite(about) || len(d.Members.Others()) == 0 { // a lone region signs nothing, since only others verify
 		return false
 	}
 	if about.Epoch == 1 || d.complete.Load() == about.Epoch { // the region was never restored, or has recovered its objects

@@ -102,7 +102,7 @@ func (p *Publisher) reconcile(ctx context.Context) {
 			f.deferred.add(in) // a half-written file removes nothing, so compare these again when it is complete
 		}
 	}
-	p.backlog = scope{} // a change of the owner or a source's first update fills it again
+	p.backlog = scope{} // safe even if nothing is written below: a new owner or a source's first update refills it
 	p.mu.Unlock()
 	if !owner || len(sources) == 0 {
 		return

@@ -47,7 +47,8 @@ func (p *Publisher) SourceProblems() []SourceStatus {
 		switch {
 		case fault != "" && !isRecorded:
 			status.Fault, status.Since = fault, src.latest.StaleSince
-		case fault == "" && src.Origin == fileOrigin && !isOwner && p.HaveLeader(): // without a leader, edits are not published
+		// Compare a non-owner's file with what is published. Skip that without a leader, because edits cannot be published then.
+		case fault == "" && src.Origin == fileOrigin && !isOwner && p.HaveLeader():
 			status.Difference = p.difference(src, published)
 			status.Networks = p.networksDiffer(src, cluster)
 		}
@@ -91,5 +92,6 @@ func (p *Publisher) networksDiffer(src sourceState, cluster catalog.Cluster) boo
 	if slices.ContainsFunc(local, func(prefix catalog.ClientPrefix) bool { return !published[prefix] }) {
 		return true
 	}
-	return len(p.Feeds) == 1 && len(local) != len(published) // with two sources, the rest may be the other's
+	// Additional published networks are a difference only with a single source. Otherwise they may be another source's.
+	return len(p.Feeds) == 1 && len(local) != len(published)
 }
