@@ -78,7 +78,7 @@ func (s *Service) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespo
 	if isSelf && !s.isNeeded(leaver) {
 		s.MarkLeft() // before waiting, because the process may be killed
 	}
-	if len(replicas) > 1 || alreadyRemoved { // otherwise no replica is left to remove it
+	if len(replicas) > 1 || alreadyRemoved { // a region's last replica does not wait, because no other could remove it from Raft
 		out.Voters = s.awaitGone(ctx, leaver.RaftID())
 	}
 	if slices.Contains(out.GetVoters(), leaver.Name) && len(out.GetVoters()) > 1 {
@@ -253,7 +253,7 @@ func (s *Service) rekey(ctx context.Context, leaver catalog.Replica, heldCA bool
 	}
 	answer, err := s.ChangeCA(ctx, change)
 	out = answer.GetPlan()
-	if !heldCA || err != nil { // otherwise the taint revokes the tokens in every region
+	if !heldCA || err != nil { // no CA was tainted, so revoke the join tokens here; a taint does that in every region
 		out = append(out, s.RevokeOpenTokens(ctx, leaver))
 	}
 	if heldCA && err != nil {

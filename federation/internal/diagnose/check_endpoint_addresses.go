@@ -41,7 +41,7 @@ func (v *View) checkEndpointAddresses() []feature.Problem {
 		return err != nil || !a.Addr().IsLoopback()
 	}
 	var out []feature.Problem
-	if slices.ContainsFunc(v.Members, onOtherMachine) { // in a development setup, all replicas are on one machine
+	if slices.ContainsFunc(v.Members, onOtherMachine) { // local addresses are fine if all replicas share one machine, as in development
 		out = plan.localEndpoints()
 	}
 	for _, o := range overlaps(plan.services, plan.topology) {

@@ -116,9 +116,9 @@ func (o *Observer) closeAnswered(silent map[string]bool) {
 // publish passes the regions' states to the catalog when they or the latencies have changed.
 func (o *Observer) publish(isolated bool, now time.Time) {
 	o.mu.Lock()
-	// If the workloads of an unreachable region answer, this replica's network works.
+	// Gossip reports isolation when no other region's replicas answer. This region is not isolated if their workloads still do.
 	workloadsAnswer := slices.Contains(slices.Collect(maps.Values(o.verdicts)), catalog.ControlPlaneLost)
-	// mayBeAlive covers the regions in other networks, which cannot be probed while the local gateways are down.
+	// Nor is it isolated while a region in another network cannot be probed, because only the local gateways may be down.
 	isolated = isolated && !workloadsAnswer && !mayBeAlive(o.catalog.Conditions(), o.verdicts)
 	r := catalog.Reachability{Regions: maps.Clone(o.verdicts), RTT: stabilize(o.published.RTT, o.gossip.RTTs()), Isolated: isolated}
 	same := r.Isolated == o.published.Isolated && maps.Equal(r.Regions, o.published.Regions) && maps.Equal(r.RTT, o.published.RTT)

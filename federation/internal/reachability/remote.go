@@ -38,7 +38,7 @@ func always(context.Context) bool { return true }
 // then the verdict: [catalog.Out], or [catalog.Silent] if nothing can be concluded.
 func (q *investigation) chooseRoute() (*route, catalog.Reach) {
 	cond := q.catalog.Conditions()
-	q.remote = q.remote || cond.Topology.Remote(q.region) // the topology forgets a removed region
+	q.remote = q.remote || cond.Topology.Remote(q.region) // stays set even if the region is removed and the topology forgets it
 	switch {
 	case !q.remote:
 		return &route{q.once, always}, catalog.Silent

@@ -109,7 +109,7 @@ func (a *Registry) Register(ctx context.Context, meta state.Meta, founder catalo
 	if err := rejectOtherCAKey(record, request.KeyID()); err != nil { // a concurrent join may have registered another key
 		return nil, err
 	}
-	if record == nil || len(record.Intermediate) == 0 { // otherwise this is a retry, and the CA is certified already
+	if record == nil || len(record.Intermediate) == 0 { // the CA has no certificate yet; a retry reuses the existing one
 		ttl := identity.IntermediateTTL
 		if plan := a.Certs.Plan(); plan.Version > 0 && founder.MaxProtocol >= state.RotationProtocol {
 			ttl = plan.Policy.Lifetimes().Intermediate // the region can rotate its CA, so the policy's lifetime applies

@@ -92,7 +92,7 @@ func (a *Registry) removeHere(ctx context.Context, region string, meta state.Met
 		}
 		removal = &state.RegisterRegion{Region: region, Founder: target.Founder, Epoch: target.Epoch, Removed: true}
 	}
-	if !target.Removed && !target.Authority { // no vote is needed otherwise, because Raft ignores or refuses the command
+	if !target.Removed && !target.Authority { // Raft ignores a repeated removal and refuses the authority's, so those need no vote
 		if err := a.collectVotes(ctx, target); err != nil {
 			return nil, err
 		}

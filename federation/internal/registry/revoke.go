@@ -79,7 +79,7 @@ func (a *Registry) RevokeFor(ctx context.Context, id identity.ID, req *pb.Revoke
 	var former []identity.KeyID
 	for i, text := range req.GetFormerKeys() {
 		key, err := identity.ParseKeyID(text)
-		if err != nil || i == state.MaxFormerKeys || key.IsZero() || a.Verifier.List().Lists(key) { // a listed key is a CA's
+		if err != nil || i == state.MaxFormerKeys || key.IsZero() || a.Verifier.List().Lists(key) { // listed keys are CAs, not replicas
 			return nil, fmt.Errorf("%w: expected at most %d former keys of the replica, found %.80q", enroll.ErrInvalid, state.MaxFormerKeys, text)
 		}
 		former = append(former, key)

@@ -194,7 +194,7 @@ func (r *Rotator) storeReport(report *rotation.Report, req *pb.ReportRequest) er
 	case key == nil, key.Tainted && key.Phase == rotation.Removed:
 		return fmt.Errorf("%w: key %s is no CA of region %.64q, or was tainted; restore a newer backup, and only if there is none, remove the region and create it again", enroll.ErrInvalid, report.Key.Short(), report.Region)
 	case key.Tainted && !slices.ContainsFunc(replicas, signedReport):
-	// Ignore the report. Its CA key is tainted (stolen), and no registered replica has also signed it, so the thief may have sent it.
+		// Ignore the report. Its CA key is tainted (stolen) and no registered replica has also signed it, so a thief may have sent it.
 	case report.Holds(history.Active()), fromSelf && r.signsWith(key), regionIsSilent:
 		// Normally the region holds its active key. A region that was restored from a backup has only a former key, which is accepted in
 		// two cases. Either the report is this replica's own, and it does sign with that key. Or the region is silent, so the report
