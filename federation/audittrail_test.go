@@ -83,7 +83,8 @@ func TestViewerCannotReadHeaderValues(t *testing.T) {
 	expectRefusal(t, err, "which a viewer gets instead of the real one")
 }
 
-// A leader may fail between two writes. Writing the audit entry first ensures that no change lacks one.
+// Pausing the key rotation takes two Raft writes: the audit entry ca-pause, and the changed rotation plan. A leader may fail between
+// them, so the audit entry must come first, or a change could lack one.
 func TestAuditEntryOfARotationPrecedesItsChange(t *testing.T) {
 	t.Parallel()
 	a, _ := initAt(t, time.Now())

@@ -49,6 +49,8 @@ func (a *agent) awaitStaleWarning(t *testing.T, text string) {
 	})
 }
 
+// One replica of a cluster publishes its services file, and another takes over when it fails. So all their files should be equal.
+//
 // Only the services file of a has shop/cart, and c has no file. Check must report both differences on every replica. When a stops, b
 // publishes its own file, which withdraws shop/cart.
 func TestCheckSharesLocalProblemsAcrossReplicas(t *testing.T) {

@@ -342,6 +342,8 @@ func TestDrillSurvivesLeaderChange(t *testing.T) {
 	retryIfTooSlow(t, "handed-over", 6*time.Second, func(t *testing.T, id string, hold time.Duration) (failure string) {
 		west.startDrill(t, drillFor(west, id, "eu-central", hold))
 		ran := awaitDuringDrill(t, id, []*agent{eu}, func(_ *agent, v *catalog.DrillView) bool { return v.State == catalog.DrillRunning })
+		// Another replica of us-west becomes the leader. The attempt counts only if the drill was running both before and after
+		// that.
 		handOver(t, all)
 		ran = ran && eu.view(id).State == catalog.DrillRunning
 		await.True(t, longTimeout, "the new leader ends it", func() bool {

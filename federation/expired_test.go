@@ -35,6 +35,7 @@ func TestStartWithExpiredCertificateOnFullDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The first start creates the region, while the disk still has space.
 	a := start(t, p, noServices)
 	await.True(t, waitTimeout, "the region is founded", func() bool { return a.region.Self() != nil && len(a.ready.WaitingFor()) == 0 })
 	// The first start has renewed the certificate. Put the expired one back, and fill the disk.

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// A heap of up to 192 MiB may double. A larger one may grow by 192 MiB (80 % of 240, 50 % of 384), but by at least 25 %.
+// gcPercent returns the GOGC value for the size of the live heap. Between collections, the heap may grow by 192 MiB, but by at least
+// 25 % and at most 100 % of its size. The keys are sizes in MiB: 192 is 80 % of 240, and 50 % of 384.
 func TestGCPercent(t *testing.T) {
 	for mebibytes, want := range map[uint64]int{0: 100, 192: 100, 240: 80, 384: 50, 8192: 25} {
 		if got := gcPercent(mebibytes << 20); got != want {
@@ -14,8 +15,8 @@ func TestGCPercent(t *testing.T) {
 	}
 }
 
-// Each step allocates and then polls. A release is due at the first quiet poll (under 1 MiB) after a burst (64 MiB or more), and at
-// most once in releasePause.
+// After a burst of work that allocates 64 MiB or more, the replica returns free memory to the operating system. It waits for a poll
+// that finds under 1 MiB of new allocations, and releases at most once in releasePause. Each step allocates and then polls.
 func TestMemoryIsReleasedOnceAfterABurst(t *testing.T) {
 	var work burstDetector
 	var allocated uint64

@@ -18,8 +18,8 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// A group token admits several machines. Each gets a ticket, and the stored token does not change. Expiry stops only new
-// machines, whereas revocation also stops the admitted ones.
+// A group token admits several machines. Each gets a ticket that proves its admission, so nothing is stored for it, and the token's
+// record does not change. Expiry stops only new machines, whereas revocation also stops the admitted ones.
 func TestGroupTokenAdmitsMachinesUntilExpiry(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, "west", "a")

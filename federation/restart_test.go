@@ -54,7 +54,8 @@ func TestRestartSharesSetsWithRaftState(t *testing.T) {
 	}
 }
 
-// DNS waits at startup for sourceKnown. After a restart, the stored services must satisfy it before the services file is read.
+// At startup, DNS waits until the cluster's services are known (sourceKnown). After a restart they are in the stored catalog, so DNS
+// need not wait for the services file to be read.
 func TestRestartDoesNotWaitForServicesFile(t *testing.T) {
 	t.Parallel()
 	// The replica belongs to the region west, and has one stored service.
@@ -69,8 +70,9 @@ func TestRestartDoesNotWaitForServicesFile(t *testing.T) {
 	}
 }
 
-// While the log is replayed, the cached catalog is ahead of the Raft state, and pull runs for every entry. It must not copy the
-// state each time, so it must allocate far less than a copy does.
+// After a restart, the catalog from the disk cache is ahead of the Raft state until the log has been replayed. pull, which updates
+// the catalog from that state, runs for every replayed entry. It must not copy the whole state each time, as Own does, so it may
+// make at most half as many allocations.
 func TestCatalogThatIsAheadDoesNotCopyTheRaftState(t *testing.T) {
 	r := reopen(t, startWithSnapshot(t))
 	ahead := r.region.Own()

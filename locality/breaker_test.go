@@ -27,8 +27,10 @@ func (in Input) reporting() Input {
 	return in
 }
 
-// The client is in us-west/a. An open breaker moves all traffic, and a probing one its trial share of 10 %. A half-open one moves
-// all but the trial share. canaryIn gives 10 % of the traffic to v2. Each h is a healthy endpoint.
+// A breaker moves traffic away from a zone or region in which calls fail. An open breaker moves all of it. A probing one moves 10 %,
+// to find out whether calls succeed elsewhere. A half-open one sends 10 % back, to find out whether the locality has recovered.
+//
+// The client is in us-west/a. canaryIn gives 10 % of the traffic to v2. Each h is a healthy endpoint.
 func TestBreakerMovesTheShareOfALocalityToTheNext(t *testing.T) {
 	const open, probing, halfOpen = catalog.BreakerOpen, catalog.BreakerProbing, catalog.BreakerHalfOpen
 	threeRegions := func() Input { return world("asia-east/a h", "eu-central/a h", "us-west/a h /b h") }
@@ -134,7 +136,9 @@ func TestBreakerThatWouldLeaveTooLittleIsIgnored(t *testing.T) {
 	}
 }
 
-// The cases are consecutive steps, a minute apart. The ramp starts at 10 %, which the overprovisioning of 140 % turns into 14 %.
+// A breaker has moved the traffic out of the client's region us-west. When it closes, the traffic returns gradually: at first only
+// 10 % of the region's endpoints count. A region takes 1.4 times that fraction of the traffic (overprovisioning), which is 14 %. The
+// cases are consecutive steps, a minute apart.
 func TestTrafficReturnsOverTheRampWhenABreakerCloses(t *testing.T) {
 	var ramps Ramps
 	for i, tt := range []destinationCase{

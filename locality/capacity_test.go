@@ -201,8 +201,9 @@ func TestCapacityDividesDemand(t *testing.T) {
 	}
 }
 
-// Two failed regions send 400 requests per second to eu-central, whose two endpoints serve 200. It accepts half from each.
-// Each letter is an endpoint: h healthy, u unhealthy.
+// The endpoints in us-west and asia-east have failed, and their clients send 300 and 100 requests per second. Both prefer
+// eu-central, whose two endpoints serve 100 each. That is half of the demand, so each client sends 50 % there, and the rest to
+// af-south. Each letter is an endpoint: h healthy, u unhealthy.
 func TestCapacityIsSharedInProportionByCompetingRegions(t *testing.T) {
 	in := world("af-south/a hhhhhhhh", "asia-east/a u", "eu-central/a hh", "us-west/a u").
 		policy(catalog.Policy{RegionOrder: []string{"eu-central", "af-south"}}).
@@ -214,8 +215,9 @@ func TestCapacityIsSharedInProportionByCompetingRegions(t *testing.T) {
 	}
 }
 
-// Each zone of us-west has two endpoints, which serve 200 of its 250 requests per second. The other 20 % overflow.
-// Each h is a healthy endpoint.
+// An endpoint serves 100 requests per second, so each zone of us-west can serve 200 of the 250 that its clients send. A client that
+// is known only to be in us-west must overflow like the others: 20 % of its traffic goes to eu-central, and the zones share the
+// rest. Each h is a healthy endpoint.
 func TestCapacityAppliesToAClientOfUnknownZone(t *testing.T) {
 	in := world("eu-central/a hhhh", "us-west/a hh /b hh").withDemand(rates{"us-west/a": 250, "us-west/b": 250}).from("us-west")
 	if diff := cmp.Diff(rates{"us-west/a": 40, "us-west/b": 40, "eu-central/a": 20}, percentages(Resolve(in)), nearly); diff != "" {
@@ -492,7 +494,8 @@ func TestGroupsShareAFailover(t *testing.T) {
 	}
 }
 
-// eu-central is 80 ms away and the spread is 30 ms, so asia-east is in its group up to 110 ms.
+// Conditions are equivalent if every service resolves the same under them. With spreadWithin: 30ms in a policy, all regions within
+// 30 ms of the nearest one form a group that shares a failover. eu-central is 80 ms away, so asia-east is in its group up to 110 ms.
 func TestEquivalentNoticesAChangeOfGroups(t *testing.T) {
 	at := func(asia string) *catalog.Conditions {
 		c := world().distances("us-west", "eu-central 80, asia-east "+asia).Conditions

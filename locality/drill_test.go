@@ -206,8 +206,9 @@ func TestDrillExcludesItsScope(t *testing.T) {
 	}
 }
 
-// The three endpoints of us-west-2 stay listed, but no longer count. One of the other two is healthy, so with an overprovisioning of
-// 140 % the zone keeps 70 % of the traffic. Each letter is an endpoint: h healthy, u unhealthy.
+// Two clusters share the zone us-west/a, and a drill takes all traffic from one of them, us-west-2. Its three endpoints stay in the
+// result with weight 0, and no longer count towards the zone's health. One of the other two is healthy. A zone keeps 1.4 times its
+// healthy fraction of the traffic, here 70 %. Each letter is an endpoint: h healthy, u unhealthy.
 func TestDrillOfClusterKeepsOtherClustersInItsZone(t *testing.T) {
 	const percent = 100
 	in := world("eu-central/a h", "us-west/a hu", "us-west/a hhh").
@@ -233,8 +234,10 @@ func TestDrillOfClusterKeepsOtherClustersInItsZone(t *testing.T) {
 	}
 }
 
-// A drill of 25 % leaves its scope 75 % of what it had. Removing 25 % of the capacity instead would move nothing, because of the
-// overprovisioning of 140 %. Each letter is an endpoint: h healthy, u unhealthy.
+// A drill of 25 % leaves its scope exactly 75 % of the traffic that it had. It would not be enough to treat 25 % of the endpoints as
+// failed: a locality keeps 1.4 times its healthy fraction of the traffic, so nothing would move.
+//
+// The client is in us-west/a. Each letter is an endpoint: h healthy, u unhealthy.
 func TestDrillMovesExactlyItsShare(t *testing.T) {
 	for _, tt := range []struct {
 		name, scope string
@@ -446,8 +449,8 @@ func TestDrillPrecedenceAndIgnoredDrills(t *testing.T) {
 	})
 }
 
-// Ramps follow Availability. A drill must not change it, so that traffic returns at once when the drill is aborted.
-// Each h is a healthy endpoint.
+// When the Availability of a locality rises, its traffic returns gradually (a ramp). After an aborted drill, traffic must return at
+// once, so a drill must not lower Availability. Each h is a healthy endpoint.
 func TestDrillDoesNotRamp(t *testing.T) {
 	in := world("eu-central/a hh", "us-west/a hh")
 	before := Availability(in)

@@ -248,7 +248,8 @@ func TestScopedEvacuationsNeverEmptyAService(t *testing.T) {
 	})
 }
 
-// When the evacuation of a zone ends, the zone is at first admitted only at rampFloor, the starting level of a ramp.
+// When the evacuation of a zone ends, its traffic returns gradually. Step compares the inputs before and after the end, and returns
+// the fraction of the zone's endpoints that counts for now. That starts at a tenth (rampFloor).
 func TestScopedEvacuationEndsWithARamp(t *testing.T) {
 	var ramps SparseRamps
 	after := twoZones()

@@ -162,8 +162,9 @@ func TestLoadsMatchEnvoy(t *testing.T) {
 	}
 }
 
-// One endpoint of 200 is 0.7 % with overprovisioning, which rounds down to 0. The first level with any available endpoint then gets
-// all load, even though its endpoint is only degraded. A threshold of 0 turns panic mode off.
+// A priority level takes 1.4 times its available fraction of the traffic, in whole percent. One endpoint of 200 gives 0.7 %, which
+// rounds down to 0, so no level would take any. The first level with an available endpoint then gets all traffic, even though that
+// endpoint is only degraded. The last argument, a threshold of 0, turns panic mode off.
 func TestLoadGoesToFirstAvailableLevelWhenHealthRoundsToZero(t *testing.T) {
 	levels := []level{{total: 200}, {total: 200, degraded: 1}, {total: 200, healthy: 1, admitted: Unit}}
 	setLevelLoads(levels, DefaultOverprovisioning, 0)

@@ -203,7 +203,8 @@ func TestRampNeverExceedsItsTargetRisesSteadilyAndArrives(t *testing.T) {
 	})
 }
 
-// Localities that appear after the first step ramp up, and each needs an entry and a factor. Twice the limit appear here.
+// A locality that appears after the first step gets its traffic gradually, for which Ramp keeps an entry. Ramp keeps at most
+// maxRampEntries of them, although twice as many localities appear here, and drops those of localities that are gone.
 func TestRampLimitsTrackedLocalities(t *testing.T) {
 	var r Ramp
 	target := map[catalog.Locality]uint32{}

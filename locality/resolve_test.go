@@ -581,8 +581,8 @@ func TestHealthyAndDegradedEndpointsShareALocalityByTheirLoads(t *testing.T) {
 	}
 }
 
-// A quarter of us-west is admitted, which is 35 % with overprovisioning. In one priority with eu-central, it gets 35/135 = 26 %.
-// Each h is a healthy endpoint.
+// The client's region us-west has recovered, and its ramp counts only a quarter of its endpoints so far. A locality takes 1.4 times
+// that fraction of the traffic (overprovisioning), which is 35 %. Each h is a healthy endpoint.
 func TestRampingLocalityGetsItsShareSlowly(t *testing.T) {
 	in := world("eu-central/a hh", "us-west/a hh")
 	in.Ramp = Factors{{Region: "us-west", Zone: "a"}: Unit / 4}
@@ -593,6 +593,7 @@ func TestRampingLocalityGetsItsShareSlowly(t *testing.T) {
 	if diff := cmp.Diff(want, prioritiesOf(Resolve(in))); diff != "" {
 		t.Errorf("priorities (-want +got):\n%s", diff)
 	}
+	// Equal weights put both regions into one priority. us-west has 35 % of its weight and eu-central 100 %, so us-west gets 35/135.
 	in = in.policy(catalog.Policy{Weights: weights("us-west", 1, "eu-central", 1)})
 	want = []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 26}, {At: "eu-central/a", Percent: 74}}}}
 	if diff := cmp.Diff(want, prioritiesOf(Resolve(in))); diff != "" {

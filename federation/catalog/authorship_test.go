@@ -213,7 +213,9 @@ func TestSignaturesPreventReplayOfDeletedObject(t *testing.T) {
 		t.Fatal("the operator must be accepted while east's signature lists it")
 	}
 	other := objectBy("east", KindOperator, "bob", 1, `{}`)
-	for other.part() != admin.part() { // the new signature must replace the one that lists admin
+	// A region signs its objects in several parts, chosen by a hash of their keys. Find a name in the same part as admin, so that
+	// the new signature replaces the one that lists admin.
+	for other.part() != admin.part() {
 		other.Name += "b"
 	}
 	view.publishCopy("east", signatures("east", "east", 2, other)...) // east has deleted the object and dropped its tombstone

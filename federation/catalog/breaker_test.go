@@ -22,6 +22,9 @@ func breakerRecord(clientRegion string, decidedAt time.Time, duration time.Durat
 	})
 }
 
+// When calls to a locality fail, the clients' region publishes a breaker decision, which moves their traffic away for a limited
+// time.
+//
 // The replica learns of a decision at t0. The decision expires at decidedAt+duration or at t0+duration, whichever is earlier,
 // and lasts at most MaxBreakerDuration.
 func TestBreakerDecisionExpiry(t *testing.T) {
@@ -34,7 +37,7 @@ func TestBreakerDecisionExpiry(t *testing.T) {
 		"the duration is too long":    {t0, 24 * time.Hour, MaxBreakerDuration},
 	} {
 		c := New("west", "west")
-		// A decision is a region's record of where its clients' calls fail. A policy enables it for checkout; the canary has none.
+		// The policy enables breakers only for checkout. The canary is there to show that the expiry changes no other service.
 		_ = resetWest(c, firstSeq,
 			namedSet("w1", checkout, asExported),
 			namedSet("w1", canaryName, asExported),
@@ -56,6 +59,9 @@ func TestBreakerDecisionExpiry(t *testing.T) {
 	}
 }
 
+// When calls to a locality fail, the clients' region publishes a breaker decision, which moves their traffic away for a limited
+// time.
+//
 // A decision takes effect only if a policy enables errorFailover, and the clients' region wrote it. Here west writes both decisions.
 func TestBreakerDecisionRequiresPolicyAndOwnRegion(t *testing.T) {
 	// The arguments of breakerRecord are the clients' region, the time of the decision, and its duration.

@@ -393,6 +393,7 @@ func indexes(n int) []int {
 func TestHoldHealthRestartsTheLapse(t *testing.T) {
 	c := New("east", "east")
 	_ = resetWest(c, firstSeq, Record{Cluster: &Cluster{Name: "w1"}}, Record{Set: set("w1", "a", "b")})
+	// Endpoint a is healthy in west's records, and only gossip says that it has failed.
 	c.ApplyHealth(healthDelta("a", Unhealthy, 1), t0)
 	streamReturns := t0.Add(2 * healthRetention) // long after all replicas would normally have dropped the change
 	for now := t0; !now.After(streamReturns); now = now.Add(HealthLapse / 2) {

@@ -18,6 +18,9 @@ func oneMinuteDrill() Drill {
 	}
 }
 
+// A pending drill counts as refused after 90 s: 15 s for the vote, 15 s for its result to arrive, and the drill's own minute. A
+// replica that learns of a running drill late also uses the wall clock, but subtracts 300 s (clockSkew), by which clocks may differ.
+//
 // A replica derives a drill's state from the coordinator's record, the regions' ballots and its own timer. The drill was created at
 // noon, ramps for 10 s and holds for 50 s. Each case views it twice: at seen, which starts the timer, and at the time of the check.
 func TestViewDrill(t *testing.T) {

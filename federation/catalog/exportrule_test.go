@@ -167,7 +167,9 @@ func TestValidateExportRule(t *testing.T) {
 	}
 }
 
-// The rules r00 to r38 have 39*256 = 9,984 patterns, so r39 is the first that exceeds the limit of 10,000.
+// Export rules are enforced in the order of their names, up to 10,000 patterns in all (MaxExportPatterns). The test makes 40 rules
+// with 256 patterns each, so only the last one, r39, does not fit. No rule allows any cluster, so a service is refused exactly if
+// its rule is enforced.
 func TestExportRulesBeyondLimitAreNotEnforced(t *testing.T) {
 	rules := map[string]ExportRule{}
 	for i := range MaxExportPatterns/MaxRulePatterns + 1 {

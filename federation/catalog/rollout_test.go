@@ -132,8 +132,9 @@ func TestActiveBackendAnswersForItsService(t *testing.T) {
 	}
 }
 
-// A route wins over a rollout that the region has not granted yet, and is Conflicted once it has. Either the route's rules or the
-// rollout's splits are in effect, never both.
+// A route and a rollout both want to direct the traffic of one service, and only one may. Until the region has voted for the
+// rollout, the route applies and has the status Accepted. After the vote the rollout applies, and the route has the status
+// Conflicted.
 func TestRouteAndARolloutNeverGovernOneService(t *testing.T) {
 	// The rollout and the route both lead from shop/checkout to shop/canary. Granted is when west voted for the rollout.
 	for want, b := range map[traffic.Reason]canary.Ballot{traffic.Accepted: {}, traffic.Conflicted: {Granted: t0}} {

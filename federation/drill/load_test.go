@@ -7,10 +7,12 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// No endpoint is healthy, and those of cluster two are closed. Only an ordinary service still uses them, so the drilled cluster
-// has a different share of each.
+// A plan evaluates services with the same equivalenceKey only once, so services that resolve differently need different keys.
+//
+// Here all endpoints are unhealthy. An ordinary service then uses them all. A headless one still omits the closed endpoints: those
+// that their source reports as not ready, here in cluster two. So the drilled cluster one has a different share of the two services.
 func TestEquivalenceKeySeparatesHeadlessServiceWithClosedEndpoints(t *testing.T) {
-	// An endpoint is closed if its source forbids it to serve, like a pod that is not ready. Equal keys must mean equal shares.
+	// The drill evacuates cluster one.
 	scope := catalog.Scope{Region: "us-west", Cluster: "one"}
 	evaluate := func(headless bool) (key string, share uint32) {
 		s := serviceIn("db", "us-west/a/one", "us-west/a/two")

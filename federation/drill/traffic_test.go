@@ -114,8 +114,11 @@ func withOnlyRequests(toScope uint64) Story {
 	return s
 }
 
-// Three regions report 200 requests a second for 50 s. The objective applies for 23 s, from 17 s (ramp, objective and requestGrace)
-// to 40 s. That is 4,600 requests in each region, of which 1 % may still go to the scope.
+// An evacuation drill fails if more than 1 % of a region's requests still go to the drilled scope once the traffic should have
+// moved.
+//
+// Three regions each report 200 requests a second during a drill of 50 s. The traffic should have moved after 17 s: 10 s of ramp,
+// the objective of 5 s, and 2 s of grace (requestGrace). It starts to return at 40 s. Those 23 s have 4,600 requests in each region.
 func TestReportJudgesXDSRequests(t *testing.T) {
 	// The argument of withOnlyRequests is how many of the 200 requests go to the scope, us-west. 4 of the 200 always fail.
 	// passedDrill has only DNS lookups.

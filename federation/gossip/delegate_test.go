@@ -118,6 +118,8 @@ func TestConfigReportsEverythingMissingAtOnce(t *testing.T) {
 	}
 }
 
+// A resync message tells replicas to pull a cluster's complete health. Gossip can deliver it many times, so announce returns true
+// only for a version that is newer than the last one.
 func TestResyncIsAnnouncedOncePerVersion(t *testing.T) {
 	p := newPuller()
 	m := resync{Cluster: testCluster, Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: 5}}

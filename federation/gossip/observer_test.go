@@ -195,6 +195,7 @@ func TestObserverLearnsFromLocalReplicasAfterRestart(t *testing.T) {
 	sim.run(t, 10*time.Second)
 	sim.down[NodeName{"eu", "r0"}], sim.down[NodeName{"eu", "r1"}] = true, true
 	sim.run(t, 10*time.Second)
+	// Restart us/r1, by replacing its observer with a new one that knows only the names of its peers.
 	recreated := NodeName{"us", "r1"}
 	var targets []target
 	for n := range sim.observers {

@@ -68,7 +68,8 @@ func TestPacketsFitMinimumMTU(t *testing.T) {
 	}
 }
 
-// Older releases have a higher size limit for the packets that they send.
+// Older releases pad heartbeat requests to a size above this release's limit (maxSafePayload). Such a request must be accepted, and
+// the reply must still stay within the limit.
 func TestLargePacketsOfOlderReleasesAreAccepted(t *testing.T) {
 	old := make([]byte, 1300)
 	copy(old, encodeRequest(someRequest))

@@ -34,7 +34,8 @@ func TestTicksAreFrequentOnlyDuringASilence(t *testing.T) {
 	}
 }
 
-// A tick may be 210 ms late: MaxPause (250 ms) minus tickPeriod (40 ms).
+// The observer concludes from a late tick that its own process was paused. At the fast tick period of 40 ms, a gap of more than
+// 250 ms is a pause, so a tick may be 210 ms late. The same 210 ms must apply at the slower period of an idle observer.
 func TestPauseDetectionIsIndependentOfTickPeriod(t *testing.T) {
 	for _, period := range []time.Duration{tickPeriod, idleTickPeriod} {
 		o := newSimNetwork(anySeed, []string{"west"}, replicasEach(1)).observers[NodeName{"west", "r0"}]

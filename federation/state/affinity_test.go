@@ -11,6 +11,8 @@ func putWithAffinity(seconds uint32) *PutSets {
 	return cmd
 }
 
+// A command's envelope names the oldest protocol version that can read it. Only a set that uses session affinity requires the
+// version that introduced that field.
 func TestAffinityRequiresProtocol(t *testing.T) {
 	for seconds, want := range map[uint32]int{0: MinProtocol, 10800: AffinityProtocol} {
 		env, err := NewEnvelope(Meta{ID: "x", Time: testTime}, putWithAffinity(seconds))

@@ -154,7 +154,8 @@ func TestPutSetsEnforcesSourceOwnership(t *testing.T) {
 	f.mustApply(putSet("west-1", "api", "checkout", "e9"))
 }
 
-// The two leases have the terms 256 and 512 (see leaseStep). Writes with the first term are then refused.
+// The replica that holds a cluster's lease publishes its services. Each grant of the lease raises its term by 256, so the two grants
+// here have the terms 256 and 512. A write with the first term comes from a former holder, and is refused.
 func TestLeaseFencesOldTerm(t *testing.T) {
 	f := newProtocol1Fixture(t)
 	f.mustApply(&GrantLease{Cluster: "west-1", Owner: "a"})
@@ -166,6 +167,7 @@ func TestLeaseFencesOldTerm(t *testing.T) {
 	f.mustApply(stale)
 	f.mustRefuse(&SetClusterStatus{Cluster: "west-1", SourceError: "gone", Term: 256}, ErrStale)
 	f.mustRefuse(&GrantLease{Cluster: "west-1", Owner: "unregistered"}, ErrNotFound)
+	// A grant with Expect succeeds only if that is still the current term.
 	f.mustRefuse(&GrantLease{Cluster: "west-1", Owner: "a", Expect: ptr(uint64(256))}, ErrConflict)
 }
 
@@ -197,6 +199,7 @@ func TestFoldedHealth(t *testing.T) {
 		t.Fatalf("got %+v, want term 258 to be confirmed up to sequence 1", c)
 	}
 	f.mustRefuse(fold(257, 5, "e2"), ErrStale) // the lower-ranked takeover
+	// The region is in epoch 1, so changes of epoch 2 are refused.
 	other := fold(258, 2, "e1")
 	other.UpTo.Epoch, other.Changes[0].Version.Epoch = 2, 2
 	f.mustRefuse(other, ErrStale)
@@ -279,6 +282,7 @@ func TestProtocolNeverRisesAboveTheOldestReplica(t *testing.T) {
 	f.mustRefuse(&RaiseProtocol{Protocol: 1}, ErrProtocol)
 }
 
+// A replica that skipped a command would diverge from the replicas that understand it. So it halts, and leaves its state unchanged.
 func TestApplyFailsOnUnknownCommand(t *testing.T) {
 	f := newProtocol1Fixture(t)
 	before := snapshotOf(t, f.state)

@@ -17,7 +17,8 @@ func putWithCheck(d catalog.CheckDetail) *PutSets {
 	return cmd
 }
 
-// The set also has session affinity, so without details it requires the older AffinityProtocol.
+// A command requires the newest protocol version that any of its fields needs. The details of a health check need ChecksProtocol.
+// putWithCheck also sets session affinity, so without details the command still requires AffinityProtocol, an earlier version.
 func TestCheckDetailRequiresProtocol(t *testing.T) {
 	for _, c := range []struct {
 		detail catalog.CheckDetail

@@ -276,8 +276,10 @@ func TestMaintainVotersSkipsLaggingReplica(t *testing.T) {
 	}
 }
 
-// Voter b seems dead and c is leaving, so the plan is to demote b first. But c only answers heartbeats, as it does after its key
-// was revoked. With a and c as its voters, the region would never have a quorum again.
+// The leader may demote a voter only if a quorum of the remaining voters is known to apply its log.
+//
+// Follower b seems dead and c is leaving, so the plan is to demote b first. But c only answers heartbeats and reports no progress,
+// as after its key was revoked. With only the leader and c as voters, the region would never have a quorum again.
 func TestMaintainVotersKeepsAQuorumThatFollowsTheLog(t *testing.T) {
 	r := newTestRegion(t, keepDefaultOptions)
 	r.startThreeVoters()

@@ -117,6 +117,8 @@ func TestSlowDisksCauseNoEndlessElections(t *testing.T) {
 	}
 }
 
+// Voters with slow disks need longer elections. The timeout is at least base, and at least the time of eight writes to the local
+// disk. It also doubles with each term without a leader after the first two, up to maxElectionTimeout.
 func TestElectionTimeout(t *testing.T) {
 	const base = 300 * time.Millisecond
 	for _, tt := range []struct {
@@ -127,9 +129,9 @@ func TestElectionTimeout(t *testing.T) {
 	}{
 		{name: "a fast disk", latency: 5 * time.Millisecond, terms: 0, want: base},
 		{name: "split votes", latency: 5 * time.Millisecond, terms: 2, want: base},
-		// doubled for each of three terms beyond usualElections
+		// The third, fourth and fifth term each double the timeout.
 		{name: "the voters do not answer in time", latency: 5 * time.Millisecond, terms: 5, want: 8 * base},
-		// electionWrites of one second
+		// Eight writes take a second each.
 		{name: "a slow disk", latency: time.Second, terms: 0, want: 8 * time.Second},
 		{name: "the limit", latency: time.Hour, terms: 1000, want: maxElectionTimeout},
 	} {

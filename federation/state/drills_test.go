@@ -237,6 +237,7 @@ func TestMarkBallotEndsDrillWithoutVote(t *testing.T) {
 // A restored region may have forgotten its earlier votes, so it neither starts nor grants a drill. It can still end one.
 func TestRestoredRegionDoesNotVote(t *testing.T) {
 	f := newUpgradedFixture(t)
+	// A restore from a backup sets this mark.
 	f.state.about.ObjectsSuspect = true
 	f.mustRefuse(&StartDrill{Drill: drillOf("d", "us-west")}, ErrConflict)
 	f.mustRefuse(grant(drillOf("e", "eu-central")), ErrConflict)

@@ -9,7 +9,9 @@ import (
 
 // A set with identities is refused until the region's only replica is upgraded to IdentitiesProtocol. A wildcard is never valid.
 func TestIdentitiesAreRefusedWithOlderReplica(t *testing.T) {
-	// The first set requires an older protocol. The command must require the newest protocol of all its sets.
+	// The command writes two sets, and the second has the identities. The first has a TLS health check, which requires only
+	// ChecksProtocol, the version before IdentitiesProtocol. It is here to catch code that stops at the first set with a
+	// requirement.
 	putWithIdentities := func(ids ...string) *PutSets {
 		cmd := putWithCheck(catalog.CheckDetail{TLS: true})
 		cmd.Upserts = append(cmd.Upserts, putSet("west-1", "file", "cart", "e1").Upserts...)

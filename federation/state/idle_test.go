@@ -127,10 +127,10 @@ func TestIdleTransportDoesNotDelayWrites(t *testing.T) {
 	})
 }
 
-// One request at a time is stuck for two seconds, at varying moments. The request that the idle leader was holding back must
-// then reach the follower in the heartbeat's place, so that no election starts.
+// Besides heartbeats, a Raft leader keeps sending its commit index, over another connection. An idle leader holds such a request
+// back, but must send it as soon as a heartbeat is overdue, so that the follower starts no election.
 func TestIdleTransportSurvivesStuckHeartbeat(t *testing.T) {
-	// An idle leader delays its redundant updates of the commit index. They use another connection than its heartbeats.
+	// Each round blocks one request for two seconds. The growing pauses make that happen at different moments.
 	withIdlePair(t, func(p idlePair) {
 		term := p.leader.raft.CurrentTerm()
 		for i := range 20 {
@@ -144,8 +144,8 @@ func TestIdleTransportSurvivesStuckHeartbeat(t *testing.T) {
 	})
 }
 
-// A replica that halts shuts down Raft, but not the node. The request that the idle leader is holding back must neither delay
-// that shutdown nor be sent.
+// An idle leader holds back redundant requests for up to a second. When only Raft is shut down, as in a replica that halts, such a
+// request must neither delay the shutdown nor be sent.
 func TestIdleTransportDoesNotDelayEndOfLeadership(t *testing.T) {
 	withIdlePair(t, func(p idlePair) {
 		began, before := time.Now(), p.sent.requests.Load()

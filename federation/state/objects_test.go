@@ -149,7 +149,8 @@ func TestTombstoneIsDroppedAfterAllAcknowledge(t *testing.T) {
 	}
 }
 
-// After a restore, a region's objects may be outdated (ObjectsSuspect). A merge with Replace swaps them for another region's.
+// After a restore from a backup, a region's objects may be outdated, which ObjectsSuspect records. A merge with Replace discards
+// them, stores the objects of another region instead, and clears that mark.
 func TestReplaceRefillsASuspectState(t *testing.T) {
 	f := newProtocol1Fixture(t)
 	f.mustApply(&PutObject{ObjectKey: policy("old"), Spec: spec("1")})
@@ -231,6 +232,7 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 func TestDropObjectsAllowsOlderVersion(t *testing.T) {
 	f := newProtocol1Fixture(t)
 	f.mustApply(&UpdateReplica{newerReplica("a")}) // DropObjects requires TrustProtocol, and raises the region to it
+	// These are two versions of the policy "default": generation 9 by eu-central, and generation 1 by asia-east.
 	rejected, good := object("default", "eu-central", 9, testTime), object("default", "asia-east", 1, testTime)
 	f.mergeObjects(allRegions, rejected)
 

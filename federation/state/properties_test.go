@@ -15,7 +15,8 @@ func putWithProperties(p *catalog.Properties) *PutSets {
 	return cmd
 }
 
-// The set also has session affinity, so without properties it requires the older AffinityProtocol.
+// A command requires the newest protocol version that any of its fields needs. Properties need PropertiesProtocol. putWithProperties
+// also sets session affinity, so without properties the command still requires AffinityProtocol, an earlier version.
 func TestPropertiesRequireProtocol(t *testing.T) {
 	for _, c := range []struct {
 		properties *catalog.Properties

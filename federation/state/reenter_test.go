@@ -55,7 +55,9 @@ func TestRedeemTokenRetryRequiresSameReplica(t *testing.T) {
 	f.mustApply(redeem("kb", &b))
 }
 
-// A redemption without a replica admits one to another region. It can be repeated only within crossRegionRetryWindow.
+// A replica can use this region's token to join another region. The command then has no replica to admit here (nil). This region
+// does not learn when that replica is removed, so unlimited retries would let it rejoin. A retry with the same key ("kb") is
+// therefore accepted only within crossRegionRetryWindow.
 func TestRedeemTokenRetryExpiresAcrossRegions(t *testing.T) {
 	f := newTokenFixture(t)
 	f.mustApply(redeem("kb", nil))

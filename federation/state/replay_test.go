@@ -175,7 +175,8 @@ func follow(t *rapid.T, s *State, m *mirror, delta *catalog.Delta) {
 	}
 }
 
-// The test makes one change more than the state retains, so only the first delta is lost.
+// The state keeps its last ringDeltas changes, so that a reader can resume without a snapshot. The test makes one change more than
+// that. A reader that still needs the first change cannot resume, and one that needs only the later ones can.
 func TestDeltasSince(t *testing.T) {
 	f := newProtocol1Fixture(t)
 	start := f.state.Version()

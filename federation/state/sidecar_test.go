@@ -2,12 +2,16 @@ package state
 
 import "testing"
 
-// An endpoint's Sidecar field, the name of a service account, is refused until the region's only replica supports
-// SidecarProtocol.
+// A region refuses a command with a field that one of its replicas is too old to read. An endpoint's Sidecar field, the name of a
+// service account, came with SidecarProtocol. It is refused until the region's only replica is upgraded to that version. A value
+// that is not the name of a service account is refused even then.
 func TestSidecarsAreRefusedWithOlderReplica(t *testing.T) {
+	// The command writes two sets: checkout, and then cart, whose second endpoint has the sidecar.
 	putWithSidecar := func(account string) *PutSets {
 		cmd := putSet("west-1", "kube", "checkout", "e1")
-		cmd.Upserts[0].Endpoints[0].Slot = 1 // requires an older protocol, but the newest one must win
+		// A slot requires NetworkProtocol, which is older than SidecarProtocol, and which the replica supports. It is here to catch
+		// a check that stops at the first set with a requirement, and so misses the sidecar in the second set.
+		cmd.Upserts[0].Endpoints[0].Slot = 1
 		cmd.Upserts = append(cmd.Upserts, putSet("west-1", "kube", "cart", "e1", "e2").Upserts...)
 		cmd.Upserts[1].Endpoints[1].Sidecar = account
 		return cmd

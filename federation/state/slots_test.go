@@ -36,6 +36,7 @@ func setInZones(zones string) *catalog.EndpointSet {
 
 // Slots address endpoints through a TCP gateway. A set of two endpoints that becomes headless or UDP-only loses them (slot 0).
 func TestSetsThatCannotBeTunnelledHaveNoSlots(t *testing.T) {
+	// Each letter is the zone of one endpoint. The second argument of assignSlots is the previous version of the set.
 	old, headless, udp := setInZones("aa"), setInZones("aa"), setInZones("aa")
 	assignSlots(old, nil)
 	headless.Headless = true

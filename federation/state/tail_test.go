@@ -75,6 +75,9 @@ func send(t *testing.T, leader *raft.InmemTransport, h header, entries ...*raft.
 	return answer.Success
 }
 
+// If Raft truncates its log and the next write fails, it believes that it still has the truncated entries. keptTail therefore keeps
+// them in memory.
+//
 // The leader of term 2 sends the entries 2 to 4. The leader of term 3 replaces them from entry 3 on, while the disk is full. Without
 // keptTail, the follower rejects entries even after the disk has space again. The arguments of entry are the index and the term.
 func TestKeptTailLetsFollowerRecoverFromFullDisk(t *testing.T) {
@@ -143,6 +146,9 @@ func truncatedLog(t *testing.T) (*keptTail, *failingLog) {
 	return log, disk
 }
 
+// If Raft truncates its log and the next write fails, it believes that it still has the truncated entries. keptTail therefore keeps
+// them in memory.
+//
 // Entries 3 and 4 are only in memory. Reading one writes both back to the disk, and fails if that is impossible.
 // The arguments of entry are the index and the term.
 func TestKeptTailIsRestoredOnRead(t *testing.T) {
@@ -175,6 +181,9 @@ func TestKeptTailGrowsWithSecondTruncation(t *testing.T) {
 	expectLastEntries(t, log, entry(2, 1), entry(3, 1), entry(4, 1))
 }
 
+// If Raft truncates its log and the next write fails, it believes that it still has the truncated entries. keptTail therefore keeps
+// them in memory.
+//
 // Entries 3 and 4 are only in memory. Appending entry 5 must store them too, or the log would have a gap.
 // The arguments of entry are the index and the term.
 func TestKeptTailIsStoredBeforeNewEntries(t *testing.T) {
@@ -185,6 +194,9 @@ func TestKeptTailIsStoredBeforeNewEntries(t *testing.T) {
 	expectLastEntries(t, disk, entry(3, 1), entry(4, 1), entry(5, 3))
 }
 
+// If Raft truncates its log and the next write fails, it believes that it still has the truncated entries. keptTail therefore keeps
+// them in memory.
+//
 // Entries 3 and 4 of term 1 were truncated, and are only in memory. Once entry 3 of term 2 is stored, both must be forgotten.
 // The arguments of entry are the index and the term.
 func TestKeptTailIsDroppedWhenReplaced(t *testing.T) {
@@ -199,6 +211,9 @@ func TestKeptTailIsDroppedWhenReplaced(t *testing.T) {
 	}
 }
 
+// If Raft truncates its log and the next write fails, it believes that it still has the truncated entries. keptTail therefore keeps
+// them in memory.
+//
 // Entries 3 and 4 were truncated, and are only in memory. They must not be written back with an entry that does not follow them.
 func TestKeptTailLeavesNoGapBeforeSnapshot(t *testing.T) {
 	log, disk := truncatedLog(t)
@@ -210,6 +225,9 @@ func TestKeptTailLeavesNoGapBeforeSnapshot(t *testing.T) {
 	}
 }
 
+// If Raft truncates its log and the next write fails, it believes that it still has the truncated entries. keptTail therefore keeps
+// them in memory.
+//
 // Entries 3 and 4 of term 1 were truncated, and are only in memory. Compacting the log up to entry 3 must keep entry 4, which is then
 // written to disk together with entry 5. The arguments of entry are the index and the term.
 func TestKeptTailIgnoresCompaction(t *testing.T) {

@@ -85,8 +85,11 @@ func TestCreateTokenEvictsExpiredTokens(t *testing.T) {
 	}
 }
 
+// The first replica of a new region redeems a join token, and the same command registers that region. A refused attempt does not use
+// up the token.
 func TestRedeemTokenRegistersRegion(t *testing.T) {
 	f := newTokenFixture(t)
+	// "k" is the joining replica's key. It joins another region, so there is no replica to admit to this one.
 	cmd := redeem("k", nil)
 	cmd.Register = &RegisterRegion{Region: "eu-central", Founder: "f1", Clusters: []string{"west-1"}}
 	f.mustRefuse(cmd, ErrClusterTaken) // west-1 belongs to us-west

@@ -6,7 +6,9 @@ import "testing"
 // upgraded.
 func TestUnexportedSetIsRefusedWithOlderReplica(t *testing.T) {
 	cmd := putSet("west-1", "kube", "checkout", "e1")
-	cmd.Upserts[0].Identities = []string{"shop/checkout"} // requires an older protocol, but the newest one must win
+	// Identities require IdentitiesProtocol, which is older than TrafficProtocol, and which the replica supports. They are here to
+	// catch a check that stops at the first set with a requirement, and so misses Unexported in the second set.
+	cmd.Upserts[0].Identities = []string{"shop/checkout"}
 	cmd.Upserts = append(cmd.Upserts, putSet("west-1", "kube", "canary", "e1").Upserts...)
 	cmd.Upserts[1].Unexported = true
 	f := newProtocol1Fixture(t)

@@ -119,6 +119,9 @@ func counts(bins []bin) (out []int, sum int) {
 	return out, sum
 }
 
+// kube-proxy has no weights, so apportion turns each locality's share of the traffic into a number of endpoints in the
+// EndpointSlices.
+//
 // For random localities (bins), the endpoint counts respect each bin's size and minimum, and the limit. If there are enough
 // endpoints, the misplaced traffic exceeds the tolerance only by rounding.
 func TestApportionErrorIsBounded(t *testing.T) {
@@ -167,6 +170,7 @@ func TestApportionIgnoresSmallShareChanges(t *testing.T) {
 		bins[from].share -= moved
 		bins[to].share += moved
 		for i := range bins {
+			// The first result becomes the number of endpoints that the slices already have.
 			bins[i].held = bins[i].count
 		}
 		apportion(bins, maxEndpoints)
@@ -180,6 +184,9 @@ func TestApportionIgnoresSmallShareChanges(t *testing.T) {
 	})
 }
 
+// kube-proxy has no weights, so apportion turns each locality's share of the traffic into a number of endpoints in the
+// EndpointSlices.
+//
 // Once the chosen endpoint counts are the listed ones (held), apportion chooses the same counts again.
 func TestApportionIsIdempotent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

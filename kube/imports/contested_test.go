@@ -63,9 +63,12 @@ func removeAffinity(o runtime.Object) {
 	}
 }
 
-// In each case something keeps undoing the writer's work, which would cause thousands of writes without a backoff. The backoff allows
-// 5 plans (extraPasses) every 30 s, or 30 in three minutes. The limits of 60 and 150 are thus two and five writes for each plan. If
-// only a status is contested, the pauses grow beyond a minute, so at most three rounds of extraPasses fit.
+// In each case something keeps undoing the writer's work, which would cause thousands of writes without a backoff. The writer must
+// slow down, report the object as contested, and recover when the interference ends.
+//
+// The backoff lets the writer execute 5 plans (extraPasses) after each pause. For writes that affect traffic, the pause grows to
+// 30 s, which allows 30 plans in three minutes. A maxWrites of 60 allows two writes for each plan, and 150 allows five. If only a
+// status is contested, the pause grows beyond a minute, so at most three pauses end in that time.
 func TestContestedWritesBackOff(t *testing.T) {
 	derived, importObject := "Service shop/"+DerivedName(checkout), "ServiceImport shop/checkout"
 	for name, tt := range map[string]struct {
@@ -211,8 +214,9 @@ func TestContestedObjectDoesNotBlockEndpoints(t *testing.T) {
 	})
 }
 
-// The writer pauses a service whose objects keep needing writes for more than initialPasses, because another controller may be
-// undoing them. Each case toggles an input four times that often. Such writes are legitimate, and must cause no pause.
+// The writer pauses a service that needs more than 8 plans with writes (initialPasses) while its inputs stay the same, because
+// another controller may be undoing them. Each case changes an input 32 times. The writes that follow are legitimate, and must cause
+// no pause.
 func TestCatalogChangesAreNotContested(t *testing.T) {
 	west, east := exportSpec("west-1@us-west/a", healthy(2)), exportSpec("east-1@us-east/a", healthy(2))
 	for name, step := range map[string]func(t *testing.T, s *server, w *fakeFederation, toggled bool){
@@ -405,8 +409,9 @@ func TestThrottleForgetsResolvedConflict(t *testing.T) {
 	}
 }
 
-// A service's writes are paused because they keep being reverted. A change of any input of its plan (the intent) allows
-// extraPasses more plans, but does not reset the backoff.
+// The throttle has paused a service's writes, because they keep being reverted. When an input of its plan (the intent) changes, the
+// service may execute 5 more plans (extraPasses), and then returns to its long pause. A change of the service's own inputs has that
+// effect at once. Inputs that all services share have it at most once in 2 s (rampPause).
 func TestThrottleAdmitsNewIntentAtOnce(t *testing.T) {
 	for name, tt := range map[string]struct {
 		change func(*intent)
@@ -422,7 +427,8 @@ func TestThrottleAdmitsNewIntentAtOnce(t *testing.T) {
 		"behind":     {change: func(i *intent) { i.behind = "west-1" }, shared: true},
 	} {
 		throttle := newThrottleFixture(t, UpdateStatus)
-		for range 7 { // the next pause is more than a minute
+		// The pause starts at a second and doubles each time. After seven, it is longer than the minute (quietPeriod) checked below.
+		for range 7 {
 			_, pause := throttle.passUntilHeld(backToBack)
 			throttle.now = throttle.now.Add(pause)
 		}
@@ -442,9 +448,9 @@ func TestThrottleAdmitsNewIntentAtOnce(t *testing.T) {
 	}
 }
 
-// The throttle limits how many plans of a service are written (passes). Each step of a drill changes the conditions that all services
-// share, which grants extraPasses more, at most once per rampPause (2 s). The shortest run takes 400 * 50 ms = 20 s, and so gets ten
-// grants. A step may wait for the next grant, but never counts as a conflict with another controller.
+// The throttle pauses a service that keeps needing writes, because another controller may be undoing them. A drill causes many
+// writes too, but each of its steps changes the catalog's conditions. Such a change allows 5 more plans (extraPasses), at most once
+// in 2 s (rampPause). So a step may wait for up to 2 s, but must never count as a conflict.
 func TestStepsOfADrillAreNotContested(t *testing.T) {
 	for _, apart := range []time.Duration{50 * time.Millisecond, 250 * time.Millisecond, time.Second, 3 * time.Second} {
 		throttle, written := newThrottleFixture(t, Update), 0
@@ -457,14 +463,16 @@ func TestStepsOfADrillAreNotContested(t *testing.T) {
 			written += btoi(!held)
 			throttle.now = throttle.now.Add(apart)
 		}
+		// The shortest run has 400 steps of 50 ms. Those 20 s allow extraPasses ten times.
 		if history := throttle.histories[checkout]; history.pauses != 0 || written < 10*extraPasses {
 			t.Errorf("steps every %v: %d pauses, %d of 400 written", apart, history.pauses, written)
 		}
 	}
 }
 
-// A contested service uses up its passes after each of 100 changes. The pause must double with the elapsed time (1, 2, 4 s),
-// and not with each change.
+// Another controller keeps reverting a service's writes, so the throttle pauses them. A change of the service (a new intent) ends a
+// pause early, and only a pause that has run in full doubles the next one. After 100 changes in five seconds, the pause may
+// therefore have grown only from 1 s to 2 s and 4 s.
 func TestThrottlePausesDoNotGrowWithNewIntents(t *testing.T) {
 	throttle := newThrottleFixture(t, UpdateStatus)
 	for range 100 { // in five seconds
@@ -487,8 +495,8 @@ func TestThrottlePausesDoNotGrowWithNewIntents(t *testing.T) {
 	}
 }
 
-// A plan can be interrupted after some of its writes. Those writes must add up and use the service's budget of passes, or a
-// service that is always interrupted would never be throttled.
+// The throttle pauses a service after it has executed 8 plans (initialPasses). A plan can be interrupted after some of its writes.
+// Such writes must add up to whole plans, or a service that is always interrupted would never be paused.
 func TestThrottleCountsInterruptedPasses(t *testing.T) {
 	throttle := writeThrottle{histories: map[catalog.ServiceName]*writeHistory{}}
 	p := Plan{Writes: slices.Repeat([]Write{{Object: &corev1.Service{}}}, 4)}

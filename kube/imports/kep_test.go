@@ -126,7 +126,9 @@ func TestKEP1645PortsAreUnitedAndTrafficGoesOnlyToExportersThatExposeThem(t *tes
 	}
 }
 
-// The importing cluster is west-1. The oldest export defines a port, and another cluster exposes it if it has the same number.
+// Each port of a service fails over on its own, among the clusters that expose it. The importing cluster is west-1. If the exports
+// disagree, the oldest one defines the port, and another cluster exposes it only if it has the same number, under any name. By
+// default a backend has the one port http, with the number 80.
 func TestKEP1645PortIsServedByTheNearestClusterThatExposesIt(t *testing.T) {
 	moved := catalog.Port{Name: "http", Protocol: catalog.TCP, Number: 8000}
 	renamed := catalog.Port{Name: "web", Protocol: catalog.TCP, Number: 80}

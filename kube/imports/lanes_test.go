@@ -173,12 +173,13 @@ func TestWeightsHoldAcrossNetworksWithTheSameAddresses(t *testing.T) {
 	}
 	n := newNetworked(t, local, remote)
 	n.setRegionWeights(map[string]uint32{"us-west": 75, "us-east": 25})
-	// 9 local and 3 remote targets give 75 % and 25 %.
+	// kube-proxy treats all targets equally, so the slices get 9 local and only 3 remote ones, to give 75 % and 25 %.
 	n.expectTargets(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 3, {Local: true}: 9})
 }
 
-// The gateways have one port for each slot of a remote cluster. A cluster has only 32 slots, so many pods share one. Each region has
-// the same number of pods and the same weight, and the slices must still divide the traffic evenly.
+// Two regions have the same number of pods and the same weight. kube-proxy treats all targets equally, so the EndpointSlices need
+// about as many remote targets as local ones. A remote target is a port on one of the two local gateways. Each gateway has one port
+// for each of the remote cluster's 32 slots, so many pods share a port.
 func TestSharedSlotsKeepTheirWeight(t *testing.T) {
 	for _, c := range []struct {
 		pods int

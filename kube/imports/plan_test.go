@@ -15,6 +15,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// kube-proxy has no weights, so each cluster's share of the traffic is expressed by how many of its endpoints are in the
+// EndpointSlices. A region keeps 1.4 times its healthy fraction of the traffic, and the rest goes to the next region.
+//
 // The importing cluster is west-1 in us-west, to which us-east is nearer than eu-central. want is the number of ready endpoints
 // that the slices list from each cluster.
 func TestSlicesFollowTheResolution(t *testing.T) {
@@ -200,13 +203,18 @@ func TestUnhealthyEndpointStaysInItsSliceAndIsNotReady(t *testing.T) {
 	}
 }
 
-// The urgencies are Dead (no listed endpoint works), Flipped (a health change or a new import) and Rest, in this order.
+// The urgency of a plan decides which service is written first. Dead is the most urgent: every endpoint in the cluster's current
+// EndpointSlices has failed, although working ones exist elsewhere. Flipped is next, for a new import or the loss of some endpoints.
+// All other changes have the urgency Rest.
+//
+// The importing cluster is west-1. While its own endpoints are healthy, its slices contain only those, and none of east-1.
 func TestServiceWithoutALiveEndpointIsMostUrgent(t *testing.T) {
 	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(2)), backend("east-1@us-east/a", healthy(2)))
 	if p := Make(s.in); p.Urgency != Flipped {
 		t.Errorf("a new import: expected urgency %d, found %d", Flipped, p.Urgency)
 	}
 	s.settle(t)
+	// Both endpoints in the slices fail. Those of east-1 are healthy, but clients cannot use them until the plan is written.
 	s.setExports(t, backend("west-1@us-west/a", unhealthy(2)), backend("east-1@us-east/a", healthy(2)))
 	p := Make(s.in)
 	if p.Urgency != Dead {
@@ -219,7 +227,9 @@ func TestServiceWithoutALiveEndpointIsMostUrgent(t *testing.T) {
 	if got := s.unreadyEndpoints(); len(got) != 2 {
 		t.Errorf("expected the dead ones to stay listed as not ready, found %v", got)
 	}
-	// A single zone causes no hints, so only the annotation needs a write.
+	// The last two changes do not affect traffic. The writer learns that the cluster has one node in zone a, which changes no slice,
+	// because zone hints need two zones. The annotation that reports the traffic shares is blanked, so that the plan has to rewrite
+	// it.
 	s.in.Zones = map[string]int{"a": 1}
 	s.in.Facts.Import.Annotations[AnnotationShares] = ""
 	if p := Make(s.in); p.Urgency != Rest {
@@ -433,7 +443,8 @@ func TestAddressFamilyThatTheClusterLacksIsReported(t *testing.T) {
 // API server would reject a whole object for one such value.
 func TestPlanOmitsValuesThatTheAPIServerRejects(t *testing.T) {
 	b := unlistable(backend("west-1@us-west/a", healthy(4)))
-	b.Set.Headless = true // both families
+	// A headless import gets slices of both address families, so the IPv6 addresses are checked too.
+	b.Set.Headless = true
 	s := newImportingCluster(t, b)
 	s.settle(t)
 	if got := s.readyEndpoints(); len(got) != 1 || got[0] != "west-1/10.34.0.3" {

@@ -89,6 +89,7 @@ func TestReservedKeysAreNotImported(t *testing.T) {
 	s.settle(t)
 	// Only the label a is imported, and no annotation. expectMetadata also checks that federator's own keys are still there.
 	s.expectMetadata(t, "hostile", map[string]string{"a": "b"}, map[string]string{})
+	// A user adds federator's own keys to the record, as if an export had set them and then dropped them.
 	i := s.in.Facts.Import.DeepCopy()
 	i.Annotations[AnnotationCarried] = `{"labels":["federator.dev/import"],"annotations":["federator.dev/planned-from"]}`
 	s.in.Facts.Import = i

@@ -72,6 +72,8 @@ func TestQueueOrdersUnplannedFirstThenByUrgency(t *testing.T) {
 	}
 }
 
+// A service changes (add) while a worker has it. No second worker may take it meanwhile. Once the first has finished, the service is
+// queued again as unplanned, which means that its urgency is not known yet.
 func TestQueueRepeatsServiceChangedDuringProcessing(t *testing.T) {
 	q := newQueue()
 	q.add(named("a"))

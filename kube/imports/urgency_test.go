@@ -47,8 +47,11 @@ func TestExportStatusFailureDoesNotBlockEndpoints(t *testing.T) {
 	})
 }
 
-// Ten services change at once, and the test handles only the first, on a replica that is not the writer. A service that gains
-// an endpoint waits until the other nine are planned. One whose local endpoints all failed is written at once.
+// When many services change at once, the writer plans them all before it makes routine writes, because another service may be more
+// urgent. A service whose endpoints in the EndpointSlices have all failed does not wait for that.
+//
+// Ten services change, and the test lets the writer handle only the first. If that service has gained an endpoint, nothing is
+// written yet. If its local endpoints have failed, it is written at once.
 func TestDeadServiceIsWrittenBeforeOthersArePlanned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api, fed := newAPIServer(t), newFakeFederation()

@@ -69,6 +69,8 @@ func (s *store) perPort() map[int32]int {
 
 func healthyPods(n int) string { return "west-1@us-west/a " + healthy(n) }
 
+// kube-proxy has no weights, so a split between two versions is expressed by how many pods of each are in the EndpointSlices.
+//
 // stable and canary are numbers of pods, and weight is the canary's percentage. The smaller version must not exceed its share:
 // one pod beside three would get 25 %, so it is not listed for 10 %.
 func TestEndpointSlicesRoundTheSmallerShareDown(t *testing.T) {
@@ -113,6 +115,8 @@ func TestSmallerVersionNeverGetsMoreThanItsShare(t *testing.T) {
 	})
 }
 
+// EndpointSlices can only approximate a route's split, by numbers of pods. The ServiceImport reports the wanted and the achieved
+// share of each version, and its Ready condition reports the difference.
 func TestImportShowsTheSharesThatTheVersionsAchieve(t *testing.T) {
 	s := newImportingCluster(t, backend(healthyPods(3)))
 	// The route asks for 30 % on the version shop/v2. The closest match is one of its pods beside the three others: 25 %.
@@ -168,6 +172,8 @@ func TestZoneHintsAreLeftOutWhileTrafficIsDivided(t *testing.T) {
 	}
 }
 
+// The clusters west-1 and west-2 share a zone. With PreferLocalCluster, the importing cluster west-1 uses its own endpoints while
+// they are healthy, and those of west-2 once they have failed.
 func TestEndpointSlicesPreferTheOwnCluster(t *testing.T) {
 	// The keys are the health of the own cluster's endpoints: both healthy, or both unhealthy.
 	for own, want := range map[string]map[string]int{healthy(2): {"west-1": 2}, unhealthy(2): {"west-2": 3}} {

@@ -305,8 +305,10 @@ func TestReserveAdmitsKnownReplicaWhenHandshakeSlotsAreFull(t *testing.T) {
 	call()
 }
 
-// Hosts 2 and 3 take both handshake slots and stay silent. Hosts 5 and 4 then wait, in that order. When host 2 leaves, host 4 must
-// get its slot. Each host may have only one connection, so the drop of a second shows that the first has been accepted.
+// When a handshake slot becomes free, the client that arrived last gets it, so that idle clients cannot hold up the queue.
+//
+// The hosts 127.0.0.2 and .3 take both slots and send nothing. Hosts 5 and 4 then wait, in that order. When host 2 leaves, host 4
+// must get its slot.
 func TestNewestWaitingClientGetsTheNextHandshake(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("needs more loopback addresses than 127.0.0.1")
@@ -330,7 +332,7 @@ func TestNewestWaitingClientGetsTheNextHandshake(t *testing.T) {
 	dial(3)
 	dial(5) // this idle client would hold the next slot indefinitely
 	waiting := dial(4)
-	// The port accepts connections in order, so the others have their slots by the time that it drops these.
+	// Wait until the port has accepted all four. It accepts connections in order, and with these limits drops a host's second one.
 	for host, c := range map[int]net.Conn{2: dial(2), 4: dial(4)} {
 		if _, err := c.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Fatalf("expected the second connection of host %d to be dropped, found %v", host, err)

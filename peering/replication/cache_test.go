@@ -109,6 +109,7 @@ func TestCacheStaysConsistentAfterCrash(t *testing.T) {
 	o := newOrigin("eu", firstEpoch) // starts at version 1.1, and each publish adds one to the sequence
 	o.Cache = c
 	o.publish([]catalog.Record{endpointSet("web", 1)})
+	// The cache was attached after the origin's first snapshot, so it needs one of the current version before it can follow deltas.
 	c.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 2}, Records: []catalog.Record{endpointSet("web", 1)}})
 	must.OK(t, c.Flush())
 	o.publish([]catalog.Record{endpointSet("web", 2), endpointSet("api", 2)})

@@ -136,7 +136,8 @@ func TestRelayOfOlderReleaseIsNotUsed(t *testing.T) {
 	}
 }
 
-// A partial snapshot is one whose records may lack fields. The cache is reopened after each step.
+// A copy of a region is partial if its records may lack fields, because an older release has stored them. The cache must keep that
+// mark through deltas and restarts, until a complete snapshot replaces the copy. The cache is reopened after each step.
 func TestRegionInTheCacheIsPartialUntilAllOfItIsReplaced(t *testing.T) {
 	path := cachePath(t)
 	v := func(seq uint64) catalog.Version { return catalog.Version{Epoch: 1, Seq: seq} }

@@ -40,8 +40,10 @@ func copiesOfPorts(records []catalog.Record) int {
 	return len(copies)
 }
 
-// Each number in setWithPorts is an endpoint that overrides the service's port, except for 0. Only three values may be in memory: the
-// list of ports that all sets have, and one map each for 8080 and 8081.
+// To save memory, imported sets share equal lists and maps of ports, whether they come from a stream or from the disk cache.
+//
+// Each number in setWithPorts is an endpoint that overrides the service's port with that number, or with 0 does not. So three values
+// must remain: the list of ports that all sets have, and one map each for 8080 and 8081.
 func TestImportedSetsShareEqualPorts(t *testing.T) {
 	o := newOrigin("eu", firstEpoch)
 	o.publish([]catalog.Record{setWithPorts("a", 8080, 8080, 0, 8081), setWithPorts("b", 8081, 8080)})

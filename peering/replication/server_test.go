@@ -148,7 +148,8 @@ func TestCallerWithoutAnIdentityIsRefused(t *testing.T) {
 	}
 }
 
-// The timeout starts at the default of 3 s, and doubles with each stall, at most three times.
+// An importer gives up a stream that delivers nothing for the stall timeout. That timeout starts at 3 s, and doubles after each
+// stall, up to 24 s.
 func TestStallTimeoutGrowsUntilCaughtUp(t *testing.T) {
 	im, err := NewImporter(ImporterConfig{Region: "us", Sink: newOrigin("us", 1).Tee})
 	if err != nil {

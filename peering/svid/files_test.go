@@ -60,8 +60,8 @@ func TestFilesAreReadableByOtherSoftware(t *testing.T) {
 	}
 }
 
-// Each write creates a version directory, and removes all older ones but the last. In the listing, each appears as
-// versionPrefix.
+// Each certificate is written to a new directory, whose name begins with versionPrefix. Only the current and the previous directory
+// may remain, so there is one after the first write, and two from then on. names shortens their names to that prefix.
 func TestWriteKeepsCurrentAndPreviousVersion(t *testing.T) {
 	dir := t.TempDir()
 	k := newAuthority(t).keeper(dir)

@@ -145,8 +145,9 @@ func TestTrialsRetryOnlyFailedAddresses(t *testing.T) {
 	}
 }
 
-// The machine moves from 10.0.0.3 to 10.0.0.33. Replica b answers the announcements, but without a test result. Only after that
-// has lasted longer than untriedFor does Displaced conclude that b's release is too old, and advise an upgrade.
+// A replica whose address has changed announces the new one, and the other replicas test it. A test takes up to 3 s (trialTimeout).
+// If a replica keeps answering without a result for more than 9 s (untriedFor), its release is too old to run the test, and
+// Displaced advises an upgrade. Here the machine moves from 10.0.0.3 to 10.0.0.33, and b is the other replica.
 func TestDisplacedAdviceWithOlderReplicas(t *testing.T) {
 	now := time.Unix(1000, 0)
 	w := Tracker{}

@@ -9,7 +9,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// The samples are addresses that a joining region tries to connect to, so each must be known to work.
+// A joining region tests its network by connecting to up to three endpoints of each cluster (maxSamples). Each must be known to
+// work: Kubernetes or a health check must have found it healthy.
 func TestSampleEndpointsUsesOnlyHealthyOnes(t *testing.T) {
 	backend := func(source string, check *catalog.Check, health catalog.Health, addresses ...string) catalog.Backend {
 		b := catalog.Backend{Set: &catalog.EndpointSet{Source: source, Check: check, Ports: []catalog.Port{

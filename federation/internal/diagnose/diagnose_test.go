@@ -71,8 +71,8 @@ func TestOversizedReportIsRefused(t *testing.T) {
 	}
 }
 
-// With two of three endpoints unhealthy, the service is in panic mode. Each step lasts 61 s, and a panic is dated from the next
-// sample, which is taken every 5 s.
+// With two of three endpoints unhealthy, a service is in panic mode. Panics looks for that every 5 s, and dates a panic from the
+// first look that finds it. Each step changes the health, waits for 61 s, and checks the age of the panic.
 func TestPanicsTrackDuration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := testcatalog.Region(t, 1, 3) // region r, with one service of three endpoints

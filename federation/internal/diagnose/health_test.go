@@ -108,8 +108,11 @@ func documentedErrors(t *testing.T) (codes []string) {
 	return codes
 }
 
-// Check lists only maxPerCode problems of a kind, but health counts all local ones. Another replica's report has the listed ones,
-// and maxCombined more in its summary line. The catalog shows the services as healthy, so that only the problems count.
+// Check lists only 20 problems with the same code (maxPerCode), and sums up the rest in one line. Here 400 services have a problem.
+// On the replica that found them, the health view must count all 400. Another replica has only that replica's report, which
+// identifies the 20 listed services and 200 more in the summary (maxCombined).
+//
+// The catalog shows the services as healthy, so that only the problems can make them unhealthy.
 func TestHealthReflectsUnlistedProblems(t *testing.T) {
 	faulty := healthyView()
 	var healthyInCatalog []*catalog.Service

@@ -33,8 +33,8 @@ func TestHealthCheckErrorIsSharedWithAllReplicas(t *testing.T) {
 	}
 }
 
-// Unknown health is a problem after the check's interval (a minute) plus firstResultWithin. The steps add up, and a result resets
-// the time.
+// Unknown health is reported only once it has lasted for the interval of the health check, here a minute, plus 20 s
+// (firstResultWithin). Each step advances the clock by after, so the third is at 80 s. A result of the check restarts that time.
 func TestNewServiceHasTimeForItsFirstHealthCheck(t *testing.T) {
 	v := healthyView()
 	v.Features = append(v.Features, &HealthChecks{})

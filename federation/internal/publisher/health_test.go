@@ -27,7 +27,8 @@ func (c *countingBroadcaster) BroadcastHealth(catalog.HealthDelta) { c.changes++
 
 func (c *countingBroadcaster) BroadcastResync(string, catalog.HealthVersion) { c.resyncs++ }
 
-// The restarted owner is at sequence 10. Its next change must still win against its earlier one with sequence 1000.
+// The replica that reports a cluster's health numbers its changes, and the highest number wins. After a restart its counter is at
+// 10, but other replicas still have its change number 1000. It must continue above that, or its next change would be ignored.
 func TestHealthVersionsContinueAfterRestart(t *testing.T) {
 	p, c := publisherOf(t, clusterSize{services: 1, endpoints: 1}, &fakeLedger{})
 	p.seq = 10
@@ -56,7 +57,8 @@ func TestFoldIncludesChangesFromBeforeRestart(t *testing.T) {
 	}
 }
 
-// Without a leader, changes pile up. The first maxPending are gossiped. After that, a resync tells receivers to pull everything.
+// Without a Raft leader, health changes cannot be committed and pile up. The first 500 (maxPending) are gossiped one by one. After
+// that, the publisher sends a resync message instead, at most once in resyncEvery, which tells the receivers to pull the full state.
 func TestResyncIsRateLimitedButNotLost(t *testing.T) {
 	p, _ := publisherOf(t, clusterSize{services: 1, endpoints: 2 * maxPending}, &fakeLedger{err: errors.New("no leader")})
 	sent := &countingBroadcaster{}

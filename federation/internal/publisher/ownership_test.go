@@ -15,7 +15,9 @@ func replicasOf(cluster string, names ...string) []catalog.Replica {
 	return out
 }
 
-// Replica b holds the lease with term 512. A takeover adds the replica's position by name: 1 for a, and 3 for c.
+// The replica that holds a cluster's lease reports its health, here b with term 512. If it dies while there is no Raft leader to
+// move the lease, the cluster's first live replica by name takes over. That replica adds its position among the names to the term, 1
+// for a and 3 for c, so that two simultaneous takeovers never have the same term.
 func TestOwnership(t *testing.T) {
 	lease := catalog.Cluster{Name: "w1", HealthOwner: "b", HealthTerm: 512}
 	replicas := append(replicasOf("w1", "c", "a", "b"), replicasOf("w2", "0")...)

@@ -143,7 +143,8 @@ func TestFoldConfirmsOnlyIncludedChanges(t *testing.T) {
 	}
 }
 
-// While Raft has no leader, a steady trickle of other health changes must not keep old ones from being re-emitted.
+// A gossiped health change expires after 30 s unless it is committed to Raft. While Raft has no leader, the publisher therefore
+// gossips it again every 10 s, with a new version. Frequent changes of e1 must not postpone that for e0.
 func TestReemitIsNotStarvedByNewChanges(t *testing.T) {
 	ledger := &fakeLedger{err: errors.New("no leader")}
 	p, c := publisherOf(t, clusterSize{services: 1, endpoints: 3}, ledger)

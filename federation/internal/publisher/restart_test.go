@@ -9,8 +9,9 @@ import (
 	"github.com/federator/federator/source"
 )
 
-// After a crash, the cached catalog can lack the last edit, and a recently written file counts as
-// unfinished. Merging the two would publish the removed endpoint again.
+// A recently written services file counts as unfinished, so the publisher adds its endpoints to those in the catalog, and removes
+// none. After a crash, the catalog can still have an endpoint that the last edit removed. The publisher must write nothing until the
+// catalog has caught up with Raft, or it would publish that endpoint again.
 func TestReconcileWaitsForCatchUpAfterRestart(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file")
 	commit := func(ctx context.Context, set catalog.EndpointSet) error {

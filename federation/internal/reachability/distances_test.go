@@ -8,7 +8,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A change counts if it alters the order of the regions, or one latency by more than a fifth. The measurements stay constant.
+// A region publishes its latencies to the other regions, here a and b. The first measurement of a region is published after
+// firstPublishDelay. A later change is published after changePublishDelay, and only if it alters the order of the regions, or one
+// latency by more than a fifth. Each case reports the same measurements every second.
 func TestDistanceFilterPublishesLastingChanges(t *testing.T) {
 	type latencies = map[string]time.Duration
 	const ms = time.Millisecond
@@ -47,6 +49,7 @@ func TestDistanceFilterPublishesLastingChanges(t *testing.T) {
 			regions:   all,
 			after:     changePublishDelay,
 		},
+		// a grows by less than a fifth, but is now farther than b.
 		"the order is slightly wrong": {
 			published: latencies{"a": 80 * ms, "b": 85 * ms},
 			measured:  latencies{"a": 92 * ms, "b": 85 * ms},
@@ -120,13 +123,13 @@ func TestDistanceFilterIgnoresBriefCongestion(t *testing.T) {
 	}
 }
 
-// Region a has no measurement, and is moved farther away to stay behind b. That can make c clearly nearer than a. The first result
-// must already allow for that, or a second publication would follow.
+// Published latencies keep the order of the regions, unless one is nearer than another by more than 2 ms. To keep the order, the
+// latency of a region may be raised. That must not itself look like a change, and cause a second publication.
 func TestDistanceFilterPublishesOnceForUnreachableRegion(t *testing.T) {
 	const us = time.Microsecond
 	names, measured := []string{"a", "b", "c"}, map[string]time.Duration{"b": 1950 * us, "c": 2 * us}
-	// rounded turns the published and the measured latencies into those to publish. b is just within noise (2 ms) of c, so it stays
-	// first, and pushes a from 2 µs to beyond 2 ms.
+	// rounded returns the latencies to publish. Region a is unreachable, and was published as farther than b. Now b measures almost
+	// 2 ms, so a is raised to beyond 2 ms to stay behind it. That makes the new region c clearly nearer than a.
 	first := rounded(map[string]time.Duration{"a": 2 * us, "b": us}, measured, names)
 	if again := rounded(first, measured, names); differsClearly(first, again) {
 		t.Errorf("expected %v to stay, found %v", first, again)

@@ -13,7 +13,8 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// A region overtakes another only if it is nearer by more than noise (2 ms). Otherwise it gets the other's latency plus 1 ns.
+// stabilize keeps the order of the regions from changing with every measurement. A region overtakes another only if it is nearer by
+// more than 2 ms (noise). Otherwise it is reported as 1 ns farther than the other, so that it stays behind.
 func TestHysteresisKeepsOrderUntilChangeIsClear(t *testing.T) {
 	type latencies map[string]time.Duration
 	const ms, us = time.Millisecond, time.Microsecond

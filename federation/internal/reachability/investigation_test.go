@@ -34,7 +34,9 @@ func (f distantProber) once(ctx context.Context, t probe.Target) error {
 	return nil
 }
 
-// A probe takes three actual round trips. Its timeout allows for three measured ones (250 ms each if unknown), up to one second.
+// The timeout of a health check suits a nearby endpoint. A probe of another region therefore gets extra time: three times the
+// measured round trip, or three times 250 ms without a measurement, but at most a second. The fake endpoint answers after three
+// actual round trips.
 func TestProbeTimeoutIncludesRoundTrips(t *testing.T) {
 	c := testcatalog.Region(t, 1, 1)
 	targetsOf := func(o *Observer) []probe.Target {
@@ -210,7 +212,9 @@ func BenchmarkInvestigation(b *testing.B) {
 	}
 }
 
-// A returning region may still list e0 as healthy. The local result wins until e0 passes a probe, or until HealthLapse is over.
+// While a region's replicas are unreachable, this replica probes its endpoints, and finds that e0 has failed. When the region
+// returns, its outdated records may still show e0 as healthy. The local result wins until e0 passes a probe, or for 30 s
+// (HealthLapse).
 func TestInvestigationKeepsAFailedEndpointWithdrawnAfterTheRegionReturns(t *testing.T) {
 	for name, recovers := range map[string]bool{"until it passes": true, "for a limited time": false} {
 		t.Run(name, func(t *testing.T) {

@@ -14,7 +14,8 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
-// EMFILE and ENOBUFS are faults of this machine, so each leaves the verdict of the step before it unchanged.
+// A region with unreachable replicas is Out if the probes of its endpoints fail too. EMFILE and ENOBUFS are faults of this machine,
+// and say nothing about the region. So each leaves the verdict of the step before it unchanged.
 func TestLocalErrorsDoNotTakeARegionOrItsEndpointsOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var errno atomic.Uintptr

@@ -28,6 +28,9 @@ func identities(clients []Client) string {
 	return strings.Join(all, " ")
 }
 
+// When a replica leaves, the region remembers its xDS clients, in order to report those that find no other replica. A client is
+// missing until it reconnects, or for a day. In the first 15 s (reportAfter), a connection to the leaving replica does not count.
+//
 // Replica a leaves with the clients x (connected twice) and y. want lists those that are still missing.
 func TestClientIsExpectedUntilAnotherReplicaHasIt(t *testing.T) {
 	left := time.Unix(1_000_000, 0)

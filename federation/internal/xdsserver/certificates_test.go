@@ -71,11 +71,15 @@ func TestOverdueCertificateIsCheckedAtReconnect(t *testing.T) {
 	})
 }
 
-// A client that rejects the replica's certificate is listed from its third attempt (minAlerts) until it stops trying.
+// A client that does not trust the replica's certificate aborts its handshake with a TLS alert. The replica reports such a client
+// from its third attempt (minAlerts) until it stops trying. The client counts as having stopped after four times its longest pause
+// between attempts, but no sooner than 15 seconds (minRejectionValid) and no later than 3 minutes after its last attempt.
 func TestDistrustingClientIsListedWhileRetrying(t *testing.T) {
 	for _, pause := range []time.Duration{time.Second, 2 * time.Minute} {
 		var c certificates
-		release := c.follow("web", from, certificateForAnHour(), func() {}) // an earlier connection links the address to web
+		// An aborted handshake reveals only the client's address. This earlier connection tells the replica that the address is
+		// web's.
+		release := c.follow("web", from, certificateForAnHour(), func() {})
 		release()
 		now := time.Now()
 		for i := range 10 {
@@ -86,8 +90,9 @@ func TestDistrustingClientIsListedWhileRetrying(t *testing.T) {
 				t.Errorf("after %d attempts every %s: found %v", i+1, pause, found)
 			}
 		}
-		// The last attempt is then 16 seconds or 4 minutes ago. A client that retried quickly is dropped after minRejectionValid,
-		// and a slow one after rejectionValid (3 minutes).
+		// The client stops trying. One pause has already passed since its last attempt. The fast client is checked 15 seconds later,
+		// so it is past the limit of 15 seconds. The slow one is checked after a second pause of 2 minutes, so it is past the limit
+		// of 3.
 		if found := c.current(now.Add(max(pause, minRejectionValid))).Distrusting; len(found) != 0 {
 			t.Errorf("after its last attempt: expected no client, found %v", found)
 		}

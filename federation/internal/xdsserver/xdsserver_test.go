@@ -18,7 +18,8 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-// A replica with an unusual peer port may share its machine, so it gets no xDS port (0) unless one is configured.
+// Number returns the xDS port, or 0 for none. It defaults to 7444 only if the peer port is the default, 7443. A replica with another
+// peer port may share its machine with other replicas, so its xDS port must be configured.
 func TestNumberDefaultsOnlyWithDefaultPeerPort(t *testing.T) {
 	for _, tt := range []struct {
 		configured *int

@@ -18,8 +18,9 @@ func (f *fixture) rotate(order Order) string {
 	return strings.Join(append(output, order.Risks()...), " ")
 }
 
-// With WithoutWorkloads, the new key signs at once (Active), so the operator is warned that its tokens may be rejected. The previous
-// key (Old) stays listed for exactly an hour, the longest life of a token.
+// An order with WithoutWorkloads does not wait for workloads to learn the new JWT key. That key signs at once (Active), so the
+// operator is warned that its tokens may be rejected. The previous key (Old) stays published for exactly an hour, the longest life
+// of a token.
 func TestForcedJWTRotationKeepsTheOldKeyForItsTokens(t *testing.T) {
 	f := newFixture(t)
 	output := f.rotate(Order{Level: JWT, Region: "west", WithoutWorkloads: true})
@@ -32,9 +33,11 @@ func TestForcedJWTRotationKeepsTheOldKeyForItsTokens(t *testing.T) {
 	f.expectJWTPhases(Active)
 }
 
-// In a manual rotation a new key signs after 25 minutes (five refreshes of the bundle), while an old key stays for an hour.
-// An order that skips workloads or regions is forced. Here it must start a second rotation, and not only continue the first one. After
-// 50 minutes, both earlier keys are therefore still listed.
+// An order that skips workloads or regions is forced. It must create a new JWT key even while the previous rotation's old key is
+// still published.
+//
+// In a manual rotation, the new key starts to sign (Active) within 25 minutes, and the key that it replaces (Old) stays for an hour.
+// After two rotations in 50 minutes, there are therefore two old keys and an active one.
 func TestForcedJWTRotationCreatesAKeyWhileAnOldOneIsListed(t *testing.T) {
 	for name, order := range map[string]Order{
 		"without workloads": {WithoutWorkloads: true},
