@@ -194,6 +194,7 @@ func TestSharedResolverGetsAddressesApportionedByWeight(t *testing.T) {
 	s := f.server()
 	share, total := 0.0, 0
 	for range 3000 {
+		// The server repeats its random choice of endpoints for a client during one period. Start the next period.
 		s.nextDrawPeriod()
 		got := addresses(t, s, svc, sharedResolver)
 		west := 0
@@ -218,6 +219,7 @@ func TestAddressFamiliesShareOneSubset(t *testing.T) {
 	const client = "10.2.0.9"
 	drawn := map[byte]bool{}
 	for range 200 {
+		// The server repeats its random choice of endpoints for a client during one period. Start the next period.
 		s.nextDrawPeriod()
 		all := addresses(t, s, svc, client)
 		ipv6 := ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeAAAA), client).Answer
@@ -258,6 +260,7 @@ func TestFirstAddressIsChosenByWeight(t *testing.T) {
 	m := new(mdns.Msg).SetQuestion("one.new.svc.clusterset.local.", mdns.TypeA)
 	packet, _ := m.Pack()
 	for range n {
+		// The server repeats its random choice of endpoints for a client during one period. Start the next period.
 		s.nextDrawPeriod()
 		r := unpack(t, w.answer(packet, peer{from: netip.MustParseAddr(westClient)}, nil))
 		if len(r.Answer) > maxAddresses || len(r.Answer) < 6 { // a sample of the 20 endpoints; 6 is only a loose lower bound

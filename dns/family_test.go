@@ -155,7 +155,8 @@ func TestAddressFamilyKeepsTheSharesOfVersions(t *testing.T) {
 	}
 }
 
-// us-west has only an IPv6 endpoint, so A queries get the IPv4 endpoint of eu-central.
+// Answers lists the addresses that a client can get, of both families. The client's region us-west has only an IPv6 endpoint. A
+// queries then fall back to the next region, so the list also has the IPv4 endpoint of eu-central, but not its IPv6 one.
 func TestAnswersListsSubstituteLocalities(t *testing.T) {
 	s := &catalog.Service{Name: checkoutService, Backends: []catalog.Backend{
 		exportOf("eu-central", "checkout", "10.2.0.1", "fd02::1"), exportOf("us-west", "checkout", "fd01::1"),

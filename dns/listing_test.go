@@ -174,6 +174,7 @@ func TestSubsetIsTheSameOverTimeAndOnEveryReplica(t *testing.T) {
 			t.Fatalf("expected a subset, found %d records", len(first))
 		}
 		for range 5 {
+			// The server repeats its random choice of endpoints for a client during one period. Start the next period.
 			s.nextDrawPeriod()
 			checkRecords(t, "later answer", ask(s).Answer, first)
 		}
@@ -204,8 +205,9 @@ func TestSubsetChangesByAtMostOneEndpoint(t *testing.T) {
 	})
 }
 
-// The client is in us-west/a, and gets that zone's endpoints although the service has a clusterset IP. Equal endpoints all have the
-// largest SRV weight, which is 255 * 256 = 65280.
+// A name below active.ZONE lists the endpoints that should get the client's traffic now, even if the service has a clusterset IP.
+// The client is in us-west/a. SRV weights are multiples of 256, because HAProxy divides them by that. Equal endpoints all get the
+// largest one, 255 * 256 = 65280.
 func TestActiveNameListsOnlyEndpointsThatGetTraffic(t *testing.T) {
 	f := newFixture(t)
 	s := f.server(inCluster(newVIPs(map[catalog.ServiceName]string{checkoutService: "10.96.0.7"})))

@@ -38,6 +38,8 @@ func (c tallyFixture) ask(t testing.TB, name string, qtype uint16, client string
 	c.w.answerTimed(p, peer{from: netip.MustParseAddr(client)}, nil)
 }
 
+// Tally counts the lookups, and for each region the answers that contained one of its endpoints. Drills use these counts.
+//
 // Each case sends one query, and checks how Tally counts it. shop/checkout runs in all three regions. shop/dead has one unhealthy
 // endpoint and no panic mode, and shop/none has no endpoints.
 func TestTallyCountsAnsweredRegions(t *testing.T) {
@@ -228,6 +230,8 @@ func TestTallyCountsByScope(t *testing.T) {
 	}
 }
 
+// Tally counts the lookups, and for each region the answers that contained one of its endpoints. Drills use these counts.
+//
 // Each of the ten answers has addresses of both zones of us-west, and of eu-central.
 func TestTallyCountsEachRegionOncePerAnswer(t *testing.T) {
 	f := newFixture(t)
@@ -293,6 +297,8 @@ func TestTallySumsConcurrentReaders(t *testing.T) {
 	}
 }
 
+// Timing every query would be expensive. In each second, a worker times its first sampleEvery queries, and after that only one in
+// sampleEvery. The test sends ten times sampleEvery queries in one second, and one more in the next.
 func TestLatencyIsSampledUnderLoad(t *testing.T) {
 	c := newFixture(t).talliedServer()
 	for range 10 * sampleEvery {
@@ -324,8 +330,9 @@ func TestQuantilesAreUpperBounds(t *testing.T) {
 	}
 }
 
-// When only the reserve of maxShared counters is left, further services share one counter for each locality. Even shared counters
-// stop at maxCounters. Incrementing the returned IDs would panic if they were out of range.
+// The server counts answers for each service and locality, with at most maxCounters counters. The last maxShared of them are a
+// reserve: once only those are left, further services share one counter for each locality. counts.add would panic if it got an ID
+// beyond the limit.
 func TestTallyCountersAreBounded(t *testing.T) {
 	var index tallyIndex
 	var counts counters
@@ -449,7 +456,8 @@ func BenchmarkTally(b *testing.B) {
 	}
 }
 
-// Tally must be right without the list of the services' counters, which shows that it does not read them.
+// Tally sums up how many answers pointed to each region. It must not visit a counter for every service. The test discards the list
+// of those counters, and expects the right sums all the same.
 func TestTallyCostIsIndependentOfServiceCount(t *testing.T) {
 	f := newFixture(t)
 	const services = 200

@@ -70,10 +70,12 @@ func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
 	// In the fixture, svc has 10.1.0.1 and 10.1.0.2 in us-west/a (the server's locality, which unknown clients get), fd01::2 in
 	// us-west/b, and 10.3.0.1 in asia-east. fd01::/32 is the network of a second cluster, in us-west/b. db is headless.
 	f := newFixture(t)
+	// The server's cluster announces the default client's network, that of the shared resolver, a node's address, and 10.0.0.0/8.
 	f.upsert("us-west", catalog.Record{Cluster: &catalog.Cluster{Name: "us-west-1", Prefixes: []catalog.ClientPrefix{
 		{Prefix: netip.MustParsePrefix("10.1.0.0/16"), Zone: "a"}, {Prefix: netip.MustParsePrefix("10.2.0.0/16"), Zone: "b"},
 		{Prefix: netip.MustParsePrefix("172.18.0.5/32")}, {Prefix: netip.MustParsePrefix("10.0.0.0/8")},
 	}}})
+	// Another cluster announces a narrower part of 10.0.0.0/8, and also 10.1.0.0/16, which both clusters now claim.
 	f.upsert("asia-east", catalog.Record{Cluster: &catalog.Cluster{
 		Name:     "asia-east-1",
 		Prefixes: []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.3.0.0/16")}, {Prefix: netip.MustParsePrefix("10.1.0.0/16")}},

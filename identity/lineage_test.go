@@ -77,7 +77,8 @@ func TestVerifierFollowsTheRootsItMissed(t *testing.T) {
 	wantIs(t, err, ErrUntrustedList) // the signer is still in the list, but is retired
 }
 
-// The old root has signed sequence 9, and its successor only 8. The successor's list wins as soon as the old root is retired.
+// A verifier normally refuses a trust list with a lower sequence number than its current one. Once the root that signed the current
+// list is retired, a list of the active root wins even with a lower number. Here the old root has signed 9, and its successor 8.
 func TestListOfTheActiveRootReplacesThatOfARetiredOne(t *testing.T) {
 	w := newWorld(t, start)
 	roots, chain := successors(t, w.root, 1)
@@ -145,13 +146,15 @@ func TestConnectionOutlivesItsCAUntilARevocation(t *testing.T) {
 	}
 }
 
-// After a takeover, a revocation can arrive outside the trust list, or in a list that lacks an earlier one.
+// The guard closes the connections of revoked peers. It must notice a revocation even if the trust list does not get longer. That
+// happens after a takeover, when a revocation arrives outside the list, or in a list that lacks an earlier one.
 func TestGuardClosesAConnectionAfterAnyNewRevocation(t *testing.T) {
 	for name, revoke := range map[string]func(*world, Revocation){
 		"outside the list":    func(w *world, r Revocation) { w.verifier.AlsoRevoke([]Revocation{r}) },
 		"in place of another": func(w *world, r Revocation) { w.reviseList(func(l *List) { l.Revoked = []Revocation{r} }) },
 	} {
 		w := newWorld(t, start)
+		// This is the earlier revocation, of an unrelated key.
 		w.reviseList(func(l *List) { l.Revoked = []Revocation{{KeyID: KeyID{1}, Region: "us-west"}} })
 		guard, conn := NewGuard(w.verifier), &watchedConn{}
 		peer := peerOf(t, w.replica(w.west, "a", time.Hour))

@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/internal/test/must"
 )
 
+// The signed bytes of a trust list must not depend on the order of its entries, or on the time zone of its date.
 func TestSignListIsCanonical(t *testing.T) {
 	w := newWorld(t, start)
 	l := w.list

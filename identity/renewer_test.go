@@ -240,6 +240,8 @@ func TestJitterOnlyRenewsEarlier(t *testing.T) {
 	}
 }
 
+// A certificate is valid from five minutes before it was issued (Backdate), to tolerate clock skew. The lifetime that the renewer
+// reports must not include those minutes.
 func TestRenewerStateExcludesBackdating(t *testing.T) {
 	w := newWorld(t, start)
 	r := newRenewer(w, w.replica(w.west, "a", 2*time.Minute), nil) // it never runs, so it needs no issuer

@@ -64,6 +64,7 @@ func TestGoSPIFFEAcceptsAWorkloadOfAnyRegion(t *testing.T) {
 	}
 }
 
+// A workload's certificate passes for neither a replica nor an operator, even if it names federator's own service account.
 func TestWorkloadIsNotAuthorisedOnPeerPorts(t *testing.T) {
 	web := WorkloadID(td, "federator-system", "federator")
 	for _, admits := range map[string]Authoriser{
