@@ -18,7 +18,7 @@ func (e *explainer) trafficRules() {
 	e.partialEvacuations()
 	e.localCluster()
 	switch {
-	case e.res.Unsplit == "":
+	case e.res.Unsplit == "": // otherwise it has the reason why a split is not followed
 	case len(e.res.Versions) == 0:
 		e.addStep(StepVersion, "", "address records in DNS do not follow the split: %s", e.res.Unsplit)
 	default:
@@ -64,9 +64,9 @@ func (e *explainer) breaker(b *catalog.Breaker) string {
 		text += ", and " + errorRate(b.Elsewhere) + " elsewhere"
 	}
 	switch {
-	case b.State == catalog.BreakerProbing:
+	case b.State == catalog.BreakerProbing: // before a failover, a trial shows whether the next locality does better
 		text += fmt.Sprintf("; %s try the next locality with %d %% of its traffic", clients, b.TrialPercent)
-	case b.State == catalog.BreakerHalfOpen:
+	case b.State == catalog.BreakerHalfOpen: // after a failover, a trial shows whether this locality has recovered
 		text += fmt.Sprintf("; %s that send load reports try it with %d %% of its traffic", clients, b.TrialPercent)
 	case !b.RetryAt.IsZero():
 		text += fmt.Sprintf("; %s try it again at %s", clients, b.RetryAt.UTC().Format(time.RFC3339))

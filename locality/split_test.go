@@ -322,7 +322,7 @@ func TestRolloutDependsOnlyOnTheRegionOfTheClient(t *testing.T) {
 // The string arguments of flagger and alone have a letter for each endpoint: h healthy, u unhealthy. The number is v2's percentage.
 // With flagger, us-west-2 has as many endpoints and takes half of all traffic. With alone, there is no us-west-2.
 func TestSplitOfAClusterDividesOnlyItsShare(t *testing.T) {
-	// The parent has the pods of the primary in us-west-1, as Flagger arranges it.
+	// The parent has the pods of the primary in us-west-1, as Flagger arranges it. clusterNamed renames only the last entry.
 	flagger := func(primary, canary string, weight int) Input {
 		return world("eu-central/a hh", "us-west/a "+primary, "us-west/a hhhh").clusterNamed("us-west-2").
 			version("primary", "us-west/a "+primary).version("v2", "us-west/b "+canary).split("us-west-1", "primary", 100-weight, "v2", weight)

@@ -126,7 +126,8 @@ func TestSplitsAndBreakersNeverEmptyAService(t *testing.T) {
 	})
 }
 
-// checkMerged checks what xDS clients require of a resolution with versions.
+// checkMerged checks what xDS clients require of a resolution with versions. Each endpoint must occur once, and all endpoints
+// of one locality, cluster and version must be in one group.
 func checkMerged(t *rapid.T, in Input, res Resolution) {
 	var load, share uint32
 	seen := map[string]bool{}
@@ -139,7 +140,8 @@ func checkMerged(t *rapid.T, in Input, res Resolution) {
 			share += l.Weight
 			var keys []string
 			for _, e := range l.Endpoints {
-				keys = appendNew(append(keys, e.Cluster+" "+e.Address.String()), fmt.Sprint(l.Locality, e.Cluster, versionName(&e)))
+				keys = append(keys, e.Cluster+" "+e.Address.String())
+				keys = appendNew(keys, fmt.Sprint(l.Locality, e.Cluster, versionName(&e)))
 			}
 			for _, key := range keys {
 				if seen[key] {

@@ -18,9 +18,9 @@ func (p *Publisher) retarget(in scope) {
 	publishedHealth := map[probe.Key]catalog.Health{}
 	for _, b := range backends {
 		if outdated[b.Set.SetKey] == b.Set {
-			delete(outdated, b.Set.SetKey) // unchanged, so its probes continue
+			delete(outdated, b.Set.SetKey) // sets are immutable, so this one is unchanged, and its probes continue
 		} else if b.Set.Check != nil {
-			for i, target := range probe.Targets(b.Set) {
+			for i, target := range probe.Targets(b.Set) { // one for each endpoint, in their order
 				if b.Set.Endpoints[i].Origin == "" { // an Origin marks an endpoint whose health another source reports
 					targets = append(targets, target)
 				}

@@ -120,7 +120,8 @@ func TestCertificatesAreRenewedWhileRegionIsUnreachable(t *testing.T) {
 func TestTaintedCAIsEventuallyRejected(t *testing.T) {
 	const seed, days = 1, 14
 	f := newFederation(t, seed, Policy{Paused: true})
-	thief := &party{Chain: f.regions[1].parties[0].Chain, notAfter: f.now.AddDate(1, 0, 0)}
+	south := f.regions[1]
+	thief := &party{Chain: south.replicas()[0].Chain, notAfter: f.now.AddDate(1, 0, 0)}
 	plan := f.trust.plan.Successor()
 	plan.Taint(Order{Level: Intermediate, Region: "south"}, f.now)
 	f.publish(plan)
@@ -129,10 +130,11 @@ func TestTaintedCAIsEventuallyRejected(t *testing.T) {
 	}
 	for _, r := range f.regions {
 		if i := slices.IndexFunc(r.verifiers(), func(p *party) bool { return p.accepts(thief, f.now) }); i >= 0 {
-			t.Errorf("%s in %s still accept it", r.parties[i].kind, r.name)
+			t.Errorf("%s in %s still accept it", r.verifiers()[i].kind, r.name)
 		}
 	}
-	// A taint replaces the root too, because most programs verify only the root.
+	// A taint replaces the root too, because most programs verify only the root. A client's pin is the ID of the root
+	// that it trusts, and an old pin is one that the client must replace.
 	if plan = f.trust.plan; !plan.IsOldPin([]identity.KeyID{thief.Root}) || plan.IsOldPin([]identity.KeyID{plan.Root.Active().ID}) {
 		t.Error("expected the pin of the tainted root to be old, and no other")
 	}

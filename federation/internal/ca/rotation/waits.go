@@ -26,7 +26,7 @@ const (
 
 	// These two do not delay a rotation. They list the clients that a taint affects.
 	UnderTaint Why = "tainted"
-	OldPin     Why = "old-pin"
+	OldPin     Why = "old-pin" // the client identifies the federation by the hash (pin) of a tainted or older root
 )
 
 // Wait is one thing that a rotation waits for.
@@ -70,7 +70,8 @@ func (w Wait) String() string {
 	return who + ", until " + w.Until.UTC().Format(time.RFC3339)
 }
 
-// Unaware implements [Gate]. It returns what must still happen before the published key k may sign.
+// Unaware implements [Gate]. It returns what must still happen before the published key k may sign: all replicas and
+// all holders, which are the groups of clients that hold a certificate or a trust bundle, must trust k.
 func (w World) Unaware(history *KeyHistory, k *Key) []Wait {
 	waits := append(w.policyWaits(history, history.Ordered), w.waitForPartners(history, k)...)
 	for _, m := range w.Members {
