@@ -40,6 +40,8 @@ type limitedEnvoy struct {
 	machine       *world.Machine
 	// account is the last part of its identity.
 	account string
+	// refusesItself is true for a calling gateway, which spends CPU on each refusal. Other Envoys leave that to the kernel.
+	refusesItself bool
 }
 
 // overloadEnvoy runs a surge, during which check must name the Envoy.
@@ -49,21 +51,18 @@ func overloadEnvoy(t *testing.T, w *world.World, e limitedEnvoy, call load.Call)
 	replica := w.Replica(e.machine.Region())
 	w.Must(reports(replica, "envoy-overloaded", ""))
 	limitCPU(t, e.pid, e.milliCPU)
-	outcomes := surge(t, call, func() {
+	percent := float64(usefulPercent)
+	if e.refusesItself {
+		percent = 50
+	}
+	outcomes := surgeKeeping(t, percent, call, func() {
 		problems, err := replica.Problems()
 		w.Must(err)
 		if subject := problems["envoy-overloaded"].GetSubject(); !strings.Contains(subject, "/sa/"+e.account+" at ") {
 			t.Errorf("expected check to name the Envoy of %s, found %q", e.account, subject)
 		}
 	})
-	if os.Getenv("FAST") != "" {
-		expectQuickRefusals(t, outcomes, 6*time.Second)
-		return nil
-	} // TUNE
-	began := time.Now()                                        // TUNE
-	defer func() { t.Log("quiet after", time.Since(began)) }() // TUNE
 	w.Await("check to be quiet", func() error { return reports(replica, "envoy-overloaded", "") })
-	expectQuickRefusals(t, outcomes, 6*time.Second)
 	return outcomes
 }
 
@@ -129,10 +128,12 @@ func TestGatewaysBetweenNetworks(t *testing.T) {
 				g.Flags = []string{"--cpu", fmt.Sprint(c.milliCPU, "m")}
 				p := w.Machine(region, "gateway").EastWestGateway(g)
 				limited = limitedEnvoy{pid: p.PID(), machine: p.Machine, milliCPU: c.milliCPU, account: catalog.GatewayAccount}
+				limited.refusesItself = region == "west"
 			}
 			// A program dials for the test, because a machine needs a thread for each connection that it waits for.
 			client := w.NewMachine("west").As("shop/frontend").Program("--service", "shop/frontend", "--port", "unused=1")
-			overloadEnvoy(t, w, limited, get(client, awaitLanes(w, client, c.lanes)...))
+			outcomes := overloadEnvoy(t, w, limited, get(client, awaitLanes(w, client, c.lanes)...))
+			expectQuickRefusals(t, outcomes, 3*time.Second)
 			if log := w.Replica("west").Log(1000); strings.Contains(log, "a gateway is unreachable") {
 				t.Errorf("expected the gateway to answer its probes all the time, found:\n%s", log)
 			}

@@ -127,19 +127,7 @@ func (r *regions) overload(call load.Call) {
 func (r *regions) overloadWithCheapCalls(call load.Call) {
 	call = call.Within(5 * time.Second)
 	limitCPU(r.t, r.west.PID(), replicaCPU)
-	peak := peakRate(r.t, call)
-	judged := time.Now().Add(warmUp)
-	outcomes := offer(call, int(10*peak*(warmUp+surgeLength).Seconds()), warmUp+surgeLength)
-	r.expectOverloadReported()
-	useful := successRate(outcomes, judged, surgeLength)
-	r.Logf("%.1f calls a second succeed at the peak, and %.1f (%.0f %%) at ten times that load", peak, useful, 100*useful/peak)
-	if useful < 0.6*peak {
-		r.Error("expected at least 60 % of the peak")
-	}
-	expectQuickRefusals(r.t, outcomes.Since(judged), replicaRefusal)
-
-	time.Sleep(time.Until(judged.Add(surgeLength + recovery - time.Second)))
-	r.Must(world.Expect(call.Within(time.Second), ""))
+	expectQuickRefusals(r.t, surgeKeeping(r.t, 60, call, r.expectOverloadReported), replicaRefusal)
 	r.expectUnharmed()
 }
 

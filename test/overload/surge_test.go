@@ -99,11 +99,6 @@ func surgeKeeping(t *testing.T, percent float64, call load.Call, meanwhile func(
 	if failed := offer(call.Within(time.Second), 5, time.Second).Failures(); len(failed) > 0 {
 		t.Errorf("expected calls to succeed within %v after the load, found %v", recovery, failed[0])
 	}
-	var line []int      // TUNE
-	for i := range 15 { // TUNE
-		line = append(line, int(successRate(outcomes, judged.Add(-warmUp+time.Duration(2*i)*time.Second), 2*time.Second))) // TUNE
-	} // TUNE
-	t.Log(line, "last began", outcomes[len(outcomes)-1].Began.Sub(judged), outcomes.Failures()[len(outcomes.Failures())/2]) // TUNE
 	useful := successRate(outcomes, judged, surgeLength)
 	t.Logf("%.1f calls a second succeed at the peak, and %.1f (%.0f %%) at ten times that load", peak, useful, 100*useful/peak)
 	if useful < percent/100*peak {

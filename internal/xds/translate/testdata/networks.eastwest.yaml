@@ -120,7 +120,7 @@ listeners:
         name: federator
     drain_type: MODIFY_ONLY
     enable_reuse_port: false
-    tcp_backlog_size: 768
+    tcp_backlog_size: 512
     max_connections_to_accept_per_socket_event: 2
   - name: relay/east/2
     address: {pipe: {path: '@federator/relay/a01a72a0fa9924aa'}}
@@ -181,7 +181,7 @@ listeners:
         name: federator
     drain_type: MODIFY_ONLY
     enable_reuse_port: false
-    tcp_backlog_size: 768
+    tcp_backlog_size: 512
     max_connections_to_accept_per_socket_event: 2
   - name: relay/east/2/internal
     stat_prefix: relay
