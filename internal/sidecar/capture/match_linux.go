@@ -75,9 +75,12 @@ func toPort(port uint16) match {
 	return match{destinationPort(), equals(binaryutil.BigEndian.PutUint16(port)...)}
 }
 
+func sourcePort() expr.Any {
+	return &expr.Payload{DestRegister: register, Base: expr.PayloadBaseTransportHeader, Offset: 0, Len: 2}
+}
+
 func fromPort(port uint16) match {
-	source := &expr.Payload{DestRegister: register, Base: expr.PayloadBaseTransportHeader, Offset: 0, Len: 2}
-	return match{source, equals(binaryutil.BigEndian.PutUint16(port)...)}
+	return match{sourcePort(), equals(binaryutil.BigEndian.PutUint16(port)...)}
 }
 
 func loadFlags(mask byte) match {
@@ -120,6 +123,12 @@ func hasSocket() match {
 		&expr.Socket{Key: expr.SocketKeyTransparent, Register: register},
 		&expr.Cmp{Op: expr.CmpOpLte, Register: register, Data: []byte{1}}, // always true, but nft cannot list the rule without it
 	}
+}
+
+// ofOpenSocket matches a sent packet whose socket a process still holds. Loading the owner ends the rule otherwise.
+func ofOpenSocket() match {
+	const noUser = 1<<32 - 1
+	return match{&expr.Meta{Key: expr.MetaKeySKUID, Register: register}, differs(native(noUser)...)}
 }
 
 func loadPort(port uint16) match {

@@ -72,6 +72,10 @@ func connectedNamespaces(t *testing.T) (pod, peer *namespace) {
 
 func (n *namespace) path() string { return fmt.Sprintf("/proc/self/fd/%d", n.file.Fd()) }
 
+func (n *namespace) setSysctl(name, value string) {
+	must.OK(n.t, n.do(func() error { return os.WriteFile("/proc/sys/net/"+name, []byte(value), 0) }))
+}
+
 func (n *namespace) do(f func() error) error {
 	return onOwnThread(func() error {
 		if err := unix.Setns(int(n.file.Fd()), unix.CLONE_NEWNET); err != nil {

@@ -119,7 +119,7 @@ func TestAnAnnouncedConnectionIsAcceptedWithItsFirstBytes(t *testing.T) {
 func TestFirstBytesThatAFullQueueDroppedDoNotEndTheWait(t *testing.T) {
 	inEachFamily(t, func(t *testing.T, pod, peer *namespace, podAddress, _ string) {
 		const queueHolds = 2 // one more than somaxconn
-		must.OK(t, pod.do(func() error { return os.WriteFile("/proc/sys/net/core/somaxconn", []byte("1"), 0) }))
+		pod.setSysctl("core/somaxconn", "1")
 		accept := pod.listenAsSidecar(port(sidecar.InboundPort))
 		announced := peer.dialAsSidecar(podAddress, sidecar.AnnouncingTTL)
 		for range queueHolds {

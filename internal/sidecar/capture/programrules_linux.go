@@ -66,6 +66,9 @@ func (r *programRules) write() error {
 		r.trackQueriesApart()
 	}
 	r.setTimeouts("", r.OutboundPort)
+	if err := r.limitWaitingConnections(r.OutboundPort); err != nil {
+		return err
+	}
 	return r.orderOpenings(r.InboundPort)
 }
 

@@ -89,6 +89,9 @@ func (r *ruleset) write(c Config, kernel features) error {
 	if !kernel.sets {
 		return nil
 	}
+	if err := r.limitWaitingConnections(sidecar.OutboundPort); err != nil {
+		return err
+	}
 	return r.orderOpenings(sidecar.InboundPort)
 }
 

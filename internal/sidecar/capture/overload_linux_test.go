@@ -1,0 +1,79 @@
+package capture
+
+import (
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/internal/dataplane/sidecar"
+	"github.com/federator/federator/internal/test/must"
+)
+
+func TestClosedSocketRepeatsItsDataButNoClientHello(t *testing.T) {
+	inEachFamily(t, func(t *testing.T, pod, peer *namespace, _, peerAddress string) {
+		const queueHolds = 5 // one more than somaxconn
+		must.OK(t, Install(Config{Namespace: peer.path()}))
+		peer.serve("program", ":80")
+		peer.setSysctl("core/somaxconn", "4")
+		accept := peer.listenAsSidecar(port(sidecar.InboundPort))
+		announce := func() *net.TCPConn { return pod.dialAsSidecar(peerAddress, sidecar.CertainTTL) }
+		abandoned, waiting, finished := announce(), announce(), announce()
+		for range queueHolds {
+			pod.dialAsSidecar(peerAddress, 64)
+		}
+		for _, conn := range []*net.TCPConn{abandoned, waiting} {
+			must.OK(t, conn.SetReadDeadline(time.Now())) // the handshake ends after the ClientHello
+			_ = tls.Client(conn, &tls.Config{ServerName: "web", CurvePreferences: []tls.CurveID{tls.CurveP256}}).Handshake()
+		}
+		_, err := finished.Write([]byte("data that is no handshake"))
+		must.OK(t, errors.Join(err, abandoned.Close(), finished.Close()))
+
+		accepted := map[string]bool{}
+		for !accepted[waiting.LocalAddr().String()] || !accepted[finished.LocalAddr().String()] {
+			server, err := accept(firstBytesTimeout / 2)
+			must.OK(t, err)
+			accepted[server.RemoteAddr().String()] = true
+		}
+		if _, err := accept(time.Second); err == nil || accepted[abandoned.LocalAddr().String()] {
+			t.Error("expected the server not to get the abandoned handshake")
+		}
+	})
+}
+
+// The callers that do not fit into the queue repeat their SYNs together. One that got a cookie then, and has nothing to send,
+// would never arrive.
+func TestBurstOfSilentCallersReachesTheSidecar(t *testing.T) {
+	inEachFamily(t, func(t *testing.T, pod, _ *namespace, _, peerAddress string) {
+		const callers = 64
+		pod.setSysctl("core/somaxconn", "16")
+		accept := pod.listenAsSidecar(port(sidecar.OutboundPort))
+		var dials sync.WaitGroup
+		defer dials.Wait()
+		for range callers {
+			dials.Go(func() {
+				if conn, err := (caller{in: pod}).dial(peerAddress); err == nil {
+					t.Cleanup(func() { conn.Close() })
+				}
+			})
+		}
+		time.Sleep(500 * time.Millisecond) // the sidecar is busy
+		for i := range callers {
+			if _, err := accept(firstBytesTimeout / 2); err != nil {
+				t.Fatalf("expected %d connections, found %d: %v", callers, i, err)
+			}
+		}
+	})
+}
+
+func TestSidecarIsReachableIfEveryAnswerHasACookie(t *testing.T) {
+	inEachFamily(t, func(t *testing.T, pod, _ *namespace, _, peerAddress string) {
+		pod.setSysctl("ipv4/tcp_syncookies", "2")
+		pod.serve("sidecar", port(sidecar.OutboundPort))
+		if found := (caller{in: pod}).call(peerAddress); found != "sidecar" {
+			t.Errorf("expected the sidecar to answer, found %q", found)
+		}
+	})
+}
