@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/source/file"
 	"github.com/federator/federator/strictyaml"
@@ -68,7 +69,7 @@ func (a *App) CheckFile(path string, validator validator) error {
 	}
 	fmt.Fprintf(a.Out, "%s is valid: %s\n", path, report.Contents)
 	for _, w := range report.Warnings {
-		fmt.Fprintf(a.Out, "warning: %s\n", w)
+		fmt.Fprintf(a.Out, "warning: %s\n", output.Sanitize(w))
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func ReadDocuments[T any](a *App, path string, parse func([]byte) ([]T, error)) 
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	for _, w := range warningsOf(path, data) {
-		fmt.Fprintf(a.Err, "warning: %s\n", w)
+		fmt.Fprintf(a.Err, "warning: %s\n", output.Sanitize(w))
 	}
 	return documents, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
+	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
@@ -92,7 +93,7 @@ func (a *app) changeDNS(ctx context.Context, flags dnsFlags,
 		return fmt.Errorf("context %s: %w", cluster.Context, err)
 	}
 	for _, w := range change.Warnings {
-		fmt.Fprintln(a.Err, "warning: "+w)
+		fmt.Fprintln(a.Err, "warning: "+output.Sanitize(w))
 	}
 	result := dnsChange{Context: cluster.Context, ConfigMap: change.ConfigMap, Key: change.Key, Warnings: append([]string{}, change.Warnings...)}
 	if change.None() {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/replica"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation"
@@ -112,7 +113,7 @@ func (a *app) printJoined(dataDir string, result federation.JoinResult) error {
 		})
 	}
 	for _, w := range result.Warnings {
-		fmt.Fprintf(a.Out, "warning: %s\n", w)
+		fmt.Fprintf(a.Out, "warning: %s\n", output.Sanitize(w))
 	}
 	verb := "joined"
 	if result.Founding {

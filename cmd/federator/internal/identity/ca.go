@@ -239,7 +239,7 @@ func (f daysDuration) Set(text string) error {
 	n, daysErr := strconv.ParseUint(days, 10, 15) // 15 bits of days fit in a time.Duration
 	d, err := time.ParseDuration(rest)
 	d += time.Duration(n) * brief.Day
-	if daysErr != nil || err != nil || d < 0 {
+	if daysErr != nil || err != nil || d < 0 || strings.HasPrefix(rest, "-") {
 		return errors.New("expected a duration such as 365d, 36h or 1d12h")
 	}
 	*f.target = durationpb.New(d)
