@@ -76,7 +76,10 @@ func verifyReview(s *authentication.TokenReviewStatus, audience string) (Pod, er
 	if p.Name, err = singleValue(s.User.Extra, podNameKey); err == nil {
 		p.UID, err = singleValue(s.User.Extra, podUIDKey)
 	}
-	if err != nil || !isName(p.Name) {
+	if err == nil && !isName(p.Name) {
+		err = fmt.Errorf("%q is not a valid name", p.Name)
+	}
+	if err != nil {
 		return Pod{}, refused("it is bound to no pod (%v): "+
 			"expected the token of a projected volume (serviceAccountToken), which the kubelet binds to the pod", err)
 	}

@@ -84,7 +84,7 @@ func TestVerifyReviewRequiresTokenOfExistingPod(t *testing.T) {
 		"an empty UID":               {extra(podUIDKey, ""), "bound to no pod"},
 		"a UID with a newline":       {extra(podUIDKey, "a\nb"), "bound to no pod"},
 		"a UID that is far too long": {extra(podUIDKey, strings.Repeat("a", 257)), "bound to no pod"},
-		"an invalid pod name":        {extra(podNameKey, "Web_0"), "bound to no pod"},
+		"an invalid pod name":        {extra(podNameKey, "Web_0"), `bound to no pod ("Web_0" is not a valid name)`},
 	} {
 		s := validReview()
 		tt.change(s)
