@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -224,7 +223,8 @@ func TestReplicasWithoutCPUSaySoFirst(t *testing.T) {
 		}
 		return nil
 	})
-	if out := asked.CLI("check", "--timeout", "1m").Out; strings.Contains(out, "UDP to") || strings.Contains(out, "firewall") {
+	advice := regexp.MustCompile(`UDP to \D|firewall`) // "UDP to" an address is what an effect has found
+	if out := asked.CLI("check", "--timeout", "1m").Out; advice.MatchString(out) {
 		t.Errorf("check advises to look at the network:\n%s", out)
 	} else {
 		t.Logf("check says\n%s", out)

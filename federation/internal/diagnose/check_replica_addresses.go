@@ -34,9 +34,12 @@ func (u Unreached) String() string {
 func (v *View) checkReplicaAddresses() []feature.Problem {
 	var out []feature.Problem
 	for _, u := range v.Unreached {
+		// Advice belongs in the action, which check hides if the problem has another cause.
+		found, _, _ := strings.Cut(u.Error, "; check that ")
 		out = append(out, feature.Problem{Severity: warning, Code: codeAddressUnreached, Subject: "replica " + u.Replica,
-			Expected: "replica " + u.By + " can reach it at " + u.Address, Found: u.Error,
-			Action: "allow TCP to its peer address and UDP to its gossip address in all firewalls; if these addresses are wrong, start the replica with --peer-address and --gossip-address"})
+			Expected: "replica " + u.By + " can reach it at " + u.Address, Found: found,
+			Action: "if it is running, allow TCP to its peer address and UDP to its gossip address in all firewalls; " +
+				"if these addresses are wrong, start the replica with --peer-address and --gossip-address"})
 	}
 	return out
 }

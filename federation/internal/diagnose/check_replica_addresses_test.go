@@ -26,3 +26,10 @@ func TestBlockedUDPIsNotReportedAsWrongAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreachedAddressHasAdviceOnlyInItsAction(t *testing.T) {
+	v := View{Unreached: []Unreached{{Error: "no answer in time; check that the firewalls allow TCP to this port"}}}
+	if found := v.checkReplicaAddresses()[0].Found; found != "no answer in time" {
+		t.Errorf("expected only the observation, found %q", found)
+	}
+}
