@@ -98,22 +98,13 @@ func (row callerFault) play(s *callerFixture) {
 	broken := row.build(s)
 	s.AwaitAnswer(s.healthy.Within(callTimeout), "ok")
 	s.awaitMarker()
-	before := s.views()
 	began := time.Now()
-	outcomes := s.burst(broken)
-	s.Logf("%d of %d calls failed; %v", len(outcomes.Failures()), len(outcomes), outcomes[0])
-	if failed := len(outcomes.Failures()); row.succeeds && failed > 0 || !row.succeeds && failed < len(outcomes) {
-		s.Fatalf("the row does not do what it says: %v", outcomes)
+	err := row.countBurst(s, broken)
+	if errors.Is(err, errTooFewInTop) {
+		s.Log("repeating the calls once:", err)
+		err = row.countBurst(s, broken)
 	}
-
-	want := len(outcomes)
-	if row.causes == nil {
-		want = 0
-	}
-	agree := func() error { return row.compare(s, s.views().minus(before), want) }
-	s.Await("the views to agree with the program", agree)
-	s.awaitMarker() // nothing is counted again later
-	s.Must(agree())
+	s.Must(err)
 
 	says := regexp.MustCompile("(?s)" + row.says)
 	s.Await("check to name the fault", func() error {
@@ -137,6 +128,38 @@ func (row callerFault) play(s *callerFixture) {
 		s.Log(output)
 		return nil
 	})
+}
+
+// errTooFewInTop may happen once. Every minute Envoy evicts its unused series, and misses the calls of that moment that are the
+// first or the last of theirs. On a busy machine the moment lasts long enough to be hit.
+var errTooFewInTop = errors.New("top lacks calls")
+
+// reportPatience is the time of several reports. It is no multiple of the time between two evictions.
+const reportPatience = 40 * time.Second
+
+// countBurst makes broken calls, and returns an error unless the views count each of them once.
+func (row callerFault) countBurst(s *callerFixture, broken load.Call) error {
+	before := s.views()
+	outcomes := s.burst(broken)
+	s.Logf("%d of %d calls failed; %v", len(outcomes.Failures()), len(outcomes), outcomes[0])
+	if failed := len(outcomes.Failures()); row.succeeds && failed > 0 || !row.succeeds && failed < len(outcomes) {
+		s.Fatalf("the row does not do what it says: %v", outcomes)
+	}
+
+	want := len(outcomes)
+	if row.causes == nil {
+		want = 0
+	}
+	agree := func() error { return row.compare(s, s.views().minus(before), want) }
+	ended := time.Now()
+	s.Await("the views to agree with the program", func() error {
+		if err := agree(); !errors.Is(err, errTooFewInTop) || time.Since(ended) < reportPatience {
+			return err
+		}
+		return nil
+	})
+	s.awaitMarker() // nothing is counted again later
+	return agree()
 }
 
 // burst makes enough calls for every problem about traffic.
@@ -187,7 +210,13 @@ func (s *callerFixture) awaitMarker() {
 	for range 2 { // the first may be passed by calls that were made before it
 		before := counted()
 		s.Must(world.Expect(s.healthy.Within(callTimeout), "ok"))
+		repeat := time.After(reportPatience)
 		s.Await("top to count a healthy call", func() error {
+			select {
+			case <-repeat: // see errTooFewInTop
+				s.Must(world.Expect(s.healthy.Within(callTimeout), "ok"))
+			default:
+			}
 			if counted() == before {
 				time.Sleep(time.Second) // each try starts a process
 				return errors.New("it has not")
@@ -263,6 +292,9 @@ func (row callerFault) compare(s *callerFixture, found claims, want int) error {
 			return fmt.Errorf("a claim is false or incomplete: %+v, among %+v", c, found)
 		}
 		counted[c.view] += n
+	}
+	if counted["top"] < want {
+		return fmt.Errorf("%w: expected %d, found %+v", errTooFewInTop, want, found)
 	}
 	// A tap shows no connections that Envoy forwards.
 	if counted["top"] != want || counted["tap"] != want && !slices.Contains(row.causes, signals.NobodySpoke) {
