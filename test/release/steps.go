@@ -169,16 +169,13 @@ func steps() []step {
 		{name: "emergencies", suites: "./federation", run: "^TestEmergencies"},
 		{name: "agents", suites: "e2e leases", waits: true, needs: network},
 		{name: "machines", suites: "machines", waits: true, needs: network},
-		{name: "mesh", suites: "mesh encryption", needs: network},
 		{name: "ingress", suites: "ingress changes", skip: timeLimits, needs: slices.Concat(ingress, []string{"chromium"})},
 		{name: "ingress-faults", suites: "ingress", run: timeLimits, waits: true, needs: tools},
 		{name: "servers", suites: "servers", needs: servers},
-		{name: "sidecars", suites: "sidecars", needs: network},
 		{name: "xds", suites: "xds", needs: slices.Concat(network, []string{"mvn", "javac"})},
 		{name: "traffic", suites: "traffic", needs: network},
 		{name: "global-failover", suites: "globalfailover", waits: true, needs: slices.Concat(network, acme)},
 		{name: "signals", suites: "monitoring percentiles", serial: true, needs: slices.Concat(tools, []string{"prometheus"})},
-		{name: "incidents", suites: "incidents", waits: true, needs: slices.Concat(network, []string{"prometheus"})},
 		{name: "ui", suites: "ui", needs: slices.Concat(tools, []string{"chromium"})},
 		{name: "packages", suites: "packages", waits: true, needs: slices.Concat(tools, []string{"debootstrap", "rpm", "ip"})},
 		{name: "image", command: "env FEDERATOR_SUITES=full go test -C tools -count=1 -timeout 30m -v ./image", needs: nodes},
@@ -203,6 +200,11 @@ func steps() []step {
 		{name: "lab-rollouts", suites: "rollouts", waits: true, needs: tools},
 		{name: "lab-regions", suites: "regions", waits: true, needs: network},
 		{name: "lab-networks", suites: "networks", needs: network},
+
+		// Each of these fills two cores with Envoys, which shed calls if they get less. By now the steps that wait have ended.
+		{name: "mesh", suites: "mesh encryption", needs: network},
+		{name: "sidecars", suites: "sidecars", needs: network},
+		{name: "incidents", suites: "incidents", needs: slices.Concat(network, []string{"prometheus"})},
 
 		{name: "race-simulations", command: "env CGO_ENABLED=1 FEDERATOR_SUITES=simulations go test -race -v " + simulations, needs: []string{"gcc"}},
 		{name: "race-integration", suites: "xds traffic e2e ingress sidecars", race: true, needs: slices.Concat(ingress, []string{"gcc"})},
