@@ -161,8 +161,10 @@ func (s connectionSet) loadKey(d direction) match {
 	})
 }
 
-func (s connectionSet) contains() match {
-	return append(s.loadKey(fromCaller), &expr.Lookup{SourceRegister: unix.NFT_REG32_00, SetName: s.Name, SetID: s.ID})
+func (s connectionSet) contains() match { return s.containsAs(fromCaller) }
+
+func (s connectionSet) containsAs(d direction) match {
+	return append(s.loadKey(d), &expr.Lookup{SourceRegister: unix.NFT_REG32_00, SetName: s.Name, SetID: s.ID})
 }
 
 // add also renews the timeout.

@@ -15,27 +15,47 @@ import (
 // and then drops the packets of the callers that do not fit. Their kernels repeat those packets for a minute, also after the callers
 // have given up. That would be a second queue without a limit, and the rules in this file prevent it.
 
-// limitWaitingConnections adds those rules for a sidecar.
-func (r *ruleset) limitWaitingConnections(outboundPort uint16) error {
+// limitWaitingConnections adds those rules for a sidecar. inboundPort is zero if it serves nothing.
+func (r *ruleset) limitWaitingConnections(outboundPort, inboundPort uint16) error {
 	sent := r.chain("overload_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, nftables.ChainPriorityFilter)
 	abandoned := r.endAbandonedHandshake()
 	for _, ip := range ipHeaders() {
 		sent(ip.ttlBetween(sidecar.AnnouncingTTL, sidecar.CertainTTL), overProtocol(unix.IPPROTO_TCP), jumpTo(abandoned))
 	}
-	cookies, err := r.dropSYNCookies()
+	cookies, err := r.onlySYNCookies()
 	if err != nil {
 		return err
 	}
 	answer := slices.Concat(overProtocol(unix.IPPROTO_TCP), withFlags(flagSYN|flagACK, flagSYN|flagACK))
+	// The program's connect waits until the kernel has room to remember it. Forged SYNs cannot reach a port on loopback.
 	sent(answer, fromPort(outboundPort), metaIs(expr.MetaKeyOIF, loopbackIndex), jumpTo(cookies))
+	r.rule(cookies, overProtocol(unix.IPPROTO_TCP), fromPort(outboundPort), drop())
+	if inboundPort == 0 {
+		return nil
+	}
+	sent(answer, fromPort(inboundPort), jumpTo(cookies))
+	return r.dropFirstCookie(cookies)
+}
+
+// dropFirstCookie makes a caller try again after a second, by when the handshakes of a burst have left the kernel's SYN queue.
+// With a cookie, a caller that waits for a greeting would be lost if the accept queue is full. The second cookie is sent, and so is
+// each while the set is full, so that forged SYNs cannot block the port.
+func (r *ruleset) dropFirstCookie(cookies *nftables.Chain) error {
+	for _, ip := range ipHeaders() {
+		delayed, err := r.connectionSet("delayed", ip, 10*time.Second)
+		if err != nil {
+			return err
+		}
+		r.rule(cookies, delayed.containsAs(toCaller), back())
+		r.rule(cookies, delayed.change(toCaller, unix.NFT_DYNSET_OP_ADD), drop())
+	}
 	return nil
 }
 
-// dropSYNCookies returns a chain for SYN-ACKs that drops those with a cookie, which belong to no socket. The program's connect then
-// waits until the kernel has room to remember it. Cookies protect against forged SYNs, which cannot reach a port on loopback.
+// onlySYNCookies returns a chain for SYN-ACKs whose later rules see only those with a cookie, which belong to no socket.
 //
 // With net.ipv4.tcp_syncookies=2 every answer has a cookie. So the chain acts only on a port that has lately answered without one.
-func (r *ruleset) dropSYNCookies() (*nftables.Chain, error) {
+func (r *ruleset) onlySYNCookies() (*nftables.Chain, error) {
 	r.sets++
 	ports := &nftables.Set{
 		Table:      r.table,
@@ -50,10 +70,10 @@ func (r *ruleset) dropSYNCookies() (*nftables.Chain, error) {
 		return nil, err
 	}
 	add := &expr.Dynset{SrcRegKey: register, SetName: ports.Name, SetID: ports.ID, Operation: unix.NFT_DYNSET_OP_UPDATE}
-	contains := &expr.Lookup{SourceRegister: register, SetName: ports.Name, SetID: ports.ID}
-	chain := r.conn.AddChain(&nftables.Chain{Table: r.table, Name: "drop_syn_cookies"})
+	lacks := &expr.Lookup{SourceRegister: register, SetName: ports.Name, SetID: ports.ID, Invert: true}
+	chain := r.conn.AddChain(&nftables.Chain{Table: r.table, Name: "syn_cookies"})
 	r.rule(chain, ofOpenSocket(), match{sourcePort(), add}, back())
-	r.rule(chain, match{sourcePort(), contains}, drop())
+	r.rule(chain, match{sourcePort(), lacks}, back())
 	return chain, nil
 }
 

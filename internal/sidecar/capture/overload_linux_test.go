@@ -77,3 +77,22 @@ func TestSidecarIsReachableIfEveryAnswerHasACookie(t *testing.T) {
 		}
 	})
 }
+
+// Announced connections without data fill the SYN queue, as forged SYNs would.
+func TestInboundCallerGetsOnlyItsSecondCookie(t *testing.T) {
+	inEachFamily(t, func(t *testing.T, pod, peer *namespace, podAddress, _ string) {
+		const queueHolds = 5
+		pod.setSysctl("core/somaxconn", "4")
+		accept := pod.listenAsSidecar(port(sidecar.InboundPort))
+		for range queueHolds {
+			peer.dialAsSidecar(podAddress, sidecar.AnnouncingTTL)
+		}
+		began := time.Now()
+		peer.dialAsSidecar(podAddress, 64)
+		if took := time.Since(began); took < 900*time.Millisecond || took > 10*time.Second {
+			t.Errorf("expected the caller to connect with its second SYN, found that it took %v", took)
+		}
+		_, err := accept(firstBytesTimeout / 2)
+		must.OK(t, err)
+	})
+}

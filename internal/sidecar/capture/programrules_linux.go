@@ -66,7 +66,7 @@ func (r *programRules) write() error {
 		r.trackQueriesApart()
 	}
 	r.setTimeouts("", r.OutboundPort)
-	if err := r.limitWaitingConnections(r.OutboundPort); err != nil {
+	if err := r.limitWaitingConnections(r.OutboundPort, r.InboundPort); err != nil {
 		return err
 	}
 	return r.orderOpenings(r.InboundPort)
