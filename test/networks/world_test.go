@@ -178,6 +178,7 @@ func (w *site) checkIsClean() {
 	for _, r := range w.regions() {
 		w.Await("a clean check in "+r.name, func() error {
 			problems, err := r.replicas[0].Problems()
+			delete(problems, "region-flapping") // three scenarios in a row cut off east, which check remembers for ten minutes
 			for code, p := range problems {
 				if about.MatchString(code) && p.GetSeverity() != "info" {
 					return fmt.Errorf("found %v", p)
