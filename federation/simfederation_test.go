@@ -116,6 +116,7 @@ func (b *lockedBuffer) Write(p []byte) (int, error) {
 // simulate runs a scenario on a settled federation whose regions r1, r2, … have the given numbers of replicas. r1 is the
 // authority region. Afterwards it heals all faults, and requires the invariants.
 func simulate(t *testing.T, replicas []int, scenario func(*simFederation)) {
+	protectRaceDetector(t)
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // replicas distrust a clock in the year 2000
 		f := &simFederation{t: t, dir: memoryDir(t), began: time.Now(), network: virtualnet.New(simDelay)}
