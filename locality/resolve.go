@@ -212,7 +212,8 @@ func (p *plan) assignEndpoints(zones []zonePlan, localities []Locality, endpoint
 		}
 		current := -1 // the zone of the previous endpoint, which is usually in the same zone
 		ownCluster := p.isPreferred(backend)
-		path, needsLanes := p.remotePathTo(backend), p.view.needsLanes(backend.Region)
+		path := p.remotePathTo(backend)
+		needsLanes := p.view.needsLanes(backend.Region)
 		var port catalog.Port
 		if p.in.Port != 0 {
 			port, _ = backend.Set.Exposes(p.in.Service.TCPPort(p.in.Port))

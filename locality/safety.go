@@ -72,9 +72,11 @@ func Safety(in Input) Judgement {
 		// drilled version. A drill that touches only a canary is thus judged by the canary's endpoints.
 		earlierBreaksRule := result.Drill != nil && result.Broken != ""
 		if other.Broken != "" && !earlierBreaksRule {
-			result.Standing, result.Broken = other.Standing, other.Broken+forVersion(v.name)
+			result.Standing = other.Standing
+			result.Broken = other.Broken + forVersion(v.name)
 		} else if result.Drill == nil {
-			result.Standing, result.Broken = other.Standing, "" // the drill does not touch the stable version
+			result.Standing = other.Standing
+			result.Broken = "" // the drill does not touch the stable version
 		}
 		result.Drill = other.Drill
 	}

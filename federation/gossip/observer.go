@@ -193,7 +193,7 @@ func (o *observer) due(now time.Duration, wallNanos int64) (list []dispatch, pau
 	otherSenders := o.liveLocalReplicas(now)
 	summariesFit := len(o.localReplicas) == 0 || o.summariesFit()
 	for _, r := range o.regions {
-		// With too many regions for one reply, share r's heartbeats only with the siblings that report their results for r.
+		// With too many regions for one reply, share r's heartbeats only with this region's replicas that report on r.
 		if !summariesFit {
 			otherSenders = o.reportingReplicas(now, r.name)
 		}

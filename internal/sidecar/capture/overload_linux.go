@@ -13,7 +13,8 @@ import (
 
 // An overloaded Envoy relies on its short accept queues. But Linux answers every SYN while such a queue has a single free place,
 // and then drops the packets of the callers that do not fit. Their kernels repeat those packets for a minute, also after the callers
-// have given up. That would be a second queue without a limit, and the rules in this file prevent it.
+// have given up. That would be a second queue without a limit, and the rules in this file prevent it for the sidecar's own
+// program and handshakes.
 
 // limitWaitingConnections adds those rules for a sidecar. inboundPort is zero if it serves nothing.
 func (r *ruleset) limitWaitingConnections(outboundPort, inboundPort uint16) error {
@@ -38,8 +39,8 @@ func (r *ruleset) limitWaitingConnections(outboundPort, inboundPort uint16) erro
 }
 
 // dropFirstCookie makes a caller try again after a second, by when the handshakes of a burst have left the kernel's SYN queue.
-// With a cookie, a caller that waits for a greeting would be lost if the accept queue is full. The second cookie is sent, and so is
-// each while the set is full, so that forged SYNs cannot block the port.
+// With a cookie, a caller that waits for a greeting would be lost if the accept queue is full. Forged SYNs must not block the
+// port, so a caller's second cookie is always sent. While the set of delayed callers is full, no cookie is dropped.
 func (r *ruleset) dropFirstCookie(cookies *nftables.Chain) error {
 	for _, ip := range ipHeaders() {
 		delayed, err := r.connectionSet("delayed", ip, 10*time.Second)
