@@ -99,7 +99,7 @@ func (r *Replica) openGossip(ctx context.Context) error {
 		DialReplica: r.addrs.DialGossip,
 		Refuses:     addresses.Refuses, // refused TCP connections reveal a stopped region sooner
 		Peers:       r.members.All, Allowed: r.members.Allowed, Shut: isolatedByDrill,
-		StreamEvidence: r.importer.Evidence, Synced: r.importer.Synced,
+		StreamEvidence: r.importer.Evidence, Synced: r.importer.Synced, Starting: r.members.IsStarting,
 		ApplyHealth: func(d catalog.HealthDelta) []catalog.HealthChange { return r.catalog.ApplyHealth(d, time.Now()) },
 		Pending:     r.catalog.PendingHealth,
 		Digest:      r.catalog.HealthDigests,

@@ -53,6 +53,9 @@ type Config struct {
 	// Synced whether it has caught up; optional.
 	StreamEvidence func(region string) time.Time
 	Synced         func(region string) bool
+	// Starting reports whether a region has just joined, so that its first replica may not run yet. Until it answers, such a
+	// region is neither reachable nor unreachable. Optional.
+	Starting func(region string) bool
 
 	// ApplyHealth merges changes into the catalog and returns the new ones. Pending returns a
 	// cluster's unconfirmed changes, and Digest summarizes them for every cluster. All three

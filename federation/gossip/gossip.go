@@ -57,6 +57,9 @@ func New(cfg Config) (*Gossip, error) {
 		directory: newDirectory(self),
 		puller:    newPuller(),
 	}
+	if cfg.Starting != nil {
+		g.observer.starting = cfg.Starting
+	}
 	g.noteTCPPeers(nil)
 	g.outbox = newOutbox(g.directory.size)
 	if g.metrics, err = newMetrics(cfg.Registerer, g.outbox.pending); err != nil {

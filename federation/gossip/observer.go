@@ -33,7 +33,7 @@ const (
 // Reach is the result of this replica's failure detection for the other regions.
 type Reach struct {
 	// Silent has an entry for every other region, which is true while that region is
-	// unreachable.
+	// unreachable. A region has none while it is starting; see [Config.Starting].
 	Silent map[string]bool
 	// Isolated means that all other regions are unreachable, so the fault is probably local.
 	Isolated bool
@@ -49,6 +49,8 @@ type observer struct {
 	self  NodeName
 	rules verdict.Rules
 	nonce func() uint64
+	// starting is [Config.Starting].
+	starting func(region string) bool
 
 	mu            sync.Mutex
 	regions       map[string]*region       // the other regions, by name
@@ -67,7 +69,7 @@ type region struct {
 	peerSelector peerSelector
 	credit       float64        // a token bucket: it fills at the heartbeat rate, and each heartbeat costs 1
 	window       verdict.Window // counts the recent heartbeats and replies
-	known        time.Duration  // when this replica learned of the region
+	known        time.Duration  // when this replica learned of the region, or last found it starting
 	replied      time.Duration  // the last reply to one of our heartbeats
 	streamed     time.Duration  // the last data on the replication stream; reset if the region cannot hear this one
 	dialed       time.Duration  // when its replicas were last dialed because of a silence
@@ -107,6 +109,7 @@ func newObserver(self NodeName, rules verdict.Rules, nonce func() uint64) *obser
 		self:          self,
 		rules:         rules,
 		nonce:         nonce,
+		starting:      func(string) bool { return false },
 		period:        tickPeriod,
 		regions:       map[string]*region{},
 		localReplicas: map[string]*localReplica{},
@@ -305,7 +308,7 @@ type streamStatus func(region string) (last time.Duration, synced bool)
 func (o *observer) detectFailures(now time.Duration, stream streamStatus) (reach Reach, changed bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	names := o.names
+	names := o.startedRegions(now)
 	links := make([]verdict.Link, len(names))
 	states := make([]verdict.State, len(names))
 	for i, name := range names {
@@ -325,6 +328,19 @@ func (o *observer) detectFailures(now time.Duration, stream streamStatus) (reach
 	changed = !reach.equal(o.reach)
 	o.reach = reach
 	return reach, changed
+}
+
+// startedRegions returns the regions that are expected to answer. The silence of the others has not begun yet.
+func (o *observer) startedRegions(now time.Duration) []string {
+	names := make([]string, 0, len(o.names))
+	for _, name := range o.names {
+		if r := o.regions[name]; r.lastHeard() == verdict.Never && o.starting(name) {
+			r.known = now
+			continue
+		}
+		names = append(names, name)
+	}
+	return names
 }
 
 func (o *observer) view(now time.Duration) verdict.Observer {

@@ -213,6 +213,39 @@ func TestObserverLearnsFromLocalReplicasAfterRestart(t *testing.T) {
 	}
 }
 
+func TestObserverWaitsForAStartingRegion(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		// startsAndDies lets the new region answer for a second. Otherwise its time to start ends.
+		startsAndDies bool
+	}{{name: "it never starts"}, {name: "it starts and dies", startsAndDies: true}} {
+		t.Run(c.name, func(t *testing.T) {
+			sim := newSimNetwork(anySeed, []string{"new", "old"}, replicasEach(1))
+			founder := NodeName{"new", "r0"}
+			starting := true
+			sim.observers[NodeName{"old", "r0"}].starting = func(string) bool { return starting }
+			sim.down[founder] = true
+			sim.run(t, 10*time.Second)
+
+			if c.startsAndDies {
+				sim.down[founder] = false
+				sim.run(t, time.Second)
+				sim.down[founder] = true
+			} else {
+				starting = false
+			}
+			sim.run(t, time.Second)
+			if len(sim.verdicts) != 0 {
+				t.Fatalf("expected no verdict yet, found %v", sim.verdicts)
+			}
+			sim.run(t, 2*time.Second)
+			if want := []string{"old/r0 finds new silent"}; !slices.Equal(sim.verdicts, want) {
+				t.Errorf("expected %v, found %v", want, sim.verdicts)
+			}
+		})
+	}
+}
+
 // Each replica in turn is paused for twice the detection time. It must not blame other regions for what it did not hear meanwhile.
 func TestObserverReportsNoFailureAfterPause(t *testing.T) {
 	const seed = 3

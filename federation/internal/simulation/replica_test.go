@@ -110,6 +110,7 @@ func (r *replica) openGossip() error {
 		Region: r.self.Region, Name: r.self.Name, TrustDomain: trustDomain, PeerAddress: r.self.PeerAddress,
 		Conn: socket{host: r.host}, Keyring: keyring, Dial: r.dialGossip, Listener: listener{r.accepts},
 		Peers: r.members.All, Allowed: r.members.Allowed, StreamEvidence: r.importer.Evidence, Synced: r.importer.Synced,
+		Starting:    r.members.IsStarting,
 		ApplyHealth: func(d catalog.HealthDelta) []catalog.HealthChange { return r.catalog.ApplyHealth(d, time.Now()) },
 		Pending:     r.catalog.PendingHealth, Digest: r.catalog.HealthDigests,
 	})

@@ -251,6 +251,16 @@ func (m *Members) AllImported() bool {
 	return true
 }
 
+// firstStartTime is how long the first replica of a region may take to start, after "federator join" has registered the region.
+const firstStartTime = 30 * time.Second
+
+// IsStarting reports whether a region has just joined, and none of its data has arrived. No client is sent to such a region.
+func (m *Members) IsStarting(region string) bool {
+	r := m.currentRegistry().byName[region]
+	// Since is on another replica's clock, which may be ahead.
+	return r != nil && time.Since(r.Since).Abs() < firstStartTime && m.Catalog.Version(region) == (catalog.Version{})
+}
+
 // SameRecord reports whether two records of a replica agree in all fields that can change.
 func SameRecord(a, b catalog.Replica) bool {
 	return SameAddress(a, b) && a.Zone == b.Zone && a.DNSAddress == b.DNSAddress && a.Build == b.Build &&

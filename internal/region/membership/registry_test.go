@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func membersOf(t *testing.T, regions int) *Members {
@@ -47,5 +48,31 @@ func TestARemovalIsSeenImmediately(t *testing.T) {
 	}
 	if m.Allowed("region-2", "a") == nil || !m.Removed("region-2", 1) || m.Removed("region-2", 2) || len(m.Others()) != 1 {
 		t.Errorf("region-2 is still a member: %v", m.Others())
+	}
+}
+
+func TestARegionIsStartingUntilItsDataArrivesOrItsTimeEnds(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		joinedAgo     time.Duration
+		hasData, want bool
+	}{
+		{name: "just joined", want: true},
+		{name: "its data has arrived", hasData: true},
+		{name: "its time has ended", joinedAgo: firstStartTime},
+		{name: "the authority's clock is far ahead", joinedAgo: -time.Hour},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			m, now := membersOf(t, 1), time.Now()
+			joined := catalog.Record{Region: &catalog.Region{Name: "new", Epoch: 1, Since: now.Add(-c.joinedAgo)}}
+			version := catalog.Version{Epoch: 1, Seq: 2}
+			must.OK(t, m.Catalog.Apply(catalog.Delta{Region: "region-0", Version: version, Upserts: []catalog.Record{joined}}, now))
+			if c.hasData {
+				must.OK(t, m.Catalog.Reset(catalog.Snapshot{Region: "new", Version: version}, now))
+			}
+			if got := m.IsStarting("new"); got != c.want {
+				t.Errorf("IsStarting: expected %v, found %v", c.want, got)
+			}
+		})
 	}
 }
