@@ -30,18 +30,31 @@ const (
 // The flags of TCP.
 const flagFIN, flagSYN, flagRST, flagPSH, flagACK = 0x01, 0x02, 0x04, 0x08, 0x10
 
-// orderOpenings adds those rules for a sidecar. inboundPort is zero if it serves nothing. They require Linux 5.4.
-func (r *ruleset) orderOpenings(inboundPort uint16) error {
-	sent := r.chain("openings_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, nftables.ChainPriorityFilter)
-	var received func(...match)
-	if inboundPort != 0 {
-		received = r.chain("openings_input", nftables.ChainTypeFilter, nftables.ChainHookInput, nftables.ChainPriorityFilter)
-	}
+// guideOpenings adds those rules for a sidecar, and those against overload. inboundPort is zero if it serves nothing. They
+// require Linux 5.4.
+func (r *ruleset) guideOpenings(outboundPort, inboundPort uint16) error {
+	var announcedSets []connectionSet // the connections whose callers have announced a TLS handshake, by family
 	for _, ip := range ipHeaders() {
 		announced, err := r.connectionSet("announced", ip, firstBytesTimeout)
 		if err != nil {
 			return err
 		}
+		announcedSets = append(announcedSets, announced)
+	}
+	if err := r.limitWaitingConnections(outboundPort, inboundPort, announcedSets); err != nil {
+		return err
+	}
+	return r.orderOpenings(inboundPort, announcedSets)
+}
+
+func (r *ruleset) orderOpenings(inboundPort uint16, announcedSets []connectionSet) error {
+	sent := r.chain("openings_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, nftables.ChainPriorityFilter)
+	var received func(...match)
+	if inboundPort != 0 {
+		received = r.chain("openings_input", nftables.ChainTypeFilter, nftables.ChainHookInput, nftables.ChainPriorityFilter)
+	}
+	for _, announced := range announcedSets {
+		ip := announced.ip
 		await := r.awaitFirstBytes(announced)
 		certain := slices.Concat(ip.ttlBetween(sidecar.CertainTTL, sidecar.CertainTTL), r.ofSidecar())
 		// The server would take a caller that has given up before its handshake for one that uses plaintext.

@@ -17,7 +17,7 @@ import (
 // program and handshakes.
 
 // limitWaitingConnections adds those rules for a sidecar. inboundPort is zero if it serves nothing.
-func (r *ruleset) limitWaitingConnections(outboundPort, inboundPort uint16) error {
+func (r *ruleset) limitWaitingConnections(outboundPort, inboundPort uint16, announcedSets []connectionSet) error {
 	sent := r.chain("overload_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, nftables.ChainPriorityFilter)
 	abandoned := r.endAbandonedHandshake()
 	for _, ip := range ipHeaders() {
@@ -35,6 +35,10 @@ func (r *ruleset) limitWaitingConnections(outboundPort, inboundPort uint16) erro
 		return nil
 	}
 	sent(answer, fromPort(inboundPort), jumpTo(cookies))
+	// Another sidecar repeats its ClientHello, so a cookie is safe. A delay would leave it too little time for the handshake.
+	for _, announced := range announcedSets {
+		r.rule(cookies, announced.containsAs(toCaller), back())
+	}
 	return r.dropFirstCookie(cookies)
 }
 

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/test/must"
 )
@@ -79,7 +81,7 @@ func TestSidecarIsReachableIfEveryAnswerHasACookie(t *testing.T) {
 }
 
 // Announced connections without data fill the SYN queue, as forged SYNs would.
-func TestInboundCallerGetsOnlyItsSecondCookie(t *testing.T) {
+func TestCallerWithoutASidecarGetsOnlyItsSecondCookie(t *testing.T) {
 	inEachFamily(t, func(t *testing.T, pod, peer *namespace, podAddress, _ string) {
 		const queueHolds = 5
 		pod.setSysctl("core/somaxconn", "4")
@@ -87,12 +89,24 @@ func TestInboundCallerGetsOnlyItsSecondCookie(t *testing.T) {
 		for range queueHolds {
 			peer.dialAsSidecar(podAddress, sidecar.AnnouncingTTL)
 		}
-		began := time.Now()
-		peer.dialAsSidecar(podAddress, 64)
-		if took := time.Since(began); took < 900*time.Millisecond || took > 10*time.Second {
-			t.Errorf("expected the caller to connect with its second SYN, found that it took %v", took)
+		if n := retransmissions(t, peer.dialAsSidecar(podAddress, sidecar.AnnouncingTTL)); n != 0 {
+			t.Errorf("expected a sidecar to connect with its first SYN, found %d more", n)
+		}
+		if n := retransmissions(t, peer.dialAsSidecar(podAddress, 64)); n != 1 {
+			t.Errorf("expected another caller to repeat its SYN once, found %d times", n)
 		}
 		_, err := accept(firstBytesTimeout / 2)
 		must.OK(t, err)
 	})
+}
+
+func retransmissions(t *testing.T, conn *net.TCPConn) (n uint32) {
+	raw, err := conn.SyscallConn()
+	must.OK(t, err)
+	must.OK(t, raw.Control(func(fd uintptr) {
+		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+		must.OK(t, err)
+		n = info.Total_retrans
+	}))
+	return n
 }

@@ -66,10 +66,7 @@ func (r *programRules) write() error {
 		r.trackQueriesApart()
 	}
 	r.setTimeouts("", r.OutboundPort)
-	if err := r.limitWaitingConnections(r.OutboundPort, r.InboundPort); err != nil {
-		return err
-	}
-	return r.orderOpenings(r.InboundPort)
+	return r.guideOpenings(r.OutboundPort, r.InboundPort)
 }
 
 // redirectTo repeats the protocol, because nft refuses a port in a rule that has none.

@@ -89,10 +89,7 @@ func (r *ruleset) write(c Config, kernel features) error {
 	if !kernel.sets {
 		return nil
 	}
-	if err := r.limitWaitingConnections(sidecar.OutboundPort, sidecar.InboundPort); err != nil {
-		return err
-	}
-	return r.orderOpenings(sidecar.InboundPort)
+	return r.guideOpenings(sidecar.OutboundPort, sidecar.InboundPort)
 }
 
 func (r *ruleset) redirectOutbound(excludedInbound, excludedOutbound match, excludedNetworks []netip.Prefix, gaps []Gap) {
