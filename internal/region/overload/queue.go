@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -16,10 +17,16 @@ import (
 const (
 	// callsPerTurn is how many calls start before all other work has had a turn.
 	callsPerTurn = 4
+	// maxArriving is the same for the calls that gRPC hands to new goroutines.
+	maxArriving = 32
 	// As many calls may wait as have started in the last pacePeriod, and at least minWaiting.
 	pacePeriod = time.Second
 	minWaiting = 64
-	maxWait    = 3 * time.Second
+	// Before the first period has ended, the pace is estimated once calls have waited for firstEstimate. That is too short to tell
+	// an overload from a pause, so the minimum is higher.
+	firstEstimate     = 200 * time.Millisecond
+	minWaitingAtFirst = 256
+	maxWait           = 3 * time.Second
 )
 
 var errOverloaded = status.Error(codes.Unavailable, "the replica is overloaded; try again later, or try another replica")
@@ -32,13 +39,16 @@ var errOverloaded = status.Error(codes.Unavailable, "the replica is overloaded; 
 type Queue struct {
 	methods []string
 	turns   chan struct{}
+	// arriving estimates the calls that were admitted, but whose goroutines have not run yet. Some end without entering the queue,
+	// so each period counts anew.
+	arriving atomic.Int32
 
 	mu      sync.Mutex
 	waiting int
 	// started counts the calls since periodStart. The queue has not been empty in that time.
 	started     int
 	periodStart time.Time
-	// limit is how many calls may wait. It is 0, for no limit, until calls have been waiting for a whole period.
+	// limit is how many calls may wait. It is 0 until calls have been waiting for a whole period.
 	limit       int
 	lastRefusal time.Time
 }
@@ -74,8 +84,15 @@ func (q *Queue) Overloaded(within time.Duration) bool {
 
 // refuseIfFull runs before gRPC starts a goroutine or decodes the request, which makes a refusal cheap.
 func (q *Queue) refuseIfFull(ctx context.Context, call *tap.Info) (context.Context, error) {
-	if slices.Contains(q.methods, call.FullMethodName) && q.isFull() {
+	if !slices.Contains(q.methods, call.FullMethodName) {
+		return ctx, nil
+	}
+	if q.isFull() {
 		return ctx, q.refuse()
+	}
+	// A connection's reader would otherwise admit its whole backlog before any of those calls has entered the queue.
+	if q.arriving.Add(1) > maxArriving {
+		runtime.Gosched()
 	}
 	return ctx, nil
 }
@@ -83,16 +100,30 @@ func (q *Queue) refuseIfFull(ctx context.Context, call *tap.Info) (context.Conte
 func (q *Queue) isFull() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.waiting > 0 && time.Since(q.periodStart) >= pacePeriod {
-		q.startPeriod(max(q.started, minWaiting))
+	if q.waiting == 0 {
+		return false
 	}
-	return q.limit > 0 && q.waiting >= q.limit
+	elapsed := time.Since(q.periodStart)
+	if elapsed >= pacePeriod {
+		q.startPeriod(max(q.pace(elapsed), minWaiting))
+	}
+	if q.limit == 0 {
+		// Admitting a call costs more than refusing it. A whole period of that could take all CPU, and stop the heartbeats.
+		return elapsed >= firstEstimate && q.waiting >= max(q.pace(elapsed), minWaitingAtFirst)
+	}
+	return q.waiting >= q.limit
+}
+
+// pace returns how many calls start in a pacePeriod. It requires the lock.
+func (q *Queue) pace(elapsed time.Duration) int {
+	return int(time.Duration(q.started) * pacePeriod / elapsed)
 }
 
 // startPeriod requires the lock.
 func (q *Queue) startPeriod(limit int) {
 	q.limit = limit
 	q.started = 0
+	q.arriving.Store(0)
 	q.periodStart = time.Now()
 }
 
@@ -122,6 +153,9 @@ func (q *Queue) awaitTurn(ctx context.Context, method string) (err error) {
 }
 
 func (q *Queue) enter() {
+	if q.arriving.Add(-1) < 0 { // the call was admitted in an earlier period
+		q.arriving.Store(0)
+	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.waiting == 0 {

@@ -2,6 +2,9 @@ package overload
 
 import (
 	"errors"
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,6 +37,8 @@ func TestQueueRefusesCallsOnlyWhileItFallsBehind(t *testing.T) {
 		}
 
 		burst(2*maxWait, errOverloaded, maxWait)
+		time.Sleep(firstEstimate)
+		expect("queued", errOverloaded, 0)
 		time.Sleep(pacePeriod)
 		expect("queued", errOverloaded, 0)
 		expect("other", nil, 0)
@@ -48,4 +53,27 @@ func TestQueueRefusesCallsOnlyWhileItFallsBehind(t *testing.T) {
 			t.Error("expected no overload from a short burst")
 		}
 	})
+}
+
+// The test acts as the reader of a connection, which starts a goroutine for each call and never blocks.
+func TestABacklogOfCallsDoesNotPileUpInTheScheduler(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	q := NewQueue("queued")
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	var notYetRun atomic.Int32
+	for range 8 * maxArriving {
+		ctx, err := q.refuseIfFull(t.Context(), &tap.Info{FullMethodName: "queued"})
+		if err != nil {
+			continue
+		}
+		// A new period forgets up to maxArriving calls, and Gosched sometimes returns before the others have run.
+		if n := notYetRun.Add(1); n > 4*maxArriving {
+			t.Fatalf("expected the reader to let the calls run, found %d that have not", n)
+		}
+		calls.Go(func() {
+			notYetRun.Add(-1)
+			_ = q.awaitTurn(ctx, "queued")
+		})
+	}
 }
