@@ -44,15 +44,7 @@ var (
 // checkReach reports the unreachable regions. If all other regions are unreachable, it reports this region as isolated instead.
 func (v *View) checkReach() []feature.Problem {
 	if v.Conditions.Isolated {
-		action := "check the network from this region to the others: UDP to their gossip ports, and TCP to their peer ports"
-		if slices.ContainsFunc(v.Regions, v.awaitsStream) {
-			action = awaitedStreamAction
-		}
-		return []feature.Problem{{Severity: severe, Code: codeIsolated, Subject: v.regionSubject(),
-			Affects:  feature.OfRegion(v.Self.Region),
-			Expected: "an answer from at least one other region",
-			Found:    "all other regions are unreachable, so the fault is probably here; their last known state is served, marked stale",
-			Action:   action, Since: v.isolatedSince()}}
+		return []feature.Problem{v.isolatedProblem()}
 	}
 	unreachable := slices.DeleteFunc(slices.Clone(v.Regions), func(r *RegionView) bool { return r.Own || r.removed() || r.Reach == catalog.Reachable })
 	if len(unreachable) >= minSplit { // so many regions are reported together, as one network partition
@@ -64,6 +56,9 @@ func (v *View) checkReach() []feature.Problem {
 			Expected: "its replicas answer heartbeats", Found: v.note(r), Since: r.Since}
 		p.Affects = feature.OfRegion(r.Name)
 		p.Action = "check whether its replicas are running and their gossip ports are reachable over UDP; see when they last answered: federator members"
+		if r.hasNoData() {
+			p.Action = startNewRegion + p.Action
+		}
 		switch r.Reach {
 		case catalog.Silent:
 			p.Severity = warning
@@ -83,6 +78,33 @@ func (v *View) checkReach() []feature.Problem {
 		out = append(out, p)
 	}
 	return out
+}
+
+// startNewRegion precedes the advice for a region without data. A region is a member before its first replica has started.
+const startNewRegion = "if that region has just joined, start its agent; otherwise "
+
+func (r *RegionView) hasNoData() bool { return r.Version == (catalog.Version{}) }
+
+func (v *View) isolatedProblem() feature.Problem {
+	p := feature.Problem{
+		Severity: severe,
+		Code:     codeIsolated,
+		Subject:  v.regionSubject(),
+		Affects:  feature.OfRegion(v.Self.Region),
+		Expected: "an answer from at least one other region",
+		Found:    "all other regions are unreachable, so the fault is probably here; their last known state is served, marked stale",
+		Action:   "check the network from this region to the others: UDP to their gossip ports, and TCP to their peer ports",
+		Since:    v.isolatedSince(),
+	}
+	others := slices.DeleteFunc(slices.Clone(v.Regions), func(r *RegionView) bool { return r.Own || r.removed() })
+	switch {
+	case slices.ContainsFunc(v.Regions, v.awaitsStream):
+		p.Action = awaitedStreamAction
+	case len(others) == 1 && others[0].hasNoData():
+		p.Found = fmt.Sprintf("the only other region, %s, is unreachable, and no data has arrived from it", others[0].Name)
+		p.Action = startNewRegion + p.Action
+	}
+	return p
 }
 
 const awaitedStreamAction = "heartbeats pass, so the gossip ports are open; if this lasts more than a few seconds, check TCP to the peer ports, " +
@@ -126,7 +148,8 @@ func (v *View) checkStreams() []feature.Problem {
 			p.Found, p.Since = r.Link.Error, r.Link.LastEvent
 		}
 		switch {
-		case r.Version == (catalog.Version{}):
+		case r.hasNoData():
+			p.Action = startNewRegion + p.Action
 			p.Code, p.Found = codeRegionUnknown, strings.TrimSuffix("no data has arrived from this region: "+p.Found, ": ")
 		case v.freshness(r) != "fresh":
 			p.Found = strings.TrimPrefix(v.note(r)+": "+p.Found, ": ")

@@ -373,6 +373,17 @@ func regionCases() []problemCase {
 		want:     []finding{{Severity: "error", Code: "isolated", Subject: "region us-west"}},
 		wantText: "the fault is probably here",
 	}, {
+		name: "the only other region has never started",
+		setup: func(v *View) {
+			v.Conditions.Isolated = true
+			joined := v.region("eu-central")
+			joined.Reach = catalog.Silent
+			joined.Version = catalog.Version{}
+			v.Regions = []*RegionView{v.region("us-west"), joined}
+		},
+		want:     []finding{{Severity: "error", Code: "isolated", Subject: "region us-west"}},
+		wantText: "the only other region, eu-central, is unreachable",
+	}, {
 		name: "a stream is stale",
 		setup: func(v *View) {
 			l := v.region("eu-central").Link
