@@ -38,6 +38,15 @@ func voters(a *agent) (count int) {
 	return count
 }
 
+// hasThreeVoters reports whether the region can lose a replica. A leader lists a new voter before any other replica has that entry
+// of the log, so a consistent read must confirm it.
+func hasThreeVoters(t *testing.T, a *agent) bool {
+	if voters(a) != 3 || a.region.CatchUp(t.Context()) != nil {
+		return false
+	}
+	return voters(a) == 3 // a new leader may have dropped the entry
+}
+
 // awaitLeader waits for a leader among the agents, and returns its index.
 func awaitLeader(t *testing.T, all []*agent) (at int) {
 	t.Helper()

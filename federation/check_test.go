@@ -67,7 +67,7 @@ func TestCheckSharesLocalProblemsAcrossReplicas(t *testing.T) {
 	a := startFirstReplica(t, "us-west", "a", files[0])
 	await.True(t, waitTimeout, "shop/cart is published", func() bool { return len(backendRegions(a, "shop/cart")) == 1 })
 	b, c := a.admit(t, "us-west", "b", files[1]), a.admit(t, "us-west", "c", noServices)
-	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, a) })
 	for _, replica := range []*agent{a, b, c} {
 		// On a busy machine b may be the replica that publishes; then the file of a is the one that differs.
 		replica.awaitProblem(t, "services-file-differs", "shop/cart")

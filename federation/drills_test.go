@@ -335,7 +335,7 @@ func TestDrillSurvivesLeaderChange(t *testing.T) {
 	eu := b.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
 	all := []*agent{west, b, c}
 	await.True(t, longTimeout, "us-west has three voters, and the two regions know each other", func() bool {
-		return voters(west) == 3 && len(backendRegions(west, "shop/checkout")) == 2 && len(backendRegions(eu, "shop/checkout")) == 2 &&
+		return hasThreeVoters(t, west) && len(backendRegions(west, "shop/checkout")) == 2 && len(backendRegions(eu, "shop/checkout")) == 2 &&
 			len(b.members.Of("eu-central")) == 1
 	})
 	// The drill holds for 6 s. A returned failure repeats the scenario with twice the hold, in case the machine was too slow.

@@ -107,7 +107,7 @@ func TestHostNameEndpointsFailOverAndSurviveResolverOutage(t *testing.T) {
 	nextFile := services("db.west.test", primary, "- {name: shop/next, ports: [{port: 80}], endpoints: [{address: 127.0.0.41}]}")
 	next := west.admit(t, "west", "b", nextFile)
 	west.admit(t, "west", "c", nextFile)
-	await.True(t, longTimeout, "three voters", func() bool { return voters(west) == 3 })
+	await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, west) })
 	if err := west.stop(); err != nil {
 		t.Fatal(err)
 	}

@@ -134,7 +134,7 @@ func TestImportsDoNotWaitForALeader(t *testing.T) {
 		return a.kube.Foundation() != "" && a.keystore.Keyring().Version > 0
 	})
 	others := []*agent{a.admit(t, "west", "west-1", noServices), a.admit(t, "west", "west-2", noServices)}
-	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, a) })
 	id := a.kube.Foundation()
 
 	// All three stop, and only a starts again.

@@ -22,7 +22,7 @@ func TestLostLogRejoinsAsNewMember(t *testing.T) {
 	t.Parallel()
 	a := startFirstReplica(t, "us-west", "a", noServices)
 	b, c := a.admit(t, "us-west", "b", noServices), a.admit(t, "us-west", "c", noServices)
-	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, a) })
 	// b loses the content of its log file, and then c loses its whole Raft directory.
 	for _, step := range []struct {
 		replica *agent

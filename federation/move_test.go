@@ -99,7 +99,7 @@ func TestMovedReplicaIsFoundAtNewAddress(t *testing.T) {
 	ready := func() bool { ready, _ := c.readiness(); return ready }
 
 	c.start(machineWith("127.0.0.3/32"))
-	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, a) })
 	await.True(t, waitTimeout, "c is ready", ready)
 	await.True(t, waitTimeout, "c has stored its machine's address", func() bool {
 		_, err := os.Stat(datadir.Dir(p.DataDir).HomesFile())

@@ -49,7 +49,7 @@ func TestCatchUpMakesReadsLinearizable(t *testing.T) {
 	t.Parallel()
 	a := startFirstReplica(t, "us-west", "a", noServices)
 	all := []*agent{a, a.admit(t, "us-west", "b", noServices), a.admit(t, "us-west", "c", noServices)}
-	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, a) })
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	leaders := readWhileTheLeaderChanges(ctx, t, all)

@@ -236,7 +236,7 @@ func TestJoinReplicatesServicesBetweenRegions(t *testing.T) {
 	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	westB := west.admit(t, "us-west", "b", writeServices(t, "127.0.0.11"))
 	westC := west.admit(t, "us-west", "c", writeServices(t, "127.0.0.11"))
-	await.True(t, longTimeout, "three voters", func() bool { return voters(west) == 3 })
+	await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, west) })
 	eu := westB.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
 	for _, a := range []*agent{west, westB, westC, eu} {
 		await.True(t, waitTimeout, a.info.Replica.Region+"/"+a.info.Replica.Name+" knows both regions' endpoints", func() bool {

@@ -243,7 +243,7 @@ func TestTaintedVoterIsRemovedAndTaintsItsOwnRegion(t *testing.T) {
 	awaitSigning(t, west, east)
 	ada := connectOperator(t, createOperator(t, east.localOperator(t), "ada"), west)
 	voter := enrolAndStart(t, newJoinToken(t, ada), "west", "x")
-	await.True(t, longTimeout, "three voters", func() bool { return voters(west) == 3 && voter.keystore.HoldsCA() })
+	await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, west) && voter.keystore.HoldsCA() })
 	ca, _ := voter.keystore.Signer()
 	voterToEast := connectReplica(t, voter.keys.Source, east)
 

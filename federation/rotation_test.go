@@ -214,7 +214,7 @@ func TestCompromisedVoterTaintsCAAndRoot(t *testing.T) {
 	east := west.admit(t, "east", "a", noServices)
 	awaitRotationsDone(t, west, east)
 	b, stolen := east.admit(t, "east", "b", noServices), east.admit(t, "east", "c", noServices)
-	await.True(t, longTimeout, "three voters", func() bool { return voters(east) == 3 && stolen.keystore.HoldsCA() })
+	await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, east) && stolen.keystore.HoldsCA() })
 	formerKey := identity.CertKeyID(stolen.keys.Source.Leaf())
 	east.rotate(t, "leaf")
 	awaitRotationsDone(t, west, east, b, stolen)

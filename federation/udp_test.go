@@ -50,7 +50,7 @@ func TestBlockedUDPIsToleratedAndReported(t *testing.T) {
 		await.True(t, longTimeout, region+"/"+name+" is ready", func() bool { return len(replica.ready.WaitingFor()) == 0 })
 		all = append(all, replica)
 	}
-	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, a) })
 	eu := all[3]
 	await.True(t, waitTimeout, "the regions measure how far they are apart", func() bool {
 		return a.gossip.RTT("eu-central") > 0 && eu.gossip.RTT("us-west") > 0
