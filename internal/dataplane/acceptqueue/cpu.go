@@ -45,4 +45,4 @@ func (c CPU) String() string { return strconv.FormatFloat(float64(c)/1000, 'f', 
 func (CPU) Type() string { return "cores" }
 
 // FlagUsage is the help of a flag with a [CPU].
-const FlagUsage = "the CPU that Envoy can use, which sizes its queues of new connections (default 2)"
+const FlagUsage = "the CPU that Envoy can use, such as 500m; below 2, it shortens its queues of new connections (default 2)"

@@ -10,7 +10,7 @@ import (
 )
 
 var codeReplicaOverloaded = problem.Declare("replica-overloaded", problem.Warning, "Replica is overloaded",
-	"A replica [drops connections, calls or DNS queries](performance.md#overloaded-replicas), because more arrive than it can serve.")
+	"A replica [drops connections, calls or DNS queries](operations.md#a-replica-is-overloaded), because more arrive than it can serve.")
 
 // ReportFor is how long the problem lasts after work was dropped.
 const ReportFor = 5 * time.Second
