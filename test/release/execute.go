@@ -28,6 +28,11 @@ func (m *machine) execute(ctx context.Context, s step, log io.Writer) error {
 		return err
 	}
 	line := s.commandLine()
+	if s.computes {
+		// Where Linux shares the CPUs between sessions, nice has an effect only within one. The file sets that of the session.
+		const atLowPriority = `echo 19 >/proc/self/autogroup; exec nice -n 19 "$@"`
+		line = append([]string{"sh", "-c", atLowPriority, "sh"}, line...)
+	}
 	return command(ctx, log, line[0], line[1:]...)
 }
 

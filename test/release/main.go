@@ -1,4 +1,4 @@
-// Command release is "make release-check". It runs the suites that CI does not run, two steps at a time, and records their
+// Command release is "make release-check". It runs the suites that CI does not run, three steps at a time, and records their
 // results in test/release/RECORD.md. Run it at the top of the checkout.
 package main
 
@@ -44,7 +44,7 @@ func names(list string) []string { return strings.Fields(strings.ReplaceAll(list
 type check struct {
 	steps     []step
 	dir, page string
-	out       io.Writer // two steps may write at the same time
+	out       io.Writer // several steps may write at the same time
 	commit    func() (string, error)
 	execute   func(ctx context.Context, s step, log io.Writer) error
 }

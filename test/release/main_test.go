@@ -64,7 +64,7 @@ func TestTheCheckResumesRepeatsAndSkips(t *testing.T) {
 	}
 }
 
-func TestAStepThatWaitsRunsBesideTheOthersAndOneThatMeasuresAlone(t *testing.T) {
+func TestAStepThatWaitsOrComputesRunsBesideTheOthersAndOneThatMeasuresAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		page := filepath.Join(t.TempDir(), "page.md")
 		if err := os.WriteFile(page, []byte(tableHeader), 0o644); err != nil {
@@ -72,6 +72,7 @@ func TestAStepThatWaitsRunsBesideTheOthersAndOneThatMeasuresAlone(t *testing.T) 
 		}
 		steps := []step{
 			{name: "a"}, {name: "b", waits: true}, {name: "c"}, {name: "d", waits: true}, {name: "e", waits: true}, {name: "f", measures: true},
+			{name: "g", computes: true}, {name: "h", computes: true},
 		}
 		began := time.Now()
 		err := check{
@@ -89,13 +90,13 @@ func TestAStepThatWaitsRunsBesideTheOthersAndOneThatMeasuresAlone(t *testing.T) 
 			t.Fatal(err)
 		}
 		if took := time.Since(began); took != 4*time.Minute {
-			t.Errorf("queues of two and three steps of a minute, and one more, took %s", took)
+			t.Errorf("queues of up to three steps of a minute, and one more, took %s", took)
 		}
 		rec, err := loadRecord(page)
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := "6 of 6 steps have passed\nthe recorded steps take 4m0s: the longer of the two queues, and the measurements\n"
+		want := "8 of 8 steps have passed\nthe recorded steps take 4m0s: the longest queue, and the measurements\n"
 		if got := rec.summary(steps); got != want {
 			t.Errorf("got the summary %q, want %q", got, want)
 		}

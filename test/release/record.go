@@ -130,7 +130,7 @@ func (r record) summary(steps []step) string {
 		}
 		total += slices.Max(durations)
 	}
-	return text + fmt.Sprintf("the recorded steps take %s: the longer of the two queues, and the measurements\n", total)
+	return text + fmt.Sprintf("the recorded steps take %s: the longest queue, and the measurements\n", total)
 }
 
 // duration returns how long the steps took together.

@@ -23,7 +23,9 @@ type step struct {
 	race bool
 	// waits says that the step spends most of its time waiting for timers, so that it can run beside another step.
 	waits bool
-	// measures says that the step measures speed. It runs when all others have ended, and may take measurementLimit.
+	// computes says that the step has no deadlines in real time. It gets the CPU that the other steps leave, and may take longLimit.
+	computes bool
+	// measures says that the step measures speed. It runs when all others have ended, and may take longLimit.
 	measures bool
 	// needs are keys of debianPackages.
 	needs []string
@@ -34,13 +36,13 @@ const previousRelease = "7bcc6ffd"
 
 const (
 	// stepLimit ends a step that takes too long. Split such a step.
-	stepLimit        = 30 * time.Minute
-	measurementLimit = 90 * time.Minute
+	stepLimit = 30 * time.Minute
+	longLimit = 90 * time.Minute
 )
 
 func (s step) limit() time.Duration {
-	if s.measures {
-		return measurementLimit
+	if s.measures || s.computes {
+		return longLimit
 	}
 	return stepLimit
 }
@@ -58,17 +60,20 @@ func phases(steps []step) [][]step {
 	return [][]step{shared, alone}
 }
 
-// queues divides steps into those that wait and the others. The two queues run at the same time, each in its order.
+// queues divides steps into those that wait, those that compute, and the others. The queues run at the same time, each in its order.
 func queues(steps []step) [][]step {
-	var waiting, working []step
+	var waiting, computing, working []step
 	for _, s := range steps {
-		if s.waits {
+		switch {
+		case s.waits:
 			waiting = append(waiting, s)
-		} else {
+		case s.computes:
+			computing = append(computing, s)
+		default:
 			working = append(working, s)
 		}
 	}
-	return [][]step{working, waiting}
+	return [][]step{working, waiting, computing}
 }
 
 // commandLine returns what the step runs. Without -v, go test does not say what it skipped.
@@ -83,6 +88,9 @@ func (s step) commandLine() []string {
 	flags := "TESTFLAGS=-v -p 4"
 	if s.serial || s.race {
 		flags = "TESTFLAGS=-v -p 1"
+	}
+	if s.computes {
+		flags += " -timeout " + longLimit.String()
 	}
 	if s.skip != "" {
 		flags += " -skip '" + s.skip + "'"
@@ -155,18 +163,19 @@ func steps() []step {
 		ownClusters  = "^Test(Expose|Helm|Networks|AnApplicationForIstio)"
 		providers    = "^TestProviders"
 		timeLimits   = "^TestLimitsAndKeysSurvive" // replicas must answer within 200 ms, which the other tests' load prevents
+		raceTest     = "env CGO_ENABLED=1 FEDERATOR_SUITES=simulations go test -race -v -timeout 90m "
 		simulations  = "./federation/gossip/verdict ./federation/internal/ca/rotation ./internal/rollout"
-		fullPackages = "./cmd/federator ./federation/drill ./internal/drillrun/calljudge ./internal/rollout/errorfailover ./internal/spiffe/upstreamca ./internal/convert/istio"
+		fullPackages = "./cmd/federator ./internal/spiffe/upstreamca"
+		properties   = "./federation/drill ./internal/drillrun/calljudge ./internal/rollout/errorfailover ./internal/convert/istio"
 	)
 	regressions := func(subject, only string) step {
 		command := "make bench-report AGAINST=" + previousRelease + " ONLY=" + only
 		return step{name: "regressions-" + subject, command: command, measures: true, needs: measuring}
 	}
 	return []step{
-		// CI runs the package tests under the race detector, which leaves some out and shortens others.
-		{name: "test", command: "make tools test SUITES=long,simulations", needs: packages},
 		{name: "full-packages", suites: fullPackages, needs: packages},
-		{name: "emergencies", suites: "./federation", run: "^TestEmergencies"},
+		{name: "properties", suites: properties, computes: true},
+		{name: "emergencies", suites: "./federation", computes: true, run: "^TestEmergencies"},
 		{name: "agents", suites: "e2e leases", waits: true, needs: network},
 		{name: "machines", suites: "machines", waits: true, needs: network},
 		{name: "ingress", suites: "ingress changes", skip: timeLimits, needs: slices.Concat(ingress, []string{"chromium"})},
@@ -205,8 +214,11 @@ func steps() []step {
 		{name: "mesh", suites: "mesh encryption", needs: network},
 		{name: "sidecars", suites: "sidecars", needs: network},
 		{name: "incidents", suites: "incidents", needs: slices.Concat(network, []string{"prometheus"})},
+		// CI runs the package tests under the race detector, which leaves some out and shortens others. As there, the many
+		// replicas in the process of ./federation need a whole CPU to keep their leaders.
+		{name: "test", command: "make tools test SUITES=long,simulations", needs: packages},
 
-		{name: "race-simulations", command: "env CGO_ENABLED=1 FEDERATOR_SUITES=simulations go test -race -v " + simulations, needs: []string{"gcc"}},
+		{name: "race-simulations", command: raceTest + simulations, computes: true, needs: []string{"gcc"}},
 		{name: "race-integration", suites: "xds traffic e2e ingress sidecars", race: true, needs: slices.Concat(ingress, []string{"gcc"})},
 		{name: "fuzz", command: "make fuzz FUZZTIME=20000x"},
 		{name: "bench", command: "make tools bench BENCHTIME=1x", needs: slices.Concat(network, []string{"chromium"})},
