@@ -126,6 +126,44 @@ func TestCallWatchNoticesThatTheMovedCallsHaveStopped(t *testing.T) {
 	}
 }
 
+func TestSilenceIsJudgedByTheRateSinceTheCallsBegan(t *testing.T) {
+	const secondsBefore = 600
+	for _, c := range []struct {
+		name    string
+		callsIn func(second int) bool
+		aborts  bool
+	}{
+		{name: "a new caller", callsIn: func(second int) bool { return second >= secondsBefore-5 }, aborts: true},
+		{name: "a burst every minute", callsIn: func(second int) bool { return second%60 >= 55 }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				store := loadreport.NewStore()
+				passSecond := func() {
+					store.Add(time.Now(), called("batch", "search", "us-west", 0))
+					time.Sleep(time.Second)
+				}
+				for second := range secondsBefore {
+					if c.callsIn(second) {
+						store.Add(time.Now(), called("front", "checkout", "us-west", 0))
+					}
+					passSecond()
+				}
+				v := standing(catalog.DrillRunning)
+				v.Scope.Service = shop("checkout")
+				w := newCallWatch(store, shopWorld(), &v, nil, time.Now())
+				for range 30 {
+					passSecond()
+					w.advance(&v, time.Time{}, time.Now())
+				}
+				if worse := w.result(workloadName).Worse; (len(worse) > 0) != c.aborts {
+					t.Errorf("expected an abort: %t; found %v", c.aborts, worse)
+				}
+			})
+		})
+	}
+}
+
 func TestCalmPeriodsLeaveOutAnEarlierDrill(t *testing.T) {
 	at := func(seconds int) time.Time { return drillNoon.Add(time.Duration(seconds) * time.Second) }
 	v := standing(catalog.DrillRunning)

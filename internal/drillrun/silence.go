@@ -39,9 +39,36 @@ func (w *callWatch) watchSilence(before []calljudge.Sample) {
 	if w.silence.perSecond == 0 {
 		return
 	}
-	if recent := (loadreport.Query{Service: w.drill.Scope.Service, Since: w.next.Add(-silenceWithin), Until: w.next}); len(w.load.Read(recent).Rows) > 0 {
+	w.silence.perSecond = max(w.silence.perSecond, w.rateOfNewCallers())
+	if len(w.callsBefore(silenceWithin)) > 0 {
 		w.silence.lastCall = w.next
 	}
+}
+
+// rateOfNewCallers returns the rate of gRPC calls that began shortly before the drill, which an average over the whole baseline
+// would understate. It is zero if there were earlier calls too, because a caller that works in bursts has its pauses anyway.
+func (w *callWatch) rateOfNewCallers() float64 {
+	all := grpcRequests(w.callsBefore(baselineLength))
+	for span := silenceWithin; span < baselineLength; span *= 2 {
+		if grpcRequests(w.callsBefore(span)) >= all {
+			return float64(all) / span.Seconds()
+		}
+	}
+	return 0
+}
+
+// callsBefore returns the calls to the drilled service in a span that ends with the beginning of the drill.
+func (w *callWatch) callsBefore(span time.Duration) loadreport.Rows {
+	return w.load.Read(loadreport.Query{Service: w.drill.Scope.Service, Since: w.next.Add(-span), Until: w.next}).Rows
+}
+
+func grpcRequests(rows loadreport.Rows) (n uint64) {
+	for _, r := range rows {
+		if r.Kind == loadreport.GRPC {
+			n += r.Requests
+		}
+	}
+	return n
 }
 
 // noteSilence takes the calls of the step that ends at until.
