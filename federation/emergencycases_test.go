@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/peering/pb"
 )
 
 // TestEmergencyCases plays sequences that once broke an invariant of TestEmergencies. Most cases assert nothing themselves:
@@ -127,6 +128,28 @@ func TestEmergencyCases(t *testing.T) {
 			f.wait(5 * time.Second)
 			must.OK(f.t, f.deleteRegion(f.node(1, 1), f.regions[1]))
 			must.OK(f.t, f.takeOver(f.node(2, 1)))
+		}},
+		{"two regions take over, and the one with the winning plan is removed by the other", []int{1, 1, 1}, func(f *simFederation) {
+			remover, removed := f.node(3, 1), f.node(2, 1)
+			f.takeOverOnBothSides(removed, remover)
+			must.OK(f.t, f.deleteRegion(remover, removed.home))
+			f.wait(time.Second)
+			for range 20 { // each order raises the version of its plan, but not that of its list
+				must.OK(f.t, f.rotateCA(removed, "r1"))
+			}
+			remover.certs.Learn(removed.certs.TrustFor(&pb.SignedTrust{}))
+			removed.certs.Learn(remover.certs.TrustFor(&pb.SignedTrust{}))
+			if !removed.certs.IsRevoked() || remover.certs.Plan().Authority != removed.home.name {
+				f.t.Fatal("expected the list of one region and the plan of the other to win")
+			}
+		}},
+		{"two regions take over, and the later one removes the earlier", []int{1, 1, 1}, func(f *simFederation) {
+			earlier, later := f.node(3, 1), f.node(2, 1)
+			f.takeOverOnBothSides(earlier, later)
+			must.OK(f.t, f.deleteRegion(later, earlier.home))
+			f.wait(2 * time.Second)
+			earlier.certs.LearnTrust(later.verifier.Signed()) // without the plan, so it still takes itself for the authority
+			f.wait(2 * time.Second)
 		}},
 		{"two regions remove each other, and the third has seen only the first removal", []int{1, 1, 1}, func(f *simFederation) {
 			f.ledger.mayOverrule = true

@@ -221,6 +221,17 @@ func (f *simFederation) takeOver(n *simNode) error {
 	return err
 }
 
+// takeOverOnBothSides separates three regions from each other, and activates the same spare root in two of them.
+func (f *simFederation) takeOverOnBothSides(earlier, later *simNode) {
+	f.ledger.mayOverrule = true
+	f.split(allPackets, 1)
+	f.split(allPackets, 2)
+	f.wait(5 * time.Second)
+	must.OK(f.t, f.takeOver(earlier))
+	must.OK(f.t, f.takeOver(later))
+	f.wait(2 * time.Second)
+}
+
 func (f *simFederation) deleteRegion(n *simNode, region *simRegion) error {
 	f.ledger.keysChanged = true
 	acked, err := f.command(n, "region delete --force "+region.name, func(ctx context.Context, s *operator.Server) error {

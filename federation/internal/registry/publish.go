@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/ca/rotation"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/wait"
@@ -71,6 +72,9 @@ func (a *Registry) changeTrust(ctx context.Context, meta state.Meta, edit func([
 			return fmt.Errorf("the current trust list: %w", err)
 		}
 		newest := newestList(published, a.Verifier.List())
+		if a.mayHaveRival(root) {
+			newest = withoutRemovalOf(a.Members.Self.Region, newest, published)
+		}
 		next := edit(regions, newest)
 		// Unchanged content is signed again if Raft's list is behind, as after a restore, or if a former root signed it.
 		if sameTrust(published, next) && published.Sequence == newest.Sequence && a.Verifier.Signer() == root.KeyID() {
@@ -85,6 +89,16 @@ func (a *Registry) changeTrust(ctx context.Context, meta state.Meta, edit func([
 			return err
 		}
 	}
+}
+
+// mayHaveRival reports whether this region has taken over, and the list in effect may be that of another takeover.
+//
+// Regions that take over on two sides of a partition activate the same spare root. The plan of one and the list of the other may
+// then win. If that list has removed the plan's authority region, no member could sign again, so the removal is overruled. A removal
+// by a later root always stands.
+func (a *Registry) mayHaveRival(root *identity.Root) bool {
+	plan := a.Certs.Plan()
+	return plan.Version > rotation.TakeoverLead && plan.Authority == a.Members.Self.Region && a.Verifier.Signer() == root.KeyID()
 }
 
 // ExtendTrust publishes a trust list that also has some revocations, and the CAs of some regions that the registry lacks.

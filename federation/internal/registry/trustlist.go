@@ -95,6 +95,15 @@ func withRevocations(list []identity.Revocation, more ...identity.Revocation) []
 	return list
 }
 
+// withoutRemovalOf drops the revocations that remove a region, except those that its own list has, such as of an earlier epoch.
+func withoutRemovalOf(region string, list, own identity.List) identity.List {
+	list.Revoked = slices.DeleteFunc(slices.Clone(list.Revoked), func(r identity.Revocation) bool {
+		isOwn := slices.ContainsFunc(own.Revoked, func(o identity.Revocation) bool { return o.KeyID == r.KeyID })
+		return !isOwn && r.Region == region && r.Reason == fmt.Sprintf(removalReason, region)
+	})
+	return list
+}
+
 // newestList returns the base for the next list: the newer of two lists, with the revocations of both. A
 // restored authority region has an older list than the current one.
 func newestList(a, b identity.List) identity.List {
