@@ -1,5 +1,5 @@
 apiVersion: gateway.networking.k8s.io/v1
-date: "2026-12-30T22:27:01Z"
+date: "2027-01-01T19:24:48Z"
 gatewayAPIChannel: standard
 gatewayAPIVersion: v1.6.3
 implementation:
@@ -8,7 +8,7 @@ implementation:
   organization: federator
   project: federator
   url: https://github.com/federator/federator
-  version: v0.5.0
+  version: v0.6.0
 kind: ConformanceReport
 mode: default
 profiles:
