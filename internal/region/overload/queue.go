@@ -17,7 +17,7 @@ import (
 const (
 	// callsPerTurn is how many calls start before all other work has had a turn.
 	callsPerTurn = 4
-	// maxArriving is the same for the calls that gRPC hands to new goroutines.
+	// maxArriving is how many admitted calls may wait for their goroutines to run, before the readers of connections yield.
 	maxArriving = 32
 	// As many calls may wait as have started in the last pacePeriod, and at least minWaiting.
 	pacePeriod = time.Second
@@ -40,7 +40,7 @@ type Queue struct {
 	methods []string
 	turns   chan struct{}
 	// arriving estimates the calls that were admitted, but whose goroutines have not run yet. Some end without entering the queue,
-	// so each period counts anew.
+	// so each period resets it.
 	arriving atomic.Int32
 
 	mu      sync.Mutex
