@@ -27,8 +27,11 @@ func (h *History) Examine(facts *feature.Facts) []feature.Examination {
 		if !facts.Now.Before(o.flapsUntil) {
 			continue
 		}
-		what := "become unhealthy"
-		if o.gone {
+		what := "become unhealthy or restarted"
+		switch o.departures {
+		case 0:
+			what = "become unhealthy"
+		case o.count:
 			what = "crashed or restarted"
 		}
 		texts[key.Service] = append(texts[key.Service], fmt.Sprintf("%s in cluster %s has %s %d times", o.address, key.Cluster, what, o.count))

@@ -50,14 +50,16 @@ type endpointKey struct {
 // outages are those of one endpoint.
 type outages struct {
 	address netip.Addr
-	// down is when the last one began. gone is true if the endpoint left the catalog, and false if it became unhealthy.
-	down         time.Time
-	isDown, gone bool
+	// down is when the last one began.
+	down   time.Time
+	isDown bool
 	// returns has the ends of the last three.
 	returns []time.Time
 	// count and since describe all that have followed each other closely.
 	count int
 	since time.Time
+	// departures counts those in which the endpoint left the catalog. In the others it became unhealthy.
+	departures int
 	// flapsUntil is when the endpoint counts as stable again.
 	flapsUntil time.Time
 }
@@ -216,8 +218,10 @@ func (h *History) wentDown(key endpointKey, address netip.Addr, gone bool, now t
 	o.address = address
 	o.down = now
 	o.isDown = true
-	o.gone = gone
 	o.count++
+	if gone {
+		o.departures++
+	}
 	if now.Before(o.flapsUntil) { // it must not look stable while it is down again
 		o.flapsUntil = now.Add(o.patience())
 	}

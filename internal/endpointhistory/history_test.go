@@ -74,6 +74,19 @@ func TestFlappingIsReportedThroughoutAndClears(t *testing.T) {
 	}
 }
 
+func TestOneDepartureDoesNotTurnFailedChecksIntoCrashes(t *testing.T) {
+	h := New(began)
+	for range 4 {
+		h.Observe(web, serviceOf(began, catalog.Unhealthy), began)
+		h.Observe(web, serviceOf(began, catalog.Healthy), began)
+	}
+	h.Observe(web, nil, began)
+	const want = "the endpoint 10.0.0.1 in cluster west-1 has become unhealthy or restarted 4 times"
+	if text := found(h, began); text != want {
+		t.Errorf("expected %q, found %q", want, text)
+	}
+}
+
 func TestAnUnreachableRegionDoesNotMakeItsEndpointsFlap(t *testing.T) {
 	h, now := New(began), began
 	for range 5 {
