@@ -53,7 +53,8 @@ func TestAnOperatorSeesAllClustersFromALaptop(t *testing.T) {
 	for _, c := range f.clusters {
 		args = append(args, "--context", c.context)
 	}
-	eventually(t, time.Minute, "check to be content with all clusters", func(ctx context.Context) error {
+	// The test of readiness changes leaves the warning endpoint-flapping, which lasts for a minute.
+	eventually(t, 2*time.Minute, "check to be content with all clusters", func(ctx context.Context) error {
 		out, err := f.federator(ctx, args...)
 		if err == nil {
 			t.Log(out)
