@@ -95,15 +95,19 @@ func openClustersWithIngress(t *testing.T) *federation {
 	return f
 }
 
-// convertForTest returns the file of the result. The only warning must be that the fault expires.
+// convertForTest returns the file of the result. It expects warnings of the fault's expiry, and of the policy on the gateway's paths.
 func convertForTest(t *testing.T, f *federation) string {
 	out, err := exec.CommandContext(t.Context(), f.binary, "convert", "istio", "-n", "moved", "-f", "testdata/istio").Output()
 	exit, _ := errors.AsType[*exec.ExitError](err)
 	if exit == nil || exit.ExitCode() != 3 {
 		t.Fatalf("want the exit code 3, got %v", err)
 	}
-	if remarks := string(exit.Stderr); strings.Count(remarks, ": warning: ") != 1 || !strings.Contains(remarks, "the fault ends in an hour") {
-		t.Fatalf("want one warning, got:\n%s", remarks)
+	remarks := string(exit.Stderr)
+	warnings := []string{"the fault ends in an hour", "so it does not wait for identities"}
+	for _, want := range warnings {
+		if strings.Count(remarks, ": warning: ") != len(warnings) || !strings.Contains(remarks, want) {
+			t.Errorf("want %d warnings, one with %q, got:\n%s", len(warnings), want, remarks)
+		}
 	}
 	file := filepath.Join(t.TempDir(), "converted.yaml")
 	must.OK(t, os.WriteFile(file, out, 0o600))
