@@ -221,8 +221,8 @@ func (h hosted) runsOnly(image string) {
 	}
 }
 
-// check runs that command. It returns an error with all warnings and errors, other than the warning about the single
-// replica that these tests have chosen.
+// check runs that command. It returns an error with all warnings and errors, other than those that these tests
+// cause: they choose a single replica, and make the server fail its readiness probe several times.
 func (h hosted) check(ctx context.Context, clusters []*cluster, flags ...string) (*pb.CheckResponse, error) {
 	args := append([]string{"check", "-o", "json"}, flags...)
 	for _, c := range clusters {
@@ -235,7 +235,8 @@ func (h hosted) check(ctx context.Context, clusters []*cluster, flags ...string)
 	}
 	var problems []error
 	for _, p := range report.GetProblems() {
-		if p.GetSeverity() != "info" && p.GetCode() != "few-replicas" {
+		serverFlaps := p.GetCode() == "endpoint-flapping" && strings.HasSuffix(p.GetSubject(), h.namespace+"/"+webServer)
+		if p.GetSeverity() != "info" && p.GetCode() != "few-replicas" && !serverFlaps {
 			problems = append(problems, fmt.Errorf("%s %s: %s: found %s; %s", p.GetSeverity(), p.GetCode(), p.GetSubject(), p.GetFound(), p.GetAction()))
 		}
 	}
