@@ -96,6 +96,12 @@ func (r *ruleset) delayEarlyClose(ip ipHeader, inboundPort uint16, received, sen
 	inbound := slices.Concat(ofFamily(ip.family), toPort(inboundPort))
 	received(inbound, withFlags(flagSYN|flagACK, flagSYN), unanswered.add())
 
+	// A sidecar that closes after its ClientHello has given up. With the FIN, Envoy discards the connection without a handshake.
+	// Otherwise the abandoned connections of a burst would take the CPU from the new attempts behind them.
+	handshakes := r.conn.AddChain(&nftables.Chain{Table: r.table, Name: "pass_close_of_handshake_" + ip.name})
+	received(ip.ttlBetween(sidecar.LeastAnnouncingTTL, sidecar.CertainTTL), toPort(inboundPort), unanswered.contains(), jumpTo(handshakes))
+	r.onClientHello(handshakes, unanswered.remove(fromCaller))
+
 	chain := r.conn.AddChain(&nftables.Chain{Table: r.table, Name: "delay_early_close_" + ip.name})
 	received(inbound, withFlags(flagFIN, flagFIN), jumpTo(chain))
 	r.rule(chain, unanswered.contains(), closing.add())

@@ -86,12 +86,17 @@ func (r *ruleset) onlySYNCookies() (*nftables.Chain, error) {
 func (r *ruleset) endAbandonedHandshake() *nftables.Chain {
 	chain := r.conn.AddChain(&nftables.Chain{Table: r.table, Name: "end_abandoned_handshake"})
 	r.rule(chain, ofOpenSocket(), back())
+	r.onClientHello(chain, reset())
+	return chain
+}
+
+// onClientHello adds the rules that take an action for a packet which begins a TLS handshake.
+func (r *ruleset) onClientHello(chain *nftables.Chain, action match) {
 	// Before Linux 5.16, a rule can only find the data if it knows the length of the TCP header.
 	const leastWords, mostWords = 5, 15
 	for words := byte(leastWords); words <= mostWords; words++ {
-		r.rule(chain, clientHelloAfter(words), reset())
+		r.rule(chain, clientHelloAfter(words), action)
 	}
-	return chain
 }
 
 // clientHelloAfter matches a packet whose TCP header has so many words of four bytes, and is followed by a ClientHello.

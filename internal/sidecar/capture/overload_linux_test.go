@@ -3,6 +3,7 @@ package capture
 import (
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"testing"
@@ -13,6 +14,45 @@ import (
 	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/test/must"
 )
+
+func sendClientHello(t *testing.T, conn net.Conn) {
+	must.OK(t, conn.SetReadDeadline(time.Now())) // the handshake ends after the ClientHello
+	_ = tls.Client(conn, &tls.Config{ServerName: "web", CurvePreferences: []tls.CurveID{tls.CurveP256}}).Handshake()
+}
+
+// A gateway also announces callers that use plaintext, and those may half-close at once.
+func TestOnlyTheCloseOfASidecarsHandshakeIsNotDelayed(t *testing.T) {
+	inEachFamily(t, func(t *testing.T, pod, peer *namespace, podAddress, _ string) {
+		accept := pod.listenAsSidecar(port(sidecar.InboundPort))
+		sendText := func(t *testing.T, conn net.Conn) {
+			_, err := conn.Write([]byte("data that is no handshake"))
+			must.OK(t, err)
+		}
+		for _, c := range []struct {
+			name    string
+			ttl     int
+			send    func(*testing.T, net.Conn)
+			delayed bool
+		}{
+			{"a sidecar's handshake", sidecar.AnnouncingTTL, sendClientHello, false},
+			{"another caller's handshake", 64, sendClientHello, true},
+			{"announced plaintext", sidecar.AnnouncingTTL, sendText, true},
+		} {
+			caller := peer.dialAsSidecar(podAddress, c.ttl)
+			c.send(t, caller)
+			must.OK(t, caller.CloseWrite())
+			server, err := accept(time.Minute)
+			must.OK(t, err)
+			must.OK(t, server.SetDeadline(time.Now().Add(time.Minute)))
+			_, err = io.ReadAll(server)
+			must.OK(t, err)
+			// A single repetition can be a probe for a delayed acknowledgement.
+			if n := retransmissions(t, caller); (n > 1) != c.delayed {
+				t.Errorf("%s: expected a delay: %v, found %d retransmissions", c.name, c.delayed, n)
+			}
+		}
+	})
+}
 
 func TestClosedSocketRepeatsItsDataButNoClientHello(t *testing.T) {
 	inEachFamily(t, func(t *testing.T, pod, peer *namespace, _, peerAddress string) {
@@ -26,10 +66,8 @@ func TestClosedSocketRepeatsItsDataButNoClientHello(t *testing.T) {
 		for range queueHolds {
 			pod.dialAsSidecar(peerAddress, 64)
 		}
-		for _, conn := range []*net.TCPConn{abandoned, waiting} {
-			must.OK(t, conn.SetReadDeadline(time.Now())) // the handshake ends after the ClientHello
-			_ = tls.Client(conn, &tls.Config{ServerName: "web", CurvePreferences: []tls.CurveID{tls.CurveP256}}).Handshake()
-		}
+		sendClientHello(t, abandoned)
+		sendClientHello(t, waiting)
 		_, err := finished.Write([]byte("data that is no handshake"))
 		must.OK(t, errors.Join(err, abandoned.Close(), finished.Close()))
 
