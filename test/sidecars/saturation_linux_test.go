@@ -34,7 +34,11 @@ func TestASidecarReportsWhatItHasInProgress(t *testing.T) {
 	local := n.service("shop/web", "http", 80, server)
 	n.client.gets(local, "/", "200")
 	n.gets("http://api.example.com/", n.real, "200 real")
-	n.client.connects(n.real.port(5432), "real")
+	// Until the sidecar has the address of the new service, a connection reaches that server as an undeclared one.
+	n.Await("a connection to shop/db", func() error {
+		n.client.connects(n.real.port(5432), "real")
+		return n.client.adminShows("/clusters", "external/shop/db/TCP/5432/::cx_active::1")
+	})
 
 	await := func(want string) {
 		n.Await(want, func() error {
