@@ -271,5 +271,5 @@ total: 28
 implementation:
     organization: federator
     project: federator
-    version: v0.5.0
+    version: v0.6.0
     url: https://github.com/federator/federator
