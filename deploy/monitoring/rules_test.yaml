@@ -188,7 +188,7 @@ tests:
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
-      - {series: 'federator_gossip_pauses_total{job="f",instance="a"}', values: 0+0x19 0+2x20}
+      - {series: 'federator_gossip_pauses_total{job="f",instance="a"}', values: 0+0x11 4+0x7 4+2x20}
     alert_rule_test:
       - {eval_time: 19m, alertname: FederatorProcessPaused}
       - eval_time: 40m

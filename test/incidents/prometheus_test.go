@@ -18,6 +18,8 @@ import (
 
 // The alerts wait for minutes, so every duration of the rules is divided by speedup. A range keeps a length that has
 // several reports of an Envoy. test/monitoring tests the rules with their own durations.
+//
+// A rule about rare events must count them with increase. A single event would exceed a low rate in the shortened range.
 const (
 	speedup       = 20
 	shortestRange = 15 * time.Second

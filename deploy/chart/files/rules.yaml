@@ -180,7 +180,7 @@ groups:
           runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcertificateexpiressoon
       - alert: FederatorProcessPaused
         expr: >-
-          (rate(federator_gossip_pauses_total[10m]) > 0.01)
+          (increase(federator_gossip_pauses_total[10m]) > 6)
           * on (job, instance) group_left (replica_region, replica) federator_replica_info
         for: 5m
         labels: {severity: warning}
