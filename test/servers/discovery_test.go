@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -109,16 +110,18 @@ func (d *discovery) export(region string, addresses []string) {
 	d.fleet.Serve(region, servicesFile(addresses))
 }
 
-// block returns the sample in a language, with the test's replica in the place of both of
+// block returns the sample that has a keyword, with the test's replica in the place of both of
 // the manual's, and listening on an address of the test.
-func (d *discovery) block(language, listen string) string {
-	_, rest, _ := strings.Cut(d.read(root+"/docs/dns.md"), "```"+language+"\n")
-	block, _, found := strings.Cut(rest, "```")
-	block = strings.NewReplacer(
+func (d *discovery) block(language, keyword, listen string) string {
+	sample := regexp.MustCompile("```" + language + "\n([^`]*" + keyword + "[^`]*)```").FindStringSubmatch(d.read(root + "/docs/dns.md"))
+	if sample == nil {
+		d.Fatalf("the manual has no %s sample with %s", language, keyword)
+	}
+	block := strings.NewReplacer(
 		"10.1.0.5:53", d.replica.DNS, "10.1.0.6:53", d.replica.DNS, "bind :80", "bind "+listen, "listen 80", "listen "+listen,
-	).Replace(block)
-	if !found || strings.Contains(block, "10.1.0.") {
-		d.Fatalf("the manual has no %s sample, or it names a server that is not the test's:\n%s", language, block)
+	).Replace(sample[1])
+	if strings.Contains(block, "10.1.0.") {
+		d.Fatalf("the %s sample names a server that is not the test's:\n%s", language, block)
 	}
 	return block
 }
@@ -186,7 +189,7 @@ func (d *discovery) startNginx() (url string) {
 	for _, module := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		config += module + "_temp_path temp;"
 	}
-	d.write("nginx.conf", config+d.block("nginx", listen)+"}")
+	d.write("nginx.conf", config+d.block("nginx", "resolver", listen)+"}")
 	d.start("nginx", d.unprivileged("nginx", "-p", d.home, "-c", "nginx.conf", "-e", "stderr"))
 	return "http://" + listen
 }
@@ -199,7 +202,7 @@ type haproxy struct {
 func (d *discovery) startHAProxy() haproxy {
 	listen := d.fleet.Address() + ":8080"
 	global := "global\n    maxconn 100\n    stats socket " + d.home + "/haproxy.sock\n"
-	d.start("haproxy", d.unprivileged("haproxy", "-db", "-f", d.write("haproxy.cfg", global+d.block("haproxy", listen))))
+	d.start("haproxy", d.unprivileged("haproxy", "-db", "-f", d.write("haproxy.cfg", global+d.block("haproxy", "resolvers", listen))))
 	return haproxy{d, "http://" + listen}
 }
 

@@ -24,7 +24,7 @@ type prometheus struct {
 func (d *discovery) startPrometheus() prometheus {
 	listen := d.fleet.Address() + ":9090"
 	resolvConf := d.write("resolv.conf", "nameserver "+strings.TrimSuffix(d.replica.DNS, ":53")+"\n")
-	config := d.write("prometheus.yml", d.block("yaml", listen))
+	config := d.write("prometheus.yml", d.block("yaml", "scrape_configs", listen))
 	cmd := exec.Command("prometheus", "--config.file", config, "--storage.tsdb.path", d.home+"/tsdb", "--web.listen-address", listen)
 	sandbox.Sandbox{Files: map[string]string{"/etc/resolv.conf": resolvConf}}.Wrap(cmd)
 	d.start("prometheus", cmd)
