@@ -21,6 +21,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/host/interfaces"
+	"github.com/federator/federator/internal/wait"
 )
 
 // DialFunc opens a connection, as [net.Dialer.DialContext] does.
@@ -34,9 +35,9 @@ type Checker struct {
 // Once probes the target once, within its check's timeout. A nil error means
 // that the endpoint is healthy; an error says why not. If ctx ended it returns
 // ctx's error, which says nothing about the endpoint. Nor does an error for which
-// [IsInconclusive] is true.
+// [IsInconclusive] is true. Pauses of this process extend the timeout.
 func (c *Checker) Once(ctx context.Context, t Target) error {
-	probe, cancel := context.WithTimeoutCause(ctx, t.Check.Timeout, fmt.Errorf("no answer in %v", t.Check.Timeout))
+	probe, cancel := wait.WithRunningTimeout(ctx, t.Check.Timeout, fmt.Errorf("no answer in %v", t.Check.Timeout))
 	defer cancel()
 	var local atomic.Pointer[error] // gRPC keeps only the text of a dial error
 	dial := c.Dial
@@ -85,7 +86,7 @@ func (c *Checker) tcp(ctx context.Context, t Target) error {
 	}
 	err = handshake(ctx, conn, config)
 	if config == nil && t.mayBeProxy {
-		err = staysOpen(ctx, conn, time.Since(start))
+		err = staysOpen(conn, time.Since(start), t.Check.Timeout)
 	}
 	_ = conn.Close() // the connection was the answer
 	return err

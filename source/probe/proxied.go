@@ -1,7 +1,6 @@
 package probe
 
 import (
-	"context"
 	"errors"
 	"net"
 	"os"
@@ -17,11 +16,8 @@ var errClosedAtOnce = errors.New("the endpoint accepted the connection and close
 // staysOpen fails if the peer closes a new connection without sending anything. The kernel
 // accepts connections for a proxy even while the program behind it is down, so an immediate
 // close is the only sign of that.
-func staysOpen(ctx context.Context, conn net.Conn, roundTrip time.Duration) error {
-	wait := closeWait + roundTrip
-	if deadline, ok := ctx.Deadline(); ok {
-		wait = min(wait, time.Until(deadline)/2)
-	}
+func staysOpen(conn net.Conn, roundTrip, timeout time.Duration) error {
+	wait := min(closeWait+roundTrip, timeout/2)
 	if err := conn.SetReadDeadline(time.Now().Add(wait)); err != nil {
 		return errClosedAtOnce
 	}

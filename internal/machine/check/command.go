@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/machine/definition"
+	"github.com/federator/federator/internal/wait"
 )
 
 // maxOutput is how much of a command's output a failure quotes, in bytes.
@@ -17,7 +18,7 @@ const maxOutput = 512
 
 // runCommand runs the command of a check in a process group of its own, and leaves no process of that group behind.
 func (e Environment) runCommand(ctx context.Context, c definition.Check) error {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	ctx, cancel := wait.WithRunningTimeout(ctx, c.Timeout, context.DeadlineExceeded)
 	defer cancel()
 	var output head
 	cmd := exec.CommandContext(ctx, c.Command[0], c.Command[1:]...)
