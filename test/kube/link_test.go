@@ -138,14 +138,14 @@ func linkedAlready(t *testing.T, again *link.Join) {
 	}))
 }
 
-// well waits until nothing is wrong with clusters.
+// well waits until nothing is wrong with clusters, except that they have no DNS server.
 func well(t *testing.T, clusters ...*laptop.Cluster) {
 	t.Helper()
 	for _, c := range clusters {
 		must.OK(t, controlplane.Until(t.Context(), time.Minute, c.Context+" to be well", func(ctx context.Context) error {
 			f := link.Look(ctx, c, link.ToAsk)
 			for _, p := range link.Examine(&f) {
-				if p.GetSeverity() == "error" {
+				if p.GetSeverity() == "error" && p.GetCode() != "dns-zone" {
 					return fmt.Errorf("found %v", p)
 				}
 			}
