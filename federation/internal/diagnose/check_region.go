@@ -19,7 +19,7 @@ var (
 		"[A replica halted](operations.md#a-replica-halted).")
 	codeRaft     = problem.Declare("raft", problem.Error, "Raft reports an error", "A replica's Raft reports another error.")
 	codeNoLeader = problem.Declare("no-leader", problem.Error, "Region has no leader",
-		"A leader election is in progress, or keeps failing.")
+		"A leader election is in progress or keeps failing, or the leader cannot reach a new replica.")
 	codeQuorumLost = problem.Declare("quorum-lost", problem.Error, "Region has lost its quorum",
 		"[No majority of the voters answers](operations.md#the-region-has-lost-its-quorum).")
 	codeRaftLag = problem.Declare("raft-lag", problem.Warning, "Replica is behind its leader",
@@ -89,10 +89,26 @@ func (v *View) checkRaft() []feature.Problem {
 	if v.diskHangs() {
 		return out // this replica cannot know whether its region has a leader
 	}
-	if v.Stats.Leader == "" {
-		return append(out, v.leaderless())
+	switch {
+	case v.Stats.Leader != "":
+		return append(out, v.checkLag()...)
+	case len(v.Stats.Servers) == 0:
+		return append(out, v.checkFirstContact()...)
 	}
-	return append(out, v.checkLag()...)
+	return append(out, v.leaderless())
+}
+
+// firstContactWithin is how long a new replica may wait for the leader to add it to Raft. Meanwhile it is not ready.
+const firstContactWithin = 30 * time.Second
+
+// checkFirstContact examines a replica that does not know the voters yet, and so cannot tell whether they have a quorum.
+func (v *View) checkFirstContact() []feature.Problem {
+	if v.Now.Sub(v.Started) < firstContactWithin {
+		return nil
+	}
+	return []feature.Problem{{Severity: severe, Code: codeNoLeader, Subject: v.regionSubject(), Expected: "a leader",
+		Found:  "no leader has contacted " + v.replicaSubject() + " since it joined",
+		Action: "check whether the region's other replicas are running and can reach it (" + unreachableCauses + ")", Since: v.Started}}
 }
 
 func (v *View) leaderless() feature.Problem {
@@ -130,7 +146,9 @@ func (v *View) countVoters() (voters, alive int) {
 			continue
 		}
 		voters++
-		if m := v.regionReplica(catalog.ReplicaName(server.ID)); m != nil && m.Liveness == "alive" {
+		// A replica that founds its region is not among the members before its first election.
+		name := catalog.ReplicaName(server.ID)
+		if m := v.regionReplica(name); name == v.Self.Name || m != nil && m.Liveness == "alive" {
 			alive++
 		}
 	}
