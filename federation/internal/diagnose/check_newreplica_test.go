@@ -23,7 +23,7 @@ func TestANewReplicaDoesNotReportALostQuorum(t *testing.T) {
 			v.Stats.Leader, v.Stats.Servers = "", v.Stats.Servers[:tt.voters]
 			var found []string
 			for _, p := range v.checkRaft() {
-				found = append(found, string(p.Code)+": "+p.Found)
+				found = append(found, p.Code.String()+": "+p.Found)
 			}
 			if got := strings.Join(found, "\n"); got != tt.want {
 				t.Errorf("got %q, want %q", got, tt.want)
