@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -200,7 +201,22 @@ func services(r *fleet.Replica, n int) error {
 }
 
 func TestADeletedServiceThatStaysInAViewIsADifference(t *testing.T) {
-	control(t, gone, caught{mutant.KeepsDeleted(), "no endpoint"}, caught{mutant.KeepsDeletedInSnapshots(), "no endpoint"})
+	control(t, gone, caught{mutant.KeepsDeletedInSnapshots(), "no endpoint"})
+}
+
+func TestADigestRepairsAViewThatMissedADeletion(t *testing.T) {
+	suite.Full.Require(t)
+	binary := caught{Mutant: mutant.KeepsDeleted()}.build(t)
+	t.Parallel()
+	defer turn()()
+	f := fleet.New(t, binary)
+	if report := gone(t, f); !report.OK() {
+		t.Errorf("expected no violation, found %v", report)
+	}
+	const want = "other records than the region at the same version"
+	if log := f.Replicas("east")[0].Log(1000); !strings.Contains(log, want) {
+		t.Errorf("expected %q in the log of east", want)
+	}
 }
 
 // sick has an endpoint fail and come back, and a replica go and come back.

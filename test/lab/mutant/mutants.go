@@ -46,7 +46,7 @@ func KeepsDeleted() Mutant {
 		Name: "keeps-deleted", File: "peering/replication/decode.go",
 		Old: "\t\td.Deletes = append(d.Deletes, catalog.RecordKey(k))\n",
 		New: "\t\tif !MUTATED {\n\t\t\td.Deletes = append(d.Deletes, catalog.RecordKey(k))\n\t\t}\n",
-		Why: "a change from another region brings what is new and leaves what was deleted, so that the views of two regions differ for good",
+		Why: "a change from another region brings what is new and leaves what was deleted, so that only a digest reveals the difference",
 	}
 }
 
