@@ -235,4 +235,4 @@ func TestMistakesInTheRotationFailTheStory(t *testing.T) {
 	}
 }
 
-var distrust = regexp.MustCompile("unknown authority|unable to get local issuer|bad certificate|trust list|trusted roots")
+var distrust = regexp.MustCompile("unknown authority|unable to get local issuer|trust list|trusted roots")

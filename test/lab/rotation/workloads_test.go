@@ -83,6 +83,7 @@ func (ws *workloads) restartKeepers() {
 	}
 }
 
+// copyLate gives the late workload the files of east, if it is far enough behind or its certificate is about to expire.
 func (ws *workloads) copyLate() error {
 	const lateBy = 2
 	east, err := filepath.EvalSymlinks(filepath.Join(ws.Dir, "svid-east", "..data"))
@@ -96,9 +97,10 @@ func (ws *workloads) copyLate() error {
 	}
 	if has, _ := svid.Load(ws.all[0].dir, identity.WorkloadID(fleet.TrustDomain, "shop", "east")); has != nil {
 		if has.Equal(chain[0]) {
+			ws.behind = 0
 			return nil
 		}
-		if ws.behind++; ws.behind == 1 || ws.behind <= lateBy && time.Until(has.NotAfter) > life/4 {
+		if ws.behind <= lateBy && time.Until(has.NotAfter) > life/4 {
 			return nil
 		}
 	}
@@ -171,9 +173,11 @@ func (ws *workloads) eachPair(do func(from, to *workload)) {
 }
 
 func (ws *workloads) probe(ctx context.Context) error {
-	errs := []error{ws.copyLate()}
+	ws.behind++
+	var errs []error
 	for kind, connect := range ws.clients {
 		ws.eachPair(func(from, to *workload) {
+			errs = append(errs, ws.copyLate()) // on a busy machine, a round can outlast a certificate
 			name := fmt.Sprintf("%s from %s to %s", kind, from.name, to.name)
 			fresh, err := connect(from, to)
 			if err == nil {
