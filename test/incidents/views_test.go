@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/tappb"
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
 )
@@ -191,9 +192,13 @@ func startTap(w *world.World) *tap {
 	return t
 }
 
+// failed leaves out requests that match no route, which the other views do not count as failures. The shared gateway has such
+// requests whenever another row calls it before that row's route has arrived.
 func (t *tap) failed(service string) (int, error) {
 	text, err := os.ReadFile(t.process.Log)
-	return len(tapped(text, service)), err
+	found := tapped(text, service)
+	maps.DeleteFunc(found, func(_ string, r *tappb.Request) bool { return signals.Cause(r.GetCause()) == signals.NoRoute })
+	return len(found), err
 }
 
 // tapped returns the requests to a service in the output of taps, by their lines.
