@@ -17,7 +17,11 @@ var errClosedAtOnce = errors.New("the endpoint accepted the connection and close
 // accepts connections for a proxy even while the program behind it is down, so an immediate
 // close is the only sign of that.
 func staysOpen(conn net.Conn, roundTrip, timeout time.Duration) error {
-	wait := min(closeWait+roundTrip, timeout/2)
+	left := timeout - roundTrip
+	if left <= 0 { // a pause of this process has extended the timeout
+		left = timeout
+	}
+	wait := min(closeWait+roundTrip, left/2)
 	if err := conn.SetReadDeadline(time.Now().Add(wait)); err != nil {
 		return errClosedAtOnce
 	}

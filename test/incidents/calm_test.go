@@ -158,7 +158,7 @@ func TestAHealthySystemIsQuiet(t *testing.T) {
 			}
 		}
 	}
-	const others = `max_over_time(ALERTS{alertstate="firing", alertname!="FederatorDiskSlow", service!~"shop/rolled-back.*"}[1h])`
+	const others = `max_over_time(ALERTS{alertstate="firing", service!~"shop/rolled-back.*"}[1h])`
 	if fired, err := testbed.prometheus.query(others); err != nil || len(fired) > 0 {
 		t.Errorf("expected no alert, found %v and the error %v", fired, err)
 	}
