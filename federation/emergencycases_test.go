@@ -2,6 +2,7 @@ package federation
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -331,6 +332,26 @@ func TestEmergencyCases(t *testing.T) {
 				f.evacuate(west, "r2")
 			}
 			f.stopEvacuation(east, "r2")
+		}},
+		{"edits push a write out of the history before its region can ask about it", []int{1, 1}, func(f *simFederation) {
+			west, east := f.node(1, 1), f.node(2, 1)
+			f.applyPolicy(east, "shop/a")
+			f.applyPolicy(east, "shop/b")
+			f.wait(2 * time.Second)
+			f.split(allPackets, 2)
+			for range 10 { // as many as the history holds
+				f.applyPolicy(west, "shop/a")
+				f.applyPolicy(west, "shop/b")
+			}
+			f.applyPolicy(west, "shop/b")
+			forgotten := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: "shop/b"}
+			f.ledger.noteUncertain(forgotten)
+			f.heal()
+			f.wait(time.Minute)
+			losses := slices.DeleteFunc(f.problems(east), func(p *pb.Problem) bool { return p.GetCode() != "write-lost" })
+			if len(losses) != 1 || losses[0].GetSubject() != forgotten.String() || !strings.Contains(losses[0].GetFound(), "no longer know") {
+				f.t.Errorf("expected only an uncertain loss of %s, found %v", forgotten, losses)
+			}
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) { simulate(t, c.replicas, c.play) })

@@ -23,7 +23,6 @@ var procedures = []Scenario{
 // conflictingWrites starts and stops an evacuation of the spare region from all other regions.
 func conflictingWrites(s *Stage) {
 	s.spares(1)
-	s.Problems.Expect("write-lost", "evacuation/"+s.opt.Spare)
 	for range 10 {
 		s.each([]*replica{pick(s, s.Live("")), pick(s, s.Live(""))}, func(i int, r *replica) error {
 			r.CLI("evacuate", s.opt.Spare, []string{"--for=20s", "--stop"}[i]) // either may be refused, or lose

@@ -26,26 +26,31 @@ type Loss struct {
 	At                  time.Time
 }
 
-// record adds a lost write to the audit trail, unless an earlier leader has done so. winnerAnswered says whether the region of
-// the winning version could be asked; if not, the loss may be uncertain.
-func (t *Tracker) record(ctx context.Context, r replacedWrite, winnerAnswered bool) error {
+// record adds a lost write to the audit trail, unless an earlier leader has done so, perhaps with other answers.
+func (t *Tracker) record(ctx context.Context, r replacedWrite, a answers) error {
 	what := "version"
 	if r.Object.Deleted {
 		what = "deletion"
 	}
 	written := time.Unix(0, r.Object.Version.HLC).UTC().Format("2006-01-02 15:04:05.000")
-	by := "a concurrent write"
-	if !winnerAnswered && !r.isSurelyLost() {
-		by = fmt.Sprintf("a later write of region %s, which cannot be asked whether it knew that one", r.winner.Version.Region)
-	}
-	loss := Loss{
-		Object:      r.Object.ObjectKey.String(),
-		Description: fmt.Sprintf("the %s written in region %s by %s at %s UTC was overwritten by %s", what, r.Object.Version.Region, r.Object.Actor, written, by),
-	}
-	if slices.ContainsFunc(t.losses.update(t.Region), func(l Loss) bool { return l.Object == loss.Object && l.Description == loss.Description }) {
+	object := r.Object.ObjectKey.String()
+	lost := fmt.Sprintf("the %s written in region %s by %s at %s UTC was overwritten by ", what, r.Object.Version.Region, r.Object.Actor, written)
+	if slices.ContainsFunc(t.losses.update(t.Region), func(l Loss) bool { return l.Object == object && strings.HasPrefix(l.Description, lost) }) {
 		return nil
 	}
-	return t.Region.Write(ctx, &state.Audit{Action: auditAction, Target: loss.Object, Detail: loss.Description})
+	return t.Region.Write(ctx, &state.Audit{Action: auditAction, Target: object, Detail: lost + r.overwrittenBy(a)})
+}
+
+// overwrittenBy describes what has replaced a write, and says so if the answers leave its loss uncertain.
+func (r replacedWrite) overwrittenBy(a answers) string {
+	switch region := r.winner.Version.Region; {
+	case r.isSurelyLost():
+	case !a.answered[region]:
+		return fmt.Sprintf("a later write of region %s, which cannot be asked whether it knew that one", region)
+	case a.forgotten[r.id()]:
+		return "so many later writes that the regions no longer know whether those built on it"
+	}
+	return "a concurrent write"
 }
 
 // auditIndex has the losses in the audit trail. It reads each entry once.

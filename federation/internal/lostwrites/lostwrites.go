@@ -30,13 +30,14 @@ import (
 )
 
 const (
-	// judgeWithin is how long after its replacement a write is examined. A later leader does not ask again, because the other
-	// regions keep only the last ten versions.
+	// judgeWithin is how long after its replacement a write is examined. Each new leader within that time asks again.
 	judgeWithin = 15 * time.Minute
 	// waitForRegions is how long a verdict waits for a region that does not answer.
 	waitForRegions = 10 * time.Minute
 	// maxVersions limits one request.
 	maxVersions = 1000
+	// fullHistory is how many overwritten versions of an object a region keeps.
+	fullHistory = 10
 )
 
 // Tracker finds and reports the lost writes of the local region.
@@ -97,6 +98,13 @@ func wasEdited(s *state.State, w write) bool {
 	})
 }
 
+// isForgotten reports whether later versions may have pushed w out of the history, so that [wasEdited] proves nothing.
+func isForgotten(s *state.State, w write) bool {
+	history := s.History(w.ObjectKey)
+	reachesBack := func(o state.Overwritten) bool { return o.Object.Version.Generation <= w.Generation && !o.Conflict }
+	return len(history) >= fullHistory && !slices.ContainsFunc(history, reachesBack)
+}
+
 // replacedWrites returns the region's writes that were replaced since a time, unless it edited them itself. It leaves out those
 // that made no difference, and signatures and other writes of replicas, which write again by themselves.
 func replacedWrites(s *state.State, since time.Time) (replaced []replacedWrite) {
@@ -155,7 +163,7 @@ func (t *Tracker) judge(ctx context.Context) error {
 			errs = []error{answers.err}
 			continue
 		default:
-			if err := t.record(ctx, r, answers.answered[r.winner.Version.Region]); err != nil {
+			if err := t.record(ctx, r, answers); err != nil {
 				return err
 			}
 		}
@@ -169,7 +177,7 @@ func (t *Tracker) judge(ctx context.Context) error {
 
 // answers holds the other regions' responses about some writes.
 type answers struct {
-	edited map[write]bool
+	edited, forgotten map[write]bool
 	// answered has the regions that have answered, and the local one.
 	answered map[string]bool
 	// outdated is set if a region runs a release that cannot answer, and err if one is unreachable.
@@ -183,7 +191,7 @@ func (t *Tracker) askRegions(ctx context.Context, replaced []replacedWrite) answ
 		w := r.id()
 		request.Versions = append(request.Versions, &writespb.Version{Kind: string(w.Kind), Name: w.Name, Generation: w.Generation, Hlc: w.HLC, Region: w.Region})
 	}
-	all := answers{edited: map[write]bool{}, answered: map[string]bool{t.Members.Self.Region: true}}
+	all := answers{edited: map[write]bool{}, forgotten: map[write]bool{}, answered: map[string]bool{t.Members.Self.Region: true}}
 	failed := map[string]bool{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
@@ -202,6 +210,9 @@ func (t *Tracker) askRegions(ctx context.Context, replaced []replacedWrite) answ
 			}
 			for _, v := range answer.GetVersions() {
 				all.edited[writeOf(v)] = true
+			}
+			for _, v := range answer.GetForgotten() {
+				all.forgotten[writeOf(v)] = true
 			}
 		})
 	}
@@ -233,6 +244,8 @@ func (t *Tracker) ListEdited(ctx context.Context, request *writespb.Versions) (*
 		for _, v := range request.GetVersions() {
 			if wasEdited(s, writeOf(v)) {
 				answer.Versions = append(answer.Versions, v)
+			} else if isForgotten(s, writeOf(v)) {
+				answer.Forgotten = append(answer.Forgotten, v)
 			}
 		}
 	})

@@ -24,7 +24,9 @@ const (
 type Versions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 1,000.
-	Versions      []*Version `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
+	Versions []*Version `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
+	// In a response, those that this region may have edited, but whose object's history no longer reaches back so far.
+	Forgotten     []*Version `protobuf:"bytes,2,rep,name=forgotten,proto3" json:"forgotten,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -62,6 +64,13 @@ func (*Versions) Descriptor() ([]byte, []int) {
 func (x *Versions) GetVersions() []*Version {
 	if x != nil {
 		return x.Versions
+	}
+	return nil
+}
+
+func (x *Versions) GetForgotten() []*Version {
+	if x != nil {
+		return x.Forgotten
 	}
 	return nil
 }
@@ -147,9 +156,10 @@ var File_federator_writes_v1_writes_proto protoreflect.FileDescriptor
 
 const file_federator_writes_v1_writes_proto_rawDesc = "" +
 	"\n" +
-	" federator/writes/v1/writes.proto\x12\x13federator.writes.v1\"D\n" +
+	" federator/writes/v1/writes.proto\x12\x13federator.writes.v1\"\x80\x01\n" +
 	"\bVersions\x128\n" +
-	"\bversions\x18\x01 \x03(\v2\x1c.federator.writes.v1.VersionR\bversions\"{\n" +
+	"\bversions\x18\x01 \x03(\v2\x1c.federator.writes.v1.VersionR\bversions\x12:\n" +
+	"\tforgotten\x18\x02 \x03(\v2\x1c.federator.writes.v1.VersionR\tforgotten\"{\n" +
 	"\aVersion\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -181,13 +191,14 @@ var file_federator_writes_v1_writes_proto_goTypes = []any{
 }
 var file_federator_writes_v1_writes_proto_depIdxs = []int32{
 	1, // 0: federator.writes.v1.Versions.versions:type_name -> federator.writes.v1.Version
-	0, // 1: federator.writes.v1.Writes.ListEdited:input_type -> federator.writes.v1.Versions
-	0, // 2: federator.writes.v1.Writes.ListEdited:output_type -> federator.writes.v1.Versions
-	2, // [2:3] is the sub-list for method output_type
-	1, // [1:2] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	1, // 1: federator.writes.v1.Versions.forgotten:type_name -> federator.writes.v1.Version
+	0, // 2: federator.writes.v1.Writes.ListEdited:input_type -> federator.writes.v1.Versions
+	0, // 3: federator.writes.v1.Writes.ListEdited:output_type -> federator.writes.v1.Versions
+	3, // [3:4] is the sub-list for method output_type
+	2, // [2:3] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_federator_writes_v1_writes_proto_init() }
