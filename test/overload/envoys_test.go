@@ -163,8 +163,8 @@ func awaitLanes(w *world.World, client fleet.Dialer, want int) (lanes []string) 
 // and on an HTTP port the sidecars reuse their connections.
 type sidecarCase struct{ limitedAccount, protocol string }
 
-// start tells one sidecar of a CPU limit, which the caller must then enforce.
-func (c sidecarCase) start(w *world.World, milliCPU int) (limited limitedEnvoy, call load.Call) {
+// start tells one sidecar of a CPU limit, which the caller must then enforce. It returns the program that calls, and its target.
+func (c sidecarCase) start(w *world.World, milliCPU int) (limited limitedEnvoy, client fleet.Dialer, address string) {
 	start := func(account string, flags ...string) *world.Program {
 		workload := w.NewMachine("west").As("shop/" + account)
 		if account != c.limitedAccount {
@@ -181,14 +181,23 @@ func (c sidecarCase) start(w *world.World, milliCPU int) (limited limitedEnvoy, 
 	go func() { _ = http.Serve(listener, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) }()
 	server.AwaitRegistration("shop/web")
 
-	client := start("frontend", "--mesh")
+	client = start("frontend", "--mesh")
 	var resolved net.Conn
 	w.Await("the address of the service", func() (err error) {
 		resolved, err = client.DialContext(w.Context(), "tcp", fmt.Sprint(fleet.ServiceName("shop/web"), ":", webPort))
 		return err
 	})
 	w.Must(resolved.Close())
-	return limited, get(client, resolved.RemoteAddr().String())
+	return limited, client, resolved.RemoteAddr().String()
+}
+
+// singleSYN is a dialer that gives up before the kernel repeats a dropped SYN.
+type singleSYN struct{ fleet.Dialer }
+
+func (d singleSYN) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, 900*time.Millisecond)
+	defer cancel()
+	return d.Dialer.DialContext(ctx, network, address)
 }
 
 func TestSidecars(t *testing.T) {
@@ -200,8 +209,13 @@ func TestSidecars(t *testing.T) {
 			if c.protocol == "http" {
 				milliCPU = envoyMilliCPU
 			}
-			limited, call := c.start(w, milliCPU)
-			overloadEnvoy(t, w, limited, call)
+			limited, client, address := c.start(w, milliCPU)
+			if c.limitedAccount == "web" {
+				// On two cores this load overloads the caller's sidecar too. A call that spent its patience waiting for that one
+				// would reach the server's sidecar too late, however well the latter works.
+				client = singleSYN{client}
+			}
+			overloadEnvoy(t, w, limited, get(client, address))
 		})
 	}
 }
@@ -213,7 +227,8 @@ func TestBurstAtASidecar(t *testing.T) {
 	for _, c := range []sidecarCase{{"web", "tcp"}, {"web", "http"}, {"frontend", "tcp"}} {
 		t.Run(c.limitedAccount+" "+c.protocol, func(t *testing.T) {
 			w := world.Start(t, world.Region{Name: "west"})
-			limited, call := c.start(w, guaranteedMilliCPU)
+			limited, client, address := c.start(w, guaranteedMilliCPU)
+			call := get(client, address)
 			w.AwaitAnswer(call, "")
 			limitCPU(t, limited.pid, guaranteedMilliCPU)
 			if failed := offer(call.Within(30*time.Second), connections, 0).Failures(); len(failed) > 0 {
