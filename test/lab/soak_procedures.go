@@ -40,10 +40,7 @@ func takeOver(s *Stage) {
 		return err
 	})
 	successor := pick(s, s.Others(former))
-	// The old root stays until the checkers' operator certificates have expired, because they do not follow the trust list.
-	for _, region := range append(s.Regions(), s.opt.Spare) {
-		s.Problems.Expect("rotation-waits", "region "+region)
-	}
+	s.expectOldRootToStay()
 	s.done("the takeover by "+successor, func() fleet.Result {
 		result := pick(s, s.Live(successor)).CLI("ca", "takeover", "--force", "--yes", "--key-file", filepath.Join(s.Dir, "recovery.key"))
 		if strings.Contains(result.Err, "is the authority region already") { // the answer to an earlier attempt was lost
@@ -59,6 +56,13 @@ func takeOver(s *Stage) {
 		}
 		return err
 	})
+}
+
+// expectOldRootToStay accepts that a replaced root stays until the checkers' operator certificates have expired.
+func (s *Stage) expectOldRootToStay() {
+	for _, region := range append(s.Regions(), s.opt.Spare) {
+		s.Problems.Expect("rotation-waits", "region "+region)
+	}
 }
 
 // agreedAuthority returns the authority region, if all replicas name the same one.
@@ -79,11 +83,13 @@ func (s *Stage) agreedAuthority() (string, error) {
 	return named[0], nil
 }
 
-// revokeReplica removes a voter of the spare region as compromised, which also replaces that region's CA and the gossip key.
+// revokeReplica removes a voter of the spare region as compromised, which also replaces that region's CA, the root and the gossip key.
 func revokeReplica(s *Stage) {
 	survivor := s.spares(1)[0]
 	stolen := s.guests(survivor, s.anew("guest"))[0]
 	s.Until(patience, "three voters", func() error { return threeVote(survivor) })
+	s.expectOldRootToStay()
+	s.acked.ExpectTaint()
 	s.gone(survivor, []string{"leave", stolen.Name, "--compromised", "--yes"})
 	s.Until(patience, "the region to do without "+stolen.Name, func() error { return votes(survivor, stolen.Name, false) })
 	stolen.Kill()

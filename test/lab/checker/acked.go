@@ -53,6 +53,7 @@ type Acknowledged struct {
 	ledger
 	book    book
 	audited time.Duration
+	tainted bool // since the last audit
 }
 
 // NewAcknowledged returns the checker.
@@ -159,10 +160,17 @@ func (c *Acknowledged) Redeemed(region, id, by string) {
 // from a backup or a recovery from one replica.
 func (c *Acknowledged) Forgive(region string) { c.book.forgive(region) }
 
+// ExpectTaint lets the tokens that are unused at the next audit be missing, because a taint revokes them.
+func (c *Acknowledged) ExpectTaint() { c.tainted = true }
+
 // Audit reads back all that was acknowledged from every replica, until nothing is missing
 // or nothing more arrives. Call it when the writer has ended and the federation is whole
 // again.
 func (c *Acknowledged) Audit(ctx context.Context, bound time.Duration) {
+	if c.tainted {
+		c.book.forgetState("unused")
+		c.tainted = false
+	}
 	began := time.Now()
 	all, err := newLines(c.opt.Targets)
 	if err != nil {

@@ -68,6 +68,12 @@ func (b *book) forgive(region string) {
 	}
 }
 
+func (b *book) forgetState(state string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	maps.DeleteFunc(b.entries, func(_ string, e *entry) bool { return e.state == state })
+}
+
 func (b *book) acknowledged() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

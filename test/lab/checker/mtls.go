@@ -336,7 +336,9 @@ func (p *MTLSProber) connect(ctx context.Context, pair pair) (*tls.Conn, error) 
 func (p *MTLSProber) prove(ctx context.Context, pair pair, raw net.Conn) (*tls.Conn, error) {
 	own := p.identities[pair.from.Region]
 	want := identity.ReplicaID(own.Verifier.TrustDomain(), pair.to.Region, pair.to.Name)
-	c := tls.Client(raw, own.Client(port.GRPC, identity.AllowID(want)))
+	config := own.Client(port.GRPC, identity.AllowID(want))
+	followRotations(ctx, config, own.Verifier, pair)
+	c := tls.Client(raw, config)
 	return c, c.HandshakeContext(ctx)
 }
 
