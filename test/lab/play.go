@@ -74,6 +74,7 @@ func (w *World) muster(ctx context.Context, name string, b Bounds) (*crew, error
 	}
 	mtls, err := checker.NewMTLSProber(ctx, checker.MTLSOptions{
 		Targets: all, Every: 3 * time.Second, Timeout: b.Handshake, Timeline: w.Strain, Grace: 5 * time.Second,
+		Lifetime: w.opt.OperatorLifetime,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("operators for the mTLS prober: %w", err)

@@ -37,6 +37,8 @@ type Options struct {
 	Freezable bool
 	// Config is the agents' config file.
 	Config string
+	// OperatorLifetime is that of the certificates which the checkers get for each scenario. Zero is their default.
+	OperatorLifetime time.Duration
 }
 
 // World is a federation in a network of its own. Its methods that return no error

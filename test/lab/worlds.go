@@ -4,6 +4,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"time"
 )
 
 // SeedVariable names the environment variable with the seed, by which a run can
@@ -53,5 +54,7 @@ func Soak() Options {
 		Freezable: true,
 		Spare:     "north",
 		Config:    "leafLifetime: 3m\n",
+		// Every third round replaces the root. The old one stays listed for this long, and four listed roots delay a taint.
+		OperatorLifetime: 5 * time.Minute,
 	}
 }

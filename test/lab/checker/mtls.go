@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -39,6 +40,8 @@ type MTLSOptions struct {
 	// those nothing is expected, and not within Grace after (5 s).
 	Timeline *Timeline
 	Grace    time.Duration
+	// Lifetime is that of the operators' certificates, which are not renewed; a week.
+	Lifetime time.Duration
 }
 
 func (o MTLSOptions) withDefaults() MTLSOptions {
@@ -47,6 +50,7 @@ func (o MTLSOptions) withDefaults() MTLSOptions {
 			*n = d
 		}
 	}
+	o.Lifetime = cmp.Or(o.Lifetime, 7*24*time.Hour)
 	if o.Timeline == nil {
 		o.Timeline = &Timeline{}
 	}
@@ -80,7 +84,7 @@ func NewMTLSProber(ctx context.Context, o MTLSOptions) (*MTLSProber, error) {
 		if _, ok := p.identities[t.Region]; ok {
 			continue
 		}
-		id, err := certify(ctx, of(o.Targets, t.Region))
+		id, err := certify(ctx, of(o.Targets, t.Region), p.opt.Lifetime)
 		if err != nil {
 			return nil, fmt.Errorf("an operator of region %s: %w", t.Region, err)
 		}
@@ -125,14 +129,14 @@ func (p *MTLSProber) lacking(ctx context.Context, agent pb.OperatorClient) error
 func operatorOf(region string) string { return "lab-" + region }
 
 // certify asks the replicas of a region in turn: only voters sign.
-func certify(ctx context.Context, targets []Target) (identity.TLS, error) {
+func certify(ctx context.Context, targets []Target, lifetime time.Duration) (identity.TLS, error) {
 	var errs []error
 	for _, t := range targets {
 		l, err := newLine(t)
 		if err != nil {
 			return identity.TLS{}, err
 		}
-		id, err := enrol(ctx, l, operatorOf(t.Region))
+		id, err := enrol(ctx, l, operatorOf(t.Region), lifetime)
 		l.close()
 		if err == nil {
 			return id, nil
@@ -143,7 +147,7 @@ func certify(ctx context.Context, targets []Target) (identity.TLS, error) {
 }
 
 // enrol makes a key in memory and has it certified as an operator's.
-func enrol(ctx context.Context, l *line, name string) (identity.TLS, error) {
+func enrol(ctx context.Context, l *line, name string, lifetime time.Duration) (identity.TLS, error) {
 	source, err := identity.NewSource()
 	if err != nil {
 		return identity.TLS{}, err
@@ -158,7 +162,7 @@ func enrol(ctx context.Context, l *line, name string) (identity.TLS, error) {
 		if err != nil {
 			return err
 		}
-		made, err = agent.CreateOperator(ctx, &pb.CreateOperatorRequest{Name: name, Role: "viewer", Csr: csr, Ttl: durationpb.New(7 * 24 * time.Hour)})
+		made, err = agent.CreateOperator(ctx, &pb.CreateOperatorRequest{Name: name, Role: "viewer", Csr: csr, Ttl: durationpb.New(lifetime), Follows: true})
 		return err
 	})
 	if err != nil {
