@@ -62,6 +62,7 @@ type sample struct {
 	at                  time.Time
 	goroutines, resides float64 // resident memory in bytes
 	started             float64 // of the process, in Unix seconds: another one is another life
+	leader              float64 // 1 while it leads its region
 }
 
 // life is an agent from its start to its end.
@@ -155,6 +156,7 @@ func parseMetrics(r io.Reader, now time.Time) (sample, error) {
 	s := sample{at: now}
 	missing := map[string]*float64{
 		"go_goroutines": &s.goroutines, "process_resident_memory_bytes": &s.resides, "process_start_time_seconds": &s.started,
+		"federator_state_leader": &s.leader,
 	}
 	for lines := bufio.NewScanner(r); lines.Scan(); {
 		name, value, _ := strings.Cut(lines.Text(), " ")
@@ -168,22 +170,28 @@ func parseMetrics(r io.Reader, now time.Time) (sample, error) {
 		}
 	}
 	if len(missing) > 0 {
-		return s, fmt.Errorf("expected all of the metrics of Go and the process, %d are missing", len(missing))
+		return s, fmt.Errorf("expected all of the metrics of Go, the process and Raft, %d are missing", len(missing))
 	}
 	return s, nil
 }
 
 // point is a value at a time, in minutes.
-type point struct{ x, y float64 }
+type point struct {
+	x, y  float64
+	leads bool
+}
 
 // slope is the Theil-Sen estimate: the median of the slopes of all pairs, which
 // bursts and garbage collections do not move as they move a mean. It is 0 for
 // fewer than two moments.
+//
+// A leader has tasks and connections that a follower lacks, so an election would look like growth. Only pairs with the same role
+// count. What leaks in each term still shows between the terms.
 func slope(points []point) float64 {
 	var all []float64
 	for i, a := range points {
 		for _, b := range points[i+1:] {
-			if b.x != a.x {
+			if b.x != a.x && b.leads == a.leads {
 				all = append(all, (b.y-a.y)/(b.x-a.x))
 			}
 		}
@@ -220,7 +228,8 @@ func trendOf(l *life, warmUp, least time.Duration) (trend, bool) {
 		}
 		to = s.at
 		x := s.at.Sub(from).Minutes()
-		goroutines, bytes = append(goroutines, point{x, s.goroutines}), append(bytes, point{x, s.resides})
+		goroutines = append(goroutines, point{x, s.goroutines, s.leader == 1})
+		bytes = append(bytes, point{x, s.resides, s.leader == 1})
 	}
 	t := trend{who: l.who, watched: to.Sub(from), goroutines: slope(goroutines), bytes: slope(bytes)}
 	t.later.goroutines, t.later.bytes = slope(laterHalf(goroutines)), slope(laterHalf(bytes))

@@ -16,7 +16,7 @@ func TestTheSlopeIsThatOfMostPointsWhateverTheOthersDo(t *testing.T) {
 	line := func(n int, rate float64, outliers ...int) []point {
 		var out []point
 		for i := range n {
-			out = append(out, point{float64(i), 100 + rate*float64(i)})
+			out = append(out, point{x: float64(i), y: 100 + rate*float64(i)})
 		}
 		for _, i := range outliers {
 			out[i].y += 10_000
@@ -36,7 +36,7 @@ func TestTheSlopeIsThatOfMostPointsWhateverTheOthersDo(t *testing.T) {
 		{"falling", line(20, -3), -3},
 		{"rising, with a burst", line(20, 3, 4, 5, 6), 3},
 		{"flat, with a burst in the end", line(20, 0, 18, 19), 0},
-		{"all at one moment", []point{{1, 1}, {1, 9}}, 0},
+		{"all at one moment", []point{{x: 1, y: 1}, {x: 1, y: 9}}, 0},
 	} {
 		if found := slope(tt.points); math.Abs(found-tt.want) > 1e-9 {
 			t.Errorf("%s: expected %v, found %v", tt.name, tt.want, found)
@@ -88,6 +88,30 @@ func TestALifeIsJudgedAfterItsWarmUp(t *testing.T) {
 	}
 }
 
+func TestAnElectionIsNoGrowthButALeakInEachTermIs(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		// The agent follows and leads in turns of so many seconds.
+		turn, leakPerTurn, want int
+	}{
+		{"elected once", 150, 0, 0},
+		{"elected often", 20, 0, 0},
+		{"leaking in each term", 20, 5, 1},
+	} {
+		l := grown(190, func(age int) (float64, float64) {
+			turns := age / tt.turn
+			return float64(200 + age%7 + age/12 + 100*(turns%2) + tt.leakPerTurn*turns), 0
+		})
+		for age := range l.samples {
+			l.samples[age].leader = float64(age / tt.turn % 2)
+		}
+		trend, _ := trendOf(l, 30*time.Second, 0)
+		if found := judgeTrend(trend, GrowthOptions{}.withDefaults().Bounds, time.Time{}); len(found) != tt.want {
+			t.Errorf("%s: expected %d violations, found %v for %+v", tt.name, tt.want, found, trend)
+		}
+	}
+}
+
 func TestALongLifeIsKeptInABoundedNumberOfSamplesOverAllOfIt(t *testing.T) {
 	l := grown(10_000, func(age int) (float64, float64) { return float64(age), 0 })
 	if n := len(l.samples); n >= maxSamples || n < maxSamples/4 {
@@ -106,7 +130,7 @@ func TestTwoLivesThatBeganInTheSameSecondAreTwo(t *testing.T) {
 	starts := []string{"1.7e+09", "1.70000000042e+09"}
 	asked := 0
 	metrics := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, "go_goroutines 41\nprocess_resident_memory_bytes 5.1e+07\nprocess_start_time_seconds %s\n", starts[asked/2])
+		fmt.Fprintf(w, "federator_state_leader 0\ngo_goroutines 41\nprocess_resident_memory_bytes 5.1e+07\nprocess_start_time_seconds %s\n", starts[asked/2])
 		asked++
 	}))
 	defer metrics.Close()
@@ -120,9 +144,10 @@ func TestTwoLivesThatBeganInTheSameSecondAreTwo(t *testing.T) {
 }
 
 func TestMetricsAreReadFromTheirText(t *testing.T) {
-	const text = "# HELP go_goroutines n\ngo_goroutines 41\nprocess_resident_memory_bytes 5.1e+07\nprocess_start_time_seconds 1.7e+09\nother{a=\"b\"} x\n"
+	const text = "# HELP go_goroutines n\ngo_goroutines 41\nprocess_resident_memory_bytes 5.1e+07\nprocess_start_time_seconds 1.7e+09\n" +
+		"federator_state_leader 1\nother{a=\"b\"} x\n"
 	found, err := parseMetrics(strings.NewReader(text), time.Unix(5, 0))
-	if err != nil || found != (sample{time.Unix(5, 0), 41, 5.1e7, 1.7e9}) {
+	if err != nil || found != (sample{time.Unix(5, 0), 41, 5.1e7, 1.7e9, 1}) {
 		t.Errorf("found %+v, %v", found, err)
 	}
 	for _, text := range []string{"", "go_goroutines 41\n", strings.Replace(text, "41", "many", 1)} {
