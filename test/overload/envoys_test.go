@@ -3,6 +3,7 @@
 package overload
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -40,8 +41,8 @@ type limitedEnvoy struct {
 	machine       *world.Machine
 	// account is the last part of its identity.
 	account string
-	// refusesItself is true for a calling gateway, which spends CPU on each refusal. Other Envoys leave that to the kernel.
-	refusesItself bool
+	// keepsPercent replaces usefulPercent for an Envoy that does not reach it. docs/performance.md has their figures.
+	keepsPercent float64
 }
 
 // overloadEnvoy runs a surge, during which check must name the Envoy.
@@ -51,11 +52,7 @@ func overloadEnvoy(t *testing.T, w *world.World, e limitedEnvoy, call load.Call)
 	replica := w.Replica(e.machine.Region())
 	w.Must(reports(replica, "envoy-overloaded", ""))
 	limitCPU(t, e.pid, e.milliCPU)
-	percent := float64(usefulPercent)
-	if e.refusesItself {
-		percent = 50
-	}
-	outcomes := surgeKeeping(t, percent, call, func() {
+	outcomes := surgeKeeping(t, cmp.Or(e.keepsPercent, usefulPercent), call, func() {
 		problems, err := replica.Problems()
 		w.Must(err)
 		if subject := problems["envoy-overloaded"].GetSubject(); !strings.Contains(subject, "/sa/"+e.account+" at ") {
@@ -128,7 +125,9 @@ func TestGatewaysBetweenNetworks(t *testing.T) {
 				g.Flags = []string{"--cpu", fmt.Sprint(c.milliCPU, "m")}
 				p := w.Machine(region, "gateway").EastWestGateway(g)
 				limited = limitedEnvoy{pid: p.PID(), machine: p.Machine, milliCPU: c.milliCPU, account: catalog.GatewayAccount}
-				limited.refusesItself = region == "west"
+				if region == "west" {
+					limited.keepsPercent = 50 // it spends CPU on each refusal, which other Envoys leave to the kernel
+				}
 			}
 			// A program dials for the test, because a machine needs a thread for each connection that it waits for.
 			client := w.NewMachine("west").As("shop/frontend").Program("--service", "shop/frontend", "--port", "unused=1")
@@ -218,6 +217,15 @@ func TestSidecars(t *testing.T) {
 			overloadEnvoy(t, w, limited, get(client, address))
 		})
 	}
+}
+
+// Callers wait in the queues of both sidecars, so some answers come too late. The useful work must still not collapse.
+func TestBothSidecars(t *testing.T) {
+	suite.Full.Require(t)
+	w := world.Start(t, world.Region{Name: "west"})
+	limited, client, address := sidecarCase{"web", "tcp"}.start(w, guaranteedMilliCPU)
+	limited.keepsPercent = 60
+	overloadEnvoy(t, w, limited, get(client, address))
 }
 
 // The short queues must not fail a single burst, such as that of a failover.
