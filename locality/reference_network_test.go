@@ -123,3 +123,17 @@ func TestWorkingPathsResolveLikeAFlatNetwork(t *testing.T) {
 		}
 	})
 }
+
+// Both regions of the client's network are out, so other clients have left them, and ignore no evacuation there. A client that
+// cannot use gateways has them as its last resort. It must follow the evacuation too, although the safety rule is already broken.
+func TestEvacuatingARegionThatIsOutBreaksNoSafetyRule(t *testing.T) {
+	in := world("asia-east/a h", "af-south/a h", "eu-central/a h").withTopology().inNetwork("eu-central", "gcp", pathUp).
+		policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}).
+		reach("asia-east", catalog.Out).reach("af-south", catalog.Out).
+		evacuate("asia-east", fromTheStart).with(directOnly)
+	want := []prioritySummary{{Load: 100, Localities: []localityShare{{At: "af-south/a", Percent: 100, Stale: true}}}}
+	if diff := cmp.Diff(want, prioritiesOf(Resolve(in))); diff != "" {
+		t.Errorf("priorities (-want +got):\n%s", diff)
+	}
+	checkAgainstReference(t, func(*rapid.T) Input { return in })
+}

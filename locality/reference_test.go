@@ -119,6 +119,9 @@ func refChoose(in Input, policy *catalog.Policy, zones []*refZone) (_ []*refZone
 	})
 	for _, e := range order {
 		rest, enough := without(zones, func(p *refZone) bool { return p.at.Region == e.Region })
+		if len(rest) == len(zones) { // an evacuation that removes nothing breaks no rule
+			continue
+		}
 		safe := refSafe(in, *policy, rest)
 		if flat, ok := refFlat(in); ok {
 			safe = !slices.Contains(flat.unsafeEvacuations, e.Region)
