@@ -1,5 +1,5 @@
 apiVersion: gateway.networking.k8s.io/v1
-date: "2027-01-01T19:24:48Z"
+date: "2027-01-02T09:55:17Z"
 gatewayAPIChannel: standard
 gatewayAPIVersion: v1.6.3
 implementation:
