@@ -124,8 +124,8 @@ func TestWorkingPathsResolveLikeAFlatNetwork(t *testing.T) {
 	})
 }
 
-// Both regions of the client's network are out, so other clients have left them, and ignore no evacuation there. A client that
-// cannot use gateways has them as its last resort. It must follow the evacuation too, although the safety rule is already broken.
+// Both regions in the client's network are out. The client cannot use gateways, so they are its last resort. The safety rule counts
+// only eu-central, so evacuating asia-east takes nothing from it, and the client must follow that evacuation.
 func TestEvacuatingARegionThatIsOutBreaksNoSafetyRule(t *testing.T) {
 	in := world("asia-east/a h", "af-south/a h", "eu-central/a h").withTopology().inNetwork("eu-central", "gcp", pathUp).
 		policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}).

@@ -100,6 +100,7 @@ func TestAnElectionIsNoGrowthButALeakInEachTermIs(t *testing.T) {
 	} {
 		l := grown(190, func(age int) (float64, float64) {
 			turns := age / tt.turn
+			// Noise, a harmless 5 a minute, 100 more as leader, and the leak.
 			return float64(200 + age%7 + age/12 + 100*(turns%2) + tt.leakPerTurn*turns), 0
 		})
 		for age := range l.samples {
