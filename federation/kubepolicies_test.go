@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/kubecluster"
 	"github.com/federator/federator/federation/internal/objects"
@@ -56,7 +58,13 @@ func TestPoliciesOfRemovedClusterAreDeleted(t *testing.T) {
 		return len(s) == 2 && s[0].PolicyOrigin == removedCluster && s[0].Standing == catalog.StandsForeign &&
 			s[1].Standing == catalog.StandsInForce
 	})
-	if err := (&objects.Reconciler{Members: a.members, Region: a.region, Log: a.log}).RetirePolicies(ctx); err != nil {
+	// Concurrent passes list objects that another pass deletes first, and must continue with the rest.
+	reconciler := &objects.Reconciler{Members: a.members, Region: a.region, Log: a.log}
+	var passes errgroup.Group
+	for range 3 {
+		passes.Go(func() error { return reconciler.RetirePolicies(ctx) })
+	}
+	if err := passes.Wait(); err != nil {
 		t.Fatal(err)
 	}
 	await.True(t, waitTimeout, "only the objects of the removed cluster are deleted", func() bool {

@@ -5,6 +5,7 @@ package objects
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -54,7 +55,13 @@ func (d *Reconciler) RetirePolicies(ctx context.Context) error {
 		if !clusterRemoved && !regionRemoved {
 			continue
 		}
-		if err := d.Region.Write(ctx, &state.PutObject{ObjectKey: o.ObjectKey, Deleted: true}); err != nil {
+		err := d.Region.Write(ctx, &state.PutObject{ObjectKey: o.ObjectKey, Deleted: true})
+		// The catalog follows the Raft state, so an object of this region that is missing there was deleted meanwhile. An object
+		// of another region may not have been adopted yet, and the error makes the task run again.
+		if clusterRemoved && errors.Is(err, state.ErrNotFound) {
+			continue
+		}
+		if err != nil {
 			return err
 		}
 		d.Log.Info("deleted an object of a removed cluster", "object", o.ObjectKey)
