@@ -2,22 +2,15 @@ package replication
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 )
-
-// digestFormat changes with the fields of records, because a replica that drops a field computes another digest.
-const digestFormat = knownFields
 
 // digests follows the content of one region from version to version.
 //
@@ -34,30 +27,12 @@ type digests struct {
 	first catalog.Version
 }
 
-// hashRecord hashes a record as other regions receive it. A record of the local region is therefore first decoded as they would
-// decode it. An invalid record is never sent, and has the hash 0.
-func hashRecord(region string, r *catalog.Record, local bool) uint64 {
-	encoded := RecordToPB(r)
-	if local {
-		received, err := publishedFromPB(region, encoded)
-		if err != nil {
-			return 0
-		}
-		encoded = RecordToPB(&received)
-	}
-	wire, err := proto.MarshalOptions{Deterministic: true}.Marshal(encoded)
-	if err != nil {
-		return 0 // it cannot be sent either
-	}
-	sum := sha256.Sum256(wire)
-	return binary.BigEndian.Uint64(sum[:])
-}
-
 func (d *digests) read(s catalog.Snapshot, local bool) {
 	d.hashes = make(map[catalog.RecordKey]uint64, len(s.Records))
+	hasher := recordHasher{region: s.Region, local: local}
 	var sum uint64
 	for i := range s.Records {
-		hash := hashRecord(s.Region, &s.Records[i], local)
+		hash := hasher.hash(&s.Records[i])
 		d.hashes[s.Records[i].Key()] = hash
 		sum += hash
 	}
@@ -71,9 +46,10 @@ func (d *digests) apply(delta catalog.Delta, local bool) {
 		sum -= d.hashes[key]
 		delete(d.hashes, key)
 	}
+	hasher := recordHasher{region: delta.Region, local: local}
 	for i := range delta.Upserts {
 		key := delta.Upserts[i].Key()
-		hash := hashRecord(delta.Region, &delta.Upserts[i], local)
+		hash := hasher.hash(&delta.Upserts[i])
 		sum += hash - d.hashes[key]
 		d.hashes[key] = hash
 	}

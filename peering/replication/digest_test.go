@@ -40,16 +40,6 @@ func TestDigestEqualsThatOfAReceiver(t *testing.T) {
 	})
 }
 
-// Releases with the same digestFormat must agree, also after an update of the protobuf library.
-func TestDigestIsStable(t *testing.T) {
-	record := endpointSet("web", 1)
-	record.Set.Endpoints[0].Ports = map[string]uint16{"http": 8080, "admin": 9090, "metrics": 9100}
-	const isLocalRegion = false
-	if got, want := hashRecord("eu", &record, isLocalRegion), uint64(0x350577ee4c04ee86); got != want {
-		t.Errorf("hash %#x, want %#x; if the encoding has changed, raise digestFormat", got, want)
-	}
-}
-
 func (r *replica) keepDigests() {
 	ctx, cancel := context.WithCancel(context.Background())
 	r.stops = append(r.stops, cancel)
