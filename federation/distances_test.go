@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"slices"
@@ -30,22 +31,21 @@ func TestResolveRanksByClientRegionDistances(t *testing.T) {
 		})
 	}
 	for _, order := range [][]string{{"eu-central", "asia-east"}, {"asia-east", "eu-central"}} {
-		publishDistances(t, west, order)
-		for _, a := range all {
-			want := append([]string{"us-west"}, order...)
-			await.True(t, waitTimeout, "replica of "+a.info.Replica.Region+" sends clients of us-west on to "+order[0], func() bool {
-				return slices.Equal(ranked(a, "us-west"), want)
-			})
-		}
+		want := append([]string{"us-west"}, order...)
+		await.True(t, waitTimeout, "every replica sends clients of us-west on to "+order[0], func() bool {
+			publishDistances(t, west, order) // again, if the leader was just writing its last measurements
+			return !slices.ContainsFunc(all, func(a *agent) bool { return !slices.Equal(ranked(a, "us-west"), want) })
+		})
 	}
 }
 
-// publishDistances publishes round-trip times of 50 ms, 100 ms and so on from the agent's region to the regions in order.
+// publishDistances publishes round-trip times of 0.5 ms, 1 ms and so on from the agent's region to the regions in order, unless
+// they are published already. The leader may at once correct a time that is more than 2 ms above its measurement.
 func publishDistances(t *testing.T, a *agent, order []string) {
 	t.Helper()
 	d := catalog.Distances{RTT: map[string]catalog.Duration{}}
 	for i, region := range order {
-		d.RTT[region] = catalog.Duration((i + 1) * int(50*time.Millisecond))
+		d.RTT[region] = catalog.Duration((i + 1) * int(500*time.Microsecond))
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
@@ -53,6 +53,9 @@ func publishDistances(t *testing.T, a *agent, order []string) {
 	spec, err := json.Marshal(d)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if o := a.catalog.Object(key); o != nil && bytes.Equal(o.Spec, spec) {
+		return
 	}
 	if _, err := a.region.Propose(ctx, a.region.Meta(), &state.PutObject{ObjectKey: key, Spec: spec}); err != nil {
 		t.Fatal(err)

@@ -37,11 +37,11 @@ func TestPoliciesOfRemovedClusterAreDeleted(t *testing.T) {
 		}
 	}
 
-	// Each of the two clusters also gets one object of each of these other kinds.
+	// Each of the two clusters also gets one object of each of these other kinds. The last is one that the leader keeps.
 	var otherKinds []catalog.ObjectKey
 	for _, kind := range []catalog.ObjectKind{"clusterhttproute", "clusterreferencegrant", "clustertrafficpolicy",
 		catalog.KindClusterAccessPolicy, catalog.KindClusterMTLS} {
-		for _, origin := range []catalog.PolicyOrigin{ownCluster, removedCluster} {
+		for _, origin := range []catalog.PolicyOrigin{removedCluster, ownCluster} {
 			otherKinds = append(otherKinds, catalog.ObjectKey{Kind: kind, Name: origin.String()})
 			if err := a.region.Write(ctx, &state.PutObject{ObjectKey: otherKinds[len(otherKinds)-1], Spec: []byte("{}")}); err != nil {
 				t.Fatal(err)
