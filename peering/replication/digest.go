@@ -23,7 +23,7 @@ type digests struct {
 	version catalog.Version
 	// sums has the digests of the latest versions, up to version.
 	sums []uint64
-	// first is the earliest version of the region that this process has held; see [Feed.forkedAt].
+	// first is the earliest version of the region that this process has held; see [Feed.forkedAt]. It never changes.
 	first catalog.Version
 }
 
@@ -113,15 +113,11 @@ func (f *Feed) digest(region string, v catalog.Version) *pb.Digest {
 
 // forkedAt reports whether another replica has other content at a version that was created after this process started. That happens
 // when this region was restored from an old copy, and has used the same sequence numbers for different changes. Versions up to
-// d.first were only loaded here, so a difference there does not show that this process has reused a number.
+// the first one were only loaded here, so a difference there does not show that this process has reused a number.
 func (f *Feed) forkedAt(region string, v catalog.Version, other *pb.Digest) bool {
-	if other == nil {
-		return false
-	}
-	d := f.updateDigests(region)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return v.Compare(d.first) > 0 && differ(d.at(v), other)
+	isNew := func() bool { return v.Compare(f.digestsOf(region).first) > 0 }
+	// The first check spares the stream the wait for a digest. The second is for a region that was loaded meanwhile.
+	return other != nil && isNew() && differ(f.awaitDigest(region, v), other) && isNew()
 }
 
 // Differs reports whether the feed's records at the snapshot's version differ from the snapshot's. It is false if that is
@@ -145,6 +141,10 @@ func (f *Feed) updateDigests(region string) *digests {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.hashes == nil {
+		if region != f.Local {
+			f.hashingImport.Lock()
+			defer f.hashingImport.Unlock()
+		}
 		if s, ok := f.Snapshot(region); ok && !s.Partial {
 			d.read(s, region == f.Local)
 		}

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/peering/pb"
 )
 
 // The sender updates its digest for each change. A receiver that hashes what it was sent must get the same.
@@ -38,6 +39,22 @@ func TestDigestEqualsThatOfAReceiver(t *testing.T) {
 			t.Fatalf("the sender has the digest %v, and the receiver %v", got, want)
 		}
 	})
+}
+
+func TestForkedAtHashesOnlyForVersionsSinceTheStart(t *testing.T) {
+	o := newOrigin("eu", firstEpoch)
+	loaded := o.Version("eu")
+	other := &pb.Digest{Format: digestFormat, Sum: 1}
+	o.publish([]catalog.Record{endpointSet("web", 1)})
+	if o.Feed.forkedAt("eu", loaded, other) {
+		t.Error("a version that was only loaded counts as forked")
+	}
+	if o.Feed.digest("eu", o.Version("eu")) != nil {
+		t.Error("the region was hashed although the answer did not depend on it")
+	}
+	if !o.Feed.forkedAt("eu", o.Version("eu"), other) {
+		t.Error("another digest at a new version does not count as forked")
+	}
 }
 
 func (r *replica) keepDigests() {

@@ -46,6 +46,10 @@ type Feed struct {
 	// Local is the replica's own region. Set it before the feed is used.
 	Local string
 
+	// hashingImport lets one imported region be hashed at a time. After a restart every link needs a digest, and together
+	// they would take all cores while the replica prepares its first answers.
+	hashingImport sync.Mutex
+
 	mu      sync.Mutex
 	regions map[string]*history
 	bytes   int // the total size of all histories
