@@ -58,6 +58,9 @@ func measureImports(t *testing.T, name string, shape importShape) {
 	run.record("peak resident memory, including both resyncs", result.Bytes, peak, importMemoryTarget)
 
 	replica.Stop()
+	for _, s := range sources {
+		s.hash(t)
+	}
 	run.start("restart from imports.db")
 }
 

@@ -130,6 +130,14 @@ func (s *sourceRegion) publish(round sourceRound) {
 	s.feed.Replaced(s.Region, s.Version(s.Region))
 }
 
+// hash computes the digest of the current snapshot. A real region has done that on its own machines by the time that a replica
+// reconnects, so it must not take the cores of the measured replica then.
+func (s *sourceRegion) hash(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // ends KeepDigests after one pass
+	failOn(t, s.feed.KeepDigests(ctx))
+}
+
 // serve serves the region over mTLS until the test ends.
 func (s *sourceRegion) serve(t *testing.T) {
 	source, err := identity.OpenSource(filepath.Join(s.Dir, "identity"))
@@ -199,6 +207,7 @@ func joinSources(t *testing.T, shape importShape) (importer *fleet.Replica, sour
 		s.register(cached[regions[0]].Records)
 		s.round.Store(&sourceRound{number: 1})
 		s.feed = replication.NewFeed(s)
+		s.feed.Local = s.Region
 		moving.Go(s.Stop)
 	}
 	moving.Wait()
