@@ -9,11 +9,7 @@ type acceptedCost struct {
 // cause, and delete those of a release when the next one is compared with.
 var acceptedCosts = map[acceptedCost]float64{
 	// A replica computes the digests of its imports.
-	{"7bcc6ffd", "1,000 shared names: first import"}:                         1.35,
-	{"7bcc6ffd", "1,000 shared names: full resync, every endpoint replaced"}: 1.3,
-	{"7bcc6ffd", "1,000 shared names: restart from imports.db"}:              1.25,
-	{"7bcc6ffd", "100,000 distinct names: first import"}:                     1.3,
-	{"7bcc6ffd", "100,000 distinct names: restart from imports.db"}:          1.7,
+	{"7bcc6ffd", "100,000 distinct names: first import"}: 1.3,
 }
 
 // isAccepted reports whether a worse row stays within what was decided for it.
