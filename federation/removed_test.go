@@ -9,9 +9,11 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/must"
 )
@@ -43,6 +45,24 @@ func TestRemovedReplicaProposesNothing(t *testing.T) {
 	if status.Code(err) != codes.PermissionDenied || !strings.Contains(err.Error(), "replica b is not registered") {
 		t.Errorf("expected a refusal because b is not registered, found the answer %q and %v", answer, err)
 	}
+}
+
+func TestRemovedReplicaIsNoLongerDialed(t *testing.T) {
+	t.Parallel()
+	west := startFirstReplica(t, "us-west", "a", noServices)
+	b := west.admit(t, "us-west", "b", noServices)
+	conn, err := west.peers.Client(b.info.Replica)
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn.Connect()
+	if _, err := west.region.Propose(timeoutContext(t, waitTimeout), west.region.Meta(), &state.RemoveReplica{Name: "b"}); err != nil {
+		t.Fatal(err)
+	}
+	if err := b.stop(); err != nil {
+		t.Fatal(err)
+	}
+	await.True(t, waitTimeout+2*membership.DepartedGrace, "the connection is closed", func() bool { return conn.GetState() == connectivity.Shutdown })
 }
 
 // A removed or halted replica has outdated data. It must not write to its cluster, or keep current replicas from doing so.

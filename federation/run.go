@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/federation/internal/ca/rotator"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
@@ -67,6 +68,10 @@ func (r *Replica) tasks() []feature.Task {
 		{Name: "compare the region's data with what it has published", Every: taskEvery, Do: r.follower.rollback.Examine},
 		// This keeps gossiped health from expiring while a region's replicated records are out of date.
 		{Name: "hold the gossiped health", Every: taskEvery, Do: r.holdHealth},
+		{Name: "close the connections to departed replicas", Every: membership.DepartedGrace, Do: func(context.Context) error {
+			r.peers.CloseDeparted(r.members.All())
+			return nil
+		}},
 	}
 	if r.cfg.Signer != "" {
 		ask := func(ctx context.Context) error { return r.rotator.AskSigner(ctx, r.cfg.Signer) }

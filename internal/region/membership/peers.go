@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/federation/catalog"
@@ -35,7 +36,7 @@ type Peers struct {
 	Network sockets.Network
 
 	mu      sync.Mutex
-	clients map[string]*client // by region/name@address
+	clients map[string]*client // by [clientKey]
 	claimed map[string]caller  // by region/name; see [Peers.AlsoTry]
 }
 
@@ -45,9 +46,8 @@ type client struct {
 	used time.Time
 }
 
-// clientIdle is how long an unused shared connection is kept. It is longer than any call, but limited,
-// because replicas move.
-const clientIdle = 5 * time.Minute
+// DepartedGrace is how long after its last use the connection to an unknown replica is kept. A call may be waiting for it to open.
+const DepartedGrace = 10 * time.Second
 
 // sharedWindow is the flow control window of a shared connection. To size it dynamically, gRPC would answer every response with a ping.
 const sharedWindow = 1 << 20
@@ -166,16 +166,15 @@ func race(ctx context.Context, headStart time.Duration, addresses []string, dial
 	return won, nil
 }
 
-// Client returns the shared connection to a replica, for short calls.
+// Client returns the shared connection to a replica. Ask for it again for each call.
 func (p *Peers) Client(r catalog.Replica) (*grpc.ClientConn, error) {
-	key := r.Region + "/" + r.Name + "@" + r.PeerAddress
+	key := clientKey(r)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if c := p.clients[key]; c != nil {
 		c.used = time.Now()
 		return c.ClientConn, nil
 	}
-	p.closeIdle()
 	c, err := p.open(r, grpc.WithStaticStreamWindowSize(sharedWindow), grpc.WithStaticConnWindowSize(sharedWindow))
 	if err != nil {
 		return nil, err
@@ -184,16 +183,30 @@ func (p *Peers) Client(r catalog.Replica) (*grpc.ClientConn, error) {
 	return c, nil
 }
 
-// closeIdle drops the connections that nobody uses, such as those to addresses
-// that replicas have left.
-func (p *Peers) closeIdle() {
+// CloseDeparted closes the broken connections to replicas that were removed or have moved, which gRPC would keep dialing.
+//
+// A working connection stays, because it may carry a long stream. So does a broken one to a known replica, because it lets calls
+// fail at once. gRPC suspends both after some minutes without a call.
+func (p *Peers) CloseDeparted(known []catalog.Replica) {
+	current := make(map[string]bool, len(known))
+	for _, r := range known {
+		current[clientKey(r)] = true
+	}
+	p.mu.Lock()
+	var departed []*client
 	for key, c := range p.clients {
-		if time.Since(c.used) > clientIdle {
-			_ = c.Close()
+		if !current[key] && time.Since(c.used) > DepartedGrace && c.GetState() != connectivity.Ready {
+			departed = append(departed, c)
 			delete(p.clients, key)
 		}
 	}
+	p.mu.Unlock()
+	for _, c := range departed { // without the lock, which a dial needs
+		_ = c.Close()
+	}
 }
+
+func clientKey(r catalog.Replica) string { return r.Region + "/" + r.Name + "@" + r.PeerAddress }
 
 // Close ends the shared connections.
 func (p *Peers) Close() {

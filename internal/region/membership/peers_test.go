@@ -3,35 +3,70 @@ package membership
 import (
 	"context"
 	"errors"
+	"net"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/peering/port"
 )
 
-func TestUnusedConnectionsAreClosed(t *testing.T) {
-	p := NewPeers("test.example", &port.Dialer{}, func(string, string) string { return "" })
-	defer p.Close()
-	old, err := p.Client(catalog.Replica{Region: "us-west", Name: "a", PeerAddress: "127.0.0.1:1"})
+// workingConnection returns an open connection to a server without services.
+func workingConnection(t *testing.T) *grpc.ClientConn {
+	listener, server := bufconn.Listen(1<<16), grpc.NewServer()
+	go func() { _ = server.Serve(listener) }()
+	t.Cleanup(server.Stop)
+	dial := func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }
+	conn, err := grpc.NewClient("passthrough:///replica", grpc.WithContextDialer(dial), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range p.clients {
-		c.used = c.used.Add(-2 * clientIdle)
-	}
+	conn.Connect()
+	await.True(t, time.Minute, "the connection opens", func() bool { return conn.GetState() == connectivity.Ready })
+	return conn
+}
+
+func TestOnlyBrokenConnectionsToDepartedReplicasAreClosed(t *testing.T) {
+	replica := catalog.Replica{Region: "us-west", Name: "a", PeerAddress: "127.0.0.1:1"}
 	moved := catalog.Replica{Region: "us-west", Name: "a", PeerAddress: "127.0.0.1:2"}
-	for range 2 {
-		if _, err := p.Client(moved); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if len(p.clients) != 1 || old.GetState().String() != "SHUTDOWN" {
-		t.Fatalf("expected only the connection to the new address, found %d, the old one %s", len(p.clients), old.GetState())
+	for name, c := range map[string]struct {
+		known           []catalog.Replica
+		unused          time.Duration
+		working, closed bool
+	}{
+		"removed":                    {unused: 2 * DepartedGrace, closed: true},
+		"moved":                      {known: []catalog.Replica{moved}, unused: 2 * DepartedGrace, closed: true},
+		"known, but down":            {known: []catalog.Replica{replica}, unused: time.Hour},
+		"unknown, but just called":   {},
+		"unknown, but still streams": {unused: time.Hour, working: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := NewPeers("test.example", &port.Dialer{}, func(string, string) string { return "" })
+			defer p.Close()
+			if c.working {
+				p.clients[clientKey(replica)] = &client{ClientConn: workingConnection(t)}
+			}
+			conn, err := p.Client(replica)
+			if err != nil {
+				t.Fatal(err)
+			}
+			p.clients[clientKey(replica)].used = time.Now().Add(-c.unused)
+			p.CloseDeparted(c.known)
+			if state := conn.GetState(); (state == connectivity.Shutdown) != c.closed {
+				t.Errorf("expected closed=%t, found the state %s", c.closed, state)
+			}
+			if next, err := p.Client(replica); err != nil || (next != conn) != c.closed {
+				t.Errorf("expected a new connection only after a closed one, found new=%t and %v", next != conn, err)
+			}
+		})
 	}
 }
 
