@@ -207,7 +207,7 @@ func steps() []step {
 		{name: "lab-rotation", suites: "lab/rotation lab/verdicts", needs: slices.Concat(tools, []string{"openssl"})},
 		{name: "lab-upgrades", suites: "upgrade", needs: tools},
 		{name: "lab-rollouts", suites: "rollouts", waits: true, needs: tools},
-		{name: "lab-regions", suites: "regions", waits: true, needs: network},
+		{name: "lab-regions", suites: "regions", needs: network}, // ten replicas and their WAN use about a core
 		{name: "lab-networks", suites: "networks", needs: network},
 
 		// Each of these fills two cores with Envoys, which shed calls if they get less. By now the steps that wait have ended.
