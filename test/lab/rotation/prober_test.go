@@ -25,7 +25,8 @@ type prober struct {
 
 	mu     sync.Mutex
 	failed error
-	// first is what each party showed at first: its key, its CA's and its root's.
+	// first is what each party showed at first: its key, its CA's and its root's. Each kind of client has its own
+	// entries, because leaves are renewed by the clock, which can happen between the first handshakes of two kinds.
 	first    map[string][3]string
 	pairings map[string]int
 	serials  map[string][]string // by party
@@ -74,24 +75,25 @@ func (p *prober) failure() error {
 func (p *prober) saw(kind string, client, server []*x509.Certificate) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	ofClient, ofServer := p.ages(client), p.ages(server)
+	ofClient, ofServer := p.ages(kind, client), p.ages(kind, server)
 	for i, level := range levels {
 		p.pairings[fmt.Sprintf("%s, %s: %s to %s", kind, level, ofClient[i], ofServer[i])]++
 	}
 }
 
-func (p *prober) ages(chain []*x509.Certificate) (ages [3]string) {
+func (p *prober) ages(kind string, chain []*x509.Certificate) (ages [3]string) {
 	party, ca := chain[0].URIs[0].Path, chain[slices.IndexFunc(chain, func(c *x509.Certificate) bool { return c.IsCA })]
 	keys := [3]string{string(chain[0].RawSubjectPublicKeyInfo), string(ca.SubjectKeyId), string(ca.AuthorityKeyId)}
-	if len(p.serials[party]) == 0 {
-		p.first[party] = keys
+	first, seen := p.first[kind+party]
+	if !seen {
+		first, p.first[kind+party] = keys, keys
 	}
 	if serial := identity.Serial(chain[0]); !slices.Contains(p.serials[party], serial) {
 		p.serials[party] = append(p.serials[party], serial)
 	}
 	for i := range keys {
 		ages[i] = "new"
-		if keys[i] == p.first[party][i] {
+		if keys[i] == first[i] {
 			ages[i] = "old"
 		}
 	}
