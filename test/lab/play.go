@@ -194,9 +194,8 @@ func since(r, before checker.Report) checker.Report {
 	return r
 }
 
-// An agent keeps a connection to each replica that it once had a question for, for
-// five minutes: while leaders come and go, and replicas join, it gets to know more of
-// them. That is as much as a world ever has replicas, and no growth without end.
+// An agent keeps a connection to each current replica that it has called, and calls more of them as leaders change and
+// replicas join. That growth is bounded by the number of replicas in a world.
 const (
 	maxConnections = 18
 	perConnection  = 7 // goroutines, at both ends together
