@@ -54,7 +54,7 @@ func (a *agent) Members(ctx context.Context) ([]pod.Member, error) {
 	for _, m := range all {
 		if r := m.GetReplica(); r.GetRegion() == all[selfIndex].GetReplica().GetRegion() && r.GetCluster() == a.cluster {
 			alive := m.GetSelf() || m.GetState() == "alive" || m.GetState() == "suspect"
-			out = append(out, pod.Member{Name: r.GetName(), Alive: alive})
+			out = append(out, pod.Member{Name: r.GetName(), Alive: alive, DiskID: r.GetDiskId()})
 		}
 	}
 	return out, nil

@@ -20,8 +20,8 @@ func (r *runner) cleanUpJoin(ctx context.Context) error {
 }
 
 // retryCleanup retries a cleanup that failed at startup until it succeeds, and logs each new error. The cleanup
-// is required for two reasons. While the pod is marked as waiting, other replicas take a long outage for a
-// lost volume, and remove the member. And unless the trust domain is recorded as created, a lost volume leads
+// is required for two reasons. While the pod is marked as waiting, other replicas create join tokens
+// for it during a long outage. And unless the trust domain is recorded as created, a lost volume leads
 // to a second trust domain.
 func (r *runner) retryCleanup(ctx context.Context) {
 	if r.cleanupErr == nil {

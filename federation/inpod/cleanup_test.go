@@ -2,6 +2,7 @@ package inpod_test
 
 import (
 	"fmt"
+	"os"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,8 +13,11 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	k8stesting "k8s.io/client-go/testing"
 
+	"github.com/federator/federator/federation/inpod"
+	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/kube/pod"
 )
 
@@ -40,8 +44,8 @@ func forbidden(resource string) error {
 	return apierrors.NewForbidden(schema.GroupResource{Resource: resource}, "", nil)
 }
 
-// A joining pod marks itself as waiting with a ConfigMap. If that stayed, other replicas would take a later outage for a lost
-// volume and remove the member. The API server first refuses the deletion, and the running pod must retry it.
+// A joining pod marks itself as waiting with a ConfigMap. If that stayed, other replicas would create join tokens for it during
+// a later outage. The API server first refuses the deletion, and the running pod must retry it.
 func TestCleanupIsRetriedWithoutRestart(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -98,4 +102,38 @@ func TestCleanupRecordsTrustDomainWithoutRestart(t *testing.T) {
 		}
 		return err
 	})
+}
+
+// A pod has been admitted, but goes down before it has deleted its waiting ConfigMap, as when its node reboots. If the other
+// replicas took that for a lost volume and removed the member, the pod could never become ready on this volume.
+func TestInterruptedJoinIsNotTakenForLostVolume(t *testing.T) {
+	suite.Long.Require(t)
+	t.Parallel()
+	for name, storedAdmission := range map[string]bool{"after storing the admission": true, "before storing the admission": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, 2)
+			c.allowTrustDomainCreation()
+			refused := c.refuse("delete", "configmaps", forbidden("configmaps"))
+			tokens := c.tokens("federator-1")
+			first := c.start(0, "disk-0")
+			// The occupied port ends the pod directly after its join.
+			second := c.start(1, "disk-1", func(o *inpod.Options) { o.Config.Listen.Peer = c.lock.Addr().String() })
+			await.Until(c, 60*time.Second, "the pod to be offered a second token", func() error {
+				if len(tokens) < 2 || len(second.done) == 0 {
+					return fmt.Errorf("it has had %d", len(tokens))
+				}
+				return nil
+			})
+			if !storedAdmission {
+				must.OK(t, os.Remove(datadir.Dir(second.disk).ReplicaFile()))
+			}
+
+			refused.lifted.Store(true)
+			second = c.start(1, "disk-1")
+			second.awaitReady()
+			first.awaitMembers(first, second)
+			c.awaitCleanup()
+		})
+	}
 }

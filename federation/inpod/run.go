@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/federator/federator/federation"
+	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/kube/pod"
@@ -255,7 +257,10 @@ func (r *runner) place() federation.Place {
 }
 
 // createOrJoin creates the trust domain or joins it, depending on the objects in the cluster.
-func (r *runner) createOrJoin(ctx context.Context) error {
+func (r *runner) createOrJoin(ctx context.Context) (err error) {
+	if r.Pod.DiskID, err = ensureDiskID(datadir.Dir(r.Config.DataDir)); err != nil {
+		return err
+	}
 	admission, err := r.Pod.Admit(ctx, r.setWaitingFor)
 	if err != nil {
 		return err
@@ -264,6 +269,14 @@ func (r *runner) createOrJoin(ctx context.Context) error {
 		return r.createTrustDomain(ctx, *admission.Founding)
 	}
 	return r.join(ctx, admission)
+}
+
+// ensureDiskID returns the disk ID with which a replica would join in a data directory. The directory need not exist.
+func ensureDiskID(dir datadir.Dir) (string, error) {
+	if err := os.MkdirAll(string(dir), 0o700); err != nil {
+		return "", fmt.Errorf("data directory: %w", err)
+	}
+	return dir.DiskID()
 }
 
 func (r *runner) createTrustDomain(ctx context.Context, f pod.Founding) error {

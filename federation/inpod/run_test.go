@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 
 const namespace = "federator-system"
 
-// patience is shorter than the default of one minute, but long enough for a newly admitted pod to answer on a slow machine.
+// patience is shorter than the default of one minute.
 const patience = 5 * time.Second
 
 // cluster is a Kubernetes cluster whose API server is client-go's fake; its pods are

@@ -48,6 +48,8 @@ const (
 type Pod struct {
 	Core kubernetes.Interface
 	Self Self
+	// DiskID identifies the data directory with which the pod joins. It may be empty.
+	DiskID string
 	// Every is the polling interval. 0 means 2 s.
 	Every time.Duration
 	// Resolve looks up a host name. If it is nil, the pod's resolver is used.

@@ -37,6 +37,8 @@ const (
 
 	// WaitingLabel is on the ConfigMaps of pods that wait for a token.
 	WaitingLabel = "federator.dev/waiting"
+	// diskKey is the key of [Pod.DiskID] in those ConfigMaps.
+	diskKey = "disk"
 )
 
 // JoinSecret is the name of the Secret with the token of a pod.
@@ -101,13 +103,14 @@ func (p *Pod) Founded(ctx context.Context) error {
 }
 
 // Waiting announces in a ConfigMap that this pod has an empty disk and is waiting for a token.
-// It replaces the ConfigMap of an earlier pod with the same name.
+// It replaces the ConfigMap of an earlier pod with the same name, or of an earlier disk.
 func (p *Pod) Waiting(ctx context.Context) error {
 	configMaps := p.Core.CoreV1().ConfigMaps(p.Self.Namespace)
 	name := WaitingName(p.Self.Name)
 	configMap, err := configMaps.Get(ctx, name, metav1.GetOptions{})
 	if err == nil {
-		if len(configMap.OwnerReferences) == 1 && string(configMap.OwnerReferences[0].UID) == p.Self.UID {
+		owned := len(configMap.OwnerReferences) == 1 && string(configMap.OwnerReferences[0].UID) == p.Self.UID
+		if owned && configMap.Data[diskKey] == p.DiskID {
 			return nil
 		}
 		if err := configMaps.Delete(ctx, name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
@@ -121,7 +124,7 @@ func (p *Pod) Waiting(ctx context.Context) error {
 			Name: name, Labels: map[string]string{WaitingLabel: "true"},
 			OwnerReferences: []metav1.OwnerReference{ownedBy(p.Self.Name, p.Self.UID)},
 		},
-		Data: map[string]string{"pod": p.Self.Name, "for": "the Secret " + JoinSecret(p.Self.Name) + " with a join token"},
+		Data: map[string]string{"pod": p.Self.Name, diskKey: p.DiskID, "for": "the Secret " + JoinSecret(p.Self.Name) + " with a join token"},
 	}, metav1.CreateOptions{})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("ConfigMap %s: %w", name, err)

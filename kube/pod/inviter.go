@@ -20,6 +20,8 @@ type Member struct {
 	Name string
 	// Alive is true unless the replica is known to be down.
 	Alive bool
+	// DiskID identifies the replica's data directory. It may be empty.
+	DiskID string
 }
 
 // Membership is the inviter's interface to the region.
@@ -116,7 +118,7 @@ func (i *Inviter) waiting(ctx context.Context, set string) ([]waiter, error) {
 		if err != nil || itsSet != set || c.Name != WaitingName(c.Data["pod"]) || len(c.OwnerReferences) != 1 {
 			continue // no pod of this StatefulSet has created this ConfigMap
 		}
-		w := waiter{pod: c.Data["pod"], uid: string(c.OwnerReferences[0].UID), ordinal: ordinal}
+		w := waiter{pod: c.Data["pod"], uid: string(c.OwnerReferences[0].UID), ordinal: ordinal, diskID: c.Data[diskKey]}
 		secret, err := i.Core.CoreV1().Secrets(i.Self.Namespace).Get(ctx, JoinSecret(w.pod), metav1.GetOptions{})
 		switch {
 		case err == nil:
@@ -202,6 +204,7 @@ type planInput struct {
 type waiter struct {
 	pod, uid string
 	ordinal  int
+	diskID   string // "" for a pod of release 0.5 or earlier
 	// invited is true if the pod's Secret exists. expires is zero if that Secret has no expiry time.
 	invited   bool
 	secretUID string
@@ -228,8 +231,11 @@ const (
 // plan returns the steps to take.
 //
 //   - A waiting pod that is not a member gets a token, and a new one after that expires.
-//   - A waiting pod that is a member has lost its disk. The old member is removed once it has
-//     been unreachable for a while.
+//   - A waiting pod that is a member with another disk has lost that disk. The old member is removed
+//     once it has been unreachable for a while.
+//   - A waiting pod that is a member with the same disk is still joining, or was interrupted. It must not
+//     be removed, because the region would then reject the key on its disk for good. After a while it gets
+//     a token, in case it has not stored its admission. A second join with the same key is allowed.
 //   - A member whose ordinal is beyond the StatefulSet's replicas failed to leave by itself,
 //     and is removed once it has been unreachable for a while. Zero replicas pause the region
 //     and remove no member.
@@ -238,17 +244,24 @@ const (
 func plan(s planInput) []step {
 	var steps []step
 	removing := false
+	longUnreachable := func(name string) bool {
+		since, ok := s.unreachableSince[name]
+		return ok && s.now.Sub(since) >= s.removeAfter
+	}
 	removeIfLongUnreachable := func(name, why string) {
-		if since, ok := s.unreachableSince[name]; ok && s.now.Sub(since) >= s.removeAfter && !removing {
+		if longUnreachable(name) && !removing {
 			steps = append(steps, step{action: remove, pod: name, why: why})
 			removing = true
 		}
 	}
 	for _, w := range s.waiting {
 		wanted := s.replicas < 0 || w.ordinal < s.replicas
-		switch member := slices.ContainsFunc(s.members, func(m Member) bool { return m.Name == w.pod }); {
-		case member:
+		member := slices.IndexFunc(s.members, func(m Member) bool { return m.Name == w.pod })
+		joining := member >= 0 && w.diskID != "" && w.diskID == s.members[member].DiskID
+		switch {
+		case member >= 0 && !joining:
 			removeIfLongUnreachable(w.pod, "its pod has an empty disk and is waiting to join again")
+		case joining && !longUnreachable(w.pod):
 		case !wanted: // the pod is being scaled away
 		case !w.invited:
 			steps = append(steps, step{action: invite, pod: w.pod, uid: w.uid})

@@ -18,7 +18,7 @@ import (
 var noon = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 
 // plan invites waiting pods, and deletes expired tokens. It removes a member that has been unreachable for a minute, but only if
-// its pod was scaled away or waits for a token again, which means that it has lost its disk. The time is noon.
+// its pod was scaled away or waits for a token with another disk. The time is noon.
 func TestInviterPlan(t *testing.T) {
 	alive := func(names ...string) (out []Member) {
 		for _, n := range names {
@@ -47,6 +47,11 @@ func TestInviterPlan(t *testing.T) {
 		}
 		return out
 	}
+	onDisk := func(id string, w waiter) waiter {
+		w.diskID = id
+		return w
+	}
+	admittedOn := func(id string) []Member { return append(alive("federator-0"), Member{Name: "federator-1", DiskID: id}) }
 	for name, test := range map[string]struct {
 		input planInput
 		want  []step
@@ -93,6 +98,42 @@ func TestInviterPlan(t *testing.T) {
 				unreachableSince: downForTwoMinutes("federator-1"),
 			},
 			want: []step{{action: remove, pod: "federator-1", why: "its pod has an empty disk and is waiting to join again"}},
+		},
+		"a lost disk, told by its ID": {
+			input: planInput{
+				replicas:         2,
+				waiting:          []waiter{onDisk("new", invited(1, time.Time{}))},
+				members:          admittedOn("old"),
+				unreachableSince: downForTwoMinutes("federator-1"),
+			},
+			want: []step{{action: remove, pod: "federator-1", why: "its pod has an empty disk and is waiting to join again"}},
+		},
+		"a slow join": {
+			input: planInput{
+				replicas:         2,
+				waiting:          []waiter{onDisk("new", invited(1, noon.Add(time.Hour)))},
+				members:          admittedOn("new"),
+				unreachableSince: downForTwoMinutes("federator-1"),
+			},
+			want: nil,
+		},
+		"a pod has joined, and has just deleted its token": {
+			input: planInput{
+				replicas:         2,
+				waiting:          []waiter{onDisk("new", waitingPod(1))},
+				members:          admittedOn("new"),
+				unreachableSince: map[string]time.Time{"federator-1": noon},
+			},
+			want: nil,
+		},
+		"an interrupted join has lost its token": {
+			input: planInput{
+				replicas:         2,
+				waiting:          []waiter{onDisk("new", waitingPod(1))},
+				members:          admittedOn("new"),
+				unreachableSince: downForTwoMinutes("federator-1"),
+			},
+			want: []step{{action: invite, pod: "federator-1", uid: "u"}},
 		},
 		"a lost disk, unreachable only briefly": {
 			input: planInput{

@@ -180,6 +180,14 @@ func TestAdmitWaitsForTokenAndReportsIt(t *testing.T) {
 		if err != nil || waiting.OwnerReferences[0].UID != "another" {
 			t.Errorf("expected the new pod to own the ConfigMap, found %v, %v", waiting, err)
 		}
+		successor.DiskID = "emptied"
+		if err := successor.Waiting(t.Context()); err != nil {
+			t.Error(err)
+		}
+		waiting, err = p.Core.CoreV1().ConfigMaps(testNamespace).Get(t.Context(), "federator-waiting-federator-1", metav1.GetOptions{})
+		if err != nil || waiting.Data[diskKey] != "emptied" {
+			t.Errorf("expected the ConfigMap to name the pod's new disk, found %v, %v", waiting, err)
+		}
 		for range 2 { // the second call finds nothing to delete
 			if err := p.Settled(t.Context()); err != nil {
 				t.Error(err)
