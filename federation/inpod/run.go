@@ -276,6 +276,11 @@ func ensureDiskID(dir datadir.Dir) (string, error) {
 	if err := os.MkdirAll(string(dir), 0o700); err != nil {
 		return "", fmt.Errorf("data directory: %w", err)
 	}
+	lock, err := dir.Lock()
+	if err != nil {
+		return "", err
+	}
+	defer lock.Close()
 	return dir.DiskID()
 }
 

@@ -234,7 +234,7 @@ const (
 //   - A waiting pod that is a member with another disk has lost that disk. The old member is removed
 //     once it has been unreachable for a while.
 //   - A waiting pod that is a member with the same disk is still joining, or was interrupted. It must not
-//     be removed, because the region would then reject the key on its disk for good. After a while it gets
+//     be removed, because the region would then permanently reject the key on its disk. After a while it gets
 //     a token, in case it has not stored its admission. A second join with the same key is allowed.
 //   - A member whose ordinal is beyond the StatefulSet's replicas failed to leave by itself,
 //     and is removed once it has been unreachable for a while. Zero replicas pause the region
@@ -261,7 +261,7 @@ func plan(s planInput) []step {
 		switch {
 		case member >= 0 && !joining:
 			removeIfLongUnreachable(w.pod, "its pod has an empty disk and is waiting to join again")
-		case joining && !longUnreachable(w.pod):
+		case joining && !longUnreachable(w.pod): // it is probably about to start
 		case !wanted: // the pod is being scaled away
 		case !w.invited:
 			steps = append(steps, step{action: invite, pod: w.pod, uid: w.uid})
