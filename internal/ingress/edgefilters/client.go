@@ -226,9 +226,12 @@ func removal(name string) *mutationv3.HeaderMutation {
 }
 
 // removalOfAll is a [removal] for each of some names. Envoy then looks at each header of a request only once.
+//
+// The names are sorted because RE2 merges the common prefixes only of adjacent alternatives. It can then match in one pass,
+// which is faster.
 func removalOfAll(names []string) *mutationv3.HeaderMutation {
 	var patterns []string
-	for _, name := range names {
+	for _, name := range slices.Sorted(slices.Values(names)) {
 		patterns = append(patterns, strings.ReplaceAll(regexp.QuoteMeta(name), `\*`, `\C*`))
 	}
 	return removalByRegex(strings.Join(patterns, "|"))

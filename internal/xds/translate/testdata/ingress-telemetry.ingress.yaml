@@ -1690,7 +1690,7 @@ listeners:
                           key_matcher:
                             safe_regex:
                               google_re2: {max_program_size: 20000}
-                              regex: x-forwarded\C*|forwarded|forwarded-for|x-original-forwarded-for|x-real-ip|client-ip|x-client-ip|x-cluster-client-ip|true-client-ip|cf-connecting-ip|fastly-client-ip|x-original-url|x-rewrite-url|x-envoy-\C*|x-verified-\C*|x-federator-\C*
+                              regex: cf-connecting-ip|client-ip|fastly-client-ip|forwarded|forwarded-for|true-client-ip|x-client-ip|x-cluster-client-ip|x-envoy-\C*|x-federator-\C*|x-forwarded\C*|x-original-forwarded-for|x-original-url|x-real-ip|x-rewrite-url|x-verified-\C*
                 - name: headers
                   typed_config:
                     '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
