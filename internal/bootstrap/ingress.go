@@ -72,16 +72,24 @@ func (b *Config) Ingress(node ingress.Node, adminSocket string) Document {
 		"bootstrap_extensions":  []Document{internalListenerExtension()},
 		"layered_runtime":       envoyRuntime(),
 		"deferred_stat_options": Document{"enable_deferred_creation_stats": true},
-		"inline_headers":        inlineHeaders(ingressxds.InternalHeaders()),
+		"inline_headers":        inlineHeaders(),
 	})
 	return b.reportAccepts(bootstrap, `port-[0-9]+`)
 }
 
-// inlineHeaders gives some request headers a fixed place. To find any other, Envoy first builds an index of the request's headers.
-func inlineHeaders(names []string) (headers []Document) {
-	for _, name := range names {
-		headers = append(headers, Document{"inline_header_name": name, "inline_header_type": "REQUEST_HEADER"})
+// inlineHeaders gives a fixed place to the headers that Envoy looks for in every request or response. To find any other, Envoy
+// first builds an index of all headers of the message, so one missing name undoes the saving.
+//
+// Envoy joins the values of a repeated inline header with commas.
+func inlineHeaders() (headers []Document) {
+	add := func(kind string, names ...string) {
+		for _, name := range names {
+			headers = append(headers, Document{"inline_header_name": name, "inline_header_type": kind})
+		}
 	}
+	add("REQUEST_HEADER", ingressxds.InternalHeaders()...)
+	// The router looks for an ORCA load report in the last two.
+	add("RESPONSE_HEADER", ir.CauseHeader, "endpoint-load-metrics", "endpoint-load-metrics-bin")
 	return headers
 }
 

@@ -6,6 +6,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
 	"os"
 	"regexp"
 	"strings"
@@ -185,4 +188,24 @@ func TestAGatewayWithMoreBusyRulesThanSeriesCountsEveryRequestOfItsService(t *te
 		return expected(fmt.Sprint(0, 1000, len(urls)-1000), fmt.Sprint(ofServices, rules, ofRoutes))
 	})
 	equal(t, "ignored entries", r.Received.Ignored(), 0)
+}
+
+// The bootstrap makes both headers inline headers, which Envoy stores differently from others.
+func TestAGatewayRemovesTheCauseOfAFailureAndForwardsALoadReport(t *testing.T) {
+	t.Parallel()
+	const reportHeader, report = "endpoint-load-metrics", "TEXT named_metrics.latency_seconds=0.25"
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(ir.CauseHeader, "program-down")
+		w.Header().Set(reportHeader, report)
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	t.Cleanup(server.Close)
+	r := ingresstest.NewReplica(t)
+	r.Export(ingresstest.HTTPSet("shop/web", "west", netip.MustParseAddrPort(server.Listener.Addr().String())))
+	r.Apply(gateway(httpListener) + route("web", "web", to("web")))
+
+	response := newClient(t, r.StartEnvoy("shop/edge").At(8080), nil).must(t, "http://web/")
+	equal(t, "the cause that the client gets", response.Header.Get(ir.CauseHeader), "")
+	equal(t, "the load report that the client gets", response.Header.Get(reportHeader), report)
+	r.Received.Await(t, "shop/web", "shop/edge-gateway in west: federated shop/web in west-1 plaintext [program-down]: 5xx=1 errors=1")
 }
