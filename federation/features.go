@@ -109,7 +109,6 @@ func (r *Replica) egressGrants() *grants.Publisher {
 
 // openFeatures builds the parts of features that other components use, such as xDS and Kubernetes.
 func (r *Replica) openFeatures() error {
-	r.queues = newCallQueues()
 	dialer := tunnel.Dialer{TLS: r.tls(), Guard: r.guard, Dial: r.addrs.MarkOffline(new(net.Dialer).DialContext)}
 	connect := func(address, spiffeID string) eastwest.Client { return dialer.NewClient(address, spiffeID) }
 	r.gateways = eastwest.NewMonitor(r.catalog, connect, r.log)

@@ -185,16 +185,17 @@ func (r *Replica) openPublisher() error {
 func (r *Replica) openXDS() error {
 	host, _, err := net.SplitHostPort(r.port.Addr().String())
 	r.xds = &xdsserver.Server{
-		Server: xds.New(xds.Config{
-			Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics,
-			Reported:         r.countLoad,
-			ServerOptions:    r.queues.streams.ServerOptions(),
-			GatewayNamespace: r.names.namespace, Local: r.kube.Directory(), Ingress: r.ingress.Store, External: r.external,
-			Signals: r.load.ReceiveGolden, SyncIngress: r.ingress.Sync, PodZone: r.kube.PodZone,
-		}),
 		Members: r.members, Peers: r.peers, TLS: r.tls(), Guard: r.guard, Host: host, Number: r.names.xdsPort,
 		SharedName: r.names.xds, InPod: r.pod != nil, Advertised: r.names.xdsAddress, Removed: r.departure.isRemoved,
 	}
+	r.queues = newCallQueues(r.port, r.xds)
+	r.xds.Server = xds.New(xds.Config{
+		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics,
+		Reported:         r.countLoad,
+		ServerOptions:    r.queues.streams.ServerOptions(),
+		GatewayNamespace: r.names.namespace, Local: r.kube.Directory(), Ingress: r.ingress.Store, External: r.external,
+		Signals: r.load.ReceiveGolden, SyncIngress: r.ingress.Sync, PodZone: r.kube.PodZone,
+	})
 	if r.kube != nil {
 		r.xds.Refused = r.kube.TellRefusal
 	}

@@ -93,6 +93,8 @@ type Port struct {
 	reserve    *reserve // extra handshake slots for addresses from which a replica or an operator has authenticated
 	backlog    *backlog // connections that wait for a handshake slot
 
+	evictions *evictions
+
 	enrollRate   *throttle.Table // how often an address may connect to [Enroll]
 	workloadRate *throttle.Table // how often an address may connect at all; nil unless [Options.Workloads] is set
 
@@ -127,6 +129,7 @@ func ListenContext(ctx context.Context, opt Options) (*Port, error) {
 		machines:    newLimiter(machineLimit(opt.MaxConnections+waiting), maxMachines/2),
 		reserve:     newReserve(opt.MaxHandshakes),
 		backlog:     newBacklog(waiting, waitingPerAddress),
+		evictions:   newEvictions(),
 		enrollRate:  throttle.New(opt.EnrollRate, opt.EnrollBurst, trackedAddresses, time.Now),
 		warnings:    rate.NewLimiter(rate.Every(10*time.Second), 10),
 	}
@@ -213,6 +216,8 @@ func (p *Port) take(ctx context.Context, raw net.Conn) {
 	switch {
 	case p.opt.Workloads && !p.workloadRate.Allow(from):
 		p.refuse(raw, "connections")
+	case p.evictions.isBanned(from, time.Now()) && !p.reserve.allows(from):
+		p.shed(raw)
 	case !p.isBusy() && p.handshakes.take(from):
 		p.start(ctx, raw, p.handshakes)
 	case p.reserve.take(from):
@@ -339,7 +344,9 @@ func (p *Port) admit(t *tls.Conn, release func()) (*Conn, error) {
 		release = func() { p.machines.release(from) }
 	}
 	p.metrics.open.WithLabelValues(protocol).Inc()
+	untrack := p.evictions.track(t.NetConn())
 	done := func() {
+		untrack()
 		p.metrics.open.WithLabelValues(protocol).Dec()
 		if protocol == Enroll {
 			p.enrolling.release(from)

@@ -31,9 +31,11 @@ func (r *reserve) allow(a netip.Addr) {
 	r.newer[a] = true
 }
 
-// take is like [limiter.take], but refuses an address that was never allowed.
-func (r *reserve) take(a netip.Addr) bool {
+func (r *reserve) allows(a netip.Addr) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return (r.newer[a] || r.older[a]) && r.slots.take(a)
+	return r.newer[a] || r.older[a]
 }
+
+// take is like [limiter.take], but refuses an address that was never allowed.
+func (r *reserve) take(a netip.Addr) bool { return r.allows(a) && r.slots.take(a) }

@@ -2,6 +2,7 @@ package overload
 
 import (
 	"context"
+	"net"
 	"runtime"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/tap"
 )
@@ -37,6 +39,7 @@ var errOverloaded = status.Error(codes.Unavailable, "the replica is overloaded; 
 // run before it starts, and only a few do so at a time. That takes no time while there is spare CPU. The queue does not limit the
 // calls in progress, because those may be waiting for Raft or Kubernetes, or be streams that never end.
 type Queue struct {
+	port    Port
 	methods []string
 	turns   chan struct{}
 	// arriving estimates the calls that were admitted, but whose goroutines have not run yet. Some end without entering the queue,
@@ -51,25 +54,30 @@ type Queue struct {
 	// limit is how many calls may wait. It is 0 until calls have been waiting for a whole period.
 	limit       int
 	lastRefusal time.Time
+	floods      floods
 }
 
 // NewQueue returns a queue for the calls of some methods, which are given by their full names.
-func NewQueue(methods ...string) *Queue {
-	return &Queue{methods: methods, turns: make(chan struct{}, callsPerTurn)}
+func NewQueue(port Port, methods ...string) *Queue {
+	return &Queue{port: port, methods: methods, turns: make(chan struct{}, callsPerTurn), floods: newFloods()}
 }
 
 // ServerOptions returns the options that make a server's calls pass through the queue.
 func (q *Queue) ServerOptions() []grpc.ServerOption {
 	unary := func(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
-		if err := q.awaitTurn(ctx, info.FullMethod); err != nil {
+		end, err := q.awaitTurn(ctx, info.FullMethod)
+		if err != nil {
 			return nil, err
 		}
+		defer end()
 		return handle(ctx, request)
 	}
 	stream := func(server any, s grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
-		if err := q.awaitTurn(s.Context(), info.FullMethod); err != nil {
+		end, err := q.awaitTurn(s.Context(), info.FullMethod)
+		if err != nil {
 			return err
 		}
+		defer end()
 		return handle(server, s)
 	}
 	return []grpc.ServerOption{grpc.InTapHandle(q.refuseIfFull), grpc.ChainUnaryInterceptor(unary), grpc.ChainStreamInterceptor(stream)}
@@ -88,7 +96,7 @@ func (q *Queue) refuseIfFull(ctx context.Context, call *tap.Info) (context.Conte
 		return ctx, nil
 	}
 	if q.isFull() {
-		return ctx, q.refuse()
+		return ctx, q.refuse(ctx)
 	}
 	// A connection's reader would otherwise admit its whole backlog before any of those calls has entered the queue.
 	if q.arriving.Add(1) > maxArriving {
@@ -127,28 +135,54 @@ func (q *Queue) startPeriod(limit int) {
 	q.periodStart = time.Now()
 }
 
-func (q *Queue) refuse() error {
+func (q *Queue) refuse(ctx context.Context) error {
+	remote := remoteOf(ctx)
 	q.mu.Lock()
-	defer q.mu.Unlock()
 	q.lastRefusal = time.Now()
+	evict := q.floods.refuse(remote.String(), q.lastRefusal)
+	q.mu.Unlock()
+	if evict {
+		q.port.Evict(remote, func() bool { return q.Overloaded(floodEnd) })
+	}
 	return errOverloaded
 }
 
-func (q *Queue) awaitTurn(ctx context.Context, method string) (err error) {
+// remoteOf returns the address and port that a call comes from.
+func remoteOf(ctx context.Context) net.Addr {
+	if p, ok := peer.FromContext(ctx); ok && p.Addr != nil {
+		return p.Addr
+	}
+	return &net.TCPAddr{}
+}
+
+// awaitTurn waits until a call may start. Unless it fails, end must be called when the call has ended.
+func (q *Queue) awaitTurn(ctx context.Context, method string) (end func(), err error) {
 	if !slices.Contains(q.methods, method) {
-		return nil
+		return func() {}, nil
 	}
 	q.enter()
-	defer func() { q.leave(err == nil) }()
+	defer q.leave()
 	select {
 	case q.turns <- struct{}{}:
 		runtime.Gosched()
 		<-q.turns
-		return nil
+		return q.start(remoteOf(ctx).String()), nil
 	case <-time.After(maxWait):
-		return q.refuse()
+		return nil, q.refuse(ctx)
 	case <-ctx.Done():
-		return status.FromContextError(ctx.Err()).Err()
+		return nil, status.FromContextError(ctx.Err()).Err()
+	}
+}
+
+func (q *Queue) start(connection string) (end func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.started++
+	q.floods.start(connection)
+	return func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.floods.end(connection)
 	}
 }
 
@@ -164,11 +198,8 @@ func (q *Queue) enter() {
 	q.waiting++
 }
 
-func (q *Queue) leave(started bool) {
+func (q *Queue) leave() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.waiting--
-	if started {
-		q.started++
-	}
 }
