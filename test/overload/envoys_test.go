@@ -3,7 +3,6 @@
 package overload
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/network/wan"
 	"github.com/federator/federator/test/internal/world"
@@ -41,26 +42,36 @@ type limitedEnvoy struct {
 	machine       *world.Machine
 	// account is the last part of its identity.
 	account string
-	// keepsPercent replaces usefulPercent for an Envoy that does not reach it. docs/performance.md has their figures.
-	keepsPercent float64
 }
 
-// overloadEnvoy runs a surge, during which check must name the Envoy.
-func overloadEnvoy(t *testing.T, w *world.World, e limitedEnvoy, call load.Call) load.Outcomes {
+// server waits until a call succeeds, and returns the Envoy as a server that check must name while it is overloaded.
+func (e limitedEnvoy) server(w *world.World, call load.Call) server {
 	call = call.Within(callerPatience)
 	w.AwaitAnswer(call, "")
 	replica := w.Replica(e.machine.Region())
-	w.Must(reports(replica, "envoy-overloaded", ""))
-	limitCPU(t, e.pid, e.milliCPU)
-	outcomes := surgeKeeping(t, cmp.Or(e.keepsPercent, usefulPercent), call, func() {
-		problems, err := replica.Problems()
-		w.Must(err)
-		if subject := problems["envoy-overloaded"].GetSubject(); !strings.Contains(subject, "/sa/"+e.account+" at ") {
-			t.Errorf("expected check to name the Envoy of %s, found %q", e.account, subject)
-		}
-	})
-	w.Await("check to be quiet", func() error { return reports(replica, "envoy-overloaded", "") })
-	return outcomes
+	isQuiet := func() error { return reports(replica, "envoy-overloaded", "") }
+	w.Must(isQuiet())
+	return server{
+		pid:      e.pid,
+		milliCPU: e.milliCPU,
+		call:     call,
+		expectReported: func() {
+			problems, err := replica.AllProblems()
+			w.Must(err)
+			namesEnvoy := func(p *pb.Problem) bool { // the Envoy at the other end may be overloaded too
+				return p.GetCode() == "envoy-overloaded" && strings.Contains(p.GetSubject(), "/sa/"+e.account+" at ")
+			}
+			if !slices.ContainsFunc(problems, namesEnvoy) {
+				w.Errorf("expected check to name the Envoy of %s, found %v", e.account, problems)
+			}
+		},
+		expectUnharmed: func() {
+			w.Await("check to be quiet", isQuiet)
+			if log := w.Replica("west").Log(1000); strings.Contains(log, "a gateway is unreachable") {
+				w.Errorf("expected all gateways to answer their probes all the time, found:\n%s", log)
+			}
+		},
+	}
 }
 
 // get returns a call that sends one request on a new connection, to each address in turn. It costs less than an http.Client.
@@ -100,42 +111,46 @@ spec: {ports: [{name: http, port: %d}], endpoints: [%s]}
 `, webPort, strings.Join(addresses, ", ")))
 }
 
+// gatewayCase has clients in west, and servers in east.
+type gatewayCase struct {
+	name, limitedRegion string
+	lanes, milliCPU     int
+}
+
+func (c gatewayCase) start(t *testing.T) server {
+	w := world.Start(t, world.Region{Name: "east", Network: "east"}, world.Region{Name: "west", Network: "west"})
+	serveWeb(w, c.lanes)
+	w.Link(w.Machine("west", "gateway"), w.Machine("east", "gateway"), wan.Link{Delay: 40 * time.Millisecond})
+	var limited limitedEnvoy
+	for _, region := range []string{"east", "west"} {
+		g := world.Gateway{EnvoyFlags: []string{"--concurrency", "2"}}
+		if region != c.limitedRegion {
+			w.Machine(region, "gateway").EastWestGateway(g)
+			continue
+		}
+		g.Flags = []string{"--cpu", fmt.Sprint(c.milliCPU, "m")}
+		p := w.Machine(region, "gateway").EastWestGateway(g)
+		limited = limitedEnvoy{pid: p.PID(), machine: p.Machine, milliCPU: c.milliCPU, account: catalog.GatewayAccount}
+	}
+	// A program dials for the test, because a machine needs a thread for each connection that it waits for.
+	client := w.NewMachine("west").As("shop/frontend").Program("--service", "shop/frontend", "--port", "unused=1")
+	return limited.server(w, get(client, awaitLanes(w, client, c.lanes)...))
+}
+
 func TestGatewaysBetweenNetworks(t *testing.T) {
 	suite.Full.Require(t)
-	// The clients are in west, and the servers in east.
-	for _, c := range []struct {
-		name, limitedRegion string
-		lanes, milliCPU     int
-	}{
+	for _, c := range []gatewayCase{
 		{name: "accepting", limitedRegion: "east", lanes: 4, milliCPU: 100},
 		{name: "calling with one lane", limitedRegion: "west", lanes: 1, milliCPU: 200},
 		{name: "calling with many lanes", limitedRegion: "west", lanes: 24, milliCPU: 200},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := world.Start(t, world.Region{Name: "east", Network: "east"}, world.Region{Name: "west", Network: "west"})
-			serveWeb(w, c.lanes)
-			w.Link(w.Machine("west", "gateway"), w.Machine("east", "gateway"), wan.Link{Delay: 40 * time.Millisecond})
-			var limited limitedEnvoy
-			for _, region := range []string{"east", "west"} {
-				g := world.Gateway{EnvoyFlags: []string{"--concurrency", "2"}}
-				if region != c.limitedRegion {
-					w.Machine(region, "gateway").EastWestGateway(g)
-					continue
-				}
-				g.Flags = []string{"--cpu", fmt.Sprint(c.milliCPU, "m")}
-				p := w.Machine(region, "gateway").EastWestGateway(g)
-				limited = limitedEnvoy{pid: p.PID(), machine: p.Machine, milliCPU: c.milliCPU, account: catalog.GatewayAccount}
-				if region == "west" {
-					limited.keepsPercent = 50 // it spends CPU on each refusal, which other Envoys leave to the kernel
-				}
+			percent := float64(usefulPercent)
+			if c.limitedRegion == "west" {
+				percent = 50 // it spends CPU on each refusal, which other Envoys leave to the kernel
 			}
-			// A program dials for the test, because a machine needs a thread for each connection that it waits for.
-			client := w.NewMachine("west").As("shop/frontend").Program("--service", "shop/frontend", "--port", "unused=1")
-			outcomes := overloadEnvoy(t, w, limited, get(client, awaitLanes(w, client, c.lanes)...))
+			outcomes := surge(t, percent, func() server { return c.start(t) })
 			expectQuickRefusals(t, outcomes, 3*time.Second)
-			if log := w.Replica("west").Log(1000); strings.Contains(log, "a gateway is unreachable") {
-				t.Errorf("expected the gateway to answer its probes all the time, found:\n%s", log)
-			}
 		})
 	}
 }
@@ -199,24 +214,29 @@ func (d singleSYN) DialContext(ctx context.Context, network, address string) (ne
 	return d.Dialer.DialContext(ctx, network, address)
 }
 
-func TestSidecars(t *testing.T) {
+func TestSidecarsOnATCPPort(t *testing.T) {
 	suite.Full.Require(t)
-	for _, c := range []sidecarCase{{"web", "tcp"}, {"frontend", "tcp"}, {"frontend", "http"}} {
-		t.Run(c.limitedAccount+" "+c.protocol, func(t *testing.T) {
+	for _, account := range []string{"web", "frontend"} {
+		t.Run(account, func(t *testing.T) {
 			w := world.Start(t, world.Region{Name: "west"})
-			milliCPU := guaranteedMilliCPU
-			if c.protocol == "http" {
-				milliCPU = envoyMilliCPU
-			}
-			limited, client, address := c.start(w, milliCPU)
-			if c.limitedAccount == "web" {
+			limited, client, address := sidecarCase{account, "tcp"}.start(w, guaranteedMilliCPU)
+			if account == "web" {
 				// On two cores this load overloads the caller's sidecar too. A call that spent its patience waiting for that one
 				// would reach the server's sidecar too late, however well the latter works.
 				client = singleSYN{client}
 			}
-			overloadEnvoy(t, w, limited, get(client, address))
+			surgeAlone(t, usefulPercent, limited.server(w, get(client, address)))
 		})
 	}
+}
+
+func TestSidecarOnAnHTTPPort(t *testing.T) {
+	suite.Full.Require(t)
+	surge(t, usefulPercent, func() server {
+		w := world.Start(t, world.Region{Name: "west"})
+		limited, client, address := sidecarCase{"frontend", "http"}.start(w, envoyMilliCPU)
+		return limited.server(w, get(client, address))
+	})
 }
 
 // Callers wait in the queues of both sidecars, so some answers come too late. The useful work must still not collapse.
@@ -224,8 +244,7 @@ func TestBothSidecars(t *testing.T) {
 	suite.Full.Require(t)
 	w := world.Start(t, world.Region{Name: "west"})
 	limited, client, address := sidecarCase{"web", "tcp"}.start(w, guaranteedMilliCPU)
-	limited.keepsPercent = 60
-	overloadEnvoy(t, w, limited, get(client, address))
+	surgeAlone(t, 60, limited.server(w, get(client, address)))
 }
 
 // The short queues must not fail a single burst, such as that of a failover.
@@ -248,6 +267,10 @@ func TestBurstAtASidecar(t *testing.T) {
 
 func TestIngressGateway(t *testing.T) {
 	suite.Full.Require(t)
+	surge(t, usefulPercent, func() server { return startIngressGateway(t) })
+}
+
+func startIngressGateway(t *testing.T) server {
 	w := world.OnLoopback(t)
 	w.Federate(world.Region{Name: "west"})
 	serveWeb(w, 1)
@@ -276,5 +299,5 @@ spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: web, port: 8080
 	})
 	client := &tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true, ServerName: "web.shop"}}
 	limited := limitedEnvoy{pid: p.PID(), machine: p.Machine, milliCPU: envoyMilliCPU, account: "edge-gateway"}
-	overloadEnvoy(t, w, limited, get(client, p.Machine.Address()+":8443"))
+	return limited.server(w, get(client, p.Machine.Address()+":8443"))
 }

@@ -113,29 +113,32 @@ func (r *regions) expectUnharmed() {
 	}
 }
 
-// overload limits west's CPU, and offers it ten times the calls that it can serve.
-func (r *regions) overload(call load.Call) {
-	call = call.Within(5 * time.Second)
-	r.AwaitAnswer(call, "")
-	limitCPU(r.t, r.west.PID(), replicaCPU)
-	expectQuickRefusals(r.t, surge(r.t, call, r.expectOverloadReported), replicaRefusal)
-	r.expectUnharmed()
-}
-
-// overloadWithCheapCalls is like [regions.overload] for calls without a handshake. gRPC needs up to a third of the CPU to read and
-// refuse nine in ten of those, so it expects only 60 % of the peak.
-func (r *regions) overloadWithCheapCalls(call load.Call) {
-	call = call.Within(5 * time.Second)
-	limitCPU(r.t, r.west.PID(), replicaCPU)
-	expectQuickRefusals(r.t, surgeKeeping(r.t, 60, call, r.expectOverloadReported), replicaRefusal)
-	r.expectUnharmed()
+// overloadReplica offers west ten times the calls that it can serve. prepare returns the call for one federation.
+func overloadReplica(t *testing.T, prepare func(*regions) load.Call) {
+	outcomes := surge(t, usefulPercent, func() server {
+		r := startRegions(t)
+		call := prepare(r).Within(callerPatience)
+		r.AwaitAnswer(call, "")
+		return server{
+			pid:            r.west.PID(),
+			milliCPU:       replicaCPU,
+			call:           call,
+			expectReported: r.expectOverloadReported,
+			expectUnharmed: r.expectUnharmed,
+		}
+	})
+	expectQuickRefusals(t, outcomes, replicaRefusal)
 }
 
 func TestAReplicaKeepsItsHeartbeatsAheadOfHandshakes(t *testing.T) {
-	r := startRegions(t)
+	overloadReplica(t, (*regions).handshake)
+}
+
+// handshake returns a call that connects to the xDS port, and reads the server's greeting.
+func (r *regions) handshake() load.Call {
 	address, config := r.xds()
 	var clients atomic.Int32
-	r.overload(func(ctx context.Context) (string, error) {
+	return func(ctx context.Context) (string, error) {
 		conn, err := dialFrom(ctx, int(clients.Add(1)), address)
 		if err != nil {
 			return "", err
@@ -144,22 +147,30 @@ func TestAReplicaKeepsItsHeartbeatsAheadOfHandshakes(t *testing.T) {
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 		_, err = tls.Client(conn, config).Read(make([]byte, 1))
 		return "", err
-	})
+	}
 }
 
 func TestAReplicaKeepsEnrollingMachines(t *testing.T) {
-	r := startRegions(t)
+	overloadReplica(t, (*regions).enrolment)
+}
+
+// enrolment returns a call that redeems a group token for a new machine.
+func (r *regions) enrolment() load.Call {
 	token, err := machines.NewToken(r.west, "shop")
 	r.Must(err)
 	var clients atomic.Int32
-	r.overload(func(ctx context.Context) (string, error) {
+	return func(ctx context.Context) (string, error) {
 		_, err := machines.Redeem(ctx, token, clientAddress(int(clients.Add(1))), 0)
 		return "", err
-	})
+	}
 }
 
 func TestAReplicaKeepsIssuingCertificatesOnOpenConnections(t *testing.T) {
-	r := startRegions(t)
+	overloadReplica(t, (*regions).certificateRequest)
+}
+
+// certificateRequest returns a call that requests a certificate on one of many open connections.
+func (r *regions) certificateRequest() load.Call {
 	token, err := machines.NewToken(r.west, "shop")
 	r.Must(err)
 	key, err := identity.NewKey()
@@ -172,22 +183,25 @@ func TestAReplicaKeepsIssuingCertificatesOnOpenConnections(t *testing.T) {
 	request.Signature, err = identity.MachineRequest.Sign(append([]byte(token.ID), request.Csr...), key)
 	r.Must(err)
 	next := r.connections(256, r.west.Peer, identity.Pins{TrustDomain: token.TrustDomain, Roots: token.Pins}.ClientTLS(port.Enroll))
-	r.overloadWithCheapCalls(func(ctx context.Context) (string, error) {
+	return func(ctx context.Context) (string, error) {
 		_, err := pb.NewEnrollmentClient(next()).MachineSVID(ctx, request)
 		return "", err
-	})
+	}
 }
 
-// Each stream gets the clusters of all services, and ends.
 func TestAReplicaKeepsServingNewStreamsOnOpenConnections(t *testing.T) {
-	r := startRegions(t)
+	overloadReplica(t, (*regions).newStream)
+}
+
+// newStream returns a call that opens an xDS stream on an open connection, gets the clusters of all services, and ends.
+func (r *regions) newStream() load.Call {
 	address, config := r.xds()
 	next := r.connections(32, address, config)
 	request := &discoveryv3.DiscoveryRequest{
 		Node:    &corev3.Node{Id: "web", UserAgentName: "envoy"},
 		TypeUrl: "type.googleapis.com/envoy.config.cluster.v3.Cluster",
 	}
-	r.overloadWithCheapCalls(func(ctx context.Context) (string, error) {
+	return func(ctx context.Context) (string, error) {
 		stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(next()).StreamAggregatedResources(ctx)
 		if err != nil {
 			return "", err
@@ -198,5 +212,5 @@ func TestAReplicaKeepsServingNewStreamsOnOpenConnections(t *testing.T) {
 			err = fmt.Errorf("found only %d clusters", len(response.GetResources()))
 		}
 		return "", err
-	})
+	}
 }

@@ -64,45 +64,88 @@ func successRate(outcomes load.Outcomes, from time.Time, length time.Duration) f
 	return float64(n) / length.Seconds()
 }
 
-// peakRate measures the calls a second of a few clients that each wait for their answer. They keep the server busy.
-func peakRate(t *testing.T, call load.Call) float64 {
+// server is a process that a test overloads, with its own federation.
+type server struct {
+	pid, milliCPU int
+	// call is one unit of its work.
+	call load.Call
+	// expectReported runs during the overload, and expectUnharmed ten seconds after it.
+	expectReported, expectUnharmed func()
+}
+
+// saturate limits the server's CPU, and keeps it at its peak with a few clients that each wait for their answer.
+func (s server) saturate(t *testing.T) *load.Load {
 	const clients = 32
-	l := load.StartSerial(t, time.Millisecond, slices.Repeat([]load.Call{call}, clients)...)
+	limitCPU(t, s.pid, s.milliCPU)
+	l := load.StartSerial(t, time.Millisecond, slices.Repeat([]load.Call{s.call}, clients)...)
 	l.AwaitMore(4 * clients)
+	return l
+}
+
+// peakRate returns how many calls a second a server can serve in a period that has ended.
+type peakRate func(from time.Time, length time.Duration) float64
+
+// offerTenfold offers ten times the peak rate of each previous second, and waits for all calls.
+func offerTenfold(call load.Call, peak peakRate, length time.Duration) load.Outcomes {
+	seconds := make([]load.Outcomes, length/time.Second)
+	var calls sync.WaitGroup
+	start := time.Now()
+	for i := range seconds {
+		time.Sleep(time.Until(start.Add(time.Duration(i) * time.Second)))
+		n := int(10 * peak(time.Now().Add(-time.Second), time.Second))
+		calls.Go(func() { seconds[i] = offer(call, n, time.Second) })
+	}
+	calls.Wait()
+	return slices.Concat(seconds...)
+}
+
+// surge starts two equal servers, and overloads one while the other shows their peak rate. It returns the outcomes of the judged
+// period.
+//
+// A shared machine needs up to twice the CPU time for the same work from one second to another, so the peak of an earlier period
+// can be 20 % too high or too low.
+func surge(t *testing.T, keepsPercent float64, start func() server) load.Outcomes {
+	control, s := start(), start()
+	warming := s.saturate(t)
+	baseline := control.saturate(t)
+	defer baseline.Stop()
+	warming.Stop()
+	peak := func(from time.Time, length time.Duration) float64 {
+		return successRate(baseline.Outcomes(), from, length)
+	}
+	return s.overload(t, keepsPercent, peak)
+}
+
+// surgeAlone is [surge] for a load that leaves two cores no room for a second server. It measures the peak beforehand.
+func surgeAlone(t *testing.T, keepsPercent float64, s server) {
+	baseline := s.saturate(t)
 	start := time.Now()
 	time.Sleep(surgeLength)
-	peak := successRate(l.Stop(), start, surgeLength)
-	if peak == 0 {
-		t.Fatalf("expected calls to succeed, found %v", l.Outcomes()[0])
-	}
-	return peak
+	peak := successRate(baseline.Stop(), start, surgeLength)
+	s.overload(t, keepsPercent, func(time.Time, time.Duration) float64 { return peak })
 }
 
-// surge offers ten times the peak rate, and checks the useful work and the recovery. It calls meanwhile shortly before the
-// judged period, and returns the outcomes of that period ten seconds after its end.
-func surge(t *testing.T, call load.Call, meanwhile func()) load.Outcomes {
-	return surgeKeeping(t, usefulPercent, call, meanwhile)
-}
-
-// surgeKeeping is [surge] for a process that must keep another percentage of its peak.
-func surgeKeeping(t *testing.T, percent float64, call load.Call, meanwhile func()) load.Outcomes {
-	peak := peakRate(t, call)
+// overload offers the server ten times its peak rate, and checks the useful work and the recovery.
+func (s server) overload(t *testing.T, keepsPercent float64, peakOf peakRate) load.Outcomes {
 	judged := time.Now().Add(warmUp)
 	done := make(chan load.Outcomes, 1)
-	go func() { done <- offer(call, int(10*peak*(warmUp+surgeLength).Seconds()), warmUp+surgeLength) }()
+	go func() { done <- offerTenfold(s.call, peakOf, warmUp+surgeLength) }()
 	time.Sleep(warmUp - 2*time.Second)
-	meanwhile()
+	s.expectReported()
 
 	// The load lasts until its last call has ended, because a caller's kernel repeats a dropped SYN until then.
 	outcomes := <-done
 	time.Sleep(recovery - time.Second)
-	if failed := offer(call.Within(time.Second), 5, time.Second).Failures(); len(failed) > 0 {
+	if failed := offer(s.call.Within(time.Second), 5, time.Second).Failures(); len(failed) > 0 {
 		t.Errorf("expected calls to succeed within %v after the load, found %v", recovery, failed[0])
 	}
+	s.expectUnharmed()
+
+	peak := peakOf(judged, surgeLength)
 	useful := successRate(outcomes, judged, surgeLength)
 	t.Logf("%.1f calls a second succeed at the peak, and %.1f (%.0f %%) at ten times that load", peak, useful, 100*useful/peak)
-	if useful < percent/100*peak {
-		t.Errorf("expected at least %v %% of the peak", percent)
+	if peak == 0 || useful < keepsPercent/100*peak {
+		t.Errorf("expected at least %v %% of the peak", keepsPercent)
 	}
 	return outcomes.Since(judged)
 }

@@ -21,8 +21,8 @@ func dial(socket string) (*grpc.ClientConn, error) {
 	return grpc.NewClient("unix:"+socket, grpc.WithTransportCredentials(insecure.NewCredentials()))
 }
 
-// Problems are the codes of what federator check finds, with their full text.
-func (r *Replica) Problems() (map[string]*pb.Problem, error) {
+// AllProblems returns what federator check finds.
+func (r *Replica) AllProblems() ([]*pb.Problem, error) {
 	result := r.CLI("check", "-o", "json")
 	var found pb.CheckResponse
 	if result.Code != 0 && result.Code != 3 {
@@ -31,8 +31,17 @@ func (r *Replica) Problems() (map[string]*pb.Problem, error) {
 	if err := unmarshal(result.Out, &found); err != nil {
 		return nil, err
 	}
+	return found.GetProblems(), nil
+}
+
+// Problems returns the last problem of each code that federator check finds.
+func (r *Replica) Problems() (map[string]*pb.Problem, error) {
+	all, err := r.AllProblems()
+	if err != nil {
+		return nil, err
+	}
 	problems := map[string]*pb.Problem{}
-	for _, p := range found.GetProblems() {
+	for _, p := range all {
 		problems[p.GetCode()] = p
 	}
 	return problems, nil
