@@ -203,8 +203,9 @@ func (r *Replica) openXDS() error {
 }
 
 // callWorkers is the number of gRPC workers, which keep their stacks between calls. Growing a new stack is a twentieth of the cost
-// of issuing a certificate. When all workers are busy, gRPC starts a goroutine as usual.
-const callWorkers = 24
+// of issuing a certificate. When all workers are busy, gRPC starts a goroutine as usual. A call keeps its worker while it waits in
+// the queue of an overloaded replica, so there are more than the shortest such queue holds.
+const callWorkers = 96
 
 // openServers builds the features and two gRPC servers: Main for replicas and operators, and Enroll for callers that join.
 func (r *Replica) openServers() (err error) {

@@ -91,7 +91,7 @@ func TestFloodsKeepEnoughConnectionsToStayOverloaded(t *testing.T) {
 	}
 }
 
-func TestQueueBansAnEvictedClientUntilItRefusesNoMore(t *testing.T) {
+func TestQueueBansAnEvictedClientUntilItHasCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		from := func(port int) context.Context {
 			return peer.NewContext(t.Context(), &peer.Peer{Addr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: port}})
@@ -114,9 +114,14 @@ func TestQueueBansAnEvictedClientUntilItRefusesNoMore(t *testing.T) {
 		if !port.while() {
 			t.Error("expected a ban during the overload")
 		}
+		q.enter()
 		time.Sleep(floodEnd)
+		if !port.while() {
+			t.Error("expected a ban while calls wait")
+		}
+		q.leave()
 		if port.while() {
-			t.Error("expected no ban after it")
+			t.Error("expected no ban after that")
 		}
 	})
 }

@@ -142,9 +142,17 @@ func (q *Queue) refuse(ctx context.Context) error {
 	evict := q.floods.refuse(remote.String(), q.lastRefusal)
 	q.mu.Unlock()
 	if evict {
-		q.port.Evict(remote, func() bool { return q.Overloaded(floodEnd) })
+		q.port.Evict(remote, q.isBusy)
 	}
 	return errOverloaded
+}
+
+// isBusy reports whether evicted clients must stay away. Refusals alone cannot tell, because the waiting calls of evicted
+// connections leave the queue, which then takes seconds to fill again.
+func (q *Queue) isBusy() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.waiting > 0 || time.Since(q.lastRefusal) < floodEnd
 }
 
 // remoteOf returns the address and port that a call comes from.
