@@ -65,7 +65,7 @@ var (
 // FindCauses sets the CausedBy of the problems, and moves each cause before its effects. Call it before the examination is shared.
 //
 // Each problem gets at most one direct cause, from the first rule that has one: a paused or dead replica, a lost region, the service's own
-// servers, and then a service that it calls. CausedBy names the end of that chain.
+// servers, a service that it calls, and then an overloaded Envoy. CausedBy names the end of that chain.
 func (e *Examination) FindCauses(c Circumstances) {
 	f := finder{Examination: e, Circumstances: c, causes: map[problemID]*pb.Problem{}, about: map[Destination][]*pb.Problem{}}
 	f.Calls = sync.OnceValue(c.Calls)
@@ -80,7 +80,10 @@ func (e *Examination) FindCauses(c Circumstances) {
 	for _, p := range all {
 		f.index(p)
 	}
-	for _, rule := range []func(*pb.Problem) *pb.Problem{f.pauseBehind, f.deadReplicaBehind, f.regionBehind, f.serverBehind, f.calleeBehind} {
+	rules := []func(*pb.Problem) *pb.Problem{
+		f.pauseBehind, f.deadReplicaBehind, f.regionBehind, f.serverBehind, f.calleeBehind, f.overloadBehind,
+	}
+	for _, rule := range rules {
 		for _, p := range all {
 			if f.causes[idOf(p)] != nil {
 				continue
@@ -98,7 +101,7 @@ func isSummary(p *pb.Problem) bool { return strings.HasSuffix(p.GetSubject(), Mo
 type finder struct {
 	*Examination
 	Circumstances
-	paused, deadReplicas, lostRegions []*pb.Problem
+	paused, deadReplicas, lostRegions, overloadedEnvoys []*pb.Problem
 	// about has the warnings and errors of each destination, the most urgent first.
 	about  map[Destination][]*pb.Problem
 	causes map[problemID]*pb.Problem
@@ -110,6 +113,8 @@ func (f *finder) index(p *pb.Problem) {
 		f.paused = append(f.paused, p)
 	case p.GetCode() == "replica-dead":
 		f.deadReplicas = append(f.deadReplicas, p)
+	case p.GetCode() == envoyOverloadedCode:
+		f.overloadedEnvoys = append(f.overloadedEnvoys, p)
 	case slices.Contains(lostRegionCodes, p.GetCode()):
 		f.lostRegions = append(f.lostRegions, p)
 	case p.GetSeverity() != feature.Info:

@@ -101,6 +101,17 @@ func TestFindCauses(t *testing.T) {
 			o.add("warning", "replica-unchecked", "replica west-1")
 			o.add("warning", "replica-unchecked", "replica west-2")
 		}, [][]string{{"replica west-1 (replica-dead)", "replica west-1 (replica-unchecked)"}, {"replica west-2 (replica-unchecked)"}}},
+		"the caller's Envoy is overloaded": {func(o *outage) {
+			o.add("warning", "envoy-overloaded", "edge").Objects = []string{"workload/shop/edge"}
+			o.fails("edge", "a", signals.NoAnswer, 30)
+			o.fails("edge", "b", signals.ServerError, 30)
+			o.fails("other", "c", signals.NoAnswer, 30)
+		}, [][]string{{"edge (envoy-overloaded)", "a (requests-failing)"}, {"b (requests-failing)"}, {"c (requests-failing)"}}},
+		"the server's Envoy is overloaded": {func(o *outage) {
+			o.ofService("warning", "envoy-overloaded", "b")
+			o.fails("user", "a", signals.ServerError, 30)
+			o.fails("a", "b", signals.ConnectTimeout, 30)
+		}, [][]string{{"b (envoy-overloaded)", "a (requests-failing)", "b (requests-failing)"}}},
 		"a callee has vanished": {func(o *outage) {
 			o.fails("user", "a", signals.ServerError, 30)
 			o.callees[inShop("a")] = []Destination{{Name: inShop("b")}}
