@@ -21,7 +21,7 @@ import (
 func TestMain(m *testing.M) { world.Main(m) }
 
 const (
-	// A surge is judged for surgeLength, after warmUp, in which queues fill.
+	// A surge is judged for at least surgeLength, after warmUp, in which queues fill.
 	warmUp, surgeLength = 15 * time.Second, 10 * time.Second
 	recovery            = 10 * time.Second
 	usefulPercent       = 80
@@ -113,7 +113,8 @@ func surge(t *testing.T, keepsPercent float64, start func() server) load.Outcome
 	peak := func(from time.Time, length time.Duration) float64 {
 		return successRate(baseline.Outcomes(), from, length)
 	}
-	return s.overload(t, keepsPercent, peak)
+	// At 100 millicores, one garbage collection in either server would change the result of a shorter period by several percent.
+	return s.overload(t, keepsPercent, peak, 2*surgeLength)
 }
 
 // surgeAlone is [surge] for a load that leaves two cores no room for a second server. It measures the peak beforehand.
@@ -122,14 +123,14 @@ func surgeAlone(t *testing.T, keepsPercent float64, s server) {
 	start := time.Now()
 	time.Sleep(surgeLength)
 	peak := successRate(baseline.Stop(), start, surgeLength)
-	s.overload(t, keepsPercent, func(time.Time, time.Duration) float64 { return peak })
+	s.overload(t, keepsPercent, func(time.Time, time.Duration) float64 { return peak }, surgeLength)
 }
 
 // overload offers the server ten times its peak rate, and checks the useful work and the recovery.
-func (s server) overload(t *testing.T, keepsPercent float64, peakOf peakRate) load.Outcomes {
+func (s server) overload(t *testing.T, keepsPercent float64, peakOf peakRate, length time.Duration) load.Outcomes {
 	judged := time.Now().Add(warmUp)
 	done := make(chan load.Outcomes, 1)
-	go func() { done <- offerTenfold(s.call, peakOf, warmUp+surgeLength) }()
+	go func() { done <- offerTenfold(s.call, peakOf, warmUp+length) }()
 	time.Sleep(warmUp - 2*time.Second)
 	s.expectReported()
 
@@ -141,8 +142,8 @@ func (s server) overload(t *testing.T, keepsPercent float64, peakOf peakRate) lo
 	}
 	s.expectUnharmed()
 
-	peak := peakOf(judged, surgeLength)
-	useful := successRate(outcomes, judged, surgeLength)
+	peak := peakOf(judged, length)
+	useful := successRate(outcomes, judged, length)
 	t.Logf("%.1f calls a second succeed at the peak, and %.1f (%.0f %%) at ten times that load", peak, useful, 100*useful/peak)
 	if peak == 0 || useful < keepsPercent/100*peak {
 		t.Errorf("expected at least %v %% of the peak", keepsPercent)
