@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// A connection floods a queue if floodRefusals of its calls are refused within floodPeriod. Clients that back off stay below
-	// that: those of federator make one attempt on a connection, and Envoy and gRPC wait longer after each failure.
+	// A connection floods a queue if floodRefusals of its calls are refused within floodPeriod. Clients that back off rarely
+	// get there: those of federator make one attempt on a connection, and Envoy and gRPC wait longer after each failure.
 	floodRefusals = 8
 	floodPeriod   = 10 * time.Second
 	// refusalsPerStart is how many refusals for each started call a queue tolerates before it evicts.
