@@ -28,7 +28,7 @@ type network struct {
 	t       *testing.T
 	names   []string
 	running sync.WaitGroup
-	// complete is closed when all replicas exist.
+	// complete is closed when all replicas exist, and the test has set its first faults.
 	complete chan struct{}
 
 	mu       sync.Mutex
@@ -47,7 +47,8 @@ func inNetwork(t *testing.T, names []string, test func(*network)) {
 		for _, name := range names {
 			n.restart(name)
 		}
-		close(n.complete)
+		// The clock advances only when the test waits. A replica that asked earlier could miss a fault, and then stay idle.
+		time.AfterFunc(time.Nanosecond, func() { close(n.complete) })
 		test(n)
 	})
 }
