@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/pb"
 )
@@ -134,6 +135,38 @@ func TestMovedReplicaIsFoundAtNewAddress(t *testing.T) {
 		return record != nil && record.PeerAddress == withHost("127.0.0.33", peer) && record.GossipAddress == withHost("127.0.0.33", gossip)
 	})
 	await.True(t, longTimeout, "c is ready again", ready)
+}
+
+// A pod can get another address between its join and its first start. The directory that it received at the join is its only
+// source for what the region has on record, and may be wrong: it comes from a catalog that lags behind the Raft log.
+func TestReplicaThatMovesBeforeItsFirstStartIsFound(t *testing.T) {
+	suite.Long.Require(t)
+	t.Parallel()
+	a := startFirstReplica(t, "us-west", "a", noServices)
+	replicas := map[string]*agent{}
+	for name, listsNewAddress := range map[string]bool{"unlisted": false, "outdated": true} {
+		p := newPlace(t, "us-west", name)
+		a.join(t, p)
+		file := datadir.Dir(p.DataDir).ReplicaFile()
+		var info datadir.ReplicaInfo
+		must.OK(t, json.Unmarshal(must.Get(os.ReadFile(file)), &info))
+		p.PeerAddress = freeAddress(t)
+		info.Replica.PeerAddress = p.PeerAddress
+		info.Seeds = []catalog.Replica{a.info.Replica}
+		if listsNewAddress {
+			seed := *recordOf(a, name)
+			seed.PeerAddress = p.PeerAddress
+			info.Seeds = append(info.Seeds, seed)
+		}
+		must.OK(t, datadir.WriteJSON(file, info))
+		replicas[name] = start(t, p, noServices)
+	}
+	for name, moved := range replicas {
+		await.True(t, waitTimeout, name+" to receive its record", func() bool {
+			record := recordOf(moved, name)
+			return record != nil && record.PeerAddress == moved.info.Replica.PeerAddress
+		})
+	}
 }
 
 // A cloned machine has the same replica at another address. If it were treated as a move, two machines would vote as one replica.

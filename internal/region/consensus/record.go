@@ -17,7 +17,11 @@ const (
 )
 
 // KeepRecord keeps the region's record of this replica up to date.
+//
+// Without a leader the replica has at best an old copy of its record, which may hide that the leader sends to a wrong address.
+// So a replica that is left behind reports its addresses once, whatever that copy says.
 func (r *Region) KeepRecord(ctx context.Context) error {
+	reported := false // since the replica last knew a leader
 	for wait.Poll(ctx, recordEvery) {
 		record := r.Self()
 		_, led := r.Leader()
@@ -27,7 +31,14 @@ func (r *Region) KeepRecord(ctx context.Context) error {
 		want := r.members.Self
 		want.MinProtocol = state.MinProtocol
 		want.MaxProtocol = state.Protocol
-		if record == nil || record.DiskID != want.DiskID || membership.SameRecord(*record, want) {
+		if record != nil && record.DiskID != want.DiskID {
+			continue
+		}
+		reported = reported && !led
+		removed, leftBehind, _ := r.Standing()
+		isOutdated := record != nil && !membership.SameRecord(*record, want)
+		isDoubtful := leftBehind && !removed && !led && !reported
+		if !isOutdated && !isDoubtful {
 			continue
 		}
 		short, cancel := context.WithTimeout(ctx, recordTimeout)
@@ -35,10 +46,12 @@ func (r *Region) KeepRecord(ctx context.Context) error {
 		if !led {
 			propose = r.ProposeWithoutLeader
 		}
-		if _, err := propose(short, r.Meta(), &state.UpdateReplica{Replica: want}); err != nil {
+		_, err := propose(short, r.Meta(), &state.UpdateReplica{Replica: want})
+		cancel()
+		if err != nil {
 			r.log.Debug("could not update the record of this replica", "error", err)
 		}
-		cancel()
+		reported = err == nil
 	}
 	return nil
 }
