@@ -2,7 +2,6 @@ package port
 
 import (
 	"context"
-	"net"
 	"net/netip"
 	"runtime"
 	"sync/atomic"
@@ -53,7 +52,7 @@ func (p *pace) canServe(connections int, now time.Time) bool {
 }
 
 type waiting struct {
-	conn     net.Conn
+	conn     incoming
 	from     netip.Addr
 	deadline time.Time
 }
@@ -63,7 +62,7 @@ func newBacklog(size, perAddress int) *backlog {
 }
 
 // add reports whether there was room for a connection.
-func (b *backlog) add(conn net.Conn, from netip.Addr) bool {
+func (b *backlog) add(conn incoming, from netip.Addr) bool {
 	if !b.slots.take(from) {
 		return false
 	}
@@ -98,7 +97,7 @@ func (p *Port) isBusy() bool {
 }
 
 // shed drops a connection that the port has no time for.
-func (p *Port) shed(conn net.Conn) {
+func (p *Port) shed(conn incoming) {
 	p.backlog.lastShed.Store(new(time.Now()))
 	p.refuse(conn, "handshakes")
 }

@@ -99,7 +99,7 @@ type Port struct {
 	workloadRate *throttle.Table // how often an address may connect at all; nil unless [Options.Workloads] is set
 
 	trustLag trustLag      // recognizes the harmless handshake failures after a region has joined
-	warnings *rate.Limiter // limits the warnings about failed handshakes
+	warnings *rate.Limiter // limits the warnings about failed handshakes and evictions
 	work     sync.WaitGroup
 }
 
@@ -197,7 +197,7 @@ func (p *Port) Run(ctx context.Context) error {
 	}()
 	p.work.Go(func() { p.serveBacklog(ctx) })
 	for {
-		c, err := p.tcp.Accept()
+		c, err := p.accept()
 		switch {
 		case err == nil:
 			p.take(ctx, c)
@@ -211,7 +211,7 @@ func (p *Port) Run(ctx context.Context) error {
 }
 
 // take starts the handshake of a new connection. If the port is busy, it queues or drops the connection.
-func (p *Port) take(ctx context.Context, raw net.Conn) {
+func (p *Port) take(ctx context.Context, raw incoming) {
 	from := limitKey(raw.RemoteAddr())
 	switch {
 	case p.opt.Workloads && !p.workloadRate.Allow(from):
@@ -233,11 +233,19 @@ func (p *Port) take(ctx context.Context, raw net.Conn) {
 }
 
 // start begins the handshake of a connection that has a slot. It drops the connection if too many are open.
-func (p *Port) start(ctx context.Context, raw net.Conn, slots *limiter) {
-	from := limitKey(raw.RemoteAddr())
+func (p *Port) start(ctx context.Context, c incoming, slots *limiter) {
+	from := limitKey(c.RemoteAddr())
 	if !p.connections.take(from) {
 		slots.release(from)
-		p.refuse(raw, "connections")
+		p.refuse(c, "connections")
+		return
+	}
+	raw, err := c.open()
+	if err != nil {
+		slots.release(from)
+		p.connections.release(from)
+		p.logHandshakeFailure(c.RemoteAddr(), err)
+		p.metrics.refused.WithLabelValues("handshake").Inc()
 		return
 	}
 	if tcp, ok := raw.(*net.TCPConn); ok {
@@ -247,7 +255,7 @@ func (p *Port) start(ctx context.Context, raw net.Conn, slots *limiter) {
 	p.work.Go(func() { p.serve(ctx, raw, slots, release) })
 }
 
-func (p *Port) refuse(raw net.Conn, reason string) {
+func (p *Port) refuse(raw io.Closer, reason string) {
 	p.metrics.refused.WithLabelValues(reason).Inc()
 	_ = raw.Close()
 }
