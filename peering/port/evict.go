@@ -36,8 +36,13 @@ func newEvictions() *evictions {
 // address for as long as while returns true, and at most for a minute. It still accepts them if a replica or an operator has
 // authenticated from there. Evict never calls while, which must not call the port.
 func (p *Port) Evict(remote net.Addr, while func() bool) {
-	if conn := p.evictions.ban(remote, while, time.Now()); conn != nil {
-		_ = conn.Close() // its owner gets an error, and releases its slots
+	conn := p.evictions.ban(remote, while, time.Now())
+	if conn == nil {
+		return
+	}
+	_ = conn.Close() // its owner gets an error, and releases its slots
+	if p.warnings.Allow() {
+		p.opt.Log.Warn("evicted a client that ignores refusals; its address is refused for up to a minute", "peer", remote)
 	}
 }
 

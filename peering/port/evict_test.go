@@ -1,7 +1,11 @@
 package port_test
 
 import (
+	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,7 +17,9 @@ import (
 
 func TestEvictClosesAConnectionAndRefusesItsAddress(t *testing.T) {
 	d := peertest.New(t)
-	p := d.Replica("us-west", "a", time.Now()).Port(nil)
+	logFile := must.Get(os.Create(filepath.Join(t.TempDir(), "log")))
+	t.Cleanup(func() { _ = logFile.Close() })
+	p := d.Replica("us-west", "a", time.Now()).Port(func(o *port.Options) { o.Log = slog.New(slog.NewTextHandler(logFile, nil)) })
 	echo(t, p.Listener(port.Enroll))
 	echo(t, p.Listener(port.GRPC))
 	dial := func() (net.Conn, error) {
@@ -29,6 +35,9 @@ func TestEvictClosesAConnectionAndRefusesItsAddress(t *testing.T) {
 	p.Evict(evicted.LocalAddr(), func() bool { return !hasEnded.Load() })
 	if roundTrip(evicted) == nil {
 		t.Error("expected the connection to be closed")
+	}
+	if log := string(must.Get(os.ReadFile(logFile.Name()))); !strings.Contains(log, "peer="+evicted.LocalAddr().String()) {
+		t.Errorf("expected the log to name the client, found %q", log)
 	}
 	must.OK(t, roundTrip(other))
 	if _, err := dial(); err == nil {
