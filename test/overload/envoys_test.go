@@ -178,7 +178,7 @@ func awaitLanes(w *world.World, client fleet.Dialer, want int) (lanes []string) 
 type sidecarCase struct{ limitedAccount, protocol string }
 
 // start tells one sidecar of a CPU limit, which the caller must then enforce. It returns the program that calls, and its target.
-func (c sidecarCase) start(w *world.World, milliCPU int) (limited limitedEnvoy, client fleet.Dialer, address string) {
+func (c sidecarCase) start(w *world.World, milliCPU int, callerFlags ...string) (limited limitedEnvoy, client *world.Program, address string) {
 	start := func(account string, flags ...string) *world.Program {
 		workload := w.NewMachine("west").As("shop/" + account)
 		if account != c.limitedAccount {
@@ -195,7 +195,7 @@ func (c sidecarCase) start(w *world.World, milliCPU int) (limited limitedEnvoy, 
 	go func() { _ = http.Serve(listener, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) }()
 	server.AwaitRegistration("shop/web")
 
-	client = start("frontend", "--mesh")
+	client = start("frontend", append(callerFlags, "--mesh")...)
 	var resolved net.Conn
 	w.Await("the address of the service", func() (err error) {
 		resolved, err = client.DialContext(w.Context(), "tcp", fmt.Sprint(fleet.ServiceName("shop/web"), ":", webPort))
@@ -205,46 +205,41 @@ func (c sidecarCase) start(w *world.World, milliCPU int) (limited limitedEnvoy, 
 	return limited, client, resolved.RemoteAddr().String()
 }
 
-// singleSYN is a dialer that gives up before the kernel repeats a dropped SYN.
-type singleSYN struct{ fleet.Dialer }
-
-func (d singleSYN) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, 900*time.Millisecond)
-	defer cancel()
-	return d.Dialer.DialContext(ctx, network, address)
-}
-
+// On two cores, the load for the server's sidecar overloads the caller's too, so calls wait in the queues of both.
 func TestSidecarsOnATCPPort(t *testing.T) {
 	suite.Full.Require(t)
 	for _, account := range []string{"web", "frontend"} {
 		t.Run(account, func(t *testing.T) {
 			w := world.Start(t, world.Region{Name: "west"})
 			limited, client, address := sidecarCase{account, "tcp"}.start(w, guaranteedMilliCPU)
-			if account == "web" {
-				// On two cores this load overloads the caller's sidecar too. A call that spent its patience waiting for that one
-				// would reach the server's sidecar too late, however well the latter works.
-				client = singleSYN{client}
+			outcomes := surgeAlone(t, usefulPercent, limited.server(w, get(client, address)))
+			if account == "frontend" { // a call that the server's sidecar drops is retried by the caller's
+				expectQuickRefusals(t, outcomes, 2*time.Second)
 			}
-			surgeAlone(t, usefulPercent, limited.server(w, get(client, address)))
 		})
 	}
 }
 
 func TestSidecarOnAnHTTPPort(t *testing.T) {
 	suite.Full.Require(t)
-	surge(t, usefulPercent, func() server {
+	outcomes := surge(t, usefulPercent, func() server {
 		w := world.Start(t, world.Region{Name: "west"})
 		limited, client, address := sidecarCase{"frontend", "http"}.start(w, envoyMilliCPU)
 		return limited.server(w, get(client, address))
 	})
+	expectQuickRefusals(t, outcomes, 2*time.Second)
 }
 
-// Callers wait in the queues of both sidecars, so some answers come too late. The useful work must still not collapse.
+// The caller's sidecar has so little CPU that its retries at the overloaded server compete with its useful work.
 func TestBothSidecars(t *testing.T) {
 	suite.Full.Require(t)
+	const callerMilliCPU = 500
 	w := world.Start(t, world.Region{Name: "west"})
-	limited, client, address := sidecarCase{"web", "tcp"}.start(w, guaranteedMilliCPU)
-	surgeAlone(t, 60, limited.server(w, get(client, address)))
+	c := sidecarCase{"web", "tcp"}
+	limited, client, address := c.start(w, guaranteedMilliCPU, "--envoy-cpu", fmt.Sprint(callerMilliCPU, "m"))
+	s := limited.server(w, get(client, address))
+	limitCPU(t, client.SidecarPID(), callerMilliCPU)
+	surgeAlone(t, usefulPercent, s)
 }
 
 // The short queues must not fail a single burst, such as that of a failover.

@@ -114,16 +114,16 @@ func surge(t *testing.T, keepsPercent float64, start func() server) load.Outcome
 		return successRate(baseline.Outcomes(), from, length)
 	}
 	// At 100 millicores, one garbage collection in either server would change the result of a shorter period by several percent.
-	return s.overload(t, keepsPercent, peak, 2*surgeLength)
+	return s.overload(t, keepsPercent, peak, 3*surgeLength)
 }
 
 // surgeAlone is [surge] for a load that leaves two cores no room for a second server. It measures the peak beforehand.
-func surgeAlone(t *testing.T, keepsPercent float64, s server) {
+func surgeAlone(t *testing.T, keepsPercent float64, s server) load.Outcomes {
 	baseline := s.saturate(t)
 	start := time.Now()
 	time.Sleep(surgeLength)
 	peak := successRate(baseline.Stop(), start, surgeLength)
-	s.overload(t, keepsPercent, func(time.Time, time.Duration) float64 { return peak }, surgeLength)
+	return s.overload(t, keepsPercent, func(time.Time, time.Duration) float64 { return peak }, surgeLength)
 }
 
 // overload offers the server ten times its peak rate, and checks the useful work and the recovery.

@@ -41,7 +41,7 @@ const (
 func (q Queue) Length(cpu CPU) uint32 {
 	size := [...]struct{ perCore, minimum uint32 }{
 		Inbound:  {perCore: 256, minimum: 64},
-		Outbound: {perCore: 512, minimum: 128},
+		Outbound: {perCore: 256, minimum: 128},
 		Ingress:  {perCore: 512, minimum: 64},
 		Tunnels:  {perCore: 256, minimum: 16},
 		Relay:    {perCore: 256, minimum: 16},

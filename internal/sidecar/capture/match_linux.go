@@ -96,6 +96,11 @@ func opening() match {
 	return append(overProtocol(unix.IPPROTO_TCP), withFlags(flagSYN|flagACK, flagSYN)...)
 }
 
+// synACK matches the answer to an [opening].
+func synACK() match {
+	return append(overProtocol(unix.IPPROTO_TCP), withFlags(flagSYN|flagACK, flagSYN|flagACK)...)
+}
+
 func withAnyFlag(flags byte) match { return append(loadFlags(flags), differs(0)) }
 
 // shorterThan matches by the length of a packet, which must be a power of two.

@@ -1,7 +1,6 @@
 package capture
 
 import (
-	"slices"
 	"time"
 
 	"github.com/google/nftables"
@@ -27,14 +26,16 @@ func (r *ruleset) limitWaitingConnections(outboundPort, inboundPort uint16, anno
 	if err != nil {
 		return err
 	}
-	answer := slices.Concat(overProtocol(unix.IPPROTO_TCP), withFlags(flagSYN|flagACK, flagSYN|flagACK))
 	// The program's connect waits until the kernel has room to remember it. Forged SYNs cannot reach a port on loopback.
-	sent(answer, fromPort(outboundPort), metaIs(expr.MetaKeyOIF, loopbackIndex), jumpTo(cookies))
+	sent(synACK(), fromPort(outboundPort), metaIs(expr.MetaKeyOIF, loopbackIndex), jumpTo(cookies))
 	r.rule(cookies, overProtocol(unix.IPPROTO_TCP), fromPort(outboundPort), drop())
+	if err := r.refuseInLastingOverload(outboundPort, sent); err != nil {
+		return err
+	}
 	if inboundPort == 0 {
 		return nil
 	}
-	sent(answer, fromPort(inboundPort), jumpTo(cookies))
+	sent(synACK(), fromPort(inboundPort), jumpTo(cookies))
 	// Another sidecar repeats its ClientHello, so a cookie is safe. A delay would leave it too little time for the handshake.
 	for _, announced := range announcedSets {
 		r.rule(cookies, announced.containsAs(toCaller), back())
@@ -61,24 +62,13 @@ func (r *ruleset) dropFirstCookie(cookies *nftables.Chain) error {
 //
 // With net.ipv4.tcp_syncookies=2 every answer has a cookie. So the chain acts only on a port that has lately answered without one.
 func (r *ruleset) onlySYNCookies() (*nftables.Chain, error) {
-	r.sets++
-	ports := &nftables.Set{
-		Table:      r.table,
-		ID:         r.sets,
-		Name:       "answers_without_cookies",
-		KeyType:    nftables.TypeInetService,
-		Dynamic:    true,
-		HasTimeout: true,
-		Timeout:    10 * time.Second,
-	}
-	if err := r.conn.AddSet(ports, nil); err != nil {
+	ports, err := r.expiringPorts("answers_without_cookies", 10*time.Second)
+	if err != nil {
 		return nil, err
 	}
-	add := &expr.Dynset{SrcRegKey: register, SetName: ports.Name, SetID: ports.ID, Operation: unix.NFT_DYNSET_OP_UPDATE}
-	lacks := &expr.Lookup{SourceRegister: register, SetName: ports.Name, SetID: ports.ID, Invert: true}
 	chain := r.conn.AddChain(&nftables.Chain{Table: r.table, Name: "syn_cookies"})
-	r.rule(chain, ofOpenSocket(), match{sourcePort(), add}, back())
-	r.rule(chain, match{sourcePort(), lacks}, back())
+	r.rule(chain, ofOpenSocket(), ports.add(sourcePort()), back())
+	r.rule(chain, ports.lacks(sourcePort()), back())
 	return chain, nil
 }
 

@@ -694,7 +694,7 @@ listeners:
         typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
     traffic_direction: OUTBOUND
     enable_reuse_port: false
-    tcp_backlog_size: 1024
+    tcp_backlog_size: 512
     max_connections_to_accept_per_socket_event: 2
 routes:
   - name: dst/127.148.77.119:8080
