@@ -178,7 +178,9 @@ func awaitLanes(w *world.World, client fleet.Dialer, want int) (lanes []string) 
 type sidecarCase struct{ limitedAccount, protocol string }
 
 // start tells one sidecar of a CPU limit, which the caller must then enforce. It returns the program that calls, and its target.
-func (c sidecarCase) start(w *world.World, milliCPU int, callerFlags ...string) (limited limitedEnvoy, client *world.Program, address string) {
+func (c sidecarCase) start(
+	w *world.World, milliCPU int, callerFlags ...string,
+) (limited limitedEnvoy, client *world.Program, address string) {
 	start := func(account string, flags ...string) *world.Program {
 		workload := w.NewMachine("west").As("shop/" + account)
 		if account != c.limitedAccount {
@@ -233,13 +235,24 @@ func TestSidecarOnAnHTTPPort(t *testing.T) {
 // The caller's sidecar has so little CPU that its retries at the overloaded server compete with its useful work.
 func TestBothSidecars(t *testing.T) {
 	suite.Full.Require(t)
-	const callerMilliCPU = 500
-	w := world.Start(t, world.Region{Name: "west"})
-	c := sidecarCase{"web", "tcp"}
-	limited, client, address := c.start(w, guaranteedMilliCPU, "--envoy-cpu", fmt.Sprint(callerMilliCPU, "m"))
-	s := limited.server(w, get(client, address))
-	limitCPU(t, client.SidecarPID(), callerMilliCPU)
-	surgeAlone(t, usefulPercent, s)
+	for _, c := range []struct {
+		name           string
+		callerMilliCPU int
+		callerFlags    []string
+		keepsPercent   float64
+	}{
+		{"with a limit", 500, []string{"--envoy-cpu", "500m"}, usefulPercent},
+		// This sidecar has the queue for two cores, so some answers come too late. Its useful work must still not collapse.
+		{"on a busy node", 400, nil, 60},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := world.Start(t, world.Region{Name: "west"})
+			limited, client, address := sidecarCase{"web", "tcp"}.start(w, guaranteedMilliCPU, c.callerFlags...)
+			s := limited.server(w, get(client, address))
+			limitCPU(t, client.SidecarPID(), c.callerMilliCPU)
+			surgeAlone(t, c.keepsPercent, s)
+		})
+	}
 }
 
 // The short queues must not fail a single burst, such as that of a failover.

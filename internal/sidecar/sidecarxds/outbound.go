@@ -67,25 +67,25 @@ func onDemandChain(observer envoy.Observer, cpu acceptqueue.CPU) *listenerv3.Fil
 	observer.CountDialingFaults(proxy)
 	filters := []*listenerv3.Filter{setState(envoy.FilterState("envoy.tcp_proxy.cluster", ir.DestinationPrefix+dialedAddress))}
 	if cpu > 0 { // an older bootstrap must keep its filter chain
-		filters = append(filters, randomConnectionPool()...)
+		filters = append(filters, nextConnectionPool())
 	}
 	return &listenerv3.FilterChain{Name: meshChain, Filters: append(filters, envoy.NetworkFilters(proxy)...)}
 }
 
-// randomConnectionPool assigns each connection to one of 256 pools for its endpoint.
+// nextConnectionPool assigns the connections in turn to one of 61 pools for their endpoint.
 //
 // When one attempt to connect times out, Envoy fails all that wait in the same pool. With one pool, the timeouts of a single
 // burst would use up everybody's attempts within milliseconds. With a pool for each connection, an overloaded server would work
 // mostly for callers that have given up. In between, attempts are used up the sooner the more connections wait.
-func randomConnectionPool() []*listenerv3.Filter {
-	const uuidKey = "federator.uuid"
-	pool := envoy.FilterState("federator.pool", "%FILTER_STATE("+uuidKey+":PLAIN):2%") // two hexadecimal digits
+//
+// A random choice would need more pools to keep a burst from crowding some of them. The number is a prime, because
+// Envoy's own connections take IDs from the same counter.
+func nextConnectionPool() *listenerv3.Filter {
+	pool := envoy.FilterState("federator.pool", "%CEL(connection.id % 61u)%")
 	// Hashable state that is shared with the upstream is part of a pool's key.
 	pool.FactoryKey = "envoy.hashable_string"
 	pool.SharedWithUpstream = statev3.FilterStateValue_ONCE
-	uuid := envoy.FilterState(uuidKey, "%UNIQUE_ID%")
-	uuid.FactoryKey = "envoy.string"
-	return []*listenerv3.Filter{setState(uuid), setState(pool)}
+	return setState(pool)
 }
 
 // egressChains returns the choice for the connections to the outside, and its filter chains. Each exception has its

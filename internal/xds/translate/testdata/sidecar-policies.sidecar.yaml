@@ -556,16 +556,9 @@ listeners:
             typed_config:
               '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
               on_new_connection:
-                - object_key: federator.uuid
-                  factory_key: envoy.string
-                  format_string: {text_format_source: {inline_string: '%UNIQUE_ID%'}}
-          - name: destination
-            typed_config:
-              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
-              on_new_connection:
                 - object_key: federator.pool
                   factory_key: envoy.hashable_string
-                  format_string: {text_format_source: {inline_string: '%FILTER_STATE(federator.uuid:PLAIN):2%'}}
+                  format_string: {text_format_source: {inline_string: '%CEL(connection.id % 61u)%'}}
                   shared_with_upstream: ONCE
           - name: federator
             typed_config:
