@@ -265,13 +265,14 @@ func TestAPartnerSeesOnlyTheListedAddressesThroughEveryLoss(t *testing.T) {
 	suite.Full.Require(t)
 	w := world.New(t, "west", "east", "north")
 	p := newPartner(w, "north")
+	// The delays come first, because a latency that grows later changes the order of regions only after five minutes.
+	w.Must(w.Net.SetBoth("west", "east", wan.RTT(40*time.Millisecond)))
+	w.Must(w.Net.SetBoth("west", "north", wan.RTT(150*time.Millisecond)))
+	w.Must(w.Net.SetBoth("east", "north", wan.RTT(150*time.Millisecond)))
 	w.Federate(west, world.Region{Name: "east"}, world.Region{Name: "north"})
 	first, second, far := w.Machine("west", "first"), w.Machine("west", "second"), w.Machine("east", "far")
 	farthest := w.Machine("north", "farthest")
 	exits := []*world.Machine{first, second, far, farthest}
-	w.Link(first, far, wan.RTT(40*time.Millisecond))
-	w.Link(first, farthest, wan.RTT(150*time.Millisecond))
-	w.Link(far, farthest, wan.RTT(150*time.Millisecond))
 	w.Apply(p.gateway("namespaces: [shop]", exits...) + p.services("via: exit"))
 	envoys := map[*world.Machine]*world.Process{}
 	for _, m := range exits {
