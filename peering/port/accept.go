@@ -21,7 +21,7 @@ func (c opened) open() (net.Conn, error) { return c.Conn, nil }
 // accept waits for the next connection.
 //
 // An overloaded port closes most connections without reading them. Adding each to Go's poller and removing it again would be about
-// a quarter of that work, so the port then leaves it until the handshake.
+// a quarter of that work, so the port then adds a connection only when its handshake starts.
 func (p *Port) accept() (incoming, error) {
 	if p.Overloaded(time.Second) {
 		if c, ok := acceptUnpolled(p.tcp); ok {

@@ -8,6 +8,8 @@
 // between. The other connections wait in the kernel's accept queue. When that is full the kernel drops their SYN, which costs
 // Envoy nothing, however often they retry. The queue must be so short that a caller still waits when its turn comes, and so long
 // that it holds an ordinary burst. Its length is therefore proportional to Envoy's [CPU].
+//
+// If a sidecar stays overloaded, the rules of package capture also refuse its program's repeated SYNs.
 package acceptqueue
 
 // PerTurn is how many connections a worker accepts from one socket in each turn of its event loop. With one, Envoy's statistics
