@@ -32,7 +32,7 @@ type step struct {
 }
 
 // previousRelease is the commit of the latest release in CHANGELOG.md.
-const previousRelease = "7bcc6ffd"
+const previousRelease = "c8acdc27"
 
 const (
 	// stepLimit ends a step that takes too long. Split such a step.

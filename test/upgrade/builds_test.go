@@ -27,6 +27,7 @@ var released = []struct{ name, commit string }{
 	{"0.3.0", "9f9f23bd4c18b20fb3ed8285a6ba8ef9cb92d604"},
 	{"0.4.0", "32392591209a192a09d9a39b2bd06222160bedd7"},
 	{"0.5.0", "7bcc6ffd6248970002f836e4da1bd4055986ad78"},
+	{"0.6.0", "c8acdc27dfc9ebead232f27f611364a563287067"},
 }
 
 // builds are the paths of three programs.

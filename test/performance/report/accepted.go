@@ -7,10 +7,7 @@ type acceptedCost struct {
 
 // acceptedCosts has the highest ratio that each such row may have. Add one only after a measurement without the supposed
 // cause, and delete those of a release when the next one is compared with.
-var acceptedCosts = map[acceptedCost]float64{
-	// A replica computes the digests of its imports.
-	{"7bcc6ffd", "100,000 distinct names: first import"}: 1.3,
-}
+var acceptedCosts = map[acceptedCost]float64{}
 
 // isAccepted reports whether a worse row stays within what was decided for it.
 func (c comparison) isAccepted(commit string) bool {
