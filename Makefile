@@ -95,7 +95,7 @@ ci: ## what must pass before a change lands; root on Debian; SKIP=e2e: without r
 	.ci/run
 
 release-check: ## all that CI does not run, recorded in test/release/RECORD.md; root on Debian, takes hours, and resumes; ONLY=a,b repeats steps; SKIP=a,b leaves them out
-	@bash -c '. .ci/flags && go build -o bin/release ./test/release && exec bin/release -only "$(ONLY)" -skip "$(SKIP)"'
+	@bash -c '. tools/flags && go build -o bin/release ./test/release && exec bin/release -only "$(ONLY)" -skip "$(SKIP)"'
 
 ##@ Measure, and update the manual; all but bench need root on Linux, and nothing else beside them
 
