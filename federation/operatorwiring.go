@@ -32,7 +32,7 @@ func (r *Replica) operatorServer() *operator.Server {
 		MeasuredTraffic: r.drills.MeasuredTraffic,
 		CallGraph:       r.drills.Calls.Graph,
 
-		Links: r.importer.Status, ReachSince: r.observer.Since, WaitingFor: r.ready.WaitingFor,
+		Links: r.importer.Status, ReachSince: r.observer.Since, Answering: r.observer.Answering, WaitingFor: r.ready.WaitingFor,
 		CacheError: r.cache.Err, Unreached: r.unreached, Strangers: r.rotator.UnregisteredRegions, ProbeFault: r.probeFault.current,
 		Renewal: r.certs.Renewer.State, Chain: r.keys.Source.Chain, Signer: r.certs.Signer, LockedOut: r.keystore.Locked,
 		Attesting: r.admission.Attesting(), Upstream: r.verifier.Upstream, Provenance: r.provenance, DialEndpoint: new(net.Dialer).DialContext,

@@ -126,6 +126,8 @@ type Config struct {
 	Links func() []replication.LinkStatus
 	// ReachSince returns when the reachability of a region last changed, or zero if it never did.
 	ReachSince func(region string) time.Time
+	// Answering returns how many endpoints of an unreachable region pass this replica's probes. It may be nil.
+	Answering func(region string) int
 	// GatewayProbe and PathProbe return since when a gateway, or the path to a region, has been in its
 	// state, and the error of its last probe. Both may be nil, and a replica supplies them through Diagnostics.
 	GatewayProbe, PathProbe func(name string) (since time.Time, lastError string)

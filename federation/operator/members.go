@@ -32,5 +32,6 @@ func (s *Server) observer() *diagnose.Observer {
 		Gossip:     s.Gossip,
 		Links:      s.Links,
 		ReachSince: s.ReachSince,
+		Answering:  s.Answering,
 	}
 }

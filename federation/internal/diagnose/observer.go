@@ -28,6 +28,7 @@ type Observer struct {
 	}
 	Links      func() []replication.LinkStatus
 	ReachSince func(region string) time.Time
+	Answering  func(region string) int // may be nil
 }
 
 // Members combines the replica records of all regions with what gossip reports about them.
@@ -124,6 +125,9 @@ func (o *Observer) AddRegions(v *View) {
 			Name: name, Own: name == o.Self.Region, Authority: name == o.Known.Authority(),
 			Record: registry[name], Version: o.Catalog.Version(name), Reach: v.Conditions.Reach[name],
 			Since: o.ReachSince(name), Link: links[name], RTT: v.Conditions.RTT[name],
+		}
+		if o.Answering != nil {
+			r.answering = o.Answering(name)
 		}
 		if r.Own {
 			r.Version = v.Stats.Version

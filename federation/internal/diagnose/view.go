@@ -88,7 +88,7 @@ type RegionView struct {
 	Clusters    int
 	services    int
 	endpoints   int
-	answering   int // endpoints that are healthy or degraded
+	answering   int // endpoints that pass this replica's probes, while the region is unreachable
 }
 
 // removed reports whether the region was removed, and has not joined again with a newer epoch.
@@ -142,9 +142,6 @@ func (v *View) CountServices() {
 			for _, h := range b.Health {
 				if r != nil {
 					r.endpoints++
-				}
-				if r != nil && feature.IsAvailable(h) {
-					r.answering++
 				}
 				if c != nil && h == catalog.Unhealthy {
 					c.unhealthy++

@@ -5,7 +5,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,14 +19,6 @@ const (
 	// out. They are chosen from sampleSets services.
 	sampleSize = 5
 	sampleSets = 256
-	// sweepEvery is the delay between two rounds of probes of an unreachable region.
-	sweepEvery = time.Second
-	// sweepWidth limits the concurrent probes of one region, and sweepLimit the endpoints in one sweep. The
-	// next sweep continues from there.
-	sweepWidth = 128
-	sweepLimit = 500
-	// maxResponders is how many endpoints that answered are asked first the next time.
-	maxResponders = 32
 	// probeTimeout caps a health check's own timeout, which is meant for nearby probes. The time of three round trips is added,
 	// for the connection, TLS and the response. A round trip counts as unknownTravelTime if it was never measured. The addition is
 	// at most maxTravelTime.
@@ -43,18 +34,19 @@ const (
 	maxRounds  = 3
 )
 
-// investigation probes the endpoints of a region whose replicas are unreachable. If any endpoint answers, the region has only
-// lost its control plane (ControlPlaneLost). If none does, it is Out, and gets no traffic. Silent means undecided.
+// investigation probes the endpoints of a region whose replicas are unreachable. If any endpoint answers, the region is
+// ControlPlaneLost, and each endpoint is judged by itself. If none does, it is Out, and gets no traffic. Silent means undecided.
 type investigation struct {
 	*Observer
 	region string
 	// remote is set if the region lies in another network.
-	remote bool
-	// states holds the probe results for each set, which the catalog also has.
-	states map[catalog.SetKey]map[string]probe.State
-	// responders are the endpoints that answered in the last sweep. The next sweep starts at next.
+	remote   bool
+	findings findings
+	// reported has the sets whose health the catalog has got from this investigation.
+	reported map[catalog.SetKey]bool
+	// responders are the endpoints that answered in the last sweep, and sweeps counts the sweeps.
 	responders []probe.Target
-	next       int
+	sweeps     int
 	// localError is set when a probe fails for a reason on this machine.
 	localError atomic.Bool
 }
@@ -62,9 +54,9 @@ type investigation struct {
 // investigate repeatedly probes a sample of the region's endpoints, to decide quickly whether the region is
 // out. In between, it sweeps all endpoints to withdraw the dead ones. ctx ends when the region is back, and replicaCtx with the replica.
 func (o *Observer) investigate(ctx, replicaCtx context.Context, region string) {
-	q := &investigation{Observer: o, region: region, states: map[catalog.SetKey]map[string]probe.State{}}
+	q := &investigation{Observer: o, region: region, reported: map[catalog.SetKey]bool{}}
 	defer func() {
-		for k := range q.states {
+		for k := range q.reported {
 			o.catalog.SetProbed(k, nil)
 		}
 	}()
@@ -74,64 +66,14 @@ func (o *Observer) investigate(ctx, replicaCtx context.Context, region string) {
 			verdict = reach
 			o.decide(ctx, region, reach)
 		}
+		q.sweep(ctx)
 		if !wait.For(ctx, sweepEvery) {
 			break
 		}
-		q.sweep(ctx)
 	}
 	if verdict == catalog.ControlPlaneLost {
 		q.followFailed(replicaCtx)
 	}
-}
-
-// followFailed keeps the endpoints withdrawn that have failed, until they pass a probe or catalog.HealthLapse has passed.
-//
-// The replicas of a region that has just come back may not have checked their endpoints yet, so its records can be older than
-// these probes. That does not apply to a region that was out, where the probes probably failed because of the network.
-func (q *investigation) followFailed(ctx context.Context) {
-	var failed []probe.Target
-	for _, set := range q.checked() {
-		if q.states[set.SetKey] == nil {
-			continue
-		}
-		for _, t := range probe.Targets(set) {
-			if q.states[t.Set][t.Endpoint].Health == catalog.Unhealthy && len(failed) < sweepLimit {
-				failed = append(failed, t)
-			}
-		}
-	}
-	for end := time.Now().Add(catalog.HealthLapse); time.Now().Before(end) && !q.Silent(q.region); {
-		withdrawn := map[catalog.SetKey]map[string]catalog.Health{}
-		for _, t := range failed {
-			if withdrawn[t.Set] == nil {
-				withdrawn[t.Set] = map[string]catalog.Health{}
-			}
-			withdrawn[t.Set][t.Endpoint] = catalog.Unhealthy
-		}
-		for set := range q.states {
-			q.catalog.SetProbed(set, withdrawn[set])
-		}
-		via, _ := q.chooseRoute() // direct, or through the gateways to another network; nil if there is no route
-		if via == nil || len(failed) == 0 {
-			return
-		}
-		failed = q.stillFailing(ctx, via, failed)
-		if len(failed) > 0 && !wait.For(ctx, sweepEvery) {
-			return
-		}
-	}
-}
-
-func (q *investigation) stillFailing(ctx context.Context, via *route, targets []probe.Target) (failed []probe.Target) {
-	var mu sync.Mutex
-	q.probeAll(ctx, via, targets, func(t probe.Target, ok bool) {
-		mu.Lock()
-		defer mu.Unlock()
-		if !ok {
-			failed = append(failed, t)
-		}
-	})
-	return failed
 }
 
 // probeSample probes a sample of the region's endpoints to decide whether it is out. Timeouts count only if this
@@ -206,92 +148,6 @@ func isUnchecked(b catalog.Backend) int {
 	return 0
 }
 
-// sweep probes the next part of the region's endpoints and tells the catalog which it found dead or alive.
-func (q *investigation) sweep(ctx context.Context) {
-	via, _ := q.chooseRoute()
-	if via == nil {
-		return
-	}
-	type result struct {
-		target probe.Target
-		ok     bool
-	}
-	var mu sync.Mutex
-	var results []result
-	batch := q.batch()
-	q.probeAll(ctx, via, batch, func(t probe.Target, ok bool) {
-		mu.Lock()
-		defer mu.Unlock()
-		results = append(results, result{t, ok})
-	})
-	if ctx.Err() != nil || !via.stillWorks(ctx) {
-		return
-	}
-	q.responders = nil
-	for _, r := range results {
-		t, ok := r.target, r.ok
-		if ok && len(q.responders) < maxResponders {
-			q.responders = append(q.responders, t)
-		}
-		if q.states[t.Set] == nil {
-			q.states[t.Set] = map[string]probe.State{}
-		}
-		q.states[t.Set][t.Endpoint], _ = probe.Fold(q.states[t.Set][t.Endpoint], ok, &t.Check)
-	}
-	q.reportSets(batch)
-}
-
-// batch returns the next endpoints that have a health check, or a sample if no endpoint has one.
-func (q *investigation) batch() []probe.Target {
-	out, total := q.window(q.next)
-	if len(out) == 0 && q.next > 0 { // wrap around to the first endpoint
-		q.next = 0
-		out, total = q.window(0)
-	}
-	if total == 0 {
-		return q.sample()
-	}
-	q.next += len(out)
-	return out
-}
-
-// window returns up to sweepLimit checked endpoints from an offset, and their total number.
-func (q *investigation) window(from int) (out []probe.Target, total int) {
-	for _, set := range q.checked() {
-		n := len(set.Endpoints)
-		if total+n > from && len(out) < sweepLimit {
-			targets := probe.Targets(set)
-			targets = targets[min(max(from-total, 0), len(targets)):]
-			out = append(out, targets[:min(len(targets), sweepLimit-len(out))]...)
-		}
-		total += n
-	}
-	return out, total
-}
-
-// checked returns the region's sets that have a health check which can be run from here, sorted.
-func (q *investigation) checked() []*catalog.EndpointSet {
-	var sets []*catalog.EndpointSet
-	for _, cluster := range q.catalog.Exporting(q.region) {
-		for _, b := range q.backends(cluster) {
-			if isProbed(b.Set) {
-				sets = append(sets, b.Set)
-			}
-		}
-	}
-	slices.SortFunc(sets, func(a, b *catalog.EndpointSet) int {
-		return cmp.Or(a.Service.Compare(b.Service), strings.Compare(a.Cluster, b.Cluster))
-	})
-	return sets
-}
-
-// isProbed reports whether a set's endpoints can be probed. The result is the same for all of them.
-func isProbed(set *catalog.EndpointSet) bool {
-	one := *set
-	one.Endpoints = set.Endpoints[:min(len(set.Endpoints), 1)]
-	return len(probe.Targets(&one)) > 0
-}
-
 // anyAnswers reports whether any target answers. It returns at the first answer.
 func (q *investigation) anyAnswers(ctx context.Context, via *route, targets []probe.Target) bool {
 	ctx, cancel := context.WithCancel(ctx)
@@ -341,22 +197,4 @@ func (q *investigation) extraTimeout() time.Duration {
 	known := q.catalog.Conditions()
 	published, _ := known.DistancesFrom(known.Region)
 	return min(trips*cmp.Or(q.gossip.RTTs()[q.region], published[q.region], unknownTravelTime), maxTravelTime)
-}
-
-// reportSets passes the states of the targets' sets to the catalog.
-func (q *investigation) reportSets(batch []probe.Target) {
-	reported := map[catalog.SetKey]bool{}
-	for _, t := range batch {
-		if reported[t.Set] {
-			continue
-		}
-		reported[t.Set] = true
-		health := map[string]catalog.Health{}
-		for endpoint, s := range q.states[t.Set] {
-			if s.Health != catalog.Unknown {
-				health[endpoint] = s.Health
-			}
-		}
-		q.catalog.SetProbed(t.Set, health)
-	}
 }

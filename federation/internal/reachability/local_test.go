@@ -47,10 +47,10 @@ func TestLocalErrorsDoNotTakeARegionOrItsEndpointsOut(t *testing.T) {
 			}
 			o.mu.Unlock()
 		}
-		q := investigation{Observer: o, region: "r", states: map[catalog.SetKey]map[string]probe.State{}}
+		q := investigation{Observer: o, region: "r", reported: map[catalog.SetKey]bool{}}
 		q.sweep(ctx) // every probe still fails with ENOBUFS
-		if len(q.states) > 0 {
-			t.Errorf("local errors were taken as results: %v", q.states)
+		if len(q.reported) > 0 {
+			t.Errorf("local errors were taken as results: %v", q.findings)
 		}
 	})
 }

@@ -38,6 +38,7 @@ type Observer struct {
 	mu             sync.Mutex
 	verdicts       map[string]catalog.Reach // the state of each unreachable region
 	since          map[string]time.Time
+	answering      map[string]int                // how many endpoints of each unreachable region pass their probes
 	investigations map[string]context.CancelFunc // stops the probing of such a region's endpoints
 	published      catalog.Reachability
 }
@@ -45,7 +46,8 @@ type Observer struct {
 // New returns an observer that reports to the catalog. The function once probes an endpoint one time.
 func New(c *catalog.Catalog, p Gossip, once func(context.Context, probe.Target) error, log *slog.Logger) *Observer {
 	return &Observer{catalog: c, gossip: p, once: once, log: log, clock: time.Now, warn: rate.Sometimes{Interval: 10 * time.Second},
-		verdicts: map[string]catalog.Reach{}, since: map[string]time.Time{}, investigations: map[string]context.CancelFunc{}}
+		verdicts: map[string]catalog.Reach{}, since: map[string]time.Time{}, answering: map[string]int{},
+		investigations: map[string]context.CancelFunc{}}
 }
 
 // Run watches the gossip until ctx ends, and waits for the investigations it opened.
@@ -108,6 +110,7 @@ func (o *Observer) closeAnswered(silent map[string]bool) {
 		cancel()
 		delete(o.investigations, region)
 		delete(o.verdicts, region)
+		delete(o.answering, region)
 		o.since[region] = time.Now()
 		o.log.Info("a region is reachable again", "peer", region)
 	}
@@ -134,6 +137,24 @@ func (o *Observer) Since(region string) time.Time {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.since[region]
+}
+
+// Answering returns how many endpoints of an unreachable region have answered this replica's probes.
+func (o *Observer) Answering(region string) int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.verdicts[region] == catalog.ControlPlaneLost { // one has answered, even if no sweep has reached it yet
+		return max(1, o.answering[region])
+	}
+	return o.answering[region]
+}
+
+func (o *Observer) countAnswers(ctx context.Context, region string, n int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if ctx.Err() == nil {
+		o.answering[region] = n
+	}
 }
 
 func (o *Observer) decide(ctx context.Context, region string, r catalog.Reach) {

@@ -1,0 +1,169 @@
+package reachability
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/publiczone"
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/source/probe"
+)
+
+// One endpoint that answers shows only that a region is not out. It may be a managed database that has outlived all of the
+// region's machines. Sweeps therefore probe every endpoint, and withdraw those that fail, whatever the verdict on the region is.
+
+const (
+	// sweepEvery is the delay between two rounds of probes of an unreachable region.
+	sweepEvery = time.Second
+	// sweepWidth limits the concurrent probes of one region, and sweepLimit the endpoints in one sweep.
+	sweepWidth = 128
+	sweepLimit = 500
+	// maxResponders is how many endpoints that answered are asked first the next time.
+	maxResponders = 32
+)
+
+// connect stands in for the health check of a set that has none.
+var connect = catalog.Check{Kind: catalog.CheckTCP, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 2}
+
+// result is the outcome of one probe.
+type result struct {
+	probe.Target
+	ok bool
+}
+
+// sweep probes the next part of the region's endpoints, and tells the catalog which it found dead or alive.
+func (q *investigation) sweep(ctx context.Context) {
+	via, _ := q.chooseRoute()
+	if via == nil {
+		return
+	}
+	results := q.collect(ctx, via, q.batch())
+	if ctx.Err() != nil || !via.stillWorks(ctx) {
+		return
+	}
+	wasFailing := q.findings.failing
+	q.findings.add(results)
+	q.countAnswers(ctx, q.region, q.findings.answering())
+
+	q.responders = nil
+	changed := map[catalog.SetKey]bool{}
+	for _, r := range results {
+		changed[r.Set] = true
+		if r.ok && len(q.responders) < maxResponders {
+			q.responders = append(q.responders, r.Target)
+		}
+	}
+	for _, b := range q.swept() {
+		if changed[b.Set.SetKey] || q.findings.failing != wasFailing {
+			q.report(b.Set.SetKey, q.findings.healthOf(b.Set))
+		}
+	}
+}
+
+// collect probes the targets, and returns the results in any order.
+func (q *investigation) collect(ctx context.Context, via *route, targets []probe.Target) (results []result) {
+	var mu sync.Mutex
+	q.probeAll(ctx, via, targets, func(t probe.Target, ok bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		results = append(results, result{t, ok})
+	})
+	return results
+}
+
+// report passes the health of a set's endpoints to the catalog, and remembers to take it back.
+func (q *investigation) report(set catalog.SetKey, health map[string]catalog.Health) {
+	q.reported[set] = true
+	q.catalog.SetProbed(set, health)
+}
+
+// batch returns the endpoints for the next sweep. Of a region with n times sweepLimit endpoints it takes every nth, so that each
+// batch is a fair sample of the region, and n batches cover it. It leaves out the endpoints that their source has closed.
+func (q *investigation) batch() (targets []probe.Target) {
+	backends := q.swept()
+	total := 0
+	for _, b := range backends {
+		total += len(b.Set.Endpoints)
+	}
+	stride := max(1, (total+sweepLimit-1)/sweepLimit)
+	next := q.sweeps % stride
+	q.sweeps++
+	for _, b := range backends {
+		for ; next < len(b.Set.Endpoints); next += stride {
+			if !b.Closed(next) {
+				targets = append(targets, targetOf(b.Set, next)...)
+			}
+		}
+		next -= len(b.Set.Endpoints)
+	}
+	return targets
+}
+
+// targetOf returns the target for endpoint i of a set, or none if the set has no TCP port.
+func targetOf(set *catalog.EndpointSet, i int) []probe.Target {
+	one := *set
+	one.Endpoints = set.Endpoints[i : i+1]
+	one.Check = cmp.Or(set.Check, &connect)
+	return probe.Targets(&one)
+}
+
+// swept returns the region's sets in a fixed order. It leaves out the gateways of public host names, which package publicdns probes.
+func (q *investigation) swept() (all []catalog.Backend) {
+	for _, cluster := range q.catalog.Exporting(q.region) {
+		all = append(all, q.backends(cluster)...)
+	}
+	all = slices.DeleteFunc(all, func(b catalog.Backend) bool { return b.Set.Source == publiczone.Source })
+	slices.SortFunc(all, func(a, b catalog.Backend) int {
+		return cmp.Or(a.Set.Service.Compare(b.Set.Service), strings.Compare(a.Set.Cluster, b.Set.Cluster))
+	})
+	return all
+}
+
+// followFailed keeps the endpoints withdrawn that have failed, until they pass a probe or catalog.HealthLapse has passed.
+//
+// The replicas of a region that has just come back may not have checked their endpoints yet, so its records can be older than
+// these probes. That does not apply to a region that was out, where the probes probably failed because of the network.
+func (q *investigation) followFailed(ctx context.Context) {
+	var failed []probe.Target
+	for _, b := range q.swept() {
+		for i := range b.Set.Endpoints {
+			if q.findings.states[b.Set.SetKey][b.Set.Endpoints[i].ID].Health == catalog.Unhealthy && len(failed) < sweepLimit {
+				failed = append(failed, targetOf(b.Set, i)...)
+			}
+		}
+	}
+	for end := time.Now().Add(catalog.HealthLapse); time.Now().Before(end) && !q.Silent(q.region); {
+		withdrawn := map[catalog.SetKey]map[string]catalog.Health{}
+		for _, t := range failed {
+			if withdrawn[t.Set] == nil {
+				withdrawn[t.Set] = map[string]catalog.Health{}
+			}
+			withdrawn[t.Set][t.Endpoint] = catalog.Unhealthy
+		}
+		for set := range q.reported {
+			q.catalog.SetProbed(set, withdrawn[set])
+		}
+		via, _ := q.chooseRoute() // direct, or through the gateways to another network; nil if there is no route
+		if via == nil || len(failed) == 0 {
+			return
+		}
+		failed = q.stillFailing(ctx, via, failed)
+		if len(failed) > 0 && !wait.For(ctx, sweepEvery) {
+			return
+		}
+	}
+}
+
+func (q *investigation) stillFailing(ctx context.Context, via *route, targets []probe.Target) (failed []probe.Target) {
+	for _, r := range q.collect(ctx, via, targets) {
+		if !r.ok {
+			failed = append(failed, r.Target)
+		}
+	}
+	return failed
+}

@@ -1,0 +1,145 @@
+package reachability
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/source/probe"
+)
+
+// sourceSet returns a set without a health check. Its endpoints have the given health, and are named after it, such as api-0.
+func sourceSet(name string, protocol catalog.Protocol, health ...catalog.Health) *catalog.EndpointSet {
+	set := &catalog.EndpointSet{
+		SetKey: catalog.SetKey{Cluster: "c", Service: catalog.ServiceName{Namespace: "n", Name: name}},
+		Source: "kube",
+		Ports:  []catalog.Port{{Name: "main", Number: 80, Protocol: protocol}},
+	}
+	for i, h := range health {
+		address := netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})
+		set.Endpoints = append(set.Endpoints, catalog.Endpoint{ID: fmt.Sprintf("%s-%d", name, i), Address: address, Weight: 1, Health: h})
+	}
+	return set
+}
+
+// investigateSets probes region r, which has these sets, until the test ends. An endpoint that does not answer times out.
+func investigateSets(t *testing.T, answers func(endpoint string) bool, sets ...*catalog.EndpointSet) *Observer {
+	c := catalog.New("home", "home")
+	records := []catalog.Record{{Cluster: &catalog.Cluster{Name: "c"}}}
+	for _, set := range sets {
+		records = append(records, catalog.Record{Set: set})
+	}
+	must.OK(t, c.Reset(catalog.Snapshot{Region: "r", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
+	once := func(ctx context.Context, target probe.Target) error {
+		if answers(target.Endpoint) {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(target.Check.Timeout):
+		}
+		return errors.New("no answer")
+	}
+	o := New(c, fixedRTTGossip(10*time.Millisecond), once, slog.New(slog.DiscardHandler))
+	go o.investigate(t.Context(), t.Context(), "r")
+	return o
+}
+
+func healthyEndpoints(c *catalog.Catalog) (ids []string) {
+	for _, s := range c.Services() {
+		for i, h := range s.Backends[0].Health {
+			if h == catalog.Healthy {
+				ids = append(ids, s.Backends[0].Set.Endpoints[i].ID)
+			}
+		}
+	}
+	return ids
+}
+
+func TestSweepJudgesEachEndpoint(t *testing.T) {
+	db := sourceSet("db", catalog.TCP, catalog.Healthy)
+	db.Check = &catalog.Check{Kind: catalog.CheckTCP, Timeout: time.Second}
+	api := sourceSet("api", catalog.TCP, catalog.Healthy, catalog.Healthy)
+	syslog := sourceSet("syslog", catalog.UDP, catalog.Healthy)
+	starting := sourceSet("web", catalog.TCP, catalog.Healthy, catalog.Unhealthy)
+	for _, tt := range []struct {
+		name            string
+		sets            []*catalog.EndpointSet
+		answer, healthy []string
+		answering       int
+	}{
+		{
+			name:   "a managed database outlives the machines",
+			sets:   []*catalog.EndpointSet{api, db},
+			answer: []string{"db-0"}, healthy: []string{"db-0"}, answering: 1,
+		},
+		{
+			name:   "only the replicas are lost",
+			sets:   []*catalog.EndpointSet{api, db, syslog},
+			answer: []string{"api-0", "api-1", "db-0"}, healthy: []string{"api-0", "api-1", "db-0", "syslog-0"}, answering: 3,
+		},
+		{
+			name:   "one machine is lost too",
+			sets:   []*catalog.EndpointSet{api, db, syslog},
+			answer: []string{"api-1", "db-0"}, healthy: []string{"api-1", "db-0", "syslog-0"}, answering: 2,
+		},
+		{
+			name:   "a UDP service shares the fate of most endpoints",
+			sets:   []*catalog.EndpointSet{api, db, syslog},
+			answer: []string{"db-0"}, healthy: []string{"db-0"}, answering: 1,
+		},
+		{
+			name:   "a pod that is not ready accepts connections",
+			sets:   []*catalog.EndpointSet{starting},
+			answer: []string{"web-0", "web-1"}, healthy: []string{"web-0"}, answering: 1,
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := investigateSets(t, func(endpoint string) bool { return slices.Contains(tt.answer, endpoint) }, tt.sets...)
+				time.Sleep(2500 * time.Millisecond)
+				if got := healthyEndpoints(o.catalog); !slices.Equal(got, tt.healthy) {
+					t.Errorf("the healthy endpoints are %v, want %v", got, tt.healthy)
+				}
+				if got := o.Answering("r"); got != tt.answering {
+					t.Errorf("%d endpoints count as answering, want %d", got, tt.answering)
+				}
+			})
+		})
+	}
+}
+
+// Probing all 10,000 endpoints takes two minutes once they time out. The region first loses its replicas, and later its machines.
+func TestSweepWithdrawsALargeRegionBeforeItHasProbedEveryEndpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sets := []*catalog.EndpointSet{sourceSet("db", catalog.TCP, catalog.Healthy)}
+		for i := range 100 {
+			sets = append(sets, sourceSet(fmt.Sprint("s", i), catalog.TCP, slices.Repeat([]catalog.Health{catalog.Healthy}, 100)...))
+		}
+		var down atomic.Bool
+		o := investigateSets(t, func(endpoint string) bool { return endpoint == "db-0" || !down.Load() }, sets...)
+		time.Sleep(30 * time.Second)
+		if got := len(healthyEndpoints(o.catalog)); got != 10_001 {
+			t.Fatalf("all endpoints answer, but only %d are healthy", got)
+		}
+		down.Store(true)
+		time.Sleep(10 * time.Second)
+		if got := len(healthyEndpoints(o.catalog)); got > 1 {
+			t.Errorf("10 s after the machines were lost, %d endpoints are healthy", got)
+		}
+		down.Store(false)
+		time.Sleep(30 * time.Second)
+		if got := len(healthyEndpoints(o.catalog)); got != 10_001 {
+			t.Errorf("30 s after the machines came back, only %d endpoints are healthy", got)
+		}
+	})
+}
