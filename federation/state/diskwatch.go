@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 const (
@@ -18,6 +20,8 @@ const (
 	hungAfter, maxHungAfter = 5 * time.Second, time.Minute
 	// slowWrite is the latency from which a disk is reported as slow.
 	slowWrite = time.Second
+	// watchEvery is how often a pending write is looked at.
+	watchEvery = 100 * time.Millisecond
 )
 
 // diskWatch measures Raft's writes, and detects a disk that hangs.
@@ -28,18 +32,24 @@ const (
 //
 // A disk that is slow must not count as hung at every write. If all voters have such a disk, no leader
 // would last. The limit therefore grows with the usual latency, which one long write does not change.
+//
+// A write also takes long if the process gets no CPU. The watch's own timer is then late too, and that time is not
+// held against the disk.
 type diskWatch struct {
 	// observe receives the duration of each write.
 	observe func(time.Duration)
 	// changed is called when the disk begins or ceases to hang. It must not block, or call the diskWatch.
 	changed     func(hung bool)
 	beforeWrite func() // nil except in tests
+	now         func() time.Time
 
 	mu      sync.Mutex
 	pending int // the writes in progress
-	// lastProgress is when the last write ended, or when a write began on the idle disk.
+	// lastProgress is when the last write ended, or when a write began on the idle disk, plus the pauses since then.
 	lastProgress time.Time
-	alarm        *time.Timer
+	// alarm runs while writes are pending, and should fire at due.
+	alarm *time.Timer
+	due   time.Time
 	// recent holds how long the disk took for each of the last writes, without their wait for each other.
 	recent [8]time.Duration
 	next   int // the index in recent to overwrite next
@@ -49,7 +59,7 @@ type diskWatch struct {
 }
 
 func newDiskWatch(observe func(time.Duration), changed func(hung bool)) *diskWatch {
-	w := &diskWatch{observe: observe, changed: changed, hung: make(chan struct{})}
+	w := &diskWatch{observe: observe, changed: changed, now: time.Now, hung: make(chan struct{})}
 	w.alarm = time.AfterFunc(maxHungAfter, w.raiseAlarm)
 	w.alarm.Stop()
 	return w
@@ -73,21 +83,31 @@ func (w *diskWatch) begin() {
 	defer w.mu.Unlock()
 	w.pending++
 	if w.pending == 1 {
-		w.lastProgress = time.Now()
-		w.alarm.Reset(w.limit())
+		w.lastProgress = w.now()
+		w.setAlarm()
 	}
+}
+
+func (w *diskWatch) setAlarm() {
+	w.due = w.now().Add(watchEvery)
+	w.alarm.Reset(watchEvery)
+}
+
+// waited returns how long the process has run since the disk last made progress. The caller holds the lock.
+func (w *diskWatch) waited() time.Duration {
+	return wait.Earliest(w.now(), w.due).Sub(w.lastProgress)
 }
 
 func (w *diskWatch) end() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.recent[w.next] = time.Since(w.lastProgress)
+	w.recent[w.next] = w.waited()
 	w.next = (w.next + 1) % len(w.recent)
-	w.lastProgress = time.Now()
+	w.lastProgress = w.now()
 	w.pending--
 	w.alarm.Stop()
 	if w.pending > 0 {
-		w.alarm.Reset(w.limit())
+		w.setAlarm()
 	}
 	if w.isHung {
 		w.isHung = false
@@ -99,8 +119,14 @@ func (w *diskWatch) end() {
 func (w *diskWatch) raiseAlarm() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.isHung || w.pending == 0 || time.Since(w.lastProgress) < w.limit() {
-		return // a write has ended since the timer fired
+	if w.pending == 0 {
+		return // the write has ended since the timer fired
+	}
+	waited := w.waited()
+	w.lastProgress = w.now().Add(-waited)
+	w.setAlarm()
+	if w.isHung || waited < w.limit() {
+		return
 	}
 	w.isHung = true
 	close(w.hung)
@@ -132,7 +158,7 @@ func (w *diskWatch) stalled() time.Duration {
 	if w.pending == 0 {
 		return 0
 	}
-	return time.Since(w.lastProgress)
+	return w.waited()
 }
 
 func (w *diskWatch) hangs() bool {

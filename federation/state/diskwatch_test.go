@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -159,3 +160,36 @@ func TestSpaceMeterAnswersWhileTheFileSystemHangs(t *testing.T) {
 
 // keepDefaultOptions is nil, so withMemRegion changes no option.
 var keepDefaultOptions func(*Options)
+
+// The clock jumps while a write is pending, as it does for a process that gets no CPU.
+func TestDiskWatchIgnoresPausesOfTheProcess(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		pause, disk time.Duration
+		slow, hung  bool
+	}{
+		{name: "a paused process", pause: 20 * time.Second, disk: 300 * time.Millisecond},
+		{name: "a pause until the write has ended", pause: 20 * time.Second},
+		{name: "a slow disk as well", pause: 20 * time.Second, disk: 2 * time.Second, slow: true},
+		{name: "a hung disk as well", pause: 20 * time.Second, disk: 6 * time.Second, slow: true, hung: true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var paused atomic.Int64
+				var hung atomic.Bool
+				w := newDiskWatch(func(time.Duration) {}, func(bool) { hung.Store(true) })
+				w.now = func() time.Time { return time.Now().Add(time.Duration(paused.Load())) }
+				for range 2 {
+					_ = w.measure(func() error {
+						paused.Add(int64(tt.pause))
+						time.Sleep(tt.disk)
+						return nil
+					})
+				}
+				if slow := w.latency() >= slowWrite; slow != tt.slow || hung.Load() != tt.hung {
+					t.Errorf("the disk counts as slow: %v, as hung: %v; want %v and %v", slow, hung.Load(), tt.slow, tt.hung)
+				}
+			})
+		})
+	}
+}

@@ -3,9 +3,11 @@ package demo
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/host/cpuwait"
 )
 
@@ -32,6 +34,15 @@ func (s *Story) runStep(ctx context.Context, run func(context.Context) error, aw
 		awaitRecovery(ctx) // a failure is added to s.measurements
 	}
 	return cmp.Or(ctx.Err(), failures(s.measurements[first:]))
+}
+
+// describeCPUShortage returns a sentence without its end if a process waited for a CPU during most of a slow start, and else "".
+func describeCPUShortage(waited, took time.Duration) string {
+	if took < 30*time.Second || 2*waited < took {
+		return ""
+	}
+	return fmt.Sprintf("This machine has too little free CPU: a process of the demo waited for a CPU during %s of %s. "+
+		"Stop other work, such as a build or tests, or raise the CPU limit", brief.About(waited), brief.About(took))
 }
 
 // runningProcesses returns the names of the running processes by PID, for [cpuwait.Keep].

@@ -302,3 +302,29 @@ func TestDrillReportIsOnlySlowIfNoLookupFailed(t *testing.T) {
 		}
 	}
 }
+
+func TestDescribeCPUShortage(t *testing.T) {
+	for _, tt := range []struct {
+		name         string
+		waited, took time.Duration
+		want         string
+	}{
+		{name: "a quick start on two cores", waited: 6 * time.Second, took: 8 * time.Second},
+		{name: "a slow start for another reason", waited: 5 * time.Second, took: time.Minute},
+		{name: "a starved start", waited: 50 * time.Second, took: 55 * time.Second, want: "waited for a CPU during 50s of 55s"},
+	} {
+		if got := describeCPUShortage(tt.waited, tt.took); (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
+			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestRunSaysWhyItEndedACommand(t *testing.T) {
+	l := &Lab{binary: "sleep", starter: child.NewStarter()}
+	defer l.starter.Close()
+	ctx, cancel := withTimeLimit(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	if _, err := l.runUnrecorded(ctx, "60"); err == nil || !strings.HasSuffix(err.Error(), "did not finish: 200ms have passed") {
+		t.Errorf("got the error %v, want one that names the time limit", err)
+	}
+}

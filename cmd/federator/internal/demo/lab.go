@@ -171,7 +171,7 @@ func (l *Lab) run(ctx context.Context, shown string, args ...string) ([]byte, er
 			return nil, err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := withTimeLimit(ctx, time.Minute)
 	defer cancel()
 	var out, errOut bytes.Buffer
 	cmd := exec.CommandContext(ctx, l.binary, args...)
@@ -182,6 +182,9 @@ func (l *Lab) run(ctx context.Context, shown string, args ...string) ([]byte, er
 	if err := cmd.Wait(); err != nil {
 		if shown == "" { // the error prefers shown, because args may contain a token
 			shown = "federator " + strings.Join(args, " ")
+		}
+		if ctx.Err() != nil { // err would only say "signal: killed"
+			return out.Bytes(), fmt.Errorf("%s did not finish: %w", shown, context.Cause(ctx))
 		}
 		return out.Bytes(), fmt.Errorf("%s: %w: %s", shown, err, strings.TrimSpace(errOut.String()+out.String()))
 	}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/host/cpuwait"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -28,6 +29,25 @@ const (
 // each. It returns when every replica answers for every region and dev.json is written. It resumes the state of an earlier
 // run, if the directory has one.
 func (l *Lab) Start(ctx context.Context) error {
+	record := cpuwait.Keep(l.runningProcesses)
+	defer record.End()
+	began := time.Now()
+	err := l.start(ctx)
+	shortage := describeCPUShortage(record.Longest(began, time.Now()), time.Since(began))
+	switch {
+	case shortage == "" || ctx.Err() != nil:
+	case err != nil:
+		return fmt.Errorf("%w\n%s, and start the demo again", err, shortage)
+	default:
+		l.Say("%s, or expect problems on the web page.", shortage)
+	}
+	if err == nil {
+		l.progress("ready")
+	}
+	return err
+}
+
+func (l *Lab) start(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, readyWithin, fmt.Errorf("the federation was not ready within %v", readyWithin))
 	defer cancel()
 	if err := os.Remove(l.manifest()); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -66,11 +86,7 @@ func (l *Lab) Start(ctx context.Context) error {
 	if err := l.startCallers(ctx); err != nil {
 		return l.withExitLogs(ctx, err)
 	}
-	if err := l.writeManifest(); err != nil {
-		return err
-	}
-	l.progress("ready")
-	return nil
+	return l.writeManifest()
 }
 
 // prepare writes a region's services file and starts its endpoints.
