@@ -217,6 +217,7 @@ func steps() []step {
 		// CI runs the package tests under the race detector, which leaves some out and shortens others. As there, the many
 		// replicas in the process of ./federation need a whole CPU to keep their leaders.
 		{name: "test", command: "make tools test SUITES=long,simulations", needs: packages},
+		{name: "race-federation", command: "env CGO_ENABLED=1 FEDERATOR_SUITES=long go test -race -v -timeout 30m ./federation", needs: []string{"gcc"}},
 
 		{name: "race-simulations", command: raceTest + simulations, computes: true, needs: []string{"gcc"}},
 		{name: "race-integration", suites: "xds traffic e2e ingress sidecars", race: true, needs: slices.Concat(ingress, []string{"gcc"})},

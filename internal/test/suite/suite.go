@@ -20,7 +20,7 @@ const Variable = "FEDERATOR_SUITES"
 type Name string
 
 const (
-	// Long is the package tests that wait for five seconds or more. CI runs them under the race detector.
+	// Long is the package tests that wait for five seconds or more. CI runs them, most under the race detector.
 	Long Name = "long"
 	// Simulations is the package tests that compute for long, in virtual time. CI runs them.
 	Simulations Name = "simulations"
