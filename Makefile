@@ -6,19 +6,30 @@ COMMIT = $(shell test -e .git && git describe --always --dirty --abbrev=40 --exc
 # The folders whose test files match a pattern.
 FOLDERS_WITH = $$(git grep -l '$(1)' -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's|^|./|')
 
+# All targets compile alike, so that each reuses what another has compiled. What is released or measured is fully optimized instead.
+export GOFLAGS := $(shell . tools/flags && echo "$$GOFLAGS")
+export RAPID_SEED := $(shell . tools/flags && echo "$$RAPID_SEED")
+export CGO_ENABLED := 0
+export FEDERATOR_FLAGS_SET := 1
+pkcs11 image packages publish bench controlplane: GOFLAGS := -trimpath
+
+# PROGRESS compiles packages, and says how long that will take. On a new machine it must first be compiled itself.
+PROGRESS = go list -f '{{if .Stale}}Compiling the standard library.{{end}}' os/exec >&2 && go run ./test/progress
+
 help:
 	@awk -F ':.*## ' '/^##@ / {printf "\n%s\n", substr($$0, 5)} /^[a-z0-9-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 ##@ Build
 
-build: ## build bin/federator
-	CGO_ENABLED=0 go build -trimpath -ldflags "-X github.com/federator/federator/internal/version.commit=$(COMMIT)" -o bin/federator ./cmd/federator
+build: ## build bin/federator; make packages builds it fully optimized
+	@$(PROGRESS) ./cmd/federator
+	@go build -ldflags "-w -X github.com/federator/federator/internal/version.commit=$(COMMIT)" -o bin/federator ./cmd/federator
 
 pkcs11: ## build bin/federator-pkcs11, which signs with a key in an HSM; needs a C compiler
-	CGO_ENABLED=1 go build -C cmd/federator-pkcs11 -trimpath -o $(CURDIR)/bin/federator-pkcs11
+	CGO_ENABLED=1 go build -C cmd/federator-pkcs11 -o $(CURDIR)/bin/federator-pkcs11
 
 image: ## the container image as an OCI tar, with SBOMs, into bin
-	CGO_ENABLED=0 go run -C tools -trimpath ./image -out $(CURDIR)/bin/federator-image.tar
+	go run -C tools ./image -out $(CURDIR)/bin/federator-image.tar
 
 packages: ## tar archives, deb and rpm packages and the Helm chart with their checksums, into bin/packages; PLATFORMS=linux/amd64 builds only that one
 	go run -C tools ./packages -out $(CURDIR)/bin/packages $(if $(PLATFORMS),-platforms $(PLATFORMS))
@@ -40,14 +51,15 @@ dev: build ## three regions on this machine
 	@bin/federator dev
 
 clusters: ## three real Kubernetes clusters on this machine to try federator on, until Ctrl-C; NETWORKS=separate for gateways; root on Linux, see docs/kubernetes.md
-	@echo "compiling bin/clusters; this takes minutes unless make build has run" >&2
-	@CGO_ENABLED=0 go build -trimpath -o bin/clusters ./test/controlplane/up
+	@$(PROGRESS) ./cmd/federator ./test/controlplane/up
+	@go build -o bin/clusters ./test/controlplane/up
 	@bin/clusters --envoy "$$(make -s envoy)" --networks $(or $(NETWORKS),flat)
 
 ##@ Test; test and e2e accept RUN=pattern, RACE=1, and TESTFLAGS='flags of go test'
 
+test e2e: CGO_ENABLED := $(if $(RACE),1,0)
 # value keeps a $ in the pattern.
-GO_TEST = $(if $(RACE),CGO_ENABLED=1 )go test$(if $(RACE), -race) -timeout 30m$(if $(value RUN), -run '$(value RUN)')
+GO_TEST = go test$(if $(RACE), -race) -timeout 30m$(if $(value RUN), -run '$(value RUN)')
 
 comma = ,
 UNKNOWN_SUITES = $(filter-out long simulations full,$(subst $(comma), ,$(SUITES)))
@@ -56,7 +68,11 @@ MISSING_FOLDERS = $(strip $(foreach folder,$(SUITE_FOLDERS),$(if $(wildcard $(fo
 
 test: ## the package tests; SUITES=long,simulations adds the longer ones; PACKAGES=./dns selects packages
 	$(if $(UNKNOWN_SUITES),$(error SUITES names $(UNKNOWN_SUITES); expected long, simulations or full))
+	@$(PROGRESS) -test $(if $(RACE),-race) $(or $(PACKAGES),./...)
 	FEDERATOR_SUITES='$(SUITES)' $(GO_TEST) $(or $(PACKAGES),./...) $(TESTFLAGS)
+
+properties: ## the packages that have properties, with a new seed and 2,000 cases each
+	RAPID_SEED=0 RAPID_CHECKS=2000 go test -count=1 -timeout 90m $(call FOLDERS_WITH,pgregory.net/rapid) $(TESTFLAGS)
 
 e2e: ## SUITE='mesh xds': these folders of test, or other packages as ./path; FULL=1 adds what CI leaves out; most need root on Linux
 	@[ -n "$(SUITE)" ] && [ -z "$(MISSING_FOLDERS)" ] || { echo "$(if $(MISSING_FOLDERS),there is no folder $(MISSING_FOLDERS); )name a suite, as in make e2e SUITE=mesh; the suites are:"; git grep -l '^//go:build e2e' -- '*_test.go' | xargs -n1 dirname | sed 's|^test/||; t; s|^|./|' | sort -u | fmt; exit 2; } >&2
@@ -95,7 +111,7 @@ ci: ## what must pass before a change lands; root on Debian; SKIP=e2e: without r
 	.ci/run
 
 release-check: ## all that CI does not run, recorded in test/release/RECORD.md; root on Debian, takes hours, and resumes; ONLY=a,b repeats steps; SKIP=a,b leaves them out
-	@bash -c '. tools/flags && go build -o bin/release ./test/release && exec bin/release -only "$(ONLY)" -skip "$(SKIP)"'
+	@go build -o bin/release ./test/release && exec bin/release -only '$(ONLY)' -skip '$(SKIP)'
 
 ##@ Measure, and update the manual; all but bench need root on Linux, and nothing else beside them
 
@@ -105,10 +121,10 @@ bench: ## the benchmarks; BENCHTIME=1x: each once, and small; PACKAGES=./test/ui
 # A measurement that fails may have rewritten rows too, so the README's figures are copied in any case.
 THEN_HEADLINES = status=$$?; go run ./test/performance/headlines && exit $$status
 
-# The flags of make build replace the user's, which may turn off optimizations. BENCH_GOFLAGS= uses those of go env.
+# These flags replace the user's, which may turn off optimizations. BENCH_GOFLAGS= uses those of go env.
 BENCH_GOFLAGS = -trimpath
 bench-report: envoy ## the tables of docs/performance.md; needs nsd and dnsperf; ONLY=Edit: one measurement; RUNS=5: medians and ranges; SMALL=1: a trial run; AGAINST=COMMIT: list regressions
-	CGO_ENABLED=0 GOFLAGS='$(BENCH_GOFLAGS)' go run ./test/performance/report -only '$(ONLY)' -against '$(AGAINST)' -runs $(or $(RUNS),1) $(if $(SMALL),-small); \
+	GOFLAGS='$(BENCH_GOFLAGS)' go run ./test/performance/report -only '$(ONLY)' -against '$(AGAINST)' -runs $(or $(RUNS),1) $(if $(SMALL),-small); \
 		$(THEN_HEADLINES)
 
 LAB_RESULTS = $(or $(FEDERATOR_LAB_RESULTS),$(CURDIR)/bin/$@)

@@ -1,7 +1,10 @@
 package docs_test
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -13,25 +16,39 @@ func TestWhatEndsWithCtrlCIsNotRunByGo(t *testing.T) {
 	}
 	for _, target := range []string{"dev", "clusters"} {
 		out, err := exec.Command("make", "-C", "..", "-n", target).CombinedOutput()
-		if err != nil || strings.Contains(string(out), "go run") {
+		if err != nil || !strings.Contains(string(out), "\nbin/") {
 			t.Errorf("make %s: expected the program itself to run, found %s%v", target, out, err)
 		}
 	}
 }
 
-// With other flags Go compiles client-go again, which takes minutes.
-func TestClustersAndTheImageReuseWhatMakeBuildCompiled(t *testing.T) {
+// With other flags Go compiles everything again, which takes minutes. A program of the test's own stands in for go, and records them.
+func TestMakeCompilesAlikeExceptForReleases(t *testing.T) {
 	if _, err := exec.LookPath("make"); err != nil {
 		t.Skip("no make in PATH")
 	}
-	out, err := exec.Command("make", "-C", "..", "-n", "build", "clusters", "image").CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v: %s", err, out)
+	dir := t.TempDir()
+	recorder := "#!/bin/sh\n[ \"$1\" = env ] || echo \"compiled with $CGO_ENABLED $GOFLAGS\"\n"
+	if err := os.WriteFile(filepath.Join(dir, "go"), []byte(recorder), 0o755); err != nil {
+		t.Fatal(err)
 	}
-	for line := range strings.Lines(string(out)) {
-		compiles := strings.Contains(line, "go build") || strings.Contains(line, "go run")
-		if compiles && (!strings.HasPrefix(line, "CGO_ENABLED=0 ") || !strings.Contains(line, " -trimpath ")) {
-			t.Errorf("expected CGO_ENABLED=0 and -trimpath, found %s", line)
+	flagsOf := func(target string) string {
+		cmd := exec.Command("make", "-C", "..", target)
+		cmd.Env = []string{"PATH=" + dir + ":" + os.Getenv("PATH")}
+		out, err := cmd.Output()
+		found := regexp.MustCompile(`(?m)^compiled with (.*)$`).FindSubmatch(out)
+		if err != nil || found == nil {
+			t.Fatalf("make %s: %v: %s", target, err, out)
+		}
+		return string(found[1])
+	}
+	shared := flagsOf("build")
+	if !strings.Contains(shared, "-dwarf=false") {
+		t.Errorf("make build does not use tools/flags: %s", shared)
+	}
+	for target, want := range map[string]string{"test": shared, "manual": shared, "lab": shared, "image": "0 -trimpath", "packages": "0 -trimpath"} {
+		if got := flagsOf(target); got != want {
+			t.Errorf("make %s compiles with %s, want %s", target, got, want)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestTheFirstBuildTakesNoLonger(t *testing.T) {
 	if most := int64(sourceBytes) * 103 / 100; sum > most {
 		t.Errorf(`expected the first build to compile at most %d bytes of other modules, found %d
 	do: look at the difference of go.mod, and do without what is new or import less of it.
-	    If it is worth the wait of every new user, measure the first build (GOCACHE=$(mktemp -d) go build ./cmd/federator),
-	    say in README.md how long it takes, and set sourceBytes to %[2]d`, most, sum)
+	    If it is worth the wait of every new user, run go run ./test/performance/firstbuild,
+	    and set sourceBytes to %[2]d`, most, sum)
 	}
 }

@@ -1,4 +1,4 @@
-// Command firstbuild builds federator with an empty cache and Go's default flags, as a new user does, and writes the CPU time
+// Command firstbuild runs make build with an empty cache, as a new user does, and writes the CPU time
 // into the README. Run it from the module's root:
 //
 //	go run ./test/performance/firstbuild
@@ -40,18 +40,18 @@ func run() error {
 	return os.WriteFile(readmePath, figure.ReplaceAll(readme, fmt.Appendf(nil, "took %.0f minutes of CPU time", cpu.Minutes())), 0o644)
 }
 
-// build returns the CPU time of the go command, which includes that of its compilers and its linker.
+// build returns the CPU time of make, which includes that of the compilers and the linker.
 func build() (time.Duration, error) {
 	dir, err := os.MkdirTemp("", "federator-first-build")
 	if err != nil {
 		return 0, err
 	}
 	defer os.RemoveAll(dir)
-	cmd := exec.Command("go", "build", "-o", filepath.Join(dir, "federator"), "./cmd/federator")
-	cmd.Env = append(os.Environ(), "GOCACHE="+filepath.Join(dir, "cache"), "GOFLAGS=", "CGO_ENABLED=")
+	cmd := exec.Command("make", "build")
+	cmd.Env = append(os.Environ(), "GOCACHE="+filepath.Join(dir, "cache"), "GOFLAGS=", "FEDERATOR_FLAGS_SET=")
 	cmd.Stderr = os.Stderr
 	if err := cmd.Run(); err != nil {
-		return 0, fmt.Errorf("go build: %w", err)
+		return 0, fmt.Errorf("make build: %w", err)
 	}
 	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), nil
 }
