@@ -29,6 +29,9 @@ const (
 	BeRefused = "be-refused"
 	Passed    = "passed"
 
+	// repeatedly is the suffix of an action that asks for a [series] of it.
+	repeatedly      = "-repeatedly"
+	unknownAction   = "unknown action"
 	notClustersetIP = "instead of the clusterset IP"
 )
 
@@ -71,14 +74,17 @@ func DeleteNamespaceAfter(ctx context.Context, namespace string, lifetime time.D
 	return retry(ctx, func() error { return client.Namespaces().Delete(ctx, namespace, metav1.DeleteOptions{}) })
 }
 
-// Try makes one attempt at an action. want is the host's addresses, separated by commas, for [Resolve], and otherwise
-// the word of its pod. The host is resolved as a program would, with the search domains of the pod.
+// Try makes one attempt at an action, or a series of them. want is the host's addresses, separated by commas, for [Resolve],
+// and otherwise the word of its pod. The host is resolved as a program would, with the search domains of the pod.
 func Try(ctx context.Context, action, host, want string) error {
+	if single, is := strings.CutSuffix(action, repeatedly); is {
+		return series(func() error { return Try(ctx, single, host, want) })
+	}
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	switch action {
 	case Resolve:
-		addresses, err := net.DefaultResolver.LookupHost(ctx, host)
+		addresses, err := new(net.Resolver).LookupHost(ctx, host) // a shared resolver would merge concurrent queries
 		if err == nil && slices.ContainsFunc(addresses, func(a string) bool { return !slices.Contains(strings.Split(want, ","), a) }) {
 			return fmt.Errorf("%s resolves to %s %s %s", host, strings.Join(addresses, ","), notClustersetIP, want)
 		}
@@ -88,7 +94,7 @@ func Try(ctx context.Context, action, host, want string) error {
 	case BeRefused:
 		return beRefused(ctx, net.JoinHostPort(host, strconv.Itoa(servicePort)), want)
 	}
-	return fmt.Errorf("unknown action %q", action)
+	return fmt.Errorf("%s %q", unknownAction, action)
 }
 
 // wrongAnswer is an HTTP response other than the word.

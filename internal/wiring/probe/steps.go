@@ -194,7 +194,7 @@ func (c *cluster) resolveAll(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := retry(ctx, func() error { return c.ask(ctx, plainPod, Resolve, to.host(plainPod), strings.Join(addresses, ",")) }); err != nil {
+		if err := c.verify(ctx, plainPod, Resolve, to.host(plainPod), strings.Join(addresses, ",")); err != nil {
 			if strings.Contains(err.Error(), notClustersetIP) {
 				return advise(err, "the replicas do not recognize the sender of the query as part of this cluster; "+
 					`if the cluster's resolver runs outside it, set dns.clusterResolvers; see "Cluster DNS" in docs/dns.md`)
@@ -244,8 +244,7 @@ func (c *cluster) verifyEncryption(ctx context.Context) error {
 		if !to.sidecars.Enabled {
 			continue
 		}
-		err := retry(ctx, func() error { return c.ask(ctx, plainPod, BeRefused, to.host(injectedPod), to.word(injectedPod)) })
-		if err != nil {
+		if err := c.verify(ctx, plainPod, BeRefused, to.host(injectedPod), to.word(injectedPod)); err != nil {
 			return advise(fmt.Errorf("a plaintext call from %s to the injected pod of %s: %w", c.Context, to.Context, err),
 				"the sidecar does not enforce its AccessPolicy: either its connections are not captured, or a default policy allows every caller")
 		}
@@ -259,11 +258,15 @@ func (c *cluster) verifyEncryption(ctx context.Context) error {
 
 // call has one of this cluster's pods call a pod of a cluster by its clusterset name.
 func (c *cluster) call(ctx context.Context, client string, to *cluster, server string) error {
-	err := retry(ctx, func() error { return c.ask(ctx, client, Call, to.host(server), to.word(server)) })
-	if err != nil {
+	if err := c.verify(ctx, client, Call, to.host(server), to.word(server)); err != nil {
 		return fmt.Errorf("the call from %s to %s fails: %w", c.Context, to.Context, err)
 	}
 	return nil
+}
+
+// verify requires an action to succeed reliably in one of the cluster's pods.
+func (c *cluster) verify(ctx context.Context, pod, action, host, want string) error {
+	return verify(ctx, action, func(action string) error { return c.ask(ctx, pod, action, host, want) })
 }
 
 // ask runs [Try] in one of the cluster's pods.
