@@ -111,14 +111,13 @@ func TestSlowQueryDoesNotKeepAnOldPolicy(t *testing.T) {
 	}
 }
 
-// A service gains a zone, whose traffic then ramps up gradually. The server must end the ramp on its own timer, without another
+// A service gains a region, whose traffic then ramps up gradually. The server must end the ramp on its own timer, without another
 // change of the catalog.
 func TestRunningServerFinishesARamp(t *testing.T) {
 	f := newFixture(t)
-	f.upsert("us-west", set("us-west-1", europeOnlyService, ep("10.1.7.1", "a")))
 	var elapsed atomic.Int64
 	s := f.run(func(c *Config) { c.Clock = func() time.Time { return epoch.Add(time.Duration(elapsed.Load())) } })
-	f.upsert("us-west", set("us-west-1", europeOnlyService, ep("10.1.7.1", "a"), ep("10.1.7.2", "b")))
+	f.upsert("us-west", set("us-west-1", europeOnlyService, ep("10.1.7.1", "a")))
 	await.True(t, 30*time.Second, "the ramp begins", func() bool { return len(s.Ramp(europeOnlyService)) > 0 })
 	elapsed.Store(int64(time.Minute))
 	await.True(t, 30*time.Second, "the ramp ends", func() bool { return len(s.Ramp(europeOnlyService)) == 0 })

@@ -15,9 +15,6 @@ import "slices"
 // Inside the scope b is 0, so the scope keeps exactly (1-s) of its traffic, rounded down to a
 // millionth. The rest goes where it will go when the drill is complete. Priorities, health and
 // configured weights are those without the drill.
-//
-// The endpoints of the scope still exist, so they still count for panic mode. The second resolution
-// panics only if the first does, or if almost nothing is available outside the scope.
 
 func (p *plan) withoutDrilledScope() *plan {
 	rest := *p
@@ -28,9 +25,9 @@ func (p *plan) withoutDrilledScope() *plan {
 }
 
 // blend mixes the shares of p, which ignore the drill, with those of rest, which lack the drill's whole scope.
-func (p *plan) blend(rest *plan, levels []level) {
+func (p *plan) blend(rest *plan, levels []level, threshold uint64) {
 	levelsAfter := rest.levels(rest.rank())
-	setLevelLoads(levelsAfter, p.overprovisioning(), p.thresholdAfter(levels, levelsAfter))
+	setLevelLoads(levelsAfter, p.overprovisioning(), threshold)
 	rest.load(levelsAfter)
 	zones, zonesAfter := p.zones[p.firstRanked():], rest.zones[rest.firstRanked():]
 	drillShare := min(uint64(p.drill.Share), Unit)
@@ -68,19 +65,6 @@ func (p *plan) blend(rest *plan, levels []level) {
 	recomputeLoads(levels, zones)
 }
 
-// thresholdAfter returns the panic threshold for the resolution without the drill's scope. 0 turns panic mode off.
-func (p *plan) thresholdAfter(before, after []level) uint64 {
-	const perEndpoint = 1 // the counts are whole endpoints
-	available := uint64(0)
-	for i := range after {
-		available += availability(p.overprovisioning(), after[i].healthy+after[i].degraded, after[i].total, perEndpoint) // in percent
-	}
-	if available == 0 || slices.ContainsFunc(before, func(l level) bool { return l.panic }) {
-		return p.panicThreshold()
-	}
-	return 0
-}
-
 // allAsHealthy merges the degraded share into the healthy one, as panic mode requires.
 func (s shares) allAsHealthy() shares { return shares{healthy: s.sum()} }
 
@@ -93,7 +77,7 @@ func (zone *zonePlan) drilledShare() shares {
 		return mulDiv(whole, weight, all)
 	}
 	if zone.panic {
-		return shares{healthy: part(zone.share.healthy, zone.drilled.weightAll, zone.weightAll)}
+		return shares{healthy: part(zone.share.healthy, zone.drilled.weightOpen, zone.weightOpen)}
 	}
 	return shares{
 		part(zone.share.healthy, zone.drilled.weightHealthy, zone.weightHealthy),

@@ -13,11 +13,15 @@ func (p *plan) choose() {
 	p.excludeUnreachable()
 	p.excludeOutRegions()
 	p.dropOthersIfIsolated()
+	p.reachesAvailable = p.anyAvailable()
+	p.panicBefore = p.plainPanic()
+	unavoidable := len(p.omitted)
 	p.evacuate()
 	p.dropZeroWeights()
 	p.excludeFailing() // localities with an open breaker
 	p.excludeHeld()    // localities that have failed, and whose failback the policy delays
 	p.admitDrill()
+	p.excludesOnPurpose = len(p.omitted) > unavoidable || p.drill != nil
 }
 
 // excludeForbidden applies the exclusions that are never ignored: a pinned region and failoverRegions.
@@ -96,22 +100,21 @@ func (p *plan) dropZeroWeights() {
 }
 
 // canApplyZeroWeights reports whether the zones with weight 0 can be excluded. That requires a remaining zone with a positive
-// weight, which must have a usable endpoint if any zone has one. remains counts the endpoints that a zone has left.
+// weight, and must not lower the [prospect]. remains counts the endpoints that a zone has left.
 func (p *plan) canApplyZeroWeights(remains func(*zonePlan) endpointCounts) bool {
-	weightedExist, weightedAlive, zeroWeightAlive := false, false, false
+	var weighted, all endpointCounts
 	for i := range p.zones {
 		zone := &p.zones[i]
+		if !p.isIncluded(zone) {
+			continue
+		}
 		counts := remains(zone)
-		switch {
-		case !p.isIncluded(zone) || counts.total == 0:
-		case zone.weight > 0:
-			weightedExist = true
-			weightedAlive = weightedAlive || counts.alive() > 0
-		default:
-			zeroWeightAlive = zeroWeightAlive || counts.alive() > 0
+		all.add(counts)
+		if zone.weight > 0 {
+			weighted.add(counts)
 		}
 	}
-	return weightedExist && (weightedAlive || !zeroWeightAlive)
+	return weighted.total > 0 && weighted.prospect() >= all.prospect()
 }
 
 func (p *plan) anyIncludedRegion(ok func(*region) bool) bool {

@@ -49,19 +49,22 @@ func (p *plan) admitDrill() {
 	if rule, refused := p.refusesDrill(inside, outside); refused {
 		p.ignored = append(p.ignored, drillOmission(p.drill, rule))
 		p.ignoreDrill()
+		return
 	}
+	p.lossPanics = outside.open() > outside.available() && p.withoutDrilledScope().plainPanic() != panicNowhere
 }
 
 // refusesDrill reports whether the service must ignore the drill, given its endpoints inside and outside the drill's scope.
 // rule is the reason to show to the operator. It is empty if the reason is that the drill would take the last endpoints.
 func (p *plan) refusesDrill(inside, outside endpointCounts) (rule string, refused bool) {
 	takesLastAvailable := outside.available() == 0 && inside.available() > 0 // available is healthy or degraded
-	// Even if no endpoint is available, the drill must not leave only those that are known to be dead.
-	leavesOnlyDead := outside.alive() == 0 && inside.alive() > 0
+	all := outside
+	all.add(inside)
+	leavesWorse := outside.prospect() < all.prospect() // matters if no endpoint is available
 	switch {
 	case p.in.Pin != "":
 		return "does not apply to a name that asks for region " + p.in.Pin, true
-	case outside.total == 0 || takesLastAvailable || leavesOnlyDead:
+	case outside.total == 0 || takesLastAvailable || leavesWorse:
 		return "", true
 	case p.drill.Forced: // forcing overrides only the safety rules
 		return "", false
@@ -146,7 +149,7 @@ func (p *plan) appliedDrill() *Drill {
 	if p.drill == nil {
 		return nil
 	}
-	return &Drill{ID: p.drill.ID, Scope: p.drill.Scope, Share: min(p.drill.Share, Unit)}
+	return &Drill{ID: p.drill.ID, Scope: p.drill.Scope, Share: min(p.drill.Share, Unit), LossPanics: p.lossPanics}
 }
 
 // drillOmission describes a drill as an exclusion. rule is empty unless a rule forbids the drill.

@@ -164,8 +164,7 @@ func (p *plan) evacuate() {
 		if after.total == before.total || p.ignoreAsBefore(o) {
 			continue
 		}
-		// Some endpoint must remain. It may be a dead one only if all endpoints were dead anyway.
-		leavesEnough := after.total > 0 && (after.alive() > 0 || before.alive() == 0)
+		leavesEnough := after.total > 0 && after.prospect() >= before.prospect()
 		if leavesEnough && !e.forced {
 			o.Rule = p.brokenRule(o, remains)
 		}
@@ -208,9 +207,9 @@ func (p *plan) countInScope(s *catalog.Scope, zone *zonePlan) (all, drilled endp
 			if ep.Zone != zone.Zone || p.view.needsLanes(b.Region) && !p.hasLane(b, ep) {
 				continue // the zone never counted an endpoint that no gateway port (lane) leads to
 			}
-			all.count(healthOf(b, j), weightOf(ep))
+			all.count(p.stateOf(b, j), weightOf(ep))
 			if p.drill != nil && inScope(&p.drill.Scope, b, ep) {
-				drilled.count(healthOf(b, j), weightOf(ep))
+				drilled.count(p.stateOf(b, j), weightOf(ep))
 			}
 		}
 	}

@@ -201,7 +201,7 @@ func (e *explainer) priority(i int) {
 	for j := range p.Localities {
 		healthy += p.Localities[j].Healthy
 		degraded += p.Localities[j].Degraded
-		total += p.Localities[j].Total
+		total += p.Localities[j].Total - p.Localities[j].uncounted()
 	}
 	text := fmt.Sprintf("priority %d gets %s: %d of %d endpoints healthy", i, shareOfTraffic(p.Load*(Unit/100)), healthy, total)
 	if degraded > 0 {
@@ -218,10 +218,7 @@ func (e *explainer) priority(i int) {
 		text += "; its regions share it by their available endpoints"
 	}
 	if p.Panic {
-		text += "; panic: too few endpoints are available in this priority and overall, so health is ignored and all endpoints get traffic"
-		if e.res.in.Service.Headless {
-			text += ", except those that are not ready, because the service is headless"
-		}
+		text += "; panic: too few endpoints are available in this priority and overall, so those that fail their check get traffic too"
 	}
 	e.addStep(StepPriority, "", "%s", text)
 	for j := range p.Localities {
@@ -236,7 +233,11 @@ func (e *explainer) locality(p *Priority, l *Locality) {
 	} else {
 		text += ": " + e.reason(l)
 	}
-	text += fmt.Sprintf("; %d of %d endpoints healthy", l.Healthy, l.Total)
+	uncounted := l.uncounted()
+	text += fmt.Sprintf("; %d of %d endpoints healthy", l.Healthy, l.Total-uncounted)
+	if uncounted > 0 {
+		text += fmt.Sprintf(", not counting %d that start or stop", uncounted)
+	}
 	if remote := l.Remote(); remote != nil {
 		text += "; in network " + remote.Network + ", reached through gateways"
 	}
@@ -334,6 +335,7 @@ func (e *explainer) outcome() {
 // noEndpoints explains why no endpoint gets traffic, if that is the case.
 func (e *explainer) noEndpoints() {
 	unreachable := func(o Omission) bool { return o.Cause == NoPath || o.Cause == OtherNetwork }
+	policy, _ := e.conditions().Policy(e.res.Service)
 	switch {
 	case len(e.res.Priorities) == 0 && len(e.res.Omitted) == 0:
 		e.addStep(StepOutcome, "", "no endpoint gets traffic: no cluster exports endpoints of %s", e.res.Service)
@@ -341,8 +343,8 @@ func (e *explainer) noEndpoints() {
 		e.addStep(StepOutcome, "", "no endpoint gets traffic: this client cannot reach any allowed region that has endpoints")
 	case len(e.res.Priorities) == 0:
 		e.addStep(StepOutcome, "", "no endpoint gets traffic: none of the allowed regions has endpoints")
-	case e.res.Empty() && e.res.Panic:
-		e.addStep(StepOutcome, "", "no endpoint gets traffic: the service is headless, and no endpoint is ready")
+	case e.res.Empty() && (policy.PanicThresholdPercent == nil || *policy.PanicThresholdPercent > 0):
+		e.addStep(StepOutcome, "", "no endpoint gets traffic: none is ready")
 	case e.res.Empty():
 		e.addStep(StepOutcome, "", "no endpoint gets traffic: none is available, and policy %s turns panic mode off", e.res.Policy)
 	}

@@ -19,9 +19,9 @@ func TestHeadlessPanicModeOmitsUnreadyEndpoints(t *testing.T) {
 		{health: "uu", wantHeadless: nil, wantOrdinary: []int{0, 1}},
 		{health: "ux", wantHeadless: nil, wantOrdinary: []int{0, 1}},
 		{health: "hu", wantHeadless: []int{0}, wantOrdinary: []int{0}},
-		{health: "huuux", wantHeadless: []int{0}, wantOrdinary: []int{0, 1, 2, 3, 4}},
+		{health: "huuux", wantHeadless: []int{0}, wantOrdinary: []int{0, 1, 2, 3}}, // a draining endpoint is only the last resort
 		// An endpoint of unknown health (?) has not been reported as unready.
-		{health: "h?uu", wantHeadless: []int{0, 1}, wantOrdinary: []int{0, 1, 2, 3}},
+		{health: "h??u", wantHeadless: []int{0, 1, 2}, wantOrdinary: []int{0, 1, 2, 3}},
 		// An endpoint that only a health check rejects may still work, so it stays as a last resort.
 		{health: "uu", checked: true, wantHeadless: []int{0, 1}, wantOrdinary: []int{0, 1}},
 		{health: "xu", checked: true, wantHeadless: []int{0, 1}, wantOrdinary: []int{0, 1}},

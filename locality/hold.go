@@ -68,7 +68,7 @@ func (p *plan) servesWithout(held []catalog.Locality) bool {
 				rest.add(zone.endpointCounts)
 			}
 		}
-		if rest.available() > 0 && 100*rest.available() >= p.panicThreshold()*rest.total {
+		if rest.available() > 0 && 100*rest.available() >= p.panicThreshold()*rest.counted() {
 			return true
 		}
 	}

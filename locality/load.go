@@ -1,17 +1,31 @@
 package locality
 
+import "slices"
+
 // This file reproduces Envoy's load calculation in integers. It follows LoadBalancerBase, and Envoy's documentation of
 // priority levels, degraded endpoints, the panic threshold and locality weights.
 
 // level holds the endpoint counts of one priority, and the load that is computed from them.
 type level struct {
-	total, healthy, degraded uint64 // numbers of endpoints
+	total, healthy, degraded uint64 // numbers of endpoints, without those that are starting or stopping
+	closed                   uint64 // the part of total that panic mode does not use, such as pods that have failed
 	admitted                 uint64 // healthy endpoints times ramp factor, in parts per million
 
 	health, degradedHealth          uint64 // percent, 0 to 100
 	load, healthyLoad, degradedLoad uint64 // percent; load = healthyLoad + degradedLoad
 	panic                           bool
 }
+
+func (l *level) add(zone *zonePlan) {
+	l.total += zone.counted()
+	l.closed += zone.closed - zone.uncounted
+	l.healthy += zone.healthy
+	l.degraded += zone.degraded
+	l.admitted += zone.healthy * zone.factor // factor is below Unit while a recovered zone ramps up
+}
+
+// open counts the endpoints that get traffic in panic mode.
+func (l *level) open() uint64 { return l.total - l.closed }
 
 // availability returns the percentage of all traffic that part of total endpoints can take. In part, one endpoint counts as unit.
 func availability(overprovisioning, part, total, unit uint64) uint64 {
@@ -52,38 +66,40 @@ func setLevelLoads(levels []level, overprovisioning, panicThreshold uint64) {
 	loadByHealth(levels, overprovisioning, admittedHealth)
 }
 
-// markPanic puts each level in panic mode that has less than threshold percent of its endpoints available, unless the levels
-// together can take all traffic. It reports whether all levels are in panic mode.
+// markPanic puts each level in panic mode that has less than threshold percent of its open endpoints available, unless the levels
+// together can take all traffic. It reports whether there are levels with open endpoints, and all of them are in panic mode.
 func markPanic(levels []level, available, threshold uint64) bool {
-	all := true
+	some, all := false, true
 	for i := range levels {
 		l := &levels[i]
-		l.panic = available < 100 && 100*(l.healthy+l.degraded) < min(100, threshold)*l.total
-		all = all && l.panic
+		l.panic = available < 100 && 100*(l.healthy+l.degraded) < min(100, threshold)*l.open()
+		some = some || l.panic
+		all = all && (l.panic || l.open() == 0)
 	}
-	return all
+	return some && all
 }
 
-// loadByHosts spreads the load by the number of endpoints, whatever their health; the first level gets the rounding
-// remainder.
+// loadByHosts spreads the load by the number of open endpoints, whatever their health. The first level that has any gets the
+// rounding remainder.
 func loadByHosts(levels []level) {
 	var hosts uint64
 	for i := range levels {
-		hosts += levels[i].total
+		hosts += levels[i].open()
 	}
 	left := uint64(100)
 	for i := range levels {
 		l := &levels[i]
-		l.load = 100 * l.total / hosts
+		l.load = 100 * l.open() / hosts
 		l.healthyLoad = l.load
 		left -= l.load
 	}
-	levels[0].load += left
-	levels[0].healthyLoad += left
+	first := &levels[slices.IndexFunc(levels, func(l level) bool { return l.open() > 0 })]
+	first.load += left
+	first.healthyLoad += left
 }
 
 // loadFirstServing gives all load to the first level with an available endpoint, or to level 0 if there is none. It applies
-// when panic mode is off and every availability rounds down to 0. Envoy always chooses level 0 in that case.
+// when panic mode is off or has no endpoint to use, and every availability rounds down to 0. Envoy always chooses level 0 in that case.
 func loadFirstServing(levels []level) {
 	first := &levels[0]
 	for i := range levels {

@@ -108,6 +108,8 @@ type Drill struct {
 	Scope catalog.Scope `json:"scope"`
 	// Share is the part of its traffic that the scope loses, in parts per million.
 	Share uint32 `json:"share"`
+	// LossPanics is true if a real loss of the scope would leave the service in panic mode. The drill itself never causes that.
+	LossPanics bool `json:"lossPanics,omitempty"`
 }
 
 // Priority is one level of the failover order.
@@ -118,7 +120,7 @@ type Priority struct {
 	DegradedLoad uint32 `json:"degradedLoad,omitempty"`
 	// Health is min(100, floor(overprovisioning * healthy / total)), before any ramp.
 	Health uint32 `json:"health"`
-	// Panic is true if this priority ignores health, so that every endpoint gets traffic.
+	// Panic is true if this priority ignores health checks. Pods that are not ready still get no traffic.
 	Panic bool `json:"panic,omitempty"`
 	// Weighted is true if the policy's weights divide this priority among its regions.
 	Weighted   bool       `json:"weighted,omitempty"`
@@ -158,6 +160,17 @@ type Locality struct {
 	Endpoints []Endpoint `json:"endpoints"`
 }
 
+// uncounted returns how many of the endpoints in Total are starting or stopping.
+func (l *Locality) uncounted() (n int) {
+	for i := range l.Endpoints {
+		e := &l.Endpoints[i]
+		if removedByDrill := e.Drilled && l.Serving&ServeUndrilled != 0; e.Uncounted && !removedByDrill {
+			n++
+		}
+	}
+	return n
+}
+
 // Endpoint is one endpoint of a locality. If it is in another network than the client, its Address is
 // the zero value, its Port is 0, and Remote says how to reach it.
 type Endpoint struct {
@@ -168,6 +181,8 @@ type Endpoint struct {
 	Weight uint32 `json:"weight"`
 	// Health is the effective health.
 	Health catalog.Health `json:"health"`
+	// Uncounted is true if the endpoint is starting or stopping, and so does not lower the health of its priority.
+	Uncounted bool `json:"uncounted,omitempty"`
 	// Drilled is true if the endpoint is in the scope of [Resolution.Drill].
 	Drilled bool `json:"drilled,omitempty"`
 	// Evacuating is the part of its traffic that a partial evacuation moves, in parts per million.
@@ -302,8 +317,8 @@ func nameOf(names []string, i int) string {
 	return "invalid"
 }
 
-// Empty reports whether no endpoint gets traffic: either the policy allows none, or all are dead
-// and panic mode is off.
+// Empty reports whether no endpoint gets traffic: the policy allows none, all are pods that are not ready, or all
+// are dead and panic mode is off.
 func (r Resolution) Empty() bool {
 	for i := range r.Priorities {
 		for j := range r.Priorities[i].Localities {

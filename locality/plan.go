@@ -20,6 +20,7 @@ type plan struct {
 	omitted    []Omission            // the exclusions that were applied
 	ignored    []Omission            // the exclusions that were not, for example because no endpoint would be left
 	drill      *catalog.DrillInForce // the drill that applies to the service, or nil
+	lossPanics bool                  // see [Drill.LossPanics]
 	// distances are the round-trip times that rank the regions, and measuredIn is the region that measured them.
 	distances  map[string]time.Duration
 	measuredIn string
@@ -41,6 +42,14 @@ type plan struct {
 	evacuatedClusters []string
 	// ignoredBefore is set if this plan resolves only a part of the traffic. It has the exclusions that were ignored for the whole.
 	ignoredBefore []Omission
+	// reachesAvailable is true if an available endpoint is left before anything is excluded on purpose.
+	reachesAvailable bool
+	// panicBefore is the extent of panic mode under plain failover, and excludesOnPurpose is true if an evacuation, a weight of 0,
+	// a breaker, a hold or a drill applies. [plan.choose] sets both for [plan.settlePanic].
+	panicBefore       panicExtent
+	excludesOnPurpose bool
+	// checksWork and usesDraining are those of [setOptions].
+	checksWork, usesDraining bool
 }
 
 // setOptions adapt the resolution of a set of endpoints to its role in a split.
@@ -52,8 +61,12 @@ type setOptions struct {
 	// whole is set for a part of a partial evacuation. It is the resolution that has evaluated the safety rules.
 	whole *Resolution
 	// noPanic turns panic mode off.
-	noPanic    bool
-	demandPart demandPart
+	noPanic bool
+	// checksWork is true if the other versions of the service show that its health checks can be believed.
+	checksWork bool
+	// usesDraining treats draining endpoints like those that fail their check. It is set if no endpoint is available.
+	usesDraining bool
+	demandPart   demandPart
 	// failing is set by [resolveUnderBreakers].
 	failing []catalog.Locality
 }
@@ -71,6 +84,7 @@ func (o setOptions) ignored() (ignored []Omission) {
 func (p *plan) apply(o setOptions) {
 	p.rampSuffix, p.failing = o.rampSuffix, o.failing
 	p.demandPart = o.demandPart
+	p.checksWork, p.usesDraining = o.checksWork, o.usesDraining
 	if o.noPanic {
 		p.policy.PanicThresholdPercent = new(uint32(0))
 	}
@@ -93,6 +107,7 @@ type region struct {
 	firstZone    int    // where its zones begin in plan.zones, until those are ranked
 	total, alive uint64 // the number of all endpoints, and of those not known to be dead
 	laneless     uint64 // endpoints that count only in total; see plan.laneless
+	uncounted    uint64 // the part of total that is starting or stopping
 	remote       bool   // in another network than the client
 	excluded     bool   // left out of the priority order
 	stale        bool   // its state is only the last known one
@@ -130,8 +145,34 @@ type zonePlan struct {
 
 // endpointCounts holds the number of endpoints in each health state, and the sums of their weights.
 type endpointCounts struct {
-	total, healthy, degraded, dead           uint64
-	weightAll, weightHealthy, weightDegraded uint64
+	total, healthy, degraded, dead uint64
+	// closed endpoints get no traffic even in panic mode, and are among the dead. The others are open.
+	closed uint64
+	// uncounted endpoints are starting or stopping, and so are not missed. They are among the closed.
+	uncounted                                                uint64
+	weightCounted, weightOpen, weightHealthy, weightDegraded uint64
+}
+
+// endpointState is what a resolution needs to know of one endpoint's health.
+type endpointState struct {
+	health            catalog.Health
+	closed, uncounted bool // see [endpointCounts]
+}
+
+// stateOf returns the state of a backend's endpoint i. A pod that is not ready is closed, because readiness is its own statement
+// and not a check that may be wrong. A headless service takes the word of every other source too.
+func (p *plan) stateOf(b *catalog.Backend, i int) endpointState {
+	s := endpointState{health: healthOf(b, i)}
+	switch {
+	case isAvailable(s.health):
+	case s.health == catalog.Draining:
+		s.closed = !p.usesDraining || p.in.Service.Headless && b.Closed(i)
+		s.uncounted = s.closed
+	case b.IsPod(i) || p.in.Service.Headless:
+		s.closed = b.Closed(i)
+		s.uncounted = !b.Counts(i)
+	}
+	return s
 }
 
 // shares are parts per million of all traffic. In panic mode, healthy is the share of all endpoints.
@@ -205,6 +246,10 @@ func (p *plan) gather() {
 		ownCluster, needsLanes := p.isPreferred(b), p.view.needsLanes(b.Region)
 		for j := range b.Set.Endpoints {
 			ep := &b.Set.Endpoints[j]
+			state := p.stateOf(b, j)
+			if state.uncounted {
+				p.regions[regionIndex].uncounted++
+			}
 			if needsLanes && !p.hasLane(b, ep) {
 				p.laneless = append(p.laneless, lanelessEndpoint{b.Region, b.Set.Cluster, ep})
 				p.regions[regionIndex].laneless++
@@ -214,9 +259,9 @@ func (p *plan) gather() {
 			if current < 0 || p.zones[current].Zone != ep.Zone {
 				current = p.zoneIndex(regionIndex, ep.Zone, ownCluster)
 			}
-			p.zones[current].count(healthOf(b, j), weightOf(ep))
+			p.zones[current].count(state, weightOf(ep))
 			if p.drill != nil && inScope(&p.drill.Scope, b, ep) {
-				p.zones[current].drilled.count(healthOf(b, j), weightOf(ep))
+				p.zones[current].drilled.count(state, weightOf(ep))
 			}
 			p.zones[current].stale = p.zones[current].stale || b.Stale || p.regions[regionIndex].stale
 		}
@@ -271,10 +316,20 @@ func (p *plan) zoneIndex(r int, zone string, ownCluster bool) int {
 	return len(p.zones) - 1
 }
 
-func (t *endpointCounts) count(h catalog.Health, weight uint64) {
+func (t *endpointCounts) count(s endpointState, weight uint64) {
 	t.total++
-	t.weightAll += weight
-	switch h {
+	if s.uncounted {
+		t.uncounted++
+	} else {
+		t.weightCounted += weight
+	}
+	if s.closed {
+		t.closed++
+		t.dead++
+		return
+	}
+	t.weightOpen += weight
+	switch s.health {
 	case catalog.Healthy:
 		t.healthy++
 		t.weightHealthy += weight
@@ -291,7 +346,10 @@ func (t *endpointCounts) add(o endpointCounts) {
 	t.healthy += o.healthy
 	t.degraded += o.degraded
 	t.dead += o.dead
-	t.weightAll += o.weightAll
+	t.closed += o.closed
+	t.uncounted += o.uncounted
+	t.weightCounted += o.weightCounted
+	t.weightOpen += o.weightOpen
 	t.weightHealthy += o.weightHealthy
 	t.weightDegraded += o.weightDegraded
 }
@@ -299,10 +357,16 @@ func (t *endpointCounts) add(o endpointCounts) {
 // minus subtracts o, which must count a subset of the same endpoints.
 func (t endpointCounts) minus(o endpointCounts) endpointCounts {
 	return endpointCounts{
-		t.total - o.total, t.healthy - o.healthy, t.degraded - o.degraded, t.dead - o.dead,
-		t.weightAll - o.weightAll, t.weightHealthy - o.weightHealthy, t.weightDegraded - o.weightDegraded,
+		t.total - o.total, t.healthy - o.healthy, t.degraded - o.degraded, t.dead - o.dead, t.closed - o.closed, t.uncounted - o.uncounted,
+		t.weightCounted - o.weightCounted, t.weightOpen - o.weightOpen, t.weightHealthy - o.weightHealthy, t.weightDegraded - o.weightDegraded,
 	}
 }
+
+// counted is the number of endpoints with which the available ones are compared.
+func (t endpointCounts) counted() uint64 { return t.total - t.uncounted }
+
+// open counts the endpoints that get traffic in panic mode.
+func (t endpointCounts) open() uint64 { return t.total - t.closed }
 
 // available counts the endpoints that can take traffic outside panic.
 func (t endpointCounts) available() uint64 { return t.healthy + t.degraded }

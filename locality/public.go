@@ -29,15 +29,7 @@ func (p *plan) preferWorkingGateways(levels []level) {
 		l := &levels[i]
 		l.degraded = 0
 		if l.healthy > 0 && p.policy.OverprovisioningPercent == 0 {
-			l.total = l.healthy
+			l.total, l.closed = l.healthy, 0
 		}
 	}
-}
-
-// thresholdFor returns the panic threshold. A public host name panics only if no gateway is available.
-func (p *plan) thresholdFor(levels []level) uint64 {
-	if publiczone.IsPublic(p.in.Service) && slices.ContainsFunc(levels, func(l level) bool { return l.healthy+l.degraded > 0 }) {
-		return 0 // turns panic mode off
-	}
-	return p.panicThreshold()
 }

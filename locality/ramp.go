@@ -28,7 +28,8 @@ const maxRampEntries = 1024
 // a flapping locality.
 //
 // The first Step admits everything, so that nothing ramps when a replica starts. A locality that
-// appears later ramps up from zero.
+// appears later ramps up from zero, unless its region was serving already. The endpoints have then
+// only moved or grown into another zone, and a ramp would send traffic out of a region that has lost nothing.
 type Ramp struct {
 	started bool
 	entries []rampState
@@ -47,14 +48,12 @@ type rampState struct {
 // (see [Availability]), and duration is the length of a ramp, or 0 for none. Step returns the factors
 // for [Input] and the time of the next step. Both are zero if no locality is ramping.
 func (r *Ramp) Step(now time.Time, duration time.Duration, target map[catalog.Locality]uint32) (Factors, time.Time) {
-	// A locality that is gone is forgotten, so that it starts from zero if it comes back.
+	r.addNew(target)
+	// A locality that is gone is forgotten, so that it is new if it comes back.
 	r.entries = slices.DeleteFunc(r.entries, func(c rampState) bool {
 		_, present := target[c.at]
 		return !present
 	})
-	if len(r.entries) < len(target) {
-		r.addNew(target)
-	}
 	for i := range r.entries {
 		r.entries[i].step(now, duration, min(target[r.entries[i].at], Unit))
 	}
@@ -83,13 +82,16 @@ func (r *Ramp) factors(now time.Time, duration time.Duration) (Factors, time.Tim
 
 func (r *Ramp) addNew(target map[catalog.Locality]uint32) {
 	known := len(r.entries)
-	r.entries = slices.Grow(r.entries, min(len(target), maxRampEntries)-known)
+	r.entries = slices.Grow(r.entries, max(0, min(len(target), maxRampEntries)-known))
 	for at, t := range target {
 		if len(r.entries) == maxRampEntries || slices.ContainsFunc(r.entries[:known], func(c rampState) bool { return c.at == at }) {
 			continue
 		}
 		c := rampState{at: at}
-		if !r.started {
+		servesRegion := func(other rampState) bool {
+			return other.at.Region == at.Region && other.target > 0 && other.since.IsZero()
+		}
+		if !r.started || slices.ContainsFunc(r.entries[:known], servesRegion) {
 			c.admitted = min(t, Unit)
 		}
 		r.entries = append(r.entries, c)
@@ -145,9 +147,12 @@ func Availability(in Input) map[catalog.Locality]uint32 {
 	out := make(map[catalog.Locality]uint32, len(p.zones))
 	for i := range p.zones {
 		zone := &p.zones[i]
+		if zone.counted() == 0 { // its endpoints are all starting or stopping, so it has not failed
+			continue
+		}
 		out[zone.Locality] = 0
 		if p.isIncluded(zone) {
-			out[zone.Locality] = uint32(zone.healthy * Unit / zone.total)
+			out[zone.Locality] = uint32(zone.healthy * Unit / zone.counted())
 		}
 	}
 	return out

@@ -20,12 +20,29 @@ type refResult struct {
 // reference does not cover: panic mode is off, and almost no endpoint is available.
 func refResolve(in Input) (refResult, bool, *catalog.DrillInForce) {
 	policy, _ := in.Conditions.Policy(in.Service.Name)
-	zones, _ := refChoose(in, &policy, refGather(in, catalog.Scope{}))
+	reachable := refReachable(in, &policy, refGather(in, catalog.Scope{}))
+	zones, _ := refExcludeOnPurpose(in, &policy, reachable)
+	if !refAnyAvailable(reachable) && slices.ContainsFunc(refGather(in, catalog.Scope{}), func(p *refZone) bool { return p.draining > 0 }) {
+		return refResolve(refLastResort(in))
+	}
 	threshold := int64(50)
 	if policy.PanicThresholdPercent != nil {
 		threshold = int64(*policy.PanicThresholdPercent)
 	}
 	drill, rest, _ := refDrill(in, policy, zones)
+	switch panics, believes := refPlainPanic(in, policy, reachable, threshold); {
+	case !refAnyAvailable(zones), panics && !believes:
+	case !panics, drill != nil, len(zones) < len(reachable):
+		threshold = 0
+	default: // traffic is divided as in plain failover
+		policy.Weights, policy.RegionGroups, policy.SpreadWithin = nil, nil, nil
+		if policy.PanicThresholdPercent == nil {
+			policy.OverprovisioningPercent = 0
+		}
+		for _, p := range zones {
+			p.factor = rat(1, 1)
+		}
+	}
 	if drill == nil || drill.Share < Unit {
 		levels, ok := refLoad(in, policy, zones, threshold)
 		if drill == nil || !ok {
@@ -40,12 +57,6 @@ func refResolve(in Input) (refResult, bool, *catalog.DrillInForce) {
 // refBlend interpolates each zone's share between the resolutions without the drill and with its whole scope removed.
 func refBlend(in Input, policy catalog.Policy, levels []*refLevel, rest []*refZone, threshold int64,
 	drill *catalog.DrillInForce) (refResult, bool, *catalog.DrillInForce) {
-	panics := slices.ContainsFunc(levels, func(l *refLevel) bool { return l.panic })
-	if !panics { // a partial drill causes panic mode only if almost nothing is available outside its scope
-		if _, anyAvailable := refLoad(in, policy, cloneZones(rest), 0); anyAvailable {
-			threshold = 0
-		}
-	}
 	if _, ok := refLoad(in, policy, rest, threshold); !ok {
 		return refResult{}, false, drill
 	}
@@ -63,6 +74,11 @@ func refBlend(in Input, policy catalog.Policy, levels []*refLevel, rest []*refZo
 	}
 	undrilled, c := in, *in.Conditions
 	c.Drills = nil
+	if threshold == 0 { // the drill may have turned panic mode off
+		original, _ := c.Policy(in.Service.Name)
+		original.PanicThresholdPercent = new(uint32(0))
+		c.Policies = map[string]catalog.Policy{checkout.String(): original}
+	}
 	undrilled.Conditions = &c
 	keep, _ := keptShare.Float64()
 	return refResult{levels, keep * scopeShare(Resolve(undrilled), drill.Scope) / Unit}, true, drill
@@ -103,9 +119,7 @@ func refDrill(in Input, policy catalog.Policy, zones []*refZone) (_ *catalog.Dri
 		}
 		return n
 	}
-	total := func(p *refZone) int64 { return p.total }
-	alive := func(p *refZone) int64 { return p.alive }
-	available := func(p *refZone) int64 { return p.healthy + p.degraded }
+	total := func(p *refZone) int64 { return p.total + p.draining }
 	safe := refSafe(in, policy, rest)
 	if flat, ok := refFlat(in); ok {
 		safe = !flat.unsafeDrill
@@ -113,7 +127,7 @@ func refDrill(in Input, policy catalog.Policy, zones []*refZone) (_ *catalog.Dri
 	switch {
 	case sum(rest, total) == sum(zones, total): // the scope has no endpoint
 		return nil, nil, false
-	case len(rest) == 0, sum(rest, available) == 0 && sum(zones, available) > 0, sum(rest, alive) == 0 && sum(zones, alive) > 0:
+	case !refSuffices(rest, zones), refAnyAvailable(zones) && !refAnyAvailable(rest):
 		return nil, nil, false
 	case !first.Forced && !safe:
 		return nil, nil, true
@@ -138,7 +152,11 @@ func refSafe(in Input, policy catalog.Policy, rest []*refZone) bool {
 		}
 	}
 	for _, b := range in.Service.Backends {
-		total += int64(len(b.Set.Endpoints))
+		for _, h := range b.Health {
+			if h != catalog.Draining {
+				total++
+			}
+		}
 	}
 	return len(regions) >= int(policy.Safety.MinRegions) && 100*serving >= int64(policy.Safety.MinEndpointsPercent)*total
 }

@@ -15,7 +15,8 @@ import (
 
 type refZone struct {
 	at                              catalog.Locality
-	total, healthy, degraded, alive int64
+	total, healthy, degraded, alive int64 // numbers of endpoints that are not draining
+	draining                        int64
 	sum, healthySum, degradedSum    int64 // sums of endpoint weights
 	factor, share                   *big.Rat
 	inWeightedLevel                 bool
@@ -61,6 +62,10 @@ func refGather(in Input, without catalog.Scope) []*refZone {
 				}
 			}
 			p := zones[at]
+			if b.Health[i] == catalog.Draining {
+				p.draining++
+				continue
+			}
 			p.total++
 			p.sum += int64(e.Weight)
 			switch b.Health[i] {
@@ -78,24 +83,76 @@ func refGather(in Input, without catalog.Scope) []*refZone {
 	return slices.SortedFunc(maps.Values(zones), func(a, b *refZone) int { return a.at.Compare(b.at) })
 }
 
-// without returns the zones that do not match, and whether they suffice. They must include a live endpoint if the service
-// has one, and otherwise any endpoint.
+// without returns the zones that do not match, and whether they suffice.
 func without(zones []*refZone, match func(*refZone) bool) (rest []*refZone, enough bool) {
-	lost, alive := false, false
-	for _, p := range zones {
-		if match(p) {
-			lost = lost || p.alive > 0
-		} else {
-			rest = append(rest, p)
-			alive = alive || p.alive > 0
+	rest = slices.DeleteFunc(slices.Clone(zones), match)
+	return rest, refSuffices(rest, zones)
+}
+
+// refSuffices reports whether an exclusion leaves enough of a service. Some endpoint must remain. Where the service has such an
+// endpoint, one that is not draining must remain, and one that is not dead. And if it has an available one, panic mode must not
+// have to fall back on a dead one.
+func refSuffices(rest, all []*refZone) bool {
+	has := func(zones []*refZone, count func(*refZone) int64) bool {
+		return slices.ContainsFunc(zones, func(p *refZone) bool { return count(p) > 0 })
+	}
+	staying := func(p *refZone) int64 { return p.total }
+	alive := func(p *refZone) int64 { return p.alive }
+	dead := func(p *refZone) int64 { return p.total - p.alive }
+	return len(rest) > 0 && has(rest, staying) == has(all, staying) && has(rest, alive) == has(all, alive) &&
+		(refAnyAvailable(rest) || !refAnyAvailable(all) || !has(rest, dead))
+}
+
+func refAnyAvailable(zones []*refZone) bool {
+	return slices.ContainsFunc(zones, func(p *refZone) bool { return p.healthy+p.degraded > 0 })
+}
+
+// refLastResort returns the input in which the draining endpoints are unhealthy.
+func refLastResort(in Input) Input {
+	in.Service = withBackends(in.Service, slices.Clone(in.Service.Backends))
+	for i := range in.Service.Backends {
+		b := &in.Service.Backends[i]
+		b.Health = slices.Clone(b.Health)
+		for j, h := range b.Health {
+			if h == catalog.Draining {
+				b.Health[j] = catalog.Unhealthy
+			}
 		}
 	}
-	return rest, len(rest) > 0 && (alive || !lost)
+	return in
+}
+
+// refPlainPanic resolves zones as plain failover does. It reports whether some traffic is then in panic mode, and whether some is not.
+func refPlainPanic(in Input, policy catalog.Policy, zones []*refZone, threshold int64) (panics, believes bool) {
+	plain := catalog.Policy{OverprovisioningPercent: cmp.Or(policy.OverprovisioningPercent, 140)}
+	zones = cloneZones(zones)
+	if policy.PanicThresholdPercent == nil {
+		plain.OverprovisioningPercent = max(plain.OverprovisioningPercent, 140)
+		for _, p := range zones {
+			if p.total > 0 && int64(plain.OverprovisioningPercent)*(p.healthy+p.degraded) >= 100*p.total {
+				return false, true
+			}
+		}
+	}
+	for _, p := range zones {
+		p.factor = rat(1, 1)
+	}
+	levels, _ := refLoad(in, plain, zones, threshold)
+	for _, l := range levels {
+		panics = panics || l.panic && l.healthyLoad+l.degradedLoad > 0
+		believes = believes || !l.panic && l.healthyHosts+l.degradedHosts > 0
+	}
+	return panics, believes
 }
 
 // refChoose applies all exclusions except drills. It returns the remaining zones, and the regions whose evacuation breaks a
 // safety rule.
 func refChoose(in Input, policy *catalog.Policy, zones []*refZone) (_ []*refZone, unsafe []string) {
+	return refExcludeOnPurpose(in, policy, refReachable(in, policy, zones))
+}
+
+// refReachable returns the zones that the client may use, and can reach.
+func refReachable(in Input, policy *catalog.Policy, zones []*refZone) []*refZone {
 	c := in.Conditions
 	if len(policy.FailoverRegions) > 0 {
 		zones, _ = without(zones, func(p *refZone) bool { return !slices.Contains(policy.FailoverRegions, p.at.Region) })
@@ -111,7 +168,11 @@ func refChoose(in Input, policy *catalog.Policy, zones []*refZone) (_ []*refZone
 			zones = home
 		}
 	}
-	order := slices.SortedFunc(maps.Values(c.Evacuations), func(a, b catalog.Evacuation) int {
+	return zones
+}
+
+func refExcludeOnPurpose(in Input, policy *catalog.Policy, zones []*refZone) (_ []*refZone, unsafe []string) {
+	order := slices.SortedFunc(maps.Values(in.Conditions.Evacuations), func(a, b catalog.Evacuation) int {
 		if d := a.Started.Compare(b.Started); d != 0 {
 			return d
 		}
@@ -259,7 +320,7 @@ func refConfigured(policy catalog.Policy, level []*refZone, p *refZone) *big.Rat
 				return 1
 			}
 		}
-		return p.sum
+		return max(1, p.sum)
 	}
 	w, ok := policy.Weights[p.at.Region]
 	if !ok {
@@ -309,7 +370,7 @@ func refLoad(in Input, policy catalog.Policy, zones []*refZone, threshold int64)
 			continue
 		}
 		scaled := func(p *refZone, part *big.Rat) *big.Rat {
-			return mulRat(refConfigured(policy, l.zones, p), minRat(rat(1, 1), mulRat(rat(overprovisioning, 100*p.total), part)))
+			return mulRat(refConfigured(policy, l.zones, p), minRat(rat(1, 1), mulRat(rat(overprovisioning, 100*max(1, p.total)), part)))
 		}
 		refShare(l.zones, l.healthyLoad, func(p *refZone) *big.Rat { return scaled(p, mulRat(rat(p.healthy, 1), p.factor)) })
 		refShare(l.zones, l.degradedLoad, func(p *refZone) *big.Rat { return scaled(p, rat(p.degraded, 1)) })
@@ -324,6 +385,9 @@ func refHealth(zones []*refZone, overprovisioning int64) *refLevel {
 		l.total, l.healthyHosts, l.degradedHosts = l.total+p.total, l.healthyHosts+p.healthy, l.degradedHosts+p.degraded
 		admitted.Add(admitted, mulRat(rat(p.healthy, 1), p.factor))
 	}
+	if l.total == 0 {
+		return l
+	}
 	l.health = min(100, floorRat(mulRat(rat(overprovisioning, l.total), admitted)))
 	l.degradedHealth = min(100, overprovisioning*l.degradedHosts/l.total)
 	l.unramped = min(100, overprovisioning*l.healthyHosts/l.total) + l.degradedHealth
@@ -335,10 +399,10 @@ func refLoads(levels []*refLevel, threshold int64) bool {
 	for _, l := range levels {
 		unramped, ramped, hosts = unramped+l.unramped, ramped+l.health+l.degradedHealth, hosts+l.total
 	}
-	all := true
+	all := hosts > 0
 	for _, l := range levels {
-		l.panic = unramped < 100 && rat(100*(l.healthyHosts+l.degradedHosts), l.total).Cmp(rat(threshold, 1)) < 0
-		all = all && l.panic
+		l.panic = unramped < 100 && l.total > 0 && rat(100*(l.healthyHosts+l.degradedHosts), l.total).Cmp(rat(threshold, 1)) < 0
+		all = all && (l.panic || l.total == 0)
 	}
 	left := int64(100)
 	var first *int64
@@ -354,7 +418,7 @@ func refLoads(levels []*refLevel, threshold int64) bool {
 		return true
 	case all:
 		for _, l := range levels {
-			give(&l.healthyLoad, 100*l.total/hosts, true)
+			give(&l.healthyLoad, 100*l.total/hosts, l.total > 0)
 		}
 	case ramped == 0:
 		return false

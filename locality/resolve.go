@@ -1,6 +1,10 @@
 package locality
 
-import "github.com/federator/federator/federation/catalog"
+import (
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+)
 
 // Resolve says where the clients of a service in one locality are sent; see the package comment for the rules. It changes nothing
 // and can run concurrently. The result points into in.Service and keeps in for [Explain].
@@ -16,8 +20,13 @@ func resolveOnce(in Input, options setOptions) Resolution {
 	p := newPlan(in)
 	defer p.release(p.borrow()) // reuses scratch memory
 	p.apply(options)
-	p.gather()           // counts the endpoints of each region and zone
-	p.choose()           // excludes those that must not serve, and finds the drill that applies
+	p.gather() // counts the endpoints of each region and zone
+	p.choose() // excludes those that must not serve, and finds the drill that applies
+	if p.needsDraining() {
+		options.usesDraining = true
+		return resolveOnce(in, options)
+	}
+	threshold := p.settlePanic()
 	var afterDrill *plan // for a partial drill, the plan without its scope; the shares of both plans are blended
 	switch {
 	case p.drill == nil:
@@ -27,10 +36,10 @@ func resolveOnce(in Input, options setOptions) Resolution {
 		afterDrill = p.withoutDrilledScope()
 	}
 	levels := p.levels(p.rank())
-	setLevelLoads(levels, p.overprovisioning(), p.thresholdFor(levels))
+	setLevelLoads(levels, p.overprovisioning(), threshold)
 	p.load(levels)
 	if afterDrill != nil {
-		p.blend(afterDrill, levels)
+		p.blend(afterDrill, levels, threshold)
 	}
 	res := Resolution{
 		Service: p.in.Service.Name, Client: p.client, Policy: p.policyName, Drill: p.appliedDrill(),
@@ -41,17 +50,19 @@ func resolveOnce(in Input, options setOptions) Resolution {
 	return res
 }
 
+// needsDraining reports whether the plan must be made again with its draining endpoints. Like kube-proxy, a resolution uses those
+// only if the client can reach no available one.
+func (p *plan) needsDraining() bool {
+	hasDraining := func(b catalog.Backend) bool { return slices.Contains(b.Health, catalog.Draining) }
+	return !p.usesDraining && !p.reachesAvailable && slices.ContainsFunc(p.in.Service.Backends, hasDraining)
+}
+
 // levels counts the endpoints of each of the n priority levels, to which rank has assigned the zones.
 func (p *plan) levels(n int) []level {
 	levels := make([]level, n)
 	zones := p.zones[p.firstRanked():]
 	for i := range zones {
-		zone := &zones[i]
-		l := &levels[zone.level]
-		l.total += zone.total
-		l.healthy += zone.healthy
-		l.degraded += zone.degraded
-		l.admitted += zone.healthy * zone.factor // factor is below Unit while a recovered zone ramps up
+		levels[zones[i].level].add(&zones[i])
 	}
 	p.preferWorkingGateways(levels) // affects only host names in the public DNS zone, whose endpoints are ingress gateways
 	return levels
@@ -106,7 +117,7 @@ func (p *plan) firstRanked() int {
 }
 
 // divideLevel divides the load of one level among its zones. A zone normally counts with its configured weight times min(1,
-// overprovisioning * available fraction). In panic mode it counts with the weights of all its endpoints, and in a group of
+// overprovisioning * available fraction). In panic mode it counts with the weights of its open endpoints, and in a group of
 // regions with the weights of its available endpoints.
 func (p *plan) divideLevel(l *level, zones []zonePlan) {
 	const percent = Unit / 100 // converts a load, which is in percent, to a share in parts per million
@@ -115,7 +126,7 @@ func (p *plan) divideLevel(l *level, zones []zonePlan) {
 		for i := range zones {
 			zones[i].panic = true
 		}
-		prorate(l.load*percent, len(zones), func(i int) uint64 { return zones[i].weightAll },
+		prorate(l.load*percent, len(zones), func(i int) uint64 { return zones[i].weightOpen },
 			func(i int, part uint64) { zones[i].share.healthy = part })
 		return
 	}
@@ -134,7 +145,7 @@ func (p *plan) divideLevel(l *level, zones []zonePlan) {
 		if scaledCount == 0 {
 			return 0
 		}
-		overprovisioned := mulDiv(p.overprovisioning()*Unit/100, scaledCount, zone.total*scale)
+		overprovisioned := mulDiv(p.overprovisioning()*Unit/100, scaledCount, zone.counted()*scale)
 		return zone.configured * max(1, min(Unit, overprovisioned))
 	}
 	prorate(l.healthyLoad*percent, len(zones),
@@ -228,18 +239,18 @@ func (p *plan) assignEndpoints(zones []zonePlan, localities []Locality, endpoint
 					continue
 				}
 			}
-			health := healthOf(backend, j)
+			state := p.stateOf(backend, j)
 			drilled := p.drill != nil && inScope(&p.drill.Scope, backend, ep)
 			to := &endpoints[zones[current].next]
-			*to = Endpoint{Endpoint: ep, Cluster: backend.Set.Cluster, Health: health, Drilled: drilled}
+			*to = Endpoint{Endpoint: ep, Cluster: backend.Set.Cluster, Health: state.health, Uncounted: state.uncounted, Drilled: drilled}
 			if port.Number != 0 {
 				to.Port = ep.PortNumber(port)
 			}
 			if path != nil {
 				to.makeRemote(path, port.Number)
 			}
-			if !p.in.Service.Headless || !backend.Closed(j) { // headless services never use unready pods, even in panic mode
-				to.Weight = zones[current].endpointWeight(ep, health, localities[current].Serving, drilled)
+			if !state.closed {
+				to.Weight = zones[current].endpointWeight(ep, state.health, localities[current].Serving, drilled)
 			}
 			zones[current].next++
 		}
@@ -291,7 +302,7 @@ func (s shares) of(h catalog.Health, serving Serving) uint64 {
 func (t *endpointCounts) weightOf(h catalog.Health, serving Serving) uint64 {
 	switch {
 	case serving&ServeAll != 0:
-		return t.weightAll
+		return t.weightOpen
 	case h == catalog.Degraded:
 		return t.weightDegraded
 	}

@@ -150,11 +150,11 @@ func TestResolvePriorityOrder(t *testing.T) {
 			},
 		},
 		{
-			name: "draining and unknown endpoints exist but do not serve",
-			in:   world("eu-central/a hh", "us-west/a hx?"), // 1.4 * 1/3 = 46 %
+			name: "an unknown endpoint counts but does not serve, and a draining one does neither",
+			in:   world("eu-central/a hh", "us-west/a hx?"), // 1.4 * 1/2 = 70 %
 			want: []prioritySummary{
-				{Load: 46, Localities: []localityShare{{At: "us-west/a", Percent: 46}}},
-				{Load: 54, Localities: []localityShare{{At: "eu-central/a", Percent: 54}}},
+				{Load: 70, Localities: []localityShare{{At: "us-west/a", Percent: 70}}},
+				{Load: 30, Localities: []localityShare{{At: "eu-central/a", Percent: 30}}},
 			},
 		},
 		{

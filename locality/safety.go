@@ -14,7 +14,7 @@ type Standing struct {
 	Regions int `json:"regions"`
 	// Serving counts the healthy and degraded endpoints there.
 	Serving int `json:"serving"`
-	// Total counts all endpoints of the service that exist, wherever they are.
+	// Total counts all endpoints of the service, wherever they are, except those that are starting or stopping.
 	Total int `json:"total"`
 }
 
@@ -131,10 +131,18 @@ func (o Omission) sameExclusion(other Omission) bool {
 
 // evaluateSafety evaluates the safety rules for the endpoints in in.Service.Backends.
 func evaluateSafety(in Input) Judgement {
-	p := newPlan(in)
-	p.failing = failingAt(breakersOf(in), Unit, false) // as for a client that sends no load reports
-	p.gather()                                         // counts the endpoints of each zone
-	p.choose()                                         // applies the exclusions
+	choose := func(usesDraining bool) plan {
+		p := newPlan(in)
+		p.usesDraining = usesDraining
+		p.failing = failingAt(breakersOf(in), Unit, false) // as for a client that sends no load reports
+		p.gather()                                         // counts the endpoints of each zone
+		p.choose()                                         // applies the exclusions
+		return p
+	}
+	p := choose(false)
+	if p.needsDraining() {
+		p = choose(true)
+	}
 	j := Judgement{Policy: p.policyName, Drill: p.appliedDrill(), Ignored: p.ignored}
 	if p.policy.Safety != nil {
 		j.Rule = *p.policy.Safety
@@ -171,7 +179,7 @@ func (p *plan) countServing(remains func(*zonePlan) endpointCounts) Standing {
 	zeroWeightsApply := len(p.policy.Weights) > 0 && p.canApplyZeroWeights(remains)
 	var s Standing
 	for i := range p.regions {
-		s.Total += int(p.regions[i].total)
+		s.Total += int(p.regions[i].total - p.regions[i].uncounted)
 		before := s.Serving
 		for j := range p.zones {
 			zone := &p.zones[j]

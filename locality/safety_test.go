@@ -165,15 +165,16 @@ func TestSafetyRulesOverrideExclusions(t *testing.T) {
 	}
 }
 
-// asia-east is out, and the drill counts as removing all of us-west. Of the nine endpoints, only the healthy and the degraded one in
-// eu-central still serve. Each letter is an endpoint: h healthy, d degraded, u unhealthy, x draining, ? unknown.
+// asia-east is out, and the drill counts as removing all of us-west. The draining endpoint does not count. Of the other eight, only the healthy
+// and the degraded one in eu-central still serve.
+// Each letter is an endpoint: h healthy, d degraded, u unhealthy, x draining, ? unknown.
 func TestSafetyCountsServingEndpoints(t *testing.T) {
 	in := world("asia-east/a hh", "eu-central/a hdu", "us-west/a hhx?").
 		policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 1, Gates: []string{"shop"}}})
 	// The drill has moved only 5 % so far, but Safety assumes that it removes its whole scope, the only zone of us-west.
 	in.reach("asia-east", catalog.Out).drill("d", "us-west/a", 5)
 	j := Safety(in)
-	if want := (Standing{Regions: 1, Serving: 2, Total: 9}); j.Standing != want {
+	if want := (Standing{Regions: 1, Serving: 2, Total: 8}); j.Standing != want {
 		t.Errorf("got the counts %+v, want %+v", j.Standing, want)
 	}
 	if j.Policy != "shop/checkout" || j.Rule.MinRegions != 1 || j.Drill.ID != "d" || j.Broken != "" {

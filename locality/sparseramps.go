@@ -77,6 +77,11 @@ func forEachExistingSet(before, after Input, f func(suffix string, before, after
 // step advances the running ramps, starts one for each other locality whose availability has risen, and drops the finished ones.
 func (s *rampingSet) step(now time.Time, duration time.Duration, before, after Input) {
 	previous, current := changedAvailability(before, after)
+	for at := range current {
+		if _, existed := previous[at]; !existed && s.servedInFull(at.Region, previous) {
+			delete(current, at) // a new zone of a serving region does not ramp; see [Ramp]
+		}
+	}
 	for i := range s.entries {
 		ramp := &s.entries[i]
 		target, listed := current[ramp.at]
@@ -94,6 +99,16 @@ func (s *rampingSet) step(now time.Time, duration time.Duration, before, after I
 		}
 	}
 	s.entries = slices.DeleteFunc(s.entries, func(ramp rampState) bool { return ramp.since.IsZero() })
+}
+
+// servedInFull reports whether a region had an available locality that is not ramping.
+func (s *rampingSet) servedInFull(region string, previous map[catalog.Locality]uint32) bool {
+	for at, available := range previous {
+		if at.Region == region && available > 0 && !slices.ContainsFunc(s.entries, func(ramp rampState) bool { return ramp.at == at }) {
+			return true
+		}
+	}
+	return false
 }
 
 // factorsOf returns the admitted fraction of each ramping locality, and when the first of them changes next.
@@ -133,7 +148,7 @@ func changedAvailability(before, after Input) (previous, current map[catalog.Loc
 // lanes and health in both lists. The lists are ordered by region.
 func withoutEqualRegions(a, b []catalog.Backend) (_, _ []catalog.Backend) {
 	same := func(x, y *catalog.Backend) bool {
-		return x.Set == y.Set && x.Region == y.Region && x.Lanes == y.Lanes && slices.Equal(x.Health, y.Health)
+		return x.Set == y.Set && x.Region == y.Region && x.Lanes == y.Lanes && sameHealth(x, y)
 	}
 	isBoundary := func(list []catalog.Backend, i int) bool {
 		return i == 0 || i == len(list) || list[i-1].Region != list[i].Region
@@ -152,6 +167,16 @@ func withoutEqualRegions(a, b []catalog.Backend) (_, _ []catalog.Backend) {
 		}
 	}
 	return a[:len(a)-end], b[:len(b)-end]
+}
+
+// sameHealth compares two backends with the same set.
+func sameHealth(a, b *catalog.Backend) bool {
+	for i, h := range a.Health {
+		if h == catalog.Unhealthy && a.Counts(i) != b.Counts(i) {
+			return false
+		}
+	}
+	return slices.Equal(a.Health, b.Health)
 }
 
 // excludesNothing reports whether the availability of each locality depends only on its own endpoints. An exclusion breaks that:

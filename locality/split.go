@@ -191,6 +191,14 @@ func (s *splitter) divide(m *mixer, split *traffic.Split, backends []*backend, o
 			resolve(b, b.Configured)
 		}
 	}
+	if s.checksWork(backends, options) {
+		options.checksWork = true
+		for _, b := range backends {
+			if b.res.Panic {
+				resolve(b, b.Configured)
+			}
+		}
+	}
 	stable := s.stable(split, backends)
 	setAchievedShares(backends, stable)
 	for _, b := range backends {
@@ -222,6 +230,26 @@ func (s *splitter) divide(m *mixer, split *traffic.Split, backends []*backend, o
 		b.Share = uint32(whole.share * uint64(b.Achieved) / Unit)
 		m.res.Versions = append(m.res.Versions, b.Version)
 	}
+}
+
+// checksWork reports whether a backend is in panic mode without need, because another one is ready and is not, or because all of
+// them together would not be.
+func (s *splitter) checksWork(backends []*backend, options setOptions) bool {
+	if !slices.ContainsFunc(backends, func(b *backend) bool { return b.res.Panic }) {
+		return false
+	}
+	var clusters []catalog.Backend
+	for _, b := range backends {
+		if b.res.ready() && !b.res.Panic {
+			return true
+		}
+		if b.weight > 0 {
+			clusters = append(clusters, b.in.Service.Backends...)
+		}
+	}
+	together := backends[0].in
+	together.Service = withBackends(together.Service, clusters)
+	return !resolveSet(together, options).Panic
 }
 
 // stable returns the backend that keeps its share when an exclusion would leave it no endpoint. It is the first backend of a

@@ -48,6 +48,9 @@ func TestASplitIsTheWeightedSumOfTheReferenceResolutions(t *testing.T) {
 			one := in
 			one.Service = withBackends(in.Service, backends)
 			alone[i] = Resolve(one)
+			if alone[i].Panic && !res.Panic { // the other version has shown that the checks work; noworse_test.go covers that
+				continue
+			}
 			want, referenceCoversInput := refShares(in, backends)
 			splitApplies := res.Unsplit == ""
 			for at, share := range want {

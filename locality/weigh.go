@@ -42,7 +42,7 @@ func (p *plan) zoneWeight(zone *zonePlan) uint64 {
 	case r.hasRegionWeight && r.weight == 0:
 		return 0
 	case !r.zoned:
-		return zone.weightAll
+		return max(1, zone.weightCounted) // only the policy gives the weight 0
 	}
 	if w, ok := p.policy.Weights[zone.String()]; ok && zone.Zone != "" {
 		return uint64(min(w, MaxWeight))

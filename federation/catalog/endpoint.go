@@ -13,7 +13,8 @@ type Health uint8
 
 // The health states, as Envoy's health_status names them.
 const (
-	// Unknown means that a health check is configured but has no result yet.
+	// Unknown means that a health check is configured but has no result yet. Kubernetes, which has no such check, reports it for
+	// a pod that is starting or stopping. [Backend.Health] has that pod as unhealthy, but it does not count; see [Backend.Counts].
 	Unknown Health = iota
 	Healthy
 	// Degraded endpoints serve only when no healthy endpoint is left.

@@ -210,7 +210,7 @@ func (c *Catalog) backend(region string, set *EndpointSet) Backend {
 
 // effectiveHealth computes the health of a set's endpoints. In rising precedence, the inputs are the source, the committed
 // health, newer gossip and this replica's own probes. No health check or probe overrides a source that says "draining".
-// reported is the health without this replica's probes. It is nil unless the set has such probes and no health check.
+// A pod whose source says "unknown" is not ready, and so unhealthy. reported is the result of [Backend.Reported], or nil if that is out.
 func (c *Catalog) effectiveHealth(region string, set *EndpointSet) (out, reported []Health) {
 	var committed map[string]Health
 	if r := c.records.regions[region].setRecord(RecordHealth, set.SetKey); r != nil {
@@ -219,31 +219,32 @@ func (c *Catalog) effectiveHealth(region string, set *EndpointSet) (out, reporte
 	gossiped := c.overlays[set.Cluster]
 	probed := c.probed[set.SetKey]
 	out = make([]Health, len(set.Endpoints))
-	if set.Check == nil && len(probed) > 0 {
-		reported = make([]Health, len(set.Endpoints))
-	}
 	for i := range set.Endpoints {
 		e := &set.Endpoints[i]
 		h := e.Health
 		// With a health check, the changes below are its results, which must not override Draining. Without one, they come from the source
 		// itself, and do override it.
-		if h == Draining && set.Check != nil {
-			out[i] = h
-			continue
-		}
-		if v, ok := committed[e.ID]; ok {
-			h = v
-		}
-		if v, ok := gossiped.lookup(set.Service, e.ID); ok {
-			h = v
-		}
-		if reported != nil {
-			reported[i] = h
-		}
-		if v, ok := probed[e.ID]; ok && h != Draining {
-			h = v
+		if h != Draining || set.Check == nil {
+			if v, ok := committed[e.ID]; ok {
+				h = v
+			}
+			if v, ok := gossiped.lookup(set.Service, e.ID); ok {
+				h = v
+			}
 		}
 		out[i] = h
+		if v, ok := probed[e.ID]; ok && h != Draining {
+			out[i] = v
+		}
+		if out[i] == Unknown && set.isPod(i) {
+			out[i] = Unhealthy
+		}
+		if reported == nil && out[i] != h {
+			reported = append(make([]Health, 0, len(out)), out[:i]...)
+		}
+		if reported != nil {
+			reported = append(reported, h)
+		}
 	}
 	return out, reported
 }

@@ -72,7 +72,7 @@ type Policy struct {
 	// OverprovisioningPercent sets the spill-over threshold: a priority keeps all
 	// its traffic while healthy * this / 100 covers it. 100 to 1000, default 140.
 	OverprovisioningPercent uint32 `json:"overprovisioningPercent,omitempty"`
-	// PanicThresholdPercent: below this share of available endpoints health is
+	// PanicThresholdPercent: below this share of available endpoints health checks are
 	// ignored. 0 to 100, default 50; a pointer because 0 turns panic off.
 	PanicThresholdPercent *uint32 `json:"panicThresholdPercent,omitempty"`
 	// FailoverRegions, when set, lists the only regions that may serve.

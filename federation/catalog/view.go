@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -87,23 +88,52 @@ type Backend struct {
 	// Withheld are the endpoints in maintenance, which Set leaves out. Only the services that clients see have any.
 	Withheld []Withheld
 
-	reported []Health // the health from the source if local probes may override it in Health, and otherwise nil
+	reported []Health // the health from the source if Health may differ from it, and otherwise nil
+}
+
+// Reported returns the health of endpoint i as its region has published it. Unlike in Health, this replica's probes do not
+// override it, and a pod that is starting or stopping is [Unknown].
+func (b *Backend) Reported(i int) Health {
+	if i < len(b.reported) {
+		return b.reported[i]
+	}
+	return b.effective(i)
+}
+
+func (b *Backend) effective(i int) Health {
+	if i < len(b.Health) {
+		return b.Health[i]
+	}
+	return b.Set.Endpoints[i].Health
+}
+
+// IsPod reports whether endpoint i comes from Kubernetes, so that its health is its own readiness and not the result of a check.
+func (b *Backend) IsPod(i int) bool { return b.Set.isPod(i) }
+
+func (s *EndpointSet) isPod(i int) bool { return cmp.Or(s.Endpoints[i].Origin, s.Source) == "kube" }
+
+// Counts reports whether endpoint i is part of the capacity that its locality is expected to have. An endpoint that is
+// draining is not, and neither is a pod that is starting or stopping, unless it stands for one that was lost.
+func (b *Backend) Counts(i int) bool {
+	switch b.effective(i) {
+	case Healthy, Degraded:
+		return true
+	case Draining:
+		return false
+	}
+	return !b.IsPod(i) || b.Reported(i) != Unknown
 }
 
 // Closed reports whether the source forbids endpoint i to serve, as for a pod that is not
 // ready or is terminating. In contrast, an endpoint that only fails health checks may still
 // work, and serves as a last resort.
 func (b *Backend) Closed(i int) bool {
-	effective := b.Set.Endpoints[i].Health
-	if i < len(b.Health) {
-		effective = b.Health[i]
-	}
-	fromSource := effective
+	effective, fromSource := b.effective(i), b.Reported(i)
 	switch {
+	case b.IsPod(i):
+		return effective != Healthy && effective != Degraded && fromSource != Healthy
 	case b.Set.Check != nil: // b.Health includes the results of health checks
 		fromSource = b.Set.Endpoints[i].Health
-	case i < len(b.reported): // b.Health includes this replica's probes
-		fromSource = b.reported[i]
 	}
 	return effective.closed() && fromSource.closed()
 }

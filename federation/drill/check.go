@@ -33,7 +33,7 @@ const (
 	OtherDrill        = "other-drill"         // another drill overlaps
 	RegionUnreachable = "region-unreachable"  // a real failure is in progress
 	RegionEvacuated   = "evacuated"           // a region is evacuated
-	Panics            = "panic"               // too few endpoints would be healthy, so health would be ignored
+	Panics            = "panic"               // so few endpoints would be healthy that a real outage would cause panic mode
 	Loads             = "load"                // a region would get at least twice its load
 	Unconfirmed       = "unconfirmed"         // isolated clients would get stale endpoints
 	NoXDSTraffic      = "no-xds-traffic"      // no client would notice a fault
@@ -289,7 +289,7 @@ func (ev *evaluator) panicsAndLoads() []Finding {
 	panics := ev.gather(Warns, advice, func(v *effect) (string, string) {
 		for _, c := range v.group.Clients {
 			if c.Panic {
-				return Panics, "too few of the remaining endpoints are healthy, so clients would be sent to all of them (panic mode)"
+				return Panics, "too few of the remaining endpoints are healthy, so the drill may overload those, and a real outage would cause panic mode"
 			}
 		}
 		return "", ""

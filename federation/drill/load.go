@@ -150,9 +150,7 @@ func equivalenceKey(b []byte, c *catalog.Conditions, scope catalog.Scope, s *cat
 		}
 		b = append(b, bit(scope.Cluster == backend.Set.Cluster), bit(backend.Stale))
 		b = appendEndpoints(b, backend)
-		if s.Headless {
-			b = appendClosed(b, backend)
-		}
+		b = appendClosed(b, backend, s.Headless)
 		if c.Topology.Remote(backend.Region) {
 			b = appendLanes(append(b, bit(locality.CanTunnel(s))), backend)
 		}
@@ -160,12 +158,12 @@ func equivalenceKey(b []byte, c *catalog.Conditions, scope catalog.Scope, s *cat
 	return b
 }
 
-// appendClosed appends the indexes of the endpoints that their source forbids to serve, such as pods that are not ready. A headless
-// service never uses those, even in panic mode.
-func appendClosed(b []byte, backend *catalog.Backend) []byte {
+// appendClosed appends the indexes of the endpoints that their source forbids to serve, such as pods that are not ready, with
+// what decides whether they count and whether panic mode uses them.
+func appendClosed(b []byte, backend *catalog.Backend, headless bool) []byte {
 	for i := range backend.Set.Endpoints {
 		if backend.Closed(i) {
-			b = binary.AppendUvarint(append(b, 0xfe), uint64(i))
+			b = binary.AppendUvarint(append(b, 0xfe, bit(headless), bit(backend.IsPod(i)), bit(backend.Counts(i))), uint64(i))
 		}
 	}
 	return b

@@ -55,8 +55,8 @@ type Group struct {
 type Client struct {
 	Region string `json:"region"`
 	Load   []Load `json:"load"`
-	// Panic is true if so few endpoints remain that health is ignored. Stale is true if the state of
-	// some endpoints cannot be confirmed.
+	// Panic is true if so few endpoints remain that a real loss of the scope would cause panic mode. Stale is true if
+	// the state of some endpoints cannot be confirmed.
 	Panic bool `json:"panic,omitempty"`
 	Stale bool `json:"stale,omitempty"`
 }
@@ -209,7 +209,7 @@ func (ev *evaluator) evaluate(s *catalog.Service) *effect {
 		result.group.Clients = append(result.group.Clients, Client{
 			Region: region,
 			Load:   clientLoads.list(1), // list divides by the number of client regions, and clientLoads has only one
-			Panic:  after.Panic && !before.Panic,
+			Panic:  after.Drill != nil && after.Drill.LossPanics && !before.Panic,
 			Stale:  after.Stale && !before.Stale,
 		})
 		result.group.SetAside = result.group.SetAside || ev.ignoresDrill(after)

@@ -137,7 +137,7 @@ func healthByZone(s *catalog.Service, clientRegion string) map[catalog.Locality]
 			h := zones[at]
 			h.exists = true
 			h.available = h.available || feature.IsAvailable(health)
-			h.unhealthy = h.unhealthy || health == catalog.Unhealthy
+			h.unhealthy = h.unhealthy || health == catalog.Unhealthy && b.Counts(i)
 			zones[at] = h
 			availableIn[b.Region] = availableIn[b.Region] || h.available
 		}

@@ -37,8 +37,23 @@ func inEastA(health ...catalog.Health) *catalog.Service {
 	return &catalog.Service{Name: checkout, Backends: []catalog.Backend{{Region: "east", Set: set, Health: health}}}
 }
 
+// podsInEastA returns the service that a catalog makes of one pod, given the health that its cluster publishes.
+func podsInEastA(t *testing.T, health catalog.Health) *catalog.Service {
+	set := &catalog.EndpointSet{
+		SetKey: catalog.SetKey{Cluster: "east-1", Service: checkout}, Source: "kube",
+		Endpoints: []catalog.Endpoint{{ID: "pod", Zone: "a", Health: health}},
+	}
+	c := catalog.New("east", "east")
+	records := []catalog.Record{{Cluster: &catalog.Cluster{Name: "east-1"}}, {Set: set}}
+	if err := c.Reset(catalog.Snapshot{Region: "east", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, start); err != nil {
+		t.Fatal(err)
+	}
+	return c.Service(checkout)
+}
+
 func TestObserverRecordsTheFailuresOfAZone(t *testing.T) {
 	up, down, gone := inEastA(catalog.Healthy, catalog.Unhealthy), inEastA(catalog.Unhealthy), inEastA()
+	uncounted := podsInEastA(t, catalog.Unknown)
 	failing := inEastA(catalog.Healthy)
 	failing.Breakers = map[string]*catalog.BreakerDecision{"west": {Breakers: []catalog.Breaker{{Locality: eastA, State: catalog.BreakerOpen}}}}
 	for _, tt := range []struct {
@@ -54,6 +69,7 @@ func TestObserverRecordsTheFailuresOfAZone(t *testing.T) {
 		{"it fails before the leader starts", []*catalog.Service{down, up}, minute(0), minute(1)},
 		{"its breaker opens", []*catalog.Service{up, failing, up}, minute(1), minute(2)},
 		{"it is scaled to zero, and starts again", []*catalog.Service{up, gone, down, up}, time.Time{}, time.Time{}},
+		{"its last pod stops, and the next one starts", []*catalog.Service{up, uncounted, up}, time.Time{}, time.Time{}},
 		{"it drains", []*catalog.Service{up, inEastA(catalog.Draining), up}, time.Time{}, time.Time{}},
 	} {
 		o := newObserver(catalog.FailureRecord{})

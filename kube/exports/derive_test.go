@@ -193,7 +193,7 @@ func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 				{ID: "unset", Address: "10.0.0.2", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
 				{ID: "unready", Address: "10.0.0.3", Health: catalog.Unhealthy, Ports: map[string]uint16{"http": 8080}},
 				{ID: "leaving", Address: "10.0.0.4", Health: catalog.Draining, Ports: map[string]uint16{"http": 8080}},
-				{ID: "gone", Address: "10.0.0.5", Health: catalog.Unhealthy, Ports: map[string]uint16{"http": 8080}},
+				{ID: "gone", Address: "10.0.0.5", Health: catalog.Unknown, Ports: map[string]uint16{"http": 8080}},
 				{ID: "published", Address: "10.0.0.6", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
 			},
 		},

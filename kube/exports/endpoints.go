@@ -81,7 +81,7 @@ func readEndpoint(e *discoveryv1.Endpoint, family discoveryv1.AddressType, headl
 	if err != nil || a.Is4() != (family == discoveryv1.AddressTypeIPv4) || !reachable(a) {
 		return nil, false
 	}
-	entry := &sliceEndpoint{endpoint: catalog.Endpoint{Address: a, Weight: 1, Health: healthOf(e.Conditions)}}
+	entry := &sliceEndpoint{endpoint: catalog.Endpoint{Address: a, Weight: 1, Health: healthOf(e.Conditions, headless)}}
 	if ref := e.TargetRef; ref != nil && ref.Kind == "Pod" && isUID(string(ref.UID)) {
 		entry.pod = string(ref.UID)
 	}
@@ -113,23 +113,29 @@ func reachable(a netip.Addr) bool {
 
 // healthOf converts an endpoint's conditions, with the Kubernetes defaults for missing ones.
 // The EndpointSlice controller has already applied publishNotReadyAddresses.
-func healthOf(c discoveryv1.EndpointConditions) catalog.Health {
+//
+// A pod that is terminating and no longer serves is unknown, because it has not failed. The publisher does the same for pods that
+// are starting, which only their history shows. Neither happens for a headless service.
+func healthOf(c discoveryv1.EndpointConditions, headless bool) catalog.Health {
 	ready := c.Ready == nil || *c.Ready
 	serving := ready
 	if c.Serving != nil {
 		serving = *c.Serving
 	}
+	terminating := c.Terminating != nil && *c.Terminating
 	switch {
 	case ready:
 		return catalog.Healthy
-	case serving && c.Terminating != nil && *c.Terminating:
+	case terminating && serving:
 		return catalog.Draining
+	case terminating && !headless:
+		return catalog.Unknown
 	}
 	return catalog.Unhealthy
 }
 
 // preference ranks the health values when two slices disagree about an address.
-var preference = map[catalog.Health]int{catalog.Healthy: 2, catalog.Draining: 1, catalog.Unhealthy: 0}
+var preference = map[catalog.Health]int{catalog.Healthy: 3, catalog.Draining: 2, catalog.Unhealthy: 1, catalog.Unknown: 0}
 
 // merge combines two entries for one address; old may be nil. The healthier entry wins, and the pod UID breaks a tie. If both
 // are the same pod, the result has the ports of both, with the newer numbers.

@@ -161,8 +161,8 @@ func TestKEP1645PortIsServedByTheNearestClusterThatExposesIt(t *testing.T) {
 			remote: older(backend("east-1@us-east/a", healthy(1))),
 			want:   map[string][]string{"http": {"west-1"}},
 		},
-		"an unhealthy cluster keeps only the port that no other exposes": {
-			local:  withPorts(backend("west-1@us-west/a", unhealthy(1)), http, metrics),
+		"a draining cluster keeps only the port that no other exposes": {
+			local:  withPorts(backend("west-1@us-west/a", draining(1)), http, metrics),
 			remote: backend("east-1@us-east/a", healthy(1)),
 			want:   map[string][]string{"http": {"east-1"}, "metrics": {"west-1"}},
 		},
@@ -465,6 +465,7 @@ func TestKEP1645HeadlessImportListsEveryReadyEndpointWithItsHostname(t *testing.
 func TestHeadlessImportHasNoReadyEndpointIfNoneIsReadyAtItsSource(t *testing.T) {
 	// The health of these two endpoints is replaced with Unknown. No source has reported them as unready, so they are listed as ready.
 	checked := headless(backend("west-1@us-west/a", unhealthy(2)))
+	checked.Set.Source = "file"
 	checked.Set.Check = &catalog.Check{Kind: catalog.CheckTCP}
 	checked.Health = []catalog.Health{catalog.Unknown, catalog.Unknown}
 	for name, tt := range map[string]struct {

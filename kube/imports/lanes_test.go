@@ -405,11 +405,12 @@ func TestPlansWithLanesSettleAndListOnlyWorkingGateways(t *testing.T) {
 		for range 2 {
 			n.setGateways([]string{"192.0.2.1", "192.0.2.2", "192.0.2.3"}[rapid.IntRange(0, 2).Draw(rt, "lost"):]...)
 			// us-east is in another network, and has pods in the zones a and b.
-			n.setExports(t, backend("west-1@us-west/a", pods.Draw(rt, "local")),
-				backend("east-1@us-east/a", pods.Draw(rt, "a")+" /b "+pods.Draw(rt, "b")))
+			local, a, b := pods.Draw(rt, "local"), pods.Draw(rt, "a"), pods.Draw(rt, "b")
+			n.setExports(t, backend("west-1@us-west/a", local), backend("east-1@us-east/a", a+" /b "+b))
 			n.settle(t)
 			got := n.reached("http") // counts the listed targets by where they lead
-			if len(got) == 0 || got[destination{Broken: "dead gateway"}] > 0 || got[destination{Broken: "unknown lane"}] > 0 {
+			anyServes := strings.Trim(local+a+b, "u") != ""
+			if (len(got) > 0) != anyServes || got[destination{Broken: "dead gateway"}] > 0 || got[destination{Broken: "unknown lane"}] > 0 {
 				rt.Fatalf("expected working targets, found %+v", got)
 			}
 		}

@@ -61,8 +61,12 @@ func TestSlicesFollowTheResolution(t *testing.T) {
 			},
 			want: map[string]int{"west-1": 6, "east-1": 2}, // 600 of the 800 requests fit into us-west
 		},
-		"all endpoints serve in panic mode": {
-			backends: []catalog.Backend{backend("west-1@us-west/a", unhealthy(2)), backend("east-1@us-east/a", unhealthy(2))},
+		"pods that are not ready never serve": {
+			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(1), unhealthy(3)), backend("east-1@us-east/a", unhealthy(2))},
+			want:     map[string]int{"west-1": 1},
+		},
+		"terminating pods serve if no other does": {
+			backends: []catalog.Backend{backend("west-1@us-west/a", draining(2), unhealthy(1)), backend("east-1@us-east/a", draining(2))},
 			want:     map[string]int{"west-1": 2, "east-1": 2},
 		},
 		"an evacuated region is left out": {

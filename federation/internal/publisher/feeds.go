@@ -116,7 +116,7 @@ func healthChanges(origin string, reported *catalog.EndpointSet, published *cata
 	for i := range reported.Endpoints {
 		e := &reported.Endpoints[i]
 		j := indexOf(i, e)
-		if j >= 0 && published.Health[j] != e.Health && setmerge.SourceOf(published.Set, &published.Set.Endpoints[j]) == origin {
+		if j >= 0 && published.Reported(j) != e.Health && setmerge.SourceOf(published.Set, &published.Set.Endpoints[j]) == origin {
 			changes = append(changes, catalog.HealthChange{Service: reported.Service, Endpoint: e.ID, Health: e.Health})
 		}
 	}

@@ -82,6 +82,7 @@ type Publisher struct {
 	backlog    scope                                   // the services whose published state may differ from the sources
 	unverified scope                                   // the services whose health has changed since the last verify
 	gossiped   gossipState
+	shrunk     formerSizes
 	machines   *Feed // nil unless this replica is the owner
 }
 
@@ -110,7 +111,7 @@ type Config struct {
 
 // New returns a publisher that calls probeOnce for each health check of an endpoint.
 func New(c Config, probeOnce func(context.Context, probe.Target) error, metrics prometheus.Registerer) *Publisher {
-	p := &Publisher{Config: c, wake: make(chan struct{}, 1), probing: map[catalog.SetKey]*catalog.EndpointSet{}}
+	p := &Publisher{Config: c, wake: make(chan struct{}, 1), probing: map[catalog.SetKey]*catalog.EndpointSet{}, shrunk: formerSizes{}}
 	p.mayBeStale = c.CatchUp != nil
 	p.prober = probe.New(probe.Options{
 		Once: probeOnce, Log: p.Log, Metrics: metrics,
@@ -173,6 +174,7 @@ func (p *Publisher) verify(ctx context.Context) {
 	p.mu.Lock()
 	in := p.unverified
 	p.unverified = scope{}
+	p.shrunk.forgetExpired(time.Now())
 	p.mu.Unlock()
 	if !in.empty() {
 		p.compare(ctx, in)
@@ -262,6 +264,9 @@ func (p *Publisher) healthChangesIn(f *Feed, sets []*catalog.EndpointSet) []cata
 	var changes []catalog.HealthChange
 	for _, reported := range sets {
 		if b, ok := p.Catalog.Part(p.Self.Region, reported.SetKey); ok {
+			if tellsStartingFromFailed(reported) {
+				reported = p.shrunk.withLosses(reported, &b, time.Now())
+			}
 			changes = append(changes, healthChanges(f.Origin, reported, &b)...)
 		}
 	}

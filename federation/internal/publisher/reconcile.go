@@ -356,7 +356,7 @@ func (src sourceState) toPublish(set catalog.EndpointSet, published *catalog.End
 	if src.latest.Unfinished && (published == nil || !isUnchanged(set, published)) {
 		set = source.Outlast(set, published, maxSetEndpoints) // keeps the endpoints that a half-written file may lack
 	}
-	set = keepPublishedHealth(set, published)
+	set = keepPublishedHealth(withNewPodsStarting(set, published), published)
 	if !supported.affinities {
 		set.AffinitySeconds = 0
 	}

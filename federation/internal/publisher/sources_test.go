@@ -234,8 +234,8 @@ func TestNewEndpointKeepsHealthOfOthers(t *testing.T) {
 	p.reconcile(t.Context())
 	expectHealth(t, p, "a", catalog.Unhealthy, catalog.Unhealthy)
 	written := ledger.puts[1].Upserts[0].Endpoints
-	if written[0].Health != catalog.Healthy || written[1].Health != catalog.Unhealthy {
-		t.Errorf("e0 and e1 were written as %s and %s, want healthy and unhealthy", written[0].Health, written[1].Health)
+	if written[0].Health != catalog.Healthy || written[1].Health != catalog.Unknown { // a new pod that is not ready is starting
+		t.Errorf("e0 and e1 were written as %s and %s, want healthy and unknown", written[0].Health, written[1].Health)
 	}
 }
 

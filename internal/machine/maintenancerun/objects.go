@@ -145,13 +145,20 @@ func effectOfMaintenance(s *objectapi.Store, index maintenance.Index, services [
 			continue
 		}
 		switch before, after := standing(service, service.Backends), standing(service, backends); {
-		case before.Serving > 0 && after.Serving == 0, selected == before.Total:
+		case before.Serving > 0 && after.Serving == 0, selected == endpointsIn(service.Backends):
 			emptied = append(emptied, service.Name.String())
 		case after.Regions < before.Regions:
 			moved = append(moved, service.Name.String())
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(emptied))), slices.Compact(slices.Sorted(slices.Values(moved)))
+}
+
+func endpointsIn(backends []catalog.Backend) (n int) {
+	for _, b := range backends {
+		n += len(b.Set.Endpoints)
+	}
+	return n
 }
 
 // drained returns backends in which the selected endpoints are draining, and how many those are.

@@ -1,0 +1,121 @@
+package locality
+
+import (
+	"slices"
+
+	"github.com/federator/federator/internal/policy/publiczone"
+)
+
+// This file decides whether a resolution may use panic mode.
+//
+// Panic mode exists because a health check may be wrong. Whether it is does not depend on how a policy arranges the endpoints.
+// Envoy's rule does, because it looks at priorities: a group that joins 8 dead endpoints and 4 healthy ones is below the threshold,
+// and so is what an evacuation leaves of a service. Either would send traffic to dead endpoints that plain failover avoids. So the
+// rule is first applied to the priorities of plain failover, before anything is excluded on purpose.
+
+// panicExtent says how much of a service's traffic is in panic mode.
+type panicExtent uint8
+
+const (
+	panicNowhere panicExtent = iota
+	panicPartly
+	panicEverywhere
+)
+
+// plainPanic returns the extent of panic mode if the included zones had the priorities of plain failover.
+func (p *plan) plainPanic() panicExtent {
+	if !p.anyIncludedZone(func(zone *zonePlan) bool { return zone.open() > zone.available() }) {
+		return panicNowhere // no endpoint would get traffic only in panic mode
+	}
+	// A policy that sets the threshold gets exactly Envoy's rule. By default, one healthy zone also proves that the check works,
+	// and a low overprovisioning moves traffic sooner, but does not make the check less credible.
+	overprovisioning := p.overprovisioning()
+	if p.policy.PanicThresholdPercent == nil {
+		overprovisioning = max(overprovisioning, DefaultOverprovisioning)
+		isHealthy := func(zone *zonePlan) bool {
+			return availability(overprovisioning, zone.available(), zone.counted(), 1) == 100
+		}
+		if p.anyIncludedZone(isHealthy) {
+			return panicNowhere
+		}
+	}
+	levels := make([]level, 1+len(p.regions)) // the client's zone, and then each region; their order does not matter
+	for i := range p.zones {
+		switch zone := &p.zones[i]; {
+		case !p.isIncluded(zone):
+		case zone.Locality == p.client && zone.Zone != "":
+			levels[0].add(zone)
+		default:
+			levels[1+zone.region].add(zone)
+		}
+	}
+	setLevelLoads(levels, overprovisioning, p.panicThreshold())
+	switch {
+	case !slices.ContainsFunc(levels, func(l level) bool { return !l.panic && l.healthy+l.degraded > 0 }):
+		return panicEverywhere
+	case slices.ContainsFunc(levels, func(l level) bool { return l.panic && l.health+l.degradedHealth > 0 }):
+		return panicPartly
+	}
+	return panicNowhere // a priority without health gets no traffic, even in panic mode
+}
+
+// settlePanic returns the panic threshold for the zones that [plan.choose] has left. 0 turns panic mode off. If only some
+// priorities are in panic mode, it also resets the settings that could give those more traffic than plain failover does.
+func (p *plan) settlePanic() uint64 {
+	switch {
+	case !p.anyAvailable():
+		return p.panicThreshold() // a failed check never empties an answer
+	case p.checksWork || p.panicBefore == panicNowhere || publiczone.IsPublic(p.in.Service):
+		return 0
+	case p.panicBefore == panicEverywhere:
+		return p.panicThreshold()
+	case p.excludesOnPurpose:
+		return 0 // the traffic of an excluded locality must not move to endpoints that fail their check
+	}
+	p.policy.RegionGroups = nil
+	p.policy.SpreadWithin = nil
+	p.policy.Weights = nil
+	p.weigh()
+	if p.policy.PanicThresholdPercent == nil {
+		p.policy.OverprovisioningPercent = DefaultOverprovisioning
+	}
+	for i := range p.zones {
+		p.zones[i].factor = Unit
+	}
+	return p.panicThreshold()
+}
+
+func (p *plan) anyAvailable() bool {
+	return p.anyIncludedZone(func(zone *zonePlan) bool { return zone.available() > 0 })
+}
+
+func (p *plan) anyIncludedZone(ok func(*zonePlan) bool) bool {
+	for i := range p.zones {
+		if zone := &p.zones[i]; p.isIncluded(zone) && ok(zone) {
+			return true
+		}
+	}
+	return false
+}
+
+// prospect ranks a set of endpoints by how likely it is to answer a request. An exclusion must not lower the prospect of a service.
+type prospect uint8
+
+const (
+	noneServes      prospect = iota
+	onlyFailing              // the endpoints that would serve fail their check
+	someFailing              // some of them do, and the others have no result yet
+	noneKnownToFail          // some are available, or none has a result yet
+)
+
+func (t endpointCounts) prospect() prospect {
+	switch {
+	case t.open() == 0:
+		return noneServes
+	case t.alive() == 0:
+		return onlyFailing
+	case t.available() == 0 && t.open() > t.alive():
+		return someFailing
+	}
+	return noneKnownToFail
+}
