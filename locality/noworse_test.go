@@ -1,6 +1,7 @@
 package locality
 
 import (
+	"math"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/publiczone"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -102,7 +104,7 @@ func drawWeights(t *rapid.T, least uint32) map[string]uint32 {
 	return rapid.MapOfN(place, rapid.SampledFrom([]uint32{least, 10, 90}), 1, 4).Draw(t, "weights")
 }
 
-// options lists everything except two fields of a policy. failoverRegions forbids regions whatever happens, and
+// options has every way to steer traffic, except two fields of a policy. failoverRegions forbids regions whatever happens, and
 // panicThresholdPercent says when to send traffic to endpoints that fail their check.
 var options = []option{
 	{name: "regionOrder", apply: func(t *rapid.T, _ *Input, p *catalog.Policy) { p.RegionOrder = drawRegions(t) }},
@@ -160,6 +162,14 @@ var options = []option{
 	}},
 }
 
+func drawOptions(t *rapid.T) (chosen []option) {
+	for _, i := range rapid.SliceOfNDistinct(rapid.IntRange(0, len(options)-1), 2, 5, rapid.ID[int]).Draw(t, "options") {
+		t.Log(options[i].name)
+		chosen = append(chosen, options[i])
+	}
+	return chosen
+}
+
 // checkNoWorse compares the requests that fail with and without some options.
 func checkNoWorse(t *rapid.T, chosen ...option) {
 	l := drawLoss(t)
@@ -193,14 +203,7 @@ func TestNoOptionMakesMoreRequestsFailThanPlainFailover(t *testing.T) {
 			}
 		}))
 	}
-	t.Run("combined", rapid.MakeCheck(func(t *rapid.T) {
-		var chosen []option
-		for _, i := range rapid.SliceOfNDistinct(rapid.IntRange(0, len(options)-1), 2, 5, rapid.ID[int]).Draw(t, "options") {
-			t.Log(options[i].name)
-			chosen = append(chosen, options[i])
-		}
-		checkNoWorse(t, chosen...)
-	}))
+	t.Run("combined", rapid.MakeCheck(func(t *rapid.T) { checkNoWorse(t, drawOptions(t)...) }))
 }
 
 // A new field of a policy must be added to options, or be exempted here.
@@ -223,6 +226,42 @@ func TestPlainFailoverLosesNothingWhileAZoneIsHealthy(t *testing.T) {
 		l.clusters[0] += " /c " + rapid.StringMatching(`h{1,3}`).Draw(t, "healthy zone")
 		l.out = ""
 		if res := Resolve(l.plain()); l.failing(res) > 1e-4 {
+			t.Fatalf("%+v: %.1f %% fail in %s", l, 100*l.failing(res), formatPriorities(res))
+		}
+	})
+}
+
+// Envoy and gRPC get the localities without traffic as backups, and take every listed server for healthy. They must not fail over
+// to servers that are known to be down, unless health checks are ignored everywhere.
+func TestNoFailedServerStandsBy(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		l := drawLoss(t)
+		// These two regions are too weak for all traffic, so that the second one is in panic mode.
+		l.clusters = append(l.clusters[:1], "asia-east/a hu", "eu-central/a huuuuu")
+		l.pods, l.out = []bool{l.pods[0], false, false}, ""
+		res := Resolve(l.plain())
+		for _, p := range res.Priorities {
+			for _, at := range p.Localities {
+				if at.Weight == 0 && slices.ContainsFunc(at.Endpoints, func(e Endpoint) bool { return e.Weight > 0 && !isAvailable(e.Health) }) {
+					t.Fatalf("%+v: a failed server in %s stands by in %s", l, at, formatPriorities(res))
+				}
+			}
+		}
+	})
+}
+
+// A client on the internet tries only one address. Whatever the options, it gets a working gateway while there is one.
+func TestPublicHostNameLosesNothingWhileAGatewayWorks(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		l := drawLoss(t)
+		l.clusters[0] += "h"
+		l.out = ""
+		in := l.plain()
+		var policy catalog.Policy
+		for _, o := range drawOptions(t) {
+			o.apply(t, &in, &policy)
+		}
+		if res := Resolve(in.policy(policy).public(publiczone.Probe{})); l.failing(res) > 1e-4 {
 			t.Fatalf("%+v: %.1f %% fail in %s", l, 100*l.failing(res), formatPriorities(res))
 		}
 	})
@@ -254,4 +293,54 @@ func TestClusterSplitMakesNoRequestFailThatPlainFailoverAnswers(t *testing.T) {
 			t.Fatalf("%+v with %+v: %.1f %% fail in %s", l, canary, 100*l.failing(res), formatPriorities(res))
 		}
 	})
+}
+
+// A policy's own threshold applies to health checks exactly as in Envoy. It never brings back a pod that is not ready.
+func TestExplicitPanicThresholdAppliesOnlyToHealthChecks(t *testing.T) {
+	for _, tt := range []struct {
+		name      string
+		loss      loss
+		threshold *uint32
+		failing   float64
+	}{
+		{ // Envoy gives the first priority 8 % in panic mode, and 19 of its 20 endpoints are down.
+			name:      "Envoy's example",
+			loss:      loss{clusters: []string{"us-west/a " + healthLetters(1, 0, 20), "eu-central/a " + healthLetters(13, 0, 20)}},
+			threshold: new(uint32(50)),
+			failing:   0.08 * 19 / 20,
+		},
+		{name: "a high threshold", loss: loss{clusters: []string{"us-west/a hhu"}}, threshold: new(uint32(80)), failing: 1.0 / 3},
+		{name: "a healthy zone", loss: loss{clusters: []string{"eu-central/a h /b uuu"}}, threshold: new(uint32(50)), failing: 0.75},
+		{name: "a healthy zone, by default", loss: loss{clusters: []string{"eu-central/a h /b uuu"}}},
+		{name: "pods", loss: loss{clusters: []string{"us-west/a huuu"}, pods: []bool{true}}, threshold: new(uint32(100))},
+	} {
+		tt.loss.client = "us-west/a"
+		if tt.loss.pods == nil {
+			tt.loss.pods = make([]bool, len(tt.loss.clusters))
+		}
+		res := Resolve(tt.loss.plain().policy(catalog.Policy{PanicThresholdPercent: tt.threshold}))
+		if got := tt.loss.failing(res); math.Abs(got-tt.failing) > 1e-4 {
+			t.Errorf("%s: %.1f %% fail in %s, want %.1f %%", tt.name, 100*got, formatPriorities(res), 100*tt.failing)
+		}
+	}
+}
+
+// When a drill takes out the only healthy region, its traffic goes to the one working server. The plan of the drill still warns
+// that a real outage would cause panic mode.
+func TestDrillCausesNoPanicButPredictsIt(t *testing.T) {
+	for servers, want := range map[string]bool{"huuu": true, "hhhu": false} {
+		res := Resolve(world("eu-central/a "+servers, "us-west/a hh").drill("d", "us-west", 100))
+		if res.Panic || res.Drill.LossPanics != want {
+			t.Errorf("%s remain: got %s and %+v, want no panic mode and the prediction %v", servers, formatPriorities(res), res.Drill, want)
+		}
+	}
+}
+
+// Machines that stop are draining until they are removed.
+func TestDrainingEndpointsMoveNoTrafficAndBreakNoRule(t *testing.T) {
+	in := world("asia-east/a h", "eu-central/a hh", "us-west/a hxxxxx").
+		policy(catalog.Policy{Safety: &catalog.Safety{MinEndpointsPercent: 75}}).evacuate("asia-east", fromTheStart)
+	if res := Resolve(in); res.Priorities[0].Load != 100 || len(res.Ignored) > 0 {
+		t.Errorf("got %s and ignored %v, want all traffic in us-west and the evacuation in effect", formatPriorities(res), res.Ignored)
+	}
 }

@@ -122,7 +122,8 @@ func (p *plan) firstRanked() int {
 func (p *plan) divideLevel(l *level, zones []zonePlan) {
 	const percent = Unit / 100 // converts a load, which is in percent, to a share in parts per million
 	p.setConfigured(zones)
-	if l.panic {
+	// A level without traffic stands by. Clients take its endpoints for healthy, so it must not offer those that fail their check.
+	if l.panic && (l.load > 0 || p.panicBefore == panicEverywhere) {
 		for i := range zones {
 			zones[i].panic = true
 		}
