@@ -139,9 +139,13 @@ func (s *healthSources) sourceOf(e *catalog.Endpoint, effective catalog.Health) 
 
 func (s *healthSources) endpoint(b catalog.Backend, i int) *pb.EndpointInfo {
 	e := &b.Set.Endpoints[i]
+	published := b.Health[i]
+	if published == catalog.Unhealthy && !b.Counts(i) { // a pod that is starting or stopping
+		published = catalog.Unknown
+	}
 	out := &pb.EndpointInfo{
 		Id: e.ID, Address: e.Address.String(), Region: b.Region, Zone: e.Zone, Cluster: b.Set.Cluster,
-		Hostname: e.Hostname, Weight: e.Weight, Health: b.Health[i].String(), HealthFrom: s.sourceOf(e, b.Health[i]), Stale: b.Stale,
+		Hostname: e.Hostname, Weight: e.Weight, Health: b.Health[i].String(), HealthFrom: s.sourceOf(e, published), Stale: b.Stale,
 		Origin: cmp.Or(e.Origin, b.Set.Source),
 	}
 	for _, p := range b.Set.Ports {

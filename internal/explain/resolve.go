@@ -325,6 +325,8 @@ func resolvedEndpoint(p *locality.Priority, l *locality.Locality, e *locality.En
 		out.Reason = "panic"
 	case e.Drilled && l.Serving&locality.ServeUndrilled != 0:
 		out.Reason = "drilled"
+	case e.Uncounted && e.Health != catalog.Draining:
+		out.Reason = "starting or stopping"
 	case e.Weight == 0:
 		out.Reason = e.Health.String()
 	case l.Weight == 0:

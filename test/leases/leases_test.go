@@ -166,7 +166,7 @@ func TestProbesDecideWhileManyMachinesAreSilent(t *testing.T) {
 
 func TestHealthAndWithdrawalsWorkWithoutAQuorum(t *testing.T) {
 	w := newSite(t, 3, nil)
-	all := w.servers(5) // fewer would end in panic mode
+	all := w.servers(5)
 	owner := w.keeper(w.west, "renewed", 5)
 	others := without(w.west, owner)
 	for _, r := range others {

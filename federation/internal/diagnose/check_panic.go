@@ -22,8 +22,10 @@ func (v *View) checkPanics() (out []feature.Problem) {
 	for _, panicking := range v.Panics {
 		available, total := 0, 0
 		for _, b := range panicking.Service.Backends {
-			total += len(b.Health)
-			for _, h := range b.Health {
+			for i, h := range b.Health {
+				if b.Counts(i) {
+					total++
+				}
 				if feature.IsAvailable(h) {
 					available++
 				}

@@ -171,11 +171,26 @@ func (v *View) checkEndpoints(s *catalog.Service, checkErrors func() map[catalog
 		out = append(out, feature.Problem{Severity: severe, Code: codeNoHealthyEndpoint, Subject: "service " + s.Name.String(),
 			Affects:  feature.OfService(s.Name),
 			Expected: "a healthy endpoint in at least one region",
-			Found: fmt.Sprintf("none of %d endpoints is healthy; clients are sent to all of them (panic mode), "+
-				"unless the policy disables that%s", total, v.whyUnhealthy(s, "", checkErrors())),
-			Action: "check the service and its health check: federator endpoints " + s.Name.String()})
+			Found:    fmt.Sprintf("none of %d endpoints is healthy; %s%s", total, lastResortOf(s), v.whyUnhealthy(s, "", checkErrors())),
+			Action:   "check the service and its health check: federator endpoints " + s.Name.String()})
 	}
 	return out, false
+}
+
+// lastResortOf says where the clients of a service without an available endpoint are sent.
+func lastResortOf(s *catalog.Service) string {
+	lastResort := "clients get no endpoint"
+	for _, b := range s.Backends {
+		for i, h := range b.Health {
+			switch {
+			case !b.IsPod(i) || !b.Closed(i):
+				return "clients are sent to those that fail their check (panic mode), unless the policy disables that"
+			case h == catalog.Draining && !s.Headless:
+				lastResort = "clients are sent only to the pods that are terminating"
+			}
+		}
+	}
+	return lastResort
 }
 
 // unavailableRegions returns the regions in which all endpoints of a service are unavailable, in order.

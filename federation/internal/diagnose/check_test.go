@@ -632,6 +632,15 @@ func serviceCases() []problemCase {
 		want:     []finding{{Severity: "error", Code: "no-healthy-endpoint", Subject: "service shop/checkout"}},
 		wantText: "none of 2",
 	}, {
+		name: "no pod of a service is ready",
+		setup: func(v *View) {
+			pods := serviceOf("checkout", catalog.Unhealthy)
+			pods.Backends[0].Set.Source = kubeOrigin
+			put(pods)(v)
+		},
+		want:     []finding{{Severity: "error", Code: "no-healthy-endpoint", Subject: "service shop/checkout"}},
+		wantText: "clients get no endpoint; their pods are not ready",
+	}, {
 		name:     "health is not decided yet",
 		setup:    put(serviceOf("checkout", catalog.Unknown)),
 		want:     []finding{{Severity: "warning", Code: "health-unknown", Subject: "service shop/checkout"}},
