@@ -19,13 +19,13 @@
 //
 // # Health
 //
-// Every endpoint counts toward the total. Healthy endpoints get traffic, and degraded ones get what
-// the healthy ones cannot carry. Unknown, unhealthy and draining endpoints get traffic only in
-// panic mode. When an evacuation is checked for leaving any endpoint, unknown ones count and dead
-// ones do not.
+// Healthy endpoints get traffic, and degraded ones get what the healthy ones cannot carry. Unknown and
+// unhealthy endpoints get traffic only in panic mode, and draining ones only if no endpoint is available.
+// A pod that is not ready never does, and a headless service uses no endpoint that its source forbids
+// ([catalog.Backend.Closed]). Endpoints that start or stop are not part of the total
+// ([catalog.Backend.Counts]), so they cause no spill-over.
 //
-// A headless service never uses an endpoint that its source reports as not ready or terminating
-// ([catalog.Backend.Closed]), even in panic mode.
+// No policy, exclusion or split causes panic mode where plain failover has none (panic.go).
 //
 // A host name of the public zone leads only to healthy gateways while it has one (public.go).
 //
