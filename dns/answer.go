@@ -7,7 +7,17 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/follow/completeness"
 )
+
+// Every answer keeps these invariants:
+//
+//   - A pod never gets an address at which the service's port is closed. For the plain name it gets the clusterset IP, or
+//     endpoints that listen at the service's ports, or nothing. A sender that may be a pod is treated like one.
+//   - NXDOMAIN and an empty answer mean that there is none. What is not known yet gets REFUSED.
+//   - An answer from data that may be old has an extended error that says so.
+//   - No answer has an address of another network.
+//   - A repeated query takes no lock of this package, does not allocate, and never reads the catalog.
 
 // peer is the sender of a query, and the transport that it used.
 type peer struct {
@@ -24,6 +34,7 @@ type worker struct {
 	// The current second, how many packets have arrived in it, and how many of them the fast parser ([query.scan]) declined.
 	second           uint32
 	packets, unusual uint64
+	outdated         bool // the copy of the local region may be old; see [worker.checkAge]
 
 	q       query
 	picks   picks
@@ -97,9 +108,12 @@ func (w *worker) resolve(p peer) {
 		}
 		if s.public != nil {
 			w.resolvePublic(snapshot, p, relativeName{q: q, count: below})
-			return
+		} else {
+			w.resolveNode(snapshot, p, s.find(snapshot, relativeName{q: q, count: below}))
 		}
-		w.resolveNode(snapshot, p, s.find(snapshot, relativeName{q: q, count: below}))
+		if known := &snapshot.known; w.outdated || known.Missing || len(known.Unconfirmed) > 0 {
+			w.qualify(known)
+		}
 	}
 }
 
@@ -140,11 +154,14 @@ func (w *worker) resolveNode(snapshot *snapshot, p peer, name node) {
 	if w.q.qtype == typeANY && name.kind > nodeEmpty && w.rcode == rcodeOK { // the kinds after nodeEmpty have records
 		w.answerANY()
 	}
-	if w.an == 0 && w.flags&flagTC == 0 {
+	if w.isEmpty() {
 		w.ns++
 		w.out = w.s.appendSOA(w.out, zoneAt, zoneAt)
 	}
 }
+
+// isEmpty reports whether the answer says that there are no records.
+func (w *worker) isEmpty() bool { return w.an == 0 && w.flags&flagTC == 0 && w.rcode != rcodeRefused }
 
 // admit applies the rate limit to unknown clients. A client above the limit gets no records, but a
 // cookie or the TC bit, so that it can retry.
@@ -167,7 +184,7 @@ func (w *worker) admit(p peer) bool {
 
 // service answers for a service, one of its ports or one of its endpoints.
 func (w *worker) service(snapshot *snapshot, name node, client clientInfo) {
-	if client.inside && w.answerWithVIP(name) { // clients in this replica's cluster get the clusterset IP
+	if (client.inside || snapshot.known.Cluster != completeness.Current) && w.answerPod(name, client, &snapshot.known) {
 		return
 	}
 	// A table is the cached resolution of the service for the clients in one locality.
@@ -209,12 +226,15 @@ func (w *worker) service(snapshot *snapshot, name node, client clientInfo) {
 	}
 	w.ede = w.staleness(snapshot, t)
 	w.tally(name, t)
+	if snapshot.known.Missing && len(t.shares) == 0 && w.isEmpty() { // a missing region may have endpoints
+		w.refuse()
+	}
 }
 
 // staleness returns the extended error that marks an answer as possibly outdated, or edeNone. An answer with addresses is stale
 // if their localities are. An empty answer is stale if any region that could have endpoints is.
 func (w *worker) staleness(snapshot *snapshot, t *table) int {
-	negative := w.an == 0 && w.flags&flagTC == 0 && w.q.qtype != typeANY
+	negative := w.isEmpty() && w.q.qtype != typeANY
 	switch {
 	case w.rcode == rcodeName && snapshot.conditions.Isolated:
 		return edeStaleNX

@@ -22,8 +22,11 @@ const (
 // follow applies changes of the catalog to the server's prepared answers until ctx ends. Queries never read the catalog.
 func (s *Server) follow(ctx context.Context, watch *catalog.Watch) error {
 	periodEnd := wait.NextPoll(ctx, drawPeriod)
-	var rampStep <-chan time.Time
+	var rampStep, refreshDue <-chan time.Time
 	for {
+		if refreshDue == nil && s.cfg.Completeness != nil {
+			refreshDue = wait.NextPoll(ctx, completenessEvery)
+		}
 		if rampStep == nil && len(s.rampDue) > 0 {
 			rampStep = wait.NextPoll(ctx, rampTick)
 		}
@@ -34,6 +37,9 @@ func (s *Server) follow(ctx context.Context, watch *catalog.Watch) error {
 			s.apply(watch.Take(), s.clock())
 		case <-s.vipsChanged():
 			s.applyVIPs(s.clock())
+		case <-refreshDue:
+			refreshDue = nil
+			s.refresh(watch)
 		case <-rampStep:
 			rampStep = nil
 			s.stepRamps(s.clock())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/follow"
+	"github.com/federator/federator/internal/follow/completeness"
 )
 
 // snapshot holds everything besides the services that answers depend on. A change of the conditions
@@ -19,6 +20,7 @@ type snapshot struct {
 	// policies of single services, and in what no answer depends on. A policy is stored here before
 	// its service is replaced in the index, so that the new tables never have the old policy.
 	latest     atomic.Pointer[catalog.Conditions]
+	known      completeness.State // what the data may lack; its StaleFrom is not kept up to date
 	clients    *clients
 	localities []catalog.Locality    // indexed by localityID
 	clusters   []string              // indexed by clusterID
@@ -30,6 +32,7 @@ func (s *Server) newSnapshot(c *catalog.Conditions) *snapshot {
 	next.latest.Store(c)
 	if old := s.snapshot.Load(); old != nil {
 		next.generation = old.generation + 1
+		next.known = old.known
 	}
 	own := s.ids.id(s.cfg.Own)
 	for _, r := range append(c.Regions(), c.Region, s.cfg.Own.Region) {

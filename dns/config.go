@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/follow/completeness"
 )
 
 const (
@@ -45,6 +46,12 @@ type Config struct {
 	// PodZone returns the zone of a pod or node of that cluster, and false for any other address. It takes
 	// precedence over the announced networks, which may lack the pods. It is called for each query, and may be nil.
 	PodZone func(netip.Addr) (zone string, inside bool)
+	// Withheld is called for each query from that cluster that gets no address, because the service has no clusterset IP and its
+	// endpoints cannot take its place. It may be nil.
+	Withheld func(catalog.ServiceName)
+	// Completeness returns what the catalog, VIPs and PodZone may lack. It is called several times a second. If it is nil, they
+	// lack nothing.
+	Completeness func() completeness.State
 	// LocalCluster is the cluster of the clients that match no network, for services that prefer
 	// the local cluster. The default is Cluster, which is set only on Kubernetes.
 	LocalCluster string

@@ -62,7 +62,7 @@
 // network.
 //
 // A client inside the replica's own cluster, Config.Cluster, gets the service's clusterset IPs from
-// Config.VIPs instead, if there are any. For a new service it gets no records until they arrive; see vipGracePeriod.
+// Config.VIPs instead, if there are any. For what it gets without any, see answerPod.
 //
 // No other answer contains an endpoint in another network than the replica's, because a client cannot
 // reach its address. Such endpoints have no names either.
@@ -84,7 +84,7 @@
 //
 //	20  not authoritative  the name is outside the zone, or the class is not IN
 //	21  not supported      the query is AXFR or IXFR
-//	14  not ready          the catalog is not loaded; normally the port is not open yet
+//	14  not ready          the answer depends on data that has not arrived; see Config.Completeness
 //
 // An EDNS version above 0 gets BADVERS, and an opcode other than QUERY gets NOTIMP. Negative answers
 // have their TTL in the last field of the SOA record. Its serial counts the changes on one replica,
@@ -106,5 +106,5 @@
 // miekg/dns serves TCP, parses all other messages, and builds the error responses for them. On
 // Linux, UDP packets are received and sent in batches.
 //
-// [Server.Run] indexes the services before it opens a socket.
+// [Server.Run] indexes the services before it opens a socket, and closes the sockets while the replica gets no more changes.
 package dns

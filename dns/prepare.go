@@ -70,7 +70,8 @@ type prepared struct {
 	// clustersetIPs are the service's addresses in this cluster, and vip has their answers.
 	clustersetIPs []netip.Addr
 	vip           atomic.Pointer[vip]
-	vipDue        time.Time // clients in this cluster wait until then for a new service's clusterset IPs; may be zero
+	vipDue        time.Time            // clients in this cluster wait until then for a new service's clusterset IPs; may be zero
+	callable      atomic.Pointer[bool] // the result of [prepared.isCallableWithoutVIP], once a query has needed it
 	ramp          locality.Factors
 	tallyIndex    *tallyIndex
 	// backends are the service's own, and those of its versions unless it is headless. They leave
@@ -178,7 +179,9 @@ func (p *prepared) resolve(snap *snapshot, key tableKey, port uint16) locality.R
 	if key&pinned != 0 {
 		in.Pin = at.Region
 	}
-	return locality.Resolve(in)
+	res := locality.Resolve(in)
+	markUnconfirmed(&res, snap.known.Unconfirmed)
+	return res
 }
 
 // unconfirmed reports whether endpoints may exist that this replica does not know: the queried region,

@@ -9,7 +9,7 @@ import (
 )
 
 // NewPublic returns a server for the public zone, which has the host names of ingress gateways, and the records
-// that zone.Records returns. Of base it uses only the region, Refused, Rand, Clock, Logger and Registerer.
+// that zone.Records returns. Of base it uses only the region, Completeness, Refused, Rand, Clock, Logger and Registerer.
 func NewPublic(zone publiczone.Config, base Config, cat Catalog) (*Server, error) {
 	zone = zone.WithDefaults()
 	if err := zone.Validate(); err != nil {
@@ -17,7 +17,7 @@ func NewPublic(zone publiczone.Config, base Config, cat Catalog) (*Server, error
 	}
 	cfg := Config{
 		Zone: zone.Zone, Listen: zone.Listen, TTL: time.Duration(zone.TTL), Rate: zone.Rate,
-		Own: catalog.Locality{Region: base.Own.Region}, Refused: base.Refused,
+		Own: catalog.Locality{Region: base.Own.Region}, Completeness: base.Completeness, Refused: base.Refused,
 		Rand: base.Rand, Clock: base.Clock, Logger: base.Logger, Registerer: base.Registerer,
 	}
 	return newServer(cfg, publicCatalog{cat}, newPublicZone(zone))
@@ -153,7 +153,7 @@ func (w *worker) resolvePublic(snapshot *snapshot, p peer, n relativeName) {
 		w.scope = client.scope
 		w.service(snapshot, node{kind: nodeService, service: service}, client)
 	}
-	if w.an == 0 && w.flags&flagTC == 0 { // an empty answer has the SOA in its authority section, for negative caching
+	if w.isEmpty() { // an empty answer has the SOA in its authority section, for negative caching
 		w.ns++
 		w.out = w.s.appendSOA(w.out, zoneAt, zoneAt)
 	}

@@ -47,9 +47,11 @@ type Server struct {
 	tableBudget *budget    // limits the prepared answers
 	tallyIndex  tallyIndex // the counters for drill reports
 	snapshot    atomic.Pointer[snapshot]
-	serial      atomic.Uint32 // the serial number of the SOA record
-	salt        atomic.Uint64 // seeds each client's choice of addresses; changes every second ([drawPeriod])
-	second      atomic.Uint32 // counts those periods, for the rate limits
+	staleFrom   atomic.Pointer[time.Time] // the latest StaleFrom of Config.Completeness; nil for never
+	gapsChanged chan struct{}             // signals that the snapshot has another completeness
+	serial      atomic.Uint32             // the serial number of the SOA record
+	salt        atomic.Uint64             // seeds each client's choice of addresses; changes every second ([drawPeriod])
+	second      atomic.Uint32             // counts those periods, for the rate limits
 
 	// Only the goroutine that applies changes uses these fields.
 	ids     localities
@@ -89,6 +91,7 @@ func newServer(cfg Config, cat Catalog, public *publicZone) (*Server, error) {
 		tableBudget: newBudget(),
 		rampDue:     map[catalog.ServiceName]time.Time{},
 		ready:       make(chan struct{}),
+		gapsChanged: make(chan struct{}, 1),
 	}
 	s.SetResolvers(cfg.TrustedECS, cfg.Resolvers)
 	s.limitSeed = s.random()
@@ -114,10 +117,10 @@ func newServer(cfg Config, cat Catalog, public *publicZone) (*Server, error) {
 func (s *Server) Run(ctx context.Context) error {
 	w := s.catalog.Watch()
 	defer w.Close()
-	s.apply(w.Take(), s.clock())
+	s.refresh(w)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.follow(ctx, w) })
-	g.Go(func() error { return s.listen(ctx, g) })
+	g.Go(func() error { return s.listenUnlessObsolete(ctx) })
 	err := g.Wait()
 	if errors.Is(err, context.Canceled) {
 		return nil
@@ -125,7 +128,7 @@ func (s *Server) Run(ctx context.Context) error {
 	return err
 }
 
-// Ready is closed when the sockets are open.
+// Ready is closed when the sockets are open for the first time.
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
 // Addr returns the addresses that are served over UDP and TCP, in the order of Config.Listen. It returns nil until the
@@ -164,7 +167,9 @@ func (s *Server) SetResolvers(trustedECS, resolvers []netip.Prefix) {
 type resolverSets struct{ trusted, resolvers senders }
 
 func (s *Server) newWorker(st *stats) *worker {
-	return &worker{s: s, stats: st, rand: *mathrand.NewPCG(s.random(), s.random())}
+	w := &worker{s: s, stats: st, rand: *mathrand.NewPCG(s.random(), s.random())}
+	w.checkAge()
+	return w
 }
 
 // newStats creates a set of counters and includes it in the metrics.

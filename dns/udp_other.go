@@ -29,6 +29,7 @@ func (r *udpReader) exchange() error {
 	if !r.socket.local.IsUnspecified() {
 		p.local = r.socket.local
 	}
+	r.worker.checkAge()
 	r.out = r.worker.answerTimed(r.in[:n], p, r.out[:0])
 	if len(r.out) > 0 {
 		r.socket.conn.WriteToUDPAddrPort(r.out, from) // if this fails, the client retries

@@ -136,6 +136,7 @@ func (r *udpReader) answerBatch(fd uintptr) (done bool) {
 	if n, r.errno = r.call(unix.SYS_RECVMMSG, fd, r.queries[:]); r.errno != 0 {
 		return r.errno != unix.EAGAIN
 	}
+	r.worker.checkAge()
 	r.unsent = r.responses[:0]
 	for i := range n {
 		r.answer(i)

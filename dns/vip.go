@@ -2,9 +2,12 @@ package dns
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/follow/completeness"
+	"github.com/federator/federator/internal/kube/kubenames"
 )
 
 // VIPs provides the clusterset IPs of the services in one Kubernetes cluster.
@@ -58,7 +61,7 @@ func (s *Server) lookupVIP(service *catalog.Service) []netip.Addr {
 	return s.cfg.VIPs.Lookup(service.Name)
 }
 
-// vipGracePeriod is how long clients in the cluster get no records for a new service that has no clusterset IP yet.
+// vipGracePeriod is how long clients in the cluster are refused for a new service that has no clusterset IP yet.
 // Programs that resolve a name only once would otherwise keep the address of an endpoint.
 const vipGracePeriod = 3 * time.Second
 
@@ -103,15 +106,66 @@ func (s *Server) newVIP(service *catalog.Service, ips []netip.Addr) *vip {
 	return v
 }
 
-// answerWithVIP answers with the clusterset IPs of a service, or with no records while a new service waits for
-// them, and reports whether it did. Names below REGION.region (pin) or "active", and those of endpoints, always get endpoints.
-func (w *worker) answerWithVIP(name node) bool {
-	if name.pin != 0 || name.active || name.kind == nodeEndpoint {
+// answerPod answers a sender that is in the replica's cluster, or may be while that cluster is not fully known. It returns false
+// if the sender gets the endpoints like any other client.
+//
+// REFUSED lets the cluster's DNS go on serving the last clusterset IP. That is right while the IP is only not known, but not if it
+// is known to be gone, because Kubernetes may have given it to another Service. The answer is then empty.
+func (w *worker) answerPod(name node, client clientInfo, known *completeness.State) bool {
+	p, cluster := name.service, known.Cluster
+	mayBeNewPod := known.InPod && client.shared // the sender is in no known network
+	wantsAddress := name.kind == nodeService && (w.q.qtype == typeA || w.q.qtype == typeAAAA)
+	switch {
+	case name.pin != 0 || name.active || name.kind == nodeEndpoint || p.service.Headless: // these names stand for endpoints
 		return false
+	case client.inside && len(p.clustersetIPs) > 0:
+		w.answerWithVIP(name)
+		if cluster != completeness.Current {
+			w.ede = edeStale
+		}
+	case client.inside && !p.vipDue.IsZero() && w.s.clock().Before(p.vipDue):
+		w.refuse()
+	case cluster == completeness.Unlisted && slices.ContainsFunc(p.service.Backends, isFromKubernetes):
+		w.refuse() // other services may have no import at all, and their clients do not depend on the API server
+	case !wantsAddress || p.isCallableWithoutVIP(): // SRV records have the ports of the endpoints
+		return false
+	case cluster == completeness.Outdated && !client.inside && !mayBeNewPod:
+		return false
+	case cluster != completeness.Current:
+		w.refuse()
+	case w.s.cfg.Withheld != nil:
+		w.s.cfg.Withheld(p.service.Name)
 	}
-	if len(name.service.clustersetIPs) == 0 {
-		return !name.service.vipDue.IsZero() && w.s.clock().Before(name.service.vipDue) // the answer stays empty
+	return true
+}
+
+func isFromKubernetes(b catalog.Backend) bool {
+	return b.Set != nil && b.Set.Source == kubenames.Origin
+}
+
+// isCallableWithoutVIP reports whether the service runs in this network, and every endpoint there listens at all of its ports.
+func (p *prepared) isCallableWithoutVIP() bool {
+	if callable := p.callable.Load(); callable != nil {
+		return *callable
 	}
+	callable := len(p.backends) > 0
+	for _, b := range p.backends {
+		for _, port := range p.service.Ports {
+			callable = callable && (b.Set == nil || listensAt(b.Set, port))
+		}
+	}
+	p.callable.Store(&callable)
+	return callable
+}
+
+// listensAt reports whether all endpoints of a set listen at the number of a service's port.
+func listensAt(set *catalog.EndpointSet, port catalog.Port) bool {
+	at := slices.IndexFunc(set.Ports, func(own catalog.Port) bool { return own.Protocol == port.Protocol && own.Number == port.Number })
+	return !slices.ContainsFunc(set.Endpoints, func(e catalog.Endpoint) bool { return at < 0 || e.PortNumber(set.Ports[at]) != port.Number })
+}
+
+// answerWithVIP answers with the clusterset IPs of a service.
+func (w *worker) answerWithVIP(name node) {
 	v := name.service.vip.Load()
 	if v == nil {
 		v = w.s.newVIP(name.service.service, name.service.clustersetIPs)
@@ -132,8 +186,7 @@ func (w *worker) answerWithVIP(name node) bool {
 		w.out = append(w.out, records...)
 		w.an = v.n[familyIndex(qtype)]
 	default:
-		return true // other types have no records, and are not counted
+		return // other types have no records, and are not counted
 	}
 	w.stats.withoutEndpoints.Add(1) // DNS does not know which endpoints a clusterset IP leads to
-	return true
 }

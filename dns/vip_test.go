@@ -206,7 +206,7 @@ func TestClustersetIPChangesApplyAtOnce(t *testing.T) {
 	awaitInCluster("10.96.0.7")
 }
 
-// Clients in the cluster get empty answers for a new service until its clusterset IP arrives or vipGracePeriod ends. A change of the
+// Clients in the cluster are refused for a new service until its clusterset IP arrives or vipGracePeriod ends. A change of the
 // service does not restart that period, and nor does the removal of the IP.
 func TestClientsInTheClusterWaitForTheClustersetIPOfANewService(t *testing.T) {
 	const (
@@ -234,10 +234,10 @@ func TestClientsInTheClusterWaitForTheClustersetIPOfANewService(t *testing.T) {
 		now = epoch.Add(time.Second)
 		f.upsert("us-west", set("us-west-1", fresh, ep(endpoint, "a")))
 		apply(time.Second)
-		expectAnswer(inside, "")
 		expectAnswer(outside, endpoint)
-		srv := Case{Qname: name, Qtype: mdns.TypeSRV, Client: inside, Ns: []string{soa}}
-		srv.run(t, s)
+		for _, qtype := range []uint16{mdns.TypeA, mdns.TypeSRV} {
+			Case{Qname: name, Qtype: qtype, Client: inside, Rcode: mdns.RcodeRefused, NotAuthoritative: true}.run(t, s)
+		}
 
 		// Either the IP arrives and is removed again, or the grace period ends. Both end the wait.
 		if imported {
