@@ -53,16 +53,19 @@ func (r *Region) Announce(ctx context.Context, t AnnounceHooks) error {
 		unknown = unknown && !leads
 		committed := uint64(0)
 		ledByOther := false
-		for _, s := range r.members.Siblings() {
+		siblings := r.members.Siblings()
+		for _, s := range siblings {
 			// Without a leader, any replica may know that this one was removed. The leader itself only needs
 			// to learn whether the others can reach it.
 			if ok && s.RaftID() != leader && (!leads || round%leaderAnnounces != 0) {
 				continue
 			}
+			asked := time.Now()
 			answer := r.announceTo(ctx, s, t)
 			if answer == nil || leads {
 				continue
 			}
+			r.noteAnswer(s, answer, asked, siblings)
 			committed = max(committed, answer.GetCommitIndex())
 			ledByOther = ledByOther || answer.GetLeader() != "" && answer.GetLeader() != r.members.Self.RaftID()
 			if answer.GetUnknown() && !unknown {
@@ -104,6 +107,18 @@ func (r *Region) announceTo(ctx context.Context, sibling catalog.Replica, t Anno
 		t.Tried(sibling.Name, answer.GetTrial())
 	}
 	return answer
+}
+
+// noteAnswer records what a sibling has said about the leader.
+func (r *Region) noteAnswer(from catalog.Replica, answer *pb.AnnounceResponse, asked time.Time, siblings []catalog.Replica) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.leaderInCluster = slices.ContainsFunc(siblings, func(s catalog.Replica) bool {
+		return s.RaftID() == answer.GetLeader() && s.Cluster == r.members.Self.Cluster
+	})
+	if from.RaftID() == answer.GetLeader() {
+		r.leaderCommit = progress{index: answer.GetCommitIndex(), at: asked}
+	}
 }
 
 func (r *Region) noteApplied(name string, index uint64, hung bool) {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -33,6 +34,10 @@ type Region struct {
 	hung    bool                // its disk hangs
 	applied map[string]progress // of the siblings, by name
 	reached map[string]string   // where the Raft of each replica was last found
+	// leaderInCluster is true if the last answer to an announcement named a leader in this replica's cluster.
+	leaderInCluster bool
+	leaderCommit    progress  // the commit index that the leader returned last, and when it was asked
+	confirmed       time.Time // see [Region.Confirmed]
 
 	freshness freshness
 	// catalogLoaded is closed once the catalog has the replicas' addresses; nil if it always had.
@@ -157,8 +162,11 @@ func (r *Region) isLeftBehindByDisk() bool {
 }
 
 // MayWrite reports whether this replica may become the writer of its Kubernetes cluster. A removed or halted
-// replica, or one whose disk hangs, gets no updates, and would keep the Lease from healthy replicas.
+// replica, or one whose disk hangs, gets no updates, and would keep the Lease from healthy replicas. So would one that its
+// region has left behind, but that one still follows the other regions. It gives way only if its cluster has the leader.
 func (r *Region) MayWrite() bool {
-	unknown, _, halted := r.Standing()
-	return !unknown && halted == nil && !r.isLeftBehindByDisk()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	givesWay := r.lost && (r.hung || r.leaderInCluster)
+	return !r.unknown && r.halted == nil && !givesWay
 }

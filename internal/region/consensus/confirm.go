@@ -1,0 +1,68 @@
+package consensus
+
+import (
+	"context"
+	"time"
+
+	"github.com/federator/federator/internal/wait"
+)
+
+const (
+	// pausedAfter is the gap between two rounds of [Region.KeepConfirming] from which the process counts as paused.
+	pausedAfter = 2 * time.Second
+	// firstConfirmEvery is the interval of the rounds until the first confirmation, for which a starting replica waits.
+	firstConfirmEvery = 20 * time.Millisecond
+)
+
+// Confirmed returns a time at which this replica had every change that its region had committed. It is zero until the replica has
+// caught up once since its start.
+func (r *Region) Confirmed() time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.confirmed
+}
+
+// KeepConfirming advances [Region.Confirmed] until ctx ends. catchUp is [Region.CatchUp], or a function that calls it.
+//
+// Knowing a leader proves nothing: a follower hears heartbeats while it replays the log, and while larger messages are lost.
+// CatchUp is a proof, but costs a log entry. So it is used only at the start, and after the replica has lost its leader or was
+// paused, when the leader itself may not know the commit index. From then on a leader is current for as long as it leads, and a
+// follower each time that it reaches a commit index which the leader has returned to [Region.Announce].
+func (r *Region) KeepConfirming(ctx context.Context, catchUp func(context.Context) error) error {
+	var (
+		caughtUp  bool
+		awaited   progress // the commit index that the follower has to reach next
+		lastRound time.Time
+	)
+	for every := firstConfirmEvery; wait.Poll(ctx, every); {
+		now := time.Now()
+		_, led := r.Leader()
+		caughtUp = caughtUp && led && now.Sub(lastRound) < pausedAfter
+		lastRound = now
+		switch {
+		case !led:
+		case !caughtUp:
+			if caughtUp = catchUp(ctx) == nil; caughtUp {
+				r.confirm(now)
+			}
+			lastRound = time.Now()
+			every = AnnounceEvery
+		case r.IsLeader():
+			r.confirm(now)
+		case r.AppliedIndex() >= awaited.index:
+			r.confirm(awaited.at)
+			r.mu.Lock()
+			awaited = r.leaderCommit
+			r.mu.Unlock()
+		}
+	}
+	return nil
+}
+
+func (r *Region) confirm(at time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if at.After(r.confirmed) {
+		r.confirmed = at
+	}
+}
