@@ -41,7 +41,7 @@ func (s *Server) refresh(watch *catalog.Watch) {
 }
 
 // listenUnlessObsolete keeps the sockets open while the replica is not obsolete. A closed port sends every resolver to its next
-// server at once. REFUSED does not: CoreDNS passes it on to its client, and keeps using this server.
+// server. REFUSED does not: CoreDNS passes it on to its client, and keeps using this server.
 func (s *Server) listenUnlessObsolete(ctx context.Context) error {
 	for s.awaitObsolete(ctx, false) {
 		open, closeSockets := context.WithCancel(ctx)

@@ -48,6 +48,10 @@ func (r *Replica) listFeatures() []feature.Feature {
 		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Started: r.started, Now: r.clock.Now,
 		Catalog: r.catalog, Known: r.members, Raft: r.region, Proposer: r.region, Meta: callers.Meta,
 	}
+	var withheldAnswers feature.Feature
+	if r.kube != nil {
+		withheldAnswers.Snapshot = r.kube.Withheld.Snapshot
+	}
 	// Evacuations use the same view of the federation as the plans of drills.
 	plans := &drillrun.Service{Store: store, MeasuredTraffic: r.drills.MeasuredTraffic, CallGraph: r.drills.Calls.Graph}
 	whatIf := &whatif.Service{
@@ -88,6 +92,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		(&largepackets.Detector{Suspects: r.reachableOnlyByUDP}).Feature(),
 		(&recoveryServer{r: r}).feature(),
 		r.xds.Feature(),
+		withheldAnswers,
 		r.contentChecks(),
 		(&lostwrites.Tracker{Region: r.region, Members: r.members, Peers: r.peers, Now: r.clock.Now}).Feature(),
 		feature.Feature{Snapshot: r.certs.Superseded.Snapshot},

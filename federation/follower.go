@@ -24,8 +24,10 @@ type follower struct {
 	tee     *replication.Tee // writes to the catalog, to the feed for other replicas, and to the cache on disk
 	log     *slog.Logger
 
-	// loaded is called when the catalog has the local region, and membersChanged when a replica or region may have changed.
-	loaded, membersChanged func()
+	// keepsCache is true if the replica has lost its Raft log but not its cached catalog, which lists it under its old disk ID.
+	keepsCache bool
+	// membersChanged is called when a replica or region may have changed.
+	membersChanged func()
 	// importsChanged tells the importer to call [follower.imports] again.
 	importsChanged chan struct{}
 
@@ -125,10 +127,23 @@ func (f *follower) pull() error {
 			return err
 		}
 	}
-	if f.catalog.Version(region) != (catalog.Version{}) {
-		f.loaded()
-	}
 	return nil
+}
+
+// isPastAdmission reports whether the catalog has a state of the local region in which this replica is a member.
+//
+// A new replica replays the region's history, and caches it as it goes. No client may see that history, even after a restart. The
+// replica's own admission is the point in the log from which its data is as good as that of a member that was stopped.
+func (f *follower) isPastAdmission() bool {
+	self := f.members.Self
+	listed := false
+	f.catalog.Records(self.Region, catalog.RecordReplica, func(rec *catalog.Record) bool {
+		listed = rec.Replica.RaftID() == self.RaftID()
+		return !listed
+	})
+	// The replicas of a restored region enter the catalog only with its new epoch, which another region issues.
+	isRestored := f.region.About().NeedsEpoch && f.region.Self() != nil && !f.region.Confirmed().IsZero()
+	return listed || f.keepsCache || isRestored
 }
 
 // advanceClock gives the catalog the time, with which it expires evacuations, maintenance and unconfirmed health changes.

@@ -113,10 +113,11 @@ func (r *Replica) openPublicDNS() (err error) {
 		r.publicZone.SetObstacles(obstacles)
 	}
 	base := dns.Config{
-		Own:        catalog.Locality{Region: r.info.Replica.Region},
-		Refused:    reportBindErrors,
-		Logger:     r.log.With("zone", r.cfg.PublicDNS.Zone),
-		Registerer: r.metrics,
+		Own:          catalog.Locality{Region: r.info.Replica.Region},
+		Refused:      reportBindErrors,
+		Completeness: r.publicCompleteness,
+		Logger:       r.log.With("zone", r.cfg.PublicDNS.Zone),
+		Registerer:   r.metrics,
 	}
 	zone := r.cfg.PublicDNS
 	zone.Records = r.publicZone.Records.Records

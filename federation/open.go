@@ -186,7 +186,8 @@ func (r *Replica) openXDS() error {
 	host, _, err := net.SplitHostPort(r.port.Addr().String())
 	r.xds = &xdsserver.Server{
 		Members: r.members, Peers: r.peers, TLS: r.tls(), Guard: r.guard, Host: host, Number: r.names.xdsPort,
-		SharedName: r.names.xds, InPod: r.pod != nil, Advertised: r.names.xdsAddress, Removed: r.departure.isRemoved,
+		SharedName: r.names.xds, InPod: r.pod != nil, Advertised: r.names.xdsAddress,
+		Removed: func() bool { return r.departure.isRemoved() || r.isObsolete() },
 	}
 	r.queues = newCallQueues(r.port, r.xds)
 	r.xds.Server = xds.New(xds.Config{
@@ -314,11 +315,12 @@ func (r *Replica) openListeners(ctx context.Context) (err error) {
 		Listen: listen, Announced: r.addrs.AnnouncedDNS(ctx), TTL: time.Duration(*r.cfg.DNS.TTL),
 		TrustedECS: r.cfg.DNS.TrustedECS, Resolvers: r.cfg.DNS.Resolvers,
 		Machine: r.addrs.OwnAddresses, Refused: r.ready.SetDNSRefusals, LocalCluster: r.info.Replica.Cluster,
-		Logger: r.log, Registerer: r.metrics,
+		Completeness: r.completeness, Logger: r.log, Registerer: r.metrics,
 	}
 	if r.kube != nil {
 		config.Cluster, config.VIPs = r.info.Replica.Cluster, r.kube.VIPs
 		config.PodZone = r.kube.PodZone
+		config.Withheld = r.kube.Withheld.Note
 	}
 	if r.xds.Number != 0 && r.pod == nil { // Number is the xDS port; in Kubernetes, a Service lists the xDS servers
 		config.XDS = r.xds.Replicas
@@ -326,6 +328,7 @@ func (r *Replica) openListeners(ctx context.Context) (err error) {
 	r.dns, err = dns.New(config, r.catalog)
 	if err == nil {
 		r.ready.DNS = r.dns
+		r.ready.AwaitsCluster = r.awaitsCluster
 		r.drills.Sampler = drillrun.NewSampler(append(dnsServers, r.dns), r.catalog, r.load.Store)
 	}
 	return err

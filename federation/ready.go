@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,40 +17,52 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// startupWait limits how long DNS waits at startup for optional data: a leader of the local region, the
-// catalogs of other regions if none is cached, their latency or failure, the paths to other networks, and the
-// clusterset IPs of the local cluster.
-const startupWait = 3 * time.Second
+const (
+	// startupWait limits how long DNS waits at startup for optional data: a leader of the local region, the
+	// catalogs of other regions, their latency or failure, and the paths to other networks.
+	startupWait = 3 * time.Second
+	// catchUpWait replaces it for the local region while that has a leader. Other replicas then have better answers.
+	catchUpWait = 15 * time.Second
+	// startupPoll is how often a starting replica checks what it waits for.
+	startupPoll = 20 * time.Millisecond
+)
 
-// serveClients starts DNS and xDS once the first catalog is loaded. It waits for the local region, and for a
-// limited time for other regions, because a replica must start while those are down.
+// serveClients starts DNS and xDS once the local region is loaded. It waits only a limited time for anything else, because a
+// replica must start while other replicas and regions are down. [Replica.completeness] tells DNS what is still lacking.
 func (r *Replica) serveClients(ctx context.Context) error {
-	t := time.NewTicker(50 * time.Millisecond)
-	defer t.Stop()
-	var loadedAt time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-t.C:
+	if !awaitStartup(ctx, r.follower.isPastAdmission) {
+		return nil
+	}
+	admitted := time.Now()
+	hasCaughtUp := func() bool {
+		limit := startupWait
+		if _, hasLeader := r.region.Leader(); hasLeader {
+			limit = catchUpWait
 		}
-		if !r.ready.Loaded() {
-			continue
-		}
-		if loadedAt.IsZero() {
-			loadedAt = time.Now()
-		}
-		// Knows is true once each region has a latency or is found unreachable, and Settled once each gateway and path is probed.
-		regionsKnown := r.region.IsCurrent() && r.members.AllImported() && r.observer.Knows(r.members.Others())
-		complete := regionsKnown && r.gateways.Settled() && r.vipsKnown() && r.sourceKnown()
-		if complete || time.Since(loadedAt) > startupWait {
-			break
-		}
+		return !r.region.Confirmed().IsZero() || time.Since(admitted) > limit
+	}
+	if !awaitStartup(ctx, hasCaughtUp) {
+		return nil
+	}
+	r.ready.SetLoaded()
+	hasTheRest := func() bool {
+		return r.otherRegionsKnown() && r.gateways.Settled() && r.sourceKnown() || time.Since(admitted) > startupWait
+	}
+	if !awaitStartup(ctx, hasTheRest) {
+		return nil
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return r.serveXDS(ctx) })
+	g.Go(func() error {
+		awaitStartup(ctx, func() bool { return !r.awaitsCluster() || time.Since(admitted) > startupWait }) // for the zones of pods
+		return r.serveXDS(ctx)
+	})
 	if r.dns != nil {
-		g.Go(func() error { return r.dns.Run(ctx) })
+		g.Go(func() error {
+			if !awaitStartup(ctx, func() bool { return !r.awaitsCluster() }) {
+				return nil
+			}
+			return r.dns.Run(ctx)
+		})
 	}
 	if r.publicDNS != nil {
 		r.publicZone.Records.Refresh()
@@ -57,6 +70,23 @@ func (r *Replica) serveClients(ctx context.Context) error {
 	}
 	g.Go(func() error { return r.drills.Sampler.Run(ctx) })
 	return g.Wait()
+}
+
+// awaitStartup waits until a condition holds. It returns false if ctx ends first.
+func awaitStartup(ctx context.Context, holds func() bool) bool {
+	for !holds() {
+		if !wait.For(ctx, startupPoll) {
+			return false
+		}
+	}
+	return true
+}
+
+// otherRegionsKnown reports whether each other region has a copy and a latency, and is either up to date or found unreachable.
+func (r *Replica) otherRegionsKnown() bool {
+	others := r.members.Others()
+	isCatchingUp := func(region string) bool { return !r.importer.Synced(region) && !r.reach.silent(region) }
+	return r.members.AllImported() && r.observer.Knows(others) && !slices.ContainsFunc(others, isCatchingUp)
 }
 
 // xdsStartupWait is how long xDS waits for the latest state of the region, which may have no leader.
@@ -91,9 +121,11 @@ func (r *Replica) sourceKnown() bool {
 	return r.publisher.IsEmpty() || (inCatalog && !r.publisher.IsFilling()) // IsFilling: only some are written so far
 }
 
-// vipsKnown reports whether the clusterset IPs and the pods of the local Kubernetes cluster are loaded, if there is one.
-func (r *Replica) vipsKnown() bool {
-	return r.kube == nil || r.kube.VIPs.Complete() && r.kube.Pods.Complete()
+// awaitsCluster reports whether DNS must stay closed, because the pods and clusterset IPs of the local Kubernetes cluster are not
+// listed yet. The cluster's DNS then asks another replica, or serves its last answer. A replica outside a pod may also be the DNS
+// server of machines, so it does not wait for an API server that is down. It refuses only the queries that depend on it.
+func (r *Replica) awaitsCluster() bool {
+	return r.kube != nil && r.kube.IsListing() && (r.pod != nil || !r.kube.IsUnreachable())
 }
 
 // ServeWaiting serves /healthz and /readyz until ctx ends, for a replica that has not joined yet. /readyz

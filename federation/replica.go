@@ -124,6 +124,7 @@ type Replica struct {
 	panics diagnose.Panics
 	addrs  addresses.Tracker
 	ready  *readiness.Readiness
+	gaps   gaps
 
 	// A feature has a field of its own only if other components use it; see features.go.
 	features   []feature.Feature

@@ -97,7 +97,7 @@ func startWith(t *testing.T, p Place, cfg Config) *agent {
 	return startReplica(t, p, cfg, time.Now)
 }
 
-func startReplica(t *testing.T, p Place, cfg Config, wallClock func() time.Time) *agent {
+func startReplica(t *testing.T, p Place, cfg Config, wallClock func() time.Time, changes ...func(*Replica)) *agent {
 	t.Helper()
 	level := slog.LevelError
 	if testing.Verbose() {
@@ -116,6 +116,9 @@ func startReplica(t *testing.T, p Place, cfg Config, wallClock func() time.Time)
 	cfg.Listen.Socket = socket
 	cfg = cfg.WithDefaults()
 	r := &Replica{cfg: cfg, wallClock: wallClock, dir: datadir.Dir(cfg.DataDir), started: time.Now(), founded: make(chan struct{})}
+	for _, change := range changes {
+		change(r)
+	}
 	if err := r.open(t.Context(), log); err != nil {
 		_ = r.close()
 		t.Fatal(err)

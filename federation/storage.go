@@ -114,7 +114,6 @@ func (r *Replica) openCatalog() (err error) {
 		catalog:        r.catalog,
 		tee:            r.tee,
 		log:            r.log,
-		loaded:         r.ready.SetLoaded,
 		membersChanged: func() { r.gateways.Notify() },
 		importsChanged: make(chan struct{}, 1),
 		rollback:       &rollback.Detector{Region: r.region, Members: r.members, Peers: r.peers, Started: r.clock.Now(), Log: r.log},
@@ -125,6 +124,9 @@ func (r *Replica) openCatalog() (err error) {
 	if err != nil {
 		return err
 	}
+	r.ready.Superseded = r.follower.rollback.IsSuperseded
+	_, err = os.Stat(r.dir.RejoinMark())
+	r.follower.keepsCache = err == nil && r.catalog.Version(r.info.Replica.Region) != (catalog.Version{})
 	if regions > 0 {
 		r.log.Info("loaded the cached state of the federation", "regions", regions)
 	}
@@ -186,6 +188,7 @@ func (r *Replica) renewMembership() error {
 		return err
 	}
 	r.members.Self = r.info.Replica
+	r.follower.keepsCache = cached
 	r.log.Error("the Raft log is gone, although this replica ran before; it rejoins its region as a new member", "path", r.dir.Raft(), "aside", aside)
 	return nil
 }

@@ -31,6 +31,7 @@ import (
 	"github.com/federator/federator/internal/kube/kubenames"
 	"github.com/federator/federator/internal/kube/podsigner"
 	"github.com/federator/federator/internal/kube/podzones"
+	"github.com/federator/federator/internal/kube/withheld"
 	"github.com/federator/federator/internal/machine/setmerge"
 	"github.com/federator/federator/internal/region/consensus"
 	"github.com/federator/federator/internal/region/membership"
@@ -59,6 +60,8 @@ type Cluster struct {
 	objects *objectsync.Syncer
 	VIPs    *kubeimports.VIPs
 	Pods    *podzones.Index
+	// Withheld has the services for which DNS gave the cluster's pods no address.
+	Withheld *withheld.Log
 	// Local has all Services and pods of the cluster. It is nil unless sidecars or ingress are enabled.
 	Local *localsource.Source
 	// gateways and report are nil without ingress.
@@ -156,6 +159,14 @@ func Open(c Config) (*Cluster, error) {
 	}
 	if k.Pods, err = podzones.New(k.API.CoreInformers); err != nil {
 		return nil, err
+	}
+	namespaces := k.API.CoreInformers.Core().V1().Namespaces().Lister()
+	k.Withheld = &withheld.Log{
+		HasIP: func(name catalog.ServiceName) bool { return len(k.VIPs.Lookup(name)) > 0 },
+		HasNamespace: func(name string) bool {
+			_, err := namespaces.Get(name)
+			return err == nil
+		},
 	}
 	k.Writer, err = kubeimports.New(kubeimports.Config{
 		Kube: k.API, Catalog: c.Catalog, Cluster: k.self.Cluster, Region: k.self.Region, Replica: k.self.Name,

@@ -23,6 +23,10 @@ type Readiness struct {
 	Where  *addresses.Tracker
 	DNS    *dns.Server // nil without DNS
 	Log    *slog.Logger
+	// AwaitsCluster reports whether DNS waits for the Kubernetes API server. It is set together with DNS.
+	AwaitsCluster func() bool
+	// Superseded reports whether other replicas continue the region without this one.
+	Superseded func() bool
 
 	mu        sync.Mutex
 	loaded    bool
@@ -30,14 +34,14 @@ type Readiness struct {
 	httpFault string   // why HTTP cannot listen, or ""
 }
 
-// SetLoaded records that the local region is in the catalog.
+// SetLoaded records that the catalog has a state of the local region that clients may see.
 func (r *Readiness) SetLoaded() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.loaded = true
 }
 
-// Loaded reports whether the local region is in the catalog.
+// Loaded reports whether [Readiness.SetLoaded] was called.
 func (r *Readiness) Loaded() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -87,6 +91,9 @@ func (r *Readiness) WaitingFor() []string {
 	if removed {
 		list = append(list, "this replica was removed from its region; federator audit in that region shows who removed it; to bring it back, move its data directory away and join with a new token")
 	}
+	if r.Superseded() {
+		list = append(list, "this replica runs from old data, while other replicas continue its region; federator check says what to do")
+	}
 	if displaced := r.Where.Displaced(time.Now()); displaced != "" { // the machine has lost the replica's address
 		list = append(list, displaced)
 	} else if leftBehind && hung != nil {
@@ -95,7 +102,7 @@ func (r *Readiness) WaitingFor() []string {
 		list = append(list, "its region, which continues without it: no other replica connects to this one, or a snapshot is still arriving over a slow link; check that they can reach its peer address")
 	}
 	if !r.loaded {
-		what := "the region's own state: the replica was just admitted, or its region has no leader"
+		what := "the region's own state: the replica was just admitted or is catching up, or its region has no leader"
 		if udpFault := r.Where.WithoutUDP(time.Now()); udpFault != "" {
 			what += "; " + udpFault
 		}
@@ -103,6 +110,8 @@ func (r *Readiness) WaitingFor() []string {
 	}
 	if len(r.dnsFaults) > 0 {
 		list = append(list, r.dnsFaults...)
+	} else if !r.dnsOpen() && r.AwaitsCluster() {
+		list = append(list, "the Kubernetes API server to list the cluster's pods and clusterset IPs, before DNS opens")
 	} else if !r.dnsOpen() {
 		list = append(list, "the first catalog, before DNS opens")
 	}

@@ -60,7 +60,7 @@ type Server struct {
 	InPod bool
 	// Advertised is the address for clients, if they cannot use the host of the peer address.
 	Advertised netip.Addr
-	// Removed reports whether the replica has left its region.
+	// Removed reports whether the replica gets no more changes, for example because it has left its region.
 	Removed func() bool
 
 	gate         gate

@@ -24,7 +24,7 @@ import (
 
 // Index has the addresses of a cluster's pods and nodes. It is safe for concurrent use.
 type Index struct {
-	synced []cache.InformerSynced
+	synced map[string]cache.InformerSynced // by resource
 
 	mu sync.RWMutex
 	// users lists the objects that have an address, the latest last. There can be several, because the event for the
@@ -46,11 +46,11 @@ type claim struct{ address, node string }
 
 // New follows the objects of a cluster, whose informers must not run yet.
 func New(factory informers.SharedInformerFactory) (*Index, error) {
-	x := &Index{users: map[netip.Addr][]user{}, zones: map[string]string{}}
-	for _, informer := range []cache.SharedIndexInformer{
-		factory.Core().V1().Nodes().Informer(),
-		factory.Core().V1().Pods().Informer(),
-		factory.Discovery().V1().EndpointSlices().Informer(),
+	x := &Index{synced: map[string]cache.InformerSynced{}, users: map[netip.Addr][]user{}, zones: map[string]string{}}
+	for resource, informer := range map[string]cache.SharedIndexInformer{
+		"nodes":          factory.Core().V1().Nodes().Informer(),
+		"pods":           factory.Core().V1().Pods().Informer(),
+		"endpointslices": factory.Discovery().V1().EndpointSlices().Informer(),
 	} {
 		registration, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
 			AddFunc:    func(object any) { x.replace(nil, object) },
@@ -60,14 +60,19 @@ func New(factory informers.SharedInformerFactory) (*Index, error) {
 		if err != nil {
 			return nil, err
 		}
-		x.synced = append(x.synced, registration.HasSynced)
+		x.synced[resource] = registration.HasSynced
 	}
 	return x, nil
 }
 
-// Complete reports whether all objects have been listed.
-func (x *Index) Complete() bool {
-	return !slices.ContainsFunc(x.synced, func(synced cache.InformerSynced) bool { return !synced() })
+// Unlisted returns the resources, such as "pods", whose first list is not in the index yet.
+func (x *Index) Unlisted() (resources []string) {
+	for resource, synced := range x.synced {
+		if !synced() {
+			resources = append(resources, resource)
+		}
+	}
+	return resources
 }
 
 // Zone returns the zone of an address, and whether the address is in the cluster. The zone may be empty.
