@@ -12,6 +12,7 @@
 //	namespaces_test.go  exports, imports and failover; with suite.Full also policies, drills and identities
 //	sidecars_test.go    injected pods that call each other with mTLS, by a route
 //	ingress_test.go     a Gateway that uses mTLS and fails over
+//	plainclient_test.go a pod without a sidecar loses no call while a Deployment scales and rolls
 //	probe_test.go       check --probe; with suite.Full also its failure and its interruption
 //	privileges_test.go  the permissions that are granted are the ones that are used
 //

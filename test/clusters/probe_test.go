@@ -66,6 +66,24 @@ func TestProbeNamesTheStepThatFails(t *testing.T) {
 	must.OK(t, f.probeIsGone(t.Context()))
 }
 
+func TestProbeFailsIfSomeConnectionsAreRefused(t *testing.T) {
+	suite.Full.Require(t)
+	probeFailsIfSomeConnectionsAreRefused(t, needWorld(t))
+}
+
+func probeFailsIfSomeConnectionsAreRefused(t *testing.T, f *federation) {
+	from, to := f.clusters[0], f.clusters[1]
+	must.OK(t, to.real.Filter(fmt.Sprintf("ip saddr %s tcp dport 8080 ct state new numgen inc mod 4 != 0 reject with tcp reset", from.real.Pods())))
+	t.Cleanup(func() { must.OK(t, to.real.Filter()) })
+	out, err := probeCommand(t, f).CombinedOutput()
+	t.Logf("%s", out)
+	want := "ERROR: context " + from.context + " (probe)\n  expected:  the pod calls the Service of every cluster"
+	if err == nil || !strings.Contains(string(out), want) || !strings.Contains(string(out), "attempts failed") {
+		t.Errorf("got %v, want a problem that counts the failed attempts: %s", err, want)
+	}
+	must.OK(t, f.probeIsGone(t.Context()))
+}
+
 func TestProbeLeavesNothingWhenItIsStopped(t *testing.T) {
 	suite.Full.Require(t)
 	f := need(t)

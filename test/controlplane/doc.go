@@ -67,8 +67,8 @@
 // # Faults
 //
 // [Cluster.StopAPIServer], [Cluster.FreezeEtcd], [Cluster.KillKubelet],
-// [World.Cut], [Cluster.SnapshotEtcd], [Cluster.RestoreEtcd], [Cluster.Rebuild],
-// [Cluster.SetBalancers], [Cluster.MoveBalancer],
+// [Cluster.KillContainer], [Cluster.Filter], [World.Cut], [Cluster.SnapshotEtcd], [Cluster.RestoreEtcd],
+// [Cluster.Rebuild], [Cluster.SetBalancers], [Cluster.MoveBalancer],
 // and what undoes them.
 //
 // The package and what uses it is built on Linux only: such files begin with

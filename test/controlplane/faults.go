@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/federator/federator/test/controlplane/node/order"
 )
 
@@ -96,6 +98,28 @@ func (c *Cluster) StartKubelet(ctx context.Context) error {
 		return err
 	}
 	return n.ready(ctx)
+}
+
+// KillContainer kills the first container of a pod, without any warning and without the API server. The kubelet starts it again.
+func (c *Cluster) KillContainer(ctx context.Context, pod *corev1.Pod) error {
+	for _, n := range c.nodes {
+		if n.name == pod.Spec.NodeName && len(pod.Status.ContainerStatuses) > 0 {
+			id := strings.TrimPrefix(pod.Status.ContainerStatuses[0].ContainerID, "containerd://")
+			return n.do(ctx, "ctr", "--namespace=k8s.io", "tasks", "kill", "--signal=SIGKILL", id)
+		}
+	}
+	return fmt.Errorf("the pod %s/%s does not run in %s", pod.Namespace, pod.Name, c.Name)
+}
+
+// Filter applies nftables rules to the packets that the cluster's nodes forward, in place of those of the previous call.
+func (c *Cluster) Filter(rules ...string) error {
+	script := "table ip faults\ndelete table ip faults\ntable ip faults {\nchain forward { type filter hook forward priority filter;\n" +
+		strings.Join(rules, "\n") + "\n}\n}\n"
+	var errs []error
+	for _, n := range c.nodes {
+		errs = append(errs, n.applyRules(script))
+	}
+	return errors.Join(errs...)
 }
 
 // SnapshotEtcd writes what etcd has to a file, while it runs.

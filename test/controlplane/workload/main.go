@@ -7,6 +7,7 @@
 //	GET  /lookup    ?name=N the addresses of N, one a line, as the pod resolves it
 //
 // The argument serve makes it do so, and write into a directory if one follows.
+// With the arguments "serve-after DURATION", its port is closed for that long first.
 // With the arguments "ready true" or "ready false", it tells that to the server in its own pod.
 // Without any, it does nothing until it is told to end: so it also holds the
 // namespaces of pods, as the pause image.
@@ -50,8 +51,16 @@ func run(args []string) error {
 		}
 		return response.Body.Close()
 	}
+	if len(args) == 2 && args[0] == "serve-after" {
+		delay, err := time.ParseDuration(args[1])
+		if err != nil {
+			return err
+		}
+		time.Sleep(delay)
+		args = []string{"serve"}
+	}
 	if len(args) > 2 || args[0] != "serve" {
-		return fmt.Errorf("expected no argument, serve [DIRECTORY] or ready BOOLEAN, found %q", args)
+		return fmt.Errorf("expected no argument, serve [DIRECTORY], serve-after DURATION or ready BOOLEAN, found %q", args)
 	}
 	for _, dir := range args[1:] {
 		if err := os.WriteFile(filepath.Join(dir, "served"), nil, 0o600); err != nil {
