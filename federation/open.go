@@ -170,7 +170,7 @@ func (r *Replica) openPublisher() error {
 		if err != nil {
 			return err
 		}
-		c.Feeds = append(c.Feeds, &publisher.Feed{Origin: kubeexports.Origin, Source: r.kube.Exports})
+		c.Feeds = append(c.Feeds, &publisher.Feed{Origin: kubeexports.Origin, Source: r.kube.ExportsSource()})
 	}
 	if r.cfg.PublicDNS.Zone != "" {
 		c.Feeds = append(c.Feeds, &publisher.Feed{Origin: publiczone.Source, Source: &r.publicZone.Source})

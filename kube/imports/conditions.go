@@ -196,8 +196,11 @@ func (in *Input) importCondition(state importState, misplaced uint64) metav1.Con
 	}
 	message := "imported"
 	if p := percent(misplaced, unit); p > percent(tolerance, unit) {
-		message = fmt.Sprintf("imported; %d %% of the traffic goes elsewhere than wanted: "+
-			"weights can only be approximated by the number of endpoints; see the annotation %s", p, AnnotationShares)
+		cause := "weights can only be approximated by the number of endpoints"
+		if in.onePort {
+			cause += ", which must all have the same target port for OVN-Kubernetes"
+		}
+		message = fmt.Sprintf("imported; %d %% of the traffic goes elsewhere than wanted: %s; see the annotation %s", p, cause, AnnotationShares)
 	}
 	return condition(ready, true, string(mcsv1beta1.ServiceImportReasonReady), message)
 }

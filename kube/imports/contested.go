@@ -70,11 +70,12 @@ type intent struct {
 	conditions *catalog.Conditions
 	ramp       locality.Factors // how far traffic has returned to recovered localities
 	zones      map[string]int
+	onePort    bool
 	behind     string // a cluster of which this replica has older data than the objects, or ""
 }
 
 func (in *Input) intent() intent {
-	out := intent{service: in.Service, conditions: in.Conditions, ramp: in.Ramp, zones: in.Zones}
+	out := intent{service: in.Service, conditions: in.Conditions, ramp: in.Ramp, zones: in.Zones, onePort: in.onePort}
 	if in.Verdict != nil {
 		out.verdict = *in.Verdict
 	}
@@ -90,7 +91,8 @@ func (i *intent) sameService(j *intent) bool {
 }
 
 func (i *intent) sameShared(j *intent) bool {
-	return i.conditions == j.conditions && i.behind == j.behind && maps.Equal(i.ramp, j.ramp) && maps.Equal(i.zones, j.zones)
+	return i.conditions == j.conditions && i.behind == j.behind && i.onePort == j.onePort &&
+		maps.Equal(i.ramp, j.ramp) && maps.Equal(i.zones, j.zones)
 }
 
 // renew grants more passes if the plan's inputs have changed. A change of shared inputs affects all contested services at once,

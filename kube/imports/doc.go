@@ -28,7 +28,8 @@
 // nearest are listed, as KEP-1645 allows.
 //
 // An endpoint in another network is listed as a port of a local gateway that forwards to it (a lane; see lanes.go). The
-// import's condition Reachable says which clusters cannot be used that way (reachable.go).
+// import's condition Reachable says which clusters cannot be used that way (reachable.go). proxies.go keeps the slices
+// readable for proxies other than kube-proxy.
 //
 // # Concurrent writers
 //
@@ -36,6 +37,10 @@
 // writer may have a request in flight, and the new writer may have older data. Every object
 // therefore records the versions that it was computed from ([Origin]), and a writer with older
 // data leaves it alone. Every write also carries a resourceVersion.
+//
+// The cluster's own pods are taken from the API server (own.go), and a replica without the Lease repairs an import that
+// lists one that is gone (standby.go). So a clusterset IP works while the Service's own IP does, also without a Raft leader
+// or a Lease holder.
 //
 // Objects are written with update, because server-side apply would merge into an object that
 // another client created meanwhile. The exception is the status of ServiceExports, which users

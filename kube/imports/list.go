@@ -2,11 +2,13 @@ package imports
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/federation/catalog"
@@ -16,12 +18,13 @@ import (
 // planSlices plans the writes to the EndpointSlices, and returns the import's state. It chooses endpoints separately
 // for each IP family and port class, a group of ports that the same endpoints serve. A layout is the wanted content of a slice.
 //
-// The slices of one service cannot be written atomically, and kube-proxy acts on every intermediate state. Obsolete slices
-// are therefore deleted last, so that clients are not left without endpoints. For the same reason, new slices are created
-// before existing ones are updated if ports may move between slices. A slice that was written from newer data is neither
+// The slices of one service cannot be written atomically, and kube-proxy acts on every intermediate state. Slices with ready
+// endpoints are therefore written first, and obsolete ones are deleted last, so that clients are not left without endpoints.
+// New slices precede existing ones, because a port may move between slices. A slice that was written from newer data is neither
 // updated nor deleted. Otherwise a new Lease holder that lags behind would bring dead endpoints back; see [planner.fenced].
 func (p *planner) planSlices(state importState) importState {
 	p.listed = listingsOf(p.Facts.Slices)
+	p.broken = p.isBroken()
 	var groups []*group
 	anyEligible := false
 	classes := p.portClasses()
@@ -31,24 +34,26 @@ func (p *planner) planSlices(state importState) importState {
 		if len(classes) > 1 {
 			listed = listingsOf(slicesWith(p.Facts.Slices, p.Service.Ports, class.ports))
 		}
+		targets := newTargetPorts(p.Input, class)
+		only := &onePort{targets: targets}
+		var ofClass []*group
 		for _, ipv4 := range p.families() {
 			c := chooser{res: &res, ipv4: ipv4, cluster: p.Cluster, limit: max(1, maxEndpoints/len(classes)), listed: listed}
-			s := c.choose(p.Input, class)
-			groups = append(groups, grouped(p.Input, ipv4, s.members, class)...)
+			s := c.choose(p.Input, class, only)
+			ofClass = append(ofClass, grouped(p.Input, ipv4, s.members, targets)...)
 			p.choices = append(p.choices, s)
 			anyEligible = anyEligible || c.hasEligible()
 		}
+		if !p.Service.Headless { // no proxy reads the slices of a headless service
+			ofClass = withoutStrayPorts(ofClass)
+		}
+		groups = append(groups, ofClass...)
 	}
 	if !anyEligible && p.hasEndpoints() { // endpoints exist, but none has an address that the slices can list
 		state = stateNoUsableFamily
 	}
 	layouts, obsolete := arrange(p.Input, groups, p.Facts.Slices)
-	slices.SortFunc(layouts, func(a, b *layout) int { return strings.Compare(a.name, b.name) })
-	// Weighted splits and gateways can move a port to slices of its own, so new slices (have == nil) go first.
-	anyPortIsSplit := classes[0].split != 0 // portClasses puts the classes with a split first
-	if anyPortIsSplit || p.spansNetworks() {
-		slices.SortStableFunc(layouts, func(a, b *layout) int { return btoi(a.have != nil) - btoi(b.have != nil) })
-	}
+	slices.SortFunc(layouts, func(a, b *layout) int { return cmp.Or(a.writeRank()-b.writeRank(), strings.Compare(a.name, b.name)) })
 	p.layouts = layouts
 	firstSliceWrite := len(p.Writes)
 	for _, l := range layouts {
@@ -59,8 +64,23 @@ func (p *planner) planSlices(state importState) importState {
 			p.write(Delete, s)
 		}
 	}
+	if p.Behind != "" && !p.broken && !leavesReady(p.Facts.Slices, p.Writes[firstSliceWrite:]) {
+		p.Writes = p.Writes[:firstSliceWrite] // the slices that should take the traffic are fenced, so the others keep it
+	}
 	p.setUrgency(firstSliceWrite)
 	return state
+}
+
+// leavesReady reports whether any slice lists a ready endpoint after these writes to slices.
+func leavesReady(have []*discoveryv1.EndpointSlice, writes []Write) bool {
+	ready := map[string]bool{}
+	for _, s := range have {
+		ready[s.Name] = listsReady(s)
+	}
+	for _, w := range writes {
+		ready[w.Object.GetName()] = w.Verb != Delete && listsReady(w.Object.(*discoveryv1.EndpointSlice))
+	}
+	return slices.Contains(slices.Collect(maps.Values(ready)), true)
 }
 
 // resolve resolves a class of ports for the clients in a zone of this cluster, or in any zone if zone is "".
@@ -72,13 +92,18 @@ func (in *Input) resolve(class portClass, zone string) locality.Resolution {
 }
 
 // choose selects the endpoints of the chooser's family, for the class that it has resolved.
-func (c *chooser) choose(in *Input, class portClass) selection {
+func (c *chooser) choose(in *Input, class portClass, only *onePort) selection {
 	if class.service.Headless {
 		return c.headless()
 	}
 	c.assignEntrances(in, class) // an endpoint in another network is listed as a port of a local gateway
-	s := c.balanced()            // a subset of each locality's endpoints, sized by its share of the traffic
-	if !c.splitsTraffic() {      // a split gets no zone hints, which would give its backends different shares in each zone
+	var s selection
+	if in.onePort {
+		s = c.balancedOnOnePort(only)
+	} else {
+		s = c.balanced() // a subset of each locality's endpoints, sized by its share of the traffic
+	}
+	if !c.splitsTraffic() { // a split gets no zone hints, which would give its backends different shares in each zone
 		addHints(in, class, s.members)
 	}
 	return s
@@ -145,6 +170,9 @@ func (p *planner) planSlice(l *layout) {
 // data. The slice's annotations hold the versions of that data. So do those of the ServiceImport, which keeps this replica from
 // recreating a slice that was deleted. source is the cluster's label value. A true result also sets [Plan.Behind].
 func (p *planner) fenced(source string, annotations map[string]string) bool {
+	if p.broken && source == labelValue(p.Cluster) {
+		return false // the local pods come from the API server, and a region without a leader may not catch up for long
+	}
 	if cluster := p.Knowledge.behind(originOf(annotations)); cluster != "" {
 		p.Behind = cmp.Or(p.Behind, cluster)
 		return true

@@ -33,6 +33,10 @@ type Input struct {
 	Now     metav1.Time
 
 	importOrigin Origin // the versions that Facts.Import was written from, if federator manages it
+	// onePort is true if the cluster's proxy supports only one target port for each port of a Service.
+	onePort bool
+	// knowsOwnPods is true if Service has the cluster's pods from the API server; see [ownPods].
+	knowsOwnPods bool
 }
 
 // Facts are the existing objects of one service. They are read-only.
@@ -144,6 +148,7 @@ type planner struct {
 	choices []selection // the chosen endpoints of each group of ports and IP family
 	layouts []*layout   // the wanted content of each slice
 	listed  listings    // what the existing slices list
+	broken  bool        // see [Input.isBroken]
 }
 
 // Make returns the plan for a service. It is pure, and idempotent: after the writes of a plan

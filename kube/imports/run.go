@@ -46,12 +46,10 @@ func (w *Writer) Run(ctx context.Context) error {
 	}
 	stop := w.events.start(ctx, w.cfg.Kube.Core)
 	defer stop()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		w.recordNotices(ctx)
-	}()
-	defer func() { <-done }()
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { w.recordNotices(ctx) })
+	background.Go(func() { w.standBy(ctx) })
 	for w.awaitEligibility(ctx) {
 		if err := w.whileEligible(ctx, w.campaign); err != nil {
 			return err

@@ -70,6 +70,7 @@ type chooser struct {
 	listed  listings // what the existing slices list
 	// entrances has the remote endpoints that can be listed.
 	entrances map[*locality.Endpoint]*entrance
+	only      *onePort // nil unless the proxy supports only one target port
 }
 
 // part holds endpoints of one locality that share its traffic evenly, by descending rendezvous score. Each has a [bin].
@@ -146,9 +147,9 @@ func (c *chooser) localities(yield func(*locality.Locality) bool) {
 // eligible reports whether the endpoint is in the chooser's family and can be listed.
 func (c *chooser) eligible(e *locality.Endpoint) bool {
 	if e.Remote != nil {
-		return c.entrances[e] != nil
+		return c.entrances[e] != nil && c.only.admits(e)
 	}
-	return e.Address.Is4() == c.ipv4 && listable(e.Address)
+	return e.Address.Is4() == c.ipv4 && listable(e.Address) && c.only.admits(e)
 }
 
 // listable reports whether an EndpointSlice may contain the address. One invalid address makes
@@ -257,7 +258,8 @@ func percent(part, whole uint64) int { return int((100*part + whole/2) / whole) 
 
 // addUnready lists unhealthy endpoints as not ready, so that their recovery changes only a
 // condition. In a serving locality it adds the endpoints that rendezvous hashing would choose.
-// In a locality that lost its share, it adds those that are already listed.
+// In a locality that lost its share, it adds those that are already listed. If nothing serves, it adds the cluster's own
+// terminating pods, to which the Service's own name then leads too.
 func (c *chooser) addUnready(s *selection, parts []part, bins []bin) {
 	for loc := range c.localities {
 		lowest, serves := c.lowest(loc, parts, bins)
@@ -267,7 +269,8 @@ func (c *chooser) addUnready(s *selection, parts []part, bins []bin) {
 				continue
 			}
 			listed, _ := c.wasListed(e)
-			if len(s.members) < c.limit && (listed || (serves && c.score(e) >= lowest)) {
+			lastResort := len(parts) == 0 && e.Cluster == c.cluster && e.Health == catalog.Draining
+			if len(s.members) < c.limit && (listed || lastResort || (serves && c.score(e) >= lowest)) {
 				s.members = append(s.members, member{Endpoint: e, region: loc.Region, entrance: c.entrances[e]})
 			}
 		}

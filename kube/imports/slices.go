@@ -37,60 +37,81 @@ func familyOf(ipv4 bool) discoveryv1.AddressType {
 	return discoveryv1.AddressTypeIPv6
 }
 
-// grouped puts the chosen endpoints into groups, in the order in which they were selected. Their slices have only the ports
-// of the class, the ports for which they were chosen. Endpoints of a cluster that exposes none of those ports are left out.
-func grouped(in *Input, ipv4 bool, members []member, class portClass) []*group {
-	var out []*group
-	names := portNames(in.Service.Ports)
-	type source struct {
-		exposes []exposed         // the ports of the class that the cluster exposes
-		groups  map[string]*group // by the port numbers on which their endpoints listen
-	}
-	sources := map[string]*source{} // by cluster
+// targetPorts knows under which numbers the slices list the ports of one class.
+type targetPorts struct {
+	in      *Input
+	class   portClass
+	exposes map[string][]exposed // the ports of the class that each cluster exposes
+}
+
+func newTargetPorts(in *Input, class portClass) *targetPorts {
+	t := &targetPorts{in: in, class: class, exposes: map[string][]exposed{}}
 	for _, b := range locality.AllBackends(in.Service) {
 		set := b.Set
-		exposes := slices.DeleteFunc(exposedBy(set, in.Service.Ports), func(x exposed) bool { return !slices.Contains(class.ports, x.index) })
-		switch {
-		case sources[set.Cluster] != nil: // the cluster also exports a backend of a split; keep its first set
-			continue
-		case class.split != 0: // a route divides the only port among versions, and each endpoint has its own number in m.Port
-			exposes = []exposed{{index: class.ports[0]}}
+		switch _, seen := t.exposes[set.Cluster]; {
+		case seen: // the cluster also exports a backend of a split; keep its first set
+		case class.split != 0: // a route divides the only port among versions, and each endpoint has its own number in Port
+			t.exposes[set.Cluster] = []exposed{{index: class.ports[0]}}
+		default:
+			t.exposes[set.Cluster] = slices.DeleteFunc(exposedBy(set, in.Service.Ports), func(x exposed) bool {
+				return !slices.Contains(class.ports, x.index)
+			})
 		}
-		sources[set.Cluster] = &source{exposes, map[string]*group{}}
 	}
-	var numbers []uint16
+	return t
+}
+
+// of returns an endpoint's number for each port that its cluster exposes.
+func (t *targetPorts) of(e *locality.Endpoint) []uint16 {
+	exposes := t.exposes[e.Cluster]
+	numbers := make([]uint16, len(exposes))
+	for i, x := range exposes {
+		if e.Remote != nil { // in another network: list the lane, the gateway port that forwards to it
+			numbers[i] = t.in.laneOf(e, t.class, x.index)
+		} else {
+			numbers[i] = cmp.Or(e.Port, e.PortNumber(x.port)) // e.Port is set for the backend of a split
+		}
+	}
+	return numbers
+}
+
+// grouped puts the chosen endpoints into groups, in the order in which they were selected. Their slices have only the ports
+// of the class, the ports for which they were chosen. Endpoints of a cluster that exposes none of those ports are left out.
+func grouped(in *Input, ipv4 bool, members []member, targets *targetPorts) []*group {
+	var out []*group
+	names := portNames(in.Service.Ports)
+	byKey := map[string]*group{} // by the cluster, and the port numbers on which the endpoints listen
+	var key []byte
 	for i := range members {
 		m := &members[i]
-		src := sources[m.Cluster]
-		if len(src.exposes) == 0 && len(in.Service.Ports) > 0 {
+		numbers := targets.of(m.Endpoint)
+		if len(numbers) == 0 && len(in.Service.Ports) > 0 {
 			continue
 		}
-		numbers = numbers[:0]
-		portsKey := make([]byte, 0, 16)
-		for _, x := range src.exposes {
-			number := cmp.Or(m.Port, m.PortNumber(x.port)) // m.Port is set for the backend of a split
-			if m.entrance != nil {                         // in another network: list the lane, the gateway port that forwards to it
-				number = in.laneOf(m.Endpoint, class, x.index)
-			}
-			numbers = append(numbers, number)
-			portsKey = append(portsKey, byte(number>>8), byte(number))
+		key = append(append(key[:0], m.Cluster...), '/')
+		for _, number := range numbers {
+			key = append(key, byte(number>>8), byte(number))
 		}
-		g := src.groups[string(portsKey)]
+		g := byKey[string(key)]
 		if g == nil {
 			g = &group{
 				cluster: m.Cluster, family: familyOf(ipv4), members: map[netip.Addr]*member{},
-				ports: slicePorts(in, names, src.exposes, numbers),
+				ports: slicePorts(in, names, targets.exposes[m.Cluster], numbers),
 			}
 			if m.entrance != nil {
 				g.network = in.topology().NetworkOf(m.region)
 				g.ports = slices.DeleteFunc(g.ports, func(p discoveryv1.EndpointPort) bool { return *p.Port == 0 }) // no lane is open yet
 			}
-			src.groups[string(portsKey)] = g
+			byKey[string(key)] = g
 			out = append(out, g)
 		}
 		g.add(m)
 	}
 	return out
+}
+
+func (g *group) has(is func(*member) bool) bool {
+	return slices.ContainsFunc(g.order, func(addr netip.Addr) bool { return is(g.members[addr]) })
 }
 
 func (g *group) add(m *member) {
@@ -246,6 +267,14 @@ func value[T any](p *T) (v T) {
 	return v
 }
 
+// writeRank orders the writes of slices: new slices with a ready endpoint, existing ones with a ready endpoint, and the rest.
+func (l *layout) writeRank() int {
+	if slices.ContainsFunc(l.addrs, func(addr netip.Addr) bool { return l.members[addr].ready }) {
+		return btoi(l.have != nil)
+	}
+	return 2
+}
+
 // same reports whether the existing slice already has the desired endpoints.
 func (l *layout) same(headless bool) bool {
 	return len(l.addrs) == len(l.have.Endpoints) && samePorts(l.have.Ports, l.ports) &&
@@ -273,12 +302,16 @@ func sameHints(have *discoveryv1.EndpointHints, want []string) bool {
 		slices.EqualFunc(have.ForZones, want, func(z discoveryv1.ForZone, w string) bool { return z.Name == w })
 }
 
-// state returns the endpoint's Serving and Terminating conditions.
+// state returns the endpoint's Serving and Terminating conditions. A healthy endpoint that must get no traffic does not
+// count as serving, because Cilium and Envoy Gateway use every endpoint that serves and does not terminate.
 func (m *member) state() (serving, terminating bool) {
-	terminating = m.Health == catalog.Draining
-	serving = m.ready || terminating || m.Health == catalog.Healthy || m.Health == catalog.Degraded
-	return serving, terminating
+	return m.ready || m.isTerminating(), m.isTerminating()
 }
+
+func (m *member) isReady() bool { return m.ready }
+
+// isTerminating reports whether proxies may use the endpoint only if no other is ready.
+func (m *member) isTerminating() bool { return !m.ready && m.Health == catalog.Draining }
 
 func (l *layout) endpoints(headless bool) []discoveryv1.Endpoint {
 	out := make([]discoveryv1.Endpoint, len(l.addrs))

@@ -32,7 +32,7 @@ const (
 	maxRounds = 6
 )
 
-func newTerm(c *catalog.Catalog) *term {
+func newTerm(c follow.Catalog) *term {
 	return &term{
 		follower: follow.New(c, locality.Equivalent),
 		queue:    newQueue(), planners: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
@@ -42,7 +42,7 @@ func newTerm(c *catalog.Catalog) *term {
 
 // lead runs one term, the time for which this replica holds the Lease: it writes the imports until ctx ends.
 func (w *Writer) lead(ctx context.Context) {
-	t := newTerm(w.cfg.Catalog)
+	t := newTerm(w.own)
 	watch := w.cfg.Catalog.Watch()
 	defer watch.Close()
 	w.leading.Store(t)
@@ -297,11 +297,13 @@ func (w *Writer) input(t *term, name catalog.ServiceName, maxKnowledgeAge time.D
 	// Read the Knowledge (the versions of this replica's data) before the service. In the other order, an outdated service could look
 	// recent, and the plan could overwrite newer objects.
 	knowledge := w.currentKnowledge(maxKnowledgeAge)
+	knowsOwnPods := w.own.areKnown()
 	from, due := t.follower.Input(name, now)
 	in := Input{
 		Name: name, Service: from.Service, Conditions: from.Conditions, Ramp: from.Ramp,
 		Cluster: w.cfg.Cluster, Region: w.cfg.Region, Zones: w.cfg.Zones(),
 		Knowledge: knowledge, Facts: w.objects.facts(name, now), Now: metav1.NewTime(now.Truncate(time.Second)),
+		onePort: w.onePort.Load(), knowsOwnPods: knowsOwnPods,
 	}
 	if in.Facts.Export != nil {
 		in.Verdict = w.cfg.Verdict(name)

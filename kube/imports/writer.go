@@ -50,7 +50,7 @@ type Config struct {
 	Removed func(region string) bool
 	// Zones returns the number of nodes in each zone. Without that information, the slices get no zone hints.
 	Zones func() map[string]int
-	// Settled reports whether the zones, and the latencies and paths to the other regions, are
+	// Settled reports whether the own pods, the zones, and the latencies and paths to the other regions are
 	// known after a start. nil means true.
 	Settled func() bool
 	// May reports whether this replica may write for its cluster. While it may not, it releases
@@ -77,6 +77,9 @@ type Writer struct {
 	metrics *writerMetrics
 	api     apiStatus
 	stats   planStats
+	own     *ownPods
+	standby standby
+	onePort atomic.Bool // see [Input.onePort]
 
 	leading atomic.Pointer[term] // nil unless this replica holds the Lease
 
@@ -122,6 +125,8 @@ func New(cfg Config) (*Writer, error) {
 		return nil, fmt.Errorf("kubernetes imports: %w", err)
 	}
 	w := &Writer{cfg: cfg, objects: v, lacking: cfg.Kube.Lacking, limit: rate.NewLimiter(writesPerSecond, writeBurst)}
+	w.own = &ownPods{Catalog: cfg.Catalog, region: cfg.Region, cluster: cfg.Cluster, replaced: map[catalog.ServiceName]replacement{}}
+	w.standby = standby{wake: make(chan struct{}, 1), changed: map[catalog.ServiceName]struct{}{}}
 	w.events = newEvents(cfg.Namespace, cfg.Replica, w.uid)
 	w.metrics = newWriterMetrics(w)
 	for _, m := range w.metrics.all() {
@@ -139,6 +144,10 @@ func New(cfg Config) (*Writer, error) {
 func (w *Writer) listen() error {
 	core := w.cfg.Kube.CoreInformers.Core().V1()
 	multi := w.cfg.Kube.MCSInformers.Multicluster().V1beta1()
+	nodes := core.Nodes().Informer()
+	if err := nodes.AddIndexers(cache.Indexers{byProxy: proxyIndexKeys}); err != nil {
+		return err
+	}
 	queueByName := func(object any) {
 		if key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(object); err == nil {
 			ns, name, _ := cache.SplitMetaNamespaceKey(key)
@@ -160,6 +169,7 @@ func (w *Writer) listen() error {
 		{core.Services().Informer(), queueByLabel, "services"},
 		{w.cfg.Kube.CoreInformers.Discovery().V1().EndpointSlices().Informer(), queueByLabel, "endpointslices"},
 		{core.Namespaces().Informer(), w.queueNamespace, ""},
+		{nodes, func(any) { w.noticeProxy(nodes.GetIndexer()) }, ""},
 	} {
 		handler, err := l.informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
 			AddFunc:    l.changed,

@@ -6,16 +6,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/internal/test/proxyrules"
+	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -80,8 +85,66 @@ func (h hosted) callAndFailOver() {
 	for i, c := range h.clusters {
 		other := h.clusters[1-i]
 		h.answeredBy(c, c, plainCaller, injectedCaller)
-		h.whileNotReady(c, func() { h.answeredBy(c, other, plainCaller, injectedCaller) })
+		h.whileNotReady(c, func() {
+			h.answeredBy(c, other, plainCaller, injectedCaller)
+			h.proxiesLeadTo(c, other)
+		})
 		h.answeredBy(c, c, plainCaller, injectedCaller)
+		h.proxiesLeadTo(c, c)
+	}
+}
+
+// shareTrafficBetweenNetworks gives both clusters half of the traffic, so that an import would list a pod and a lane.
+func (h hosted) shareTrafficBetweenNetworks() {
+	policy := filepath.Join(h.dir, "weights.yaml")
+	text := fmt.Sprintf("kind: Policy\nname: %s/%s\nspec: {weights: {%s: 1, %s: 1}}\n", h.namespace, webServer, h.clusters[0].name, h.clusters[1].name)
+	must.OK(h.T, os.WriteFile(policy, []byte(text), 0o600))
+	h.command(h.clusters[0], "policy", "apply", "-f", policy)
+	for _, c := range h.clusters {
+		eventually(h.T, time.Minute, "the import in "+c.name+" to follow the weights", func(ctx context.Context) error {
+			i, err := c.MCS.MulticlusterV1beta1().ServiceImports(h.namespace).Get(ctx, webServer, metav1.GetOptions{})
+			if err == nil && !strings.Contains(i.Annotations[imports.AnnotationShares], `"wanted":50`) {
+				err = fmt.Errorf("it has the shares %s", i.Annotations[imports.AnnotationShares])
+			}
+			return err
+		})
+		h.proxiesLeadTo(c, h.clusters...)
+	}
+	h.command(h.clusters[0], "policy", "delete", h.namespace+"/"+webServer)
+}
+
+// proxiesLeadTo applies the rules of the provider's proxies and of Envoy Gateway to a cluster's import. It waits until each
+// finds a backend, and the servers of the given clusters answer at all of them.
+func (h hosted) proxiesLeadTo(from *cluster, to ...*cluster) {
+	h.Helper()
+	caller := h.pod(from, plainCaller).Status.PodIP
+	try := func(ctx context.Context, backends []netip.AddrPort) error {
+		if len(backends) == 0 {
+			return errors.New("it has no backend")
+		}
+		for _, backend := range backends {
+			got, err := from.real.Fetch(ctx, caller, "http://"+backend.String())
+			if !slices.ContainsFunc(to, func(c *cluster) bool { return strings.HasPrefix(got, webServer+"-"+c.name+"-") }) {
+				return errors.Join(err, fmt.Errorf("its backend %s answered %q", backend, got))
+			}
+		}
+		return nil
+	}
+	for _, rule := range append([]proxyrules.Rule{proxyrules.EnvoyGateway()}, h.providers[from].profile.OtherProxies...) {
+		eventually(h.T, 30*time.Second, rule.Name+" to read the import in "+from.name, func(ctx context.Context) error {
+			list, err := from.Core.DiscoveryV1().EndpointSlices(h.namespace).List(ctx, metav1.ListOptions{LabelSelector: imports.LabelImport + "=" + webServer})
+			if err != nil {
+				return err
+			}
+			var all []*discoveryv1.EndpointSlice
+			for i := range list.Items {
+				all = append(all, &list.Items[i])
+			}
+			for _, backends := range rule.Backends(all, "http") {
+				err = errors.Join(err, try(ctx, backends))
+			}
+			return err
+		})
 	}
 }
 

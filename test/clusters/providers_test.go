@@ -95,6 +95,7 @@ func testProviders(t *testing.T, with installer, providers ...provider) {
 	}()
 	with.form(h)
 	h.startApplications()
+	h.shareTrafficBetweenNetworks()
 	h.callAndFailOver()
 	h.checkPasses()
 

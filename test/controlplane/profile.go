@@ -2,6 +2,8 @@
 
 package controlplane
 
+import "github.com/federator/federator/internal/test/proxyrules"
+
 // Profile says how a cluster differs from one of kubeadm, which is the zero value.
 type Profile struct {
 	PodCIDRs PodCIDRs
@@ -22,6 +24,11 @@ type Profile struct {
 	CNIBinaryDir string
 	// NetworkPolicies are enforced. See networkpolicy.go.
 	NetworkPolicies bool
+	// OtherProxies are those that the provider offers in place of kube-proxy. The nodes run kube-proxy anyway, so tests apply
+	// these rules to the cluster's EndpointSlices.
+	OtherProxies []proxyrules.Rule
+	// NodeAnnotations are KEY=VALUE pairs that the network plugin puts on every node.
+	NodeAnnotations []string
 	// SecondNode adds a node, which gets half of the pods' addresses. Load balancers and faults use only the first.
 	SecondNode bool
 }
@@ -47,14 +54,21 @@ func EKS() Profile {
 	return Profile{PodCIDRs: NoPodCIDRs, BalancersByName: true}
 }
 
-// AKS imitates Azure Kubernetes Service with Azure CNI.
+// AKS imitates Azure Kubernetes Service with Azure CNI, which can use Cilium.
 func AKS() Profile {
-	return Profile{PodCIDRs: NoPodCIDRs, DNS: CoreDNSOfAKS, AdmissionsEnforcer: true}
+	return Profile{PodCIDRs: NoPodCIDRs, DNS: CoreDNSOfAKS, AdmissionsEnforcer: true, OtherProxies: []proxyrules.Rule{proxyrules.Cilium117()}}
 }
 
-// GKE imitates a private cluster of Google Kubernetes Engine with kube-dns and network policy enforcement.
+// GKE imitates a private cluster of Google Kubernetes Engine with kube-dns and network policy enforcement. Its
+// Dataplane V2 is Cilium.
 func GKE() Profile {
-	return Profile{DNS: KubeDNS, PrivateControlPlane: true, CNIBinaryDir: "/home/kubernetes/bin", NetworkPolicies: true}
+	return Profile{
+		DNS:                 KubeDNS,
+		PrivateControlPlane: true,
+		CNIBinaryDir:        "/home/kubernetes/bin",
+		NetworkPolicies:     true,
+		OtherProxies:        []proxyrules.Rule{proxyrules.Cilium117()},
+	}
 }
 
 // OpenShift imitates OpenShift 4 with OVN-Kubernetes. It has neither CRI-O, nor SELinux, nor Multus.
@@ -65,6 +79,8 @@ func OpenShift() Profile {
 		SecurityContextConstraints: true,
 		CNIBinaryDir:               "/var/lib/cni/bin",
 		NetworkPolicies:            true,
+		OtherProxies:               []proxyrules.Rule{proxyrules.OVN11(), proxyrules.OVN13()},
+		NodeAnnotations:            []string{"k8s.ovn.org/node-subnets={}"},
 	}
 }
 

@@ -46,6 +46,7 @@ func (c *Cluster) startProvider(ctx context.Context) error {
 		wanted bool
 		start  func(context.Context) error
 	}{
+		{len(c.profile.NodeAnnotations) > 0, p.annotateNodes},
 		{c.profile.PrivateControlPlane, p.closeFirewall},
 		{c.profile.NetworkPolicies, p.startNetworkPolicies},
 		{c.profile.AdmissionsEnforcer, func(ctx context.Context) error { return p.control(ctx, providerPeriod, p.enforceAdmissions) }},
@@ -100,6 +101,12 @@ spec:
   versions:
   - {name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}
 `, group, kind, plural, scope)
+}
+
+func (p *provider) annotateNodes(ctx context.Context) error {
+	c := p.cluster
+	annotate := []string{c.world.programs["kubectl"], "--kubeconfig=" + c.Kubeconfig, "--cache-dir=" + c.path("kubectl"), "annotate", "nodes", "--all"}
+	return command(ctx, append(annotate, c.profile.NodeAnnotations...)...)
 }
 
 // closeFirewall imitates the default firewall rule of a private GKE cluster.

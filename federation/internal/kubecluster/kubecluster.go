@@ -69,6 +69,7 @@ type Cluster struct {
 	report   *secretreport.Client
 	notices  chan kubeimports.Notice
 	zones    atomic.Pointer[map[string]int]
+	podsRead atomic.Bool // the Writer has the cluster's own pods
 	// ownPermissions is Rights if Open created it, so that Run must run it. It is nil if the caller supplied Rights.
 	ownPermissions     *kube.Rights
 	previousFoundation string // what Foundation was before this start; "" if it was not known yet
@@ -175,7 +176,7 @@ func Open(c Config) (*Cluster, error) {
 		Zones:   k.countedZones,
 		May:     c.Region.MayWrite,
 		Settled: func() bool { // whether the inputs of the first imports are known
-			return k.countedZones() != nil && latenciesKnown(c.Catalog.Conditions(), c.Members.Others()) && c.PathsKnown()
+			return k.podsRead.Load() && k.countedZones() != nil && latenciesKnown(c.Catalog.Conditions(), c.Members.Others()) && c.PathsKnown()
 		},
 		Verdict: k.verdict, Notices: k.notices, Logger: log, Metrics: c.Metrics,
 	})
