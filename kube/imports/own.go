@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/client-go/tools/cache"
+
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/maintenance"
 )
@@ -18,6 +20,7 @@ import (
 type ownPods struct {
 	*catalog.Catalog
 	region, cluster string
+	slices          cache.Indexer // all EndpointSlices of the cluster
 
 	mu    sync.Mutex
 	known bool                   // there has been an update
@@ -52,12 +55,27 @@ func (o *ownPods) update(sets []*catalog.EndpointSet) (changed []catalog.Service
 			old = old[1:]
 			continue
 		}
-		changed = append(append(changed, set.Service), o.RoutedTo(set.Service)...)
-	}
-	for _, name := range changed {
-		delete(o.replaced, name)
+		changed = append(changed, o.invalidate(set.Service)...)
 	}
 	return changed
+}
+
+// invalidate forgets the results that depend on the pods of a local Service, and returns their services.
+func (o *ownPods) invalidate(name catalog.ServiceName) []catalog.ServiceName {
+	affected := append(o.RoutedTo(name), name)
+	for _, name := range affected {
+		delete(o.replaced, name)
+	}
+	return affected
+}
+
+// set returns what the cluster exports of a service, or nil.
+func (o *ownPods) set(name catalog.ServiceName) *catalog.EndpointSet {
+	compare := func(s *catalog.EndpointSet, name catalog.ServiceName) int { return s.Service.Compare(name) }
+	if at, found := slices.BinarySearchFunc(o.sets, name, compare); found {
+		return o.sets[at]
+	}
+	return nil
 }
 
 func (o *ownPods) areKnown() bool {
@@ -111,14 +129,8 @@ func (o *ownPods) currentBackend(b catalog.Backend) (current catalog.Backend, di
 	if b.Region != o.region || b.Set.Cluster != o.cluster {
 		return b, false
 	}
-	at, found := slices.BinarySearchFunc(o.sets, b.Set.Service, func(s *catalog.EndpointSet, name catalog.ServiceName) int {
-		return s.Service.Compare(name)
-	})
-	if !found {
-		return b, false
-	}
-	read := o.sets[at]
-	if read.Source != b.Set.Source || read.Headless != b.Set.Headless || !slices.Equal(read.Ports, b.Set.Ports) {
+	read := o.set(b.Set.Service)
+	if read == nil || read.Source != b.Set.Source || read.Headless != b.Set.Headless || !slices.Equal(read.Ports, b.Set.Ports) {
 		return b, false
 	}
 	current = catalog.Backend{Region: b.Region, Set: new(*b.Set), Stale: b.Stale, Withheld: b.Withheld}
@@ -134,7 +146,7 @@ func (o *ownPods) currentBackend(b catalog.Backend) (current catalog.Backend, di
 			counted[e.ID] = b.Health[i]
 		}
 	}
-	for _, e := range read.Endpoints {
+	for _, e := range o.withOpenPorts(read) {
 		published, counts := counted[e.ID]
 		switch {
 		case len(entries.Select(service, e.Address, e.ID, e.Hostname)) > 0:

@@ -2,17 +2,20 @@ package imports
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/maintenance"
 	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/internal/test/proxyrules"
 )
 
 // readsPods gives the replica its cluster's export, as if from the API server.
@@ -79,6 +82,43 @@ func TestOwnPodsSpillOverOnlyIfTheyHaveFailed(t *testing.T) {
 		writer.readsPods(west("hu"))
 		advance(time.Second)
 		api.expectReady(t, "after a failure", "10.30.0.0", "10.34.0.0")
+	})
+}
+
+// The Service has gained the port metrics, whose named target port only the new pod has at first.
+func TestOwnPodsAreListedOnlyWithThePortsThatTheyHave(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api, fed := newAPIServer(t), newFakeFederation()
+		slice := func(name, address string, ports ...catalog.Port) *discoveryv1.EndpointSlice {
+			s := &discoveryv1.EndpointSlice{Endpoints: []discoveryv1.Endpoint{{Addresses: []string{address}}}}
+			s.ObjectMeta = metav1.ObjectMeta{Namespace: "shop", Name: name, Labels: map[string]string{discoveryv1.LabelServiceName: "checkout"}}
+			for _, p := range ports {
+				s.Ports = append(s.Ports, discoveryv1.EndpointPort{Name: &p.Name, Port: new(int32(p.Number))})
+			}
+			return s
+		}
+		own := api.core.DiscoveryV1().EndpointSlices("shop")
+		for _, s := range []*discoveryv1.EndpointSlice{slice("old", "10.34.0.0", http), slice("new", "10.34.0.1", http, metrics)} {
+			_, err := own.Create(t.Context(), s, metav1.CreateOptions{})
+			must.OK(t, err)
+		}
+		fed.export(t, withPorts(west("hh"), http, metrics))
+		writer := api.start(t, "replica-0", fed.Catalog)
+		defer writer.stop()
+		writer.readsPods(withPorts(west("hh"), http, metrics))
+		expect := func(port string, want string) {
+			t.Helper()
+			advance(5 * time.Second)
+			got := proxyrules.KubeProxy().Backends(writer.objects.facts(checkout, time.Now()).Slices, port)[0]
+			if fmt.Sprint(got) != want {
+				t.Errorf("port %s: expected %s, found %v", port, want, got)
+			}
+		}
+		expect("http", "[10.34.0.0:8080 10.34.0.1:8080]")
+		expect("metrics", "[10.34.0.1:9090]")
+		_, err := own.Update(t.Context(), slice("old", "10.34.0.0", http, metrics), metav1.UpdateOptions{})
+		must.OK(t, err)
+		expect("metrics", "[10.34.0.0:9090 10.34.0.1:9090]")
 	})
 }
 

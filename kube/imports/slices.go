@@ -61,7 +61,8 @@ func newTargetPorts(in *Input, class portClass) *targetPorts {
 	return t
 }
 
-// of returns an endpoint's number for each port that its cluster exposes.
+// of returns an endpoint's number for each port that its cluster exposes. It is 0 if no lane is open yet, or if a local pod
+// lacks the port.
 func (t *targetPorts) of(e *locality.Endpoint) []uint16 {
 	exposes := t.exposes[e.Cluster]
 	numbers := make([]uint16, len(exposes))
@@ -85,7 +86,7 @@ func grouped(in *Input, ipv4 bool, members []member, targets *targetPorts) []*gr
 	for i := range members {
 		m := &members[i]
 		numbers := targets.of(m.Endpoint)
-		if len(numbers) == 0 && len(in.Service.Ports) > 0 {
+		if !slices.ContainsFunc(numbers, func(n uint16) bool { return n != 0 }) && len(in.Service.Ports) > 0 {
 			continue
 		}
 		key = append(append(key[:0], m.Cluster...), '/')
@@ -100,8 +101,8 @@ func grouped(in *Input, ipv4 bool, members []member, targets *targetPorts) []*gr
 			}
 			if m.entrance != nil {
 				g.network = in.topology().NetworkOf(m.region)
-				g.ports = slices.DeleteFunc(g.ports, func(p discoveryv1.EndpointPort) bool { return *p.Port == 0 }) // no lane is open yet
 			}
+			g.ports = slices.DeleteFunc(g.ports, func(p discoveryv1.EndpointPort) bool { return *p.Port == 0 })
 			byKey[string(key)] = g
 			out = append(out, g)
 		}

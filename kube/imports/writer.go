@@ -148,6 +148,11 @@ func (w *Writer) listen() error {
 	if err := nodes.AddIndexers(cache.Indexers{byProxy: proxyIndexKeys}); err != nil {
 		return err
 	}
+	endpoints := w.cfg.Kube.CoreInformers.Discovery().V1().EndpointSlices().Informer()
+	if err := endpoints.AddIndexers(cache.Indexers{byOwnService: ownServiceIndexKeys}); err != nil {
+		return err
+	}
+	w.own.slices = endpoints.GetIndexer()
 	queueByName := func(object any) {
 		if key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(object); err == nil {
 			ns, name, _ := cache.SplitMetaNamespaceKey(key)
@@ -159,6 +164,12 @@ func (w *Writer) listen() error {
 			w.Look(name)
 		}
 	}
+	queueBySlice := func(object any) {
+		queueByLabel(object)
+		for _, name := range w.own.sliceChanged(object) {
+			w.Look(name)
+		}
+	}
 	for _, l := range []struct {
 		informer cache.SharedIndexInformer
 		changed  func(any)
@@ -167,7 +178,7 @@ func (w *Writer) listen() error {
 		{multi.ServiceImports().Informer(), queueByName, "serviceimports"},
 		{multi.ServiceExports().Informer(), queueByName, ""},
 		{core.Services().Informer(), queueByLabel, "services"},
-		{w.cfg.Kube.CoreInformers.Discovery().V1().EndpointSlices().Informer(), queueByLabel, "endpointslices"},
+		{endpoints, queueBySlice, "endpointslices"},
 		{core.Namespaces().Informer(), w.queueNamespace, ""},
 		{nodes, func(any) { w.noticeProxy(nodes.GetIndexer()) }, ""},
 	} {
