@@ -125,6 +125,7 @@ func (o *ownPods) withCurrentPods(s *catalog.Service) *catalog.Service {
 
 // currentBackend replaces the pods of the local cluster's backend. Machines that share the service stay. A pod that does not
 // serve stays only if the catalog counts it as lost capacity, which only the health owner can tell from a start or a stop.
+// That the catalog has it as healthy proves no failure, because gossip can be ahead of this replica's informers.
 func (o *ownPods) currentBackend(b catalog.Backend) (current catalog.Backend, differs bool) {
 	if b.Region != o.region || b.Set.Cluster != o.cluster {
 		return b, false
@@ -140,19 +141,18 @@ func (o *ownPods) currentBackend(b catalog.Backend) (current catalog.Backend, di
 		current.Health = append(current.Health, health)
 	}
 	entries, service := o.maintenance(), read.Service.String()
-	counted := map[string]catalog.Health{} // by ID
+	lost := map[string]bool{} // by ID
 	for i, e := range b.Set.Endpoints {
-		if b.Counts(i) {
-			counted[e.ID] = b.Health[i]
+		if b.Health[i] == catalog.Unhealthy && b.Counts(i) {
+			lost[e.ID] = true
 		}
 	}
 	for _, e := range o.withOpenPorts(read) {
-		published, counts := counted[e.ID]
 		switch {
 		case len(entries.Select(service, e.Address, e.ID, e.Hostname)) > 0:
 		case e.Health == catalog.Healthy || e.Health == catalog.Draining:
 			add(e, e.Health)
-		case counts && (e.Health == catalog.Unhealthy || published == catalog.Unhealthy):
+		case lost[e.ID]:
 			add(e, catalog.Unhealthy)
 		}
 	}

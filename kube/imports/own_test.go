@@ -79,7 +79,10 @@ func TestOwnPodsSpillOverOnlyIfTheyHaveFailed(t *testing.T) {
 		writer.readsPods(west("h?")) // Kubernetes' exports report a pod that has stopped as unknown
 		advance(time.Second)
 		api.expectReady(t, "after a scale-down", "10.34.0.0")
-		writer.readsPods(west("hu"))
+		writer.readsPods(west("hu")) // the health owner has seen the second pod become ready before this replica
+		advance(time.Second)
+		api.expectReady(t, "while the catalog is ahead", "10.34.0.0")
+		fed.export(t, west("hu"), backend("east-1@us-east/a", healthy(1)))
 		advance(time.Second)
 		api.expectReady(t, "after a failure", "10.30.0.0", "10.34.0.0")
 	})
