@@ -22,6 +22,9 @@ const (
 	// the clusterset name may still fail for proxyLag after the own name has failed. It may fail for callSkew before, because
 	// the two calls of a pair do not reach a pod at the same moment.
 	proxyLag, callSkew = 2 * time.Second, 500 * time.Millisecond
+	// A node limits the rate at which it refuses the connections to a Service without endpoints. It drops the others, which the
+	// caller's kernel repeats after synRetry. Such a call may succeed in the end, but the name did not work when it began.
+	synRetry = time.Second
 )
 
 // capacity says whether a change leaves the cluster with fewer ready pods than it is meant to have.
@@ -34,8 +37,9 @@ const (
 
 // outcome is the result of one call, with one lookup and one connection.
 type outcome struct {
-	pod string // that has answered
-	err error
+	pod  string // that has answered
+	err  error
+	took time.Duration
 }
 
 // callPair is a call of a Service's own name, and a simultaneous one of its clusterset name.
@@ -59,7 +63,9 @@ func startPlainCalls(t *testing.T, from *cluster, namespace, local string, servi
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	fetch := func(service, zone string) (o outcome) {
+		began := time.Now()
 		o.pod, o.err = from.fetch(context.Background(), "http://"+service+"."+namespace+".svc."+zone+".")
+		o.took = time.Since(began)
 		return o
 	}
 	call := func(pair *callPair) {
@@ -136,7 +142,9 @@ type callsVerdict struct {
 
 // judge finds the calls that only the clusterset name has lost, and those that have left the region without need.
 func judge(pairs []callPair, began time.Time, c capacity) (v callsVerdict) {
-	ownFailures := slices.DeleteFunc(slices.Clone(pairs), func(p callPair) bool { return p.own.err == nil })
+	ownFailures := slices.DeleteFunc(slices.Clone(pairs), func(p callPair) bool {
+		return p.own.err == nil && (c == keepsCapacity || p.own.took < synRetry)
+	})
 	var lost, abroad []callPair
 	for _, p := range pairs {
 		excused := slices.ContainsFunc(ownFailures, func(f callPair) bool {
