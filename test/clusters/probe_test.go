@@ -68,10 +68,7 @@ func TestProbeNamesTheStepThatFails(t *testing.T) {
 
 func TestProbeFailsIfSomeConnectionsAreRefused(t *testing.T) {
 	suite.Full.Require(t)
-	probeFailsIfSomeConnectionsAreRefused(t, needWorld(t))
-}
-
-func probeFailsIfSomeConnectionsAreRefused(t *testing.T, f *federation) {
+	f := needWorld(t)
 	from, to := f.clusters[0], f.clusters[1]
 	must.OK(t, to.real.Filter(fmt.Sprintf("ip saddr %s tcp dport 8080 ct state new numgen inc mod 4 != 0 reject with tcp reset", from.real.Pods())))
 	t.Cleanup(func() { must.OK(t, to.real.Filter()) })
