@@ -16,8 +16,11 @@ import (
 // Envoy's manual: a priority that is half healthy keeps 70 % of its traffic.
 func TestSharesAreThoseOfSpillOverAndWeights(t *testing.T) {
 	eachDataPlane(t, func(t *testing.T, s *xdsserver.Server, connect connect) {
-		west := xdsserver.Set("shop/checkout", "west", plainServer(t, "light"), plainServer(t, "heavy"), plainServer(t, "sick"), plainServer(t, "draining"))
-		west.Endpoints[1].Weight, west.Endpoints[2].Health, west.Endpoints[3].Health = 6, catalog.Unhealthy, catalog.Draining
+		west := xdsserver.Set("shop/checkout", "west",
+			plainServer(t, "light"), plainServer(t, "heavy"), plainServer(t, "sick"), plainServer(t, "also-sick"), plainServer(t, "draining"))
+		west.Endpoints[1].Weight = 6
+		west.Endpoints[2].Health, west.Endpoints[3].Health = catalog.Unhealthy, catalog.Unhealthy
+		west.Endpoints[4].Health = catalog.Draining // it does not count, so half of west's endpoints are healthy
 		s.Export(west, xdsserver.Set("shop/checkout", "east", plainServer(t, "east")), xdsserver.Set("shop/checkout", "south", plainServer(t, "south")))
 		connect(s.Bootstrap("shop/frontend"), "checkout.shop.svc.clusterset.local:80").shares(t, map[string]float64{"light": 0.1, "heavy": 0.6, "east": 0.3})
 	})
