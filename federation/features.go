@@ -25,6 +25,7 @@ import (
 	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/machine/hostendpoints"
 	"github.com/federator/federator/internal/machine/maintenancerun"
+	"github.com/federator/federator/internal/region/clusters"
 	"github.com/federator/federator/internal/region/largepackets"
 	"github.com/federator/federator/internal/region/leadership"
 	"github.com/federator/federator/internal/region/pauses"
@@ -89,6 +90,8 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.egressGrants().Feature(),
 		maintenancerun.Feature(r.catalog, r.region, r.clock.Now),
 		(&leadership.Service{Self: r.info.Replica, Region: r.region, Alive: r.gossip.Alive, Meta: callers.Meta}).Feature(),
+		(&clusters.Service{Self: r.info.Replica, Region: r.region, Catalog: r.catalog, Meta: callers.Meta}).Feature(),
+		feature.Feature{Snapshot: func() feature.Snapshot { return r.observer.Snapshot() }},
 		(&largepackets.Detector{Suspects: r.reachableOnlyByUDP}).Feature(),
 		(&recoveryServer{r: r}).feature(),
 		r.xds.Feature(),

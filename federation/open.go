@@ -140,6 +140,8 @@ func (r *Replica) openPublisher() error {
 	// The observer decides which regions are reachable. Its probes fail on purpose while a drill isolates this region.
 	r.observer = reachability.New(r.catalog, &r.reach, r.drills.UnlessCutOff(checkOnce), r.log)
 	r.observer.Tunnels = r.tunnelTo
+	r.observer.SilentClusters = r.reach.silentClusters
+	r.observer.InOwnRegion = checkOnce
 	c := publisher.Config{
 		Self: r.info.Replica, Catalog: r.catalog, Ledger: publisher.NewRaftLedger(r.info.Replica.Name, r.region.Write), Gossip: r.gossip,
 		Alive:       r.gossip.Alive,

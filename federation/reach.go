@@ -20,6 +20,17 @@ type reach struct {
 // Reach reports whether each other region is unreachable, and whether all of them are.
 func (r *reach) Reach() (silent map[string]bool, isolated bool) { return r.gossip.Reach() }
 
+// silentClusters returns the region of each cluster whose replicas are all unreachable, or have all been removed.
+func (r *reach) silentClusters() map[string]string {
+	silent := r.gossip.SilentClusters()
+	for cluster, region := range r.members.Catalog.UnownedClusters() {
+		if !slices.ContainsFunc(r.members.Of(region), func(replica catalog.Replica) bool { return replica.Cluster == cluster }) {
+			silent[cluster] = region
+		}
+	}
+	return silent
+}
+
 // RTTs returns the round-trip time to each other region, where one has been measured.
 func (r *reach) RTTs() map[string]time.Duration {
 	out := map[string]time.Duration{}

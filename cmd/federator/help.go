@@ -45,7 +45,7 @@ Pass --context NAME to reach a Kubernetes cluster.
 var helpSections = []struct{ title, commands string }{
 	{"Try it out", "dev"},
 	{"Set up Kubernetes clusters", "install join dns manifests pod unlink uninstall"},
-	{"Set up replicas on machines", "init token agent gateway ingress egress leave"},
+	{"Set up replicas on machines", "init token agent gateway ingress egress leave cluster"},
 	{"Publish services and connect clients", "run register export unexport services export-rule mesh xds"},
 	{"Manage routes, policies and other objects", "apply get delete validate convert policy"},
 	{"Inspect and troubleshoot", "ui status check members endpoints resolve explain top tap audit debug"},

@@ -30,6 +30,8 @@ type Catalog struct {
 	reach    Reachability
 	behind   bool // see [Catalog.SetBehind]
 
+	silentClusters map[string]string // see [Catalog.SetSilentClusters]
+
 	refusals        refusals // the exports that the rules forbid
 	rules           *ExportRules
 	ruleSpecs       map[string]ExportRule // the specs from which rules was built

@@ -29,6 +29,7 @@ type overlay struct {
 	confirmed HealthVersion // the region's records include all changes up to this version
 	newest    HealthVersion // the highest version that was ever gossiped or confirmed
 	changes   map[overlayKey]overlayEntry
+	unowned   bool // see [Catalog.UnownedClusters]
 	// due is a time before which no change lapses or is dropped. It is zero if none will.
 	due time.Time
 	// heldAt is when the region's records were last known to be out of date.
@@ -121,6 +122,7 @@ func (c *Catalog) confirm(region string, cl *Cluster, d *dirty) {
 		c.overlays[cl.Name] = o
 	}
 	o.region, o.confirmed = region, cl.Confirmed
+	o.unowned = cl.HealthOwner == "" && cl.HealthTerm > 0
 	o.note(cl.Confirmed)
 	o.digest.Store(nil)
 	before := len(o.changes)

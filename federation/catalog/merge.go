@@ -250,7 +250,7 @@ func (c *Catalog) effectiveHealth(region string, set *EndpointSet) (out, reporte
 }
 
 func (c *Catalog) isStale(region, cluster string) bool {
-	if region == c.region && c.behind {
+	if region == c.region && c.behind || c.silentClusters[cluster] == region {
 		return true
 	}
 	if region != c.region && c.reach.cannotConfirm(region) {

@@ -187,6 +187,7 @@ func (g *Gossip) refresh(ctx context.Context) {
 	now, _ := g.readClocks()
 	peers := g.permitted()
 	g.observer.setPeers(now, peers)
+	g.observer.setClusters(now, records)
 	g.noteTCPPeers(peers)
 }
 

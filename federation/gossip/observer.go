@@ -56,6 +56,7 @@ type observer struct {
 	regions       map[string]*region       // the other regions, by name
 	names         []string                 // the sorted keys of regions
 	localReplicas map[string]*localReplica // the other replicas of the local region, by name
+	clusters      map[string]*cluster      // by name; see clusters.go
 	tick          time.Duration            // the time of the last tick
 	period        time.Duration            // the interval until the next tick
 	paused        time.Duration            // when the last pause ended
@@ -113,6 +114,7 @@ func newObserver(self NodeName, rules verdict.Rules, nonce func() uint64) *obser
 		period:        tickPeriod,
 		regions:       map[string]*region{},
 		localReplicas: map[string]*localReplica{},
+		clusters:      map[string]*cluster{},
 		reach:         Reach{Silent: map[string]bool{}},
 	}
 }
@@ -212,6 +214,15 @@ func (o *observer) due(now time.Duration, wallNanos int64) (list []dispatch, pau
 		sibling.credit = min(sibling.credit+localHeartbeatRate*elapsed.Seconds(), maxBurst)
 		for ; sibling.credit >= 1; sibling.credit-- {
 			list = append(list, o.dispatch(now, wallNanos, sibling.peer, summaryBytes))
+		}
+	}
+	for _, c := range o.clusters {
+		for _, p := range c.duePeers(now, elapsed) {
+			room := 0
+			if p.Region == o.self.Region {
+				room = summaryBytes
+			}
+			list = append(list, o.dispatch(now, wallNanos, p, room))
 		}
 	}
 	return list, paused
@@ -325,6 +336,7 @@ func (o *observer) detectFailures(now time.Duration, stream streamStatus) (reach
 		o.regions[name].state = next[i]
 		reach.Silent[name] = next[i].Silent
 	}
+	o.judgeClusters(now)
 	changed = !reach.equal(o.reach)
 	o.reach = reach
 	return reach, changed

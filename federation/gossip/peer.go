@@ -37,6 +37,7 @@ type target struct {
 // is a wall clock in Unix nanoseconds.
 type peer struct {
 	target
+	cluster   *cluster      // nil unless its cluster is watched
 	lastHeard time.Duration // the time of the last reply, or verdict.Never
 	lastLate  time.Duration // the same for late replies over UDP; see slowpeer.go
 	rtt       rttFilter
@@ -71,6 +72,7 @@ func (p *peer) send(now time.Duration, clock int64, nonce uint64) (q heartbeatRe
 		p.missedAt = now
 	}
 	p.missed++
+	p.cluster.sent(now)
 	p.seq++
 	slot := &p.sent[p.seq%maxOutstanding]
 	lost = slot.waiting
@@ -87,6 +89,7 @@ func (p *peer) answer(now time.Duration, clock int64, r heartbeatReply) (rtt tim
 	}
 	slot.waiting = false
 	p.missed = 0
+	p.cluster.answered(now)
 	rtt = max(now-slot.at, 0)
 	p.lastHeard = now
 	if rtt < staleRTT {

@@ -96,6 +96,7 @@ var methods = map[string]need{
 	demandpb.Demand_GetPublished_FullMethodName: replica,
 
 	regionpb.Leadership_Transfer_FullMethodName:   operator,
+	regionpb.Clusters_Delete_FullMethodName:       admin,
 	regionpb.Leadership_HandOver_FullMethodName:   sibling,
 	regionpb.Recovery_GetRecipient_FullMethodName: viewer,
 	regionpb.Recovery_SealKeys_FullMethodName:     sibling,

@@ -74,6 +74,10 @@ func (s *Service) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespo
 			return nil, err
 		}
 	}
+	if isLastOfCluster(leaver, replicas) {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("%s was the last replica of cluster %s, whose services stay published; "+
+			"join another replica with --cluster %[2]s, or delete them: federator cluster delete %[2]s", leaver.Name, leaver.Cluster))
+	}
 	redirectedAt := time.Now().Add(clientRedirectDelay)
 	if isSelf && !s.isNeeded(leaver) {
 		s.MarkLeft() // before waiting, because the process may be killed
@@ -101,6 +105,12 @@ func (s *Service) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespo
 		s.Left()
 	}
 	return out, nil
+}
+
+// isLastOfCluster reports whether a cluster loses its last replica, while its region keeps others.
+func isLastOfCluster(leaver catalog.Replica, replicas []catalog.Replica) bool {
+	staying := slices.DeleteFunc(slices.Clone(replicas), func(r catalog.Replica) bool { return r.Name == leaver.Name })
+	return len(staying) > 0 && !slices.ContainsFunc(staying, func(r catalog.Replica) bool { return r.Cluster == leaver.Cluster })
 }
 
 func (s *Service) answers(r catalog.Replica) bool {

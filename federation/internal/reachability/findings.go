@@ -7,9 +7,9 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
-// findings holds what the sweeps have found out about the endpoints of one region.
+// findings holds what the sweeps have found out about the endpoints of one cluster.
 //
-// Some endpoints have no result of their own. Those with only UDP ports never get one, and in a large region it takes minutes
+// Some endpoints have no result of their own. Those with only UDP ports never get one, and in a large cluster it takes minutes
 // until each has had its turn. They share the fate of the majority: while most probes fail, an endpoint has to answer to get
 // traffic. Otherwise it keeps its last known health.
 type findings struct {
@@ -44,7 +44,7 @@ func (f *findings) add(results []result) {
 	}
 }
 
-// forgetAnswers drops the answers from before the region began to fail, so that the next result of each endpoint decides.
+// forgetAnswers drops the answers from before the cluster began to fail, so that the next result of each endpoint decides.
 func (f *findings) forgetAnswers() {
 	for _, states := range f.states {
 		maps.DeleteFunc(states, func(_ string, s probe.State) bool { return s.Health == catalog.Healthy })

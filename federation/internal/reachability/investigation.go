@@ -39,40 +39,23 @@ const (
 type investigation struct {
 	*Observer
 	region string
-	// remote is set if the region lies in another network.
-	remote   bool
-	findings findings
-	// reported has the sets whose health the catalog has got from this investigation.
-	reported map[catalog.SetKey]bool
-	// responders are the endpoints that answered in the last sweep, and sweeps counts the sweeps.
-	responders []probe.Target
-	sweeps     int
+	// remote is set if the region lies in another network, and own if it is this replica's.
+	remote, own bool
 	// localError is set when a probe fails for a reason on this machine.
 	localError atomic.Bool
 }
 
-// investigate repeatedly probes a sample of the region's endpoints, to decide quickly whether the region is
-// out. In between, it sweeps all endpoints to withdraw the dead ones. ctx ends when the region is back, and replicaCtx with the replica.
-func (o *Observer) investigate(ctx, replicaCtx context.Context, region string) {
-	q := &investigation{Observer: o, region: region, reported: map[catalog.SetKey]bool{}}
-	defer func() {
-		for k := range q.reported {
-			o.catalog.SetProbed(k, nil)
-		}
-	}()
-	verdict := catalog.Silent
+// investigate repeatedly probes a sample of the region's endpoints, to decide quickly whether the region is out. ctx ends when
+// the region is back.
+func (o *Observer) investigate(ctx context.Context, region string) {
+	q := &investigation{Observer: o, region: region}
 	for {
-		if reach := q.probeSample(ctx); reach != catalog.Silent && ctx.Err() == nil {
-			verdict = reach
+		if reach := q.probeSample(ctx); reach != catalog.Silent {
 			o.decide(ctx, region, reach)
 		}
-		q.sweep(ctx)
 		if !wait.For(ctx, sweepEvery) {
-			break
+			return
 		}
-	}
-	if verdict == catalog.ControlPlaneLost {
-		q.followFailed(replicaCtx)
 	}
 }
 
@@ -86,7 +69,7 @@ func (q *investigation) probeSample(ctx context.Context) catalog.Reach {
 		}
 		stop := watchPauses(q.clock)
 		q.localError.Store(false)
-		answers := q.anyAnswers(ctx, via, append(q.responders, q.sample()...))
+		answers := q.anyAnswers(ctx, via, append(q.responders(q.region), q.sample()...))
 		longestPause := stop()
 		if answers {
 			return catalog.ControlPlaneLost
@@ -194,6 +177,9 @@ func (q *investigation) probeAll(ctx context.Context, via *route, targets []prob
 // extraTimeout returns the additional time that a probe of the region may take. A replica that started while
 // the region was unreachable has no measurement, and uses the latency that its region published.
 func (q *investigation) extraTimeout() time.Duration {
+	if q.own {
+		return 0
+	}
 	known := q.catalog.Conditions()
 	published, _ := known.DistancesFrom(known.Region)
 	return min(trips*cmp.Or(q.gossip.RTTs()[q.region], published[q.region], unknownTravelTime), maxTravelTime)

@@ -90,7 +90,7 @@ func TestInvestigationDetectsLaterLossOfLargeRegion(t *testing.T) {
 		o := New(c, fixedRTTGossip(0), workloads.once, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
-		go func() { defer close(done); o.investigate(ctx, ctx, "r") }()
+		go func() { defer close(done); o.investigate(ctx, "r") }()
 		verdict := func() catalog.Reach {
 			o.mu.Lock()
 			defer o.mu.Unlock()
@@ -145,7 +145,7 @@ func TestExtraTimeoutUsesPublishedLatency(t *testing.T) {
 func TestSweepsCoverEveryEndpoint(t *testing.T) {
 	const services, endpointsEach = 130, 10 // more endpoints than two sweeps cover
 	c := testcatalog.Region(t, services, endpointsEach)
-	q := investigation{Observer: New(c, fixedRTTGossip(0), nil, slog.New(slog.DiscardHandler)), region: "r"}
+	q := New(c, fixedRTTGossip(0), nil, slog.New(slog.DiscardHandler)).newSweeper("r", "c")
 	for round := range 2 {
 		seen := map[probe.Key]bool{}
 		for len(seen) < services*endpointsEach {
@@ -204,7 +204,7 @@ func TestProbeSampleIgnoresPausedRounds(t *testing.T) {
 
 func BenchmarkInvestigation(b *testing.B) {
 	c := testcatalog.Region(b, 10_000, 10)
-	q := investigation{Observer: New(c, fixedRTTGossip(0), nil, slog.New(slog.DiscardHandler)), region: "r"}
+	q := New(c, fixedRTTGossip(0), nil, slog.New(slog.DiscardHandler)).newSweeper("r", "c")
 	b.ReportAllocs()
 	for b.Loop() {
 		q.sample()
@@ -228,7 +228,7 @@ func TestInvestigationKeepsAFailedEndpointWithdrawnAfterTheRegionReturns(t *test
 					return nil
 				}
 				ctx, regionReturns := context.WithCancel(t.Context())
-				go New(c, fixedRTTGossip(0), once, slog.New(slog.DiscardHandler)).investigate(ctx, t.Context(), "r")
+				go New(c, fixedRTTGossip(0), once, slog.New(slog.DiscardHandler)).sweepCluster(ctx, t.Context(), "r", "c")
 				health := func() catalog.Health { return c.Services()[0].Backends[0].Health[0] }
 				time.Sleep(5 * time.Second)
 				regionReturns()

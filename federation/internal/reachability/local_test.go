@@ -29,7 +29,7 @@ func TestLocalErrorsDoNotTakeARegionOrItsEndpointsOut(t *testing.T) {
 		o := New(testcatalog.Region(t, services, endpointsEach), fixedRTTGossip(0), once, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go o.investigate(ctx, ctx, "r") // probes the endpoints of region r, as if its replicas had become unreachable
+		go o.investigate(ctx, "r") // probes the endpoints of region r, as if its replicas had become unreachable
 		for _, step := range []struct {
 			errno syscall.Errno
 			want  catalog.Reach
@@ -47,7 +47,7 @@ func TestLocalErrorsDoNotTakeARegionOrItsEndpointsOut(t *testing.T) {
 			}
 			o.mu.Unlock()
 		}
-		q := investigation{Observer: o, region: "r", reported: map[catalog.SetKey]bool{}}
+		q := o.newSweeper("r", "c")
 		q.sweep(ctx) // every probe still fails with ENOBUFS
 		if len(q.reported) > 0 {
 			t.Errorf("local errors were taken as results: %v", q.findings)

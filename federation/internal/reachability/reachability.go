@@ -1,5 +1,5 @@
-// Package reachability decides whether a region whose replicas are unreachable is out, by probing its
-// endpoints. It also tracks the latencies to other regions.
+// Package reachability probes the endpoints of the regions and clusters whose replicas are unreachable. It decides whether such a
+// region is out, and withdraws the endpoints that fail. It also tracks the latencies to other regions.
 package reachability
 
 import (
@@ -27,18 +27,25 @@ type Gossip interface {
 type Observer struct {
 	// Tunnels leads to the regions of other networks. Set it before Run.
 	Tunnels Tunnels
+	// SilentClusters returns the region of each cluster that has no reachable replica. It may be nil. Set it before Run.
+	SilentClusters func() map[string]string
+	// InOwnRegion probes an endpoint of this replica's region. The default is the function that New got.
+	InOwnRegion func(context.Context, probe.Target) error
 
-	catalog *catalog.Catalog
-	gossip  Gossip
-	once    func(context.Context, probe.Target) error
-	log     *slog.Logger
-	clock   func() time.Time // used to detect pauses of this process
-	warn    rate.Sometimes   // limits the log lines about local errors
+	catalog  *catalog.Catalog
+	gossip   Gossip
+	once     func(context.Context, probe.Target) error
+	log      *slog.Logger
+	clock    func() time.Time // used to detect pauses of this process
+	warn     rate.Sometimes   // limits the log lines about local errors
+	sweeping chan struct{}    // has a value for each sweep in progress
+	// staleClusters is what the catalog last got. Only Run uses it.
+	staleClusters map[string]string
 
 	mu             sync.Mutex
 	verdicts       map[string]catalog.Reach // the state of each unreachable region
 	since          map[string]time.Time
-	answering      map[string]int                // how many endpoints of each unreachable region pass their probes
+	clusters       map[string]*silentCluster     // by name
 	investigations map[string]context.CancelFunc // stops the probing of such a region's endpoints
 	published      catalog.Reachability
 }
@@ -46,8 +53,8 @@ type Observer struct {
 // New returns an observer that reports to the catalog. The function once probes an endpoint one time.
 func New(c *catalog.Catalog, p Gossip, once func(context.Context, probe.Target) error, log *slog.Logger) *Observer {
 	return &Observer{catalog: c, gossip: p, once: once, log: log, clock: time.Now, warn: rate.Sometimes{Interval: 10 * time.Second},
-		verdicts: map[string]catalog.Reach{}, since: map[string]time.Time{}, answering: map[string]int{},
-		investigations: map[string]context.CancelFunc{}}
+		verdicts: map[string]catalog.Reach{}, since: map[string]time.Time{}, clusters: map[string]*silentCluster{},
+		investigations: map[string]context.CancelFunc{}, sweeping: make(chan struct{}, maxSweeps), InOwnRegion: once}
 }
 
 // Run watches the gossip until ctx ends, and waits for the investigations it opened.
@@ -63,6 +70,7 @@ func (o *Observer) Run(ctx context.Context) error {
 			}
 		}
 		o.closeAnswered(silent)
+		o.followClusters(ctx, silent, &investigations)
 		o.publish(isolated, time.Now())
 	}
 	return nil
@@ -80,7 +88,7 @@ func (o *Observer) open(replicaCtx context.Context, region string, investigation
 	o.verdicts[region] = catalog.Silent
 	o.since[region] = time.Now()
 	o.log.Warn("the replicas of a region are unreachable; probing its endpoints", "peer", region)
-	investigations.Go(func() { o.investigate(ctx, replicaCtx, region) })
+	investigations.Go(func() { o.investigate(ctx, region) })
 }
 
 // Silent reports whether nothing arrives from a region.
@@ -110,7 +118,6 @@ func (o *Observer) closeAnswered(silent map[string]bool) {
 		cancel()
 		delete(o.investigations, region)
 		delete(o.verdicts, region)
-		delete(o.answering, region)
 		o.since[region] = time.Now()
 		o.log.Info("a region is reachable again", "peer", region)
 	}
@@ -137,24 +144,6 @@ func (o *Observer) Since(region string) time.Time {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.since[region]
-}
-
-// Answering returns how many endpoints of an unreachable region have answered this replica's probes.
-func (o *Observer) Answering(region string) int {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.verdicts[region] == catalog.ControlPlaneLost { // one has answered, even if no sweep has reached it yet
-		return max(1, o.answering[region])
-	}
-	return o.answering[region]
-}
-
-func (o *Observer) countAnswers(ctx context.Context, region string, n int) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if ctx.Err() == nil {
-		o.answering[region] = n
-	}
 }
 
 func (o *Observer) decide(ctx context.Context, region string, r catalog.Reach) {

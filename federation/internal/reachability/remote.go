@@ -39,7 +39,10 @@ func always(context.Context) bool { return true }
 func (q *investigation) chooseRoute() (*route, catalog.Reach) {
 	cond := q.catalog.Conditions()
 	q.remote = q.remote || cond.Topology.Remote(q.region) // stays set even if the region is removed and the topology forgets it
+	q.own = q.region == cond.Region
 	switch {
+	case q.own:
+		return &route{q.InOwnRegion, always}, catalog.Silent
 	case !q.remote:
 		return &route{q.once, always}, catalog.Silent
 	case cond.CutOff != "": // a drill isolates this region, so every probe must fail

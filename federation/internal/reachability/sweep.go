@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,11 +15,12 @@ import (
 
 // One endpoint that answers shows only that a region is not out. It may be a managed database that has outlived all of the
 // region's machines. Sweeps therefore probe every endpoint, and withdraw those that fail, whatever the verdict on the region is.
+// Each cluster is swept by itself, so the same code serves for a cluster that is lost in a region that survives.
 
 const (
 	// sweepEvery is the delay between two rounds of probes of an unreachable region.
 	sweepEvery = time.Second
-	// sweepWidth limits the concurrent probes of one region, and sweepLimit the endpoints in one sweep.
+	// sweepWidth limits the concurrent probes of one round, and sweepLimit the endpoints in one sweep.
 	sweepWidth = 128
 	sweepLimit = 500
 	// maxResponders is how many endpoints that answered are asked first the next time.
@@ -36,8 +36,42 @@ type result struct {
 	ok bool
 }
 
-// sweep probes the next part of the region's endpoints, and tells the catalog which it found dead or alive.
-func (q *investigation) sweep(ctx context.Context) {
+// sweeper probes the endpoints of one cluster.
+type sweeper struct {
+	investigation
+	cluster  string
+	findings findings
+	// reported has the sets whose health the catalog has got from this sweeper.
+	reported map[catalog.SetKey]bool
+	sweeps   int // the number of sweeps so far
+}
+
+func (o *Observer) newSweeper(region, cluster string) *sweeper {
+	return &sweeper{investigation: investigation{Observer: o, region: region}, cluster: cluster, reported: map[catalog.SetKey]bool{}}
+}
+
+// sweepCluster sweeps a cluster until ctx ends, which it does when the cluster is back. replicaCtx ends with the replica.
+func (o *Observer) sweepCluster(ctx, replicaCtx context.Context, region, cluster string) {
+	q := o.newSweeper(region, cluster)
+	for ok := true; ok; ok = wait.For(ctx, sweepEvery) {
+		q.sweep(ctx)
+	}
+	if q.findings.answering() > 0 {
+		q.followFailed(replicaCtx)
+	}
+	for set := range q.reported {
+		o.catalog.SetProbed(set, nil)
+	}
+}
+
+// sweep probes the next part of the cluster's endpoints, and tells the catalog which it found dead or alive.
+func (q *sweeper) sweep(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+		return
+	case q.sweeping <- struct{}{}:
+		defer func() { <-q.sweeping }()
+	}
 	via, _ := q.chooseRoute()
 	if via == nil {
 		return
@@ -48,16 +82,16 @@ func (q *investigation) sweep(ctx context.Context) {
 	}
 	wasFailing := q.findings.failing
 	q.findings.add(results)
-	q.countAnswers(ctx, q.region, q.findings.answering())
 
-	q.responders = nil
+	var responders []probe.Target
 	changed := map[catalog.SetKey]bool{}
 	for _, r := range results {
 		changed[r.Set] = true
-		if r.ok && len(q.responders) < maxResponders {
-			q.responders = append(q.responders, r.Target)
+		if r.ok && len(responders) < maxResponders {
+			responders = append(responders, r.Target)
 		}
 	}
+	q.noteAnswers(ctx, q.cluster, q.findings.answering(), responders)
 	for _, b := range q.swept() {
 		if changed[b.Set.SetKey] || q.findings.failing != wasFailing {
 			q.report(b.Set.SetKey, q.findings.healthOf(b.Set))
@@ -66,7 +100,7 @@ func (q *investigation) sweep(ctx context.Context) {
 }
 
 // collect probes the targets, and returns the results in any order.
-func (q *investigation) collect(ctx context.Context, via *route, targets []probe.Target) (results []result) {
+func (q *sweeper) collect(ctx context.Context, via *route, targets []probe.Target) (results []result) {
 	var mu sync.Mutex
 	q.probeAll(ctx, via, targets, func(t probe.Target, ok bool) {
 		mu.Lock()
@@ -77,14 +111,14 @@ func (q *investigation) collect(ctx context.Context, via *route, targets []probe
 }
 
 // report passes the health of a set's endpoints to the catalog, and remembers to take it back.
-func (q *investigation) report(set catalog.SetKey, health map[string]catalog.Health) {
+func (q *sweeper) report(set catalog.SetKey, health map[string]catalog.Health) {
 	q.reported[set] = true
 	q.catalog.SetProbed(set, health)
 }
 
-// batch returns the endpoints for the next sweep. Of a region with n times sweepLimit endpoints it takes every nth, so that each
-// batch is a fair sample of the region, and n batches cover it. It leaves out the endpoints that their source has closed.
-func (q *investigation) batch() (targets []probe.Target) {
+// batch returns the endpoints for the next sweep. Of a cluster with n times sweepLimit endpoints it takes every nth, so that each
+// batch is a fair sample of the cluster, and n batches cover it. It leaves out the endpoints that their source has closed.
+func (q *sweeper) batch() (targets []probe.Target) {
 	backends := q.swept()
 	total := 0
 	for _, b := range backends {
@@ -112,23 +146,18 @@ func targetOf(set *catalog.EndpointSet, i int) []probe.Target {
 	return probe.Targets(&one)
 }
 
-// swept returns the region's sets in a fixed order. It leaves out the gateways of public host names, which package publicdns probes.
-func (q *investigation) swept() (all []catalog.Backend) {
-	for _, cluster := range q.catalog.Exporting(q.region) {
-		all = append(all, q.backends(cluster)...)
-	}
-	all = slices.DeleteFunc(all, func(b catalog.Backend) bool { return b.Set.Source == publiczone.Source })
-	slices.SortFunc(all, func(a, b catalog.Backend) int {
-		return cmp.Or(a.Set.Service.Compare(b.Set.Service), strings.Compare(a.Set.Cluster, b.Set.Cluster))
-	})
+// swept returns the cluster's sets in a fixed order. It leaves out the gateways of public host names, which package publicdns probes.
+func (q *sweeper) swept() []catalog.Backend {
+	all := slices.DeleteFunc(q.backends(q.cluster), func(b catalog.Backend) bool { return b.Set.Source == publiczone.Source })
+	slices.SortFunc(all, func(a, b catalog.Backend) int { return a.Set.Service.Compare(b.Set.Service) })
 	return all
 }
 
 // followFailed keeps the endpoints withdrawn that have failed, until they pass a probe or catalog.HealthLapse has passed.
 //
-// The replicas of a region that has just come back may not have checked their endpoints yet, so its records can be older than
-// these probes. That does not apply to a region that was out, where the probes probably failed because of the network.
-func (q *investigation) followFailed(ctx context.Context) {
+// The replicas of a cluster that has just come back may not have checked their endpoints yet, so its records can be older than
+// these probes. That does not apply if no endpoint answered, because the probes then probably failed because of the network.
+func (q *sweeper) followFailed(ctx context.Context) {
 	var failed []probe.Target
 	for _, b := range q.swept() {
 		for i := range b.Set.Endpoints {
@@ -137,7 +166,7 @@ func (q *investigation) followFailed(ctx context.Context) {
 			}
 		}
 	}
-	for end := time.Now().Add(catalog.HealthLapse); time.Now().Before(end) && !q.Silent(q.region); {
+	for end := time.Now().Add(catalog.HealthLapse); time.Now().Before(end) && !q.isSwept(q.cluster); {
 		withdrawn := map[catalog.SetKey]map[string]catalog.Health{}
 		for _, t := range failed {
 			if withdrawn[t.Set] == nil {
@@ -159,7 +188,7 @@ func (q *investigation) followFailed(ctx context.Context) {
 	}
 }
 
-func (q *investigation) stillFailing(ctx context.Context, via *route, targets []probe.Target) (failed []probe.Target) {
+func (q *sweeper) stillFailing(ctx context.Context, via *route, targets []probe.Target) (failed []probe.Target) {
 	for _, r := range q.collect(ctx, via, targets) {
 		if !r.ok {
 			failed = append(failed, r.Target)

@@ -31,7 +31,7 @@ func sourceSet(name string, protocol catalog.Protocol, health ...catalog.Health)
 	return set
 }
 
-// investigateSets probes region r, which has these sets, until the test ends. An endpoint that does not answer times out.
+// investigateSets probes the unreachable cluster c of region r, which has these sets, until the test ends. An endpoint that does not answer times out.
 func investigateSets(t *testing.T, answers func(endpoint string) bool, sets ...*catalog.EndpointSet) *Observer {
 	c := catalog.New("home", "home")
 	records := []catalog.Record{{Cluster: &catalog.Cluster{Name: "c"}}}
@@ -50,7 +50,8 @@ func investigateSets(t *testing.T, answers func(endpoint string) bool, sets ...*
 		return errors.New("no answer")
 	}
 	o := New(c, fixedRTTGossip(10*time.Millisecond), once, slog.New(slog.DiscardHandler))
-	go o.investigate(t.Context(), t.Context(), "r")
+	o.SilentClusters = func() map[string]string { return map[string]string{"c": "r"} }
+	go func() { _ = o.Run(t.Context()) }()
 	return o
 }
 

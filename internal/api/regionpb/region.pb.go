@@ -295,6 +295,137 @@ func (x *SealKeysResponse) GetRecoveryRecipient() string {
 	return ""
 }
 
+type DeleteClusterRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Cluster string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// If this is set, the response only says what would be deleted.
+	DryRun        bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteClusterRequest) Reset() {
+	*x = DeleteClusterRequest{}
+	mi := &file_federator_region_v1_region_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteClusterRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteClusterRequest) ProtoMessage() {}
+
+func (x *DeleteClusterRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_region_v1_region_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteClusterRequest.ProtoReflect.Descriptor instead.
+func (*DeleteClusterRequest) Descriptor() ([]byte, []int) {
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *DeleteClusterRequest) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *DeleteClusterRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type DeleteClusterResponse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Region  string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	Cluster string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// The numbers of the cluster's services and endpoints.
+	Services  uint32 `protobuf:"varint,3,opt,name=services,proto3" json:"services,omitempty"`
+	Endpoints uint32 `protobuf:"varint,4,opt,name=endpoints,proto3" json:"endpoints,omitempty"`
+	// The services that no other cluster has, as "namespace/name".
+	LostServices  []string `protobuf:"bytes,5,rep,name=lost_services,json=lostServices,proto3" json:"lost_services,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteClusterResponse) Reset() {
+	*x = DeleteClusterResponse{}
+	mi := &file_federator_region_v1_region_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteClusterResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteClusterResponse) ProtoMessage() {}
+
+func (x *DeleteClusterResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_region_v1_region_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteClusterResponse.ProtoReflect.Descriptor instead.
+func (*DeleteClusterResponse) Descriptor() ([]byte, []int) {
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *DeleteClusterResponse) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *DeleteClusterResponse) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *DeleteClusterResponse) GetServices() uint32 {
+	if x != nil {
+		return x.Services
+	}
+	return 0
+}
+
+func (x *DeleteClusterResponse) GetEndpoints() uint32 {
+	if x != nil {
+		return x.Endpoints
+	}
+	return 0
+}
+
+func (x *DeleteClusterResponse) GetLostServices() []string {
+	if x != nil {
+		return x.LostServices
+	}
+	return nil
+}
+
 var File_federator_region_v1_region_proto protoreflect.FileDescriptor
 
 const file_federator_region_v1_region_proto_rawDesc = "" +
@@ -313,14 +444,25 @@ const file_federator_region_v1_region_proto_rawDesc = "" +
 	"\x10SealKeysResponse\x12\x1f\n" +
 	"\vsealed_keys\x18\x01 \x01(\fR\n" +
 	"sealedKeys\x12-\n" +
-	"\x12recovery_recipient\x18\x02 \x01(\tR\x11recoveryRecipient2\xbe\x01\n" +
+	"\x12recovery_recipient\x18\x02 \x01(\tR\x11recoveryRecipient\"I\n" +
+	"\x14DeleteClusterRequest\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\xa8\x01\n" +
+	"\x15DeleteClusterResponse\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
+	"\acluster\x18\x02 \x01(\tR\acluster\x12\x1a\n" +
+	"\bservices\x18\x03 \x01(\rR\bservices\x12\x1c\n" +
+	"\tendpoints\x18\x04 \x01(\rR\tendpoints\x12#\n" +
+	"\rlost_services\x18\x05 \x03(\tR\flostServices2\xbe\x01\n" +
 	"\n" +
 	"Leadership\x12W\n" +
 	"\bTransfer\x12$.federator.region.v1.TransferRequest\x1a%.federator.region.v1.TransferResponse\x12W\n" +
 	"\bHandOver\x12$.federator.region.v1.TransferRequest\x1a%.federator.region.v1.TransferResponse2\xc8\x01\n" +
 	"\bRecovery\x12c\n" +
 	"\fGetRecipient\x12(.federator.region.v1.GetRecipientRequest\x1a).federator.region.v1.GetRecipientResponse\x12W\n" +
-	"\bSealKeys\x12$.federator.region.v1.SealKeysRequest\x1a%.federator.region.v1.SealKeysResponseB6Z4github.com/federator/federator/internal/api/regionpbb\x06proto3"
+	"\bSealKeys\x12$.federator.region.v1.SealKeysRequest\x1a%.federator.region.v1.SealKeysResponse2k\n" +
+	"\bClusters\x12_\n" +
+	"\x06Delete\x12).federator.region.v1.DeleteClusterRequest\x1a*.federator.region.v1.DeleteClusterResponseB6Z4github.com/federator/federator/internal/api/regionpbb\x06proto3"
 
 var (
 	file_federator_region_v1_region_proto_rawDescOnce sync.Once
@@ -334,26 +476,30 @@ func file_federator_region_v1_region_proto_rawDescGZIP() []byte {
 	return file_federator_region_v1_region_proto_rawDescData
 }
 
-var file_federator_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_federator_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_federator_region_v1_region_proto_goTypes = []any{
-	(*TransferRequest)(nil),      // 0: federator.region.v1.TransferRequest
-	(*TransferResponse)(nil),     // 1: federator.region.v1.TransferResponse
-	(*GetRecipientRequest)(nil),  // 2: federator.region.v1.GetRecipientRequest
-	(*GetRecipientResponse)(nil), // 3: federator.region.v1.GetRecipientResponse
-	(*SealKeysRequest)(nil),      // 4: federator.region.v1.SealKeysRequest
-	(*SealKeysResponse)(nil),     // 5: federator.region.v1.SealKeysResponse
+	(*TransferRequest)(nil),       // 0: federator.region.v1.TransferRequest
+	(*TransferResponse)(nil),      // 1: federator.region.v1.TransferResponse
+	(*GetRecipientRequest)(nil),   // 2: federator.region.v1.GetRecipientRequest
+	(*GetRecipientResponse)(nil),  // 3: federator.region.v1.GetRecipientResponse
+	(*SealKeysRequest)(nil),       // 4: federator.region.v1.SealKeysRequest
+	(*SealKeysResponse)(nil),      // 5: federator.region.v1.SealKeysResponse
+	(*DeleteClusterRequest)(nil),  // 6: federator.region.v1.DeleteClusterRequest
+	(*DeleteClusterResponse)(nil), // 7: federator.region.v1.DeleteClusterResponse
 }
 var file_federator_region_v1_region_proto_depIdxs = []int32{
 	0, // 0: federator.region.v1.Leadership.Transfer:input_type -> federator.region.v1.TransferRequest
 	0, // 1: federator.region.v1.Leadership.HandOver:input_type -> federator.region.v1.TransferRequest
 	2, // 2: federator.region.v1.Recovery.GetRecipient:input_type -> federator.region.v1.GetRecipientRequest
 	4, // 3: federator.region.v1.Recovery.SealKeys:input_type -> federator.region.v1.SealKeysRequest
-	1, // 4: federator.region.v1.Leadership.Transfer:output_type -> federator.region.v1.TransferResponse
-	1, // 5: federator.region.v1.Leadership.HandOver:output_type -> federator.region.v1.TransferResponse
-	3, // 6: federator.region.v1.Recovery.GetRecipient:output_type -> federator.region.v1.GetRecipientResponse
-	5, // 7: federator.region.v1.Recovery.SealKeys:output_type -> federator.region.v1.SealKeysResponse
-	4, // [4:8] is the sub-list for method output_type
-	0, // [0:4] is the sub-list for method input_type
+	6, // 4: federator.region.v1.Clusters.Delete:input_type -> federator.region.v1.DeleteClusterRequest
+	1, // 5: federator.region.v1.Leadership.Transfer:output_type -> federator.region.v1.TransferResponse
+	1, // 6: federator.region.v1.Leadership.HandOver:output_type -> federator.region.v1.TransferResponse
+	3, // 7: federator.region.v1.Recovery.GetRecipient:output_type -> federator.region.v1.GetRecipientResponse
+	5, // 8: federator.region.v1.Recovery.SealKeys:output_type -> federator.region.v1.SealKeysResponse
+	7, // 9: federator.region.v1.Clusters.Delete:output_type -> federator.region.v1.DeleteClusterResponse
+	5, // [5:10] is the sub-list for method output_type
+	0, // [0:5] is the sub-list for method input_type
 	0, // [0:0] is the sub-list for extension type_name
 	0, // [0:0] is the sub-list for extension extendee
 	0, // [0:0] is the sub-list for field type_name
@@ -370,9 +516,9 @@ func file_federator_region_v1_region_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_region_v1_region_proto_rawDesc), len(file_federator_region_v1_region_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
-			NumServices:   2,
+			NumServices:   3,
 		},
 		GoTypes:           file_federator_region_v1_region_proto_goTypes,
 		DependencyIndexes: file_federator_region_v1_region_proto_depIdxs,

@@ -313,3 +313,111 @@ var Recovery_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "federator/region/v1/region.proto",
 }
+
+const (
+	Clusters_Delete_FullMethodName = "/federator.region.v1.Clusters/Delete"
+)
+
+// ClustersClient is the client API for Clusters service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Clusters manages the clusters of a region.
+type ClustersClient interface {
+	// Delete removes a cluster that has no replicas, with its services. Any replica of the region accepts it.
+	Delete(ctx context.Context, in *DeleteClusterRequest, opts ...grpc.CallOption) (*DeleteClusterResponse, error)
+}
+
+type clustersClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewClustersClient(cc grpc.ClientConnInterface) ClustersClient {
+	return &clustersClient{cc}
+}
+
+func (c *clustersClient) Delete(ctx context.Context, in *DeleteClusterRequest, opts ...grpc.CallOption) (*DeleteClusterResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteClusterResponse)
+	err := c.cc.Invoke(ctx, Clusters_Delete_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ClustersServer is the server API for Clusters service.
+// All implementations must embed UnimplementedClustersServer
+// for forward compatibility.
+//
+// Clusters manages the clusters of a region.
+type ClustersServer interface {
+	// Delete removes a cluster that has no replicas, with its services. Any replica of the region accepts it.
+	Delete(context.Context, *DeleteClusterRequest) (*DeleteClusterResponse, error)
+	mustEmbedUnimplementedClustersServer()
+}
+
+// UnimplementedClustersServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedClustersServer struct{}
+
+func (UnimplementedClustersServer) Delete(context.Context, *DeleteClusterRequest) (*DeleteClusterResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Delete not implemented")
+}
+func (UnimplementedClustersServer) mustEmbedUnimplementedClustersServer() {}
+func (UnimplementedClustersServer) testEmbeddedByValue()                  {}
+
+// UnsafeClustersServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ClustersServer will
+// result in compilation errors.
+type UnsafeClustersServer interface {
+	mustEmbedUnimplementedClustersServer()
+}
+
+func RegisterClustersServer(s grpc.ServiceRegistrar, srv ClustersServer) {
+	// If the following call panics, it indicates UnimplementedClustersServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Clusters_ServiceDesc, srv)
+}
+
+func _Clusters_Delete_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteClusterRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClustersServer).Delete(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Clusters_Delete_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClustersServer).Delete(ctx, req.(*DeleteClusterRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Clusters_ServiceDesc is the grpc.ServiceDesc for Clusters service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Clusters_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "federator.region.v1.Clusters",
+	HandlerType: (*ClustersServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Delete",
+			Handler:    _Clusters_Delete_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "federator/region/v1/region.proto",
+}

@@ -48,14 +48,14 @@ const pausedCode = "replica-paused"
 // The codes of the problems that can be a cause or an effect.
 var (
 	// timeoutCodes are found when heartbeats, probes or calls between replicas take too long.
-	timeoutCodes = strings.Fields(`clock-skew disk-slow few-voters gateway-unreachable isolated large-packets-dropped lease-not-renewed
+	timeoutCodes = strings.Fields(`clock-skew cluster-unreachable disk-slow few-voters gateway-unreachable isolated large-packets-dropped lease-not-renewed
 		no-leader no-ready-gateway not-ready path-down quorum-lost raft-lag region-control-plane-lost region-flapping region-out
 		region-silent registration-not-published replica-dead replica-unchecked stream-lag stream-stale udp-blocked unowned-health
 		address-unreached xds-stalled`)
 	raftCodes       = strings.Fields("few-voters no-leader quorum-lost")
 	lostRegionCodes = strings.Fields("isolated region-control-plane-lost region-out region-silent")
 	// placeCodes are about a region or a cluster, and endpointCodes about the endpoints of a service there.
-	placeCodes    = strings.Fields("gateway-unreachable path-down region-flapping replica-dead stream-stale unowned-health")
+	placeCodes    = strings.Fields("cluster-unreachable gateway-unreachable path-down region-flapping replica-dead stream-stale unowned-health")
 	endpointCodes = strings.Fields("cannot-survive-loss error-failover health-unknown no-healthy-endpoint service-in-panic")
 	// serverCodes say which servers of a service fail, and symptomCodes what its callers see.
 	serverCodes  = strings.Fields("all-in-maintenance check-never-passed endpoint-failing endpoint-flapping no-healthy-endpoint service-lost")

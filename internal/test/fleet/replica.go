@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -201,7 +202,7 @@ func (r *Replica) Start(more ...string) {
 		r.fleet.Fatalf("%s runs already", r)
 	}
 	args := append([]string{"agent", "--data-dir", r.Dir, "--dns", r.DNS, "--http", r.HTTP, "--socket", r.Sock}, more...)
-	if file := r.fleet.servicesFile(r.Region); file != "" {
+	if file := r.fleet.servicesFile(r.Region); file != "" && !slices.Contains(more, "--services") {
 		args = append(args, "--services", file)
 	}
 	if r.fleet.Config != "" {

@@ -28,6 +28,7 @@ func Commands(shared *cli.App) []*cobra.Command {
 		a.debugCmd(),
 		a.versionCmd(),
 		a.regionCmd(),
+		a.clusterCmd(),
 		a.leaveCmd(),
 		a.backupCmd(),
 		a.devEndpointsCmd(),

@@ -1,0 +1,62 @@
+package gossip
+
+import (
+	"maps"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// newClusteredNetwork has the region eu with one cluster, and us with the clusters us-0 (r0 to r2) and us-1 (r3 to r5).
+func newClusteredNetwork(seed uint64) *simNetwork {
+	sim := newSimNetwork(seed, []string{"eu", "us"}, 6)
+	var records []catalog.Replica
+	for _, n := range sim.names() {
+		cluster := "eu"
+		if i, _ := strconv.Atoi(n.Name[1:]); n.Region == "us" {
+			cluster = "us-" + strconv.Itoa(i/3)
+		}
+		records = append(records, catalog.Replica{Region: n.Region, Name: n.Name, Cluster: cluster})
+	}
+	for _, o := range sim.observers {
+		o.setClusters(0, records)
+	}
+	return sim
+}
+
+func (sim *simNetwork) expectSilentClusters(t *testing.T, when string, want map[string]string) {
+	t.Helper()
+	for _, n := range sim.names() {
+		if got := sim.observers[n].silentClusters(); !maps.Equal(got, want) {
+			t.Fatalf("%s, %s finds the clusters %v silent, want %v", when, n, got, want)
+		}
+	}
+}
+
+func TestSilentClustersFollowTheLossAndReturnOfACluster(t *testing.T) {
+	sim := newClusteredNetwork(anySeed)
+	sim.run(t, 5*time.Second)
+	sim.down[NodeName{"us", "r3"}], sim.down[NodeName{"us", "r4"}] = true, true
+	for range 100 {
+		sim.run(t, 100*time.Millisecond)
+		sim.expectSilentClusters(t, "while one replica of us-1 runs", nil)
+	}
+	sim.down[NodeName{"us", "r5"}] = true
+	sim.run(t, 3500*time.Millisecond)
+	sim.expectSilentClusters(t, "3.5 s after its last replica stopped", map[string]string{"us-1": "us"})
+
+	sim.down[NodeName{"us", "r4"}] = false
+	sim.run(t, 6*time.Second)
+	sim.expectSilentClusters(t, "6 s after one replica returned", nil)
+}
+
+func TestSilentClustersIgnorePacketLoss(t *testing.T) {
+	sim := newClusteredNetwork(anySeed)
+	sim.loss = 0.2
+	for range 600 {
+		sim.run(t, 200*time.Millisecond)
+		sim.expectSilentClusters(t, "with 20 % loss", nil)
+	}
+}
