@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
-
-	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/addresses"
@@ -20,7 +17,6 @@ import (
 	"github.com/federator/federator/internal/policy/publiczone"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/sidecar/inject"
-	"github.com/federator/federator/strictyaml"
 )
 
 // Config is the runtime configuration of a replica. Its identity (trust domain, region, cluster, name and
@@ -195,38 +191,6 @@ type Log struct {
 	Level string `json:"level,omitempty"`
 	// Format is either text or json. Default text. Logs go to standard error.
 	Format string `json:"format,omitempty"`
-}
-
-const maxConfigBytes = 1 << 20
-
-// LoadConfig reads a configuration file. Unknown keys are errors. The result is
-// not yet validated, so that flags can still override it.
-func LoadConfig(path string) (Config, error) {
-	var c Config
-	info, err := os.Stat(path)
-	if err != nil {
-		return c, fmt.Errorf("config file: %w", err)
-	}
-	if info.Size() > maxConfigBytes {
-		return c, fmt.Errorf("config file %s has %d bytes: expected at most %d", path, info.Size(), maxConfigBytes)
-	}
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return c, fmt.Errorf("config file: %w", err)
-	}
-	return ParseConfig(path, b)
-}
-
-// ParseConfig is like [LoadConfig] for the contents of a file. It uses path only in errors.
-func ParseConfig(path string, b []byte) (Config, error) {
-	var c Config
-	if err := yaml.UnmarshalStrict(b, &c); err != nil {
-		if causes := strictyaml.Explained(b, nil); len(causes) > 0 && strings.Contains(err.Error(), "converting YAML") {
-			return c, fmt.Errorf("config file %s: %w", path, strictyaml.Mistakes(causes))
-		}
-		return c, fmt.Errorf("config file %s: %w; the fields are listed in docs/configuration.md", path, err)
-	}
-	return c, nil
 }
 
 // WithDefaults returns the configuration with defaults in the unset fields.
