@@ -12,7 +12,8 @@ func completionCmd() *cobra.Command {
 	var noDescriptions bool
 	cmd := &cobra.Command{
 		Use: "completion bash|zsh|fish|powershell", Short: "Print a shell completion script",
-		Long: "Print a script that completes commands and flags. Load it from your shell's startup file.",
+		Long: "Print a script that completes commands, flags, kinds, objects, services and regions.\n" +
+			"Load it from your shell's startup file.",
 		Example: `  federator completion bash > ~/.local/share/bash-completion/completions/federator
   federator completion zsh > "${fpath[1]}/_federator"
   federator completion fish > ~/.config/fish/completions/federator.fish`,

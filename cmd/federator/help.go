@@ -10,9 +10,8 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 )
 
-const introduction = `Service discovery, failover and a service mesh for many clusters and machines.
-Sidecars give unmodified programs mTLS, routes and policies. Ingress gateways
-let traffic in. Clients reach the nearest healthy endpoints in any region.`
+const introduction = `Links Kubernetes clusters and machines, and fails traffic over between them.
+Clients reach the nearest healthy endpoints, with or without sidecars.`
 
 const exitCodes = `
 
@@ -24,7 +23,7 @@ Exit codes:
   4  no agent could be reached`
 
 // dailyCommands are those that "federator --help" shows, in the order in which a new user needs them.
-const dailyCommands = "dev install join export run apply get status check resolve top ui"
+const dailyCommands = "dev install join export run apply get status check resolve top ui what-if drill evacuate"
 
 // printShortHelp prints the help of the program, which must fit a terminal of 80 columns and 24 lines.
 func printShortHelp(root *cobra.Command) {
@@ -36,8 +35,7 @@ func printShortHelp(root *cobra.Command) {
 	}
 	fmt.Fprint(out, `
 Pass --context NAME to reach a Kubernetes cluster.
-"federator help --all" lists the other commands, the flags and the exit codes.
-"federator COMMAND --help" explains one command.
+"federator help --all" lists all commands, and --help after one explains it.
 `)
 }
 

@@ -96,6 +96,8 @@ func (a *app) root() *cobra.Command {
 		root.AddCommand(commands(a.App)...)
 	}
 	root.AddCommand(completionCmd())
+	acceptServiceNames(root)
+	a.completeNames(root)
 	addAliases(root)
 	hideSuperseded(root)
 	a.setUpHelp(root)
@@ -116,11 +118,10 @@ func (a *app) prepare(cmd *cobra.Command) error {
 	for _, w := range warnings {
 		fmt.Fprintf(a.Err, "warning: %s\n", w)
 	}
-	formats := []string{output.Text, output.JSON, output.YAML}
-	if supported := cmd.Annotations[usage.Formats]; supported != "" {
-		formats = strings.Fields(supported)
+	if err := applyServiceFlags(cmd.Flags()); err != nil {
+		return usage.Wrap(err)
 	}
-	if !slices.Contains(formats, a.Format) {
+	if formats := formatsOf(cmd); !slices.Contains(formats, a.Format) {
 		last := len(formats) - 1
 		expected := formats[last]
 		if last > 0 {
@@ -135,6 +136,14 @@ func (a *app) prepare(cmd *cobra.Command) error {
 		return err
 	}
 	return a.Connection.LoadKubeconfig(a.ReadFile)
+}
+
+// formatsOf returns the values of --output that a command accepts.
+func formatsOf(cmd *cobra.Command) []string {
+	if supported := cmd.Annotations[usage.Formats]; supported != "" {
+		return strings.Fields(supported)
+	}
+	return []string{output.Text, output.JSON, output.YAML}
 }
 
 // rejectStandardInput returns a usage error if "-" is passed for a file that is read repeatedly.

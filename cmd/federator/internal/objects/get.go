@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,6 +19,9 @@ import (
 	"github.com/federator/federator/internal/rollout"
 	"github.com/federator/federator/peering/rpc"
 )
+
+// nameFormat is the value of --output that prints only names.
+const nameFormat = "name"
 
 func (c commands) getCmd() *cobra.Command {
 	var s selection
@@ -32,13 +36,17 @@ For routes and policies, tables and JSON show whether each is accepted. Tables a
 that were read from Kubernetes clusters. Only kubectl can change those, so YAML and JSON have them
 only with --from-clusters.
 
-"federator get services" is the same as "federator services".
+With -o name, print only KIND/NAME, as "federator delete" accepts it.
+
+"get services", "get endpoints SERVICE" and "get regions" are the same as "federator services",
+"federator endpoints" and "federator region list".
 
 ` + c.kindsHelp(),
-		Example: "  federator get policies\n  federator get policy shop/checkout -o yaml\n  federator get all -o yaml > objects.yaml",
+		Example:     "  federator get policies\n  federator get policy shop/checkout -o yaml\n  federator get all -o yaml > objects.yaml",
+		Annotations: map[string]string{usage.Formats: "text json yaml " + nameFormat},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 && isServices(args[0]) {
-				return getServices(cmd, s.namespace, args[1:])
+			if len(args) > 0 && listOf(args[0]) != "" {
+				return c.getList(cmd, listOf(args[0]), s.namespace, args[1:])
 			}
 			wanted, err := c.toGet(s, args)
 			if err != nil {
@@ -46,7 +54,7 @@ only with --from-clusters.
 			}
 			var found []fetched
 			if err := c.call(cmd.Context(), func(ctx context.Context, agent kindspb.ObjectsClient) (err error) {
-				found, err = c.fetch(ctx, agent, wanted, s.namespace, consistent, fromClusters || !c.MachineReadable())
+				found, err = c.fetch(ctx, agent, wanted, s.namespace, consistent, fromClusters || c.Format == output.Text)
 				return err
 			}); err != nil {
 				return err
@@ -151,6 +159,13 @@ func (c commands) printObjects(found []fetched, namedOne bool) error {
 		return c.PrintData(map[string]any{"apiVersion": "v1", "kind": "List", "items": append([]fetched{}, found...)})
 	case len(found) == 0:
 		_, err := fmt.Fprintln(c.Err, "No objects found.")
+		return err
+	case c.Format == nameFormat:
+		var names strings.Builder
+		for _, o := range found {
+			names.WriteString(o.String() + "\n")
+		}
+		_, err := io.WriteString(c.Out, names.String())
 		return err
 	case c.Format != output.YAML:
 		return c.printTables(found)

@@ -2,7 +2,6 @@ package objects
 
 import (
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -10,31 +9,50 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 )
 
-// isServices reports whether a word is one of kubectl's names for services. Services are not a kind in the registry, because
-// most services come from Kubernetes or from an agent's file.
-func isServices(word string) bool {
-	return slices.Contains([]string{"services", "service", "svc"}, strings.ToLower(word))
+// listOf returns "services", "endpoints" or "regions" for one of their names in kubectl's style, and otherwise "". They are not
+// kinds in the registry, because they are not applied: most services come from Kubernetes or from an agent's file.
+func listOf(word string) string {
+	switch strings.ToLower(word) {
+	case "services", "service", "svc":
+		return "services"
+	case "endpoints", "endpoint", "ep":
+		return "endpoints"
+	case "regions", "region":
+		return "regions"
+	}
+	return ""
 }
 
-// getServices answers "get services [NAME]" with the commands "services list" and "services get".
-func getServices(get *cobra.Command, namespace string, names []string) error {
+// getList answers "get services", "get endpoints" and "get regions" with the commands that list those.
+func (c commands) getList(get *cobra.Command, list, namespace string, names []string) error {
 	for _, flag := range []string{"cluster", "consistent", "from-clusters"} {
 		if get.Flags().Changed(flag) {
-			return usage.Errorf("--%s does not apply to services; for those that were applied, run: federator get staticservices", flag)
+			return usage.Errorf("--%s does not apply to %s; for the services that were applied, run: federator get staticservices", flag, list)
 		}
 	}
-	verb := "list"
+	var path []string
 	switch {
+	case c.Format == nameFormat:
+		return usage.Errorf("--output name applies only to objects; for %s, use --output json", list)
+	case list == "regions" && (len(names) > 0 || namespace != ""):
+		return usage.Errorf("expected neither a name nor a namespace after regions")
+	case list == "regions":
+		path = []string{"region", "list"}
 	case len(names) > 1:
 		return usage.Errorf("expected at most one service, found %d", len(names))
+	case list == "endpoints" && len(names) == 0:
+		return usage.Errorf("expected a service, as in: federator get endpoints shop/checkout; to list the services, run: federator get services")
+	case list == "endpoints":
+		path = []string{"endpoints"}
 	case len(names) == 1:
-		verb = "get"
-		if namespace != "" && !strings.Contains(names[0], "/") {
-			names = []string{namespace + "/" + names[0]}
-		}
+		path = []string{"services", "get"}
+	default:
+		path = []string{"services", "list"}
 	}
-	cmd, _, err := get.Root().Find([]string{"services", verb})
-	if verb == "list" {
+	cmd, _, err := get.Root().Find(path)
+	if len(names) == 1 {
+		names = []string{usage.ServiceName(names[0], namespace)}
+	} else if list == "services" {
 		err = errors.Join(err, cmd.Flags().Set("namespace", namespace))
 	}
 	if err != nil {

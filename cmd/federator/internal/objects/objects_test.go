@@ -63,6 +63,7 @@ func TestNewKindNeedsOnlyItsDeclaration(t *testing.T) {
 	a.succeeds(hello, "apply -f -", "greeting/shop/door unchanged")
 	a.succeeds(goodbye, "apply --dry-run -f -", "greeting/shop/door changed (dry run)", "\n-  text: hello\n+  text: goodbye\n")
 	a.succeeds(noStdin, "get greetings", "TEXT", "hello")
+	a.succeeds(noStdin, "get greetings -o name", "greeting/shop/door\n")
 	a.succeeds(goodbye, "apply -f -", "greeting/shop/door changed")
 	a.succeeds(noStdin, "get greeting door -n shop -o yaml", "kind: Greeting\n", "text: goodbye\n")
 	a.fails(noStdin, "delete greeting door", "did you mean shop/door?")

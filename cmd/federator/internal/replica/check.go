@@ -3,17 +3,21 @@ package replica
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
+	"github.com/federator/federator/cmd/federator/internal/connect"
 	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/signals/health"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 	"github.com/federator/federator/peering/pb"
@@ -21,6 +25,7 @@ import (
 
 func (a *app) checkCmd() *cobra.Command {
 	var verbose bool
+	var patience time.Duration
 	var probing probeFlags
 	cmd := &cobra.Command{
 		Use: "check", Short: "Diagnose problems and suggest fixes",
@@ -34,26 +39,53 @@ the cluster's DNS and your permissions. Repeat --context to check several cluste
 With --probe, it also tries real calls. In a temporary namespace of each cluster, a pod
 resolves a clusterset name and calls a service in every given cluster. Where sidecars are
 enabled, an injected pod does the same over mTLS. The first step that fails is reported.`,
-		Example: "  federator check --context us-west --context eu-central --probe",
+		Example: "  federator check --wait 2m\n  federator check --context us-west --context eu-central --probe",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := probing.validate(cmd.Flags(), a.Connection.Contexts); err != nil {
 				return err
 			}
-			if len(a.Connection.Contexts) > 0 {
-				return a.checkClusters(cmd, verbose, probing)
+			if patience < 0 {
+				return usage.Errorf("--wait %s: expected a time such as 2m", patience)
 			}
-			return a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) error {
-				found, err := agent.Check(ctx, &pb.CheckRequest{})
-				if err != nil {
-					return err
+			found, err := untilClean(cmd.Context(), patience, func() (*pb.CheckResponse, error) {
+				if len(a.Connection.Contexts) > 0 {
+					return a.checkClusters(cmd, probing)
 				}
-				return a.printProblems(found, verbose)
+				return a.checkReplica(cmd.Context())
 			})
+			if err != nil {
+				return err
+			}
+			return a.printProblems(found, verbose)
 		},
 	}
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show effects in full, and list each check: passed (✓), a warning (!), an error (✗) or skipped (-)")
+	cmd.Flags().DurationVar(&patience, "wait", 0, "check again for up to this long, until there is no warning or error, and print the last result")
 	probing.register(cmd.Flags())
 	return cmd
+}
+
+// untilClean repeats a check while it finds problems or reaches no agent, until patience has passed. It returns the last result.
+func untilClean(ctx context.Context, patience time.Duration, check func() (*pb.CheckResponse, error)) (*pb.CheckResponse, error) {
+	for end := time.Now().Add(patience); ; {
+		found, err := check()
+		mayImprove := errors.Is(err, connect.ErrUnreachable) || err == nil && !isClean(found)
+		if !mayImprove || !time.Now().Before(end) || !wait.For(ctx, min(time.Second, time.Until(end))) {
+			return found, err
+		}
+	}
+}
+
+func isClean(found *pb.CheckResponse) bool {
+	return !slices.ContainsFunc(found.GetProblems(), func(p *pb.Problem) bool { return p.GetSeverity() != "info" })
+}
+
+func (a *app) checkReplica(ctx context.Context) (found *pb.CheckResponse, err error) {
+	err = a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) (err error) {
+		found, err = agent.Check(ctx, &pb.CheckRequest{})
+		return err
+	})
+	return found, err
 }
 
 // printProblems prints the findings. It returns an error if there is a warning or an error.
@@ -61,22 +93,20 @@ func (a *app) printProblems(found *pb.CheckResponse, verbose bool) error {
 	if err := a.Print(found, func(p *output.Printer) { showProblems(p, found, verbose) }); err != nil {
 		return err
 	}
-	for _, problem := range found.GetProblems() {
-		if problem.GetSeverity() != "info" {
-			return cli.ErrProblems
-		}
+	if !isClean(found) {
+		return cli.ErrProblems
 	}
 	return nil
 }
 
 // checkClusters checks each cluster of --context, and adds the findings of a replica there.
-func (a *app) checkClusters(cmd *cobra.Command, verbose bool, probing probeFlags) error {
+func (a *app) checkClusters(cmd *cobra.Command, probing probeFlags) (*pb.CheckResponse, error) {
 	all := &pb.CheckResponse{Checked: link.Checked()}
 	var clusters []*laptop.Cluster
 	for _, name := range a.Connection.Contexts {
 		cluster, err := kubecontext.Open(&a.Connection, name)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		clusters = append(clusters, cluster)
 		found := a.checkCluster(cmd.Context(), cluster)
@@ -93,14 +123,14 @@ func (a *app) checkClusters(cmd *cobra.Command, verbose bool, probing probeFlags
 	}
 	if probing.enabled {
 		if err := a.runProbe(cmd.Context(), clusters, probing.Options, all); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	slices.SortStableFunc(all.Problems, func(x, y *pb.Problem) int {
 		return cmp.Compare(health.Rank(x.GetSeverity(), x.GetCode()), health.Rank(y.GetSeverity(), y.GetCode()))
 	})
 	all.Problems = health.CausesFirst(all.Problems)
-	return a.printProblems(all, verbose)
+	return all, nil
 }
 
 // checkCluster checks one cluster. If no replica answers, that is reported as a finding.
