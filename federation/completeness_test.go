@@ -9,6 +9,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
+	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
@@ -76,4 +77,39 @@ func TestConfirmationsOfAnIdleRegionWriteNothing(t *testing.T) {
 		})
 		return a.region.AppliedIndex() == before
 	})
+}
+
+// The replica is not told to stop, as when it was removed while it was unreachable.
+func TestRemovedReplicaClosesItsDNSPort(t *testing.T) {
+	suite.Long.Require(t)
+	t.Parallel()
+	services := writeServices(t, "10.0.0.1")
+	a := startFirstReplica(t, "west", "a", services)
+	p := newPlace(t, "west", "b")
+	p.DNSAddress = freeAddress(t)
+	a.join(t, p)
+	start(t, p, services)
+	await.True(t, waitTimeout, "DNS answers", func() bool { return dnsAnswersWith(t, p.DNSAddress, "10.0.0.1") })
+	must.OK(t, a.region.Write(timeoutContext(t, waitTimeout), &state.RemoveReplica{Name: "b"}))
+	await.True(t, waitTimeout, "the port is closed", func() bool { return isDNSPortClosed(p.DNSAddress) })
+}
+
+// A new replica has only a part of its region's history when the region's other replica stops.
+func TestHistoryFromBeforeTheAdmissionIsNeverServed(t *testing.T) {
+	suite.Long.Require(t)
+	t.Parallel()
+	a := startWithSnapshot(t)
+	history := a.region.Own()
+	p := newPlace(t, "west", "b")
+	p.DNSAddress = freeAddress(t)
+	a.join(t, p)
+	must.OK(t, a.stop())
+	b := start(t, p, noServices)
+	must.OK(t, b.tee.Reset(history))
+	await.True(t, waitTimeout, "its waits for other data are over", func() bool { return time.Since(b.started) > 2*startupWait })
+	if b.ready.Loaded() || !isDNSPortClosed(p.DNSAddress) {
+		t.Errorf("the replica serves clients, and waits for %q", b.ready.WaitingFor())
+	}
+	start(t, Place{DataDir: a.cfg.DataDir}, a.cfg.Services)
+	await.True(t, waitTimeout, "DNS answers", func() bool { return dnsAnswersWith(t, p.DNSAddress, "10.0.0.1") })
 }
