@@ -125,6 +125,8 @@ func TestChartRendersTheManifestsAndTheCRDs(t *testing.T) {
 			Region: "west", Cluster: "west", Namespace: "fed", Expose: "hostport", Ephemeral: true, Replicas: 1, ServiceMonitor: true, Image: "r.example:5000/f:1.10"},
 		`{region: west, cluster: a.b, expose: loadbalancer, replicas: 5, serviceMonitor: {enabled: true}, image: {digest: "sha256:` + strings.Repeat("a", 64) + `"}}`: {
 			Region: "west", Cluster: "a.b", Namespace: "fed", Expose: "loadbalancer", Replicas: 5, ServiceMonitor: true, Image: "federator.invalid/federator@sha256:" + strings.Repeat("a", 64)},
+		`{region: west, image: {tag: "1@sha256:` + strings.Repeat("a", 64) + `"}}`: {
+			Region: "west", Cluster: "west", Namespace: "fed", Image: "federator.invalid/federator:1@sha256:" + strings.Repeat("a", 64)},
 		`{region: west, network: "007", gateway: {replicas: 3, image: {repository: envoy, tag: "1"}}}`: {
 			Region: "west", Cluster: "west", Namespace: "fed", Network: "007", GatewayReplicas: 3, GatewayImage: "envoy:1"},
 		`{region: west, network: a, expose: hostport, image: {tag: "2"}}`: {
