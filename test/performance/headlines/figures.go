@@ -90,7 +90,7 @@ func lostWrites(p *page) []string {
 		lost += number(p, p.parts(cell, `^\d+, (\d+)$`)[0])
 	}
 	return []string{
-		"[Are acknowledged writes lost](test/lab/README.md#results) in crashes, partitions or disk damage?",
+		"[Does a region lose its acknowledged writes](test/lab/README.md#results) in crashes, partitions or disk damage?",
 		fmt.Sprintf("%s in %d scenarios", result.Count.Format(lost), len(scenarios)),
 		"-",
 	}
