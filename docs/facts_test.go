@@ -19,7 +19,7 @@ func TestNumbersInTheManualAreThoseOfTheProgram(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"upgrades.md": fmt.Sprintf("understands protocols %d to %d", state.MinProtocol, state.Protocol),
-		"dns.md":      fmt.Sprintf("It then waits at most %s s for the following", waits[1]),
+		"dns.md":      fmt.Sprintf("a replica also waits up to %s s for the other regions", waits[1]),
 	} {
 		if text := strings.Join(strings.Fields(page(t, name)), " "); !strings.Contains(text, want) {
 			t.Errorf("%s: expected %q", name, want)
