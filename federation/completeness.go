@@ -11,12 +11,17 @@ import (
 // start, or that only this replica has, may never be published.
 const firstPublishWait = 30 * time.Second
 
+// firstProbesWait limits how long a restarted replica doubts the health of its cluster. In a large one, some check is always about
+// to change its result.
+const firstProbesWait = 15 * time.Second
+
 // gaps remembers what [Replica.completeness] has seen so far.
 type gaps struct {
 	mu sync.Mutex
 	// wasComplete is set once the catalog has had every region. A region that joins later brings changes like any others, and
 	// its first replica may never start, so it only makes answers stale.
 	wasComplete bool
+	hasProbed   bool                 // set once the health checks of the local cluster have had current results
 	confirmed   map[string]time.Time // when the copy of each other region was last known to be current
 }
 
@@ -37,6 +42,10 @@ func (r *Replica) completeness() completeness.State {
 	defer g.mu.Unlock()
 	g.wasComplete = g.wasComplete || r.members.AllImported() && (r.sourceKnown() || now.Sub(r.started) > firstPublishWait)
 	known.Missing = !g.wasComplete
+	g.hasProbed = g.hasProbed || now.Sub(r.started) > firstProbesWait || r.publisher.HasProbed()
+	if !g.hasProbed {
+		known.Unconfirmed = append(known.Unconfirmed, r.info.Replica.Region)
+	}
 	if g.confirmed == nil {
 		g.confirmed = map[string]time.Time{}
 	}

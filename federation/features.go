@@ -90,7 +90,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.egressGrants().Feature(),
 		maintenancerun.Feature(r.catalog, r.region, r.clock.Now),
 		(&leadership.Service{Self: r.info.Replica, Region: r.region, Alive: r.gossip.Alive, Meta: callers.Meta}).Feature(),
-		(&clusters.Service{Self: r.info.Replica, Region: r.region, Catalog: r.catalog, Meta: callers.Meta}).Feature(),
+		(&clusters.Service{Self: r.info.Replica, Region: r.region, Catalog: r.catalog, Regions: r.members.Regions, Meta: callers.Meta}).Feature(),
 		feature.Feature{Snapshot: func() feature.Snapshot { return r.observer.Snapshot() }},
 		(&largepackets.Detector{Suspects: r.reachableOnlyByUDP}).Feature(),
 		(&recoveryServer{r: r}).feature(),

@@ -19,7 +19,7 @@ import (
 
 const (
 	// startupWait limits how long DNS waits at startup for optional data: a leader of the local region, the
-	// catalogs of other regions, their latency or failure, and the paths to other networks.
+	// catalogs of other regions, their latency or failure, the paths to other networks, and its own health checks.
 	startupWait = 3 * time.Second
 	// catchUpWait replaces it for the local region while that has a leader. Other replicas then have better answers.
 	catchUpWait = 15 * time.Second
@@ -46,7 +46,8 @@ func (r *Replica) serveClients(ctx context.Context) error {
 	}
 	r.ready.SetLoaded()
 	hasTheRest := func() bool {
-		return r.otherRegionsKnown() && r.gateways.Settled() && r.sourceKnown() || time.Since(admitted) > startupWait
+		isKnown := r.otherRegionsKnown() && r.gateways.Settled() && r.sourceKnown() && r.publisher.HasProbed()
+		return isKnown || time.Since(admitted) > startupWait
 	}
 	if !awaitStartup(ctx, hasTheRest) {
 		return nil
@@ -118,6 +119,9 @@ func (r *Replica) sourceKnown() bool {
 	var set *catalog.EndpointSet
 	r.region.Read(func(s *state.State) { set = s.AnySet(r.info.Replica.Cluster) })
 	inCatalog := set != nil && r.catalog.Set(r.info.Replica.Region, set.SetKey) != nil
+	if set == nil && r.region.Confirmed().IsZero() { // without a leader the log is not applied, and the catalog is the cached one
+		inCatalog = slices.Contains(r.catalog.Exporting(r.info.Replica.Region), r.info.Replica.Cluster)
+	}
 	return r.publisher.IsEmpty() || (inCatalog && !r.publisher.IsFilling()) // IsFilling: only some are written so far
 }
 

@@ -63,6 +63,7 @@ func TestARegionOutlivesACluster(t *testing.T) {
 	t.Log("west-2 is closed")
 	first.CLI("cluster", "delete", "west-2").Fails(t, 1, "still has replicas (west-b, west-c)")
 	first.CLI("cluster", "delete", "west-3").Fails(t, 1, "west-3")
+	east.CLI("cluster", "delete", "west-2").Fails(t, 1, "belongs to region west")
 	second[0].CLI("leave").OK(f)
 	if left := second[1].CLI("leave").OK(f); !strings.Contains(left.Out+left.Err, "federator cluster delete west-2") {
 		t.Errorf("the last replica of a cluster left without a warning: %s%s", left.Out, left.Err)

@@ -4,11 +4,17 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/miekg/dns"
+
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/peering/pb"
 )
 
 const checkout = "shop/checkout"
@@ -106,4 +112,36 @@ func TestAnOwnerThatRestartsIsHeardAtOnce(t *testing.T) {
 		west[1].Recover()
 		f.AnswersAll(5*time.Second, both, checkout, "west", west...)
 	}
+}
+
+// A site reboots, and its replica starts before its servers do.
+func TestARestartedReplicaDoesNotVouchForOldHealth(t *testing.T) {
+	f := newFleet(t)
+	west := f.Endpoints(3)
+	f.Serve("west", strings.ReplaceAll(fleet.ServicesFile(checkout, west...), "interval: 200ms", "interval: 2s"))
+	r := f.Init("west")
+	f.AnswersAll(20*time.Second, []*fleet.Replica{r}, checkout, "west", west...)
+	f.Until(20*time.Second, "the health is stored", func() error {
+		endpoints := &pb.EndpointsResponse{}
+		err := r.Ask(endpoints, "endpoints", checkout)
+		if err == nil && slices.ContainsFunc(endpoints.GetEndpoints(), func(e *pb.EndpointInfo) bool { return e.GetHealthFrom() != "region" }) {
+			err = fmt.Errorf("found %v", endpoints)
+		}
+		return err
+	})
+	r.Stop()
+	west[0].Kill()
+	r.Start()
+	query := new(dns.Msg).SetQuestion(dns.Fqdn(fleet.ServiceName(checkout)), dns.TypeA).SetEdns0(1232, false)
+	isStale := func(o dns.EDNS0) bool { return o.Option() == dns.EDNS0EDE }
+	f.Until(30*time.Second, "an answer without the dead endpoint", func() error {
+		answer, err := dns.Exchange(query, r.DNS)
+		switch {
+		case err != nil || len(answer.Answer) == 2:
+			return err
+		case len(answer.Answer) == 3 && !slices.ContainsFunc(answer.IsEdns0().Option, isStale):
+			t.Fatalf("the answer has the dead endpoint, and is not marked as stale:\n%s", answer)
+		}
+		return fmt.Errorf("found %s", answer)
+	})
 }

@@ -1,6 +1,8 @@
 package publisher
 
 import (
+	"slices"
+
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/source/probe"
 )
@@ -39,6 +41,20 @@ func (p *Publisher) retarget(in scope) {
 		// stale has all endpoints of the replaced sets, and targets those of the new sets. New probes start at the published health.
 		p.prober.Update(stale, targets, func(k probe.Key) catalog.Health { return publishedHealth[k] })
 	}
+}
+
+// HasProbed reports whether the results of the cluster's health checks are current. After a start they are as old as the last
+// run, until this replica has checked every endpoint again, or has learned that another replica does that.
+func (p *Publisher) HasProbed() bool {
+	owned, isOwner := p.ownership()
+	if !isOwner && owned.owner != "" {
+		return true
+	}
+	published := p.Published()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	isNotProbed := func(b catalog.Backend) bool { return b.Set.Check != nil && p.probing[b.Set.SetKey] == nil }
+	return !slices.ContainsFunc(published, isNotProbed) && p.prober.AllSettled()
 }
 
 // replaceProbing replaces the part of p.probing in scope with backends. It returns the former sets that have a health check.

@@ -63,7 +63,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 			Found: fmt.Sprintf("none does; %d of its %d endpoints answer; those that fail get no traffic, and no new ones are published",
 				c.Answering, endpoints[name]),
 			Action: "check whether its replicas are running and reachable: federator members. Only if the cluster is permanently gone, " +
-				"run federator cluster delete " + name + " in region " + c.Region,
+				"remove each of its replicas with federator leave NAME in region " + c.Region + ", and then run federator cluster delete " + name,
 		})
 	}
 	return []feature.Examination{e}

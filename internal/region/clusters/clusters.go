@@ -22,6 +22,8 @@ type Service struct {
 	Self    catalog.Replica
 	Region  *consensus.Region
 	Catalog *catalog.Catalog
+	// Regions lists the members of the federation.
+	Regions func() []string
 	// Meta identifies the operator of a call for the audit trail.
 	Meta func(context.Context) state.Meta
 }
@@ -48,6 +50,11 @@ func (s *Service) Delete(ctx context.Context, req *regionpb.DeleteClusterRequest
 			}
 		}
 	})
+	for _, region := range s.Regions() {
+		if region != s.Self.Region && slices.Contains(s.Catalog.Exporting(region), name) {
+			return nil, apierror.Unmet("OTHER_REGION", "cluster %s belongs to region %s; run the command on a replica there", name, region)
+		}
+	}
 	switch {
 	case !slices.Contains(known, name):
 		return nil, apierror.Missing("in region "+s.Self.Region+", cluster", name, known)

@@ -36,7 +36,7 @@ For routes and policies, tables and JSON show whether each is accepted. Tables a
 that were read from Kubernetes clusters. Only kubectl can change those, so YAML and JSON have them
 only with --from-clusters.
 
-With -o name, print only KIND/NAME, as "federator delete" accepts it.
+With -o name, print only KIND/NAME of each object, as "federator delete" accepts it.
 
 "get services", "get endpoints SERVICE" and "get regions" are the same as "federator services",
 "federator endpoints" and "federator region list".
