@@ -18,21 +18,8 @@ type findings struct {
 	failing bool
 }
 
-// add records the results of one sweep.
+// add records results.
 func (f *findings) add(results []result) {
-	failed := 0
-	for _, r := range results {
-		if !r.ok {
-			failed++
-		}
-	}
-	switch {
-	case !f.failing && 2*failed > len(results):
-		f.failing = true
-		f.forgetAnswers()
-	case 3*failed < len(results):
-		f.failing = false
-	}
 	if f.states == nil {
 		f.states = map[catalog.SetKey]map[string]probe.State{}
 	}
@@ -44,10 +31,24 @@ func (f *findings) add(results []result) {
 	}
 }
 
-// forgetAnswers drops the answers from before the cluster began to fail, so that the next result of each endpoint decides.
-func (f *findings) forgetAnswers() {
-	for _, states := range f.states {
-		maps.DeleteFunc(states, func(_ string, s probe.State) bool { return s.Health == catalog.Healthy })
+// judge updates failing from all results of one sweep. When the cluster begins to fail, only the answers of that sweep still count.
+func (f *findings) judge(results []result) {
+	answered := map[probe.Key]bool{}
+	for _, r := range results {
+		if r.ok {
+			answered[r.Key] = true
+		}
+	}
+	switch failed := len(results) - len(answered); {
+	case !f.failing && 2*failed > len(results):
+		f.failing = true
+		for set, states := range f.states {
+			maps.DeleteFunc(states, func(endpoint string, s probe.State) bool {
+				return s.Health == catalog.Healthy && !answered[probe.Key{Set: set, Endpoint: endpoint}]
+			})
+		}
+	case 3*failed < len(results):
+		f.failing = false
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 // Each cluster is swept by itself, so the same code serves for a cluster that is lost in a region that survives.
 
 const (
-	// sweepEvery is the delay between two rounds of probes of an unreachable region.
+	// sweepEvery is the least interval between two rounds of probes of an unreachable region.
 	sweepEvery = time.Second
 	// sweepWidth limits the concurrent probes of one round, and sweepLimit the endpoints in one sweep.
 	sweepWidth = 128
@@ -53,8 +53,10 @@ func (o *Observer) newSweeper(region, cluster string) *sweeper {
 // sweepCluster sweeps a cluster until ctx ends, which it does when the cluster is back. replicaCtx ends with the replica.
 func (o *Observer) sweepCluster(ctx, replicaCtx context.Context, region, cluster string) {
 	q := o.newSweeper(region, cluster)
-	for ok := true; ok; ok = wait.For(ctx, sweepEvery) {
+	for ctx.Err() == nil {
+		began := time.Now()
 		q.sweep(ctx)
+		wait.For(ctx, sweepEvery-time.Since(began))
 	}
 	if q.findings.answering() > 0 {
 		q.followFailed(replicaCtx)
@@ -76,27 +78,55 @@ func (q *sweeper) sweep(ctx context.Context) {
 	if via == nil {
 		return
 	}
-	results := q.collect(ctx, via, q.batch())
-	if ctx.Err() != nil || !via.stillWorks(ctx) {
+	var checked, unchecked []probe.Target
+	for _, t := range q.batch() {
+		if set := q.catalog.Set(q.region, t.Set); set != nil && set.Check != nil {
+			checked = append(checked, t)
+		} else {
+			unchecked = append(unchecked, t)
+		}
+	}
+	// A firewall often lets only health checks through. Their results must not wait until the other probes have timed out.
+	connected := make(chan []result, 1)
+	go func() { connected <- q.collect(ctx, via, unchecked) }()
+	first := q.collect(ctx, via, checked)
+	valid := q.record(ctx, via, first)
+	second := <-connected
+	if !valid || !q.record(ctx, via, second) {
 		return
 	}
-	wasFailing := q.findings.failing
-	q.findings.add(results)
 
+	results := append(first, second...)
+	wasFailing := q.findings.failing
+	q.findings.judge(results)
+	if q.findings.failing != wasFailing {
+		for _, b := range q.swept() {
+			q.report(b.Set)
+		}
+	}
 	var responders []probe.Target
-	changed := map[catalog.SetKey]bool{}
 	for _, r := range results {
-		changed[r.Set] = true
 		if r.ok && len(responders) < maxResponders {
 			responders = append(responders, r.Target)
 		}
 	}
 	q.noteAnswers(ctx, q.cluster, q.findings.answering(), responders)
-	for _, b := range q.swept() {
-		if changed[b.Set.SetKey] || q.findings.failing != wasFailing {
-			q.report(b.Set.SetKey, q.findings.healthOf(b.Set))
+}
+
+// record adds results to the findings, and reports their sets. It returns false if the results prove nothing.
+func (q *sweeper) record(ctx context.Context, via *route, results []result) bool {
+	if ctx.Err() != nil || len(results) > 0 && !via.stillWorks(ctx) {
+		return false
+	}
+	q.findings.add(results)
+	done := map[catalog.SetKey]bool{}
+	for _, r := range results {
+		if set := q.catalog.Set(q.region, r.Set); set != nil && !done[r.Set] {
+			done[r.Set] = true
+			q.report(set)
 		}
 	}
+	return true
 }
 
 // collect probes the targets, and returns the results in any order.
@@ -111,9 +141,9 @@ func (q *sweeper) collect(ctx context.Context, via *route, targets []probe.Targe
 }
 
 // report passes the health of a set's endpoints to the catalog, and remembers to take it back.
-func (q *sweeper) report(set catalog.SetKey, health map[string]catalog.Health) {
-	q.reported[set] = true
-	q.catalog.SetProbed(set, health)
+func (q *sweeper) report(set *catalog.EndpointSet) {
+	q.reported[set.SetKey] = true
+	q.catalog.SetProbed(set.SetKey, q.findings.healthOf(set))
 }
 
 // batch returns the endpoints for the next sweep. Of a cluster with n times sweepLimit endpoints it takes every nth, so that each
@@ -153,13 +183,16 @@ func (q *sweeper) swept() []catalog.Backend {
 	return all
 }
 
-// followFailed keeps the endpoints withdrawn that have failed, until they pass a probe or catalog.HealthLapse has passed.
+// followFailed keeps the endpoints withdrawn that have failed their health check, until they pass a probe or catalog.HealthLapse has passed.
 //
 // The replicas of a cluster that has just come back may not have checked their endpoints yet, so its records can be older than
 // these probes. That does not apply if no endpoint answered, because the probes then probably failed because of the network.
 func (q *sweeper) followFailed(ctx context.Context) {
 	var failed []probe.Target
 	for _, b := range q.swept() {
+		if b.Set.Check == nil { // its source knows better than a connection, which a firewall may block
+			continue
+		}
 		for i := range b.Set.Endpoints {
 			if q.findings.states[b.Set.SetKey][b.Set.Endpoints[i].ID].Health == catalog.Unhealthy && len(failed) < sweepLimit {
 				failed = append(failed, targetOf(b.Set, i)...)

@@ -33,6 +33,14 @@ func sourceSet(name string, protocol catalog.Protocol, health ...catalog.Health)
 
 // investigateSets probes the unreachable cluster c of region r, which has these sets, until the test ends. An endpoint that does not answer times out.
 func investigateSets(t *testing.T, answers func(endpoint string) bool, sets ...*catalog.EndpointSet) *Observer {
+	o := observeSets(t, answers, sets...)
+	o.SilentClusters = func() map[string]string { return map[string]string{"c": "r"} }
+	go func() { _ = o.Run(t.Context()) }()
+	return o
+}
+
+// observeSets returns the observer of investigateSets before it runs.
+func observeSets(t *testing.T, answers func(endpoint string) bool, sets ...*catalog.EndpointSet) *Observer {
 	c := catalog.New("home", "home")
 	records := []catalog.Record{{Cluster: &catalog.Cluster{Name: "c"}}}
 	for _, set := range sets {
@@ -49,10 +57,7 @@ func investigateSets(t *testing.T, answers func(endpoint string) bool, sets ...*
 		}
 		return errors.New("no answer")
 	}
-	o := New(c, fixedRTTGossip(10*time.Millisecond), once, slog.New(slog.DiscardHandler))
-	o.SilentClusters = func() map[string]string { return map[string]string{"c": "r"} }
-	go func() { _ = o.Run(t.Context()) }()
-	return o
+	return New(c, fixedRTTGossip(10*time.Millisecond), once, slog.New(slog.DiscardHandler))
 }
 
 func healthyEndpoints(c *catalog.Catalog) (ids []string) {
@@ -141,6 +146,35 @@ func TestSweepWithdrawsALargeRegionBeforeItHasProbedEveryEndpoint(t *testing.T) 
 		time.Sleep(30 * time.Second)
 		if got := len(healthyEndpoints(o.catalog)); got != 10_001 {
 			t.Errorf("30 s after the machines came back, only %d endpoints are healthy", got)
+		}
+	})
+}
+
+// A firewall hides api from this replica, but lets the health checks of db through.
+func TestSweepIsNotHeldUpByEndpointsBehindAFirewall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := sourceSet("db", catalog.TCP, catalog.Healthy, catalog.Healthy, catalog.Healthy)
+		db.Check = &catalog.Check{Kind: catalog.CheckTCP, Timeout: 10 * time.Millisecond, UnhealthyThreshold: 2}
+		var failed, returned atomic.Bool
+		answers := func(endpoint string) bool { return endpoint != "api-0" && (endpoint != "db-0" || !failed.Load()) }
+		o := observeSets(t, answers, sourceSet("api", catalog.TCP, catalog.Healthy), db)
+		o.SilentClusters = func() map[string]string {
+			if returned.Load() {
+				return map[string]string{}
+			}
+			return map[string]string{"c": "r"}
+		}
+		go func() { _ = o.Run(t.Context()) }()
+		time.Sleep(4300 * time.Millisecond)
+		failed.Store(true)
+		time.Sleep(2200 * time.Millisecond)
+		if got, want := healthyEndpoints(o.catalog), []string{"db-1", "db-2"}; !slices.Equal(got, want) {
+			t.Errorf("two checks after db-0 has failed, the healthy endpoints are %v, want %v", got, want)
+		}
+		returned.Store(true)
+		time.Sleep(500 * time.Millisecond)
+		if got, want := healthyEndpoints(o.catalog), []string{"api-0", "db-1", "db-2"}; !slices.Equal(got, want) {
+			t.Errorf("after the cluster has returned, the healthy endpoints are %v, want %v", got, want)
 		}
 	})
 }
