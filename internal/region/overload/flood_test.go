@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,11 +14,14 @@ import (
 
 // portOfTest records evictions.
 type portOfTest struct {
+	mu      sync.Mutex // the queue evicts from the goroutines of its calls
 	evicted []string
 	while   func() bool
 }
 
 func (p *portOfTest) Evict(remote net.Addr, while func() bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.evicted = append(p.evicted, remote.String())
 	p.while = while
 }
