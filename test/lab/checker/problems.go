@@ -164,12 +164,13 @@ func (p *Problems) ask(ctx context.Context, all lines) []answers {
 	return out
 }
 
-// findings leaves out what is about the objects of other checkers.
+// findings leaves out what is about the objects of other checkers. A problem of a whole region stays, although it may list
+// their services, at whose endpoints nothing listens.
 func findings(problems []*pb.Problem) []Finding {
 	var out []Finding
 	for _, p := range problems {
 		f := Finding{p.GetSeverity(), p.GetCode(), p.GetSubject(), p.GetFound()}
-		if !isOurs(f.Subject) && !isOurs(f.Found) {
+		if !isOurs(f.Subject) && (shown(f.Code) || !isOurs(f.Found)) {
 			out = append(out, f)
 		}
 	}
