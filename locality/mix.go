@@ -261,7 +261,8 @@ func (m *mixer) addPriority(groups []*group, order *plan) (sum shares) {
 		func(i int, part uint64) { groups[i].Configured = uint32(max(1, part)) })
 	var healthy, total uint64
 	for _, g := range groups {
-		healthy, total = healthy+uint64(g.Healthy), total+uint64(g.Total-g.uncounted())
+		healthy += uint64(g.Healthy)
+		total += uint64(g.Total - g.uncounted())
 		p.Panic = p.Panic || g.panic
 		p.Localities = append(p.Localities, g.Locality)
 		if g.Weight == 0 {

@@ -15,7 +15,8 @@ func newClusteredNetwork(seed uint64) *simNetwork {
 	var records []catalog.Replica
 	for _, n := range sim.names() {
 		cluster := "eu"
-		if i, _ := strconv.Atoi(n.Name[1:]); n.Region == "us" {
+		if n.Region == "us" {
+			i, _ := strconv.Atoi(n.Name[1:]) // the names are r0 to r5
 			cluster = "us-" + strconv.Itoa(i/3)
 		}
 		records = append(records, catalog.Replica{Region: n.Region, Name: n.Name, Cluster: cluster})

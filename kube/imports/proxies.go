@@ -93,6 +93,7 @@ func (c *chooser) balancedOnOnePort(only *onePort) selection {
 		}
 	}
 	total := sum(bins, (*bin).counted)
-	s.shares, s.err = c.sharesOf(parts, bins, total), deviation(bins, max(1, total), (*bin).counted)
+	s.shares = c.sharesOf(parts, bins, total)
+	s.err = deviation(bins, max(1, total), (*bin).counted)
 	return s
 }

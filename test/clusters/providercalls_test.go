@@ -132,7 +132,9 @@ func (h hosted) proxiesLeadTo(from *cluster, to ...*cluster) {
 	}
 	for _, rule := range append([]proxyrules.Rule{proxyrules.EnvoyGateway()}, h.providers[from].profile.OtherProxies...) {
 		eventually(h.T, 30*time.Second, rule.Name+" to read the import in "+from.name, func(ctx context.Context) error {
-			list, err := from.Core.DiscoveryV1().EndpointSlices(h.namespace).List(ctx, metav1.ListOptions{LabelSelector: imports.LabelImport + "=" + webServer})
+			list, err := from.Core.DiscoveryV1().EndpointSlices(h.namespace).List(ctx, metav1.ListOptions{
+				LabelSelector: imports.LabelImport + "=" + webServer,
+			})
 			if err != nil {
 				return err
 			}

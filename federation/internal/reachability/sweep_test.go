@@ -31,7 +31,8 @@ func sourceSet(name string, protocol catalog.Protocol, health ...catalog.Health)
 	return set
 }
 
-// investigateSets probes the unreachable cluster c of region r, which has these sets, until the test ends. An endpoint that does not answer times out.
+// investigateSets probes the unreachable cluster c of region r, which has these sets, until the test ends.
+// An endpoint that does not answer times out.
 func investigateSets(t *testing.T, answers func(endpoint string) bool, sets ...*catalog.EndpointSet) *Observer {
 	o := observeSets(t, answers, sets...)
 	o.SilentClusters = func() map[string]string { return map[string]string{"c": "r"} }

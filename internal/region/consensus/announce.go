@@ -109,7 +109,7 @@ func (r *Region) announceTo(ctx context.Context, sibling catalog.Replica, t Anno
 	return answer
 }
 
-// noteAnswer records what a sibling has said about the leader.
+// noteAnswer records what another replica in the region has reported about the leader.
 func (r *Region) noteAnswer(from catalog.Replica, answer *pb.AnnounceResponse, asked time.Time, siblings []catalog.Replica) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -48,7 +48,8 @@ const pausedCode = "replica-paused"
 // The codes of the problems that can be a cause or an effect.
 var (
 	// timeoutCodes are found when heartbeats, probes or calls between replicas take too long.
-	timeoutCodes = strings.Fields(`clock-skew cluster-unreachable disk-slow few-voters gateway-unreachable isolated large-packets-dropped lease-not-renewed
+	timeoutCodes = strings.Fields(`clock-skew cluster-unreachable disk-slow few-voters gateway-unreachable isolated
+		large-packets-dropped lease-not-renewed
 		no-leader no-ready-gateway not-ready path-down quorum-lost raft-lag region-control-plane-lost region-flapping region-out
 		region-silent registration-not-published replica-dead replica-unchecked stream-lag stream-stale udp-blocked unowned-health
 		address-unreached xds-stalled`)
