@@ -22,7 +22,7 @@ var release = flag.Bool("release", false, "add the Envoys of this release to "+r
 const releasedFile = "testdata/released.txt"
 
 // releases are those whose bootstraps the test plays. Code that reads goldenCase.bootstrap removes what they lack.
-var releases = []string{"0.4.0", "0.5.0", "0.6.0"}
+var releases = []string{"0.4.0", "0.5.0", "0.6.0", "0.7.0"}
 
 // Envoy closes all connections of a listener whose own settings change, and those of a filter chain that changes. It warns the
 // clients of a chain that reads HTTP. Any other chain fails the requests that are on their way. So the Envoys of each
