@@ -11,10 +11,8 @@ import (
 // placed returns live replicas. Each place is a cluster and a zone, such as "1a". The first replicas vote, and the very first leads.
 func placed(voters int, places ...string) (out []Candidate) {
 	for i, place := range places {
-		c := readyStandby
-		if i < voters {
-			c = liveVoter
-		}
+		c := readyStandby // a voter has caught up too, so it can be promoted again after a demotion
+		c.Voter = i < voters
 		c.Leader = i == 0
 		c.ID = fmt.Sprintf("r%02d", i)
 		c.Name = c.ID
@@ -36,6 +34,7 @@ func TestVotersSpreadOverClustersAndThenZones(t *testing.T) {
 		"three clusters":                     {placed(5, "1a", "1a", "1a", "2a", "2a", "2a", "3a"), map[string]int{"1a": 2, "2a": 2, "3a": 1}},
 		"zones within one cluster":           {placed(3, "1a", "1a", "1b", "1c"), map[string]int{"1a": 1, "1b": 1, "1c": 1}},
 		"clusters come before zones":         {placed(3, "1a", "1b", "1c", "2a"), map[string]int{"1a": 1, "1b": 1, "2a": 1}},
+		"a demoted voter returns":            {placed(4, "1a", "3a", "3b", "3a", "2a"), map[string]int{"1a": 1, "2a": 1, "3b": 1}},
 		"zones across clusters":              {placed(3, "1a", "2a", "3c", "2b"), map[string]int{"1a": 1, "2b": 1, "3c": 1}},
 	} {
 		got := map[string]int{}
