@@ -38,6 +38,16 @@ type visit struct {
 	caller, method, path, role string
 }
 
+// withOtherEnding adds a trailing slash to the path, or removes it.
+func (v visit) withOtherEnding() visit {
+	path, hadSlash := strings.CutSuffix(v.path, "/")
+	if !hadSlash {
+		path += "/"
+	}
+	v.path = path
+	return v
+}
+
 type fields map[string][]string
 
 type authorizationRule struct{ source, operation, when fields }
@@ -318,7 +328,7 @@ func TestTheResultNeverAllowsMoreAndWarnsIfItAllowsLess(t *testing.T) {
 			here := e.allows(v)
 			// The manual lists these two: ports without a Service, and the trailing slash that a denial ignores.
 			isKnownToDiffer := v.port == 9000 ||
-				strings.HasPrefix(v.path, "/a") && len(v.path) <= 3 && strings.Contains(string(result.YAML()), "deny:")
+				!istioAllows(policies, v.withOtherEnding()) && strings.Contains(string(result.YAML()), "deny:")
 			if here && !there || there && !here && !hasWarning(result) && !isKnownToDiffer {
 				t.Fatalf("%+v: Istio allows it: %t; the result: %t\n%s\n%s", v, there, here, input, transcript(result))
 			}
