@@ -104,13 +104,15 @@ func TestPlainClientsGetVerdicts(t *testing.T) {
 	expect(3, `east would get [45]\d requests a second, and can serve 45`, "what-if")
 }
 
-// policyOfTheManual returns the policy of docs/what-if.md, for servers that take 45 requests a second, and a short range.
+// policyOfTheManual returns the manual's policy with its test request, for servers that take 45 requests a second, and a short range.
 func (p *plainShop) policyOfTheManual() string {
-	sample := regexp.MustCompile("```yaml\n([^`]*testRequest[^`]*)```").FindStringSubmatch(p.read(root + "/docs/what-if.md"))
-	if sample == nil {
-		p.Fatal("the manual has no policy with a testRequest")
+	policy := regexp.MustCompile("```yaml\n([^`]*requestsPerEndpoint[^`]*)```").FindStringSubmatch(p.read(root + "/docs/what-if.md"))
+	request := regexp.MustCompile("`(testRequest: [^`]+)`").FindStringSubmatch(p.read(root + "/docs/drills.md"))
+	if policy == nil || request == nil {
+		p.Fatalf("expected a policy in what-if.md and a test request in drills.md, found %q and %q", policy, request)
 	}
-	return strings.NewReplacer("requestsPerEndpoint: 100", "requestsPerEndpoint: 45", "[1m]", "[10s]").Replace(sample[1])
+	smaller := strings.NewReplacer("requestsPerEndpoint: 100", "requestsPerEndpoint: 45", "[1m]", "[10s]")
+	return smaller.Replace(policy[1]) + "  " + request[1] + "\n"
 }
 
 func newPlainShop(t *testing.T) *plainShop {
