@@ -167,18 +167,23 @@ func Overloads(s *catalog.Service, c *catalog.Conditions) []Fill {
 	if len(demand) == 0 {
 		return nil
 	}
-	// No locality is overloaded while another has room, unless versions or networks divide the capacity. The sums then
-	// spare most services the division.
-	if len(s.Versions) == 0 && !c.Topology.Separate() {
-		var capacity float64
-		for _, l := range loadsOf(s, c, nil) {
-			capacity += l.Capacity
-		}
-		if totalOf(demand) <= capacity {
-			return nil
-		}
+	var capacity float64
+	for _, l := range loadsOf(s, c, nil) {
+		capacity += l.Capacity
+	}
+	if surelyFits(s, c, totalOf(demand), capacity) {
+		return nil
 	}
 	return slices.DeleteFunc(fillsOf(loadsOf(s, c, demand)), func(f Fill) bool { return !f.Overloaded() })
+}
+
+// surelyFits reports whether the sums alone rule out an overload, which spares most services the division.
+//
+// They do not if versions or networks divide the capacity. Nor do they if the demand nearly fills it: the room that a division
+// keeps for the users of a lost place can then overload one locality slightly, while another has some left.
+func surelyFits(s *catalog.Service, c *catalog.Conditions, demand, capacity float64) bool {
+	const evenUpTo = 0.9 // of the capacity; divide.go in the package locality derives it
+	return len(s.Versions) == 0 && !c.Topology.Separate() && demand <= evenUpTo*capacity
 }
 
 // withoutDrills returns the conditions as they are once the running drills have ended.

@@ -108,7 +108,7 @@ func weakness(s *catalog.Service, c *catalog.Conditions) string {
 }
 
 // worstLosses returns the places whose loss is worth examining, the largest first. These are regions, unless the federation
-// has only one. The largest is enough if all capacity is one pool.
+// has only one. The largest is enough if the demand surely fits into the others.
 func worstLosses(s *catalog.Service, c *catalog.Conditions) []catalog.Scope {
 	capacities := map[catalog.Scope]float64{}
 	for _, l := range loadsOf(s, c, nil) {
@@ -123,8 +123,13 @@ func worstLosses(s *catalog.Service, c *catalog.Conditions) []catalog.Scope {
 	places := slices.SortedFunc(maps.Keys(capacities), func(a, b catalog.Scope) int {
 		return cmp.Or(cmp.Compare(capacities[b], capacities[a]), cmp.Compare(a.Region, b.Region), cmp.Compare(a.Zone, b.Zone))
 	})
-	if len(s.Versions) == 0 && !c.Topology.Separate() {
-		return places[:min(1, len(places))]
+	largest := places[:min(1, len(places))]
+	var remaining float64
+	for _, place := range places[len(largest):] {
+		remaining += capacities[place]
+	}
+	if surelyFits(s, c, totalOf(demandOf(s, c)), remaining) {
+		return largest
 	}
 	return places
 }

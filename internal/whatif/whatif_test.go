@@ -344,12 +344,24 @@ func TestCheckAgreesWithAnalyze(t *testing.T) {
 		}
 		w := newWorld(demanded(service("checkout", endpoints), demand))
 		losses := Analyze(w, Outages(w.Conditions), catalog.ServiceName{}).GetLosses()
-		harmful := slices.ContainsFunc(losses, func(l *whatifpb.Loss) bool { return l.GetVerdict() != OK })
+		harmless := OK
+		if !HasDemand(w.Services[0], w.Conditions) { // nobody calls the service, so check has nothing to report
+			harmless = Unknown
+		}
+		harmful := slices.ContainsFunc(losses, func(l *whatifpb.Loss) bool { return l.GetVerdict() != OK && l.GetVerdict() != harmless })
 		problems := Snapshot{}.Examine(&feature.Facts{Services: w.Services, Conditions: w.Conditions})[0].Problems
 		if harmful != (len(problems) > 0) {
 			t.Errorf("check finds %v, and the analysis %v", problems, losses)
 		}
 	})
+}
+
+// The rest could serve all 300 requests. But the room that is kept for the users of eu leaves too many in us.
+func TestCheckFindsAnOverloadBesideSpareCapacity(t *testing.T) {
+	w := newWorld(demanded(service("checkout", sizes{"asia": 1, "eu": 2, "us": 2}), sizes{"asia": 3, "eu": 6, "us": 291}))
+	if got, want := weakness(w.Services[0], w.Conditions), "if eu is lost, us would get 202 requests a second, and can serve 200 (101 %)"; got != want {
+		t.Errorf("expected %q, found %q", want, got)
+	}
 }
 
 func TestEachVersionHasItsOwnCapacity(t *testing.T) {
