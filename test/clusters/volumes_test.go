@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -111,16 +112,34 @@ func (m *meshed) vanish() {
 	m.reach(withoutWest())
 }
 
-// spillOver gives us-west a second endpoint, which is not ready. By Envoy's manual a priority
-// that is half healthy keeps 70 % of its traffic.
+// addFailedEndpoint gives each service in us-west a second endpoint. Only one that has been ready counts as failed. Nothing listens at
+// its address, so the region is evacuated meanwhile.
+func (m *meshed) addFailedEndpoint() {
+	west := m.cluster("us-west")
+	unused := strings.Replace(west.real.Pods().Addr().String()+"/", ".0/", ".250", 1)
+	m.command(west, "evacuate", "us-west", "--for", "10m", "--reason", "test")
+	m.reach(withoutWest())
+	for _, health := range []string{"healthy", "unhealthy"} {
+		listed := regexp.MustCompile(regexp.QuoteMeta(unused) + `\b.* ` + health)
+		for _, service := range m.services {
+			m.apply(west, fmt.Sprintf(`{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, metadata: {name: %[1]s, labels: {kubernetes.io/service-name: %[1]s}}, addressType: IPv4,
+  ports: [{name: "", port: %d}], endpoints: [{addresses: [%s], zone: %s, conditions: {ready: %t}}]}`, service, servedAt, unused, west.real.Zone, health == "healthy"))
+			m.until(west, "the second endpoint of "+service+" to be "+health, func(context.Context) error {
+				if out := m.command(west, "endpoints", m.namespace+"/"+service); !listed.MatchString(out) {
+					return fmt.Errorf("found %s", out)
+				}
+				return nil
+			})
+		}
+	}
+	m.command(west, "evacuate", "us-west", "--stop")
+}
+
+// spillOver lets half of the endpoints in us-west fail. By Envoy's manual a priority that is half healthy keeps 70 % of its traffic.
 func (m *meshed) spillOver() {
 	const calls, kept = 300, 0.7
 	west := m.cluster("us-west")
-	unused := strings.Replace(west.real.Pods().Addr().String()+"/", ".0/", ".250", 1)
-	for _, service := range m.services {
-		m.apply(west, fmt.Sprintf(`{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, metadata: {name: %[1]s, labels: {kubernetes.io/service-name: %[1]s}}, addressType: IPv4,
-  ports: [{name: "", port: %d}], endpoints: [{addresses: [%s], zone: %s, conditions: {ready: false}}]}`, service, servedAt, unused, west.real.Zone))
-	}
+	m.addFailedEndpoint()
 	clients := slices.DeleteFunc(slices.Clone(m.clients), func(c client) bool { return c.in != west })
 	from := map[string]int{}
 	for _, c := range clients {
@@ -130,9 +149,9 @@ func (m *meshed) spillOver() {
 		var spilling []string
 		eventually(m.T, 5*time.Minute, "calls to spill over", func(context.Context) error {
 			since := c.calls()[from[c.kind]:]
-			first := slices.Index(since, "asia-east")
+			first := slices.Index(since, "us-west")
 			if spilling = since[first+1:]; first < 0 || len(spilling) < calls {
-				return fmt.Errorf("found %d calls, the first elsewhere at %d", len(since), first)
+				return fmt.Errorf("found %d calls, the first in us-west at %d", len(since), first)
 			}
 			return nil
 		})
