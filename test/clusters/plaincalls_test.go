@@ -19,8 +19,8 @@ const (
 	// callInterval is how often the plain client calls each name.
 	callInterval = 100 * time.Millisecond
 	// An import is written after the Service's own EndpointSlice, and kube-proxy applies changes at most once a second. So
-	// the clusterset name may still fail for proxyLag after the own name has failed. It may fail for callSkew before, because
-	// the two calls of a pair do not reach a pod at the same moment.
+	// the clusterset name may still fail for proxyLag after the own name has failed, or has found the replacement of a lost pod.
+	// It may fail for callSkew before, because the two calls of a pair do not reach a pod at the same moment.
 	proxyLag, callSkew = 2 * time.Second, 500 * time.Millisecond
 	// A node limits the rate at which it refuses the connections to a Service without endpoints. It drops the others, which the
 	// caller's kernel repeats after synRetry. Such a call may succeed in the end, but the name did not work when it began.
@@ -145,9 +145,13 @@ func judge(pairs []callPair, began time.Time, c capacity) (v callsVerdict) {
 	ownFailures := slices.DeleteFunc(slices.Clone(pairs), func(p callPair) bool {
 		return p.own.err == nil && (c == keepsCapacity || p.own.took < synRetry)
 	})
+	excuses := ownFailures
+	if c == losesCapacity {
+		excuses = slices.Concat(ownFailures, firstCallsOfNewPods(pairs))
+	}
 	var lost, abroad []callPair
 	for _, p := range pairs {
-		excused := slices.ContainsFunc(ownFailures, func(f callPair) bool {
+		excused := slices.ContainsFunc(excuses, func(f callPair) bool {
 			return f.service == p.service && f.at.After(p.at.Add(-proxyLag)) && f.at.Before(p.at.Add(callSkew))
 		})
 		if p.clusterset.err != nil && !excused {
@@ -171,4 +175,47 @@ func judge(pairs []callPair, began time.Time, c capacity) (v callsVerdict) {
 		v.problems = append(v.problems, fmt.Sprintf("%d calls left the region although no capacity was lost, %s", len(abroad), span(abroad)))
 	}
 	return v
+}
+
+// firstCallsOfNewPods returns the pairs in which a Service's own name first reached a pod other than its initial one.
+func firstCallsOfNewPods(pairs []callPair) (first []callPair) {
+	podsOf := map[string][]string{}
+	for _, p := range pairs {
+		known := podsOf[p.service]
+		if p.own.err != nil || slices.Contains(known, p.own.pod) {
+			continue
+		}
+		if len(known) > 0 {
+			first = append(first, p)
+		}
+		podsOf[p.service] = append(known, p.own.pod)
+	}
+	return first
+}
+
+// The own name never fails here. It reaches a new pod from the 31st call on.
+func TestOnlyTheLagOfKubeProxyExcusesAFailedCall(t *testing.T) {
+	for name, tc := range map[string]struct {
+		capacity    capacity
+		failingFrom int
+		failingTo   int
+		wantProblem bool
+	}{
+		"the last pod stops just after its replacement is ready": {losesCapacity, 33, 42, false},
+		"the import follows the replacement too late":            {losesCapacity, 33, 55, true},
+		"the import drops a pod that still serves":               {losesCapacity, 3, 12, true},
+		"a roll has no excuse":                                   {keepsCapacity, 33, 42, true},
+	} {
+		began := time.Now()
+		pairs := make([]callPair, 60)
+		for i := range pairs {
+			pairs[i] = callPair{at: began.Add(time.Duration(i) * callInterval), own: outcome{pod: fmt.Sprint("pod-", i/30)}}
+			if tc.failingFrom <= i && i <= tc.failingTo {
+				pairs[i].clusterset.err = errors.New("connection refused")
+			}
+		}
+		if problems := judge(pairs, began, tc.capacity).problems; len(problems) > 0 != tc.wantProblem {
+			t.Errorf("%s: got the problems %q, want any: %t", name, problems, tc.wantProblem)
+		}
+	}
 }
