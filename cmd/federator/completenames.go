@@ -52,7 +52,7 @@ func (a *app) completeFlags(parent *cobra.Command) {
 		if cmd.Annotations[usage.Local] != "" {
 			continue
 		}
-		for flag, list := range map[string]lister{"service": listServices, "region": listRegions, "evacuate": listRegions} {
+		for flag, list := range map[string]lister{"service": listServices, "probe-service": listServices, "region": listRegions, "evacuate": listRegions} {
 			if cmd.Flags().Lookup(flag) != nil {
 				_ = cmd.RegisterFlagCompletionFunc(flag, a.fromAgent(list)) // the flag exists
 			}

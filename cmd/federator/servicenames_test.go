@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -48,8 +49,35 @@ func TestKubectlSpellingsPrintTheSame(t *testing.T) {
 	}
 }
 
+func TestServiceFlagsAcceptOtherSpellings(t *testing.T) {
+	for line, flag := range map[string]string{
+		"what-if --service web -n shop":                       "service",
+		"evacuate --service web -n shop":                      "service",
+		"drill plan --service web.shop.svc.clusterset.local":  "service",
+		"check --probe-service web.shop.svc.clusterset.local": "probe-service",
+	} {
+		cmd, args, _ := lookupTree().Find(strings.Fields(line))
+		if err := errors.Join(cmd.ParseFlags(args), applyServiceFlags(cmd.Flags())); err != nil {
+			t.Fatalf("%s: %v", line, err)
+		}
+		if got, _ := cmd.Flags().GetString(flag); got != "shop/web" {
+			t.Errorf("%s: --%s is %q, want shop/web", line, flag, got)
+		}
+	}
+}
+
+func TestANamespaceAloneDoesNotLimitAFailover(t *testing.T) {
+	socket := serve(t, &fakeAgent{})
+	for _, line := range []string{"what-if", "evacuate us-west --for 1m --reason test", "failback us-west", "drill start --evacuate us-west"} {
+		_, errOut, code := runCLI(t, noStdin, append(strings.Fields(line), "-n", "shop", "--socket", socket)...)
+		if code != exitUsage || !strings.Contains(errOut, "--namespace requires --service") {
+			t.Errorf("%s: got exit code %d and %q, want a refusal", line, code, errOut)
+		}
+	}
+}
+
 func TestServiceCommandsExist(t *testing.T) {
-	for _, path := range serviceCommands {
+	for _, path := range slices.Concat(serviceCommands, limitedCommands) {
 		cmd, _, _ := lookupTree().Find(strings.Fields(path))
 		if cmd.CommandPath() != "federator "+path {
 			t.Errorf("expected the command %s, found %s", path, cmd.CommandPath())
