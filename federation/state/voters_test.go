@@ -309,7 +309,10 @@ func checkSettled(t interface{ Fatalf(string, ...any) }, candidates []Candidate)
 			standbys = append(standbys, c)
 		}
 	}
-	if n := len(voters); n%2 == 0 || n > maxVoters {
+	// A leaving voter on which the quorum depends must stay until a dead one returns.
+	isLeaving := func(c Candidate) bool { return c.Gone && c.Alive }
+	mustWait := slices.ContainsFunc(voters, isLeaving) && countLive(voters) == quorum(len(voters))
+	if n := len(voters); n%2 == 0 || n > maxVoters && !mustWait {
 		t.Fatalf("%d voters: %+v", n, candidates)
 	}
 	for cluster, n := range votersByCluster {
