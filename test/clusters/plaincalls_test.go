@@ -194,7 +194,7 @@ func firstCallsOfNewPods(pairs []callPair) (first []callPair) {
 }
 
 // The own name never fails here. It reaches a new pod from the 31st call on.
-func TestOnlyTheLagOfKubeProxyExcusesAFailedCall(t *testing.T) {
+func TestPlainClientIsExcusedOnlyForTheLagOfKubeProxy(t *testing.T) {
 	for name, tc := range map[string]struct {
 		capacity    capacity
 		failingFrom int
