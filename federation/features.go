@@ -21,7 +21,7 @@ import (
 	"github.com/federator/federator/internal/drillrun/testrequests"
 	"github.com/federator/federator/internal/eastwest"
 	"github.com/federator/federator/internal/eastwest/lanes"
-	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/egressgateway/externalcheck"
 	"github.com/federator/federator/internal/egressgateway/grants"
 	"github.com/federator/federator/internal/endpointhistory"
 	"github.com/federator/federator/internal/evacuation"
@@ -105,7 +105,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.leases.Feature(r.port.Listener(port.Lease)),
 		leaserestore.Feature(r.members),
 		feature.Feature{Snapshot: r.workloads.Snapshot},
-		external.Feature(r.external),
+		externalcheck.Feature(r.external),
 		r.egressGrants().Feature(),
 		maintenancerun.Feature(r.catalog, r.region, r.clock.Now),
 		(&leadership.Service{Self: r.info.Replica, Region: r.region, Alive: r.gossip.Alive, Meta: callers.Meta}).Feature(),

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/test/must"
 )
 
@@ -196,7 +197,7 @@ func TestKeyReplacementSurvivesCrashes(t *testing.T) {
 	}
 	checkReopensWith("before the certificate", s.Signer())
 	chain := must.Get(w.west.SignReplica(ReplicaRequest{Name: "a", PublicKey: next.Public()}, start))
-	must.OK(t, WriteFile(filepath.Join(dir, svidFile), PEM(chain...), 0o600))
+	must.OK(t, files.Replace(filepath.Join(dir, svidFile), PEM(chain...), 0o600))
 	checkReopensWith("after the certificate", next)
 	checkReopensWith("at the start after that", next)
 	_, err := os.Stat(filepath.Join(dir, nextKeyFile))

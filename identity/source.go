@@ -15,6 +15,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/federator/federator/internal/host/files"
 )
 
 // Files of a source in its directory.
@@ -116,7 +118,7 @@ func makeKey(path string) (*ecdsa.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	return key, WriteFile(path, KeyPEM(der), 0o600)
+	return key, files.Replace(path, KeyPEM(der), 0o600)
 }
 
 func loadChain(path string) ([][]byte, error) {
@@ -182,7 +184,7 @@ func (s *Source) install(raw [][]byte, store bool) error {
 	defer s.mu.Unlock()
 	v, err := s.newSVID(raw)
 	if err == nil && store {
-		err = WriteFile(filepath.Join(s.dir, svidFile), PEM(raw...), 0o644)
+		err = files.Replace(filepath.Join(s.dir, svidFile), PEM(raw...), 0o644)
 	}
 	if err == nil && !s.key.Equal(v.withoutRoot.PrivateKey) {
 		err = s.promoteNextKey()

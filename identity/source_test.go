@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/test/must"
 )
 
@@ -62,7 +63,7 @@ func TestOpenSourceReportsAndKeepsDamagedFiles(t *testing.T) {
 			dir := t.TempDir()
 			w.certify(must.Get(OpenSource(dir)), w.west, "a", time.Hour, start)
 			path := filepath.Join(dir, c.file)
-			must.OK(t, WriteFile(path, []byte(c.content), 0o600))
+			must.OK(t, files.Replace(path, []byte(c.content), 0o600))
 			if _, err := OpenSource(dir); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Fatalf("expected %q, found %v", c.want, err)
 			}
@@ -70,21 +71,5 @@ func TestOpenSourceReportsAndKeepsDamagedFiles(t *testing.T) {
 				t.Fatal("the damaged file was changed")
 			}
 		})
-	}
-}
-
-// A failed WriteFile leaves the directory as it was, without a temporary file.
-func TestWriteFileKeepsOldFileOnFailure(t *testing.T) {
-	dir := t.TempDir()
-	if err := WriteFile(filepath.Join(dir, "missing", "file"), nil, 0o600); err == nil {
-		t.Fatal("wrote into a folder that does not exist")
-	}
-	// A folder cannot be replaced by a file.
-	must.OK(t, os.Mkdir(filepath.Join(dir, "taken"), 0o700))
-	if err := WriteFile(filepath.Join(dir, "taken"), []byte("x"), 0o600); err == nil {
-		t.Fatal("a folder was replaced")
-	}
-	if left := must.Get(os.ReadDir(dir)); len(left) != 1 {
-		t.Fatalf("files left over: %v", left)
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/federator/federator/internal/host/files"
 )
 
 // Errors that callers can test for with errors.Is.
@@ -81,13 +83,13 @@ func (v *Verifier) SaveList(path string) error {
 		return fmt.Errorf("save trust list: %w", ErrNoList)
 	}
 	if lineage := v.SignedLineage(); lineage != nil {
-		if err := WriteFile(path+lineageSuffix, lineage, 0o644); err != nil {
+		if err := files.Replace(path+lineageSuffix, lineage, 0o644); err != nil {
 			return err
 		}
 	} else if err := os.Remove(path + lineageSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return WriteFile(path, signed, 0o644)
+	return files.Replace(path, signed, 0o644)
 }
 
 // TrustDomain is the domain whose certificates are verified.

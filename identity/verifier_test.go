@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/test/must"
 )
 
@@ -316,7 +317,7 @@ func TestListSurvivesARestart(t *testing.T) {
 	if _, err := LoadVerifier("other.example", path); err == nil {
 		t.Fatal("the list of another trust domain was loaded")
 	}
-	must.OK(t, WriteFile(path, w.verifier.Signed()[:100], 0o600))
+	must.OK(t, files.Replace(path, w.verifier.Signed()[:100], 0o600))
 	if _, err := LoadVerifier(td, path); err == nil || !strings.Contains(err.Error(), "join again") {
 		t.Fatalf("expected advice for a truncated list, found %v", err)
 	}

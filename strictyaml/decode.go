@@ -9,42 +9,25 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/yamlinput"
 )
 
-// number is a type that is written as a number, and checks its range itself.
-type number interface {
-	UnmarshalJSON([]byte) error
-	// ExpectedNumber describes the valid values.
-	ExpectedNumber() string
+// scalar is a type that parses its own value. It does not use [encoding.TextUnmarshaler], because that would also change how
+// encoding/json reads the type's stored form.
+type scalar interface {
+	// ParseScalar sets the value, and reports whether the text is valid.
+	ParseScalar(text string) bool
+	// Expected describes the valid values.
+	Expected() string
 }
 
 // decode reads a node into a settable value, structs by the JSON names of their
 // fields.
 func (r *Reader) decode(n *yaml.Node, to reflect.Value, at string) {
 	switch v := to.Addr().Interface().(type) {
-	case *catalog.Duration:
-		d, err := time.ParseDuration(n.Value)
-		if n.Kind != yaml.ScalarNode || err != nil {
-			r.Fail(n, "%s: expected a duration such as 10s or 1m30s, found %s", at, Describe(n))
-		}
-		*v = catalog.Duration(d)
-		return
-	case *catalog.ServiceName:
-		name, err := catalog.ParseServiceName(n.Value)
-		if n.Kind != yaml.ScalarNode || err != nil {
-			r.Fail(n, "%s: expected NAMESPACE/NAME of a service, found %s", at, Describe(n))
-		}
-		*v = name
-		return
-	case *traffic.Duration:
-		r.decode(n, reflect.ValueOf((*catalog.Duration)(v)).Elem(), at)
-		return
-	case number:
-		if n.Kind != yaml.ScalarNode || v.UnmarshalJSON([]byte(n.Value)) != nil {
-			r.Fail(n, "%s: expected %s, found %s", at, v.ExpectedNumber(), Describe(n))
+	case scalar:
+		if n.Kind != yaml.ScalarNode || !v.ParseScalar(n.Value) {
+			r.Fail(n, "%s: expected %s, found %s", at, v.Expected(), Describe(n))
 		}
 		return
 	case *time.Time:

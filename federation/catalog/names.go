@@ -16,6 +16,16 @@ type ServiceName struct {
 // String returns "namespace/name".
 func (n ServiceName) String() string { return n.Namespace + "/" + n.Name }
 
+// ParseScalar reads NAMESPACE/NAME from a user's file.
+func (n *ServiceName) ParseScalar(text string) bool {
+	parsed, err := ParseServiceName(text)
+	*n = parsed
+	return err == nil
+}
+
+// Expected describes the valid values to the author of a file.
+func (*ServiceName) Expected() string { return "NAMESPACE/NAME of a service" }
+
 // Compare orders names by namespace, then by name.
 func (n ServiceName) Compare(o ServiceName) int {
 	return cmp.Or(strings.Compare(n.Namespace, o.Namespace), strings.Compare(n.Name, o.Name))

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"runtime"
 
 	"github.com/federator/federator/federation/state"
 	buildversion "github.com/federator/federator/internal/version"
@@ -18,9 +19,19 @@ func (s *Server) Version(context.Context, *pb.VersionRequest) (*pb.VersionRespon
 // Build returns the string that identifies this program in its replica's record.
 func Build() string { return buildversion.Build() }
 
+// ProgramVersion describes the build of this program.
+func ProgramVersion() *pb.VersionResponse {
+	return &pb.VersionResponse{
+		Version:   buildversion.Release,
+		Commit:    buildversion.Commit(),
+		GoVersion: runtime.Version(),
+		Platform:  runtime.GOOS + "/" + runtime.GOARCH,
+	}
+}
+
 // version describes this program. common is the newest protocol that the region supports, and inUse the newest that it has used.
 func version(common, inUse int) *pb.VersionResponse {
-	v := buildversion.Info()
+	v := ProgramVersion()
 	v.MinProtocol, v.MaxProtocol, v.Protocol = state.MinProtocol, state.Protocol, uint32(common)
 	v.ProtocolInUse = uint32(inUse)
 	return v

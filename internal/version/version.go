@@ -3,28 +3,22 @@ package version
 
 import (
 	"regexp"
-	"runtime"
 	"runtime/debug"
 	"strings"
-
-	"github.com/federator/federator/peering/pb"
 )
 
 // Release is the version of this source tree. It ends in "-dev" between releases.
-const Release = "0.7.0"
+const Release = "0.8.0-dev"
 
 // commit is set by "make build" and by the image builder, with the linker's -X flag. It is a Git
 // commit hash, followed by "-dirty" if the work tree had uncommitted changes. The Go toolchain
 // records the same facts, but not with -buildvcs=false.
 var commit string
 
-// Info describes this program. Its commit is empty if the build recorded none, as with "go run".
-func Info() *pb.VersionResponse {
+// Commit returns the commit of this program. It is empty if the build recorded none, as with "go run".
+func Commit() string {
 	info, _ := debug.ReadBuildInfo()
-	return &pb.VersionResponse{
-		Version: Release, Commit: findSource(commit, info).String(),
-		GoVersion: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
-	}
+	return findSource(commit, info).String()
 }
 
 // Build returns the string that identifies this build in a replica's record. Builds between

@@ -128,7 +128,7 @@ func notifyEnvoy(dir string) {
 	for _, name := range []string{"envoy-svid.json", "envoy-bundle.json"} {
 		path := filepath.Join(dir, name)
 		if content, err := files.Read(path, maxFile); err == nil {
-			_ = identity.WriteFile(path, content, publicMode) // the certificate is in place regardless
+			_ = files.Replace(path, content, publicMode) // the certificate is in place regardless
 		}
 	}
 }
@@ -157,7 +157,7 @@ func writeVersion(dir string, contents []file, owner *Owner) (_ string, err erro
 	})
 	for _, f := range contents {
 		path := filepath.Join(version, f.name)
-		if err := identity.WriteFile(path, f.content, f.mode); err != nil {
+		if err := files.Replace(path, f.content, f.mode); err != nil {
 			return version, err
 		}
 		if owner != nil && f.mode == secretMode {

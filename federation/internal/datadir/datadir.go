@@ -14,7 +14,6 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/ca/keystore"
-	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/files"
 )
 
@@ -277,7 +276,7 @@ func WriteJSON(path string, v any) error {
 }
 
 // WriteFile replaces a file, and makes it readable only by its owner.
-func WriteFile(path string, b []byte) error { return identity.WriteFile(path, b, 0o600) }
+func WriteFile(path string, b []byte) error { return files.Replace(path, b, 0o600) }
 
 // RejoinMark holds the new disk ID while a replica that lost its Raft log rejoins as a new member.
 func (d Dir) RejoinMark() string { return d.Path("returning") }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/egressgateway/externalcheck"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/hostnames/lookup"
 	"github.com/federator/federator/internal/machine/hostendpoints"
@@ -13,7 +14,7 @@ import (
 
 var failedLookup = lookup.Status{Known: true, Answer: lookup.Answer{Err: errors.New("no such host")}}
 
-// fakeExternalServices is an [external.Source].
+// fakeExternalServices is an [externalcheck.Source].
 type fakeExternalServices struct {
 	statuses   []external.Status
 	unresolved []external.Unresolved
@@ -30,7 +31,7 @@ func withExternal(spec external.Spec, unresolved ...string) func(*View) {
 	for _, host := range unresolved {
 		verdicts.unresolved = append(verdicts.unresolved, external.Unresolved{Service: origin, Host: host, Status: failedLookup})
 	}
-	return func(v *View) { v.Features = append(v.Features, external.Snapshot{Source: verdicts}) }
+	return func(v *View) { v.Features = append(v.Features, externalcheck.Snapshot{Source: verdicts}) }
 }
 
 // unresolvedHost is a feature snapshot in which the endpoint db.example fails to resolve. Its value is the number of addresses

@@ -26,6 +26,7 @@ import (
 	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/egress/gateway"
+	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/secretreport"
 	"github.com/federator/federator/internal/kube/kubenames"
@@ -312,7 +313,7 @@ func (k *Cluster) writeImports(ctx context.Context) error {
 		}
 	}
 	if id := k.Foundation(); id != k.previousFoundation {
-		if err := identity.WriteFile(k.FoundationFile, []byte(id), 0o600); err != nil {
+		if err := files.Replace(k.FoundationFile, []byte(id), 0o600); err != nil {
 			k.Log.Warn("after a restart without a leader this replica will not write imports", "error", err)
 		}
 	}

@@ -13,8 +13,6 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
-
-	"github.com/federator/federator/identity"
 )
 
 // MakePublicDir creates a directory and its missing parents with mode 0755, regardless of the
@@ -82,7 +80,7 @@ func WriteIfChanged(path string, content []byte, mode fs.FileMode) error {
 	if Matches(path, content, mode) {
 		return nil
 	}
-	return identity.WriteFile(path, content, mode)
+	return Replace(path, content, mode)
 }
 
 // DebianRoots is the file of root certificates in Debian.

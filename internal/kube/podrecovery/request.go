@@ -15,7 +15,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/host/files"
 )
 
 // Action is what a pod does with its disk.
@@ -64,7 +64,7 @@ func (r *Request) Store(dataDir string) error {
 	if err != nil {
 		return err
 	}
-	return identity.WriteFile(pathIn(dataDir), text, 0o600)
+	return files.Replace(pathIn(dataDir), text, 0o600)
 }
 
 // Submit stores a request, unless it is stored already, and returns its state. Both are JSON.

@@ -143,8 +143,11 @@ func (p *Percent) UnmarshalJSON(data []byte) (err error) {
 	return err
 }
 
-// ExpectedNumber describes the valid values to the reader of a file.
-func (*Percent) ExpectedNumber() string { return "a percentage from 0.01 to 100" }
+// ParseScalar reads a percentage from a user's file.
+func (p *Percent) ParseScalar(text string) bool { return p.UnmarshalJSON([]byte(text)) == nil }
+
+// Expected describes the valid values to the author of a file.
+func (*Percent) Expected() string { return "a percentage from 0.01 to 100" }
 
 // Alarm converts to and from catalog.Alarm, which documents and validates it.
 type Alarm struct {

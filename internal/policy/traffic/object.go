@@ -127,6 +127,16 @@ func (d Duration) String() string { return time.Duration(d).String() }
 // MarshalJSON writes the duration as a string.
 func (d Duration) MarshalJSON() ([]byte, error) { return json.Marshal(d.String()) }
 
+// ParseScalar reads a duration from a user's file.
+func (d *Duration) ParseScalar(text string) bool {
+	parsed, err := time.ParseDuration(text)
+	*d = Duration(parsed)
+	return err == nil
+}
+
+// Expected describes the valid values to the author of a file.
+func (*Duration) Expected() string { return "a duration such as 10s or 1m30s" }
+
 // UnmarshalJSON reads a string such as "1m30s".
 func (d *Duration) UnmarshalJSON(data []byte) error {
 	var text string

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/pemfile"
 )
 
@@ -73,10 +74,10 @@ func NewOffline(dir, name, recipient string, ttl time.Duration, now time.Time) e
 	if err := errors.Join(certErr, keyErr, err, os.MkdirAll(dir, 0o700)); err != nil {
 		return err
 	}
-	if err := identity.WriteFile(filepath.Join(dir, sealedFile), sealed, 0o600); err != nil {
+	if err := files.Replace(filepath.Join(dir, sealedFile), sealed, 0o600); err != nil {
 		return err
 	}
-	return identity.WriteFile(filepath.Join(dir, RootFile), identity.PEM(cert), 0o644)
+	return files.Replace(filepath.Join(dir, RootFile), identity.PEM(cert), 0o644)
 }
 
 // OpenOffline opens what [NewOffline] made.

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
@@ -31,7 +32,7 @@ func SaveOperator(dir string, source *identity.Source, r *pb.CreateOperatorRespo
 	if err := source.Replace(chain); err != nil {
 		return err
 	}
-	return identity.WriteFile(filepath.Join(dir, trustListFile), r.GetTrustList(), 0o600)
+	return files.Replace(filepath.Join(dir, trustListFile), r.GetTrustList(), 0o600)
 }
 
 // withRoot completes a chain of leaf and intermediate with its root.

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/version"
+	"github.com/federator/federator/federation/operator"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -36,7 +36,7 @@ func (a *app) versionCmd() *cobra.Command {
 
 // ShowOwnVersion prints the version of this program.
 func ShowOwnVersion(a *cli.App) error {
-	own := version.Info()
+	own := operator.ProgramVersion()
 	return a.Print(own, func(p *output.Printer) { showVersion(p, own) })
 }
 

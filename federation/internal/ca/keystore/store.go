@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/spiffe/jwtsvid"
 )
 
@@ -197,7 +198,7 @@ func (k *Store) Save() error {
 // saveCopy writes a file, or deletes it if the blob is nil.
 func saveCopy(file string, blob []byte) error {
 	if blob != nil {
-		return identity.WriteFile(file, blob, 0o600)
+		return files.Replace(file, blob, 0o600)
 	}
 	if err := os.Remove(file); !errors.Is(err, fs.ErrNotExist) {
 		return err

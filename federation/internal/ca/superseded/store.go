@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/federation/internal/ca/rotation"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/host/files"
 )
 
 const (
@@ -215,7 +216,7 @@ func (s *Store) save() error {
 	if err != nil || bytes.Equal(text, s.saved) {
 		return err
 	}
-	if err := identity.WriteFile(s.Path, text, 0o644); err != nil {
+	if err := files.Replace(s.Path, text, 0o644); err != nil {
 		return fmt.Errorf("save the superseded trust lists: %w", err)
 	}
 	s.saved = text

@@ -1,9 +1,11 @@
-package external
+// Package externalcheck reports the problems of ExternalServices to "federator check".
+package externalcheck
 
 import (
 	"context"
 	"fmt"
 
+	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/problem"
@@ -18,14 +20,14 @@ var (
 )
 
 // Feature returns the feature of a directory.
-func Feature(d *Directory) feature.Feature {
+func Feature(d *external.Directory) feature.Feature {
 	return feature.Feature{Run: []func(context.Context) error{d.Run}, Snapshot: func() feature.Snapshot { return Snapshot{d} }}
 }
 
-// Source has the verdicts; see [Directory].
+// Source has the verdicts; see [external.Directory].
 type Source interface {
-	Statuses() []Status
-	Unresolved() []Unresolved
+	Statuses() []external.Status
+	Unresolved() []external.Unresolved
 }
 
 // Snapshot reads its source only when it is examined, because the status does not need it.

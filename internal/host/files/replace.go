@@ -1,4 +1,4 @@
-package identity
+package files
 
 import (
 	"errors"
@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 )
 
-// WriteFile replaces a file atomically, so that it has either the old or the new content after a crash.
-func WriteFile(path string, content []byte, mode fs.FileMode) (err error) {
+// Replace replaces a file atomically, so that it has either the old or the new content after a crash.
+func Replace(path string, content []byte, mode fs.FileMode) (err error) {
 	tmp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
