@@ -2,6 +2,8 @@ package promises
 
 import (
 	"os"
+	"os/exec"
+	"strings"
 	"testing"
 )
 
@@ -30,4 +32,17 @@ func TestTheFirstBuildTakesNoLonger(t *testing.T) {
 	    If it is worth the wait of every new user, run go run ./test/performance/firstbuild,
 	    and set sourceBytes to %[2]d`, most, sum)
 	}
+}
+
+// list runs go list at the root of the repository and returns its lines.
+func list(t *testing.T, format string, args ...string) []string {
+	t.Helper()
+	cmd := exec.Command("go", append([]string{"list", "-f", format}, args...)...)
+	cmd.Dir = "../.."
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v", cmd, err)
+	}
+	return strings.Split(strings.TrimSpace(string(out)), "\n")
 }
